@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,8 +57,20 @@ func (n *Network) address(peer uint64) (string, error) {
 	return "", fmt.Errorf("node %d: %w", peer, errNoAddress)
 }
 
+// Addresses are the members' peer addresses by id, for the next start: by the newest that SetMembers was told, else by the operator's word;
+// empty where neither names one. The map is the caller's.
+func (n *Network) Addresses() map[uint64]string {
+	n.book.mu.RLock()
+	defer n.book.mu.RUnlock()
+	all := map[uint64]string{}
+	for id, address := range n.book.members.Addresses {
+		all[id] = cmp.Or(address, n.config.Addresses[id])
+	}
+	return all
+}
+
 // SetMembers changes who the members are. Streams to and from a node that was removed end; to a new one they begin. m is
-// the Network's from then on.
+// the Network's from then on. A member without an address keeps the one that it had.
 func (n *Network) SetMembers(m Members) {
 	b := &n.book
 	b.mu.Lock()
@@ -66,7 +79,9 @@ func (n *Network) SetMembers(m Members) {
 		return // what a start finds in its files is older than what was applied since
 	}
 	for id, address := range m.Addresses {
-		if address != "" && address != b.members.Addresses[id] {
+		if known := b.members.Addresses[id]; address == "" {
+			m.Addresses[id] = known
+		} else if address != known {
 			delete(b.heard, id) // the newer word
 		}
 	}

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"strings"
 	"testing"
@@ -136,4 +137,20 @@ func TestMembersAroundRun(t *testing.T) {
 	cancel()
 	<-done
 	n.SetMembers(members(9, ls, 1, 2))
+}
+
+// A start applies old entries again, of a time when members had not said yet where they are, or had not joined. What was known stays known: a node
+// that nobody dials, since it was removed, would never find anybody to tell it.
+func TestOldEntriesTakeNoAddressAway(t *testing.T) {
+	ls := listeners(t, 3)
+	memberOf(t, 1, ls, members(3, ls, 1))
+	c := memberOf(t, 3, ls, members(3, ls, 1, 3))
+	c.SetMembers(Members{Addresses: map[uint64]string{1: ""}, Last: 1})
+	c.SetMembers(Members{Addresses: map[uint64]string{1: "", 3: ""}, Last: 3})
+	if _, err := c.Ask(t.Context(), 1); !errors.Is(err, ErrRemoved) {
+		t.Errorf("asking node 1: %v", err)
+	}
+	if got, want := c.Addresses(), members(3, ls, 1, 3).Addresses; !maps.Equal(got, want) {
+		t.Errorf("addresses %v, want %v", got, want)
+	}
 }

@@ -179,13 +179,14 @@ func (r *Replica) known() peer.Members {
 }
 
 // noteMembers writes down where the members are found, for the next start. It is no loss where that fails: a full disk most likely.
+// The network is asked, and not the state, which knows less than the file while old entries are applied.
 func (r *Replica) noteMembers() {
 	m := r.members.Load()
 	if m == nil || m == r.noted {
 		return
 	}
 	r.noted = m
-	if err := r.dir.SetMembers(m.peers().Addresses); err != nil {
+	if err := r.dir.SetMembers(r.peers.Addresses()); err != nil {
 		r.logger.Warn("where the members are found could not be written down", "error", err)
 	}
 }

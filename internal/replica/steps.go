@@ -185,8 +185,8 @@ func (s *steps) route(out *output) {
 		s.lose(out.lost)
 	}
 	if out.members != nil {
-		s.members.Store(out.members)
 		s.network.SetMembers(out.members.peers())
+		s.members.Store(out.members) // behind the network, which noteMembers asks when it sees this
 	}
 	if out.fetch != nil {
 		s.wanted.Store(out.fetch)
