@@ -26,7 +26,7 @@ func (m Mutant) Rule() string {
 		return "[3.8]"
 	case MapOrder:
 		return "[4.3]"
-	case StreamNotStored, OutcomeNotStored, IndexApart:
+	case StreamNotStored, OutcomeNotStored, IndexApart, DuplicateForgotten:
 		return "[6.1]"
 	case NoSync, MemoryCut, NameNotSynced:
 		return "[6.2]"
@@ -46,8 +46,8 @@ func (m Mutant) contract() string {
 		return "C1"
 	case EarlyAnswer:
 		return "C3"
-	case ReturnedLast:
-		return "C7"
+	case ReturnedLast, GroupIgnored, ExclusiveIgnored:
+		return "C11"
 	case RollbackKeeps:
 		return "C8"
 	case AnythingFits, BackUnseen:
@@ -58,7 +58,7 @@ func (m Mutant) contract() string {
 		return "row 51"
 	case DelayIgnored:
 		return "row 53"
-	case NumberRepeats, EarlySent, ClientRepeats, ResendStored:
+	case NumberRepeats, EarlySent, ClientRepeats, ResendStored, DuplicateStored:
 		return "C9"
 	case AnyAttempt:
 		return "C12"

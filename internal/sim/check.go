@@ -13,6 +13,7 @@ func (w *world) check() {
 		}
 	}
 	w.checkSubscriptions()
+	w.checkOrdered()
 	for _, t := range w.history.txs {
 		w.checkTx(t)
 	}

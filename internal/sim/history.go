@@ -48,6 +48,7 @@ type holding struct {
 	took verdict
 	back bool // not consumed but rejected: a dead letter
 	call int64
+	by   string // the consumer, where order across consumers is checked
 }
 
 // txn is a transaction as its client saw it.

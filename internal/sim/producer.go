@@ -156,7 +156,7 @@ func (w *world) newConsumer(name, queue string, messages int) *consumer {
 
 // take looks for a message; there is at most one in the hand.
 func (c *consumer) take() {
-	if c.open > 0 || c.left == 0 || c.w.winding && !c.stays || c.r.Err() != nil {
+	if c.open > 0 || c.left == 0 || c.goClient.left || c.w.winding && !c.stays || c.r.Err() != nil {
 		return
 	}
 	d, arrived := c.k.take(c.r)
@@ -182,13 +182,13 @@ func (c *consumer) take() {
 
 // settle settles, and is told. What was got and settled on one connection, and the answer too, can't have gone elsewhere (C6).
 func (c *consumer) settle(d *client.Delivery, m *message, breaks int) {
-	if c.ended() {
+	if c.ended() || c.goClient.left {
 		c.open--
 		return
 	}
 	c.w.ops++
 	var state amqp.DeliveryState = &amqp.Accepted{}
-	h := &holding{m: m}
+	h := &holding{m: m, call: c.w.stamp(), by: c.a.name}
 	back := false
 	if c.bad && c.w.chance(30) {
 		switch c.w.rng.IntN(3) {

@@ -16,6 +16,8 @@ type generic struct {
 	name string
 	sole bool // it wants to be its container-id's only connection
 	a    *agent
+	// prefix is what the names of its sender links begin with.
+	prefix string
 
 	conn    *engine.Conn
 	serial  uint32
@@ -50,7 +52,7 @@ func (s *stage) generic(name string, at *node) *generic {
 }
 
 // call connects one under a container-id and doesn't wait.
-func (s *stage) call(name, container string, at *node, sole bool) *generic {
+func (s *stage) call(name, container string, at *node, sole bool, properties ...amqp.Pair) *generic {
 	g := &generic{
 		s: s, name: name, at: at, sole: sole, serial: 1, queues: map[*engine.Link]string{}, targets: map[*engine.Link]string{},
 		said: map[*engine.Delivery]amqp.DeliveryState{},
@@ -61,6 +63,7 @@ func (s *stage) call(name, container string, at *node, sole bool) *generic {
 	g.say("connects to n%d", at.id)
 	g.conn = engine.New(engine.Config{IdleTimeout: time.Minute})
 	o := amqp.NewOpen(container)
+	o.Properties = properties
 	if sole {
 		o.DesiredCapabilities = []amqp.Symbol{amqp.CapSoleConnection}
 	}
@@ -183,7 +186,7 @@ func (g *generic) producer(target string) *engine.Link {
 			return l
 		}
 	}
-	a := *amqp.NewAttach("to "+target, amqp.RoleSender)
+	a := *amqp.NewAttach(g.prefix+"to "+target, amqp.RoleSender)
 	a.Source = &amqp.Source{Address: amqp.Some(g.name), Outcomes: outcomes}
 	a.Target = &amqp.Target{Address: amqp.Some(target)}
 	l, err := g.session.Attach(a)

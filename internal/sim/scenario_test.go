@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,7 +31,7 @@ type scenario struct {
 
 // scenarios are all of them, as testdata/README.md lists them.
 func scenarios() []scenario {
-	return append(append(append(identityScenarios(), transactionScenarios()...), deliveryScenarios()...), logScenarios()...)
+	return slices.Concat(identityScenarios(), transactionScenarios(), deliveryScenarios(), addressScenarios(), logScenarios(), snapshotScenarios())
 }
 
 // stage is a scenario's world: three quiet nodes, of which n1 leads, n2 is where clients begin, and n3 stands by.
@@ -118,9 +119,9 @@ func (s *stage) until(what string, holds func() bool) {
 func (s *stage) within(limit time.Duration, what string, holds func() bool) {
 	held := holds()
 	if !held {
-		s.runUntil(s.now+limit, func() bool { held = holds(); return held })
+		s.runUntil(s.now+limit, func() bool { held = holds(); return held || len(s.violations) > 0 })
 	}
-	if s.fatal != "" {
+	if s.fatal != "" || len(s.violations) > 0 {
 		s.stop("the world ended (%s) before: %s; %s", s.fatal, what, strings.Join(s.violations, "; "))
 	}
 	if !held {

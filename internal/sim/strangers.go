@@ -34,6 +34,14 @@ func (w *world) startStrangers(room int, any func() string) {
 		w.startPickers()
 		w.jobs = append(w.jobs, w.newBrowser("b0", any()))
 	}
+	if w.knobs.ordered && room >= 4 {
+		room -= 4
+		w.startOrdered()
+	}
+	if w.knobs.repeats && room >= 3 {
+		room -= 3
+		w.startRepeaters()
+	}
 	if w.knobs.hostile && room >= 1 {
 		w.jobs = append(w.jobs, w.newHostile("hostile0", "hostile-queue", 8))
 	}

@@ -11,6 +11,8 @@ import (
 type traits struct {
 	priority uint8 // 4 is the usual one
 	color    string
+	group    string // its group-id, "" for none
+	unique   bool   // its id is its duplicate id
 	// ttl and delay are 0 where there is none. A ttl of longTTL never ends in a world: such a message must not expire.
 	ttl, delay time.Duration
 	// before is the log's time when it came up: it was stored at that or later; after when somebody was told that it is stored, 0: nobody yet.
@@ -28,6 +30,9 @@ var colors = []string{"red", "blue", "green"}
 // dress gives a new message its traits.
 func (w *world) dress(m *message) {
 	m.priority = usualPriority
+	if m.queue == grouped {
+		m.group = colors[w.rng.IntN(len(colors))]
+	}
 	if !w.knobs.traits || !w.dressed(m.queue) {
 		return
 	}
@@ -67,10 +72,16 @@ func (m *message) encode(properties *amqp.Properties) (b []byte) {
 	if m.delay > 0 {
 		b = amqp.AppendMessageAnnotations(b, amqp.Map{{Key: amqp.Symbol("x-opt-delivery-delay"), Value: m.delay.Milliseconds()}})
 	}
+	if properties == nil && m.group != "" {
+		properties = &amqp.Properties{GroupID: m.group}
+	}
 	if properties != nil {
 		b = amqp.AppendProperties(b, properties)
 	}
-	if m.color != "" {
+	switch {
+	case m.unique:
+		b = amqp.AppendApplicationProperties(b, amqp.Map{{Key: "_AMQ_DUPL_ID", Value: m.id}})
+	case m.color != "":
 		b = amqp.AppendApplicationProperties(b, amqp.Map{{Key: "color", Value: m.color}})
 	}
 	return amqp.AppendData(b, []byte(m.id))
@@ -119,13 +130,13 @@ func (m *message) hasExpired(at time.Duration) bool {
 	return m.ttl > 0 && m.after > 0 && at > m.after+m.ttl
 }
 
-// byProducer is whose order a message has a place in: that of its producer's with its priority. One that was delayed has none.
+// byProducer is whose order a message has a place in: that of its producer's with its priority, or of its group. One that was delayed has none.
 func (m *message) byProducer() (key string, ok bool) {
 	if m.producer == "" || m.delay > 0 {
 		return "", false
 	}
 	if m.priority == usualPriority {
-		return m.producer, true
+		return m.producer + m.group, true
 	}
 	return m.producer + string('0'+rune(m.priority)), true
 }
@@ -137,7 +148,7 @@ func (w *world) watchTime(n *node) {
 	}
 }
 
-// turnTraitKnobs draws what is in two of eight groups of four seeds, and now and then where members change. Others have not heard of it: their worlds are what they were.
+// turnTraitKnobs draws what is in three of eight groups of four seeds, and now and then where members change. Others have not heard of it: their worlds are what they were.
 func (w *world) turnTraitKnobs(k *knobs) {
 	if w.cfg.Nodes != 0 {
 		return
@@ -147,6 +158,8 @@ func (w *world) turnTraitKnobs(k *knobs) {
 		k.topics, k.traits = true, w.chance(50)
 	case group == 6:
 		k.topics, k.traits = w.chance(20), true
+	case group%4 == 3 && w.cfg.Seed/32%2 == 1, k.members && w.cfg.Seed/32%16 == 7:
+		k.ordered, k.repeats = true, w.chance(60)
 	case k.members && w.cfg.Seed/32%8 == 2:
 		k.topics, k.traits = w.chance(50), true
 	default:

@@ -267,6 +267,8 @@ type knobs struct {
 	hostile                bool
 	topics                 bool // there is a topic, with publishers and readers
 	traits                 bool // messages have priorities, selectors look at them, some expire or are delayed
+	ordered                bool // there is a queue with groups, or an exclusive one
+	repeats                bool // there is a queue whose messages have duplicate ids
 }
 
 func (w *world) turnKnobs() knobs {

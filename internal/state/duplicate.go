@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/mutant"
 )
 
 // Duplicate ids (C9, the second kind). An application gives a message an id in its application properties. The address that stores the message remembers the id in the
@@ -44,7 +45,7 @@ func (m *Machine) checkID(a *address, name string, message []byte) (id checkedID
 		text = value
 	}
 	id.there, id.refused, id.sum = true, r.onDuplicate == command.DuplicateReject, sumDuplicate(name, isText, text)
-	id.known = m.remembers(id.sum, &r)
+	id.known = m.remembers(id.sum, &r) && !mutant.On(mutant.DuplicateStored)
 	return id
 }
 

@@ -1,6 +1,10 @@
 package state
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/mutant"
+)
 
 // duplicateID is a duplicate id that an address remembers. No pointers [5.1].
 type duplicateID struct {
@@ -300,6 +304,9 @@ func (m *Machine) flushDuplicates() {
 		for i, number := w.fresh, max(w.from, w.keyed); i != 0; number++ {
 			x := m.duplicates.ids.at(i)
 			m.valueBuf = append(putInt(m.valueBuf[:0], x.at), x.sum[:]...)
+			if mutant.On(mutant.DuplicateForgotten) {
+				m.valueBuf[len(m.valueBuf)-1]++
+			}
 			m.keyBuf = appendNumberedKey(m.keyBuf[:0], m.group, keyDuplicateID, w.id, number)
 			m.insert(m.keyBuf, m.valueBuf)
 			i = x.next

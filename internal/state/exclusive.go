@@ -1,10 +1,14 @@
 package state
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/mutant"
+)
 
 // exclusive says that one link gets all of s while it lives (command.Exclusive). The others stand by.
 func (m *Machine) exclusive(s *subscription) bool {
-	return len(m.policies) > 0 && m.rulesOf(s.address).exclusive
+	return len(m.policies) > 0 && m.rulesOf(s.address).exclusive && !mutant.On(mutant.ExclusiveIgnored)
 }
 
 // sole is the place among the ready links of the one that gets all: who got the last message, and when that has ended, of the others the one that attached first. It is -1 where

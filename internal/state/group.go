@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/oncemq/oncemq/internal/mutant"
 )
 
 // Messages with a group-id (AMQP 1.0 3.2.4, JMSXGroupID) go to one consumer a group: to the one that got the first of them, as long as that lives. A group moves only
@@ -54,7 +56,7 @@ type shelf struct {
 // hashes meet go to the same consumer.
 func (s *sections) groupCode() uint32 {
 	id, _ := textOf(listField(s.properties, 10))
-	if len(id) == 0 {
+	if len(id) == 0 || mutant.On(mutant.GroupIgnored) {
 		return 0
 	}
 	code := max(uint32(xxhash.Sum64(id))&^1, 2)
