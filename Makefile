@@ -10,11 +10,11 @@ SEED    ?= 1
 JOBS    ?= 0
 IMAGES  ?= 100000
 SKIP    ?=
+FOR     ?= 0
 MUTANT  ?=
 CACHE   := .cache
 BIN     := $(CACHE)/bin
 LINT    := $(BIN)/golangci-lint
-export GOLANGCI_LINT_CACHE := $(CURDIR)/$(CACHE)/golangci
 LINT_VERSION := v2.12.0
 PROTON  := $(CACHE)/proton
 PROTON_VERSION := 0.40.0
@@ -58,9 +58,14 @@ test/jms/target/ready: test/jms/pom.xml $(wildcard test/jms/src/main/java/oncemq
 
 test: setup unit interop ## all tests; sets everything up itself
 
-unit: ## the tests of the module, with the race detector
+# Step functions, and the world that drives them, start no goroutine: in their own tests the race detector has nothing to find, and
+# makes them ten times slower. It sees them where goroutines drive them: in the tests of server, replica, node and the client.
+STEPS := /internal/(amqp|client|command|engine|frontend|selector|sim|state)$$
+
+unit: ## the tests of the module; with the race detector where there are goroutines
 	$(GO) vet ./...
-	$(GO) test -race -timeout 20m ./...
+	$(GO) test $$($(GO) list ./... | grep -E '$(STEPS)')
+	$(GO) test -race -timeout 30m $$($(GO) list ./... | grep -vE '$(STEPS)')
 
 interop: ## other people's clients and faults that need processes, against the real binary
 	cd test && $(GO) vet ./... && ONCEMQ_SETUP=1 $(GO) test -count=1 -p 1 -timeout 30m ./...
@@ -74,8 +79,8 @@ soak: ## the nemesis: faults by twos and threes, MINUTES long, as SEED says
 power: ## all three nodes lose their power at once, LOSSES times, under load
 	cd test && ONCEMQ_LOSSES=$(LOSSES) $(GO) test -v -count=1 -timeout 0 -run Row38 ./faults
 
-invariants: ## the tests with the costly checks of state switched on
-	$(GO) test -tags invariants -timeout 20m ./internal/... .
+invariants: ## the tests of all that reads frames, with buffers overwritten as soon as nobody may look at them any more
+	$(GO) test -tags invariants -timeout 20m . $(addprefix ./internal/,amqp engine frontend client server export sim node)
 
 lint: $(LINT) ## the linters of .golangci.yml
 	$(LINT) run ./...
@@ -87,8 +92,8 @@ $(LINT):
 fmt: $(LINT) ## gofumpt and gci
 	$(LINT) fmt ./...
 
-sim: ## whole clusters under faults: SEEDS worlds from SEED on; SEEDS=1 prints one's transcript
-	cd test && $(GO) test ./sim -run 'TestSeeds$$' -count=1 -timeout 0 -v -seeds $(SEEDS) -seed $(SEED) -jobs $(JOBS) -skip '$(SKIP)'
+sim: ## whole clusters under faults: SEEDS worlds from SEED on, with FOR=5m as many of them as fit; SEEDS=1 prints one's transcript
+	cd test && $(GO) test ./sim -run 'TestSeeds$$' -count=1 -timeout 0 -v -seeds $(SEEDS) -seed $(SEED) -jobs $(JOBS) -without '$(SKIP)' -for $(FOR)
 
 mutants: ## faults built in on purpose, each to be found by the simulator within BUDGET seeds; and by its interleavings
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1

@@ -21,8 +21,10 @@ import (
 var (
 	firstSeed = flag.Uint64("seed", 0, "the first seed of TestSeeds; with -seeds 1 its transcript is printed")
 	seeds     = flag.Int("seeds", 0, "how many seeds TestSeeds runs; 0: a few")
-	skip      = flag.String("skip", "", "the numbers of faults that are left out, with commas, as a shrunk failure names them")
-	jobs      = flag.Int("jobs", 0, "how many clients there are at most, as a shrunk failure names it")
+	atMost    = flag.Duration("for", 0, "for how long TestSeeds begins worlds at most; 0: until all seeds have run")
+	// Not -skip: go test takes that for its own, and doesn't pass it on.
+	skip = flag.String("without", "", "the numbers of faults that are left out, with commas, as a shrunk failure names them")
+	jobs = flag.Int("jobs", 0, "how many clients there are at most, as a shrunk failure names it")
 )
 
 // configOf is a seed's world; every fourth is in liveness mode.
@@ -67,6 +69,15 @@ func (x *tally) add(r *sim.Result, seed uint64) {
 	}
 }
 
+func (x *tally) failures() int {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return len(x.failed)
+}
+
+// progressEvery is after how many seeds a long run says how far it is.
+const progressEvery = 2_000
+
 // report is how fast it was, and what a seed is.
 func (x *tally) report(took time.Duration) string {
 	n, s := float64(max(x.seeds, 1)), took.Seconds()
@@ -104,18 +115,18 @@ func TestSeeds(t *testing.T) {
 			}
 		})
 	}
-	for i := range count {
-		all.mu.Lock()
-		enough := len(all.failed) >= 10
-		all.mu.Unlock()
-		if enough {
-			break
+	for i := 0; i < count && all.failures() < 10 && (*atMost == 0 || time.Since(began) < *atMost); i++ {
+		if i > 0 && i%progressEvery == 0 {
+			t.Logf("%d of %d seeds after %v, %d failed", i, count, time.Since(began).Round(time.Second), all.failures())
 		}
 		next <- *firstSeed + uint64(i)
 	}
 	close(next)
 	wg.Wait()
 	t.Log(all.report(time.Since(began)))
+	if all.seeds < count {
+		t.Logf("the rest: make sim SEEDS=%d SEED=%d", count-all.seeds, *firstSeed+uint64(all.seeds))
+	}
 	explain(t, all)
 }
 
@@ -175,4 +186,6 @@ var mustHappen = []string{
 	"removed node told so", "removed node ended", "checkpoint installed", "transfer of leadership asked for", "step-down", "node drained",
 	"civil time set", "finalize refused",
 	"ordeal: an old leader is asked", "ordeal: wrecked again",
+	"topic: delivery", "topic: redelivery", "topic: unsubscribed", "delayed message", "message expired", "queue browsed",
+	"duplicate accepted", "duplicate id rolled back", "group moved", "exclusive consumer followed",
 }
