@@ -9,12 +9,15 @@ import (
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
+// window is how long a rate is measured here: longer than the 1 s for which a node may hold a send up, or nothing may fall into it.
+const window = "1500ms"
+
 // TestBenchBacklog: the command runs through on a small backlog, every phase and restart is in its answer, and no probe failed. Whether
 // targets are reached is the business of a quiet machine.
 func TestBenchBacklog(t *testing.T) {
 	for _, queues := range []string{"1", "300"} {
 		cmd := exec.CommandContext(t.Context(), cluster.Binary(t), "bench", "backlog", "--messages", "3000", "--queues", queues,
-			"--rounds", "1", "--duration", "100ms", "--settle", "0s", "--dir", t.TempDir(), "--json")
+			"--rounds", "1", "--duration", window, "--settle", "0s", "--dir", t.TempDir(), "--json")
 		var stdout, stderr bytes.Buffer
 		cmd.Stdout, cmd.Stderr = &stdout, &stderr
 		err := cmd.Run()
@@ -31,6 +34,7 @@ func TestBenchBacklog(t *testing.T) {
 				Messages  int
 				DeliveryS float64 `json:"delivery_s"`
 			}
+			Backup      float64 `json:"backup_bytes_per_s"`
 			Deep, Empty struct {
 				PerS float64 `json:"per_s"`
 			}
@@ -38,7 +42,7 @@ func TestBenchBacklog(t *testing.T) {
 		if err := json.Unmarshal(stdout.Bytes(), &res); err != nil {
 			t.Fatalf("%v: %s", err, &stdout)
 		}
-		if len(res.Phases) != 8 || len(res.Restarts) != 4 || res.Deep.PerS <= 0 || res.Empty.PerS <= 0 {
+		if len(res.Phases) != 8 || len(res.Restarts) != 4 || res.Backup <= 0 || res.Deep.PerS <= 0 || res.Empty.PerS <= 0 {
 			t.Fatalf("%+v: want 8 phases, 4 restarts, two rates", res)
 		}
 		for i, want := range []int{300, 2700, 0, 3000, 3000, 3000, 3000, 3000} {
@@ -56,7 +60,7 @@ func TestBenchBacklog(t *testing.T) {
 
 // TestBenchFanOut: each subscription gets each message, and the rate is that of deliveries.
 func TestBenchFanOut(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), cluster.Binary(t), "bench", "fanout", "--cluster", "--subscribers", "20", "--duration", "300ms", "--dir", t.TempDir(), "--json").Output()
+	out, err := exec.CommandContext(t.Context(), cluster.Binary(t), "bench", "fanout", "--cluster", "--subscribers", "20", "--duration", window, "--dir", t.TempDir(), "--json").Output()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -22,12 +22,12 @@ func backlogCommand(f *benchFlags) *cobra.Command {
 		Use: "backlog", Short: "Millions of waiting messages on a lone node that is started for it", Args: noArgs,
 		Long: `Start a lone node, fill its queues, and measure what the backlog costs: memory a
 message, restarts with a tenth of it and with all of it (after a kill and after an
-orderly stop, until a client has its first message), the rate of sends into a deep
-queue beside that into an empty one, and how long small sends to another queue take
-while the backlog grows, is looked through by a selector that fits nothing, is purged,
-grows again and is deleted, grows again and expires at one moment. Ten million messages
-of 1 KB need about 40 GB under --dir and half an hour. Exit status: 0 all targets
-reached, 2 one was missed, 1 it could not run.`,
+orderly stop, until a client has its first message), a backup of the tenth, the rate
+of sends into a deep queue beside that into an empty one, and how long small sends
+to another queue take while the backlog grows, is looked through by a selector that
+fits nothing, is purged, grows again and is deleted, grows again and expires at one
+moment. Ten million messages of 1 KB need about 40 GB under --dir and half an hour.
+Exit status: 0 all targets reached, 2 one was missed, 1 it could not run.`,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			cfg.Config = f.Config
 			if err := cfg.Validate(); err != nil {

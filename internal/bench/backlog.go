@@ -43,7 +43,7 @@ type BacklogConfig struct {
 }
 
 // AllParts are what a run can have, in its order. Each has a growth before it, or goes on behind the one before.
-var AllParts = []string{"restarts", "rates", "selector", "purge", "deletion", "expiry"}
+var AllParts = []string{"restarts", "backup", "rates", "selector", "purge", "deletion", "expiry"}
 
 // Validate says which value is wrong, why, and what is allowed.
 func (c BacklogConfig) Validate() error {

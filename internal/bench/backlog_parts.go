@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -34,7 +37,7 @@ func (b *backlog) anew(ctx context.Context, name string) error {
 
 // first measures what a backlog does while it lies there, and its purge.
 func (b *backlog) first(ctx context.Context) error {
-	if !b.wants("restarts", "rates", "selector", "purge") {
+	if !b.wants("restarts", "backup", "rates", "selector", "purge") {
 		return nil
 	}
 	steps := []func() error{func() error { return b.create(ctx) }}
@@ -43,10 +46,13 @@ func (b *backlog) first(ctx context.Context) error {
 			steps = append(steps, step)
 		}
 	}
-	add("restarts", func() error {
-		return b.phase(ctx, "growth to a tenth", func() error { return b.fill(ctx, b.Messages/10) })
-	})
+	if b.wants("restarts", "backup") {
+		steps = append(steps, func() error {
+			return b.phase(ctx, "growth to a tenth", func() error { return b.fill(ctx, b.Messages/10) })
+		})
+	}
 	add("restarts", func() error { return b.restarts(ctx) })
+	add("backup", func() error { return b.backup(ctx) })
 	steps = append(steps, func() error { return b.grow(ctx, "growth") })
 	add("restarts", func() error { return b.restarts(ctx) })
 	add("rates", func() error { return b.rates(ctx) })
@@ -60,6 +66,22 @@ func (b *backlog) first(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// backup times the command that an operator runs, with its defaults, to a file on the node's own disk.
+func (b *backlog) backup(ctx context.Context) error {
+	file, begin := filepath.Join(b.Dir, "backup"), time.Now()
+	if out, err := exec.CommandContext(ctx, b.Binary, "backup", "create", file, "--admin", b.node.Admin).CombinedOutput(); err != nil {
+		return fmt.Errorf("backup: %w: %s", err, out)
+	}
+	took := time.Since(begin)
+	info, err := os.Stat(file)
+	if err != nil {
+		return err
+	}
+	b.res.BackupBytesPerS = float64(info.Size()) / took.Seconds()
+	b.say("backup: %d MB in %v", info.Size()/1e6, took.Round(time.Millisecond))
+	return os.Remove(file)
 }
 
 // deletion lets the backlog grow and deletes its queues.

@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"io"
+	"math"
 	"text/tabwriter"
 )
 
@@ -25,6 +26,8 @@ type Backlog struct {
 	Deep     Result    `json:"deep"`
 	Empty    Result    `json:"empty"`
 	Ratio    float64   `json:"ratio"` // the median of Deep to Empty, round by round
+	// BackupBytesPerS is the size of a backup of a tenth of the messages by the time until it was on the disk and verified; 0: none was made.
+	BackupBytesPerS float64 `json:"backup_bytes_per_s"`
 }
 
 // Phase is one part of a run.
@@ -102,6 +105,9 @@ func (r Backlog) targets() (all []target) {
 	}
 	if r.Ratio > 0 {
 		all = append(all, target{what: "sends into the deep queue, of those into an empty one", got: r.Ratio, bound: 0.8, least: true})
+	}
+	if r.BackupBytesPerS > 0 { // 100 MB/s, or half of what a slower disk writes
+		all = append(all, target{what: "backup", got: r.BackupBytesPerS / 1e6, unit: "MB/s", bound: min(100, math.Ceil(r.DiskBytesPerS/2e6)), least: true})
 	}
 	for _, p := range r.Phases {
 		if p.Messages > 0 && p.CPU > 10 {
