@@ -24,9 +24,9 @@ import (
 
 // guarded is a lone node without --dev, with users and TLS.
 type guarded struct {
-	t                   *testing.T
-	ca                  *certstest.Authority
-	plain, secure, http string // addresses
+	t                            *testing.T
+	ca                           *certstest.Authority
+	plain, secure, ws, wss, http string // addresses
 }
 
 // password is ASCII, as Qpid JMS takes no other with SCRAM.
@@ -38,7 +38,8 @@ func startGuarded(t *testing.T) *guarded {
 	g := &guarded{t: t, ca: certstest.New(t)}
 	cert, key := g.ca.Issue("server", "127.0.0.1")
 	cmd := exec.Command(cluster.Binary(t), "serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0",
-		"--admin", "127.0.0.1:0", "--listen-tls", "127.0.0.1:0", "--tls-cert", cert, "--tls-key", key, "--tls-client-ca", g.ca.File, "--sasl-plain")
+		"--admin", "127.0.0.1:0", "--listen-tls", "127.0.0.1:0", "--tls-cert", cert, "--tls-key", key, "--tls-client-ca", g.ca.File, "--sasl-plain",
+		"--listen-ws", "127.0.0.1:0", "--listen-wss", "127.0.0.1:0")
 	var log bytes.Buffer
 	cmd.Stderr = &log
 	out, err := cmd.StdoutPipe()
@@ -62,11 +63,11 @@ func startGuarded(t *testing.T) *guarded {
 	if err != nil {
 		t.Fatalf("no ready line: %v\n%s", err, &log)
 	}
-	m := regexp.MustCompile(`amqp://(\S+), amqps://(\S+), admin http://(\S+),`).FindStringSubmatch(line)
+	m := regexp.MustCompile(`amqp://(\S+), amqps://(\S+), ws://(\S+), wss://(\S+), admin http://(\S+),`).FindStringSubmatch(line)
 	if m == nil {
 		t.Fatalf("ready line %q", line)
 	}
-	g.plain, g.secure, g.http = m[1], m[2], m[3]
+	g.plain, g.secure, g.ws, g.wss, g.http = m[1], m[2], m[3], m[4], m[5]
 	g.user(password+"\nnot read\n", "add", "alice", "--password-file", "-")
 	return g
 }
@@ -103,14 +104,17 @@ func TestUserCommands(t *testing.T) {
 	}
 }
 
-// TestQpidJMSWithUsers: an unmodified JMS client by SCRAM, in plaintext and over TLS.
+// TestQpidJMSWithUsers: an unmodified JMS client by SCRAM, in plaintext and over TLS, each also over WebSocket.
 func TestQpidJMSWithUsers(t *testing.T) {
 	need(t, jmsLib)
 	g := startGuarded(t)
 	store := filepath.Join(t.TempDir(), "ca.p12")
 	run(t, time.Minute, "keytool", "-importcert", "-noprompt", "-alias", "ca", "-file", g.ca.File, "-keystore", store, "-storetype", "PKCS12", "-storepass", "changeit")
+	trust := "transport.trustStoreLocation=" + store + "&transport.trustStorePassword=changeit&transport.storeType=PKCS12"
 	for _, tc := range []struct{ name, uri string }{
-		{"SCRAM-SHA-256 over TLS", fmt.Sprintf("amqps://%s?amqp.saslMechanisms=SCRAM-SHA-256&transport.trustStoreLocation=%s&transport.trustStorePassword=changeit&transport.storeType=PKCS12", g.secure, store)},
+		{"SCRAM-SHA-256 over TLS", fmt.Sprintf("amqps://%s?amqp.saslMechanisms=SCRAM-SHA-256&%s", g.secure, trust)},
+		{"WebSocket", "amqpws://" + g.ws},
+		{"WebSocket over TLS", "amqpwss://" + g.wss + "?" + trust},
 		{"SCRAM-SHA-512", fmt.Sprintf("amqp://%s?amqp.saslMechanisms=SCRAM-SHA-512", g.plain)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -29,6 +29,7 @@ func through(t *testing.T) (p *Proxy, near, far net.Conn) {
 	for _, c := range []net.Conn{near, far} {
 		_ = c.SetDeadline(time.Now().Add(20 * time.Second))
 	}
+	eventually(t, 20*time.Second, "the proxy has noted the connection, which the far end has first", func() bool { return p.Came() > 0 })
 	return p, near, far
 }
 
