@@ -43,6 +43,8 @@ var Kinds = []Kind{
 	{Name: "members", Pattern: "MEMBERS", Bit: first(2), Harmless: true},
 	{Name: "level", Pattern: "LEVEL", Bit: first(6), Harmless: true},
 	{Name: "skipped entries", Pattern: "SKIP", Bit: first(6), Text: "index 1 term 1\n"},
+	{Name: "recoveries", Pattern: "RECOVERIES", Bit: first(11), Text: "recoveries 1 until 1\n", Harmless: true},
+	{Name: "reserve", Pattern: "RESERVE", Bit: first(0), Harmless: true},
 	{Name: "why it was damaged", Pattern: "DAMAGED", Bit: first(0), Harmless: true},
 	{Name: "damaged stamp", Pattern: "STAMP.damaged", Bit: first(30), Harmless: true},
 	{Name: "log: first header", Pattern: "log/*.seg", Bit: first(24), Scrubbed: true},
@@ -56,6 +58,15 @@ var Kinds = []Kind{
 	{Name: "state: end of a table", Pattern: "state/*.sst", Bit: part(1), Scrubbed: true},
 	{Name: "state: list of tables", Pattern: "state/MANIFEST-*", Bit: half, Scrubbed: true, Short: true},
 	{Name: "state: options", Pattern: "state/OPTIONS-*", Bit: word("comparer="), Perhaps: true},
+}
+
+// age makes a directory one whose last recovery was long ago. A story has the damage of years in minutes; a node would take that for a
+// disk that is dying, and wait longer before each recovery, in the end for minutes.
+func age(tb testing.TB, dir string) {
+	tb.Helper()
+	if err := os.RemoveAll(filepath.Join(dir, "RECOVERIES")); err != nil {
+		tb.Fatal(err)
+	}
 }
 
 // Damage flips the bit in a directory. It reports false where that has no such place.

@@ -45,6 +45,7 @@ func (w *World) play(n *cluster.Node, k *Kind, when moment) (what string, took t
 		passes = 0
 	case running:
 	}
+	age(w.tb, n.Dir)
 	there := k.Damage(w.tb, n.Dir)
 	w.Note("node %d, %v: %s: a bit is another: %v", n.ID, when, k.Name, there)
 	w.saidBefore[n.ID] = w.says(n, recovers)
@@ -189,6 +190,7 @@ func (w *World) playFetched(n *cluster.Node, pattern string) (what string, took 
 	for range 5 {
 		n.Signal(syscall.SIGTERM)
 		w.EndsWith(n, 0, 3*failover)
+		age(w.tb, n.Dir)
 		if err := flip(filepath.Join(n.Dir, "STAMP"), 20); err != nil {
 			w.tb.Fatal(err)
 		}

@@ -406,6 +406,7 @@ func TestRow61OldCopy(t *testing.T) {
 // Damage stops a node, so that its state is written out, and damages its directory: it recovers from the others.
 func (w *World) Damage(n *cluster.Node, damage func(dir string) error) {
 	w.tb.Helper()
+	age(w.tb, n.Dir)
 	n.Signal(syscall.SIGTERM)
 	w.EndsWith(n, 0, failover)
 	if err := damage(n.Dir); err != nil {

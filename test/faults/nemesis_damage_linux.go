@@ -24,6 +24,7 @@ func (x *Nemesis) damage(n *cluster.Node, change func() string) func() {
 		return nil
 	}
 	x.unsound = n
+	age(x.w.tb, n.Dir)
 	before := x.w.says(n, recovers)
 	x.w.Note("node %d: %s", n.ID, change())
 	x.after = append(x.after, func() { x.found(n, before) })
