@@ -7,6 +7,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 
 # serve starts node $2 of the cluster that lives in the folder $1.
 serve() {
+	rm -f "$1/out$2" # or the "ready" of its former life may be read
 	"$here/../bin/oncemq" serve --dev --node "$2" --data "$1/n$2" --listen 127.0.0.1:2167"$2" --peer-listen 127.0.0.1:2168"$2" \
 		--admin 127.0.0.1:2169"$2" --peers "$(cat "$1/peers")" >"$1/out$2" 2>>"$1/log$2" &
 	echo $! >"$1/pid$2"
@@ -15,7 +16,7 @@ serve() {
 # ready waits until node $2 is, for 20 s at most.
 ready() {
 	for _ in $(seq 200); do
-		grep -q ready "$1/out$2" && return
+		grep -qs ready "$1/out$2" && return
 		kill -0 "$(cat "$1/pid$2")" 2>/dev/null || break
 		sleep 0.1
 	done
