@@ -84,6 +84,13 @@ func TestQueuesOfQpidJMS(t *testing.T) {
 	java(t, 4*time.Minute, "Queues", "--urls", failoverURI(c))
 }
 
+// TestCornersOfQpidJMS runs what the specification of JMS asks for where two features meet.
+func TestCornersOfQpidJMS(t *testing.T) {
+	need(t, jmsLib)
+	c := cluster.Start(t, 3)
+	java(t, 4*time.Minute, "Corners", "--urls", failoverURI(c))
+}
+
 // TestProtonTransactions runs transactions of python-proton.
 //
 // Rows 116.

@@ -53,6 +53,9 @@ func (m *Machine) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal 
 	if s.attached() > 0 {
 		return refusal(condLocked, "subscription %q is in use, with another topic, selector, no-local or sharing: end its consumers first", s.fullName())
 	}
+	if s.is.Shared != is.Shared { // Jakarta Messaging 3.1, 8.3.4: no reason to begin anew, which would cost it its messages
+		return refusal(condNotAllowed, "subscription %q is there, and a shared and an unshared one can't have one name: take another, or unsubscribe first", s.fullName())
+	}
 	p.replace = s
 	return nil
 }

@@ -118,3 +118,17 @@ func TestAnnotationsOfASubscription(t *testing.T) {
 		}
 	}
 }
+
+// A durable subscription isn't replaced by one of its name that differs in being shared (Jakarta Messaging 3.1, 8.3.4): it keeps its messages.
+func TestSharedAndUnsharedOfOneName(t *testing.T) {
+	for _, shared := range []bool{false, true} {
+		b := newBundle(t)
+		p := b.connect(1, "p")
+		p.subscribed(1, "t", "n", func(s *command.Subscription) { s.Shared = shared })
+		p.send("t", "a")
+		p.do(1, &command.LinkEnd{Conn: p.id, Link: 1})
+		other := command.Subscription{Name: "n", Durable: true, Shared: !shared}
+		p.wantRefused(&command.LinkOpen{Conn: p.id, Link: 2, Name: "2", Address: "t", Routing: command.Multicast, Subscription: other}, command.EffectLinkOpened, condNotAllowed)
+		b.wantDepth("t", 1, 0)
+	}
+}

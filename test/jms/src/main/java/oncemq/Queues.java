@@ -26,10 +26,6 @@ public final class Queues extends Stories {
         end();
     }
 
-    private static Queue queue() throws JMSException {
-        return publisher.createQueue(newName());
-    }
-
     private static void temporary() throws Exception {
         Queue left;
         try (Connection c = connect(null)) {

@@ -79,6 +79,10 @@ abstract class Stories {
         return c.createSession(true, Session.SESSION_TRANSACTED);
     }
 
+    static Queue queue() throws JMSException {
+        return publisher.createQueue(newName());
+    }
+
     static Topic topic() throws JMSException {
         return publisher.createTopic(newName());
     }
