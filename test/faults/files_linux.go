@@ -44,7 +44,6 @@ var Kinds = []Kind{
 	{Name: "level", Pattern: "LEVEL", Bit: first(6), Harmless: true},
 	{Name: "skipped entries", Pattern: "SKIP", Bit: first(6), Text: "index 1 term 1\n"},
 	{Name: "recoveries", Pattern: "RECOVERIES", Bit: first(11), Text: "recoveries 1 until 1\n", Harmless: true},
-	{Name: "reserve", Pattern: "RESERVE", Bit: first(0), Harmless: true},
 	{Name: "why it was damaged", Pattern: "DAMAGED", Bit: first(0), Harmless: true},
 	{Name: "damaged stamp", Pattern: "STAMP.damaged", Bit: first(30), Harmless: true},
 	{Name: "log: first header", Pattern: "log/*.seg", Bit: first(24), Scrubbed: true},
