@@ -68,8 +68,8 @@ func age(tb testing.TB, dir string) {
 	}
 }
 
-// Damage flips the bit in a directory. It reports false where that has no such place.
-func (k *Kind) Damage(tb testing.TB, dir string) bool {
+// Damage flips the bit in a directory. It gives the path of the file, "" where the directory has no such place.
+func (k *Kind) Damage(tb testing.TB, dir string) string {
 	tb.Helper()
 	if k.Text != "" {
 		sealed := fmt.Sprintf("%scrc32c %08x\n", k.Text, crc32.Checksum([]byte(k.Text), crc32.MakeTable(crc32.Castagnoli)))
@@ -79,7 +79,7 @@ func (k *Kind) Damage(tb testing.TB, dir string) bool {
 	}
 	files := matching(dir, k.Pattern)
 	if len(files) == 0 {
-		return false
+		return ""
 	}
 	path, at, err := k.Bit(files)
 	if err == nil && at >= 0 {
@@ -88,7 +88,10 @@ func (k *Kind) Damage(tb testing.TB, dir string) bool {
 	if err != nil {
 		tb.Fatalf("%s: %v", k.Name, err)
 	}
-	return at >= 0
+	if at < 0 {
+		return ""
+	}
+	return path
 }
 
 // first is the byte at an offset of the first file.

@@ -1,7 +1,9 @@
 package faults
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -46,8 +48,8 @@ func (w *World) play(n *cluster.Node, k *Kind, when moment) (what string, took t
 	case running:
 	}
 	age(w.tb, n.Dir)
-	there := k.Damage(w.tb, n.Dir)
-	w.Note("node %d, %v: %s: a bit is another: %v", n.ID, when, k.Name, there)
+	file := k.Damage(w.tb, n.Dir)
+	w.Note("node %d, %v: %s: a bit is another: %v", n.ID, when, k.Name, file)
 	w.saidBefore[n.ID] = w.says(n, recovers)
 	begun := time.Now()
 	if when != running {
@@ -70,9 +72,11 @@ func (w *World) play(n *cluster.Node, k *Kind, when moment) (what string, took t
 	n.WaitReady()
 	w.saidBefore[n.ID] = w.says(n, recovers)
 	took = time.Since(begun)
-	switch {
-	case !there:
+	switch _, err := os.Stat(file); {
+	case file == "":
 		what = "has none"
+	case when == running && what == goesOn && errors.Is(err, os.ErrNotExist):
+		what = "replaced it" // a compaction, which had read that place before
 	case k.Harmless && what != goesOn, !k.Harmless && !k.Perhaps && what != hasRecovered:
 		w.tb.Errorf("node %d, %v: %s: the node %s", n.ID, when, k.Name, what)
 	}
