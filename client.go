@@ -54,7 +54,8 @@ func (c Credentials) String() string {
 func (c Credentials) GoString() string { return c.String() }
 
 // Failover says how a client moves between its addresses. A dial that fails tries the next address at once; after a whole
-// round the client waits, doubling from MinBackoff to MaxBackoff, jittered.
+// round the client waits before each dial, doubling with each round from MinBackoff to MaxBackoff, jittered. While a Commit waits for its
+// outcome a dial that failed is followed by the next within 250 ms, or MinBackoff if that is more (S6).
 type Failover struct {
 	// Shuffle begins at a random address instead of the first and goes on in random order.
 	Shuffle bool

@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/engine"
@@ -119,7 +120,21 @@ func (c *Core) delay() time.Duration {
 	if rounds < 30 {
 		d = min(d, c.cfg.MinBackoff<<(rounds-1))
 	}
+	if !errors.Is(c.lastErr, ErrSilent) && c.inDoubt() {
+		d = min(d, max(doubtBackoff, c.cfg.MinBackoff))
+	}
 	return d/2 + time.Duration(c.rng.Int64N(int64(d/2)+1))
+}
+
+// doubtBackoff bounds the wait between dials while a commit is in doubt: a cluster that is back before the caller's deadline has to be found
+// before it (S6). That deadline bounds the dials too. Nodes that were silent may be overloaded, and are spared.
+const doubtBackoff = 250 * time.Millisecond
+
+// inDoubt says that a caller waits for the outcome of a commit that may have been on a wire.
+func (c *Core) inDoubt() bool {
+	return slices.ContainsFunc(c.sessions, func(s *Session) bool {
+		return slices.ContainsFunc(s.txs, func(tx *Tx) bool { return tx.told && tx.waiting > 0 })
+	})
 }
 
 func (c *Core) retry(delay time.Duration, now time.Time) {

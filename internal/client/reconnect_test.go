@@ -492,3 +492,31 @@ func TestReconnectClosedBehindBegin(t *testing.T) {
 		t.Errorf("sender of a new session: %v, %v, session %v", late.Attaching.Done(), late.Err(), other.Err())
 	}
 }
+
+// S6: a commit is unknown only where no node could be reached in time. So a client doesn't sleep through seconds in which the cluster is
+// back while its caller waits for one; it backs off as ever once that has given up.
+func TestCommitInDoubtKeepsDialling(t *testing.T) {
+	x := newTransfer(t, false)
+	x.work()
+	x.tx.Commit()
+	x.conn.input(x.core.TakeOutput(x.serial, nil, x.now), x.now) // applied, never answered
+	x.refuse = 1000
+	x.cut()
+	longest := func() (d time.Duration) {
+		for range 40 {
+			for x.move() {
+			}
+			at := x.core.Deadline()
+			d, x.now = max(d, at.Sub(x.now)), at
+			x.core.Tick(at)
+		}
+		return d
+	}
+	if d := longest(); d > 250*time.Millisecond {
+		t.Errorf("with a commit in doubt the client waits %v", d)
+	}
+	x.tx.Abandon()
+	if d := longest(); d < 2500*time.Millisecond {
+		t.Errorf("with nobody waiting the client waits %v at most", d)
+	}
+}
