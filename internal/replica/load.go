@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"iter"
-
 	"github.com/oncemq/oncemq/internal/state"
 )
 
@@ -45,9 +43,7 @@ func loadRanges(s State, ranges ...[2][]byte) (*state.Machine, error) {
 			}
 		}
 	}
-	next, stop := iter.Pull2(iter.Seq2[[]byte, []byte](keys))
-	defer stop()
-	m, loadErr := state.Load(group, next)
+	m, loadErr := state.Load(group, keys)
 	if err != nil {
 		return nil, err
 	}

@@ -224,17 +224,13 @@ func BenchmarkLoad(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		first := rest.next(1)
-		i := 0
-		loaded, err := Load(1, func() (k, v []byte, ok bool) {
-			if k, v, ok = first(); ok {
-				return k, v, ok
+		loaded, err := Load(1, func(yield func(k, v []byte) bool) {
+			rest.next(1)(yield)
+			for i := range d.keys {
+				if !yield(d.keys[i], d.values[i]) {
+					return
+				}
 			}
-			if i == len(d.keys) {
-				return nil, nil, false
-			}
-			i++
-			return d.keys[i-1], d.values[i-1], true
 		})
 		if err != nil || loaded.messages.live() != n {
 			b.Fatal(err, loaded.messages.live())

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"reflect"
 	"slices"
 	"sort"
@@ -62,7 +63,7 @@ func (d *disk) get(key, dst []byte) ([]byte, bool, error) {
 }
 
 // next walks over the keys that Load needs.
-func (d *disk) next(group uint16) func() ([]byte, []byte, bool) {
+func (d *disk) next(group uint16) iter.Seq2[[]byte, []byte] {
 	from, to := BodyRange(group)
 	keys := make([]string, 0, len(d.kv))
 	for k := range d.kv {
@@ -71,13 +72,12 @@ func (d *disk) next(group uint16) func() ([]byte, []byte, bool) {
 		}
 	}
 	sort.Strings(keys)
-	return func() ([]byte, []byte, bool) {
-		if len(keys) == 0 {
-			return nil, nil, false
+	return func(yield func(key, value []byte) bool) {
+		for _, k := range keys {
+			if !yield([]byte(k), []byte(d.kv[k])) {
+				return
+			}
 		}
-		k := keys[0]
-		keys = keys[1:]
-		return []byte(k), []byte(d.kv[k]), true
 	}
 }
 

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/command"
@@ -15,17 +16,18 @@ type loader struct {
 	senders map[command.Incarnation][]*sender // of temporary queues whose key is still to come
 }
 
-// Load rebuilds a machine from its keys, which next yields in ascending order (all
+// Load rebuilds a machine from its keys, which keys yields in ascending order (all
 // keys with the group's prefix; bodies may be left out: they are never read here,
-// see BodyRange). Key and value are borrowed until the following call. Errors wrap
+// see BodyRange). Key and value are borrowed until the next are yielded. Errors wrap
 // ErrState.
-func Load(group uint16, next func() (key, value []byte, ok bool)) (*Machine, error) {
+func Load(group uint16, keys iter.Seq2[[]byte, []byte]) (*Machine, error) {
 	ld := &loader{Machine: New(group), senders: make(map[command.Incarnation][]*sender)}
-	for key, value, ok := next(); ok; key, value, ok = next() {
+	var k, v fields
+	for key, value := range keys {
 		if len(key) < 3 || uint16(key[0])<<8|uint16(key[1]) != group {
 			return nil, fmt.Errorf("%w: key %x isn't of group %d", ErrState, key, group)
 		}
-		k, v := fields{b: key[3:]}, fields{b: value}
+		k, v = fields{b: key[3:]}, fields{b: value}
 		if err := ld.record(key[2], &k, &v); err != nil {
 			return nil, fmt.Errorf("key %x: %w", key, err)
 		}

@@ -183,8 +183,7 @@ func TestDamageStopsTheNode(t *testing.T) {
 		}
 	}
 	for _, kv := range [][2]string{{"\x00\x01\x01", ""}, {"\x00\x02\x01", "x"}, {"\x00\x01\x70", ""}, {"\x00\x01\x22\x00\x00\x00\x00\x00\x00\x00\x01", "\x01\x01\x01"}} {
-		done := false
-		_, err := Load(1, func() ([]byte, []byte, bool) { ok := !done; done = true; return []byte(kv[0]), []byte(kv[1]), ok })
+		_, err := Load(1, func(yield func(k, v []byte) bool) { yield([]byte(kv[0]), []byte(kv[1])) })
 		if err == nil {
 			t.Errorf("%q was loaded", kv)
 		}

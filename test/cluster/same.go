@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/replica"
 	"github.com/oncemq/oncemq/internal/store"
 )
 
@@ -86,25 +86,7 @@ func openOffline(tb testing.TB, n *Node) *offline {
 // digest is that of the state after an entry: what the disk has, and the log from there on.
 func (d *offline) digest(at uint64) uint64 {
 	d.tb.Helper()
-	var keys, values [][]byte
-	bodies, behind := state.BodyRange(0)
-	for _, r := range [][2][]byte{{{0, 0}, bodies}, {behind, {0, 1}}} {
-		err := d.state.IterateRange(r[0], r[1], func(k, v []byte) bool {
-			keys, values = append(keys, append([]byte(nil), k...)), append(values, append([]byte(nil), v...))
-			return true
-		})
-		if err != nil {
-			d.tb.Fatal(err)
-		}
-	}
-	next := 0
-	m, err := state.Load(0, func() ([]byte, []byte, bool) {
-		if next == len(keys) {
-			return nil, nil, false
-		}
-		next++
-		return keys[next-1], values[next-1], true
-	})
+	m, err := replica.LoadMachine(d.state)
 	if err != nil {
 		d.tb.Fatal(err)
 	}
