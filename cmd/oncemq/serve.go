@@ -107,11 +107,11 @@ func beginAnew() error {
 
 // tuneMemory trades memory for less collecting: the live heap of a node is small and
 // pointer-free, so at Go's default the collector would run for every few megabytes
-// of traffic. What --memory allows bounds it. GOGC and GOMEMLIMIT in the environment have
+// of traffic; a deep backlog gets less. What --memory allows bounds it. GOGC and GOMEMLIMIT in the environment have
 // the last word.
 func tuneMemory(m node.Memory) {
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(300)
+		node.PaceCollector()
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(m.Heap)

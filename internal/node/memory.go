@@ -1,6 +1,10 @@
 package node
 
 import (
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -44,3 +48,16 @@ func PlanMemory(s config.Sizes) Memory {
 
 // defaultMemoryPercent is the default of --memory.
 const defaultMemoryPercent = 50
+
+// PaceCollector has Go's collector, for the rest of the process's life, run by what is live: seldom while that is little, and with a deep
+// backlog before the garbage is a multiple of it. Such a heap is pointer-free [5.1], and cheap to collect.
+func PaceCollector() {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live)
+	debug.SetGCPercent(garbagePercent(live[0].Value.Uint64()))
+	// What nobody refers to is found by the next collection. It has a pointer, so that it shares its block with nothing that lives.
+	runtime.AddCleanup(new(*byte), func(struct{}) { PaceCollector() }, struct{}{})
+}
+
+// garbagePercent is how much garbage may gather, in percent of so many live bytes: three times as much up to 384 MiB, and half as much at least.
+func garbagePercent(live uint64) int { return int(min(max(100*(384<<20)/max(live, 1), 50), 300)) }
