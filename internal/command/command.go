@@ -48,6 +48,8 @@ const (
 	KindPolicyPut
 	KindPolicyDelete
 	KindDuplicatesClear
+	KindPrepare
+	KindBranch
 	kindEnd // one past the last
 )
 
@@ -177,6 +179,8 @@ var newCommands = [kindEnd]func() Command{
 	KindPolicyDelete: func() Command { return new(PolicyDelete) },
 
 	KindDuplicatesClear: func() Command { return new(DuplicatesClear) },
+	KindPrepare:         func() Command { return new(Prepare) },
+	KindBranch:          func() Command { return new(Branch) },
 }
 
 func newCommand(kind Kind) Command {

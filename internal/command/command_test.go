@@ -76,6 +76,8 @@ func samples() []Command {
 		&PolicyPut{Request: 8, Pattern: "orders.#", Values: []PolicyValue{{Setting: MaxMessages, Number: 1 << 40}, {Setting: DeadLetterAddress, Text: "dead"}, {Setting: OnDuplicate, Number: 1}}},
 		&PolicyDelete{Request: 8, Pattern: "orders.#"},
 		&DuplicatesClear{Request: 8, Address: "orders"},
+		&Prepare{Commit: Commit{Conn: 5, Request: 9, Operations: 1, Counted: 1, Sends: []TxSend{{Target: 3, Message: []byte("m")}}}, XID: "x\x00\xff"},
+		&Branch{Conn: 5, Request: 10, Action: BranchRollback, Principal: "alice", XID: "x"},
 	}
 }
 
@@ -272,7 +274,9 @@ func TestIDs(t *testing.T) {
 func TestBodyConn(t *testing.T) {
 	for _, c := range samples() {
 		want := ConnID(0)
-		if f := reflect.ValueOf(c).Elem(); f.NumField() > 0 && f.Type().Field(0).Name == "Conn" {
+		if p, ok := c.(*Prepare); ok {
+			want = p.Conn
+		} else if f := reflect.ValueOf(c).Elem(); f.NumField() > 0 && f.Type().Field(0).Name == "Conn" {
 			want = ConnID(f.Field(0).Uint())
 		} else if f.NumField() > 0 {
 			for i := range f.NumField() {

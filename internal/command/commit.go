@@ -135,6 +135,9 @@ const (
 	ReasonReused       = "number already used"
 	ReasonLimit        = "resource limit"
 	ReasonDuplicate    = "duplicate id"
+	ReasonXIDInUse     = "xid in use"
+	// ReasonHeuristic goes with either outcome: an operator has decided a prepared transaction (C7).
+	ReasonHeuristic = "heuristic"
 )
 
 func appendTx(dst []byte, t TxID) []byte {

@@ -33,8 +33,10 @@ const (
 	EffectSettled
 	// EffectDecided answers Commit and Rollback: Tx, Outcome, Reason.
 	EffectDecided
-	// EffectOutcome answers Outcome: Tx, Outcome, Reason, Civil (decided at).
+	// EffectOutcome answers Outcome: Tx, Outcome, Reason, Civil (decided at); Detail is the xid, a string, where it was prepared.
 	EffectOutcome
+	// EffectBranch answers Branch, like EffectOutcome; of a list Detail is []string, or nil. Owed: the entry had too much to do, and nothing was done: ask again.
+	EffectBranch
 	// EffectTokenOpened answers TokenOpen: the token is Tx.Session().
 	EffectTokenOpened
 	// EffectQueue answers queue commands: Number, Existed; Refusal where refused. For

@@ -19,9 +19,18 @@ const (
 
 // Reserved addresses (wire.md).
 const (
-	addressOutcome = "$oncemq.outcome"
-	addressTx      = "$oncemq.tx"
+	addressOutcome  = "$oncemq.outcome"
+	addressTx       = "$oncemq.tx"
+	addressPrepared = "$oncemq.prepared"
 )
+
+// takesQuestions says that what is sent to an address is a request, which the node answers itself.
+func takesQuestions(address string) bool {
+	return address == addressOutcome || address == addressPrepared
+}
+
+// isReserved says that an address is one of those: nothing is stored there.
+func isReserved(address string) bool { return address == addressTx || takesQuestions(address) }
 
 // linkKey is what makes a link the same one: its name and our role. The container is the connection's.
 type linkKey struct {

@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/mutant"
 )
 
-// onDischarge ends a transaction: commit, or rollback where fail is set.
-func (c *Conn) onDischarge(k *coordinator, d *engine.Delivery, x *amqp.Discharge, notes amqp.Map) {
+// onDischarge ends a transaction: commit, or rollback where fail is set, or prepare where there is an xid.
+func (c *Conn) onDischarge(k *coordinator, d *engine.Delivery, x *amqp.Discharge, xid string, notes amqp.Map) {
 	var id command.TxID
 	if len(x.TxnID) != len(id) {
 		c.reject(k, d, refuse(amqp.ErrCondTransactionUnknownID, "no txn-id of ours"))
@@ -39,7 +39,7 @@ func (c *Conn) onDischarge(k *coordinator, d *engine.Delivery, x *amqp.Discharge
 	if operations >= 0 {
 		t.operations = operations
 	}
-	t.coordinator = k
+	t.coordinator, t.xid = k, xid
 	if t.phase == txAsking {
 		t.discharge, t.failing = d, x.Fail
 		return
@@ -58,7 +58,7 @@ func (c *Conn) discharge(t *tx, d *engine.Delivery, fail bool) {
 		}
 		return
 	}
-	if !t.tagged && !t.named && t.count() == 0 && t.reason == "" {
+	if !t.tagged && !t.named && t.xid == "" && t.count() == 0 && t.reason == "" {
 		c.closeOut(t, !fail)
 		delete(c.txs, t.id) // nothing to decide, and nobody to ask about it
 		d.Dispose(accepted, true)
@@ -78,7 +78,11 @@ func (c *Conn) discharge(t *tx, d *engine.Delivery, fail bool) {
 		Known: t.known, Sends: t.sends, Settles: t.settles,
 	}
 	commit.Request = c.expect(answer{kind: answerCommit, tx: t, delivery: d})
-	c.gather(commit)
+	if t.xid != "" {
+		c.gather(&command.Prepare{Commit: *commit, XID: t.xid})
+	} else {
+		c.gather(commit)
+	}
 	*commit = command.Commit{}
 	if mutant.On(mutant.EarlyAnswer) {
 		d.Dispose(accepted, true)
@@ -108,7 +112,7 @@ func (c *Conn) onDecided(e *command.Effect) {
 	if t.tagged {
 		t.home.last = max(t.home.last, t.id.Number())
 	}
-	committed := e.Refusal == nil && e.Outcome == command.TxCommitted
+	committed := e.Refusal == nil && (e.Outcome == command.TxCommitted || e.Outcome == command.TxPrepared) // its deliveries have left their links
 	if e.Refusal != nil && len(t.settles) > 0 {
 		// The name was no good, so nothing was decided under it: what was settled goes back as from any rollback.
 		c.gather(&command.Rollback{Conn: c.id, Reason: command.ReasonRefused, Settles: t.settles})
@@ -151,7 +155,7 @@ func (c *Conn) answerDischarge(t *tx, d *engine.Delivery, e *command.Effect) {
 	case e.Refusal != nil:
 		err := amqpError(e.Refusal)
 		c.reject(t.coordinator, d, &err)
-	case t.failing && e.Outcome == command.TxRolledBack, !t.failing && e.Outcome == command.TxCommitted:
+	case t.failing && e.Outcome == command.TxRolledBack, !t.failing && e.Outcome == command.TxCommitted, t.xid != "" && e.Outcome == command.TxPrepared:
 		d.Dispose(accepted, true)
 	case !t.failing && e.Outcome == command.TxRolledBack:
 		reason := e.Reason

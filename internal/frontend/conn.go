@@ -245,6 +245,8 @@ func (c *Conn) effect(e *command.Effect) {
 		c.onDecided(e)
 	case command.EffectOutcome:
 		c.onOutcome(e)
+	case command.EffectBranch:
+		c.onBranch(e)
 	case command.EffectTokenOpened:
 		c.onTokenOpened(e)
 	default: // answers to the node's own commands never come here

@@ -81,11 +81,11 @@ func (c *Conn) onControl(k *coordinator, d *engine.Delivery) {
 	case *amqp.Declare:
 		c.onDeclare(k, d, x, notes)
 	case *amqp.Discharge:
-		c.onDischarge(k, d, x, notes)
+		c.onDischarge(k, d, x, "", notes)
 	case *amqp.Prepare:
-		c.reject(k, d, notImplemented("prepare"))
+		c.onPrepare(k, d, x, notes)
 	default:
-		c.reject(k, d, refuse(amqp.ErrCondInvalidField, "a coordinator takes declare and discharge"))
+		c.reject(k, d, refuse(amqp.ErrCondInvalidField, "a coordinator takes declare, discharge and prepare"))
 	}
 }
 

@@ -8,16 +8,17 @@ import (
 	"github.com/oncemq/oncemq/internal/engine"
 )
 
-// question is a request on $oncemq.outcome. It is accepted once its reply is stored.
+// question is a request on $oncemq.outcome or $oncemq.prepared. It is accepted once its reply is stored.
 type question struct {
 	producer    *producer
 	delivery    *engine.Delivery // nil where it was sent settled
 	replyTo     string
 	correlation any
+	branch      command.Branch // what is asked of $oncemq.prepared
 }
 
-// onQuestion takes a request for an outcome or for a token (C3, C4). The reply is checked as the asker's own send.
-func (c *Conn) onQuestion(p *producer, d *engine.Delivery, s *amqp.Sections, props *amqp.Properties) {
+// onQuestion takes a request for an outcome or for a token (C3, C4), or about prepared transactions (C15). The reply is checked as the asker's own send.
+func (c *Conn) onQuestion(p *producer, d *engine.Delivery, address string, s *amqp.Sections, props *amqp.Properties) {
 	replyTo, _ := plain(props.ReplyTo)
 	err := checkAddress(replyTo)
 	if replyTo == "" {
@@ -38,6 +39,10 @@ func (c *Conn) onQuestion(p *producer, d *engine.Delivery, s *amqp.Sections, pro
 	d.Payload = nil
 	if fault != nil {
 		c.replyError(q, amqp.ErrCondDecodeError, fault.Error())
+		return
+	}
+	if address == addressPrepared {
+		c.askBranch(q, asked)
 		return
 	}
 	if v, _ := asked.Lookup("token"); v == true {
@@ -79,15 +84,25 @@ func (c *Conn) onOutcome(e *command.Effect) {
 	case !ok:
 	case a.kind == answerDeclare:
 		c.onNumber(&a, e)
-	case e.Refusal != nil:
-		c.replyError(a.question, amqp.Symbol(e.Refusal.Condition), e.Refusal.Description)
 	default:
-		m := amqp.Map{{Key: "outcome", Value: e.Outcome.String()}, {Key: "reason", Value: e.Reason}}
-		if e.Civil != 0 {
-			m = append(m, amqp.Pair{Key: "decided-at", Value: amqp.Timestamp(e.Civil)})
-		}
-		c.reply(a.question, m, "")
+		c.replyOutcome(a.question, e)
 	}
+}
+
+// replyOutcome says where a transaction stands.
+func (c *Conn) replyOutcome(q *question, e *command.Effect) {
+	if e.Refusal != nil {
+		c.replyError(q, amqp.Symbol(e.Refusal.Condition), e.Refusal.Description)
+		return
+	}
+	m := amqp.Map{{Key: "outcome", Value: e.Outcome.String()}, {Key: "reason", Value: e.Reason}}
+	if e.Civil != 0 {
+		m = append(m, amqp.Pair{Key: "decided-at", Value: amqp.Timestamp(e.Civil)})
+	}
+	if xid, ok := e.Detail.(string); ok {
+		m = append(m, amqp.Pair{Key: "xid", Value: []byte(xid)}, amqp.Pair{Key: "tx", Value: e.Tx[:]})
+	}
+	c.reply(q, m, nil)
 }
 
 func (c *Conn) onTokenOpened(e *command.Effect) {
@@ -102,16 +117,16 @@ func (c *Conn) onTokenOpened(e *command.Effect) {
 }
 
 func (c *Conn) replyError(q *question, condition amqp.Symbol, description string) {
-	c.reply(q, amqp.Map{{Key: "error", Value: string(condition)}, {Key: "description", Value: description}}, "")
+	c.reply(q, amqp.Map{{Key: "error", Value: string(condition)}, {Key: "description", Value: description}}, nil)
 }
 
-// reply sends the answer to the asker's queue, as the asker's own send; a body only for a token.
-func (c *Conn) reply(q *question, properties amqp.Map, body string) {
+// reply sends the answer to the asker's queue, as the asker's own send; a body only for a token and a list.
+func (c *Conn) reply(q *question, properties amqp.Map, body any) {
 	m := amqp.AppendProperties(nil, &amqp.Properties{To: q.replyTo, CorrelationID: q.correlation})
 	if len(properties) > 0 {
 		m = amqp.AppendApplicationProperties(m, properties)
 	}
-	if body != "" {
+	if body != nil {
 		m = amqp.AppendAMQPValue(m, body)
 	}
 	to := c.relayTo(q.replyTo, command.AnyRouting)

@@ -192,7 +192,7 @@ func (c *Conn) checkSource(a *amqp.Source) (name, queue string, routing command.
 	if refused = checkCapabilities(a.Capabilities, a.Address.V); refused != nil {
 		return "", "", 0, refused
 	}
-	if a.Address.V == addressOutcome || a.Address.V == addressTx {
+	if isReserved(a.Address.V) {
 		return "", "", 0, refuse(amqp.ErrCondNotAllowed, "nothing is stored at a reserved address, so nothing can be received")
 	}
 	if name, routing, refused = place(a.Address.V, a.Capabilities); refused == nil {

@@ -31,7 +31,7 @@ func (c *Conn) onTransfer(p *producer, d *engine.Delivery) {
 		return
 	}
 	to, props := destination{name: p.address}, amqp.Properties{}
-	if err == nil && (to.name == "" || to.name == addressOutcome) {
+	if err == nil && (to.name == "" || takesQuestions(to.name)) {
 		if props, err = properties(&sections); err == nil && to.name == "" {
 			to, err = c.relay(props.To, &sections)
 		}
@@ -40,8 +40,8 @@ func (c *Conn) onTransfer(p *producer, d *engine.Delivery) {
 		err = refuse(amqp.ErrCondNotAllowed, "a transaction is named by a send within it")
 	}
 	switch {
-	case err == nil && to.name == addressOutcome && !p.numbered:
-		c.onQuestion(p, d, &sections, &props)
+	case err == nil && takesQuestions(to.name) && !p.numbered:
+		c.onQuestion(p, d, to.name, &sections, &props)
 	case p.numbered:
 		c.sendNumbered(p, d, to, err)
 	case err == nil && c.log.Room() == command.RoomFull && !p.resent:
@@ -66,7 +66,7 @@ func (c *Conn) sendNumbered(p *producer, d *engine.Delivery, to destination, err
 		c.detach(p.link, *refuse(amqp.ErrCondInvalidField, "a tag of a numbered link is a number of 8 bytes, from 1"))
 		return
 	}
-	if to.name == addressOutcome && err == nil {
+	if takesQuestions(to.name) && err == nil {
 		err = refuse(amqp.ErrCondNotAllowed, "an outcome is asked for on a link without "+string(amqp.CapOncemqNumbered))
 	}
 	if err == nil {
@@ -146,7 +146,7 @@ func (c *Conn) relay(to string, s *amqp.Sections) (destination, *amqp.Error) {
 	switch name {
 	case "":
 		return destination{}, refuse(amqp.ErrCondInvalidField, "a message on the anonymous relay names its address in properties.to")
-	case addressOutcome, addressTx:
+	case addressOutcome, addressPrepared, addressTx:
 		return destination{name: name}, c.allowed(RightSend, name)
 	}
 	name, routing, refused := sendTo(name, routing)

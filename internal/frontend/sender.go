@@ -93,7 +93,7 @@ func (c *Conn) checkTarget(a *amqp.Attach) (name string, routing command.Routing
 	switch {
 	case t.Address.V == "": // the anonymous relay: each message is checked
 		return "", 0, nil
-	case name == addressOutcome || name == addressTx:
+	case isReserved(name):
 	default:
 		if refused = checkAddress(name); refused != nil {
 			return "", 0, refused
@@ -102,7 +102,7 @@ func (c *Conn) checkTarget(a *amqp.Attach) (name string, routing command.Routing
 	return name, routing, c.allowed(RightSend, name)
 }
 
-func (p *producer) reserved() bool { return p.address == addressOutcome || p.address == addressTx }
+func (p *producer) reserved() bool { return isReserved(p.address) }
 
 // onSenderOpened answers the attach and gives credit.
 func (c *Conn) onSenderOpened(e *command.Effect) {

@@ -53,6 +53,7 @@ type tx struct {
 	accepted    *amqp.TransactionalState
 	discharge   *engine.Delivery // held back while asking
 	failing     bool             // the discharge said fail
+	xid         string           // the discharge is a prepare under this name
 }
 
 // newTx begins a transaction on a coordinator link.
@@ -164,7 +165,7 @@ func (c *Conn) sendInTx(p *producer, d *engine.Delivery, state *amqp.Transaction
 			to, err = c.relay(props.To, s)
 		}
 	}
-	if err == nil && to.name == addressOutcome {
+	if err == nil && takesQuestions(to.name) {
 		err = refuse(amqp.ErrCondNotAllowed, "an outcome is asked for outside of transactions")
 	}
 	if err == nil && to.name != addressTx && c.log.Room() == command.RoomFull {

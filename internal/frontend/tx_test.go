@@ -181,7 +181,7 @@ func TestDeclare(t *testing.T) {
 		{notes(nil, "hello"), amqp.ErrCondInvalidField},
 		{amqp.AppendData(nil, []byte("x")), amqp.ErrCondDecodeError},
 		{[]byte{1, 2, 3}, amqp.ErrCondDecodeError},
-		{notes(nil, &amqp.Prepare{TxnID: []byte("a"), XID: []byte("b")}), amqp.ErrCondNotImplemented},
+		{notes(nil, &amqp.Prepare{TxnID: []byte("a"), XID: []byte("b")}), amqp.ErrCondTransactionUnknownID},
 	} {
 		d := k.say(tc.body)
 		r.pump()

@@ -61,6 +61,8 @@ const (
 	DuplicateForgotten Mutant = "duplicate-id-not-stored"       // [6.1] a restart doesn't know the duplicate ids again
 	GroupIgnored       Mutant = "group-ignored"                 // C11: messages of a group go to whoever is next
 	ExclusiveIgnored   Mutant = "exclusive-ignored"             // C11: those who stand by get messages too
+	PreparedNotStored  Mutant = "prepared-not-stored"           // C15: a restart forgets prepared transactions
+	SecondDecision     Mutant = "second-decision-counts"        // C15, C7: a prepared transaction is said to be what was asked for last
 )
 
 // Members are those of All that changes of the membership show: a test of package replica finds them as well.
@@ -79,6 +81,6 @@ func All() []Mutant {
 		NameNotSynced, SyncAgain, TailNotWritten, DamageIsEnd, RecordUnchecked,
 		EarlyAnswer, EarlySent, UnknownRolledBack, ClientRepeats, ResendStored,
 		AnythingFits, BackUnseen, OneForAll, PriorityIgnored, DelayIgnored,
-		DuplicateStored, DuplicateForgotten, GroupIgnored, ExclusiveIgnored,
+		DuplicateStored, DuplicateForgotten, GroupIgnored, ExclusiveIgnored, PreparedNotStored, SecondDecision,
 	}
 }

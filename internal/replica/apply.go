@@ -287,7 +287,7 @@ func (a *applier) own(e *command.Effect) {
 			a.out.progress.ended = true
 			a.endEpoch("the cluster took this node for dead; connect again")
 		}
-	case command.EffectQueue, command.EffectUser, command.EffectPolicy, command.EffectMember, command.EffectCluster:
+	case command.EffectQueue, command.EffectUser, command.EffectPolicy, command.EffectBranch, command.EffectMember, command.EffectCluster:
 		a.requests.answer(*e)
 	case command.EffectTimeSet:
 		a.logger.Warn("civil time was set", "to", time.UnixMilli(e.Civil).UTC(), "by", e.Reason, "times so far", e.Number)

@@ -77,6 +77,8 @@ func (s *steps) request(cmd command.Command, done func(command.Effect, error)) (
 		c.Request = id
 	case *command.DuplicatesClear:
 		c.Request = id
+	case *command.Branch:
+		c.Request = id
 	case *command.TokenPut:
 		c.Request = id
 	case *command.MemberAdd:

@@ -220,7 +220,7 @@ func (m *Machine) putMessage(a *address, seq uint64, size uint32) uint32 {
 }
 
 // store appends a message to a, and to those that a is fed to; from sent it. It says whether the message stays anywhere: a topic keeps nothing that nobody wants.
-func (m *Machine) store(a *address, payload []byte, from *conn) (stays bool) {
+func (m *Machine) store(a *address, payload []byte, from *clientKey) (stays bool) {
 	fed := m.feeds(a)
 	if a.topic && a.living == 0 {
 		m.steps++
@@ -242,7 +242,7 @@ func (m *Machine) store(a *address, payload []byte, from *conn) (stays bool) {
 }
 
 // keep appends a message to a, and says whether it stays there. Its body is the one at body; where there is none it has its own, and says so there.
-func (m *Machine) keep(a *address, payload []byte, head *sections, from *conn, body *origin) (stays bool) {
+func (m *Machine) keep(a *address, payload []byte, head *sections, from *clientKey, body *origin) (stays bool) {
 	at := m.laneOf(a, head.priority())
 	i := m.putMessage(a, a.lanes[at], uint32(len(payload)))
 	if body.inc == 0 {

@@ -31,6 +31,8 @@ type plan struct {
 	address               *address
 	session               *session
 	clash                 *conn // whose container-id a newcomer wants
+	branch                *branch
+	branches              *ownBranches
 	standing              standing
 	outcome               outcomeRecord
 	reason                string      // why a transaction can't commit
@@ -76,6 +78,7 @@ func (m *Machine) Apply(index uint64, entry []byte, out Changes, effects []comma
 func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect) {
 	m.index, m.place, m.steps, m.ticked, m.looks = index, -1, 0, false, m.leastSteps
 	m.effects, m.applied, m.out = effects, m.applied[:0], out
+	m.branches.steps = 0
 }
 
 // endEntry does what ends an entry: jobs, hand-outs, and the keys and values.
@@ -197,4 +200,11 @@ func (m *Machine) tellAsker(c *conn, kind command.EffectKind) *command.Effect {
 	}
 	m.effects = append(m.effects, command.Effect{Kind: kind, Node: m.record.Node, Epoch: m.record.Epoch})
 	return &m.effects[len(m.effects)-1]
+}
+
+// answer is tellAsker for an effect that was put together while others were told.
+func (m *Machine) answer(c *conn, kind command.EffectKind, request uint64, e *command.Effect) {
+	to := m.tellAsker(c, kind)
+	e.Kind, e.Node, e.Epoch, e.Local, e.Request = kind, to.Node, to.Epoch, to.Local, request
+	*to = *e
 }

@@ -221,7 +221,7 @@ func (c *chaos) inc(name string) command.Incarnation {
 // command is a random command of a connection.
 func (c *chaos) command(p *peer) command.Command {
 	link := c.link(p)
-	kind := c.n(26)
+	kind := c.n(29)
 	if c.crowd && c.chance(60) {
 		kind = []int{2, 4, 7, 8, 9, 11, 12, 13, 16, 17}[c.n(10)]
 	}
@@ -326,8 +326,11 @@ func (c *chaos) command(p *peer) command.Command {
 }
 
 func (c *chaos) decision(p *peer) command.Command {
-	switch c.n(9) {
-	case 0, 1, 2:
+	xid := []string{"x", "x", "y", "y", "z", "z", "w", ""}[c.n(8)]
+	switch kind := c.n(14); kind {
+	case 9, 10, 11:
+		return &command.Branch{Conn: p.id * command.ConnID(min(c.n(4), 1)), Request: 1, Action: command.BranchAction(1 + c.n(4)), Principal: "alice", XID: xid}
+	case 0, 1, 2, 12, 13:
 		t := &command.Commit{Conn: p.id, Request: 1, Tx: c.tx(p), Named: c.chance(25), Operations: -1, Known: c.known(), Settles: c.txSettles(p)}
 		for range c.n(3) {
 			q := c.queue()
@@ -336,6 +339,12 @@ func (c *chaos) decision(p *peer) command.Command {
 		t.Counted = uint32(len(t.Sends) + len(t.Settles))
 		if c.chance(20) {
 			t.Operations = int64(c.n(4))
+		}
+		if kind > 2 {
+			if c.chance(50) {
+				t.Tx = command.TxID{}
+			}
+			return &command.Prepare{Commit: *t, XID: xid}
 		}
 		return t
 	case 3:
@@ -614,6 +623,12 @@ func (c *chaos) learn() {
 
 // finishUp ends everything: nothing may be left but queues and waiting messages.
 func (c *chaos) finishUp() {
+	c.up(1)
+	for i, x := range c.m.Branches() {
+		for _, action := range []command.BranchAction{command.BranchCommit + command.BranchAction(i%2), command.BranchForget} {
+			c.do(1, &command.Branch{Action: action, Principal: x.Principal, XID: x.XID})
+		}
+	}
 	for n := command.NodeID(1); n <= 3; n++ {
 		c.system(&command.NodeDown{Node: n, Epoch: c.epochs[n]})
 	}

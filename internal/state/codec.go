@@ -10,7 +10,7 @@ import (
 func putUint(dst []byte, v uint64) []byte { return binary.AppendUvarint(dst, v) }
 func putInt(dst []byte, v int64) []byte   { return binary.AppendVarint(dst, v) }
 
-func putString(dst []byte, v string) []byte {
+func putString[T string | []byte](dst []byte, v T) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(v))), v...)
 }
 

@@ -63,7 +63,7 @@ func (m *Machine) checkOperations(c *command.Commit, p *plan) string {
 			return command.ReasonRefused
 		}
 	}
-	p.ids = m.checkIDs(c, p.conn)
+	p.ids = m.checkIDs(c, &p.conn.client.key)
 	stores := false
 	for i := range p.ids {
 		if !p.ids[i].known {
@@ -95,14 +95,16 @@ func (m *Machine) allHeld(c *conn, settles []command.TxSettle) bool {
 	return n == len(settles)
 }
 
-// changeCommit decides: all or nothing.
-func (m *Machine) changeCommit(c *command.Commit, p *plan) {
+// changeCommit decides: all or nothing. With an xid it prepares what could commit.
+func (m *Machine) changeCommit(c *command.Commit, xid string, p *plan) {
 	outcome, reason := p.verdictOf(c.Named)
 	s := p.session
 	if p.standing == undecided {
 		outcome, reason = command.TxCommitted, p.reason
 		if reason != "" {
 			outcome = command.TxRolledBack
+		} else if xid != "" {
+			outcome = command.TxPrepared
 		}
 		m.count(outcome)
 		if s != nil {
@@ -113,6 +115,8 @@ func (m *Machine) changeCommit(c *command.Commit, p *plan) {
 		m.noteUse(s, c.Named, c.Tx.Number(), &c.Known)
 	}
 	switch {
+	case outcome == command.TxPrepared && p.standing == undecided:
+		m.prepare(c, xid, p)
 	case outcome != command.TxCommitted:
 		m.giveSettled(p.conn, c.Settles, reason, p.firstTime(c.Named))
 	case p.standing == undecided:
@@ -160,7 +164,7 @@ func (m *Machine) carryOut(c *command.Commit, p *plan) {
 			continue
 		}
 		s := &c.Sends[i]
-		if a := m.relayed(s.Target, s.Address, s.Routing); m.store(a, s.Message, p.conn) {
+		if a := m.relayed(s.Target, s.Address, s.Routing); m.store(a, s.Message, &p.conn.client.key) {
 			m.rememberID(a, p.ids[i])
 		}
 	}
@@ -209,7 +213,7 @@ func (m *Machine) noteUse(s *session, named bool, number uint64, known *command.
 func (m *Machine) count(outcome command.TxOutcome) {
 	if outcome == command.TxCommitted {
 		m.counters.Committed++
-	} else {
+	} else if outcome == command.TxRolledBack {
 		m.counters.RolledBack++
 	}
 }

@@ -38,6 +38,7 @@ type dirty struct {
 	sessions      []*session
 	progress      []*session
 	outcomes      []outcomeAt
+	branches      []*branch
 	streams       []*stream
 	refusals      []refusalAt
 	senders       []*sender

@@ -22,6 +22,10 @@ func (m *Machine) check(c command.Command, p *plan) verdict {
 		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.checkOutcome(c, p) })
 	case *command.Commit:
 		return m.onConn(c.Conn, p).then(func() verdict { return m.checkCommit(c, p) })
+	case *command.Prepare:
+		return m.onConn(c.Conn, p).then(func() verdict { return m.checkPrepare(c, p) })
+	case *command.Branch:
+		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.checkBranch(c, p) })
 	case *command.Rollback:
 		return m.onConn(c.Conn, p).then(func() verdict { return m.checkRollback(c, p) })
 	case *command.QueueCreate:
@@ -185,7 +189,11 @@ func (m *Machine) change(c command.Command, p *plan) {
 	case *command.Outcome:
 		m.changeOutcome(c, p)
 	case *command.Commit:
-		m.changeCommit(c, p)
+		m.changeCommit(c, "", p)
+	case *command.Prepare:
+		m.changeCommit(&c.Commit, c.XID, p)
+	case *command.Branch:
+		m.changeBranch(c, p)
 	case *command.Rollback:
 		m.changeRollback(c, p)
 	case *command.QueueCreate:
@@ -290,11 +298,11 @@ func (m *Machine) refuse(c command.Command, p *plan) {
 		e = m.refuseQueue(c.Request, p)
 	case *command.QueuePurge:
 		e = m.refuseQueue(c.Request, p)
-	case *command.Finalize:
-		e = m.tellAsker(nil, command.EffectCluster)
-		e.Request = c.Request
-	case *command.SetTime:
-		e = m.tellAsker(nil, command.EffectCluster)
+	case *command.Prepare:
+		m.refuse(&c.Commit, p)
+		return
+	case *command.Branch:
+		e = m.tellAsker(p.conn, command.EffectBranch)
 		e.Request = c.Request
 	default:
 		if e = m.refuseOwn(c); e == nil {
@@ -318,6 +326,10 @@ func (m *Machine) refuseOwn(c command.Command) *command.Effect {
 		kind, request = command.EffectPolicy, c.Request
 	case *command.DuplicatesClear:
 		kind, request = command.EffectQueue, c.Request
+	case *command.Finalize:
+		kind, request = command.EffectCluster, c.Request
+	case *command.SetTime:
+		kind, request = command.EffectCluster, c.Request
 	case *command.TokenPut:
 		request = c.Request
 	case *command.MemberAdd:

@@ -70,6 +70,7 @@ func (m *Machine) dump() string {
 	}
 	m.dumpWindows(p)
 	m.dumpDuplicates(p)
+	m.dumpBranches(p)
 	m.dumpSessions(p)
 	m.dumpQueues(p)
 	p("grace %d retain %d", m.grace.next(), m.retain.next())
@@ -370,7 +371,7 @@ func (m *Machine) verify() error {
 		if living := !l.ended && l.ending == 0; living != slices.Contains(l.sub.links, l) {
 			return fmt.Errorf("link %x: living is %v", id, living)
 		}
-		if l.conn == nil && l.ending == 0 && (l.session == nil || l.session.links[l.name] != l) {
+		if l.conn == nil && l.ending == 0 && l.id&keeperBit == 0 && (l.session == nil || l.session.links[l.name] != l) {
 			return fmt.Errorf("link %x: nobody can reach it", id)
 		}
 	}
@@ -397,7 +398,11 @@ func (m *Machine) verify() error {
 
 // verifyKept counts anew what Machine.kept and partBytes are kept up to date for.
 func (m *Machine) verifyKept() error {
-	var kept, parts uint64
+	var parts uint64
+	kept, err := m.verifyBranches()
+	if err != nil {
+		return err
+	}
 	for _, overlay := range slices.Concat(slices.Collect(maps.Values(m.overlays)), slices.Collect(maps.Values(m.remarks))) {
 		kept += overlayCost + uint64(len(overlay))
 	}

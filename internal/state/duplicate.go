@@ -50,7 +50,7 @@ func (m *Machine) checkID(a *address, name string, message []byte) (id checkedID
 }
 
 // checkIDs is checkID for what a transaction sends: of two of its messages with one id the second is the duplicate. The result is valid until the next call.
-func (m *Machine) checkIDs(c *command.Commit, from *conn) []checkedID {
+func (m *Machine) checkIDs(c *command.Commit, from *clientKey) []checkedID {
 	ids := m.duplicates.checked[:0]
 	var stored map[idSum]bool
 	for i := range c.Sends {

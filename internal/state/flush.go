@@ -30,6 +30,7 @@ func (m *Machine) flush() {
 	m.flushStreams()
 	m.flushWindows()
 	m.flushDuplicates()
+	m.flushBranches()
 	m.flushLinks()
 	m.flushGroups()
 	m.flushMessages()

@@ -35,6 +35,7 @@ const (
 	keyStoredID      = 0x1a // window(8) place(1)
 	keyDuplicates    = 0x1b // window(8)
 	keyDuplicateID   = 0x1c // window(8) number(8)
+	keyBranch        = 0x1d // branch(8)
 	keyQueue         = 0x20 // incarnation(8)
 	keyPlace         = 0x21 // incarnation(8)
 	keySubscription  = 0x22 // subscription(8)

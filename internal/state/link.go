@@ -9,7 +9,7 @@ import (
 
 // link is a consumer. It lives on a connection, waits detached for its session to
 // resume, or has ended and still holds deliveries: for a job to give back, or enlisted
-// in open transactions.
+// in open transactions. A keeper (prepare.go) is one that has ended from its beginning.
 type link struct {
 	object
 	allow   object // the second record: messages, bytes, handed
@@ -302,12 +302,7 @@ func (m *Machine) splitEnlisted(l *link, refs []command.DeliveryRef) {
 		if stub.slot == 0 {
 			m.addLink(stub)
 		}
-		m.unchain(l, di)
-		m.chain(stub, di)
-		stub.handed++
-		m.deliveries.at(di).order = stub.handed
-		m.markDelivery(di)
-		m.steps++
+		m.handOver(l, stub, di)
 	}
 	if stub == nil {
 		return
@@ -320,7 +315,17 @@ func (m *Machine) splitEnlisted(l *link, refs []command.DeliveryRef) {
 		s.links[l.name] = stub
 	}
 	m.markLink(stub)
-	m.markAllowance(stub)
+}
+
+// handOver moves a delivery to another link of its subscription, which keeps it for a transaction.
+func (m *Machine) handOver(from, to *link, di uint32) {
+	m.unchain(from, di)
+	m.chain(to, di)
+	to.handed++
+	m.deliveries.at(di).order = to.handed
+	m.markDelivery(di)
+	m.markAllowance(to)
+	m.steps++
 }
 
 // unlinkConn takes a link off its connection.

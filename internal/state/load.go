@@ -89,6 +89,8 @@ func (m *loader) record(kind byte, k, v *fields) error {
 		return m.sender(kind, k, v)
 	case keyDuplicates, keyDuplicateID:
 		return m.duplicates(kind, k, v)
+	case keyBranch:
+		m.branch(k, v)
 	case keyResults, keyResult:
 		return m.result(kind, k, v)
 	default:

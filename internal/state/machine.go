@@ -58,6 +58,7 @@ type Machine struct {
 	former []*session
 
 	duplicates duplicates
+	branches   branches
 
 	addresses   []*address // by slot; slot 0 is none, free ones are nil
 	freeAddress []uint32
@@ -91,7 +92,7 @@ type Machine struct {
 	apart       map[bodyChunk]uint32  // how many bodies of a chunk belong to messages elsewhere
 	excluded    map[uint32]exclusions // by delivery; undeliverable-here
 	groupsKnown int                   // groups with a key, of all subscriptions
-	// kept is what overlays, results, outcomes and refusals cost, partBytes what the large commands under way have in memory.
+	// kept is what overlays, results, outcomes, branches and refusals cost, partBytes what the large commands under way have in memory.
 	kept, partBytes uint64
 	room            room            // as of the last entry's end
 	ending          []*link         // return jobs, by id [4.2]
@@ -158,6 +159,7 @@ func New(group uint16) *Machine {
 		deliveryAt:       make(map[deliveryKey]uint32),
 
 		duplicates: newDuplicates(),
+		branches:   branches{of: make(map[string]*ownBranches), byTx: make(map[command.TxID]*branch)},
 
 		chunkAt: make(map[chunkKey]uint32),
 		newest:  make(map[valueKey]uint32), valueSums: make(map[uint32]valueSum),
@@ -176,7 +178,7 @@ func New(group uint16) *Machine {
 func (m *Machine) Next() Due {
 	return Due{
 		Running: m.grace.next(),
-		Civil:   min(m.civil.due(min(m.retain.next(), m.lost.next(), m.duplicates.due.next())), m.nextExpiry()),
+		Civil:   min(m.civil.due(min(m.retain.next(), m.lost.next(), m.branches.told.next(), m.duplicates.due.next())), m.nextExpiry()),
 		Job:     len(m.former) > 0 || len(m.ending) > 0 || len(m.working) > 0 || len(m.touched) > 0 || m.crowded(),
 	}
 }

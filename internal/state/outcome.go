@@ -21,8 +21,11 @@ type outcomeRecord struct {
 var reasonCodes = []string{
 	command.ReasonClient, command.ReasonIncomplete, command.ReasonTimeout, command.ReasonTooLarge, command.ReasonDeliveryLost,
 	command.ReasonRefused, command.ReasonResolved, command.ReasonSessionEnded, command.ReasonReused, command.ReasonLimit,
-	command.ReasonDuplicate,
+	command.ReasonDuplicate, command.ReasonXIDInUse, command.ReasonHeuristic,
 }
+
+// reasonCode is a reason's place in reasonCodes + 1, 0 where it has none.
+func reasonCode(reason string) uint8 { return uint8(slices.Index(reasonCodes, reason) + 1) }
 
 const reasonOther = 255
 
@@ -92,7 +95,7 @@ func (s *session) reasonOf(r outcomeRecord) string {
 func (m *Machine) decide(s *session, n uint64, outcome command.TxOutcome, reason string) outcomeRecord {
 	r := outcomeRecord{number: n, civil: m.civil.now, outcome: outcome}
 	if reason != "" {
-		if r.reason = uint8(slices.Index(reasonCodes, reason) + 1); r.reason == 0 {
+		if r.reason = reasonCode(reason); r.reason == 0 {
 			r.reason = reasonOther
 			if s.reasons == nil {
 				s.reasons = make(map[uint64]string)
@@ -215,6 +218,10 @@ func (m *Machine) useToken(s *session, n uint64) {
 }
 
 func (m *Machine) checkOutcome(c *command.Outcome, p *plan) verdict {
+	if b := m.branches.byTx[c.Tx]; b != nil && (p.conn == nil || b.owner.principal == p.conn.client.key.principal) {
+		p.branch = b // it has outlived its session, perhaps, and isn't undecided [2.5]
+		return act
+	}
 	p.standing = m.stand(c.Tx, p)
 	if p.standing == noStanding {
 		return refuse
@@ -226,7 +233,10 @@ func (m *Machine) checkOutcome(c *command.Outcome, p *plan) verdict {
 }
 
 func (m *Machine) changeOutcome(c *command.Outcome, p *plan) {
-	e := command.Effect{Tx: c.Tx, Request: c.Request}
+	e := command.Effect{Tx: c.Tx}
+	if p.branch != nil {
+		p.branch.describe(&e)
+	}
 	switch p.standing {
 	case decided:
 		e.Outcome, e.Reason, e.Civil = p.outcome.outcome, p.session.reasonOf(p.outcome), p.outcome.civil
@@ -247,6 +257,5 @@ func (m *Machine) changeOutcome(c *command.Outcome, p *plan) {
 		e.Outcome, e.Reason, e.Civil = r.outcome, command.ReasonResolved, r.civil
 	case noStanding:
 	}
-	t := m.tellAsker(p.conn, command.EffectOutcome)
-	t.Tx, t.Request, t.Outcome, t.Reason, t.Civil = e.Tx, e.Request, e.Outcome, e.Reason, e.Civil
+	m.answer(p.conn, command.EffectOutcome, c.Request, &e)
 }

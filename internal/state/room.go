@@ -34,6 +34,8 @@ const (
 
 	duplicateWindowCost = 512
 	duplicateCost       = 128
+	branchCost          = 512 // and its xid
+	operationCost       = 96  // of a branch, and its bytes
 	userCost            = 1024
 )
 

@@ -82,7 +82,7 @@ func (m *Machine) changeSend(c *command.Send, p *plan) {
 		m.counters.Duplicates++
 	case no == nil:
 		p.address = m.relayed(c.Target, c.Address, c.Routing)
-		if m.store(p.address, c.Message, p.conn) {
+		if m.store(p.address, c.Message, &p.conn.client.key) {
 			m.rememberID(p.address, p.id)
 		}
 		m.remember(p)

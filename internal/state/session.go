@@ -276,6 +276,7 @@ func (m *Machine) runTimers(steps int) {
 		m.forgetSession(s)
 	}
 	m.forgetLost(limit)
+	m.forgetBranches(limit)
 	m.forgetDuplicates(limit)
 	m.runExpiries(limit)
 }

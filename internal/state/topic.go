@@ -55,7 +55,7 @@ func (s *subscription) fullName() string {
 }
 
 // publish makes a message pending for all subscriptions: one step. It says whether it is for any.
-func (m *Machine) publish(a *address, mi uint32, from *conn) bool {
+func (m *Machine) publish(a *address, mi uint32, from *clientKey) bool {
 	left := a.living
 	m.messages.at(mi).delivery = uint32(a.living)
 	if !a.published {
@@ -75,12 +75,12 @@ func (m *Machine) publish(a *address, mi uint32, from *conn) bool {
 }
 
 // ignores says that a subscription without local messages isn't for what from sends.
-func (s *subscription) ignores(from *conn) bool {
-	return !s.dying && s.key.principal == from.client.key.principal && s.key.container == from.client.key.container
+func (s *subscription) ignores(from *clientKey) bool {
+	return !s.dying && s.key.principal == from.principal && s.key.container == from.container
 }
 
 // wants says whether a message from there would stay at a, as publish will.
-func (a *address) wants(from *conn) bool {
+func (a *address) wants(from *clientKey) bool {
 	left := a.living
 	for _, s := range a.noLocal {
 		if s.ignores(from) {
@@ -91,7 +91,7 @@ func (a *address) wants(from *conn) bool {
 }
 
 // wanted says whether a message from there would stay at a, or at an address that a is fed to.
-func (m *Machine) wanted(a *address, from *conn) bool {
+func (m *Machine) wanted(a *address, from *clientKey) bool {
 	for to := range m.takers(a) {
 		if to.wants(from) {
 			return true
