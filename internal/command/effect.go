@@ -20,7 +20,7 @@ const (
 	EffectLinkOpened
 	// EffectSenderOpened answers SenderOpen: Detail is *SenderOpened.
 	EffectSenderOpened
-	// EffectLinkEnded: the link Link ended by itself (queue deleted); Refusal says why.
+	// EffectLinkEnded: the link Link ended by itself (queue deleted, settle-timeout); Refusal says why.
 	EffectLinkEnded
 	// EffectDeliver hands message Ref to Link: Count, FirstAcquirer, Incarnation,
 	// Size, Overlay and, where at hand, Payload.

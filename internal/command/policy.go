@@ -45,6 +45,8 @@ const (
 	DuplicateRetention
 	// OnDuplicate is what becomes of a message whose duplicate id is known: one of the Duplicate constants.
 	OnDuplicate
+	// SettleTimeout is for how many ms a delivery may be the oldest unsettled one of its link before that is ended [8.9].
+	SettleTimeout
 	settingEnd // one past the last
 )
 
@@ -119,6 +121,7 @@ var Settings = []SettingInfo{
 	{DuplicateIDs, "duplicate-ids", SettingNumber, 10_000_000, nil, "duplicate ids that an address remembers (20000)"},
 	{DuplicateRetention, "duplicate-retention", SettingNumber, maxDelay, nil, "ms for which it remembers each (24 h)"},
 	{OnDuplicate, "on-duplicate", SettingChoice, 1, []string{"skip", "reject"}, "accept a duplicate without storing it, or refuse it"},
+	{SettleTimeout, "settle-timeout", SettingNumber, maxDelay, nil, "ms that a consumer has for its oldest delivery before it is detached; 0: for ever"},
 }
 
 // Info describes a setting; nil for none that is known.

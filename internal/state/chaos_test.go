@@ -495,7 +495,7 @@ func (c *chaos) policyStep() {
 			v.Number = uint64(c.n(4) * 100)
 		case command.RedeliveryMultiplier:
 			v.Number = uint64(100 + c.n(200))
-		case command.RedeliveryDelay, command.DefaultTTL, command.MaxTTL, command.MaxRedeliveryDelay, command.DuplicateRetention:
+		case command.RedeliveryDelay, command.DefaultTTL, command.MaxTTL, command.MaxRedeliveryDelay, command.DuplicateRetention, command.SettleTimeout:
 			v.Number = uint64(c.n(4) * 1500)
 		case command.DeadLetterAddress, command.ExpiryAddress:
 			v.Text = []string{"", "a", "b", "dead", "t", "DLQ.a", "$x"}[c.n(7)]

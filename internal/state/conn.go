@@ -57,6 +57,7 @@ const (
 	condDeleted        = "amqp:resource-deleted"
 	condLocked         = "amqp:resource-locked"
 	condForced         = "amqp:connection:forced"
+	condDetached       = "amqp:link:detach-forced"
 	condStolen         = "amqp:link:stolen"
 	condTooLarge       = "amqp:link:message-size-exceeded"
 )

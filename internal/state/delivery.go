@@ -71,7 +71,9 @@ func (m *Machine) hold(l *link, mi uint32) uint32 {
 	d.attempt++
 	l.handed++
 	d.order = l.handed
-	m.chain(l, di)
+	if m.chain(l, di); l.first == di {
+		m.awaitSettlement(l)
+	}
 	l.sub.inFlight++
 	m.markDelivery(di)
 	return di
@@ -96,6 +98,7 @@ func (m *Machine) unchain(l *link, di uint32) {
 		m.deliveries.at(d.prev).next = d.next
 	} else {
 		l.first = d.next
+		m.awaitSettlement(l)
 	}
 	if d.next != 0 {
 		m.deliveries.at(d.next).prev = d.prev

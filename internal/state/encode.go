@@ -164,6 +164,7 @@ func (l *link) encodeAllowance(dst []byte) []byte {
 	dst = putUint(dst, l.bytes)
 	dst = putUint(dst, l.handed)
 	dst = putUint(dst, l.told)
+	dst = putInt(dst, l.settleBy)
 	if l.filter != nil {
 		for _, scan := range l.filter.scan {
 			dst = putUint(dst, scan&laneMask)

@@ -40,6 +40,8 @@ type link struct {
 
 	first, last uint32 // its deliveries, oldest hand-out first
 	held        uint32
+	settleBy    int64 // running time until which the first has to be settled; 0: none
+	timer       int   // place in Machine.unsettled
 
 	groups      timers[*group] // those that it has, and of which something is on their shelf
 	groupsOwned int            // all that it has
@@ -372,6 +374,7 @@ func (m *Machine) dropLink(l *link) {
 		return
 	}
 	l.gone = true
+	m.unsettled.update(l, true)
 	m.links[l.slot] = nil
 	m.freeLink = append(m.freeLink, l.slot)
 	delete(m.linkByID, l.id)

@@ -133,5 +133,6 @@ func (m *Machine) adopt(l *link, c *conn, number uint32) {
 	}
 	l.conn, l.number, l.lost, l.told = c, number, 0, 0
 	c.links[number] = l
+	m.awaitSettlement(l)
 	m.markAllowance(l)
 }

@@ -314,6 +314,8 @@ func (m *loader) link(kind byte, k, v *fields) error {
 		}
 		l.allow.stored = true
 		l.messages, l.bytes, l.handed, l.told = uint32(v.uint()), v.uint(), v.uint(), v.uint()
+		l.settleBy = v.int()
+		m.unsettled.update(l, false)
 		if l.filter != nil {
 			for at := range l.filter.scan {
 				l.filter.scan[at] += v.uint() - 1

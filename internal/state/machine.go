@@ -47,6 +47,7 @@ type Machine struct {
 	userSeed      [32]byte // of that UserPut
 	grace         timers[*session]
 	retain        timers[*session]
+	unsettled     timers[*link] // by running time
 	windows       map[uint64]*window
 	lost          timers[*window]             // windows that nobody has attached, by civil time
 	lostOf        map[string]*timers[*window] // the same by principal
@@ -177,7 +178,7 @@ func New(group uint16) *Machine {
 // Next is when the machine wants the next entry.
 func (m *Machine) Next() Due {
 	return Due{
-		Running: m.grace.next(),
+		Running: min(m.grace.next(), m.unsettled.next()),
 		Civil:   min(m.civil.due(min(m.retain.next(), m.lost.next(), m.branches.told.next(), m.duplicates.due.next())), m.nextExpiry()),
 		Job:     len(m.former) > 0 || len(m.ending) > 0 || len(m.working) > 0 || len(m.touched) > 0 || m.crowded(),
 	}

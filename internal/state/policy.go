@@ -34,6 +34,7 @@ type rules struct {
 	duplicates            uint64
 	duplicateRetention    uint64 // ms
 	onDuplicate           uint64
+	settleTimeout         uint64 // ms
 }
 
 // defaultRules hold where no policy says anything (contract.md, Defaults).
@@ -84,6 +85,8 @@ func (r *rules) set(v *command.PolicyValue) {
 		r.duplicateRetention = n
 	case command.OnDuplicate:
 		r.onDuplicate = n
+	case command.SettleTimeout:
+		r.settleTimeout = n
 	default:
 		panic("state: a setting that nobody knows")
 	}
@@ -205,6 +208,9 @@ func (m *Machine) changePolicyDelete(c *command.PolicyDelete) {
 func (m *Machine) newRules() {
 	m.ruling++
 	m.ruleAllDuplicates()
+	for _, id := range sortedKeys(m.linkByID) {
+		m.awaitSettlement(m.linkByID[id])
+	}
 	for _, a := range m.addresses {
 		if a == nil || a.dying {
 			continue

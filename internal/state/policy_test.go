@@ -330,3 +330,29 @@ func TestAutoDelete(t *testing.T) {
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1})
 	gone("t", false)
 }
+
+// [8.9] Each delivery has its time once it is the oldest. A link that misses it loses all, and a transaction what it had of that.
+func TestSettleTimeout(t *testing.T) {
+	b := newBundle(t)
+	p := b.connect(1, "hangs")
+	p.receiver(1, "q", 10)
+	p.send("q", "a", "b", "c", "d")
+	refs := b.refs()
+	b.tick(retention)
+	b.policy("q", number(command.SettleTimeout, 1000))
+	b.tick(999)
+	p.prepare("x", command.Commit{Settles: accept(1, refs[0])})
+	b.tick(999)
+	p.settle(1, command.Accepted, refs[3]) // not the oldest
+	b.wantDepth("q", 3, 3)
+	if due := b.m.Next().Running; due != b.running+1 {
+		t.Fatalf("due in %d ms", due-b.running)
+	}
+	b.tick(1)
+	b.one(command.EffectLinkEnded)
+	b.tick(retention)
+	b.wantDepth("q", 3, 1)
+	wantOutcome(t, p.commit(command.Commit{Settles: accept(1, refs[1])}), command.TxRolledBack, command.ReasonDeliveryLost)
+	p.receiver(2, "q", 10)
+	b.wantDelivered("b/1+", "c/1+")
+}

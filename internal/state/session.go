@@ -275,6 +275,7 @@ func (m *Machine) runTimers(steps int) {
 		m.counters.Expired++
 		m.forgetSession(s)
 	}
+	m.endHung(limit)
 	m.forgetLost(limit)
 	m.forgetBranches(limit)
 	m.forgetDuplicates(limit)
