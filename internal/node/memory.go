@@ -51,12 +51,18 @@ const defaultMemoryPercent = 50
 
 // PaceCollector has Go's collector, for the rest of the process's life, run by what is live: seldom while that is little, and with a deep
 // backlog before the garbage is a multiple of it. Such a heap is pointer-free [5.1], and cheap to collect.
-func PaceCollector() {
+func PaceCollector() { pace(0) }
+
+// pace is called behind each collection. Setting the percentage stops the world, so it does only where that changes.
+func pace(before int) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)
-	debug.SetGCPercent(garbagePercent(live[0].Value.Uint64()))
+	percent := garbagePercent(live[0].Value.Uint64())
+	if percent != before {
+		debug.SetGCPercent(percent)
+	}
 	// What nobody refers to is found by the next collection. It has a pointer, so that it shares its block with nothing that lives.
-	runtime.AddCleanup(new(*byte), func(struct{}) { PaceCollector() }, struct{}{})
+	runtime.AddCleanup(new(*byte), pace, percent)
 }
 
 // garbagePercent is how much garbage may gather, in percent of so many live bytes: three times as much up to 384 MiB, and half as much at least.
