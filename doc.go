@@ -39,6 +39,5 @@
 //   - A [Receiver] reads a queue, by a selector perhaps, or a [Subscription] of a topic; it can browse, or have a temporary queue ([ReceiverOptions]).
 //     Receive waits, ReceiveNoWait says that there is nothing.
 //   - A [Message] has its priority, its end and its time of delivery as plain fields.
-//
-// Not here yet: XA (Prepare, CommitPrepared, RollbackPrepared, ListPrepared).
+//   - [Tx.Prepare] and [Client.CommitPrepared] commit in two phases. Package oncesql makes messages agree with a database, package oncetest runs nodes in a test.
 package oncemq

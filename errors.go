@@ -65,6 +65,8 @@ func (e *Error) Unwrap() error { return e.cause }
 type TxError struct {
 	// ID is the transaction's, for Client.Outcome, now or in another process.
 	ID TxID
+	// XID is set by CommitPrepared and RollbackPrepared, which have an ID only with an answer.
+	XID XID
 	// Outcome is RolledBack or Unknown; Committed from Rollback, where the transaction had been committed before (C10).
 	Outcome Outcome
 	// Err is why, or nil: a context's error, *Error, ErrExpired, ErrDeliveryLost, ….
@@ -73,10 +75,14 @@ type TxError struct {
 
 // Error names the transaction, its outcome and why.
 func (e *TxError) Error() string {
-	if e.Err == nil {
-		return fmt.Sprintf("oncemq: transaction %s: %s", e.ID, e.Outcome)
+	name := e.ID.String()
+	if e.XID != "" {
+		name = fmt.Sprintf("%q", e.XID)
 	}
-	return fmt.Sprintf("oncemq: transaction %s: %s: %v", e.ID, e.Outcome, e.Err)
+	if e.Err == nil {
+		return fmt.Sprintf("oncemq: transaction %s: %s", name, e.Outcome)
+	}
+	return fmt.Sprintf("oncemq: transaction %s: %s: %v", name, e.Outcome, e.Err)
 }
 
 // Unwrap is Err.

@@ -1,6 +1,7 @@
 package oncemq
 
 import (
+	"bytes"
 	"fmt"
 	"time"
 
@@ -72,6 +73,12 @@ func ParseMessage(encoded []byte) (*Message, error) {
 	}
 	m.encoded = encoded
 	return m, nil
+}
+
+// MarshalBinary gives the message's sections as they stand on the wire, for ParseMessage. The bytes are the caller's. It fails where Send would for the message's fields.
+func (m *Message) MarshalBinary() ([]byte, error) {
+	b, err := m.encode()
+	return bytes.Clone(b), err
 }
 
 // NewText is a message with a string, as a JMS TextMessage.

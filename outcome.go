@@ -54,6 +54,9 @@ type TxID [24]byte
 // Number is the transaction's number within its session, 1 and up.
 func (id TxID) Number() uint64 { return binary.BigEndian.Uint64(id[16:]) }
 
+// History is the cluster's when the transaction began. It rises with a restore or a forced recovery; of a transaction from another history nothing is known (C5).
+func (id TxID) History() uint16 { return binary.BigEndian.Uint16(id[:]) }
+
 // IsZero says that id names no transaction.
 func (id TxID) IsZero() bool { return id == TxID{} }
 
@@ -118,53 +121,56 @@ type TxStatus struct {
 	Reason string
 	// DecidedAt is the broker's time of the decision; zero where undecided.
 	DecidedAt time.Time
+	// XID is what it was prepared under, while the broker knows that; Heuristic says that an operator has decided it then (C7).
+	XID       XID
+	Heuristic bool
 }
 
 // Outcome learns how transaction id ended, on whatever node the client is connected to. An undecided one is decided first: rolled
 // back, so that a late commit can't apply (C3). It needs the session's principal. ErrExpired where the broker no longer knows; any other error leaves the
-// question open. It works for transactions of other sessions and processes.
-//
-// The answer comes over a queue of this client's own, "reply." and its ClientID, which is created with the first question and stays: a process that
-// asks should have a ClientID that it keeps.
+// question open. It works for transactions of other sessions and processes. A prepared one is not decided: the error has a *PreparedError (C15).
 func (c *Client) Outcome(ctx context.Context, id TxID) (Outcome, error) {
-	st, err := c.ask(ctx, id, true)
-	switch {
-	case err != nil:
+	st, err := c.d.ask(ctx, &client.Query{ID: client.TxID(id), Decide: true})
+	if err != nil {
 		return Unknown, err
-	case st.State == TxCommitted:
-		return Committed, nil
-	case st.State == TxRolledBack:
-		return RolledBack, nil
-	case st.State == TxExpired:
-		return Unknown, &TxError{ID: id, Err: ErrExpired}
 	}
-	return Unknown, &TxError{ID: id, Err: fmt.Errorf("the transaction is %s", st.State)}
+	outcome, err := st.outcome()
+	if err != nil {
+		return Unknown, &TxError{ID: id, Err: err}
+	}
+	return outcome, nil
 }
 
-// Peek looks at transaction id and decides nothing. Over which queue the answer comes is said at Outcome.
-func (c *Client) Peek(ctx context.Context, id TxID) (TxStatus, error) { return c.ask(ctx, id, false) }
+// outcome is the status as an outcome, or why it is none.
+func (st *TxStatus) outcome() (Outcome, error) {
+	switch st.State {
+	case TxCommitted:
+		return Committed, nil
+	case TxRolledBack:
+		return RolledBack, nil
+	case TxExpired:
+		return Unknown, ErrExpired
+	case TxPrepared:
+		return Unknown, &PreparedError{XID: st.XID}
+	default:
+		return Unknown, fmt.Errorf("the transaction is %s", st.State)
+	}
+}
 
-func (c *Client) ask(ctx context.Context, id TxID, decide bool) (TxStatus, error) {
+// Peek looks at transaction id and decides nothing.
+func (c *Client) Peek(ctx context.Context, id TxID) (TxStatus, error) {
+	return c.d.ask(ctx, &client.Query{ID: client.TxID(id)})
+}
+
+// ask waits for the answer to q, which is the caller's again afterwards.
+func (d *driver) ask(ctx context.Context, q *client.Query) (TxStatus, error) {
 	ctx, cancel := bounded(ctx)
 	defer cancel()
-	w := newWaiter()
-	q := &client.Query{ID: client.TxID(id), Decide: decide}
-	q.Data = w
-	d := c.d
-	d.mu.Lock()
-	d.core.Ask(q)
-	d.after()
-	d.mu.Unlock()
-	if err := d.wait(ctx, w); err != nil {
-		d.mu.Lock()
-		d.core.Forget(q)
-		d.mu.Unlock()
+	if err := d.begin(ctx, func() *client.Op { d.core.Ask(q); return &q.Op }); err != nil {
+		d.do(func() { d.core.Forget(q) })
 		return TxStatus{}, err
 	}
-	if err := q.Err(); err != nil {
-		return TxStatus{}, public(err)
-	}
-	st := TxStatus{Reason: q.Reason, DecidedAt: q.DecidedAt}
+	st := TxStatus{Reason: q.Reason, DecidedAt: q.DecidedAt, XID: XID(q.XID), Heuristic: q.Reason == reasonHeuristic}
 	for s := TxOpen; s <= TxExpired; s++ {
 		if s.String() == q.State {
 			st.State = s

@@ -13,6 +13,8 @@ type Tx struct {
 	s     *Session
 	core  *client.Tx
 	ended bool // Commit or Rollback gave a definite result
+	asked bool // Commit was called, or Prepare with xid
+	xid   XID
 }
 
 // ID is the transaction's identity for ever. It may be stored before Commit, to ask for the outcome after a crash.
@@ -130,21 +132,28 @@ func (tx *Tx) settle(d *Delivery, state amqp.DeliveryState) error {
 // Commit ends the transaction. nil: committed. Else a *TxError: RolledBack, where ctx was done already, or anything failed before the
 // commit was handed to a socket, or the broker said so; Unknown, where ctx (30 s without a deadline) ended afterwards before any node gave the answer. After
 // Unknown, Commit may be called again and then asks for the outcome; so does Rollback. After any other end it returns ErrTxDone.
-func (tx *Tx) Commit(ctx context.Context) error {
-	outcome, reason, err := tx.end(ctx, func() {
-		if ctx.Err() != nil {
-			tx.core.Rollback() // takes back what was on no wire
-			return
-		}
-		tx.core.Commit()
-	})
-	switch {
-	case err != nil:
-		return err
-	case outcome == Committed:
-		return nil
+func (tx *Tx) Commit(ctx context.Context) error { return tx.commit(ctx, "") }
+
+// commit is Commit or, with an xid, Prepare.
+func (tx *Tx) commit(ctx context.Context, xid XID) error {
+	if tx.asked && xid != tx.xid { // the answer would be to the other question
+		return ErrTxDone
 	}
-	return &TxError{ID: tx.ID(), Outcome: outcome, Err: reason}
+	tx.asked, tx.xid = true, xid
+	outcome, reason, err := tx.end(ctx, func() {
+		switch {
+		case ctx.Err() != nil:
+			tx.core.Rollback() // takes back what was on no wire
+		case xid != "":
+			tx.core.Prepare(string(xid))
+		default:
+			tx.core.Commit()
+		}
+	})
+	if err != nil || outcome == client.TxCommitted || outcome == client.TxPrepared {
+		return err
+	}
+	return &TxError{ID: tx.ID(), Outcome: outcomeOf[outcome], Err: reason}
 }
 
 // Rollback ends the transaction without effect; deliveries settled in it come again. ErrTxDone after the end: safe to defer. After a
@@ -154,21 +163,25 @@ func (tx *Tx) Rollback(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case outcome == RolledBack:
+	case outcome == client.TxRolledBack:
 		return nil
+	case outcome == client.TxPrepared: // by a Prepare that ended Unknown
+		err := tx.s.d.decide(ctx, tx.xid, "rollback", RolledBack)
+		tx.ended = !errors.Is(err, ErrOutcomeUnknown)
+		return err
 	}
-	return &TxError{ID: tx.ID(), Outcome: outcome, Err: reason}
+	return &TxError{ID: tx.ID(), Outcome: outcomeOf[outcome], Err: reason}
 }
 
 // end begins an end and waits for the outcome; when ctx ends first it gives what is known.
-func (tx *Tx) end(ctx context.Context, begin func()) (Outcome, error, error) {
+func (tx *Tx) end(ctx context.Context, begin func()) (client.TxOutcome, error, error) {
 	ctx, cancel := bounded(ctx)
 	defer cancel()
 	d := tx.s.d
 	d.mu.Lock()
 	if tx.ended {
 		d.mu.Unlock()
-		return Unknown, nil, ErrTxDone
+		return client.TxUnknown, nil, ErrTxDone
 	}
 	begin()
 	w, ok := tx.core.Data.(*waiter)
@@ -197,7 +210,7 @@ func (tx *Tx) end(ctx context.Context, begin func()) (Outcome, error, error) {
 		d.after()
 	}
 	tx.ended = outcome != client.TxUnknown
-	return outcomeOf[outcome], public(reason), nil
+	return outcome, public(reason), nil
 }
 
 // outcomeOf translates the core's outcomes.

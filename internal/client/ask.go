@@ -1,44 +1,46 @@
 package client
 
 import (
+	"cmp"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
-	"strconv"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 )
 
-// addressOutcome is asked for outcomes; replies come to a queue of this client, replyPrefix and its container-id.
+// Where questions go (wire.md).
 const (
-	addressOutcome = "$oncemq.outcome"
-	replyPrefix    = "reply."
+	addressOutcome  = "$oncemq.outcome"
+	addressPrepared = "$oncemq.prepared"
 )
 
-// Query is one question to $oncemq.outcome.
+// Query is one question to $oncemq.outcome or, with an Action, to $oncemq.prepared.
 type Query struct {
 	// Op ends with the answer, or an error.
 	Op
 	// ID is the transaction. Decide rolls an undecided one back first (C3), else it is only looked at.
 	ID     TxID
 	Decide bool
+	// Action is commit or rollback, of the transaction prepared under XID, or list (C15). Of one that was prepared the answer sets both ID and XID.
+	Action, XID string
 	// State is committed, rolled-back, prepared, open or expired; Reason and DecidedAt as the broker gave them.
 	State, Reason string
 	DecidedAt     time.Time
+	// Prepared answers list: xids, ascending. The caller's.
+	Prepared []string
 
-	key string
+	request *Request // under way; nil while its requester opens
 }
 
-// asker is the internal session with which the client asks. It is opened with the first question.
+// asker puts questions to one address, over a requester that is opened with the first. All are idempotent, so that one whose answer is lost is simply asked again.
 type asker struct {
-	core    *Core
-	session *Session
-	sender  *Sender
-	replies *Receiver
-	open    []*Query // in order, those without an answer
-	made    uint64
-	tries   int // how often it began anew since the last reply
+	core      *Core
+	address   string
+	requester *Requester
+	open      []*Query // in order, those without an answer
+	tries     int      // how often it began anew since the last reply
 }
 
 // Ask begins a query.
@@ -47,116 +49,85 @@ func (c *Core) Ask(q *Query) {
 		c.finish(&q.Op, c.overErr())
 		return
 	}
-	if c.asker == nil {
-		c.asker = &asker{core: c}
-	}
-	c.asker.ask(q)
-}
-
-// Forget takes a query back whose caller no longer waits.
-func (c *Core) Forget(q *Query) {
-	if c.asker != nil {
-		c.asker.remove(q)
-	}
-}
-
-func (a *asker) ask(q *Query) {
-	a.made++
-	q.key = hex.EncodeToString(a.core.cfg.Nonce[:8]) + "-" + strconv.FormatUint(a.made, 10)
+	a := c.askerOf(q)
 	a.open = append(a.open, q)
 	if a.broken() {
 		a.start()
-		return
-	}
-	if a.ready() {
+	} else if a.requester.Opening.done {
 		a.send(q)
 	}
 }
 
-// broken says that the session or a link is of no more use.
-func (a *asker) broken() bool {
-	return a.session == nil || a.session.err != nil || a.sender != nil && a.sender.err != nil || a.replies != nil && a.replies.err != nil
-}
+// Forget takes a query back whose caller no longer waits. It may have been asked already.
+func (c *Core) Forget(q *Query) { c.askerOf(q).remove(q) }
 
-// again asks everything anew over a new session, since a link or the session failed; not for ever.
-func (a *asker) again(err error) {
-	if a.tries++; a.tries > maxRefusals || a.core.phase == phaseOver || a.core.closing {
-		a.fail(err)
-		return
+func (c *Core) askerOf(q *Query) *asker {
+	a, address := &c.outcomes, addressOutcome
+	if q.Action != "" {
+		a, address = &c.prepared, addressPrepared
 	}
-	a.start()
+	a.core, a.address = c, address
+	return a
 }
 
-func (a *asker) ready() bool {
-	return a.replies != nil && a.replies.Attaching.done && a.sender.Attaching.done && a.sender.err == nil && a.replies.err == nil
+// broken says that there is no requester of any use.
+func (a *asker) broken() bool {
+	r := a.requester
+	return r == nil || r.err != nil || r.session.err != nil || r.out != nil && r.out.err != nil
 }
 
-// start opens session and links, then sends what waits.
+// start opens a requester, then sends all that waits.
 func (a *asker) start() {
-	old := a.session
-	s := a.core.OpenSession(false)
-	a.session, a.sender, a.replies = s, nil, nil
+	old, r := a.requester, a.core.NewRequester(a.address)
+	a.requester = r
+	for _, q := range a.open {
+		q.request = nil
+	}
 	if old != nil {
 		old.Close()
 	}
-	s.Opening.then = func() {
-		if a.session != s {
-			return
-		}
-		if s.Opening.err != nil {
-			a.fail(s.Opening.err)
-			return
-		}
-		a.replies = s.NewReceiver(replyPrefix+a.core.cfg.ContainerID, "", 0)
-		a.sender = s.NewSender(addressOutcome, "")
-		a.replies.Attaching.then = a.attached
-		a.sender.Attaching.then = a.attached
-		a.attached()
-	}
-	if s.Opening.done && s.Opening.err != nil {
-		a.fail(s.Opening.err)
-	}
-}
-
-func (a *asker) attached() {
-	if a.sender == nil || a.replies == nil {
-		return
-	}
-	for _, err := range []error{a.sender.err, a.replies.err} {
-		if err != nil {
-			a.session.Close()
-			a.fail(err)
-			return
-		}
-	}
-	if !a.ready() {
-		return
-	}
-	for _, q := range append([]*Query(nil), a.open...) {
-		a.send(q)
-	}
-}
-
-// send sends one question. Outcomes are idempotent, so that one whose send is unknown is simply asked again.
-func (a *asker) send(q *Query) {
-	payload := amqp.AppendProperties(nil, &amqp.Properties{MessageID: q.key, To: addressOutcome, ReplyTo: a.replies.address})
-	payload = amqp.AppendApplicationProperties(payload, amqp.Map{{Key: "tx", Value: q.ID[:]}, {Key: "decide", Value: q.Decide}})
-	payload = amqp.AppendAMQPValue(payload, nil)
-	x := &Send{sender: a.sender}
-	x.payload[0] = payload
-	x.then = func() {
+	r.Opening.whenDone(func() {
 		switch {
-		case x.err == nil, a.sender != x.sender: // a later sender asks again
-		case a.broken():
-			a.again(x.err)
-		case !isRefusal(x.err):
-			a.send(q)
+		case a.requester != r:
+		case r.Opening.err != nil:
+			a.fail(r.Opening.err)
 		default:
-			a.remove(q)
-			a.core.finish(&q.Op, x.err)
+			for _, q := range slices.Clone(a.open) {
+				if a.requester == r {
+					a.send(q)
+				}
+			}
 		}
+	})
+}
+
+// send sends one question.
+func (a *asker) send(q *Query) {
+	asked := amqp.Map{{Key: "tx", Value: q.ID[:]}, {Key: "decide", Value: q.Decide}}
+	if q.Action != "" {
+		asked = amqp.Map{{Key: "action", Value: q.Action}, {Key: "xid", Value: []byte(q.XID)}}
 	}
-	a.sender.put(x)
+	x := a.requester.Request(amqp.AppendAMQPValue(amqp.AppendApplicationProperties(nil, asked), nil))
+	q.request = x
+	x.whenDone(func() {
+		switch {
+		case q.request != x: // a later requester asks again
+		case x.err == nil:
+			a.tries = 0
+			a.end(q, q.read(x.Reply))
+		case a.core.phase == phaseOver || a.core.closing:
+			a.fail(a.core.overErr())
+		case a.broken() && a.tries >= maxRefusals:
+			a.fail(x.err)
+		case a.broken():
+			a.tries++
+			a.start()
+		case isRefusal(x.err):
+			a.end(q, x.err)
+		default:
+			a.send(q)
+		}
+	})
 }
 
 func isRefusal(err error) bool {
@@ -164,74 +135,39 @@ func isRefusal(err error) bool {
 	return errors.As(err, &no) && !errors.Is(err, ErrUnknown)
 }
 
-// take reads the replies that have come. The core calls it for its own receiver instead of telling the driver.
-func (a *asker) take() {
-	for d := a.replies.Take(); d != nil; d = a.replies.Take() {
-		a.reply(d)
-		x := d.Settle(&amqp.Accepted{})
-		if !x.done {
-			x.then = func() {}
+// end finishes a query. Its caller is about to have a definite result, perhaps, which may be acknowledged then (C2).
+func (a *asker) end(q *Query, err error) {
+	if err == nil && (q.State == "committed" || q.State == "rolled-back") {
+		for _, s := range a.core.sessions {
+			if s.id == SessionID(q.ID[:16]) {
+				s.known.seen(binary.BigEndian.Uint64(q.ID[16:]))
+			}
 		}
 	}
-	if a.replies.err != nil && len(a.open) > 0 {
-		a.again(a.replies.err)
-	}
+	a.remove(q)
+	a.core.finish(&q.Op, err)
 }
 
-func (a *asker) reply(d *Delivery) {
-	s, err := amqp.ParseSections(d.Payload, amqp.Limits{})
+// read takes the answer from a reply.
+func (q *Query) read(reply []byte) error {
+	s, err := amqp.ParseSections(reply, amqp.Limits{})
 	if err != nil {
-		return
+		return ErrBadReply
 	}
-	p, err := amqp.DecodeProperties(s.Properties, amqp.Limits{})
+	m, err := amqp.DecodeApplicationProperties(s.ApplicationProperties, amqp.Limits{})
 	if err != nil {
-		return
+		return ErrBadReply
 	}
-	key, _ := p.CorrelationID.(string)
-	for _, q := range a.open {
-		if q.key != key {
-			continue
-		}
-		m, err := amqp.DecodeApplicationProperties(s.ApplicationProperties, amqp.Limits{})
-		if err == nil {
-			err = q.read(m)
-		}
-		if err == nil {
-			a.core.seen(q)
-		}
-		a.tries = 0
-		a.remove(q)
-		a.core.finish(&q.Op, err)
-		return
+	field := func(name string) any { v, _ := m.Lookup(name); return v }
+	if v := field("error"); v != nil {
+		return &amqp.Error{Condition: amqp.Symbol(text(v)), Description: text(field("description"))}
 	}
-}
-
-// seen: a caller is about to have a definite result, so that it may be acknowledged (C2).
-func (c *Core) seen(q *Query) {
-	if q.State != "committed" && q.State != "rolled-back" {
-		return
+	if q.Action == "list" {
+		return q.readList(&s)
 	}
-	for _, s := range c.sessions {
-		if s.id == SessionID(q.ID[:16]) {
-			s.known.seen(binary.BigEndian.Uint64(q.ID[16:]))
-		}
-	}
-}
-
-// read takes the answer from a reply's application-properties.
-func (q *Query) read(m amqp.Map) error {
-	if v, ok := m.Lookup("error"); ok {
-		e := &amqp.Error{Condition: amqp.Symbol(text(v))}
-		v, _ = m.Lookup("description")
-		e.Description = text(v)
-		return e
-	}
-	v, _ := m.Lookup("outcome")
-	q.State = text(v)
-	v, _ = m.Lookup("reason")
-	q.Reason = text(v)
-	v, _ = m.Lookup("decided-at")
-	switch at := v.(type) {
+	q.State, q.Reason, q.XID = text(field("outcome")), text(field("reason")), cmp.Or(text(field("xid")), q.XID)
+	copy(q.ID[:], text(field("tx")))
+	switch at := field("decided-at").(type) {
 	case amqp.Timestamp:
 		q.DecidedAt = time.UnixMilli(int64(at))
 	case int64:
@@ -243,30 +179,46 @@ func (q *Query) read(m amqp.Map) error {
 	return nil
 }
 
+func (q *Query) readList(s *amqp.Sections) error {
+	v, err := s.Value(amqp.Limits{})
+	list, ok := v.(amqp.List)
+	if err != nil || !ok {
+		return ErrBadReply
+	}
+	for _, xid := range list {
+		q.Prepared = append(q.Prepared, text(xid))
+	}
+	return nil
+}
+
 func text(v any) string {
 	switch s := v.(type) {
 	case string:
 		return s
 	case amqp.Symbol:
 		return string(s)
+	case []byte:
+		return string(s)
 	}
 	return ""
 }
 
 func (a *asker) remove(q *Query) {
-	for i, other := range a.open {
-		if other == q {
-			a.open = append(a.open[:i], a.open[i+1:]...)
-			return
-		}
+	if at := slices.Index(a.open, q); at >= 0 {
+		a.open = slices.Delete(a.open, at, at+1)
+	}
+	if x := q.request; x != nil {
+		q.request = nil
+		_ = x.Abandon(ErrClosed)
 	}
 }
 
-// fail ends all questions; the next one opens a new session.
+// fail ends all questions; the next one opens a new requester.
 func (a *asker) fail(err error) {
 	open := a.open
-	a.open, a.session, a.sender, a.replies = nil, nil, nil, nil
+	a.open, a.tries = nil, 0
 	for _, q := range open {
+		q.request = nil
 		a.core.finish(&q.Op, err)
 	}
 }

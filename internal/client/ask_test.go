@@ -29,7 +29,7 @@ func TestAskerBeginsAnew(t *testing.T) {
 			x.run()
 			id := x.tx.id
 			x.asked(id)
-			a := x.core.asker
+			a := x.core.outcomes.requester
 			q := &Query{ID: id}
 			if underWay {
 				x.conn.dropQuestions = true
@@ -49,7 +49,7 @@ func TestAskerBeginsAnew(t *testing.T) {
 				}
 			case "sender":
 				for _, l := range x.conn.producers {
-					if l.Name() == a.sender.name {
+					if l.Name() == a.out.name {
 						_ = l.Detach(true, gone)
 					}
 				}

@@ -34,7 +34,6 @@ type cluster struct {
 
 	detachQuestions bool // each question ends its link
 	sessionLimit    bool // no further session
-	replies         int
 	filters         bool // filters are honoured
 	selectors       []string
 	closeBehind     bool // the next answer to Begin has a Close behind it
@@ -771,11 +770,9 @@ func (b *brokerConn) asked(d *engine.Delivery) {
 		reply = amqp.AppendProperties(nil, &amqp.Properties{CorrelationID: p.MessageID})
 		reply = amqp.AppendApplicationProperties(reply, amqp.Map{{Key: "error", Value: string(no.Condition)}, {Key: "description", Value: no.Description}})
 	}
-	for _, x := range b.senders {
-		if x.l.Remote().Source.Address.V == p.ReplyTo {
-			b.c.replies++
-			_, _ = x.l.Send(engine.Transfer{Tag: fmt.Appendf(nil, "reply-%013d", b.c.replies), Payload: [][]byte{reply}})
-		}
+	if q := b.c.queues[p.ReplyTo]; q != nil {
+		b.c.ids++
+		q.ready = append(q.ready, &bMessage{id: b.c.ids, queue: q, payload: reply})
 	}
 	d.Dispose(&amqp.Accepted{}, false)
 }

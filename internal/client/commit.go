@@ -78,7 +78,7 @@ func (tx *Tx) decide(outcome TxOutcome, reason error) {
 	if !tx.done { // else a rollback that its caller knows already
 		tx.outcome = outcome
 		switch {
-		case outcome == TxCommitted:
+		case outcome == TxCommitted, outcome == TxPrepared:
 			tx.reason = nil
 		case tx.reason == nil || reason != nil:
 			tx.reason = reason

@@ -147,7 +147,11 @@ func (k *coordinator) sendDischarge(tx *Tx, fail bool) {
 	s := k.session
 	m := s.known.annotate(amqp.Map{{Key: amqp.AnnotationOperations, Value: tx.operations}}, s.txs, s.number)
 	payload := amqp.AppendMessageAnnotations(make([]byte, 0, 128), m)
-	payload = amqp.AppendAMQPValue(payload, &amqp.Discharge{TxnID: tx.id[:], Fail: fail})
+	if tx.xid != "" && !fail {
+		payload = amqp.AppendAMQPValue(payload, &amqp.Prepare{TxnID: tx.id[:], XID: []byte(tx.xid)})
+	} else {
+		payload = amqp.AppendAMQPValue(payload, &amqp.Discharge{TxnID: tx.id[:], Fail: fail})
+	}
 	tx.discharge = k.send(payload, &control{tx: tx, discharge: true, fail: fail})
 }
 
@@ -218,9 +222,12 @@ func (tx *Tx) undecided() {
 func (tx *Tx) discharged(state amqp.DeliveryState, fail bool) {
 	switch st := state.(type) {
 	case *amqp.Accepted:
-		if fail {
+		switch {
+		case fail:
 			tx.decide(TxRolledBack, tx.reason)
-		} else {
+		case tx.xid != "":
+			tx.decide(TxPrepared, nil)
+		default:
 			tx.decide(TxCommitted, nil)
 		}
 	case *amqp.Rejected:
@@ -279,6 +286,8 @@ func decided(e *amqp.Error) (TxOutcome, error, bool) {
 	switch name {
 	case "committed":
 		return TxCommitted, nil, true
+	case "prepared":
+		return TxPrepared, nil, true
 	case "rolled-back":
 		return TxRolledBack, reasonError(reason), true
 	}

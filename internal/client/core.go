@@ -40,7 +40,8 @@ type Core struct {
 	engineTick       time.Time
 
 	sessions  []*Session
-	asker     *asker
+	outcomes  asker
+	prepared  asker
 	closing   bool
 	closeErr  error
 	events    []Event

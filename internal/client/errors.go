@@ -17,5 +17,5 @@ var (
 	ErrSilent         = errors.New("oncemq: the node sent nothing although an answer was due")
 	ErrNotOncemq      = errors.New("oncemq: the broker doesn't offer oncemq:session-1: this client needs an OncemQ node")
 	ErrNoAddress      = errors.New("oncemq: no address to connect to")
-	ErrBadReply       = errors.New("oncemq: $oncemq.outcome sent a reply that can't be read")
+	ErrBadReply       = errors.New("oncemq: the broker sent a reply that can't be read")
 )

@@ -61,10 +61,6 @@ func (c *Core) emit(ev Event) { c.events = append(c.events, ev) }
 
 // available tells whose receiver it is that there is something to take.
 func (c *Core) available(r *Receiver) {
-	if c.asker != nil && c.asker.replies == r {
-		c.asker.take()
-		return
-	}
 	if r.requester != nil {
 		r.requester.take()
 		return

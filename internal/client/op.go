@@ -16,6 +16,13 @@ func (o *Op) Done() bool { return o.done }
 // Err is nil until Done, and for success.
 func (o *Op) Err() error { return o.err }
 
+// whenDone makes f the continuation, and calls it if the operation has ended already.
+func (o *Op) whenDone(f func()) {
+	if o.then = f; o.done {
+		f()
+	}
+}
+
 // finish ends an operation, once.
 func (c *Core) finish(o *Op, err error) {
 	if o.done {

@@ -130,9 +130,9 @@ func (c *Core) delay() time.Duration {
 // before it (S6). That deadline bounds the dials too. Nodes that were silent may be overloaded, and are spared.
 const doubtBackoff = 250 * time.Millisecond
 
-// inDoubt says that a caller waits for the outcome of a commit that may have been on a wire.
+// inDoubt says that a caller waits for the outcome of a commit that may have been on a wire, or has asked for one.
 func (c *Core) inDoubt() bool {
-	return slices.ContainsFunc(c.sessions, func(s *Session) bool {
+	return len(c.outcomes.open)+len(c.prepared.open) > 0 || slices.ContainsFunc(c.sessions, func(s *Session) bool {
 		return slices.ContainsFunc(s.txs, func(tx *Tx) bool { return tx.told && tx.waiting > 0 })
 	})
 }
@@ -233,8 +233,7 @@ func (c *Core) over(err error) {
 		s.fail(err)
 	}
 	c.sessions = nil
-	if c.asker != nil {
-		c.asker.fail(err)
-	}
+	c.outcomes.fail(err)
+	c.prepared.fail(err)
 	c.emit(Event{Kind: Closed, Err: c.closeErr})
 }

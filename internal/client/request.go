@@ -53,7 +53,7 @@ func (c *Core) NewRequester(address string) *Requester {
 	q := &Requester{core: c}
 	s := c.OpenSession(false)
 	q.session, q.name = s, hex.EncodeToString(s.nonce[:])+"-"
-	opened := func() {
+	s.Opening.whenDone(func() {
 		if s.Opening.err != nil {
 			q.fail(s.Opening.err)
 			return
@@ -63,12 +63,7 @@ func (c *Core) NewRequester(address string) *Requester {
 		q.out = s.NewSender(address, "")
 		q.replies.Attaching.then, q.out.Attaching.then = q.attached, q.attached
 		q.attached()
-	}
-	if s.Opening.done {
-		opened()
-	} else {
-		s.Opening.then = opened
-	}
+	})
 	return q
 }
 

@@ -71,6 +71,8 @@ func (tx *Tx) ask() {
 			tx.decide(TxCommitted, nil)
 		case q.State == "rolled-back":
 			tx.decide(TxRolledBack, reasonError(q.Reason))
+		case q.State == "prepared":
+			tx.decide(TxPrepared, nil)
 		case q.State == "expired":
 			tx.decide(TxUnknown, ErrExpired)
 		default:

@@ -25,6 +25,8 @@ const (
 	TxUnknown TxOutcome = iota
 	TxCommitted
 	TxRolledBack
+	// TxPrepared ends a transaction of Prepare for its session, though it is still to be decided.
+	TxPrepared
 )
 
 type txState uint8
@@ -46,6 +48,7 @@ type Tx struct {
 	id      TxID
 	number  uint64
 	state   txState
+	xid     string                  // of Prepare
 	work    amqp.TransactionalState // what binds transfers to it
 
 	// declare and discharge are under way on the present connection. declared: the broker said so. resumed: a connection was lost since

@@ -114,7 +114,7 @@ func (w *world) ended(t *txn, op *Operation, outcome client.TxOutcome, who strin
 		op.Answer = "rolled-back"
 		w.told(op)
 		t.decide(w, undone, who)
-	case client.TxUnknown:
+	case client.TxUnknown, client.TxPrepared:
 		w.count("outcome unknown")
 	}
 }

@@ -75,6 +75,9 @@ func (w *world) finish() {
 			w.fail("K10", "%s and is not done %v after everything was healed", j.about(), finishBound)
 		}
 	}
+	if w.manager != nil {
+		w.manager.finish()
+	}
 	w.settleMembers()
 	w.rest()
 	w.probe()

@@ -209,7 +209,7 @@ func (w *world) jamClient(lasts time.Duration, steps int) {
 
 func (w *world) killClient(silent bool, steps int) {
 	a := w.agents[steps%len(w.agents)]
-	if w.asker != nil && a == w.asker.a {
+	if w.asker != nil && a == w.asker.a || w.manager != nil && a == w.manager.k.a {
 		return
 	}
 	if steps%3 == 0 {

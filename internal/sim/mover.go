@@ -20,6 +20,8 @@ type mover struct {
 	tx     *client.Tx
 	t      *txn
 	open   bool // an end was asked for and not told
+	// prepares: it leaves its commits to the manager.
+	prepares bool
 }
 
 func (w *world) newMover(name, from string, to []string, transactions int) *mover {
@@ -67,7 +69,9 @@ func (x *mover) begin() {
 	x.tx = tx
 	x.t = x.w.newTx(fmt.Sprintf("%s/%d", x.a.name, x.number))
 	x.t.id, x.t.named = tx.ID(), true
-	x.w.curious(x.goClient, x.t)
+	if !x.prepares {
+		x.w.curious(x.goClient, x.t)
+	}
 }
 
 // work adds a delivery or a send, or both.
@@ -106,6 +110,10 @@ func (x *mover) settle(d *client.Delivery, m *message) {
 
 // end commits or rolls back, and perhaps doesn't wait.
 func (x *mover) end(commit bool) {
+	if commit && x.prepares {
+		x.prepare()
+		return
+	}
 	tx, t := x.tx, x.t
 	x.open = true
 	x.w.ops++

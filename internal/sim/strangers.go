@@ -42,6 +42,10 @@ func (w *world) startStrangers(room int, any func() string) {
 		room -= 3
 		w.startRepeaters()
 	}
+	if w.knobs.prepares && room >= 2 {
+		room -= 2
+		w.startManager(any)
+	}
 	if w.knobs.hostile && room >= 1 {
 		w.jobs = append(w.jobs, w.newHostile("hostile0", "hostile-queue", 8))
 	}

@@ -160,6 +160,8 @@ func (w *world) turnTraitKnobs(k *knobs) {
 		k.topics, k.traits = w.chance(20), true
 	case group%4 == 3 && w.cfg.Seed/32%2 == 1, k.members && w.cfg.Seed/32%16 == 7:
 		k.ordered, k.repeats = true, w.chance(60)
+	case group == 1 && w.cfg.Seed/32%2 == 0, k.members && w.cfg.Seed/32%16 == 3:
+		k.prepares = true
 	case k.members && w.cfg.Seed/32%8 == 2:
 		k.topics, k.traits = w.chance(50), true
 	default:

@@ -68,6 +68,7 @@ type world struct {
 	agents  []*agent
 	jobs    []job
 	asker   *asker
+	manager *manager // nil: nothing is prepared
 	// operator changes the members; nil: they stay.
 	operator *operator
 	calm     bool          // no further fault
@@ -269,6 +270,7 @@ type knobs struct {
 	traits                 bool // messages have priorities, selectors look at them, some expire or are delayed
 	ordered                bool // there is a queue with groups, or an exclusive one
 	repeats                bool // there is a queue whose messages have duplicate ids
+	prepares               bool // there is a transaction manager
 }
 
 func (w *world) turnKnobs() knobs {

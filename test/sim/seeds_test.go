@@ -188,4 +188,5 @@ var mustHappen = []string{
 	"ordeal: an old leader is asked", "ordeal: wrecked again",
 	"topic: delivery", "topic: redelivery", "topic: unsubscribed", "delayed message", "message expired", "queue browsed",
 	"duplicate accepted", "duplicate id rolled back", "group moved", "exclusive consumer followed",
+	"prepared across a failover", "prepared: recovered", "prepared: decided again", "prepared: heuristic outcome",
 }
