@@ -1,6 +1,6 @@
 // Command oncemq is the OncemQ message broker: one binary that serves a node, shows
 // what it promises (demo), measures (bench), manages users (user) and what holds for addresses (policy),
-// looks into queues (queue), and makes and restores backups (backup).
+// looks into queues (queue) and prepared transactions (tx), and makes and restores backups (backup).
 //
 // This package parses, validates, wires and waits; what it wires are packages with
 // tests of their own. Exit status: 0 done, 1 it could not be done, 2 wrong usage or a
@@ -58,7 +58,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	root.SetArgs(args)
-	root.AddCommand(serveCommand(), clusterCommand(), fsckCommand(), recoverCommand(), userCommand(), policyCommand(), queueCommand(), backupCommand(), msgCommand(), demoCommand(), benchCommand(), versionCommand())
+	root.AddCommand(serveCommand(), clusterCommand(), fsckCommand(), recoverCommand(), userCommand(), policyCommand(), queueCommand(), txCommand(), backupCommand(), msgCommand(), demoCommand(), benchCommand(), versionCommand())
 	err := root.ExecuteContext(ctx)
 	switch {
 	case err == nil:

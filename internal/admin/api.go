@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/http"
 	"slices"
@@ -23,9 +24,11 @@ type api struct {
 	duplicates Duplicates
 	members    Members
 
-	leadership Leadership
-	service    Service
-	timeout    time.Duration
+	transactions Transactions
+	logger       *slog.Logger
+	leadership   Leadership
+	service      Service
+	timeout      time.Duration
 }
 
 type methods map[string]http.HandlerFunc

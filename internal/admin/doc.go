@@ -9,6 +9,8 @@
 //	DELETE /api/v1/queues/NAME        the queue and its messages
 //	POST   /api/v1/queues/NAME/purge  the messages that nobody holds
 //	GET    /api/v1/queues/NAME/messages  some of its messages, without any effect: JSON lines; ?after=POSITION
+//	GET    /api/v1/transactions       those that are prepared, and heuristic outcomes
+//	POST   /api/v1/transactions/ACTION  commit, rollback or forget; ?user=NAME&xid=XID
 //	GET    /api/v1/users              who may connect
 //	PUT    /api/v1/users/NAME         make the user: 201, or 409 where it was there
 //	DELETE /api/v1/users/NAME         the user, whose connections end

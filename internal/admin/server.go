@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,6 +24,8 @@ type Config struct {
 	Policies Policies
 	// Duplicates tells of duplicate ids; nil leaves their paths out.
 	Duplicates Duplicates
+	// Transactions tells of prepared transactions; nil leaves their paths out.
+	Transactions Transactions
 	// Messages reads queues; nil leaves the path out.
 	Messages Messages
 	// Backups are of the node's state; nil leaves their path out.
@@ -36,7 +39,7 @@ type Config struct {
 	// Routes are further handlers by net/http pattern, mounted only with Dev. They
 	// may run as long as RequestTimeout doesn't bind them: they set their own limits.
 	Routes map[string]http.Handler
-	// Logger takes what the HTTP server complains about; nil discards it.
+	// Logger takes what the HTTP server complains about, and heuristic decisions; nil discards it.
 	Logger *slog.Logger
 	// RequestTimeout bounds each request of the API; 0 means 10 s.
 	RequestTimeout time.Duration
@@ -133,6 +136,11 @@ func Handler(cfg Config) http.Handler {
 	}
 	if cfg.Duplicates != nil {
 		a.route(mux, "/api/v1/queues/{name}/duplicates", methods{http.MethodGet: a.showDuplicates, http.MethodDelete: a.clearDuplicates})
+	}
+	if cfg.Transactions != nil {
+		a.transactions, a.logger = cfg.Transactions, cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+		a.route(mux, "/api/v1/transactions", methods{http.MethodGet: a.listTransactions})
+		a.route(mux, "/api/v1/transactions/{action}", methods{http.MethodPost: a.decideTransaction})
 	}
 	if cfg.Messages != nil {
 		mux.Handle("GET /api/v1/queues/{name}/messages", unlimited(http.HandlerFunc((&messages{cfg.Messages}).get)))

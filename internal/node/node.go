@@ -28,6 +28,9 @@ import (
 // stopTimeout bounds each stage of a graceful stop, the flush excepted.
 const stopTimeout = 5 * time.Second
 
+// ErrKilled, as the cause of the end of its context, has a node end without a word to the others and without a flush, like a process that is killed.
+var ErrKilled = errors.New("oncemq: killed")
+
 // Options are what a node needs besides its configuration.
 type Options struct {
 	Config config.Serve
@@ -84,7 +87,7 @@ func Open(opts Options) (*Node, error) {
 		Node:    &adminNode{replica: n.replica, stop: &n.stop, version: opts.Version, pid: os.Getpid(), service: n.service, certificates: n.certificates},
 		Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
 		Backups: backups{n.replica}, Messages: messages{n.replica}, Policies: policies{n.replica}, Duplicates: duplicates{n.replica},
-		Dev: cfg.Dev,
+		Transactions: transactions{n.replica}, Dev: cfg.Dev,
 		Routes: map[string]http.Handler{
 			bench.RawPattern:   bench.RawHandler(n.rawWriter),
 			bench.UsagePattern: bench.UsageHandler(n.jobs, n.replica.StateReport),
@@ -245,6 +248,9 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 	}
 
+	if errors.Is(context.Cause(ctx), ErrKilled) {
+		err = errors.Join(err, n.replica.Close())
+	}
 	n.stop.set()
 	stopTending()
 	<-tended
