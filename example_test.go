@@ -4,205 +4,324 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
-	"os"
-	"strings"
+	"log/slog"
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/oncetest"
 )
+
+var ctx = context.Background()
+
+// must and check stand for the handling of errors.
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// shop starts a node with these orders, and connects to it.
+func shop(orders ...string) (cluster *oncetest.Cluster, c *oncemq.Client, s *oncemq.Session, end func()) {
+	cluster = must(oncetest.Start(1))
+	c = must(oncemq.Dial(ctx, cluster.URLs(), &oncemq.Config{ClientID: "shop"}))
+	s = must(c.OpenSession(ctx, nil))
+	for _, order := range orders {
+		check(must(s.Sender(ctx, "orders")).Send(ctx, oncemq.NewText(order)))
+	}
+	return cluster, c, s, func() { check(errors.Join(c.Close(ctx), cluster.Close())) }
+}
 
 // A message is consumed and another one sent, both or neither, whatever node is lost meanwhile.
 func ExampleDial() {
-	ctx := context.Background()
-	c, err := oncemq.Dial(ctx, "amqp://mq1:5672,mq2:5672,mq3:5672", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
+	cluster := must(oncetest.Start(3))
+	defer cluster.Close()
+	c := must(oncemq.Dial(ctx, cluster.URLs(), nil)) // amqp://mq1:5672,mq2:5672,mq3:5672
 	defer c.Close(ctx)
-	s, err := c.OpenSession(ctx, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	out, err := s.NewSender(ctx, "receipts", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	in, err := s.NewReceiver(ctx, "orders", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	for {
-		d, err := in.Receive(ctx)
-		if err != nil {
-			log.Fatal(err)
-		}
-		err = s.InTx(ctx, func(tx *oncemq.Tx) error {
-			if err := tx.Accept(d); err != nil {
-				return err
-			}
-			return tx.Send(ctx, out, oncemq.NewMessage(d.Message.Data))
-		})
-		if err != nil && !errors.Is(err, oncemq.ErrRolledBack) {
-			log.Fatal(err)
-		}
-	}
-}
+	s := must(c.OpenSession(ctx, &oncemq.SessionOptions{OnFailover: oncemq.Resume}))
+	defer s.Close(ctx)
+	check(must(s.Sender(ctx, "orders")).Send(ctx, oncemq.NewMessage([]byte("pears"))))
 
-// The same with four workers; a message whose handler fails comes again.
-func ExampleConsume() {
-	ctx := context.Background()
-	c, err := oncemq.Dial(ctx, "amqp://mq1,mq2,mq3", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer c.Close(ctx)
-	err = oncemq.Consume(ctx, c, "orders", 4, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
-		out, err := tx.Session().Sender(ctx, "receipts")
-		if err != nil {
+	orders, receipts := must(s.NewReceiver(ctx, "orders", nil)), must(s.NewSender(ctx, "receipts", nil))
+	d := must(orders.Receive(ctx))
+	err := s.InTx(ctx, func(tx *oncemq.Tx) error {
+		if err := tx.Accept(d); err != nil {
 			return err
 		}
-		return tx.Send(ctx, out, oncemq.NewMessage(d.Message.Data))
+		cluster.Home(c).Kill()
+		return tx.Send(ctx, receipts, oncemq.NewMessage(d.Message.Data))
 	})
-	log.Print(err)
+	fmt.Println(oncemq.OutcomeOf(err), must(cluster.Depth(ctx, orders.Address())), must(cluster.Depth(ctx, receipts.Address())))
+	// Output: committed 0 1
 }
 
-// Only a commit that no node could answer before its context ended is unknown. Its id may be asked for later, by any process.
-func ExampleTx_Commit() {
-	var (
-		ctx = context.Background()
-		c   *oncemq.Client
-		tx  *oncemq.Tx
-	)
-	if c == nil {
-		return // an example without a broker
-	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	err := tx.Commit(ctx)
-	var te *oncemq.TxError
-	switch {
-	case err == nil: // committed
-	case errors.Is(err, oncemq.ErrRolledBack): // nothing happened: do it again
-	case errors.As(err, &te): // unknown: store te.ID, and ask
-		outcome, err := c.Outcome(context.Background(), te.ID)
-		log.Print(outcome, err)
-	}
+// Elsewhere than on the own machine there are users, and amqps:// with Config.CAFile. The password goes by SCRAM: no node sees it.
+func ExampleCredentials() {
+	cluster, _, _, end := shop()
+	defer end()
+	who := oncemq.Credentials{User: "mallory", Password: "a guess"}
+	_, err := oncemq.Dial(ctx, cluster.URLs(), &oncemq.Config{Credentials: who})
+	fmt.Println(who, errors.Is(err, oncemq.ErrCredentials))
+	// Output: {User: "mallory", Password: hidden, Plain: false} true
 }
 
-// Transactions have names that may be stored.
-func ExampleParseTxID() {
-	id, err := oncemq.ParseTxID("00010000000000000a2f0003c0ffee00/7")
-	fmt.Println(id.Number(), err)
-	_, err = oncemq.ParseTxID("7")
-	fmt.Println(err)
+// Events are for logs and lamps: the client does all that is needed by itself.
+func ExampleEvent() {
+	cluster, _, _, end := shop()
+	defer end()
+	lamp, log := make(chan string, 100), slog.New(slog.DiscardHandler)
+	c := must(oncemq.Dial(ctx, cluster.URLs(), &oncemq.Config{
+		ClientID: "till", Failover: oncemq.Failover{Shuffle: true, MaxBackoff: time.Second},
+		OnEvent: func(e oncemq.Event) {
+			switch e.(type) {
+			case oncemq.Connected, oncemq.Unblocked:
+				lamp <- "green"
+			case oncemq.Disconnected, oncemq.Blocked:
+				lamp <- "yellow"
+			case oncemq.ReconnectFailed, oncemq.Closed:
+				lamp <- "red"
+			case oncemq.Reconnecting, oncemq.AddressesChanged, oncemq.TemporaryQueueRecreated:
+				log.Info("broker", "event", e)
+			}
+		},
+	}))
+	defer c.Close(ctx)
+	cluster.CutConnections()
+	fmt.Println(c.ClientID(), <-lamp, <-lamp, <-lamp)
+	// Output: till green yellow green
+}
+
+// Four workers, each message in a transaction; one whose handler fails comes again.
+func ExampleConsume() {
+	_, c, s, end := shop("pears")
+	defer end()
+	go func() {
+		_ = oncemq.Consume(ctx, c, "orders", 4, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+			if !d.Redelivered() {
+				return errors.New("not now")
+			}
+			return tx.Send(ctx, must(tx.Session().Sender(ctx, "receipts")), d.Message)
+		})
+	}()
+	fmt.Println(must(must(s.NewReceiver(ctx, "receipts", nil)).Receive(ctx)).Message.Value)
+	// Output: pears
+}
+
+// Whatever settles a delivery can be part of a transaction.
+func ExampleTx() {
+	cluster, _, s, end := shop("pears", "???", "plums", "figs")
+	defer end()
+	orders := must(s.NewReceiver(ctx, "orders", nil))
+	tx := must(s.Begin(ctx))
+	defer tx.Rollback(ctx)
+	check(tx.Accept(must(orders.Receive(ctx))))
+	check(tx.Reject(must(orders.Receive(ctx)), "no such fruit"))
+	check(tx.Release(must(orders.Receive(ctx))))
+	check(tx.Modify(must(orders.Receive(ctx)), oncemq.Modification{Failed: true}))
+	fmt.Println(oncemq.OutcomeOf(tx.Commit(ctx)) == oncemq.Committed, errors.Is(tx.Commit(ctx), oncemq.ErrTxDone))
+	fmt.Println(must(cluster.Depth(ctx, "orders")), must(cluster.Depth(ctx, "DLQ.orders")))
 	// Output:
-	// 7 <nil>
-	// oncemq: "7" is no transaction id: want 32 hex digits, a slash and a number
+	// true true
+	// 2 1
 }
 
-// Elsewhere than on the own machine there are TLS and users. The password goes by SCRAM: no node sees it.
-func ExampleDial_user() {
-	secret, err := os.ReadFile("/run/secrets/shop")
-	if err != nil {
-		return // an example without a broker
-	}
-	c, err := oncemq.Dial(context.Background(), "amqps://mq1,mq2,mq3", &oncemq.Config{
-		CAFile:      "ca.pem",
-		Credentials: oncemq.Credentials{User: "shop", Password: strings.TrimSpace(string(secret))},
-	})
-	switch {
-	case errors.Is(err, oncemq.ErrCredentials): // no such user, or another password
-	case err == nil:
-		defer c.Close(context.Background())
-	}
-	log.Print(err)
-}
-
-// A request has its reply or an error that says whether it may have been answered. The other side is one call.
-func ExampleClient_NewRequester() {
-	ctx := context.Background()
-	c, err := oncemq.Dial(ctx, "amqp://mq1,mq2,mq3", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer c.Close(ctx)
-	prices, err := c.NewRequester(ctx, "prices")
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer prices.Close(ctx)
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+// Only a commit that no node could answer before its context ended is unknown. Its id may be stored, and asked for later by any process.
+func ExampleClient_Outcome() {
+	cluster, c, s, end := shop()
+	defer end()
+	check(s.InTx(ctx, func(*oncemq.Tx) error { return nil }))
+	tx := must(s.Begin(ctx))
+	cluster.Nodes[0].Pause()
+	short, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	defer cancel()
-	reply, err := prices.Request(ctx, oncemq.NewText("apples"))
-	switch {
-	case err == nil:
-		log.Print(reply.Value)
-	case errors.Is(err, oncemq.ErrOutcomeUnknown): // it was sent: ask again only where twice does no harm
+	var stored string
+	var failed *oncemq.TxError
+	switch err := tx.Commit(short); {
+	case errors.Is(err, oncemq.ErrRolledBack): // nothing happened: do it again
+	case errors.As(err, &failed) && failed.Outcome == oncemq.Unknown:
+		stored = failed.ID.String()
 	}
+
+	cluster.Nodes[0].Kill()
+	check(cluster.Nodes[0].Start())
+	id := must(oncemq.ParseTxID(stored))
+	outcome, err := c.Outcome(ctx, id)
+	fmt.Println(id.Number(), outcome == oncemq.RolledBack, err)
+	// Output: 2 true <nil>
 }
 
-// Four workers answer requests. Taking one, answering it, and what is done in tx happen together or not at all.
-func ExampleReply() {
-	ctx := context.Background()
-	c, err := oncemq.Dial(ctx, "amqp://mq1,mq2,mq3", nil)
-	if err != nil {
-		log.Fatal(err)
+// Peek decides nothing. Of a transaction of another cluster, or from before a restore, nobody can say.
+func ExampleClient_Peek() {
+	_, c, s, end := shop()
+	defer end()
+	foreign := must(oncemq.ParseTxID("00090000000000000a2f0003c0ffee00/7"))
+	for _, id := range []oncemq.TxID{must(s.Begin(ctx)).ID(), foreign} {
+		switch status := must(c.Peek(ctx, id)); status.State {
+		case oncemq.TxOpen, oncemq.TxPrepared:
+			fmt.Println(status.State)
+		case oncemq.TxCommitted, oncemq.TxRolledBack:
+			fmt.Println(status.State, "at", status.DecidedAt, status.Reason)
+		case oncemq.TxExpired:
+			_, err := c.Outcome(ctx, id)
+			fmt.Println("history", id.History(), id.IsZero(), errors.Is(err, oncemq.ErrExpired))
+		}
 	}
-	defer c.Close(ctx)
-	err = oncemq.Reply(ctx, c, "prices", 4, func(ctx context.Context, tx *oncemq.Tx, request *oncemq.Delivery) (*oncemq.Message, error) {
-		return oncemq.NewText(fmt.Sprint("the price of ", request.Message.Value)), nil
-	})
-	log.Print(err)
+	// Output:
+	// open
+	// history 9 false true
+}
+
+// A prepared transaction outlives broker and client, and waits for any process of its user.
+func ExampleTx_Prepare() {
+	cluster, c, s, end := shop()
+	defer end()
+	tx := must(s.Begin(ctx))
+	check(tx.Send(ctx, must(s.Sender(ctx, "orders")), oncemq.NewText("pears")))
+	check(tx.Prepare(ctx, oncemq.XID("sale-17")))
+	cluster.Nodes[0].Kill()
+	check(cluster.Nodes[0].Start())
+
+	var prepared *oncemq.PreparedError
+	if _, err := c.Outcome(ctx, tx.ID()); errors.As(err, &prepared) {
+		fmt.Println("waits as", prepared.XID)
+	}
+	for xid, err := range c.ListPrepared(ctx) {
+		check(err)
+		if err := c.CommitPrepared(ctx, xid); errors.Is(err, oncemq.ErrHeuristic) {
+			fmt.Println("an operator has rolled it back")
+		}
+	}
+	fmt.Println(must(cluster.Depth(ctx, "orders")), c.RollbackPrepared(ctx, "sale-17"))
+	// Output:
+	// waits as sale-17
+	// 1 oncemq: transaction "sale-17": committed
+}
+
+// A send without an answer is repeated under its number, and stored once.
+func ExampleSession_Resend() {
+	cluster, _, s, end := shop()
+	defer end()
+	orders := must(s.NewSender(ctx, "orders", &oncemq.SenderOptions{Name: "till 1"}))
+	defer orders.Close(ctx)
+	receipt := must(orders.SendAsync(ctx, oncemq.NewText("pears")))
+	<-receipt.Done()
+	check(receipt.Wait(ctx))
+
+	cluster.Nodes[0].Pause()
+	short, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+	defer cancel()
+	err := orders.Send(short, oncemq.NewText("plums"))
+	cluster.Nodes[0].Resume()
+	if unknown := (*oncemq.SendError)(nil); errors.As(err, &unknown) {
+		fmt.Println(errors.Is(err, oncemq.ErrOutcomeUnknown), s.Resend(ctx, unknown.Receipt), must(cluster.Depth(ctx, "orders")))
+	}
+	// Output: true <nil> 2
+}
+
+// A delivery tells truthfully what its message has been through.
+func ExampleDelivery() {
+	_, _, s, end := shop("pears")
+	defer end()
+	orders := must(s.NewReceiver(ctx, "orders", nil))
+	next := func() *oncemq.Delivery {
+		d := must(orders.Receive(ctx))
+		fmt.Println("attempt", d.Attempt(), "first", d.FirstAcquirer(), "failures", d.DeliveryCount())
+		return d
+	}
+	check(next().Release(ctx))
+	check(next().Modify(ctx, oncemq.Modification{Failed: true}))
+	check(next().Reject(ctx, "sold out"))
+	// Output:
+	// attempt 1 first true failures 0
+	// attempt 2 first false failures 0
+	// attempt 3 first false failures 1
+}
+
+// What to do about which error.
+func ExampleError() {
+	_, _, s, end := shop("pears", "plums")
+	defer end()
+	advise := func(err error) {
+		var refused *oncemq.Error
+		switch {
+		case errors.As(err, &refused):
+			fmt.Println("the broker says", refused.Condition)
+		case errors.Is(err, oncemq.ErrDeliveryLost):
+			fmt.Println("nothing: it comes again")
+		case errors.Is(err, oncemq.ErrHeld), errors.Is(err, oncemq.ErrTooManyUnknown):
+			fmt.Println("finish what is open")
+		case errors.Is(err, oncemq.ErrSettled), errors.Is(err, oncemq.ErrBrowsed), errors.Is(err, oncemq.ErrForeign), errors.Is(err, oncemq.ErrClosed):
+			fmt.Println("mend the program")
+		}
+	}
+	_, err := s.NewReceiver(ctx, "orders", &oncemq.ReceiverOptions{Selector: "price >"})
+	advise(err)
+	orders := must(s.NewReceiver(ctx, "orders", nil))
+	first, second := must(orders.Receive(ctx)), must(orders.Receive(ctx))
+	check(orders.AcceptThrough(ctx, second))
+	advise(first.Release(ctx))
+	// Output:
+	// the broker says amqp:invalid-field
+	// mend the program
+}
+
+// A message can be kept as the bytes that it has on the wire.
+func ExampleParseMessage() {
+	m := &oncemq.Message{ID: oncemq.UUID{15: 1}, Value: "pears", Properties: map[string]any{"unit": oncemq.Symbol("kg")}}
+	m = must(oncemq.ParseMessage(must(m.MarshalBinary())))
+	fmt.Println(m.Value, m.Properties)
+	// Output: pears map[unit:kg]
+}
+
+// A request has its reply, or an error that says whether it may have been answered. Taking one and answering it happen together or not at all.
+func ExampleRequester() {
+	_, c, _, end := shop()
+	defer end()
+	go func() {
+		_ = oncemq.Reply(ctx, c, "prices", 4, func(_ context.Context, _ *oncemq.Tx, request *oncemq.Delivery) (*oncemq.Message, error) {
+			return oncemq.NewText(fmt.Sprint(request.Message.Value, " are cheap")), nil
+		})
+	}()
+	prices := must(c.NewRequester(ctx, "prices"))
+	defer prices.Close(ctx)
+	fmt.Println(must(prices.Request(ctx, oncemq.NewText("apples"))).Value)
+	// Output: apples are cheap
 }
 
 // A browser looks at a queue and takes nothing. ErrNoMessage says that it has seen all.
 func ExampleReceiver_ReceiveNoWait() {
-	var (
-		ctx = context.Background()
-		s   *oncemq.Session
-	)
-	if s == nil {
-		return // an example without a broker
-	}
-	look, err := s.NewReceiver(ctx, "orders", &oncemq.ReceiverOptions{Browse: true, Selector: "region = 'EU'"})
-	if err != nil {
-		log.Fatal(err)
-	}
+	_, _, s, end := shop("pears", "plums")
+	defer end()
+	look := must(s.NewReceiver(ctx, "orders", &oncemq.ReceiverOptions{Browse: true}))
 	defer look.Close(ctx)
 	for {
 		d, err := look.ReceiveNoWait(ctx)
 		if errors.Is(err, oncemq.ErrNoMessage) {
 			return
 		}
-		if err != nil {
-			log.Fatal(err)
-		}
-		fmt.Println(d.Message.Value, d.DeliveryCount())
+		fmt.Println(must(d, err).Message.Value)
 	}
+	// Output:
+	// pears
+	// plums
 }
 
 // A durable subscription keeps what is published while nobody reads it. Its name and the ClientID tell it from others.
 func ExampleSubscription() {
-	ctx := context.Background()
-	c, err := oncemq.Dial(ctx, "amqp://mq1,mq2,mq3", &oncemq.Config{ClientID: "billing"})
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer c.Close(ctx)
-	s, err := c.OpenSession(ctx, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	in, err := s.NewReceiver(ctx, "topic://orders", &oncemq.ReceiverOptions{
-		Subscription: &oncemq.Subscription{Name: "invoices", Durable: true},
-	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	d, err := in.Receive(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	log.Print(d.Message.Value, d.Accept(ctx))
+	_, _, s, end := shop()
+	defer end()
+	invoices := &oncemq.ReceiverOptions{Subscription: &oncemq.Subscription{Name: "invoices", Durable: true}}
+	check(must(s.NewReceiver(ctx, "topic://sales", invoices)).Close(ctx))
+	check(must(s.Sender(ctx, "topic://sales")).Send(ctx, oncemq.NewText("pears")))
+	in := must(s.NewReceiver(ctx, "topic://sales", invoices))
+	d := must(in.Receive(ctx))
+	fmt.Println(d.Message.Value, d.Accept(ctx), in.Unsubscribe(ctx))
+	fmt.Println("gone:", s.Unsubscribe(ctx, invoices.Subscription) != nil)
+	// Output:
+	// pears <nil> <nil>
+	// gone: true
 }

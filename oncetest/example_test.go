@@ -1,0 +1,85 @@
+package oncetest_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/oncetest"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// order is the application under test.
+func order(ctx context.Context, s *oncemq.Session) oncemq.Outcome {
+	return oncemq.OutcomeOf(s.InTx(ctx, func(tx *oncemq.Tx) error {
+		return tx.Send(ctx, must(s.Sender(ctx, "orders")), oncemq.NewText("one pear"))
+	}))
+}
+
+// To a client the two faults look the same; it has to find out which it was. In a test, New takes the place of Start and Close.
+func ExampleCluster_DropCommitReply() {
+	ctx := context.Background()
+	cluster := must(oncetest.Start(1))
+	defer cluster.Close()
+	c := must(oncemq.Dial(ctx, cluster.URLs(), nil))
+	defer c.Close(ctx)
+	s := must(c.OpenSession(ctx, &oncemq.SessionOptions{OnFailover: oncemq.Rollback}))
+
+	dropped := cluster.DropCommit()
+	fmt.Println(order(ctx, s), must(cluster.Depth(ctx, "orders")))
+	<-dropped
+
+	dropped = cluster.DropCommitReply()
+	fmt.Println(order(ctx, s), must(cluster.Depth(ctx, "orders")))
+	<-dropped
+	// Output:
+	// rolled back 0
+	// committed 1
+}
+
+// The application goes on whatever happens to one node of three.
+func ExampleNode() {
+	ctx := context.Background()
+	cluster := must(oncetest.Start(3))
+	defer cluster.Close()
+	c := must(oncemq.Dial(ctx, cluster.URLs(), nil))
+	defer c.Close(ctx)
+	s := must(c.OpenSession(ctx, nil))
+
+	leader := must(cluster.Leader(ctx))
+	leader.Kill()
+	_, err := http.Get("http://" + leader.Admin + "/livez")
+	fmt.Println("dead:", err != nil, order(ctx, s))
+	fmt.Println("back:", leader.Start(), cluster.WaitReady(ctx))
+
+	home := cluster.Home(c)
+	home.Pause()
+	fmt.Println("paused:", order(ctx, s), "elsewhere:", c.Addr() != home.Addr)
+	home.Resume()
+
+	cluster.CutConnections()
+	fmt.Println("cut:", order(ctx, s))
+
+	for _, n := range cluster.Nodes {
+		n.Kill()
+	}
+	fmt.Println("two are back:", cluster.Nodes[0].Start(), cluster.Nodes[2].Start(), must(cluster.Depth(ctx, "orders")))
+	// Output:
+	// dead: true committed
+	// back: <nil> <nil>
+	// paused: committed elsewhere: true
+	// cut: committed
+	// two are back: <nil> <nil> 3
+}
