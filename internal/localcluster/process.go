@@ -1,0 +1,72 @@
+package localcluster
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"syscall"
+)
+
+// Process is a program that runs beside a cluster, and is killed and started again like its nodes. On Linux it dies with this one. For one goroutine at a time.
+type Process struct {
+	// Args are the program and its arguments; Env is added to this process's environment.
+	Args, Env []string
+	// Log is the file that its output is appended to.
+	Log string
+	// User is who runs it; nil: who runs this.
+	User *syscall.Credential
+
+	cmd   *exec.Cmd
+	ended chan struct{}
+}
+
+// Start starts it, while it doesn't run.
+func (p *Process) Start() error {
+	log, err := os.OpenFile(p.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd, started, ended := exec.Command(p.Args[0], p.Args[1:]...), make(chan error), make(chan struct{})
+	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = append(os.Environ(), p.Env...), log, log, childAttr()
+	cmd.SysProcAttr.Credential = p.User
+	go func() {
+		defer close(ended)
+		runtime.LockOSThread() // see spawner
+		defer runtime.UnlockOSThread()
+		started <- cmd.Start()
+		_ = cmd.Wait()
+	}()
+	if err := <-started; err != nil {
+		return err
+	}
+	p.cmd, p.ended = cmd, ended
+	return nil
+}
+
+// Ended is closed when the life has ended that Start began last.
+func (p *Process) Ended() <-chan struct{} { return p.ended }
+
+// Wait waits for that end. The error, where the status isn't 0, has the last of its output.
+func (p *Process) Wait() error {
+	if <-p.ended; p.cmd.ProcessState.Success() {
+		return nil
+	}
+	out, _ := os.ReadFile(p.Log)
+	return fmt.Errorf("%s: %v\n%s", p.Args[0], p.cmd.ProcessState, out[max(0, len(out)-2000):])
+}
+
+// Stop sends a signal and waits for the end. The error says that it had ended by itself before. It does nothing to one that was never started, or stopped.
+func (p *Process) Stop(signal syscall.Signal) error {
+	if p.cmd == nil {
+		return nil
+	}
+	defer func() { p.cmd = nil }()
+	if p.cmd.Process.Signal(signal) != nil {
+		return cmp.Or(p.Wait(), fmt.Errorf("%s has ended by itself", p.Args[0]))
+	}
+	<-p.ended
+	return nil
+}

@@ -1,0 +1,187 @@
+package oncesql
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// dialect is a kind of database.
+type dialect uint8
+
+const (
+	postgres dialect = iota
+	mariadb
+	sqlite
+)
+
+// words are what differs in statements. Keys compare byte by byte everywhere: MariaDB's texts would take "a", "A" and "a " for one.
+var words = [...]*strings.Replacer{
+	postgres: strings.NewReplacer("{key}", `TEXT COLLATE "C"`, "{bytes}", "BYTEA", "{serial}", "BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
+		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING"),
+	mariadb: strings.NewReplacer("{key}", "VARBINARY(255)", "{bytes}", "LONGBLOB", "{serial}", "BIGINT AUTO_INCREMENT PRIMARY KEY",
+		"{engine}", "ENGINE=InnoDB", "{ignore}", "IGNORE", "{if new}", ""),
+	sqlite: strings.NewReplacer("{key}", "TEXT", "{bytes}", "BLOB", "{serial}", "INTEGER PRIMARY KEY AUTOINCREMENT",
+		"{engine}", "", "{ignore}", "", "{if new}", "ON CONFLICT DO NOTHING"),
+}
+
+// querier is what sql.DB, sql.Conn and sql.Tx have in common.
+type querier interface {
+	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
+	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
+}
+
+// dialectOf asks the database: a driver's type would say nothing where it is wrapped. The first question is one that PostgreSQL knows, whose transactions survive no error.
+func dialectOf(ctx context.Context, q querier) (dialect, error) {
+	var version string
+	err := q.QueryRowContext(ctx, "SELECT version()").Scan(&version)
+	switch {
+	case err != nil && q.QueryRowContext(ctx, "SELECT sqlite_version()").Scan(&version) == nil:
+		return sqlite, nil
+	case err != nil:
+		return 0, fmt.Errorf("oncesql: asking the database for its version: %w", err)
+	case strings.Contains(version, "PostgreSQL"):
+		return postgres, nil
+	case strings.Contains(version, "MariaDB"):
+		return mariadb, nil
+	}
+	return 0, fmt.Errorf("oncesql: the database is %.80q: want PostgreSQL, MariaDB or SQLite", version)
+}
+
+// table is one of ours in a database whose kind is known.
+type table struct {
+	dialect
+	name       string
+	statements sync.Map // by template
+}
+
+// tableName leaves room for what is appended to it, within PostgreSQL's 63 bytes.
+var tableName = regexp.MustCompile(`^([a-z_][a-z0-9_]*\.)?[a-z_][a-z0-9_]{0,49}$`)
+
+// lazyTable finds its table at the first use that reaches the database.
+type lazyTable struct{ found atomic.Pointer[table] }
+
+func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string) (*table, error) {
+	if t := l.found.Load(); t != nil {
+		return t, nil
+	}
+	if name = cmp.Or(name, byDefault); !tableName.MatchString(name) {
+		return nil, fmt.Errorf("oncesql: Table %q: want up to 50 small letters, digits and _, perhaps behind a schema and a dot", name)
+	}
+	d, err := dialectOf(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	l.found.CompareAndSwap(nil, &table{dialect: d, name: name})
+	return l.found.Load(), nil
+}
+
+// sql makes a statement of a constant template, which has {table}, words, and ? for arguments.
+func (t *table) sql(template string) string {
+	if s, ok := t.statements.Load(template); ok {
+		return s.(string)
+	}
+	s := words[t.dialect].Replace(template)
+	s = strings.NewReplacer("{table}", t.name, "{index}", strings.ReplaceAll(t.name, ".", "_")).Replace(s)
+	for n := 1; t.dialect == postgres && strings.Contains(s, "?"); n++ {
+		s = strings.Replace(s, "?", "$"+strconv.Itoa(n), 1)
+	}
+	t.statements.Store(template, s)
+	return s
+}
+
+// exec runs a template and counts the rows that it changed.
+func (t *table) exec(ctx context.Context, q querier, template string, args ...any) (int64, error) {
+	result, err := q.ExecContext(ctx, t.sql(template), args...)
+	if err != nil {
+		return 0, t.blame(err)
+	}
+	return result.RowsAffected()
+}
+
+func (t *table) blame(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("oncesql: table %s: %w", t.name, err)
+}
+
+// create runs templates that make something where it isn't there. PostgreSQL refuses the second of two processes that do so at once, unless they take turns.
+func (t *table) create(ctx context.Context, db *sql.DB, templates ...string) error {
+	if t.dialect == postgres {
+		templates = append([]string{"SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))"}, templates...)
+	}
+	return inTx(ctx, db, func(tx *sql.Tx) error {
+		for _, template := range templates {
+			if _, err := t.exec(ctx, tx, template); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// inTx commits what fn does, unless that fails.
+func inTx(ctx context.Context, db *sql.DB, fn func(*sql.Tx) error) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return fmt.Errorf("oncesql: beginning a transaction of the database: %w", err)
+	}
+	defer func() { _ = tx.Rollback() }()
+	if err := fn(tx); err != nil {
+		return err
+	}
+	if err := tx.Commit(); err != nil {
+		return fmt.Errorf("oncesql: the commit of the database: %w", err)
+	}
+	return nil
+}
+
+// queryAll reads all rows of a statement; fields says where a row's columns go.
+func queryAll[T any](ctx context.Context, q querier, fields func(*T) []any, statement string, args ...any) (all []T, err error) {
+	rows, err := q.QueryContext(ctx, statement, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var row T
+		if err := rows.Scan(fields(&row)...); err != nil {
+			return nil, err
+		}
+		all = append(all, row)
+	}
+	return all, rows.Err()
+}
+
+// oneText is fields for a single column.
+func oneText(s *string) []any { return []any{s} }
+
+// discard closes a connection instead of giving it back to its pool: with it goes whatever was begun on it. It does nothing to one that was given back.
+func discard(conn *sql.Conn) { _ = conn.Raw(func(any) error { return driver.ErrBadConn }) }
+
+// finishing is the context of what has to be tried although the caller's has ended, so that nothing stays locked: up to 5 s longer.
+func finishing(ctx context.Context) (context.Context, context.CancelFunc) {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(5*time.Second, cancel) })
+	return longer, func() { stop(); cancel() }
+}
+
+// pause waits, unless ctx ends or something comes on wake, which may be nil.
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) error {
+	select {
+	case <-ctx.Done():
+	case <-wake:
+	case <-time.After(d):
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,133 @@
+package oncesql_test
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/oncesql"
+	"github.com/oncemq/oncemq/oncetest"
+)
+
+// The examples run on these. The tests, which need more drivers, are in test/database.
+var (
+	ctx     = context.Background()
+	db      *sql.DB
+	client  *oncemq.Client
+	session *oncemq.Session
+)
+
+func TestMain(m *testing.M) {
+	server, err := localcluster.StartPostgres(ctx, "max_prepared_transactions=2")
+	if errors.Is(err, localcluster.ErrNoPostgres) && os.Getenv("ONCEMQ_SETUP") == "" {
+		fmt.Println("skipped:", err)
+		return
+	}
+	defer must(server, err).Close()
+	db = must(sql.Open("pgx", server.URL))
+	must(db.Exec("CREATE TABLE sales (fruit TEXT)"))
+	cluster := must(oncetest.Start(1))
+	defer cluster.Close()
+	client = must(oncemq.Dial(ctx, cluster.URLs(), nil))
+	session = must(client.OpenSession(ctx, nil))
+	m.Run()
+}
+
+// must and check stand for the handling of errors.
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func sold(fruit string) (n int) {
+	check(db.QueryRow("SELECT count(*) FROM sales WHERE fruit = $1", fruit).Scan(&n))
+	return n
+}
+
+func receive(queue string) any {
+	return must(must(session.NewReceiver(ctx, queue, nil)).Receive(ctx)).Message.Value
+}
+
+// An order comes twice, and is one sale.
+func ExampleInbox() {
+	inbox := &oncesql.Inbox{DB: db, Consumer: "sales"}
+	check(inbox.CreateTable(ctx))
+	orders := must(session.NewReceiver(ctx, "orders", nil))
+	for _, id := range []any{"order-1", "order-1", nil} {
+		check(must(session.Sender(ctx, "orders")).Send(ctx, &oncemq.Message{ID: id, Value: "pears"}))
+		d := must(orders.Receive(ctx))
+		err := inbox.Handle(ctx, d, func(ctx context.Context, tx *sql.Tx) error {
+			_, err := tx.ExecContext(ctx, "INSERT INTO sales VALUES ($1)", d.Message.Value)
+			return err
+		})
+		fmt.Println(id, sold("pears"), errors.Is(err, oncesql.ErrNoID))
+	}
+	fmt.Println("forgotten:", must(inbox.Clean(ctx, time.Now().AddDate(0, -1, 0))))
+
+	tx := must(db.Begin()) // who has a transaction already
+	defer tx.Rollback()
+	fmt.Println("fresh:", must(inbox.Record(ctx, tx, "order-1")))
+	// Output:
+	// order-1 1 false
+	// order-1 1 false
+	// <nil> 1 true
+	// forgotten: 0
+	// fresh: false
+}
+
+// The message is sent if the row is committed, and only then.
+func ExampleOutbox() {
+	outbox := &oncesql.Outbox{DB: db}
+	check(outbox.CreateTable(ctx))
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() { _ = outbox.Relay(running, client) }()
+
+	tx := must(db.Begin())
+	must(tx.Exec("INSERT INTO sales VALUES ('plums')"))
+	check(outbox.Add(ctx, tx, &oncemq.Message{To: "shipping", GroupID: "customer 7", Value: "plums"}))
+	check(tx.Commit())
+	fmt.Println(sold("plums"), receive("shipping"))
+	// Output: 1 plums
+}
+
+func ExampleLastResource() {
+	both := &oncesql.LastResource{Client: client, DB: db, Name: "shop"}
+	check(both.CreateTable(ctx))
+	check(both.Recover(ctx)) // and again every few seconds
+
+	tx, sqlTx := must(session.Begin(ctx)), must(db.Begin())
+	must(sqlTx.Exec("INSERT INTO sales VALUES ('figs')"))
+	check(tx.Send(ctx, must(session.Sender(ctx, "packing")), oncemq.NewText("figs")))
+	fmt.Println(oncemq.OutcomeOf(both.Commit(ctx, tx, sqlTx)), sold("figs"), receive("packing"))
+	// Output: committed 1 figs
+}
+
+func ExampleXA() {
+	xa := &oncesql.XA{Client: client, Name: "shop", Databases: map[string]*sql.DB{"north": db, "south": db}}
+	err := xa.InTx(ctx, session, func(tx *oncemq.Tx, db map[string]*sql.Conn) error {
+		must(db["north"].ExecContext(ctx, "INSERT INTO sales VALUES ('dates')"))
+		must(db["south"].ExecContext(ctx, "INSERT INTO sales VALUES ('dates')"))
+		return tx.Send(ctx, must(session.Sender(ctx, "billing")), oncemq.NewText("dates"))
+	})
+	fmt.Println(oncemq.OutcomeOf(err), sold("dates"), receive("billing"))
+
+	for _, orphan := range must(xa.Recover(ctx)) { // at the start, and every few seconds
+		fmt.Println("look into", orphan.Database, "for", orphan.XID())
+	}
+	// Output: committed 2 dates
+}
