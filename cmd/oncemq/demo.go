@@ -24,6 +24,9 @@ func demoCommand() *cobra.Command {
 workers and a checker that knows nothing of the broker; kill or stop a node every few
 seconds; in the end, check that every order took effect exactly once.
 
+With --database the ledger goes on into a table of PostgreSQL, by two bookkeepers that are
+killed too, and so is a "local" PostgreSQL. Table and orders have to agree to the row.
+
 Exit status: 0 all right, 2 a check failed (what is wrong stands on standard error,
 data and logs are kept), 1 it could not run.`,
 		Args: noArgs,
@@ -51,6 +54,13 @@ data and logs are kept), 1 it could not run.`,
 	flags.StringVar(&cfg.Dir, "dir", "", "`DIR` for data and logs, empty or new (default: a temporary one)")
 	flags.BoolVar(&asJSON, "json", false, "print the summary as one JSON object, the last line of standard output")
 	flags.StringVar(&safety, "safety", "on", `"off" answers before replication and fsync: the checker will find faults`)
+	flags.StringVar(&cfg.Database, "database", "", "`URL` of a PostgreSQL for the ledger, in which the demo makes and drops a schema; local: one that it starts")
+	c.AddCommand(&cobra.Command{
+		Use: "book URLS QUEUE SCHEMA", Short: "Be a bookkeeper of the demo", Hidden: true, Args: cobra.ExactArgs(3),
+		RunE: func(c *cobra.Command, args []string) error {
+			return demo.Book(c.Context(), args[0], args[1], args[2], c.ErrOrStderr())
+		},
+	})
 	return c
 }
 

@@ -26,6 +26,8 @@ type Config struct {
 	NoKill bool
 	// SafetyOff runs the nodes with --safety off.
 	SafetyOff bool
+	// Database is the URL of a PostgreSQL for the ledger, or LocalDatabase; empty: none.
+	Database string
 }
 
 // ErrConfig is wrapped by Validate's errors.
@@ -38,6 +40,8 @@ func (c Config) Validate() error {
 		return fmt.Errorf("%w: --duration %v: allowed: 1s to 24h", ErrConfig, c.Duration)
 	case c.Rate < 1 || c.Rate > 100_000:
 		return fmt.Errorf("%w: --rate %d: allowed: 1 to 100000 orders a second", ErrConfig, c.Rate)
+	case c.Database != "" && c.Database != LocalDatabase && !strings.HasPrefix(c.Database, "postgres://") && !strings.HasPrefix(c.Database, "postgresql://"):
+		return fmt.Errorf("%w: --database: allowed: postgres://USER@HOST/NAME, or %s for one that the demo starts", ErrConfig, LocalDatabase)
 	case c.KillMin < 100*time.Millisecond || c.KillMax < c.KillMin:
 		return fmt.Errorf("%w: --kill-every %v-%v: allowed: two times such as 3s-5s, the first at least 100ms and not above the second", ErrConfig, c.KillMin, c.KillMax)
 	}

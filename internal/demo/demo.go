@@ -38,6 +38,7 @@ type Demo struct {
 	patience time.Duration
 	urls     func(first int) string // of the cluster, for a program
 	checker  *Checker
+	ledger   *ledger // nil: auditors read the ledger queues
 	watch    stopwatch
 	latency  latencies
 	// homes are the addresses that the workers are connected to.
@@ -116,7 +117,17 @@ func (d *Demo) run(ctx context.Context, dir string, faults io.Writer) (res Resul
 	}
 	d.introduce()
 	d.urls = d.cluster.URLs
-	workErr := d.workload(ctx, d.disturb)
+	var workErr error
+	if d.cfg.Database == "" {
+		workErr = d.workload(ctx, d.disturb)
+	} else {
+		d.ledger = new(ledger)
+		defer func() { err = errors.Join(err, d.ledger.close(errors.Is(err, ErrCheck))) }()
+		if err := d.ledger.open(startCtx, d, dir); err != nil {
+			return Result{}, err
+		}
+		workErr = d.withLedger(ctx)
+	}
 	if ctx.Err() != nil {
 		return Result{}, ctx.Err()
 	}
@@ -165,6 +176,9 @@ func (d *Demo) workload(ctx context.Context, disturb func(context.Context) error
 	workUntil, stopWork := context.WithCancel(ctx)
 	defer stopWork()
 	for i, a := range d.audits() {
+		if d.ledger != nil && a.queue != receiptsQueue {
+			continue
+		}
 		run(&auditing, "auditor", i, func() error {
 			return d.persist(ctx, func() error { return d.audit(ctx, auditUntil, i, a.queue, a.tell) })
 		})

@@ -119,6 +119,9 @@ func (d *Demo) observe(ctx context.Context, quiet <-chan struct{}, fail context.
 		case <-look.C:
 			call, cancel := context.WithTimeout(ctx, time.Second)
 			q, _, err := d.depth(call, ordersQueue)
+			if d.ledger != nil && err == nil && q.Depth <= backlogBound {
+				q, _, err = d.depth(call, creditQueue) // the slower side
+			}
 			cancel()
 			if err == nil { // else no node answers now; the next look will tell
 				d.backlogged.Store(q.Depth > backlogBound)

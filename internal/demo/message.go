@@ -14,6 +14,9 @@ const (
 	receiptsQueue = "receipts"
 )
 
+// ledgerQueues are by Side.
+var ledgerQueues = [...]string{Debit: debitQueue, Credit: creditQueue}
+
 var allQueues = []string{ordersQueue, debitQueue, creditQueue, receiptsQueue}
 
 // record is what any message of the workload carries: orders and ledger entries have
@@ -26,8 +29,10 @@ type record struct {
 
 // message writes the record as text, so that a person who looks into a queue can read it.
 func (r record) message() *oncemq.Message {
-	return oncemq.NewMessage(fmt.Appendf(nil, "producer %d number %d amount %d worker %d receipt %d",
+	m := oncemq.NewMessage(fmt.Appendf(nil, "producer %d number %d amount %d worker %d receipt %d",
 		r.id.Producer, r.id.Number, r.amount, r.worker, r.receipt))
+	m.ID = r.id.String()
+	return m
 }
 
 // readRecord reads what message wrote.

@@ -22,13 +22,20 @@ type Result struct {
 	Failover        Millis `json:"failover_ms"`
 	HomeFailover    Millis `json:"home_failover_ms"`
 	Pause           Millis `json:"pause_ms"`
+	// Database is nil without one.
+	Database *DatabaseResult `json:"database,omitempty"`
 }
 
 // result puts counts, verdict and times together.
 func (d *Demo) result(v *Verdict) Result {
 	c, now := d.checker.Counts(), time.Now()
+	var database *DatabaseResult
+	if d.ledger != nil {
+		database = &d.ledger.result
+	}
 	return Result{
-		Kills: int(d.kills.Load()), Pauses: int(d.pauses.Load()),
+		Database: database,
+		Kills:    int(d.kills.Load()), Pauses: int(d.pauses.Load()),
 		Sent: c.Sent, Committed: c.Committed, RolledBack: c.RolledBack, Unknown: c.Unknown,
 		Lost: len(v.Lost), Duplicated: len(v.Duplicated), DeadLettered: len(v.DeadLettered),
 		OrderViolations: len(v.OrderViolations), LedgerSum: v.LedgerSum,
@@ -46,15 +53,19 @@ func (r Result) WriteTo(w io.Writer) (int64, error) {
 		}
 		return fmt.Sprintf("%d: min %d, median %d, max %d ms", m.N, m.Min, m.Median, m.Max)
 	}
+	rows := ""
+	if db := r.Database; db != nil {
+		rows = fmt.Sprintf("   rows %d   kills of bookkeepers %d, of PostgreSQL %d", db.Rows, db.BookkeeperKills, db.Kills)
+	}
 	n, err := fmt.Fprintf(w, `
 kills %d   pauses %d
 sent %d   committed %d   rolled back %d   unknown %d
 LOST %d   DUPLICATED %d   dead-lettered %d   out of order %d
-ledger sum: %d (must be 0)
+ledger sum: %d (must be 0)%s
 leader killed, next commit   %s
 home killed, its workers     %s
 home stopped, its workers    %s
 `, r.Kills, r.Pauses, r.Sent, r.Committed, r.RolledBack, r.Unknown, r.Lost, r.Duplicated, r.DeadLettered, r.OrderViolations,
-		r.LedgerSum, times(r.Failover), times(r.HomeFailover), times(r.Pause))
+		r.LedgerSum, rows, times(r.Failover), times(r.HomeFailover), times(r.Pause))
 	return int64(n), err
 }

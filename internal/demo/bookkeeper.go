@@ -1,0 +1,109 @@
+package demo
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/oncesql"
+)
+
+// databaseVariable has a bookkeeper's database: all can read a process's arguments, and the URL has a password.
+const databaseVariable = "ONCEMQ_DEMO_DATABASE"
+
+// desks is how many entries a bookkeeper works on at a time.
+const desks = 4
+
+// bookkeeper moves the entries of one ledger queue into the table.
+type bookkeeper struct {
+	queue, schema string
+	inbox         oncesql.Inbox
+	commits       oncesql.LastResource
+}
+
+// Book is the body of a bookkeeper's process, which the demo starts and kills. It runs until ctx ends, and tells log, which is safe for concurrent use, of errors.
+func Book(ctx context.Context, urls, queue, schema string, log io.Writer) error {
+	db, err := sql.Open("pgx", os.Getenv(databaseVariable))
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	db.SetMaxIdleConns(2 * desks)
+	client, err := oncemq.Dial(ctx, urls, &oncemq.Config{ClientID: "bookkeeper of " + queue})
+	if err != nil {
+		return err
+	}
+	b := &bookkeeper{
+		queue: queue, schema: schema, inbox: oncesql.Inbox{DB: db, Consumer: "ledger", Table: schema + ".inbox"},
+		commits: oncesql.LastResource{Client: client, DB: db, Name: "ledger", Table: schema + ".commits"},
+	}
+	persist := func(f func() error) {
+		for err := f(); err != nil && wait(ctx, 200*time.Millisecond) == nil; err = f() {
+			fmt.Fprintln(log, time.Now().Format(time.TimeOnly), err)
+		}
+	}
+	persist(func() error { return errors.Join(b.inbox.CreateTable(ctx), b.commits.CreateTable(ctx)) })
+	var working sync.WaitGroup
+	for range desks {
+		working.Go(func() { persist(func() error { return b.work(ctx, client) }) })
+	}
+	for wait(ctx, time.Second) == nil {
+		persist(func() error { return b.commits.Recover(ctx) })
+	}
+	working.Wait()
+	return client.Close(context.WithoutCancel(ctx))
+}
+
+// work books until something fails.
+func (b *bookkeeper) work(ctx context.Context, client *oncemq.Client) error {
+	s, err := client.OpenSession(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = s.Close(ctx) }()
+	entries, err := s.NewReceiver(ctx, b.queue, &oncemq.ReceiverOptions{Prefetch: 16})
+	for err == nil {
+		var d *oncemq.Delivery
+		switch d, err = entries.Receive(ctx); {
+		case err != nil:
+		case b.queue == debitQueue:
+			err = b.inbox.Handle(ctx, d, func(ctx context.Context, tx *sql.Tx) error { return b.insert(ctx, tx, Debit, d) })
+		default:
+			err = b.credit(ctx, s, d)
+		}
+	}
+	return err
+}
+
+func (b *bookkeeper) credit(ctx context.Context, s *oncemq.Session, d *oncemq.Delivery) error {
+	sqlTx, err := b.commits.DB.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = sqlTx.Rollback() }()
+	if err := b.insert(ctx, sqlTx, Credit, d); err != nil {
+		return err
+	}
+	tx, err := s.Begin(ctx)
+	if err != nil {
+		return err
+	}
+	if err := tx.Accept(d); err != nil {
+		return err
+	}
+	return b.commits.Commit(ctx, tx, sqlTx)
+}
+
+func (b *bookkeeper) insert(ctx context.Context, tx *sql.Tx, side Side, d *oncemq.Delivery) error {
+	r, err := readRecord(d.Message)
+	if err == nil {
+		_, err = tx.ExecContext(ctx, "INSERT INTO "+b.schema+".ledger VALUES ($1, $2, $3, $4)", int(side), r.id.Producer, r.id.Number, r.amount)
+	}
+	return err
+}
