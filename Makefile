@@ -21,7 +21,7 @@ PROTON_VERSION := 0.40.0
 RHEA    := $(CACHE)/rhea
 SHARED  := ../shared
 
-.PHONY: all amqp build demo test unit interop check lint fmt fuzz bench jms setup invariants sim mutants clean suites faults soak power tools record replay qemu
+.PHONY: all amqp guarantees build demo test unit interop check lint fmt fuzz bench jms setup invariants sim mutants clean suites faults soak power tools databases record replay qemu
 
 all: build
 
@@ -31,7 +31,7 @@ build: ## the binary, bin/oncemq
 demo: ## the main job: 60 s of transactions under kill -9
 	$(GO) run ./cmd/oncemq demo --duration 60s
 
-setup: jms $(PROTON)/ready $(RHEA)/ready tools ## what the tests need beyond Go: a JDK and Maven, Qpid JMS, python-proton, Node.js and rhea, tools for faults
+setup: jms $(PROTON)/ready $(RHEA)/ready tools databases ## what the tests need beyond Go: a JDK and Maven, Qpid JMS, python-proton, Node.js and rhea, tools for faults, two databases
 	cd test && $(GO) mod download
 
 $(PROTON)/ready:
@@ -49,17 +49,21 @@ $(RHEA)/ready: test/rhea/package.json
 tools: ## what test/faults makes faults with
 	@for p in strace mkfs.ext4 ip ss; do command -v $$p; done | wc -l | grep -q 4 || { apt-get update -qq && apt-get install -y -qq strace e2fsprogs iproute2; }
 
-jms: test/jms/target/ready ## the JMS programs of test/jms and Qpid JMS itself
+databases: ## the servers of PostgreSQL and MariaDB, which tests start for themselves
+	@ls /usr/lib/postgresql/*/bin/initdb /usr/sbin/mariadbd >/dev/null 2>&1 || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends postgresql mariadb-server-core; }
 
-test/jms/target/ready: test/jms/pom.xml $(wildcard test/jms/src/main/java/oncemq/*.java)
+jms: test/jms/target/ready ## the JMS layer, the programs of test/jms and Qpid JMS itself
+
+test/jms/target/ready: test/jms/pom.xml $(wildcard test/jms/src/main/java/oncemq/*.java jms/pom.xml jms/*/pom.xml jms/src/main/java/io/github/oncemq/jms/*.java)
 	@command -v mvn >/dev/null && command -v javac >/dev/null || { apt-get update -qq && apt-get install -y -qq openjdk-17-jdk-headless maven; }
+	cd jms && mvn -q -B package dependency:copy-dependencies
 	cd test/jms && mvn -q -B package
 	touch $@
 
 test: setup unit interop ## all tests; sets everything up itself
 
 # Step functions, and the world that drives them, start no goroutine: in their own tests the race detector has nothing to find, and
-# makes them ten times slower. It sees them where goroutines drive them: in the tests of server, replica, node and the client.
+# makes them much slower. It sees them where goroutines drive them: in the tests of server, replica, node and the client.
 STEPS := /internal/(amqp|client|command|engine|frontend|selector|sim|state)$$
 
 unit: ## the tests of the module; with the race detector where there are goroutines
@@ -132,6 +136,9 @@ check: lint unit invariants ## what a commit has to pass
 amqp: setup ## docs/amqp.md: what a client may rely on, the tests that show it, and what becomes of them now
 	cd test && $(GO) run ./rows
 
+guarantees: setup ## docs/guarantees.md: what becomes of the tests of each promise now
+	cd test && $(GO) run ./rows -guarantees
+
 fuzz: ## every fuzz target in turn, SECONDS each
 	@GO=$(GO) sh test/fuzz.sh $(SECONDS)
 
@@ -142,4 +149,4 @@ suites: build ## other people's suites, where they lie beside the project
 	@sh test/suites.sh $(SHARED)/suites
 
 clean:
-	rm -rf bin $(CACHE) test/jms/target
+	rm -rf bin $(CACHE) test/jms/target jms/target jms/*/target

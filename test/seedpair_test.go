@@ -96,14 +96,22 @@ func TestSeedPairGo(t *testing.T) {
 	runPair(t, c, append([]string{filepath.Join(dir, "sender")}, flags...), append([]string{filepath.Join(dir, "receiver")}, flags...))
 }
 
+// The sender is built for javax.jms, the receiver for jakarta.jms.
 func TestSeedPairJMS(t *testing.T) {
 	need(t, jmsLib)
+	dir := t.TempDir()
+	javax := dir + ":../jms/javax/target/oncemq-jms-javax.jar:../jms/javax/target/dependency/*"
+	const sources = "jms/src/main/java/oncemq/"
+	sure(0, os.WriteFile(dir+"/Sender.java", bytes.ReplaceAll(sure(os.ReadFile(sources+"Sender.java")), []byte("jakarta."), []byte("javax.")), 0o600))
+	if out, err := exec.Command("javac", "-encoding", "UTF-8", "-cp", javax, "-d", dir, dir+"/Sender.java", sources+"Flags.java").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
 	c := cluster.Start(t, 3)
-	program := func(class string) []string {
+	program := func(class, path string) []string {
 		return []string{
-			"java", "-Xmx256m", "-cp", "jms/target/classes:" + jmsLib + "/*", "oncemq." + class, "--urls", failoverURI(c),
+			"java", "-Xmx256m", "-cp", path, "oncemq." + class, "--urls", failoverURI(c),
 			"--queue", "seed.jms", "--duration", fmt.Sprint(seedDuration().Seconds()), "--json",
 		}
 	}
-	runPair(t, c, program("Sender"), program("Receiver"))
+	runPair(t, c, program("Sender", javax), program("Receiver", "jms/target/classes:"+jmsLib+"/*"))
 }

@@ -57,12 +57,15 @@ class Story(MessagingHandler, TransactionHandler):
 class SendStory(Story):
     """Three sends in a transaction that ends by end ("commit" or "abort")."""
 
-    def __init__(self, broker, queue, end):
+    def __init__(self, broker, queue, end, name=None):
         super().__init__(broker)
+        self.name = name
         self.queue, self.end, self.transaction, self.sent = queue, end, None, False
 
     def begin(self):
         self.sender = self.container.create_sender(self.conn, self.queue)
+        if self.name:
+            self.names = self.container.create_sender(self.conn, "$oncemq.tx")
         self.container.declare_transaction(self.conn, handler=self)
 
     def on_transaction_declared(self, event):
@@ -73,11 +76,13 @@ class SendStory(Story):
         self.work()
 
     def work(self):
-        if self.transaction is None or self.sent or self.sender.credit < 3:
+        if self.transaction is None or self.sent or self.sender.credit < 3 or self.name and self.names.credit < 1:
             return
         self.sent = True
         for i in range(3):
             self.transaction.send(self.sender, Message(id=str(i), body="m%d" % i))
+        if self.name:
+            self.transaction.send(self.names, Message(body=self.name))
         getattr(self.transaction, self.end)()
 
     def on_transaction_committed(self, event):
@@ -212,9 +217,24 @@ def consume_and_produce(broker, queue):
     expect(take(broker, queue + ".out"), ["did work"])
 
 
+def named_by_a_token(broker, queue):
+    """Contract C4."""
+    conn = BlockingConnection(broker, timeout=10)
+    replies, questions = conn.create_receiver(None, dynamic=True), conn.create_sender("$oncemq.outcome")
+
+    def ask(**question):
+        questions.send(Message(reply_to=replies.remote_source.address, properties=question))
+        return replies.receive()
+
+    token = ask(token=True).body
+    run(SendStory(broker, queue, "commit", token + "/1/3"))
+    expect([ask(tx=token + n).properties["outcome"] for n in ("/1", "/2")], ["committed", "rolled-back"])
+    conn.close()
+
+
 def main():
     passed = failed = 0
-    for story in (send_commit, send_abort, receive_commit, receive_abort, consume_and_produce):
+    for story in (send_commit, send_abort, receive_commit, receive_abort, consume_and_produce, named_by_a_token):
         try:
             story(sys.argv[1], "proton." + str(uuid.uuid4()))
             passed += 1

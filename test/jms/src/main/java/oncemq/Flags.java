@@ -37,12 +37,12 @@ final class Flags {
     }
 
     /** The last line of output, as the Go pair prints it. */
-    void report(String program, long committed, long rolledBack, long resolved) {
+    void report(String program, long committed, long rolledBack) {
         if (json) {
-            System.out.printf("{\"committed\":%d,\"rolled_back\":%d,\"resolved\":%d,\"counter\":%d}%n",
-                    committed, rolledBack, resolved, committed);
+            System.out.printf("{\"committed\":%d,\"rolled_back\":%d,\"counter\":%d}%n",
+                    committed, rolledBack, committed);
         } else {
-            System.out.printf("%s: %d committed, %d rolled back, %d resolved by token%n", program, committed, rolledBack, resolved);
+            System.out.printf("%s: %d committed, %d rolled back%n", program, committed, rolledBack);
         }
     }
 }

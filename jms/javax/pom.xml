@@ -1,0 +1,35 @@
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>io.github.oncemq</groupId>
+    <artifactId>oncemq-jms-parent</artifactId>
+    <version>0.1.0</version>
+  </parent>
+  <artifactId>oncemq-jms-javax</artifactId>
+  <properties>
+    <qpid.version>1.15.0</qpid.version>
+  </properties>
+  <build>
+    <sourceDirectory>target/sources</sourceDirectory>
+    <plugins>
+      <plugin>
+        <artifactId>maven-antrun-plugin</artifactId>
+        <version>3.1.0</version>
+        <executions>
+          <execution>
+            <phase>generate-sources</phase>
+            <goals><goal>run</goal></goals>
+            <configuration>
+              <target>
+                <copy todir="target/sources" encoding="UTF-8">
+                  <fileset dir="../src/main/java"/>
+                  <filterchain><replacestring from="jakarta.jms" to="javax.jms"/></filterchain>
+                </copy>
+              </target>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
+</project>

@@ -1,0 +1,204 @@
+package oncemq;
+
+import io.github.oncemq.jms.*;
+import jakarta.jms.*;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.util.*;
+import java.util.concurrent.*;
+import java.util.concurrent.atomic.AtomicBoolean;
+import javax.naming.InitialContext;
+import org.messaginghub.pooled.jms.JmsPoolConnectionFactory;
+import org.springframework.jms.listener.DefaultMessageListenerContainer;
+import org.springframework.jms.listener.SessionAwareMessageListener;
+
+/** Programs on the JMS layer, for layer_test.go, which reads their lines and makes the faults. Arguments: the program, and a URI. */
+public final class Layer {
+    private static final BufferedReader IN = new BufferedReader(new InputStreamReader(System.in));
+
+    interface Call {
+        void run() throws Exception;
+    }
+
+    public static void main(String[] args) throws Exception {
+        Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
+            e.printStackTrace();
+            System.exit(1);
+        });
+        switch (args[0]) {
+            case "workers" -> workers(new OncemqConnectionFactory(args[1]));
+            case "plain" -> workers(new org.apache.qpid.jms.JmsConnectionFactory(args[1]));
+            default -> {
+                Map<String, String> jndi = Map.of("java.naming.factory.initial", OncemqInitialContextFactory.class.getName(), "connectionfactory.f", args[1]);
+                OncemqConnectionFactory factory = (OncemqConnectionFactory) new InitialContext(new Hashtable<>(jndi)).lookup("f");
+                context(factory);
+                spring(factory);
+                unknown(args[1]);
+            }
+        }
+        System.exit(0);
+    }
+
+    /** Eight of them move messages until standard input ends, and say of each try what they were told. Half are listeners. */
+    private static void workers(ConnectionFactory factory) throws Exception {
+        List<Connection> connections = new ArrayList<>();
+        List<Thread> threads = new ArrayList<>();
+        AtomicBoolean over = new AtomicBoolean();
+        for (int i = 0; i < 8; i++) {
+            Connection connection = factory.createConnection();
+            Session session = connection.createSession(Session.SESSION_TRANSACTED);
+            MessageConsumer in = session.createConsumer(session.createQueue("in"));
+            MessageProducer out = session.createProducer(session.createQueue("out"));
+            if (i % 2 == 0) {
+                in.setMessageListener(m -> move(session, out, m));
+            } else {
+                threads.add(new Thread(() -> {
+                    while (!over.get()) {
+                        told(() -> move(session, out, in.receive(200)));
+                    }
+                }));
+            }
+            connection.start();
+            connections.add(connection);
+        }
+        threads.forEach(Thread::start);
+        IN.readLine();
+        over.set(true);
+        for (Thread thread : threads) {
+            thread.join();
+        }
+        for (Connection connection : connections) {
+            connection.close();
+        }
+    }
+
+    private static void move(Session session, MessageProducer out, Message m) {
+        if (m == null) {
+            return;
+        }
+        String attempt = UUID.randomUUID().toString();
+        if (told(() -> out.send(session.createTextMessage(attempt + " " + m.getBody(String.class)))).equals("returned")) {
+            System.out.println(attempt + " " + told(session::commit));
+        } else {
+            told(session::rollback);
+        }
+    }
+
+    private static String told(Call call) {
+        try {
+            call.run();
+            return "returned";
+        } catch (Exception e) {
+            return e.getClass().getSimpleName();
+        }
+    }
+
+    /** Has the test do something, and gives its answer. */
+    private static String have(String what) throws Exception {
+        System.out.println(what);
+        return IN.readLine();
+    }
+
+    private static void want(Object got, Object want) {
+        if (!Objects.equals(got, want)) {
+            throw new AssertionError(got + ", want " + want);
+        }
+    }
+
+    private static void context(OncemqConnectionFactory factory) throws Exception {
+        BlockingQueue<String> events = new LinkedBlockingQueue<>();
+        factory.addConnectionListener(new ConnectionListener() {
+            public void connected(String address) { events.add("connected"); }
+            public void lost(String address) { events.add("lost"); }
+            public void reconnecting() { events.add("reconnecting"); }
+            public void addressesChanged(List<String> addresses) { events.add(addresses.size() + " addresses"); }
+        });
+        try (JMSContext first = factory.createContext(); JMSContext c = first.createContext(JMSContext.SESSION_TRANSACTED)) {
+            jakarta.jms.Queue q = c.createQueue("context");
+            c.createProducer().setPriority(4).send(q, "a").send(q, (String) null).send(q, "no number");
+            have("drop-reply");
+            c.commit();
+            for (String event : List.of("connected", "3 addresses", "lost", "reconnecting", "connected")) {
+                want(events.poll(60, TimeUnit.SECONDS), event);
+            }
+            c.rollback();
+            want(c.createBrowser(q).getEnumeration().nextElement() != null, true); // not counted
+            JMSConsumer in = c.createConsumer(q);
+            want(in.receiveBody(String.class), "a");
+            want(in.receiveBody(String.class, 60_000), null);
+            want(told(() -> in.receiveBody(Long.class)), "MessageFormatRuntimeException");
+            c.commit();
+            c.createProducer().send(q, "b");
+            have("drop-commit");
+            want(told(c::commit), "TransactionRolledBackRuntimeException");
+            want(have("depth context"), "0");
+        }
+    }
+
+    /** Spring's container on a pool: a commit whose answer is lost is no error. */
+    private static void spring(OncemqConnectionFactory factory) throws Exception {
+        JmsPoolConnectionFactory pool = new JmsPoolConnectionFactory();
+        pool.setConnectionFactory(factory);
+        try (JMSContext c = pool.createContext(JMSContext.SESSION_TRANSACTED)) {
+            c.createProducer().send(c.createQueue("spring"), "a");
+            c.commit();
+        }
+        CompletableFuture<String> commit = new CompletableFuture<>();
+        DefaultMessageListenerContainer container = new DefaultMessageListenerContainer() {
+            @Override
+            protected void commitIfNecessary(Session session, Message message) throws JMSException {
+                String told = told(() -> super.commitIfNecessary(session, message));
+                if (message != null) {
+                    commit.complete(told);
+                }
+            }
+        };
+        container.setConnectionFactory(pool);
+        container.setDestinationName("spring");
+        container.setSessionTransacted(true);
+        container.setMessageListener((SessionAwareMessageListener<Message>) (m, session) -> {
+            session.createProducer(session.createQueue("spring.out")).send(m);
+            told(() -> have("drop-reply"));
+        });
+        container.afterPropertiesSet();
+        container.start();
+        want(commit.get(60, TimeUnit.SECONDS), "returned");
+        container.shutdown();
+        pool.stop();
+        want(have("depth spring") + have("depth spring.out"), "01");
+    }
+
+    /** S5, S6, C10: without a cluster nobody can say; later anybody can. The connection is never started, and has a client id. */
+    private static void unknown(String uri) throws Exception {
+        OncemqConnectionFactory factory = new OncemqConnectionFactory(uri + "&jms.clientID=mine&jms.outcomeTimeout=60000");
+        want(factory.getOutcomeTimeout(), 60_000L);
+        BlockingQueue<String> losses = new LinkedBlockingQueue<>();
+        factory.addConnectionListener(new ConnectionListener() {
+            public void lost(String address) { losses.add(address); }
+        });
+        try (Connection connection = factory.createConnection()) {
+            Session session = connection.createSession(Session.SESSION_TRANSACTED);
+            MessageProducer out = session.createProducer(session.createQueue("unknown"));
+            out.send(session.createMessage());
+            session.commit();
+            out.send(session.createMessage());
+            factory.setOutcomeTimeout(300);
+            have("kill");
+            losses.take();
+            try {
+                session.commit();
+                throw new AssertionError("committed without a cluster");
+            } catch (TransactionOutcomeUnknownException e) {
+                want(told(session::commit), "TransactionOutcomeUnknownException");
+                want(told(session::rollback), "TransactionOutcomeUnknownException");
+                have("start");
+                factory.setOutcomeTimeout(60_000);
+                OncemqConnectionFactory another = new OncemqConnectionFactory(uri);
+                want(another.resolve(e.getTransactionId()), false);
+                want(another.resolve(e.getTransactionId().replace("/2", "/1")), true);
+                want(told(session::commit), "TransactionRolledBackException");
+            }
+        }
+        want(have("depth unknown"), "1");
+    }
+}
