@@ -1,0 +1,111 @@
+package database
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/oncesql"
+)
+
+func work(ctx context.Context, tx *sql.Tx) error {
+	_, err := tx.ExecContext(ctx, "INSERT INTO done VALUES (1)")
+	return err
+}
+
+var errWork = errors.New("the work has failed")
+
+// Each id comes twice at the same moment, and no two are taken for one.
+func TestS9InboxRecognisesARepeat(t *testing.T) {
+	onEach(t, func(t *testing.T, b *broker, db database) {
+		inbox, in := &oncesql.Inbox{DB: db.DB, Consumer: "c"}, b.receiver("in")
+		long := strings.Repeat("x", 3000)
+		ids := []any{"a", "A", "a ", "ä", "a\x00", "7", uint64(7), []byte("7"), []byte{0xff}, oncemq.UUID{7}, long + "1", long + "2", "'; --"}
+		var both sync.WaitGroup
+		for range 2 {
+			both.Go(func() { check(inbox.CreateTable(b.ctx)) })
+		}
+		for _, id := range ids {
+			both.Wait()
+			b.send("in", &oncemq.Message{ID: id})
+			b.send("in", &oncemq.Message{ID: id})
+			for _, d := range []*oncemq.Delivery{must(in.Receive(b.ctx)), must(in.Receive(b.ctx))} {
+				both.Go(func() { check(inbox.Handle(b.ctx, d, work)) })
+			}
+		}
+		both.Wait()
+		want(t, "rows", db.count("done"), len(ids))
+		want(t, "messages", b.depth("in"), 0)
+	})
+}
+
+func TestInboxFailures(t *testing.T) {
+	onEach(t, func(t *testing.T, b *broker, db database) {
+		inbox, in := &oncesql.Inbox{DB: db.DB}, b.receiver("in")
+		b.send("in", &oncemq.Message{DuplicateID: "1"})
+		want(t, "an error without a table", inbox.Handle(b.ctx, must(in.Receive(b.ctx)), work) != nil, true)
+		check(inbox.CreateTable(b.ctx))
+		d := must(in.Receive(b.ctx))
+		want(t, "failures after the database's", d.DeliveryCount(), 0)
+		wantError(t, inbox.Handle(b.ctx, d, func(ctx context.Context, tx *sql.Tx) error { return errors.Join(work(ctx, tx), errWork) }), errWork)
+		d = must(in.Receive(b.ctx))
+		want(t, "failures after the work's", d.DeliveryCount(), 1)
+		check(inbox.Handle(b.ctx, d, work))
+		b.send("in", oncemq.NewText("nameless"))
+		wantError(t, inbox.Handle(b.ctx, must(in.Receive(b.ctx)), work), oncesql.ErrNoID)
+		want(t, "rows", db.count("done"), 1)
+		want(t, "dead letters", b.depth("DLQ.in"), 1)
+		want(t, "an error for a bad name", (&oncesql.Inbox{DB: db.DB, Table: "a (b INT); --"}).CreateTable(b.ctx) != nil, true)
+	})
+}
+
+func TestInboxClean(t *testing.T) {
+	onEach(t, func(t *testing.T, b *broker, db database) {
+		mine, other := &oncesql.Inbox{DB: db.DB, Consumer: "mine"}, &oncesql.Inbox{DB: db.DB, Consumer: "other"}
+		check(mine.CreateTable(b.ctx))
+		tx := must(db.Begin())
+		for i := range 1100 {
+			must(mine.Record(b.ctx, tx, fmt.Sprint(i)))
+		}
+		want(t, "fresh to another consumer", must(other.Record(b.ctx, tx, "1")), true)
+		check(tx.Commit())
+		want(t, "young ones forgotten", must(mine.Clean(b.ctx, time.Now().Add(-time.Hour))), 0)
+		want(t, "old ones forgotten", must(mine.Clean(b.ctx, time.Now().Add(time.Hour))), 1100)
+		want(t, "left", db.count("oncemq_inbox"), 1)
+	})
+}
+
+// BenchmarkInbox holds Handle against the same statements and the same Accept by hand, by turns, on PostgreSQL.
+func BenchmarkInbox(t *testing.B) {
+	b, db := newBroker(t), newDatabase(t, "pgx")
+	inbox, in := &oncesql.Inbox{DB: db.DB, Consumer: "c"}, b.receiver("in")
+	check(inbox.CreateTable(b.ctx))
+	ways := [2]func(*oncemq.Delivery) error{
+		func(d *oncemq.Delivery) error { return inbox.Handle(b.ctx, d, work) },
+		func(d *oncemq.Delivery) error {
+			tx := must(db.BeginTx(b.ctx, nil))
+			must(tx.ExecContext(b.ctx, "INSERT INTO oncemq_inbox VALUES ($1, $2, $3) ON CONFLICT DO NOTHING", "c", d.Message.ID, time.Now().UnixMilli()))
+			return errors.Join(work(b.ctx, tx), tx.Commit(), d.Accept(b.ctx))
+		},
+	}
+	var took [2][]time.Duration
+	for t.Loop() {
+		for i, way := range ways {
+			b.send("in", &oncemq.Message{ID: fmt.Sprint(i, len(took[i]))})
+			d := must(in.Receive(b.ctx))
+			began := time.Now()
+			check(way(d))
+			took[i] = append(took[i], time.Since(began))
+		}
+	}
+	slices.Sort(took[0])
+	slices.Sort(took[1])
+	t.ReportMetric(float64(took[0][t.N/2])/float64(took[1][t.N/2]), "p50/by-hand")
+}

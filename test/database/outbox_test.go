@@ -1,0 +1,112 @@
+package database
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/oncesql"
+)
+
+// relayed is an outbox with relays, which run until the test ends.
+func relayed(t *testing.T, b *broker, db database, poll time.Duration, relays int) *oncesql.Outbox {
+	o := &oncesql.Outbox{DB: db.DB, Poll: poll, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}
+	check(o.CreateTable(b.ctx))
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	for range relays {
+		running.Go(func() { _ = o.Relay(t.Context(), b.client) })
+	}
+	return o
+}
+
+func add(ctx context.Context, o *oncesql.Outbox, messages ...*oncemq.Message) {
+	tx := must(o.DB.Begin())
+	for _, m := range messages {
+		check(o.Add(ctx, tx, m))
+	}
+	check(tx.Commit())
+}
+
+// Writers of one group race, some roll back, and two relays lose their answers: the queue has the order of the commits.
+func TestOutboxKeepsCommitOrder(t *testing.T) {
+	onEach(t, func(t *testing.T, b *broker, db database) {
+		o := relayed(t, b, db, 20*time.Millisecond, 2)
+		for range 5 {
+			b.DropCommitReply()
+		}
+		var writers sync.WaitGroup
+		var mu sync.Mutex
+		var commits []string
+		for w := range 6 {
+			writers.Go(func() {
+				for i := range 40 {
+					tx, name := must(db.Begin()), fmt.Sprint(w, "/", i)
+					check(o.Add(b.ctx, tx, &oncemq.Message{To: "out", GroupID: "g", Subject: name}))
+					for range w {
+						check(work(b.ctx, tx)) // others would overtake
+					}
+					if i%5 == 0 {
+						check(tx.Rollback())
+						continue
+					}
+					mu.Lock()
+					check(tx.Commit())
+					commits = append(commits, name)
+					mu.Unlock()
+				}
+			})
+		}
+		writers.Wait()
+		until("the outbox is empty", func() bool { return db.count("oncemq_outbox") == 0 })
+		want(t, "messages", b.depth("out"), len(commits))
+		out := b.receiver("out")
+		for _, name := range commits {
+			want(t, "the next", must(out.Receive(b.ctx)).Message.Subject, name)
+		}
+	})
+}
+
+// A row that commits behind later ones is neither waited for nor passed over. PostgreSQL's relay doesn't poll here: it has to be woken.
+func TestOutboxSkipsNoLateRow(t *testing.T) {
+	for driver, poll := range map[string]time.Duration{"pgx": time.Hour, "mysql": 20 * time.Millisecond} {
+		t.Run(driver, func(t *testing.T) {
+			b, db := newBroker(t), newDatabase(t, driver)
+			o, out := relayed(t, b, db, poll, 1), b.receiver("out")
+			late := must(db.Begin())
+			check(o.Add(b.ctx, late, &oncemq.Message{To: "out", Subject: "late"}))
+			for range 3 {
+				add(b.ctx, o, &oncemq.Message{To: "out", Subject: "early"}, &oncemq.Message{To: "large", Data: make([]byte, 5<<20)}, &oncemq.Message{To: "other"})
+				want(t, "the next", must(out.Receive(b.ctx)).Message.Subject, "early")
+				until("they are deleted", func() bool { return db.count("oncemq_outbox") == 0 })
+			}
+			check(late.Commit())
+			want(t, "the last", must(out.Receive(b.ctx)).Message.Subject, "late")
+		})
+	}
+}
+
+func TestOutboxRefusalHoldsItsGroupAlone(t *testing.T) {
+	onEach(t, func(t *testing.T, b *broker, db database) {
+		o, out := relayed(t, b, db, 50*time.Millisecond, 1), b.receiver("out")
+		check(admin.Call(b.ctx, b.Nodes[0].Admin, http.MethodPut, "/api/v1/policies/out", map[string]any{"max-bytes": 50_000, "on-duplicate": "reject"}, nil))
+		held := []*oncemq.Message{{To: "out", GroupID: "g", Subject: "0", Data: make([]byte, 60_000)}}
+		for len(held) < 300 { // more than a batch
+			held = append(held, &oncemq.Message{To: "out", GroupID: "g", Subject: fmt.Sprint(len(held))})
+		}
+		twice := &oncemq.Message{To: "out", Subject: "free", DuplicateID: "d"}
+		add(b.ctx, o, append(held, twice, twice)...)
+		want(t, "the first", must(out.Receive(b.ctx)).Message.Subject, "free")
+		until("the duplicate is done with", func() bool { return db.count("oncemq_outbox") == len(held) })
+		check(admin.Call(b.ctx, b.Nodes[0].Admin, http.MethodDelete, "/api/v1/policies/out", nil, nil))
+		for _, m := range held {
+			want(t, "the next", must(out.Receive(b.ctx)).Message.Subject, m.Subject)
+		}
+	})
+}
