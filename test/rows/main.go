@@ -2,6 +2,7 @@
 //
 //	go run ./rows            # runs the tests of all rows and writes ../docs/amqp.md
 //	go run ./rows -match T18 # runs and prints the rows whose number matches, and writes nothing
+//	go run ./rows -guarantees # runs the tests that docs/guarantees.md names, and writes their results there
 //
 // A test belongs to the rows of its name (TestRow042DrainOfAnEmptyQueue, TestRowT18Acquisition) and to those that its comment names,
 // in a line of their own ("Rows 43, T9.") or as a part of the checklist ("checklist 24 and 50"). The exit status is 1 if a test failed. Package faults has rows of another catalogue.
@@ -16,8 +17,15 @@ import (
 
 func main() {
 	match := flag.String("match", "", "only the rows whose number matches this regular expression")
+	contract := flag.Bool("guarantees", false, "docs/guarantees.md in the place of docs/amqp.md")
 	flag.Parse()
-	if err := run(*match); err != nil {
+	var err error
+	if *contract {
+		err = runGuarantees()
+	} else {
+		err = run(*match)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "rows:", err)
 		os.Exit(1)
 	}
