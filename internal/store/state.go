@@ -63,6 +63,7 @@ type State struct {
 	empty    *buffer   // for reuse; guarded by mu
 	err      error     // of a spill that failed: the state is over; guarded by mu
 	closed   bool      // guarded by mu
+	closing  atomic.Bool
 	scratch  *pebble.Batch
 	inApply  bool    // StateOptions.SpillInApply
 	room     *waitFS // nil: writes that find no room fail
@@ -82,6 +83,9 @@ func (d *Dir) OpenState(opts StateOptions) (*State, error) {
 	if opts.Wait != nil {
 		s.room = &waitFS{FS: d.fs, dir: s.path + string(filepath.Separator), wait: opts.Wait, changed: make(chan struct{})}
 		files = s.room
+	}
+	if !opts.SpillInApply {
+		files = restingFS{files, &s.closing}
 	}
 	db, err := pebble.Open(s.path, opts.pebble(files, s.path))
 	if err != nil {
@@ -384,6 +388,7 @@ func (s *State) Compact() error {
 // start. While a write waits for room nothing can be closed: then all stays open, for the end of the process, and for no other
 // Open in it.
 func (s *State) Close() error {
+	s.closing.Store(true)
 	closed := make(chan error, 1)
 	go func() {
 		s.mu.Lock()
