@@ -59,7 +59,7 @@ func (b *branch) place(which int) *int      { return &b.timer[which] }
 
 // bytes is what it costs in memory.
 func (b *branch) bytes() uint64 {
-	n := branchCost + len(b.xid) + (len(b.sends)+len(b.settles))*operationCost
+	n := branchCost + len(b.xid) + len(b.owner.container) + (len(b.sends)+len(b.settles))*operationCost
 	for i := range b.sends {
 		n += len(b.sends[i].Address) + len(b.sends[i].Message)
 	}

@@ -34,7 +34,7 @@ const (
 
 	duplicateWindowCost = 512
 	duplicateCost       = 128
-	branchCost          = 512 // and its xid
+	branchCost          = 512 // and its xid and container-id
 	operationCost       = 96  // of a branch, and its bytes
 	userCost            = 1024
 )

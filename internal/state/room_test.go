@@ -173,3 +173,17 @@ func TestRoomInMemory(t *testing.T) {
 	b.system(&command.NodeRoom{Node: 3})
 	b.wantRoom(command.RoomOK)
 }
+
+// [8.5] Who asks for a token or an outcome is answered on a full cluster; who doesn't read the answers isn't for long.
+func TestAnswersNeedNoRoom(t *testing.T) {
+	b := newBundle(t)
+	p, other := b.connect(1, "asker"), b.connect(1, "other")
+	replies := p.attach(&command.LinkOpen{Link: 1, Name: "r", Dynamic: command.DynamicQueue}, 0).Address
+	b.system(&command.NodeRoom{Node: 1, Memory: 1})
+	for i, from := range []*peer{other, p, p} {
+		b.do(1, &command.Send{Conn: from.id, Link: 9, Request: 1, Address: replies, Message: make([]byte, answerBytes)})
+		if no := b.one(command.EffectSent).Refusal; (no == nil) != (i == 1) {
+			t.Errorf("send %d: %+v", i, no)
+		}
+	}
+}

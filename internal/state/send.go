@@ -61,7 +61,7 @@ func (m *Machine) checkSend(c *command.Send, p *plan) verdict {
 			}
 			return act // it is counted
 		}
-		if p.refusal = m.noRoom(); p.refusal == nil {
+		if p.refusal = m.noRoom(); p.refusal == nil || isAnswer(c, p) {
 			p.refusal = m.overflow(p.address, c.Message)
 		}
 	}
@@ -69,6 +69,16 @@ func (m *Machine) checkSend(c *command.Send, p *plan) verdict {
 		return refuse
 	}
 	return act
+}
+
+// answerBytes is what may wait in a connection's temporary queue before a cluster without room refuses answers too.
+const answerBytes = 256 << 10
+
+// isAnswer says that a send looks like a home's answer to a question for an outcome or a token: relayed to a temporary queue of the asker's own. Those need no
+// room, or who has to ask before committing could never drain a full cluster [8.5].
+func isAnswer(c *command.Send, p *plan) bool {
+	a := p.address
+	return c.Target == 0 && c.Number == 0 && a != nil && a.owned() && a.temporary.owner == p.conn && a.bytes < answerBytes
 }
 
 func (m *Machine) changeSend(c *command.Send, p *plan) {
