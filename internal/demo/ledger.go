@@ -16,7 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/localcluster"
 )
 
-// LocalDatabase, as Config.Database, has the demo start a PostgreSQL of its own, which it may kill.
+// LocalDatabase as Config.Database has the demo start a PostgreSQL of its own, which it may kill.
 const LocalDatabase = "local"
 
 // ledger is the two ledger queues' end in a database: bookkeepers, which are processes, write each entry into a table. That has no unique key, so that

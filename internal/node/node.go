@@ -28,7 +28,7 @@ import (
 // stopTimeout bounds each stage of a graceful stop, the flush excepted.
 const stopTimeout = 5 * time.Second
 
-// ErrKilled, as the cause of the end of its context, has a node end without a word to the others and without a flush, like a process that is killed.
+// ErrKilled as the cause of the end of its context has a node end without a word to the others and without a flush, like a process that is killed.
 var ErrKilled = errors.New("oncemq: killed")
 
 // Options are what a node needs besides its configuration.
