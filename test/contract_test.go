@@ -112,7 +112,8 @@ func (m *mover) move(messages int) (tx *oncemq.Tx, d *oncemq.Delivery) {
 func TestS1S2S3FailoverInAnOpenTransaction(t *testing.T) {
 	w := newWorld(t, 3)
 	m := newMover(w.ctx, t, w.URLs(), oncemq.Rollback, 1)
-	tx, d := m.move(1)
+	tx, _ := m.move(1)
+	var d *oncemq.Delivery
 	for _, end := range []func(){func() { w.is(tx.Commit(w.ctx), oncemq.ErrRolledBack) }, func() { w.ok(tx.Rollback(w.ctx)) }} {
 		w.Home(m.Client).Kill()
 		<-m.connected
