@@ -644,7 +644,7 @@ func overSockets(t *testing.T, l net.Listener, url string, accept func(net.Conn)
 			n.mu.Unlock()
 		}
 	})
-	c, err := Dial(t.Context(), url, nil)
+	c, err := Dial(t.Context(), url, &Config{Failover: Failover{Silence: time.Minute}}) // unlike a real one this node gives no sign of life while a message arrives
 	if err != nil {
 		t.Fatal(err)
 	}
