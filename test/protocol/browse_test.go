@@ -22,7 +22,7 @@ func draining(f *amqp.Flow) { f.Drain = true }
 func (l *link) wantEmptied() {
 	l.s.p.t.Helper()
 	for {
-		f := expect[*amqp.Flow](l.s.p)
+		f := l.s.p.linkFlow()
 		if f.Handle != amqp.Some(l.attach.Handle) {
 			continue
 		}

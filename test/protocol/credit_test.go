@@ -137,14 +137,14 @@ func TestRow046SendersCredit(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	l := s.attached(senderAttach(queueName(t)))
-	f := expect[*amqp.Flow](p)
+	f := p.linkFlow()
 	if f.Handle != amqp.Some(l.attach.Handle) || f.LinkCredit.V < 2 {
 		t.Fatalf("the first flow: %+v", f)
 	}
 	granted, x := f.LinkCredit.V, f
 	for sent := uint32(1); sent <= 3*granted; sent++ {
 		for x.DeliveryCount.V+x.LinkCredit.V-l.count == 0 {
-			x = expect[*amqp.Flow](p)
+			x = p.linkFlow()
 		}
 		l.send(text("x"), func(x *amqp.Transfer) { x.Settled = amqp.Some(true) })
 	}

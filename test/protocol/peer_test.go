@@ -158,6 +158,16 @@ func expect[T amqp.Performative](p *peer) T {
 	}
 }
 
+// linkFlow waits for the flow of a link. One without a handle only opens the session's window, whenever half of that is used: it says nothing of credit.
+func (p *peer) linkFlow() *amqp.Flow {
+	p.t.Helper()
+	for {
+		if f := expect[*amqp.Flow](p); f.Handle.Set {
+			return f
+		}
+	}
+}
+
 // wantEOF waits until the node has closed the socket; what it still says is passed over.
 func (p *peer) wantEOF() {
 	p.t.Helper()
@@ -314,7 +324,7 @@ func (s *session) sender(queue string, change ...func(*amqp.Attach)) *link {
 		f(a)
 	}
 	l := s.attached(a)
-	if f := expect[*amqp.Flow](s.p); f.LinkCredit.V == 0 {
+	if f := s.p.linkFlow(); f.LinkCredit.V == 0 {
 		s.p.t.Fatalf("no credit: %+v", f)
 	}
 	return l

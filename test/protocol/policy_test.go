@@ -47,11 +47,11 @@ func TestRow059HeldBack(t *testing.T) {
 	for _, s := range []string{"1", "2", "3"} {
 		l.want(l.send(text(s)), &amqp.Accepted{})
 	}
-	if f := expect[*amqp.Flow](p); f.LinkCredit.V != 0 {
+	if f := p.linkFlow(); f.LinkCredit.V != 0 {
 		t.Fatalf("credit %d for a full queue", f.LinkCredit.V)
 	}
 	wantQueue(t, q, "1", "2", "3")
-	if f := expect[*amqp.Flow](p); f.LinkCredit.V == 0 {
+	if f := p.linkFlow(); f.LinkCredit.V == 0 {
 		t.Fatal("no credit where there is room again")
 	}
 	p.close()

@@ -25,7 +25,7 @@ func (s *session) coordinator(outcomes ...amqp.Symbol) *control {
 	if l.attach.Coordinator == nil {
 		s.p.t.Fatalf("refused: %+v", expect[*amqp.Detach](s.p).Error)
 	}
-	if f := expect[*amqp.Flow](s.p); f.LinkCredit.V < 2 {
+	if f := s.p.linkFlow(); f.LinkCredit.V < 2 {
 		s.p.t.Fatalf("a coordinator gives at least two credits: %+v", f)
 	}
 	return &control{l}
