@@ -9,7 +9,7 @@ import (
 )
 
 // keep is the keep step: it makes a checkpoint where a peer needs one, has the log cut [6.2], and flushes the state where only
-// that keeps a large log from being cut. An error is final.
+// that keeps a large log from being cut, or a restart short. An error is final.
 //
 // The log is cut below what the state has flushed. What a node that is behind still needs stays, up to Limits.RetainBytes;
 // beyond that it gets a checkpoint, so that the slowest node doesn't hold the log for ever [6.4]. And what follows a checkpoint
@@ -61,7 +61,7 @@ func (s *steps) keep(now time.Duration) error {
 	if at := min(durable+1, cut); at > s.log.FirstIndex() {
 		s.appends.put(appendJob{cut: at})
 	}
-	if size > flushAt && durable+1 < cut {
+	if size > flushAt && durable+1 < cut || applied > durable+flushEntries {
 		s.kept = 0 // the next step cuts
 		if err := s.state.Flush(); !errors.Is(err, store.ErrFull) {
 			return err
@@ -69,6 +69,9 @@ func (s *steps) keep(now time.Duration) error {
 	}
 	return nil
 }
+
+// flushEntries bounds how many entries a node that was killed applies again. Bytes alone don't: a small entry costs nearly as much as a large one.
+const flushEntries = 20_000
 
 // reclaimEvery is how often the state is flushed at most because a purge or a deletion is done.
 const reclaimEvery = 10 * time.Second

@@ -93,6 +93,8 @@ func TestReclaim(t *testing.T) {
 	s.jobEnded.Store(true)
 	keep(time.Second, 1004, 1003, "one more, at once")
 	keep(reclaimEvery, 1004, 1004, "when it is time")
+	keep(time.Second, 1004+flushEntries, 1004, "many small entries")
+	keep(time.Second, 1005+flushEntries, 1005+flushEntries, "more than a restart should apply again")
 }
 
 // TestOfferExpires: a checkpoint that nobody wants goes after a while, and not while a node goes on behind it.
