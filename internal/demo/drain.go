@@ -120,6 +120,9 @@ func (d *Demo) observe(ctx context.Context, quiet <-chan struct{}, fail context.
 			call, cancel := context.WithTimeout(ctx, time.Second)
 			q, _, err := d.depth(call, ordersQueue)
 			if d.ledger != nil && err == nil && q.Depth <= backlogBound {
+				if q.Depth == 0 && d.backlogged.Load() {
+					d.watch.abandon()
+				}
 				q, _, err = d.depth(call, creditQueue) // the slower side
 			}
 			cancel()

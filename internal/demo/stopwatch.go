@@ -59,6 +59,13 @@ func (s *stopwatch) start(kind watchKind, since time.Time, worker int) {
 	s.running = append(s.running, watch{kind, since, worker})
 }
 
+// abandon ends the measurements under way without a result: workers that have no orders, while producers wait for the database, say nothing of a failover.
+func (s *stopwatch) abandon() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running = nil
+}
+
 // committed tells of a commit of worker, sent and acknowledged at these moments.
 func (s *stopwatch) committed(worker int, sent, acked time.Time) {
 	s.mu.Lock()
