@@ -2,10 +2,17 @@ package oncemq_test
 
 import (
 	"go/ast"
+	"go/doc"
+	"go/importer"
+	"go/parser"
 	"go/token"
+	"go/types"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -170,5 +177,65 @@ func TestReadmeTargetsExist(t *testing.T) {
 	}
 	if found == 0 {
 		t.Error("no document names a make target")
+	}
+}
+
+// TestPromisesHaveTestsOfTheirName: "go test -run C9" finds them.
+func TestPromisesHaveTestsOfTheirName(t *testing.T) {
+	rows := regexp.MustCompile(`(?m)^\| ([SC]\d+) .*`).FindAllStringSubmatch(string(must(os.ReadFile("docs/guarantees.md"))), -1)
+	rules := map[string]bool{}
+	for _, m := range rows {
+		if rules[m[1]] = true; !regexp.MustCompile(`Test([SC]\d+)*` + m[1] + `\D`).MatchString(m[0]) {
+			t.Errorf("none in %s", m[0])
+		}
+	}
+	if len(rules) != 9+16 {
+		t.Errorf("%d rules", len(rules))
+	}
+}
+
+// TestExamplesShowEveryName: each exported function, method, variable and constant of the three packages is used by examples, each type named or had by a value
+// there. Methods that fmt and errors call count as shown.
+func TestExamplesShowEveryName(t *testing.T) {
+	set, shown := token.NewFileSet(), map[types.Object]bool{}
+	exports := strings.Fields(string(must(exec.Command("go", "list", "-test", "-deps", "-export", "-f", "{{if not .ForTest}}{{.ImportPath}} {{.Export}}{{end}}", ".", "./oncesql", "./oncetest").Output())))
+	imports := importer.ForCompiler(set, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[slices.Index(exports, path)+1]) })
+	dirs := []string{"", "/oncesql", "/oncetest"}
+	for _, dir := range dirs {
+		file := must(parser.ParseFile(set, "."+dir+"/example_test.go", nil, parser.ParseComments))
+		for _, e := range doc.Examples(file) {
+			if e.Output == "" {
+				t.Errorf("Example%s doesn't run", e.Name)
+			}
+		}
+		info := &types.Info{Uses: map[*ast.Ident]types.Object{}, Types: map[ast.Expr]types.TypeAndValue{}}
+		must((&types.Config{Importer: imports}).Check("examples", set, []*ast.File{file}, info))
+		for _, o := range info.Uses {
+			shown[o] = true
+		}
+		for _, v := range info.Types {
+			if p, ok := v.Type.(*types.Pointer); ok {
+				v.Type = p.Elem()
+			}
+			if named, ok := v.Type.(*types.Named); ok {
+				shown[named.Obj()] = true
+			}
+		}
+	}
+	for _, dir := range dirs {
+		scope := must(imports.Import(module + dir)).Scope()
+		for _, name := range scope.Names() {
+			all := []types.Object{scope.Lookup(name)}
+			if named, ok := all[0].Type().(*types.Named); ok && named.Obj() == all[0] && all[0].Exported() {
+				for m := range named.Methods() {
+					all = append(all, m)
+				}
+			}
+			for i, o := range all {
+				if o.Exported() && !shown[o] && (i == 0 || !slices.Contains([]string{"String", "GoString", "Error", "Is", "Unwrap"}, o.Name())) {
+					t.Errorf("no example has %s", o)
+				}
+			}
+		}
 	}
 }

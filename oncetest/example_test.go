@@ -6,13 +6,12 @@ import (
 	"net/http"
 	"testing"
 
-	"go.uber.org/goleak"
-
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/leaktest"
 	"github.com/oncemq/oncemq/oncetest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -82,4 +81,18 @@ func ExampleNode() {
 	// paused: committed elsewhere: true
 	// cut: committed
 	// two are back: <nil> <nil> 3
+}
+
+// In a test or a benchmark the cluster ends by itself.
+func ExampleNew() {
+	result := testing.Benchmark(func(b *testing.B) {
+		c := must(oncemq.Dial(b.Context(), oncetest.New(b, 1).URLs(), nil))
+		defer c.Close(b.Context())
+		s := must(c.OpenSession(b.Context(), nil))
+		for b.Loop() {
+			order(b.Context(), s)
+		}
+	})
+	fmt.Println(result.N > 0)
+	// Output: true
 }

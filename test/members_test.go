@@ -148,7 +148,7 @@ func (m *machine) ended() int {
 // cluster runs a cluster command against the node's admin API.
 func (m *machine) cluster(args ...string) (string, error) {
 	m.g.t.Helper()
-	return m.g.run("", append(append([]string{"cluster"}, args...), "--admin", m.adminA)...)
+	return m.g.run("", append(append([]string{"cluster"}, args...), "--admin", m.adminA, "--admin-token-file", m.data()+"/admin.token")...)
 }
 
 func (m *machine) ok(args ...string) string {

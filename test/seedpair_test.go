@@ -82,7 +82,7 @@ func runProgram(ctx context.Context, args []string) (program, error) {
 	return p, nil
 }
 
-func TestSeedPairGo(t *testing.T) {
+func TestS7SeedPairGo(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"sender", "receiver"} {
 		build := exec.Command("go", "build", "-o", filepath.Join(dir, name), "./examples/failover/"+name)

@@ -27,6 +27,7 @@ type guarded struct {
 	t                            *testing.T
 	ca                           *certstest.Authority
 	plain, secure, ws, wss, http string // addresses
+	data                         string
 }
 
 // password is ASCII, as Qpid JMS takes no other with SCRAM.
@@ -37,7 +38,8 @@ func startGuarded(t *testing.T) *guarded {
 	t.Helper()
 	g := &guarded{t: t, ca: certstest.New(t)}
 	cert, key := g.ca.Issue("server", "127.0.0.1")
-	cmd := exec.Command(cluster.Binary(t), "serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0",
+	g.data = t.TempDir()
+	cmd := exec.Command(cluster.Binary(t), "serve", "--data", g.data, "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0",
 		"--admin", "127.0.0.1:0", "--listen-tls", "127.0.0.1:0", "--tls-cert", cert, "--tls-key", key, "--tls-client-ca", g.ca.File, "--sasl-plain",
 		"--listen-ws", "127.0.0.1:0", "--listen-wss", "127.0.0.1:0")
 	var log bytes.Buffer
@@ -68,14 +70,14 @@ func startGuarded(t *testing.T) *guarded {
 		t.Fatalf("ready line %q", line)
 	}
 	g.plain, g.secure, g.ws, g.wss, g.http = m[1], m[2], m[3], m[4], m[5]
-	g.user(password+"\nnot read\n", "add", "alice", "--password-file", "-")
+	g.user(password+"\nnot read\n", "add", "alice", "--role", "client", "--password-file", "-")
 	return g
 }
 
 // user runs `oncemq user` and gives what it prints.
 func (g *guarded) user(stdin string, args ...string) string {
 	g.t.Helper()
-	cmd := exec.Command(cluster.Binary(g.t), append([]string{"user", "--admin", g.http}, args...)...)
+	cmd := exec.Command(cluster.Binary(g.t), append([]string{"user", "--admin", g.http, "--admin-token-file", g.data + "/admin.token"}, args...)...)
 	cmd.Stdin = strings.NewReader(stdin)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -126,7 +128,7 @@ func TestQpidJMSWithUsers(t *testing.T) {
 // TestGoAMQPWithUsers: somebody else's Go client by PLAIN and by certificate over TLS; and refused as it must be.
 func TestGoAMQPWithUsers(t *testing.T) {
 	g := startGuarded(t)
-	g.user("", "add", "app.example.org", "--no-password")
+	g.user("", "add", "app.example.org", "--role", "client", "--no-password")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	anybody, err := certs.Client(g.ca.File, "", "")

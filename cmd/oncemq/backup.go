@@ -1,8 +1,6 @@
 package main
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -10,16 +8,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/backup"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
 // backupFlags are what the backup commands were given.
 type backupFlags struct {
-	admin, rate, keepFree    string
-	stale                    bool
-	data, node, peers, print string
+	rate, keepFree    string
+	stale             bool
+	data, node, peers string
 }
 
 func backupCommand() *cobra.Command {
@@ -32,7 +29,7 @@ made while it runs.
 
 A backup holds all messages, and what passwords are checked with: whoever has the file can read
 the one and try to guess the other. It is made readable for its owner alone; keep it so.`,
-		Args: noArgs,
+		Args: noVerb,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	create := &cobra.Command{
@@ -43,7 +40,7 @@ made of the time.`,
 		Args: oneFile(true),
 		RunE: func(c *cobra.Command, args []string) error { return createBackup(c, f, append(args, "")[0]) },
 	}
-	create.Flags().StringVar(&f.admin, "admin", config.DefaultAdmin, "`ADDR` of the admin API of a node")
+	targeted(create)
 	create.Flags().StringVar(&f.rate, "rate", "128MiB", "how many `BYTES` a second are read of the node's disk at most; 0: as fast as it goes")
 	create.Flags().StringVar(&f.keepFree, "keep-free", "256MiB", "how many `BYTES` must stay free of FILE's disk, which may be the node's own")
 	create.Flags().BoolVar(&f.stale, "stale", false, "also of a node that reaches no majority: what it has, which may not be the newest")
@@ -55,7 +52,7 @@ made of the time.`,
 				if err != nil {
 					return err
 				}
-				return printBackup(c, f, "whole", args[0], &info)
+				return printBackup(c, "whole", args[0], &info)
 			})
 		},
 	}
@@ -74,20 +71,7 @@ Don't let the old cluster and the new one serve the same clients.`,
 	restore.Flags().StringVar(&f.node, "node", config.DefaultNode, "`ID` of the node that it is for")
 	restore.Flags().StringVar(&f.peers, "peers", "", "the `IDS` of all nodes of the new cluster, such as 1,2,3, or what their --peers will be (default: this one alone)")
 	for _, x := range []*cobra.Command{create, verify, restore} {
-		c.AddCommand(withFormat(x, &f.print))
-	}
-	return c
-}
-
-// withFormat gives a command the flag --output, and refuses formats that aren't known.
-func withFormat(c *cobra.Command, output *string) *cobra.Command {
-	c.Flags().StringVarP(output, "output", "o", outputText, "`FORMAT` of what is printed: text or json")
-	run := c.RunE
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := knownFormat(*output); err != nil {
-			return err
-		}
-		return run(c, args)
+		c.AddCommand(formatted(x))
 	}
 	return c
 }
@@ -104,7 +88,8 @@ func oneFile(optional bool) cobra.PositionalArgs {
 
 // createBackup gets a backup from a node.
 func createBackup(c *cobra.Command, f backupFlags, file string) error {
-	if err := config.Loopback("admin", f.admin); err != nil {
+	api, err := clientOf(c)
+	if err != nil {
 		return err
 	}
 	rate, err := config.ParseBytes(f.rate)
@@ -118,8 +103,7 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	if file == "" {
 		file = time.Now().Format("oncemq-20060102-150405.backup")
 	}
-	out, isFile := c.OutOrStdout().(*os.File)
-	if info, err := outInfo(out, isFile); file == "-" && err == nil && info.Mode()&os.ModeCharDevice != 0 {
+	if file == "-" && isTerminal(c.OutOrStdout()) {
 		return fmt.Errorf("%w: a backup isn't for a terminal; name a file, or redirect the output", config.ErrUsage)
 	}
 	if file != "-" {
@@ -127,32 +111,28 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 			return err // the node hasn't begun anything
 		}
 	}
-	stream, err := admin.OpenBackup(c.Context(), f.admin, rate, f.stale)
+	body, err := api.OpenBackup(c.Context(), rate, f.stale)
 	if err != nil {
-		return adminError(err)
+		return err
 	}
-	defer stream.Close()
+	defer body.Close()
+	var got meter
+	stream, end := io.TeeReader(body, &got), progress(c, "MiB", 0, func() uint64 { return got.bytes.Load() >> 20 })
 	if file == "-" {
 		info, err := backup.Copy(c.OutOrStdout(), stream)
+		end()
 		if err != nil {
 			return err
 		}
 		c.SetOut(c.ErrOrStderr())
-		return printBackup(c, f, "made", "standard output", &info)
+		return printBackup(c, "made", "standard output", &info)
 	}
 	info, err := backup.Save(stream, file, uint64(room))
+	end()
 	if err != nil {
 		return err
 	}
-	return printBackup(c, f, "made", file, &info)
-}
-
-// outInfo is what standard output is.
-func outInfo(f *os.File, isFile bool) (os.FileInfo, error) {
-	if !isFile {
-		return nil, os.ErrInvalid
-	}
-	return f.Stat()
+	return printBackup(c, "made", file, &info)
 }
 
 // fromFile opens a file, or standard input, for fn.
@@ -184,28 +164,16 @@ func restoreBackup(c *cobra.Command, f backupFlags, file string) error {
 		if err != nil {
 			return err
 		}
-		return printBackup(c, f, fmt.Sprintf("restored to %s for node %d of %v", f.data, node, nodes), file, &info)
+		return printBackup(c, fmt.Sprintf("restored to %s for node %d of %v", f.data, node, nodes), file, &info)
 	})
 }
 
 // printBackup says what a backup is.
-func printBackup(c *cobra.Command, f backupFlags, what, file string, i *backup.Info) error {
+func printBackup(c *cobra.Command, what, file string, i *backup.Info) error {
 	m := &i.Manifest
-	if f.print == outputJSON {
-		return json.NewEncoder(c.OutOrStdout()).Encode(map[string]any{
-			"file": file, "id": fmt.Sprintf("%x", i.ID), "made": i.Made.UTC().Format(time.RFC3339Nano), "bytes": i.Bytes, "cluster": fmt.Sprintf("%x", m.Cluster),
-			"history": m.History, "node": m.Node, "entry": m.Index, "files": len(m.Files),
-		})
-	}
-	_, err := fmt.Fprintf(c.OutOrStdout(), "%s: %s; %d bytes, made %s by node %d of cluster %x, history %d, up to entry %d\n",
+	return (&call{Command: c}).say(object{
+		"file": file, "id": fmt.Sprintf("%x", i.ID), "made": i.Made.UTC().Format(time.RFC3339Nano), "bytes": i.Bytes, "cluster": fmt.Sprintf("%x", m.Cluster),
+		"history": m.History, "node": m.Node, "entry": m.Index, "files": len(m.Files),
+	}, "%s: %s; %d bytes, made %s by node %d of cluster %x, history %d, up to entry %d",
 		file, what, i.Bytes, i.Made.Local().Format(time.DateTime), m.Node, m.Cluster, m.History, m.Index)
-	return err
-}
-
-// adminError adds what to do about an error of the admin API that isn't an answer.
-func adminError(err error) error {
-	if said := (*admin.StatusError)(nil); err != nil && !errors.As(err, &said) {
-		return fmt.Errorf("%w; is a node running there? --admin names another", err)
-	}
-	return err
 }

@@ -55,8 +55,8 @@ func startNode(t *testing.T, data string) served {
 	return served{"amqp://" + addrs[0], addrs[1]}
 }
 
-// command runs a command line and wants an exit status; stdin may be nil.
-func command(t *testing.T, status int, args ...string) (out, errs string) {
+// execute runs a command line and wants an exit status; stdin may be nil.
+func execute(t *testing.T, status int, args ...string) (out, errs string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -82,22 +82,22 @@ func TestBackupCommands(t *testing.T) {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	n := startNode(t, in("n1"))
-	out, _ := command(t, exitOK, "backup", "create", in("b"), "--admin", n.admin)
+	out, _ := execute(t, exitOK, "backup", "create", in("b"), "--admin", n.admin)
 	wantText(t, "create", out, in("b")+": made; ", " by node 1 of cluster ")
 	if info, err := os.Stat(in("b")); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v: only its owner may read it", info.Mode(), err)
 	}
-	_, errs := command(t, exitFailed, "backup", "create", in("b"), "--admin", n.admin)
+	_, errs := execute(t, exitFailed, "backup", "create", in("b"), "--admin", n.admin)
 	wantText(t, "a file that is there", errs, in("b"), "exist")
 
-	out, errs = command(t, exitOK, "backup", "create", "-", "--admin", n.admin, "--rate", "0")
+	out, errs = execute(t, exitOK, "backup", "create", "-", "--admin", n.admin, "--rate", "0")
 	wantText(t, "what is said beside the backup", errs, "standard output: made; ")
 	if err := os.WriteFile(in("copy"), []byte(out), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, _ = command(t, exitOK, "backup", "verify", in("copy"))
+	out, _ = execute(t, exitOK, "backup", "verify", in("copy"))
 	wantText(t, "verify", out, in("copy")+": whole; ")
-	out, _ = command(t, exitOK, "backup", "verify", in("b"), "-o", "json")
+	out, _ = execute(t, exitOK, "backup", "verify", in("b"), "-o", "json")
 	var shown struct {
 		File, ID, Cluster  string
 		Bytes, Node, Entry uint64
@@ -115,22 +115,22 @@ func TestBackupCommands(t *testing.T) {
 		if err := os.WriteFile(in(name), bad, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, errs := command(t, exitFailed, "backup", "verify", in(name))
+		_, errs := execute(t, exitFailed, "backup", "verify", in(name))
 		wantText(t, name, errs, in(name)+": ")
-		command(t, exitFailed, "backup", "restore", in(name), "--data", in("r-"+name))
+		execute(t, exitFailed, "backup", "restore", in(name), "--data", in("r-"+name))
 	}
-	_, errs = command(t, exitFailed, "backup", "verify", in("none"))
+	_, errs = execute(t, exitFailed, "backup", "verify", in("none"))
 	wantText(t, "no file", errs, in("none"))
 
 	for _, id := range []string{"2", "3"} {
-		out, _ = command(t, exitOK, "backup", "restore", in("b"), "--data", in("r"+id), "--node", id, "--peers", "1,2,3")
+		out, _ = execute(t, exitOK, "backup", "restore", in("b"), "--data", in("r"+id), "--node", id, "--peers", "1,2,3")
 		wantText(t, "restore", out, "restored to "+in("r"+id)+" for node "+id+" of [1 2 3]")
 	}
-	_, errs = command(t, exitFailed, "backup", "restore", in("b"), "--data", in("r2"), "--node", "2", "--peers", "1,2,3")
+	_, errs = execute(t, exitFailed, "backup", "restore", in("b"), "--data", in("r2"), "--node", "2", "--peers", "1,2,3")
 	wantText(t, "a directory that isn't empty", errs, in("r2"), "empty")
-	_, errs = command(t, exitFailed, "backup", "create", in("new"), "--admin", "127.0.0.1:1")
-	wantText(t, "no node", errs, "is a node running there? --admin names another")
-	_, errs = command(t, exitFailed, "backup", "create", in("new"), "--admin", n.admin, "--keep-free", "1000000TiB")
+	_, errs = execute(t, exitFailed, "backup", "create", in("new"), "--admin", "127.0.0.1:1")
+	wantText(t, "no node", errs, "is a node running there?")
+	_, errs = execute(t, exitFailed, "backup", "create", in("new"), "--admin", n.admin, "--keep-free", "1000000TiB")
 	wantText(t, "no room", errs, "free")
 	if names, err := filepath.Glob(in("new*")); err != nil || len(names) > 0 {
 		t.Errorf("%v is left of backups that failed, %v", names, err)

@@ -81,7 +81,7 @@ failed, 1 it could not run.`,
 	all.Flags().BoolVar(&f.short, "short", false, "one round of one second each, on whatever machine: targets are shown, not held")
 	all.Flags().IntVar(&f.rounds, "rounds", 5, "how often each is run; medians are shown")
 	c.AddCommand(all, backlogCommand(f), fanOutCommand(f))
-	return c
+	return logsIn(c)
 }
 
 func fanOutCommand(f *benchFlags) *cobra.Command {
@@ -107,6 +107,9 @@ func (f *benchFlags) one(c *cobra.Command, run func(context.Context, bench.Confi
 	if err := f.validate(); err != nil {
 		return err
 	}
+	if f.Login, err = loginOf(c); err != nil {
+		return err
+	}
 	if f.cluster {
 		cluster, _, remove, startErr := startCluster(c.Context(), f.dir)
 		if startErr != nil {
@@ -118,7 +121,10 @@ func (f *benchFlags) one(c *cobra.Command, run func(context.Context, bench.Confi
 			f.Admin = append(f.Admin, n.Admin)
 		}
 	}
+	began := time.Now()
+	end := progress(c, "s", uint64(f.Duration/time.Second), func() uint64 { return uint64(time.Since(began) / time.Second) })
 	res, err := run(c.Context(), f.Config)
+	end()
 	if err != nil {
 		return fmt.Errorf("bench: %w", err)
 	}

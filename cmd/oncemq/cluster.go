@@ -1,14 +1,12 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,19 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// clusterFlags are what the cluster commands were given.
-type clusterFlags struct {
-	admin  string
-	output string
-}
-
-const (
-	outputText = "text"
-	outputJSON = "json"
-)
-
 func clusterCommand() *cobra.Command {
-	var f clusterFlags
 	c := &cobra.Command{
 		Use:   "cluster",
 		Short: "Make a cluster, let nodes join and leave, move its leadership and its clients",
@@ -42,46 +28,26 @@ func clusterCommand() *cobra.Command {
   oncemq serve --data n2 --peer-listen 10.0.0.2:5673 &
 
 All but init, join and certify speak to the admin API of a running node.`,
-		Args: noArgs,
+		Args: noVerb,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.PersistentFlags().StringVarP(&f.output, "output", "o", outputText, "`FORMAT` of what is printed: text or json")
-	remote := []*cobra.Command{
-		{
-			Use: "status", Short: "Show the members", Args: noArgs,
-			RunE: func(c *cobra.Command, _ []string) error { return f.status(c) },
-		},
-		f.tokenCommand(),
-		f.removeCommand(), f.transferCommand(), f.finalizeCommand(), f.setTimeCommand(),
+	asking := []*cobra.Command{
+		joinTokenCommand(),
+		destroys(removeCommand()), transferCommand(), finalizeCommand(), setTimeCommand(),
 		{
 			Use: "step-down", Short: "Move leadership to another node", Args: noArgs,
-			RunE: func(c *cobra.Command, _ []string) error { return f.move(c, "/api/v1/cluster/step-down", nil) },
+			RunE: func(c *cobra.Command, _ []string) error { return moveLeader(c, "/api/v1/cluster/step-down", nil) },
 		},
-		f.awaitQuorumCommand(), f.drainCommand(), f.reviveCommand(), f.rebalanceCommand(),
+		awaitQuorumCommand(), drainCommand(), reviveCommand(), rebalanceCommand(),
 	}
-	for _, x := range remote {
-		x.Flags().StringVar(&f.admin, "admin", config.DefaultAdmin, "`ADDR` of the admin API of a node")
+	for _, x := range asking {
+		c.AddCommand(targeted(formatted(x)))
 	}
-	c.AddCommand(remote...)
-	c.AddCommand(f.initCommand(), f.joinCommand(), f.certifyCommand())
-	for _, x := range c.Commands() {
-		run := x.RunE
-		x.RunE = func(c *cobra.Command, args []string) error {
-			if err := knownFormat(f.output); err != nil {
-				return err
-			}
-			return run(c, args)
-		}
+	for _, x := range []*cobra.Command{initCommand(), joinCommand(), certifyCommand()} {
+		c.AddCommand(configured(formatted(x)))
 	}
+	c.AddCommand(watched(remote("status", "Show the members", clusterStatus)))
 	return c
-}
-
-// knownFormat refuses an --output that isn't one.
-func knownFormat(output string) error {
-	if output != outputText && output != outputJSON {
-		return config.Fault("output", output, "not a format", "text or json")
-	}
-	return nil
 }
 
 func oneNode(c *cobra.Command, args []string) error {
@@ -98,36 +64,37 @@ func someNodes(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// print writes v as JSON, or as text says.
-func (f *clusterFlags) print(out io.Writer, v any, text func(io.Writer) error) error {
-	if f.output == outputJSON {
-		return json.NewEncoder(out).Encode(v)
-	}
-	return text(out)
-}
-
-// call asks the admin API.
-func (f *clusterFlags) call(c *cobra.Command, method, path string, body, answer any) error {
-	return callAdmin(c.Context(), f.admin, method, path, body, answer)
-}
-
-func (f *clusterFlags) status(c *cobra.Command) error {
-	var cl admin.Cluster
-	if err := f.call(c, http.MethodGet, "/api/v1/cluster", nil, &cl); err != nil {
+// ask makes one request to the admin API.
+func ask(c *cobra.Command, method, path string, body, answer any) error {
+	api, err := clientOf(c)
+	if err != nil {
 		return err
 	}
-	return f.print(c.OutOrStdout(), cl, func(out io.Writer) error {
+	return api.Call(c.Context(), method, path, body, answer)
+}
+
+func (c *call) writeMembers(out io.Writer, cl *admin.Cluster, columns string) error {
+	rows := loosely[[]object](cl.Members)
+	for i := range rows {
+		rows[i]["state"], rows[i]["clients"] = stateOf(&cl.Members[i], cl.Leader), clientsOf(&cl.Members[i])
+	}
+	return c.writeTable(out, rows, columns)
+}
+
+func clusterStatus(c *call) error {
+	var cl admin.Cluster
+	if err := c.get(admin.Path("cluster"), &cl); err != nil {
+		return err
+	}
+	return show(c.Command, cl, func(out io.Writer) error {
+		if c.text("output") == "name" {
+			return c.writeMembers(out, &cl, "name")
+		}
 		fmt.Fprintf(out, "cluster %s, history %d, leader %d, feature level %d\n", cl.ID, cl.History, cl.Leader, cl.Level)
 		if cl.Supported > cl.Level {
 			fmt.Fprintf(out, "every member knows feature level %d; \"oncemq cluster finalize\" raises it, and then there is no way back to the version before\n", cl.Supported)
 		}
-		w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
-		fmt.Fprintln(w, "NODE\tNAME\tROLE\tSTATE\tCONNECTIONS\tPEER\tCLIENTS")
-		for i := range cl.Members {
-			m := &cl.Members[i]
-			fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%d\t%s\t%s\n", m.Node, m.Name, m.Role, stateOf(m, cl.Leader), m.Connections, m.Peer, clientsOf(m))
-		}
-		if err := w.Flush(); err != nil {
+		if err := c.writeMembers(out, &cl, "node name role state connections peer clients | level added"); err != nil {
 			return err
 		}
 		for _, t := range cl.Tokens {
@@ -169,12 +136,12 @@ func clientsOf(m *admin.Member) string {
 }
 
 // nodeID is the member of that id or name.
-func (f *clusterFlags) nodeID(c *cobra.Command, text string) (uint64, error) {
+func nodeID(c *cobra.Command, text string) (uint64, error) {
 	if id, err := strconv.ParseUint(text, 10, 64); err == nil {
 		return id, nil
 	}
 	var cl admin.Cluster
-	if err := f.call(c, http.MethodGet, "/api/v1/cluster", nil, &cl); err != nil {
+	if err := ask(c, http.MethodGet, "/api/v1/cluster", nil, &cl); err != nil {
 		return 0, err
 	}
 	var ids []uint64
@@ -189,20 +156,20 @@ func (f *clusterFlags) nodeID(c *cobra.Command, text string) (uint64, error) {
 	return ids[0], nil
 }
 
-func (f *clusterFlags) transferCommand() *cobra.Command {
+func transferCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "transfer NODE", Short: "Move leadership to a node", Args: oneNode,
 		RunE: func(c *cobra.Command, args []string) error {
-			id, err := f.nodeID(c, args[0])
+			id, err := nodeID(c, args[0])
 			if err != nil {
 				return err
 			}
-			return f.move(c, "/api/v1/cluster/transfer", map[string]uint64{"to": id})
+			return moveLeader(c, "/api/v1/cluster/transfer", map[string]uint64{"to": id})
 		},
 	}
 }
 
-func (f *clusterFlags) removeCommand() *cobra.Command {
+func removeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove NODE...", Short: "Let members leave, in one step", Args: someNodes,
 		Long: `Let members leave. What would leave a cluster of two voters is refused: let another
@@ -210,52 +177,55 @@ node join first (cluster token --replace), or name two of three.
 
 A member that is gone never comes back: its directory is worth nothing any more, and
 its machine can join again with an empty one.`,
-		RunE: func(c *cobra.Command, args []string) error { return f.remove(c, args) },
+		RunE: func(c *cobra.Command, args []string) error { return removeMembers(c, args) },
 	}
 }
 
-func (f *clusterFlags) remove(c *cobra.Command, args []string) error {
+func removeMembers(c *cobra.Command, args []string) error {
 	var ids []uint64
 	for _, a := range args {
-		id, err := f.nodeID(c, a)
+		id, err := nodeID(c, a)
 		if err != nil {
 			return err
 		}
 		ids = append(ids, id)
 	}
+	if dry := (&call{Command: c}); dry.is("dry-run") {
+		return dry.say(object{"leaving": ids, "dry_run": true}, "the cluster would be asked to let nodes %v leave", ids)
+	}
 	var answer struct {
 		Leaving []uint64 `json:"leaving"`
 	}
-	if err := f.call(c, http.MethodPost, "/api/v1/cluster/remove", map[string][]uint64{"nodes": ids}, &answer); err != nil {
+	if err := ask(c, http.MethodPost, "/api/v1/cluster/remove", map[string][]uint64{"nodes": ids}, &answer); err != nil {
 		return err
 	}
-	return f.print(c.OutOrStdout(), answer, func(out io.Writer) error {
+	return show(c, answer, func(out io.Writer) error {
 		_, err := fmt.Fprintf(out, "nodes %v leave the cluster; \"oncemq cluster status\" shows them until they are gone\n", answer.Leaving)
 		return err
 	})
 }
 
-func (f *clusterFlags) move(c *cobra.Command, path string, body any) error {
+func moveLeader(c *cobra.Command, path string, body any) error {
 	var answer struct {
 		Leader uint64 `json:"leader"`
 	}
-	if err := f.call(c, http.MethodPost, path, body, &answer); err != nil {
+	if err := ask(c, http.MethodPost, path, body, &answer); err != nil {
 		return err
 	}
-	return f.print(c.OutOrStdout(), answer, func(out io.Writer) error {
+	return show(c, answer, func(out io.Writer) error {
 		_, err := fmt.Fprintf(out, "node %d leads\n", answer.Leader)
 		return err
 	})
 }
 
-func (f *clusterFlags) awaitQuorumCommand() *cobra.Command {
+func awaitQuorumCommand() *cobra.Command {
 	var timeout time.Duration
 	c := &cobra.Command{
 		Use: "await-quorum", Short: "Wait until this node can be stopped without the cluster losing its majority", Args: noArgs,
 		Long: `Wait until this node can be stopped without the cluster losing its majority: until
 enough other nodes are there and have all that was acknowledged. For a lone node it
 returns at once, and says so. Exit status 1: not within the time.`,
-		RunE: func(c *cobra.Command, _ []string) error { return f.awaitQuorum(c, timeout) },
+		RunE: func(c *cobra.Command, _ []string) error { return awaitQuorum(c, timeout) },
 	}
 	c.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "how long it waits")
 	return c
@@ -264,15 +234,15 @@ returns at once, and says so. Exit status 1: not within the time.`,
 // pollEvery is how often a command asks again for what it waits for.
 const pollEvery = 200 * time.Millisecond
 
-func (f *clusterFlags) awaitQuorum(c *cobra.Command, timeout time.Duration) error {
+func awaitQuorum(c *cobra.Command, timeout time.Duration) error {
 	late := time.After(timeout)
 	for {
 		var q admin.Quorum
-		err := f.call(c, http.MethodGet, "/api/v1/node/quorum", nil, &q)
+		err := ask(c, http.MethodGet, "/api/v1/node/quorum", nil, &q)
 		said := (*admin.StatusError)(nil)
 		switch {
 		case err == nil && q.MayStop:
-			return f.print(c.OutOrStdout(), q, func(out io.Writer) error {
+			return show(c, q, func(out io.Writer) error {
 				_, err := fmt.Fprintln(out, q.Why)
 				return err
 			})
@@ -291,25 +261,25 @@ func (f *clusterFlags) awaitQuorum(c *cobra.Command, timeout time.Duration) erro
 	}
 }
 
-func (f *clusterFlags) drainCommand() *cobra.Command {
+func drainCommand() *cobra.Command {
 	var over, timeout time.Duration
 	c := &cobra.Command{
 		Use: "drain", Short: "Move this node's leadership and clients to other nodes", Args: noArgs,
 		Long: `Move this node's leadership and clients to other nodes, before it is stopped or worked
 on: it is not ready and lets nobody in until "cluster revive" or a restart, and goes on
 to vote and to keep the log. Returns once no client is left.`,
-		RunE: func(c *cobra.Command, _ []string) error { return f.drain(c, over, timeout) },
+		RunE: func(c *cobra.Command, _ []string) error { return drain(c, over, timeout) },
 	}
 	c.Flags().DurationVar(&over, "over", 10*time.Second, "over how long the connections are closed")
 	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long it waits beyond that; 0: not at all")
 	return c
 }
 
-func (f *clusterFlags) drain(c *cobra.Command, over, timeout time.Duration) error {
+func drain(c *cobra.Command, over, timeout time.Duration) error {
 	var s admin.NodeService
-	err := f.call(c, http.MethodPost, "/api/v1/node/drain", map[string]string{"over": over.String()}, &s)
+	err := ask(c, http.MethodPost, "/api/v1/node/drain", map[string]string{"over": over.String()}, &s)
 	late := time.After(over + timeout)
-	for err == nil && timeout > 0 && (s.Connections > 0 || s.Leads && !f.alone(c)) {
+	for err == nil && timeout > 0 && (s.Connections > 0 || s.Leads && !alone(c)) {
 		select {
 		case <-time.After(pollEvery):
 		case <-late:
@@ -317,23 +287,23 @@ func (f *clusterFlags) drain(c *cobra.Command, over, timeout time.Duration) erro
 		case <-c.Context().Done():
 			return c.Context().Err()
 		}
-		if err = f.call(c, http.MethodGet, "/api/v1/node", nil, &s); err == nil && !s.Drained {
+		if err = ask(c, http.MethodGet, "/api/v1/node", nil, &s); err == nil && !s.Drained {
 			return fmt.Errorf("node %d was revived meanwhile", s.Node)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	return f.print(c.OutOrStdout(), s, func(out io.Writer) error {
+	return show(c, s, func(out io.Writer) error {
 		_, err := fmt.Fprintf(out, "node %d is drained, %d connections are left\n", s.Node, s.Connections)
 		return err
 	})
 }
 
 // alone says that no other node could lead.
-func (f *clusterFlags) alone(c *cobra.Command) bool {
+func alone(c *cobra.Command) bool {
 	var cl admin.Cluster
-	if f.call(c, http.MethodGet, "/api/v1/cluster", nil, &cl) != nil {
+	if ask(c, http.MethodGet, "/api/v1/cluster", nil, &cl) != nil {
 		return false
 	}
 	for i := range cl.Members {
@@ -344,15 +314,15 @@ func (f *clusterFlags) alone(c *cobra.Command) bool {
 	return true
 }
 
-func (f *clusterFlags) reviveCommand() *cobra.Command {
+func reviveCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "revive", Short: "Open a drained node to clients again", Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var s admin.NodeService
-			if err := f.call(c, http.MethodPost, "/api/v1/node/revive", nil, &s); err != nil {
+			if err := ask(c, http.MethodPost, "/api/v1/node/revive", nil, &s); err != nil {
 				return err
 			}
-			return f.print(c.OutOrStdout(), s, func(out io.Writer) error {
+			return show(c, s, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "node %d is open to clients\n", s.Node)
 				return err
 			})
@@ -360,7 +330,7 @@ func (f *clusterFlags) reviveCommand() *cobra.Command {
 	}
 }
 
-func (f *clusterFlags) rebalanceCommand() *cobra.Command {
+func rebalanceCommand() *cobra.Command {
 	var over time.Duration
 	c := &cobra.Command{
 		Use: "rebalance", Short: "Close this node's connections above the average", Args: noArgs,
@@ -370,10 +340,10 @@ restarted: "cluster status" shows which. It acts on the node that is asked alone
 have more than the average, ask each of them.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var r admin.Rebalanced
-			if err := f.call(c, http.MethodPost, "/api/v1/node/rebalance", map[string]string{"over": over.String()}, &r); err != nil {
+			if err := ask(c, http.MethodPost, "/api/v1/node/rebalance", map[string]string{"over": over.String()}, &r); err != nil {
 				return err
 			}
-			return f.print(c.OutOrStdout(), r, func(out io.Writer) error {
+			return show(c, r, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "%d connections, %d on average; %d are being closed\n", r.Connections, r.Average, r.Closing)
 				return err
 			})

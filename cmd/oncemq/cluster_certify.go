@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/node"
 )
 
-func (f *clusterFlags) certifyCommand() *cobra.Command {
+func certifyCommand() *cobra.Command {
 	var opts node.CertifyOptions
 	c := &cobra.Command{
 		Use: "certify --cert FILE", Short: "Put in a node's certificate that your own authority has signed", Args: noArgs,
@@ -29,7 +29,7 @@ A node that runs takes it within seconds.`,
 				return fmt.Errorf("certify: %w", err)
 			}
 			shown := map[string]any{"cluster": hex.EncodeToString(id.Cluster[:]), "node": id.Node, "expires": expires.UTC().Format(time.RFC3339)}
-			return f.print(c.OutOrStdout(), shown, func(out io.Writer) error {
+			return show(c, shown, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "node %d of cluster %x has this certificate until %s\n", id.Node, id.Cluster, expires.Local().Format(time.DateTime))
 				return err
 			})

@@ -20,10 +20,7 @@ import (
 	"github.com/oncemq/oncemq/internal/node"
 )
 
-// defaultUser is the first user's name.
-const defaultUser = "admin"
-
-func (f *clusterFlags) initCommand() *cobra.Command {
+func initCommand() *cobra.Command {
 	var data, user, ownCA string
 	c := &cobra.Command{
 		Use: "init", Short: "Make a cluster of one node, which others can join", Args: noArgs,
@@ -40,12 +37,12 @@ DIR/pki has the keys of the cluster: protect it, as all of DIR.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return node.Init(c.Context(), node.InitOptions{
 				Data: data, User: user, OwnCA: ownCA, Logger: quietLogger(c),
-				Show: func(made node.Founded) error { return f.showFounded(c, &made, data) },
+				Show: func(made node.Founded) error { return showFounded(c, &made, data) },
 			})
 		},
 	}
 	c.Flags().StringVar(&data, "data", config.DefaultData, "data `DIR` of the first node")
-	c.Flags().StringVar(&user, "user", defaultUser, "`NAME` of the first user")
+	c.Flags().StringVar(&user, "user", node.FirstUser, "`NAME` of the first user")
 	c.Flags().StringVar(&ownCA, "own-ca", "", "PEM `FILE` of your authorities, which sign the nodes' certificates (default: the cluster makes its own)")
 	return c
 }
@@ -60,7 +57,7 @@ func quietLogger(c *cobra.Command) *slog.Logger {
 	return slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
-func (f *clusterFlags) showFounded(c *cobra.Command, made *node.Founded, data string) error {
+func showFounded(c *cobra.Command, made *node.Founded, data string) error {
 	shown := map[string]any{
 		"cluster": hex.EncodeToString(made.Cluster[:]), "node": made.Node, "authority": hex.EncodeToString(made.Authority[:]),
 	}
@@ -70,7 +67,7 @@ func (f *clusterFlags) showFounded(c *cobra.Command, made *node.Founded, data st
 	if made.Uncertified != "" {
 		shown["uncertified"] = made.Uncertified
 	}
-	return f.print(c.OutOrStdout(), shown, func(out io.Writer) error {
+	return show(c, shown, func(out io.Writer) error {
 		fmt.Fprintf(out, "cluster %x was made; its authority's fingerprint (SHA-256) is %x\n", made.Cluster, made.Authority)
 		if made.User != "" {
 			fmt.Fprintf(out, "user:     %s\npassword: %s\nThe password is shown once; \"oncemq user passwd\" changes it.\n", made.User, string(made.Password))
@@ -83,7 +80,7 @@ func (f *clusterFlags) showFounded(c *cobra.Command, made *node.Founded, data st
 	})
 }
 
-func (f *clusterFlags) tokenCommand() *cobra.Command {
+func joinTokenCommand() *cobra.Command {
 	var expires time.Duration
 	var replace string
 	c := &cobra.Command{
@@ -95,17 +92,17 @@ a hash of it.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			want := map[string]any{"lifetime": expires.String()}
 			if replace != "" {
-				id, err := f.nodeID(c, replace)
+				id, err := nodeID(c, replace)
 				if err != nil {
 					return err
 				}
 				want["replace"] = id
 			}
 			var t admin.JoinToken
-			if err := f.call(c, http.MethodPost, "/api/v1/cluster/tokens", want, &t); err != nil {
+			if err := ask(c, http.MethodPost, "/api/v1/cluster/tokens", want, &t); err != nil {
 				return err
 			}
-			return f.print(c.OutOrStdout(), t, func(out io.Writer) error {
+			return show(c, t, func(out io.Writer) error {
 				_, err := fmt.Fprintln(out, t.Token)
 				return err
 			})
@@ -122,7 +119,7 @@ type joinFlags struct {
 	timeout                                             time.Duration
 }
 
-func (f *clusterFlags) joinCommand() *cobra.Command {
+func joinCommand() *cobra.Command {
 	var j joinFlags
 	c := &cobra.Command{
 		Use: "join [TOKEN]", Short: "Make an empty directory that of a new member of a cluster",
@@ -138,7 +135,7 @@ them. After a crash, or a time-out, run it again with the same token and --data.
 			}
 			return nil
 		},
-		RunE: func(c *cobra.Command, args []string) error { return f.join(c, &j, args) },
+		RunE: func(c *cobra.Command, args []string) error { return join(c, &j, args) },
 	}
 	flags := c.Flags()
 	flags.StringVar(&j.tokenFile, "token-file", "", "`FILE` whose first line is the token; - is standard input")
@@ -151,7 +148,7 @@ them. After a crash, or a time-out, run it again with the same token and --data.
 	return c
 }
 
-func (f *clusterFlags) join(c *cobra.Command, j *joinFlags, args []string) error {
+func join(c *cobra.Command, j *joinFlags, args []string) error {
 	address, err := config.ReachableAt("peer-listen", j.peerListen, "advertise-peer", j.advertise)
 	if err = errors.Join(err, config.PeerListen("peer-listen", j.peerListen), config.NodeName("name", j.name)); err != nil {
 		return err
@@ -171,7 +168,7 @@ func (f *clusterFlags) join(c *cobra.Command, j *joinFlags, args []string) error
 		return fmt.Errorf("joining: %w", err)
 	}
 	shown := map[string]any{"cluster": hex.EncodeToString(joined.Cluster[:]), "node": joined.Node, "signed": !joined.Unsigned}
-	return f.print(c.OutOrStdout(), shown, func(out io.Writer) error {
+	return show(c, shown, func(out io.Writer) error {
 		fmt.Fprintf(out, "this is node %d of cluster %x\n", joined.Node, joined.Cluster)
 		if joined.Unsigned {
 			io.WriteString(out, "The cluster's certificates come from somebody else. "+signing(j.data, certs.Identity{Cluster: joined.Cluster, Node: joined.Node}.String()))

@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-func (f *clusterFlags) finalizeCommand() *cobra.Command {
+func finalizeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "finalize", Short: "End an upgrade: raise the cluster's feature level", Args: noArgs,
 		Long: `End an upgrade: raise the cluster's feature level, once every member runs the new
@@ -22,10 +22,10 @@ one; from then on they can't: the version before refuses the data directory.
 Where there is nothing to raise, it says so and changes nothing.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var done admin.Finalized
-			if err := f.call(c, http.MethodPost, "/api/v1/cluster/finalize", nil, &done); err != nil {
+			if err := ask(c, http.MethodPost, "/api/v1/cluster/finalize", nil, &done); err != nil {
 				return err
 			}
-			return f.print(c.OutOrStdout(), done, func(out io.Writer) error {
+			return show(c, done, func(out io.Writer) error {
 				text := fmt.Sprintf("the cluster was at feature level %d and is at %d now\n", done.Was, done.Level)
 				if done.Was == done.Level {
 					text = fmt.Sprintf("the cluster is at feature level %d, the highest that this version knows\n", done.Level)
@@ -37,7 +37,7 @@ Where there is nothing to raise, it says so and changes nothing.`,
 	}
 }
 
-func (f *clusterFlags) setTimeCommand() *cobra.Command {
+func setTimeCommand() *cobra.Command {
 	var to string
 	c := &cobra.Command{
 		Use: "set-time", Short: "Set the cluster's civil time, also back", Args: noArgs,
@@ -54,10 +54,10 @@ it. Tokens to join with end. Who asked is kept with the cluster and written to e
 				}
 			}
 			var done admin.TimeSet
-			if err := f.call(c, http.MethodPost, "/api/v1/cluster/set-time", map[string]string{"to": to, "by": admin.WhoAmI()}, &done); err != nil {
+			if err := ask(c, http.MethodPost, "/api/v1/cluster/set-time", map[string]string{"to": to, "by": admin.WhoAmI()}, &done); err != nil {
 				return err
 			}
-			return f.print(c.OutOrStdout(), done, func(out io.Writer) error {
+			return show(c, done, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "civil time was %s and is %s now\n", done.From.Format(time.RFC3339), done.To.Format(time.RFC3339))
 				return err
 			})

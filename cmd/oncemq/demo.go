@@ -74,6 +74,7 @@ func runDemo(c *cobra.Command, cfg demo.Config, asJSON bool) error {
 	if asJSON {
 		out = c.ErrOrStderr()
 	}
+	cfg.Live = isTerminal(out)
 	res, err := demo.Run(c.Context(), cfg, out, c.ErrOrStderr())
 	switch {
 	case errors.Is(err, demo.ErrConfig):

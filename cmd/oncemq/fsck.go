@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -16,7 +15,6 @@ import (
 var errDamaged = errors.New("oncemq: the data directory is damaged")
 
 func fsckCommand() *cobra.Command {
-	output := outputText
 	c := &cobra.Command{
 		Use:   "fsck DIR",
 		Short: "Check the data directory of a node that isn't running",
@@ -35,9 +33,6 @@ Exit status: 0 sound, 1 damaged, or it couldn't be checked, 2 wrong usage.`,
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := knownFormat(output); err != nil {
-				return err
-			}
 			r, err := fsck.Check(fsck.Options{Dir: args[0]})
 			if errors.Is(err, store.ErrNothing) {
 				return fmt.Errorf("%w: %w", config.ErrUsage, err)
@@ -45,19 +40,12 @@ Exit status: 0 sound, 1 damaged, or it couldn't be checked, 2 wrong usage.`,
 			if err != nil {
 				return fmt.Errorf("fsck: %w", err)
 			}
-			if output == outputJSON {
-				enc := json.NewEncoder(c.OutOrStdout())
-				enc.SetIndent("", "  ")
-				err = enc.Encode(r)
-			} else {
-				err = r.Print(c.OutOrStdout())
-			}
+			err = show(c, r, r.Print)
 			if err == nil && !r.Sound {
 				err = fmt.Errorf("%w: %s", errDamaged, args[0])
 			}
 			return err
 		},
 	}
-	c.Flags().StringVarP(&output, "output", "o", output, "text or json")
-	return c
+	return formatted(c)
 }

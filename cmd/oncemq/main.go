@@ -1,10 +1,8 @@
-// Command oncemq is the OncemQ message broker: one binary that serves a node, shows
-// what it promises (demo), measures (bench), manages users (user) and what holds for addresses (policy),
-// looks into queues (queue) and prepared transactions (tx), and makes and restores backups (backup).
+// Command oncemq is the OncemQ message broker: one binary that serves a node, shows what it promises (demo), measures (bench), and is the
+// operator's tool, through the admin API of any node.
 //
-// This package parses, validates, wires and waits; what it wires are packages with
-// tests of their own. Exit status: 0 done, 1 it could not be done, 2 wrong usage or a
-// check that failed.
+// This package parses, validates, wires, waits and prints. Exit status: 0 done, 1 it could not be done, 2 wrong usage or a check that failed,
+// 3 a check that could not be made.
 package main
 
 import (
@@ -12,20 +10,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"net/url"
 	"os"
 	"os/signal"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
 // The exit statuses.
 const (
-	exitOK     = 0
-	exitFailed = 1
-	exitWrong  = 2 // wrong usage; a check of the demo that failed
+	exitOK      = 0
+	exitFailed  = 1
+	exitWrong   = 2 // wrong usage; a check that failed
+	exitUnknown = 3
 )
 
 func main() {
@@ -38,33 +40,47 @@ func main() {
 // errCheck is returned by a command whose checks failed; what failed is printed.
 var errCheck = errors.New("oncemq: a check failed")
 
-// run executes one command line and returns the exit status.
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	root := &cobra.Command{
-		Use:           "oncemq",
-		Short:         "A message broker that does not lose, double or leave you guessing",
-		SilenceUsage:  true,
-		SilenceErrors: true,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return fmt.Errorf("%w: unknown command %q", config.ErrUsage, args[0])
-			}
-			return nil
-		},
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+// rootCommand is the whole tree.
+func rootCommand(stdout io.Writer) *cobra.Command {
+	root := noun("oncemq", "A message broker that does not lose, double or leave you guessing", versionCommand(), manCommand(), contextCommand())
+	root.SilenceUsage, root.SilenceErrors, root.DisableAutoGenTag = true, true, true
+	root.PersistentFlags().StringP("config", "c", "", "`FILE` with the node's settings (default: $ONCEMQ_CONFIG)")
+	group := func(title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, c := range commands {
+			c.GroupID = title
+			root.AddCommand(c)
+		}
 	}
-	root.CompletionOptions.HiddenDefaultCmd = true
+	group("Run", serveCommand(), demoCommand(), benchCommand(), configCommand(), clusterCommand())
+	group("Messages", queueCommand(), addressCommand(admin.KindTopic, topicColumns), subCommand(), msgCommand(), dlqCommand(), txCommand(), policyCommand(), defCommand())
+	group("Access", userCommand(), roleCommand(), grantCommand(), limitCommand(), tokenCommand())
+	group("Watch", topCommand(), checkCommand(), eventsCommand(), connCommand(), consumerCommand(), traceCommand(), reportCommand())
+	group("Data", backupCommand(), fsckCommand(), recoverCommand())
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", config.ErrUsage, err) })
 	root.SetOut(stdout)
+	root.InitDefaultCompletionCmd()
+	addExamples(root)
+	return root
+}
+
+// run executes one command line and returns the exit status.
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	root := rootCommand(stdout)
 	root.SetErr(stderr)
 	root.SetArgs(args)
-	root.AddCommand(serveCommand(), clusterCommand(), fsckCommand(), recoverCommand(), userCommand(), policyCommand(), queueCommand(), txCommand(), backupCommand(), msgCommand(), demoCommand(), benchCommand(), versionCommand())
 	err := root.ExecuteContext(ctx)
 	switch {
 	case err == nil:
 		return exitOK
 	case errors.Is(err, errCheck):
 		return exitWrong
+	case errors.Is(err, errUnknown):
+		return exitUnknown
+	case errors.As(err, new(*url.Error)):
+		err = fmt.Errorf("%w; is a node running there? --admin, --context or -c name another", err)
+	case admin.StatusOf(err) == http.StatusUnauthorized:
+		err = fmt.Errorf("%w; name the file by --admin-token-file, or the node's settings by -c", err)
 	case errors.Is(err, config.ErrUsage):
 		fmt.Fprintf(stderr, "%v\nSee oncemq --help, or --help behind a command.\n", err)
 		return exitWrong

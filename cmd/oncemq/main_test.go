@@ -2,8 +2,11 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 )
 
 // TestWrongUsage: exit status 2, and a message that says which value, why, what is allowed.
@@ -48,7 +51,7 @@ func TestWrongUsage(t *testing.T) {
 		{"backup create b -o xml", `--output "xml"`},
 		{"backup create b --force", "--force"},
 		{"backup verify", "one FILE"},
-		{"backup verify a -o yaml", `--output "yaml"`},
+		{"backup verify a -o csv", `--output "csv"`},
 		{"backup restore", "one FILE"},
 		{"backup restore b", `--data ""`},
 		{"backup restore b --data d --node 0", `--node "0"`},
@@ -62,7 +65,13 @@ func TestWrongUsage(t *testing.T) {
 		{"msg import q f --after -1", "--after"},
 		{"msg import q f --password-file /nowhere/p", "/nowhere/p"},
 		{"msg import q f --password secret", "--password"},
-		{"msg move q", `"move"`},
+		{"msg move q", "QUEUE TO"},
+		{"msg rm q", "--selector"},
+		{"qeue ls", `did you mean "queue"?`},
+		{"serve --set lisen=x", `did you mean "listen"?`},
+		{"role set r orders=read", `no right "read"`},
+		{"queue ls --context nowhere", `no context "nowhere"`},
+		{"check node --format xml", `"xml"`},
 		{"destroy", `"destroy"`},
 	} {
 		var out, errs bytes.Buffer
@@ -77,5 +86,28 @@ func TestVersion(t *testing.T) {
 	var out, errs bytes.Buffer
 	if code := run(t.Context(), []string{"version"}, &out, &errs); code != exitOK || !strings.HasPrefix(out.String(), "oncemq ") || errs.Len() > 0 {
 		t.Errorf("status %d, %q, %q", code, &out, &errs)
+	}
+}
+
+// TestEveryCommandHasAnExample: of examples.sh, which test/operate runs.
+func TestEveryCommandHasAnExample(t *testing.T) {
+	for todo := []*cobra.Command{rootCommand(io.Discard)}; len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {
+		c := todo[0]
+		if !c.Hidden && !strings.Contains(c.Example, c.CommandPath()) {
+			t.Errorf("%s has none", c.CommandPath())
+		}
+		for line := range strings.Lines(c.Example) {
+			if !strings.Contains(examples, "\n"+strings.TrimSpace(line)+"\n") {
+				t.Errorf("nobody runs %s", line)
+			}
+		}
+	}
+}
+
+func TestCellsDontSteerTerminals(t *testing.T) {
+	for _, v := range []any{"\x1b[2J", "\x9b", "a\tb\n", object{"\x1b": []any{"\u009b"}}} {
+		if got := cell("client", v); strings.ContainsFunc(got, func(r rune) bool { return r < ' ' || r > '~' }) {
+			t.Errorf("%q", got)
+		}
 	}
 }

@@ -1,121 +1,300 @@
 package main
 
 import (
+	"cmp"
+	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/export"
 )
 
-// msgFlags are what the msg commands were given.
-type msgFlags struct {
-	admin, url, user, passwordFile, ca string
-	after                              uint64
-}
+const messageColumns = "position id count held properties body | bytes reason from"
+
+const aboutMoves = `
+Each message is in one place or the other, whatever breaks. Those that consumers hold, and delayed ones,
+stay. Where it arrives, a message doesn't expire, and neither duplicate ids nor bounds refuse it.`
 
 func msgCommand() *cobra.Command {
-	var f msgFlags
-	c := &cobra.Command{
-		Use:   "msg",
-		Short: "Export and import messages as JSON lines",
-		Args:  noArgs,
-		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	out := &cobra.Command{
-		Use: "export QUEUE [FILE|-]", Short: "Write a queue's messages as JSON lines; the queue keeps them",
-		Long: `Write the messages of a queue as JSON lines, in the queue's order, to a new FILE or standard output. The queue keeps them. Those that consumers hold
-are among them, and those that are still to be delivered: one that was sent with a delay, and not with a time, waits that long again when it is imported. A line has all of a message: its sections, values with their AMQP types, the body in base64.`,
-		Args: queueAndFile,
-		RunE: func(c *cobra.Command, args []string) error { return exportQueue(c, f, args) },
-	}
-	out.Flags().StringVar(&f.admin, "admin", config.DefaultAdmin, "`ADDR` of the admin API of a node")
-	out.Flags().Uint64Var(&f.after, "after", 0, "only messages behind this `POSITION`, such as the one where an export ended")
-	in := &cobra.Command{
-		Use: "import QUEUE [FILE|-]", Short: "Send the messages of JSON lines to a queue",
-		Long: `Send the messages of JSON lines, from FILE or standard input, to a queue, in their order, in transactions of about
-a thousand. Each is printed when it is committed. What broke off goes on with --after LINE, where the last one ended: nothing is
-left out and nothing is there twice.`,
-		Args: queueAndFile,
-		RunE: func(c *cobra.Command, args []string) error { return importQueue(c, f, args) },
-	}
-	in.Flags().StringVar(&f.url, "url", "amqp://"+config.DefaultListen, "`ADDRESSES` of the nodes, separated by commas")
-	in.Flags().StringVar(&f.user, "user", "", "`NAME` of the user")
-	in.Flags().StringVar(&f.passwordFile, "password-file", "", "`FILE` whose first line is the password")
-	in.Flags().StringVar(&f.ca, "ca", "", "`FILE` with the certificates that nodes are checked against, for amqps")
-	in.Flags().Uint64Var(&f.after, "after", 0, "pass over the lines up to this `LINE`, counted from 1")
-	c.AddCommand(out, in)
+	to := func(c *call) error { return c.move(c.args[0], func(*admin.Message) string { return c.args[1] }) }
+	count := selects(remote("count QUEUE", "Count messages", countMessages), 0)
+	count.Flags().String("by", "", "for each value of this application `PROPERTY`")
+	c := noun("msg", "Send, look at, move and remove messages", sendCommand(), count,
+		selects(remote("browse QUEUE", "List messages; nothing changes by it", func(c *call) error { return c.browse(c.args[0], messageColumns) }), 20),
+		remote("get QUEUE POSITION", "Show all of one message", getMessage),
+		selects(remote("recv QUEUE", "Take messages that wait, and print their bodies\nOne is removed before it is printed: this is for trying things out, programs use AMQP.", receive), 1),
+		destroys(selects(remote("move QUEUE TO", "Move messages to another queue"+aboutMoves, to), 0)),
+		destroys(selects(remote("copy QUEUE TO", "Copy messages to another queue", to), 0)),
+		destroys(selects(remote("rm QUEUE", "Remove the messages that a selector fits", func(c *call) error {
+			if strings.TrimSpace(c.text("selector")) == "" && c.number("limit") == 0 {
+				return fmt.Errorf("%w: say which by --selector or --limit; oncemq queue purge removes all", config.ErrUsage)
+			}
+			return c.move(c.args[0], nil)
+		}), 0)))
+	c.AddCommand(exportCommands()...)
 	return c
 }
 
-// queueAndFile wants a queue and perhaps a file.
-func queueAndFile(c *cobra.Command, args []string) error {
-	if len(args) < 1 || len(args) > 2 || args[0] == "" {
-		return fmt.Errorf("%w: %s takes a QUEUE and perhaps a FILE, or -", config.ErrUsage, c.CommandPath())
+// selects gives a verb the flags of call.scan.
+func selects(c *cobra.Command, limit uint) *cobra.Command {
+	c.Flags().StringP("selector", "s", "", "only messages that this JMS `SELECTOR` fits, such as \"region = 'EU'\"")
+	c.Flags().Uint("limit", limit, "at most `N` messages; 0: all")
+	return c
+}
+
+// errEnough ends a scan.
+var errEnough = errors.New("enough")
+
+// scan calls each for the messages that b and --selector ask for, until it has taken --limit, and flush, which may be nil, behind each slice.
+func (c *call) scan(b admin.Browse, each func(*admin.Message) (taken bool, err error), flush func(life uint64) error) error {
+	b.Selector = cmp.Or(b.Selector, c.text("selector"))
+	for left := cmp.Or(c.number("limit"), math.MaxUint64); left > 0; {
+		slice, err := c.api.Browse(c.Context(), b, func(m *admin.Message) error {
+			if left == 0 {
+				return nil
+			}
+			taken, err := each(m)
+			if errors.Is(err, errEnough) {
+				left, err = 0, nil
+			} else if taken {
+				left--
+			}
+			return err
+		})
+		if err == nil && flush != nil {
+			err = flush(slice.Life)
+		}
+		if b.Life, b.After = slice.Life, slice.Next; err != nil || !slice.More {
+			return err
+		}
 	}
 	return nil
 }
 
-// exportQueue writes to a file that must not exist, or to standard output.
-func exportQueue(c *cobra.Command, f msgFlags, args []string) (err error) {
-	if err := config.Loopback("admin", f.admin); err != nil {
-		return err
-	}
-	var r export.Result
-	w, file := c.OutOrStdout(), append(args, "-")[1]
-	if file != "-" {
-		out, opening := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-		if opening != nil {
-			return opening
-		}
-		defer func() { // of the named err: one that shadows it would be told to nobody
-			err = errors.Join(err, out.Sync(), out.Close())
-			if err != nil && r.Messages == 0 {
-				err = errors.Join(err, os.Remove(file)) // there is nothing in it, and it would stand in the way of the next try
-			}
-		}()
-		w = out
-	}
-	r, err = export.Export(c.Context(), f.admin, args[0], f.after, w)
-	_, said := fmt.Fprintf(c.ErrOrStderr(), "%d messages of queue %s, up to position %d\n", r.Messages, args[0], r.Position)
-	return errors.Join(adminError(err), said)
+// parsed is a stored message; an empty one where it has what the client has no fields for.
+func parsed(m *admin.Message) *oncemq.Message {
+	x, _ := oncemq.ParseMessage(m.Encoded)
+	return cmp.Or(x, new(oncemq.Message))
 }
 
-// importQueue reads a file or standard input.
-func importQueue(c *cobra.Command, f msgFlags, args []string) error {
-	cfg := oncemq.Config{CAFile: f.ca, Credentials: oncemq.Credentials{User: f.user}}
-	if f.passwordFile != "" {
-		r, err := os.Open(f.passwordFile)
-		if err != nil {
-			return fmt.Errorf("%w: --password-file: %w", config.ErrUsage, err)
-		}
-		p, err := firstLine(r, f.passwordFile)
-		r.Close()
-		if err != nil {
-			return err
-		}
-		cfg.Credentials.Password = string(p)
+func bodyOf(m *oncemq.Message) string {
+	switch {
+	case m.Value != nil:
+		return fmt.Sprint(m.Value)
+	case m.Sequence != nil:
+		return fmt.Sprint(m.Sequence)
 	}
-	return fromFile(c, append(args, "-")[1], func(r io.Reader) error {
-		client, err := oncemq.Dial(c.Context(), f.url, &cfg)
+	return string(m.Data)
+}
+
+// rowOf is a message in short; msg get has all.
+func rowOf(queue string, m *admin.Message) object {
+	x, deaths := parsed(m), deathsOf(m)
+	row := object{"queue": queue, "position": strconv.FormatUint(m.Position, 10), "count": m.Count, "held": m.Held, "bytes": len(m.Encoded), "deaths": deaths}
+	body, properties := bodyOf(x), object{}
+	if row["body"] = body; utf8.RuneCountInString(body) > 60 {
+		row["body"] = fmt.Sprintf("%.59s…", body)
+	}
+	for name, v := range x.Properties {
+		properties[name] = fmt.Sprint(v)
+	}
+	switch row["properties"] = properties; id := x.ID.(type) {
+	case nil:
+	case oncemq.UUID:
+		row["id"] = fmt.Sprintf("ID:AMQP_UUID:%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+	case []byte:
+		row["id"] = fmt.Sprintf("ID:AMQP_BINARY:%X", id)
+	default:
+		row["id"] = fmt.Sprint(id)
+	}
+	last := lastDeath(deaths)
+	row["reason"], row["from"], row["description"] = last.Reason, last.Queue, last.Description
+	return loosely[object](&row)
+}
+
+func (c *call) browse(queue, columns string) error {
+	var rows []object
+	if err := c.scan(admin.Browse{Queue: queue}, func(m *admin.Message) (bool, error) {
+		rows = append(rows, rowOf(queue, m))
+		return true, nil
+	}, nil); err != nil {
+		return err
+	}
+	return c.table("messages", rows, columns)
+}
+
+func getMessage(c *call) error {
+	position, err := strconv.ParseUint(c.args[1], 10, 64)
+	if err != nil || position == 0 {
+		return fmt.Errorf("%w: %q isn't a POSITION, as oncemq msg browse shows them", config.ErrUsage, c.args[1])
+	}
+	var line json.RawMessage
+	if _, err = c.api.Browse(c.Context(), admin.Browse{Queue: c.args[0], After: position - 1}, func(m *admin.Message) (err error) {
+		if m.Position == position {
+			line, err = export.Line(c.args[0], m)
+		}
+		return cmp.Or(err, errEnough)
+	}); err != nil && !errors.Is(err, errEnough) {
+		return err
+	}
+	if line == nil {
+		return fmt.Errorf("queue %s has no message at %d, or not any more", c.args[0], position)
+	}
+	return show(c.Command, line, func(out io.Writer) error { return writeYAML(out, line) })
+}
+
+func countMessages(c *call) error {
+	by, counts := c.text("by"), map[string]int{}
+	err := c.scan(admin.Browse{Queue: c.args[0], NoBodies: by == ""}, func(m *admin.Message) (bool, error) {
+		value := ""
+		if v := parsed(m).Properties[by]; v != nil {
+			value = fmt.Sprint(v)
+		}
+		counts[value]++
+		return true, nil
+	}, nil)
+	if err != nil {
+		return err
+	}
+	if by == "" {
+		return c.say(object{"messages": counts[""]}, "%d", counts[""])
+	}
+	var rows []any
+	for _, value := range slices.Sorted(maps.Keys(counts)) {
+		rows = append(rows, object{"value": value, "messages": counts[value]})
+	}
+	return c.table("counts", rows, "value messages")
+}
+
+// move takes the selected messages of a queue to where to says, and leaves those for which it says nothing; without it they are removed. It looks at no more
+// than the queue had at first, or it might never end.
+func (c *call) move(queue string, to func(*admin.Message) string) error {
+	q, err := c.queue(queue)
+	if err != nil {
+		return err
+	}
+	var seen atomic.Uint64
+	moved, batch := uint64(0), map[string][]uint64{}
+	end := progress(c.Command, "messages", q.Depth, seen.Load)
+	err = c.scan(admin.Browse{Queue: queue, NoBodies: true}, func(m *admin.Message) (taken bool, _ error) {
+		if seen.Load() == q.Depth {
+			return false, errEnough
+		}
+		name := ""
+		if seen.Add(1); to != nil {
+			name = to(m)
+		}
+		if taken = !m.Held && (to == nil || name != ""); taken {
+			batch[name] = append(batch[name], m.Position)
+		}
+		return taken, nil
+	}, func(life uint64) error {
+		defer clear(batch)
+		for _, name := range slices.Sorted(maps.Keys(batch)) {
+			n, err := c.moveOnce(queue, admin.Move{Life: life, Positions: batch[name], To: name, Keep: c.Name() == "copy"})
+			if moved += n; err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	end()
+	done := map[string]string{"move": "moved", "copy": "copied", "rm": "removed", "retry": "moved back"}[c.Name()]
+	if err != nil {
+		return fmt.Errorf("%w; %d messages were %s before", err, moved, done)
+	}
+	return c.say(object{"messages": moved, "passed_over": seen.Load() - moved, "dry_run": c.is("dry-run")},
+		"%d messages %s %s, %d passed over", moved, map[bool]string{false: "were", true: "would be"}[c.is("dry-run")], done, seen.Load()-moved)
+}
+
+func (c *call) moveOnce(queue string, m admin.Move) (uint64, error) {
+	if c.is("dry-run") {
+		return uint64(len(m.Positions)), nil
+	}
+	var done admin.Moved
+	err := c.do(http.MethodPost, admin.Path("queues", queue, "move"), m, &done)
+	return done.Messages, err
+}
+
+func receive(c *call) error {
+	b := admin.Browse{Queue: c.args[0]}
+	first, err := c.api.Browse(c.Context(), admin.Browse{Queue: b.Queue, NoBodies: true}, func(*admin.Message) error { return nil })
+	if err != nil {
+		return err
+	}
+	b.Life = first.Life
+	none := fmt.Errorf("no message waits in %s", b.Queue)
+	err = c.scan(b, func(m *admin.Message) (bool, error) {
+		line, err := export.Line(b.Queue, m)
+		if err != nil || m.Held {
+			return false, err
+		}
+		if n, err := c.moveOnce(b.Queue, admin.Move{Life: b.Life, Positions: []uint64{m.Position}}); n == 0 {
+			return false, err // or a consumer was faster
+		}
+		body := cmp.Or(bodyOf(parsed(m)), string(line))
+		if none = nil; isTerminal(c.OutOrStdout()) {
+			body = harmless(body)
+		}
+		return true, c.say(json.RawMessage(line), "%s", body)
+	}, nil)
+	return cmp.Or(err, none)
+}
+
+func sendCommand() *cobra.Command {
+	var m oncemq.Message
+	var properties []string
+	c := remote("send ADDRESS [TEXT]", "Send a text, or the bytes of standard input, to a queue or topic that is there", func(c *call) (err error) {
+		m.ID, m.CreatedAt, m.Properties = cmp.Or(c.text("id"), "ID:"+rand.Text()), time.Now(), object{}
+		for _, p := range properties {
+			name, text, ok := strings.Cut(p, "=")
+			if !ok {
+				return config.Fault("property", p, "no value", "NAME=VALUE")
+			}
+			m.Properties[name] = text
+			if n, err := strconv.ParseInt(text, 10, 64); err == nil && fmt.Sprint(n) == text {
+				m.Properties[name] = n
+			}
+		}
+		if len(c.args) > 1 {
+			m.Value = c.args[1]
+		} else if m.Data, err = io.ReadAll(c.InOrStdin()); err != nil {
+			return err
+		}
+		done, err := c.send(c.args[0], &m)
 		if err != nil {
 			return err
 		}
-		defer client.Close(c.Context())
-		done, err := export.Import(c.Context(), client, args[0], r, f.after, func(r export.Result) {
-			fmt.Fprintf(c.ErrOrStderr(), "committed: %d messages, up to line %d\n", r.Messages, r.Position)
-		})
-		if err == nil {
-			return nil
-		}
-		if !errors.Is(err, export.ErrUnknown) {
-			err = fmt.Errorf("%w; go on with --after %d", err, done.Position)
-		}
-		return err
+		return c.say(object{"id": m.ID, "duplicate": done.Existed}, "%s %s", m.ID, map[bool]string{false: "was accepted", true: "is a duplicate, and wasn't stored again"}[done.Existed])
 	})
+	c.Flags().String("id", "", "its message-`ID` (default: a random one)")
+	c.Flags().StringArrayVarP(&properties, "property", "p", nil, "an application property, `NAME=VALUE`: a text, or a whole number; may be repeated")
+	c.Flags().StringVar(&m.DuplicateID, "duplicate-id", "", "an `ID` under which it is stored once, however often it is sent")
+	c.Flags().DurationVar(&m.TTL, "ttl", 0, "the `TIME` after which it expires")
+	c.Flags().DurationVar(&m.DeliveryDelay, "delay", 0, "the `TIME` before which nobody gets it")
+	return c
+}
+
+func (c *call) send(address string, m *oncemq.Message) (done admin.Done, err error) {
+	encoded, err := m.MarshalBinary()
+	if err == nil {
+		err = c.do(http.MethodPost, admin.Path("queues", address, "messages"), admin.Send{Encoded: encoded}, &done)
+	}
+	return done, err
 }

@@ -1,12 +1,9 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
-	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -16,56 +13,27 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// policyFlags are what the policy commands were given.
-type policyFlags struct {
-	admin string
-	json  bool
-}
+const originColumns = "setting value pattern"
 
 func policyCommand() *cobra.Command {
-	var f policyFlags
-	c := &cobra.Command{
-		Use:   "policy",
-		Short: "Say what holds for addresses: bounds, redelivery, dead letters",
-		Long: `Say what holds for all addresses that match a pattern, through the admin API of any node.
-
+	return noun("policy", `Say what holds for addresses: bounds, redelivery, dead letters
 A pattern has words with dots between them; * is any one word, # any number of them:
 orders.eu, orders.*, orders.#, #. What several policies say of an address is put together,
 and the more specific pattern wins. Settings:
 
-` + settingsHelp(),
-		Args: noArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.PersistentFlags().StringVar(&f.admin, "admin", config.DefaultAdmin, "`ADDR` of the admin API of a node")
-	list := &cobra.Command{
-		Use: "list", Short: "List the policies, the least specific first", Args: noArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return listPolicies(c, f) },
-	}
-	set := &cobra.Command{
-		Use: "set PATTERN SETTING=VALUE ...", Short: "Make a policy, or say it anew", Args: cobra.ArbitraryArgs,
-		Example: "  oncemq policy set 'orders.#' max-messages=100000 when-full=hold redelivery-delay=1000",
-		RunE:    func(c *cobra.Command, args []string) error { return setPolicy(c, f, args) },
-	}
-	del := &cobra.Command{
-		Use: "delete PATTERN", Short: "Take a policy back", Args: onePattern,
-		RunE: func(c *cobra.Command, args []string) error {
-			if err := callAdmin(c.Context(), f.admin, http.MethodDelete, "/api/v1/policies/"+url.PathEscape(args[0]), nil, nil); err != nil {
+`+settingsHelp(),
+		lister("policies", "List the policies, the least specific first", "pattern settings | changed"),
+		remote("set PATTERN SETTING=VALUE...", "Make a policy, or say it anew\n"+settingsHelp(), func(c *call) error {
+			return putPolicy(c, func(path string, s admin.Settings) error { return c.do(http.MethodPut, path, s, nil) })
+		}),
+		remover("PATTERN", "policy", "policies", "pattern", "Take a policy back"),
+		remote("test ADDRESS", "Show what policies say of an address, there or not", func(c *call) error {
+			rows, err := c.policyOf(c.args[0])
+			if err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(c.OutOrStdout(), "policy %s was deleted\n", args[0])
-			return err
-		},
-	}
-	test := &cobra.Command{
-		Use: "test ADDRESS", Short: "Show what policies say of an address, there or not", Args: onePattern,
-		RunE: func(c *cobra.Command, args []string) error { return testPolicy(c, f, args[0]) },
-	}
-	for _, x := range []*cobra.Command{list, test} {
-		x.Flags().BoolVar(&f.json, "json", false, "as JSON")
-	}
-	c.AddCommand(list, set, del, test)
-	return c
+			return c.table("settings", rows, originColumns)
+		}))
 }
 
 // settingsHelp lists the settings with what they mean.
@@ -79,63 +47,35 @@ func settingsHelp() string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-func onePattern(c *cobra.Command, args []string) error {
-	if len(args) != 1 {
-		return fmt.Errorf("%w: %s takes one argument; quote patterns, as the shell knows * and # too", config.ErrUsage, c.CommandPath())
-	}
-	return nil
+func (c *call) policyOf(address string) ([]object, error) {
+	rows, _, err := admin.List[object](c.Context(), c.api, admin.Path("addresses", address, "policy"), "settings", nil)
+	return rows, err
 }
 
-func listPolicies(c *cobra.Command, f policyFlags) error {
-	var answer struct{ Policies []admin.Policy }
-	if err := callAdmin(c.Context(), f.admin, http.MethodGet, "/api/v1/policies", nil, &answer); err != nil {
-		return err
-	}
-	if f.json {
-		return json.NewEncoder(c.OutOrStdout()).Encode(map[string]any{"policies": answer.Policies})
-	}
-	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 8, 2, ' ', 0)
-	fmt.Fprintln(w, "PATTERN\tSETTINGS")
-	for _, p := range answer.Policies {
-		said := make([]string, 0, len(p.Settings))
-		for _, name := range slices.Sorted(maps.Keys(p.Settings)) {
-			said = append(said, fmt.Sprintf("%s=%v", name, p.Settings[name]))
-		}
-		fmt.Fprintf(w, "%s\t%s\n", p.Pattern, strings.Join(said, " "))
-	}
-	return w.Flush()
-}
-
-func setPolicy(c *cobra.Command, f policyFlags, args []string) error {
-	if len(args) < 2 {
-		return fmt.Errorf("%w: %s takes a PATTERN and at least one SETTING=VALUE", config.ErrUsage, c.CommandPath())
-	}
-	s, err := admin.ParseAssignments(args[1:])
+// putPolicy checks the settings of the arguments, and has put bring them to the node.
+func putPolicy(c *call, put func(path string, s admin.Settings) error) error {
+	s, err := admin.ParseAssignments(c.args[1:])
 	if err == nil {
-		_, err = admin.ParseSettings(s)
+		_, err = admin.ParsePolicy(c.args[0], s)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
-	if err := callAdmin(c.Context(), f.admin, http.MethodPut, "/api/v1/policies/"+url.PathEscape(args[0]), s, nil); err != nil {
+	if err := put(admin.Path("policies", c.args[0]), s); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.OutOrStdout(), "policy %s holds\n", args[0])
-	return err
+	return c.say(admin.Policy{Pattern: c.args[0], Settings: s}, "policy %s holds", c.args[0])
 }
 
-func testPolicy(c *cobra.Command, f policyFlags, name string) error {
-	var answer struct{ Settings []admin.Origin }
-	if err := callAdmin(c.Context(), f.admin, http.MethodGet, "/api/v1/addresses/"+url.PathEscape(name)+"/policy", nil, &answer); err != nil {
+func updatePolicy(c *call) error {
+	if _, err := c.queue(c.args[0]); err != nil {
 		return err
 	}
-	if f.json {
-		return json.NewEncoder(c.OutOrStdout()).Encode(map[string]any{"address": name, "settings": answer.Settings})
-	}
-	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 8, 2, ' ', 0)
-	fmt.Fprintln(w, "SETTING\tVALUE\tPATTERN")
-	for _, s := range answer.Settings {
-		fmt.Fprintf(w, "%s\t%v\t%s\n", s.Setting, s.Value, s.Pattern)
-	}
-	return w.Flush()
+	return putPolicy(c, func(path string, s admin.Settings) error {
+		p := admin.Policy{Settings: admin.Settings{}}
+		return c.api.Edit(c.Context(), path, &p, func() (any, error) {
+			maps.Copy(p.Settings, s)
+			return p.Settings, nil
+		})
+	})
 }

@@ -1,102 +1,144 @@
 package main
 
 import (
-	"encoding/json"
+	"cmp"
 	"fmt"
+	"io"
 	"net/http"
-	"net/url"
-	"time"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/config"
 )
 
-func queueCommand() *cobra.Command {
-	var at string
-	c := &cobra.Command{
-		Use: "queue", Short: "Look into queues", Args: noArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.PersistentFlags().StringVar(&at, "admin", config.DefaultAdmin, "`ADDR` of the admin API of a node")
-	dedup := &cobra.Command{
-		Use: "dedup", Short: "Show and clear the duplicate ids that an address remembers", Args: noArgs,
-		Long: `Show and clear the duplicate ids that an address remembers, through the admin API of any node.
+const (
+	queueColumns = "name depth in_flight consumers oldest_s paused | delayed bytes unsettled_s full stored delivered redelivered consumed"
+	topicColumns = "name subscriptions depth consumers oldest_s paused | in_flight bytes unsettled_s stored delivered consumed"
+)
 
-A message with the application property _AMQ_DUPL_ID is stored once: the address remembers the id,
-and accepts a further message with it without storing that. How many it remembers, for how long,
-and whether it refuses duplicates instead, policies say (oncemq policy).`,
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	dedup.AddCommand(dedupShowCommand(&at), dedupClearCommand(&at))
-	c.AddCommand(dedup)
-	return c
-}
-
-func duplicatesPath(address string) string {
-	return "/api/v1/queues/" + url.PathEscape(address) + "/duplicates"
-}
-
-func dedupShowCommand(at *string) *cobra.Command {
-	var id string
-	var asJSON bool
-	c := &cobra.Command{
-		Use: "show ADDRESS", Short: "Show how many ids an address remembers, and whether one is among them", Args: oneAddress,
-		RunE: func(c *cobra.Command, args []string) error {
-			path := duplicatesPath(args[0])
-			if id != "" {
-				path += "?" + url.Values{"id": {id}}.Encode()
-			}
-			var d admin.DuplicateIDs
-			if err := callAdmin(c.Context(), *at, http.MethodGet, path, nil, &d); err != nil {
-				return err
-			}
-			if asJSON {
-				return json.NewEncoder(c.OutOrStdout()).Encode(d)
-			}
-			return printDuplicates(c, &d, id)
-		},
-	}
-	c.Flags().StringVar(&id, "id", "", "say whether a message with this `ID` would be a duplicate")
-	c.Flags().BoolVar(&asJSON, "json", false, "as JSON")
-	return c
-}
-
-func printDuplicates(c *cobra.Command, d *admin.DuplicateIDs, id string) error {
-	out := c.OutOrStdout()
-	fmt.Fprintf(out, "%s remembers %d duplicate ids of at most %d, each for %v; on-duplicate: %s\n",
-		d.Address, d.IDs, d.Most, time.Duration(d.RetentionMS)*time.Millisecond, d.OnDuplicate)
-	if d.Oldest != nil && d.Newest != nil {
-		fmt.Fprintf(out, "the first came at %s, the last at %s\n", d.Oldest.Format(time.RFC3339), d.Newest.Format(time.RFC3339))
-	}
-	if d.Known != nil {
-		would := "would be stored"
-		if *d.Known {
-			would = "is a duplicate"
+// addressCommand is the noun queue, or topic.
+func addressCommand(kind, columns string) *cobra.Command {
+	arg := " " + strings.ToUpper(kind)
+	pause := func(method, is string) func(*call) error {
+		return func(c *call) error {
+			return c.destroy(method, admin.Path("queues", c.args[0], "pause"), kind+" "+c.args[0], is)
 		}
-		fmt.Fprintf(out, "a message with the id %q %s\n", id, would)
 	}
-	return nil
-}
-
-func dedupClearCommand(at *string) *cobra.Command {
-	return &cobra.Command{
-		Use: "clear ADDRESS", Short: "Forget all ids of an address: the next message with any of them is stored", Args: oneAddress,
-		RunE: func(c *cobra.Command, args []string) error {
-			var answer struct{ Removed uint64 }
-			if err := callAdmin(c.Context(), *at, http.MethodDelete, duplicatesPath(args[0]), nil, &answer); err != nil {
+	return noun(kind, "Make, watch, pause and empty "+kind+"s",
+		lister("queues", "List the "+kind+"s", columns, "kind="+kind),
+		watched(remote("info"+arg, "Show its numbers", func(c *call) error {
+			q, err := c.queue(c.args[0])
+			if err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(c.OutOrStdout(), "%s has forgotten %d duplicate ids\n", args[0], answer.Removed)
-			return err
-		},
-	}
+			return c.details(q, columns)
+		})),
+		remote("create"+arg, "Make it, unless it is there", func(c *call) error {
+			var done admin.Done
+			if err := c.do(http.MethodPut, admin.Path("queues", c.args[0])+"?kind="+kind, nil, &done); err != nil {
+				return err
+			}
+			return c.say(done, "%s %s was %s", kind, done.Name, map[bool]string{false: "made", true: "there"}[done.Existed])
+		}),
+		remote("update"+arg+" SETTING=VALUE...", "Change settings of the policy that has just its name; see oncemq policy", updatePolicy),
+		destroys(remote("rm"+arg, "Delete it with its messages", func(c *call) error { return c.empty(c.args[0], true) })),
+		destroys(remote("purge"+arg, "Remove the messages that no consumer holds", func(c *call) error { return c.empty(c.args[0], false) })),
+		remote("pause"+arg, "Hand nothing out, also after restarts; it still takes messages", pause(http.MethodPut, "paused")),
+		remote("resume"+arg, "Hand messages out again", pause(http.MethodDelete, "resumed")),
+		remote("why"+arg, "Say why its messages wait, and which policy says what of it", why))
 }
 
-func oneAddress(c *cobra.Command, args []string) error {
-	if len(args) != 1 {
-		return fmt.Errorf("%w: %s takes one ADDRESS", config.ErrUsage, c.CommandPath())
+func queueCommand() *cobra.Command {
+	c := addressCommand(admin.KindQueue, queueColumns)
+	c.AddCommand(dedupCommand())
+	return c
+}
+
+func (c *call) queue(name string) (q admin.Queue, err error) {
+	err = c.get(admin.Path("queues", name), &q)
+	return q, err
+}
+
+// empty purges an address, or deletes it. Either is one step, however many messages it has.
+func (c *call) empty(name string, whole bool) error {
+	method, path, what := http.MethodPost, admin.Path("queues", name, "purge"), "purged"
+	if whole {
+		method, path, what = http.MethodDelete, admin.Path("queues", name), "deleted"
 	}
-	return nil
+	if c.is("dry-run") {
+		q, err := c.queue(name)
+		if err != nil {
+			return err
+		}
+		if !whole {
+			q.Depth -= min(q.Depth, q.InFlight)
+		}
+		return c.say(object{"name": name, "removed": q.Depth, "dry_run": true}, "%s would be %s: %d messages", name, what, q.Depth)
+	}
+	var done admin.Done
+	if err := c.do(method, path, nil, &done); err != nil {
+		return err
+	}
+	return c.say(done, "%s was %s: %d messages", name, what, done.Removed)
+}
+
+func why(c *call) error {
+	q, err := c.queue(c.args[0])
+	if err != nil {
+		return err
+	}
+	consumers, err := list[admin.Consumer](c, "consumers", "address="+q.Name)
+	settings, err2 := c.policyOf(q.Name)
+	if err = cmp.Or(err, err2); err != nil {
+		return err
+	}
+	reasons := reasonsOf(&q, consumers)
+	var st admin.Status
+	if c.get(admin.Path("status"), &st) == nil { // it needs another right
+		reasons = append(reasons, st.Alarms...)
+	}
+	return show(c.Command, object{"name": q.Name, "reasons": reasons, "settings": settings}, func(out io.Writer) error {
+		fmt.Fprintf(out, "%s has %d messages, %d of them in flight, and %d consumers\n", q.Name, q.Depth, q.InFlight, q.Consumers)
+		for _, r := range reasons {
+			fmt.Fprintln(out, "-", r)
+		}
+		if len(settings) == 0 {
+			_, err := fmt.Fprintln(out, "no policy names it: the defaults hold")
+			return err
+		}
+		return c.writeTable(out, settings, originColumns)
+	})
+}
+
+// reasonsOf says what keeps the messages of an address from being consumed.
+func reasonsOf(q *admin.Queue, consumers []admin.Consumer) []string {
+	const slow = 10 // seconds
+	reasons := []string{}
+	say := func(is bool, format string, args ...any) {
+		if is {
+			reasons = append(reasons, fmt.Sprintf(format, args...))
+		}
+	}
+	var held, credit, unfiltered uint64
+	for _, k := range consumers {
+		if held, credit = held+uint64(k.Held), credit+uint64(k.Credit); !k.Selector {
+			unfiltered += uint64(k.Credit)
+		}
+		away := k.Connection == "0"
+		say(away && k.Held > 0, "%d are kept for a client that has lost its connection, for up to 60 s", k.Held)
+		say(!away && k.Unsettled >= slow, "client %q has been at one delivery for %d s, and holds %d: oncemq conn close %s", k.Client, k.Unsettled, k.Held, k.Connection)
+	}
+	waits, topic := q.Depth > q.InFlight+q.Delayed && !q.Paused, q.Kind == admin.KindTopic
+	say(q.Paused, "it is paused: oncemq %s resume %s", q.Kind, q.Name)
+	say(q.Full, "it is full, and its senders get no credit")
+	say(q.Delayed > 0, "%d wait for their delivery time, or a redelivery delay", q.Delayed)
+	say(q.InFlight > held, "%d belong to transactions that are prepared or undecided: oncemq tx ls", q.InFlight-held)
+	say(topic && q.Subscriptions == 0, "it has no subscription of its own: it keeps nothing")
+	say(topic && waits, "a message stays until each subscription has had it: oncemq sub ls")
+	say(waits && q.Consumers == 0, "no consumer is attached")
+	say(waits && q.Consumers > 0 && credit == 0, "its consumers ask for no more: they are busy, or too few")
+	say(waits && !topic && credit > 0 && unfiltered == 0, "the consumers that ask for more have selectors, which don't fit what waits")
+	say(waits && !topic && unfiltered > 0, "what waits is for a consumer that is busy: its group's, or the exclusive one")
+	return reasons
 }

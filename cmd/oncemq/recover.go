@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -48,7 +47,6 @@ repeated. Exit status: 0 done, 1 it could not be done, 2 wrong usage, or no --ye
 
 func skipCommand() *cobra.Command {
 	var o replica.SkipOptions
-	output := outputText
 	c := &cobra.Command{
 		Use: "skip", Short: "Pass over an entry that stops every node", Args: noArgs,
 		Long: `Pass over an entry that stops every node, since the program has a fault: the node said
@@ -59,9 +57,6 @@ any node, what it would have decided is rolled back, and the state remembers tha
 Stop all nodes, run this on every one of them, with the same index and term, and start them. A
 node that doesn't skip the entry stops at it again. The nodes compare their states behind it.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if output != outputText && output != outputJSON {
-				return config.Fault("output", output, "not a format", "text or json")
-			}
 			if o.Index == 0 || o.Dir == "" {
 				return fmt.Errorf("%w: --index and --data are needed", config.ErrUsage)
 			}
@@ -69,18 +64,14 @@ node that doesn't skip the entry stops at it again. The nodes compare their stat
 			if err != nil {
 				return fmt.Errorf("skipping entry %d in %s: %w", o.Index, o.Dir, err)
 			}
-			if output == outputJSON {
-				return json.NewEncoder(c.OutOrStdout()).Encode(r)
-			}
-			return printSkip(c.OutOrStdout(), &r)
+			return show(c, r, func(out io.Writer) error { return printSkip(out, &r) })
 		},
 	}
 	flags := c.Flags()
 	flags.Uint64Var(&o.Index, "index", 0, "`N`, the entry's index")
 	flags.Uint64Var(&o.Term, "term", 0, "the entry's `TERM` (default: that of the entry in this directory's log)")
 	flags.StringVar(&o.Dir, "data", "", "data `DIR` of a node that isn't running")
-	flags.StringVarP(&output, "output", "o", output, "`FORMAT` of what is printed: text or json")
-	return c
+	return formatted(c)
 }
 
 func printSkip(out io.Writer, r *replica.SkipReport) error {

@@ -1,82 +1,54 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
+	"slices"
 	"strings"
-	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// userFlags are what the user commands were given.
-type userFlags struct {
-	admin        string
-	passwordFile string
-	noPassword   bool
-	json         bool
-}
-
 func userCommand() *cobra.Command {
-	var f userFlags
-	c := &cobra.Command{
-		Use:   "user",
-		Short: "Make, list and delete users",
-		Long: `Make, list and delete the users of a cluster, through the admin API of any of its nodes.
-
+	var roles []string
+	add := remote("add NAME", "Make a user; it may do nothing until it has a role or a grant", func(c *call) error { return addUser(c, roles) })
+	add.Flags().Bool("no-password", false, "no password: the user comes with a TLS certificate that has NAME, or with a token")
+	add.Flags().StringSliceVar(&roles, "role", nil, "its `ROLES`, such as client, monitor or admin")
+	passwd := remote("passwd USER", "Change a user's password", func(c *call) error {
+		body, err := passwordBody(c)
+		if err == nil {
+			err = c.do(http.MethodPut, admin.Path("users", c.args[0], "password"), body, nil)
+		}
+		if err != nil {
+			return err
+		}
+		return c.say(object{"name": c.args[0]}, "user %s has a new password; connections that are open stay", c.args[0])
+	})
+	for _, x := range []*cobra.Command{add, passwd} {
+		x.Args = oneName
+		x.Flags().String("password-file", "", "`FILE` whose first line is the password; - is standard input (default: the terminal)")
+	}
+	return noun("user", `Make, list and delete users
 A password is asked for on the terminal, or read from a file or standard input, up to
 the first line break; never from the command line, which others can see. What is kept
-of it can only be used to check it.`,
-		Args: noArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-	}
-	c.PersistentFlags().StringVar(&f.admin, "admin", config.DefaultAdmin, "`ADDR` of the admin API of a node")
-	list := &cobra.Command{
-		Use: "list", Short: "List the users", Args: noArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return listUsers(c, f) },
-	}
-	list.Flags().BoolVar(&f.json, "json", false, "as JSON")
-	add := &cobra.Command{
-		Use: "add NAME", Short: "Make a user", Args: oneName,
-		RunE: func(c *cobra.Command, args []string) error {
-			if f.noPassword && f.passwordFile != "" {
-				return fmt.Errorf("%w: --no-password and --password-file exclude each other", config.ErrUsage)
-			}
-			return putUser(c, f, http.MethodPut, args[0], "", "was made")
-		},
-	}
-	add.Flags().BoolVar(&f.noPassword, "no-password", false, "no password: the user can only come with a TLS certificate that has NAME")
-	passwd := &cobra.Command{
-		Use: "passwd NAME", Short: "Change a user's password", Args: oneName,
-		RunE: func(c *cobra.Command, args []string) error {
-			return putUser(c, f, http.MethodPut, args[0], "/password", "has a new password; connections that are open stay")
-		},
-	}
-	for _, x := range []*cobra.Command{add, passwd} {
-		x.Flags().StringVar(&f.passwordFile, "password-file", "", "`FILE` whose first line is the password; - is standard input (default: the terminal)")
-	}
-	del := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a user and end its connections", Args: oneName,
-		RunE: func(c *cobra.Command, args []string) error {
-			if err := callAdmin(c.Context(), f.admin, http.MethodDelete, "/api/v1/users/"+url.PathEscape(args[0]), nil, nil); err != nil {
-				return err
-			}
-			_, err := fmt.Fprintf(c.OutOrStdout(), "user %s was deleted, its connections were ended\n", args[0])
-			return err
-		},
-	}
-	c.AddCommand(add, list, passwd, del)
-	return c
+of it can only be used to check it.`, add, passwd,
+		lister("users", "List the users", "name password roles grants | limits changed"),
+		destroys(remote("roles USER ROLE...", "Say all of a user's roles anew; - is none", func(c *call) error {
+			return c.editAccess(func(a *admin.Access) error {
+				a.Roles = slices.DeleteFunc(c.args[1:], func(role string) bool { return role == "-" })
+				return nil
+			})
+		})),
+		remover("USER", "user", "users", "name", "Delete a user with its grants and tokens, and end its connections"))
 }
 
 // oneName wants one argument.
@@ -87,42 +59,36 @@ func oneName(c *cobra.Command, args []string) error {
 	return nil
 }
 
-func listUsers(c *cobra.Command, f userFlags) error {
-	var answer struct{ Users []admin.User }
-	if err := callAdmin(c.Context(), f.admin, http.MethodGet, "/api/v1/users", nil, &answer); err != nil {
+func addUser(c *call, roles []string) error {
+	body, err := passwordBody(c)
+	for _, role := range roles { // before anything is made
+		err = cmp.Or(err, c.get(admin.Path("roles", role), nil))
+	}
+	if err == nil {
+		err = c.api.OnlyNew().Call(c.Context(), http.MethodPut, admin.Path("users", c.args[0]), body, nil)
+	}
+	if err != nil {
 		return err
 	}
-	if f.json {
-		return json.NewEncoder(c.OutOrStdout()).Encode(map[string]any{"users": answer.Users})
+	made := object{"name": c.args[0], "roles": roles}
+	if len(roles) == 0 {
+		return c.say(made, `user %s was made; "oncemq grant set" and "oncemq user roles" give it rights`, c.args[0])
 	}
-	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 8, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tPASSWORD\tCHANGED")
-	for _, u := range answer.Users {
-		has := "yes"
-		if !u.Password {
-			has = "no"
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\n", u.Name, has, u.Changed.Local().Format(time.DateTime))
+	if err := c.do(http.MethodPut, admin.Path("users", c.args[0], "access"), admin.Access{Roles: roles}, nil); err != nil {
+		return fmt.Errorf("user %s was made, without its roles: %w", c.args[0], err)
 	}
-	return w.Flush()
+	return c.say(made, "user %s was made, as %s", c.args[0], strings.Join(roles, ", "))
 }
 
-// putUser reads the password and makes or changes a user.
-func putUser(c *cobra.Command, f userFlags, method, name, what, done string) error {
-	body := map[string]*string{"password": nil}
-	if !f.noPassword {
-		p, err := readPassword(c.Context(), f.passwordFile, c.InOrStdin(), name)
-		if err != nil {
-			return err
-		}
-		text := string(p)
-		body["password"] = &text
+func passwordBody(c *call) (object, error) {
+	if !c.is("no-password") {
+		p, err := readPassword(c.Context(), c.text("password-file"), c.InOrStdin(), c.args[0])
+		return object{"password": string(p)}, err
 	}
-	if err := callAdmin(c.Context(), f.admin, method, "/api/v1/users/"+url.PathEscape(name)+what, body, nil); err != nil {
-		return err
+	if c.text("password-file") != "" {
+		return nil, fmt.Errorf("%w: --no-password and --password-file exclude each other", config.ErrUsage)
 	}
-	_, err := fmt.Fprintf(c.OutOrStdout(), "user %s %s\n", name, done)
-	return err
+	return object{"password": nil}, nil
 }
 
 // readPassword reads a password from file, from stdin where file is -, or from the
@@ -134,9 +100,14 @@ func readPassword(ctx context.Context, file string, stdin io.Reader, name string
 	case "-":
 		return firstLine(stdin, "standard input")
 	}
+	return secretIn(file)
+}
+
+// secretIn is the first line of a file.
+func secretIn(file string) (auth.Password, error) {
 	r, err := os.Open(file)
 	if err != nil {
-		return "", fmt.Errorf("%w: --password-file: %w", config.ErrUsage, err)
+		return "", fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
 	defer r.Close()
 	return firstLine(r, file)
@@ -150,20 +121,23 @@ func firstLine(r io.Reader, from string) (auth.Password, error) {
 	}
 	line, _, _ := strings.Cut(string(text), "\n")
 	if line = strings.TrimSuffix(line, "\r"); line == "" {
-		return "", fmt.Errorf("%w: the first line of %s is empty: it has to be the password", config.ErrUsage, from)
+		return "", fmt.Errorf("%w: the first line of %s is empty: it has to be the secret", config.ErrUsage, from)
 	}
 	return auth.Password(line), nil
 }
 
-// adminTimeout bounds a call of the admin API.
-const adminTimeout = 15 * time.Second
+// logsIn gives a command that speaks AMQP the flags of loginOf.
+func logsIn(c *cobra.Command) *cobra.Command {
+	c.PersistentFlags().String("user", "", "`NAME` of the user")
+	c.PersistentFlags().String("password-file", "", "`FILE` whose first line is the password")
+	c.PersistentFlags().String("ca", "", "`FILE` with the certificates that nodes are checked against, for amqps")
+	return c
+}
 
-// callAdmin makes one request to the admin API that --admin names; the error says what it said.
-func callAdmin(ctx context.Context, addr, method, path string, body, answer any) error {
-	if err := config.Loopback("admin", addr); err != nil {
-		return err
+func loginOf(c *cobra.Command) (_ *oncemq.Config, err error) {
+	var p auth.Password
+	if file := flagOf(c, "password-file"); file != "" {
+		p, err = secretIn(file)
 	}
-	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
-	defer cancel()
-	return adminError(admin.Call(ctx, addr, method, path, body, answer))
+	return &oncemq.Config{CAFile: flagOf(c, "ca"), Credentials: oncemq.Credentials{User: flagOf(c, "user"), Password: string(p)}}, err
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,28 +12,28 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/leaktest"
+	"github.com/oncemq/oncemq/internal/state"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // fakeNode is a Node whose answers a test sets.
 type fakeNode struct {
 	status  Status
 	live    error
 	ready   error
-	queue   Queue
+	entries []command.Command // what its state has applied
 	err     error
 	effect  command.Effect
 	request command.Command // the last one
 	hang    bool
 }
 
-func (n *fakeNode) Status() Status { return n.status }
-func (n *fakeNode) Live() error    { return n.live }
-func (n *fakeNode) Ready() error   { return n.ready }
+func (n *fakeNode) Status() Status          { return n.status }
+func (n *fakeNode) Live() error             { return n.live }
+func (n *fakeNode) Ready() map[string]error { return map[string]error{"replica": n.ready} }
 
 func (n *fakeNode) Request(ctx context.Context, cmd command.Command) (command.Effect, error) {
 	n.request = cmd
@@ -43,16 +44,44 @@ func (n *fakeNode) Request(ctx context.Context, cmd command.Command) (command.Ef
 	return n.effect, n.err
 }
 
-func (n *fakeNode) Queue(context.Context, string) (Queue, error) { return n.queue, n.err }
+func (n *fakeNode) Read(ctx context.Context, fn func(*state.Machine)) error {
+	return cmp.Or(n.err, n.Look(ctx, fn))
+}
+
+func (n *fakeNode) Look(_ context.Context, fn func(*state.Machine)) error {
+	var body []byte
+	for _, c := range n.entries {
+		body = command.Append(body, c)
+	}
+	found := command.Append(nil, &command.ClusterInit{Voters: []command.NodeID{1}, Level: command.Level})
+	e := command.AppendEntry(nil, command.EntryHeader{Civil: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC).UnixMilli()})
+	e = command.AppendRecord(e, command.Record{Body: command.Append(found, &command.NodeUp{Node: 1, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}})})
+	m := state.New(0)
+	_, err := m.Apply(1, command.AppendRecord(e, command.Record{Node: 1, Epoch: 1, Number: 1, Body: body}), nowhere{}, nil)
+	fn(m)
+	return err
+}
+
+func (*fakeNode) Message([]byte, command.Incarnation, uint64) ([]byte, error) {
+	return nil, command.ErrNoMessage
+}
+
+type nowhere struct{}
+
+func (nowhere) Put(_, _ []byte)         {}
+func (nowhere) Insert(_, _ []byte)      {}
+func (nowhere) Delete([]byte)           {}
+func (nowhere) DeleteRange(_, _ []byte) {}
 
 func do(t *testing.T, n *fakeNode, method, path string, set func(*http.Request)) (int, map[string]any) {
 	t.Helper()
 	r := httptest.NewRequest(method, "http://127.0.0.1:8161"+path, nil)
+	r.Header.Set("Authorization", "Bearer t")
 	if set != nil {
 		set(r)
 	}
 	w := httptest.NewRecorder()
-	Handler(Config{Node: n, RequestTimeout: 50 * time.Millisecond}).ServeHTTP(w, r)
+	Handler(Config{Token: "t", Node: n, RequestTimeout: 50 * time.Millisecond}).ServeHTTP(w, r)
 	body := map[string]any{}
 	if err := json.Unmarshal(w.Body.Bytes(), &body); err != nil && method != http.MethodHead {
 		t.Fatalf("%s %s: %d: body %q isn't a JSON object: %v", method, path, w.Code, w.Body, err)
@@ -91,6 +120,10 @@ func TestRequests(t *testing.T) {
 		{name: "ready", method: "GET", path: "/readyz", code: 200},
 		{name: "head", method: "HEAD", path: "/readyz", code: 200},
 		{name: "not ready", method: "GET", path: "/readyz", node: fakeNode{ready: errors.New("no leader")}, code: 503, says: "no leader"},
+		{name: "excluded", method: "GET", path: "/readyz?exclude=replica", node: fakeNode{ready: errors.New("no leader")}, code: 200},
+		{name: "no leader", method: "GET", path: "/readyz/leader", code: 503, says: "doesn't lead"},
+		{name: "starting", method: "GET", path: "/startupz", node: fakeNode{status: Status{Role: "starting"}}, code: 503, says: "starting"},
+		{name: "a name of dots", method: "PUT", path: Path("queues", ".."), code: 201, asks: &command.QueueCreate{Name: ".."}},
 		{name: "create", method: "PUT", path: "/api/v1/queues/orders", code: 201, asks: &command.QueueCreate{Name: "orders"}},
 		{name: "create again", method: "PUT", path: "/api/v1/queues/orders", node: fakeNode{effect: command.Effect{Existed: true}}, code: 200},
 		{name: "slash in the name", method: "PUT", path: "/api/v1/queues/a%2Fb", code: 201, asks: &command.QueueCreate{Name: "a/b"}},
@@ -98,10 +131,10 @@ func TestRequests(t *testing.T) {
 		{name: "delete unknown", method: "DELETE", path: "/api/v1/queues/x", node: fakeNode{effect: notFound}, code: 404, says: "no such queue"},
 		{name: "purge", method: "POST", path: "/api/v1/queues/orders/purge", node: fakeNode{effect: command.Effect{Number: 7}}, code: 200, asks: &command.QueuePurge{Name: "orders"}},
 		{name: "purge by GET", method: "GET", path: "/api/v1/queues/orders/purge", code: 405, says: "allowed: POST"},
-		{name: "read unknown", method: "GET", path: "/api/v1/queues/x", node: fakeNode{err: ErrNoQueue}, code: 404, says: "PUT makes it"},
+		{name: "read unknown", method: "GET", path: "/api/v1/queues/x", code: 404, says: "makes it"},
 		{name: "read without quorum", method: "GET", path: "/api/v1/queues/x", node: fakeNode{err: errors.New("no quorum")}, code: 503, says: "no quorum"},
 		{name: "request that hangs", method: "PUT", path: "/api/v1/queues/x", node: fakeNode{hang: true}, code: 503, says: "safe to ask again"},
-		{name: "reserved name", method: "PUT", path: "/api/v1/queues/$oncemq.tx", code: 400, says: "broker's own"},
+		{name: "reserved name", method: "PUT", path: "/api/v1/queues/$events.mine", code: 400, says: "broker's own"},
 		{name: "long name", method: "PUT", path: "/api/v1/queues/" + long, code: 400, says: "256 bytes"},
 		{name: "control character", method: "PUT", path: "/api/v1/queues/a%0Ab", code: 400, says: "control"},
 		{name: "not UTF-8", method: "PUT", path: "/api/v1/queues/a%ff", code: 400, says: "UTF-8"},
@@ -114,7 +147,7 @@ func TestRequests(t *testing.T) {
 			if code != tc.code {
 				t.Fatalf("status %d, want %d (%v)", code, tc.code, body)
 			}
-			says, _ := body["error"].(string)
+			says, _ := body["detail"].(string)
 			if (tc.says != "") != (says != "") || !strings.Contains(says, tc.says) {
 				t.Errorf("error %q, want one that says %q", says, tc.says)
 			}
@@ -129,8 +162,8 @@ func TestRequests(t *testing.T) {
 }
 
 func TestReadQueue(t *testing.T) {
-	_, body := do(t, &fakeNode{queue: Queue{Name: "q", Depth: 5, InFlight: 2}}, "GET", "/api/v1/queues/q", nil)
-	if got, _ := json.Marshal(body); string(got) != `{"depth":5,"in_flight":2,"name":"q"}` {
+	_, body := do(t, &fakeNode{entries: []command.Command{&command.QueueCreate{Name: "q"}, &command.Publish{Address: "q", Message: []byte("abc")}}}, "GET", "/api/v1/queues/q", nil)
+	if got, _ := json.Marshal(body); body["depth"] != 1.0 || body["bytes"] != 3.0 || body["kind"] != "queue" {
 		t.Fatalf("got %s", got)
 	}
 }
@@ -149,7 +182,7 @@ func TestPagesOfOthersAreRefused(t *testing.T) {
 
 func TestListenRefusesOpenAddress(t *testing.T) {
 	if s, err := Listen(Config{Addr: "0.0.0.0:0", Node: &fakeNode{}}); err == nil {
-		s.listener.Close()
+		s.listeners[0].Close()
 		t.Fatal("listened on all addresses")
 	}
 }

@@ -4,131 +4,144 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
-	"time"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
 )
 
-// api holds the handlers. It has no state of its own.
+// api holds the handlers.
 type api struct {
-	node       Node
-	users      Users
-	policies   Policies
-	duplicates Duplicates
-	members    Members
-
-	transactions Transactions
-	logger       *slog.Logger
-	leadership   Leadership
-	service      Service
-	timeout      time.Duration
+	Config
+	// backingUp is held while a backup is made: one at a time, since each reads the whole disk. ruling is held while a policy changes.
+	backingUp, ruling sync.Mutex
 }
 
-type methods map[string]http.HandlerFunc
+// maxBody bounds a request's body, in bytes.
+const maxBody = 1 << 20
 
-// route mounts the methods of one path; others get 405 as JSON.
-func (a *api) route(mux *http.ServeMux, path string, ms methods) {
-	allow := strings.Join(slices.Sorted(maps.Keys(ms)), ", ")
-	mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
-		h := ms[r.Method]
-		if h == nil && r.Method == http.MethodHead {
-			h = ms[http.MethodGet]
+// mount gives each path its operations; other methods get 405.
+func (a *api) mount(mux *http.ServeMux) {
+	paths := map[string]map[string]*operation{}
+	for _, op := range operations() {
+		method, path, _ := strings.Cut(op.route, " ")
+		if paths[path] == nil {
+			paths[path] = map[string]*operation{}
 		}
-		if h == nil {
+		paths[path][method] = &op
+	}
+	for path, methods := range paths {
+		allow := strings.Join(slices.Sorted(maps.Keys(methods)), ", ")
+		methods[http.MethodHead] = methods[http.MethodGet]
+		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
+			if op := methods[r.Method]; op != nil {
+				a.serve(w, r, op)
+				return
+			}
 			w.Header().Set("Allow", allow)
 			writeError(w, http.StatusMethodNotAllowed, fmt.Errorf("method %s on %s; allowed: %s", r.Method, r.URL.Path, allow))
+		})
+	}
+}
+
+// serve is the one way to every operation.
+func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
+	if r = a.admit(w, r, op.need); r == nil {
+		return
+	}
+	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+	if op.need.right&^command.RightView != 0 {
+		seen := &audited{w, http.StatusOK}
+		w = seen
+		defer func() { // without the query: a selector tells of messages
+			a.Logger.Info("a request to the admin API", "event", "audit.request", "user", callerOf(r).name, "peer", r.RemoteAddr, "method", r.Method, "path", r.URL.Path, "status", seen.status)
+		}()
+		if _, lasts := op.out.(stream); lasts {
+			unlimited(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { op.handle(a, w, r) })).ServeHTTP(w, r)
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), a.timeout)
-		defer cancel()
-		r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
-		h(w, r.WithContext(ctx))
-	})
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), a.RequestTimeout)
+	defer cancel()
+	op.handle(a, w, r.WithContext(ctx))
 }
 
-func (a *api) status(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, http.StatusOK, a.node.Status())
+// Ask is what fn finds in the state, by Node.Read or Node.Look. fn may still run when ctx has ended, so it is to write to nothing of the caller's.
+func Ask[T any](ctx context.Context, by func(context.Context, func(*state.Machine)) error, fn func(*state.Machine) T) (v T, err error) {
+	found := make(chan T, 1)
+	if err := by(ctx, func(m *state.Machine) { found <- fn(m) }); err != nil {
+		return v, err
+	}
+	return <-found, nil
 }
 
-func (a *api) live(w http.ResponseWriter, _ *http.Request) { answerCheck(w, a.node.Live()) }
-
-func (a *api) ready(w http.ResponseWriter, _ *http.Request) { answerCheck(w, a.node.Ready()) }
-
-func answerCheck(w http.ResponseWriter, err error) {
+// read is Ask behind a barrier; where there is none it answers.
+func read[T any](a *api, w http.ResponseWriter, r *http.Request, fn func(*state.Machine) T) (T, bool) {
+	v, err := Ask(r.Context(), a.Node.Read, fn)
 	if err != nil {
-		writeError(w, http.StatusServiceUnavailable, err)
-		return
+		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("%w; ask again, or another node", err))
 	}
-	writeJSON(w, http.StatusOK, map[string]string{"status": "ok"})
+	return v, err == nil
 }
 
-func (a *api) createQueue(w http.ResponseWriter, r *http.Request) {
-	name, eff, ok := a.request(w, r, func(name string) command.Command { return &command.QueueCreate{Name: name} })
-	if !ok {
-		return
-	}
-	code := http.StatusCreated
-	if eff.Existed {
-		code = http.StatusOK
-	}
-	writeJSON(w, code, map[string]any{"name": name, "existed": eff.Existed})
+type perhaps[T any] struct {
+	value T
+	there bool
 }
 
-func (a *api) deleteQueue(w http.ResponseWriter, r *http.Request) {
-	name, eff, ok := a.request(w, r, func(name string) command.Command { return &command.QueueDelete{Name: name} })
-	if ok {
-		writeJSON(w, http.StatusOK, map[string]any{"name": name, "removed": eff.Number})
+func both[T any](fn func(*state.Machine) (T, bool)) func(*state.Machine) perhaps[T] {
+	return func(m *state.Machine) (p perhaps[T]) {
+		p.value, p.there = fn(m)
+		return p
 	}
 }
 
-func (a *api) purgeQueue(w http.ResponseWriter, r *http.Request) {
-	name, eff, ok := a.request(w, r, func(name string) command.Command { return &command.QueuePurge{Name: name} })
-	if ok {
-		writeJSON(w, http.StatusOK, map[string]any{"name": name, "removed": eff.Number})
+// find is read for what may not be there: that is answered with none.
+func find[T any](a *api, w http.ResponseWriter, r *http.Request, none error, fn func(*state.Machine) (T, bool)) (T, bool) {
+	p, ok := read(a, w, r, both(fn))
+	if ok && !p.there {
+		writeError(w, http.StatusNotFound, none)
 	}
+	return p.value, p.there
 }
 
-func (a *api) readQueue(w http.ResponseWriter, r *http.Request) {
-	name, ok := queueName(w, r)
-	if !ok {
-		return
-	}
-	q, err := a.node.Queue(r.Context(), name)
+// What to do where it isn't known whether a command was applied.
+const (
+	safeAgain = "it is safe to ask again, here or at another node"
+	lookFirst = "it may have taken effect or not: look before you ask again, here or at another node"
+)
+
+// change proposes a command that may be repeated, and answers all but success.
+func (a *api) change(w http.ResponseWriter, r *http.Request, c command.Command) (command.Effect, bool) {
+	e, err := a.Node.Request(r.Context(), c)
+	return e, answered(w, e, err, safeAgain)
+}
+
+// answered says that a command was done, or answers why not.
+func answered(w http.ResponseWriter, e command.Effect, err error, advice string) bool {
 	switch {
-	case errors.Is(err, ErrNoQueue):
-		writeError(w, http.StatusNotFound, fmt.Errorf("queue %q: %w; PUT makes it", name, err))
+	case errors.Is(err, auth.ErrName), errors.Is(err, auth.ErrPassword):
+		writeError(w, http.StatusBadRequest, err)
+	case errors.Is(err, ErrNoJoining):
+		writeError(w, http.StatusConflict, err)
 	case err != nil:
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("queue %q: %w; ask again, or another node", name, err))
+		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("%w; %s", err, advice))
+	case e.Refusal != nil:
+		writeError(w, refusalStatus(e.Refusal), fmt.Errorf("%s (%s)", e.Refusal.Description, e.Refusal.Condition))
 	default:
-		writeJSON(w, http.StatusOK, q)
+		return true
 	}
+	return false
 }
 
-// request proposes a queue command and writes the answer for everything but success.
-func (a *api) request(w http.ResponseWriter, r *http.Request, build func(name string) command.Command) (string, command.Effect, bool) {
-	name, ok := queueName(w, r)
-	if !ok {
-		return "", command.Effect{}, false
-	}
-	eff, err := a.node.Request(r.Context(), build(name))
-	if err != nil {
-		// Whether it was applied isn't known, and needn't be: all three can be repeated.
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("queue %q: %w; it is safe to ask again, here or at another node", name, err))
-		return "", command.Effect{}, false
-	}
-	if eff.Refusal != nil {
-		writeError(w, refusalStatus(eff.Refusal), fmt.Errorf("queue %q: %s (%s)", name, eff.Refusal.Description, eff.Refusal.Condition))
-		return "", command.Effect{}, false
-	}
-	return name, eff, true
-}
+const condPrecondition = "amqp:precondition-failed"
 
 // refusalStatus maps an AMQP error condition to HTTP.
 func refusalStatus(r *command.Refusal) int {
@@ -137,7 +150,7 @@ func refusalStatus(r *command.Refusal) int {
 		return http.StatusNotFound
 	case "amqp:unauthorized-access", "amqp:not-allowed":
 		return http.StatusForbidden
-	case "amqp:resource-locked", "amqp:precondition-failed":
+	case "amqp:resource-locked", condPrecondition:
 		return http.StatusConflict
 	case "amqp:resource-limit-exceeded":
 		return http.StatusInsufficientStorage
@@ -152,10 +165,8 @@ func refusalStatus(r *command.Refusal) int {
 // maxNameBytes bounds a queue's name.
 const maxNameBytes = 255
 
-// queueName checks the path's queue name, so that a typing error never becomes an
-// entry of the log.
-func queueName(w http.ResponseWriter, r *http.Request) (string, bool) {
-	name := r.PathValue("name")
+// CheckName says why no queue can be made of that name, so that a typing error never becomes an entry of the log.
+func CheckName(name string) error {
 	why := ""
 	switch {
 	case name == "" || len(name) > maxNameBytes:
@@ -167,8 +178,7 @@ func queueName(w http.ResponseWriter, r *http.Request) (string, bool) {
 	case strings.ContainsFunc(name, unicode.IsControl):
 		why = "it has control characters"
 	default:
-		return name, true
+		return nil
 	}
-	writeError(w, http.StatusBadRequest, fmt.Errorf("queue name %.60q: %s; allowed: 1 to %d bytes of UTF-8 without control characters, not beginning with $", name, why, maxNameBytes))
-	return "", false
+	return fmt.Errorf("queue name %.60q: %s; allowed: 1 to %d bytes of UTF-8 without control characters, not beginning with $", name, why, maxNameBytes)
 }

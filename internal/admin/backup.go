@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"strconv"
-	"sync"
 	"time"
 )
 
@@ -31,13 +30,7 @@ const (
 	backupPatience = time.Minute
 )
 
-// backups is the handler of GET /api/v1/backup: one at a time, since each reads the whole disk.
-type backups struct {
-	source Backups
-	busy   sync.Mutex
-}
-
-func (b *backups) get(w http.ResponseWriter, r *http.Request) {
+func (a *api) backup(w http.ResponseWriter, r *http.Request) {
 	rate, err := strconv.ParseInt(r.FormValue("rate"), 10, 64)
 	if r.FormValue("rate") == "" {
 		rate, err = 0, nil
@@ -46,25 +39,25 @@ func (b *backups) get(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, fmt.Errorf("rate %q: bytes a second, 0 for no limit", r.FormValue("rate")))
 		return
 	}
-	if !b.busy.TryLock() {
+	if !a.backingUp.TryLock() {
 		writeError(w, http.StatusConflict, errors.New("a backup is being made of this node; wait for its end, or ask another node"))
 		return
 	}
-	defer b.busy.Unlock()
+	defer a.backingUp.Unlock()
 	ctx, cancel := context.WithTimeout(r.Context(), backupTimeout)
 	defer cancel()
-	cut, err := b.source.Backup(ctx, r.FormValue("stale") == "true")
+	cut, err := a.Backups.Backup(ctx, r.FormValue("stale") == "true")
 	if err != nil {
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("no backup could be made of this node: %w; ask again, or another node", err))
 		return
 	}
 	defer cut.Close()
 	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Cache-Control", "no-store")
 	out := &patient{w: w, control: http.NewResponseController(w)}
 	if err := cut.WriteTo(r.Context(), out, rate); err != nil {
 		panic(http.ErrAbortHandler) // too late for an error: whoever reads sees that it breaks off
 	}
+	a.Process.BackedUp()
 }
 
 // patient gives each write its time.
@@ -81,24 +74,11 @@ func (p *patient) Write(b []byte) (int, error) {
 	return p.w.Write(b)
 }
 
-// OpenBackup has the node at addr make a backup, and returns its stream, which the caller closes. Errors: *StatusError.
-func OpenBackup(ctx context.Context, addr string, rate int64, stale bool) (io.ReadCloser, error) {
-	path := fmt.Sprintf("http://%s/api/v1/backup?rate=%d&stale=%t", addr, rate, stale)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, path, nil)
+// OpenBackup has the node make a backup, and returns its stream, which the caller closes.
+func (c Client) OpenBackup(ctx context.Context, rate int64, stale bool) (io.ReadCloser, error) {
+	resp, err := c.Open(ctx, http.MethodGet, fmt.Sprintf("/api/v1/backup?rate=%d&stale=%t", rate, stale), nil)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := dialer.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	if resp.StatusCode == http.StatusOK {
-		return resp.Body, nil
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	if err != nil {
-		return nil, err
-	}
-	return nil, statusError(resp, text)
+	return resp.Body, nil
 }

@@ -2,15 +2,24 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/auth"
 )
 
 // maxAnswer bounds what is read of an answer.
-const maxAnswer = 8 << 20
+const maxAnswer = 32 << 20
 
 // StatusError is an answer of the admin API that isn't success.
 type StatusError struct {
@@ -23,55 +32,151 @@ type StatusError struct {
 // Error is what the node said.
 func (e *StatusError) Error() string { return e.Text }
 
-// dialer reaches admin listeners: not by a proxy of the environment, as a password may be on
-// its way, and without keeping a connection of a process that is about to be killed.
-var dialer = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-
-// Call makes one request to the admin API at addr (host:port), with body as JSON where it
-// isn't nil, and decodes the answer into answer where that isn't nil. Only ctx bounds its
-// time. Answers other than success are a *StatusError.
-func Call(ctx context.Context, addr, method, path string, body, answer any) error {
-	var send io.Reader
-	if body != nil {
-		text, err := json.Marshal(body)
-		if err != nil {
-			return err
-		}
-		send = bytes.NewReader(text)
+// StatusOf is the HTTP status that err tells of; 0 where it isn't a node's answer.
+func StatusOf(err error) int {
+	if said, ok := errors.AsType[*StatusError](err); ok {
+		return said.Code
 	}
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+addr+path, send)
-	if err != nil {
-		return err
-	}
-	if body != nil {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	resp, err := dialer.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
-	if err != nil {
-		return err
-	}
-	if len(text) > maxAnswer {
-		return fmt.Errorf("admin API at %s: an answer of more than %d bytes", addr, maxAnswer)
-	}
-	if resp.StatusCode >= 300 {
-		return statusError(resp, text)
-	}
-	if answer == nil {
-		return nil
-	}
-	return json.Unmarshal(text, answer)
+	return 0
 }
 
-// statusError is an answer that isn't success, with what its body says.
-func statusError(resp *http.Response, text []byte) error {
-	var said struct{ Error string }
-	if json.Unmarshal(text, &said) != nil || said.Error == "" {
-		said.Error = resp.Status
+// Client asks the admin API of one node. It is safe for concurrent use. Answers other than success are a *StatusError.
+type Client struct {
+	// Addr is host:port; TLS is nil for plaintext.
+	Addr  string
+	TLS   *tls.Config
+	Token auth.Password
+	// Timeout bounds each Call; 0: its context alone does.
+	Timeout time.Duration
+	// Header goes with each request.
+	Header http.Header
+}
+
+// Path is that of the API with these parts, which it escapes.
+func Path(parts ...string) string {
+	path := "/api/v1"
+	for _, part := range parts {
+		if part = url.PathEscape(part); part == "." || part == ".." {
+			part = "%2E" + part[1:]
+		}
+		path += "/" + part
 	}
-	return &StatusError{Code: resp.StatusCode, Text: said.Error}
+	return path
+}
+
+// Open makes a request, with body as JSON where it isn't nil. The caller closes the answer's body.
+func (c Client) Open(ctx context.Context, method, path string, body any) (*http.Response, error) {
+	var text []byte
+	if body != nil {
+		var err error
+		if text, err = json.Marshal(body); err != nil {
+			return nil, err
+		}
+	}
+	scheme := "http://"
+	if c.TLS != nil {
+		scheme = "https://"
+	}
+	req, err := http.NewRequestWithContext(ctx, method, scheme+c.Addr+path, bytes.NewReader(text))
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(req.Header, c.Header)
+	if body != nil {
+		req.Header.Set("Content-Type", jsonType)
+	}
+	if c.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+string(c.Token))
+	}
+	// No proxy and no redirect, as secrets are on their way; and no connection is kept to a process that is about to be killed.
+	resp, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: c.TLS}).RoundTrip(req)
+	if err != nil {
+		return nil, &url.Error{Op: "admin API", URL: scheme + c.Addr, Err: err}
+	}
+	if resp.StatusCode < 300 {
+		return resp, nil
+	}
+	defer resp.Body.Close()
+	var said struct{ Detail, Error string } // the second is how v0.1.0 says it
+	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&said)
+	return nil, &StatusError{Code: resp.StatusCode, Text: cmp.Or(said.Detail, said.Error, resp.Status)}
+}
+
+// Call is Open for an answer of JSON, which it decodes into answer where that isn't nil; numbers of no known type become json.Number.
+func (c Client) Call(ctx context.Context, method, path string, body, answer any) error {
+	_, err := c.call(ctx, method, path, body, answer)
+	return err
+}
+
+func (c Client) call(ctx context.Context, method, path string, body, answer any) (tag string, err error) {
+	if c.Timeout != 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+	}
+	resp, err := c.Open(ctx, method, path, body)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	bounded := http.MaxBytesReader(nil, resp.Body, maxAnswer)
+	d := json.NewDecoder(bounded)
+	if d.UseNumber(); answer != nil {
+		err = d.Decode(answer)
+	} else {
+		_, err = io.Copy(io.Discard, bounded)
+	}
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		err = fmt.Errorf("admin API at %s: an answer of more than %d bytes", c.Addr, maxAnswer)
+	}
+	return resp.Header.Get("ETag"), err
+}
+
+// Call is Client.Call for a node that asks for no token.
+func Call(ctx context.Context, addr, method, path string, body, answer any) error {
+	return Client{Addr: addr}.Call(ctx, method, path, body, answer)
+}
+
+// OnlyNew is c for PUTs that are to fail, with 412, where there is something.
+func (c Client) OnlyNew() Client {
+	c.Header = http.Header{"If-None-Match": {"*"}}
+	return c
+}
+
+// Edit reads what is at a path into now, which stays as it is where there is nothing, and puts what edit makes of it in its place, unless somebody was faster (412).
+func (c Client) Edit(ctx context.Context, path string, now any, edit func() (body any, err error)) error {
+	tag, err := c.call(ctx, http.MethodGet, path, nil, now)
+	if c.Header = (http.Header{"If-Match": {tag}}); StatusOf(err) == http.StatusNotFound {
+		c = c.OnlyNew()
+	} else if err != nil {
+		return err
+	}
+	body, err := edit()
+	if err != nil {
+		return err
+	}
+	return c.Call(ctx, http.MethodPut, path, body, nil)
+}
+
+// List gets the items that stand under key at a path, page by page; where query has a limit, one page. total is how many there are.
+func List[T any](ctx context.Context, c Client, path, key string, query url.Values) (all []T, total int, err error) {
+	q := url.Values{"limit": {strconv.Itoa(MaxPage)}}
+	maps.Copy(q, query)
+	for all = []T{}; ; {
+		var page map[string]json.RawMessage
+		if err := c.Call(ctx, http.MethodGet, path+"?"+q.Encode(), nil, &page); err != nil {
+			return nil, 0, err
+		}
+		var items []T
+		d := json.NewDecoder(bytes.NewReader(page[key]))
+		d.UseNumber()
+		if err := d.Decode(&items); err != nil {
+			return nil, 0, fmt.Errorf("the list of %s: %w", key, err)
+		}
+		if all = append(all, items...); page["next"] == nil || query.Has("limit") {
+			total, _ = strconv.Atoi(string(page["total"]))
+			return all, total, nil
+		}
+		q.Set("offset", string(page["next"]))
+	}
 }

@@ -132,30 +132,16 @@ type Rebalanced struct {
 	Closing     int `json:"closing"`
 }
 
-// mountCluster mounts the paths of the cluster and of the node's service.
-func (a *api) mountCluster(mux *http.ServeMux, members Members, leadership Leadership, service Service) {
-	if members != nil {
-		a.route(mux, "/api/v1/cluster", methods{http.MethodGet: a.showCluster})
-		a.route(mux, "/api/v1/cluster/tokens", methods{http.MethodPost: a.makeToken})
-		a.route(mux, "/api/v1/cluster/finalize", methods{http.MethodPost: a.finalize})
-		a.route(mux, "/api/v1/cluster/set-time", methods{http.MethodPost: a.setTime})
-		a.route(mux, "/api/v1/cluster/remove", methods{http.MethodPost: a.removeMembers})
-	}
-	if leadership != nil {
-		a.route(mux, "/api/v1/cluster/transfer", methods{http.MethodPost: a.transfer})
-		a.route(mux, "/api/v1/cluster/step-down", methods{http.MethodPost: a.stepDown})
-		a.route(mux, "/api/v1/node/quorum", methods{http.MethodGet: a.quorum})
-	}
-	if service != nil {
-		a.route(mux, "/api/v1/node", methods{http.MethodGet: func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, a.service.Service()) }})
-		a.route(mux, "/api/v1/node/drain", methods{http.MethodPost: a.drain})
-		a.route(mux, "/api/v1/node/revive", methods{http.MethodPost: func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, a.service.Revive()) }})
-		a.route(mux, "/api/v1/node/rebalance", methods{http.MethodPost: a.rebalance})
-	}
+func (a *api) showService(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, http.StatusOK, a.Service.Service())
+}
+
+func (a *api) revive(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, http.StatusOK, a.Service.Revive())
 }
 
 func (a *api) showCluster(w http.ResponseWriter, r *http.Request) {
-	c, err := a.members.Cluster(r.Context())
+	c, err := a.Members.Cluster(r.Context())
 	if err != nil {
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("cluster: %w; ask again, or another node", err))
 		return
@@ -173,10 +159,7 @@ const (
 )
 
 func (a *api) makeToken(w http.ResponseWriter, r *http.Request) {
-	var want struct {
-		Lifetime string `json:"lifetime"`
-		Replace  uint64 `json:"replace"`
-	}
+	var want joinBody
 	lifetime := defaultLifetime
 	err := bodyOf(r, &want)
 	if err == nil && want.Lifetime != "" {
@@ -186,45 +169,26 @@ func (a *api) makeToken(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, fmt.Errorf(`want {"lifetime": "24h", "replace": NODE}, both optional, a lifetime of 1m to %s`, maxLifetime))
 		return
 	}
-	token, eff, err := a.members.Token(r.Context(), lifetime, want.Replace)
-	if a.answeredMember(w, "a token", eff, err) {
+	token, eff, err := a.Members.Token(r.Context(), lifetime, want.Replace)
+	if answered(w, eff, err, lookFirst) {
 		writeJSON(w, http.StatusCreated, token)
 	}
 }
 
 func (a *api) removeMembers(w http.ResponseWriter, r *http.Request) {
-	var want struct {
-		Nodes []uint64 `json:"nodes"`
-	}
+	var want removeBody
 	if err := bodyOf(r, &want); err != nil || len(want.Nodes) == 0 || len(want.Nodes) > command.MaxRemoved {
 		writeError(w, http.StatusBadRequest, fmt.Errorf(`want {"nodes": [NODE, ...]}, 1 to %d of them`, command.MaxRemoved))
 		return
 	}
-	eff, err := a.members.Remove(r.Context(), want.Nodes)
-	if a.answeredMember(w, "removing a node", eff, err) {
+	eff, err := a.Members.Remove(r.Context(), want.Nodes)
+	if answered(w, eff, err, lookFirst) {
 		writeJSON(w, http.StatusOK, map[string]any{"leaving": want.Nodes})
 	}
 }
 
-// answeredMember writes the answer for everything but success.
-func (a *api) answeredMember(w http.ResponseWriter, what string, eff command.Effect, err error) bool {
-	switch {
-	case errors.Is(err, ErrNoJoining):
-		writeError(w, http.StatusConflict, err)
-	case err != nil:
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("%s: %w; it may have taken effect or not: look at the cluster's status, here or at another node", what, err))
-	case eff.Refusal != nil:
-		writeError(w, refusalStatus(eff.Refusal), fmt.Errorf("%s: %s (%s)", what, eff.Refusal.Description, eff.Refusal.Condition))
-	default:
-		return true
-	}
-	return false
-}
-
 func (a *api) transfer(w http.ResponseWriter, r *http.Request) {
-	var want struct {
-		To uint64 `json:"to"`
-	}
+	var want transferBody
 	if err := bodyOf(r, &want); err != nil || want.To == 0 {
 		writeError(w, http.StatusBadRequest, errors.New(`want {"to": NODE}`))
 		return
@@ -235,18 +199,18 @@ func (a *api) transfer(w http.ResponseWriter, r *http.Request) {
 func (a *api) stepDown(w http.ResponseWriter, r *http.Request) { a.move(w, r, 0) }
 
 func (a *api) move(w http.ResponseWriter, r *http.Request, to uint64) {
-	switch err := a.leadership.Transfer(r.Context(), to); {
+	switch err := a.Leadership.Transfer(r.Context(), to); {
 	case errors.Is(err, ErrNotMoved):
 		writeError(w, http.StatusConflict, err)
 	case err != nil:
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("moving leadership: %w", err))
 	default:
-		writeJSON(w, http.StatusOK, map[string]any{"leader": a.node.Status().Leader})
+		writeJSON(w, http.StatusOK, map[string]any{"leader": a.Node.Status().Leader})
 	}
 }
 
 func (a *api) quorum(w http.ResponseWriter, r *http.Request) {
-	q, err := a.leadership.Quorum(r.Context())
+	q, err := a.Leadership.Quorum(r.Context())
 	if err != nil {
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("quorum: %w; ask again", err))
 		return
@@ -262,9 +226,7 @@ const (
 
 // overOf reads {"over": "10s"}.
 func overOf(r *http.Request) (time.Duration, error) {
-	var want struct {
-		Over string `json:"over"`
-	}
+	var want overBody
 	over := defaultOver
 	err := bodyOf(r, &want)
 	if err == nil && want.Over != "" {
@@ -282,7 +244,7 @@ func (a *api) drain(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	writeJSON(w, http.StatusOK, a.service.Drain(over))
+	writeJSON(w, http.StatusOK, a.Service.Drain(over))
 }
 
 func (a *api) rebalance(w http.ResponseWriter, r *http.Request) {
@@ -291,7 +253,7 @@ func (a *api) rebalance(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	got, err := a.service.Rebalance(r.Context(), over)
+	got, err := a.Service.Rebalance(r.Context(), over)
 	if err != nil {
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("rebalance: %w; ask again", err))
 		return
@@ -317,4 +279,21 @@ func bodyOf(r *http.Request, into any) error {
 		return errors.New("something follows the object")
 	}
 	return nil
+}
+
+type joinBody struct {
+	Lifetime string `json:"lifetime"`
+	Replace  uint64 `json:"replace"`
+}
+
+type removeBody struct {
+	Nodes []uint64 `json:"nodes"`
+}
+
+type transferBody struct {
+	To uint64 `json:"to"`
+}
+
+type overBody struct {
+	Over string `json:"over"`
 }

@@ -71,7 +71,7 @@ func (f *fakeCluster) do(t *testing.T, method, path, body string) (int, map[stri
 		r.Header.Set("Content-Type", "application/json")
 	}
 	w := httptest.NewRecorder()
-	Handler(Config{Node: &fakeNode{status: Status{Leader: 2}}, Members: f, Leadership: f, Service: f}).ServeHTTP(w, r)
+	Handler(Config{Dev: true, Node: &fakeNode{status: Status{Leader: 2}}, Members: f, Leadership: f, Service: f}).ServeHTTP(w, r)
 	answer := map[string]any{}
 	if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
 		t.Fatalf("%s %s: %d: body %q: %v", method, path, w.Code, w.Body, err)
@@ -127,7 +127,7 @@ func TestClusterRefusals(t *testing.T) {
 		{"/api/v1/node/rebalance", `{"over": 5}`},
 	} {
 		f := &fakeCluster{}
-		if code, answer := f.do(t, "POST", tc.path, tc.body); code != 400 || f.asked != "" || !strings.Contains(answer["error"].(string), "want") {
+		if code, answer := f.do(t, "POST", tc.path, tc.body); code != 400 || f.asked != "" || !strings.Contains(answer["detail"].(string), "want") {
 			t.Errorf("%s %s: %d, asked %q, %v", tc.path, tc.body, code, f.asked, answer)
 		}
 	}
@@ -144,14 +144,14 @@ func TestClusterRefusals(t *testing.T) {
 		{fakeCluster{err: ErrNotMoved}, "/api/v1/cluster/step-down", "", 409, "has not moved"},
 		{fakeCluster{err: errors.New("no majority")}, "/api/v1/node/rebalance", "", 503, "ask again"},
 	} {
-		if code, answer := tc.f.do(t, "POST", tc.path, tc.body); code != tc.code || !strings.Contains(answer["error"].(string), tc.says) {
+		if code, answer := tc.f.do(t, "POST", tc.path, tc.body); code != tc.code || !strings.Contains(answer["detail"].(string), tc.says) {
 			t.Errorf("%s: %d, %v", tc.path, code, answer)
 		}
 	}
 	r := httptest.NewRequest(http.MethodPost, "http://127.0.0.1:8161/api/v1/cluster/remove", strings.NewReader(`{"nodes": [1]}`))
 	r.Header.Set("Content-Type", "text/plain") // as a form of a web page could send it
 	w, f := httptest.NewRecorder(), &fakeCluster{}
-	Handler(Config{Node: &fakeNode{}, Members: f}).ServeHTTP(w, r)
+	Handler(Config{Dev: true, Node: &fakeNode{}, Members: f}).ServeHTTP(w, r)
 	if w.Code != 400 || f.asked != "" {
 		t.Errorf("%d, asked %q", w.Code, f.asked)
 	}

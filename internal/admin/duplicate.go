@@ -1,21 +1,13 @@
 package admin
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
 )
-
-// Duplicates tells of the duplicate ids that addresses remember (C9). Safe for concurrent use.
-type Duplicates interface {
-	// Duplicates tells of those of an address, and, if id isn't empty, whether a message with it would be a duplicate now; behind a read barrier.
-	// An address that isn't there, and isn't remembered either, is ErrNoQueue.
-	Duplicates(ctx context.Context, address, id string) (DuplicateIDs, error)
-}
 
 // DuplicateIDs is the answer of GET /api/v1/queues/NAME/duplicates.
 type DuplicateIDs struct {
@@ -33,24 +25,26 @@ type DuplicateIDs struct {
 }
 
 func (a *api) showDuplicates(w http.ResponseWriter, r *http.Request) {
-	name, ok := queueName(w, r)
-	if !ok {
-		return
-	}
-	d, err := a.duplicates.Duplicates(r.Context(), name, r.URL.Query().Get("id"))
-	switch {
-	case errors.Is(err, ErrNoQueue):
-		writeError(w, http.StatusNotFound, fmt.Errorf("address %q: %w, and no duplicate ids of one that had that name", name, err))
-	case err != nil:
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("address %q: %w; ask again, or another node", name, err))
-	default:
-		writeJSON(w, http.StatusOK, d)
+	name, id := r.PathValue("name"), r.FormValue("id")
+	none := fmt.Errorf("there is no address %.300q, and there are no duplicate ids of one that had that name", name)
+	if d, ok := find(a, w, r, none, func(m *state.Machine) (DuplicateIDs, bool) {
+		info, ok := m.Duplicates(name)
+		x := DuplicateIDs{Address: name, IDs: info.IDs, Most: info.Most, RetentionMS: info.Retention, OnDuplicate: "skip"}
+		if info.Refuses {
+			x.OnDuplicate = "reject"
+		}
+		if info.IDs > 0 {
+			x.Oldest, x.Newest = new(moment(info.Oldest)), new(moment(info.Newest))
+		}
+		if id != "" {
+			x.Known = new(m.IsDuplicate(name, id))
+		}
+		return x, ok
+	}); ok {
+		writeTagged(w, r, d)
 	}
 }
 
 func (a *api) clearDuplicates(w http.ResponseWriter, r *http.Request) {
-	name, eff, ok := a.request(w, r, func(name string) command.Command { return &command.DuplicatesClear{Address: name} })
-	if ok {
-		writeJSON(w, http.StatusOK, map[string]any{"address": name, "removed": eff.Number})
-	}
+	a.changeQueue(w, r, "duplicate ids cleared", &command.DuplicatesClear{Address: r.PathValue("name")})
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,20 +9,15 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/selector"
+	"github.com/oncemq/oncemq/internal/state"
 )
-
-// Messages reads the messages of queues without any effect on them [4.7]. Its methods are safe for concurrent use.
-type Messages interface {
-	// Browse is one slice of a queue's messages behind position after, behind a read barrier, at most a few hundred. life is 0 or the
-	// Life of an earlier slice. ErrNoQueue: there is no such queue, or it is another one by now.
-	Browse(ctx context.Context, queue string, life, after uint64) (Slice, error)
-	// Message is a message's bytes as they were stored; ErrNoMessage where it is gone.
-	Message(life, position uint64) ([]byte, error)
-}
-
-// ErrNoMessage is the answer of Messages for a message that was settled meanwhile.
-var ErrNoMessage = errors.New("oncemq: no such message")
 
 // Slice is some of a queue's messages, in its order.
 type Slice struct {
@@ -45,14 +41,68 @@ type Message struct {
 	Encoded []byte `json:"encoded"`
 }
 
-// messages is the handler of GET /api/v1/queues/NAME/messages: a JSON object for each message of a slice, and at last the Slice.
-type messages struct{ from Messages }
+// Send is a message to be stored: all its sections, as on the wire.
+type Send struct {
+	Encoded []byte `json:"encoded"`
+}
 
-func (m *messages) get(w http.ResponseWriter, r *http.Request) {
-	name, ok := queueName(w, r)
-	if !ok {
+// Move is command.Move.
+type Move struct {
+	Life      uint64   `json:"life"`
+	Positions []uint64 `json:"positions"`
+	To        string   `json:"to,omitempty"`
+	Keep      bool     `json:"keep,omitempty"`
+}
+
+// Moved counts those of a Move's messages that waited.
+type Moved struct {
+	Messages uint64 `json:"messages"`
+}
+
+// maxSend bounds a Send, in bytes.
+const maxSend = 512 << 10
+
+func (a *api) send(w http.ResponseWriter, r *http.Request) {
+	var body Send
+	name, most := r.PathValue("name"), min(maxSend, int(cmp.Or(callerOf(r).permit.Limits.MessageBytes, maxSend)))
+	err := cmp.Or(CheckName(name), bodyOf(r, &body))
+	if n := len(body.Encoded); err == nil && (n == 0 || n > most) {
+		err = fmt.Errorf("a message of %d bytes; 1 to %d are possible here", n, most)
+	}
+	if err == nil {
+		_, err = amqp.ParseSections(body.Encoded, amqp.Limits{})
+	}
+	if err != nil {
+		writeError(w, http.StatusBadRequest, err)
+	} else if e, err := a.Node.Request(r.Context(), &command.Publish{Address: name, Message: body.Encoded}); answered(w, e, err, lookFirst) {
+		writeJSON(w, made(e.Existed), Done{Name: name, Existed: e.Existed})
+	}
+}
+
+func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
+	var body Move
+	if err := bodyOf(r, &body); err != nil {
+		writeError(w, http.StatusBadRequest, err)
 		return
 	}
+	if !a.mayOpen(w, r) || body.To != "" && !a.also(w, r, command.RightSend, body.To) {
+		return
+	}
+	e, err := a.Node.Request(r.Context(), &command.Move{From: r.PathValue("name"), Life: command.Incarnation(body.Life), To: body.To, Keep: body.Keep, Positions: body.Positions})
+	if answered(w, e, err, lookFirst) {
+		writeJSON(w, http.StatusOK, Moved{e.Number})
+	}
+}
+
+// mayOpen keeps what waits at a temporary address from all but those who could take a backup: over AMQP only its own connection reads it.
+func (a *api) mayOpen(w http.ResponseWriter, r *http.Request) bool {
+	name := r.PathValue("name")
+	temporary := strings.HasPrefix(name, command.TemporaryQueuePrefix) || strings.HasPrefix(name, command.TemporaryTopicPrefix)
+	return !temporary || a.also(w, r, command.RightManage, toCluster)
+}
+
+// slice is the one that a request asks for, without the messages' bytes [4.7].
+func (a *api) slice(w http.ResponseWriter, r *http.Request) (s Slice, ok bool) {
 	var numbers [2]uint64
 	for i, key := range []string{"life", "after"} {
 		text := r.FormValue(key)
@@ -62,24 +112,46 @@ func (m *messages) get(w http.ResponseWriter, r *http.Request) {
 		var err error
 		if numbers[i], err = strconv.ParseUint(text, 10, 64); err != nil {
 			writeError(w, http.StatusBadRequest, fmt.Errorf("%s %q: a number that an earlier answer gave", key, text))
-			return
+			return s, false
 		}
 	}
-	slice, err := m.from.Browse(r.Context(), name, numbers[0], numbers[1])
-	switch {
-	case errors.Is(err, ErrNoQueue):
-		writeError(w, http.StatusNotFound, fmt.Errorf("queue %q: %w; it may have been deleted", name, err))
+	var fits *selector.Selector
+	if text := r.FormValue("selector"); strings.TrimSpace(text) != "" {
+		var err error
+		if fits, err = selector.Parse(text); err != nil {
+			writeError(w, http.StatusBadRequest, err)
+			return s, false
+		}
+	}
+	name := r.PathValue("name")
+	return find(a, w, r, fmt.Errorf("there is no queue %.300q; it may have been deleted", name), func(m *state.Machine) (Slice, bool) {
+		list, of, next, more, ok := m.Browse(nil, name, command.Incarnation(numbers[0]), numbers[1], command.MaxMoved, fits)
+		s := Slice{Life: uint64(of), Next: next, More: more}
+		for _, x := range list {
+			s.Messages = append(s.Messages, Message{Position: x.Position, Count: x.Count, Held: x.Held, Overlay: slices.Clone(x.Overlay)})
+		}
+		return s, ok
+	})
+}
+
+// browse writes a JSON object for each message of a slice, and at last the Slice.
+func (a *api) browse(w http.ResponseWriter, r *http.Request) {
+	if !a.mayOpen(w, r) {
 		return
-	case err != nil:
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("queue %q: %w; ask again, or another node", name, err))
+	}
+	slice, ok := a.slice(w, r)
+	if !ok {
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	w.Header().Set("Cache-Control", "no-store")
 	out := json.NewEncoder(&patient{w: w, control: http.NewResponseController(w)})
 	for i := range slice.Messages {
 		x := &slice.Messages[i]
-		if x.Encoded, err = m.from.Message(slice.Life, x.Position); errors.Is(err, ErrNoMessage) {
+		var err error
+		if r.FormValue("bodies") != "false" {
+			x.Encoded, err = a.Node.Message(nil, command.Incarnation(slice.Life), x.Position)
+		}
+		if errors.Is(err, command.ErrNoMessage) {
 			continue
 		}
 		if err == nil {
@@ -95,27 +167,24 @@ func (m *messages) get(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Browse asks the node at addr for one slice of a queue's messages behind position after, and calls fn for each; life is 0 or that of
-// an earlier slice. Errors: *StatusError, fn's, and those of a connection that breaks: then the slice is asked for again, behind the
-// last position that fn was given.
-func Browse(ctx context.Context, addr, queue string, life, after uint64, fn func(*Message) error) (Slice, error) {
-	path := fmt.Sprintf("http://%s/api/v1/queues/%s/messages?life=%d&after=%d", addr, url.PathEscape(queue), life, after)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, path, nil)
-	if err != nil {
-		return Slice{}, err
-	}
-	resp, err := dialer.Do(req)
+// Browse says which slice of a queue's messages is wanted.
+type Browse struct {
+	Queue, Selector string
+	// Life is 0 or that of an earlier slice, After a position.
+	Life, After uint64
+	// NoBodies leaves Message.Encoded out.
+	NoBodies bool
+}
+
+// Browse asks for one slice, and calls fn for each message. Errors: *StatusError, fn's, and those of a connection that breaks: then the slice is asked
+// for again, behind the last position that fn was given.
+func (c Client) Browse(ctx context.Context, b Browse, fn func(*Message) error) (Slice, error) {
+	path := fmt.Sprintf("%s?life=%d&after=%d&bodies=%t&selector=%s", Path("queues", b.Queue, "messages"), b.Life, b.After, !b.NoBodies, url.QueryEscape(b.Selector))
+	resp, err := c.Open(ctx, http.MethodGet, path, nil)
 	if err != nil {
 		return Slice{}, err
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-		if err != nil {
-			return Slice{}, err
-		}
-		return Slice{}, statusError(resp, text)
-	}
 	for d := json.NewDecoder(resp.Body); ; {
 		var x struct {
 			Message
@@ -125,7 +194,7 @@ func Browse(ctx context.Context, addr, queue string, life, after uint64, fn func
 			if errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
-			return Slice{}, fmt.Errorf("reading messages of queue %q: %w", queue, err)
+			return Slice{}, fmt.Errorf("reading messages of queue %q: %w", b.Queue, err)
 		}
 		if x.Life != 0 {
 			return x.Slice, nil

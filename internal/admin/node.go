@@ -2,10 +2,10 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
 )
 
 // Node is the node that the API speaks for. All methods are safe for concurrent use.
@@ -14,17 +14,17 @@ type Node interface {
 	Status() Status
 	// Live is nil, or why only a restart helps. It asks nothing of the cluster.
 	Live() error
-	// Ready is nil, or why the node should get no new clients now.
-	Ready() error
+	// Ready is, by the name of each check and in a new map, nil or why the node should get no new clients now.
+	Ready() map[string]error
 	// Request proposes a command of the node itself (zero Conn) and waits for its
 	// effect. A refusal is in the effect; the error is about getting one at all.
 	Request(ctx context.Context, cmd command.Command) (command.Effect, error)
-	// Queue reads a queue's numbers behind a read barrier. ErrNoQueue if there is none.
-	Queue(ctx context.Context, name string) (Queue, error)
+	// Read runs fn with the state behind a read barrier, Look without one. fn must be quick and only read.
+	Read(ctx context.Context, fn func(*state.Machine)) error
+	Look(ctx context.Context, fn func(*state.Machine)) error
+	// Message appends a message's bytes as they were stored; command.ErrNoMessage where it is gone.
+	Message(dst []byte, life command.Incarnation, position uint64) ([]byte, error)
 }
-
-// ErrNoQueue is Node.Queue's answer for a name that no queue has.
-var ErrNoQueue = errors.New("oncemq: no such queue")
 
 // Status is the answer of GET /api/v1/status.
 type Status struct {
@@ -83,13 +83,4 @@ type Certificate struct {
 	For string `json:"for"`
 	// Expires is when it ends.
 	Expires time.Time `json:"expires"`
-}
-
-// Queue is the answer of GET /api/v1/queues/NAME.
-type Queue struct {
-	Name string `json:"name"`
-	// Depth counts the stored messages, those in flight included.
-	Depth uint64 `json:"depth"`
-	// InFlight counts the messages in a consumer's hands.
-	InFlight uint64 `json:"in_flight"`
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,15 +12,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
 )
-
-// Policies is what holds for addresses, as the API needs it. All methods are safe for concurrent use.
-type Policies interface {
-	// Policies lists all, the least specific first, behind a read barrier.
-	Policies(ctx context.Context) ([]Policy, error)
-	// PolicyOf is what policies say of an address of that name, there or not.
-	PolicyOf(ctx context.Context, name string) ([]Origin, error)
-}
 
 // Settings are what a policy says: names of command.Settings, and values as JSON has them.
 type Settings map[string]any
@@ -30,7 +22,7 @@ type Settings map[string]any
 type Policy struct {
 	Pattern  string    `json:"pattern"`
 	Settings Settings  `json:"settings"`
-	Changed  time.Time `json:"changed"`
+	Changed  time.Time `json:"changed,omitzero"`
 }
 
 // Origin is a setting that holds for an address, and the pattern of the policy that says so.
@@ -158,26 +150,46 @@ func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error)
 	return x, nil
 }
 
+func showPolicy(p *state.PolicyInfo) (shown Policy, pattern string) {
+	return Policy{p.Pattern, ShowSettings(p.Values), moment(p.Changed)}, p.Pattern
+}
+
 func (a *api) listPolicies(w http.ResponseWriter, r *http.Request) {
-	all, err := a.policies.Policies(r.Context())
-	if err != nil {
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("policies: %w; ask again, or another node", err))
-		return
+	listSeen(a, w, r, "policies", "", func(m *state.Machine, _ int64) []state.PolicyInfo { return m.Policies() }, showPolicy)
+}
+
+func policyNamed(pattern string) func(*state.Machine) (Policy, bool) {
+	return func(m *state.Machine) (p Policy, ok bool) {
+		for _, x := range m.Policies() {
+			if x.Pattern == pattern {
+				p, _ = showPolicy(&x)
+				return p, true
+			}
+		}
+		return p, false
 	}
-	if all == nil {
-		all = []Policy{}
+}
+
+func (a *api) readPolicy(w http.ResponseWriter, r *http.Request) {
+	if p, ok := find(a, w, r, fmt.Errorf("there is no policy for %.300q", r.PathValue("name")), policyNamed(r.PathValue("name"))); ok {
+		writeTagged(w, r, p)
 	}
-	writeJSON(w, http.StatusOK, map[string]any{"policies": all})
+}
+
+// ParsePolicy is ParseSettings with all that the state would refuse of a policy, whatever it has.
+func ParsePolicy(pattern string, s Settings) ([]command.PolicyValue, error) {
+	values, err := ParseSettings(s)
+	if no := state.CheckPolicy(pattern, values); no != nil {
+		err = fmt.Errorf("%w: %s", ErrSetting, no.Description)
+	}
+	return values, err
 }
 
 func (a *api) policyOf(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
-	all, err := a.policies.PolicyOf(r.Context(), name)
-	if err != nil {
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("address %.300q: %w; ask again, or another node", name, err))
-		return
-	}
-	writeJSON(w, http.StatusOK, map[string]any{"address": name, "settings": all})
+	listSeen(a, w, r, "settings", "", func(m *state.Machine, _ int64) []state.Origin { return m.PolicyOf(name) }, func(x *state.Origin) (Origin, string) {
+		return Origin{x.Setting.Info().Name, ShowSetting(&x.PolicyValue), x.Pattern}, name
+	})
 }
 
 func (a *api) putPolicy(w http.ResponseWriter, r *http.Request) {
@@ -188,41 +200,39 @@ func (a *api) putPolicy(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, errors.New(`the body isn't an object of settings, such as {"max-messages": 10000, "when-full": "ring"}`))
 		return
 	}
-	values, err := ParseSettings(s)
+	pattern := r.PathValue("name")
+	values, err := ParsePolicy(pattern, s)
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	pattern := r.PathValue("pattern")
-	e, ok := a.changePolicy(w, r, pattern, &command.PolicyPut{Pattern: pattern, Values: values})
-	if ok {
-		code := http.StatusCreated
-		if e.Existed {
-			code = http.StatusOK
+	for _, v := range values { // or it would be a way to read and to send without those rights (faults.md 3.1)
+		leads := v.Text != "" && (v.Setting == command.DeadLetterAddress || v.Setting == command.ExpiryAddress)
+		if leads && !(a.also(w, r, command.RightSend, v.Text) && a.also(w, r, command.RightConsume, pattern)) {
+			return
 		}
-		writeJSON(w, code, map[string]any{"pattern": pattern, "settings": ShowSettings(values)})
+	}
+	if e, ok := a.changePolicy(w, r, &command.PolicyPut{Pattern: pattern, Values: values}); ok {
+		writeJSON(w, made(e.Existed), Policy{Pattern: pattern, Settings: ShowSettings(values)})
 	}
 }
 
 func (a *api) deletePolicy(w http.ResponseWriter, r *http.Request) {
-	pattern := r.PathValue("pattern")
-	if _, ok := a.changePolicy(w, r, pattern, &command.PolicyDelete{Pattern: pattern}); ok {
-		writeJSON(w, http.StatusOK, map[string]any{"pattern": pattern})
+	if _, ok := a.changePolicy(w, r, &command.PolicyDelete{Pattern: r.PathValue("name")}); ok {
+		writeJSON(w, http.StatusOK, Done{Name: r.PathValue("name"), Existed: true})
 	}
 }
 
-// changePolicy proposes a change and writes the answer for everything but success.
-func (a *api) changePolicy(w http.ResponseWriter, r *http.Request, pattern string, c command.Command) (command.Effect, bool) {
-	e, err := a.node.Request(r.Context(), c)
-	switch {
-	case err != nil:
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("policy %.300q: %w; it is safe to ask again, here or at another node", pattern, err))
-	case e.Refusal != nil:
-		writeError(w, refusalStatus(e.Refusal), fmt.Errorf("policy %.300q: %s (%s)", pattern, e.Refusal.Description, e.Refusal.Condition))
-	default:
-		return e, true
+// changePolicy is change under the request's conditions. The state doesn't know of them: a change through another node in the same moment can come between.
+func (a *api) changePolicy(w http.ResponseWriter, r *http.Request, c command.Command) (command.Effect, bool) {
+	if conditional(r) {
+		a.ruling.Lock()
+		defer a.ruling.Unlock()
+		if old, ok := read(a, w, r, both(policyNamed(r.PathValue("name")))); !ok || !matches(w, r, old.value, old.there) {
+			return command.Effect{}, false
+		}
 	}
-	return e, false
+	return a.change(w, r, c)
 }
 
 // ParseAssignments reads settings as the command line has them: name=value, where numbers, true and false are those of JSON, and everything else is text. Errors wrap ErrSetting.

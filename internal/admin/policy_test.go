@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,20 +9,9 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/command"
 )
-
-// fakePolicies is a Policies whose answers a test sets.
-type fakePolicies struct {
-	all []Policy
-	of  []Origin
-	err error
-}
-
-func (p *fakePolicies) Policies(context.Context) ([]Policy, error)         { return p.all, p.err }
-func (p *fakePolicies) PolicyOf(context.Context, string) ([]Origin, error) { return p.of, p.err }
 
 func TestPolicyRequests(t *testing.T) {
 	refused := command.Effect{Refusal: &command.Refusal{Condition: "amqp:not-found", Description: "said so"}}
@@ -61,7 +49,7 @@ func TestPolicyRequests(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			w := httptest.NewRecorder()
 			r := httptest.NewRequest(tc.method, "http://127.0.0.1:8161"+tc.path, strings.NewReader(tc.body))
-			Handler(Config{Node: &tc.node, Policies: &fakePolicies{}}).ServeHTTP(w, r)
+			Handler(Config{Dev: true, Node: &tc.node}).ServeHTTP(w, r)
 			if w.Code != tc.code || !strings.Contains(w.Body.String(), tc.says) {
 				t.Errorf("%d %s; want %d and %q", w.Code, w.Body, tc.code, tc.says)
 			}
@@ -73,16 +61,13 @@ func TestPolicyRequests(t *testing.T) {
 }
 
 func TestListPolicies(t *testing.T) {
-	policies := &fakePolicies{
-		all: []Policy{{"#", Settings{"max-failures": 3}, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}},
-		of:  []Origin{{"max-failures", 3, "#"}},
-	}
+	node := &fakeNode{entries: []command.Command{&command.PolicyPut{Pattern: "#", Values: []command.PolicyValue{{Setting: command.MaxFailures, Number: 3}}}}}
 	for path, want := range map[string]string{
-		"policies":             `{"policies":[{"pattern":"#","settings":{"max-failures":3},"changed":"2026-01-02T03:04:05Z"}]}`,
-		"addresses/a.b/policy": `{"address":"a.b","settings":[{"setting":"max-failures","value":3,"pattern":"#"}]}`,
+		"policies":             `{"policies":[{"pattern":"#","settings":{"max-failures":3},"changed":"2026-01-02T03:04:05Z"}],"total":1}`,
+		"addresses/a.b/policy": `{"settings":[{"setting":"max-failures","value":3,"pattern":"#"}],"total":1}`,
 	} {
 		w := httptest.NewRecorder()
-		Handler(Config{Node: &fakeNode{}, Policies: policies}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://127.0.0.1:8161/api/v1/"+path, nil))
+		Handler(Config{Dev: true, Node: node}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://127.0.0.1:8161/api/v1/"+path, nil))
 		if got := strings.TrimSpace(w.Body.String()); w.Code != 200 || got != want {
 			t.Errorf("%d %s, want %s", w.Code, got, want)
 		}

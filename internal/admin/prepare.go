@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"encoding/hex"
 	"fmt"
 	"net/http"
@@ -9,12 +8,17 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
 )
 
-// Transactions tells of prepared transactions (C15). Safe for concurrent use.
-type Transactions interface {
-	// Prepared lists, by user and xid and behind a read barrier, those that are undecided, and those of whose heuristic outcome the owner wasn't told (C7).
-	Prepared(ctx context.Context) ([]Transaction, error)
+// Outcome is where a transaction stands: open, prepared, committed, rolled-back or expired.
+type Outcome struct {
+	ID        string    `json:"id,omitempty"`
+	XID       string    `json:"xid,omitempty"`
+	User      string    `json:"user,omitempty"`
+	State     string    `json:"state"`
+	Reason    string    `json:"reason,omitempty"`
+	DecidedAt time.Time `json:"decided-at,omitzero"`
 }
 
 // Transaction is one of "transactions" in the answer of GET /api/v1/transactions.
@@ -29,6 +33,9 @@ type Transaction struct {
 	State      string    `json:"state"`
 	PreparedAt time.Time `json:"prepared-at"`
 	DecidedAt  time.Time `json:"decided-at,omitzero"`
+	// Age is the seconds since it was prepared. Heuristic: an operator has decided it.
+	Age       int64 `json:"age_s"`
+	Heuristic bool  `json:"heuristic"`
 	// Sends and Holds count by address the messages that it will store, and those that it keeps from other consumers.
 	Sends map[string]int `json:"sends"`
 	Holds map[string]int `json:"holds"`
@@ -59,12 +66,26 @@ func parseXID(shown string) (xid string, ok bool) {
 }
 
 func (a *api) listTransactions(w http.ResponseWriter, r *http.Request) {
-	all, err := a.transactions.Prepared(r.Context())
+	listSeen(a, w, r, "transactions", "", func(m *state.Machine, _ int64) []state.BranchInfo { return m.Branches() }, func(b *state.BranchInfo) (Transaction, string) {
+		x := Transaction{
+			XID: ShowXID(b.XID), User: b.Principal, Client: b.ContainerID, State: b.Outcome.String(), PreparedAt: moment(b.Prepared), DecidedAt: moment(b.Decided),
+			Age: max(0, time.Now().UnixMilli()-b.Prepared) / 1000, Heuristic: b.Decided != 0, Sends: b.Sends, Holds: b.Holds,
+		}
+		if !b.Tx.IsZero() {
+			x.ID = b.Tx.String()
+		}
+		return x, toCluster
+	})
+}
+
+func (a *api) peek(w http.ResponseWriter, r *http.Request) {
+	id, _, err := command.ParseTokenTx(r.PathValue("id"))
 	if err != nil {
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("transactions: %w; ask again, or another node", err))
-		return
+		writeError(w, http.StatusBadRequest, err)
+	} else if e, ok := a.change(w, r, &command.Outcome{Tx: id}); ok {
+		xid, _ := e.Detail.(string)
+		writeJSON(w, http.StatusOK, Outcome{ID: id.String(), XID: ShowXID(xid), State: e.Outcome.String(), Reason: e.Reason, DecidedAt: moment(e.Civil)})
 	}
-	writeJSON(w, http.StatusOK, map[string]any{"transactions": all})
 }
 
 // decideTransaction is POST /api/v1/transactions/commit, /rollback and /forget, with the parameters user and xid.
@@ -81,7 +102,7 @@ func (a *api) decideTransaction(w http.ResponseWriter, r *http.Request) {
 	}
 	e, err := command.Effect{Owed: true}, error(nil)
 	for e.Owed && err == nil {
-		e, err = a.node.Request(r.Context(), &command.Branch{Action: action, Principal: user, XID: xid})
+		e, err = a.Node.Request(r.Context(), &command.Branch{Action: action, Principal: user, XID: xid})
 	}
 	switch {
 	case err != nil:
@@ -93,7 +114,7 @@ func (a *api) decideTransaction(w http.ResponseWriter, r *http.Request) {
 	case action != command.BranchForget && (action == command.BranchCommit) != (e.Outcome == command.TxCommitted):
 		fail(http.StatusConflict, "it was decided before, and stays "+e.Outcome.String())
 	default:
-		a.logger.Warn("an operator has dealt with a prepared transaction", "action", r.PathValue("action"), "user", user, "xid", ShowXID(xid), "state", e.Outcome)
-		writeJSON(w, http.StatusOK, map[string]any{"xid": shown, "user": user, "state": e.Outcome.String()})
+		a.Logger.Warn("an operator has dealt with a prepared transaction", "event", "audit.heuristic", "user", callerOf(r).name, "action", r.PathValue("action"), "owner", user, "xid", ShowXID(xid), "state", e.Outcome.String())
+		writeJSON(w, http.StatusOK, Outcome{XID: shown, User: user, State: e.Outcome.String()})
 	}
 }

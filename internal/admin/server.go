@@ -3,43 +3,45 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"regexp"
+	"sync"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/auth"
 )
 
 // Config is what a Server is made from.
 type Config struct {
 	// Addr is the loopback host:port to listen on; port 0 means any.
 	Addr string
-	Node Node
-	// Users are the cluster's users; nil leaves their paths out.
-	Users Users
-	// Policies are what holds for addresses; nil leaves their paths out.
-	Policies Policies
-	// Duplicates tells of duplicate ids; nil leaves their paths out.
-	Duplicates Duplicates
-	// Transactions tells of prepared transactions; nil leaves their paths out.
-	Transactions Transactions
-	// Messages reads queues; nil leaves the path out.
-	Messages Messages
-	// Backups are of the node's state; nil leaves their path out.
-	Backups Backups
-	// Members is the cluster's membership, Leadership who leads it, Service the node's service to clients; nil leaves their paths out.
+	// AddrTLS is a host:port for a second listener, with TLS and anywhere; empty for none.
+	AddrTLS string
+	TLS     *tls.Config
+	// Token is the node's own, which may do everything, at Addr alone; empty for none.
+	Token auth.Password
+	// Node and the others are the parts of the node that the API speaks for.
+	Node       Node
+	Users      Users
+	Backups    Backups
 	Members    Members
 	Leadership Leadership
 	Service    Service
-	// Dev adds /debug/pprof and Routes.
+	Process    Process
+	// Metrics answers a scrape: of the queues alone that only matches, where it isn't nil.
+	Metrics func(w http.ResponseWriter, r *http.Request, only *regexp.Regexp)
+	// Dev lets everybody do everything, and adds /debug/pprof and Routes.
 	Dev bool
 	// Routes are further handlers by net/http pattern, mounted only with Dev. They
 	// may run as long as RequestTimeout doesn't bind them: they set their own limits.
 	Routes map[string]http.Handler
-	// Logger takes what the HTTP server complains about, and heuristic decisions; nil discards it.
+	// Logger takes what the HTTP server complains about, and the audit events; nil discards it.
 	Logger *slog.Logger
 	// RequestTimeout bounds each request of the API; 0 means 10 s.
 	RequestTimeout time.Duration
@@ -50,9 +52,9 @@ type Config struct {
 
 // Server is the admin listener of one node.
 type Server struct {
-	cfg      Config
-	listener net.Listener
-	http     *http.Server
+	cfg       Config
+	listeners []net.Listener // the second has TLS
+	http      *http.Server
 }
 
 // Listen binds the address and returns a server that answers once Run is called.
@@ -73,9 +75,19 @@ func Listen(cfg Config) (*Server, error) {
 	}
 	if a, ok := l.Addr().(*net.TCPAddr); !ok || !a.IP.IsLoopback() {
 		l.Close()
-		return nil, fmt.Errorf("admin listener %s: not a loopback address; the API asks nobody for a name, so only this machine may reach it", cfg.Addr)
+		return nil, fmt.Errorf("admin listener %s: not a loopback address; tokens would travel in plaintext: others are served by admin-tls", cfg.Addr)
 	}
-	return &Server{cfg: cfg, listener: l, http: &http.Server{
+	// Each has its own bound, so that strangers can't keep the operator out.
+	listeners := []net.Listener{&bounded{Listener: l, room: make(chan struct{}, cfg.MaxConnections)}}
+	if cfg.AddrTLS != "" {
+		open, err := net.Listen("tcp", cfg.AddrTLS)
+		if err != nil {
+			l.Close()
+			return nil, fmt.Errorf("admin listener %s: %w", cfg.AddrTLS, err)
+		}
+		listeners = append(listeners, tls.NewListener(&bounded{Listener: open, room: make(chan struct{}, cfg.MaxConnections)}, cfg.TLS))
+	}
+	return &Server{cfg: cfg, listeners: listeners, http: &http.Server{
 		Handler:           Handler(cfg),
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       10 * time.Second,
@@ -87,17 +99,23 @@ func Listen(cfg Config) (*Server, error) {
 }
 
 // Addr is the bound address, with the port that the system chose.
-func (s *Server) Addr() net.Addr { return s.listener.Addr() }
+func (s *Server) Addr() net.Addr { return s.listeners[0].Addr() }
+
+// AddrTLS is that of the listener with TLS, where there is one.
+func (s *Server) AddrTLS() net.Addr { return s.listeners[len(s.listeners)-1].Addr() }
 
 // Run answers requests until ctx ends, then gives those under way a second. It
 // returns nil after that, and the listener's error otherwise.
 func (s *Server) Run(ctx context.Context) error {
-	failed := make(chan error, 1)
-	go func() {
-		failed <- s.http.Serve(&bounded{Listener: s.listener, room: make(chan struct{}, s.cfg.MaxConnections)})
-	}()
+	failed := make(chan error, len(s.listeners))
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	for _, l := range s.listeners {
+		serving.Go(func() { failed <- s.http.Serve(l) })
+	}
 	select {
 	case err := <-failed:
+		s.http.Close()
 		return fmt.Errorf("admin listener %s: %w", s.Addr(), err)
 	case <-ctx.Done():
 	}
@@ -106,7 +124,6 @@ func (s *Server) Run(ctx context.Context) error {
 	if err := s.http.Shutdown(grace); err != nil {
 		s.http.Close()
 	}
-	<-failed
 	return nil
 }
 
@@ -115,40 +132,9 @@ func Handler(cfg Config) http.Handler {
 	if cfg.RequestTimeout == 0 {
 		cfg.RequestTimeout = 10 * time.Second
 	}
-	a := &api{node: cfg.Node, users: cfg.Users, policies: cfg.Policies, duplicates: cfg.Duplicates, members: cfg.Members, leadership: cfg.Leadership, service: cfg.Service, timeout: cfg.RequestTimeout}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	mux := http.NewServeMux()
-	a.route(mux, "/api/v1/status", methods{http.MethodGet: a.status})
-	a.route(mux, "/livez", methods{http.MethodGet: a.live})
-	a.route(mux, "/readyz", methods{http.MethodGet: a.ready})
-	a.route(mux, "/api/v1/queues/{name}", methods{
-		http.MethodPut: a.createQueue, http.MethodGet: a.readQueue, http.MethodDelete: a.deleteQueue,
-	})
-	a.route(mux, "/api/v1/queues/{name}/purge", methods{http.MethodPost: a.purgeQueue})
-	if cfg.Users != nil {
-		a.route(mux, "/api/v1/users", methods{http.MethodGet: a.listUsers})
-		a.route(mux, "/api/v1/users/{name}", methods{http.MethodPut: a.addUser, http.MethodDelete: a.deleteUser})
-		a.route(mux, "/api/v1/users/{name}/password", methods{http.MethodPut: a.changePassword})
-	}
-	if cfg.Policies != nil {
-		a.route(mux, "/api/v1/policies", methods{http.MethodGet: a.listPolicies})
-		a.route(mux, "/api/v1/policies/{pattern}", methods{http.MethodPut: a.putPolicy, http.MethodDelete: a.deletePolicy})
-		a.route(mux, "/api/v1/addresses/{name}/policy", methods{http.MethodGet: a.policyOf})
-	}
-	if cfg.Duplicates != nil {
-		a.route(mux, "/api/v1/queues/{name}/duplicates", methods{http.MethodGet: a.showDuplicates, http.MethodDelete: a.clearDuplicates})
-	}
-	if cfg.Transactions != nil {
-		a.transactions, a.logger = cfg.Transactions, cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-		a.route(mux, "/api/v1/transactions", methods{http.MethodGet: a.listTransactions})
-		a.route(mux, "/api/v1/transactions/{action}", methods{http.MethodPost: a.decideTransaction})
-	}
-	if cfg.Messages != nil {
-		mux.Handle("GET /api/v1/queues/{name}/messages", unlimited(http.HandlerFunc((&messages{cfg.Messages}).get)))
-	}
-	if cfg.Backups != nil {
-		mux.Handle("GET /api/v1/backup", unlimited(http.HandlerFunc((&backups{source: cfg.Backups}).get)))
-	}
-	a.mountCluster(mux, cfg.Members, cfg.Leadership, cfg.Service)
+	(&api{Config: cfg}).mount(mux)
 	if cfg.Dev {
 		mountProfiles(mux)
 		for pattern, h := range cfg.Routes {
@@ -156,7 +142,7 @@ func Handler(cfg Config) http.Handler {
 		}
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		writeError(w, http.StatusNotFound, fmt.Errorf("no such path: %s; see /api/v1/status, /api/v1/cluster, /api/v1/node, /api/v1/queues/NAME, /api/v1/users, /api/v1/policies, /livez, /readyz", r.URL.Path))
+		writeError(w, http.StatusNotFound, fmt.Errorf("no such path: %s; /api/v1/openapi.json lists them", r.URL.Path))
 	})
 	return guard(mux)
 }
@@ -182,16 +168,17 @@ func unlimited(h http.Handler) http.Handler {
 	})
 }
 
-// guard refuses what a web page could make a browser send here: the API asks nobody for
-// a name, so being on this machine is the only right that is checked.
+// guard refuses what a web page could make a browser send here.
 func guard(h http.Handler) http.Handler {
 	cross := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Cache-Control", "no-store")
+		w.Header().Set("X-Content-Type-Options", "nosniff")
 		host := r.Host
 		if name, _, err := net.SplitHostPort(host); err == nil {
 			host = name
 		}
-		if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
+		if ip := net.ParseIP(host); r.TLS == nil && host != "localhost" && (ip == nil || !ip.IsLoopback()) {
 			writeError(w, http.StatusForbidden, fmt.Errorf("host %q isn't a loopback address; use 127.0.0.1", r.Host))
 			return
 		}
@@ -201,15 +188,4 @@ func guard(h http.Handler) http.Handler {
 		}
 		h.ServeHTTP(w, r)
 	})
-}
-
-func writeJSON(w http.ResponseWriter, code int, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(code)
-	json.NewEncoder(w).Encode(v) // an error here is the client's broken connection
-}
-
-func writeError(w http.ResponseWriter, code int, err error) {
-	writeJSON(w, code, map[string]string{"error": err.Error()})
 }

@@ -4,20 +4,18 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
 )
 
 // Users is the users of the cluster as the API needs them. All methods are safe for
 // concurrent use.
 type Users interface {
-	// Users lists all, by name, behind a read barrier.
-	Users(ctx context.Context) ([]User, error)
 	// PutUser makes a user or changes its password, as rule says; no password: the user
 	// can only come with a certificate. A refusal is in the effect; errors that wrap
 	// auth.ErrName or auth.ErrPassword are the caller's fault; others are about getting
@@ -34,63 +32,62 @@ type User struct {
 	Password bool `json:"password"`
 	// Changed is when the user was made or last changed.
 	Changed time.Time `json:"changed"`
+	Access
+	Tokens []Token `json:"tokens,omitempty"`
+}
+
+type passwordBody struct {
+	Password *string `json:"password"`
 }
 
 func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
-	all, err := a.users.Users(r.Context())
-	if err != nil {
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("users: %w; ask again, or another node", err))
-		return
+	if all, ok := read(a, w, r, func(m *state.Machine) (all []User) {
+		for _, info := range m.Users() {
+			x, _ := m.Access(command.Subject{Name: info.Name})
+			u := User{Name: info.Name, Password: !info.Keys.None(), Changed: moment(info.Changed), Access: ShowAccess(&x.Access)}
+			for _, t := range x.Tokens {
+				u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: moment(t.Expires)})
+			}
+			all = append(all, u)
+		}
+		return all
+	}); ok {
+		writePage(w, r, "users", "", all)
 	}
-	if all == nil {
-		all = []User{}
-	}
-	writeJSON(w, http.StatusOK, map[string]any{"users": all})
 }
 
-func (a *api) addUser(w http.ResponseWriter, r *http.Request) {
-	a.putUser(w, r, command.UserNew, http.StatusCreated)
-}
+func (a *api) putUser(w http.ResponseWriter, r *http.Request) { a.setPassword(w, r, command.UserNew) }
 
 func (a *api) changePassword(w http.ResponseWriter, r *http.Request) {
-	a.putUser(w, r, command.UserChange, http.StatusOK)
+	a.setPassword(w, r, command.UserChange)
 }
 
-func (a *api) putUser(w http.ResponseWriter, r *http.Request, rule command.UserRule, code int) {
+func (a *api) setPassword(w http.ResponseWriter, r *http.Request, rule command.UserRule) {
 	password, err := passwordOf(r)
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err)
 		return
 	}
 	name := r.PathValue("name")
-	eff, err := a.users.PutUser(r.Context(), rule, name, password)
-	if a.answeredUser(w, name, eff, err) {
-		writeJSON(w, code, map[string]any{"name": name})
+	e, err := a.Users.PutUser(r.Context(), rule, name, password)
+	if e.Refusal != nil && e.Refusal.Condition == condPrecondition {
+		if conditional(r) {
+			writeError(w, http.StatusPreconditionFailed, errors.New(e.Refusal.Description))
+			return
+		}
+		rule = command.UserChange
+		e, err = a.Users.PutUser(r.Context(), rule, name, password)
+	}
+	if answered(w, e, err, lookFirst) {
+		writeJSON(w, made(rule == command.UserChange), Done{Name: name, Existed: rule == command.UserChange})
 	}
 }
 
 func (a *api) deleteUser(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
-	eff, err := a.users.DeleteUser(r.Context(), name)
-	if a.answeredUser(w, name, eff, err) {
-		writeJSON(w, http.StatusOK, map[string]any{"name": name})
+	if e, err := a.Users.DeleteUser(r.Context(), name); answered(w, e, err, safeAgain) {
+		writeJSON(w, http.StatusOK, Done{Name: name, Existed: true})
 	}
-}
-
-// answeredUser writes the answer for everything but success.
-func (a *api) answeredUser(w http.ResponseWriter, name string, eff command.Effect, err error) bool {
-	switch {
-	case errors.Is(err, auth.ErrName), errors.Is(err, auth.ErrPassword):
-		writeError(w, http.StatusBadRequest, err)
-	case err != nil:
-		writeError(w, http.StatusServiceUnavailable,
-			fmt.Errorf("user %.100q: %w; it may have taken effect or not: look at the list of users, here or at another node", name, err))
-	case eff.Refusal != nil:
-		writeError(w, refusalStatus(eff.Refusal), fmt.Errorf("user %.100q: %s (%s)", name, eff.Refusal.Description, eff.Refusal.Condition))
-	default:
-		return true
-	}
-	return false
 }
 
 // errBody never repeats what was sent: it has a password.

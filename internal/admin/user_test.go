@@ -9,7 +9,6 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/command"
@@ -17,13 +16,10 @@ import (
 
 // fakeUsers is a Users whose answers a test sets.
 type fakeUsers struct {
-	all    []User
 	effect command.Effect
 	err    error
 	asked  string
 }
-
-func (u *fakeUsers) Users(context.Context) ([]User, error) { return u.all, u.err }
 
 func (u *fakeUsers) PutUser(_ context.Context, rule command.UserRule, name string, p *auth.Password) (command.Effect, error) {
 	u.asked = fmt.Sprintf("put %d %s none", rule, name)
@@ -52,7 +48,7 @@ func TestUserRequests(t *testing.T) {
 		{name: "add", method: "PUT", path: "/api/v1/users/alice", body: body, code: 201, asks: "put 1 alice hunter2"},
 		{name: "add without a password", method: "PUT", path: "/api/v1/users/app", body: `{"password":null}`, code: 201, asks: "put 1 app none"},
 		{name: "an empty password is one", method: "PUT", path: "/api/v1/users/app", body: `{"password":""}`, code: 201, asks: "put 1 app "},
-		{name: "add again", method: "PUT", path: "/api/v1/users/alice", body: body, users: fakeUsers{effect: refused("amqp:precondition-failed")}, code: 409, says: "said so"},
+		{name: "add again", method: "PUT", path: "/api/v1/users/alice", body: body, users: fakeUsers{effect: refused("amqp:precondition-failed")}, code: 412, says: "said so"},
 		{name: "change", method: "PUT", path: "/api/v1/users/alice/password", body: body, code: 200, asks: "put 2 alice hunter2"},
 		{name: "change of nobody", method: "PUT", path: "/api/v1/users/bob/password", body: body, users: fakeUsers{effect: refused("amqp:not-found")}, code: 404, says: "said so"},
 		{name: "delete", method: "DELETE", path: "/api/v1/users/a%2Fb", code: 200, asks: "delete a/b"},
@@ -72,8 +68,9 @@ func TestUserRequests(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			r := httptest.NewRequest(tc.method, "http://127.0.0.1:8161"+tc.path, strings.NewReader(tc.body))
 			r.Header.Set("Content-Type", "application/json")
+			r.Header.Set("If-None-Match", "*")
 			w := httptest.NewRecorder()
-			Handler(Config{Node: &fakeNode{}, Users: &tc.users}).ServeHTTP(w, r)
+			Handler(Config{Dev: true, Node: &fakeNode{err: tc.users.err}, Users: &tc.users}).ServeHTTP(w, r)
 			if w.Code != tc.code || !strings.Contains(w.Body.String(), tc.says) {
 				t.Errorf("%d %s; want %d and %q", w.Code, w.Body, tc.code, tc.says)
 			}
@@ -94,19 +91,19 @@ func TestFormsAreRefused(t *testing.T) {
 		r.Header.Set("Content-Type", kind)
 		w := httptest.NewRecorder()
 		u := &fakeUsers{}
-		if Handler(Config{Node: &fakeNode{}, Users: u}).ServeHTTP(w, r); w.Code != 400 || u.asked != "" {
+		if Handler(Config{Dev: true, Node: &fakeNode{}, Users: u}).ServeHTTP(w, r); w.Code != 400 || u.asked != "" {
 			t.Errorf("%q: %d, asked %q", kind, w.Code, u.asked)
 		}
 	}
 }
 
 func TestListUsers(t *testing.T) {
-	for want, all := range map[string][]User{
-		`{"users":[]}`: nil,
-		`{"users":[{"name":"alice","password":true,"changed":"2026-01-02T03:04:05Z"}]}`: {{"alice", true, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}},
+	for want, all := range map[string][]command.Command{
+		`{"total":0,"users":[]}`: nil,
+		`{"total":1,"users":[{"name":"alice","password":true,"changed":"2026-01-02T03:04:05Z"}]}`: {&command.UserPut{Rule: command.UserNew, Name: "alice", Keys: command.ScramKeys{Iterations: 5000}}},
 	} {
 		w := httptest.NewRecorder()
-		Handler(Config{Node: &fakeNode{}, Users: &fakeUsers{all: all}}).ServeHTTP(w, httptest.NewRequest("GET", "http://127.0.0.1:8161/api/v1/users", nil))
+		Handler(Config{Dev: true, Node: &fakeNode{entries: all}}).ServeHTTP(w, httptest.NewRequest("GET", "http://127.0.0.1:8161/api/v1/users", nil))
 		if got := strings.TrimSpace(w.Body.String()); w.Code != 200 || got != want {
 			t.Errorf("%d %s, want %s", w.Code, got, want)
 		}

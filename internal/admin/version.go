@@ -27,7 +27,7 @@ type Finalized struct {
 
 // finalize raises the cluster's feature level by one, if every member knows the next one [7.1].
 func (a *api) finalize(w http.ResponseWriter, r *http.Request) {
-	c, err := a.members.Cluster(r.Context())
+	c, err := a.Members.Cluster(r.Context())
 	if err != nil {
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("finalize: %w; ask again, or another node", err))
 		return
@@ -36,20 +36,17 @@ func (a *api) finalize(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, http.StatusOK, Finalized{Was: c.Level, Level: c.Level}) // this binary knows no higher one
 		return
 	}
-	version := a.node.Status().Version
+	version := a.Node.Status().Version
 	version = version[:min(len(version), command.MaxVersion)]
-	eff, err := a.node.Request(r.Context(), &command.Finalize{Level: c.Level + 1, Version: version})
-	if a.answeredMember(w, "finalize", eff, err) {
+	eff, err := a.Node.Request(r.Context(), &command.Finalize{Level: c.Level + 1, Version: version})
+	if answered(w, eff, err, lookFirst) {
 		writeJSON(w, http.StatusOK, Finalized{Was: c.Level, Level: c.Level + 1})
 	}
 }
 
 // setTime sets civil time [4.5].
 func (a *api) setTime(w http.ResponseWriter, r *http.Request) {
-	var want struct {
-		To string `json:"to"`
-		By string `json:"by"`
-	}
+	var want timeBody
 	to := time.Now()
 	err := bodyOf(r, &want)
 	if err == nil && want.To != "" {
@@ -59,10 +56,10 @@ func (a *api) setTime(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, fmt.Errorf(`want {"to": "2030-01-02T15:04:05Z", "by": NAME}, both optional, a name of at most %d bytes`, command.MaxBy))
 		return
 	}
-	eff, err := a.node.Request(r.Context(), &command.SetTime{Civil: to.UnixMilli(), By: want.By})
-	if a.answeredMember(w, "set-time", eff, err) {
+	eff, err := a.Node.Request(r.Context(), &command.SetTime{Civil: to.UnixMilli(), By: want.By})
+	if answered(w, eff, err, lookFirst) {
 		writeJSON(w, http.StatusOK, TimeSet{
-			From: time.UnixMilli(eff.Civil).UTC(), To: to.UTC().Truncate(time.Millisecond), Node: a.node.Status().Node, By: want.By,
+			From: time.UnixMilli(eff.Civil).UTC(), To: to.UTC().Truncate(time.Millisecond), Node: a.Node.Status().Node, By: want.By,
 		})
 	}
 }
@@ -74,4 +71,9 @@ func WhoAmI() string {
 		return ""
 	}
 	return u.Username[:min(len(u.Username), command.MaxBy)]
+}
+
+type timeBody struct {
+	To string `json:"to"`
+	By string `json:"by"`
 }

@@ -252,7 +252,7 @@ func (b *backlog) remove(ctx context.Context, method, behind string) error {
 // fill sends until total messages wait.
 func (b *backlog) fill(ctx context.Context, total int) error {
 	n := total - b.waiting
-	cs, err := dial(ctx, b.cluster.URLs(0), b.Connections)
+	cs, err := dial(ctx, b.cluster.URLs(0), nil, b.Connections)
 	if err != nil {
 		return err
 	}
@@ -353,7 +353,7 @@ func (b *backlog) restarts(ctx context.Context) error {
 
 // firstDelivery receives one message and gives it back.
 func (b *backlog) firstDelivery(ctx context.Context) error {
-	cs, err := dial(ctx, b.cluster.URLs(0), 1)
+	cs, err := dial(ctx, b.cluster.URLs(0), nil, 1)
 	if err != nil {
 		return err
 	}

@@ -127,7 +127,7 @@ func (b *backlog) expiry(ctx context.Context) error {
 
 // search looks through each queue with a selector that fits nothing in it, and through the first for its last message.
 func (b *backlog) search(ctx context.Context) error {
-	cs, err := dial(ctx, b.cluster.URLs(0), 1)
+	cs, err := dial(ctx, b.cluster.URLs(0), nil, 1)
 	if err != nil {
 		return err
 	}

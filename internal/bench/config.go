@@ -18,6 +18,8 @@ type Config struct {
 	URLs string
 	// Admin are the nodes' admin ports, host:port; raw needs the leader's.
 	Admin []string
+	// Login says as whom clients connect; nil: as nobody.
+	Login *oncemq.Config
 	// Queue is the queue to use; transfer moves to the queue of that name with ".to".
 	Queue string
 	// Connections is how many connections share the load.
@@ -75,10 +77,10 @@ const callTimeout = 30 * time.Second
 type clients []*oncemq.Client
 
 // dial opens n connections, all to the first address that answers.
-func dial(ctx context.Context, urls string, n int) (cs clients, err error) {
+func dial(ctx context.Context, urls string, login *oncemq.Config, n int) (cs clients, err error) {
 	for range n {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
-		c, err := oncemq.Dial(call, urls, nil)
+		c, err := oncemq.Dial(call, urls, login)
 		cancel()
 		if err != nil {
 			cs.close()

@@ -37,7 +37,7 @@ func FanOut(ctx context.Context, c Config) (Result, error) {
 	if err := within(bounded{"subscribers", c.Subscribers, 1, 10_000}); err != nil {
 		return Result{}, err
 	}
-	cs, err := dial(ctx, c.URLs, min(c.Connections, c.Subscribers)+1)
+	cs, err := dial(ctx, c.URLs, c.Login, min(c.Connections, c.Subscribers)+1)
 	if err != nil {
 		return Result{}, err
 	}

@@ -34,7 +34,7 @@ type prober struct {
 
 // startProbe begins to probe queue.
 func startProbe(ctx context.Context, urls, queue string) (*prober, error) {
-	cs, err := dial(ctx, urls, 1)
+	cs, err := dial(ctx, urls, nil, 1)
 	if err != nil {
 		return nil, err
 	}

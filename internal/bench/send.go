@@ -12,7 +12,7 @@ import (
 // Send measures plain sends: from the call to the answer that it is on the disks of a
 // majority, Outstanding of them under way over Connections.
 func Send(ctx context.Context, c Config) (Result, error) {
-	cs, err := dial(ctx, c.URLs, min(c.Connections, c.Outstanding))
+	cs, err := dial(ctx, c.URLs, c.Login, min(c.Connections, c.Outstanding))
 	if err != nil {
 		return Result{}, err
 	}
@@ -36,7 +36,7 @@ func Send(ctx context.Context, c Config) (Result, error) {
 // fill puts n messages into c.Queue as fast as it can.
 func fill(ctx context.Context, c Config, n int) error {
 	c.Outstanding = 256
-	cs, err := dial(ctx, c.URLs, 4)
+	cs, err := dial(ctx, c.URLs, c.Login, 4)
 	if err != nil {
 		return err
 	}

@@ -78,7 +78,7 @@ func Transfer(ctx context.Context, c Config) (Result, error) {
 
 // onSessions measures an operation on Sessions sessions over Connections connections.
 func (c Config) onSessions(ctx context.Context, name string, open func(ctx context.Context, s *oncemq.Session) (Op, error)) (Result, error) {
-	cs, err := dial(ctx, c.URLs, min(c.Connections, c.Sessions))
+	cs, err := dial(ctx, c.URLs, c.Login, min(c.Connections, c.Sessions))
 	if err != nil {
 		return Result{}, err
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,7 +20,7 @@ type Files struct {
 // Listener gives a listener's configuration and keeps up with its files. It is safe for
 // concurrent use and starts no goroutine: it looks when a handshake begins.
 type Listener struct {
-	files *watched[*tls.Config]
+	files atomic.Pointer[watched[*tls.Config]]
 }
 
 // NewListener reads the files. Errors wrap ErrFiles. What goes wrong later is logged.
@@ -28,8 +29,13 @@ func NewListener(files Files, logger *slog.Logger) (*Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Listener{w}, nil
+	l := new(Listener)
+	l.files.Store(w)
+	return l, nil
 }
+
+// Adopt goes on with the files of another.
+func (l *Listener) Adopt(other *Listener) { l.files.Store(other.files.Load()) }
 
 // Config is for tls.Server; what it says is decided at each handshake anew.
 func (l *Listener) Config() *tls.Config {
@@ -42,7 +48,7 @@ func (l *Listener) Config() *tls.Config {
 func (l *Listener) Expires() time.Time { return expiry(&l.current(time.Now()).Certificates[0]) }
 
 // current is the configuration as the files are, looked at once in lookEvery.
-func (l *Listener) current(now time.Time) *tls.Config { return l.files.current(now) }
+func (l *Listener) current(now time.Time) *tls.Config { return l.files.Load().current(now) }
 
 // expiry is when a certificate ends.
 func expiry(pair *tls.Certificate) time.Time {

@@ -79,7 +79,7 @@ func TestCommitIsOneRoundTrip(t *testing.T) {
 
 // The connection is cut after every byte, in both directions, from before the first operation to after the answer, on a session that
 // resumes and on one that rolls back. The client must tell what the broker holds (C2, C4, C6; "the lost reply").
-func TestCommitCutAtEveryByte(t *testing.T) {
+func TestC4CommitCutAtEveryByte(t *testing.T) {
 	for _, rollback := range []bool{false, true} {
 		t.Run(fmt.Sprintf("rollback=%v", rollback), func(t *testing.T) {
 			probe := newTransfer(t, rollback)
@@ -156,7 +156,7 @@ func header(t testing.TB, d *Delivery) amqp.Header {
 }
 
 // A caller gives up while the discharge is on the wire and no node answers: Unknown, never RolledBack; later calls learn the truth (C10).
-func TestCommitUnknownThenResolved(t *testing.T) {
+func TestC10CommitUnknownThenResolved(t *testing.T) {
 	for _, applied := range []bool{true, false} {
 		t.Run(fmt.Sprintf("applied=%v", applied), func(t *testing.T) {
 			x := newTransfer(t, false)

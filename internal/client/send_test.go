@@ -34,7 +34,7 @@ func TestSend(t *testing.T) {
 
 // Sends 1–5 are pipelined, 3 is refused, and the connection is cut after every byte in either direction: each is stored once, in order,
 // and 3 keeps its refusal ([1.6], C9, C11).
-func TestSendsCutAtEveryByte(t *testing.T) {
+func TestC9SendsCutAtEveryByte(t *testing.T) {
 	story := func(t *testing.T, cutSent, cutGot int) *rig {
 		r := newRig(t)
 		r.c.sendRefusal = func(body string) *amqp.Error {

@@ -50,6 +50,12 @@ const (
 	KindDuplicatesClear
 	KindPrepare
 	KindBranch
+	KindAccessPut
+	KindConnClose
+	KindSubscriptionDelete
+	KindQueuePause
+	KindPublish
+	KindMove
 	kindEnd // one past the last
 )
 
@@ -181,6 +187,13 @@ var newCommands = [kindEnd]func() Command{
 	KindDuplicatesClear: func() Command { return new(DuplicatesClear) },
 	KindPrepare:         func() Command { return new(Prepare) },
 	KindBranch:          func() Command { return new(Branch) },
+
+	KindAccessPut:          func() Command { return new(AccessPut) },
+	KindConnClose:          func() Command { return new(ConnClose) },
+	KindSubscriptionDelete: func() Command { return new(SubscriptionDelete) },
+	KindQueuePause:         func() Command { return new(QueuePause) },
+	KindPublish:            func() Command { return new(Publish) },
+	KindMove:               func() Command { return new(Move) },
 }
 
 func newCommand(kind Kind) Command {

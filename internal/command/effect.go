@@ -14,6 +14,8 @@ const (
 	// EffectProbe: another client wants this sole connection's container-id; the home
 	// probes the socket and ends the connection if it is dead [1.5].
 	EffectProbe
+	// EffectPermit: the connection's user has further rights, or other limits; Detail is *Permit.
+	EffectPermit
 	// EffectSessionOpened answers SessionOpen: Detail is *SessionOpened.
 	EffectSessionOpened
 	// EffectLinkOpened answers LinkOpen: Detail is *LinkOpened.
@@ -115,7 +117,10 @@ type Effect struct {
 }
 
 // ConnOpened is the detail of EffectConnOpened.
-type ConnOpened struct{ Conn ConnID }
+type ConnOpened struct {
+	Conn   ConnID
+	Permit *Permit // nil of Anonymous
+}
 
 // SessionOpened is the detail of EffectSessionOpened.
 type SessionOpened struct {

@@ -15,7 +15,7 @@ const (
 	Level      = released + nextLevels
 	LeastLevel = max(1, Level-1)
 
-	released = 1
+	released = 2
 )
 
 // LastKind is the highest kind of command of the released levels.
@@ -33,6 +33,9 @@ var ErrNewer = errors.New("oncemq: written by a newer version")
 func LevelOf(k Kind) uint32 {
 	if k >= kindEnd {
 		return released + 1 // of the tests' next version (next_on.go)
+	}
+	if k >= KindAccessPut {
+		return 2
 	}
 	return 1
 }

@@ -17,7 +17,7 @@ func BodyConn(body []byte) ConnID {
 		return 0
 	}
 	switch kind := Kind(body[0]); {
-	case kind == KindConnOpen, kind >= KindPart && kind < KindPrepare:
+	case kind == KindConnOpen, kind >= KindPart && kind != KindPrepare && kind != KindBranch:
 		return 0
 	}
 	v, n := binary.Uvarint(body[head:])

@@ -1,9 +1,9 @@
-// Package config turns what an operator wrote (command line flags, as text) into
+// Package config turns what an operator wrote (a file, the environment, flags) into
 // one validated struct, or into an error that says which value is wrong, why, and
 // what is allowed.
 //
 // Invariant: a Serve that Parse returned needs no further check by anybody.
 //
-// cmd/oncemq calls it. It knows names and limits only: it opens no file and no
+// cmd/oncemq calls it. It knows names and limits only: it opens no file but that one, and no
 // socket, and must not know what the values are used for beyond that.
 package config

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -28,6 +29,9 @@ type ServeFlags struct {
 	ScrubEvery time.Duration // 0: the replica's default
 	SizeFlags
 	AdvertiseFlags
+	WatchFlags
+
+	AdminTLS, Founder, JoinTokenFile string
 
 	ListenTLS   string // empty: no listener with TLS
 	ListenWS    string // empty: no listener for WebSocket
@@ -88,6 +92,11 @@ type Serve struct {
 	// ScrubEvery is how often all of log and state is read on trial; 0: the replica's default.
 	ScrubEvery time.Duration
 	Sizes
+	Watch
+	// AdminTLS is the host:port of the admin API with TLS, empty for none.
+	AdminTLS string
+	// JoinTokenFile, where it isn't empty, has a node with an empty directory join a cluster, or make one if its name is Founder.
+	Founder, JoinTokenFile string
 }
 
 // maxScrubEvery is the longest time between two trials: what is damaged for longer may be so on every node.
@@ -101,7 +110,7 @@ func (f ServeFlags) Parse() (Serve, error) {
 	s := Serve{
 		Data: f.Data, Listen: f.Listen, PeerListen: f.PeerListen, Admin: f.Admin, Dev: f.Dev,
 		ListenTLS: f.ListenTLS, TLSCert: f.TLSCert, TLSKey: f.TLSKey, TLSClientCA: f.TLSClientCA, Plain: f.Plain, Insecure: f.Insecure,
-		ListenWS: f.ListenWS, ListenWSS: f.ListenWSS, ScrubEvery: f.ScrubEvery,
+		ListenWS: f.ListenWS, ListenWSS: f.ListenWSS, ScrubEvery: f.ScrubEvery, AdminTLS: f.AdminTLS, Founder: f.Founder, JoinTokenFile: f.JoinTokenFile,
 	}
 	var faults []error
 	fault := func(flag, value, why, allowed string) {
@@ -130,10 +139,10 @@ func (f ServeFlags) Parse() (Serve, error) {
 	if f.ScrubEvery != 0 && (f.ScrubEvery < time.Second || f.ScrubEvery > maxScrubEvery) {
 		fault("scrub-every", f.ScrubEvery.String(), "out of bounds", "1s to "+maxScrubEvery.String())
 	}
-	faults = append(faults, s.Sizes.parse(f.SizeFlags)...)
-	faults = append(faults, s.parsePeers(f.Peers)...)
-	faults = append(faults, s.Advertised.parse(f.AdvertiseFlags)...)
-	faults = append(faults, append(s.checkTLS(), s.parseWS(f.WSOrigins)...)...)
+	if f.Founder != "" && f.JoinTokenFile == "" {
+		fault("founder", f.Founder, "the others would each be a cluster of their own", "--join-token-file with it")
+	}
+	faults = slices.Concat(faults, s.Sizes.parse(f.SizeFlags), s.Watch.parse(f.WatchFlags), s.parsePeers(f.Peers), s.Advertised.parse(f.AdvertiseFlags), s.checkTLS(), s.parseWS(f.WSOrigins))
 	for _, a := range []struct{ flag, value string }{
 		{"listen", s.Listen}, {"peer-listen", s.PeerListen}, {"admin", s.Admin},
 	} {
@@ -160,14 +169,14 @@ func (f ServeFlags) Parse() (Serve, error) {
 
 // checkTLS checks the listener with TLS and what goes with it.
 func (s *Serve) checkTLS() (faults []error) {
-	if s.ListenTLS == "" && s.ListenWSS == "" {
+	if cmp.Or(s.Listen, s.ListenWS, s.ListenTLS, s.ListenWSS) == "" {
+		faults = append(faults, Fault("listen", Off, "no listener for clients is left", "--listen-tls with it"))
+	}
+	if cmp.Or(s.ListenTLS, s.ListenWSS, s.AdminTLS) == "" {
 		for _, a := range []struct{ flag, value string }{{"tls-cert", s.TLSCert}, {"tls-key", s.TLSKey}, {"tls-client-ca", s.TLSClientCA}} {
 			if a.value != "" {
 				faults = append(faults, Fault(a.flag, a.value, "there is no listener with TLS", "--listen-tls or --listen-wss with it"))
 			}
-		}
-		if s.Listen == "" && s.ListenWS == "" {
-			faults = append(faults, Fault("listen", Off, "no listener for clients is left", "--listen-tls with it"))
 		}
 		return faults
 	}
@@ -175,7 +184,7 @@ func (s *Serve) checkTLS() (faults []error) {
 	if s.Dev {
 		check = Loopback
 	}
-	for _, a := range []struct{ flag, value string }{{"listen-tls", s.ListenTLS}, {"listen-wss", s.ListenWSS}} {
+	for _, a := range []struct{ flag, value string }{{"listen-tls", s.ListenTLS}, {"listen-wss", s.ListenWSS}, {"admin-tls", s.AdminTLS}} {
 		if a.value == "" {
 			continue
 		}
@@ -185,7 +194,7 @@ func (s *Serve) checkTLS() (faults []error) {
 	}
 	for _, a := range []struct{ flag, value string }{{"tls-cert", s.TLSCert}, {"tls-key", s.TLSKey}} {
 		if a.value == "" {
-			faults = append(faults, Fault(a.flag, "", "--listen-tls and --listen-wss need it", "the path of a file in PEM form"))
+			faults = append(faults, Fault(a.flag, "", "listeners with TLS need it", "the path of a file in PEM form"))
 		}
 	}
 	return faults
@@ -245,7 +254,7 @@ func (s *Serve) parsePeers(list string) (faults []error) {
 func (s *Serve) clashes() (faults []error) {
 	seen := map[string]string{}
 	for _, a := range []struct{ flag, value string }{
-		{"listen", s.Listen}, {"listen-tls", s.ListenTLS}, {"listen-ws", s.ListenWS}, {"listen-wss", s.ListenWSS}, {"peer-listen", s.PeerListen}, {"admin", s.Admin},
+		{"listen", s.Listen}, {"listen-tls", s.ListenTLS}, {"listen-ws", s.ListenWS}, {"listen-wss", s.ListenWSS}, {"admin-tls", s.AdminTLS}, {"peer-listen", s.PeerListen}, {"admin", s.Admin},
 	} {
 		if _, port, err := net.SplitHostPort(a.value); err != nil || port == "0" {
 			continue
@@ -260,12 +269,18 @@ func (s *Serve) clashes() (faults []error) {
 
 // Fault is the error for one wrong flag value. It wraps ErrUsage.
 func Fault(flag, value, why, allowed string) error {
-	return fmt.Errorf("%w: --%s %q: %s; allowed: %s", ErrUsage, flag, value, why, allowed)
+	return &fault{flag, "--" + flag, fmt.Sprintf("%q: %s; allowed: %s", value, why, allowed)}
 }
+
+// fault is about the value of flag, which stands at place.
+type fault struct{ flag, place, text string }
+
+func (f *fault) Error() string { return fmt.Sprintf("%v: %s %s", ErrUsage, f.place, f.text) }
+func (f *fault) Unwrap() error { return ErrUsage }
 
 // Loopback checks that addr is host:port with a loopback IP address (or "localhost").
 func Loopback(flag, addr string) error {
-	const allowed = "a loopback address such as 127.0.0.1:5672; for others there is --listen-tls, without --dev"
+	const allowed = "a loopback address such as 127.0.0.1:5672; for others there are --listen-tls and --admin-tls, without --dev"
 	if err := address(flag, addr); err != nil {
 		return err
 	}

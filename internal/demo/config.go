@@ -20,6 +20,8 @@ type Config struct {
 	Seed uint64
 	// Rate is the number of orders a second, at most: a backlog holds producers back.
 	Rate int
+	// Live draws a picture for a terminal, in the place of a line a second.
+	Live bool
 	// KillMin and KillMax bound the time between two events.
 	KillMin, KillMax time.Duration
 	// NoKill leaves the events out.

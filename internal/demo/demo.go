@@ -51,7 +51,8 @@ type Demo struct {
 	kills      atomic.Int64
 	pauses     atomic.Int64
 
-	mu sync.Mutex // of out
+	mu      sync.Mutex // of out, and the picture's text
+	picture picture
 }
 
 // Run runs the demo: progress goes to out in plain lines, faults to faults. The error

@@ -103,6 +103,12 @@ const backlogBound = 2000
 func (d *Demo) observe(ctx context.Context, quiet <-chan struct{}, fail context.CancelCauseFunc) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
+	progress := d.progress
+	if d.cfg.Live {
+		tick.Reset(drawEvery)
+		progress = func() { d.draw(ctx) }
+		defer d.show("")
+	}
 	look := time.NewTicker(200 * time.Millisecond)
 	defer look.Stop()
 	for {
@@ -115,7 +121,7 @@ func (d *Demo) observe(ctx context.Context, quiet <-chan struct{}, fail context.
 			fail(ended.Err)
 			return nil
 		case <-tick.C:
-			d.progress()
+			progress()
 		case <-look.C:
 			call, cancel := context.WithTimeout(ctx, time.Second)
 			q, _, err := d.depth(call, ordersQueue)

@@ -11,7 +11,7 @@ import (
 func (d *Demo) say(format string, args ...any) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	fmt.Fprintf(d.out, "%6.1fs  %s\n", time.Since(d.begun).Seconds(), fmt.Sprintf(format, args...))
+	fmt.Fprintf(d.out, "%s%6.1fs  %s\n%s", d.picture.erase(), time.Since(d.begun).Seconds(), fmt.Sprintf(format, args...), d.picture.text)
 }
 
 // note writes down what a program met and dealt with.

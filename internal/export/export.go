@@ -22,16 +22,15 @@ type Result struct {
 // askAgain is how long an export goes on asking a node that doesn't answer.
 const askAgain = 30 * time.Second
 
-// Export writes the messages of a queue behind position after to w, a line each, in the queue's order. What consumers hold is among
+// Export writes the messages that b asks for to w, a line each, in the queue's order. What consumers hold is among
 // them; what is settled meanwhile may be missing, and what comes meanwhile may be there. The result says how far it came, also
 // with an error: *admin.StatusError where the queue is gone.
-func Export(ctx context.Context, addr, queue string, after uint64, w io.Writer) (r Result, err error) {
+func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer) (r Result, err error) {
 	out := bufio.NewWriterSize(w, 256<<10)
-	r.Position = after
-	var life uint64
+	r.Position = b.After
 	for began := time.Now(); ; {
-		slice, err := admin.Browse(ctx, addr, queue, life, after, func(m *admin.Message) error {
-			text, err := line{Queue: queue, Position: m.Position, DeliveryCount: m.Count, Held: m.Held}.write(m.Encoded, m.Overlay)
+		slice, err := node.Browse(ctx, b, func(m *admin.Message) error {
+			text, err := Line(b.Queue, m)
 			if err != nil {
 				return fmt.Errorf("message %d: %w", m.Position, err)
 			}
@@ -39,14 +38,14 @@ func Export(ctx context.Context, addr, queue string, after uint64, w io.Writer) 
 				return &writeError{err}
 			}
 			r.Messages, r.Position = r.Messages+1, m.Position
-			after = m.Position
+			b.After = m.Position
 			return nil
 		})
 		var failed *writeError
 		var said *admin.StatusError
 		switch {
 		case err == nil:
-			if life, after, began = slice.Life, slice.Next, time.Now(); !slice.More {
+			if b.Life, b.After, began = slice.Life, slice.Next, time.Now(); !slice.More {
 				return r, out.Flush()
 			}
 			continue
@@ -57,6 +56,11 @@ func Export(ctx context.Context, addr, queue string, after uint64, w io.Writer) 
 			return r, errors.Join(err, out.Flush())
 		}
 	}
+}
+
+// Line is a message of a queue as one line of JSON, without its end.
+func Line(queue string, m *admin.Message) ([]byte, error) {
+	return line{Queue: queue, Position: m.Position, DeliveryCount: m.Count, Held: m.Held}.write(m.Encoded, m.Overlay)
 }
 
 // writeError is an error of the output.

@@ -57,8 +57,9 @@ func (c *Conn) attach(s *session, l *engine.Link, a *amqp.Attach) {
 		c.detach(old, amqp.Error{Condition: amqp.ErrCondStolen, Description: "the link was attached again under its name"})
 	}
 	c.names[key] = l
-	var err *amqp.Error
+	err := c.tooManyLinks()
 	switch {
+	case err != nil:
 	case a.IncompleteUnsettled: // what it doesn't name would be taken for settled
 		err = notImplemented("an unsettled map that is incomplete")
 	case a.Coordinator != nil && l.Role() == amqp.RoleReceiver:
@@ -206,14 +207,6 @@ func checkAddress(address string) *amqp.Error {
 		}
 	}
 	return nil
-}
-
-// allowed asks for a right and gives the refusal.
-func (c *Conn) allowed(right Right, address string) *amqp.Error {
-	if c.node.Allow(c.opts.Principal, right, address) {
-		return nil
-	}
-	return refuse(amqp.ErrCondUnauthorizedAccess, "the user may not "+right.String()+" here: ask for the right")
 }
 
 // takesRejected says whether a sender understands the outcome rejected: a source without outcomes understands all

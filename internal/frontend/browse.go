@@ -150,7 +150,7 @@ func (c *Conn) browserFound(k *consumer, s *command.BrowseSlice) {
 		c.acceptConsumer(k, k.source(command.Anycast), nil)
 	case b.ask.Reads.Name != "" && b.ask.Reads.Name != b.ask.Queue:
 		c.notBrowsed(k, refuse(amqp.ErrCondNotFound, "there is no such topic"))
-	case c.node.Allow(c.opts.Principal, RightCreate, b.ask.Queue):
+	case c.mayCreate(b.ask.Queue):
 		b.made = true
 		create := command.QueueCreate{Conn: c.id, Name: b.ask.Queue, Routing: command.Anycast}
 		create.Request = c.expect(answer{kind: answerQueue, consumer: k})

@@ -358,9 +358,9 @@ func TestBrowserBesideOthers(t *testing.T) {
 
 // A browser's queue is made as a receiver's is, and a user who may not do that is told that there is none.
 func TestBrowserMakesItsQueue(t *testing.T) {
-	may := map[Right]bool{RightConsume: true, RightCreate: true}
-	r := newRig(t, Config{Access: func(_ string, right Right, address string) bool {
-		return may[right] || right == RightSend
+	may := map[command.Right]bool{command.RightBrowse: true, command.RightCreate: true}
+	r := newRig(t, Config{testAccess: func(_ string, right command.Right, address string) bool {
+		return may[right] || right == command.RightSend
 	}})
 	c := r.open("browser")
 	s := c.begin()
@@ -372,12 +372,12 @@ func TestBrowserMakesItsQueue(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.pump()
-	delete(may, RightCreate)
+	delete(may, command.RightCreate)
 	c.events = nil
 	c.receiver(s, "q", 3, copying)
 	c.want("1")
 	for _, condition := range []amqp.Symbol{amqp.ErrCondNotFound, amqp.ErrCondUnauthorizedAccess} {
-		may[RightConsume] = condition == amqp.ErrCondNotFound
+		may[command.RightBrowse] = condition == amqp.ErrCondNotFound
 		a := receiverAttach(string(condition), "none")
 		copying(a)
 		none, ev := c.attach(s, a)

@@ -54,6 +54,7 @@ func (c *Conn) force(reason string, cause command.EndCause) {
 // finish is the end of all understanding; transactions hold no memory of the node's any more.
 func (c *Conn) finish() {
 	c.phase = phaseOver
+	c.count()
 	for _, k := range inOrder(c.consumers) {
 		if k.cursor != nil {
 			c.endBrowser(k)

@@ -66,7 +66,7 @@ func (c *Conn) discharge(t *tx, d *engine.Delivery, fail bool) {
 	}
 	c.stopAcquiring(t)
 	dead := t.phase == txDead
-	t.phase, t.failing = txDeciding, fail
+	t.phase, t.failing, t.used = txDeciding, fail, c.now
 	c.deciding++
 	if fail || t.reason != "" || dead {
 		c.rollback(t, d)
@@ -108,6 +108,9 @@ func (c *Conn) onDecided(e *command.Effect) {
 	}
 	t := a.tx
 	c.deciding--
+	if tell := c.node.cfg.Decided; tell != nil {
+		tell(c.now.Sub(t.began), c.now.Sub(t.used))
+	}
 	delete(c.txs, t.id)
 	if t.tagged {
 		t.home.last = max(t.home.last, t.id.Number())

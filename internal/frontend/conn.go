@@ -53,6 +53,13 @@ type Conn struct {
 	quirks   quirks
 	deadline time.Time // of ConnOpen
 
+	permit    *command.Permit
+	doubts    []doubt
+	uncreated string // the last address that the user had no right to make
+	mute      bool   // nothing is written any more
+	census    Census
+	counted   [censusFields]int64 // its part of Node.census
+
 	batch []byte // commands gathered for the next record, in a buffer of the node's
 	// proposed counts the records, confirmed those that are known to be applied: not all that are.
 	proposed, confirmed uint64
@@ -221,6 +228,8 @@ func (c *Conn) effect(e *command.Effect) {
 		c.onConnOpened(e)
 	case command.EffectConnEnded:
 		c.onConnEnded(e)
+	case command.EffectPermit:
+		c.onPermit(e)
 	case command.EffectProbe:
 		c.probe = true // a flag, not a message: it has no place of its own [4.8]
 	case command.EffectSessionOpened:
@@ -258,6 +267,7 @@ func (c *Conn) Flush(now time.Time) {
 	c.now = now
 	c.review()
 	c.propose()
+	c.count()
 }
 
 // Done says that the connection is over: write what TakeOutput still gives, then close the socket.

@@ -62,6 +62,9 @@ func (c *Conn) ready1(k *consumer) {
 // has capacity, becomes the next buffer. Nil or empty: nothing to write.
 func (c *Conn) TakeOutput(spare []byte, now time.Time) []byte {
 	c.now = now
+	if len(c.doubts) > 0 {
+		return nil
+	}
 	if len(c.ready) > 0 || len(c.busy) > 0 {
 		if c.log.LeaseUntil().After(now) && c.node.life.Load() == c.life { // in this order: see Node.EpochEnded
 			c.pump()

@@ -111,6 +111,7 @@ func (c *Conn) barrier(k *consumer) {
 
 // BarrierDone brings the answer of a barrier that was announced through ConnOptions.Barrier.
 func (c *Conn) BarrierDone(id uint64, ok bool, _ time.Time) {
+	c.confirm(id, ok)
 	b, known := c.barriers[id]
 	delete(c.barriers, id)
 	if !known || c.phase == phaseOver {

@@ -69,7 +69,7 @@ func (c *Conn) checkDynamic(address string, durable amqp.TerminusDurability, pro
 			return refuse(amqp.ErrCondInvalidField, "the lifetime-policy of the dynamic node is none of AMQP's four")
 		}
 	}
-	return c.allowed(RightCreate, n.prefix())
+	return c.allowed(command.RightCreate, n.prefix())
 }
 
 // temporaryName says whether only the state makes such a name.

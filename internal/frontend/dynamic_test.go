@@ -178,13 +178,13 @@ func TestTemporaryQueueOfAnother(t *testing.T) {
 
 // Who may make no queues makes no temporary ones either; who may receive from none receives from his own.
 func TestRightsOfTemporaryQueues(t *testing.T) {
-	rights := map[Right]bool{RightSend: true}
-	r := newRig(t, Config{Access: func(_ string, right Right, _ string) bool { return rights[right] }})
+	rights := map[command.Right]bool{command.RightSend: true}
+	r := newRig(t, Config{testAccess: func(_ string, right command.Right, _ string) bool { return rights[right] }})
 	p := r.open("a")
 	if got := p.refusal(dynamicSource(nil)); got != amqp.ErrCondUnauthorizedAccess {
 		t.Fatalf("refused with %q", got)
 	}
-	rights[RightCreate] = true
+	rights[command.RightCreate] = true
 	s := p.begin()
 	_, ev := p.attach(s, dynamicTarget(nil))
 	p.receiver(s, ev.Attach.Target.Address.V, 1)

@@ -97,8 +97,8 @@ func TestCauseOfTheEnd(t *testing.T) {
 
 // wire.md: a reply-to is checked as the asker's own send.
 func TestReplyToIsTheAskersSend(t *testing.T) {
-	r := newRig(t, Config{Access: func(_ string, right Right, address string) bool {
-		return address != "secret" || right != RightSend
+	r := newRig(t, Config{testAccess: func(_ string, right command.Right, address string) bool {
+		return address != "secret" || right != command.RightSend
 	}})
 	p := r.open("c")
 	l := p.sender(p.begin(), addressOutcome)

@@ -18,10 +18,11 @@ type Config struct {
 	// ContainerID names this node in Open; Version stands in its properties.
 	ContainerID string
 	Version     string
-	// Dev lets the principal ANONYMOUS do everything; without it and without Access nobody may do anything.
+	// Dev lets the principal ANONYMOUS do everything; without it, nothing. What users may do, the state says.
 	Dev bool
-	// Access decides what Dev doesn't; nil denies.
-	Access func(principal string, right Right, address string) bool
+	// Denied is told of each right that was refused, Decided of how long each transaction has lasted, and how long its discharge. Both may be nil, and must be quick.
+	Denied  func(principal string, right command.Right, address string)
+	Decided func(total, discharge time.Duration)
 	// Servers are the other nodes as a client reaches them with TLS, or without; nil: nobody knows. It must be quick.
 	Servers func(secure bool) []Server
 	// IdleTimeout is how long a client may be silent (default 40 s, of which half is announced: 20 s [1.5]).
@@ -33,16 +34,19 @@ type Config struct {
 	// TxBytes bounds the memory that all undecided transactions of the node hold together (default 256 MiB); the one that would go
 	// beyond is rolled back [8.14].
 	TxBytes int64
+
+	testAccess func(principal string, right command.Right, address string) bool // nil: the state's grants
 }
 
 // Node is what the connections of a node share. It is safe for concurrent use.
 type Node struct {
 	cfg     Config
 	log     Log
-	epoch   atomic.Uint64 // the newest
-	life    atomic.Uint64 // the same until it ends, then 0
-	counter atomic.Uint64 // of untagged transactions
-	txHeld  atomic.Int64  // bytes that undecided transactions hold
+	epoch   atomic.Uint64              // the newest
+	life    atomic.Uint64              // the same until it ends, then 0
+	counter atomic.Uint64              // of untagged transactions
+	txHeld  atomic.Int64               // bytes that undecided transactions hold
+	census  [censusFields]atomic.Int64 // in the order of Census
 	// buffers are for records while they are gathered, at most maxBuffers.
 	buffers chan []byte
 }
@@ -88,6 +92,9 @@ func New(cfg Config, log Log) *Node {
 	def(&cfg.TxTotal, 15*time.Minute)
 	if cfg.TxBytes == 0 {
 		cfg.TxBytes = 256 << 20
+	}
+	if cfg.Denied == nil {
+		cfg.Denied = func(string, command.Right, string) {}
 	}
 	if cfg.ContainerID == "" {
 		cfg.ContainerID = "oncemq"

@@ -44,7 +44,7 @@ func (c *Conn) onConnOpened(e *command.Effect) {
 		c.refuseOpen(e.Refusal)
 		return
 	}
-	c.id = detail.Conn
+	c.id, c.permit = detail.Conn, detail.Permit
 	c.phase = phaseOpen
 	c.wakeBy(c.now) // the peer's idle-time-out counts from now
 	o := amqp.NewOpen(c.node.cfg.ContainerID)

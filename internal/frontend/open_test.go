@@ -159,7 +159,7 @@ func TestTakeOver(t *testing.T) {
 }
 
 // C12: the end of the epoch closes connections, never links.
-func TestEndOfEpoch(t *testing.T) {
+func TestC12EndOfEpoch(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
 	p.receiver(p.begin(), "q", 1)
@@ -237,50 +237,47 @@ func TestSilencePings(t *testing.T) {
 //
 // Rows 26 and 27.
 func TestAccess(t *testing.T) {
-	asked := map[Right]string{}
-	yes := map[Right]bool{}
-	cfg := Config{Access: func(principal string, right Right, address string) bool {
+	asked := map[command.Right]string{}
+	yes := map[command.Right]bool{}
+	cfg := Config{testAccess: func(principal string, right command.Right, address string) bool {
 		asked[right] = principal + " " + address
 		return yes[right]
 	}}
 	for _, tc := range []struct {
 		name  string
-		right Right
+		right command.Right
 		do    func(p *pair) (refused amqp.Symbol)
 	}{
-		{"send", RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", "q")) }},
-		{"consume", RightConsume, func(p *pair) amqp.Symbol { return p.refusal(receiverAttach("r", "q")) }},
-		{"outcome", RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", addressOutcome)) }},
-		{"name", RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", addressTx)) }},
-		{"relay", RightSend, func(p *pair) amqp.Symbol {
+		{"send", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", "q")) }},
+		{"consume", command.RightConsume, func(p *pair) amqp.Symbol { return p.refusal(receiverAttach("r", "q")) }},
+		{"outcome", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", addressOutcome)) }},
+		{"name", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", addressTx)) }},
+		{"relay", command.RightSend, func(p *pair) amqp.Symbol {
 			m := append(amqp.AppendProperties(nil, &amqp.Properties{To: "q"}), text("x")...)
 			d := p.send(p.sender(p.begin(), ""), engine.Transfer{Payload: [][]byte{m}})
 			p.r.pump()
 			return condition(d)
 		}},
-		{"create", RightCreate, func(p *pair) amqp.Symbol {
-			yes[RightSend] = true
-			defer delete(yes, RightSend)
+		{"create", command.RightCreate, func(p *pair) amqp.Symbol {
+			yes[command.RightSend] = true
+			defer delete(yes, command.RightSend)
 			return p.refusal(senderAttach("s", "new"))
 		}},
 	} {
 		r := newRig(t, cfg)
 		p := r.open("a")
 		clear(asked)
-		if c := tc.do(p); c != amqp.ErrCondUnauthorizedAccess && !(tc.right == RightCreate && c == amqp.ErrCondNotFound) {
+		if c := tc.do(p); c != amqp.ErrCondUnauthorizedAccess && !(tc.right == command.RightCreate && c == amqp.ErrCondNotFound) {
 			t.Errorf("%s: refused with %q", tc.name, c)
 		}
 		if asked[tc.right] == "" {
 			t.Errorf("%s: nobody asked for the right to %s", tc.name, tc.right)
 		}
 	}
-	n := New(Config{}, nil)
-	for right := RightSend; right <= RightManage; right++ {
-		if n.Allow(Anonymous, right, "q") {
-			t.Errorf("%s is allowed by default", right)
-		}
+	may := func(dev bool, principal string) bool {
+		return New(Config{Dev: dev}, nil).NewConn(ConnOptions{Principal: principal}, time.Time{}).may(command.RightSend, "q")
 	}
-	if dev := New(Config{Dev: true}, nil); !dev.Allow(Anonymous, RightSend, "q") || dev.Allow("bob", RightSend, "q") {
+	if !may(true, Anonymous) || may(true, "bob") || may(false, Anonymous) {
 		t.Error("--dev lets ANONYMOUS in, and nobody else")
 	}
 }

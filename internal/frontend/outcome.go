@@ -24,8 +24,8 @@ func (c *Conn) onQuestion(p *producer, d *engine.Delivery, address string, s *am
 	if replyTo == "" {
 		err = refuse(amqp.ErrCondInvalidField, "a request has a reply-to")
 	}
-	if err == nil {
-		err = c.allowed(RightSend, replyTo)
+	if err == nil && !c.readsTemporary(replyTo) {
+		err = c.allowed(command.RightSend, replyTo)
 	}
 	if err != nil {
 		c.refuseSend(p, d, err)

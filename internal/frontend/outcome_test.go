@@ -242,7 +242,7 @@ func TestBadQuestions(t *testing.T) {
 
 // C3: another principal's transaction is nobody's business.
 func TestForeignOutcome(t *testing.T) {
-	r := newRig(t, Config{Access: func(string, Right, string) bool { return true }})
+	r := newRig(t, Config{testAccess: func(string, command.Right, string) bool { return true }})
 	a := r.asker("app")
 	token := a.token()
 	r.local++

@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"encoding/binary"
+	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/amqp"
@@ -21,6 +22,7 @@ type consumer struct {
 	// byDefault is the outcome of a delivery that is settled without one.
 	byDefault amqp.DeliveryState
 	filters   filters
+	address   string // as the state has answered
 	// asks: there is no source; it gets nothing and is there to be told of a subscription, and to end it.
 	asks bool
 	// cursor makes it a browser; nil: messages are handed out to it.
@@ -127,7 +129,7 @@ func (c *Conn) attachConsumer(s *session, l *engine.Link, a *amqp.Attach) *amqp.
 	if err != nil {
 		return err
 	}
-	if a.Source.DistributionMode == amqp.DistributionCopy && routing != command.Multicast && !a.Source.Dynamic {
+	if browses(a.Source, routing) {
 		c.attachBrowser(s, l, a, name, queue, f)
 		return nil
 	}
@@ -146,7 +148,7 @@ func (c *Conn) attachConsumer(s *session, l *engine.Link, a *amqp.Attach) *amqp.
 	}
 	open := command.LinkOpen{
 		Conn: c.id, Link: k.num, Session: s.id, Name: a.Name, Address: name, Routing: routing,
-		Create:     !a.Source.Dynamic && c.node.Allow(c.opts.Principal, RightCreate, name),
+		Create:     !a.Source.Dynamic && (command.IsWildcard(name) || c.mayCreate(name)), // wildcards are a way to subscribe, no address of anybody's
 		Presettled: k.presettled, Resume: !s.id.IsZero() && a.Unsettled != nil,
 		Filter: f.parsed, Subscription: subscription(a.Name, a.Source, f.noLocal != nil), Dynamic: k.dynamic.kind, Lifetime: k.dynamic.until,
 	}
@@ -198,7 +200,9 @@ func (c *Conn) checkSource(a *amqp.Source) (name, queue string, routing command.
 	if name, routing, refused = place(a.Address.V, a.Capabilities); refused == nil {
 		name, queue, refused = cutQualified(name)
 	}
-	if refused == nil {
+	if refused == nil && strings.HasPrefix(name, command.EventsPrefix) {
+		routing, refused = command.Multicast, checkAddress(name[1:])
+	} else if refused == nil {
 		refused = checkAddress(name)
 	}
 	if queue == "" && routing == command.AnyRouting && command.IsWildcard(name) {
@@ -210,7 +214,15 @@ func (c *Conn) checkSource(a *amqp.Source) (name, queue string, routing command.
 	if temporaryName(name) {
 		return name, queue, routing, nil // the state lets its owner receive, and nobody else
 	}
-	return name, queue, routing, c.allowed(RightConsume, name)
+	if browses(a, routing) {
+		return name, queue, routing, c.allowed(command.RightBrowse, name)
+	}
+	return name, queue, routing, c.allowed(command.RightConsume, name)
+}
+
+// browses says that a source asks for copies of what waits in a queue.
+func browses(a *amqp.Source, routing command.Routing) bool {
+	return a.DistributionMode == amqp.DistributionCopy && routing != command.Multicast && !a.Dynamic
 }
 
 // onLinkOpened answers the attach; deliveries that the link holds follow as effects.
@@ -232,7 +244,7 @@ func (c *Conn) onLinkOpened(e *command.Effect) {
 		_ = k.link.Refuse(err)
 		return
 	}
-	k.durable = detail.Subscription.Durable
+	k.durable, k.address = detail.Subscription.Durable, detail.Address
 	in := k.link.Remote()
 	source := found(detail)
 	if !k.asks {

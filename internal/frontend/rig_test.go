@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -210,12 +211,13 @@ func (l *lone) Message(dst []byte, inc command.Incarnation, message uint64) ([]b
 
 // rig is a node and its clients, in one goroutine, with a clock of its own.
 type rig struct {
-	t     testing.TB
-	log   *lone
-	node  *Node
-	now   time.Time
-	pairs []*pair
-	local uint64
+	t         testing.TB
+	log       *lone
+	node      *Node
+	now       time.Time
+	pairs     []*pair
+	principal string // of the next connection; empty: Anonymous
+	local     uint64
 }
 
 func newRig(t testing.TB, cfg ...Config) *rig {
@@ -251,7 +253,7 @@ type pair struct {
 func (r *rig) connect() *pair {
 	r.local++
 	p := &pair{r: r, cl: engine.New(engine.Config{}), local: r.local}
-	p.fe = r.node.NewConn(ConnOptions{Local: r.local, Principal: Anonymous, Barrier: func(id uint64, ok bool) {
+	p.fe = r.node.NewConn(ConnOptions{Local: r.local, Principal: cmp.Or(r.principal, Anonymous), Barrier: func(id uint64, ok bool) {
 		p.fe.BarrierDone(id, ok, r.now)
 	}, Browsed: func(s *command.BrowseSlice) {
 		p.fe.BrowseDone(s, r.now)

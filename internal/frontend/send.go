@@ -20,12 +20,16 @@ func (c *Conn) onTransfer(p *producer, d *engine.Delivery) {
 		return
 	}
 	c.credit(p)
+	c.census.Received++
 	if d.Resume { // senders are told by the unsettled map what became of theirs, and have nothing to resume (wire.md)
 		c.onStray(d.State)
 		c.detach(p.link, *notImplemented("resuming a delivery"))
 		return
 	}
 	sections, err := parse(d)
+	if err == nil {
+		err = c.tooLarge(p, len(d.Payload))
+	}
 	if state, ok := d.State.(*amqp.TransactionalState); ok {
 		c.sendInTx(p, d, state, &sections, err)
 		return
@@ -114,7 +118,7 @@ type destination struct {
 
 // relayTo is the destination of a relayed message.
 func (c *Conn) relayTo(name string, routing command.Routing) destination {
-	return destination{name, routing, !temporaryName(name) && c.node.Allow(c.opts.Principal, RightCreate, name)}
+	return destination{name, routing, !temporaryName(name) && c.mayCreate(name)}
 }
 
 // parse checks the structure of a message, so that no poison reaches a consumer.
@@ -143,18 +147,18 @@ func properties(s *amqp.Sections) (amqp.Properties, *amqp.Error) {
 // relay is where a message on the anonymous relay goes that names so in properties.to. What it is, is said by a prefix, or by JMS in an annotation.
 func (c *Conn) relay(to string, s *amqp.Sections) (destination, *amqp.Error) {
 	name, routing := plain(to)
-	switch name {
-	case "":
+	switch {
+	case name == "":
 		return destination{}, refuse(amqp.ErrCondInvalidField, "a message on the anonymous relay names its address in properties.to")
-	case addressOutcome, addressPrepared, addressTx:
-		return destination{name: name}, c.allowed(RightSend, name)
+	case isReserved(name):
+		return destination{name: name}, c.allowed(command.RightSend, name)
 	}
 	name, routing, refused := sendTo(name, routing)
 	if refused == nil {
 		refused = checkAddress(name)
 	}
 	if refused == nil {
-		refused = c.allowed(RightSend, name)
+		refused = c.allowed(command.RightSend, name)
 	}
 	if refused != nil {
 		return destination{}, refused
@@ -214,6 +218,7 @@ func (c *Conn) onSent(e *command.Effect) {
 // refuseSend says no to one delivery. Where the client can't hear that, because the delivery is settled or its source knows no
 // rejected, the link is detached with the error.
 func (c *Conn) refuseSend(p *producer, d *engine.Delivery, err *amqp.Error) {
+	c.census.Rejected++
 	if p.over {
 		return
 	}

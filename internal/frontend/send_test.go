@@ -89,8 +89,8 @@ func TestAnonymousRelay(t *testing.T) {
 		{"naming outside of a transaction", to(addressTx), amqp.ErrCondNotAllowed},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := newRig(t, Config{Access: func(_ string, right Right, address string) bool {
-				return right != RightCreate || address != "fixed"
+			r := newRig(t, Config{testAccess: func(_ string, right command.Right, address string) bool {
+				return right != command.RightCreate || address != "fixed"
 			}})
 			p := r.open("a")
 			s := p.begin()

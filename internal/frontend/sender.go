@@ -29,6 +29,7 @@ type producer struct {
 	open    bool
 	over    bool
 	starved bool
+	waits   bool // it has got no credit since it was starved
 }
 
 func (c *Conn) attachProducer(s *session, l *engine.Link, a *amqp.Attach) *amqp.Error {
@@ -56,7 +57,7 @@ func (c *Conn) attachProducer(s *session, l *engine.Link, a *amqp.Attach) *amqp.
 	if p.reserved() || a.Target.Dynamic {
 		open.Address = "" // nothing is stored there, or the state makes the address
 	}
-	open.Create = open.Address != "" && c.node.Allow(c.opts.Principal, RightCreate, open.Address)
+	open.Create = open.Address != "" && c.mayCreate(open.Address)
 	if p.numbered {
 		open.Session = s.id
 		for i := range a.Unsettled {
@@ -99,7 +100,7 @@ func (c *Conn) checkTarget(a *amqp.Attach) (name string, routing command.Routing
 			return "", 0, refused
 		}
 	}
-	return name, routing, c.allowed(RightSend, name)
+	return name, routing, c.allowed(command.RightSend, name)
 }
 
 func (p *producer) reserved() bool { return isReserved(p.address) }
@@ -195,6 +196,7 @@ func (c *Conn) credit(p *producer) {
 		c.starve(p)
 		return
 	}
+	p.waits = false
 	_ = p.link.SetCredit(want, false)
 }
 
@@ -231,7 +233,10 @@ func (c *Conn) starvedTick() time.Duration {
 }
 
 func (c *Conn) starve(p *producer) {
-	p.starved = true
+	if !p.waits {
+		c.census.Starved++
+	}
+	p.starved, p.waits = true, true
 	c.wakeBy(c.now.Add(c.starvedTick()))
 	c.starved = append(c.starved, p)
 }

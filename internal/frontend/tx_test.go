@@ -421,8 +421,8 @@ func TestRefusedOperation(t *testing.T) {
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := newRig(t, Config{Access: func(_ string, right Right, address string) bool {
-				return right != RightCreate || address != "fixed"
+			r := newRig(t, Config{testAccess: func(_ string, right command.Right, address string) bool {
+				return right != command.RightCreate || address != "fixed"
 			}})
 			p, s := r.fill("in", "1")
 			k := p.coordinator(s)

@@ -56,6 +56,7 @@ func (n *Node) Start() error {
 	}
 	cmd := exec.Command(n.line[0], n.line[1:]...)
 	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Env = append(os.Environ(), "ONCEMQ_LOG_FORMAT=text", "ONCEMQ_CONFIG=") // for people; and it isn't the node of the user's file
 	cmd.SysProcAttr = childAttr()
 	if err := n.cluster.spawner.start(cmd); err != nil {
 		log.Close()

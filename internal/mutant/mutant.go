@@ -63,6 +63,7 @@ const (
 	ExclusiveIgnored   Mutant = "exclusive-ignored"             // C11: those who stand by get messages too
 	PreparedNotStored  Mutant = "prepared-not-stored"           // C15: a restart forgets prepared transactions
 	SecondDecision     Mutant = "second-decision-counts"        // C15, C7: a prepared transaction is said to be what was asked for last
+	MovedStays         Mutant = "moved-stays"                   // C13: a message that an operator moves stays where it was too
 )
 
 // Members are those of All that changes of the membership show: a test of package replica finds them as well.
@@ -81,6 +82,6 @@ func All() []Mutant {
 		NameNotSynced, SyncAgain, TailNotWritten, DamageIsEnd, RecordUnchecked,
 		EarlyAnswer, EarlySent, UnknownRolledBack, ClientRepeats, ResendStored,
 		AnythingFits, BackUnseen, OneForAll, PriorityIgnored, DelayIgnored,
-		DuplicateStored, DuplicateForgotten, GroupIgnored, ExclusiveIgnored, PreparedNotStored, SecondDecision,
+		DuplicateStored, DuplicateForgotten, GroupIgnored, ExclusiveIgnored, PreparedNotStored, SecondDecision, MovedStays,
 	}
 }

@@ -46,6 +46,8 @@ func (m Mutant) contract() string {
 		return "C1"
 	case EarlyAnswer:
 		return "C3"
+	case MovedStays:
+		return "C13"
 	case PreparedNotStored, SecondDecision:
 		return "C15"
 	case ReturnedLast, GroupIgnored, ExclusiveIgnored:

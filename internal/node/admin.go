@@ -1,14 +1,18 @@
 package node
 
 import (
-	"context"
+	"bytes"
 	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/bench"
+	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/replica"
-	"github.com/oncemq/oncemq/internal/state"
 )
 
 // draining is set once the node has begun to stop.
@@ -24,7 +28,7 @@ var errDrained = errors.New(`oncemq: the node is drained; "oncemq cluster revive
 
 // adminNode is the replica as package admin wants it.
 type adminNode struct {
-	replica *replica.Replica
+	*replica.Replica
 	stop    *draining
 	service *service
 
@@ -36,7 +40,7 @@ type adminNode struct {
 
 // Status implements admin.Node.
 func (a *adminNode) Status() admin.Status {
-	st, room, scrub := a.replica.Status(), a.replica.RoomStatus(), a.replica.ScrubStatus()
+	st, room, scrub := a.Replica.Status(), a.RoomStatus(), a.ScrubStatus()
 	safety := "on"
 	if st.SafetyOff {
 		safety = "off"
@@ -49,43 +53,48 @@ func (a *adminNode) Status() admin.Status {
 	}
 }
 
-// Live implements admin.Node.
-func (a *adminNode) Live() error { return a.replica.Live() }
-
-// Ready implements admin.Node.
-func (a *adminNode) Ready() error {
+// Ready implements admin.Node. Little room is no reason: consumers have to come and make some.
+func (a *adminNode) Ready() map[string]error {
+	checks := map[string]error{"replica": a.Replica.Ready(), "service": nil, "disk": nil}
 	if a.stop.on.Load() {
-		return errStopping
+		checks["service"] = errStopping
+	} else if a.service.drained() {
+		checks["service"] = errDrained
 	}
-	if a.service.drained() {
-		return errDrained
+	if a.RoomStatus().Waiting {
+		checks["disk"] = errors.New("it is full, and nothing is written until there is room")
 	}
-	return a.replica.Ready()
+	return checks
 }
 
-// Request implements admin.Node.
-func (a *adminNode) Request(ctx context.Context, cmd command.Command) (command.Effect, error) {
-	return a.replica.Request(ctx, cmd)
+// ownToken reads the node's token for its admin API, or makes it. A full disk must not keep a node from starting, so it may have none.
+func (n *Node) ownToken() auth.Password {
+	if n.opts.Config.Dev {
+		return ""
+	}
+	file, token := filepath.Join(n.opts.Config.Data, admin.TokenFile), admin.NewToken("")
+	if text, _ := os.ReadFile(file); len(bytes.TrimSpace(text)) >= len(token) {
+		return auth.Password(bytes.TrimSpace(text))
+	}
+	if err := certs.WriteFile(file, []byte(token+"\n")); err != nil {
+		n.opts.Logger.Error("the token for the admin API can't be written", "event", "config.no-token", "error", err)
+		return ""
+	}
+	return auth.Password(token)
 }
 
-// Queue implements admin.Node.
-func (a *adminNode) Queue(ctx context.Context, name string) (admin.Queue, error) {
-	// fn may still run after ctx has ended, so it writes to a variable that nobody reads then.
-	type answer struct {
-		info state.QueueInfo
-		ok   bool
-	}
-	found := make(chan answer, 1)
-	err := a.replica.Read(ctx, func(m *state.Machine) {
-		info, ok := m.Queue(name)
-		found <- answer{info, ok}
+// listenAdmin binds the admin API.
+func (n *Node) listenAdmin(connections int) (err error) {
+	cfg := &n.opts.Config
+	n.view = &adminNode{Replica: n.replica, stop: &n.stop, version: n.opts.Version, pid: os.Getpid(), service: n.service, certificates: n.certificates}
+	n.admin, err = admin.Listen(admin.Config{
+		Addr: cfg.Admin, AddrTLS: cfg.AdminTLS, TLS: n.secure(), Token: n.ownToken(), MaxConnections: connections, Dev: cfg.Dev, Logger: n.opts.Logger,
+		Node: n.view, Users: n.users, Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
+		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape,
+		Routes: map[string]http.Handler{
+			bench.RawPattern:   bench.RawHandler(n.rawWriter),
+			bench.UsagePattern: bench.UsageHandler(n.jobs, n.replica.StateReport),
+		},
 	})
-	if err != nil {
-		return admin.Queue{}, err
-	}
-	got := <-found
-	if !got.ok {
-		return admin.Queue{}, admin.ErrNoQueue
-	}
-	return admin.Queue{Name: name, Depth: got.info.Depth, InFlight: got.info.InFlight}, nil
+	return err
 }

@@ -12,6 +12,15 @@ import (
 // itself, and so does one that has found its directory damaged or has recovered; it is opened again at once at the same addresses: its
 // clients were moved on, as by a restart, and only the first life is announced. Any other end is an error.
 func Serve(ctx context.Context, opts Options) error {
+	if err := opts.begin(); err != nil {
+		return err
+	}
+	defer opts.process.log.Configure(nil, "") // closes the audit log
+	if err := enter(ctx, &opts); ctx.Err() != nil {
+		return nil
+	} else if err != nil {
+		return err
+	}
 	for {
 		n, err := Open(opts)
 		if err != nil {
@@ -20,7 +29,7 @@ func Serve(ctx context.Context, opts Options) error {
 		if err = n.Run(ctx); !errors.Is(err, replica.ErrInstalled) && !errors.Is(err, replica.ErrDamaged) {
 			return err
 		}
-		opts.Logger.Info("the node begins anew", "node", opts.Config.Node, "because", err)
+		opts.Logger.Info("the node begins anew", "event", "node.again", "node", opts.Config.Node, "because", err)
 		if ctx.Err() != nil {
 			return nil
 		}

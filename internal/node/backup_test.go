@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,7 +15,6 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/backup"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/localcluster"
@@ -48,7 +48,7 @@ func serveAll(t *testing.T, dir string, ids ...uint64) (nodes []*running, urls s
 // backupOf is a whole backup that a node's admin API makes.
 func (r *running) backupOf(t *testing.T) []byte {
 	t.Helper()
-	stream, err := admin.OpenBackup(t.Context(), r.admin.Addr().String(), 0, false)
+	stream, err := r.api().OpenBackup(t.Context(), 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,6 +142,7 @@ func TestBackupMovesHouse(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	old, urls := serveAll(t, filepath.Join(dir, "old"), 1, 2, 3)
 	old[0].want(t, 201, "PUT", "/api/v1/users/alice", fmt.Sprintf(`{"password":%q}`, alicePassword))
+	old[0].want(t, http.StatusOK, http.MethodPut, "/api/v1/users/alice/access", `{"roles":["client"]}`)
 	_, s := alice(t, urls)
 	sendTexts(t, s, "orders", "a", "b", "c", "d")
 	in, err := s.NewReceiver(ctx, "orders", nil)

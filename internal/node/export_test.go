@@ -23,7 +23,8 @@ func TestExportAndImport(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	nodes, urls := serveAll(t, filepath.Join(dir, "n"), 1)
 	nodes[0].want(t, 201, "PUT", "/api/v1/users/alice", fmt.Sprintf(`{"password":%q}`, alicePassword))
-	addr := nodes[0].admin.Addr().String()
+	nodes[0].want(t, http.StatusOK, http.MethodPut, "/api/v1/users/alice/access", `{"roles":["client"]}`)
+	api := nodes[0].api()
 	c, s := alice(t, urls)
 	const count = 2500 // and one that is still to be delivered; each 500th is left out
 	sender, err := s.NewSender(ctx, "from", nil)
@@ -70,7 +71,7 @@ func TestExportAndImport(t *testing.T) {
 		t.Fatal(err)
 	}
 	var lines bytes.Buffer
-	r, err := export.Export(ctx, addr, "from", 0, &lines)
+	r, err := export.Export(ctx, api, admin.Browse{Queue: "from"}, &lines)
 	if err != nil || r.Messages != count-4 {
 		t.Fatalf("%+v, %v", r, err)
 	}
@@ -79,7 +80,7 @@ func TestExportAndImport(t *testing.T) {
 	}
 	depth := func(queue string) uint64 {
 		var q admin.Queue
-		if err := admin.Call(ctx, addr, http.MethodGet, "/api/v1/queues/"+queue, nil, &q); err != nil {
+		if err := api.Call(ctx, http.MethodGet, "/api/v1/queues/"+queue, nil, &q); err != nil {
 			t.Fatal(err)
 		}
 		return q.Depth
@@ -97,7 +98,7 @@ func TestExportAndImport(t *testing.T) {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	var again bytes.Buffer
-	if _, err := export.Export(ctx, addr, "to", 0, &again); err != nil {
+	if _, err := export.Export(ctx, api, admin.Browse{Queue: "to"}, &again); err != nil {
 		t.Fatal(err)
 	}
 	a, b := bare(t, lines.Bytes()), bare(t, again.Bytes())
@@ -105,10 +106,10 @@ func TestExportAndImport(t *testing.T) {
 		t.Errorf("%d messages were exported, %d are there, or they differ", len(a), len(b))
 	}
 	var tail bytes.Buffer
-	if r, err := export.Export(ctx, addr, "to", r.Position, &tail); err != nil || r.Messages > count-4 {
+	if r, err := export.Export(ctx, api, admin.Browse{Queue: "to", After: r.Position}, &tail); err != nil || r.Messages > count-4 {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if _, err := export.Export(ctx, addr, "none", 0, &tail); !strings.Contains(fmt.Sprint(err), "no such queue") {
+	if _, err := export.Export(ctx, api, admin.Browse{Queue: "none"}, &tail); !strings.Contains(fmt.Sprint(err), "no queue") {
 		t.Errorf("a queue that isn't there: %v", err)
 	}
 }

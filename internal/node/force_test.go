@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/localcluster"
@@ -21,7 +20,7 @@ import (
 func leftAlone(t *testing.T) (data string, was replica.Owner) {
 	t.Helper()
 	f := startFirst(t)
-	if err := admin.Call(t.Context(), f.admin.Addr().String(), http.MethodPut, "/api/v1/queues/kept", nil, nil); err != nil {
+	if err := f.api().Call(t.Context(), http.MethodPut, "/api/v1/queues/kept", nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	f.stopAndCheck(t)
@@ -58,7 +57,7 @@ func wantAlone(t *testing.T, data string, f Forced, was replica.Owner) {
 	}
 	n := openAs(t, config.Serve{Data: data, PeerListen: addrs[0]})
 	n.waitReady(t)
-	if err := admin.Call(t.Context(), n.admin.Addr().String(), http.MethodGet, "/api/v1/queues/kept", nil, nil); err != nil {
+	if err := n.api().Call(t.Context(), http.MethodGet, "/api/v1/queues/kept", nil, nil); err != nil {
 		t.Error(err)
 	}
 	if n.links.id != (certs.Identity{Cluster: f.Cluster, Node: f.Node}) || n.links.peers == nil {

@@ -187,7 +187,7 @@ func awaitReady(ctx context.Context, r *replica.Replica, ended chan error) error
 func (f *Founded) putUser(ctx context.Context, u *users, grown bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	all, err := u.Users(ctx)
+	all, err := u.all(ctx)
 	if err != nil {
 		return err
 	}
@@ -203,6 +203,11 @@ func (f *Founded) putUser(ctx context.Context, u *users, grown bool) error {
 	}
 	f.Password = auth.Password(generated())
 	eff, err := u.PutUser(ctx, rule, f.User, &f.Password)
+	if err == nil && eff.Refusal == nil { // the only refusal is that of feature level 1, at which users need no grants
+		_, err = u.replica.Request(ctx, &command.AccessPut{
+			Subject: command.Subject{Name: f.User}, Revision: command.AnyRevision, Access: command.Access{Roles: []string{command.RoleAdmin}},
+		})
+	}
 	if err == nil && eff.Refusal != nil {
 		err = fmt.Errorf("user %s: %s", f.User, eff.Refusal.Description)
 	}

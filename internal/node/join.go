@@ -35,7 +35,7 @@ func (d *doorman) Join(ctx context.Context, st tls.ConnectionState, request peer
 	}
 	known, err := d.known(ctx, add)
 	if err == nil && !known {
-		d.logger.Warn("a node was not let in: its token is unknown, was used, or has expired", "peer", request.Peer)
+		d.logger.Warn("a node was not let in: its token is unknown, was used, or has expired", "event", "audit.refused", "peer", request.Peer)
 		return peer.JoinAnswer{}, errors.New(`this token is unknown, was used, or has expired; make another one with "oncemq cluster token"`)
 	}
 	var eff command.Effect
@@ -46,10 +46,10 @@ func (d *doorman) Join(ctx context.Context, st tls.ConnectionState, request peer
 		return peer.JoinAnswer{}, fmt.Errorf("%w: %w", peer.ErrLater, err)
 	}
 	if eff.Refusal != nil {
-		d.logger.Warn("a node was not let in", "peer", request.Peer, "because", eff.Refusal.Description)
+		d.logger.Warn("a node was not let in", "event", "audit.refused", "peer", request.Peer, "because", eff.Refusal.Description)
 		return peer.JoinAnswer{}, errors.New(eff.Refusal.Description)
 	}
-	d.logger.Info("a node joins", "node", eff.Number, "name", request.Name, "peer", request.Peer, "again", eff.Existed)
+	d.logger.Info("a node joins", "event", "audit.member", "node", eff.Number, "name", request.Name, "peer", request.Peer, "again", eff.Existed)
 	return d.welcome(ctx, eff.Number, st)
 }
 
@@ -114,7 +114,7 @@ func (d *doorman) welcome(ctx context.Context, node uint64, st tls.ConnectionSta
 		a.Certificate, err = authority.Sign(st.PeerCertificates[0].PublicKey, certs.Identity{Cluster: stamp.Cluster, Node: node}, time.Now())
 	}
 	if err != nil {
-		d.logger.Error("no certificate can be made for a node that joins", "node", node, "error", err)
+		d.logger.Error("no certificate can be made for a node that joins", "event", "cluster.joining", "node", node, "error", err)
 		return peer.JoinAnswer{}, fmt.Errorf("%w: this node can't make a certificate; ask another one", peer.ErrLater)
 	}
 	return a, nil
@@ -272,7 +272,7 @@ func askAll(ctx context.Context, opts JoinOptions, secure *tls.Config) (peer.Joi
 			// Another one may know better, also where this address is another cluster's by now.
 			faults = append(faults, fmt.Errorf("node at %s: %w", address, err))
 		}
-		opts.Logger.Warn("no node of the cluster could answer; trying again", "error", strings.ReplaceAll(errors.Join(faults...).Error(), "\n", "; "))
+		opts.Logger.Warn("no node of the cluster could answer; trying again", "event", "cluster.joining", "error", strings.ReplaceAll(errors.Join(faults...).Error(), "\n", "; "))
 		select {
 		case <-time.After(joinPause):
 		case <-ctx.Done():

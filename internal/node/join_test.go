@@ -63,7 +63,7 @@ func startFirst(t *testing.T) *first {
 func (f *first) token(t *testing.T) certs.Token {
 	t.Helper()
 	var made admin.JoinToken
-	if err := admin.Call(t.Context(), f.admin.Addr().String(), http.MethodPost, "/api/v1/cluster/tokens", nil, &made); err != nil {
+	if err := f.api().Call(t.Context(), http.MethodPost, "/api/v1/cluster/tokens", nil, &made); err != nil {
 		t.Fatal(err)
 	}
 	tok, err := certs.ParseToken(made.Token)
@@ -76,7 +76,7 @@ func (f *first) token(t *testing.T) certs.Token {
 // cluster asks the admin API for the members.
 func (f *first) cluster(t *testing.T) (c admin.Cluster) {
 	t.Helper()
-	if err := admin.Call(t.Context(), f.admin.Addr().String(), http.MethodGet, "/api/v1/cluster", nil, &c); err != nil {
+	if err := f.api().Call(t.Context(), http.MethodGet, "/api/v1/cluster", nil, &c); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -271,7 +271,7 @@ func TestInitAfterACrash(t *testing.T) {
 			}
 			r := openAs(t, config.Serve{Data: data, PeerListen: "127.0.0.1:0", Advertised: config.Advertised{Peer: "127.0.0.1:7000"}})
 			r.waitReady(t)
-			all, err := r.users.Users(t.Context())
+			all, err := r.users.all(t.Context())
 			if err != nil || len(all) != 1 {
 				t.Errorf("users %v, %v", all, err)
 			}
@@ -293,15 +293,15 @@ func TestInitOfALoneNode(t *testing.T) {
 	cfg := config.Serve{Data: data, PeerListen: config.DefaultPeerListen}
 	r := openAs(t, cfg)
 	r.waitReady(t)
-	addr := r.admin.Addr().String()
-	if err := admin.Call(t.Context(), addr, http.MethodPut, "/api/v1/queues/kept", nil, nil); err != nil {
+	api := r.api()
+	if err := api.Call(t.Context(), http.MethodPut, "/api/v1/queues/kept", nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	secret := "secret"
-	if err := admin.Call(t.Context(), addr, http.MethodPut, "/api/v1/users/alice", map[string]*string{"password": &secret}, nil); err != nil {
+	if err := api.Call(t.Context(), http.MethodPut, "/api/v1/users/alice", map[string]*string{"password": &secret}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := admin.Call(t.Context(), addr, http.MethodPost, "/api/v1/cluster/tokens", nil, nil); err == nil || !strings.Contains(err.Error(), "cluster init") {
+	if err := api.Call(t.Context(), http.MethodPost, "/api/v1/cluster/tokens", nil, nil); err == nil || !strings.Contains(err.Error(), "cluster init") {
 		t.Errorf("a token of a node without certificates: %v", err)
 	}
 	r.stopAndCheck(t)
@@ -310,11 +310,11 @@ func TestInitOfALoneNode(t *testing.T) {
 	}
 	r = openAs(t, config.Serve{Data: data, PeerListen: "127.0.0.1:0", Advertised: config.Advertised{Peer: "127.0.0.1:7000"}})
 	r.waitReady(t)
-	addr = r.admin.Addr().String()
-	if err := admin.Call(t.Context(), addr, http.MethodGet, "/api/v1/queues/kept", nil, nil); err != nil {
+	api = r.api()
+	if err := api.Call(t.Context(), http.MethodGet, "/api/v1/queues/kept", nil, nil); err != nil {
 		t.Error(err)
 	}
-	if err := admin.Call(t.Context(), addr, http.MethodPost, "/api/v1/cluster/tokens", nil, nil); err != nil {
+	if err := api.Call(t.Context(), http.MethodPost, "/api/v1/cluster/tokens", nil, nil); err != nil {
 		t.Error(err)
 	}
 }

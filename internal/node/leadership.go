@@ -22,7 +22,7 @@ func (l *leadership) Transfer(ctx context.Context, to uint64) error {
 		return fmt.Errorf("%w: %w", admin.ErrNotMoved, err)
 	}
 	if err == nil {
-		l.node.opts.Logger.Info("leadership was moved", "from", before, "to", r.Status().Leader)
+		l.node.opts.Logger.Info("leadership was moved", "event", "raft.handover", "from", before, "to", r.Status().Leader)
 	}
 	return err
 }
@@ -39,6 +39,6 @@ func (n *Node) handOver(ctx context.Context) {
 		return
 	}
 	if err := n.replica.StepDown(ctx); err != nil {
-		n.opts.Logger.Debug("leadership stays for now", "error", err)
+		n.opts.Logger.Debug("leadership stays for now", "event", "raft.handover", "error", err)
 	}
 }

@@ -8,15 +8,14 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/bench"
-	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/frontend"
@@ -42,7 +41,14 @@ type Options struct {
 	Logger *slog.Logger
 	// Fatal has to end the process: the node met what only a restart can heal.
 	Fatal func(error)
+	// Values are what Config was made of, Sources where they came from; without them nothing can be reloaded. Reload asks for that, and may be nil.
+	Values  config.Values
+	Sources config.Sources
+	Reload  <-chan os.Signal
+	// NotifySocket is systemd's, or empty.
+	NotifySocket string
 
+	process   *process
 	announced bool // Ready was written to, by an earlier life
 }
 
@@ -54,7 +60,7 @@ type Node struct {
 	users   *users
 	admin   *admin.Server
 	links   *links
-	tls     *certs.Listener // nil: no listener with TLS
+	view    *adminNode
 	service *service
 	stop    draining
 
@@ -63,6 +69,9 @@ type Node struct {
 
 // Open binds the listeners and opens the data directory. It starts nothing.
 func Open(opts Options) (*Node, error) {
+	if err := opts.begin(); err != nil {
+		return nil, err
+	}
 	pki, secure, err := resolve(&opts.Config)
 	if err != nil {
 		return nil, err
@@ -81,20 +90,7 @@ func Open(opts Options) (*Node, error) {
 	if err := n.openReplica(); err != nil {
 		return nil, errors.Join(err, n.server.Close(), n.links.close())
 	}
-	cfg := &n.opts.Config
-	n.admin, err = admin.Listen(admin.Config{
-		Addr: cfg.Admin, MaxConnections: admins, Users: n.users,
-		Node:    &adminNode{replica: n.replica, stop: &n.stop, version: opts.Version, pid: os.Getpid(), service: n.service, certificates: n.certificates},
-		Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
-		Backups: backups{n.replica}, Messages: messages{n.replica}, Policies: policies{n.replica}, Duplicates: duplicates{n.replica},
-		Transactions: transactions{n.replica}, Dev: cfg.Dev,
-		Routes: map[string]http.Handler{
-			bench.RawPattern:   bench.RawHandler(n.rawWriter),
-			bench.UsagePattern: bench.UsageHandler(n.jobs, n.replica.StateReport),
-		},
-		Logger: opts.Logger,
-	})
-	if err != nil {
+	if err := n.listenAdmin(admins); err != nil {
 		return nil, errors.Join(err, n.server.Close(), n.replica.Close())
 	}
 	return n, nil
@@ -116,6 +112,7 @@ func (n *Node) openReplica() (err error) {
 		Dir:       cfg.Data,
 		SafetyOff: cfg.SafetyOff,
 		Limits:    limits(cfg),
+		Synced:    n.opts.process.metrics.Synced,
 		Mailbox:   n.server,
 		Fatal:     n.opts.Fatal,
 		Version:   n.opts.Version,
@@ -150,23 +147,14 @@ func bound(addr net.Addr) string {
 // listen binds the clients' listeners.
 func (n *Node) listen(clients int) error {
 	cfg := n.opts.Config
-	var secure *tls.Config
 	if cfg.Insecure {
-		n.opts.Logger.Warn("messages can be read and changed by everybody on the way to and from clients: there is a listener without TLS that others can reach",
+		n.opts.Logger.Warn("messages can be read and changed by everybody on the way to and from clients: there is a listener without TLS that others can reach", "event", "config.insecure",
 			"listen", cfg.Listen, "listen-ws", cfg.ListenWS, "flag", "--"+config.InsecureFlag)
-	}
-	if cfg.ListenTLS != "" || cfg.ListenWSS != "" {
-		var err error
-		n.tls, err = certs.NewListener(certs.Files{Cert: cfg.TLSCert, Key: cfg.TLSKey, ClientCA: cfg.TLSClientCA}, n.opts.Logger)
-		if err != nil {
-			return err
-		}
-		secure = n.tls.Config()
 	}
 	var err error
 	n.server, err = server.New(server.Config{
 		Listen:    cfg.Listen,
-		ListenTLS: cfg.ListenTLS, TLS: secure,
+		ListenTLS: cfg.ListenTLS, TLS: n.secure(),
 		ListenWS: cfg.ListenWS, ListenWSS: cfg.ListenWSS, Origins: cfg.WSOrigins,
 		MaxConnections: clients,
 		Dev:            cfg.Dev, Users: n.users, Plain: cfg.Plain, Insecure: cfg.Insecure,
@@ -175,8 +163,11 @@ func (n *Node) listen(clients int) error {
 			Version:     n.opts.Version,
 			Dev:         cfg.Dev,
 			Servers:     n.servers,
-			Access:      func(principal string, _ frontend.Right, _ string) bool { return access(principal) },
-			TxBytes:     PlanMemory(cfg.Sizes).Transactions,
+			Decided:     n.opts.process.metrics.Decided,
+			Denied: func(user string, right command.Right, address string) {
+				n.opts.Logger.Warn("a user lacks a right", "event", "audit.denied", "user", user, "right", right.String(), "address", address)
+			},
+			TxBytes: PlanMemory(cfg.Sizes).Transactions,
 		},
 		Logger: n.opts.Logger,
 		// An idle node keeps up no lease and costs nothing.
@@ -185,13 +176,21 @@ func (n *Node) listen(clients int) error {
 	return err
 }
 
+// secure is the configuration of the listeners with TLS; nil where there is none.
+func (n *Node) secure() *tls.Config {
+	if l := n.opts.process.tls; l != nil {
+		return l.Config()
+	}
+	return nil
+}
+
 // certificates are those that the node shows now.
 func (n *Node) certificates() (all []admin.Certificate) {
 	if n.links.peers != nil {
 		all = append(all, admin.Certificate{For: "nodes", Expires: n.links.peers.Expires().UTC()})
 	}
-	if n.tls != nil {
-		all = append(all, admin.Certificate{For: "clients", Expires: n.tls.Expires().UTC()})
+	if l := n.opts.process.tls; l != nil {
+		all = append(all, admin.Certificate{For: "clients", Expires: l.Expires().UTC()})
 	}
 	return all
 }
@@ -201,12 +200,7 @@ func (n *Node) rawWriter() bench.RawWriter { return n.replica.RawWriter() }
 
 // jobs counts what state has under way that is larger than an entry.
 func (n *Node) jobs(ctx context.Context) (int, error) {
-	found := make(chan int, 1) // fn may still run after ctx has ended
-	err := n.replica.Read(ctx, func(m *state.Machine) { found <- m.Jobs() })
-	if err != nil {
-		return 0, err
-	}
-	return <-found, nil
+	return admin.Ask(ctx, n.replica.Read, (*state.Machine).Jobs)
 }
 
 // Run lives until ctx ends, then stops in order and returns nil. Any other end is an
@@ -234,16 +228,19 @@ func (n *Node) Run(ctx context.Context) error {
 	start(theReplica, "replica", func() error { return n.replica.Run(base) })
 	start(theAdmin, "admin listener", func() error { return n.admin.Run(adminCtx) })
 
-	tended := make(chan struct{})
+	var tending sync.WaitGroup
 	tendCtx, stopTending := context.WithCancel(base)
 	defer stopTending()
-	go func() { defer close(tended); n.links.tend(tendCtx) }()
+	for _, tend := range []func(context.Context){n.links.tend, n.watch, n.supervised} {
+		tending.Go(func() { tend(tendCtx) })
+	}
 
 	err := n.announce(ctx, failed)
 	if err == nil {
 		select {
 		case <-ctx.Done():
-			n.opts.Logger.Info("stopping", "node", n.opts.Config.Node)
+			n.notify("STOPPING=1")
+			n.opts.Logger.Info("stopping", "event", "node.stopping", "node", n.opts.Config.Node)
 		case err = <-failed:
 		}
 	}
@@ -253,7 +250,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	n.stop.set()
 	stopTending()
-	<-tended
+	tending.Wait()
 	n.service.end()
 	stopServer()
 	<-parts[theServer]
@@ -292,7 +289,7 @@ func (n *Node) announce(ctx context.Context, failed <-chan error) error {
 	for _, l := range []struct {
 		scheme, flag string
 		addr         func() net.Addr
-	}{{"amqp", cfg.Listen, n.server.Addr}, {"amqps", cfg.ListenTLS, n.server.AddrTLS}, {"ws", cfg.ListenWS, n.server.AddrWS}, {"wss", cfg.ListenWSS, n.server.AddrWSS}} {
+	}{{"amqp", cfg.Listen, n.server.Addr}, {"amqps", cfg.ListenTLS, n.server.AddrTLS}, {"ws", cfg.ListenWS, n.server.AddrWS}, {"wss", cfg.ListenWSS, n.server.AddrWSS}, {"https", cfg.AdminTLS, n.admin.AddrTLS}} {
 		if l.flag != "" {
 			urls = append(urls, l.scheme+"://"+l.addr().String())
 		}

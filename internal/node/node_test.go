@@ -13,15 +13,14 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/leaktest"
 	"github.com/oncemq/oncemq/internal/localcluster"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // running is a node that runs in this process.
 type running struct {
@@ -106,7 +105,7 @@ func (r *running) waitReady(t *testing.T) {
 
 func (r *running) status(t *testing.T) (st admin.Status) {
 	t.Helper()
-	if err := admin.Call(t.Context(), r.admin.Addr().String(), http.MethodGet, "/api/v1/status", nil, &st); err != nil {
+	if err := r.api().Call(t.Context(), http.MethodGet, "/api/v1/status", nil, &st); err != nil {
 		t.Fatal(err)
 	}
 	return st
@@ -139,7 +138,7 @@ func TestLoneNode(t *testing.T) {
 			t.Errorf("%s %s: %v", step.method, step.path, err)
 		}
 	}
-	if q != (admin.Queue{Name: "orders"}) {
+	if q != (admin.Queue{Kind: admin.KindQueue, Name: "orders"}) {
 		t.Errorf("queue %+v", q)
 	}
 	var status *admin.StatusError
@@ -231,8 +230,13 @@ func TestGracefulStopOfTheLeader(t *testing.T) {
 	t.Logf("longest commit %v", longest)
 	nodes[lead].stopAndCheck(t)
 	other := nodes[(lead+1)%3]
-	q, err := (&adminNode{replica: other.replica}).Queue(t.Context(), "orders")
-	if err != nil || q.Depth != total {
+	var q admin.Queue
+	if err := other.api().Call(t.Context(), http.MethodGet, "/api/v1/queues/orders", nil, &q); err != nil || q.Depth != total {
 		t.Errorf("queue after the stop: %+v, %v; want %d messages", q, err, total)
 	}
+}
+
+// api is the node's admin API, with its own token.
+func (n *Node) api() admin.Client {
+	return admin.Client{Addr: n.admin.Addr().String(), Token: n.ownToken()}
 }

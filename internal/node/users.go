@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/auth"
@@ -46,20 +45,9 @@ func (u *users) FindUser(ctx context.Context, name string) (auth.User, error) {
 	return <-found, nil
 }
 
-// Users implements admin.Users.
-func (u *users) Users(ctx context.Context) ([]admin.User, error) {
-	found := make(chan []admin.User, 1)
-	err := u.replica.Read(ctx, func(m *state.Machine) {
-		var all []admin.User
-		for _, info := range m.Users() {
-			all = append(all, admin.User{Name: info.Name, Password: !info.Keys.None(), Changed: time.UnixMilli(info.Changed).UTC()})
-		}
-		found <- all
-	})
-	if err != nil {
-		return nil, err
-	}
-	return <-found, nil
+// all lists the users behind a barrier.
+func (u *users) all(ctx context.Context) ([]state.UserInfo, error) {
+	return admin.Ask(ctx, u.replica.Read, (*state.Machine).Users)
 }
 
 // PutUser implements admin.Users: this is where a password ends and keys begin.
@@ -96,9 +84,9 @@ func (u *users) request(ctx context.Context, what, name string, c command.Comman
 	e, err := u.replica.Request(ctx, c)
 	switch {
 	case err != nil:
-		u.logger.Warn("perhaps "+what, "user", name, "error", err)
+		u.logger.Warn("perhaps "+what, "event", "audit.user", "user", name, "error", err)
 	case e.Refusal == nil:
-		u.logger.Info(what, "user", name)
+		u.logger.Info(what, "event", "audit.user", "user", name)
 	}
 	return e, err
 }
@@ -114,17 +102,13 @@ func (u *users) DeleteUser(ctx context.Context, name string) (command.Effect, er
 
 // check refuses a listener that others can reach while there is no user.
 func (u *users) check(ctx context.Context, exposed bool) error {
-	all, err := u.Users(ctx)
+	all, err := u.all(ctx)
 	switch {
 	case err != nil || len(all) > 0:
 		return err
 	case exposed:
 		return fmt.Errorf(`%w, so nobody could log in at a listener that others can reach: start with --listen 127.0.0.1:5672 alone, make one by "oncemq user add NAME", and start again`, ErrNoUser)
 	}
-	u.logger.Warn(`there is no user yet, so nobody can log in; "oncemq user add NAME" makes one`)
+	u.logger.Warn(`there is no user yet, so nobody can log in; "oncemq user add NAME" makes one`, "event", "config.no-user")
 	return nil
 }
-
-// access permits every user everything: there are no rights yet. ANONYMOUS is let in by
-// --dev alone, which package frontend knows about.
-func access(principal string) bool { return principal != command.Anonymous }

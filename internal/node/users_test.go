@@ -27,6 +27,7 @@ func (r *running) ask(t *testing.T, method, path, body string) (int, string) {
 		t.Fatal(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Authorization", "Bearer "+string(r.ownToken()))
 	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(req)
 	if err != nil {
 		t.Fatal(err)
@@ -107,8 +108,10 @@ func TestUsers(t *testing.T) {
 	refused("before there is a user", plaintext, login("alice", password))
 
 	r.want(t, 201, "PUT", "/api/v1/users/alice", fmt.Sprintf(`{"password":%q}`, password))
-	r.want(t, 409, "PUT", "/api/v1/users/alice", `{"password":"other"}`)
+	r.want(t, 200, "PUT", "/api/v1/users/alice/access", `{"roles":["client"]}`)
+	r.want(t, 200, "PUT", "/api/v1/users/alice", fmt.Sprintf(`{"password":%q}`, password))
 	r.want(t, 201, "PUT", "/api/v1/users/app.example.org", `{"password":null}`)
+	r.want(t, 200, "PUT", "/api/v1/users/app.example.org/access", `{"roles":["client"]}`)
 	r.want(t, 400, "PUT", "/api/v1/users/ANONYMOUS", `{"password":"p"}`)
 	r.want(t, 400, "PUT", "/api/v1/users/bob", `{"password":""}`)
 	r.want(t, 404, "PUT", "/api/v1/users/bob/password", `{"password":"p"}`)
@@ -202,6 +205,7 @@ func TestUserIsKnownEverywhere(t *testing.T) {
 	for i := range 6 {
 		name := fmt.Sprintf("u%d", i)
 		nodes[i%3].want(t, 201, "PUT", "/api/v1/users/"+name, `{"password":"p"}`)
+		nodes[i%3].want(t, 200, "PUT", "/api/v1/users/"+name+"/access", `{"roles":["client"]}`)
 		if _, err := use(t, "amqp://"+nodes[(i+1)%3].server.Addr().String(), login(name, "p")); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -238,6 +242,7 @@ func TestExposedWithoutUsers(t *testing.T) {
 	r = openAs(t, local)
 	r.waitReady(t)
 	r.want(t, 201, "PUT", "/api/v1/users/alice", `{"password":"p"}`)
+	r.want(t, 200, "PUT", "/api/v1/users/alice/access", `{"roles":["client"]}`)
 	r.stopAndCheck(t)
 	r = openAs(t, cfg)
 	r.waitReady(t)

@@ -3,8 +3,8 @@ package peer
 import (
 	"testing"
 
-	"go.uber.org/goleak"
+	"github.com/oncemq/oncemq/internal/leaktest"
 )
 
 // TestMain: whoever starts a goroutine stops it and waits.
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }

@@ -334,6 +334,6 @@ func (n *Network) complain(peer uint64, doing string, err error) {
 	}
 	n.mu.Unlock()
 	if !again {
-		n.config.Logger.Warn("peer connection", "peer", peer, "while", doing, "error", err)
+		n.config.Logger.Warn("peer connection", "event", "cluster.peer", "peer", peer, "while", doing, "error", err)
 	}
 }

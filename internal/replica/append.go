@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -24,6 +25,7 @@ type appender struct {
 	log     Log
 	entries []store.Entry // reused
 	fault   func() error  // for tests: what a write fails with
+	synced  func(took time.Duration, entries, bytes int)
 	// rest are the jobs that wait for room on the disk; the first unit of them were one append, which has to be made again as it
 	// was: what the disk may have of it lies where it goes.
 	rest []appendJob
@@ -111,7 +113,18 @@ func (a *appender) write(batch store.Append) error {
 			return err
 		}
 	}
-	return a.log.Append(batch)
+	if a.synced == nil || len(batch.Entries) == 0 {
+		return a.log.Append(batch)
+	}
+	began, bytes := time.Now(), 0
+	for i := range batch.Entries {
+		bytes += len(batch.Entries[i].Data)
+	}
+	err := a.log.Append(batch)
+	if err == nil {
+		a.synced(time.Since(began), len(batch.Entries), bytes)
+	}
+	return err
 }
 
 // behindRest puts new jobs behind those that wait for room, but for cuts, which are done now: they may make some.

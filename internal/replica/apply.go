@@ -59,7 +59,8 @@ const (
 	jobEarly                        // entries to be applied before they are committed (safety off)
 	jobBarrier                      // a read barrier was answered, or failed
 	jobEndEpoch                     // give the clients up
-	jobBrowse                       // a browser\'s question
+	jobBrowse                       // a browser's question
+	jobLook                         // somebody wants the machine as it is
 )
 
 // applier is the apply step: committed entries through the machine, the changes to the
@@ -122,6 +123,8 @@ func (a *applier) step(jobs []applyJob) error {
 		switch job.kind {
 		case jobBarrier:
 			a.barriers = append(a.barriers, *job)
+		case jobLook:
+			job.waiters[0].done(true)
 		case jobBrowse:
 			a.browsers.ask(job.browse)
 		case jobEndEpoch:
@@ -287,10 +290,10 @@ func (a *applier) own(e *command.Effect) {
 			a.out.progress.ended = true
 			a.endEpoch("the cluster took this node for dead; connect again")
 		}
-	case command.EffectQueue, command.EffectUser, command.EffectPolicy, command.EffectBranch, command.EffectMember, command.EffectCluster:
+	case command.EffectQueue, command.EffectUser, command.EffectPolicy, command.EffectBranch, command.EffectOutcome, command.EffectMember, command.EffectCluster:
 		a.requests.answer(*e)
 	case command.EffectTimeSet:
-		a.logger.Warn("civil time was set", "to", time.UnixMilli(e.Civil).UTC(), "by", e.Reason, "times so far", e.Number)
+		a.logger.Warn("civil time was set", "event", "clock.set", "to", time.UnixMilli(e.Civil).UTC(), "by", e.Reason, "times so far", e.Number)
 	default: // the others are for connections, or were looked at before
 	}
 }

@@ -119,7 +119,7 @@ func (c *core) reconfigure(changes []confChange) {
 			c.out.lost = fmt.Errorf("entry %d makes raft's configuration %+v, the state's %+v; report this as a bug", x.index, now, x.now)
 			return
 		}
-		c.logger.Info("the configuration has changed", "entry", x.index, "voters", now.Voters, "outgoing", now.Outgoing, "learners", now.Learners)
+		c.logger.Info("the configuration has changed", "event", "cluster.changed", "entry", x.index, "voters", now.Voters, "outgoing", now.Outgoing, "learners", now.Learners)
 		c.configured(now)
 		c.planAt = 0
 	}

@@ -88,6 +88,8 @@ type core struct {
 	out              output
 
 	dropEntry func(entry []byte) bool // for tests: an entry that gets lost [1.1]
+
+	toldLead uint64 // the last leader that the log was told of
 }
 
 // event is one input of the core.
@@ -219,7 +221,7 @@ func (c *core) step(now time.Duration, civil int64, events []event) (wake time.D
 // nobody's silence counts.
 func (c *core) woke(slept time.Duration) {
 	if slept > silence {
-		c.logger.Warn("the process stood still", "for", slept)
+		c.logger.Warn("the process stood still", "event", "node.stalled", "for", slept)
 	}
 	c.epochs.forgive(c.now)
 	c.disk.since, c.disk.behind = c.now, 0
@@ -373,7 +375,7 @@ func (c *core) applied(p progress) {
 		c.out.members, c.planAt = p.members, 0
 		if p.members.outside(c.self) && !c.outside {
 			c.outside = true
-			c.logger.Warn("this node was removed from the cluster; it serves nobody any more, and ends once a member says that it knows")
+			c.logger.Warn("this node was removed from the cluster; it serves nobody any more, and ends once a member says that it knows", "event", "cluster.removed")
 		}
 	}
 	c.progress = p

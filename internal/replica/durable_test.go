@@ -68,7 +68,7 @@ func (g *gates) options(o *Options) {
 
 // C14: nothing is answered before a majority has it on disk, whichever of the disks are held
 // back; and then it is.
-func TestNothingIsAnsweredBeforeAMajoritySynced(t *testing.T) {
+func TestC14NothingIsAnsweredBeforeAMajoritySynced(t *testing.T) {
 	t.Parallel() // mostly waiting
 	g := &gates{shut: map[command.NodeID]chan struct{}{}}
 	c := newCluster(t, 3, g.options)

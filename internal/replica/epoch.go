@@ -144,7 +144,7 @@ func (c *core) epochTimers() {
 			continue
 		}
 		c.epochs.downs[node] = nodeDown{ne.epoch, c.now}
-		c.logger.Warn("ending a node's epoch", "node", node, "epoch", uint64(ne.epoch),
+		c.logger.Warn("ending a node's epoch", "event", "node.epoch", "node", node, "epoch", uint64(ne.epoch),
 			"gone", c.epochs.gone(node, c.now), "silent for", c.now-c.epochs.since[node])
 		c.propose(&command.NodeDown{Node: ne.node, Epoch: ne.epoch})
 	}
@@ -194,7 +194,7 @@ func (c *core) epochEnded() {
 	if n := len(e.ended); n >= 3 {
 		if c.now-e.ended[n-3] < flapWindow {
 			e.askAt = c.now + flapPause
-			c.logger.Warn("this node's epoch was ended three times within 10 s; pausing", "for", flapPause)
+			c.logger.Warn("this node's epoch was ended three times within 10 s; pausing", "event", "node.epoch", "for", flapPause)
 			e.ended = nil
 			return
 		}
@@ -211,7 +211,7 @@ func (c *core) nodeUp(node uint64, note peer.Note) {
 	}
 	announcement, err := command.DecodeAnnouncement(note.Data)
 	if err != nil {
-		c.logger.Error("a node announces itself in a way that can't be read", "node", node, "error", err)
+		c.logger.Error("a node announces itself in a way that can't be read", "event", "cluster.peer", "node", node, "error", err)
 		return
 	}
 	delete(c.epochs.refused, node)

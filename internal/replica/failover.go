@@ -135,7 +135,7 @@ func (c *core) refused(node uint64) {
 	if node != c.lead {
 		return
 	}
-	c.logger.Info("the leader is gone", "leader", node)
+	c.logger.Info("the leader is gone", "event", "raft.role", "leader", node)
 	// With check-quorum a follower that remembers a leader ignores votes until the election
 	// timeout.
 	_ = c.node.ForgetLeader()
@@ -199,7 +199,7 @@ func (c *core) checkDisk() {
 	d.commit = c.commit
 	if d.behind >= slowTicks && !c.transferring() {
 		d.behind = 0
-		c.logger.Error("this node's disk is much slower than the others'; handing leadership over")
+		c.logger.Error("this node's disk is much slower than the others'; handing leadership over", "event", "disk.slow")
 		c.transfer(func(id uint64) bool { return whole[id] && c.stays(id) })
 		return
 	}
@@ -208,7 +208,7 @@ func (c *core) checkDisk() {
 		return
 	}
 	if c.now-c.disk.since > diskStall && !c.transferring() {
-		c.logger.Error("this node's disk takes nothing while the others' do; handing leadership over", "for", c.now-c.disk.since)
+		c.logger.Error("this node's disk takes nothing while the others' do; handing leadership over", "event", "disk.slow", "for", c.now-c.disk.since)
 		c.transfer(c.stays)
 	}
 }

@@ -56,7 +56,7 @@ func (r *Replica) makeCheckpoint() (Offer, error) {
 	}
 	r.shelf.put(c)
 	m := &c.Manifest
-	r.logger.Info("a checkpoint for a node that is behind", "entry", m.Index, "bytes", m.Bytes(), "files", len(m.Files), "took", time.Since(began))
+	r.logger.Info("a checkpoint for a node that is behind", "event", "snapshot.progress", "entry", m.Index, "bytes", m.Bytes(), "files", len(m.Files), "took", time.Since(began))
 	return Offer{ID: m.ID, Node: m.Node, Index: m.Index, Term: m.Term}, nil
 }
 
@@ -124,16 +124,16 @@ func (r *Replica) fetchLoop(stop <-chan struct{}) {
 			return
 		case err == nil:
 			r.endEpoch("this node was behind and gets a newer state from another; connect again")
-			r.logger.Info("a checkpoint was fetched; opening again to install it", "entry", o.Index)
+			r.logger.Info("a checkpoint was fetched; opening again to install it", "event", "snapshot.progress", "entry", o.Index)
 			r.finish(fmt.Errorf("%w: up to entry %d, of node %d", ErrInstalled, o.Index, o.Node))
 			return
 		case errors.Is(err, command.ErrNewer):
 			r.fail(err) // the cluster has gone on to a level that this binary doesn't know [7.1]
 			return
 		case errors.Is(err, errOvertaken):
-			r.logger.Info("the log has overtaken the checkpoint", "entry", o.Index)
+			r.logger.Info("the log has overtaken the checkpoint", "event", "snapshot.failed", "entry", o.Index)
 		default:
-			r.logger.Warn("fetching a checkpoint failed; the next offer is taken", "entry", o.Index, "node", o.Node, "error", err)
+			r.logger.Warn("fetching a checkpoint failed; the next offer is taken", "event", "snapshot.failed", "entry", o.Index, "node", o.Node, "error", err)
 			pause(ctx, fetchPause)
 		}
 	}
@@ -161,7 +161,7 @@ func (r *Replica) fetch(ctx context.Context, o *Offer, note func(*store.Fetch) e
 	for {
 		f, err := r.fetchSome(ctx, o, note)
 		if err == nil {
-			r.logger.Info("a checkpoint is fetched and verified", "entry", o.Index, "bytes", f.Bytes(), "took", time.Since(began))
+			r.logger.Info("a checkpoint is fetched and verified", "event", "snapshot.progress", "entry", o.Index, "bytes", f.Bytes(), "took", time.Since(began))
 			return nil
 		}
 		switch {
@@ -176,7 +176,7 @@ func (r *Replica) fetch(ctx context.Context, o *Offer, note func(*store.Fetch) e
 		if time.Since(moved) > fetchPatience {
 			return err
 		}
-		r.logger.Debug("a fetch broke", "entry", o.Index, "node", o.Node, "error", err)
+		r.logger.Debug("a fetch broke", "event", "snapshot.failed", "entry", o.Index, "node", o.Node, "error", err)
 		pause(ctx, fetchPause)
 	}
 }

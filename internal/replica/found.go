@@ -50,7 +50,7 @@ func (r *Replica) found(ctx context.Context) (peer.Stamp, error) {
 					exists[id] = answer.Cluster
 				}
 			case errors.Is(err, peer.ErrRefused):
-				r.logger.Error("a peer won't found a cluster with this node", "peer", id, "error", err)
+				r.logger.Error("a peer won't found a cluster with this node", "event", "cluster.peer", "peer", id, "error", err)
 			}
 		}
 		if len(births) < len(stamp.Voters) {
@@ -71,7 +71,7 @@ func (r *Replica) found(ctx context.Context) (peer.Stamp, error) {
 	if err := r.noteFounding(stamp); err != nil {
 		return stamp, err
 	}
-	r.logger.Info("cluster founded", "cluster", fmt.Sprintf("%x", stamp.Cluster), "nodes", stamp.Voters)
+	r.logger.Info("cluster founded", "event", "cluster.changed", "cluster", fmt.Sprintf("%x", stamp.Cluster), "nodes", stamp.Voters)
 	r.peers.SetStamp(stamp)
 	return stamp, nil
 }
@@ -149,7 +149,7 @@ func (r *Replica) known() peer.Members {
 	m := peer.Members{Addresses: map[uint64]string{}}
 	noted, err := r.dir.Members()
 	if err != nil {
-		r.logger.Warn("the list of members", "error", err)
+		r.logger.Warn("the list of members", "event", "cluster.members", "error", err)
 	}
 	var history uint16
 	founded := false
@@ -187,7 +187,7 @@ func (r *Replica) noteMembers() {
 	}
 	r.noted = m
 	if err := r.dir.SetMembers(r.peers.Addresses()); err != nil {
-		r.logger.Warn("where the members are found could not be written down", "error", err)
+		r.logger.Warn("where the members are found could not be written down", "event", "cluster.members", "error", err)
 	}
 }
 

@@ -84,7 +84,7 @@ func (c *core) lastStamp(s *storage) error {
 type raftLogger struct{ l *slog.Logger }
 
 func (l raftLogger) log(level slog.Level, text string) {
-	l.l.Log(context.Background(), level, "raft: "+text)
+	l.l.Log(context.Background(), level, "raft: "+text, "event", "raft.library")
 }
 
 // formatted avoids the cost of texts that nobody reads.

@@ -44,7 +44,7 @@ func (c *core) learnCommit(n *peer.Note) {
 	for _, e := range entries {
 		if e.GetType() != pb.EntryNormal {
 			status := c.node.BasicStatus()
-			c.logger.Info("another node knows that a change of the voters is committed; this node takes it and begins anew", "entry", n.Index)
+			c.logger.Info("another node knows that a change of the voters is committed; this node takes it and begins anew", "event", "cluster.changed", "entry", n.Index)
 			c.out.raise = &store.HardState{Term: status.GetTerm(), Vote: status.GetVote(), Commit: n.Index}
 			return
 		}

@@ -29,14 +29,14 @@ func (a *applier) entry(e *pb.Entry, effects []command.Effect) ([]command.Effect
 		if err := a.machine.Skip(index, e.Data, a.batch); err != nil {
 			return effects, err
 		}
-		a.logger.Warn("an entry was skipped, as this directory says", "entry", index, "term", e.GetTerm(), "bytes", len(e.Data))
+		a.logger.Warn("an entry was skipped, as this directory says", "event", "node.skipped", "entry", index, "term", e.GetTerm(), "bytes", len(e.Data))
 		// The others are compared as soon as they have come here.
 		a.out.digests = append(a.out.digests, digest{index, a.machine.Digest()})
 		return effects, nil
 	}
 	effects, err := guarded(a.machine, index, e.GetTerm(), e.Data, a.batch, effects)
 	if p := (*applyPanic)(nil); errors.As(err, &p) {
-		a.logger.Error("applying an entry panicked", "entry", index, "term", p.term, "panic", p.value, "stack", string(p.stack))
+		a.logger.Error("applying an entry panicked", "event", "node.failed", "entry", index, "term", p.term, "panic", p.value, "stack", string(p.stack))
 	}
 	return effects, err
 }

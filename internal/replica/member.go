@@ -217,12 +217,12 @@ func (c *core) reconcile() {
 	case m.gone != 0:
 		c.propose(&command.MemberGone{Node: m.gone})
 	case m.transfer != 0:
-		c.logger.Info("handing leadership over; this node is to leave the cluster", "to", uint64(m.transfer))
+		c.logger.Info("handing leadership over; this node is to leave the cluster", "event", "raft.handover", "to", uint64(m.transfer))
 		c.transfer(func(id uint64) bool { return id == uint64(m.transfer) })
 	case m.change != nil && c.config.Joint() && c.leased():
 	case m.change != nil && c.now >= c.changeAt:
 		c.changeAt = c.now + changeRetry
-		c.logger.Info("changing the configuration", "change", raft.DescribeConfChange(m.change))
+		c.logger.Info("changing the configuration", "event", "cluster.changed", "change", raft.DescribeConfChange(m.change))
 		if err := c.node.ProposeConfChange(m.change); err != nil {
 			c.changeAt = 0
 		}

@@ -69,6 +69,9 @@ type Options struct {
 	// Civil is the wall clock in ms since 1970; nil: time.Now.
 	Civil func() int64
 
+	// Synced is told of each append to the log: how long it took with its sync, its entries, and their bytes. It may be nil, and must be quick.
+	Synced func(took time.Duration, entries, bytes int)
+
 	// Limits. Zero values are the defaults.
 	Limits Limits
 

@@ -55,7 +55,7 @@ func (c *core) sendRecords() {
 	if oldest := c.home.oldest(); oldest == 0 || oldest != s.oldest {
 		s.oldest, s.since = oldest, c.now
 	} else if c.now-s.since > stuckAfter {
-		c.logger.Warn("records are stuck; sending them again", "oldest", oldest, "leader", c.lead)
+		c.logger.Warn("records are stuck; sending them again", "event", "raft.stuck", "oldest", oldest, "leader", c.lead)
 		s.restart(c.now)
 	}
 	if s.rewound {
@@ -109,6 +109,6 @@ func (c *core) records(e *event) {
 		return
 	}
 	if err := c.packer.receive(e.from, e.stream, e.data); err != nil {
-		c.logger.Error("bad records from a peer", "peer", e.from, "error", err)
+		c.logger.Error("bad records from a peer", "event", "cluster.peer", "peer", e.from, "error", err)
 	}
 }

@@ -112,7 +112,11 @@ func (c *core) send(m *pb.Message) {
 func (c *core) changed(role raft.StateType, lead uint64) {
 	was := c.role
 	if role != was || lead != c.lead {
-		c.logger.Info("raft role", "role", role.String(), "leader", lead, "term", c.node.BasicStatus().GetTerm())
+		if lead != 0 && lead != c.toldLead {
+			c.toldLead = lead
+			c.logger.Info("there is a new leader", "event", "raft.leader", "leader", lead)
+		}
+		c.logger.Info("raft role", "event", "raft.role", "role", role.String(), "leader", lead, "term", c.node.BasicStatus().GetTerm())
 	}
 	c.role = role
 	if lead != c.lead {

@@ -48,12 +48,12 @@ func (r *Replica) openDamaged(err error) error {
 		return errors.Join(err, e)
 	}
 	if e := r.closeDisk(); e != nil {
-		r.logger.Warn("closing what is damaged", "error", e)
+		r.logger.Warn("closing what is damaged", "event", "disk.damaged", "error", e)
 	}
 	r.log, r.state, r.files = noLog{}, noState{}, nil
 	r.damage = err
 	r.recovers.Store(true)
-	r.logger.Error("the data directory is damaged; this node takes no part and recovers from the others", "error", err)
+	r.logger.Error("the data directory is damaged; this node takes no part and recovers from the others", "event", "disk.damaged", "error", err)
 	return nil
 }
 
@@ -81,10 +81,10 @@ func (r *Replica) damaged(err error) bool {
 		return false
 	}
 	if e := r.dir.SetLost(damage, err); e != nil {
-		r.logger.Error("the directory can't be marked as damaged", "error", e)
+		r.logger.Error("the directory can't be marked as damaged", "event", "disk.damaged", "error", e)
 		return false
 	}
-	r.logger.Error("the data directory is damaged; the node begins anew to recover from the others", "error", err)
+	r.logger.Error("the data directory is damaged; the node begins anew to recover from the others", "event", "disk.damaged", "error", err)
 	r.finish(fmt.Errorf("%w: %w", ErrDamaged, err))
 	return true
 }
@@ -114,7 +114,7 @@ func (r *Replica) recoverLoop(stop <-chan struct{}) {
 	said, led, rest := time.Time{}, time.Now(), askAgain
 	if r.dir.Loss()&store.LostPromise == 0 && ctx.Err() == nil {
 		if err := r.mendAlone(); err != nil {
-			r.logger.Warn("what is left in the directory isn't enough", "error", err)
+			r.logger.Warn("what is left in the directory isn't enough", "event", "disk.recovering", "error", err)
 		}
 	}
 	for ctx.Err() == nil {
@@ -128,7 +128,7 @@ func (r *Replica) recoverLoop(stop <-chan struct{}) {
 		}
 		if err := errors.Join(asked, mended); err != nil && ctx.Err() == nil && time.Since(said) > complainEvery {
 			said = time.Now()
-			r.logger.Warn("this node can't recover yet; it goes on asking", "error", err)
+			r.logger.Warn("this node can't recover yet; it goes on asking", "event", "disk.recovering", "error", err)
 		}
 		if rest = min(2*rest, maxAskAgain); mended == nil {
 			rest = askAgain
@@ -148,7 +148,7 @@ func (r *Replica) awaitTurn(ctx context.Context) bool {
 	rest = min(rest, maxRecoverPause*r.opts.Limits.RecoverPause)
 	why := fmt.Sprintf("%d recoveries one after the other didn't last; look after the disk that %s lies on, or let the node join anew on another one; the next begins in %v",
 		n, r.opts.Dir, rest)
-	r.logger.Error("this node doesn't become whole", "error", why)
+	r.logger.Error("this node doesn't become whole", "event", "disk.damaged", "error", why)
 	s := *r.shown.Load()
 	s.Recovering += "; " + why
 	r.shown.Store(&s)
@@ -158,7 +158,7 @@ func (r *Replica) awaitTurn(ctx context.Context) bool {
 // again ends the replica so that the next Open finds what was installed, or installs what was fetched.
 func (r *Replica) again(format string, args ...any) {
 	if err := r.dir.NoteRecovery(r.opts.Civil()); err != nil {
-		r.logger.Warn("that the node has recovered can't be noted", "error", err)
+		r.logger.Warn("that the node has recovered can't be noted", "event", "disk.recovering", "error", err)
 	}
 	r.finish(fmt.Errorf("%w: %s", ErrInstalled, fmt.Sprintf(format, args...)))
 }
@@ -178,7 +178,7 @@ func (r *Replica) resume(ctx context.Context) {
 		})
 	}
 	if err != nil {
-		r.logger.Info("the checkpoint that was being fetched is gone; asking for another", "error", err)
+		r.logger.Info("the checkpoint that was being fetched is gone; asking for another", "event", "disk.recovering", "error", err)
 	}
 }
 
@@ -235,12 +235,12 @@ const maxAnswer = 1 << 10
 
 // fetchConfirmed fetches a confirmed checkpoint, and ends the replica so that the next Open installs it.
 func (r *Replica) fetchConfirmed(ctx context.Context, c Confirmation) error {
-	r.logger.Info("a leader has confirmed a checkpoint to recover with", "leader", c.Leader, "term", c.Term, "entry", c.Offer.Index)
+	r.logger.Info("a leader has confirmed a checkpoint to recover with", "event", "disk.recovering", "leader", c.Leader, "term", c.Term, "entry", c.Offer.Index)
 	confirmed := store.Confirmed{ID: c.Offer.ID, Term: c.Term, Leader: c.Leader}
 	if err := r.fetch(ctx, &c.Offer, func(f *store.Fetch) error { return f.Confirm(confirmed) }); err != nil {
 		return fmt.Errorf("fetching the checkpoint of node %d: %w", c.Offer.Node, err)
 	}
-	r.logger.Info("a checkpoint was fetched; opening again to install it", "entry", c.Offer.Index)
+	r.logger.Info("a checkpoint was fetched; opening again to install it", "event", "snapshot.progress", "entry", c.Offer.Index)
 	r.again("up to entry %d, of node %d", c.Offer.Index, c.Offer.Node)
 	return nil
 }

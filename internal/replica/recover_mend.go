@@ -35,7 +35,7 @@ func (r *Replica) salvageDir() (*store.Salvage, error) {
 	if err != nil {
 		return nil, fmt.Errorf("looking for what is left: %w", err)
 	}
-	r.logger.Info("what is left in the damaged directory is known", "leader needed", found.Unsure(), "offers the state of entry", found.Offers(), "took", time.Since(began))
+	r.logger.Info("what is left in the damaged directory is known", "event", "disk.recovering", "leader needed", found.Unsure(), "offers the state of entry", found.Offers(), "took", time.Since(began))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.found, s.made = found, nil
@@ -67,7 +67,7 @@ func (r *Replica) mend(s *store.Salvage) error {
 		return errors.Join(err, r.salvaged.close()) // what could be read may be damaged by now
 	}
 	if done != nil {
-		r.logger.Info("the damaged directory is mended", "log from", done.Base+1, "to", done.Last, "state of entry", done.Applied, "from node", done.Node)
+		r.logger.Info("the damaged directory is mended", "event", "disk.recovering", "log from", done.Base+1, "to", done.Last, "state of entry", done.Applied, "from node", done.Node)
 		r.again("mended, with the entries %d to %d behind the state of entry %d", done.Base+1, done.Last, done.Applied)
 	}
 	return nil
@@ -113,7 +113,7 @@ func (r *Replica) offerSalvaged(s *store.Salvage) {
 	}
 	c, err := s.Checkpoint(r.describeState)
 	if err != nil {
-		r.logger.Warn("the state can't be offered to another node that recovers", "error", err)
+		r.logger.Warn("the state can't be offered to another node that recovers", "event", "disk.recovering", "error", err)
 		return
 	}
 	r.shelf.put(c)
@@ -168,7 +168,7 @@ func (r *Replica) fetchStretch(ctx context.Context, s *store.Salvage, node uint6
 	if err := s.Take(&x); err != nil {
 		return err
 	}
-	r.logger.Info("entries are fetched to mend the log", "first", x.Entries[0].Index, "last", q.Last, "node", node)
+	r.logger.Info("entries are fetched to mend the log", "event", "disk.recovering", "first", x.Entries[0].Index, "last", q.Last, "node", node)
 	return nil
 }
 

@@ -282,9 +282,9 @@ func (unreadable) Get([]byte, []byte) ([]byte, bool, error) {
 	return nil, false, fmt.Errorf("%w: a block can't be read", store.ErrCorrupt)
 }
 
-// TestRecover: a node whose directory is damaged, in whichever place, comes back by itself with what the others have, as long as those are a
+// TestC14Recover: a node whose directory is damaged, in whichever place, comes back by itself with what the others have, as long as those are a
 // majority; the generation that was damaged is gone then (C14; faults 46, 56, 57, 58).
-func TestRecover(t *testing.T) {
+func TestC14Recover(t *testing.T) {
 	c := newCluster(t, 3, manySegments)
 	c.fill("first")
 	for i, d := range damages {

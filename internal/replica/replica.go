@@ -122,7 +122,7 @@ func (r *Replica) openFiles() (err error) {
 		return err
 	}
 	if installed != nil {
-		r.logger.Info("a checkpoint is installed", "entry", installed.Index, "term", installed.Term, "of node", installed.Node, "bytes", installed.Bytes())
+		r.logger.Info("a checkpoint is installed", "event", "snapshot.progress", "entry", installed.Index, "term", installed.Term, "of node", installed.Node, "bytes", installed.Bytes())
 		if err := r.forgetSkips(); err != nil {
 			return err
 		}
@@ -256,7 +256,7 @@ func (r *Replica) fail(err error) {
 	if !r.failure.CompareAndSwap(nil, &err) {
 		return
 	}
-	r.logger.Error("the node can't go on", "error", err)
+	r.logger.Error("the node can't go on", "event", "node.failed", "error", err)
 	if r.opts.Fatal != nil {
 		r.opts.Fatal(err)
 	}

@@ -59,40 +59,12 @@ func (q *requests) endAll() {
 // called once, on the apply goroutine, with the effect or ErrEpochEnded, and must not block.
 // Errors: ErrNoEpoch; done isn't called then.
 func (s *steps) request(cmd command.Command, done func(command.Effect, error)) (id uint64, err error) {
-	id = s.requests.begin(done)
-	switch c := cmd.(type) {
-	case *command.QueueCreate:
-		c.Request = id
-	case *command.QueueDelete:
-		c.Request = id
-	case *command.QueuePurge:
-		c.Request = id
-	case *command.UserPut:
-		c.Request = id
-	case *command.UserDelete:
-		c.Request = id
-	case *command.PolicyPut:
-		c.Request = id
-	case *command.PolicyDelete:
-		c.Request = id
-	case *command.DuplicatesClear:
-		c.Request = id
-	case *command.Branch:
-		c.Request = id
-	case *command.TokenPut:
-		c.Request = id
-	case *command.MemberAdd:
-		c.Request = id
-	case *command.MemberRemove:
-		c.Request = id
-	case *command.Finalize:
-		c.Request = id
-	case *command.SetTime:
-		c.Request = id
-	default:
-		s.requests.forget(id)
+	request, _ := command.RequestOf(cmd)
+	if request == nil {
 		return 0, fmt.Errorf("oncemq: a node makes no requests of kind %d", cmd.Kind())
 	}
+	id = s.requests.begin(done)
+	*request = id
 	if !s.Propose(command.Append(nil, cmd)) {
 		s.requests.forget(id)
 		return 0, ErrNoEpoch
@@ -104,6 +76,17 @@ func (s *steps) request(cmd command.Command, done func(command.Effect, error)) (
 // here) and waits for its effect. Errors: ErrNoEpoch, ErrEpochEnded, ErrClosed, ctx's:
 // after all but the first the command may still be applied. A refusal is in the effect.
 func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Effect, error) {
+	if need := command.LevelOf(cmd.Kind()); need > command.LeastLevel { // in a state below it, it would stop every node
+		level := make(chan uint32, 1)
+		if err := r.Read(ctx, func(m *state.Machine) { at, _ := m.Level(); level <- at }); err != nil {
+			return command.Effect{}, err
+		}
+		if <-level < need {
+			return command.Effect{Refusal: &command.Refusal{
+				Condition: "amqp:not-implemented", Description: fmt.Sprintf(`that needs feature level %d: upgrade all nodes, then run "oncemq cluster finalize"`, need),
+			}}, nil
+		}
+	}
 	type answer struct {
 		effect command.Effect
 		err    error
@@ -128,11 +111,20 @@ func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Eff
 // nothing of the machine may be kept. Errors: ErrNoQuorum, ErrNoEpoch of a node that recovers, ErrClosed, ctx's: fn may then
 // still run.
 func (r *Replica) Read(ctx context.Context, fn func(*state.Machine)) error {
+	return r.read(ctx, r.Barrier, fn)
+}
+
+// Look is Read without a barrier: it needs no majority, and what it sees is as old as this replica.
+func (r *Replica) Look(ctx context.Context, fn func(*state.Machine)) error {
+	return r.read(ctx, func(done func(bool)) { r.applies.put(applyJob{kind: jobLook, waiters: []waiter{{done: done}}}) }, fn)
+}
+
+func (r *Replica) read(ctx context.Context, behind func(done func(ok bool)), fn func(*state.Machine)) error {
 	if r.damage != nil {
 		return ErrNoEpoch
 	}
 	answer := make(chan bool, 1)
-	r.Barrier(func(ok bool) {
+	behind(func(ok bool) {
 		if ok {
 			fn(r.machine)
 		}

@@ -96,7 +96,7 @@ func (c *core) roomTimer() {
 			return ok && other.disk < command.RoomFull && c.now-other.at < roomStale
 		})
 		if c.transferring() {
-			c.logger.Warn("this node's disk is full; handing leadership over")
+			c.logger.Warn("this node's disk is full; handing leadership over", "event", "disk.full")
 		}
 	}
 }
@@ -173,7 +173,7 @@ func (s *steps) showRoom() {
 // noteRoom takes the outcome of an append: no room, or done.
 func (s *steps) noteRoom(full bool) {
 	if s.room.full.Swap(full) != full && full {
-		s.logger.Error("this node's disk is full; what is to be written waits until there is room", "dir", s.opts.Dir)
+		s.logger.Error("this node's disk is full; what is to be written waits until there is room", "event", "disk.full", "dir", s.opts.Dir)
 	}
 }
 
@@ -252,7 +252,7 @@ func (r *Replica) measureRoom() {
 		}
 		if now := r.monotonic(); err != nil && (m.complained == 0 || now-m.complained > complainEvery) {
 			m.complained = now
-			r.logger.Warn("the reserve on the disk isn't as it should be", "error", err)
+			r.logger.Warn("the reserve on the disk isn't as it should be", "event", "disk.full", "error", err)
 		}
 	}
 	if m.level != before {
@@ -266,9 +266,9 @@ func (r *Replica) measureRoom() {
 func (r *Replica) roomChanged(total, free uint64) {
 	args := []any{"room", r.meter.level.String(), "free", free, "of", total, "dir", r.opts.Dir}
 	if r.meter.level == command.RoomOK {
-		r.logger.Info("there is room on this node's disk again", args...)
+		r.logger.With("event", "disk.room").Info("there is room on this node's disk again", args...)
 	} else {
-		r.logger.Warn("there is little room on this node's disk; make some, or give the node a larger one", args...)
+		r.logger.With("event", "disk.full").Warn("there is little room on this node's disk; make some, or give the node a larger one", args...)
 	}
 	r.roomFound(r.meter.level)
 	if log, ok := r.log.(*store.Log); ok && log != nil {
@@ -280,7 +280,7 @@ func (r *Replica) roomChanged(total, free uint64) {
 // awaitRoom is store.StateOptions.Wait.
 func (r *Replica) awaitRoom(err error) (again bool) {
 	if r.meter.waiting.Add(1) == 1 {
-		r.logger.Error("this node's disk is full; the state on disk waits until there is room", "error", err)
+		r.logger.Error("this node's disk is full; the state on disk waits until there is room", "event", "disk.full", "error", err)
 	}
 	defer r.meter.waiting.Add(-1)
 	r.kickRoom()
@@ -340,7 +340,7 @@ var ErrHung = errors.New("oncemq: the disk answers nothing")
 // the sockets of one that waits for its disk outlive it.
 func (r *Replica) fence() {
 	err := fmt.Errorf("%w: a write to the log in %s hasn't returned for %d s; the node ends", ErrHung, r.opts.Dir, hungTicks)
-	r.logger.Error("the node can't go on", "error", err)
+	r.logger.Error("the node can't go on", "event", "node.failed", "error", err)
 	r.finish(err)
 }
 

@@ -43,7 +43,7 @@ func (r *Replica) forgetSkips() error {
 	if !errors.Is(err, store.ErrCorrupt) {
 		return err
 	}
-	r.logger.Warn("the list of skipped entries is removed, since the checkpoint has what it was for", "error", err)
+	r.logger.Warn("the list of skipped entries is removed, since the checkpoint has what it was for", "event", "node.skipped", "error", err)
 	return r.dir.SetSkips(nil)
 }
 

@@ -128,7 +128,7 @@ func (s *steps) build(stamp peer.Stamp, rng *rand.Rand, stream uint64) error {
 	}
 	s.core = c
 	c.rooms.own.memory = uint64(s.opts.Limits.StateBytes)
-	s.appender = appender{log: s.log, fault: s.opts.testFault}
+	s.appender = appender{log: s.log, fault: s.opts.testFault, synced: s.opts.Synced}
 	s.applier = &applier{
 		node: s.opts.Node, machine: s.decides, state: s.state, batch: new(store.Batch),
 		home: s.home, mailbox: s.opts.Mailbox, requests: s.requests, applied: s.start.Applied, history: stamp.History,

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"container/list"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/command"
@@ -24,21 +26,24 @@ const maxRounds = 8
 
 // conn is one accepted socket. run is its loop goroutine; it starts and waits for the reader and the writer.
 type conn struct {
-	s        *Server
-	nc       net.Conn        // what is read and written: socket, tls, or ws
-	socket   net.Conn        // the accepted socket
-	tls      *tls.Conn       // nil: plaintext
-	web      bool            // AMQP over WebSocket is wanted here
-	ws       *websocket.Conn // nil: none, or not yet
-	host     string          // see origin
-	loopback bool            // the peer is on this machine
-	cancel   context.CancelFunc
-	pending  bool // guarded by Server.mu
-	told     bool // to end, by a drain; guarded by Server.mu
-	local    uint64
-	fe       *frontend.Conn
-	mail     mailbox
-	got      mail
+	s         *Server
+	nc        net.Conn        // what is read and written: socket, tls, or ws
+	socket    net.Conn        // the accepted socket
+	tls       *tls.Conn       // nil: plaintext
+	web       bool            // AMQP over WebSocket is wanted here
+	ws        *websocket.Conn // nil: none, or not yet
+	host      string          // see origin
+	loopback  bool            // the peer is on this machine
+	cancel    context.CancelFunc
+	pending   *list.Element // of Server.waiting, nil once it is open; guarded by Server.mu
+	came      time.Time
+	spoke     atomic.Bool // it has begun a SASL exchange
+	principal string
+	told      bool // to end, by a drain; guarded by Server.mu
+	local     uint64
+	fe        *frontend.Conn
+	mail      mailbox
+	got       mail
 
 	input   chan chunk    // reader → loop
 	eaten   chan int      // loop → reader: bytes consumed of the chunk
@@ -72,7 +77,7 @@ type writeEnd struct {
 
 func newConn(s *Server, nc net.Conn, l *listener) *conn {
 	c := &conn{
-		s: s, nc: nc, socket: nc, web: l.web, pending: true,
+		s: s, nc: nc, socket: nc, web: l.web, came: time.Now(),
 		mail:  mailbox{signal: make(chan struct{}, 1)},
 		input: make(chan chunk), eaten: make(chan int),
 		output: make(chan pieces, 1), written: make(chan writeEnd, 1),
@@ -115,6 +120,7 @@ func (c *conn) run(ctx context.Context) {
 	if !ok {
 		return
 	}
+	c.principal = principal
 	node := c.s.register(c)
 	if node == nil {
 		return
@@ -167,7 +173,7 @@ func (c *conn) recovered(where string, then func()) {
 		return
 	}
 	c.s.panics.Add(1)
-	c.s.log.Error("panic: the connection is closed", "where", where, "peer", c.nc.RemoteAddr(), "panic", r, "stack", string(debug.Stack()))
+	c.s.log.Error("panic: the connection is closed", "event", "connection.panic", "where", where, "peer", c.nc.RemoteAddr(), "panic", r, "stack", string(debug.Stack()))
 	defer func() { _ = recover() }() // the connection's state may be broken
 	if then != nil {
 		then()

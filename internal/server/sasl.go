@@ -1,9 +1,9 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/amqp"
@@ -23,7 +23,7 @@ func (c *conn) secure(ctx context.Context) bool {
 	defer cancel()
 	_ = c.nc.SetDeadline(time.Now().Add(c.s.cfg.TLSTimeout)) // bounds the alert of a refusal, too
 	if err := c.tls.HandshakeContext(ctx); err != nil {
-		c.s.log.Debug("TLS handshake failed", "peer", c.host, "error", err)
+		c.s.log.Debug("TLS handshake failed", "event", "connection.handshake", "peer", c.host, "error", err)
 		return false
 	}
 	return true
@@ -74,6 +74,7 @@ func (c *conn) saslStep(ctx context.Context, layer *engine.SASLServer, x *exchan
 		stepped := false
 		for step, more := layer.Next(); more; step, more = layer.Next() {
 			stepped = true
+			c.spoke.Store(true)
 			x.step(ctx, layer, step)
 		}
 		if out := layer.TakeOutput(nil); len(out) > 0 {
@@ -125,18 +126,22 @@ func (c *conn) offer() (list []amqp.Symbol) {
 	return list
 }
 
-// audit logs how an exchange ended: every "no" and "later", and with Debug the rest.
+// audit counts and logs how an exchange ended.
 func (x *exchange) audit(code amqp.SASLCode) {
-	level, text := slog.LevelWarn, "a client was not let in"
+	s, login := x.c.s, Login{string(cmp.Or(x.mechanism, "none")), "denied"}
+	log := s.log.With("user", x.user, "mechanism", x.mechanism, "peer", x.c.nc.RemoteAddr().String(), "tls", x.c.tls != nil)
 	if code == amqp.SASLCodeOK {
-		level, text = slog.LevelDebug, "a client was let in"
+		login.Result = "ok"
+		log.Debug("a client was let in", "event", "audit.login")
+	} else {
+		log.Warn("a client was not let in", "event", "audit.refused", "error", cmp.Or(x.err, errNotOffered))
 	}
-	reason := x.err
-	if code != amqp.SASLCodeOK && reason == nil {
-		reason = errNotOffered
+	if code == amqp.SASLCodeSysTemp {
+		login.Result = "later"
 	}
-	x.c.s.log.Log(context.Background(), level, text, "user", x.user, "mechanism", x.mechanism, "peer", x.c.nc.RemoteAddr().String(),
-		"tls", x.c.tls != nil, "error", reason)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.logins[login]++
 }
 
 var errNotOffered = errors.New("it asked for a mechanism that is not offered on this connection")

@@ -17,8 +17,8 @@ import (
 	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/certs/certstest"
+	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
-	"github.com/oncemq/oncemq/internal/frontend"
 	"github.com/oncemq/oncemq/internal/state"
 )
 
@@ -58,10 +58,20 @@ func (b *book) FindUser(_ context.Context, name string) (auth.User, error) {
 // guarded is a node with users and no --dev.
 func guarded(t testing.TB, b *book, change ...func(*Config)) *node {
 	t.Helper()
-	return start(t, append([]func(*Config){func(c *Config) {
+	n := start(t, append([]func(*Config){func(c *Config) {
 		c.Dev, c.Users = false, b
-		c.Frontend.Access = func(principal string, _ frontend.Right, _ string) bool { return principal != frontend.Anonymous }
 	}}, change...)...)
+	for name := range b.users { // what they may do, the state says
+		for _, c := range []command.Command{
+			&command.UserPut{Rule: command.UserNew, Name: name},
+			&command.AccessPut{Subject: command.Subject{Name: name}, Access: command.Access{Roles: []string{command.RoleClient}}},
+		} {
+			if e, err := n.rep.Request(t.Context(), c); err != nil || e.Refusal != nil {
+				t.Fatal(err, e.Refusal)
+			}
+		}
+	}
+	return n
 }
 
 // login runs the SASL layer on a socket and gives its outcome.

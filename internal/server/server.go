@@ -2,11 +2,13 @@ package server
 
 import (
 	"cmp"
+	"container/list"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -104,8 +106,10 @@ type Server struct {
 	all     map[*conn]struct{}
 	sockets int            // all that are accepted, opened or not
 	pending map[string]int // of them, not opened, by address
-	waiting int            // sum of pending
-	drained bool           // Drain was called
+	waiting list.List      // those as *conn, the oldest first
+	closed  map[string]uint64
+	logins  map[Login]uint64
+	drained bool // Drain was called
 	// away is how many that come until awayUntil are turned away.
 	away      int
 	awayUntil time.Time
@@ -132,6 +136,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	return &Server{
 		cfg: cfg, listeners: listeners, log: cfg.Logger, guard: newGuard(), all: make(map[*conn]struct{}), pending: make(map[string]int),
+		closed: map[string]uint64{"refused": 0, "unopened": 0, "ended": 0}, logins: map[Login]uint64{},
 		orphans: orphans{signal: make(chan struct{}, 1)},
 	}, nil
 }
@@ -206,11 +211,12 @@ func (s *Server) admit(nc net.Conn, l *listener) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	s.mu.Lock()
-	refused := s.stopped || s.epoch == 0 || s.node == nil || s.sockets >= s.cfg.MaxConnections ||
-		s.waiting >= s.cfg.MaxPending || !c.loopback && s.pending[c.host] >= s.cfg.MaxPendingPeer || s.turnedAway()
-	if !refused {
+	refused := s.stopped || s.epoch == 0 || s.node == nil || s.turnedAway() || !s.makeRoom(c)
+	if refused {
+		s.closed["refused"]++
+	} else {
 		s.sockets++
-		s.waiting++
+		c.pending = s.waiting.PushBack(c)
 		s.pending[c.host]++
 		s.all[c] = struct{}{}
 		s.wg.Add(1)
@@ -247,17 +253,18 @@ func (s *Server) register(c *conn) *frontend.Node {
 
 // opened takes a connection out of the count of pending ones, once.
 func (s *Server) opened(c *conn) {
+	s.log.Debug("a client has connected", "event", "connection.opened", "user", c.principal, "peer", c.socket.RemoteAddr().String())
 	s.mu.Lock()
 	s.settle(c)
 	s.mu.Unlock()
 }
 
 func (s *Server) settle(c *conn) {
-	if !c.pending {
+	if c.pending == nil {
 		return
 	}
-	c.pending = false
-	s.waiting--
+	s.waiting.Remove(c.pending)
+	c.pending = nil
 	if s.pending[c.host]--; s.pending[c.host] == 0 {
 		delete(s.pending, c.host)
 	}
@@ -265,7 +272,13 @@ func (s *Server) settle(c *conn) {
 
 // remove forgets a connection whose goroutines have ended.
 func (s *Server) remove(c *conn) {
+	how := "unopened"
+	if c.greeted {
+		how = "ended"
+		s.log.Debug("a client's connection has ended", "event", "connection.closed", "user", c.principal, "peer", c.socket.RemoteAddr().String())
+	}
 	s.mu.Lock()
+	s.closed[how]++
 	s.settle(c)
 	delete(s.all, c)
 	s.sockets--
@@ -343,12 +356,22 @@ type Stats struct {
 	Connections int    // open now
 	Accepted    uint64 // since the start
 	Panics      uint64 // connections closed by a recovered panic
+	// Closed counts connections that were refused, stayed unopened, or ended; Logins SASL exchanges. Both are the caller's.
+	Closed map[string]uint64
+	Logins map[Login]uint64
+	frontend.Census
 }
+
+// Login is a kind of SASL exchange: an offered mechanism or none, and ok, denied or later.
+type Login struct{ Mechanism, Result string }
 
 // Stats is safe for concurrent use.
 func (s *Server) Stats() Stats {
 	s.mu.Lock()
-	n := s.sockets
-	s.mu.Unlock()
-	return Stats{Connections: n, Accepted: s.accepted.Load(), Panics: s.panics.Load()}
+	defer s.mu.Unlock()
+	st := Stats{Connections: s.sockets, Accepted: s.accepted.Load(), Panics: s.panics.Load(), Closed: maps.Clone(s.closed), Logins: maps.Clone(s.logins)}
+	if s.node != nil {
+		st.Census = s.node.Census()
+	}
+	return st
 }

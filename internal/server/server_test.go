@@ -14,13 +14,12 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
 	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/leaktest"
 	"github.com/oncemq/oncemq/internal/replica"
 )
 
@@ -254,7 +253,7 @@ func (c *client) send(l *engine.Link, payload []byte) *engine.Delivery {
 
 func text(s string) []byte { return amqp.AppendAMQPValue(nil, s) }
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // One way through a real node on a real socket: send, receive, accept; small and large.
 func TestThroughARealNode(t *testing.T) {
@@ -402,13 +401,22 @@ func TestDeadlines(t *testing.T) {
 			t.Fatalf("%q: %v", hello, err)
 		}
 	}
-	// The third that doesn't open is refused at once, while two wait.
-	slow := start(t, func(c *Config) { c.MaxPending = 2 })
-	slow.dial()
+	// While two wait, a third is refused; unless one of them is late: it takes that one's place.
+	slow := start(t, func(c *Config) { c.MaxPending, c.SASLTimeout = 2, time.Hour })
+	first := slow.dial()
 	slow.dial()
 	slow.waiting(2)
-	if k, err := slow.dial().Read(make([]byte, 1)); err == nil {
-		t.Fatalf("read %d bytes of a refused connection", k)
+	for _, age := range []time.Duration{-time.Hour, silentGrace} {
+		slow.s.mu.Lock()
+		slow.s.waiting.Front().Value.(*conn).came = time.Now().Add(-age)
+		slow.s.mu.Unlock()
+		goes := slow.dial()
+		if age > 0 {
+			goes = first
+		}
+		if k, err := goes.Read(make([]byte, 1)); err == nil || isTimeout(err) {
+			t.Fatalf("the first has waited for %v: read %d bytes, %v", age, k, err)
+		}
 	}
 }
 
@@ -416,7 +424,7 @@ func (n *node) waiting(want int) {
 	n.t.Helper()
 	for end := time.Now().Add(patience); ; {
 		n.s.mu.Lock()
-		got := n.s.waiting
+		got := n.s.waiting.Len()
 		n.s.mu.Unlock()
 		if got == want {
 			return

@@ -14,7 +14,7 @@ func (c *conn) upgrade() bool {
 	_ = c.nc.SetDeadline(time.Now().Add(c.s.cfg.TLSTimeout))
 	ws, err := websocket.Accept(c.nc, c.s.cfg.Origins)
 	if err != nil {
-		c.s.log.Debug("WebSocket handshake failed", "peer", c.host, "error", err)
+		c.s.log.Debug("WebSocket handshake failed", "event", "connection.handshake", "peer", c.host, "error", err)
 		c.farewell()
 		return false
 	}

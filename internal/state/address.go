@@ -41,6 +41,8 @@ type address struct {
 	all     []*link // of all its subscriptions, those that have ended and still hold something too, by id
 	// temporary is set for a temporary queue or topic that isn't dying.
 	temporary *temporary
+	pause     *pause // nil: it hands out
+	traffic   Traffic
 	// head and tail remember the chunks found last.
 	head, tail chunkMark
 }
@@ -71,6 +73,7 @@ const (
 type chunk struct {
 	used    uint32
 	message [chunkSize]uint32
+	came    [chunkSize / cameTogether]uint32 // see chunk.stamp
 }
 
 const (
@@ -213,6 +216,7 @@ func (m *Machine) putMessage(a *address, seq uint64, size uint32) uint32 {
 	}
 	p := m.chunks.at(c)
 	p.used++
+	p.stamp(seq&(chunkSize-1), m.second())
 	p.message[seq&(chunkSize-1)] = i
 	a.depth++
 	a.bytes += uint64(size & sizeMask)

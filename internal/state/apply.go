@@ -36,6 +36,7 @@ type plan struct {
 	standing              standing
 	outcome               outcomeRecord
 	reason                string      // why a transaction can't commit
+	anybodys              bool        // the transaction may be another user's (C3)
 	repeat                bool        // a send's number has an outcome
 	resent                bool        // a send's id is one that was stored
 	sum                   idSum       // of that id, where there is an attachment

@@ -41,8 +41,8 @@ type KeyReader interface {
 }
 
 // CheckBodies sees that every message of a state has its body, of the length that it says, and counts the bodies that belong to none. Load
-// reads none of them. It walks over messages, dead letters and bodies side by side, in the order of their keys, and keeps none of
-// them in memory. The state isn't changed meanwhile. An error is of reading.
+// reads none of them. It walks over messages, dead letters and bodies side by side, in the order of their keys, and keeps only the places
+// that dead letters name. The state isn't changed meanwhile. An error is of reading.
 func CheckBodies(group uint16, from KeyReader) (r BodyReport, err error) {
 	w := bodyWalk{group: group, from: from, out: &r}
 	bodyFrom, bodyTo := BodyRange(group)
@@ -94,6 +94,7 @@ type bodyWalk struct {
 	spare         places // bodies that are no message's of that place
 	claimed       places // those that dead letters name, and no message of that place
 	claims        map[string]struct{}
+	copies        bool // messages share a body that was no topic's: an operator has copied, unless a body is left over
 	buf, key      []byte
 }
 
@@ -128,7 +129,7 @@ func (w *bodyWalk) run(messages Cursor) error {
 	w.pass(nil)
 	switch {
 	case w.spare == w.claimed:
-	case w.spare.count > w.claimed.count:
+	case w.spare.count > w.claimed.count && !w.copies:
 		w.out.Orphans = w.spare.count - w.claimed.count
 	default:
 		w.out.wrong("dead letters name %d bodies, and %d are there that are no other message's", w.claimed.count, w.spare.count)
@@ -159,7 +160,7 @@ func (w *bodyWalk) deadLetter(place []byte, size uint64) (err error) {
 		w.out.wrong("%s says in %d bytes where its body is, instead of in %d", placeText(place), len(w.moved.value), len(place)+1)
 		return nil
 	}
-	at, shared := w.moved.value[:len(place)], w.moved.value[len(place)]&1 != 0
+	at := w.moved.value[:len(place)]
 	w.key = append(appendKey(w.key[:0], w.group, keyBody), at...)
 	var ok bool
 	if w.buf, ok, err = w.from.Get(w.key, w.buf[:0]); err != nil {
@@ -170,14 +171,13 @@ func (w *bodyWalk) deadLetter(place []byte, size uint64) (err error) {
 		return nil
 	}
 	w.length(place, size, uint64(len(w.buf)))
-	if !shared {
-		w.claimed.add(at)
-		return nil
-	}
-	return w.claim(at)
+	before := w.claimed
+	err = w.claim(at)
+	w.copies = w.copies || w.claimed == before && w.moved.value[len(place)]&1 == 0
+	return err
 }
 
-// claim notes a topic's body that dead letters name: those of its subscriptions share it, also with the message while that is there.
+// claim notes a body that dead letters name: those of a topic's subscriptions share it, and so do copies, also with the message while that is there.
 func (w *bodyWalk) claim(place []byte) error {
 	if _, again := w.claims[string(place)]; again {
 		return nil

@@ -66,14 +66,14 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 // Browse appends to dst messages of a queue, held ones and those that are still to be delivered included, behind the position after (0: from the beginning), in the order in which they are handed out,
 // until it has most of them or has looked at so many places that the others have waited long enough: it is one slice [4.7]. next is what the following call
 // passes as after; more says that there may be more. ok is false where there is no queue of that name, or it isn't inc (0: any).
-// Overlays are borrowed.
-func (m *Machine) Browse(dst []command.Browsed, name string, inc command.Incarnation, after uint64, most int) (list []command.Browsed, of command.Incarnation, next uint64, more, ok bool) {
+// With fits they are those alone that it selects. Overlays are borrowed.
+func (m *Machine) Browse(dst []command.Browsed, name string, inc command.Incarnation, after uint64, most int, fits *selector.Selector) (list []command.Browsed, of command.Incarnation, next uint64, more, ok bool) {
 	a := m.byName[name]
 	if a == nil || inc != 0 && a.inc != inc {
 		return dst, 0, after, false, false
 	}
 	next = after
-	l := look{a: a, s: a.queue, list: dst, most: most, delayed: true}
+	l := look{a: a, s: a.queue, list: dst, most: most, delayed: true, fits: fits}
 	for at := a.laneFrom(after); at < len(a.lanes); at++ {
 		from := firstOf(a.lanes[at])
 		if after != 0 && after>>laneBits == from>>laneBits {

@@ -13,7 +13,7 @@ func (b *bundle) browseAll(queue string, most int) (bodies string) {
 	var inc command.Incarnation
 	after := uint64(0)
 	for range 1000 {
-		list, of, next, more, ok := b.m.Browse(nil, queue, inc, after, most)
+		list, of, next, more, ok := b.m.Browse(nil, queue, inc, after, most, nil)
 		if !ok || len(list) > most {
 			b.Fatalf("ok %v, %d messages of %d", ok, len(list), most)
 		}
@@ -69,10 +69,10 @@ func TestBrowse(t *testing.T) {
 	if got := b.browseAll("DLQ.q", 2); got != "a+" {
 		t.Errorf("dead letters: %s", got)
 	}
-	if _, _, _, _, ok := b.m.Browse(nil, "q", 1, 0, 5); ok {
+	if _, _, _, _, ok := b.m.Browse(nil, "q", 1, 0, 5, nil); ok {
 		t.Error("another life of the queue is browsed")
 	}
-	if _, _, _, _, ok := b.m.Browse(nil, "none", 0, 0, 5); ok {
+	if _, _, _, _, ok := b.m.Browse(nil, "none", 0, 0, 5, nil); ok {
 		t.Error("a queue that isn't there is browsed")
 	}
 }
@@ -225,7 +225,7 @@ func TestBrowseExpired(t *testing.T) {
 	p.send("q", ttl("a"), ttl("b"), "c")
 	p.receiver(1, "q", 1)
 	seen := func() (n int) {
-		list, _, _, _, _ := b.m.Browse(nil, "q", 0, 0, 5)
+		list, _, _, _, _ := b.m.Browse(nil, "q", 0, 0, 5, nil)
 		return len(list)
 	}
 	before := seen()

@@ -378,6 +378,8 @@ func (c *chaos) step() {
 	switch k := c.n(100); {
 	case k == 99 && c.chance(15):
 		c.newHistory() // nothing of the old one is found any more
+	case k >= 94:
+		c.do(1, c.operation(), c.operation())
 	case k == 0:
 		c.up(command.NodeID(1 + c.n(3)))
 	case k == 1:
@@ -651,6 +653,7 @@ func (c *chaos) finishUp() {
 	for _, u := range c.m.Users() {
 		c.do(1, &command.UserDelete{Name: u.Name})
 	}
+	c.do(1, &command.AccessPut{Subject: command.Subject{Role: true, Name: "alice"}, Revision: command.AnyRevision, Delete: true})
 	c.tick(0)
 	for k := range c.disk.kv {
 		if k[2] > keySeed && k[2] != keyTimeSet && k[2] != keySkip || k[2] == keyPart {

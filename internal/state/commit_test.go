@@ -20,7 +20,7 @@ func send(queue, body string) command.TxSend {
 }
 
 // C1, C2: all or nothing, and a repeat gets the first result.
-func TestCommitIsIdempotent(t *testing.T) {
+func TestC2CommitIsIdempotent(t *testing.T) {
 	b := newBundle(t)
 	p, id := goClient(b, 1, 1)
 	p.do(1, &command.QueueCreate{Name: "out"})
@@ -41,7 +41,7 @@ func TestCommitIsIdempotent(t *testing.T) {
 }
 
 // 2.1: a repeated commit that isn't whole is recorded as incomplete, never committed.
-func TestIncompleteCommit(t *testing.T) {
+func TestC2IncompleteCommit(t *testing.T) {
 	b := newBundle(t)
 	p, id := goClient(b, 1, 1)
 	p.do(1, &command.QueueCreate{Name: "out"})
@@ -54,7 +54,7 @@ func TestIncompleteCommit(t *testing.T) {
 	b.wantDepth("out", 0, 0)
 }
 
-func TestCommitThatCant(t *testing.T) {
+func TestC1CommitThatCant(t *testing.T) {
 	b := newBundle(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 1)
@@ -187,7 +187,7 @@ func TestOutcomeDecides(t *testing.T) {
 }
 
 // 2.2, C5: absence proves nothing.
-func TestExpired(t *testing.T) {
+func TestC5Expired(t *testing.T) {
 	b := newBundle(t)
 	p, id := goClient(b, 1, 1)
 	foreign := id
@@ -219,7 +219,7 @@ func TestExpired(t *testing.T) {
 }
 
 // 2.3, C2: one Unknown followed by 2,000 commits keeps its record, and nothing else.
-func TestOneUnknownAndManyCommits(t *testing.T) {
+func TestC2OneUnknownAndManyCommits(t *testing.T) {
 	b := newBundle(t)
 	p, id := goClient(b, 1, 1)
 	for n := uint64(1); n <= 2001; n++ {
@@ -417,7 +417,7 @@ func TestAcknowledgingMakesRoom(t *testing.T) {
 
 // C2, C4: a token keeps its newest 1,000 outcomes, also where they come from asking
 // alone, and goes on.
-func TestTokenAskedManyTimes(t *testing.T) {
+func TestC2TokenAskedManyTimes(t *testing.T) {
 	b := newBundle(t)
 	b.single = true
 	p := b.connect(1, "p")

@@ -80,6 +80,9 @@ func (m *Machine) checkConnOpen(c *command.ConnOpen, p *plan) verdict {
 	if !m.mayOpen(c.Principal) {
 		return p.refuse(refusal(condUnauthorized, "there is no user %.300q any more", c.Principal))
 	}
+	if no := m.tooManyConns(c); no != nil {
+		return p.refuse(no)
+	}
 	cl := m.clients[clientKey{c.Principal, c.ContainerID}]
 	if cl == nil {
 		return act
@@ -110,7 +113,7 @@ func (m *Machine) changeConnOpen(c *command.ConnOpen) {
 	m.addConn(n)
 	m.markConn(n)
 	e := m.tell(n, command.EffectConnOpened)
-	e.Detail = &command.ConnOpened{Conn: n.id}
+	e.Detail = &command.ConnOpened{Conn: n.id, Permit: m.Permit(c.Principal)}
 }
 
 // supersede ends the former connection of the same client process, without a report
@@ -119,9 +122,7 @@ func (m *Machine) changeConnOpen(c *command.ConnOpen) {
 func (m *Machine) supersede(cl *client, nonce [16]byte) {
 	for _, old := range slices.Clone(cl.conns) {
 		if old.nonce == nonce && !mutant.On(mutant.FormerConnLives) {
-			e := m.tell(old, command.EffectConnEnded)
-			e.Refusal = refusal(condForced, "the client has opened a later connection")
-			m.endConn(old, endHomeLost)
+			m.oust(old, refusal(condForced, "the client has opened a later connection"))
 		}
 	}
 	for _, s := range slices.Clone(cl.grace) {
@@ -151,6 +152,7 @@ func (m *Machine) releaseClient(cl *client) {
 func (m *Machine) addConn(c *conn) {
 	c.links, c.senders = make(map[uint32]*link), make(map[uint32]*sender)
 	m.conns[c.id] = c
+	m.connsOf[c.client.key.principal]++
 	m.clients[c.client.key] = c.client         // supersede may have released it
 	c.client.conns = append(c.client.conns, c) // ids rise
 }
@@ -268,6 +270,9 @@ func (m *Machine) endConn(c *conn, cause endCause) {
 	}
 	delete(m.conns, c.id)
 	cl := c.client
+	if m.connsOf[cl.key.principal]--; m.connsOf[cl.key.principal] == 0 {
+		delete(m.connsOf, cl.key.principal)
+	}
 	cl.conns = slices.DeleteFunc(cl.conns, func(x *conn) bool { return x == c })
 	m.releaseClient(cl)
 	c.gone = true

@@ -12,6 +12,7 @@ const (
 	reasonRejected      = "rejected"
 	reasonUndeliverable = "undeliverable-here"
 	reasonExpired       = "expired"
+	reasonMoved         = "moved"
 	reasonFull          = "queue-full"
 )
 

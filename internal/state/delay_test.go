@@ -33,7 +33,7 @@ func TestDelay(t *testing.T) {
 		t.Fatalf("%+v", q)
 	}
 	// A browser sees what could be handed out, an export sees all.
-	if list, _, _, _, _ := b.m.Browse(nil, "q", 0, 0, 100); len(list) != 7 {
+	if list, _, _, _, _ := b.m.Browse(nil, "q", 0, 0, 100, nil); len(list) != 7 {
 		t.Errorf("%d messages to export", len(list))
 	}
 	if texts, _, _ := b.sliceAll(command.Browse{Queue: "q", Most: 100}); len(texts) != 3 {

@@ -72,6 +72,7 @@ func (m *Machine) hold(l *link, mi uint32) uint32 {
 	l.handed++
 	d.order = l.handed
 	if m.chain(l, di); l.first == di {
+		l.since = m.second()
 		m.awaitSettlement(l)
 	}
 	l.sub.inFlight++
@@ -98,6 +99,7 @@ func (m *Machine) unchain(l *link, di uint32) {
 		m.deliveries.at(d.prev).next = d.next
 	} else {
 		l.first = d.next
+		l.since = m.second()
 		m.awaitSettlement(l)
 	}
 	if d.next != 0 {
@@ -150,6 +152,8 @@ func (m *Machine) consume(l *link, di uint32) {
 	m.letGo(l, di)
 	m.dropDelivery(l.sub, di)
 	m.finish(l.sub, mi)
+	m.traffic.Consumed++
+	l.sub.address.traffic.Consumed++
 	m.emptied(l)
 }
 

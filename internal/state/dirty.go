@@ -33,6 +33,8 @@ type dirty struct {
 	parts         []*node
 	seed          bool
 	users         []*user
+	access        []*access
+	pauses        []*pause
 	policies      []*policy
 	conns         []*conn
 	sessions      []*session
@@ -178,6 +180,8 @@ func (m *Machine) markAllowance(l *link) {
 }
 
 func (m *Machine) markCreated(index uint32, payload []byte) {
+	m.traffic.Stored++
+	m.addresses[m.messages.at(index).address].traffic.Stored++
 	m.dirty.created = append(m.dirty.created, createdMessage{index: index, payload: payload})
 	m.messages.at(index).fresh = uint32(len(m.dirty.created))
 }

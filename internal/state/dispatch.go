@@ -94,7 +94,7 @@ func (m *Machine) checkLinks(c command.Command, p *plan) verdict {
 	case *command.SenderEnd:
 		return m.onSenderEnd(c, p)
 	}
-	return ignore // a system command in a node's record
+	return m.checkOperation(c, p)
 }
 
 // then goes on where a check has found nothing in its way.
@@ -227,7 +227,7 @@ func (m *Machine) change(c command.Command, p *plan) {
 	}
 }
 
-// changeLinks is change for the commands of links, and the system's.
+// changeLinks is change for the commands of links, and those that are left.
 func (m *Machine) changeLinks(c command.Command, p *plan) {
 	switch c := c.(type) {
 	case *command.LinkOpen:
@@ -251,7 +251,7 @@ func (m *Machine) changeLinks(c command.Command, p *plan) {
 	case *command.Forget:
 		m.changeForget(c, p)
 	default:
-		m.changeSystem(c)
+		m.changeOperation(c, p)
 	}
 }
 
@@ -292,62 +292,18 @@ func (m *Machine) refuse(c command.Command, p *plan) {
 	case *command.TokenOpen:
 		e = m.tell(p.conn, command.EffectTokenOpened)
 		e.Request = c.Request
-	case *command.QueueCreate:
-		e = m.refuseQueue(c.Request, p)
-	case *command.QueueDelete:
-		e = m.refuseQueue(c.Request, p)
-	case *command.QueuePurge:
-		e = m.refuseQueue(c.Request, p)
 	case *command.Prepare:
 		m.refuse(&c.Commit, p)
 		return
-	case *command.Branch:
-		e = m.tellAsker(p.conn, command.EffectBranch)
-		e.Request = c.Request
 	default:
-		if e = m.refuseOwn(c); e == nil {
+		request, kind := command.RequestOf(c)
+		if request == nil {
 			return // commands without an answer
 		}
+		e = m.tellAsker(p.conn, kind)
+		e.Request = *request
 	}
 	e.Refusal = p.refusal
-}
-
-// refuseOwn answers a refused command of a node itself.
-func (m *Machine) refuseOwn(c command.Command) *command.Effect {
-	kind, request := command.EffectMember, uint64(0)
-	switch c := c.(type) {
-	case *command.UserPut:
-		kind, request = command.EffectUser, c.Request
-	case *command.UserDelete:
-		kind, request = command.EffectUser, c.Request
-	case *command.PolicyPut:
-		kind, request = command.EffectPolicy, c.Request
-	case *command.PolicyDelete:
-		kind, request = command.EffectPolicy, c.Request
-	case *command.DuplicatesClear:
-		kind, request = command.EffectQueue, c.Request
-	case *command.Finalize:
-		kind, request = command.EffectCluster, c.Request
-	case *command.SetTime:
-		kind, request = command.EffectCluster, c.Request
-	case *command.TokenPut:
-		request = c.Request
-	case *command.MemberAdd:
-		request = c.Request
-	case *command.MemberRemove:
-		request = c.Request
-	default:
-		return nil
-	}
-	e := m.tellAsker(nil, kind)
-	e.Request = request
-	return e
-}
-
-func (m *Machine) refuseQueue(request uint64, p *plan) *command.Effect {
-	e := m.tellAsker(p.conn, command.EffectQueue)
-	e.Request = request
-	return e
 }
 
 // refuseConn answers a newcomer; the home of the one it clashes with is told to look

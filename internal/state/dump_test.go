@@ -38,6 +38,17 @@ func (m *Machine) dump() string {
 		u := m.users[name]
 		p("user %q %x changed %d", u.name, command.AppendScramKeys(nil, &u.keys), u.changed)
 	}
+	for _, of := range []map[string]*access{m.roles, m.granted} {
+		for _, name := range sortedKeys(of) {
+			p("access %+v", of[name].AccessInfo)
+		}
+	}
+	p("connections %v", m.connsOf)
+	for _, inc := range sortedKeys(m.byInc) {
+		if m.byInc[inc].pause != nil {
+			p("paused %x", inc)
+		}
+	}
 	for _, x := range m.policies {
 		p("policy %q %v changed %d", x.text, x.values, x.changed)
 	}

@@ -106,7 +106,7 @@ func TestDuplicateIsRefused(t *testing.T) {
 }
 
 // Row 64, C9: in a transaction a duplicate is skipped and the rest goes on; of two concurrent ones with one id the first that commits has it, and one that is rolled back leaves none.
-func TestDuplicatesInTransactions(t *testing.T) {
+func TestS8DuplicatesInTransactions(t *testing.T) {
 	b := newBundle(t)
 	p := b.connect(1, "c")
 	b.do(1, &command.QueueCreate{Name: "q"})

@@ -26,6 +26,8 @@ func (m *Machine) flush() {
 	m.flushMembers()
 	m.flushUsers()
 	m.flushPolicies()
+	m.flushAccess()
+	m.flushPauses()
 	m.flushSessions()
 	m.flushStreams()
 	m.flushWindows()

@@ -74,7 +74,7 @@ func (m *Machine) canHandOut(s *subscription) bool {
 	if s.sifts() || m.overfull(s) {
 		return true
 	}
-	if s.returning > 0 {
+	if s.returning > 0 || s.address.pause != nil {
 		return false
 	}
 	ready := s.ready
@@ -151,7 +151,7 @@ func (m *Machine) handOut(s *subscription, budget int) (used int) {
 			return used
 		}
 	}
-	if s.returning == 0 && len(s.ready) > 0 {
+	if s.returning == 0 && s.address.pause == nil && len(s.ready) > 0 {
 		used += m.serve(s, budget-used)
 	}
 	return used + m.trim(s, budget-used)
@@ -287,6 +287,8 @@ func (m *Machine) deliver(l *link, di uint32) {
 	e.Ref = command.DeliveryRef{Message: p.seq, Attempt: d.attempt}
 	e.Count = d.count
 	e.FirstAcquirer = d.flags&deliverySeen == 0
+	m.traffic.deliver(e.FirstAcquirer)
+	l.sub.address.traffic.deliver(e.FirstAcquirer)
 	e.Incarnation = l.sub.address.inc
 	e.Size = p.size & sizeMask
 	if p.size&flagOverlay != 0 || len(m.remarks) > 0 {

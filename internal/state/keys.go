@@ -22,6 +22,7 @@ const (
 	keyTimeSet       = 0x0a
 	keySkip          = 0x0b // index(8)
 	keyPolicy        = 0x0c // pattern
+	keyAccess        = 0x0d // role(1) name
 	keyConn          = 0x10 // conn(8)
 	keySession       = 0x11 // session(16)
 	keyProgress      = 0x12 // session(16)
@@ -43,6 +44,7 @@ const (
 	keyLink          = 0x24 // link(8)
 	keyAllowance     = 0x25 // link(8)
 	keyGroup         = 0x26 // subscription(8) group(4)
+	keyPause         = 0x27 // incarnation(8)
 	keyMessage       = 0x30 // incarnation(8) message(8)
 	keyOverlay       = 0x31 // incarnation(8) message(8)
 	keyMoved         = 0x32 // incarnation(8) message(8)

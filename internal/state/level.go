@@ -72,6 +72,9 @@ func (m *Machine) changeFinalize(c *command.Finalize) {
 			return
 		}
 		m.setLevel(c.Level, c.Version)
+		if c.Level == levelAccess {
+			m.keepRights()
+		}
 	}
 	e := m.tellAsker(nil, command.EffectCluster)
 	e.Request, e.Existed = c.Request, repeat

@@ -40,8 +40,9 @@ type link struct {
 
 	first, last uint32 // its deliveries, oldest hand-out first
 	held        uint32
-	settleBy    int64 // running time until which the first has to be settled; 0: none
-	timer       int   // place in Machine.unsettled
+	since       uint32 // the Machine.second at which first became that; 0: before Load
+	settleBy    int64  // running time until which the first has to be settled; 0: none
+	timer       int    // place in Machine.unsettled
 
 	groups      timers[*group] // those that it has, and of which something is on their shelf
 	groupsOwned int            // all that it has
@@ -150,6 +151,7 @@ func (m *Machine) usable(name string, routing command.Routing, create bool) *com
 		return refusal(condNotAllowed, "%+.300q can't be the name of a topic: dead letters have a queue", name)
 	case reservedName(name):
 		return refusal(condNotFound, "there is no %+.300q: a temporary node goes with the connection that made it, and isn't made by its name", name)
+	case isEvents(name) && routing == command.Multicast && m.level.number >= levelAccess:
 	case !create:
 		return refusal(condNotFound, "there is no queue %+.300q", name)
 	case !validName(name):

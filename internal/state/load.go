@@ -39,6 +39,7 @@ func Load(group uint16, keys iter.Seq2[[]byte, []byte]) (*Machine, error) {
 		return nil, missing("the temporary queue of a sender link")
 	}
 	ld.complete()
+	ld.loaded = ld.second()
 	return ld.Machine, nil
 }
 
@@ -79,6 +80,8 @@ func (m *loader) record(kind byte, k, v *fields) error {
 		return m.user(k, v)
 	case keyPolicy:
 		return m.policy(k, v)
+	case keyAccess:
+		return m.access(k, v)
 	case keyConn:
 		m.conn(k, v)
 	case keySession:
@@ -108,6 +111,8 @@ func (m *loader) ofAddress(kind byte, k, v *fields) error {
 		return m.subscription(kind, k, v)
 	case keyLink, keyAllowance:
 		return m.link(kind, k, v)
+	case keyPause:
+		return m.pause(k)
 	case keyGroup:
 		return m.groupRecord(k, v)
 	case keyMessage, keyOverlay, keyMoved:

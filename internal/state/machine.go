@@ -24,6 +24,8 @@ type Machine struct {
 	newSkips int // the last of skips, not written yet
 	next     nextState
 	counters Counters
+	traffic  Traffic
+	loaded   uint32 // the second of Load
 	// handTurn is the id of the subscription at which hand-outs ran out of steps in
 	// the last entry, 0 if they didn't: the next entry begins there.
 	handTurn uint64
@@ -35,26 +37,28 @@ type Machine struct {
 	// revision counts changes of members and configuration in memory, so that a reader sees whether there were any.
 	revision uint64
 	// configuration is raft's, as of the last entry.
-	configuration Configuration
-	conns         map[command.ConnID]*conn
-	clients       map[clientKey]*client
-	sessions      map[command.SessionID]*session
-	ofUser        map[string]int // how many of sessions, by principal
-	streams       map[uint64]*stream
-	results       map[uint64]*results
-	users         map[string]*user
-	guarded       bool     // a UserPut was applied once: connections need a user
-	userSeed      [32]byte // of that UserPut
-	grace         timers[*session]
-	retain        timers[*session]
-	unsettled     timers[*link] // by running time
-	windows       map[uint64]*window
-	lost          timers[*window]             // windows that nobody has attached, by civil time
-	lostOf        map[string]*timers[*window] // the same by principal
-	policies      []*policy                   // by their patterns, the least specific first
-	ruling        uint64                      // counts changes of policies in memory, from 1
-	holding       []*address                  // those whose senders get no credit, being full
-	holdTurn      uint64                      // counts changes of holding
+	configuration  Configuration
+	conns          map[command.ConnID]*conn
+	clients        map[clientKey]*client
+	sessions       map[command.SessionID]*session
+	ofUser         map[string]int // how many of sessions, by principal
+	streams        map[uint64]*stream
+	results        map[uint64]*results
+	users          map[string]*user
+	roles, granted map[string]*access // of roles, and of users
+	connsOf        map[string]uint32  // how many of conns, by principal
+	guarded        bool               // a UserPut was applied once: connections need a user
+	userSeed       [32]byte           // of that UserPut
+	grace          timers[*session]
+	retain         timers[*session]
+	unsettled      timers[*link] // by running time
+	windows        map[uint64]*window
+	lost           timers[*window]             // windows that nobody has attached, by civil time
+	lostOf         map[string]*timers[*window] // the same by principal
+	policies       []*policy                   // by their patterns, the least specific first
+	ruling         uint64                      // counts changes of policies in memory, from 1
+	holding        []*address                  // those whose senders get no credit, being full
+	holdTurn       uint64                      // counts changes of holding
 	// former are sessions of earlier histories that are still to be forgotten, by id; the tables don't have them.
 	former []*session
 
@@ -142,6 +146,9 @@ func New(group uint16) *Machine {
 		sessions:  make(map[command.SessionID]*session),
 		ofUser:    make(map[string]int),
 		users:     make(map[string]*user),
+		roles:     make(map[string]*access),
+		granted:   make(map[string]*access),
+		connsOf:   make(map[string]uint32),
 		streams:   make(map[uint64]*stream),
 		results:   make(map[uint64]*results),
 		grace:     timers[*session]{which: 0},
@@ -245,11 +252,7 @@ func (m *Machine) Queues() []QueueInfo {
 func (m *Machine) Connections() []ConnInfo {
 	all := make([]ConnInfo, 0, len(m.conns))
 	for _, id := range sortedKeys(m.conns) {
-		c := m.conns[id]
-		all = append(all, ConnInfo{
-			Conn: id, Node: c.node, Local: c.local, Principal: c.client.key.principal,
-			ContainerID: c.client.key.container, Links: len(c.links),
-		})
+		all = append(all, m.conns[id].info())
 	}
 	return all
 }

@@ -56,7 +56,7 @@ func TestFounders(t *testing.T) {
 	b := newBundle(t)
 	var got []command.NodeID
 	for _, m := range b.m.Members() {
-		if m.Role != RoleVoter || !m.Up || m.Level != 1 || m.Leaving {
+		if m.Role != RoleVoter || !m.Up || m.Level != command.Level || m.Leaving {
 			t.Errorf("%+v", m)
 		}
 		got = append(got, m.ID)

@@ -52,7 +52,7 @@ func (m *Machine) stand(tx command.TxID, p *plan) standing {
 	if s == nil || id.History() != m.history || id.Group() != m.group {
 		return expired
 	}
-	if p.conn != nil && s.principal != p.conn.client.key.principal {
+	if p.conn != nil && !p.anybodys && s.principal != p.conn.client.key.principal {
 		p.refusal = refusal(condUnauthorized, "session %s belongs to another user", id)
 		return noStanding
 	}
@@ -218,7 +218,8 @@ func (m *Machine) useToken(s *session, n uint64) {
 }
 
 func (m *Machine) checkOutcome(c *command.Outcome, p *plan) verdict {
-	if b := m.branches.byTx[c.Tx]; b != nil && (p.conn == nil || b.owner.principal == p.conn.client.key.principal) {
+	p.anybodys = p.conn == nil || m.manages(p.conn)
+	if b := m.branches.byTx[c.Tx]; b != nil && (p.anybodys || b.owner.principal == p.conn.client.key.principal) {
 		p.branch = b // it has outlived its session, perhaps, and isn't undecided [2.5]
 		return act
 	}

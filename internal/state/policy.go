@@ -124,14 +124,18 @@ func (m *Machine) findPolicy(text string) (at int, found bool) {
 	return slices.BinarySearchFunc(m.policies, newPattern(text), func(p *policy, q pattern) int { return p.pattern.compare(q) })
 }
 
-func (m *Machine) checkPolicyPut(c *command.PolicyPut, p *plan) verdict {
-	if no := checkPattern(c.Pattern); no != nil {
-		return p.refuse(no)
+// CheckPolicy refuses what can't be a policy, in whatever state.
+func CheckPolicy(pattern string, values []command.PolicyValue) *command.Refusal {
+	no := checkPattern(pattern)
+	for i := 0; no == nil && i < len(values); i++ {
+		no = checkValue(&values[i])
 	}
-	for i := range c.Values {
-		if no := checkValue(&c.Values[i]); no != nil {
-			return p.refuse(no)
-		}
+	return no
+}
+
+func (m *Machine) checkPolicyPut(c *command.PolicyPut, p *plan) verdict {
+	if no := CheckPolicy(c.Pattern, c.Values); no != nil {
+		return p.refuse(no)
 	}
 	if _, found := m.findPolicy(c.Pattern); !found && len(m.policies) >= maxPolicies {
 		return p.refuse(refusal(condLimit, "there are %d policies, which is the limit", maxPolicies))
@@ -219,12 +223,7 @@ func (m *Machine) newRules() {
 		if t := a.temporary; t != nil && t.maker != unused {
 			m.lapse(a) // it may have to go now
 		}
-		if !a.topic {
-			m.touch(a.queue)
-		}
-		for _, s := range a.subs {
-			m.touch(s)
-		}
+		m.touchAll(a)
 	}
 }
 

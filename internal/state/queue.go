@@ -73,6 +73,7 @@ func (m *Machine) removeAddress(a *address, told func(c *conn, link uint32) bool
 		m.clearDuplicates(a.name)
 	}
 	a.dying = true
+	m.setPaused(a, false)
 	if a.wildcard {
 		m.wildcards.remove(a)
 	}

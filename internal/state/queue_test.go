@@ -52,7 +52,7 @@ func TestWithinOneEntryNoKeys(t *testing.T) {
 }
 
 // C11: what comes back goes to its own place, before all later ones.
-func TestReturnedGoToTheirPlace(t *testing.T) {
+func TestC11ReturnedGoToTheirPlace(t *testing.T) {
 	b := newBundle(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 0)
@@ -92,7 +92,7 @@ func TestAllowanceInBytes(t *testing.T) {
 }
 
 // C8: counts and first-acquirer by outcome.
-func TestOutcomesCount(t *testing.T) {
+func TestC8OutcomesCount(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		d    command.Disposition
@@ -115,7 +115,7 @@ func TestOutcomesCount(t *testing.T) {
 
 // C13: rejected messages and those that failed ten times are dead letters, in one
 // place, with their story.
-func TestDeadLetters(t *testing.T) {
+func TestC13DeadLetters(t *testing.T) {
 	b := newBundle(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 100)

@@ -66,7 +66,7 @@ func (j jms) end(cause command.EndCause) {
 
 // C9: what a JMS client says again over its link, once that is attached anew, is accepted and stored once, however the connection was
 // lost, on whatever node it comes again; what had not been stored is stored.
-func TestResendsAreStoredOnce(t *testing.T) {
+func TestC9ResendsAreStoredOnce(t *testing.T) {
 	for name, lose := range map[string]func(b *bundle, j jms){
 		"reset":  func(_ *bundle, j jms) { j.end(command.EndReset) },
 		"silent": func(_ *bundle, j jms) { j.end(command.EndSilent) },

@@ -104,7 +104,7 @@ func (m *Machine) memoryUsed() uint64 {
 	n += uint64(m.timers.live())*expiryCost + uint64(m.groupsKnown)*groupCost
 	n += uint64(len(m.moved))*movedCost + uint64(len(m.holders))*holderCost
 	n += uint64(len(m.subscriptionByID))*subscriptionCost + uint64(len(m.deliveryAt))*topicDeliveryCost
-	n += uint64(len(m.byInc))*queueCost + uint64(len(m.linkByID))*linkCost
+	n += uint64(len(m.byInc))*m.queueCost() + uint64(len(m.linkByID))*linkCost
 	n += uint64(len(m.conns))*connCost + uint64(len(m.sessions))*sessionCost + uint64(len(m.streams))*streamCost
 	n += uint64(len(m.windows)) * windowCost
 	n += uint64(len(m.users))*userCost + uint64(len(m.policies))*policyCost + uint64(len(m.valueSums))*valueCost
@@ -162,4 +162,12 @@ func (m *Machine) forgetOverlay(of map[uint32][]byte, i uint32) {
 // outcomeBytes is what a session's outcome costs.
 func (s *session) outcomeBytes(r *outcomeRecord) uint64 {
 	return outcomeCost + uint64(len(s.reasons[r.number]))
+}
+
+// queueCost is an address's, which has grown by what is kept for those who watch.
+func (m *Machine) queueCost() uint64 {
+	if m.level.number >= levelAccess {
+		return queueCost + 64
+	}
+	return queueCost
 }

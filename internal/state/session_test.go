@@ -38,7 +38,7 @@ func states(o *command.LinkOpened) (all []command.UnsettledState) {
 }
 
 // 2.2, C1: the log gives the identity; opening is idempotent by nonce.
-func TestSessionOpenIsIdempotent(t *testing.T) {
+func TestC1SessionOpenIsIdempotent(t *testing.T) {
 	b := newBundle(t)
 	p := b.connectGo(1, "app", 9, 1)
 	id := p.session(command.SessionOpen{Nonce: [16]byte{1, 2, 3, 4, 5}})
@@ -88,7 +88,7 @@ func TestResumeAfterLostHome(t *testing.T) {
 }
 
 // C6, C8, C13: the grace ends; how it is counted depends on who was lost.
-func TestGrace(t *testing.T) {
+func TestC6Grace(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		grace int64
@@ -360,7 +360,7 @@ func (p *peer) send2(queue string, bodies ...string) {
 }
 
 // 3.6: pre-settled links.
-func TestPresettled(t *testing.T) {
+func TestC13Presettled(t *testing.T) {
 	open := func(b *bundle, n command.NodeID) *peer {
 		p := b.connect(n, "c")
 		p.attach(&command.LinkOpen{Link: 1, Name: "r", Address: "q", Create: true, Presettled: true}, 10)

@@ -111,3 +111,13 @@ func (m *Machine) touch(s *subscription) {
 		m.touched = append(m.touched, s)
 	}
 }
+
+// touchAll is touch for each subscription of an address.
+func (m *Machine) touchAll(a *address) {
+	if !a.topic {
+		m.touch(a.queue)
+	}
+	for _, s := range a.subs {
+		m.touch(s)
+	}
+}

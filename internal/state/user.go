@@ -111,12 +111,12 @@ func (m *Machine) checkUserDelete(c *command.UserDelete, p *plan) verdict {
 func (m *Machine) changeUserDelete(c *command.UserDelete) {
 	u := m.users[c.Name]
 	delete(m.users, u.name)
+	m.dropAccess(command.Subject{Name: u.name})
 	u.gone = true
 	m.markUser(u)
 	for _, id := range sortedKeys(m.conns) {
 		if x := m.conns[id]; x.client.key.principal == u.name {
-			m.tell(x, command.EffectConnEnded).Refusal = refusal(condUnauthorized, "user %q was deleted", u.name)
-			m.endConn(x, endHomeLost)
+			m.oust(x, refusal(condUnauthorized, "user %q was deleted", u.name))
 		}
 	}
 	m.tellAsker(nil, command.EffectUser).Request = c.Request

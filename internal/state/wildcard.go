@@ -188,7 +188,7 @@ func (m *Machine) feeds(a *address) []*address {
 		return nil
 	}
 	if a.fedAt != w.generation { // no steps: a restart has forgotten it
-		a.fed, a.fedAt = w.matching(a.name), w.generation
+		a.fed, a.fedAt = m.wildcardsOf(a.name), w.generation
 	}
 	return a.fed
 }

@@ -32,7 +32,7 @@ func (m *Machine) verifyFeeds(a *address) error {
 	var want []*address
 	for _, inc := range sortedKeys(m.byInc) {
 		w := m.byInc[inc]
-		if w.wildcard && !w.dying && a.topic && !a.wildcard && !a.owned() && wildcardExpression(w.name).MatchString("."+a.name) {
+		if w.wildcard && !w.dying && a.topic && !a.wildcard && !a.owned() && (a.name[0] == '$') == (w.name[0] == '$') && wildcardExpression(w.name).MatchString("."+a.name) {
 			want = append(want, w)
 		}
 	}

@@ -14,10 +14,11 @@ import (
 	"time"
 
 	coder "github.com/coder/websocket"
-	"go.uber.org/goleak"
+
+	"github.com/oncemq/oncemq/internal/leaktest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 const patience = 10 * time.Second
 

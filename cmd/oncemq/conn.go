@@ -1,0 +1,76 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+const (
+	connColumns     = "id node user client consumers"
+	consumerColumns = "address connection user credit held unsettled_s | selector client link"
+	subColumns      = "topic name depth in_flight consumers oldest_s durable | shared user client id"
+)
+
+func connCommand() *cobra.Command {
+	verb := func(use, about string, run func(*call, admin.Connection) error) *cobra.Command {
+		return remote(use, about, func(c *call) error {
+			x, err := one[admin.Connection](c, "connection "+c.args[0], "connections", "id="+c.args[0])
+			if err != nil {
+				return err
+			}
+			return run(c, x)
+		})
+	}
+	return noun("conn", "List and close the connections of clients, at all nodes",
+		lister("connections", "List the connections", connColumns),
+		verb("info ID", "Show one with its consumers", func(c *call, x admin.Connection) error {
+			consumers, err := list[object](c, "consumers", "connection="+x.ID)
+			if err != nil {
+				return err
+			}
+			return show(c.Command, object{"connection": x, "consumers": consumers}, func(out io.Writer) error {
+				return errors.Join(c.details(x, connColumns), c.writeTable(out, consumers, consumerColumns))
+			})
+		}),
+		destroys(verb("close ID", "Close one as if its node were lost; a client with failover comes back", func(c *call, x admin.Connection) error {
+			return c.destroy(http.MethodDelete, admin.Path("connections", x.ID), fmt.Sprintf("the connection of %s, client %q,", x.User, x.Client), "closed")
+		})))
+}
+
+func consumerCommand() *cobra.Command {
+	return noun("consumer", "See who consumes, and who holds messages back", lister("consumers", "List the consumers", consumerColumns))
+}
+
+func subCommand() *cobra.Command {
+	verb := func(use, about string, run func(*call, admin.Subscription) error) *cobra.Command {
+		c := remote(use, about, func(c *call) error {
+			x, err := one[admin.Subscription](c, "subscription "+c.args[1], "subscriptions", "topic="+c.args[0], "name="+c.args[1], exactly("id", c.text("id")))
+			if err != nil {
+				return err
+			}
+			return run(c, x)
+		})
+		c.Flags().String("id", "", "its `ID`, of ls -o wide, where several clients use the name")
+		return c
+	}
+	return noun("sub", "List and end the subscriptions of topics",
+		lister("subscriptions", "List the subscriptions", subColumns),
+		verb("info TOPIC NAME", "Show one", func(c *call, x admin.Subscription) error { return c.details(x, subColumns) }),
+		destroys(verb("rm TOPIC NAME", "End one that has no consumer, with its messages", func(c *call, x admin.Subscription) error {
+			return c.destroy(http.MethodDelete, admin.Path("queues", x.Topic, "subscriptions", x.ID), fmt.Sprintf("subscription %q with %d messages", x.Name, x.Depth), "ended")
+		})))
+}
+
+// exactly is the condition that a field has a value; without one, all meet it.
+func exactly(field, value string) string {
+	if value == "" {
+		return field + "~"
+	}
+	return field + "=" + value
+}

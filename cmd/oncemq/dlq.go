@@ -1,0 +1,152 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/amqp"
+)
+
+// death is one time that a message has left a queue (docs/policies.md).
+type death struct {
+	Queue       string    `json:"from"`
+	Reason      string    `json:"reason"`
+	Description string    `json:"description"`
+	Time        time.Time `json:"time"`
+}
+
+// deathsOf are those that the broker has noted, the last one last.
+func deathsOf(m *admin.Message) (all []death) {
+	v, _, _ := amqp.DecodeValue(m.Overlay, amqp.Limits{})
+	for _, item := range field[amqp.List](v, "x-opt-oncemq-death") {
+		all = append(all, death{
+			field[string](item, "queue"), string(field[amqp.Symbol](item, "reason")), field[string](item, "description"),
+			time.UnixMilli(int64(field[amqp.Timestamp](item, "time"))).UTC(),
+		})
+	}
+	return all
+}
+
+func field[T any](of any, key string) T {
+	pairs, _ := of.(amqp.Map)
+	v, _ := pairs.Lookup(key)
+	x, _ := v.(T)
+	return x
+}
+
+// lastDeath passes over an operator's moves: a dead letter that was put aside still goes back to where it failed.
+func lastDeath(all []death) (last death) {
+	for _, d := range all {
+		if d.Reason != "moved" || last.Reason == "" || last.Reason == "moved" {
+			last = d
+		}
+	}
+	return last
+}
+
+func dlqCommand() *cobra.Command {
+	retry := destroys(selects(remote("retry QUEUE", "Move dead letters back to the queues that they came from"+aboutMoves+`
+Its failures count from 0. Those of a topic, or of a queue that is gone, are passed over: see msg move.`, retry), 0))
+	retry.Flags().String("reason", "", "only those that left for this `REASON`, as explain shows it")
+	return noun("dlq", "See why messages became dead letters, and try them again\nQUEUE is the one that has them, such as DLQ.orders.", retry,
+		lister("queues", "List the queues named DLQ.…", queueColumns, `name~^DLQ\.`),
+		selects(remote("browse QUEUE", "List dead letters", func(c *call) error {
+			return c.browse(c.args[0], "position id from reason description body | properties bytes")
+		}), 20),
+		selects(remote("explain QUEUE", "Count them by where they came from, why, and what their consumer said", explain), 0),
+		destroys(remote("purge QUEUE", "Remove them all", func(c *call) error { return c.empty(c.args[0], false) })))
+}
+
+func explain(c *call) error {
+	const most = 100 // groups: a description may have an id in it
+	type group struct {
+		death
+		Messages int `json:"messages"`
+	}
+	groups := map[death]*group{}
+	if err := c.scan(admin.Browse{Queue: c.args[0], NoBodies: true}, func(m *admin.Message) (bool, error) {
+		d := lastDeath(deathsOf(m))
+		key := death{Queue: d.Queue, Reason: d.Reason, Description: d.Description}
+		if groups[key] == nil && len(groups) >= most {
+			key.Description = "(others)"
+		}
+		if groups[key] == nil {
+			groups[key] = &group{death: key}
+		}
+		groups[key].Messages++
+		groups[key].Time = d.Time
+		return true, nil
+	}, nil); err != nil {
+		return err
+	}
+	return c.table("groups", slices.SortedFunc(maps.Values(groups), func(a, b *group) int {
+		return cmp.Or(b.Messages-a.Messages, a.Time.Compare(b.Time))
+	}), "from reason messages time description")
+}
+
+func retry(c *call) error {
+	queues, err := list[admin.Queue](c, "queues", "kind="+admin.KindQueue)
+	if err != nil {
+		return err
+	}
+	there := map[string]bool{}
+	for _, q := range queues {
+		there[q.Name] = q.Name != c.args[0]
+	}
+	return c.move(c.args[0], func(m *admin.Message) string {
+		if d := lastDeath(deathsOf(m)); there[d.Queue] && d.Reason == cmp.Or(c.text("reason"), d.Reason) {
+			return d.Queue
+		}
+		return ""
+	})
+}
+
+func traceCommand() *cobra.Command {
+	c := remote("trace MESSAGE-ID", `Find a message in all queues, and tell where it has been
+It looks through what is stored, a slice at a time. Of a message that was consumed nothing is kept.`, trace)
+	c.Flags().String("in", "", "only in queues that this `REGEXP` fits")
+	return c
+}
+
+func trace(c *call) error {
+	queues, err := list[admin.Queue](c, "queues", "depth>0", "name~"+c.text("in"))
+	if err != nil {
+		return err
+	}
+	var found []object
+	for _, q := range queues {
+		err := c.scan(admin.Browse{Queue: q.Name, Selector: "JMSMessageID = '" + strings.ReplaceAll(c.args[0], "'", "''") + "'"}, func(m *admin.Message) (bool, error) {
+			found = append(found, rowOf(q.Name, m))
+			return true, nil
+		}, nil)
+		if status := admin.StatusOf(err); status == http.StatusForbidden {
+			c.PrintErrln("not looked at:", err)
+		} else if err != nil && status != http.StatusNotFound {
+			return err
+		}
+	}
+	if len(found) == 0 {
+		return fmt.Errorf("no queue has a message %q: it was consumed, has expired or was removed, its transaction isn't committed, or it never came", c.args[0])
+	}
+	return show(c.Command, object{"messages": found}, func(out io.Writer) error {
+		for i, m := range found {
+			if i > 0 {
+				fmt.Fprintln(out, "and another with that id:")
+			}
+			for _, d := range loosely[[]death](m["deaths"]) {
+				fmt.Fprintln(out, d.Time.Local().Format(time.DateTime), " left", harmless(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
+			}
+			fmt.Fprintf(out, "%-19s  %s %s at position %s, delivery-count %s\n", "now", map[any]string{true: "is held by a consumer of", false: "waits in"}[m["held"]], m["queue"], m["position"], m["count"])
+		}
+		return nil
+	})
+}

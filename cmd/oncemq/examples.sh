@@ -1,0 +1,170 @@
+# The examples of --help and of the manual pages: each line that isn't indented is shown by its command.
+# test/operate runs all of it, in this order; the indented lines set the stage, and check. "says" and "actor" are that test's.
+oncemq version
+oncemq man man1
+oncemq completion bash > oncemq.bash
+oncemq completion zsh > _oncemq
+oncemq completion fish > oncemq.fish
+oncemq completion powershell > oncemq.ps1
+oncemq config schema > oncemq.schema.json
+	echo 'log-level: info' > oncemq.yaml; echo 's3cret' > password.txt
+oncemq config check -c oncemq.yaml
+oncemq config show -c oncemq.yaml --set memory=1GiB --effective --origin
+oncemq cluster init --data oncemq-data
+oncemq serve -c oncemq.yaml &
+oncemq check ready --wait 1m
+	printf 'log-level: warn,audit=info\nmemory: 1GiB\n' > oncemq.yaml
+oncemq config diff -c oncemq.yaml
+oncemq config reload
+oncemq config running
+	says 'log-level +warn,audit=info +oncemq.yaml:1' oncemq config running
+	says 'needs a restart: memory' oncemq config reload
+
+oncemq role set orders 'orders.#=send,consume,create' 'DLQ.orders.#=browse,view'
+oncemq role ls
+oncemq user add shop --password-file password.txt --role orders
+oncemq user add app.example.org --no-password --role monitor
+oncemq user passwd shop --password-file - < password.txt
+oncemq user roles shop orders monitor
+oncemq user ls
+oncemq grant set shop 'prices.#=consume' 'temp-queue=send'
+oncemq grant ls shop
+oncemq grant test shop orders.eu send
+oncemq grant rm shop temp-queue
+	says 'denied.*exit 2' oncemq grant test shop temp-queue send
+oncemq limit set shop connections=10 message-bytes=1MiB
+oncemq limit ls
+oncemq limit rm shop
+oncemq token add admin laptop --expires 720h > laptop.token
+oncemq token ls admin
+oncemq context add here --admin 127.0.0.1:8161 --admin-token-file laptop.token
+oncemq context select here
+oncemq context ls
+oncemq context show here
+oncemq token rm admin laptop
+	says 'no valid token.*exit 1' oncemq queue ls
+	says 'UNKNOWN.*exit 3' oncemq check cluster
+oncemq context rm here
+
+oncemq policy set 'orders.#' max-messages=100000 when-full=hold redelivery-delay=1000
+oncemq policy ls
+oncemq policy test orders.eu
+oncemq queue create orders
+oncemq queue update orders max-failures=3
+oncemq topic create prices
+oncemq topic update prices default-ttl=3600000
+oncemq msg send orders 'two pears' --id order-17 -p region=EU -p amount=2
+echo '{"fruit": "fig"}' | oncemq msg send orders --duplicate-id order-18 -p region=US
+oncemq msg browse orders --selector "region = 'EU'"
+oncemq msg get orders 1
+oncemq msg count orders --by region
+oncemq msg export orders orders.jsonl
+oncemq msg import orders.old orders.jsonl --user shop --password-file password.txt
+oncemq msg copy orders orders.old --limit 1
+oncemq msg move orders.old orders --selector "region = 'US'"
+oncemq msg rm orders.old --selector 'amount < 5' --dry-run
+oncemq msg recv orders.old
+	says 'orders +3 .*orders.old +1 ' oncemq queue ls
+oncemq queue dedup show orders --id order-18
+oncemq queue dedup clear orders
+	actor # rejects an order, prepares sale-1 and sale-2, leaves the subscription till, and stays connected
+oncemq dlq ls
+oncemq dlq explain DLQ.orders
+oncemq dlq browse DLQ.orders
+oncemq trace order-17
+	says 'left orders .rejected.*sold out.*waits in DLQ.orders' oncemq trace order-17
+oncemq dlq retry DLQ.orders --reason rejected
+	says 'waits in orders ' oncemq trace order-17
+oncemq dlq purge DLQ.orders
+oncemq tx ls
+oncemq tx show sale-1
+oncemq tx commit sale-1
+oncemq tx rollback sale-2
+oncemq tx forget sale-2
+oncemq queue ls
+oncemq queue ls '^orders' --where 'depth>0' --sort -depth --limit 10 -o wide
+oncemq queue info orders
+oncemq queue pause orders
+oncemq queue why orders
+	says 'it is paused.*max-failures +3 +orders' oncemq queue why orders
+oncemq queue resume orders
+oncemq topic ls
+oncemq topic info prices -o yaml
+oncemq topic pause prices
+oncemq topic resume prices
+oncemq topic why prices
+oncemq topic purge prices
+oncemq sub ls
+oncemq sub info prices till
+oncemq sub rm prices till
+oncemq consumer ls --sort -unsettled_s
+oncemq conn ls --where user=shop
+oncemq conn info $(oncemq conn ls --where client=till-1 -o name)
+oncemq conn close $(oncemq conn ls --where client=till-1 -o name)
+oncemq top --once
+oncemq events '^audit.heuristic'
+oncemq report report.zip
+oncemq check node
+oncemq check queue orders --max-depth 1000 --max-age 10m --format nagios
+	says 'CRITICAL.* \| consumers=. depth=4.*exit 2' oncemq check queue orders --max-depth 0 --format nagios
+oncemq check cert --days 7
+oncemq check disk --min-free 1 --format prometheus
+oncemq check probe
+
+oncemq def export > definitions.yaml
+oncemq def lint definitions.yaml
+oncemq queue purge orders --dry-run
+	says 'purged: 4 messages' oncemq queue purge orders
+oncemq queue rm orders.old
+oncemq topic rm prices
+oncemq policy rm 'orders.#'
+oncemq user rm shop
+oncemq role rm orders
+	oncemq queue create stray; head -c 500000 /dev/zero | oncemq msg send stray; oncemq queue update orders exclusive=true redelivery-multiplier=1.5
+oncemq def diff definitions.yaml --prune
+	says 'stray isn.t in the file.*nothing was changed' oncemq def apply definitions.yaml --prune
+oncemq def apply definitions.yaml
+oncemq def apply definitions.yaml --prune --force
+	oncemq def export | diff - definitions.yaml
+	oncemq def diff definitions.yaml --prune --exit-code
+
+oncemq cluster token --expires 1h > join.token
+oncemq cluster join --token-file join.token --data n2 --name mq2 --peer-listen 127.0.0.2:5673
+oncemq serve --data n2 --listen 127.0.0.2:5672 --peer-listen 127.0.0.2:5673 --admin 127.0.0.2:8161 &
+	oncemq serve --data n3 --name mq3 --join-token-file mq3.token --listen 127.0.0.3:5672 --peer-listen 127.0.0.3:5673 --admin 127.0.0.3:8161 &
+	oncemq cluster token > mq3.token; oncemq check ready --admin 127.0.0.3:8161 --wait 1m
+oncemq check cluster --wait 1m
+oncemq cluster status
+oncemq cluster await-quorum
+oncemq cluster transfer mq2
+oncemq cluster step-down
+oncemq cluster drain --over 1s
+oncemq cluster revive
+oncemq cluster rebalance
+oncemq cluster finalize
+oncemq cluster set-time
+oncemq cluster remove mq2 mq3 --dry-run
+oncemq backup create friday.backup
+oncemq backup verify friday.backup
+oncemq backup restore friday.backup --data restored
+	next=$(($(oncemq backup verify friday.backup -o yaml | sed -n 's/^entry: //p') + 1000)); kill $(jobs -p); wait
+oncemq fsck oncemq-data
+oncemq recover skip --data n2 --index $next --term 9
+oncemq recover --force-new-cluster --data oncemq-data --yes
+	openssl req -x509 -newkey ed25519 -nodes -subj /CN=own -keyout ca.key -out ca.pem 2>/dev/null
+oncemq cluster init --data own --own-ca ca.pem
+	openssl x509 -req -in own/pki/node.csr -CA ca.pem -CAkey ca.key -copy_extensions copy -extfile <(echo extendedKeyUsage=serverAuth,clientAuth) -out node.pem
+oncemq cluster certify --data own --cert node.pem
+
+oncemq serve --dev --data scratch &
+	oncemq check ready --wait 1m
+oncemq bench raw --duration 1s
+oncemq bench send --duration 1s --size 100
+oncemq bench recv --duration 1s
+oncemq bench tx --duration 1s --sessions 4
+oncemq bench transfer --duration 1s --json
+oncemq bench fanout --duration 1s --queue news --subscribers 10
+	kill $(jobs -p); wait
+oncemq bench backlog --messages 10000 --parts backup --settle 1s || test $? = 2 # so few miss the targets
+oncemq bench all --short
+oncemq demo --duration 5s

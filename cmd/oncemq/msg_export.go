@@ -1,0 +1,107 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/export"
+)
+
+// msgFlags are what export and import were given.
+type msgFlags struct {
+	url   string
+	after uint64
+}
+
+func exportCommands() []*cobra.Command {
+	var f msgFlags
+	out := &cobra.Command{
+		Use: "export QUEUE [FILE|-]", Short: "Write a queue's messages as JSON lines; the queue keeps them",
+		Long: `Write the messages of a queue as JSON lines, in the queue's order, to a new FILE or standard output. The queue keeps them. Those that consumers hold
+are among them, and those that are still to be delivered: one that was sent with a delay, and not with a time, waits that long again when it is imported. A line has all of a message: its sections, values with their AMQP types, the body in base64.`,
+		Args: queueAndFile,
+		RunE: func(c *cobra.Command, args []string) error { return exportQueue(c, f, args) },
+	}
+	targeted(out).Flags().StringP("selector", "s", "", "only messages that this JMS `SELECTOR` fits")
+	out.Flags().Uint64Var(&f.after, "after", 0, "only messages behind this `POSITION`, such as the one where an export ended")
+	in := &cobra.Command{
+		Use: "import QUEUE [FILE|-]", Short: "Send the messages of JSON lines to a queue",
+		Long: `Send the messages of JSON lines, from FILE or standard input, to a queue, in their order, in transactions of about
+a thousand. Each is printed when it is committed. What broke off goes on with --after LINE, where the last one ended: nothing is
+left out and nothing is there twice.`,
+		Args: queueAndFile,
+		RunE: func(c *cobra.Command, args []string) error { return importQueue(c, f, args) },
+	}
+	in.Flags().StringVar(&f.url, "url", "amqp://"+config.DefaultListen, "`ADDRESSES` of the nodes, separated by commas")
+	in.Flags().Uint64Var(&f.after, "after", 0, "pass over the lines up to this `LINE`, counted from 1")
+	return []*cobra.Command{out, logsIn(in)}
+}
+
+// queueAndFile wants a queue and perhaps a file.
+func queueAndFile(c *cobra.Command, args []string) error {
+	if len(args) < 1 || len(args) > 2 || args[0] == "" {
+		return fmt.Errorf("%w: %s takes a QUEUE and perhaps a FILE, or -", config.ErrUsage, c.CommandPath())
+	}
+	return nil
+}
+
+// exportQueue writes to a file that must not exist, or to standard output.
+func exportQueue(c *cobra.Command, f msgFlags, args []string) (err error) {
+	api, err := clientOf(c)
+	if err != nil {
+		return err
+	}
+	var r export.Result
+	w, file, end := c.OutOrStdout(), append(args, "-")[1], func() {}
+	if file != "-" {
+		out, opening := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		if opening != nil {
+			return opening
+		}
+		defer func() { // of the named err: one that shadows it would be told to nobody
+			err = errors.Join(err, out.Sync(), out.Close())
+			if err != nil && r.Messages == 0 {
+				err = errors.Join(err, os.Remove(file)) // there is nothing in it, and it would stand in the way of the next try
+			}
+		}()
+		q, _ := (&call{Command: c, api: api}).queue(args[0]) // for the bar alone
+		var written meter
+		w, end = io.MultiWriter(out, &written), progress(c, "messages", q.Depth, written.lines.Load)
+	}
+	r, err = export.Export(c.Context(), api, admin.Browse{Queue: args[0], After: f.after, Selector: flagOf(c, "selector")}, w)
+	end()
+	_, said := fmt.Fprintf(c.ErrOrStderr(), "%d messages of queue %s, up to position %d\n", r.Messages, args[0], r.Position)
+	return errors.Join(err, said)
+}
+
+// importQueue reads a file or standard input.
+func importQueue(c *cobra.Command, f msgFlags, args []string) error {
+	cfg, err := loginOf(c)
+	if err != nil {
+		return err
+	}
+	return fromFile(c, append(args, "-")[1], func(r io.Reader) error {
+		client, err := oncemq.Dial(c.Context(), f.url, cfg)
+		if err != nil {
+			return err
+		}
+		defer client.Close(c.Context())
+		done, err := export.Import(c.Context(), client, args[0], r, f.after, func(r export.Result) {
+			fmt.Fprintf(c.ErrOrStderr(), "committed: %d messages, up to line %d\n", r.Messages, r.Position)
+		})
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, export.ErrUnknown) {
+			err = fmt.Errorf("%w; go on with --after %d", err, done.Position)
+		}
+		return err
+	})
+}

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/events"
+)
+
+// busy is a queue with its rates, in messages a second.
+type busy struct {
+	admin.Queue
+	In    uint64 `json:"in/s"`
+	Out   uint64 `json:"out/s"`
+	Again uint64 `json:"again/s"`
+}
+
+// rates remembers the last look.
+type rates struct {
+	at     time.Time
+	queues map[string]admin.Queue
+}
+
+// look gives all queues, the busiest first, and their sum.
+func (r *rates) look(c *call) (all []busy, sum busy, err error) {
+	queues, err := list[admin.Queue](c, "queues")
+	if err != nil {
+		return nil, sum, err
+	}
+	before, seconds := r.queues, time.Since(r.at).Seconds()
+	*r = rates{time.Now(), map[string]admin.Queue{}}
+	rate := func(now, was uint64) uint64 { return uint64(float64(now-min(now, was))/seconds + 0.5) }
+	for _, q := range queues {
+		was := before[q.Name]
+		b := busy{q, rate(q.Stored, was.Stored), rate(q.Consumed, was.Consumed), rate(q.Redelivered, was.Redelivered)}
+		r.queues[q.Name], all = q, append(all, b)
+		sum.In, sum.Out, sum.Depth, sum.Waiting = sum.In+b.In, sum.Out+b.Out, sum.Depth+q.Depth, max(sum.Waiting, q.Waiting)
+	}
+	slices.SortStableFunc(all, func(a, b busy) int { return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(b.Depth, a.Depth)) })
+	return all, sum, nil
+}
+
+func topCommand() *cobra.Command {
+	var every time.Duration
+	c := remote("top", "Watch the cluster and its busiest queues, until Ctrl-C", func(c *call) error {
+		var r rates
+		if _, _, err := r.look(c); err != nil || !rest(c.Context(), every) {
+			return err
+		}
+		if c.is("once") {
+			return r.draw(c)
+		}
+		return watch(c.Command, every, func() error { return r.draw(c) })
+	})
+	c.Flags().DurationVar(&every, "every", time.Second, "the `TIME` between two looks")
+	c.Flags().Bool("once", false, "print one picture, and end")
+	c.Flags().Uint("limit", 12, "show `N` queues")
+	return c
+}
+
+func (r *rates) draw(c *call) error {
+	all, sum, err := r.look(c)
+	if err != nil {
+		return err
+	}
+	var cl admin.Cluster
+	var st admin.Status
+	prepared, err := list[object](c, "transactions", "heuristic=false")
+	if err = cmp.Or(err, c.get(admin.Path("cluster"), &cl), c.get(admin.Path("status"), &st)); err != nil {
+		return err
+	}
+	first := all[:min(uint64(len(all)), c.number("limit"))]
+	return show(c.Command, object{"cluster": cl, "status": st, "prepared": len(prepared), "queues": first}, func(out io.Writer) error {
+		fmt.Fprintf(out, "%s  %d in/s  %d out/s  %d messages in %d addresses  oldest %v  %d prepared\nmemory %d of %d MiB  disk %d MiB free  %s\n\n",
+			r.at.Format(time.TimeOnly), sum.In, sum.Out, sum.Depth, len(all), time.Duration(sum.Waiting)*time.Second, len(prepared),
+			st.Room.MemoryUsed>>20, st.Room.MemoryBudget>>20, st.Room.DiskFree>>20, cmp.Or(strings.Join(st.Alarms, "; "), "no alarm"))
+		err := c.writeMembers(out, &cl, "node name role state connections")
+		fmt.Fprintln(out)
+		return cmp.Or(err, c.writeTable(out, loosely[[]object](first), "name in/s out/s again/s depth in_flight consumers oldest_s | unsettled_s bytes"))
+	})
+}
+
+func eventsCommand() *cobra.Command {
+	c := remote("events [REGEXP]", "Show a node's last events, or those whose code fits\nThose of all nodes are published on the topics $events.#; docs/events.md says what each means.", func(c *call) error {
+		var seen events.Event
+		for first := true; first || c.is("watch") && rest(c.Context(), time.Second); first = false {
+			all, _, err := admin.List[events.Event](c.Context(), c.api, admin.Path("node", "events"), "events", url.Values{"where": {"event~" + append(c.args, "")[0]}})
+			if err != nil && first {
+				return err
+			}
+			for _, e := range all {
+				if e.Number <= seen.Number && !e.Time.After(seen.Time) { // a node that has restarted counts anew
+					continue
+				}
+				seen = e
+				if err := c.say(e, "%s %-5s %-17s %s  %s", e.Time.Local().Format(time.DateTime), e.Level, e.Code, harmless(e.Text), cell("", loosely[object](e.Attributes))); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	c.Flags().BoolP("watch", "w", false, "go on with new ones, until Ctrl-C")
+	return c
+}

@@ -1,0 +1,233 @@
+package admin
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
+)
+
+// Access is what a user was granted, or a role, which has grants alone.
+type Access struct {
+	Roles []string `json:"roles,omitempty"`
+	// Grants are the names of rights by the pattern of their addresses.
+	Grants map[string][]string `json:"grants,omitempty"`
+	Limits Limits              `json:"limits,omitzero"`
+}
+
+// Limits are command.Limits.
+type Limits struct {
+	Connections  uint32 `json:"connections,omitempty"`
+	Links        uint32 `json:"links,omitempty"`
+	MessageBytes uint32 `json:"message-bytes,omitempty" yaml:"message-bytes,omitempty"`
+}
+
+// Role is one of the list of roles.
+type Role struct {
+	Name    string `json:"name"`
+	Builtin bool   `json:"builtin"`
+	Access
+}
+
+// Granted are rights that somebody has to an address: by which pattern, of which user or role.
+type Granted struct {
+	Rights  []string `json:"rights"`
+	Pattern string   `json:"pattern"`
+	Of      string   `json:"of"`
+}
+
+// Token is one for this API. Its secret, Token, is told once, when it is made.
+type Token struct {
+	Name    string    `json:"name"`
+	Token   string    `json:"token,omitempty"`
+	Expires time.Time `json:"expires,omitzero"`
+}
+
+type lifetimeBody struct {
+	Lifetime string `json:"lifetime"`
+}
+
+// ShowAccess is the inverse of Access.Parse; it shares the roles.
+func ShowAccess(a *command.Access) Access {
+	shown := Access{Roles: a.Roles, Grants: map[string][]string{}, Limits: Limits(a.Limits)}
+	for _, g := range a.Grants {
+		shown.Grants[g.Pattern] = g.Rights.Names()
+	}
+	return shown
+}
+
+// Parse is a as the state keeps it, sorted. The error says what can't be granted.
+func (a Access) Parse() (command.Access, error) {
+	x := command.Access{Roles: slices.Compact(slices.Sorted(slices.Values(a.Roles))), Limits: command.Limits(a.Limits)}
+	for _, pattern := range slices.Sorted(maps.Keys(a.Grants)) {
+		g := command.Grant{Pattern: pattern}
+		for _, name := range a.Grants[pattern] {
+			at := slices.Index(command.AllRights.Names(), name)
+			if at < 0 {
+				return x, fmt.Errorf("there is no right %.60q; there are %s", name, command.AllRights)
+			}
+			g.Rights |= 1 << at
+		}
+		x.Grants = append(x.Grants, g)
+	}
+	if no := state.CheckAccess(&x); no != nil {
+		return x, errors.New(no.Description)
+	}
+	return x, nil
+}
+
+// subjectOf is the user or role of the path, and the error for when there is none.
+func subjectOf(r *http.Request) (s command.Subject, none error) {
+	s = command.Subject{Role: strings.HasPrefix(r.URL.Path, "/api/v1/roles/"), Name: r.PathValue("name")}
+	if prepared, err := auth.Name(s.Name); err == nil && !s.Role {
+		s.Name = prepared
+	}
+	return s, fmt.Errorf("there is no %.300s", s)
+}
+
+func (a *api) readAccess(w http.ResponseWriter, r *http.Request) {
+	s, none := subjectOf(r)
+	if x, ok := find(a, w, r, none, func(m *state.Machine) (state.AccessInfo, bool) { return m.Access(s) }); ok {
+		writeTagged(w, r, ShowAccess(&x.Access))
+	}
+}
+
+// editAccess reads what the path's subject has, has edit change that, and proposes it in the place of just what was read. It answers all but success.
+func (a *api) editAccess(w http.ResponseWriter, r *http.Request, edit func(*command.AccessPut) (none error)) (existed, ok bool) {
+	s, _ := subjectOf(r)
+	for {
+		old, ok := read(a, w, r, both(func(m *state.Machine) (state.AccessInfo, bool) { return m.Access(s) }))
+		if !ok || !matches(w, r, ShowAccess(&old.value.Access), old.there) {
+			return false, false
+		}
+		put := &command.AccessPut{Subject: s, Revision: old.value.Revision, Access: old.value.Access}
+		if none := edit(put); none != nil {
+			writeError(w, http.StatusNotFound, none)
+			return false, false
+		}
+		e, err := a.Node.Request(r.Context(), put)
+		if err != nil || e.Refusal == nil || e.Refusal.Condition != condPrecondition {
+			return old.there, answered(w, e, err, safeAgain)
+		}
+	}
+}
+
+func (a *api) putAccess(w http.ResponseWriter, r *http.Request) {
+	var body *Access
+	if err := bodyOf(r, &body); err != nil || body == nil {
+		writeError(w, http.StatusBadRequest, errors.Join(err, errors.New(`want such as {"roles": ["shop"], "grants": {"orders.#": ["send"]}, "limits": {"connections": 10}}`)))
+		return
+	}
+	want, err := body.Parse()
+	if err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return
+	}
+	if existed, ok := a.editAccess(w, r, func(c *command.AccessPut) error {
+		want.Tokens = c.Access.Tokens
+		c.Access = want
+		return nil
+	}); ok {
+		s, _ := subjectOf(r)
+		a.Logger.Info("rights were set", "event", "audit.granted", "user", callerOf(r).name, "of", s.String(), "access", string(encode(ShowAccess(&want))))
+		writeJSON(w, made(existed), Done{Name: s.Name, Existed: existed})
+	}
+}
+
+func (a *api) deleteRole(w http.ResponseWriter, r *http.Request) {
+	if _, ok := a.editAccess(w, r, func(c *command.AccessPut) error { c.Delete = true; return nil }); ok {
+		writeJSON(w, http.StatusOK, Done{Name: r.PathValue("name"), Existed: true})
+	}
+}
+
+// rolesOf is what each of the roles grants.
+func rolesOf(m *state.Machine, names []string) (all []state.AccessInfo) {
+	for _, name := range names {
+		x, _ := m.Access(command.Subject{Role: true, Name: name})
+		all = append(all, x)
+	}
+	return all
+}
+
+func (a *api) listRoles(w http.ResponseWriter, r *http.Request) {
+	listSeen(a, w, r, "roles", "", func(m *state.Machine, _ int64) []state.AccessInfo { return rolesOf(m, m.Roles()) }, func(x *state.AccessInfo) (Role, string) {
+		return Role{x.Subject.Name, x.Revision == 0, ShowAccess(&x.Access)}, toCluster
+	})
+}
+
+func (a *api) testRights(w http.ResponseWriter, r *http.Request) {
+	s, none := subjectOf(r)
+	subjects, ok := find(a, w, r, none, func(m *state.Machine) ([]state.AccessInfo, bool) {
+		own, ok := m.Access(s)
+		return append(rolesOf(m, own.Roles), own), ok
+	})
+	if !ok {
+		return
+	}
+	var all []Granted
+	for _, x := range subjects {
+		for _, g := range x.Grants {
+			if address := r.FormValue("address"); address == "" || (&command.Permit{Grants: []command.Grant{g}}).Allows(g.Rights, address) {
+				all = append(all, Granted{g.Rights.Names(), g.Pattern, x.Subject.String()})
+			}
+		}
+	}
+	writePage(w, r, "grants", "pattern", all)
+}
+
+// without is tokens but for that of a name, in a new slice.
+func without(tokens []command.APIToken, name string) []command.APIToken {
+	return slices.DeleteFunc(slices.Clone(tokens), func(t command.APIToken) bool { return t.Name == name })
+}
+
+// moment is a civil time in ms, where 0 is none.
+func moment(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms).UTC()
+}
+
+func (a *api) makeAPIToken(w http.ResponseWriter, r *http.Request) {
+	var want lifetimeBody
+	err := bodyOf(r, &want)
+	lifetime, err2 := time.ParseDuration(cmp.Or(want.Lifetime, "0"))
+	if err != nil || err2 != nil || lifetime < 0 {
+		writeError(w, http.StatusBadRequest, errors.New(`want {"lifetime": "720h"}, or nothing for a token that lasts until it is revoked`))
+		return
+	}
+	s, _ := subjectOf(r)
+	text := NewToken(s.Name)
+	t := command.APIToken{Name: r.PathValue("id"), Hash: sha256.Sum256([]byte(text))}
+	if lifetime > 0 {
+		t.Expires = time.Now().Add(lifetime).UnixMilli()
+	}
+	if _, ok := a.editAccess(w, r, func(c *command.AccessPut) error {
+		c.Access.Tokens = append(without(c.Access.Tokens, t.Name), t)
+		return nil
+	}); ok {
+		writeJSON(w, http.StatusCreated, Token{t.Name, text, moment(t.Expires)})
+	}
+}
+
+func (a *api) deleteAPIToken(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("id")
+	if _, ok := a.editAccess(w, r, func(c *command.AccessPut) error {
+		before := len(c.Access.Tokens)
+		if c.Access.Tokens = without(c.Access.Tokens, name); len(c.Access.Tokens) == before {
+			return fmt.Errorf("%.300s has no token of that name; the list of users has them", c.Subject)
+		}
+		return nil
+	}); ok {
+		writeJSON(w, http.StatusOK, Done{Name: name, Existed: true})
+	}
+}

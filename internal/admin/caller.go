@@ -1,0 +1,165 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/certs"
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
+)
+
+// caller is who has made a request; the zero one is nobody.
+type caller struct {
+	name   string
+	permit *command.Permit
+}
+
+type callerKey struct{}
+
+func callerOf(r *http.Request) caller {
+	c, _ := r.Context().Value(callerKey{}).(caller)
+	return c
+}
+
+const (
+	// TokenFile is the file of a data directory that has the node's own token. Who can read it could read all data anyway.
+	TokenFile = "admin.token"
+	// tokenPrefix begins every token, so that scanners of secrets can know one.
+	tokenPrefix = "omq_"
+	// operator is what the audit log calls who comes with a node's own token.
+	operator = "(operator)"
+)
+
+// NewToken is a token of 128 random bits for a user, or, without a name, for a node itself.
+func NewToken(user string) string {
+	return tokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(user)) + "." + rand.Text()
+}
+
+// identify is the user whose token this is or, without one, whom the names of a certificate stand for.
+func identify(m *state.Machine, token string, names []string) caller {
+	if token == "" {
+		u, _ := auth.CertificateUser("", names, func(name string) (auth.User, error) {
+			_, ok := m.User(name)
+			return auth.User{Name: name, Exists: ok}, nil
+		})
+		return caller{u.Name, m.Permit(u.Name)}
+	}
+	encoded, _, _ := strings.Cut(strings.TrimPrefix(token, tokenPrefix), ".")
+	name, _ := base64.RawURLEncoding.DecodeString(encoded) // whatever comes of it, the hash decides
+	access, _ := m.Access(command.Subject{Name: string(name)})
+	sum := sha256.Sum256([]byte(token))
+	if !slices.ContainsFunc(access.Tokens, func(t command.APIToken) bool {
+		return subtle.ConstantTimeCompare(t.Hash[:], sum[:]) == 1 && (t.Expires == 0 || t.Expires > time.Now().UnixMilli())
+	}) {
+		return caller{}
+	}
+	return caller{string(name), m.Permit(string(name))}
+}
+
+// authenticate finds the caller. To view, what this replica knows is enough, so that a node without a majority can be watched; a "no" (C16) and all other
+// rights stand behind a barrier.
+func (a *api) authenticate(r *http.Request, n need) (caller, error) {
+	_, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	var names []string
+	if r.TLS != nil {
+		names = certs.Names(*r.TLS)
+	}
+	switch all := command.BuiltinRoles[command.RoleAdmin]; {
+	case r.TLS == nil && token != "" && subtle.ConstantTimeCompare([]byte(token), []byte(a.Token)) == 1:
+		return caller{operator, all}, nil
+	case a.Dev && (token == "" || strings.HasPrefix(token, tokenPrefix+".")): // the command line may have found another node's
+		return caller{command.Anonymous, all}, nil
+	case token == "" && len(names) == 0:
+		return caller{}, nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), a.RequestTimeout)
+	defer cancel()
+	who := func(m *state.Machine) caller { return identify(m, token, names) }
+	if n.right == command.RightView {
+		if c, err := Ask(ctx, a.Node.Look, who); err == nil && n.metBy(c, r) {
+			return c, nil
+		}
+	}
+	return Ask(ctx, a.Node.Read, who)
+}
+
+func (n need) address(r *http.Request) string {
+	if n.to == toCluster {
+		return toCluster
+	}
+	return cmp.Or(r.PathValue(n.to), "any address")
+}
+
+func (n need) metBy(c caller, r *http.Request) bool {
+	if n.to == toEach {
+		return c.permit.Has(n.right)
+	}
+	return c.permit.Allows(n.right, n.address(r))
+}
+
+var errNobody = errors.New("no valid token or client certificate came with the request: on the node's machine " + TokenFile + " in its data directory is one; oncemq token add makes others")
+
+// admit is the request with its caller, or nil where that was told why not.
+func (a *api) admit(w http.ResponseWriter, r *http.Request, n need) *http.Request {
+	if n == public {
+		return r
+	}
+	c, err := a.authenticate(r, n)
+	r = r.WithContext(context.WithValue(r.Context(), callerKey{}, c))
+	switch {
+	case err != nil:
+		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("who you are can't be checked now: %w; ask another node, or with this one's %s", err, TokenFile))
+	case c.name == "":
+		a.Logger.Warn("a request to the admin API was not let in", "event", "audit.refused", "peer", r.RemoteAddr, "path", r.Pattern)
+		w.Header().Set("WWW-Authenticate", "Bearer")
+		writeError(w, http.StatusUnauthorized, errNobody)
+	case n.metBy(c, r):
+		return r
+	default:
+		a.deny(w, r, n.right, n.address(r))
+	}
+	return nil
+}
+
+// also checks a further right, to an address that the body names.
+func (a *api) also(w http.ResponseWriter, r *http.Request, right command.Right, address string) bool {
+	ok := callerOf(r).permit.Allows(right, address)
+	if !ok {
+		a.deny(w, r, right, address)
+	}
+	return ok
+}
+
+func (a *api) deny(w http.ResponseWriter, r *http.Request, right command.Right, address string) {
+	user, address := callerOf(r).name, fmt.Sprintf("%.300s", address)
+	a.Logger.Warn("a user lacks a right", "event", "audit.denied", "user", user, "right", right.String(), "address", address, "peer", r.RemoteAddr)
+	writeError(w, http.StatusForbidden, fmt.Errorf("user %s has no right %s to %q: an operator gives it by oncemq grant set", user, right, address))
+}
+
+// sees says whether an item of a list is for the caller's eyes.
+func (c caller) sees(address string) bool { return c.permit.Allows(command.RightView, address) }
+
+// audited notes the status of an answer.
+type audited struct {
+	http.ResponseWriter
+	status int
+}
+
+func (w *audited) WriteHeader(code int) {
+	w.status = code
+	w.ResponseWriter.WriteHeader(code)
+}
+
+func (w *audited) Unwrap() http.ResponseWriter { return w.ResponseWriter }

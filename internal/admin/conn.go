@@ -1,0 +1,50 @@
+package admin
+
+import (
+	"net/http"
+
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
+)
+
+// Connection is a client's, at any node.
+type Connection struct {
+	ID   string `json:"id"`
+	Node uint64 `json:"node"`
+	User string `json:"user"`
+	// Client is its container-id.
+	Client    string `json:"client"`
+	Consumers int    `json:"consumers"`
+}
+
+// Consumer is a link that is handed messages. Connection is "0" while it waits for its client to come back.
+type Consumer struct {
+	Address    string `json:"address"`
+	Link       string `json:"link"`
+	Connection string `json:"connection"`
+	User       string `json:"user"`
+	Client     string `json:"client"`
+	Selector   bool   `json:"selector"`
+	// Credit is how many more messages it takes now, Held how many it hasn't settled, Unsettled for how many seconds the oldest has been that.
+	Credit    uint32 `json:"credit"`
+	Held      uint32 `json:"held"`
+	Unsettled uint64 `json:"unsettled_s"`
+}
+
+func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
+	listSeen(a, w, r, "connections", "", func(m *state.Machine, _ int64) []state.ConnInfo { return m.Connections() }, func(c *state.ConnInfo) (Connection, string) {
+		return Connection{showID(c.Conn), uint64(c.Node), c.Principal, c.ContainerID, c.Links}, toCluster
+	})
+}
+
+func (a *api) closeConnection(w http.ResponseWriter, r *http.Request) {
+	if _, ok := a.change(w, r, &command.ConnClose{Target: command.ConnID(pathID(r))}); ok {
+		writeJSON(w, http.StatusOK, Done{Name: r.PathValue("id"), Existed: true})
+	}
+}
+
+func (a *api) listConsumers(w http.ResponseWriter, r *http.Request) {
+	listSeen(a, w, r, "consumers", "address", (*state.Machine).Links, func(l *state.LinkInfo) (Consumer, string) {
+		return Consumer{l.Address, l.Name, showID(l.Conn.Conn), l.Conn.Principal, l.Conn.ContainerID, l.Selector, l.Allowance, l.Held, l.Unsettled}, l.Address
+	})
+}

@@ -1,0 +1,129 @@
+package admin
+
+import (
+	"net/http"
+	"reflect"
+	"regexp"
+	"strings"
+	"time"
+)
+
+type object = map[string]any
+
+var parameterDocs = map[string]string{
+	"kind":     "queue or topic",
+	"id":       "a duplicate id: the answer says whether it is remembered",
+	"life":     "that of an earlier slice: 404 if the queue is another one by now",
+	"after":    "next of the slice before",
+	"selector": "only messages that this JMS selector fits",
+	"bodies":   "false: positions and overlays alone",
+	"exclude":  "names of checks to leave out, with commas",
+	"queue":    "a regular expression for the names of queues",
+	"user":     "the transaction's owner",
+	"xid":      "as the list of transactions has it",
+	"address":  "an address, with or without wildcards, or $cluster",
+	"rate":     "bytes a second; 0: no limit",
+	"stale":    "true: also without a majority",
+	"where":    "FIELD, one of = != < > ~ (regular expression), and a value, such as depth>0; may be repeated",
+	"sort":     "a field; with - in front, descending",
+	"limit":    "items of a page, 1 to 10000 (1000)",
+	"offset":   "next of the page before",
+}
+
+func (a *api) describe(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, http.StatusOK, openAPI())
+}
+
+// openAPI describes the operations in OpenAPI 3.0.
+func openAPI() object {
+	paths, known := map[string]object{}, schemas{}
+	for _, op := range operations() {
+		method, path, _ := strings.Cut(op.route, " ")
+		if paths[path] == nil {
+			paths[path] = object{}
+		}
+		paths[path][strings.ToLower(method)] = known.operation(&op)
+	}
+	return object{
+		"openapi": "3.0.3", "paths": paths, "security": []object{{"token": []string{}}},
+		"info": object{
+			"title": "OncemQ admin API", "version": "1", "license": object{"name": "Apache-2.0"},
+			"description": "x-right is the right that an operation needs, x-right-to to what. A client certificate may stand for the token. See docs/api.md.",
+		},
+		"components": object{"schemas": known, "securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}}},
+	}
+}
+
+// schemas are those of the exported structs that were met, by name.
+type schemas object
+
+var pathPart = regexp.MustCompile(`\{(\w+)\}`)
+
+func (s schemas) operation(op *operation) object {
+	content := func(media string, schema object) object { return object{media: object{"schema": schema}} }
+	query, text := op.query, object{"type": "string"}
+	var answer object
+	switch out := op.out.(type) {
+	case stream:
+		answer = content(string(out), object{"type": "string", "format": "binary"})
+	case listOf:
+		query += " where sort limit offset"
+		count := s.of(reflect.TypeFor[int]())
+		answer = content(jsonType, object{"type": "object", "required": []string{out.key, "total"}, "properties": object{
+			out.key: s.of(reflect.SliceOf(reflect.TypeOf(out.item))), "total": count, "next": count,
+		}})
+	default:
+		answer = content(jsonType, s.of(reflect.TypeOf(out)))
+	}
+	parameters := []object{}
+	for _, m := range pathPart.FindAllStringSubmatch(op.route, -1) {
+		parameters = append(parameters, object{"name": m[1], "in": "path", "required": true, "schema": text})
+	}
+	for name := range strings.FieldsSeq(query) {
+		parameters = append(parameters, object{"name": name, "in": "query", "description": parameterDocs[name], "schema": text})
+	}
+	o := object{"summary": op.summary, "parameters": parameters, "x-right": op.need.right.String(), "x-right-to": op.need.to, "responses": object{
+		"2XX":     object{"description": "done", "content": answer},
+		"default": object{"description": "not done, or with 503 perhaps", "content": content(problemType, s.of(reflect.TypeFor[Problem]()))},
+	}}
+	if op.in != nil {
+		o["requestBody"] = object{"content": content(jsonType, s.of(reflect.TypeOf(op.in)))}
+	}
+	if op.need == public {
+		o["security"] = []object{}
+	}
+	return o
+}
+
+// of is the schema of what encoding/json makes of a type.
+func (s schemas) of(t reflect.Type) object {
+	switch t {
+	case reflect.TypeFor[time.Time]():
+		return object{"type": "string", "format": "date-time"}
+	case reflect.TypeFor[[]byte]():
+		return object{"type": "string", "format": "byte"}
+	}
+	switch t.Kind() {
+	case reflect.Pointer:
+		return object{"allOf": []object{s.of(t.Elem())}, "nullable": true}
+	case reflect.String:
+		return object{"type": "string"}
+	case reflect.Bool:
+		return object{"type": "boolean"}
+	case reflect.Interface:
+		return object{}
+	case reflect.Slice:
+		return object{"type": "array", "items": s.of(t.Elem()), "nullable": true}
+	case reflect.Map:
+		return object{"type": "object", "additionalProperties": s.of(t.Elem()), "nullable": true}
+	case reflect.Struct:
+		properties := object{}
+		for name, f := range fieldsOf(t) {
+			properties[name] = s.of(f.Type)
+		}
+		s[t.Name()] = object{"type": "object", "properties": properties, "additionalProperties": false}
+		return object{"$ref": "#/components/schemas/" + t.Name()}
+	default:
+		return object{"type": "integer"}
+	}
+}

@@ -1,0 +1,152 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// MaxPage is the most items that a page of a list can have.
+const MaxPage = 10_000
+
+// writePage answers with those of all that the request's where, sort, limit and offset ask for. Items that are equal by sort stand in the order of the field
+// first, or as they came where that is empty. It owns all.
+func writePage[T any](w http.ResponseWriter, r *http.Request, key, first string, all []T) {
+	query := r.URL.Query()
+	limit, err := strconv.Atoi(cmp.Or(query.Get("limit"), "1000"))
+	offset, err2 := strconv.Atoi(cmp.Or(query.Get("offset"), "0"))
+	if err != nil || err2 != nil || limit < 1 || limit > MaxPage || offset < 0 {
+		writeError(w, http.StatusBadRequest, fmt.Errorf("limit is 1 to %d, offset 0 or more", MaxPage))
+		return
+	}
+	order, err := arrange(reflect.ValueOf(all), query, first)
+	if err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return
+	}
+	answer := object{"total": len(order)}
+	if order = order[min(offset, len(order)):]; len(order) > limit {
+		order, answer["next"] = order[:limit], offset+limit
+	}
+	items := make([]*T, len(order))
+	for i, at := range order {
+		items[i] = &all[at]
+	}
+	answer[key] = items
+	writeTagged(w, r, answer)
+}
+
+// arrange gives the indexes of the items that are wanted, in their order.
+func arrange(items reflect.Value, query url.Values, first string) ([]int, error) {
+	order := make([]int, items.Len())
+	for i := range order {
+		order[i] = i
+	}
+	for _, where := range query["where"] {
+		fits, err := condition(items, where)
+		if err != nil {
+			return nil, fmt.Errorf("where %.100q: %w", where, err)
+		}
+		order = slices.DeleteFunc(order, func(i int) bool { return !fits(i) })
+	}
+	name, down := strings.CutPrefix(query.Get("sort"), "-")
+	by, _, err := column(items, name)
+	if err != nil {
+		return nil, fmt.Errorf("sort: %w", err)
+	}
+	then, _, err := column(items, first)
+	slices.SortFunc(order, func(i, j int) int {
+		switch c := by[i].compare(by[j]); {
+		case c == 0:
+			return cmp.Or(then[i].compare(then[j]), i-j)
+		case down:
+			return -c
+		default:
+			return c
+		}
+	})
+	return order, err
+}
+
+// cell is a field's value as it is compared.
+type cell struct {
+	number float64
+	text   string
+}
+
+func (c cell) compare(d cell) int {
+	return cmp.Or(cmp.Compare(c.number, d.number), strings.Compare(c.text, d.text))
+}
+
+// column is a field of all items; without a name all are equal.
+func column(items reflect.Value, name string) (cells []cell, numeric bool, err error) {
+	cells = make([]cell, items.Len())
+	if name == "" {
+		return cells, false, nil
+	}
+	fields := fieldsOf(items.Type().Elem())
+	f, ok := fields[name]
+	if !ok {
+		return nil, false, fmt.Errorf("there is no field %.100q; there are %s", name, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
+	}
+	for i := range cells {
+		switch v := items.Index(i).FieldByIndex(f.Index); {
+		case v.CanUint():
+			cells[i].number = float64(v.Uint())
+		case v.CanInt():
+			cells[i].number = float64(v.Int())
+		case v.Kind() == reflect.String:
+			cells[i].text = v.String()
+		case v.Type() == reflect.TypeFor[time.Time]():
+			cells[i].text = v.Interface().(time.Time).Format(time.RFC3339)
+		default:
+			cells[i].text = fmt.Sprint(v)
+		}
+	}
+	zero := reflect.Zero(f.Type)
+	return cells, zero.CanUint() || zero.CanInt(), nil
+}
+
+var conditionForm = regexp.MustCompile(`^([\w-]+)(!=|[=<>~])(.*)$`)
+
+// condition is a test of the item at an index.
+func condition(items reflect.Value, where string) (func(int) bool, error) {
+	m := conditionForm.FindStringSubmatch(where)
+	if m == nil {
+		return nil, fmt.Errorf("want %s", parameterDocs["where"])
+	}
+	cells, numeric, err := column(items, m[1])
+	want := cell{text: m[3]}
+	switch {
+	case err != nil:
+	case numeric:
+		want = cell{}
+		if want.number, err = strconv.ParseFloat(m[3], 64); err != nil || m[2] == "~" {
+			err = fmt.Errorf("%s is a number", m[1])
+		}
+	case m[2] == "~":
+		re, err := regexp.Compile(m[3])
+		return func(i int) bool { return re.MatchString(cells[i].text) }, err
+	}
+	sign := map[string]int{"<": -1, ">": 1}[m[2]]
+	return func(i int) bool { return (cells[i].compare(want) == sign) != (m[2] == "!=") }, err
+}
+
+// fieldsOf are a struct's fields by their names in JSON.
+func fieldsOf(t reflect.Type) map[string]reflect.StructField {
+	fields := map[string]reflect.StructField{}
+	for _, f := range reflect.VisibleFields(t) {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
+			fields[name] = f
+		}
+	}
+	return fields
+}

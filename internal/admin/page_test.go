@@ -1,0 +1,51 @@
+package admin
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestPages(t *testing.T) {
+	type item struct {
+		Name string `json:"n"`
+		Size uint64 `json:"s"`
+	}
+	for query, want := range map[string]string{
+		"":                         `{k:[{n:a,s:10},{n:b,s:9},{n:c,s:10}],total:3}`,
+		"sort=-s&limit=2":          `{k:[{n:a,s:10},{n:c,s:10}],next:2,total:3}`,
+		"sort=-s&limit=2&offset=2": `{k:[{n:b,s:9}],total:3}`,
+		"where=s>9&where=n!=a":     `{k:[{n:c,s:10}],total:1}`,
+		"where=n~[ab]&where=s<10":  `{k:[{n:b,s:9}],total:1}`,
+		"offset=9":                 `{k:[],total:3}`,
+		"sort=x":                   "there are n, s",
+		"where=s=many":             "is a number",
+		"where=n~(":                "status:400",
+		"where=n":                  "status:400",
+		"limit=0":                  "status:400",
+	} {
+		w := httptest.NewRecorder()
+		writePage(w, httptest.NewRequest("GET", "/?"+query, nil), "k", "n", []item{{"c", 10}, {"b", 9}, {"a", 10}})
+		if got := strings.ReplaceAll(w.Body.String(), `"`, ""); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", query, got)
+		}
+	}
+}
+
+var rewrite = flag.Bool("rewrite", false, "write docs/openapi.json anew")
+
+// TestOpenAPIIsCommitted: so a change of the API, or of a right that it needs, shows in a review.
+func TestOpenAPIIsCommitted(t *testing.T) {
+	const file = "../../docs/openapi.json"
+	now, err := json.MarshalIndent(openAPI(), "", " ")
+	if *rewrite {
+		err = os.WriteFile(file, now, 0o644)
+	}
+	if was, _ := os.ReadFile(file); err != nil || !bytes.Equal(was, now) {
+		t.Errorf("%s differs (%v): go test ./internal/admin -rewrite", file, err)
+	}
+}

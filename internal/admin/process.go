@@ -1,0 +1,126 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"runtime/pprof"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/events"
+)
+
+// Process is the node as a program that runs. All methods are safe for concurrent use.
+type Process interface {
+	// Settings are those in force, in a new slice.
+	Settings() []Setting
+	// Reload reads them again. With an error nothing has changed.
+	Reload() (Reloaded, error)
+	// BackedUp is told that a whole backup has left the node.
+	BackedUp()
+	// Events are the last ones, the oldest first, in a new slice.
+	Events() []events.Event
+}
+
+// Setting is one of a node's, with where its value comes from, and whether a reload can change it.
+type Setting struct {
+	Name    string `json:"name"`
+	Value   string `json:"value"`
+	Origin  string `json:"origin"`
+	Reloads bool   `json:"reloads"`
+}
+
+// Reloaded names the settings that have changed, and those that will with a restart.
+type Reloaded struct {
+	Changed []string `json:"changed"`
+	Restart []string `json:"restart"`
+}
+
+// Health is the answer of a probe that passes; a Problem names the checks of one that doesn't.
+type Health struct {
+	Status string   `json:"status"`
+	Checks []string `json:"checks"`
+}
+
+func (a *api) status(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, http.StatusOK, a.Node.Status())
+}
+
+func (a *api) live(w http.ResponseWriter, _ *http.Request) {
+	writeHealth(w, map[string]error{"replica": a.Node.Live()})
+}
+
+func (a *api) started(w http.ResponseWriter, _ *http.Request) {
+	writeHealth(w, map[string]error{"replica": unless(a.Node.Status().Role != "starting", "the node is starting, or waits for those that it founds a cluster with")})
+}
+
+func (a *api) ready(w http.ResponseWriter, r *http.Request) {
+	checks := a.Node.Ready()
+	if strings.HasSuffix(r.URL.Path, "/leader") {
+		checks["leader"] = unless(a.Node.Status().Role == "leader", "this node doesn't lead")
+	}
+	for name := range strings.SplitSeq(strings.Join(r.URL.Query()["exclude"], ","), ",") {
+		delete(checks, name)
+	}
+	writeHealth(w, checks)
+}
+
+func unless(ok bool, why string) error {
+	if ok {
+		return nil
+	}
+	return errors.New(why)
+}
+
+func writeHealth(w http.ResponseWriter, checks map[string]error) {
+	names := slices.Sorted(maps.Keys(checks))
+	var failed []string
+	for _, name := range names {
+		if err := checks[name]; err != nil {
+			failed = append(failed, fmt.Sprintf("%s: %v", name, err))
+		}
+	}
+	if len(failed) > 0 {
+		writeError(w, http.StatusServiceUnavailable, errors.New(strings.Join(failed, "; ")))
+		return
+	}
+	writeJSON(w, http.StatusOK, Health{"ok", names})
+}
+
+func (a *api) metrics(w http.ResponseWriter, r *http.Request) {
+	var only *regexp.Regexp
+	if strings.HasSuffix(r.URL.Path, "/detailed") {
+		var err error
+		if only, err = regexp.Compile(r.FormValue("queue")); err != nil {
+			writeError(w, http.StatusBadRequest, fmt.Errorf("queue: %w", err))
+			return
+		}
+	}
+	a.Metrics(w, r, only)
+}
+
+func (a *api) listSettings(w http.ResponseWriter, r *http.Request) {
+	writePage(w, r, "settings", "", a.Process.Settings())
+}
+
+func (a *api) reload(w http.ResponseWriter, _ *http.Request) {
+	done, err := a.Process.Reload()
+	if err != nil {
+		writeError(w, http.StatusUnprocessableEntity, fmt.Errorf("nothing was reloaded: %w", err))
+		return
+	}
+	writeJSON(w, http.StatusOK, done)
+}
+
+func (a *api) listEvents(w http.ResponseWriter, r *http.Request) {
+	writePage(w, r, "events", "", a.Process.Events())
+}
+
+// goroutines writes stacks without the values of arguments.
+func (a *api) goroutines(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	pprof.Lookup("goroutine").WriteTo(w, 1) // an error here is the client's broken connection
+}

@@ -1,0 +1,161 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
+)
+
+// The kinds of a Queue.
+const (
+	KindQueue = "queue"
+	KindTopic = "topic"
+)
+
+// Queue is a queue or a topic.
+type Queue struct {
+	Name string `json:"name"`
+	Kind string `json:"kind"`
+	// Depth counts the stored messages; InFlight of them are in a consumer's hands or a prepared transaction's, Delayed wait for their time.
+	Depth         uint64 `json:"depth"`
+	InFlight      uint64 `json:"in_flight"`
+	Delayed       uint64 `json:"delayed"`
+	Bytes         uint64 `json:"bytes"`
+	Consumers     int    `json:"consumers"`
+	Subscriptions int    `json:"subscriptions"`
+	Ages
+	// Stored, Delivered, Redelivered and Consumed count messages since the node that answers has started.
+	Stored      uint64 `json:"stored"`
+	Delivered   uint64 `json:"delivered"`
+	Redelivered uint64 `json:"redelivered"`
+	Consumed    uint64 `json:"consumed"`
+	// Paused: it hands nothing out. Full: its senders get no credit. Temporary: it goes with a connection.
+	Paused    bool `json:"paused"`
+	Full      bool `json:"full"`
+	Temporary bool `json:"temporary"`
+}
+
+// Ages are state.Ages.
+type Ages struct {
+	Waiting   uint64 `json:"oldest_s"`
+	Unsettled uint64 `json:"unsettled_s"`
+}
+
+func showQueue(q *state.Watched) Queue {
+	kind := KindQueue
+	if q.Topic {
+		kind = KindTopic
+	}
+	return Queue{
+		q.Name, kind, q.Depth, q.InFlight, q.Delayed, q.Bytes, q.Links, q.Subscriptions, Ages(q.Ages),
+		q.Stored, q.Delivered, q.Redelivered, q.Consumed, q.Paused, q.Full, q.Temporary,
+	}
+}
+
+// listSeen answers with a page of what the state has, as far as the caller may see it; show gives an item and its address.
+func listSeen[S, T any](a *api, w http.ResponseWriter, r *http.Request, key, first string, of func(*state.Machine, int64) []S, show func(*S) (T, string)) {
+	found, ok := read(a, w, r, func(m *state.Machine) []S { return of(m, time.Now().UnixMilli()) })
+	if !ok {
+		return
+	}
+	all, who := make([]T, 0, len(found)), callerOf(r)
+	for i := range found {
+		if item, address := show(&found[i]); who.sees(address) {
+			all = append(all, item)
+		}
+	}
+	writePage(w, r, key, first, all)
+}
+
+func (a *api) listQueues(w http.ResponseWriter, r *http.Request) {
+	listSeen(a, w, r, "queues", "name", (*state.Machine).WatchAll, func(q *state.Watched) (Queue, string) { return showQueue(q), q.Name })
+}
+
+func (a *api) readQueue(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("name")
+	none := fmt.Errorf("there is no queue %.300q; oncemq queue create, or PUT, makes it", name)
+	if q, ok := find(a, w, r, none, func(m *state.Machine) (state.Watched, bool) { return m.Watch(name, time.Now().UnixMilli()) }); ok {
+		writeTagged(w, r, showQueue(&q))
+	}
+}
+
+func (a *api) createQueue(w http.ResponseWriter, r *http.Request) {
+	name, kind := r.PathValue("name"), r.URL.Query().Get("kind")
+	routing, ok := map[string]command.Routing{"": command.AnyRouting, KindQueue: command.Anycast, KindTopic: command.Multicast}[kind]
+	if err := CheckName(name); err != nil {
+		writeError(w, http.StatusBadRequest, err)
+	} else if !ok {
+		writeError(w, http.StatusBadRequest, fmt.Errorf("kind %.60q: want queue or topic", kind))
+	} else if e, ok := a.change(w, r, &command.QueueCreate{Name: name, Routing: routing}); ok {
+		if !e.Existed {
+			a.tell(name, "made")
+		}
+		writeJSON(w, made(e.Existed), Done{Name: name, Existed: e.Existed})
+	}
+}
+
+func (a *api) tell(queue, what string) {
+	a.Logger.Info("an operator has changed a queue", "event", "queue.changed", "queue", queue, "change", what)
+}
+
+// changeQueue proposes a command about the path's queue, and answers.
+func (a *api) changeQueue(w http.ResponseWriter, r *http.Request, what string, c command.Command) {
+	if e, ok := a.change(w, r, c); ok {
+		a.tell(r.PathValue("name"), what)
+		writeJSON(w, http.StatusOK, Done{Name: r.PathValue("name"), Existed: true, Removed: e.Number})
+	}
+}
+
+func (a *api) deleteQueue(w http.ResponseWriter, r *http.Request) {
+	a.changeQueue(w, r, "deleted", &command.QueueDelete{Name: r.PathValue("name")})
+}
+
+func (a *api) purgeQueue(w http.ResponseWriter, r *http.Request) {
+	a.changeQueue(w, r, "purged", &command.QueuePurge{Name: r.PathValue("name")})
+}
+
+func (a *api) pauseQueue(w http.ResponseWriter, r *http.Request) {
+	what := "resumed"
+	if r.Method == http.MethodPut {
+		what = "paused"
+	}
+	a.changeQueue(w, r, what, &command.QueuePause{Name: r.PathValue("name"), Paused: r.Method == http.MethodPut})
+}
+
+// Subscription is one of a topic. Name, User and Client are empty of one that lives as long as its consumer.
+type Subscription struct {
+	ID        string `json:"id"`
+	Topic     string `json:"topic"`
+	Name      string `json:"name"`
+	User      string `json:"user"`
+	Client    string `json:"client"`
+	Durable   bool   `json:"durable"`
+	Shared    bool   `json:"shared"`
+	Depth     uint64 `json:"depth"`
+	InFlight  uint64 `json:"in_flight"`
+	Consumers int    `json:"consumers"`
+	Ages
+}
+
+// showID is an id as text: JSON's numbers don't hold 64 bits everywhere.
+func showID[T ~uint64](id T) string { return strconv.FormatUint(uint64(id), 16) }
+
+// pathID reads what showID wrote; what it didn't is nobody's.
+func pathID(r *http.Request) uint64 {
+	id, _ := strconv.ParseUint(r.PathValue("id"), 16, 64)
+	return id
+}
+
+func (a *api) listSubscriptions(w http.ResponseWriter, r *http.Request) {
+	listSeen(a, w, r, "subscriptions", "topic", (*state.Machine).Subscriptions, func(s *state.SubscriptionInfo) (Subscription, string) {
+		return Subscription{showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links, Ages(s.Ages)}, s.Topic
+	})
+}
+
+func (a *api) deleteSubscription(w http.ResponseWriter, r *http.Request) {
+	a.changeQueue(w, r, "subscription deleted", &command.SubscriptionDelete{Topic: r.PathValue("name"), ID: pathID(r)})
+}

@@ -1,0 +1,93 @@
+package command
+
+// The commands of this file are an operator's: only a node itself gives them, since feature level 2. Their answer is EffectQueue.
+
+// ConnClose ends somebody's connection with amqp:connection:forced, wherever it lives.
+type ConnClose struct {
+	Request uint64
+	Target  ConnID
+}
+
+// Kind implements Command.
+func (*ConnClose) Kind() Kind { return KindConnClose }
+
+func (c *ConnClose) append(dst []byte) []byte {
+	return appendUint(appendUint(dst, c.Request), uint64(c.Target))
+}
+func (c *ConnClose) decode(r *reader) { *c = ConnClose{r.uint(), ConnID(r.uint())} }
+
+// SubscriptionDelete ends a topic's subscription that has no consumer attached. Number in the answer is how many messages waited there.
+type SubscriptionDelete struct {
+	Request uint64
+	Topic   string
+	ID      uint64
+}
+
+// Kind implements Command.
+func (*SubscriptionDelete) Kind() Kind { return KindSubscriptionDelete }
+
+func (c *SubscriptionDelete) append(dst []byte) []byte {
+	return appendUint(appendString(appendUint(dst, c.Request), c.Topic), c.ID)
+}
+
+func (c *SubscriptionDelete) decode(r *reader) {
+	*c = SubscriptionDelete{r.uint(), r.string(), r.uint()}
+}
+
+// QueuePause stops the hand-outs of a queue or a topic, or lets them go on. It takes messages all the same.
+type QueuePause struct {
+	Request uint64
+	Name    string
+	Paused  bool
+}
+
+// Kind implements Command.
+func (*QueuePause) Kind() Kind { return KindQueuePause }
+
+func (c *QueuePause) append(dst []byte) []byte {
+	return appendBool(appendString(appendUint(dst, c.Request), c.Name), c.Paused)
+}
+func (c *QueuePause) decode(r *reader) { *c = QueuePause{r.uint(), r.string(), r.bool()} }
+
+// Publish stores a message that came by no link: an operator's, at an address that is there, or an event (EventsPrefix).
+type Publish struct {
+	Request uint64
+	Address string
+	Message []byte // all sections; it aliases the record
+}
+
+// Kind implements Command.
+func (*Publish) Kind() Kind { return KindPublish }
+
+func (c *Publish) append(dst []byte) []byte {
+	return appendBytes(appendString(appendUint(dst, c.Request), c.Address), c.Message)
+}
+func (c *Publish) decode(r *reader) { *c = Publish{r.uint(), r.string(), r.bytes()} }
+
+// MaxMoved bounds the positions of a Move [4.2].
+const MaxMoved = 256
+
+// Move takes messages that wait in a queue to the end of another, in one step. Those that are held, delayed or gone are passed over, so a repeat moves nothing
+// twice. Number in the answer counts the others.
+type Move struct {
+	Request uint64
+	// From and Life name the queue, as a Browse has found it.
+	From string
+	Life Incarnation
+	// To is a queue that is there; empty: they are removed. Keep: they stay in From too.
+	To        string
+	Keep      bool
+	Positions []uint64
+}
+
+// Kind implements Command.
+func (*Move) Kind() Kind { return KindMove }
+
+func (c *Move) append(dst []byte) []byte {
+	dst = appendUint(appendString(appendUint(dst, c.Request), c.From), uint64(c.Life))
+	return appendUints(appendBool(appendString(dst, c.To), c.Keep), c.Positions)
+}
+
+func (c *Move) decode(r *reader) {
+	*c = Move{r.uint(), r.string(), Incarnation(r.uint()), r.string(), r.bool(), r.uints(c.Positions)}
+}

@@ -1,0 +1,57 @@
+package config
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// WatchFlags say how a node is watched, as text; empty: the default.
+type WatchFlags struct {
+	LogFormat, LogLevel, AuditLog, MetricsQueues string
+	PreparedTimeout                              time.Duration
+}
+
+// Watch is the same, validated.
+type Watch struct {
+	// LogFormat is text, json or auto; AuditLog a file, or empty.
+	LogFormat, AuditLog string
+	// LogLevels are by component; "" stands for all others.
+	LogLevels map[string]slog.Level
+	// MetricsQueues is how many queues have series of their own.
+	MetricsQueues int
+	// PreparedTimeout is 0 for none (C15).
+	PreparedTimeout time.Duration
+}
+
+// Components are the first words of the codes of events.
+var Components = []string{"audit", "clock", "cluster", "config", "connection", "disk", "message", "node", "queue", "raft", "snapshot", "tls", "transaction"}
+
+func (w *Watch) parse(f WatchFlags) (faults []error) {
+	*w = Watch{LogFormat: cmp.Or(f.LogFormat, "auto"), AuditLog: f.AuditLog, LogLevels: map[string]slog.Level{}, PreparedTimeout: f.PreparedTimeout}
+	if !slices.Contains([]string{"auto", "text", "json"}, w.LogFormat) {
+		faults = append(faults, Fault("log-format", f.LogFormat, "not a format", "text, json or auto"))
+	}
+	for item := range strings.SplitSeq(cmp.Or(f.LogLevel, "info"), ",") {
+		component, name, named := strings.Cut(strings.TrimSpace(item), "=")
+		if !named {
+			component, name = "", component
+		}
+		var level slog.Level
+		if level.UnmarshalText([]byte(name)) != nil || named && !slices.Contains(Components, component) {
+			faults = append(faults, Fault("log-level", item, "not a level", "debug, info, warn or error, alone or behind = and one of "+strings.Join(Components, ", ")))
+		}
+		w.LogLevels[component] = level
+	}
+	var err error
+	if w.MetricsQueues, err = strconv.Atoi(cmp.Or(f.MetricsQueues, "1000")); err != nil || w.MetricsQueues < 0 {
+		faults = append(faults, Fault("metrics-queues", f.MetricsQueues, "not a number of queues", "0 or more"))
+	}
+	if f.PreparedTimeout != 0 && f.PreparedTimeout < time.Second {
+		faults = append(faults, Fault("prepared-timeout", f.PreparedTimeout.String(), "too short", "1s or more, such as 24h"))
+	}
+	return faults
+}

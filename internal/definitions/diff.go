@@ -1,0 +1,105 @@
+package definitions
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// The actions of a Change.
+const (
+	Add    = "add"
+	Update = "update"
+	Remove = "remove"
+)
+
+// Change is one difference.
+type Change struct {
+	Action string `json:"action"`
+	// Kind is queue, topic, policy, role or user.
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	Was  any    `json:"was,omitempty"`
+	To   any    `json:"to,omitempty"`
+	// InUse says what would be lost with an address that is removed; empty for nothing.
+	InUse string `json:"in_use,omitempty"`
+}
+
+// Diff is what makes have, which Export gave, agree with want, in an order in which it can be done. Only with prune is anything removed. An address that would have
+// to change between queue and topic is an error.
+func Diff(have, want *File, prune bool) ([]Change, error) {
+	policies, oldPolicies := compare("policy", have.Policies, want.Policies)
+	roles, oldRoles := compare("role", have.Roles, want.Roles)
+	users, oldUsers := compare("user", have.Users, want.Users)
+	changes, wanted := append([]Change{}, policies...), map[string]bool{}
+	for i, name := range slices.Concat(want.Queues, want.Topics) {
+		kind := admin.KindQueue
+		if wanted[name] = true; i >= len(want.Queues) {
+			kind = admin.KindTopic
+		}
+		if q, ok := have.found[name]; !ok {
+			changes = append(changes, Change{Action: Add, Kind: kind, Name: name})
+		} else if q.Kind != kind {
+			return nil, fmt.Errorf("%s is a %s, and the file has it as a %s: delete it by hand first", name, q.Kind, kind)
+		}
+	}
+	if changes = append(append(changes, roles...), users...); !prune {
+		return changes, nil
+	}
+	for _, name := range slices.Concat(have.Queues, have.Topics) {
+		if q := have.found[name]; !wanted[name] {
+			c := Change{Action: Remove, Kind: q.Kind, Name: name}
+			if q.Depth > 0 || q.Consumers+q.Subscriptions > 0 {
+				c.InUse = fmt.Sprintf("%d messages, %d consumers, %d subscriptions", q.Depth, q.Consumers, q.Subscriptions)
+			}
+			changes = append(changes, c)
+		}
+	}
+	return append(changes, slices.Concat(oldPolicies, oldUsers, oldRoles)...), nil
+}
+
+func compare[T any](kind string, have, want map[string]T) (put, removed []Change) {
+	text := func(v T) string {
+		b, _ := json.Marshal(v) // it came as such
+		return string(b)
+	}
+	for _, name := range slices.Sorted(maps.Keys(want)) {
+		if was, ok := have[name]; !ok {
+			put = append(put, Change{Action: Add, Kind: kind, Name: name, To: want[name]})
+		} else if text(was) != text(want[name]) {
+			put = append(put, Change{Action: Update, Kind: kind, Name: name, Was: was, To: want[name]})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(have)) {
+		if _, ok := want[name]; !ok {
+			removed = append(removed, Change{Action: Remove, Kind: kind, Name: name, Was: have[name]})
+		}
+	}
+	return put, removed
+}
+
+// Apply makes the change. A new user has no password.
+func (c *Change) Apply(ctx context.Context, api admin.Client) error {
+	list, ok := map[string]string{"policy": "policies", "role": "roles", "user": "users"}[c.Kind]
+	path := admin.Path(list, c.Name)
+	if !ok {
+		path = admin.Path("queues", c.Name) + "?kind=" + c.Kind
+	}
+	if c.Action == Remove {
+		return api.Call(ctx, http.MethodDelete, path, nil, nil)
+	}
+	if c.Kind != "user" {
+		return api.Call(ctx, http.MethodPut, path, c.To, nil)
+	}
+	if c.Action == Add {
+		if err := api.OnlyNew().Call(ctx, http.MethodPut, path, map[string]any{"password": nil}, nil); err != nil {
+			return err
+		}
+	}
+	return api.Call(ctx, http.MethodPut, path+"/access", c.To, nil)
+}

@@ -1,0 +1,62 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/certs"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/replica"
+)
+
+// FirstUser is the name of the user that a new cluster has, unless it is given another.
+const FirstUser = "admin"
+
+// enter does what "cluster init" or "cluster join" would, where the settings ask for it and the directory is no member's yet: a container has no shell to do it first.
+func enter(ctx context.Context, opts *Options) error {
+	cfg := &opts.Config
+	if cfg.JoinTokenFile == "" {
+		return nil
+	}
+	owner, err := replica.WhoseToStart(cfg.Data)
+	begun, err2 := exists(filepath.Join(cfg.Data, foundingName))
+	if err = errors.Join(err, err2); err != nil || owner.Node != 0 && !begun {
+		return err
+	}
+	if cfg.Founder != "" && cfg.Founder == cfg.Name {
+		// Nobody sees the password, which would stand in a log: "oncemq user passwd" gives the user one.
+		return Init(ctx, InitOptions{Data: cfg.Data, User: FirstUser, Logger: opts.Logger, Show: func(Founded) error { return nil }})
+	}
+	peer, err := config.ReachableAt("peer-listen", cfg.PeerListen, "advertise-peer", cfg.Peer)
+	if err != nil {
+		return err
+	}
+	opts.Logger.Info(`this node joins once the file has what "oncemq cluster token" prints`, "event", "cluster.joining", "file", cfg.JoinTokenFile)
+	token, err := awaitToken(ctx, cfg.JoinTokenFile)
+	if err == nil {
+		_, err = Join(ctx, JoinOptions{Token: token, Data: cfg.Data, Name: cfg.Name, Peer: peer, Logger: opts.Logger})
+	}
+	return err
+}
+
+func awaitToken(ctx context.Context, file string) (token certs.Token, err error) {
+	for again := time.Tick(200 * time.Millisecond); ; {
+		text, err := os.ReadFile(file)
+		if len(text) > 0 {
+			return certs.ParseToken(strings.TrimSpace(string(text)))
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return token, err
+		}
+		select {
+		case <-again:
+		case <-ctx.Done():
+			return token, ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,135 @@
+package node
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/certs"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/events"
+	"github.com/oncemq/oncemq/internal/metrics"
+)
+
+// process is what outlasts the lives of a node: its log, its metrics, and what a reload changes.
+type process struct {
+	log      *events.Log
+	logger   *slog.Logger
+	metrics  *metrics.Metrics
+	sources  config.Sources
+	watch    atomic.Pointer[config.Watch]
+	tls      *certs.Listener // nil: no listener with TLS
+	backedUp atomic.Int64    // s since 1970
+
+	mu     sync.Mutex // of a reload
+	values config.Values
+}
+
+// begin makes the process, unless an earlier life has.
+func (o *Options) begin() (err error) {
+	if o.process != nil {
+		return nil
+	}
+	p := &process{log: events.New(o.Logger.Handler()), metrics: metrics.New(), sources: o.Sources, values: o.Values}
+	p.logger = p.log.Logger()
+	if p.tls, err = p.configure(&o.Config); err == nil {
+		o.process, o.Logger = p, p.logger
+	}
+	return err
+}
+
+// CheckFiles reads the certificates that a configuration names, if any. Errors wrap certs.ErrFiles.
+func CheckFiles(cfg *config.Serve, logger *slog.Logger) (*certs.Listener, error) {
+	if cfg.TLSCert == "" {
+		return nil, nil
+	}
+	return certs.NewListener(certs.Files{Cert: cfg.TLSCert, Key: cfg.TLSKey, ClientCA: cfg.TLSClientCA}, logger)
+}
+
+// configure takes over all that may change while the node runs, but for the certificates, which it gives. With an error nothing has changed.
+func (p *process) configure(cfg *config.Serve) (*certs.Listener, error) {
+	tls, err := CheckFiles(cfg, p.logger)
+	if err == nil {
+		err = p.log.Configure(cfg.LogLevels, cfg.AuditLog)
+	}
+	if err == nil {
+		p.watch.Store(new(cfg.Watch))
+	}
+	return tls, err
+}
+
+// Settings implements admin.Process.
+func (p *process) Settings() []admin.Setting {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return ShowSettings(p.values)
+}
+
+// ShowSettings are values as the admin API has them.
+func ShowSettings(values config.Values) (all []admin.Setting) {
+	for _, v := range values {
+		if v.Traits&config.Hidden == 0 || v.Origin != config.FromDefault {
+			all = append(all, admin.Setting{Name: v.Name, Value: v.Text, Origin: v.Origin, Reloads: v.Traits&config.Reloads != 0})
+		}
+	}
+	return all
+}
+
+// BackedUp implements admin.Process.
+func (p *process) BackedUp() { p.backedUp.Store(time.Now().Unix()) }
+
+// Events implements admin.Process.
+func (p *process) Events() []events.Event { return p.log.Recent() }
+
+// Reload implements admin.Process.
+func (p *process) Reload() (admin.Reloaded, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	done, err := p.reload()
+	if err != nil {
+		p.logger.Error("nothing was reloaded", "event", "config.refused", "error", err)
+	} else {
+		p.logger.Info("the settings were read again", "event", "config.reloaded", "changed", done.Changed, "restart", done.Restart)
+	}
+	return done, err
+}
+
+func (p *process) reload() (done admin.Reloaded, err error) {
+	if p.values == nil {
+		return done, errors.New("this node's settings were made by a program")
+	}
+	values, err := p.sources.Load()
+	if err != nil {
+		return done, err
+	}
+	cfg, err := values.Parse()
+	if err != nil {
+		return done, err
+	}
+	tls, err := p.configure(&cfg)
+	if err != nil {
+		return done, err
+	}
+	both := tls != nil && p.tls != nil // TLS as such comes and goes with a restart
+	if both {
+		p.tls.Adopt(tls)
+	}
+	done, p.values = admin.Reloaded{Changed: []string{}, Restart: []string{}}, slices.Clone(p.values)
+	for i, v := range values {
+		switch {
+		case v.Text == p.values[i].Text:
+		case v.Traits&config.Reloads != 0 && (both || !strings.HasPrefix(v.Name, "tls-")):
+			done.Changed = append(done.Changed, v.Name)
+		default:
+			done.Restart = append(done.Restart, v.Name)
+			continue
+		}
+		p.values[i] = v
+	}
+	return done, nil
+}

@@ -1,0 +1,117 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/events"
+	"github.com/oncemq/oncemq/internal/metrics"
+	"github.com/oncemq/oncemq/internal/state"
+)
+
+const (
+	// watchEvery is how often the leader looks for what the state can't tell of itself.
+	watchEvery = 2 * time.Second
+	// inDoubtAfter is from when on a prepared transaction is worth an event.
+	inDoubtAfter = time.Minute
+	// eventTTL, in ms, keeps a subscription that nobody reads from growing for ever.
+	eventTTL = 24 * 60 * 60 * 1000
+)
+
+func (n *Node) leads() bool {
+	st := n.replica.Status()
+	return st.Leader == st.Node
+}
+
+// scrape answers /metrics. Where the state doesn't answer soon, the node's own series go without it: they are needed most then.
+func (n *Node) scrape(w http.ResponseWriter, r *http.Request, only *regexp.Regexp) {
+	p := n.opts.process
+	var own *metrics.Node
+	most := admin.MaxPage
+	if only == nil {
+		most, own = p.watch.Load().MetricsQueues, &metrics.Node{
+			Status: n.view.Status(), Replica: n.replica.Status(), Server: n.server.Stats(), Ready: n.view.Ready(), Events: p.log.Counts(),
+			Insecure: n.opts.Config.Insecure, BackedUp: p.backedUp.Load(),
+		}
+	}
+	var replicated *metrics.State
+	if n.leads() {
+		ctx, cancel := context.WithTimeout(r.Context(), watchEvery)
+		defer cancel()
+		if replicated, _ = admin.Ask(ctx, n.replica.Look, metrics.Look); replicated != nil {
+			replicated.Choose(only, most)
+		}
+	}
+	p.metrics.Serve(w, r, own, replicated)
+}
+
+// watch publishes events, and makes those of the state, until ctx ends.
+func (n *Node) watch(ctx context.Context) {
+	tick := time.NewTicker(watchEvery)
+	defer tick.Stop()
+	var last *sight
+	for {
+		select {
+		case e := <-n.opts.process.log.Stream():
+			n.publish(ctx, &e)
+		case <-tick.C:
+			last = n.look(ctx, last)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// publish puts an event into the log if somebody listens, at most once.
+func (n *Node) publish(ctx context.Context, e *events.Event) {
+	topic := command.EventsPrefix + e.Code
+	if heard, _ := admin.Ask(ctx, n.replica.Look, func(m *state.Machine) bool { return m.Heard(topic) && m.Room() == command.RoomOK }); !heard {
+		return
+	}
+	body, _ := json.Marshal(e) // of strings
+	m := amqp.AppendHeader(nil, &amqp.Header{Priority: amqp.DefaultPriority, TTL: amqp.Some(uint32(eventTTL))})
+	m = amqp.AppendProperties(m, &amqp.Properties{To: topic, Subject: e.Code})
+	m = amqp.AppendApplicationProperties(m, amqp.Map{{Key: "event", Value: e.Code}, {Key: "level", Value: e.Level}, {Key: "node", Value: int64(n.opts.Config.Node)}})
+	_, _ = n.replica.Request(ctx, &command.Publish{Address: topic, Message: amqp.AppendAMQPValue(m, string(body))}) // to log its failure would make another
+}
+
+// sight is what the leader saw when it looked.
+type sight struct {
+	at       time.Time
+	dead     uint64
+	branches []state.BranchInfo
+}
+
+// look tells of what is new since the last one, which may be nil, and ends prepared transactions whose time is over.
+func (n *Node) look(ctx context.Context, last *sight) *sight {
+	if !n.leads() {
+		return nil
+	}
+	now, _ := admin.Ask(ctx, n.replica.Look, func(m *state.Machine) *sight { return &sight{time.Now(), m.Counters().DeadLettered, m.Branches()} })
+	if now == nil || last == nil {
+		return now
+	}
+	log, timeout := n.opts.Logger, n.opts.process.watch.Load().PreparedTimeout
+	if now.dead > last.dead {
+		log.Warn("messages have become dead letters", "event", "message.dead-lettered", "messages", now.dead-last.dead)
+	}
+	for _, b := range now.branches {
+		switch since := time.UnixMilli(b.Prepared); {
+		case b.Decided != 0:
+		case timeout != 0 && now.at.Sub(since) >= timeout:
+			e, err := n.replica.Request(ctx, &command.Branch{Action: command.BranchRollback, Principal: b.Principal, XID: b.XID})
+			if err == nil && e.Outcome == command.TxRolledBack {
+				log.Warn("a prepared transaction was rolled back by prepared-timeout", "event", "audit.heuristic", "owner", b.Principal, "xid", admin.ShowXID(b.XID))
+			}
+		case now.at.Sub(since) >= inDoubtAfter && last.at.Sub(since) < inDoubtAfter:
+			log.Warn("a prepared transaction waits for its owner", "event", "transaction.in-doubt", "owner", b.Principal, "xid", admin.ShowXID(b.XID))
+		}
+	}
+	return now
+}
