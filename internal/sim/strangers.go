@@ -46,6 +46,9 @@ func (w *world) startStrangers(room int, any func() string) {
 		room -= 2
 		w.startManager(any)
 	}
+	if w.cfg.Nodes == 0 && w.cfg.Seed/4%16 == 0 && room >= 1 {
+		w.startMeddler()
+	}
 	if w.knobs.hostile && room >= 1 {
 		w.jobs = append(w.jobs, w.newHostile("hostile0", "hostile-queue", 8))
 	}

@@ -189,4 +189,5 @@ var mustHappen = []string{
 	"topic: delivery", "topic: redelivery", "topic: unsubscribed", "delayed message", "message expired", "queue browsed",
 	"duplicate accepted", "duplicate id rolled back", "group moved", "exclusive consumer followed",
 	"prepared across a failover", "prepared: recovered", "prepared: decided again", "prepared: heuristic outcome",
+	"operator closes a connection", "operator moves messages",
 }

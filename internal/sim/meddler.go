@@ -1,0 +1,78 @@
+package sim
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// meddler is an operator who closes the connections of the other jobs, and moves messages to and fro between two queues, by what any node has shown, however
+// old; what isn't answered is asked again. No state may have more of them than were sent, nor fewer than one before it had (K1, K3).
+type meddler struct {
+	operator
+	sent  uint64
+	seen  uint64 // the most that a state had,
+	index uint64 // behind this entry
+}
+
+var meddled = [2]string{"moved.0", "moved.1"}
+
+func (w *world) startMeddler() {
+	x := &meddler{operator: operator{w: w}}
+	x.do(&command.QueueCreate{Name: meddled[0]}, func(command.Effect) {
+		x.do(&command.QueueCreate{Name: meddled[1]}, func(command.Effect) { x.step() })
+	})
+}
+
+func (x *meddler) do(c command.Command, then func(command.Effect)) {
+	x.w.ops++
+	x.ask(func() command.Command { return c }, then)
+}
+
+func (x *meddler) step() {
+	w := x.w
+	next := func(what string) func(command.Effect) {
+		return func(e command.Effect) {
+			if what != "" && e.Refusal == nil {
+				w.count(what)
+			}
+			w.after(w.between(time.Millisecond, 400*time.Millisecond), x.step)
+		}
+	}
+	n := w.nodes[w.rng.IntN(len(w.nodes))]
+	switch pick := w.rng.IntN(10); {
+	case w.calm:
+	case !n.up || n.epoch == 0:
+		next("")(command.Effect{})
+	case pick == 0 && len(n.step.Machine().Connections()) > 0:
+		all := n.step.Machine().Connections()
+		x.do(&command.ConnClose{Target: all[w.rng.IntN(len(all))].Conn}, next("operator closes a connection"))
+	case pick < 4:
+		x.sent++
+		m := amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "_AMQ_DUPL_ID", Value: strconv.FormatUint(x.sent, 10)}})
+		x.do(&command.Publish{Address: meddled[0], Message: m}, next(""))
+	default:
+		x.check(n)
+		list, life, _, _, _ := n.step.Machine().Browse(nil, meddled[pick%2], 0, 0, 3, nil)
+		move := &command.Move{From: meddled[pick%2], Life: life, To: meddled[1-pick%2]}
+		for _, m := range list {
+			move.Positions = append(move.Positions, m.Position)
+		}
+		x.do(move, next("operator moves messages"))
+	}
+}
+
+func (x *meddler) check(n *node) {
+	a, _ := n.step.Machine().Queue(meddled[0])
+	b, _ := n.step.Machine().Queue(meddled[1])
+	switch sum, index := a.Depth+b.Depth, n.step.Status().Applied; {
+	case sum > x.sent:
+		x.w.fail("K3", "n%d has %d of the operator's %d messages", n.id, sum, x.sent)
+	case sum < x.seen && index >= x.index:
+		x.w.fail("K1", "n%d has %d of the operator's messages; there were %d", n.id, sum, x.seen)
+	case sum > x.seen:
+		x.seen, x.index = sum, index
+	}
+}
