@@ -102,6 +102,57 @@ func TestRow102Flood(t *testing.T) {
 	})
 }
 
+// Row 103: for 30 s there is no majority, while 300 programs connect and send again as soon as they have failed. Each gets through, and the
+// workload is back at its rate, within twice that.
+func TestRow103RetryStorm(t *testing.T) {
+	Long(t)
+	const outage, programs, rate = 30 * time.Second, 300, 100
+	w := New(t, Options{Rate: rate, Patience: 4 * outage})
+	w.Run(func() {
+		gone := []*cluster.Node{w.Leader(), w.Follower(0)}
+		w.Kill(gone...)
+		var tries, through atomic.Int64
+		for i := range programs {
+			go func() {
+				for tries.Add(1); w.ctx.Err() == nil && sendOnce(w.ctx, w.urls(i), fmt.Sprint(i)) != nil; {
+					tries.Add(1)
+				}
+				through.Add(1)
+			}()
+		}
+		w.NoCommits(time.Second, outage)
+		healed := time.Now()
+		w.Start(gone...)
+		w.Until(2*outage, "all programs", func() bool { return through.Load() == programs })
+		all := time.Since(healed)
+		w.Until(2*outage-all, "the usual rate", func() bool { return w.Commits(rate, 2*outage) < 1200*time.Millisecond })
+		t.Logf("%d tries; all were through after %v, the workload at its rate after %v", tries.Load(), all, time.Since(healed))
+		if q, _, err := w.Leader().Queue(w.ctx, "storm"); q.Depth != programs {
+			t.Errorf("%d messages, %v", q.Depth, err)
+		}
+	})
+}
+
+// sendOnce is a program without patience.
+func sendOnce(ctx context.Context, urls, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	c, err := oncemq.Dial(ctx, urls, nil)
+	if err != nil {
+		return err
+	}
+	defer c.Close(ctx)
+	s, err := c.OpenSession(ctx, nil)
+	if err != nil {
+		return err
+	}
+	out, err := s.Sender(ctx, "storm")
+	if err != nil {
+		return err
+	}
+	return out.Send(ctx, &oncemq.Message{DuplicateID: id})
+}
+
 // flood sends as fast as it may, and waits until all is accepted.
 func flood(ctx context.Context, s *oncemq.Session, messages, size int) error {
 	sender, err := s.NewSender(ctx, "flood", nil)
