@@ -1,0 +1,112 @@
+// Package onceotel makes OpenTelemetry spans for the Go client, by the conventions for messaging.
+//
+// It uses OpenTelemetry's API alone: nothing is recorded until the program sets a provider. The context travels as the application properties traceparent and
+// tracestate, which JMS clients see too and the broker leaves as they are. It is a module of its own, so that the client doesn't depend on it.
+package onceotel
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"strings"
+
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/propagation"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/oncemq/oncemq"
+)
+
+// Tracer wraps the client's calls. It is safe for concurrent use.
+type Tracer struct {
+	// Provider is the global one where nil.
+	Provider trace.TracerProvider
+}
+
+// Handler is what oncemq.Consume calls.
+type Handler = func(context.Context, *oncemq.Tx, *oncemq.Delivery) error
+
+// Send is to.Send or, where tx isn't nil, tx.Send, in a span whose context goes with the message. m isn't changed; one of oncemq.ParseMessage goes without.
+func (t Tracer) Send(ctx context.Context, tx *oncemq.Tx, to *oncemq.Sender, m *oncemq.Message) error {
+	ctx, span := t.start(ctx, "send", cmp.Or(to.Address(), m.To), m, trace.WithSpanKind(trace.SpanKindProducer))
+	carrier := propagation.MapCarrier{}
+	if (propagation.TraceContext{}).Inject(ctx, carrier); len(carrier) > 0 {
+		properties := map[string]any{}
+		maps.Copy(properties, m.Properties)
+		delete(properties, "tracestate") // of a message that is sent on
+		for name, value := range carrier {
+			properties[name] = value
+		}
+		m = new(*m)
+		m.Properties = properties
+	}
+	if tx != nil {
+		return end(span, tx.Send(ctx, to, m))
+	}
+	return end(span, to.Send(ctx, m))
+}
+
+// Process has each call of a handler be a span, with a link to the one that has sent its message.
+func (t Tracer) Process(address string, handle Handler) Handler {
+	return func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+		carrier, w3c := propagation.MapCarrier{}, propagation.TraceContext{}
+		for _, name := range w3c.Fields() {
+			property, _ := d.Message.Properties[name].(string)
+			annotation, _ := d.Message.Annotations[name].(string)
+			carrier[name] = cmp.Or(property, annotation)
+		}
+		sent := trace.LinkFromContext(w3c.Extract(context.Background(), carrier))
+		ctx, span := t.start(ctx, "process", address, d.Message, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithLinks(sent))
+		return end(span, handle(ctx, tx, d))
+	}
+}
+
+// Commit is tx.Commit in a span that has the transaction's id, for "oncemq tx show", and its outcome.
+func (t Tracer) Commit(ctx context.Context, tx *oncemq.Tx) error {
+	ctx, span := t.start(ctx, "commit", "", nil, trace.WithSpanKind(trace.SpanKindClient))
+	err := tx.Commit(ctx)
+	span.SetAttributes(attribute.Stringer("messaging.oncemq.transaction", tx.ID()), attribute.Stringer("messaging.oncemq.outcome", oncemq.OutcomeOf(err)))
+	return end(span, err)
+}
+
+func (t Tracer) start(ctx context.Context, operation, address string, m *oncemq.Message, options ...trace.SpanStartOption) (context.Context, trace.Span) {
+	var attributes []attribute.KeyValue
+	add := func(key string, v any) {
+		if text, _ := v.(string); text != "" {
+			attributes = append(attributes, attribute.String("messaging."+key, text))
+		}
+	}
+	add("system", "oncemq")
+	add("operation.name", operation)
+	add("destination.name", address)
+	if m == nil {
+		add("operation.type", "settle")
+	} else {
+		add("operation.type", operation)
+		add("message.id", m.ID)
+		add("message.conversation_id", m.CorrelationID)
+	}
+	if strings.HasPrefix(address, "temp-") && strings.Contains(address, ":") {
+		address = "" // each has a new name, and those of spans are to be few
+	}
+	if t.Provider == nil {
+		t.Provider = otel.GetTracerProvider()
+	}
+	return t.Provider.Tracer("github.com/oncemq/oncemq/onceotel").Start(ctx, strings.TrimSpace(operation+" "+address), append(options, trace.WithAttributes(attributes...))...)
+}
+
+func end(span trace.Span, err error) error {
+	defer span.End()
+	if err != nil {
+		kind := "_OTHER"
+		if refused, ok := errors.AsType[*oncemq.Error](err); ok {
+			kind = refused.Condition
+		}
+		span.SetAttributes(attribute.String("error.type", kind))
+		span.SetStatus(codes.Error, err.Error())
+	}
+	return err
+}

@@ -1,0 +1,33 @@
+package test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/onceotel"
+	"github.com/oncemq/oncemq/oncetest"
+)
+
+func TestSpansGoThroughTheBroker(t *testing.T) {
+	ctx, spans := t.Context(), tracetest.NewSpanRecorder()
+	c := sure(oncemq.Dial(ctx, oncetest.New(t, 1).URLs(), nil))
+	defer c.Close(ctx)
+	s := sure(c.OpenSession(ctx, nil))
+	out, in, tx, m := sure(s.Sender(ctx, "q")), sure(s.NewReceiver(ctx, "q", nil)), sure(s.Begin(ctx)), oncemq.NewText("m")
+	on := onceotel.Tracer{Provider: trace.NewTracerProvider(trace.WithSpanProcessor(spans))}
+	sure(0, errors.Join(on.Send(ctx, tx, out, m), on.Commit(ctx, tx), onceotel.Tracer{}.Send(ctx, nil, out, m)))
+	_ = on.Process("q", func(context.Context, *oncemq.Tx, *oncemq.Delivery) error { return errors.New("no") })(ctx, nil, sure(in.Receive(ctx)))
+	got := spans.Ended()
+	if len(got) != 3 || got[0].Name() != "send q" || got[2].Links()[0].SpanContext.SpanID() != got[0].SpanContext().SpanID() || got[2].Status().Code != codes.Error {
+		t.Errorf("%+v", tracetest.SpanStubsFromReadOnlySpans(got))
+	}
+	if off := sure(in.Receive(ctx)).Message; len(off.Properties) > 0 {
+		t.Errorf("without a provider: %v", off.Properties)
+	}
+}
