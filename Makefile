@@ -21,7 +21,7 @@ PROTON_VERSION := 0.40.0
 RHEA    := $(CACHE)/rhea
 SHARED  := ../shared
 
-.PHONY: all amqp guarantees build demo test unit interop check lint fmt fuzz bench jms setup invariants sim mutants clean suites faults soak power tools databases record replay qemu
+.PHONY: dist packaging vuln guides all amqp guarantees build demo test unit interop check lint fmt fuzz bench jms setup invariants sim mutants clean suites faults soak power tools databases record replay qemu
 
 all: build
 
@@ -31,7 +31,7 @@ build: ## the binary, bin/oncemq
 demo: ## the main job: 60 s of transactions under kill -9
 	$(GO) run ./cmd/oncemq demo --duration 60s
 
-setup: jms $(PROTON)/ready $(RHEA)/ready tools databases ## what the tests need beyond Go: a JDK and Maven, Qpid JMS, python-proton, Node.js and rhea, tools for faults, two databases
+setup: jms $(PROTON)/ready $(RHEA)/ready tools databases $(BIN)/promtool ## what the tests need beyond Go: a JDK and Maven, Qpid JMS, python-proton, Node.js and rhea, tools for faults, two databases, promtool
 	cd test && $(GO) mod download
 
 $(PROTON)/ready:
@@ -46,8 +46,8 @@ $(RHEA)/ready: test/rhea/package.json
 	npm install --prefix $(RHEA) --silent --no-audit --no-fund
 	touch $@
 
-tools: ## what test/faults makes faults with
-	@for p in strace mkfs.ext4 ip ss; do command -v $$p; done | wc -l | grep -q 4 || { apt-get update -qq && apt-get install -y -qq strace e2fsprogs iproute2; }
+tools: ## what test/faults makes faults with, and what the guides use
+	@for p in strace mkfs.ext4 ip ss openssl curl; do command -v $$p; done | wc -l | grep -q 6 || { apt-get update -qq && apt-get install -y -qq strace e2fsprogs iproute2 openssl curl; }
 
 databases: ## the servers of PostgreSQL and MariaDB, which tests start for themselves
 	@ls /usr/lib/postgresql/*/bin/initdb /usr/sbin/mariadbd >/dev/null 2>&1 || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends postgresql mariadb-server-core; }
@@ -88,6 +88,7 @@ invariants: ## the tests of all that reads frames, with buffers overwritten as s
 
 lint: $(LINT) ## the linters of .golangci.yml
 	$(LINT) run ./...
+	cd onceotel && ../$(LINT) run --config ../.golangci.yml ./...
 	cd test && ../$(LINT) run --config ../.golangci.yml ./...
 
 $(LINT):
@@ -148,5 +149,33 @@ bench: build ## the bench table on three nodes of this machine
 suites: build ## other people's suites, where they lie beside the project
 	@sh test/suites.sh $(SHARED)/suites
 
+$(BIN)/promtool: # out of Debian's package, which would start a server if it were installed
+	mkdir -p $(BIN) && cd $(CACHE) && { apt-get download -qq prometheus || { apt-get update -qq && apt-get download -qq prometheus; }; }
+	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/promtool
+
+guides: tools $(BIN)/promtool ## the guides and the examples of --help with their transcripts, the access tables, the canary, metrics
+	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -timeout 30m ./operate
+
+WITH := GOBIN="$(CURDIR)/$(BIN)" PATH="$(CURDIR)/$(BIN):$(CURDIR)/$(CACHE)/containers/bin:$$PATH"
+
+$(BIN)/nfpm:
+	$(WITH) GOARCH= $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.43.0
+
+$(BIN)/cyclonedx-gomod:
+	$(WITH) GOARCH= $(GO) install github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
+
+dist: $(BIN)/nfpm $(BIN)/cyclonedx-gomod ## dist/: static binary, Debian package, SBOM; of VERSION, or what git says
+	$(WITH) VERSION=$(VERSION) sh packaging/dist.sh
+
+packaging: dist tools ## checks those, the unit, and, where there are helm and docker-compose or a micromamba to bring them, chart and compose file
+	@test -d $(CACHE)/containers || ! command -v micromamba >/dev/null || micromamba create -q -y -p $(CURDIR)/$(CACHE)/containers -c conda-forge kubernetes-helm docker-compose
+	$(WITH) bash packaging/check.sh
+
+VULNDB ?= https://vuln.go.dev
+
+vuln: tools ## govulncheck, where its database can be reached
+	@if curl -fs --max-time 10 -o /dev/null $(VULNDB)/index/db.json; then $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db $(VULNDB) ./...; \
+	else echo "govulncheck: skipped, $(VULNDB) can't be reached"; fi
+
 clean:
-	rm -rf bin $(CACHE) test/jms/target jms/target jms/*/target
+	rm -rf bin dist $(CACHE) test/jms/target jms/target jms/*/target

@@ -1,0 +1,69 @@
+# Rules for Prometheus; the job is named oncemq. docs/troubleshooting.md says what to do.
+groups:
+  - name: oncemq
+    rules:
+      - alert: OncemqNodeDown
+        expr: up{job="oncemq"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "A node doesn't answer. With one more the cluster stops."}
+      - alert: OncemqNoLeader
+        expr: oncemq_raft_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "A node reaches no majority."}
+      - alert: OncemqPeerDown
+        expr: oncemq_raft_peer_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Two nodes don't reach each other."}
+      - alert: OncemqLeaderFlaps
+        expr: increase(oncemq_raft_leader_changes_total[15m]) > 6
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "The leader changes often. See oncemq events."}
+      - alert: OncemqSendersBlocked
+        expr: oncemq_senders_blocked == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Disks or memory are full. Consume, purge, or add room."}
+      - alert: OncemqAlarm
+        expr: oncemq_alarms > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "See oncemq check node."}
+      - alert: OncemqDiskLow
+        expr: oncemq_disk_free_bytes / oncemq_disk_size_bytes < 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Less than 15 % of a disk is free."}
+      - alert: OncemqDiskSlow
+        expr: rate(oncemq_wal_fsync_seconds_sum[5m]) / rate(oncemq_wal_fsync_seconds_count[5m]) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "A sync takes more than 50 ms."}
+      - alert: OncemqQueueStuck
+        expr: max without (instance) (oncemq_queue_oldest_message_age_seconds{queue!~"DLQ[.].*"}) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A message has waited for 15 minutes. See oncemq queue why."}
+      - alert: OncemqDeadLetters
+        expr: delta((max without (instance) (oncemq_messages_dead_lettered_total))[30m:1m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "There are new dead letters. See oncemq dlq ls."}
+      - alert: OncemqTransactionInDoubt
+        expr: max without (instance) (oncemq_tx_oldest_prepared_age_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "A prepared transaction waits for its owner. See oncemq tx ls."}
+      - alert: OncemqCertificateEnds
+        expr: oncemq_cert_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "A certificate ends within 14 days."}
+      - alert: OncemqInsecure
+        expr: oncemq_insecure == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Others can reach a listener without TLS, or safety is off."}

@@ -1,0 +1,40 @@
+# All is well for an hour, then everything goes wrong.
+rule_files: [alerts.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="oncemq"}', values: 1x59 0x30}
+      - {series: 'oncemq_raft_has_leader', values: 1x59 0x30}
+      - {series: 'oncemq_raft_peer_up', values: 1x59 0x30}
+      - {series: 'oncemq_raft_leader_changes_total', values: 1x59 2+1x30}
+      - {series: 'oncemq_senders_blocked', values: 0x59 1x30}
+      - {series: 'oncemq_alarms', values: 0x59 1x30}
+      - {series: 'oncemq_disk_free_bytes', values: 16x59 14x30}
+      - {series: 'oncemq_disk_size_bytes', values: 100x90}
+      - {series: 'oncemq_wal_fsync_seconds_sum', values: 0+1x59 70+10x30}
+      - {series: 'oncemq_wal_fsync_seconds_count', values: 0+100x90}
+      - {series: 'oncemq_queue_oldest_message_age_seconds{queue="q"}', values: 5x59 901x30}
+      - {series: 'oncemq_queue_oldest_message_age_seconds{queue="DLQ.q"}', values: 999x90}
+      - {series: 'oncemq_messages_dead_lettered_total{instance="a"}', values: 3x40 stale}
+      - {series: 'oncemq_messages_dead_lettered_total{instance="b"}', values: _x41 3x30 4x20}
+      - {series: 'oncemq_tx_oldest_prepared_age_seconds', values: 0x59 0+60x30}
+      - {series: 'oncemq_cert_expiry_timestamp_seconds', values: 1213200x90}
+      - {series: 'oncemq_insecure', values: 0x59 1x30}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 55m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 85m
+        exp_samples:
+          - {labels: '{alertname="OncemqNodeDown"}', value: 1}
+          - {labels: '{alertname="OncemqNoLeader"}', value: 1}
+          - {labels: '{alertname="OncemqPeerDown"}', value: 1}
+          - {labels: '{alertname="OncemqLeaderFlaps"}', value: 1}
+          - {labels: '{alertname="OncemqSendersBlocked"}', value: 1}
+          - {labels: '{alertname="OncemqAlarm"}', value: 1}
+          - {labels: '{alertname="OncemqDiskLow"}', value: 1}
+          - {labels: '{alertname="OncemqDiskSlow"}', value: 1}
+          - {labels: '{alertname="OncemqQueueStuck"}', value: 1}
+          - {labels: '{alertname="OncemqDeadLetters"}', value: 1}
+          - {labels: '{alertname="OncemqTransactionInDoubt"}', value: 1}
+          - {labels: '{alertname="OncemqCertificateEnds"}', value: 1}
+          - {labels: '{alertname="OncemqInsecure"}', value: 1}
