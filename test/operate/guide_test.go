@@ -1,0 +1,122 @@
+//go:build linux
+
+package operate
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+)
+
+// guide is the commands of a page of docs.
+func guide(name string) (script string) {
+	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(must(os.ReadFile(root+"/docs/"+name+".md")), -1) {
+		script += string(m[1])
+	}
+	if script == "" {
+		panic(name + " has no commands")
+	}
+	return "set -v\n" + script
+}
+
+func TestFirstHour(t *testing.T) {
+	enter(t)
+	t.Log(sh(t, guide("first-hour")+guide("tuning")+guide("troubleshooting")))
+}
+
+func TestThreeNodesAndDayTwoUnderLoad(t *testing.T) {
+	enter(t)
+	t.Log(sh(t, guide("three-nodes")+"mkfifo loaded; $OPERATE load > loaded & load=$!; read < loaded\n"+guide("day-two")+"kill $load; wait $load\n"))
+}
+
+func TestExamplesOfHelp(t *testing.T) {
+	enter(t)
+	t.Log(sh(t, "set -v\n"+string(must(os.ReadFile(root+"/cmd/oncemq/examples.sh")))))
+}
+
+// TestContainersFindEachOther: as compose.yaml and the chart have it, all with the same settings but for the name; and a second start changes nothing.
+func TestContainersFindEachOther(t *testing.T) {
+	enter(t)
+	sh(t, `for round in 1 2; do
+		for n in 3 2 1; do
+			printf "name: mq$n\ndata: mq$n\nlisten: 127.0.0.$n:5672\nadmin: 127.0.0.$n:8161\npeer-listen: 127.0.0.$n:5673\n" > $n.yaml
+			ONCEMQ_FOUNDER=mq1 ONCEMQ_JOIN_TOKEN_FILE=$n.token oncemq serve -c $n.yaml &
+		done
+		oncemq check ready -c 1.yaml --wait 1m
+		for n in 2 3; do
+			test -e $n.token || oncemq cluster token -c 1.yaml > $n.token
+			oncemq check ready -c $n.yaml --wait 1m
+		done
+		says 'OK.*3 of 3' oncemq check cluster -c 3.yaml --wait 1m
+		kill $(jobs -p); wait
+	done`)
+}
+
+// actor is the client that examples.sh needs.
+func actor() {
+	c := must(oncemq.Dial(ctx, "amqp://127.0.0.1", &oncemq.Config{ClientID: "till-1", Credentials: oncemq.Credentials{User: "shop", Password: "s3cret"}}))
+	s := must(c.OpenSession(ctx, nil))
+	check(must(must(s.NewReceiver(ctx, "orders", &oncemq.ReceiverOptions{Prefetch: 1})).Receive(ctx)).Reject(ctx, "sold out"))
+	check(must(s.NewReceiver(ctx, "topic://prices", &oncemq.ReceiverOptions{Subscription: &oncemq.Subscription{Name: "till", Durable: true}})).Close(ctx))
+	for _, xid := range []oncemq.XID{"sale-1", "sale-2"} {
+		tx := must(s.Begin(ctx))
+		check(tx.Send(ctx, must(s.Sender(ctx, "orders")), oncemq.NewText("plums")))
+		check(tx.Prepare(ctx, xid))
+	}
+	fmt.Println()
+	<-time.After(time.Hour)
+}
+
+// load is the users of three-nodes.md at work, until SIGTERM: each order has to become one receipt. Any error but a rollback is its end.
+func load() {
+	session := func(user, urls string) *oncemq.Session {
+		who := oncemq.Credentials{User: user, Password: strings.TrimSpace(string(must(os.ReadFile(user + ".password"))))}
+		return must(must(oncemq.Dial(ctx, urls, &oncemq.Config{CAFile: "ca.pem", Credentials: who})).OpenSession(ctx, nil))
+	}
+	until, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
+	defer stop()
+	var rolledBack atomic.Int64
+	sent := make(chan int64, 50)
+	go func() {
+		defer close(sent)
+		orders := must(session("shop", "amqps://127.0.0.1,127.0.0.2").Sender(ctx, "orders"))
+		for i := int64(1); until.Err() == nil; i++ {
+			check(orders.Send(ctx, &oncemq.Message{Value: i}))
+			sent <- i
+		}
+	}()
+	go func() {
+		s := session("billing", "amqps://127.0.0.2,127.0.0.3")
+		for in, out := must(s.NewReceiver(ctx, "orders", nil)), must(s.Sender(ctx, "receipts")); ; {
+			d := must(in.Receive(ctx))
+			if err := s.InTx(ctx, func(tx *oncemq.Tx) error { return errors.Join(tx.Accept(d), tx.Send(ctx, out, d.Message)) }); errors.Is(err, oncemq.ErrRolledBack) {
+				rolledBack.Add(1)
+			} else {
+				check(err)
+			}
+		}
+	}()
+	receipts, got := must(session("shop", "amqps://127.0.0.3,127.0.0.1").NewReceiver(ctx, "receipts", nil)), map[any]bool{}
+	for i := range sent {
+		d := must(receipts.Receive(ctx))
+		if check(d.Accept(ctx)); got[d.Message.Value] {
+			panic(fmt.Sprint("a second receipt of ", d.Message.Value))
+		}
+		if got[d.Message.Value] = true; i == 1 {
+			fmt.Println()
+		}
+	}
+	if d, err := receipts.ReceiveNoWait(ctx); !errors.Is(err, oncemq.ErrNoMessage) {
+		panic(fmt.Sprint(d, err))
+	}
+	fmt.Fprintf(os.Stderr, "load: %d orders, one receipt each; %d transactions rolled back, no other error\n", len(got), rolledBack.Load())
+}

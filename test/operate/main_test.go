@@ -1,0 +1,160 @@
+//go:build linux
+
+package operate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/certs/certstest"
+	"github.com/oncemq/oncemq/test/cluster"
+)
+
+var (
+	ctx  = context.Background()
+	root = must(filepath.Abs("../.."))
+)
+
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// TestMain builds, and goes on in namespaces: what it starts there ends with it. Scripts call it as their clients.
+func TestMain(m *testing.M) {
+	if client := map[string]func(){"actor": actor, "load": load}[os.Args[len(os.Args)-1]]; client != nil {
+		client()
+		return
+	}
+	if os.Getenv("OPERATE") != "" {
+		os.Exit(m.Run())
+	}
+	unshare := []string{"--net", "--pid", "--fork", "--kill-child", "--mount-proc"}
+	if os.Getuid() != 0 {
+		unshare = append(unshare, "--map-root-user")
+	}
+	if out, err := exec.Command("unshare", append(unshare, "true")...).CombinedOutput(); err != nil && os.Getenv("ONCEMQ_SETUP") == "" {
+		fmt.Printf("skipped: no namespaces here: %v %s\n", err, out)
+		return
+	}
+	bin, next := filepath.Dir(must(cluster.BuildWith())), must(cluster.BuildWith("-tags", "nextlevel", "-ldflags", "-X main.version=v9.9.9"))
+	cmd := exec.Command("unshare", append(append(unshare, "sh", "-c", `ip link set lo up && "$@"`, "sh"), os.Args...)...)
+	cmd.Env = append(os.Environ(), "OPERATE="+must(os.Executable()), "NEW="+next, "PATH="+bin+":"+root+"/.cache/bin:"+os.Getenv("PATH"))
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	err := cmd.Run()
+	os.RemoveAll(bin)
+	os.RemoveAll(filepath.Dir(next))
+	if err != nil {
+		os.Exit(1)
+	}
+}
+
+// enter gives a test an empty directory, and no contexts.
+func enter(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+}
+
+// prelude: says wants a pattern in what a command prints, followed by "exit STATUS".
+const prelude = `set -eo pipefail
+trap 'kill -9 $(jobs -p) 2>/dev/null || true; wait 2>/dev/null' EXIT
+says() { local got; got=$(set +e; "${@:2}" 2>&1; echo "exit $?"); [[ $got =~ $1 ]] || { echo "want $1, got: $got"; return 1; }; }
+actor() { mkfifo acted; "$OPERATE" actor > acted & read < acted; }
+`
+
+// sh runs a script that has to succeed, and gives what it has printed.
+func sh(t *testing.T, script string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "bash", "-c", prelude+script)
+	cmd.WaitDelay = 5 * time.Second
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v:\n%s", err, out[max(0, len(out)-5000):])
+	}
+	return string(out)
+}
+
+const password = "canary-7f3a9c1e"
+
+// node is a lone one with TLS and without --dev, at the default ports.
+type node struct {
+	*exec.Cmd
+	ca  *certstest.Authority
+	api admin.Client // with its own token
+}
+
+func start(t *testing.T, settings ...string) *node {
+	t.Helper()
+	enter(t)
+	n := &node{Cmd: exec.Command("oncemq", "serve", "-c", "oncemq.yaml"), ca: certstest.New(t)}
+	cert, key := n.ca.Issue("server", "127.0.0.1")
+	settings = append(settings, "listen-tls: 127.0.0.1:5671", "admin-tls: 127.0.0.1:8162", "tls-cert: "+cert, "tls-key: "+key, "tls-client-ca: "+n.ca.File, "audit-log: audit.log\n")
+	check(os.WriteFile("oncemq.yaml", []byte(strings.Join(settings, "\n")), 0o600))
+	log := must(os.Create("oncemq.log"))
+	n.Stdout, n.Stderr = log, log
+	check(n.Start())
+	t.Cleanup(func() {
+		if err := cmp.Or(n.Process.Signal(syscall.SIGTERM), n.Wait(), log.Close()); err != nil || t.Failed() {
+			text := must(os.ReadFile("oncemq.log"))
+			t.Errorf("the node: %v\n%s", err, text[max(0, len(text)-1500):])
+		}
+	})
+	sh(t, "oncemq check ready --wait 1m")
+	n.api = admin.Client{Addr: "127.0.0.1:8161", Token: auth.Password(strings.TrimSpace(string(must(os.ReadFile("oncemq-data/admin.token")))))}
+	return n
+}
+
+func (n *node) put(body any, path ...string) {
+	check(n.api.Call(ctx, http.MethodPut, admin.Path(path...), body, nil))
+}
+
+// user makes one with the password, and gives the API as it has it.
+func (n *node) user(name string, roles ...string) admin.Client {
+	n.put(map[string]string{"password": password}, "users", name)
+	n.put(admin.Access{Roles: roles}, "users", name, "access")
+	var token admin.Token
+	check(n.api.Call(ctx, http.MethodPost, admin.Path("users", name, "tokens", "t"), nil, &token))
+	return admin.Client{Addr: n.api.Addr, Token: auth.Password(token.Token)}
+}
+
+func (n *node) dial(ctx context.Context, user string) (*oncemq.Client, error) {
+	cfg := &oncemq.Config{CAFile: n.ca.File}
+	if user != "" {
+		cfg.Credentials = oncemq.Credentials{User: user, Password: password}
+	}
+	return oncemq.Dial(ctx, "amqps://127.0.0.1", cfg)
+}
+
+// session is one of a user's, until the test ends.
+func (n *node) session(t *testing.T, user string) (*oncemq.Client, *oncemq.Session) {
+	c := must(n.dial(ctx, user))
+	t.Cleanup(func() { c.Close(ctx) })
+	return c, must(c.OpenSession(ctx, nil))
+}
+
+// soon bounds what would hang if the product were wrong.
+func soon(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
