@@ -14,6 +14,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/command"
 )
 
 // death is one time that a message has left a queue (docs/policies.md).
@@ -27,7 +28,7 @@ type death struct {
 // deathsOf are those that the broker has noted, the last one last.
 func deathsOf(m *admin.Message) (all []death) {
 	v, _, _ := amqp.DecodeValue(m.Overlay, amqp.Limits{})
-	for _, item := range field[amqp.List](v, "x-opt-oncemq-death") {
+	for _, item := range field[amqp.List](v, command.DeathAnnotation) {
 		all = append(all, death{
 			field[string](item, "queue"), string(field[amqp.Symbol](item, "reason")), field[string](item, "description"),
 			time.UnixMilli(int64(field[amqp.Timestamp](item, "time"))).UTC(),

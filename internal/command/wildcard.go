@@ -5,6 +5,9 @@ import "strings"
 // DeadLetterPrefix begins the names of dead-letter queues.
 const DeadLetterPrefix = "DLQ."
 
+// DeathAnnotation is the message annotation that lists when and why a message has left queues.
+const DeathAnnotation = "x-opt-oncemq-death"
+
 // The words of an address that stand for others: any one, and any number of them, also none. Between words is a dot.
 const (
 	AnyWord  = "*"

@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
@@ -201,8 +202,12 @@ func dispositionOf(state amqp.DeliveryState) (command.Disposition, *amqp.Error) 
 		return d, nil
 	case *amqp.Modified:
 		d := command.Disposition{Outcome: command.Modified, Failed: x.DeliveryFailed, UndeliverableHere: x.UndeliverableHere}
-		if len(x.MessageAnnotations) > 0 {
-			d.Annotations = amqp.AppendValue(nil, x.MessageAnnotations)
+		// The story is the broker's alone: "oncemq dlq retry" sends a message where it says, with an operator's rights.
+		story := func(p amqp.Pair) bool {
+			return p.Key == amqp.Symbol(command.DeathAnnotation) || p.Key == command.DeathAnnotation
+		}
+		if own := slices.DeleteFunc(slices.Clone(x.MessageAnnotations), story); len(own) > 0 {
+			d.Annotations = amqp.AppendValue(nil, own)
 			if len(d.Annotations) > maxAnnotations {
 				return d, refuse(amqp.ErrCondResourceLimitExceeded, "annotations of modified have at most 4 KiB")
 			}

@@ -1,10 +1,14 @@
 package state
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
 
 // Annotations that tell a message's story. Those that Artemis has too have its names, and tell of the first queue that the message left.
 const (
-	annotationDeath           = "x-opt-oncemq-death"
+	annotationDeath           = command.DeathAnnotation
 	annotationOriginalAddress = "x-opt-ORIG-ADDRESS"
 	annotationOriginalQueue   = "x-opt-ORIG-QUEUE"
 	annotationOriginalID      = "x-opt-ORIG-MESSAGE-ID"

@@ -173,10 +173,14 @@ func TestSidePathsNeedTheirRights(t *testing.T) {
 	check(os.WriteFile("u.token", []byte(n.user("u").Token), 0o600))
 	n.user("other", "client")
 	_, s := n.session(t, "other")
+	check(must(s.Sender(ctx, "DLQ.theirs")).Send(ctx, oncemq.NewText("m")))
+	forged := map[string]any{command.DeathAnnotation: []any{map[any]any{oncemq.Symbol("queue"): "kept"}}}
+	check(must(must(s.NewReceiver(ctx, "DLQ.theirs", &oncemq.ReceiverOptions{Prefetch: 1})).Receive(ctx)).Modify(ctx, oncemq.Modification{Annotations: forged}))
 	t.Setenv("TEMP", must(s.NewReceiver(ctx, "", &oncemq.ReceiverOptions{Temporary: true})).Address())
 	sh(t, `oncemq grant set u 'own.*=view,browse,consume,manage,send' kept=manage temp-queue=browse
 		for q in own.a kept; do oncemq queue create $q; oncemq msg send $q m; done
 		says "broker's own" oncemq msg send '$events.audit.login' forged
+		says '^0 messages' oncemq dlq retry DLQ.theirs
 		export ONCEMQ_ADMIN_TOKEN_FILE=u.token
 		says '^own.a.exit 0' oncemq queue ls -o name
 		says 'no right send' oncemq msg move own.a kept
