@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Azure/go-amqp"
 	"github.com/getkin/kin-openapi/openapi3"
 
 	"github.com/oncemq/oncemq"
@@ -246,9 +247,12 @@ func TestCanary(t *testing.T) {
 	_, s := n.session(t, "u")
 	must(s.NewReceiver(ctx, "$events.#", nil))
 	check(must(s.Sender(ctx, "q")).Send(ctx, oncemq.NewText(body)))
-	for _, who := range []oncemq.Credentials{{User: "u", Password: password, Plain: true}, {User: "u", Password: password + "x", Plain: true}, {User: "eve", Password: password}} {
+	for _, who := range []oncemq.Credentials{{User: "u", Password: password}, {User: "u", Password: password + "x"}, {User: "eve", Password: password}} {
 		if c, err := oncemq.Dial(ctx, "amqp://127.0.0.1", &oncemq.Config{Credentials: who}); err == nil {
 			c.Close(ctx)
+		}
+		if c, err := amqp.Dial(ctx, "amqp://127.0.0.1", &amqp.ConnOptions{SASLType: amqp.SASLTypePlain(who.User, who.Password)}); err == nil { // ours prefers SCRAM
+			c.Close()
 		}
 	}
 	t.Setenv("P", password)
@@ -288,7 +292,7 @@ func TestSilentCrowd(t *testing.T) {
 	n := start(t)
 	n.user("u", "client")
 	for i := range 5000 {
-		c := must(net.Dial("tcp", []string{"127.0.0.1:5671", "127.0.0.1:5672"}[min(i%50, 1)]))
+		c := must(net.Dial("tcp", []string{"127.0.0.1:5671", "127.0.0.1:5672"}[min((4999-i)/1000, 1)]))
 		defer c.Close()
 	}
 	began := time.Now()
