@@ -212,9 +212,9 @@ func TestC7C15PreparedAcrossKillOfEverything(t *testing.T) {
 	}
 	operator("in=1   out=2", "ls")
 	operator("undecided", "forget", "hex:00ff")
-	operator("is committed", "commit", "hex:00ff")
+	operator("was committed", "commit", "hex:00ff")
 	operator("stays committed", "rollback", "hex:00ff")
-	operator("committed (heuristic)", "ls")
+	operator("committed  yes", "ls")
 	for range 2 {
 		err := heir.RollbackPrepared(ctx, xids[0])
 		if w.is(err, oncemq.ErrHeuristic); oncemq.OutcomeOf(err) != oncemq.Committed {

@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -119,4 +121,30 @@ func load() {
 		panic(fmt.Sprint(d, err))
 	}
 	fmt.Fprintf(os.Stderr, "load: %d orders, one receipt each; %d transactions rolled back, no other error\n", len(got), rolledBack.Load())
+}
+
+// BenchmarkTLS is the guide's cluster, with TLS for clients and between nodes, SCRAM and grants, against one with none of them: the median of 5 interleaved pairs.
+func BenchmarkTLS(b *testing.B) {
+	enter(b)
+	out := sh(b, guide("three-nodes")+`set +v
+	oncemq grant set shop 'bench.#=send,consume,create'
+	for n in 1 2 3; do
+		oncemq serve --dev --node $n --data plain$n --listen 127.0.1.$n:5672 --admin 127.0.1.$n:8161 --peers 1=127.0.1.1:5673,2=127.0.1.2:5673,3=127.0.1.3:5673 &
+	done
+	plain="--admin 127.0.1.1:8161"
+	oncemq check cluster $plain --wait 1m; oncemq cluster transfer 1 $plain; oncemq cluster transfer 1
+	for work in transfer send; do for pair in 1 2 3 4 5; do
+		oncemq bench $work --json --duration 3s --urls amqps://127.0.0.1 --ca ca.pem --user shop --password-file shop.password; oncemq queue rm bench
+		oncemq bench $work --json --duration 3s --urls amqp://127.0.1.1; oncemq queue rm bench $plain
+	done; done`)
+	rates := regexp.MustCompile(`"per_s":([\d.]+)`).FindAllStringSubmatch(out, -1)
+	for i, work := range []string{"transfer", "send"} {
+		var ratios []float64
+		for pair := range slices.Chunk(rates[10*i:10*i+10], 2) {
+			ratios = append(ratios, must(strconv.ParseFloat(pair[0][1], 64))/must(strconv.ParseFloat(pair[1][1], 64)))
+		}
+		slices.Sort(ratios)
+		b.Logf("%s: %.2f", work, ratios)
+		b.ReportMetric(ratios[2], work+"-tls/plain")
+	}
 }

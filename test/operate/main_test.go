@@ -68,7 +68,7 @@ func TestMain(m *testing.M) {
 }
 
 // enter gives a test an empty directory, and no contexts.
-func enter(t *testing.T) {
+func enter(t testing.TB) {
 	t.Chdir(t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 }
@@ -81,7 +81,7 @@ actor() { mkfifo acted; "$OPERATE" actor > acted & read < acted; }
 `
 
 // sh runs a script that has to succeed, and gives what it has printed.
-func sh(t *testing.T, script string) string {
+func sh(t testing.TB, script string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
