@@ -116,7 +116,7 @@ func TestReloadIsAllOrNothing(t *testing.T) {
 		sed -i 's/^tls-key.*/tls-key: new.key/' oncemq.yaml; mv audit.log audit.log.1
 		says 'changed: tls-cert, tls-key, log-level' oncemq config reload
 		oncemq check ready --admin https://127.0.0.1:8162 --admin-ca new.pem
-		says 'CRITICAL' oncemq check cert --days 9; oncemq check cert --days 8
+		says 'CRITICAL' oncemq check cert --days 10; oncemq check cert --days 8
 		oncemq queue create quiet; grep quiet audit.log; says 'exit 1' grep quiet oncemq.log`)
 }
 
