@@ -8,6 +8,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/sim"
 )
 
@@ -42,7 +43,7 @@ func judge(o *sim.Object) string {
 	return ""
 }
 
-// queueState is a queue: which incarnation there is, 0 for none, the greatest that was, and how many messages are in it.
+// queueState is a queue: which incarnation there is, 0 for none, the last that was, and how many messages are in it.
 type queueState struct {
 	incarnation, last, messages uint64
 }
@@ -83,10 +84,16 @@ func (s queueState) send() queueState {
 	return s
 }
 
+// follows says that an incarnation can be the next. They rise, but that one which a send makes has a place from the top of its entry: any other of that entry may follow.
+func (s queueState) follows(incarnation uint64) bool {
+	bySend := s.last&command.MaxPlace > command.MaxPlace-1024
+	return incarnation > s.last || bySend && incarnation != s.last && incarnation|command.MaxPlace == s.last|command.MaxPlace
+}
+
 // met takes the incarnation that an operation met.
 func (s queueState) met(incarnation uint64) (queueState, bool) {
 	switch {
-	case s.incarnation == sim.AnyIncarnation && incarnation > s.last:
+	case s.incarnation == sim.AnyIncarnation && s.follows(incarnation):
 		s.incarnation, s.last = incarnation, incarnation
 		return s, true
 	}
@@ -96,7 +103,7 @@ func (s queueState) met(incarnation uint64) (queueState, bool) {
 func (s queueState) step(op *sim.Operation) (bool, queueState) {
 	switch {
 	case op.Kind == sim.Create && !op.Existed:
-		ok := s.incarnation == 0 && op.Incarnation > s.last
+		ok := s.incarnation == 0 && s.follows(op.Incarnation)
 		return ok, queueState{incarnation: op.Incarnation, last: op.Incarnation}
 	case op.Incarnation == sim.AnyIncarnation:
 		return op.Kind == sim.Send, s.send()
@@ -201,6 +208,15 @@ func TestJudge(t *testing.T) {
 		{"a read that overlaps", true, false, ops{queue(sim.Create, 1, 4, 7, 0), queue(sim.Read, 2, 3, 0, 0)}},
 		{"a send that makes its queue", true, false, ops{
 			queue(sim.Send, 1, 2, sim.AnyIncarnation, 0), queue(sim.Read, 3, 4, 7, 1), queue(sim.Send, 5, 0, 0, 0), queue(sim.Read, 6, 7, 7, 2),
+		}},
+		{"two lives in one entry", true, false, ops{
+			queue(sim.Send, 1, 2, sim.AnyIncarnation, 0), queue(sim.Delete, 3, 4, 0x33ffff, 1), queue(sim.Create, 5, 6, 0x330002, 0),
+		}},
+		{"both with one incarnation", false, false, ops{
+			queue(sim.Send, 1, 2, sim.AnyIncarnation, 0), queue(sim.Delete, 3, 4, 0x33ffff, 1), queue(sim.Create, 5, 6, 0x33ffff, 0),
+		}},
+		{"the second of an earlier entry", false, false, ops{
+			queue(sim.Send, 1, 2, sim.AnyIncarnation, 0), queue(sim.Delete, 3, 4, 0x33ffff, 1), queue(sim.Create, 5, 6, 0x320002, 0),
 		}},
 		{"a lost message", false, false, ops{
 			queue(sim.Create, 1, 2, 7, 0), queue(sim.Send, 3, 4, sim.AnyIncarnation, 0), queue(sim.Read, 5, 6, 7, 0),
