@@ -171,7 +171,7 @@ func restoreBackup(c *cobra.Command, f backupFlags, file string) error {
 // printBackup says what a backup is.
 func printBackup(c *cobra.Command, what, file string, i *backup.Info) error {
 	m := &i.Manifest
-	return (&call{Command: c}).say(object{
+	return say(c, object{
 		"file": file, "id": fmt.Sprintf("%x", i.ID), "made": i.Made.UTC().Format(time.RFC3339Nano), "bytes": i.Bytes, "cluster": fmt.Sprintf("%x", m.Cluster),
 		"history": m.History, "node": m.Node, "entry": m.Index, "files": len(m.Files),
 	}, "%s: %s; %d bytes, made %s by node %d of cluster %x, history %d, up to entry %d",

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -177,7 +176,7 @@ node join first (cluster token --replace), or name two of three.
 
 A member that is gone never comes back: its directory is worth nothing any more, and
 its machine can join again with an empty one.`,
-		RunE: func(c *cobra.Command, args []string) error { return removeMembers(c, args) },
+		RunE: removeMembers,
 	}
 }
 
@@ -199,10 +198,7 @@ func removeMembers(c *cobra.Command, args []string) error {
 	if err := ask(c, http.MethodPost, "/api/v1/cluster/remove", map[string][]uint64{"nodes": ids}, &answer); err != nil {
 		return err
 	}
-	return show(c, answer, func(out io.Writer) error {
-		_, err := fmt.Fprintf(out, "nodes %v leave the cluster; \"oncemq cluster status\" shows them until they are gone\n", answer.Leaving)
-		return err
-	})
+	return say(c, answer, "nodes %v leave the cluster; \"oncemq cluster status\" shows them until they are gone", answer.Leaving)
 }
 
 func moveLeader(c *cobra.Command, path string, body any) error {
@@ -212,10 +208,7 @@ func moveLeader(c *cobra.Command, path string, body any) error {
 	if err := ask(c, http.MethodPost, path, body, &answer); err != nil {
 		return err
 	}
-	return show(c, answer, func(out io.Writer) error {
-		_, err := fmt.Fprintf(out, "node %d leads\n", answer.Leader)
-		return err
-	})
+	return say(c, answer, "node %d leads", answer.Leader)
 }
 
 func awaitQuorumCommand() *cobra.Command {
@@ -239,14 +232,10 @@ func awaitQuorum(c *cobra.Command, timeout time.Duration) error {
 	for {
 		var q admin.Quorum
 		err := ask(c, http.MethodGet, "/api/v1/node/quorum", nil, &q)
-		said := (*admin.StatusError)(nil)
 		switch {
 		case err == nil && q.MayStop:
-			return show(c, q, func(out io.Writer) error {
-				_, err := fmt.Fprintln(out, q.Why)
-				return err
-			})
-		case err != nil && !(errors.As(err, &said) && said.Code == http.StatusServiceUnavailable):
+			return say(c, q, "%s", q.Why)
+		case err != nil && admin.StatusOf(err) != http.StatusServiceUnavailable:
 			return err
 		case err != nil:
 			q.Why = err.Error()
@@ -294,10 +283,7 @@ func drain(c *cobra.Command, over, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	return show(c, s, func(out io.Writer) error {
-		_, err := fmt.Fprintf(out, "node %d is drained, %d connections are left\n", s.Node, s.Connections)
-		return err
-	})
+	return say(c, s, "node %d is drained, %d connections are left", s.Node, s.Connections)
 }
 
 // alone says that no other node could lead.
@@ -322,10 +308,7 @@ func reviveCommand() *cobra.Command {
 			if err := ask(c, http.MethodPost, "/api/v1/node/revive", nil, &s); err != nil {
 				return err
 			}
-			return show(c, s, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "node %d is open to clients\n", s.Node)
-				return err
-			})
+			return say(c, s, "node %d is open to clients", s.Node)
 		},
 	}
 }
@@ -343,10 +326,7 @@ have more than the average, ask each of them.`,
 			if err := ask(c, http.MethodPost, "/api/v1/node/rebalance", map[string]string{"over": over.String()}, &r); err != nil {
 				return err
 			}
-			return show(c, r, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "%d connections, %d on average; %d are being closed\n", r.Connections, r.Average, r.Closing)
-				return err
-			})
+			return say(c, r, "%d connections, %d on average; %d are being closed", r.Connections, r.Average, r.Closing)
 		},
 	}
 	c.Flags().DurationVar(&over, "over", 10*time.Second, "over how long the connections are closed")

@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/hex"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,10 +28,7 @@ A node that runs takes it within seconds.`,
 				return fmt.Errorf("certify: %w", err)
 			}
 			shown := map[string]any{"cluster": hex.EncodeToString(id.Cluster[:]), "node": id.Node, "expires": expires.UTC().Format(time.RFC3339)}
-			return show(c, shown, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "node %d of cluster %x has this certificate until %s\n", id.Node, id.Cluster, expires.Local().Format(time.DateTime))
-				return err
-			})
+			return say(c, shown, "node %d of cluster %x has this certificate until %s", id.Node, id.Cluster, expires.Local().Format(time.DateTime))
 		},
 	}
 	c.Flags().StringVar(&opts.Data, "data", config.DefaultData, "data `DIR` of the node")

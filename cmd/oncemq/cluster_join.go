@@ -102,10 +102,7 @@ a hash of it.`,
 			if err := ask(c, http.MethodPost, "/api/v1/cluster/tokens", want, &t); err != nil {
 				return err
 			}
-			return show(c, t, func(out io.Writer) error {
-				_, err := fmt.Fprintln(out, t.Token)
-				return err
-			})
+			return say(c, t, "%s", t.Token)
 		},
 	}
 	c.Flags().DurationVar(&expires, "expires", 24*time.Hour, "how long it can be used: 1m to 720h")

@@ -57,10 +57,7 @@ it. Tokens to join with end. Who asked is kept with the cluster and written to e
 			if err := ask(c, http.MethodPost, "/api/v1/cluster/set-time", map[string]string{"to": to, "by": admin.WhoAmI()}, &done); err != nil {
 				return err
 			}
-			return show(c, done, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "civil time was %s and is %s now\n", done.From.Format(time.RFC3339), done.To.Format(time.RFC3339))
-				return err
-			})
+			return say(c, done, "civil time was %s and is %s now", done.From.Format(time.RFC3339), done.To.Format(time.RFC3339))
 		},
 	}
 	c.Flags().StringVar(&to, "to", "", "`TIME` as RFC 3339 (default: the clock of the node that is asked)")

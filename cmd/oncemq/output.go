@@ -79,9 +79,13 @@ func writeYAML(out io.Writer, v any) error {
 	return cmp.Or(e.Encode(&doc), e.Close())
 }
 
-// say prints v, or a line.
 func (c *call) say(v any, format string, args ...any) error {
-	return show(c.Command, v, func(out io.Writer) error {
+	return say(c.Command, v, format, args...)
+}
+
+// say prints v, or a line.
+func say(c *cobra.Command, v any, format string, args ...any) error {
+	return show(c, v, func(out io.Writer) error {
 		_, err := fmt.Fprintf(out, format+"\n", args...)
 		return err
 	})

@@ -96,9 +96,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 
 // mayOpen keeps what waits at a temporary address from all but those who could take a backup: over AMQP only its own connection reads it.
 func (a *api) mayOpen(w http.ResponseWriter, r *http.Request) bool {
-	name := r.PathValue("name")
-	temporary := strings.HasPrefix(name, command.TemporaryQueuePrefix) || strings.HasPrefix(name, command.TemporaryTopicPrefix)
-	return !temporary || a.also(w, r, command.RightManage, toCluster)
+	return !command.IsTemporary(r.PathValue("name")) || a.also(w, r, command.RightManage, toCluster)
 }
 
 // slice is the one that a request asks for, without the messages' bytes [4.7].

@@ -49,7 +49,7 @@ func forget(ctx context.Context, admins []string, queues ...string) error {
 	for _, queue := range queues {
 		for _, addr := range admins {
 			err = admin.Call(ctx, addr, http.MethodDelete, "/api/v1/queues/"+url.PathEscape(queue), nil, nil)
-			if status := (*admin.StatusError)(nil); err == nil || errors.As(err, &status) && status.Code == http.StatusNotFound {
+			if err == nil || admin.StatusOf(err) == http.StatusNotFound {
 				err = nil
 				break
 			}

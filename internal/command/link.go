@@ -1,5 +1,7 @@
 package command
 
+import "strings"
+
 // Unsettled is one entry of the unsettled map with which a client re-attaches a
 // receiving link (AMQP 2.6.13, [3.3]): it has seen this delivery.
 type Unsettled struct {
@@ -36,6 +38,11 @@ const (
 	TemporaryQueuePrefix = "temp-queue:"
 	TemporaryTopicPrefix = "temp-topic:"
 )
+
+// IsTemporary says that a name is that of a temporary queue or topic, which only the state makes.
+func IsTemporary(name string) bool {
+	return strings.HasPrefix(name, TemporaryQueuePrefix) || strings.HasPrefix(name, TemporaryTopicPrefix)
+}
 
 // LinkOpen attaches a consumer (the broker's sending link) to an address, or
 // re-attaches it by (session, Name) after a failover. Answer: EffectLinkOpened with

@@ -28,7 +28,7 @@ func (c *Conn) may(right command.Right, address string) bool {
 		return c.node.cfg.testAccess(c.opts.Principal, right, address)
 	case c.opts.Principal == Anonymous:
 		return c.node.cfg.Dev
-	case isReserved(address), right == command.RightCreate && temporaryName(address):
+	case isReserved(address), right == command.RightCreate && command.IsTemporary(address):
 		return c.permit.Has(command.RightSend | command.RightConsume | command.RightManage)
 	}
 	return c.permit.Allows(right, address)
@@ -90,7 +90,7 @@ func (c *Conn) onPermit(e *command.Effect) {
 func (c *Conn) readsTemporary(address string) bool {
 	for _, k := range c.consumers {
 		if k.address == address {
-			return temporaryName(address)
+			return command.IsTemporary(address)
 		}
 	}
 	return false

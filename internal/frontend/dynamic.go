@@ -1,8 +1,6 @@
 package frontend
 
 import (
-	"strings"
-
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 )
@@ -70,9 +68,4 @@ func (c *Conn) checkDynamic(address string, durable amqp.TerminusDurability, pro
 		}
 	}
 	return c.allowed(command.RightCreate, n.prefix())
-}
-
-// temporaryName says whether only the state makes such a name.
-func temporaryName(address string) bool {
-	return strings.HasPrefix(address, command.TemporaryQueuePrefix) || strings.HasPrefix(address, command.TemporaryTopicPrefix)
 }

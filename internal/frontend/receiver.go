@@ -211,7 +211,7 @@ func (c *Conn) checkSource(a *amqp.Source) (name, queue string, routing command.
 	if refused != nil {
 		return "", "", 0, refused
 	}
-	if temporaryName(name) {
+	if command.IsTemporary(name) {
 		return name, queue, routing, nil // the state lets its owner receive, and nobody else
 	}
 	if browses(a, routing) {

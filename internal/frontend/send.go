@@ -118,7 +118,7 @@ type destination struct {
 
 // relayTo is the destination of a relayed message.
 func (c *Conn) relayTo(name string, routing command.Routing) destination {
-	return destination{name, routing, !temporaryName(name) && c.mayCreate(name)}
+	return destination{name, routing, !command.IsTemporary(name) && c.mayCreate(name)}
 }
 
 // parse checks the structure of a message, so that no poison reaches a consumer.

@@ -215,7 +215,7 @@ func (n *Node) Status(ctx context.Context) (st admin.Status, err error) {
 // Queue asks for a queue's numbers. exists is false where there is no such queue.
 func (n *Node) Queue(ctx context.Context, name string) (q admin.Queue, exists bool, err error) {
 	err = n.call(ctx, http.MethodGet, "/api/v1/queues/"+url.PathEscape(name), &q)
-	if status := (*admin.StatusError)(nil); errors.As(err, &status) && status.Code == http.StatusNotFound {
+	if admin.StatusOf(err) == http.StatusNotFound {
 		return q, false, nil
 	}
 	return q, err == nil, err

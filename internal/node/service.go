@@ -129,12 +129,7 @@ type nodeCount struct {
 
 // connections counts the clients of each member, behind a read barrier.
 func (n *Node) connections(ctx context.Context) ([]nodeCount, error) {
-	found := make(chan []nodeCount, 1)
-	err := n.replica.Read(ctx, func(m *state.Machine) { found <- countsOf(m) })
-	if err != nil {
-		return nil, err
-	}
-	return <-found, nil
+	return admin.Ask(ctx, n.replica.Read, countsOf)
 }
 
 // countsOf is by id.

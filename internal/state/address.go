@@ -112,7 +112,7 @@ func validName(name string) bool {
 	if len(name) > len(DeadLetterPrefix) && name[:len(DeadLetterPrefix)] == DeadLetterPrefix {
 		limit += len(DeadLetterPrefix)
 	}
-	if name == "" || len(name) > limit || name[0] == '$' || reservedName(name) || !utf8.ValidString(name) || strings.Contains(name, separator) {
+	if name == "" || len(name) > limit || name[0] == '$' || command.IsTemporary(name) || !utf8.ValidString(name) || strings.Contains(name, separator) {
 		return false
 	}
 	for _, r := range name {

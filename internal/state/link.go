@@ -149,7 +149,7 @@ func (m *Machine) usable(name string, routing command.Routing, create bool) *com
 	switch {
 	case routing == command.Multicast && isDead(name):
 		return refusal(condNotAllowed, "%+.300q can't be the name of a topic: dead letters have a queue", name)
-	case reservedName(name):
+	case command.IsTemporary(name):
 		return refusal(condNotFound, "there is no %+.300q: a temporary node goes with the connection that made it, and isn't made by its name", name)
 	case isEvents(name) && routing == command.Multicast && m.level.number >= levelAccess:
 	case !create:

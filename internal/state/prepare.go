@@ -155,7 +155,7 @@ func (m *Machine) decideBranch(b *branch, commit, heuristic bool) {
 // storePrepared stores a message of a transaction that commits. An address that has gone since is made again, for nothing is dropped (C13); but for a temporary
 // one, which takes along all that was meant for it. Who has stored the same duplicate id meanwhile was first.
 func (m *Machine) storePrepared(s *command.TxSend, from *clientKey) {
-	if m.byName[s.Address] == nil && reservedName(s.Address) {
+	if m.byName[s.Address] == nil && command.IsTemporary(s.Address) {
 		return
 	}
 	id := m.checkID(m.byName[s.Address], s.Address, s.Message)

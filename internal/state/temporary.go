@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/oncemq/oncemq/internal/command"
 )
@@ -23,11 +22,6 @@ type temporary struct {
 	until command.Lifetime
 	// senders are those attached to it, by connection and number: they are told when it goes.
 	senders []*sender
-}
-
-// reservedName says whether only the broker makes such a name.
-func reservedName(name string) bool {
-	return strings.HasPrefix(name, command.TemporaryQueuePrefix) || strings.HasPrefix(name, command.TemporaryTopicPrefix)
 }
 
 // temporaryName is the name of a new temporary node of that kind: its incarnation, and what those who don't have the cluster's seed can't guess. It

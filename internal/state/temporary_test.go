@@ -198,7 +198,7 @@ func TestTemporaryNames(t *testing.T) {
 		m.history = history
 		for inc := range command.Incarnation(100) {
 			name := m.temporaryName(command.DynamicQueue, inc)
-			if seen[name] || !reservedName(name) || validName(name) || len(name) != len(command.TemporaryQueuePrefix)+33 {
+			if seen[name] || !command.IsTemporary(name) || validName(name) || len(name) != len(command.TemporaryQueuePrefix)+33 {
 				t.Fatalf("%q", name)
 			}
 			seen[name] = true
