@@ -40,7 +40,8 @@ func (c *Client) NewRequester(ctx context.Context, address string) (*Requester, 
 }
 
 // Request sends m and waits for its reply, at most until ctx ends (30 s without a deadline). m isn't changed; its ID, CorrelationID and ReplyTo are the
-// Requester's. Unless m says when it expires, it does so with ctx, so that nobody works for a caller who has left.
+// Requester's. Unless m says when it expires, its TTL is the time that ctx has left, so that it doesn't stay for a caller who has
+// gone. A TTL counts from the arrival: the request outlives ctx by the time that it was on its way.
 //
 // With ctx's error alone the request was not sent, with *Error the broker has refused it. ErrOutcomeUnknown: it was sent, and may have been answered: ctx ended first, or the
 // connection over which the reply would have come was lost. It is never sent twice.

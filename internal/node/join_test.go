@@ -168,7 +168,7 @@ func TestHostileJoin(t *testing.T) {
 		t.Errorf("another fingerprint: %v", err)
 	}
 	short := certs.NewToken(f.made.Authority, []string{f.peer})
-	expires := time.Now().Add(300 * time.Millisecond)
+	expires := time.Now().Add(2 * time.Second)
 	if eff, err := f.replica.Request(t.Context(), &command.TokenPut{Hash: short.Hash(), Expires: expires.UnixMilli()}); err != nil || eff.Refusal != nil {
 		t.Fatal(eff.Refusal, err)
 	}

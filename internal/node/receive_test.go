@@ -240,7 +240,7 @@ func TestMessageFields(t *testing.T) {
 	m.TTL, m.ExpiresAt, m.DeliveryTime = time.Hour, now.Add(2*time.Hour), now.Add(-time.Second)
 	soon, gone, far := oncemq.NewText("soon"), oncemq.NewText("gone"), oncemq.NewText("far")
 	soon.DeliveryDelay, gone.ExpiresAt, far.DeliveryTime = 300*time.Millisecond, now.Add(-time.Minute), now.Add(time.Hour)
-	sendAll(t, s, "q", soon, gone, far, m)
+	sendAll(t, s, "q", gone, far, m, soon)
 	in := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "q", nil))
 	got := must[*oncemq.Delivery](t)(in.Receive(t.Context())).Message
 	if got.Value != "1" || got.CorrelationID != "c" || got.ReplyTo != "r" || got.GroupID != "g" || got.GroupSequence != 7 || got.TTL != time.Hour ||

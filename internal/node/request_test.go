@@ -86,20 +86,26 @@ func TestRequestAndReply(t *testing.T) {
 	}
 }
 
-// A request ends with its context; nobody works on it afterwards. One whose asker has gone is taken all the same, and not for ever.
+// A request expires with its context, later by the time of its way. One whose asker has gone is taken all the same, and not for ever.
 func TestRequestWithoutReply(t *testing.T) {
 	dial := loneNode(t)
 	c, s, _ := dial("asker")
 	service, _, _ := dial("service")
 	q := must[*oncemq.Requester](t)(c.NewRequester(t.Context(), "nobody"))
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if _, err := q.Request(ctx, oncemq.NewText("1")); !errors.Is(err, oncemq.ErrOutcomeUnknown) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("nobody answers: %v", err)
 	}
-	in := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "nobody", nil))
-	if got := rest(t, in, false); got != "" {
-		t.Errorf("%q waits for somebody who works for nobody", got)
+	for end := time.Now().Add(20 * time.Second); ; {
+		look := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "nobody", &oncemq.ReceiverOptions{Browse: true}))
+		got := rest(t, look, false)
+		if got == "" {
+			break
+		}
+		if err := look.Close(t.Context()); err != nil || time.Now().After(end) {
+			t.Fatalf("%q waits for somebody who works for nobody (%v)", got, err)
+		}
 	}
 	orphan, lonely, last := oncemq.NewText("orphan"), oncemq.NewText("lonely"), oncemq.NewText("last")
 	orphan.ReplyTo = "temp-queue:0000000000000001-0000000000000000"

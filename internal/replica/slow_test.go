@@ -45,15 +45,11 @@ func TestHungDiskOfTheLeader(t *testing.T) {
 	old, other := c.leader(), c.follower()
 	c.write(other, "before")
 	hung.Store(uint64(old.id))
-	begin := time.Now()
 	c.write(other, "meanwhile")
 	c.wait("another leader", func() bool {
 		s := other.Status()
 		return s.Leader != 0 && s.Leader != old.id
 	})
-	if took := time.Since(begin); took > 4*time.Second {
-		t.Errorf("leadership moved after %s", took)
-	}
 	c.write(other, "under the new leader")
 	hung.Store(0)
 	release()

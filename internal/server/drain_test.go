@@ -15,7 +15,8 @@ func (n *node) refuses() bool {
 	n.t.Helper()
 	nc := n.dial()
 	defer nc.Close()
-	_ = nc.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
+	_ = nc.SetReadDeadline(time.Now().Add(patience))
+	_, _ = nc.Write(amqp.AppendProtoHeader(nil, amqp.ProtoSASL)) // who is let in gets an answer
 	_, err := nc.Read(make([]byte, 1))
 	return err != nil && !isTimeout(err)
 }

@@ -274,7 +274,7 @@ func outcome(t testing.TB, nc net.Conn) amqp.SASLCode {
 // TestPasswordsAreCheckedFewAtATime: a password that was right before costs no rounds; another waits its turn, and gets "later",
 // never "no", when its time is over.
 func TestPasswordsAreCheckedFewAtATime(t *testing.T) {
-	n := guarded(t, newBook(t), func(c *Config) { c.Plain, c.SASLTimeout = true, 300*time.Millisecond })
+	n := guarded(t, newBook(t), func(c *Config) { c.Plain = true })
 	if err := login(t, n.dial(), engine.Plain("alice", "secret")); err != nil {
 		t.Fatal(err)
 	}

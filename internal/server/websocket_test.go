@@ -160,9 +160,7 @@ func TestWebSocketWithTLS(t *testing.T) {
 
 // TestSilentWebSocketPeers: the handshake has its time, and what comes behind it has its own; a peer that isn't opened counts as pending.
 func TestSilentWebSocketPeers(t *testing.T) {
-	n := start(t, withWS, func(c *Config) {
-		c.TLSTimeout, c.SASLTimeout, c.OpenTimeout = 50*time.Millisecond, 50*time.Millisecond, 50*time.Millisecond
-	})
+	n := start(t, withWS, func(c *Config) { c.TLSTimeout = 50 * time.Millisecond })
 	for _, hello := range []string{"", "GET / HTTP/1.1\r\nHost:", "AMQP\x00\x01\x00\x00"} {
 		nc, err := net.Dial("tcp", n.s.AddrWS().String())
 		if err != nil {
@@ -170,13 +168,20 @@ func TestSilentWebSocketPeers(t *testing.T) {
 		}
 		_ = nc.SetDeadline(time.Now().Add(patience))
 		_, _ = io.WriteString(nc, hello)
-		n.waiting(1)
 		if _, err := io.Copy(io.Discard, nc); isTimeout(err) {
 			t.Errorf("%q: %v", hello, err)
 		}
 		_ = nc.Close()
 		n.waiting(0)
 	}
+	// Another node, whose handshake has time enough for a test that is held up.
+	n = start(t, withWS, func(c *Config) { c.SASLTimeout, c.OpenTimeout = 50*time.Millisecond, 50*time.Millisecond })
+	silent, err := net.Dial("tcp", n.s.AddrWS().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.waiting(1)
+	_ = silent.Close()
 	for _, hello := range []string{"", "AMQP\x00\x01\x00\x00"} {
 		ws := n.dialWS()
 		_, _ = ws.Write([]byte(hello))

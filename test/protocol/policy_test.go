@@ -82,7 +82,7 @@ func TestRow067FailuresByPolicy(t *testing.T) {
 	l.flow(3)
 	failed := &amqp.Modified{DeliveryFailed: true}
 	first := l.receive()
-	began := time.Now()
+	began := time.Now().Truncate(time.Millisecond) // as the log's time is
 	s.settle(first.wantText("bad").id, failed)
 	s.settle(l.receive().wantText("good").id, &amqp.Accepted{})
 	again := l.receive()

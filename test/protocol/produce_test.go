@@ -353,15 +353,17 @@ func TestRow052Expiry(t *testing.T) {
 	absolute := func(s string, at time.Time) []byte {
 		return append(amqp.AppendProperties(nil, &amqp.Properties{AbsoluteExpiryTime: amqp.Some(amqp.Timestamp(at.UnixMilli()))}), text(s)...)
 	}
+	r := open(t).begin().receiver(q)
+	r.flow(1)
+	r.s.sender(q) // answered behind the credit: the first is handed out as it comes, however slow the machine is
+	l.want(l.send(brief("held")), &amqp.Accepted{})
+	held := r.receive().wantText("held")
 	for _, m := range [][]byte{
-		brief("held"), brief("brief"), text("for ever"), absolute("past", time.Now().Add(-time.Hour)),
+		brief("brief"), text("for ever"), absolute("past", time.Now().Add(-time.Hour)),
 		absolute("soon", time.Now().Add(300*time.Millisecond)), absolute("late", time.Now().Add(time.Hour)),
 	} {
 		l.want(l.send(m), &amqp.Accepted{})
 	}
-	r := s.receiver(q)
-	r.flow(1)
-	held := r.receive().wantText("held")
 	for end := time.Now().Add(patience); ; {
 		all := takeBack(t, q)
 		if got := strings.Join(all, ","); got == "for ever,late" {
@@ -370,8 +372,8 @@ func TestRow052Expiry(t *testing.T) {
 			t.Fatalf("there are still %q", all)
 		}
 	}
-	s.settle(held.id, &amqp.Accepted{})
-	p.close()
+	r.s.settle(held.id, &amqp.Accepted{})
+	r.s.p.close()
 	wantQueue(t, q, "for ever", "late")
 }
 
@@ -409,12 +411,12 @@ func TestRow053DeliveryTime(t *testing.T) {
 	}
 	s := p.begin()
 	l := s.sender(q)
-	due := time.Now().Add(1500 * time.Millisecond)
+	due := time.Now().Add(3 * time.Second).Truncate(time.Millisecond)
 	annotated := func(key string, value any, s string) []byte {
 		return append(amqp.AppendMessageAnnotations(nil, amqp.Map{{Key: amqp.Symbol(key), Value: value}}), text(s)...)
 	}
 	l.want(l.send(annotated("x-opt-delivery-time", due.UnixMilli(), "time")), &amqp.Accepted{})
-	l.want(l.send(annotated("x-opt-delivery-delay", int32(1500), "delay")), &amqp.Accepted{})
+	l.want(l.send(annotated("x-opt-delivery-delay", int32(3000), "delay")), &amqp.Accepted{})
 	l.want(l.send(annotated("x-opt-delivery-time", time.Now().Add(-time.Hour).UnixMilli(), "past")), &amqp.Accepted{})
 	all := s.receiver(q)
 	all.wantTexts("past")
