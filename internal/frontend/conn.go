@@ -81,13 +81,14 @@ type Conn struct {
 	txs       map[command.TxID]*tx
 	deciding  int // discharges in flight
 
-	dirty   []*consumer // allowance or drain to be looked at in Flush
-	ready   []*consumer // with handed-out messages that wait
-	turn    int
-	busy    []*consumer // with deliveries in the engine
-	starved []*producer // credit withheld
-	buffers [][]byte
-	spare   []byte // for output, kept while there was nothing to write
+	dirty    []*consumer // allowance or drain to be looked at in Flush
+	ready    []*consumer // with handed-out messages that wait
+	turn     int
+	busy     []*consumer // with deliveries in the engine
+	starved  []*producer // credit withheld
+	relieved bool        // a send of one of them has just been applied
+	buffers  [][]byte
+	spare    []byte // for output, kept while there was nothing to write
 
 	barriers    map[uint64]barrier
 	lastBarrier uint64
@@ -219,6 +220,10 @@ func (c *Conn) Effects(effects []command.Effect, now time.Time) {
 			continue
 		}
 		c.effect(&effects[i])
+	}
+	if c.relieved && c.phase == phaseOpen { // by the next tick the log would have run dry
+		c.relieved = false
+		c.feed()
 	}
 }
 

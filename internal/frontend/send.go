@@ -19,6 +19,7 @@ func (c *Conn) onTransfer(p *producer, d *engine.Delivery) {
 		c.onStray(d.State)
 		return
 	}
+	p.size += (len(d.Payload) - p.size) / 8
 	c.credit(p)
 	c.census.Received++
 	if d.Resume { // senders are told by the unsettled map what became of theirs, and have nothing to resume (wire.md)
@@ -98,6 +99,7 @@ func (c *Conn) send(p *producer, d *engine.Delivery, to destination, a answer, n
 		a.tag = d.Tag()
 	}
 	c.sending += a.size
+	p.sending += a.size
 	s.Request = c.expect(a)
 	c.gather(s)
 	if d.Settled {
@@ -195,6 +197,8 @@ func (c *Conn) onSent(e *command.Effect) {
 		c.onReplied(a.question, e.Refusal)
 		return
 	}
+	a.producer.sending -= a.size
+	c.relieved = c.relieved || a.producer.starved
 	switch {
 	case e.Refusal == nil:
 		if a.delivery != nil {

@@ -3,6 +3,7 @@ package frontend
 import (
 	"bytes"
 	"encoding/binary"
+	"strings"
 	"testing"
 	"time"
 
@@ -186,6 +187,28 @@ func TestBacklogWithholdsCredit(t *testing.T) {
 	r.wantDepth("q", "3000/0")
 	if p.fe.due != 0 || p.fe.sending != 0 {
 		t.Fatalf("%d answers and %d bytes are due", p.fe.due, p.fe.sending)
+	}
+}
+
+// [8.6] Where the line is long, who fills it waits and others don't; it goes on when its sends are applied, without a tick, and with credit by bytes.
+func TestFloodWaitsAtItsSource(t *testing.T) {
+	r := newRig(t)
+	p := r.open("a")
+	s := p.begin()
+	flood, m := p.sender(s, "q"), text(strings.Repeat("x", 4000))
+	r.log.backlog, r.log.held = crowdedBytes+1, true
+	for sent := 0; flood.Credit() > 0; sent++ {
+		if p.send(flood, engine.Transfer{Payload: [][]byte{m}}); sent > senderCredit {
+			t.Fatal("the flood was topped up")
+		}
+	}
+	r.log.held = false
+	r.pump()
+	if got := flood.Credit(); got != shareBytes/4000 {
+		t.Errorf("behind its sends it has %d credit", got)
+	}
+	if p.sender(s, "other").Credit() == 0 {
+		t.Error("another has no credit")
 	}
 }
 

@@ -10,8 +10,16 @@ import (
 	"github.com/oncemq/oncemq/internal/engine"
 )
 
-// senderCredit is what a sender has at most; it is topped up at half.
-const senderCredit = 1000
+const (
+	// senderCredit is what a sender has at most, in messages; it is topped up at half.
+	senderCredit = 1000
+	// senderBytes is the same in bytes, as far as its recent messages tell: credit that was given can't be taken back in time.
+	senderBytes = 1 << 20
+	// Above a backlog of crowdedBytes a sender may have shareBytes of credit, and as many unapplied. So a flood waits at its source, not
+	// in front of others' commits, and seldom reaches MaxBacklog, where those who send little would get nothing either.
+	crowdedBytes = 2 << 20
+	shareBytes   = 64 << 10
+)
 
 // producer is a client's sending link: our receiving one.
 type producer struct {
@@ -30,6 +38,9 @@ type producer struct {
 	over    bool
 	starved bool
 	waits   bool // it has got no credit since it was starved
+	// size is about that of its recent messages, sending that of its unapplied ones, in bytes.
+	size, sending int
+	given         uint32 // the credit that it was last topped up to
 }
 
 func (c *Conn) attachProducer(s *session, l *engine.Link, a *amqp.Attach) *amqp.Error {
@@ -182,22 +193,24 @@ func sendNumber(tag []byte) (uint64, bool) {
 
 // credit tops a sender up, unless too much waits to be applied [8.6].
 func (c *Conn) credit(p *producer) {
-	if !p.open || p.over || p.starved {
+	have := p.link.Credit()
+	if !p.open || p.over || p.starved || have > p.given/2 {
 		return
 	}
-	want := uint32(min(senderCredit, max(0, maxUnsettled-p.link.Unsettled())))
-	if have := p.link.Credit(); have > senderCredit/2 || want <= have {
-		if have == 0 {
-			c.starve(p) // too many are unsettled: look again later
-		}
-		return
+	backlog, window := c.log.Backlog(), senderBytes
+	crowded := backlog > crowdedBytes
+	if crowded {
+		window = shareBytes
 	}
-	if c.log.Backlog() > MaxBacklog || c.short(p) {
+	want := uint32(min(senderCredit, max(2, window/max(1, p.size)), max(0, maxUnsettled-p.link.Unsettled())))
+	switch {
+	case have > want/2:
+	case want == 0, backlog > MaxBacklog, crowded && p.sending > shareBytes, c.short(p):
 		c.starve(p)
-		return
+	default:
+		p.waits, p.given = false, want
+		_ = p.link.SetCredit(want, false)
 	}
-	p.waits = false
-	_ = p.link.SetCredit(want, false)
 }
 
 // short says that a sender gets no credit, since there is little room in the cluster [8.5] or none at its address. Questions take none.

@@ -6,8 +6,8 @@ import "github.com/oncemq/oncemq/internal/command"
 // proposed, and packs it into entries, taking from the nodes in turn, by bytes [8.6].
 type packer struct {
 	streams map[uint64]*stream
-	order   []uint64 // nodes, in turn
-	turn    int
+	order   []uint64          // nodes, in turn
+	served  uint64            // that of the stream which was taken from last, before it was
 	system  []command.Command // NodeUp, NodeDown, Tick …: they go first
 	held    []byte            // an entry that raft has refused for now
 	spare   []byte            // the last entry's buffer: raft makes a copy of its own
@@ -22,6 +22,7 @@ type packer struct {
 type stream struct {
 	id      uint64
 	records []packed
+	served  uint64 // bytes that were taken from it; for a pause it gets no credit
 }
 
 // packed is a record, encoded where it came from another node.
@@ -141,16 +142,13 @@ func (p *packer) next(limit int, header command.EntryHeader) []byte {
 		count++
 	}
 	p.system = p.system[:0]
-	// One record of each node in turn, while any is left that fits.
-	for empty := 0; empty < len(p.order); {
-		s := p.streams[p.order[p.turn%len(p.order)]]
-		p.turn++
-		if len(s.records) == 0 || count > 0 && len(entry)+s.records[0].size() > limit {
-			empty++
-			continue
-		}
-		empty = 0
+	for s := p.due(); s != nil; s = p.due() {
 		r := &s.records[0]
+		if count > 0 && len(entry)+r.size() > limit {
+			break
+		}
+		p.served = max(p.served, s.served)
+		s.served = p.served + uint64(r.size())
 		if r.encoded != nil {
 			entry = append(entry, r.encoded...)
 		} else {
@@ -161,6 +159,16 @@ func (p *packer) next(limit int, header command.EntryHeader) []byte {
 		count++
 	}
 	return entry
+}
+
+// due is the stream that has had the fewest bytes, of those with a record; nil for none (start-time fair queueing, Goyal et al. 1996).
+func (p *packer) due() (due *stream) {
+	for _, id := range p.order {
+		if s := p.streams[id]; len(s.records) > 0 && (due == nil || s.served < due.served) {
+			due = s
+		}
+	}
+	return due
 }
 
 // pack proposes what waits, as far as the window allows.

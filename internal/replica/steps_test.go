@@ -57,7 +57,7 @@ func TestPack(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.system = append(p.system, &command.Tick{})
-	for _, want := range []string{"[0:0 1:1 2:1 1:2 2:2]", "[1:3 2:3]"} {
+	for _, want := range []string{"[0:0 1:1 2:1 2:2 1:2]", "[2:3 1:3]"} {
 		if got := fmt.Sprint(records(t, p.next(500, command.EntryHeader{}))); got != want {
 			t.Errorf("packed %s, want %s", got, want)
 		}
@@ -71,6 +71,18 @@ func TestPack(t *testing.T) {
 	}
 	if got := records(t, p.next(500, command.EntryHeader{})); len(got) != 1 {
 		t.Errorf("packed %v, want one large record", got)
+	}
+}
+
+// [8.6] Turns go by bytes: many small records for one large one; and a node that was silent has saved none up.
+func TestPackGoesByBytes(t *testing.T) {
+	p := packerOf(1, 2)
+	p.receive(1, 1, encoded(1, 1, 50, 1000))
+	p.next(1<<20, command.EntryHeader{})
+	p.receive(1, 1, encoded(1, 51, 53, 1000))
+	p.receive(2, 1, encoded(2, 1, 9, 350))
+	if got := fmt.Sprint(records(t, p.next(1<<20, command.EntryHeader{}))); got != "[2:1 2:2 2:3 1:51 2:4 2:5 2:6 1:52 2:7 2:8 2:9 1:53]" {
+		t.Errorf("packed %s", got)
 	}
 }
 
