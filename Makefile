@@ -21,7 +21,7 @@ PROTON_VERSION := 0.40.0
 RHEA    := $(CACHE)/rhea
 SHARED  := ../shared
 
-.PHONY: dist packaging vuln guides all amqp guarantees build demo test unit interop check lint fmt fuzz bench jms setup invariants sim mutants clean suites faults soak power tools databases record replay qemu
+.PHONY: boot compare dist packaging vuln guides all amqp guarantees build demo test unit interop check lint fmt fuzz bench jms setup invariants sim mutants clean suites faults soak power tools databases record replay qemu
 
 all: build
 
@@ -170,6 +170,9 @@ dist: $(BIN)/nfpm $(BIN)/cyclonedx-gomod ## dist/: static binary, Debian package
 packaging: dist tools ## checks those, the unit, and, where there are helm and docker-compose or a micromamba to bring them, chart and compose file
 	@test -d $(CACHE)/containers || ! command -v micromamba >/dev/null || micromamba create -q -y -p $(CURDIR)/$(CACHE)/containers -c conda-forge kubernetes-helm docker-compose
 	$(WITH) bash packaging/check.sh
+
+boot: dist ## the package and its unit under a real systemd, in a container; as root
+	bash packaging/boot.sh
 
 VULNDB ?= https://vuln.go.dev
 

@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Installs the package of dist/ in a new Debian under its own systemd, without a network, and does there what README.md says. As root; make boot calls it.
+set -euo pipefail
+command -v mmdebstrap systemd-nspawn | wc -l | grep -q 2 || { apt-get update -qq && apt-get install -y -qq --no-install-recommends mmdebstrap systemd-container; }
+root=$(mktemp -d)
+trap 'rm -rf --one-file-system "$root"' EXIT
+chmod 755 "$root"
+mmdebstrap --quiet --variant=essential --include=systemd,dbus,adduser bookworm "$root" $(ls /etc/apt/sources.list /etc/apt/sources.list.d/debian.sources 2>/dev/null)
+cp dist/oncemq_*_"$(dpkg --print-architecture)".deb "$root/oncemq.deb"
+cat >"$root/trial" <<'END'
+exec >/trial.log 2>&1
+trap 'test -e /passed || journalctl -u oncemq -n 30' EXIT
+set -ex
+dpkg -i /oncemq.deb
+systemctl enable --now oncemq
+oncemq check ready --wait 30s
+oncemq check probe
+oncemq queue create orders
+oncemq msg send orders pears
+grep -E '^(Uid|Seccomp|NoNewPrivs):' /proc/$(systemctl show -P MainPID oncemq)/status
+systemctl reload oncemq
+echo 'lissen: x' >>/etc/oncemq/oncemq.yaml
+systemctl reload oncemq && exit 1
+sed -i '$d' /etc/oncemq/oncemq.yaml
+kill -9 $(systemctl show -P MainPID oncemq)
+oncemq check ready --wait 30s
+test $(systemctl show -P NRestarts oncemq) = 1
+oncemq msg browse orders | grep pears
+systemctl stop oncemq
+test $(systemctl show -P Result oncemq) = success
+dpkg --purge oncemq
+test -n "$(ls /var/lib/oncemq)"
+touch /passed
+END
+printf '[Unit]\nSuccessAction=poweroff\nFailureAction=poweroff\n[Service]\nExecStart=/bin/sh /trial\n' >"$root/etc/systemd/system/trial.service"
+timeout 300 systemd-nspawn -q -D "$root" -M oncemq-trial --private-network --register=no --keep-unit --link-journal=no --console=passive -b systemd.unit=trial.service
+cat "$root/trial.log"
+test -e "$root/passed"
