@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/tlsconn"
 	"github.com/oncemq/oncemq/internal/websocket"
 )
 
@@ -150,7 +151,7 @@ func hangUp(c net.Conn) {
 	if w, ok := c.(*websocket.Conn); ok {
 		c = w.Conn
 	}
-	if t, ok := c.(*tls.Conn); ok {
+	if t, ok := c.(*tlsconn.Conn); ok {
 		c = t.NetConn()
 	}
 	_ = c.Close()
@@ -193,7 +194,7 @@ func binding(conn net.Conn) []byte {
 	if w, ok := conn.(*websocket.Conn); ok {
 		conn = w.Conn
 	}
-	if secure, ok := conn.(*tls.Conn); ok {
+	if secure, ok := conn.(*tlsconn.Conn); ok {
 		return certs.Binding(secure.ConnectionState())
 	}
 	return nil
@@ -232,7 +233,7 @@ func (d *driver) dialSocket(ctx context.Context, addr string) (net.Conn, error) 
 	if tc.ServerName == "" {
 		tc.ServerName, _, _ = net.SplitHostPort(addr)
 	}
-	secure := tls.Client(conn, tc)
+	secure := tlsconn.Client(conn, tc)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
 		return nil, err

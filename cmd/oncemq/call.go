@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -158,7 +159,7 @@ func (c *call) destroy(method, path, subject, done string) error {
 	return c.say(answer, "%s was %s", subject, done)
 }
 
-// lister is the verb ls of one of the API's lists; columns are as for call.table.
+// lister is the verb ls of one of the API's lists, such as queues or node/links; columns are as for call.table.
 func lister(name, about, columns string, where ...string) *cobra.Command {
 	var more []string
 	c := watched(remote("ls [REGEXP]", about+"\nREGEXP is for the first column. --where and --sort take the names that -o json shows; the node does both.", func(c *call) error {
@@ -169,14 +170,17 @@ func lister(name, about, columns string, where ...string) *cobra.Command {
 		if c.number("limit") > 0 {
 			query.Set("limit", c.text("limit"))
 		}
-		rows, total, err := admin.List[object](c.Context(), c.api, admin.Path(name), name, query)
+		if usual, _, _ := strings.Cut(columns, "|"); c.text("output") == "table" || c.text("output") == "name" {
+			query.Set("fields", strings.Join(strings.Fields(usual), ","))
+		}
+		rows, total, err := admin.List[object](c.Context(), c.api, admin.Path(strings.Split(name, "/")...), path.Base(name), query)
 		if err != nil {
 			return err
 		}
 		if total > len(rows) && !c.is("watch") {
 			defer c.PrintErrf("%d of %d; --limit 0 shows all\n", len(rows), total)
 		}
-		return c.table(name, rows, columns)
+		return c.table(path.Base(name), rows, columns)
 	}))
 	c.Flags().StringArrayVar(&more, "where", nil, "a `CONDITION`, such as 'depth>0' or 'name~^orders'; may be repeated")
 	c.Flags().String("sort", "", "a `FIELD`; with - in front, descending")

@@ -14,7 +14,7 @@ import (
 const (
 	connColumns     = "id node user client consumers"
 	consumerColumns = "address connection user credit held unsettled_s | selector client link"
-	subColumns      = "topic name depth in_flight consumers oldest_s durable | shared user client id"
+	subColumns      = "topic name depth in_flight consumers oldest_s durable paused | shared user client id"
 )
 
 func connCommand() *cobra.Command {
@@ -47,6 +47,19 @@ func consumerCommand() *cobra.Command {
 	return noun("consumer", "See who consumes, and who holds messages back", lister("consumers", "List the consumers", consumerColumns))
 }
 
+// atHome is said of lists that each node has for itself.
+const atHome = "\nOnly a client's own node knows of them: oncemq conn ls tells which to ask. oncemq conn close ends them."
+
+func sessionCommand() *cobra.Command {
+	return noun("session", "See the sessions of a node's clients",
+		lister("node/sessions", "List the sessions at this node"+atHome, "connection session user client links transactions | resumes"))
+}
+
+func linkCommand() *cobra.Command {
+	return noun("link", "See who sends and receives at a node, and who waits for credit",
+		lister("node/links", "List the links at this node"+atHome, "address role connection user credit unsettled blocked | session client name"))
+}
+
 func subCommand() *cobra.Command {
 	verb := func(use, about string, run func(*call, admin.Subscription) error) *cobra.Command {
 		c := remote(use, about, func(c *call) error {
@@ -59,12 +72,19 @@ func subCommand() *cobra.Command {
 		c.Flags().String("id", "", "its `ID`, of ls -o wide, where several clients use the name")
 		return c
 	}
-	return noun("sub", "List and end the subscriptions of topics",
+	change := func(method, done string, part ...string) func(*call, admin.Subscription) error {
+		return func(c *call, x admin.Subscription) error {
+			path := admin.Path(append([]string{"queues", x.Topic, "subscriptions", x.ID}, part...)...)
+			return c.destroy(method, path, fmt.Sprintf("subscription %q with %d messages", x.Name, x.Depth), done)
+		}
+	}
+	return noun("sub", "List, pause, empty and end the subscriptions of topics",
 		lister("subscriptions", "List the subscriptions", subColumns),
 		verb("info TOPIC NAME", "Show one", func(c *call, x admin.Subscription) error { return c.details(x, subColumns) }),
-		destroys(verb("rm TOPIC NAME", "End one that has no consumer, with its messages", func(c *call, x admin.Subscription) error {
-			return c.destroy(http.MethodDelete, admin.Path("queues", x.Topic, "subscriptions", x.ID), fmt.Sprintf("subscription %q with %d messages", x.Name, x.Depth), "ended")
-		})))
+		destroys(verb("rm TOPIC NAME", "End one that has no consumer, with its messages", change(http.MethodDelete, "ended"))),
+		destroys(verb("purge TOPIC NAME", "Remove the messages that wait for it; other subscriptions keep theirs", change(http.MethodPost, "purged", "purge"))),
+		verb("pause TOPIC NAME", "Hand nothing out to its consumers; it still takes messages", change(http.MethodPut, "paused", "pause")),
+		verb("resume TOPIC NAME", "Hand messages out again, unless the topic is paused", change(http.MethodDelete, "resumed", "pause")))
 }
 
 // exactly is the condition that a field has a value; without one, all meet it.

@@ -77,6 +77,7 @@ oncemq dlq retry DLQ.orders --reason rejected
 	says 'waits in orders ' oncemq trace order-17
 oncemq dlq purge DLQ.orders
 oncemq tx ls
+oncemq tx open --sort -age_s
 oncemq tx show sale-1
 oncemq tx commit sale-1
 oncemq tx rollback sale-2
@@ -96,8 +97,13 @@ oncemq topic why prices
 oncemq topic purge prices
 oncemq sub ls
 oncemq sub info prices till
+oncemq sub pause prices till
+oncemq sub purge prices till
+oncemq sub resume prices till
 oncemq sub rm prices till
 oncemq consumer ls --sort -unsettled_s
+oncemq session ls
+oncemq link ls --where blocked=true
 oncemq conn ls --where user=shop
 oncemq conn info $(oncemq conn ls --where client=till-1 -o name)
 oncemq conn close $(oncemq conn ls --where client=till-1 -o name)

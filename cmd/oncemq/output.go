@@ -156,7 +156,10 @@ func cell(name string, v any) string {
 	var parts []string
 	switch v := v.(type) {
 	case bool:
-		return map[bool]string{true: "yes", false: "no"}[v]
+		if v {
+			return "yes"
+		}
+		return "no"
 	case json.Number:
 		if n, _ := v.Int64(); strings.HasSuffix(name, "_s") {
 			return (time.Duration(n) * time.Second).String()

@@ -22,12 +22,14 @@ func txCommand() *cobra.Command {
 	for _, c := range verbs {
 		c.Flags().String("user", "", "its owner's `NAME`, where several use the XID")
 	}
+	open := lister("node/transactions", "List the transactions that are open at this node"+atHome, "connection user client age_s idle_s holds sends | session id reason")
+	open.Use, open.Aliases = "open [REGEXP]", nil
 	return noun("tx", `List prepared transactions, and decide one whose owner won't
 A prepared transaction waits for its owner for ever, and keeps what it has consumed from all others.
 Your decision is a heuristic one: the owner may have decided otherwise, for example in its database.
 Look there first. The owner is told what you did when it comes; until then the transaction stays in
 the list, unless you have it forgotten.`,
-		append(verbs, lister("transactions", "List them with owner, age, and their messages by address", txColumns))...)
+		append(verbs, open, lister("transactions", "List them with owner, age, and their messages by address", txColumns))...)
 }
 
 func (c *call) transaction() (admin.Transaction, error) {

@@ -1,42 +1,91 @@
 package admin
 
 import (
+	"context"
+	"crypto/tls"
 	"net"
+	"slices"
 	"sync"
+	"sync/atomic"
 )
 
-// bounded is a listener that hangs up on who comes when there is no room: idle callers
-// must not take the descriptors that the log needs.
+// bounded is a listener with so many connections at most: idle callers must not take the descriptors that the log needs. Where there is no room, the oldest
+// connection goes over which nobody has authenticated, of the host that has most of those. So strangers push out each other.
 type bounded struct {
 	net.Listener
-	room chan struct{} // holds one value for each connection
+	most int
+
+	mu   sync.Mutex
+	open []*counted // the oldest first
 }
 
 // Accept implements net.Listener.
 func (b *bounded) Accept() (net.Conn, error) {
 	for {
-		c, err := b.Listener.Accept()
+		nc, err := b.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
-		select {
-		case b.room <- struct{}{}:
-			return &counted{Conn: c, leave: sync.OnceFunc(func() { <-b.room })}, nil
-		default:
-			c.Close()
+		c := &counted{Conn: nc, of: b}
+		c.host, _, _ = net.SplitHostPort(nc.RemoteAddr().String())
+		goes := b.add(c)
+		if goes != nil {
+			goes.Close()
+		}
+		if goes != c {
+			return c, nil
 		}
 	}
+}
+
+// add says which connection has to go for c: none, another, or c itself.
+func (b *bounded) add(c *counted) (goes *counted) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.open = append(b.open, c); len(b.open) <= b.most {
+		return nil
+	}
+	strangers := map[string]int{}
+	for _, x := range slices.Backward(b.open) {
+		if x.known.Load() {
+			continue
+		}
+		if strangers[x.host]++; goes == nil || strangers[x.host] >= strangers[goes.host] {
+			goes = x
+		}
+	}
+	return goes
 }
 
 // counted is a connection that makes room when it is closed.
 type counted struct {
 	net.Conn
-	leave func()
+	of    *bounded
+	host  string
+	known atomic.Bool
 }
 
 // Close implements net.Conn.
 func (c *counted) Close() error {
-	err := c.Conn.Close()
-	c.leave()
-	return err
+	c.of.mu.Lock()
+	c.of.open = slices.DeleteFunc(c.of.open, func(x *counted) bool { return x == c })
+	c.of.mu.Unlock()
+	return c.Conn.Close()
+}
+
+type connKey struct{}
+
+// withConn is http.Server's ConnContext.
+func withConn(ctx context.Context, c net.Conn) context.Context {
+	if secure, ok := c.(*tls.Conn); ok {
+		c = secure.NetConn()
+	}
+	return context.WithValue(ctx, connKey{}, c)
+}
+
+// keepConn says that a request's connection is no stranger's.
+func keepConn(ctx context.Context) {
+	if c, ok := ctx.Value(connKey{}).(*counted); ok {
+		c.known.Store(true)
+	}
 }

@@ -1,9 +1,10 @@
 package admin
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"net"
-	"net/http"
 	"testing"
 	"time"
 )
@@ -11,7 +12,7 @@ import (
 // TestBoundedConnections: who comes when there is no room is hung up on, and let in
 // when another has gone.
 func TestBoundedConnections(t *testing.T) {
-	s, err := Listen(Config{Addr: "127.0.0.1:0", Node: &fakeNode{}, MaxConnections: 2})
+	s, err := Listen(Config{Addr: "127.0.0.1:0", Node: &fakeNode{}, MaxConnections: 3, Token: "own"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,8 +25,8 @@ func TestBoundedConnections(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	dial := func() net.Conn {
-		c, err := net.Dial("tcp", s.Addr().String())
+	dial := func(host byte) net.Conn {
+		c, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}).Dial("tcp", s.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,20 +34,22 @@ func TestBoundedConnections(t *testing.T) {
 		c.SetDeadline(time.Now().Add(10 * time.Second))
 		return c
 	}
-	idle := []net.Conn{dial(), dial()}
-	if n, err := dial().Read(make([]byte, 1)); err == nil {
-		t.Fatalf("a third caller got %d bytes", n)
+	served := func(c net.Conn) bool {
+		io.WriteString(c, "HEAD /api/v1/status HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer own\r\n\r\n")
+		answer := make([]byte, 4096)
+		n, _ := c.Read(answer)
+		return bytes.Contains(answer[:n], []byte("200 OK"))
 	}
-	idle[0].Close()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 10 * time.Second}
-	for end := time.Now().Add(10 * time.Second); ; {
-		resp, err := client.Get("http://" + s.Addr().String() + "/livez")
-		if err == nil {
-			resp.Body.Close()
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("no room after another has gone: %v", err)
-		}
+	known := dial(2)
+	served(known)
+	slow, crowd := dial(1), []net.Conn{dial(2), dial(2), dial(2)}
+	if !served(crowd[2]) || served(crowd[0]) || served(crowd[1]) {
+		t.Error("the newest of a crowd hasn't taken the place of the older ones")
+	}
+	if !served(known) || !served(slow) {
+		t.Error("a crowd has pushed out a caller who is known, or one from elsewhere")
+	}
+	if served(dial(3)) {
+		t.Error("a fourth is served beside three that are known")
 	}
 }

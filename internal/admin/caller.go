@@ -126,6 +126,7 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request, n need) *http.Reques
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		writeError(w, http.StatusUnauthorized, errNobody)
 	case n.metBy(c, r):
+		keepConn(r.Context())
 		return r
 	default:
 		a.deny(w, r, n.right, n.address(r))

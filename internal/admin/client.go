@@ -12,6 +12,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"reflect"
 	"strconv"
 	"time"
 
@@ -162,21 +163,22 @@ func (c Client) Edit(ctx context.Context, path string, now any, edit func() (bod
 func List[T any](ctx context.Context, c Client, path, key string, query url.Values) (all []T, total int, err error) {
 	q := url.Values{"limit": {strconv.Itoa(MaxPage)}}
 	maps.Copy(q, query)
+	// A struct with the key in its tag has the answer decoded in one go.
+	form := reflect.StructOf([]reflect.StructField{
+		{Name: "Items", Type: reflect.TypeFor[[]T](), Tag: reflect.StructTag("json:" + strconv.Quote(key))},
+		{Name: "Total", Type: reflect.TypeFor[int]()},
+		{Name: "Next", Type: reflect.TypeFor[int]()},
+	})
 	for all = []T{}; ; {
-		var page map[string]json.RawMessage
-		if err := c.Call(ctx, http.MethodGet, path+"?"+q.Encode(), nil, &page); err != nil {
+		page := reflect.New(form).Elem()
+		if err := c.Call(ctx, http.MethodGet, path+"?"+q.Encode(), nil, page.Addr().Interface()); err != nil {
 			return nil, 0, err
 		}
-		var items []T
-		d := json.NewDecoder(bytes.NewReader(page[key]))
-		d.UseNumber()
-		if err := d.Decode(&items); err != nil {
-			return nil, 0, fmt.Errorf("the list of %s: %w", key, err)
+		all = append(all, page.Field(0).Interface().([]T)...)
+		next := page.Field(2).Int()
+		if next == 0 || query.Has("limit") {
+			return all, int(page.Field(1).Int()), nil
 		}
-		if all = append(all, items...); page["next"] == nil || query.Has("limit") {
-			total, _ = strconv.Atoi(string(page["total"]))
-			return all, total, nil
-		}
-		q.Set("offset", string(page["next"]))
+		q.Set("offset", strconv.FormatInt(next, 10))
 	}
 }

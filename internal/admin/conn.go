@@ -1,9 +1,12 @@
 package admin
 
 import (
+	"fmt"
 	"net/http"
+	"path"
 
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/frontend"
 	"github.com/oncemq/oncemq/internal/state"
 )
 
@@ -47,4 +50,81 @@ func (a *api) listConsumers(w http.ResponseWriter, r *http.Request) {
 	listSeen(a, w, r, "consumers", "address", (*state.Machine).Links, func(l *state.LinkInfo) (Consumer, string) {
 		return Consumer{l.Address, l.Name, showID(l.Conn.Conn), l.Conn.Principal, l.Conn.ContainerID, l.Selector, l.Allowance, l.Held, l.Unsettled}, l.Address
 	})
+}
+
+// Owner is frontend.Owner; Session is the channel.
+type Owner struct {
+	Connection string `json:"connection"`
+	User       string `json:"user"`
+	Client     string `json:"client"`
+	Session    uint16 `json:"session"`
+}
+
+// Session is frontend.SessionInfo.
+type Session struct {
+	Owner
+	Links        int  `json:"links"`
+	Transactions int  `json:"transactions"`
+	Resumes      bool `json:"resumes"`
+}
+
+// Link is frontend.LinkInfo. Address is empty of the anonymous relay.
+type Link struct {
+	Owner
+	Name      string `json:"name"`
+	Role      string `json:"role"`
+	Address   string `json:"address"`
+	Credit    int    `json:"credit"`
+	Unsettled int    `json:"unsettled"`
+	Blocked   bool   `json:"blocked"`
+}
+
+// OpenTransaction is frontend.TxInfo, with its times in seconds.
+type OpenTransaction struct {
+	Owner
+	ID     string         `json:"id"`
+	Reason string         `json:"reason"`
+	Age    int            `json:"age_s"`
+	Idle   int            `json:"idle_s"`
+	Sends  map[string]int `json:"sends"`
+	Holds  map[string]int `json:"holds"`
+}
+
+func showOwner(o frontend.Owner) Owner {
+	return Owner{showID(o.Conn), o.Principal, o.ContainerID, o.Channel}
+}
+
+func showAll[S, T any](all []S, show func(*S) T) []T {
+	shown := make([]T, len(all))
+	for i := range all {
+		shown[i] = show(&all[i])
+	}
+	return shown
+}
+
+// listActivity answers with the part of the node's activity that the path ends in.
+func (a *api) listActivity(w http.ResponseWriter, r *http.Request) {
+	all, err := a.Activity(r.Context())
+	if err != nil {
+		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("not all connections have answered: %w; ask again", err))
+		return
+	}
+	switch key := path.Base(r.Pattern); key {
+	case "sessions":
+		writePage(w, r, key, "", showAll(all.Sessions, func(s *frontend.SessionInfo) Session {
+			return Session{showOwner(s.Owner), s.Links, s.Transactions, s.Resumes}
+		}))
+	case "links":
+		writePage(w, r, key, "address", showAll(all.Links, func(l *frontend.LinkInfo) Link {
+			return Link{showOwner(l.Owner), l.Name, l.Role, l.Address, l.Credit, l.Unsettled, l.Blocked}
+		}))
+	default:
+		writePage(w, r, key, "", showAll(all.Transactions, func(t *frontend.TxInfo) OpenTransaction {
+			x := OpenTransaction{showOwner(t.Owner), "", t.Reason, int(t.Age.Seconds()), int(t.Idle.Seconds()), t.Sends, t.Holds}
+			if !t.ID.IsZero() {
+				x.ID = t.ID.String()
+			}
+			return x
+		}))
+	}
 }

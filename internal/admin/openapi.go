@@ -27,6 +27,7 @@ var parameterDocs = map[string]string{
 	"where":    "FIELD, one of = != < > ~ (regular expression), and a value, such as depth>0; may be repeated",
 	"sort":     "a field; with - in front, descending",
 	"limit":    "items of a page, 1 to 10000 (1000)",
+	"fields":   "only these of each item, with commas",
 	"offset":   "next of the page before",
 }
 
@@ -67,7 +68,7 @@ func (s schemas) operation(op *operation) object {
 	case stream:
 		answer = content(string(out), object{"type": "string", "format": "binary"})
 	case listOf:
-		query += " where sort limit offset"
+		query += " where sort limit offset fields"
 		count := s.of(reflect.TypeFor[int]())
 		answer = content(jsonType, object{"type": "object", "required": []string{out.key, "total"}, "properties": object{
 			out.key: s.of(reflect.SliceOf(reflect.TypeOf(out.item))), "total": count, "next": count,

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -17,7 +19,7 @@ import (
 // MaxPage is the most items that a page of a list can have.
 const MaxPage = 10_000
 
-// writePage answers with those of all that the request's where, sort, limit and offset ask for. Items that are equal by sort stand in the order of the field
+// writePage answers with those of all that the request's where, sort, limit, offset and fields ask for. Items that are equal by sort stand in the order of the field
 // first, or as they came where that is empty. It owns all.
 func writePage[T any](w http.ResponseWriter, r *http.Request, key, first string, all []T) {
 	query := r.URL.Query()
@@ -36,12 +38,51 @@ func writePage[T any](w http.ResponseWriter, r *http.Request, key, first string,
 	if order = order[min(offset, len(order)):]; len(order) > limit {
 		order, answer["next"] = order[:limit], offset+limit
 	}
-	items := make([]*T, len(order))
-	for i, at := range order {
-		items[i] = &all[at]
+	if answer[key], err = project(reflect.ValueOf(all), order, query.Get("fields")); err != nil {
+		writeError(w, http.StatusBadRequest, fmt.Errorf("fields: %w", err))
+		return
 	}
-	answer[key] = items
 	writeTagged(w, r, answer)
+}
+
+// project is the items at these indexes, with the fields that names has, between commas; without names, with all.
+func project(items reflect.Value, order []int, names string) (any, error) {
+	if names == "" {
+		return showAll(order, func(at *int) any { return items.Index(*at).Addr().Interface() }), nil
+	}
+	// By hand, and not by a struct made for the choice: types are never freed.
+	chosen, paths := slices.Compact(slices.Sorted(strings.SplitSeq(names, ","))), [][]int{}
+	for _, name := range chosen {
+		f, err := field(items, name)
+		if err != nil {
+			return nil, err
+		}
+		paths = append(paths, f.Index)
+	}
+	b := []byte{'['}
+	for _, at := range order {
+		before := byte('{')
+		for i, name := range chosen {
+			b, before = append(append(append(b, before, '"'), name...), '"', ':'), ','
+			if v := items.Index(at).FieldByIndex(paths[i]); v.CanUint() {
+				b = strconv.AppendUint(b, v.Uint(), 10)
+			} else {
+				b = append(b, encode(v.Addr().Interface())...)
+			}
+		}
+		b = append(b, '}', ',')
+	}
+	return json.RawMessage(append(bytes.TrimSuffix(b, []byte{','}), ']')), nil
+}
+
+// field is that of the items with a name in JSON.
+func field(items reflect.Value, name string) (reflect.StructField, error) {
+	fields := fieldsOf(items.Type().Elem())
+	f, ok := fields[name]
+	if !ok {
+		return f, fmt.Errorf("there is no field %.100q; there are %s", name, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
+	}
+	return f, nil
 }
 
 // arrange gives the indexes of the items that are wanted, in their order.
@@ -92,10 +133,9 @@ func column(items reflect.Value, name string) (cells []cell, numeric bool, err e
 	if name == "" {
 		return cells, false, nil
 	}
-	fields := fieldsOf(items.Type().Elem())
-	f, ok := fields[name]
-	if !ok {
-		return nil, false, fmt.Errorf("there is no field %.100q; there are %s", name, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
+	f, err := field(items, name)
+	if err != nil {
+		return nil, false, err
 	}
 	for i := range cells {
 		switch v := items.Index(i).FieldByIndex(f.Index); {

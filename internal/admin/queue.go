@@ -138,6 +138,7 @@ type Subscription struct {
 	Depth     uint64 `json:"depth"`
 	InFlight  uint64 `json:"in_flight"`
 	Consumers int    `json:"consumers"`
+	Paused    bool   `json:"paused"`
 	Ages
 }
 
@@ -152,10 +153,12 @@ func pathID(r *http.Request) uint64 {
 
 func (a *api) listSubscriptions(w http.ResponseWriter, r *http.Request) {
 	listSeen(a, w, r, "subscriptions", "topic", (*state.Machine).Subscriptions, func(s *state.SubscriptionInfo) (Subscription, string) {
-		return Subscription{showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links, Ages(s.Ages)}, s.Topic
+		return Subscription{showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links, s.Paused, Ages(s.Ages)}, s.Topic
 	})
 }
 
-func (a *api) deleteSubscription(w http.ResponseWriter, r *http.Request) {
-	a.changeQueue(w, r, "subscription deleted", &command.SubscriptionDelete{Topic: r.PathValue("name"), ID: pathID(r)})
+func changeSubscription(action command.SubscriptionAction, done string) func(*api, http.ResponseWriter, *http.Request) {
+	return func(a *api, w http.ResponseWriter, r *http.Request) {
+		a.changeQueue(w, r, "subscription "+done, &command.SubscriptionChange{Topic: r.PathValue("name"), ID: pathID(r), Action: action})
+	}
 }

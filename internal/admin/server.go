@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/frontend"
 )
 
 // Config is what a Server is made from.
@@ -34,6 +35,8 @@ type Config struct {
 	Leadership Leadership
 	Service    Service
 	Process    Process
+	// Activity is what this node's clients have open.
+	Activity func(context.Context) (frontend.Activity, error)
 	// Metrics answers a scrape: of the queues alone that only matches, where it isn't nil.
 	Metrics func(w http.ResponseWriter, r *http.Request, only *regexp.Regexp)
 	// Dev lets everybody do everything, and adds /debug/pprof and Routes.
@@ -45,8 +48,8 @@ type Config struct {
 	Logger *slog.Logger
 	// RequestTimeout bounds each request of the API; 0 means 10 s.
 	RequestTimeout time.Duration
-	// MaxConnections bounds the callers that are connected at a time; more are hung up
-	// on. 0 means 256.
+	// MaxConnections bounds the callers that are connected at a time; strangers are hung up
+	// on first. 0 means 256.
 	MaxConnections int
 }
 
@@ -78,17 +81,18 @@ func Listen(cfg Config) (*Server, error) {
 		return nil, fmt.Errorf("admin listener %s: not a loopback address; tokens would travel in plaintext: others are served by admin-tls", cfg.Addr)
 	}
 	// Each has its own bound, so that strangers can't keep the operator out.
-	listeners := []net.Listener{&bounded{Listener: l, room: make(chan struct{}, cfg.MaxConnections)}}
+	listeners := []net.Listener{&bounded{Listener: l, most: cfg.MaxConnections}}
 	if cfg.AddrTLS != "" {
 		open, err := net.Listen("tcp", cfg.AddrTLS)
 		if err != nil {
 			l.Close()
 			return nil, fmt.Errorf("admin listener %s: %w", cfg.AddrTLS, err)
 		}
-		listeners = append(listeners, tls.NewListener(&bounded{Listener: open, room: make(chan struct{}, cfg.MaxConnections)}, cfg.TLS))
+		listeners = append(listeners, tls.NewListener(&bounded{Listener: open, most: cfg.MaxConnections}, cfg.TLS))
 	}
 	return &Server{cfg: cfg, listeners: listeners, http: &http.Server{
 		Handler:           Handler(cfg),
+		ConnContext:       withConn,
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       10 * time.Second,
 		WriteTimeout:      cfg.RequestTimeout + 5*time.Second,

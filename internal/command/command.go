@@ -52,7 +52,7 @@ const (
 	KindBranch
 	KindAccessPut
 	KindConnClose
-	KindSubscriptionDelete
+	KindSubscriptionChange
 	KindQueuePause
 	KindPublish
 	KindMove
@@ -190,7 +190,7 @@ var newCommands = [kindEnd]func() Command{
 
 	KindAccessPut:          func() Command { return new(AccessPut) },
 	KindConnClose:          func() Command { return new(ConnClose) },
-	KindSubscriptionDelete: func() Command { return new(SubscriptionDelete) },
+	KindSubscriptionChange: func() Command { return new(SubscriptionChange) },
 	KindQueuePause:         func() Command { return new(QueuePause) },
 	KindPublish:            func() Command { return new(Publish) },
 	KindMove:               func() Command { return new(Move) },

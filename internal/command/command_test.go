@@ -80,7 +80,7 @@ func samples() []Command {
 		&Branch{Conn: 5, Request: 10, Action: BranchRollback, Principal: "alice", XID: "x"},
 		&AccessPut{Request: 1, Subject: Subject{true, "r"}, Revision: 2, Delete: true, Access: Access{[]string{"a"}, []Grant{{"a.#", RightView}}, Limits{1, 2, 3}, []APIToken{{"t", [32]byte{4}, 5}}}},
 		&ConnClose{1, 2},
-		&SubscriptionDelete{1, "t", 2},
+		&SubscriptionChange{1, "t", 2, SubscriptionPause},
 		&QueuePause{1, "q", true},
 		&Publish{1, "q", []byte("m")},
 		&Move{1, "q", 2, "r", true, []uint64{3, 4}},

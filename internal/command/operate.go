@@ -16,22 +16,34 @@ func (c *ConnClose) append(dst []byte) []byte {
 }
 func (c *ConnClose) decode(r *reader) { *c = ConnClose{r.uint(), ConnID(r.uint())} }
 
-// SubscriptionDelete ends a topic's subscription that has no consumer attached. Number in the answer is how many messages waited there.
-type SubscriptionDelete struct {
+// SubscriptionAction is what an operator does to a subscription.
+type SubscriptionAction uint8
+
+// The actions. One that has a consumer attached isn't deleted; the others are as for a queue.
+const (
+	SubscriptionDelete SubscriptionAction = iota
+	SubscriptionPurge
+	SubscriptionPause
+	SubscriptionResume
+)
+
+// SubscriptionChange is about one subscription of a topic. Number in the answer is how many messages it has lost.
+type SubscriptionChange struct {
 	Request uint64
 	Topic   string
 	ID      uint64
+	Action  SubscriptionAction
 }
 
 // Kind implements Command.
-func (*SubscriptionDelete) Kind() Kind { return KindSubscriptionDelete }
+func (*SubscriptionChange) Kind() Kind { return KindSubscriptionChange }
 
-func (c *SubscriptionDelete) append(dst []byte) []byte {
-	return appendUint(appendString(appendUint(dst, c.Request), c.Topic), c.ID)
+func (c *SubscriptionChange) append(dst []byte) []byte {
+	return append(appendUint(appendString(appendUint(dst, c.Request), c.Topic), c.ID), byte(c.Action))
 }
 
-func (c *SubscriptionDelete) decode(r *reader) {
-	*c = SubscriptionDelete{r.uint(), r.string(), r.uint()}
+func (c *SubscriptionChange) decode(r *reader) {
+	*c = SubscriptionChange{r.uint(), r.string(), r.uint(), SubscriptionAction(r.byte())}
 }
 
 // QueuePause stops the hand-outs of a queue or a topic, or lets them go on. It takes messages all the same.

@@ -15,7 +15,7 @@ func RequestOf(c Command) (request *uint64, answer EffectKind) {
 		return &c.Request, EffectQueue
 	case *ConnClose:
 		return &c.Request, EffectQueue
-	case *SubscriptionDelete:
+	case *SubscriptionChange:
 		return &c.Request, EffectQueue
 	case *Publish:
 		return &c.Request, EffectQueue

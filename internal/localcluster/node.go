@@ -9,11 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
 )
 
 // Node is one node: an address for each purpose, and at most one living process.
@@ -56,7 +58,7 @@ func (n *Node) Start() error {
 	}
 	cmd := exec.Command(n.line[0], n.line[1:]...)
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = append(os.Environ(), "ONCEMQ_LOG_FORMAT=text", "ONCEMQ_CONFIG=") // for people; and it isn't the node of the user's file
+	cmd.Env = environment()
 	cmd.SysProcAttr = childAttr()
 	if err := n.cluster.spawner.start(cmd); err != nil {
 		log.Close()
@@ -228,4 +230,15 @@ func (n *Node) call(ctx context.Context, method, path string, answer any) error 
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return admin.Call(ctx, n.Admin, method, path, nil, answer)
+}
+
+// environment is this process's without the settings that are meant for the user's own node; the log is for people.
+func environment() []string {
+	env := append(os.Environ(), "ONCEMQ_CONFIG=")
+	for _, s := range config.Settings() {
+		if s.Name != "log-level" {
+			env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, config.EnvName(s.Name)+"=") })
+		}
+	}
+	return append(env, "ONCEMQ_LOG_FORMAT=text")
 }

@@ -90,7 +90,7 @@ func (n *Node) listenAdmin(connections int) (err error) {
 	n.admin, err = admin.Listen(admin.Config{
 		Addr: cfg.Admin, AddrTLS: cfg.AdminTLS, TLS: n.secure(), Token: n.ownToken(), MaxConnections: connections, Dev: cfg.Dev, Logger: n.opts.Logger,
 		Node: n.view, Users: n.users, Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
-		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape,
+		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
 		Routes: map[string]http.Handler{
 			bench.RawPattern:   bench.RawHandler(n.rawWriter),
 			bench.UsagePattern: bench.UsageHandler(n.jobs, n.replica.StateReport),

@@ -9,6 +9,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/tlsconn"
 )
 
 // secureTimeout bounds the TLS handshake of who connects.
@@ -30,13 +32,13 @@ func (n *Network) secureDial(ctx context.Context, conn net.Conn, peer uint64) (n
 	if n.config.Security == nil {
 		return conn, nil
 	}
-	secured := tls.Client(conn, n.config.Security.Client(peer))
+	secured := tlsconn.Client(conn, n.config.Security.Client(peer))
 	return abrupt{secured}, secured.HandshakeContext(ctx)
 }
 
 // abrupt closes without a farewell, which a stuck socket would make wait for seconds: every frame has its length, so nobody takes
 // a cut for an end.
-type abrupt struct{ *tls.Conn }
+type abrupt struct{ *tlsconn.Conn }
 
 // Close implements net.Conn.
 func (a abrupt) Close() error { return a.NetConn().Close() }
@@ -57,7 +59,7 @@ func (n *Network) secureAccept(ctx context.Context, conn net.Conn) (visitor, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, secureTimeout)
 	defer cancel()
-	secured := tls.Server(conn, n.config.Security.Server())
+	secured := tlsconn.Server(conn, n.config.Security.Server())
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return v, fmt.Errorf("TLS: %w", err)
 	}

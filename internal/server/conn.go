@@ -3,7 +3,6 @@ package server
 import (
 	"container/list"
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"os"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/tlsconn"
 	"github.com/oncemq/oncemq/internal/websocket"
 )
 
@@ -29,7 +29,7 @@ type conn struct {
 	s         *Server
 	nc        net.Conn        // what is read and written: socket, tls, or ws
 	socket    net.Conn        // the accepted socket
-	tls       *tls.Conn       // nil: plaintext
+	tls       *tlsconn.Conn   // nil: plaintext
 	web       bool            // AMQP over WebSocket is wanted here
 	ws        *websocket.Conn // nil: none, or not yet
 	host      string          // see origin
@@ -84,7 +84,7 @@ func newConn(s *Server, nc net.Conn, l *listener) *conn {
 	}
 	c.host, c.loopback = origin(nc.RemoteAddr())
 	if l.tls != nil {
-		c.tls = tls.Server(nc, l.tls)
+		c.tls = tlsconn.Server(nc, l.tls)
 		c.nc = c.tls
 	}
 	if !c.web {
@@ -161,6 +161,7 @@ func (c *conn) retire() {
 	c.mail.close()
 	c.mail.take(&c.got)
 	defer c.recovered("retire", nil)
+	c.answer(time.Now())
 	if c.fe != nil && c.fe.Done() {
 		c.fe.Effects(c.got.effects, time.Now())
 	}
@@ -319,6 +320,7 @@ func (c *conn) feed(now time.Time) {
 // collect takes what others put into the mailbox.
 func (c *conn) collect(now time.Time) {
 	c.mail.take(&c.got)
+	c.answer(now)
 	if len(c.got.effects) > 0 {
 		c.fe.Effects(c.got.effects, now)
 	}

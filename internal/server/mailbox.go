@@ -16,6 +16,7 @@ type mailbox struct {
 	effects  []command.Effect
 	barriers []barrierAnswer
 	slices   []*command.BrowseSlice
+	question *question
 	stops    int
 	moves    bool // the stops are so that others take the connection
 	reason   string
@@ -129,6 +130,7 @@ type mail struct {
 	effects  []command.Effect
 	barriers []barrierAnswer
 	slices   []*command.BrowseSlice
+	question *question
 	stops    int
 	moves    bool
 	reason   string
@@ -144,6 +146,7 @@ func (m *mailbox) take(old *mail) {
 	m.barriers, old.barriers = old.barriers[:0], m.barriers
 	m.slices, old.slices = old.slices[:0], m.slices
 	old.stops, old.moves, old.reason, old.ended = m.stops, m.moves, m.reason, m.ended
+	old.question, m.question = m.question, nil
 	m.stops, m.moves, m.ended = 0, false, false
 	m.mu.Unlock()
 }

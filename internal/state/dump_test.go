@@ -49,6 +49,11 @@ func (m *Machine) dump() string {
 			p("paused %x", inc)
 		}
 	}
+	for _, id := range sortedKeys(m.subscriptionByID) {
+		if m.subscriptionByID[id].pause != nil {
+			p("paused subscription %x", id)
+		}
+	}
 	for _, x := range m.policies {
 		p("policy %q %v changed %d", x.text, x.values, x.changed)
 	}

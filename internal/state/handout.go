@@ -74,7 +74,7 @@ func (m *Machine) canHandOut(s *subscription) bool {
 	if s.sifts() || m.overfull(s) {
 		return true
 	}
-	if s.returning > 0 || s.address.pause != nil {
+	if s.returning > 0 || s.paused() {
 		return false
 	}
 	ready := s.ready
@@ -151,7 +151,7 @@ func (m *Machine) handOut(s *subscription, budget int) (used int) {
 			return used
 		}
 	}
-	if s.returning == 0 && s.address.pause == nil && len(s.ready) > 0 {
+	if s.returning == 0 && !s.paused() && len(s.ready) > 0 {
 		used += m.serve(s, budget-used)
 	}
 	return used + m.trim(s, budget-used)

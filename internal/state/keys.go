@@ -44,7 +44,7 @@ const (
 	keyLink          = 0x24 // link(8)
 	keyAllowance     = 0x25 // link(8)
 	keyGroup         = 0x26 // subscription(8) group(4)
-	keyPause         = 0x27 // incarnation(8)
+	keyPause         = 0x27 // incarnation(8), perhaps subscription(8)
 	keyMessage       = 0x30 // incarnation(8) message(8)
 	keyOverlay       = 0x31 // incarnation(8) message(8)
 	keyMoved         = 0x32 // incarnation(8) message(8)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"encoding/binary"
 	"slices"
 	"strings"
 
@@ -17,10 +18,12 @@ func (m *Machine) checkOperation(c command.Command, p *plan) verdict {
 		if m.conns[c.Target] == nil {
 			p.refusal = refusal(condNotFound, "there is no such connection, or not any more")
 		}
-	case *command.SubscriptionDelete:
+	case *command.SubscriptionChange:
 		if s := m.subscriptionByID[c.ID]; s == nil || s.over() || s.address.name != c.Topic {
 			p.refusal = refusal(condNotFound, "topic %+.300q has no such subscription", c.Topic)
-		} else if s.attached() > 0 {
+		} else if c.Action > command.SubscriptionResume {
+			p.refusal = refusal(condInvalid, "there is no action %d for a subscription", c.Action)
+		} else if c.Action == command.SubscriptionDelete && s.attached() > 0 {
 			p.refusal = refusal(condLocked, "subscription %q is in use: end its consumers first", s.fullName())
 		}
 	case *command.QueuePause:
@@ -47,10 +50,8 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 		return
 	case *command.ConnClose:
 		m.oust(m.conns[c.Target], refusal(condForced, "an operator has closed the connection"))
-	case *command.SubscriptionDelete:
-		s := m.subscriptionByID[c.ID]
-		e.Number = s.waiting() + s.delayed
-		m.endSubscription(s)
+	case *command.SubscriptionChange:
+		e.Number = m.changeSubscription(m.subscriptionByID[c.ID], c.Action)
 	case *command.QueuePause:
 		m.setPaused(p.address, c.Paused)
 	case *command.Publish:
@@ -66,38 +67,70 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 	m.answer(nil, kind, *request, &e)
 }
 
+func (m *Machine) changeSubscription(s *subscription, action command.SubscriptionAction) (removed uint64) {
+	switch action {
+	case command.SubscriptionDelete:
+		removed = s.waiting() + s.delayed
+		m.endSubscription(s)
+	case command.SubscriptionPurge:
+		removed = m.purge(s)
+	case command.SubscriptionPause, command.SubscriptionResume:
+		m.pauseSubscription(s, action == command.SubscriptionPause)
+		m.touch(s)
+	}
+	return removed
+}
+
 // oust ends a connection as if its home were lost: nobody reports what it had written (C8).
 func (m *Machine) oust(c *conn, why *command.Refusal) {
 	m.tell(c, command.EffectConnEnded).Refusal = why
 	m.endConn(c, endHomeLost)
 }
 
-// pause is the key that says of an address that it hands nothing out.
+// pause is the key that says of an address, or one of its subscriptions, that it hands nothing out.
 type pause struct {
 	object
-	inc command.Incarnation
+	inc          command.Incarnation
+	subscription uint64 // 0: all
 }
 
+func (s *subscription) paused() bool { return s.pause != nil || s.address.pause != nil }
+
 func (m *Machine) setPaused(a *address, paused bool) {
-	x := a.pause
+	if a.pause != nil && !paused {
+		m.touchAll(a)
+	}
+	a.pause = m.pauseOf(a.pause, a.inc, 0, paused)
+}
+
+func (m *Machine) pauseSubscription(s *subscription, paused bool) {
+	s.pause = m.pauseOf(s.pause, s.address.inc, s.id, paused)
+}
+
+// pauseOf is what takes the place of x; nil is no pause.
+func (m *Machine) pauseOf(x *pause, inc command.Incarnation, subscription uint64, paused bool) (next *pause) {
 	switch {
 	case paused == (x != nil):
-		return
+		return x
 	case paused:
-		x = &pause{inc: a.inc}
-		a.pause = x
+		x = &pause{inc: inc, subscription: subscription}
+		next = x
 	default:
-		a.pause, x.gone = nil, true
-		m.touchAll(a)
+		x.gone = true
 	}
 	if x.mark() {
 		m.dirty.pauses = append(m.dirty.pauses, x)
 	}
+	return next
 }
 
 func (m *Machine) flushPauses() {
 	for _, x := range m.dirty.pauses {
-		m.write(&x.object, appendIDKey(m.keyBuf[:0], m.group, keyPause, uint64(x.inc)), func(dst []byte) []byte { return append(dst, 1) })
+		key := appendIDKey(m.keyBuf[:0], m.group, keyPause, uint64(x.inc))
+		if x.subscription != 0 {
+			key = binary.BigEndian.AppendUint64(key, x.subscription)
+		}
+		m.write(&x.object, key, func(dst []byte) []byte { return append(dst, 1) })
 	}
 	m.dirty.pauses = emptied(m.dirty.pauses)
 }
@@ -107,7 +140,15 @@ func (m *loader) pause(k *fields) error {
 	if a == nil {
 		return missing("the queue")
 	}
-	a.pause = &pause{object{stored: true}, a.inc}
+	if len(k.b) == 0 {
+		a.pause = &pause{object{stored: true}, a.inc, 0}
+		return nil
+	}
+	s := m.subscriptionByID[k.be64()]
+	if s == nil || s.address != a {
+		return missing("the subscription")
+	}
+	s.pause = &pause{object{stored: true}, a.inc, s.id}
 	return nil
 }
 

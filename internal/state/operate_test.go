@@ -17,8 +17,8 @@ func (c *chaos) operation() command.Command {
 		return &command.Publish{Address: []string{name, "$events.a"}[c.n(2)], Message: []byte("message of an operator")}
 	case 2:
 		return &command.ConnClose{Target: append(sortedKeys(c.m.conns), 1)[c.n(len(c.m.conns)+1)]}
-	case 3:
-		return &command.SubscriptionDelete{Topic: "t", ID: append(sortedKeys(c.m.subscriptionByID), 1)[c.n(len(c.m.subscriptionByID)+1)]}
+	case 3, 6, 7:
+		return &command.SubscriptionChange{Topic: "t", Action: command.SubscriptionAction(c.n(5)), ID: append(sortedKeys(c.m.subscriptionByID), 1)[c.n(len(c.m.subscriptionByID)+1)]}
 	case 4, 5:
 		put := grantTo(command.Subject{Role: c.chance(40), Name: "alice"}, name, command.Right(c.n(130)))
 		if put.Delete = c.chance(20); !put.Subject.Role && c.chance(50) {

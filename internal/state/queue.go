@@ -85,6 +85,7 @@ func (m *Machine) removeAddress(a *address, told func(c *conn, link uint32) bool
 	m.dropGroups(s)
 	for _, sub := range a.subs {
 		m.dropGroups(sub)
+		m.pauseSubscription(sub, false)
 		if m.named[sub.key] == sub {
 			delete(m.named, sub.key)
 		}

@@ -165,6 +165,7 @@ func (m *Machine) release(s *subscription) {
 	a.living--
 	s.left = s.fresh() + s.deliveries
 	s.dying, s.turn = true, 0
+	m.pauseSubscription(s, false)
 	m.dropGroups(s)
 	m.steps++
 	if s.left == 0 {

@@ -8,6 +8,7 @@ type subscription struct {
 	object           // a topic's; a queue's is its address's
 	position  object // the second record: turn and lanes
 	topicPart        // zero of a queue's
+	pause     *pause // its own, beside its address's; nil: none
 	id        uint64 // a queue's is its address's incarnation
 	address   *address
 	lanes     []lane // of each of the address's

@@ -130,6 +130,8 @@ type SubscriptionInfo struct {
 	// Depth counts its messages, InFlight those of them that links hold, Links the consumers that are attached.
 	Depth, InFlight uint64
 	Links           int
+	// Paused: by itself, or with its topic.
+	Paused bool
 }
 
 // Subscriptions lists those of all topics, in no order; now is as for Watch.
@@ -140,7 +142,7 @@ func (m *Machine) Subscriptions(now int64) (all []SubscriptionInfo) {
 		}
 		x := SubscriptionInfo{
 			Subscription: s.is, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
-			Depth: s.waiting() + s.inFlight + s.delayed, InFlight: s.inFlight, Links: s.attached(),
+			Depth: s.waiting() + s.inFlight + s.delayed, InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
 		}
 		m.ages(&x.Ages, s, now)
 		all = append(all, x)

@@ -191,3 +191,49 @@ func TestManyQueues(t *testing.T) {
 		t.Logf("%s: median %v; %v of the node's CPU each", name, took[5], (cpu()-before)/11)
 	}
 }
+
+func TestWhatIsOpenIsListed(t *testing.T) {
+	n := start(t)
+	n.user("u", "client")
+	_, s := n.session(t, "u")
+	check(must(s.Sender(ctx, "in")).Send(ctx, oncemq.NewText("x")))
+	d := must(must(s.NewReceiver(ctx, "in", nil)).Receive(ctx))
+	tx := must(s.Begin(ctx))
+	check(tx.Accept(d))
+	for range 2 {
+		check(tx.Send(ctx, must(s.Sender(ctx, "out")), oncemq.NewText("y")))
+	}
+	must(s.NewReceiver(ctx, "out", &oncemq.ReceiverOptions{Browse: true}))
+	sh(t, `says ' u .*in=1 +out=2 .*`+tx.ID().String()+`' oncemq tx open -o wide
+		says 'in +sender.*in +receiver.*out +sender.*out +browser' oncemq link ls
+		says ' u .* 4 +1 +yes' oncemq session ls -o wide`)
+	check(tx.Commit(ctx))
+	sh(t, `says 'transactions":..}' oncemq tx open -o json --where id=`+tx.ID().String())
+}
+
+func TestOneSubscriptionIsPausedAndPurged(t *testing.T) {
+	n := start(t)
+	n.user("u", "client")
+	_, s := n.session(t, "u")
+	subscribe := func(name string) *oncemq.Receiver {
+		return must(s.NewReceiver(ctx, "topic://t", &oncemq.ReceiverOptions{Subscription: &oncemq.Subscription{Name: name, Shared: true}}))
+	}
+	a, b, out := subscribe("a"), subscribe("b"), must(s.Sender(ctx, "topic://t"))
+	sh(t, `oncemq sub pause t a; says ' a [^b]*yes.* b .*no' oncemq sub ls --sort name`)
+	check(out.Send(ctx, oncemq.NewText("1")))
+	sh(t, `says '"removed":1' oncemq sub purge t a -o json`)
+	check(out.Send(ctx, oncemq.NewText("2")))
+	if _, err := a.ReceiveNoWait(ctx); !errors.Is(err, oncemq.ErrNoMessage) {
+		t.Errorf("paused: %v", err)
+	}
+	sh(t, `oncemq sub resume t a`)
+	if x, y := must(a.Receive(soon(t))).Message.Value, must(b.Receive(soon(t))).Message.Value; x != "2" || y != "1" {
+		t.Errorf("the purged one gets %v, the other %v", x, y)
+	}
+}
+
+// A machine that is set up for a node of its own runs the demo all the same.
+func TestDemoIgnoresTheSettingsOfTheEnvironment(t *testing.T) {
+	enter(t)
+	sh(t, `ONCEMQ_LISTEN_TLS=127.0.0.1:5671 oncemq demo --duration 1s --no-kill`)
+}

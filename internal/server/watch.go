@@ -1,0 +1,59 @@
+package server
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/frontend"
+)
+
+// Activity asks every connection what it has open, in the order of their coming; each answers between two of its turns. The error is ctx's.
+func (s *Server) Activity(ctx context.Context) (all frontend.Activity, err error) {
+	asked := map[uint64]*question{}
+	for local, c := range s.table.Range {
+		if q := c.(*conn).mail.ask(); q != nil {
+			asked[local.(uint64)] = q
+		}
+	}
+	for _, local := range slices.Sorted(maps.Keys(asked)) {
+		select {
+		case <-asked[local].done:
+		case <-ctx.Done():
+			return all, ctx.Err()
+		}
+		a := &asked[local].answer
+		all.Sessions = append(all.Sessions, a.Sessions...)
+		all.Links = append(all.Links, a.Links...)
+		all.Transactions = append(all.Transactions, a.Transactions...)
+	}
+	return all, nil
+}
+
+// question is shared by all who ask a connection before it answers.
+type question struct {
+	done   chan struct{}
+	answer frontend.Activity
+}
+
+// ask is nil where nobody will look any more.
+func (m *mailbox) ask() *question {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.question == nil && !m.closed {
+		m.question = &question{done: make(chan struct{})}
+		m.wake()
+	}
+	return m.question
+}
+
+// answer answers the question that came with the mail, if one did.
+func (c *conn) answer(now time.Time) {
+	if q := c.got.question; q != nil {
+		defer close(q.done)
+		if c.fe != nil {
+			q.answer = c.fe.Activity(now)
+		}
+	}
+}
