@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,10 +37,11 @@ func benchCommand() *cobra.Command {
 		Long: `Measure a cluster, one that runs (--urls, and --admin for raw) or three nodes of this
 machine that are started for it and removed afterwards (--cluster; fsync is on).
 Answers count once they are on the disks of a majority. A warm-up of half a second
-is left out.`,
+is left out. Without --rate it finds the highest rate. For latencies give a rate below
+that: they count from when an operation was due, so a stall shows in all that it held up.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return fmt.Errorf("%w: unknown benchmark %q; there are raw, send, recv, tx, transfer, fanout, backlog, all", config.ErrUsage, args[0])
+				return fmt.Errorf("%w: unknown benchmark %q; there are raw, send, recv, tx, transfer, e2e, fanout, backlog, all, compare", config.ErrUsage, args[0])
 			}
 			return nil
 		},
@@ -56,20 +59,6 @@ is left out.`,
 	flags.BoolVar(&f.cluster, "cluster", false, "start three nodes for it, and remove them afterwards")
 	flags.StringVar(&f.dir, "dir", "", "`DIR` under which --cluster keeps its data (default: the system's for temporary files)")
 	flags.BoolVar(&f.json, "json", false, "print one JSON object")
-	for _, b := range []struct {
-		name, short string
-		run         func(context.Context, bench.Config) (bench.Result, error)
-	}{
-		{"raw", "Commands straight into replication, inside the leader's process", bench.Raw},
-		{"send", "Plain sends", bench.Send},
-		{"recv", "Receive and accept", bench.Recv},
-		{"tx", "Transactions of one send", bench.Tx},
-		{"transfer", "Transactions that receive one and send one", bench.Transfer},
-	} {
-		c.AddCommand(&cobra.Command{Use: b.name, Short: b.short, Args: noArgs, RunE: func(c *cobra.Command, _ []string) error {
-			return f.one(c, b.run)
-		}})
-	}
 	all := &cobra.Command{
 		Use: "all", Short: "All of these, interleaved, against their targets (implies --cluster)", Args: noArgs,
 		Long: `Run the rows of the comparison, interleaved, and hold their medians against targets
@@ -80,17 +69,69 @@ failed, 1 it could not run.`,
 	}
 	all.Flags().BoolVar(&f.short, "short", false, "one round of one second each, on whatever machine: targets are shown, not held")
 	all.Flags().IntVar(&f.rounds, "rounds", 5, "how often each is run; medians are shown")
-	c.AddCommand(all, backlogCommand(f), fanOutCommand(f))
+	c.AddCommand(append(f.runs(), all, backlogCommand(f))...)
 	return logsIn(c)
 }
 
-func fanOutCommand(f *benchFlags) *cobra.Command {
-	c := &cobra.Command{
-		Use: "fanout", Short: "One publisher, many subscribers of a topic", Args: noArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return f.one(c, bench.FanOut) },
+// runs are the verbs that make one run, and the one that compares two.
+func (f *benchFlags) runs() []*cobra.Command {
+	verb := func(name, short string, run func(context.Context, bench.Config) (bench.Result, error)) *cobra.Command {
+		return &cobra.Command{Use: name, Short: short, Args: noArgs, RunE: func(c *cobra.Command, _ []string) error { return f.one(c, run) }}
 	}
-	c.Flags().IntVar(&f.Subscribers, "subscribers", 100, "volatile subscriptions of the topic (--queue)")
-	return c
+	send, tx := verb("send", "Plain sends", bench.Send), verb("tx", "Transactions that send", bench.Tx)
+	fanOut := verb("fanout", "One publisher, many subscribers of a topic", bench.FanOut)
+	send.Flags().IntVar(&f.Spread, "queues", 1, "queues that get the messages in turn: --queue with .0, .1, …")
+	tx.Flags().IntVar(&f.Batch, "batch", 1, "sends in each transaction")
+	fanOut.Flags().IntVar(&f.Subscribers, "subscribers", 100, "volatile subscriptions of the topic (--queue)")
+	verbs := []*cobra.Command{
+		send, tx, verb("recv", "Receive and accept", bench.Recv), verb("transfer", "Transactions that receive one and send one", bench.Transfer),
+		verb("e2e", "From a sender to a consumer, at 1,000 a second or --rate", bench.EndToEnd),
+	}
+	for _, c := range verbs {
+		c.Flags().IntVar(&f.Rate, "rate", 0, "operations a second that are due, over all connections")
+	}
+	verbs = append(verbs, fanOut, verb("raw", "Commands straight into replication, inside the leader's process", bench.Raw),
+		local("compare A B", "Set two runs side by side\nA and B are files of --json or --report. Single runs differ by a tenth and more: repeat them by turns.", compareRuns))
+	for _, c := range verbs {
+		c.Flags().String("report", "", "write a page with plots to `FILE.html`")
+	}
+	return verbs
+}
+
+func compareRuns(c *call) error {
+	runs := make([]bench.Result, len(c.args))
+	for i, file := range c.args {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		if runs[i], err = bench.ParseResult(text); err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
+		runs[i].Name = file
+	}
+	return errors.Join(show(c.Command, runs, func(out io.Writer) error { return bench.WriteResult(out, runs...) }), writeReport(c.Command, runs...))
+}
+
+func writeReport(c *cobra.Command, runs ...bench.Result) error {
+	if file := flagOf(c, "report"); file != "" {
+		return os.WriteFile(file, bench.Report(runs...), 0o644)
+	}
+	return nil
+}
+
+// live shows a run's figures so far, until end is called.
+func (f *benchFlags) live(c *cobra.Command) (end func()) {
+	var meter atomic.Pointer[bench.Meter]
+	f.Watch = meter.Store
+	return redraw(c, func(since time.Duration) string {
+		m := meter.Load()
+		if m == nil { // a queue is being filled, or the run is the leader's
+			return since.Round(time.Second).String()
+		}
+		r := m.Result("")
+		return fmt.Sprintf("%s %.0f/s, p50 %.1f ms, p99 %.1f ms, %d errors", bar(uint64(m.Elapsed()), uint64(f.Duration)), r.PerS, float64(r.P50)/1000, float64(r.P99)/1000, r.Errors)
+	})
 }
 
 // validate checks what can be checked before anything runs.
@@ -121,17 +162,24 @@ func (f *benchFlags) one(c *cobra.Command, run func(context.Context, bench.Confi
 			f.Admin = append(f.Admin, n.Admin)
 		}
 	}
-	began := time.Now()
-	end := progress(c, "s", uint64(f.Duration/time.Second), func() uint64 { return uint64(time.Since(began) / time.Second) })
+	end := f.live(c)
 	res, err := run(c.Context(), f.Config)
 	end()
 	if err != nil {
 		return fmt.Errorf("bench: %w", err)
 	}
-	if f.json {
-		return json.NewEncoder(c.OutOrStdout()).Encode(res)
+	res.Settings = c.Name()
+	for name := range strings.FieldsSeq("size connections sessions outstanding subscribers queues batch rate duration") {
+		if c.Flags().Changed(name) {
+			res.Settings += " --" + name + " " + flagOf(c, name)
+		}
 	}
-	return bench.WriteResult(c.OutOrStdout(), res)
+	if f.json {
+		err = json.NewEncoder(c.OutOrStdout()).Encode(res)
+	} else {
+		err = bench.WriteResult(c.OutOrStdout(), res)
+	}
+	return errors.Join(err, writeReport(c, res))
 }
 
 // all runs the comparison.

@@ -165,9 +165,12 @@ oncemq cluster certify --data own --cert node.pem
 oncemq serve --dev --data scratch &
 	oncemq check ready --wait 1m
 oncemq bench raw --duration 1s
-oncemq bench send --duration 1s --size 100
+oncemq bench send --duration 1s --size 100 --report small.html
+oncemq bench send --duration 1s --queues 10 --rate 500 --json > paced.json
+oncemq bench compare small.html paced.json --report both.html
+oncemq bench e2e --duration 1s --queue trip
 oncemq bench recv --duration 1s
-oncemq bench tx --duration 1s --sessions 4
+oncemq bench tx --duration 1s --sessions 4 --batch 10
 oncemq bench transfer --duration 1s --json
 oncemq bench fanout --duration 1s --queue news --subscribers 10
 	kill $(jobs -p); wait

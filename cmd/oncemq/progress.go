@@ -14,19 +14,29 @@ import (
 
 // progress shows on a terminal how far something is, until end is called. done is asked from another goroutine; a total of 0 isn't known.
 func progress(c *cobra.Command, unit string, total uint64, done func() uint64) (end func()) {
+	return redraw(c, func(since time.Duration) string {
+		n := done()
+		if total == 0 {
+			return fmt.Sprintf("%d %s, %v", n, unit, since.Round(time.Second))
+		}
+		return fmt.Sprintf("%s %d of %d %s", bar(n, total), min(n, total), total, unit)
+	})
+}
+
+func bar(n, total uint64) string {
 	const width = 30
+	full := int(min(n, total) * width / total)
+	return strings.Repeat("█", full) + strings.Repeat("░", width-full)
+}
+
+// redraw keeps a line of a terminal up to date, from another goroutine, until end is called.
+func redraw(c *cobra.Command, line func(since time.Duration) string) (end func()) {
 	ctx, cancel := context.WithCancel(c.Context())
 	var drawing sync.WaitGroup
 	if out := c.ErrOrStderr(); isTerminal(out) {
 		drawing.Go(func() {
 			for began := time.Now(); rest(ctx, 200*time.Millisecond); {
-				n := done()
-				line := fmt.Sprintf("%d %s, %v", n, unit, time.Since(began).Round(time.Second))
-				if total > 0 {
-					full := int(min(n, total) * width / total)
-					line = fmt.Sprintf("%s%s %d of %d %s", strings.Repeat("█", full), strings.Repeat("░", width-full), min(n, total), total, unit)
-				}
-				fmt.Fprint(out, line+"\x1b[K\r")
+				fmt.Fprint(out, line(time.Since(began))+"\x1b[K\r")
 			}
 			fmt.Fprint(out, "\x1b[K")
 		})

@@ -268,7 +268,6 @@ func (b *backlog) fill(ctx context.Context, total int) error {
 	}
 	begin := time.Now()
 	var wg sync.WaitGroup
-	far := begin.Add(240 * time.Hour)
 	for i, l := range lanes {
 		l.properties, l.expires = map[string]any{"price": int64(i % 10), "region": "EU"}, b.expires
 		if len(b.queues) > 1 {
@@ -280,7 +279,7 @@ func (b *backlog) fill(ctx context.Context, total int) error {
 		if i < n%len(lanes) {
 			count++
 		}
-		wg.Go(func() { l.run(ctx, far, far, count) })
+		wg.Go(func() { l.run(ctx, endless(), count) })
 	}
 	wg.Wait()
 	for _, l := range lanes {

@@ -16,7 +16,7 @@ import (
 // second are 400 operations, each 10 ms long, whatever the warm-up does.
 func TestMeasureCountsWhatFallsIntoTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		res, err := Measure(t.Context(), "x", 4, time.Second, func(int) (Op, error) {
+		res, err := Config{Duration: time.Second}.Measure(t.Context(), "x", 4, func(int) (Op, error) {
 			return func(context.Context) error { <-time.After(10 * time.Millisecond); return nil }, nil
 		})
 		if err != nil || res.P50 != 10_000 || res.P99 != 10_000 || res.PerS < 395 || res.PerS > 405 || res.Errors != 0 {
@@ -27,7 +27,7 @@ func TestMeasureCountsWhatFallsIntoTheWindow(t *testing.T) {
 
 func TestMeasureCountsErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		res, err := Measure(t.Context(), "x", 1, time.Second, func(int) (Op, error) {
+		res, err := Config{Duration: time.Second}.Measure(t.Context(), "x", 1, func(int) (Op, error) {
 			n := 0
 			return func(context.Context) error {
 				<-time.After(10 * time.Millisecond)
@@ -132,7 +132,7 @@ func TestValidate(t *testing.T) {
 		"connections": func(c *Config) { c.Connections = 0 },
 		"sessions":    func(c *Config) { c.Sessions = -1 },
 		"outstanding": func(c *Config) { c.Outstanding = 5000 },
-		"size":        func(c *Config) { c.Size = 1 << 20 },
+		"size":        func(c *Config) { c.Size = 1 << 30 },
 		"duration":    func(c *Config) { c.Duration = time.Hour },
 	} {
 		c := good

@@ -213,11 +213,3 @@ func (c Comparison) Write(w io.Writer) error {
 	}
 	return t.Flush()
 }
-
-// WriteResult writes one run as a table.
-func WriteResult(w io.Writer, r Result) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "what\tper s\tp50 us\tp99 us\terrors")
-	fmt.Fprintf(t, "%s\t%.0f\t%d\t%d\t%d\n", r.Name, r.PerS, r.P50, r.P99, r.Errors)
-	return t.Flush()
-}

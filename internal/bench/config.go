@@ -33,6 +33,12 @@ type Config struct {
 	Subscribers int
 	// Size is the size of a message's body, or of a raw command's payload, in bytes.
 	Size int
+	// Batch is how many sends a transaction has (tx), Spread how many queues get the sends in turn, by the anonymous relay (send). 0 is 1.
+	Batch, Spread int
+	// Rate is how many operations a second are due, over all connections; 0: each as soon as there is room for it.
+	Rate int
+	// Watch is given the run's Meter as the warm-up begins; it may be nil.
+	Watch func(*Meter)
 	// Duration is how long is measured, after a warm-up of half a second.
 	Duration time.Duration
 }
@@ -56,10 +62,13 @@ func within(values ...bounded) error {
 // Validate says which value is wrong, why, and what is allowed.
 func (c Config) Validate() error {
 	err := within(
-		bounded{"connections", c.Connections, 1, 1000},
+		bounded{"connections", c.Connections, 1, 10_000},
 		bounded{"sessions", c.Sessions, 1, 10_000},
 		bounded{"outstanding", c.Outstanding, 1, 4096},
-		bounded{"size", c.Size, 0, 200_000},
+		bounded{"size", c.Size, 0, 1 << 20},
+		bounded{"batch", c.Batch, 0, 10_000},
+		bounded{"queues", c.Spread, 0, 10_000},
+		bounded{"rate", c.Rate, 0, 100_000_000},
 	)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ const fanWindow = 256
 
 // fan is what the publisher and its subscribers share.
 type fan struct {
-	begin, end time.Time
+	*Meter
 	// published are the times at which the last fanWindow messages and more were sent, in ns since begin, by their numbers: a subscriber gets all in their order.
 	published [4 * fanWindow]atomic.Int64
 	received  atomic.Int64  // by all subscribers
@@ -25,7 +26,6 @@ type fan struct {
 
 // subscriber is one of them.
 type subscriber struct {
-	samples
 	receiver *oncemq.Receiver
 	last     chan *oncemq.Delivery // capacity 1: the latest that nobody has accepted yet
 	failed   error
@@ -50,16 +50,17 @@ func FanOut(ctx context.Context, c Config) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	begin := time.Now().Add(warmUp)
-	f := &fan{begin: begin, end: begin.Add(c.Duration), moved: make(chan struct{}, 1)}
+	f := &fan{Meter: c.meter(), moved: make(chan struct{}, 1)}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	all := make([]*samples, len(subs))
 	var wg sync.WaitGroup
-	for i, s := range subs {
-		all[i] = &s.samples
-		wg.Go(func() { s.run(ctx, f, len(subs)) })
-		wg.Go(func() { s.accept(ctx) })
+	for _, s := range subs {
+		wg.Go(func() { s.run(ctx, f, len(subs)); close(s.last) })
+		wg.Go(func() {
+			if s.accept(ctx) != nil {
+				f.errors.Add(1)
+			}
+		})
 	}
 	err = f.publish(ctx, lanes[0], len(subs))
 	cancel()
@@ -67,7 +68,7 @@ func FanOut(ctx context.Context, c Config) (Result, error) {
 	for _, s := range subs {
 		err = errors.Join(err, s.failed)
 	}
-	return result(fmt.Sprintf("fanout %d", len(subs)), all, c.Duration), err
+	return f.Result(fmt.Sprintf("fanout %d", len(subs))), err
 }
 
 // subscribe opens the subscriptions, on one session for each connection.
@@ -132,40 +133,42 @@ func (f *fan) publish(ctx context.Context, l *lane, subscribers int) error {
 // run receives until ctx ends.
 func (s *subscriber) run(ctx context.Context, f *fan, subscribers int) {
 	for n := int64(0); ; n++ {
-		d, err := s.receiver.Receive(ctx)
-		if err != nil {
+		if _, err := s.receive(ctx); err != nil {
 			if ctx.Err() == nil {
 				s.failed = err
 			}
 			return
 		}
-		if now := time.Now(); now.After(f.begin) && now.Before(f.end) {
-			s.add(now.Sub(f.begin) - time.Duration(f.published[n%int64(len(f.published))].Load()))
-		}
+		f.done(f.begin.Add(time.Duration(f.published[n%int64(len(f.published))].Load())), nil)
 		if f.received.Add(1)%int64(subscribers*fanWindow/8) == 0 {
 			select {
 			case f.moved <- struct{}{}:
 			default:
 			}
 		}
-		select {
-		case <-s.last:
-		default:
-		}
-		s.last <- d
 	}
 }
 
-// accept accepts all that was received, as much at a time as has come meanwhile.
-func (s *subscriber) accept(ctx context.Context) {
-	for {
-		select {
-		case d := <-s.last:
-			if err := s.receiver.AcceptThrough(ctx, d); err != nil && ctx.Err() == nil {
-				s.errors++
-			}
-		case <-ctx.Done():
-			return
+// receive gives the next body, and leaves its delivery to accept.
+func (s *subscriber) receive(ctx context.Context) ([]byte, error) {
+	d, err := s.receiver.Receive(ctx)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-s.last:
+	default:
+	}
+	s.last <- d
+	return d.Message.Data, nil
+}
+
+// accept accepts all that was received, as much at a time as has come meanwhile, until last is closed.
+func (s *subscriber) accept(ctx context.Context) (first error) {
+	for d := range s.last {
+		if err := s.receiver.AcceptThrough(ctx, d); ctx.Err() == nil {
+			first = cmp.Or(first, err)
 		}
 	}
+	return first
 }

@@ -1,41 +1,41 @@
 package bench
 
 import (
-	"slices"
-	"time"
+	"math"
+	"math/bits"
+	"sync/atomic"
 )
 
-// Result is one measured run.
-type Result struct {
-	Name   string  `json:"name"`
-	PerS   float64 `json:"per_s"`
-	P50    int64   `json:"p50_us"`
-	P99    int64   `json:"p99_us"`
-	Errors int     `json:"errors"`
+// A histogram has 2^precision buckets for each doubling, as Tene's HdrHistogram does: an error below 1 %, for values of up to valueBits (19 hours in µs).
+const (
+	precision = 7
+	valueBits = 36
+)
+
+// histogram counts values that aren't negative. The zero value is ready, and safe for concurrent use.
+type histogram struct {
+	buckets    [(valueBits - precision + 1) << precision]atomic.Int64
+	count, max atomic.Int64
 }
 
-// samples collects the latencies of one goroutine. The zero value is ready.
-type samples struct {
-	took   []time.Duration
-	errors int
+func (h *histogram) add(v int64) {
+	v = min(max(v, 0), 1<<valueBits-1)
+	shift := max(0, bits.Len64(uint64(v))-precision-1)
+	h.buckets[shift<<precision+int(v>>shift)].Add(1)
+	h.count.Add(1)
+	for most := h.max.Load(); v > most && !h.max.CompareAndSwap(most, v); {
+		most = h.max.Load()
+	}
 }
 
-func (s *samples) add(d time.Duration) { s.took = append(s.took, d) }
-
-// result sums up the samples of all goroutines over the time that was measured.
-func result(name string, all []*samples, over time.Duration) Result {
-	r := Result{Name: name}
-	var took []time.Duration
-	for _, s := range all {
-		took = append(took, s.took...)
-		r.Errors += s.errors
+// quantile is a value that a share q of all, 0 to 1, doesn't exceed. It errs upwards.
+func (h *histogram) quantile(q float64) int64 {
+	left := int64(math.Ceil(q * float64(h.count.Load())))
+	for i := range h.buckets {
+		if left -= h.buckets[i].Load(); left <= 0 {
+			shift := max(0, i>>precision-1)
+			return min(int64(i-shift<<precision+1)<<shift-1, h.max.Load())
+		}
 	}
-	if len(took) == 0 || over <= 0 {
-		return r
-	}
-	slices.Sort(took)
-	r.PerS = float64(len(took)) / over.Seconds()
-	r.P50 = took[len(took)/2].Microseconds()
-	r.P99 = took[len(took)*99/100].Microseconds()
-	return r
+	return h.max.Load()
 }

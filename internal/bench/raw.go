@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/command"
@@ -53,7 +52,7 @@ func runRaw(r *http.Request, writer func() RawWriter) (Result, error) {
 		return Result{}, fmt.Errorf("duration %q: allowed: up to 10m", r.URL.Query().Get("duration"))
 	}
 	body := command.Append(nil, &command.Send{Message: make([]byte, size)})
-	return Measure(r.Context(), fmt.Sprintf("raw %d", writers), writers, over, func(int) (Op, error) {
+	return Config{Duration: over}.Measure(r.Context(), fmt.Sprintf("raw %d", writers), writers, func(int) (Op, error) {
 		w := writer()
 		return func(ctx context.Context) error { return w.Write(ctx, bytes.Clone(body)) }, nil
 	})
@@ -65,58 +64,4 @@ func queryInt(r *http.Request, name string, low, high int) (int, error) {
 		return 0, fmt.Errorf("%s %q: allowed: %d to %d", name, r.URL.Query().Get(name), low, high)
 	}
 	return n, nil
-}
-
-// Op does one operation and returns when it is answered.
-type Op func(ctx context.Context) error
-
-// warmUp is left out of every measurement.
-const warmUp = 500 * time.Millisecond
-
-// Measure runs n goroutines, each repeating the operation that open gave it, and
-// counts those that were answered within `over` after a warm-up. An operation that
-// is under way at the end is waited for and not counted.
-func Measure(ctx context.Context, name string, n int, over time.Duration, open func(i int) (Op, error)) (Result, error) {
-	ops := make([]Op, n)
-	for i := range ops {
-		op, err := open(i)
-		if err != nil {
-			return Result{}, err
-		}
-		ops[i] = op
-	}
-	begin := time.Now().Add(warmUp)
-	end := begin.Add(over)
-	all := make([]*samples, n)
-	var wg sync.WaitGroup
-	for i := range n {
-		s := &samples{}
-		all[i] = s
-		wg.Go(func() { s.repeat(ctx, ops[i], begin, end) })
-	}
-	wg.Wait()
-	return result(name, all, over), ctx.Err()
-}
-
-// repeat runs op until end and keeps what was answered between begin and end. After
-// an error it waits a moment, so that a dead cluster doesn't make it spin.
-func (s *samples) repeat(ctx context.Context, op Op, begin, end time.Time) {
-	for ctx.Err() == nil {
-		start := time.Now()
-		if start.After(end) {
-			return
-		}
-		err := op(ctx)
-		now := time.Now()
-		switch {
-		case now.Before(begin) || now.After(end):
-		case err != nil:
-			s.errors++
-		default:
-			s.add(now.Sub(start))
-		}
-		if err != nil {
-			time.Sleep(10 * time.Millisecond)
-		}
-	}
 }

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -17,25 +18,33 @@ func Send(ctx context.Context, c Config) (Result, error) {
 		return Result{}, err
 	}
 	defer cs.close()
+	var addresses []string
+	if c.Spread > 1 {
+		for i := range c.Spread {
+			addresses = append(addresses, fmt.Sprintf("%s.%d", c.Queue, i))
+		}
+		c.Queue = ""
+	}
 	lanes, err := openLanes(ctx, cs, c)
 	if err != nil {
 		return Result{}, err
 	}
-	begin := time.Now().Add(warmUp)
-	end := begin.Add(c.Duration)
-	all := make([]*samples, len(lanes))
+	for _, l := range lanes {
+		l.addresses = addresses
+	}
+	lanes[0].run(ctx, endless(), len(addresses)) // makes the queues
+	m := c.meter()
 	var wg sync.WaitGroup
-	for i, l := range lanes {
-		all[i] = &l.samples
-		wg.Go(func() { l.run(ctx, begin, end, -1) })
+	for _, l := range lanes {
+		wg.Go(func() { l.run(ctx, m, -1) })
 	}
 	wg.Wait()
-	return result(fmt.Sprintf("send %d", c.Outstanding), all, c.Duration), ctx.Err()
+	return m.finish(ctx, fmt.Sprintf("send %d", c.Outstanding))
 }
 
-// fill puts n messages into c.Queue as fast as it can.
-func fill(ctx context.Context, c Config, n int) error {
-	c.Outstanding = 256
+// Fill puts about n messages into c.Queue as fast as it can.
+func Fill(ctx context.Context, c Config, n int) error {
+	c.Outstanding = max(256, c.Outstanding)
 	cs, err := dial(ctx, c.URLs, c.Login, 4)
 	if err != nil {
 		return err
@@ -46,9 +55,8 @@ func fill(ctx context.Context, c Config, n int) error {
 		return err
 	}
 	var wg sync.WaitGroup
-	far := time.Now().Add(24 * time.Hour)
 	for _, l := range lanes {
-		wg.Go(func() { l.run(ctx, far, far, n/len(lanes)+1) })
+		wg.Go(func() { l.run(ctx, endless(), n/len(lanes)+1) })
 	}
 	wg.Wait()
 	for _, l := range lanes {
@@ -62,7 +70,6 @@ func fill(ctx context.Context, c Config, n int) error {
 
 // lane is one sender with a window of sends under way.
 type lane struct {
-	samples
 	sender *oncemq.Sender
 	window int
 	body   []byte
@@ -99,52 +106,52 @@ func openLanes(ctx context.Context, cs clients, c Config) ([]*lane, error) {
 	return lanes, nil
 }
 
-// run sends until end, or count messages where that isn't negative, and keeps what
-// was answered between begin and end.
-func (l *lane) run(ctx context.Context, begin, end time.Time, count int) {
-	if l.window == 1 {
-		l.repeat(ctx, func(ctx context.Context) error {
-			return l.sender.Send(ctx, oncemq.NewMessage(l.body))
-		}, begin, end)
+// message is the lane's nth.
+func (l *lane) message(n int) *oncemq.Message {
+	m := oncemq.NewMessage(l.body)
+	m.Properties, m.ExpiresAt = l.properties, l.expires
+	if l.addresses != nil {
+		m.To = l.addresses[n%len(l.addresses)]
+	}
+	return m
+}
+
+// run sends until the meter's end, or count messages where that isn't negative.
+func (l *lane) run(ctx context.Context, m *Meter, count int) {
+	if count < 0 { // one deadline for all costs less than the client's own for each
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, m.end.Add(callTimeout))
+		defer cancel()
+	}
+	if n := 0; l.window == 1 && count < 0 {
+		m.repeat(ctx, func(ctx context.Context) error { n++; return l.sender.Send(ctx, l.message(n)) })
 		return
 	}
-	places := make(chan struct{}, l.window)
-	flights := make(chan flight, l.window)
+	places, flights := make(chan struct{}, l.window), make(chan flight, l.window)
+	var refused error
 	var wg sync.WaitGroup
-	wg.Go(func() { l.answers(ctx, flights, places, begin, end) })
-	for n := 0; n != count && ctx.Err() == nil && time.Now().Before(end); n++ {
-		places <- struct{}{}
-		since := time.Now()
-		m := oncemq.NewMessage(l.body)
-		m.Properties, m.ExpiresAt = l.properties, l.expires
-		if l.addresses != nil {
-			m.To = l.addresses[n%len(l.addresses)]
+	wg.Go(func() {
+		for f := range flights {
+			err := f.receipt.Wait(ctx)
+			m.done(f.since, err)
+			refused = cmp.Or(refused, err)
+			<-places
 		}
-		receipt, err := l.sender.SendAsync(ctx, m)
-		if err != nil {
-			l.failed = err
+	})
+	for n := 0; n != count; n++ {
+		places <- struct{}{}
+		due, ok := m.next(ctx)
+		if !ok {
 			break
 		}
-		flights <- flight{receipt, since}
+		receipt, err := l.sender.SendAsync(ctx, l.message(n))
+		if l.failed = err; err != nil {
+			m.errors.Add(1)
+			break
+		}
+		flights <- flight{receipt, due}
 	}
 	close(flights)
 	wg.Wait()
-}
-
-// answers waits for the sends under way, in order.
-func (l *lane) answers(ctx context.Context, flights <-chan flight, places <-chan struct{}, begin, end time.Time) {
-	for f := range flights {
-		call, cancel := context.WithTimeout(ctx, callTimeout)
-		err := f.receipt.Wait(call)
-		cancel()
-		now := time.Now()
-		<-places
-		switch {
-		case now.Before(begin) || now.After(end):
-		case err != nil:
-			l.errors++
-		default:
-			l.add(now.Sub(f.since))
-		}
-	}
+	l.failed = cmp.Or(l.failed, refused)
 }

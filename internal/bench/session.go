@@ -1,41 +1,66 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/oncemq/oncemq"
 )
 
-// fillRate is for how many messages a second a queue is filled before a run that
-// takes them out: more than this machine can take.
-const fillRate = 12_000
+// A queue is filled for fillRate messages a second, or fillBytes, before a run that takes them out. One that is faster than that ends early.
+const (
+	fillRate  = 20_000
+	fillBytes = 200 << 20
+)
 
-func (c Config) fillCount() int { return int(fillRate * (c.Duration + warmUp).Seconds()) }
+var errEmptied = errors.New("the queue is empty")
 
-// Recv measures receive and accept, each waiting for its answer, on Sessions.
-func Recv(ctx context.Context, c Config) (Result, error) {
-	if err := fill(ctx, c, c.fillCount()); err != nil {
+// onFilled is onSessions for an operation that is given the next message of a queue that was filled before.
+func (c Config) onFilled(ctx context.Context, name string, open func(context.Context, *oncemq.Session) (func(context.Context, *oncemq.Delivery) error, error)) (Result, error) {
+	const prefetched = 100 // by each session
+	rate := cmp.Or(c.Rate, min(fillRate, 5000*c.Sessions, fillBytes/max(1, c.Size)))
+	count := int64(float64(rate)*(c.Duration+warmUp).Seconds()) + 1
+	if err := Fill(ctx, c, int(count)+prefetched*c.Sessions); err != nil {
 		return Result{}, err
 	}
-	return c.onSessions(ctx, fmt.Sprintf("recv %d", c.Sessions), func(ctx context.Context, s *oncemq.Session) (Op, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var taken atomic.Int64
+	res, err := c.onSessions(ctx, fmt.Sprint(name, " ", c.Sessions), func(ctx context.Context, s *oncemq.Session) (Op, error) {
 		receiver, err := s.NewReceiver(ctx, c.Queue, nil)
 		if err != nil {
 			return nil, err
 		}
+		work, err := open(ctx, s)
 		return func(ctx context.Context) error {
+			if taken.Add(1) > count {
+				cancel(errEmptied)
+			}
 			d, err := receiver.Receive(ctx)
 			if err != nil {
 				return err
 			}
-			return d.Accept(ctx)
-		}, nil
+			return work(ctx, d)
+		}, err
+	})
+	if errors.Is(context.Cause(ctx), errEmptied) && res.PerS > 0 {
+		return res, nil
+	}
+	return res, cmp.Or(context.Cause(ctx), err)
+}
+
+// Recv measures receive and accept, each waiting for its answer, on Sessions.
+func Recv(ctx context.Context, c Config) (Result, error) {
+	return c.onFilled(ctx, "recv", func(context.Context, *oncemq.Session) (func(context.Context, *oncemq.Delivery) error, error) {
+		return func(ctx context.Context, d *oncemq.Delivery) error { return d.Accept(ctx) }, nil
 	})
 }
 
-// Tx measures transactions of one send each, on Sessions.
+// Tx measures transactions of Batch sends each, on Sessions.
 func Tx(ctx context.Context, c Config) (Result, error) {
 	body := make([]byte, c.Size)
 	return c.onSessions(ctx, fmt.Sprintf("tx %d", c.Sessions), func(ctx context.Context, s *oncemq.Session) (Op, error) {
@@ -44,35 +69,25 @@ func Tx(ctx context.Context, c Config) (Result, error) {
 			return nil, err
 		}
 		return func(ctx context.Context) error {
-			return s.InTx(ctx, func(tx *oncemq.Tx) error { return tx.Send(ctx, sender, oncemq.NewMessage(body)) })
+			return s.InTx(ctx, func(tx *oncemq.Tx) (err error) {
+				for i := 0; i < max(1, c.Batch) && err == nil; i++ {
+					err = tx.Send(ctx, sender, oncemq.NewMessage(body))
+				}
+				return err
+			})
 		}, nil
 	})
 }
 
-// Transfer measures transactions that receive one message and send one, on Sessions,
-// from a queue that was filled before.
+// Transfer measures transactions that receive one message and send one, on Sessions.
 func Transfer(ctx context.Context, c Config) (Result, error) {
-	if err := fill(ctx, c, c.fillCount()); err != nil {
-		return Result{}, err
-	}
-	return c.onSessions(ctx, fmt.Sprintf("transfer %d", c.Sessions), func(ctx context.Context, s *oncemq.Session) (Op, error) {
-		receiver, err := s.NewReceiver(ctx, c.Queue, nil)
-		if err != nil {
-			return nil, err
-		}
+	return c.onFilled(ctx, "transfer", func(ctx context.Context, s *oncemq.Session) (func(context.Context, *oncemq.Delivery) error, error) {
 		sender, err := s.NewSender(ctx, c.Queue+".to", nil)
-		if err != nil {
-			return nil, err
-		}
-		return func(ctx context.Context) error {
-			d, err := receiver.Receive(ctx)
-			if err != nil {
-				return err
-			}
+		return func(ctx context.Context, d *oncemq.Delivery) error {
 			return s.InTx(ctx, func(tx *oncemq.Tx) error {
 				return errors.Join(tx.Accept(d), tx.Send(ctx, sender, &oncemq.Message{Data: d.Message.Data}))
 			})
-		}, nil
+		}, err
 	})
 }
 
@@ -83,7 +98,7 @@ func (c Config) onSessions(ctx context.Context, name string, open func(ctx conte
 		return Result{}, err
 	}
 	defer cs.close()
-	return Measure(ctx, name, c.Sessions, c.Duration, func(i int) (Op, error) {
+	return c.Measure(ctx, name, c.Sessions, func(i int) (Op, error) {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		s, err := cs[i%len(cs)].OpenSession(call, nil)

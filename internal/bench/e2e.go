@@ -1,0 +1,88 @@
+package bench
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/oncemq/oncemq"
+)
+
+// EndToEnd measures from when a message is due until a consumer on another connection has it, at c.Rate or 1,000 a second.
+func EndToEnd(ctx context.Context, c Config) (Result, error) {
+	cs, err := dial(ctx, c.URLs, c.Login, 2)
+	if err != nil {
+		return Result{}, err
+	}
+	defer cs.close()
+	lanes, err := openLanes(ctx, cs[:1], c)
+	if err != nil {
+		return Result{}, err
+	}
+	receive, stop, err := Consume(ctx, cs[1], c.Queue)
+	if err != nil {
+		return Result{}, err
+	}
+	res, err := c.Across(ctx, func(ctx context.Context, body []byte) error {
+		_, err := lanes[0].sender.SendAsync(ctx, oncemq.NewMessage(body)) // one that is refused doesn't arrive
+		return err
+	}, receive)
+	return res, cmp.Or(err, stop())
+}
+
+// Consume opens a consumer, for one goroutine, that accepts in the background what receive has given. stop waits for that, and gives its first error.
+func Consume(ctx context.Context, c *oncemq.Client, queue string) (receive func(context.Context) ([]byte, error), stop func() error, err error) {
+	session, err := c.OpenSession(ctx, nil)
+	if err != nil {
+		return nil, nil, fmt.Errorf("opening a session: %w", err)
+	}
+	r, err := session.NewReceiver(ctx, queue, nil)
+	if err != nil {
+		return nil, nil, fmt.Errorf("attaching to %s: %w", queue, err)
+	}
+	s, accepted := &subscriber{receiver: r, last: make(chan *oncemq.Delivery, 1)}, make(chan error, 1)
+	go func() { accepted <- s.accept(ctx) }()
+	return s.receive, func() error { close(s.last); return <-accepted }, nil
+}
+
+// Across is EndToEnd by any client. send owns the body, of 16 bytes at least, and needn't wait for an answer. Messages of other runs are passed over.
+func (c Config) Across(ctx context.Context, send func(context.Context, []byte) error, receive func(context.Context) ([]byte, error)) (Result, error) {
+	c.Rate = cmp.Or(c.Rate, 1000)
+	run, body, m := []byte(rand.Text()[:8]), make([]byte, max(c.Size, 16)), c.meter()
+	copy(body, run)
+	bound, cancel := context.WithTimeout(ctx, c.Duration+callTimeout)
+	defer cancel()
+	var sending sync.WaitGroup
+	var sendErr, err error
+	sending.Go(func() {
+		for more := true; more && sendErr == nil; {
+			var due time.Time
+			if due, more = m.next(bound); !more {
+				due = m.end // marks the last
+			}
+			binary.BigEndian.PutUint64(body[8:], uint64(due.Sub(m.end)))
+			if sendErr = send(bound, bytes.Clone(body)); sendErr != nil {
+				cancel()
+			}
+		}
+	})
+	for err == nil {
+		var got []byte
+		if got, err = receive(bound); len(got) >= 16 && bytes.HasPrefix(got, run) {
+			before := time.Duration(binary.BigEndian.Uint64(got[8:]))
+			if before == 0 {
+				break
+			}
+			m.done(m.end.Add(before), nil)
+		}
+	}
+	if sending.Wait(); cmp.Or(sendErr, err) != nil {
+		return Result{}, fmt.Errorf("not all messages have arrived (the queue must have no other consumer): %w", cmp.Or(sendErr, err))
+	}
+	return m.finish(ctx, "e2e")
+}
