@@ -146,6 +146,16 @@ fuzz: ## every fuzz target in turn, SECONDS each
 bench: build ## the bench table on three nodes of this machine
 	bin/oncemq bench all
 
+PEERS   ?= $(CURDIR)/$(CACHE)/peers
+COMPARE ?=
+
+$(PEERS)/versions: test/compare/install.sh | jms
+	sh test/compare/install.sh $(PEERS)
+
+compare: build jms tools $(PEERS:=/versions) ## docs/benchmarks.md, in about an hour, as root; COMPARE=-help lists its flags, PEERS= leaves the peers out
+	cd test && $(GO) build -o ../$(BIN)/compare ./compare
+	unshare --net --pid --mount-proc --kill-child sh -c 'ip link set lo up && exec $(BIN)/compare -peers "$(PEERS)" $(COMPARE)'
+
 suites: build ## other people's suites, where they lie beside the project
 	@sh test/suites.sh $(SHARED)/suites
 

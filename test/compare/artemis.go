@@ -1,0 +1,76 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// artemis is one node as `artemis create` makes it, or a primary and its backup, between which a lock in a directory decides. The active one stands first.
+type artemis []*artemisNode
+
+type artemisNode struct {
+	dir       string
+	port, pid int
+}
+
+const haPolicy = `<ha-policy><replication><%[1]s><manager><class-name>org.apache.activemq.artemis.lockmanager.file.FileBasedLockManager</class-name>
+<properties><property key="locks-folder" value="%s"/></properties></manager>%s</%[1]s></replication></ha-policy>`
+
+func startArtemis(nodes int) (a artemis) {
+	locks, first := must(os.MkdirTemp(scratch, "locks")), 6100+10*nodes
+	for i, role := range []string{"primary", "backup"}[:nodes] {
+		n := &artemisNode{dir: fmt.Sprint(scratch, "/artemis", first+i), port: first + i}
+		flags := fmt.Sprint("--silent --aio --user a --password a --allow-anonymous --no-web --no-amqp-acceptor --no-mqtt-acceptor --no-stomp-acceptor",
+			" --no-hornetq-acceptor --host 127.0.0.1 --default-port ", n.port)
+		if nodes == 2 {
+			flags += fmt.Sprint(" --clustered --replicated --cluster-user c --cluster-password c --staticCluster tcp://127.0.0.1:", first+1-i)
+		}
+		output(append([]string{*peers + "/artemis/bin/artemis", "create", n.dir}, strings.Fields(flags)...)...)
+		file, policy := n.dir+"/etc/broker.xml", fmt.Sprintf(haPolicy, role, locks, strings.Repeat("<allow-failback>false</allow-failback>", i))
+		text := regexp.MustCompile(`(?s)<ha-policy>.*</ha-policy>`).ReplaceAllLiteralString(read(file), policy)
+		write(file, strings.Replace(text, "<max-disk-usage>90", "<max-disk-usage>100", 1))
+		n.start(i == 1)
+		a = append(a, n)
+	}
+	return a
+}
+
+func (n *artemisNode) start(backup bool) {
+	if n.pid = spawn(n.dir, n.dir+"/bin/artemis", "run"); !backup {
+		listens(n.port)
+	}
+	until(func() error {
+		if log := read(n.dir + "/out"); !strings.Contains(log, "Using AIO Journal") || backup && !strings.Contains(log, "AMQ221024") {
+			return errors.New(n.dir + " has no libaio, or isn't synchronized")
+		}
+		return nil
+	})
+}
+
+func (a artemis) create(string) (urls []string) {
+	for _, n := range a {
+		urls = append(urls, fmt.Sprint("amqp://127.0.0.1:", n.port))
+	}
+	return urls
+}
+
+func (a artemis) remove(queue string) {
+	for _, name := range []string{queue, queue + ".to"} {
+		java("destroy", a.create("")[0], name, 0, 0, 0)
+	}
+}
+
+func (a artemis) pids() (pids []int) {
+	for _, n := range a {
+		pids = append(pids, n.pid)
+	}
+	return pids
+}
+
+func (a artemis) doom() (int, func()) {
+	return a[0].pid, func() { slices.Reverse(a); a[1].start(true) }
+}

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/bench"
+)
+
+// curve is one work of ours, on a new cluster, while one thing changes.
+type curve struct {
+	name, title, x string
+	at             []int
+	run            func(t *trial, x int) bench.Result
+}
+
+func (t *trial) send() bench.Result { return must(bench.Send(t.ctx, t.Config)) }
+
+var curves = []curve{
+	{"producers", "Sends, each producer waiting for its answer", "producers, a connection each", []int{1, 4, 16, 64, 256, 1024}, func(t *trial, x int) bench.Result {
+		t.Connections, t.Outstanding = x, x
+		return t.send()
+	}},
+	{"consumers", "Receives, each consumer waiting for its accept", "consumers, on up to 16 connections", []int{1, 4, 16, 64, 256, 1024}, func(t *trial, x int) bench.Result {
+		t.Sessions = x
+		r := must(bench.Recv(t.ctx, t.Config))
+		r.Total = 0 // the CPU would be that of filling the queue
+		return r
+	}},
+	{"connections", "Sends, 2,000 under way", "connections", []int{1, 10, 100, 500, 2000}, func(t *trial, x int) bench.Result {
+		t.Connections, t.Outstanding = x, 2000
+		return t.send()
+	}},
+	{"size", "Pipelined sends by size", "bytes", []int{100, 1 << 10, 8 << 10, 64 << 10, 1 << 20}, func(t *trial, x int) bench.Result {
+		t.Size, t.Outstanding = x, min(t.Outstanding, 16<<20/x)
+		return t.send()
+	}},
+	{"queues", "Pipelined sends to many queues", "queues", []int{1, 100, 1000, 10_000}, func(t *trial, x int) bench.Result {
+		t.Spread = x
+		return t.send()
+	}},
+	{"transaction", "Sends in transactions, 16 sessions (latency: of a transaction)", "sends in each", []int{1, 10, 100, 1000}, func(t *trial, x int) bench.Result {
+		t.Batch = x
+		r := must(bench.Tx(t.ctx, t.Config))
+		r.PerS, r.Total = r.PerS*float64(x), r.Total*int64(x)
+		return r
+	}},
+}
+
+var (
+	loadCurve    = curve{name: "load", title: "Latency of sends, from when they were due", x: "% of the highest rate", at: []int{25, 50, 75, 90}}
+	backlogCurve = curve{name: "backlog", title: "Pipelined sends of 100 bytes to a deep queue", x: "millions waiting, at least", at: []int{0, 1, 3, 10}}
+)
+
+// trace runs a curve; before, which may be nil, isn't measured.
+func (r *results) trace(o *cluster, c curve, before func(x int)) {
+	defer o.stop()
+	r.Curves[c.name] = nil
+	for _, x := range c.at {
+		if before != nil {
+			before(x)
+		}
+		point := on(o, fmt.Sprint(x), func(t *trial) bench.Result { return c.run(t, x) })
+		point.X = float64(x)
+		r.Curves[c.name] = append(r.Curves[c.name], point)
+	}
+}
+
+func (r *results) curves() {
+	for _, c := range curves {
+		r.trace(startOurs(3), c, nil)
+	}
+	o, c := startOurs(3), loadCurve
+	highest := on(o, "highest", (*trial).send).PerS
+	c.run = func(t *trial, x int) bench.Result { t.Rate = int(highest) * x / 100; return t.send() }
+	r.trace(o, c, nil)
+
+	r.Curves["nodes"] = nil
+	for i, where := range []string{"one node", "leader of three", "follower"} {
+		o := startOurs(min(1+2*i, 3))
+		for _, w := range works[:3] {
+			r.Curves["nodes"] = append(r.Curves["nodes"], on(o, w.id+", "+where, func(t *trial) bench.Result {
+				if t.urls, t.URLs = t.urls[i/2:], t.urls[i/2]; w.id == "W2" {
+					return t.send() // which has latencies
+				}
+				return t.do(w, ours)
+			}))
+		}
+		o.stop()
+	}
+}
+
+func (r *results) backlog() {
+	o, c, there := startOurs(3), backlogCurve, 0
+	c.run = func(t *trial, _ int) bench.Result {
+		deep := *t
+		deep.Queue, deep.Size = "deep", 100
+		res := deep.send()
+		there += int(res.Total)
+		return res
+	}
+	r.trace(o, c, func(millions int) {
+		if lack := millions*1e6 - there; lack > 0 {
+			check(bench.Fill(ctx, bench.Config{URLs: o.create("")[0], Queue: "deep", Size: 100, Outstanding: 4096}, lack))
+			there += lack
+		}
+	})
+}
+
+// overload has a bystander commit 50 times a second: alone, beside the highest rate, beside an offer of ten times that, and right behind it. The two loads
+// have a new cluster each, as a queue's depth costs something too.
+func (r *results) overload() {
+	r.Overload = nil
+	offer := 0
+	for _, name := range []string{"highest rate", "tenfold offer"} {
+		o := startOurs(3)
+		var seen []run
+		load := on(o, "sends, "+name, func(t *trial) bench.Result {
+			t.Duration *= 3
+			bystand := func(when string, over time.Duration) {
+				res := must(bench.Tx(t.ctx, bench.Config{URLs: t.urls[0], Queue: "bystander", Size: size, Connections: 1, Sessions: 32, Rate: 50, Duration: over}))
+				res.Name, res.Rates, res.Tail = "bystander "+when, nil, nil
+				seen = append(seen, run{Result: res})
+			}
+			if t.Rate = offer; offer == 0 {
+				bystand("alone", *duration)
+			} else {
+				t.Outstanding = 16 * 10_000 // nothing but credit holds them back
+				defer bystand("right behind it", *duration)
+			}
+			var beside sync.WaitGroup
+			defer beside.Wait()
+			beside.Go(func() { bystand("beside the "+name, t.Duration) })
+			return t.send()
+		})
+		offer, r.Overload = 10*int(load.PerS), append(append(r.Overload, load), seen...)
+		o.stop()
+	}
+}

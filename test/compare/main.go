@@ -1,0 +1,85 @@
+// Compare measures OncemQ beside ActiveMQ Artemis, RabbitMQ and NATS JetStream, then its own curves and an overload, and writes docs/benchmarks.md.
+//
+// `make compare` installs the peers and runs it from the project's root, in a network and a process namespace of its own: ports are fixed, and all that it
+// starts ends with it. Any error ends it; the parts that were done by then are in results.json, and stay there until they are run again.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/bench"
+)
+
+var (
+	peers    = flag.String("peers", "", "directory of install.sh; empty: OncemQ alone")
+	out      = flag.String("out", "docs/benchmarks", "directory for plots and results; the page is this with .md")
+	parts    = flag.String("parts", "peers,overload,curves,backlog", "what to measure; none: only the page is made anew")
+	rounds   = flag.Int("rounds", 5, "runs of each work on each broker")
+	warm     = flag.Int("warm", 2, "rounds before those that aren't counted, for all that has a JVM")
+	duration = flag.Duration("duration", 5*time.Second, "of each run")
+
+	ctx     = context.Background()
+	scratch string // for data and logs
+)
+
+// results is all that was measured.
+type results struct {
+	// About says of each part when, where and how.
+	About map[string]string
+	// Runs has one for each round, by work and broker.
+	Runs map[string]map[string][]run
+	// IdleMiB is what the largest of three new nodes has resident.
+	IdleMiB  float64
+	Curves   map[string][]run
+	Overload []run
+}
+
+// run is a Result with the CPU that all nodes took for an operation, in µs, the largest node's resident MiB, and its place on a curve.
+type run struct {
+	bench.Result
+	CPU, MiB, X float64 `json:",omitempty"`
+}
+
+func check(err error) {
+	if err != nil {
+		panic(fmt.Sprintf("%v (data and logs: %s)", err, scratch))
+	}
+}
+
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+func main() {
+	flag.Parse()
+	if os.Getpid() != 1 || *rounds < 1 {
+		fmt.Fprintln(os.Stderr, "run it by make compare, with one round at least")
+		os.Exit(2)
+	}
+	r, file := results{About: map[string]string{}, Curves: map[string][]run{}}, filepath.Join(*out, "results.json")
+	if text, err := os.ReadFile(file); err == nil {
+		check(json.Unmarshal(text, &r))
+	}
+	scratch = must(os.MkdirTemp("/var/tmp", "oncemq-compare-")) // /tmp may be memory
+	for name := range strings.SplitSeq(*parts, ",") {
+		part, ok := map[string]func(){"peers": r.compare, "overload": r.overload, "curves": r.curves, "backlog": r.backlog}[name]
+		if ok {
+			r.About[name] = about()
+			part()
+		} else if name != "none" {
+			check(fmt.Errorf("there is no part %q; see -help", name))
+		}
+		write(file, strings.ReplaceAll(string(must(json.Marshal(r))), `{"name"`, "\n"+`{"name"`)+"\n")
+		write(*out+".md", r.page())
+	}
+	check(os.RemoveAll(scratch))
+	fmt.Print(r.targets())
+}

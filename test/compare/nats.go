@@ -1,0 +1,119 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/oncemq/oncemq/internal/bench"
+)
+
+// natsCluster is three nodes, each named after its port. A queue is a stream with work-queue retention and one durable consumer.
+type natsCluster struct {
+	nodes []int
+	js    jetstream.JetStream
+}
+
+func startNATS() *natsCluster {
+	c := &natsCluster{}
+	for port := 6300; port < 6303; port++ {
+		dir := fmt.Sprint(scratch, "/nats", port)
+		write(dir+"/conf", fmt.Sprintf(`server_name: "%d", port: %[1]d, jetstream {store_dir: %q, sync_interval: always}
+			cluster {name: c, listen: "127.0.0.1:%d", routes: ["nats://127.0.0.1:6310", "nats://127.0.0.1:6311", "nats://127.0.0.1:6312"]}`, port, dir, port+10))
+		c.nodes = append(c.nodes, spawn(dir, *peers+"/nats-server", "-c", "conf"))
+		listens(port)
+	}
+	c.js = must(jetstream.New(must(nats.Connect("127.0.0.1:6300"))))
+	return c
+}
+
+func (c *natsCluster) create(queue string) (urls []string) {
+	until(func() error {
+		s, err := c.js.CreateStream(ctx, jetstream.StreamConfig{Name: queue, Replicas: 3, Retention: jetstream.WorkQueuePolicy, AllowAtomicPublish: true})
+		if err == nil {
+			urls = []string{"127.0.0.1:" + s.CachedInfo().Cluster.Leader}
+			_, err = s.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: "c", MaxAckPending: 20_000})
+		}
+		return err
+	})
+	return urls
+}
+
+func (c *natsCluster) remove(queue string) {
+	until(func() error {
+		if err := c.js.DeleteStream(ctx, queue); !errors.Is(err, jetstream.ErrStreamNotFound) {
+			return err
+		}
+		return nil
+	})
+}
+
+func (c *natsCluster) pids() []int { return c.nodes }
+
+type natsClient struct {
+	jetstream.JetStream
+	queue    string
+	consumer jetstream.Consumer
+	messages jetstream.MessagesContext
+}
+
+func (*natsCluster) dial(urls []string, queue string) client {
+	c := &natsClient{JetStream: must(jetstream.New(must(nats.Connect(urls[0])))), queue: queue}
+	until(func() (err error) { c.consumer, err = c.Consumer(ctx, queue, "c"); return err })
+	return c
+}
+
+func (c *natsClient) send(_ context.Context, body []byte) (bench.Op, error) {
+	answer, err := c.PublishAsync(c.queue, body)
+	return func(ctx context.Context) error {
+		select {
+		case <-answer.Ok():
+			return nil
+		case err := <-answer.Err():
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}, err
+}
+
+// commit is an atomic batch publish (ADR-50), whose first and last messages are answered.
+func (c *natsClient) commit(ctx context.Context, body []byte) (err error) {
+	id := rand.Text()
+	for i := 1; i <= batch && err == nil; i++ {
+		m := &nats.Msg{Subject: c.queue, Data: body, Header: nats.Header{"Nats-Batch-Id": {id}, "Nats-Batch-Sequence": {strconv.Itoa(i)}}}
+		if i == batch {
+			m.Header.Set("Nats-Batch-Commit", "1")
+		}
+		if i != 1 && i != batch {
+			err = c.Conn().PublishMsg(m)
+		} else if m, err = c.Conn().RequestMsgWithContext(ctx, m); err == nil && bytes.Contains(m.Data, []byte(`"error"`)) {
+			err = errors.New(string(m.Data))
+		}
+	}
+	return err
+}
+
+func (c *natsClient) receive(ctx context.Context) ([]byte, error) {
+	if c.messages == nil {
+		c.messages = must(c.consumer.Messages())
+	}
+	m, err := c.messages.Next(jetstream.NextContext(ctx))
+	if err != nil {
+		return nil, err
+	}
+	return m.Data(), m.Ack()
+}
+
+func (c *natsClient) close() {
+	if c.messages != nil {
+		c.messages.Stop()
+	}
+	c.Conn().Close()
+}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/bench"
+	"github.com/oncemq/oncemq/internal/localcluster"
+)
+
+// cluster is ours, with the default settings.
+type cluster struct {
+	*localcluster.Cluster
+	dir string
+}
+
+func startOurs(nodes int) *cluster {
+	dir := must(os.MkdirTemp(scratch, "oncemq"))
+	c := &cluster{must(localcluster.Start(localcluster.Config{Binary: must(filepath.Abs("bin/oncemq")), Dir: dir, Nodes: nodes})), dir}
+	check(within(time.Minute, c.WaitReady))
+	return c
+}
+
+func (c *cluster) stop() {
+	if failure := recover(); failure != nil { // its logs are wanted
+		panic(failure)
+	}
+	check(c.Close())
+	check(os.RemoveAll(c.dir))
+}
+
+func (c *cluster) leader() *localcluster.Node { return must(c.Leader(ctx)) }
+func (c *cluster) create(string) []string     { return strings.Split(c.URLs(c.leader().ID-1), ",") }
+
+func (c *cluster) remove(queue string) {
+	for _, name := range []string{queue, queue + ".to"} {
+		if err := admin.Call(ctx, c.leader().Admin, http.MethodDelete, admin.Path("queues", name), nil, nil); admin.StatusOf(err) != http.StatusNotFound {
+			check(err)
+		}
+	}
+}
+
+func (c *cluster) pids() (pids []int) {
+	for _, n := range c.Nodes() {
+		pids = append(pids, n.PID())
+	}
+	return pids
+}
+
+func (c *cluster) doom() (int, func()) {
+	n := c.leader()
+	n.ExpectEnd()
+	return n.PID(), func() {
+		n.Wait()
+		check(n.Start())
+		check(within(3*time.Minute, c.WaitReady))
+	}
+}
+
+type ourClient struct {
+	*oncemq.Client
+	queue   string
+	session *oncemq.Session
+	sender  *oncemq.Sender
+	next    func(context.Context) ([]byte, error)
+	stop    func() error
+}
+
+func (*cluster) dial(urls []string, queue string) client {
+	c := must(oncemq.Dial(ctx, strings.Join(urls, ","), nil))
+	s := must(c.OpenSession(ctx, nil))
+	return &ourClient{Client: c, queue: queue, session: s, sender: must(s.NewSender(ctx, queue, nil))}
+}
+
+func (c *ourClient) send(ctx context.Context, body []byte) (bench.Op, error) {
+	r, err := c.sender.SendAsync(ctx, oncemq.NewMessage(body))
+	return r.Wait, err
+}
+
+func (c *ourClient) commit(ctx context.Context, body []byte) error {
+	return c.session.InTx(ctx, func(tx *oncemq.Tx) (err error) {
+		for i := 0; i < batch && err == nil; i++ {
+			err = tx.Send(ctx, c.sender, oncemq.NewMessage(body))
+		}
+		return err
+	})
+}
+
+func (c *ourClient) receive(bound context.Context) (_ []byte, err error) {
+	if c.next == nil {
+		c.next, c.stop, err = bench.Consume(ctx, c.Client, c.queue)
+		check(err)
+	}
+	return c.next(bound)
+}
+
+func (c *ourClient) close() {
+	if c.stop != nil {
+		check(c.stop())
+	}
+	check(c.Close(ctx))
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+func read(file string) string { return string(must(os.ReadFile(file))) }
+
+func write(file, text string) {
+	check(os.MkdirAll(filepath.Dir(file), 0o755))
+	check(os.WriteFile(file, []byte(text), 0o644))
+}
+
+// output runs a program to its end.
+func output(args ...string) string {
+	text, err := exec.Command(args[0], args[1:]...).CombinedOutput()
+	if err != nil {
+		check(fmt.Errorf("%v: %w: %s", args, err, text))
+	}
+	return strings.TrimSpace(string(text))
+}
+
+// spawn starts a program that writes to dir/out, and gives its pid.
+func spawn(dir string, args ...string) int {
+	log := must(os.Create(dir + "/out"))
+	defer log.Close()
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
+	check(cmd.Start())
+	go cmd.Wait()
+	return cmd.Process.Pid
+}
+
+// until tries for three minutes.
+func until(try func() error) {
+	for end := time.Now().Add(3 * time.Minute); ; <-time.After(200 * time.Millisecond) {
+		if err := try(); err == nil || time.Now().After(end) {
+			check(err)
+			return
+		}
+	}
+}
+
+func listens(port int) {
+	until(func() error {
+		c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err != nil {
+			return err
+		}
+		return c.Close()
+	})
+}
+
+func number(text string) float64 { return must(strconv.ParseFloat(strings.TrimSpace(text), 64)) }
+
+// cpu is the µs that processes have used (proc(5): ticks of 10 ms).
+func cpu(pids []int) (sum float64) {
+	for _, pid := range pids {
+		_, stat, _ := strings.Cut(read(fmt.Sprintf("/proc/%d/stat", pid)), ") ")
+		f := strings.Fields(stat)
+		sum += 1e4 * (number(f[11]) + number(f[12]))
+	}
+	return sum
+}
+
+// resident is the most MiB that one of the processes has ever had.
+func resident(pids []int) (most float64) {
+	for _, pid := range pids {
+		_, rest, _ := strings.Cut(read(fmt.Sprintf("/proc/%d/status", pid)), "VmHWM:")
+		most = max(most, number(strings.Fields(rest)[0])/1024)
+	}
+	return most
+}
+
+// calm waits until what the run before has left to do is done: until the machine is 90 % idle, 15 s at most.
+func calm() {
+	const look = 300 * time.Millisecond
+	unix.Sync()
+	idle := func() float64 { return number(strings.Fields(read("/proc/stat"))[4]) / 100 }
+	for range 50 {
+		before := idle()
+		if <-time.After(look); idle()-before >= 0.9*look.Seconds()*float64(runtime.NumCPU()) {
+			return
+		}
+	}
+	fmt.Fprintln(os.Stderr, "the machine isn't idle")
+}
+
+func about() string {
+	model := regexp.MustCompile(`model name\s*: (.*)|$`).FindStringSubmatch(read("/proc/cpuinfo"))[1]
+	return fmt.Sprintf("%s, commit %s, %d cores (%s), %s; runs of %v.",
+		time.Now().Format(time.DateOnly), output("git", "rev-parse", "--short", "HEAD"), runtime.NumCPU(), model, runtime.Version(), *duration)
+}

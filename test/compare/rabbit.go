@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/oncemq/oncemq/internal/bench"
+)
+
+// rabbits are the pids of three nodes. A quorum queue is led by the node at which it was declared: the first.
+type rabbits []int
+
+func rabbitDir(i int) string { return fmt.Sprint(scratch, "/rabbit", i) }
+
+// rabbitLine is a command line of one of node i's programs.
+func rabbitLine(i int, program string, args ...string) []string {
+	dir := rabbitDir(i)
+	return append([]string{
+		"env", "HOME=" + scratch, "LANG=C.UTF-8", fmt.Sprintf("RABBITMQ_NODENAME=r%d@localhost", i), fmt.Sprint("RABBITMQ_NODE_PORT=", 6200+i), fmt.Sprint("RABBITMQ_DIST_PORT=", 6210+i),
+		"RABBITMQ_MNESIA_BASE=" + dir, "RABBITMQ_LOG_BASE=" + dir, "RABBITMQ_PID_FILE=" + dir + "/pid", "RABBITMQ_CONFIG_FILE=" + dir + "/rabbitmq.conf",
+		"RABBITMQ_ENABLED_PLUGINS_FILE=" + dir + "/plugins", must(filepath.Glob(*peers + "/rabbit/usr/lib/rabbitmq/lib/*/sbin/" + program))[0],
+	}, args...)
+}
+
+func startRabbit() rabbits {
+	r := make(rabbits, 3)
+	for i := range r {
+		write(rabbitDir(i)+"/rabbitmq.conf", "cluster_formation.peer_discovery_backend = classic_config\ncluster_formation.classic_config.nodes.1 = r0@localhost\n"+
+			fmt.Sprintf("cluster_formation.classic_config.nodes.2 = r%d@localhost\n", i))
+		r.start(i)
+	}
+	output(rabbitLine(0, "rabbitmqctl", "await_online_nodes", "3", "--timeout", "30")...)
+	return r
+}
+
+func (r rabbits) start(i int) {
+	spawn(rabbitDir(i), rabbitLine(i, "rabbitmq-server")...)
+	listens(6200 + i)
+	r[i] = int(number(read(rabbitDir(i) + "/pid")))
+}
+
+var rabbitURLs = []string{"amqp://127.0.0.1:6200", "amqp://127.0.0.1:6201", "amqp://127.0.0.1:6202"}
+
+func (r rabbits) manage(do func(*amqp.Channel) error) {
+	until(func() error {
+		c := r.dial(rabbitURLs, "").(*rabbitClient)
+		defer c.close()
+		return do(c.Channel)
+	})
+}
+
+func (r rabbits) create(queue string) []string {
+	r.manage(func(c *amqp.Channel) error {
+		_, err := c.QueueDeclare(queue, true, false, false, false, amqp.Table{"x-queue-type": "quorum"})
+		return err
+	})
+	return rabbitURLs
+}
+
+func (r rabbits) remove(queue string) {
+	r.manage(func(c *amqp.Channel) error { _, err := c.QueueDelete(queue, false, false, false); return err })
+}
+
+func (r rabbits) pids() []int         { return r }
+func (r rabbits) doom() (int, func()) { return r[0], func() { r.start(0) } }
+
+type rabbitClient struct {
+	*amqp.Channel
+	conn       *amqp.Connection
+	queue      string
+	mode       sync.Once
+	deliveries <-chan amqp.Delivery
+}
+
+func (rabbits) dial(urls []string, queue string) client {
+	conn := must(amqp.Dial(urls[0]))
+	return &rabbitClient{Channel: must(conn.Channel()), conn: conn, queue: queue}
+}
+
+func (c *rabbitClient) send(_ context.Context, body []byte) (bench.Op, error) {
+	c.mode.Do(func() { check(c.Confirm(false)) })
+	confirm, err := c.PublishWithDeferredConfirm("", c.queue, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body})
+	return func(ctx context.Context) error {
+		if ok, err := confirm.WaitContext(ctx); !ok {
+			return errors.Join(errors.New("not confirmed"), err)
+		}
+		return nil
+	}, err
+}
+
+func (c *rabbitClient) commit(ctx context.Context, body []byte) error {
+	c.mode.Do(func() { check(c.Tx()) })
+	for range batch {
+		if _, err := c.send(ctx, body); err != nil {
+			return err
+		}
+	}
+	return c.TxCommit()
+}
+
+func (c *rabbitClient) receive(ctx context.Context) ([]byte, error) {
+	c.mode.Do(func() {
+		check(c.Qos(500, 0, false))
+		c.deliveries = must(c.Consume(c.queue, "", false, false, false, false, nil))
+	})
+	select {
+	case d := <-c.deliveries:
+		return d.Body, d.Ack(false)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (c *rabbitClient) close() { _ = c.conn.Close() } // its node may have been killed

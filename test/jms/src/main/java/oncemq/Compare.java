@@ -1,0 +1,174 @@
+package oncemq;
+
+import jakarta.jms.*;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.util.*;
+import java.util.concurrent.*;
+import java.util.concurrent.atomic.*;
+import org.apache.qpid.jms.JmsConnectionFactory;
+
+/**
+ * The works of test/compare through Qpid JMS. A line of input is one run, WORK URL QUEUE SESSIONS MILLIS NUMBER, and is answered by a line of JSON.
+ * One process serves all runs and brokers, so it is as warm for each.
+ */
+public final class Compare {
+    private static final byte[] BODY = new byte[1024];
+    private static final int WINDOW = 64, PREFETCH = 1000;
+    private static final long WARM_UP_NANOS = 500_000_000;
+
+    private interface Op { void run() throws Exception; }
+    private interface Opener { Op open(Session s) throws Exception; }
+
+    private final String url, queue;
+    private final int sessions;
+    private final long nanos, number;
+    private final List<Connection> connections = new ArrayList<>();
+
+    private Compare(String[] words) {
+        url = words[1];
+        queue = words[2];
+        sessions = Integer.parseInt(words[3]);
+        nanos = Long.parseLong(words[4]) * 1_000_000;
+        number = Long.parseLong(words[5]);
+    }
+
+    public static void main(String[] args) {
+        try (BufferedReader in = new BufferedReader(new InputStreamReader(System.in))) {
+            for (String line; (line = in.readLine()) != null; ) {
+                Compare c = new Compare(line.split(" "));
+                String result = c.run(line.split(" ")[0]);
+                for (Connection x : c.connections) x.close();
+                System.out.println(result);
+            }
+        } catch (Exception e) {
+            e.printStackTrace();
+            System.exit(1);
+        }
+    }
+
+    private String run(String work) throws Exception {
+        return switch (work) {
+            case "W1" -> measure(false, Long.MAX_VALUE, s -> sends(s, queue, 1));
+            case "W2" -> measure(false, Long.MAX_VALUE, this::pipelined);
+            case "W3" -> measure(true, Long.MAX_VALUE, s -> sends(s, queue, 10));
+            case "W4", "W5" -> consume(work.equals("W5"));
+            case "W8tx" -> gap();
+            case "destroy" -> destroy();
+            default -> throw new IllegalArgumentException(work);
+        };
+    }
+
+    private Session session(boolean transacted) throws JMSException {
+        Connection c = new JmsConnectionFactory(url).createConnection();
+        connections.add(c);
+        c.start();
+        return c.createSession(transacted ? Session.SESSION_TRANSACTED : Session.AUTO_ACKNOWLEDGE);
+    }
+
+    private static Message message(Session s) throws JMSException {
+        BytesMessage m = s.createBytesMessage();
+        m.writeBytes(BODY);
+        return m;
+    }
+
+    private static Op sends(Session s, String to, int count) throws JMSException {
+        MessageProducer p = s.createProducer(s.createQueue(to));
+        return () -> {
+            for (int i = 0; i < count; i++) p.send(message(s));
+            if (s.getTransacted()) s.commit();
+        };
+    }
+
+    /** Once the window is full, each call has waited for one answer. */
+    private Op pipelined(Session s) throws JMSException {
+        MessageProducer p = s.createProducer(s.createQueue(queue));
+        Semaphore places = new Semaphore(WINDOW);
+        AtomicReference<Exception> failed = new AtomicReference<>();
+        CompletionListener answered = new CompletionListener() {
+            public void onCompletion(Message m) { places.release(); }
+            public void onException(Message m, Exception e) { failed.set(e); places.release(); }
+        };
+        return () -> {
+            places.acquire();
+            if (failed.get() != null) throw failed.get();
+            p.send(message(s), answered);
+        };
+    }
+
+    /** Takes up to NUMBER messages from a queue that has more by what consumers prefetch. */
+    private String consume(boolean transacted) throws Exception {
+        Op fill = sends(session(true), queue, PREFETCH);
+        for (int i = 0; i <= number / PREFETCH + sessions; i++) fill.run();
+        return measure(transacted, number, s -> {
+            Op then = transacted ? sends(s, queue + ".to", 1) : () -> { };
+            MessageConsumer[] c = new MessageConsumer[1];
+            return () -> {
+                if (c[0] == null) c[0] = s.createConsumer(s.createQueue(queue)); // nothing is prefetched before the clock runs
+                if (c[0].receive(30_000) == null) throw new TimeoutException("no message");
+                then.run();
+            };
+        });
+    }
+
+    /** Repeats an operation on each session until the time is over or `most` are done. Without a time there is no warm-up. */
+    private String measure(boolean transacted, long most, Opener opener) throws Exception {
+        List<Op> ops = new ArrayList<>();
+        for (int i = 0; i < sessions; i++) ops.add(opener.open(session(transacted)));
+        long begin = System.nanoTime() + (nanos == 0 ? 0 : WARM_UP_NANOS);
+        AtomicLong total = new AtomicLong();
+        List<FutureTask<long[]>> tasks = new ArrayList<>();
+        for (Op op : ops) {
+            tasks.add(new FutureTask<>(() -> {
+                var took = java.util.stream.LongStream.builder();
+                for (long at = System.nanoTime(), now; (nanos == 0 || at - begin < nanos) && total.incrementAndGet() <= most; at = now) {
+                    op.run();
+                    if ((now = System.nanoTime()) >= begin) took.add((now - at) / 1000);
+                }
+                return took.build().toArray();
+            }));
+            new Thread(tasks.get(tasks.size() - 1)).start();
+        }
+        List<long[]> parts = new ArrayList<>();
+        for (FutureTask<long[]> t : tasks) parts.add(t.get(5, TimeUnit.MINUTES));
+        double seconds = (System.nanoTime() - begin) / 1e9;
+        long[] all = parts.stream().flatMapToLong(Arrays::stream).sorted().toArray();
+        return String.format(Locale.ROOT, "{\"per_s\":%.1f,\"p50_us\":%d,\"p99_us\":%d,\"total\":%d}",
+            all.length / seconds, all[all.length / 2], all[(int) (all.length * 0.99)], total.get());
+    }
+
+    /** The longest time between two commits, from the kill of process NUMBER on. */
+    private String gap() throws Exception {
+        Op commit = sends(session(true), queue, 1);
+        for (int i = 0; i < 200; i++) commit.run();
+        long last = System.nanoTime(), longest = 0;
+        ProcessHandle.of(number).orElseThrow().destroyForcibly();
+        for (int done = 0; done < 200; ) {
+            try {
+                commit.run();
+                long now = System.nanoTime();
+                longest = Math.max(longest, now - last);
+                last = now;
+                done++;
+            } catch (JMSException e) {
+                if (System.nanoTime() - last > 60e9) throw e;
+            }
+        }
+        return "{\"max_us\":" + longest / 1000 + "}";
+    }
+
+    /** Deletes a queue of Artemis, if it is there. */
+    private String destroy() throws Exception {
+        Session s = session(false);
+        Message m = s.createTextMessage("[\"" + queue + "\", true, true]");
+        m.setStringProperty("_AMQ_ResourceName", "broker");
+        m.setStringProperty("_AMQ_OperationName", "destroyQueue");
+        m.setJMSReplyTo(s.createTemporaryQueue());
+        s.createProducer(s.createQueue("activemq.management")).send(m);
+        Message answer = s.createConsumer(m.getJMSReplyTo()).receive(120_000);
+        if (!answer.getBooleanProperty("_AMQ_OperationSucceeded") && !answer.getBody(String.class).contains("does not exist")) {
+            throw new JMSException(answer.getBody(String.class));
+        }
+        return "{}";
+    }
+}
