@@ -70,6 +70,7 @@ unit: ## the tests of the module; with the race detector where there are gorouti
 	$(GO) vet ./...
 	$(GO) test $$($(GO) list ./... | grep -E '$(STEPS)')
 	$(GO) test -race -timeout 30m $$($(GO) list ./... | grep -vE '$(STEPS)')
+	$(GO) test -run TestBudget ./internal/node # the race detector allocates
 
 interop: ## other people's clients and faults that need processes, against the real binary
 	cd test && $(GO) vet ./... && ONCEMQ_SETUP=1 $(GO) test -count=1 -p 1 -timeout 30m ./...

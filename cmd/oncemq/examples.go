@@ -17,7 +17,7 @@ import (
 var examples string
 
 // exampleOf finds the words behind oncemq in a line that isn't indented.
-var exampleOf = regexp.MustCompile(`(?m)^(?:[a-z].*? )??oncemq ([a-z -]+).*`)
+var exampleOf = regexp.MustCompile(`(?m)^(?:[a-z].*? )??oncemq ([a-z0-9 -]+).*`)
 
 // addExamples gives each command its lines, and each noun the first of each of its verbs.
 func addExamples(root *cobra.Command) {

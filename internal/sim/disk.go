@@ -37,6 +37,7 @@ type Disk struct {
 	wrecked bool // nothing can be read
 	tearing bool // of a real log: the next sync fails
 	slow    int
+	syncs   int // of the twin of the log, so far
 }
 
 // DiskOptions are what differs between disks without being a fault.
@@ -193,6 +194,7 @@ func (d *Disk) Unsynced() bool { return d.lied }
 
 // writeLog writes and syncs.
 func (d *Disk) writeLog(next logImage) error {
+	d.syncs++
 	if err := d.writeError(); err != nil {
 		if !d.full && d.rng.IntN(2) == 0 { // it was the sync that failed
 			d.unsynced = append(d.unsynced, next)

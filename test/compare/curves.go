@@ -25,7 +25,7 @@ var curves = []curve{
 	{"consumers", "Receives, each consumer waiting for its accept", "consumers, on up to 16 connections", []int{1, 4, 16, 64, 256, 1024}, func(t *trial, x int) bench.Result {
 		t.Sessions = x
 		r := must(bench.Recv(t.ctx, t.Config))
-		r.Total = 0 // the CPU would be that of filling the queue
+		r.Total = 0 // of one that ends early, the CPU would be that of filling the queue
 		return r
 	}},
 	{"connections", "Sends, 2,000 under way", "connections", []int{1, 10, 100, 500, 2000}, func(t *trial, x int) bench.Result {

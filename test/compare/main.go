@@ -22,8 +22,8 @@ var (
 	out      = flag.String("out", "docs/benchmarks", "directory for plots and results; the page is this with .md")
 	parts    = flag.String("parts", "peers,overload,curves,backlog", "what to measure; none: only the page is made anew")
 	rounds   = flag.Int("rounds", 5, "runs of each work on each broker")
-	warm     = flag.Int("warm", 2, "rounds before those that aren't counted, for all that has a JVM")
-	duration = flag.Duration("duration", 5*time.Second, "of each run")
+	warm     = flag.Int("warm", 3, "rounds before those that aren't counted, for all that has a JVM")
+	duration = flag.Duration("duration", 3*time.Second, "of each run")
 
 	ctx     = context.Background()
 	scratch string // for data and logs

@@ -158,10 +158,21 @@ func on(b broker, name string, do func(*trial) bench.Result) run {
 	t.urls = b.create(t.Queue)
 	t.URLs = strings.Join(t.urls, ",")
 	calm()
-	before := cpu(b.pids())
+	// CPU is that of the whole run; where there is a meter, of its time alone: opening 2,000 connections isn't sending.
+	before, metered := cpu(b.pids()), make(chan float64, 1)
+	timer := time.AfterFunc(time.Hour, func() {})
+	t.Watch = func(m *bench.Meter) {
+		before := cpu(b.pids())
+		timer = time.AfterFunc(t.Duration, func() {
+			metered <- (cpu(b.pids()) - before) / float64(max(1, m.Result("").Total*int64(max(1, t.Batch))))
+		})
+	}
 	x := run{Result: do(t)}
-	if t.hangUp(); x.Total > 0 {
-		x.CPU = math.Round(10*(cpu(b.pids())-before)/float64(x.Total)) / 10
+	timer.Stop() // a run may end early
+	if t.hangUp(); len(metered) > 0 {
+		x.CPU = math.Round(<-metered)
+	} else if x.Total > 0 {
+		x.CPU = math.Round((cpu(b.pids()) - before) / float64(x.Total))
 	}
 	x.Name, x.MiB, x.PerS, x.Rates, x.Tail = name, math.Round(resident(b.pids())), math.Round(x.PerS), nil, nil
 	b.remove(t.Queue)

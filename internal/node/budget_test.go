@@ -1,0 +1,87 @@
+//go:build !race && !invariants
+
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+// tap counts the frames and bytes of a connection, both ways together.
+type tap struct {
+	net.Conn
+	in, out       []byte // a frame that isn't whole
+	frames, bytes atomic.Int64
+}
+
+func (c *tap) count(begun, b []byte) []byte {
+	c.bytes.Add(int64(len(b)))
+	begun = append(begun, b...)
+	for len(begun) >= 8 {
+		size := int(binary.BigEndian.Uint32(begun))
+		if string(begun[:4]) == "AMQP" {
+			size = 8
+		}
+		if size > len(begun) {
+			break
+		}
+		c.frames.Add(1)
+		begun = begun[:copy(begun, begun[size:])]
+	}
+	return begun
+}
+
+func (c *tap) Write(b []byte) (int, error) {
+	c.out = c.count(c.out, b)
+	return c.Conn.Write(b)
+}
+
+func (c *tap) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.in = c.count(c.in, b[:n])
+	return n, err
+}
+
+// What an operation on 1 KB costs the Go client and a lone node together. One at a time is the dearest: nothing is shared. Allocations have 15 % to spare, for what the node does by the clock.
+func TestBudget(t *testing.T) {
+	const times = 1000
+	n := open(t, config.Serve{Node: 1, Data: t.TempDir(), PeerListen: "127.0.0.1:0", Peers: map[uint64]string{1: "127.0.0.1:0"}})
+	n.waitReady(t)
+	ctx, m, addr := t.Context(), oncemq.NewMessage(make([]byte, 1024)), n.server.Addr().String()
+	wire := &tap{Conn: must[net.Conn](t)(net.Dial("tcp", addr))}
+	c := must[*oncemq.Client](t)(oncemq.Dial(ctx, "amqp://"+addr, &oncemq.Config{
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return wire, nil }, Failover: oncemq.Failover{Silence: time.Minute},
+	}))
+	defer c.Close(ctx)
+	s := must[*oncemq.Session](t)(c.OpenSession(ctx, nil))
+	budget := func(name string, allocs, frames, bytes float64, do func() error) {
+		wire.frames.Store(0)
+		wire.bytes.Store(0)
+		a := testing.AllocsPerRun(times-1, func() {
+			if err := do(); err != nil {
+				t.Fatal(err)
+			}
+		})
+		f, b := float64(wire.frames.Load())/times, float64(wire.bytes.Load())/times
+		if t.Logf("%s: %.0f allocations, %.2f frames, %.0f bytes", name, a, f, b); a > allocs || f > frames || b > bytes || f < 2 {
+			t.Errorf("its budget is %v, %v and %v", allocs, frames, bytes)
+		}
+	}
+	out := must[*oncemq.Sender](t)(s.NewSender(ctx, "q", nil))
+	budget("send", 106, 3.3, 1150, func() error { return out.Send(ctx, m) })
+	in, delivery := must[*oncemq.Receiver](t)(s.NewReceiver(ctx, "q", nil)), must[*oncemq.Delivery](t)
+	budget("transfer", 197, 9.6, 2850, func() error {
+		return s.InTx(ctx, func(tx *oncemq.Tx) error {
+			return errors.Join(tx.Accept(delivery(in.Receive(ctx))), tx.Send(ctx, out, m))
+		})
+	})
+	budget("accept", 118, 4.3, 1200, func() error { return delivery(in.Receive(ctx)).Accept(ctx) })
+}
