@@ -198,7 +198,8 @@ func TestFloodWaitsAtItsSource(t *testing.T) {
 	flood, m := p.sender(s, "q"), text(strings.Repeat("x", 4000))
 	r.log.backlog, r.log.held = crowdedBytes+1, true
 	for sent := 0; flood.Credit() > 0; sent++ {
-		if p.send(flood, engine.Transfer{Payload: [][]byte{m}}); sent > senderCredit {
+		p.send(flood, engine.Transfer{Payload: [][]byte{m}})
+		if r.pump(); sent > senderCredit {
 			t.Fatal("the flood was topped up")
 		}
 	}
