@@ -1,6 +1,7 @@
 package oncemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -140,9 +141,10 @@ func (tx *Tx) commit(ctx context.Context, xid XID) error {
 		return ErrTxDone
 	}
 	tx.asked, tx.xid = true, xid
+	over := ctx.Err() // the reason too, where the rollback is answered before end looks at ctx
 	outcome, reason, err := tx.end(ctx, func() {
 		switch {
-		case ctx.Err() != nil:
+		case over != nil:
 			tx.core.Rollback() // takes back what was on no wire
 		case xid != "":
 			tx.core.Prepare(string(xid))
@@ -153,7 +155,7 @@ func (tx *Tx) commit(ctx context.Context, xid XID) error {
 	if err != nil || outcome == client.TxCommitted || outcome == client.TxPrepared {
 		return err
 	}
-	return &TxError{ID: tx.ID(), Outcome: outcomeOf[outcome], Err: reason}
+	return &TxError{ID: tx.ID(), Outcome: outcomeOf[outcome], Err: cmp.Or(reason, over)}
 }
 
 // Rollback ends the transaction without effect; deliveries settled in it come again. ErrTxDone after the end: safe to defer. After a

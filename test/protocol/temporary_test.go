@@ -73,6 +73,7 @@ func TestRow037Lifetimes(t *testing.T) {
 		r.detachNow(true)
 		to.want(to.send(text("b")), &amqp.Accepted{})
 		to.detach(true)
+		x.sender(queueName(t)) // a detach is answered before it is applied, and an attach in the same entry would keep the node
 		x.refused(senderAttach(name), amqp.ErrCondNotFound)
 		p.close()
 		other.close()
