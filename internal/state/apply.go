@@ -79,7 +79,7 @@ func (m *Machine) Apply(index uint64, entry []byte, out Changes, effects []comma
 func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect) {
 	m.index, m.place, m.steps, m.ticked, m.looks = index, -1, 0, false, m.leastSteps
 	m.effects, m.applied, m.out = effects, m.applied[:0], out
-	m.branches.steps = 0
+	m.branches.steps, m.made = 0, 0
 }
 
 // endEntry does what ends an entry: jobs, hand-outs, and the keys and values.

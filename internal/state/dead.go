@@ -120,11 +120,15 @@ type bodyChunk struct {
 }
 
 // madeIncarnation is the incarnation of a queue that no command asked for. Places of
-// an entry above those of its commands are for these; one entry makes few.
+// an entry above those of its commands are for these; one entry makes few. At level 1 the place
+// of one that was deleted within the entry is given again.
 func (m *Machine) madeIncarnation() command.Incarnation {
-	for place := command.MaxPlace; place >= 0; place-- {
+	for place := command.MaxPlace - m.made; place >= 0; place-- {
 		inc := command.Incarnation(command.IndexPlace(m.index, place))
 		if m.byInc[inc] == nil {
+			if m.level.number >= levelAccess {
+				m.made = command.MaxPlace - place + 1
+			}
 			return inc
 		}
 	}

@@ -115,6 +115,7 @@ type Machine struct {
 	ticked               bool             // a Tick is in this entry
 	index                uint64           // of this entry
 	place                int              // of this command in it
+	made                 int              // addresses that it has made by use
 	record               command.Record   // that this command stands in
 	effects              []command.Effect // of this entry
 	applied              []command.Effect // EffectApplied and EffectExpected, one per node

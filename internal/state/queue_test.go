@@ -461,3 +461,17 @@ func TestDelayedAsQueueGoes(t *testing.T) {
 		b.tick(1)
 	}
 }
+
+// An incarnation names one life of an address, also where two lives begin in one entry and nothing is left of the first.
+func TestMadeTwiceInOneEntry(t *testing.T) {
+	b := newBundle(t)
+	p := b.connect(1, "p")
+	send := func() command.Command {
+		return &command.Send{Conn: p.id, Link: 99, Request: p.next(), Address: "news", Routing: command.Multicast, Create: true, Message: []byte("m")}
+	}
+	p.do(1, send(), &command.QueueDelete{Conn: p.id, Name: "news"}, send())
+	first := b.one(command.EffectQueue).Incarnation
+	if second := b.m.byName["news"].inc; first == 0 || second == first {
+		t.Fatalf("the incarnation that was deleted is %d, the next one %d", first, second)
+	}
+}
