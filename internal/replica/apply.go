@@ -94,6 +94,8 @@ type applier struct {
 
 	revision   uint64 // of the machine's members
 	membership *membership
+	epochs     []nodeEpoch        // as reported last, and never changed
+	rooms      []command.NodeRoom // the same
 
 	effects []command.Effect // reused
 	sorter  sorter
@@ -217,14 +219,8 @@ func (a *applier) report() {
 	p.reported = a.machine.Reported(a.node)
 	_, history, founded := a.machine.Cluster()
 	p.founded = founded && history >= a.history
-	for _, node := range a.machine.Nodes() {
-		if epoch, _ := a.machine.Epoch(node); epoch != 0 {
-			p.epochs = append(p.epochs, nodeEpoch{node, epoch})
-		}
-		if r, ok := a.machine.NodeRoom(node); ok {
-			p.rooms = append(p.rooms, r)
-		}
-	}
+	a.reportNodes()
+	p.epochs, p.rooms = a.epochs, a.rooms
 	if r := a.machine.MembersRevision(); r != a.revision {
 		a.revision, a.membership = r, &membership{all: a.machine.Members(), last: a.machine.LastNode()}
 	}
@@ -232,6 +228,25 @@ func (a *applier) report() {
 		p.members = a.membership
 	}
 	a.out.moved = true
+}
+
+// reportNodes makes the lists of epochs and rooms anew where they have changed, which is seldom: raft's goroutine may be reading the former.
+func (a *applier) reportNodes() {
+	epochs, rooms := make([]nodeEpoch, 0, 8), make([]command.NodeRoom, 0, 8) // on the stack
+	for _, node := range a.machine.Nodes() {
+		if epoch, _ := a.machine.Epoch(node); epoch != 0 {
+			epochs = append(epochs, nodeEpoch{node, epoch})
+		}
+		if r, ok := a.machine.NodeRoom(node); ok {
+			rooms = append(rooms, r)
+		}
+	}
+	if !slices.Equal(epochs, a.epochs) {
+		a.epochs = append([]nodeEpoch(nil), epochs...)
+	}
+	if !slices.Equal(rooms, a.rooms) {
+		a.rooms = append([]command.NodeRoom(nil), rooms...)
+	}
 }
 
 // deliver hands the effects on, in order: those of the node itself are done here, those of

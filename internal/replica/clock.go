@@ -74,7 +74,7 @@ func (l *logClock) setVoters(voters []uint64, self uint64) {
 // median is the lower median of the voters' clocks, own included; ok is false while too few
 // of them are known to tell a wrong one.
 func (l *logClock) median(now time.Duration, own int64) (median int64, ok bool) {
-	clocks := []int64{own}
+	clocks := append(make([]int64, 0, 8), own) // on the stack
 	for _, s := range l.others {
 		clocks = append(clocks, s.civil+(now-s.at).Milliseconds())
 	}

@@ -137,6 +137,7 @@ func (c *core) configured(now state.Configuration) {
 	}
 	c.packer.setNodes(append([]uint64{c.self}, c.others...))
 	c.epochs.setNodes(c.others, c.now)
+	c.notices.setNodes(c.others, c.now)
 	c.clock.setVoters(plain(now.Voters), c.self)
 	for id := range c.failover.up {
 		if r := c.progress.members; r != nil && r.removed(id) {

@@ -54,6 +54,7 @@ type core struct {
 	role     raft.StateType
 	lead     uint64
 	term     uint64
+	vote     ballot // as raft wanted it written last
 	commit   uint64
 	last     uint64   // the highest index that raft wanted appended, or that the log had at the start
 	own      uint64   // the first entry of this leader's own term, 0 where it isn't appended yet
@@ -65,6 +66,7 @@ type core struct {
 	packer     *packer
 	sender     sender
 	barriers   barriers
+	notices    notices
 	epochs     epochs
 	failover   failover
 	lag        lagMeter
@@ -91,6 +93,9 @@ type core struct {
 
 	toldLead uint64 // the last leader that the log was told of
 }
+
+// ballot is a term, and whom this node has voted for in it.
+type ballot struct{ term, vote uint64 }
 
 // event is one input of the core.
 type event struct {
@@ -156,6 +161,7 @@ type nodeEpoch struct {
 // output is what a step wants done. Slices are reused by the next step.
 type output struct {
 	appends []*pb.Message // MsgStorageAppend, in order
+	awaited bool          // one of them is more than a commit index, which is written with the next
 	applies []applyJob    // in order
 	sends   []*pb.Message // to peers
 	records []outRecords
@@ -184,7 +190,7 @@ func (o *output) reset() {
 	clear(o.applies)
 	clear(o.sends)
 	clear(o.records)
-	*o = output{o.appends[:0], o.applies[:0], o.sends[:0], o.records[:0], o.notes[:0], 0, nil, nil, nil, nil}
+	*o = output{appends: o.appends[:0], applies: o.applies[:0], sends: o.sends[:0], records: o.records[:0], notes: o.notes[:0]}
 }
 
 // transferring reports that leadership is being handed over: nothing is proposed.
@@ -206,6 +212,7 @@ func (c *core) step(now time.Duration, civil int64, events []event) (wake time.D
 	for i := range events {
 		c.handle(&events[i])
 	}
+	ticks := now >= c.tick
 	c.timers()
 	c.sendRecords()
 	c.pack()
@@ -214,6 +221,7 @@ func (c *core) step(now time.Duration, civil int64, events []event) (wake time.D
 		c.sendRecords() // a new leader wants them
 		c.pack()        // what a commit has made room for
 	}
+	c.out.sends = c.notices.due(c.out.sends, now, ticks || c.transferring())
 	return c.wake()
 }
 
@@ -246,6 +254,7 @@ func (c *core) handle(e *event) {
 			return
 		}
 		c.tellCommit(e.message)
+		c.notices.heard(e.message, c.now)
 		c.lag.committed(e.message.GetCommit(), e.message.GetType(), c.now)
 		// Errors: raft doesn't want the message, and says so by an answer where one is due.
 		_ = c.node.Step(e.message)

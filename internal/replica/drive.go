@@ -28,7 +28,7 @@ func (r *Replica) appendLoop(stop <-chan struct{}) {
 	prepare := true
 	for {
 		// While there is nothing to write, the log prepares the blocks to come.
-		for prepare && r.appends.empty() {
+		for prepare && !r.appends.awake() {
 			var err error
 			r.appending.Store(int64(r.monotonic()) | 1)
 			prepare, err = r.log.Prepare()

@@ -223,10 +223,12 @@ func (c *core) note(e *event) {
 	n := e.note
 	switch n.Kind {
 	case peer.NoteNodeUp:
+		c.notices.asked(e.from, c.now)
 		if c.leads() {
 			c.nodeUp(e.from, n)
 		}
 	case peer.NoteNodeDown:
+		c.notices.asked(e.from, c.now)
 		if c.leads() {
 			c.propose(&command.NodeDown{Node: command.NodeID(e.from), Epoch: command.Epoch(n.Index)})
 		}

@@ -26,12 +26,17 @@ func newInbox[T any]() *inbox[T] {
 
 // put never blocks.
 func (q *inbox[T]) put(items ...T) {
+	q.add(items...)
+	q.kick()
+}
+
+// add is put for what may wait until something else wakes the consumer.
+func (q *inbox[T]) add(items ...T) {
 	q.mu.Lock()
 	if !q.closed {
 		q.items = append(q.items, items...)
 	}
 	q.mu.Unlock()
-	q.kick()
 }
 
 // putBounded blocks while more than inboxBytes wait.
@@ -84,10 +89,4 @@ func (q *inbox[T]) close() {
 	q.closed = true
 	q.room.Broadcast()
 	q.mu.Unlock()
-}
-
-func (q *inbox[T]) empty() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.items) == 0
 }

@@ -18,8 +18,8 @@ type peerHandler struct {
 
 // Raft implements peer.Handler.
 func (h peerHandler) Raft(from uint64, message []byte) {
-	m := new(pb.Message)
-	if err := proto.Unmarshal(message, m); err != nil || m.GetFrom() != from {
+	m := newMessage()
+	if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(message, m); err != nil || m.GetFrom() != from {
 		return // the frame's checksum was right: another version's message
 	}
 	if len(m.Entries) > 0 {
@@ -27,6 +27,18 @@ func (h peerHandler) Raft(from uint64, message []byte) {
 		return
 	}
 	h.events.put(event{kind: evMessage, from: from, message: m})
+}
+
+// newMessage is a message to decode into. Each of its numbers is a pointer, which the decoder would allocate; raft reads one that is
+// absent as 0.
+func newMessage() *pb.Message {
+	x := new(struct {
+		pb.Message
+		kind                                   pb.MessageType
+		to, from, term, logTerm, index, commit uint64
+	})
+	x.Type, x.To, x.From, x.Term, x.LogTerm, x.Index, x.Commit = &x.kind, &x.to, &x.from, &x.term, &x.logTerm, &x.index, &x.commit
+	return &x.Message
 }
 
 // Records implements peer.Handler.

@@ -35,12 +35,25 @@ func (c *core) ready() {
 	for _, m := range holdVotes(rd.Messages) {
 		switch m.GetTo() {
 		case raft.LocalAppendThread:
-			c.out.appends = append(c.out.appends, m)
+			c.store(m)
 		case raft.LocalApplyThread:
 			c.out.applies = append(c.out.applies, applyJob{kind: jobCommitted, message: m})
 		default:
 			c.send(m)
 		}
+	}
+}
+
+// store passes on what raft wants written. Nobody waits for a commit index alone, so the append step isn't woken for one.
+func (c *core) store(m *pb.Message) {
+	m.Responses = slices.DeleteFunc(m.Responses, c.notices.repeats)
+	before := c.vote
+	if m.Term != nil {
+		c.vote = ballot{m.GetTerm(), m.GetVote()}
+	}
+	awaited := len(m.Entries) > 0 || len(m.Responses) > 0 || m.Snapshot != nil || c.vote != before
+	if awaited || m.Term != nil {
+		c.out.appends, c.out.awaited = append(c.out.appends, m), c.out.awaited || awaited
 	}
 }
 
@@ -94,6 +107,9 @@ func (c *core) send(m *pb.Message) {
 	if m.GetType() == pb.MsgReadIndexResp && (c.epochs.dooms(m.GetTo(), c.progress.epochs) || c.goes(m.GetTo())) {
 		return // it asks again
 	}
+	if m.GetType() == pb.MsgApp && c.notices.holds(m) {
+		return
+	}
 	c.out.sends = append(c.out.sends, m)
 	switch m.GetType() {
 	case pb.MsgHeartbeatResp:
@@ -137,6 +153,7 @@ func (c *core) changed(role raft.StateType, lead uint64) {
 	c.again = true
 	c.clockAt = -clockEvery // a new leader is told at once
 	c.sender.restart(c.now)
+	c.notices.reset(c.now)
 	c.epochs.askAt = 0
 	c.digests.at = c.now
 }

@@ -162,7 +162,7 @@ func (s *steps) showRoom() {
 	}
 	info := s.machine.RoomInfo()
 	if old := s.room.detail.Load(); old == nil || *old != info {
-		s.room.detail.Store(&info)
+		s.room.detail.Store(new(info))
 		s.room.cluster.Store(uint32(info.Room))
 	}
 	if old, turn := s.room.holding.Load(), s.machine.HoldTurn(); turn > 0 && (old == nil || old.turn != turn) {

@@ -191,13 +191,14 @@ func (s *steps) route(out *output) {
 	if out.fetch != nil {
 		s.wanted.Store(out.fetch)
 	}
-	if len(out.appends) > 0 || out.cut > 0 {
-		for _, m := range out.appends {
-			s.appends.put(appendJob{message: m})
-		}
-		if out.cut > 0 {
-			s.everyone.Store(out.cut)
-		}
+	for _, m := range out.appends {
+		s.appends.add(appendJob{message: m})
+	}
+	if out.awaited {
+		s.appends.kick()
+	}
+	if out.cut > 0 {
+		s.everyone.Store(out.cut)
 	}
 	if out.raise != nil {
 		s.appends.put(appendJob{raise: out.raise})
@@ -271,7 +272,7 @@ func (s *steps) apply() error {
 	if out.browsers {
 		s.applies.kick()
 	}
-	var events []event
+	events := make([]event, 0, 2) // on the stack
 	if len(out.responses)+len(out.changes) > 0 {
 		events = append(events, event{kind: evStored, messages: slices.Clone(out.responses), changes: slices.Clone(out.changes)})
 	}

@@ -73,9 +73,15 @@ func (s *storage) Entries(lo, hi, maxBytes uint64) ([]*pb.Entry, error) {
 		return nil, s.raftError(err)
 	}
 	out := make([]*pb.Entry, len(entries))
+	all := make([]struct { // one allocation for all
+		pb.Entry
+		kind pb.EntryType
+	}, len(entries))
 	for i := range entries {
-		e := &entries[i]
-		out[i] = &pb.Entry{Term: &e.Term, Index: &e.Index, Type: pb.EntryType(e.Type).Enum(), Data: e.Data}
+		e, x := &entries[i], &all[i]
+		x.kind = pb.EntryType(e.Type)
+		x.Term, x.Index, x.Type, x.Data = &e.Term, &e.Index, &x.kind, e.Data
+		out[i] = &x.Entry
 	}
 	return out, nil
 }

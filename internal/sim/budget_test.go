@@ -36,7 +36,7 @@ func TestBudget(t *testing.T) {
 			}
 			entries, syncs = len(s.leader.owed.entries)-entries, s.leader.disk.syncs-syncs
 			t.Logf("%d of %s: %d entries, %d syncs at the leader, %d frames", times, name, entries, syncs, frames)
-			s.must(entries <= times+3 && syncs >= times && syncs <= times+5 && frames <= 10*times, "want one entry, one sync and 10 frames at most for each")
+			s.must(entries <= times+3 && syncs >= times && syncs <= times+5 && frames <= 8*times, "want one entry, one sync and 8 frames at most for each")
 		}})
 		if len(failures) > 0 {
 			t.Errorf("%s: %v\n%s", name, failures, script[max(0, len(script)-500):])
