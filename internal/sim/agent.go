@@ -81,7 +81,10 @@ func (a *agent) pump() {
 		return
 	}
 	if at := a.m.deadline(); !at.IsZero() {
-		a.timer.set(a.w, at.Sub(began), a.tick)
+		if a.timer.run == nil {
+			a.timer.run = a.tick
+		}
+		a.timer.set(a.w, at.Sub(began))
 	}
 }
 
@@ -202,15 +205,18 @@ func (a *agent) pause(d time.Duration) {
 }
 
 func (a *agent) got(s *socket, serial uint32, b []byte) {
-	a.run(func() {
-		if a.sock != s {
-			return
+	switch {
+	case a.dead:
+	case a.paused:
+		a.run(func() { a.got(s, serial, b) })
+	case a.sock == s:
+		if len(a.in) > 0 {
+			b = append(a.in, b...)
 		}
-		a.in = append(a.in, b...)
-		n := a.m.input(serial, a.in)
-		a.in = append([]byte(nil), a.in[n:]...)
+		n := a.m.input(serial, b)
+		a.in = append([]byte(nil), b[n:]...)
 		a.pump()
-	})
+	}
 }
 
 // hangUp closes the socket.
@@ -252,6 +258,7 @@ type core struct {
 	arrivals map[*client.Receiver][]time.Duration
 	gone     func(err error) // the client is over
 	breaks   int             // connections that it lost
+	spare    []byte          // its last output
 }
 
 // newCore starts a Go client.
@@ -285,7 +292,11 @@ func (k *core) dialed(serial uint32, err error) { k.c.Dialed(serial, err, k.a.cl
 func (k *core) lost(serial uint32, err error)   { k.c.Lost(serial, err, k.a.clock()) }
 func (k *core) deadline() time.Time             { return k.c.Deadline() }
 func (k *core) tick()                           { k.c.Tick(k.a.clock()) }
-func (k *core) output(serial uint32) []byte     { return k.c.TakeOutput(serial, nil, k.a.clock()) }
+
+func (k *core) output(serial uint32) []byte {
+	k.spare = k.c.TakeOutput(serial, k.spare[:0], k.a.clock())
+	return k.spare
+}
 
 func (k *core) input(serial uint32, b []byte) int {
 	n, _ := k.c.Input(serial, b, k.a.clock())

@@ -5,11 +5,16 @@ import (
 	"time"
 )
 
-// event is something that happens at a moment of the world's time.
+// event is something that happens at a moment of the world's time. What decides whether it still does stands here and not in a
+// closure, which would be an allocation for each.
 type event struct {
 	at  time.Duration
 	seq uint64 // of two at one moment the one that was planned first is first
 	run func()
+	// It is dropped unless count, where there is one, is still what it was; and waits while node, where there is one, stands still.
+	count *int
+	was   int
+	node  *node
 }
 
 // events is a heap, the first event on top.
@@ -60,9 +65,15 @@ func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.
 var began = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // after plans run.
-func (w *world) after(d time.Duration, run func()) {
+func (w *world) after(d time.Duration, run func()) { w.plan(d, event{run: run}) }
+
+// plan lets an event happen after d.
+func (w *world) plan(d time.Duration, e event) {
 	w.seq++
-	w.queue.push(event{w.now + max(d, 0), w.seq, run})
+	if e.at, e.seq = w.now+max(d, 0), w.seq; e.count != nil {
+		e.was = *e.count
+	}
+	w.queue.push(e)
 }
 
 // runUntil lets everything happen that is due up to the moment, or until stop holds.
@@ -71,7 +82,14 @@ func (w *world) runUntil(moment time.Duration, stop func() bool) {
 		e := w.queue.pop()
 		w.now = e.at
 		w.steps++
-		e.run()
+		switch {
+		case e.count != nil && *e.count != e.was:
+			continue
+		case e.node != nil:
+			e.node.run(e.was, e.run)
+		default:
+			e.run()
+		}
 		if stop != nil && stop() {
 			return
 		}
@@ -101,26 +119,24 @@ func (w *world) stand() (s string) {
 
 // timer is one moment that can be moved: only the newest plan counts.
 type timer struct {
+	run  func()
 	at   time.Duration // 0: none
-	plan uint64
+	plan int
+	ring func() // run, and no plan any more
 }
 
 // set plans run at the moment in place of what was planned.
-func (t *timer) set(w *world, at time.Duration, run func()) {
+func (t *timer) set(w *world, at time.Duration) {
 	at = max(at, w.now)
 	if t.at == at && t.plan != 0 {
 		return
 	}
+	if t.ring == nil {
+		t.ring = func() { t.stop(); t.run() }
+	}
 	t.plan++
 	t.at = at
-	plan := t.plan
-	w.after(at-w.now, func() {
-		if t.plan == plan {
-			t.at = 0
-			t.plan++
-			run()
-		}
-	})
+	w.plan(at-w.now, event{run: t.ring, count: &t.plan})
 }
 
 // stop drops the plan.

@@ -38,8 +38,10 @@ type conn struct {
 	over    bool
 
 	mail  mail
-	woken bool // an event that looks at the mail is planned
+	woken bool   // an event that looks at the mail is planned
+	look  func() // lookAtMail
 	timer timer
+	spare []byte // the last output
 }
 
 // mail is what others leave for a connection.
@@ -70,7 +72,15 @@ func (n *node) accept(s *socket) bool {
 		n.step.WantLease(true)
 	}
 	life := n.life
-	s.up.got = func(b []byte) { n.run(life, func() { c.take(b) }) }
+	tick := c.tick
+	c.timer.run, c.look = func() { n.run(life, tick) }, c.lookAtMail
+	s.up.got = func(b []byte) {
+		if n.runs(life) {
+			c.take(b)
+			return
+		}
+		n.run(life, func() { c.take(b) })
+	}
 	s.up.ended = func(bool) { n.run(life, func() { c.lost(command.EndReset) }) }
 	s.down.room = func() { n.run(life, func() { c.wrote() }) }
 	n.after(openTimeout, func() {
@@ -100,14 +110,16 @@ func (c *conn) wake() {
 		return
 	}
 	c.woken = true
-	c.n.after(c.n.w.between(0, c.n.w.knobs.wakeup), func() {
-		c.woken = false
-		if c.over {
-			return
-		}
-		c.collect()
-		c.turn()
-	})
+	c.n.after(c.n.w.between(0, c.n.w.knobs.wakeup), c.look)
+}
+
+func (c *conn) lookAtMail() {
+	c.woken = false
+	if c.over {
+		return
+	}
+	c.collect()
+	c.turn()
 }
 
 // take reads from the socket.
@@ -203,6 +215,9 @@ func (c *conn) collect() {
 	now := c.n.clock()
 	if len(m.effects) > 0 {
 		c.fe.Effects(m.effects, now)
+		if clear(m.effects); c.mail.effects == nil {
+			c.mail.effects = m.effects[:0]
+		}
 	}
 	for _, b := range m.barriers {
 		c.fe.BarrierDone(b.id, b.ok, now)
@@ -239,7 +254,7 @@ func (c *conn) turn() {
 			break
 		}
 	}
-	c.n.kick()
+	c.n.plan()
 	if c.fe.Done() {
 		c.finish()
 		return
@@ -257,10 +272,11 @@ func (c *conn) carry() {
 
 func (c *conn) put() {
 	for !c.writing {
-		b := c.fe.TakeOutput(nil, c.n.clock())
-		if len(b) == 0 {
+		b := c.fe.TakeOutput(c.spare, c.n.clock())
+		if c.spare = nil; len(b) == 0 {
 			return
 		}
+		c.spare = b[:0]
 		c.n.wrote()
 		if !c.s.down.write(b) {
 			c.writing, c.stuckAt = true, c.n.w.now
@@ -296,8 +312,7 @@ func (c *conn) arm() {
 	if c.writing {
 		at = min(at, c.stuckAt+writeTimeout)
 	}
-	life := c.n.life
-	c.timer.set(c.n.w, at, func() { c.n.run(life, c.tick) })
+	c.timer.set(c.n.w, at)
 }
 
 func (c *conn) tick() {

@@ -54,7 +54,7 @@ func NewDisk(rng *rand.Rand, opts DiskOptions) *Disk {
 	if opts.FlushBytes == 0 {
 		opts.FlushBytes = 1 << 20
 	}
-	d := &Disk{rng: rng, opts: opts, state: stateImage{values: map[string][]byte{}}}
+	d := &Disk{rng: rng, opts: opts, state: newStateImage(nil, 0)}
 	if opts.Real {
 		d.real = newRealDisk(16 << 10 << rng.IntN(3))
 	}

@@ -217,6 +217,7 @@ func (s *realState) Flush() error {
 // each calls fn with what every file of log and state holds: for a hash over all that a world has written. Pebble's manifests have
 // the time of day in them.
 func (r *realDisk) each(fn func(b []byte)) {
+	piece := make([]byte, 16<<10)
 	for _, at := range []struct {
 		files store.FS
 		dir   string
@@ -235,8 +236,9 @@ func (r *realDisk) each(fn func(b []byte)) {
 			if err != nil {
 				continue
 			}
-			if b, err := io.ReadAll(f); err == nil {
-				fn(b)
+			for n := len(piece); n == len(piece); {
+				n, _ = io.ReadFull(f, piece) // what can't be read differs as well
+				fn(piece[:n])
 			}
 			_ = f.Close()
 		}

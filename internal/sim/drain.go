@@ -165,10 +165,20 @@ func (w *world) drain() {
 		w.fail("K10", "%v after everything was healed the queues are not empty: %s", drainBound, d.depths())
 	}
 	w.settled = uint64(len(w.committed))
-	w.runUntil(w.now+3*time.Second, nil) // the followers
+	w.runUntil(w.now+3*time.Second, w.level) // the followers
 	if w.asker != nil {
 		w.asker.k.c.Close(w.asker.a.clock())
 	}
+}
+
+// level says that all nodes that may take part have applied the same, and none has still to find out that it has forgotten something.
+func (w *world) level() bool {
+	for _, n := range w.nodes {
+		if n.recovering || n.up && (n.forgot || n.step.Status().Applied != uint64(len(w.committed))) {
+			return false
+		}
+	}
+	return true
 }
 
 func (d *drainer) attach(queue string) {

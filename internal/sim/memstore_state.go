@@ -1,10 +1,8 @@
 package sim
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"syscall"
@@ -16,38 +14,49 @@ import (
 // stateImage is what a disk has of a state: what was flushed, and the changes since, any first ones of which a flush that
 // was under way may have taken along.
 type stateImage struct {
-	values  map[string][]byte
+	cells   map[string]*cell
 	applied uint64
 	changes []stateChange
-	bytes   int // of changes
+	bytes   int    // of changes
+	room    []byte // for values, which are never changed
 }
 
-// stateChange is a put (value), a delete (neither), a range that was deleted (end), or the applied index that the changes
-// before it lead to (applied).
+// cell is a key with its value as it was flushed and as the process sees it; nil: there is none.
+type cell struct{ flushed, now []byte }
+
+// stateChange is a put (value), a delete (no value), or the applied index that the changes before it lead to (no cell).
 type stateChange struct {
-	key, end string
-	value    []byte
-	applied  uint64
+	cell    *cell
+	value   []byte
+	applied uint64
 }
 
-// do makes a change.
-func (c *stateChange) do(values map[string][]byte) {
-	switch {
-	case c.applied > 0:
-	case c.end != "":
-		maps.DeleteFunc(values, func(k string, _ []byte) bool { return k >= c.key && k < c.end })
-	case c.value == nil:
-		delete(values, c.key)
-	default:
-		values[c.key] = c.value
+// newStateImage is a state that was flushed with those values, which it shares.
+func newStateImage(values map[string][]byte, applied uint64) stateImage {
+	m := stateImage{cells: make(map[string]*cell, len(values)), applied: applied}
+	for k, v := range values {
+		m.cells[k] = &cell{flushed: v}
 	}
+	return m
+}
+
+// values is what was flushed.
+func (m *stateImage) values() map[string][]byte {
+	values := map[string][]byte{}
+	for k, c := range m.cells {
+		if c.flushed != nil {
+			values[k] = c.flushed
+		}
+	}
+	return values
 }
 
 // flush takes the first n changes, the last of which is an applied index.
 func (m *stateImage) flush(n int) {
-	for i := range m.changes[:n] {
-		c := &m.changes[i]
-		c.do(m.values)
+	for _, c := range m.changes[:n] {
+		if c.cell != nil {
+			c.cell.flushed = c.value
+		}
 		m.applied = max(m.applied, c.applied)
 	}
 	m.changes, m.bytes = slices.Delete(m.changes, 0, n), 0
@@ -67,22 +76,28 @@ func (m *stateImage) crash(rng *rand.Rand) {
 	if mutant.On(mutant.IndexApart) {
 		m.applied = applied
 	}
-	m.changes, m.bytes = nil, 0
+	m.changes, m.bytes = m.changes[:0], 0
 }
 
 // MemState is the twin of store.State on a Disk; see there for what each method does. Not safe for concurrent use.
 type MemState struct {
 	d       *Disk
 	life    int
-	values  map[string][]byte
+	cells   map[string]*cell
 	applied uint64
 	failed  error
 }
 
 // OpenState opens the state on the disk: what was flushed. Open it once in a life.
 func (d *Disk) OpenState() *MemState {
-	d.state.changes, d.state.bytes = nil, 0
-	return &MemState{d: d, life: d.life, values: maps.Clone(d.state.values), applied: d.state.applied}
+	m := &d.state
+	m.changes, m.bytes = m.changes[:0], 0
+	for k, c := range m.cells {
+		if c.now = c.flushed; c.now == nil {
+			delete(m.cells, k)
+		}
+	}
+	return &MemState{d: d, life: d.life, cells: m.cells, applied: m.applied}
 }
 
 // Apply implements replica.State.
@@ -102,7 +117,7 @@ func (s *MemState) Apply(b *store.Batch, applied uint64) error {
 	}
 	s.applied = applied
 	m := &s.d.state
-	m.changes = append(m.changes, stateChange{applied: applied})
+	m.note(stateChange{applied: applied})
 	if m.bytes >= s.d.opts.FlushBytes {
 		if err := s.Flush(); !errors.Is(err, store.ErrFull) {
 			return err
@@ -111,49 +126,76 @@ func (s *MemState) Apply(b *store.Batch, applied uint64) error {
 	return nil
 }
 
-// change makes a change and remembers it for the next flush.
-func (s *MemState) change(c stateChange) {
-	c.do(s.values)
-	m := &s.d.state
+// note remembers a change for the next flush.
+func (m *stateImage) note(c stateChange) {
+	if len(m.changes) == cap(m.changes) {
+		m.changes = slices.Grow(m.changes, len(m.changes)+256) // append's own steps are smaller, and copy thrice as much
+	}
 	m.changes = append(m.changes, c)
-	m.bytes += len(c.key) + len(c.value) + entryBytes
+}
+
+// change gives a cell its value.
+func (s *MemState) change(c *cell, value []byte) {
+	c.now = value
+	s.d.state.note(stateChange{cell: c, value: value})
 }
 
 // Put implements store.Changes.
 func (s *MemState) Put(key, value []byte) {
-	s.change(stateChange{key: string(key), value: append([]byte{}, value...)})
+	c, m := s.cells[string(key)], &s.d.state
+	if c == nil {
+		c = new(cell)
+		s.cells[string(key)] = c
+	}
+	if len(value) >= len(m.room) {
+		m.room = make([]byte, len(value)+4<<10)
+	}
+	n := copy(m.room, value)
+	s.change(c, m.room[:n:n])
+	m.room = m.room[n:]
+	m.bytes += len(key) + n + entryBytes
 }
 
 // Insert implements store.Changes.
 func (s *MemState) Insert(key, value []byte) { s.Put(key, value) }
 
 // Delete implements store.Changes.
-func (s *MemState) Delete(key []byte) { s.change(stateChange{key: string(key)}) }
-
-// DeleteRange implements store.Changes.
-func (s *MemState) DeleteRange(start, end []byte) {
-	if bytes.Compare(start, end) < 0 {
-		s.change(stateChange{key: string(start), end: string(end)})
+func (s *MemState) Delete(key []byte) {
+	if c := s.cells[string(key)]; c != nil {
+		s.change(c, nil)
 	}
+	s.d.state.bytes += len(key) + entryBytes
+}
+
+// DeleteRange implements store.Changes. In which order doesn't matter: a flush takes all of an entry.
+func (s *MemState) DeleteRange(start, end []byte) {
+	for k, c := range s.cells {
+		if c.now != nil && k >= string(start) && k < string(end) {
+			s.change(c, nil)
+		}
+	}
+	s.d.state.bytes += len(start) + entryBytes
 }
 
 // Get implements replica.State.
 func (s *MemState) Get(key, dst []byte) (value []byte, ok bool, err error) {
-	v, ok := s.values[string(key)]
-	return append(dst, v...), ok, nil
+	if c := s.cells[string(key)]; c != nil && c.now != nil {
+		return append(dst, c.now...), true, nil
+	}
+	return dst, false, nil
 }
 
 // IterateRange implements replica.State.
 func (s *MemState) IterateRange(start, end []byte, fn func(key, value []byte) bool) error {
 	var keys []string
-	for k := range s.values {
-		if k >= string(start) && (end == nil || k < string(end)) {
+	for k, c := range s.cells {
+		if c.now != nil && k >= string(start) && (end == nil || k < string(end)) {
 			keys = append(keys, k)
 		}
 	}
 	slices.Sort(keys)
 	for _, k := range keys {
-		if !fn([]byte(k), s.values[k]) {
+		if !fn([]byte(k), s.cells[k].now) {
 			break
 		}
 	}

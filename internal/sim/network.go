@@ -17,6 +17,7 @@ type link struct {
 	epoch    int // rises with every loss: what was under way is lost with it
 
 	arrives [2]time.Duration // of the last frame, by stream
+	arrival [2]func()        // arrive, made once
 	blocked bool             // one way of a partition: what is sent waits, as in a TCP that goes on repeating
 	frames  [2][][]byte      // on their way, in order
 	held    [2]int           // frames whose time came while the link was blocked
@@ -82,42 +83,49 @@ func (l *link) stray(s int, frame []byte, delay time.Duration) {
 // move plans the arrival of one frame of a stream: of the first that is there then.
 func (l *link) move(s int, delay time.Duration) {
 	l.arrives[s] = max(l.arrives[s], l.w.now+delay)
-	l.later(l.arrives[s]-l.w.now, func() {
-		if l.blocked {
-			l.held[s]++
-			return
-		}
-		frame := l.frames[s][0]
-		l.frames[s] = l.frames[s][1:]
-		l.deliver(frame)
-	})
+	if l.arrival[s] == nil {
+		l.arrival[s] = func() { l.arrive(s) }
+	}
+	l.later(l.arrives[s]-l.w.now, l.arrival[s])
+}
+
+func (l *link) arrive(s int) {
+	if l.blocked {
+		l.held[s]++
+		return
+	}
+	l.deliver(shift(&l.frames[s]))
+}
+
+// shift takes the first of a few pieces away, and keeps the room.
+func shift(pieces *[][]byte) []byte {
+	all := *pieces
+	if *pieces = all[1:]; len(all) == 1 {
+		*pieces = all[:0]
+	}
+	return all[0]
 }
 
 // later plans f, unless the link is lost before.
-func (l *link) later(d time.Duration, f func()) {
-	epoch := l.epoch
-	l.w.after(d, func() {
-		if l.epoch == epoch {
-			f()
-		}
-	})
-}
+func (l *link) later(d time.Duration, f func()) { l.w.plan(d, event{run: f, count: &l.epoch}) }
 
 // deliver gives a frame to the peer's process, once it isn't paused.
 func (l *link) deliver(frame []byte) {
-	epoch := l.epoch
-	l.to.run(l.to.life, func() {
-		if l.epoch != epoch {
-			return
-		}
-		l.w.mix(frame)
-		if err := l.to.step.Receive(uint64(l.from.id), frame); err != nil {
-			l.w.say("n%d breaks the stream from n%d: %v", l.to.id, l.from.id, err)
-			l.lose()
-			return
-		}
-		l.to.kick()
-	})
+	if epoch := l.epoch; !l.to.runs(l.to.life) {
+		l.to.run(l.to.life, func() {
+			if l.epoch == epoch {
+				l.deliver(frame)
+			}
+		})
+		return
+	}
+	l.w.mix(frame)
+	if err := l.to.step.Receive(uint64(l.from.id), frame); err != nil {
+		l.w.say("n%d breaks the stream from n%d: %v", l.to.id, l.from.id, err)
+		l.lose()
+		return
+	}
+	l.to.kick()
 }
 
 // silent: the peer's machine is off. The sender's TCP gives up after a while.

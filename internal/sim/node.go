@@ -44,7 +44,8 @@ type node struct {
 
 	raftPlanned, appendPlanned, applyPlanned bool
 	wake                                     timer
-	slow                                     time.Duration // of the disk, for now
+	steps                                    struct{ raft, append, apply func() } // its methods, made once
+	slow                                     time.Duration                        // of the disk, for now
 	leads                                    bool
 	ill                                      bool // the disk fails, or is about to
 	hung                                     bool // the disk answers nothing
@@ -74,6 +75,9 @@ func (n *node) start() {
 	n.started = n.w.now
 	n.queue, n.order, n.conns, n.lastLocal, n.epoch, n.dies, n.writes, n.onEffect = nil, nil, map[uint64]*conn{}, 0, 0, 0, 0, nil
 	n.drained = false
+	life, kick := n.life, n.kick
+	n.wake.run = func() { n.run(life, kick) }
+	n.steps.raft, n.steps.append, n.steps.apply = n.raft, n.append, n.apply
 	n.raftPlanned, n.appendPlanned, n.applyPlanned, n.leads = false, false, false, false
 	if err := n.open(); err != nil {
 		if n.unfit("start", err) || n.leaves(err) {
@@ -139,11 +143,11 @@ func (n *node) run(life int, f func()) {
 	f()
 }
 
+// runs says that run would call at once.
+func (n *node) runs(life int) bool { return n.life == life && n.up && !n.paused }
+
 // after plans f for this life of the process.
-func (n *node) after(d time.Duration, f func()) {
-	life := n.life
-	n.w.after(d, func() { n.run(life, f) })
-}
+func (n *node) after(d time.Duration, f func()) { n.w.plan(d, event{run: f, count: &n.life, node: n}) }
 
 // began is the moment at which the process's monotonic clock stood at 0.
 func (n *node) began() time.Time { return began.Add(n.started) }
@@ -171,13 +175,11 @@ func (n *node) kick() {
 		return
 	}
 	n.raftPlanned = true
-	n.after(n.w.between(0, n.w.knobs.wakeup), func() {
-		n.raftPlanned = false
-		n.raft()
-	})
+	n.after(n.w.between(0, n.w.knobs.wakeup), n.steps.raft)
 }
 
 func (n *node) raft() {
+	n.raftPlanned = false
 	if n.dying() {
 		return
 	}
@@ -185,8 +187,7 @@ func (n *node) raft() {
 	n.watch()
 	n.plan()
 	n.fetch()
-	life := n.life
-	n.wake.set(n.w, n.worldly(wake), func() { n.run(life, n.kick) })
+	n.wake.set(n.w, n.worldly(wake))
 }
 
 // watch notes who leads which term (K8).
@@ -209,11 +210,11 @@ func (n *node) plan() {
 	p := n.step.Pending()
 	if p.Append && !n.appendPlanned {
 		n.appendPlanned = true
-		n.after(n.w.between(n.w.knobs.disk[0], n.w.knobs.disk[1])+n.slow, n.append)
+		n.after(n.w.between(n.w.knobs.disk[0], n.w.knobs.disk[1])+n.slow, n.steps.append)
 	}
 	if p.Apply && !n.applyPlanned {
 		n.applyPlanned = true
-		n.after(n.w.between(n.w.knobs.apply[0], n.w.knobs.apply[1]), n.apply)
+		n.after(n.w.between(n.w.knobs.apply[0], n.w.knobs.apply[1]), n.steps.apply)
 	}
 	if p.Raft {
 		n.kick()

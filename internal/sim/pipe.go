@@ -26,10 +26,11 @@ type pipe struct {
 	bytes     int      // written and not arrived
 	full      bool     // the writer was told so
 	arrives   time.Duration
-	jammed    bool // nothing moves until it is released
-	delayed   bool // it was jammed
-	lost      bool // nothing arrives any more, and nobody is told
-	closing   bool // an end is on its way
+	arrival   func() // arrive, made once
+	jammed    bool   // nothing moves until it is released
+	delayed   bool   // it was jammed
+	lost      bool   // nothing arrives any more, and nobody is told
+	closing   bool   // an end is on its way
 	over      bool
 	resetting bool
 }
@@ -60,7 +61,7 @@ func (p *pipe) write(b []byte) bool {
 func (p *pipe) carry(b []byte) {
 	if len(b) > 1 && p.w.chance(p.w.knobs.split) {
 		at := 1 + p.w.rng.IntN(len(b)-1)
-		p.send(b[:at])
+		p.send(b[:at:at])
 		b = b[at:]
 	}
 	p.send(b)
@@ -74,7 +75,10 @@ func (p *pipe) send(b []byte) {
 // move plans the arrival of one piece: of the first that is there then, for bytes never overtake each other.
 func (p *pipe) move() {
 	p.arrives = max(p.arrives, p.w.now+p.w.between(p.w.knobs.clientDelay[0], p.w.knobs.clientDelay[1]))
-	p.w.after(p.arrives-p.w.now, p.arrive)
+	if p.arrival == nil {
+		p.arrival = p.arrive
+	}
+	p.w.after(p.arrives-p.w.now, p.arrival)
 }
 
 func (p *pipe) arrive() {
@@ -85,8 +89,7 @@ func (p *pipe) arrive() {
 		p.held++
 		return
 	}
-	b := p.pieces[0]
-	p.pieces = p.pieces[1:]
+	b := shift(&p.pieces)
 	p.bytes -= len(b)
 	p.w.mix(b)
 	p.got(b)

@@ -3,7 +3,6 @@ package sim
 import (
 	"encoding/binary"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -18,7 +17,7 @@ func (d *Disk) Wreck() { d.wrecked = true }
 // Restore puts a confirmed checkpoint in the place of log and state, as store.Dir.Install does on a damaged directory.
 func (d *Disk) Restore(values map[string][]byte, term uint64, state store.HardState) {
 	d.synced, d.unsynced, d.lied, d.wrecked = logImage{base: state.Commit, baseTerm: term, state: state}, nil, false, false
-	d.state = stateImage{values: maps.Clone(values), applied: state.Commit}
+	d.state = newStateImage(values, state.Commit)
 }
 
 // damage is why a wrecked disk can't be opened.

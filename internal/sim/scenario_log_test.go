@@ -75,7 +75,7 @@ func partsEnd(s *stage) {
 
 // partsOnDisk counts what is large in a node's state as it is on disk.
 func (n *node) partsOnDisk() (count int) {
-	for _, v := range n.disk.state.values {
+	for _, v := range n.disk.state.values() {
 		if len(v) > 100_000 {
 			count++
 		}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -30,7 +29,7 @@ func (d *Disk) Checkpoint() (values map[string][]byte, applied uint64, err error
 		return nil, 0, diskError(statePath, d.writeError())
 	}
 	d.state.flush(len(d.state.changes))
-	return maps.Clone(d.state.values), d.state.applied, nil
+	return d.state.values(), d.state.applied, nil
 }
 
 // Install puts a checkpoint in the place of log and state, as store.Dir.Install does: at once, on the disk, with the term and the
@@ -47,7 +46,7 @@ func (d *Disk) Install(values map[string][]byte, index, term uint64) bool {
 	}
 	state.Commit = index
 	d.synced, d.unsynced, d.lied = logImage{base: index, baseTerm: term, state: state}, nil, false
-	d.state = stateImage{values: maps.Clone(values), applied: index}
+	d.state = newStateImage(values, index)
 	return true
 }
 

@@ -222,13 +222,7 @@ func (m *Machine) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
 
 // Nodes lists the nodes that have an epoch now, ascending.
 func (m *Machine) Nodes() []command.NodeID {
-	var live []command.NodeID
-	for _, id := range sortedKeys(m.nodes) {
-		if m.nodes[id].epoch != 0 {
-			live = append(live, id)
-		}
-	}
-	return live
+	return slices.DeleteFunc(sortedKeys(m.nodes), func(id command.NodeID) bool { return m.nodes[id].epoch == 0 })
 }
 
 // Queue is the queue of that name.

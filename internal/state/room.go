@@ -54,8 +54,7 @@ const lowShare = 80
 func (m *Machine) reckonRoom() {
 	r := room{}
 	worst := command.RoomOK
-	for _, id := range sortedKeys(m.nodes) {
-		n := m.nodes[id]
+	for id, n := range m.nodes { // a least and a most: in any order
 		if n.memory > 0 && (r.budget == 0 || n.memory < r.budget) {
 			r.budget = n.memory
 		}

@@ -213,19 +213,23 @@ func (d *CrashDisk) Flip(rng *rand.Rand, fits func(name string) bool) (name stri
 	return "", 0
 }
 
+// extended is b with zeros behind it, up to size bytes. Its room doubles: append's own steps are smaller, and copy more.
+func extended(b []byte, size int) []byte {
+	if size > cap(b) {
+		b = append(make([]byte, 0, max(size, 2*cap(b))), b...)
+	}
+	return append(b, make([]byte, max(0, size-len(b)))...)
+}
+
 // write writes at an offset, without a note of it for a crash.
 func (f *inode) write(b []byte, at int) {
-	if grow := at + len(b) - len(f.data); grow > 0 {
-		f.data = append(f.data, make([]byte, grow)...)
-	}
+	f.data = extended(f.data, at+len(b))
 	copy(f.data[at:], b)
 }
 
 func (f *inode) sync() {
 	for _, s := range f.dirty {
-		if grow := s[1] - len(f.synced); grow > 0 {
-			f.synced = append(f.synced, make([]byte, grow)...)
-		}
+		f.synced = extended(f.synced, s[1])
 		copy(f.synced[s[0]:s[1]], f.data[s[0]:s[1]])
 	}
 	f.dirty = f.dirty[:0]
