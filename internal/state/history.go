@@ -17,7 +17,7 @@ func (m *Machine) begin(c *command.ClusterInit) {
 		for _, id := range sortedKeys(m.nodes) {
 			n := m.nodes[id]
 			m.endEpoch(n)
-			delete(m.nodes, id)
+			m.setNode(id, nil)
 			n.gone = true
 			m.markNode(n)
 		}

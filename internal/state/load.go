@@ -136,7 +136,7 @@ func (m *loader) node(k, v *fields) {
 		n.reports = append(n.reports, report{v.uint(), v.be64()})
 	}
 	n.disk, n.memory = command.Room(v.byte()), v.uint()
-	m.nodes[n.id] = n
+	m.setNode(n.id, n)
 }
 
 func (m *loader) clock(v *fields) {

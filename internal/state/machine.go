@@ -31,6 +31,7 @@ type Machine struct {
 	handTurn uint64
 
 	nodes    map[command.NodeID]*node
+	nodeIDs  []command.NodeID // its keys, ascending: every entry looks at them
 	members  map[command.NodeID]*member
 	lastNode command.NodeID // the highest id ever given [8.2]
 	tokens   map[string]*joinToken
@@ -222,7 +223,7 @@ func (m *Machine) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
 
 // Nodes lists the nodes that have an epoch now, ascending.
 func (m *Machine) Nodes() []command.NodeID {
-	return slices.DeleteFunc(sortedKeys(m.nodes), func(id command.NodeID) bool { return m.nodes[id].epoch == 0 })
+	return slices.DeleteFunc(slices.Clone(m.nodeIDs), func(id command.NodeID) bool { return m.nodes[id].epoch == 0 })
 }
 
 // Queue is the queue of that name.

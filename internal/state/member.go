@@ -140,7 +140,7 @@ func (m *Machine) silence(x *member) {
 func (m *Machine) dropMember(x *member) {
 	m.silence(x)
 	if n := m.nodes[x.id]; n != nil {
-		delete(m.nodes, n.id)
+		m.setNode(n.id, nil)
 		n.gone = true
 		m.markNode(n)
 	}

@@ -98,7 +98,7 @@ func (m *Machine) nodeUp(c *command.NodeUp) {
 	n := m.nodes[c.Node]
 	if n == nil {
 		n = &node{id: c.Node}
-		m.nodes[c.Node] = n
+		m.setNode(c.Node, n)
 	}
 	if n.epoch == 0 || n.nonce != c.Nonce {
 		m.endEpoch(n)
@@ -124,4 +124,12 @@ func (m *Machine) endEpoch(n *node) {
 	m.dropParts(n)
 	n.epoch, n.last = 0, 0
 	m.markNode(n)
+}
+
+// setNode adds a node, or with nil removes one.
+func (m *Machine) setNode(id command.NodeID, n *node) {
+	if m.nodes[id] = n; n == nil {
+		delete(m.nodes, id)
+	}
+	m.nodeIDs = sortedKeys(m.nodes)
 }

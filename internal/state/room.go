@@ -54,7 +54,8 @@ const lowShare = 80
 func (m *Machine) reckonRoom() {
 	r := room{}
 	worst := command.RoomOK
-	for id, n := range m.nodes { // a least and a most: in any order
+	for _, id := range m.nodeIDs {
+		n := m.nodes[id]
 		if n.memory > 0 && (r.budget == 0 || n.memory < r.budget) {
 			r.budget = n.memory
 		}
