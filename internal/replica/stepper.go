@@ -23,6 +23,8 @@ type StepOptions struct {
 	Voters []command.NodeID
 	// Cluster is the cluster's id, the same on all nodes: a Stepper's cluster is founded.
 	Cluster [16]byte
+	// History is the stamp's: above the state's it begins a new one, of Voters [8.7].
+	History uint16
 	// Log and State are the node's disk. The caller opens and closes them; after a crash it
 	// opens them anew for the next Stepper.
 	Log   Log
@@ -77,7 +79,7 @@ func NewStepper(o StepOptions) (*Stepper, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	stamp := peer.Stamp{Cluster: o.Cluster, Node: uint64(o.Node)}
+	stamp := peer.Stamp{Cluster: o.Cluster, History: o.History, Node: uint64(o.Node)}
 	for _, v := range o.Voters {
 		stamp.Voters = append(stamp.Voters, uint64(v))
 	}

@@ -117,7 +117,7 @@ func (n *node) open() (err error) {
 		n.w.cutTail(n, left)
 	}
 	n.step, err = replica.NewStepper(replica.StepOptions{
-		Node: command.NodeID(n.id), Voters: n.w.founders, Cluster: [16]byte{1}, Log: &watchedLog{log, n}, State: state, Mailbox: n,
+		Node: command.NodeID(n.id), Voters: n.w.founders, Cluster: [16]byte{1}, History: n.w.renewals, Log: &watchedLog{log, n}, State: state, Mailbox: n,
 		Send: n.send, Rand: rand.New(rand.NewPCG(n.w.rng.Uint64(), uint64(n.id))),
 		Stream: uint64(n.w.now/time.Microsecond) + 1, Began: n.began(), Limits: n.limits, Logger: slog.New(complaints{n}),
 		Checkpoint: n.makeCheckpoint, Drop: n.dropCheckpoint,

@@ -31,7 +31,7 @@ type scenario struct {
 
 // scenarios are all of them, as testdata/README.md lists them.
 func scenarios() []scenario {
-	return slices.Concat(identityScenarios(), transactionScenarios(), deliveryScenarios(), addressScenarios(), logScenarios(), snapshotScenarios())
+	return slices.Concat(identityScenarios(), transactionScenarios(), deliveryScenarios(), addressScenarios(), logScenarios(), snapshotScenarios(), clusterScenarios())
 }
 
 // stage is a scenario's world: three quiet nodes, of which n1 leads, n2 is where clients begin, and n3 stands by.
@@ -45,6 +45,7 @@ type stage struct {
 	failures []string
 	people   []*person
 	generics []*generic
+	each     func() // behind each event that the story waits for; nil: nothing
 }
 
 // curtain ends a scenario early.
@@ -119,7 +120,13 @@ func (s *stage) until(what string, holds func() bool) {
 func (s *stage) within(limit time.Duration, what string, holds func() bool) {
 	held := holds()
 	if !held {
-		s.runUntil(s.now+limit, func() bool { held = holds(); return held || len(s.violations) > 0 })
+		s.runUntil(s.now+limit, func() bool {
+			if s.each != nil {
+				s.each()
+			}
+			held = holds()
+			return held || len(s.violations) > 0
+		})
 	}
 	if s.fatal != "" || len(s.violations) > 0 {
 		s.stop("the world ended (%s) before: %s; %s", s.fatal, what, strings.Join(s.violations, "; "))

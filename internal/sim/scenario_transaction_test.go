@@ -30,6 +30,9 @@ A session that closed in order has acknowledged its outcomes and is forgotten. W
 A caller gives a commit up whose answer doesn't come, and is told "unknown": it notes the transaction's id. The same session goes on
 with the next transactions. An hour later a recovery process asks for the noted one: the answer is still there, as nobody had
 acknowledged it.`},
+		{name: "2.5-prepared-is-not-undecided", play: preparedIsNotUndecided, breaks: []mutant.Mutant{mutant.PreparedNotStored, mutant.SecondDecision}, knobs: flushAll, about: `
+Asking for an undecided transaction rolls it back. One that is prepared is its manager's alone: it outlives its client, a loss of power and
+all grace periods, and whoever asks is told "prepared". The first decision stands.`},
 		{name: "2.6-rollback-after-unknown", play: rollbackAfterUnknown, breaks: []mutant.Mutant{mutant.UnknownRolledBack}, about: `
 A caller gives a commit up and rolls back to be safe. But the commit was applied. Rollback resolves it first, and says "committed":
 it never reports a committed transaction as rolled back.`},
@@ -206,4 +209,32 @@ func tokenAsks(s *stage) {
 	_, answers = again.asks(amqp.Map{{Key: "tx", Value: token + "/2"}, {Key: "decide", Value: false}})
 	outcome, _ = answers.Lookup("outcome")
 	s.must(outcome == "rolled-back", "asked again, without a decision, it is %v", outcome)
+}
+
+func preparedIsNotUndecided(s *stage) {
+	d := moving(s)
+	s.say("mover prepares %s", d.t.name)
+	d.tx.Prepare("xid")
+	d.p.a.pump()
+	s.until("it is prepared", d.tx.Done)
+	d.p.a.die(false)
+	s.wait(second)
+	s.powerFails()
+	s.say("two minutes pass")
+	s.wait(120 * second)
+	manager := s.person("manager", s.third)
+	answer := manager.ask(d.t.id, d.t.name, true)
+	s.must(answer == "prepared", "the answer is %q", answer)
+	s.has("b", 0)
+	for _, action := range []string{"commit", "rollback"} {
+		q := &client.Query{Action: action, XID: "xid"}
+		manager.k.c.Ask(q)
+		manager.a.pump()
+		s.until("it is decided", q.Done)
+		s.say("manager asks for its %s: %s", action, q.State)
+		s.must(q.State == "committed", "behind a %s it is %q", action, q.State)
+	}
+	d.t.asked, d.t.sends[0].begun, d.t.sends[1].begun = true, true, true
+	d.t.decide(s.world, done, "the manager")
+	s.has("b", 2)
 }

@@ -92,6 +92,7 @@ type world struct {
 	committed     []stored   // what was applied, of 1 and on
 	settled       uint64     // what was applied somewhere when the followers began to rest
 	founders      []command.NodeID
+	renewals      uint16       // forced recoveries so far: only a scenario makes one
 	configs       []configured // that were committed, the founders' first
 	lonely        bool         // there are configurations of one voter
 	timeSet       bool         // an operator was told that civil time is set

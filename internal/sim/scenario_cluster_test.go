@@ -1,0 +1,256 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/mutant"
+	"github.com/oncemq/oncemq/internal/state"
+)
+
+// clusterScenarios are those of an operator's week: large jobs, wrong and lost nodes, limits.
+func clusterScenarios() []scenario {
+	return []scenario{
+		{name: "4.2-purge-is-a-job", play: purgeIsAJob, about: `
+A purge of 25,000 messages in one entry would hold everybody up. It stands in the state as a job, and goes on in later entries, under
+the next leader too. A send in between is answered before it ends, and isn't purged.`},
+		{name: "7.2-the-leader-differs", play: leaderDiffers, knobs: func(k *knobs) { flushAll(k); k.limits.KeepEvery = 50 * ms }, about: `
+The leader's state is wrong. Were the others held against it, the two that are right would be condemned. Each node's digest of entry
+4,096 goes into the log: the one that differs from two ends, and takes the state of another.`},
+		{name: "8.2-empty-disk", play: emptyDisk, breaks: []mutant.Mutant{mutant.AskerCounts}, knobs: shortLog, about: `
+A message is on the disks of n1 and n2, and n2 loses its disk. If it voted again, with n3, the message would be gone. It takes no part
+until a leader that has heard a majority without it has given it all that there is.`},
+		{name: "8.5-memory-is-full", play: memoryIsFull, knobs: func(k *knobs) { k.limits.StateBytes = 16 << 10 }, about: `
+State is counted in Apply, against what the nodes have memory for. Beyond it sends are refused, the same ones on all nodes; what frees
+room passes, and then sends do again.`},
+		{name: "8.5-leaders-disk-is-full", play: leadersDiskIsFull, about: `
+The leader's disk is full. It applies nothing that it hasn't written, so all would stand still with it. It hands leadership over and
+waits; with room again it goes on where it was.`},
+		{name: "8.7-two-lost-for-good", play: twoLostForGood, about: `
+A commit was answered, and both nodes that have it burn down. An operator goes on with the third. To "was it committed?" that one would
+say "rolled back", which is a lie. It begins a new history, in which all sessions of before are expired.`},
+		{name: "8.8-leader-replaced", play: leaderReplaced, about: `
+A new node takes the leader's place while a transaction is open. It learns first, and votes by a joint change: at no time do two or four
+decide. The transaction commits.`},
+		{name: "8.9-hung-consumer", play: hungConsumer, about: `
+A consumer keeps its connection alive and settles nothing. With a settle-timeout on its queue its message goes to the next one, not
+before its time, and also where the leader is lost meanwhile.`},
+		{name: "8.14-transactions-in-memory", play: transactionsInMemory, about: `
+A home collects what its clients' open transactions send. All of them together have one budget: the one that would go beyond it is
+rolled back, and the other commits.`},
+	}
+}
+
+// order has a node carry out an operator's command, and waits for the answer.
+func (s *stage) order(n *node, c command.Command) (answer command.Effect) {
+	answered := false
+	err := n.step.Request(c, func(e command.Effect, err error) {
+		s.must(err == nil && e.Refusal == nil, "the operator's %T: %v, %v", c, err, e.Refusal)
+		answer, answered = e, true
+	})
+	if err != nil {
+		s.stop("n%d takes no order: %v", n.id, err)
+	}
+	n.plan()
+	s.until("the operator has an answer", func() bool { return answered })
+	return answer
+}
+
+// publication is an operator's message, which the checkers don't know.
+func publication(queue string) command.Command {
+	return &command.Publish{Address: queue, Message: amqp.AppendData(nil, nil)}
+}
+
+func purgeIsAJob(s *stage) {
+	const many = 25_000
+	s.order(s.home, &command.QueueCreate{Name: "a"})
+	for range many - 1 {
+		_ = s.home.step.Request(publication("a"), func(command.Effect, error) {})
+	}
+	s.order(s.home, publication("a"))
+	s.has("a", many)
+	p := s.person("producer", s.home)
+	p.stores("b")
+	p.sender("a")
+	p.a.pump()
+	s.wait(20 * ms)
+	s.say("an operator purges a")
+	purged := uint64(0)
+	_ = s.home.step.Request(&command.QueuePurge{Name: "a"}, func(e command.Effect, _ error) { purged = e.Number })
+	s.home.plan()
+	s.within(second, "the purge is a job", func() bool { return s.leader.step.Machine().Next().Job })
+	x := p.send("a")
+	s.leader.crash(false)
+	s.until("the send is answered", x.x.Done)
+	s.until("the job is done", func() bool { return !s.home.step.Machine().Next().Job && purged > 0 })
+	s.say("the purge has ended: %d messages", purged)
+	s.must(purged == many, "%d were purged", purged)
+	s.has("a", 1)
+}
+
+func leaderDiffers(s *stage) {
+	s.person("producer", s.home).stores("a")
+	wrong := s.leader
+	wrong.crash(false)
+	clock := wrong.disk.state.cells["\x00\x00\x01"] // docs/format/state.md: it ends with the digest
+	clock.flushed = slices.Clone(clock.flushed)
+	clock.flushed[len(clock.flushed)-1] ^= 1
+	s.say("n%d's digest is another than the others' from now on", wrong.id)
+	wrong.flipped, s.doomed = true, wrong
+	s.each = func() { clear(s.digests) } // K8 would see it at once; the nodes are to
+	wrong.start()
+	s.until("it is back", func() bool { return wrong.epoch > 0 })
+	s.world.leader().step.Transfer(command.NodeID(wrong.id))
+	s.world.leader().plan()
+	s.until("it leads", func() bool { return wrong.leads })
+	s.say("entries go by")
+	s.order(s.home, &command.QueueCreate{Name: "filler"})
+	for len(s.committed) < 4096 {
+		s.order(s.home, publication("filler"))
+	}
+	s.until("it has recovered", func() bool { return s.coverage["recovered"] > 0 && wrong.epoch > 0 })
+	s.each = nil
+	s.must(s.home.life == 1 && s.third.life == 1, "another node has ended")
+	s.person("consumer", wrong).consumes("a")
+}
+
+func emptyDisk(s *stage) {
+	p := s.person("producer", s.leader)
+	s.cut(s.third)
+	m := p.stores("a")
+	s.wreck(s.home)
+	s.wait(3 * second)
+	s.must(s.home.recovering, "n2 takes part again on the word of n1 alone")
+	s.say("n%d still waits", s.home.id)
+	s.join(s.third)
+	s.until("n2 serves", func() bool { return s.home.epoch > 0 })
+	s.leader.crash(true)
+	s.must(s.person("consumer", s.home).consumes("a") == m, "the consumer doesn't get %s", m.id)
+}
+
+func memoryIsFull(s *stage) {
+	p, c := s.person("producer", s.home), s.person("consumer", s.third)
+	p.stores("a")
+	first := c.take("a")
+	s.say("producer sends 200 more at once")
+	s.on = false
+	var all []*sending
+	for range 200 {
+		all = append(all, p.send("a"))
+	}
+	s.until("one is refused", func() bool { return slices.ContainsFunc(all, func(x *sending) bool { return x.m.sent == undone }) })
+	s.wait(second)
+	s.on = true
+	stored, _ := s.depth("a")
+	s.say("%d are stored, the others refused", stored)
+	s.must(s.machine().Room() == command.RoomFull && all[199].m.sent == undone, "there is room, or the last one isn't refused")
+	c.accept(first)
+	s.until("the settlement passes", func() bool { return first.told })
+	s.say("consumer takes the rest")
+	s.on = false
+	for range stored - 1 {
+		c.consumes("a")
+	}
+	s.on = true
+	s.must(p.stores("a").sent == done, "a send is refused though there is room")
+}
+
+func leadersDiskIsFull(s *stage) {
+	p := s.person("producer", s.home)
+	p.stores("a")
+	s.fillDisk(s.leader, 5*second)
+	m := p.stores("a")
+	s.within(900*ms, "another leads", func() bool { return s.home.leads || s.third.leads })
+	s.wait(6 * second)
+	s.must(s.leader.life == 1 && s.leader.step.Status().Applied == uint64(len(s.committed)), "n1 has ended, or is behind")
+	s.say("n%d has room, and everything", s.leader.id)
+	c := s.person("consumer", s.leader)
+	c.consumes("a")
+	s.must(c.consumes("a") == m, "the consumer doesn't get %s", m.id)
+}
+
+func twoLostForGood(s *stage) {
+	d, survivor := moving(s), s.third
+	s.wait(200 * ms)
+	s.cut(survivor)
+	d.commit()
+	d.committed()
+	for _, p := range s.people {
+		p.a.die(true)
+	}
+	for _, n := range s.nodes {
+		n.crash(true)
+		n.gone = n != survivor
+	}
+	s.say("n1 and n2 burn down; an operator makes n%d a cluster of its own", survivor.id)
+	s.renew(survivor)
+	d.t.decided, d.t.named = pending, false
+	d.t.decide(s.world, undone, "the fire")
+	survivor.start()
+	s.until("it serves", func() bool { return survivor.epoch > 0 })
+	answer := s.person("recovery", survivor).ask(d.t.id, d.t.name, true)
+	s.must(answer == "expired", "the transaction is %q", answer)
+	s.has("b", 0)
+	s.person("consumer", survivor).consumes("a")
+}
+
+// renew makes a node the only founder of the next history, and has the checkers forget what its log lacks.
+func (s *stage) renew(n *node) {
+	last := len(n.owed.entries)
+	s.committed, s.entries = s.committed[:last], s.entries[:last]
+	clear(s.digests)
+	s.founders = []command.NodeID{command.NodeID(n.id)}
+	s.configs = []configured{{0, state.Configuration{Voters: s.founders}}}
+	s.renewals++
+}
+
+func leaderReplaced(s *stage) {
+	d := moving(s)
+	s.world.operator = &operator{w: s.world, most: 4, going: true}
+	s.world.operator.letIn(command.NodeID(s.leader.id))
+	s.until("n1 is gone", func() bool { return s.leader.gone && s.unsettled() == "" })
+	s.must(len(s.configs) == 4 && len(s.configs[1].Learners) == 1 && s.configs[2].Joint(), "the configurations were %v", s.configs)
+	for _, c := range s.configs {
+		s.must(len(c.Voters) == 3, "the voters were %v", c.Voters)
+	}
+	d.commit()
+	d.committed()
+	s.person("consumer", s.nodes[3]).consumes("b")
+}
+
+func hungConsumer(s *stage) {
+	s.order(s.home, &command.PolicyPut{Pattern: "a", Values: []command.PolicyValue{{Setting: command.SettleTimeout, Number: 5000}}})
+	s.say("queue a has a settle-timeout of 5 s")
+	m := s.person("producer", s.home).stores("a")
+	hung := s.generic("hung", s.home)
+	hung.listen("a", 1)
+	s.until("it has the message", func() bool { return len(hung.got) == 1 })
+	hung.say("gets %s, and says nothing", m.id)
+	since := s.now
+	s.after(2*second, func() { s.leader.crash(false) })
+	s.must(s.person("next", s.third).consumes("a") == m, "the next consumer doesn't get %s", m.id)
+	s.must(s.now-since > 4900*ms && s.now-since < 7*second, "it came after %v", s.now-since)
+}
+
+func transactionsInMemory(s *stage) {
+	s.home.fe = frontend.New(frontend.Config{ContainerID: "node", Dev: true, TxBytes: 150_000}, s.home.step)
+	s.home.fe.EpochBegun(s.home.epoch)
+	s.say("n%d has 150 KB for open transactions", s.home.id)
+	var deals []*deal
+	for _, name := range []string{"first", "second"} {
+		d := s.person(name, s.home).begin()
+		m := s.newMessage("a")
+		m.tx, d.t.sends = d.t, []*message{m}
+		s.say("%s sends 100 KB in transaction %s", name, d.t.name)
+		_, _ = d.tx.Send(d.p.sender("a"), padded(m, 100_000))
+		d.p.a.pump()
+		s.wait(100 * ms)
+		deals = append(deals, d)
+	}
+	deals[1].commit()
+	deals[1].rolledBack()
+	deals[0].commit()
+	deals[0].committed()
+}
