@@ -23,6 +23,8 @@ var (
 	parts    = flag.String("parts", "peers,overload,curves,backlog", "what to measure; none: only the page is made anew")
 	rounds   = flag.Int("rounds", 5, "runs of each work on each broker")
 	warm     = flag.Int("warm", 3, "rounds before those that aren't counted, for all that has a JVM")
+	only     = flag.String("only", "", "a regular expression: only those runs of the part peers, as \"W4, OncemQ$\", and no page")
+	before   = flag.String("before", "", "with -only: another binary of OncemQ, which takes turns with bin/oncemq")
 	duration = flag.Duration("duration", 3*time.Second, "of each run")
 
 	ctx     = context.Background()
@@ -69,6 +71,12 @@ func main() {
 		check(json.Unmarshal(text, &r))
 	}
 	scratch = must(os.MkdirTemp("/var/tmp", "oncemq-compare-")) // /tmp may be memory
+	if *only != "" {
+		r.compare()
+		check(os.RemoveAll(scratch))
+		fmt.Print(r.pairs())
+		return
+	}
 	for name := range strings.SplitSeq(*parts, ",") {
 		part, ok := map[string]func(){"peers": r.compare, "overload": r.overload, "curves": r.curves, "backlog": r.backlog}[name]
 		if ok {

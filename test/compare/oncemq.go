@@ -20,9 +20,11 @@ type cluster struct {
 	dir string
 }
 
-func startOurs(nodes int) *cluster {
+func startOurs(nodes int) *cluster { return startBinary("bin/oncemq", nodes) }
+
+func startBinary(binary string, nodes int) *cluster {
 	dir := must(os.MkdirTemp(scratch, "oncemq"))
-	c := &cluster{must(localcluster.Start(localcluster.Config{Binary: must(filepath.Abs("bin/oncemq")), Dir: dir, Nodes: nodes})), dir}
+	c := &cluster{must(localcluster.Start(localcluster.Config{Binary: must(filepath.Abs(binary)), Dir: dir, Nodes: nodes})), dir}
 	check(within(time.Minute, c.WaitReady))
 	return c
 }

@@ -132,7 +132,7 @@ func (t target) judge(we, they []run) string {
 func (r *results) targets() string {
 	text := heading("work", "of", "against", "ratio", "target", "")
 	for _, t := range targets {
-		if we, they := r.Runs[t.work][t.we], r.Runs[t.work][t.they]; len(they) > 0 {
+		if we, they := r.Runs[t.work][t.we], r.Runs[t.work][t.they]; len(we) > 0 && len(they) > 0 {
 			text += t.judge(we, they)
 		}
 	}
@@ -140,6 +140,26 @@ func (r *results) targets() string {
 		text += row("idle memory", "a node", "", fmt.Sprintf("%.1f MiB", r.IdleMiB), "≤ 30", verdicts[r.IdleMiB <= 30])
 	}
 	return text
+}
+
+// pairs are the figures of bin/oncemq by those of the binary of -before, and the targets that were run.
+func (r *results) pairs() string {
+	text := heading("work", "of", "now", "by before")
+	for _, w := range slices.Concat(works, kills) {
+		for _, name := range []string{ours, oursJMS} {
+			now, then := r.Runs[w.id][name], r.Runs[w.id][former+name]
+			for figure := range strings.FieldsSeq(shown[w.kind()]) {
+				ratios := values(now, figure)
+				for i, x := range values(then, figure) {
+					ratios[i] /= math.Max(x, 1e-9)
+				}
+				if len(then) > 0 {
+					text += row(w.id+" "+figure, name, spread(values(now, figure)), spread(ratios))
+				}
+			}
+		}
+	}
+	return text + r.targets()
 }
 
 // shown are the figures that say something of a kind of work.

@@ -8,6 +8,8 @@ import (
 	"math"
 	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -62,6 +64,7 @@ const (
 	lone    = "one Artemis, JMS"
 	rabbit  = "RabbitMQ"
 	stream  = "JetStream"
+	former  = "former " // before one of ours: the binary of -before
 )
 
 var durability = map[string]string{
@@ -98,6 +101,10 @@ func (r *results) compare() {
 	o := startOurs(3)
 	defer o.stop()
 	brokers := map[string]broker{ours: o, oursJMS: o, ownLog: o}
+	if *before != "" {
+		b := startBinary(*before, 3)
+		brokers[former+ours], brokers[former+oursJMS] = b, b
+	}
 	if *peers != "" {
 		brokers[pair], brokers[lone], brokers[rabbit], brokers[stream] = startArtemis(2), startArtemis(1), startRabbit(), startNATS()
 		r.About["peers"] += " " + strings.TrimSpace(read(*peers+"/versions")) + "."
@@ -124,11 +131,15 @@ func (r *results) round(round int, works []work, brokers map[string]broker) {
 		if r.Runs[w.id] == nil {
 			r.Runs[w.id] = map[string][]run{}
 		}
-		for i, name := range w.on {
-			if round%2 != 0 {
-				name = w.on[len(w.on)-1-i]
-			}
-			if brokers[name] == nil || round < 0 && name != pair && name != lone {
+		names := append(slices.Clone(w.on), former+ours, former+oursJMS)
+		if round%2 != 0 {
+			slices.Reverse(names)
+		}
+		for _, name := range names {
+			kind := strings.TrimPrefix(name, former)
+			wanted := slices.Contains(w.on, kind) && must(regexp.MatchString(*only, w.id+", "+kind))
+			cold := name == pair || name == lone || name == oursJMS && *before != ""
+			if !wanted || brokers[name] == nil || round < 0 && !cold {
 				continue
 			}
 			x := on(brokers[name], fmt.Sprintf("round %d, %s, %s", round+1, w.id, name), func(t *trial) bench.Result { return t.do(w, name) })
