@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/oncemq/oncemq/internal/origin"
 )
 
 // bounded is a listener with so many connections at most: idle callers must not take the descriptors that the log needs. Where there is no room, the oldest
@@ -27,7 +29,7 @@ func (b *bounded) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		c := &counted{Conn: nc, of: b}
-		c.host, _, _ = net.SplitHostPort(nc.RemoteAddr().String())
+		c.host, _ = origin.Of(nc.RemoteAddr())
 		goes := b.add(c)
 		if goes != nil {
 			goes.Close()

@@ -3,6 +3,8 @@ package peer
 import (
 	"net"
 	"sync"
+
+	"github.com/oncemq/oncemq/internal/origin"
 )
 
 const (
@@ -21,9 +23,9 @@ type strangers struct {
 
 // enter reports whether there is room; leave has to follow then.
 func (s *strangers) enter(conn net.Conn) (leave func(), ok bool) {
-	host := ""
-	if a, ok := conn.RemoteAddr().(*net.TCPAddr); ok && !a.IP.IsLoopback() {
-		host = a.IP.String()
+	host, loopback := origin.Of(conn.RemoteAddr())
+	if _, tcp := conn.RemoteAddr().(*net.TCPAddr); loopback || !tcp {
+		host = ""
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

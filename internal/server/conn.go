@@ -13,6 +13,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/origin"
 	"github.com/oncemq/oncemq/internal/tlsconn"
 	"github.com/oncemq/oncemq/internal/websocket"
 )
@@ -32,7 +33,7 @@ type conn struct {
 	tls       *tlsconn.Conn   // nil: plaintext
 	web       bool            // AMQP over WebSocket is wanted here
 	ws        *websocket.Conn // nil: none, or not yet
-	host      string          // see origin
+	host      string          // see origin.Of
 	loopback  bool            // the peer is on this machine
 	cancel    context.CancelFunc
 	pending   *list.Element // of Server.waiting, nil once it is open; guarded by Server.mu
@@ -82,7 +83,7 @@ func newConn(s *Server, nc net.Conn, l *listener) *conn {
 		input: make(chan chunk), eaten: make(chan int),
 		output: make(chan pieces, 1), written: make(chan writeEnd, 1),
 	}
-	c.host, c.loopback = origin(nc.RemoteAddr())
+	c.host, c.loopback = origin.Of(nc.RemoteAddr())
 	if l.tls != nil {
 		c.tls = tlsconn.Server(nc, l.tls)
 		c.nc = c.tls
@@ -91,19 +92,6 @@ func newConn(s *Server, nc net.Conn, l *listener) *conn {
 		c.now = newDirect(c.nc)
 	}
 	return c
-}
-
-// origin is what counts as one peer for limits and lock-outs, and whether it is this machine: the address without its port; of IPv6
-// the network of 64 bits, all of whose addresses one machine can have.
-func origin(peer net.Addr) (host string, loopback bool) {
-	a, ok := peer.(*net.TCPAddr)
-	if !ok {
-		return peer.String(), false
-	}
-	if a.IP.IsLoopback() || a.IP.To4() != nil {
-		return a.IP.String(), a.IP.IsLoopback()
-	}
-	return (&net.IPNet{IP: a.IP.Mask(net.CIDRMask(64, 128)), Mask: net.CIDRMask(64, 128)}).String(), false
 }
 
 // run is the connection's life.
