@@ -3,9 +3,14 @@ package test
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"os/exec"
 	"testing"
+	"time"
 
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/bench"
+	"github.com/oncemq/oncemq/oncetest"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
@@ -70,5 +75,37 @@ func TestBenchFanOut(t *testing.T) {
 	}
 	if err := json.Unmarshal(out, &res); err != nil || res.PerS <= 0 || res.Errors != 0 {
 		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+// TestBenchEndToEnd: somebody else's message in the queue is still there afterwards, and alone.
+func TestBenchEndToEnd(t *testing.T) {
+	ctx, urls := t.Context(), oncetest.New(t, 1).URLs()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	client, err := oncemq.Dial(ctx, urls, nil)
+	check(err)
+	defer client.Close(ctx)
+	session, err := client.OpenSession(ctx, nil)
+	check(err)
+	sender, err := session.NewSender(ctx, "q", nil)
+	check(err)
+	check(sender.Send(ctx, oncemq.NewMessage([]byte("an order"))))
+	res, err := bench.EndToEnd(ctx, bench.Config{URLs: urls, Queue: "q", Rate: 100, Duration: 100 * time.Millisecond})
+	if check(err); res.Total == 0 || res.Errors > 0 {
+		t.Errorf("%+v", res)
+	}
+	receiver, err := session.NewReceiver(ctx, "q", nil)
+	check(err)
+	d, err := receiver.ReceiveNoWait(ctx)
+	if check(err); string(d.Message.Data) != "an order" || d.Redelivered() {
+		t.Errorf("%q is there, redelivered: %v", d.Message.Data, d.Redelivered())
+	}
+	if _, err := receiver.ReceiveNoWait(ctx); !errors.Is(err, oncemq.ErrNoMessage) {
+		t.Errorf("behind it: %v", err)
 	}
 }

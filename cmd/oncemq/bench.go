@@ -50,7 +50,7 @@ that: they count from when an operation was due, so a stall shows in all that it
 	flags := c.PersistentFlags()
 	flags.StringVar(&f.URLs, "urls", "amqp://127.0.0.1:5672", "address list of the cluster")
 	flags.StringVar(&f.admin, "admin", config.DefaultAdmin, "admin ports of the nodes, comma between them; raw needs the leader's")
-	flags.StringVar(&f.Queue, "queue", "bench", "queue to use")
+	flags.StringVar(&f.Queue, "queue", "bench", "queue to use; recv and transfer consume whatever is in it")
 	flags.IntVar(&f.Connections, "connections", 4, "connections that share the load")
 	flags.IntVar(&f.Sessions, "sessions", 16, "sessions over all connections (recv, tx, transfer)")
 	flags.IntVar(&f.Outstanding, "outstanding", 256, "sends under way over all connections (send), writers (raw)")

@@ -13,7 +13,8 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// EndToEnd measures from when a message is due until a consumer on another connection has it, at c.Rate or 1,000 a second.
+// EndToEnd measures from when a message is due until a consumer on another connection has it, at c.Rate or 1,000 a second. Other messages
+// in the queue stay there.
 func EndToEnd(ctx context.Context, c Config) (Result, error) {
 	cs, err := dial(ctx, c.URLs, c.Login, 2)
 	if err != nil {
@@ -24,24 +25,40 @@ func EndToEnd(ctx context.Context, c Config) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	receive, stop, err := Consume(ctx, cs[1], c.Queue)
+	run := rand.Text()
+	receive, stop, err := Consume(ctx, cs[1], c.Queue, &oncemq.ReceiverOptions{Selector: "bench = '" + run + "'"})
 	if err != nil {
 		return Result{}, err
 	}
+	receipts, refused := make(chan *oncemq.Receipt, 1<<14), make(chan int)
+	go func() {
+		n := 0
+		for r := range receipts {
+			if r.Wait(ctx) != nil {
+				n++
+			}
+		}
+		refused <- n
+	}()
 	res, err := c.Across(ctx, func(ctx context.Context, body []byte) error {
-		_, err := lanes[0].sender.SendAsync(ctx, oncemq.NewMessage(body)) // one that is refused doesn't arrive
+		r, err := lanes[0].sender.SendAsync(ctx, &oncemq.Message{Data: body, Properties: map[string]any{"bench": run}})
+		if err == nil {
+			receipts <- r
+		}
 		return err
 	}, receive)
+	close(receipts)
+	res.Errors += <-refused
 	return res, cmp.Or(err, stop())
 }
 
 // Consume opens a consumer, for one goroutine, that accepts in the background what receive has given. stop waits for that, and gives its first error.
-func Consume(ctx context.Context, c *oncemq.Client, queue string) (receive func(context.Context) ([]byte, error), stop func() error, err error) {
+func Consume(ctx context.Context, c *oncemq.Client, queue string, opts *oncemq.ReceiverOptions) (receive func(context.Context) ([]byte, error), stop func() error, err error) {
 	session, err := c.OpenSession(ctx, nil)
 	if err != nil {
 		return nil, nil, fmt.Errorf("opening a session: %w", err)
 	}
-	r, err := session.NewReceiver(ctx, queue, nil)
+	r, err := session.NewReceiver(ctx, queue, opts)
 	if err != nil {
 		return nil, nil, fmt.Errorf("attaching to %s: %w", queue, err)
 	}
@@ -50,7 +67,7 @@ func Consume(ctx context.Context, c *oncemq.Client, queue string) (receive func(
 	return s.receive, func() error { close(s.last); return <-accepted }, nil
 }
 
-// Across is EndToEnd by any client. send owns the body, of 16 bytes at least, and needn't wait for an answer. Messages of other runs are passed over.
+// Across is EndToEnd by any client. send owns the body, of 16 bytes at least, and needn't wait for an answer. What else receive gives isn't counted.
 func (c Config) Across(ctx context.Context, send func(context.Context, []byte) error, receive func(context.Context) ([]byte, error)) (Result, error) {
 	c.Rate = cmp.Or(c.Rate, 1000)
 	run, body, m := []byte(rand.Text()[:8]), make([]byte, max(c.Size, 16)), c.meter()

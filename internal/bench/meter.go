@@ -67,13 +67,30 @@ func (m *Meter) next(ctx context.Context) (due time.Time, ok bool) {
 	if !now.Before(m.end) || !due.Before(m.end) {
 		return due, false
 	}
-	if due.After(now) {
+	if m.rate > 0 && m.rate <= idleRate {
+		wait(ctx, due.Add(-timerLate))
+		if rest := time.Until(due); rest > 0 && ctx.Err() == nil {
+			doze(rest)
+		}
+	}
+	wait(ctx, due)
+	return due, ctx.Err() == nil
+}
+
+// In a process that has nothing else to do, as up to idleRate operations a second, Go's timers ring up to timerLate late. That would count as the cluster's.
+const (
+	idleRate  = 5000
+	timerLate = 1200 * time.Microsecond
+)
+
+// wait waits for a moment, or for the end of ctx.
+func wait(ctx context.Context, until time.Time) {
+	if rest := time.Until(until); rest > 0 {
 		select {
-		case <-time.After(due.Sub(now)):
+		case <-time.After(rest):
 		case <-ctx.Done():
 		}
 	}
-	return due, ctx.Err() == nil
 }
 
 // done notes the answer to an operation. One behind the end doesn't count for the rate, but its latency does: it may be the worst.
@@ -114,10 +131,7 @@ func (m *Meter) Result(name string) Result {
 
 // finish is the Result once the time is over: at a low rate the last answer comes before that.
 func (m *Meter) finish(ctx context.Context, name string) (Result, error) {
-	select {
-	case <-time.After(time.Until(m.end)):
-	case <-ctx.Done():
-	}
+	wait(ctx, m.end)
 	return m.Result(name), ctx.Err()
 }
 

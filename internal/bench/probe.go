@@ -3,7 +3,7 @@ package bench
 import (
 	"context"
 	"fmt"
-	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/oncemq/oncemq"
@@ -28,8 +28,8 @@ type prober struct {
 	sender *oncemq.Sender
 	stop   context.CancelFunc
 	done   chan struct{}
-	took   []time.Duration
-	errors int
+	took   histogram // µs
+	errors atomic.Int64
 }
 
 // startProbe begins to probe queue.
@@ -72,7 +72,7 @@ func (p *prober) send(ctx context.Context, flights chan<- flight) {
 		}
 		receipt, err := p.sender.SendAsync(context.WithoutCancel(ctx), oncemq.NewMessage([]byte("probe")))
 		if err != nil {
-			p.errors++
+			p.errors.Add(1)
 			return
 		}
 		flights <- flight{receipt, due}
@@ -85,10 +85,10 @@ func (p *prober) answers(flights <-chan flight) {
 		err := f.receipt.Wait(ctx)
 		cancel()
 		if err != nil {
-			p.errors++
+			p.errors.Add(1)
 			continue
 		}
-		p.took = append(p.took, time.Since(f.since))
+		p.took.add(time.Since(f.since).Microseconds())
 	}
 }
 
@@ -98,13 +98,7 @@ func (p *prober) end() (Probe, error) {
 	<-p.done
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	seen := Probe{Sends: len(p.took), Errors: p.errors}
-	if len(p.took) > 0 {
-		slices.Sort(p.took)
-		seen.P50 = p.took[len(p.took)/2].Microseconds()
-		seen.P999 = p.took[len(p.took)*999/1000].Microseconds()
-		seen.Max = p.took[len(p.took)-1].Microseconds()
-	}
+	seen := Probe{Sends: int(p.took.count.Load()), P50: p.took.quantile(.5), P999: p.took.quantile(.999), Max: p.took.max.Load(), Errors: int(p.errors.Load())}
 	if err := p.client.Close(ctx); err != nil {
 		return seen, fmt.Errorf("closing the probe's connection: %w", err)
 	}

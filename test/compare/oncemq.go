@@ -96,7 +96,7 @@ func (c *ourClient) commit(ctx context.Context, body []byte) error {
 
 func (c *ourClient) receive(bound context.Context) (_ []byte, err error) {
 	if c.next == nil {
-		c.next, c.stop, err = bench.Consume(ctx, c.Client, c.queue)
+		c.next, c.stop, err = bench.Consume(ctx, c.Client, c.queue, nil)
 		check(err)
 	}
 	return c.next(bound)
