@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -112,11 +113,19 @@ func (x *Nemesis) transfer(n *cluster.Node) func() {
 
 // drain moves leadership and clients away from a node, and keeps them away until the end of the round.
 func (x *Nemesis) drain(n *cluster.Node) func() {
-	if x.dead[n.ID] || x.call(n, "/api/v1/node/drain", map[string]string{"over": "1s"}) != nil {
+	if x.dead[n.ID] {
 		return nil
 	}
-	x.after = append(x.after, func() {
-		x.w.Until(failover, fmt.Sprintf("node %d to be open again", n.ID), func() bool { return x.call(n, "/api/v1/node/revive", nil) == nil })
+	// Also without an answer: a node that stands still does it when it goes on, perhaps behind the first revive. And before others wait for the node.
+	x.after = slices.Insert(x.after, 0, func() {
+		x.w.Until(cluster.ReadyBound, fmt.Sprintf("node %d to be open again", n.ID), func() bool {
+			ctx, cancel := context.WithTimeout(x.w.ctx, time.Second)
+			defer cancel()
+			return x.call(n, "/api/v1/node/revive", nil) == nil && n.Node.WaitReady(ctx) == nil
+		})
 	})
+	if x.call(n, "/api/v1/node/drain", map[string]string{"over": "1s"}) != nil {
+		return nil
+	}
 	return func() {}
 }
