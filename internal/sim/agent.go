@@ -258,6 +258,7 @@ type core struct {
 	arrivals map[*client.Receiver][]time.Duration
 	gone     func(err error) // the client is over
 	breaks   int             // connections that it lost
+	broke    time.Duration   // when the last of them
 	spare    []byte          // its last output
 }
 
@@ -323,7 +324,7 @@ func (k *core) events() (moved bool) {
 				k.a.w.count("client failover")
 			}
 		case client.Disconnected:
-			k.breaks++
+			k.breaks, k.broke = k.breaks+1, k.a.w.now
 			k.a.away = true
 			k.a.w.say("%s lost %s: %v", k.a.name, ev.Addr, ev.Err)
 			if errors.Is(ev.Err, client.ErrSilent) {
