@@ -16,7 +16,7 @@ import (
 type appendJob struct {
 	message *pb.Message
 	cut     uint64
-	raise   *store.HardState // see learnCommit; the node begins anew behind it
+	raise   *learned // see learnCommit; the node begins anew behind it
 }
 
 // appender is the append step: it writes what has gathered in as few appends, each with one
@@ -96,14 +96,20 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 }
 
 // raise writes a commit index that another node knows, behind what err tells of, and ends the replica. No response goes: what was asked is asked again.
-func (a *appender) raise(err error, state store.HardState) ([]*pb.Message, error) {
-	if err == nil {
-		err = a.log.Append(store.Append{State: state, Commit: true})
+// Raft has gone on since it was learned, so term and vote are the log's of now, and the entry is looked at again. Without room
+// the replica ends all the same, and learns it anew: the jobs behind this one aren't done.
+func (a *appender) raise(err error, l learned) ([]*pb.Message, error) {
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		err = raised(state.Commit)
+	state := a.log.HardState()
+	if term, err := a.log.Term(l.index); err == nil && term == l.term && l.index > state.Commit {
+		state.Commit = l.index
+		if err := a.log.Append(store.Append{State: state, Commit: true}); err != nil && !errors.Is(err, store.ErrFull) {
+			return nil, err
+		}
 	}
-	return nil, err
+	return nil, raised(l.index)
 }
 
 // write makes one append.

@@ -12,7 +12,6 @@ import (
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/peer"
 	"github.com/oncemq/oncemq/internal/state"
-	"github.com/oncemq/oncemq/internal/store"
 )
 
 const (
@@ -166,11 +165,11 @@ type output struct {
 	sends   []*pb.Message // to peers
 	records []outRecords
 	notes   []outNote
-	cut     uint64           // what every node has on disk, where it has risen
-	lost    error            // the node can't go on
-	fetch   *Offer           // a checkpoint that this node has to fetch
-	members *membership      // where they have changed
-	raise   *store.HardState // a commit index to be written, and the end of the replica
+	cut     uint64      // what every node has on disk, where it has risen
+	lost    error       // the node can't go on
+	fetch   *Offer      // a checkpoint that this node has to fetch
+	members *membership // where they have changed
+	raise   *learned    // a commit index to be written, and the end of the replica
 }
 
 type outRecords struct {

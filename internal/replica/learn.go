@@ -7,7 +7,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/peer"
-	"github.com/oncemq/oncemq/internal/store"
 )
 
 // A commit index isn't in any promise: who comes back from a crash may know an older one than before, and raft finds the newer one by electing a leader
@@ -15,6 +14,9 @@ import (
 // have at the end was never on the disk of the one that stays. So who is asked for a vote says what it knows to be committed. An entry with the
 // same index and term is the same entry everywhere, and what is committed once is so for ever: a node that has it in its log may take the word of
 // anybody for it. Raft has no message for that; the node writes it down and begins anew.
+
+// learned is an entry that another node knows to be committed.
+type learned struct{ index, term uint64 }
 
 // tellCommit answers a request for a vote, beside raft's own answer, with what is committed.
 func (c *core) tellCommit(m *pb.Message) {
@@ -43,9 +45,8 @@ func (c *core) learnCommit(n *peer.Note) {
 	}
 	for _, e := range entries {
 		if e.GetType() != pb.EntryNormal {
-			status := c.node.BasicStatus()
 			c.logger.Info("another node knows that a change of the voters is committed; this node takes it and begins anew", "event", "cluster.changed", "entry", n.Index)
-			c.out.raise = &store.HardState{Term: status.GetTerm(), Vote: status.GetVote(), Commit: n.Index}
+			c.out.raise = &learned{n.Index, n.Number}
 			return
 		}
 	}
