@@ -93,10 +93,11 @@ func (c *Conn) fence(k *consumer) {
 	k.drain.fence = c.proposed + 1
 }
 
-// barrier is one that is under way, and for which turn of the consumer's drains.
+// barrier is one that is under way, for which turn of the consumer's drains, and behind how many of its Allows.
 type barrier struct {
 	consumer *consumer
 	turn     uint32
+	allows   int
 }
 
 // barrier asks whether this replica has applied all that was committed before now.
@@ -104,7 +105,7 @@ func (c *Conn) barrier(k *consumer) {
 	k.drain.asked = true
 	c.lastBarrier++
 	id := c.lastBarrier
-	c.barriers[id] = barrier{k, k.drain.turn}
+	c.barriers[id] = barrier{k, k.drain.turn, k.allows}
 	done, log, browses := c.opts.Barrier, c.log, k.cursor != nil
 	c.log.Barrier(func(ok bool) { done(id, ok && (browses || !log.Owes())) })
 }
@@ -124,7 +125,7 @@ func (c *Conn) BarrierDone(id uint64, ok bool, _ time.Time) {
 	}
 	k.drain.asked = false
 	if k.drain.on {
-		k.drain.sure, k.drain.owed = ok && b.turn == k.drain.turn, !ok
+		k.drain.sure, k.drain.owed = ok && b.turn == k.drain.turn && b.allows == k.allows, !ok
 	}
 	c.touch(k)
 }

@@ -182,6 +182,38 @@ func TestDrainBehindDrain(t *testing.T) {
 	c.find(engine.Drained)
 }
 
+// [4.6]: nor by a barrier that was asked for an allowance which has been withdrawn since: the next one has still to be applied.
+func TestDrainAcrossWithdrawal(t *testing.T) {
+	r := newRig(t)
+	c := r.open("c")
+	l := c.receiver(c.begin(), "q", 5)
+	r.pump()
+	_ = l.SetCredit(5, true)
+	c.find(engine.Drained)
+	_ = l.SetCredit(5, false)
+	p := r.open("p")
+	out := p.sender(p.begin(), "q")
+	r.log.held = true
+	_ = l.SetCredit(5, true)
+	r.pump()
+	slow := r.log.barriers
+	if r.log.barriers = nil; len(slow) != 1 {
+		t.Fatalf("%d barriers", len(slow))
+	}
+	r.log.held, r.log.lag = false, 3*time.Second
+	r.wait(time.Second)
+	p.sendText(out, "1")
+	r.pump()
+	r.log.held, r.log.lag = true, 0
+	r.wait(time.Second)
+	slow[0](true)
+	r.pump()
+	c.none(engine.Drained)
+	r.log.held = false
+	c.want("1")
+	c.find(engine.Drained)
+}
+
 // A sending link without numbers leaves nothing in the state when it is detached.
 func TestDetachedSenderIsForgotten(t *testing.T) {
 	r := newRig(t)
