@@ -105,11 +105,11 @@ func (c *core) barrierTimer() {
 	c.node.ReadIndex(ctx[:])
 }
 
-// unsettled says that this node leads alone, and its commit index may be older than what it has answered: a start knows it from
+// unsettled says that this node votes alone, and its commit index may be older than what it has answered: a start knows it from
 // the last write of the log, which is behind. Raft waits for an entry of the leader's own term before it answers a
-// barrier, but not where the leader is alone.
+// barrier, but not where the leader is alone. A node that doesn't lead yet may do so for raft already, within this step.
 func (c *core) unsettled() bool {
-	return c.leads() && c.alone() && (c.own == 0 || c.commit < c.own)
+	return c.alone() && (!c.leads() || c.own == 0 || c.commit < c.own)
 }
 
 // expire answers waiters that have waited too long with false.
