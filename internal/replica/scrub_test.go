@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"io"
 	"os"
 	"testing"
 	"time"
@@ -32,7 +33,7 @@ func (c *cluster) flipLog(id command.NodeID, at int64) {
 			b[0] ^= 4
 			_, err = f.WriteAt(b[:], at)
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, io.EOF) { // the next segment may just have been made, and be empty
 			c.t.Fatal(err)
 		}
 		f.Close()
