@@ -149,11 +149,11 @@ func TestSettledBehindTheDischarge(t *testing.T) {
 	r.wantDepth("q", "2/0")
 }
 
-// [4.6]: a drain isn't over by what was asked for the one before it: what was accepted between them counts.
-func TestDrainBehindDrain(t *testing.T) {
-	r := newRig(t)
-	c := r.open("c")
-	l := c.receiver(c.begin(), "q", 5)
+// drainAtItsBarrier is a consumer whose drain waits for a barrier, which done answers; the log is held. send sends to its queue.
+func drainAtItsBarrier(r *rig) (c *pair, l *engine.Link, send func(string), done func(bool)) {
+	r.t.Helper()
+	c = r.open("c")
+	l = c.receiver(c.begin(), "q", 5)
 	r.pump()
 	_ = l.SetCredit(5, true)
 	c.find(engine.Drained)
@@ -165,16 +165,22 @@ func TestDrainBehindDrain(t *testing.T) {
 	_ = l.SetCredit(5, true)
 	r.pump()
 	if len(r.log.barriers) != 1 {
-		t.Fatalf("%d barriers", len(r.log.barriers))
+		r.t.Fatalf("%d barriers", len(r.log.barriers))
 	}
-	first := r.log.barriers
-	r.log.barriers = nil
+	done, r.log.barriers = r.log.barriers[0], nil
+	return c, l, func(text string) { p.sendText(out, text) }, done
+}
+
+// [4.6]: a drain isn't over by what was asked for the one before it: what was accepted between them counts.
+func TestDrainBehindDrain(t *testing.T) {
+	r := newRig(t)
+	c, l, send, done := drainAtItsBarrier(r)
 	// Another node has accepted a message meanwhile, which this replica has not applied; the client drains anew.
-	p.sendText(out, "1")
+	send("1")
 	_ = l.SetCredit(5, false)
 	_ = l.SetCredit(5, true)
 	r.pump()
-	first[0](true)
+	done(true)
 	r.pump()
 	c.none(engine.Drained)
 	r.log.held = false
@@ -185,28 +191,14 @@ func TestDrainBehindDrain(t *testing.T) {
 // [4.6]: nor by a barrier that was asked for an allowance which has been withdrawn since: the next one has still to be applied.
 func TestDrainAcrossWithdrawal(t *testing.T) {
 	r := newRig(t)
-	c := r.open("c")
-	l := c.receiver(c.begin(), "q", 5)
-	r.pump()
-	_ = l.SetCredit(5, true)
-	c.find(engine.Drained)
-	_ = l.SetCredit(5, false)
-	p := r.open("p")
-	out := p.sender(p.begin(), "q")
-	r.log.held = true
-	_ = l.SetCredit(5, true)
-	r.pump()
-	slow := r.log.barriers
-	if r.log.barriers = nil; len(slow) != 1 {
-		t.Fatalf("%d barriers", len(slow))
-	}
+	c, _, send, done := drainAtItsBarrier(r)
 	r.log.held, r.log.lag = false, 3*time.Second
 	r.wait(time.Second)
-	p.sendText(out, "1")
+	send("1")
 	r.pump()
 	r.log.held, r.log.lag = true, 0
 	r.wait(time.Second)
-	slow[0](true)
+	done(true)
 	r.pump()
 	c.none(engine.Drained)
 	r.log.held = false
