@@ -177,7 +177,7 @@ func (c *consumer) take() {
 		c.w.goAway(c.a)
 	}
 	breaks := c.k.breaks
-	if arrived <= c.k.broke && breaks > 0 {
+	if arrived > 0 && arrived <= c.k.broke {
 		breaks-- // it may have lain here since the connection before
 	}
 	c.a.soon(0, c.pace, func() { c.settle(d, m, breaks) })
