@@ -200,6 +200,9 @@ func (c *core) leads() bool { return c.role == raft.StateLeader }
 
 // step takes events and the time, and leaves in c.out what is to be done. wake is the
 // moment by which it wants to be called again.
+//
+// Until ready has run, raft may be ahead of role, lead, term and commit. So events and timers may only ask raft, which refuses a proposal
+// of a leader that is over, or tell what stays true. What they write (appender.raise) or answer alone (unsettled) must not hang on those.
 func (c *core) step(now time.Duration, civil int64, events []event) (wake time.Duration) {
 	c.out.reset()
 	c.again = false
