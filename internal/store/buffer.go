@@ -2,6 +2,8 @@ package store
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"slices"
 	"strings"
 
@@ -17,7 +19,7 @@ type buffer struct {
 	places  map[string]int // of the living changes, by key
 	changes []change
 	arena   arena
-	order   []*change  // of write
+	order   []sortKey  // of write
 	ranges  []keyRange // deleted: of what is in Pebble or in a buffer before this one; what is in changes came later
 }
 
@@ -31,6 +33,31 @@ type change struct {
 	deleted bool
 	fresh   bool // the key is not in Pebble
 	living  bool
+}
+
+// sortKey is a change with the first bytes of its key as numbers, by which nearly all comparisons are decided.
+type sortKey struct {
+	first, second, third uint64 // not an array, which isn't passed in registers
+	*change
+}
+
+func newSortKey(c *change) sortKey {
+	var head [24]byte
+	copy(head[:], c.key)
+	be := binary.BigEndian
+	return sortKey{be.Uint64(head[:]), be.Uint64(head[8:]), be.Uint64(head[16:]), c}
+}
+
+func compareKeys(x, y sortKey) int {
+	switch {
+	case x.first != y.first:
+		return cmp.Compare(x.first, y.first)
+	case x.second != y.second:
+		return cmp.Compare(x.second, y.second)
+	case x.third != y.third:
+		return cmp.Compare(x.third, y.third)
+	}
+	return strings.Compare(x.key, y.key)
 }
 
 func newBuffer() *buffer { return &buffer{places: make(map[string]int)} }
@@ -123,7 +150,7 @@ func (b *buffer) write(to *pebble.Batch) error {
 	b.order = b.order[:0]
 	for i := range b.changes {
 		if b.changes[i].living {
-			b.order = append(b.order, &b.changes[i])
+			b.order = append(b.order, newSortKey(&b.changes[i]))
 		}
 	}
 	for i := range b.ranges { // first: what they deleted of this buffer is gone already
@@ -131,7 +158,7 @@ func (b *buffer) write(to *pebble.Batch) error {
 			return err
 		}
 	}
-	slices.SortFunc(b.order, func(x, y *change) int { return strings.Compare(x.key, y.key) })
+	slices.SortFunc(b.order, compareKeys)
 	for _, c := range b.order {
 		var err error
 		if c.deleted {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -21,7 +22,7 @@ import (
 type StateOptions struct {
 	// Group is the raft group whose applied index is kept.
 	Group uint16
-	// CacheBytes is the size of the block cache, 8 MiB where 0.
+	// CacheBytes is the size of the block cache, 8 MiB where 0. What is read ahead takes up to about a quarter of that again.
 	CacheBytes int64
 	// MemTableBytes is the size at which a memtable is flushed, 64 MiB where 0. The first ones are smaller (256 KiB,
 	// doubling), so that an idle node needs little.
@@ -65,6 +66,7 @@ type State struct {
 	closed   bool      // guarded by mu
 	closing  atomic.Bool
 	scratch  *pebble.Batch
+	ahead    readAhead
 	inApply  bool    // StateOptions.SpillInApply
 	room     *waitFS // nil: writes that find no room fail
 	over     bool    // somebody has given up waiting for room: the process is about to end; guarded by mu
@@ -73,6 +75,7 @@ type State struct {
 // OpenState opens or creates the state of the directory. Errors: ErrCorrupt, ErrVersion.
 func (d *Dir) OpenState(opts StateOptions) (*State, error) {
 	s := &State{path: d.fs.PathJoin(d.base(), stateName), fs: d.fs, group: opts.Group, inApply: opts.SpillInApply}
+	s.ahead.most = int(cmp.Or(opts.CacheBytes, defaultCacheBytes) / 4 / pageBytes)
 	if err := d.fs.MkdirAll(s.path, 0o700); err != nil {
 		return nil, fmt.Errorf("making the state directory %s: %w", s.path, err)
 	}
@@ -85,7 +88,7 @@ func (d *Dir) OpenState(opts StateOptions) (*State, error) {
 		files = s.room
 	}
 	if !opts.SpillInApply {
-		files = restingFS{files, &s.closing}
+		files = gatheringFS{restingFS{files, &s.closing}}
 	}
 	db, err := pebble.Open(s.path, opts.pebble(files, s.path))
 	if err != nil {
@@ -102,7 +105,7 @@ func (d *Dir) OpenState(opts StateOptions) (*State, error) {
 
 // begin takes an opened database; on an error it is closed.
 func (s *State) begin(db *pebble.DB) error {
-	s.db, s.scratch, s.buffer, s.empty = db, db.NewBatch(), newBuffer(), newBuffer()
+	s.db, s.scratch, s.buffer, s.empty = db, db.NewBatch(pebble.WithMaxRetainedSizeBytes(4*bufferBytes)), newBuffer(), newBuffer()
 	s.spilled.L = &s.mu
 	applied, err := s.readApplied(&pebble.IterOptions{})
 	if err != nil {
@@ -174,6 +177,7 @@ func (s *State) spill() {
 	if s.inApply {
 		s.written = s.inMemory.Load()
 		s.err = s.commit(s.written, s.buffer.write(s.scratch))
+		s.ahead.forget(s.buffer)
 		s.buffer.reset()
 		return
 	}
@@ -185,6 +189,7 @@ func (s *State) spill() {
 // write is the goroutine of a spill.
 func (s *State) write(b *buffer, applied uint64) {
 	err := s.commit(applied, b.write(s.scratch))
+	s.ahead.forget(b)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b.reset()
@@ -231,7 +236,7 @@ func (s *State) commit(applied uint64, err error) error {
 	return nil
 }
 
-// Get appends the value of key to dst. ok is false where there is no such key.
+// Get appends the value of key to dst. ok is false where there is no such key. Keys that differ in their last byte alone are cheap to read together.
 func (s *State) Get(key, dst []byte) (value []byte, ok bool, err error) {
 	s.mu.RLock()
 	v, exists, known := s.buffer.get(key)
@@ -241,6 +246,11 @@ func (s *State) Get(key, dst []byte) (value []byte, ok bool, err error) {
 	dst = append(dst, v...)
 	s.mu.RUnlock()
 	if known {
+		return dst, exists, nil
+	}
+	if dst, exists, known, err = s.ahead.get(key, dst, s.readPage); err != nil {
+		return dst, false, s.readError(err)
+	} else if known {
 		return dst, exists, nil
 	}
 	v, closer, err := s.db.Get(key)

@@ -16,10 +16,13 @@ const tableBlockBytes = 32 << 10
 // tableBytes is about the size of a table, in all levels: deleting a larger one holds the log up for longer (restingFS).
 const tableBytes = 8 << 20
 
+// defaultCacheBytes is StateOptions.CacheBytes where that is 0.
+const defaultCacheBytes = 8 << 20
+
 // pebble is the configuration of Pebble.
 func (o StateOptions) pebble(files FS, path string) *pebble.Options {
 	if o.CacheBytes == 0 {
-		o.CacheBytes = 8 << 20
+		o.CacheBytes = defaultCacheBytes
 	}
 	if o.MemTableBytes == 0 {
 		o.MemTableBytes = 64 << 20
@@ -48,6 +51,7 @@ func (o StateOptions) pebble(files FS, path string) *pebble.Options {
 	}
 	opts.Cache = o.cache
 	opts.Experimental.FileCacheShards = 1
+	opts.Experimental.ReadSamplingMultiplier = -1 // what is read is about to be deleted: compacting it would be in vain
 	if o.SpillInApply {
 		opts.DisableAutomaticCompactions, opts.L0StopWritesThreshold = true, 1<<20
 	}
