@@ -110,6 +110,9 @@ func (m *Meter) done(due time.Time, err error) {
 	}
 }
 
+// Begin is when the warm-up ends.
+func (m *Meter) Begin() time.Time { return m.begin }
+
 // Elapsed is how long has been measured so far.
 func (m *Meter) Elapsed() time.Duration { return min(max(time.Since(m.begin), 0), m.end.Sub(m.begin)) }
 

@@ -24,9 +24,7 @@ var curves = []curve{
 	}},
 	{"consumers", "Receives, each consumer waiting for its accept", "consumers, on up to 16 connections", []int{1, 4, 16, 64, 256, 1024}, func(t *trial, x int) bench.Result {
 		t.Sessions = x
-		r := must(bench.Recv(t.ctx, t.Config))
-		r.Total = 0 // of one that ends early, the CPU would be that of filling the queue
-		return r
+		return must(bench.Recv(t.ctx, t.Config))
 	}},
 	{"connections", "Sends, 2,000 under way", "connections", []int{1, 10, 100, 500, 2000}, func(t *trial, x int) bench.Result {
 		t.Connections, t.Outstanding = x, 2000
@@ -43,7 +41,7 @@ var curves = []curve{
 	{"transaction", "Sends in transactions, 16 sessions (latency: of a transaction)", "sends in each", []int{1, 10, 100, 1000}, func(t *trial, x int) bench.Result {
 		t.Batch = x
 		r := must(bench.Tx(t.ctx, t.Config))
-		r.PerS, r.Total = r.PerS*float64(x), r.Total*int64(x)
+		r.PerS *= float64(x)
 		return r
 	}},
 }
@@ -61,7 +59,10 @@ func (r *results) trace(o *cluster, c curve, before func(x int)) {
 		if before != nil {
 			before(x)
 		}
-		point := on(o, fmt.Sprint(x), func(t *trial) bench.Result { return c.run(t, x) })
+		point := on(o, fmt.Sprint(x), func(t *trial) bench.Result {
+			t.profile(fmt.Sprint(c.name, " ", x))
+			return c.run(t, x)
+		})
 		point.X = float64(x)
 		r.Curves[c.name] = append(r.Curves[c.name], point)
 	}

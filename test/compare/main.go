@@ -18,14 +18,15 @@ import (
 )
 
 var (
-	peers    = flag.String("peers", "", "directory of install.sh; empty: OncemQ alone")
-	out      = flag.String("out", "docs/benchmarks", "directory for plots and results; the page is this with .md")
-	parts    = flag.String("parts", "peers,overload,curves,backlog", "what to measure; none: only the page is made anew")
-	rounds   = flag.Int("rounds", 5, "runs of each work on each broker")
-	warm     = flag.Int("warm", 3, "rounds before those that aren't counted, for all that has a JVM")
-	only     = flag.String("only", "", "a regular expression: only those runs of the part peers, as \"W4, OncemQ$\", and no page")
-	before   = flag.String("before", "", "with -only: another binary of OncemQ, which takes turns with bin/oncemq")
-	duration = flag.Duration("duration", 3*time.Second, "of each run")
+	peers     = flag.String("peers", "", "directory of install.sh; empty: OncemQ alone")
+	out       = flag.String("out", "docs/benchmarks", "directory for plots and results; the page is this with .md")
+	parts     = flag.String("parts", "peers,overload,curves,backlog", "what to measure; none: only the page is made anew")
+	rounds    = flag.Int("rounds", 5, "runs of each work on each broker")
+	warm      = flag.Int("warm", 3, "rounds before those that aren't counted, for all that has a JVM")
+	only      = flag.String("only", "", "a regular expression: only those runs of the part peers, as \"W4, OncemQ$\", and no page")
+	before    = flag.String("before", "", "with -only: another binary of OncemQ, which takes turns with bin/oncemq")
+	profiling = flag.Bool("profile", true, "run each work of ours once more, with a profile of the nodes")
+	duration  = flag.Duration("duration", 3*time.Second, "of each run")
 
 	ctx     = context.Background()
 	scratch string // for data and logs
@@ -37,16 +38,21 @@ type results struct {
 	About map[string]string
 	// Runs has one for each round, by work and broker.
 	Runs map[string]map[string][]run
-	// IdleMiB is what the largest of three new nodes has resident.
-	IdleMiB  float64
-	Curves   map[string][]run
-	Overload []run
+	// Profiles has one run of each work of ours.
+	Profiles []run
+	// IdleMiB is what the largest of three new nodes has resident, IdleOwnMiB that without the pages of its binary.
+	IdleMiB, IdleOwnMiB float64
+	Curves              map[string][]run
+	Overload            []run
 }
 
-// run is a Result with the CPU that all nodes took for an operation, in µs, the largest node's resident MiB, and its place on a curve.
+// run is a Result with who had the cores, the largest node's resident MiB, and its place on a curve.
 type run struct {
 	bench.Result
-	CPU, MiB, X float64 `json:",omitempty"`
+	usage
+	MiB, X float64 `json:",omitempty"`
+	// Shares are the percentages of all nodes' CPU by stage, nil without a profile.
+	Shares map[string]float64 `json:",omitempty"`
 }
 
 func check(err error) {
@@ -62,8 +68,8 @@ func must[T any](v T, err error) T {
 
 func main() {
 	flag.Parse()
-	if os.Getpid() != 1 || *rounds < 1 {
-		fmt.Fprintln(os.Stderr, "run it by make compare, with one round at least")
+	if os.Getpid() != 1 || *rounds < 1 || *before != "" && *only == "" {
+		fmt.Fprintln(os.Stderr, "run it by make compare, with one round at least; -before needs -only")
 		os.Exit(2)
 	}
 	r, file := results{About: map[string]string{}, Curves: map[string][]run{}}, filepath.Join(*out, "results.json")

@@ -20,6 +20,11 @@ stay started, so that JVMs stay warm, and a run begins when the machine is 90 % 
 its last. RabbitMQ's transactions aren't atomic, and JetStream's are batches to one stream.
 `
 
+const aboutProfiles = `One more run of each work, twice as long. The columns behind idle are percentages of all three nodes' CPU: reads are those of messages from the store, Pebble its writes,
+flushes and compactions, log has the syncs, peers and connections the sockets to nodes and to clients. System calls are part of the other columns.
+The command leaves all profiles in .cache/profiles.
+`
+
 // figures are what can be said of a run.
 var figures = map[string]func(run) float64{
 	"rate":      func(x run) float64 { return x.PerS },
@@ -28,6 +33,8 @@ var figures = map[string]func(run) float64{
 	"gap":       func(x run) float64 { return float64(x.Max) / 1000 },
 	"worst gap": func(x run) float64 { return float64(x.Max) / 1000 },
 	"CPU":       func(x run) float64 { return x.CPU },
+	"client":    func(x run) float64 { return x.Client },
+	"idle":      func(x run) float64 { return x.Idle },
 }
 
 // target bounds ours by theirs: a rate from below, the others from above.
@@ -106,15 +113,21 @@ func failed(runs []run) (n int) {
 
 var verdicts = map[bool]string{true: "met", false: "**missed**"}
 
+// ratios are ours by theirs, round by round.
+func ratios(we, they []run, figure string) []float64 {
+	all, theirs := values(we, figure), values(they, figure)
+	if figure == "worst gap" {
+		all, theirs = []float64{slices.Max(all)}, []float64{slices.Max(theirs)}
+	}
+	for i := range all {
+		all[i] /= math.Max(theirs[i], 1e-9)
+	}
+	return all
+}
+
 // judge holds the median of the rounds' ratios against a target.
 func (t target) judge(we, they []run) string {
-	ratios, theirs := values(we, t.figure), values(they, t.figure)
-	if t.figure == "worst gap" {
-		ratios, theirs = []float64{slices.Max(ratios)}, []float64{slices.Max(theirs)}
-	}
-	for i := range ratios {
-		ratios[i] /= math.Max(theirs[i], 1e-9)
-	}
+	ratios := ratios(we, they, t.figure)
 	sign, better := "≤", -1.0
 	if t.figure == "rate" {
 		sign, better = "≥", 1
@@ -137,7 +150,7 @@ func (r *results) targets() string {
 		}
 	}
 	if r.IdleMiB > 0 {
-		text += row("idle memory", "a node", "", fmt.Sprintf("%.1f MiB", r.IdleMiB), "≤ 30", verdicts[r.IdleMiB <= 30])
+		text += row("idle memory", "a node", "", fmt.Sprintf("%.1f MiB; %.1f without the binary's pages", r.IdleMiB, r.IdleOwnMiB), "≤ 30", verdicts[r.IdleMiB <= 30])
 	}
 	return text
 }
@@ -149,21 +162,20 @@ func (r *results) pairs() string {
 		for _, name := range []string{ours, oursJMS} {
 			now, then := r.Runs[w.id][name], r.Runs[w.id][former+name]
 			for figure := range strings.FieldsSeq(shown[w.kind()]) {
-				ratios := values(now, figure)
-				for i, x := range values(then, figure) {
-					ratios[i] /= math.Max(x, 1e-9)
-				}
 				if len(then) > 0 {
-					text += row(w.id+" "+figure, name, spread(values(now, figure)), spread(ratios))
+					text += row(w.id+" "+figure, name, spread(values(now, figure)), spread(ratios(now, then, figure)))
 				}
 			}
 		}
 	}
-	return text + r.targets()
+	return text + r.targets() + profiles(r.Profiles)
 }
 
 // shown are the figures that say something of a kind of work.
-var shown = map[string]string{"W1": "rate p50 p99 CPU", "W2": "rate CPU", "W3": "rate p50 p99 CPU", "W4": "rate", "W5": "rate p50 p99", "W6": "rate p50 p99", "W8": "gap", "W8tx": "gap"}
+var shown = map[string]string{
+	"W1": "rate p50 p99 CPU client idle", "W2": "rate CPU client idle", "W3": "rate p50 p99 CPU client idle", "W4": "rate CPU client idle",
+	"W5": "rate p50 p99 CPU client idle", "W6": "rate p50 p99 CPU client idle", "W8": "gap", "W8tx": "gap",
+}
 
 func (r *results) table(w work) string {
 	names := strings.Fields(shown[w.kind()])
@@ -205,23 +217,36 @@ func (c curve) plot(runs []run) string {
 	return fmt.Sprintf("\n![%s](%s/%s.svg)\n", c.title, filepath.Base(*out), c.name) + singles(c.x, runs)
 }
 
+// ends are the first and the last point of each curve.
+func (r *results) ends(curves ...curve) (ends []run) {
+	for _, c := range curves {
+		for i, x := range r.Curves[c.name] {
+			if x.Name = c.name + " " + x.Name; i == 0 || i == len(c.at)-1 {
+				ends = append(ends, x)
+			}
+		}
+	}
+	return ends
+}
+
 func (r *results) page() string {
-	text := preface + "\nRates are operations a second, times are ms, CPU is µs of all nodes for an operation, MiB the most that a node has had resident.\n"
+	text := preface + "\nRates are operations a second, times are ms, CPU is µs of all nodes for an operation and client µs of the clients for it, idle is\nthe percentage of the machine that nobody used, MiB the most that a node has had resident.\n"
 	if r.Runs != nil {
 		text += fmt.Sprintf("\n## Beside the peers\n\n%s Medians of %d rounds, with the least and the most; a ratio is taken round by round.\n", r.About["peers"], len(r.Runs["W1"][ours])) + r.targets()
 		for _, w := range slices.Concat(works, kills) {
 			text += r.table(w)
 		}
+		text += "\n### Profiles\n\n" + aboutProfiles + profiles(r.Profiles)
 	}
 	if r.About["curves"] != "" {
-		text += "\n## Curves\n\n" + r.About["curves"] + " One run for each point.\n"
+		text += "\n## Curves\n\n" + r.About["curves"] + " One run for each point, with a profile.\n"
 		for _, c := range slices.Concat(curves, []curve{loadCurve}) {
 			text += c.plot(r.Curves[c.name])
 		}
-		text += "\n### Where the clients are\n" + singles("", r.Curves["nodes"])
+		text += "\n### Where the clients are\n" + singles("", r.Curves["nodes"]) + "\n### Profiles of the curves' ends\n" + profiles(r.ends(curves...))
 	}
 	if runs := r.Curves[backlogCurve.name]; runs != nil {
-		text += "\n## Backlog\n\n" + r.About["backlog"] + "\n" + backlogCurve.plot(runs)
+		text += "\n## Backlog\n\n" + r.About["backlog"] + "\n" + backlogCurve.plot(runs) + profiles(r.ends(backlogCurve))
 	}
 	if r.Overload != nil {
 		text += "\n## Overload\n\n" + r.About["overload"] + " Each load lasts three times that, once. What is offered and gets no credit waits at its sender, which its latency shows." +

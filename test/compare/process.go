@@ -75,9 +75,12 @@ func cpu(pids []int) (sum float64) {
 }
 
 // resident is the most MiB that one of the processes has ever had.
-func resident(pids []int) (most float64) {
+func resident(pids []int) float64 { return memory(pids, "VmHWM:") }
+
+// memory is the highest figure of a field of the processes' status (proc(5)), in MiB.
+func memory(pids []int, field string) (most float64) {
 	for _, pid := range pids {
-		_, rest, _ := strings.Cut(read(fmt.Sprintf("/proc/%d/status", pid)), "VmHWM:")
+		_, rest, _ := strings.Cut(read(fmt.Sprintf("/proc/%d/status", pid)), field)
 		most = max(most, number(strings.Fields(rest)[0])/1024)
 	}
 	return most
@@ -87,7 +90,7 @@ func resident(pids []int) (most float64) {
 func calm() {
 	const look = 300 * time.Millisecond
 	unix.Sync()
-	idle := func() float64 { return number(strings.Fields(read("/proc/stat"))[4]) / 100 }
+	idle := func() float64 { return number(strings.Fields(read("/proc/stat"))[4]) / 100 } // not while it waits for a disk
 	for range 50 {
 		before := idle()
 		if <-time.After(look); idle()-before >= 0.9*look.Seconds()*float64(runtime.NumCPU()) {

@@ -81,6 +81,11 @@ type work struct {
 
 func (w work) kind() string { return strings.Split(w.id, "/")[0] }
 
+// wants says that the work is run on that broker.
+func (w work) wants(name string) bool {
+	return slices.Contains(w.on, name) && must(regexp.MatchString(*only, w.id+", "+name))
+}
+
 var works = []work{
 	{"W1", "one send at a time", 1, []string{ours, rabbit, oursJMS, pair}},
 	{"W2", "pipelined sends, 16 senders with 64 each", 16, []string{ownLog, ours, stream, oursJMS, pair}},
@@ -109,10 +114,11 @@ func (r *results) compare() {
 		brokers[pair], brokers[lone], brokers[rabbit], brokers[stream] = startArtemis(2), startArtemis(1), startRabbit(), startNATS()
 		r.About["peers"] += " " + strings.TrimSpace(read(*peers+"/versions")) + "."
 	}
-	r.IdleMiB, r.Runs = resident(o.pids()), map[string]map[string][]run{}
+	r.IdleMiB, r.IdleOwnMiB, r.Runs = resident(o.pids()), memory(o.pids(), "RssAnon:"), map[string]map[string][]run{}
 	for round := -*warm; round < *rounds; round++ {
 		r.round(round, works, brokers)
 	}
+	r.profileWorks(o)
 	for round := range *rounds {
 		r.round(round, kills, brokers)
 	}
@@ -136,15 +142,29 @@ func (r *results) round(round int, works []work, brokers map[string]broker) {
 			slices.Reverse(names)
 		}
 		for _, name := range names {
-			kind := strings.TrimPrefix(name, former)
-			wanted := slices.Contains(w.on, kind) && must(regexp.MatchString(*only, w.id+", "+kind))
 			cold := name == pair || name == lone || name == oursJMS && *before != ""
-			if !wanted || brokers[name] == nil || round < 0 && !cold {
+			if !w.wants(strings.TrimPrefix(name, former)) || brokers[name] == nil || round < 0 && !cold {
 				continue
 			}
 			x := on(brokers[name], fmt.Sprintf("round %d, %s, %s", round+1, w.id, name), func(t *trial) bench.Result { return t.do(w, name) })
 			if round >= 0 {
 				r.Runs[w.id][name] = append(r.Runs[w.id][name], x)
+			}
+		}
+	}
+}
+
+// profileWorks runs each work of ours once more, for twice as long, with a profile.
+func (r *results) profileWorks(o *cluster) {
+	r.Profiles = nil
+	for _, w := range works {
+		for _, name := range []string{ours, oursJMS} {
+			if *profiling && w.wants(name) {
+				r.Profiles = append(r.Profiles, on(o, w.id+", "+name, func(t *trial) bench.Result {
+					t.Duration *= 2
+					t.profile(w.id + " " + name)
+					return t.do(w, name)
+				}))
 			}
 		}
 	}
@@ -157,6 +177,8 @@ type trial struct {
 	broker  broker
 	urls    []string
 	clients []client
+	span    *span
+	shares  func() map[string]float64 // waits for the profile; nil: there is none
 }
 
 var trials int
@@ -169,25 +191,26 @@ func on(b broker, name string, do func(*trial) bench.Result) run {
 	t.urls = b.create(t.Queue)
 	t.URLs = strings.Join(t.urls, ",")
 	calm()
-	// CPU is that of the whole run; where there is a meter, of its time alone: opening 2,000 connections isn't sending.
-	before, metered := cpu(b.pids()), make(chan float64, 1)
-	timer := time.AfterFunc(time.Hour, func() {})
+	t.span = &span{broker: b}
+	t.span.begin() // all of it, unless the work says better
+	var over []*time.Timer
 	t.Watch = func(m *bench.Meter) {
-		before := cpu(b.pids())
-		timer = time.AfterFunc(t.Duration, func() {
-			metered <- (cpu(b.pids()) - before) / float64(max(1, m.Result("").Total*int64(max(1, t.Batch))))
-		})
+		from := time.Until(m.Begin())
+		over = append(over, time.AfterFunc(from, t.span.begin), time.AfterFunc(from+t.Duration, t.span.end))
 	}
 	x := run{Result: do(t)}
-	timer.Stop() // a run may end early
-	if t.hangUp(); len(metered) > 0 {
-		x.CPU = math.Round(<-metered)
-	} else if x.Total > 0 {
-		x.CPU = math.Round((cpu(b.pids()) - before) / float64(x.Total))
+	for _, timer := range over {
+		timer.Stop() // a run may end early
 	}
+	t.span.end()
+	if x.usage = between(t.span.from, t.span.to, x.PerS); t.shares != nil {
+		x.Shares = t.shares()
+	}
+	t.hangUp()
 	x.Name, x.MiB, x.PerS, x.Rates, x.Tail = name, math.Round(resident(b.pids())), math.Round(x.PerS), nil, nil
 	b.remove(t.Queue)
-	fmt.Fprintf(os.Stderr, "%s %s: %.0f/s, p50 %d, p99 %d, max %d, CPU %.0f us, %d errors\n", time.Now().Format(time.TimeOnly), name, x.PerS, x.P50, x.P99, x.Max, x.CPU, x.Errors)
+	fmt.Fprintf(os.Stderr, "%s %s: %.0f/s, p50 %d, p99 %d, max %d, CPU %.0f us, client %.0f us, idle %.0f %%, %d errors\n",
+		time.Now().Format(time.TimeOnly), name, x.PerS, x.P50, x.P99, x.Max, x.CPU, x.Client, x.Idle, x.Errors)
 	return x
 }
 
@@ -248,10 +271,10 @@ func (t *trial) op(kind string) bench.Op {
 }
 
 // drained is how many messages W4 takes. A queue has more by what all consumers may prefetch.
-func drained() int { return int(20_000 * duration.Seconds()) }
+func (t *trial) drained() int { return int(20_000 * t.Duration.Seconds()) }
 
 func (t *trial) drain() bench.Result {
-	repeat := func(count int, open func() bench.Op) (seconds float64) {
+	repeat := func(count int, open func() bench.Op, begin, end func()) (seconds float64) {
 		defer t.hangUp()
 		var ops []bench.Op
 		for range t.Sessions {
@@ -259,6 +282,8 @@ func (t *trial) drain() bench.Result {
 		}
 		var done atomic.Int64
 		var wg sync.WaitGroup
+		begin()
+		defer end()
 		began := time.Now()
 		for _, op := range ops {
 			wg.Go(func() {
@@ -270,11 +295,11 @@ func (t *trial) drain() bench.Result {
 		wg.Wait()
 		return time.Since(began).Seconds()
 	}
-	repeat(drained()+1000*t.Sessions, func() bench.Op { return t.op("W2") })
-	return bench.Result{PerS: float64(drained()) / repeat(drained(), func() bench.Op {
+	repeat(t.drained()+1000*t.Sessions, func() bench.Op { return t.op("W2") }, func() {}, func() {})
+	return bench.Result{PerS: float64(t.drained()) / repeat(t.drained(), func() bench.Op {
 		c := t.dial()
 		return func(ctx context.Context) error { _, err := c.receive(ctx); return err }
-	})}
+	}, t.span.begin, t.span.end)}
 }
 
 // gap is the longest time between two answers from the kill on. A client that gives up, or has no answer within 1 s, is replaced.
@@ -307,7 +332,7 @@ func within(d time.Duration, op bench.Op) error {
 }
 
 func (t *trial) jms(kind string) bench.Result {
-	url, millis, number := t.urls[0], t.Duration.Milliseconds(), drained()
+	url, millis, number := t.urls[0], t.Duration.Milliseconds(), t.drained()
 	switch kind {
 	case "W4":
 		millis = 0
@@ -318,21 +343,37 @@ func (t *trial) jms(kind string) bench.Result {
 		defer revive()
 		url, number = "failover:("+t.URLs+")?failover.useReconnectBackOff=false", pid
 	}
-	return java(kind, url, t.Queue, t.Sessions, millis, number)
+	return java(t.span, kind, url, t.Queue, t.Sessions, millis, number)
 }
+
+// javaPID is that of the JMS clients' process, 0 before its start.
+var javaPID atomic.Int64
 
 var jvm = sync.OnceValues(func() (io.Writer, *json.Decoder) {
 	cmd := exec.Command("java", "-Xms1g", "-Xmx1g", "-cp", "test/jms/target/classes:test/jms/target/lib/*", "oncemq.Compare")
 	cmd.Stderr = must(os.Create(scratch + "/jms.out"))
 	in, out := must(cmd.StdinPipe()), must(cmd.StdoutPipe())
 	check(cmd.Start())
+	javaPID.Store(int64(cmd.Process.Pid))
 	return in, json.NewDecoder(out)
 })
 
-// java has Compare.java make a run.
-func java(words ...any) (r bench.Result) {
+// java has Compare.java make a run, which tells s of its measured part if it has one.
+func java(s *span, words ...any) bench.Result {
 	in, out := jvm()
 	must(fmt.Fprintln(in, words...))
-	check(out.Decode(&r))
-	return r
+	for {
+		var line struct {
+			bench.Result
+			At string
+		}
+		switch check(out.Decode(&line)); line.At {
+		case "begin":
+			s.begin()
+		case "end":
+			s.end()
+		default:
+			return line.Result
+		}
+	}
 }

@@ -9,8 +9,8 @@ import java.util.concurrent.atomic.*;
 import org.apache.qpid.jms.JmsConnectionFactory;
 
 /**
- * The works of test/compare through Qpid JMS. A line of input is one run, WORK URL QUEUE SESSIONS MILLIS NUMBER, and is answered by a line of JSON.
- * One process serves all runs and brokers, so it is as warm for each.
+ * The works of test/compare through Qpid JMS. A line of input is one run, WORK URL QUEUE SESSIONS MILLIS NUMBER, and is answered by a line of JSON;
+ * two lines before it mark the measured part. One process serves all runs and brokers, so it is as warm for each.
  */
 public final class Compare {
     private static final byte[] BODY = new byte[1024];
@@ -129,9 +129,12 @@ public final class Compare {
             }));
             new Thread(tasks.get(tasks.size() - 1)).start();
         }
+        TimeUnit.NANOSECONDS.sleep(begin - System.nanoTime());
+        System.out.println("{\"at\":\"begin\"}");
         List<long[]> parts = new ArrayList<>();
         for (FutureTask<long[]> t : tasks) parts.add(t.get(5, TimeUnit.MINUTES));
         double seconds = (System.nanoTime() - begin) / 1e9;
+        System.out.println("{\"at\":\"end\"}");
         long[] all = parts.stream().flatMapToLong(Arrays::stream).sorted().toArray();
         return String.format(Locale.ROOT, "{\"per_s\":%.1f,\"p50_us\":%d,\"p99_us\":%d,\"total\":%d}",
             all.length / seconds, all[all.length / 2], all[(int) (all.length * 0.99)], total.get());
