@@ -93,10 +93,10 @@ func short(v float64) string {
 
 // spread is the median with the least and the most.
 func spread(all []float64) string {
-	if len(all) == 1 {
+	if len(all) == 1 || slices.Max(all) == 0 {
 		return short(all[0])
 	}
-	return fmt.Sprintf("%s (%s–%s)", short(median(all)), short(slices.Min(all)), short(slices.Max(all)))
+	return fmt.Sprintf("%s (%s–%s)", short(median(all)), strings.Replace(short(slices.Min(all)), "–", "0", 1), short(slices.Max(all)))
 }
 
 func row(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
