@@ -76,12 +76,12 @@ func TestBudget(t *testing.T) {
 		}
 	}
 	out := must[*oncemq.Sender](t)(s.NewSender(ctx, "q", nil))
-	budget("send", 106, 3.3, 1150, func() error { return out.Send(ctx, m) })
+	budget("send", 93, 3.3, 1150, func() error { return out.Send(ctx, m) })
 	in, delivery := must[*oncemq.Receiver](t)(s.NewReceiver(ctx, "q", nil)), must[*oncemq.Delivery](t)
-	budget("transfer", 197, 9.6, 2850, func() error {
+	budget("transfer", 185, 9.6, 2850, func() error {
 		return s.InTx(ctx, func(tx *oncemq.Tx) error {
 			return errors.Join(tx.Accept(delivery(in.Receive(ctx))), tx.Send(ctx, out, m))
 		})
 	})
-	budget("accept", 118, 4.3, 1200, func() error { return delivery(in.Receive(ctx)).Accept(ctx) })
+	budget("accept", 105, 4.3, 1200, func() error { return delivery(in.Receive(ctx)).Accept(ctx) })
 }
