@@ -39,27 +39,19 @@ func TestGatheredIsSynced(t *testing.T) {
 	}
 }
 
-// failingOnce is a file whose first write fails.
-type failingOnce struct {
-	vfs.File
-	failed bool
-}
-
-func (f *failingOnce) Write(b []byte) (int, error) {
-	if !f.failed {
-		f.failed = true
-		return 0, syscall.EIO
-	}
-	return f.File.Write(b)
-}
-
 // A write that failed late is told by the sync, and by all that follows.
 func TestGatheredFailsForGood(t *testing.T) {
-	under, err := vfs.NewMem().Create("1.sst", vfs.WriteCategoryUnspecified)
+	failed := false
+	once := FaultFS(vfs.NewMem(), func(_ string, bytes int) (fault Fault) {
+		if bytes > 0 && !failed {
+			failed, fault.Err = true, syscall.EIO
+		}
+		return fault
+	})
+	f, err := gatheringFS{once}.Create("1.sst", vfs.WriteCategoryUnspecified)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &gatheringFile{File: &failingOnce{File: under}}
 	if _, err := f.Write([]byte("held")); err != nil {
 		t.Fatal(err)
 	}
