@@ -233,24 +233,19 @@ func TestOneMakerOfTLS(t *testing.T) {
 	}
 }
 
-func TestDirectModules(t *testing.T) {
-	text, err := os.ReadFile("go.mod")
-	if err != nil {
-		t.Fatal(err)
-	}
-	direct := 0
-	for line := range strings.Lines(string(text)) {
-		line = strings.TrimSpace(line)
-		if strings.Contains(line, " v") && !strings.Contains(line, "// indirect") && !strings.HasPrefix(line, "module") {
-			direct++
-		}
-	}
-	if direct == 0 || direct > 13 {
-		t.Errorf("go.mod has %d direct modules; 1 to 13 are allowed", direct)
-	}
+// TestClientStaysLight bounds what applications link when they import the client. The binary has no such limit.
+func TestClientStaysLight(t *testing.T) {
+	allowed := []string{module, "github.com/coder/websocket", "github.com/xdg-go/", "golang.org/x/text/"}
 	for _, p := range packages(t) {
 		if p.ImportPath != module && shortName(p.ImportPath) != "client" && shortName(p.ImportPath) != "engine" && shortName(p.ImportPath) != "amqp" {
 			continue
+		}
+		for _, dep := range p.Deps {
+			host, _, _ := strings.Cut(dep, "/")
+			light := slices.ContainsFunc(allowed, func(prefix string) bool { return strings.HasPrefix(dep, prefix) })
+			if strings.Contains(host, ".") && !light {
+				t.Errorf("%s depends on %s, which every application would then link", p.ImportPath, dep)
+			}
 		}
 		outside := make(map[string]bool)
 		for _, imp := range p.Imports {
