@@ -24,6 +24,7 @@ var errWork = errors.New("the work has failed")
 
 // Each id comes twice at the same moment, and no two are taken for one.
 func TestS9InboxRecognisesARepeat(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, b *broker, db database) {
 		inbox, in := &oncesql.Inbox{DB: db.DB, Consumer: "c"}, b.receiver("in")
 		long := strings.Repeat("x", 3000)
@@ -47,6 +48,7 @@ func TestS9InboxRecognisesARepeat(t *testing.T) {
 }
 
 func TestInboxFailures(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, b *broker, db database) {
 		inbox, in := &oncesql.Inbox{DB: db.DB}, b.receiver("in")
 		b.send("in", &oncemq.Message{DuplicateID: "1"})
@@ -67,6 +69,7 @@ func TestInboxFailures(t *testing.T) {
 }
 
 func TestInboxClean(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, b *broker, db database) {
 		mine, other := &oncesql.Inbox{DB: db.DB, Consumer: "mine"}, &oncesql.Inbox{DB: db.DB, Consumer: "other"}
 		check(mine.CreateTable(b.ctx))

@@ -26,6 +26,7 @@ func underKills() time.Duration {
 }
 
 func TestDemoWithADatabase(t *testing.T) {
+	t.Parallel()
 	db := newDatabase(t, "pgx")
 	for where, duration := range map[string]time.Duration{"local": underKills(), db.DSN: time.Second} {
 		cmd := exec.Command(cluster.Binary(t), "demo", "--json", "--rate=200", "--kill-every=1s-2s", "--database", where, "--duration", duration.String())
@@ -42,24 +43,28 @@ func TestDemoWithADatabase(t *testing.T) {
 }
 
 func TestS9ExampleGo(t *testing.T) {
-	db, binary := newDatabase(t, "pgx"), t.TempDir()+"/database"
-	check(exec.Command("go", "build", "-C", "../..", "-o", binary, "./examples/database").Run())
-	payments(t, db, db.DSN, binary)
+	t.Parallel()
+	server, db := ownPostgres(t)
+	binary := t.TempDir() + "/database"
+	check(exec.Command("go", "build", "-C", "../..", "-ldflags=-s", "-o", binary, "./examples/database").Run())
+	payments(t, server, db, db.DSN, binary)
 }
 
 func TestS9ExampleJava(t *testing.T) {
+	t.Parallel()
 	const lib = "../jms/target/lib"
 	needs(t, lib)
-	db, classes := newDatabase(t, "pgx"), t.TempDir()
+	server, db := ownPostgres(t)
+	classes := t.TempDir()
 	check(exec.Command("javac", "-cp", lib+"/*", "-d", classes, "../../examples/database/Payments.java").Run())
 	u := must(url.Parse(db.DSN))
 	password, _ := u.User.Password()
-	payments(t, db, fmt.Sprintf("jdbc:postgresql://%s%s?user=%s&password=%s", u.Host, u.Path, u.User.Username(), password),
+	payments(t, server, db, fmt.Sprintf("jdbc:postgresql://%s%s?user=%s&password=%s", u.Host, u.Path, u.User.Username(), password),
 		"java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", classes+":"+lib+"/*", "Payments")
 }
 
 // payments runs an example while nodes are killed, and the example and PostgreSQL by turns, each in the midst of a batch.
-func payments(t *testing.T, db database, dsn string, args ...string) {
+func payments(t *testing.T, server *localcluster.Postgres, db database, dsn string, args ...string) {
 	must(db.Exec(string(must(os.ReadFile("../../examples/database/schema.sql")))))
 	ctx, c := t.Context(), cluster.Start(t, 3)
 	worker := &localcluster.Process{Args: append(args, c.URLs()), Env: []string{"DATABASE_URL=" + dsn}, Log: t.TempDir() + "/log"}
@@ -89,8 +94,8 @@ func payments(t *testing.T, db database, dsn string, args ...string) {
 			check(worker.Stop(syscall.SIGKILL))
 			check(worker.Start())
 		} else {
-			check(postgres().Kill())
-			check(postgres().Start(ctx))
+			check(server.Kill())
+			check(server.Start(ctx))
 		}
 	}
 	harassing.Wait()

@@ -36,6 +36,7 @@ func add(ctx context.Context, o *oncesql.Outbox, messages ...*oncemq.Message) {
 
 // Writers of one group race, some roll back, and two relays lose their answers: the queue has the order of the commits.
 func TestOutboxKeepsCommitOrder(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, b *broker, db database) {
 		o := relayed(t, b, db, 20*time.Millisecond, 2)
 		for range 5 {
@@ -75,8 +76,10 @@ func TestOutboxKeepsCommitOrder(t *testing.T) {
 
 // A row that commits behind later ones is neither waited for nor passed over. PostgreSQL's relay doesn't poll here: it has to be woken.
 func TestOutboxSkipsNoLateRow(t *testing.T) {
+	t.Parallel()
 	for driver, poll := range map[string]time.Duration{"pgx": time.Hour, "mysql": 20 * time.Millisecond} {
 		t.Run(driver, func(t *testing.T) {
+			t.Parallel()
 			b, db := newBroker(t), newDatabase(t, driver)
 			o, out := relayed(t, b, db, poll, 1), b.receiver("out")
 			late := must(db.Begin())
@@ -93,6 +96,7 @@ func TestOutboxSkipsNoLateRow(t *testing.T) {
 }
 
 func TestOutboxRefusalHoldsItsGroupAlone(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, b *broker, db database) {
 		o, out := relayed(t, b, db, 50*time.Millisecond, 1), b.receiver("out")
 		check(admin.Call(b.ctx, b.Nodes[0].Admin, http.MethodPut, "/api/v1/policies/out", map[string]any{"max-bytes": 50_000, "on-duplicate": "reject"}, nil))

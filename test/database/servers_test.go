@@ -24,8 +24,11 @@ import (
 	"github.com/oncemq/oncemq/oncetest"
 )
 
-// atEnd stops the servers.
-var atEnd []func()
+// stops has a function for each shared server.
+var stops = make(chan func() error, 8)
+
+// atEnd calls stop after the last test.
+func atEnd(stop func() error) { stops <- stop }
 
 func TestMain(m *testing.M) {
 	if orders := os.Getenv(victimVariable); orders != "" {
@@ -33,8 +36,9 @@ func TestMain(m *testing.M) {
 		return
 	}
 	m.Run()
-	for _, stop := range atEnd {
-		stop()
+	close(stops)
+	for stop := range stops {
+		check(stop())
 	}
 }
 
@@ -51,35 +55,65 @@ func check(err error) {
 
 // until waits for a condition.
 func until(what string, holds func() bool) {
-	for end, tick := time.Now().Add(2*time.Minute), time.Tick(10*time.Millisecond); !holds(); <-tick {
+	for end, tick := time.Now().Add(2*time.Minute), time.Tick(5*time.Millisecond); !holds(); <-tick {
 		if time.Now().After(end) {
 			panic("never: " + what)
 		}
 	}
 }
 
-var postgres = sync.OnceValue(func() *localcluster.Postgres {
+// startPostgres starts a server that does not sync. The tests kill only processes, which loses no written data.
+func startPostgres() *localcluster.Postgres {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	p := must(localcluster.StartPostgres(ctx, "max_prepared_transactions=20"))
-	atEnd = append(atEnd, func() { check(p.Close()) })
+	return must(localcluster.StartPostgres(ctx, "max_prepared_transactions=20", "fsync=off", "autovacuum=off", "jit=off"))
+}
+
+// postgres is the server for all tests that do not kill or reconfigure it.
+var postgres = sync.OnceValue(func() *localcluster.Postgres {
+	p := startPostgres()
+	atEnd(p.Close)
 	return p
 })
 
+// ownPostgres starts a server that the test may kill, and returns it with a database.
+func ownPostgres(t *testing.T) (*localcluster.Postgres, database) {
+	needs(t, "/usr/lib/postgresql")
+	p := startPostgres()
+	t.Cleanup(func() { check(p.Close()) })
+	return p, openDatabase(t, source{"pgx", p.URL})
+}
+
 const mariadbd = "/usr/sbin/mariadbd"
 
-// mariadb is the server's DSN, up to the name of a database. It has no users, and no socket but in a directory of ours.
-var mariadb = sync.OnceValue(func() string {
+// startMariaDB starts a server without users, and returns its DSN up to the name of a database. Clients can reach it
+// only through a socket in its own directory.
+func startMariaDB(flags ...string) (dsn string, stop func() error) {
 	dir := must(os.MkdirTemp("", "oncemq-mariadb-"))
-	p := &localcluster.Process{Log: dir + "/log", Args: []string{
-		mariadbd, "--no-defaults", "--datadir=" + dir, "--socket=" + dir + "/socket", "--skip-networking", "--skip-grant-tables", "--user=" + must(user.Current()).Username,
-	}}
+	p := &localcluster.Process{Log: dir + "/log", Args: append([]string{
+		mariadbd, "--no-defaults", "--datadir=" + dir, "--socket=" + dir + "/socket", "--skip-networking",
+		"--skip-grant-tables", "--user=" + must(user.Current()).Username,
+		"--innodb-flush-log-at-trx-commit=2", "--debug-no-sync", "--innodb-log-file-size=32M",
+	}, flags...)}
 	check(p.Start())
-	atEnd = append(atEnd, func() { check(errors.Join(p.Stop(syscall.SIGKILL), os.RemoveAll(dir))) })
-	dsn := "root@unix(" + dir + "/socket)/"
+	dsn = "root@unix(" + dir + "/socket)/"
 	db := must(sql.Open("mysql", dsn))
-	defer db.Close()
-	until("MariaDB serves; see "+p.Log, func() bool { return db.Ping() == nil })
+	defer func() { check(db.Close()) }()
+	until("MariaDB serves; see "+p.Log, func() bool {
+		select {
+		case <-p.Ended():
+			panic(fmt.Sprint("MariaDB has exited: ", p.Wait()))
+		default:
+			return db.Ping() == nil
+		}
+	})
+	return dsn, func() error { return errors.Join(p.Stop(syscall.SIGKILL), os.RemoveAll(dir)) }
+}
+
+// mariadb is the server for all tests that do not reconfigure it.
+var mariadb = sync.OnceValue(func() string {
+	dsn, stop := startMariaDB()
+	atEnd(stop)
 	return dsn
 })
 
@@ -93,6 +127,9 @@ type database struct {
 
 var made atomic.Int64
 
+// newName returns a name that no other test has.
+func newName() string { return fmt.Sprint("d", made.Add(1)) }
+
 // needs skips where make setup hasn't installed something.
 func needs(t testing.TB, path string) {
 	if _, err := os.Stat(path); err != nil && os.Getenv("ONCEMQ_SETUP") == "" {
@@ -102,8 +139,9 @@ func needs(t testing.TB, path string) {
 
 // newDatabase makes one with the table done, which would take the same number twice.
 func newDatabase(t testing.TB, driver string) database {
-	name := fmt.Sprint("d", made.Add(1))
-	s := source{driver, filepath.Join(t.TempDir(), name) + "?_pragma=busy_timeout(60000)&_pragma=journal_mode(wal)&_txlock=immediate"}
+	name := newName()
+	s := source{driver, filepath.Join(t.TempDir(), name) +
+		"?_pragma=busy_timeout(60000)&_pragma=journal_mode(wal)&_pragma=synchronous(off)&_txlock=immediate"}
 	server := ""
 	switch driver {
 	case "pgx":
@@ -118,7 +156,12 @@ func newDatabase(t testing.TB, driver string) database {
 		must(db.Exec("CREATE DATABASE " + name))
 		check(db.Close())
 	}
-	db := must(sql.Open(driver, s.DSN))
+	return openDatabase(t, s)
+}
+
+// openDatabase connects to an empty database and creates the table done.
+func openDatabase(t testing.TB, s source) database {
+	db := must(sql.Open(s.Driver, s.DSN))
 	db.SetMaxIdleConns(10)
 	t.Cleanup(func() { db.Close() })
 	must(db.Exec("CREATE TABLE done (n INT)"))
@@ -157,10 +200,22 @@ func (b *broker) receiver(queue string) *oncemq.Receiver {
 
 func (b *broker) depth(queue string) int { return must(b.Depth(b.ctx, queue)) }
 
-// onEach runs a test on each kind of database.
+// onEach runs a test on each kind of database, in parallel.
 func onEach(t *testing.T, test func(t *testing.T, b *broker, db database)) {
-	for _, driver := range []string{"sqlite", "pgx", "mysql"} {
-		t.Run(driver, func(t *testing.T) { test(t, newBroker(t), newDatabase(t, driver)) })
+	on(t, test, "sqlite", "pgx", "mysql")
+}
+
+// onServers is onEach without SQLite.
+func onServers(t *testing.T, test func(t *testing.T, b *broker, db database)) {
+	on(t, test, "pgx", "mysql")
+}
+
+func on(t *testing.T, test func(t *testing.T, b *broker, db database), drivers ...string) {
+	for _, driver := range drivers {
+		t.Run(driver, func(t *testing.T) {
+			t.Parallel()
+			test(t, newBroker(t), newDatabase(t, driver))
+		})
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -33,6 +34,7 @@ const victimVariable = "ONCEMQ_TEST_VICTIM"
 // orders are a program's.
 type orders struct {
 	Way     string // inbox (with an outbox), last, xa
+	Name    string // of the coordinator; MariaDB lists the prepared transactions of all tests
 	URLs    string
 	Sources []source
 	Step    int64 // 0: none
@@ -108,7 +110,7 @@ func start(ctx context.Context, o orders) *program {
 	p.session = must(p.client.OpenSession(ctx, &oncemq.SessionOptions{OnFailover: oncemq.Rollback})) // nothing stays reserved for the dead
 	p.in = must(p.session.NewReceiver(ctx, "in", &oncemq.ReceiverOptions{Prefetch: 1}))
 	must(p.session.Sender(ctx, "out"))
-	p.xa = oncesql.XA{Client: p.client, Name: "steps", Databases: map[string]*sql.DB{}, Grace: time.Nanosecond}
+	p.xa = oncesql.XA{Client: p.client, Name: o.Name, Databases: map[string]*sql.DB{}, Grace: time.Nanosecond}
 	for _, s := range o.Sources {
 		p.xa.Databases[s.Driver] = p.open(s)
 		check(p.xa.Databases[s.Driver].Ping())
@@ -116,7 +118,7 @@ func start(ctx context.Context, o orders) *program {
 	db := p.xa.Databases[o.Sources[0].Driver]
 	p.inbox.DB = db
 	p.outbox = oncesql.Outbox{DB: db, Poll: 10 * time.Millisecond, PollOnly: true, Logger: slog.New(slog.DiscardHandler)}
-	p.last = oncesql.LastResource{Client: p.client, DB: db, Name: "steps"}
+	p.last = oncesql.LastResource{Client: p.client, DB: db, Name: o.Name}
 	return p
 }
 
@@ -183,7 +185,7 @@ func (p *program) recover(ctx context.Context) bool {
 		check(p.last.Recover(ctx))
 	default:
 		orphans, _ := p.xa.Recover(ctx) // MariaDB keeps a branch to its connection until it has noticed that one's end
-		return len(orphans) == 0
+		return !slices.ContainsFunc(orphans, func(b oncesql.Branch) bool { return b.Coordinator == p.Name })
 	}
 	return true
 }
@@ -219,7 +221,7 @@ func suffer(t *testing.T, ctx context.Context, o orders) (told oncemq.Outcome, h
 }
 
 func everyStep(t *testing.T, b *broker, way string, dbs ...database) {
-	o := orders{Way: way, URLs: b.URLs()}
+	o := orders{Way: way, Name: newName(), URLs: b.URLs()}
 	for _, db := range dbs {
 		o.Sources = append(o.Sources, db.source)
 	}
@@ -254,7 +256,7 @@ func everyStep(t *testing.T, b *broker, way string, dbs ...database) {
 			}
 		}
 	}
-	want(t, "decisions left", dbs[0].count("oncemq_commits")+b.depth("oncesql.xa.steps"), 0)
+	want(t, "decisions left", dbs[0].count("oncemq_commits")+b.depth("oncesql.xa."+o.Name), 0)
 	t.Logf("%d faults, after %d of which the message came again", sent-2, redone)
 	if sent < 8 {
 		t.Error("there were hardly any steps")
@@ -262,13 +264,16 @@ func everyStep(t *testing.T, b *broker, way string, dbs ...database) {
 }
 
 func TestS9InboxAndOutboxAtEveryStep(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, b *broker, db database) { everyStep(t, b, "inbox", db) })
 }
 
 func TestLastResourceAtEveryStep(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, b *broker, db database) { everyStep(t, b, "last", db) })
 }
 
 func TestXAAtEveryStep(t *testing.T) {
+	t.Parallel()
 	everyStep(t, newBroker(t), "xa", newDatabase(t, "pgx"), newDatabase(t, "mysql"))
 }

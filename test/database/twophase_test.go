@@ -14,8 +14,9 @@ import (
 
 // Recovery that runs all the time beside a program takes nothing from a last resource, and at worst work from XA (faults.md row 92).
 func TestRecoveryBesideTheLiving(t *testing.T) {
+	t.Parallel()
 	race := func(t *testing.T, b *broker, way string, db database) {
-		o := orders{Way: way, URLs: b.URLs(), Sources: []source{db.source}}
+		o := orders{Way: way, Name: newName(), URLs: b.URLs(), Sources: []source{db.source}}
 		p, other := start(b.ctx, o), start(b.ctx, o)
 		defer p.close(b.ctx)
 		defer other.close(b.ctx)
@@ -42,11 +43,14 @@ func TestRecoveryBesideTheLiving(t *testing.T) {
 		want(t, "messages", b.depth("out"), committed)
 	}
 	onEach(t, func(t *testing.T, b *broker, db database) { race(t, b, "last", db) })
-	race(t, newBroker(t), "xa", newDatabase(t, "pgx"))
-	race(t, newBroker(t), "xa", newDatabase(t, "mysql"))
+	t.Run("xa", func(t *testing.T) {
+		t.Parallel()
+		onServers(t, func(t *testing.T, b *broker, db database) { race(t, b, "xa", db) })
+	})
 }
 
 func TestC7LastResourceReportsTheOperator(t *testing.T) {
+	t.Parallel()
 	b, db := newBroker(t), newDatabase(t, "sqlite")
 	r := &oncesql.LastResource{Client: b.client, DB: db.DB, Name: "n"}
 	check(r.CreateTable(b.ctx))
@@ -60,6 +64,7 @@ func TestC7LastResourceReportsTheOperator(t *testing.T) {
 
 // PostgreSQL says yes to the PREPARE of a transaction that it rolls back.
 func TestXASeesASwallowedError(t *testing.T) {
+	t.Parallel()
 	b, db := newBroker(t), newDatabase(t, "pgx")
 	x := &oncesql.XA{Client: b.client, Name: "n", Databases: map[string]*sql.DB{"a": db.DB}}
 	wantError(t, x.InTx(b.ctx, b.session, func(tx *oncemq.Tx, db map[string]*sql.Conn) error {
@@ -71,7 +76,9 @@ func TestXASeesASwallowedError(t *testing.T) {
 
 // Branches that are found when the broker has long forgotten their outcomes, and behind a kill of broker and database.
 func TestXALogAndOrphans(t *testing.T) {
-	b, db := newBroker(t), newDatabase(t, "pgx")
+	t.Parallel()
+	b := newBroker(t)
+	server, db := ownPostgres(t)
 	db.SetMaxIdleConns(0)
 	x := &oncesql.XA{Client: b.client, Name: "n", Databases: map[string]*sql.DB{"a": db.DB}}
 	s := must(b.client.OpenSession(b.ctx, nil))
@@ -89,12 +96,12 @@ func TestXALogAndOrphans(t *testing.T) {
 		must(db.Exec(fmt.Sprintf("BEGIN; INSERT INTO done VALUES (%d); PREPARE TRANSACTION %s", i, branch.XID())))
 	}
 	b.Nodes[0].Kill()
-	check(postgres().Kill())
+	check(server.Kill())
 	check(b.Nodes[0].Start())
 	_, err := x.Recover(b.ctx)
 	want(t, "an error without the database", err != nil, true)
 	want(t, "records", b.depth("oncesql.xa.n"), 1)
-	check(postgres().Start(b.ctx))
+	check(server.Start(b.ctx))
 	orphans := must(x.Recover(b.ctx))
 	want(t, "orphans", len(orphans), 2)
 	want(t, "rows, and those that were committed", [2]int{db.count("done"), db.count("done WHERE n = 0")}, [2]int{1, 1})
