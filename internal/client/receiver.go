@@ -218,6 +218,7 @@ func (r *Receiver) detached(ev *engine.Event) {
 	_ = ev.Link.Detach(true, nil)
 	r.link = nil
 	if r.closing {
+		r.session.core.finish(&r.Closing, r.refusedEnd(ev))
 		r.fail(ErrClosed)
 		return
 	}
@@ -404,7 +405,7 @@ func (r *Receiver) fail(err error) {
 	r.link = nil
 	c := r.session.core
 	c.finish(&r.Attaching, err)
-	c.finish(&r.Closing, nil)
+	c.finish(&r.Closing, r.unconfirmedEnd(err))
 	r.answerDrains(r.err)
 	c.available(r)
 	list := r.session.receivers

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/engine"
 )
 
 // Subscription is what a receiver reads of a topic (conformance.md rows 73 to 79).
@@ -91,6 +92,27 @@ func (r *Receiver) ignored(source *amqp.Source) string {
 func (r *Receiver) End() {
 	r.ends = true
 	r.Close()
+}
+
+// unconfirmedEnd returns the result of Closing for a receiver that stops without the broker's Detach: an error if a
+// durable subscription was to be deleted, because it may still exist and collect messages.
+func (r *Receiver) unconfirmedEnd(cause error) error {
+	if !r.ends || r.subscription == nil || !r.subscription.Durable {
+		return nil
+	}
+	return fmt.Errorf("%w: subscription %q may still exist: %w", ErrUnknown, r.subscription.Name, cause)
+}
+
+// refusedEnd returns the result of Closing for a receiver that the broker has detached: an error if the broker
+// refused to delete a durable subscription. One that is gone already counts as deleted.
+func (r *Receiver) refusedEnd(detach *engine.Event) error {
+	if !r.ends || r.subscription == nil || !r.subscription.Durable || detach.Err == nil {
+		return nil
+	}
+	if c := detach.Err.AMQP.Condition; c == amqp.ErrCondNotFound || c == amqp.ErrCondResourceDeleted {
+		return nil
+	}
+	return fmt.Errorf("subscription %q was not deleted: %w", r.subscription.Name, &detach.Err.AMQP)
 }
 
 // unsubscribes says that a durable subscription is to end with the receiver: only the broker's Detach says that it has.

@@ -261,6 +261,9 @@ func (x *subscriber) unsubscribe() {
 	x.away, x.sub.ending = true, x.w.stamp()
 	x.r.End()
 	x.k.then(&x.r.Closing, func() {
+		if x.r.Closing.Err() != nil { // the session has ended, and the subscription may still exist
+			return
+		}
 		x.w.count("topic: unsubscribed")
 		x.sub.over = true
 		x.anew()
