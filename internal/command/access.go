@@ -54,6 +54,9 @@ func AppendAccess(dst []byte, a *Access) []byte {
 	for _, t := range a.Tokens {
 		dst = appendInt(append(appendString(dst, t.Name), t.Hash[:]...), t.Expires)
 	}
+	if q := a.Limits.Quotas; q != (Quotas{}) {
+		dst = appendUint(appendUint(appendUint(dst, uint64(q.Queues)), q.StoredBytes), uint64(q.SendRate))
+	}
 	return dst
 }
 
@@ -71,12 +74,16 @@ func (r *reader) access() (a Access) {
 	for n := r.uint(); n > 0 && r.err == nil; n-- {
 		a.Grants = append(a.Grants, Grant{r.string(), Right(r.byte())})
 	}
-	a.Limits = Limits{r.uint32(), r.uint32(), r.uint32()}
+	a.Limits = Limits{Connections: r.uint32(), Links: r.uint32(), MessageBytes: r.uint32()}
 	for n := r.uint(); n > 0 && r.err == nil; n-- {
 		t := APIToken{Name: r.string()}
 		r.fixed(t.Hash[:])
 		t.Expires = r.int()
 		a.Tokens = append(a.Tokens, t)
+	}
+	if r.more() {
+		a.Limits.Quotas = Quotas{r.uint32(), r.uint(), r.uint32()}
+		r.needed(a.Limits.Quotas != Quotas{})
 	}
 	return a
 }

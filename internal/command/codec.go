@@ -104,6 +104,33 @@ func (r *reader) bytes() []byte {
 
 func (r *reader) string() string { return string(r.bytes()) }
 
+// more reports whether optional fields follow at the end of an encoding.
+func (r *reader) more() bool { return len(r.buf) > 0 }
+
+// needed rejects optional fields that are present but all zero. An older binary could not read them, although
+// [LevelOf] would say that it can.
+func (r *reader) needed(used bool) {
+	if !used {
+		r.fail("optional fields without a value")
+	}
+}
+
+// appendUser appends the optional last field that names the user of an admin API request.
+func appendUser(dst []byte, user string) []byte {
+	if user == "" {
+		return dst
+	}
+	return appendString(dst, user)
+}
+
+func (r *reader) user() (name string) {
+	if r.more() {
+		name = r.string()
+		r.needed(name != "")
+	}
+	return name
+}
+
 func (r *reader) fixed(dst []byte) {
 	if len(dst) > len(r.buf) {
 		r.fail("fixed field beyond the end")

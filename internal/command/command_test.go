@@ -78,12 +78,16 @@ func samples() []Command {
 		&DuplicatesClear{Request: 8, Address: "orders"},
 		&Prepare{Commit: Commit{Conn: 5, Request: 9, Operations: 1, Counted: 1, Sends: []TxSend{{Target: 3, Message: []byte("m")}}}, XID: "x\x00\xff"},
 		&Branch{Conn: 5, Request: 10, Action: BranchRollback, Principal: "alice", XID: "x"},
-		&AccessPut{Request: 1, Subject: Subject{true, "r"}, Revision: 2, Delete: true, Access: Access{[]string{"a"}, []Grant{{"a.#", RightView}}, Limits{1, 2, 3}, []APIToken{{"t", [32]byte{4}, 5}}}},
+		&AccessPut{Request: 1, Subject: Subject{true, "r"}, Revision: 2, Delete: true, Access: Access{[]string{"a"}, []Grant{{"a.#", RightView}}, Limits{1, 2, 3, Quotas{}}, []APIToken{{"t", [32]byte{4}, 5}}}},
 		&ConnClose{1, 2},
 		&SubscriptionChange{1, "t", 2, SubscriptionPause},
 		&QueuePause{1, "q", true},
-		&Publish{1, "q", []byte("m")},
-		&Move{1, "q", 2, "r", true, []uint64{3, 4}},
+		&Publish{1, "q", []byte("m"), ""},
+		&Move{1, "q", 2, "r", true, []uint64{3, 4}, 0, ""},
+		&AccessPut{Subject: Subject{Name: "u"}, Access: Access{Limits: Limits{Quotas: Quotas{1, 1 << 40, 3}}}},
+		&QueueCreate{Request: 1, Name: "q", User: "u"},
+		&Publish{1, "q", []byte("m"), "u"},
+		&Move{1, "q", 2, "t", true, []uint64{3}, 5, "u"},
 	}
 }
 

@@ -80,6 +80,8 @@ const (
 	// [7.2]. Count is how many others agree on another one; 0: no two nodes do, and
 	// nobody can say who is right.
 	EffectDigestDiffers
+	// EffectSendRate: the connection's user has sent through several nodes, and is Number ns ahead of its send rate.
+	EffectSendRate
 )
 
 // Refusal is a "no" and its AMQP condition. Shared and never changed.

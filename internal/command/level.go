@@ -76,6 +76,18 @@ func (c *PolicyPut) level() uint32 {
 	return level
 }
 
+func (c *AccessPut) level() uint32   { return level3If(c.Access.Limits.Quotas != Quotas{}) }
+func (c *QueueCreate) level() uint32 { return level3If(c.User != "") }
+func (c *Publish) level() uint32     { return level3If(c.User != "") }
+func (c *Move) level() uint32        { return level3If(c.User != "" || c.Subscription != 0) }
+
+func level3If(usesNewField bool) uint32 {
+	if usesNewField {
+		return Level3
+	}
+	return Level1
+}
+
 // Finalize raises the cluster's feature level to Level, its present one + 1, once every
 // node has said by its NodeUp that it knows that level; repeats change nothing. From then
 // on binaries that don't know it can't be run any more. Answer: EffectCluster.

@@ -18,6 +18,9 @@ const (
 	DynamicNone  Dynamic = iota // none: the link names its address
 	DynamicQueue                // a temporary queue
 	DynamicTopic                // a temporary topic
+	// DynamicReplies is a temporary queue for the broker's replies about transactions. It does not count against the
+	// user's quota of queues, so that outcomes can always be learned. Below feature level 3 it is refused.
+	DynamicReplies
 )
 
 // Lifetime is how long a temporary node lives (AMQP 3.5.10 to 3.5.13), at most as long as its connection. A link is gone when it was detached, in

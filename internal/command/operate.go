@@ -66,22 +66,25 @@ type Publish struct {
 	Request uint64
 	Address string
 	Message []byte // all sections; it aliases the record
+	// User is the sender, if it has quotas. It needs feature level 3.
+	User string
 }
 
 // Kind implements Command.
 func (*Publish) Kind() Kind { return KindPublish }
 
 func (c *Publish) append(dst []byte) []byte {
-	return appendBytes(appendString(appendUint(dst, c.Request), c.Address), c.Message)
+	return appendUser(appendBytes(appendString(appendUint(dst, c.Request), c.Address), c.Message), c.User)
 }
-func (c *Publish) decode(r *reader) { *c = Publish{r.uint(), r.string(), r.bytes()} }
+func (c *Publish) decode(r *reader) { *c = Publish{r.uint(), r.string(), r.bytes(), r.user()} }
 
 // MaxMoved bounds the positions of a Move [4.2].
 const MaxMoved = 256
 
 // Move takes messages of a queue to the end of another, in one step. Those that are held or gone are skipped, so a
-// repeat moves nothing twice; before level 3, so are delayed ones. In the answer, Number counts the others, and Owed
-// says that the rest stayed because the destination is full.
+// repeat moves nothing twice; before level 3, so are delayed ones. In the answer, Number counts those that the
+// destination keeps, Count those that its ring or last-value rule displaced at once, and Owed says that the rest stayed
+// because the destination is full.
 type Move struct {
 	Request uint64
 	// From and Life name the queue, as a Browse has found it.
@@ -91,6 +94,10 @@ type Move struct {
 	To        string
 	Keep      bool
 	Positions []uint64
+	// Subscription makes To a topic, of which only the subscription with this ID gets the messages. User is the caller,
+	// if it has quotas: copies count against them. Both need feature level 3.
+	Subscription uint64
+	User         string
 }
 
 // Kind implements Command.
@@ -98,9 +105,17 @@ func (*Move) Kind() Kind { return KindMove }
 
 func (c *Move) append(dst []byte) []byte {
 	dst = appendUint(appendString(appendUint(dst, c.Request), c.From), uint64(c.Life))
-	return appendUints(appendBool(appendString(dst, c.To), c.Keep), c.Positions)
+	dst = appendUints(appendBool(appendString(dst, c.To), c.Keep), c.Positions)
+	if c.level() == Level3 {
+		dst = appendString(appendUint(dst, c.Subscription), c.User)
+	}
+	return dst
 }
 
 func (c *Move) decode(r *reader) {
-	*c = Move{r.uint(), r.string(), Incarnation(r.uint()), r.string(), r.bool(), r.uints(c.Positions)}
+	*c = Move{r.uint(), r.string(), Incarnation(r.uint()), r.string(), r.bool(), r.uints(c.Positions), 0, ""}
+	if r.more() {
+		c.Subscription, c.User = r.uint(), r.string()
+		r.needed(c.level() == Level3)
+	}
 }

@@ -53,6 +53,17 @@ type Limits struct {
 	Connections, Links uint32
 	// MessageBytes is the size of the largest message that it may send.
 	MessageBytes uint32
+	Quotas
+}
+
+// Quotas are the limits on what a user takes from the whole cluster. They need feature level 3.
+type Quotas struct {
+	// Queues counts the queues, topics and subscriptions that the user has created, temporary ones included.
+	Queues uint32
+	// StoredBytes is the total size of the stored messages that the user has sent.
+	StoredBytes uint64
+	// SendRate is in messages per second.
+	SendRate uint32
 }
 
 // The roles that every cluster has.

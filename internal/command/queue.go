@@ -7,18 +7,20 @@ type QueueCreate struct {
 	Request uint64
 	Name    string
 	Routing Routing
+	// User is the caller of the admin API, whose quota the address counts against. It needs feature level 3.
+	User string
 }
 
 // Kind implements Command.
 func (*QueueCreate) Kind() Kind { return KindQueueCreate }
 
 func (c *QueueCreate) append(dst []byte) []byte {
-	return append(appendQueue(dst, c.Conn, c.Request, c.Name), byte(c.Routing))
+	return appendUser(append(appendQueue(dst, c.Conn, c.Request, c.Name), byte(c.Routing)), c.User)
 }
 
 func (c *QueueCreate) decode(r *reader) {
 	c.Conn, c.Request, c.Name = r.queue()
-	c.Routing = r.routing()
+	c.Routing, c.User = r.routing(), r.user()
 }
 
 // QueueDelete deletes a queue with all its messages; its links end with

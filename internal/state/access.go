@@ -162,6 +162,9 @@ func (m *Machine) changeAccessPut(c *command.AccessPut) {
 	if !c.Delete {
 		e.Number = m.grant(c.Subject, c.Access)
 	}
+	if !c.Subject.Role {
+		m.reviewQuotas(c.Subject.Name)
+	}
 	for _, user := range sortedKeys(permits) {
 		now := m.Permit(user)
 		if slices.ContainsFunc(permits[user].Grants, func(g command.Grant) bool {
@@ -227,5 +230,8 @@ func (m *loader) access(k, v *fields) (err error) {
 		return stored(err)
 	}
 	m.accessOf(a.Subject.Role)[a.Subject.Name] = a
+	if q := a.Limits.Quotas; q != (command.Quotas{}) {
+		m.accounts.of(a.Subject.Name).quotas = q
+	}
 	return nil
 }

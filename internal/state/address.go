@@ -40,7 +40,9 @@ type address struct {
 	all     []*link // of all its subscriptions, those that have ended and still hold something too, by id
 	// temporary is set for a temporary queue or topic that isn't dying.
 	temporary *temporary
-	pause     *pause // nil: it hands out
+	creator   *account // whose quota of queues it counts against, or nil
+	charged   int      // how many of its messages count against a quota of stored bytes
+	pause     *pause   // nil: it hands out
 	traffic   Traffic
 	// head and tail remember the chunks found last.
 	head, tail chunkMark
@@ -276,6 +278,9 @@ func (m *Machine) forgetMessage(a *address, i uint32) {
 	m.forgetHead(p)
 	m.forgetTimer(p)
 	m.forgetValue(i)
+	if a.charged > 0 {
+		m.accounts.refund(a, i, p.size&sizeMask)
+	}
 	a.depth--
 	a.bytes -= uint64(p.size & sizeMask)
 	if a.depth == 0 {

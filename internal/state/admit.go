@@ -6,8 +6,8 @@ import (
 )
 
 // Every message enters an address through admit, whether a client sent it or it comes from another address.
-// docs/messaging/message-states.md gives the rules. Limits are the one rule that is applied earlier (capacity.go),
-// because a change cannot fail.
+// docs/messaging/message-states.md gives the rules. Limits are the one rule that is applied earlier (capacity.go,
+// quota.go), because a change cannot fail.
 
 // arrival is a message on its way into an address.
 type arrival struct {
@@ -25,6 +25,10 @@ type arrival struct {
 	// expires and due are the moments that the message itself asks for, or 0.
 	expires, due int64
 	from         *clientKey // nil if no client sent it
+	// payer is the user whose quota of stored bytes the message counts against, or nil.
+	payer *account
+	// only is the one subscription of a topic that gets the message. It is nil if all do.
+	only *subscription
 }
 
 // read fills in the arrival of a message that a client or an operator has sent. It works in place because it is on the
@@ -40,7 +44,7 @@ func (in *arrival) read(payload []byte, now *civilTime) {
 
 // store admits a sent message to a and to the wildcard addresses that a feeds. It reports whether any of them keeps
 // the message: a topic keeps nothing that no subscription wants.
-func (m *Machine) store(a *address, payload []byte, from *clientKey) (stays bool) {
+func (m *Machine) store(a *address, payload []byte, from *clientKey, payer *account) (stays bool) {
 	fed := m.feeds(a)
 	if a.topic && a.living == 0 {
 		m.steps++
@@ -48,7 +52,7 @@ func (m *Machine) store(a *address, payload []byte, from *clientKey) (stays bool
 			return false
 		}
 	}
-	in := arrival{from: from}
+	in := arrival{from: from, payer: payer}
 	in.read(payload, &m.civil)
 	if !a.topic || a.living > 0 {
 		stays = m.admit(a, &in)
@@ -72,7 +76,7 @@ func (m *Machine) admit(a *address, in *arrival) (stays bool) {
 		return true
 	}
 	m.startLifetime(a, mi, in)
-	stays = !a.topic || m.publish(a, mi, in.from)
+	stays = !a.topic || m.publish(a, mi, in)
 	switch {
 	case !stays:
 	case in.due != 0:
@@ -105,6 +109,9 @@ func (m *Machine) appendMessage(a *address, in *arrival) uint32 {
 		m.keepOverlay(m.overlays, mi, in.history)
 	}
 	m.keepHead(mi, in.rawHead, in.group)
+	if in.payer != nil {
+		m.accounts.charge(in.payer, a, mi, in.size)
+	}
 	a.lanes[at]++
 	m.markPlace(a)
 	m.markCreated(mi, in.payload)

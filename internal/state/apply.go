@@ -100,6 +100,7 @@ func (m *Machine) endEntry() []command.Effect {
 	}
 	budget -= m.runJobs(jobs * 4 / 5)
 	m.handOutAll(budget)
+	m.countDisplaced()
 	m.endLapsed()
 	m.flush()
 	m.reckonRoom()

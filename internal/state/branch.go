@@ -115,6 +115,7 @@ func (m *Machine) addBranch(b *branch) {
 	}
 	m.kept += b.bytes()
 	m.branches.reserved.add(b.sends)
+	m.accounts.of(b.owner.principal).reserve(b.sends)
 	m.orderBranch(b)
 }
 

@@ -80,6 +80,9 @@ func (m *Machine) checkOperations(c *command.Commit, p *plan) string {
 	if no == nil {
 		no = m.commitOverflow(c, p)
 	}
+	if no == nil && p.conn.account.limited() {
+		no = m.commitOverQuota(c, p)
+	}
 	if no != nil {
 		return p.rollBack(command.ReasonLimit, -1, no)
 	}
@@ -117,6 +120,9 @@ func (m *Machine) changeCommit(c *command.Commit, xid string, p *plan) {
 		m.count(outcome)
 		if s != nil {
 			m.decide(s, c.Tx.Number(), outcome, reason)
+		}
+		if p.conn.account.quotas.SendRate != 0 && len(c.Sends) > 0 {
+			m.meterSends(p.conn.account, p.conn, len(c.Sends))
 		}
 	}
 	if s != nil {
@@ -174,8 +180,9 @@ func (m *Machine) carryOut(c *command.Commit, p *plan) {
 			m.steps++
 			continue
 		}
-		s := &c.Sends[i]
-		if a := m.relayed(s.Target, s.Address, s.Routing); m.store(a, s.Message, &p.conn.client.key) {
+		s, sender := &c.Sends[i], p.conn.account
+		a := m.relayed(s.Target, s.Address, s.Routing, sender)
+		if m.store(a, s.Message, &p.conn.client.key, sender.payer()) {
 			m.rememberID(a, p.ids[i])
 		}
 	}

@@ -32,6 +32,7 @@ type conn struct {
 	epoch    command.Epoch
 	local    uint64
 	client   *client
+	account  *account // of its user
 	nonce    [16]byte
 	attempt  uint32
 	sole     bool
@@ -152,6 +153,7 @@ func (m *Machine) releaseClient(cl *client) {
 
 func (m *Machine) addConn(c *conn) {
 	c.links, c.senders = make(map[uint32]*link), make(map[uint32]*sender)
+	c.account = m.accounts.of(c.client.key.principal)
 	m.conns[c.id] = c
 	m.connsOf[c.client.key.principal]++
 	m.clients[c.client.key] = c.client         // supersede may have released it

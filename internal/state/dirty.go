@@ -34,6 +34,7 @@ type dirty struct {
 	seed          bool
 	users         []*user
 	access        []*access
+	sendClocks    []*account
 	pauses        []*pause
 	policies      []*policy
 	conns         []*conn

@@ -85,6 +85,7 @@ func (m *Machine) dump() string {
 			p("  temporary %x", a.inc)
 		}
 	}
+	m.dumpAccounts(p)
 	m.dumpWindows(p)
 	m.dumpDuplicates(p)
 	m.dumpBranches(p)

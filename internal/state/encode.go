@@ -81,7 +81,10 @@ func (r *results) encode(dst []byte) []byte {
 }
 
 func (a *address) encode(dst []byte) []byte {
-	dst = putString(putBools(dst, a.dying, a.topic, a.temporary != nil), a.name)
+	dst = putString(putBools(dst, a.dying, a.topic, a.temporary != nil, a.creator != nil), a.name)
+	if a.creator != nil {
+		dst = putString(dst, a.creator.name)
+	}
 	if t := a.temporary; t != nil {
 		var owner uint64
 		if t.owner != nil {

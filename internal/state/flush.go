@@ -27,6 +27,7 @@ func (m *Machine) flush() {
 	m.flushUsers()
 	m.flushPolicies()
 	m.flushAccess()
+	m.flushSendClocks()
 	m.flushPauses()
 	m.flushSessions()
 	m.flushStreams()
@@ -322,6 +323,9 @@ func (m *Machine) encodeMessage(mi uint32) (head int) {
 	r := messageRecord{size: p.size & (sizeMask | flagOutdated), group: m.groupCode(mi)}
 	if p.timer != 0 {
 		r.expires, r.due, r.lifetime = m.expiresAt(mi), m.due(mi), m.lifetimes[mi]
+	}
+	if x := m.accounts.payerOf(mi); x != nil {
+		r.payer = x.name
 	}
 	m.valueBuf = r.append(m.valueBuf[:0])
 	size := len(m.valueBuf)

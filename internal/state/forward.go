@@ -117,7 +117,7 @@ func (m *Machine) departure(s *subscription, mi uint32, reason, said string) arr
 	p := m.messages.at(mi)
 	in := arrival{
 		rawHead: m.head(nil, mi), size: p.size & sizeMask, priority: priorityOf(p.seq), group: m.groupCode(mi),
-		history: m.story(s, mi, reason, said),
+		history: m.story(s, mi, reason, said), payer: m.accounts.payerOf(mi),
 	}
 	in.head = splitHead(in.rawHead)
 	if p.fresh != 0 {

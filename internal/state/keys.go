@@ -23,6 +23,7 @@ const (
 	keySkip          = 0x0b // index(8)
 	keyPolicy        = 0x0c // pattern
 	keyAccess        = 0x0d // role(1) name
+	keySendClock     = 0x0e // name
 	keyConn          = 0x10 // conn(8)
 	keySession       = 0x11 // session(16)
 	keyProgress      = 0x12 // session(16)

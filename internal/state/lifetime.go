@@ -97,12 +97,16 @@ func (m *Machine) schedule(mi uint32, l lifetime, expires int64) {
 // storedLifetime is the bit of a message record's size that says that a lifetime follows its group.
 const storedLifetime = 1 << 29
 
+// storedPayer is the bit of a message record's size that says that a user's name precedes its head.
+const storedPayer = 1 << 30
+
 // messageRecord is the part of a message's record that comes before its head.
 type messageRecord struct {
 	size         uint32 // with flagOutdated
 	expires, due int64
 	group        uint32
 	lifetime     lifetime // zero if none is kept
+	payer        string   // the user whose quota it counts against, or empty
 }
 
 func (r *messageRecord) append(dst []byte) []byte {
@@ -110,9 +114,15 @@ func (r *messageRecord) append(dst []byte) []byte {
 	if r.lifetime != (lifetime{}) {
 		size |= storedLifetime
 	}
+	if r.payer != "" {
+		size |= storedPayer
+	}
 	dst = putUint(putInt(putInt(putUint(dst, size), r.expires), r.due), uint64(r.group))
 	if size&storedLifetime != 0 {
 		dst = putInt(putInt(putInt(dst, r.lifetime.own), r.lifetime.since), r.lifetime.due)
+	}
+	if r.payer != "" {
+		dst = putString(dst, r.payer)
 	}
 	return dst
 }
@@ -123,6 +133,10 @@ func (f *fields) messageRecord() messageRecord {
 	if r.size&storedLifetime != 0 {
 		r.size &^= storedLifetime
 		r.lifetime = lifetime{own: f.int(), since: f.int(), due: f.int()}
+	}
+	if r.size&storedPayer != 0 {
+		r.size &^= storedPayer
+		r.payer = f.string()
 	}
 	return r
 }

@@ -46,6 +46,9 @@ func (m *Machine) checkLinkOpen(c *command.LinkOpen, p *plan) verdict {
 	case p.address == nil && c.Routing == command.Multicast || p.address != nil && p.address.topic:
 		no = m.checkSubscribe(c, p)
 	}
+	if no == nil && p.conn.account.quotas.Queues != 0 {
+		no = m.consumerOverQuota(c, p)
+	}
 	if no != nil {
 		return p.refuse(no)
 	}
@@ -59,7 +62,7 @@ func (m *Machine) changeLinkOpen(c *command.LinkOpen, p *plan) {
 	case c.Dynamic != command.DynamicNone:
 		a = m.addTemporary(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
 	case a == nil:
-		a = m.addByUse(command.Incarnation(id), c.Address, c.Routing, 0)
+		a = m.addByUse(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
 	}
 	l := m.resumed(a, c, p)
 	if l == nil {

@@ -82,6 +82,8 @@ func (m *loader) record(kind byte, k, v *fields) error {
 		return m.policy(k, v)
 	case keyAccess:
 		return m.access(k, v)
+	case keySendClock:
+		m.sendClock(k, v)
 	case keyConn:
 		m.conn(k, v)
 	case keySession:
@@ -270,6 +272,9 @@ func (m *loader) queueRecord(kind byte, k, v *fields) error {
 		m.placeAddress(a)
 		if !a.dying {
 			m.byName[a.name] = a
+		}
+		if flags&8 != 0 {
+			a.setCreator(m.accounts.of(v.string()))
 		}
 		if flags&4 != 0 {
 			return m.temporary(a, v)

@@ -28,6 +28,9 @@ func (m *loader) message(kind byte, k, v *fields) error {
 		if m.setTimer(mi, r.expires, r.due); r.lifetime != (lifetime{}) {
 			m.lifetimes[mi] = r.lifetime
 		}
+		if r.payer != "" {
+			m.accounts.charge(m.accounts.of(r.payer), a, mi, r.size&sizeMask)
+		}
 		m.keepHead(mi, v.b, r.group)
 		v.b = nil
 		return nil

@@ -65,6 +65,8 @@ type Machine struct {
 
 	duplicates duplicates
 	branches   branches
+	accounts   accounts
+	moves      []move // of this entry
 
 	addresses   []*address // by slot; slot 0 is none, free ones are nil
 	freeAddress []uint32
@@ -173,6 +175,7 @@ func New(group uint16) *Machine {
 
 		duplicates: newDuplicates(),
 		branches:   newBranches(),
+		accounts:   newAccounts(),
 
 		lifetimes: make(map[uint32]lifetime),
 		backoffs:  make(map[uint32]uint32),

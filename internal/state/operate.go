@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/mutant"
 )
 
 // checkOperation is check for the commands of command/operate.go, and AccessPut.
@@ -58,7 +57,8 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 		e.Existed = p.id.known
 		m.changePublish(c, p)
 	case *command.Move:
-		e.Number, e.Owed = m.changeMove(c, p.address)
+		m.changeMove(c, p)
+		return
 	default:
 		m.changeSystem(c)
 		return
@@ -187,61 +187,22 @@ func (m *Machine) checkPublish(c *command.Publish, p *plan) (no *command.Refusal
 		return no
 	}
 	// An operator's send needs no credit, so when-full=hold cannot stop it. Before level 3 it passed that limit.
-	return m.overflow(p.address, c.Address, routing, c.Message, !m.uniformAdmission())
+	if no = m.overflow(p.address, c.Address, routing, c.Message, !m.uniformAdmission()); no != nil {
+		return no
+	}
+	return m.sendOverQuota(m.accounts.find(c.User), p.address, c.Address, routing, c.Message)
 }
 
 func (m *Machine) changePublish(c *command.Publish, p *plan) {
 	if p.id.known {
 		m.counters.Duplicates++
-	} else if a := m.relayed(0, c.Address, command.Multicast); m.store(a, c.Message, nil) {
+		return
+	}
+	sender := m.accounts.find(c.User)
+	if a := m.relayed(0, c.Address, command.Multicast, sender); m.store(a, c.Message, nil, sender.payer()) {
 		m.rememberID(a, p.id)
 	}
-}
-
-func (m *Machine) checkMove(c *command.Move, p *plan) *command.Refusal {
-	p.address = m.byName[c.From]
-	switch to := m.byName[c.To]; {
-	case p.address == nil || p.address.inc != c.Life || p.address.topic:
-		return refusal(condNotFound, "there is no queue %+.300q, or it has been recreated", c.From)
-	case len(c.Positions) > command.MaxMoved || c.To == c.From || c.To == "" && c.Keep:
-		return refusal(condInvalid,
-			"a move takes at most %d messages at a time, and needs a different destination queue", command.MaxMoved)
-	case c.To != "" && (to == nil || to.topic):
-		return refusal(condNotFound, "there is no queue %+.300q: create it first", c.To)
-	case c.Keep:
-		return m.noRoom()
+	if sender.quotas.SendRate != 0 {
+		m.meterSends(sender, nil, 1)
 	}
-	return nil
-}
-
-// changeMove moves, copies or removes messages of a. It does not look at duplicate ids, which would swallow a message
-// that returns to its queue. full says that some messages stayed because the target had no room.
-func (m *Machine) changeMove(c *command.Move, a *address) (moved uint64, full bool) {
-	to := m.byName[c.To]
-	for _, seq := range c.Positions {
-		m.steps++
-		mi := m.find(a, seq)
-		if mi == 0 || !m.movable(a.queue, mi) {
-			continue
-		}
-		if to != nil {
-			in := m.departure(a.queue, mi, reasonMoved, "")
-			if full = m.uniformAdmission() && m.lacksRoom(to, &in) != nil; full {
-				break // later messages must not overtake it
-			}
-			m.admit(to, &in)
-			m.holdSenders(to)
-		}
-		if moved++; !c.Keep && !mutant.On(mutant.MovedStays) {
-			m.leave(a.queue, mi)
-		}
-	}
-	m.touch(a.queue)
-	return moved, full
-}
-
-// movable reports whether an operator can take a queue's message. Nobody can know of one that this entry has brought.
-func (m *Machine) movable(s *subscription, mi uint32) bool {
-	p := m.messages.at(mi)
-	return p.fresh == 0 && !m.inHand(mi) && !m.purged(s, p.seq, mi) && (p.size&flagDelayed == 0 || m.coversAllStates())
 }

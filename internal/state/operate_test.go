@@ -24,7 +24,19 @@ func (c *chaos) operation() command.Command {
 		if put.Delete = c.chance(20); !put.Subject.Role && c.chance(50) {
 			put.Access.Roles, put.Access.Limits.Connections, put.Access.Tokens = []string{"alice"}, uint32(c.n(9)), []command.APIToken{{Name: "t", Expires: 5}}
 		}
+		if c.m.since(command.Level3) && !put.Subject.Role && c.chance(40) {
+			put.Access.Limits.Quotas = command.Quotas{
+				Queues: uint32(c.n(40)), StoredBytes: uint64(c.n(20_000)), SendRate: uint32(c.n(3)),
+			}
+		}
 		return put
+	case 8:
+		if all := sortedKeys(c.m.subscriptionByID); c.m.since(command.Level3) && len(all) > 0 {
+			s := c.m.subscriptionByID[all[c.n(len(all))]]
+			move := c.move([]string{"a", "DLQ.t"}[c.n(2)], s.address.name, c.chance(40), nil)
+			move.Subscription, move.User = s.id, "alice"
+			return move
+		}
 	}
 	name = []string{"a", "a", "b", "DLQ.a", "DLQ.t", name}[c.n(6)]
 	return c.move(name, []string{"", "a", "b", "DLQ.a"}[c.n(4)], c.chance(40), func() bool { return c.chance(70) })

@@ -161,6 +161,7 @@ func (m *Machine) decideBranch(b *branch, commit, heuristic bool) {
 // releaseSends gives up the room that a branch has reserved. An auto-delete address may go now.
 func (m *Machine) releaseSends(b *branch) {
 	m.branches.reserved.remove(b.sends)
+	m.accounts.of(b.owner.principal).release(b.sends)
 	for i := range b.sends {
 		if a := m.byName[b.sends[i].Address]; a != nil && m.uniformAdmission() && a.autoDeletes() {
 			m.lapse(a)
@@ -171,28 +172,29 @@ func (m *Machine) releaseSends(b *branch) {
 // storePrepared stores a message of a transaction that commits. An address that has gone since is made again, for nothing is dropped (C13); but for a temporary
 // one, which takes along all that was meant for it. Who has stored the same duplicate id meanwhile was first.
 func (m *Machine) storePrepared(s *command.TxSend, from *clientKey) {
+	sender := m.accounts.of(from.principal)
 	if m.byName[s.Address] == nil && command.IsTemporary(s.Address) {
 		return
 	}
 	if a := m.byName[s.Address]; a != nil && a.topic && s.Routing == command.Anycast && m.uniformAdmission() {
-		m.storeStranded(a, s.Message)
+		m.storeStranded(a, s.Message, sender.payer())
 		return
 	}
 	id := m.checkID(m.byName[s.Address], s.Address, s.Message)
 	if id.known {
 		m.counters.Duplicates++
-	} else if a := m.relayed(0, s.Address, s.Routing); m.store(a, s.Message, from) {
+	} else if a := m.relayed(0, s.Address, s.Routing, sender); m.store(a, s.Message, from, sender.payer()) {
 		m.rememberID(a, id)
 	}
 }
 
 // storeStranded makes a dead letter of a prepared message whose queue has been replaced by a topic, which might drop it
 // or give it to the wrong readers.
-func (m *Machine) storeStranded(topic *address, message []byte) {
-	var in arrival
+func (m *Machine) storeStranded(topic *address, message []byte, payer *account) {
+	in := arrival{payer: payer}
 	in.read(message, &m.civil)
 	in.expires = 0
-	in.history = wrapMap(appendDeaths(nil, m.death(topic.name, &delivery{}, reasonChanged, "", 0), 1), 2)
+	in.history = wrapMap(appendDeaths(nil, m.death(topic.queue, &delivery{}, reasonChanged, "", 0), 1), 2)
 	m.counters.DeadLettered++
 	m.admit(m.queueNamed(topic.defaultDeadLetters()), &in)
 }

@@ -31,6 +31,9 @@ func (m *Machine) checkQueueCreate(c *command.QueueCreate, p *plan) verdict {
 	if m.place > lastPlace {
 		return p.refuse(refusal(condLimit, "too many commands in one entry; try again"))
 	}
+	if no := m.addressOverQuota(m.creatorOf(c, p), c.Name, c.Routing); no != nil {
+		return p.refuse(no)
+	}
 	return act
 }
 
@@ -40,9 +43,10 @@ func (m *Machine) changeQueueCreate(c *command.QueueCreate, p *plan) {
 	if !existed {
 		inc := command.Incarnation(command.IndexPlace(m.index, m.place))
 		if p.conn != nil { // a client of the anonymous relay, or a browser
-			a = m.addByUse(inc, c.Name, c.Routing, unused)
+			a = m.addByUse(inc, c.Name, c.Routing, unused, p.conn.account)
 		} else {
 			a = m.addAddress(inc, c.Name, c.Routing)
+			m.noteCreator(a, m.creatorOf(c, p))
 		}
 	}
 	e := m.tellAsker(p.conn, command.EffectQueue)
@@ -76,6 +80,7 @@ func (m *Machine) removeAddress(a *address, told func(c *conn, link uint32) bool
 		m.clearDuplicates(a.name)
 	}
 	a.dying = true
+	m.accounts.forgetQueues(a)
 	m.setPaused(a, false)
 	m.endSweep(a)
 	if a.wildcard {

@@ -21,6 +21,7 @@ const (
 	expiryCost   = 32
 	groupCost    = 256
 	lifetimeCost = 48
+	payerCost    = 32 // of a message that counts against a quota
 	backoffCost  = 16 // beside its timer
 
 	subscriptionCost  = 1024
@@ -106,6 +107,7 @@ func (m *Machine) memoryUsed() uint64 {
 	n += uint64(m.messages.live())*messageCost + uint64(m.chunks.live())*chunkCost + uint64(m.deliveries.live())*deliveryCost + uint64(m.cells.live())*cellCost
 	n += uint64(m.timers.live())*expiryCost + uint64(m.groupsKnown)*groupCost
 	n += uint64(len(m.lifetimes))*lifetimeCost + uint64(len(m.backoffs))*backoffCost
+	n += uint64(len(m.accounts.payers)) * payerCost
 	n += uint64(len(m.moved))*movedCost + uint64(len(m.holders))*holderCost
 	n += uint64(len(m.subscriptionByID))*subscriptionCost + uint64(len(m.deliveryAt))*topicDeliveryCost
 	n += uint64(len(m.byInc))*m.queueCost() + uint64(len(m.linkByID))*linkCost

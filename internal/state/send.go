@@ -29,14 +29,14 @@ func (m *Machine) target(inc command.Incarnation, name string, routing command.R
 }
 
 // relayed is where a message goes whose target was found, or will be made now.
-func (m *Machine) relayed(inc command.Incarnation, name string, routing command.Routing) *address {
+func (m *Machine) relayed(inc command.Incarnation, name string, routing command.Routing, sender *account) *address {
 	if inc != 0 {
 		return m.byInc[inc]
 	}
 	if a := m.byName[name]; a != nil {
 		return a
 	}
-	return m.addByUse(m.madeIncarnation(), name, routing, unused)
+	return m.addByUse(m.madeIncarnation(), name, routing, unused, sender)
 }
 
 // checkSend never refuses the command as such where its refusal has to be kept with
@@ -64,6 +64,9 @@ func (m *Machine) checkSend(c *command.Send, p *plan) verdict {
 		if p.refusal = m.noRoom(); p.refusal == nil || isAnswer(c, p) {
 			p.refusal = m.overflow(p.address, c.Address, c.Routing, c.Message, true)
 		}
+		if p.refusal == nil && p.conn.account.limited() && !isBrokersReply(c, p) {
+			p.refusal = m.sendOverQuota(p.conn.account, p.address, c.Address, c.Routing, c.Message)
+		}
 	}
 	if p.refusal != nil && c.Number == 0 {
 		return refuse
@@ -81,6 +84,10 @@ func isAnswer(c *command.Send, p *plan) bool {
 	return c.Target == 0 && c.Number == 0 && a != nil && a.owned() && a.temporary.owner == p.conn && a.bytes < answerBytes
 }
 
+// isBrokersReply reports whether a send is certainly such an answer: a client's send comes over a link, and no link has
+// the number 0. Quotas do not apply to it.
+func isBrokersReply(c *command.Send, p *plan) bool { return c.Link == 0 && isAnswer(c, p) }
+
 func (m *Machine) changeSend(c *command.Send, p *plan) {
 	no := p.refusal
 	switch {
@@ -91,9 +98,13 @@ func (m *Machine) changeSend(c *command.Send, p *plan) {
 	case p.id.known:
 		m.counters.Duplicates++
 	case no == nil:
-		p.address = m.relayed(c.Target, c.Address, c.Routing)
-		if m.store(p.address, c.Message, &p.conn.client.key) {
+		sender := p.conn.account
+		p.address = m.relayed(c.Target, c.Address, c.Routing, sender)
+		if m.store(p.address, c.Message, &p.conn.client.key, sender.payer()) {
 			m.rememberID(p.address, p.id)
+		}
+		if sender.quotas.SendRate != 0 && c.Link != 0 {
+			m.meterSends(sender, p.conn, 1)
 		}
 		m.remember(p)
 	}

@@ -65,6 +65,11 @@ func (m *Machine) checkSenderOpen(c *command.SenderOpen, p *plan) verdict {
 	if c.Numbered && p.session.streams[c.Name] == nil && len(p.session.streams) >= maxStreams {
 		return p.refuse(refusal(condLimit, "session %s has %d numbered links; close some", p.session.id, maxStreams))
 	}
+	if p.address == nil && c.Address != "" {
+		if no := m.addressOverQuota(p.conn.account, c.Address, c.Routing); no != nil {
+			return p.refuse(no)
+		}
+	}
 	return act
 }
 
@@ -75,7 +80,7 @@ func (m *Machine) changeSenderOpen(c *command.SenderOpen, p *plan) {
 	case c.Dynamic != command.DynamicNone:
 		a = m.addTemporary(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
 	case a == nil && c.Address != "":
-		a = m.addByUse(command.Incarnation(id), c.Address, c.Routing, 0)
+		a = m.addByUse(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
 	}
 	detail := &command.SenderOpened{}
 	if a != nil {

@@ -127,9 +127,11 @@ func (m *Machine) annotate(s *subscription, di uint32, annotations []byte) {
 // overlayOf is what is merged over a message's annotations for who reads s, nil where there is nothing.
 func (m *Machine) overlayOf(s *subscription, mi uint32) []byte {
 	if s.slot != 0 {
-		return m.remarks[m.deliveryOf(s, mi)]
+		if own := m.remarks[m.deliveryOf(s, mi)]; own != nil {
+			return own
+		}
 	}
-	return m.overlays[mi]
+	return m.overlays[mi] // in a topic, only a message that was moved to one subscription has one
 }
 
 // keepResult keeps what became of a delivery for the client's unsettled map.

@@ -42,7 +42,7 @@ func (m *Machine) story(s *subscription, mi uint32, reason, said string) []byte 
 	if (reason == reasonExpired || reason == reasonFull) && m.uniformAdmission() {
 		hops = min(lastHops(before), maxHops) + 1
 	}
-	b := appendDeaths(nil, append(deaths, m.death(s.fullName(), &d, reason, said, hops)...), n+1)
+	b := appendDeaths(nil, append(deaths, m.death(s, &d, reason, said, hops)...), n+1)
 	count := 2
 	if overlayValue(before, annotationOriginalAddress) == nil {
 		b = appendText(appendSymbol(b, annotationOriginalAddress), s.address.name)
@@ -65,10 +65,10 @@ func appendDeaths(dst, deaths []byte, n int) []byte {
 }
 
 // death returns one death as an encoded map. hops is its place in a run of automatic moves, or 0 if it is not one.
-func (m *Machine) death(queue string, d *delivery, reason, said string, hops uint32) []byte {
+func (m *Machine) death(s *subscription, d *delivery, reason, said string, hops uint32) []byte {
 	var b []byte
 	b = appendSymbol(appendSymbol(b, "reason"), reason)
-	b = appendText(appendSymbol(b, "queue"), queue)
+	b = appendText(appendSymbol(b, "queue"), s.fullName())
 	b = binary.BigEndian.AppendUint32(append(appendSymbol(b, "count"), 0x70), d.count)
 	b = binary.BigEndian.AppendUint32(append(appendSymbol(b, "failures"), 0x70), d.failures)
 	b = binary.BigEndian.AppendUint64(append(appendSymbol(b, "time"), 0x83), uint64(m.civil.now))
@@ -83,6 +83,10 @@ func (m *Machine) death(queue string, d *delivery, reason, said string, hops uin
 	}
 	if hops != 0 {
 		b = binary.BigEndian.AppendUint32(append(appendSymbol(b, "hops"), 0x70), hops)
+		n += 2
+	}
+	if s.slot != 0 && m.since(command.Level3) { // several subscriptions of a topic can have one name, or none
+		b = binary.BigEndian.AppendUint64(append(appendSymbol(b, "subscription"), 0x80), s.id)
 		n += 2
 	}
 	return wrapMap(b, n)

@@ -98,6 +98,8 @@ func (m *Machine) subscribe(a *address, c *command.LinkOpen, p *plan) *subscript
 	s.is, s.filter = wanted(c.Subscription), p.filter
 	if s.is.Named() || s.is.NoLocal {
 		s.key = keyOf(p.conn, &s.is)
+	} else if m.attributes(p.conn.account) {
+		s.key.principal = p.conn.account.name
 	}
 	for _, next := range a.lanes {
 		s.lanes = append(s.lanes, lane{cursor: next})
@@ -143,6 +145,7 @@ func (m *Machine) addSubscription(s *subscription) {
 		return
 	}
 	a.living++
+	m.accounts.of(s.key.principal).queues++
 	if s.is.Named() && !s.ending {
 		m.named[s.key] = s
 	}
@@ -170,6 +173,7 @@ func (m *Machine) release(s *subscription) {
 	}
 	a := s.address
 	a.living--
+	m.accounts.of(s.key.principal).queues--
 	s.left = s.fresh() + s.deliveries
 	s.dying, s.turn = true, 0
 	m.pauseSubscription(s, false)

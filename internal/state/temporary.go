@@ -42,7 +42,7 @@ func (m *Machine) temporaryName(kind command.Dynamic, inc command.Incarnation) s
 // checkDynamic checks the making of a temporary node.
 func (m *Machine) checkDynamic(kind command.Dynamic, until command.Lifetime, address string, c *conn) *command.Refusal {
 	switch {
-	case kind > command.DynamicTopic:
+	case kind > command.DynamicReplies, kind == command.DynamicReplies && !m.since(command.Level3):
 		return refusal(condNotImplemented, "a dynamic node that is neither queue nor topic isn't supported")
 	case until > command.UntilUnlinkedAndEmpty:
 		return refusal(condNotImplemented, "this lifetime of a dynamic node isn't supported")
@@ -51,8 +51,10 @@ func (m *Machine) checkDynamic(kind command.Dynamic, until command.Lifetime, add
 	case len(c.temporary) >= maxTemporary:
 		return refusal(condLimit, "this connection has %d temporary queues and topics, which is the limit; "+
 			"close some of the links that created them", maxTemporary)
+	case c.freeReplies(kind):
+		return nil
 	}
-	return nil
+	return m.queuesOverQuota(c.account, 1)
 }
 
 // checkOwner refuses consumers of other connections.
@@ -75,8 +77,11 @@ func (a *address) autoDeletes() bool {
 const unused = 1
 
 // addByUse makes an address of a name because a client uses it: by a link (maker 0), or without one (unused).
-func (m *Machine) addByUse(inc command.Incarnation, name string, routing command.Routing, maker uint32) *address {
+func (m *Machine) addByUse(
+	inc command.Incarnation, name string, routing command.Routing, maker uint32, user *account,
+) *address {
 	a := m.addAddress(inc, name, routing)
+	m.noteCreator(a, user)
 	if !a.wildcard && m.rulesOf(a).autoDelete {
 		a.temporary = &temporary{until: command.UntilUnlinkedAndEmpty, maker: maker}
 	}
@@ -90,6 +95,9 @@ func (m *Machine) addTemporary(inc command.Incarnation, c *conn, maker uint32, k
 		routing = command.Multicast
 	}
 	a := m.addAddress(inc, m.temporaryName(kind, inc), routing)
+	if !c.freeReplies(kind) {
+		m.noteCreator(a, c.account)
+	}
 	a.own(c, maker, until)
 	return a
 }

@@ -67,7 +67,7 @@ func (s *subscription) fullName() string {
 }
 
 // publish makes a message pending for all subscriptions: one step. It says whether it is for any.
-func (m *Machine) publish(a *address, mi uint32, from *clientKey) bool {
+func (m *Machine) publish(a *address, mi uint32, in *arrival) bool {
 	left := a.living
 	m.messages.at(mi).delivery = uint32(a.living)
 	a.publishedBytes += uint64(m.messages.at(mi).size & sizeMask)
@@ -75,11 +75,18 @@ func (m *Machine) publish(a *address, mi uint32, from *clientKey) bool {
 		a.published = true
 		m.published = append(m.published, a)
 	}
-	if from == nil {
+	if in.only != nil {
+		for _, s := range a.subs {
+			if s != in.only && !s.dying {
+				m.skip(s, mi)
+			}
+		}
+	}
+	if in.from == nil {
 		return true
 	}
 	for _, s := range slices.Clone(a.noLocal) {
-		if s.ignores(from) {
+		if s.ignores(in.from) {
 			left--
 			m.skip(s, mi)
 		}

@@ -112,6 +112,7 @@ func (m *Machine) changeUserDelete(c *command.UserDelete) {
 	u := m.users[c.Name]
 	delete(m.users, u.name)
 	m.dropAccess(command.Subject{Name: u.name})
+	m.reviewQuotas(u.name)
 	u.gone = true
 	m.markUser(u)
 	for _, id := range sortedKeys(m.conns) {

@@ -1,0 +1,150 @@
+package frontend
+
+import (
+	"sync"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// A user's send rate is enforced through link credit, so nothing is refused. Credit is paid for in advance: a sender
+// books a portion in its user's schedule and gets it when its turn has come, which serves many senders in order.
+//
+// This is not a rate.Limiter, because the schedule has to follow the cluster's count (EffectSendRate), and because the
+// simulator replays this package step by step.
+
+const (
+	// rateBurst is how far a user may get ahead of its rate.
+	rateBurst = 250 * time.Millisecond
+	// portionsPerSecond divides the rate into the largest portion of credit that a sender gets at a time.
+	portionsPerSecond = 10
+)
+
+// sendSchedules has the schedule of each user with a send rate that has connected to this node.
+type sendSchedules struct {
+	mu     sync.Mutex
+	byUser map[string]*sendSchedule
+}
+
+// of returns the user's schedule, a new one if its rate has changed, or nil if perSecond is 0.
+func (all *sendSchedules) of(user string, perSecond uint32) *sendSchedule {
+	if perSecond == 0 {
+		return nil
+	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	s := all.byUser[user]
+	if s == nil || s.perSecond != perSecond {
+		if all.byUser == nil {
+			all.byUser = make(map[string]*sendSchedule)
+		}
+		s = &sendSchedule{perSecond: perSecond}
+		all.byUser[user] = s
+	}
+	return s
+}
+
+// sendSchedule is shared by a user's connections to this node. It is safe for concurrent use.
+type sendSchedule struct {
+	perSecond uint32
+
+	mu  sync.Mutex
+	due time.Time // when everything booked would have been sent at exactly the rate
+}
+
+func (s *sendSchedule) cost(messages uint32) time.Duration {
+	return time.Duration(messages) * time.Second / time.Duration(s.perSecond)
+}
+
+// book adds messages to the schedule and returns when they may be sent.
+func (s *sendSchedule) book(messages uint32, now time.Time) time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.due.Before(now) {
+		s.due = now
+	}
+	start := s.due
+	s.due = start.Add(s.cost(messages))
+	return start.Add(-rateBurst)
+}
+
+// cancel takes back messages that were booked and will not be sent.
+func (s *sendSchedule) cancel(messages uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.due = s.due.Add(-s.cost(messages))
+}
+
+// postpone makes the schedule last until at least due.
+func (s *sendSchedule) postpone(due time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.due.Before(due) {
+		s.due = due
+	}
+}
+
+// ration is the part of a producer that serves its user's send rate.
+type ration struct {
+	// portion is the credit that it got last. It starts at 1 and doubles, so that a link which sends little books little.
+	portion uint32
+	// booked is the credit that it gets at the time bookedFor.
+	booked    uint32
+	bookedFor time.Time
+}
+
+// raise returns the credit that a sender may have now. It is at most want, and it is have if the sender must wait.
+func (r *ration) raise(s *sendSchedule, have, want uint32, now time.Time) uint32 {
+	if r.booked == 0 {
+		r.portion = max(1, min(2*r.portion, s.perSecond/portionsPerSecond, want-have))
+		r.booked, r.bookedFor = r.portion, s.book(r.portion, now)
+	}
+	if now.Before(r.bookedFor) {
+		return have
+	}
+	n := min(r.booked, want-have)
+	r.booked -= n
+	return have + n
+}
+
+// rationCredit is topUp's last step for a user with a send rate. have is less than want.
+func (c *Conn) rationCredit(p *producer, have, want uint32) {
+	if have > p.portion/2 {
+		return
+	}
+	if want = p.raise(c.schedule, have, want, c.now); want == have {
+		c.starve(p)
+		return
+	}
+	p.waits, p.given = false, want
+	_ = p.link.SetCredit(want, false)
+}
+
+// rationed reports whether the user's send rate applies to a sender.
+func (c *Conn) rationed(p *producer) bool { return c.schedule != nil && !p.reserved() }
+
+// returnRation gives the credit that a closing sender has not used back to its user.
+func (c *Conn) returnRation(p *producer) {
+	if c.rationed(p) {
+		c.schedule.cancel(p.booked + min(p.link.Credit(), p.portion))
+		p.ration = ration{}
+	}
+}
+
+// setPermit applies a user's permissions and limits. With a new send rate, attached senders start over.
+func (c *Conn) setPermit(permit *command.Permit) {
+	before := c.schedule
+	if c.permit, c.schedule = permit, nil; permit != nil {
+		c.schedule = c.node.schedules.of(c.opts.Principal, permit.Limits.SendRate)
+	}
+	if c.schedule == before {
+		return
+	}
+	for _, p := range inOrder(c.producers) {
+		if p.ration = (ration{}); p.open && !p.reserved() {
+			p.given = 0
+			_ = p.link.SetCredit(0, false)
+			c.credit(p)
+		}
+	}
+}
