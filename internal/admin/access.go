@@ -29,6 +29,21 @@ type Limits struct {
 	Connections  uint32 `json:"connections,omitempty"`
 	Links        uint32 `json:"links,omitempty"`
 	MessageBytes uint32 `json:"message-bytes,omitempty" yaml:"message-bytes,omitempty"`
+	// Queues, StoredBytes and SendRate are the quotas: see command.Quotas.
+	Queues      uint32 `json:"queues,omitempty"`
+	StoredBytes uint64 `json:"stored-bytes,omitempty" yaml:"stored-bytes,omitempty"`
+	SendRate    uint32 `json:"send-rate,omitempty" yaml:"send-rate,omitempty"`
+}
+
+func showLimits(l command.Limits) Limits {
+	return Limits{l.Connections, l.Links, l.MessageBytes, l.Queues, l.StoredBytes, l.SendRate}
+}
+
+func (l Limits) parse() command.Limits {
+	return command.Limits{
+		Connections: l.Connections, Links: l.Links, MessageBytes: l.MessageBytes,
+		Quotas: command.Quotas{Queues: l.Queues, StoredBytes: l.StoredBytes, SendRate: l.SendRate},
+	}
 }
 
 // Role is one of the list of roles.
@@ -58,7 +73,7 @@ type lifetimeBody struct {
 
 // ShowAccess is the inverse of Access.Parse; it shares the roles.
 func ShowAccess(a *command.Access) Access {
-	shown := Access{Roles: a.Roles, Grants: map[string][]string{}, Limits: Limits(a.Limits)}
+	shown := Access{Roles: a.Roles, Grants: map[string][]string{}, Limits: showLimits(a.Limits)}
 	for _, g := range a.Grants {
 		shown.Grants[g.Pattern] = g.Rights.Names()
 	}
@@ -67,7 +82,7 @@ func ShowAccess(a *command.Access) Access {
 
 // Parse is a as the state keeps it, sorted. The error says what can't be granted.
 func (a Access) Parse() (command.Access, error) {
-	x := command.Access{Roles: slices.Compact(slices.Sorted(slices.Values(a.Roles))), Limits: command.Limits(a.Limits)}
+	x := command.Access{Roles: slices.Compact(slices.Sorted(slices.Values(a.Roles))), Limits: a.Limits.parse()}
 	for _, pattern := range slices.Sorted(maps.Keys(a.Grants)) {
 		g := command.Grant{Pattern: pattern}
 		for _, name := range a.Grants[pattern] {

@@ -80,7 +80,8 @@ func (c *Conn) hangUp() {
 
 // onPermit takes further rights, or other limits. Connections that lose a right are ended by the state.
 func (c *Conn) onPermit(e *command.Effect) {
-	c.permit, _ = e.Detail.(*command.Permit)
+	permit, _ := e.Detail.(*command.Permit)
+	c.setPermit(permit)
 	if slices.ContainsFunc(c.doubts, func(d doubt) bool { return c.may(d.right, d.address) }) {
 		c.hangUp()
 	} else if c.due > 0 && c.uncreated != "" && c.may(command.RightCreate, c.uncreated) {

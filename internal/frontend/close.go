@@ -60,6 +60,9 @@ func (c *Conn) finish() {
 			c.endBrowser(k)
 		}
 	}
+	for _, p := range c.producers {
+		c.returnRation(p)
+	}
 	c.node.txHeld.Add(-c.txHeld)
 	c.txHeld = 0
 }

@@ -54,6 +54,7 @@ type Conn struct {
 	deadline time.Time // of ConnOpen
 
 	permit    *command.Permit
+	schedule  *sendSchedule // nil unless the user has a send rate
 	doubts    []doubt
 	uncreated string // the last address that the user had no right to make
 	mute      bool   // nothing is written any more
@@ -237,6 +238,8 @@ func (c *Conn) effect(e *command.Effect) {
 		c.onConnEnded(e)
 	case command.EffectPermit:
 		c.onPermit(e)
+	case command.EffectSendRate:
+		c.onSendRate(e)
 	case command.EffectProbe:
 		c.probe = true // a flag, not a message: it has no place of its own [4.8]
 	case command.EffectSessionOpened:

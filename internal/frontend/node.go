@@ -51,7 +51,8 @@ type Node struct {
 	txHeld  atomic.Int64               // bytes that undecided transactions hold
 	census  [censusFields]atomic.Int64 // in the order of Census
 	// buffers are for records while they are gathered, at most maxBuffers.
-	buffers chan []byte
+	buffers   chan []byte
+	schedules sendSchedules
 }
 
 // The buffers that a node keeps: as many as there may be connections at work at a time.

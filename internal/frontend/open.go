@@ -56,7 +56,8 @@ func (c *Conn) onConnOpened(e *command.Effect) {
 		c.refuseOpen(e.Refusal)
 		return
 	}
-	c.id, c.permit = detail.Conn, detail.Permit
+	c.id = detail.Conn
+	c.setPermit(detail.Permit)
 	c.phase = phaseOpen
 	c.wakeBy(c.now) // the peer's idle-time-out counts from now
 	o := amqp.NewOpen(c.node.cfg.ContainerID)

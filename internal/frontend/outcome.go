@@ -138,7 +138,8 @@ func (c *Conn) reply(q *question, properties amqp.Map, body any) {
 		m = amqp.AppendAMQPValue(m, body)
 	}
 	to := c.relayTo(q.replyTo, command.AnyRouting)
-	send := command.Send{Conn: c.id, Link: q.producer.num, Address: to.name, Create: to.create, Message: m}
+	// Without a link, the state knows it for the broker's own reply, to which no quota applies.
+	send := command.Send{Conn: c.id, Address: to.name, Create: to.create, Message: m}
 	send.Request = c.expect(answer{kind: answerReply, question: q})
 	c.gather(&send)
 }

@@ -21,6 +21,7 @@ func (c *Conn) onTransfer(p *producer, d *engine.Delivery) {
 	}
 	p.size += (len(d.Payload) - p.size) / 8
 	p.lastSize = len(d.Payload)
+	p.unused -= min(p.unused, 1)
 	c.credit(p)
 	c.census.Received++
 	// Senders are told by the unsettled map what became of theirs, and have nothing to resume (amqp-extensions.md).

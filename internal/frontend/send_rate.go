@@ -91,6 +91,8 @@ type ration struct {
 	// booked is the credit that it gets at the time bookedFor.
 	booked    uint32
 	bookedFor time.Time
+	// unused is the credit that it has got and not spent. The link forgets that number when it is detached.
+	unused uint32
 }
 
 // raise returns the credit that a sender may have now. It is at most want, and it is have if the sender must wait.
@@ -103,7 +105,7 @@ func (r *ration) raise(s *sendSchedule, have, want uint32, now time.Time) uint32
 		return have
 	}
 	n := min(r.booked, want-have)
-	r.booked -= n
+	r.booked, r.unused = r.booked-n, have+n
 	return have + n
 }
 
@@ -126,8 +128,15 @@ func (c *Conn) rationed(p *producer) bool { return c.schedule != nil && !p.reser
 // returnRation gives the credit that a closing sender has not used back to its user.
 func (c *Conn) returnRation(p *producer) {
 	if c.rationed(p) {
-		c.schedule.cancel(p.booked + min(p.link.Credit(), p.portion))
+		c.schedule.cancel(p.booked + p.unused)
 		p.ration = ration{}
+	}
+}
+
+// onSendRate takes into account what the user has sent through other nodes.
+func (c *Conn) onSendRate(e *command.Effect) {
+	if c.schedule != nil {
+		c.schedule.postpone(c.now.Add(time.Duration(e.Number)))
 	}
 }
 

@@ -44,6 +44,9 @@ type producer struct {
 	size, sending int
 	given         uint32 // the credit that it was last topped up to
 	pacing
+	ration
+	// replyQueue: it takes questions, and a temporary queue has been created for the replies.
+	replyQueue bool
 }
 
 func (c *Conn) attachProducer(s *session, l *engine.Link, a *amqp.Attach) *amqp.Error {
@@ -66,7 +69,7 @@ func (c *Conn) attachProducer(s *session, l *engine.Link, a *amqp.Attach) *amqp.
 	}
 	open := command.SenderOpen{
 		Conn: c.id, Link: p.num, Name: a.Name, Address: p.address, Routing: routing, Numbered: p.numbered, Resends: p.resends,
-		Dynamic: dynamic.kind, Lifetime: dynamic.until,
+		Dynamic: c.dynamicKind(s, dynamic), Lifetime: dynamic.until,
 	}
 	if p.reserved() || a.Target.Dynamic {
 		open.Address = "" // nothing is stored there, or the state makes the address
@@ -222,6 +225,8 @@ func (c *Conn) topUp(p *producer, limit uint32) {
 	case have > want/2:
 	case want == 0, backlog > MaxBacklog, crowded && p.sending > shareBytes, c.short(p):
 		c.starve(p)
+	case c.rationed(p):
+		c.rationCredit(p, have, want)
 	default:
 		p.waits, p.given = false, want
 		_ = p.link.SetCredit(want, false)
@@ -293,6 +298,7 @@ func (c *Conn) endProducer(p *producer, closed bool) {
 	}
 	p.over = true
 	delete(c.producers, p.num)
+	c.returnRation(p)
 	c.keepAddress(p)
 	c.pinFor(p)
 	if closed && !p.ousted || !p.numbered { // numbers are kept for a link that comes back

@@ -55,7 +55,8 @@ func (m *Machine) changeMove(c *command.Move, p *plan) {
 			if e.Owed = m.uniformAdmission() && m.lacksRoom(to, &in) != nil; e.Owed {
 				break // later messages must not overtake it
 			}
-			done.numbers = append(done.numbers, to.lanes[m.laneOf(to, in.priority)])
+			at := m.laneOf(to, in.priority)
+			done.numbers = append(done.numbers, to.lanes[at])
 			m.admit(to, &in)
 			m.holdSenders(to)
 		}
