@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/backup"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/terminal"
 )
 
 // backupFlags are what the backup commands were given.
@@ -114,7 +115,7 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	if file == "" {
 		file = time.Now().Format("oncemq-20060102-150405.backup")
 	}
-	if file == "-" && isTerminal(c.OutOrStdout()) {
+	if file == "-" && terminal.Is(c.OutOrStdout()) {
 		return fmt.Errorf("%w: refusing to write a backup to a terminal; name a file or redirect the output",
 			config.ErrUsage)
 	}
@@ -131,7 +132,7 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	var got meter
 	stream, end := io.TeeReader(body, &got), progress(c, "MiB", 0, func() uint64 { return got.bytes.Load() >> 20 })
 	if file == "-" {
-		info, err := backup.Copy(c.OutOrStdout(), stream)
+		info, err := backup.Copy(terminal.Raw(c.OutOrStdout()), stream)
 		end()
 		if err != nil {
 			return err
@@ -157,7 +158,7 @@ func fromFile(c *cobra.Command, file string, fn func(io.Reader) error) error {
 		return err
 	}
 	defer r.Close()
-	if err := fn(r); err != nil {
+	if err := fn(terminal.NewReader(c.Context(), r)); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/terminal"
 )
 
 // call is one run of a command.
@@ -143,10 +144,10 @@ func one[T any](c *call, what, name string, where ...string) (v T, err error) {
 	return all[0], nil
 }
 
-// destroys gives a verb --dry-run.
+// destroys gives a verb --dry-run and --yes.
 func destroys(c *cobra.Command) *cobra.Command {
 	c.Flags().Bool("dry-run", false, "show what would happen without changing anything")
-	return c
+	return confirms(c)
 }
 
 // destroy makes a request, but for a dry run, and says "subject was done".
@@ -196,7 +197,7 @@ func lister(name, about, columns string, where ...string) *cobra.Command {
 
 // watched gives a verb --watch.
 func watched(c *cobra.Command) *cobra.Command {
-	on := c.Flags().BoolP("watch", "w", false, "refresh until Ctrl-C")
+	on := c.Flags().BoolP("watch", "w", false, "refresh until q or Ctrl-C")
 	every := c.Flags().Duration("every", time.Second, "`TIME` between refreshes")
 	once := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -208,26 +209,39 @@ func watched(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// watch draws what once prints over a terminal's screen, and elsewhere adds it when it has changed. Only the first error ends it: nodes come back.
+// watch repeats once until the command is interrupted. It draws the output over a terminal's screen; elsewhere it
+// appends the output whenever that has changed. Only an error of the first round ends it, because nodes come back.
 func watch(c *cobra.Command, every time.Duration, once func() error) error {
 	out, last := c.OutOrStdout(), ""
+	draws := isTerminal(out)
+	if draws {
+		ctx, stop := terminal.UntilQuit(c.Context(), c.InOrStdin())
+		defer stop()
+		c.SetContext(ctx)
+	}
 	for first := true; first || rest(c.Context(), every); first = false {
-		var b bytes.Buffer
-		c.SetOut(&b)
-		if err := once(); c.Context().Err() != nil {
-			break
-		} else if err != nil && first {
+		var frame bytes.Buffer
+		c.SetOut(&frame)
+		err := once()
+		switch {
+		case c.Context().Err() != nil:
+			return nil
+		case err != nil && first:
 			return err
-		} else if err != nil {
-			c.PrintErrln(err)
-			continue
+		case err != nil && draws:
+			err = terminal.Draw(out, errorText(err)+"\n\n"+last)
+		case err != nil:
+			_, err = fmt.Fprintln(c.ErrOrStderr(), errorText(err))
+		case draws:
+			last = frame.String()
+			err = terminal.Draw(out, last)
+		case frame.String() != last:
+			last = frame.String()
+			_, err = fmt.Fprint(out, last)
 		}
-		if isTerminal(out) {
-			fmt.Fprint(out, "\x1b[H"+strings.ReplaceAll(b.String(), "\n", "\x1b[K\n")+"\x1b[J")
-		} else if b.String() != last {
-			fmt.Fprint(out, b.String())
+		if err != nil {
+			return err
 		}
-		last = b.String()
 	}
 	return nil
 }

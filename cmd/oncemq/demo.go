@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/demo"
+	"github.com/oncemq/oncemq/internal/terminal"
 )
 
 func demoCommand() *cobra.Command {
@@ -78,7 +79,9 @@ func runDemo(c *cobra.Command, cfg demo.Config, asJSON bool) error {
 	if asJSON {
 		out = c.ErrOrStderr()
 	}
-	cfg.Live = isTerminal(out)
+	if cfg.Live = isTerminal(out); cfg.Live {
+		out = terminal.Raw(out) // the picture is drawn with escape sequences
+	}
 	res, err := demo.Run(c.Context(), cfg, out, c.ErrOrStderr())
 	switch {
 	case errors.Is(err, demo.ErrConfig):

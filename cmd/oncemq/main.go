@@ -14,12 +14,15 @@ import (
 	"net/url"
 	"os"
 	"os/signal"
+	"regexp"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/terminal"
 )
 
 // The exit statuses.
@@ -70,12 +73,23 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 	return root
 }
 
-// run executes one command line and returns the exit status.
+// run executes one command line on the process's standard input, and returns the exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	root := rootCommand(stdout)
-	root.SetErr(stderr)
+	return runWith(ctx, args, os.Stdin, stdout, stderr)
+}
+
+// runWith is run with the given standard input. It is the one place that escapes output: commands print names and
+// messages that others chose, and must use terminal.Raw to write anything that a terminal would obey.
+func runWith(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	out, errs := terminal.NewWriter(stdout), terminal.NewWriter(stderr)
+	root := rootCommand(out)
+	root.SetErr(errs)
+	root.SetIn(standardInput(ctx, stdin, errs))
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
+	if flushing := out.Flush(); err == nil {
+		err = flushing
+	}
 	switch {
 	case err == nil:
 		return exitOK
@@ -83,17 +97,35 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return exitWrong
 	case errors.Is(err, errUnknown):
 		return exitUnknown
+	case errors.Is(err, context.Canceled):
 	case errors.As(err, new(*url.Error)):
 		err = fmt.Errorf("%w; is a node running there? Select another with --admin, --context or -c", err)
 	case admin.StatusOf(err) == http.StatusUnauthorized:
 		err = fmt.Errorf("%w; pass the API token with --admin-token-file, or the node's settings file with -c", err)
 	case errors.Is(err, config.ErrUsage):
-		fmt.Fprintf(stderr, "%v\nSee oncemq --help, or oncemq COMMAND --help.\n", err)
+		fmt.Fprintf(errs, "%s\nSee oncemq --help, or oncemq COMMAND --help.\n", errorText(err))
 		return exitWrong
 	}
-	fmt.Fprintln(stderr, err)
+	fmt.Fprintln(errs, errorText(err))
 	return exitFailed
 }
+
+// errorText returns an error's message for people. Errors of many packages begin with "oncemq: ", so a chain of them
+// would repeat it; it stays only at the very start.
+func errorText(err error) string {
+	text := strings.ReplaceAll(err.Error(), context.Canceled.Error(), "interrupted")
+	if strings.HasPrefix(text, errorPrefix) {
+		return errorPrefix + withoutPrefixes(text)
+	}
+	return withoutPrefixes(text)
+}
+
+const errorPrefix = "oncemq: "
+
+// prefixes matches errorPrefix where an error's message begins, but not at the end of a path.
+var prefixes = regexp.MustCompile(`(^|[:;,] |[(\n])(?:` + errorPrefix + `)+`)
+
+func withoutPrefixes(text string) string { return prefixes.ReplaceAllString(text, "$1") }
 
 // noArgs refuses arguments that are not flags.
 func noArgs(c *cobra.Command, args []string) error {

@@ -23,6 +23,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/export"
+	"github.com/oncemq/oncemq/internal/terminal"
 )
 
 const messageColumns = "position id count held properties body | delayed bytes reason from"
@@ -267,8 +268,10 @@ func receive(c *call) error {
 			return false, err // or a consumer was faster
 		}
 		body := cmp.Or(bodyOf(parsed(m)), string(line))
-		if none = nil; isTerminal(c.OutOrStdout()) {
+		if none = nil; terminal.Is(c.OutOrStdout()) {
 			body = harmless(body)
+		} else {
+			c.SetOut(terminal.Raw(c.OutOrStdout())) // a file or a program gets the body byte for byte
 		}
 		return true, c.say(json.RawMessage(line), "%s", body)
 	}, nil)
@@ -300,7 +303,7 @@ func sendCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.say(object{"id": m.ID, "duplicate": done.Existed}, "%s %s", m.ID,
+			return c.say(object{"id": m.ID, "duplicate": done.Existed}, "%s %s", harmless(fmt.Sprint(m.ID)),
 				map[bool]string{false: "was accepted", true: "is a duplicate, and wasn't stored again"}[done.Existed])
 		})
 	c.Flags().String("id", "", "message `ID` (default: random)")

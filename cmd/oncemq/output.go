@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,9 +18,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
-	"golang.org/x/term"
 
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/terminal"
 )
 
 type object = map[string]any
@@ -198,7 +197,5 @@ func harmless(text string) string {
 	return text
 }
 
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && os.Getenv("TERM") != "dumb" && term.IsTerminal(int(f.Fd()))
-}
+// isTerminal reports whether w is a terminal that can be drawn on.
+func isTerminal(w io.Writer) bool { return terminal.CanDraw(w) }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/terminal"
 )
 
 // progress shows on a terminal how far something is, until end is called. done is asked from another goroutine; a total of 0 isn't known.
@@ -33,10 +35,10 @@ func bar(n, total uint64) string {
 func redraw(c *cobra.Command, line func(since time.Duration) string) (end func()) {
 	ctx, cancel := context.WithCancel(c.Context())
 	var drawing sync.WaitGroup
-	if out := c.ErrOrStderr(); isTerminal(out) {
+	if out := terminal.Raw(c.ErrOrStderr()); isTerminal(out) {
 		drawing.Go(func() {
 			for began := time.Now(); rest(ctx, 200*time.Millisecond); {
-				fmt.Fprint(out, line(time.Since(began))+"\x1b[K\r")
+				fmt.Fprint(out, terminal.Escape(line(time.Since(began)))+"\x1b[K\r")
 			}
 			fmt.Fprint(out, "\x1b[K")
 		})

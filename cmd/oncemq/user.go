@@ -101,7 +101,7 @@ func passwordBody(c *call) (object, error) {
 func readPassword(ctx context.Context, file string, stdin io.Reader, name string) (auth.Password, error) {
 	switch file {
 	case "":
-		return promptTwice(ctx, terminal, name)
+		return promptTwice(ctx, ownTerminal, name)
 	case "-":
 		return firstLine(stdin, "standard input")
 	}

@@ -1,0 +1,6 @@
+//go:build !unix
+
+package terminal
+
+// inBackground is false on systems without job control.
+func inBackground(int) bool { return false }
