@@ -56,10 +56,9 @@ func TestMain(m *testing.M) {
 		return
 	}
 	bin, next := filepath.Dir(must(cluster.BuildWith())), must(cluster.BuildWith("-tags", "nextlevel", "-ldflags", "-X main.version=v9.9.9"))
-	cmd := exec.Command("unshare", append(append(unshare, "sh", "-c", `ip link set lo up && "$@"`, "sh"), os.Args...)...)
-	cmd.Env = append(os.Environ(), "OPERATE="+must(os.Executable()), "NEW="+next, "PATH="+bin+":"+root+"/.cache/bin:"+os.Getenv("PATH"))
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	if err := cmd.Run(); err != nil {
+	env := append(os.Environ(), "OPERATE="+must(os.Executable()), "NEW="+next,
+		"PATH="+bin+":"+root+"/.cache/bin:"+os.Getenv("PATH"))
+	if !runIsolated(unshare, env) {
 		os.Exit(1)
 	}
 }
