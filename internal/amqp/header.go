@@ -6,6 +6,8 @@ type Header struct {
 	Durable bool
 	// Priority is 4 by default.
 	Priority uint8
+	// ExplicitDefault is set if the header states the default priority instead of leaving the field out.
+	ExplicitDefault bool
 	// TTL is in milliseconds.
 	TTL Opt[uint32]
 	// FirstAcquirer says that nobody else can have had the message (contract C8).
@@ -24,7 +26,7 @@ func NewHeader() Header { return Header{Priority: DefaultPriority} }
 func AppendHeader(dst []byte, x *Header) []byte {
 	w := openList(dst, codeHeader)
 	w.boolOr(x.Durable, false)
-	w.ubyteOr(x.Priority, DefaultPriority)
+	w.optUbyte(Opt[uint8]{V: x.Priority, Set: x.Priority != DefaultPriority || x.ExplicitDefault})
 	w.optUint(x.TTL)
 	w.boolOr(x.FirstAcquirer, false)
 	w.uintOr(x.DeliveryCount, 0)
@@ -34,7 +36,8 @@ func AppendHeader(dst []byte, x *Header) []byte {
 func (x *Header) decode(r *reader) {
 	l := r.openList("header", 5)
 	x.Durable = r.boolOr(&l, "durable", false)
-	x.Priority = r.ubyteOr(&l, "priority", DefaultPriority, 255)
+	priority := r.optUbyte(&l, "priority", 255)
+	x.Priority, x.ExplicitDefault = priority.Or(DefaultPriority), priority == Some(DefaultPriority)
 	x.TTL = r.optUint(&l, "ttl")
 	x.FirstAcquirer = r.boolOr(&l, "first-acquirer", false)
 	x.DeliveryCount = r.uintOr(&l, "delivery-count", 0)

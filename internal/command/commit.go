@@ -17,6 +17,8 @@ type TxSettle struct {
 	// Settled: the receiver settled already, so a rollback returns the delivery (T15);
 	// otherwise it stays with the link (T16).
 	Settled bool
+	// ByCause: if the commit is rolled back, that counts as a failure only if the message can be the cause (level 3).
+	ByCause bool
 	Disposition
 }
 
@@ -176,6 +178,24 @@ func (r *reader) tx() (t TxID) {
 	return t
 }
 
+// The flags of an encoded TxSettle.
+const (
+	txSettled = 1 << iota
+	txByCause
+)
+
+func (c *Commit) level() uint32   { return levelOfSettles(c.Settles) }
+func (c *Rollback) level() uint32 { return levelOfSettles(c.Settles) }
+
+func levelOfSettles(settles []TxSettle) uint32 {
+	for i := range settles {
+		if settles[i].ByCause {
+			return Level3
+		}
+	}
+	return Level1
+}
+
 func appendTxSettles(dst []byte, v []TxSettle) []byte {
 	dst = appendUint(dst, uint64(len(v)))
 	for i := range v {
@@ -183,7 +203,14 @@ func appendTxSettles(dst []byte, v []TxSettle) []byte {
 		dst = appendUint(dst, uint64(s.Link))
 		dst = appendUint(dst, s.Ref.Message)
 		dst = appendUint(dst, uint64(s.Ref.Attempt))
-		dst = appendBool(dst, s.Settled)
+		var flags byte
+		if s.Settled {
+			flags |= txSettled
+		}
+		if s.ByCause {
+			flags |= txByCause
+		}
+		dst = append(dst, flags)
 		dst = s.Disposition.append(dst)
 	}
 	return dst
@@ -195,7 +222,11 @@ func (r *reader) txSettles(into []TxSettle) []TxSettle {
 	for range n {
 		s := TxSettle{Link: r.uint32()}
 		s.Ref = DeliveryRef{Message: r.uint(), Attempt: r.uint32()}
-		s.Settled = r.bool()
+		flags := r.byte()
+		if flags&^(txSettled|txByCause) != 0 {
+			r.fail("settlement flags")
+		}
+		s.Settled, s.ByCause = flags&txSettled != 0, flags&txByCause != 0
 		s.Disposition.decode(r)
 		into = append(into, s)
 	}

@@ -171,6 +171,8 @@ type LinkOpened struct {
 	// Of a topic's: the subscription as it is, and the selector's parsed form.
 	Subscription Subscription
 	Filter       []byte
+	// SettleTimeout is the address's settle-timeout in ms, or 0 if it has none.
+	SettleTimeout uint64
 }
 
 // SendOutcome is the outcome of one held number.

@@ -39,7 +39,7 @@ func (c *Conn) onDischarge(k *coordinator, d *engine.Delivery, x *amqp.Discharge
 	if operations >= 0 {
 		t.operations = operations
 	}
-	t.coordinator, t.xid = k, xid
+	t.coordinator, t.xid, t.onRollback = k, xid, failureOf(notes)
 	if t.phase == txAsking {
 		t.discharge, t.failing = d, x.Fail
 		return
@@ -72,6 +72,7 @@ func (c *Conn) discharge(t *tx, d *engine.Delivery, fail bool) {
 		c.rollback(t, d)
 		return
 	}
+	t.markByCause(c.log.Level())
 	commit := &c.scratch.commit
 	*commit = command.Commit{
 		Conn: c.id, Tx: t.record(), Named: t.named, Operations: t.operations, Counted: uint32(t.count()),

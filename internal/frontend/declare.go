@@ -29,6 +29,10 @@ func (c *Conn) onDeclare(k *coordinator, d *engine.Delivery, declare *amqp.Decla
 		return
 	}
 	id := command.NewTxID(k.s.id, number)
+	if _, ok := notes.Lookup(string(amqp.AnnotationKeepAlive)); ok {
+		keepAlive(c, k, d, c.txs[id])
+		return
+	}
 	if t := c.txs[id]; t != nil && t.phase != txDead {
 		t.coordinator = k
 		c.declared(t, d) // said twice on one connection: it is the same

@@ -130,7 +130,7 @@ func (c *Conn) give(k *consumer) bool {
 				return true
 			}
 		}
-		t.Payload = o.message(pieces[:0], payload, c.now)
+		t.Payload = o.message(pieces[:0], payload, c.now, c.ours)
 	}
 	d, err := k.link.Send(t)
 	switch {
@@ -284,7 +284,8 @@ func (c *Conn) settleReport(k *consumer) {
 
 // message appends the pieces of a delivery: the header anew, then the stored bytes behind the header and the delivery
 // annotations. The bare message is not re-encoded, except for the expiry time of one that has left its first queue.
-func (o *out) message(pieces [][]byte, payload []byte, now time.Time) [][]byte {
+// With tellExpiry, a message that expires gets a delivery annotation that says when.
+func (o *out) message(pieces [][]byte, payload []byte, now time.Time, tellExpiry bool) [][]byte {
 	header, rest := cut(payload)
 	h := amqp.NewHeader()
 	if stored, err := amqp.DecodeHeader(header); err == nil {
@@ -295,12 +296,21 @@ func (o *out) message(pieces [][]byte, payload []byte, now time.Time) [][]byte {
 		// AMQP 3.2.1 wants the remainder. It stays above 0, which clients read as "never expires".
 		h.TTL.V = uint32(min(max(1, o.h.expires-now.UnixMilli()), int64(h.TTL.V)))
 	}
+	var merged []byte
 	if len(o.h.overlay) > 0 {
-		if merged, behind, ok := overlay(&h, rest, o.h.overlay); ok {
-			return append(pieces, amqp.AppendHeader(o.header[:0], &h), merged, behind)
+		if annotations, behind, ok := overlay(&h, rest, o.h.overlay); ok {
+			merged, rest = annotations, behind
 		}
 	}
-	return append(pieces, amqp.AppendHeader(o.header[:0], &h), rest)
+	head := amqp.AppendHeader(o.header[:0], &h)
+	if tellExpiry && o.h.expires != 0 {
+		left := uint64(max(0, o.h.expires-now.UnixMilli()))
+		head = amqp.AppendDeliveryAnnotations(head, amqp.Map{{Key: amqp.AnnotationExpiresIn, Value: left}})
+	}
+	if merged != nil {
+		return append(pieces, head, merged, rest)
+	}
+	return append(pieces, head, rest)
 }
 
 // The codes of the sections that a broker writes anew, as nearly everybody writes them.

@@ -70,6 +70,9 @@ func (c *Conn) onConnOpened(e *command.Effect) {
 		o.OfferedCapabilities = append(o.OfferedCapabilities, amqp.CapSoleConnection)
 		o.Properties = append(o.Properties, soleProperties...)
 	}
+	if c.ours {
+		o.Properties = append(o.Properties, txLimits(&c.node.cfg)...)
+	}
 	if list := c.servers(); len(list) > 0 {
 		o.Properties = append(o.Properties, amqp.Pair{Key: amqp.PropFailoverServerList, Value: list})
 	}

@@ -12,6 +12,8 @@ import (
 
 // consumer is a client's receiving link: our sending one.
 type consumer struct {
+	settleTimeout uint64 // of its address when it attached, in ms
+
 	s    *session
 	link *engine.Link
 	num  uint32
@@ -249,7 +251,7 @@ func (c *Conn) onLinkOpened(e *command.Effect) {
 		_ = k.link.Refuse(err)
 		return
 	}
-	k.durable, k.address = detail.Subscription.Durable, detail.Address
+	k.durable, k.address, k.settleTimeout = detail.Subscription.Durable, detail.Address, detail.SettleTimeout
 	in := k.link.Remote()
 	source := found(detail)
 	if !k.asks {
@@ -272,6 +274,9 @@ func (c *Conn) acceptConsumer(k *consumer, source amqp.Source, unsettled []amqp.
 	reply := amqp.Attach{
 		SenderSettleMode: in.SenderSettleMode, ReceiverSettleMode: in.ReceiverSettleMode,
 		Source: &source, Target: in.Target, Unsettled: unsettled,
+	}
+	if c.ours {
+		reply.Properties = amqp.Map{{Key: amqp.PropSettleTimeout, Value: k.settleTimeout}}
 	}
 	if reply.Target == nil {
 		reply.Target = &amqp.Target{}

@@ -8,7 +8,9 @@ import (
 
 // rollback puts a discharged transaction's rollback into the log.
 func (c *Conn) rollback(t *tx, d *engine.Delivery) {
+	rest := returnAsAsked(c, t)
 	r := c.rollbackOf(t, t.reason)
+	r.Settles = rest
 	if t.reason == "" {
 		r.Reason = command.ReasonClient
 	}

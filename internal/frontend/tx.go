@@ -62,6 +62,7 @@ type tx struct {
 	discharge   *engine.Delivery // held back while asking
 	failing     bool             // the discharge said fail
 	xid         string           // the discharge is a prepare under this name
+	onRollback  amqp.Failure     // what the discharge wants a rollback to do with the deliveries
 }
 
 // newTx begins a transaction on a coordinator link.
@@ -319,6 +320,8 @@ func (c *Conn) enlist(t *tx, k *consumer, o *out, disposition command.Dispositio
 		}
 		t.conflict(twoTransactions)
 		c.terminate(t.coordinator, twoTransactions)
+	case t.phase == txDead && t.reason == command.ReasonLimit && settled:
+		c.giveBackAs(k, o, command.Disposition{Outcome: command.Released}) // a lack of memory is not the message's failure
 	case t.phase == txDead || t.phase == txDeciding: // it can't be of the discharge any more, and its receiver has let go
 		c.giveBack(k, o, settled)
 	case o.proposed:

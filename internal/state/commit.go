@@ -132,7 +132,7 @@ func (m *Machine) changeCommit(c *command.Commit, xid string, p *plan) {
 	case outcome == command.TxPrepared && p.standing == undecided:
 		m.prepare(c, xid, p)
 	case outcome != command.TxCommitted:
-		m.giveSettled(p.conn, c.Settles, reason, p.firstTime(c.Named))
+		m.giveSettled(p.conn, c.Settles, reason, p.cause, p.firstTime(c.Named))
 	case p.standing == undecided:
 		m.carryOut(c, p)
 	}
@@ -192,13 +192,16 @@ func (m *Machine) carryOut(c *command.Commit, p *plan) {
 // has settled it or its link has ended, to its place; else it stays with the link, its
 // attempt counted (AMQP 4.4.2, C8), unless this is a repeat. A rollback for want of room isn't the message's failure: on full disks
 // consumers try again and again, and what they try is no poison (C13, [8.5]).
-func (m *Machine) giveSettled(c *conn, settles []command.TxSettle, reason string, first bool) {
-	g := giveFailed
-	if reason == command.ReasonLimit {
-		g = giveCounted
-	}
+func (m *Machine) giveSettled(
+	c *conn, settles []command.TxSettle, reason string, cause *command.CommitRefusal, first bool,
+) {
 	for i := range settles {
-		s := &settles[i]
+		s, g := &settles[i], giveFailed
+		if s.ByCause {
+			g = giveByCause(reason, cause)
+		} else if reason == command.ReasonLimit {
+			g = giveCounted
+		}
 		l := c.links[s.Link]
 		di := m.held(l, s.Ref)
 		m.steps++
@@ -268,7 +271,7 @@ func (m *Machine) changeRollback(c *command.Rollback, p *plan) {
 		m.noteUse(s, c.Named, c.Tx.Number(), &c.Known)
 	}
 	if outcome != command.TxCommitted {
-		m.giveSettled(p.conn, c.Settles, reason, p.firstTime(c.Named))
+		m.giveSettled(p.conn, c.Settles, reason, p.cause, p.firstTime(c.Named))
 	}
 	if c.Request != 0 {
 		m.tellDecided(p.conn, c.Request, c.Tx, outcome, cut(reason, 1024))

@@ -49,6 +49,8 @@ type give struct {
 	count   bool // delivery-count rises
 	failure bool // the redelivery limit counts it
 	seen    bool // first-acquirer is cleared
+	// why describes the failure, in case it is the last that the limit allows.
+	why string
 }
 
 var (
@@ -205,7 +207,7 @@ func (m *Machine) giveBack(l *link, di uint32, g give) {
 		m.dropDelivery(s, di)
 		m.finish(s, mi)
 	case most != 0 && uint64(d.failures) >= most && !m.keepsDead(s.address):
-		m.deadLetter(s, di, reasonLimit, "")
+		m.deadLetter(s, di, reasonLimit, m.lastError(s, d.message, g))
 	case m.expired(d.message):
 		m.expireFor(s, d.message)
 		mi := d.message

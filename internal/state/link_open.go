@@ -77,6 +77,7 @@ func (m *Machine) changeLinkOpen(c *command.LinkOpen, p *plan) {
 	e := m.tell(p.conn, command.EffectLinkOpened)
 	e.Link, e.Request = c.Link, c.Request
 	detail := &command.LinkOpened{Incarnation: a.inc, Address: a.name, Resumed: m.resume(l, c), Routing: a.routing()}
+	detail.SettleTimeout = m.rulesOf(a).settleTimeout
 	if a.topic {
 		detail.Subscription, detail.Filter = l.sub.is, l.sub.filter.bytes()
 	}

@@ -1,0 +1,68 @@
+package amqp
+
+// The extensions that let a worker handle failures and long jobs (amqp-extensions.md).
+const (
+	// PropTxIdleTimeout and PropTxTimeout, in Open.Properties, are the node's transaction time-outs in ms.
+	PropTxIdleTimeout Symbol = "oncemq:tx-idle-timeout"
+	PropTxTimeout     Symbol = "oncemq:tx-timeout"
+	// PropSettleTimeout, in Attach.Properties, is the queue's settle-timeout in ms, or 0 if it has none.
+	PropSettleTimeout Symbol = "oncemq:settle-timeout"
+	// AnnotationKeepAlive makes a declare restart the idle time-out of a transaction that is already open.
+	AnnotationKeepAlive Symbol = "x-opt-oncemq-keep-alive"
+	// AnnotationOnRollback, on a discharge, is a FailureAction.
+	AnnotationOnRollback Symbol = "x-opt-oncemq-on-rollback"
+	// AnnotationLastError is the error of a failed attempt: on a discharge, in a modified outcome and on a message.
+	AnnotationLastError Symbol = "x-opt-oncemq-last-error"
+	// AnnotationExpiresIn is a delivery annotation: the time in ms until the message expires.
+	AnnotationExpiresIn Symbol = "x-opt-oncemq-expires-in"
+)
+
+// CondRejected is the condition with which an application rejects a message.
+const CondRejected Symbol = "oncemq:rejected"
+
+// FailureAction says what becomes of a message whose processing failed.
+type FailureAction string
+
+// The actions. Any other value is treated as FailureCount.
+const (
+	// FailureCount returns the message and counts a failure.
+	FailureCount FailureAction = "count"
+	// FailureRelease returns the message without counting a failure.
+	FailureRelease FailureAction = "release"
+	// FailureReject dead-letters the message.
+	FailureReject FailureAction = "reject"
+	// FailureByCause is for a commit: if the broker rolls it back, that counts only if the message can be the cause.
+	FailureByCause FailureAction = "by-cause"
+)
+
+// Failure is how the processing of a message failed. The zero value counts a failure and gives no reason.
+type Failure struct {
+	Action FailureAction
+	// Text is the error, for the dead letter. It may be empty.
+	Text string
+}
+
+// Outcome returns the outcome that has the failure's effect.
+func (f Failure) Outcome() DeliveryState {
+	switch {
+	case f.Action == FailureRelease:
+		return &Released{}
+	case f.Action == FailureReject:
+		return &Rejected{Error: &Error{Condition: CondRejected, Description: f.Text}}
+	case f.Text == "":
+		return &Modified{DeliveryFailed: true}
+	}
+	return &Modified{DeliveryFailed: true, MessageAnnotations: Map{{Key: AnnotationLastError, Value: f.Text}}}
+}
+
+// Environmental reports whether a refusal with this condition is due to the state of the broker or of the user's
+// permissions, rather than to the content of a message.
+func Environmental(condition Symbol) bool {
+	switch condition {
+	case ErrCondUnauthorizedAccess, ErrCondNotFound, ErrCondResourceDeleted, ErrCondResourceLimitExceeded,
+		ErrCondResourceLocked, ErrCondDetachForced, ErrCondConnectionForced, ErrCondInternalError, ErrCondIllegalState:
+		return true
+	default:
+		return false
+	}
+}
