@@ -23,7 +23,7 @@ func demoCommand() *cobra.Command {
 		Short: "Kill nodes under load and check that nothing is lost or duplicated",
 		Long: `Run three nodes as local processes, with four producers, three transactional workers and an
 independent checker. Kill or pause a node every few seconds. At the end, check that every order
-took effect exactly once.
+took effect exactly once. With --nodes 5, two nodes are killed or paused at once.
 
 With --database, two bookkeeper processes also write the ledger to a PostgreSQL table. They are
 killed too, as is PostgreSQL if it is "local". The table must match the orders row for row.
@@ -48,6 +48,7 @@ are kept), 1 the demo could not run.`,
 		},
 	}
 	flags := c.Flags()
+	flags.IntVar(&cfg.Nodes, "nodes", 3, "number of nodes: 3, or 5 to lose two at once")
 	flags.DurationVar(&cfg.Duration, "duration", 60*time.Second, "how long to produce orders")
 	flags.Uint64Var(&cfg.Seed, "seed", 1, "random seed for the sequence of failures")
 	flags.IntVar(&cfg.Rate, "rate", 1000, "maximum orders per second")

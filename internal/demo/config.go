@@ -14,6 +14,8 @@ type Config struct {
 	// Dir holds data and logs of the nodes; empty: a new temporary directory. It must
 	// be empty or not exist. It is removed when every check passed.
 	Dir string
+	// Nodes is 3 or 5; 0 means 3. With five, every event hits two nodes at once.
+	Nodes int
 	// Duration is how long orders are produced.
 	Duration time.Duration
 	// Seed chooses the events.
@@ -38,6 +40,8 @@ var ErrConfig = errors.New("oncemq: wrong demo setting")
 // Validate says which value is wrong, why, and what is allowed.
 func (c Config) Validate() error {
 	switch {
+	case c.Nodes != 0 && c.Nodes != 3 && c.Nodes != 5:
+		return fmt.Errorf("%w: --nodes %d: allowed: 3 or 5", ErrConfig, c.Nodes)
 	case c.Duration < time.Second || c.Duration > 24*time.Hour:
 		return fmt.Errorf("%w: --duration %v: allowed: 1s to 24h", ErrConfig, c.Duration)
 	case c.Rate < 1 || c.Rate > 100_000:

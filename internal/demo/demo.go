@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,12 +18,11 @@ import (
 
 // The size of the workload.
 const (
-	nodes     = 3
 	producers = 4
 	workers   = 3
 )
 
-// startBound is how long three nodes may take from nothing to ready.
+// startBound is how long the nodes may take from nothing to ready.
 const startBound = 2 * time.Minute
 
 // ErrCheck is wrapped by Run's error when the run took place and a check failed.
@@ -101,7 +101,9 @@ func makeDir(dir string) (path string, remove func() error, err error) {
 
 // run starts the cluster, and takes care that it ends.
 func (d *Demo) run(ctx context.Context, dir string, faults io.Writer) (res Result, err error) {
-	d.cluster, err = localcluster.Start(localcluster.Config{Binary: d.cfg.Binary, Dir: dir, Nodes: nodes, SafetyOff: d.cfg.SafetyOff})
+	d.cluster, err = localcluster.Start(localcluster.Config{
+		Binary: d.cfg.Binary, Dir: dir, Nodes: cmp.Or(d.cfg.Nodes, 3), SafetyOff: d.cfg.SafetyOff,
+	})
 	if err != nil {
 		return Result{}, err
 	}

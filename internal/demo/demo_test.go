@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/localcluster"
 )
 
 func plan(seed uint64, n int) (es []event) {
@@ -131,6 +133,7 @@ func TestConfigFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	for flag, set := range map[string]func(*Config){
+		"nodes":      func(c *Config) { c.Nodes = 4 },
 		"duration":   func(c *Config) { c.Duration = 0 },
 		"rate":       func(c *Config) { c.Rate = 0 },
 		"kill-every": func(c *Config) { c.KillMin, c.KillMax = 5*time.Second, 3*time.Second },
@@ -175,5 +178,25 @@ func TestMakeDir(t *testing.T) {
 	}
 	if _, err := os.Stat(fresh); !os.IsNotExist(err) {
 		t.Errorf("left behind: %v", err)
+	}
+}
+
+func TestEventsHitOneNodeOfThreeAndEveryPairOfFive(t *testing.T) {
+	for size, want := range map[int]int{3: 3, 5: 10} {
+		var all []*localcluster.Node
+		for id := range size {
+			all = append(all, &localcluster.Node{ID: id + 1})
+		}
+		sets := map[int]bool{}
+		for pick := range 100 {
+			victims := largestMinority(all, all[pick%size], pick)
+			if len(victims) != size/2 || size == 5 && victims[0] == victims[1] {
+				t.Fatalf("%d nodes, pick %d: %d victims, or one twice", size, pick, len(victims))
+			}
+			sets[1<<victims[0].ID|1<<victims[len(victims)-1].ID] = true
+		}
+		if len(sets) != want {
+			t.Errorf("%d nodes: %d different sets of victims, want %d", size, len(sets), want)
+		}
 	}
 }

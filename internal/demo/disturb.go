@@ -2,7 +2,9 @@ package demo
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -72,11 +74,11 @@ func (d *Demo) happen(ctx context.Context, e event) error {
 	if err != nil {
 		return err
 	}
-	victim := d.victim(e, leader)
+	victims := largestMinority(d.cluster.Nodes(), d.victim(e, leader), e.pick)
 	if e.kind == pauseNode {
-		err = d.pause(ctx, victim, victim == leader)
+		err = d.pause(ctx, victims, leader)
 	} else {
-		err = d.kill(ctx, victim, victim == leader)
+		err = d.kill(ctx, victims, leader)
 	}
 	if err != nil {
 		return err
@@ -86,9 +88,20 @@ func (d *Demo) happen(ctx context.Context, e event) error {
 	return d.cluster.WaitReady(bound)
 }
 
+// largestMinority is first and as many other nodes as the cluster can lose with it. pick chooses them.
+func largestMinority(all []*localcluster.Node, first *localcluster.Node, pick int) []*localcluster.Node {
+	victims := []*localcluster.Node{first}
+	others := slices.DeleteFunc(slices.Clone(all), func(n *localcluster.Node) bool { return n == first })
+	for i := range len(all)/2 - 1 {
+		victims = append(victims, others[(pick/len(all)+i)%len(others)])
+	}
+	return victims
+}
+
 // victim chooses the node that e is about.
 func (d *Demo) victim(e event, leader *localcluster.Node) *localcluster.Node {
 	all := d.cluster.Nodes()
+	nodes := len(all)
 	switch e.kind {
 	case killFollower:
 		return all[(leader.ID+e.pick%(nodes-1))%nodes] // ids begin with 1: never the leader
@@ -116,59 +129,88 @@ func (d *Demo) residents(n *localcluster.Node) (at []int) {
 	return at
 }
 
-// kill kills a node, and starts it again later.
-func (d *Demo) kill(ctx context.Context, n *localcluster.Node, leads bool) error {
-	residents := d.residents(n)
-	pid := n.PID()
-	if err := n.Signal(syscall.SIGKILL); err != nil {
-		return fmt.Errorf("killing node %d: %w", n.ID, err)
+// hit is a node that was sent a signal, as it was just before.
+type hit struct {
+	*localcluster.Node
+	pid       int
+	leads     bool
+	residents []int
+}
+
+// signal sends sig to all victims, with nothing in between.
+func (d *Demo) signal(victims []*localcluster.Node, leader *localcluster.Node, sig syscall.Signal) ([]hit, error) {
+	var hits []hit
+	for _, n := range victims {
+		hits = append(hits, hit{n, n.PID(), n == leader, d.residents(n)})
+	}
+	for _, n := range victims {
+		if err := n.Signal(sig); err != nil {
+			return nil, fmt.Errorf("sending signal %d to node %d: %w", sig, n.ID, err)
+		}
+	}
+	return hits, nil
+}
+
+// kill kills nodes at once, and starts them again later.
+func (d *Demo) kill(ctx context.Context, victims []*localcluster.Node, leader *localcluster.Node) error {
+	hits, err := d.signal(victims, leader, syscall.SIGKILL)
+	if err != nil {
+		return err
 	}
 	signalled := time.Now()
-	d.kills.Add(1)
-	if leads {
-		d.watch.start(watchFailover, signalled, anyWorker)
+	for _, h := range hits {
+		d.kills.Add(1)
+		if h.leads {
+			d.watch.start(watchFailover, signalled, anyWorker)
+		}
+		for _, w := range h.residents {
+			d.watch.start(watchHome, signalled, w)
+		}
+		d.say("kill -9 node %d (pid %d): %s", h.ID, h.pid, role(h.leads, h.residents))
 	}
-	for _, w := range residents {
-		d.watch.start(watchHome, signalled, w)
+	for _, n := range victims {
+		n.Wait()
 	}
-	d.say("kill -9 node %d (pid %d): %s", n.ID, pid, role(leads, residents))
-	n.Wait()
 	if err := wait(ctx, downTime); err != nil {
 		return err
 	}
-	if err := n.Start(); err != nil {
-		return err
+	for _, n := range victims {
+		if err := n.Start(); err != nil {
+			return err
+		}
 	}
 	begun := time.Now()
 	bound, cancel := context.WithTimeout(ctx, readyBound)
 	defer cancel()
-	if err := n.WaitReady(bound); err != nil {
-		return err
+	for _, n := range victims {
+		if err := n.WaitReady(bound); err != nil {
+			return err
+		}
+		d.say("node %d is back (pid %d), ready after %.2f s", n.ID, n.PID(), time.Since(begun).Seconds())
 	}
-	d.say("node %d is back (pid %d), ready after %.2f s", n.ID, n.PID(), time.Since(begun).Seconds())
 	return nil
 }
 
-// pause stops a node's process for a while: it looks alive and says nothing.
-func (d *Demo) pause(ctx context.Context, n *localcluster.Node, leads bool) error {
-	residents := d.residents(n)
-	if err := n.Signal(syscall.SIGSTOP); err != nil {
-		return fmt.Errorf("stopping node %d: %w", n.ID, err)
+// pause stops the processes of nodes for a while: they look alive and say nothing.
+func (d *Demo) pause(ctx context.Context, victims []*localcluster.Node, leader *localcluster.Node) error {
+	hits, err := d.signal(victims, leader, syscall.SIGSTOP)
+	if err != nil {
+		return err
 	}
 	stopped := time.Now()
-	d.pauses.Add(1)
-	for _, w := range residents {
-		d.watch.start(watchPause, stopped, w)
+	for _, h := range hits {
+		d.pauses.Add(1)
+		for _, w := range h.residents {
+			d.watch.start(watchPause, stopped, w)
+		}
+		if h.leads && h.residents == nil {
+			d.watch.start(watchPause, stopped, anyWorker)
+		}
+		d.say("kill -STOP node %d (pid %d) for %v: %s", h.ID, h.pid, pauseTime, role(h.leads, h.residents))
 	}
-	if leads && residents == nil {
-		d.watch.start(watchPause, stopped, anyWorker)
-	}
-	d.say("kill -STOP node %d (pid %d) for %v: %s", n.ID, n.PID(), pauseTime, role(leads, residents))
-	err := wait(ctx, pauseTime)
-	if contErr := n.Signal(syscall.SIGCONT); contErr != nil {
-		return fmt.Errorf("continuing node %d: %w", n.ID, contErr)
-	}
-	return err
+	err = wait(ctx, pauseTime)
+	_, resumed := d.signal(victims, leader, syscall.SIGCONT)
+	return errors.Join(err, resumed)
 }
 
 // role describes a node for the progress lines.

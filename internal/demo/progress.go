@@ -27,7 +27,7 @@ func (d *Demo) introduce() {
 	for _, n := range d.cluster.Nodes() {
 		pids = append(pids, n.PID())
 	}
-	d.say("%d nodes on this machine (pids %v), %s, seed %d", nodes, pids, safety, d.cfg.Seed)
+	d.say("%d nodes on this machine (pids %v), %s, seed %d", len(pids), pids, safety, d.cfg.Seed)
 	d.say("workload: %d producers -> %s -> %d transactional workers (take an order, debit one ledger, credit another, send a receipt: one transaction) -> %s",
 		producers, ordersQueue, workers, receiptsQueue)
 	if d.cfg.NoKill {
@@ -37,6 +37,9 @@ func (d *Demo) introduce() {
 	d.say("every %v to %v: kill -9 the leader, a follower or a worker's node, or kill -STOP one for %v; "+
 		"killed nodes restart after %v",
 		d.cfg.KillMin, d.cfg.KillMax, pauseTime, downTime)
+	if len(pids) == 5 {
+		d.say("each failure hits a second node at the same moment")
+	}
 }
 
 // progress writes the line of the second.

@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/localcluster"
 )
 
-// Workload is the demo's programs and its checker on a cluster of three nodes that is
+// Workload is the demo's programs and its checker on a cluster that is
 // the caller's, who disturbs it in ways of its own: internal to the project's tests.
 type Workload struct {
 	// Cluster is ready, and has none of the workload's queues.

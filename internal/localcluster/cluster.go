@@ -17,7 +17,7 @@ type Config struct {
 	Binary string
 	// Dir holds everything: data in node1, node2, …; logs in node1.log, ….
 	Dir string
-	// Nodes is 1 or 3.
+	// Nodes is 1, 3 or 5.
 	Nodes int
 	// SafetyOff gives every node --safety off.
 	SafetyOff bool
