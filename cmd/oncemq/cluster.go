@@ -173,7 +173,8 @@ func removeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove NODE...", Short: "Remove members from the cluster, in one step", Args: someNodes,
 		Long: `Remove members from the cluster. A removal that would leave two voters is refused: add a
-replacement first (cluster token --replace), or remove two of the three at once.
+replacement first (cluster token --replace), or remove two of the three at once. If one of five
+voters is removed, three keep their vote and the fourth becomes a learner.
 
 Removal is permanent, and the member's data directory can no longer be used. Its machine can
 join again with an empty directory.`,

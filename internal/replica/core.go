@@ -82,6 +82,7 @@ type core struct {
 
 	planAt, changeAt time.Duration // when to look at the members again, and when a change may be proposed
 	planMark         uint64        // what was committed when they were looked at last
+	termBegan        time.Duration // when this node entered its current term
 	leaderless       time.Duration // since when no leader is known
 	outside          bool          // this node was removed, or raft's configuration is without it and it is to leave
 	transferUntil    time.Duration // leadership is being handed over
@@ -249,7 +250,7 @@ func (c *core) handle(e *event) {
 			c.out.lost = err
 			return
 		}
-		if c.late(e.message) || e.message.GetType() == pb.MsgReadIndex && c.unsettled() {
+		if c.late(e.message) || c.expiredVote(e.message) || e.message.GetType() == pb.MsgReadIndex && c.unsettled() {
 			return
 		}
 		if e.message.GetType() == pb.MsgSnap && !c.snapshot(e.message) {

@@ -18,7 +18,7 @@ func (r *Replica) raftLoop(stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
-		wake := r.raft(r.monotonic(), r.opts.Civil())
+		wake := r.raft(r.monotonic, r.opts.Civil())
 		timer.Reset(wake - r.monotonic())
 	}
 }

@@ -57,6 +57,7 @@ type situation struct {
 	self    command.NodeID
 	members []state.MemberInfo
 	config  state.Configuration
+	level   uint32 // the cluster's feature level
 	// caughtUp says that a node answers and has the log up to what was committed a moment ago.
 	caughtUp func(command.NodeID) bool
 }
@@ -69,13 +70,13 @@ type move struct {
 }
 
 // plan compares raft's configuration with who is to be a member. Members begin as learners. Voters change only by joint changes, between
-// one and three [8.8], and only once a majority of the new ones has caught up, so that the cluster never waits for a node to fill. A leader
+// odd numbers [8.8], and only once a majority of the new ones has caught up, so that the cluster never waits for a node to fill. A leader
 // that goes hands over while the change is joint, when both configurations still agree on everything.
 func plan(s *situation) move {
 	if s.config.Joint() {
 		return s.leaveJoint()
 	}
-	if s.config.Role(s.self) == state.RoleNone {
+	if s.config.Role(s.self) != state.RoleVoter {
 		return move{transfer: s.successor()} // it was elected before it knew
 	}
 	rest := move{}
@@ -109,7 +110,9 @@ func plan(s *situation) move {
 		}
 	}
 	add(pb.ConfChangeAddNode, want, s.config.Voters)
-	add(pb.ConfChangeRemoveNode, s.config.Voters, want)
+	staying := slices.DeleteFunc(slices.Clone(s.config.Voters), s.leaving)
+	add(pb.ConfChangeAddLearnerNode, staying, want)
+	add(pb.ConfChangeRemoveNode, s.config.Voters, slices.Concat(want, staying))
 	return move{change: change}
 }
 
@@ -143,8 +146,9 @@ func (s *situation) leaving(id command.NodeID) bool {
 	return (&membership{all: s.members}).leaving(uint64(id))
 }
 
-// voters are who should vote next, ascending: the voters that stay, then learners that have caught up, then, so that the number is three while
-// others are on their way, voters that are to leave. What can't be reached now stays as it is.
+// voters are who should vote next, ascending: the voters that stay, then learners that have caught up, then voters that
+// are leaving, which keep their place until a replacement is ready. If the right number cannot be reached now, the
+// voters stay as they are.
 func (s *situation) voters() []command.NodeID {
 	var want, ready, leaving []command.NodeID
 	staying := 0
@@ -163,15 +167,19 @@ func (s *situation) voters() []command.NodeID {
 			ready = append(ready, m.ID)
 		}
 	}
-	number := 1
-	if staying >= state.MaxVoters {
-		number = state.MaxVoters
+	// A backup of an older level can be restored on five nodes, and those remain five.
+	number := state.VotersAmong(staying, max(state.MaxVoters(s.level), len(s.config.Voters)))
+	if number > max(3, len(s.config.Voters)) && len(want)+len(ready) < number {
+		number = 3 // waiting for a fifth voter must not hold up growing to three, or a replacement
 	}
 	if len(want) > number {
-		return s.config.Voters
+		if s.level < command.Level3 && number < 3 {
+			return s.config.Voters
+		}
+		want = s.fittest(want, number)
 	}
 	want = append(want, ready[:min(len(ready), number-len(want))]...)
-	if number == state.MaxVoters {
+	if number > 1 {
 		want = append(want, leaving[:min(len(leaving), number-len(want))]...)
 	}
 	if len(want) != number {
@@ -179,6 +187,22 @@ func (s *situation) voters() []command.NodeID {
 	}
 	slices.Sort(want)
 	return want
+}
+
+// fittest picks the n voters that keep their vote when there are too many: the leader, then those that have caught up,
+// then the oldest members. It reorders voters.
+func (s *situation) fittest(voters []command.NodeID, n int) []command.NodeID {
+	rank := func(id command.NodeID) int {
+		switch {
+		case id == s.self:
+			return 0
+		case s.caughtUp(id):
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(voters, func(a, b command.NodeID) int { return rank(a) - rank(b) })
+	return voters[:n]
 }
 
 // goes says that the joint change that is under way ends a member that is to leave. It gets no lease any more: the end of the change ends its epoch too, and
@@ -210,7 +234,7 @@ func (c *core) reconcile() {
 		standing[command.NodeID(id)] = pr.RecentActive && c.failover.up[id] && pr.State == tracker.StateReplicate && pr.Match >= before
 	})
 	m := plan(&situation{
-		self: command.NodeID(c.self), members: c.progress.members.all, config: c.config,
+		self: command.NodeID(c.self), members: c.progress.members.all, config: c.config, level: c.progress.level,
 		caughtUp: func(id command.NodeID) bool { return standing[id] },
 	})
 	switch {

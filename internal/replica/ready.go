@@ -19,6 +19,9 @@ import (
 func (c *core) ready() {
 	rd := c.node.Ready()
 	if rd.HardState != nil {
+		if rd.HardState.GetTerm() > c.term {
+			c.termBegan = c.now
+		}
 		c.term, c.commit = max(c.term, rd.HardState.GetTerm()), max(c.commit, rd.HardState.GetCommit())
 		c.packer.commit = c.commit
 		c.lag.known = max(c.lag.known, c.commit)

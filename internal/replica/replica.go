@@ -85,7 +85,7 @@ func (o *Options) validate() error {
 		return errors.New("oncemq: a replica needs Node, its address in Peers, Dir and Mailbox")
 	}
 	if n := len(o.Peers); n > 0 && n%2 == 0 {
-		return fmt.Errorf("oncemq: a cluster of %d nodes; one or three are possible", n)
+		return fmt.Errorf("oncemq: a cluster of %d nodes; one, three or five are possible", n)
 	}
 	if o.Addresses.Peer == "" {
 		o.Addresses.Peer = o.Peers[o.Node]

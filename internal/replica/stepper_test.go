@@ -16,7 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/store"
 )
 
-// stepped is a cluster of three Steppers with real disks in memory, in one goroutine: all that happens hangs on the seed.
+// stepped is a cluster of Steppers with real disks in memory, in one goroutine: all that happens hangs on the seed.
 type stepped struct {
 	t     *testing.T
 	rng   *rand.Rand
@@ -25,6 +25,8 @@ type stepped struct {
 	wire  []wired // under way, in the order of sending
 	said  []string
 	uncut bool // logs are never cut: nobody here fetches a checkpoint
+
+	founders []command.NodeID
 }
 
 // steppedNode is a node with its disk; the Stepper is nil while it is dead.
@@ -49,12 +51,16 @@ type wired struct {
 	from, to uint64
 	at       time.Duration
 	frame    []byte
+	urgent   bool // entries are not
 }
 
-func newStepped(t *testing.T, seed uint64) *stepped {
+func newStepped(t *testing.T, seed uint64) *stepped { return newSteppedOf(t, seed, 3) }
+
+func newSteppedOf(t *testing.T, seed, voters uint64) *stepped {
 	cryptotest.SetGlobalRandom(t, seed) // raft's
 	w := &stepped{t: t, rng: rand.New(rand.NewPCG(seed, 0))}
-	for id := uint64(1); id <= 3; id++ {
+	for id := uint64(1); id <= voters; id++ {
+		w.founders = append(w.founders, command.NodeID(id))
 		w.nodes = append(w.nodes, &steppedNode{w: w, id: id, files: store.NewMemFS()})
 	}
 	for _, n := range w.nodes {
@@ -93,7 +99,7 @@ func (n *steppedNode) start() {
 	n.close = func() { disk.Close(); log.Close(); d.Close() }
 	n.born, n.wake = n.w.now, 0
 	n.Stepper, err = NewStepper(StepOptions{
-		Node: command.NodeID(n.id), Voters: []command.NodeID{1, 2, 3}, Cluster: [16]byte{7}, Log: log, State: disk, Mailbox: n,
+		Node: command.NodeID(n.id), Voters: n.w.founders, Cluster: [16]byte{7}, Log: log, State: disk, Mailbox: n,
 		Send: n.send, Rand: rand.New(rand.NewPCG(n.w.rng.Uint64(), n.id)), Stream: uint64(n.born/time.Microsecond) + 1,
 		Began: time.Unix(0, int64(n.born)),
 	})
@@ -125,14 +131,15 @@ func (n *steppedNode) crash() {
 	}
 }
 
-func (n *steppedNode) send(to uint64, _ bool, frame []byte) bool {
+func (n *steppedNode) send(to uint64, urgent bool, frame []byte) bool {
 	if to > uint64(len(n.w.nodes)) || n.w.nodes[to-1].Stepper == nil { // a member may not have been started yet
 		return false
 	}
 	h := fnv.New64a()
 	h.Write(frame)
 	n.w.say("n%d to n%d: %d bytes, %x", n.id, to, len(frame), h.Sum64())
-	n.w.wire = append(n.w.wire, wired{n.id, to, n.w.now + time.Duration(1+n.w.rng.IntN(2))*time.Millisecond, frame})
+	at := n.w.now + time.Duration(1+n.w.rng.IntN(2))*time.Millisecond
+	n.w.wire = append(n.w.wire, wired{n.id, to, at, frame, urgent})
 	return true
 }
 

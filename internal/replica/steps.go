@@ -153,9 +153,9 @@ func (s *steps) configuration(stamp peer.Stamp) state.Configuration {
 
 // raft is the raft step, with all that is queued. wake is the moment by which it wants to be
 // called again.
-func (s *steps) raft(now time.Duration, civil int64) (wake time.Duration) {
+func (s *steps) raft(clock func() time.Duration, civil int64) (wake time.Duration) {
 	if s.lost.Load() != nil {
-		return now + time.Hour // the append step ends the node
+		return clock() + time.Hour // the append step ends the node
 	}
 	defer func() {
 		if p := recover(); p != nil {
@@ -163,11 +163,12 @@ func (s *steps) raft(now time.Duration, civil int64) (wake time.Duration) {
 				panic(p)
 			}
 			s.lose(s.disk.failed)
-			wake = now + time.Hour
+			wake = clock() + time.Hour
 		}
 	}()
 	s.takenEvents = s.events.take(s.takenEvents)
-	wake = s.core.step(now, civil, s.takenEvents)
+	// The time is read last: after a pause here, no event may seem to have arrived earlier than it did.
+	wake = s.core.step(clock(), civil, s.takenEvents)
 	s.route(&s.core.out)
 	s.publish()
 	return wake

@@ -18,7 +18,7 @@ const (
 	askBound    = 30 * time.Second
 )
 
-// heal ends all faults. In liveness mode one node of three stays dead.
+// heal ends all faults. In liveness mode one node of three stays dead, or two of five.
 func (w *world) heal() {
 	w.say("healed")
 	w.calm = true
@@ -34,6 +34,7 @@ func (w *world) heal() {
 		s.up.release()
 		s.down.release()
 	}
+	var second *node
 	if w.cfg.Liveness && len(w.founders) > 1 && !w.lonely && w.lost == nil {
 		w.dead = w.nodes[w.rng.IntN(len(w.nodes))]
 		if w.doomed != nil {
@@ -41,9 +42,10 @@ func (w *world) heal() {
 		}
 		w.dead.crash(w.chance(50))
 		w.dead.life++ // nobody starts it again
+		second = w.secondDeath()
 	}
 	for _, n := range w.nodes {
-		if n != w.dead {
+		if n != w.dead && n != second {
 			n.start()
 		}
 	}

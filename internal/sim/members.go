@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -77,6 +78,12 @@ func (w *world) noteConfiguration(n *node, index uint64) {
 	c, _ := n.step.Machine().Configuration()
 	w.configs = append(w.configs, configured{index, c})
 	w.count("configuration changed")
+	if len(c.LearnersNext) > 0 {
+		w.count("voter becomes a learner")
+	}
+	if c.Joint() && len(c.Voters) != len(c.Outgoing) && max(len(c.Voters), len(c.Outgoing)) == 5 {
+		w.count(fmt.Sprintf("from %d voters to %d", len(c.Outgoing), len(c.Voters)))
+	}
 	switch {
 	case c.Joint():
 		w.count("joint configuration")
@@ -242,10 +249,10 @@ func (w *world) unsettled() string {
 	}
 	c, _ := m.Configuration()
 	members := m.Members()
-	switch want := min(len(members), state.MaxVoters) | 1; {
+	switch want := state.VotersAmong(len(members), state.MaxVoters(command.Level)); {
 	case slices.ContainsFunc(members, func(x state.MemberInfo) bool { return x.Leaving }):
 		return "a member hasn't left"
-	case c.Joint() || len(members) != 2 && len(c.Voters) != want:
+	case c.Joint() || len(c.Voters) != want:
 		return "the configuration isn't what it is to be"
 	}
 	for _, n := range w.nodes {

@@ -33,6 +33,12 @@ type operator struct {
 func (w *world) startOperator() {
 	o := &operator{w: w, most: len(w.nodes)}
 	w.operator = o
+	if w.cfg.Five {
+		o.planFive()
+		o.extras()
+		o.begin()
+		return
+	}
 	if len(w.nodes) == 1 {
 		o.grow()
 		if w.chance(50) {

@@ -21,6 +21,8 @@ type Config struct {
 	Liveness bool
 	// Nodes is 1 or 3 (default 3, and now and then 1 by the seed).
 	Nodes int
+	// Five makes it a world with five voters, of which two fail at once. Nodes must be 0.
+	Five bool
 	// Skip drops the faults with these numbers, in the order of their planning: the shrinker's.
 	Skip map[int]bool
 	// Jobs, if not 0, bounds the clients: the shrinker's.
@@ -132,6 +134,7 @@ func Run(cfg Config) (r *Result) {
 	w.startJobs()
 	w.planFaults()
 	w.planOrdeal()
+	w.planDoubleFaults()
 	w.runUntil(w.knobs.length, nil)
 	w.heal()
 	w.finish()
@@ -179,7 +182,9 @@ func (w *world) close() {
 // found makes the nodes and starts them.
 func (w *world) found() {
 	count := w.cfg.Nodes
-	if count == 0 {
+	if w.cfg.Five {
+		count = w.fiveFounders()
+	} else if count == 0 {
 		count = 3
 		if w.chance(5) {
 			count = 1

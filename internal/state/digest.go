@@ -48,31 +48,33 @@ func (m *Machine) Reported(id command.NodeID) (indexes [keptReports]uint64) {
 // on another, nobody is right: all are told, once no living node is left that could decide it.
 func (m *Machine) judge(index uint64) {
 	groups := make(map[uint64]int) // how many have reported a digest
-	waiting := false               // for a node that lives
+	waiting := 0                   // living nodes that have not reported
 	ids := sortedKeys(m.nodes)
 	for _, id := range ids {
 		n := m.nodes[id]
 		if r := n.reportAt(index); r != nil {
 			groups[r.sum]++
 		} else if n.epoch != 0 {
-			waiting = true
+			waiting++
 		}
 	}
 	if len(groups) < 2 {
 		return
 	}
 	var right uint64
-	most, ties := 0, 0
+	most, second := 0, 0
 	for _, sum := range sortedKeys(groups) {
 		switch n := groups[sum]; {
 		case n > most:
-			right, most, ties = sum, n, 1
-		case n == most:
-			ties++
+			right, most, second = sum, n, most
+		case n > second:
+			second = n
 		}
 	}
-	judged := most >= 2 && ties == 1
-	if !judged && waiting {
+	judged := most >= 2 && most > second
+	// Among five nodes, the first two that agree can still be outvoted by those that have not reported.
+	open := !judged || m.since(command.Level3) && most <= second+waiting
+	if open && waiting > 0 {
 		return
 	}
 	for _, id := range ids {

@@ -63,3 +63,26 @@ func TestDigestsOfALaggingNode(t *testing.T) {
 		t.Fatalf("%+v", e)
 	}
 }
+
+// Two of five nodes that are wrong in the same way do not outvote a correct one just by reporting first.
+func TestDigestsOfFiveNodes(t *testing.T) {
+	b := newBundle(t)
+	for n := byte(4); n <= 5; n++ {
+		b.join(n, 0)
+	}
+	b.configure(Configuration{Voters: ids(1, 2, 3, 4, 5)})
+	announced := command.Announcement{Level: command.Level}
+	for n := command.NodeID(4); n <= 5; n++ {
+		b.system(&command.NodeUp{Node: n, Nonce: [16]byte{byte(n)}, Announcement: announced})
+	}
+	var told []command.NodeID
+	for i, sum := range []uint64{7, 7, 1, 1, 1} {
+		b.system(&command.Digest{Node: command.NodeID(i + 1), Index: 4096, Sum: sum})
+		for _, e := range b.kind(command.EffectDigestDiffers) {
+			told = append(told, e.Node)
+		}
+	}
+	if !slices.Equal(told, ids(1, 2)) {
+		t.Errorf("nodes %v were told that they differ, want 1 and 2", told)
+	}
+}

@@ -12,9 +12,21 @@ import (
 const (
 	// maxMembers bounds the members of a cluster, those that are leaving included.
 	maxMembers = 9
-	// MaxVoters is how many voters a cluster has at most; it has that many or one [8.8].
-	MaxVoters = 3
+	// maxStaying bounds the members that are not leaving. The rest of maxMembers is kept for replacements.
+	maxStaying = 6
 )
+
+// MaxVoters is the largest number of voters that a cluster grows to at a feature level.
+func MaxVoters(level uint32) int {
+	if level >= command.Level3 {
+		return 5
+	}
+	return 3
+}
+
+// VotersAmong is how many of that many members vote: the largest odd number up to limit. An even number of voters
+// would need a larger majority without surviving more failures.
+func VotersAmong(members, limit int) int { return (max(min(members, limit), 1) - 1) | 1 }
 
 // member is a node that belongs to the cluster, from MemberAdd (or ClusterInit) until raft's configuration is
 // without it.
@@ -225,7 +237,7 @@ func (m *Machine) checkMemberAdd(c *command.MemberAdd, p *plan) verdict {
 			command.MaxAddress))
 	case c.Name != "" && m.nameTaken(c.Name, m.members[t.replace]):
 		return p.refuse(refusal(condPrecondition, "another member has the name %.100q", c.Name))
-	case len(m.members) >= maxMembers || staying >= maxMembers-MaxVoters:
+	case len(m.members) >= maxMembers || staying >= maxStaying:
 		return p.refuse(refusal(condLimit, "the cluster has %d members, which is the limit; remove one first", len(m.members)))
 	}
 	return act
@@ -251,8 +263,8 @@ func (m *Machine) changeMemberAdd(c *command.MemberAdd) {
 	e.Request, e.Number, e.Existed = c.Request, uint64(x.id), existed
 }
 
-// checkMemberRemove counts the voters that would stay [8.8]: an even number only while enough others are on their way to
-// take the places of those that go.
+// checkMemberRemove refuses to leave two voters, unless another member can take the third vote [8.8]. Four may stay:
+// the leader then makes one of them a learner.
 func (m *Machine) checkMemberRemove(c *command.MemberRemove, p *plan) verdict {
 	goes := make(map[command.NodeID]bool, len(c.Nodes))
 	for _, id := range c.Nodes {
@@ -274,7 +286,10 @@ func (m *Machine) checkMemberRemove(c *command.MemberRemove, p *plan) verdict {
 	switch {
 	case staying == 0:
 		return p.refuse(refusal(condPrecondition, "no member would be left; to shut down a cluster, stop its nodes"))
-	case voters == MaxVoters-1 && staying < MaxVoters:
+	case voters == 2 && staying == 2 && len(m.configuration.Voters) > 3:
+		return p.refuse(refusal(condPrecondition,
+			"two voters would be left, and the cluster would stop if either failed; keep three nodes, or one"))
+	case voters == 2 && staying == 2:
 		return p.refuse(refusal(condPrecondition,
 			`two voters would be left, and the cluster would stop if either failed; `+
 				`add a replacement first ("oncemq cluster token --replace"), or remove two nodes`))

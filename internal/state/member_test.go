@@ -171,7 +171,7 @@ func TestJoinRefused(t *testing.T) {
 		test.change(c)
 		b.refused(c, test.condition, test.text)
 	}
-	for n := byte(2); n < 2+maxMembers-MaxVoters-3; n++ {
+	for n := byte(2); n < 2+maxStaying-3; n++ {
 		b.join(n, 0)
 	}
 	b.refused(joining(1), condLimit, "limit")
@@ -333,5 +333,21 @@ func TestRoomIsTheVoters(t *testing.T) {
 	full(2)
 	if r := b.m.Room(); r != command.RoomFull {
 		t.Errorf("two voters' disks of three are full: %v", r)
+	}
+}
+
+// Five voters may shrink to four members, three or one, but never to two voters.
+func TestRemoveFromFiveVoters(t *testing.T) {
+	for _, going := range [][]command.NodeID{ids(5), ids(4, 5), ids(3, 4, 5), ids(2, 3, 4, 5)} {
+		b := newBundle(t)
+		b.join(4, 0)
+		b.join(5, 0)
+		b.configure(Configuration{Voters: ids(1, 2, 3, 4, 5)})
+		remove := &command.MemberRemove{Request: 7, Nodes: going}
+		if len(going) == 3 {
+			b.refused(remove, condPrecondition, "keep three nodes, or one")
+		} else if e := b.member(remove); e.Refusal != nil {
+			t.Errorf("removing %v: %+v", going, e.Refusal)
+		}
 	}
 }

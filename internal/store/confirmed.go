@@ -21,6 +21,8 @@ const (
 // log went at that moment. So every entry that this node has ever acknowledged and that counts is in it. And it can't have voted in a
 // later term for anybody who could still be elected: he would have been in that term before, and so would have been one of
 // the majority, which then would have refused. With the vote for that leader nobody gets a second one.
+// With more than three voters a candidate can be outside that majority, so the leader first waits until its candidacy
+// has expired.
 type Confirmed struct {
 	// ID is the checkpoint's.
 	ID [16]byte

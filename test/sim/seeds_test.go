@@ -25,11 +25,17 @@ var (
 	// Not -skip: go test takes that for its own, and doesn't pass it on.
 	skip = flag.String("without", "", "the numbers of faults that are left out, with commas, as a shrunk failure names them")
 	jobs = flag.Int("jobs", 0, "how many clients there are at most, as a shrunk failure names it")
+	five = flag.Bool("five", false, "whether every world has five voters")
 )
 
-// configOf is a seed's world; every fourth is in liveness mode.
+// firstFiveSeed is where worlds of five voters begin. The budgets for finding mutants are measured on the seeds below.
+const firstFiveSeed = 1000
+
+// configOf is a seed's world; every fourth is in liveness mode. Every seventh has five voters: seven shares no factor
+// with the periods that choose the other kinds of worlds, so each kind also runs on five nodes.
 func configOf(seed uint64) sim.Config {
 	cfg := sim.Config{Seed: seed, Liveness: seed%4 == 0, Jobs: *jobs, Judge: judge}
+	cfg.Five = *five || seed >= firstFiveSeed && seed%7 == 3
 	for _, f := range strings.Split(*skip, ",") {
 		if n, err := strconv.Atoi(f); err == nil {
 			if cfg.Skip == nil {
@@ -139,7 +145,9 @@ var found = []uint64{
 // TestSeedsThatFound runs those again.
 func TestSeedsThatFound(t *testing.T) {
 	for _, seed := range found {
-		for _, v := range sim.Run(configOf(seed)).Violations {
+		cfg := configOf(seed)
+		cfg.Five = false // they were found on fewer nodes
+		for _, v := range sim.Run(cfg).Violations {
 			t.Errorf("seed %d: %s", seed, v)
 		}
 	}
