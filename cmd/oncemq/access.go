@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -119,30 +118,6 @@ func remover(arg, kind, list, field, about string) *cobra.Command {
 		}
 		return c.destroy(http.MethodDelete, admin.Path(list, c.args[0]), what, "deleted")
 	}))
-}
-
-func limitCommand() *cobra.Command {
-	return noun("limit", "Manage per-user limits\n\"connections\" limits the user's connections across all nodes, "+
-		"\"links\" the links per connection,\nand \"message-bytes\" the size of a message. "+
-		"Lowering a limit does not close what is already open.",
-		lister("users", "List the users' limits", "name limits"),
-		remote("set USER LIMIT=N...", "Set connections, links or message-bytes; 0 means no limit", func(c *call) error {
-			return c.editAccess(func(a *admin.Access) error {
-				for _, arg := range c.args[1:] {
-					name, text, _ := strings.Cut(arg, "=")
-					limit := map[string]*uint32{"connections": &a.Limits.Connections, "links": &a.Limits.Links, "message-bytes": &a.Limits.MessageBytes}[name]
-					n, err := config.ParseBytes(text)
-					if limit == nil || err != nil || n > math.MaxUint32 {
-						return fmt.Errorf("%w: %q isn't a limit, such as connections=10, links=100 or message-bytes=1MiB", config.ErrUsage, arg)
-					}
-					*limit = uint32(n)
-				}
-				return nil
-			})
-		}),
-		destroys(remote("rm USER", "Remove all of a user's limits", func(c *call) error {
-			return c.editAccess(func(a *admin.Access) error { a.Limits = admin.Limits{}; return nil })
-		})))
 }
 
 func tokenCommand() *cobra.Command {

@@ -164,6 +164,25 @@ func (c *call) destroy(method, path, subject, done string) error {
 
 // lister is the verb ls of one of the API's lists, such as queues or node/links; columns are as for call.table.
 func lister(name, about, columns string, where ...string) *cobra.Command {
+	return listing(about, columns, where, func(c *call, query url.Values) (shown, total int, err error) {
+		return c.showList(name, columns, query)
+	})
+}
+
+// showList prints the items of one of the API's lists that query selects.
+func (c *call) showList(name, columns string, query url.Values) (shown, total int, err error) {
+	key := path.Base(name)
+	rows, total, err := admin.List[object](c.Context(), c.api, admin.Path(strings.Split(name, "/")...), key, query)
+	if err != nil {
+		return 0, 0, err
+	}
+	return len(rows), total, c.table(key, rows, columns)
+}
+
+// listing is a verb ls that turns its flags into a query, and has display get and print the rows.
+func listing(
+	about, columns string, where []string, display func(*call, url.Values) (shown, total int, err error),
+) *cobra.Command {
 	var more []string
 	c := watched(remote("ls [REGEXP]", about+
 		"\nREGEXP filters on the first column. --where and --sort take the field names that -o json shows.",
@@ -178,15 +197,11 @@ func lister(name, about, columns string, where ...string) *cobra.Command {
 			if usual, _, _ := strings.Cut(columns, "|"); c.text("output") == "table" || c.text("output") == "name" {
 				query.Set("fields", strings.Join(strings.Fields(usual), ","))
 			}
-			rows, total, err := admin.List[object](c.Context(), c.api, admin.Path(strings.Split(name, "/")...),
-				path.Base(name), query)
-			if err != nil {
-				return err
+			shown, total, err := display(c, query)
+			if err == nil && total > shown && !c.is("watch") {
+				c.PrintErrf("showing %d of %d; --limit 0 shows all\n", shown, total)
 			}
-			if total > len(rows) && !c.is("watch") {
-				defer c.PrintErrf("showing %d of %d; --limit 0 shows all\n", len(rows), total)
-			}
-			return c.table(path.Base(name), rows, columns)
+			return err
 		}))
 	c.Flags().StringArrayVar(&more, "where", nil,
 		"show only rows that meet `CONDITION`, such as 'depth>0' or 'name~^orders'; may be repeated")

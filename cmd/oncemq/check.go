@@ -194,7 +194,7 @@ func checkProbe(c *call, f *finding) error {
 	if _, err := c.send(probeQueue, &oncemq.Message{ID: id, TTL: time.Minute}); err != nil {
 		return err
 	}
-	var removed uint64
+	var removed admin.Moved
 	var positions []uint64
 	err := c.scan(admin.Browse{Queue: probeQueue, Selector: "JMSMessageID = '" + id + "'"}, func(m *admin.Message) (bool, error) {
 		positions = append(positions, m.Position)
@@ -207,6 +207,6 @@ func checkProbe(c *call, f *finding) error {
 	})
 	took := time.Since(began).Round(100 * time.Microsecond)
 	f.Values["probe_seconds"] = took.Seconds()
-	f.note(removed != 1, "%d message was stored, read and removed in %v", removed, took)
+	f.note(removed.Messages != 1, "%d message was stored, read and removed in %v", removed.Messages, took)
 	return err
 }

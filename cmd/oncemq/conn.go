@@ -50,22 +50,6 @@ func consumerCommand() *cobra.Command {
 		lister("consumers", "List the consumers", consumerColumns))
 }
 
-// atHome is said of lists that each node has for itself.
-const atHome = "\nOnly the node that a client is connected to has this information; " +
-	"\"oncemq conn ls\" shows which\nnode that is. To end one, use \"oncemq conn close\"."
-
-func sessionCommand() *cobra.Command {
-	return noun("session", "Inspect the sessions of a node's clients",
-		lister("node/sessions", "List the sessions on this node"+atHome,
-			"connection session user client links transactions | resumes"))
-}
-
-func linkCommand() *cobra.Command {
-	return noun("link", "Inspect a node's senders and receivers, and their credit",
-		lister("node/links", "List the links on this node"+atHome,
-			"address role connection user credit unsettled blocked | session client name"))
-}
-
 func subCommand() *cobra.Command {
 	verb := func(use, about string, run func(*call, admin.Subscription) error) *cobra.Command {
 		c := remote(use, about, func(c *call) error {

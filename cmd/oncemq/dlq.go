@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,15 +24,21 @@ type death struct {
 	Reason      string    `json:"reason"`
 	Description string    `json:"description"`
 	Time        time.Time `json:"time"`
+	// Subscription is the ID of the topic's subscription that it left. Below feature level 3 it is not recorded.
+	Subscription string `json:"subscription,omitempty"`
 }
 
 // deathsOf are those that the broker has noted, the last one last.
 func deathsOf(m *admin.Message) (all []death) {
 	v, _, _ := amqp.DecodeValue(m.Overlay, amqp.Limits{})
 	for _, item := range field[amqp.List](v, command.DeathAnnotation) {
+		subscription := ""
+		if id := field[uint64](item, "subscription"); id != 0 {
+			subscription = strconv.FormatUint(id, 16)
+		}
 		all = append(all, death{
 			field[string](item, "queue"), string(field[amqp.Symbol](item, "reason")), field[string](item, "description"),
-			time.UnixMilli(int64(field[amqp.Timestamp](item, "time"))).UTC(),
+			time.UnixMilli(int64(field[amqp.Timestamp](item, "time"))).UTC(), subscription,
 		})
 	}
 	return all
@@ -55,9 +62,9 @@ func lastDeath(all []death) (last death) {
 }
 
 func dlqCommand() *cobra.Command {
-	retry := destroys(selects(remote("retry QUEUE", "Move dead letters back to the queues that they came from"+aboutMoves+`
-The failure count restarts at 0. Dead letters from a topic or from a deleted queue are skipped;
-use "oncemq msg move" for those.`, retry), 0))
+	retry := destroys(selects(remote("retry QUEUE", "Move dead letters back to the queue or subscription that they came from"+aboutMoves+`
+The failure count restarts at 0. A topic's dead letter goes back to its own subscription only.
+Dead letters from a deleted queue or subscription are skipped; use "oncemq msg move" for those.`, retry), 0))
 	retry.Flags().String("reason", "", "only messages dead-lettered for this `REASON`, as shown by \"dlq explain\"")
 	return noun("dlq", "Inspect and retry dead letters\nQUEUE is the dead-letter queue, such as DLQ.orders.", retry,
 		lister("queues", "List the queues whose names start with \"DLQ.\"", queueColumns, `name~^DLQ\.`),
@@ -101,16 +108,42 @@ func retry(c *call) error {
 	if err != nil {
 		return err
 	}
+	subscriptions, err := list[admin.Subscription](c, "subscriptions")
+	if err != nil {
+		return err
+	}
 	there := map[string]bool{}
 	for _, q := range queues {
 		there[q.Name] = q.Name != c.args[0]
 	}
-	return c.move(c.args[0], func(m *admin.Message) string {
-		if d := lastDeath(deathsOf(m)); there[d.Queue] && d.Reason == cmp.Or(c.text("reason"), d.Reason) {
-			return d.Queue
+	byID, byName := indexSubscriptions(subscriptions)
+	return c.move(c.args[0], func(m *admin.Message) destination {
+		switch d := lastDeath(deathsOf(m)); {
+		case d.Reason != cmp.Or(c.text("reason"), d.Reason):
+			return destination{}
+		case d.Subscription != "":
+			return byID[d.Subscription]
+		case there[d.Queue]:
+			return destination{address: d.Queue}
+		default:
+			return byName[d.Queue]
 		}
-		return ""
 	})
+}
+
+// indexSubscriptions returns them by ID and by topic::name. A name that several share has the zero destination, because
+// a dead letter must not reach the wrong one.
+func indexSubscriptions(all []admin.Subscription) (byID, byName map[string]destination) {
+	byID, byName = map[string]destination{}, map[string]destination{}
+	for _, s := range all {
+		d, name := destination{s.Topic, s.ID}, s.Topic+"::"+s.Name
+		byID[s.ID] = d
+		if _, shared := byName[name]; shared {
+			d = destination{}
+		}
+		byName[name] = d
+	}
+	return byID, byName
 }
 
 func traceCommand() *cobra.Command {

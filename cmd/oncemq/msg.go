@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -34,7 +33,14 @@ and delayed ones stay delayed. A moved message loses its own TTL and bypasses du
 The destination's TTL policy, last-value key and limits apply; a full destination is an error.`
 
 func msgCommand() *cobra.Command {
-	to := func(c *call) error { return c.move(c.args[0], func(*admin.Message) string { return c.args[1] }) }
+	to := func(c *call) error {
+		return c.move(c.args[0], func(*admin.Message) destination { return destination{c.args[1], c.text("id")} })
+	}
+	mover := func(use, about string) *cobra.Command {
+		c := destroys(selects(remote(use, about, to), 0))
+		c.Flags().String("id", "", "the `ID` of a subscription of the topic TO, from \"sub ls -o wide\"")
+		return c
+	}
 	count := selects(remote("count QUEUE", "Count messages", countMessages), 0)
 	count.Flags().String("by", "", "count per value of this application `PROPERTY`")
 	c := noun("msg", "Send, inspect, move and remove messages", sendCommand(), count,
@@ -43,8 +49,8 @@ func msgCommand() *cobra.Command {
 		remote("get QUEUE POSITION", "Show one message in full", getMessage),
 		selects(remote("recv QUEUE", "Consume waiting messages and print their bodies\nEach message is removed "+
 			"before it is printed. Use this for experiments; programs should use AMQP.", receive), 1),
-		destroys(selects(remote("move QUEUE TO", "Move messages to another queue"+aboutMoves, to), 0)),
-		destroys(selects(remote("copy QUEUE TO", "Copy messages to another queue", to), 0)),
+		mover("move QUEUE TO", "Move messages to another queue, or to the subscription TOPIC::NAME"+aboutMoves),
+		mover("copy QUEUE TO", "Copy messages to another queue, or to the subscription TOPIC::NAME"),
 		destroys(selects(remote("rm QUEUE", "Remove the messages that match a selector", func(c *call) error {
 			if strings.TrimSpace(c.text("selector")) == "" && c.number("limit") == 0 {
 				return fmt.Errorf("%w: select messages with --selector or --limit; oncemq queue purge removes all",
@@ -62,9 +68,6 @@ func selects(c *cobra.Command, limit uint) *cobra.Command {
 	c.Flags().Uint("limit", limit, "at most `N` messages; 0 means all")
 	return c
 }
-
-// errNoRoom says that a move's destination is at its limit.
-var errNoRoom = errors.New("is too full for the next message: consume some, or raise its limit")
 
 // errEnough ends a scan.
 var errEnough = errors.New("enough")
@@ -191,66 +194,6 @@ func countMessages(c *call) error {
 	return c.table("counts", rows, "value messages")
 }
 
-// move takes the selected messages of a queue to where to says, and leaves those for which it says nothing; without it they are removed. It looks at no more
-// than the queue had at first, or it might never end.
-func (c *call) move(queue string, to func(*admin.Message) string) error {
-	q, err := c.queue(queue)
-	if err != nil {
-		return err
-	}
-	var seen atomic.Uint64
-	moved, batch := uint64(0), map[string][]uint64{}
-	full := map[string]error{} // a retry goes on with its other destinations
-	end := progress(c.Command, "messages", q.Depth, seen.Load)
-	err = c.scan(admin.Browse{Queue: queue, NoBodies: true}, func(m *admin.Message) (taken bool, _ error) {
-		if seen.Load() == q.Depth {
-			return false, errEnough
-		}
-		name := ""
-		if seen.Add(1); to != nil {
-			name = to(m)
-		}
-		if taken = !m.Held && (to == nil || name != "" && full[name] == nil); taken {
-			batch[name] = append(batch[name], m.Position)
-		}
-		return taken, nil
-	}, func(life uint64) error {
-		defer clear(batch)
-		for _, name := range slices.Sorted(maps.Keys(batch)) {
-			n, err := c.moveOnce(queue, admin.Move{Life: life, Positions: batch[name], To: name, Keep: c.Name() == "copy"})
-			if moved += n; errors.Is(err, errNoRoom) && c.Name() == "retry" {
-				full[name] = err
-			} else if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	end()
-	for _, name := range slices.Sorted(maps.Keys(full)) {
-		err = errors.Join(err, full[name])
-	}
-	done := map[string]string{"move": "moved", "copy": "copied", "rm": "removed", "retry": "moved back"}[c.Name()]
-	if err != nil {
-		return fmt.Errorf("%w; %d messages were %s before the error", err, moved, done)
-	}
-	return c.say(object{"messages": moved, "passed_over": seen.Load() - moved, "dry_run": c.is("dry-run")},
-		"%d messages %s %s, %d skipped",
-		moved, map[bool]string{false: "were", true: "would be"}[c.is("dry-run")], done, seen.Load()-moved)
-}
-
-func (c *call) moveOnce(queue string, m admin.Move) (uint64, error) {
-	if c.is("dry-run") {
-		return uint64(len(m.Positions)), nil
-	}
-	var done admin.Moved
-	err := c.do(http.MethodPost, admin.Path("queues", queue, "move"), m, &done)
-	if err == nil && done.Full {
-		err = fmt.Errorf("queue %s %w", m.To, errNoRoom)
-	}
-	return done.Messages, err
-}
-
 func receive(c *call) error {
 	b := admin.Browse{Queue: c.args[0]}
 	first, err := c.api.Browse(c.Context(), admin.Browse{Queue: b.Queue, NoBodies: true}, func(*admin.Message) error { return nil })
@@ -264,7 +207,8 @@ func receive(c *call) error {
 		if err != nil || m.Held || m.Delayed {
 			return false, err
 		}
-		if n, err := c.moveOnce(b.Queue, admin.Move{Life: b.Life, Positions: []uint64{m.Position}}); n == 0 {
+		removed, err := c.moveOnce(b.Queue, admin.Move{Life: b.Life, Positions: []uint64{m.Position}})
+		if removed.Messages == 0 {
 			return false, err // or a consumer was faster
 		}
 		body := cmp.Or(bodyOf(parsed(m)), string(line))

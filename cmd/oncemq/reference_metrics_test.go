@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/metrics"
 	"github.com/oncemq/oncemq/internal/replica"
 	"github.com/oncemq/oncemq/internal/server"
 	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/state/statetest"
 )
 
 // scrape returns /metrics for a node that has at least one series of every family. s is nil for a follower.
@@ -31,9 +33,18 @@ func scrape(t *testing.T, s *metrics.State) string {
 	return w.Body.String()
 }
 
+// stateWithQuota has a user for the series of quotas.
+func stateWithQuota() *state.Machine {
+	n := statetest.New(command.Level)
+	n.Apply(&command.UserPut{Rule: command.UserNew, Name: "shop"}, &command.AccessPut{
+		Subject: command.Subject{Name: "shop"}, Access: command.Access{Limits: command.Limits{Connections: 1}},
+	})
+	return n.Machine
+}
+
 // metricsTables describes what a leader serves, split into the node's own metrics and those of the replicated state.
 func metricsTables(t *testing.T) string {
-	follower, leader := scrape(t, nil), scrape(t, metrics.Look(state.New(1)))
+	follower, leader := scrape(t, nil), scrape(t, metrics.Look(stateWithQuota()))
 	put := regexp.MustCompile(`(?:\.put|\.by|histogram)\(\s*"(\w+)"`)
 	for _, m := range put.FindAllStringSubmatch(sourceText(t, "internal/metrics"), -1) {
 		if !strings.Contains(leader, "# HELP oncemq_"+m[1]+" ") {

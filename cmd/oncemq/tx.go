@@ -22,8 +22,8 @@ func txCommand() *cobra.Command {
 	for _, c := range verbs {
 		c.Flags().String("user", "", "`NAME` of the owner, if several users have the same XID")
 	}
-	open := lister("node/transactions", "List the open transactions on this node"+atHome,
-		"connection user client age_s idle_s holds sends | session id reason")
+	open := activityLister("transactions", "List the open transactions on all nodes",
+		"connection user client age_s idle_s holds sends | session id reason node")
 	open.Use, open.Aliases = "open [REGEXP]", nil
 	return noun("tx", `Inspect transactions, and decide abandoned prepared ones
 A prepared transaction waits for its owner indefinitely, and the messages that it consumed stay

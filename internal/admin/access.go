@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -93,6 +94,9 @@ func (a Access) Parse() (command.Access, error) {
 			g.Rights |= 1 << at
 		}
 		x.Grants = append(x.Grants, g)
+	}
+	if a.Limits.StoredBytes > math.MaxInt64 {
+		return x, fmt.Errorf("stored-bytes is %d; the highest value is %d", a.Limits.StoredBytes, int64(math.MaxInt64))
 	}
 	if no := state.CheckAccess(&x); no != nil {
 		return x, errors.New(no.Description)

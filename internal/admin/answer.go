@@ -12,6 +12,7 @@ import (
 
 const (
 	jsonType    = "application/json"
+	linesType   = "application/x-ndjson"
 	problemType = "application/problem+json"
 )
 

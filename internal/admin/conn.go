@@ -1,12 +1,9 @@
 package admin
 
 import (
-	"fmt"
 	"net/http"
-	"path"
 
 	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/frontend"
 	"github.com/oncemq/oncemq/internal/state"
 )
 
@@ -58,6 +55,8 @@ type Owner struct {
 	User       string `json:"user"`
 	Client     string `json:"client"`
 	Session    uint16 `json:"session"`
+	// Node is the one that the client is connected to.
+	Node uint64 `json:"node"`
 }
 
 // Session is frontend.SessionInfo.
@@ -90,41 +89,10 @@ type OpenTransaction struct {
 	Holds  map[string]int `json:"holds"`
 }
 
-func showOwner(o frontend.Owner) Owner {
-	return Owner{showID(o.Conn), o.Principal, o.ContainerID, o.Channel}
-}
-
 func showAll[S, T any](all []S, show func(*S) T) []T {
 	shown := make([]T, len(all))
 	for i := range all {
 		shown[i] = show(&all[i])
 	}
 	return shown
-}
-
-// listActivity answers with the part of the node's activity that the path ends in.
-func (a *api) listActivity(w http.ResponseWriter, r *http.Request) {
-	all, err := a.Activity(r.Context())
-	if err != nil {
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("could not list all connections: %w; retry", err))
-		return
-	}
-	switch key := path.Base(r.Pattern); key {
-	case "sessions":
-		writePage(w, r, key, "", showAll(all.Sessions, func(s *frontend.SessionInfo) Session {
-			return Session{showOwner(s.Owner), s.Links, s.Transactions, s.Resumes}
-		}))
-	case "links":
-		writePage(w, r, key, "address", showAll(all.Links, func(l *frontend.LinkInfo) Link {
-			return Link{showOwner(l.Owner), l.Name, l.Role, l.Address, l.Credit, l.Unsettled, l.Blocked}
-		}))
-	default:
-		writePage(w, r, key, "", showAll(all.Transactions, func(t *frontend.TxInfo) OpenTransaction {
-			x := OpenTransaction{showOwner(t.Owner), "", t.Reason, int(t.Age.Seconds()), int(t.Idle.Seconds()), t.Sends, t.Holds}
-			if !t.ID.IsZero() {
-				x.ID = t.ID.String()
-			}
-			return x
-		}))
-	}
 }

@@ -24,7 +24,7 @@ type Slice struct {
 	// Life tells a queue from another one of its name that was there before or will be.
 	Life uint64 `json:"life"`
 	// Next is where the next slice begins: what it is given as after. More says that there may be more.
-	Next uint64 `json:"next"`
+	Next uint64 `json:"next" format:"uint64"`
 	More bool   `json:"more"`
 
 	Messages []Message `json:"-"`
@@ -32,7 +32,7 @@ type Slice struct {
 
 // Message is one message of a Slice.
 type Message struct {
-	Position uint64 `json:"position"`
+	Position uint64 `json:"position" format:"uint64"`
 	// Count is its delivery-count; Held: a consumer has it.
 	Count uint32 `json:"count,omitempty"`
 	Held  bool   `json:"held,omitempty"`
@@ -46,21 +46,6 @@ type Message struct {
 // Send is a message to be stored: all its sections, as on the wire.
 type Send struct {
 	Encoded []byte `json:"encoded"`
-}
-
-// Move is command.Move.
-type Move struct {
-	Life      uint64   `json:"life"`
-	Positions []uint64 `json:"positions"`
-	To        string   `json:"to,omitempty"`
-	Keep      bool     `json:"keep,omitempty"`
-}
-
-// Moved counts the messages that a Move has taken.
-type Moved struct {
-	Messages uint64 `json:"messages"`
-	// Full: the destination had no room for the rest.
-	Full bool `json:"full,omitempty"`
 }
 
 // maxSend bounds a Send, in bytes.
@@ -78,23 +63,14 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err)
-	} else if e, err := a.Node.Request(r.Context(), &command.Publish{Address: name, Message: body.Encoded}); answered(w, e, err, lookFirst) {
+		return
+	}
+	if !a.awaitSendRate(w, r) {
+		return
+	}
+	publish := &command.Publish{Address: name, Message: body.Encoded, User: callerOf(r).withQuotas()}
+	if e, err := a.Node.Request(r.Context(), publish); answered(w, e, err, lookFirst) {
 		writeJSON(w, made(e.Existed), Done{Name: name, Existed: e.Existed})
-	}
-}
-
-func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
-	var body Move
-	if err := bodyOf(r, &body); err != nil {
-		writeError(w, http.StatusBadRequest, err)
-		return
-	}
-	if !a.mayOpen(w, r) || body.To != "" && !a.also(w, r, command.RightSend, body.To) {
-		return
-	}
-	e, err := a.Node.Request(r.Context(), &command.Move{From: r.PathValue("name"), Life: command.Incarnation(body.Life), To: body.To, Keep: body.Keep, Positions: body.Positions})
-	if answered(w, e, err, lookFirst) {
-		writeJSON(w, http.StatusOK, Moved{Messages: e.Number, Full: e.Owed})
 	}
 }
 
@@ -147,7 +123,7 @@ func (a *api) browse(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	w.Header().Set("Content-Type", "application/x-ndjson")
+	w.Header().Set("Content-Type", linesType)
 	out := json.NewEncoder(&patient{w: w, control: http.NewResponseController(w)})
 	for i := range slice.Messages {
 		x := &slice.Messages[i]

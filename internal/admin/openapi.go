@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"regexp"
 	"strings"
-	"time"
 )
 
 type object = map[string]any
@@ -64,16 +63,17 @@ var pathPart = regexp.MustCompile(`\{(\w+)\}`)
 func (s schemas) operation(op *operation) object {
 	content := func(media string, schema object) object { return object{media: object{"schema": schema}} }
 	query, text := op.query, object{"type": "string"}
+	const paging = " where sort limit offset fields"
 	var answer object
 	switch out := op.out.(type) {
 	case stream:
-		answer = content(string(out), object{"type": "string", "format": "binary"})
+		answer = content(string(out), s.stream(out))
 	case listOf:
-		query += " where sort limit offset fields"
-		count := s.of(reflect.TypeFor[int]())
-		answer = content(jsonType, object{"type": "object", "required": []string{out.key, "total"}, "properties": object{
-			out.key: s.of(reflect.SliceOf(reflect.TypeOf(out.item))), "total": count, "next": count,
-		}})
+		query += paging
+		answer = content(jsonType, s.page(out, object{}))
+	case clusterList:
+		query += paging
+		answer = content(jsonType, s.page(listOf(out), object{"unreachable": s.of(reflect.TypeFor[[]Unreachable]())}))
 	default:
 		answer = content(jsonType, s.of(reflect.TypeOf(out)))
 	}
@@ -91,6 +91,7 @@ func (s schemas) operation(op *operation) object {
 			"content":     content(problemType, s.of(reflect.TypeFor[Problem]())),
 		},
 	}}
+	o["operationId"] = operationIDs[op.route]
 	if op.in != nil {
 		o["requestBody"] = object{"content": content(jsonType, s.of(reflect.TypeOf(op.in)))}
 	}
@@ -98,37 +99,4 @@ func (s schemas) operation(op *operation) object {
 		o["security"] = []object{}
 	}
 	return o
-}
-
-// of is the schema of what encoding/json makes of a type.
-func (s schemas) of(t reflect.Type) object {
-	switch t {
-	case reflect.TypeFor[time.Time]():
-		return object{"type": "string", "format": "date-time"}
-	case reflect.TypeFor[[]byte]():
-		return object{"type": "string", "format": "byte"}
-	}
-	switch t.Kind() {
-	case reflect.Pointer:
-		return object{"allOf": []object{s.of(t.Elem())}, "nullable": true}
-	case reflect.String:
-		return object{"type": "string"}
-	case reflect.Bool:
-		return object{"type": "boolean"}
-	case reflect.Interface:
-		return object{}
-	case reflect.Slice:
-		return object{"type": "array", "items": s.of(t.Elem()), "nullable": true}
-	case reflect.Map:
-		return object{"type": "object", "additionalProperties": s.of(t.Elem()), "nullable": true}
-	case reflect.Struct:
-		properties := object{}
-		for name, f := range fieldsOf(t) {
-			properties[name] = s.of(f.Type)
-		}
-		s[t.Name()] = object{"type": "object", "properties": properties, "additionalProperties": false}
-		return object{"$ref": "#/components/schemas/" + t.Name()}
-	default:
-		return object{"type": "integer"}
-	}
 }

@@ -40,7 +40,9 @@ type (
 		key  string
 		item any
 	}
-	stream string
+	// clusterList is a listOf that also names the members that could not be asked.
+	clusterList listOf
+	stream      string
 )
 
 var (
@@ -84,7 +86,7 @@ func addressOperations() []operation {
 			manage, (*api).clearDuplicates, nil, Done{}, ""),
 		op("GET /api/v1/queues/{name}/messages",
 			"Browse a batch of messages: one line each, then a line that says where to continue",
-			named(command.RightBrowse), (*api).browse, nil, stream("application/x-ndjson"), "life after selector bodies"),
+			named(command.RightBrowse), (*api).browse, nil, stream(linesType), "life after selector bodies"),
 		op("POST /api/v1/queues/{name}/messages", "Send a message of up to 512 KiB",
 			named(command.RightSend), (*api).send, Send{}, Done{}, ""),
 		op("POST /api/v1/queues/{name}/move", "Move, copy or remove waiting messages; also needs send on the destination",
@@ -142,7 +144,7 @@ func statusOperations() []operation {
 
 func userOperations() []operation {
 	return []operation{
-		op("GET /api/v1/users", "List users", viewer, (*api).listUsers, nil, listOf{"users", User{}}, ""),
+		op("GET /api/v1/users", "List users, with their limits and usage", viewer, (*api).listUsers, nil, listOf{"users", User{}}, ""),
 		op("PUT /api/v1/users/{name}", "Create a user or set its password; with If-None-Match: *, only create it",
 			manager, (*api).putUser, passwordBody{}, Done{}, ""),
 		op("DELETE /api/v1/users/{name}", "Delete a user and close its connections",
@@ -172,6 +174,12 @@ func clusterOperations() []operation {
 		op("GET /api/v1/backup", "Download a backup (format: docs/format/backup.md)",
 			manager, (*api).backup, nil, stream("application/octet-stream"), "rate stale"),
 		op("GET /api/v1/cluster", "List the members", viewer, (*api).showCluster, nil, Cluster{}, ""),
+		op("GET /api/v1/cluster/sessions", "List the sessions of all nodes' clients",
+			viewer, (*api).listClusterActivity, nil, clusterList{"sessions", Session{}}, ""),
+		op("GET /api/v1/cluster/links", "List the senders, receivers and browsers of all nodes' clients",
+			viewer, (*api).listClusterActivity, nil, clusterList{"links", Link{}}, ""),
+		op("GET /api/v1/cluster/transactions", "List the open transactions of all nodes' clients",
+			viewer, (*api).listClusterActivity, nil, clusterList{"transactions", OpenTransaction{}}, ""),
 		op("POST /api/v1/cluster/tokens", "Create a join token", manager, (*api).makeToken, joinBody{}, JoinToken{}, ""),
 		op("POST /api/v1/cluster/remove", "Remove members",
 			manager, (*api).removeMembers, removeBody{}, map[string][]uint64{}, ""),

@@ -22,6 +22,11 @@ const MaxPage = 10_000
 // writePage answers with those of all that the request's where, sort, limit, offset and fields ask for. Items that are equal by sort stand in the order of the field
 // first, or as they came where that is empty. It owns all.
 func writePage[T any](w http.ResponseWriter, r *http.Request, key, first string, all []T) {
+	writePageWith(w, r, key, first, all, nil)
+}
+
+// writePageWith is writePage with more keys in the answer.
+func writePageWith[T any](w http.ResponseWriter, r *http.Request, key, first string, all []T, more object) {
 	query := r.URL.Query()
 	limit, err := strconv.Atoi(cmp.Or(query.Get("limit"), "1000"))
 	offset, err2 := strconv.Atoi(cmp.Or(query.Get("offset"), "0"))
@@ -35,6 +40,7 @@ func writePage[T any](w http.ResponseWriter, r *http.Request, key, first string,
 		return
 	}
 	answer := object{"total": len(order)}
+	maps.Copy(answer, more)
 	if order = order[min(offset, len(order)):]; len(order) > limit {
 		order, answer["next"] = order[:limit], offset+limit
 	}

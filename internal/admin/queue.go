@@ -91,7 +91,9 @@ func (a *api) createQueue(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, err)
 	} else if !ok {
 		writeError(w, http.StatusBadRequest, fmt.Errorf("kind %.60q: want queue or topic", kind))
-	} else if e, ok := a.change(w, r, &command.QueueCreate{Name: name, Routing: routing}); ok {
+	} else if user, ok := a.creator(w, r); !ok {
+		return
+	} else if e, ok := a.change(w, r, &command.QueueCreate{Name: name, Routing: routing, User: user}); ok {
 		if !e.Existed {
 			a.tell(name, "made")
 		}
@@ -127,7 +129,7 @@ func (a *api) pauseQueue(w http.ResponseWriter, r *http.Request) {
 	a.changeQueue(w, r, what, &command.QueuePause{Name: r.PathValue("name"), Paused: r.Method == http.MethodPut})
 }
 
-// Subscription is one of a topic. Name, User and Client are empty of one that lives as long as its consumer.
+// Subscription is one of a topic. Name and Client are empty of one that lives as long as its consumer.
 type Subscription struct {
 	ID        string `json:"id"`
 	Topic     string `json:"topic"`

@@ -37,6 +37,8 @@ type Config struct {
 	Process    Process
 	// Activity is what this node's clients have open.
 	Activity func(context.Context) (frontend.Activity, error)
+	// PeerActivity asks another member for its sessions, links or transactions, as [EncodeActivity] encodes them.
+	PeerActivity func(ctx context.Context, node uint64, list string) ([]byte, error)
 	// Metrics answers a scrape: of the queues alone that only matches, where it isn't nil.
 	Metrics func(w http.ResponseWriter, r *http.Request, only *regexp.Regexp)
 	// Dev lets everybody do everything, and adds /debug/pprof and Routes.

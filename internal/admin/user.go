@@ -34,6 +34,7 @@ type User struct {
 	Changed time.Time `json:"changed"`
 	Access
 	Tokens []Token `json:"tokens,omitempty"`
+	Usage  Usage   `json:"usage"`
 }
 
 type passwordBody struct {
@@ -45,6 +46,7 @@ func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
 		for _, info := range m.Users() {
 			x, _ := m.Access(command.Subject{Name: info.Name})
 			u := User{Name: info.Name, Password: !info.Keys.None(), Changed: moment(info.Changed), Access: ShowAccess(&x.Access)}
+			u.Usage = showUsage(m.Usage(info.Name, time.Now().UnixMilli()), x.Limits.Quotas)
 			for _, t := range x.Tokens {
 				u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: moment(t.Expires)})
 			}

@@ -38,7 +38,7 @@ func Parse(text []byte) (*File, error) {
 	if err := config.ReadYAML(text, f); err != nil {
 		return nil, errors.New(unknownKey.ReplaceAllStringFunc(err.Error(), func(said string) string {
 			key := strings.Fields(said)[1]
-			return fmt.Sprintf("there is no key %q here", key) + config.DidYouMean(key, strings.Fields("queues topics policies roles users grants limits connections links message-bytes"))
+			return fmt.Sprintf("there is no key %q here", key) + config.DidYouMean(key, strings.Fields("queues topics policies roles users grants limits connections links message-bytes stored-bytes send-rate"))
 		}))
 	}
 	var faults []error

@@ -21,11 +21,16 @@ type State struct {
 	branches []state.BranchInfo
 	all      []state.Watched
 	chosen   []*state.Watched
+	quotas   []quota
 }
 
 // Look copies what is needed out of a machine.
 func Look(m *state.Machine) *State {
-	return &State{counters: m.Counters(), traffic: m.Traffic(), branches: m.Branches(), all: m.WatchAll(time.Now().UnixMilli())}
+	now := time.Now().UnixMilli()
+	return &State{
+		counters: m.Counters(), traffic: m.Traffic(), branches: m.Branches(), all: m.WatchAll(now),
+		quotas: quotasOf(m, now),
+	}
 }
 
 // Choose says which queues get series of their own: of those that only matches (nil: all) the deepest, up to most. Temporary ones never do: each has a new name.
@@ -76,6 +81,9 @@ func (x *State) collect(s series) {
 	s.put("tx_prepared", "Prepared transactions waiting for a decision.", float64(prepared))
 	s.put("tx_heuristic", "Heuristic outcomes not yet reported to their owners.", float64(len(x.branches)-prepared))
 	s.put("tx_oldest_prepared_age_seconds", "Age of the oldest prepared transaction.", oldest)
+	for i := range x.quotas {
+		x.quotas[i].collect(s)
+	}
 }
 
 // ofQueues are the series of a queue; those without help go on with the family before them.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"net/http"
 	"os"
@@ -90,6 +91,12 @@ func (n *Node) ownToken() auth.Password {
 	return auth.Password(token)
 }
 
+// activity answers another node that lists the sessions, links or transactions of the whole cluster.
+func (n *Node) activity(ctx context.Context, list string) ([]byte, error) {
+	all, err := n.server.Activity(ctx)
+	return admin.EncodeActivity(uint64(n.replica.Status().Node), all, list), err
+}
+
 // listenAdmin binds the admin API.
 func (n *Node) listenAdmin(connections int) (err error) {
 	cfg := &n.opts.Config
@@ -98,6 +105,7 @@ func (n *Node) listenAdmin(connections int) (err error) {
 		Addr: cfg.Admin, AddrTLS: cfg.AdminTLS, TLS: n.secure(), Token: n.ownToken(), MaxConnections: connections, Dev: cfg.Dev, Logger: n.opts.Logger,
 		Node: n.view, Users: n.users, Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
+		PeerActivity: n.replica.AskActivity,
 		Routes: map[string]http.Handler{
 			bench.RawPattern:   bench.RawHandler(n.rawWriter),
 			bench.UsagePattern: bench.UsageHandler(n.jobs, n.replica.StateReport),

@@ -116,6 +116,7 @@ func (n *Node) openReplica() (err error) {
 		Limits:    limits(cfg),
 		Synced:    n.opts.process.metrics.Synced,
 		Mailbox:   n.server,
+		Activity:  n.activity,
 		Fatal:     n.opts.Fatal,
 		Version:   n.opts.Version,
 		Logger:    n.opts.Logger,

@@ -19,7 +19,7 @@ import (
 const (
 	// chunkBytes is the most of a file in one frame, and with that what each side holds of it in memory.
 	chunkBytes = 128 << 10
-	// maxFetches is how many connections are served at once.
+	// maxFetches is how many connections may fetch files at once.
 	maxFetches = 2
 	// fetchTimeout ends a fetch whose other side stands still.
 	fetchTimeout = 10 * time.Second
@@ -125,13 +125,13 @@ func (f *Fetching) Close() error {
 
 // serveFetch answers the requests of a connection until it ends.
 func (n *Network) serveFetch(conn net.Conn, r *bufio.Reader, from uint64) error {
-	select {
-	case n.fetches <- struct{}{}:
-		defer func() { <-n.fetches }()
-	default:
-		return writeFrame(conn, frameRefusal, fmt.Appendf(nil, "%d fetches are being served; ask again later", maxFetches))
-	}
 	var buf, out []byte
+	counted := false
+	defer func() {
+		if counted {
+			<-n.fetches
+		}
+	}()
 	for {
 		conn.SetDeadline(time.Now().Add(fetchTimeout))
 		kind, body, grown, err := readFrame(r, buf, maxRequest)
@@ -139,6 +139,15 @@ func (n *Network) serveFetch(conn net.Conn, r *bufio.Reader, from uint64) error 
 			return err
 		}
 		buf = grown
+		if kind == frameFetch && !counted { // questions are brief, and must not wait for a transfer of files
+			select {
+			case n.fetches <- struct{}{}:
+				counted = true
+			default:
+				busy := fmt.Appendf(nil, "%d fetches are being served; ask again later", maxFetches)
+				return writeFrame(conn, frameRefusal, busy)
+			}
+		}
 		open, err := n.requested(kind, body, from)
 		if err != nil {
 			return err

@@ -42,6 +42,8 @@ type Options struct {
 	// Dir is the data directory, in FS (nil: the operating system's).
 	Dir string
 	FS  store.FS
+	// Activity answers another node's [Replica.AskActivity]; nil refuses. It is called by several goroutines.
+	Activity func(ctx context.Context, list string) ([]byte, error)
 	// SafetyOff answers before replication and fsync (safety.go); for the demo only. It
 	// needs an empty directory or one that is marked so.
 	SafetyOff bool

@@ -68,6 +68,8 @@ func (r *Replica) answer(from uint64, question []byte) ([]byte, error) {
 			return nil, err
 		}
 		return r.stretchFor(s)
+	case queryActivity:
+		return r.activityFor(string(q.b))
 	default:
 		return nil, fmt.Errorf("unknown request kind %d; run the same release on all nodes", kind)
 	}

@@ -13,6 +13,7 @@ const (
 	queryConfirm    = 1 // a checkpoint that a leader confirms
 	queryCheckpoint = 2 // one of any node's state, from an entry on
 	queryStretch    = 3 // entries before one that the asker has
+	queryActivity   = 4 // of any node, for the admin API: what this node's clients have open
 )
 
 // The kinds of answers.

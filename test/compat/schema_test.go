@@ -42,6 +42,9 @@ func (s surface) addSchema(path string, node any) {
 				for field, schema := range value.(object) {
 					s.addSchema(path+" field "+field, schema)
 				}
+			case keyword == "allOf":
+				// A schema says the same whether its keywords are wrapped in allOf or not.
+				s.addSchema(path, value)
 			case keyword == "parameters":
 				s.addParameters(path, value.([]any))
 			default:

@@ -1,0 +1,142 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/state"
+)
+
+// Sessions, links and open transactions are not replicated: only the node that a client is connected to knows them. So
+// a list for the whole cluster asks every member.
+
+// Unreachable is a member whose part of a list is missing.
+type Unreachable struct {
+	Node uint64 `json:"node"`
+	Name string `json:"name"`
+	// Error says why it could not be asked.
+	Error string `json:"error"`
+}
+
+// activityTimeout limits the wait for one member, so that a silent one leaves time to answer.
+const activityTimeout = 3 * time.Second
+
+// activity is one node's lists. Only the one that was asked for is filled in.
+type activity struct {
+	Sessions     []Session         `json:"sessions,omitempty"`
+	Links        []Link            `json:"links,omitempty"`
+	Transactions []OpenTransaction `json:"transactions,omitempty"`
+}
+
+// showActivity converts the list with the given key: sessions, links or transactions.
+func showActivity(node uint64, all frontend.Activity, key string) (x activity) {
+	owner := func(o frontend.Owner) Owner {
+		return Owner{showID(o.Conn), o.Principal, o.ContainerID, o.Channel, node}
+	}
+	switch key {
+	case "sessions":
+		x.Sessions = showAll(all.Sessions, func(s *frontend.SessionInfo) Session {
+			return Session{owner(s.Owner), s.Links, s.Transactions, s.Resumes}
+		})
+	case "links":
+		x.Links = showAll(all.Links, func(l *frontend.LinkInfo) Link {
+			return Link{owner(l.Owner), l.Name, l.Role, l.Address, l.Credit, l.Unsettled, l.Blocked}
+		})
+	case "transactions":
+		x.Transactions = showAll(all.Transactions, func(t *frontend.TxInfo) OpenTransaction {
+			open := OpenTransaction{
+				owner(t.Owner), "", t.Reason, int(t.Age.Seconds()), int(t.Idle.Seconds()), t.Sends, t.Holds,
+			}
+			if !t.ID.IsZero() {
+				open.ID = t.ID.String()
+			}
+			return open
+		})
+	}
+	return x
+}
+
+// EncodeActivity returns what a node answers to another node's [Config.PeerActivity].
+func EncodeActivity(node uint64, all frontend.Activity, key string) []byte {
+	return encode(showActivity(node, all, key))
+}
+
+// write answers with a page of one list. more has further keys of the answer, and may be nil.
+func (x *activity) write(w http.ResponseWriter, r *http.Request, key string, more object) {
+	switch key {
+	case "sessions":
+		writePageWith(w, r, key, "", x.Sessions, more)
+	case "links":
+		writePageWith(w, r, key, "address", x.Links, more)
+	default:
+		writePageWith(w, r, key, "", x.Transactions, more)
+	}
+}
+
+// activityOf gets one list from a member, which may be this node.
+func (a *api) activityOf(ctx context.Context, node uint64, key string) (x activity, err error) {
+	if node == a.Node.Status().Node {
+		all, err := a.Activity(ctx)
+		return showActivity(node, all, key), err
+	}
+	text, err := a.PeerActivity(ctx, node, key)
+	if err == nil {
+		err = json.Unmarshal(text, &x)
+	}
+	return x, err
+}
+
+// listActivity answers with this node's part of the list that the path ends in.
+func (a *api) listActivity(w http.ResponseWriter, r *http.Request) {
+	key := path.Base(r.Pattern)
+	x, err := a.activityOf(r.Context(), a.Node.Status().Node, key)
+	if err != nil {
+		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("could not list all connections: %w; retry", err))
+		return
+	}
+	x.write(w, r, key, nil)
+}
+
+// listClusterActivity answers with the parts of all members that can be asked, and names the others. It needs no
+// quorum, because it is most wanted when nodes are down.
+func (a *api) listClusterActivity(w http.ResponseWriter, r *http.Request) {
+	members, err := Ask(r.Context(), a.Node.Look, (*state.Machine).Members)
+	if err != nil {
+		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("%w; retry, here or on another node", err))
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), activityTimeout)
+	defer cancel()
+	key := path.Base(r.Pattern)
+	parts, errs := make([]activity, len(members)), make([]error, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		asking.Go(func() {
+			if parts[i], errs[i] = a.activityOf(ctx, uint64(m.ID), key); errs[i] != nil && ctx.Err() != nil {
+				errs[i] = errors.New("no answer within " + activityTimeout.String())
+			}
+		})
+	}
+	asking.Wait()
+	var all activity
+	missing := []Unreachable{}
+	for i, x := range parts {
+		if errs[i] != nil {
+			missing = append(missing, Unreachable{uint64(members[i].ID), members[i].Name, errs[i].Error()})
+			continue
+		}
+		all.Sessions, all.Links = append(all.Sessions, x.Sessions...), append(all.Links, x.Links...)
+		all.Transactions = append(all.Transactions, x.Transactions...)
+	}
+	slices.SortStableFunc(all.Transactions, func(x, y OpenTransaction) int { return cmp.Compare(y.Age, x.Age) })
+	all.write(w, r, key, object{"unreachable": missing})
+}

@@ -1,0 +1,102 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
+)
+
+// Move is command.Move.
+type Move struct {
+	Life      uint64   `json:"life"`
+	Positions []uint64 `json:"positions" format:"uint64"`
+	// To is a queue, or topic::name for one subscription of a topic.
+	To string `json:"to,omitempty"`
+	// Subscription names a subscription of the topic To by its ID, which is exact even if several share a name.
+	Subscription string `json:"subscription,omitempty"`
+	Keep         bool   `json:"keep,omitempty"`
+}
+
+// Moved is the result of a Move.
+type Moved struct {
+	// Messages counts those that the destination has kept, or without a destination those that were removed.
+	Messages uint64 `json:"messages"`
+	// Displaced counts those that were taken too, but that the destination dropped at once, because it has a newer last
+	// value or evicts when it is full.
+	Displaced uint64 `json:"displaced,omitempty"`
+	// Full: the destination had no room for the rest.
+	Full bool `json:"full,omitempty"`
+}
+
+// maxSkips limits the work of one command. A message for one subscription must be skipped by each of the others.
+const maxSkips = 10_000
+
+func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
+	var body Move
+	if err := bodyOf(r, &body); err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return
+	}
+	to, name, qualified := strings.Cut(body.To, "::")
+	if !a.mayOpen(w, r) || body.To != "" && !a.also(w, r, command.RightSend, to) {
+		return
+	}
+	c := command.Move{
+		From: r.PathValue("name"), Life: command.Incarnation(body.Life), To: to, Keep: body.Keep,
+		User: callerOf(r).withQuotas(),
+	}
+	batches := [][]uint64{body.Positions}
+	if qualified || body.Subscription != "" {
+		target, ok := a.moveTarget(w, r, to, name, body.Subscription)
+		if !ok {
+			return
+		}
+		if c.Subscription = target.ids[0]; len(body.Positions) <= command.MaxMoved {
+			batches = slices.Collect(slices.Chunk(body.Positions, max(1, maxSkips/target.total)))
+		}
+	}
+	var done Moved
+	for _, c.Positions = range batches {
+		batch := c
+		e, err := a.Node.Request(r.Context(), &batch)
+		if !answered(w, e, err, lookFirst) {
+			return
+		}
+		if done = (Moved{done.Messages + e.Number, done.Displaced + uint64(e.Count), e.Owed}); done.Full {
+			break
+		}
+	}
+	writeJSON(w, http.StatusOK, done)
+}
+
+// moveTargets is the result of state.Machine.MoveTargets.
+type moveTargets struct {
+	ids   []uint64
+	total int
+}
+
+// moveTarget finds the one subscription that has an ID or, without an ID, a name. It answers all but success.
+func (a *api) moveTarget(w http.ResponseWriter, r *http.Request, topic, name, id string) (moveTargets, bool) {
+	number, err := strconv.ParseUint(id, 16, 64)
+	if id != "" && (err != nil || number == 0) {
+		writeError(w, http.StatusBadRequest,
+			fmt.Errorf("subscription %.60q: want an ID from the list of subscriptions", id))
+		return moveTargets{}, false
+	}
+	none := fmt.Errorf("topic %.300q has no subscription %.300q; see oncemq sub ls", topic, name+id)
+	found, ok := find(a, w, r, none, func(m *state.Machine) (x moveTargets, ok bool) {
+		x.ids, x.total = m.MoveTargets(topic, name, number)
+		return x, len(x.ids) > 0
+	})
+	if len(found.ids) > 1 {
+		writeError(w, http.StatusConflict, fmt.Errorf("topic %.300q has %d subscriptions named %.300q: select one by "+
+			"its ID, which oncemq sub ls -o wide shows", topic, len(found.ids), name))
+		return found, false
+	}
+	return found, ok
+}

@@ -1,0 +1,85 @@
+package admin
+
+import (
+	"reflect"
+	"time"
+)
+
+// stream is the schema of a body that is not one JSON value. OpenAPI 3.0 cannot describe lines of JSON, so the
+// extension x-line-schema does.
+func (s schemas) stream(media stream) object {
+	schema := object{"type": "string", "format": "binary"}
+	if media == linesType {
+		schema["description"] = "Lines of JSON: a Message for each message, then one Slice."
+		lines := []object{s.of(reflect.TypeFor[Message]()), s.of(reflect.TypeFor[Slice]())}
+		schema["x-line-schema"] = object{"oneOf": lines}
+	}
+	return schema
+}
+
+// page is the schema of a list's answer, which has the given properties too.
+func (s schemas) page(list listOf, properties object) object {
+	count := s.of(reflect.TypeFor[int]())
+	properties[list.key] = s.of(reflect.SliceOf(reflect.TypeOf(list.item)))
+	properties["total"], properties["next"] = count, count
+	return object{"type": "object", "required": []string{list.key, "total"}, "properties": properties}
+}
+
+// of is the schema of what encoding/json makes of a type.
+func (s schemas) of(t reflect.Type) object {
+	switch t {
+	case reflect.TypeFor[time.Time]():
+		return object{"type": "string", "format": "date-time"}
+	case reflect.TypeFor[[]byte]():
+		return object{"type": "string", "format": "byte", "nullable": true}
+	}
+	switch t.Kind() {
+	case reflect.Pointer:
+		return nullable(s.of(t.Elem()))
+	case reflect.String:
+		return object{"type": "string"}
+	case reflect.Bool:
+		return object{"type": "boolean"}
+	case reflect.Interface:
+		return object{}
+	case reflect.Slice:
+		return object{"type": "array", "items": s.of(t.Elem()), "nullable": true}
+	case reflect.Map:
+		return object{"type": "object", "additionalProperties": s.of(t.Elem()), "nullable": true}
+	case reflect.Struct:
+		return s.define(t)
+	case reflect.Float32, reflect.Float64:
+		return object{"type": "number", "format": "double"}
+	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Uint8, reflect.Uint16:
+		return object{"type": "integer", "format": "int32"}
+	default:
+		return object{"type": "integer", "format": "int64"}
+	}
+}
+
+// nullable lets a schema be null. In OpenAPI 3.0, "nullable" works only beside "type", and not beside "$ref".
+func nullable(schema object) object {
+	if schema["$ref"] != nil {
+		return object{"type": "object", "allOf": []object{schema}, "nullable": true}
+	}
+	schema["nullable"] = true
+	return schema
+}
+
+// define adds a struct to the components and returns a reference to it. A field's tag "format" overrides the format of
+// its numbers: message positions use all 64 bits, so they do not fit int64.
+func (s schemas) define(t reflect.Type) object {
+	properties := object{}
+	for name, f := range fieldsOf(t) {
+		schema := s.of(f.Type)
+		properties[name] = schema
+		if format := f.Tag.Get("format"); format != "" {
+			if items, ok := schema["items"].(object); ok {
+				schema = items
+			}
+			schema["format"] = format
+		}
+	}
+	s[t.Name()] = object{"type": "object", "properties": properties, "additionalProperties": false}
+	return object{"$ref": "#/components/schemas/" + t.Name()}
+}

@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/state"
+)
+
+// Usage is how much of its limits a user has used. StoredBytes and SendRate, the messages in the last full second, are
+// only measured while the user has that quota.
+type Usage struct {
+	Connections int     `json:"connections"`
+	Queues      int     `json:"queues"`
+	StoredBytes *uint64 `json:"stored-bytes,omitempty"`
+	SendRate    *uint64 `json:"send-rate,omitempty"`
+}
+
+func showUsage(u state.Usage, q command.Quotas) Usage {
+	shown := Usage{Connections: u.Connections, Queues: u.Queues}
+	if q.StoredBytes != 0 {
+		shown.StoredBytes = &u.StoredBytes
+	}
+	if q.SendRate != 0 {
+		shown.SendRate = &u.SendRate
+	}
+	return shown
+}
+
+// withQuotas returns the caller's name if it has quotas, which implies feature level 3, and "" otherwise.
+func (c caller) withQuotas() string {
+	if c.permit.Limits.Quotas == (command.Quotas{}) {
+		return ""
+	}
+	return c.name
+}
+
+// creator returns the user that a new address counts against. That is nobody for the node's own token, and below
+// feature level 3. It answers all but success.
+func (a *api) creator(w http.ResponseWriter, r *http.Request) (user string, ok bool) {
+	c := callerOf(r)
+	if c.permit == command.BuiltinRoles[command.RoleAdmin] { // a user's permit is always its own copy
+		return "", true
+	}
+	return read(a, w, r, func(m *state.Machine) string {
+		if level, _ := m.Level(); level < command.Level3 {
+			return ""
+		}
+		return c.name
+	})
+}
+
+// awaitSendRate holds a send back while its caller is ahead of its send rate. If that would take most of the request's
+// time, it answers 429 and returns false.
+func (a *api) awaitSendRate(w http.ResponseWriter, r *http.Request) bool {
+	c := callerOf(r)
+	if c.permit.Limits.SendRate == 0 {
+		return true
+	}
+	giveUp := time.Now().Add(a.RequestTimeout / 2)
+	for {
+		ahead, ok := read(a, w, r, func(m *state.Machine) time.Duration {
+			return time.Duration(m.SendsAhead(c.name, time.Now().UnixMilli()))
+		})
+		if !ok || ahead == 0 {
+			return ok
+		}
+		if ahead > time.Until(giveUp) {
+			seconds := int(math.Ceil(ahead.Seconds()))
+			w.Header().Set("Retry-After", strconv.Itoa(seconds))
+			writeError(w, http.StatusTooManyRequests, fmt.Errorf("user %q is ahead of its quota send-rate=%d, and "+
+				"the message was not stored: send it again in %d s", c.name, c.permit.Limits.SendRate, seconds))
+			return false
+		}
+		select {
+		case <-time.After(ahead):
+		case <-r.Context().Done(): // the next read reports it
+		}
+	}
+}
