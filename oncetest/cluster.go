@@ -1,4 +1,4 @@
-// Package oncetest runs one or three real OncemQ nodes inside a test's process and injects faults into them. A test can
+// Package oncetest runs 1, 3 or 5 real OncemQ nodes inside a test's process and injects faults into them. A test can
 // use it to show what an application does when its broker crashes, hangs, or never answers a commit.
 //
 //	c := oncetest.New(t, 3)
@@ -28,7 +28,7 @@ import (
 	"github.com/oncemq/oncemq/internal/localcluster"
 )
 
-// Cluster is a cluster of one or three nodes.
+// Cluster is a cluster of one, three or five nodes.
 type Cluster struct {
 	// Nodes lists all nodes, including killed ones. Do not modify it.
 	Nodes []*Node
@@ -55,10 +55,10 @@ func New(t testing.TB, nodes int) *Cluster {
 	return c
 }
 
-// Start starts 1 or 3 nodes and returns once all are ready. The caller must close the cluster.
+// Start starts 1, 3 or 5 nodes and returns once all are ready. The caller must close the cluster.
 func Start(nodes int) (*Cluster, error) {
-	if nodes != 1 && nodes != 3 {
-		return nil, fmt.Errorf("oncetest: a cluster of %d nodes: want 1 or 3", nodes)
+	if nodes != 1 && nodes != 3 && nodes != 5 {
+		return nil, fmt.Errorf("oncetest: a cluster of %d nodes: want 1, 3 or 5", nodes)
 	}
 	addrs, err := localcluster.FreeAddrs(nodes * (3 + nodes))
 	if err != nil {

@@ -42,7 +42,7 @@ func TestServeRefusesWrongFlags(t *testing.T) {
 		{
 			"two peers",
 			[]string{"--node", "1", "--peers", "1=127.0.0.1:1,2=127.0.0.1:2"},
-			[]string{"peers", "one or three nodes"},
+			[]string{"peers", "one, three or five nodes"},
 		},
 		{"listen off loopback", []string{"--listen", "0.0.0.0:5672"}, []string{"0.0.0.0:5672", "loopback"}},
 		{"admin off loopback", []string{"--admin", "0.0.0.0:8161"}, []string{"0.0.0.0:8161", "loopback"}},

@@ -72,8 +72,8 @@ func restoreCommand() *cobra.Command {
 		Use:   "restore FILE|- --data DIR --node N [--peers IDS]",
 		Short: "Create a node's data directory from a backup",
 		Long: `Create the data directory for a node of a new cluster from a backup. DIR must be empty or not
-exist. For a three-node cluster, restore the same backup for each node with the same --peers,
-then start all three.
+exist. For three or five nodes, restore the same backup for each node with the same --peers,
+then start them all.
 
 The result is a new cluster with a new timeline ("history"). Transactions that were open or in
 doubt at the time of the backup, or began later, report Expired. Messages that consumers held

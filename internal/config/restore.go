@@ -17,7 +17,7 @@ func ParseNodes(node, list string) (self uint64, all []uint64, err error) {
 	if list == "" {
 		return self, []uint64{self}, nil
 	}
-	const allowed = "one or three node ids including this node's, such as 1,2,3, " +
+	const allowed = "one, three or five node ids including this node's, such as 1,2,3, " +
 		"or the --peers value that the nodes will use"
 	for item := range strings.SplitSeq(list, ",") {
 		text, _, _ := strings.Cut(item, "=")
@@ -31,7 +31,7 @@ func ParseNodes(node, list string) (self uint64, all []uint64, err error) {
 		all = append(all, id)
 	}
 	slices.Sort(all)
-	if len(all) != 1 && len(all) != 3 {
+	if n := len(all); n != 1 && n != 3 && n != 5 {
 		return 0, nil, Fault("peers", list, fmt.Sprintf("%d nodes", len(all)), allowed)
 	}
 	if !slices.Contains(all, self) {

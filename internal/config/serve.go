@@ -23,6 +23,7 @@ type ServeFlags struct {
 	Listen     string
 	PeerListen string // empty: this node's address in Peers, or DefaultPeerListen
 	Peers      string // empty: the members that the data directory knows, or a lone node
+	PeerHints  string // empty: none
 	Admin      string
 	Safety     string
 	Dev        bool
@@ -82,9 +83,11 @@ type Serve struct {
 	Plain bool
 	// Insecure allows a Listen and a ListenWS that others can reach, in plaintext. Never with Dev.
 	Insecure bool
-	// Peers are the peer addresses of all nodes, this one included, one or three; empty: the members that the data directory knows, or a
+	// Peers are the peer addresses of all nodes, this one included: 1, 3 or 5; empty: the members that the data directory knows, or a
 	// lone node.
 	Peers map[uint64]string
+	// PeerHints are the addresses to try, by node id, if a node is not at its known address. Nil: none.
+	PeerHints map[uint64]string
 	// Dev allows what is fit for a developer's machine only: anonymous clients and
 	// profiling. All addresses are loopback ones then.
 	Dev bool
@@ -148,6 +151,10 @@ func (f ServeFlags) Parse() (Serve, error) {
 	}
 	faults = slices.Concat(faults, s.Sizes.parse(f.SizeFlags), s.Watch.parse(f.WatchFlags), s.parsePeers(f.Peers), s.Advertised.parse(f.AdvertiseFlags), s.checkTLS(), s.parseWS(f.WSOrigins))
 	faults = append(faults, s.checkAddresses(f.Listen == Off)...)
+	var err error
+	if s.PeerHints, err = parsePeerHints(f.PeerHints); err != nil {
+		faults = append(faults, err)
+	}
 	if s.Insecure && s.Dev {
 		fault(InsecureFlag, "true", "with --dev, anyone on the network would have full access", "only one of the two")
 	}
@@ -214,7 +221,7 @@ func (s *Serve) checkTLS() (faults []error) {
 // parsePeers reads "1=host:port,2=host:port,3=host:port", and finds PeerListen in it
 // where none was given.
 func (s *Serve) parsePeers(list string) (faults []error) {
-	const allowed = "1=ADDR,2=ADDR,3=ADDR: one or three nodes, including this one"
+	const allowed = "1=ADDR,2=ADDR,3=ADDR: one, three or five nodes, including this one"
 	s.Peers = map[uint64]string{}
 	for item := range strings.SplitSeq(list, ",") {
 		if list == "" {
@@ -248,7 +255,7 @@ func (s *Serve) parsePeers(list string) (faults []error) {
 	if s.Node == 0 {
 		s.Node = 1
 	}
-	if n := len(s.Peers); n != 1 && n != 3 {
+	if n := len(s.Peers); n != 1 && n != 3 && n != 5 {
 		return []error{Fault("peers", list, fmt.Sprintf("%d nodes", n), allowed)}
 	}
 	own, ok := s.Peers[s.Node]

@@ -116,7 +116,7 @@ func TestServeFaults(t *testing.T) {
 		{"peers same address", func(f *ServeFlags) { f.Peers = "1=127.0.0.1:1,2=127.0.0.1:1,3=127.0.0.1:3" }, []string{"two nodes have the address"}},
 		{
 			"peers two", func(f *ServeFlags) { f.Peers = "1=127.0.0.1:1,2=127.0.0.1:2" },
-			[]string{"2 nodes", "one or three nodes"},
+			[]string{"2 nodes", "one, three or five nodes"},
 		},
 		{"peers without us", func(f *ServeFlags) { f.Node, f.Peers = "4", three }, []string{"node 4"}},
 		{"peers open", func(f *ServeFlags) { f.Peers = strings.Replace(three, "3=127.0.0.1", "3=10.1.1.1", 1) }, []string{`--peers "10.1.1.1:7003"`}},

@@ -86,6 +86,10 @@ func (f *ServeFlags) nodeSettings() []Setting {
 		},
 		{"peers", "", 0, &f.Peers, "peer addresses of all nodes including this one, " +
 			"as `1=ADDR,2=ADDR,3=ADDR` (default: the members recorded in the data directory, or a single node)"},
+		{
+			"peer-hints", "", 0, &f.PeerHints,
+			"new peer addresses of other nodes, as `2=ADDR,3=ADDR`; needed only if all nodes have moved at once",
+		},
 		{"name", "", 0, &f.Name, "display `NAME` of this node (default: its current name)"},
 		{
 			"advertise", "", 0, &f.Advertise,

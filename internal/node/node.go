@@ -109,6 +109,7 @@ func (n *Node) openReplica() (err error) {
 	n.replica, err = replica.Open(replica.Options{
 		Node:      command.NodeID(cfg.Node),
 		Peers:     peers,
+		PeerHints: cfg.PeerHints,
 		Name:      cfg.Name,
 		Addresses: n.addresses(),
 		Dir:       cfg.Data,

@@ -193,10 +193,14 @@ func (n *Network) judge(own Stamp, h hello) error {
 	if no := checkStamps(own, h.stamp, h.purpose == purposeAsk); no != nil {
 		return no
 	}
+	no := n.meet(&h)
+	if no == nil {
+		n.located(h.stamp.Node, h.address) // a recovering node needs that too, to ask its questions
+	}
 	if n.config.FetchOnly && (h.purpose == purposeUrgent || h.purpose == purposeBulk) {
 		return errRecovering
 	}
-	return n.meet(&h)
+	return no
 }
 
 func writeFrame(conn net.Conn, kind byte, body []byte) error {

@@ -79,6 +79,7 @@ func (l *link) serve(ctx context.Context, urgent, bulk net.Conn) {
 		wg.Go(func() { watch(s.conn); lose() })
 	}
 	l.set(uq, bq)
+	l.net.shareAddresses(l.peer)
 	l.net.config.Handler.PeerUp(l.peer)
 	select {
 	case <-lost:
@@ -110,6 +111,14 @@ func (l *link) dial(ctx context.Context) (urgent, bulk net.Conn, err error) {
 		return nil, nil, err
 	}
 	return urgent, bulk, nil
+}
+
+// wake ends the pause between two dials.
+func (l *link) wake() {
+	select {
+	case l.kick <- struct{}{}:
+	default:
+	}
 }
 
 // pause waits for d, or until the peer shows a sign of life.

@@ -35,6 +35,10 @@ type book struct {
 	members Members           // guarded by mu
 	heard   map[uint64]string // addresses that nodes have told in a hello; guarded by mu
 	run     func(l *link)     // starts a link; nil before Run; guarded by mu
+
+	// hints are addresses at which a node has not been reached yet: by that node, then by the node that passed them
+	// on, or 0 for the operator. Guarded by mu.
+	hints map[uint64]map[uint64]string
 }
 
 // link is the outgoing side towards a peer, or nil.
@@ -95,6 +99,7 @@ func (n *Network) SetMembers(m Members) {
 			gone = append(gone, l)
 			delete(b.links, id)
 			delete(b.heard, id)
+			delete(b.hints, id)
 		}
 	}
 	b.mu.Unlock()
@@ -148,7 +153,7 @@ func (n *Network) runLinks(ctx context.Context, wg *sync.WaitGroup) (stop func()
 	}
 }
 
-// meet judges whether a node of the same cluster may talk to this one, and notes where it says it is. One that isn't known
+// meet judges whether a node of the same cluster may talk to this one. One that isn't known
 // here yet is let in: it may be the leader that this node needs to hear of it.
 func (n *Network) meet(h *hello) error {
 	b := &n.book
@@ -165,9 +170,6 @@ func (n *Network) meet(h *hello) error {
 		return fmt.Errorf("node %d isn't among the nodes %v; check --peers", id, h.stamp.Voters)
 	}
 	n.addLink(id)
-	if h.address != "" && h.address != b.members.Addresses[id] {
-		b.heard[id] = h.address
-	}
 	return nil
 }
 
@@ -212,6 +214,10 @@ func (n *Network) accredit(conn net.Conn, node uint64) {
 // newBook has links to the nodes that the configuration names.
 func newBook(n *Network, config *Config) {
 	n.book.links, n.book.heard = map[uint64]*link{}, map[uint64]string{}
+	n.book.hints = map[uint64]map[uint64]string{}
+	for id, address := range config.Hints {
+		n.book.hints[id] = map[uint64]string{0: address}
+	}
 	n.book.members = Members{Addresses: maps.Clone(config.Members.Addresses), Last: config.Members.Last}
 	for _, from := range []map[uint64]string{config.Addresses, config.Members.Addresses} {
 		for id := range from {

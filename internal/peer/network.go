@@ -120,11 +120,8 @@ func (n *Network) open(ctx context.Context, peer uint64, what purpose) (net.Conn
 	return conn, err
 }
 
-func (n *Network) dialAndGreet(ctx context.Context, peer uint64, what purpose) (net.Conn, Stamp, error) {
-	address, err := n.address(peer)
-	if err != nil {
-		return nil, Stamp{}, err
-	}
+// dialAt connects to a peer at one address and takes the handshake.
+func (n *Network) dialAt(ctx context.Context, address string, peer uint64, what purpose) (net.Conn, Stamp, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, n.config.DialTimeout)
 	defer cancel()
 	conn, err := n.config.Dial(dialCtx, address)
@@ -219,16 +216,14 @@ func (n *Network) serve(conn net.Conn, r *bufio.Reader, h hello) {
 	default: // frames come
 	}
 	if l := n.link(from); l != nil {
-		select {
-		case l.kick <- struct{}{}:
-		default:
-		}
+		l.wake()
 	}
 	var buf []byte
+	var handler Handler = addressFilter{n.config.Handler, n}
 	for {
 		kind, body, grown, err := readFrame(r, buf, maxBody)
 		if err == nil {
-			err = dispatch(n.config.Handler, from, kind, body)
+			err = dispatch(handler, from, kind, body)
 		}
 		if err != nil {
 			if errors.Is(err, ErrFrame) {

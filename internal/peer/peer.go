@@ -94,7 +94,8 @@ const (
 	NoteRoom
 	// NoteTransfer asks the leader to hand leadership over, to Node or, where that is 0, to whom it likes.
 	NoteTransfer
-	// NoteCommit tells who asks for a vote that the entry Index, of the term Number, is committed.
+	// NoteCommit tells who asks for a vote that the entry Index, of the term Number, is committed. With Index 0 it
+	// carries an address instead, and never reaches the Handler: see addressNote.
 	NoteCommit
 	noteEnd
 )
@@ -120,6 +121,8 @@ type Config struct {
 	Stamp Stamp
 	// Addresses are those that the operator has said, by id: nothing that nodes say of themselves overrides them.
 	Addresses map[uint64]string
+	// Hints are addresses to try, by id, if a member is not at its known address. They never override Addresses.
+	Hints map[uint64]string
 	// Members are the others that are known at the start; SetMembers changes them.
 	Members Members
 	// Address is where this node says that it is reached; empty: nowhere.

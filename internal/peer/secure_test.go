@@ -295,6 +295,7 @@ func TestFlood(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	waitFor(t, func() bool { return far.floods.Load() == 2*maxStrangers })
 	far.near.Store(true) // the others come from other addresses
 	ctx, cancel := context.WithCancel(t.Context())
 	var joins sync.WaitGroup
@@ -315,13 +316,15 @@ func TestFlood(t *testing.T) {
 // farListener gives connections from one address elsewhere until near is set.
 type farListener struct {
 	net.Listener
-	near atomic.Bool
+	near   atomic.Bool
+	floods atomic.Int32 // connections given as from elsewhere
 }
 
 func (l *farListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err == nil && !l.near.Load() {
 		c = farConn{c}
+		l.floods.Add(1)
 	}
 	return c, err
 }

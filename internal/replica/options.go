@@ -35,6 +35,8 @@ type Options struct {
 	// cluster knows who those were: then more than one must be the same again, and override what the nodes say of themselves; this node
 	// alone is only its own address, and none at all is right as well.
 	Peers map[command.NodeID]string
+	// PeerHints are addresses to try, by id, if a member is not at its known address.
+	PeerHints map[uint64]string
 	// Name is what people call this node, empty for the name that it has; Addresses are where others reach it. Addresses.Peer is its entry of
 	// Peers where empty.
 	Name      string

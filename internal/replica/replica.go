@@ -72,6 +72,7 @@ func Open(opts Options) (*Replica, error) {
 		Stamp: r.stamp(), Addresses: r.fixed(), Members: r.known(), Address: r.opts.Addresses.Peer, Listener: r.opts.Listener, Dial: opts.Dial,
 		Handler: peerHandler{r.events, r.events.putBounded}, Logger: r.logger, QueueBytes: opts.Limits.PeerQueueBytes,
 		Source: r, FetchBytes: r.opts.Limits.FetchBytes, Security: opts.Security, Joiner: opts.Joiner, FetchOnly: r.damage != nil,
+		Hints: opts.PeerHints,
 	})
 	r.network = r.peers
 	r.starting()

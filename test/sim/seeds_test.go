@@ -175,7 +175,7 @@ func explain(t *testing.T, all *tally) {
 		return
 	}
 	for _, k := range mustHappen {
-		if all.coverage[k] == 0 {
+		if all.coverage[k] == 0 && !(*five && strings.HasPrefix(k, "ordeal")) { // ordeals need three nodes
 			t.Errorf("K15: in %d seeds there was no %q", all.seeds, k)
 		}
 	}
