@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/throttle"
 )
 
 // Source is a checkpoint that is written as a backup: [store.Checkpoint] is one.
@@ -28,15 +29,16 @@ type writer struct {
 	hash   *xxhash.Digest
 	buf    []byte // a block
 
-	rate    int64
-	began   time.Time
-	written int64
+	throttle throttle.Limiter
 }
 
 // Write writes the checkpoint of manifest m as a backup that was made at that moment, at no more than rate bytes a second (0: as
 // fast as it goes). An error leaves a stream that every reader finds cut off.
 func Write(ctx context.Context, w io.Writer, m *store.Manifest, from Source, made time.Time, rate int64) error {
-	s := &writer{ctx: ctx, w: w, id: m.ID, hash: xxhash.New(), buf: make([]byte, blockHead+dataBytes), rate: rate, began: time.Now()}
+	s := &writer{
+		ctx: ctx, w: w, id: m.ID, hash: xxhash.New(), buf: make([]byte, blockHead+dataBytes),
+		throttle: throttle.New(float64(rate)),
+	}
 	info := Info{ID: m.ID, Made: made}
 	if err := s.write(info.header()); err != nil {
 		return err
@@ -91,19 +93,8 @@ func (s *writer) block(kind byte, data []byte) error {
 // write writes bytes of the stream, and waits where that goes too fast.
 func (s *writer) write(b []byte) error {
 	_, _ = s.hash.Write(b)
-	n, err := s.w.Write(b)
-	s.written += int64(n)
-	if err != nil || s.rate <= 0 {
+	if _, err := s.w.Write(b); err != nil {
 		return errors.Join(err, s.ctx.Err())
 	}
-	due := time.Duration(float64(s.written) / float64(s.rate) * float64(time.Second))
-	if wait := due - time.Since(s.began); wait > 0 {
-		timer := time.NewTimer(wait)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-s.ctx.Done():
-		}
-	}
-	return s.ctx.Err()
+	return s.throttle.Wait(s.ctx, len(b))
 }

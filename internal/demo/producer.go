@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/oncemq/oncemq"
 )
 
@@ -57,22 +59,19 @@ func (d *Demo) produce(ctx context.Context, produceUntil <-chan struct{}, produc
 
 // sendOrders is produce's loop. What it puts into window is waited for in order.
 func (d *Demo) sendOrders(ctx context.Context, produceUntil <-chan struct{}, producer int, sender *oncemq.Sender, window chan<- pending) error {
-	gap := time.Duration(float64(time.Second) * producers / float64(d.cfg.Rate))
-	due := time.Now()
+	// Producers that were held up don't make up for more than a second, and they start with nothing to make up for.
+	perSecond := float64(d.cfg.Rate) / producers
+	limiter := rate.NewLimiter(rate.Limit(perSecond), max(1, int(perSecond)))
+	limiter.ReserveN(time.Now(), limiter.Burst())
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		// Producers that were held up don't make up for more than a second.
-		due = due.Add(gap)
-		if late := time.Now().Add(-time.Second); due.Before(late) {
-			due = late
-		}
+		wait := limiter.Reserve().Delay()
 		for first := true; first || d.backlogged.Load(); first = false {
-			wait := time.Until(due)
 			if !first {
 				wait = 10 * time.Millisecond
 			}
-			timer.Reset(max(0, wait))
+			timer.Reset(wait)
 			select {
 			case <-produceUntil:
 				return nil

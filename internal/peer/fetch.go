@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"sync"
 	"time"
 )
 
@@ -25,8 +24,6 @@ const (
 	fetchTimeout = 10 * time.Second
 	// maxRequest is the longest body of a request.
 	maxRequest = 256
-	// burst is for how long at most the rate's allowance gathers.
-	burst = 50 * time.Millisecond
 )
 
 // Source is what other nodes may fetch here.
@@ -124,7 +121,7 @@ func (f *Fetching) Close() error {
 }
 
 // serveFetch answers the requests of a connection until it ends.
-func (n *Network) serveFetch(conn net.Conn, r *bufio.Reader, from uint64) error {
+func (n *Network) serveFetch(ctx context.Context, conn net.Conn, r *bufio.Reader, from uint64) error {
 	var buf, out []byte
 	counted := false
 	defer func() {
@@ -152,7 +149,7 @@ func (n *Network) serveFetch(conn net.Conn, r *bufio.Reader, from uint64) error 
 		if err != nil {
 			return err
 		}
-		if out, err = n.sendFile(conn, open, out); err != nil {
+		if out, err = n.sendFile(ctx, conn, open, out); err != nil {
 			return err
 		}
 	}
@@ -172,7 +169,9 @@ func (n *Network) requested(kind byte, body []byte, from uint64) (open func() (i
 
 // sendFile sends what was asked for. A file that can't be read is refused, and the connection goes on: it is for the other node
 // to decide.
-func (n *Network) sendFile(conn net.Conn, open func() (io.ReadCloser, error), out []byte) ([]byte, error) {
+func (n *Network) sendFile(
+	ctx context.Context, conn net.Conn, open func() (io.ReadCloser, error), out []byte,
+) ([]byte, error) {
 	refuse := func(err error) error { return writeFrame(conn, frameRefusal, fmt.Appendf(nil, "%.400s", err)) }
 	if n.config.Source == nil {
 		return out, refuse(errors.New("this node has nothing to fetch"))
@@ -191,7 +190,9 @@ func (n *Network) sendFile(conn net.Conn, open func() (io.ReadCloser, error), ou
 		}
 		out = out[:frameHeaderBytes+k]
 		endFrame(out, 0)
-		n.bucket.wait(len(out))
+		if err := n.throttle.Wait(ctx, len(out)); err != nil {
+			return out, err
+		}
 		conn.SetDeadline(time.Now().Add(fetchTimeout))
 		if _, err := conn.Write(out); err != nil {
 			return out, err
@@ -201,30 +202,4 @@ func (n *Network) sendFile(conn net.Conn, open func() (io.ReadCloser, error), ou
 		return out, refuse(err)
 	}
 	return out, writeFrame(conn, frameChunk, nil)
-}
-
-// bucket lets bytes pass at a rate, for all who wait together.
-type bucket struct {
-	rate int64 // bytes a second
-
-	mu sync.Mutex
-	at time.Time // up to when the allowance is used; guarded by mu
-}
-
-// wait returns when so many bytes may pass.
-func (b *bucket) wait(bytes int) {
-	if pause := b.take(bytes, time.Now()); pause > 0 {
-		time.Sleep(pause)
-	}
-}
-
-// take uses up the allowance for some bytes and says how long they have to wait.
-func (b *bucket) take(bytes int, now time.Time) time.Duration {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if earliest := now.Add(-burst); b.at.Before(earliest) {
-		b.at = earliest
-	}
-	b.at = b.at.Add(time.Duration(int64(bytes) * int64(time.Second) / b.rate))
-	return b.at.Sub(now)
 }

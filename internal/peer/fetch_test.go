@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/throttle"
 )
 
 // shelf is a Source of files in memory.
@@ -177,6 +179,13 @@ func TestFetchIsBounded(t *testing.T) {
 		t.Errorf("one more: %v", err)
 	}
 	f.Close()
+	if f, err = a.Fetch(t.Context(), 2); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.Query([]byte("?"), func([]byte) error { return nil }); err != nil {
+		t.Errorf("a question beside the fetches: %v", err)
+	}
+	f.Close()
 	// Who takes nothing any more doesn't keep what was opened for him.
 	failed := errors.New("the disk is full")
 	if err := open[0].Get(s.id, 3, 0, func([]byte) error { return failed }); !errors.Is(err, failed) {
@@ -197,26 +206,6 @@ func isReset(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), "reset") || errors.Is(err, io.EOF) || strings.Contains(err.Error(), "broken pipe"))
 }
 
-// TestBucket: bytes pass at the rate, after a pause no more than a short burst.
-func TestBucket(t *testing.T) {
-	b := bucket{rate: 1 << 20}
-	now := time.Unix(1000, 0)
-	var waited time.Duration
-	for range 100 {
-		if pause := b.take(64<<10, now); pause > 0 {
-			waited += pause
-			now = now.Add(pause)
-		}
-	}
-	if want := 100*(64<<10)*time.Second/(1<<20) - burst; waited < want-time.Millisecond || waited > want+time.Millisecond {
-		t.Errorf("6.25 MiB at 1 MiB/s took %v, want %v", waited, want)
-	}
-	now = now.Add(time.Hour)
-	if pause := b.take(1<<20, now); pause != time.Second-burst {
-		t.Errorf("after a pause 1 MiB waits for %v", pause)
-	}
-}
-
 // TestFetchRate: what is sent is held back.
 func TestFetchRate(t *testing.T) {
 	s := newShelf()
@@ -233,7 +222,7 @@ func TestFetchRate(t *testing.T) {
 	if err := f.Get(s.id, 3, 0, func([]byte) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	if took, want := time.Since(began), time.Duration(len(s.files[3]))*time.Second/rate-burst; took < want {
+	if took, want := time.Since(began), time.Duration(len(s.files[3]))*time.Second/rate-throttle.Burst; took < want {
 		t.Errorf("%d bytes at %d a second took %v, want %v", len(s.files[3]), rate, took, want)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/throttle"
 )
 
 // Network is a node's connections to all its peers. Methods are safe for concurrent use.
@@ -20,7 +22,8 @@ type Network struct {
 	fetches chan struct{} // one for each fetch that is served
 	joins   chan struct{} // one for each that is joining
 	doors   strangers
-	bucket  bucket
+	// throttle limits what all fetches get together.
+	throttle throttle.Limiter
 
 	mu       sync.Mutex
 	stamp    Stamp                // guarded by mu
@@ -53,7 +56,7 @@ func New(config Config) *Network {
 		config:   config,
 		fetches:  make(chan struct{}, maxFetches),
 		joins:    make(chan struct{}, maxJoins),
-		bucket:   bucket{rate: config.FetchBytes},
+		throttle: throttle.New(float64(config.FetchBytes)),
 		founded:  make(chan struct{}),
 		accepted: map[net.Conn]uint64{},
 		said:     map[string]time.Time{},
@@ -199,17 +202,17 @@ func (n *Network) receive(ctx context.Context, conn net.Conn, admitted func()) {
 		return
 	}
 	n.accredit(conn, h.stamp.Node)
-	n.serve(v.conn, r, h)
+	n.serve(ctx, v.conn, r, h)
 }
 
 // serve reads a stream until it ends.
-func (n *Network) serve(conn net.Conn, r *bufio.Reader, h hello) {
+func (n *Network) serve(ctx context.Context, conn net.Conn, r *bufio.Reader, h hello) {
 	from := h.stamp.Node
 	switch h.purpose {
 	case purposeAsk:
 		return
 	case purposeFetch:
-		if err := n.serveFetch(conn, r, from); errors.Is(err, ErrFrame) {
+		if err := n.serveFetch(ctx, conn, r, from); errors.Is(err, ErrFrame) {
 			n.complain(from, "serving a fetch", err)
 		}
 		return

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/throttle"
 )
 
 // What lies on the disk and nobody reads may be damaged for long, and found when the other nodes have lost it too. So each node reads all
@@ -100,13 +101,13 @@ func (r *Replica) damagedForOthers(err error) {
 func (r *Replica) scrubOnce(ctx context.Context) error {
 	limits := &r.opts.Limits
 	rate := max(float64(limits.ScrubBytes), float64(r.log.SizeBytes()+r.files.SizeBytes())/limits.ScrubEvery.Seconds())
-	began, read := time.Now(), 0
+	limiter, before := throttle.New(rate), 0
 	pace := func(bytes int) error {
-		ahead := time.Duration(float64(read)/rate*float64(time.Second)) - time.Since(began)
-		if !pause(ctx, ahead) {
-			return ctx.Err()
+		// Each read waits for the one before it, so that a short log is checked at once even at a low rate.
+		if err := limiter.Wait(ctx, before); err != nil {
+			return err
 		}
-		read += bytes
+		before = bytes
 		r.scrubbed.bytes.Add(int64(bytes))
 		return nil
 	}

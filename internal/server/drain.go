@@ -3,6 +3,8 @@ package server
 import (
 	"context"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 const (
@@ -74,16 +76,15 @@ func (s *Server) end(ctx context.Context, n int, over time.Duration, reason stri
 	if n == 0 {
 		return nil
 	}
-	tick := time.NewTicker(max(min(over/time.Duration(n), paceStep), time.Microsecond))
-	defer tick.Stop()
+	limiter := rate.NewLimiter(rate.Every(min(over/time.Duration(n), paceStep)), 1)
 	for range n {
-		if !s.endOne(reason) {
-			return nil
-		}
 		select {
-		case <-tick.C:
+		case <-time.After(limiter.Reserve().Delay()): // Wait would fail ahead of ctx's deadline
 		case <-ctx.Done():
 			return ctx.Err()
+		}
+		if !s.endOne(reason) {
+			return nil
 		}
 	}
 	return nil
