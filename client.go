@@ -32,7 +32,8 @@ type Config struct {
 	Failover Failover
 	// OnEvent, if not nil, receives connection events in order, from one goroutine. It must not block.
 	OnEvent func(Event)
-	// Logger, if not nil, receives connection events and errors that no call returns, at levels Debug and Warn.
+	// Logger receives connection events and errors that no call returns, at levels Debug and Warn. If it is nil,
+	// slog.Default() is used.
 	Logger *slog.Logger
 	// DialContext, if not nil, replaces net.Dialer.DialContext, for example for a proxy or a test. addr is host:port.
 	// The client adds TLS on top of the returned connection.
@@ -95,12 +96,20 @@ func (c *Client) Addr() string {
 }
 
 // Close closes all sessions and the connection, and waits for the client's goroutines to exit. If ctx ends first, it
-// closes the socket without the closing handshake. Operations in flight fail with ErrClosed, or with ErrOutcomeUnknown
-// if they may have taken effect. Close must not be called from OnEvent.
+// closes the socket without the closing handshake. If ctx has already ended, as in a deferred call after a shutdown
+// signal, the handshake gets 250 ms: without it, the broker would count a failure for messages that the client held.
+//
+// Operations in flight fail with ErrClosed, or with ErrOutcomeUnknown if they may have taken effect. Close must not be
+// called from OnEvent.
 func (c *Client) Close(ctx context.Context) error {
 	d := c.d
 	ctx, cancel := bounded(ctx)
 	defer cancel()
+	handshake := ctx
+	if ctx.Err() != nil {
+		handshake, cancel = outlive(ctx, cleanupTimeout)
+		defer cancel()
+	}
 	d.mu.Lock()
 	d.core.Close(time.Now())
 	d.after()
@@ -108,13 +117,13 @@ func (c *Client) Close(ctx context.Context) error {
 	var err error
 	select {
 	case <-d.done:
-	case <-ctx.Done():
+	case <-handshake.Done():
 		err = ctx.Err()
 		d.mu.Lock()
 		d.core.Abort()
 		d.after()
 		d.mu.Unlock()
 	}
-	d.wg.Wait()
+	d.join(ctx)
 	return err
 }

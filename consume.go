@@ -1,97 +1,200 @@
 package oncemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
-// consumePrefetch is how many messages each worker of Consume may hold back.
-const consumePrefetch = 16
+// Handler processes one message inside the transaction tx. To send in the same transaction, it gets a sender from
+// tx.Session().Sender. Its result decides what becomes of the message:
+//   - nil commits, which consumes the message.
+//   - An error from [Reject] rolls back and dead-letters the message.
+//   - An error that is not the message's fault (see [IsRetryLater]) rolls back. The message is tried again after a
+//     pause, for as long as it takes, and no failure is counted.
+//   - Any other error, or a panic, rolls back and counts a failure. At the queue's redelivery limit (10 failures by
+//     default) the message is dead-lettered with the last error.
+//
+// A handler can also choose the outcome itself, with the methods of tx or d that settle d. They only record the choice,
+// which takes effect with the commit. If the handler then returns an error, any choice other than Accept still applies,
+// unless the error is not the message's fault.
+//
+// ctx has the values of the context given to Consume. It ends when the handler's work can no longer be committed, at
+// the handler time-out, and when the shutdown grace is over. context.Cause tells which.
+type Handler = func(ctx context.Context, tx *Tx, d *Delivery) error
 
-// Consume processes the messages at address with n workers until ctx ends. Each worker has its own session and
-// receiver. For each message it begins a transaction, accepts the message in it, calls fn, and commits if fn returns
-// nil. To send in the same transaction, fn gets a sender from tx.Session().Sender.
-//
-// If fn returns an error, the transaction is rolled back and the message is redelivered. At the queue's redelivery
-// limit (10 failures by default) the message is dead-lettered. Rollbacks are reported only to Config.Logger. If a
-// commit's outcome is unknown, the worker resolves it before continuing; the message is redelivered only if it was not
-// consumed.
-//
-// Consume returns after all workers have exited, with ctx's error or the first error that retrying cannot fix.
-func Consume(ctx context.Context, c *Client, address string, n int, fn func(ctx context.Context, tx *Tx, d *Delivery) error) error {
+// ConsumeOptions configures ConsumeWith and ReplyWith. Nil or the zero value selects the defaults.
+type ConsumeOptions struct {
+	// Workers is how many messages are handled at once. The default is 1.
+	Workers int
+	// Prefetch is how many messages each worker may buffer, at most 10,000. With the default of 1, a worker asks for its
+	// next message together with its commit, so that no message waits behind a busy handler. With more, a worker
+	// releases its buffer when a handler fails or runs for longer than 250 ms; those messages count as redelivered.
+	Prefetch int
+	// Selector and Subscription are as in ReceiverOptions. Several workers need a Shared subscription to divide a
+	// topic's messages among them; with no subscription, each worker gets its own copy.
+	Selector     string
+	Subscription *Subscription
+	// OnError receives every error that Consume recovers from. Calls do not overlap, and delay the worker that makes
+	// them. If OnError is nil, the errors are logged to Config.Logger or slog.Default().
+	OnError func(*ConsumeError)
+	// ShutdownGrace is how long running handlers keep their context after Consume's context has ended. The default is
+	// 8 s; a negative value ends their context at once.
+	ShutdownGrace time.Duration
+	// HandlerTimeout ends a handler's context after this long. The default is the broker's tx-timeout, 15 min unless
+	// changed. A handler that still has not returned 5 s later loses its message, with a failure counted.
+	HandlerTimeout time.Duration
+	// MaxBackoff is the longest pause after an error that is not the message's fault. The pause starts at 100 ms and
+	// doubles with each attempt. The default is 5 s.
+	MaxBackoff time.Duration
+}
+
+// The defaults of ConsumeOptions.
+const (
+	defaultShutdownGrace = 8 * time.Second
+	defaultMaxBackoff    = 5 * time.Second
+)
+
+// complete validates the options and fills in the defaults.
+func (o *ConsumeOptions) complete() error {
+	switch {
+	case o.Workers < 0:
+		return fmt.Errorf("oncemq: ConsumeOptions.Workers is %d: want at least 1 (0 is the default)", o.Workers)
+	case o.Prefetch < 0 || o.Prefetch > 10_000:
+		return fmt.Errorf("oncemq: ConsumeOptions.Prefetch is %d: want 1 to 10,000 (0 is the default)", o.Prefetch)
+	case o.HandlerTimeout < 0 || o.MaxBackoff < 0:
+		return errors.New("oncemq: ConsumeOptions.HandlerTimeout and MaxBackoff must not be negative (0 is the default)")
+	case o.Workers > 1 && o.Subscription != nil && !o.Subscription.Shared:
+		return errors.New("oncemq: ConsumeOptions.Subscription must be Shared if there is more than one worker")
+	}
+	o.Workers, o.Prefetch = cmp.Or(o.Workers, 1), cmp.Or(o.Prefetch, 1)
+	o.ShutdownGrace, o.MaxBackoff = cmp.Or(o.ShutdownGrace, defaultShutdownGrace), cmp.Or(o.MaxBackoff, defaultMaxBackoff)
+	return nil
+}
+
+// ConsumeError is an error that Consume recovers from.
+type ConsumeError struct {
+	// Address is the address being consumed.
+	Address string
+	// Delivery is the message concerned. It is nil if the error concerns the receiver or the connection. Do not settle
+	// it. If Err says that the handler is still running, the handler may be using Delivery.Message.
+	Delivery *Delivery
+	// Err is the handler's or the broker's error. IsRetryLater(Err) is true if it was not counted against the message.
+	Err error
+}
+
+// Error returns the address and the cause.
+func (e *ConsumeError) Error() string { return fmt.Sprintf("consume %q: %v", e.Address, e.Err) }
+
+// Unwrap returns Err.
+func (e *ConsumeError) Unwrap() error { return e.Err }
+
+// Consume is [ConsumeWith] with n workers and otherwise the default options.
+func Consume(ctx context.Context, c *Client, address string, n int, fn Handler) error {
 	if n < 1 {
 		return fmt.Errorf("oncemq: Consume with %d workers: want at least 1", n)
 	}
+	return ConsumeWith(ctx, c, address, &ConsumeOptions{Workers: n}, fn)
+}
+
+// ConsumeWith processes the messages at address until ctx ends. Each worker has its own session and receiver, and calls
+// fn for one message at a time, in a transaction; see [Handler]. If a commit's outcome is unknown, the worker resolves
+// it before it continues.
+//
+// Workers outlast failovers, settle time-outs and the deletion of the queue, and report them to opts.OnError.
+// ConsumeWith gives up only if the client is closed, or if the broker refuses the receiver for good: the address or
+// selector is invalid, the user may not consume, or the address is missing at the start.
+//
+// When ctx ends, the workers take no more messages. Running handlers finish, and those that succeed are committed. A
+// handler that is interrupted does not count a failure. ConsumeWith waits for all handlers, and for at most 3 s more if
+// the broker does not answer. It returns ctx's cause, or the error at which it gave up.
+func ConsumeWith(ctx context.Context, c *Client, address string, opts *ConsumeOptions, fn Handler) error {
+	p := &pool{c: c, address: address, handler: fn}
+	return p.run(ctx, opts)
+}
+
+// pool is one call of Consume or Reply.
+type pool struct {
+	c       *Client
+	address string
+	opts    ConsumeOptions
+	handler Handler
+	// unordered lets a worker go on to later messages while one waits for its next attempt.
+	unordered bool
+
+	started   atomic.Bool // a worker has attached its receiver
+	retries   retries
+	reporting sync.Mutex
+}
+
+func (p *pool) run(ctx context.Context, opts *ConsumeOptions) error {
+	if opts != nil {
+		p.opts = *opts
+	}
+	if p.handler == nil {
+		return errNilHandler
+	}
+	if err := p.opts.complete(); err != nil {
+		return err
+	}
+	p.retries.limit = p.opts.MaxBackoff
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var wg sync.WaitGroup
-	for range n {
-		wg.Go(func() {
-			if err := c.consume(ctx, address, fn); err != nil {
-				cancel(err)
-			}
-		})
+	for range p.opts.Workers {
+		wg.Go(func() { cancel((&worker{pool: p}).run(ctx)) })
 	}
+	p.watchConnection(ctx)
 	wg.Wait()
 	return context.Cause(ctx)
 }
 
-// consume is one worker.
-func (c *Client) consume(ctx context.Context, address string, fn func(ctx context.Context, tx *Tx, d *Delivery) error) error {
-	s, err := patiently(ctx, func() (*Session, error) { return c.OpenSession(ctx, nil) })
-	if err != nil {
-		return err
-	}
-	defer func() { _ = s.Close(context.WithoutCancel(ctx)) }()
-	r, err := patiently(ctx, func() (*Receiver, error) {
-		return s.NewReceiver(ctx, address, &ReceiverOptions{Prefetch: consumePrefetch})
-	})
-	if err != nil {
-		return err
-	}
-	for {
-		d, err := r.Receive(ctx)
-		if err != nil {
-			return err
+var errNilHandler = errors.New("oncemq: the handler is nil")
+
+// watchConnection reports an outage that lasts longer than a failover, and again every minute, until ctx ends.
+func (p *pool) watchConnection(ctx context.Context) {
+	const first, again = 3, 60 // seconds
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for down := 0; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
 		}
-		err = s.InTx(ctx, func(tx *Tx) error {
-			if err := tx.Accept(d); err != nil {
-				return err
+		var cause error
+		p.c.d.do(func() {
+			if down++; p.c.d.core.Addr() != "" {
+				down = 0
 			}
-			return fn(ctx, tx, d)
+			cause = cmp.Or(public(p.c.d.core.Err()), errors.New("no node answers"))
 		})
-		switch {
-		case err == nil:
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case errors.Is(err, ErrClosed), errors.Is(err, ErrTooManyUnknown):
-			return err
-		default:
-			c.settle(ctx, address, err)
+		if down%again == first {
+			p.report(nil, RetryLater(fmt.Errorf("oncemq: no connection to a node with a majority: %w", cause)))
 		}
 	}
 }
 
-// settle reports a transaction that did not commit, and learns what became of an unknown one.
-func (c *Client) settle(ctx context.Context, address string, err error) {
-	var te *TxError
-	if errors.As(err, &te) && te.Outcome == Unknown {
-		outcome, why := c.Outcome(ctx, te.ID)
-		err = errors.Join(fmt.Errorf("%w: later found %s", err, outcome), why)
+// report passes on an error that the pool recovers from. d may be nil.
+func (p *pool) report(d *Delivery, err error) {
+	if p.opts.OnError != nil {
+		p.reporting.Lock()
+		defer p.reporting.Unlock()
+		p.opts.OnError(&ConsumeError{Address: p.address, Delivery: d, Err: err})
+		return
 	}
-	if c.d.cfg.Logger != nil {
-		c.d.cfg.Logger.Warn("transaction not committed", "queue", address, "err", err)
+	text, attrs := "cannot receive messages, retrying", []any{"queue", p.address, "err", err}
+	if d != nil {
+		text = "transaction not committed"
+		attrs = append(attrs, "delivery_count", d.DeliveryCount(), "retry_later", IsRetryLater(err))
 	}
-}
-
-// patiently calls f again where only the time-out of a call without a deadline has ended it.
-func patiently[T any](ctx context.Context, f func() (T, error)) (T, error) {
-	for {
-		v, err := f()
-		if err == nil || ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
-			return v, err
-		}
+	if panicked, ok := errors.AsType[*PanicError](err); ok {
+		attrs = append(attrs, slog.String("stack", string(panicked.Stack)))
 	}
+	p.c.d.logger().Warn(text, attrs...)
 }

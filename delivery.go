@@ -3,12 +3,14 @@ package oncemq
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
 )
 
-// Delivery is a message delivered to a Receiver. Settle it once, with one of its methods or in a transaction.
+// Delivery is a message delivered to a Receiver. Settle it once, with one of its methods or in a transaction. In a
+// [Handler], these calls only choose the outcome.
 type Delivery struct {
 	// Message is the received message. The caller owns it.
 	Message *Message
@@ -17,6 +19,8 @@ type Delivery struct {
 	core          *client.Delivery
 	count         uint32
 	firstAcquirer bool
+	lastError     string
+	job           *job // set in a handler of Consume
 }
 
 // Modification describes how Modify returns a message to its queue.
@@ -42,11 +46,27 @@ func (m *Modification) state() (*amqp.Modified, error) {
 	return &amqp.Modified{DeliveryFailed: m.Failed, UndeliverableHere: m.UndeliverableHere, MessageAnnotations: annotations}, nil
 }
 
-func newDelivery(r *Receiver, x *client.Delivery) (*Delivery, error) {
-	d := &Delivery{r: r, core: x, Message: new(Message)}
-	h, err := d.Message.decode(x.Payload)
-	d.count, d.firstAcquirer = h.DeliveryCount, h.FirstAcquirer
-	return d, err
+// newDelivery decodes x, and reports whether it has expired since it arrived.
+func newDelivery(r *Receiver, x *client.Delivery) (d *Delivery, expired bool, err error) {
+	m := new(Message)
+	e, err := m.decode(x.Payload)
+	if err != nil {
+		return nil, false, err
+	}
+	d = &Delivery{r: r, core: x, Message: m, count: e.DeliveryCount, firstAcquirer: e.FirstAcquirer}
+	if text, ok := m.Annotations[string(amqp.AnnotationLastError)].(string); ok {
+		d.lastError = text
+		m.dropAnnotation(string(amqp.AnnotationLastError))
+	}
+	life := e.expiresIn
+	switch { // an older broker states only the remaining TTL
+	case life.Set:
+	case m.TTL > 0:
+		life = amqp.Some(m.TTL)
+	case m.ExpiresAt.After(x.Arrived): // otherwise the clocks disagree, and the broker would deliver it again
+		life = amqp.Some(m.ExpiresAt.Sub(x.Arrived))
+	}
+	return d, life.Set && time.Since(x.Arrived) >= life.V, nil
 }
 
 // settle tells an outcome and waits until it is applied.
@@ -54,7 +74,11 @@ func settle(ctx context.Context, d *driver, x *client.Delivery, state amqp.Deliv
 	return d.begin(ctx, func() *client.Op { return &x.Settle(state).Op })
 }
 
-func (d *Delivery) settle(ctx context.Context, state amqp.DeliveryState) error {
+func (d *Delivery) settle(ctx context.Context, state amqp.DeliveryState) (err error) {
+	if d.job != nil {
+		d.r.s.d.do(func() { err = d.job.choose(state) })
+		return err
+	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -80,11 +104,8 @@ func (d *Delivery) Reject(ctx context.Context, reason string) error {
 	return d.settle(ctx, rejected(reason))
 }
 
-// condRejected is the condition of an application's rejection.
-const condRejected amqp.Symbol = "oncemq:rejected"
-
 func rejected(reason string) *amqp.Rejected {
-	return &amqp.Rejected{Error: &amqp.Error{Condition: condRejected, Description: reason}}
+	return &amqp.Rejected{Error: &amqp.Error{Condition: amqp.CondRejected, Description: reason}}
 }
 
 // maxModification bounds what Modify may add to a message.
@@ -106,6 +127,10 @@ func (d *Delivery) Redelivered() bool { return !d.firstAcquirer || d.count > 0 }
 // DeliveryCount returns the number of earlier delivery attempts that failed. A rollback, a Modify with Failed, a
 // rejection, and a lost connection while the message may have been in flight each count; Release does not.
 func (d *Delivery) DeliveryCount() uint32 { return d.count }
+
+// LastError returns the error of the latest failed attempt that gave one, through Consume, InTx or Fail. It is shortened
+// to 232 bytes, and empty if there is none.
+func (d *Delivery) LastError() string { return d.lastError }
 
 // FirstAcquirer reports whether this is certainly the first time that the message was sent to any consumer.
 func (d *Delivery) FirstAcquirer() bool { return d.firstAcquirer }

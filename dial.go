@@ -6,11 +6,9 @@ import (
 	"crypto/tls"
 	"encoding/binary"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
 	"net"
-	"net/url"
 	"strings"
 	"time"
 
@@ -21,6 +19,9 @@ import (
 // Dial connects to the first node that responds. urls is a comma-separated list, such as
 // "amqp://mq1:5672,mq2:5672,mq3:5672". The scheme is amqp:// (default port 5672), amqps:// for TLS (5671), or ws://
 // (80) or wss:// (443) for AMQP over WebSocket. cfg may be nil.
+//
+// Credentials may precede the first host, encoded as net/url does: "amqp://user:password@mq1,mq2". Config.Credentials
+// takes precedence. Dial refuses a list that can be read in two ways, and its errors never contain the password.
 //
 // Dial keeps trying all addresses until ctx ends. It returns immediately on an error that every node would give, such
 // as wrong credentials.
@@ -44,6 +45,9 @@ func Dial(ctx context.Context, urls string, cfg *Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	if c.Failover.Shuffle {
 		mathrand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	}
@@ -51,20 +55,20 @@ func Dial(ctx context.Context, urls string, cfg *Config) (*Client, error) {
 	if err := cl.d.wait(ctx, cl.d.up); err != nil {
 		cl.d.mu.Lock()
 		if last := cl.d.core.Err(); last != nil {
-			err = fmt.Errorf("dial %s: %w (last: %w)", redacted(urls), err, public(last))
+			err = fmt.Errorf("dial %s: %w (last: %w)", strings.Join(addrs, ","), err, public(last))
 		}
 		cl.d.core.Abort()
 		cl.d.after()
 		cl.d.mu.Unlock()
-		cl.d.wg.Wait()
+		cl.d.join(ctx)
 		return nil, err
 	}
 	cl.d.mu.Lock()
 	over, err := cl.d.core.Over(), cl.d.core.Err()
 	cl.d.mu.Unlock()
 	if over {
-		cl.d.wg.Wait()
-		return nil, fmt.Errorf("dial %s: %w", redacted(urls), public(err))
+		cl.d.join(ctx)
+		return nil, fmt.Errorf("dial %s: %w", strings.Join(addrs, ","), public(err))
 	}
 	return cl, nil
 }
@@ -114,60 +118,4 @@ func newClient(c Config, addrs []string, web bool, dialTLS func() (*tls.Config, 
 	go d.run()
 	go d.events()
 	return &Client{d: d}
-}
-
-// transport is what a URL's scheme says of how to connect.
-type transport struct {
-	port   string // the default
-	secure bool   // with TLS
-	web    bool   // over WebSocket
-}
-
-var transports = map[string]transport{
-	"amqp": {port: "5672"}, "amqps": {port: "5671", secure: true}, "ws": {port: "80", web: true}, "wss": {port: "443", secure: true, web: true},
-}
-
-// parseURLs reads the address list. User and password may stand in its first address.
-func parseURLs(urls string, cfg *Config) (addrs []string, how transport, err error) {
-	scheme, list, ok := strings.Cut(urls, "://")
-	if !ok {
-		scheme, list = "amqp", urls
-	}
-	if how, ok = transports[scheme]; !ok {
-		return nil, how, fmt.Errorf("oncemq: address list %q: scheme %q: want amqp://, amqps://, ws:// or wss://", redacted(urls), scheme)
-	}
-	for item := range strings.SplitSeq(list, ",") {
-		item = strings.TrimSpace(item)
-		if s, rest, ok := strings.Cut(item, "://"); ok {
-			if s != scheme {
-				return nil, how, fmt.Errorf("oncemq: address list %q mixes %s:// and %s://", redacted(urls), scheme, s)
-			}
-			item = rest
-		}
-		u, err := url.Parse("x://" + item)
-		if err != nil || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
-			return nil, how, fmt.Errorf("oncemq: address list %q: %q: want host or host:port", redacted(urls), redacted(item))
-		}
-		if u.User != nil && cfg.Credentials.User == "" {
-			cfg.Credentials.User = u.User.Username()
-			cfg.Credentials.Password, _ = u.User.Password()
-		}
-		p := u.Port()
-		if p == "" {
-			p = how.port
-		}
-		addrs = append(addrs, net.JoinHostPort(u.Hostname(), p))
-	}
-	if len(addrs) == 0 {
-		return nil, how, errors.New("oncemq: the address list is empty")
-	}
-	return addrs, how, nil
-}
-
-// redacted keeps passwords out of errors.
-func redacted(s string) string {
-	if i := strings.LastIndexByte(s, '@'); i >= 0 {
-		return "…" + s[i:]
-	}
-	return s
 }

@@ -317,6 +317,21 @@ func (d *driver) wait(ctx context.Context, w *waiter) error {
 	}
 }
 
+// cleanupTimeout is how long a call may go on cleaning up after its context has ended.
+const cleanupTimeout = 250 * time.Millisecond
+
+// join waits for the goroutines of a client that is over. It gives up soon after ctx ends, because they may be stuck in
+// the application's OnEvent, Logger or DialContext.
+func (d *driver) join(ctx context.Context) {
+	ctx, cancel := outlive(ctx, cleanupTimeout)
+	defer cancel()
+	go func() {
+		d.wg.Wait()
+		cancel()
+	}()
+	<-ctx.Done()
+}
+
 // callTimeout bounds calls whose context has no deadline (limits.md).
 const callTimeout = 30 * time.Second
 

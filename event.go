@@ -1,6 +1,7 @@
 package oncemq
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -138,12 +139,11 @@ func (d *driver) events() {
 	}
 }
 
+// logger is looked up for each record, so that a later slog.SetDefault takes effect.
+func (d *driver) logger() *slog.Logger { return cmp.Or(d.cfg.Logger, slog.Default()) }
+
 func (d *driver) log(e Event) {
-	log := d.cfg.Logger
-	if log == nil {
-		return
-	}
-	log = log.With(slog.String("client", d.cfg.ClientID))
+	log := d.logger().With(slog.String("client", d.cfg.ClientID))
 	switch e := e.(type) {
 	case Connected:
 		log.Debug("connected", "addr", e.Addr, "failover", e.Failover)

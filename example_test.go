@@ -112,6 +112,70 @@ func ExampleConsume() {
 	// Output: pears
 }
 
+// A handler's error decides what becomes of its message. Only the panic counts as a failure here.
+func ExampleConsumeWith() {
+	_, c, s, end := shop("pears")
+	defer end()
+	attempts := 0
+	var handle oncemq.Handler = func(context.Context, *oncemq.Tx, *oncemq.Delivery) error {
+		switch attempts++; attempts {
+		case 1:
+			return oncemq.RetryLater(errors.New("the database is down"))
+		case 2:
+			panic("a bug")
+		}
+		return oncemq.Reject(errors.New("no such fruit"))
+	}
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	err := oncemq.ConsumeWith(running, c, "orders", &oncemq.ConsumeOptions{
+		HandlerTimeout: time.Minute,
+		OnError: func(e *oncemq.ConsumeError) {
+			_, panicked := errors.AsType[*oncemq.PanicError](e)
+			fmt.Println(e, e.Delivery.DeliveryCount(), oncemq.IsRetryLater(e), panicked)
+			if errors.Is(e, oncemq.ErrRejected) {
+				stop()
+			}
+		},
+	}, handle)
+	fmt.Println(err, must(must(s.NewReceiver(ctx, "DLQ.orders", nil)).Receive(ctx)).Message.Value)
+	// Output:
+	// consume "orders": the database is down 0 true false
+	// consume "orders": oncemq: the handler panicked: a bug 0 false true
+	// consume "orders": no such fruit 1 false false
+	// context canceled pears
+}
+
+// A receive loop of your own can treat errors as Consume does, with or without a transaction.
+func ExampleDelivery_Fail() {
+	_, _, s, end := shop("pears")
+	defer end()
+	orders := must(s.NewReceiver(ctx, "orders", nil))
+	check(must(orders.Receive(ctx)).Fail(ctx, errors.New("card declined")))
+
+	tx := must(s.Begin(ctx))
+	check(tx.Accept(must(orders.Receive(ctx))))
+	check(tx.Fail(ctx, fmt.Errorf("the bank is closed: %w", oncemq.ErrRetryLater)))
+
+	d := must(orders.Receive(ctx))
+	fmt.Println(d.DeliveryCount(), d.LastError())
+	// Output: 1 card declined
+}
+
+// ReplyWith takes the same options as ConsumeWith.
+func ExampleReplyWith() {
+	_, c, _, end := shop()
+	defer end()
+	var price oncemq.Responder = func(context.Context, *oncemq.Tx, *oncemq.Delivery) (*oncemq.Message, error) {
+		return oncemq.NewText("3 EUR"), nil
+	}
+	go func() {
+		_ = oncemq.ReplyWith(ctx, c, "prices", &oncemq.ConsumeOptions{Workers: 2, HandlerTimeout: time.Minute}, price)
+	}()
+	fmt.Println(must(must(c.NewRequester(ctx, "prices")).Request(ctx, oncemq.NewText("pears"))).Value)
+	// Output: 3 EUR
+}
+
 // Every way of settling a delivery can be part of a transaction.
 func ExampleTx() {
 	cluster, _, s, end := shop("pears", "???", "plums", "figs")

@@ -3,9 +3,11 @@ package oncemq
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/client"
 )
 
 // The two ways in which a handler can qualify its error. Test for them with errors.Is.
@@ -17,8 +19,8 @@ var (
 )
 
 // RetryLater marks err as not the message's fault, such as a database outage. If a handler returns it, the message goes
-// back to its queue without counting towards the redelivery limit; [Consume] reports the error and pauses. The result
-// has err's text, wraps err and matches ErrRetryLater. RetryLater(nil) is nil.
+// back to its queue without counting towards the redelivery limit; [Consume] reports the error and backs off. The
+// result has err's text, wraps err and matches ErrRetryLater. RetryLater(nil) is nil.
 func RetryLater(err error) error { return mark(err, ErrRetryLater) }
 
 // Reject marks err as permanent: the message can never be processed. If a handler returns it, the transaction is rolled
@@ -41,61 +43,90 @@ func (e *markedError) Unwrap() []error { return []error{e.kind, e.err} }
 
 // IsRetryLater reports whether err is not the fault of the message being handled. That is true of errors from
 // [RetryLater], and of this package's errors for a missing permission, a missing or full address, an exceeded quota, a
-// lost delivery or an unreachable cluster. If err has been marked more than once, the outermost mark decides.
+// lost delivery or an unknown outcome. If err has been marked more than once, the outermost mark decides.
 func IsRetryLater(err error) bool {
-	var marked *markedError
-	if errors.As(err, &marked) {
+	if marked, ok := errors.AsType[*markedError](err); ok {
 		return errors.Is(marked.kind, ErrRetryLater)
 	}
-	var refusal *Error
-	switch {
-	case errors.Is(err, ErrRejected):
-		return false
-	case errors.As(err, &refusal):
-		return environmental(amqp.Symbol(refusal.Condition))
-	}
-	return errors.Is(err, ErrRetryLater) || errors.Is(err, ErrDeliveryLost) || errors.Is(err, ErrExpired) ||
-		errors.Is(err, ErrClosed)
-}
-
-// environmental reports whether a refusal with this condition would meet any other message too.
-func environmental(condition amqp.Symbol) bool {
-	switch condition {
-	case amqp.ErrCondUnauthorizedAccess, amqp.ErrCondNotFound, amqp.ErrCondResourceDeleted,
-		amqp.ErrCondResourceLimitExceeded, amqp.ErrCondResourceLocked, amqp.ErrCondDetachForced,
-		amqp.ErrCondConnectionForced, amqp.ErrCondInternalError:
-		return true
-	default:
+	if errors.Is(err, ErrRejected) {
 		return false
 	}
+	if rollback, ok := errors.AsType[*client.RollbackError](err); ok {
+		return rollback.Blameless()
+	}
+	if refusal, ok := errors.AsType[*amqp.Error](err); ok {
+		return amqp.Environmental(refusal.Condition)
+	}
+	if refusal, ok := errors.AsType[*Error](err); ok {
+		return amqp.Environmental(amqp.Symbol(refusal.Condition))
+	}
+	for _, target := range []error{ErrRetryLater, ErrDeliveryLost, ErrOutcomeUnknown, ErrExpired, ErrClosed} {
+		if errors.Is(err, target) {
+			return true
+		}
+	}
+	return false
 }
-
-// annotationLastError carries the error of a message's latest failed attempt.
-const annotationLastError = "x-opt-oncemq-last-error"
 
 // Fail settles the delivery according to the error that its processing ended with, as [Consume] does:
 //   - An error from [Reject] dead-letters the message, with the error's text as the reason.
-//   - If [IsRetryLater] is true, the message is released without counting a failure. Pause before the next Receive.
-//   - Any other error counts as a failure, and its text stays with the message.
+//   - If the error is not the message's fault (see [IsRetryLater]), the message is released without counting a failure.
+//     Pause before the next Receive, which gets it again.
+//   - Any other error counts as a failure. Its text stays with the message; see LastError.
 //
 // Fail returns the same errors as Accept.
 func (d *Delivery) Fail(ctx context.Context, cause error) error {
 	if cause == nil {
-		return errors.New("oncemq: Fail needs the error that the processing ended with, not nil")
+		return errNoCause
 	}
-	return d.settle(ctx, failureOutcome(cause))
+	if d.job != nil {
+		return d.job.fail(cause)
+	}
+	return d.settle(ctx, failureOf(d.r.s.blame(cause)).Outcome())
 }
 
-// failureOutcome is the outcome for a delivery whose processing ended with err.
-func failureOutcome(err error) amqp.DeliveryState {
+// Fail rolls the transaction back because of cause, and treats the deliveries settled in it as [Delivery.Fail] would.
+// If there are several, an error from [Reject] only counts as a failure of each, because it does not say which is bad.
+// Fail returns the same errors as Rollback.
+func (tx *Tx) Fail(ctx context.Context, cause error) error {
+	if cause == nil {
+		return errNoCause
+	}
+	cause = tx.s.blame(cause)
+	tx.s.d.do(func() {
+		if !tx.ended {
+			tx.cause = cause
+		}
+	})
+	return tx.Rollback(ctx)
+}
+
+var errNoCause = errors.New("oncemq: Fail needs the error that the processing ended with, not nil")
+
+// onRollback tells the core what a rollback does with the transaction's deliveries. reason is the core's own, if it has
+// one. Called with mu held.
+func (tx *Tx) onRollback(reason error, deliveries int) amqp.Failure {
+	if tx.cause != nil {
+		reason = tx.cause
+	} else if reason == nil || errors.Is(reason, ErrClosed) {
+		return amqp.Failure{}
+	}
+	f := failureOf(reason)
+	if f.Action == amqp.FailureReject && deliveries > 1 {
+		f.Action = amqp.FailureCount
+	}
+	return f
+}
+
+// failureOf is what becomes of a message whose processing ended with err.
+func failureOf(err error) amqp.Failure {
 	switch {
 	case IsRetryLater(err):
-		return &amqp.Released{}
+		return amqp.Failure{Action: amqp.FailureRelease}
 	case errors.Is(err, ErrRejected):
-		return rejected(summary(err))
+		return amqp.Failure{Action: amqp.FailureReject, Text: summary(err)}
 	}
-	note := amqp.Map{{Key: amqp.Symbol(annotationLastError), Value: summary(err)}}
-	return &amqp.Modified{DeliveryFailed: true, MessageAnnotations: note}
+	return amqp.Failure{Action: amqp.FailureCount, Text: summary(err)}
 }
 
 // maxSummary is how many bytes of an error's text a dead letter has space for.
@@ -110,4 +141,43 @@ func summary(err error) string {
 	}
 	half := (maxSummary - len(gap)) / 2
 	return strings.ToValidUTF8(text[:half]+gap+text[len(text)-half:], "")
+}
+
+// obstacle is a failed call of a session that was not the fault of any message.
+type obstacle struct {
+	text    string // of the error that the call returned
+	address string // set if the call ran out of time waiting for the broker
+}
+
+// note remembers err if it is an obstacle, and returns it. The call must have started with a live context.
+func (s *Session) note(address string, err error) error {
+	switch {
+	case err == nil:
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		s.obstacle.Store(&obstacle{text: err.Error(), address: fmt.Sprintf("%q", address)})
+	case IsRetryLater(err):
+		s.obstacle.Store(&obstacle{text: err.Error()})
+	}
+	return err
+}
+
+// blame marks err with RetryLater if it repeats the session's latest obstacle. That covers a bare time-out, which says
+// nothing about its cause, and an application that formats errors with %v.
+func (s *Session) blame(err error) error {
+	o := s.obstacle.Load()
+	if o == nil || IsRetryLater(err) || errors.Is(err, ErrRejected) || !strings.Contains(err.Error(), o.text) {
+		return err
+	}
+	if o.address != "" {
+		err = fmt.Errorf("%w (while waiting to send to %s: it is full, or the cluster is unavailable)", err, o.address)
+	}
+	return RetryLater(err)
+}
+
+// excuseShutdown marks err with RetryLater if it only says that ctx was cancelled.
+func excuseShutdown(ctx context.Context, err error) error {
+	if errors.Is(ctx.Err(), context.Canceled) && errors.Is(err, context.Canceled) && !errors.Is(err, ErrRejected) {
+		return RetryLater(err)
+	}
+	return err
 }

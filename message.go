@@ -13,6 +13,8 @@ import (
 //
 // Value, Sequence, Properties and Annotations can hold these types: nil, bool, signed and unsigned integers, float32,
 // float64, string, []byte, time.Time (with millisecond precision), Symbol, UUID, []any, map[string]any and map[any]any.
+// They arrive as they were sent, except where AMQP has no such type: int arrives as int64, uint as uint64, and a
+// map[any]any whose keys are all strings or symbols as map[string]any.
 type Message struct {
 	// ID and CorrelationID are each a string, uint64, UUID, []byte or nil. ID is not used for duplicate detection.
 	ID, CorrelationID any

@@ -2,6 +2,7 @@ package oncemq
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -37,11 +38,16 @@ func (m *Message) check() error {
 	case m.DeliveryDelay > 0 && !m.DeliveryTime.IsZero():
 		return errors.New("oncemq: set Message.DeliveryTime or DeliveryDelay, not both")
 	}
-	return nil
+	if id, ok := m.Properties[propDuplicateID]; ok && m.DuplicateID != "" {
+		if text, _ := id.(string); text != m.DuplicateID {
+			return errors.New("oncemq: Message.DuplicateID and the property " + propDuplicateID + " differ: set only one")
+		}
+	}
+	return cmp.Or(checkTime(m.ExpiresAt), checkTime(m.CreatedAt), checkTime(m.DeliveryTime))
 }
 
-// millis is a duration in milliseconds; what is less than one is one.
-func millis(d time.Duration) int64 { return int64((d + time.Millisecond - 1) / time.Millisecond) }
+// millis is a positive duration in milliseconds, rounded up.
+func millis(d time.Duration) int64 { return int64((d-1)/time.Millisecond) + 1 }
 
 // encode is m in its sections.
 func (m *Message) encode() ([]byte, error) {
@@ -58,7 +64,7 @@ func (m *Message) encode() ([]byte, error) {
 	h := amqp.NewHeader()
 	h.Durable = !m.Transient
 	if m.HasPriority || m.Priority > 0 {
-		h.Priority = m.Priority
+		h.Priority, h.ExplicitDefault = m.Priority, m.Priority == amqp.DefaultPriority
 	}
 	if m.TTL > 0 {
 		h.TTL = amqp.Some(uint32(millis(m.TTL)))
@@ -83,7 +89,7 @@ func (m *Message) encode() ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("message properties: %w", err)
 		}
-		if m.DuplicateID != "" {
+		if m.DuplicateID != "" && m.Properties[propDuplicateID] == nil {
 			if err := checkText(m.DuplicateID); err != nil {
 				return nil, fmt.Errorf("message DuplicateID: %w", err)
 			}
@@ -126,9 +132,16 @@ func (m *Message) readDelay() {
 	}
 	if !at.IsZero() {
 		m.DeliveryTime = at
-		delete(m.Annotations, annotationDeliveryTime)
+		m.dropAnnotation(annotationDeliveryTime)
 	}
-	delete(m.Annotations, annotationDeliveryDelay)
+	m.dropAnnotation(annotationDeliveryDelay)
+}
+
+// dropAnnotation removes an annotation that the sender did not put into Annotations.
+func (m *Message) dropAnnotation(key string) {
+	if delete(m.Annotations, key); len(m.Annotations) == 0 {
+		m.Annotations = nil
+	}
 }
 
 // appendBody appends the body; a message without any is given an empty data section, which every client understands.
@@ -205,19 +218,47 @@ func toID(v any) (any, error) {
 	return nil, fmt.Errorf("oncemq: unsupported type %T: want string, uint64, UUID or []byte", v)
 }
 
-// decode reads payload into m, which may alias it, and gives the header.
-func (m *Message) decode(payload []byte) (amqp.Header, error) {
-	lim := amqp.Limits{}
+// envelope is what a received message says about its delivery.
+type envelope struct {
+	amqp.Header
+	expiresIn amqp.Opt[time.Duration] // from its arrival
+}
+
+func readEnvelope(s *amqp.Sections) (e envelope, err error) {
+	if e.Header, err = amqp.DecodeHeader(s.Header); err != nil || len(s.DeliveryAnnotations) == 0 {
+		return e, err
+	}
+	notes, err := amqp.DecodeDeliveryAnnotations(s.DeliveryAnnotations, amqp.Limits{})
+	v, _ := notes.Lookup(string(amqp.AnnotationExpiresIn))
+	if ms, ok := v.(uint64); ok {
+		e.expiresIn = amqp.Some(time.Duration(min(ms, 1<<42)) * time.Millisecond)
+	}
+	return e, err
+}
+
+// limitsFor is a budget with which any message that Send can encode in size bytes is decoded. Only the elements of an
+// array can take less than a byte each, and Send writes none.
+func limitsFor(size int) amqp.Limits {
+	const perByte = 128 // more than any decoded value takes for each of its bytes
+	return amqp.Limits{
+		MaxElements: amqp.DefaultMaxElements + size,
+		MaxBytes:    int(min(amqp.DefaultMaxBytes+perByte*int64(size), math.MaxInt)),
+	}
+}
+
+// decode reads payload into m, which may alias it.
+func (m *Message) decode(payload []byte) (envelope, error) {
+	lim := limitsFor(len(payload))
 	s, err := amqp.ParseSections(payload, lim)
 	if err != nil {
-		return amqp.Header{}, err
+		return envelope{}, err
 	}
-	h, err := amqp.DecodeHeader(s.Header)
+	h, err := readEnvelope(&s)
 	if err != nil {
 		return h, err
 	}
 	m.Transient = !h.Durable
-	if h.Priority != amqp.DefaultPriority {
+	if h.Priority != amqp.DefaultPriority || h.ExplicitDefault {
 		m.Priority, m.HasPriority = min(h.Priority, 9), true // above 9 all are one to a queue
 	}
 	m.TTL = time.Duration(h.TTL.V) * time.Millisecond
@@ -237,11 +278,13 @@ func (m *Message) decode(payload []byte) (amqp.Header, error) {
 		return h, err
 	}
 	m.Properties = fromMap(props)
-	if id, ok := m.Properties[propDuplicateID].(string); ok {
+	if id, ok := m.Properties[propDuplicateID].(string); ok && id != "" {
 		m.DuplicateID = id
-		delete(m.Properties, propDuplicateID)
+		if delete(m.Properties, propDuplicateID); len(m.Properties) == 0 {
+			m.Properties = nil
+		}
 	}
-	return h, m.readBody(&s)
+	return h, m.readBody(&s, lim)
 }
 
 func (m *Message) readProperties(section []byte) error {
@@ -263,7 +306,7 @@ func (m *Message) readProperties(section []byte) error {
 }
 
 // readBody joins several sections of data, or of sequences, to one.
-func (m *Message) readBody(s *amqp.Sections) error {
+func (m *Message) readBody(s *amqp.Sections, lim amqp.Limits) error {
 	switch s.BodyKind {
 	case amqp.BodyData:
 		var one [1][]byte
@@ -276,7 +319,7 @@ func (m *Message) readBody(s *amqp.Sections) error {
 			m.Data = append(m.Data, p...)
 		}
 	case amqp.BodySequence:
-		lists, err := s.Sequences(amqp.Limits{})
+		lists, err := s.Sequences(lim)
 		if err != nil {
 			return err
 		}
@@ -287,7 +330,7 @@ func (m *Message) readBody(s *amqp.Sections) error {
 			}
 		}
 	case amqp.BodyValue:
-		v, err := s.Value(amqp.Limits{})
+		v, err := s.Value(lim)
 		if err != nil {
 			return err
 		}

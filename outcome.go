@@ -173,6 +173,9 @@ func (c *Client) Peek(ctx context.Context, id TxID) (TxStatus, error) {
 
 // ask waits for the answer to q, which is the caller's again afterwards.
 func (d *driver) ask(ctx context.Context, q *client.Query) (TxStatus, error) {
+	if err := ctx.Err(); err != nil {
+		return TxStatus{}, err
+	}
 	ctx, cancel := bounded(ctx)
 	defer cancel()
 	if err := d.begin(ctx, func() *client.Op { d.core.Ask(q); return &q.Op }); err != nil {

@@ -91,8 +91,8 @@ func (d *driver) decide(ctx context.Context, xid XID, action string, want Outcom
 	return &TxError{ID: TxID(q.ID), XID: xid, Outcome: outcome, Err: err}
 }
 
-// ListPrepared yields the XIDs of the user's prepared, undecided transactions in ascending order, or a single error.
-// The list is a snapshot of at most 10,000, so it is safe to decide them inside the loop.
+// ListPrepared yields the XIDs of the user's prepared, undecided transactions in ascending order, and stops after an
+// error. The list is a snapshot of at most 10,000, so it is safe to decide them inside the loop.
 func (c *Client) ListPrepared(ctx context.Context) iter.Seq2[XID, error] {
 	return func(yield func(XID, error) bool) {
 		q := &client.Query{Action: "list"}
@@ -101,6 +101,10 @@ func (c *Client) ListPrepared(ctx context.Context) iter.Seq2[XID, error] {
 			return
 		}
 		for _, xid := range q.Prepared {
+			if err := ctx.Err(); err != nil {
+				yield("", err)
+				return
+			}
 			if !yield(XID(xid), nil) {
 				return
 			}

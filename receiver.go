@@ -68,6 +68,9 @@ type Receiver struct {
 // NewReceiver attaches a receiver to address. If the address does not exist, the broker creates a queue, or a topic if
 // the address begins with topic:// or opts has a Subscription. It returns an *Error if the broker refuses.
 func (s *Session) NewReceiver(ctx context.Context, address string, opts *ReceiverOptions) (*Receiver, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := bounded(ctx)
 	defer cancel()
 	var o ReceiverOptions
@@ -104,11 +107,14 @@ func (r *Receiver) Address() string {
 
 func (r *Receiver) available() { poke(r.notify) }
 
-// Receive waits for the next delivery until ctx ends, and keeps waiting across failovers. A message that cannot be
-// decoded is rejected, which dead-letters it, and is not returned.
+// Receive waits for the next delivery until ctx ends, and keeps waiting across failovers. Once ctx has ended, it
+// returns ctx's error even if messages are buffered.
+//
+// A message that has expired in the buffer is returned to the broker instead. One that cannot be decoded is logged and
+// rejected, which dead-letters it.
 func (r *Receiver) Receive(ctx context.Context) (*Delivery, error) {
 	for {
-		if del, err := r.take(); del != nil || err != nil {
+		if del, err := r.take(ctx); del != nil || err != nil {
 			return del, err
 		}
 		select {
@@ -120,9 +126,12 @@ func (r *Receiver) Receive(ctx context.Context) (*Delivery, error) {
 }
 
 // take gives the next delivery that is here, or why none will come any more; neither: there is none now.
-func (r *Receiver) take() (*Delivery, error) {
+func (r *Receiver) take(ctx context.Context) (*Delivery, error) {
 	d := r.s.d
 	for {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		d.mu.Lock()
 		x := r.core.Take()
 		err := r.core.Err()
@@ -131,13 +140,19 @@ func (r *Receiver) take() (*Delivery, error) {
 		if x == nil {
 			return nil, public(err)
 		}
-		del, err := newDelivery(r, x)
-		if err == nil {
+		del, expired, err := newDelivery(r, x)
+		switch {
+		case err != nil:
+			d.logger().Warn("skipped a message that cannot be decoded", "queue", r.Address(), "err", err)
+			d.do(func() {
+				x.Settle(&amqp.Rejected{Error: &amqp.Error{Condition: amqp.ErrCondDecodeError, Description: err.Error()}})
+			})
+		case expired:
+			d.do(func() { x.Settle(&amqp.Released{}) }) // the broker then expires it, by its policy
+		default:
+			r.s.obstacle.Store(nil)
 			return del, nil
 		}
-		d.do(func() {
-			x.Settle(&amqp.Rejected{Error: &amqp.Error{Condition: amqp.ErrCondDecodeError, Description: err.Error()}})
-		})
 	}
 }
 
@@ -150,11 +165,8 @@ func (r *Receiver) ReceiveNoWait(ctx context.Context) (*Delivery, error) {
 	defer cancel()
 	d := r.s.d
 	for {
-		if del, err := r.take(); del != nil || err != nil {
+		if del, err := r.take(ctx); del != nil || err != nil {
 			return del, err
-		}
-		if err := ctx.Err(); err != nil {
-			return nil, err
 		}
 		var op *client.Op
 		err := d.begin(ctx, func() *client.Op {
@@ -171,6 +183,9 @@ func (r *Receiver) ReceiveNoWait(ctx context.Context) (*Delivery, error) {
 // AcceptThrough accepts d and every unsettled delivery that Receive returned before it, like CLIENT_ACKNOWLEDGE in JMS.
 // It behaves as Delivery.Accept for each, and returns the first error.
 func (r *Receiver) AcceptThrough(ctx context.Context, d *Delivery) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	if d.r != r {
 		return ErrForeign
 	}
@@ -196,6 +211,9 @@ func (r *Receiver) AcceptThrough(ctx context.Context, d *Delivery) error {
 // its messages. It fails without effect if the receiver has no durable subscription or is closed. For a closed
 // receiver, open another with the same Subscription, or use Session.Unsubscribe.
 func (r *Receiver) Unsubscribe(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	if !r.durable {
 		return errors.New("oncemq: Unsubscribe on a receiver without a durable subscription: use Close")
 	}

@@ -23,6 +23,9 @@ type Requester struct {
 // NewRequester returns a Requester for address. If the address does not exist, the broker creates a queue. It returns
 // an *Error if the broker refuses.
 func (c *Client) NewRequester(ctx context.Context, address string) (*Requester, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	if address == "" {
 		return nil, errors.New("oncemq: the address of a Requester is empty")
 	}
@@ -97,27 +100,45 @@ func (q *Requester) Close(ctx context.Context) error {
 // maxReplyTo is how many senders to reply-to addresses a worker of Reply keeps.
 const maxReplyTo = 100
 
-// Reply answers the requests at address with n workers until ctx ends. fn returns the reply, or nil for an empty one;
-// Reply sets its CorrelationID. Consuming the request, sending the reply and whatever fn does in tx form one
-// transaction. If fn returns an error or the transaction is rolled back, the request is redelivered. In all other
-// respects Reply behaves like [Consume].
+// Responder answers one request inside the transaction tx. It returns the reply, or nil for an empty one. Its context
+// and its errors are as for a [Handler].
+type Responder = func(ctx context.Context, tx *Tx, request *Delivery) (*Message, error)
+
+// Reply is [ReplyWith] with n workers and otherwise the default options.
+func Reply(ctx context.Context, c *Client, address string, n int, fn Responder) error {
+	if n < 1 {
+		return fmt.Errorf("oncemq: Reply with %d workers: want at least 1", n)
+	}
+	return ReplyWith(ctx, c, address, &ConsumeOptions{Workers: n}, fn)
+}
+
+// ReplyWith answers the requests at address until ctx ends. It sets the CorrelationID of fn's reply. Consuming the
+// request, sending the reply and whatever fn does in tx form one transaction. In all other respects it behaves like
+// [ConsumeWith].
 //
-// If a request has no ReplyTo, or its reply queue no longer exists, it is still processed and the reply is discarded.
-func Reply(ctx context.Context, c *Client, address string, n int, fn func(ctx context.Context, tx *Tx, request *Delivery) (*Message, error)) error {
-	return Consume(ctx, c, address, n, func(ctx context.Context, tx *Tx, request *Delivery) error {
+// If a request has no ReplyTo, or its reply queue no longer exists, it is still processed and the reply is discarded. A
+// request that must be retried later, for example because its reply queue is full, does not hold up the others. No reply
+// is sent if fn releases or modifies the request, because it will be delivered again.
+func ReplyWith(ctx context.Context, c *Client, address string, opts *ConsumeOptions, fn Responder) error {
+	if fn == nil {
+		return errNilHandler
+	}
+	p := &pool{c: c, address: address, unordered: true}
+	p.handler = func(ctx context.Context, tx *Tx, request *Delivery) error {
 		out, err := tx.s.replyTo(ctx, request.Message.ReplyTo)
 		if err != nil {
 			return err
 		}
 		m, err := fn(ctx, tx, request)
-		if err != nil || out == nil {
+		if err != nil || out == nil || request.job.returns() {
 			return err
 		}
 		if m, err = replied(request.Message, m); err != nil {
 			return err
 		}
 		return tx.Send(ctx, out, m)
-	})
+	}
+	return p.run(ctx, opts)
 }
 
 // replied is m as the reply to a request.

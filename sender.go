@@ -22,6 +22,9 @@ type Sender struct {
 // NewSender attaches a sender to address. If the address does not exist, the broker creates a queue. An empty address
 // selects the anonymous relay, which routes each message by its To field. It returns an *Error if the broker refuses.
 func (s *Session) NewSender(ctx context.Context, address string, opts *SenderOptions) (*Sender, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := bounded(ctx)
 	defer cancel()
 	var name string
@@ -38,7 +41,7 @@ func (s *Session) NewSender(ctx context.Context, address string, opts *SenderOpt
 	})
 	if err != nil {
 		s.d.do(snd.core.Close)
-		return nil, err
+		return nil, s.note(address, err)
 	}
 	return snd, nil
 }
@@ -85,7 +88,7 @@ func (s *Sender) Send(ctx context.Context, m *Message) error {
 	if err != nil {
 		return err
 	}
-	return r.wait(ctx, true)
+	return s.s.note(s.Address(), r.wait(ctx, true))
 }
 
 // SendAsync is like Send, but waits only for link credit, not for the outcome, so that sends can be pipelined. The
@@ -112,14 +115,14 @@ func (s *Sender) SendAsync(ctx context.Context, m *Message) (*Receipt, error) {
 	d.mu.Unlock()
 	if queued != nil {
 		if err := r.waitQueued(ctx, queued); err != nil {
-			return nil, err
+			return nil, s.s.note(s.Address(), err)
 		}
 		d.mu.Lock()
 		refused = !r.x.HandedOver() && r.x.Err() != nil
 		d.mu.Unlock()
 	}
 	if refused {
-		return nil, r.outcome()
+		return nil, s.s.note(s.Address(), r.outcome())
 	}
 	return r, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/amqp"
@@ -36,10 +37,15 @@ type Session struct {
 	core *client.Session
 
 	senders, replies map[string]*Sender // of Session.Sender, and of Reply
+	// obstacle is the latest one since a message was last received, or nil.
+	obstacle atomic.Pointer[obstacle]
 }
 
 // OpenSession opens a session and waits until the cluster has recorded it in its log.
 func (c *Client) OpenSession(ctx context.Context, opts *SessionOptions) (*Session, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := bounded(ctx)
 	defer cancel()
 	d := c.d
@@ -105,12 +111,15 @@ func (s *Session) Begin(ctx context.Context) (*Tx, error) {
 		tx, err := s.core.Begin()
 		s.d.mu.Unlock()
 		if err == nil {
-			return &Tx{s: s, core: tx}, nil
+			return newTx(s, tx), nil
 		}
 		if !errors.Is(err, client.ErrExpired) {
 			return nil, public(err)
 		}
-		if err := s.d.begin(ctx, s.core.Reopened); err != nil {
+		limited, cancel := bounded(ctx)
+		err = s.d.begin(limited, s.core.Reopened)
+		cancel()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -118,6 +127,9 @@ func (s *Session) Begin(ctx context.Context) (*Tx, error) {
 
 // InTx begins a transaction, calls fn, and commits if fn returns nil. If fn returns an error or panics, InTx rolls back
 // and passes on the error or panic. It never retries fn.
+//
+// The error decides what becomes of the deliveries settled in the transaction; see [Tx.Fail]. The cancellation of ctx
+// does not count as their failure.
 func (s *Session) InTx(ctx context.Context, fn func(tx *Tx) error) error {
 	tx, err := s.Begin(ctx)
 	if err != nil {
@@ -132,7 +144,7 @@ func (s *Session) InTx(ctx context.Context, fn func(tx *Tx) error) error {
 	err = fn(tx)
 	returned = true
 	if err != nil {
-		_ = tx.Rollback(ctx)
+		_ = tx.Fail(ctx, excuseShutdown(ctx, err))
 		return err
 	}
 	return tx.Commit(ctx)
@@ -142,6 +154,9 @@ func (s *Session) InTx(ctx context.Context, fn func(tx *Tx) error) error {
 // its sequence number and returns the original outcome: nil or the same refusal. A send that was never written, and so
 // cannot have been stored, is sent with a new number. r must belong to this session.
 func (s *Session) Resend(ctx context.Context, r *Receipt) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	if r.s.s != s {
 		return ErrForeign
 	}

@@ -61,6 +61,9 @@ func (s *Session) check(x *Subscription) error {
 // identify the subscription. It returns an *Error with amqp:not-found if there is no such subscription, or with
 // amqp:resource-locked if a receiver is reading it.
 func (s *Session) Unsubscribe(ctx context.Context, x *Subscription) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	if x == nil || !x.Durable {
 		return errors.New(
 			"oncemq: Unsubscribe needs a durable subscription: a non-durable one is deleted with its last receiver")

@@ -17,6 +17,16 @@ type Tx struct {
 	ended bool // Commit or Rollback gave a definite result
 	asked bool // Commit was called, or Prepare with xid
 	xid   XID
+	job   *job  // set in a handler of Consume
+	cause error // why it is being rolled back, if the core does not know; guarded by the driver's mu
+}
+
+func newTx(s *Session, core *client.Tx) *Tx {
+	tx := &Tx{s: s, core: core}
+	s.d.mu.Lock()
+	core.OnRollback = tx.onRollback
+	s.d.mu.Unlock()
+	return tx
 }
 
 // ID returns the transaction's unique ID. Store it before Commit to be able to ask for the outcome after a crash.
@@ -37,6 +47,10 @@ func (tx *Tx) Send(ctx context.Context, to *Sender, m *Message) error {
 	if err != nil {
 		return err
 	}
+	return tx.s.note(to.Address(), tx.send(ctx, to, payload))
+}
+
+func (tx *Tx) send(ctx context.Context, to *Sender, payload []byte) error {
 	d := tx.s.d
 	r := &Receipt{s: to}
 	d.mu.Lock()
@@ -127,6 +141,15 @@ func (tx *Tx) settle(d *Delivery, state amqp.DeliveryState) error {
 	dr := tx.s.d
 	dr.mu.Lock()
 	defer dr.mu.Unlock()
+	if d.job != nil {
+		if d.job != tx.job {
+			return ErrSettled
+		}
+		if err := tx.core.Ended(); err != nil {
+			return tx.why(err)
+		}
+		return d.job.choose(state)
+	}
 	err := tx.core.Settle(d.core, state)
 	if err != nil {
 		return tx.why(err)
@@ -152,23 +175,34 @@ func (tx *Tx) commit(ctx context.Context, xid XID) error {
 	tx.asked, tx.xid = true, xid
 	over := ctx.Err() // the reason too, where the rollback is answered before end looks at ctx
 	outcome, reason, err := tx.end(ctx, func() {
-		switch {
-		case over != nil:
+		if over != nil {
+			tx.cause = cmp.Or(tx.cause, excuseShutdown(ctx, over))
 			tx.core.Rollback() // takes back what was on no wire
-		case xid != "":
+			return
+		}
+		if tx.job != nil {
+			tx.job.enlist()
+		}
+		if xid != "" {
 			tx.core.Prepare(string(xid))
-		default:
+		} else {
 			tx.core.Commit()
 		}
 	})
-	if err != nil || outcome == client.TxCommitted || outcome == client.TxPrepared {
+	if err != nil {
 		return err
 	}
-	return &TxError{ID: tx.ID(), Outcome: outcomeOf[outcome], Err: cmp.Or(reason, over)}
+	if outcome != client.TxCommitted && outcome != client.TxPrepared {
+		err = &TxError{ID: tx.ID(), Outcome: outcomeOf[outcome], Err: cmp.Or(reason, over)}
+	}
+	if tx.job != nil {
+		tx.job.result = err
+	}
+	return err
 }
 
-// Rollback discards the transaction; deliveries settled in it are redelivered. It returns ErrTxDone if the transaction
-// has already ended, so it is safe to defer.
+// Rollback discards the transaction. Deliveries settled in it are redelivered, with a failure counted; use Fail if they
+// are not to blame. Rollback returns ErrTxDone if the transaction has already ended, so it is safe to defer.
 //
 // After a Commit with an Unknown outcome, Rollback first resolves the outcome. It returns nil only if the transaction
 // is rolled back, and otherwise a *TxError with Outcome Committed or Unknown.
@@ -217,6 +251,9 @@ func (tx *Tx) end(ctx context.Context, begin func()) (client.TxOutcome, error, e
 	if late == nil {
 		outcome, reason = tx.core.Result()
 	} else {
+		if tx.asked && tx.cause == nil {
+			tx.cause = RetryLater(late) // the broker was too slow, not the application
+		}
 		outcome, reason = tx.core.Abandon()
 		if reason == nil {
 			reason = late

@@ -2,6 +2,7 @@ package oncemq
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -24,7 +25,7 @@ func toValue(v any, depth int) (any, error) {
 	case uint:
 		return uint64(x), nil
 	case time.Time:
-		return amqp.Timestamp(x.UnixMilli()), nil
+		return amqp.Timestamp(x.UnixMilli()), checkTime(x)
 	case Symbol:
 		return amqp.Symbol(x), checkSymbol(string(x))
 	case UUID:
@@ -50,6 +51,14 @@ func toValue(v any, depth int) (any, error) {
 func checkText(s string) error {
 	if !utf8.ValidString(s) {
 		return fmt.Errorf("oncemq: %.80q is not UTF-8: send it as []byte", s)
+	}
+	return nil
+}
+
+// checkTime refuses a time that does not fit into a 64-bit number of milliseconds.
+func checkTime(t time.Time) error {
+	if s := t.Unix(); s <= math.MinInt64/1000 || s >= math.MaxInt64/1000 {
+		return fmt.Errorf("oncemq: the year %d is out of range for a timestamp", t.Year())
 	}
 	return nil
 }
@@ -100,11 +109,16 @@ func sorted(m map[string]any, symbols bool, depth int) (amqp.Map, error) {
 
 func unsorted(m map[any]any, depth int) (amqp.Map, error) {
 	out := make(amqp.Map, 0, len(m))
+	seen := make(map[any]bool, len(m))
 	for k, v := range m {
 		key, err := toValue(k, depth+1)
 		if err != nil {
 			return nil, err
 		}
+		if seen[key] { // such as int(1) and int64(1): one entry would be lost
+			return nil, fmt.Errorf("oncemq: two keys of a map are both sent as %T %v", key, key)
+		}
+		seen[key] = true
 		value, err := toValue(v, depth+1)
 		if err != nil {
 			return nil, err
@@ -139,6 +153,9 @@ func fromValue(v any) any {
 	case amqp.Decimal128:
 		return x[:]
 	case amqp.Map:
+		if len(x) == 0 {
+			return map[string]any{}
+		}
 		if m := fromMap(x); len(m) == len(x) {
 			return m
 		}

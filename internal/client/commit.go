@@ -1,10 +1,15 @@
 package client
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/oncemq/oncemq/internal/amqp"
+)
 
 // Commit asks for the commit. Op tells the outcome. Called again it only waits.
 func (tx *Tx) Commit() {
 	tx.waiting++
+	tx.asked = true
 	if tx.state != txOpen {
 		tx.undo = false
 		tx.askAgain()
@@ -85,8 +90,13 @@ func (tx *Tx) decide(outcome TxOutcome, reason error) {
 		}
 	}
 	tx.dropSends()
+	var failure amqp.Failure
+	if outcome == TxRolledBack && len(tx.enlisted) > 0 {
+		failure = tx.failure()
+	}
 	for _, d := range tx.enlisted {
 		if outcome == TxRolledBack {
+			d.failure = failure
 			d.giveBack()
 		} else {
 			d.drop()

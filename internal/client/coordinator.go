@@ -21,6 +21,7 @@ type control struct {
 	tx        *Tx
 	discharge bool
 	fail      bool
+	alive     bool // a keep-alive
 }
 
 func (k *coordinator) present() *engine.Link { return k.link }
@@ -147,6 +148,7 @@ func (k *coordinator) sendDischarge(tx *Tx, fail bool) {
 	}
 	s := k.session
 	m := s.known.annotate(amqp.Map{{Key: amqp.AnnotationOperations, Value: tx.operations}}, s.txs, s.number)
+	m = tx.annotateRollback(m, fail)
 	payload := amqp.AppendMessageAnnotations(make([]byte, 0, 128), m)
 	if tx.xid != "" && !fail {
 		payload = amqp.AppendAMQPValue(payload, &amqp.Prepare{TxnID: tx.id[:], XID: []byte(tx.xid)})
@@ -173,6 +175,8 @@ func (k *coordinator) moved(ev *engine.Event) {
 		}
 		k.session.core.progress = true
 		switch {
+		case c.alive:
+			c.tx.keptAlive(d.State)
 		case c.discharge && c.tx.discharge == d:
 			c.tx.discharged(d.State, c.fail)
 		case !c.discharge && c.tx.declare == d:
@@ -273,10 +277,13 @@ func (tx *Tx) refused(e *amqp.Error, fail bool) {
 
 // explained is a rollback's reason as an error. If the broker gave a cause, it has the broker's description too.
 func explained(reason string, e *amqp.Error) error {
-	if _, ok := e.Info.Lookup(string(amqp.InfoCause)); !ok {
+	v, ok := e.Info.Lookup(string(amqp.InfoCause))
+	if !ok {
 		return reasonError(reason)
 	}
-	return reasonError(strings.TrimPrefix(e.Description, "the transaction is rolled back: "))
+	cause, _ := v.(amqp.Symbol)
+	text := strings.TrimPrefix(e.Description, "the transaction is rolled back: ")
+	return &RollbackError{Reason: reason, Cause: cause, err: errors.New("oncemq: " + text)}
 }
 
 // decided reads "transaction number already decided" (amqp-extensions.md).

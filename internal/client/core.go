@@ -39,6 +39,7 @@ type Core struct {
 	slept            bool // a Tick came too late, and nothing came since
 	engineTick       time.Time
 
+	txLimits  TxLimits
 	sessions  []*Session
 	outcomes  asker
 	prepared  asker

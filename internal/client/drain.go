@@ -60,7 +60,7 @@ func (r *Receiver) startDrain() {
 // drained: the broker has used the credit up or given it back.
 func (r *Receiver) drained() {
 	d := &r.drain
-	r.leaving = false
+	r.leaving, r.shedding = false, false
 	if d.granted == 0 {
 		return
 	}

@@ -38,6 +38,8 @@ func (c *Core) opened(o *amqp.Open, now time.Time) {
 	c.emit(Event{Kind: Connected, Addr: c.addrs[c.at], Failover: c.ever})
 	c.ever = true
 	c.learnAddresses(o)
+	c.txLimits.Idle, _ = millisIn(o.Properties, amqp.PropTxIdleTimeout)
+	c.txLimits.Total, _ = millisIn(o.Properties, amqp.PropTxTimeout)
 	if c.closing {
 		c.sendClose(now)
 		return

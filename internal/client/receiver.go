@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/engine"
@@ -15,6 +16,9 @@ const (
 	DefaultPrefetch = 100
 	maxHeld         = 10_000
 )
+
+// maxDelivery is the broker's largest message, plus space for the header and annotations that it adds on delivery.
+const maxDelivery = 65 << 20
 
 // Receiver is one receiver link by its name, over all connections.
 type Receiver struct {
@@ -36,6 +40,9 @@ type Receiver struct {
 	link          *engine.Link
 	err           error
 	closing       bool
+	shedding      bool // what arrives is released, until the broker has answered Shed's drain
+	settleTimeout time.Duration
+	knowsTimeout  bool
 
 	// held are the deliveries that the broker holds for us, in order; waiting those that Take hasn't given out.
 	first, last *Delivery
@@ -164,7 +171,7 @@ func (r *Receiver) room() int {
 
 // topUp opens the window again at half.
 func (r *Receiver) topUp() {
-	if r.link == nil || r.closing || r.awaited > 0 || r.drain.granted > 0 || !r.link.Attached() {
+	if r.link == nil || r.closing || r.shedding || r.awaited > 0 || r.drain.granted > 0 || !r.link.Attached() {
 		return
 	}
 	if have, want := int(r.link.Credit()), r.room(); have < want && (want-have)*2 >= r.prefetch {
@@ -189,6 +196,7 @@ func (r *Receiver) attached(ev *engine.Event) {
 		r.fail(errors.New("oncemq: the broker created a temporary queue without a name"))
 		return
 	}
+	r.settleTimeout, r.knowsTimeout = millisIn(ev.Attach.Properties, amqp.PropSettleTimeout)
 	if r.byTag != nil {
 		reply := make(map[string]amqp.DeliveryState, len(ev.Attach.Unsettled))
 		for _, u := range ev.Attach.Unsettled {
@@ -257,14 +265,14 @@ func (r *Receiver) received(ed *engine.Delivery) {
 		return
 	}
 	r.drain.came++
-	if ed.Resume || r.closing || r.err != nil {
+	if ed.Resume || r.closing || r.shedding || r.err != nil {
 		ed.Dispose(&amqp.Released{}, true)
 		return
 	}
 	if r.browser != nil && !r.browser.fresh(ed) {
 		return
 	}
-	d := &Delivery{receiver: r, on: ed, tag: ed.Tag(), Payload: ed.Payload, held: true}
+	d := &Delivery{receiver: r, on: ed, tag: ed.Tag(), Payload: ed.Payload, Arrived: r.session.core.lastIn, held: true}
 	if !ed.Owned {
 		d.Payload = append(make([]byte, 0, len(ed.Payload)), ed.Payload...)
 	}
@@ -336,7 +344,8 @@ func (r *Receiver) stays() bool { return r.subscription != nil && r.subscription
 
 // attaching says that the broker's Attach, Detach, resumed transfers or answer to a drain are due.
 func (r *Receiver) attaching() bool {
-	return r.awaited > 0 || r.drain.granted > 0 || r.leaving || r.link != nil && !r.link.Attached() && !r.link.Detached()
+	return r.awaited > 0 || r.drain.granted > 0 || r.leaving || r.shedding ||
+		r.link != nil && !r.link.Attached() && !r.link.Detached()
 }
 
 // busy says that something of the link's is still to be learned: it isn't detached before.
@@ -369,7 +378,7 @@ var errUnanswered = errors.New("oncemq: the connection was lost before the answe
 // next attach says otherwise.
 func (r *Receiver) lost() {
 	r.link, r.byTag, r.awaited, r.again, r.leaving = nil, nil, 0, r.again[:0], false
-	r.stopped = false
+	r.stopped, r.shedding = false, false
 	r.drain.again()
 	if r.requester != nil {
 		r.requester.lost()

@@ -52,7 +52,9 @@ func (c *Core) Dialed(serial uint32, err error, now time.Time) {
 	}
 	c.sasl = engine.NewSASLClient(engine.SASLClientConfig{Hostname: c.cfg.Hostname, Mechanisms: mechanisms})
 	c.saslSays = true
-	c.conn = engine.New(engine.Config{IdleTimeout: c.cfg.IdleTimeout, ChannelMax: 1023, HandleMax: 1023})
+	c.conn = engine.New(engine.Config{
+		IdleTimeout: c.cfg.IdleTimeout, ChannelMax: 1023, HandleMax: 1023, MaxMessageSize: maxDelivery,
+	})
 	c.due, c.dueSince, c.lastIn, c.bulk, c.slept, c.progress = true, now, now, false, false, false
 	c.engineTick = time.Time{}
 }

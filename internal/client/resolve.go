@@ -25,7 +25,9 @@ func (tx *Tx) lost() {
 }
 
 // errFailover is the reason of a transaction under OnFailover Rollback whose connection was lost.
-var errFailover = errors.New("oncemq: the connection was lost, and the session's OnFailover is Rollback")
+var errFailover error = &RollbackError{
+	err: errors.New("oncemq: the connection was lost, and the session's OnFailover is Rollback"),
+}
 
 // expire: the session is gone. Without a commit on a wire it is rolled back; else only $oncemq.outcome knows (C5).
 func (tx *Tx) expire(cause error) {
@@ -87,5 +89,5 @@ func reasonError(reason string) error {
 	if reason == "" {
 		return nil
 	}
-	return errors.New("oncemq: " + reason)
+	return &RollbackError{Reason: reason, err: errors.New("oncemq: " + reason)}
 }

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"time"
+
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/engine"
 )
@@ -22,6 +24,8 @@ const (
 type Delivery struct {
 	// Payload is the message's sections as they came; the application's for ever.
 	Payload []byte
+	// Arrived is when it came in.
+	Arrived time.Time
 
 	receiver   *Receiver
 	on         *engine.Delivery // on the present connection; nil while it is not resumed
@@ -32,6 +36,7 @@ type Delivery struct {
 	settling   *Settlement
 	tx         *Tx
 	outcome    amqp.DeliveryState // in tx
+	failure    amqp.Failure       // how it goes back after a rollback
 	prev, next *Delivery
 }
 
@@ -200,7 +205,7 @@ func (d *Delivery) drop() {
 	d.state = dDone
 }
 
-// giveBack returns d after a rollback, as a failed attempt (C8), unless the broker has done so because it was told of the
+// giveBack returns d after a rollback, by default as a failed attempt (C8), unless the broker has done so because it was told of the
 // settlement; without a connection that waits for the next.
 func (d *Delivery) giveBack() {
 	d.tx = nil
@@ -210,7 +215,7 @@ func (d *Delivery) giveBack() {
 		d.state = dReturning
 		return
 	case d.on != nil && !d.on.Settled:
-		d.on.Dispose(&amqp.Modified{DeliveryFailed: true}, true)
+		d.on.Dispose(d.failure.Outcome(), true)
 	}
 	d.lose()
 }

@@ -43,6 +43,11 @@ const (
 type Tx struct {
 	// Op ends when the outcome is known; Outcome and Reason then hold.
 	Op
+	// OnRollback, if not nil, says what a rollback does with the transaction's deliveries. reason is nil if the caller
+	// asked for it. With OnRollback, a commit that the broker rolls back counts as a failure only by its cause.
+	OnRollback func(reason error, deliveries int) amqp.Failure
+	// Next, if not nil, is a receiver with a prefetch of 1 whose next message is requested together with the commit.
+	Next *Receiver
 
 	session *Session
 	id      TxID
@@ -70,6 +75,7 @@ type Tx struct {
 	spoilt  error // an operation failed: it can't commit
 	seen    bool  // a caller has the definite result
 	waiting int   // callers of Commit or Rollback that wait
+	asked   bool  // Commit was called
 	undo    bool  // Rollback was called: not to be committed if it turns out undecided
 }
 
@@ -200,6 +206,9 @@ func (tx *Tx) end() {
 		return
 	}
 	tx.session.coordinator.sendDischarge(tx, tx.state == txRollingBack)
+	if tx.discharge != nil && tx.state == txCommitting {
+		tx.askForNext()
+	}
 }
 
 // answered: the broker said what becomes of a transacted send. A refusal shows at Commit; the broker refuses the commit by itself.
@@ -208,7 +217,7 @@ func (tx *Tx) answered(state amqp.DeliveryState) {
 		state = ts.Outcome
 	}
 	if r, ok := state.(*amqp.Rejected); ok && tx.spoilt == nil {
-		tx.spoilt = refusal(r.Error)
+		tx.spoilt = refusedInTx(r.Error)
 	}
 }
 

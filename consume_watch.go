@@ -1,0 +1,192 @@
+package oncemq
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"time"
+)
+
+// PanicError is the error of a handler that panicked.
+type PanicError struct {
+	// Value is what was passed to panic.
+	Value any
+	// Stack is the handler's stack trace at that moment.
+	Stack []byte
+}
+
+// Error returns the panic's value, without the stack.
+func (e *PanicError) Error() string { return fmt.Sprintf("oncemq: the handler panicked: %v", e.Value) }
+
+const (
+	// slowHandler is how often a running handler is checked, and so when its worker gives up its prefetched messages.
+	slowHandler = 250 * time.Millisecond
+	// starvedAfter is how long a handler may wait for credit before that is reported.
+	starvedAfter = time.Second
+	// overdueAfter is how long a handler may ignore its time-out before it loses its message.
+	overdueAfter = 5 * time.Second
+)
+
+var (
+	errShutdown = RetryLater(errors.New("oncemq: the shutdown grace is over"))
+	errGoexit   = errors.New("oncemq: the handler called runtime.Goexit")
+)
+
+// watch looks after a running handler.
+type watch struct {
+	w      *worker
+	j      *job
+	cancel context.CancelCauseFunc
+
+	began    time.Time
+	limit    time.Duration // 0 if there is none
+	interval time.Duration
+	// starved is for how long the handler has been waiting for credit.
+	starved            time.Duration
+	toldStarved, taken bool
+}
+
+// supervise runs the job's handler and returns its error. Meanwhile it keeps the transaction alive, and ends the
+// handler's context when there is a reason to.
+func (w *worker) supervise(ctx context.Context, j *job) error {
+	x := &watch{w: w, j: j, began: time.Now(), interval: slowHandler}
+	w.c.d.do(func() {
+		limits := w.c.d.core.TxLimits()
+		if x.limit = cmp.Or(w.opts.HandlerTimeout, limits.Total); limits.Idle > 0 {
+			x.interval = min(x.interval, limits.Idle/4, limits.Total/4)
+		}
+	})
+	handling, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancel(nil)
+	x.cancel = cancel
+	if w.opts.HandlerTimeout > 0 {
+		var stop context.CancelFunc
+		handling, stop = context.WithTimeoutCause(handling, x.limit, x.timeout())
+		defer stop()
+	}
+	done := make(chan error, 1)
+	go w.call(handling, j, done)
+	tick := time.NewTicker(x.interval)
+	defer tick.Stop()
+	var graceOver <-chan time.Time
+	for shutdown := ctx.Done(); ; {
+		select {
+		case err := <-done:
+			return x.explain(ctx, handling, err)
+		case <-shutdown:
+			shutdown, graceOver = nil, time.After(w.opts.ShutdownGrace)
+			w.c.d.do(w.receiver.core.Shed)
+		case <-graceOver:
+			cancel(errShutdown)
+		case <-w.receiver.notify:
+			x.checkDoomed()
+		case <-tick.C:
+			x.checkDoomed()
+			x.keepAlive()
+			x.checkLimit()
+		}
+	}
+}
+
+// call runs the handler, and sends its error to done however it ends.
+func (w *worker) call(ctx context.Context, j *job, done chan<- error) {
+	err := errGoexit
+	defer func() {
+		if v := recover(); v != nil {
+			err = &PanicError{Value: v, Stack: debug.Stack()}
+		}
+		done <- err
+	}()
+	err = w.handler(ctx, j.tx, j.d)
+}
+
+func (x *watch) timeout() error {
+	return fmt.Errorf("oncemq: the handler did not finish within %v: %w", x.limit, context.DeadlineExceeded)
+}
+
+// checkDoomed ends the handler's context if its work can no longer be committed.
+func (x *watch) checkDoomed() {
+	var cause error
+	x.w.c.d.do(func() {
+		if tx := x.j.tx.core; !tx.Ending() {
+			cause = cmp.Or(x.j.d.core.Lost(), public(tx.Doomed()))
+		}
+	})
+	if cause != nil {
+		x.cancel(cause)
+	}
+}
+
+// keepAlive stops the idle time-out, lets other workers have the prefetched messages, and reports a wait for credit.
+func (x *watch) keepAlive() {
+	var address string
+	var starved bool
+	x.w.c.d.do(func() {
+		x.j.tx.core.KeepAlive()
+		x.w.receiver.core.Shed()
+		address, starved = x.w.session.core.Starved()
+	})
+	if x.starved += x.interval; !starved {
+		x.starved = 0
+	}
+	if x.starved >= starvedAfter && !x.toldStarved {
+		x.toldStarved = true
+		x.w.report(x.j.d, RetryLater(fmt.Errorf(
+			"oncemq: the handler is still running, and waits to send to %q: the address or the broker is full", address)))
+	}
+}
+
+// checkLimit enforces the handler time-out. It takes the message from a handler that ignores its context, which would
+// otherwise hold it for ever.
+func (x *watch) checkLimit() {
+	elapsed := time.Since(x.began)
+	if x.limit == 0 || x.taken || elapsed+x.interval < x.limit {
+		return
+	}
+	if x.w.opts.HandlerTimeout == 0 {
+		x.cancel(x.timeout()) // slightly early, so that the handler hears of it before the broker rolls back
+	}
+	if elapsed < x.limit+overdueAfter {
+		return
+	}
+	err := fmt.Errorf("%w; it is still running, and its message goes back to the queue", x.timeout())
+	x.w.c.d.do(func() {
+		if x.taken = !x.j.tx.core.Ending(); x.taken {
+			x.j.tx.core.Spoil(err)
+			x.j.d.core.Settle(failureOf(err).Outcome())
+		}
+	})
+	if x.taken {
+		x.w.report(x.j.d, err)
+	}
+}
+
+// explain adds to a handler's error why its context ended, and marks the error if it is not the message's fault. ctx is
+// the pool's context and handling is the handler's.
+func (x *watch) explain(ctx, handling context.Context, err error) error {
+	if _, panicked := errors.AsType[*PanicError](err); err == nil || panicked || errors.Is(err, ErrRejected) {
+		return err
+	}
+	if cause := context.Cause(handling); cause != nil {
+		if IsRetryLater(cause) {
+			return RetryLater(withCause(err, cause))
+		}
+		if !errors.Is(cause, context.DeadlineExceeded) || x.starved == 0 && x.w.c.Addr() != "" {
+			return withCause(err, cause) // the handler was too slow, or its transaction too large
+		}
+	}
+	timedOut := errors.Is(err, context.DeadlineExceeded)
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) || timedOut && x.w.c.Addr() == "" {
+		return RetryLater(err)
+	}
+	return x.w.session.blame(err)
+}
+
+func withCause(err, cause error) error {
+	if errors.Is(err, cause) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", cause, err)
+}

@@ -1,0 +1,195 @@
+package oncemq
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/amqp"
+)
+
+// worker handles a pool's messages one at a time.
+type worker struct {
+	*pool
+	session  *Session
+	receiver *Receiver
+
+	// setbacks counts failed receivers since the last message; blocked counts messages in a row that must be retried.
+	setbacks, blocked int
+	parked            atomic.Int32 // messages that an unordered pool holds until they are due
+	// leaveBy is when a worker that is shutting down stops waiting for the broker. It is zero until a handler sets it.
+	leaveBy time.Time
+}
+
+const (
+	// finishTimeout is how long a worker that is shutting down waits for the broker after its last handler.
+	finishTimeout = 3 * time.Second
+	// closeTimeout is how long it waits for its session to close. The closing continues in the background.
+	closeTimeout = time.Second
+	maxParked    = 100
+)
+
+// run works until ctx ends, and returns an error only if trying again cannot help.
+func (w *worker) run(ctx context.Context) error {
+	defer w.close(ctx)
+	for {
+		err := w.attach(ctx)
+		for err == nil {
+			err = w.next(ctx)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case w.hopeless(err):
+			return err
+		}
+		w.report(nil, RetryLater(err))
+		w.setbacks++
+		pause(ctx, w.retries.backoff(w.setbacks))
+	}
+}
+
+// attach opens a new receiver, and a new session unless the present one still works.
+func (w *worker) attach(ctx context.Context) (err error) {
+	usable := false
+	w.c.d.do(func() {
+		if w.receiver != nil {
+			w.receiver.core.Close()
+		}
+		usable = w.session != nil && w.session.core.Err() == nil
+	})
+	if !usable {
+		if w.session, err = w.c.OpenSession(ctx, nil); err != nil {
+			return err
+		}
+	}
+	opts := ReceiverOptions{Prefetch: w.opts.Prefetch, Selector: w.opts.Selector, Subscription: w.opts.Subscription}
+	if w.receiver, err = w.session.NewReceiver(ctx, w.address, &opts); err != nil {
+		return err
+	}
+	w.started.Store(true)
+	return nil
+}
+
+// hopeless reports whether a new session or receiver would fail with err again. Until the first receiver has attached,
+// a refusal is more likely a mistake in the program than a passing condition.
+func (w *worker) hopeless(err error) bool {
+	closed := false
+	w.c.d.do(func() { closed = w.c.d.core.Over() })
+	refusal, refused := errors.AsType[*Error](err)
+	switch {
+	case closed, errors.Is(err, ErrClosed):
+		return true
+	case !refused:
+		return !w.started.Load() && !errors.Is(err, context.DeadlineExceeded)
+	}
+	condition := amqp.Symbol(refusal.Condition)
+	return condition != amqp.ErrCondResourceLimitExceeded &&
+		(!w.started.Load() || condition == amqp.ErrCondUnauthorizedAccess || !amqp.Environmental(condition))
+}
+
+// next receives one message and deals with it. It returns an error if the receiver or session cannot go on.
+func (w *worker) next(ctx context.Context) error {
+	d, err := w.receiver.Receive(ctx)
+	if err != nil {
+		return err
+	}
+	w.setbacks = 0
+	if wait := w.retries.remaining(d); wait > 0 {
+		w.hold(ctx, d, wait)
+		return nil
+	}
+	tx, err := w.session.Begin(ctx)
+	if err != nil {
+		return err
+	}
+	j := newJob(tx, d)
+	began := time.Now()
+	err = w.supervise(ctx, j)
+	quick := time.Since(began) < slowHandler
+	if err = w.finish(ctx, j, err); err == nil {
+		w.retries.forget(d)
+		w.blocked = 0
+		if quick && w.opts.Prefetch > 1 {
+			w.c.d.do(func() { w.receiver.core.SetPrefetch(w.opts.Prefetch) })
+		}
+		return nil
+	}
+	w.report(d, err)
+	if w.blocked > 1 && j.firstRetry { // every message fails: do not run through the whole queue
+		pause(ctx, w.retries.backoff(w.blocked-1))
+	}
+	return nil
+}
+
+// finish commits or rolls back a job whose handler returned result, and returns the error to report.
+func (w *worker) finish(ctx context.Context, j *job, result error) error {
+	patient, cancel := outlive(ctx, finishTimeout)
+	defer cancel()
+	began := time.Now()
+	err := j.commit(patient, result, ctx.Err() == nil)
+	if err != nil {
+		w.c.d.do(w.receiver.core.Shed) // so that buffered messages do not overtake this one
+		if j.retriesLater(err) {
+			if j.firstRetry = w.retries.schedule(j.d); j.firstRetry {
+				w.blocked++
+			}
+		} else {
+			w.retries.forget(j.d)
+			w.blocked = 0
+		}
+		j.giveBack(patient, err)
+	}
+	if ctx.Err() != nil {
+		w.leaveBy = began.Add(finishTimeout)
+	}
+	return err
+}
+
+// hold keeps a message that is not yet due for its next attempt, and then releases it. It lets go before the queue's
+// settle-timeout, which would count a failure.
+func (w *worker) hold(ctx context.Context, d *Delivery, wait time.Duration) {
+	w.c.d.do(func() {
+		w.receiver.core.Shed()
+		if limit, known := w.receiver.core.SettleTimeout(); !known {
+			wait = min(wait, time.Second)
+		} else if limit > 0 {
+			wait = min(wait, limit/4)
+		}
+	})
+	release := func() { w.c.d.do(func() { d.core.Settle(&amqp.Released{}) }) }
+	if w.unordered && w.parked.Load() < maxParked {
+		w.parked.Add(1)
+		time.AfterFunc(wait, func() { release(); w.parked.Add(-1) })
+		return
+	}
+	pause(ctx, wait)
+	release()
+}
+
+// close ends the session, which returns the messages that the worker still holds.
+func (w *worker) close(ctx context.Context) {
+	if w.session == nil {
+		return
+	}
+	wait := closeTimeout
+	if w.c.Addr() == "" {
+		wait = 0
+	} else if !w.leaveBy.IsZero() {
+		wait = min(wait, time.Until(w.leaveBy))
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wait)
+	defer cancel()
+	_ = w.session.Close(ctx) // it fails only by running out of time, and then goes on in the background
+}
+
+// outlive returns a context that ends d after ctx does, or d from now if ctx has already ended.
+func outlive(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		pause(longer, d)
+		cancel()
+	})
+	return longer, func() { stop(); cancel() }
+}

@@ -1,0 +1,214 @@
+package client
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/amqp"
+)
+
+// RollbackError is the broker's reason for a rollback.
+type RollbackError struct {
+	// Reason is the reason as the broker records it.
+	Reason string
+	// Cause is the condition with which an operation was refused, if one was.
+	Cause amqp.Symbol
+
+	err error
+}
+
+// Error returns the reason with its details.
+func (e *RollbackError) Error() string { return e.err.Error() }
+
+// Unwrap returns the refusal or the description.
+func (e *RollbackError) Unwrap() error { return e.err }
+
+// The reasons that Blameless tells apart.
+const (
+	reasonTooLarge = "too large"
+	reasonRefused  = "an operation was refused"
+)
+
+// Blameless reports whether the transaction's messages cannot have caused the rollback.
+func (e *RollbackError) Blameless() bool {
+	switch e.Reason {
+	case "timeout", reasonTooLarge, "duplicate id", "xid in use", "rolled back by the client":
+		return false
+	case reasonRefused:
+		return amqp.Environmental(e.Cause)
+	}
+	return true
+}
+
+// refusedInTx is the error for a refused send of a transaction. The condition alone would not tell a transaction that
+// is too large from a node that is short of memory.
+func refusedInTx(e *amqp.Error) error {
+	switch {
+	case e == nil:
+	case e.Condition == amqp.ErrCondTransactionRollback:
+		return &RollbackError{Reason: e.Description, err: refusal(e)}
+	case e.Condition == amqp.ErrCondResourceLimitExceeded && strings.HasSuffix(e.Description, ": "+reasonTooLarge):
+		return &RollbackError{Reason: reasonTooLarge, err: refusal(e)}
+	}
+	return refusal(e)
+}
+
+// TxLimits are a node's transaction time-outs. They are zero if the node does not state them.
+type TxLimits struct{ Idle, Total time.Duration }
+
+// TxLimits returns the limits of the node that the client is connected to, or was last.
+func (c *Core) TxLimits() TxLimits { return c.txLimits }
+
+// millisIn reads a property that is a number of milliseconds.
+func millisIn(properties amqp.Map, key amqp.Symbol) (d time.Duration, ok bool) {
+	v, _ := properties.Lookup(string(key))
+	ms, ok := v.(uint64)
+	return time.Duration(min(ms, 1<<42)) * time.Millisecond, ok
+}
+
+// KeepAlive restarts the broker's idle time-out for an open transaction. If the broker has already rolled it back,
+// Doomed reports that once the answer has arrived.
+func (tx *Tx) KeepAlive() {
+	k := tx.session.coordinator
+	if k == nil || tx.state != txOpen || !tx.declared || tx.session.core.txLimits.Idle == 0 {
+		return
+	}
+	notes := amqp.Map{{Key: amqp.AnnotationNumber, Value: tx.number}, {Key: amqp.AnnotationKeepAlive, Value: true}}
+	k.send(amqp.AppendAMQPValue(amqp.AppendMessageAnnotations(nil, notes), &amqp.Declare{}), &control{tx: tx, alive: true})
+}
+
+// keptAlive takes the answer to a keep-alive.
+func (tx *Tx) keptAlive(state amqp.DeliveryState) {
+	r, ok := state.(*amqp.Rejected)
+	if !ok || r.Error == nil || tx.state != txOpen || tx.spoilt != nil {
+		return
+	}
+	if v, ok := r.Error.Info.Lookup(string(amqp.InfoReason)); ok {
+		reason, _ := v.(string)
+		tx.spoilt = explained(reason, r.Error)
+	}
+}
+
+// Open reports whether operations can still be added.
+func (tx *Tx) Open() bool { return tx.state == txOpen }
+
+// Ending reports whether its caller has asked for a commit or a rollback.
+func (tx *Tx) Ending() bool { return tx.asked || tx.undo }
+
+// Doomed returns why a transaction that its caller has not ended can no longer commit, or nil.
+func (tx *Tx) Doomed() error {
+	switch {
+	case tx.Ending():
+		return nil
+	case tx.state == txOpen:
+		return tx.spoilt
+	}
+	return cmp.Or(tx.reason, ErrTxDone)
+}
+
+// Spoil rolls an open transaction back for a reason that the next Commit reports.
+func (tx *Tx) Spoil(reason error) {
+	if tx.state == txOpen {
+		tx.spoil(reason)
+	}
+}
+
+// failure is what a rollback is to do with the enlisted deliveries.
+func (tx *Tx) failure() amqp.Failure {
+	if tx.OnRollback == nil {
+		return amqp.Failure{}
+	}
+	return tx.OnRollback(tx.reason, len(tx.enlisted))
+}
+
+// annotateRollback adds to a discharge's annotations what the broker is to do with the deliveries if it rolls back.
+func (tx *Tx) annotateRollback(notes amqp.Map, fail bool) amqp.Map {
+	if tx.OnRollback == nil || len(tx.enlisted) == 0 {
+		return notes
+	}
+	f := amqp.Failure{Action: amqp.FailureByCause}
+	if fail {
+		f = tx.failure()
+	}
+	if f.Action != "" {
+		notes = append(notes, amqp.Pair{Key: amqp.AnnotationOnRollback, Value: amqp.Symbol(f.Action)})
+	}
+	if f.Text != "" {
+		notes = append(notes, amqp.Pair{Key: amqp.AnnotationLastError, Value: f.Text})
+	}
+	return notes
+}
+
+// askForNext requests the next message of tx.Next right behind the commit. The broker then logs both together, and a
+// message that a failed commit returns is still the next one.
+func (tx *Tx) askForNext() {
+	r := tx.Next
+	if tx.Next = nil; r == nil || r.prefetch != 1 || r.head < len(r.waiting) {
+		return
+	}
+	tx.session.core.conn.Flush()
+	r.wanted = true
+	r.topUp()
+}
+
+// Starved returns the address of a sender whose next message waits for credit.
+func (s *Session) Starved() (address string, ok bool) {
+	for _, snd := range s.senders {
+		if snd.next != nil && snd.link != nil && snd.link.Attached() && snd.link.Credit() == 0 {
+			return snd.address, true
+		}
+	}
+	return "", false
+}
+
+// Shed releases the deliveries that Take has not given out, and those that are still on their way. It lowers the
+// prefetch to 1.
+func (r *Receiver) Shed() {
+	if r.prefetch == 1 || r.closing || r.err != nil {
+		return
+	}
+	for _, d := range r.waiting[r.head:] {
+		if d.state == dWaiting {
+			d.Settle(&amqp.Released{})
+		}
+	}
+	r.waiting, r.head, r.prefetch, r.wanted = nil, 0, 1, false
+	if r.link != nil && r.link.Attached() && r.byTag == nil && r.drain.granted == 0 {
+		r.shedding = true // the answer to the drain comes after all deliveries that are on their way
+		_ = r.link.SetCredit(0, true)
+	}
+}
+
+// SetPrefetch raises the prefetch again after Shed.
+func (r *Receiver) SetPrefetch(n int) { r.prefetch = max(r.prefetch, min(n, maxHeld)) }
+
+// SettleTimeout returns the queue's settle-timeout as of the last attach, or 0 if it has none. known is false if the
+// broker does not state it.
+func (r *Receiver) SettleTimeout() (d time.Duration, known bool) {
+	return r.settleTimeout, r.knowsTimeout
+}
+
+// Lost returns why the receiver no longer holds a delivery that was not settled, or nil.
+func (d *Delivery) Lost() error {
+	switch {
+	case d.state != dLost:
+		return nil
+	case d.receiver.err != nil:
+		return lostError{d.receiver.err}
+	}
+	return ErrDeliveryLost
+}
+
+// lostError is ErrDeliveryLost with the end of the receiver that caused it.
+type lostError struct{ cause error }
+
+func (e lostError) Error() string        { return ErrDeliveryLost.Error() + ": " + e.cause.Error() }
+func (e lostError) Is(target error) bool { return errors.Is(ErrDeliveryLost, target) }
+
+// MessageKey identifies the delivery's message in its queue, over all attempts.
+func (d *Delivery) MessageKey() (key [16]byte) {
+	copy(key[:], d.tag)
+	return key
+}
