@@ -8,8 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/node"
 )
 
@@ -186,21 +185,7 @@ func join(c *cobra.Command, j *joinFlags, args []string) error {
 // tokenText is the token as it was given.
 func tokenText(c *cobra.Command, file string, args []string) (string, error) {
 	if len(args) == 1 {
-		return args[0], nil
+		return input.Clean(args[0]), nil
 	}
-	from := c.InOrStdin()
-	if file != "-" {
-		r, err := os.Open(file)
-		if err != nil {
-			return "", fmt.Errorf("%w: --token-file: %w", config.ErrUsage, err)
-		}
-		defer r.Close()
-		from = r
-	}
-	b, err := io.ReadAll(io.LimitReader(from, 64<<10))
-	if err != nil {
-		return "", fmt.Errorf("reading the token from %s: %w", file, err)
-	}
-	line, _, _ := strings.Cut(string(b), "\n")
-	return line, nil
+	return readSecret(c, file, input.Token)
 }

@@ -62,7 +62,7 @@ func sourcesOf(c *cobra.Command) config.Sources {
 func configured(c *cobra.Command) *cobra.Command {
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
-		values, err := sourcesOf(c).Load()
+		values, err := sourcesOf(c).LoadContext(c.Context())
 		for _, v := range values {
 			if f := c.Flag(v.Name); f != nil && v.Origin != config.FromDefault {
 				err = cmp.Or(err, f.Value.Set(v.Text))
@@ -71,9 +71,17 @@ func configured(c *cobra.Command) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		warn(c, values)
 		return run(c, args)
 	}
 	return c
+}
+
+// warn prints the warnings about settings to standard error.
+func warn(c *cobra.Command, values config.Values) {
+	for _, text := range values.Warnings() {
+		c.PrintErrln("warning:", text)
+	}
 }
 
 func configCommand() *cobra.Command {
@@ -114,10 +122,11 @@ func (c *call) running() ([]admin.Setting, error) {
 }
 
 func showConfig(c *call) error {
-	values, err := sourcesOf(c.Command).Load()
+	values, err := sourcesOf(c.Command).LoadContext(c.Context())
 	if err != nil {
 		return err
 	}
+	warn(c.Command, values)
 	columns := "name value | origin reloads"
 	if c.is("origin") {
 		columns = "name value origin reloads"
@@ -127,11 +136,12 @@ func showConfig(c *call) error {
 
 func checkConfig(c *call) error {
 	sources := sourcesOf(c.Command)
-	values, err := sources.Load()
+	values, err := sources.LoadContext(c.Context())
 	cfg, err2 := values.Parse()
 	if err = errors.Join(err, err2); err != nil {
 		return err
 	}
+	warn(c.Command, values)
 	if _, err := node.CheckFiles(&cfg, quietLogger(c.Command)); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
@@ -139,7 +149,7 @@ func checkConfig(c *call) error {
 }
 
 func diffConfig(c *call) error {
-	file, err := config.Sources{File: configFile(c.Command)}.Load()
+	file, err := config.Sources{File: configFile(c.Command)}.LoadContext(c.Context())
 	running, err2 := c.running()
 	if err = cmp.Or(err, err2); err != nil {
 		return err
@@ -147,7 +157,7 @@ func diffConfig(c *call) error {
 	var rows []object
 	for _, s := range running {
 		overridden := strings.HasPrefix(s.Origin, "--") || strings.HasPrefix(s.Origin, "$")
-		if v := file.Of(s.Name); v != nil && v.Text != s.Value && !overridden {
+		if v := file.Of(s.Name); v != nil && !v.Matches(s.Value) && !overridden {
 			rows = append(rows, object{"name": s.Name, "running": s.Value, "file": v.Text, "reloads": s.Reloads})
 		}
 	}

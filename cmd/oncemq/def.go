@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/definitions"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 func defCommand() *cobra.Command {
@@ -21,7 +23,8 @@ func defCommand() *cobra.Command {
 		func(c *call) error { return applyDefinitions(c, !c.is("dry-run")) }))
 	apply.Flags().Bool("force", false, "also prune addresses that have messages, consumers or subscriptions")
 	for _, c := range []*cobra.Command{diff, apply} {
-		c.Flags().Bool("prune", false, "remove anything that is not in the file")
+		c.Flags().Bool("prune", false, "remove what is not in the file, except for the last administrator and "+
+			"addresses that the broker or the file's policies create")
 	}
 	return noun("def", "Manage queues, topics, policies, roles and users from a file\nThe file is YAML or JSON and "+
 		"contains no secrets. Use - for standard input.", diff, apply,
@@ -40,17 +43,25 @@ func defCommand() *cobra.Command {
 		}))
 }
 
-func readDefinitions(c *call) (f *definitions.File, err error) {
-	if err = fromFile(c.Command, c.args[0], func(r io.Reader) error {
-		text, err := io.ReadAll(r)
-		if err == nil {
-			f, err = definitions.Parse(text)
-		}
+// readDefinitions reads the file of the first argument. Each line of an error names the file.
+func readDefinitions(c *call) (*definitions.File, error) {
+	var text []byte
+	err := fromFile(c.Command, c.args[0], func(r io.Reader) (err error) {
+		text, err = input.Read(r, input.MaxDefinitions)
 		return err
-	}); err != nil {
-		err = fmt.Errorf("%w: %w", config.ErrUsage, err)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
-	return f, err
+	f, err := input.Await(c.Context(), func() (*definitions.File, error) { return definitions.Parse(text) })
+	if err == nil || c.Context().Err() != nil {
+		return f, c.Context().Err()
+	}
+	place := c.args[0] + ": "
+	if c.args[0] == "-" {
+		place = "standard input: "
+	}
+	return nil, fmt.Errorf("%w: %s", config.ErrUsage, place+strings.ReplaceAll(err.Error(), "\n", "\n"+place))
 }
 
 func applyDefinitions(c *call, really bool) error {
@@ -65,16 +76,17 @@ func applyDefinitions(c *call, really bool) error {
 	if err != nil {
 		return err
 	}
-	changes, err := definitions.Diff(have, want, c.is("prune"))
+	changes, kept, err := definitions.Diff(have, want, c.is("prune"))
+	if err == nil && really {
+		err = allowRemovals(c, changes)
+	}
 	if err != nil {
 		return err
 	}
-	for _, x := range changes {
-		if x.InUse != "" && really && !c.is("force") {
-			return fmt.Errorf(
-				"%s %s isn't in the file, and has %s; nothing was changed: add it to the file or use --force",
-				x.Kind, x.Name, x.InUse)
-		}
+	result := object{}
+	for _, x := range kept {
+		c.PrintErrf("keeping %s %s: %s\n", x.Kind, x.Name, x.Reason)
+		result["kept"] = kept
 	}
 	for i := 0; really && i < len(changes); i++ {
 		if err = changes[i].Apply(c.Context(), c.api); err != nil {
@@ -85,7 +97,8 @@ func applyDefinitions(c *call, really bool) error {
 	if len(changes) > 0 && c.is("exit-code") {
 		err = errCheck
 	}
-	return cmp.Or(err, show(c.Command, object{"changes": changes}, func(out io.Writer) error {
+	result["changes"] = changes
+	return cmp.Or(err, show(c.Command, result, func(out io.Writer) error {
 		if len(changes) == 0 && err == nil {
 			fmt.Fprintln(out, "nothing to change")
 		}
@@ -94,6 +107,28 @@ func applyDefinitions(c *call, really bool) error {
 		}
 		return nil
 	}))
+}
+
+// allowRemovals refuses to remove an address that is in use without --force. On a terminal, it lists all that would
+// be removed, and asks.
+func allowRemovals(c *call, changes []definitions.Change) error {
+	var list []string
+	for _, x := range changes {
+		switch {
+		case x.InUse != "" && !c.is("force"):
+			return fmt.Errorf(
+				"%s %s isn't in the file, and has %s; nothing was changed: add it to the file or use --force",
+				x.Kind, x.Name, x.InUse)
+		case x.InUse != "":
+			list = append(list, fmt.Sprintf("  %s %s, with %s\n", x.Kind, x.Name, x.InUse))
+		case x.Action == definitions.Remove:
+			list = append(list, fmt.Sprintf("  %s %s\n", x.Kind, x.Name))
+		}
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	return c.confirm("Not in %s:\n%sRemove %s?", c.args[0], strings.Join(list, ""), counted(len(list), "definition"))
 }
 
 func printChange(out io.Writer, x *definitions.Change) {

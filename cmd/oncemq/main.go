@@ -70,6 +70,7 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 	root.SetOut(stdout)
 	root.InitDefaultCompletionCmd()
 	addExamples(root)
+	readTyped(root)
 	return root
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -21,7 +22,8 @@ func serveCommand() *cobra.Command {
 		Use:   "serve",
 		Short: "Run a node",
 		Long: `Run a node until SIGTERM or SIGINT. SIGHUP reloads its settings. Each flag is also a key in the
-YAML file given with -c, and an environment variable such as ONCEMQ_LOG_LEVEL.
+YAML file given with -c, and an environment variable such as ONCEMQ_LOG_LEVEL. Relative paths in
+the file are relative to its directory.
 
 "oncemq serve --dev" runs a single node. To run three nodes on one machine:
 
@@ -51,13 +53,20 @@ func serve(c *cobra.Command, _ []string) error {
 	signal.Notify(reload, syscall.SIGHUP)
 	defer signal.Stop(reload)
 	sources := sourcesOf(c)
-	values, err := sources.Load()
+	values, err := sources.LoadContext(c.Context())
+	if errors.Is(err, context.Canceled) {
+		return nil // a signal stopped it while it waited for a pipe
+	}
+	sources.Started = values
 	cfg, err2 := values.Parse()
 	if err = errors.Join(err, err2); err != nil {
 		return err
 	}
 	tuneMemory(node.PlanMemory(cfg.Sizes))
 	logger := slog.New(events.Handler(c.ErrOrStderr(), cfg.LogFormat == "json" || cfg.LogFormat == "auto" && !isTerminal(c.ErrOrStderr())))
+	for _, text := range values.Warnings() {
+		logger.Warn("a setting should be rewritten", "event", "config.outdated", "detail", text)
+	}
 	err = node.Serve(c.Context(), node.Options{
 		Values: values, Sources: sources, Reload: reload, NotifySocket: os.Getenv("NOTIFY_SOCKET"),
 		Config: cfg, Version: versionText(), Ready: c.OutOrStdout(), Logger: logger,

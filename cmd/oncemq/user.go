@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -39,6 +38,7 @@ func userCommand() *cobra.Command {
 		x.Args = oneName
 		x.Flags().String("password-file", "",
 			"`FILE` whose first line is the password; - is standard input (default: prompt)")
+		x.Flags().Bool("keep-spaces", false, "treat spaces around the password in --password-file as part of it")
 	}
 	return noun("user", `Manage users
 Passwords are read from the terminal, or from the first line of a file or standard input. They
@@ -87,25 +87,13 @@ func addUser(c *call, roles []string) error {
 
 func passwordBody(c *call) (object, error) {
 	if !c.is("no-password") {
-		p, err := readPassword(c.Context(), c.text("password-file"), c.InOrStdin(), c.args[0])
+		p, err := newPassword(c)
 		return object{"password": string(p)}, err
 	}
 	if c.text("password-file") != "" {
 		return nil, fmt.Errorf("%w: --no-password and --password-file are mutually exclusive", config.ErrUsage)
 	}
 	return object{"password": nil}, nil
-}
-
-// readPassword reads a password from file, from stdin where file is -, or from the
-// terminal where it is empty.
-func readPassword(ctx context.Context, file string, stdin io.Reader, name string) (auth.Password, error) {
-	switch file {
-	case "":
-		return promptTwice(ctx, ownTerminal, name)
-	case "-":
-		return firstLine(stdin, "standard input")
-	}
-	return secretIn(file)
 }
 
 // secretIn is the first line of a file.

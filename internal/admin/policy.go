@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/state"
 )
 
@@ -81,8 +81,7 @@ func ParseSettings(s Settings) ([]command.PolicyValue, error) {
 	if len(values) < len(s) {
 		for name := range s {
 			if settingNamed(name) == nil {
-				return nil, fmt.Errorf("%w: there is no setting %.100q; the settings are %s",
-					ErrSetting, name, settingNames())
+				return nil, noSetting(name)
 			}
 		}
 	}
@@ -116,7 +115,7 @@ func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error)
 		if x.Text = text; isText {
 			return x, nil
 		}
-		return x, fmt.Errorf("%w: %s must be a string, not %v", ErrSetting, info.Name, v)
+		return x, fmt.Errorf("%w: %s must be a string, not %s", ErrSetting, info.Name, input.Show(v))
 	case command.SettingFlag:
 		if on, ok := v.(bool); ok {
 			if on {
@@ -124,7 +123,7 @@ func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error)
 			}
 			return x, nil
 		}
-		return x, fmt.Errorf("%w: %s must be true or false, not %v", ErrSetting, info.Name, v)
+		return x, fmt.Errorf("%w: %s must be true or false, not %s", ErrSetting, info.Name, input.Show(v))
 	case command.SettingChoice:
 		for i, choice := range info.Choices {
 			if isText && text == choice {
@@ -132,8 +131,8 @@ func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error)
 				return x, nil
 			}
 		}
-		return x, fmt.Errorf("%w: %s must be one of %s, not %v",
-			ErrSetting, info.Name, strings.Join(info.Choices, ", "), v)
+		return x, fmt.Errorf("%w: %s must be one of %s, not %s",
+			ErrSetting, info.Name, strings.Join(info.Choices, ", "), input.Show(v))
 	case command.SettingFactor:
 		if r, ok := new(big.Rat).SetString(number.String()); isNumber && ok {
 			if r.Mul(r, big.NewRat(100, 1)); r.IsInt() && r.Num().IsUint64() && r.Num().Uint64() <= info.Max {
@@ -141,13 +140,14 @@ func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error)
 				return x, nil
 			}
 		}
-		return x, fmt.Errorf("%w: %s must be a number with at most two decimal places, up to %d, not %v",
-			ErrSetting, info.Name, info.Max/100, v)
+		return x, fmt.Errorf("%w: %s must be a number with at most two decimal places, up to %d, not %s",
+			ErrSetting, info.Name, info.Max/100, input.Show(v))
 	case command.SettingNumber:
 	}
 	n, err := strconv.ParseUint(number.String(), 10, 64)
 	if !isNumber || err != nil || n > info.Max {
-		return x, fmt.Errorf("%w: %s must be a whole number from 0 to %d, not %v", ErrSetting, info.Name, info.Max, v)
+		return x, fmt.Errorf("%w: %s must be a whole number%s from 0 to %d, not %s",
+			ErrSetting, info.Name, unitOf(info), info.Max, input.Show(v))
 	}
 	x.Number = n
 	return x, nil
@@ -184,6 +184,8 @@ func ParsePolicy(pattern string, s Settings) ([]command.PolicyValue, error) {
 	values, err := ParseSettings(s)
 	if no := state.CheckPolicy(pattern, values); no != nil {
 		err = fmt.Errorf("%w: %s", ErrSetting, no.Description)
+	} else if prefixed := CheckNoPrefix(pattern); prefixed != nil {
+		err = fmt.Errorf("%w: %w", ErrSetting, prefixed)
 	}
 	return values, err
 }
@@ -236,35 +238,6 @@ func (a *api) changePolicy(w http.ResponseWriter, r *http.Request, c command.Com
 		}
 	}
 	return a.change(w, r, c)
-}
-
-// ParseAssignments reads settings as the command line has them: name=value, where numbers, true and false are those of JSON, and everything else is text. Errors wrap ErrSetting.
-func ParseAssignments(args []string) (Settings, error) {
-	s := make(Settings, len(args))
-	for _, arg := range args {
-		name, text, ok := strings.Cut(arg, "=")
-		if !ok {
-			return nil, fmt.Errorf("%w: %.100q isn't of the form setting=value, such as max-messages=10000", ErrSetting, arg)
-		}
-		info := settingNamed(name)
-		if info == nil {
-			return nil, fmt.Errorf("%w: there is no setting %.100q; the settings are %s",
-				ErrSetting, name, settingNames())
-		}
-		if _, again := s[name]; again {
-			return nil, fmt.Errorf("%w: %s is given twice", ErrSetting, name)
-		}
-		s[name] = text
-		if info.Kind != command.SettingText && info.Kind != command.SettingChoice {
-			d := json.NewDecoder(bytes.NewReader([]byte(text)))
-			d.UseNumber()
-			var v any
-			if d.Decode(&v) == nil && !d.More() {
-				s[name] = v
-			}
-		}
-	}
-	return s, nil
 }
 
 // SettingDocs are the names of all settings, each with a line that says what it does.

@@ -1,11 +1,13 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
+
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // ErrFiles is wrapped by errors about the files.
@@ -77,7 +79,12 @@ func keyPair(cert, key string) (tls.Certificate, error) {
 		return tls.Certificate{}, fmt.Errorf(
 			"%w: a certificate and its key must be given together; got certificate %q and key %q", ErrFiles, cert, key)
 	}
-	pair, err := tls.LoadX509KeyPair(cert, key)
+	certText, err := input.ReadPEM(cert)
+	keyText, err2 := input.ReadPEM(key)
+	var pair tls.Certificate
+	if err = cmp.Or(err, err2); err == nil {
+		pair, err = tls.X509KeyPair(certText, keyText)
+	}
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("%w: certificate %s with key %s: %w", ErrFiles, cert, key, err)
 	}
@@ -85,7 +92,7 @@ func keyPair(cert, key string) (tls.Certificate, error) {
 }
 
 func pool(file string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(file)
+	text, err := input.ReadPEM(file)
 	if err != nil {
 		return nil, fmt.Errorf("%w: CA file: %w", ErrFiles, err)
 	}

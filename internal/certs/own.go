@@ -14,6 +14,8 @@ import (
 	"net/url"
 	"os"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // Authorities are certificates of authorities that a cluster's operator has: they sign the nodes' certificates, and no node has
@@ -25,7 +27,7 @@ type Authorities struct {
 
 // ReadAuthorities reads a PEM file of authorities, each of which must be one and valid at now. Errors wrap ErrFiles.
 func ReadAuthorities(file string, now time.Time) (*Authorities, error) {
-	text, err := os.ReadFile(file)
+	text, err := input.ReadPEM(file)
 	if err != nil {
 		return nil, fmt.Errorf("%w: authorities: %w", ErrFiles, err)
 	}
@@ -126,7 +128,7 @@ func (d Directory) Certify(cert, key string, id Identity) (expires time.Time, er
 		return time.Time{}, err
 	}
 	if key != "" {
-		text, err := os.ReadFile(key)
+		text, err := input.ReadPEM(key)
 		if err != nil {
 			return time.Time{}, fmt.Errorf("%w: %w", ErrFiles, err)
 		}

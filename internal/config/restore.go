@@ -5,12 +5,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // ParseNodes reads which nodes a restored cluster is to have, and which of them this is: list has ids, each perhaps with an address as
 // in --peers of a node, and is empty for a lone node. The ids come back ascending. The error wraps ErrUsage.
 func ParseNodes(node, list string) (self uint64, all []uint64, err error) {
-	self, err = strconv.ParseUint(node, 10, 64)
+	self, err = input.Number(input.Unpadded(node))
 	if err != nil || self == 0 || self > maxNode {
 		return 0, nil, Fault("node", node, "not a node id", "a whole number from 1 to 65535")
 	}
@@ -20,7 +22,7 @@ func ParseNodes(node, list string) (self uint64, all []uint64, err error) {
 	const allowed = "one, three or five node ids including this node's, such as 1,2,3, " +
 		"or the --peers value that the nodes will use"
 	for item := range strings.SplitSeq(list, ",") {
-		text, _, _ := strings.Cut(item, "=")
+		text, _, _ := input.Assignment(item)
 		id, err := strconv.ParseUint(text, 10, 64)
 		switch {
 		case err != nil || id == 0 || id > maxNode:

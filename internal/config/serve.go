@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // ErrUsage is wrapped by every error of this package: what the operator wrote can't
@@ -123,7 +125,7 @@ func (f ServeFlags) Parse() (Serve, error) {
 		faults = append(faults, Fault(flag, value, why, allowed))
 	}
 	if f.Node != "" {
-		node, err := strconv.ParseUint(f.Node, 10, 64)
+		node, err := input.Number(f.Node)
 		if err != nil || node == 0 || node > maxNode {
 			fault("node", f.Node, "not a node id", "a whole number from 1 to 65535")
 		}
@@ -132,10 +134,11 @@ func (f ServeFlags) Parse() (Serve, error) {
 	if f.Data == "" {
 		fault("data", f.Data, "no directory", "the path of a directory that only this node uses")
 	}
-	if f.Listen == Off {
+	listenOff := strings.EqualFold(f.Listen, Off)
+	if listenOff {
 		s.Listen = ""
 	}
-	switch f.Safety {
+	switch strings.ToLower(f.Safety) {
 	case "on":
 	case "off":
 		s.SafetyOff = true
@@ -150,7 +153,7 @@ func (f ServeFlags) Parse() (Serve, error) {
 			"use it with --join-token-file")
 	}
 	faults = slices.Concat(faults, s.Sizes.parse(f.SizeFlags), s.Watch.parse(f.WatchFlags), s.parsePeers(f.Peers), s.Advertised.parse(f.AdvertiseFlags), s.checkTLS(), s.parseWS(f.WSOrigins))
-	faults = append(faults, s.checkAddresses(f.Listen == Off)...)
+	faults = append(faults, s.checkAddresses(listenOff)...)
 	var err error
 	if s.PeerHints, err = parsePeerHints(f.PeerHints); err != nil {
 		faults = append(faults, err)
@@ -227,7 +230,7 @@ func (s *Serve) parsePeers(list string) (faults []error) {
 		if list == "" {
 			break
 		}
-		id, addr, ok := strings.Cut(item, "=")
+		id, addr, ok := input.Assignment(item)
 		node, err := strconv.ParseUint(id, 10, 64)
 		switch {
 		case !ok || err != nil || node == 0 || node > maxNode:
@@ -288,7 +291,7 @@ func (s *Serve) clashes() (faults []error) {
 
 // Fault is the error for one wrong flag value. It wraps ErrUsage.
 func Fault(flag, value, why, allowed string) error {
-	return &fault{flag, "--" + flag, fmt.Sprintf("%q: %s; allowed: %s", value, why, allowed)}
+	return &fault{flag, "--" + flag, fmt.Sprintf("%.300q: %s; allowed: %s", value, why, allowed)}
 }
 
 // fault is about the value of flag, which stands at place.

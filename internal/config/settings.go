@@ -13,6 +13,10 @@ const (
 	Reloads
 	// Hidden: it is for tests.
 	Hidden
+	// Path: it names a file or a directory.
+	Path
+	// Numeric: it is a number or a size.
+	Numeric
 )
 
 // Setting is one of a node's. It has one name as a flag, a key of the file and of --set, and, in capitals behind ONCEMQ_, in the environment.
@@ -50,9 +54,9 @@ func (f *ServeFlags) settings() []Setting {
 
 func (f *ServeFlags) listenerSettings() []Setting {
 	return []Setting{
-		{"node", "", 0, &f.Node, "this node's `ID`, 1 or higher; never reuse one for another node (default: " +
+		{"node", "", Numeric, &f.Node, "this node's `ID`, 1 or higher; never reuse one for another node (default: " +
 			"the ID in the data directory, or 1)"},
-		{"data", DefaultData, 0, &f.Data, "data `DIR`; each node needs its own"},
+		{"data", DefaultData, Path, &f.Data, "data `DIR`; each node needs its own"},
 		{"listen", DefaultListen, 0, &f.Listen, "loopback `ADDR` for AMQP clients without TLS, or \"off\""},
 		{"listen-tls", "", 0, &f.ListenTLS, "`ADDR` for AMQP clients with TLS (default: none)"},
 		{"listen-ws", "", 0, &f.ListenWS, "loopback `ADDR` for AMQP over WebSocket without TLS (default: none)"},
@@ -60,12 +64,12 @@ func (f *ServeFlags) listenerSettings() []Setting {
 		{"ws-origin", "", 0, &f.WSOrigins, "comma-separated `HOSTS` whose web pages may connect over WebSocket, " +
 			"such as app.example.org,*.example.net (default: the node's own host)"},
 		{
-			"tls-cert", "", Reloads, &f.TLSCert,
+			"tls-cert", "", Reloads | Path, &f.TLSCert,
 			"PEM `FILE` with the certificate chain for the client and admin TLS listeners",
 		},
-		{"tls-key", "", Reloads, &f.TLSKey, "PEM `FILE` with the private key for --tls-cert"},
-		{"tls-client-ca", "", Reloads, &f.TLSClientCA, "PEM `FILE` with the CAs that sign client certificates; " +
-			"a client whose certificate names a user (SAN) needs no password"},
+		{"tls-key", "", Reloads | Path, &f.TLSKey, "PEM `FILE` with the private key for --tls-cert"},
+		{"tls-client-ca", "", Reloads | Path, &f.TLSClientCA, "PEM `FILE` with the CAs that sign client " +
+			"certificates; a client whose certificate names a user (SAN) needs no password"},
 		{
 			InsecureFlag, "false", Switch, &f.Insecure,
 			"allow --listen and --listen-ws on addresses that other machines can reach, without TLS",
@@ -115,20 +119,20 @@ func (f *ServeFlags) nodeSettings() []Setting {
 		},
 		{"safety", DefaultSafety, 0, &f.Safety, "`MODE` \"off\" acknowledges before replication and fsync and can " +
 			"lose messages; only for the demo, with an empty directory"},
-		{"retain-log", "", 0, &f.RetainLog, "`BYTES` of log to keep for a lagging node, such as 2GiB; " +
+		{"retain-log", "", Numeric, &f.RetainLog, "`BYTES` of log to keep for a lagging node, such as 2GiB; " +
 			"a node that lags further gets a snapshot (default: 8GiB or a fifth of the disk, whichever is less)"},
 		{
-			"snapshot-rate", "", 0, &f.SnapshotRate,
+			"snapshot-rate", "", Numeric, &f.SnapshotRate,
 			"`BYTES` per second at which snapshots are sent to other nodes (default: 100MiB)",
 		},
-		{"scrub-rate", "", 0, &f.ScrubRate, "minimum `BYTES` per second read to detect corruption; " +
+		{"scrub-rate", "", Numeric, &f.ScrubRate, "minimum `BYTES` per second read to detect corruption; " +
 			"raised if needed to finish within --scrub-every (default: 1MiB)"},
-		{"log-segment", "", Hidden, &f.LogSegment, "`BYTES` per log segment"},
-		{"flush-log", "", Hidden, &f.FlushLog, "`BYTES` of log after which the state is flushed"},
-		{"memory", "", 0, &f.Memory, "memory limit, in `BYTES` or as a percentage of the machine's, " +
+		{"log-segment", "", Hidden | Numeric, &f.LogSegment, "`BYTES` per log segment"},
+		{"flush-log", "", Hidden | Numeric, &f.FlushLog, "`BYTES` of log after which the state is flushed"},
+		{"memory", "", Numeric, &f.Memory, "memory limit, in `BYTES` or as a percentage of the machine's, " +
 			"such as 4GiB or 25%; messages may use half of the smallest node's limit (default: 50%)"},
-		{"disk-reserve", "", 0, &f.DiskReserve, "`BYTES` of disk reserved so that consuming and purging still work " +
-			"when the disk is full (default: 256MiB or 2% of the disk, whichever is less)"},
+		{"disk-reserve", "", Numeric, &f.DiskReserve, "`BYTES` of disk reserved so that consuming and purging " +
+			"still work when the disk is full (default: 256MiB or 2% of the disk, whichever is less)"},
 	}
 }
 
@@ -143,27 +147,27 @@ func (f *ServeFlags) operationSettings() []Setting {
 			"minimum log `LEVEL`: debug, info, warn or error, optionally per component, such as warn,raft=info",
 		},
 		{
-			"audit-log", "", Reloads, &f.AuditLog,
+			"audit-log", "", Reloads | Path, &f.AuditLog,
 			"`FILE` to append audit events to, as JSON lines; a reload reopens it (default: the node's log only)",
 		},
 		{
-			"metrics-queues", "1000", Reloads, &f.MetricsQueues,
+			"metrics-queues", "1000", Reloads | Numeric, &f.MetricsQueues,
 			"`NUMBER` of queues, deepest first, that get their own series in /metrics",
 		},
 		{"idle-timeout", "", 0, &f.IdleTimeout, "`TIME` after which a client that sends no heartbeat, or reads nothing, " +
-			"is disconnected; raise it for clients that block while they work (default: 40s)"},
+			"is disconnected, 1s to 24h; raise it for clients that block while they work (default: 40s)"},
 		{"tx-idle-timeout", "", 0, &f.TxIdleTimeout, "`TIME` without an operation after which a transaction is rolled " +
-			"back; an empty transaction never times out (default: 60s)"},
+			"back, 100ms or more; an empty transaction never times out (default: 60s)"},
 		{
 			"tx-timeout", "", 0, &f.TxTimeout,
-			"`TIME` from its first operation after which a transaction is rolled back (default: 15m)",
+			"`TIME` from its first operation after which a transaction is rolled back, 100ms or more (default: 15m)",
 		},
 		{"prepared-timeout", "", Reloads, &f.PreparedTimeout, "`TIME` after which the leader rolls back a prepared " +
-			"transaction, as a heuristic outcome; the current leader's value applies (default: never)"},
+			"transaction, as a heuristic outcome, 1s or more; the current leader's value applies (default: never)"},
 		{"founder", "", 0, &f.Founder, "`NAME` of the node that bootstraps a new cluster if its directory is empty; " +
 			"only for the first start of containers (alias: --bootstrap)"},
 		{
-			"join-token-file", "", 0, &f.JoinTokenFile,
+			"join-token-file", "", Path, &f.JoinTokenFile,
 			"`FILE` with the join token for a node with an empty directory; the node waits until the file exists",
 		},
 	}

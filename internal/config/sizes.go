@@ -3,8 +3,9 @@ package config
 import (
 	"errors"
 	"math"
-	"strconv"
 	"strings"
+
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // SizeFlags are the flags of `oncemq serve` that are numbers of bytes, as text such as 2GiB; empty: the default.
@@ -51,11 +52,11 @@ func (s *Sizes) parse(f SizeFlags) (faults []error) {
 			continue
 		}
 		if percent, ok := strings.CutSuffix(size.text, "%"); ok && size.to == &s.Memory {
-			n, err := strconv.Atoi(percent)
+			n, err := input.Number(percent)
 			if err != nil || n < 1 || n > 90 {
 				faults = append(faults, Fault(size.flag, size.text, "not a valid percentage", size.allowed))
 			}
-			s.MemoryPercent = n
+			s.MemoryPercent = int(n)
 			continue
 		}
 		n, err := ParseBytes(size.text)
@@ -71,17 +72,5 @@ func (s *Sizes) parse(f SizeFlags) (faults []error) {
 	return faults
 }
 
-// ParseBytes reads a number of bytes, such as 4096, 64KiB, 100MiB, 8GiB or 1TiB; it is never negative.
-func ParseBytes(text string) (int64, error) {
-	digits, unit := text, int64(1)
-	for i, suffix := range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if before, ok := strings.CutSuffix(text, suffix); ok {
-			digits, unit = before, 1<<(10*(i+1))
-		}
-	}
-	n, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || n < 0 || n > math.MaxInt64/unit {
-		return 0, errors.New("not a number of bytes")
-	}
-	return n * unit, nil
-}
+// ParseBytes is input.Size for settings and flags that have always read a leading zero as decimal.
+func ParseBytes(text string) (int64, error) { return input.Size(input.Unpadded(text)) }

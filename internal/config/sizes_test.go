@@ -8,7 +8,7 @@ import (
 func TestParseBytes(t *testing.T) {
 	for text, want := range map[string]int64{
 		"0": 0, "4096": 4096, "64KiB": 64 << 10, "100MiB": 100 << 20, "8GiB": 8 << 30, "1TiB": 1 << 40,
-		"": -1, "-1": -1, "KiB": -1, "1.5GiB": -1, "1GB": -1, "10 MiB": -1, "9999999999TiB": -1,
+		"": -1, "-1": -1, "KiB": -1, "1.5GiB": 3 << 29, "1GB": -1, "10 MiB": 10 << 20, "9999999999TiB": -1,
 	} {
 		got, err := ParseBytes(text)
 		if want < 0 && err == nil || want >= 0 && (err != nil || got != want) {

@@ -1,19 +1,16 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"github.com/oncemq/oncemq/internal/input"
+	"github.com/oncemq/oncemq/internal/input/yamldoc"
 )
 
 // Sources are where settings come from; each wins over those before it.
@@ -25,6 +22,8 @@ type Sources struct {
 	// Set are name=value, Flags values by name.
 	Set   []string
 	Flags map[string]string
+	// Started has the values that a running node started with, so that a reload does not move its files.
+	Started Values
 }
 
 // FromDefault is the Origin of a value that nobody has given.
@@ -33,7 +32,13 @@ const FromDefault = "default"
 // Value is a setting's, as text, and where it comes from.
 type Value struct {
 	Setting
+	// Text is the value without the spaces and quotes around it; a path is resolved.
 	Text, Origin string
+	// Warning tells the operator about a value that is accepted only because earlier releases accepted it.
+	Warning string
+
+	written string // the value before it was cleaned and resolved
+	inFile  bool
 }
 
 // Values has one for each of Settings, in their order.
@@ -47,16 +52,27 @@ func (vs Values) Of(name string) *Value {
 	return nil
 }
 
-func (vs Values) set(name, text, origin string) error {
+// Warnings returns the warnings of all values, each with the place of its value.
+func (vs Values) Warnings() (all []string) {
+	for _, v := range vs {
+		if v.Warning != "" {
+			all = append(all, fmt.Sprintf("%s: %s: %s", v.Origin, v.Name, v.Warning))
+		}
+	}
+	return all
+}
+
+func (vs Values) set(name, text, origin string, inFile bool) error {
 	if v := vs.Of(Canonical(name)); v != nil {
-		v.Text, v.Origin = text, origin
+		v.Text, v.written, v.Origin, v.inFile = text, text, origin, inFile
 		return nil
 	}
 	var names []string
 	for _, v := range vs {
 		names = append(names, v.Name)
 	}
-	return fmt.Errorf(`%w: %s: there is no setting %q%s`, ErrUsage, origin, name, cmp.Or(DidYouMean(name, names), `; "oncemq config show --effective" lists them`))
+	return fmt.Errorf(`%w: %s: there is no setting %.100q%s`, ErrUsage, origin, name,
+		cmp.Or(DidYouMean(name, names), `; "oncemq config show --effective" lists them`))
 }
 
 // EnvName is the variable of the environment that stands for a flag.
@@ -64,68 +80,121 @@ func EnvName(flag string) string {
 	return "ONCEMQ_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// Load reads the sources as they are now. Its error joins all faults found, and wraps ErrUsage.
-func (s Sources) Load() (Values, error) {
+// Load is LoadContext without a context.
+func (s Sources) Load() (Values, error) { return s.LoadContext(context.Background()) }
+
+// LoadContext reads the sources as they are now. It returns a value for each setting, also with an error. The error
+// joins all faults found, and wraps ErrUsage.
+func (s Sources) LoadContext(ctx context.Context) (Values, error) {
 	var vs Values
 	for _, x := range Settings() {
-		vs = append(vs, Value{x, x.Default, FromDefault})
+		vs = append(vs, Value{Setting: x, Text: x.Default, written: x.Default, Origin: FromDefault})
 	}
 	var faults []error
 	if s.File != "" {
-		faults = vs.readFile(s.File)
+		faults = vs.readFile(ctx, s.File)
 	}
 	for i := 0; s.Env != nil && i < len(vs); i++ {
 		for _, name := range []string{cmp.Or(vs[i].Alias(), vs[i].Name), vs[i].Name} {
 			if text, ok := s.Env(EnvName(name)); ok {
-				vs[i].Text, vs[i].Origin = text, "$"+EnvName(name)
+				faults = append(faults, vs.set(name, text, "$"+EnvName(name), false))
 			}
 		}
 	}
 	for _, item := range s.Set {
 		if name, text, ok := strings.Cut(item, "="); ok {
-			faults = append(faults, vs.set(name, text, "--set"))
+			faults = append(faults, vs.set(input.Trim(name), text, "--set", false))
 		} else {
 			faults = append(faults, Fault("set", item, "no value", "NAME=VALUE"))
 		}
 	}
 	for name, text := range s.Flags {
-		faults = append(faults, vs.set(name, text, "--"+name))
+		faults = append(faults, vs.set(name, text, "--"+name, false))
 	}
-	return vs, errors.Join(faults...)
+	for i := range vs {
+		if vs[i].Traits&Path == 0 {
+			faults = append(faults, vs[i].clean())
+		}
+	}
+	return vs, errors.Join(append(faults, s.resolvePaths(vs)...)...)
 }
 
-// ReadYAML decodes the one document of a text, if it has any, and refuses fields that into doesn't have.
-func ReadYAML(text []byte, into any) error {
-	d := yaml.NewDecoder(bytes.NewReader(text))
-	d.KnownFields(true)
-	if err := d.Decode(into); err != nil && !errors.Is(err, io.EOF) {
-		return err
+// clean removes what surrounds a value that is not a path.
+func (v *Value) clean() error {
+	if err := input.CheckUTF8(v.Text); err != nil {
+		return v.fault(err)
 	}
-	var more any
-	if err := d.Decode(&more); more != nil || err != nil && !errors.Is(err, io.EOF) {
-		return errors.New("a second YAML document follows ---, and it would be ignored: merge the two")
+	v.Text = input.Clean(v.Text)
+	if unpadded := input.Unpadded(v.Text); v.Traits&Numeric != 0 && unpadded != v.Text {
+		v.Warning = fmt.Sprintf("%q is read as %s, not as octal; write it without the leading zero", v.Text, unpadded)
+		v.Text = unpadded
 	}
 	return nil
 }
 
-func (vs Values) readFile(file string) (faults []error) {
-	var keys map[string]yaml.Node
-	text, err := os.ReadFile(file)
-	if err == nil {
-		err = ReadYAML(text, &keys)
+// fault returns an error about the value, with its place.
+func (v *Value) fault(why error) error {
+	place := v.Origin
+	if place != "--"+v.Name {
+		place += ": " + v.Name
 	}
+	return fmt.Errorf("%w: %s %.200q: %w", ErrUsage, place, v.Text, why)
+}
+
+// ReadYAML decodes the one document of a text, if it has any, and refuses keys that into doesn't have.
+func ReadYAML(text []byte, into any) error {
+	doc, err := yamldoc.Parse(text)
 	if err != nil {
-		return []error{fmt.Errorf("%w: %s: want lines of NAME: VALUE: %w", ErrUsage, file, err)}
+		return err
 	}
-	for _, name := range slices.Sorted(maps.Keys(keys)) {
-		node := keys[name]
-		origin, items := fmt.Sprintf("%s:%d", file, node.Line), []string{""}
-		if node.Decode(&items[0]) != nil && node.Decode(&items) != nil {
-			faults = append(faults, fmt.Errorf("%w: %s: %s takes a value or a list of them; settings don't nest", ErrUsage, origin, name))
+	return doc.Decode(into)
+}
+
+func (vs Values) readFile(ctx context.Context, file string) (faults []error) {
+	text, err := input.ReadFile(ctx, file, input.MaxSettings)
+	if err != nil {
+		return []error{fmt.Errorf("%w: the settings file: %w", ErrUsage, err)}
+	}
+	doc, err := yamldoc.Parse(text)
+	if err != nil {
+		return []error{fmt.Errorf("%w: %s: %w", ErrUsage, file, err)}
+	}
+	entries, ok := doc.Entries()
+	if !ok {
+		return []error{fmt.Errorf("%w: %s:%d: want lines of NAME: VALUE, such as log-level: warn",
+			ErrUsage, file, doc.Line())}
+	}
+	for _, e := range entries {
+		origin := fmt.Sprintf("%s:%d", file, e.Line)
+		text, ok := textOf(e)
+		if !ok {
+			faults = append(faults, fmt.Errorf("%w: %s: %.100q takes a value or a list of them; settings don't nest",
+				ErrUsage, origin, e.Key))
+		} else if err := vs.set(e.Key, text, origin, true); err != nil {
+			faults = append(faults, err)
 		}
-		faults = append(faults, vs.set(name, strings.Join(items, ","), origin))
 	}
-	return faults
+	return faults[:min(len(faults), yamldoc.MaxFaults)]
+}
+
+// textOf returns the value of an entry of the file; the items of a list are joined with commas.
+func textOf(e yamldoc.Entry) (string, bool) {
+	items, isList := e.Value.Items()
+	if !isList {
+		items = []yamldoc.Node{e.Value}
+	}
+	var texts []string
+	for _, item := range items {
+		text, ok := item.Text()
+		if !ok {
+			return "", false
+		}
+		// To YAML, a lone ~ means no value. The data directory needs one, so there it is the home directory.
+		if !item.IsEmpty() || e.Key == "data" && text == "~" {
+			texts = append(texts, text)
+		}
+	}
+	return strings.Join(texts, ","), true
 }
 
 // Parse validates them, as ServeFlags.Parse does; a fault names where its value stands.
@@ -134,18 +203,17 @@ func (vs Values) Parse() (Serve, error) {
 	var faults []error
 	for i, x := range f.settings() {
 		var err error
-		text, allowed := vs[i].Text, "true or false"
+		text := vs[i].Text
 		switch to := x.field.(type) {
 		case *string:
 			*to = text
 		case *bool:
-			*to, err = strconv.ParseBool(text)
+			*to, err = input.Bool(text)
 		case *time.Duration:
-			*to, err = time.ParseDuration(cmp.Or(text, "0"))
-			allowed = "a duration such as 90s or 24h"
+			*to, err = input.Duration(cmp.Or(text, "0"))
 		}
 		if err != nil {
-			faults = append(faults, Fault(x.Name, text, "not a valid value", allowed))
+			faults = append(faults, vs[i].fault(err))
 		}
 	}
 	s, err := f.Parse()
@@ -183,32 +251,5 @@ func Schema() map[string]any {
 	}
 }
 
-// DidYouMean is `; did you mean "NAME"?` of the name that is nearest to what was typed; empty where none is near.
-func DidYouMean(typed string, names []string) (question string) {
-	least := 2 + len(typed)/4
-	for _, name := range names {
-		if d := distance(strings.ToLower(typed), name); d < least {
-			least, question = d, fmt.Sprintf("; did you mean %q?", name)
-		}
-	}
-	return question
-}
-
-// distance is Levenshtein's, by bytes.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0]++
-		for j := range len(b) {
-			if a[i] != b[j] {
-				diagonal++
-			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
-}
+// DidYouMean is input.DidYouMean.
+func DidYouMean(typed string, names []string) string { return input.DidYouMean(typed, names) }

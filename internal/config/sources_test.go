@@ -47,7 +47,7 @@ func TestFaultsOfFiles(t *testing.T) {
 		"colour: red":             "lists them",
 		"\nlisten: 0.0.0.0:1":     `f.yaml:2: listen "0.0.0.0:1"`,
 		"dev: perhaps":            "true or false",
-		"scrub-every: 5":          "such as 90s",
+		"scrub-every: 5":          "the unit is missing",
 		"tls:\n  cert: x":         "don't nest",
 		"name: a\nname: b":        "already defined",
 		"name: a\n---\ndev: true": "second YAML document",

@@ -3,10 +3,12 @@ package config
 import (
 	"cmp"
 	"log/slog"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // WatchFlags say how a node is watched, as text; empty: the default.
@@ -31,12 +33,15 @@ type Watch struct {
 var Components = []string{"audit", "clock", "cluster", "config", "connection", "disk", "message", "node", "queue", "raft", "snapshot", "tls", "transaction"}
 
 func (w *Watch) parse(f WatchFlags) (faults []error) {
-	*w = Watch{LogFormat: cmp.Or(f.LogFormat, "auto"), AuditLog: f.AuditLog, LogLevels: map[string]slog.Level{}, PreparedTimeout: f.PreparedTimeout}
+	*w = Watch{
+		LogFormat: strings.ToLower(cmp.Or(f.LogFormat, "auto")), AuditLog: f.AuditLog,
+		LogLevels: map[string]slog.Level{}, PreparedTimeout: f.PreparedTimeout,
+	}
 	if !slices.Contains([]string{"auto", "text", "json"}, w.LogFormat) {
 		faults = append(faults, Fault("log-format", f.LogFormat, "not a format", "text, json or auto"))
 	}
 	for item := range strings.SplitSeq(cmp.Or(f.LogLevel, "info"), ",") {
-		component, name, named := strings.Cut(strings.TrimSpace(item), "=")
+		component, name, named := input.Assignment(item)
 		if !named {
 			component, name = "", component
 		}
@@ -48,10 +53,11 @@ func (w *Watch) parse(f WatchFlags) (faults []error) {
 		}
 		w.LogLevels[component] = level
 	}
-	var err error
-	if w.MetricsQueues, err = strconv.Atoi(cmp.Or(f.MetricsQueues, "1000")); err != nil || w.MetricsQueues < 0 {
-		faults = append(faults, Fault("metrics-queues", f.MetricsQueues, "not a number of queues", "0 or more"))
+	queues, err := input.Number(cmp.Or(f.MetricsQueues, "1000"))
+	if err != nil {
+		faults = append(faults, Fault("metrics-queues", f.MetricsQueues, err.Error(), "0 or more"))
 	}
+	w.MetricsQueues = int(min(queues, math.MaxInt))
 	if f.PreparedTimeout != 0 && f.PreparedTimeout < time.Second {
 		faults = append(faults, Fault("prepared-timeout", f.PreparedTimeout.String(), "too short", "1s or more, such as 24h"))
 	}

@@ -1,6 +1,7 @@
 package definitions
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -30,9 +31,13 @@ type Change struct {
 	InUse string `json:"in_use,omitempty"`
 }
 
-// Diff is what makes have, which Export gave, agree with want, in an order in which it can be done. Only with prune is anything removed. An address that would have
-// to change between queue and topic is an error.
-func Diff(have, want *File, prune bool) ([]Change, error) {
+// Diff returns the changes that make have, which Export returned, agree with want, in an order in which they can be
+// applied. Only prune removes anything, and it also returns what it spares. An address that would have to change
+// between queue and topic is an error.
+func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err error) {
+	if prune {
+		want, kept = keepAdministrator(have, want)
+	}
 	policies, oldPolicies := compare("policy", have.Policies, want.Policies)
 	roles, oldRoles := compare("role", have.Roles, want.Roles)
 	users, oldUsers := compare("user", have.Users, want.Users)
@@ -45,34 +50,44 @@ func Diff(have, want *File, prune bool) ([]Change, error) {
 		if q, ok := have.found[name]; !ok {
 			changes = append(changes, Change{Action: Add, Kind: kind, Name: name})
 		} else if q.Kind != kind {
-			return nil, fmt.Errorf("%s is a %s, but the file defines it as a %s: delete it manually first",
+			return nil, nil, fmt.Errorf("%s is a %s, but the file defines it as a %s: delete it manually first",
 				name, q.Kind, kind)
 		}
 	}
 	if changes = append(append(changes, roles...), users...); !prune {
-		return changes, nil
+		return changes, nil, nil
 	}
+	creators := newCreators(want)
 	for _, name := range slices.Concat(have.Queues, have.Topics) {
-		if q := have.found[name]; !wanted[name] {
-			c := Change{Action: Remove, Kind: q.Kind, Name: name}
-			if q.Depth > 0 || q.Consumers+q.Subscriptions > 0 {
-				c.InUse = fmt.Sprintf("%d messages, %d consumers, %d subscriptions", q.Depth, q.Consumers, q.Subscriptions)
-			}
-			changes = append(changes, c)
+		q := have.found[name]
+		if wanted[name] {
+			continue
 		}
+		if reason := creators.reason(&q); reason != "" {
+			kept = append(kept, Kept{q.Kind, name, reason})
+			continue
+		}
+		c := Change{Action: Remove, Kind: q.Kind, Name: name}
+		if q.Depth > 0 || q.Consumers+q.Subscriptions > 0 {
+			c.InUse = fmt.Sprintf("%d messages, %d consumers, %d subscriptions", q.Depth, q.Consumers, q.Subscriptions)
+		}
+		changes = append(changes, c)
 	}
-	return append(changes, slices.Concat(oldPolicies, oldUsers, oldRoles)...), nil
+	return append(changes, slices.Concat(oldPolicies, administratorsLast(have, oldUsers, oldRoles))...), kept, nil
+}
+
+// same compares two values as the admin API shows them.
+func same[T any](a, b T) bool {
+	x, _ := json.Marshal(a) // they came from JSON or YAML
+	y, _ := json.Marshal(b)
+	return bytes.Equal(x, y)
 }
 
 func compare[T any](kind string, have, want map[string]T) (put, removed []Change) {
-	text := func(v T) string {
-		b, _ := json.Marshal(v) // it came as such
-		return string(b)
-	}
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		if was, ok := have[name]; !ok {
 			put = append(put, Change{Action: Add, Kind: kind, Name: name, To: want[name]})
-		} else if text(was) != text(want[name]) {
+		} else if !same(was, want[name]) {
 			put = append(put, Change{Action: Update, Kind: kind, Name: name, Was: was, To: want[name]})
 		}
 	}
@@ -84,7 +99,8 @@ func compare[T any](kind string, have, want map[string]T) (put, removed []Change
 	return put, removed
 }
 
-// Apply makes the change. A new user has no password.
+// Apply makes the change. A new user has no password. It is no error if somebody else has made the change meanwhile,
+// such as a second run with the same file.
 func (c *Change) Apply(ctx context.Context, api admin.Client) error {
 	list, ok := map[string]string{"policy": "policies", "role": "roles", "user": "users"}[c.Kind]
 	path := admin.Path(list, c.Name)
@@ -92,15 +108,24 @@ func (c *Change) Apply(ctx context.Context, api admin.Client) error {
 		path = admin.Path("queues", c.Name) + "?kind=" + c.Kind
 	}
 	if c.Action == Remove {
-		return api.Call(ctx, http.MethodDelete, path, nil, nil)
+		return unless(http.StatusNotFound, api.Call(ctx, http.MethodDelete, path, nil, nil))
 	}
 	if c.Kind != "user" {
 		return api.Call(ctx, http.MethodPut, path, c.To, nil)
 	}
 	if c.Action == Add {
-		if err := api.OnlyNew().Call(ctx, http.MethodPut, path, map[string]any{"password": nil}, nil); err != nil {
+		err := api.OnlyNew().Call(ctx, http.MethodPut, path, map[string]any{"password": nil}, nil)
+		if err = unless(http.StatusPreconditionFailed, err); err != nil {
 			return err
 		}
 	}
 	return api.Call(ctx, http.MethodPut, path+"/access", c.To, nil)
+}
+
+// unless returns err, or nil if it is an answer with the given status.
+func unless(status int, err error) error {
+	if admin.StatusOf(err) == status {
+		return nil
+	}
+	return err
 }

@@ -60,7 +60,8 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 
 // Line is a message of a queue as one line of JSON, without its end.
 func Line(queue string, m *admin.Message) ([]byte, error) {
-	return line{Queue: queue, Position: m.Position, DeliveryCount: m.Count, Held: m.Held}.write(m.Encoded, m.Overlay)
+	l := line{Queue: queue, Position: count(m.Position), DeliveryCount: count(m.Count), Held: m.Held}
+	return l.write(m.Encoded, m.Overlay)
 }
 
 // writeError is an error of the output.

@@ -1,7 +1,6 @@
 package export
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -9,6 +8,7 @@ import (
 	"io"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 const (
@@ -17,8 +17,6 @@ const (
 	batchBytes    = 8 << 20
 	// batchTries is how often a transaction is sent that is rolled back: what the broker refuses for good is among the reasons.
 	batchTries = 10
-	// maxLine is the longest line: a message of 64 MiB in base64, encoded as well.
-	maxLine = 256 << 20
 )
 
 // ErrUnknown says that it isn't known whether the last transaction was committed; the error that wraps it names it.
@@ -50,11 +48,14 @@ func Import(ctx context.Context, client *oncemq.Client, queue string, r io.Reade
 	if err != nil {
 		return done, err
 	}
-	in := bufio.NewReaderSize(r, 256<<10)
+	in := input.NewLines(input.Interruptible(ctx, r), input.MaxImportLine)
 	i := importer{client: client, session: session, sender: sender, in: in, done: done, restores: !opts.SkipDuplicates}
 	for range opts.After {
-		if _, err := i.next(); err != nil {
-			return i.done, fmt.Errorf("line %d: %w", i.at, err)
+		switch _, err := i.next(); {
+		case errors.Is(err, io.EOF):
+			return i.done, fmt.Errorf("cannot skip %d lines: there are only %d (%w)", opts.After, i.at, err)
+		case err != nil && !errors.Is(err, input.ErrEncoding): // a line that was refused can be skipped
+			return i.done, input.AtLine(i.at, err)
 		}
 	}
 	for more := true; more; {
@@ -72,7 +73,7 @@ type importer struct {
 	client  *oncemq.Client
 	session *oncemq.Session
 	sender  *oncemq.Sender
-	in      *bufio.Reader
+	in      *input.Lines
 	at      uint64 // the last line that was read
 	done    Result
 	// restores: messages are marked to bypass duplicate detection.
@@ -81,28 +82,14 @@ type importer struct {
 
 // next is the next line; io.EOF behind the last.
 func (i *importer) next() ([]byte, error) {
-	var text []byte
-	for {
-		part, err := i.in.ReadSlice('\n')
-		text = append(text, part...)
-		switch {
-		case len(text) > maxLine:
-			return nil, fmt.Errorf("%w: a line of more than %d bytes", errValue, maxLine)
-		case errors.Is(err, bufio.ErrBufferFull):
-			continue
-		case errors.Is(err, io.EOF) && len(text) > 0:
-			err = nil
-		}
-		if err == nil {
-			i.at++
-		}
-		return text, err
-	}
+	text, err := i.in.Next()
+	i.at = i.in.Number()
+	return text, err
 }
 
 // batch sends the lines of one transaction; more is false behind the last line. One that is rolled back, as by a lost node, is sent again.
 func (i *importer) batch(ctx context.Context) (more bool, err error) {
-	messages, more, err := i.read()
+	messages, more, err := i.read(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -127,7 +114,7 @@ func (i *importer) batch(ctx context.Context) (more bool, err error) {
 }
 
 // read reads the lines of one transaction. Empty ones count as lines.
-func (i *importer) read() (messages []*oncemq.Message, more bool, err error) {
+func (i *importer) read(ctx context.Context) (messages []*oncemq.Message, more bool, err error) {
 	for size := 0; len(messages) < batchMessages && size < batchBytes; {
 		text, err := i.next()
 		if errors.Is(err, io.EOF) {
@@ -136,7 +123,12 @@ func (i *importer) read() (messages []*oncemq.Message, more bool, err error) {
 		if err == nil && len(bytes.TrimSpace(text)) == 0 {
 			continue
 		}
-		m, err := i.message(text, err)
+		var m *oncemq.Message
+		if err == nil && len(text) > batchBytes { // decoding may take seconds
+			m, err = input.Await(ctx, func() (*oncemq.Message, error) { return lineMessage(text, i.restores) })
+		} else if err == nil {
+			m, err = lineMessage(text, i.restores)
+		}
 		if err != nil {
 			return nil, false, fmt.Errorf("line %d: %w; lines up to %d were committed", i.at, err, i.done.Position)
 		}
@@ -145,17 +137,21 @@ func (i *importer) read() (messages []*oncemq.Message, more bool, err error) {
 	return messages, true, nil
 }
 
-// message returns the message of a line.
-func (i *importer) message(text []byte, err error) (*oncemq.Message, error) {
-	if err != nil {
-		return nil, err
+// lineForm is the remedy for a line that is not a message.
+const lineForm = `each line is one message as "oncemq msg export" writes it, such as {"value":{"is":"text"}} or ` +
+	`{"data":["BASE64"]}`
+
+// lineMessage returns the message of a line. restores marks it to bypass duplicate detection.
+func lineMessage(text []byte, restores bool) (*oncemq.Message, error) {
+	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+		return nil, errors.New("not a JSON object; " + lineForm)
 	}
 	l, err := parse(text)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; %s", err, lineForm)
 	}
 	b, err := l.message()
-	if err == nil && i.restores {
+	if err == nil && restores {
 		b, err = markRestored(b)
 	}
 	if err != nil {

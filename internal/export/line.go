@@ -5,20 +5,21 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"io"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // line is a message as a line of JSON. Sections that the message doesn't have are left out.
 type line struct {
 	// Queue, Position, DeliveryCount and Held say where it was; an import passes over them.
 	Queue         string `json:"queue,omitempty"`
-	Position      uint64 `json:"position,omitempty"`
-	DeliveryCount uint32 `json:"delivery-count,omitempty"`
+	Position      count  `json:"position,omitempty"`
+	DeliveryCount count  `json:"delivery-count,omitempty"`
 	Held          bool   `json:"held,omitempty"`
 
 	Header                map[string]any `json:"header,omitempty"`
@@ -33,6 +34,19 @@ type line struct {
 	Footer   any      `json:"footer,omitempty"`
 	// Encoded is the message as it stood on the wire, where the sections above don't say it exactly. It counts, and they don't.
 	Encoded string `json:"encoded,omitempty"`
+}
+
+// count is a number that may be written in quotes.
+type count uint64
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (c *count) UnmarshalJSON(text []byte) error {
+	n, err := input.Number(string(text))
+	if err != nil && string(text) != "null" {
+		return fmt.Errorf("%.100s: %w", text, err)
+	}
+	*c = count(n)
+	return nil
 }
 
 // valued is the body that is one value.
@@ -248,22 +262,24 @@ func named(names []string, list amqp.List) (map[string]any, error) {
 
 // parse reads a line.
 func parse(text []byte) (l line, err error) {
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	d.DisallowUnknownFields()
-	if err = d.Decode(&l); err != nil {
-		return l, err
+	err = input.JSON(text, &l)
+	return l, err
+}
+
+// decodeBase64 reads the value of key.
+func decodeBase64(key, text string) ([]byte, error) {
+	b, err := base64.StdEncoding.DecodeString(input.Trim(text))
+	if err != nil {
+		return nil, fmt.Errorf(`%w: %q must be base64 (%w); for a text body write {"value":{"is":"text"}}`,
+			errValue, key, err)
 	}
-	if _, err = d.Token(); err != io.EOF {
-		return l, fmt.Errorf("%w: unexpected data after the JSON object", errValue)
-	}
-	return l, nil
+	return b, nil
 }
 
 // message encodes what the line holds.
 func (l *line) message() ([]byte, error) {
 	if l.Encoded != "" {
-		return base64.StdEncoding.DecodeString(l.Encoded)
+		return decodeBase64("encoded", l.Encoded)
 	}
 	e := encoder{}
 	e.fields(codeHeader, headerFields, l.Header)
@@ -272,7 +288,7 @@ func (l *line) message() ([]byte, error) {
 	e.fields(codeProperties, propertiesFields, l.Properties)
 	e.pairs(codeApplicationProperties, l.ApplicationProperties)
 	for _, text := range l.Data {
-		b, err := base64.StdEncoding.DecodeString(text)
+		b, err := decodeBase64("data", text)
 		e.add(codeData, b, err)
 	}
 	for _, x := range l.Sequence {
@@ -336,7 +352,7 @@ func (e *encoder) fields(code uint64, names []string, fields map[string]any) {
 		list = append(list, x)
 	}
 	if found != len(fields) && e.err == nil {
-		e.err = fmt.Errorf("%w: a field that isn't one of %v", errValue, names)
+		e.err = fmt.Errorf("%w: a field that isn't one of %s", errValue, strings.Join(names, ", "))
 	}
 	e.add(code, list, nil)
 }

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // errValue is a value that isn't one of a line.
@@ -139,20 +141,14 @@ func untyped(v any) (any, error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf(`%w: %.100v; allowed: null, true, false, "text", and {"TYPE": ...}`, errValue, v)
+	return nil, fmt.Errorf(`%w: %s; allowed: null, true, false, "text", and {"TYPE": ...}, such as {"int": 5}`,
+		errValue, input.Show(v))
 }
 
 // ofType reads a value of a named type.
 func ofType(name string, v any) (any, error) {
 	if of, ok := integers[name]; ok {
-		var i int64
-		var u uint64
-		var err error
-		if of.signed {
-			i, err = strconv.ParseInt(fmt.Sprint(v), 10, of.bits)
-		} else {
-			u, err = strconv.ParseUint(fmt.Sprint(v), 10, of.bits)
-		}
+		i, u, err := untypedInteger(v, of.bits, of.signed)
 		return of.of(i, u), wrong(name, v, err)
 	}
 	switch name {
@@ -180,6 +176,25 @@ func ofType(name string, v any) (any, error) {
 		return nil, wrong(name, v, errValue)
 	}
 	return ofText(name, text)
+}
+
+// untypedInteger reads a number, or a string with one. It returns it as i if it is signed, and otherwise as u.
+func untypedInteger(v any, bits int, signed bool) (i int64, u uint64, err error) {
+	digits, negative := strings.CutPrefix(input.Clean(fmt.Sprint(v)), "-")
+	if u, err = strconv.ParseUint(digits, 10, 64); err != nil {
+		u, err = input.Number(digits)
+	}
+	most, least := ^uint64(0)>>(64-bits), uint64(0)
+	if signed {
+		most, least = most>>1, most>>1+1
+	}
+	if err == nil && (negative && u > least || !negative && u > most) {
+		err = fmt.Errorf("it must be from %d to %d", -int64(least), most)
+	}
+	if i = int64(u); negative {
+		i = -i
+	}
+	return i, u, err
 }
 
 // ofText reads a value that is written as a string.
@@ -214,7 +229,8 @@ func ofText(name, text string) (any, error) {
 		err := fixed(x[:])
 		return x, err
 	}
-	return nil, fmt.Errorf("%w: there is no type %.40q", errValue, name)
+	return nil, fmt.Errorf(`%w: there is no type %.40q; write a JSON body as a string, or a map as `+
+		`{"map":[["key","value"]]}`, errValue, name)
 }
 
 func untypedReal(name string, v any) (any, error) {
@@ -225,13 +241,14 @@ func untypedReal(name string, v any) (any, error) {
 	var f float64
 	var raw uint64
 	var err error
-	if text, ok := v.(string); ok {
+	// A string has the bits in hexadecimal, or else it is a number in quotes.
+	if text, ok := v.(string); ok && len(text) == bits/4 && strings.Trim(text, "0123456789abcdefABCDEF") == "" {
 		if raw, err = strconv.ParseUint(text, 16, bits); bits == 32 {
 			return math.Float32frombits(uint32(raw)), wrong(name, v, err)
 		}
 		return math.Float64frombits(raw), wrong(name, v, err)
 	}
-	if f, err = strconv.ParseFloat(fmt.Sprint(v), bits); bits == 32 {
+	if f, err = strconv.ParseFloat(input.Trim(fmt.Sprint(v)), bits); bits == 32 {
 		return float32(f), wrong(name, v, err)
 	}
 	return f, wrong(name, v, err)
@@ -260,8 +277,10 @@ func untypedMap(v any) (amqp.Map, error) {
 	m := make(amqp.Map, len(l))
 	for i := range l {
 		pair, err := untypedList(l[i])
-		if err != nil || len(pair) != 2 {
-			return nil, wrong("map", l[i], errors.Join(err, errValue))
+		if raw, _ := l[i].([]any); len(raw) != 2 {
+			return nil, wrong("map", l[i], errValue)
+		} else if err != nil {
+			return nil, err
 		}
 		m[i] = amqp.Pair{Key: pair[0], Value: pair[1]}
 	}
@@ -287,5 +306,15 @@ func wrong(name string, v any, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: %.100v is not a valid %s (%w)", errValue, v, name, err)
+	if number, ok := errors.AsType[*strconv.NumError](err); ok {
+		err = number.Err
+	}
+	if !errors.Is(err, errValue) {
+		return fmt.Errorf("%w: %s is not a valid %s: %w", errValue, input.Show(v), name, err)
+	}
+	remedy := ""
+	if name == "map" {
+		remedy = `; write a list of pairs, such as [["key","value"],["n",{"int":5}]]`
+	}
+	return fmt.Errorf("%w: %s is not a valid %s%s", errValue, input.Show(v), name, remedy)
 }

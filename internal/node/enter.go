@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/replica"
 )
 
@@ -47,11 +46,11 @@ func enter(ctx context.Context, opts *Options) error {
 
 func awaitToken(ctx context.Context, file string) (token certs.Token, err error) {
 	for again := time.Tick(200 * time.Millisecond); ; {
-		text, err := os.ReadFile(file)
-		if len(text) > 0 {
-			return certs.ParseToken(strings.TrimSpace(string(text)))
+		text, err := input.FromFile(ctx, file, input.Token)
+		if err == nil {
+			return certs.ParseToken(text)
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, input.ErrNoSecret) {
 			return token, err
 		}
 		select {

@@ -1,0 +1,136 @@
+package admin
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/big"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+// timeSettings are the policy settings that are stored in milliseconds.
+var timeSettings = []command.Setting{
+	command.RedeliveryDelay, command.MaxRedeliveryDelay, command.DefaultTTL, command.MaxTTL,
+	command.DuplicateRetention, command.SettleTimeout,
+}
+
+// unitOf returns " of" and the unit of a number, or "" for a count.
+func unitOf(info *command.SettingInfo) string {
+	switch {
+	case slices.Contains(timeSettings, info.Setting):
+		return " of milliseconds"
+	case info.Setting == command.MaxBytes:
+		return " of bytes"
+	case info.Setting == command.RedeliveryJitter:
+		return " of percent"
+	}
+	return ""
+}
+
+// ParseAssignments reads NAME=VALUE arguments with ReadSetting. Errors wrap ErrSetting.
+func ParseAssignments(args []string) (Settings, error) {
+	s := make(Settings, len(args))
+	for _, arg := range args {
+		name, text, ok := input.Assignment(arg)
+		if !ok {
+			return nil, fmt.Errorf("%w: %.100q isn't of the form setting=value, such as max-messages=10000",
+				ErrSetting, arg)
+		}
+		if _, again := s[name]; again {
+			return nil, fmt.Errorf("%w: %s is given twice", ErrSetting, name)
+		}
+		v, err := ReadSetting(name, text)
+		if err != nil {
+			return nil, err
+		}
+		s[name] = v
+	}
+	return s, nil
+}
+
+// ReadSetting converts a value as a person writes it, such as 30s or 10MiB, to its form in the admin API, which nodes
+// of every release accept. Errors wrap ErrSetting.
+func ReadSetting(name, text string) (v any, err error) {
+	info := settingNamed(name)
+	if info == nil {
+		return nil, noSetting(name)
+	}
+	switch info.Kind {
+	case command.SettingText:
+		v, err = text, input.CheckUTF8(text)
+	case command.SettingChoice:
+		v = strings.ToLower(input.Clean(text))
+	case command.SettingFlag:
+		v, err = input.Bool(text)
+	case command.SettingFactor:
+		v, err = readFactor(text)
+	case command.SettingNumber:
+		v, err = readNumber(info, text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s %.100q: %w", ErrSetting, name, text, err)
+	}
+	_, err = parseSetting(info, v)
+	return v, err
+}
+
+// IsSetting reports whether a policy has a setting of this name.
+func IsSetting(name string) bool { return settingNamed(name) != nil }
+
+func noSetting(name string) error {
+	names := settingNames()
+	if question := input.DidYouMean(name, strings.Split(names, ", ")); question != "" {
+		return fmt.Errorf("%w: there is no setting %.100q%s The settings are %s", ErrSetting, name, question, names)
+	}
+	return fmt.Errorf("%w: there is no setting %.100q; the settings are %s", ErrSetting, name, names)
+}
+
+func readFactor(text string) (json.Number, error) {
+	r, err := input.Decimal(text)
+	if err != nil {
+		return "", err
+	}
+	if !new(big.Rat).Mul(r, big.NewRat(100, 1)).IsInt() {
+		return "", errors.New("it has more than two decimal places; round it")
+	}
+	return json.Number(strings.TrimSuffix(strings.TrimRight(r.FloatString(2), "0"), ".")), nil
+}
+
+func readNumber(info *command.SettingInfo, text string) (_ json.Number, err error) {
+	var n uint64
+	most := strconv.FormatUint(info.Max, 10)
+	switch {
+	case slices.Contains(timeSettings, info.Setting):
+		n, err = input.Milliseconds(text)
+		most = fmt.Sprintf("%dd, which is %s milliseconds", info.Max/(24*3_600_000), most)
+	case info.Setting == command.MaxBytes:
+		var size int64
+		size, err = input.Size(text)
+		n, most = uint64(size), input.FormatSize(int64(info.Max))
+	case info.Setting == command.RedeliveryJitter:
+		n, err = input.Number(strings.TrimSuffix(input.Clean(text), "%"))
+		most += "%"
+	default:
+		n, err = input.Number(text)
+	}
+	if n > info.Max {
+		err = fmt.Errorf("too large; write at most %s", most)
+	}
+	return json.Number(strconv.FormatUint(n, 10)), err
+}
+
+// CheckNoPrefix refuses a name or pattern that begins with a prefix such as queue://. The broker removes the prefix
+// from the address that a client gives, so no client would ever reach such a name.
+func CheckNoPrefix(name string) error {
+	rest, routing := command.CutPrefix(name)
+	if routing == command.AnyRouting {
+		return nil
+	}
+	return fmt.Errorf("%.300q would match no address, because the prefix %s is not part of a name; write %.300q",
+		name, strings.TrimSuffix(name, rest), rest)
+}
