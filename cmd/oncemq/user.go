@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"os"
 	"slices"
@@ -132,5 +133,8 @@ func loginOf(c *cobra.Command) (_ *oncemq.Config, err error) {
 	if file := flagOf(c, "password-file"); file != "" {
 		p, err = secretIn(file)
 	}
-	return &oncemq.Config{CAFile: flagOf(c, "ca"), Credentials: oncemq.Credentials{User: flagOf(c, "user"), Password: string(p)}}, err
+	return &oncemq.Config{
+		CAFile: flagOf(c, "ca"), Credentials: oncemq.Credentials{User: flagOf(c, "user"), Password: string(p)},
+		Logger: slog.New(slog.DiscardHandler), // the commands report their own errors
+	}, err
 }

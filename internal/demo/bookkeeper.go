@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"sync"
 	"time"
@@ -35,7 +36,9 @@ func Book(ctx context.Context, urls, queue, schema string, log io.Writer) error 
 	}
 	defer db.Close()
 	db.SetMaxIdleConns(2 * desks)
-	client, err := oncemq.Dial(ctx, urls, &oncemq.Config{ClientID: "bookkeeper of " + queue})
+	client, err := oncemq.Dial(ctx, urls, &oncemq.Config{
+		ClientID: "bookkeeper of " + queue, Logger: slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -250,7 +251,9 @@ func (d *Demo) audits() []struct {
 func (d *Demo) dial(ctx context.Context, first int, onEvent func(oncemq.Event)) (*oncemq.Client, error) {
 	call, cancel := context.WithTimeout(ctx, d.patience)
 	defer cancel()
-	client, err := oncemq.Dial(call, d.urls(first), &oncemq.Config{OnEvent: onEvent, Failover: oncemq.Failover{IgnoreServerList: true}})
+	client, err := oncemq.Dial(call, d.urls(first), &oncemq.Config{
+		OnEvent: onEvent, Failover: oncemq.Failover{IgnoreServerList: true}, Logger: slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		return nil, fmt.Errorf("connecting: %w", err)
 	}
