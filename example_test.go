@@ -267,6 +267,21 @@ func ExampleTx_Prepare() {
 	// 1 oncemq: transaction "sale-17": committed
 }
 
+// Releasing a prepared transaction returns its message without counting a failure.
+func ExampleClient_ReleasePrepared() {
+	_, c, s, end := shop()
+	defer end()
+	check(must(s.Sender(ctx, "orders")).Send(ctx, oncemq.NewText("pears")))
+	orders := must(s.NewReceiver(ctx, "orders", nil))
+	tx := must(s.Begin(ctx))
+	check(tx.Accept(must(orders.Receive(ctx))))
+	check(tx.Prepare(ctx, "sale-18"))
+	check(c.ReleasePrepared(ctx, "sale-18")) // the database is down
+	again := must(orders.Receive(ctx))
+	fmt.Println(again.Redelivered(), again.DeliveryCount())
+	// Output: true 0
+}
+
 // Resend repeats an unanswered send, and the broker stores the message only once.
 func ExampleSession_Resend() {
 	cluster, _, s, end := shop()

@@ -72,11 +72,21 @@ func (c *Client) RollbackPrepared(ctx context.Context, xid XID) error {
 	return c.d.decide(ctx, xid, "rollback", RolledBack)
 }
 
+// ReleasePrepared is RollbackPrepared for a cause that is not the fault of the messages, such as a database outage: the
+// rollback does not count towards their redelivery limit. Below feature level 3 it does count.
+func (c *Client) ReleasePrepared(ctx context.Context, xid XID) error {
+	return c.d.decideBy(ctx, &client.Query{Action: "rollback", XID: string(xid), Release: true}, RolledBack)
+}
+
 func (d *driver) decide(ctx context.Context, xid XID, action string, want Outcome) error {
+	return d.decideBy(ctx, &client.Query{Action: action, XID: string(xid)}, want)
+}
+
+func (d *driver) decideBy(ctx context.Context, q *client.Query, want Outcome) error {
+	xid := XID(q.XID)
 	if err := xid.check(); err != nil {
 		return err
 	}
-	q := &client.Query{Action: action, XID: string(xid)}
 	st, err := d.ask(ctx, q)
 	outcome := Unknown
 	if err == nil {

@@ -25,6 +25,8 @@ type Query struct {
 	Decide bool
 	// Action is commit or rollback, of the transaction prepared under XID, or list (C15). Of one that was prepared the answer sets both ID and XID.
 	Action, XID string
+	// Release asks that a rollback count no failure of the deliveries.
+	Release bool
 	// State is committed, rolled-back, prepared, open or expired; Reason and DecidedAt as the broker gave them.
 	State, Reason string
 	DecidedAt     time.Time
@@ -106,6 +108,9 @@ func (a *asker) send(q *Query) {
 	asked := amqp.Map{{Key: "tx", Value: q.ID[:]}, {Key: "decide", Value: q.Decide}}
 	if q.Action != "" {
 		asked = amqp.Map{{Key: "action", Value: q.Action}, {Key: "xid", Value: []byte(q.XID)}}
+	}
+	if q.Release {
+		asked = append(asked, amqp.Map{{Key: "release", Value: true}}...)
 	}
 	x := a.requester.Request(amqp.AppendAMQPValue(amqp.AppendApplicationProperties(nil, asked), nil))
 	q.request = x

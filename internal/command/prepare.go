@@ -30,6 +30,8 @@ const (
 	BranchRollback
 	BranchList
 	BranchForget
+	// BranchRelease is BranchRollback without a failure of the settled deliveries (level 3).
+	BranchRelease
 )
 
 // BranchActions are their names in docs/reference/amqp-extensions.md, in the admin API and on the command line. Never
@@ -50,6 +52,8 @@ type Branch struct {
 // Kind implements Command.
 func (*Branch) Kind() Kind { return KindBranch }
 
+func (c *Branch) level() uint32 { return level3If(c.Action == BranchRelease) }
+
 func (c *Branch) append(dst []byte) []byte {
 	dst = appendUint(appendUint(dst, uint64(c.Conn)), c.Request)
 	return appendString(appendString(append(dst, byte(c.Action)), c.Principal), c.XID)
@@ -57,7 +61,7 @@ func (c *Branch) append(dst []byte) []byte {
 
 func (c *Branch) decode(r *reader) {
 	c.Conn, c.Request = ConnID(r.uint()), r.uint()
-	if c.Action = BranchAction(r.byte()); c.Action < BranchCommit || c.Action > BranchForget {
+	if c.Action = BranchAction(r.byte()); c.Action < BranchCommit || c.Action > BranchRelease {
 		r.fail("action on a prepared transaction")
 	}
 	c.Principal, c.XID = r.string(), r.string()

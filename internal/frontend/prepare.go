@@ -44,6 +44,10 @@ func (c *Conn) askBranch(q *question, asked amqp.Map) {
 		c.replyError(q, err.Condition, err.Description)
 		return
 	}
+	if release, _ := asked.Lookup("release"); release == true && q.branch.Action == command.BranchRollback &&
+		c.log.Level() >= command.Level3 {
+		q.branch.Action = command.BranchRelease
+	}
 	c.proposeBranch(q)
 }
 

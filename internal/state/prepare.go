@@ -107,7 +107,7 @@ func (m *Machine) changeBranch(c *command.Branch, p *plan) {
 		e.Owed = true
 	default:
 		if b.outcome == command.TxPrepared || mutant.On(mutant.SecondDecision) {
-			m.decideBranch(b, c.Action == command.BranchCommit, p.conn == nil)
+			m.decideBranch(b, c.Action, p.conn == nil)
 		}
 		if p.conn != nil {
 			m.toldOwner(b)
@@ -129,7 +129,8 @@ func (m *Machine) affords(steps int) bool {
 }
 
 // decideBranch carries a prepared transaction out, or undoes it. Nothing is refused any more.
-func (m *Machine) decideBranch(b *branch, commit, heuristic bool) {
+func (m *Machine) decideBranch(b *branch, action command.BranchAction, heuristic bool) {
+	commit := action == command.BranchCommit
 	m.releaseSends(b)
 	for i := range b.settles {
 		s := &b.settles[i]
@@ -139,6 +140,8 @@ func (m *Machine) decideBranch(b *branch, commit, heuristic bool) {
 		case di == 0: // it went with its queue
 		case commit:
 			m.settle(l, di, &s.Disposition)
+		case action == command.BranchRelease:
+			m.giveBack(l, di, giveSeen)
 		default:
 			m.giveBack(l, di, giveFailed)
 		}
