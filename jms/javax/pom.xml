@@ -21,6 +21,7 @@
             <goals><goal>run</goal></goals>
             <configuration>
               <target>
+                <delete dir="target/sources"/>
                 <copy todir="target/sources" encoding="UTF-8">
                   <fileset dir="../src/main/java"/>
                   <filterchain><replacestring from="jakarta.jms" to="javax.jms"/></filterchain>

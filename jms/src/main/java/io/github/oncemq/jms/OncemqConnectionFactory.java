@@ -1,12 +1,11 @@
 package io.github.oncemq.jms;
 
 import jakarta.jms.Connection;
-import jakarta.jms.JMSContext;
 import jakarta.jms.JMSException;
-import jakarta.jms.JMSRuntimeException;
 import jakarta.jms.QueueConnection;
 import jakarta.jms.TopicConnection;
 import java.net.URI;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -16,10 +15,13 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.apache.qpid.jms.JmsConnection;
+import org.apache.qpid.jms.JmsConnectionExtensions;
 import org.apache.qpid.jms.JmsConnectionFactory;
-import org.apache.qpid.jms.JmsContext;
+import org.apache.qpid.jms.exceptions.JmsExceptionSupport;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
 import org.apache.qpid.jms.provider.Provider;
+import org.apache.qpid.jms.tracing.JmsNoOpTracer;
+import org.apache.qpid.jms.util.URISupport;
 
 /**
  * A Qpid JMS connection factory whose commits report their true outcome across a failover. It supports all of Qpid
@@ -27,29 +29,17 @@ import org.apache.qpid.jms.provider.Provider;
  *
  * <p>A commit returns normally if the transaction is committed. It throws {@link
  * jakarta.jms.TransactionRolledBackException} if the transaction had no effect and never will. It throws {@link
- * TransactionOutcomeUnknownException} only if no node with a quorum answered in time.
+ * TransactionOutcomeUnknownException} only if no node answered in time.
  *
  * <p>Once configured, the factory is safe for use by several threads.
  */
 public class OncemqConnectionFactory extends JmsConnectionFactory {
     private static final long serialVersionUID = 1;
 
-    /** What a thread is connecting for. Qpid JMS calls back while it makes a connection, and has no parameter for that. */
-    private static final ThreadLocal<Making> MAKING = ThreadLocal.withInitial(Making::new);
-
-    private static final class Making {
-        URI node; // to be asked; null: the connection is the application's
-        long timeout;
-        Provider provider;
-    }
-
-    private interface Maker {
-        Connection make() throws JMSException;
-    }
-
     private final List<ConnectionListener> listeners = new CopyOnWriteArrayList<>();
-    private final Map<String, Queue<Token>> spareTokens = new ConcurrentHashMap<>(); // by user
+    private final Map<List<Object>, Queue<Token>> spareTokens = new ConcurrentHashMap<>(); // by URI and user
     private long outcomeTimeout; // 0: the default. No initial value, which would overwrite what a URI says
+    private boolean localRecover;
 
     /** Creates a factory without a URI; set one before connecting. */
     public OncemqConnectionFactory() {}
@@ -60,6 +50,21 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
      */
     public OncemqConnectionFactory(String remoteURI) {
         super(remoteURI);
+    }
+
+    /** Creates a factory for a Qpid JMS URI. */
+    public OncemqConnectionFactory(URI remoteURI) {
+        super(remoteURI);
+    }
+
+    /** Creates a factory with default credentials and without a URI; set one before connecting. */
+    public OncemqConnectionFactory(String username, String password) {
+        super(username, password);
+    }
+
+    /** Creates a factory for a Qpid JMS URI, with default credentials. */
+    public OncemqConnectionFactory(String username, String password, URI remoteURI) {
+        super(username, password, remoteURI);
     }
 
     /** Creates a factory for a Qpid JMS URI, with default credentials. */
@@ -82,6 +87,19 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
         outcomeTimeout = millis;
     }
 
+    /** Returns whether recover() redelivers from the client's buffer. The default is false. */
+    public boolean isLocalRecover() {
+        return localRecover;
+    }
+
+    /**
+     * With true, recover() redelivers from the client's buffer, as in plain Qpid JMS. The broker then counts no
+     * failure, so there is no redelivery delay and no dead letter. The URI option is {@code jms.localRecover}.
+     */
+    public void setLocalRecover(boolean local) {
+        localRecover = local;
+    }
+
     /** Adds a listener for the events of this factory's connections. */
     public void addConnectionListener(ConnectionListener listener) {
         listeners.add(Objects.requireNonNull(listener));
@@ -102,84 +120,70 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
 
     /** Like {@link #resolve(String)}, but logs in with the given credentials. */
     public boolean resolve(String id, String username, String password) throws JMSException {
-        return new Outcomes(this, username, password).committed(id);
+        return new Outcomes(this, username, password, null).committed(id);
     }
 
     @Override
     public Connection createConnection(String username, String password) throws JMSException {
-        return (Connection) watch(() -> super.createConnection(username, password), username, password).wrap();
+        return open(Connections.Unified::new, username, password);
     }
 
     @Override
     public QueueConnection createQueueConnection(String username, String password) throws JMSException {
-        return (QueueConnection) watch(() -> super.createQueueConnection(username, password), username, password).wrap();
+        return open(Connections.Queues::new, username, password);
     }
 
     @Override
     public TopicConnection createTopicConnection(String username, String password) throws JMSException {
-        return (TopicConnection) watch(() -> super.createTopicConnection(username, password), username, password).wrap();
+        return open(Connections.Topics::new, username, password);
     }
 
-    @Override
-    public JMSContext createContext(String username, String password, int sessionMode) {
-        if (sessionMode < JMSContext.SESSION_TRANSACTED || sessionMode > JMSContext.DUPS_OK_ACKNOWLEDGE) {
-            throw new JMSRuntimeException("the session mode " + sessionMode + " is not valid for a JMSContext");
-        }
+    private JmsConnection open(Connections.Kind kind, String username, String password) throws JMSException {
+        JmsConnectionInfo info = configureConnectionInfo(username, password);
+        LayerProvider provider;
         try {
-            Watch watch = watch(() -> super.createConnection(username, password), username, password);
-            return (JMSContext) Wrapper.wrap(new JmsContext(watch.connection, sessionMode), watch.outcomes, null);
-        } catch (JMSException e) {
-            throw Wrapper.unchecked(e);
+            provider = new LayerProvider(createProvider(FailoverDefaults.apply(uri())), info, localRecover);
+        } catch (Exception e) {
+            throw JmsExceptionSupport.create(e);
         }
+        Outcomes outcomes = new Outcomes(this, username, password, provider);
+        JmsConnection connection = kind.create(provider, outcomes);
+        connection.setExceptionListener(getExceptionListener());
+        connection.addConnectionListener(new Watch(provider, outcomes, listeners));
+        Connections.connect(connection, provider);
+        return connection;
     }
 
-    private Watch watch(Maker maker, String username, String password) throws JMSException {
-        Watch watch;
+    URI uri() {
+        return URI.create(getRemoteURI().isEmpty() ? getDefaultRemoteAddress() : getRemoteURI());
+    }
+
+    /** Prepares a connection to one node with this factory's settings. Each step of connecting may take timeout ms. */
+    LayerProvider providerFor(URI node, long timeout, String username, String password) throws JMSException {
+        JmsConnectionInfo info = configureConnectionInfo(username, password);
+        info.setClientId("oncemq-jms:" + UUID.randomUUID(), false); // the application's may be in use
+        info.setAwaitClientID(false);
+        info.setConnectTimeout(timeout);
+        info.setCloseTimeout(Math.min(timeout, 500));
+        info.setTracer(JmsNoOpTracer.INSTANCE); // closing the connection would close the application's tracer
         try {
-            JmsConnection connection = (JmsConnection) maker.make();
-            watch = new Watch(connection, MAKING.get().provider, new Outcomes(this, username, password), listeners);
-        } finally {
-            MAKING.remove();
-        }
-        watch.begin();
-        return watch;
-    }
-
-    /** A plain connection to one node, with this factory's TLS and other settings, on which nothing takes longer than timeout ms. */
-    Connection connect(URI node, long timeout, String username, String password) throws JMSException {
-        MAKING.get().node = node;
-        MAKING.get().timeout = timeout;
-        try {
-            return super.createConnection(username, password);
-        } finally {
-            MAKING.remove();
+            Provider provider = createProvider(
+                    URISupport.applyParameters(node, Map.of("transport.connectTimeout", Long.toString(timeout))));
+            return new LayerProvider(provider, info, false);
+        } catch (Exception e) {
+            throw JmsExceptionSupport.create(e);
         }
     }
 
-    /** Tokens whose sessions are closed. A program that makes a session for each message would ask for as many otherwise. */
-    Queue<Token> spareTokens(String username) {
-        return spareTokens.computeIfAbsent(Objects.toString(username, ""), user -> new ConcurrentLinkedQueue<>());
-    }
-
-    @Override
-    protected Provider createProvider(URI remoteURI) throws Exception {
-        Making making = MAKING.get();
-        making.provider = super.createProvider(making.node == null ? remoteURI : making.node);
-        return making.provider;
-    }
-
-    @Override
-    protected JmsConnectionInfo configureConnectionInfo(String username, String password) throws JMSException {
-        JmsConnectionInfo info = super.configureConnectionInfo(username, password);
-        Making making = MAKING.get();
-        if (making.node != null) {
-            info.setClientId("oncemq-jms:" + UUID.randomUUID(), false); // the application's is taken
-            info.setConnectTimeout(making.timeout);
-            info.setRequestTimeout(making.timeout);
-            info.setSendTimeout(making.timeout);
-            info.setCloseTimeout(Math.min(making.timeout, 500));
-            info.setReceiveLocalOnly(true);
+    /**
+     * Returns the tokens of closed sessions that a connection may reuse. Without them, a program that creates a session
+     * for each message would need as many tokens.
+     */
+    Queue<Token> spareTokens(JmsConnectionInfo info) {
+        if (info.getExtensionMap().containsKey(JmsConnectionExtensions.USERNAME_OVERRIDE)) {
+            return new ConcurrentLinkedQueue<>(); // the next connection may have another user
         }
-        return info;
+        return spareTokens.computeIfAbsent(
+                Arrays.asList(info.getConfiguredURI(), info.getUsername()), key -> new ConcurrentLinkedQueue<>());
     }
 }

@@ -1,41 +1,51 @@
 package io.github.oncemq.jms;
 
-import jakarta.jms.Connection;
 import jakarta.jms.JMSException;
 import jakarta.jms.JMSSecurityException;
 import jakarta.jms.Message;
-import jakarta.jms.MessageConsumer;
-import jakarta.jms.Session;
 import java.net.URI;
+import java.net.URISyntaxException;
 import java.util.Collection;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Queue;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.exceptions.JmsExceptionSupport;
+import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.jms.util.PropertyUtil;
 import org.apache.qpid.jms.util.URISupport;
 
 /**
- * Asks $oncemq.outcome for one user (C3, C4), node after node. Each question has a connection of its own: the application's may be stopped, be waiting to dial again,
- * or be gone for good, and questions are rare. Safe for use by several threads.
+ * Asks the broker for tokens and outcomes on behalf of one user. It uses the application's connection, and waits for
+ * its failover. It opens a short connection of its own only if the application has none, or if that one has not
+ * answered within half of the outcome time-out. Safe for use by several threads.
  */
 final class Outcomes {
-    /** For how many ms a node may be silent in the first round (C4); in later ones longer, for it may only be slow. */
-    private static final long SILENCE = 2000;
-    private static final long BETWEEN_ROUNDS = 100;
+    /** In ms: how long a node may take to connect and answer at first. It grows, since a node may only be slow. */
+    private static final long FIRST_LIMIT = 5000;
+    private static final long BETWEEN_ROUNDS = 200;
 
     private final OncemqConnectionFactory factory;
     private final String username;
     private final String password;
+    private final LayerProvider own; // null for resolve()
+    private final Queue<Token> spareTokens;
     private final List<URI> nodes = new CopyOnWriteArrayList<>(); // only grows
-    private volatile int answered; // which of them did last
+    private volatile int nextNode;
 
-    Outcomes(OncemqConnectionFactory factory, String username, String password) throws JMSException {
+    Outcomes(OncemqConnectionFactory factory, String username, String password, LayerProvider own)
+            throws JMSException {
         this.factory = factory;
         this.username = username;
         this.password = password;
+        this.own = own;
+        spareTokens = own == null ? null : factory.spareTokens(own.info);
         try {
-            URI uri = new URI(factory.getRemoteURI().isEmpty() ? OncemqConnectionFactory.getDefaultRemoteAddress() : factory.getRemoteURI());
+            URI uri = factory.uri();
             if (!"failover".equals(uri.getScheme())) {
                 nodes.add(uri);
                 return;
@@ -45,38 +55,42 @@ final class Outcomes {
             for (URI node : list.getComponents()) {
                 nodes.add(URISupport.applyParameters(node, nested));
             }
-        } catch (Exception e) {
+        } catch (URISyntaxException e) {
             throw JmsExceptionSupport.create(e);
         }
     }
 
-    /** Adds the members that a node has named; they are reached as that one is. */
-    void learn(URI home, Collection<String> addresses) {
+    /** Adds the members that a node has advertised. They are reached with the same options as that node. */
+    void learn(URI node, Collection<String> addresses) {
         for (String address : addresses) {
-            if (nodes.stream().noneMatch(node -> address.equals(node.getAuthority()))) {
-                nodes.add(URI.create(home.toString().replace("//" + home.getAuthority(), "//" + address)));
+            if (nodes.stream().noneMatch(known -> address.equals(known.getAuthority()))) {
+                nodes.add(URI.create(node.toString().replace("//" + node.getAuthority(), "//" + address)));
             }
         }
     }
 
-    /** A token that no other session has. */
+    /** Returns a token that no other session has. */
     Token takeToken() throws JMSException {
-        for (Token spare; (spare = factory.spareTokens(username).poll()) != null; ) {
+        for (Token spare = spareTokens.poll(); spare != null; spare = spareTokens.poll()) {
             if (!spare.stale()) {
                 return spare;
             }
         }
-        return new Token(ask("token", true).getBody(String.class));
+        try {
+            return new Token(new Inquiry("token", true).run().getBody(String.class));
+        } catch (JMSException e) {
+            throw (JMSException) new JMSException("could not get a transaction token: " + e.getMessage()).initCause(e);
+        }
     }
 
     void giveBack(Token token) {
-        factory.spareTokens(username).add(token);
+        spareTokens.add(token);
     }
 
-    /** True where the transaction is committed, false where it is rolled back, which an undecided one is by this. */
+    /** Returns whether a transaction is committed. The broker first rolls back one that is undecided. */
     boolean committed(String id) throws TransactionOutcomeUnknownException {
         try {
-            String outcome = ask("tx", id).getStringProperty("outcome");
+            String outcome = new Inquiry("tx", id).run().getStringProperty("outcome");
             if (!"committed".equals(outcome) && !"rolled-back".equals(outcome)) {
                 throw new JMSException("the broker reports it as " + outcome);
             }
@@ -86,66 +100,97 @@ final class Outcomes {
         }
     }
 
-    private Message ask(String property, Object value) throws JMSException {
-        long began = System.nanoTime();
-        JMSException last = null;
-        for (int first = answered, tries = 0; ; tries++) {
-            long spent = (System.nanoTime() - began) / 1_000_000;
-            long left = factory.getOutcomeTimeout() - spent;
-            if (left <= 0 || Thread.currentThread().isInterrupted()) {
-                String message = "no node with a quorum answered within " + spent + " ms";
-                throw (JMSException) new JMSException(message).initCause(last);
-            }
-            int at = (first + tries) % nodes.size();
-            Message reply;
+    /** One question, repeated until a node answers or the outcome time-out has passed. */
+    private final class Inquiry {
+        private final String property;
+        private final Object value;
+        private final long timeout = factory.getOutcomeTimeout();
+        private final long began = System.nanoTime();
+        private final Map<String, String> errors = new LinkedHashMap<>(); // the latest of each node
+        private Exception lastError;
+        private Wire failed; // the application's connection, if it is up but could not answer
+
+        Inquiry(String property, Object value) {
+            this.property = property;
+            this.value = value;
+        }
+
+        Message run() throws JMSException {
             try {
-                reply = askNode(nodes.get(at), Math.min(left, SILENCE + spent / 4), property, value);
+                for (int tries = 1; left() > 0; tries++) {
+                    Message reply = askOwnConnection();
+                    if (reply == null && left() > 0) {
+                        reply = askNextNode();
+                    }
+                    if (reply != null && reply.propertyExists("error")) {
+                        String condition = reply.getStringProperty("error");
+                        throw new JMSException(reply.getStringProperty("description"), condition);
+                    } else if (reply != null) {
+                        return reply;
+                    }
+                    Thread.sleep(tries % nodes.size() == 0 ? Math.max(0, Math.min(left(), BETWEEN_ROUNDS)) : 0);
+                }
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                throw (JMSException) new JMSException("the thread was interrupted").initCause(e);
+            }
+            String causes = errors.entrySet().stream()
+                    .map(error -> "; " + error.getKey() + ": " + error.getValue())
+                    .collect(Collectors.joining());
+            throw (JMSException) new JMSException("no answer within " + timeout + " ms" + causes).initCause(lastError);
+        }
+
+        private long left() {
+            return timeout - TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - began);
+        }
+
+        /** Returns null if the application's connection is no help for now. */
+        private Message askOwnConnection() throws InterruptedException {
+            while (own != null && left() > 0) {
+                Wire wire = own.awaitWire(left() - timeout / 2);
+                if (wire == null || wire == failed) {
+                    break;
+                }
+                try {
+                    long limit = Math.max(left() - timeout / 2, Math.min(left(), FIRST_LIMIT));
+                    return new Question(wire, own.info.getId(), limit).ask(property, value);
+                } catch (ProviderException | JMSException e) {
+                    if (Thread.interrupted()) {
+                        throw new InterruptedException();
+                    }
+                    note(wire.provider.getRemoteURI().getAuthority() + " (this connection)", e);
+                    failed = wire.isLost() ? null : wire;
+                }
+            }
+            return null;
+        }
+
+        private Message askNextNode() throws JMSException {
+            int at = nextNode;
+            URI node = nodes.get(at);
+            long limit = Math.max(1, Math.min(left(), FIRST_LIMIT + (timeout - left()) / 2));
+            LayerProvider provider = factory.providerFor(node, limit, username, password);
+            try (JmsConnection connection = new Connections.Unified(provider, Outcomes.this)) {
+                Connections.connect(connection, provider);
+                Wire wire = provider.wire();
+                if (wire == null) {
+                    throw new JMSException("the connection was lost");
+                }
+                return new Question(wire, connection.getId(), Math.min(left(), limit)).ask(property, value);
             } catch (JMSSecurityException e) {
-                throw e; // no other node would say otherwise (C16)
-            } catch (JMSException e) {
-                last = e;
-                rest(tries + 1 < nodes.size() ? 0 : BETWEEN_ROUNDS);
-                continue;
+                throw e; // every node would say the same
+            } catch (ProviderException | JMSException e) {
+                nextNode = (at + 1) % nodes.size();
+                if (left() > 0 || !errors.containsKey(node.getAuthority())) { // an attempt cut short says little
+                    note(node.getAuthority(), e);
+                }
+                return null;
             }
-            answered = at;
-            if (reply.propertyExists("error")) {
-                throw new JMSException(reply.getStringProperty("description"), reply.getStringProperty("error"));
-            }
-            return reply;
         }
-    }
 
-    private Message askNode(URI node, long timeout, String property, Object value) throws JMSException {
-        try (Connection connection = factory.connect(dialledWithin(node, timeout), timeout, username, password)) {
-            connection.setExceptionListener(null); // not the application's affair
-            connection.start();
-            Session session = connection.createSession(Session.AUTO_ACKNOWLEDGE);
-            Message question = session.createMessage();
-            question.setObjectProperty(property, value);
-            question.setJMSReplyTo(session.createTemporaryQueue());
-            MessageConsumer replies = session.createConsumer(question.getJMSReplyTo());
-            session.createProducer(session.createQueue("$oncemq.outcome")).send(question);
-            Message reply = replies.receive(timeout);
-            if (reply == null) {
-                throw new JMSException(node.getAuthority() + " did not answer within " + timeout + " ms");
-            }
-            return reply;
-        }
-    }
-
-    private static URI dialledWithin(URI node, long timeout) throws JMSException {
-        try {
-            return URISupport.applyParameters(node, Map.of("transport.connectTimeout", Long.toString(timeout)));
-        } catch (Exception e) {
-            throw JmsExceptionSupport.create(e);
-        }
-    }
-
-    private static void rest(long millis) {
-        try {
-            Thread.sleep(millis);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
+        private void note(String where, Exception error) {
+            errors.put(where, error.getMessage());
+            lastError = error;
         }
     }
 }

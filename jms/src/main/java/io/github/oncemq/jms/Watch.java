@@ -1,43 +1,27 @@
 package io.github.oncemq.jms;
 
-import jakarta.jms.JMSException;
 import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
 import java.net.URI;
 import java.util.List;
 import java.util.TreeSet;
-import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsConnectionListener;
 import org.apache.qpid.jms.message.JmsInboundMessageDispatch;
 import org.apache.qpid.jms.provider.Provider;
 
 /** Follows one connection of the application from node to node, and tells the listeners, and who asks for its outcomes. */
 final class Watch implements JmsConnectionListener {
-    final JmsConnection connection;
-    final Outcomes outcomes;
+    private final Outcomes outcomes;
     private final Provider provider;
     private final List<ConnectionListener> listeners;
     private String home; // null while there is no connection
     private List<String> addresses = List.of();
 
-    Watch(JmsConnection connection, Provider provider, Outcomes outcomes, List<ConnectionListener> listeners) {
-        this.connection = connection;
+    Watch(Provider provider, Outcomes outcomes, List<ConnectionListener> listeners) {
         this.provider = provider;
         this.outcomes = outcomes;
         this.listeners = listeners;
-    }
-
-    /** With a client id in its URI a connection is there before anybody can listen. */
-    void begin() {
-        connection.addConnectionListener(this);
-        if (connection.getConnectedURI() != null) {
-            onConnectionEstablished(connection.getConnectedURI());
-        }
-    }
-
-    Object wrap() throws JMSException {
-        return Wrapper.wrap(connection, outcomes, null);
     }
 
     private boolean connected() {

@@ -1,0 +1,259 @@
+package io.github.oncemq.jms;
+
+import java.net.URI;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import org.apache.qpid.jms.JmsMessageConsumer;
+import org.apache.qpid.jms.message.JmsInboundMessageDispatch;
+import org.apache.qpid.jms.meta.JmsConnectionInfo;
+import org.apache.qpid.jms.meta.JmsConsumerId;
+import org.apache.qpid.jms.meta.JmsConsumerInfo;
+import org.apache.qpid.jms.meta.JmsResource;
+import org.apache.qpid.jms.meta.JmsSessionId;
+import org.apache.qpid.jms.meta.JmsSessionInfo;
+import org.apache.qpid.jms.provider.AsyncResult;
+import org.apache.qpid.jms.provider.Provider;
+import org.apache.qpid.jms.provider.ProviderConstants.ACK_TYPE;
+import org.apache.qpid.jms.provider.ProviderException;
+import org.apache.qpid.jms.provider.ProviderWrapper;
+import org.apache.qpid.jms.provider.amqp.AmqpConnection;
+import org.apache.qpid.jms.provider.amqp.AmqpProvider;
+import org.apache.qpid.jms.provider.exceptions.ProviderIOException;
+import org.apache.qpid.jms.provider.failover.FailoverProvider;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Sits between one JMS connection and Qpid's transport. It tracks the current AMQP connection and the consumers, and
+ * corrects what Qpid JMS does with them around a failover and in recover(). Safe for use by several threads.
+ */
+final class LayerProvider extends ProviderWrapper<Provider> {
+    private static final Logger LOG = LoggerFactory.getLogger(LayerProvider.class);
+
+    final JmsConnectionInfo info;
+    private final boolean localRecover;
+    private final Map<JmsSessionId, Map<JmsConsumerId, Prefetch>> consumers = new ConcurrentHashMap<>();
+    private volatile Wire wire; // the latest, which may be lost; null before the first
+    private volatile boolean ended;
+    private volatile ProviderException failure;
+
+    LayerProvider(Provider next, JmsConnectionInfo info, boolean localRecover) {
+        super(next);
+        this.info = info;
+        this.localRecover = localRecover;
+    }
+
+    /** Returns the current AMQP connection, or null if there is none. */
+    Wire wire() {
+        Wire latest = wire;
+        return latest == null || latest.isLost() ? null : latest;
+    }
+
+    /** Returns why the JMS connection has failed for good, or null if it has not. */
+    ProviderException failure() {
+        return failure;
+    }
+
+    /** Reports whether the AMQP connection is lost and Qpid is trying to replace it. */
+    boolean isReconnecting() {
+        return failsOver() && !ended && wire() == null;
+    }
+
+    /** Like {@link #wire()}, but waits up to timeout ms for a failover to finish. */
+    synchronized Wire awaitWire(long timeout) throws InterruptedException {
+        long began = System.nanoTime();
+        long nanos = TimeUnit.MILLISECONDS.toNanos(timeout);
+        for (long left = nanos; left > 0 && isReconnecting(); left = nanos - (System.nanoTime() - began)) {
+            TimeUnit.NANOSECONDS.timedWait(this, left);
+        }
+        return wire();
+    }
+
+    Collection<Prefetch> consumersOf(JmsSessionId session) {
+        return consumers.getOrDefault(session, Map.of()).values();
+    }
+
+    /** Returns the consumer of a message, or null if it is closed or does not acknowledge. */
+    Prefetch consumerOf(JmsInboundMessageDispatch envelope) {
+        JmsConsumerId id = envelope.getConsumerId();
+        Prefetch consumer = consumers.getOrDefault(id.getParentId(), Map.of()).get(id);
+        return consumer != null && Prefetch.acknowledges(consumer.info) ? consumer : null;
+    }
+
+    private boolean failsOver() {
+        return !(next instanceof AmqpProvider);
+    }
+
+    @Override
+    public void create(JmsResource resource, AsyncResult request) throws ProviderException {
+        if (resource instanceof JmsConsumerInfo) {
+            JmsConsumerInfo consumer = (JmsConsumerInfo) resource;
+            if (consumer.getDispatcher() instanceof JmsMessageConsumer) {
+                Map<JmsConsumerId, Prefetch> others =
+                        consumers.computeIfAbsent(consumer.getParentId(), session -> new ConcurrentHashMap<>());
+                others.values().removeIf(other -> other.info.isClosed()); // the broker refused or closed them
+                others.put(consumer.getId(), new Prefetch(consumer));
+            }
+        }
+        next.create(resource, request);
+    }
+
+    @Override
+    public void destroy(JmsResource resource, AsyncResult request) throws ProviderException {
+        forget(resource);
+        next.destroy(resource, request);
+    }
+
+    private void forget(JmsResource resource) {
+        if (resource instanceof JmsSessionInfo) {
+            consumers.remove(resource.getId());
+        } else if (resource instanceof JmsConsumerInfo) {
+            consumersOf(((JmsConsumerInfo) resource).getParentId()).removeIf(each -> each.info == resource);
+        }
+    }
+
+    /** Qpid stops consumers only for a rollback, and {@link Transactions} does that itself. */
+    @Override
+    public void stop(JmsResource resource, AsyncResult request) {
+        request.onSuccess();
+    }
+
+    @Override
+    public void start(JmsResource resource, AsyncResult request) throws ProviderException {
+        if (isReconnecting()) {
+            request.onSuccess(); // the failover starts every consumer
+        } else {
+            next.start(resource, request);
+        }
+    }
+
+    @Override
+    public void acknowledge(JmsInboundMessageDispatch envelope, ACK_TYPE type, AsyncResult request)
+            throws ProviderException {
+        Prefetch consumer = consumerOf(envelope);
+        if (consumer != null && (type == ACK_TYPE.DELIVERED || type == ACK_TYPE.ACCEPTED)) {
+            consumer.counts.shown(envelope);
+        }
+        if (!wire.carried(envelope)) {
+            request.onSuccess(); // Qpid would count it against the credit of the new link
+            return;
+        }
+        if (consumer != null && type != ACK_TYPE.DELIVERED) {
+            consumer.counts.settled(envelope);
+        }
+        next.acknowledge(envelope, type, request);
+    }
+
+    @Override
+    public void acknowledge(JmsSessionId session, ACK_TYPE type, AsyncResult request) throws ProviderException {
+        consumersOf(session).forEach(consumer -> consumer.counts.endBatch(true));
+        next.acknowledge(session, type, request);
+    }
+
+    /** Returns the unacknowledged messages to the broker as failed, so that its redelivery policy applies. */
+    @Override
+    public void recover(JmsSessionId session, AsyncResult request) throws ProviderException {
+        Wire current = wire;
+        if (localRecover) {
+            next.recover(session, request);
+            return;
+        }
+        List<Prefetch> affected = consumersOf(session).stream()
+                .filter(consumer -> consumer.counts.hasUnacknowledged())
+                .collect(Collectors.toList());
+        affected.forEach(consumer -> consumer.counts.endBatch(false));
+        Prefetch.rewind(current, affected, () -> current.call(
+                result -> current.provider.acknowledge(session, ACK_TYPE.MODIFIED_FAILED, result)));
+        request.onSuccess();
+    }
+
+    @Override
+    public void close() {
+        ended = true;
+        try {
+            next.close();
+        } finally {
+            loseWire();
+        }
+    }
+
+    @Override
+    public void onInboundMessage(JmsInboundMessageDispatch envelope) {
+        if (Question.isReply(envelope)) {
+            envelope.getConsumerInfo().getDispatcher().onInboundMessage(envelope);
+            return;
+        }
+        Prefetch consumer = consumerOf(envelope);
+        if (consumer != null) {
+            consumer.counts.arrived(envelope);
+        }
+        listener.onInboundMessage(envelope);
+    }
+
+    @Override
+    public void onConnectionEstablished(URI node) {
+        adoptWire();
+        listener.onConnectionEstablished(node);
+    }
+
+    /** All sessions and links exist again. The listener now starts the consumers, whose messages need the wire. */
+    @Override
+    public void onConnectionRecovered(Provider provider) throws Exception {
+        adoptWire();
+        listener.onConnectionRecovered(provider);
+    }
+
+    private synchronized void adoptWire() {
+        wire = new Wire(((AmqpConnection) info.getId().getProviderHint()).getProvider());
+        notifyAll();
+    }
+
+    private synchronized void loseWire() {
+        if (wire != null) {
+            wire.retire();
+        }
+        notifyAll();
+    }
+
+    @Override
+    public void onConnectionInterrupted(URI node) {
+        listener.onConnectionInterrupted(node); // first, because it empties the consumers' queues
+        loseWire();
+        if (next instanceof FailoverProvider) {
+            // Qpid would try this node first. If it is frozen, that takes the whole connect time-out.
+            ((FailoverProvider) next).remove(node);
+            ((FailoverProvider) next).add(node);
+        }
+    }
+
+    @Override
+    public void onConnectionFailure(ProviderException cause) {
+        failure = cause;
+        ended = true;
+        loseWire();
+        listener.onConnectionFailure(cause);
+    }
+
+    @Override
+    public void onResourceClosed(JmsResource resource, ProviderException cause) {
+        forget(resource);
+        listener.onResourceClosed(resource, cause);
+    }
+
+    /**
+     * Qpid reports a closed connection once for each unanswered send. Frameworks take any call of the
+     * ExceptionListener as the end of the connection, so it hears only of a failover that fails.
+     */
+    @Override
+    public void onProviderException(ProviderException cause) {
+        if (failsOver() && cause instanceof ProviderIOException) {
+            LOG.debug("An asynchronous send had no answer when the connection was lost", cause);
+        } else {
+            listener.onProviderException(cause);
+        }
+    }
+}
