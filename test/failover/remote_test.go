@@ -58,6 +58,14 @@ func connected(t *testing.T, uri string) *remote {
 	return r
 }
 
+// layered is a program with a connection from OncemqConnectionFactory.
+func layered(t *testing.T, uri string) *remote {
+	t.Helper()
+	r := newRemote(t)
+	r.do("main", "connect-layer", uri)
+	return r
+}
+
 // event notes what happened to the connection.
 func (r *remote) event(what string) {
 	r.mu.Lock()

@@ -33,6 +33,7 @@ public final class Layer {
                 OncemqConnectionFactory factory = (OncemqConnectionFactory) new InitialContext(new Hashtable<>(jndi)).lookup("f");
                 context(factory);
                 spring(factory);
+                poison(args[1]);
                 unknown(args[1]);
             }
         }
@@ -166,6 +167,26 @@ public final class Layer {
         container.shutdown();
         pool.stop();
         want(have("depth spring") + have("depth spring.out"), "01");
+    }
+
+    /** recover() counts at the broker, so a poison message becomes a dead letter; with jms.localRecover it stays. */
+    private static void poison(String uri) throws Exception {
+        for (boolean local : List.of(false, true)) {
+            ConnectionFactory factory = new OncemqConnectionFactory(uri + "&jms.localRecover=" + local);
+            try (JMSContext c = factory.createContext(JMSContext.CLIENT_ACKNOWLEDGE)) {
+                jakarta.jms.Queue q = c.createQueue("poison-" + local);
+                c.createProducer().send(q, "poison").send(q, "good");
+                JMSConsumer in = c.createConsumer(q);
+                for (int attempt = 1; attempt <= 10; attempt++) {
+                    Message m = in.receive(60_000);
+                    want(m.getBody(String.class) + m.getIntProperty("JMSXDeliveryCount"), "poison" + attempt);
+                    c.recover();
+                }
+                Message next = in.receive(60_000);
+                want(next.getBody(String.class) + next.getJMSRedelivered(), local ? "poisontrue" : "goodfalse");
+                want(have("depth DLQ.poison-" + local), local ? "0" : "1");
+            }
+        }
     }
 
     /** S5, S6, C10: without a cluster nobody can say; later anybody can. The connection is never started, and has a client id. */

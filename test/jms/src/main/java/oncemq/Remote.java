@@ -1,5 +1,6 @@
 package oncemq;
 
+import io.github.oncemq.jms.OncemqConnectionFactory;
 import jakarta.jms.*;
 import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsConnectionFactory;
@@ -29,6 +30,7 @@ public final class Remote {
 
     private final String name;
     private final Map<String, Work> sessions = new HashMap<>();
+    private volatile OncemqConnectionFactory layer;
     private volatile Connection connection;
 
     private Remote(String name) {
@@ -73,12 +75,38 @@ public final class Remote {
         private Session session;
         private Message last;
         private Outcomes outcomes;
+        private Rounds rounds;
 
         String call(String verb, String[] args) throws Exception {
             switch (verb) {
                 case "connect":
-                    connect(args[0]);
+                    connect(new JmsConnectionFactory(args[0]));
                     return "";
+                case "connect-layer":
+                    layer = new OncemqConnectionFactory(args[0]);
+                    connect(layer);
+                    return "";
+                case "outcome-timeout":
+                    layer.setOutcomeTimeout(Long.parseLong(args[0]));
+                    return "";
+                case "fill": // sends the numbers from 1 up, and commits
+                    for (int i = 1; i <= Integer.parseInt(args[1]); i++) {
+                        send(args[0], Integer.toString(i), 0);
+                    }
+                    session.commit();
+                    return "";
+                case "drain": // receives and commits one by one until the queue is empty; answers the texts
+                    StringBuilder texts = new StringBuilder();
+                    for (String got = receive(args[0], RESOLVE_MILLIS); !got.isEmpty(); got = receive(args[0], 200)) {
+                        session.commit();
+                        texts.append(got.split(" ")[0]).append(' ');
+                    }
+                    return texts.toString();
+                case "round":
+                    if (rounds == null) {
+                        rounds = new Rounds((JmsConnection) connection, () -> event("kill-now", ""));
+                    }
+                    return rounds.play(Integer.parseInt(args[0]));
                 case "close":
                     connection.close();
                     return "";
@@ -182,8 +210,8 @@ public final class Remote {
         }
     }
 
-    private void connect(String uri) throws JMSException {
-        Connection c = new JmsConnectionFactory(uri).createConnection();
+    private void connect(ConnectionFactory factory) throws JMSException {
+        Connection c = factory.createConnection();
         c.setExceptionListener(e -> event("exception", e));
         ((JmsConnection) c).addConnectionListener(new Events());
         c.start();
