@@ -44,7 +44,7 @@ demo: ## the main job: 60 s of transactions under kill -9
 
 setup: setup-tests ## all that the tests and the linters need
 
-setup-tests: jms $(PROTON)/ready $(RHEA)/ready tools databases $(BIN)/promtool ## what the tests need beyond Go: a JDK and Maven, Qpid JMS, python-proton, Node.js and rhea, tools for faults, two databases, promtool
+setup-tests: jms spring $(PROTON)/ready $(RHEA)/ready tools databases $(BIN)/promtool ## what the tests need beyond Go: a JDK and Maven, Qpid JMS, Spring Boot, python-proton, Node.js and rhea, tools for faults, two databases, promtool
 	cd test && $(GO) mod download
 
 $(PROTON)/ready:
@@ -62,8 +62,8 @@ $(RHEA)/ready: test/rhea/package.json
 tools: ## what test/faults makes faults with, and what the guides use
 	@for p in strace mkfs.ext4 ip ss openssl curl; do command -v $$p; done | wc -l | grep -q 6 || { apt-get update -qq && apt-get install -y -qq strace e2fsprogs iproute2 openssl curl; }
 
-databases: ## the servers of PostgreSQL and MariaDB, which tests start for themselves
-	@ls /usr/lib/postgresql/*/bin/initdb /usr/sbin/mariadbd >/dev/null 2>&1 || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends postgresql mariadb-server-core; }
+databases: ## the servers of PostgreSQL and MariaDB with Galera, which tests start for themselves
+	@ls /usr/lib/postgresql/*/bin/initdb /usr/sbin/mariadbd /usr/lib/galera/libgalera_smm.so >/dev/null 2>&1 || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends postgresql mariadb-server-core galera-4; }
 
 jms: test/jms/target/ready ## the JMS layer, the programs of test/jms and Qpid JMS itself
 
@@ -71,6 +71,15 @@ test/jms/target/ready: test/jms/pom.xml $(wildcard test/jms/src/main/java/oncemq
 	@command -v mvn >/dev/null && command -v javac >/dev/null || { apt-get update -qq && apt-get install -y -qq openjdk-17-jdk-headless maven; }
 	cd jms && mvn -q -B package dependency:copy-dependencies
 	cd test/jms && mvn -q -B package
+	touch $@
+
+.PHONY: spring
+spring: examples/spring/target/ready ## the Spring Boot example; installs the JMS layer in the local Maven repository
+
+examples/spring/target/ready: test/jms/target/ready examples/spring/pom.xml $(shell find examples/spring/src -type f)
+	rm -rf examples/spring/target
+	cd jms && mvn -q -B -pl jakarta -am install
+	cd examples/spring && mvn -q -B compile dependency:copy-dependencies -DoutputDirectory=target/lib -DincludeScope=runtime
 	touch $@
 
 # These packages start no goroutines, so the race detector would only slow their own tests down. It sees them where
@@ -249,7 +258,7 @@ vuln: tools ## govulncheck, where its database can be reached
 	else echo "govulncheck: skipped, $(VULNDB) can't be reached"; fi
 
 clean:
-	rm -rf bin dist $(CACHE) test/jms/target jms/target jms/*/target
+	rm -rf bin dist $(CACHE) test/jms/target jms/target jms/*/target examples/spring/target
 
 include test/lint/lint.mk
 include test/compat/compat.mk

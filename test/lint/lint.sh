@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs every linter on the given directories and their subdirectories, or on the whole checkout.
-# "make lint-tools jms" installs the tools.
+# "make lint-tools jms spring" installs the tools.
 #
 #   test/lint/lint.sh [DIR...]
 #
@@ -81,8 +81,10 @@ lint_go() {
 }
 
 # lint_java compiles against the built jars, so that warnings about older files are not reported.
+# Its arguments are the class path and the files.
 lint_java() {
-  local classes classpath='jms/jakarta/target/classes:test/jms/target/classes:test/jms/target/lib/*'
+  local classes classpath=$1
+  shift
   check java -XX:TieredStopAtLevel=1 -cp "$cache/java/checkstyle/*" com.puppycrawl.tools.checkstyle.Main \
     -c "$rules/checkstyle.xml" "$@"
   classes=$(mktemp -d)
@@ -90,9 +92,10 @@ lint_java() {
   rm -rf "$classes"
 }
 
-java=() shell=() python=() typed=()
+java=() spring=() shell=() python=() typed=()
 while read -r file; do
   case $file in
+    examples/spring/*.java) spring+=("$file") ;;
     *.java) java+=("$file") ;;
     *.sh | *.bash) shell+=("$file") ;;
     test/*.py | */test/*.py | */tests/*.py | */test_*.py | *_test.py) python+=("$file") ;;
@@ -102,7 +105,9 @@ while read -r file; do
 done < <(files_since A)
 
 lint_go
-((${#java[@]} == 0)) || lint_java "${java[@]}"
+((${#java[@]} == 0)) ||
+  lint_java 'jms/jakarta/target/classes:test/jms/target/classes:test/jms/target/lib/*' "${java[@]}"
+((${#spring[@]} == 0)) || lint_java 'examples/spring/target/lib/*' "${spring[@]}"
 ((${#shell[@]} == 0)) || check "$cache/bin/shellcheck" "${shell[@]}"
 ((${#python[@]} == 0)) || check "$cache/python/bin/ruff" check -q -n --config "$rules/ruff.toml" "${python[@]}"
 ((${#typed[@]} == 0)) || check env PYTHONPATH="$cache/python" \
