@@ -58,9 +58,10 @@ func (c *Core) NewRequester(address string) *Requester {
 			q.fail(s.Opening.err)
 			return
 		}
+		// The sender goes first, so that the broker can exempt the queue for its own replies from the user's quota.
+		q.out = s.NewSender(address, "")
 		q.replies = s.Receive(Source{Temporary: true, Settled: true, Prefetch: maxHeld})
 		q.replies.requester = q
-		q.out = s.NewSender(address, "")
 		q.replies.Attaching.then, q.out.Attaching.then = q.attached, q.attached
 		q.attached()
 	})

@@ -28,13 +28,14 @@ func dynamicOf(dynamic bool, properties amqp.Map, capabilities []amqp.Symbol) (n
 }
 
 // dynamicKind is what the state is asked to create. For a user with a quota of queues, the first temporary queue that
-// follows a sender of questions in the same session is for the replies. Such a user exists only from feature level 3.
-func (c *Conn) dynamicKind(s *session, n dynamicNode) command.Dynamic {
+// follows a sender of questions is for the replies. Such a user exists only from feature level 3. The two may be in
+// different sessions: Qpid JMS creates all temporary queues in a session of its own.
+func (c *Conn) dynamicKind(n dynamicNode) command.Dynamic {
 	if n.kind != command.DynamicQueue || c.permit == nil || c.permit.Limits.Queues == 0 {
 		return n.kind
 	}
 	for _, p := range inOrder(c.producers) {
-		if p.s == s && takesQuestions(p.address) && !p.replyQueue {
+		if takesQuestions(p.address) && !p.replyQueue {
 			p.replyQueue = true
 			return command.DynamicReplies
 		}

@@ -151,7 +151,7 @@ func (c *Conn) attachConsumer(s *session, l *engine.Link, a *amqp.Attach) *amqp.
 		Create:     !a.Source.Dynamic && (command.IsWildcard(name) || c.mayCreate(name)), // wildcards are a way to subscribe, no address of anybody's
 		Presettled: k.presettled, Resume: !s.id.IsZero() && a.Unsettled != nil,
 		Filter: f.parsed, Subscription: subscription(a.Name, a.Source, f.noLocal != nil),
-		Dynamic: c.dynamicKind(s, k.dynamic), Lifetime: k.dynamic.until,
+		Dynamic: c.dynamicKind(k.dynamic), Lifetime: k.dynamic.until,
 	}
 	if queue != "" {
 		k.visits, k.filters.noLocal = true, nil

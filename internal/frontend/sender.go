@@ -69,7 +69,7 @@ func (c *Conn) attachProducer(s *session, l *engine.Link, a *amqp.Attach) *amqp.
 	}
 	open := command.SenderOpen{
 		Conn: c.id, Link: p.num, Name: a.Name, Address: p.address, Routing: routing, Numbered: p.numbered, Resends: p.resends,
-		Dynamic: c.dynamicKind(s, dynamic), Lifetime: dynamic.until,
+		Dynamic: c.dynamicKind(dynamic), Lifetime: dynamic.until,
 	}
 	if p.reserved() || a.Target.Dynamic {
 		open.Address = "" // nothing is stored there, or the state makes the address

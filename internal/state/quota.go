@@ -43,9 +43,9 @@ func (m *Machine) addressOverQuota(x *account, name string, routing command.Rout
 	return m.queuesOverQuota(x, x.newQueues(name, routing))
 }
 
-// maxFreeReplies is how many queues for the broker's replies a connection may have outside its user's quota: one for
-// each address that takes questions.
-const maxFreeReplies = 2
+// maxFreeReplies is how many queues for the broker's replies a connection may have outside its user's quota. Several
+// of its sessions may ask at once.
+const maxFreeReplies = 16
 
 // freeReplies reports whether a new temporary address of that kind stays outside the user's quota.
 func (c *conn) freeReplies(kind command.Dynamic) bool {

@@ -150,8 +150,10 @@ func TestUserAtItsQuotasCanStillAskForOutcomes(t *testing.T) {
 	p.wantRefusal("")
 	p.trySend(replies, note("the client's own"))
 	p.wantRefusal("quota stored-bytes=1")
-	p.attach(&command.LinkOpen{Link: 3, Dynamic: command.DynamicReplies}, 0)
-	p.do(1, &command.LinkOpen{Conn: p.id, Link: 4, Dynamic: command.DynamicReplies})
+	for n := range uint32(maxFreeReplies - 1) {
+		p.attach(&command.LinkOpen{Link: 3 + n, Dynamic: command.DynamicReplies}, 0)
+	}
+	p.do(1, &command.LinkOpen{Conn: p.id, Link: 99, Dynamic: command.DynamicReplies})
 	p.wantRefusal("quota queues=1")
 }
 
