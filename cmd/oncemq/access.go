@@ -13,6 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 const aboutGrants = `A grant is PATTERN=PERMISSION,PERMISSION. The permissions are send, consume, browse, create,
@@ -43,7 +44,11 @@ func addGrants(a *admin.Access, args []string) error {
 		if at < 0 {
 			return fmt.Errorf("%w: %q isn't a grant, such as 'orders.#=send,create'", config.ErrUsage, arg)
 		}
-		a.Grants[arg[:at]] = strings.Split(arg[at+1:], ",")
+		pattern := input.Trim(arg[:at])
+		if err := admin.CheckNoPrefix(pattern); err != nil {
+			return fmt.Errorf("%w: %w", config.ErrUsage, err)
+		}
+		a.Grants[pattern] = input.List(input.Clean(arg[at+1:]))
 	}
 	if _, err := a.Parse(); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)

@@ -3,13 +3,13 @@ package main
 import (
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/backup"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/terminal"
 )
 
@@ -153,12 +153,12 @@ func fromFile(c *cobra.Command, file string, fn func(io.Reader) error) error {
 	if file == "-" {
 		return fn(c.InOrStdin())
 	}
-	r, err := os.Open(file)
+	r, err := input.Open(c.Context(), file)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	if err := fn(terminal.NewReader(c.Context(), r)); err != nil {
+	if err := fn(r); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
 	return nil

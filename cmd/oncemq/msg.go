@@ -22,6 +22,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/export"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/terminal"
 )
 
@@ -240,8 +241,8 @@ func sendCommand() *cobra.Command {
 			}
 			if len(c.args) > 1 {
 				m.Value = c.args[1]
-			} else if m.Data, err = io.ReadAll(c.InOrStdin()); err != nil {
-				return err
+			} else if m.Data, err = input.Bytes(c.InOrStdin(), input.MaxSendBody); err != nil {
+				return fmt.Errorf("standard input: %w; a client or oncemq msg import can send more", err)
 			}
 			done, err := c.send(c.args[0], &m)
 			if err != nil {

@@ -1,16 +1,14 @@
 package admin
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // Members is the cluster's membership as the API needs it. All methods are safe for concurrent use. A refusal is in
@@ -264,22 +262,14 @@ func (a *api) rebalance(w http.ResponseWriter, r *http.Request) {
 
 // bodyOf reads a request's JSON object into a struct, none of whose fields is needed; no body is an empty object.
 func bodyOf(r *http.Request, into any) error {
-	text, err := io.ReadAll(r.Body)
+	text, err := input.Read(r.Body, maxBody)
 	if err != nil || len(text) == 0 {
 		return err
 	}
 	if r.Header.Get("Content-Type") != "application/json" {
 		return errors.New("the body must have Content-Type application/json")
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	if err := d.Decode(into); err != nil {
-		return err
-	}
-	if d.More() {
-		return errors.New("unexpected data after the JSON object")
-	}
-	return nil
+	return input.JSON(text, into)
 }
 
 type joinBody struct {

@@ -199,10 +199,13 @@ func (a *api) policyOf(w http.ResponseWriter, r *http.Request) {
 
 func (a *api) putPolicy(w http.ResponseWriter, r *http.Request) {
 	var s Settings
-	d := json.NewDecoder(r.Body)
-	d.UseNumber()
-	if err := d.Decode(&s); err != nil || s == nil || d.More() {
-		writeError(w, http.StatusBadRequest, errors.New(`the body isn't an object of settings, such as {"max-messages": 10000, "when-full": "ring"}`))
+	text, err := input.Read(r.Body, maxBody)
+	if err == nil {
+		err = input.JSON(text, &s)
+	}
+	if err != nil || s == nil {
+		writeError(w, http.StatusBadRequest, errors.Join(err, errors.New(
+			`the body isn't an object of settings, such as {"max-messages": 10000, "when-full": "ring"}`)))
 		return
 	}
 	pattern := r.PathValue("name")

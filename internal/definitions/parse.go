@@ -52,7 +52,7 @@ func findHashPattern(text []byte) error {
 			!bytes.Contains(line, []byte("# :")) {
 			continue
 		}
-		if m := hashPattern.FindSubmatch(line); m != nil {
+		if m := hashPattern.FindSubmatch(bytes.ReplaceAll(line, []byte("\u00a0"), []byte(" "))); m != nil {
 			return fmt.Errorf(`line %d: an unquoted # begins a YAML comment; put the pattern in quotes, as in %.100q:, `+
 				`or write "# " before a comment`, number, m[1])
 		}
@@ -134,7 +134,15 @@ func (p *parser) checkUser(name string) {
 }
 
 func (p *parser) checkAccess(all map[string]admin.Access, kind, name string) {
+	for i, role := range all[name].Roles {
+		if _, exact := p.file.Roles[role]; !exact {
+			all[name].Roles[i] = input.Trim(role)
+		}
+	}
 	for _, pattern := range slices.Sorted(maps.Keys(all[name].Grants)) {
+		for i, permission := range all[name].Grants[pattern] {
+			all[name].Grants[pattern][i] = input.Trim(permission)
+		}
 		_, err := admin.Access{Grants: map[string][]string{pattern: all[name].Grants[pattern]}}.Parse()
 		if err = cmp.Or(err, admin.CheckNoPrefix(pattern)); err != nil {
 			p.fault(err, kind, kind+"s", name, "grants", pattern)

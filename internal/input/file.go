@@ -21,6 +21,8 @@ const (
 	MaxSecret = 64 << 10
 	// MaxImportLine applies to a line of an import file: a message of 64 MiB in base64, twice.
 	MaxImportLine = 256 << 20
+	// MaxSendBody applies to the standard input of "msg send". The admin API takes no larger message.
+	MaxSendBody = 512 << 10
 	// MaxBenchResult applies to a result that "bench compare" reads.
 	MaxBenchResult = 16 << 20
 )

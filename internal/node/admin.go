@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/bench"
 	"github.com/oncemq/oncemq/internal/certs"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/replica"
 	"github.com/oncemq/oncemq/internal/state"
 )
@@ -81,8 +81,8 @@ func (n *Node) ownToken() auth.Password {
 		return ""
 	}
 	file, token := filepath.Join(n.opts.Config.Data, admin.TokenFile), admin.NewToken("")
-	if text, _ := os.ReadFile(file); len(bytes.TrimSpace(text)) >= len(token) {
-		return auth.Password(bytes.TrimSpace(text))
+	if text, _ := input.FromFile(context.Background(), file, input.Token); len(text) >= len(token) {
+		return auth.Password(text)
 	}
 	if err := certs.WriteFile(file, []byte(token+"\n")); err != nil {
 		n.opts.Logger.Error("cannot write the admin API token", "event", "config.no-token", "error", err)

@@ -23,7 +23,7 @@ import (
 
 // MaxItems limits the lines, list items and brackets of a document, and the values that its aliases add. The parser
 // needs about 200 bytes for each, however short it is.
-const MaxItems = 1_000_000
+const MaxItems = 500_000
 
 // Node is a value in a document. The zero Node is an empty value.
 type Node struct{ yaml *yaml.Node }
@@ -44,6 +44,11 @@ func Parse(text []byte) (Node, error) {
 	if items > MaxItems {
 		return Node{}, fmt.Errorf("it has more than the limit of %d lines and list items; make it smaller", MaxItems)
 	}
+	if bytes.Contains(text, noBreakSpace) {
+		text = lineStart.ReplaceAllFunc(text, func(start []byte) []byte {
+			return bytes.ReplaceAll(start, noBreakSpace, []byte(" "))
+		})
+	}
 	var root Node
 	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
@@ -60,16 +65,24 @@ func Parse(text []byte) (Node, error) {
 				errors.New("a second YAML document follows ---, and it would be ignored: merge the two"))
 		}
 		root = Node{doc.Content[0]}
-		if _, err := (&checker{sizes: map[*yaml.Node]int{}}).check(root.yaml); err != nil {
+		if _, err := (&checker{text: text, sizes: map[*yaml.Node]int{}}).check(root.yaml); err != nil {
 			return Node{}, err
 		}
 	}
 }
 
+// Text that is copied from a web page has no-break spaces, which YAML takes for letters. lineStart matches the part of
+// a line in which they can only be meant as spaces: the indentation, and after a dash or the colon of a key.
+var (
+	noBreakSpace = []byte("\u00a0")
+	lineStart    = regexp.MustCompile(`(?m)^[ \x{a0}]*(-[ \x{a0}]+)*(("[^"\n\x{a0}]*"|[^\s"\x{a0}]+):[ \x{a0}]+)?`)
+)
+
 var (
 	syntaxError = regexp.MustCompile(`(?s)^yaml: (?:line (\d+): )?(.*)`)
 	starPattern = regexp.MustCompile(`(?m)(^[ \t]*|[{,][ \t]*)(\*[.*#]\S*?|\*):(\s|$)`)
 	tabIndent   = regexp.MustCompile(`(?m)^ *\t[ \t]*[^\s#]`)
+	foreignLine = regexp.MustCompile("(?m)^[ \t]*(```|//|/\\*)")
 	control     = regexp.MustCompile(`[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f]`)
 )
 
@@ -91,6 +104,10 @@ func explain(err error, text []byte) error {
 	if at := tabIndent.FindIndex(text); at != nil && !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		return fmt.Errorf("line %d: it is indented with a tab, which YAML forbids; use spaces", lineAt(at[0]))
 	}
+	if at := foreignLine.FindSubmatchIndex(text); at != nil {
+		return fmt.Errorf("line %d: %s is not YAML; remove the line, or begin a comment with #",
+			lineAt(at[0]), text[at[2]:at[3]])
+	}
 	line, _ := strconv.Atoi(m[1])
 	if name, ok := strings.CutPrefix(m[2], "unknown anchor '"); ok {
 		name, _, _ = strings.Cut(name, "'")
@@ -100,8 +117,11 @@ func explain(err error, text []byte) error {
 		"and put values with special characters in quotes", max(line, 1), m[2])
 }
 
-// checker finds repeated keys, misplaced merges, typographic quotes, and aliases that expand without bounds.
+// checker finds repeated keys, misplaced merges, typographic quotes, list items that are indented too far, and aliases
+// that expand without bounds.
 type checker struct {
+	text    []byte
+	lines   [][]byte           // of text; nil until needed
 	sizes   map[*yaml.Node]int // the number of values under each anchor that is complete
 	aliased int
 }
@@ -118,6 +138,10 @@ func (c *checker) check(n *yaml.Node) (size int, err error) {
 	if text := input.Trim(n.Value); n.Style == 0 && typographic.MatchString(text) {
 		return 0, fmt.Errorf(`line %d: %.100q has typographic quotes; use straight ones (" or ')`, n.Line, text)
 	}
+	if c.swallowsItem(n) {
+		return 0, fmt.Errorf("line %d: a list item below it is indented further, so YAML reads %.100q as one value; "+
+			"align the dashes", n.Line, n.Value)
+	}
 	for _, below := range n.Content {
 		more, err := c.check(below)
 		if err != nil {
@@ -132,6 +156,23 @@ func (c *checker) check(n *yaml.Node) (size int, err error) {
 		err = checkKeys(n)
 	}
 	return size + 1, err
+}
+
+// swallowsItem reports whether an unquoted value continues on a line that begins with a dash.
+func (c *checker) swallowsItem(n *yaml.Node) bool {
+	at := strings.Index(n.Value, " - ")
+	if at < 0 || n.Style != 0 {
+		return false
+	}
+	if c.lines == nil {
+		c.lines = bytes.Split(c.text, []byte("\n"))
+	}
+	if n.Line >= len(c.lines) {
+		return false
+	}
+	// The end of the line is enough, and keeps this fast on a file that is one long line.
+	line := bytes.TrimRight(c.lines[n.Line-1], " \t")
+	return bytes.HasSuffix(line, []byte(n.Value[:at])) && !bytes.HasSuffix(line, []byte(n.Value))
 }
 
 var typographic = regexp.MustCompile(`^[“„‘].*[”“’]$`)

@@ -29,8 +29,9 @@ func TestDecode(t *testing.T) {
 		"":                                   "{[] map[] map[]}",
 		"---\nnames: [010, 1.50, no]\n---\n": "{[010 1.50 no] map[] map[]}",
 		"names:\n- a\u00a0\n-\n- ' b'":       "{[a  b] map[] map[]}",
-		"any: {a: 10.000, null: x, c: }":     "{[] map[] map[a:10.000 c:<nil> null:x]}",
-		"{\n\t\"names\": [\"a\"]\n}":         "{[a] map[] map[]}",
+		"names:\n\u00a0\u00a0-\u00a0a - a\nany:\u00a0{a: 'x:\u00a0y'}": "{[a - a] map[] map[a:x:\u00a0y]}",
+		"any: {a: 10.000, null: x, c: }":                               "{[] map[] map[a:10.000 c:<nil> null:x]}",
+		"{\n\t\"names\": [\"a\"]\n}":                                   "{[a] map[] map[]}",
 		"limits:\n  a: &a {count: '1', max-bytes: 1KiB, on: yes}\n  b: {<<: *a, count: 2}\n  c:": "" +
 			"{[] map[a:{1 1024 true} b:{2 1024 true} c:{0 0 false}] map[]}",
 	} {
@@ -48,6 +49,8 @@ func TestFaultsNameLineAndRemedy(t *testing.T) {
 	for text, says := range map[string]string{
 		"names:\n- name: a":             "line 2: names is a list of names",
 		"\nnames: a":                    "line 2: names is a list of names",
+		"names:\n- a\n  - b\n":          "line 2: a list item below it is indented further",
+		"```yaml\nnames: []":            "line 1: ``` is not YAML",
 		"names: [null]":                 "line 1: null means no value",
 		"\nnams: []":                    `line 2: there is no key "nams" here; did you mean "names"?`,
 		"colour: red":                   "the keys are names, limits, any",
@@ -66,7 +69,7 @@ func TestFaultsNameLineAndRemedy(t *testing.T) {
 		"any: {}\n---\nnames: []":       "line 2: a second YAML document",
 		"any: &a {b: *a}":               "aliases repeat",
 		bomb:                            "aliases repeat",
-		"names: [" + strings.Repeat("a,", MaxItems) + "]": "limit of 1000000",
+		"names: [" + strings.Repeat("a,", MaxItems) + "]": "limit of 500000",
 	} {
 		if _, err := decode(text); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%.60q: %v; want %s", text, err, says)
