@@ -25,6 +25,9 @@ sed -i '$d' /etc/oncemq/oncemq.yaml
 kill -9 $(systemctl show -P MainPID oncemq)
 oncemq check ready --wait 30s
 test $(systemctl show -P NRestarts oncemq) = 1
+kill -ABRT $(systemctl show -P MainPID oncemq)
+timeout 60 sh -c 'until test $(systemctl show -P NRestarts oncemq) = 2; do sleep 0.2; done'
+oncemq check ready --wait 30s
 oncemq msg browse orders | grep pears
 systemctl stop oncemq
 test $(systemctl show -P Result oncemq) = success

@@ -40,5 +40,7 @@ if have helm; then
 		helm template mq packaging/helm --set "image=oncemq,$value=true" | grep ONCEMQ_FOUNDER >/dev/null
 	done
 	if helm template mq packaging/helm --set image=oncemq | grep ONCEMQ_FOUNDER; then exit 1; fi
+	helm template mq packaging/helm --set image=oncemq,replicas=5 | grep 'replicas: 5' >/dev/null
+	if helm template mq packaging/helm --set image=oncemq,replicas=4 >/dev/null 2>&1; then exit 1; fi
 	echo "the chart is linted, and renders"
 fi

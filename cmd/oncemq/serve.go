@@ -40,7 +40,8 @@ machines need TLS, and are served only once a user exists:
 The --tls-cert, --tls-key and --tls-client-ca files are reloaded when they change. The node
 prints one line to standard output when it is ready; logs go to standard error.
 
-Exit status: 0 stopped by a signal, 1 the node failed, 2 invalid settings.`,
+Exit status: 0 stopped by a signal, 1 the node failed, 2 invalid settings. A node that crashes
+ends by SIGABRT, which a shell reports as 134.`,
 		Args: noArgs,
 		RunE: serve,
 	}
@@ -49,6 +50,7 @@ Exit status: 0 stopped by a signal, 1 the node failed, 2 invalid settings.`,
 
 // serve runs the node.
 func serve(c *cobra.Command, _ []string) error {
+	abortOnCrash()
 	reload := make(chan os.Signal, 1)
 	signal.Notify(reload, syscall.SIGHUP)
 	defer signal.Stop(reload)

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"crypto/tls"
 	"net"
 	"slices"
 	"sync"
@@ -79,8 +78,8 @@ type connKey struct{}
 
 // withConn is http.Server's ConnContext.
 func withConn(ctx context.Context, c net.Conn) context.Context {
-	if secure, ok := c.(*tls.Conn); ok {
-		c = secure.NetConn()
+	if secure, ok := c.(*secureConn); ok {
+		c = secure.tls.NetConn()
 	}
 	return context.WithValue(ctx, connKey{}, c)
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/sniff"
 )
 
 // Config is what a Server is made from.
@@ -84,19 +85,22 @@ func Listen(cfg Config) (*Server, error) {
 			"use admin-tls for remote access", cfg.Addr)
 	}
 	// Each has its own bound, so that strangers can't keep the operator out.
-	listeners := []net.Listener{&bounded{Listener: l, most: cfg.MaxConnections}}
+	plain := guarded{l, &sniff.Port{Role: sniff.Admin, Logger: cfg.Logger}}
+	listeners := []net.Listener{&bounded{Listener: plain, most: cfg.MaxConnections}}
 	if cfg.AddrTLS != "" {
 		open, err := net.Listen("tcp", cfg.AddrTLS)
 		if err != nil {
 			l.Close()
 			return nil, fmt.Errorf("admin listener %s: %w", cfg.AddrTLS, err)
 		}
-		listeners = append(listeners, tls.NewListener(&bounded{Listener: open, most: cfg.MaxConnections}, cfg.TLS))
+		port := &sniff.Port{Role: sniff.Admin, Secure: true, Logger: cfg.Logger}
+		sockets := &bounded{Listener: guarded{open, port}, most: cfg.MaxConnections}
+		listeners = append(listeners, secureListener{sockets, cfg.TLS, port})
 	}
 	return &Server{cfg: cfg, listeners: listeners, http: &http.Server{
 		Handler:           Handler(cfg),
 		ConnContext:       withConn,
-		ReadHeaderTimeout: 5 * time.Second,
+		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       10 * time.Second,
 		WriteTimeout:      cfg.RequestTimeout + 5*time.Second,
 		IdleTimeout:       60 * time.Second,

@@ -46,7 +46,7 @@ func Save(r io.Reader, path string, room uint64) (Info, error) {
 		}
 	}
 	if err == nil {
-		err = syncDir(dir)
+		err = store.SyncName(path)
 	}
 	if e := os.Remove(temp); !errors.Is(e, os.ErrNotExist) {
 		err = errors.Join(err, e)
@@ -98,13 +98,4 @@ func (s *stepped) Write(b []byte) (int, error) {
 	}
 	s.written += int64(n)
 	return n, err
-}
-
-// syncDir makes the names in a directory durable.
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

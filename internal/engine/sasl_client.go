@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 )
@@ -182,6 +183,13 @@ func (s *SASLClient) choose(offered []amqp.Symbol) error {
 		s.chosen = m
 		s.out = amqp.AppendFrame(s.out, 0, &amqp.SASLInit{Mechanism: name, InitialResponse: response, Hostname: s.cfg.Hostname}, nil)
 		return nil
+	}
+	for _, name := range offered {
+		// An OncemQ port that is not for this client says so here. Another address of the list may be right.
+		if kind, ok := strings.CutPrefix(string(name), "WRONG-PORT-"); ok {
+			return fmt.Errorf("oncemq: wrong port or URL scheme: the server describes this port as %q",
+				strings.ToLower(kind))
+		}
 	}
 	return fmt.Errorf("%w: it offers %q", ErrMechanism, offered)
 }

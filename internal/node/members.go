@@ -26,7 +26,9 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 	found := make(chan admin.Cluster, 1)
 	err = r.Read(ctx, func(m *state.Machine) {
 		counts := countsOf(m)
+		config, _ := m.Configuration()
 		for i, x := range m.Members() {
+			x.Role = settledRole(&config, x.ID)
 			c.Members = append(c.Members, member(&x, counts[i].connections))
 		}
 		versions(m, &c)
@@ -122,6 +124,16 @@ func (m *members) Remove(ctx context.Context, nodes []uint64) (command.Effect, e
 		m.node.opts.Logger.Info("removing nodes from the cluster", "event", "audit.member", "nodes", ids)
 	}
 	return eff, err
+}
+
+// settledRole is the role that operators are shown. A new voter counts as a learner until the joint change has ended:
+// up to then the cluster still needs a majority of the old voters, and survives no more failures than before.
+func settledRole(c *state.Configuration, id command.NodeID) state.Role {
+	role := c.Role(id)
+	if role == state.RoleVoter && c.Joint() && !slices.Contains(c.Outgoing, id) {
+		return state.RoleLearner
+	}
+	return role
 }
 
 // roleOf is a role in words.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/sniff"
 	"github.com/oncemq/oncemq/internal/throttle"
 )
 
@@ -22,6 +23,7 @@ type Network struct {
 	fetches chan struct{} // one for each fetch that is served
 	joins   chan struct{} // one for each that is joining
 	doors   strangers
+	port    *sniff.Port
 	// throttle limits what all fetches get together.
 	throttle throttle.Limiter
 
@@ -61,6 +63,7 @@ func New(config Config) *Network {
 		accepted: map[net.Conn]uint64{},
 		said:     map[string]time.Time{},
 	}
+	n.port = &sniff.Port{Role: sniff.Peers, Secure: config.Security != nil, Logger: config.Logger}
 	newBook(n, &config)
 	n.SetStamp(config.Stamp)
 	return n
@@ -183,7 +186,7 @@ func (n *Network) accept(ctx context.Context, wg *sync.WaitGroup) {
 
 // receive finds out who has connected, and serves it until it is gone; admitted is called once that is known.
 func (n *Network) receive(ctx context.Context, conn net.Conn, admitted func()) {
-	v, err := n.secureAccept(ctx, conn)
+	v, err := n.secureAccept(ctx, n.port.Guard(conn))
 	if err == nil && v.joining {
 		err = n.serveJoin(ctx, v)
 	}

@@ -239,7 +239,7 @@ func TestAskBeforeFounding(t *testing.T) {
 // A stranger's bytes end its own connection only.
 func TestStranger(t *testing.T) {
 	ls, a, b := pair(t)
-	for _, junk := range []string{"GET / HTTP/1.1\r\n\r\n", "\xff\xff\xff\xff\xff\xff\xff\xff", ""} {
+	for _, junk := range []string{"SSH-2.0-OpenSSH_9.2\r\n", "\xff\xff\xff\xff\xff\xff\xff\xff", ""} {
 		conn, err := net.Dial("tcp", ls[2].Addr().String())
 		if err != nil {
 			t.Fatal(err)

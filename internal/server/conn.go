@@ -84,12 +84,12 @@ func newConn(s *Server, nc net.Conn, l *listener) *conn {
 		output: make(chan pieces, 1), written: make(chan writeEnd, 1),
 	}
 	c.host, c.loopback = origin.Of(nc.RemoteAddr())
+	c.nc = l.port.Guard(nc)
 	if l.tls != nil {
-		c.tls = tlsconn.Server(nc, l.tls)
-		c.nc = c.tls
-	}
-	if !c.web {
-		c.now = newDirect(c.nc)
+		c.tls = tlsconn.Server(c.nc, l.tls)
+		c.nc = l.port.GuardInside(c.tls)
+	} else if !c.web {
+		c.now = newDirect(nc)
 	}
 	return c
 }

@@ -6,13 +6,16 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/sniff"
 )
 
 // listener is one bound address.
 type listener struct {
 	net.Listener
-	tls *tls.Config // nil: plaintext
-	web bool        // AMQP over WebSocket
+	tls  *tls.Config // nil: plaintext
+	web  bool        // AMQP over WebSocket
+	port *sniff.Port
 }
 
 // bind binds the addresses of cfg; on an error none stays bound.
@@ -42,7 +45,10 @@ func bind(cfg *Config) (all []listener, err error) {
 		if err != nil {
 			return all, fmt.Errorf("%w %s: %w", ErrConfig, a.address, err)
 		}
-		l := listener{ln, a.tls, a.web}
+		l := listener{ln, a.tls, a.web, &sniff.Port{Role: sniff.Clients, Secure: a.tls != nil, Logger: cfg.Logger}}
+		if a.web {
+			l.port.Role = sniff.WebSocketClients
+		}
 		all = append(all, l)
 		// A name may have resolved to anything: what counts is where the socket is.
 		if inside && !l.loopback() {

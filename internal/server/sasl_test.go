@@ -19,6 +19,7 @@ import (
 	"github.com/oncemq/oncemq/internal/certs/certstest"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/sniff"
 	"github.com/oncemq/oncemq/internal/state"
 )
 
@@ -377,7 +378,7 @@ func TestPlainFromElsewhere(t *testing.T) {
 		if tc.secure {
 			secure = certs.Strict(&tls.Config{})
 		}
-		c := newConn(s, from{addr: tc.peer}, &listener{tls: secure})
+		c := newConn(s, from{addr: tc.peer}, &listener{tls: secure, port: &sniff.Port{}})
 		got := false
 		for _, m := range c.offer(t.Context()) {
 			got = got || m == auth.Plain

@@ -1,8 +1,10 @@
 package server
 
 import (
+	"errors"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/sniff"
 	"github.com/oncemq/oncemq/internal/websocket"
 )
 
@@ -13,6 +15,9 @@ func (c *conn) upgrade() bool {
 	}
 	_ = c.nc.SetDeadline(time.Now().Add(c.s.cfg.TLSTimeout))
 	ws, err := websocket.Accept(c.nc, c.s.cfg.Origins)
+	if errors.Is(err, sniff.ErrRefused) {
+		return false
+	}
 	if err != nil {
 		c.s.log.Debug("WebSocket handshake failed", "event", "connection.handshake", "peer", c.host, "error", err)
 		c.farewell()

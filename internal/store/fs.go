@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -52,11 +54,43 @@ func makeDirs(fs FS, path string) error {
 		return err
 	}
 	for _, dir := range above {
-		if err := syncDir(fs, dir); err != nil {
+		err := syncDir(fs, dir)
+		if errors.Is(err, os.ErrPermission) {
+			err = syncUnreadableParent(fs, path)
+		}
+		if err != nil {
 			return fmt.Errorf("syncing %s: %w", dir, err)
 		}
 	}
 	return nil
+}
+
+// syncUnreadableParent makes the name of the directory path durable if a directory above it cannot be opened, as with
+// mode 0711. That takes syncing the whole file system, which can be slow, so it is done only until path has an identity
+// file: that is written afterwards.
+func syncUnreadableParent(fs FS, path string) error {
+	if _, err := fs.Stat(fs.PathJoin(path, stampName)); err == nil {
+		return nil
+	}
+	dir, err := fs.OpenDir(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(syncFileSystem(dir.Fd()), dir.Close())
+}
+
+// SyncName makes the name of a file on the operating system's file system durable, also in a directory that may be
+// written but not read.
+func SyncName(path string) error {
+	err := syncDir(vfs.Default, filepath.Dir(path))
+	if !errors.Is(err, os.ErrPermission) {
+		return err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(syncFileSystem(f.Fd()), f.Close())
 }
 
 // replaceFile replaces a file or makes it, so that after a crash it holds the old bytes or the new ones: a temporary file,

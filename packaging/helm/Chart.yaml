@@ -1,4 +1,4 @@
 apiVersion: v2
 name: oncemq
-description: Three nodes of OncemQ, a transactional message broker for AMQP 1.0 and JMS
+description: Three or five nodes of OncemQ, a transactional message broker for AMQP 1.0 and JMS
 version: 0.1.0

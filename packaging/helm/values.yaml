@@ -1,5 +1,7 @@
 # An image built from packaging/Containerfile.
 image: ""
+# How many nodes: 3, or 5 to survive the loss of two. Before lowering it, remove the last pods from the cluster.
+replicas: 3
 # Set this only for the first install: while it is true, pod 0 creates a new cluster if its volume is empty.
 bootstrap: false
 # Another name for bootstrap; either one turns it on.

@@ -6,7 +6,7 @@ groups:
         expr: up{job="oncemq"} == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "A node is down. If another one fails, the cluster stops."}
+        annotations: {summary: "A node is down. The cluster stops if it loses its majority."}
       - alert: OncemqNoLeader
         expr: oncemq_raft_has_leader == 0
         for: 1m

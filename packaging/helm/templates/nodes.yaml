@@ -1,4 +1,6 @@
 {{- $labels := dict "app.kubernetes.io/name" "oncemq" "app.kubernetes.io/instance" .Release.Name | toJson }}
+{{- $replicas := .Values.replicas | default 3 | int }}
+{{- if not (has $replicas (list 3 5)) }}{{ fail "replicas must be 3 or 5" }}{{ end }}
 {{- $host := printf "$(ONCEMQ_NAME).%s-nodes.%s.svc" .Release.Name .Release.Namespace -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -11,7 +13,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: {{ .Release.Name }}}
 spec:
-  replicas: 3
+  replicas: {{ $replicas }}
   serviceName: {{ .Release.Name }}-nodes
   podManagementPolicy: Parallel
   minReadySeconds: 10

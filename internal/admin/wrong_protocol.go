@@ -1,0 +1,57 @@
+package admin
+
+import (
+	"crypto/tls"
+	"net"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/sniff"
+)
+
+// headerTimeout bounds the TLS handshake, and then the reading of a request's header.
+const headerTimeout = 5 * time.Second
+
+// guarded is a listener whose connections refuse clients of other protocols.
+type guarded struct {
+	net.Listener
+	port *sniff.Port
+}
+
+// Accept implements net.Listener.
+func (g guarded) Accept() (net.Conn, error) {
+	socket, err := g.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return g.port.Guard(socket), nil
+}
+
+// secureListener adds TLS, and refuses other protocols inside it, such as that of an amqps:// client.
+type secureListener struct {
+	net.Listener
+	config *tls.Config
+	port   *sniff.Port
+}
+
+// Accept implements net.Listener.
+func (l secureListener) Accept() (net.Conn, error) {
+	socket, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	secure := tls.Server(socket, l.config)
+	return &secureConn{l.port.GuardInside(secure), secure}, nil
+}
+
+type secureConn struct {
+	net.Conn
+	tls *tls.Conn
+}
+
+// ConnectionState takes the handshake. Package http calls it before the first read, and fills Request.TLS from it.
+func (c *secureConn) ConnectionState() tls.ConnectionState {
+	_ = c.SetDeadline(time.Now().Add(headerTimeout))
+	_ = c.tls.Handshake() // the first read returns its error
+	_ = c.SetDeadline(time.Time{})
+	return c.tls.ConnectionState()
+}
