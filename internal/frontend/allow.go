@@ -64,7 +64,7 @@ func (c *Conn) onWindow(s *engine.Session) {
 }
 
 // takes is how many deliveries the client takes on the link now, as far as its credit and its session's window say.
-func (k *consumer) takes() int { return int(min(k.link.Credit(), k.link.Session().Window())) }
+func (k *consumer) takes() int { return int(min(k.credit(), k.link.Session().Window())) }
 
 // room is how many more unsettled deliveries the link may have.
 func (k *consumer) room() int {
@@ -141,6 +141,14 @@ func (c *Conn) withdraw(k *consumer) {
 	w.Request = c.expect(answer{kind: answerWithdraw, consumer: k})
 	c.gather(w)
 	c.scratch.refs = refs
+}
+
+// beforeReturn keeps the order for a link that returns messages while it has no credit, as after a drain. A newer
+// message that is assigned to the link in the meantime would be delivered ahead of them.
+func (c *Conn) beforeReturn(k *consumer) {
+	if k.link.Credit() == 0 && (k.allowed > 0 || k.queue.len() > 0) {
+		c.withdraw(k)
+	}
 }
 
 // onWithdrawn: the state has no allowance of the link any more.

@@ -49,6 +49,7 @@ func (c *Conn) onDischarge(k *coordinator, d *engine.Delivery, x *amqp.Discharge
 
 // discharge puts the decision into the log; the answer comes when it is applied.
 func (c *Conn) discharge(t *tx, d *engine.Delivery, fail bool) {
+	t.undrained = c.undrained(t.home, fail)
 	if !fail && c.partial(t) {
 		t.fail(command.ReasonRefused)
 		k := t.coordinator
@@ -127,6 +128,7 @@ func (c *Conn) onDecided(e *command.Effect) {
 		c.takeBack() // the commit may have filled an address
 	}
 	c.closeOut(t, committed)
+	c.dropStale(t)
 	c.answerDischarge(t, a.delivery, e)
 	if c.stopping != "" && c.deciding == 0 {
 		c.leave(c.stopping)

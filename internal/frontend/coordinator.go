@@ -29,6 +29,7 @@ func (c *Conn) attachCoordinator(s *session, l *engine.Link, a *amqp.Attach) *am
 		caps = append(caps, amqp.CapOncemqTx)
 	}
 	l.Data = k
+	watchForStale(s, l)
 	reply := amqp.Attach{
 		SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode,
 		Source: a.Source, Coordinator: &amqp.Coordinator{Capabilities: caps},

@@ -35,6 +35,7 @@ func (c *Conn) onDeliver(e *command.Effect) {
 		return // the link's end, on its way through the log, returns it
 	}
 	k.received++
+	k.stale.redelivered = k.stale.redelivered || e.Count > 0
 	if k.withdrawing {
 		return // it returns when the Withdraw is applied [3.4]; given to the client now it would overtake what was withdrawn
 	}
@@ -101,7 +102,7 @@ func (c *Conn) pump() {
 	for len(c.ready) > 0 && c.eng.Pressing() < outputRoom {
 		c.turn %= len(c.ready)
 		k := c.ready[c.turn]
-		if !k.detached && k.queue.len() > 0 && k.link.Credit() > 0 && k.link.Session().Window() > 0 && c.give(k) {
+		if !k.detached && k.queue.len() > 0 && k.credit() > 0 && k.link.Session().Window() > 0 && c.give(k) {
 			c.turn++
 			continue
 		}

@@ -31,6 +31,7 @@ func (c *Conn) onCredit(ev *engine.Event) {
 	if id, named := ev.Properties.Lookup(propTxnID); named && !c.acquire(k, id) {
 		return
 	}
+	k.stale.prefetches = k.stale.prefetches || k.link.Credit() > 1
 	if ev.Drain {
 		if !k.drain.on {
 			c.awaited()

@@ -62,6 +62,7 @@ type consumer struct {
 	allows, confirmed int
 	surplus           time.Time // since when the allowance exceeds the credit
 
+	stale          staleWatch
 	drain          drain
 	inDirty        bool
 	inReady, inUse bool

@@ -9,6 +9,9 @@ import (
 // rollback puts a discharged transaction's rollback into the log.
 func (c *Conn) rollback(t *tx, d *engine.Delivery) {
 	rest := returnAsAsked(c, t)
+	for _, o := range t.outs {
+		c.beforeReturn(o.k)
+	}
 	r := c.rollbackOf(t, t.reason)
 	r.Settles = rest
 	if t.reason == "" {

@@ -18,6 +18,8 @@ type session struct {
 	opening  bool
 	deferred []*engine.Link
 	over     bool
+	// firstTx: it is a transacted session of Qpid JMS that has not discharged yet (stale.go).
+	firstTx bool
 }
 
 // onBegin answers a generic session at once: it needs no state. One of our client's is opened or resumed first.

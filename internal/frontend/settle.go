@@ -93,6 +93,9 @@ func (c *Conn) settlePlain(k *consumer, deliveries []*engine.Delivery, state amq
 		c.detach(k.link, *err)
 		return
 	}
+	if disposition.Outcome == command.Released || disposition.Outcome == command.Modified {
+		c.beforeReturn(k)
+	}
 	s := &c.scratch.settle
 	*s = command.Settle{Conn: c.id, Link: k.num, Disposition: disposition, Refs: c.scratch.refs[:0]}
 	var outs []*out

@@ -55,6 +55,8 @@ type tx struct {
 	// unanswered are relayed sends that are answered with the discharge.
 	unanswered []relayedSend
 	pins       pins
+	// undrained are the consumers that its rollback leaves with stale messages (stale.go).
+	undrained []*consumer
 
 	// began is the time of the first operation, or of the declare until there is one; used is that of the latest.
 	began, used time.Time
@@ -293,6 +295,7 @@ func (c *Conn) settleInTx(k *consumer, deliveries []*engine.Delivery, state *amq
 		return
 	}
 	t.use(c.now)
+	k.stale.enlisted = true
 	for _, d := range deliveries {
 		if o, ok := d.Data.(*out); ok {
 			c.enlist(t, k, o, disposition, settled)
