@@ -2,14 +2,16 @@
 # Runs other people's suites ($1 = their folder) against bin/oncemq: a lone node first, then three, where they talk to one
 # that doesn't lead. NODES=1 or NODES=3, and SUITES="joram rhea", run a part. Ends with each suite's closing line; no test is
 # excused. "suites.sh restart DIR NODE" is for the suites that restart their broker in the middle.
+# joram-layer is Joram through our JMS layer; by default it runs on three nodes only. PORTS is the ports' first 3 digits.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
+at=127.0.0.1:${PORTS:-216}
 
 # serve starts node $2 of the cluster that lives in the folder $1.
 serve() {
 	rm -f "$1/out$2" # or the "ready" of its former life may be read
-	"$here/../bin/oncemq" serve --dev --node "$2" --data "$1/n$2" --listen 127.0.0.1:2167"$2" --peer-listen 127.0.0.1:2168"$2" \
-		--admin 127.0.0.1:2169"$2" --peers "$(cat "$1/peers")" >"$1/out$2" 2>>"$1/log$2" &
+	"$here/../bin/oncemq" serve --dev --node "$2" --data "$1/n$2" --listen "${at}7$2" --peer-listen "${at}8$2" \
+		--admin "${at}9$2" --peers "$(cat "$1/peers")" >"$1/out$2" 2>>"$1/log$2" &
 	echo $! >"$1/pid$2"
 }
 
@@ -51,8 +53,8 @@ trap 'exit 1' INT TERM
 
 failed=0
 for nodes in ${NODES:-1 3}; do
-	peers=1=127.0.0.1:21681
-	[ "$nodes" = 1 ] || peers=$peers,2=127.0.0.1:21682,3=127.0.0.1:21683
+	peers=1=${at}81
+	[ "$nodes" = 1 ] || peers=$peers,2=${at}82,3=${at}83
 	echo "$peers" >"$dir/peers"
 	for node in $(seq "$nodes"); do
 		serve "$dir" "$node"
@@ -60,9 +62,16 @@ for nodes in ${NODES:-1 3}; do
 	done
 	for node in $running; do ready "$dir" "$node" || exit 1; done
 	home=$(($(sed -n 's/.*leader \([0-9]\).*/\1/p' "$dir/out1") % nodes + 1))
-	for suite in ${SUITES:-goamqp proton proton-examples rhea watermill joram}; do
+	port=${at#*:}7$home
+	all="goamqp proton proton-examples rhea watermill joram"
+	[ "$nodes" = 1 ] || all="$all joram-layer"
+	for suite in ${SUITES:-$all}; do
 		echo "== $suite, nodes: $nodes"
-		RESTART="sh $here/suites.sh restart $dir $home" bash "$suites/$suite.sh" 127.0.0.1 2167$home >"$dir/run" 2>&1 || failed=1
+		if [ "$suite" = joram-layer ]; then
+			sh "$here/joram-layer.sh" "$suites" 127.0.0.1 "$port"
+		else
+			RESTART="sh $here/suites.sh restart $dir $home" bash "$suites/$suite.sh" 127.0.0.1 "$port"
+		fi >"$dir/run" 2>&1 || failed=1
 		cat "$dir/run"
 		echo "$suite, nodes: $nodes: $(tail -n 1 "$dir/run")" >>"$dir/closing"
 	done
