@@ -162,7 +162,7 @@ func column(items reflect.Value, name string) (cells []cell, numeric bool, err e
 	return cells, zero.CanUint() || zero.CanInt(), nil
 }
 
-var conditionForm = regexp.MustCompile(`^([\w-]+)(!=|[=<>~])(.*)$`)
+var conditionForm = regexp.MustCompile(`^ *([\w-]+) *(!=|[=<>~])(.*)$`)
 
 // condition is a test of the item at an index.
 func condition(items reflect.Value, where string) (func(int) bool, error) {
@@ -174,11 +174,11 @@ func condition(items reflect.Value, where string) (func(int) bool, error) {
 	want := cell{text: m[3]}
 	switch {
 	case err != nil:
+	case numeric && m[2] == "~":
+		err = fmt.Errorf("%s is a number", m[1])
 	case numeric:
 		want = cell{}
-		if want.number, err = strconv.ParseFloat(m[3], 64); err != nil || m[2] == "~" {
-			err = fmt.Errorf("%s is a number", m[1])
-		}
+		want.number, err = conditionNumber(m[1], m[3])
 	case m[2] == "~":
 		re, err := regexp.Compile(m[3])
 		return func(i int) bool { return re.MatchString(cells[i].text) }, err

@@ -38,6 +38,9 @@ func Bool(text string) (bool, error) {
 	return false, errors.New("not a switch; write true or false")
 }
 
+// ErrAmbiguous is wrapped by errors about a value that has two possible meanings.
+var ErrAmbiguous = errors.New("ambiguous")
+
 var (
 	// The lengths keep the arithmetic small, whatever the input.
 	decimalForm = regexp.MustCompile(`^(\d[\d_]{0,40}(\.\d{0,40})?|\.\d{1,40})([eE][-+]?\d{1,2})?$`)
@@ -81,13 +84,14 @@ func unambiguous(text string) error {
 	}, text)
 	switch {
 	case dotForm.MatchString(text):
-		return fmt.Errorf("ambiguous: the dot may separate thousands or decimals; write %s or %s",
-			digits, strings.TrimSuffix(strings.TrimRight(text, "0"), "."))
+		return fmt.Errorf("%w: the dot may separate thousands or decimals; write %s or %s",
+			ErrAmbiguous, digits, strings.TrimSuffix(strings.TrimRight(text, "0"), "."))
 	case groupedForm.MatchString(text) && !decimalForm.MatchString(text):
-		return fmt.Errorf("ambiguous: separators differ between countries; write digits only, such as %s", digits)
+		return fmt.Errorf("%w: separators differ between countries; write digits only, such as %s",
+			ErrAmbiguous, digits)
 	case octalForm.MatchString(text):
-		return fmt.Errorf("ambiguous: a leading zero may mean octal; write %.30s without it",
-			strings.TrimLeft(digits, "0"))
+		return fmt.Errorf("%w: a leading zero may mean octal; write %.30s without it",
+			ErrAmbiguous, strings.TrimLeft(digits, "0"))
 	}
 	return nil
 }
@@ -133,8 +137,8 @@ func Size(text string) (int64, error) {
 	case err != nil, prefix == "" && (binary || !r.IsInt()):
 		return 0, errSize
 	case prefix != "" && !binary:
-		return 0, fmt.Errorf("ambiguous: %s may count in 1000s or in 1024s; write %s%siB, or the number of bytes",
-			Trim(text[len(number):]), number, prefix)
+		return 0, fmt.Errorf("%w: %s may count in 1000s or in 1024s; write %s%siB, or the number of bytes",
+			ErrAmbiguous, Trim(text[len(number):]), number, prefix)
 	case prefix != "":
 		r.Mul(r, big.NewRat(1<<(10*(1+strings.Index("KMGTP", prefix))), 1))
 	}
