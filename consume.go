@@ -84,7 +84,7 @@ type ConsumeError struct {
 	// Delivery is the message concerned. It is nil if the error concerns the receiver or the connection. Do not settle
 	// it. If Err says that the handler is still running, the handler may be using Delivery.Message.
 	Delivery *Delivery
-	// Err is the handler's or the broker's error. IsRetryLater(Err) is true if it was not counted against the message.
+	// Err is the handler's or the broker's error. IsRetryLater(Err) is true if Consume counted no failure for it.
 	Err error
 }
 

@@ -31,6 +31,7 @@ type node struct {
 	done   map[string]bool // transactions committed
 	keeps  bool            // their outcomes survive connections
 	dials  int
+	read   int // bytes from all clients
 	// impostor lets everybody in without knowing the password.
 	impostor bool
 	wg       sync.WaitGroup
@@ -100,6 +101,12 @@ func (n *node) depth(queue string) int {
 	return len(n.queues[queue])
 }
 
+func (n *node) bytesRead() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.read
+}
+
 func (x *nodeConn) run() {
 	defer x.c.Close()
 	var in []byte
@@ -111,6 +118,7 @@ func (x *nodeConn) run() {
 		}
 		in = append(in, buf[:k]...)
 		x.n.mu.Lock()
+		x.n.read += k
 		for more := true; more; {
 			var used int
 			if _, _, done := x.sasl.Done(); !done {

@@ -38,6 +38,9 @@ func (c *Conn) onCredit(ev *engine.Event) {
 		}
 		k.drain.on, k.drain.sure = true, false
 		k.drain.turn++
+		if c.ours && k.cursor == nil && k.link.Credit() == 0 && (k.allowed > 0 || k.queue.len() > 0) {
+			c.withdraw(k) // the client gives up its prefetch: what waits here would overtake what it releases
+		}
 	} else if k.drain.on {
 		c.due--
 		k.drain.on, k.drain.sure, k.drain.owed = false, false, false

@@ -35,12 +35,16 @@ func (c *Conn) kill(t *tx, reason string, why *amqp.Error) {
 		return
 	}
 	t.reason, t.cause = reason, cause{err: why}
+	if t.tagged && (reason == command.ReasonTimeout || reason == command.ReasonTooLarge) {
+		t.onRollback = amqp.Failure{Action: amqp.FailureCount, Text: t.explanation()} // for the dead letter
+	}
+	rest := returnAsAsked(c, t)
 	r := c.rollbackOf(t, reason)
-	if t.named {
+	if r.Settles = rest; t.named {
 		// By themselves: what was settled must go back also where the name is no good, and no answer tells of that.
 		r.Settles = nil
 		c.gather(r)
-		*r = command.Rollback{Conn: c.id, Reason: reason, Settles: t.settles}
+		*r = command.Rollback{Conn: c.id, Reason: reason, Settles: rest}
 	}
 	if len(r.Settles) > 0 || !r.Tx.IsZero() {
 		c.gather(r)

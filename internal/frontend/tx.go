@@ -323,9 +323,9 @@ func (c *Conn) enlist(t *tx, k *consumer, o *out, disposition command.Dispositio
 		}
 		t.conflict(twoTransactions)
 		c.terminate(t.coordinator, twoTransactions)
-	case t.phase == txDead && t.reason == command.ReasonLimit && settled:
-		c.giveBackAs(k, o, command.Disposition{Outcome: command.Released}) // a lack of memory is not the message's failure
-	case t.phase == txDead || t.phase == txDeciding: // it can't be of the discharge any more, and its receiver has let go
+	case t.phase == txDead:
+		returnLate(c, t, o, settled)
+	case t.phase == txDeciding: // it can't be of the discharge any more, and its receiver has let go
 		c.giveBack(k, o, settled)
 	case o.proposed:
 		t.fail(command.ReasonDeliveryLost) // it was settled before
@@ -334,7 +334,7 @@ func (c *Conn) enlist(t *tx, k *consumer, o *out, disposition command.Dispositio
 		t.settles = append(t.settles, command.TxSettle{Link: k.num, Ref: o.h.ref, Settled: settled, Disposition: disposition})
 		t.outs = append(t.outs, o)
 	default:
-		c.giveBack(k, o, settled)
+		returnLate(c, t, o, settled)
 	}
 }
 

@@ -21,10 +21,7 @@ func failureOf(notes amqp.Map) amqp.Failure {
 func (t *tx) failure() amqp.Failure {
 	f := t.onRollback
 	if f.Action == amqp.FailureByCause {
-		f.Action, f.Text = amqp.FailureCount, "the transaction was rolled back: "+t.reason
-		if why := t.cause.err; why != nil {
-			f.Text += ": " + why.Description
-		}
+		f.Action, f.Text = amqp.FailureCount, t.explanation()
 		if t.blameless() {
 			f.Action = amqp.FailureRelease
 		}
@@ -33,6 +30,31 @@ func (t *tx) failure() amqp.Failure {
 		f.Text = strings.ToValidUTF8(f.Text[:maxReason], "") // the cut may split a character
 	}
 	return f
+}
+
+// explanation says why t was rolled back, for a dead letter.
+func (t *tx) explanation() string {
+	text := "the transaction was rolled back: " + t.reason
+	if why := t.cause.err; why != nil {
+		text += ": " + why.Description
+	}
+	return text
+}
+
+// returnLate returns a delivery that was settled in t after this node had rolled t back.
+func returnLate(c *Conn, t *tx, o *out, settled bool) {
+	if !settled {
+		return // it stays with its receiver
+	}
+	var f amqp.Failure
+	if t.reason == command.ReasonLimit {
+		f.Action = amqp.FailureRelease
+	} else if t.tagged {
+		f.Text = t.explanation()
+	}
+	if disposition, err := dispositionOf(f.Outcome()); err == nil {
+		c.giveBackAs(o.k, o, disposition)
+	}
 }
 
 // blameless reports whether t cannot commit for a reason that its messages did not cause.

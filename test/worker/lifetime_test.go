@@ -1,0 +1,257 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/test/cluster"
+)
+
+func TestShutdownCommitsFinishedWorkAndCountsNoFailure(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		grace           time.Duration
+		left, forwarded uint64
+	}{"finishes": {patience, 4, 2}, "interrupted": {-1, 6, 0}} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.fill(r.in, 6)
+			var busy sync.WaitGroup
+			busy.Add(2)
+			stopped := make(chan struct{})
+			opts := oncemq.ConsumeOptions{Workers: 2, Prefetch: 3, ShutdownGrace: test.grace}
+			p := r.start(opts, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+				busy.Done()
+				if <-stopped; test.grace < 0 {
+					<-ctx.Done()
+				}
+				return flattened(r.out)(ctx, tx, d)
+			})
+			busy.Wait()
+			p.cancel()
+			close(stopped)
+			p.stop()
+			r.wantDepth(r.out, test.forwarded)
+			r.wantDepth(r.in, test.left)
+			r.wantDepth("DLQ."+r.in, 0)
+		})
+	}
+}
+
+func TestIdleWorkersGetWhatABusyOneHasNotBegun(t *testing.T) {
+	t.Parallel()
+	for _, prefetch := range []int{0, 16} {
+		t.Run(fmt.Sprint(prefetch), func(t *testing.T) {
+			r := newRig(t)
+			r.fill(r.in, 10)
+			busy, free := make(chan struct{}), make(chan struct{})
+			defer close(free)
+			r.start(oncemq.ConsumeOptions{Prefetch: prefetch}, func(_ context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
+				if d.Message.Value == "2" {
+					close(busy)
+					<-free
+				}
+				return nil
+			})
+			<-busy
+			rest := r.take(r.in, 7)
+			if got := bodies(rest); got != "3456789" || prefetch == 0 && rest[0].Redelivered() {
+				t.Errorf("the other consumer got %s, redelivered: %v", got, rest[0].Redelivered())
+			}
+		})
+	}
+}
+
+func TestFailedMessageIsNotOvertaken(t *testing.T) {
+	t.Parallel()
+	for _, prefetch := range []int{0, 4} {
+		t.Run(fmt.Sprint(prefetch), func(t *testing.T) {
+			r := newRig(t)
+			r.cli("policy", "rm", r.in)
+			r.fill(r.in, 10)
+			r.start(oncemq.ConsumeOptions{Prefetch: prefetch}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+				if strings.Contains("1458", fmt.Sprint(d.Message.Value)) && d.LastError() == "" {
+					return errors.New("once")
+				}
+				return forward(r.out)(ctx, tx, d)
+			})
+			if got := r.take(r.out, 10); bodies(got) != "0123456789" || got[1].LastError() != "" {
+				t.Errorf("forwarded %s, with the error %q", bodies(got), got[1].LastError())
+			}
+		})
+	}
+}
+
+func TestWorkerOutlastsItsReceiver(t *testing.T) {
+	t.Parallel()
+	for _, cause := range []string{"settle-timeout", "deleted"} {
+		t.Run(cause, func(t *testing.T) {
+			r := newRig(t)
+			if cause == "settle-timeout" {
+				r.cli("policy", "set", r.in, "settle-timeout=1000")
+			}
+			r.fill(r.in, 1)
+			var runs atomic.Int32
+			p := r.start(oncemq.ConsumeOptions{}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+				if runs.Add(1) > 1 {
+					return forward(r.out)(ctx, tx, d)
+				}
+				if cause == "deleted" {
+					r.cli("queue", "rm", r.in, "--yes")
+				}
+				<-ctx.Done()
+				return ctx.Err()
+			})
+			if e := p.await(cause); !errors.Is(e, oncemq.ErrDeliveryLost) {
+				t.Errorf("reported %v", e)
+			}
+			r.fill(r.in, 1)
+			r.take(r.out, 1)
+			p.stop()
+		})
+	}
+}
+
+func TestRefusedReceiverEndsConsume(t *testing.T) {
+	r := newRig(t)
+	r.cli("policy", "set", r.in, "auto-create=false")
+	for address, opts := range map[string]*oncemq.ConsumeOptions{r.in: {Workers: 3}, r.out: {Selector: "a ="}} {
+		err := oncemq.ConsumeWith(r.ctx, r.client, address, opts, forward(r.out))
+		if _, refused := errors.AsType[*oncemq.Error](err); !refused {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+}
+
+func TestHandlerMayCommitItself(t *testing.T) {
+	r := newRig(t)
+	r.fill(r.in, 3)
+	p := r.start(oncemq.ConsumeOptions{}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+		check(forward(r.out)(ctx, tx, d))
+		if d.Message.Value == "0" {
+			return tx.Commit(ctx)
+		}
+		xid := oncemq.XID(tx.ID().String())
+		return errors.Join(tx.Prepare(ctx, xid), r.client.CommitPrepared(ctx, xid))
+	})
+	r.take(r.out, 3)
+	p.stop()
+	if r.wantDepth(r.in, 0); len(p.reported) > 0 {
+		t.Errorf("reported %v", <-p.reported)
+	}
+}
+
+func TestLongHandlers(t *testing.T) {
+	t.Parallel()
+	flags := []string{"--tx-idle-timeout", "2s", "--tx-timeout", "6s"}
+	node := cluster.StartWith(t, localcluster.Config{Nodes: 1, Flags: flags})
+	waitAfterSending := func(r *rig, d time.Duration) oncemq.Handler {
+		return func(ctx context.Context, tx *oncemq.Tx, m *oncemq.Delivery) error {
+			check(forward(r.out)(ctx, tx, m))
+			select {
+			case <-time.After(d):
+			case <-ctx.Done():
+			}
+			return ctx.Err()
+		}
+	}
+	t.Run("outlive-the-idle-timeout", func(t *testing.T) {
+		t.Parallel()
+		r := newRigOn(t, node.Cluster)
+		r.fill(r.in, 1)
+		r.start(oncemq.ConsumeOptions{}, waitAfterSending(r, 2700*time.Millisecond))
+		r.take(r.out, 1)
+	})
+	t.Run("are-told-at-the-limit", func(t *testing.T) {
+		t.Parallel()
+		var rigs []*rig
+		for _, own := range []time.Duration{0, patience} { // told by the client's clock, and by the broker
+			r := newRigOn(t, node.Cluster)
+			r.in += own.String()
+			r.cli("policy", "set", r.in, "max-failures=1")
+			r.fill(r.in, 1)
+			r.start(oncemq.ConsumeOptions{HandlerTimeout: own}, waitAfterSending(r, patience))
+			rigs = append(rigs, r)
+		}
+		rigs[0].wantDeadLetter("max-failures", "6s")
+		rigs[1].wantDeadLetter("max-failures", "(tx-timeout)")
+	})
+}
+
+func TestWorkersOutlastTheLossOfTheMajority(t *testing.T) {
+	t.Parallel()
+	nodes := cluster.Start(t, 3)
+	r := newRigOn(t, nodes.Cluster)
+	r.fill(r.in, 10)
+	var once sync.Once
+	p := r.start(oncemq.ConsumeOptions{Workers: 2}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+		if d.Message.Value == "4" {
+			once.Do(func() { nodes.Nodes[0].Kill(); nodes.Nodes[1].Kill() })
+		}
+		return forward(r.out)(ctx, tx, d)
+	})
+	p.await("no connection to a node with a majority")
+	nodes.Nodes[0].Start()
+	seen := map[any]bool{}
+	for _, d := range r.take(r.out, 10) {
+		seen[d.Message.Value] = true
+	}
+	if p.stop(); len(seen) != 10 {
+		t.Errorf("forwarded %v", seen)
+	}
+	nodes.Nodes[0].WaitReady()
+	r.wantDepth(r.out, 0)
+	r.wantDepth("DLQ."+r.in, 0)
+}
+
+func TestCloseWithAnEndedContextCountsNoFailure(t *testing.T) {
+	r := newRig(t)
+	r.fill(r.in, 1)
+	c := r.dial(oncemq.Credentials{})
+	must(must(must(c.OpenSession(r.ctx, nil)).NewReceiver(r.ctx, r.in, nil)).Receive(r.ctx))
+	ended, cancel := context.WithCancel(r.ctx)
+	cancel()
+	_ = c.Close(ended) // on a busy machine the broker's answer may be late
+	if d := r.take(r.in, 1)[0]; d.DeliveryCount() != 0 {
+		t.Errorf("the delivery count is %d", d.DeliveryCount())
+	}
+}
+
+func TestMessageThatExpiresInTheBufferIsNotReceived(t *testing.T) {
+	t.Parallel()
+	const life = time.Second
+	for name, m := range map[string]func() *oncemq.Message{
+		"TTL":       func() *oncemq.Message { return &oncemq.Message{TTL: life} },
+		"ExpiresAt": func() *oncemq.Message { return &oncemq.Message{ExpiresAt: time.Now().Add(life)} },
+		"policy":    func() *oncemq.Message { return &oncemq.Message{} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			policy := []string{"policy", "set", r.in, "expiry-address=" + r.out}
+			if name == "policy" {
+				policy = append(policy, fmt.Sprint("default-ttl=", life.Milliseconds()))
+			}
+			r.cli(policy...)
+			in := must(r.session.NewReceiver(r.ctx, r.in, nil))
+			out := must(r.session.Sender(r.ctx, r.in))
+			check(out.Send(r.ctx, m()))
+			check(out.Send(r.ctx, &oncemq.Message{Subject: "lasts", TTL: time.Hour}))
+			// A message that nobody holds, sent later with twice the life, shows when the first has expired.
+			r.cli("policy", "set", r.in+".clock", "expiry-address="+r.out+".clock")
+			check(must(r.session.Sender(r.ctx, r.in+".clock")).Send(r.ctx, &oncemq.Message{TTL: 2 * life}))
+			r.take(r.out+".clock", 1)
+			if d := must(in.Receive(r.ctx)); d.Message.Subject != "lasts" {
+				t.Fatalf("received %+v", d.Message)
+			}
+			r.take(r.out, 1) // in its expiry queue, it can be received
+		})
+	}
+}
