@@ -51,9 +51,11 @@ func (t Tracer) Send(ctx context.Context, tx *oncemq.Tx, to *oncemq.Sender, m *o
 	return end(span, to.Send(ctx, m))
 }
 
+var errHandlerAborted = errors.New("the handler panicked")
+
 // Process wraps handle so that each call is a span, linked to the span that sent the message.
 func (t Tracer) Process(address string, handle Handler) Handler {
-	return func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+	return func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) (err error) {
 		carrier, w3c := propagation.MapCarrier{}, propagation.TraceContext{}
 		for _, name := range w3c.Fields() {
 			property, _ := d.Message.Properties[name].(string)
@@ -62,7 +64,9 @@ func (t Tracer) Process(address string, handle Handler) Handler {
 		}
 		sent := trace.LinkFromContext(w3c.Extract(context.Background(), carrier))
 		ctx, span := t.start(ctx, "process", address, d.Message, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithLinks(sent))
-		return end(span, handle(ctx, tx, d))
+		err = errHandlerAborted
+		defer func() { _ = end(span, err) }() // Consume recovers from a panic, so the span must end then too
+		return handle(ctx, tx, d)
 	}
 }
 
