@@ -81,7 +81,7 @@ func (c *checker) advise() {
 // adviseRecovery is for damage of log or state.
 func (c *checker) adviseRecovery(say func(string, ...any)) {
 	l := c.in.Log
-	if len(c.out.Voters) == 1 {
+	if c.in.Alone {
 		if !c.has(store.PartLog) && len(l.Pieces) == 1 && l.Pieces[0].First() == 1 {
 			say("The log is intact from its first entry: move %s away, and the node rebuilds the state from the log "+
 				"when it starts.", c.in.State.Path)

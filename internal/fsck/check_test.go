@@ -243,3 +243,19 @@ func TestNotThere(t *testing.T) {
 		t.Errorf("no directory: %v", err)
 	}
 }
+
+// A cluster that was bootstrapped with one node and has grown repairs a node; it needs no backup.
+func TestAdviceFollowsThePresentMembers(t *testing.T) {
+	dir := directory(t)
+	d, err := store.Open(store.Options{Dir: dir, Node: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(d.SetMembers(map[uint64]string{1: "a:1", 2: "b:1", 3: "c:1"}), d.Close()); err != nil {
+		t.Fatal(err)
+	}
+	advice := strings.Join(check(t, spoil(t, dir, "log/0000000000000001.seg", 3*4096+20)).Advice, "\n")
+	if strings.Contains(advice, "backup") || !strings.Contains(advice, "its cluster is running") {
+		t.Errorf("the advice is: %s", advice)
+	}
+}

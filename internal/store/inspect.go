@@ -62,6 +62,8 @@ type Inspection struct {
 	Base       string
 	// Voters are those of the file; nil where there is none.
 	Voters []uint64
+	// Alone says that the node is the only member of its cluster, which may have grown or shrunk since Voters.
+	Alone bool
 	// Log and State are never nil; empty where there is nothing to read.
 	Log   *LogInspection
 	State *StateInspection
@@ -182,7 +184,10 @@ func plain(err error) string {
 // voters looks at the list of nodes.
 func (x *Inspection) voters(d *Dir) {
 	voters, err := d.Voters()
-	x.Voters = voters
+	x.Voters, x.Alone = voters, len(voters) == 1
+	if members, _ := d.Members(); len(members) > 0 { // a file that cannot be read names nobody
+		x.Alone = len(members) == 1
+	}
 	switch path := d.Path(votersName); {
 	case err != nil:
 		x.damage(PartVoters, path, err)
