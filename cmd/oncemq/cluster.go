@@ -233,6 +233,7 @@ const pollEvery = 200 * time.Millisecond
 
 func awaitQuorum(c *cobra.Command, timeout time.Duration) error {
 	late := time.After(timeout)
+	defer waiting(c.ErrOrStderr(), func() string { return "a majority of the other voters to be up to date" })()
 	for {
 		var q admin.Quorum
 		err := ask(c, http.MethodGet, "/api/v1/node/quorum", nil, &q)
@@ -274,6 +275,7 @@ func drain(c *cobra.Command, over, timeout time.Duration) error {
 	var s admin.NodeService
 	err := ask(c, http.MethodPost, "/api/v1/node/drain", map[string]string{"over": over.String()}, &s)
 	late := time.After(over + timeout)
+	defer waiting(c.ErrOrStderr(), func() string { return "clients and leadership to move to other nodes" })()
 	for err == nil && timeout > 0 && (s.Connections > 0 || s.Leads && !alone(c)) {
 		select {
 		case <-time.After(pollEvery):

@@ -166,7 +166,9 @@ func join(c *cobra.Command, j *joinFlags, args []string) error {
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), j.timeout)
 	defer cancel()
+	answered := waiting(c.ErrOrStderr(), func() string { return "a node of the cluster to admit this one" })
 	joined, err := node.Join(ctx, node.JoinOptions{Token: token, Data: j.data, Name: j.name, Peer: address, OwnCA: j.ownCA, Logger: quietLogger(c)})
+	answered()
 	if err != nil {
 		return fmt.Errorf("joining: %w", err)
 	}
