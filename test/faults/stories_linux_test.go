@@ -101,6 +101,37 @@ func TestRow15PauseAndPowerLoss(t *testing.T) {
 	})
 }
 
+// Row 15, with five nodes: two stand still while the other three commit. One of those loses power, the other two
+// stand still, and the first two go on. Of the running nodes, only the one that lost power has what was committed.
+func TestRow15FiveNodes(t *testing.T) {
+	t.Parallel()
+	Long(t)
+	Need(t, "mkfs.ext4", "mount")
+	w := New(t, Options{Nodes: 5, Disks: NewLoopDisk})
+	w.Run(func() {
+		leader := w.Leader()
+		others := w.Others(leader)
+		late, unplugged, informed := others[:2], others[2], []*cluster.Node{leader, others[3]}
+		for _, n := range late {
+			w.Stop(n)
+		}
+		w.Commits(300, 2*failover)
+		w.PowerLoss(unplugged)
+		for _, n := range informed {
+			w.Stop(n)
+		}
+		for _, n := range late {
+			w.Continue(n)
+		}
+		unplugged.Start()
+		w.LeaderAmong(others[:3], 2*failover)
+		w.Commits(100, 2*failover)
+		for _, n := range informed {
+			w.Continue(n)
+		}
+	})
+}
+
 // Row 26: what clients say to a node hangs in the network; they go on elsewhere, and
 // then it arrives.
 func TestRow26JamClients(t *testing.T) {

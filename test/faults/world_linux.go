@@ -18,10 +18,13 @@ import (
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-const nodes = 3
+// nodes is the size of a World unless its Options say otherwise.
+const nodes, maxNodes = 3, 5
 
 // Options say what stands between and under the nodes of a World.
 type Options struct {
+	// Nodes is 3 or 5; 0: 3.
+	Nodes int
 	// Proxies puts one between every pair of nodes, each way, and one before every node.
 	Proxies bool
 	// Disks is the file system of each node's data; nil: the machine's.
@@ -43,11 +46,11 @@ type World struct {
 	tb         testing.TB
 	dir        string // kept where the test fails
 	options    Options
-	peers      [nodes + 1][nodes + 1]*cluster.Proxy // by who dials and who is dialled, ids
-	fronts     [nodes + 1]*cluster.Proxy            // before each node's AMQP port
-	disks      [nodes + 1]Disk
-	saidBefore [nodes + 1]int  // how often it has said that it recovers, when it was looked at last
-	differs    [nodes + 1]bool // its state was made another, which it may say
+	peers      [maxNodes + 1][maxNodes + 1]*cluster.Proxy // by who dials and who is dialled, ids
+	fronts     [maxNodes + 1]*cluster.Proxy               // before each node's AMQP port
+	disks      [maxNodes + 1]Disk
+	saidBefore [maxNodes + 1]int  // how often it has said that it recovers, when it was looked at last
+	differs    [maxNodes + 1]bool // its state was made another, which it may say
 	diary      *diary
 
 	// Of the running story.
@@ -62,11 +65,14 @@ func New(tb testing.TB, o Options) *World {
 	if o.Rate == 0 {
 		o.Rate = 300
 	}
+	if o.Nodes == 0 {
+		o.Nodes = nodes
+	}
 	w := &World{tb: tb, options: o}
 	w.makeDir()
-	cfg := localcluster.Config{Dir: w.dir, Nodes: nodes, Wrap: o.Wrap, Flags: o.Flags}
+	cfg := localcluster.Config{Dir: w.dir, Nodes: o.Nodes, Wrap: o.Wrap, Flags: o.Flags}
 	if o.Disks != nil {
-		for id := 1; id <= nodes; id++ {
+		for id := 1; id <= o.Nodes; id++ {
 			w.disks[id] = o.Disks(w, id)
 		}
 		cfg.Data = func(node int) string { return filepath.Join(w.disks[node].Path(), "data") }
@@ -121,8 +127,8 @@ func (w *World) urls(first int) string {
 		return w.Cluster.Cluster.URLs(first)
 	}
 	var list []string
-	for i := range nodes {
-		list = append(list, "amqp://"+w.fronts[(first+i)%nodes+1].Addr)
+	for i := range w.Nodes {
+		list = append(list, "amqp://"+w.fronts[(first+i)%len(w.Nodes)+1].Addr)
 	}
 	return strings.Join(list, ",")
 }
@@ -216,7 +222,7 @@ func (w *World) Term() uint64 {
 // Follower is a node that doesn't lead: number i of them, 0 or 1.
 func (w *World) Follower(i int) *cluster.Node {
 	w.tb.Helper()
-	return w.Nodes[(w.Leader().ID+i)%nodes]
+	return w.Nodes[(w.Leader().ID+i)%len(w.Nodes)]
 }
 
 // Others are all nodes but n.
