@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 const aboutLimits = `
@@ -42,6 +43,18 @@ func limitCommand() *cobra.Command {
 	return c
 }
 
+// limitValue reads the value of the named limit. A send rate counts messages, so a size would be a misunderstanding.
+func limitValue(name, text string) (uint64, error) {
+	switch name {
+	case "send-rate":
+		return input.Number(strings.TrimSuffix(strings.TrimSpace(text), "/s"))
+	case "queues":
+		return input.Number(text)
+	}
+	n, err := config.ParseBytes(text)
+	return uint64(n), err
+}
+
 // setLimit reads NAME=VALUE into l.
 func setLimit(l *admin.Limits, arg string) error {
 	small := map[string]*uint32{
@@ -49,10 +62,8 @@ func setLimit(l *admin.Limits, arg string) error {
 		"queues": &l.Queues, "send-rate": &l.SendRate,
 	}
 	name, text, _ := strings.Cut(arg, "=")
-	if name = strings.TrimSpace(name); name == "send-rate" {
-		text = strings.TrimSuffix(strings.TrimSpace(text), "/s")
-	}
-	n, err := config.ParseBytes(text)
+	name = strings.TrimSpace(name)
+	n, err := limitValue(name, text)
 	switch {
 	case name != "stored-bytes" && small[name] == nil:
 		names := append(slices.Sorted(maps.Keys(small)), "stored-bytes")
@@ -62,7 +73,7 @@ func setLimit(l *admin.Limits, arg string) error {
 		return fmt.Errorf("%w: %q isn't a limit, such as queues=10, stored-bytes=1GiB or send-rate=500: %w",
 			config.ErrUsage, arg, err)
 	case name == "stored-bytes":
-		l.StoredBytes = uint64(n)
+		l.StoredBytes = n
 	case n > math.MaxUint32:
 		return fmt.Errorf("%w: %q isn't a limit: the highest value is %d", config.ErrUsage, arg, uint32(math.MaxUint32))
 	default:

@@ -67,6 +67,7 @@ record 2 grant test shop spare send -o json
 json limit set shop connections=10 message-bytes=1MiB
 json limit ls
 json user ls
+newer=1 json quota ls
 json limit rm shop
 json token add admin laptop --expires 720h
 json token ls admin
@@ -121,6 +122,7 @@ for verb in info pause why resume purge; do json topic $verb prices; done
 json sub ls
 for verb in info pause purge resume; do json sub $verb prices till; done
 for noun in consumer session link conn; do json $noun ls; done
+newer=1 json link ls --local
 connection=$(oncemq conn ls --where client=till-1 -o name)
 json conn info "$connection"
 json top --once
