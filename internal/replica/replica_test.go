@@ -536,7 +536,8 @@ func nodeDownNote(epoch command.Epoch) peer.Note {
 // [5.2] A large command whose stream to the leader breaks again and again arrives once and
 // whole, and so do the records behind it.
 func TestPartsOverBrokenStreams(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	// In memory, because a busy disk can silence a node for long enough to end its epoch.
+	c := newCluster(t, 3, func(o *Options) { o.FS = store.NewMemFS() })
 	m := c.follower()
 	done := make(chan error, 2)
 	large := body(strings.Repeat("large", 600_000))

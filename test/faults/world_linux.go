@@ -188,11 +188,20 @@ func (w *World) Until(limit time.Duration, what string, cond func() bool) time.D
 	return time.Since(begun)
 }
 
-// Commits waits for n more commits, and says how long that took (K10).
+// Commits waits for n more commits, and returns how long that took (K10). Each commit must come within limit of the
+// one before. Their rate depends on the machine's load, so all of them together get six times as long.
 func (w *World) Commits(n int, limit time.Duration) time.Duration {
 	w.tb.Helper()
 	before := w.checker.Counts().Committed
-	took := w.Until(limit, fmt.Sprintf("%d commits", n), func() bool { return w.checker.Counts().Committed >= before+n })
+	seen, progressed := before, time.Now()
+	took := w.Until(6*limit, fmt.Sprintf("%d commits", n), func() bool {
+		if now := w.checker.Counts().Committed; now > seen {
+			seen, progressed = now, time.Now()
+		} else if time.Since(progressed) > limit {
+			w.tb.Fatalf("no commit for %v, after %d of %d", limit, seen-before, n)
+		}
+		return seen >= before+n
+	})
 	w.Note("%d commits after %v", n, took.Round(time.Millisecond))
 	return took
 }
