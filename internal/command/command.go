@@ -56,6 +56,7 @@ const (
 	KindQueuePause
 	KindPublish
 	KindMove
+	KindSubscriptionCreate
 	kindEnd // one past the last
 )
 
@@ -196,6 +197,7 @@ var newCommands = [kindEnd]func() Command{
 	KindQueuePause:         func() Command { return new(QueuePause) },
 	KindPublish:            func() Command { return new(Publish) },
 	KindMove:               func() Command { return new(Move) },
+	KindSubscriptionCreate: func() Command { return new(SubscriptionCreate) },
 }
 
 func newCommand(kind Kind) Command {

@@ -88,6 +88,7 @@ func samples() []Command {
 		&QueueCreate{Request: 1, Name: "q", User: "u"},
 		&Publish{1, "q", []byte("m"), "u"},
 		&Move{1, "q", 2, "t", true, []uint64{3}, 5, "u"},
+		&SubscriptionCreate{1, "t", "u", "c", "s", true, []byte{1}},
 	}
 }
 

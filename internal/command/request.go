@@ -17,6 +17,8 @@ func RequestOf(c Command) (request *uint64, answer EffectKind) {
 		return &c.Request, EffectQueue
 	case *SubscriptionChange:
 		return &c.Request, EffectQueue
+	case *SubscriptionCreate:
+		return &c.Request, EffectQueue
 	case *Publish:
 		return &c.Request, EffectQueue
 	case *Move:

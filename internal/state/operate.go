@@ -25,6 +25,8 @@ func (m *Machine) checkOperation(c command.Command, p *plan) verdict {
 		} else if c.Action == command.SubscriptionDelete && s.attached() > 0 {
 			p.refusal = refusal(condLocked, "subscription %q is in use: close its consumers first", s.fullName())
 		}
+	case *command.SubscriptionCreate:
+		p.refusal = m.checkSubscriptionCreate(c, p)
 	case *command.QueuePause:
 		return m.checkQueue(c.Name, p)
 	case *command.Publish:
@@ -51,6 +53,11 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 		m.oust(m.conns[c.Target], refusal(condForced, "an operator has closed the connection"))
 	case *command.SubscriptionChange:
 		e.Number = m.changeSubscription(m.subscriptionByID[c.ID], c.Action)
+	case *command.SubscriptionCreate:
+		if e.Existed = p.subscription != nil; !e.Existed {
+			key, is := createdAs(c)
+			m.newSubscription(p.address, key, is, p.filter)
+		}
 	case *command.QueuePause:
 		m.setPaused(p.address, c.Paused)
 	case *command.Publish:

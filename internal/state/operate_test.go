@@ -37,6 +37,13 @@ func (c *chaos) operation() command.Command {
 			move.Subscription, move.User = s.id, "alice"
 			return move
 		}
+	case 9:
+		if c.m.since(command.Level3) {
+			return &command.SubscriptionCreate{
+				Topic: []string{"t", "t", name}[c.n(3)], User: []string{command.Anonymous, "alice"}[c.n(2)],
+				Container: []string{"", "client"}[c.n(2)], Name: []string{"s", "made"}[c.n(2)], Shared: c.chance(80),
+			}
+		}
 	}
 	name = []string{"a", "a", "b", "DLQ.a", "DLQ.t", name}[c.n(6)]
 	return c.move(name, []string{"", "a", "b", "DLQ.a"}[c.n(4)], c.chance(40), func() bool { return c.chance(70) })

@@ -40,7 +40,7 @@ func (m *Machine) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal 
 		return refusal(condNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions",
 			p.address.name)
 	}
-	if is.Name == "" || len(is.Name) > 4096 {
+	if is.Name == "" || len(is.Name) > maxSubscriptionName {
 		return refusal(condInvalid, "a durable or shared subscription needs a name of 1 to 4,096 bytes, not %d",
 			len(is.Name))
 	}
@@ -94,13 +94,20 @@ func (m *Machine) subscribe(a *address, c *command.LinkOpen, p *plan) *subscript
 		}
 		return s
 	}
-	s := &subscription{id: command.IndexPlace(m.index, m.place), address: a}
-	s.is, s.filter = wanted(c.Subscription), p.filter
-	if s.is.Named() || s.is.NoLocal {
-		s.key = keyOf(p.conn, &s.is)
+	var key subscriptionKey
+	is := wanted(c.Subscription)
+	if is.Named() || is.NoLocal {
+		key = keyOf(p.conn, &is)
 	} else if m.attributes(p.conn.account) {
-		s.key.principal = p.conn.account.name
+		key.principal = p.conn.account.name
 	}
+	return m.newSubscription(a, key, is, p.filter)
+}
+
+// newSubscription adds a subscription that gets what is published from now on.
+func (m *Machine) newSubscription(a *address, key subscriptionKey, is command.Subscription, f *filter) *subscription {
+	s := &subscription{id: command.IndexPlace(m.index, m.place), address: a}
+	s.key, s.is, s.filter = key, is, f
 	for _, next := range a.lanes {
 		s.lanes = append(s.lanes, lane{cursor: next})
 	}

@@ -1,0 +1,32 @@
+package command
+
+// SubscriptionCreate creates a durable subscription of an existing topic on behalf of a user, so that it collects
+// messages before its first consumer attaches. Unlike a LinkOpen, it never replaces a subscription. Only a node itself
+// gives it, from feature level 3. Answer: EffectQueue, with Existed if an equal subscription was there.
+type SubscriptionCreate struct {
+	Request uint64
+	Topic   string
+	// User is the owner: a user's name, or Anonymous.
+	User string
+	// Container is the container ID of the consumers. If it is empty, the subscription is global and must be Shared.
+	Container string
+	Name      string
+	Shared    bool
+	// Filter is an encoded selector, or empty.
+	Filter []byte
+}
+
+// Kind implements Command.
+func (*SubscriptionCreate) Kind() Kind { return KindSubscriptionCreate }
+
+func (c *SubscriptionCreate) append(dst []byte) []byte {
+	dst = appendUint(dst, c.Request)
+	for _, text := range [...]string{c.Topic, c.User, c.Container, c.Name} {
+		dst = appendString(dst, text)
+	}
+	return appendBytes(appendBool(dst, c.Shared), c.Filter)
+}
+
+func (c *SubscriptionCreate) decode(r *reader) {
+	*c = SubscriptionCreate{r.uint(), r.string(), r.string(), r.string(), r.string(), r.bool(), r.bytes()}
+}
