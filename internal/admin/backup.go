@@ -79,6 +79,13 @@ func (p *patient) Write(b []byte) (int, error) {
 
 // OpenBackup has the node make a backup, and returns its stream, which the caller closes.
 func (c Client) OpenBackup(ctx context.Context, rate int64, stale bool) (io.ReadCloser, error) {
+	if c.Timeout != 0 {
+		c.Timeout += backupTimeout
+	}
+	if c.Timeout != 0 && rate > 0 {
+		const largestWrite = 4 << 20 // the node pauses after each write to keep to the rate
+		c.Timeout += time.Duration(largestWrite/rate) * time.Second
+	}
 	resp, err := c.Open(ctx, http.MethodGet, fmt.Sprintf("/api/v1/backup?rate=%d&stale=%t", rate, stale), nil)
 	if err != nil {
 		return nil, err

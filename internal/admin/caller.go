@@ -47,6 +47,9 @@ func NewToken(user string) string {
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(user)) + "." + rand.Text()
 }
 
+// IsNodeToken reports whether token is a node's own, which no other node accepts.
+func IsNodeToken(token auth.Password) bool { return strings.HasPrefix(string(token), tokenPrefix+".") }
+
 // identify is the user whose token this is or, without one, whom the names of a certificate stand for.
 func identify(m *state.Machine, token string, names []string) caller {
 	if token == "" {

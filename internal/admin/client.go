@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -41,14 +39,20 @@ func StatusOf(err error) int {
 	return 0
 }
 
-// Client asks the admin API of one node. It is safe for concurrent use. Answers other than success are a *StatusError.
+// Client asks the admin API of one node, or of several with Failover. It is safe for concurrent use. Answers other
+// than success are a *StatusError, and failures of the connection wrap a *url.Error.
 type Client struct {
 	// Addr is host:port; TLS is nil for plaintext.
 	Addr  string
 	TLS   *tls.Config
 	Token auth.Password
-	// Timeout bounds each Call; 0: its context alone does.
+	// Failover, if not nil, chooses the node for each request, in place of the three fields above.
+	Failover *Failover
+	// Timeout is how long a node may be silent, before its answer or in the middle of it; 0 means no limit.
 	Timeout time.Duration
+	// Waiting, if not nil, is called whenever the client begins to wait for a node. The function that it returns is
+	// called when that wait is over.
+	Waiting func(who string) (end func())
 	// Header goes with each request.
 	Header http.Header
 }
@@ -66,41 +70,12 @@ func Path(parts ...string) string {
 }
 
 // Open makes a request, with body as JSON where it isn't nil. The caller closes the answer's body.
-func (c Client) Open(ctx context.Context, method, path string, body any) (*http.Response, error) {
-	var text []byte
-	if body != nil {
-		var err error
-		if text, err = json.Marshal(body); err != nil {
-			return nil, err
-		}
-	}
-	scheme := "http://"
-	if c.TLS != nil {
-		scheme = "https://"
-	}
-	req, err := http.NewRequestWithContext(ctx, method, scheme+c.Addr+path, bytes.NewReader(text))
-	if err != nil {
-		return nil, err
-	}
-	maps.Copy(req.Header, c.Header)
-	if body != nil {
-		req.Header.Set("Content-Type", jsonType)
-	}
-	if c.Token != "" {
-		req.Header.Set("Authorization", "Bearer "+string(c.Token))
-	}
-	// No proxy and no redirect, as secrets are on their way; and no connection is kept to a process that is about to be killed.
-	resp, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: c.TLS}).RoundTrip(req)
-	if err != nil {
-		return nil, &url.Error{Op: "admin API", URL: scheme + c.Addr, Err: err}
-	}
-	if resp.StatusCode < 300 {
-		return resp, nil
-	}
-	defer resp.Body.Close()
-	var said struct{ Detail, Error string } // the second is how v0.1.0 says it
-	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&said)
-	return nil, &StatusError{Code: resp.StatusCode, Text: cmp.Or(said.Detail, said.Error, resp.Status)}
+func (c Client) Open(ctx context.Context, method, path string, body any) (resp *http.Response, err error) {
+	err = c.onAnyNode(ctx, method, path, func(node Client) (err error) {
+		resp, err = node.open(ctx, method, path, body)
+		return err
+	})
+	return resp, err
 }
 
 // Call is Open for an answer of JSON, which it decodes into answer where that isn't nil; numbers of no known type become json.Number.
@@ -110,12 +85,15 @@ func (c Client) Call(ctx context.Context, method, path string, body, answer any)
 }
 
 func (c Client) call(ctx context.Context, method, path string, body, answer any) (tag string, err error) {
-	if c.Timeout != 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.Timeout)
-		defer cancel()
-	}
-	resp, err := c.Open(ctx, method, path, body)
+	err = c.onAnyNode(ctx, method, path, func(node Client) (err error) {
+		tag, err = node.callOnce(ctx, method, path, body, answer)
+		return err
+	})
+	return tag, err
+}
+
+func (c Client) callOnce(ctx context.Context, method, path string, body, answer any) (tag string, err error) {
+	resp, err := c.open(ctx, method, path, body)
 	if err != nil {
 		return "", err
 	}

@@ -156,9 +156,25 @@ type Browse struct {
 	NoBodies bool
 }
 
-// Browse asks for one slice, and calls fn for each message. Errors: *StatusError, fn's, and those of a connection that breaks: then the slice is asked
-// for again, behind the last position that fn was given.
-func (c Client) Browse(ctx context.Context, b Browse, fn func(*Message) error) (Slice, error) {
+// Browse asks for one slice, and calls fn for each message. With a Failover, a slice that breaks off continues on
+// another node. Errors: *StatusError, fn's, and those of a connection that breaks; the caller may then ask again, after
+// the last position that fn was given.
+func (c Client) Browse(ctx context.Context, b Browse, fn func(*Message) error) (slice Slice, err error) {
+	var stopped error // fn may make requests too, whose failure is no reason to repeat this one
+	err = c.onAnyNode(ctx, http.MethodGet, Path("queues"), func(node Client) (err error) {
+		slice, err = node.browseOnce(ctx, b, func(m *Message) error {
+			stopped, b.After = fn(m), m.Position
+			return stopped
+		})
+		if stopped != nil {
+			return nil
+		}
+		return err
+	})
+	return slice, cmp.Or(stopped, err)
+}
+
+func (c Client) browseOnce(ctx context.Context, b Browse, fn func(*Message) error) (Slice, error) {
 	path := fmt.Sprintf("%s?life=%d&after=%d&bodies=%t&selector=%s", Path("queues", b.Queue, "messages"), b.Life, b.After, !b.NoBodies, url.QueryEscape(b.Selector))
 	resp, err := c.Open(ctx, http.MethodGet, path, nil)
 	if err != nil {

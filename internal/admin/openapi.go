@@ -10,7 +10,7 @@ import (
 type object = map[string]any
 
 var parameterDocs = map[string]string{
-	"kind":     "queue or topic",
+	"kind":     "queue or topic; the request is refused if the address exists and is of the other kind",
 	"id":       "a duplicate ID to look up",
 	"life":     "the queue's incarnation from an earlier response; 404 if the queue has been recreated since",
 	"after":    "the next value from the previous response",

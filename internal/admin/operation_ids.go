@@ -17,6 +17,7 @@ var operationIDs = map[string]string{
 	"POST /api/v1/queues/{name}/move":         "moveMessages",
 
 	"GET /api/v1/subscriptions":                             "listSubscriptions",
+	"POST /api/v1/queues/{name}/subscriptions":              "createSubscription",
 	"DELETE /api/v1/queues/{name}/subscriptions/{id}":       "deleteSubscription",
 	"POST /api/v1/queues/{name}/subscriptions/{id}/purge":   "purgeSubscription",
 	"PUT /api/v1/queues/{name}/subscriptions/{id}/pause":    "pauseSubscription",

@@ -77,10 +77,8 @@ func (a *api) listQueues(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *api) readQueue(w http.ResponseWriter, r *http.Request) {
-	name := r.PathValue("name")
-	none := fmt.Errorf("there is no queue %.300q; create it with oncemq queue create, or PUT", name)
-	if q, ok := find(a, w, r, none, func(m *state.Machine) (state.Watched, bool) { return m.Watch(name, time.Now().UnixMilli()) }); ok {
-		writeTagged(w, r, showQueue(&q))
+	if q, ok := a.findAddress(w, r); ok {
+		writeTagged(w, r, q)
 	}
 }
 
@@ -107,6 +105,9 @@ func (a *api) tell(queue, what string) {
 
 // changeQueue proposes a command about the path's queue, and answers.
 func (a *api) changeQueue(w http.ResponseWriter, r *http.Request, what string, c command.Command) {
+	if !a.ofKind(w, r) {
+		return
+	}
 	if e, ok := a.change(w, r, c); ok {
 		a.tell(r.PathValue("name"), what)
 		writeJSON(w, http.StatusOK, Done{Name: r.PathValue("name"), Existed: true, Removed: e.Number})

@@ -1,0 +1,47 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/state"
+)
+
+// WrongKind returns the error for an address that is of kind is, where a request or command expects want.
+func WrongKind(name, is, want string) error {
+	return &StatusError{
+		Code: http.StatusConflict,
+		Text: fmt.Sprintf("%.300q is a %s, not a %s; nothing was changed: see oncemq %s --help", name, is, want, is),
+	}
+}
+
+// findAddress returns the address in the path. It answers 404 if there is none, and 409 if the parameter kind names the
+// other kind.
+func (a *api) findAddress(w http.ResponseWriter, r *http.Request) (q Queue, ok bool) {
+	name, kind := r.PathValue("name"), r.URL.Query().Get("kind")
+	if kind != "" && kind != KindQueue && kind != KindTopic {
+		writeError(w, http.StatusBadRequest, fmt.Errorf("kind %.60q: want queue or topic", kind))
+		return q, false
+	}
+	noun := map[bool]string{false: KindQueue, true: KindTopic}[kind == KindTopic]
+	none := fmt.Errorf("there is no %s %.300q; create it with oncemq %[1]s create, or PUT", noun, name)
+	found, ok := find(a, w, r, none, func(m *state.Machine) (state.Watched, bool) {
+		return m.Watch(name, time.Now().UnixMilli())
+	})
+	if q = showQueue(&found); ok && kind != "" && q.Kind != kind {
+		writeError(w, http.StatusConflict, WrongKind(name, q.Kind, kind))
+		return q, false
+	}
+	return q, ok
+}
+
+// ofKind checks the parameter kind before a change, if the request has it, and answers all but success. An address
+// keeps its kind for life, so only deleting and recreating it during the request could get past the check.
+func (a *api) ofKind(w http.ResponseWriter, r *http.Request) bool {
+	if r.URL.Query().Get("kind") == "" {
+		return true
+	}
+	_, ok := a.findAddress(w, r)
+	return ok
+}

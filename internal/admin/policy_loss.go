@@ -1,0 +1,63 @@
+package admin
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/pattern"
+)
+
+// AtRisk estimates how many of an address's stored messages may be dropped if the policies before are replaced by
+// those after: by a ring's limit, a shorter TTL, or a new last-value key. It is meant for a warning, and errs on the
+// high side because it does not look at the messages.
+func AtRisk(q *Queue, before, after []Policy) uint64 {
+	was, now := settingsFor(q.Name, before), settingsFor(q.Name, after)
+	lowered := func(name string) bool {
+		return now.number(name) != 0 && (was.number(name) == 0 || now.number(name) < was.number(name))
+	}
+	// ringLimit is the limit of that name if the change makes a ring of the address, or a smaller one; otherwise 0.
+	ringLimit := func(name string) uint64 {
+		if now.text("when-full") == "ring" && (was.text("when-full") != "ring" || lowered(name)) {
+			return now.number(name)
+		}
+		return 0
+	}
+	switch key := now.text("last-value-key"); {
+	case key != "" && key != was.text("last-value-key"),
+		now.text("expiry-address") == "" && (lowered("default-ttl") || lowered("max-ttl")),
+		ringLimit("max-bytes") != 0 && q.Bytes > ringLimit("max-bytes"):
+		return q.Depth
+	case ringLimit("max-messages") != 0:
+		return q.Depth - min(q.Depth, ringLimit("max-messages"))
+	}
+	return 0
+}
+
+// settingsFor merges the policies that match an address. The more specific pattern wins.
+func settingsFor(address string, policies []Policy) Settings {
+	matching := slices.DeleteFunc(slices.Clone(policies), func(p Policy) bool {
+		return !command.PolicyApplies(command.Level, p.Pattern, address)
+	})
+	slices.SortFunc(matching, func(a, b Policy) int { return pattern.Compare(a.Pattern, b.Pattern) })
+	merged := Settings{}
+	for _, p := range matching {
+		maps.Copy(merged, p.Settings)
+	}
+	return merged
+}
+
+func (s Settings) text(name string) string {
+	if s[name] == nil {
+		return ""
+	}
+	return fmt.Sprint(s[name])
+}
+
+// number is 0 for a setting that is absent.
+func (s Settings) number(name string) uint64 {
+	n, _ := strconv.ParseFloat(s.text(name), 64) // ParsePolicy has checked it; settings are at most 2^53
+	return uint64(n)
+}

@@ -1,0 +1,142 @@
+package admin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"sync/atomic"
+	"time"
+)
+
+// ErrMayHaveApplied is wrapped by the error of a change that was sent but not answered, and is not safe to repeat.
+var ErrMayHaveApplied = errors.New("the request may have taken effect: check before you repeat it")
+
+// open makes one request to c.Addr. Errors of the connection, also while the body is read, are a *url.Error.
+func (c Client) open(ctx context.Context, method, path string, body any) (*http.Response, error) {
+	var connected atomic.Bool
+	ctx, cancel := context.WithCancelCause(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+	}))
+	req, err := c.newRequest(ctx, method, path, body)
+	if err != nil {
+		cancel(nil)
+		return nil, err
+	}
+	x := &exchange{client: c, req: req, cancel: cancel, connected: &connected}
+	var resp *http.Response
+	if err := x.await(func() (err error) {
+		// No proxy and no redirect, because the request carries secrets. Without keep-alive, the transport never
+		// repeats a request by itself, and no connection is kept to a process that is about to be killed.
+		resp, err = (&http.Transport{DisableKeepAlives: true, TLSClientConfig: c.TLS}).RoundTrip(req)
+		return err
+	}); err != nil {
+		cancel(nil)
+		return nil, err
+	}
+	x.body, resp.Body = resp.Body, x
+	if resp.StatusCode < 300 {
+		return resp, nil
+	}
+	defer resp.Body.Close()
+	var said struct{ Detail, Error string } // the second is how v0.1.0 says it
+	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&said)
+	return nil, &StatusError{Code: resp.StatusCode, Text: cmp.Or(said.Detail, said.Error, resp.Status)}
+}
+
+func (c Client) newRequest(ctx context.Context, method, path string, body any) (*http.Request, error) {
+	var text []byte
+	if body != nil {
+		var err error
+		if text, err = json.Marshal(body); err != nil {
+			return nil, err
+		}
+	}
+	req, err := http.NewRequestWithContext(ctx, method, c.url()+path, bytes.NewReader(text))
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(req.Header, c.Header)
+	if body != nil {
+		req.Header.Set("Content-Type", jsonType)
+	}
+	if c.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+string(c.Token))
+	}
+	return req, nil
+}
+
+func (c Client) url() string {
+	if c.TLS != nil {
+		return "https://" + c.Addr
+	}
+	return "http://" + c.Addr
+}
+
+func (c Client) waitFor(who string) (end func()) {
+	if c.Waiting == nil {
+		return func() {}
+	}
+	return c.Waiting(who)
+}
+
+// exchange is one request in flight. As the response's body, it applies Client.Timeout to each read.
+type exchange struct {
+	client Client
+	req    *http.Request
+	cancel context.CancelCauseFunc
+	// connected is set before the first byte of the request is written.
+	connected *atomic.Bool
+	body      io.ReadCloser
+}
+
+// silenceError is the cause of a request that Client.Timeout ended.
+type silenceError time.Duration
+
+func (e silenceError) Error() string { return fmt.Sprintf("no answer for %v", time.Duration(e)) }
+func (silenceError) Unwrap() error   { return context.DeadlineExceeded }
+
+// await runs a step that waits for the node.
+func (x *exchange) await(step func() error) error {
+	c := &x.client
+	defer c.waitFor(c.Addr)()
+	if c.Timeout != 0 {
+		defer time.AfterFunc(c.Timeout, func() { x.cancel(silenceError(c.Timeout)) }).Stop()
+	}
+	err := step()
+	if err == nil || x.body != nil && err == io.EOF { //nolint:errorlint // a reader returns io.EOF itself
+		return err
+	}
+	if ctx := x.req.Context(); ctx.Err() != nil {
+		if err = context.Cause(ctx); !errors.As(err, new(silenceError)) {
+			err = ctx.Err()
+		}
+	}
+	err = &url.Error{Op: "admin API", URL: c.url(), Err: err}
+	if x.connected.Load() && !c.repeatable(x.req.Method) {
+		return fmt.Errorf("%w; %w", err, ErrMayHaveApplied)
+	}
+	return err
+}
+
+// Read implements io.Reader.
+func (x *exchange) Read(p []byte) (n int, err error) {
+	err = x.await(func() (err error) {
+		n, err = x.body.Read(p)
+		return err
+	})
+	return n, err
+}
+
+// Close implements io.Closer.
+func (x *exchange) Close() error {
+	defer x.cancel(nil)
+	return x.body.Close()
+}

@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/selector"
+	"github.com/oncemq/oncemq/internal/state"
+)
+
+// NewSubscription describes a durable subscription to create.
+type NewSubscription struct {
+	Name string `json:"name"`
+	// User is the owner, whose consumers alone can read it. The default is the caller.
+	User string `json:"user,omitempty"`
+	// Client is the client ID of its consumers. Without one, the subscription is shared between all of the owner's
+	// clients.
+	Client   string `json:"client,omitempty"`
+	Shared   bool   `json:"shared,omitempty"`
+	Selector string `json:"selector,omitempty"`
+}
+
+// CreatedSubscription is the answer to a NewSubscription.
+type CreatedSubscription struct {
+	Topic string `json:"topic"`
+	Name  string `json:"name"`
+	User  string `json:"user"`
+	// Existed reports that an equal subscription was already there.
+	Existed bool `json:"existed"`
+}
+
+func (a *api) createSubscription(w http.ResponseWriter, r *http.Request) {
+	var body NewSubscription
+	err := bodyOf(r, &body)
+	c := &command.SubscriptionCreate{
+		Topic: r.PathValue("name"), Name: body.Name, Container: body.Client, Shared: body.Shared || body.Client == "",
+	}
+	if err == nil && strings.TrimSpace(body.Selector) != "" {
+		var s *selector.Selector
+		if s, err = selector.Parse(body.Selector); err == nil {
+			c.Filter = s.AppendTo(nil)
+		}
+	}
+	if err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return
+	}
+	var ok bool
+	if c.User, ok = a.subscriber(w, r, body.User); !ok {
+		return
+	}
+	if e, ok := a.change(w, r, c); ok {
+		if !e.Existed {
+			a.tell(c.Topic, "subscription created")
+		}
+		writeJSON(w, made(e.Existed), CreatedSubscription{c.Topic, c.Name, c.User, e.Existed})
+	}
+}
+
+// subscriber returns the owner of a new subscription, given the one that the request names. It answers all but success.
+func (a *api) subscriber(w http.ResponseWriter, r *http.Request, named string) (user string, ok bool) {
+	who := callerOf(r)
+	switch {
+	case named != "":
+		return named, named == who.name || a.also(w, r, command.RightManage, toCluster)
+	case who.name != operator:
+		return who.name, true
+	}
+	// The node's own token stands for no user, so the owner must be beyond doubt.
+	users, ok := read(a, w, r, (*state.Machine).Users)
+	switch {
+	case !ok:
+		return "", false
+	case len(users) == 0:
+		return command.Anonymous, true
+	case len(users) == 1:
+		return users[0].Name, true
+	}
+	writeError(w, http.StatusBadRequest, errors.New(
+		"a subscription belongs to the user whose consumers read it: name that user, for example with --user"))
+	return "", false
+}
