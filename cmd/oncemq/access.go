@@ -98,6 +98,7 @@ func roleCommand() *cobra.Command {
 	return noun("role", "Manage roles: named sets of grants\nThe roles admin, client and monitor are built in. "+
 		"Assign roles with \"oncemq user roles\".",
 		lister("roles", "List the roles", "name builtin grants"),
+		inspector("ROLE", "role", "roles", "name", "name builtin grants"),
 		remote("set ROLE GRANT...", "Create a role, or replace all its grants\n"+aboutGrants, func(c *call) error {
 			a := admin.Access{Grants: map[string][]string{}}
 			err := addGrants(&a, c.args[1:])
@@ -114,15 +115,17 @@ func roleCommand() *cobra.Command {
 
 // remover is the verb rm for one of a list, whose field names it.
 func remover(arg, kind, list, field, about string) *cobra.Command {
-	return destroys(remote("rm "+arg, about, func(c *call) error {
-		what := kind + " " + c.args[0]
-		if c.is("dry-run") {
-			if _, err := one[object](c, what, list, field+"="+c.args[0]); err != nil {
-				return err
-			}
+	return destroys(remote("rm "+arg, about, func(c *call) error { return c.remove(kind, list, field) }))
+}
+
+func (c *call) remove(kind, list, field string) error {
+	what := kind + " " + c.args[0]
+	if c.is("dry-run") {
+		if _, err := one[object](c, what, list, field+"="+c.args[0]); err != nil {
+			return err
 		}
-		return c.destroy(http.MethodDelete, admin.Path(list, c.args[0]), what, "deleted")
-	}))
+	}
+	return c.destroy(http.MethodDelete, admin.Path(list, c.args[0]), what, "deleted")
 }
 
 func tokenCommand() *cobra.Command {

@@ -6,13 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/bench"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/localcluster"
@@ -21,7 +24,6 @@ import (
 // benchFlags are the flags of all benchmarks.
 type benchFlags struct {
 	bench.Config
-	admin   string
 	cluster bool
 	dir     string
 	json    bool
@@ -34,8 +36,9 @@ func benchCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "bench",
 		Short: "Benchmark a cluster",
-		Long: `Benchmark a running cluster (--urls, and --admin for "raw"), or a temporary three-node cluster
-on this machine (--cluster; fsync is on).
+		Long: `Benchmark a running cluster, or a temporary three-node cluster on this machine (--cluster; fsync
+is on). Select a running cluster as for any other command, or with --urls. "raw" needs a cluster
+started with --dev, and the leader among the --admin addresses.
 
 An operation counts once a majority of the nodes have it on disk. The first half second is a
 warm-up and is not measured. Without --rate, the benchmark finds the highest rate. To measure
@@ -51,9 +54,7 @@ in every operation that it delayed.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	flags := c.PersistentFlags()
-	flags.StringVar(&f.URLs, "urls", "amqp://127.0.0.1:5672", "address list of the cluster")
-	flags.StringVar(&f.admin, "admin", config.DefaultAdmin,
-		"comma-separated admin API addresses; \"raw\" needs the leader's")
+	addTargetFlags(flags)
 	flags.StringVar(&f.Queue, "queue", "bench", "queue to use; recv and transfer consume whatever is in it")
 	flags.IntVar(&f.Connections, "connections", 4, "number of connections")
 	flags.IntVar(&f.Sessions, "sessions", 16, "total number of sessions (recv, tx, transfer)")
@@ -77,7 +78,7 @@ could not run.`,
 		"run one round of one second each; targets are shown but not enforced")
 	all.Flags().IntVar(&f.rounds, "rounds", 5, "number of rounds; medians are shown")
 	c.AddCommand(append(f.runs(), all, backlogCommand(f))...)
-	return logsIn(c)
+	return logsIn(c, "urls")
 }
 
 // runs are the verbs that make one run, and the one that compares two.
@@ -97,6 +98,9 @@ func (f *benchFlags) runs() []*cobra.Command {
 		verb("e2e", "Measure sender-to-consumer latency at 1,000 messages a second, or --rate", bench.EndToEnd),
 	}
 	for _, c := range verbs {
+		if consumes(c) {
+			confirms(c)
+		}
 		c.Flags().IntVar(&f.Rate, "rate", 0, "target operations per second across all connections")
 	}
 	verbs = append(verbs, fanOut, verb("raw", "Measure replication alone, inside the leader's process", bench.Raw),
@@ -146,11 +150,51 @@ func (f *benchFlags) live(c *cobra.Command) (end func()) {
 
 // validate checks what can be checked before anything runs.
 func (f *benchFlags) validate() error {
-	f.Admin = strings.Split(f.admin, ",")
 	if err := f.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
 	return nil
+}
+
+// aim points the benchmark at the cluster that the flags, the context or the settings select, and checks that it
+// answers.
+func (f *benchFlags) aim(c *call) error {
+	if c.Name() == "raw" {
+		api, err := clientOf(c.Command)
+		f.Admin = api.Addrs()
+		return err
+	}
+	b, err := brokerOf(c.Command, "urls")
+	if err != nil {
+		return err
+	}
+	client, err := b.connect(c.Command)
+	if err != nil {
+		return err
+	}
+	defer disconnect(client)
+	f.URLs, f.Login = b.urls, &b.login
+	if !consumes(c.Command) || !c.asks() || f.Queue == c.Flag("queue").DefValue {
+		return nil
+	}
+	what := "every message"
+	if b.sameAsAdmin {
+		if c.api, err = clientOf(c.Command); err != nil {
+			return err
+		}
+		q, err := c.queue(f.Queue)
+		if err == nil && q.Depth == 0 || admin.StatusOf(err) == http.StatusNotFound {
+			return nil
+		} else if err == nil {
+			what = counted(q.Depth, "message")
+		}
+	}
+	return c.confirm("Consume and discard %s in %s?", what, harmless(f.Queue))
+}
+
+// consumes reports whether a benchmark takes the messages that are already in its queue.
+func consumes(c *cobra.Command) bool {
+	return slices.Contains([]string{"recv", "transfer", "e2e"}, c.Name())
 }
 
 // one runs one benchmark.
@@ -158,10 +202,11 @@ func (f *benchFlags) one(c *cobra.Command, run func(context.Context, bench.Confi
 	if err := f.validate(); err != nil {
 		return err
 	}
-	if f.Login, err = loginOf(c); err != nil {
-		return err
-	}
-	if f.cluster {
+	if !f.cluster {
+		if err := f.aim(&call{Command: c}); err != nil {
+			return err
+		}
+	} else {
 		cluster, _, remove, startErr := startCluster(c.Context(), f.dir)
 		if startErr != nil {
 			return startErr

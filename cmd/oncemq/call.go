@@ -25,6 +25,8 @@ type call struct {
 	*cobra.Command
 	args []string
 	api  admin.Client // of a remote one
+	// fit is the number of columns that tables and wrapped lines may take; 0 means any number.
+	fit int
 }
 
 // noun is a command that has verbs. The first line of about is its short help.
@@ -57,7 +59,7 @@ func described(c *cobra.Command, about string) *cobra.Command {
 func local(use, about string, run func(*call) error) *cobra.Command {
 	words := strings.Fields(use)
 	c := &cobra.Command{
-		Use: use, Aliases: map[string][]string{"ls": {"list"}, "rm": {"delete"}, "info": {"stat"}}[words[0]],
+		Use: use, Aliases: map[string][]string{"info": {"stat"}}[words[0]],
 		Args: func(c *cobra.Command, args []string) error {
 			most := len(words) - 1
 			if len(args) < most-strings.Count(use, "[") || len(args) > most && !strings.Contains(use, "...") || slices.Contains(args, "") {

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -19,83 +18,6 @@ import (
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/config"
 )
-
-// A target says how to reach a node's admin API: values by the names of targetFlags. A context is one that has a name.
-type target map[string]string
-
-var targetFlags = [][2]string{
-	{"admin", "`ADDR` of a node's admin API: host:port on loopback, or https://host:port (default: " +
-		"from the node's settings)"},
-	{"admin-token-file", "`FILE` with an API token (default: " + admin.TokenFile + " in the node's data directory)"},
-	{"admin-ca", "PEM `FILE` with the CAs that sign the node's certificate (default: the system's)"},
-	{"admin-cert", "PEM `FILE` with a client certificate that names a user, instead of an API token"},
-	{"admin-key", "PEM `FILE` with the private key for --admin-cert"},
-}
-
-// adminTimeout bounds a call of the admin API.
-const adminTimeout = 15 * time.Second
-
-// targeted gives a command the flags of a target. Its help names the usual ones; "context add" has all.
-func targeted(c *cobra.Command) *cobra.Command {
-	for i, f := range targetFlags {
-		c.Flags().String(f[0], "", f[1])
-		c.Flag(f[0]).Hidden = i > 1
-	}
-	c.Flags().String("context", "", "`NAME` of the context to use (default: the selected one)")
-	return c
-}
-
-// given is a flag's value, or its variable's.
-func given(c *cobra.Command, flag string) string {
-	return cmp.Or(flagOf(c, flag), os.Getenv(config.EnvName(flag)))
-}
-
-// targetOf is what flags and environment say, over a context. The selected one stands back where a node is named otherwise: its token isn't for that.
-func targetOf(c *cobra.Command) (target, error) {
-	t, name := target{}, given(c, "context")
-	if name != "" || given(c, "admin")+given(c, "config") == "" {
-		all, err := readContexts()
-		if name = cmp.Or(name, all.Selected); err == nil && name != "" {
-			t, err = all.named(name)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	for _, f := range targetFlags {
-		t[f[0]] = cmp.Or(flagOf(c, f[0]), t[f[0]], given(c, f[0]))
-	}
-	return t, nil
-}
-
-// clientOf is the admin API that a command is to ask.
-func clientOf(c *cobra.Command) (api admin.Client, err error) {
-	t, err := targetOf(c)
-	if err != nil {
-		return api, err
-	}
-	addr, secure := strings.CutPrefix(strings.TrimSuffix(t["admin"], "/"), "https://")
-	api = admin.Client{Addr: strings.TrimPrefix(addr, "http://"), Timeout: adminTimeout}
-	if secure {
-		api.TLS, err = certs.Client(t["admin-ca"], t["admin-cert"], t["admin-key"])
-	} else {
-		// A fault elsewhere in the node's settings must not keep its operator from it; one that hides these two must not lead to another node.
-		own, fault := config.Sources{File: configFile(c), Env: os.LookupEnv}.Load()
-		if fault != nil && api.Addr == "" && own.Of("admin").Origin == config.FromDefault {
-			return api, fault
-		}
-		api.Addr = cmp.Or(api.Addr, own.Of("admin").Text)
-		api.Token, _ = secretIn(filepath.Join(own.Of("data").Text, admin.TokenFile)) // a node with --dev has none
-		if config.Loopback("admin", api.Addr) != nil {
-			err = config.Fault("admin", api.Addr, "the API token would cross the network unencrypted",
-				"a loopback address such as "+config.DefaultAdmin+", or https://HOST:PORT")
-		}
-	}
-	if file := t["admin-token-file"]; file != "" && err == nil {
-		api.Token, err = secretIn(file)
-	}
-	return api, err
-}
 
 // contexts is the user's file of them. It has the names of files with secrets, never a secret.
 type contexts struct {
@@ -146,7 +68,11 @@ func (all *contexts) save(c *call, done string) error {
 	return c.say(object{"name": c.args[0]}, "context %s %s", c.args[0], done)
 }
 
-const contextColumns = "name selected admin | admin-token-file admin-ca admin-cert admin-key"
+const aboutFailover = `A context can list several nodes. A command uses the first that is ready, and moves to another if
+that one fails. It never repeats a request that must not be applied twice. Commands about one node,
+such as "cluster drain" and "check ready", use the first node listed; select another with --admin.`
+
+const contextColumns = "name selected admin | admin-token-file admin-ca admin-cert admin-key url user password-file ca"
 
 func contextCommand() *cobra.Command {
 	verb := func(use, about string, run func(*call, *contexts) error) *cobra.Command {
@@ -161,12 +87,15 @@ func contextCommand() *cobra.Command {
 			return run(c, all)
 		})
 	}
-	add := verb("add NAME", "Save these connection flags as a context, replacing one of the same name", addContext)
-	for _, f := range targetFlags {
+	add := verb("add NAME", `Save these connection flags as a context, replacing one of the same name
+List every node in --admin, so that commands fail over. "msg import" and "bench" connect over AMQP:
+they use --url, --user, --password-file and --ca, and ask the admin API if there is no --url.`, addContext)
+	add.Flags().StringArray("admin", nil, targetFlags[0][1]+"; may be repeated")
+	for _, f := range slices.Concat(targetFlags[1:], loginFlags) {
 		add.Flags().String(f[0], "", f[1])
 	}
 	return noun("context", "Manage named connection profiles\nWithout a context, "+
-		"commands connect to the local node: the one that -c describes, or else the\none with the default settings.",
+		"commands connect to the local node: the one that -c describes, or else the\none with the default settings.\n\n"+aboutFailover,
 		add,
 		verb("ls", "List the contexts", func(c *call, all *contexts) error {
 			var rows []object
@@ -191,16 +120,33 @@ func contextCommand() *cobra.Command {
 }
 
 func addContext(c *call, all *contexts) (err error) {
-	t := target{"admin": cmp.Or(c.text("admin"), config.DefaultAdmin)}
-	for _, f := range targetFlags[1:] {
-		if file := c.text(f[0]); file != "" {
-			if _, err = os.Stat(file); err == nil {
-				t[f[0]], err = filepath.Abs(file)
+	nodes, _ := c.Flags().GetStringArray("admin") // the flag is there
+	t := target{"admin": cmp.Or(strings.Join(nodes, ","), config.DefaultAdmin)}
+	addrs, err := adminAddresses(t["admin"])
+	if err != nil {
+		return err
+	}
+	if strings.Contains(c.text("url"), "@") {
+		return config.Fault("url", "…", "a context never stores a password",
+			"addresses without credentials, and --user with --password-file")
+	}
+	for _, f := range slices.Concat(targetFlags[1:], loginFlags) {
+		value := c.text(f[0])
+		if value != "" && strings.Contains(f[1], "`FILE`") {
+			if _, err = os.Stat(value); err == nil {
+				value, err = filepath.Abs(value)
 			}
 			if err != nil {
-				return config.Fault(f[0], file, err.Error(), "a file")
+				return config.Fault(f[0], c.text(f[0]), err.Error(), "a file")
 			}
 		}
+		if value != "" {
+			t[f[0]] = value
+		}
+	}
+	if token, err := tokenIn(c.Command, t["admin-token-file"]); err == nil && len(addrs) > 1 && admin.IsNodeToken(token) {
+		notice(c.ErrOrStderr(), "only one node accepts the token in %s, so this context cannot fail over; "+
+			"create a token for all nodes with \"oncemq token add\"", t["admin-token-file"])
 	}
 	if all.Contexts == nil {
 		all.Contexts = map[string]target{}

@@ -73,7 +73,7 @@ Dead letters from a deleted queue or subscription are skipped; use "oncemq msg m
 		}), 20),
 		selects(remote("explain QUEUE", "Count dead letters by source queue, reason and description", explain), 0),
 		destroys(remote("purge QUEUE", "Remove all dead letters from a queue",
-			func(c *call) error { return c.empty(c.args[0], false) })))
+			func(c *call) error { return c.purgeAddress(admin.KindQueue, c.args[0]) })))
 }
 
 func explain(c *call) error {

@@ -22,11 +22,13 @@ oncemq config running
 
 oncemq role set orders 'orders.#=send,consume,create' 'DLQ.orders.#=browse,view'
 oncemq role ls
+oncemq role info orders
 oncemq user add shop --password-file password.txt --role orders
 oncemq user add app.example.org --no-password --role monitor
 oncemq user passwd shop --password-file - < password.txt
 oncemq user roles shop orders monitor
 oncemq user ls
+oncemq user info shop
 oncemq grant set shop 'prices.#=consume' 'temp-queue=send'
 oncemq grant ls shop
 oncemq grant test shop orders.eu send
@@ -48,6 +50,7 @@ oncemq context rm here
 
 oncemq policy set 'orders.#' max-messages=100000 when-full=hold redelivery-delay=1000
 oncemq policy ls
+oncemq policy info 'orders.#'
 oncemq policy test orders.eu
 oncemq queue create orders
 oncemq queue update orders max-failures=3
@@ -95,6 +98,7 @@ oncemq topic pause prices
 oncemq topic resume prices
 oncemq topic why prices
 oncemq topic purge prices
+oncemq sub create prices audit --user shop --selector "region = 'EU'"
 oncemq sub ls
 oncemq sub info prices till
 oncemq sub pause prices till
@@ -121,8 +125,9 @@ oncemq def export > definitions.yaml
 oncemq def lint definitions.yaml
 oncemq queue purge orders --dry-run
 	says 'purged: 4 messages' oncemq queue purge orders
+	says 'is a queue, not a topic.*exit 1' oncemq topic rm orders.old
 oncemq queue rm orders.old
-oncemq topic rm prices
+oncemq topic rm prices --yes
 oncemq policy rm 'orders.#'
 oncemq user rm shop
 oncemq role rm orders
@@ -141,6 +146,7 @@ oncemq serve --data n2 --listen 127.0.0.2:5672 --peer-listen 127.0.0.2:5673 --ad
 	oncemq cluster token > mq3.token; oncemq check ready --admin 127.0.0.3:8161 --wait 1m
 oncemq check cluster --wait 1m
 oncemq cluster status
+oncemq status
 oncemq cluster await-quorum
 oncemq cluster transfer mq2
 oncemq cluster step-down

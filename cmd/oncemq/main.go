@@ -6,6 +6,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +16,10 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -64,11 +67,14 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 	group("Run", serveCommand(), demoCommand(), benchCommand(), configCommand(), clusterCommand())
 	group("Messages", queueCommand(), addressCommand(admin.KindTopic, topicColumns), subCommand(), msgCommand(), dlqCommand(), txCommand(), policyCommand(), defCommand())
 	group("Access", userCommand(), roleCommand(), grantCommand(), limitCommand(), tokenCommand())
-	group("Watch", topCommand(), checkCommand(), eventsCommand(), connCommand(), sessionCommand(), linkCommand(), consumerCommand(), traceCommand(), reportCommand())
+	group("Watch", statusCommand(), topCommand(), checkCommand(), eventsCommand(), connCommand(), sessionCommand(), linkCommand(), consumerCommand(), traceCommand(), reportCommand())
 	group("Data", backupCommand(), fsckCommand(), recoverCommand())
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", config.ErrUsage, err) })
 	root.SetOut(stdout)
 	root.InitDefaultCompletionCmd()
+	root.Version = versionLine()
+	root.SetVersionTemplate("{{.Version}}\n")
+	addGuesses(root)
 	addExamples(root)
 	readTyped(root)
 	return root
@@ -87,10 +93,7 @@ func runWith(ctx context.Context, args []string, stdin io.Reader, stdout, stderr
 	root.SetErr(errs)
 	root.SetIn(standardInput(ctx, stdin, errs))
 	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
-	if flushing := out.Flush(); err == nil {
-		err = flushing
-	}
+	err := executePromptly(ctx, root, args, out.Flush)
 	switch {
 	case err == nil:
 		return exitOK
@@ -98,7 +101,7 @@ func runWith(ctx context.Context, args []string, stdin io.Reader, stdout, stderr
 		return exitWrong
 	case errors.Is(err, errUnknown):
 		return exitUnknown
-	case errors.Is(err, context.Canceled):
+	case errors.Is(err, context.Canceled), errors.Is(err, admin.ErrMayHaveApplied):
 	case errors.As(err, new(*url.Error)):
 		err = fmt.Errorf("%w; is a node running there? Select another with --admin, --context or -c", err)
 	case admin.StatusOf(err) == http.StatusUnauthorized:
@@ -109,6 +112,38 @@ func runWith(ctx context.Context, args []string, stdin io.Reader, stdout, stderr
 	}
 	fmt.Fprintln(errs, errorText(err))
 	return exitFailed
+}
+
+// stopGrace is how long a command has to finish after its context has ended.
+const stopGrace = 3 * time.Second
+
+// executePromptly runs a command line and then flush. Once ctx has ended it waits no longer than stopGrace, because not
+// every step can be interrupted: a write to a full pipe, or the scan of a data directory. Abandoning such a step is as
+// safe as a crash, which every command survives.
+func executePromptly(ctx context.Context, root *cobra.Command, args []string, flush func() error) error {
+	c, _, _ := root.Find(args) // a line without a command fails at once below
+	stop := ctx.Done()
+	if c != nil && runsNodes(c) {
+		stop = nil
+	}
+	done := make(chan error, 1)
+	go func() { done <- cmp.Or(root.ExecuteContext(ctx), flush()) }()
+	select {
+	case err := <-done:
+		return err
+	case <-stop:
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(stopGrace):
+		return context.Canceled
+	}
+}
+
+// runsNodes reports whether a command may run nodes, which it must shut down in order. A second signal still kills it.
+func runsNodes(c *cobra.Command) bool {
+	return slices.Contains([]string{"serve", "demo", "bench"}, strings.Fields(c.CommandPath() + " -")[1])
 }
 
 // errorText returns an error's message for people. Errors of many packages begin with "oncemq: ", so a chain of them

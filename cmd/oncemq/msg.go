@@ -57,6 +57,9 @@ func msgCommand() *cobra.Command {
 				return fmt.Errorf("%w: select messages with --selector or --limit; oncemq queue purge removes all",
 					config.ErrUsage)
 			}
+			if err := c.confirmRemoval(c.args[0]); err != nil {
+				return err
+			}
 			return c.move(c.args[0], nil)
 		}), 0)))
 	c.AddCommand(exportCommands()...)

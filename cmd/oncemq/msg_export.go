@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/export"
@@ -16,7 +15,6 @@ import (
 
 // msgFlags are what export and import were given.
 type msgFlags struct {
-	url   string
 	after uint64
 	// skipDuplicates leaves duplicate detection on for an import.
 	skipDuplicates bool
@@ -45,15 +43,17 @@ in transactions of about 1,000, and each commit is reported. If the import is in
 resume it with --after and the last committed line; no message is then skipped or duplicated.
 
 A message is stored even if the queue remembers its duplicate ID, unless --skip-duplicates is given
-or the cluster is below feature level 3. The queue's TTL, last-value key and limits apply.`,
+or the cluster is below feature level 3. The queue's TTL, last-value key and limits apply. If the
+queue fills up, the import stops after the last line that fits.
+
+The import connects over AMQP, so it needs a user rather than an API token.`,
 		Args: queueAndFile,
 		RunE: func(c *cobra.Command, args []string) error { return importQueue(c, f, args) },
 	}
-	in.Flags().StringVar(&f.url, "url", "amqp://"+config.DefaultListen, "`ADDRESSES` of the nodes, separated by commas")
 	in.Flags().Uint64Var(&f.after, "after", 0, "skip up to and including this `LINE`, counted from 1")
 	in.Flags().BoolVar(&f.skipDuplicates, "skip-duplicates", false,
 		"apply duplicate detection; skipped messages still count as committed")
-	return []*cobra.Command{out, logsIn(in)}
+	return []*cobra.Command{out, logsIn(targeted(in), "url")}
 }
 
 // queueAndFile wants a queue and perhaps a file.
@@ -83,38 +83,50 @@ func exportQueue(c *cobra.Command, f msgFlags, args []string) (err error) {
 				err = errors.Join(err, os.Remove(file)) // there is nothing in it, and it would stand in the way of the next try
 			}
 		}()
-		q, _ := (&call{Command: c, api: api}).queue(args[0]) // for the bar alone
+		var q admin.Queue
+		if isTerminal(c.ErrOrStderr()) {
+			q, _ = (&call{Command: c, api: api}).queue(args[0]) // only for the bar; the export reports errors
+		}
 		var written meter
 		w, end = io.MultiWriter(out, &written), progress(c, "messages", q.Depth, written.lines.Load)
 	}
 	r, err = export.Export(c.Context(), api, admin.Browse{Queue: args[0], After: f.after, Selector: flagOf(c, "selector")}, w)
 	end()
+	if err != nil && r.Messages == 0 {
+		return err
+	}
 	_, said := fmt.Fprintf(c.ErrOrStderr(), "%d messages of queue %s, up to position %d\n", r.Messages, args[0], r.Position)
 	return errors.Join(err, said)
 }
 
 // importQueue reads a file or standard input.
 func importQueue(c *cobra.Command, f msgFlags, args []string) error {
-	cfg, err := loginOf(c)
+	file := append(args, "-")[1]
+	if file == "-" && flagOf(c, "password-file") == "-" {
+		return fmt.Errorf("%w: standard input cannot supply both the password and the messages; put one in a file",
+			config.ErrUsage)
+	}
+	b, err := brokerOf(c, "url")
 	if err != nil {
 		return err
 	}
-	return fromFile(c, append(args, "-")[1], func(r io.Reader) error {
-		client, err := oncemq.Dial(c.Context(), f.url, cfg)
+	var failure error // kept apart because fromFile would blame the file for it
+	err = fromFile(c, file, func(r io.Reader) error {
+		client, err := b.connect(c)
 		if err != nil {
-			return err
+			failure = err
+			return nil
 		}
-		defer client.Close(c.Context())
+		defer disconnect(client)
 		opts := export.ImportOptions{After: f.after, SkipDuplicates: f.skipDuplicates}
+		opts.Waiting = func(what func() string) func() { return waiting(c.ErrOrStderr(), what) }
 		done, err := export.Import(c.Context(), client, args[0], r, opts, func(r export.Result) {
 			fmt.Fprintf(c.ErrOrStderr(), "committed: %d messages, up to line %d\n", r.Messages, r.Position)
 		})
-		if err == nil {
-			return nil
-		}
-		if !errors.Is(err, export.ErrUnknown) {
+		if err != nil && !errors.Is(err, export.ErrUnknown) {
 			err = fmt.Errorf("%w; resume with --after %d", err, done.Position)
 		}
 		return err
 	})
+	return errors.Join(failure, err)
 }

@@ -36,7 +36,7 @@ type mover struct {
 // move takes the selected messages of a queue to where to says, and leaves those for which it returns the zero
 // destination. If to is nil they are removed. It looks at no more than the queue had at first, or it might never end.
 func (c *call) move(queue string, to func(*admin.Message) destination) error {
-	q, err := c.queue(queue)
+	q, err := c.address(admin.KindQueue, queue)
 	if err != nil {
 		return err
 	}
@@ -62,6 +62,29 @@ func (c *call) move(queue string, to func(*admin.Message) destination) error {
 		err = errors.Join(err, x.closed[d])
 	}
 	return x.report(seen.Load(), err)
+}
+
+// confirmRemoval asks before "msg rm". Counting the messages that match takes a scan of its own.
+func (c *call) confirmRemoval(queue string) error {
+	if !c.asks() {
+		return nil
+	}
+	q, err := c.address(admin.KindQueue, queue)
+	if err != nil {
+		return err
+	}
+	var matching atomic.Uint64
+	end := progress(c.Command, "messages match", 0, matching.Load)
+	err = c.scan(admin.Browse{Queue: queue, NoBodies: true}, func(m *admin.Message) (taken bool, _ error) {
+		if !m.Held && matching.Add(1) >= q.Depth { // senders must not keep the scan going
+			return false, errEnough
+		}
+		return !m.Held, nil
+	}, nil)
+	if end(); err != nil || matching.Load() == 0 {
+		return err
+	}
+	return c.confirm("Remove %s from queue %s?", counted(matching.Load(), "message"), queue)
 }
 
 func (x *mover) flush(life uint64) error {

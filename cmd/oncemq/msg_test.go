@@ -79,5 +79,5 @@ func TestMsgCommands(t *testing.T) {
 	_, errs = execute(t, exitFailed, "msg", "import", "to", in("none"), "--url", n.url)
 	wantText(t, "no file", errs, in("none"))
 	_, errs = execute(t, exitFailed, "msg", "import", "to", in("f"), "--url", "http://here")
-	wantText(t, "a url that is none", errs, "http")
+	wantText(t, "a url that is none", errs, "scheme")
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"encoding/json"
@@ -61,7 +60,9 @@ func show(c *cobra.Command, v any, text func(io.Writer) error) error {
 func writeYAML(out io.Writer, v any) error {
 	var doc yaml.Node
 	text, err := json.Marshal(v)
-	if err = cmp.Or(err, yaml.Unmarshal(text, &doc)); err != nil {
+	// JSON leaves some characters as they are that YAML accepts only escaped.
+	escaped := strings.NewReplacer("\ufffe", `\ufffe`, "\uffff", `\uffff`).Replace(terminal.Escape(string(text)))
+	if err = cmp.Or(err, yaml.Unmarshal([]byte(escaped), &doc)); err != nil {
 		return err
 	}
 	var restyle func(n *yaml.Node, depth int)
@@ -111,14 +112,14 @@ func (c *call) table(key string, items any, columns string) error {
 
 func (c *call) writeTable(to io.Writer, rows []object, columns string) error {
 	usual, wide, _ := strings.Cut(columns, "|")
-	names, out := strings.Fields(usual), bufio.NewWriter(to)
-	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
-	line := func(of func(name string) string) {
+	names := strings.Fields(usual)
+	var lines [][]string
+	add := func(of func(name string) string) {
 		cells := make([]string, len(names))
 		for i, name := range names {
 			cells[i] = of(name)
 		}
-		fmt.Fprintln(w, strings.Join(cells, "\t"))
+		lines = append(lines, cells)
 	}
 	if c.text("output") == "wide" {
 		names = append(names, strings.Fields(wide)...)
@@ -126,12 +127,25 @@ func (c *call) writeTable(to io.Writer, rows []object, columns string) error {
 	if c.text("output") == "name" {
 		names = names[:1]
 	} else {
-		line(func(name string) string { return strings.ToUpper(heading(name)) })
+		add(func(name string) string { return strings.ToUpper(heading(name)) })
 	}
 	for _, row := range rows {
-		line(func(name string) string { return cell(name, row[name]) })
+		add(func(name string) string { return cell(name, row[name]) })
 	}
-	return cmp.Or(w.Flush(), out.Flush())
+	return terminal.Table{Rows: lines, Fit: c.fit, Flexible: slices.Index(names, "name")}.Write(to)
+}
+
+// writeWrapped prints parts with a separator between them, on as many lines as c.fit requires.
+func (c *call) writeWrapped(out io.Writer, separator string, parts ...string) {
+	line := ""
+	for _, part := range parts {
+		if line != "" && c.fit > 0 && terminal.Width(line+separator+part) > c.fit {
+			fmt.Fprintln(out, line)
+			line = ""
+		}
+		line = strings.TrimPrefix(line+separator+part, separator)
+	}
+	fmt.Fprintln(out, line)
 }
 
 // details prints one item, a field a line.

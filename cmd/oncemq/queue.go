@@ -22,13 +22,16 @@ func addressCommand(kind, columns string) *cobra.Command {
 	arg := " " + strings.ToUpper(kind)
 	pause := func(method, is string) func(*call) error {
 		return func(c *call) error {
-			return c.destroy(method, admin.Path("queues", c.args[0], "pause"), kind+" "+c.args[0], is)
+			if _, err := c.peek(kind, c.args[0]); err != nil {
+				return err
+			}
+			return c.destroy(method, addressPath(kind, c.args[0], "pause"), kind+" "+c.args[0], is)
 		}
 	}
 	return noun(kind, "Create, inspect, pause and purge "+kind+"s",
 		lister("queues", "List the "+kind+"s", columns, "kind="+kind),
 		watched(remote("info"+arg, "Show a "+kind+"'s statistics", func(c *call) error {
-			q, err := c.queue(c.args[0])
+			q, err := c.address(kind, c.args[0])
 			if err != nil {
 				return err
 			}
@@ -36,21 +39,24 @@ func addressCommand(kind, columns string) *cobra.Command {
 		})),
 		remote("create"+arg, "Create a "+kind+" if it does not exist", func(c *call) error {
 			var done admin.Done
-			if err := c.do(http.MethodPut, admin.Path("queues", c.args[0])+"?kind="+kind, nil, &done); err != nil {
+			if err := c.do(http.MethodPut, addressPath(kind, c.args[0]), nil, &done); err != nil {
 				return err
 			}
 			return c.say(done, "%s %s was %s",
 				kind, done.Name, map[bool]string{false: "created", true: "already there"}[done.Existed])
 		}),
-		remote("update"+arg+" SETTING=VALUE...", "Change the policy for exactly this "+kind+"; see oncemq policy",
-			updatePolicy),
+		confirms(remote("update"+arg+" SETTING=VALUE...",
+			"Change the policy for exactly this "+kind+"; see oncemq policy",
+			func(c *call) error { return updatePolicy(c, kind) })),
 		destroys(remote("rm"+arg, "Delete a "+kind+" and its messages",
-			func(c *call) error { return c.empty(c.args[0], true) })),
-		destroys(remote("purge"+arg, "Remove the messages that no consumer holds", func(c *call) error { return c.empty(c.args[0], false) })),
+			func(c *call) error { return c.deleteAddress(kind, c.args[0]) })),
+		destroys(remote("purge"+arg, "Remove the messages that no consumer holds",
+			func(c *call) error { return c.purgeAddress(kind, c.args[0]) })),
 		remote("pause"+arg, "Stop delivery until resumed, even across restarts; sends are still accepted",
 			pause(http.MethodPut, "paused")),
 		remote("resume"+arg, "Resume delivery", pause(http.MethodDelete, "resumed")),
-		remote("why"+arg, "Explain why messages are waiting, and show the policies that apply", why))
+		remote("why"+arg, "Explain why messages are waiting, and show the policies that apply",
+			func(c *call) error { return why(c, kind) }))
 }
 
 func queueCommand() *cobra.Command {
@@ -59,36 +65,8 @@ func queueCommand() *cobra.Command {
 	return c
 }
 
-func (c *call) queue(name string) (q admin.Queue, err error) {
-	err = c.get(admin.Path("queues", name), &q)
-	return q, err
-}
-
-// empty purges an address, or deletes it. Either is one step, however many messages it has.
-func (c *call) empty(name string, whole bool) error {
-	method, path, what := http.MethodPost, admin.Path("queues", name, "purge"), "purged"
-	if whole {
-		method, path, what = http.MethodDelete, admin.Path("queues", name), "deleted"
-	}
-	if c.is("dry-run") {
-		q, err := c.queue(name)
-		if err != nil {
-			return err
-		}
-		if !whole {
-			q.Depth -= min(q.Depth, q.InFlight)
-		}
-		return c.say(object{"name": name, "removed": q.Depth, "dry_run": true}, "%s would be %s: %d messages", name, what, q.Depth)
-	}
-	var done admin.Done
-	if err := c.do(method, path, nil, &done); err != nil {
-		return err
-	}
-	return c.say(done, "%s was %s: %d messages", name, what, done.Removed)
-}
-
-func why(c *call) error {
-	q, err := c.queue(c.args[0])
+func why(c *call, kind string) error {
+	q, err := c.address(kind, c.args[0])
 	if err != nil {
 		return err
 	}

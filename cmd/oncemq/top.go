@@ -13,7 +13,10 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/events"
+	"github.com/oncemq/oncemq/internal/terminal"
 )
+
+const topColumns = "name in/s out/s again/s depth in_flight consumers oldest_s | unsettled_s bytes"
 
 // busy is a queue with its rates, in messages a second.
 type busy struct {
@@ -27,6 +30,8 @@ type busy struct {
 type rates struct {
 	at     time.Time
 	queues map[string]admin.Queue
+	// node is the one that answered. Each counts from its own start, so two nodes' counts cannot be compared.
+	node string
 }
 
 // look gives all queues, the busiest first, and their sum.
@@ -36,10 +41,14 @@ func (r *rates) look(c *call) (all []busy, sum busy, err error) {
 		return nil, sum, err
 	}
 	before, seconds := r.queues, time.Since(r.at).Seconds()
-	*r = rates{time.Now(), map[string]admin.Queue{}}
+	moved := r.node != c.api.Current()
+	*r = rates{time.Now(), map[string]admin.Queue{}, c.api.Current()}
 	rate := func(now, was uint64) uint64 { return uint64(float64(now-min(now, was))/seconds + 0.5) }
 	for _, q := range queues {
 		was := before[q.Name]
+		if moved {
+			was = q
+		}
 		b := busy{q, rate(q.Stored, was.Stored), rate(q.Consumed, was.Consumed), rate(q.Redelivered, was.Redelivered)}
 		r.queues[q.Name], all = q, append(all, b)
 		sum.In, sum.Out, sum.Depth, sum.Waiting = sum.In+b.In, sum.Out+b.Out, sum.Depth+q.Depth, max(sum.Waiting, q.Waiting)
@@ -50,15 +59,29 @@ func (r *rates) look(c *call) (all []busy, sum busy, err error) {
 
 func topCommand() *cobra.Command {
 	var every time.Duration
-	c := remote("top", "Watch the cluster and its busiest queues, until Ctrl-C", func(c *call) error {
+	c := remote("top", "Watch the cluster and its busiest queues, until q or Ctrl-C\nLong names are "+
+		"shortened to fit the terminal, or 80 columns; -o wide shows them in full.", func(c *call) error {
 		var r rates
-		if _, _, err := r.look(c); err != nil || !rest(c.Context(), every) {
+		out := c.OutOrStdout()
+		if _, _, err := r.look(c); err != nil {
 			return err
 		}
-		if c.is("once") {
-			return r.draw(c)
+		// Rates need two looks. The first screen must not take a long --every to appear.
+		first := every
+		if !c.is("once") {
+			first = min(every, time.Second)
 		}
-		return watch(c.Command, every, func() error { return r.draw(c) })
+		if !rest(c.Context(), first) {
+			return nil
+		}
+		draw := func() error {
+			columns, _ := terminal.Size(out)
+			return r.draw(c, columns)
+		}
+		if c.is("once") {
+			return draw()
+		}
+		return watch(c.Command, every, draw)
 	})
 	c.Flags().DurationVar(&every, "every", time.Second, "`TIME` between refreshes")
 	c.Flags().Bool("once", false, "print once and exit")
@@ -66,7 +89,8 @@ func topCommand() *cobra.Command {
 	return c
 }
 
-func (r *rates) draw(c *call) error {
+// draw prints one screen that is at most the given number of columns wide.
+func (r *rates) draw(c *call, columns int) error {
 	all, sum, err := r.look(c)
 	if err != nil {
 		return err
@@ -79,12 +103,26 @@ func (r *rates) draw(c *call) error {
 	}
 	first := all[:min(uint64(len(all)), c.number("limit"))]
 	return show(c.Command, object{"cluster": cl, "status": st, "prepared": len(prepared), "queues": first}, func(out io.Writer) error {
-		fmt.Fprintf(out, "%s  %d in/s  %d out/s  %d messages in %d addresses  oldest %v  %d prepared\nmemory %d of %d MiB  disk %d MiB free  %s\n\n",
-			r.at.Format(time.TimeOnly), sum.In, sum.Out, sum.Depth, len(all), time.Duration(sum.Waiting)*time.Second, len(prepared),
-			st.Room.MemoryUsed>>20, st.Room.MemoryBudget>>20, st.Room.DiskFree>>20, cmp.Or(strings.Join(st.Alarms, "; "), "no alarm"))
+		if c.text("output") != "wide" && c.text("output") != "name" {
+			c.fit = columns
+		}
+		c.writeWrapped(out, "  ", r.at.Format(time.TimeOnly),
+			fmt.Sprintf("%d in/s", sum.In), fmt.Sprintf("%d out/s", sum.Out),
+			fmt.Sprintf("%d messages in %d addresses", sum.Depth, len(all)),
+			fmt.Sprintf("oldest %v", time.Duration(sum.Waiting)*time.Second), fmt.Sprintf("%d prepared", len(prepared)))
+		alarms := "no alarm"
+		if len(st.Alarms) > 0 {
+			alarms = counted(len(st.Alarms), "alarm") + ":"
+		}
+		c.writeWrapped(out, "  ", fmt.Sprintf("memory %d of %d MiB", st.Room.MemoryUsed>>20, st.Room.MemoryBudget>>20),
+			fmt.Sprintf("disk %d MiB free", st.Room.DiskFree>>20), alarms)
+		for _, alarm := range st.Alarms {
+			c.writeWrapped(out, " ", strings.Fields(alarm)...)
+		}
+		fmt.Fprintln(out)
 		err := c.writeMembers(out, &cl, "node name role state connections")
 		fmt.Fprintln(out)
-		return cmp.Or(err, c.writeTable(out, loosely[[]object](first), "name in/s out/s again/s depth in_flight consumers oldest_s | unsettled_s bytes"))
+		return cmp.Or(err, c.writeTable(out, loosely[[]object](first), topColumns))
 	})
 }
 
@@ -93,12 +131,17 @@ func eventsCommand() *cobra.Command {
 		"are also published on the topics $events.#. docs/reference/events.md\nexplains each code.",
 		func(c *call) error {
 			var seen events.Event
+			failing := false
 			for first := true; first || c.is("watch") && rest(c.Context(), time.Second); first = false {
 				all, _, err := admin.List[events.Event](c.Context(), c.api, admin.Path("node", "events"), "events",
 					url.Values{"where": {"event~" + append(c.args, "")[0]}})
 				if err != nil && first {
 					return err
 				}
+				if err != nil && !failing && c.Context().Err() == nil {
+					notice(c.ErrOrStderr(), "%v; still trying", err)
+				}
+				failing = err != nil
 				for _, e := range all {
 					if e.Number <= seen.Number && !e.Time.After(seen.Time) { // a node that has restarted counts anew
 						continue

@@ -60,6 +60,16 @@ func decideCommand(action, about, done string) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		sends := 0
+		for _, n := range x.Sends {
+			sends += n
+		}
+		if action == "rollback" && !x.Heuristic && sends > 0 {
+			if err := c.confirm("Roll back %s of %s, and discard the %s that it sent?",
+				x.XID, x.User, counted(sends, "message")); err != nil {
+				return err
+			}
+		}
 		return c.destroy(http.MethodPost, admin.Path("transactions", action)+"?"+url.Values{"user": {x.User}, "xid": {x.XID}}.Encode(), x.XID+" of "+x.User, done)
 	}))
 }

@@ -3,18 +3,13 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"io"
-	"log/slog"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -46,6 +41,7 @@ Passwords are read from the terminal, or from the first line of a file or standa
 are never taken from the command line, where other users could see them. The cluster stores only
 salted hashes.`, add, passwd,
 		lister("users", "List the users", "name password roles grants | limits changed"),
+		inspector("USER", "user", "users", "name", "name password roles grants limits changed"),
 		destroys(remote("roles USER ROLE...", "Replace a user's roles; - removes all", func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error {
 				a.Roles = slices.DeleteFunc(c.args[1:], func(role string) bool { return role == "-" })
@@ -95,46 +91,4 @@ func passwordBody(c *call) (object, error) {
 		return nil, fmt.Errorf("%w: --no-password and --password-file are mutually exclusive", config.ErrUsage)
 	}
 	return object{"password": nil}, nil
-}
-
-// secretIn is the first line of a file.
-func secretIn(file string) (auth.Password, error) {
-	r, err := os.Open(file)
-	if err != nil {
-		return "", fmt.Errorf("%w: %w", config.ErrUsage, err)
-	}
-	defer r.Close()
-	return firstLine(r, file)
-}
-
-// firstLine is the text up to the first line break.
-func firstLine(r io.Reader, from string) (auth.Password, error) {
-	text, err := io.ReadAll(io.LimitReader(r, 4<<10))
-	if err != nil {
-		return "", fmt.Errorf("reading a password from %s: %w", from, err)
-	}
-	line, _, _ := strings.Cut(string(text), "\n")
-	if line = strings.TrimSuffix(line, "\r"); line == "" {
-		return "", fmt.Errorf("%w: the first line of %s is empty: it must contain the secret", config.ErrUsage, from)
-	}
-	return auth.Password(line), nil
-}
-
-// logsIn gives a command that speaks AMQP the flags of loginOf.
-func logsIn(c *cobra.Command) *cobra.Command {
-	c.PersistentFlags().String("user", "", "`NAME` of the user")
-	c.PersistentFlags().String("password-file", "", "`FILE` whose first line is the password")
-	c.PersistentFlags().String("ca", "", "PEM `FILE` with the CAs that sign the nodes' certificates, for amqps")
-	return c
-}
-
-func loginOf(c *cobra.Command) (_ *oncemq.Config, err error) {
-	var p auth.Password
-	if file := flagOf(c, "password-file"); file != "" {
-		p, err = secretIn(file)
-	}
-	return &oncemq.Config{
-		CAFile: flagOf(c, "ca"), Credentials: oncemq.Credentials{User: flagOf(c, "user"), Password: string(p)},
-		Logger: slog.New(slog.DiscardHandler), // the commands report their own errors
-	}, err
 }

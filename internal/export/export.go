@@ -24,12 +24,23 @@ const askAgain = 30 * time.Second
 
 // Export writes the messages that b asks for to w, a line each, in the queue's order. What consumers hold is among
 // them; what is settled meanwhile may be missing, and what comes meanwhile may be there. The result says how far it came, also
-// with an error: *admin.StatusError where the queue is gone.
+// with an error: *admin.StatusError where the queue is gone. Once a node has answered, Export outlasts its restart.
 func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer) (r Result, err error) {
 	out := bufio.NewWriterSize(w, 256<<10)
 	r.Position = b.After
-	for began := time.Now(); ; {
+	// answered is when a node last did. It is zero at first: a wrong address is an error at once.
+	var answered time.Time
+	var endWait func() // nil unless the last request failed
+	heard := func() {
+		if answered = time.Now(); endWait != nil {
+			endWait()
+			endWait = nil
+		}
+	}
+	defer heard()
+	for {
 		slice, err := node.Browse(ctx, b, func(m *admin.Message) error {
+			heard()
 			text, err := Line(b.Queue, m)
 			if err != nil {
 				return fmt.Errorf("message %d: %w", m.Position, err)
@@ -45,12 +56,17 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 		var said *admin.StatusError
 		switch {
 		case err == nil:
-			if b.Life, b.After, began = slice.Life, slice.Next, time.Now(); !slice.More {
+			heard()
+			if b.Life, b.After = slice.Life, slice.Next; !slice.More {
 				return r, out.Flush()
 			}
 			continue
-		case errors.As(err, &failed), errors.Is(err, errValue), ctx.Err() != nil, errors.As(err, &said) && said.Code < 500, time.Since(began) > askAgain:
+		case errors.As(err, &failed), errors.Is(err, errValue), ctx.Err() != nil,
+			errors.As(err, &said) && said.Code < 500, time.Since(answered) > askAgain:
 			return r, errors.Join(err, out.Flush())
+		}
+		if endWait == nil && node.Waiting != nil {
+			endWait = node.Waiting("a node")
 		}
 		if err := pause(ctx); err != nil {
 			return r, errors.Join(err, out.Flush())

@@ -15,8 +15,6 @@ const (
 	// batchMessages and batchBytes are about what one transaction of an import has at most.
 	batchMessages = 1000
 	batchBytes    = 8 << 20
-	// batchTries is how often a transaction is sent that is rolled back: what the broker refuses for good is among the reasons.
-	batchTries = 10
 )
 
 // ErrUnknown says that it isn't known whether the last transaction was committed; the error that wraps it names it.
@@ -28,6 +26,9 @@ type ImportOptions struct {
 	After uint64
 	// SkipDuplicates lets the broker skip messages whose duplicate ID it remembers. They count as imported.
 	SkipDuplicates bool
+	// Waiting, if not nil, is called whenever the import begins to wait for the cluster, and the function that it
+	// returns when that wait is over. what describes the wait, and may be called from another goroutine.
+	Waiting func(what func() string) (end func())
 }
 
 // Import sends the messages of the lines of r to a queue, in their order, in transactions of about a thousand.
@@ -39,17 +40,13 @@ func Import(ctx context.Context, client *oncemq.Client, queue string, r io.Reade
 	progress func(Result),
 ) (done Result, err error) {
 	done.Position = opts.After
-	session, err := client.OpenSession(ctx, nil)
-	if err != nil {
-		return done, err
-	}
-	defer session.Close(context.WithoutCancel(ctx))
-	sender, err := session.NewSender(ctx, queue, nil)
-	if err != nil {
+	dest := destination{client: client, queue: queue, waiting: opts.Waiting}
+	defer dest.close(ctx)
+	if err := dest.open(ctx); err != nil {
 		return done, err
 	}
 	in := input.NewLines(input.Interruptible(ctx, r), input.MaxImportLine)
-	i := importer{client: client, session: session, sender: sender, in: in, done: done, restores: !opts.SkipDuplicates}
+	i := importer{dest: &dest, in: in, done: done, restores: !opts.SkipDuplicates}
 	for range opts.After {
 		switch _, err := i.next(); {
 		case errors.Is(err, io.EOF):
@@ -70,12 +67,10 @@ func Import(ctx context.Context, client *oncemq.Client, queue string, r io.Reade
 }
 
 type importer struct {
-	client  *oncemq.Client
-	session *oncemq.Session
-	sender  *oncemq.Sender
-	in      *input.Lines
-	at      uint64 // the last line that was read
-	done    Result
+	dest *destination
+	in   *input.Lines
+	at   uint64 // the last line that was read
+	done Result
 	// restores: messages are marked to bypass duplicate detection.
 	restores bool
 }
@@ -87,34 +82,21 @@ func (i *importer) next() ([]byte, error) {
 	return text, err
 }
 
-// batch sends the lines of one transaction; more is false behind the last line. One that is rolled back, as by a lost node, is sent again.
+// batch sends about one transaction's worth of lines; more is false after the last line.
 func (i *importer) batch(ctx context.Context) (more bool, err error) {
 	messages, more, err := i.read(ctx)
+	if err == nil {
+		err = i.store(ctx, messages)
+	}
 	if err != nil {
 		return false, err
 	}
-	if len(messages) == 0 { // empty lines, or none
-		i.done.Position = max(i.done.Position, i.at)
-		return more, nil
-	}
-	for try := 1; ; try++ {
-		err = i.send(ctx, messages)
-		if !errors.Is(err, oncemq.ErrRolledBack) || ctx.Err() != nil || try == batchTries {
-			break
-		}
-		if err := pause(ctx); err != nil {
-			return false, err
-		}
-	}
-	if err != nil {
-		return false, fmt.Errorf("the transaction of lines %d to %d: %w", i.done.Position+1, i.at, err)
-	}
-	i.done = Result{Messages: i.done.Messages + uint64(len(messages)), Position: i.at}
+	i.done.Position = max(i.done.Position, i.at) // empty lines count too
 	return more, nil
 }
 
 // read reads the lines of one transaction. Empty ones count as lines.
-func (i *importer) read(ctx context.Context) (messages []*oncemq.Message, more bool, err error) {
+func (i *importer) read(ctx context.Context) (messages []numbered, more bool, err error) {
 	for size := 0; len(messages) < batchMessages && size < batchBytes; {
 		text, err := i.next()
 		if errors.Is(err, io.EOF) {
@@ -132,7 +114,7 @@ func (i *importer) read(ctx context.Context) (messages []*oncemq.Message, more b
 		if err != nil {
 			return nil, false, fmt.Errorf("line %d: %w; lines up to %d were committed", i.at, err, i.done.Position)
 		}
-		messages, size = append(messages, m), size+len(text)
+		messages, size = append(messages, numbered{m, i.at}), size+len(text)
 	}
 	return messages, true, nil
 }
@@ -158,36 +140,4 @@ func lineMessage(text []byte, restores bool) (*oncemq.Message, error) {
 		return nil, err
 	}
 	return oncemq.ParseMessage(b)
-}
-
-// send sends messages in one transaction. An outcome that isn't known is asked for as long as ctx lasts.
-func (i *importer) send(ctx context.Context, messages []*oncemq.Message) error {
-	tx, err := i.session.Begin(ctx)
-	if err != nil {
-		return err
-	}
-	for _, m := range messages {
-		if err := tx.Send(ctx, i.sender, m); err != nil {
-			return errors.Join(err, tx.Rollback(context.WithoutCancel(ctx)))
-		}
-	}
-	err = tx.Commit(ctx)
-	if !errors.Is(err, oncemq.ErrOutcomeUnknown) {
-		return err
-	}
-	for ctx.Err() == nil {
-		outcome, asked := i.client.Outcome(ctx, tx.ID())
-		switch {
-		case asked == nil && outcome == oncemq.Committed:
-			return nil
-		case asked == nil:
-			return oncemq.ErrRolledBack
-		case errors.Is(asked, oncemq.ErrExpired):
-			return fmt.Errorf("%w: %w", ErrUnknown, asked)
-		}
-		if pause(ctx) != nil {
-			break
-		}
-	}
-	return fmt.Errorf("%w: transaction %s: %w", ErrUnknown, tx.ID(), err)
 }
