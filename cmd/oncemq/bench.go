@@ -18,6 +18,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/bench"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/localcluster"
 )
 
@@ -115,7 +116,7 @@ func (f *benchFlags) runs() []*cobra.Command {
 func compareRuns(c *call) error {
 	runs := make([]bench.Result, len(c.args))
 	for i, file := range c.args {
-		text, err := os.ReadFile(file)
+		text, err := input.ReadFile(c.Context(), file, input.MaxBenchResult)
 		if err != nil {
 			return err
 		}

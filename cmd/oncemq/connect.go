@@ -18,6 +18,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -156,9 +157,22 @@ func onLoopback(addr string) bool { return config.Loopback("", addr) == nil }
 // reconnectTimeout is how long a command tries to replace a connection that it has lost.
 const reconnectTimeout = time.Minute
 
-// connect opens a connection. Unlike oncemq.Dial, it gives up: after patience if nothing listens at any address, and
-// otherwise after adminTimeout.
+// connect opens a connection. Spaces around the password in its file may be an accident or part of the stored password,
+// so it tries both, and leaves the one that works in b.login.
 func (b *broker) connect(c *cobra.Command) (*oncemq.Client, error) {
+	client, err := b.dial(c)
+	password := &b.login.Credentials.Password
+	refused := errors.Is(err, oncemq.ErrCredentials) || errors.Is(err, auth.ErrPassword)
+	if trimmed := input.Trim(*password); refused && trimmed != *password && trimmed != "" {
+		*password = trimmed
+		return b.dial(c)
+	}
+	return client, err
+}
+
+// dial makes one attempt to log in. Unlike oncemq.Dial, it gives up: after patience if nothing listens at any address,
+// and otherwise after adminTimeout.
+func (b *broker) dial(c *cobra.Command) (*oncemq.Client, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), adminTimeout)
 	defer cancel()
 	// The password may stand before an @ in the address list.

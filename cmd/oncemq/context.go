@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // contexts is the user's file of them. It has the names of files with secrets, never a secret.
@@ -26,18 +27,50 @@ type contexts struct {
 	file     string
 }
 
-func readContexts() (*contexts, error) {
+func readContexts(c *cobra.Command) (*contexts, error) {
 	all := &contexts{}
 	dir, err := os.UserConfigDir()
 	if err != nil {
 		return all, nil // as in a container
 	}
 	all.file = filepath.Join(dir, "oncemq", "contexts.yaml")
-	text, err := os.ReadFile(all.file)
-	if err = cmp.Or(err, config.ReadYAML(text, all)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return all, fmt.Errorf("the contexts in %s: %w", all.file, err)
+	text, err := input.ReadFile(commandContext(c), all.file, input.MaxSettings)
+	if errors.Is(err, fs.ErrNotExist) {
+		return all, nil
+	} else if err != nil {
+		return all, fmt.Errorf("the contexts file: %w", err)
+	}
+	if err = config.ReadYAML(text, all); err != nil {
+		return all, fmt.Errorf("the contexts file: %s: %w", all.file, err)
 	}
 	return all, nil
+}
+
+// resolved returns a copy of a context for use. Its values are cleaned, and a relative path is relative to the
+// contexts file, unless the file that it names exists only under the working directory.
+func (all *contexts) resolved(t target) target {
+	clean := target{}
+	for _, f := range slices.Concat(targetFlags, loginFlags) {
+		value := t[f[0]]
+		if clean[f[0]] = input.Clean(value); value == "" || value == "-" || !strings.Contains(f[1], "`FILE`") {
+			continue
+		}
+		path, err := input.Path(value)
+		beside := filepath.Join(filepath.Dir(all.file), path)
+		switch {
+		case err != nil: // opening the file reports it
+		case filepath.IsAbs(path) || exists(path) && !exists(beside):
+			clean[f[0]] = path
+		default:
+			clean[f[0]] = beside
+		}
+	}
+	return clean
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 func (all *contexts) named(name string) (target, error) {
@@ -77,7 +110,7 @@ const contextColumns = "name selected admin | admin-token-file admin-ca admin-ce
 func contextCommand() *cobra.Command {
 	verb := func(use, about string, run func(*call, *contexts) error) *cobra.Command {
 		return local(use, about, func(c *call) error {
-			all, err := readContexts()
+			all, err := readContexts(c.Command)
 			if err == nil && len(c.args) > 0 && c.Name() != "add" {
 				_, err = all.named(c.args[0])
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/definitions"
 	"github.com/oncemq/oncemq/internal/input"
@@ -79,6 +80,9 @@ func applyDefinitions(c *call, really bool) error {
 	changes, kept, err := definitions.Diff(have, want, c.is("prune"))
 	if err == nil && really {
 		err = allowRemovals(c, changes)
+	}
+	if err == nil && really {
+		err = c.confirmPolicies(func(all []admin.Policy) []admin.Policy { return definitions.Policies(all, changes) })
 	}
 	if err != nil {
 		return err

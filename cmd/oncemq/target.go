@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // A target says how to reach a cluster. Its keys are the names in targetFlags and loginFlags. A context is a target
@@ -60,7 +61,11 @@ func addTargetFlags(flags *pflag.FlagSet) {
 
 // given is a flag's value, or its variable's.
 func given(c *cobra.Command, flag string) string {
-	return cmp.Or(flagOf(c, flag), os.Getenv(config.EnvName(flag)))
+	text := os.Getenv(config.EnvName(flag))
+	if !exists(text) { // a file's name may have spaces around it
+		text = input.Clean(text)
+	}
+	return cmp.Or(flagOf(c, flag), text)
 }
 
 // targetOf returns the flags and environment variables, merged with the context that applies.
@@ -82,10 +87,10 @@ func contextOf(c *cobra.Command) (target, error) {
 	if name == "" && given(c, "config") != "" {
 		return target{}, nil
 	}
-	all, err := readContexts()
+	all, err := readContexts(c)
 	if name == "" && node != "" {
 		// --admin may pick one of several nodes of the selected context.
-		t := all.Contexts[all.Selected]
+		t := all.resolved(all.Contexts[all.Selected])
 		listed, _ := adminAddresses(t["admin"]) // none if it is invalid
 		picked, _ := adminAddresses(node)
 		if len(listed) < 2 || len(picked) != 1 || !slices.Contains(listed, picked[0]) {
@@ -97,7 +102,8 @@ func contextOf(c *cobra.Command) (target, error) {
 	if name = cmp.Or(name, all.Selected); err != nil || name == "" {
 		return target{}, err
 	}
-	return all.named(name)
+	t, err := all.named(name)
+	return all.resolved(t), err
 }
 
 // adminAddress is one item of --admin.
@@ -133,7 +139,7 @@ func adminAddresses(list string) (addrs []adminAddress, err error) {
 
 // localSettings returns the settings of the node on this machine. They are usable even with an error.
 func localSettings(c *cobra.Command) (config.Values, error) {
-	return config.Sources{File: configFile(c), Env: os.LookupEnv}.Load()
+	return config.Sources{File: configFile(c), Env: os.LookupEnv}.LoadContext(commandContext(c))
 }
 
 // clientKey is the key of a command's admin.Client in its context.

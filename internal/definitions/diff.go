@@ -76,6 +76,20 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 	return append(changes, slices.Concat(oldPolicies, administratorsLast(have, oldUsers, oldRoles))...), kept, nil
 }
 
+// Policies returns a cluster's policies as they will be after the changes. It may modify all.
+func Policies(all []admin.Policy, changes []Change) []admin.Policy {
+	for _, c := range changes {
+		if c.Kind != "policy" {
+			continue
+		}
+		all = slices.DeleteFunc(all, func(p admin.Policy) bool { return p.Pattern == c.Name })
+		if settings, ok := c.To.(admin.Settings); ok {
+			all = append(all, admin.Policy{Pattern: c.Name, Settings: settings})
+		}
+	}
+	return all
+}
+
 // same compares two values as the admin API shows them.
 func same[T any](a, b T) bool {
 	x, _ := json.Marshal(a) // they came from JSON or YAML
