@@ -39,7 +39,7 @@ func benchCommand() *cobra.Command {
 		Short: "Benchmark a cluster",
 		Long: `Benchmark a running cluster, or a temporary three-node cluster on this machine (--cluster; fsync
 is on). Select a running cluster as for any other command, or with --urls. "raw" needs a cluster
-started with --dev, and the leader among the --admin addresses.
+started with --dev.
 
 An operation counts once a majority of the nodes have it on disk. The first half second is a
 warm-up and is not measured. Without --rate, the benchmark finds the highest rate. To measure
@@ -161,9 +161,7 @@ func (f *benchFlags) validate() error {
 // answers.
 func (f *benchFlags) aim(c *call) error {
 	if c.Name() == "raw" {
-		api, err := clientOf(c.Command)
-		f.Admin = api.Addrs()
-		return err
+		return f.aimRaw(c)
 	}
 	b, err := brokerOf(c.Command, "urls")
 	if err != nil {
@@ -191,6 +189,28 @@ func (f *benchFlags) aim(c *call) error {
 		}
 	}
 	return c.confirm("Consume and discard %s in %s?", what, harmless(f.Queue))
+}
+
+// aimRaw collects the admin addresses among which the benchmark looks for the leader.
+func (f *benchFlags) aimRaw(c *call) (err error) {
+	if c.api, err = clientOf(c.Command); err != nil {
+		return err
+	}
+	if c.api.TLS != nil {
+		return fmt.Errorf("%w: bench raw needs nodes started with --dev, and their loopback admin addresses",
+			config.ErrUsage)
+	}
+	var cl admin.Cluster
+	if err := c.get(admin.Path("cluster"), &cl); err != nil {
+		return err
+	}
+	f.Admin = c.api.Addrs()
+	for _, m := range cl.Members {
+		if m.Node == cl.Leader && m.Node != cl.Node && onLoopback(m.Peer) && onLoopback(m.Admin) {
+			f.Admin = slices.Insert(f.Admin, 0, m.Admin)
+		}
+	}
+	return nil
 }
 
 // consumes reports whether a benchmark takes the messages that are already in its queue.

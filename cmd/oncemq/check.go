@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -69,6 +70,11 @@ func checker(use, about string, look func(*call, *finding) error) *cobra.Command
 		if !slices.Contains([]string{"text", "nagios", "prometheus", "json"}, format) {
 			return config.Fault("format", format, "not a format", "text, nagios, prometheus or json")
 		}
+		var last atomic.Pointer[finding]
+		last.Store(&finding{Text: "no result yet"})
+		if wait > 0 {
+			defer waiting(c.ErrOrStderr(), func() string { return "the check to pass: " + last.Load().Text })()
+		}
 		for end := time.Now().Add(wait); ; {
 			f := &finding{Check: c.Name(), Status: "OK", Values: map[string]float64{}}
 			if c.api, err = clientOf(c.Command); err == nil {
@@ -79,6 +85,8 @@ func checker(use, about string, look func(*call, *finding) error) *cobra.Command
 			} else if err != nil {
 				f.Status, f.Text = "UNKNOWN", err.Error()
 			}
+			f.Text = withoutPrefixes(f.Text)
+			last.Store(f)
 			if f.Status == "OK" || time.Now().After(end) || !rest(c.Context(), pollEvery) {
 				return cmp.Or(f.print(c, format), map[string]error{"CRITICAL": errCheck, "UNKNOWN": errUnknown}[f.Status])
 			}

@@ -123,7 +123,7 @@ const stopGrace = 3 * time.Second
 func executePromptly(ctx context.Context, root *cobra.Command, args []string, flush func() error) error {
 	c, _, _ := root.Find(args) // a line without a command fails at once below
 	stop := ctx.Done()
-	if c != nil && runsNodes(c) {
+	if c != nil && runsNodes(c, args) {
 		stop = nil
 	}
 	done := make(chan error, 1)
@@ -142,8 +142,12 @@ func executePromptly(ctx context.Context, root *cobra.Command, args []string, fl
 }
 
 // runsNodes reports whether a command may run nodes, which it must shut down in order. A second signal still kills it.
-func runsNodes(c *cobra.Command) bool {
-	return slices.Contains([]string{"serve", "demo", "bench"}, strings.Fields(c.CommandPath() + " -")[1])
+func runsNodes(c *cobra.Command, args []string) bool {
+	// The flags are not parsed yet.
+	temporary := slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--cluster") })
+	name := strings.TrimPrefix(c.CommandPath(), "oncemq ")
+	return slices.Contains([]string{"serve", "demo", "bench all", "bench backlog"}, name) ||
+		strings.HasPrefix(name, "bench ") && temporary
 }
 
 // errorText returns an error's message for people. Errors of many packages begin with "oncemq: ", so a chain of them

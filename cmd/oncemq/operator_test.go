@@ -164,6 +164,18 @@ func createdSubscriptionKeepsMessages(o operator, n served) {
 	}
 }
 
+func TestUserWithoutViewPermission(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
+	o.all("user add shop --no-password", "user add bank --no-password", "grant set shop #=delete,consume",
+		"queue create orders", "topic create prices")
+	asShop := " --admin-token-file " + writeTemp(t, "token", o.run(exitOK, "token add shop test"))
+	wantText(t, "topic rm", o.run(exitFailed, "topic rm orders"+asShop), "is a queue, not a topic")
+	wantText(t, "queue rm", o.run(exitOK, "queue rm orders"+asShop), "was deleted")
+	wantText(t, "its own subscription", o.run(exitOK, "sub create prices s"+asShop), "created for user shop")
+	wantText(t, "another user's", o.run(exitFailed, "sub create prices s --user bank"+asShop), "lacks the manage")
+}
+
 func TestErrorsHaveAtMostOnePrefix(t *testing.T) {
 	for text, want := range map[string]string{
 		"oncemq: wrong usage: oncemq: wrong bench setting: --size": "oncemq: wrong usage: wrong bench setting: --size",

@@ -51,7 +51,7 @@ func TestCommandsFollowTheContextAndFailOver(t *testing.T) {
 	for _, line := range []string{
 		"queue create q", "msg send q figs", "msg import q " + file, "msg export q", "top --once --every 10ms", "events",
 		"check cluster", "backup create " + filepath.Join(t.TempDir(), "backup"),
-		"bench send --duration 100ms --rate 50 --connections 1",
+		"bench raw --duration 100ms --outstanding 1", "bench send --duration 100ms --rate 50 --connections 1",
 	} {
 		do(exitOK, line)
 	}
@@ -157,6 +157,7 @@ func TestWaitsAreAnnounced(t *testing.T) {
 	for _, tc := range []struct{ line, says, then string }{
 		{"msg send q pears --admin " + addr, "waiting for " + addr, "may have taken effect"},
 		{"msg import q --url " + addr, "waiting for " + addr, "interrupted"},
+		{"check ready --wait 1h --admin " + deadAddr, "waiting for the check to pass", ""},
 		{"msg send q --admin " + addr, "waiting for standard input", "interrupted"},
 	} {
 		t.Run(tc.says, func(t *testing.T) {

@@ -43,6 +43,9 @@ func (i *importer) store(ctx context.Context, messages []numbered) error {
 		case refusal != "":
 			return fmt.Errorf("no room for line %d: %s; this run imported %d messages",
 				first, refusal, i.done.Messages)
+		case errors.Is(err, ErrUnknown):
+			return fmt.Errorf(`lines %d to %d: %w; look the transaction up with "oncemq tx show", then resume with `+
+				"--after %[2]d if it is committed, and otherwise with --after %[4]d", first, last, err, i.done.Position)
 		default:
 			return fmt.Errorf("lines %d to %d: %w", first, last, err)
 		}
@@ -118,14 +121,18 @@ func (d *destination) commit(ctx context.Context, messages []numbered) error {
 
 // fill returns an open transaction with the messages.
 func (d *destination) fill(ctx context.Context, messages []numbered) (*oncemq.Tx, error) {
-	const why = "it is full, or the cluster is short of memory or disk space"
-	defer d.waitFor(d.queue + " to accept more messages: " + why)()
+	const why = "it is full, the user is over a quota, or the cluster is short of memory or disk space"
+	end := d.waitFor("the cluster to begin a transaction")
 	tx, err := d.session.Begin(ctx)
+	end()
 	if err != nil {
 		return nil, err
 	}
+	credit := d.queue + " to accept more messages: " + why
 	for _, m := range messages {
-		if err = tx.Send(ctx, d.sender, m.message); err != nil {
+		end := d.waitFor(credit) // for each message, so that slow progress does not look like none
+		err = tx.Send(ctx, d.sender, m.message)
+		if end(); err != nil {
 			break
 		}
 	}
@@ -161,7 +168,7 @@ func (d *destination) decide(ctx context.Context, tx *oncemq.Tx) error {
 		case asked == nil:
 			return oncemq.ErrRolledBack
 		case errors.Is(asked, oncemq.ErrExpired):
-			return fmt.Errorf("%w: %w", ErrUnknown, asked)
+			return fmt.Errorf("%w: transaction %s: %w", ErrUnknown, tx.ID(), asked)
 		}
 		if errors.Is(asked, oncemq.ErrClosed) || pause(ctx) != nil {
 			break

@@ -30,7 +30,7 @@ func written(t *testing.T, text string, size int) string {
 
 func TestWriterEscapesControlsHoweverTheTextIsSplit(t *testing.T) {
 	for text, want := range map[string]string{
-		"Köln\t東京 🙂\n":    "Köln\t東京 🙂\n",
+		"Köln\t東京 🙂\n":   "Köln\t東京 🙂\n",
 		"\x1b]0;title\a": `\x1b]0;title\x07`,
 		"a\rb\bc\x00":    `a\x0db\x08c\x00`,
 		"\u009b2J\x7f":   `\u009b2J\u007f`,
