@@ -67,6 +67,8 @@ record 2 grant test shop spare send -o json
 json limit set shop connections=10 message-bytes=1MiB
 json limit ls
 json user ls
+newer=1 json user info shop
+newer=1 json role info orders
 newer=1 json quota ls
 json limit rm shop
 json token add admin laptop --expires 720h
@@ -81,6 +83,7 @@ json context rm here
 # Addresses and messages.
 json policy set 'orders.#' max-messages=1000 when-full=hold
 json policy ls
+newer=1 json policy info 'orders.#'
 json policy test orders.eu
 json queue create orders
 json queue update orders max-failures=3
@@ -120,6 +123,7 @@ for verb in pause why resume; do json queue $verb orders; done
 json topic ls
 for verb in info pause why resume purge; do json topic $verb prices; done
 json sub ls
+newer=1 json sub create prices audit --user shop
 for verb in info pause purge resume; do json sub $verb prices till; done
 for noun in consumer session link conn; do json $noun ls; done
 newer=1 json link ls --local
@@ -158,6 +162,7 @@ for n in 2 3; do
 done
 json check cluster --wait 10m
 json cluster status
+newer=1 json status
 for n in 1 2 3; do admin_get $n /metrics >out/node$n.metrics; done
 admin_get 1 /api/v1/openapi.json >out/openapi.json
 json cluster await-quorum
