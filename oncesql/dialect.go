@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/oncemq/oncemq"
 )
 
 // dialect is a kind of database.
@@ -48,13 +50,16 @@ func dialectOf(ctx context.Context, q querier) (dialect, error) {
 	case err != nil && q.QueryRowContext(ctx, "SELECT sqlite_version()").Scan(&version) == nil:
 		return sqlite, nil
 	case err != nil:
-		return 0, fmt.Errorf("oncesql: asking the database for its version: %w", err)
+		if code, _ := codeOf(err); code.noTransaction() {
+			return 0, ErrTxEnded
+		}
+		return 0, classifyOwn(ctx, fmt.Errorf("oncesql: asking the database for its version: %w", err))
 	case strings.Contains(version, "PostgreSQL"):
 		return postgres, nil
 	case strings.Contains(version, "MariaDB"):
 		return mariadb, nil
 	}
-	return 0, fmt.Errorf("oncesql: the database is %.80q: want PostgreSQL, MariaDB or SQLite", version)
+	return 0, oncemq.RetryLater(fmt.Errorf("oncesql: the database is %.80q: want PostgreSQL, MariaDB or SQLite", version))
 }
 
 // table is one of ours in a database whose kind is known.
@@ -75,9 +80,9 @@ func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string) 
 		return t, nil
 	}
 	if name = cmp.Or(name, byDefault); !tableName.MatchString(name) {
-		return nil, fmt.Errorf(
+		return nil, oncemq.RetryLater(fmt.Errorf(
 			"oncesql: Table %q: want up to 50 lower-case letters, digits and _, optionally after a schema and a dot",
-			name)
+			name))
 	}
 	d, err := dialectOf(ctx, q)
 	if err != nil {
@@ -105,7 +110,7 @@ func (t *table) sql(template string) string {
 func (t *table) exec(ctx context.Context, q querier, template string, args ...any) (int64, error) {
 	result, err := q.ExecContext(ctx, t.sql(template), args...)
 	if err != nil {
-		return 0, t.blame(err)
+		return 0, classifyOwn(ctx, t.blame(err))
 	}
 	return result.RowsAffected()
 }
@@ -115,21 +120,6 @@ func (t *table) blame(err error) error {
 		return nil
 	}
 	return fmt.Errorf("oncesql: table %s: %w", t.name, err)
-}
-
-// create runs templates that make something where it isn't there. PostgreSQL refuses the second of two processes that do so at once, unless they take turns.
-func (t *table) create(ctx context.Context, db *sql.DB, templates ...string) error {
-	if t.dialect == postgres {
-		templates = append([]string{"SELECT pg_advisory_xact_lock(hashtext('oncesql {table}'))"}, templates...)
-	}
-	return inTx(ctx, db, func(tx *sql.Tx) error {
-		for _, template := range templates {
-			if _, err := t.exec(ctx, tx, template); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
 }
 
 // inTx commits what fn does, unless that fails.
@@ -163,6 +153,16 @@ func queryAll[T any](ctx context.Context, q querier, fields func(*T) []any, stat
 		all = append(all, row)
 	}
 	return all, rows.Err()
+}
+
+// hasRow reports whether a query returns any row.
+func hasRow(ctx context.Context, q querier, query string, args ...any) (bool, error) {
+	rows, err := q.QueryContext(ctx, query, args...)
+	if err != nil {
+		return false, err
+	}
+	found := rows.Next()
+	return found, cmp.Or(rows.Err(), rows.Close())
 }
 
 // oneText is fields for a single column.

@@ -11,6 +11,9 @@
 //
 // The effect happens once, but the function that produces it may run again after a failure.
 //
+// [InTx] runs a database transaction of your own, and [Classify] decides whether a database error is the fault of the
+// message. An error that is not matches oncemq.ErrRetryLater, and does not count towards the redelivery limit.
+//
 // Values of these four types are safe for concurrent use, and must not be modified or copied after their first use. All
 // guarantees assume that the database never loses a commit. They do not survive a database failover to a lagging
 // replica.

@@ -131,3 +131,44 @@ func ExampleXA() {
 	}
 	// Output: committed 2 dates
 }
+
+func ExampleLastResource_InTx() {
+	both := &oncesql.LastResource{Client: client, DB: db, Name: "shop"}
+	if err := both.CreateTable(ctx); errors.Is(err, oncesql.ErrLocalLocks) {
+		fmt.Println("use an inbox and an outbox with this database:", err)
+		return
+	}
+	tx := must(session.Begin(ctx))
+	check(tx.Send(ctx, must(session.Sender(ctx, "labels")), oncemq.NewText("limes")))
+	err := both.InTx(ctx, tx, func(ctx context.Context, sqlTx *sql.Tx) error {
+		_, err := sqlTx.ExecContext(ctx, "INSERT INTO sales VALUES ('limes')")
+		return err
+	})
+	fmt.Println(oncemq.OutcomeOf(err), sold("limes"), receive("labels"))
+	// Output: committed 1 limes
+}
+
+// A function that ignores an error cannot commit half of its work.
+func ExampleInTx() {
+	err := oncesql.InTx(ctx, db, func(ctx context.Context, tx *sql.Tx) error {
+		must(tx.ExecContext(ctx, "INSERT INTO sales VALUES ('kiwis')"))
+		_, _ = tx.ExecContext(ctx, "SELECT 1/0")
+		return nil
+	})
+	fmt.Println(errors.Is(err, oncesql.ErrTxEnded), sold("kiwis"))
+	// Output: true 0
+}
+
+// A read-only database is not the message's fault, but a division by zero is.
+func ExampleClassify() {
+	tx := must(db.BeginTx(ctx, &sql.TxOptions{ReadOnly: true}))
+	_, err := tx.ExecContext(ctx, "INSERT INTO sales VALUES ('lemons')")
+	check(tx.Rollback())
+	fmt.Println(oncemq.IsRetryLater(oncesql.Classify(err)))
+
+	_, err = db.ExecContext(ctx, "SELECT 1/0")
+	fmt.Println(oncemq.IsRetryLater(oncesql.Classify(err)))
+	// Output:
+	// true
+	// false
+}

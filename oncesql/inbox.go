@@ -1,11 +1,13 @@
 package oncesql
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"database/sql"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -22,6 +24,8 @@ var ErrNoID = errors.New("oncesql: the message has neither a DuplicateID nor an 
 //
 //	consumer, id  text of up to 255 bytes each; together the primary key
 //	handled_at    Unix time in ms, by the consumer's clock; indexed, for Clean
+//
+// On MariaDB, handled_at is 2^62 or more until the work is complete.
 type Inbox struct {
 	// DB is the database that contains the table.
 	DB *sql.DB
@@ -31,54 +35,113 @@ type Inbox struct {
 	// Table is the table's name. The default is oncemq_inbox.
 	Table string
 
-	lazy lazyTable
+	lazy    lazyTable
+	backoff backoff
 }
 
 func (b *Inbox) table(ctx context.Context, q querier) (*table, error) {
 	return b.lazy.get(ctx, q, b.Table, "oncemq_inbox")
 }
 
-// CreateTable creates the table if it does not exist.
+// CreateTable creates the table if it does not exist. If it exists, CreateTable takes no lock and needs no permission
+// to create tables, so every worker can call it at startup.
 func (b *Inbox) CreateTable(ctx context.Context) error {
 	t, err := b.table(ctx, b.DB)
 	if err != nil {
 		return err
 	}
 	return t.create(ctx, b.DB,
-		"CREATE TABLE IF NOT EXISTS {table} (consumer {key} NOT NULL, id {key} NOT NULL, handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id)) {engine}",
-		"CREATE INDEX IF NOT EXISTS {index}_age ON {table} (consumer, handled_at)")
+		object{ddl: "CREATE TABLE IF NOT EXISTS {table} (consumer {key} NOT NULL, id {key} NOT NULL, " +
+			"handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id)) {engine}"},
+		object{suffix: "_age", index: true, ddl: "CREATE INDEX IF NOT EXISTS {index}_age ON {table} (consumer, handled_at)"})
 }
 
 // Handle calls fn in a database transaction unless the message was handled before. It then commits and accepts d. A
 // message is identified by its DuplicateID, or by its ID if it has none; with neither, Handle returns ErrNoID. A nil
 // result means that the work is committed, by this call or an earlier one, and the message is consumed.
 //
-// After any other error the message is redelivered, which is safe whether or not the commit happened. Only a failure of
-// fn itself counts towards the redelivery limit. A database outage does not, so wait briefly before receiving the next
-// message.
+// After any other error the message is redelivered, which is safe whether or not the commit happened. An error of fn or
+// of the commit counts towards the redelivery limit, unless ctx has ended or [Classify] finds that it is not the
+// message's fault. In that case Handle pauses before it returns: for 10 ms at first, and for up to 1 s if such errors
+// continue. fn can also mark its error with oncemq.RetryLater or oncemq.Reject.
+//
+// fn must close its sql.Rows, and return the error of a failed statement. If it continues after its transaction has
+// ended, Handle returns ErrTxEnded, as [InTx] does.
 func (b *Inbox) Handle(ctx context.Context, d *oncemq.Delivery, fn func(context.Context, *sql.Tx) error) error {
 	id := idOf(d.Message)
 	if id == "" {
 		return errors.Join(ErrNoID, d.Reject(ctx, ErrNoID.Error()))
 	}
-	failed := false
-	err := inTx(ctx, b.DB, func(tx *sql.Tx) error {
-		fresh, err := b.Record(ctx, tx, id)
-		if fresh {
-			err = fn(ctx, tx)
-			failed = err != nil && ctx.Err() == nil && tx.Rollback() == nil // the database answers
-		}
-		return err
-	})
-	ctx, cancel := finishing(ctx)
-	defer cancel()
-	switch {
-	case err == nil:
-		return d.Accept(ctx)
-	case failed:
-		return errors.Join(err, d.Modify(ctx, oncemq.Modification{Failed: true}))
+	err := b.once(ctx, id, fn)
+	if ctx.Err() != nil && !errors.Is(err, oncemq.ErrRejected) {
+		err = oncemq.RetryLater(err)
 	}
-	return errors.Join(err, d.Release(ctx))
+	settling, cancel := finishing(ctx)
+	defer cancel()
+	if b.backoff.after(ctx, err) == nil {
+		return d.Accept(settling)
+	}
+	return errors.Join(err, d.Fail(settling, err))
+}
+
+// once commits fn's work together with id, unless id is already stored.
+func (b *Inbox) once(ctx context.Context, id string, fn func(context.Context, *sql.Tx) error) error {
+	t, err := b.table(ctx, b.DB)
+	if err != nil {
+		return err
+	}
+	tx, err := begin(ctx, b.DB, t.dialect)
+	if err != nil {
+		return err
+	}
+	defer tx.rollback(ctx)
+	if t.dialect == mariadb {
+		return b.onceOnMariaDB(ctx, t, tx, id, fn)
+	}
+	if fresh, err := b.insert(ctx, t, tx.Tx, id, time.Now().UnixMilli()); err != nil || !fresh {
+		return oncemq.RetryLater(err)
+	}
+	if err := tx.run(ctx, fn); err != nil {
+		return err
+	}
+	return tx.commit(ctx)
+}
+
+// unfinished is the lowest value of handled_at that marks a row whose function has not returned yet.
+const unfinished int64 = 1 << 62
+
+// onceOnMariaDB uses the inbox row instead of a savepoint, because MariaDB can end a transaction in two ways that a
+// savepoint cannot tell apart. A deadlock rolls it back, and the rest of the work must not be committed. DDL commits
+// it, with the inbox row, and the rest of the work must follow.
+func (b *Inbox) onceOnMariaDB(
+	ctx context.Context, t *table, tx *transaction, id string, fn func(context.Context, *sql.Tx) error,
+) error {
+	const row = " WHERE consumer = ? AND id = ? AND handled_at"
+	consumer, marker := key(b.Consumer), unfinished+rand.Int64N(unfinished)
+	fresh, err := b.insert(ctx, t, tx.Tx, id, marker)
+	if err != nil {
+		return oncemq.RetryLater(err)
+	}
+	if !fresh {
+		partial, err := hasRow(ctx, tx, t.sql("SELECT 1 FROM {table}"+row+" >= ?"), consumer, key(id), unfinished)
+		if partial {
+			return oncemq.Reject(fmt.Errorf("oncesql: an earlier attempt was committed in part, by DDL or a table "+
+				"without transactions: repair the data, delete the message's row in %s, and retry", t.name))
+		}
+		return oncemq.RetryLater(t.blame(err))
+	}
+	if err := tx.call(ctx, fn); err != nil {
+		return err
+	}
+	result, err := tx.ExecContext(ctx, t.sql("UPDATE {table} SET handled_at = ?"+row+" = ?"),
+		time.Now().UnixMilli(), consumer, key(id), marker)
+	if err != nil {
+		return t.checkError(ctx, err)
+	}
+	if n, err := result.RowsAffected(); err != nil || n == 0 {
+		return cmp.Or(err, t.ended())
+	}
+	return tx.commit(ctx)
 }
 
 // idOf is what a message is known by, empty where it has nothing.
@@ -103,7 +166,7 @@ func idOf(m *oncemq.Message) string {
 
 // Record stores id, which must not be empty, in the caller's transaction. fresh reports whether the ID is new for this
 // consumer. If another open transaction has recorded the same ID, Record waits for it. Accept the message only after tx
-// has committed.
+// has committed. Record returns ErrTxEnded if tx is no longer open; begin tx with [InTx] to check that at its end too.
 func (b *Inbox) Record(ctx context.Context, tx *sql.Tx, id string) (fresh bool, err error) {
 	if id == "" {
 		return false, ErrNoID
@@ -112,7 +175,15 @@ func (b *Inbox) Record(ctx context.Context, tx *sql.Tx, id string) (fresh bool, 
 	if err != nil {
 		return false, err
 	}
-	n, err := t.exec(ctx, tx, "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES (?, ?, ?) {if new}", key(b.Consumer), key(id), time.Now().UnixMilli())
+	if err := t.checkOpen(ctx, tx); err != nil {
+		return false, err
+	}
+	return b.insert(ctx, t, tx, id, time.Now().UnixMilli())
+}
+
+func (b *Inbox) insert(ctx context.Context, t *table, tx *sql.Tx, id string, handledAt int64) (fresh bool, err error) {
+	n, err := t.exec(ctx, tx, "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES (?, ?, ?) {if new}",
+		key(b.Consumer), key(id), handledAt)
 	return n == 1, err
 }
 

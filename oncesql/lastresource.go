@@ -28,8 +28,13 @@ type LastResource struct {
 	Name string
 	// Table is the table's name. The default is oncemq_commits.
 	Table string
+	// SingleWriter promises that all processes always write through the same database server, even during a failover.
+	// Without it, all methods refuse a database whose locks may not be global; see ErrLocalLocks.
+	SingleWriter bool
 
-	lazy lazyTable
+	lazy    lazyTable
+	locks   lockCheck
+	backoff backoff
 }
 
 // shortName is what fits into an xid twice, and needs no quoting.
@@ -37,7 +42,8 @@ var shortName = regexp.MustCompile(`^[a-z0-9_-]{1,20}$`)
 
 func checkName(name string) error {
 	if !shortName.MatchString(name) {
-		return fmt.Errorf("oncesql: the name %q: want 1 to 20 lower-case letters, digits, - and _", name)
+		return oncemq.RetryLater(
+			fmt.Errorf("oncesql: the name %q: want 1 to 20 lower-case letters, digits, - and _", name))
 	}
 	return nil
 }
@@ -51,92 +57,200 @@ func (r *LastResource) table(ctx context.Context, q querier) (*table, error) {
 
 func (r *LastResource) xid(id string) oncemq.XID { return oncemq.XID("oncesql:" + r.Name + ":" + id) }
 
-// CreateTable creates the table if it does not exist.
+// CreateTable creates the table if it does not exist. If it exists, CreateTable takes no lock and needs no permission
+// to create tables, so every process can call it at startup.
 func (r *LastResource) CreateTable(ctx context.Context) error {
 	t, err := r.table(ctx, r.DB)
 	if err != nil {
 		return err
 	}
-	return t.create(ctx, r.DB, "CREATE TABLE IF NOT EXISTS {table} (name {key} NOT NULL, id {key} NOT NULL, PRIMARY KEY (name, id)) {engine}")
+	if err := t.checkLocks(ctx, r.DB, r.SingleWriter); err != nil {
+		return err
+	}
+	return t.create(ctx, r.DB, object{
+		ddl: "CREATE TABLE IF NOT EXISTS {table} (name {key} NOT NULL, id {key} NOT NULL, PRIMARY KEY (name, id)) {engine}",
+	})
 }
 
 const insertCommit = "INSERT {ignore} INTO {table} (name, id) VALUES (?, ?) {if new}"
 
-// Commit commits tx and sqlTx atomically. sqlTx must belong to DB and must not have had an error. A nil result means
-// that both are committed, although the broker's part may become visible only after the next Recover. Otherwise Commit
-// returns an *oncemq.TxError:
-//   - RolledBack means that neither is committed.
-//   - Unknown means that the database could not be reached. Recover will commit both or neither.
-//   - If it wraps oncemq.ErrHeuristic, an operator's decision has made the two differ, and Outcome is the broker's.
+// InTx calls fn once in a database transaction, and then commits that and tx atomically. If fn fails, it rolls back
+// both. It returns the same errors as Commit, and protects the database transaction as the function [InTx] does.
+func (r *LastResource) InTx(ctx context.Context, tx *oncemq.Tx, fn func(context.Context, *sql.Tx) error) error {
+	return r.backoff.after(ctx, r.inTx(ctx, tx, fn))
+}
+
+func (r *LastResource) inTx(ctx context.Context, tx *oncemq.Tx, fn func(context.Context, *sql.Tx) error) error {
+	t, err := r.table(ctx, r.DB)
+	if err != nil {
+		return abort(ctx, tx, err)
+	}
+	sqlTx, err := begin(ctx, r.DB, t.dialect)
+	if err != nil {
+		return abort(ctx, tx, err)
+	}
+	defer sqlTx.rollback(ctx)
+	if err := sqlTx.run(ctx, fn); err != nil {
+		sqlTx.rollback(ctx)
+		return abort(ctx, tx, err)
+	}
+	return r.commit(ctx, t, tx, sqlTx)
+}
+
+// Commit commits tx and sqlTx atomically. sqlTx must belong to DB and must not have had an error. Prefer InTx: if a
+// deadlock has ended sqlTx on MariaDB, Commit returns ErrTxEnded, but cannot undo the statements that ran after it.
+//
+// A nil result means that both are committed, although the broker's part may become visible only after the next
+// Recover. Otherwise Commit returns an *oncemq.TxError:
+//   - RolledBack means that neither is committed. If [Classify] finds that the cause is not the fault of the messages
+//     that tx consumed, it does not count towards their redelivery limit, and Commit pauses as [Inbox.Handle] does.
+//   - Unknown means that the database could not be reached, and Recover will commit both or neither. If the error wraps
+//     oncemq.ErrExpired, the database has committed, but the broker has no record of tx for Client's user.
+//   - If it wraps oncemq.ErrHeuristic, the two differ and need manual repair; Outcome is the broker's.
 func (r *LastResource) Commit(ctx context.Context, tx *oncemq.Tx, sqlTx *sql.Tx) error {
-	id := tx.ID().String()
 	t, err := r.table(ctx, sqlTx)
 	if err == nil {
-		// The row comes first: whoever finds the transaction prepared then finds the row, or waits for its lock, or knows that it will never be there.
+		err = t.checkOpen(ctx, sqlTx)
+	}
+	if err != nil {
+		_ = sqlTx.Rollback()
+		return r.backoff.after(ctx, abort(ctx, tx, err))
+	}
+	return r.backoff.after(ctx, r.commit(ctx, t, tx, &transaction{Tx: sqlTx, dialect: t.dialect}))
+}
+
+func (r *LastResource) commit(ctx context.Context, t *table, tx *oncemq.Tx, sqlTx *transaction) error {
+	id := tx.ID().String()
+	err := r.locks.once(ctx, t, sqlTx, r.SingleWriter)
+	if err == nil {
+		// The row comes first. Whoever finds the transaction prepared then finds the row, or waits for its lock, or
+		// knows that it will never be there.
 		_, err = t.exec(ctx, sqlTx, insertCommit, r.Name, id)
 	}
 	if err == nil {
 		err = tx.Prepare(ctx, r.xid(id))
 	}
+	if err != nil {
+		sqlTx.rollback(ctx)
+		return abort(ctx, tx, err)
+	}
 	ctx, cancel := finishing(ctx)
 	defer cancel()
-	if err != nil {
-		_ = sqlTx.Rollback()
-		_ = tx.Rollback(ctx) // or Recover does
-		return rolledBack(tx.ID(), err)
-	}
-	cause := sqlTx.Commit()
-	committed := cause == nil
-	if !committed {
-		if committed, err = r.committed(ctx, t, id); err != nil {
+	if cause := sqlTx.commit(ctx); cause != nil {
+		if committed, err := r.committed(ctx, t, id); err != nil {
 			return &oncemq.TxError{ID: tx.ID(), Err: errors.Join(cause, err)}
+		} else if !committed {
+			return r.rollBack(ctx, tx, cause)
 		}
 	}
-	switch err := r.finish(ctx, t, id, committed); {
-	case errors.Is(err, oncemq.ErrHeuristic):
-		return err
-	case committed:
-		return nil
+	switch err := r.Client.CommitPrepared(ctx, r.xid(id)); {
+	case err == nil:
+		_ = r.forget(ctx, t, id) // or Recover does
+	case oncemq.OutcomeOf(err) == oncemq.RolledBack:
+		return r.diverged(tx.ID(), id, err)
+	case errors.Is(err, oncemq.ErrExpired):
+		return &oncemq.TxError{ID: tx.ID(), XID: r.xid(id), Err: fmt.Errorf(
+			"the database has committed; check that Client and the session have the same user: %w", oncemq.ErrExpired)}
+	}
+	return nil
+}
+
+// rollBack rolls back the prepared tx, after the database's commit has failed and left no row.
+func (r *LastResource) rollBack(ctx context.Context, tx *oncemq.Tx, cause error) error {
+	decide := r.Client.RollbackPrepared
+	if oncemq.IsRetryLater(cause) {
+		decide = r.Client.ReleasePrepared
+	}
+	switch err := decide(ctx, r.xid(tx.ID().String())); {
 	case err == nil:
 		return rolledBack(tx.ID(), cause)
-	case oncemq.OutcomeOf(err) == oncemq.Committed: // a Recover was faster, and has deleted the row
-		return nil
+	case oncemq.OutcomeOf(err) == oncemq.Committed && !errors.Is(err, oncemq.ErrHeuristic):
+		return nil // only the reply was lost, and a Recover has already deleted the row
 	default:
 		return err
 	}
 }
 
+// diverged explains err, which says that the broker has rolled back a transaction that the database has committed.
+func (r *LastResource) diverged(txID oncemq.TxID, id string, err error) error {
+	if errors.Is(err, oncemq.ErrHeuristic) {
+		return err
+	}
+	return &oncemq.TxError{ID: txID, XID: r.xid(id), Outcome: oncemq.RolledBack, Err: fmt.Errorf(
+		"the database has committed; check for a process that uses the name %q with another table or server: %w",
+		r.Name, oncemq.ErrHeuristic)}
+}
+
+// abort rolls back tx because of cause, which decides whether that counts against the messages that tx consumed.
+func abort(ctx context.Context, tx *oncemq.Tx, cause error) error {
+	ctx, cancel := finishing(ctx)
+	defer cancel()
+	_ = tx.Fail(ctx, cause) // without an answer, the broker or Recover rolls it back
+	return rolledBack(tx.ID(), cause)
+}
+
 // rolledBack is the error of a transaction that nobody will commit, even if the cause is that an answer is missing.
 func rolledBack(id oncemq.TxID, cause error) error {
 	var inner *oncemq.TxError
-	if errors.As(cause, &inner) && inner.ID == id {
-		cause = inner.Err
+	if errors.As(cause, &inner) && inner.ID == id && !errors.Is(cause, oncemq.ErrRejected) {
+		if oncemq.IsRetryLater(cause) {
+			cause = oncemq.RetryLater(inner.Err)
+		} else {
+			cause = inner.Err
+		}
 	}
 	return &oncemq.TxError{ID: id, Outcome: oncemq.RolledBack, Err: cause}
 }
 
-// committed says whether the row is there, by trying to make it: a query wouldn't wait for a commit that is under way.
+// committed reports whether the row exists, by trying to insert it: a query would not wait for a commit in flight.
 func (r *LastResource) committed(ctx context.Context, t *table, id string) (bool, error) {
 	tx, err := r.DB.BeginTx(ctx, nil)
 	if err != nil {
-		return false, t.blame(err)
+		return false, environment(ctx, t.blame(err))
 	}
 	defer func() { _ = tx.Rollback() }()
-	n, err := t.exec(ctx, tx, insertCommit, r.Name, id)
-	return n == 0, err
+	if n, err := t.exec(ctx, tx, insertCommit, r.Name, id); err != nil || n == 0 {
+		return err == nil, err
+	}
+	// A missing row proves a rollback only if this server sees all locks. Behind a load balancer, each connection can
+	// lead to another server.
+	return false, t.checkLocks(ctx, tx, r.SingleWriter)
 }
 
-// finish tells the broker what the database has decided.
-func (r *LastResource) finish(ctx context.Context, t *table, id string, committed bool) error {
-	if !committed {
-		return r.Client.RollbackPrepared(ctx, r.xid(id))
-	}
-	// What the broker doesn't know any more was decided long ago. A heuristic outcome keeps its row until then, and is reported again.
-	if err := r.Client.CommitPrepared(ctx, r.xid(id)); err != nil && !errors.Is(err, oncemq.ErrExpired) {
-		return err
-	}
+// forget deletes the row of a transaction that the broker has committed.
+func (r *LastResource) forget(ctx context.Context, t *table, id string) error {
 	_, err := t.exec(ctx, r.DB, "DELETE FROM {table} WHERE name = ? AND id = ?", r.Name, id)
 	return err
+}
+
+// resolve tells the broker what the database has decided.
+func (r *LastResource) resolve(ctx context.Context, t *table, id string) error {
+	committed, err := r.committed(ctx, t, id)
+	if err != nil {
+		return err
+	}
+	if !committed {
+		err := r.Client.ReleasePrepared(ctx, r.xid(id)) // a process or connection has failed, not the message
+		if oncemq.OutcomeOf(err) == oncemq.Committed && !errors.Is(err, oncemq.ErrHeuristic) {
+			return nil // another process has finished it meanwhile
+		}
+		return err
+	}
+	txID, invalid := oncemq.ParseTxID(id)
+	switch err := r.Client.CommitPrepared(ctx, r.xid(id)); {
+	case oncemq.OutcomeOf(err) == oncemq.RolledBack:
+		return r.diverged(txID, id, err) // the row stays, so this is reported until the broker forgets it
+	case errors.Is(err, oncemq.ErrExpired) && invalid == nil:
+		// Either it was decided long ago, or it belongs to another user, who still needs the row.
+		if status, err := r.Client.Peek(ctx, txID); err != nil {
+			return err
+		} else if status.State == oncemq.TxPrepared {
+			return fmt.Errorf("oncesql: transaction %s was prepared by another user than Client's", id)
+		}
+	case err != nil && !errors.Is(err, oncemq.ErrExpired):
+		return err
+	}
+	return r.forget(ctx, t, id)
 }
 
 // Recover completes transactions that were left undecided because a process died, or lost the broker or database,
@@ -146,6 +260,9 @@ func (r *LastResource) finish(ctx context.Context, t *table, id string, committe
 func (r *LastResource) Recover(ctx context.Context) error {
 	t, err := r.table(ctx, r.DB)
 	if err != nil {
+		return err
+	}
+	if err := t.checkLocks(ctx, r.DB, r.SingleWriter); err != nil {
 		return err
 	}
 	ids, err := queryAll(ctx, r.DB, oneText, t.sql("SELECT id FROM {table} WHERE name = ?"), r.Name)
@@ -163,14 +280,7 @@ func (r *LastResource) Recover(ctx context.Context) error {
 	slices.Sort(ids)
 	var failed []error
 	for _, id := range slices.Compact(ids) {
-		committed, err := r.committed(ctx, t, id)
-		if err == nil {
-			err = r.finish(ctx, t, id, committed)
-		}
-		// Committed without a row: somebody else has finished it meanwhile.
-		if oncemq.OutcomeOf(err) != oncemq.Committed || errors.Is(err, oncemq.ErrHeuristic) {
-			failed = append(failed, err)
-		}
+		failed = append(failed, r.resolve(ctx, t, id))
 	}
 	return errors.Join(failed...)
 }

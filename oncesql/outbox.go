@@ -35,25 +35,35 @@ type Outbox struct {
 	PollOnly bool
 	// Logger receives the errors that a relay retries. If nil, slog.Default() is used.
 	Logger *slog.Logger
+	// SingleWriter promises that all processes always write through the same database server. Without it, Add refuses
+	// a message with a GroupID if the database's locks may not be global; see ErrLocalLocks.
+	SingleWriter bool
 
-	lazy lazyTable
+	lazy  lazyTable
+	locks lockCheck
 }
 
 func (o *Outbox) table(ctx context.Context, q querier) (*table, error) {
 	return o.lazy.get(ctx, q, o.Table, "oncemq_outbox")
 }
 
-// CreateTable creates the table if it does not exist.
+// CreateTable creates the table if it does not exist. If it exists, CreateTable takes no lock and needs no permission
+// to create tables, so every process can call it at startup.
 func (o *Outbox) CreateTable(ctx context.Context) error {
 	t, err := o.table(ctx, o.DB)
 	if err != nil {
 		return err
 	}
-	templates := []string{"CREATE TABLE IF NOT EXISTS {table} (seq {serial}, order_key BIGINT NOT NULL, message {bytes} NOT NULL) {engine}"}
-	if t.dialect == mariadb { // with all its rows: those who wait for one whose insert is rolled back meet a deadlock
-		templates = append(templates, "CREATE TABLE IF NOT EXISTS {table}_locks (slot INT PRIMARY KEY) {engine} SELECT CAST(seq AS SIGNED) - 1 AS slot FROM seq_0_to_65536")
+	objects := []object{{
+		ddl: "CREATE TABLE IF NOT EXISTS {table} " +
+			"(seq {serial}, order_key BIGINT NOT NULL, message {bytes} NOT NULL) {engine}",
+	}}
+	if t.dialect == mariadb {
+		// It gets all its rows now: transactions that wait for a row whose insert is rolled back would deadlock.
+		objects = append(objects, object{suffix: "_locks", ddl: "CREATE TABLE IF NOT EXISTS {table}_locks " +
+			"(slot INT PRIMARY KEY) {engine} SELECT CAST(seq AS SIGNED) - 1 AS slot FROM seq_0_to_65536"})
 	}
-	return t.create(ctx, o.DB, templates...)
+	return t.create(ctx, o.DB, objects...)
 }
 
 // maxMessage is the broker's bound, in bytes.
@@ -63,7 +73,13 @@ const maxMessage = 64 << 20
 // sent message gets a random one.
 //
 // Messages with the same To and GroupID arrive in commit order. To ensure that, Add locks the pair until tx ends, like
-// a row, so it can block or deadlock. Messages without a GroupID take no lock and have no guaranteed order.
+// a row, so it can block or deadlock. Messages without a GroupID take no lock and have no guaranteed order. On
+// PostgreSQL, a transaction that adds to 500 groups or more may lock all groups instead.
+//
+// The encoded message can have up to 64 MiB. On MariaDB it must also be 1 KiB smaller than max_allowed_packet, which is
+// 16 MiB by default. Add refuses a larger one, and tx stays usable.
+//
+// Add returns ErrTxEnded if tx is no longer open. Begin tx with [InTx] to check that at its end too.
 func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
 	own := *m
 	own.DuplicateID = cmp.Or(m.DuplicateID, rand.Text())
@@ -83,37 +99,67 @@ func (o *Outbox) Add(ctx context.Context, tx *sql.Tx, m *oncemq.Message) error {
 	if err != nil {
 		return err
 	}
+	if err := t.checkOpen(ctx, tx); err != nil {
+		return err
+	}
+	if err := o.checkSize(ctx, t, tx, len(encoded)); err != nil {
+		return err
+	}
 	order := orderKey(m.To + "\x00" + cmp.Or(m.GroupID, m.DuplicateID))
 	if m.GroupID != "" {
-		if err := t.lock(ctx, tx, order); err != nil { // before seq is drawn
+		if err := o.locks.once(ctx, t, tx, o.SingleWriter); err != nil {
+			return err
+		}
+		if err := t.lockGroup(ctx, tx, order); err != nil { // before seq is drawn
 			return err
 		}
 	}
+	return o.insert(ctx, t, tx, order, encoded)
+}
+
+const (
+	// smallMessage is the size in bytes up to which a message is assumed to fit into a MariaDB packet.
+	smallMessage = 4 << 10
+	// packetOverhead is the space in a MariaDB packet that is left for the rest of the statement.
+	packetOverhead = 1 << 10
+)
+
+// checkSize refuses a message that MariaDB would answer by closing the connection.
+func (o *Outbox) checkSize(ctx context.Context, t *table, tx *sql.Tx, size int) error {
+	if t.dialect != mariadb || size <= smallMessage {
+		return nil
+	}
+	var packet int
+	if err := tx.QueryRowContext(ctx, "SELECT @@max_allowed_packet").Scan(&packet); err != nil {
+		return classifyOwn(ctx, t.blame(err))
+	}
+	if size+packetOverhead > packet {
+		return fmt.Errorf("oncesql: the message is %d bytes, but MariaDB's max_allowed_packet is %d: "+
+			"raise it to at least %d", size, packet, size+2*packetOverhead)
+	}
+	return nil
+}
+
+func (o *Outbox) insert(ctx context.Context, t *table, tx *sql.Tx, order int64, encoded []byte) error {
 	template := "INSERT INTO {table} (order_key, message) VALUES (?, ?)"
 	if t.dialect == postgres && !o.PollOnly {
 		template += " RETURNING pg_notify('{index}', '')"
 	}
-	_, err = t.exec(ctx, tx, template, order, encoded)
-	return err
+	if t.dialect != mariadb || len(encoded) <= smallMessage {
+		_, err := t.exec(ctx, tx, template, order, encoded)
+		return err
+	}
+	// A driver that interpolates arguments would escape the message, which can double its size.
+	statement, err := tx.PrepareContext(ctx, t.sql(template))
+	if err == nil {
+		_, err = statement.ExecContext(ctx, order, encoded)
+		err = cmp.Or(err, statement.Close())
+	}
+	return classifyOwn(ctx, t.blame(err))
 }
-
-// relayKey is what relays lock; no orderKey is negative.
-const relayKey = -1
 
 func orderKey(s string) int64 {
 	h := fnv.New64a()
 	h.Write([]byte(s))
 	return int64(h.Sum64() >> 1)
-}
-
-// lock holds a key until tx ends. SQLite has one writer at a time anyway.
-func (t *table) lock(ctx context.Context, tx *sql.Tx, key int64) (err error) {
-	switch t.dialect {
-	case postgres:
-		_, err = t.exec(ctx, tx, "SELECT pg_advisory_xact_lock(?)", key^orderKey(t.name))
-	case mariadb:
-		_, err = t.exec(ctx, tx, "INSERT INTO {table}_locks VALUES (?) ON DUPLICATE KEY UPDATE slot = slot", key%(1<<16))
-	case sqlite:
-	}
-	return err
 }

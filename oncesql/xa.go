@@ -1,6 +1,7 @@
 package oncesql
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -33,8 +34,12 @@ type XA struct {
 	// Grace is how long Recover leaves an undecided transaction to its owner before rolling it back. The default is 10
 	// s. A short value can waste work, but never breaks atomicity.
 	Grace time.Duration
+	// SingleWriter promises that all processes always reach each database through the same server, even during a
+	// failover. Without it, InTx and Recover refuse a database whose locks may not be global; see ErrLocalLocks.
+	SingleWriter bool
 
 	dialects sync.Map // by name
+	backoff  backoff
 }
 
 // step is one of a branch's life.
@@ -47,10 +52,16 @@ const (
 	stepRollback
 )
 
-// steps are their statements. PostgreSQL answers PREPARE with success, and rolls back, after a statement has failed; SAVEPOINT says so.
+// steps are their statements. After a statement has failed, PostgreSQL answers PREPARE with success and rolls back;
+// releasing the savepoint detects that. MariaDB refuses all statements in a branch that a deadlock has ended.
 var steps = [...][4][]string{
-	postgres: {{"BEGIN"}, {"SAVEPOINT oncesql", "PREPARE TRANSACTION {xid}"}, {"COMMIT PREPARED {xid}"}, {"ROLLBACK PREPARED {xid}"}},
-	mariadb:  {{"XA START {xid}"}, {"XA END {xid}", "XA PREPARE {xid}"}, {"XA COMMIT {xid}"}, {"XA ROLLBACK {xid}"}},
+	postgres: {
+		{"BEGIN", setSavepoint},
+		{releaseSavepoint, "PREPARE TRANSACTION {xid}"},
+		{"COMMIT PREPARED {xid}"},
+		{"ROLLBACK PREPARED {xid}"},
+	},
+	mariadb: {{"XA START {xid}"}, {"XA END {xid}", "XA PREPARE {xid}"}, {"XA COMMIT {xid}"}, {"XA ROLLBACK {xid}"}},
 }
 
 // Branch is one database's part of a transaction.
@@ -77,8 +88,12 @@ func (b Branch) XID() string {
 func (b Branch) take(ctx context.Context, q querier, s step) error {
 	for _, statement := range steps[b.dialect][s] {
 		statement = strings.ReplaceAll(statement, "{xid}", b.XID())
-		if _, err := q.ExecContext(ctx, statement); err != nil {
-			return fmt.Errorf("oncesql: database %s: %s: %w", b.Database, statement, err)
+		switch _, err := q.ExecContext(ctx, statement); {
+		case err == nil:
+		case statement == releaseSavepoint:
+			return fmt.Errorf("oncesql: database %s: %w", b.Database, b.dialect.checkError(ctx, err))
+		default:
+			return classifyOwn(ctx, fmt.Errorf("oncesql: database %s: %s: %w", b.Database, statement, err))
 		}
 	}
 	return nil
@@ -101,9 +116,22 @@ func (x *XA) dialect(ctx context.Context, name string) (dialect, error) {
 		err = fmt.Errorf("oncesql: database %s is SQLite, which can't prepare: use LastResource", name)
 	}
 	if err == nil {
+		err = x.checkServer(ctx, name, x.Databases[name], d)
+	}
+	if err == nil {
 		x.dialects.Store(name, d)
 	}
 	return d, err
+}
+
+func (x *XA) checkServer(ctx context.Context, name string, q querier, d dialect) error {
+	if x.SingleWriter {
+		return nil
+	}
+	if err := checkServer(ctx, q, d); err != nil {
+		return fmt.Errorf("database %s: %w", name, err)
+	}
+	return nil
 }
 
 // global is one transaction of InTx.
@@ -122,26 +150,52 @@ type global struct {
 // A nil result means committed, although a database that failed at the last step shows the changes only after the next
 // Recover. Otherwise InTx returns an *oncemq.TxError with Outcome RolledBack, or Unknown if no broker replied. After
 // Unknown, the databases stay prepared until Recover.
+//
+// Database errors are marked as [Classify] does. One that is not the fault of the messages that the transaction
+// consumed does not count towards their redelivery limit, and InTx then pauses as [Inbox.Handle] does.
 func (x *XA) InTx(ctx context.Context, s *oncemq.Session, fn func(tx *oncemq.Tx, db map[string]*sql.Conn) error) error {
 	tx, err := s.Begin(ctx)
 	if err != nil {
 		return rolledBack(oncemq.TxID{}, err)
 	}
 	g := &global{XA: x, tx: tx, conns: map[string]*sql.Conn{}}
+	return x.backoff.after(ctx, g.run(ctx, fn))
+}
+
+func (g *global) run(ctx context.Context, fn func(tx *oncemq.Tx, db map[string]*sql.Conn) error) (err error) {
 	outcome := oncemq.RolledBack
-	defer func() { g.end(ctx, outcome) }()
-	if err = g.begin(ctx); err == nil {
-		err = fn(tx, g.conns)
+	defer func() {
+		if g.end(ctx, outcome); outcome == oncemq.RolledBack {
+			err = abort(ctx, g.tx, cmp.Or(err, errPanic))
+		}
+	}()
+	if err := g.begin(ctx); err != nil {
+		return environment(ctx, err)
 	}
-	if err == nil {
-		err = g.prepare(ctx)
+	if err := fn(g.tx, g.conns); ctx.Err() != nil && err != nil {
+		return err
+	} else if err != nil {
+		return classify(err, g.disconnected(ctx))
 	}
-	if err != nil {
-		return rolledBack(tx.ID(), err)
+	if err := g.prepare(ctx); err != nil {
+		return err
 	}
-	err = tx.Commit(ctx)
+	err = g.tx.Commit(ctx)
 	outcome = oncemq.OutcomeOf(err)
 	return err
+}
+
+// errPanic is the broker's reason for the rollback if the function does not return.
+var errPanic = errors.New("oncesql: the transaction's function panicked")
+
+// disconnected reports whether the connection to one of the databases is lost.
+func (g *global) disconnected(ctx context.Context) bool {
+	for _, conn := range g.conns {
+		if conn.PingContext(ctx) != nil {
+			return true
+		}
+	}
+	return false
 }
 
 func (g *global) begin(ctx context.Context) error {
@@ -192,9 +246,6 @@ func (g *global) end(ctx context.Context, outcome oncemq.Outcome) {
 		} else {
 			discard(conn)
 		}
-	}
-	if outcome == oncemq.RolledBack {
-		_ = g.tx.Rollback(ctx)
 	}
 }
 

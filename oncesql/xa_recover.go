@@ -51,12 +51,8 @@ func (x *XA) prepared(ctx context.Context) (all []Branch, failed error) {
 	for _, name := range x.names() {
 		d, err := x.dialect(ctx, name)
 		var xids []string
-		switch {
-		case err != nil:
-		case d == postgres:
-			xids, err = queryAll(ctx, x.Databases[name], oneText, "SELECT gid FROM pg_prepared_xacts WHERE database = current_database()")
-		default:
-			xids, err = queryAll(ctx, x.Databases[name], func(data *string) []any { return []any{new(int64), new(int64), new(int64), data} }, "XA RECOVER")
+		if err == nil {
+			xids, err = x.list(ctx, name, d)
 		}
 		if err != nil {
 			failed = errors.Join(failed,
@@ -69,6 +65,24 @@ func (x *XA) prepared(ctx context.Context) (all []Branch, failed error) {
 		}
 	}
 	return all, failed
+}
+
+// list returns the XIDs that are prepared in one database. It checks the server that it asks: another one might not
+// list a branch, whose record would then be removed from the log.
+func (x *XA) list(ctx context.Context, name string, d dialect) ([]string, error) {
+	conn, err := x.Databases[name].Conn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close() }()
+	if err := x.checkServer(ctx, name, conn, d); err != nil {
+		return nil, err
+	}
+	if d == postgres {
+		return queryAll(ctx, conn, oneText, "SELECT gid FROM pg_prepared_xacts WHERE database = current_database()")
+	}
+	columns := func(data *string) []any { return []any{new(int64), new(int64), new(int64), data} }
+	return queryAll(ctx, conn, columns, "XA RECOVER")
 }
 
 // parseBranch reads what Branch.XID wrote; false: it is somebody else's.

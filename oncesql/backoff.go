@@ -1,0 +1,32 @@
+package oncesql
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncemq/oncemq"
+)
+
+// The bounds of a pause after an error that is not the message's fault.
+const (
+	firstPause = 10 * time.Millisecond
+	maxPause   = time.Second
+)
+
+// backoff keeps a receive loop from spinning while the database is unusable. It is safe for concurrent use.
+type backoff struct {
+	failures atomic.Int64 // in a row
+}
+
+// after pauses if err is not the message's fault, for twice as long each time in a row. It returns err.
+func (b *backoff) after(ctx context.Context, err error) error {
+	if !oncemq.IsRetryLater(err) {
+		b.failures.Store(0)
+		return err
+	}
+	limit := min(firstPause<<min(b.failures.Add(1)-1, 10), maxPause)
+	_ = pause(ctx, limit/2+rand.N(limit/2), nil) // the jitter separates the parties to a deadlock
+	return err
+}

@@ -1,0 +1,198 @@
+package oncesql
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"io"
+	"net"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq"
+)
+
+// Classify decides whether an error from database/sql is the fault of the message being handled. It marks these errors
+// with [oncemq.RetryLater], so that they do not count towards the redelivery limit:
+//   - Conflicts: deadlocks, serialization failures, and lock or statement timeouts.
+//   - The environment: a lost connection, a read-only database, a full disk, a lack of memory or connections, a missing
+//     permission, and a missing table or column.
+//
+// It returns any other error unchanged, such as a violated constraint or an invalid value. So it does with nil, and
+// with an error that is already marked by oncemq.RetryLater or oncemq.Reject.
+//
+// Classify takes io.ErrUnexpectedEOF for a lost connection, so do not pass it the errors of a message decoder. [InTx]
+// and the types of this package classify errors themselves, and can tell the two apart.
+func Classify(err error) error {
+	return classify(err, errors.Is(err, io.ErrUnexpectedEOF))
+}
+
+// classify goes by the database's error code if err has one. Otherwise disconnected says that the caller has other
+// evidence of a lost connection.
+func classify(err error, disconnected bool) error {
+	if err == nil || errors.Is(err, oncemq.ErrRetryLater) || errors.Is(err, oncemq.ErrRejected) {
+		return err
+	}
+	if code, ok := codeOf(err); ok && code.transient() || !ok && (disconnected || isConnectionError(err)) {
+		return oncemq.RetryLater(err)
+	}
+	return err
+}
+
+// classifyOwn is for the error of one of this package's statements, which comes from the driver and nothing else. If
+// the database did not send it and the caller did not cause it, the connection has failed.
+func classifyOwn(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return err
+	}
+	return classify(err, !errors.Is(err, sql.ErrTxDone))
+}
+
+func isConnectionError(err error) bool {
+	var network *net.OpError
+	if errors.Is(err, driver.ErrBadConn) || errors.Is(err, sql.ErrConnDone) || errors.As(err, &network) {
+		return true
+	}
+	return anyCause(err, func(cause error) bool {
+		// These are the sentinels of go-sql-driver and pgx, which this package does not import.
+		text := cause.Error()
+		return text == "invalid connection" || text == "conn closed" || strings.HasPrefix(text, "failed to connect to `")
+	})
+}
+
+// anyCause reports whether match is true of err or of an error that it wraps.
+func anyCause(err error, match func(error) bool) bool {
+	if err == nil {
+		return false
+	}
+	if match(err) {
+		return true
+	}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return slices.ContainsFunc(joined.Unwrap(), func(e error) bool { return anyCause(e, match) })
+	}
+	return anyCause(errors.Unwrap(err), match)
+}
+
+// errorCode is an error as the database reported it.
+type errorCode struct {
+	dialect dialect
+	state   string // the SQLSTATE; SQLite has none
+	number  int64  // MariaDB's error number, or SQLite's result code
+	text    string
+}
+
+// codeOf finds the first database error among err's causes.
+func codeOf(err error) (code errorCode, found bool) {
+	anyCause(err, func(cause error) bool {
+		code, found = driverCode(cause)
+		return found
+	})
+	return code, found
+}
+
+// driverCode reads the error types of pgx, lib/pq, go-sql-driver and the SQLite drivers, by their shape.
+func driverCode(err error) (errorCode, bool) {
+	if pg, ok := err.(interface{ SQLState() string }); ok {
+		return errorCode{dialect: postgres, state: pg.SQLState()}, true
+	}
+	value := reflect.Indirect(reflect.ValueOf(err))
+	if value.Kind() != reflect.Struct {
+		return errorCode{}, false
+	}
+	if number, ok := integer(value.FieldByName("Number")); ok && value.Type().Name() == "MySQLError" {
+		code := errorCode{dialect: mariadb, number: number, text: err.Error()}
+		if state := value.FieldByName("SQLState"); state.IsValid() {
+			if letters, ok := state.Interface().([5]byte); ok {
+				code.state = string(letters[:])
+			}
+		}
+		return code, true
+	}
+	if !strings.Contains(value.Type().PkgPath(), "sqlite") {
+		return errorCode{}, false
+	}
+	result := value.FieldByName("Code")
+	if method := reflect.ValueOf(err).MethodByName("Code"); method.IsValid() &&
+		method.Type().NumIn() == 0 && method.Type().NumOut() == 1 {
+		result = method.Call(nil)[0]
+	}
+	number, ok := integer(result)
+	return errorCode{dialect: sqlite, number: number & 0xff, text: err.Error()}, ok
+}
+
+func integer(v reflect.Value) (int64, bool) {
+	switch {
+	case v.CanInt():
+		return v.Int(), true
+	case v.CanUint():
+		return int64(v.Uint()), true
+	}
+	return 0, false
+}
+
+// transientStates are the SQLSTATEs, and classes of them, that say nothing about the message.
+var transientStates = []string{
+	"08",                      // connection
+	"25006", "25P03", "25P04", // read-only; timeouts of the transaction
+	"26000",    // a pooler has lost the prepared statement
+	"28",       // login
+	"3D", "3F", // missing database or schema
+	"40000", "40001", "40003", "40P01", // serialization failure, deadlock
+	"42501",                            // permission
+	"42P01", "42703", "42S02", "42S22", // missing table or column
+	"53",                      // disk, memory, connections
+	"55",                      // lock not available, or a feature that is turned off
+	"57", "58", "70100", "72", // shutdown, cancelled statement, I/O, snapshot too old
+	"HY001",                   // memory
+	"XA100", "XA102", "XA106", // XA branch rolled back by a conflict or timeout
+	"XX001", "XX002", // corruption
+}
+
+// transientMariaDB are the errors for which MariaDB has only a general SQLSTATE, such as HY000.
+var transientMariaDB = []int64{
+	1020, 1205, 1206, 1412, 1615, // changed row, lock wait timeout, full lock table, changed table
+	1036, 1290, 1836, // read-only
+	3, 1021, 1024, 1026, 1030, 1114, 1180, 1598, 1712, 1932, // disk and storage engine
+	1041, 1135, 1203, 1226, 1461, 1637, // resources
+	1044, 1049, 1142, 1143, 1227, 1370, // permission, missing database
+}
+
+// transientSQLite are SQLite's primary result codes for locks (5, 6, 15), permissions (3, 8, 23), memory (7),
+// interruptions (9) and files (10, 11, 13, 14, 26).
+var transientSQLite = []int64{3, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 23, 26}
+
+// Errors of MariaDB that their SQLSTATE puts into the wrong class.
+const (
+	mariadbPacketTooLarge = 1153 // 08S01, but the same statement always fails
+	mariadbWrongXAState   = 1399 // after a deadlock, every statement of an XA branch fails with this
+)
+
+func (c errorCode) transient() bool {
+	switch {
+	case c.dialect == sqlite:
+		return slices.Contains(transientSQLite, c.number) || c.number == 1 && (strings.Contains(c.text, "no such table") ||
+			strings.Contains(c.text, "no such column") || strings.Contains(c.text, "has no column named"))
+	case c.number == mariadbPacketTooLarge:
+		return false
+	case c.number == mariadbWrongXAState:
+		return strings.Contains(c.text, "ROLLBACK ONLY")
+	}
+	return slices.Contains(transientMariaDB, c.number) ||
+		slices.ContainsFunc(transientStates, func(prefix string) bool { return strings.HasPrefix(c.state, prefix) })
+}
+
+// noTransaction reports whether a statement has failed because its transaction, or its savepoint, is gone.
+func (c errorCode) noTransaction() bool {
+	const mariadbNoSuchSavepoint = 1305
+	switch c.dialect {
+	case postgres:
+		return c.state == "25P01" || c.state == "25P02" || c.state == "3B001"
+	case mariadb:
+		return c.number == mariadbNoSuchSavepoint
+	default:
+		return strings.Contains(c.text, "no such savepoint")
+	}
+}

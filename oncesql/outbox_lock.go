@@ -1,0 +1,68 @@
+package oncesql
+
+import (
+	"context"
+	"database/sql"
+)
+
+// These keys are locked like groups. No orderKey is negative.
+const (
+	relayKey      = -1 // relays take turns
+	allGroupsKey  = -2 // shared with each group's lock; exclusive, it stands for all groups
+	escalationKey = -3 // held by the one transaction that may wait for allGroupsKey
+)
+
+// escalateAt is the number of group locks from which a PostgreSQL transaction locks all groups at once. The server's
+// lock table has space for 64 locks per allowed connection, which all transactions share.
+const escalateAt = 500
+
+// lock holds a key until tx ends. SQLite has one writer at a time anyway.
+func (t *table) lock(ctx context.Context, tx *sql.Tx, key int64) (err error) {
+	switch t.dialect {
+	case postgres:
+		_, err = t.exec(ctx, tx, "SELECT pg_advisory_xact_lock(?)", t.advisory(key))
+	case mariadb:
+		_, err = t.exec(ctx, tx, "INSERT INTO {table}_locks VALUES (?) ON DUPLICATE KEY UPDATE slot = slot", key%(1<<16))
+	case sqlite:
+	}
+	return err
+}
+
+// advisory is the PostgreSQL advisory lock for a key of this table.
+func (t *table) advisory(key int64) int64 { return key ^ orderKey(t.name) }
+
+// lockGroupSQL counts its calls in a setting that lasts as long as the locks do. The count is -1 once the transaction
+// has locked all groups. The group's lock comes first, so that a transaction which waits for it does not keep the
+// holder from escalating.
+const lockGroupSQL = `SELECT
+	CASE WHEN n >= 0 THEN pg_advisory_xact_lock(?)::text END,
+	CASE WHEN n >= 0 THEN pg_advisory_xact_lock_shared(?)::text END,
+	set_config('oncesql.{index}', (CASE WHEN n >= 0 THEN n + 1 ELSE n END)::text, true)::int
+FROM (SELECT COALESCE(NULLIF(current_setting('oncesql.{index}', true), ''), '0')::int AS n OFFSET 0) AS calls`
+
+// lockGroup keeps other transactions from adding to a group until tx ends.
+func (t *table) lockGroup(ctx context.Context, tx *sql.Tx, key int64) error {
+	if t.dialect != postgres {
+		return t.lock(ctx, tx, key)
+	}
+	var calls int
+	err := tx.QueryRowContext(ctx, t.sql(lockGroupSQL), t.advisory(key), t.advisory(allGroupsKey)).
+		Scan(new(any), new(any), &calls)
+	if err != nil || calls%escalateAt != 0 {
+		return classifyOwn(ctx, t.blame(err))
+	}
+	return t.escalate(ctx, tx)
+}
+
+// escalate locks all groups if tx holds many locks. Two transactions that both waited for that would deadlock, so the
+// second continues with locks of single groups.
+func (t *table) escalate(ctx context.Context, tx *sql.Tx) error {
+	first, err := hasRow(ctx, tx, `SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'advisory'
+		HAVING CASE WHEN count(*) >= $1 THEN pg_try_advisory_xact_lock($2) END`, escalateAt, t.advisory(escalationKey))
+	if err != nil || !first {
+		return classifyOwn(ctx, t.blame(err))
+	}
+	_, err = t.exec(ctx, tx, "SELECT pg_advisory_xact_lock(?), set_config('oncesql.{index}', '-1', true)",
+		t.advisory(allGroupsKey))
+	return err
+}

@@ -1,0 +1,216 @@
+package oncesql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"weak"
+
+	"github.com/oncemq/oncemq"
+)
+
+// ErrTxEnded means that a database transaction ended before its commit, so it no longer holds all of its work. On
+// MariaDB a deadlock does that. On PostgreSQL any failed statement does, even if the program ignores the error.
+var ErrTxEnded = errors.New("oncesql: the database transaction ended before its commit: " +
+	"after a statement fails, return its error instead of continuing")
+
+// InTx calls fn once in a transaction of db, and commits if fn returns nil. Use it instead of db.BeginTx around
+// [Outbox.Add], [Inbox.Record] and idempotent statements. It adds two things:
+//   - If the transaction ends while fn continues, InTx does not commit, and returns ErrTxEnded. On MariaDB, it also
+//     rolls back the statements that fn ran after a deadlock, which would otherwise commit one by one.
+//   - It marks errors as [Classify] does. Return the error from a handler, or pass it to Delivery.Fail.
+//
+// If the connection is lost during the commit, InTx returns an error although the commit may have happened.
+func InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) error) error {
+	d, err := cachedDialect(ctx, db)
+	if err != nil {
+		return err
+	}
+	tx, err := begin(ctx, db, d)
+	if err != nil {
+		return err
+	}
+	defer tx.rollback(ctx)
+	if err := tx.run(ctx, fn); err != nil {
+		return err
+	}
+	return tx.commit(ctx)
+}
+
+// dialects maps a weak.Pointer[sql.DB] to its dialect.
+var dialects sync.Map
+
+func cachedDialect(ctx context.Context, db *sql.DB) (dialect, error) {
+	handle := weak.Make(db)
+	if d, ok := dialects.Load(handle); ok {
+		return d.(dialect), nil
+	}
+	d, err := dialectOf(ctx, db)
+	if err != nil {
+		return 0, err
+	}
+	if _, raced := dialects.LoadOrStore(handle, d); !raced {
+		runtime.AddCleanup(db, func(handle weak.Pointer[sql.DB]) { dialects.Delete(handle) }, handle)
+	}
+	return d, nil
+}
+
+// transaction is a database transaction in which the application's code runs. It is for one goroutine.
+type transaction struct {
+	*sql.Tx
+	dialect dialect
+	conn    *sql.Conn // nil after the end, and if the application began the transaction
+}
+
+// begin starts a transaction. The caller must call rollback, also after commit.
+func begin(ctx context.Context, db *sql.DB, d dialect) (*transaction, error) {
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return nil, environment(ctx, fmt.Errorf("oncesql: connecting to the database: %w", err))
+	}
+	tx := &transaction{dialect: d, conn: conn}
+	if d == mariadb {
+		// A deadlock ends the transaction. With autocommit on, each later statement would commit by itself.
+		_, err = conn.ExecContext(ctx, "SET @oncesql_autocommit = @@autocommit, autocommit = 0")
+	}
+	if err == nil {
+		tx.Tx, err = conn.BeginTx(ctx, nil)
+	}
+	if err != nil {
+		tx.release(ctx, false)
+		return nil, environment(ctx, fmt.Errorf("oncesql: beginning a database transaction: %w", err))
+	}
+	return tx, nil
+}
+
+// environment marks an error that no message can have caused.
+func environment(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return err
+	}
+	return oncemq.RetryLater(err)
+}
+
+// call calls fn. If that fails, it rolls back and classifies the error.
+func (tx *transaction) call(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
+	err := fn(ctx, tx.Tx)
+	if err == nil {
+		return nil
+	}
+	if disconnected := tx.rollback(ctx); ctx.Err() == nil {
+		return classify(err, disconnected)
+	}
+	return err
+}
+
+// run is call, and verifies that the transaction lasted until fn returned.
+func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx) error) error {
+	if _, err := tx.ExecContext(ctx, setSavepoint); err != nil {
+		return environment(ctx, fmt.Errorf("oncesql: setting a savepoint: %w", err))
+	}
+	if err := tx.call(ctx, fn); err != nil {
+		return err
+	}
+	_, err := tx.ExecContext(ctx, releaseSavepoint)
+	if _, answered := codeOf(err); !answered && tx.dialect == postgres {
+		// Either fn has left rows open, which the commit closes, or the commit will fail too. PostgreSQL never commits
+		// a transaction in which a statement has failed.
+		return nil
+	}
+	return tx.dialect.checkError(ctx, err)
+}
+
+// A savepoint disappears with its transaction, so releasing it proves that the transaction is still the same.
+const (
+	setSavepoint     = "SAVEPOINT oncesql_guard"
+	releaseSavepoint = "RELEASE SAVEPOINT oncesql_guard"
+)
+
+// checkError explains the failure of a statement whose only purpose is to test the transaction.
+func (d dialect) checkError(ctx context.Context, err error) error {
+	if err == nil {
+		return nil
+	}
+	code, answered := codeOf(err)
+	switch {
+	case !answered && ctx.Err() == nil:
+		err = fmt.Errorf("the connection is lost, or sql.Rows are still open: %w", err)
+	case code.noTransaction():
+		return d.ended()
+	}
+	return classifyOwn(ctx, fmt.Errorf("oncesql: checking the database transaction: %w", err))
+}
+
+// ended is ErrTxEnded for this database. The error that ended the transaction is lost. On MariaDB it was almost
+// certainly a deadlock. Elsewhere it can be any error, which must count or the message would return for ever.
+func (d dialect) ended() error {
+	if d == mariadb {
+		return oncemq.RetryLater(ErrTxEnded)
+	}
+	return ErrTxEnded
+}
+
+// checkOpen verifies that a transaction which the application began is still open. Otherwise the next statement would
+// commit by itself.
+func (t *table) checkOpen(ctx context.Context, tx *sql.Tx) error {
+	switch t.dialect {
+	case postgres:
+		// This takes the same lock as an insert, but is an error outside a transaction.
+		_, err := tx.ExecContext(ctx, t.sql("LOCK TABLE {table} IN ROW EXCLUSIVE MODE"))
+		return t.checkError(ctx, err)
+	case mariadb:
+		var open bool
+		if err := tx.QueryRowContext(ctx, "SELECT @@in_transaction").Scan(&open); err != nil || open {
+			return t.checkError(ctx, err)
+		}
+	case sqlite:
+		if _, err := tx.ExecContext(ctx, "BEGIN"); err != nil {
+			return nil //nolint:nilerr // BEGIN fails inside a transaction; any other cause fails the next statement too
+		}
+		_, _ = tx.ExecContext(ctx, "ROLLBACK") // of an empty transaction
+	}
+	return t.ended()
+}
+
+func (tx *transaction) commit(ctx context.Context) error {
+	err := tx.Commit()
+	tx.release(ctx, err == nil)
+	if err != nil {
+		return classifyOwn(ctx, fmt.Errorf("oncesql: committing the database transaction: %w", err))
+	}
+	return nil
+}
+
+// rollback does nothing after the end. It reports whether the connection turned out to be lost.
+func (tx *transaction) rollback(ctx context.Context) (disconnected bool) {
+	err := tx.Rollback()
+	tx.release(ctx, err == nil)
+	return err != nil && !errors.Is(err, sql.ErrTxDone) && tx.dialect != sqlite
+}
+
+// release returns the connection to its pool as it was before begin. clean says that the transaction has certainly
+// ended.
+func (tx *transaction) release(ctx context.Context, clean bool) {
+	conn := tx.conn
+	if tx.conn = nil; conn == nil {
+		return
+	}
+	switch {
+	case tx.dialect == mariadb:
+		// Turning autocommit on would commit a transaction that is still open.
+		if clean {
+			_, err := conn.ExecContext(ctx, "SET autocommit = @oncesql_autocommit")
+			clean = err == nil
+		}
+		if !clean {
+			discard(conn)
+		}
+	case tx.dialect == sqlite && !clean:
+		// A failed COMMIT leaves the transaction open. Closing the connection would delete an in-memory database.
+		_, _ = conn.ExecContext(ctx, "ROLLBACK")
+	}
+	_ = conn.Close() // fails only if it is closed already
+}
