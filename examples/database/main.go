@@ -5,7 +5,8 @@
 //	psql "$DATABASE_URL" -f examples/database/schema.sql
 //	go run ./examples/database amqp://127.0.0.1:5672
 //
-// A message in the queue "payments" has the properties id, account and amount.
+// A message in the queue "payments" has the properties id, account and amount. One that cannot be booked goes to the
+// queue "DLQ.payments". While the database is unusable, the payments wait in their queue.
 package main
 
 import (
@@ -19,6 +20,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/oncesql"
 )
 
 func main() {
@@ -51,29 +53,28 @@ func run(ctx context.Context, urls string) error {
 			return err
 		}
 		p := d.Message.Properties
-		if err = book(ctx, db, p["id"], p["account"], p["amount"]); err == nil {
-			err = d.Accept(ctx) // if this is lost, the redelivered message changes nothing
-		} else {
-			for db.PingContext(ctx) != nil { // wait, so that an outage counts as one failure; ten would dead-letter it
-				time.Sleep(200 * time.Millisecond)
+		err = oncesql.InTx(ctx, db, func(ctx context.Context, tx *sql.Tx) error {
+			return book(ctx, tx, p["id"], p["account"], p["amount"])
+		})
+		if err == nil {
+			if err := d.Accept(ctx); err != nil {
+				log.Print(err) // the redelivered message changes nothing
 			}
-			err = errors.Join(err, d.Modify(ctx, oncemq.Modification{Failed: true}))
+			continue
 		}
-		if err != nil {
-			log.Print(err)
+		// Fail counts a failure only if the message can be the cause. The tenth makes it a dead letter.
+		log.Print(errors.Join(err, d.Fail(ctx, err)))
+		if oncemq.IsRetryLater(err) {
+			time.Sleep(200 * time.Millisecond)
 		}
 	}
 }
 
 // book is idempotent: it may be called any number of times for one payment.
-func book(ctx context.Context, db *sql.DB, id, account, amount any) error {
-	tx, err := db.BeginTx(ctx, nil)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Rollback() }()
+func book(ctx context.Context, tx *sql.Tx, id, account, amount any) error {
 	// A repeated insert is detected by its unique key.
-	if _, err := tx.ExecContext(ctx, "INSERT INTO payments VALUES ($1, $2, $3) ON CONFLICT DO NOTHING", id, account, amount); err != nil {
+	_, err := tx.ExecContext(ctx, "INSERT INTO payments VALUES ($1, $2, $3) ON CONFLICT DO NOTHING", id, account, amount)
+	if err != nil {
 		return err
 	}
 	// A repeated update is detected by its WHERE clause, which then matches no row.
@@ -84,8 +85,6 @@ func book(ctx context.Context, db *sql.DB, id, account, amount any) error {
 	if n, err := result.RowsAffected(); n == 0 {
 		return err
 	}
-	if _, err := tx.ExecContext(ctx, "UPDATE accounts SET balance = balance + $1 WHERE name = $2", amount, account); err != nil {
-		return err
-	}
-	return tx.Commit()
+	_, err = tx.ExecContext(ctx, "UPDATE accounts SET balance = balance + $1 WHERE name = $2", amount, account)
+	return err
 }
