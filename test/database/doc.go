@@ -1,3 +1,4 @@
-// Package database tests package oncesql, the demo's ledger and the examples for databases: on SQLite, and on servers of PostgreSQL and MariaDB that the tests
-// start themselves (make setup installs them). With ONCEMQ_LONG set, what runs under kills does so for ten minutes.
+// Package database tests package oncesql, the demo's ledger and the examples that use a database. The tests use SQLite,
+// and start their own PostgreSQL, MariaDB and Galera servers, which "make setup" installs. With ONCEMQ_LONG set, the
+// tests that kill processes run for minutes.
 package database

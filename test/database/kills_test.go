@@ -3,27 +3,26 @@ package database
 import (
 	"context"
 	"encoding/json"
-	"fmt"
-	"net/url"
 	"os"
 	"os/exec"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/demo"
 	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-func underKills() time.Duration {
+// longForm returns long if ONCEMQ_LONG is set, and short otherwise.
+func longForm[T any](short, long T) T {
 	if os.Getenv("ONCEMQ_LONG") != "" {
-		return 10 * time.Minute
+		return long
 	}
-	return 12 * time.Second
+	return short
 }
+
+func underKills() time.Duration { return longForm(12*time.Second, 10*time.Minute) }
 
 func TestDemoWithADatabase(t *testing.T) {
 	t.Parallel()
@@ -57,51 +56,32 @@ func TestS9ExampleJava(t *testing.T) {
 	server, db := ownPostgres(t)
 	classes := t.TempDir()
 	check(exec.Command("javac", "-cp", lib+"/*", "-d", classes, "../../examples/database/Payments.java").Run())
-	u := must(url.Parse(db.DSN))
-	password, _ := u.User.Password()
-	payments(t, server, db, fmt.Sprintf("jdbc:postgresql://%s%s?user=%s&password=%s", u.Host, u.Path, u.User.Username(), password),
+	payments(t, server, db, jdbcURL(db),
 		"java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", classes+":"+lib+"/*", "Payments")
 }
 
-// payments runs an example while nodes are killed, and the example and PostgreSQL by turns, each in the midst of a batch.
+// payments runs an example while nodes are killed, and the example and PostgreSQL by turns, each during a batch.
 func payments(t *testing.T, server *localcluster.Postgres, db database, dsn string, args ...string) {
-	must(db.Exec(string(must(os.ReadFile("../../examples/database/schema.sql")))))
-	ctx, c := t.Context(), cluster.Start(t, 3)
-	worker := &localcluster.Process{Args: append(args, c.URLs()), Env: []string{"DATABASE_URL=" + dsn}, Log: t.TempDir() + "/log"}
-	check(worker.Start())
-	defer func() { check(worker.Stop(syscall.SIGKILL)) }()
-	client := must(oncemq.Dial(ctx, c.URLs(), nil))
-	defer client.Close(ctx)
-	out := must(must(client.OpenSession(ctx, nil)).Sender(ctx, "payments"))
-	harassed, stop := context.WithTimeout(ctx, underKills())
+	c := cluster.Start(t, 3)
+	e := startExample(t, c, server, db, append(args, c.URLs()), "DATABASE_URL="+dsn)
+	harassed, stop := context.WithTimeout(t.Context(), underKills())
 	defer stop()
 	var nodes cluster.Harassment
 	var harassing sync.WaitGroup
 	harassing.Go(func() { c.Harass(harassed, 1, &nodes) })
-	booked := func(least int) {
-		until("payments are booked", func() (enough bool) {
-			_ = db.QueryRow("SELECT count(*) >= $1 FROM payments", least).Scan(&enough) // the pool has connections of before the kill
-			return enough
-		})
-	}
-	sent, kills := 0, 0
+	kills := 0
 	for ; harassed.Err() == nil || kills < 2; kills++ {
-		for range 400 {
-			sent++
-			must(out.SendAsync(ctx, &oncemq.Message{Properties: map[string]any{"id": fmt.Sprint(sent), "account": "alice", "amount": int64(sent)}}))
-		}
-		if booked(sent - 300); kills%2 == 0 {
-			check(worker.Stop(syscall.SIGKILL))
-			check(worker.Start())
+		e.pay(400)
+		if e.awaitBooked(e.sent - 300); kills%2 == 0 {
+			e.killWorker()
 		} else {
-			check(server.Kill())
-			check(server.Start(ctx))
+			e.killDatabase()
 		}
 	}
 	harassing.Wait()
-	booked(sent)
-	until("the queue is empty", func() bool { q, _, err := c.Nodes[0].Queue(ctx, "payments"); return err == nil && q.Depth == 0 })
-	want(t, "rows", db.count("payments WHERE booked AND id = amount::text"), sent)
-	want(t, "accounts with the sum of all", db.count(fmt.Sprint("accounts WHERE balance = ", sent*(sent+1)/2)), 1)
-	t.Logf("%d payments, each booked once; kills: %d of nodes, %d of the example, %d of PostgreSQL", sent, nodes.Kills.Load(), (kills+1)/2, kills/2)
+	e.audit()
+	t.Logf("%d payments, each booked once; kills: %d of nodes, %d of the example, %d of PostgreSQL",
+		e.sent, nodes.Kills.Load(), (kills+1)/2, kills/2)
+	e.outlastReadOnlyDatabase()
+	e.passPoison()
 }

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -20,6 +21,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/oncetest"
 )
@@ -55,11 +57,19 @@ func check(err error) {
 
 // until waits for a condition.
 func until(what string, holds func() bool) {
+	if !eventually(holds) {
+		panic("never: " + what)
+	}
+}
+
+// eventually reports whether a condition comes true within two minutes.
+func eventually(holds func() bool) bool {
 	for end, tick := time.Now().Add(2*time.Minute), time.Tick(5*time.Millisecond); !holds(); <-tick {
 		if time.Now().After(end) {
-			panic("never: " + what)
+			return false
 		}
 	}
+	return true
 }
 
 // startPostgres starts a server that does not sync. The tests kill only processes, which loses no written data.
@@ -90,6 +100,7 @@ const mariadbd = "/usr/sbin/mariadbd"
 // only through a socket in its own directory.
 func startMariaDB(flags ...string) (dsn string, stop func() error) {
 	dir := must(os.MkdirTemp("", "oncemq-mariadb-"))
+	check(os.Mkdir(dir+"/mysql", 0o700)) // the system database
 	p := &localcluster.Process{Log: dir + "/log", Args: append([]string{
 		mariadbd, "--no-defaults", "--datadir=" + dir, "--socket=" + dir + "/socket", "--skip-networking",
 		"--skip-grant-tables", "--user=" + must(user.Current()).Username,
@@ -141,7 +152,8 @@ func needs(t testing.TB, path string) {
 func newDatabase(t testing.TB, driver string) database {
 	name := newName()
 	s := source{driver, filepath.Join(t.TempDir(), name) +
-		"?_pragma=busy_timeout(60000)&_pragma=journal_mode(wal)&_pragma=synchronous(off)&_txlock=immediate"}
+		"?_pragma=busy_timeout(60000)&_pragma=journal_mode(wal)&_pragma=synchronous(off)" +
+		"&_pragma=foreign_keys(1)&_txlock=immediate"}
 	server := ""
 	switch driver {
 	case "pgx":
@@ -166,6 +178,13 @@ func openDatabase(t testing.TB, s source) database {
 	t.Cleanup(func() { db.Close() })
 	must(db.Exec("CREATE TABLE done (n INT)"))
 	return database{db, s}
+}
+
+// reopen returns another pool for the same database.
+func (db database) reopen(t testing.TB, dsn string) database {
+	other := must(sql.Open(db.source.Driver, dsn))
+	t.Cleanup(func() { check(other.Close()) })
+	return database{other, source{db.source.Driver, dsn}}
 }
 
 func (db database) count(from string) (n int) {
@@ -196,6 +215,17 @@ func (b *broker) send(queue string, m *oncemq.Message) {
 
 func (b *broker) receiver(queue string) *oncemq.Receiver {
 	return must(b.session.NewReceiver(b.ctx, queue, nil))
+}
+
+// addClient creates a user with the role client and the password "secret".
+func addClient(ctx context.Context, adminAddr, name string) {
+	path := "/api/v1/users/" + name
+	check(admin.Call(ctx, adminAddr, http.MethodPut, path, map[string]any{"password": "secret"}, nil))
+	check(admin.Call(ctx, adminAddr, http.MethodPut, path+"/access", map[string]any{"roles": []string{"client"}}, nil))
+}
+
+func (b *broker) setPolicy(pattern string, settings map[string]any) {
+	check(admin.Call(b.ctx, b.Nodes[0].Admin, http.MethodPut, "/api/v1/policies/"+pattern, settings, nil))
 }
 
 func (b *broker) depth(queue string) int { return must(b.Depth(b.ctx, queue)) }

@@ -1,0 +1,75 @@
+package database
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/certs/certstest"
+	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/test/cluster"
+)
+
+// startTLSCluster starts three nodes with TLS and the user bank. It returns them with their Qpid JMS URI.
+func startTLSCluster(t *testing.T) (*cluster.Cluster, string) {
+	ca, addrs := certstest.New(t), must(localcluster.FreeAddrs(3))
+	cert, key := ca.Issue("server", "127.0.0.1")
+	c := cluster.StartWith(t, localcluster.Config{
+		Dir: t.TempDir(), Nodes: 3, Flags: []string{"--tls-cert", cert, "--tls-key", key},
+		Wrap: func(node int) []string { return []string{"env", "ONCEMQ_LISTEN_TLS=" + addrs[node-1]} },
+	})
+	addClient(t.Context(), c.Leader().Admin, "bank")
+	store := t.TempDir() + "/ca.p12"
+	must(exec.Command("keytool", "-importcert", "-noprompt", "-file", ca.File, "-keystore", store,
+		"-storepass", "changeit").Output())
+	return c, "failover:(amqps://" + strings.Join(addrs, ",amqps://") + ")" +
+		"?failover.nested.transport.trustStoreLocation=" + store + "&failover.nested.transport.trustStorePassword=changeit"
+}
+
+// Each round kills the three nodes, the application and PostgreSQL in turn, each during a batch of payments.
+func TestS9ExampleSpring(t *testing.T) {
+	t.Parallel()
+	const target = "../../examples/spring/target"
+	needs(t, target+"/ready")
+	server, db := ownPostgres(t)
+	c, uri := startTLSCluster(t)
+	classes := target + "/classes:" + target + "/lib/*"
+	e := startExample(t, c, server, db,
+		[]string{"java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classes, "example.bank.Bank"},
+		"BROKER_URI="+uri, "BROKER_USER=bank", "BROKER_PASSWORD=secret", "SPRING_DATASOURCE_URL="+jdbcURL(db))
+	kills := []func(){e.killWorker, e.killDatabase}
+	for _, n := range c.Nodes {
+		kills = append(kills, func() { n.Kill(); n.Start(); n.WaitReady() })
+	}
+	rounds := longForm(1, 20)
+	for range rounds {
+		for _, kill := range kills {
+			e.pay(100)
+			e.awaitBooked(e.sent - 90)
+			kill()
+		}
+	}
+	e.audit()
+	e.outlastReadOnlyDatabase()
+	e.passPoison()
+
+	receipts, seen := must(e.session.NewReceiver(t.Context(), "receipts", nil)), map[any]int{}
+	d, err := receipts.ReceiveNoWait(t.Context())
+	for ; err == nil; d, err = receipts.ReceiveNoWait(t.Context()) {
+		seen[d.Message.Value]++
+		if len(seen)%1000 == 0 {
+			check(receipts.AcceptThrough(t.Context(), d))
+		}
+	}
+	want(t, "the end of the receipts", errors.Is(err, oncemq.ErrNoMessage), true)
+	want(t, "payments with a receipt", len(seen), e.sent)
+	for id := 1; id <= e.sent; id++ {
+		want(t, fmt.Sprint("receipts for payment ", id), seen[fmt.Sprint(id)], 1)
+	}
+	t.Logf("%d payments, each booked once with one receipt; "+
+		"kills: %d of nodes, %d of the application, %[3]d of PostgreSQL",
+		e.sent, 3*rounds, rounds)
+}
