@@ -34,6 +34,8 @@ public final class Layer {
                 context(factory);
                 spring(factory);
                 poison(args[1]);
+                refused(factory);
+                withoutFailover(args[1]);
                 unknown(args[1]);
             }
         }
@@ -186,6 +188,33 @@ public final class Layer {
                 want(next.getBody(String.class) + next.getJMSRedelivered(), local ? "poisontrue" : "goodfalse");
                 want(have("depth DLQ.poison-" + local), local ? "0" : "1");
             }
+        }
+    }
+
+    /** A commit that the broker refuses returns its messages ahead of the prefetched ones, like a rollback. */
+    private static void refused(ConnectionFactory factory) throws Exception {
+        try (JMSContext c = factory.createContext(JMSContext.SESSION_TRANSACTED)) {
+            jakarta.jms.Queue q = c.createQueue("refused");
+            c.createProducer().send(q, "a").send(q, "b");
+            c.commit();
+            JMSConsumer in = c.createConsumer(q);
+            want(in.receiveBody(String.class, 60_000), "a");
+            c.createProducer().send(c.createQueue("$oncemq.outcome"), "not allowed in a transaction");
+            want(told(c::commit), "TransactionRolledBackRuntimeException");
+            want(in.receiveBody(String.class, 60_000) + in.receiveBody(String.class, 60_000), "ab");
+            c.commit();
+            want(have("depth refused"), "0");
+        }
+    }
+
+    /** Without failover, the connection is gone for good, and a separate one asks for the outcome. */
+    private static void withoutFailover(String uri) throws Exception {
+        String node = uri.substring("failover:(".length(), uri.indexOf(','));
+        try (JMSContext c = new OncemqConnectionFactory(node).createContext(JMSContext.SESSION_TRANSACTED)) {
+            c.createProducer().send(c.createQueue("single"), "a");
+            have("drop-reply");
+            c.commit();
+            want(have("depth single"), "1");
         }
     }
 
