@@ -151,6 +151,9 @@ func TestPathsOfContextsAndVariables(t *testing.T) {
 		d.write(t, ".config/oncemq/contexts.yaml", "contexts: {c: {admin: ' "+d.admin+"', admin-token-file: "+token+"}}")
 		d.must(t, "user ls --context c")
 	}
+	d.write(t, ".config/oncemq/contexts.yaml", "contexts: {c: {admin: '"+d.admin+"', admin-tokenfile: own.token}}")
+	_, err := d.try(t.Context(), "user ls --context c")
+	wantRefusal(t, err, `did you mean "admin-token-file"?`)
 	t.Setenv("ONCEMQ_ADMIN", `"`+d.admin+`"`+"\r")
 	t.Setenv("ONCEMQ_ADMIN_TOKEN_FILE", "~/mq/admin.token ")
 	d.must(t, "user ls")

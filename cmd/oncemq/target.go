@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -103,7 +104,14 @@ func contextOf(c *cobra.Command) (target, error) {
 		return target{}, err
 	}
 	t, err := all.named(name)
-	return all.resolved(t), err
+	known := all.resolved(t)
+	for _, key := range slices.Sorted(maps.Keys(t)) {
+		if _, ok := known[key]; !ok { // not an error: a later release may have written it
+			notice(c.ErrOrStderr(), "%s: ignoring the unknown key %q of context %s%s", all.file, key, name,
+				input.DidYouMean(key, slices.Sorted(maps.Keys(known))))
+		}
+	}
+	return known, err
 }
 
 // adminAddress is one item of --admin.

@@ -11,7 +11,9 @@ import (
 
 // dataMarkers are entries of a data directory, of which a node that has started, joined or been restored has at least
 // one. A directory that merely has the configured name is not taken for a node's.
-var dataMarkers = []string{"STAMP", "STAMP.damaged", "VOTERS", "MEMBERS", "RESTORE", "JOINING", "FOUNDING", "pki/node.key"}
+var dataMarkers = []string{
+	"STAMP", "STAMP.damaged", "VOTERS", "MEMBERS", "RESTORE", "JOINING", "FOUNDING", "pki/node.key",
+}
 
 // places has the two places that a path may stand for.
 type places struct {

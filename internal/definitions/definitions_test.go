@@ -43,7 +43,8 @@ func TestSpellingIsNoDifference(t *testing.T) {
 
 func TestHashPatternNeedsQuotes(t *testing.T) {
 	for _, line := range []string{
-		"  #:", "  #.eu:  ", "  #: {max-messages: 1}", "  #: # all", "  # :", "\u00a0\u00a0#:", "  b: {#: [send]}", "  #: send, view",
+		"  #:", "  #.eu:  ", "  #: {max-messages: 1}", "  #: # all", "  # :", "\u00a0\u00a0#:",
+		"  b: {#: [send]}", "  #: send, view",
 	} {
 		_, err := Parse([]byte("policies:\n  a: {}\n" + line + "\n"))
 		if !strings.Contains(fmt.Sprint(err), "line 3: an unquoted #") {
