@@ -30,12 +30,9 @@ var (
 	nextURL = regexp.MustCompile(`(?i),\s*((?:amqps?|wss?)://)`)
 )
 
-// Errors about an address list never quote it: if it is malformed, any part of it may be a password.
-var (
-	errAmbiguousURL = errors.New("oncemq: the address list is ambiguous: write it as scheme://user:password@host1,host2, " +
-		"and percent-encode the user and password as url.UserPassword does")
-	errURLScheme = errors.New("oncemq: the address list has an unknown scheme: want amqp://, amqps://, ws:// or wss://")
-)
+// Errors about an address list quote only its scheme: if it is malformed, any other part may be a password.
+var errAmbiguousURL = errors.New("oncemq: the address list is ambiguous: write it as " +
+	"scheme://user:password@host1,host2, and percent-encode the user and password as url.UserPassword does")
 
 // parseURLs reads the address list: one or more URLs, each with one or more hosts. Credentials in it are stored in cfg,
 // unless cfg names a user.
@@ -52,7 +49,7 @@ func parseURLs(urls string, cfg *Config) (addrs []string, how transport, err err
 		}
 		known := false
 		if how, known = transports[own]; !known {
-			return nil, how, errURLScheme
+			return nil, how, fmt.Errorf("oncemq: address list: scheme %q: want amqp://, amqps://, ws:// or wss://", own)
 		}
 		if scheme != "" && own != scheme {
 			return nil, how, fmt.Errorf("oncemq: the address list mixes %s:// and %s://", scheme, own)

@@ -28,6 +28,14 @@ func TestSpansGoThroughTheBroker(t *testing.T) {
 	if len(got) != 3 || got[0].Name() != "send q" || got[2].Links()[0].SpanContext.SpanID() != got[0].SpanContext().SpanID() || got[2].Status().Code != codes.Error {
 		t.Errorf("%+v", tracetest.SpanStubsFromReadOnlySpans(got))
 	}
+	func() {
+		defer func() { _ = recover() }()
+		panics := func(context.Context, *oncemq.Tx, *oncemq.Delivery) error { panic("a bug") }
+		_ = on.Process("q", panics)(ctx, nil, &oncemq.Delivery{Message: m})
+	}()
+	if got = spans.Ended(); len(got) != 4 || got[3].Status().Code != codes.Error {
+		t.Errorf("after a panic: %+v", tracetest.SpanStubsFromReadOnlySpans(got))
+	}
 	if off := sure(in.Receive(ctx)).Message; len(off.Properties) > 0 {
 		t.Errorf("without a provider: %v", off.Properties)
 	}

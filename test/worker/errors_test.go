@@ -272,3 +272,22 @@ func TestInTxTreatsErrorsAsConsumeDoes(t *testing.T) {
 		r.wantDeadLetter(reason, "bad")
 	}
 }
+
+func TestPermissionRevokedDuringTransactionDoesNotCount(t *testing.T) {
+	t.Parallel()
+	r := newRigOn(t, cluster.Start(t, 1).Cluster)
+	r.cli("user", "add", "shop", "--password-file", "-")
+	r.cli("grant", "set", "shop", r.in+"=consume", r.out+"=send,create")
+	r.client = r.dial(oncemq.Credentials{User: "shop", Password: "a long password"})
+	var runs atomic.Int32
+	revoking := func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+		err := forward(r.out)(ctx, tx, d)
+		if runs.Add(1) == 1 {
+			r.cli("grant", "rm", "shop", r.out)
+		}
+		return err
+	}
+	r.outlasts(oncemq.ConsumeOptions{}, revoking, "amqp:unauthorized-access", func() {
+		r.cli("grant", "set", "shop", r.out+"=send,create")
+	})
+}
