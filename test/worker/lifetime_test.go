@@ -152,7 +152,7 @@ func TestHandlerMayCommitItself(t *testing.T) {
 func TestLongHandlers(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--tx-idle-timeout", "2s", "--tx-timeout", "6s"}
-	node := cluster.StartWith(t, localcluster.Config{Nodes: 1, Flags: flags})
+	node := cluster.StartWith(t, localcluster.Config{Dir: t.TempDir(), Nodes: 1, Flags: flags})
 	waitAfterSending := func(r *rig, d time.Duration) oncemq.Handler {
 		return func(ctx context.Context, tx *oncemq.Tx, m *oncemq.Delivery) error {
 			check(forward(r.out)(ctx, tx, m))
