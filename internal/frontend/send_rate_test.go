@@ -112,3 +112,16 @@ func TestSendRateChangesUnderAnAttachedSender(t *testing.T) {
 		t.Errorf("without a rate the sender has %d credit, want %d", l.Credit(), senderCredit)
 	}
 }
+
+func TestSendRateYieldsToTheUsersSendsElsewhere(t *testing.T) {
+	t.Parallel()
+	r := newRigAsAlice(t, 100)
+	p := r.open("p")
+	l := p.sender(p.begin(), "q")
+	began := r.now
+	wantAbout(t, "the user", r.during(10*time.Second, func() int {
+		r.log.running = r.now.Sub(began).Milliseconds() // the rig's own uptime only counts entries
+		r.operate(&command.Publish{Address: "q", Message: text("half the rate"), User: "alice"})
+		return 1 + p.flood(l, 1000, text("m"))
+	}), 1000)
+}
