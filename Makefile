@@ -84,7 +84,7 @@ examples/spring/target/ready: test/jms/target/ready examples/spring/pom.xml $(sh
 
 # These packages start no goroutines, so the race detector would only slow their own tests down. It sees them where
 # goroutines drive them: in the tests of server, replica, node and the client.
-STEPS := /internal/(amqp|backup|client|command|engine|frontend|pattern|selector|sim|state)(/.*)?$$
+STEPS := /internal/(amqp|backup|client|command|engine|frontend|gateway|pattern|selector|sim|state)(/.*)?$$
 # The same goes for these seeded tests, which drive a replica or a store from one goroutine. "make long" runs them
 # with the race detector too.
 SEEDED       := '^Test(MembersUnderCrashes|CrashImages|CrashWhile(Installing|Healing|Mending)|InspectFindsFlips)$$'
@@ -137,7 +137,7 @@ power: ## all three nodes lose their power at once, LOSSES times, under load
 	cd test && ONCEMQ_LOSSES=$(LOSSES) $(GO) test -v -count=1 -timeout 0 -run Row38 ./faults
 
 invariants: ## the tests of all that reads frames, with buffers overwritten as soon as nobody may look at them any more
-	$(GO) test -tags invariants -count=1 -timeout 20m . $(addprefix ./internal/,amqp engine frontend client server export sim node)
+	$(GO) test -tags invariants -count=1 -timeout 20m . $(addprefix ./internal/,amqp engine gateway frontend client server export sim node)
 
 $(LINT):
 	GOBIN=$(CURDIR)/$(BIN) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)

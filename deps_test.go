@@ -160,7 +160,10 @@ func TestPureCores(t *testing.T) {
 }
 
 func TestCoresReadNoClock(t *testing.T) {
-	for _, dir := range []string{"internal/amqp", "internal/engine", "internal/client", "internal/frontend"} {
+	for _, dir := range []string{
+		"internal/amqp", "internal/engine", "internal/client", "internal/frontend",
+		"internal/gateway",
+	} {
 		for path, file := range sources(t, dir) {
 			ast.Inspect(file, func(n ast.Node) bool {
 				sel, ok := n.(*ast.SelectorExpr)

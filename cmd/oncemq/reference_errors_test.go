@@ -121,7 +121,8 @@ func exitCodesTable(t *testing.T) string {
 
 // conditionsTable lists the conditions that the broker uses, by name or by value.
 func conditionsTable(t *testing.T) string {
-	broker := sourceText(t, "internal/engine", "internal/frontend", "internal/server", "internal/state")
+	broker := sourceText(t, "internal/engine", "internal/frontend", "internal/gateway", "internal/server",
+		"internal/state")
 	var used []declared
 	for _, d := range declarations(t, "internal/amqp", `^ErrCond`) {
 		if strings.Contains(broker, "amqp."+d.name) || strings.Contains(broker, strconv.Quote(d.value)) {

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/state"
 )
 
@@ -38,21 +38,21 @@ type activity struct {
 }
 
 // showActivity converts the list with the given key: sessions, links or transactions.
-func showActivity(node uint64, all frontend.Activity, key string) (x activity) {
-	owner := func(o frontend.Owner) Owner {
+func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
+	owner := func(o gateway.Owner) Owner {
 		return Owner{showID(o.Conn), o.Principal, o.ContainerID, o.Channel, node}
 	}
 	switch key {
 	case "sessions":
-		x.Sessions = showAll(all.Sessions, func(s *frontend.SessionInfo) Session {
+		x.Sessions = showAll(all.Sessions, func(s *gateway.SessionInfo) Session {
 			return Session{owner(s.Owner), s.Links, s.Transactions, s.Resumes}
 		})
 	case "links":
-		x.Links = showAll(all.Links, func(l *frontend.LinkInfo) Link {
+		x.Links = showAll(all.Links, func(l *gateway.LinkInfo) Link {
 			return Link{owner(l.Owner), l.Name, l.Role, l.Address, l.Credit, l.Unsettled, l.Blocked}
 		})
 	case "transactions":
-		x.Transactions = showAll(all.Transactions, func(t *frontend.TxInfo) OpenTransaction {
+		x.Transactions = showAll(all.Transactions, func(t *gateway.TxInfo) OpenTransaction {
 			open := OpenTransaction{
 				owner(t.Owner), "", t.Reason, int(t.Age.Seconds()), int(t.Idle.Seconds()), t.Sends, t.Holds,
 			}
@@ -66,7 +66,7 @@ func showActivity(node uint64, all frontend.Activity, key string) (x activity) {
 }
 
 // EncodeActivity returns what a node answers to another node's [Config.PeerActivity].
-func EncodeActivity(node uint64, all frontend.Activity, key string) []byte {
+func EncodeActivity(node uint64, all gateway.Activity, key string) []byte {
 	return encode(showActivity(node, all, key))
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
 	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/state"
 	"github.com/oncemq/oncemq/internal/state/statetest"
 )
@@ -28,7 +29,7 @@ type broker struct {
 	// seen is every byte that the team has received, with the messages of the admin API decoded.
 	seen []byte
 
-	server   *frontend.Conn
+	server   *gateway.Endpoint
 	client   *engine.Conn
 	session  *engine.Session
 	up, down []byte   // not yet read by the server, and by the client
@@ -112,11 +113,11 @@ func (b *broker) request(method, path string, body any) (status int, answer stri
 
 // connect opens the team's AMQP connection, with one session.
 func (b *broker) connect(container string) {
-	node := frontend.New(frontend.Config{}, brokerLog{b})
+	node := gateway.NewNode(gateway.Config{}, brokerLog{b})
 	node.EpochBegun(b.Epoch)
 	b.client = engine.New(engine.Config{})
-	b.server = node.NewConn(frontend.ConnOptions{
-		Local: teamLocal, Principal: "team",
+	b.server = node.Accept(frontend.New(frontend.Config{}), gateway.Options{
+		Peer:    gateway.Peer{Local: teamLocal, Principal: "team"},
 		Barrier: func(id uint64, ok bool) { b.server.BarrierDone(id, ok, b.now()) },
 		Browsed: func(s *command.BrowseSlice) { b.server.BrowseDone(s, b.now()) },
 	}, b.now())

@@ -49,7 +49,7 @@ func (a *api) listConsumers(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// Owner is frontend.Owner; Session is the channel.
+// Owner is gateway.Owner; Session is the channel.
 type Owner struct {
 	Connection string `json:"connection"`
 	User       string `json:"user"`
@@ -59,7 +59,7 @@ type Owner struct {
 	Node uint64 `json:"node"`
 }
 
-// Session is frontend.SessionInfo.
+// Session is gateway.SessionInfo.
 type Session struct {
 	Owner
 	Links        int  `json:"links"`
@@ -67,7 +67,7 @@ type Session struct {
 	Resumes      bool `json:"resumes"`
 }
 
-// Link is frontend.LinkInfo. Address is empty of the anonymous relay.
+// Link is gateway.LinkInfo. Address is empty of the anonymous relay.
 type Link struct {
 	Owner
 	Name      string `json:"name"`
@@ -78,7 +78,7 @@ type Link struct {
 	Blocked   bool   `json:"blocked"`
 }
 
-// OpenTransaction is frontend.TxInfo, with its times in seconds.
+// OpenTransaction is gateway.TxInfo, with its times in seconds.
 type OpenTransaction struct {
 	Owner
 	ID     string         `json:"id"`

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/sniff"
 )
 
@@ -37,7 +37,7 @@ type Config struct {
 	Service    Service
 	Process    Process
 	// Activity is what this node's clients have open.
-	Activity func(context.Context) (frontend.Activity, error)
+	Activity func(context.Context) (gateway.Activity, error)
 	// PeerActivity asks another member for its sessions, links or transactions, as [EncodeActivity] encodes them.
 	PeerActivity func(ctx context.Context, node uint64, list string) ([]byte, error)
 	// Metrics answers a scrape: of the queues alone that only matches, where it isn't nil.

@@ -1,75 +1,94 @@
 package frontend
 
 import (
+	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
-// The bounds of a link.
-const (
-	// maxMessageSize is announced and enforced (limits.md).
-	maxMessageSize = 64 << 20
-	// maxUnsettled bounds the unsettled deliveries of one link, so that an unsettled map fits a frame
-	// (amqp-extensions.md).
-	maxUnsettled = 10_000
-)
-
-// Reserved addresses (amqp-extensions.md).
-const (
-	addressOutcome  = "$oncemq.outcome"
-	addressTx       = "$oncemq.tx"
-	addressPrepared = "$oncemq.prepared"
-)
-
-// takesQuestions says that what is sent to an address is a request, which the node answers itself.
-func takesQuestions(address string) bool {
-	return address == addressOutcome || address == addressPrepared
-}
-
-// isReserved says that an address is one of those: nothing is stored there.
-func isReserved(address string) bool { return address == addressTx || takesQuestions(address) }
-
-// linkKey is what makes a link the same one: its name and our role. The container is the connection's.
+// linkKey identifies a link within its connection: by its name and the broker's role.
 type linkKey struct {
 	name string
 	role amqp.Role
 }
 
-// onAttach begins a link of the client's making.
-func (c *Conn) onAttach(s *engine.Session, l *engine.Link, a *amqp.Attach) {
-	x, ok := s.Data.(*session)
-	switch {
-	case !ok || x.over:
-		return
-	case x.opening:
-		x.deferred = append(x.deferred, l)
-	default:
-		c.attach(x, l, a)
+// linkHandler is the Data of an engine.Link: a sender, a receiver or a coordinator.
+type linkHandler interface {
+	// abort ends the link in the gateway after the broker has detached it.
+	abort()
+	// detached handles the client's Detach, or with a local err the engine's. If wait is set, the handler answers later.
+	detached(closed bool, err *engine.Error) (wait bool)
+}
+
+// link is what senders, receivers and coordinators have in common. It implements gateway.LinkPort.
+type link struct {
+	c   *conn
+	s   *session
+	eng *engine.Link
+}
+
+func (l *link) Credit() uint32 { return l.eng.Credit() }
+func (l *link) Unsettled() int { return l.eng.Unsettled() }
+
+func (l *link) Refused(r *gateway.Refusal) {
+	l.c.forgetName(l.eng)
+	_ = l.eng.Refuse(*amqpError(r))
+}
+
+func (l *link) Ended(r *gateway.Refusal) {
+	l.c.forgetName(l.eng)
+	_ = l.eng.Detach(true, amqpError(r))
+}
+
+// fail detaches the link with an error.
+func (l *link) fail(err *amqp.Error) { l.c.detach(l.eng, *err) }
+
+// accept answers the client's Attach.
+func (l *link) accept(reply amqp.Attach) {
+	if err := l.eng.Accept(reply); err != nil {
+		l.fail(refuse(amqp.ErrCondInternalError, err.Error()))
 	}
 }
 
-func (c *Conn) attach(s *session, l *engine.Link, a *amqp.Attach) {
+// takesRejected reports whether a sending client understands the outcome rejected. A source that lists no outcomes, as
+// python-proton's, understands all.
+func (l *link) takesRejected() bool {
+	source := l.eng.Remote().Source
+	return source == nil || len(source.Outcomes) == 0 || symbolIn(source.Outcomes, amqp.OutcomeRejected)
+}
+
+func (s *session) onAttach(l *engine.Link) {
+	switch {
+	case s.over:
+	case s.opening:
+		s.deferred = append(s.deferred, l)
+	default:
+		s.attach(l)
+	}
+}
+
+func (s *session) attach(l *engine.Link) {
+	c, a := s.c, l.Remote()
 	key := linkKey{a.Name, l.Role()}
 	if old := c.names[key]; old != nil && old != l {
-		c.detach(old, amqp.Error{Condition: amqp.ErrCondStolen, Description: "another link was attached with the " +
-			"same name"})
+		c.detach(old, *refuse(amqp.ErrCondStolen, "another link was attached with the same name"))
 	}
 	c.names[key] = l
-	err := c.tooManyLinks()
+	base, err := link{c, s, l}, amqpError(c.gw.CheckLinks(len(c.names)))
 	switch {
 	case err != nil:
-	case a.IncompleteUnsettled: // what it doesn't name would be taken for settled
+	case a.IncompleteUnsettled: // what it omits would be taken for settled
 		err = notImplemented("an unsettled map that is incomplete")
 	case a.Coordinator != nil && l.Role() == amqp.RoleReceiver:
-		err = c.attachCoordinator(s, l, a)
+		err = attachCoordinator(base, a)
 	case l.Role() == amqp.RoleReceiver:
-		err = c.attachProducer(s, l, a)
+		err = attachSender(base, a)
 	default:
-		err = c.attachConsumer(s, l, a)
+		err = attachReceiver(base, a)
 	}
 	if err != nil {
 		_ = l.Refuse(*err)
@@ -77,99 +96,31 @@ func (c *Conn) attach(s *session, l *engine.Link, a *amqp.Attach) {
 	}
 }
 
-// nextLink is the state's number for a link of this connection.
-func (c *Conn) nextLink() uint32 {
-	c.lastLink++
-	return c.lastLink
-}
-
-func (c *Conn) forgetName(l *engine.Link) {
+func (c *conn) forgetName(l *engine.Link) {
 	key := linkKey{l.Name(), l.Role()}
 	if c.names[key] == l {
 		delete(c.names, key)
 	}
 }
 
-// onDetach answers the client's Detach, or takes note of the engine's own for a fault of the client's.
-func (c *Conn) onDetach(l *engine.Link, closed bool, err *engine.Error) {
+func (c *conn) onDetach(l *engine.Link, closed bool, err *engine.Error) {
 	c.forgetName(l)
-	switch x := l.Data.(type) {
-	case *consumer:
-		x.closed = closed && err == nil // a fault ends no subscription
-	case *producer:
-		x.heard(c, err)
-	}
-	c.endLink(l, closed)
-	if k, ok := l.Data.(*consumer); ok && k.unsubscribes() {
-		request := c.expect(answer{kind: answerUnsubscribe, consumer: k})
-		c.gather(&command.Settle{Conn: c.id, Link: k.num, Disposition: command.Disposition{Outcome: command.Accepted}, Request: request})
-		return // onSettled answers, once no failover can bring the subscription back
+	if handler, ok := l.Data.(linkHandler); ok && handler.detached(closed, err) {
+		return
 	}
 	_ = l.Detach(closed, nil)
 }
 
-// detach detaches a link with an error: the client is to know, and the link is over. What is kept so that a client learns what became of its sends and
-// outcomes stays until it has answered: its connection may be lost before it reads this, and then it attaches the link again [1.6, 3.3].
-func (c *Conn) detach(l *engine.Link, err amqp.Error) {
+// detach ends a link with an error.
+func (c *conn) detach(l *engine.Link, err amqp.Error) {
 	c.forgetName(l)
 	_ = l.Detach(true, &err)
-	closed := true
-	switch x := l.Data.(type) {
-	case *producer:
-		x.ousted = true
-	case *consumer:
-		closed = !x.keeps || x.gone
-	}
-	c.endLink(l, closed)
-}
-
-// endLink ends what hangs on a link.
-func (c *Conn) endLink(l *engine.Link, closed bool) {
-	switch x := l.Data.(type) {
-	case *producer:
-		c.endProducer(x, closed)
-	case *consumer:
-		c.endConsumer(x, closed)
-	case *coordinator:
-		x.over = true
-		c.abandon(func(t *tx) bool { return t.coordinator == x && !t.tagged })
+	if handler, ok := l.Data.(linkHandler); ok {
+		handler.abort()
 	}
 }
 
-// onLinkEnded: the link ended in the state, since its queue was deleted.
-func (c *Conn) onLinkEnded(e *command.Effect) {
-	err := amqp.Error{Condition: amqp.ErrCondResourceDeleted, Description: "the queue was deleted"}
-	if e.Refusal != nil {
-		err = amqpError(e.Refusal)
-	}
-	if k := c.consumers[e.Link]; k != nil {
-		k.gone = true
-		c.detach(k.link, err)
-	}
-	if p := c.producers[e.Link]; p != nil {
-		c.detach(p.link, err)
-	}
-}
-
-// onAddressDeleted detaches the senders of a deleted address. Each of their sends that was stored has had its answer
-// before, since effects come in the order of the log.
-func (c *Conn) onAddressDeleted(e *command.Effect) {
-	c.forgetTargets(func(x *relayTarget) bool { return x.inc == e.Incarnation })
-	for _, p := range inOrder(c.producers) {
-		if p.inc == e.Incarnation {
-			c.detach(p.link, *refuse(amqp.ErrCondResourceDeleted, e.Reason))
-		}
-	}
-}
-
-// notImplemented refuses what is not there yet instead of half honouring it.
-func notImplemented(what string) *amqp.Error {
-	return &amqp.Error{Condition: amqp.ErrCondNotImplemented, Description: what + " is not supported yet"}
-}
-
-func refuse(condition amqp.Symbol, description string) *amqp.Error {
-	return &amqp.Error{Condition: condition, Description: description}
-}
+func symbolIn(list []amqp.Symbol, s amqp.Symbol) bool { return slices.Contains(list, s) }
 
 // checkCapabilities refuses the capabilities of a terminus that say that it is no queue, or another one than its address says.
 func checkCapabilities(list []amqp.Symbol, address string) *amqp.Error {
@@ -199,33 +150,4 @@ func offered(list []amqp.Symbol) (real []amqp.Symbol) {
 		}
 	}
 	return real
-}
-
-// checkAddress checks the name of a queue: 1 to 255 bytes of UTF-8 without control characters; $ is ours.
-func checkAddress(address string) *amqp.Error {
-	switch {
-	case address == "" || len(address) > command.NameLimit(address):
-		return refuse(amqp.ErrCondInvalidField, "an address must have 1 to 255 bytes")
-	case !utf8.ValidString(address):
-		return refuse(amqp.ErrCondInvalidField, "an address must be valid UTF-8")
-	case address[0] == '$':
-		return refuse(amqp.ErrCondNotFound, "addresses that begin with $ are reserved, and this one doesn't exist")
-	}
-	for _, r := range address {
-		if r < 0x20 || r >= 0x7f && r < 0xa0 {
-			return refuse(amqp.ErrCondInvalidField, "an address must not contain control characters")
-		}
-	}
-	for _, prefix := range []string{"temp-queue://", "temp-topic://"} {
-		if strings.HasPrefix(address, prefix) {
-			return notImplemented("an address with the prefix " + prefix)
-		}
-	}
-	return nil
-}
-
-// takesRejected says whether a sender understands the outcome rejected: a source without outcomes understands all
-// (python-proton names none).
-func takesRejected(source *amqp.Source) bool {
-	return source == nil || len(source.Outcomes) == 0 || symbolIn(source.Outcomes, amqp.OutcomeRejected)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // Checklist 25 to 28, 37, 40, 72 and amqp-extensions.md: what isn't there is refused, by Attach with a null terminus
@@ -46,7 +47,7 @@ func TestRefusedAttaches(t *testing.T) {
 		}), amqp.ErrCondInvalidField},
 		{"no address", rcv(func(s *amqp.Source) { s.Address = amqp.Opt[string]{} }), amqp.ErrCondInvalidField},
 		{"reserved", rcv(func(s *amqp.Source) { s.Address = amqp.Some("$sys") }), amqp.ErrCondNotFound},
-		{"reading outcomes", rcv(func(s *amqp.Source) { s.Address = amqp.Some(addressOutcome) }), amqp.ErrCondNotAllowed},
+		{"reading outcomes", rcv(func(s *amqp.Source) { s.Address = amqp.Some(gateway.AddressOutcome) }), amqp.ErrCondNotAllowed},
 		{"control character", rcv(func(s *amqp.Source) { s.Address = amqp.Some("a\nb") }), amqp.ErrCondInvalidField},
 		{"long", rcv(func(s *amqp.Source) { s.Address = amqp.Some(strings.Repeat("x", 256)) }), amqp.ErrCondInvalidField},
 		{"prefix", rcv(func(s *amqp.Source) { s.Address = amqp.Some("topic://") }), amqp.ErrCondInvalidField},
@@ -76,7 +77,7 @@ func TestRefusedAttaches(t *testing.T) {
 			if n := len(r.log.m.Queues()); n != 0 {
 				t.Fatal("a queue was made")
 			}
-			if len(p.fe.consumers)+len(p.fe.producers)+len(p.fe.names) != 0 {
+			if p.fe.Usage().Consumers+p.fe.Usage().Producers+len(p.amqp.names) != 0 {
 				t.Fatal("something stays behind")
 			}
 		})
@@ -105,7 +106,7 @@ func TestAttachEcho(t *testing.T) {
 				if ev.Attach.SenderSettleMode != snd || ev.Attach.ReceiverSettleMode != rcv {
 					t.Errorf("%v %v came back as %v %v", snd, rcv, ev.Attach.SenderSettleMode, ev.Attach.ReceiverSettleMode)
 				}
-				if a.Role == amqp.RoleSender && ev.Attach.MaxMessageSize != maxMessageSize {
+				if a.Role == amqp.RoleSender && ev.Attach.MaxMessageSize != gateway.MaxMessageSize {
 					t.Errorf("max-message-size %d", ev.Attach.MaxMessageSize)
 				}
 			}
@@ -149,7 +150,7 @@ func TestDetachBeforeAnswer(t *testing.T) {
 	r.pump()
 	r.log.held = false
 	r.pump()
-	if !snd.Detached() || !rcv.Detached() || len(p.fe.consumers)+len(p.fe.producers) != 0 {
+	if !snd.Detached() || !rcv.Detached() || p.fe.Usage().Consumers+p.fe.Usage().Producers != 0 {
 		t.Fatal("something stays behind")
 	}
 	p2 := r.open("b")

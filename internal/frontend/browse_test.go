@@ -9,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 func copying(a *amqp.Attach) { a.Source.DistributionMode = amqp.DistributionCopy }
@@ -359,7 +360,7 @@ func TestBrowserBesideOthers(t *testing.T) {
 // A browser's queue is made as a receiver's is, and a user who may not do that is told that there is none.
 func TestBrowserMakesItsQueue(t *testing.T) {
 	may := map[command.Right]bool{command.RightBrowse: true, command.RightCreate: true}
-	r := newRig(t, Config{testAccess: func(_ string, right command.Right, address string) bool {
+	r := newRig(t, settings{Authorize: func(_ string, right command.Right, address string) bool {
 		return may[right] || right == command.RightSend
 	}})
 	c := r.open("browser")
@@ -437,15 +438,15 @@ func TestBrowserUnsettledBound(t *testing.T) {
 		t.Skip("10,000 messages")
 	}
 	r := newRig(t)
-	c, _ := r.fill("q", numbers(0, maxUnsettled+2)...)
+	c, _ := r.fill("q", numbers(0, gateway.MaxUnsettled+2)...)
 	s := c.begin(func(b *amqp.Begin) { b.IncomingWindow = 1 << 20 })
 	l := c.receiver(s, "q", 0, copying)
-	if err := l.SetCredit(maxUnsettled+100, true); err != nil {
+	if err := l.SetCredit(gateway.MaxUnsettled+100, true); err != nil {
 		t.Fatal(err)
 	}
 	all := c.received()
 	c.find(engine.Drained) // it can't take more
-	if len(all) != maxUnsettled {
+	if len(all) != gateway.MaxUnsettled {
 		t.Fatalf("%d messages came unsettled", len(all))
 	}
 	all[len(all)-1].d.DisposeThrough(&amqp.Accepted{}, true)
@@ -453,5 +454,5 @@ func TestBrowserUnsettledBound(t *testing.T) {
 	if err := l.SetCredit(2, true); err != nil {
 		t.Fatal(err)
 	}
-	c.want(strings.Join(numbers(maxUnsettled, maxUnsettled+2), " "))
+	c.want(strings.Join(numbers(gateway.MaxUnsettled, gateway.MaxUnsettled+2), " "))
 }

@@ -2,10 +2,12 @@ package frontend
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // controlCredit is what a coordinator link has at most: Qpid JMS pipelines two, others more.
@@ -13,23 +15,23 @@ const controlCredit = 200
 
 // coordinator is a client's control link (AMQP 4.2).
 type coordinator struct {
-	s    *session
-	link *engine.Link
+	link
 	// tagged: the link has oncemq:tx-1, and its transactions live with their session instead of with the link.
 	tagged bool
 	over   bool
 }
 
 // attachCoordinator answers at once: there is nothing to ask the log. Capabilities are those that are real (T1).
-func (c *Conn) attachCoordinator(s *session, l *engine.Link, a *amqp.Attach) *amqp.Error {
-	k := &coordinator{s: s, link: l}
+func attachCoordinator(base link, a *amqp.Attach) *amqp.Error {
+	k, l := &coordinator{link: base}, base.eng
 	caps := []amqp.Symbol{amqp.CapLocalTransactions, amqp.CapMultiTxnsPerSession, amqp.CapMultiSessionsPerTxn}
-	if !s.id.IsZero() && symbolIn(a.Coordinator.Capabilities, amqp.CapOncemqTx) || !s.id.IsZero() && symbolIn(a.DesiredCapabilities, amqp.CapOncemqTx) {
+	asks := symbolIn(a.Coordinator.Capabilities, amqp.CapOncemqTx) || symbolIn(a.DesiredCapabilities, amqp.CapOncemqTx)
+	if asks && k.s.gw.Resumable() {
 		k.tagged = true
 		caps = append(caps, amqp.CapOncemqTx)
 	}
 	l.Data = k
-	watchForStale(s, l)
+	k.s.firstTx = strings.HasPrefix(l.Name(), qpidCoordinator)
 	reply := amqp.Attach{
 		SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode,
 		Source: a.Source, Coordinator: &amqp.Coordinator{Capabilities: caps},
@@ -48,69 +50,73 @@ func (c *Conn) attachCoordinator(s *session, l *engine.Link, a *amqp.Attach) *am
 }
 
 // onControl takes a declare or a discharge (T2: unsettled, one amqp-value; other sections are ignored).
-func (c *Conn) onControl(k *coordinator, d *engine.Delivery) {
+func (k *coordinator) onControl(d *engine.Delivery) {
 	if k.over {
 		return
 	}
-	if k.link.Credit() <= controlCredit/2 {
-		_ = k.link.SetCredit(controlCredit, false)
+	if k.eng.Credit() <= controlCredit/2 {
+		_ = k.eng.SetCredit(controlCredit, false)
 	}
 	if d.Settled {
-		c.detach(k.link, *refuse(amqp.ErrCondNotAllowed, "declare and discharge must be sent unsettled"))
+		k.fail(refuse(amqp.ErrCondNotAllowed, "declare and discharge must be sent unsettled"))
 		return
 	}
 	if _, transacted := d.State.(*amqp.TransactionalState); transacted {
-		c.reject(k, d, refuse(amqp.ErrCondNotAllowed, "no transactional work on a control link"))
+		k.reject(d, refuse(amqp.ErrCondNotAllowed, "no transactional work on a control link"))
 		return
 	}
 	sections, err := parse(d)
 	if err != nil {
-		c.reject(k, d, err)
+		k.reject(d, err)
 		return
 	}
 	value, fault := sections.Value(amqp.Limits{})
 	if fault != nil {
-		c.reject(k, d, refuse(amqp.ErrCondDecodeError, fault.Error()))
+		k.reject(d, refuse(amqp.ErrCondDecodeError, fault.Error()))
 		return
 	}
 	notes, fault := amqp.DecodeMessageAnnotations(sections.MessageAnnotations, amqp.Limits{})
 	if fault != nil {
-		c.reject(k, d, refuse(amqp.ErrCondDecodeError, fault.Error()))
+		k.reject(d, refuse(amqp.ErrCondDecodeError, fault.Error()))
 		return
 	}
 	if err := checkCounts(notes); err != nil {
-		c.reject(k, d, err)
+		k.reject(d, err)
 		return
 	}
 	switch x := value.(type) {
 	case *amqp.Declare:
-		c.onDeclare(k, d, x, notes)
+		k.onDeclare(d, x, notes)
 	case *amqp.Discharge:
-		c.onDischarge(k, d, x, "", notes)
+		k.onDischarge(d, x, "", notes)
 	case *amqp.Prepare:
-		c.onPrepare(k, d, x, notes)
+		k.onPrepare(d, x, notes)
 	default:
-		c.reject(k, d, refuse(amqp.ErrCondInvalidField, "a coordinator accepts only declare, discharge and prepare"))
+		k.reject(d, refuse(amqp.ErrCondInvalidField, "a coordinator accepts only declare, discharge and prepare"))
 	}
 }
 
 // reject is the transaction error of T4: rejected where the link's source knows that, else Detach with the error.
-func (c *Conn) reject(k *coordinator, d *engine.Delivery, err *amqp.Error) {
+func (k *coordinator) reject(d *engine.Delivery, err *amqp.Error) {
 	if k.over {
 		return
 	}
-	if !takesRejected(k.link.Remote().Source) {
-		c.detach(k.link, *err)
+	if !k.takesRejected() {
+		k.fail(err)
 		return
 	}
 	d.Dispose(&amqp.Rejected{Error: err}, true)
 }
 
-// terminate ends a control link with amqp:transaction:rollback (T10, T14), and with it its untagged transactions.
-func (c *Conn) terminate(k *coordinator, why string) {
-	if k != nil && !k.over {
-		c.detach(k.link, *refuse(amqp.ErrCondTransactionRollback, why))
-	}
+// abort rolls back the link's transactions, except for the numbered ones, which belong to their session (T7).
+func (k *coordinator) abort() {
+	k.over = true
+	k.c.gw.Abandon(func(t *gateway.Tx) bool { return transactionOf(t).coordinator == k && !t.Numbered() })
+}
+
+func (k *coordinator) detached(bool, *engine.Error) (wait bool) {
+	k.abort()
+	return false
 }
 
 // checkCounts refuses a control message whose annotations should be numbers and are not. Ignoring one would drop the

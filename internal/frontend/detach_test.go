@@ -84,7 +84,7 @@ func TestResultsOutliveADetach(t *testing.T) {
 	c.p.deaf = true
 	m[0].d.Dispose(&amqp.Accepted{}, false)
 	r.wantDepth("q", "1/1")
-	c.p.fe.detach(c.p.fe.names[linkKey{"r", amqp.RoleSender}], *refuse(amqp.ErrCondInternalError, "a test"))
+	c.p.amqp.detach(c.p.amqp.names[linkKey{"r", amqp.RoleSender}], *refuse(amqp.ErrCondInternalError, "a test"))
 	r.pump()
 	c.back()
 	a := receiverAttach("r", "q")
@@ -113,7 +113,7 @@ func TestNumbersOutliveADetach(t *testing.T) {
 			if c.fault { // without a delivery-id
 				x.p.up = amqp.AppendTransfer(x.p.up, x.s.Channel(), &amqp.Transfer{DeliveryTag: number(2)}, text("2"))
 			} else {
-				x.p.fe.detach(x.p.fe.names[linkKey{"s", amqp.RoleReceiver}], *refuse(amqp.ErrCondInternalError, "a test"))
+				x.p.amqp.detach(x.p.amqp.names[linkKey{"s", amqp.RoleReceiver}], *refuse(amqp.ErrCondInternalError, "a test"))
 			}
 			r.pump()
 			if c.hears {

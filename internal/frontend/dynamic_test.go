@@ -70,7 +70,7 @@ func TestDynamicTermini(t *testing.T) {
 			t.Fatalf("closed %v: %d queues are left", closed, n)
 		}
 		other.wantDetached(to, amqp.ErrCondResourceDeleted)
-		if len(p.fe.consumers) != 0 {
+		if p.fe.Usage().Consumers != 0 {
 			t.Fatal("the link stays behind")
 		}
 	}
@@ -179,7 +179,7 @@ func TestTemporaryQueueOfAnother(t *testing.T) {
 // Who may make no queues makes no temporary ones either; who may receive from none receives from his own.
 func TestRightsOfTemporaryQueues(t *testing.T) {
 	rights := map[command.Right]bool{command.RightSend: true}
-	r := newRig(t, Config{testAccess: func(_ string, right command.Right, _ string) bool { return rights[right] }})
+	r := newRig(t, settings{Authorize: func(_ string, right command.Right, _ string) bool { return rights[right] }})
 	p := r.open("a")
 	if got := p.refusal(dynamicSource(nil)); got != amqp.ErrCondUnauthorizedAccess {
 		t.Fatalf("refused with %q", got)

@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // C8: a message of which a part was written may have been seen; the connection's end doesn't call it unwritten.
@@ -97,11 +98,11 @@ func TestCauseOfTheEnd(t *testing.T) {
 
 // amqp-extensions.md: a reply-to is checked as the asker's own send.
 func TestReplyToIsTheAskersSend(t *testing.T) {
-	r := newRig(t, Config{testAccess: func(_ string, right command.Right, address string) bool {
+	r := newRig(t, settings{Authorize: func(_ string, right command.Right, address string) bool {
 		return address != "secret" || right != command.RightSend
 	}})
 	p := r.open("c")
-	l := p.sender(p.begin(), addressOutcome)
+	l := p.sender(p.begin(), gateway.AddressOutcome)
 	b := amqp.AppendProperties(nil, &amqp.Properties{ReplyTo: "secret"})
 	d := p.send(l, engine.Transfer{Payload: [][]byte{amqp.AppendApplicationProperties(b, amqp.Map{{Key: "token", Value: true}})}})
 	r.pump()
@@ -111,7 +112,7 @@ func TestReplyToIsTheAskersSend(t *testing.T) {
 
 // T20: what is done in a transaction keeps it from being idle.
 func TestWorkKeepsATransaction(t *testing.T) {
-	r := newRig(t, Config{Dev: true, TxIdle: 2 * time.Second})
+	r := newRig(t, settings{Dev: true, TxIdle: 2 * time.Second})
 	p, s := r.fill("q", "1", "2", "3")
 	k := p.coordinator(s)
 	p.receiver(s, "q", 3)
@@ -135,8 +136,12 @@ func TestMemoryOfAllTransactions(t *testing.T) {
 	p := r.open("c")
 	s := p.begin()
 	k, l := p.coordinator(s), p.sender(s, "q")
+	half := amqp.AppendData(nil, make([]byte, command.MaxTxBytes/2-9)) // 1 byte less than half, with its section
+	for range 4 {
+		p.send(l, engine.Transfer{Payload: [][]byte{half}, State: inTx(k.declare(), nil)})
+		r.pump()
+	}
 	id := k.declare()
-	p.fe.txBytes = 2*command.MaxTxBytes - 3 // as if others held so much
 	p.sendIn(id, l, "x")
 	err := wantRejected(t, k.discharge(id, false), amqp.ErrCondTransactionRollback)
 	if reason, _ := err.Info.Lookup("reason"); reason != command.ReasonTooLarge {

@@ -1,12 +1,10 @@
 package frontend
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/selector"
 )
 
 // filters are what is known of a source's filter set, where descriptors say what is which: the keys are the client's to choose. Filters that aren't known
@@ -17,8 +15,8 @@ type filters struct {
 	noLocal  amqp.Map // with one pair, or none
 }
 
-// filterOf reads a source's filter set. typed says that the cluster knows the typed form of NOT IN and NOT LIKE.
-func filterOf(set amqp.Map, typed bool) (f filters, refused *amqp.Error) {
+// filterOf reads a source's filter set.
+func (c *conn) filterOf(set amqp.Map) (f filters, refused *amqp.Error) {
 	for i := range set {
 		switch kind, value := filterKind(set[i]); kind {
 		case amqp.FilterNoLocal:
@@ -28,7 +26,7 @@ func filterOf(set amqp.Map, typed bool) (f filters, refused *amqp.Error) {
 				return f, refuse(amqp.ErrCondInvalidField, "a source can have at most one selector")
 			}
 			f.selector = amqp.Map{set[i]}
-			if f.parsed, refused = parseSelector(value, typed); refused != nil {
+			if f.parsed, refused = c.parseSelector(value); refused != nil {
 				return f, refused
 			}
 		}
@@ -65,19 +63,11 @@ func (f *filters) honoured(is command.Routing) amqp.Map {
 	return slices.Concat(f.selector, f.noLocal)
 }
 
-func parseSelector(value any, typed bool) ([]byte, *amqp.Error) {
+func (c *conn) parseSelector(value any) ([]byte, *amqp.Error) {
 	text, ok := stringOf(value)
 	if !ok {
 		return nil, refuse(amqp.ErrCondInvalidField, "the value of a selector filter must be a string")
 	}
-	s, err := selector.Parse(text)
-	if syntax := (*selector.SyntaxError)(nil); errors.As(err, &syntax) {
-		return nil, refuse(amqp.ErrCondInvalidField, "the selector isn't valid: "+syntax.Error())
-	} else if err != nil {
-		return nil, refuse(amqp.ErrCondInvalidField, err.Error())
-	}
-	if !typed {
-		return s.AppendUntyped(nil), nil
-	}
-	return s.AppendTo(nil), nil
+	parsed, r := c.gw.ParseSelector(text)
+	return parsed, amqpError(r)
 }

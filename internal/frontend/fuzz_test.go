@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // frames are what a client would send behind its Open, to begin fuzzing from.
@@ -38,7 +39,7 @@ func seedFrames() [][]byte {
 	work = append(work, transfer(0, 2, inTx(id, nil), text("y"))...)
 	work = append(work, frame(&amqp.Disposition{Role: amqp.RoleReceiver, First: 0, Settled: true, State: inTx(id, &amqp.Accepted{})}, nil)...)
 	work = append(work, transfer(2, 3, nil, notes(nil, &amqp.Discharge{TxnID: id}))...)
-	work = append(work, transfer(3, 4, nil, append(amqp.AppendProperties(nil, &amqp.Properties{To: addressOutcome, ReplyTo: "q"}), text("z")...))...)
+	work = append(work, transfer(3, 4, nil, append(amqp.AppendProperties(nil, &amqp.Properties{To: gateway.AddressOutcome, ReplyTo: "q"}), text("z")...))...)
 	end := append([]byte{}, work...)
 	end = append(end, frame(&amqp.Detach{Handle: 1, Closed: true}, nil)...)
 	end = append(end, frame(&amqp.End{}, nil)...)

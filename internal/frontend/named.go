@@ -3,27 +3,21 @@ package frontend
 import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // nameTx takes the send of "token/n" or "token/n/operations" to $oncemq.tx: it names its transaction (C4), and nothing is
 // stored. Whether n was used before is seen when the transaction is decided.
-func (c *Conn) nameTx(t *tx, s *amqp.Sections) *amqp.Error {
+func nameTx(t *gateway.Tx, s *amqp.Sections) *amqp.Error {
 	text, ok := textOf(s)
 	if !ok {
 		return refuse(amqp.ErrCondInvalidField, "the body is not a string")
 	}
 	name, operations, err := command.ParseTokenTx(text)
-	switch {
-	case err != nil:
+	if err != nil {
 		return refuse(amqp.ErrCondInvalidField, err.Error())
-	case t.tagged:
-		return refuse(amqp.ErrCondNotAllowed,
-			"this transaction already has an ID from its session, so it can't be named")
-	case t.named:
-		return refuse(amqp.ErrCondNotAllowed, "the transaction is named already")
 	}
-	t.name, t.named, t.operations = name, true, operations
-	return nil
+	return amqpError(t.Name(name, operations))
 }
 
 // textOf is the body's text: an amqp-value string, symbol or binary, or data of one piece.

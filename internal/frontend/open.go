@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // offers are the capabilities that Open offers to everybody. Each is real: a client that finds one here doesn't look for another way.
@@ -27,64 +27,46 @@ var soleProperties = amqp.Map{
 }
 
 // onOpen proposes the connection; the answer waits until that is applied [1.4].
-func (c *Conn) onOpen(o *amqp.Open) {
+func (c *conn) onOpen(o *amqp.Open) {
 	c.quirks = quirksOf(o.Properties)
-	open := command.ConnOpen{
-		Local: c.opts.Local, Principal: c.opts.Principal, ContainerID: o.ContainerID,
-		SoleConnection: symbolIn(o.DesiredCapabilities, amqp.CapSoleConnection),
-	}
+	hello := gateway.Hello{ClientID: o.ContainerID, Sole: symbolIn(o.DesiredCapabilities, amqp.CapSoleConnection)}
 	nonce, _ := o.Properties.Lookup(string(amqp.PropNonce))
 	if id, ok := nonce.(amqp.UUID); ok && id != (amqp.UUID{}) && symbolIn(o.DesiredCapabilities, amqp.CapOncemqClient) {
 		attempt, _ := o.Properties.Lookup(string(amqp.PropAttempt))
 		n, _ := unsigned(attempt)
-		open.Nonce, open.Attempt = id, uint32(n)
+		hello.Nonce, hello.Attempt, hello.Heartbeats = id, uint32(n), true
 		c.ours = true
 	}
-	c.phase = phaseOpening
-	c.deadline = c.now.Add(c.node.cfg.OpenTimeout)
-	c.wakeBy(c.deadline)
-	c.gather(&open)
+	c.gw.Open(hello)
 }
 
-// onConnOpened answers the client's Open.
-func (c *Conn) onConnOpened(e *command.Effect) {
-	if c.phase != phaseOpening {
-		return
-	}
-	detail, ok := e.Detail.(*command.ConnOpened)
-	if e.Refusal != nil || !ok {
-		c.refuseOpen(e.Refusal)
-		return
-	}
-	c.id = detail.Conn
-	c.setPermit(detail.Permit)
-	c.phase = phaseOpen
-	c.wakeBy(c.now) // the peer's idle-time-out counts from now
-	o := amqp.NewOpen(c.node.cfg.ContainerID)
+// Opened answers the client's Open.
+func (c *conn) Opened() {
+	o := amqp.NewOpen(c.cfg.ContainerID)
 	o.OfferedCapabilities = slices.Clone(offers)
 	if c.ours {
 		o.OfferedCapabilities = append(o.OfferedCapabilities, amqp.CapOncemqClient)
 	}
-	o.Properties = amqp.Map{{Key: amqp.PropProduct, Value: "OncemQ"}, {Key: amqp.PropVersion, Value: c.node.cfg.Version}}
+	o.Properties = amqp.Map{{Key: amqp.PropProduct, Value: "OncemQ"}, {Key: amqp.PropVersion, Value: c.cfg.Version}}
 	if symbolIn(c.eng.Remote().DesiredCapabilities, amqp.CapSoleConnection) {
 		o.OfferedCapabilities = append(o.OfferedCapabilities, amqp.CapSoleConnection)
 		o.Properties = append(o.Properties, soleProperties...)
 	}
 	if c.ours {
-		o.Properties = append(o.Properties, txLimits(&c.node.cfg)...)
+		o.Properties = append(o.Properties, c.txLimits()...)
 	}
 	if list := c.servers(); len(list) > 0 {
 		o.Properties = append(o.Properties, amqp.Pair{Key: amqp.PropFailoverServerList, Value: list})
 	}
 	if err := c.eng.Open(*o); err != nil {
-		c.force("the answer to open can't be sent", command.EndForced)
+		c.gw.Force("the answer to open can't be sent")
 	}
 }
 
 // servers is the failover-server-list: all other nodes (conformance.md row 10). It names no scheme, so a client keeps
 // to the one it came with; that is why over WebSocket there is none: members tell each other no addresses of such
 // listeners.
-func (c *Conn) servers() (list amqp.List) {
+func (c *conn) servers() (list amqp.List) {
 	for _, s := range c.others() {
 		list = append(list, amqp.Map{
 			{Key: amqp.InfoNetworkHost, Value: s.Host}, {Key: amqp.InfoPort, Value: int32(s.Port)},
@@ -94,27 +76,22 @@ func (c *Conn) servers() (list amqp.List) {
 }
 
 // others are the other nodes as this client reaches them; none where nobody knows.
-func (c *Conn) others() []Server {
-	if c.node.cfg.Servers == nil || c.opts.Web {
+func (c *conn) others() []Server {
+	if c.cfg.Servers == nil || c.gw.Peer().Web {
 		return nil
 	}
-	return c.node.cfg.Servers(c.opts.Secure)
+	return c.cfg.Servers(c.gw.Peer().Secure)
 }
 
-// refuseOpen says no in the form that Qpid JMS understands: Open{connection-establishment-failed}, then Close. The log has
-// no connection to end.
-func (c *Conn) refuseOpen(r *command.Refusal) {
-	err := amqp.Error{Condition: amqp.ErrCondConnectionForced, Description: "the connection can't be opened here now: try another node"}
-	if r != nil {
-		err = amqpError(r)
-		if err.Condition == amqp.ErrCondInvalidField {
-			err.Info = amqp.Map{{Key: amqp.InfoInvalidField, Value: amqp.InfoContainerID}}
-			asked, _ := c.eng.Remote().Properties.Lookup(string(amqp.PropSoleEnforcement))
-			if policy, _ := unsigned(asked); policy != uint64(refuseConnection) {
-				err.Description += "; the sole-connection-enforcement-policy close-existing is not supported"
-			}
+// Refused answers in the form that Qpid JMS understands: Open{connection-establishment-failed}, then Close.
+func (c *conn) Refused(r *gateway.Refusal) {
+	err := amqpError(r)
+	if err.Condition == amqp.ErrCondInvalidField {
+		err.Info = amqp.Map{{Key: amqp.InfoInvalidField, Value: amqp.InfoContainerID}}
+		asked, _ := c.eng.Remote().Properties.Lookup(string(amqp.PropSoleEnforcement))
+		if policy, _ := unsigned(asked); policy != uint64(refuseConnection) {
+			err.Description += "; the sole-connection-enforcement-policy close-existing is not supported"
 		}
 	}
-	c.ended = true
-	c.over(&err)
+	_ = c.eng.Close(err)
 }

@@ -7,11 +7,12 @@ import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // Checklist 9, 10: what Open offers is real, and names the other nodes.
 func TestOpenOffers(t *testing.T) {
-	r := newRig(t, Config{Dev: true, Servers: func(secure bool) []Server {
+	r := newRig(t, settings{Dev: true, Servers: func(secure bool) []Server {
 		if secure {
 			t.Error("the client came without TLS")
 		}
@@ -239,7 +240,7 @@ func TestSilencePings(t *testing.T) {
 func TestAccess(t *testing.T) {
 	asked := map[command.Right]string{}
 	yes := map[command.Right]bool{}
-	cfg := Config{testAccess: func(principal string, right command.Right, address string) bool {
+	cfg := settings{Authorize: func(principal string, right command.Right, address string) bool {
 		asked[right] = principal + " " + address
 		return yes[right]
 	}}
@@ -250,8 +251,8 @@ func TestAccess(t *testing.T) {
 	}{
 		{"send", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", "q")) }},
 		{"consume", command.RightConsume, func(p *pair) amqp.Symbol { return p.refusal(receiverAttach("r", "q")) }},
-		{"outcome", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", addressOutcome)) }},
-		{"name", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", addressTx)) }},
+		{"outcome", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", gateway.AddressOutcome)) }},
+		{"name", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", gateway.AddressTx)) }},
 		{"relay", command.RightSend, func(p *pair) amqp.Symbol {
 			m := append(amqp.AppendProperties(nil, &amqp.Properties{To: "q"}), text("x")...)
 			d := p.send(p.sender(p.begin(), ""), engine.Transfer{Payload: [][]byte{m}})
@@ -275,9 +276,12 @@ func TestAccess(t *testing.T) {
 		}
 	}
 	may := func(dev bool, principal string) bool {
-		return New(Config{Dev: dev}, nil).NewConn(ConnOptions{Principal: principal}, time.Time{}).may(command.RightSend, "q")
+		r := newRig(t, settings{Dev: dev})
+		r.principal = principal
+		_, refusal := r.connect().amqp.gw.Route("q", command.AnyRouting)
+		return refusal == nil
 	}
-	if !may(true, Anonymous) || may(true, "bob") || may(false, Anonymous) {
+	if !may(true, gateway.Anonymous) || may(true, "bob") || may(false, gateway.Anonymous) {
 		t.Error("--dev lets ANONYMOUS in, and nobody else")
 	}
 }

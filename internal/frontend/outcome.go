@@ -2,77 +2,67 @@ package frontend
 
 import (
 	"cmp"
-	"crypto/rand"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // question is a request on $oncemq.outcome or $oncemq.prepared. It is accepted once its reply is stored.
 type question struct {
-	producer    *producer
-	delivery    *engine.Delivery // nil where it was sent settled
-	replyTo     string
+	from        *sender
+	delivery    *engine.Delivery // nil if it was sent settled
+	replyTo     gateway.Destination
 	correlation any
-	branch      command.Branch // what is asked of $oncemq.prepared
 }
 
-// onQuestion takes a request for an outcome or for a token (C3, C4), or about prepared transactions (C15). The reply is checked as the asker's own send.
-func (c *Conn) onQuestion(p *producer, d *engine.Delivery, address string, s *amqp.Sections, props *amqp.Properties) {
-	replyTo, _ := command.CutPrefix(props.ReplyTo)
-	err := checkAddress(replyTo)
-	if replyTo == "" {
-		err = refuse(amqp.ErrCondInvalidField, "a request must have a reply-to")
-	}
-	if err == nil && !c.readsTemporary(replyTo) {
-		err = c.allowed(command.RightSend, replyTo)
-	}
-	if err != nil {
-		c.refuseSend(p, d, err)
+// onQuestion takes a request for an outcome or a transaction token (C3, C4), or about prepared transactions (C15).
+func (p *sender) onQuestion(d *engine.Delivery, address string, s *amqp.Sections, props *amqp.Properties) {
+	name, _ := command.CutPrefix(props.ReplyTo)
+	if name == "" {
+		p.gw.Decline(d, refusalOf(refuse(amqp.ErrCondInvalidField, "a request must have a reply-to")))
 		return
 	}
-	q := &question{producer: p, replyTo: replyTo, correlation: amqp.CloneValue(props.MessageID)}
+	replyTo, r := p.c.gw.RouteReply(name)
+	if r != nil {
+		p.gw.Decline(d, r)
+		return
+	}
+	q := &question{from: p, replyTo: replyTo, correlation: amqp.CloneValue(props.MessageID)}
 	if !d.Settled {
 		q.delivery = d
 	}
-	asked, fault := amqp.DecodeApplicationProperties(s.ApplicationProperties, amqp.Limits{})
-	d.Payload = nil
-	if fault != nil {
-		c.replyError(q, amqp.ErrCondDecodeError, fault.Error())
-		return
+	switch asked, err := amqp.DecodeApplicationProperties(s.ApplicationProperties, amqp.Limits{}); {
+	case err != nil:
+		q.replyError(refuse(amqp.ErrCondDecodeError, err.Error()))
+	case address == gateway.AddressPrepared:
+		q.askBranch(asked)
+	default:
+		q.askOutcome(asked)
 	}
-	if address == addressPrepared {
-		c.askBranch(q, asked)
-		return
-	}
-	c.askOutcome(q, asked)
 }
 
 // askOutcome takes a request on $oncemq.outcome.
-func (c *Conn) askOutcome(q *question, asked amqp.Map) {
+func (q *question) askOutcome(asked amqp.Map) {
 	token, badToken := flagOf(asked, "token", false)
 	decide, badDecide := flagOf(asked, "decide", true)
 	if err := cmp.Or(badToken, badDecide); err != nil {
-		c.replyError(q, err.Condition, err.Description)
+		q.replyError(err)
 		return
 	}
 	if token {
-		open := command.TokenOpen{Conn: c.id}
-		_, _ = rand.Read(open.Nonce[:])
-		open.Request = c.expect(answer{kind: answerQuestion, question: q})
-		c.gather(&open)
+		q.from.c.gw.NewToken(q.replyToken)
 		return
 	}
 	v, _ := asked.Lookup("tx")
 	id, ok := txIDOf(v)
 	if !ok {
-		c.replyError(q, amqp.ErrCondInvalidField, "tx is neither a binary of 24 bytes nor a string token/n, and token is not true")
+		q.replyError(refuse(amqp.ErrCondInvalidField,
+			"tx is neither a binary of 24 bytes nor a string token/n, and token is not true"))
 		return
 	}
-	ask := command.Outcome{Conn: c.id, Tx: id, Decide: decide}
-	ask.Request = c.expect(answer{kind: answerQuestion, question: q})
-	c.gather(&ask)
+	q.from.c.gw.AskOutcome(id, decide, q.replyOutcome)
 }
 
 // txIDOf reads a transaction's ID: its 24 bytes, or the text token/n, which is longer.
@@ -85,74 +75,52 @@ func txIDOf(v any) (id command.TxID, ok bool) {
 	return id, err == nil
 }
 
-// onOutcome answers a question, or a declare that had to ask.
-func (c *Conn) onOutcome(e *command.Effect) {
-	a, ok := c.take(e.Request, answerQuestion, answerDeclare)
-	switch {
-	case !ok:
-	case a.kind == answerDeclare:
-		c.onNumber(&a, e)
-	default:
-		c.replyOutcome(a.question, e)
-	}
-}
-
-// replyOutcome says where a transaction stands.
-func (c *Conn) replyOutcome(q *question, e *command.Effect) {
-	if e.Refusal != nil {
-		c.replyError(q, amqp.Symbol(e.Refusal.Condition), e.Refusal.Description)
+func (q *question) replyOutcome(a gateway.Answer) {
+	if a.Refusal != nil {
+		q.replyError(amqpError(a.Refusal))
 		return
 	}
-	m := amqp.Map{{Key: "outcome", Value: e.Outcome.String()}, {Key: "reason", Value: e.Reason}}
-	if e.Civil != 0 {
-		m = append(m, amqp.Pair{Key: "decided-at", Value: amqp.Timestamp(e.Civil)})
+	m := amqp.Map{{Key: "outcome", Value: a.Outcome.String()}, {Key: "reason", Value: a.Reason}}
+	if a.DecidedAt != 0 {
+		m = append(m, amqp.Pair{Key: "decided-at", Value: amqp.Timestamp(a.DecidedAt)})
 	}
-	if xid, ok := e.Detail.(string); ok {
-		m = append(m, amqp.Pair{Key: "xid", Value: []byte(xid)}, amqp.Pair{Key: "tx", Value: e.Tx[:]})
+	if a.XID != "" {
+		m = append(m, amqp.Pair{Key: "xid", Value: []byte(a.XID)}, amqp.Pair{Key: "tx", Value: a.Tx[:]})
 	}
-	c.reply(q, m, nil)
+	q.reply(m, nil)
 }
 
-func (c *Conn) onTokenOpened(e *command.Effect) {
-	a, ok := c.take(e.Request, answerQuestion)
-	switch {
-	case !ok:
-	case e.Refusal != nil:
-		c.replyError(a.question, amqp.Symbol(e.Refusal.Condition), e.Refusal.Description)
-	default:
-		c.reply(a.question, nil, e.Tx.Session().String())
+func (q *question) replyToken(a gateway.Answer) {
+	if a.Refusal != nil {
+		q.replyError(amqpError(a.Refusal))
+		return
 	}
+	q.reply(nil, a.Token.String())
 }
 
-func (c *Conn) replyError(q *question, condition amqp.Symbol, description string) {
-	c.reply(q, amqp.Map{{Key: "error", Value: string(condition)}, {Key: "description", Value: description}}, nil)
+func (q *question) replyError(err *amqp.Error) {
+	q.reply(amqp.Map{{Key: "error", Value: string(err.Condition)}, {Key: "description", Value: err.Description}}, nil)
 }
 
-// reply sends the answer to the asker's queue, as the asker's own send; a body only for a token and a list.
-func (c *Conn) reply(q *question, properties amqp.Map, body any) {
-	m := amqp.AppendProperties(nil, &amqp.Properties{To: q.replyTo, CorrelationID: q.correlation})
+// reply sends the answer to the client's queue. Only a token and a list have a body.
+func (q *question) reply(properties amqp.Map, body any) {
+	m := amqp.AppendProperties(nil, &amqp.Properties{To: q.replyTo.Name(), CorrelationID: q.correlation})
 	if len(properties) > 0 {
 		m = amqp.AppendApplicationProperties(m, properties)
 	}
 	if body != nil {
 		m = amqp.AppendAMQPValue(m, body)
 	}
-	to := c.relayTo(q.replyTo, command.AnyRouting)
-	// Without a link, the state knows it for the broker's own reply, to which no quota applies.
-	send := command.Send{Conn: c.id, Address: to.name, Create: to.create, Message: m}
-	send.Request = c.expect(answer{kind: answerReply, question: q})
-	c.gather(&send)
+	q.from.c.gw.Reply(q.replyTo, m, q.onReplied)
 }
 
 // onReplied answers the request itself.
-func (c *Conn) onReplied(q *question, refusal *command.Refusal) {
-	if q.delivery == nil {
-		return
+func (q *question) onReplied(r *gateway.Refusal) {
+	switch {
+	case q.delivery == nil:
+	case r != nil:
+		q.from.gw.Decline(q.delivery, r)
+	default:
+		q.from.Accepted(q.delivery, nil)
 	}
-	if refusal != nil {
-		err := amqpError(refusal)
-		c.refuseSend(q.producer, q.delivery, &err)
-		return
-	}
-	q.delivery.Dispose(accepted, !q.delivery.Second)
 }

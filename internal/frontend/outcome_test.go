@@ -7,6 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // asker is any AMQP client that asks $oncemq.outcome.
@@ -24,7 +25,7 @@ func (r *rig) asker(container string) *asker {
 	s := p.begin()
 	replies := "replies of " + container
 	p.receiver(s, replies, 100)
-	return &asker{p: p, s: s, to: p.sender(s, addressOutcome), replies: replies}
+	return &asker{p: p, s: s, to: p.sender(s, gateway.AddressOutcome), replies: replies}
 }
 
 // reply is what came back.
@@ -82,7 +83,7 @@ func TestNamedTransactions(t *testing.T) {
 	a := r.asker("app")
 	token := a.token()
 	k := a.p.coordinator(a.s)
-	name, out := a.p.sender(a.s, addressTx), a.p.sender(a.s, "out")
+	name, out := a.p.sender(a.s, gateway.AddressTx), a.p.sender(a.s, "out")
 	commit := func(body string, sends int) *engine.Delivery {
 		t.Helper()
 		id := k.declare()
@@ -141,7 +142,7 @@ func TestCountedOperations(t *testing.T) {
 	a := r.asker("app")
 	token := a.token()
 	k := a.p.coordinator(a.s)
-	name := a.p.sender(a.s, addressTx)
+	name := a.p.sender(a.s, gateway.AddressTx)
 	a.p.receiver(a.s, "q", 10)
 	all := a.p.want("1 2 3")
 	id := k.declare()
@@ -166,7 +167,7 @@ func TestBadNames(t *testing.T) {
 		a := r.asker("app")
 		token := a.token()
 		k := a.p.coordinator(a.s)
-		name := a.p.sender(a.s, addressTx)
+		name := a.p.sender(a.s, gateway.AddressTx)
 		a.p.receiver(a.s, "q", 1)
 		m := a.p.want("1")[0]
 		id := k.declare()
@@ -191,7 +192,7 @@ func TestBadNames(t *testing.T) {
 	p := r.open("app")
 	s := p.begin()
 	k := p.coordinator(s)
-	name := p.sender(s, addressTx)
+	name := p.sender(s, gateway.AddressTx)
 	p.receiver(s, "q", 1)
 	m := p.want("1")[0]
 	id := k.declare()
@@ -223,7 +224,7 @@ func TestBadQuestions(t *testing.T) {
 	}
 	// On the anonymous relay too, and never within a transaction.
 	relay := a.p.sender(a.s, "")
-	b := amqp.AppendProperties(nil, &amqp.Properties{MessageID: "x", ReplyTo: a.replies, To: addressOutcome})
+	b := amqp.AppendProperties(nil, &amqp.Properties{MessageID: "x", ReplyTo: a.replies, To: gateway.AddressOutcome})
 	b = amqp.AppendApplicationProperties(b, amqp.Map{{Key: "token", Value: true}})
 	d := a.p.send(relay, engine.Transfer{Payload: [][]byte{b}})
 	r.pump()
@@ -237,26 +238,23 @@ func TestBadQuestions(t *testing.T) {
 	r.pump()
 	wantRejected(t, k.discharge(id, false), amqp.ErrCondTransactionRollback)
 	// Naming outside of a transaction is refused.
-	wantRejected(t, a.p.sendText(a.p.sender(a.s, addressTx), "x")[0], amqp.ErrCondNotAllowed)
+	wantRejected(t, a.p.sendText(a.p.sender(a.s, gateway.AddressTx), "x")[0], amqp.ErrCondNotAllowed)
 }
 
 // C3: another principal's transaction is nobody's business.
 func TestForeignOutcome(t *testing.T) {
-	r := newRig(t, Config{testAccess: func(string, command.Right, string) bool { return true }})
+	r := newRig(t, settings{Authorize: func(string, command.Right, string) bool { return true }})
 	a := r.asker("app")
 	token := a.token()
-	r.local++
-	p := &pair{r: r, cl: engine.New(engine.Config{}), local: r.local}
-	p.fe = r.node.NewConn(ConnOptions{Local: r.local, Principal: "mallory", Barrier: func(uint64, bool) {}}, r.now)
-	r.log.conns[r.local] = p.fe
-	r.pairs = append(r.pairs, p)
+	r.principal = "mallory"
+	p := r.connect()
 	_ = p.cl.Open(*amqp.NewOpen("m"))
 	p.find(engine.Opened)
 	s := p.begin()
 	p.receiver(s, "replies2", 10)
 	b := amqp.AppendProperties(nil, &amqp.Properties{MessageID: "x", ReplyTo: "replies2"})
 	b = amqp.AppendApplicationProperties(b, amqp.Map{{Key: "tx", Value: token + "/1"}})
-	p.send(p.sender(s, addressOutcome), engine.Transfer{Payload: [][]byte{b}})
+	p.send(p.sender(s, gateway.AddressOutcome), engine.Transfer{Payload: [][]byte{b}})
 	all := p.received()
 	if len(all) != 1 {
 		t.Fatal("no reply")

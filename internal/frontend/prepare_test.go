@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // C15 for a client that knows nothing of sessions and tokens.
 func TestC15AnyClientPrepares(t *testing.T) {
 	r := newRig(t)
 	a := r.asker("app")
-	a.to = a.p.sender(a.s, addressPrepared)
+	a.to = a.p.sender(a.s, gateway.AddressPrepared)
 	k, out := a.p.coordinator(a.s), a.p.sender(a.s, "out")
 	id := k.declare()
 	a.p.sendIn(id, out, "x")

@@ -112,13 +112,9 @@ func TestAcceptOfALostDelivery(t *testing.T) {
 	c := r.ours()
 	c.p.receiver(c.s, "q", 10, second)
 	m := c.p.want("1")[0]
-	k := c.p.fe.consumers
-	for _, x := range k { // taken away behind the client's back
-		r.log.queue = append(r.log.queue, command.Append(nil, &command.Withdraw{
-			Conn: c.p.fe.id, Link: x.num, Received: x.received,
-			Unwritten: []command.DeliveryRef{m.d2ref(t)},
-		}))
-	}
+	r.log.queue = append(r.log.queue, command.Append(nil, &command.Withdraw{ // behind the client's back
+		Conn: c.p.amqp.gw.ID(), Link: 1, Received: 1, Unwritten: []command.DeliveryRef{m.d2ref(t)},
+	}))
 	r.pump()
 	m.d.Dispose(&amqp.Accepted{}, false)
 	r.pump()

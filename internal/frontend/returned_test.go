@@ -75,7 +75,7 @@ func TestOnlyARollbackWithStalePrefetchEndsTheConnection(t *testing.T) {
 				k.say(notes(nil, &amqp.Declare{}))
 			}
 			r.pump()
-			if ended, answered := p.fe.phase == phaseOver, discharge.State != nil; ended != c.forced || answered == ended {
+			if ended, answered := p.fe.Done(), discharge.State != nil; ended != c.forced || answered == ended {
 				t.Errorf("connection ended: %v, discharge answered: %v", ended, answered)
 			}
 		})

@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // proposed says which commands wait to be applied.
@@ -39,7 +40,7 @@ func TestEndsTellWhatCame(t *testing.T) {
 	_ = l.Detach(true, nil)
 	r.pump()
 	want := fmt.Sprintf(" *command.LinkEnd&{Conn:%d Link:3 Closed:false Terminus:false Received:0 Unwritten:[] Enlisted:[]}"+
-		" *command.LinkEnd&{Conn:%d Link:1 Closed:true Terminus:true Received:3 Unwritten:[] Enlisted:[]}", c.fe.id, c.fe.id)
+		" *command.LinkEnd&{Conn:%d Link:1 Closed:true Terminus:true Received:3 Unwritten:[] Enlisted:[]}", c.amqp.gw.ID(), c.amqp.gw.ID())
 	if got := r.log.proposed(); got != want {
 		t.Fatalf("got %s\nwant%s", got, want)
 	}
@@ -69,7 +70,7 @@ func TestEndsTellWhatCame(t *testing.T) {
 func TestRolledBackWhileAsking(t *testing.T) {
 	for _, when := range []string{"discharge before the answer", "discharge behind it"} {
 		t.Run(when, func(t *testing.T) {
-			r := newRig(t, Config{Dev: true, TxIdle: 2 * time.Second})
+			r := newRig(t, settings{Dev: true, TxIdle: 2 * time.Second})
 			c := r.ours()
 			k := c.p.coordinator(c.s, tagged)
 			two := wantState[*amqp.Declared](t, k.number(2, 0), true).TxnID
@@ -100,14 +101,14 @@ func TestRolledBackWhileAsking(t *testing.T) {
 func TestRefusedNameHoldsNothing(t *testing.T) {
 	for _, end := range []string{"commit", "rollback", "timeout", "detach"} {
 		t.Run(end, func(t *testing.T) {
-			r := newRig(t, Config{Dev: true, TxIdle: 2 * time.Second})
+			r := newRig(t, settings{Dev: true, TxIdle: 2 * time.Second})
 			p, s := r.fill("q", "1")
 			k := p.coordinator(s)
 			p.receiver(s, "q", 1)
 			m := p.want("1")[0]
 			id := k.declare()
 			m.d.Dispose(inTx(id, &amqp.Accepted{}), true)
-			p.sendIn(id, p.sender(s, addressTx), fmt.Sprintf("%x/7", r.ours().id)) // a session's id is no token
+			p.sendIn(id, p.sender(s, gateway.AddressTx), fmt.Sprintf("%x/7", r.ours().id)) // a session's id is no token
 			r.wantDepth("q", "1/1")
 			switch end {
 			case "commit":
@@ -216,7 +217,7 @@ func TestDetachedSenderIsForgotten(t *testing.T) {
 	r.log.held = true
 	_ = l.Detach(false, nil)
 	r.pump()
-	if got, want := r.log.proposed(), fmt.Sprintf(" *command.SenderEnd&{Conn:%d Link:1 Closed:false}", p.fe.id); got != want {
+	if got, want := r.log.proposed(), fmt.Sprintf(" *command.SenderEnd&{Conn:%d Link:1 Closed:false}", p.amqp.gw.ID()); got != want {
 		t.Fatalf("got %s, want %s", got, want)
 	}
 	r.log.held = false

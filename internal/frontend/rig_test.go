@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/state"
 )
 
@@ -22,7 +23,7 @@ type lone struct {
 	epoch    command.Epoch
 	number   uint64
 	queue    [][]byte
-	conns    map[uint64]*Conn
+	conns    map[uint64]*gateway.Endpoint
 	barriers []func(bool)
 	browsers []*browsing // without an answer
 	now      func() time.Time
@@ -41,7 +42,7 @@ type lone struct {
 
 func newLone(t testing.TB, now func() time.Time) *lone {
 	t.Helper()
-	l := &lone{m: state.New(0), kv: make(map[string][]byte), conns: make(map[uint64]*Conn), now: now, lease: time.Second}
+	l := &lone{m: state.New(0), kv: make(map[string][]byte), conns: make(map[uint64]*gateway.Endpoint), now: now, lease: time.Second}
 	effects := l.apply(t, command.Record{Body: command.Append(
 		command.Append(nil, &command.ClusterInit{Cluster: [16]byte{1}, History: 7, Voters: []command.NodeID{1}, Level: command.Level}),
 		&command.NodeUp{Node: 1, Nonce: [16]byte{2}, Announcement: command.Announcement{Level: command.Level}})})
@@ -209,31 +210,56 @@ func (l *lone) Message(dst []byte, inc command.Incarnation, message uint64) ([]b
 		return append(dst, v...), ok, nil
 	})
 	if err == nil && !ok {
-		err = ErrNoMessage
+		err = command.ErrNoMessage
 	}
 	return b, err
+}
+
+// The gateway's values that the tests expect.
+const (
+	senderCredit  = 1000
+	crowdedBytes  = 2 << 20
+	shareBytes    = 64 << 10
+	maxAllowed    = 1000
+	operationCost = 256
+	idleTick      = 5 * time.Second
+	soonTick      = 20 * time.Millisecond
+)
+
+// settings are the fields of Config and gateway.Config that tests change.
+type settings struct {
+	ContainerID, Version         string
+	Servers                      func(secure bool) []Server
+	Dev                          bool
+	IdleTimeout, TxIdle, TxTotal time.Duration
+	TxBytes                      int64
+	Authorize                    func(principal string, right command.Right, address string) bool
 }
 
 // rig is a node and its clients, in one goroutine, with a clock of its own.
 type rig struct {
 	t         testing.TB
 	log       *lone
-	node      *Node
+	node      *gateway.Node
+	adapter   gateway.Adapter
 	now       time.Time
 	pairs     []*pair
-	principal string // of the next connection; empty: Anonymous
+	principal string // of the next connection; empty: gateway.Anonymous
 	local     uint64
 }
 
-func newRig(t testing.TB, cfg ...Config) *rig {
+func newRig(t testing.TB, cfg ...settings) *rig {
 	t.Helper()
 	r := &rig{t: t, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	r.log = newLone(t, func() time.Time { return r.now })
-	c := Config{Dev: true, ContainerID: "node1", Version: "test"}
+	c := settings{Dev: true, ContainerID: "node1", Version: "test"}
 	if len(cfg) > 0 {
 		c = cfg[0]
 	}
-	r.node = New(c, r.log)
+	r.node = gateway.NewNode(gateway.Config{
+		Dev: c.Dev, TxIdle: c.TxIdle, TxTotal: c.TxTotal, TxBytes: c.TxBytes, Authorize: c.Authorize,
+	}, r.log)
+	r.adapter = New(Config{ContainerID: c.ContainerID, Version: c.Version, Servers: c.Servers, IdleTimeout: c.IdleTimeout})
 	r.node.EpochBegun(r.log.epoch)
 	return r
 }
@@ -242,7 +268,8 @@ func newRig(t testing.TB, cfg ...Config) *rig {
 type pair struct {
 	r      *rig
 	cl     *engine.Conn
-	fe     *Conn
+	fe     *gateway.Endpoint
+	amqp   *conn
 	local  uint64
 	up     []byte // to the frontend, not consumed
 	down   []byte // to the client, not consumed
@@ -258,7 +285,12 @@ type pair struct {
 func (r *rig) connect() *pair {
 	r.local++
 	p := &pair{r: r, cl: engine.New(engine.Config{}), local: r.local}
-	p.fe = r.node.NewConn(ConnOptions{Local: r.local, Principal: cmp.Or(r.principal, Anonymous), Barrier: func(id uint64, ok bool) {
+	adapter := func(gw *gateway.Conn) gateway.Codec {
+		p.amqp = r.adapter(gw).(*conn)
+		return p.amqp
+	}
+	peer := gateway.Peer{Local: r.local, Principal: cmp.Or(r.principal, gateway.Anonymous)}
+	p.fe = r.node.Accept(adapter, gateway.Options{Peer: peer, Barrier: func(id uint64, ok bool) {
 		p.fe.BarrierDone(id, ok, r.now)
 	}, Browsed: func(s *command.BrowseSlice) {
 		p.fe.BrowseDone(s, r.now)

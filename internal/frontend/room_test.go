@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // [8.5]: with little room new senders get no credit, others lose theirs, and questions go on; with room they get it again.
@@ -21,7 +22,7 @@ func TestLittleRoomWithholdsCredit(t *testing.T) {
 	}
 	r.log.room = command.RoomLow
 	r.wait(2 * time.Second)
-	later, asking := p.sender(s, "q"), p.sender(s, addressOutcome)
+	later, asking := p.sender(s, "q"), p.sender(s, gateway.AddressOutcome)
 	if before.Credit() != 0 || later.Credit() != 0 {
 		t.Fatalf("credit %d and %d with little room", before.Credit(), later.Credit())
 	}
@@ -66,10 +67,10 @@ func TestNoRoomRefusesSends(t *testing.T) {
 // [8.14]: all open transactions of a node share a budget; the one that would go beyond it is rolled back, and what ends, in whatever way,
 // gives its part back.
 func TestTransactionsShareABudget(t *testing.T) {
-	r := newRig(t, Config{Dev: true, TxBytes: 10_000})
+	r := newRig(t, settings{Dev: true, TxBytes: 10_000})
 	held := func(want int64) {
 		t.Helper()
-		if got := r.node.txHeld.Load(); got != want {
+		if got := r.node.TxBytes(); got != want {
 			t.Fatalf("%d bytes are held, want %d", got, want)
 		}
 	}

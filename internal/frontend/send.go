@@ -2,136 +2,148 @@ package frontend
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
-	"github.com/oncemq/oncemq/internal/mutant"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
-// accepted is the one outcome of most answers.
+// accepted is the outcome of most answers.
 var accepted = &amqp.Accepted{}
 
-// onTransfer takes a message that a client sent.
-func (c *Conn) onTransfer(p *producer, d *engine.Delivery) {
-	if p.over {
-		c.onStray(d.State)
+// onTransfer takes a message that the client has sent.
+func (p *sender) onTransfer(d *engine.Delivery) {
+	if p.gw.Done() {
+		p.c.onStray(d.State)
 		return
 	}
-	p.size += (len(d.Payload) - p.size) / 8
-	p.lastSize = len(d.Payload)
-	p.unused -= min(p.unused, 1)
-	c.credit(p)
-	c.census.Received++
-	// Senders are told by the unsettled map what became of theirs, and have nothing to resume (amqp-extensions.md).
+	oversize := p.gw.Admit(len(d.Payload))
+	// The unsettled map tells a sender what became of its messages, so it has nothing to resume (amqp-extensions.md).
 	if d.Resume {
-		c.onStray(d.State)
-		c.detach(p.link, *notImplemented("resuming a delivery"))
+		p.c.onStray(d.State)
+		p.fail(notImplemented("resuming a delivery"))
 		return
 	}
 	sections, err := parse(d)
 	if err == nil {
-		err = c.tooLarge(p, len(d.Payload))
+		err = amqpError(oversize)
 	}
 	if err == nil {
 		err = normalize(d, &sections)
 	}
+	m := gateway.Message{Payload: d.Payload, Owned: d.Owned, NoAnswer: d.Settled, Receipt: d}
+	d.Payload = nil
 	if state, ok := d.State.(*amqp.TransactionalState); ok {
-		c.sendInTx(p, d, state, &sections, err)
+		p.sendInTx(p.c.txOf(state.TxnID), m, &sections, err)
 		return
 	}
-	to, props := destination{name: p.address}, amqp.Properties{}
-	if err == nil && (to.name == "" || takesQuestions(to.name)) {
-		if props, err = properties(&sections); err == nil && to.name == "" {
-			to, err = c.relay(props.To, &sections)
+	p.send(d, m, &sections, err)
+}
+
+// send handles a message outside a transaction. err is what was already found wrong with it.
+func (p *sender) send(d *engine.Delivery, m gateway.Message, s *amqp.Sections, err *amqp.Error) {
+	to, props := p.gw.Address(), amqp.Properties{}
+	if err == nil && (to == "" || gateway.TakesQuestions(to)) {
+		if props, err = properties(s); err == nil && to == "" {
+			m.To, err = p.c.relay(props.To, s)
+			to = m.To.Name()
 		}
 	}
-	if err == nil && to.name == addressTx {
-		err = refuse(amqp.ErrCondNotAllowed, "a message that names a transaction must be sent within that transaction")
-	}
 	switch {
-	case err == nil && takesQuestions(to.name) && !p.numbered:
-		c.onQuestion(p, d, to.name, &sections, &props)
-	case p.numbered:
-		c.sendNumbered(p, d, to, err)
-	case err == nil && c.log.Room() == command.RoomFull && !p.resent:
-		// The state would say so too; but the message would have to be written first. What may have been stored already is for the
-		// state alone to answer: a refusal would say that it wasn't.
-		c.refuseSend(p, d, refuse(amqp.ErrCondResourceLimitExceeded, noRoom))
 	case err != nil:
-		c.refuseSend(p, d, err)
-	default:
-		c.send(p, d, to, answer{kind: answerSend}, 0)
-	}
-}
-
-// noRoom is why nothing is stored now.
-const noRoom = "the cluster is out of disk space or memory: nothing is stored until messages are consumed, " +
-	"purged or deleted, or capacity is added"
-
-// sendNumbered sends under the client's number. What this home refuses takes its number in the log too, or a resend would
-// count as a repeat of something stored [1.6]: it goes to no address, which the state refuses and remembers.
-func (c *Conn) sendNumbered(p *producer, d *engine.Delivery, to destination, err *amqp.Error) {
-	n, ok := sendNumber(d.Tag())
-	if !ok {
-		c.detach(p.link, *refuse(amqp.ErrCondInvalidField,
-			"a delivery-tag on a numbered link must be an 8-byte number, 1 or higher"))
-		return
-	}
-	if takesQuestions(to.name) && err == nil {
+	case to == gateway.AddressTx:
+		err = refuse(amqp.ErrCondNotAllowed, "a message that names a transaction must be sent within that transaction")
+	case gateway.TakesQuestions(to) && p.numbered:
 		err = refuse(amqp.ErrCondNotAllowed, "outcome requests must be sent on a link without "+
 			string(amqp.CapOncemqNumbered))
-	}
-	if err == nil {
-		c.send(p, d, to, answer{kind: answerSend}, n)
+	case gateway.TakesQuestions(to):
+		p.onQuestion(d, to, s, &props)
 		return
 	}
-	a := answer{kind: answerSend, producer: p, err: err}
-	if !d.Settled {
-		a.delivery = d
+	if p.numbered {
+		var ok bool
+		if m.Number, ok = sendNumber(d.Tag()); !ok {
+			p.fail(refuse(amqp.ErrCondInvalidField,
+				"a delivery-tag on a numbered link must be an 8-byte number, 1 or higher"))
+			return
+		}
 	}
-	p.unapplied++
-	c.gather(&command.Send{Conn: c.id, Link: p.num, Number: n, Request: c.expect(a)})
+	if err != nil {
+		p.gw.Refuse(m, refusalOf(err))
+		return
+	}
+	p.gw.Send(m)
 }
 
-// send puts a message into the record.
-func (c *Conn) send(p *producer, d *engine.Delivery, to destination, a answer, number uint64) {
-	s := &c.scratch.send
-	*s = command.Send{Conn: c.id, Link: p.num, Number: number, Target: p.inc, Message: d.Payload}
-	if p.address == "" {
-		s.Address, s.Routing, s.Create = to.name, to.routing, to.create
+// sendInTx handles a message in the transaction t, which is nil if its txn-id is unknown.
+func (p *sender) sendInTx(t *gateway.Tx, m gateway.Message, s *amqp.Sections, err *amqp.Error) {
+	if t == nil || t.Deciding() {
+		// The link ends, because the two sides disagree about what is going on. OncemQ's client gets an answer to each
+		// message instead: it may have sent them after a declare that is being refused.
+		if p.s.gw.Resumable() {
+			p.gw.Decline(m.Receipt, gateway.UnknownTx())
+		} else {
+			p.fail(amqpError(gateway.UnknownTx()))
+		}
+		return
 	}
-	a.producer, a.size = p, len(d.Payload)
-	if !d.Settled {
-		a.delivery = d
-	} else if p.address == "" {
-		a.tag = d.Tag()
+	if _, dead := t.RolledBack(); dead {
+		t.Send(p.gw, m) // it is rejected with the rollback's reason, whatever it contains
+		return
 	}
-	c.sending += a.size
-	p.sending += a.size
-	p.unapplied++
-	s.Request = c.expect(a)
-	c.gather(s)
-	if d.Settled {
-		c.loosen()
+	to := p.gw.Address()
+	if err == nil && to == "" {
+		var props amqp.Properties
+		if props, err = properties(s); err == nil {
+			m.To, err = p.c.relay(props.To, s)
+			if to = m.To.Name(); err != nil {
+				to = props.To // for the commit's error
+			}
+		}
 	}
-	s.Message, d.Payload = nil, nil
-	if mutant.On(mutant.EarlySent) && !d.Settled {
+	switch {
+	case err != nil:
+	case gateway.TakesQuestions(to):
+		err = refuse(amqp.ErrCondNotAllowed, "outcome requests must be sent outside a transaction")
+	case to != gateway.AddressTx:
+		t.Send(p.gw, m)
+		return
+	default:
+		if err = nameTx(t, s); err == nil {
+			p.Accepted(m.Receipt, t)
+			return
+		}
+	}
+	t.Refuse(p.gw, m, to, refusalOf(err))
+}
+
+func (p *sender) Accepted(receipt any, t *gateway.Tx) {
+	switch d := receipt.(*engine.Delivery); {
+	case t == nil:
 		d.Dispose(accepted, !d.Second)
+	case !d.Settled:
+		d.DisposeLazily(&transactionOf(t).accepted, !d.Second) // it may go out with the answer to the discharge
 	}
 }
 
-// destination is where a message goes. Of a relayed one, which names it by itself: what it must be, and whether it is made where it isn't there, as an attach to it would.
-type destination struct {
-	name    string
-	routing command.Routing
-	create  bool
-}
-
-// relayTo is the destination of a relayed message.
-func (c *Conn) relayTo(name string, routing command.Routing) destination {
-	return destination{name, routing, !command.IsTemporary(name) && c.mayCreate(name)}
+// Rejected rejects one delivery. If the client cannot hear that, because the delivery is settled or its source does not
+// list rejected, the link is detached with the error.
+func (p *sender) Rejected(receipt any, t *gateway.Tx, r *gateway.Refusal) {
+	d, err := receipt.(*engine.Delivery), amqpError(r)
+	if p.gw.Address() == "" { // the anonymous relay's specification wants the delivery named (2.2.2 there)
+		err.Info = amqp.Map{{Key: amqp.InfoDeliveryTag, Value: bytes.Clone(d.Tag())}}
+	}
+	switch {
+	case t != nil && d.Settled: // the discharge reports it (T11)
+	case d.Settled || !p.takesRejected():
+		p.fail(err)
+	case t != nil:
+		state := &amqp.TransactionalState{TxnID: transactionOf(t).id[:], Outcome: &amqp.Rejected{Error: err}}
+		d.Dispose(state, !d.Second)
+	default:
+		d.Dispose(&amqp.Rejected{Error: err}, !d.Second)
+	}
 }
 
 // parse checks the structure of a message, so that no poison reaches a consumer.
@@ -157,32 +169,23 @@ func properties(s *amqp.Sections) (amqp.Properties, *amqp.Error) {
 	return props, nil
 }
 
-// relay is where a message on the anonymous relay goes that names so in properties.to. What it is, is said by a prefix, or by JMS in an annotation.
-func (c *Conn) relay(to string, s *amqp.Sections) (destination, *amqp.Error) {
-	name, routing := command.CutPrefix(to)
-	switch {
-	case name == "":
-		return destination{}, refuse(amqp.ErrCondInvalidField,
+// relay returns the destination of a message on the anonymous relay. A prefix of the address, or a JMS annotation, says
+// whether it is a queue or a topic.
+func (c *conn) relay(address string, s *amqp.Sections) (to gateway.Destination, err *amqp.Error) {
+	name, routing := command.CutPrefix(address)
+	if name == "" {
+		return to, refuse(amqp.ErrCondInvalidField,
 			"a message on the anonymous relay must have its address in properties.to")
-	case isReserved(name):
-		return destination{name: name}, c.allowed(command.RightSend, name)
 	}
-	name, routing, refused := sendTo(name, routing)
-	if refused == nil {
-		refused = checkAddress(name)
+	reserved := gateway.IsReserved(name)
+	if name, routing, err = sendTo(name, routing); err != nil {
+		return to, err
 	}
-	if refused == nil {
-		refused = c.allowed(command.RightSend, name)
+	to, refusal := c.gw.Route(name, routing)
+	if err = amqpError(refusal); err == nil && routing == command.AnyRouting && !reserved {
+		to.Routing, err = jmsRouting(s)
 	}
-	if refused != nil {
-		return destination{}, refused
-	}
-	if routing == command.AnyRouting {
-		if routing, refused = jmsRouting(s); refused != nil {
-			return destination{}, refused
-		}
-	}
-	return c.relayTo(name, routing), nil
+	return to, err
 }
 
 // jmsRouting is what JMS says of a message's destination (conformance.md row 55): a queue, a topic, or one of those
@@ -203,99 +206,4 @@ func jmsRouting(s *amqp.Sections) (command.Routing, *amqp.Error) {
 	}
 	return command.AnyRouting, refuse(amqp.ErrCondInvalidField,
 		"the annotation x-opt-jms-dest must be 0 (queue), 1 (topic), 2 (temporary queue) or 3 (temporary topic)")
-}
-
-// onSent answers a send once it is applied.
-func (c *Conn) onSent(e *command.Effect) {
-	a, ok := c.take(e.Request, answerSend, answerReply)
-	if !ok {
-		return
-	}
-	c.sending -= a.size
-	if a.kind == answerReply {
-		c.onReplied(a.question, e.Refusal)
-		return
-	}
-	a.producer.sending -= a.size
-	c.applied(a.producer, e)
-	c.relieved = c.relieved || a.producer.starved
-	switch {
-	case e.Refusal == nil:
-		if a.delivery != nil {
-			a.delivery.Dispose(accepted, !a.delivery.Second)
-		}
-	case a.delivery == nil:
-		// A settled send can't be told anything but on its link (3.2.1 of the relay rules: detach).
-		if !a.producer.over {
-			err := amqpError(e.Refusal)
-			c.detach(a.producer.link, *a.producer.blame(&err, a.tag))
-		}
-	default:
-		err := amqpError(e.Refusal)
-		if a.err != nil {
-			err = *a.err
-		}
-		c.refuseSend(a.producer, a.delivery, &err)
-	}
-}
-
-// applied counts one of a sender's sends as applied, which makes room in its window if it is paced.
-func (c *Conn) applied(p *producer, e *command.Effect) {
-	p.unapplied--
-	if held, ok := e.Detail.(*command.SenderOpened); ok {
-		c.relayedTo(p, held.Incarnation, held.Window)
-	} else if !p.paced() {
-		return
-	} else if p.address == "" {
-		c.relayedTo(p, 0, command.HoldWindow{})
-	}
-	c.credit(p)
-}
-
-// refuseSend says no to one delivery. Where the client can't hear that, because the delivery is settled or its source knows no
-// rejected, the link is detached with the error.
-func (c *Conn) refuseSend(p *producer, d *engine.Delivery, err *amqp.Error) {
-	c.census.Rejected++
-	if p.over {
-		return
-	}
-	err = p.blame(err, d.Tag())
-	if d.Settled || !takesRejected(p.link.Remote().Source) {
-		c.detach(p.link, *err)
-		return
-	}
-	d.Dispose(&amqp.Rejected{Error: err}, !d.Second)
-}
-
-// blame adds to an error of the anonymous relay which delivery it is of, as the relay's specification wants (2.2.2 there).
-func (p *producer) blame(err *amqp.Error, tag []byte) *amqp.Error {
-	if p.address != "" {
-		return err
-	}
-	e := *err
-	e.Info = append(slices.Clone(err.Info), amqp.Pair{Key: amqp.InfoDeliveryTag, Value: bytes.Clone(tag)})
-	return &e
-}
-
-// onSendsSettled: the client settled sends on a link that settles second. State may forget the kept refusals of numbered
-// ones.
-func (c *Conn) onSendsSettled(p *producer, deliveries []*engine.Delivery) {
-	if !p.numbered || p.over {
-		return
-	}
-	var numbers []uint64
-	for _, d := range deliveries {
-		if _, refused := d.LocalState.(*amqp.Rejected); !refused {
-			continue
-		}
-		if _, transacted := d.State.(*amqp.TransactionalState); transacted {
-			continue
-		}
-		if n, ok := sendNumber(d.Tag()); ok {
-			numbers = append(numbers, n)
-		}
-	}
-	if len(numbers) > 0 {
-		c.gather(&command.SendForget{Conn: c.id, Link: p.num, Numbers: numbers})
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // A message goes in at one client and comes out at another, unchanged (checklist 46, 57, 65).
@@ -87,10 +88,10 @@ func TestAnonymousRelay(t *testing.T) {
 		{"made by its first message", to("nowhere"), ""},
 		{"must not be made", to("fixed"), amqp.ErrCondNotFound},
 		{"reserved", to("$x"), amqp.ErrCondNotFound},
-		{"naming outside of a transaction", to(addressTx), amqp.ErrCondNotAllowed},
+		{"naming outside of a transaction", to(gateway.AddressTx), amqp.ErrCondNotAllowed},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := newRig(t, Config{testAccess: func(_ string, right command.Right, address string) bool {
+			r := newRig(t, settings{Authorize: func(_ string, right command.Right, address string) bool {
 				return right != command.RightCreate || address != "fixed"
 			}})
 			p := r.open("a")
@@ -168,7 +169,7 @@ func TestResumedTransferIsRefused(t *testing.T) {
 func TestBacklogWithholdsCredit(t *testing.T) {
 	r := newRig(t)
 	p := r.open("a")
-	r.log.backlog = MaxBacklog + 1
+	r.log.backlog = gateway.MaxBacklog + 1
 	s := p.sender(p.begin(), "q")
 	if s.Credit() != 0 {
 		t.Fatal("credit in spite of the backlog")
@@ -185,8 +186,8 @@ func TestBacklogWithholdsCredit(t *testing.T) {
 		p.send(s, engine.Transfer{Payload: [][]byte{text("x")}})
 	}
 	r.wantDepth("q", "3000/0")
-	if p.fe.due != 0 || p.fe.sending != 0 {
-		t.Fatalf("%d answers and %d bytes are due", p.fe.due, p.fe.sending)
+	if p.fe.Usage().Awaited != 0 || p.fe.Usage().SendBytes != 0 {
+		t.Fatalf("%d answers and %d bytes are due", p.fe.Usage().Awaited, p.fe.Usage().SendBytes)
 	}
 }
 

@@ -3,70 +3,65 @@ package frontend
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
-// The bounds of what an outcome may carry into the log ([3.9], command.Disposition).
-const (
-	maxReason      = 1024
-	maxAnnotations = 4 << 10
-)
-
-const settledOutside = "one of its deliveries was settled outside the transaction"
-
-// onDisposition takes a receiver's outcome for a run of deliveries.
-func (c *Conn) onDisposition(k *consumer, ev *engine.Event) {
-	if k.over && !k.closed {
-		c.onStray(ev.State)
+// onDisposition takes the client's outcome for a run of deliveries.
+func (k *receiver) onDisposition(ev *engine.Event) {
+	if k.gw.Aborted() {
+		k.c.onStray(ev.State)
 	}
-	if k.over || k.presettled {
-		return
-	}
-	if k.cursor != nil {
-		c.passOver(k, ev)
-		return
-	}
-	if ev.State != nil {
-		state := ev.State
-		if _, partly := state.(*amqp.Received); partly {
-			if !ev.Settled {
-				return
+	_, partly := ev.State.(*amqp.Received)
+	switch {
+	case k.gw.Done() || k.presettled:
+	case k.browses:
+		k.passOver(ev)
+	case partly && !ev.Settled:
+	case partly:
+		k.settle(ev.Deliveries, k.byDefault, true)
+	case ev.State != nil:
+		k.settle(ev.Deliveries, ev.State, ev.Settled)
+	default: // without a state, each delivery keeps the one that the client gave it before
+		for ds := ev.Deliveries; len(ds) > 0; {
+			n := 1
+			for n < len(ds) && sameState(ds[n].State, ds[0].State) {
+				n++
 			}
-			state = k.byDefault
+			k.settle(ds[:n], k.meant(ds[0].State), ev.Settled)
+			ds = ds[n:]
 		}
-		c.settle(k, ev.Deliveries, state, ev.Settled)
-		return
-	}
-	// Settled without a word: what the receiver said before holds, for each run of deliveries of which it said the same.
-	for ds := ev.Deliveries; len(ds) > 0; {
-		n := 1
-		for n < len(ds) && sameWord(ds[n].State, ds[0].State) {
-			n++
-		}
-		c.settle(k, ds[:n], c.meant(k, ds[0].State), ev.Settled)
-		ds = ds[n:]
 	}
 }
 
-// meant is the outcome that an earlier state stands for: the link's default where it is none (checklist 70), or where it was
-// bound to a transaction that is over (T16).
-func (c *Conn) meant(k *consumer, state amqp.DeliveryState) amqp.DeliveryState {
+// passOver settles a browser's copies, whatever the client says about them.
+func (k *receiver) passOver(ev *engine.Event) {
+	if !ev.Settled {
+		for _, d := range ev.Deliveries {
+			d.Dispose(ev.State, true)
+		}
+	}
+	_ = k.gw.Settle(nil, command.Disposition{}, true)
+}
+
+// meant returns the outcome that an earlier state stands for. That is the link's default if the state is no outcome
+// (conformance.md row 70), or belongs to a transaction that is over (T16).
+func (k *receiver) meant(state amqp.DeliveryState) amqp.DeliveryState {
 	switch x := state.(type) {
 	case nil, *amqp.Received:
 		return k.byDefault
 	case *amqp.TransactionalState:
-		if c.txOf(x.TxnID) == nil {
+		if k.c.txOf(x.TxnID) == nil {
 			return k.byDefault
 		}
 	}
 	return state
 }
 
-func sameWord(a, b amqp.DeliveryState) bool {
+func sameState(a, b amqp.DeliveryState) bool {
 	switch a.(type) {
 	case nil:
 		return b == nil
@@ -77,151 +72,105 @@ func sameWord(a, b amqp.DeliveryState) bool {
 	return a == b
 }
 
-func (c *Conn) settle(k *consumer, deliveries []*engine.Delivery, state amqp.DeliveryState, settled bool) {
-	if tx, ok := state.(*amqp.TransactionalState); ok {
-		c.settleInTx(k, deliveries, tx, settled)
-		return
+func (k *receiver) settle(transfers []*engine.Delivery, state amqp.DeliveryState, settled bool) {
+	deliveries := k.c.deliveries[:0]
+	for _, t := range transfers {
+		if d, ok := t.Data.(*gateway.Delivery); ok {
+			deliveries = append(deliveries, d)
+		}
 	}
-	c.settlePlain(k, deliveries, state, settled)
+	var err *amqp.Error
+	if inTx, ok := state.(*amqp.TransactionalState); ok {
+		err = k.settleInTx(deliveries, inTx, settled)
+	} else {
+		var outcome command.Disposition
+		if outcome, err = dispositionOf(state); err == nil {
+			err = amqpError(k.gw.Settle(deliveries, outcome, settled))
+		}
+	}
+	clear(deliveries)
+	if k.c.deliveries = deliveries; err != nil {
+		k.fail(err)
+	}
 }
 
-// settlePlain puts one outcome for deliveries into the record: one command for all of them. Where the receiver hasn't settled
-// yet, it is told once that is applied; on a resumable link the result stays until it settles [3.3].
-func (c *Conn) settlePlain(k *consumer, deliveries []*engine.Delivery, state amqp.DeliveryState, settled bool) {
-	disposition, err := dispositionOf(state)
+func (k *receiver) settleInTx(deliveries []*gateway.Delivery, state *amqp.TransactionalState, settled bool) *amqp.Error {
+	t := k.c.txOf(state.TxnID)
+	if t == nil && k.s.gw.Resumable() {
+		// The client sent this after a declare that is being refused, and learns of it from that refusal.
+		for i := 0; settled && i < len(deliveries); i++ {
+			deliveries[i].Return()
+		}
+		return nil
+	}
+	if t == nil || t.Deciding() && !settled {
+		return amqpError(gateway.UnknownTx())
+	}
+	chosen := state.Outcome
+	if chosen == nil {
+		if !settled {
+			return nil // bound to the transaction, without an outcome yet
+		}
+		chosen = k.byDefault
+	}
+	outcome, err := dispositionOf(chosen)
 	if err != nil {
-		c.detach(k.link, *err)
-		return
+		return err
 	}
-	if disposition.Outcome == command.Released || disposition.Outcome == command.Modified {
-		c.beforeReturn(k)
-	}
-	s := &c.scratch.settle
-	*s = command.Settle{Conn: c.id, Link: k.num, Disposition: disposition, Refs: c.scratch.refs[:0]}
-	var outs []*out
-	var forget []command.DeliveryRef
-	for _, d := range deliveries {
-		o, ok := d.Data.(*out)
-		switch {
-		case !ok:
-		case o.tx != nil && o.tx.phase != txDead:
-			// A plain outcome for what a live transaction has: the transaction can't keep its word (T14).
-			// One that is being decided has it as it was.
-			if o.tx.phase != txDeciding {
-				o.tx.conflict(settledOutside)
-				o.tx.settles[o.place].Settled = o.tx.settles[o.place].Settled || settled
-			}
-		case o.settledOutside():
-		case o.proposed:
-			if settled && k.keeps {
-				forget = append(forget, o.h.ref)
-			}
-		default:
-			o.proposed = true
-			s.Refs = append(s.Refs, o.h.ref)
-			if !settled {
-				outs = append(outs, o)
-			}
-		}
-	}
-	c.scratch.refs = s.Refs
-	if len(s.Refs) > 0 {
-		if len(outs) > 0 {
-			s.Keep = k.keeps
-			s.Request = c.expect(answer{kind: answerSettle, consumer: k, outs: outs})
-		}
-		c.gather(s)
-		if disposition.Outcome != command.Accepted && len(outs) < len(s.Refs) {
-			c.loosen()
-		}
-	}
-	if len(forget) > 0 {
-		c.gather(&command.Forget{Conn: c.id, Link: k.num, Refs: forget})
-	}
-	c.ready1(k) // it may have had too many unsettled
-	c.touch(k)
+	k.stale.enlisted = true
+	return amqpError(t.Settle(k.gw, deliveries, outcome, settled))
 }
 
-// onSettled tells the receiver that its outcome is applied, or that the delivery had gone elsewhere.
-func (c *Conn) onSettled(e *command.Effect) {
-	a, ok := c.take(e.Request, answerSettle, answerFence, answerUnsubscribe)
-	if !ok {
-		return
-	}
-	k := a.consumer
-	if a.kind == answerUnsubscribe {
-		_ = k.link.Detach(true, nil)
-		return
-	}
-	if a.kind == answerFence {
-		c.confirmed = max(c.confirmed, k.drain.fence)
-	}
-	if a.kind == answerFence && k.cursor != nil {
-		c.assured(k, true, a.drain)
-		return
-	}
-	if a.kind == answerFence {
-		k.drain.asked = false
-		k.drain.owed = k.drain.on && e.Owed
-		k.drain.sure = k.drain.on && !e.Owed && a.size == k.allows && a.drain == k.drain.turn
-		k.confirmed = max(k.confirmed, a.size)
-		c.touch(k)
-		return
-	}
-	for _, o := range a.outs {
-		if lost(e.Refs, o.h.ref) {
-			o.d.Dispose(&amqp.Rejected{Error: refuse(amqp.ErrCondDeliveryLost,
-				"the delivery was no longer held by this link, and its message has gone back to the queue")}, true)
-			continue
-		}
-		o.d.Dispose(o.d.State, !k.keeps)
-	}
-	c.touch(k)
+func (k *receiver) IsSettled(d *gateway.Delivery) bool {
+	return d.Transfer().(*engine.Delivery).Settled
 }
 
-func lost(refs []command.DeliveryRef, ref command.DeliveryRef) bool {
-	for _, r := range refs {
-		if r == ref {
-			return true
+func (k *receiver) Resolved(d *gateway.Delivery, how gateway.Resolution) {
+	t := d.Transfer().(*engine.Delivery)
+	switch how {
+	case gateway.Applied:
+		t.Dispose(t.State, !k.gw.Keeps())
+	case gateway.Lost:
+		t.Dispose(&amqp.Rejected{Error: refuse(amqp.ErrCondDeliveryLost,
+			"the delivery was no longer held by this link, and its message has gone back to the queue")}, true)
+	case gateway.Committed:
+		state := t.State
+		if inTx, ok := state.(*amqp.TransactionalState); ok {
+			state = inTx.Outcome
 		}
+		t.Dispose(state, true)
+	case gateway.TakenBack:
+		t.Dispose(&amqp.Released{}, true)
 	}
-	return false
 }
 
-// dispositionOf is an outcome as it travels in commands.
-func dispositionOf(state amqp.DeliveryState) (command.Disposition, *amqp.Error) {
+// dispositionOf converts an outcome to the form in which it travels in commands.
+func dispositionOf(state amqp.DeliveryState) (d command.Disposition, err *amqp.Error) {
 	switch x := state.(type) {
 	case *amqp.Accepted:
-		return command.Disposition{Outcome: command.Accepted}, nil
+		d.Outcome = command.Accepted
 	case *amqp.Released:
-		return command.Disposition{Outcome: command.Released}, nil
+		d.Outcome = command.Released
 	case *amqp.Rejected:
-		d := command.Disposition{Outcome: command.Rejected}
-		if x.Error != nil {
+		if d.Outcome = command.Rejected; x.Error != nil {
 			d.Reason = string(x.Error.Condition)
 			if x.Error.Description != "" {
 				d.Reason = fmt.Sprintf("%s: %s", x.Error.Condition, x.Error.Description)
 			}
-			if len(d.Reason) > maxReason {
-				d.Reason = strings.ToValidUTF8(d.Reason[:maxReason], "") // the cut may split a character
-			}
 		}
-		return d, nil
 	case *amqp.Modified:
-		d := command.Disposition{Outcome: command.Modified, Failed: x.DeliveryFailed, UndeliverableHere: x.UndeliverableHere}
-		// The story is the broker's alone: "oncemq dlq retry" sends a message where it says, with an operator's rights.
-		story := func(p amqp.Pair) bool {
+		d = command.Disposition{Outcome: command.Modified, Failed: x.DeliveryFailed, UndeliverableHere: x.UndeliverableHere}
+		// Only the broker sets the death annotation: "oncemq dlq retry" sends a message where it says, with an
+		// operator's permissions.
+		isDeath := func(p amqp.Pair) bool {
 			return p.Key == amqp.Symbol(command.DeathAnnotation) || p.Key == command.DeathAnnotation
 		}
-		if own := slices.DeleteFunc(slices.Clone(x.MessageAnnotations), story); len(own) > 0 {
+		if own := slices.DeleteFunc(slices.Clone(x.MessageAnnotations), isDeath); len(own) > 0 {
 			d.Annotations = amqp.AppendValue(nil, own)
-			if len(d.Annotations) > maxAnnotations {
-				return d, refuse(amqp.ErrCondResourceLimitExceeded,
-					"the annotations of a modified outcome may have at most 4 KiB")
-			}
 		}
-		return d, nil
+	default:
+		return d, refuse(amqp.ErrCondNotAllowed, "this delivery state is not a valid outcome for a received message")
 	}
-	return command.Disposition{}, refuse(amqp.ErrCondNotAllowed,
-		"this delivery state is not a valid outcome for a received message")
+	err = amqpError(gateway.CheckDisposition(&d))
+	return d, err
 }

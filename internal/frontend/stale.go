@@ -1,12 +1,6 @@
 package frontend
 
-import (
-	"strings"
-
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/engine"
-)
+import "github.com/oncemq/oncemq/internal/amqp"
 
 // This file defends applications against a fault of plain Qpid JMS. A commit() that follows a failover turns into a
 // rollback. Unlike rollback(), it releases the consumer's prefetched messages but leaves them in the consumer's queue.
@@ -24,22 +18,17 @@ const staleReason = "after a failover, plain Qpid JMS would deliver this consume
 
 // staleWatch is what the defence knows about one consumer.
 type staleWatch struct {
-	// prefetches: it has had credit for several messages. redelivered: it was given a message for a second time.
-	prefetches, redelivered bool
+	// prefetches: it has had credit for several messages.
+	prefetches bool
 	// enlisted: it has settled a delivery in a transaction.
 	enlisted bool
 }
 
-// watchForStale starts the defence for a session whose coordinator link is attached.
-func watchForStale(s *session, l *engine.Link) {
-	s.firstTx = strings.HasPrefix(l.Name(), qpidCoordinator)
-}
-
-// credit is the link credit that may be used now. A consumer that seems to have failed over keeps one credit until its
-// session's first discharge, because a full prefetch would look like a drained link.
-func (k *consumer) credit() uint32 {
-	credit := k.link.Credit()
-	if credit > 0 && k.s.firstTx && k.stale.prefetches && k.stale.redelivered && !k.drain.on {
+// usableCredit is the link credit that may be used now. A consumer that seems to have failed over keeps one credit until
+// its session's first discharge, because a full prefetch would look like a drained link.
+func (k *receiver) usableCredit() uint32 {
+	credit := k.Credit()
+	if credit > 0 && k.s.firstTx && k.stale.prefetches && k.gw.Redelivered() && !k.gw.Draining() {
 		return credit - 1
 	}
 	return credit
@@ -47,40 +36,40 @@ func (k *consumer) credit() uint32 {
 
 // undrained ends the watch at a session's first discharge. For a rollback, it returns the consumers in the transaction
 // that still have credit.
-func (c *Conn) undrained(s *session, rollback bool) (found []*consumer) {
+func (s *session) undrained(rollback bool) (found []*receiver) {
 	if !s.firstTx {
 		return nil
 	}
 	s.firstTx = false
-	c.onWindow(s.eng) // the credit that was kept back is free
-	for _, k := range inOrder(c.consumers) {
-		if rollback && k.s == s && k.stale.enlisted && k.link.Credit() > 0 {
+	s.gw.WindowOpened() // the credit that was kept back is free
+	for _, consumer := range s.gw.Consumers() {
+		if k := consumer.Port().(*receiver); rollback && k.stale.enlisted && k.Credit() > 0 {
 			found = append(found, k)
 		}
 	}
 	return found
 }
 
-// dropStale makes the client drop its stale copies. Call it before answering the discharge of t.
+// dropStale makes the client drop its stale copies. Call it before answering the discharge.
 //
 // Closing the connection is the better way, because the client reconnects by itself. But that would interrupt other
 // sessions' transactions, whose commits would close it again, without end. In that case only the consumer is closed.
-func (c *Conn) dropStale(t *tx) {
-	if len(t.undrained) == 0 {
+func (x *transaction) dropStale() {
+	if len(x.undrained) == 0 {
 		return
 	}
-	continues, busy := false, false
-	for _, other := range c.txs {
-		continues = continues || other.coordinator == t.coordinator
-		busy = busy || other.count() > 0 || other.phase == txDeciding
+	gw, continues, busy := x.coordinator.c.gw, false, false
+	for _, other := range gw.Transactions() {
+		continues = continues || transactionOf(other).coordinator == x.coordinator
+		busy = busy || other.Operations() > 0 || other.Deciding()
 	}
-	for _, k := range t.undrained {
+	for _, k := range x.undrained {
 		switch {
-		case !continues, k.detached, k.link.Unsettled() == 0: // the session is closing, or nothing is prefetched
+		case !continues, k.gw.Detached(), k.Unsettled() == 0: // the session is closing, or nothing is prefetched
 		case busy:
-			c.detach(k.link, amqp.Error{Condition: amqp.ErrCondDetachForced, Description: staleReason})
+			k.fail(refuse(amqp.ErrCondDetachForced, staleReason))
 		default:
-			c.force(staleReason, command.EndForced)
+			gw.Force(staleReason)
 			return
 		}
 	}

@@ -11,8 +11,8 @@ import (
 // client asked for. Only a durable subscription outlives its link, and no terminus has a timeout.
 
 // grantedSource is a receiver's source as it exists. sub is its subscription if the address is a topic.
-func (k *consumer) grantedSource(is command.Routing, sub command.Subscription) amqp.Source {
-	source := *k.link.Remote().Source
+func (k *receiver) grantedSource(is command.Routing, sub command.Subscription) amqp.Source {
+	source := *k.eng.Remote().Source
 	source.Filter, source.DynamicNodeProperties, source.Timeout = k.filters.honoured(is), nil, 0
 	source.Capabilities = slices.DeleteFunc(offered(source.Capabilities), func(s amqp.Symbol) bool {
 		return s == amqp.CapShared && !sub.Shared || s == amqp.CapGlobal && !sub.Global
@@ -24,7 +24,7 @@ func (k *consumer) grantedSource(is command.Routing, sub command.Subscription) a
 	}
 	switch {
 	case source.DistributionMode == "":
-	case k.cursor != nil, is == command.Multicast && !k.visits:
+	case k.browses, is == command.Multicast && !k.visits:
 		source.DistributionMode = amqp.DistributionCopy
 	default:
 		source.DistributionMode = amqp.DistributionMove

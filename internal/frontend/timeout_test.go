@@ -6,9 +6,11 @@ import (
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
-var shortTimeouts = Config{Dev: true, TxIdle: 2 * time.Second, TxTotal: 5 * time.Second}
+var shortTimeouts = settings{Dev: true, TxIdle: 2 * time.Second, TxTotal: 5 * time.Second}
 
 // Rows T20.
 func TestTransactionTimeoutsCountFromTheFirstOperation(t *testing.T) {
@@ -63,13 +65,16 @@ func TestThrottledTransactionIsNotIdle(t *testing.T) {
 }
 
 func TestClientIsNotIdleWhileTheNodeDoesNotRead(t *testing.T) {
-	r := newRig(t, Config{Dev: true, IdleTimeout: time.Second})
+	r := newRig(t, settings{Dev: true, IdleTimeout: time.Second})
 	p := r.open("c")
-	p.fe.sending = 2*MaxBacklog + 1
+	l := p.sender(p.begin(), "q")
+	r.log.held = true
+	p.send(l, engine.Transfer{Payload: [][]byte{amqp.AppendData(nil, make([]byte, 2*gateway.MaxBacklog))}})
+	r.pump()
 	if r.wait(3 * time.Second); p.fe.Done() {
 		t.Fatal("the connection was closed for a silence that the node caused")
 	}
-	p.fe.sending = 0
+	r.log.held = false
 	if r.wait(2 * time.Second); !p.fe.Done() {
 		t.Fatal("a silent connection stays open")
 	}

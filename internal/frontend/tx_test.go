@@ -421,7 +421,7 @@ func TestRefusedOperation(t *testing.T) {
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := newRig(t, Config{testAccess: func(_ string, right command.Right, address string) bool {
+			r := newRig(t, settings{Authorize: func(_ string, right command.Right, address string) bool {
 				return right != command.RightCreate || address != "fixed"
 			}})
 			p, s := r.fill("in", "1")
@@ -461,12 +461,7 @@ func TestTwoTransactionsOneDelivery(t *testing.T) {
 // acquire grants credit by a flow that names a transaction.
 func (p *pair) acquire(l *engine.Link, credit uint32, id any) {
 	p.r.t.Helper()
-	var handle uint32
-	for _, k := range p.fe.consumers {
-		if k.link.Name() == l.Name() {
-			handle = k.link.Remote().Handle
-		}
-	}
+	handle := p.amqp.names[linkKey{l.Name(), amqp.RoleSender}].Remote().Handle
 	f := &amqp.Flow{
 		NextIncomingID: amqp.Some(uint32(0)), IncomingWindow: 1000, OutgoingWindow: 100, Handle: amqp.Some(handle),
 		DeliveryCount: amqp.Some(uint32(0)), LinkCredit: amqp.Some(credit), Properties: amqp.Map{{Key: amqp.Symbol("txn-id"), Value: id}},
@@ -484,7 +479,7 @@ func (p *pair) acquire(l *engine.Link, credit uint32, id any) {
 // ignored.
 // Rows 100, T18.
 func TestAcquisitionRefused(t *testing.T) {
-	r := newRig(t, Config{Dev: true, TxIdle: time.Second})
+	r := newRig(t, settings{Dev: true, TxIdle: time.Second})
 	p, s := r.fill("q", "1")
 	k := p.coordinator(s)
 	dead := k.declare()
@@ -505,7 +500,7 @@ func TestAcquisitionRefused(t *testing.T) {
 // What a transaction acquired goes back when it times out, also what its receiver has disposed of in it without settling.
 // Rows 99, T18.
 func TestAcquiredGoesBackAtTheTimeout(t *testing.T) {
-	r := newRig(t, Config{Dev: true, TxIdle: time.Second})
+	r := newRig(t, settings{Dev: true, TxIdle: time.Second})
 	p, s := r.fill("q", "1", "2", "3")
 	k := p.coordinator(s)
 	id := k.declare()
@@ -533,7 +528,7 @@ func TestAcquiredGoesBackAtTheTimeout(t *testing.T) {
 // hears why.
 func TestTransactionTimeout(t *testing.T) {
 	for _, idle := range []bool{true, false} {
-		r := newRig(t, Config{Dev: true, TxIdle: 2 * time.Second, TxTotal: 5 * time.Second})
+		r := newRig(t, settings{Dev: true, TxIdle: 2 * time.Second, TxTotal: 5 * time.Second})
 		p, s := r.fill("q", "1")
 		k := p.coordinator(s)
 		l := p.receiver(s, "q", 1)
@@ -589,8 +584,8 @@ func TestTransactionSize(t *testing.T) {
 		r.pump()
 	}
 	r.wantDepth("q", "1/0")
-	if n := len(p.fe.txs); n != 1 || p.fe.txBytes != 0 {
-		t.Fatalf("%d transactions hold %d bytes", n, p.fe.txBytes)
+	if n := p.fe.Usage().Transactions; n != 1 || p.fe.Usage().TxBytes != 0 {
+		t.Fatalf("%d transactions hold %d bytes", n, p.fe.Usage().TxBytes)
 	}
 	p.sendIn(id, l, "late")
 	err := wantRejected(t, k.discharge(id, false), amqp.ErrCondTransactionRollback)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 func (p *pair) sendRaw(l *engine.Link, sections ...[]byte) *engine.Delivery {
@@ -142,8 +143,8 @@ func TestUnreadableOperationCountRefusesTheDischarge(t *testing.T) {
 
 func TestLongRejectionReasonStaysValidText(t *testing.T) {
 	for _, pad := range []string{"", "x"} {
-		d, _ := dispositionOf(&amqp.Rejected{Error: refuse("e", pad+strings.Repeat("é", maxReason))})
-		if !utf8.ValidString(d.Reason) || len(d.Reason) < maxReason-1 {
+		d, _ := dispositionOf(&amqp.Rejected{Error: refuse("e", pad+strings.Repeat("é", gateway.MaxReason))})
+		if !utf8.ValidString(d.Reason) || len(d.Reason) < gateway.MaxReason-1 {
 			t.Errorf("the reason has %d bytes and ends with %q", len(d.Reason), d.Reason[len(d.Reason)-2:])
 		}
 	}

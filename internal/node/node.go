@@ -19,6 +19,7 @@ import (
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/replica"
 	"github.com/oncemq/oncemq/internal/server"
 	"github.com/oncemq/oncemq/internal/state"
@@ -167,17 +168,18 @@ func (n *Node) listen(clients int) error {
 		Frontend: frontend.Config{
 			ContainerID: fmt.Sprintf("oncemq-%d", cfg.Node),
 			Version:     n.opts.Version,
-			Dev:         cfg.Dev,
 			Servers:     n.servers,
-			Decided:     n.opts.process.metrics.Decided,
+			IdleTimeout: cfg.IdleTimeout,
+		},
+		Gateway: gateway.Config{
+			Decided: n.opts.process.metrics.Decided,
 			Denied: func(user string, right command.Right, address string) {
 				n.opts.Logger.Warn("permission denied", "event", "audit.denied", "user", user, "right", right.String(),
 					"address", address)
 			},
-			TxBytes:     PlanMemory(cfg.Sizes).Transactions,
-			IdleTimeout: cfg.IdleTimeout,
-			TxIdle:      cfg.TxIdleTimeout,
-			TxTotal:     cfg.TxTimeout,
+			TxBytes: PlanMemory(cfg.Sizes).Transactions,
+			TxIdle:  cfg.TxIdleTimeout,
+			TxTotal: cfg.TxTimeout,
 		},
 		Logger: n.opts.Logger,
 		// An idle node keeps up no lease and costs nothing.

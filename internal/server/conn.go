@@ -13,6 +13,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/origin"
 	"github.com/oncemq/oncemq/internal/tlsconn"
 	"github.com/oncemq/oncemq/internal/websocket"
@@ -42,7 +43,7 @@ type conn struct {
 	principal string
 	told      bool // to end, by a drain; guarded by Server.mu
 	local     uint64
-	fe        *frontend.Conn
+	fe        *gateway.Endpoint
 	mail      mailbox
 	got       mail
 
@@ -114,7 +115,10 @@ func (c *conn) run(ctx context.Context) {
 		return
 	}
 	defer c.retire()
-	c.fe = node.NewConn(frontend.ConnOptions{Local: c.local, Principal: principal, Secure: c.tls != nil, Web: c.web, Barrier: c.mail.barrier, Browsed: c.mail.browsed}, time.Now())
+	c.fe = node.Accept(frontend.New(c.s.cfg.Frontend), gateway.Options{
+		Peer:    gateway.Peer{Local: c.local, Principal: principal, Secure: c.tls != nil, Web: c.web},
+		Barrier: c.mail.barrier, Browsed: c.mail.browsed,
+	}, time.Now())
 	_ = c.nc.SetDeadline(time.Time{})
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.s.cfg.OpenTimeout))
 	done := make(chan struct{}, 2)

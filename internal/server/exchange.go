@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/engine"
-	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // exchange is one client's proof of who it is.
@@ -59,13 +59,13 @@ func (x *exchange) take(ctx context.Context, step engine.SASLStep) (answer []byt
 	switch x.mechanism {
 	case mechanismAnonymous:
 		// Whatever its response says is a trace for people (RFC 4505).
-		x.principal = frontend.Anonymous
+		x.principal = gateway.Anonymous
 		return nil, true, nil
 	case auth.ScramSHA256, auth.ScramSHA512, auth.ScramSHA256Plus, auth.ScramSHA512Plus:
 		return x.takeScram(ctx, step.Response)
 	case auth.Plain:
 		if x.isGuest(ctx, step.Response) {
-			x.principal = frontend.Anonymous
+			x.principal = gateway.Anonymous
 			return nil, true, nil
 		}
 		x.principal, err = x.plain(ctx, step.Response)
@@ -95,7 +95,7 @@ func (x *exchange) takeScram(ctx context.Context, message []byte) ([]byte, bool,
 	if err == nil {
 		x.principal = x.scram.User().Name
 		if x.guest {
-			x.principal = frontend.Anonymous
+			x.principal = gateway.Anonymous
 		}
 	}
 	return answer, true, err

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // mailbox is how other goroutines reach a connection's loop. Putting never blocks: an effect's place is reserved by the
@@ -108,7 +108,7 @@ func (o *orphans) add(e command.Effect) {
 }
 
 // tend ends orphans until done is closed.
-func (o *orphans) tend(node *frontend.Node, done <-chan struct{}) {
+func (o *orphans) tend(node *gateway.Node, done <-chan struct{}) {
 	for {
 		select {
 		case <-done:

@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/engine"
-	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 const mechanismAnonymous = "ANONYMOUS"
@@ -52,7 +52,7 @@ func (c *conn) sasl(ctx context.Context) (rest []byte, principal string, ok bool
 		}
 		if code, skipped, done := layer.Done(); done {
 			if skipped {
-				return buf[:n], frontend.Anonymous, true
+				return buf[:n], gateway.Anonymous, true
 			}
 			x.audit(code)
 			if code != amqp.SASLCodeOK {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // Config is the AMQP listeners of a node. A zero field stands for its default.
@@ -40,7 +41,8 @@ type Config struct {
 	Plain bool
 	// Insecure permits a plaintext listener that others can reach; never with Dev.
 	Insecure bool
-	// Frontend is handed to package frontend; its Dev follows Dev.
+	// Gateway holds the settings of all connections; its Dev follows Dev. Frontend holds those of AMQP.
+	Gateway  gateway.Config
 	Frontend frontend.Config
 	// Logger gets what goes wrong (default: discarded).
 	Logger *slog.Logger
@@ -91,7 +93,7 @@ func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	c.Frontend.Dev, c.Guests = c.Dev, c.Guests && c.Dev
+	c.Gateway.Dev, c.Guests = c.Dev, c.Guests && c.Dev
 	return c
 }
 
@@ -103,8 +105,8 @@ type Server struct {
 	guard     *guard
 
 	mu      sync.Mutex
-	node    *frontend.Node // nil until Run
-	epoch   command.Epoch  // 0: none, nobody is accepted
+	node    *gateway.Node // nil until Run
+	epoch   command.Epoch // 0: none, nobody is accepted
 	stopped bool
 	last    uint64 // local keys, never used twice
 	all     map[*conn]struct{}
@@ -179,9 +181,9 @@ func (s *Server) Exposed() bool {
 // Run accepts connections, which propose to log, until ctx is done; then it answers the discharges in flight, closes its
 // connections with amqp:connection:forced, and returns nil when all its goroutines have ended. While the node has no epoch
 // connections are refused.
-func (s *Server) Run(ctx context.Context, log frontend.Log) error {
+func (s *Server) Run(ctx context.Context, log gateway.Log) error {
 	s.mu.Lock()
-	node := frontend.New(s.cfg.Frontend, log)
+	node := gateway.NewNode(s.cfg.Gateway, log)
 	s.node = node
 	node.EpochBegun(s.epoch)
 	s.mu.Unlock()
@@ -243,7 +245,7 @@ func (s *Server) busy(changed bool) {
 }
 
 // register gives a connection that passed SASL its key; nil if the node can't serve it any more.
-func (s *Server) register(c *conn) *frontend.Node {
+func (s *Server) register(c *conn) *gateway.Node {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped || s.epoch == 0 {
@@ -363,7 +365,7 @@ type Stats struct {
 	// Closed counts connections that were refused, stayed unopened, or ended; Logins SASL exchanges. Both are the caller's.
 	Closed map[string]uint64
 	Logins map[Login]uint64
-	frontend.Census
+	gateway.Census
 }
 
 // Login is a kind of SASL exchange: an offered mechanism or none, and ok, denied or later.

@@ -18,7 +18,7 @@ import (
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
-	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/leaktest"
 	"github.com/oncemq/oncemq/internal/replica"
 )
@@ -539,7 +539,7 @@ func TestEndOfEpoch(t *testing.T) {
 
 // fragile is a log that panics for one kind of client.
 type fragile struct {
-	frontend.Log
+	gateway.Log
 	broken atomic.Bool
 	times  int // it panics so often for everything that follows, too
 }
@@ -560,7 +560,7 @@ func TestPanicIsOneConnections(t *testing.T) {
 	n.s.mu.Lock()
 	f := &fragile{Log: n.s.node.Log()}
 	f.broken.Store(true)
-	n.s.node = frontend.New(n.s.cfg.Frontend, f)
+	n.s.node = gateway.NewNode(n.s.cfg.Gateway, f)
 	n.s.node.EpochBegun(n.s.epoch)
 	n.s.mu.Unlock()
 	bad := n.connect("bad")
@@ -585,7 +585,7 @@ func TestPanicAtTheEnd(t *testing.T) {
 	good.send(good.sender(s, "s", "q"), text("1"))
 	n.s.mu.Lock()
 	f := &fragile{Log: n.s.node.Log(), times: 2}
-	n.s.node = frontend.New(n.s.cfg.Frontend, f)
+	n.s.node = gateway.NewNode(n.s.cfg.Gateway, f)
 	n.s.node.EpochBegun(n.s.epoch)
 	n.s.mu.Unlock()
 	bad := n.connect("bad")

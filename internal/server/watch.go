@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // Activity asks every connection what it has open, in the order of their coming; each answers between two of its turns. The error is ctx's.
-func (s *Server) Activity(ctx context.Context) (all frontend.Activity, err error) {
+func (s *Server) Activity(ctx context.Context) (all gateway.Activity, err error) {
 	asked := map[uint64]*question{}
 	for local, c := range s.table.Range {
 		if q := c.(*conn).mail.ask(); q != nil {
@@ -34,7 +34,7 @@ func (s *Server) Activity(ctx context.Context) (all frontend.Activity, err error
 // question is shared by all who ask a connection before it answers.
 type question struct {
 	done   chan struct{}
-	answer frontend.Activity
+	answer gateway.Activity
 }
 
 // ask is nil where nobody will look any more.

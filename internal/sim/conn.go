@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
-	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 )
 
 // What package server has as well: the wait for the first Open, for a stuck write, for a probe's judgement, and the rounds of
@@ -19,14 +19,14 @@ const (
 	maxRounds    = 8
 )
 
-// conn is a client connection at its node. It drives frontend.Conn in the order of internal/server/conn.go, whose method names
+// conn is a client connection at its node. It drives gateway.Endpoint in the order of internal/server/conn.go, whose method names
 // it has.
 type conn struct {
 	n     *node
 	s     *socket
 	local uint64
 	sasl  *engine.SASLServer // nil once it is done
-	fe    *frontend.Conn
+	fe    *gateway.Endpoint
 
 	unread  []byte // in the socket, not read while input is held
 	held    []byte // what the frontend has not consumed
@@ -89,8 +89,9 @@ func (n *node) accept(s *socket) bool {
 			c.lost(command.EndSilent)
 		}
 	})
-	c.fe = n.fe.NewConn(frontend.ConnOptions{
-		Local: c.local, Principal: cmp.Or(s.user, frontend.Anonymous), Barrier: c.barrier, Browsed: c.browsed,
+	c.fe = n.fe.Accept(n.amqp, gateway.Options{
+		Peer:    gateway.Peer{Local: c.local, Principal: cmp.Or(s.user, gateway.Anonymous)},
+		Barrier: c.barrier, Browsed: c.browsed,
 	}, n.clock())
 	return true
 }

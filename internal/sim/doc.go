@@ -7,7 +7,7 @@
 // What is small, queues and the outcomes of transactions, has to be linearizable (K7): its histories go to
 // [Config].Judge, as the search for an order takes a module that only tests need.
 //
-// What stands for what: a node is a replica.Stepper and a frontend.Node with its Conns, driven in the order of package server;
+// What stands for what: a node is a replica.Stepper and a gateway.Node with its Conns, driven in the order of package server;
 // a crash drops all of it but the disk. A Go client is a client.Core; somebody else's is an engine.Conn: one as Qpid JMS is,
 // takers that poll or hold, one that numbers its sends by itself, and a hostile one, whose bytes are wrong.
 //

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/replica"
 	"github.com/oncemq/oncemq/internal/store"
 )
@@ -25,7 +26,8 @@ type node struct {
 	queue  []func() // while paused
 
 	step    *replica.Stepper
-	fe      *frontend.Node
+	fe      *gateway.Node
+	amqp    gateway.Adapter
 	epoch   command.Epoch
 	started time.Duration // of the process, in the world's time
 	rate    int64         // of the monotonic clock, in millionths: 1,000,000 is right
@@ -89,9 +91,8 @@ func (n *node) start() {
 		return
 	}
 	n.w.say("n%d starts, life %d", n.id, n.life)
-	n.fe = frontend.New(frontend.Config{
-		ContainerID: "node", Version: "sim", Dev: true, IdleTimeout: n.w.knobs.idle, TxIdle: n.w.knobs.txIdle,
-	}, n.step)
+	n.fe = gateway.NewNode(gateway.Config{Dev: true, TxIdle: n.w.knobs.txIdle}, n.step)
+	n.amqp = frontend.New(frontend.Config{ContainerID: "node", Version: "sim", IdleTimeout: n.w.knobs.idle})
 	n.eachLink(func(l *link, outgoing bool) {
 		if outgoing {
 			l.dial(0)

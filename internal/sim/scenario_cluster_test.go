@@ -6,6 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/mutant"
 	"github.com/oncemq/oncemq/internal/state"
 )
@@ -235,7 +236,8 @@ func hungConsumer(s *stage) {
 }
 
 func transactionsInMemory(s *stage) {
-	s.home.fe = frontend.New(frontend.Config{ContainerID: "node", Dev: true, TxBytes: 150_000}, s.home.step)
+	s.home.fe = gateway.NewNode(gateway.Config{Dev: true, TxBytes: 150_000}, s.home.step)
+	s.home.amqp = frontend.New(frontend.Config{ContainerID: "node"})
 	s.home.fe.EpochBegun(s.home.epoch)
 	s.say("n%d has 150 KB for open transactions", s.home.id)
 	var deals []*deal

@@ -1,4 +1,4 @@
-package frontend
+package gateway
 
 import (
 	"sync"
@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/command"
 )
 
-// A user's send rate is enforced through link credit, so nothing is refused. Credit is paid for in advance: a sender
-// books a portion in its user's schedule and gets it when its turn has come, which serves many senders in order.
+// A user's send rate is enforced through credit, so nothing is refused. Credit is paid for in advance: a producer
+// books a portion in its user's schedule and gets it when its turn has come, which serves many producers in order.
 //
 // This is not a rate.Limiter, because the schedule has to follow the cluster's count (EffectSendRate), and because the
 // simulator replays this package step by step.
@@ -16,7 +16,7 @@ import (
 const (
 	// rateBurst is how far a user may get ahead of its rate.
 	rateBurst = 250 * time.Millisecond
-	// portionsPerSecond divides the rate into the largest portion of credit that a sender gets at a time.
+	// portionsPerSecond divides the rate into the largest portion of credit that a producer gets at a time.
 	portionsPerSecond = 10
 )
 
@@ -86,16 +86,16 @@ func (s *sendSchedule) postpone(due time.Time) {
 
 // ration is the part of a producer that serves its user's send rate.
 type ration struct {
-	// portion is the credit that it got last. It starts at 1 and doubles, so that a link which sends little books little.
+	// portion is the credit that it got last. It starts at 1 and doubles, so a light producer books little.
 	portion uint32
 	// booked is the credit that it gets at the time bookedFor.
 	booked    uint32
 	bookedFor time.Time
-	// unused is the credit that it has got and not spent. The link forgets that number when it is detached.
+	// unused is the credit that it has got and not spent. The port forgets that number when it closes.
 	unused uint32
 }
 
-// raise returns the credit that a sender may have now. It is at most want, and it is have if the sender must wait.
+// raise returns the credit that a producer may have now. It is at most want, and it is have if it must wait.
 func (r *ration) raise(s *sendSchedule, have, want uint32, now time.Time) uint32 {
 	if r.booked == 0 {
 		r.portion = max(1, min(2*r.portion, s.perSecond/portionsPerSecond, want-have))
@@ -110,50 +110,46 @@ func (r *ration) raise(s *sendSchedule, have, want uint32, now time.Time) uint32
 }
 
 // rationCredit is topUp's last step for a user with a send rate. have is less than want.
-func (c *Conn) rationCredit(p *producer, have, want uint32) {
-	if have > p.portion/2 {
+func (p *Producer) rationCredit(have, want uint32) {
+	if have > p.ration.portion/2 {
 		return
 	}
-	if want = p.raise(c.schedule, have, want, c.now); want == have {
-		c.starve(p)
+	if want = p.ration.raise(p.c.in.schedule, have, want, p.c.now); want == have {
+		p.starve()
 		return
 	}
-	p.waits, p.given = false, want
-	_ = p.link.SetCredit(want, false)
+	p.grant(want)
 }
 
-// rationed reports whether the user's send rate applies to a sender.
-func (c *Conn) rationed(p *producer) bool { return c.schedule != nil && !p.reserved() }
+// rationed reports whether the user's send rate applies to the producer.
+func (p *Producer) rationed() bool { return p.c.in.schedule != nil && !p.reserved() }
 
-// returnRation gives the credit that a closing sender has not used back to its user.
-func (c *Conn) returnRation(p *producer) {
-	if c.rationed(p) {
-		c.schedule.cancel(p.booked + p.unused)
+// returnRation gives the credit that a closing producer has not used back to its user.
+func (p *Producer) returnRation() {
+	if p.rationed() {
+		p.c.in.schedule.cancel(p.ration.booked + p.ration.unused)
 		p.ration = ration{}
 	}
 }
 
 // onSendRate takes into account what the user has sent through other nodes.
-func (c *Conn) onSendRate(e *command.Effect) {
-	if c.schedule != nil {
-		c.schedule.postpone(c.now.Add(time.Duration(e.Number)))
+func (in *inflow) onSendRate(e *command.Effect) {
+	if in.schedule != nil {
+		in.schedule.postpone(in.c.now.Add(time.Duration(e.Number)))
 	}
 }
 
-// setPermit applies a user's permissions and limits. With a new send rate, attached senders start over.
-func (c *Conn) setPermit(permit *command.Permit) {
-	before := c.schedule
-	if c.permit, c.schedule = permit, nil; permit != nil {
-		c.schedule = c.node.schedules.of(c.opts.Principal, permit.Limits.SendRate)
-	}
-	if c.schedule == before {
+// setSendRate applies the user's send rate. If it has changed, open producers start over.
+func (in *inflow) setSendRate(perSecond uint32) {
+	before := in.schedule
+	if in.schedule = in.c.node.schedules.of(in.c.opts.Principal, perSecond); in.schedule == before {
 		return
 	}
-	for _, p := range inOrder(c.producers) {
+	for _, p := range inOrder(in.producers) {
 		if p.ration = (ration{}); p.open && !p.reserved() {
-			p.given = 0
-			_ = p.link.SetCredit(0, false)
-			c.credit(p)
+			p.credit.given = 0
+			p.port.SetCredit(0)
+			p.Replenish()
 		}
 	}
 }

@@ -1,0 +1,142 @@
+package gateway
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// Anonymous is the principal of a client that has not named a user.
+const Anonymous = command.Anonymous
+
+// maxDenials limits the unconfirmed denials. A client with more loses its connection.
+const maxDenials = 10_000
+
+// access checks a connection's permissions and limits.
+type access struct {
+	c      *Conn
+	permit *command.Permit
+	// denials are not confirmed yet: a grant may be committed that this replica has not applied (C16). No output leaves
+	// while there are any.
+	denials []denial
+	// uncreated is the last address that the user was not permitted to create.
+	uncreated string
+	muted     bool // no output leaves any more
+}
+
+type denial struct {
+	barrier uint64
+	right   command.Right
+	address string
+}
+
+// has reports whether the user has a permission. A user who may send or consume anywhere may also ask for outcomes, and
+// create temporary queues for the replies.
+func (a *access) has(right command.Right, address string) bool {
+	cfg, principal := &a.c.node.cfg, a.c.opts.Principal
+	switch {
+	case cfg.Authorize != nil:
+		return cfg.Authorize(principal, right, address)
+	case principal == Anonymous:
+		return cfg.Dev
+	case IsReserved(address), right == command.RightCreate && command.IsTemporary(address):
+		return a.permit.Has(command.RightSend | command.RightConsume | command.RightManage)
+	}
+	return a.permit.Allows(right, address)
+}
+
+// mayCreate reports whether a missing address should be created. If not, the refusal comes from the state, and so after
+// any grant that precedes it in the log: see onPermit.
+func (a *access) mayCreate(address string) bool {
+	may := a.has(command.RightCreate, address)
+	if !may {
+		a.uncreated = address
+	}
+	return may
+}
+
+// check returns the refusal for a missing permission, and holds back all output until a barrier has confirmed it.
+func (a *access) check(right command.Right, address string) *Refusal {
+	if a.has(right, address) {
+		return nil
+	}
+	c := a.c
+	if len(a.denials) <= maxDenials {
+		id, done := c.nextBarrier(), c.opts.Barrier
+		a.denials = append(a.denials, denial{id, right, address})
+		c.log.Barrier(func(ok bool) { done(id, ok) })
+	}
+	return refuse(CondUnauthorized, fmt.Sprintf(
+		"user %s lacks the %s permission on %q: an operator can give it with oncemq grant set",
+		c.opts.Principal, right, address))
+}
+
+// confirm releases the denial that waited for a barrier, if there is one.
+func (a *access) confirm(barrier uint64, ok bool) {
+	at := slices.IndexFunc(a.denials, func(d denial) bool { return d.barrier == barrier })
+	switch {
+	case at < 0 || a.muted:
+	case !ok || len(a.denials) > maxDenials:
+		a.hangUp()
+	default:
+		a.c.node.cfg.Denied(a.c.opts.Principal, a.denials[at].right, a.denials[at].address)
+		a.denials = slices.Delete(a.denials, at, at+1)
+	}
+}
+
+// hangUp ends the connection without writing its output, which contains a denial that may be wrong.
+func (a *access) hangUp() {
+	a.muted = true
+	a.c.Force("connect again")
+}
+
+// onPermit takes additional permissions or new limits. The state ends a connection that loses a permission.
+func (a *access) onPermit(e *command.Effect) {
+	permit, _ := e.Detail.(*command.Permit)
+	a.setPermit(permit)
+	if slices.ContainsFunc(a.denials, func(d denial) bool { return a.has(d.right, d.address) }) {
+		a.hangUp()
+	} else if a.c.requests.due > 0 && a.uncreated != "" && a.has(command.RightCreate, a.uncreated) {
+		a.c.Force("this user has gained a permission that a pending request may need: connect again")
+	}
+}
+
+func (a *access) setPermit(permit *command.Permit) {
+	a.permit = permit
+	a.c.in.setSendRate(a.limits().SendRate)
+}
+
+// limits returns the user's limits, in which 0 means none.
+func (a *access) limits() *command.Limits {
+	if a.permit == nil {
+		return &noLimits
+	}
+	return &a.permit.Limits
+}
+
+var noLimits command.Limits
+
+// CheckLinks refuses a total of n links if that exceeds the user's limit. The gateway counts producers and consumers by
+// itself; a protocol calls this if it has further kinds of links.
+func (c *Conn) CheckLinks(n int) *Refusal {
+	if limit := c.access.limits().Links; limit != 0 && n > int(limit) {
+		return refuse(CondLimit, fmt.Sprintf(
+			"a connection of this user may have %d links: close one, or have the limit raised", limit))
+	}
+	return nil
+}
+
+// checkNewLink refuses one more producer or consumer above the user's limit.
+func (c *Conn) checkNewLink() *Refusal {
+	if c.access.limits().Links == 0 {
+		return nil
+	}
+	n := len(c.in.producers) + 1
+	for _, k := range c.out.consumers {
+		if !k.detached {
+			n++
+		}
+	}
+	return c.CheckLinks(n)
+}

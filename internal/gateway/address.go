@@ -1,0 +1,155 @@
+package gateway
+
+import (
+	"errors"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/selector"
+)
+
+// The reserved addresses. They store nothing: a protocol that has no requests of its own for outcomes can offer them as
+// messages to these addresses (amqp-extensions.md).
+const (
+	AddressOutcome  = "$oncemq.outcome"
+	AddressTx       = "$oncemq.tx"
+	AddressPrepared = "$oncemq.prepared"
+)
+
+// TakesQuestions reports whether a message to an address is a request that the node answers itself.
+func TakesQuestions(address string) bool {
+	return address == AddressOutcome || address == AddressPrepared
+}
+
+// IsReserved reports whether an address is one of the reserved addresses.
+func IsReserved(address string) bool { return address == AddressTx || TakesQuestions(address) }
+
+// checkAddress checks the name of a queue or topic.
+func checkAddress(address string) *Refusal {
+	switch {
+	case address == "" || len(address) > command.NameLimit(address):
+		return refuse(CondInvalid, "an address must have 1 to 255 bytes")
+	case !utf8.ValidString(address):
+		return refuse(CondInvalid, "an address must be valid UTF-8")
+	case address[0] == '$':
+		return refuse(CondNotFound, "addresses that begin with $ are reserved, and this one doesn't exist")
+	}
+	for _, r := range address {
+		if r < 0x20 || r >= 0x7f && r < 0xa0 {
+			return refuse(CondInvalid, "an address must not contain control characters")
+		}
+	}
+	for _, prefix := range []string{"temp-queue://", "temp-topic://"} {
+		if strings.HasPrefix(address, prefix) {
+			return notImplemented("an address with the prefix " + prefix)
+		}
+	}
+	return nil
+}
+
+// Destination is an address that the connection's user may send to. Only Conn.Route and Conn.RouteReply create one.
+type Destination struct {
+	name string
+	// Routing says whether the address must be a queue or a topic.
+	Routing command.Routing
+}
+
+// Name returns the address.
+func (d Destination) Name() string { return d.name }
+
+// Route checks an address and the user's permission to send to it.
+func (c *Conn) Route(address string, routing command.Routing) (Destination, *Refusal) {
+	if !IsReserved(address) {
+		if r := checkAddress(address); r != nil {
+			return Destination{}, r
+		}
+	}
+	if r := c.access.check(command.RightSend, address); r != nil {
+		return Destination{}, r
+	}
+	return Destination{address, routing}, nil
+}
+
+// target is a destination together with whether a send creates it.
+type target struct {
+	Destination
+	create bool
+}
+
+func (c *Conn) targetOf(to Destination) target {
+	return target{to, !command.IsTemporary(to.name) && c.access.mayCreate(to.name)}
+}
+
+// Source is what a consumer reads.
+type Source struct {
+	Address string
+	// Routing says whether the address must be a queue or a topic.
+	Routing command.Routing
+	// Queue, if set, names an existing subscription of the address, or the address itself if that is a queue.
+	Queue string
+	// Browse asks for copies of a queue's messages. It means nothing for a topic.
+	Browse bool
+}
+
+// CheckSource checks a source and the user's permission to read it. It returns the source as the broker understands it:
+// wildcards and events are topics, and Browse is cleared for a topic. Session.AddConsumer makes the same check.
+func (c *Conn) CheckSource(s Source) (Source, *Refusal) {
+	name := s.Address
+	if strings.HasPrefix(name, command.EventsPrefix) {
+		s.Routing, name = command.Multicast, name[1:]
+	}
+	if r := checkAddress(name); r != nil {
+		return s, r
+	}
+	if s.Queue == "" && s.Routing == command.AnyRouting && command.IsWildcard(s.Address) {
+		s.Routing = command.Multicast
+	}
+	s.Browse = s.Browse && s.Routing != command.Multicast
+	switch {
+	case command.IsTemporary(s.Address):
+		return s, nil // the state admits only its owner
+	case s.Browse:
+		return s, c.access.check(command.RightBrowse, s.Address)
+	}
+	return s, c.access.check(command.RightConsume, s.Address)
+}
+
+// Temporary asks for a new temporary address, which the state names. The zero value asks for none.
+type Temporary struct {
+	Kind     command.Dynamic
+	Lifetime command.Lifetime
+}
+
+func (t Temporary) wanted() bool { return t.Kind != command.DynamicNone }
+
+// endsWithLink reports whether the address is deleted with the producer or consumer that created it.
+func (t Temporary) endsWithLink() bool { return t.wanted() && t.Lifetime == command.UntilClosed }
+
+// prefix is how the address's name begins.
+func (t Temporary) prefix() string {
+	if t.Kind == command.DynamicTopic {
+		return command.TemporaryTopicPrefix
+	}
+	return command.TemporaryQueuePrefix
+}
+
+// CheckTemporary checks the user's permission to create a temporary address. Adding a producer or consumer makes the
+// same check.
+func (c *Conn) CheckTemporary(t Temporary) *Refusal {
+	return c.access.check(command.RightCreate, t.prefix())
+}
+
+// ParseSelector turns a JMS selector into the form that ConsumerOptions.Filter takes at the cluster's feature level.
+func (c *Conn) ParseSelector(text string) ([]byte, *Refusal) {
+	s, err := selector.Parse(text)
+	if syntax := (*selector.SyntaxError)(nil); errors.As(err, &syntax) {
+		return nil, refuse(CondInvalid, "the selector isn't valid: "+syntax.Error())
+	} else if err != nil {
+		return nil, refuse(CondInvalid, err.Error())
+	}
+	if c.log.Level() < command.Level3 {
+		return s.AppendUntyped(nil), nil
+	}
+	return s.AppendTo(nil), nil
+}

@@ -1,0 +1,173 @@
+package gateway
+
+import (
+	"time"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// The policy for replicated credit [3.4].
+const (
+	// maxAllowed limits one consumer's replicated credit in messages.
+	maxAllowed = 1000
+	// maxUnwritten limits, in bytes, a consumer's replicated credit together with its unwritten messages.
+	maxUnwritten = 8 << 20
+	// surplusTime is how long replicated credit may exceed the client's credit [4.6].
+	surplusTime = time.Second
+	// stuckTime is how long a write may wait, or the replica lag, before replicated credit is withdrawn [3.4, 3.5].
+	stuckTime = 2 * time.Second
+)
+
+// allowance is a consumer's replicated credit: what the state may dispatch to it.
+type allowance struct {
+	// messages and bytes are what all proposed Allow commands granted, less what has been dispatched.
+	messages, bytes int
+	withdrawing     bool
+	// proposed counts the Allow commands, and confirmed those that are known to be applied.
+	proposed, confirmed int
+	surplusSince        time.Time // since when it has exceeded the client's credit
+}
+
+// markDirty has the consumer's replicated credit and drain reviewed in the next Flush.
+func (k *Consumer) markDirty() {
+	if !k.inDirty {
+		k.inDirty = true
+		k.c.out.dirty = append(k.c.out.dirty, k)
+	}
+}
+
+func (o *outflow) review() {
+	for i := 0; i < len(o.dirty); i++ { // the list can grow meanwhile
+		k := o.dirty[i]
+		k.inDirty = false
+		switch {
+		case k.detached || o.c.records.closed:
+		case k.browser != nil:
+			k.browser.step()
+		case k.open && !k.finder:
+			k.allow()
+			k.stepDrain()
+		}
+	}
+	o.dirty = o.dirty[:0]
+}
+
+// stalled reports whether the socket is stuck or this replica lags, so that consumers should get no messages.
+func (o *outflow) stalled() bool {
+	return !o.stuckSince.IsZero() && o.c.now.Sub(o.stuckSince) > stuckTime || o.c.log.Lag() > stuckTime
+}
+
+// takes is how many deliveries the client takes now.
+func (k *Consumer) takes() int { return int(min(k.port.Credit(), k.port.Window())) }
+
+// room is how many more unsettled deliveries the consumer may have.
+func (k *Consumer) room() int {
+	return MaxUnsettled - k.port.Unsettled() - len(k.outbox.sending) - k.outbox.queue.len()
+}
+
+// wants is how large the replicated credit should be.
+func (k *Consumer) wants() (messages, bytes int) {
+	messages = min(min(k.takes(), maxAllowed)-k.outbox.queue.len(), k.room())
+	bytes = maxUnwritten - k.outbox.queueBytes - k.outbox.sendingBytes
+	return max(0, messages), max(0, bytes)
+}
+
+// noteSurplus notes since when the state may dispatch, or has dispatched, more than the client takes.
+func (k *Consumer) noteSurplus(wanted int) {
+	switch a := &k.allowance; {
+	case a.messages <= wanted && k.outbox.queue.len() <= k.takes():
+		a.surplusSince = time.Time{}
+	case a.surplusSince.IsZero():
+		a.surplusSince = k.c.now
+		k.c.wakeBy(k.c.now.Add(surplusTime))
+	}
+}
+
+// allow tops the replicated credit up once half is used. A drain tops it up at once, because it asks for everything.
+func (k *Consumer) allow() {
+	c, a := k.c, &k.allowance
+	messages, bytes := k.wants()
+	k.noteSurplus(messages)
+	if a.withdrawing || messages == 0 || bytes == 0 || c.out.stalled() {
+		return
+	}
+	more, moreBytes := max(0, messages-a.messages), max(0, bytes-a.bytes)
+	enough, enoughBytes := a.messages > messages/2 || more == 0, a.bytes > bytes/2 || moreBytes == 0
+	if k.drain.on {
+		enough, enoughBytes = more == 0, a.bytes > 0 || moreBytes == 0
+	}
+	if enough && enoughBytes {
+		return
+	}
+	a.proposed++
+	a.messages += more
+	a.bytes += moreBytes
+	cmd := &c.records.scratch.allow
+	*cmd = command.Allow{Conn: c.id, Link: k.link, Messages: uint32(more), Bytes: uint64(moreBytes)}
+	c.records.add(cmd)
+	if k.drain.on {
+		k.fence()
+	}
+}
+
+// Withdraw takes back the consumer's replicated credit, and returns the messages that have not started to be written.
+// The gateway does this by itself a second after the client has reduced its credit. An adapter calls it if the messages
+// must be back in order before the settlements that follow.
+func (k *Consumer) Withdraw() {
+	c := k.c
+	if k.allowance.withdrawing || !k.open || k.detached || k.browser != nil || c.records.closed {
+		return
+	}
+	k.recall()
+	s := &c.records.scratch
+	s.refs = k.outbox.withdraw(s.refs[:0])
+	k.allowance.withdrawing = true
+	s.withdraw = command.Withdraw{Conn: c.id, Link: k.link, Received: k.outbox.received, Unwritten: s.refs}
+	s.withdraw.Request = c.expect(request{effect: command.EffectWithdrawn, answer: onWithdrawn, consumer: k})
+	c.records.add(&s.withdraw)
+}
+
+// WithdrawUnwanted calls Withdraw if the client has no credit and could still get messages, as after a drain. Such a
+// message would overtake those that the client returns. The gateway does this by itself before each return.
+func (k *Consumer) WithdrawUnwanted() {
+	if k.port.Credit() == 0 && (k.allowance.messages > 0 || k.outbox.queue.len() > 0) {
+		k.Withdraw()
+	}
+}
+
+func onWithdrawn(r request, _ *command.Effect) {
+	a := &r.consumer.allowance
+	a.withdrawing, a.messages, a.bytes, a.surplusSince = false, 0, 0, time.Time{}
+	r.consumer.markDirty()
+}
+
+// audit withdraws what must not stay with the consumers. It returns when to check again, or the zero time.
+func (o *outflow) audit() (next time.Time) {
+	stalled := o.stalled()
+	for _, k := range inOrder(o.consumers) {
+		if !k.open || k.detached {
+			continue
+		}
+		if k.browser != nil {
+			k.wake()
+			continue
+		}
+		wanted, _ := k.wants()
+		k.noteSurplus(wanted)
+		a := &k.allowance
+		switch {
+		case stalled && (a.messages > 0 || k.outbox.queue.len() > 0):
+			k.Withdraw()
+		case stalled, a.surplusSince.IsZero(), a.withdrawing:
+		case !a.surplusSince.Add(surplusTime).After(o.c.now):
+			k.Withdraw()
+		default:
+			next = earliest(next, a.surplusSince.Add(surplusTime))
+		}
+		if a.messages == 0 || k.drain.on {
+			k.markDirty()
+		}
+		k.markReady()
+	}
+	return next
+}

@@ -1,0 +1,180 @@
+package gateway
+
+import "github.com/oncemq/oncemq/internal/command"
+
+// browser is a consumer's position in the queue that it browses. The state knows nothing of it: it reads this node's
+// replica one slice at a time [4.7]. It also gets the messages that consumers hold, because it would otherwise miss one
+// that is returned after it has passed.
+type browser struct {
+	k *Consumer
+	// query is the next query. Its After follows the last message that was queued for the consumer.
+	query command.Browse
+	// caughtUp is set once a barrier or fence has come back. creating is set while the queue is being created.
+	caughtUp, creating bool
+	// asked means that an answer is due now, and waiting that one is due once there is a message.
+	asked, waiting bool
+	// drain is the drain that the current query serves, and ended the drain that has reached the end of the queue.
+	drain, ended uint32
+}
+
+func (k *Consumer) startBrowser(o *ConsumerOptions) {
+	c := k.c
+	k.browser = &browser{k: k, query: command.Browse{
+		Local: c.opts.Local, Link: k.link, Conn: c.id, Queue: o.Source.Address, Filter: o.Filter,
+	}}
+	if o.Source.Queue != "" {
+		k.browser.query.Reads = o.Subscription
+	}
+	c.await()
+	k.markDirty()
+}
+
+// step takes the browser's next step.
+func (b *browser) step() {
+	k := b.k
+	switch {
+	case b.asked || b.creating || k.drain.asked:
+		// An answer is on its way.
+	case !k.open && !b.caughtUp:
+		b.catchUp()
+	case !k.open:
+		b.ask(1, false)
+	case k.outbox.queue.len() > 0:
+		// Queued messages go first. The consumer is marked dirty again afterwards.
+	case !k.drain.on:
+		if n := b.takes(); n > 0 && !b.waiting {
+			b.ask(n, true)
+		}
+	case k.port.Credit() == 0 || k.room() <= 0 || b.ended == k.drain.turn:
+		k.endDrain()
+	case !k.drain.sure:
+		b.catchUp()
+	default:
+		if n := b.takes(); n > 0 {
+			b.ask(n, false)
+		}
+	}
+}
+
+func (b *browser) takes() int { return min(b.k.takes(), b.k.room(), command.MaxBrowsed) }
+
+// catchUp makes the next query see everything that was committed before now, and this connection's own commands.
+func (b *browser) catchUp() {
+	if b.k.c.records.idle() {
+		b.k.barrier()
+		return
+	}
+	b.k.fence()
+}
+
+// onCaughtUp takes the answer to catchUp, which was asked during the drain turn.
+func (b *browser) onCaughtUp(ok bool, turn uint32) {
+	k := b.k
+	k.drain.asked = false
+	if k.detached {
+		return
+	}
+	b.caughtUp = b.caughtUp || ok
+	k.drain.sure = k.drain.on && ok && turn == k.drain.turn
+	k.markDirty()
+}
+
+// ask queries the replica for a slice. It replaces a query that waits.
+func (b *browser) ask(most int, wait bool) {
+	k := b.k
+	b.query.Turn++
+	b.query.Most, b.query.Wait = most, wait
+	b.asked, b.waiting = !wait, wait
+	b.drain = 0
+	if k.drain.on && k.drain.sure {
+		b.drain = k.drain.turn
+	}
+	if err := k.c.log.Browse(b.query, k.c.opts.Browsed); err != nil {
+		b.asked, b.waiting = false, false
+		b.fail(refuse(CondInternal, err.Error()))
+	}
+}
+
+func (b *browser) onSlice(s *command.BrowseSlice) {
+	k := b.k
+	if s.Turn != b.query.Turn {
+		return
+	}
+	b.asked, b.waiting = false, false
+	switch {
+	case s.Refusal != nil:
+		b.fail(s.Refusal)
+		return
+	case !k.open:
+		b.open(s)
+		return
+	case s.Incarnation == 0:
+		b.fail(refuse(CondDeleted, "the queue was deleted"))
+		return
+	}
+	for i := range s.Messages {
+		m := &s.Messages[i]
+		k.outbox.queue.push(dispatched{Envelope: Envelope{
+			Ref: command.DeliveryRef{Message: m.Position}, Incarnation: s.Incarnation, Count: m.Count,
+			Overlay: m.Overlay, Expires: m.Expires,
+		}})
+	}
+	b.query.After = s.Next
+	if !s.More && b.drain != 0 {
+		b.ended = b.drain
+	}
+	k.wake()
+}
+
+// open opens the browser if its queue exists. Otherwise it creates the queue as a consumer would, if the user may.
+func (b *browser) open(s *command.BrowseSlice) {
+	c, q := b.k.c, &b.query
+	switch {
+	case s.Incarnation != 0:
+		q.Incarnation, q.Life = s.Incarnation, s.Life
+		c.requests.due--
+		b.k.accept(&command.LinkOpened{Address: q.Queue, Routing: command.Anycast})
+	case q.Reads.Name != "" && q.Reads.Name != q.Queue:
+		b.fail(refuse(CondNotFound, "there is no such topic"))
+	case c.access.mayCreate(q.Queue):
+		b.creating = true
+		c.records.add(&command.QueueCreate{
+			Conn: c.id, Name: q.Queue, Routing: command.Anycast, Request: c.expectFunc(command.EffectQueue, b.onCreated),
+		})
+	default:
+		b.fail(refuse(CondNotFound, "there is no such queue, and the user may not create it"))
+	}
+}
+
+func (b *browser) onCreated(e *command.Effect) {
+	if b.k.detached {
+		return
+	}
+	b.creating = false
+	if e.Refusal != nil {
+		b.fail(e.Refusal)
+		return
+	}
+	b.open(&command.BrowseSlice{Incarnation: e.Incarnation})
+}
+
+func (b *browser) fail(r *Refusal) {
+	if b.k.open {
+		b.k.fail(r)
+		return
+	}
+	b.k.end(true)
+	b.k.port.Refused(r)
+}
+
+// end cancels what the browser waits for.
+func (b *browser) end() {
+	c := b.k.c
+	if !b.k.open {
+		c.requests.due--
+	}
+	if b.waiting {
+		b.waiting, b.query.Most = false, 0
+		_ = c.log.Browse(b.query, nil)
+	}
+}

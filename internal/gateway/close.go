@@ -1,0 +1,61 @@
+package gateway
+
+import "github.com/oncemq/oncemq/internal/command"
+
+// Close ends the connection because the client closed it, fell silent or broke the protocol. The cause decides whether
+// its deliveries count as failed, and whether its sessions wait for it to come back. Codec.Closed is not called.
+func (c *Conn) Close(cause command.EndCause) {
+	c.proposeEnd(cause)
+	c.finish()
+}
+
+// Force ends the connection for a reason on this node's side, so the client should try another node. It calls
+// Codec.Closed.
+func (c *Conn) Force(reason string) { c.force(reason, false) }
+
+func (c *Conn) force(reason string, moved bool) {
+	if c.phase == phaseOver {
+		return
+	}
+	c.proposeEnd(command.EndForced)
+	c.finish()
+	c.codec.Closed(refuse(CondForced, reason), moved)
+}
+
+// leave completes a graceful end.
+func (c *Conn) leave(reason string) { c.force(reason, c.moving && c.phase == phaseOpen) }
+
+// onEnded handles an end that the state decided, such as a takeover by the client's next connection.
+func (c *Conn) onEnded(e *command.Effect) {
+	c.records.closed = true
+	c.finish()
+	c.codec.Closed(refusalOr(e, CondForced, "the connection was ended"), false)
+}
+
+// proposeEnd proposes the connection's end, with the deliveries that were never written (C8).
+func (c *Conn) proposeEnd(cause command.EndCause) {
+	if c.records.closed {
+		return
+	}
+	if c.id != 0 {
+		c.out.noteWritten()
+		c.records.add(&command.ConnEnd{Conn: c.id, Cause: cause, Links: c.out.unwritten()})
+	}
+	c.records.close()
+}
+
+// finish returns what the connection holds of the node's shared resources.
+func (c *Conn) finish() {
+	c.phase = phaseOver
+	c.count()
+	for _, k := range inOrder(c.out.consumers) {
+		if k.browser != nil {
+			k.browser.end()
+		}
+	}
+	for _, p := range c.in.producers {
+		p.returnRation()
+	}
+	c.node.txBytes.Add(-c.txs.held)
+	c.txs.held = 0
+}

@@ -1,0 +1,238 @@
+package gateway
+
+import "github.com/oncemq/oncemq/internal/command"
+
+// operationCost is roughly the memory in bytes that an operation holds besides its message.
+const operationCost = 256
+
+// txWork is what a transaction has collected.
+type txWork struct {
+	sends      []command.TxSend
+	settles    []command.TxSettle
+	deliveries []*Delivery // one for each of settles
+	acquired   []*Delivery // delivered within the transaction
+	arena      []byte      // holds copies of small messages
+	bytes      int         // of its messages
+	held       int64       // its part of Node.txBytes
+	// closedAddresses names the addresses of producers that ended while the transaction had sends.
+	closedAddresses map[command.Incarnation]string
+	// unanswered are sends whose answer depends on the decision.
+	unanswered []pendingSend
+	pins       pins
+}
+
+// count returns the number of operations: sends and distinct settled deliveries.
+func (w *txWork) count() int { return len(w.sends) + len(w.settles) }
+
+// keep returns a message's bytes in memory that the transaction owns.
+func (w *txWork) keep(m *Message) []byte {
+	if m.Owned {
+		return m.Payload
+	}
+	if cap(w.arena)-len(w.arena) < len(m.Payload) {
+		w.arena = make([]byte, 0, max(len(m.Payload), min(2*cap(w.arena), 64<<10), 2<<10))
+	}
+	at := len(w.arena)
+	w.arena = append(w.arena, m.Payload...)
+	return w.arena[at:len(w.arena):len(w.arena)]
+}
+
+// reserve accounts for one more operation with a message of size bytes. If that exceeds a limit of the transaction,
+// the connection or the node [8.14], it rolls the transaction back at once, which frees its memory, and returns false.
+func (t *Tx) reserve(size int) bool {
+	c, all := t.c, &t.c.txs
+	if t.count() >= command.MaxTxOperations || t.bytes+size > command.MaxTxBytes ||
+		all.bytes+size > 2*command.MaxTxBytes {
+		t.kill(command.ReasonTooLarge, refuse(CondLimit,
+			"a transaction may have 10,000 operations and 64 MiB of messages, and those of one connection 128 MiB"))
+		return false
+	}
+	if more := int64(size + operationCost); c.phase != phaseOver {
+		if c.node.txBytes.Add(more) > c.node.cfg.TxBytes {
+			c.node.txBytes.Add(-more)
+			t.kill(command.ReasonLimit, refuse(CondLimit, "the open transactions on this node have used up their memory"))
+			return false
+		}
+		all.held += more
+		t.held += more
+	}
+	t.bytes += size
+	all.bytes += size
+	return true
+}
+
+// release frees the transaction's memory and deliveries. Deliveries that the client has not settled stay with it.
+func (t *Tx) release() {
+	c := t.c
+	t.unpin()
+	c.txs.bytes -= t.bytes
+	if c.phase != phaseOver {
+		c.node.txBytes.Add(-t.held)
+		c.txs.held -= t.held
+	}
+	t.bytes, t.held = 0, 0
+	for _, d := range t.deliveries {
+		d.tx = nil
+		d.proposed = d.proposed || t.settles[d.place].Settled
+	}
+	t.sends, t.settles, t.deliveries, t.arena = nil, nil, nil, nil
+}
+
+// Send adds a message that the commit will store (T9). The producer's port answers with what will become of it. If it
+// is rejected, the transaction cannot commit.
+func (t *Tx) Send(p *Producer, m Message) {
+	s := pendingSend{t: t, p: p, receipt: m.Receipt, noAnswer: m.NoAnswer, to: p.destination(&m)}
+	r := p.checkMessage(&m)
+	switch {
+	case !s.begin():
+		return
+	case r != nil:
+		s.fail(command.ReasonRefused, r)
+		return
+	case t.c.log.Room() == command.RoomFull:
+		s.fail(command.ReasonLimit, noRoom())
+		return
+	case !t.reserve(len(m.Payload)):
+		s.reject(refuse(CondLimit,
+			"the transaction is too large, or this node's open transactions together are: "+t.cause.Reason))
+		return
+	}
+	send := command.TxSend{Target: p.inc, Message: t.keep(&m)}
+	if !p.anonymous() {
+		t.sends = append(t.sends, send)
+		s.accept()
+		return
+	}
+	to := t.c.targetOf(m.To)
+	send.Address, send.Routing, send.Create = to.name, to.Routing, to.create
+	t.sends = append(t.sends, send)
+	t.c.in.answerAfterLookup(s, to)
+}
+
+// Refuse takes the place of Send for a message that the adapter cannot accept. The transaction then cannot commit (T11).
+// address is where the message was meant to go, for the commit's error; it may be empty.
+func (t *Tx) Refuse(p *Producer, m Message, address string, r *Refusal) {
+	_ = p.admitOnce(&m)
+	if s := (pendingSend{t: t, p: p, receipt: m.Receipt, noAnswer: m.NoAnswer, to: address}); s.begin() {
+		s.fail(command.ReasonRefused, r)
+	}
+}
+
+// pendingSend is a send in a transaction that has no answer yet.
+type pendingSend struct {
+	t        *Tx
+	p        *Producer
+	receipt  any
+	noAnswer bool
+	to       string
+	refusal  *Refusal // of its lookup
+}
+
+// begin rejects the send if its transaction takes no more work.
+func (s *pendingSend) begin() bool {
+	if s.t.phase == txDeciding {
+		s.p.Decline(s.receipt, UnknownTx())
+		return false
+	}
+	if s.t.KeepAlive(); s.t.phase == txDead {
+		s.reject(refuse(CondRolledBack, s.t.cause.Reason))
+		return false
+	}
+	return true
+}
+
+func (s *pendingSend) accept() {
+	if !s.noAnswer {
+		s.p.port.Accepted(s.receipt, s.t)
+	}
+}
+
+// reject answers the send if the client can hear it. Otherwise the commit's error tells (T11).
+func (s *pendingSend) reject(r *Refusal) {
+	if !s.noAnswer && !s.p.over {
+		s.p.port.Rejected(s.receipt, s.t, r)
+	}
+}
+
+// fail rejects the send and makes its transaction rollback-only.
+func (s *pendingSend) fail(reason string, r *Refusal) {
+	s.t.doom(Cause{Reason: reason, Address: s.to, Refusal: r})
+	s.reject(r)
+}
+
+// Stray reports work for the transaction that came over a producer or consumer which had already ended. The work cannot
+// be done, and a commit must not leave it out, so the transaction becomes rollback-only (T11, T12).
+func (t *Tx) Stray() {
+	if t.phase != txDeciding {
+		t.conflict("one of its sends or acknowledgements came on a link that was already detached")
+	}
+}
+
+// Settle adds an outcome for some of a consumer's deliveries, which takes effect with the commit (T13). If settled is
+// set, the client has let go of them, and a rollback returns them to their queues. Otherwise a rollback leaves them
+// with the client (T16), and a commit calls the port's Resolved (T17).
+func (t *Tx) Settle(k *Consumer, deliveries []*Delivery, outcome command.Disposition, settled bool) *Refusal {
+	if k.Aborted() {
+		t.Stray()
+	}
+	if r := CheckDisposition(&outcome); r != nil || k.over || k.presettled || k.browser != nil {
+		return r
+	}
+	if t.phase == txDeciding && !settled {
+		return UnknownTx()
+	}
+	t.touch()
+	for _, d := range deliveries {
+		t.enlist(d, outcome, settled)
+	}
+	k.markDirty()
+	return nil
+}
+
+const twoTransactions = "a delivery of one transaction was settled in another"
+
+func (t *Tx) enlist(d *Delivery, outcome command.Disposition, settled bool) {
+	open := t.phase == txOpen || t.phase == txChecking
+	switch {
+	case d.tx == t && open:
+		s := &t.settles[d.place]
+		s.Disposition, s.Settled = outcome, s.Settled || settled
+	case d.tx == t:
+		// The decision already has the earlier outcome.
+	case d.tx != nil || d.acquired != nil && d.acquired != t: // T14
+		for _, owner := range [...]*Tx{d.tx, d.acquired, t} {
+			if owner != nil {
+				owner.conflict(twoTransactions)
+			}
+		}
+		t.port.Broken(twoTransactions)
+	case open && d.proposed:
+		t.doom(Cause{Reason: command.ReasonDeliveryLost}) // it was settled before
+	case open && t.reserve(0):
+		d.tx, d.place = t, len(t.settles)
+		t.settles = append(t.settles, command.TxSettle{
+			Link: d.k.link, Ref: d.m.Ref, Settled: settled, Disposition: outcome,
+		})
+		t.deliveries = append(t.deliveries, d)
+	case !settled: // it cannot be part of the decision, and stays with the client
+	case t.phase == txDead:
+		t.returnLate(d)
+	default:
+		d.Return()
+	}
+}
+
+// enlisted lists a consumer's deliveries that transactions have. They outlive the consumer.
+func (all *txTable) enlisted(k *Consumer) (refs []command.DeliveryRef) {
+	for _, t := range all.inOrder() {
+		if t.phase == txDead {
+			continue
+		}
+		for _, d := range t.deliveries {
+			if d.k == k {
+				refs = append(refs, d.m.Ref)
+			}
+		}
+	}
+	return refs
+}

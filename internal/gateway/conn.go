@@ -1,0 +1,173 @@
+package gateway
+
+import (
+	"time"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// phase is how far a connection has come.
+type phase uint8
+
+const (
+	phaseNew     phase = iota // Open has not been called
+	phaseOpening              // ConnOpen is proposed
+	phaseOpen
+	phaseOver // only output remains
+)
+
+// Conn is a client connection as its protocol adapter uses it.
+type Conn struct {
+	node  *Node
+	log   Log
+	opts  Options
+	codec Codec
+	epoch uint64    // the node's when the connection was accepted
+	now   time.Time // of the host's current call
+
+	phase    phase
+	id       command.ConnID
+	clientID string
+	sessions []*Session
+	lastLink uint32
+
+	records  proposer
+	requests requests
+	access   access
+	in       inflow
+	out      outflow
+	txs      txTable
+	timers   timers
+	census   tally
+
+	lastBarrier uint64
+	// stopping is the reason of a graceful end that waits for decisions in flight.
+	stopping string
+	moving   bool
+}
+
+// Hello identifies a client to the cluster.
+type Hello struct {
+	// ClientID names the client. With Sole, a second connection that uses this ID and also sets Sole is refused.
+	ClientID string
+	Sole     bool
+	// Nonce, if not zero, identifies one instance of a client across its connections. A connection with the same nonce
+	// and an Attempt that is not lower ends the previous one in the step that opens it [1.4].
+	Nonce   [16]byte
+	Attempt uint32
+	// Heartbeats asks for Codec.Heartbeat twice a second while the client waits for an answer and the node is healthy.
+	Heartbeats bool
+}
+
+// Open proposes the connection. Codec.Opened or Codec.Refused answers. Only the first call counts.
+func (c *Conn) Open(h Hello) {
+	if c.phase != phaseNew {
+		return
+	}
+	c.phase, c.clientID = phaseOpening, h.ClientID
+	c.timers.heartbeats, c.timers.openBy = h.Heartbeats, c.now.Add(c.node.cfg.OpenTimeout)
+	c.wakeBy(c.timers.openBy)
+	c.records.add(&command.ConnOpen{
+		Local: c.opts.Local, Principal: c.opts.Principal, ContainerID: h.ClientID, SoleConnection: h.Sole,
+		Nonce: h.Nonce, Attempt: h.Attempt,
+	})
+}
+
+func (c *Conn) onOpened(e *command.Effect) {
+	if c.phase != phaseOpening {
+		return
+	}
+	detail, ok := e.Detail.(*command.ConnOpened)
+	if e.Refusal != nil || !ok {
+		c.refuseOpen(e.Refusal)
+		return
+	}
+	c.id = detail.Conn
+	c.access.setPermit(detail.Permit)
+	c.phase = phaseOpen
+	c.wakeBy(c.now) // the protocol's timers start now
+	c.codec.Opened()
+}
+
+// refuseOpen ends a connection that the log does not have. A nil refusal means that the log did not answer.
+func (c *Conn) refuseOpen(r *Refusal) {
+	if r == nil {
+		r = refuse(CondForced, "the connection can't be opened here now: try another node")
+	}
+	c.records.closed = true
+	c.finish()
+	c.codec.Refused(r)
+}
+
+// checkOpen refuses a request that an adapter makes before the connection is open, or after its end.
+func (c *Conn) checkOpen() *Refusal {
+	if c.phase != phaseOpen {
+		return refuse(CondIllegalState, "the connection is not open")
+	}
+	return nil
+}
+
+// ID returns the connection's ID in the cluster, or 0 before it is open.
+func (c *Conn) ID() command.ConnID { return c.id }
+
+// Peer describes the client's socket and user.
+func (c *Conn) Peer() Peer { return c.opts.Peer }
+
+// Now returns the time that the host gave with its current call.
+func (c *Conn) Now() time.Time { return c.now }
+
+// Done reports whether the connection is over. The adapter should ignore further input.
+func (c *Conn) Done() bool { return c.phase == phaseOver }
+
+// nextLink returns an unused number for a link in the state.
+func (c *Conn) nextLink() uint32 {
+	c.lastLink++
+	return c.lastLink
+}
+
+// nextBarrier returns an unused ID for a read barrier.
+func (c *Conn) nextBarrier() uint64 {
+	c.lastBarrier++
+	return c.lastBarrier
+}
+
+func (c *Conn) onEffect(e *command.Effect) {
+	switch e.Kind {
+	case command.EffectConnOpened:
+		c.onOpened(e)
+	case command.EffectConnEnded:
+		c.onEnded(e)
+	case command.EffectPermit:
+		c.access.onPermit(e)
+	case command.EffectSendRate:
+		c.in.onSendRate(e)
+	case command.EffectProbe:
+		c.timers.probe = true // a flag, because no request has reserved a place for it [4.8]
+	case command.EffectLinkEnded:
+		c.onLinkEnded(e)
+	case command.EffectAddressDeleted:
+		c.in.onAddressDeleted(e)
+	case command.EffectPolicies:
+		c.in.onPolicies(e)
+	case command.EffectDeliver:
+		if k := c.out.consumers[e.Link]; k != nil {
+			k.onDispatched(e)
+		}
+	default:
+		if r, ok := c.requests.take(e); ok {
+			r.answer(r, e)
+		}
+	}
+}
+
+// onLinkEnded ends a producer or consumer whose link the state has ended.
+func (c *Conn) onLinkEnded(e *command.Effect) {
+	r := refusalOr(e, CondDeleted, "the queue was deleted")
+	if k := c.out.consumers[e.Link]; k != nil {
+		k.gone = true
+		k.fail(r)
+	}
+	if p := c.in.producers[e.Link]; p != nil {
+		p.fail(r)
+	}
+}

@@ -1,0 +1,249 @@
+package gateway
+
+import "github.com/oncemq/oncemq/internal/command"
+
+// Consumer delivers the messages of a queue or subscription to a client. A browser is a consumer that gets copies.
+type Consumer struct {
+	c       *Conn
+	s       *Session
+	port    ConsumerPort
+	name    string
+	link    uint32
+	address string // as the state has answered
+	// presettled: writing a message consumes it (C13). keeps: the state keeps an outcome until the client has seen it.
+	presettled, keeps bool
+	// visitor: it reads a subscription by name, and cannot end it. finder: it gets no messages (FindSubscription).
+	visitor, finder bool
+	durable         bool // it reads a durable subscription
+	temporary       Temporary
+	browser         *browser // nil unless it browses
+	acquires        *Tx      // the transaction that its deliveries belong to, or nil
+
+	open        bool
+	redelivered bool // see Redelivered
+	// detached: it gets no more messages, but settlements still count. over: nothing counts any more. gone: the state
+	// has ended its link. unsubscribed: the client closed it with Unsubscribe.
+	detached, over, gone, unsubscribed bool
+
+	outbox    outbox
+	allowance allowance
+	drain     drain
+	// These say whether it is in the outflow's list of that name.
+	inDirty, inReady, inBusy bool
+}
+
+// ConsumerOptions describe a consumer.
+type ConsumerOptions struct {
+	// Name identifies the consumer across connections, if it resumes.
+	Name string
+	// Source is ignored if Temporary asks for a new address.
+	Source    Source
+	Temporary Temporary
+	// Subscription says which subscription to use or create if the address is a topic.
+	Subscription command.Subscription
+	// Filter is nil, or a result of Conn.ParseSelector.
+	Filter []byte
+	// Presettled means that a message is consumed once it is written, without an answer from the client (C13).
+	Presettled bool
+	// Confirm means that the client waits to hear that each outcome is applied, and settles afterwards. In a resumable
+	// session, the state then keeps the outcome until the client has settled [3.3].
+	Confirm bool
+	// Resume continues an earlier consumer of the same name in a resumable session. Unsettled lists the deliveries that
+	// the client still has; ConsumerPort.Opened gets their states.
+	Resume    bool
+	Unsettled []command.Unsettled
+}
+
+// AddConsumer proposes a consumer. Unless it returns a refusal, the port's Opened or Refused answers.
+func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, *Refusal) {
+	if r := s.checkConsumer(&o); r != nil {
+		return nil, r
+	}
+	c, from := s.c, o.Source
+	k := s.newConsumer(o.Name, port)
+	if from.Queue != "" {
+		o.Subscription.Name, o.Subscription.Existing = from.Queue, true
+	}
+	if from.Browse {
+		k.startBrowser(&o)
+		return k, nil
+	}
+	k.temporary, k.presettled, k.keeps = o.Temporary, o.Presettled, s.Resumable() && !o.Presettled && o.Confirm
+	if old := c.out.suspended[o.Name]; old != nil && !o.Resume {
+		old.end(true) // the client has none of its deliveries any more
+	}
+	open := command.LinkOpen{
+		Conn: c.id, Link: k.link, Session: s.id, Name: o.Name, Address: from.Address, Routing: from.Routing,
+		Presettled: o.Presettled, Resume: s.Resumable() && o.Resume, Unsettled: o.Unsettled,
+		Filter: o.Filter, Subscription: o.Subscription,
+		// A wildcard is a way to subscribe, not an address that somebody owns.
+		Create:  !o.Temporary.wanted() && (command.IsWildcard(from.Address) || c.access.mayCreate(from.Address)),
+		Dynamic: s.temporaryKind(o.Temporary), Lifetime: o.Temporary.Lifetime,
+	}
+	if from.Queue != "" {
+		k.visitor, open.Routing = true, command.AnyRouting // it reads a queue, which may be a topic's
+		open.Create = open.Create && from.Queue == from.Address && from.Routing != command.Multicast
+	}
+	k.propose(&open)
+	return k, nil
+}
+
+func (s *Session) checkConsumer(o *ConsumerOptions) (r *Refusal) {
+	if r = s.checkNewLink(); r != nil {
+		return r
+	}
+	if o.Temporary.wanted() {
+		o.Source = Source{}
+		return s.c.CheckTemporary(o.Temporary)
+	}
+	o.Source, r = s.c.CheckSource(o.Source)
+	return r
+}
+
+// FindSubscription adds a consumer that gets no messages. The port's Opened describes the subscription, and closing the
+// consumer with Unsubscribe deletes it.
+func (s *Session) FindSubscription(name string, sub command.Subscription, port ConsumerPort) (*Consumer, *Refusal) {
+	if r := s.checkNewLink(); r != nil {
+		return nil, r
+	}
+	k := s.newConsumer(name, port)
+	k.finder = true
+	k.propose(&command.LinkOpen{Conn: s.c.id, Link: k.link, Name: name, Subscription: sub})
+	return k, nil
+}
+
+func (s *Session) newConsumer(name string, port ConsumerPort) *Consumer {
+	k := &Consumer{c: s.c, s: s, port: port, name: name, link: s.c.nextLink()}
+	s.c.out.consumers[k.link] = k
+	return k
+}
+
+func (k *Consumer) propose(open *command.LinkOpen) {
+	open.Request = k.c.expectFunc(command.EffectLinkOpened, k.onOpened)
+	k.c.records.add(open)
+}
+
+func (k *Consumer) onOpened(e *command.Effect) {
+	if k.over || k.detached {
+		return
+	}
+	detail, ok := e.Detail.(*command.LinkOpened)
+	if e.Refusal != nil || !ok {
+		k.over = true
+		delete(k.c.out.consumers, k.link)
+		k.port.Refused(refusalOr(e, CondInternal, "the link can't be attached"))
+		return
+	}
+	k.durable, k.address = detail.Subscription.Durable, detail.Address
+	for i := range detail.Resumed {
+		if r := &detail.Resumed[i]; r.State == command.StillHeld {
+			k.outbox.queue.push(dispatched{Envelope: Envelope{Ref: r.Ref, Incarnation: r.Incarnation, Resumed: true}})
+		}
+	}
+	k.accept(detail)
+}
+
+func (k *Consumer) accept(detail *command.LinkOpened) {
+	k.open = true
+	if k.port.Opened(detail); !k.detached {
+		k.wake()
+		k.c.wakeBy(k.c.now.Add(watchTick))
+	}
+}
+
+// Port returns the port that the consumer was added with.
+func (k *Consumer) Port() ConsumerPort { return k.port }
+
+// Redelivered reports whether the state has dispatched a message to the consumer that had failed before.
+func (k *Consumer) Redelivered() bool { return k.redelivered }
+
+// Keeps reports whether the state keeps each outcome until the client settles: see ConsumerOptions.Confirm.
+func (k *Consumer) Keeps() bool { return k.keeps }
+
+// Detached reports whether the consumer gets no more messages.
+func (k *Consumer) Detached() bool { return k.detached }
+
+// Done reports whether the consumer has ended, so that its deliveries can no longer be settled.
+func (k *Consumer) Done() bool { return k.over }
+
+// Aborted reports whether the consumer has ended in another way than by Unsubscribe, so the client may not know.
+func (k *Consumer) Aborted() bool { return k.over && !k.unsubscribed }
+
+// CloseMode says what closing a consumer does with its deliveries and its subscription.
+type CloseMode uint8
+
+const (
+	// Leave returns its deliveries, and keeps a durable subscription.
+	Leave CloseMode = iota
+	// Suspend keeps its deliveries until they are settled or the session ends, and keeps a durable subscription.
+	Suspend
+	// Unsubscribe returns its deliveries, and deletes a durable subscription unless others read it.
+	Unsubscribe
+)
+
+// Close ends the consumer at the client's request. It returns true if the client must wait for the port's Unsubscribed,
+// which is called once no failover can bring the subscription back.
+func (k *Consumer) Close(mode CloseMode) (wait bool) {
+	k.unsubscribed = mode == Unsubscribe
+	k.end(mode != Suspend)
+	// Until it is open, the subscription may turn out to be durable.
+	if !k.endsSubscription() || !k.inState() || !k.durable && k.open {
+		return false
+	}
+	k.c.records.add(&command.Settle{
+		Conn: k.c.id, Link: k.link, Disposition: command.Disposition{Outcome: command.Accepted},
+		Request: k.c.expectFunc(command.EffectSettled, func(*command.Effect) { k.port.Unsubscribed() }),
+	})
+	return true
+}
+
+// Abort ends the consumer because of the client's mistake. Outcomes that the state keeps stay there, because the client
+// may lose its connection before it hears of the end, and resume the consumer [3.3].
+func (k *Consumer) Abort() { k.end(!k.keeps || k.gone) }
+
+// fail ends the consumer for a reason in the broker.
+func (k *Consumer) fail(r *Refusal) {
+	k.port.Ended(r)
+	k.Abort()
+}
+
+func (k *Consumer) endsSubscription() bool { return k.unsubscribed && !k.visitor }
+
+// inState reports whether the state has a link for the consumer.
+func (k *Consumer) inState() bool { return !k.gone && k.browser == nil }
+
+// end stops the deliveries. Unless forGood is set, those that the client has can still be settled until a second call.
+func (k *Consumer) end(forGood bool) {
+	c := k.c
+	forGood = forGood || k.temporary.endsWithLink() || k.browser != nil // nothing would be left to settle
+	if k.over || k.detached && !forGood {
+		return
+	}
+	if k.browser != nil {
+		k.browser.end()
+	}
+	if k.inState() {
+		end := command.LinkEnd{
+			Conn: c.id, Link: k.link, Closed: forGood, Terminus: forGood && k.endsSubscription(),
+			Received: k.outbox.received, Unwritten: k.outbox.unwritten(), Enlisted: c.txs.enlisted(k),
+		}
+		c.out.noteWritten()
+		c.records.add(&end)
+		c.records.markUnanswered()
+	}
+	k.detached = true
+	k.outbox.clear()
+	if k.drain.on {
+		k.drain.on = false
+		c.requests.due--
+	}
+	if !forGood {
+		c.out.suspended[k.name] = k
+		return
+	}
+	if c.out.suspended[k.name] == k {
+		delete(c.out.suspended, k.name)
+	}
+	k.over = true
+	delete(c.out.consumers, k.link)
+}

@@ -1,0 +1,135 @@
+package gateway
+
+import "github.com/oncemq/oncemq/internal/command"
+
+// drain is a client's request for all messages that are available now, up to its credit [4.6].
+//
+// To know that there are no more, the gateway needs a read barrier or a fence. A fence is an empty settlement whose
+// answer shows that the connection's earlier commands are applied.
+type drain struct {
+	on bool
+	// asked is set while a fence or barrier is in flight. sure is set when one has come back since the drain began and
+	// since the replicated credit was last raised: every message accepted before the drain has then been considered.
+	asked, sure bool
+	// owed means that the state may still dispatch stored messages, for example because a selector has not seen them
+	// all. Only a fence tells when that is over for this consumer.
+	owed bool
+	// turn tells drains apart. An answer for one says nothing about messages accepted before the next.
+	turn uint32
+	// fenceRecord is the number of the record with the fence in flight.
+	fenceRecord uint64
+}
+
+// drainBarrier is a read barrier in flight, with the drain and the number of Allow commands that it follows.
+type drainBarrier struct {
+	consumer *Consumer
+	turn     uint32
+	allows   int
+}
+
+// Flow reports that the port's credit has changed. With drain, the port's Drained is called once every message that is
+// available now has been delivered or the credit is used up. Without it, a drain in progress is cancelled.
+func (k *Consumer) Flow(drain bool) {
+	if k.detached {
+		return
+	}
+	if drain {
+		if !k.drain.on {
+			k.c.await()
+		}
+		k.drain.on, k.drain.sure = true, false
+		k.drain.turn++
+	} else if k.drain.on {
+		k.stopDrain()
+	}
+	k.wake()
+}
+
+// Draining reports whether a drain is in progress.
+func (k *Consumer) Draining() bool { return k.drain.on }
+
+func (k *Consumer) stopDrain() {
+	k.drain.on, k.drain.sure, k.drain.owed = false, false, false
+	k.c.requests.due--
+}
+
+func (k *Consumer) endDrain() {
+	k.stopDrain()
+	k.port.Drained()
+}
+
+// stepDrain ends a drain or takes its next step.
+func (k *Consumer) stepDrain() {
+	if !k.drain.on {
+		return
+	}
+	a, records := &k.allowance, &k.c.records
+	switch {
+	case k.port.Credit() == 0:
+		k.endDrain()
+	case k.outbox.queue.len() > 0 || k.drain.asked || a.withdrawing:
+		// Queued messages go first. The consumer is marked dirty again afterwards.
+	case a.messages == 0 && k.room() <= 0:
+		k.endDrain() // it cannot take more
+	case a.messages == 0 || a.bytes == 0:
+		k.drain.sure = false // allow raises the replicated credit, with a fence, as soon as it may
+	case k.drain.sure:
+		k.endDrain()
+	case k.drain.owed, a.confirmed < a.proposed, records.confirmed < records.unanswered:
+		k.fence() // a barrier could end before the Allow is applied, or the messages that this client gave back
+	default:
+		k.barrier()
+	}
+}
+
+func (k *Consumer) fence() {
+	c := k.c
+	k.drain.asked, k.drain.sure = true, false
+	s := k.settleCommand(command.Disposition{Outcome: command.Accepted})
+	s.Request = c.expect(request{
+		effect: command.EffectSettled, answer: onFence, consumer: k, size: k.allowance.proposed, drain: k.drain.turn,
+	})
+	c.records.add(s)
+	k.drain.fenceRecord = c.records.next()
+}
+
+func onFence(r request, e *command.Effect) {
+	k := r.consumer
+	k.c.records.confirmed = max(k.c.records.confirmed, k.drain.fenceRecord)
+	if k.browser != nil {
+		k.browser.onCaughtUp(true, r.drain)
+		return
+	}
+	k.drain.asked = false
+	k.drain.owed = k.drain.on && e.Owed
+	k.drain.sure = k.drain.on && !e.Owed && r.size == k.allowance.proposed && r.drain == k.drain.turn
+	k.allowance.confirmed = max(k.allowance.confirmed, r.size)
+	k.markDirty()
+}
+
+func (k *Consumer) barrier() {
+	c := k.c
+	k.drain.asked = true
+	id := c.nextBarrier()
+	c.out.barriers[id] = drainBarrier{k, k.drain.turn, k.allowance.proposed}
+	done, log, browses := c.opts.Barrier, c.log, k.browser != nil
+	log.Barrier(func(ok bool) { done(id, ok && (browses || !log.Owes())) })
+}
+
+func (o *outflow) onBarrier(id uint64, ok bool) {
+	b, known := o.barriers[id]
+	delete(o.barriers, id)
+	if !known || o.c.phase == phaseOver {
+		return
+	}
+	k := b.consumer
+	if k.browser != nil {
+		k.browser.onCaughtUp(ok, b.turn)
+		return
+	}
+	k.drain.asked = false
+	if k.drain.on {
+		k.drain.sure, k.drain.owed = ok && b.turn == k.drain.turn && b.allows == k.allowance.proposed, !ok
+	}
+	k.markDirty()
+}

@@ -1,0 +1,213 @@
+package gateway
+
+import (
+	"time"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// Peer describes an authenticated client.
+type Peer struct {
+	// Local is the connection's key on its node. It is at least 1, and unique within the epoch.
+	Local uint64
+	// Principal is the user's name, or Anonymous.
+	Principal string
+	// Secure is set if the client uses TLS, and Web if it uses WebSocket.
+	Secure, Web bool
+}
+
+// Options are what the host supplies for a connection.
+type Options struct {
+	Peer
+	// Barrier is called on any goroutine when a read barrier ends. It must not block, and must get its arguments to
+	// Endpoint.BarrierDone on the connection's goroutine.
+	Barrier func(id uint64, ok bool)
+	// Browsed does the same for Endpoint.BrowseDone.
+	Browsed func(s *command.BrowseSlice)
+}
+
+// Adapter creates a protocol's codec for a new connection.
+type Adapter func(c *Conn) Codec
+
+// Endpoint is a client connection as its host drives it.
+//
+// One turn consists of any number of calls to Input, Effects, BarrierDone, BrowseDone and Tick; then Flush; then
+// TakeOutput if the socket is idle; then Flush again if there was output.
+type Endpoint struct {
+	c     Conn
+	spare []byte // an output buffer, kept while there was nothing to write
+}
+
+// Accept creates a connection for a client that has logged in.
+func (n *Node) Accept(adapter Adapter, opts Options, now time.Time) *Endpoint {
+	e := &Endpoint{c: Conn{node: n, log: n.log, epoch: n.liveEpoch.Load(), opts: opts, now: now}}
+	c := &e.c
+	c.records.c, c.access.c = c, c
+	c.in = inflow{c: c, producers: make(map[uint32]*Producer)}
+	c.out = outflow{
+		c: c, consumers: make(map[uint32]*Consumer), suspended: make(map[string]*Consumer),
+		barriers: make(map[uint64]drainBarrier),
+	}
+	c.txs = txTable{c: c, byID: make(map[command.TxID]*Tx)}
+	c.codec = adapter(c)
+	return e
+}
+
+// at sets the connection's time.
+func (e *Endpoint) at(now time.Time) *Conn {
+	e.c.now = now
+	return &e.c
+}
+
+// Input takes bytes from the client and returns how many it consumed. Pass the rest in again with more after it, or
+// when Held is no longer true.
+func (e *Endpoint) Input(b []byte, now time.Time) (consumed int) {
+	c := e.at(now)
+	consumed = c.codec.Input(b, now)
+	if c.timers.heartbeats {
+		c.noteArriving(consumed < len(b))
+	}
+	return consumed
+}
+
+// Effects takes this connection's effects of applied entries, in order. It only reads the slice.
+func (e *Endpoint) Effects(effects []command.Effect, now time.Time) {
+	c := e.at(now)
+	for i := range effects {
+		if c.phase == phaseOver {
+			c.node.EndOrphan(&effects[i])
+			continue
+		}
+		c.onEffect(&effects[i])
+	}
+	if c.in.relieved && c.phase == phaseOpen { // by the next tick the log would have run dry
+		c.in.relieved = false
+		c.in.feed()
+	}
+}
+
+// BarrierDone takes the result that Options.Barrier received.
+func (e *Endpoint) BarrierDone(id uint64, ok bool, _ time.Time) {
+	e.c.access.confirm(id, ok)
+	e.c.out.onBarrier(id, ok)
+}
+
+// BrowseDone takes the slice that Options.Browsed received, and owns it.
+func (e *Endpoint) BrowseDone(s *command.BrowseSlice, now time.Time) {
+	c := e.at(now)
+	if k := c.out.consumers[s.Link]; k != nil && k.browser != nil && !k.detached && c.phase != phaseOver {
+		k.browser.onSlice(s)
+	}
+}
+
+// Flush proposes the gathered commands as one record.
+func (e *Endpoint) Flush(now time.Time) {
+	c := e.at(now)
+	c.out.review()
+	c.in.reviewPaced()
+	c.records.propose()
+	c.count()
+}
+
+// TakeOutput returns bytes that must be written at once, because the lease was checked for now. spare may become the
+// next buffer. An empty result means that there is nothing to write.
+func (e *Endpoint) TakeOutput(spare []byte, now time.Time) []byte {
+	c := e.at(now)
+	if len(c.access.denials) > 0 {
+		return nil
+	}
+	c.out.offer()
+	if cap(spare) == 0 {
+		spare, e.spare = e.spare, nil
+	}
+	// If every transaction is being decided, the answers within them can go out with the decisions. That saves both
+	// ends a wake-up when a client sends a whole transaction at once.
+	if c.txs.deciding > 0 && c.txs.deciding == len(c.txs.byID) && c.codec.Deferrable() {
+		e.spare = spare
+		return nil
+	}
+	b := c.codec.TakeOutput(spare, now)
+	if len(b) > 0 {
+		c.out.noteWritten()
+	}
+	return b
+}
+
+// Tick does what is due, and returns the same time as Wake. That is never the zero time.
+func (e *Endpoint) Tick(now time.Time) (next time.Time) {
+	c := e.at(now)
+	c.timers.wake = time.Time{}
+	c.wakeBy(c.tick())
+	return c.timers.wake
+}
+
+// Wake returns when Tick should be called next. Any call can make it earlier.
+func (e *Endpoint) Wake() time.Time { return e.c.timers.wake }
+
+// WriteStuck reports since when a write has waited for the socket, or with the zero time that it no longer waits. After
+// 2 s the consumers' replicated credit is withdrawn [3.4].
+func (e *Endpoint) WriteStuck(since time.Time) {
+	e.c.out.stuckSince = since
+	if !since.IsZero() {
+		e.c.wakeBy(since.Add(stuckTime + time.Millisecond))
+	}
+}
+
+// Done reports whether the connection is over. Write what TakeOutput still returns, then close the socket.
+func (e *Endpoint) Done() bool { return e.c.Done() }
+
+// Held reports whether the protocol takes no input for now.
+func (e *Endpoint) Held() bool { return e.c.codec.Held() && !e.c.Done() }
+
+// Greeted reports whether the client has asked to open the connection.
+func (e *Endpoint) Greeted() bool { return e.c.phase != phaseNew }
+
+// Busy reports whether the connection has too many unapplied bytes. Do not read from the socket meanwhile.
+func (e *Endpoint) Busy() bool { return e.c.in.busy() }
+
+// TakeProbe returns true once when another client wants this one's ID. A heartbeat is then queued. If the peer's TCP
+// does not acknowledge it within 3 s, call Lost with command.EndSilent [1.5].
+func (e *Endpoint) TakeProbe() bool {
+	if !e.c.timers.probe {
+		return false
+	}
+	e.c.timers.probe = false
+	e.c.codec.Heartbeat()
+	return true
+}
+
+// Stop ends the connection once the decisions in flight are answered. A second call ends it at once.
+func (e *Endpoint) Stop(reason string, now time.Time) {
+	c := e.at(now)
+	if c.stopping != "" || c.txs.deciding == 0 {
+		c.leave(reason)
+		return
+	}
+	c.stopping = reason
+}
+
+// Move is Stop for a connection that another node should take. The protocol may redirect the client.
+func (e *Endpoint) Move(reason string, now time.Time) {
+	e.c.moving = true
+	e.Stop(reason, now)
+}
+
+// Lost reports that the socket is gone.
+func (e *Endpoint) Lost(cause command.EndCause, now time.Time) { e.at(now).Close(cause) }
+
+// GiveUp ends a connection after a panic in Lost. The state learns nothing about which deliveries were written.
+func (e *Endpoint) GiveUp() {
+	c := &e.c
+	c.finish()
+	c.records.closed = true
+	if c.id != 0 {
+		c.log.Propose(command.Append(nil, &command.ConnEnd{Conn: c.id, Cause: command.EndForced}))
+	}
+}
+
+// EndEpoch closes the connection without a command, because the end of the node's epoch has ended it in the state.
+func (e *Endpoint) EndEpoch(reason string, now time.Time) {
+	c := e.at(now)
+	c.records.closed = true
+	c.Force(reason)
+}

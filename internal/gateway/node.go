@@ -1,0 +1,105 @@
+package gateway
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// Config holds the settings that all connections of a node share. A zero field stands for its default.
+type Config struct {
+	// Dev gives the principal Anonymous every permission. Without it, Anonymous has none.
+	Dev bool
+	// Denied is told of each confirmed denial. It may be nil, and must be quick.
+	Denied func(principal string, right command.Right, address string)
+	// Decided is told how long each transaction lasted, and how long its decision took. It may be nil, and must be quick.
+	Decided func(total, decision time.Duration)
+	// OpenTimeout limits the wait for a connection to be opened in the log (default 5 s).
+	OpenTimeout time.Duration
+	// TxIdle and TxTotal are the transaction time-outs (defaults 60 s and 15 min), counted from the first operation.
+	TxIdle, TxTotal time.Duration
+	// TxBytes limits the memory of all undecided transactions on the node (default 256 MiB). The transaction that would
+	// exceed it is rolled back [8.14].
+	TxBytes int64
+	// Authorize, if set, replaces the permissions that the state grants. It is meant for tests.
+	Authorize func(principal string, right command.Right, address string) bool
+}
+
+// Node is what the connections of a node share, whatever their protocol. It is safe for concurrent use.
+type Node struct {
+	cfg       Config
+	log       Log
+	lastEpoch atomic.Uint64
+	liveEpoch atomic.Uint64 // equals lastEpoch until that ends, then 0
+	txCounter atomic.Uint64 // counts transactions without a number
+	txBytes   atomic.Int64
+	census    [censusFields]atomic.Int64
+	buffers   bufferPool
+	schedules sendSchedules
+}
+
+// NewNode returns a node that proposes to log. It starts nothing.
+func NewNode(cfg Config, log Log) *Node {
+	cfg.OpenTimeout = cmp.Or(cfg.OpenTimeout, 5*time.Second)
+	cfg.TxIdle = cmp.Or(cfg.TxIdle, 60*time.Second)
+	cfg.TxTotal = cmp.Or(cfg.TxTotal, 15*time.Minute)
+	cfg.TxBytes = cmp.Or(cfg.TxBytes, 256<<20)
+	if cfg.Denied == nil {
+		cfg.Denied = func(string, command.Right, string) {}
+	}
+	return &Node{cfg: cfg, log: log, buffers: make(bufferPool, maxPooled)}
+}
+
+// EpochBegun sets the node's epoch. Connections are accepted afterwards.
+func (n *Node) EpochBegun(epoch command.Epoch) {
+	n.lastEpoch.Store(uint64(epoch))
+	n.liveEpoch.Store(uint64(epoch))
+}
+
+// EpochEnded stops all deliveries at once, even on connections that have not seen Endpoint.EndEpoch yet: their messages
+// now belong to others [3.8]. Call it before the log can grant a lease for the entry that ended the epoch.
+func (n *Node) EpochEnded() { n.liveEpoch.Store(0) }
+
+// EndOrphan ends a connection that the log opened after its socket was given up. It ignores other effects.
+func (n *Node) EndOrphan(e *command.Effect) {
+	detail, ok := e.Detail.(*command.ConnOpened)
+	if e.Kind == command.EffectConnOpened && ok && e.Refusal == nil {
+		n.log.Propose(command.Append(nil, &command.ConnEnd{Conn: detail.Conn, Cause: command.EndForced}))
+	}
+}
+
+// Log returns the log that the node's connections propose to.
+func (n *Node) Log() Log { return n.log }
+
+// TxBytes returns the memory that undecided transactions hold, which Config.TxBytes limits.
+func (n *Node) TxBytes() int64 { return n.txBytes.Load() }
+
+const (
+	maxPooled      = 64 // about as many as connections work at one time
+	pooledSize     = 4 << 10
+	maxPooledBytes = 2 * command.MaxPlain
+)
+
+// bufferPool keeps the buffers in which records are gathered.
+type bufferPool chan []byte
+
+func (p bufferPool) get() []byte {
+	select {
+	case b := <-p:
+		return b
+	default:
+		return make([]byte, 0, pooledSize)
+	}
+}
+
+func (p bufferPool) put(b []byte) {
+	if cap(b) > maxPooledBytes {
+		return
+	}
+	select {
+	case p <- b[:0]:
+	default:
+	}
+}

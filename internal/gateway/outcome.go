@@ -1,0 +1,143 @@
+package gateway
+
+import (
+	"crypto/rand"
+	"fmt"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// Answer is the state's answer to a question about transactions. If Refusal is set, nothing else is.
+type Answer struct {
+	Refusal *Refusal
+	// Outcome and Reason say where the transaction stands. DecidedAt is in ms since 1970, or 0.
+	Outcome   command.TxOutcome
+	Reason    string
+	DecidedAt int64
+	// XID and Tx identify a transaction that was prepared. XID is empty for any other.
+	XID string
+	Tx  command.TxID
+	// XIDs answers command.BranchList.
+	XIDs []string
+	// Token answers Conn.NewToken.
+	Token command.SessionID
+}
+
+func answerOf(e *command.Effect) Answer {
+	if e.Refusal != nil {
+		return Answer{Refusal: e.Refusal}
+	}
+	a := Answer{Outcome: e.Outcome, Reason: e.Reason, DecidedAt: e.Civil, Tx: e.Tx}
+	a.XID, _ = e.Detail.(string)
+	a.XIDs, _ = e.Detail.([]string)
+	return a
+}
+
+// mayAsk checks the permission for the questions of a reserved address. If it is missing, mayAsk calls done.
+func (c *Conn) mayAsk(address string, done func(Answer)) bool {
+	r := c.checkOpen()
+	if r == nil {
+		r = c.access.check(command.RightSend, address)
+	}
+	if r != nil {
+		done(Answer{Refusal: r})
+	}
+	return r == nil
+}
+
+// AskOutcome asks what became of a transaction (C3). With decide, one that is still undecided is rolled back, so that
+// the answer stays true [2.2]. done is called once, unless the connection ends first.
+func (c *Conn) AskOutcome(id command.TxID, decide bool, done func(Answer)) {
+	if c.mayAsk(AddressOutcome, done) {
+		c.records.add(&command.Outcome{
+			Conn: c.id, Tx: id, Decide: decide,
+			Request: c.expectFunc(command.EffectOutcome, func(e *command.Effect) { done(answerOf(e)) }),
+		})
+	}
+}
+
+// NewToken asks for a transaction token, from which a client without a resumable session makes IDs for Tx.Name (C4).
+func (c *Conn) NewToken(done func(Answer)) {
+	if !c.mayAsk(AddressOutcome, done) {
+		return
+	}
+	open := command.TokenOpen{Conn: c.id}
+	_, _ = rand.Read(open.Nonce[:]) // never fails
+	open.Request = c.expectFunc(command.EffectTokenOpened, func(e *command.Effect) {
+		if e.Refusal != nil {
+			done(Answer{Refusal: e.Refusal})
+			return
+		}
+		done(Answer{Token: e.Tx.Session()})
+	})
+	c.records.add(&open)
+}
+
+// CheckXID refuses a name that a prepared transaction cannot have.
+func CheckXID(xid string) *Refusal {
+	if xid == "" || len(xid) > command.MaxXID {
+		return refuse(CondInvalid, fmt.Sprintf("an xid must be a binary or a string of 1 to %d bytes", command.MaxXID))
+	}
+	return nil
+}
+
+// AskBranch commits, rolls back or forgets a prepared transaction, or lists them all (C15). The list needs no xid.
+// Before feature level 3, command.BranchRelease is an ordinary rollback.
+func (c *Conn) AskBranch(action command.BranchAction, xid string, done func(Answer)) {
+	if action == command.BranchRelease && c.log.Level() < command.Level3 {
+		action = command.BranchRollback
+	}
+	if action == command.BranchList {
+		xid = ""
+	} else if r := CheckXID(xid); r != nil {
+		done(Answer{Refusal: r})
+		return
+	}
+	if !c.mayAsk(AddressPrepared, done) {
+		return
+	}
+	answer := func(e *command.Effect) {
+		if e.Owed { // the entry had no steps left for the decision
+			c.AskBranch(action, xid, done)
+			return
+		}
+		done(answerOf(e))
+	}
+	c.records.add(&command.Branch{
+		Conn: c.id, Action: action, XID: xid, Request: c.expectFunc(command.EffectBranch, answer),
+	})
+}
+
+// RouteReply checks the address to which the client wants a reply from the broker. That needs the permission to send,
+// except for a temporary address that this connection reads.
+func (c *Conn) RouteReply(address string) (Destination, *Refusal) {
+	r := checkAddress(address)
+	if r == nil && !c.readsTemporary(address) {
+		r = c.access.check(command.RightSend, address)
+	}
+	if r != nil {
+		return Destination{}, r
+	}
+	return Destination{name: address}, nil
+}
+
+func (c *Conn) readsTemporary(address string) bool {
+	for _, k := range c.out.consumers {
+		if k.address == address {
+			return command.IsTemporary(address)
+		}
+	}
+	return false
+}
+
+// Reply stores the broker's own reply to a question, to which no quota applies. done gets nil once it is stored.
+func (c *Conn) Reply(to Destination, message []byte, done func(*Refusal)) {
+	if r := c.checkOpen(); r != nil {
+		done(r)
+		return
+	}
+	c.records.add(&command.Send{
+		Conn: c.id, Address: to.name, Create: c.targetOf(to).create, Message: message,
+		Request: c.expectFunc(command.EffectSent, func(e *command.Effect) { done(e.Refusal) }),
+	})
+}

@@ -1,0 +1,86 @@
+package gateway
+
+import "github.com/oncemq/oncemq/internal/command"
+
+// proposer gathers a connection's commands into records, and proposes them.
+type proposer struct {
+	c     *Conn
+	batch []byte // the next record, in a buffer of the node's
+	// closed is set once the connection's end is in the log, or is not this connection's to propose.
+	closed bool
+	// proposed counts the records. confirmed is the last one that is known to be applied.
+	proposed, confirmed uint64
+	// unanswered is the last record that makes messages available without an answer to the client.
+	unanswered uint64
+	scratch    scratch
+}
+
+// scratch holds one value of each frequent command, so that adding one allocates nothing.
+type scratch struct {
+	send     command.Send
+	settle   command.Settle
+	allow    command.Allow
+	withdraw command.Withdraw
+	commit   command.Commit
+	rollback command.Rollback
+	refs     []command.DeliveryRef
+}
+
+// add appends a command to the next record. If the record would exceed command.MaxPlain, its earlier commands are
+// proposed first, so that only a command that is large by itself travels in parts [5.2].
+func (r *proposer) add(cmd command.Command) {
+	if r.closed {
+		return
+	}
+	start := len(r.batch)
+	if r.batch == nil {
+		r.batch = r.c.node.buffers.get()
+	}
+	r.batch = command.Append(r.batch, cmd)
+	if start == 0 || len(r.batch) <= command.MaxPlain {
+		return
+	}
+	rest := append(r.c.node.buffers.get(), r.batch[start:]...)
+	r.batch = r.batch[:start]
+	r.propose()
+	r.batch = rest
+}
+
+// next returns the number of the record that is being gathered.
+func (r *proposer) next() uint64 { return r.proposed + 1 }
+
+// markUnanswered notes that the last command makes messages available, and that the client gets no answer to it. The
+// client may start a drain at once, and a read barrier could end before the command is applied.
+func (r *proposer) markUnanswered() { r.unanswered = r.next() }
+
+// idle reports whether all of the connection's commands are known to be applied.
+func (r *proposer) idle() bool { return len(r.batch) == 0 && r.proposed == r.confirmed }
+
+// propose passes the gathered commands to the log.
+func (r *proposer) propose() {
+	if len(r.batch) == 0 {
+		return
+	}
+	body := r.batch
+	r.batch = nil
+	if len(body) <= command.MaxPlain {
+		// The log gets an exact copy, and the grown buffer serves the next record.
+		buffer := body
+		body = append(make([]byte, 0, len(buffer)), buffer...)
+		r.c.node.buffers.put(buffer)
+	}
+	r.proposed++
+	if !r.c.log.Propose(body) && !r.closed {
+		r.closed = true // the end of the epoch has ended the connection
+		r.c.Force("this node has lost its place in the cluster: connect to another node")
+	}
+}
+
+// close proposes the last record. A refusal no longer matters.
+func (r *proposer) close() {
+	r.closed = true
+	if body := r.batch; len(body) > 0 {
+		r.batch = nil
+		r.c.log.Propose(body)
+	}
+}

@@ -1,0 +1,172 @@
+package gateway
+
+import (
+	"fmt"
+
+	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/mutant"
+)
+
+// MaxMessageSize is the size in bytes of the largest message (limits.md).
+const MaxMessageSize = 64 << 20
+
+// Message is a message that a client sends.
+type Message struct {
+	// Payload is the message as it is stored: well-formed AMQP 1.0 sections with numeric descriptors. The gateway copies
+	// it if necessary, unless Owned passes it on for good.
+	Payload []byte
+	Owned   bool
+	// To is the destination on an anonymous producer. Other producers ignore it.
+	To Destination
+	// Number is the message's number on a numbered producer, from 1. Transactions ignore it.
+	Number uint64
+	// NoAnswer means that the client does not wait for the result.
+	NoAnswer bool
+	// Receipt comes back with the answer.
+	Receipt any
+}
+
+// Admit counts a message of size bytes against the producer's credit, and refuses it if it is too large. Send and Refuse
+// do this by themselves. An adapter calls it first to avoid decoding a message in vain, or for a request that uses
+// credit without being sent.
+func (p *Producer) Admit(size int) *Refusal {
+	p.credit.size += (size - p.credit.size) / 8
+	p.pacing.lastSize = size
+	p.ration.unused -= min(p.ration.unused, 1)
+	p.Replenish()
+	p.c.census.Received++
+	p.admitted, p.oversize = true, nil
+	if limit := p.c.access.limits().MessageBytes; limit != 0 && size > int(limit) && !p.reserved() {
+		p.oversize = refuse(CondTooLarge, fmt.Sprintf("a message of %d bytes; this user's limit is %d", size, limit))
+	} else if size > MaxMessageSize {
+		p.oversize = refuse(CondTooLarge, fmt.Sprintf("a message of %d bytes; the limit is %d", size, MaxMessageSize))
+	}
+	return p.oversize
+}
+
+// admitOnce calls Admit unless the adapter has done so for this message.
+func (p *Producer) admitOnce(m *Message) *Refusal {
+	if !p.admitted {
+		_ = p.Admit(len(m.Payload))
+	}
+	p.admitted = false
+	return p.oversize
+}
+
+// destination returns the address that a message goes to.
+func (p *Producer) destination(m *Message) string {
+	if p.anonymous() {
+		return m.To.name
+	}
+	return p.address
+}
+
+// checkMessage refuses a message that must not reach the log.
+func (p *Producer) checkMessage(m *Message) *Refusal {
+	r := p.admitOnce(m)
+	switch to := p.destination(m); {
+	case r != nil:
+	case p.over:
+		r = refuse(CondIllegalState, "the producer is closed")
+	case to == "":
+		r = refuse(CondInvalid, "a message of an anonymous producer needs a destination")
+	case IsReserved(to):
+		r = refuse(CondNotAllowed, "a reserved address stores no messages")
+	}
+	return r
+}
+
+// Send proposes a message outside a transaction. The port's Accepted or Rejected answers.
+func (p *Producer) Send(m Message) {
+	c := p.c
+	r := p.checkMessage(&m)
+	// A full cluster would refuse the message too, but only after writing it to the log. A possible repeat is left to
+	// the state, because a refusal here would claim that it was never stored.
+	if r == nil && !p.numbered && !p.resent && c.log.Room() == command.RoomFull {
+		r = noRoom()
+	}
+	if r != nil {
+		p.refuse(&m, r)
+		return
+	}
+	s, size := &c.records.scratch.send, len(m.Payload)
+	*s = command.Send{Conn: c.id, Link: p.link, Target: p.inc, Message: m.Payload}
+	if p.numbered {
+		s.Number = m.Number
+	}
+	if p.anonymous() {
+		to := c.targetOf(m.To)
+		s.Address, s.Routing, s.Create = to.name, to.Routing, to.create
+	}
+	c.in.unapplied += size
+	p.credit.unapplied += size
+	p.pacing.unapplied++
+	s.Request = c.expect(request{
+		effect: command.EffectSent, answer: onSent, producer: p, receipt: m.Receipt, size: size, noAnswer: m.NoAnswer,
+	})
+	c.records.add(s)
+	s.Message = nil
+	if m.NoAnswer {
+		c.records.markUnanswered()
+	} else if mutant.On(mutant.EarlySent) {
+		p.port.Accepted(m.Receipt, nil)
+	}
+}
+
+// Refuse takes the place of Send for a message that the adapter cannot accept. The port's Rejected answers.
+func (p *Producer) Refuse(m Message, r *Refusal) {
+	_ = p.admitOnce(&m)
+	p.refuse(&m, r)
+}
+
+func (p *Producer) refuse(m *Message, r *Refusal) {
+	if !p.numbered {
+		p.Decline(m.Receipt, r)
+		return
+	}
+	// The number must be used up in the log, or a resend would count as the repeat of a stored message [1.6]. The state
+	// refuses a send without an address, and remembers that.
+	p.pacing.unapplied++
+	p.c.records.add(&command.Send{Conn: p.c.id, Link: p.link, Number: m.Number, Request: p.c.expect(request{
+		effect: command.EffectSent, answer: onSent, producer: p, receipt: m.Receipt, refusal: r, noAnswer: m.NoAnswer,
+	})})
+}
+
+// Decline counts and rejects something that has no number of this producer's, such as a question or a message of an
+// unknown transaction.
+func (p *Producer) Decline(receipt any, r *Refusal) {
+	p.c.census.Rejected++
+	if !p.over {
+		p.port.Rejected(receipt, nil, r)
+	}
+}
+
+// onSent answers a send that has been applied.
+func onSent(r request, e *command.Effect) {
+	p, in := r.producer, &r.producer.c.in
+	in.unapplied -= r.size
+	p.credit.unapplied -= r.size
+	p.onApplied(e)
+	in.relieved = in.relieved || p.credit.starved
+	switch {
+	case e.Refusal == nil:
+		if !r.noAnswer {
+			p.port.Accepted(r.receipt, nil)
+		}
+	case r.noAnswer:
+		if !p.over {
+			p.port.Rejected(r.receipt, nil, e.Refusal)
+		}
+	case r.refusal != nil:
+		p.Decline(r.receipt, r.refusal)
+	default:
+		p.Decline(r.receipt, e.Refusal)
+	}
+}
+
+// Forget reports that the client has learned of the refusals of these numbered messages, so the state can drop them.
+func (p *Producer) Forget(numbers []uint64) {
+	if p.numbered && !p.over && len(numbers) > 0 {
+		p.c.records.add(&command.SendForget{Conn: p.c.id, Link: p.link, Numbers: numbers})
+	}
+}

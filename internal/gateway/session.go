@@ -1,0 +1,153 @@
+package gateway
+
+import (
+	"math"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// Session groups producers, consumers and transactions. A new session exists on this node only. Open gives it an
+// identity in the state, with which it outlives its connection and can number its transactions and sends.
+type Session struct {
+	c    *Conn
+	port SessionPort
+	id   command.SessionID
+	// lastDecided is the highest transaction number that is known to be decided.
+	lastDecided   uint64
+	opening, over bool
+}
+
+// NewSession starts a session, which can be used at once.
+func (c *Conn) NewSession(port SessionPort) *Session {
+	s := &Session{c: c, port: port}
+	c.sessions = append(c.sessions, s)
+	return s
+}
+
+// SessionOptions identify a session in the state.
+type SessionOptions struct {
+	// Nonce is the client's choice. Opening with the same nonce again finds the same session.
+	Nonce [16]byte
+	// ID, if not zero, is the session to resume.
+	ID command.SessionID
+	// Rollback returns the deliveries of a lost connection at once, instead of reserving them for the client.
+	Rollback bool
+}
+
+// Open creates or resumes the session in the state. The port's Opened or Refused answers, and the session cannot be
+// used until then.
+func (s *Session) Open(o SessionOptions) {
+	if r := s.checkUsable(); r != nil {
+		s.port.Refused(r)
+		return
+	}
+	s.opening = true
+	s.c.records.add(&command.SessionOpen{
+		Conn: s.c.id, Nonce: o.Nonce, Session: o.ID, Rollback: o.Rollback,
+		Request: s.c.expectFunc(command.EffectSessionOpened, s.onOpened),
+	})
+}
+
+func (s *Session) onOpened(e *command.Effect) {
+	s.opening = false
+	detail, ok := e.Detail.(*command.SessionOpened)
+	switch {
+	case s.over && ok:
+		s.c.records.add(&command.SessionEnd{Conn: s.c.id, Session: detail.Session})
+	case s.over:
+	case e.Refusal != nil || !ok:
+		s.over = true
+		s.forget()
+		s.port.Refused(refusalOr(e, CondInternal, "the session can't be opened"))
+	default:
+		s.id, s.lastDecided = detail.Session, detail.LastNumber
+		s.port.Opened(detail)
+	}
+}
+
+// ID returns the session's identity in the state, or the zero ID if it has none.
+func (s *Session) ID() command.SessionID { return s.id }
+
+// Resumable reports whether the session has an identity in the state.
+func (s *Session) Resumable() bool { return !s.id.IsZero() }
+
+// Consumers returns the session's consumers, oldest first.
+func (s *Session) Consumers() []*Consumer {
+	return slices.DeleteFunc(inOrder(s.c.out.consumers), func(k *Consumer) bool { return k.s != s })
+}
+
+// WindowOpened reports that ConsumerPort.Window has grown for the session's consumers.
+func (s *Session) WindowOpened() {
+	for _, k := range s.Consumers() {
+		k.wake()
+	}
+}
+
+// SessionEnding says how a session ends. The zero value is a clean close by the client.
+type SessionEnding struct {
+	// Aborted means that the broker ended the session, so the client may not know and may attach its producers again.
+	Aborted bool
+	// KeepOutcomes means that the client does not know all of its outcomes yet. Otherwise it acknowledges them (C2).
+	KeepOutcomes bool
+}
+
+// End ends the session. Its undecided transactions are rolled back (T7), and its consumers' deliveries return with
+// their counts unchanged. No port is called for its producers and consumers.
+func (s *Session) End(how SessionEnding) {
+	c := s.c
+	s.over = true
+	c.Abandon(func(t *Tx) bool { return t.s == s })
+	for _, k := range s.Consumers() {
+		k.end(true)
+	}
+	for _, p := range inOrder(c.in.producers) {
+		if p.s == s {
+			p.aborted = how.Aborted
+			p.end(true)
+		}
+	}
+	if s.Resumable() {
+		end := command.SessionEnd{Conn: c.id, Session: s.id}
+		if !how.KeepOutcomes {
+			end.Known.Through = math.MaxUint64
+		}
+		c.records.add(&end)
+	}
+	s.forget()
+}
+
+func (s *Session) forget() {
+	s.c.sessions = slices.DeleteFunc(s.c.sessions, func(other *Session) bool { return other == s })
+}
+
+func (s *Session) checkUsable() *Refusal {
+	if s.opening || s.over {
+		return refuse(CondIllegalState, "the session is not open")
+	}
+	return s.c.checkOpen()
+}
+
+// checkNewLink refuses a producer or consumer that the session cannot take.
+func (s *Session) checkNewLink() *Refusal {
+	if r := s.checkUsable(); r != nil {
+		return r
+	}
+	return s.c.checkNewLink()
+}
+
+// temporaryKind returns what the state is asked to create. For a user with a quota of queues, the first temporary queue
+// after a producer of questions is for the replies, and does not count. Such users exist only from feature level 3. The
+// producer may be in another session: Qpid JMS creates all temporary queues in a session of its own.
+func (s *Session) temporaryKind(t Temporary) command.Dynamic {
+	if t.Kind != command.DynamicQueue || s.c.access.limits().Queues == 0 {
+		return t.Kind
+	}
+	for _, p := range inOrder(s.c.in.producers) {
+		if TakesQuestions(p.address) && !p.hasReplyQueue {
+			p.hasReplyQueue = true
+			return command.DynamicReplies
+		}
+	}
+	return t.Kind
+}

@@ -1,0 +1,129 @@
+package gateway
+
+import "time"
+
+const (
+	// heartbeatTime is the interval of heartbeats while an answer is due. With them, a client can tell a slow node from
+	// a dead one.
+	heartbeatTime = 500 * time.Millisecond
+	// idleTick is the longest time between two ticks.
+	idleTick = 5 * time.Second
+	// watchTick applies to a connection with consumers or transactions.
+	watchTick = time.Second
+	// soonTick applies to one that waits for a lease or for credit.
+	soonTick = 20 * time.Millisecond
+	// shortTick applies to one whose producers wait for capacity in the cluster.
+	shortTick = 250 * time.Millisecond
+	// heldTick applies to one whose producers wait for capacity at their address.
+	heldTick = 50 * time.Millisecond
+	// A connection is closed after leaseLoss without a lease, or when the replica lags by lagLimit [3.5, 3.8].
+	leaseLoss = 5 * time.Second
+	lagLimit  = 10 * time.Second
+)
+
+// timers holds a connection's deadlines and its signs of life.
+type timers struct {
+	wake    time.Time // when Tick should be called
+	openBy  time.Time
+	noLease time.Time // since when the node has had no lease
+	probe   bool
+
+	heartbeats    bool // see Hello
+	lastHeartbeat time.Time
+	arriving      bool // a request has arrived in part
+}
+
+func (c *Conn) wakeBy(t time.Time) { c.timers.wake = earliest(c.timers.wake, t) }
+
+// earliest returns the earlier of two times, ignoring a zero time.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func (c *Conn) hasLease() bool { return c.log.LeaseUntil().After(c.now) }
+
+func (c *Conn) tick() (next time.Time) {
+	now := c.now
+	next = earliest(now.Add(idleTick), c.codec.Tick(now, c.in.busy()))
+	if c.phase == phaseOpening {
+		if !c.timers.openBy.After(now) {
+			c.refuseOpen(nil)
+		}
+		return earliest(next, c.timers.openBy)
+	}
+	if c.phase != phaseOpen || c.records.closed {
+		return next
+	}
+	if c.checkHealth(); c.phase != phaseOpen {
+		return now
+	}
+	if !c.timers.noLease.IsZero() {
+		// Otherwise two short gaps, each seen by one idle tick, would count as one long gap.
+		next = earliest(next, now.Add(shortTick))
+	}
+	next = earliest(next, c.txs.expire())
+	next = earliest(next, c.out.audit())
+	next = earliest(next, c.heartbeat())
+	next = earliest(next, c.in.tick())
+	if len(c.out.ready) > 0 && !c.hasLease() {
+		next = earliest(next, now.Add(soonTick))
+	}
+	if len(c.out.consumers) > 0 || len(c.txs.byID) > 0 || c.requests.due > 0 {
+		next = earliest(next, now.Add(watchTick))
+	}
+	return next
+}
+
+// checkHealth closes the connection if this node is cut off or lags too far, so that the client moves (C12).
+func (c *Conn) checkHealth() {
+	t := &c.timers
+	if c.hasLease() {
+		t.noLease = time.Time{}
+	} else if t.noLease.IsZero() {
+		t.noLease = c.now
+	}
+	switch {
+	case !t.noLease.IsZero() && c.now.Sub(t.noLease) >= leaseLoss:
+		c.Force("this node can't reach a majority of the cluster: connect to another node")
+	case c.log.Lag() > lagLimit:
+		c.Force("this node is lagging: connect to another node")
+	}
+}
+
+// heartbeat sends a heartbeat if one is due and the node is healthy. It returns when the next one is due.
+func (c *Conn) heartbeat() (next time.Time) {
+	t := &c.timers
+	if !t.heartbeats || c.requests.due == 0 && !t.arriving {
+		return next
+	}
+	if c.now.Sub(t.lastHeartbeat) >= heartbeatTime {
+		t.lastHeartbeat = c.now
+		if c.hasLease() && c.log.Lag() < stuckTime {
+			c.codec.Heartbeat()
+		}
+	}
+	return t.lastHeartbeat.Add(heartbeatTime)
+}
+
+func (c *Conn) startHeartbeats() {
+	c.timers.lastHeartbeat = c.now
+	c.wakeBy(c.now.Add(heartbeatTime))
+}
+
+// noteArriving starts heartbeats when a request has arrived in part. A 64 MiB message takes a while, and the client
+// already waits for its answer.
+func (c *Conn) noteArriving(partial bool) {
+	for _, p := range c.in.producers {
+		if _, ok := p.port.Partial(); ok {
+			partial = true
+			break
+		}
+	}
+	if partial && !c.timers.arriving && c.requests.due == 0 {
+		c.startHeartbeats()
+	}
+	c.timers.arriving = partial
+}

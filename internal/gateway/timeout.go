@@ -1,0 +1,65 @@
+package gateway
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// The transaction time-outs free what a forgotten transaction holds. They run only while it holds something: JMS
+// clients begin the next transaction right after each commit, so an idle session always has an empty one open.
+
+// empty reports whether the transaction holds no message and no delivery. Naming it holds nothing.
+func (w *txWork) empty() bool { return w.count() == 0 && len(w.acquired) == 0 }
+
+// touch restarts the idle time-out, and the total one if the transaction is still empty. Call it before adding an
+// operation.
+func (t *Tx) touch() {
+	if t.empty() {
+		t.began = t.c.now
+	}
+	t.used = t.c.now
+}
+
+// KeepAlive restarts the transaction's idle time-out.
+func (t *Tx) KeepAlive() {
+	if t.phase != txDeciding {
+		t.touch()
+	}
+}
+
+// expire rolls back the transactions that have been idle or open for too long, and returns when to check again.
+func (all *txTable) expire() (next time.Time) {
+	cfg, now := &all.c.node.cfg, all.c.now
+	for _, t := range all.inOrder() {
+		if t.phase == txDead || t.phase == txDeciding || t.empty() {
+			continue
+		}
+		if t.waitsForBroker() {
+			t.used = now
+		}
+		due := earliest(t.used.Add(cfg.TxIdle), t.began.Add(cfg.TxTotal))
+		if due.After(now) {
+			next = earliest(next, due)
+			continue
+		}
+		why := fmt.Sprintf("it had no operation for %v (tx-idle-timeout)", cfg.TxIdle)
+		if t.used.Add(cfg.TxIdle).After(now) {
+			why = fmt.Sprintf("it was not committed within %v of its first operation (tx-timeout)", cfg.TxTotal)
+		}
+		t.kill(command.ReasonTimeout, refuse(CondTxTimeout, why))
+	}
+	return next
+}
+
+// waitsForBroker reports whether a pause in the transaction may not be the client's doing: one of its messages is still
+// arriving, or a producer of its session is denied credit. Only the total time-out applies then.
+func (t *Tx) waitsForBroker() bool {
+	for _, p := range t.c.in.producers {
+		if p.s == t.s && p.credit.waiting && p.port.Credit() == 0 {
+			return true
+		}
+	}
+	return t.hasPartialSend()
+}

@@ -1,0 +1,168 @@
+package gateway
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// Census counts what the connections of a node have now, and what they have done.
+type Census struct {
+	Sessions, Senders, Receivers, Transactions int64
+	// Received and Rejected count messages. Starved counts how often a producer began to wait for credit.
+	Received, Rejected, Starved int64
+}
+
+const censusFields = 7
+
+func (c *Census) fields() [censusFields]*int64 {
+	return [...]*int64{&c.Sessions, &c.Senders, &c.Receivers, &c.Transactions, &c.Received, &c.Rejected, &c.Starved}
+}
+
+// Census returns the node's counts, which can be one turn of each connection old.
+func (n *Node) Census() (c Census) {
+	for i, field := range c.fields() {
+		*field = n.census[i].Load()
+	}
+	return c
+}
+
+// tally is one connection's Census, and how much of it the node has counted.
+type tally struct {
+	Census
+	counted [censusFields]int64
+}
+
+// count updates the node's Census. It runs once per turn, not for each message.
+func (c *Conn) count() {
+	x := &c.census
+	x.Sessions, x.Transactions = int64(len(c.sessions)), int64(len(c.txs.byID))
+	x.Senders, x.Receivers = int64(len(c.in.producers)), int64(len(c.out.consumers))
+	if c.phase == phaseOver {
+		x.Sessions, x.Senders, x.Receivers, x.Transactions = 0, 0, 0, 0
+	}
+	for i, field := range x.fields() {
+		if *field != x.counted[i] {
+			c.node.census[i].Add(*field - x.counted[i])
+			x.counted[i] = *field
+		}
+	}
+}
+
+// Usage is what a connection holds at one moment. Tests use it to find leaks.
+type Usage struct {
+	Producers, Consumers, Transactions int
+	// Awaited counts the answers that the client waits for.
+	Awaited int
+	// SendBytes is the size of the messages in the log that are not applied, and TxBytes of those in transactions.
+	SendBytes, TxBytes int
+}
+
+// Usage returns what the connection holds.
+func (e *Endpoint) Usage() Usage {
+	c := &e.c
+	return Usage{
+		Producers: len(c.in.producers), Consumers: len(c.out.consumers), Transactions: len(c.txs.byID),
+		Awaited: c.requests.due, SendBytes: c.in.unapplied, TxBytes: c.txs.bytes,
+	}
+}
+
+// Activity lists what connections have open, which only their node knows. The caller owns its slices and maps.
+type Activity struct {
+	Sessions     []SessionInfo
+	Links        []LinkInfo
+	Transactions []TxInfo
+}
+
+// Owner identifies a session and its connection.
+type Owner struct {
+	Conn                   command.ConnID
+	Principal, ContainerID string
+	Channel                uint16
+}
+
+// SessionInfo describes a session. Resumes means that it outlives its connection.
+type SessionInfo struct {
+	Owner
+	Links, Transactions int
+	Resumes             bool
+}
+
+// LinkInfo describes a producer or consumer.
+type LinkInfo struct {
+	Owner
+	// Role is the client's: sender, receiver or browser.
+	Name, Role, Address string
+	// Credit and Unsettled count messages.
+	Credit, Unsettled int
+	// Blocked means that a producer gets no more credit for now.
+	Blocked bool
+}
+
+// TxInfo describes an undecided transaction.
+type TxInfo struct {
+	Owner
+	// ID is zero if nobody can ask for the outcome.
+	ID command.TxID
+	// Reason says why it can no longer commit, or is empty.
+	Reason    string
+	Age, Idle time.Duration
+	// Sends and Holds count, by address, the messages that it will store and those that it has settled. Sends of a
+	// producer that has ended count under "".
+	Sends, Holds map[string]int
+}
+
+// Activity lists what the connection has open.
+func (e *Endpoint) Activity(now time.Time) (a Activity) {
+	c := &e.c
+	if c.phase != phaseOpen {
+		return a
+	}
+	links, txs, addresses := map[*Session]int{}, map[*Session]int{}, map[command.Incarnation]string{}
+	link := func(s *Session, port LinkPort, name, role, address string, blocked bool) {
+		links[s]++
+		a.Links = append(a.Links, LinkInfo{s.owner(), name, role, address, int(port.Credit()), port.Unsettled(), blocked})
+	}
+	for _, p := range inOrder(c.in.producers) {
+		addresses[p.inc] = p.address
+		link(p.s, p.port, p.name, "sender", p.address, p.credit.waiting)
+	}
+	for _, k := range inOrder(c.out.consumers) {
+		switch {
+		case k.detached:
+		case k.browser != nil:
+			link(k.s, k.port, k.name, "browser", k.browser.query.Queue, false)
+		default:
+			link(k.s, k.port, k.name, "receiver", k.address, false)
+		}
+	}
+	for _, t := range c.txs.byID {
+		txs[t.s]++
+		a.Transactions = append(a.Transactions, t.info(addresses, now))
+	}
+	slices.SortFunc(a.Transactions, func(x, y TxInfo) int { return cmp.Compare(y.Age, x.Age) })
+	for _, s := range c.sessions {
+		a.Sessions = append(a.Sessions, SessionInfo{s.owner(), links[s], txs[s], s.Resumable()})
+	}
+	return a
+}
+
+func (s *Session) owner() Owner {
+	return Owner{s.c.id, s.c.opts.Principal, s.c.clientID, s.port.Channel()}
+}
+
+func (t *Tx) info(addresses map[command.Incarnation]string, now time.Time) TxInfo {
+	x := TxInfo{
+		Owner: t.s.owner(), ID: t.recordID(), Reason: t.cause.Reason, Age: now.Sub(t.began), Idle: now.Sub(t.used),
+		Sends: map[string]int{}, Holds: map[string]int{},
+	}
+	for i := range t.sends {
+		x.Sends[cmp.Or(t.sends[i].Address, addresses[t.sends[i].Target])]++
+	}
+	for _, d := range t.deliveries {
+		x.Holds[d.k.address]++
+	}
+	return x
+}
