@@ -12,6 +12,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/certs/certstest"
 	"github.com/oncemq/oncemq/internal/localcluster"
 )
@@ -64,6 +65,14 @@ func TestWrongPortIsExplained(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "WRONG-PORT-") {
 			t.Errorf("%s with a password: %v", url, err)
 		}
+	}
+	// The Go client goes on to its next address.
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	login := oncemq.Config{Credentials: oncemq.Credentials{User: "admin", Password: g.password}}
+	client := must(oncemq.Dial(ctx, "amqp://"+m.adminA+",amqp://"+amqps+",amqp://"+m.amqp, &login))(t)
+	if err := client.Close(ctx); err != nil {
+		t.Error(err)
 	}
 	log := string(must(os.ReadFile(m.log))(t))
 	if n := strings.Count(log, `"protocol":"MQTT"`); n != 1 {

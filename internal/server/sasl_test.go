@@ -686,10 +686,10 @@ func TestCertificates(t *testing.T) {
 	}
 }
 
-// TestSilentTLSPeers are cut off, and plaintext on a TLS port gets nothing.
+// TestSilentTLSPeers are cut off.
 func TestSilentTLSPeers(t *testing.T) {
 	n, _ := secured(t, newBook(t), func(c *Config) { c.TLSTimeout = 50 * time.Millisecond })
-	for _, hello := range [][]byte{nil, {0x16, 3, 1}, amqp.AppendProtoHeader(nil, amqp.ProtoSASL)} {
+	for _, hello := range [][]byte{nil, {0x16, 3, 1}, []byte("AMQP")} {
 		nc, err := net.Dial("tcp", n.s.AddrTLS().String())
 		if err != nil {
 			t.Fatal(err)
