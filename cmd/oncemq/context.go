@@ -128,7 +128,8 @@ they use --url, --user, --password-file and --ca, and ask the admin API if there
 		add.Flags().String(f[0], "", f[1])
 	}
 	return noun("context", "Manage named connection profiles\nWithout a context, "+
-		"commands connect to the local node: the one that -c describes, or else the\none with the default settings.\n\n"+aboutFailover,
+		"commands connect to the local node: the one that -c describes, or else the\n"+
+		"one with the default settings.\n\n"+aboutFailover,
 		add,
 		verb("ls", "List the contexts", func(c *call, all *contexts) error {
 			var rows []object

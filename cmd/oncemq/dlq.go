@@ -62,7 +62,8 @@ func lastDeath(all []death) (last death) {
 }
 
 func dlqCommand() *cobra.Command {
-	retry := destroys(selects(remote("retry QUEUE", "Move dead letters back to the queue or subscription that they came from"+aboutMoves+`
+	retry := destroys(selects(remote("retry QUEUE",
+		"Move dead letters back to the queue or subscription that they came from"+aboutMoves+`
 The failure count restarts at 0. A topic's dead letter goes back to its own subscription only.
 Dead letters from a deleted queue or subscription are skipped; use "oncemq msg move" for those.`, retry), 0))
 	retry.Flags().String("reason", "", "only messages dead-lettered for this `REASON`, as shown by \"dlq explain\"")

@@ -29,7 +29,7 @@ func promptTwice(ctx context.Context, tty, name string) (auth.Password, error) {
 			"%w: there is no terminal to ask for a password: use --password-file FILE, or - for standard input",
 			config.ErrUsage)
 	}
-	defer t.Close()
+	defer func() { _ = t.Close() }() // only prompts were written
 	lines, err := terminal.ReadPasswords(ctx, t, "Password for "+name+": ", "Repeat the password: ")
 	if err != nil {
 		return "", err

@@ -45,7 +45,7 @@ func (c Client) open(ctx context.Context, method, path string, body any) (*http.
 	if resp.StatusCode < 300 {
 		return resp, nil
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }() // it is only read
 	var said struct{ Detail, Error string } // the second is how v0.1.0 says it
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&said)
 	return nil, &StatusError{Code: resp.StatusCode, Text: cmp.Or(said.Detail, said.Error, resp.Status)}

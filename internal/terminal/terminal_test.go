@@ -74,7 +74,7 @@ func TestOnlyYesConfirms(t *testing.T) {
 
 func TestBlockedReadEndsWithItsContext(t *testing.T) {
 	pipe, _ := io.Pipe()
-	defer pipe.Close()
+	defer func() { _ = pipe.Close() }()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	r := terminal.NewReader(ctx, pipe)
