@@ -96,7 +96,7 @@ func (c *conn) event(ev *engine.Event) {
 	case engine.SessionBegun:
 		c.onBegin(ev.Session, ev.Begin)
 	case engine.SessionEnded:
-		onEnd(ev.Session, ev.Err)
+		c.onEnd(ev.Session, ev.Err)
 	case engine.WindowOpened:
 		if s, ok := ev.Session.Data.(*session); ok {
 			s.gw.WindowOpened()

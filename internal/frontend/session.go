@@ -1,6 +1,8 @@
 package frontend
 
 import (
+	"maps"
+
 	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
@@ -80,7 +82,8 @@ func (s *session) Refused(r *gateway.Refusal) {
 
 func (s *session) Channel() uint16 { return s.eng.Channel() }
 
-func onEnd(eng *engine.Session, err *engine.Error) {
+func (c *conn) onEnd(eng *engine.Session, err *engine.Error) {
+	maps.DeleteFunc(c.names, func(_ linkKey, l *engine.Link) bool { return l.Session() == eng })
 	if s, ok := eng.Data.(*session); ok {
 		s.over = true
 		s.gw.End(gateway.SessionEnding{

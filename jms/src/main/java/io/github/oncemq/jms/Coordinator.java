@@ -168,6 +168,9 @@ final class Coordinator {
     void close() {
         JmsTransactionInfo ending = open;
         open = null;
+        if (names != null) {
+            names.close();
+        }
         if (ending == null || isLost()) {
             return;
         }

@@ -46,16 +46,15 @@ final class Question {
 
     /** Sends a request with one property, and returns the reply. */
     Message ask(String property, Object value) throws ProviderException, JMSException {
+        ReservedSender sender = new ReservedSender(wire, session.getId(), "$oncemq.outcome", false);
+        JmsConsumerInfo consumer = new JmsConsumerInfo(new JmsConsumerId(session.getId(), 1), new Reader());
+        consumer.setDestination(replyTo);
+        consumer.setAcknowledgementMode(Session.AUTO_ACKNOWLEDGE);
+        consumer.setPresettle(true);
         try {
             call(result -> wire.provider.create(session, result));
-            ReservedSender sender = new ReservedSender(wire, session.getId(), "$oncemq.outcome", false);
             call(sender::open); // first, so that the reply queue does not count against the user's quota
             call(result -> wire.provider.create(replyTo, result));
-            Reader reader = new Reader();
-            JmsConsumerInfo consumer = new JmsConsumerInfo(new JmsConsumerId(session.getId(), 1), reader);
-            consumer.setDestination(replyTo);
-            consumer.setAcknowledgementMode(Session.AUTO_ACKNOWLEDGE);
-            consumer.setPresettle(true);
             call(result -> wire.provider.create(consumer, result));
 
             JmsMessage request = wire.provider.getMessageFactory().createMessage();
@@ -65,6 +64,8 @@ final class Question {
             call(result -> wire.provider.pull(consumer.getId(), -1, result));
             return reply;
         } finally {
+            sender.close();
+            wire.post(result -> wire.provider.destroy(consumer, result));
             wire.post(result -> wire.provider.destroy(session, result));
             wire.post(result -> wire.provider.destroy(replyTo, result));
         }

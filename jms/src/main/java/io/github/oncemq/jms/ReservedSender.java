@@ -14,7 +14,7 @@ import org.apache.qpid.jms.provider.ProviderException;
 
 /**
  * A link to one of the broker's reserved addresses, on one AMQP connection. It lies below the JMS session, so the
- * session's type, address prefixes and policies do not apply to it. It ends with its session.
+ * session's type, address prefixes and policies do not apply to it.
  */
 final class ReservedSender {
     /** Counts down, because Qpid numbers the application's producers from 1 up. */
@@ -33,6 +33,11 @@ final class ReservedSender {
 
     void open(AsyncResult result) throws ProviderException {
         wire.provider.create(info, result);
+    }
+
+    /** Detaches the link without waiting. Older brokers would otherwise go on counting it after its session's end. */
+    void close() {
+        wire.post(result -> wire.provider.destroy(info, result));
     }
 
     boolean isOpenOn(Wire other) {
