@@ -54,12 +54,19 @@ func (t *table) lockGroup(ctx context.Context, tx *sql.Tx, key int64) error {
 	return t.escalate(ctx, tx)
 }
 
-// escalate locks all groups if tx holds many locks. Two transactions that both waited for that would deadlock, so the
-// second continues with locks of single groups.
+// mustEscalateSQL returns a row if the transaction should lock all groups. Two transactions that both wait for that
+// deadlock, so the second continues with locks of single groups. Once it has half of the server's lock table it accepts
+// the deadlock, which fails only one transaction; a full lock table fails everyone's.
+const mustEscalateSQL = `SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'advisory' HAVING CASE
+	WHEN count(*) < $1 THEN false
+	WHEN count(*) * 2 >= current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int
+		THEN true
+	ELSE pg_try_advisory_xact_lock($2) END`
+
+// escalate locks all groups if tx holds many locks.
 func (t *table) escalate(ctx context.Context, tx *sql.Tx) error {
-	first, err := hasRow(ctx, tx, `SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'advisory'
-		HAVING CASE WHEN count(*) >= $1 THEN pg_try_advisory_xact_lock($2) END`, escalateAt, t.advisory(escalationKey))
-	if err != nil || !first {
+	must, err := hasRow(ctx, tx, mustEscalateSQL, escalateAt, t.advisory(escalationKey))
+	if err != nil || !must {
 		return classifyOwn(ctx, t.blame(err))
 	}
 	_, err = t.exec(ctx, tx, "SELECT pg_advisory_xact_lock(?), set_config('oncesql.{index}', '-1', true)",

@@ -71,25 +71,42 @@ func TestOutboxGroupsDoNotFillTheLockTable(t *testing.T) {
 	want(t, "rows", db.count("oncemq_outbox"), groups+1)
 }
 
-func TestOutboxLargeTransactionsDoNotDeadlock(t *testing.T) {
-	t.Parallel()
-	ctx, db := t.Context(), newDatabase(t, "pgx")
+// addTwice runs two overlapping transactions, which each add to n groups of their own, and returns their errors.
+func addTwice(ctx context.Context, db database, n int) (errs [2]error) {
 	o := &oncesql.Outbox{DB: db.DB}
 	check(o.CreateTable(ctx))
 	var begun, writers sync.WaitGroup
 	begun.Add(2)
-	for _, prefix := range []string{"a", "b"} {
+	for i, prefix := range []string{"a", "b"} {
 		writers.Go(func() {
-			check(oncesql.InTx(ctx, db.DB, func(ctx context.Context, tx *sql.Tx) error {
-				check(addGroups(ctx, o, tx, prefix, 1))
+			errs[i] = oncesql.InTx(ctx, db.DB, func(ctx context.Context, tx *sql.Tx) error {
+				check(addGroups(ctx, o, tx, prefix+"-first", 1))
 				begun.Done()
 				begun.Wait()
-				return addGroups(ctx, o, tx, prefix, 510)
-			}))
+				return addGroups(ctx, o, tx, prefix, n-1)
+			})
 		})
 	}
 	writers.Wait()
-	want(t, "rows", db.count("oncemq_outbox"), 2*511)
+	return errs
+}
+
+func TestOutboxLargeTransactionsDoNotDeadlock(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, "pgx")
+	want(t, "errors", addTwice(t.Context(), db, 510), [2]error{})
+	want(t, "rows", db.count("oncemq_outbox"), 2*510)
+}
+
+// Each has more groups than half of the lock table. One must give way before the table is full.
+func TestOutboxOneOfTwoHugeTransactionsCommits(t *testing.T) {
+	t.Parallel()
+	_, db := ownPostgres(t, "max_locks_per_transaction=10", "deadlock_timeout=10")
+	errs := addTwice(t.Context(), db, 510)
+	err := errors.Join(errs[:]...)
+	wantError(t, err, oncemq.ErrRetryLater)
+	want(t, "a deadlock in "+err.Error(), strings.Contains(err.Error(), "40P01"), true)
+	want(t, "rows", db.count("oncemq_outbox"), 510)
 }
 
 // The message is all zeros, which a driver that interpolates arguments would escape to twice the size.

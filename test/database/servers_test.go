@@ -73,10 +73,11 @@ func eventually(holds func() bool) bool {
 }
 
 // startPostgres starts a server that does not sync. The tests kill only processes, which loses no written data.
-func startPostgres() *localcluster.Postgres {
+func startPostgres(settings ...string) *localcluster.Postgres {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	return must(localcluster.StartPostgres(ctx, "max_prepared_transactions=20", "fsync=off", "autovacuum=off", "jit=off"))
+	settings = append(settings, "max_prepared_transactions=20", "fsync=off", "autovacuum=off", "jit=off")
+	return must(localcluster.StartPostgres(ctx, settings...))
 }
 
 // postgres is the server for all tests that do not kill or reconfigure it.
@@ -87,9 +88,9 @@ var postgres = sync.OnceValue(func() *localcluster.Postgres {
 })
 
 // ownPostgres starts a server that the test may kill, and returns it with a database.
-func ownPostgres(t *testing.T) (*localcluster.Postgres, database) {
+func ownPostgres(t *testing.T, settings ...string) (*localcluster.Postgres, database) {
 	needs(t, "/usr/lib/postgresql")
-	p := startPostgres()
+	p := startPostgres(settings...)
 	t.Cleanup(func() { check(p.Close()) })
 	return p, openDatabase(t, source{"pgx", p.URL})
 }
