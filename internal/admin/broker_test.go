@@ -116,7 +116,7 @@ func (b *broker) connect(container string) {
 	node := gateway.NewNode(gateway.Config{}, brokerLog{b})
 	node.EpochBegun(b.Epoch)
 	b.client = engine.New(engine.Config{})
-	b.server = node.Accept(frontend.New(frontend.Config{}), gateway.Options{
+	b.server = node.Accept(frontend.New(frontend.Config{}).Codec, gateway.Options{
 		Peer:    gateway.Peer{Local: teamLocal, Principal: "team"},
 		Barrier: func(id uint64, ok bool) { b.server.BarrierDone(id, ok, b.now()) },
 		Browsed: func(s *command.BrowseSlice) { b.server.BrowseDone(s, b.now()) },

@@ -9,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/sniff"
 )
 
 // Server is another node's client listener, for failover-server-list (conformance.md row 10).
@@ -31,16 +32,28 @@ type Config struct {
 // DefaultIdleTimeout is the default of Config.IdleTimeout.
 const DefaultIdleTimeout = 40 * time.Second
 
-// New returns the adapter for connections that have passed SASL. Their input begins with the AMQP protocol header.
-func New(cfg Config) gateway.Adapter {
+// Protocol is AMQP 1.0. It implements protocol.Protocol.
+type Protocol struct{ cfg Config }
+
+// New returns the protocol with a node's settings.
+func New(cfg Config) *Protocol {
 	cfg.ContainerID = cmp.Or(cfg.ContainerID, "oncemq")
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, DefaultIdleTimeout)
-	return func(gw *gateway.Conn) gateway.Codec {
-		return &conn{cfg: &cfg, gw: gw, names: make(map[linkKey]*engine.Link), eng: engine.New(engine.Config{
-			Server: true, IdleTimeout: cfg.IdleTimeout, MaxMessageSize: gateway.MaxMessageSize,
-			MaxUnsettled: gateway.MaxUnsettled,
-		})}
-	}
+	return &Protocol{cfg}
+}
+
+// Speaks implements protocol.Protocol.
+func (*Protocol) Speaks() sniff.Protocol { return sniff.AMQP }
+
+// MaxRequest implements protocol.Protocol. The engine refuses a larger frame by its first bytes.
+func (*Protocol) MaxRequest() (handshake, open int) { return 2 << 10, amqp.DefaultMaxFrameSize }
+
+// Codec is the gateway.Adapter for a connection that has passed SASL. Its input begins with the AMQP protocol header.
+func (p *Protocol) Codec(gw *gateway.Conn) gateway.Codec {
+	return &conn{cfg: &p.cfg, gw: gw, names: make(map[linkKey]*engine.Link), eng: engine.New(engine.Config{
+		Server: true, IdleTimeout: p.cfg.IdleTimeout, MaxMessageSize: gateway.MaxMessageSize,
+		MaxUnsettled: gateway.MaxUnsettled,
+	})}
 }
 
 // conn is one AMQP connection. It implements gateway.Codec.

@@ -259,7 +259,9 @@ func newRig(t testing.TB, cfg ...settings) *rig {
 	r.node = gateway.NewNode(gateway.Config{
 		Dev: c.Dev, TxIdle: c.TxIdle, TxTotal: c.TxTotal, TxBytes: c.TxBytes, Authorize: c.Authorize,
 	}, r.log)
-	r.adapter = New(Config{ContainerID: c.ContainerID, Version: c.Version, Servers: c.Servers, IdleTimeout: c.IdleTimeout})
+	r.adapter = New(Config{
+		ContainerID: c.ContainerID, Version: c.Version, Servers: c.Servers, IdleTimeout: c.IdleTimeout,
+	}).Codec
 	r.node.EpochBegun(r.log.epoch)
 	return r
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/oncemq/oncemq/internal/bench"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/frontend"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/replica"
 	"github.com/oncemq/oncemq/internal/server"
@@ -164,13 +163,8 @@ func (n *Node) listen(clients int) error {
 		ListenWS: cfg.ListenWS, ListenWSS: cfg.ListenWSS, Origins: cfg.WSOrigins,
 		MaxConnections: clients,
 		Dev:            cfg.Dev, Users: n.users, Plain: cfg.Plain, Insecure: cfg.Insecure,
-		Guests: !n.opts.StrictLogin,
-		Frontend: frontend.Config{
-			ContainerID: fmt.Sprintf("oncemq-%d", cfg.Node),
-			Version:     n.opts.Version,
-			Servers:     n.servers,
-			IdleTimeout: cfg.IdleTimeout,
-		},
+		Guests:    !n.opts.StrictLogin,
+		Protocols: n.protocols(), WriteTimeout: cfg.IdleTimeout,
 		Gateway: gateway.Config{
 			Decided: n.opts.process.metrics.Decided,
 			Denied: func(user string, right command.Right, address string) {

@@ -12,54 +12,51 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/frontend"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/origin"
+	"github.com/oncemq/oncemq/internal/sniff"
 	"github.com/oncemq/oncemq/internal/tlsconn"
 	"github.com/oncemq/oncemq/internal/websocket"
 )
 
 // lingerTime is how long a closed connection's last bytes may take to be seen before the socket is torn down: closing a
-// socket with unread input would reset it, and the Close frame could be lost.
+// socket with unread input would reset it, and the last bytes could be lost.
 const lingerTime = time.Second
-
-// maxRounds bounds the writes of one turn.
-const maxRounds = 8
 
 // conn is one accepted socket. run is its loop goroutine; it starts and waits for the reader and the writer.
 type conn struct {
 	s         *Server
-	nc        net.Conn        // what is read and written: socket, tls, or ws
-	socket    net.Conn        // the accepted socket
-	tls       *tlsconn.Conn   // nil: plaintext
-	web       bool            // AMQP over WebSocket is wanted here
+	nc        net.Conn      // what is read and written: socket, tls, or ws
+	socket    net.Conn      // the accepted socket
+	tls       *tlsconn.Conn // nil: plaintext
+	web       bool          // the listener is for WebSocket
+	port      *sniff.Port
 	ws        *websocket.Conn // nil: none, or not yet
 	host      string          // see origin.Of
 	loopback  bool            // the peer is on this machine
 	cancel    context.CancelFunc
 	pending   *list.Element // of Server.waiting, nil once it is open; guarded by Server.mu
 	came      time.Time
-	spoke     atomic.Bool // it has begun a SASL exchange
+	spoke     atomic.Bool // it has begun to log in
 	principal string
 	told      bool // to end, by a drain; guarded by Server.mu
 	local     uint64
-	fe        *gateway.Endpoint
-	mail      mailbox
-	got       mail
+	fe        *gateway.Driver
+	// maxRequest is the size in bytes to which the read buffer may grow.
+	maxRequest int
+	mail       mailbox
+	got        mail
 
-	input   chan chunk    // reader → loop
-	eaten   chan int      // loop → reader: bytes consumed of the chunk
-	output  chan pieces   // loop → writer
-	written chan writeEnd // writer → loop
+	input   chan chunk  // reader → loop
+	eaten   chan int    // loop → reader: bytes consumed of the chunk
+	output  chan pieces // loop → writer
+	written chan error  // writer → loop
 
-	held     chunk // what the reader waits for an answer to
-	used     int   // how much of it is consumed
-	holding  bool
-	writing  bool
-	spare    []byte
+	holding  bool // the reader waits for Consumed
+	writing  bool // the writer has something to write
 	readOver bool // the reader has ended, or is told to
 	greeted  bool
-	now      direct
+	direct   direct
 	liveness
 
 	lingering sync.Mutex // guards limit and the deadlines of writes
@@ -72,25 +69,23 @@ type chunk struct {
 	err error
 }
 
-type writeEnd struct {
-	spare []byte
-	err   error
-}
-
 func newConn(s *Server, nc net.Conn, l *listener) *conn {
 	c := &conn{
-		s: s, nc: nc, socket: nc, web: l.web, came: time.Now(),
+		s: s, nc: nc, socket: nc, web: l.web, port: l.port, came: time.Now(),
 		mail:  mailbox{signal: make(chan struct{}, 1)},
 		input: make(chan chunk), eaten: make(chan int),
-		output: make(chan pieces, 1), written: make(chan writeEnd, 1),
+		output: make(chan pieces, 1), written: make(chan error, 1),
 	}
 	c.host, c.loopback = origin.Of(nc.RemoteAddr())
-	c.nc = l.port.Guard(nc)
+	// The guards refuse what does not belong to the TLS and WebSocket layers. Inside those, recognise decides.
 	if l.tls != nil {
-		c.tls = tlsconn.Server(c.nc, l.tls)
-		c.nc = l.port.GuardInside(c.tls)
+		c.tls = tlsconn.Server(l.port.Guard(nc), l.tls)
+		c.nc = c.tls
 	} else if !c.web {
-		c.now = newDirect(nc)
+		c.direct = newDirect(nc)
+	}
+	if c.web {
+		c.nc = l.port.GuardInside(c.nc)
 	}
 	return c
 }
@@ -105,20 +100,19 @@ func (c *conn) run(ctx context.Context) {
 	if !c.secure(ctx) || !c.upgrade() {
 		return
 	}
-	rest, principal, ok := c.sasl(ctx)
-	if !ok {
+	adapter, rest := c.handshake(ctx)
+	if adapter == nil {
 		return
 	}
-	c.principal = principal
 	node := c.s.register(c)
 	if node == nil {
 		return
 	}
 	defer c.retire()
-	c.fe = node.Accept(frontend.New(c.s.cfg.Frontend), gateway.Options{
-		Peer:    gateway.Peer{Local: c.local, Principal: principal, Secure: c.tls != nil, Web: c.web},
+	c.fe = gateway.NewDriver(node.Accept(adapter, gateway.Options{
+		Peer:    gateway.Peer{Local: c.local, Principal: c.principal, Secure: c.tls != nil, Web: c.web},
 		Barrier: c.mail.barrier, Browsed: c.mail.browsed,
-	}, time.Now())
+	}, time.Now()), (*driven)(c))
 	_ = c.nc.SetDeadline(time.Time{})
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.s.cfg.OpenTimeout))
 	done := make(chan struct{}, 2)
@@ -147,7 +141,7 @@ func (c *conn) run(ctx context.Context) {
 }
 
 // retire takes the connection out of the table. What came for it meanwhile may be the answer to a ConnOpen that was given
-// up: the frontend ends it then.
+// up: the gateway ends it then.
 func (c *conn) retire() {
 	c.s.table.Delete(c.local)
 	c.mail.close()
@@ -155,7 +149,7 @@ func (c *conn) retire() {
 	defer c.recovered("retire", nil)
 	c.answer(time.Now())
 	if c.fe != nil && c.fe.Done() {
-		c.fe.Effects(c.got.effects, time.Now())
+		c.fe.Effects(c.got.Effects, time.Now())
 	}
 }
 
@@ -186,14 +180,14 @@ func (c *conn) abandon() {
 	c.fe.Lost(command.EndForced, time.Now())
 }
 
-// loop drives the frontend until the connection is over.
+// loop drives the gateway until the connection is over.
 func (c *conn) loop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	var armed time.Time
 	for {
 		now := time.Now()
-		c.turn(now)
+		c.fe.Turn(now)
 		if c.fe.Done() {
 			c.finish()
 			return
@@ -211,8 +205,8 @@ func (c *conn) loop() {
 			c.take(ck, time.Now())
 		case <-c.mail.signal:
 			c.collect(time.Now())
-		case w := <-c.written:
-			c.wrote(w, time.Now())
+		case err := <-c.written:
+			c.wrote(err, time.Now())
 		case <-timer.C:
 			armed = time.Time{}
 			c.fe.Tick(time.Now())
@@ -231,22 +225,28 @@ func (c *conn) nextWake() time.Time {
 	return wake
 }
 
-// turn ends what one wake-up began: commands go to the log, bytes to the socket. Input that was held for want of output room
-// goes on once the socket has taken some.
-func (c *conn) turn(now time.Time) {
-	for range maxRounds {
-		if c.holding && !c.fe.Held() && !c.fe.Busy() {
-			c.feed(now)
-		}
-		c.carry(now)
-		if !c.holding || c.fe.Held() || c.fe.Busy() {
-			return
-		}
-	}
-	c.mail.wake()
+// driven is a conn as the gateway.Socket of its driver.
+type driven conn
+
+func (*driven) Now() time.Time { return time.Now() }
+func (d *driven) Again()       { d.mail.wake() }
+
+func (d *driven) Consumed(n int) {
+	d.holding = false
+	d.eaten <- n
 }
 
-func (c *conn) carry(now time.Time) {
+// Write writes what the socket takes at once, which saves the writer's wake-up. Only the rest goes to the writer.
+func (d *driven) Write(b []byte) (done bool) {
+	n := d.direct.write(b)
+	if d.writing = n < len(b); d.writing {
+		d.output <- pieces{b, n}
+	}
+	return !d.writing
+}
+
+func (d *driven) Check(now time.Time) {
+	c := (*conn)(d)
 	if !c.greeted && c.fe.Greeted() {
 		c.greeted = true
 		c.s.opened(c)
@@ -254,130 +254,51 @@ func (c *conn) carry(now time.Time) {
 	}
 	c.judge(now)
 	c.extendWrite(now)
-	c.fe.Flush(now)
-	c.put(now)
-	c.fe.Flush(now)
 }
 
-// put writes what there is. What the socket takes at once is written here, which saves the writer's wake-up; only what it
-// doesn't take goes to the writer. The lease was checked by TakeOutput, right before the write.
-func (c *conn) put(now time.Time) {
-	for rounds := 0; !c.writing; rounds++ {
-		if rounds == maxRounds {
-			c.mail.wake() // others first; there will be another turn
-			return
-		}
-		b := c.fe.TakeOutput(c.spare, time.Now()) // now may be long ago for a lease
-		c.spare = nil
-		if len(b) == 0 {
-			return
-		}
-		n := c.now.write(b)
-		if n == len(b) {
-			c.spare = b[:0]
-			continue
-		}
-		c.writing = true
-		c.output <- pieces{b, n}
-		c.fe.WriteStuck(now)
-	}
-}
-
-// take gives the reader's bytes to the frontend, or holds them.
+// take passes on what the reader has got.
 func (c *conn) take(ck chunk, now time.Time) {
 	if ck.err != nil {
 		c.readOver = true
-		cause := command.EndReset
-		if errors.Is(ck.err, os.ErrDeadlineExceeded) || isTimeout(ck.err) {
-			cause = command.EndSilent
-		}
-		c.fe.Lost(cause, now)
+		c.fe.Lost(causeOf(ck.err), now)
 		return
 	}
-	c.held, c.used, c.holding, c.alive = ck, 0, true, true
-	if !c.fe.Busy() {
-		c.feed(now)
-	}
-}
-
-// feed hands the held bytes in; while the frontend holds its input the reader waits.
-func (c *conn) feed(now time.Time) {
-	c.used += c.fe.Input(c.held.b[c.used:], now)
-	if c.fe.Held() {
-		return
-	}
-	c.held, c.holding = chunk{}, false
-	c.eaten <- c.used
+	c.holding, c.alive = true, true
+	c.fe.Read(ck.b, now)
 }
 
 // collect takes what others put into the mailbox.
 func (c *conn) collect(now time.Time) {
 	c.mail.take(&c.got)
 	c.answer(now)
-	if len(c.got.effects) > 0 {
-		c.fe.Effects(c.got.effects, now)
-	}
-	for _, b := range c.got.barriers {
-		c.fe.BarrierDone(b.id, b.ok, now)
-	}
-	for _, s := range c.got.slices {
-		c.fe.BrowseDone(s, now)
-	}
-	if c.got.ended {
-		c.fe.EndEpoch(c.got.reason, now)
-	}
-	end := c.fe.Stop
-	if c.got.moves {
-		end = c.fe.Move
-	}
-	for range c.got.stops {
-		end(c.got.reason, now)
-	}
+	c.fe.Collect(&c.got.Mail, now)
 }
 
-func (c *conn) wrote(w writeEnd, now time.Time) {
+func (c *conn) wrote(err error, now time.Time) {
 	c.writing = false
-	c.spare = w.spare
-	c.fe.WriteStuck(time.Time{})
-	if w.err != nil {
-		cause := command.EndReset
-		if isTimeout(w.err) {
-			cause = command.EndSilent
-		}
-		c.fe.Lost(cause, now)
+	if c.fe.Wrote(); err != nil {
+		c.fe.Lost(causeOf(err), now)
 	}
 }
 
 // finish writes the last bytes, says that no more come, and lets the peer read them.
 func (c *conn) finish() {
 	c.linger(lingerTime)
-	if c.writing {
-		w := <-c.written
-		c.spare = w.spare
-		if w.err != nil {
-			return
-		}
+	if c.writing && <-c.written != nil {
+		return
 	}
-	for {
-		b := c.fe.TakeOutput(c.spare, time.Now())
-		c.spare = nil
-		if len(b) == 0 {
-			break
-		}
-		// Here, as the writer would give it more time than the peer has; it may also have ended by a panic.
-		if _, err := c.nc.Write(b); err != nil {
-			return
-		}
-		c.spare = b[:0]
+	// The writer would give these bytes more time than the peer has, and it may have ended by a panic.
+	write := func(b []byte) bool {
+		_, err := c.nc.Write(b)
+		return err == nil
 	}
-	c.fe.Flush(time.Now())
+	if !c.fe.Finish(write) {
+		return
+	}
 	if !c.closeWrite() {
 		return
 	}
-	if c.holding {
-		c.holding = false
-		c.eaten <- len(c.held.b)
-	}
+	c.fe.Discard()
 	for !c.readOver {
 		ck := <-c.input
 		if ck.err != nil {
@@ -398,6 +319,14 @@ func (c *conn) closeWrite() bool {
 	}
 	half, ok := c.socket.(interface{ CloseWrite() error })
 	return ok && half.CloseWrite() == nil
+}
+
+// causeOf tells a silent peer from a broken socket.
+func causeOf(err error) command.EndCause {
+	if errors.Is(err, os.ErrDeadlineExceeded) || isTimeout(err) {
+		return command.EndSilent
+	}
+	return command.EndReset
 }
 
 func isTimeout(err error) bool {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/engine"
 )
 
 // With Config.Guests, a --dev node lets any name and password in as the anonymous principal, unless the name belongs to
@@ -30,17 +29,14 @@ func (c *conn) offersScram(ctx context.Context) bool {
 	return exist || err != nil
 }
 
-// isGuest reports whether a PLAIN login to a --dev node names no user.
-func (x *exchange) isGuest(ctx context.Context, response []byte) bool {
+// isGuest reports whether a password login to a --dev node names no user.
+func (x *attempt) isGuest(ctx context.Context, name string) bool {
 	cfg := &x.c.s.cfg
 	if !cfg.Guests || cfg.Users == nil {
 		return cfg.Guests
 	}
-	_, raw, _, err := engine.ParsePlain(response)
-	if err == nil {
-		x.user, err = auth.Name(raw)
-	}
-	if err != nil {
+	var err error
+	if x.user, err = auth.Name(name); err != nil {
 		return true
 	}
 	u, err := cfg.Users.FindUser(ctx, x.user)
@@ -48,9 +44,9 @@ func (x *exchange) isGuest(ctx context.Context, response []byte) bool {
 }
 
 // findOrGuest is find for SCRAM. On a --dev node, a name without a user has that name as its password.
-func (x *exchange) findOrGuest(ctx context.Context) auth.Find {
+func (x *attempt) findOrGuest(ctx context.Context) auth.Find {
 	return func(name string) (auth.User, error) {
-		u, err := x.find(ctx)(name)
+		u, err := x.find(ctx, name)
 		if err != nil || u.Exists || !x.c.s.cfg.Guests {
 			return u, err
 		}

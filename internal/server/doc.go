@@ -1,13 +1,13 @@
-// Package server owns the sockets of clients: listeners, SASL, deadlines and the three goroutines of a connection (read,
-// write, loop) that drive a gateway.Endpoint.
+// Package server owns the clients' sockets: listeners, TLS, admission, logins, deadlines, and the three goroutines of a
+// connection (read, write and loop). It knows no wire protocol: Config.Protocols supplies them.
 //
 // # Invariants
 //
-//   - The loop goroutine alone touches its gateway.Endpoint. Read and write goroutines only move bytes.
-//   - Deliver, EpochBegun and EpochEnded are called by the replica's apply goroutine and never block: an effect's place is
-//     reserved by the command or allowance that caused it [4.8].
+//   - Only the loop goroutine touches a connection's gateway.Driver. The reader and the writer only move bytes.
+//   - Deliver, EpochBegun and EpochEnded are called by the replica's apply goroutine and never block: an effect's place
+//     is reserved by the command or the replicated credit that caused it [4.8].
 //   - A panic on a connection closes that connection and is counted; the node lives on.
 //   - Run starts every goroutine, and returns when all of them are gone.
 //
-// It must not know commands' meaning, raft or storage. The program (cmd/oncemq) and tests call it.
+// It must not know the meaning of commands, Raft or storage.
 package server

@@ -14,9 +14,9 @@ const (
 	awayFor = 5 * time.Second
 )
 
-// Drain lets no connection in from now on, and tells all to end, with amqp:connection:redirect who follows that and with
-// amqp:connection:forced the others, evenly over a time, so that other nodes don't get them all at once; discharges in flight are answered first. It returns nil when all are gone, or ctx's error: the node stays closed
-// then too. Revive opens it again.
+// Drain admits no more connections, and ends the open ones evenly over a time, so that other nodes do not get them all at
+// once. Decisions in flight are answered first, and a protocol may redirect its clients. It returns nil when all are
+// gone, or ctx's error. The node stays closed in both cases, until Revive.
 func (s *Server) Drain(ctx context.Context, over time.Duration) error {
 	s.mu.Lock()
 	s.drained = true
@@ -99,13 +99,13 @@ func (s *Server) endOne(reason string) bool {
 			continue
 		}
 		c.told = true
-		if c.local == 0 { // in its SASL layer: nothing to lose
+		if c.local == 0 { // not logged in: nothing to lose
 			c.cancel()
 			_ = c.socket.Close()
 			return true
 		}
 		c.mail.stop(reason, true)
-		// A discharge that gets no answer must not hold the connection for ever.
+		// A commit that gets no answer must not hold the connection for ever.
 		time.AfterFunc(s.cfg.StopTimeout, func() { c.mail.stop(reason, true) })
 		return true
 	}

@@ -14,7 +14,7 @@ import (
 type listener struct {
 	net.Listener
 	tls  *tls.Config // nil: plaintext
-	web  bool        // AMQP over WebSocket
+	web  bool        // WebSocket
 	port *sniff.Port
 }
 

@@ -12,21 +12,15 @@ import (
 type mailbox struct {
 	signal chan struct{} // holds one: something is there
 
-	mu       sync.Mutex
-	effects  []command.Effect
-	barriers []barrierAnswer
-	slices   []*command.BrowseSlice
-	question *question
-	stops    int
-	moves    bool // the stops are so that others take the connection
-	reason   string
-	ended    bool
-	closed   bool
+	mu     sync.Mutex
+	mail   mail
+	closed bool
 }
 
-type barrierAnswer struct {
-	id uint64
-	ok bool
+// mail is the content of a mailbox.
+type mail struct {
+	gateway.Mail
+	question *question
 }
 
 func (m *mailbox) wake() {
@@ -43,7 +37,7 @@ func (m *mailbox) deliver(effects []command.Effect) bool {
 	if m.closed {
 		return false
 	}
-	m.effects = append(m.effects, effects...)
+	m.mail.Effects = append(m.mail.Effects, effects...)
 	m.wake()
 	return true
 }
@@ -57,7 +51,7 @@ func (m *mailbox) close() {
 
 func (m *mailbox) barrier(id uint64, ok bool) {
 	m.mu.Lock()
-	m.barriers = append(m.barriers, barrierAnswer{id, ok})
+	m.mail.Barriers = append(m.mail.Barriers, gateway.BarrierResult{ID: id, OK: ok})
 	m.mu.Unlock()
 	m.wake()
 }
@@ -66,7 +60,7 @@ func (m *mailbox) barrier(id uint64, ok bool) {
 func (m *mailbox) browsed(s *command.BrowseSlice) {
 	m.mu.Lock()
 	if !m.closed {
-		m.slices = append(m.slices, s)
+		m.mail.Slices = append(m.mail.Slices, s)
 	}
 	m.mu.Unlock()
 	m.wake()
@@ -75,16 +69,16 @@ func (m *mailbox) browsed(s *command.BrowseSlice) {
 // stop asks for a graceful end, perhaps so that another node takes the connection; a second call for one at once.
 func (m *mailbox) stop(reason string, move bool) {
 	m.mu.Lock()
-	m.stops++
-	m.moves = m.moves || move
-	m.reason = reason
+	m.mail.Stops++
+	m.mail.Move = m.mail.Move || move
+	m.mail.Reason = reason
 	m.mu.Unlock()
 	m.wake()
 }
 
 func (m *mailbox) endEpoch(reason string) {
 	m.mu.Lock()
-	m.ended, m.reason = true, reason
+	m.mail.EpochEnded, m.mail.Reason = true, reason
 	m.mu.Unlock()
 	m.wake()
 }
@@ -125,28 +119,11 @@ func (o *orphans) tend(node *gateway.Node, done <-chan struct{}) {
 	}
 }
 
-// mail is what was in a mailbox.
-type mail struct {
-	effects  []command.Effect
-	barriers []barrierAnswer
-	slices   []*command.BrowseSlice
-	question *question
-	stops    int
-	moves    bool
-	reason   string
-	ended    bool
-}
-
 // take empties the mailbox into old, whose slices become the mailbox's.
 func (m *mailbox) take(old *mail) {
-	clear(old.effects)
-	clear(old.slices)
+	old.Reset()
+	old.question = nil
 	m.mu.Lock()
-	m.effects, old.effects = old.effects[:0], m.effects
-	m.barriers, old.barriers = old.barriers[:0], m.barriers
-	m.slices, old.slices = old.slices[:0], m.slices
-	old.stops, old.moves, old.reason, old.ended = m.stops, m.moves, m.reason, m.ended
-	old.question, m.question = m.question, nil
-	m.stops, m.moves, m.ended = 0, false, false
+	m.mail, *old = *old, m.mail
 	m.mu.Unlock()
 }

@@ -2,7 +2,7 @@ package server
 
 import "time"
 
-// How long a connection that isn't open keeps its place when others want it: one that has said nothing of SASL, and one that has.
+// How long a connection that isn't open keeps its place when others want it: one that has not begun to log in, and one that has.
 const (
 	silentGrace = 250 * time.Millisecond
 	slowGrace   = 3 * time.Second

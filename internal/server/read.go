@@ -1,20 +1,15 @@
 package server
 
-import (
-	"io"
+import "io"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-)
-
-// The sizes of a connection's read buffer. It grows while frames don't fit or the socket fills it.
+// The sizes of a connection's read buffer. It grows while requests don't fit or the socket fills it.
 const (
 	readStart = 4 << 10
 	readBusy  = 64 << 10
-	readMax   = amqp.DefaultMaxFrameSize
 )
 
-// read moves bytes from the socket to the loop, one chunk at a time: the frontend aliases it until it says how much it has
-// consumed. rest came with the SASL layer's bytes.
+// read moves bytes from the socket to the loop, one chunk at a time: the connection uses it until it says how much it has
+// consumed. rest came after the login.
 func (c *conn) read(rest []byte) {
 	defer c.recovered("reader", func() { c.end(io.ErrUnexpectedEOF) })
 	buf := make([]byte, max(readStart, len(rest)))
@@ -29,11 +24,11 @@ func (c *conn) read(rest []byte) {
 			}
 			full := n == len(buf)
 			n = copy(buf, buf[eaten:n])
-			if full && (len(buf) < readBusy || n > 0 && eaten == 0 && len(buf) < readMax) {
+			if full && (len(buf) < readBusy || n > 0 && eaten == 0 && len(buf) < c.maxRequest) {
 				buf = append(make([]byte, 0, 2*len(buf)), buf[:n]...)
 				buf = buf[:cap(buf)]
 			} else if n == len(buf) {
-				// A whole frame always fits: the engine refuses larger ones by their first bytes.
+				// A whole request always fits: a protocol refuses larger ones by their first bytes.
 				c.end(io.ErrShortBuffer)
 				return
 			}

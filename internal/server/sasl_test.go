@@ -379,10 +379,7 @@ func TestPlainFromElsewhere(t *testing.T) {
 			secure = certs.Strict(&tls.Config{})
 		}
 		c := newConn(s, from{addr: tc.peer}, &listener{tls: secure, port: &sniff.Port{}})
-		got := false
-		for _, m := range c.offer(t.Context()) {
-			got = got || m == auth.Plain
-		}
+		got := c.newLogin(t.Context()).Methods().Password
 		if got != tc.want {
 			t.Errorf("%v, TLS %v: PLAIN offered %v", tc.peer, tc.secure, got)
 		}

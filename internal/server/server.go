@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/frontend"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol"
 )
 
-// Config is the AMQP listeners of a node. A zero field stands for its default.
+// Config is the client listeners of a node. A zero field stands for its default.
 type Config struct {
 	// Listen is host:port of the plaintext listener, empty for none (default, where there is no other: 127.0.0.1:5672). One
 	// elsewhere than on loopback is refused.
@@ -27,36 +27,38 @@ type Config struct {
 	// ListenTLS is host:port of the listener with TLS, empty for none. TLS is its configuration.
 	ListenTLS string
 	TLS       *tls.Config
-	// ListenWS and ListenWSS are host:port of the listeners for AMQP over WebSocket, in plaintext and with TLS, empty for none. What holds
+	// ListenWS and ListenWSS are host:port of the listeners for WebSocket, in plaintext and with TLS, empty for none. What holds
 	// for Listen and ListenTLS holds for them. Origins are the hosts whose web pages may connect (websocket.Accept).
 	ListenWS, ListenWSS string
 	Origins             []string
-	// Dev permits ANONYMOUS and connections without SASL, on loopback only.
+	// Dev admits anonymous clients, on loopback only.
 	Dev bool
 	// Guests accepts any password for a name that is no user's. It has no effect without Dev.
 	Guests bool
-	// Users are who may connect, by SCRAM and, with a certificate, EXTERNAL; nil: only with Dev, and nobody has a name.
+	// Users are who may connect, by password or certificate; nil: only with Dev, and nobody has a name.
 	Users Users
-	// Plain permits PLAIN, over TLS or from this machine.
+	// Plain permits passwords in clear, over TLS or from this machine.
 	Plain bool
 	// Insecure permits a plaintext listener that others can reach; never with Dev.
 	Insecure bool
-	// Gateway holds the settings of all connections; its Dev follows Dev. Frontend holds those of AMQP.
-	Gateway  gateway.Config
-	Frontend frontend.Config
+	// Protocols are served on every listener, and are told apart by their first bytes. The first one also takes
+	// WebSocket connections and bytes that are not recognised.
+	Protocols []protocol.Protocol
+	// Gateway holds the settings of all connections; its Dev follows Dev.
+	Gateway gateway.Config
 	// Logger gets what goes wrong (default: discarded).
 	Logger *slog.Logger
 	// OnBusy is called with true when the first connection is accepted and with false when the last one is gone, in order. It
 	// must not block.
 	OnBusy func(busy bool)
 
-	// TLSTimeout bounds the TLS handshake, and then the WebSocket's (default 5 s each); SASLTimeout and OpenTimeout the time from there until the SASL outcome and
-	// from there until Open (default 10 s each).
-	TLSTimeout, SASLTimeout, OpenTimeout time.Duration
-	// WriteTimeout ends a connection whose socket takes nothing for so long (default: Frontend.IdleTimeout, since a
-	// client that may be silent for that long may also stop reading).
+	// TLSTimeout limits the TLS handshake, and then the WebSocket's (default 5 s each). LoginTimeout limits the login
+	// after them, and OpenTimeout the wait for the client to open the connection (default 10 s each).
+	TLSTimeout, LoginTimeout, OpenTimeout time.Duration
+	// WriteTimeout ends a connection whose socket takes nothing for so long (default 40 s). It should equal the
+	// protocols' idle time-out, because a client that may be silent for that long may also stop reading.
 	WriteTimeout time.Duration
-	// StopTimeout bounds the wait for discharges in flight when Run is told to end (default 5 s).
+	// StopTimeout bounds the wait for commits in flight when Run is told to end (default 5 s).
 	StopTimeout time.Duration
 	// MaxPending and MaxPendingPeer bound the connections, in all and of one IP address, that have not been opened yet
 	// (default 1,000 and 200; this machine's own addresses have no bound of their own). MaxConnections bounds all (default 10,000).
@@ -79,10 +81,9 @@ func (c Config) withDefaults() Config {
 		}
 	}
 	def(&c.TLSTimeout, 5*time.Second)
-	def(&c.SASLTimeout, 10*time.Second)
+	def(&c.LoginTimeout, 10*time.Second)
 	def(&c.OpenTimeout, 10*time.Second)
-	def(&c.Frontend.IdleTimeout, frontend.DefaultIdleTimeout)
-	def(&c.WriteTimeout, c.Frontend.IdleTimeout)
+	def(&c.WriteTimeout, 40*time.Second)
 	def(&c.StopTimeout, 5*time.Second)
 	limit(&c.MaxPending, 1000)
 	limit(&c.MaxPendingPeer, 200)
@@ -178,10 +179,13 @@ func (s *Server) Exposed() bool {
 	return false
 }
 
-// Run accepts connections, which propose to log, until ctx is done; then it answers the discharges in flight, closes its
-// connections with amqp:connection:forced, and returns nil when all its goroutines have ended. While the node has no epoch
+// Run accepts connections, which propose to log, until ctx is done; then it answers the commits in flight, closes its
+// connections, and returns nil when all its goroutines have ended. While the node has no epoch
 // connections are refused.
 func (s *Server) Run(ctx context.Context, log gateway.Log) error {
+	if len(s.cfg.Protocols) == 0 {
+		return errors.Join(fmt.Errorf("%w: it serves no protocol", ErrConfig), s.Close())
+	}
 	s.mu.Lock()
 	node := gateway.NewNode(s.cfg.Gateway, log)
 	s.node = node
@@ -244,7 +248,7 @@ func (s *Server) busy(changed bool) {
 	}
 }
 
-// register gives a connection that passed SASL its key; nil if the node can't serve it any more.
+// register gives a connection that has logged in its key; nil if the node can't serve it any more.
 func (s *Server) register(c *conn) *gateway.Node {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -294,7 +298,7 @@ func (s *Server) remove(c *conn) {
 }
 
 // stop closes the listener and tells all connections to end; the second time they don't wait for anything. Those that are
-// still in their SASL layer have nothing to lose.
+// not logged in yet have nothing to lose.
 func (s *Server) stop(reason string) {
 	s.closeListeners()
 	s.mu.Lock()
@@ -343,7 +347,7 @@ func (s *Server) EpochBegun(epoch command.Epoch) {
 	}
 }
 
-// EpochEnded implements replica's Mailbox: all connections are closed with amqp:connection:forced and none is accepted until
+// EpochEnded implements replica's Mailbox: all connections are closed, and none is accepted until
 // the next epoch.
 func (s *Server) EpochEnded(reason string) {
 	s.mu.Lock()
@@ -362,13 +366,13 @@ type Stats struct {
 	Connections int    // open now
 	Accepted    uint64 // since the start
 	Panics      uint64 // connections closed by a recovered panic
-	// Closed counts connections that were refused, stayed unopened, or ended; Logins SASL exchanges. Both are the caller's.
+	// Closed counts connections that were refused, stayed unopened, or ended; Logins login attempts. Both are the caller's.
 	Closed map[string]uint64
 	Logins map[Login]uint64
 	gateway.Census
 }
 
-// Login is a kind of SASL exchange: an offered mechanism or none, and ok, denied or later.
+// Login is a kind of login attempt: an offered mechanism or none, and ok, denied or later.
 type Login struct{ Mechanism, Result string }
 
 // Stats is safe for concurrent use.

@@ -18,8 +18,10 @@ import (
 	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/frontend"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/leaktest"
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/replica"
 )
 
@@ -42,7 +44,7 @@ func start(t testing.TB, change ...func(*Config)) *node {
 // startWith starts a node whose server is changed before it runs.
 func startWith(t testing.TB, before func(*Server), change ...func(*Config)) *node {
 	t.Helper()
-	cfg := Config{Listen: "127.0.0.1:0", Dev: true}
+	cfg := Config{Listen: "127.0.0.1:0", Dev: true, Protocols: []protocol.Protocol{frontend.New(frontend.Config{})}}
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -392,7 +394,7 @@ func TestRefusedListeners(t *testing.T) {
 // Slow and silent beginners are cut off (faults.md row 101), and make room for others.
 func TestDeadlines(t *testing.T) {
 	n := start(t, func(c *Config) {
-		c.SASLTimeout, c.OpenTimeout, c.MaxPending = 100*time.Millisecond, 100*time.Millisecond, 2
+		c.LoginTimeout, c.OpenTimeout, c.MaxPending = 100*time.Millisecond, 100*time.Millisecond, 2
 	})
 	for _, hello := range [][]byte{nil, []byte("AM"), amqp.AppendProtoHeader(nil, amqp.ProtoSASL), amqp.AppendProtoHeader(nil, amqp.ProtoAMQP)} {
 		nc := n.dial()
@@ -402,7 +404,7 @@ func TestDeadlines(t *testing.T) {
 		}
 	}
 	// While two wait, a third is refused; unless one of them is late: it takes that one's place.
-	slow := start(t, func(c *Config) { c.MaxPending, c.SASLTimeout = 2, time.Hour })
+	slow := start(t, func(c *Config) { c.MaxPending, c.LoginTimeout = 2, time.Hour })
 	first := slow.dial()
 	slow.dial()
 	slow.waiting(2)

@@ -41,11 +41,11 @@ type question struct {
 func (m *mailbox) ask() *question {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.question == nil && !m.closed {
-		m.question = &question{done: make(chan struct{})}
+	if m.mail.question == nil && !m.closed {
+		m.mail.question = &question{done: make(chan struct{})}
 		m.wake()
 	}
-	return m.question
+	return m.mail.question
 }
 
 // answer answers the question that came with the mail, if one did.

@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/websocket"
 )
 
-// upgrade takes the WebSocket handshake, where the listener is for that, in front of SASL and in the same bounds as the TLS handshake.
+// upgrade takes the WebSocket handshake, where the listener is for that, before the login and in the same bounds as the TLS handshake.
 func (c *conn) upgrade() bool {
 	if !c.web {
 		return true

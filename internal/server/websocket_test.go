@@ -16,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/certs/certstest"
 	"github.com/oncemq/oncemq/internal/engine"
 	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/websocket"
 )
 
@@ -117,12 +118,13 @@ func TestOpenOverWebSocket(t *testing.T) {
 
 // withServers has two other nodes.
 func withServers(c *Config) {
-	c.Frontend.Servers = func(secure bool) []frontend.Server {
+	servers := func(secure bool) []frontend.Server {
 		if secure {
 			return nil
 		}
 		return []frontend.Server{{Host: "10.0.0.2", Port: 5672}, {Host: "10.0.0.3", Port: 5673}}
 	}
+	c.Protocols = []protocol.Protocol{frontend.New(frontend.Config{Servers: servers})}
 }
 
 // TestWebSocketWithTLS: who may log in, how it is bound to TLS, and the files that are read anew, are those of the listener with TLS.
@@ -175,7 +177,7 @@ func TestSilentWebSocketPeers(t *testing.T) {
 		n.waiting(0)
 	}
 	// Another node, whose handshake has time enough for a test that is held up.
-	n = start(t, withWS, func(c *Config) { c.SASLTimeout, c.OpenTimeout = 50*time.Millisecond, 50*time.Millisecond })
+	n = start(t, withWS, func(c *Config) { c.LoginTimeout, c.OpenTimeout = 50*time.Millisecond, 50*time.Millisecond })
 	silent, err := net.Dial("tcp", n.s.AddrWS().String())
 	if err != nil {
 		t.Fatal(err)

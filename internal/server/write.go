@@ -13,11 +13,11 @@ type pieces struct {
 
 // write moves buffers from the loop to the socket, one write each, waiting for it. It ends when output is closed.
 func (c *conn) write() {
-	defer c.recovered("writer", func() { c.written <- writeEnd{err: io.ErrClosedPipe} })
+	defer c.recovered("writer", func() { c.written <- io.ErrClosedPipe })
 	for p := range c.output {
 		c.mayWrite(c.s.cfg.WriteTimeout)
 		_, err := c.nc.Write(p.b[p.done:])
-		c.written <- writeEnd{spare: p.b[:0], err: err}
+		c.written <- err
 	}
 }
 

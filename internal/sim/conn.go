@@ -2,62 +2,50 @@ package sim
 
 import (
 	"cmp"
+	"context"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/engine"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol"
 )
 
-// What package server has as well: the wait for the first Open, for a stuck write, for a probe's judgement, and the rounds of
-// one turn.
+// The time-outs that package server has as well: for the first Open, for a stuck write and for a probe.
 const (
 	openTimeout  = 10 * time.Second
 	writeTimeout = 30 * time.Second
 	probeTime    = 3 * time.Second
-	maxRounds    = 8
 )
 
-// conn is a client connection at its node. It drives gateway.Endpoint in the order of internal/server/conn.go, whose method names
-// it has.
+// conn is a client connection at its node. It is the gateway.Socket of the same driver that package server uses.
 type conn struct {
-	n     *node
-	s     *socket
-	local uint64
-	sasl  *engine.SASLServer // nil once it is done
-	fe    *gateway.Endpoint
+	n         *node
+	s         *socket
+	local     uint64
+	handshake protocol.Handshake // nil once it is done
+	fe        *gateway.Driver
 
 	unread  []byte // in the socket, not read while input is held
-	held    []byte // what the frontend has not consumed
-	holding bool
-	writing bool // the socket took all it can
+	held    []byte // read and not consumed
+	writing bool   // the socket took all it can
 	stuckAt time.Duration
 	probing time.Duration
-	greeted bool
 	opened  time.Duration
 	over    bool
 
-	mail  mail
+	mail  gateway.Mail
 	woken bool   // an event that looks at the mail is planned
 	look  func() // lookAtMail
 	timer timer
-	spare []byte // the last output
 }
 
-// mail is what others leave for a connection.
-type mail struct {
-	effects  []command.Effect
-	barriers []barrierAnswer
-	slices   []*command.BrowseSlice
-	ended    bool
-	reason   string
-}
+// openDoor is a login that admits everybody. A client's user comes from its socket instead.
+type openDoor struct{ protocol.Login }
 
-type barrierAnswer struct {
-	id uint64
-	ok bool
-}
+func (openDoor) Methods() protocol.Methods { return protocol.Methods{Anonymous: true} }
+func (openDoor) Started()                  {}
+func (openDoor) Anonymous() error          { return nil }
+func (openDoor) Audit(string, error)       {}
 
 // accept takes a client's socket; false: refused, as the node has no epoch.
 func (n *node) accept(s *socket) bool {
@@ -65,8 +53,8 @@ func (n *node) accept(s *socket) bool {
 		return false
 	}
 	n.lastLocal++
-	c := &conn{n: n, s: s, local: n.lastLocal, opened: n.w.now, sasl: engine.NewSASLServer("ANONYMOUS")}
-	c.sasl.AllowSkip = true
+	c := &conn{n: n, s: s, local: n.lastLocal, opened: n.w.now}
+	c.handshake = n.amqp.Handshake(context.Background(), openDoor{})
 	n.conns[c.local] = c
 	n.order = append(n.order, c)
 	if len(n.order) == 1 {
@@ -85,26 +73,26 @@ func (n *node) accept(s *socket) bool {
 	s.up.ended = func(bool) { n.run(life, func() { c.lost(command.EndReset) }) }
 	s.down.room = func() { n.run(life, func() { c.wrote() }) }
 	n.after(openTimeout, func() {
-		if !c.over && !c.greeted {
+		if !c.over && !c.fe.Greeted() {
 			c.lost(command.EndSilent)
 		}
 	})
-	c.fe = n.fe.Accept(n.amqp, gateway.Options{
+	c.fe = gateway.NewDriver(n.fe.Accept(c.handshake.Codec, gateway.Options{
 		Peer:    gateway.Peer{Local: c.local, Principal: cmp.Or(s.user, gateway.Anonymous)},
 		Barrier: c.barrier, Browsed: c.browsed,
-	}, n.clock())
+	}, n.clock()), c)
 	return true
 }
 
 // barrier is called by the log, within an apply step.
 func (c *conn) barrier(id uint64, ok bool) {
-	c.mail.barriers = append(c.mail.barriers, barrierAnswer{id, ok})
+	c.mail.Barriers = append(c.mail.Barriers, gateway.BarrierResult{ID: id, OK: ok})
 	c.wake()
 }
 
 // browsed is called by the log, within an apply step.
 func (c *conn) browsed(s *command.BrowseSlice) {
-	c.mail.slices = append(c.mail.slices, s)
+	c.mail.Slices = append(c.mail.Slices, s)
 	c.wake()
 }
 
@@ -131,14 +119,14 @@ func (c *conn) take(b []byte) {
 	if c.over {
 		return
 	}
-	if c.sasl != nil {
+	if c.handshake != nil {
 		c.unread = append(c.unread, b...)
 		if !c.greet() {
 			return
 		}
 		b, c.unread = c.unread, nil
 	}
-	if c.holding {
+	if c.fe.Holding() {
 		c.unread = append(c.unread, b...)
 		return
 	}
@@ -146,53 +134,35 @@ func (c *conn) take(b []byte) {
 	c.turn()
 }
 
-// greet runs the SASL layer; true once it is over.
+// greet runs the handshake; true once the client has logged in.
 func (c *conn) greet() bool {
 	for {
-		eaten, fault := c.sasl.Input(c.unread)
-		c.unread = c.unread[eaten:]
-		stepped := false
-		for step, more := c.sasl.Next(); more; step, more = c.sasl.Next() {
-			stepped = true
-			if step.Init {
-				c.sasl.Outcome(amqp.SASLCodeOK, nil)
-			} else {
-				c.sasl.Outcome(amqp.SASLCodeSys, nil)
-			}
-		}
-		c.s.down.write(c.sasl.TakeOutput(nil))
-		if fault != nil {
+		step := c.handshake.Step(context.Background(), c.unread)
+		c.unread = c.unread[step.Consumed:]
+		c.s.down.write(step.Output)
+		switch step.Status {
+		case protocol.Continue:
+		case protocol.NeedInput:
+			return false
+		case protocol.Failed:
 			c.close()
 			return false
-		}
-		if _, _, done := c.sasl.Done(); done {
-			c.sasl = nil
+		case protocol.LoggedIn:
+			c.handshake = nil
 			return true
 		}
-		if eaten == 0 && !stepped {
-			return false
-		}
 	}
 }
 
-// read gives bytes to the frontend, or holds them.
 func (c *conn) read(b []byte) {
-	// A buffer of its own, which is overwritten when it has been consumed: the reader's is used again as well.
-	c.held, c.holding = append(append(make([]byte, 0, len(c.held)+len(b)), c.held...), b...), true
-	if !c.fe.Busy() {
-		c.feed()
-	}
+	c.held = append(append(make([]byte, 0, len(c.held)+len(b)), c.held...), b...)
+	c.fe.Read(c.held, c.n.clock())
 }
 
-func (c *conn) feed() {
-	used := c.fe.Input(c.held, c.n.clock())
-	rest := append([]byte(nil), c.held[used:]...)
-	if c.fe.Held() {
-		c.held = rest
-		return
-	}
+// Consumed overwrites the buffer, because the server's reader reuses its own.
+func (c *conn) Consumed(n int) {
 	old := c.held
-	c.held, c.holding = rest, false
+	c.held = append([]byte(nil), old[n:]...)
 	for i := range old {
 		old[i] = 0xdb
 	}
@@ -215,22 +185,10 @@ func (c *conn) lost(cause command.EndCause) {
 // collect takes the mail.
 func (c *conn) collect() {
 	m := c.mail
-	c.mail = mail{}
-	now := c.n.clock()
-	if len(m.effects) > 0 {
-		c.fe.Effects(m.effects, now)
-		if clear(m.effects); c.mail.effects == nil {
-			c.mail.effects = m.effects[:0]
-		}
-	}
-	for _, b := range m.barriers {
-		c.fe.BarrierDone(b.id, b.ok, now)
-	}
-	for _, s := range m.slices {
-		c.fe.BrowseDone(s, now)
-	}
-	if m.ended {
-		c.fe.EndEpoch(m.reason, now)
+	c.mail = gateway.Mail{}
+	c.fe.Collect(&m, c.n.clock())
+	if m.Reset(); c.mail.Effects == nil {
+		c.mail.Effects = m.Effects
 	}
 }
 
@@ -240,24 +198,16 @@ func (c *conn) wrote() {
 		return
 	}
 	c.writing = false
-	c.fe.WriteStuck(time.Time{})
+	c.fe.Wrote()
 	c.turn()
 }
 
 // turn ends what one wake-up began.
 func (c *conn) turn() {
-	for range maxRounds {
-		if c.over {
-			return
-		}
-		if c.holding && !c.fe.Held() && !c.fe.Busy() {
-			c.feed()
-		}
-		c.carry()
-		if !c.holding || c.fe.Held() || c.fe.Busy() {
-			break
-		}
+	if c.over {
+		return
 	}
+	c.fe.Turn(c.n.clock())
 	c.n.plan()
 	if c.fe.Done() {
 		c.finish()
@@ -266,31 +216,19 @@ func (c *conn) turn() {
 	c.arm()
 }
 
-func (c *conn) carry() {
-	c.greeted = c.greeted || c.fe.Greeted()
-	c.judge()
-	c.fe.Flush(c.n.clock())
-	c.put()
-	c.fe.Flush(c.n.clock())
-}
+func (c *conn) Now() time.Time { return c.n.clock() }
+func (c *conn) Again()         { c.wake() }
 
-func (c *conn) put() {
-	for !c.writing {
-		b := c.fe.TakeOutput(c.spare, c.n.clock())
-		if c.spare = nil; len(b) == 0 {
-			return
-		}
-		c.spare = b[:0]
-		c.n.wrote()
-		if !c.s.down.write(b) {
-			c.writing, c.stuckAt = true, c.n.w.now
-			c.fe.WriteStuck(c.n.clock())
-		}
+func (c *conn) Write(b []byte) (done bool) {
+	c.n.wrote()
+	if c.writing = !c.s.down.write(b); c.writing {
+		c.stuckAt = c.n.w.now
 	}
+	return !c.writing
 }
 
-// judge starts a probe and ends it [1.5]. The peer's TCP has acknowledged everything when the pipe is empty.
-func (c *conn) judge() {
+// Check starts a probe and ends it [1.5]. The peer's TCP has acknowledged everything when the pipe is empty.
+func (c *conn) Check(time.Time) {
 	now := c.n.w.now
 	if c.fe.TakeProbe() && c.probing == 0 {
 		c.probing = now + probeTime
@@ -333,13 +271,10 @@ func (c *conn) tick() {
 
 // finish writes the last bytes and closes the socket; what came meanwhile may be the answer to a ConnOpen that was given up.
 func (c *conn) finish() {
-	for b := c.fe.TakeOutput(nil, c.n.clock()); len(b) > 0; b = c.fe.TakeOutput(nil, c.n.clock()) {
-		c.s.down.write(b)
-	}
-	c.fe.Flush(c.n.clock())
+	c.fe.Finish(func(b []byte) bool { c.s.down.write(b); return true })
 	c.close()
-	if len(c.mail.effects) > 0 {
-		c.fe.Effects(c.mail.effects, c.n.clock())
+	if len(c.mail.Effects) > 0 {
+		c.fe.Effects(c.mail.Effects, c.n.clock())
 	}
 	c.n.kick()
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/command"
 	"github.com/oncemq/oncemq/internal/frontend"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/replica"
 	"github.com/oncemq/oncemq/internal/store"
 )
@@ -27,7 +28,7 @@ type node struct {
 
 	step    *replica.Stepper
 	fe      *gateway.Node
-	amqp    gateway.Adapter
+	amqp    protocol.Protocol
 	epoch   command.Epoch
 	started time.Duration // of the process, in the world's time
 	rate    int64         // of the monotonic clock, in millionths: 1,000,000 is right
@@ -426,7 +427,7 @@ func (n *node) Deliver(local uint64, effects []command.Effect) {
 		n.after(0, f)
 	}
 	if c := n.conns[local]; c != nil {
-		c.mail.effects = append(c.mail.effects, effects...)
+		c.mail.Effects = append(c.mail.Effects, effects...)
 		c.wake()
 		return
 	}
@@ -452,7 +453,7 @@ func (n *node) EpochEnded(reason string) {
 	n.epoch = 0
 	n.fe.EpochEnded()
 	for _, c := range n.order {
-		c.mail.ended, c.mail.reason = true, reason
+		c.mail.EpochEnded, c.mail.Reason = true, reason
 		c.wake()
 	}
 }

@@ -1,0 +1,182 @@
+package gateway
+
+import (
+	"time"
+
+	"github.com/oncemq/oncemq/internal/command"
+)
+
+// maxRounds limits the reads and the writes of one turn, so that a busy connection also gets to its mail and timers.
+const maxRounds = 8
+
+// Socket is what a Driver needs from its host. No method may block.
+type Socket interface {
+	// Now returns the current time.
+	Now() time.Time
+	// Write writes b, and returns false if the socket has not taken all of it. The host then writes the rest by itself,
+	// and calls Driver.Wrote.
+	Write(b []byte) (done bool)
+	// Consumed returns the bytes of Driver.Read to the host. The first n are used up, and the rest must be passed in
+	// again with more after them.
+	Consumed(n int)
+	// Check is called in every turn before anything is written, for the host's own checks of the peer.
+	Check(now time.Time)
+	// Again asks for another turn soon.
+	Again()
+}
+
+// Driver moves bytes and mail between a socket and an Endpoint, in the order that the Endpoint requires. The server and
+// the simulator both use it. After each event, such as Read, Collect, Wrote or Tick, the host calls Turn.
+type Driver struct {
+	*Endpoint
+	socket Socket
+
+	input   []byte // from Read
+	used    int    // how much of input is consumed
+	holding bool   // input has not been returned to the host
+	output  []byte // the buffer of the last write
+	writing bool   // the socket has not taken all of output
+}
+
+// NewDriver returns a driver for a connection.
+func NewDriver(e *Endpoint, s Socket) *Driver { return &Driver{Endpoint: e, socket: s} }
+
+// Read takes bytes from the socket, and keeps them until it calls Socket.Consumed. Do not call it while Holding.
+func (d *Driver) Read(b []byte, now time.Time) {
+	d.input, d.used, d.holding = b, 0, true
+	if !d.Busy() {
+		d.feed(now)
+	}
+}
+
+// Holding reports whether the driver still has the bytes of the last Read.
+func (d *Driver) Holding() bool { return d.holding }
+
+// Discard returns held input to the host as used up, for a connection that is over.
+func (d *Driver) Discard() {
+	if d.holding {
+		d.release(len(d.input))
+	}
+}
+
+func (d *Driver) feed(now time.Time) {
+	if d.used += d.Input(d.input[d.used:], now); !d.Held() {
+		d.release(d.used)
+	}
+}
+
+func (d *Driver) release(n int) {
+	d.input, d.holding = nil, false
+	d.socket.Consumed(n)
+}
+
+func (d *Driver) canFeed() bool { return d.holding && !d.Held() && !d.Busy() }
+
+// Turn proposes the gathered commands and writes the output. Input that was held continues if that has made room.
+func (d *Driver) Turn(now time.Time) {
+	for range maxRounds {
+		if d.canFeed() {
+			d.feed(now)
+		}
+		d.socket.Check(now)
+		d.Flush(now)
+		d.write(now)
+		d.Flush(now)
+		if !d.canFeed() {
+			return
+		}
+	}
+	d.socket.Again()
+}
+
+func (d *Driver) write(now time.Time) {
+	for rounds := 0; !d.writing; rounds++ {
+		if rounds == maxRounds {
+			d.socket.Again()
+			return
+		}
+		if !d.take() {
+			return
+		}
+		if d.writing = !d.socket.Write(d.output); d.writing {
+			d.WriteStuck(now)
+		}
+	}
+}
+
+// take fetches the next output. It reads the clock again, because the turn may have begun too long ago for a lease.
+func (d *Driver) take() bool {
+	b := d.TakeOutput(d.output[:0], d.socket.Now())
+	if d.output = nil; len(b) > 0 {
+		d.output = b
+	}
+	return len(b) > 0
+}
+
+// Wrote reports that the socket has taken the rest of a write.
+func (d *Driver) Wrote() {
+	d.writing = false
+	d.WriteStuck(time.Time{})
+}
+
+// Finish passes the last output of a connection that is Done to write, which may block. No other write may be in
+// progress. It returns false as soon as write does.
+func (d *Driver) Finish(write func(b []byte) bool) bool {
+	for d.take() {
+		if !write(d.output) {
+			return false
+		}
+	}
+	d.Flush(d.socket.Now())
+	return true
+}
+
+// Mail is what other goroutines have left for a connection.
+type Mail struct {
+	Effects  []command.Effect
+	Barriers []BarrierResult
+	Slices   []*command.BrowseSlice
+	// EpochEnded asks for Endpoint.EndEpoch. Stops counts the requests for Endpoint.Stop, or with Move for
+	// Endpoint.Move. Reason goes with them.
+	EpochEnded bool
+	Stops      int
+	Move       bool
+	Reason     string
+}
+
+// BarrierResult holds the arguments of Options.Barrier.
+type BarrierResult struct {
+	ID uint64
+	OK bool
+}
+
+// Reset empties the mail, and keeps its slices for reuse.
+func (m *Mail) Reset() {
+	clear(m.Effects)
+	clear(m.Slices)
+	*m = Mail{Effects: m.Effects[:0], Barriers: m.Barriers[:0], Slices: m.Slices[:0]}
+}
+
+// Collect passes mail to the connection. Effects go before barriers, so that a barrier confirms no denial which an
+// entry before it has made wrong.
+func (d *Driver) Collect(m *Mail, now time.Time) {
+	if len(m.Effects) > 0 {
+		d.Effects(m.Effects, now)
+	}
+	for _, b := range m.Barriers {
+		d.BarrierDone(b.ID, b.OK, now)
+	}
+	for _, s := range m.Slices {
+		d.BrowseDone(s, now)
+	}
+	if m.EpochEnded {
+		d.EndEpoch(m.Reason, now)
+	}
+	for range m.Stops {
+		if m.Move {
+			d.Move(m.Reason, now)
+		} else {
+			d.Stop(m.Reason, now)
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package protocol
+
+import (
+	"context"
+
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/sniff"
+)
+
+// Protocol is a wire protocol that a node serves. It is safe for concurrent use.
+type Protocol interface {
+	// Speaks returns what package sniff calls the first bytes of the protocol's clients.
+	Speaks() sniff.Protocol
+	// MaxRequest returns the size in bytes of the largest unit that must be read whole, during the handshake and after
+	// it. The server closes a connection that needs more.
+	MaxRequest() (handshake, open int)
+	// Handshake starts on a new connection. ctx ends with the time allowed for the login.
+	Handshake(ctx context.Context, login Login) Handshake
+}
+
+// Handshake takes one connection from its first byte to its login. One goroutine owns it.
+type Handshake interface {
+	// Step handles input that has not been consumed yet. It may block in calls on the Login.
+	Step(ctx context.Context, input []byte) Step
+	// Codec creates the connection's codec after LoggedIn. Its input begins with what the handshake has not consumed.
+	Codec(c *gateway.Conn) gateway.Codec
+}
+
+// Step is the result of Handshake.Step. The server writes Output, and then acts on Status.
+type Step struct {
+	Consumed int
+	Output   []byte
+	Status   Status
+}
+
+// Status says how a handshake continues.
+type Status uint8
+
+const (
+	// NeedInput asks for the next step when more bytes have arrived.
+	NeedInput Status = iota
+	// Continue asks for the next step at once.
+	Continue
+	// LoggedIn ends the handshake. It counts as Failed unless the Login has authenticated the client.
+	LoggedIn
+	// Failed closes the connection, after the client has had time to read the output.
+	Failed
+)
+
+// Login authenticates one client. It applies the node's rules for each method, locks out password guessers, and limits
+// the CPU spent on passwords. A successful call sets the connection's user, which a protocol cannot set in any other way.
+//
+// An error wraps auth.ErrDenied if the credentials are wrong, or auth.ErrLater if the client should try again or try
+// another node (C16).
+type Login interface {
+	// Methods returns the methods that this client may use. The others are denied.
+	Methods() Methods
+	// Started reports that the client has begun to log in. When connections are scarce, silent ones are closed first.
+	Started()
+	// Anonymous admits the client without a name.
+	Anonymous() error
+	// Password checks a password that came in clear.
+	Password(ctx context.Context, c Credentials) error
+	// Scram takes the client's next message of a SCRAM exchange, and returns the answer. Errors end the exchange.
+	Scram(ctx context.Context, mechanism string, message []byte) (answer []byte, done bool, err error)
+	// Certificate admits a user that the client's TLS certificate names. name, which may be empty, chooses among them.
+	Certificate(ctx context.Context, name string) error
+	// Audit logs and counts the result of the login. mechanism is the protocol's name for the method, or empty.
+	Audit(mechanism string, err error)
+}
+
+// Methods lists the ways in which a client may log in.
+type Methods struct {
+	Anonymous, Password, Certificate bool
+	// Scram permits SCRAM, and ScramPlus its variants that are bound to the TLS channel.
+	Scram, ScramPlus bool
+}
+
+// Credentials are the arguments of Login.Password.
+type Credentials struct {
+	Name, Password string
+	// ActAs is the user that the client asks to act as. It must be empty or equal to Name.
+	ActAs string
+}

@@ -1,0 +1,175 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/certs"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol"
+)
+
+// attempt authenticates one client, whatever its protocol. It implements protocol.Login.
+type attempt struct {
+	c         *conn
+	methods   protocol.Methods
+	scram     *auth.ScramServer
+	user      string // who the client claims to be, for the log
+	principal string // who it is
+	guest     bool   // it names no user of a --dev node
+}
+
+var errMethod = fmt.Errorf("%w: this way to log in is not permitted on this connection", auth.ErrDenied)
+
+// newLogin decides which methods the client may use. A password in clear needs TLS or a peer on this machine.
+func (c *conn) newLogin(ctx context.Context) *attempt {
+	cfg, scram := &c.s.cfg, c.offersScram(ctx)
+	return &attempt{c: c, methods: protocol.Methods{
+		Anonymous: cfg.Dev,
+		Password:  cfg.Guests || cfg.Users != nil && cfg.Plain && (c.tls != nil || c.loopback),
+		Scram:     scram, ScramPlus: scram && c.tls != nil, Certificate: scram && len(c.names()) > 0,
+	}}
+}
+
+func (x *attempt) Methods() protocol.Methods { return x.methods }
+func (x *attempt) Started()                  { x.c.spoke.Store(true) }
+
+func (x *attempt) Anonymous() error {
+	if !x.methods.Anonymous {
+		return errMethod
+	}
+	x.principal = gateway.Anonymous
+	return nil
+}
+
+func (x *attempt) Certificate(ctx context.Context, name string) error {
+	if !x.methods.Certificate {
+		return errMethod
+	}
+	u, err := auth.CertificateUser(name, x.c.names(), func(name string) (auth.User, error) {
+		return x.c.s.cfg.Users.FindUser(ctx, name) // a certificate cannot be guessed, so no lock-out applies
+	})
+	if x.user = u.Name; err == nil {
+		x.principal = u.Name
+	}
+	return err
+}
+
+func (x *attempt) Scram(ctx context.Context, mechanism string, message []byte) ([]byte, bool, error) {
+	if !x.methods.Scram {
+		return nil, true, errMethod
+	}
+	if x.scram == nil {
+		var err error
+		if x.scram, err = auth.NewScramServer(mechanism, x.c.binding(), x.findOrGuest(ctx)); err != nil {
+			return nil, true, err
+		}
+	} else if err := x.mayTry(x.user); err != nil {
+		return nil, true, err // other attempts have failed meanwhile
+	}
+	answer, done, err := x.scram.Step(message)
+	if !done {
+		return answer, false, err
+	}
+	if x.judged(err); err == nil {
+		x.principal = x.scram.User().Name
+		if x.guest {
+			x.principal = gateway.Anonymous
+		}
+	}
+	return answer, true, err
+}
+
+// Password runs the rounds of PBKDF2 only if the password is not known to be right, and only a few at a time in the
+// whole process [8.4].
+func (x *attempt) Password(ctx context.Context, c protocol.Credentials) error {
+	if !x.methods.Password {
+		return errMethod
+	}
+	if x.isGuest(ctx, c.Name) {
+		x.principal = gateway.Anonymous
+		return nil
+	}
+	name, err := auth.Name(c.Name)
+	if err != nil {
+		return fmt.Errorf("%w: %w", auth.ErrDenied, err)
+	}
+	if c.ActAs != "" && c.ActAs != c.Name {
+		return fmt.Errorf("%w: the client asked to act as another user", auth.ErrDenied)
+	}
+	u, err := x.find(ctx, name)
+	if err != nil {
+		return fmt.Errorf("%w: %w", auth.ErrLater, err)
+	}
+	err = x.c.s.guard.check(ctx, &u, auth.Password(c.Password))
+	if x.judged(err); err == nil {
+		x.principal = u.Name
+	}
+	return err
+}
+
+func (x *attempt) Audit(mechanism string, err error) {
+	c, s, kind := x.c, x.c.s, Login{cmp.Or(mechanism, "none"), "denied"}
+	log := s.log.With("user", x.user, "mechanism", mechanism, "peer", c.nc.RemoteAddr().String(), "tls", c.tls != nil)
+	if err == nil {
+		kind.Result = "ok"
+		log.Debug("a client authenticated", "event", "audit.login")
+	} else {
+		log.Warn("a client failed to authenticate", "event", "audit.refused", "error", err)
+	}
+	if errors.Is(err, auth.ErrLater) {
+		kind.Result = "later"
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.logins[kind]++
+}
+
+// find looks a user up, unless that user is locked out.
+func (x *attempt) find(ctx context.Context, name string) (auth.User, error) {
+	x.user = name
+	if err := x.mayTry(name); err != nil {
+		return auth.User{}, err
+	}
+	return x.c.s.cfg.Users.FindUser(ctx, name)
+}
+
+// mayTry is an error while the user, existing or not, is locked out at this address.
+func (x *attempt) mayTry(name string) error {
+	if wait := x.c.s.guard.wait(name, x.c.host, time.Now()); wait > 0 {
+		return fmt.Errorf("%w: too many failures for this user from this host; try again in %v",
+			auth.ErrLater, wait.Round(time.Millisecond))
+	}
+	return nil
+}
+
+// judged notes a failure or a success for the lock-out. "Later" is neither.
+func (x *attempt) judged(err error) {
+	switch {
+	case x.user == "":
+	case err == nil:
+		x.c.s.guard.passed(x.user, x.c.host)
+	case errors.Is(err, auth.ErrDenied):
+		x.c.s.guard.failed(x.user, x.c.host, time.Now())
+	}
+}
+
+// binding is what the TLS layer exports for SCRAM.
+func (c *conn) binding() []byte {
+	if c.tls == nil {
+		return nil
+	}
+	return certs.Binding(c.tls.ConnectionState())
+}
+
+// names are those of the client's certificate.
+func (c *conn) names() []string {
+	if c.tls == nil {
+		return nil
+	}
+	return certs.Names(c.tls.ConnectionState())
+}
