@@ -147,7 +147,8 @@ func statusOperations() []operation {
 
 func userOperations() []operation {
 	return []operation{
-		op("GET /api/v1/users", "List users, with their limits and usage", viewer, (*api).listUsers, nil, listOf{"users", User{}}, ""),
+		op("GET /api/v1/users", "List users, with their limits and usage",
+			viewer, (*api).listUsers, nil, listOf{"users", User{}}, ""),
 		op("PUT /api/v1/users/{name}", "Create a user or set its password; with If-None-Match: *, only create it",
 			manager, (*api).putUser, passwordBody{}, Done{}, ""),
 		op("DELETE /api/v1/users/{name}", "Delete a user and close its connections",

@@ -101,7 +101,9 @@ func TestListUsers(t *testing.T) {
 	for want, all := range map[string][]command.Command{
 		`{"total":0,"users":[]}`: nil,
 		`{"total":1,"users":[{"name":"alice","password":true,"changed":"2026-01-02T03:04:05Z",` +
-			`"usage":{"connections":0,"queues":0}}]}`: {&command.UserPut{Rule: command.UserNew, Name: "alice", Keys: command.ScramKeys{Iterations: 5000}}},
+			`"usage":{"connections":0,"queues":0}}]}`: {
+			&command.UserPut{Rule: command.UserNew, Name: "alice", Keys: command.ScramKeys{Iterations: 5000}},
+		},
 	} {
 		w := httptest.NewRecorder()
 		Handler(Config{Dev: true, Node: &fakeNode{entries: all}}).ServeHTTP(w, httptest.NewRequest("GET", "http://127.0.0.1:8161/api/v1/users", nil))

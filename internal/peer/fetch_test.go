@@ -185,7 +185,7 @@ func TestFetchIsBounded(t *testing.T) {
 	if err := f.Query([]byte("?"), func([]byte) error { return nil }); err != nil {
 		t.Errorf("a question beside the fetches: %v", err)
 	}
-	f.Close()
+	_ = f.Close()
 	// Who takes nothing any more doesn't keep what was opened for him.
 	failed := errors.New("the disk is full")
 	if err := open[0].Get(s.id, 3, 0, func([]byte) error { return failed }); !errors.Is(err, failed) {
