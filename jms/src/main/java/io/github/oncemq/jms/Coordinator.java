@@ -13,6 +13,7 @@ import org.apache.qpid.jms.meta.JmsTransactionInfo;
 import org.apache.qpid.jms.provider.ProviderConstants.ACK_TYPE;
 import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.jms.provider.ProviderSynchronization;
+import org.apache.qpid.jms.provider.amqp.AmqpConnection;
 import org.apache.qpid.jms.provider.amqp.AmqpSession;
 import org.apache.qpid.jms.provider.exceptions.ProviderFailedException;
 import org.slf4j.Logger;
@@ -74,9 +75,12 @@ final class Coordinator {
         if (open != null) {
             return;
         }
-        // An earlier declare may have succeeded after its time-out, and Qpid allows no second one.
+        // The declare that went with a failed discharge may have succeeded, and Qpid allows no second one.
         AtomicReference<JmsTransactionId> late = new AtomicReference<>();
-        wire.run(() -> late.set(((AmqpSession) session.getProviderHint()).getTransactionContext().getTransactionId()));
+        wire.run(() -> {
+            AmqpSession amqp = ((AmqpConnection) provider.info.getId().getProviderHint()).getSession(session);
+            late.set(amqp == null ? null : amqp.getTransactionContext().getTransactionId()); // null once it has ended
+        });
         JmsTransactionInfo info = late.get() == null ? newTransaction() : new JmsTransactionInfo(session, late.get());
         if (late.get() == null) {
             wire.call(result -> wire.provider.create(info, result));
