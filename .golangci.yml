@@ -23,13 +23,13 @@ linters:
     depguard:
       rules:
         raft:
-          files: ["!**/internal/replica/*.go"]
+          files: ["!**/internal/cluster/replica/*.go"]
           deny: [{pkg: "go.etcd.io/raft", desc: "only replica imports raft"}]
         pebble:
-          files: ["!**/internal/store/*.go"]
+          files: ["!**/internal/storage/store/*.go"]
           deny: [{pkg: "github.com/cockroachdb/pebble", desc: "only store imports pebble"}]
         cores:
-          files: ["**/internal/amqp/*.go", "**/internal/engine/*.go", "**/internal/command/*.go", "**/internal/state/*.go", "**/internal/selector/*.go", "!$test"]
+          files: ["**/internal/protocol/amqp/*.go", "**/internal/protocol/amqp/engine/*.go", "**/internal/broker/command/*.go", "**/internal/broker/state/*.go", "**/internal/message/selector/*.go", "!$test"]
           deny:
             - {pkg: context, desc: cores don't wait}
             - {pkg: sync, desc: cores have one owner}

@@ -84,11 +84,11 @@ examples/spring/target/ready: test/jms/target/ready examples/spring/pom.xml $(sh
 
 # These packages start no goroutines, so the race detector would only slow their own tests down. It sees them where
 # goroutines drive them: in the tests of server, replica, node and the client.
-STEPS := /internal/(amqp|backup|client|command|engine|frontend|gateway|pattern|selector|sim|state)(/.*)?$$
+STEPS := /internal/(broker|client|cluster/backup|gateway|message|protocol|sim)(/.*)?$$
 # The same goes for these seeded tests, which drive a replica or a store from one goroutine. "make long" runs them
 # with the race detector too.
 SEEDED       := '^Test(MembersUnderCrashes|CrashImages|CrashWhile(Installing|Healing|Mending)|InspectFindsFlips)$$'
-SEEDED_WHERE := ./internal/replica ./internal/store
+SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/store
 
 # The step tests read no clock, so they run at the lowest priority, on the CPU time that the others leave. The tests
 # with the race detector have nodes with short election time-outs, so they don't share the disk with the processes.
@@ -124,7 +124,7 @@ long: setup ## the long forms of all checks, one after the other; takes several 
 
 .PHONY: model crash
 model: ## the reference model of queues and the isolation of users, with 20,000 and 10,000 histories from SEED on
-	$(GO) test ./internal/state/reference -count=1 -timeout 0 -model.seed=$(SEED) -model.seeds=20000
+	$(GO) test ./internal/broker/state/reference -count=1 -timeout 0 -model.seed=$(SEED) -model.seeds=20000
 	$(GO) test ./internal/admin -count=1 -timeout 0 -run StayWithinTheirGrants -isolation.seed=$(SEED) -isolation.seeds=10000
 
 faults: ## every row of docs/internals/testing/faults.md that needs real processes, disks and sockets; as root for most
@@ -137,7 +137,8 @@ power: ## all three nodes lose their power at once, LOSSES times, under load
 	cd test && ONCEMQ_LOSSES=$(LOSSES) $(GO) test -v -count=1 -timeout 0 -run Row38 ./faults
 
 invariants: ## the tests of all that reads frames, with buffers overwritten as soon as nobody may look at them any more
-	$(GO) test -tags invariants -count=1 -timeout 20m . $(addprefix ./internal/,amqp engine gateway frontend client server export sim node)
+	$(GO) test -tags invariants -count=1 -timeout 20m . \
+		$(addprefix ./internal/,protocol/amqp protocol/amqp/engine gateway protocol/amqp/frontend client server cli/export sim node)
 
 $(LINT):
 	GOBIN=$(CURDIR)/$(BIN) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
@@ -157,9 +158,9 @@ mutants-short: ## the mutants that the scripted scenarios find, and a few that r
 
 mutants: ## faults built in on purpose, each to be found by the simulator within BUDGET seeds; and by its interleavings
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1
-	$(GO) test -tags mutants ./internal/replica -run 'TestMembersFindMutants' -count=1
-	$(GO) test -tags mutants ./internal/store -run 'TestMendFindsMutants' -count=1
-	$(GO) test -tags mutants ./internal/store -run 'TestCrashImagesFind' -count=1 -timeout 0 -v
+	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants' -count=1
+	$(GO) test -tags mutants ./internal/storage/store -run 'TestMendFindsMutants' -count=1
+	$(GO) test -tags mutants ./internal/storage/store -run 'TestCrashImagesFind' -count=1 -timeout 0 -v
 	cd test && $(GO) test -tags mutants ./sim -run 'Mutants$$' -count=1 -timeout 0 -v -budget $(BUDGET) -mutant '$(MUTANT)'
 
 VERSION ?=
@@ -171,8 +172,8 @@ AMD     := $(if $(filter x86_64 amd64,$(shell uname -m)),,-exec "qemu-x86_64-sta
 .PHONY: record fixtures
 record: ## records the two replay logs of release VERSION (docs/internals/releasing.md)
 	@test -n "$(VERSION)" || { echo "make record VERSION=v0.3.0"; exit 2; }
-	@test ! -e internal/state/testdata/logs/$(VERSION).log.gz || { echo "$(VERSION) is recorded already"; exit 2; }
-	$(GO) test ./internal/state -skip TestReleasedLogs -count=1 -record testdata/logs/$(VERSION).log.gz -scenarios testdata/logs/$(VERSION)-scenarios.log.gz
+	@test ! -e internal/broker/state/testdata/logs/$(VERSION).log.gz || { echo "$(VERSION) is recorded already"; exit 2; }
+	$(GO) test ./internal/broker/state -skip TestReleasedLogs -count=1 -record testdata/logs/$(VERSION).log.gz -scenarios testdata/logs/$(VERSION)-scenarios.log.gz
 
 fixtures: ## writes the data fixtures of release VERSION with the binary of its COMMIT
 	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make fixtures VERSION=v0.3.0 COMMIT=abc1234"; exit 2; }
@@ -180,19 +181,19 @@ fixtures: ## writes the data fixtures of release VERSION with the binary of its 
 
 replay: qemu test-nextlevel ## the recorded logs of the releases, and one of now, on amd64, amd64 v3 and arm64: the same digests; and the next level's tests
 	mkdir -p $(TAPES)
-	$(GO) test ./internal/state -run 'TestRecord$$' -count=1 -record $(TAPES)/now.log.gz
-	GOARCH=amd64 GOAMD64=v1 $(GO) test $(AMD) ./internal/state -run 'TestReplay$$' -count=1 -logs $(TAPES)
-	GOARCH=amd64 GOAMD64=v3 $(GO) test $(AMD) $(if $(AMD),,$(V3)) ./internal/state -run 'TestReplay$$' -count=1 -logs $(TAPES)
-	GOARCH=arm64 $(GO) test -vet=off $(ARM) ./internal/state -run 'TestReplay$$' -count=1 -logs $(TAPES)
+	$(GO) test ./internal/broker/state -run 'TestRecord$$' -count=1 -record $(TAPES)/now.log.gz
+	GOARCH=amd64 GOAMD64=v1 $(GO) test $(AMD) ./internal/broker/state -run 'TestReplay$$' -count=1 -logs $(TAPES)
+	GOARCH=amd64 GOAMD64=v3 $(GO) test $(AMD) $(if $(AMD),,$(V3)) ./internal/broker/state -run 'TestReplay$$' -count=1 -logs $(TAPES)
+	GOARCH=arm64 $(GO) test -vet=off $(ARM) ./internal/broker/state -run 'TestReplay$$' -count=1 -logs $(TAPES)
 
 test-nextlevel: ## the tests of a binary that knows one more feature level
-	$(GO) test -tags nextlevel ./internal/state -run 'Level|Finalize|Next|Unknown|Replay' -count=1
+	$(GO) test -tags nextlevel ./internal/broker/state -run 'Level|Finalize|Next|Unknown|Replay' -count=1
 
 qemu: ## what runs the other architecture's tests
 	@command -v qemu-aarch64-static >/dev/null && command -v qemu-x86_64-static >/dev/null || { apt-get update -qq && apt-get install -y -qq qemu-user-static; }
 
 crash: ## power loss behind every write, sync and name of a node's directory, log and Pebble together: IMAGES of them from world SEED on
-	$(GO) test ./internal/store -run 'TestCrashImages$$' -count=1 -timeout 0 -v -images $(IMAGES) -seed $(SEED)
+	$(GO) test ./internal/storage/store -run 'TestCrashImages$$' -count=1 -timeout 0 -v -images $(IMAGES) -seed $(SEED)
 
 check: lint unit invariants ## what a commit has to pass
 	$(MAKE) fuzz SECONDS=10

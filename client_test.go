@@ -13,10 +13,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
-	"github.com/oncemq/oncemq/internal/leaktest"
-	"github.com/oncemq/oncemq/internal/websocket"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit/leaktest"
+	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 
 // bubble runs f with a client of a node under synctest, which fails if a goroutine is left.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // job is one message in a handler's hands.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // Delivery is a message delivered to a Receiver. Settle it once, with one of its methods or in a transaction. In a

@@ -93,7 +93,7 @@ func splitList(s string) []string {
 	return list
 }
 
-// shortName is a package's name in the table: amqp for internal/amqp, oncemq for the
+// shortName is a package's name in the table: server for internal/server, oncemq for the
 // root, the path for the rest.
 func shortName(path string) string {
 	if path == module {
@@ -135,11 +135,11 @@ func TestImportsFollowTheLattice(t *testing.T) {
 func TestPureCores(t *testing.T) {
 	banned := []string{"context", "sync", "net", "os", "log", "log/slog", "math/rand", "math/rand/v2", "sync/atomic", "crypto/rand", "io/fs", "syscall"}
 	pure := map[string][]string{
-		"state":    append([]string{"time", "unicode"}, banned...),
-		"command":  append([]string{"time", "unicode"}, banned...),
-		"selector": append([]string{"time", "unicode"}, banned...),
-		"amqp":     banned,
-		"engine":   banned,
+		"broker/state":         append([]string{"time", "unicode"}, banned...),
+		"broker/command":       append([]string{"time", "unicode"}, banned...),
+		"message/selector":     append([]string{"time", "unicode"}, banned...),
+		"protocol/amqp":        banned,
+		"protocol/amqp/engine": banned,
 	}
 	seen := 0
 	for _, p := range packages(t) {
@@ -161,7 +161,7 @@ func TestPureCores(t *testing.T) {
 
 func TestCoresReadNoClock(t *testing.T) {
 	for _, dir := range []string{
-		"internal/amqp", "internal/engine", "internal/client", "internal/frontend",
+		"internal/protocol/amqp", "internal/protocol/amqp/engine", "internal/client", "internal/protocol/amqp/frontend",
 		"internal/gateway",
 	} {
 		for path, file := range sources(t, dir) {
@@ -189,10 +189,10 @@ func TestCoresReadNoClock(t *testing.T) {
 
 func TestOneImporterEach(t *testing.T) {
 	only := map[string]string{
-		"github.com/xdg-go":             "auth",
-		"github.com/coder":              "websocket",
-		"go.etcd.io/raft":               "replica",
-		"github.com/cockroachdb/pebble": "store",
+		"github.com/xdg-go":             "security/auth",
+		"github.com/coder":              "transport/websocket",
+		"go.etcd.io/raft":               "cluster/replica",
+		"github.com/cockroachdb/pebble": "storage/store",
 	}
 	for _, p := range packages(t) {
 		for _, imp := range p.Imports {
@@ -223,7 +223,7 @@ func TestOneMakerOfTLS(t *testing.T) {
 			}
 			if sel, ok := lit.Type.(*ast.SelectorExpr); ok && sel.Sel.Name == "Config" {
 				if x, ok := sel.X.(*ast.Ident); ok && x.Name == "tls" {
-					if found++; path != "internal/certs/certs.go" {
+					if found++; path != "internal/security/certs/certs.go" {
 						t.Errorf("%s makes a tls.Config; package certs makes them all", path)
 					}
 				}
@@ -240,7 +240,7 @@ func TestOneMakerOfTLS(t *testing.T) {
 func TestClientStaysLight(t *testing.T) {
 	allowed := []string{module, "github.com/coder/websocket", "github.com/xdg-go/", "golang.org/x/text/"}
 	for _, p := range packages(t) {
-		if p.ImportPath != module && shortName(p.ImportPath) != "client" && shortName(p.ImportPath) != "engine" && shortName(p.ImportPath) != "amqp" {
+		if !slices.Contains([]string{"oncemq", "client", "protocol/amqp", "protocol/amqp/engine"}, shortName(p.ImportPath)) {
 			continue
 		}
 		for _, dep := range p.Deps {

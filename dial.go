@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/client"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // Dial connects to the first node that responds. urls is a comma-separated list, such as

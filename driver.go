@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/client"
-	"github.com/oncemq/oncemq/internal/tlsconn"
-	"github.com/oncemq/oncemq/internal/websocket"
+	"github.com/oncemq/oncemq/internal/security/certs"
+	"github.com/oncemq/oncemq/internal/transport/tlsconn"
+	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 
 // driver runs a client.Core: one goroutine that dials and keeps the time, one reader and one writer per socket, one for events.

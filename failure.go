@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // The two ways in which a handler can qualify its error. Test for them with errors.Is.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // Message is an AMQP message. Its body is the first of Value, Sequence and Data that is not nil; if all are nil, it has

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // propDuplicateID is the application property that carries Message.DuplicateID (C9).

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // node is a broker for these tests of the driver and the API: it accepts everything, keeps queues in memory and resumes sessions without

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // Requester sends requests to one address and matches the replies to them. It is safe for concurrent use, with any

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // Subscription is a named subscription to a topic. The first receiver creates it, with that receiver's selector.

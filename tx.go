@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // Tx is a transaction: its sends and settlements, on any number of queues, take effect atomically. Use it from one

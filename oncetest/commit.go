@@ -4,7 +4,7 @@ import (
 	"bufio"
 	"io"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // trap is set for one commit.

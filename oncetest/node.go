@@ -11,8 +11,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/internal/node"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/bench"
+	"github.com/oncemq/oncemq/internal/cli/bench"
 	"github.com/oncemq/oncemq/oncetest"
 	"github.com/oncemq/oncemq/test/cluster"
 )

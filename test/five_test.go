@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
 
 // Under load, three nodes grow to five, lose two at once, repair a third while one is down, and shrink back one node

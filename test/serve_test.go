@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/certs/certstest"
+	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/Azure/go-amqp"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/certs/certstest"
-	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 )
 
 // Each of a node's ports tells the clients of the others what it serves, and logs that once.

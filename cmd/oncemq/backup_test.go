@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/internal/node"
 )
 

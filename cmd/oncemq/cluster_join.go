@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/node"
+	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 func initCommand() *cobra.Command {

@@ -18,9 +18,9 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // loginFlags are for the commands that connect over AMQP.

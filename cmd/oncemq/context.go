@@ -15,9 +15,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
+	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 // contexts is the user's file of them. It has the names of files with secrets, never a secret.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oncemq/oncemq/internal/cluster/fsck"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/fsck"
-	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/storage/store"
 )
 
 // errDamaged is the end of an fsck that found damage, which is printed by then.

@@ -20,10 +20,10 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/cli/export"
+	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/export"
 	"github.com/oncemq/oncemq/internal/input"
-	"github.com/oncemq/oncemq/internal/terminal"
 )
 
 const messageColumns = "position id count held properties body | delayed bytes reason from"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/terminal"
+	"github.com/oncemq/oncemq/internal/cli/terminal"
 )
 
 // all runs command lines that must succeed.

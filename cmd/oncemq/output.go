@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/terminal"
 )
 
 type object = map[string]any

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/terminal"
+	"github.com/oncemq/oncemq/internal/cli/terminal"
 )
 
 // progress shows on a terminal how far something is, until end is called. done is asked from another goroutine; a total of 0 isn't known.

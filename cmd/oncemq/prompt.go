@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/terminal"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // ownTerminal is the terminal of whoever runs the command, whatever its standard input is.

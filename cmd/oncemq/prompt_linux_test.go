@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // pty makes a terminal: what is typed goes to the first, which shows what a screen would;

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/replica"
 )
 
 func recoverCommand() *cobra.Command {

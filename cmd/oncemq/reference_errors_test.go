@@ -112,7 +112,7 @@ func constantsTable(t *testing.T, title string, constants []declared) string {
 }
 
 func rollbackReasonsTable(t *testing.T) string {
-	return constantsTable(t, "Reason", declarations(t, "internal/command", `^Reason[A-Z]`))
+	return constantsTable(t, "Reason", declarations(t, "internal/broker/command", `^Reason[A-Z]`))
 }
 
 func exitCodesTable(t *testing.T) string {
@@ -121,10 +121,10 @@ func exitCodesTable(t *testing.T) string {
 
 // conditionsTable lists the conditions that the broker uses, by name or by value.
 func conditionsTable(t *testing.T) string {
-	broker := sourceText(t, "internal/engine", "internal/frontend", "internal/gateway", "internal/server",
-		"internal/state")
+	broker := sourceText(t, "internal/protocol/amqp/engine", "internal/protocol/amqp/frontend", "internal/gateway", "internal/server",
+		"internal/broker/state")
 	var used []declared
-	for _, d := range declarations(t, "internal/amqp", `^ErrCond`) {
+	for _, d := range declarations(t, "internal/protocol/amqp", `^ErrCond`) {
 		if strings.Contains(broker, "amqp."+d.name) || strings.Contains(broker, strconv.Quote(d.value)) {
 			used = append(used, d)
 		}

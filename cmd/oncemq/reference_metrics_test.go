@@ -10,12 +10,12 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/metrics"
-	"github.com/oncemq/oncemq/internal/replica"
+	"github.com/oncemq/oncemq/internal/admin/metrics"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/broker/state/statetest"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/server"
-	"github.com/oncemq/oncemq/internal/state"
-	"github.com/oncemq/oncemq/internal/state/statetest"
 )
 
 // scrape returns /metrics for a node that has at least one series of every family. s is nil for a follower.
@@ -46,7 +46,7 @@ func stateWithQuota() *state.Machine {
 func metricsTables(t *testing.T) string {
 	follower, leader := scrape(t, nil), scrape(t, metrics.Look(stateWithQuota()))
 	put := regexp.MustCompile(`(?:\.put|\.by|histogram)\(\s*"(\w+)"`)
-	for _, m := range put.FindAllStringSubmatch(sourceText(t, "internal/metrics"), -1) {
+	for _, m := range put.FindAllStringSubmatch(sourceText(t, "internal/admin/metrics"), -1) {
 		if !strings.Contains(leader, "# HELP oncemq_"+m[1]+" ") {
 			t.Errorf("the sample node in scrape has no series of oncemq_%s", m[1])
 		}

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // readSecret reads a password or token from a file, or from standard input if file is -. Errors wrap config.ErrUsage.

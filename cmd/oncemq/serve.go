@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/events"
+	"github.com/oncemq/oncemq/internal/admin/events"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/node"
-	"github.com/oncemq/oncemq/internal/replica"
 )
 
 func serveCommand() *cobra.Command {

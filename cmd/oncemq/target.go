@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
+	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 // A target says how to reach a cluster. Its keys are the names in targetFlags and loginFlags. A context is a target

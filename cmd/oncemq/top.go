@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/events"
-	"github.com/oncemq/oncemq/internal/terminal"
+	"github.com/oncemq/oncemq/internal/admin/events"
+	"github.com/oncemq/oncemq/internal/cli/terminal"
 )
 
 const topColumns = "name in/s out/s again/s depth in_flight consumers oldest_s | unsettled_s bytes"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/terminal"
+	"github.com/oncemq/oncemq/internal/cli/terminal"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // Access is what a user was granted, or a role, which has grants alone.

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/state"
 )
 
 // Sessions, links and open transactions are not replicated: only the node that a client is connected to knows them. So

@@ -12,9 +12,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // api holds the handlers.

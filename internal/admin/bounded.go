@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/oncemq/oncemq/internal/origin"
+	"github.com/oncemq/oncemq/internal/transport/origin"
 )
 
 // bounded is a listener with so many connections at most: idle callers must not take the descriptors that the log needs. Where there is no room, the oldest

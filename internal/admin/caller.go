@@ -14,10 +14,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/certs"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 // caller is who has made a request; the zero one is nobody.

@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // maxAnswer bounds what is read of an answer.

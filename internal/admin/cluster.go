@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // fakeCluster is Members, Leadership and Service in one; it keeps what it was asked.

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // DuplicateIDs is the answer of GET /api/v1/queues/NAME/duplicates.

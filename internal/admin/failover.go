@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // Endpoint is the admin API of one node. Its fields are as in [Client].

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // WrongKind returns the error for an address that is of kind is, where a request or command expects want.

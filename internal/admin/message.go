@@ -13,10 +13,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/selector"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message/selector"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // Slice is some of a queue's messages, in its order.

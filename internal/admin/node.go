@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // Node is the node that the API speaks for. All methods are safe for concurrent use.

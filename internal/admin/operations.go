@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/events"
+	"github.com/oncemq/oncemq/internal/admin/events"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // operation is one method of one path.

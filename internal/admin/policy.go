@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/input"
-	"github.com/oncemq/oncemq/internal/state"
 )
 
 // Settings are what a policy says: names of command.Settings, and values as JSON has them.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/pattern"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
 
 // AtRisk estimates how many of an address's stored messages may be dropped if the policies before are replaced by

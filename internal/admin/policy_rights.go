@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/pattern"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/pattern"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // A policy acts on messages, so it must not give its author what the author's grants withhold. The state does not

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // Outcome is where a transaction stands: open, prepared, committed, rolled-back or expired.

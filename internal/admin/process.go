@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/events"
+	"github.com/oncemq/oncemq/internal/admin/events"
 )
 
 // Process is the node as a program that runs. All methods are safe for concurrent use.

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // The kinds of a Queue.

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // Usage is how much of its limits a user has used. StoredBytes and SendRate, the messages in the last full second, are

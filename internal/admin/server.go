@@ -14,9 +14,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/auth"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/sniff"
+	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
 // Config is what a Server is made from.

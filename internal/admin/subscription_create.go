@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/selector"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
 // NewSubscription describes a durable subscription to create.

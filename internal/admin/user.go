@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // Users is the users of the cluster as the API needs them. All methods are safe for

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // fakeUsers is a Users whose answers a test sets.

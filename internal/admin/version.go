@@ -6,7 +6,7 @@ import (
 	"os/user"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // TimeSet says that civil time was set.

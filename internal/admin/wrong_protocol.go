@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/sniff"
+	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
 // headerTimeout bounds the TLS handshake, and then the reading of a request's header.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // Where questions go (amqp-extensions.md).

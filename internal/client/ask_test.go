@@ -3,7 +3,7 @@ package client
 import (
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // asked asks about a transaction that was committed, and fails the test if no answer comes.

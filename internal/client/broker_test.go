@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // cluster is what a cluster's replicated state would hold, as far as the client can tell, written for these tests. It survives

@@ -3,8 +3,8 @@ package client
 import (
 	"encoding/binary"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // browser is how far a receiver has come that reads a queue without taking anything. The broker knows nothing of it beyond the connection, so that the next

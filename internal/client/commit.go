@@ -3,7 +3,7 @@ package client
 import (
 	"errors"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // Commit asks for the commit. Op tells the outcome. Called again it only waits.

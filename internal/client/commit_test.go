@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // transfer is the story of most tests here: receive one, send one, commit.

@@ -3,7 +3,7 @@ package client
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // Config is who the client is and how it moves. The driver has filled in the defaults where not said otherwise.

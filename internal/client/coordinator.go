@@ -4,8 +4,8 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // coordinator is a session's control link. It isn't resumed: transactions live with the session (T7).

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // Core is one client: at most one connection, and the sessions that survive it.

@@ -3,7 +3,7 @@ package client
 import (
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // fail ends the session for good.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // FuzzCore: whatever a broker sends, in whatever state of the client, it doesn't panic, and consumes or waits.

@@ -3,7 +3,7 @@ package client
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // Input takes bytes that came over the socket of serial and says how many it consumed; the rest is to be handed in again with

@@ -3,7 +3,7 @@ package client
 import (
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // maxUnknown is how many outcomes that no caller has seen a session may hold (C2).

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // sendOpen opens the connection once SASL is through. The capability asks the broker to know us as its own client: attempts fence, sessions

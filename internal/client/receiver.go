@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // DefaultPrefetch is how many deliveries may wait here; maxHeld bounds what a link holds unsettled

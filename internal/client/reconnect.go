@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // phase is where the connection stands.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/oncemq/oncemq/internal/mutant"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // lost: the connection is gone, and with it what its node had collected.

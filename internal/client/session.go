@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // SessionID is the identity that the log gave a session (C1).

@@ -1,6 +1,6 @@
 package client
 
-import "github.com/oncemq/oncemq/internal/amqp"
+import "github.com/oncemq/oncemq/internal/protocol/amqp"
 
 // Source is what a receiver asks for.
 type Source struct {

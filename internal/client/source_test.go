@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // A browser sees each message once, also where its connection breaks in the middle, and takes none.

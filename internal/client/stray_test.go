@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 var errGone = amqp.Error{Condition: amqp.ErrCondResourceDeleted, Description: "gone"}

@@ -3,8 +3,8 @@ package client
 import (
 	"fmt"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // Subscription is what a receiver reads of a topic (conformance.md rows 73 to 79).

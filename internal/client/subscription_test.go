@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 func durableReceiver(r *rig) (*Session, *Receiver) {

@@ -1,6 +1,6 @@
 package client
 
-import "github.com/oncemq/oncemq/internal/amqp"
+import "github.com/oncemq/oncemq/internal/protocol/amqp"
 
 // askTemporary asks for a queue that the broker makes and names, and that goes with the link or its connection.
 func askTemporary(s *amqp.Source) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // RollbackError is the broker's reason for a rollback.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/selector"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
 // The reserved addresses. They store nothing: a protocol that has no requests of its own for outcomes can offer them as

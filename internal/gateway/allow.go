@@ -3,7 +3,7 @@ package gateway
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // The policy for replicated credit [3.4].

@@ -1,6 +1,6 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/command"
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // browser is a consumer's position in the queue that it browses. The state knows nothing of it: it reads this node's
 // replica one slice at a time [4.7]. It also gets the messages that consumers hold, because it would otherwise miss one

@@ -1,6 +1,6 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/command"
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // Close ends the connection because the client closed it, fell silent or broke the protocol. The cause decides whether
 // its deliveries count as failed, and whether its sessions wait for it to come back. Codec.Closed is not called.

@@ -1,6 +1,6 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/command"
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // operationCost is roughly the memory in bytes that an operation holds besides its message.
 const operationCost = 256

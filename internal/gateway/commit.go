@@ -1,8 +1,8 @@
 package gateway
 
 import (
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/mutant"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // Decision is how a client ends a transaction. The zero value commits it.

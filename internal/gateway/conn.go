@@ -3,7 +3,7 @@ package gateway
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // phase is how far a connection has come.

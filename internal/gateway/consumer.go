@@ -1,6 +1,6 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/command"
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // Consumer delivers the messages of a queue or subscription to a client. A browser is a consumer that gets copies.
 type Consumer struct {

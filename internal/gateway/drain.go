@@ -1,6 +1,6 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/command"
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // drain is a client's request for all messages that are available now, up to its credit [4.6].
 //

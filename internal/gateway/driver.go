@@ -3,7 +3,7 @@ package gateway
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // maxRounds limits the reads and the writes of one turn, so that a busy connection also gets to its mail and timers.

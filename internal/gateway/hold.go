@@ -1,6 +1,6 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/command"
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // With when-full=hold, a producer is stopped by denying it credit. Credit that is in use cannot be taken back, so such
 // a producer is paced: its credit and its unapplied sends together stay within a small window.

@@ -3,7 +3,7 @@ package gateway
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // MaxBacklog is the size in bytes of this node's unapplied commands above which no producer gets credit [8.6].

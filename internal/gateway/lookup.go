@@ -3,7 +3,7 @@ package gateway
 import (
 	"maps"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // A transaction's sends reach the state only with its commit, but the answer to a send must say what will become of it.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // What goes into the log for several links or transactions stands in their order, not in a map's.

@@ -1,6 +1,6 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/command"
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // Envelope describes one delivery of a stored message.
 type Envelope struct {

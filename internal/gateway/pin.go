@@ -3,7 +3,7 @@ package gateway
 import (
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // The state learns of a transaction's sends only at its commit, so an auto-delete address could go before that: JMS

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // This file lists everything that a protocol adapter implements. A receipt is a value of the adapter's choice: the

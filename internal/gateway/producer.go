@@ -3,7 +3,7 @@ package gateway
 import (
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // Producer takes a client's messages for one address. An anonymous producer has none: each message names its own.

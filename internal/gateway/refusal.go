@@ -1,6 +1,6 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/command"
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // Refusal explains why a request failed. The gateway's refusals and the state's have the same form. A protocol maps the
 // condition to its own codes, and shows the description to the user.

@@ -3,7 +3,7 @@ package gateway
 import (
 	"cmp"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // proposeRollback proposes the rollback that answers Finish.

@@ -3,8 +3,8 @@ package gateway
 import (
 	"fmt"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/mutant"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // MaxMessageSize is the size in bytes of the largest message (limits.md).

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // A user's send rate is enforced through credit, so nothing is refused. Credit is paid for in advance: a producer

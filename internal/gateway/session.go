@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // Session groups producers, consumers and transactions. A new session exists on this node only. Open gives it an

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // maxTxs limits the undecided transactions of a connection.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // Census counts what the connections of a node have now, and what they have done.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/replica"
 )
 
 // Serve runs a node until ctx ends, and then returns nil. A node that was too far behind and has fetched a newer state ends by

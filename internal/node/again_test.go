@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/localcluster"
 )
 
 // said takes a node's log.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/backup"
-	"github.com/oncemq/oncemq/internal/replica"
-	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/cluster/backup"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/storage/store"
 )
 
 // backups is the replica as package admin wants it for backups.

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/backup"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/cluster/backup"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/localcluster"
-	"github.com/oncemq/oncemq/internal/replica"
 )
 
 const alicePassword = "correct horse battery staple"

@@ -13,8 +13,8 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/export"
+	"github.com/oncemq/oncemq/internal/cli/export"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // TestExportAndImport: what is exported and imported into another queue is what it was, byte for byte, more than a transaction of

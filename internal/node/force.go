@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/certs"
-	"github.com/oncemq/oncemq/internal/replica"
-	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/security/certs"
+	"github.com/oncemq/oncemq/internal/storage/store"
 )
 
 // forcingName is the file that says that a directory is being made that of a new cluster: which one, so that a second call

@@ -16,13 +16,13 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/certs"
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/localcluster"
-	"github.com/oncemq/oncemq/internal/peer"
-	"github.com/oncemq/oncemq/internal/replica"
+	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 var quiet = slog.New(slog.DiscardHandler)

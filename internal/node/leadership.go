@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/replica"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 )
 
 // leadership is who leads the cluster: it implements admin.Leadership.

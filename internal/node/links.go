@@ -7,10 +7,10 @@ import (
 	"net"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/certs"
+	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/peer"
-	"github.com/oncemq/oncemq/internal/replica"
+	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 // renewEvery is how often a node looks whether its certificate is to be renewed; soonDays is when it warns of one that it can't renew.

@@ -3,8 +3,8 @@ package node
 import (
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // An operator who sees five voters must be able to stop any two.

@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/bench"
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cli/bench"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/replica"
 	"github.com/oncemq/oncemq/internal/server"
-	"github.com/oncemq/oncemq/internal/state"
 )
 
 // stopTimeout bounds each stage of a graceful stop, the flush excepted.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/certs"
+	"github.com/oncemq/oncemq/internal/admin/events"
+	"github.com/oncemq/oncemq/internal/admin/metrics"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/events"
-	"github.com/oncemq/oncemq/internal/metrics"
+	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 // process is what outlasts the lives of a node: its log, its metrics, and what a reload changes.

@@ -3,8 +3,8 @@ package node
 import (
 	"fmt"
 
-	"github.com/oncemq/oncemq/internal/frontend"
 	"github.com/oncemq/oncemq/internal/protocol"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 )
 
 // protocols lists the wire protocols that the node serves. The first one is the default.

@@ -4,9 +4,9 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/frontend"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 )
 
 // servers are the other members as clients reach them, with TLS or without: a client is told of them when it connects.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/frontend"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 )
 
 // TestServers: of which nodes a client is told, by how it came.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/certs/certstest"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 )
 
 // ask makes a request of the admin API and gives status and body.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/sniff"
+	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
 // Protocol is a wire protocol that a node serves. It is safe for concurrent use.

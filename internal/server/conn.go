@@ -11,12 +11,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/origin"
-	"github.com/oncemq/oncemq/internal/sniff"
-	"github.com/oncemq/oncemq/internal/tlsconn"
-	"github.com/oncemq/oncemq/internal/websocket"
+	"github.com/oncemq/oncemq/internal/transport/origin"
+	"github.com/oncemq/oncemq/internal/transport/sniff"
+	"github.com/oncemq/oncemq/internal/transport/tlsconn"
+	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 
 // lingerTime is how long a closed connection's last bytes may take to be seen before the socket is torn down: closing a

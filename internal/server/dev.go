@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // With Config.Guests, a --dev node lets any name and password in as the anonymous principal, unless the name belongs to

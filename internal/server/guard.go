@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/auth"
+	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
 // Users is where a listener looks users up.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
-	"github.com/oncemq/oncemq/internal/sniff"
+	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
 // secure takes the TLS handshake, where the listener has TLS.

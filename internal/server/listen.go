@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/sniff"
+	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
 // listener is one bound address.

@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // probeTime is how long a probed peer has to show that it is alive.

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/certs"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
+	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
 // attempt authenticates one client, whatever its protocol. It implements protocol.Login.

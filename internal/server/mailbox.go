@@ -3,7 +3,7 @@ package server
 import (
 	"sync"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 )
 

@@ -14,15 +14,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/certs"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/engine"
-	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/leaktest"
 	"github.com/oncemq/oncemq/internal/protocol"
-	"github.com/oncemq/oncemq/internal/replica"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
+	"github.com/oncemq/oncemq/internal/security/certs"
+	"github.com/oncemq/oncemq/internal/testkit/leaktest"
 )
 
 // patience is how long a test waits for what must come.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/sniff"
-	"github.com/oncemq/oncemq/internal/websocket"
+	"github.com/oncemq/oncemq/internal/transport/sniff"
+	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 
 // upgrade takes the WebSocket handshake, where the listener is for that, before the login and in the same bounds as the TLS handshake.

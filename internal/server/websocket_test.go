@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/certs"
-	"github.com/oncemq/oncemq/internal/certs/certstest"
-	"github.com/oncemq/oncemq/internal/engine"
-	"github.com/oncemq/oncemq/internal/frontend"
 	"github.com/oncemq/oncemq/internal/protocol"
-	"github.com/oncemq/oncemq/internal/websocket"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
+	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/security/certs"
+	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 
 func withWS(c *Config) { c.ListenWS = "127.0.0.1:0" }

@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
-	"github.com/oncemq/oncemq/internal/command"
 )
 
 // asker is a client that asks for the outcomes of others' transactions (C3).

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // browser looks at a queue without taking anything, again and again from the front (distribution-mode copy). By the end of a look it has seen each message once that

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // churner sends to and consumes from a queue that administrators delete, purge and make again, by itself and in transactions:

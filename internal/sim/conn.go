@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
 )

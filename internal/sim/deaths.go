@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // lastWord lets a node die right behind something that it wrote to a client: the answer arrives, and has to be true without the

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/oncemq/oncemq/internal/mutant"
-	"github.com/oncemq/oncemq/internal/replica"
-	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // Disk is one machine's disk, with the log and the state of its node on it, in memory. It outlives the process (Kill) and,

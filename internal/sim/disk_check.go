@@ -3,8 +3,8 @@ package sim
 import (
 	"hash/crc32"
 
-	"github.com/oncemq/oncemq/internal/replica"
-	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/storage/store"
 )
 
 // stored is what an entry is known by.

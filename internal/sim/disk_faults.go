@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/storage/store"
 )
 
 // diskFault draws what a disk does. At the first error the process must end, and answer nothing that rests on what failed (C14).

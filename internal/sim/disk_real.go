@@ -8,8 +8,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/oncemq/oncemq/internal/replica"
-	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/storage/store"
 )
 
 // realDisk is a Disk that holds package store's own log and state, in memory: slower than the twins, but what recovers from

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/replica"
-	"github.com/oncemq/oncemq/internal/store"
-	"github.com/oncemq/oncemq/internal/store/storetest"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/store/storetest"
 )
 
 func testDisk(seed uint64) *Disk { return newTestDisk(seed, false) }

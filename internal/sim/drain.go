@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/client"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // Bounds of what must end once everything is healed (K10). A dead client's messages come back after its idle time-out and a

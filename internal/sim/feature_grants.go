@@ -4,9 +4,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // A user, the queue that it may always send to, and the queue that it may send to for a while.

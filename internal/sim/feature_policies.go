@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // The queues that have a policy, or are paused.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // requests is the queue of a service that replies to temporary queues.

@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // queueRules is what the checkers must know about a queue with a policy. Every field may be nil.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // fiveFounders is how many nodes a world of five voters begins with. With an operator, three may grow to five.

@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // foreign is what clients that are not ours have in common: an engine.Conn that is made anew, on the next node, whenever its

@@ -3,8 +3,8 @@ package sim
 import (
 	"fmt"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // verdict is what a client was told of something that it asked for.

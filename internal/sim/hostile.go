@@ -3,8 +3,8 @@ package sim
 import (
 	"bytes"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // hostile is a client whose bytes are wrong: by a few bits in what a real one says, or altogether. Its node must do no more

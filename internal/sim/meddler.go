@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // meddler is an operator who closes the connections of the other jobs, and moves messages to and fro between two queues, by what any node has shown, however

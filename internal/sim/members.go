@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/replica"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
 )
 
 // configured is a configuration that was committed, and the entry that made it; 0 is the founders'.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/storage/store"
 )
 
 // logPath and statePath are in messages only.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/oncemq/oncemq/internal/mutant"
-	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // stateImage is what a disk has of a state: what was flushed, and the changes since, any first ones of which a flush that

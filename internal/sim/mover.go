@@ -3,8 +3,8 @@ package sim
 import (
 	"fmt"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // mover consumes from a queue, and produces to others, in transactions (W3). Some it rolls back, some it abandons, about some

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // civilSlack is how far the cluster's civil time may be ahead of the world's once it was set, while all clocks are right.

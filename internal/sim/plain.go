@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // plain is a client as Qpid JMS is one: none of our capabilities, one session, local transactions. It waits for declared, sends

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
-	"github.com/oncemq/oncemq/internal/command"
 )
 
 // manager is a transaction manager (W4): another process than the movers that prepare for it, under the names of their transactions. It learns of them from the

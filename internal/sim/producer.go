@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // job is a client's part of the workload. It ends by itself once the world is winding up.

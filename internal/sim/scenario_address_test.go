@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/mutant"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // addressScenarios are those of what an address stores, and who sees it: duplicates, selectors, browsers, topics.

@@ -3,12 +3,12 @@ package sim
 import (
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/frontend"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/mutant"
-	"github.com/oncemq/oncemq/internal/state"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // clusterScenarios are those of an operator's week: large jobs, wrong and lost nodes, limits.

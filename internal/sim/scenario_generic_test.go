@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // generic is a client as any AMQP 1.0 library makes one: none of our capabilities, and no connection but those that a story

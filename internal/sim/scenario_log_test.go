@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/mutant"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // logScenarios are those of sections 4 to 6: work inside Apply, times, large commands, storage.

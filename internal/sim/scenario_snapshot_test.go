@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/mutant"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // snapshotScenarios are those of nodes that get a checkpoint in the place of entries.

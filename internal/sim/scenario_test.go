@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/mutant"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 var update = flag.Bool("update", false, "write the transcripts of testdata anew")

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/mutant"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // transactionScenarios are those of section 2: transactions and outcomes.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/command"
-	"github.com/oncemq/oncemq/internal/peer"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
 // held is a frame between nodes that a scenario has taken off the wire.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/replica"
-	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/storage/store"
 )
 
 // checkpoint is a copy of a node's state for one that is too far behind. It is gone with the process that made it.

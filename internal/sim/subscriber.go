@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // subscriber reads a subscription of a topic. It leaves and comes back, in the same session or as another process through another node; it dies and is

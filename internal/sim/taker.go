@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/engine"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // taker is a plain client that receives outside of transactions. One that drains, as JMS's receiveNoWait does, has its queue to

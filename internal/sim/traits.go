@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
-	"github.com/oncemq/oncemq/internal/command"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // traits are what a message says of itself that decides when, in which order and to whom it is handed out. In most worlds none has any.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
 
 // The targets for a node that missed a gigabyte, while sends run at a quarter of their highest rate.

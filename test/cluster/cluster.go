@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
 
 // ReadyBound is how long a node may take from its start to being ready.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/replica"
-	"github.com/oncemq/oncemq/internal/store"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/storage/store"
 )
 
 // Same kills all nodes, which have nothing to do any more, and compares their states at the same index, as their disks have them (K8). It fails the

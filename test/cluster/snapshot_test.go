@@ -18,7 +18,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
 
 // load sends messages until it is stopped, at most so many a second.

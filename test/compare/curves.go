@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/bench"
+	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
 // curve is one work of ours, on a new cluster, while one thing changes.

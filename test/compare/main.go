@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/bench"
+	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
 var (

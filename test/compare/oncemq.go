@@ -10,8 +10,8 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/bench"
-	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/cli/bench"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
 
 // cluster is ours, with the default settings.

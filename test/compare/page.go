@@ -8,7 +8,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/oncemq/oncemq/internal/bench"
+	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
 //go:embed page.md.tmpl

@@ -27,7 +27,7 @@ var stages = []stage{
 	{"log", regexp.MustCompile(`\.appendLoop$`)},
 	{"raft", regexp.MustCompile(`\.raftLoop$`)},
 	{"apply", regexp.MustCompile(`\.applyLoop$`)},
-	{"peers", regexp.MustCompile(`/internal/peer\.`)},
+	{"peers", regexp.MustCompile(`/internal/cluster/peer\.`)},
 	{"connections", regexp.MustCompile(`/internal/server\.`)},
 	{"scheduler", regexp.MustCompile(`^runtime\.(mcall|mstart|schedule)$`)},
 	{"other", regexp.MustCompile(``)},

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/bench"
+	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/certs/certstest"
-	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/demo"
-	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/cli/demo"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 

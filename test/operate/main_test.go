@@ -17,8 +17,8 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/auth"
-	"github.com/oncemq/oncemq/internal/certs/certstest"
+	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/test/cluster"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // coloured is a message with an application property.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // inGroup is a message of a group; its sequence is -1 where it ends that.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // attack is what one hostile client sends, behind a good beginning unless raw, and which Close it gets: the condition, or "" for none,

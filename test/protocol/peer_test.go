@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // peer is a client that says only what it is told to, one frame at a time. One goroutine uses it.

@@ -3,7 +3,7 @@ package protocol
 import (
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // Who subscribes to a name with wildcards gets what is sent to the topics that match, in the order of its coming, also to those that are made later. Nobody sends to such a name,

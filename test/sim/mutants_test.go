@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/mutant"
 	"github.com/oncemq/oncemq/internal/sim"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 var (

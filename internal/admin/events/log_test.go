@@ -1,0 +1,85 @@
+package events
+
+import (
+	"bytes"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+func TestRepeatsAreBoundedButChangesAreNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		l := New(Handler(&out, false))
+		if err := l.Configure(Levels{"": slog.LevelError, "audit": slog.LevelInfo}, ""); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 * kept {
+			for _, code := range []string{"audit.refused", "audit.request", "raft.role"} {
+				l.Logger().Info("text", "event", code)
+			}
+		}
+		<-time.After(window)
+		l.Logger().With("event", "audit.refused").Info("text")
+		for text, want := range map[string]int{"audit.refused": burst + 1, "audit.request": 2 * kept, "raft.role": 0, "omitted=1900": 1} {
+			if got := strings.Count(out.String(), text); got != want {
+				t.Errorf("%s %d times, want %d", text, got, want)
+			}
+		}
+		if len(l.Recent()) != kept || l.Counts()["raft.role"] != 2*kept {
+			t.Error(len(l.Recent()), l.Counts())
+		}
+	})
+}
+
+// TestEveryEventHasACodeAndAPage, and every page an event.
+func TestEveryEventHasACodeAndAPage(t *testing.T) {
+	logs, code := regexp.MustCompile(`^[\w.]*([lL]ogger|log|l\.l)(\.With\(.*\))?\.(Debug|Info|Warn|Error|Log)\(`),
+		regexp.MustCompile(`"event",\s+"([\w.-]+)"`)
+	used := map[string]bool{"node.other": true}
+	var files []string
+	for _, depth := range []string{"*", "*/*", "*/*/*", "*/*/*/*", "*/*/*/*/*"} {
+		found, _ := filepath.Glob("../../../" + depth + "/*.go")
+		files = append(files, found...)
+	}
+	for _, file := range files {
+		if !regexp.MustCompile(`^(\.\./)+(internal|cmd)/`).MatchString(file) || strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		text, _ := os.ReadFile(file)
+		tree, err := parser.ParseFile(token.NewFileSet(), file, text, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for n := range ast.Preorder(tree) {
+			if _, ok := n.(*ast.CallExpr); ok && logs.Match(text[n.Pos()-1:n.End()-1]) {
+				if m := code.FindSubmatch(text[n.Pos()-1 : n.End()-1]); m != nil {
+					used[string(m[1])] = true
+				} else {
+					t.Errorf("%s: no code in %s", file, text[n.Pos()-1:n.End()-1])
+				}
+			}
+		}
+	}
+	page, _ := os.ReadFile("../../../docs/reference/events.md")
+	for _, m := range regexp.MustCompile(`## ((\w+)\.\S+)`).FindAllStringSubmatch(string(page), -1) {
+		if !used[m[1]] || !slices.Contains(config.Components, m[2]) {
+			t.Errorf("nothing logs %s, or log-level can't name it", m[1])
+		}
+		delete(used, m[1])
+	}
+	if len(used) > 0 {
+		t.Errorf("docs/reference/events.md lacks %v", used)
+	}
+}

@@ -1,0 +1,138 @@
+package metrics
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/state"
+)
+
+// State is the replicated state at the moment of a scrape.
+type State struct {
+	counters state.Counters
+	traffic  state.Traffic
+	branches []state.BranchInfo
+	all      []state.Watched
+	chosen   []*state.Watched
+	quotas   []quota
+}
+
+// Look copies what is needed out of a machine.
+func Look(m *state.Machine) *State {
+	now := time.Now().UnixMilli()
+	return &State{
+		counters: m.Counters(), traffic: m.Traffic(), branches: m.Branches(), all: m.WatchAll(now),
+		quotas: quotasOf(m, now),
+	}
+}
+
+// Choose says which queues get series of their own: of those that only matches (nil: all) the deepest, up to most. Temporary ones never do: each has a new name.
+func (x *State) Choose(only *regexp.Regexp, most int) {
+	for i := range x.all {
+		if q := &x.all[i]; !q.Temporary && (only == nil || only.MatchString(q.Name)) {
+			x.chosen = append(x.chosen, q)
+		}
+	}
+	if len(x.chosen) > most {
+		slices.SortFunc(x.chosen, func(a, b *state.Watched) int {
+			return cmp.Or(cmp.Compare(b.Depth, a.Depth), cmp.Compare(a.Incarnation, b.Incarnation))
+		})
+		x.chosen = x.chosen[:most]
+	}
+}
+
+func (x *State) collect(s series) {
+	var depth uint64
+	for i := range x.all {
+		depth += x.all[i].Depth
+	}
+	c, t := &x.counters, &x.traffic
+	s.put("queues", "Queues and topics.", float64(len(x.all)))
+	s.put("messages", "Messages in all queues and topics.", float64(depth))
+	s.put("messages_accepted_total", "Messages stored, once for each address.", float64(t.Stored))
+	s.put("messages_delivered_total", "Messages delivered to consumers.", float64(t.Delivered))
+	s.put("messages_redelivered_total", "Deliveries of messages that a consumer may have seen before.",
+		float64(t.Redelivered))
+	s.put("messages_acknowledged_total", "Messages consumed.", float64(t.Consumed))
+	s.put("messages_expired_total", "Messages that expired.", float64(c.ExpiredMessages))
+	s.put("messages_dead_lettered_total", "Messages moved to a dead-letter queue.", float64(c.DeadLettered))
+	s.put("messages_deduplicated_total", "Duplicate or resent messages that were not stored again.",
+		float64(c.Duplicates+c.Resent))
+	s.put("messages_displaced_total", "Messages replaced by newer ones in a ring or last-value queue.",
+		float64(c.Displaced))
+	s.put("messages_presettled_lost_total", "Pre-settled messages that a failed node may not have delivered.",
+		float64(c.LostPresettled))
+	s.put("duplicate_ids_forgotten_total", "Duplicate IDs evicted early because memory was low.",
+		float64(c.ForgottenIDs))
+	s.by("tx_total", "Transactions by outcome.", "result", map[string]uint64{"committed": c.Committed, "rolled_back": c.RolledBack})
+	prepared, oldest := 0, 0.0
+	for _, b := range x.branches {
+		if b.Decided == 0 {
+			prepared, oldest = prepared+1, max(oldest, time.Since(time.UnixMilli(b.Prepared)).Seconds())
+		}
+	}
+	s.put("tx_prepared", "Prepared transactions waiting for a decision.", float64(prepared))
+	s.put("tx_heuristic", "Heuristic outcomes not yet reported to their owners.", float64(len(x.branches)-prepared))
+	s.put("tx_oldest_prepared_age_seconds", "Age of the oldest prepared transaction.", oldest)
+	for i := range x.quotas {
+		x.quotas[i].collect(s)
+	}
+}
+
+// ofQueues are the series of a queue; those without help go on with the family before them.
+var ofQueues = []struct {
+	name, help, label string
+	value             func(*state.Watched) uint64
+}{
+	{
+		"messages", "Messages in the queue, by state; those held by prepared transactions are in flight.",
+		`,state="ready"`, func(q *state.Watched) uint64 { return q.Depth - min(q.Depth, q.InFlight+q.Delayed) },
+	},
+	{"messages", "", `,state="inflight"`, func(q *state.Watched) uint64 { return q.InFlight }},
+	{"messages", "", `,state="delayed"`, func(q *state.Watched) uint64 { return q.Delayed }},
+	{"bytes", "Total size of the queue's messages.", "", func(q *state.Watched) uint64 { return q.Bytes }},
+	{"consumers", "Consumers attached to the queue.", "", func(q *state.Watched) uint64 { return uint64(q.Links) }},
+	{
+		"oldest_message_age_seconds", "How long the next message has waited, counted from the node's start at most.", "",
+		func(q *state.Watched) uint64 { return q.Waiting },
+	},
+	{
+		"oldest_unsettled_age_seconds", "Longest time that a consumer has left a delivery unsettled.", "",
+		func(q *state.Watched) uint64 { return q.Unsettled },
+	},
+	{"accepted_total", "Messages stored in the queue.", "", func(q *state.Watched) uint64 { return q.Stored }},
+	{
+		"acknowledged_total", "Messages consumed from the queue.", "",
+		func(q *state.Watched) uint64 { return q.Consumed },
+	},
+}
+
+var escaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+
+// writeQueues writes the text form itself: the library would make, hash and sort an object for each of thousands of series, in each scrape.
+func (x *State) writeQueues(to io.Writer) {
+	w := bufio.NewWriterSize(to, 64<<10)
+	for _, f := range ofQueues {
+		name, kind := prefix+"queue_"+f.name, "gauge"
+		if strings.HasSuffix(name, "_total") {
+			kind = "counter"
+		}
+		if f.help != "" {
+			fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", name, f.help, kind)
+		}
+		for _, q := range x.chosen {
+			for _, text := range []string{name, `{queue="`, escaper.Replace(q.Name), `"`, f.label, "} "} {
+				w.WriteString(text)
+			}
+			w.Write(append(strconv.AppendUint(w.AvailableBuffer(), f.value(q), 10), '\n'))
+		}
+	}
+	w.Flush() // an error here is the scraper's broken connection
+}

@@ -1,0 +1,41 @@
+package command
+
+import (
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/pattern"
+)
+
+// DeadLetterPrefix begins the names of dead-letter queues.
+const DeadLetterPrefix = "DLQ."
+
+// DeathAnnotation is the message annotation that lists when and why a message has left queues.
+const DeathAnnotation = "x-opt-oncemq-death"
+
+// RestoreAnnotation is the delivery annotation with which an import asks for a message to be stored even if its
+// duplicate ID is remembered. It takes effect from level 3 on.
+const RestoreAnnotation = "x-opt-oncemq-restore"
+
+// MaxName is the longest name of an address, in bytes.
+const MaxName = 255
+
+// NameLimit returns the most bytes that a name may have. A dead-letter queue's may be longer by its prefix, so that
+// every address has one.
+func NameLimit(name string) int {
+	if strings.HasPrefix(name, DeadLetterPrefix) {
+		return MaxName + len(DeadLetterPrefix)
+	}
+	return MaxName
+}
+
+// The words of an address that stand for others: any one, and any number of them, also none. Between words is a dot.
+const (
+	AnyWord  = pattern.One
+	AnyWords = pattern.Many
+)
+
+// IsWildcard says that a name stands for those of all topics that match it, since one of its words does. A dead-letter queue's, which may have such a word from
+// where its messages were, doesn't.
+func IsWildcard(name string) bool {
+	return !strings.HasPrefix(name, DeadLetterPrefix) && pattern.HasWildcard(name)
+}

@@ -1,0 +1,200 @@
+package state
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+// Duplicate ids (C9, the second kind). An application gives a message an id in its application properties. The address that stores the message remembers the id in the
+// same step, and stores no other one with it while it does (duplicate_window.go). Addresses are told apart by name, so that one that went because it was empty, and is made
+// again, still knows what it has had.
+//
+// The other two kinds are looked at first: what is said again under its number, or by Qpid JMS under its message-id, gets its first outcome, also where the policy
+// refuses duplicates. Whether there is room is looked at last: a duplicate needs none.
+
+// checkedID is what a check has found about a message's duplicate id.
+type checkedID struct {
+	sum   idSum
+	there bool // it has one, and its address remembers such
+	known bool // and it is a duplicate
+	// refused: the policy wants duplicates refused.
+	refused bool
+	// restored: it comes from an import, and is stored even if it is a duplicate.
+	restored bool
+}
+
+// checkID looks for a message's duplicate id among those that its address remembers; a is nil where the message would make it, by that name.
+func (m *Machine) checkID(a *address, name string, message []byte) (id checkedID) {
+	head := splitHead(message)
+	value := duplicateValue(head.application)
+	if value == nil {
+		return id
+	}
+	var r rules
+	if a != nil {
+		name, r = a.name, *m.rulesOf(a)
+	} else {
+		r = m.rulesFor(name)
+	}
+	if r.duplicates == 0 {
+		return id
+	}
+	text, isText := textOf(value)
+	if !isText {
+		text = value
+	}
+	id.there, id.refused, id.sum = true, r.onDuplicate == command.DuplicateReject, sumDuplicate(name, isText, text)
+	id.known = m.remembers(id.sum, &r) && !mutant.On(mutant.DuplicateStored)
+	if !isText && !id.known && m.since(command.Level3) {
+		// A number is one ID in every width. The check above finds those that were remembered before level 3.
+		id.sum = sumDuplicate(name, false, appendCanonical(nil, value))
+		id.known = m.remembers(id.sum, &r) && !mutant.On(mutant.DuplicateStored)
+	}
+	id.restored = m.uniformAdmission() && annotation(head.delivery, command.RestoreAnnotation) != nil
+	return id.excused()
+}
+
+// excused returns id, or no id at all for a restored duplicate: that is stored, and its id is remembered already.
+func (id checkedID) excused() checkedID {
+	if id.restored && id.known {
+		return checkedID{}
+	}
+	return id
+}
+
+// checkIDs is checkID for what a transaction sends: of two of its messages with one id the second is the duplicate. The result is valid until the next call.
+func (m *Machine) checkIDs(c *command.Commit, from *clientKey) []checkedID {
+	ids := m.duplicates.checked[:0]
+	var stored map[idSum]bool
+	for i := range c.Sends {
+		s := &c.Sends[i]
+		a := m.targetOf(s)
+		id := m.checkID(a, s.Address, s.Message)
+		if id.there && !id.known && len(c.Sends) > 1 && (a == nil || m.wanted(a, from)) {
+			if stored == nil {
+				stored = make(map[idSum]bool)
+			}
+			id.known = stored[id.sum]
+			stored[id.sum] = true
+		}
+		ids = append(ids, id.excused())
+	}
+	m.duplicates.checked = ids
+	return ids
+}
+
+// The properties that name a duplicate id, those of Artemis and of HornetQ, and what both have in common.
+var (
+	propDuplicate       = []byte("_AMQ_DUPL_ID")
+	propDuplicateHornet = []byte("_HQ_DUPL_ID")
+	propDuplicateEnd    = []byte("_DUPL_ID")
+)
+
+// duplicateValue is the encoded duplicate id among a message's application properties, nil where there is none.
+func duplicateValue(application []byte) (value []byte) {
+	if !bytes.Contains(application, propDuplicateEnd) {
+		return nil
+	}
+	_, at := sectionCode(application)
+	pairs := application[at:]
+	switch {
+	case len(pairs) >= 3 && pairs[0] == 0xc1:
+		pairs = pairs[3:]
+	case len(pairs) >= 9 && pairs[0] == 0xd1:
+		pairs = pairs[9:]
+	default:
+		return nil
+	}
+	for len(pairs) > 0 {
+		k := valueSize(pairs, 8)
+		v := valueSize(pairs[k:], 8)
+		if k == 0 || v == 0 {
+			break
+		}
+		name, _ := textOf(pairs[:k])
+		if found := notEmpty(pairs[k : k+v]); found != nil && bytes.Equal(name, propDuplicate) {
+			return found
+		} else if bytes.Equal(name, propDuplicateHornet) {
+			value = found
+		}
+		pairs = pairs[k+v:]
+	}
+	return value
+}
+
+// notEmpty is an encoded value, nil for null and an empty text: who leaves the property empty doesn't mean that all such messages are one.
+func notEmpty(value []byte) []byte {
+	if text, ok := textOf(value); value[0] == 0x40 || ok && len(text) == 0 {
+		return nil
+	}
+	return value
+}
+
+// textOf is what stands in an encoded string, symbol or binary.
+func textOf(v []byte) (text []byte, ok bool) {
+	switch {
+	case len(v) >= 2 && (v[0] == 0xa1 || v[0] == 0xa3 || v[0] == 0xa0):
+		return v[2:], true
+	case len(v) >= 5 && (v[0] == 0xb1 || v[0] == 0xb3 || v[0] == 0xb0):
+		return v[5:], true
+	}
+	return nil, false
+}
+
+// sumDuplicate stands for an id at an address: for a text, however it was encoded, or for another value as it was.
+func sumDuplicate(address string, isText bool, id []byte) idSum {
+	b := binary.BigEndian.AppendUint16(make([]byte, 0, 128), uint16(len(address)))
+	b = putBools(append(b, address...), isText)
+	all := sha256.Sum256(append(b, id...))
+	return idSum(all[:16])
+}
+
+func (m *Machine) checkDuplicatesClear(c *command.DuplicatesClear, p *plan) verdict {
+	if m.byName[c.Address] == nil && m.duplicates.of[c.Address] == nil {
+		return p.refuse(refusal(condNotFound,
+			"there is no address %+.300q, and no duplicate ids are stored under that name", c.Address))
+	}
+	return act
+}
+
+func (m *Machine) changeDuplicatesClear(c *command.DuplicatesClear) {
+	n := m.clearDuplicates(c.Address)
+	e := m.tellAsker(nil, command.EffectQueue)
+	e.Request, e.Number = c.Request, n
+}
+
+// DuplicatesInfo is what admin shows of the duplicate ids of an address.
+type DuplicatesInfo struct {
+	// IDs are remembered; those whose time was over in the last minute may be among them. The first and the last of them came at Oldest and Newest, civil time in ms;
+	// 0 where there are none.
+	IDs            uint64
+	Oldest, Newest int64
+	// Most is how many are remembered, Retention for how many ms, and Refuses says that a duplicate is refused: by the policies.
+	Most      uint64
+	Retention int64
+	Refuses   bool
+}
+
+// Duplicates tells of the duplicate ids of an address; ok is false where there is no such address and none are remembered.
+func (m *Machine) Duplicates(address string) (info DuplicatesInfo, ok bool) {
+	w := m.duplicates.of[address]
+	if w == nil && m.byName[address] == nil {
+		return info, false
+	}
+	r := m.rulesFor(address)
+	info = DuplicatesInfo{Most: r.duplicates, Retention: int64(r.duplicateRetention), Refuses: r.onDuplicate == command.DuplicateReject}
+	if w != nil {
+		info.IDs, info.Oldest, info.Newest = w.count(), m.civil.due(w.since), m.civil.due(w.used)
+	}
+	return info, true
+}
+
+// IsDuplicate says whether a message with that text as its duplicate id would be a duplicate at an address now.
+func (m *Machine) IsDuplicate(address, id string) bool {
+	r := m.rulesFor(address)
+	return r.duplicates > 0 && m.remembers(sumDuplicate(address, true, []byte(id)), &r)
+}

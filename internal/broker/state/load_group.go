@@ -1,0 +1,62 @@
+package state
+
+import "github.com/oncemq/oncemq/internal/broker/command"
+
+// groupsBegun reads how far a subscription with groups has looked.
+func (m *loader) groupsBegun(s *subscription, v *fields) {
+	gs := newGroups()
+	s.groups, gs.last = gs, v.uint()
+	for _, next := range s.address.lanes {
+		gs.scan = append(gs.scan, v.uint()|next&^laneMask)
+	}
+}
+
+// groupRecord reads who has a group.
+func (m *loader) groupRecord(k, v *fields) error {
+	id := k.be64()
+	s := m.subscriptionByID[id]
+	if a := m.byInc[command.Incarnation(id)]; s == nil && a != nil {
+		s = a.queue
+	}
+	if s == nil || s.groups == nil {
+		return missing("the subscription")
+	}
+	g := &group{id: k.be32(), stored: true, link: v.uint(), since: v.uint()}
+	g.closed = v.byte()&1 != 0
+	s.groups.of[g.id] = g
+	s.groups.known.update(g, false)
+	m.groupsKnown++
+	if l := m.linkByID[g.link]; l != nil {
+		l.groupsOwned++
+	}
+	return nil
+}
+
+// heldOf counts a delivery that a link holds in its message's group.
+func (m *loader) heldOf(s *subscription, mi uint32) error {
+	if s.groups != nil {
+		if g := s.groups.of[m.groupCode(mi)>>1]; g != nil {
+			g.held++
+			return nil
+		}
+	}
+	return missing("the group")
+}
+
+// shelved lays on their shelves what came back, and what waits where the subscription has looked.
+func (m *loader) shelved(s *subscription) {
+	gs := s.groups
+	if gs == nil {
+		return
+	}
+	for _, seq := range s.returned {
+		m.sortIn(s, seq, m.groupCode(m.find(s.address, seq)))
+	}
+	for at := range s.lanes {
+		for seq := s.lanes[at].cursor; seq < gs.scan[at]; seq++ {
+			if mi := m.idle(s, seq); mi != 0 && m.deliveryOf(s, mi) == 0 {
+				m.sortIn(s, seq, m.groupCode(mi))
+			}
+		}
+	}
+}

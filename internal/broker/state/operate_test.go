@@ -1,0 +1,168 @@
+package state
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// operation is a random command of an operator's.
+func (c *chaos) operation() command.Command {
+	name := c.queue()
+	switch c.n(12) {
+	case 0:
+		return &command.QueuePause{Name: name, Paused: c.chance(40)}
+	case 1:
+		return &command.Publish{Address: []string{name, "$events.a"}[c.n(2)], Message: []byte("message of an operator")}
+	case 2:
+		return &command.ConnClose{Target: append(sortedKeys(c.m.conns), 1)[c.n(len(c.m.conns)+1)]}
+	case 3, 6, 7:
+		return &command.SubscriptionChange{Topic: "t", Action: command.SubscriptionAction(c.n(5)), ID: append(sortedKeys(c.m.subscriptionByID), 1)[c.n(len(c.m.subscriptionByID)+1)]}
+	case 4, 5:
+		put := grantTo(command.Subject{Role: c.chance(40), Name: "alice"}, name, command.Right(c.n(130)))
+		if put.Delete = c.chance(20); !put.Subject.Role && c.chance(50) {
+			put.Access.Roles, put.Access.Limits.Connections, put.Access.Tokens = []string{"alice"}, uint32(c.n(9)), []command.APIToken{{Name: "t", Expires: 5}}
+		}
+		if c.m.since(command.Level3) && !put.Subject.Role && c.chance(40) {
+			put.Access.Limits.Quotas = command.Quotas{
+				Queues: uint32(c.n(40)), StoredBytes: uint64(c.n(20_000)), SendRate: uint32(c.n(3)),
+			}
+		}
+		return put
+	case 8:
+		if all := sortedKeys(c.m.subscriptionByID); c.m.since(command.Level3) && len(all) > 0 {
+			s := c.m.subscriptionByID[all[c.n(len(all))]]
+			move := c.move([]string{"a", "DLQ.t"}[c.n(2)], s.address.name, c.chance(40), nil)
+			move.Subscription, move.User = s.id, "alice"
+			return move
+		}
+	case 9:
+		if c.m.since(command.Level3) {
+			return &command.SubscriptionCreate{
+				Topic: []string{"t", "t", name}[c.n(3)], User: []string{command.Anonymous, "alice"}[c.n(2)],
+				Container: []string{"", "client"}[c.n(2)], Name: []string{"s", "made"}[c.n(2)], Shared: c.chance(80),
+			}
+		}
+	}
+	name = []string{"a", "a", "b", "DLQ.a", "DLQ.t", name}[c.n(6)]
+	return c.move(name, []string{"", "a", "b", "DLQ.a"}[c.n(4)], c.chance(40), func() bool { return c.chance(70) })
+}
+
+// move is a Move of some of what a queue has.
+func (b *bundle) move(from, to string, keep bool, take func() bool) *command.Move {
+	list, life, _, _, _ := b.m.Browse(nil, from, 0, 0, 6, nil)
+	c := &command.Move{From: from, Life: life, To: to, Keep: keep}
+	for _, x := range list {
+		if take == nil || take() {
+			c.Positions = append(c.Positions, x.Position)
+		}
+	}
+	return c
+}
+
+func grantTo(s command.Subject, pattern string, rights command.Right) *command.AccessPut {
+	return &command.AccessPut{Request: 7, Subject: s, Revision: command.AnyRevision, Access: command.Access{Grants: []command.Grant{{Pattern: pattern, Rights: rights}}}}
+}
+
+func TestMovePassesOverWhatIsHeldOrGone(t *testing.T) {
+	b := newBundle(t)
+	p := b.connect(1, "x")
+	b.do(1, &command.QueueCreate{Name: "q"}, &command.QueueCreate{Name: "r"})
+	p.sendOnce("q", "1", "2", "3")
+	p.receiver(1, "q", 1)
+	there := b.move("q", "r", false, nil)
+	b.do(1, there, there)
+	b.wantDepth("q", 1, 1)
+	b.wantDepth("r", 2, 0)
+	b.do(1, b.move("r", "q", true, nil)) // whose duplicate ids it remembers
+	b.wantDepth("q", 3, 1)
+	b.do(1, b.move("r", "", false, nil))
+	b.wantDepth("r", 0, 0)
+	b.do(1, &command.QueuePause{Name: "q", Paused: true})
+	p.allow(1, 5)
+	b.wantDepth("q", 3, 1)
+	b.do(1, &command.QueuePause{Name: "q"})
+	if got := b.delivered(); len(got) != 2 {
+		t.Errorf("delivered: %q", got)
+	}
+}
+
+func TestEventsGoToThoseWhoAskForThem(t *testing.T) {
+	b := newBundle(t)
+	p := b.connect(1, "x")
+	p.subscribed(1, "#", "all", nil)
+	if b.m.Heard("$events.a") {
+		t.Error("# hears events")
+	}
+	p.subscribed(2, "$events.#", "events", nil)
+	b.do(1, &command.Publish{Address: "$events.a", Message: []byte("m")})
+	b.wantDepth("#", 0, 0)
+	b.wantDepth("$events.#", 1, 0)
+}
+
+func TestAges(t *testing.T) {
+	b := newBundle(t)
+	p := b.connect(1, "x")
+	p.receiver(1, "q", cameTogether-1) // numbers begin at 1
+	p.send("q", slices.Repeat([]string{"held"}, cameTogether-1)...)
+	b.tick(5000)
+	p.send("q", "waits")
+	if w, _ := b.m.Watch("q", b.civil+3000); w.Ages != (Ages{Waiting: 3, Unsettled: 8}) || w.Traffic != (Traffic{Stored: cameTogether, Delivered: cameTogether - 1}) {
+		t.Errorf("%+v", w)
+	}
+}
+
+func TestRightsReachConnections(t *testing.T) {
+	b := newBundle(t)
+	alice, role := command.Subject{Name: "alice"}, command.Subject{Role: true, Name: "r"}
+	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "alice"}, grantTo(role, "a.*", command.RightSend))
+	b.connectGo(1, "x", 1, 1)
+	member := &command.AccessPut{Request: 7, Subject: alice, Access: command.Access{Roles: []string{"r"}, Limits: command.Limits{Connections: 1}}}
+	b.do(1, member)
+	b.do(1, grantTo(role, "a.#", command.RightSend))
+	if p := b.one(command.EffectPermit).Detail.(*command.Permit); !p.Allows(command.RightSend, "a.b.c") {
+		t.Errorf("%+v", p)
+	}
+	if b.userAnswer(member) != condPrecondition || b.userAnswer(&command.AccessPut{Request: 7, Subject: role, Revision: command.AnyRevision, Delete: true}) != condLocked {
+		t.Error("an old revision counts, or a role in use is deleted")
+	}
+	b.connectGo(2, "x", 1, 2) // in the place of its former one
+	if b.do(1, &command.ConnOpen{Local: 99, Principal: "alice"}); b.one(command.EffectConnOpened).Refusal == nil {
+		t.Error("a connection above the limit")
+	}
+	b.do(1, grantTo(role, "a.*", command.RightSend))
+	b.one(command.EffectConnEnded)
+	b.do(1, &command.UserDelete{Name: "alice"}, &command.UserPut{Rule: command.UserNew, Name: "alice"})
+	if b.m.Permit("alice").Has(command.AllRights) {
+		t.Error("a new user has the rights of one that was deleted")
+	}
+}
+
+func TestC3ManageAsksForOthers(t *testing.T) {
+	b := newBundle(t)
+	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.UserPut{Rule: command.UserNew, Name: "bob"})
+	tx := command.NewTxID(b.connectGo(1, "x", 1, 1).session(command.SessionOpen{}), 1)
+	bob := b.connectAs(2, &command.ConnOpen{Principal: "bob"})
+	for _, pattern := range []string{"#", command.ClusterAddress} {
+		b.do(1, grantTo(command.Subject{Name: "bob"}, pattern, command.RightManage))
+		if e := bob.outcome(tx, true); (e.Refusal != nil) != (pattern == "#") {
+			t.Errorf("manage to %s: %+v", pattern, e)
+		}
+	}
+	if bob.commit(command.Commit{Tx: command.NewTxID(tx.Session(), 2)}).Outcome == command.TxCommitted {
+		t.Error("manage commits for others")
+	}
+}
+
+func TestUsersOfBeforeKeepTheirRights(t *testing.T) {
+	b := newBundle(t)
+	b.m.setLevel(1, "v0.1.0")
+	b.single = true
+	for _, c := range []command.Command{&command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.Finalize{Level: 2}, &command.UserPut{Rule: command.UserNew, Name: "bob"}} {
+		b.do(1, c)
+		if p := b.m.Permit("alice"); !p.Allows(command.ClientRights, "q") || p.Has(command.RightManage) || b.m.Permit("bob").Has(command.AllRights) {
+			t.Errorf("behind %T: %+v", c, p)
+		}
+	}
+}

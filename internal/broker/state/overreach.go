@@ -1,0 +1,41 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// Overreach is a stored policy that applies to an address although its pattern does not cover it, together with a
+// user who may write that policy but may not manage the address. It exists only below command.Level3.
+type Overreach struct{ Policy, Address, User string }
+
+// Overreach finds one such policy, if there is any. It does not change the state.
+func (m *Machine) Overreach() (Overreach, bool) {
+	if m.since(command.Level3) || len(m.policies) == 0 || len(m.granted) == 0 {
+		return Overreach{}, false
+	}
+	var names []string
+	for _, a := range m.addresses {
+		if a != nil && !a.dying && strings.ContainsAny(a.name, "#$") {
+			names = append(names, a.name)
+		}
+	}
+	slices.Sort(names)
+	for _, p := range m.policies {
+		for _, name := range names {
+			if !m.applies(p, name) || command.PolicyApplies(command.Level3, p.text, name) {
+				continue
+			}
+			for _, user := range sortedKeys(m.granted) {
+				permit := m.Permit(user)
+				if permit.Allows(command.RightManage, p.text) && !permit.Allows(command.RightManage, name) &&
+					!permit.Allows(command.RightManage, command.ClusterAddress) {
+					return Overreach{p.text, name, user}, true
+				}
+			}
+		}
+	}
+	return Overreach{}, false
+}

@@ -1,0 +1,172 @@
+package state
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// subscribed is a durable subscription of a topic, or one as change says, with its link's number.
+func (p *peer) subscribed(number uint32, topic, name string, change func(*command.Subscription)) {
+	p.Helper()
+	s := command.Subscription{Name: name, Durable: true}
+	if change != nil {
+		change(&s)
+	}
+	p.attach(&command.LinkOpen{Link: number, Name: fmt.Sprint(number), Address: topic, Create: true, Routing: command.Multicast, Subscription: s}, 0)
+}
+
+func existing(name string) command.Subscription {
+	return command.Subscription{Name: name, Existing: true}
+}
+
+// visit reads a subscription by its name.
+func (p *peer) visit(number uint32, address string, s command.Subscription) *command.LinkOpen {
+	return &command.LinkOpen{Conn: p.id, Request: p.next(), Link: number, Name: fmt.Sprint("visit ", number), Address: address, Subscription: s}
+}
+
+// Which one is meant: the container's own, a global one, another container's by its id; nobody else's. What is said besides narrows it.
+func TestQualifiedNames(t *testing.T) {
+	b := newBundle(t)
+	p, q := b.connect(1, "p"), b.connect(2, "q.x")
+	global := func(s *command.Subscription) { s.Shared, s.Global = true, true }
+	p.subscribed(1, "t", "own", nil)
+	p.subscribed(2, "t", "both", nil)
+	q.subscribed(1, "t", "both", global)
+	q.subscribed(2, "t", "theirs", nil)
+	p.subscribed(3, "t", "two", nil)
+	p.subscribed(4, "t", "two", func(s *command.Subscription) { s.Durable, s.Shared = false, true })
+	p.subscribed(5, "u", "elsewhere", nil)
+	b.do(1, &command.QueueCreate{Name: "queue"})
+	stranger := b.connectAs(3, &command.ConnOpen{Principal: "bob", ContainerID: "p"})
+	for _, x := range []struct {
+		of      *peer
+		address string
+		want    command.Subscription
+		is      string // principal, container, name, durable
+	}{
+		{p, "t", existing("own"), "p own true"},
+		{p, "t", existing("both"), "p both true"},
+		{q, "t", existing("both"), " both true"},
+		{p, "t", command.Subscription{Existing: true, Global: true, Name: "both"}, " both true"},
+		{p, "t", existing("theirs"), condNotFound},
+		{p, "t", existing("q.x.theirs"), "q.x theirs true"},
+		{q, "t", existing("p.own"), "p own true"},
+		{p, "t", existing("two"), condNotAllowed},
+		{p, "t", command.Subscription{Existing: true, Durable: true, Name: "two"}, "p two true"},
+		{p, "t", existing("elsewhere"), condNotFound},
+		{p, "u", existing("elsewhere"), "p elsewhere true"},
+		{p, "t", existing("t"), condNotFound},
+		{p, "queue", existing("queue"), "queue"},
+		{p, "queue", existing("own"), condNotFound},
+		{stranger, "t", existing("own"), condNotFound},
+		{stranger, "t", existing("p.own"), condNotFound},
+		{p, "t", existing(strings.Repeat(".", 4000) + "own"), condNotFound},
+	} {
+		s, no := b.m.qualified(b.m.byName[x.address], &x.want, b.m.conns[x.of.id])
+		got := ""
+		switch {
+		case no != nil:
+			got = no.Condition
+		case s.slot == 0:
+			got = s.address.name
+		default:
+			got = fmt.Sprint(s.key.container, " ", s.key.name, " ", s.key.durable)
+		}
+		if got != x.is {
+			t.Errorf("%s::%+.50q is %q, want %q", x.address, x.want.Name, got, x.is)
+		}
+	}
+}
+
+// Who reads a subscription by its name shares it with its consumers, and leaves it as it was; an unshared one has one consumer, which is the subscriber where it wants to be.
+func TestQualifiedConsumers(t *testing.T) {
+	b := newBundle(t)
+	p, q := b.connect(1, "p"), b.connect(2, "q")
+	p.subscribed(1, "t", "own", nil)
+	p.subscribed(2, "t", "together", func(s *command.Subscription) { s.Shared, s.Global = true, true })
+	p.send("t", "a", "b", "c")
+	q.wantRefused(q.visit(1, "t", existing("p.own")), command.EffectLinkOpened, condLocked)
+	q.attach(q.visit(1, "t", existing("together")), 1)
+	b.wantDelivered("a/0")
+	p.allow(2, 1)
+	b.wantDelivered("b/0")
+	q.do(2, &command.LinkEnd{Conn: q.id, Link: 1, Closed: true})
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1})
+	q.attach(q.visit(2, "t", existing("p.own")), 2)
+	b.wantDelivered("a/0", "b/0")
+	q.settle(2, command.Accepted, b.refs()[0])
+	p.subscribed(3, "t", "own", nil)
+	if ended := b.ended(); len(ended) != 1 || ended[0] != "q 2 "+condStolen {
+		t.Fatalf("ended %q", ended)
+	}
+	b.tick(1)
+	p.allow(3, 9)
+	b.wantDelivered("b/0+", "c/0") // the visitor had it
+	selecting := q.visit(3, "t", existing("together"))
+	selecting.Filter = parsed(t, "colour = 2")
+	q.wantRefused(selecting, command.EffectLinkOpened, condNotImplemented)
+	q.wantRefused(q.visit(3, "none", existing("x")), command.EffectLinkOpened, condNotFound)
+	for _, routing := range []command.Routing{command.AnyRouting, command.Multicast} {
+		none := q.visit(3, "none", existing("x"))
+		if none.Create, none.Routing = true, routing; routing == command.Multicast {
+			none.Subscription.Name = "none"
+		}
+		q.wantRefused(none, command.EffectLinkOpened, condNotFound)
+	}
+	q.wantRefused(q.visit(3, "t", existing("none")), command.EffectLinkOpened, condNotFound)
+	if n := len(b.m.byName["t"].subs); n != 2 {
+		t.Fatalf("%d subscriptions", n)
+	}
+	for _, name := range []string{"a::b", "::", "a::"} {
+		b.do(1, &command.QueueCreate{Request: 1, Name: name})
+		if e := b.one(command.EffectQueue); e.Refusal == nil {
+			t.Errorf("%q is a queue's name", name)
+		}
+	}
+}
+
+// A browser sees what a subscription has still to read, and what its consumers hold; and nothing of one that has its name later.
+func TestQualifiedBrowsing(t *testing.T) {
+	b := newBundle(t)
+	p := b.connect(1, "p")
+	p.subscribed(1, "t", "all", nil)
+	p.attach(&command.LinkOpen{
+		Link: 2, Name: "2", Address: "t", Subscription: command.Subscription{Name: "some", Durable: true}, Filter: parsed(t, "colour = 2"),
+	}, 0)
+	p.send("t", string(coloured("a", 1)), string(coloured("b", 2)), string(coloured("c", 1)), string(coloured("d", 2)))
+	q := command.Browse{Conn: p.id, Queue: "t", Reads: existing("all"), Most: 100}
+	want := func(wanted string) {
+		t.Helper()
+		if texts, _, _ := b.sliceAll(q); strings.ReplaceAll(strings.Join(texts, ""), "\xa1\x01", "") != wanted {
+			t.Errorf("%s has %q, want %q", q.Reads.Name, texts, wanted)
+		}
+	}
+	want("abcd")
+	p.allow(1, 3)
+	refs := b.refs()
+	p.settle(1, command.Accepted, refs[1])
+	want("acd")
+	q.Filter = parsed(t, "colour = 1")
+	want("ac")
+	q.Filter, q.Reads = nil, existing("some")
+	want("bd")
+	q.Reads = existing("all")
+	b.do(1, &command.QueuePurge{Name: "t"})
+	want("ac")
+	x, _ := NewBrowser(q)
+	s, _ := b.m.Slice(x)
+	if x.Life = s.Life; s.Life == 0 {
+		t.Fatal("it doesn't say whose messages these are")
+	}
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true, Terminus: true})
+	if s, _ = b.m.Slice(x); s.Refusal == nil || s.Refusal.Condition != condNotFound {
+		t.Errorf("of one that has ended: %+v", s)
+	}
+	p.subscribed(1, "t", "all", nil)
+	if s, _ = b.m.Slice(x); s.Incarnation != 0 || s.Refusal != nil {
+		t.Errorf("of another one: %+v", s)
+	}
+}

@@ -1,0 +1,98 @@
+package state
+
+import (
+	"bytes"
+	"compress/gzip"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// Random commands rarely line up for features such as last-value queues, redelivery delays or joining nodes. The
+// tests of this package do, so a release records a second log from them: every bundle that a test drives.
+
+var recordScenarios = flag.String("scenarios", "", "the file that takes a recorded log of all tests that ran")
+
+// maxScenario leaves out tests of volume, which would add size and no behaviour.
+const maxScenario = 96 << 10
+
+var scenarios struct {
+	mu   sync.Mutex
+	data []byte
+}
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	if code == 0 && *recordScenarios != "" {
+		data := append(putUint([]byte(tapeHead), command.Level), scenarios.data...)
+		if err := writeTape(*recordScenarios, data); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			code = 1
+		}
+	}
+	os.Exit(code)
+}
+
+// scenarioTape returns the tape for a test's bundle, or nil if nothing is being recorded.
+func scenarioTape(t testing.TB) *tape {
+	if *recordScenarios == "" || strings.HasPrefix(t.Name(), "Fuzz") || strings.HasPrefix(t.Name(), "TestChaos") {
+		return nil
+	}
+	tp := &tape{}
+	tp.add(tapeName, 0, []byte(t.Name()))
+	tp.add(tapeBegin, 0, nil)
+	t.Cleanup(func() {
+		if len(tp.data) > maxScenario {
+			return
+		}
+		// A test that changes the machine directly, instead of through entries, can't be replayed.
+		if _, err := replayEntries(tp.data); err != nil {
+			t.Logf("not recorded: %v", err)
+			return
+		}
+		scenarios.mu.Lock()
+		defer scenarios.mu.Unlock()
+		scenarios.data = append(scenarios.data, tp.data...)
+	})
+	return tp
+}
+
+// limitsOf lists the limits that tests lower, in the order in which tapeLimits stores them.
+func limitsOf(m *Machine) []*int {
+	return []*int{&m.maxSteps, &m.leastSteps, &m.maxGroups, &m.maxLost, &m.maxOfUser, &m.duplicates.most}
+}
+
+// noteLimits records the machine's limits if they have changed.
+func (t *tape) noteLimits(m *Machine) {
+	if t == nil {
+		return
+	}
+	var now []byte
+	for _, limit := range limitsOf(m) {
+		now = putUint(now, uint64(*limit))
+	}
+	if !bytes.Equal(now, t.limits) {
+		t.limits = now
+		t.add(tapeLimits, 0, now)
+	}
+}
+
+func writeTape(path string, data []byte) error {
+	var b bytes.Buffer
+	w, err := gzip.NewWriterLevel(&b, gzip.BestCompression)
+	if err != nil {
+		return err
+	}
+	if _, err := w.Write(data); err != nil {
+		return err
+	}
+	if err := w.Close(); err != nil {
+		return err
+	}
+	return os.WriteFile(path, b.Bytes(), 0o666)
+}

@@ -1,0 +1,141 @@
+package reference
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/broker/state/statetest"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
+
+// view reads the broker as the admin API and browsers do. Every message that it lists is read from the stored keys.
+func (b *broker) view() (v view) {
+	for _, q := range b.Machine.Queues() {
+		v.addCounts(q.Name, int(q.Depth), int(q.InFlight), int(q.Delayed), int(q.Bytes), q.Links)
+		if !q.Topic {
+			list, _, _, _, _ := b.Machine.Browse(nil, q.Name, 0, 0, command.MaxBrowsed, nil)
+			b.addUnsettled(&v, q, list)
+			visible := b.browse(command.Browse{Queue: q.Name}).Messages
+			v.addMessages(q.Name, "operator", b.show(q.Incarnation, list, visible))
+			v.addMessages(q.Name, "browser", b.show(q.Incarnation, visible, visible))
+		}
+	}
+	for _, s := range b.Machine.Subscriptions(b.Now) {
+		name := strings.Replace(s.Name, "/", "::", 1)
+		v.addSubscription(name, int(s.Depth), int(s.InFlight))
+		reads := command.Subscription{Existing: true, Name: s.Name}
+		slice := b.browse(command.Browse{Queue: s.Topic, Reads: reads})
+		v.addMessages(name, "browser", b.show(slice.Incarnation, slice.Messages, slice.Messages))
+	}
+	for slot, messages := range b.delivered {
+		v.addMessages(fmt.Sprint("c", slot), "received", messages)
+	}
+	counters := b.Machine.Counters()
+	v.addCounters(int(counters.ExpiredMessages), int(counters.Displaced), int(counters.DeadLettered))
+	return v.sorted()
+}
+
+// addUnsettled is model.addUnsettled for all consumers of a queue with these messages.
+func (b *broker) addUnsettled(v *view, q state.QueueInfo, list []command.Browsed) {
+	for slot, l := range b.consumers {
+		if l == nil || l.queue != q.Incarnation {
+			continue
+		}
+		var indexes []string
+		for _, ref := range l.held {
+			at := slices.IndexFunc(list, func(x command.Browsed) bool { return x.Position == ref.Message })
+			indexes = append(indexes, fmt.Sprint(at))
+		}
+		v.addMessages(q.Name, fmt.Sprint("held by c", slot), indexes)
+	}
+}
+
+// browse returns what an AMQP browser sees.
+func (b *broker) browse(q command.Browse) command.BrowseSlice {
+	q.Conn, q.Most = b.conn, command.MaxBrowsed
+	browser, err := state.NewBrowser(q)
+	if err != nil {
+		panic(err)
+	}
+	slice, _ := b.Machine.Slice(browser)
+	return slice
+}
+
+// show formats a list of messages. Those that are not among the visible ones are delayed or in back-off.
+func (b *broker) show(inc command.Incarnation, list, visible []command.Browsed) (shown []string) {
+	for _, x := range list {
+		away := !slices.ContainsFunc(visible, func(y command.Browsed) bool { return y.Position == x.Position })
+		left, reason := past(x.Overlay)
+		shown = append(shown, showMessage(b.idOf(inc, x.Position), int(x.Count), left, reason, x.Held, away))
+	}
+	return shown
+}
+
+func (b *broker) idOf(inc command.Incarnation, position uint64) int {
+	stored, err := b.Message(nil, inc, position)
+	if err != nil {
+		panic(fmt.Sprintf("the body of a message is not stored: %v", err))
+	}
+	return int(stored[len(stored)-2])<<8 | int(stored[len(stored)-1])
+}
+
+// past returns, from a message's annotations, the queues that it has left and why it left the last one.
+func past(overlay []byte) (left []string, reason string) {
+	if len(overlay) == 0 {
+		return nil, ""
+	}
+	value, _, err := amqp.DecodeValue(overlay, amqp.Limits{})
+	if err != nil {
+		panic(err)
+	}
+	found, _ := value.(amqp.Map).Lookup(command.DeathAnnotation)
+	deaths, _ := found.(amqp.List)
+	for _, death := range deaths {
+		queue, _ := death.(amqp.Map).Lookup("queue")
+		why, _ := death.(amqp.Map).Lookup("reason")
+		left, reason = append(left, fmt.Sprint(queue)), fmt.Sprint(why)
+	}
+	return left, reason
+}
+
+// finish leaves the broker to itself, and then deletes everything. It returns "" if the broker has come to rest, with
+// no timer left, and keeps nothing in the end.
+func (b *broker) finish() string {
+	const mostTimers = 2000
+	for timers := 0; ; timers++ {
+		due := b.Machine.Next()
+		if due.Running != state.Never {
+			due.Civil = min(due.Civil, statetest.Start+due.Running)
+		}
+		if due.Civil == state.Never {
+			break
+		}
+		if timers == mostTimers {
+			return "messages keep moving although no client does anything"
+		}
+		b.Now = max(b.Now, due.Civil)
+		b.rest()
+	}
+	if n := b.leftovers(); n != 0 {
+		return fmt.Sprintf("%d bodies are still stored after all addresses were deleted", n)
+	}
+	return ""
+}
+
+// leftovers deletes every address, and returns how many message bodies are still stored after that.
+func (b *broker) leftovers() int {
+	for tx := range txSlots {
+		b.decide(&op{kind: opCommitPrepared, tx: tx})
+	}
+	for _, q := range b.Machine.Queues() {
+		b.do(&command.QueueDelete{Name: q.Name})
+	}
+	b.rest()
+	if len(b.Machine.Queues()) > 0 { // one was created meanwhile
+		return b.leftovers()
+	}
+	return b.Bodies()
+}

@@ -1,0 +1,133 @@
+package reference
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
+
+const defaultPriority = int(amqp.DefaultPriority)
+
+type opKind string
+
+const (
+	opSend             opKind = "send"
+	opAttach           opKind = "attach"
+	opCredit           opKind = "credit"
+	opDetach           opKind = "detach"
+	opAccept           opKind = "accept"
+	opRelease          opKind = "release"
+	opFail             opKind = "fail"
+	opReject           opKind = "reject"
+	opEnlist           opKind = "accept in transaction"
+	opTxSend           opKind = "send in transaction"
+	opCommit           opKind = "commit"
+	opRollback         opKind = "rollback"
+	opPrepare          opKind = "prepare"
+	opCommitPrepared   opKind = "commit prepared"
+	opRollbackPrepared opKind = "rollback prepared"
+	opMove             opKind = "move"
+	opCopy             opKind = "copy"
+	opRemove           opKind = "remove"
+	opPurge            opKind = "purge"
+	opPause            opKind = "pause"
+	opResume           opKind = "resume"
+	opDelete           opKind = "delete"
+	opCreate           opKind = "create"
+	opClearIDs         opKind = "clear duplicate IDs"
+	opPolicy           opKind = "policy"
+	opWait             opKind = "wait"
+	opFinalize         opKind = "cluster finalize"
+	opReload           opKind = "restart"
+)
+
+// op is one operation of a history. It refers to nothing that earlier ones returned, so any of them can be left out.
+type op struct {
+	kind     opKind
+	name, to string // an address, a subscription or a pattern; and the destination of a move
+	slot, tx int    // of the consumer, and of the transaction
+	n        int    // credit, milliseconds, the index of a delivery, or a bit for each message of a queue
+	color    int    // the selector of a consumer or subscription
+	relayed  bool
+	message  *message
+	settings settings
+	// first, if it is set, is applied just before this one in the same log entry.
+	first *op
+	aimed bool
+}
+
+func (o *op) String() string {
+	if alone := *o; o.first != nil {
+		alone.first = nil
+		return fmt.Sprintf("%s; in the same entry, %s", o.first, &alone)
+	}
+	switch o.kind {
+	case opSend:
+		return fmt.Sprintf("send to %s: %s", o.name, o.message)
+	case opTxSend:
+		return fmt.Sprintf("tx%d: send to %s (relayed: %v): %s", o.tx, o.name, o.relayed, o.message)
+	case opAttach:
+		return fmt.Sprintf("c%d: attach to %s, credit %d", o.slot, o.name, o.n) + optional(", selector color", o.color)
+	case opCredit:
+		return fmt.Sprintf("c%d: credit %d", o.slot, o.n)
+	case opDetach:
+		return fmt.Sprintf("c%d: detach", o.slot)
+	case opAccept, opRelease, opFail, opReject:
+		return fmt.Sprintf("c%d: %s delivery [%d]", o.slot, o.kind, o.n)
+	case opEnlist:
+		return fmt.Sprintf("c%d: accept delivery [%d] in tx%d", o.slot, o.n, o.tx)
+	case opCommit, opRollback, opPrepare, opCommitPrepared, opRollbackPrepared:
+		return fmt.Sprintf("tx%d: %s", o.tx, o.kind)
+	case opMove, opCopy, opRemove:
+		return fmt.Sprintf("%s from %s, messages %b (lowest bit first)", o.kind, o.name, o.n) + optional(", to", o.to)
+	case opWait:
+		return fmt.Sprintf("wait %d ms", o.n)
+	default:
+		text := strings.TrimSpace(string(o.kind) + " " + o.name)
+		for _, name := range slices.Sorted(maps.Keys(o.settings)) {
+			text += fmt.Sprintf(" %s=%v", name, o.settings[name])
+		}
+		return text
+	}
+}
+
+func (x *message) String() string {
+	text := fmt.Sprintf("m%d, %d bytes", x.id, x.size) + optional(" ttl", x.ttl) + optional(" delay", x.delay) +
+		optional(" color", x.color) + optional(" duplicate", x.duplicate) + optional(" group", x.group)
+	if x.priority != defaultPriority {
+		text += fmt.Sprint(" priority=", x.priority)
+	}
+	if x.key != nil {
+		text += fmt.Sprintf(" key=%T(%[1]v)", x.key)
+	}
+	return text
+}
+
+func optional[T comparable](name string, value T) string {
+	var zero T
+	if value == zero {
+		return ""
+	}
+	return fmt.Sprintf("%s=%v", name, value)
+}
+
+// encode returns a message as a client sends it. Its body ends with its ID.
+func (x *message) encode() []byte {
+	header := amqp.Header{Priority: uint8(x.priority), TTL: amqp.Opt[uint32]{V: uint32(x.ttl), Set: x.ttl != 0}}
+	b := amqp.AppendHeader(nil, &header)
+	if x.delay != 0 {
+		b = amqp.AppendMessageAnnotations(b, amqp.Map{{Key: amqp.Symbol("x-opt-delivery-delay"), Value: int64(x.delay)}})
+	}
+	b = amqp.AppendProperties(b, &amqp.Properties{GroupID: x.group})
+	properties := amqp.Map{{Key: "key", Value: x.key}, {Key: "color", Value: int32(x.color)}}
+	if x.duplicate != "" {
+		properties = append(properties, amqp.Pair{Key: "_AMQ_DUPL_ID", Value: x.duplicate})
+	}
+	b = amqp.AppendApplicationProperties(b, properties)
+	body := make([]byte, x.size-len(b)-len(amqp.AppendData(nil, []byte{})))
+	body[len(body)-2], body[len(body)-1] = byte(x.id>>8), byte(x.id)
+	return amqp.AppendData(b, body)
+}

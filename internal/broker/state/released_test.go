@@ -1,0 +1,46 @@
+package state
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// releasedLogs are the files of testdata/logs. Each was recorded by the code of its release and is never made again:
+// when one stops replaying, the mistake is in the state machine.
+var releasedLogs = map[string]struct {
+	level  uint32
+	sha256 string
+}{
+	"v0.1.0.log.gz": {1, "5f7d54d4dadcc38148ffd9c3168ab9970fdfa38053bf2ba012f6653efa616617"},
+	"v0.2.0.log.gz": {2, "77aa0b547ea05bc3e272feb8732e0ad71b0e093a939386d6b453e519fbf8019c"},
+
+	"v0.1.0-scenarios.log.gz": {1, "c69dfdfcafec6e0f0b2fd0bd1ba56ec8edcb3292b719660c88a75acc0858cdbb"},
+	"v0.2.0-scenarios.log.gz": {2, "802dca2b65214f7c53203793e2cf836eca65edfd656b18c73a121bc01e02927b"},
+}
+
+func TestReleasedLogsAreUnchanged(t *testing.T) {
+	covered := map[uint32]bool{}
+	for name, want := range releasedLogs {
+		data, err := os.ReadFile(filepath.Join("testdata/logs", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprintf("%x", sha256.Sum256(data)); got != want.sha256 {
+			t.Errorf("%s has SHA-256 %s, want %s: the log of a release must not be recorded again", name, got, want.sha256)
+		}
+		covered[want.level] = true
+	}
+	for level := uint32(command.Level1); level <= command.ReleasedLevel; level++ {
+		if !covered[level] {
+			t.Errorf("feature level %d is released and has no recorded log", level)
+		}
+	}
+	if names, err := filepath.Glob("testdata/logs/*.log.gz"); err != nil || len(names) != len(releasedLogs) {
+		t.Errorf("testdata/logs has %v (%v): list every log in releasedLogs", names, err)
+	}
+}

@@ -1,0 +1,104 @@
+package state
+
+import "github.com/oncemq/oncemq/internal/broker/command"
+
+// The quota "send-rate" refuses nothing: each gateway node slows the user's senders down by withholding credit. A node
+// sees only its own clients, so the state adds up the sends of all nodes and tells them how far ahead the user is.
+
+const (
+	nanosPerMilli  = 1_000_000
+	nanosPerSecond = 1000 * nanosPerMilli
+)
+
+// sendClock is the stored schedule of a user with a send rate. Times are uptime in ns.
+type sendClock struct {
+	object
+	// due is when the user would have sent all its messages at exactly its rate.
+	due int64
+	// node passed on the last send; it is 0 for the admin API. Until sharedUntil, other nodes are taken to send too.
+	node        command.NodeID
+	sharedUntil int64
+}
+
+// meterSends counts n messages of a user that has a send rate. c is nil if they came through the admin API.
+func (m *Machine) meterSends(x *account, c *conn, n int) {
+	k, now := &x.clock, m.running*nanosPerMilli
+	cost := int64(n) * nanosPerSecond / int64(x.quotas.SendRate)
+	var node command.NodeID
+	if c != nil {
+		node = c.node
+	}
+	switched := node == 0 || node != k.node && k.due != 0
+	// The messages of a transaction were paced as they arrived, so their time may lie in the past.
+	k.due, k.node, k.gone = max(k.due, now-cost)+cost, node, false
+	if switched {
+		k.sharedUntil = k.due + 2*max(cost, nanosPerSecond)
+	}
+	if now > k.sharedUntil { // a single node paces more exactly than the log can tell
+		k.due = min(k.due, now)
+	}
+	m.markSendClock(x)
+	x.recent.add(m.second(), uint64(n))
+	if c != nil && k.due > now {
+		m.tell(c, command.EffectSendRate).Number = uint64(k.due - now)
+	}
+}
+
+// SendsAhead returns by how many ns a user is ahead of its send rate at the civil time now, in ms.
+func (m *Machine) SendsAhead(user string, now int64) int64 {
+	uptime := m.running + max(0, now-m.civil.now) // the log's own time stands still while nothing happens
+	return max(0, m.accounts.find(user).clock.due-uptime*nanosPerMilli)
+}
+
+// resetSendClock forgets what a user has sent at its former rate.
+func (m *Machine) resetSendClock(x *account) {
+	k := &x.clock
+	k.due, k.node, k.sharedUntil, k.gone = 0, 0, 0, true
+	m.markSendClock(x)
+}
+
+func (m *Machine) markSendClock(x *account) {
+	if x.clock.mark() {
+		m.dirty.sendClocks = append(m.dirty.sendClocks, x)
+	}
+}
+
+func (k *sendClock) encode(dst []byte) []byte {
+	return putInt(putUint(putInt(dst, k.due), uint64(k.node)), k.sharedUntil)
+}
+
+func (m *Machine) flushSendClocks() {
+	for _, x := range m.dirty.sendClocks {
+		m.write(&x.clock.object, append(appendKey(m.keyBuf[:0], m.group, keySendClock), x.name...), x.clock.encode)
+	}
+	m.dirty.sendClocks = emptied(m.dirty.sendClocks)
+}
+
+func (m *loader) sendClock(k, v *fields) {
+	x := m.accounts.of(string(k.take(len(k.b))))
+	x.clock = sendClock{object{stored: true}, v.int(), command.NodeID(v.uint()), v.int()}
+}
+
+// sendCounter counts messages by the second, for display only. It is not stored.
+type sendCounter struct {
+	second            uint32
+	current, previous uint64
+}
+
+func (c *sendCounter) add(second uint32, n uint64) {
+	if second != c.second {
+		*c = sendCounter{second: second, previous: c.lastSecond(second)}
+	}
+	c.current += n
+}
+
+// lastSecond returns the count of the second before the given one.
+func (c *sendCounter) lastSecond(second uint32) uint64 {
+	switch second {
+	case c.second:
+		return c.previous
+	case c.second + 1:
+		return c.current
+	}
+	return 0
+}

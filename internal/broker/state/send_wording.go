@@ -1,0 +1,58 @@
+package state
+
+import "github.com/oncemq/oncemq/internal/broker/command"
+
+// The refusal of a numbered send is stored with its description, so that a resend gets the same answer. Its wording is
+// therefore part of the state digest, and can change only with a feature level. That applies to every refusal that
+// checkSend can return, including those that are not listed here.
+
+// storedWording is the description of such a refusal below command.Level3, and from that level on.
+type storedWording struct{ belowLevel3, fromLevel3 string }
+
+var (
+	textWrongKind = storedWording{
+		"%+.300q is a %s, no %s",
+		"%+.300q is a %s, not a %s",
+	}
+	textDeadLetterTopic = storedWording{
+		"%+.300q can't be the name of a topic: dead letters have a queue",
+		"%+.300q can't be the name of a topic: it is reserved for a dead-letter queue",
+	}
+	textNoTemporary = storedWording{
+		"there is no %+.300q: a temporary node goes with the connection that made it, and isn't made by its name",
+		"there is no %+.300q: a temporary queue or topic is deleted with its connection, and is never auto-created",
+	}
+	textBadName = storedWording{
+		"%+.300q can't be the name of a queue: 1 to 255 bytes of UTF-8 without control characters, no ::, and no $, " +
+			"temp-queue: or temp-topic: in front",
+		"%+.300q can't be the name of a queue: use 1 to 255 bytes of UTF-8 without control characters or ::, " +
+			"not beginning with $, temp-queue: or temp-topic:",
+	}
+	textNoAutoCreate = storedWording{
+		"there is no queue %+.300q, and its policy lets nobody make it by using it",
+		"there is no queue %+.300q, and its policy disables auto-create",
+	}
+	textWildcard = storedWording{
+		"%+.300q has wildcards, which are for consumers of topics: it can't be sent to or made by itself",
+		"%+.300q has wildcards, which are only for subscribing to topics: it can't be sent to or created",
+	}
+	textDisksFull = storedWording{
+		"the disks of the cluster are full: nothing is stored until messages are consumed, purged or deleted, " +
+			"or the disks have room",
+		"the disks of the cluster are full: nothing is stored until messages are consumed, purged or deleted, " +
+			"or disk space is added",
+	}
+	textMemoryFull = storedWording{
+		"the cluster's messages take the memory that it may use: nothing is stored until some are consumed, " +
+			"purged or deleted",
+		"the cluster has reached its memory limit: nothing is stored until messages are consumed, purged or deleted",
+	}
+)
+
+// storedRefusal returns a refusal in the wording of the state's level.
+func (m *Machine) storedRefusal(condition string, text storedWording, args ...any) *command.Refusal {
+	if m.since(command.Level3) {
+		return refusal(condition, text.fromLevel3, args...)
+	}
+	return refusal(condition, text.belowLevel3, args...)
+}

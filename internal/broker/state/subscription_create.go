@@ -1,0 +1,54 @@
+package state
+
+import (
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// maxSubscriptionName bounds the name of a subscription, and the container ID that an operator gives one, in bytes.
+const maxSubscriptionName = 4096
+
+// createdAs returns the identity and the options of the subscription that c asks for.
+func createdAs(c *command.SubscriptionCreate) (subscriptionKey, command.Subscription) {
+	return subscriptionKey{principal: c.User, container: c.Container, name: c.Name, durable: true},
+		command.Subscription{Durable: true, Shared: c.Shared, Global: c.Container == "", Name: c.Name}
+}
+
+// checkSubscriptionCreate sets p.subscription if an equal subscription exists.
+func (m *Machine) checkSubscriptionCreate(c *command.SubscriptionCreate, p *plan) *command.Refusal {
+	var err error
+	p.filter, err = newFilter(c.Filter)
+	p.address = m.byName[c.Topic]
+	switch a := p.address; {
+	case err != nil:
+		return refusal(condInvalid, "the selector can't be read: %v", err)
+	case a == nil:
+		return refusal(condNotFound, "there is no topic %+.300q", c.Topic)
+	case !a.topic:
+		return refusal(condPrecondition, "%q is a queue, not a topic", c.Topic)
+	case a.owned():
+		return refusal(condNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions", c.Topic)
+	case c.Name == "" || len(c.Name) > maxSubscriptionName || strings.Contains(c.Name, "|"):
+		return refusal(condInvalid, "a subscription needs a name of 1 to 4,096 bytes without |")
+	case len(c.Container) > maxSubscriptionName || c.Container == "" && !c.Shared:
+		return refusal(condInvalid, "an unshared subscription needs a client ID, which has at most 4,096 bytes")
+	case c.User != command.Anonymous && m.users[c.User] == nil:
+		return refusal(condNotFound, "there is no user %+.300q", c.User)
+	}
+	key, is := createdAs(c)
+	switch s := m.named[key]; {
+	case s != nil && s.address == p.address && s.is == is && s.filter.same(p.filter):
+		p.subscription = s
+		return nil
+	case s != nil:
+		return refusal(condPrecondition, "subscription %q of topic %q exists with another topic, selector or sharing: "+
+			"use another name, or delete it first", s.fullName(), s.address.name)
+	case p.address.living >= maxSubscriptions:
+		return refusal(condLimit, "topic %q has %d subscriptions, which is the limit; delete some",
+			c.Topic, maxSubscriptions)
+	case m.place > lastPlace:
+		return refusal(condLimit, "too many commands in one entry; try again")
+	}
+	return m.queuesOverQuota(m.accounts.find(c.User), 1)
+}

@@ -1,0 +1,135 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// TestNoLocalBehindTheCursor: what a container sends isn't for its subscription with no-local, also where that has something waiting before it.
+func TestNoLocalBehindTheCursor(t *testing.T) {
+	b := newBundle(t)
+	p, q := b.connect(1, "p"), b.connect(2, "q")
+	open := func(number uint32, noLocal bool) {
+		p.attach(&command.LinkOpen{
+			Link: number, Address: "t", Create: true, Routing: command.Multicast,
+			Subscription: command.Subscription{Durable: true, Name: fmt.Sprint(number), NoLocal: noLocal},
+		}, 0)
+	}
+	open(1, true)
+	p.send("t", "own") // for nobody
+	if info, _ := b.m.Queue("t"); info.Depth != 0 {
+		t.Errorf("%+v", info)
+	}
+	q.send("t", "a")
+	open(2, false)
+	p.send("t", "own", "own again")
+	q.send("t", "b")
+	if info, _ := b.m.Queue("t"); info.Depth != 4 || b.m.byName["t"].marks != 2 {
+		t.Errorf("%+v, %d marks", info, b.m.byName["t"].marks)
+	}
+	p.allow(1, 9)
+	b.wantDelivered("a/0", "b/0")
+	p.allow(2, 9)
+	b.wantDelivered("own/0", "own again/0", "b/0")
+	if n := b.m.byName["t"].marks; n != 0 {
+		t.Errorf("%d marks are left", n)
+	}
+}
+
+// TestTopicMessageGoesWithTheLast: a message is stored once, stays while one subscription has it to read, and goes with the last.
+func TestTopicMessageGoesWithTheLast(t *testing.T) {
+	b := newBundle(t)
+	p := b.connect(1, "p")
+	for n := range uint32(3) {
+		p.attach(&command.LinkOpen{Link: n + 1, Address: "t", Create: true, Routing: command.Multicast}, 5)
+	}
+	p.send("t", "a")
+	ref := b.refs()[0]
+	for n := range uint32(3) {
+		if b.m.messages.live() != 1 {
+			t.Fatalf("%d messages are stored, and %d have read it", b.m.messages.live(), n)
+		}
+		p.settle(n+1, command.Accepted, ref)
+	}
+	if b.m.messages.live() != 0 {
+		t.Error("it is still there")
+	}
+	p.send("t", "b")
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true})
+	if b.m.messages.live() != 1 {
+		t.Fatal("it went with who didn't read it")
+	}
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 3, Closed: true})
+	b.tick(0)
+	if b.m.messages.live() != 0 || len(b.m.subscriptionByID) != 0 {
+		t.Error("something is left of subscriptions that are over")
+	}
+}
+
+// A subscription that was unsubscribed ends with the last message that somebody still holds, also where that one becomes a dead letter.
+func TestLastOfASubscriptionIsRejected(t *testing.T) {
+	b := newBundle(t)
+	b.m.maxSteps, b.m.leastSteps = 6, 4 // the rest is a job
+	p := b.connect(1, "p")
+	shared := func(s *command.Subscription) { s.Shared = true }
+	p.subscribed(1, "t", "n", shared)
+	p.allow(1, 1)
+	p.send("t", "a")
+	held := b.refs()
+	p.send("t", "b", "c", "d", "e", "f", "g", "h")
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1})
+	p.subscribed(2, "t", "n", shared)
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true, Terminus: true})
+	p.settle(1, command.Rejected, held...)
+	for b.m.Next().Job {
+		b.tick(1)
+	}
+	if n := len(b.m.byName["t"].subs); n != 0 {
+		t.Fatalf("%d subscriptions are left", n)
+	}
+	b.wantDepth("DLQ.t", 1, 0)
+}
+
+// What modified adds to a topic's message is seen by the subscription whose consumer said so, and by no other; a dead letter of it has it, too.
+func TestAnnotationsOfASubscription(t *testing.T) {
+	b := newBundle(t)
+	p := b.connect(1, "p")
+	p.subscribed(1, "t", "one", nil)
+	p.subscribed(2, "t", "two", nil)
+	p.send("t", "a")
+	p.allow(1, 1)
+	ref := b.refs()
+	note := wrapMap(append(appendSymbol(nil, "k"), appendText(nil, "v")...), 2)
+	p.do(1, &command.Settle{Conn: p.id, Link: 1, Refs: ref, Disposition: command.Disposition{Outcome: command.Modified, Annotations: note}})
+	for link, want := range map[uint32]string{1: string(note), 2: ""} {
+		p.allow(link, 1)
+		if e := b.one(command.EffectDeliver); string(e.Overlay) != want {
+			t.Errorf("link %d sees %q, want %q", link, e.Overlay, want)
+		}
+		p.settle(link, command.Rejected, b.refs()...)
+	}
+	p.receiver(3, "DLQ.t", 2)
+	for i, e := range b.kind(command.EffectDeliver) {
+		from := overlayValue(e.Overlay, annotationOriginalQueue)
+		if of := overlayValue(e.Overlay, "k"); (of != nil) != (string(from) == string(appendText(nil, "t::one"))) {
+			t.Errorf("dead letter %d: %q", i, e.Overlay)
+		}
+	}
+}
+
+// A durable subscription isn't replaced by one of its name that differs in being shared (Jakarta Messaging 3.1, 8.3.4): it keeps its messages.
+func TestSharedAndUnsharedOfOneName(t *testing.T) {
+	for _, shared := range []bool{false, true} {
+		b := newBundle(t)
+		p := b.connect(1, "p")
+		p.subscribed(1, "t", "n", func(s *command.Subscription) { s.Shared = shared })
+		p.send("t", "a")
+		p.do(1, &command.LinkEnd{Conn: p.id, Link: 1})
+		other := command.Subscription{Name: "n", Durable: true, Shared: !shared}
+		p.wantRefused(&command.LinkOpen{Conn: p.id, Link: 2, Name: "2", Address: "t", Routing: command.Multicast, Subscription: other}, command.EffectLinkOpened, condNotAllowed)
+		b.wantDepth("t", 1, 0)
+	}
+}

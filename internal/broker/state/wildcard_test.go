@@ -1,0 +1,193 @@
+package state
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/pattern"
+)
+
+// fitting is what wildcards mean, by another way: a regular expression.
+func wildcardExpression(name string) *regexp.Regexp {
+	e := "^" // of words that each have a dot in front
+	for word := range strings.SplitSeq(name, ".") {
+		switch word {
+		case command.AnyWord:
+			e += `\.[^.]*`
+		case command.AnyWords:
+			e += `(\.[^.]*)*`
+		default:
+			e += regexp.QuoteMeta("." + word)
+		}
+	}
+	return regexp.MustCompile(e + "$")
+}
+
+// verifyFeeds checks that a topic is fed to the addresses that match, each once.
+func (m *Machine) verifyFeeds(a *address) error {
+	var want []*address
+	for _, inc := range sortedKeys(m.byInc) {
+		w := m.byInc[inc]
+		if w.wildcard && !w.dying && a.topic && !a.wildcard && !a.owned() && (a.name[0] == '$') == (w.name[0] == '$') && wildcardExpression(w.name).MatchString("."+a.name) {
+			want = append(want, w)
+		}
+	}
+	if got := m.feeds(a); !slices.Equal(got, want) {
+		return fmt.Errorf("%q is fed to %d addresses, %d match", a.name, len(got), len(want))
+	}
+	return nil
+}
+
+// bodies counts the bodies on disk, which have to be those that messages need.
+func (b *bundle) wantBodies(want uint64) {
+	b.Helper()
+	if r, err := CheckBodies(testGroup, b.disk); err != nil || r.Faults+r.Orphans > 0 || r.Bodies != want {
+		b.Fatalf("%+v, %v; want %d bodies", r, err, want)
+	}
+}
+
+func wildcard(number uint32, address string) *command.LinkOpen {
+	return &command.LinkOpen{Link: number, Name: fmt.Sprint("wildcard ", number), Address: address, Create: true, Routing: command.Multicast}
+}
+
+// A subscription to a name with wildcards gets what is sent to each topic that matches, also one that is made later, once and in order; the body is stored once for all.
+func TestWildcardSubscriptions(t *testing.T) {
+	b := newBundle(t)
+	p := b.connect(1, "p")
+	p.attach(wildcard(1, "prices.*"), 0)
+	p.attach(wildcard(2, "prices.#"), 0)
+	p.attach(wildcard(3, "prices.*"), 0)
+	p.attach(wildcard(4, "prices.eu"), 0)
+	for _, name := range []string{"prices", "prices.us", "prices.us.ny", "news"} {
+		b.do(1, &command.QueueCreate{Name: name, Routing: command.Multicast})
+	}
+	b.do(1, &command.QueueCreate{Name: "prices.queue"})
+	p.send("prices.eu", "1")
+	b.wantBodies(1)
+	p.send("prices.us", "2")
+	b.wantBodies(2)
+	p.send("prices", "3")
+	p.send("prices.us.ny", "4")
+	p.send("news", "5")
+	p.send("prices.queue", "6")
+	p.send("prices.eu", "7")
+	b.wantBodies(6)
+	for link, want := range map[uint32][]string{1: {"1/0", "2/0", "7/0"}, 2: {"1/0", "2/0", "3/0", "4/0", "7/0"}, 3: {"1/0", "2/0", "7/0"}, 4: {"1/0", "7/0"}} {
+		p.allow(link, 9)
+		b.wantDelivered(want...)
+		p.settle(link, command.Accepted, b.refs()...)
+	}
+	b.wantBodies(1)
+	p.send("prices.us", "8") // to all at once, in the entry that stores it
+	b.wantDelivered("8/0", "8/0", "8/0")
+}
+
+// What wildcards have got stays when its topic is purged or deleted, as long as somebody has it; and the address with wildcards goes with its last subscription.
+func TestWildcardsKeepTheirOwn(t *testing.T) {
+	b := newBundle(t)
+	p := b.connect(1, "p")
+	p.subscribed(1, "a.b", "plain", nil)
+	p.subscribed(2, "a.*", "one", nil)
+	p.subscribed(3, "#", "two", nil)
+	p.send("a.b", "1", "2")
+	b.wantBodies(2)
+	b.do(1, &command.QueuePurge{Name: "a.b"})
+	b.do(1, &command.QueueDelete{Name: "a.b"})
+	b.tick(1)
+	b.wantBodies(2)
+	p.allow(2, 1)
+	b.wantDelivered("1/0")
+	p.settle(2, command.Rejected, b.refs()[0])
+	b.wantDepth("DLQ.a.*", 1, 0)
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true, Terminus: true})
+	b.tick(1)
+	if _, ok := b.m.Queue("a.*"); ok || len(b.m.wildcards.all) != 1 {
+		t.Fatal("nobody subscribes to a.*, and it is there")
+	}
+	b.wantBodies(2)
+	p.allow(3, 9)
+	b.wantDelivered("1/0", "2/0")
+	p.settle(3, command.Accepted, b.refs()...)
+	b.wantBodies(1)
+	p.receiver(4, "DLQ.a.*", 1)
+	b.wantDelivered("1/0+")
+	p.settle(4, command.Accepted, b.refs()...)
+	b.wantBodies(0)
+}
+
+// Selectors, no-local, priorities, delay, expiry and sharing hold as for any topic.
+func TestWildcardsAreLikeOthers(t *testing.T) {
+	b := newBundle(t)
+	p, q := b.connect(1, "p"), b.connect(2, "q")
+	b.do(1, &command.QueueCreate{Name: "a.b", Routing: command.Multicast})
+	selecting, noLocal := wildcard(1, "a.*"), wildcard(2, "a.*")
+	selecting.Filter, noLocal.Subscription.NoLocal = parsed(t, "colour = 2"), true
+	p.attach(selecting, 0)
+	p.attach(noLocal, 0)
+	p.subscribed(3, "*.b", "shared", func(s *command.Subscription) { s.Shared = true })
+	p.subscribed(4, "*.b", "shared", func(s *command.Subscription) { s.Shared = true })
+	p.send("a.b", string(coloured("1", 1)))
+	q.send("a.b", string(coloured("2", 2)), string(urgent(coloured("3", 1), 9)), string(late([]byte("4"), annotationDeliveryDelay, 1000)), string(brief([]byte("5"), 4, 500)))
+	counts := func(link uint32, want int) {
+		t.Helper()
+		p.allow(link, 9)
+		if n := len(b.refs()); n != want {
+			t.Errorf("link %d gets %d messages, want %d", link, n, want)
+		}
+		p.settle(link, command.Accepted, b.refs()...)
+	}
+	counts(1, 1)
+	counts(2, 3)
+	p.allow(3, 2)
+	if refs := b.refs(); len(refs) != 2 || priorityOf(refs[0].Message) != 9 {
+		t.Errorf("shared: %+v", refs)
+	}
+	b.tick(600)
+	counts(4, 1) // 2: what is brief has gone
+	b.tick(1000)
+	if n := len(b.all); n == 0 || b.m.counters.ExpiredMessages != 1 {
+		t.Errorf("%d expired", b.m.counters.ExpiredMessages)
+	}
+}
+
+func TestWildcardRefusals(t *testing.T) {
+	b := newBundle(t)
+	b.single = true
+	p := b.connect(1, "p")
+	p.attach(wildcard(1, "a.*"), 0)
+	open := func(c *command.LinkOpen) *command.LinkOpen { c.Conn, c.Request = p.id, 1; return c }
+	for _, name := range []string{"a.*", "b.#"} {
+		p.wantRefused(&command.SenderOpen{Conn: p.id, Request: 1, Link: 9, Address: name, Create: true}, command.EffectSenderOpened, condNotAllowed)
+		p.wantRefused(&command.Send{Conn: p.id, Request: 1, Link: 9, Address: name, Message: []byte("x")}, command.EffectSent, condNotAllowed)
+		p.wantRefused(&command.QueueCreate{Conn: p.id, Request: 1, Name: name, Routing: command.Multicast}, command.EffectQueue, condNotAllowed)
+		queue := wildcard(9, name)
+		queue.Routing = command.Anycast
+		p.wantRefused(open(queue), command.EffectLinkOpened, condNotAllowed)
+	}
+	p.wantRefused(open(wildcard(9, strings.Repeat("*.", pattern.MaxWords)+"a")), command.EffectLinkOpened, condInvalid)
+	none := wildcard(9, "b.*")
+	none.Create = false
+	p.wantRefused(open(none), command.EffectLinkOpened, condNotFound)
+	for n := range uint32(maxOverlap - 1) {
+		p.attach(wildcard(10+n, fmt.Sprintf("#.x%d.#", n)), 0)
+	}
+	p.wantRefused(open(wildcard(9, "#")), command.EffectLinkOpened, condLimit)
+	p.attach(wildcard(9, "a.*"), 0) // which is there
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 10, Closed: true})
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 11, Closed: true})
+	p.attach(wildcard(10, "#"), 0)
+}
+
+// What is private isn't fed to anybody.
+func TestWildcardsAndTemporaryTopics(t *testing.T) {
+	b := newBundle(t)
+	b.dynamic = command.DynamicTopic
+	p, q := b.connect(1, "p"), b.connect(2, "q")
+	q.attach(wildcard(1, "#"), 9)
+	p.send(p.temporaryReceiver(1, command.SessionID{}, 9), "a")
+	b.wantDelivered("a/0")
+}

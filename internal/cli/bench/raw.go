@@ -1,0 +1,67 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// RawPattern is where the admin port of a node with --dev mounts RawHandler.
+const RawPattern = "POST /api/v1/bench/raw"
+
+// RawWriter proposes one record body and waits until it is applied at this node.
+type RawWriter interface {
+	Write(ctx context.Context, body []byte) error
+}
+
+// RawHandler runs the raw benchmark inside the node: `writers` goroutines, each of
+// which proposes one command of `size` bytes, waits until it is applied, and repeats,
+// for `duration`. Commands go the way of production's through packing, replication,
+// fsync, decoding and apply; they name a connection that doesn't exist, so they
+// change nothing and leave nothing behind.
+func RawHandler(writer func() RawWriter) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		res, err := runRaw(r, writer)
+		if err != nil {
+			w.WriteHeader(http.StatusBadRequest)
+			json.NewEncoder(w).Encode(map[string]string{"error": err.Error()})
+			return
+		}
+		json.NewEncoder(w).Encode(res)
+	})
+}
+
+func runRaw(r *http.Request, writer func() RawWriter) (Result, error) {
+	writers, err := queryInt(r, "writers", 1, 4096)
+	if err != nil {
+		return Result{}, err
+	}
+	size, err := queryInt(r, "size", 0, 200_000)
+	if err != nil {
+		return Result{}, err
+	}
+	over, err := time.ParseDuration(r.URL.Query().Get("duration"))
+	if err != nil || over <= 0 || over > 10*time.Minute {
+		return Result{}, fmt.Errorf("duration %q: allowed: up to 10m", r.URL.Query().Get("duration"))
+	}
+	body := command.Append(nil, &command.Send{Message: make([]byte, size)})
+	return Config{Duration: over}.Measure(r.Context(), fmt.Sprintf("raw %d", writers), writers, func(int) (Op, error) {
+		w := writer()
+		return func(ctx context.Context) error { return w.Write(ctx, bytes.Clone(body)) }, nil
+	})
+}
+
+func queryInt(r *http.Request, name string, low, high int) (int, error) {
+	n, err := strconv.Atoi(r.URL.Query().Get(name))
+	if err != nil || n < low || n > high {
+		return 0, fmt.Errorf("%s %q: allowed: %d to %d", name, r.URL.Query().Get(name), low, high)
+	}
+	return n, nil
+}

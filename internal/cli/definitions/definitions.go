@@ -1,0 +1,66 @@
+// Package definitions reads and writes what a cluster is to have (queues, topics, policies, roles, users) as one file, and finds the requests to the
+// admin API that make a cluster agree with it. The file has no secret: passwords and tokens are neither read nor changed.
+package definitions
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// File is the definitions; maps are by name, or by pattern.
+type File struct {
+	Queues   []string                  `json:"queues,omitempty"`
+	Topics   []string                  `json:"topics,omitempty"`
+	Policies map[string]admin.Settings `json:"policies,omitempty"`
+	Roles    map[string]admin.Access   `json:"roles,omitempty"`
+	Users    map[string]admin.Access   `json:"users,omitempty"`
+
+	// Export fills these in.
+	found     map[string]admin.Queue // all addresses
+	hasSecret map[string]bool        // the users that have a password or a valid API token
+}
+
+// Export is what a cluster has, without what the broker makes by itself: temporary addresses, those with wildcards, of events, and DLQ.….
+func Export(ctx context.Context, api admin.Client) (*File, error) {
+	queues, _, err := admin.List[admin.Queue](ctx, api, admin.Path("queues"), "queues", nil)
+	if err != nil {
+		return nil, err
+	}
+	policies, _, err := admin.List[admin.Policy](ctx, api, admin.Path("policies"), "policies", nil)
+	roles, _, err2 := admin.List[admin.Role](ctx, api, admin.Path("roles"), "roles", nil)
+	users, _, err3 := admin.List[admin.User](ctx, api, admin.Path("users"), "users", nil)
+	f := &File{
+		Policies: map[string]admin.Settings{}, Roles: map[string]admin.Access{}, Users: map[string]admin.Access{},
+		found: map[string]admin.Queue{}, hasSecret: map[string]bool{},
+	}
+	for _, q := range queues {
+		switch f.found[q.Name] = q; {
+		case q.Temporary || q.Name[0] == '$' || command.IsWildcard(q.Name) || strings.HasPrefix(q.Name, command.DeadLetterPrefix):
+		case q.Kind == admin.KindTopic:
+			f.Topics = append(f.Topics, q.Name)
+		default:
+			f.Queues = append(f.Queues, q.Name)
+		}
+	}
+	for _, p := range policies {
+		f.Policies[p.Pattern] = p.Settings
+	}
+	for _, r := range roles {
+		if !r.Builtin {
+			f.Roles[r.Name] = r.Access
+		}
+	}
+	for _, u := range users {
+		f.Users[u.Name] = u.Access
+		f.hasSecret[u.Name] = u.Password || slices.ContainsFunc(u.Tokens, func(t admin.Token) bool {
+			return t.Expires.IsZero() || t.Expires.After(time.Now())
+		})
+	}
+	return f, cmp.Or(err, err2, err3)
+}

@@ -1,0 +1,229 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+)
+
+const (
+	// downTime is how long a killed node stays away.
+	downTime = 2 * time.Second
+	// pauseTime is how long a node is stopped (SIGSTOP).
+	pauseTime = 2 * time.Second
+	// readyBound is how long a node may take to be ready after an event.
+	readyBound = 30 * time.Second
+	// lastEvent is how long before the end of production the last event may begin, so
+	// that its consequences are still seen under load.
+	lastEvent = 3 * time.Second
+)
+
+// disturb lets the seed's events happen until production is to end.
+func (d *Demo) disturb(ctx context.Context) error {
+	end := time.NewTimer(d.cfg.Duration)
+	defer end.Stop()
+	deadline := time.Now().Add(d.cfg.Duration)
+	plan := newSchedule(d.cfg.Seed, d.cfg.KillMin, d.cfg.KillMax)
+	last := time.Now()
+	for !d.cfg.NoKill {
+		e := plan.next()
+		last = last.Add(e.after)
+		if now := time.Now(); last.Before(now) {
+			last = now // the event before took longer
+		}
+		if last.After(deadline.Add(-lastEvent)) {
+			break
+		}
+		if err := wait(ctx, time.Until(last)); err != nil {
+			return err
+		}
+		if err := d.happen(ctx, e); err != nil {
+			return err
+		}
+	}
+	select {
+	case <-end.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// wait waits, or returns ctx's error.
+func wait(ctx context.Context, long time.Duration) error {
+	timer := time.NewTimer(long)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// happen carries one event out and waits until the cluster is whole again.
+func (d *Demo) happen(ctx context.Context, e event) error {
+	bound, cancel := context.WithTimeout(ctx, readyBound)
+	defer cancel()
+	leader, err := d.cluster.Leader(bound)
+	if err != nil {
+		return err
+	}
+	victims := largestMinority(d.cluster.Nodes(), d.victim(e, leader), e.pick)
+	if e.kind == pauseNode {
+		err = d.pause(ctx, victims, leader)
+	} else {
+		err = d.kill(ctx, victims, leader)
+	}
+	if err != nil {
+		return err
+	}
+	bound, cancel = context.WithTimeout(ctx, readyBound)
+	defer cancel()
+	return d.cluster.WaitReady(bound)
+}
+
+// largestMinority is first and as many other nodes as the cluster can lose with it. pick chooses them.
+func largestMinority(all []*localcluster.Node, first *localcluster.Node, pick int) []*localcluster.Node {
+	victims := []*localcluster.Node{first}
+	others := slices.DeleteFunc(slices.Clone(all), func(n *localcluster.Node) bool { return n == first })
+	for i := range len(all)/2 - 1 {
+		victims = append(victims, others[(pick/len(all)+i)%len(others)])
+	}
+	return victims
+}
+
+// victim chooses the node that e is about.
+func (d *Demo) victim(e event, leader *localcluster.Node) *localcluster.Node {
+	all := d.cluster.Nodes()
+	nodes := len(all)
+	switch e.kind {
+	case killFollower:
+		return all[(leader.ID+e.pick%(nodes-1))%nodes] // ids begin with 1: never the leader
+	case killHome:
+		if home := d.homes[e.pick%workers].Load(); home != nil {
+			if n := d.cluster.ByAMQP(*home); n != nil {
+				return n
+			}
+		}
+		return leader
+	case pauseNode:
+		return all[e.pick%nodes]
+	case killLeader:
+	}
+	return leader
+}
+
+// residents are the workers whose home is n.
+func (d *Demo) residents(n *localcluster.Node) (at []int) {
+	for i := range d.homes {
+		if home := d.homes[i].Load(); home != nil && *home == n.AMQP {
+			at = append(at, i)
+		}
+	}
+	return at
+}
+
+// hit is a node that was sent a signal, as it was just before.
+type hit struct {
+	*localcluster.Node
+	pid       int
+	leads     bool
+	residents []int
+}
+
+// signal sends sig to all victims, with nothing in between.
+func (d *Demo) signal(victims []*localcluster.Node, leader *localcluster.Node, sig syscall.Signal) ([]hit, error) {
+	var hits []hit
+	for _, n := range victims {
+		hits = append(hits, hit{n, n.PID(), n == leader, d.residents(n)})
+	}
+	for _, n := range victims {
+		if err := n.Signal(sig); err != nil {
+			return nil, fmt.Errorf("sending signal %d to node %d: %w", sig, n.ID, err)
+		}
+	}
+	return hits, nil
+}
+
+// kill kills nodes at once, and starts them again later.
+func (d *Demo) kill(ctx context.Context, victims []*localcluster.Node, leader *localcluster.Node) error {
+	hits, err := d.signal(victims, leader, syscall.SIGKILL)
+	if err != nil {
+		return err
+	}
+	signalled := time.Now()
+	for _, h := range hits {
+		d.kills.Add(1)
+		if h.leads {
+			d.watch.start(watchFailover, signalled, anyWorker)
+		}
+		for _, w := range h.residents {
+			d.watch.start(watchHome, signalled, w)
+		}
+		d.say("kill -9 node %d (pid %d): %s", h.ID, h.pid, role(h.leads, h.residents))
+	}
+	for _, n := range victims {
+		n.Wait()
+	}
+	if err := wait(ctx, downTime); err != nil {
+		return err
+	}
+	for _, n := range victims {
+		if err := n.Start(); err != nil {
+			return err
+		}
+	}
+	begun := time.Now()
+	bound, cancel := context.WithTimeout(ctx, readyBound)
+	defer cancel()
+	for _, n := range victims {
+		if err := n.WaitReady(bound); err != nil {
+			return err
+		}
+		d.say("node %d is back (pid %d), ready after %.2f s", n.ID, n.PID(), time.Since(begun).Seconds())
+	}
+	return nil
+}
+
+// pause stops the processes of nodes for a while: they look alive and say nothing.
+func (d *Demo) pause(ctx context.Context, victims []*localcluster.Node, leader *localcluster.Node) error {
+	hits, err := d.signal(victims, leader, syscall.SIGSTOP)
+	if err != nil {
+		return err
+	}
+	stopped := time.Now()
+	for _, h := range hits {
+		d.pauses.Add(1)
+		for _, w := range h.residents {
+			d.watch.start(watchPause, stopped, w)
+		}
+		if h.leads && h.residents == nil {
+			d.watch.start(watchPause, stopped, anyWorker)
+		}
+		d.say("kill -STOP node %d (pid %d) for %v: %s", h.ID, h.pid, pauseTime, role(h.leads, h.residents))
+	}
+	err = wait(ctx, pauseTime)
+	_, resumed := d.signal(victims, leader, syscall.SIGCONT)
+	return errors.Join(err, resumed)
+}
+
+// role describes a node for the progress lines.
+func role(leads bool, residents []int) string {
+	text := "a follower"
+	if leads {
+		text = "the leader"
+	}
+	for i, w := range residents {
+		if i == 0 {
+			text += ", serving worker"
+		}
+		text += fmt.Sprintf(" %d", w+1)
+	}
+	return text
+}

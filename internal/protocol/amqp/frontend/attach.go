@@ -1,0 +1,153 @@
+package frontend
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// linkKey identifies a link within its connection: by its name and the broker's role.
+type linkKey struct {
+	name string
+	role amqp.Role
+}
+
+// linkHandler is the Data of an engine.Link: a sender, a receiver or a coordinator.
+type linkHandler interface {
+	// abort ends the link in the gateway after the broker has detached it.
+	abort()
+	// detached handles the client's Detach, or with a local err the engine's. If wait is set, the handler answers later.
+	detached(closed bool, err *engine.Error) (wait bool)
+}
+
+// link is what senders, receivers and coordinators have in common. It implements gateway.LinkPort.
+type link struct {
+	c   *conn
+	s   *session
+	eng *engine.Link
+}
+
+func (l *link) Credit() uint32 { return l.eng.Credit() }
+func (l *link) Unsettled() int { return l.eng.Unsettled() }
+
+func (l *link) Refused(r *gateway.Refusal) {
+	l.c.forgetName(l.eng)
+	_ = l.eng.Refuse(*amqpError(r))
+}
+
+func (l *link) Ended(r *gateway.Refusal) {
+	l.c.forgetName(l.eng)
+	_ = l.eng.Detach(true, amqpError(r))
+}
+
+// fail detaches the link with an error.
+func (l *link) fail(err *amqp.Error) { l.c.detach(l.eng, *err) }
+
+// accept answers the client's Attach.
+func (l *link) accept(reply amqp.Attach) {
+	if err := l.eng.Accept(reply); err != nil {
+		l.fail(refuse(amqp.ErrCondInternalError, err.Error()))
+	}
+}
+
+// takesRejected reports whether a sending client understands the outcome rejected. A source that lists no outcomes, as
+// python-proton's, understands all.
+func (l *link) takesRejected() bool {
+	source := l.eng.Remote().Source
+	return source == nil || len(source.Outcomes) == 0 || symbolIn(source.Outcomes, amqp.OutcomeRejected)
+}
+
+func (s *session) onAttach(l *engine.Link) {
+	switch {
+	case s.over:
+	case s.opening:
+		s.deferred = append(s.deferred, l)
+	default:
+		s.attach(l)
+	}
+}
+
+func (s *session) attach(l *engine.Link) {
+	c, a := s.c, l.Remote()
+	key := linkKey{a.Name, l.Role()}
+	if old := c.names[key]; old != nil && old != l {
+		c.detach(old, *refuse(amqp.ErrCondStolen, "another link was attached with the same name"))
+	}
+	c.names[key] = l
+	base, err := link{c, s, l}, amqpError(c.gw.CheckLinks(len(c.names)))
+	switch {
+	case err != nil:
+	case a.IncompleteUnsettled: // what it omits would be taken for settled
+		err = notImplemented("an unsettled map that is incomplete")
+	case a.Coordinator != nil && l.Role() == amqp.RoleReceiver:
+		err = attachCoordinator(base, a)
+	case l.Role() == amqp.RoleReceiver:
+		err = attachSender(base, a)
+	default:
+		err = attachReceiver(base, a)
+	}
+	if err != nil {
+		_ = l.Refuse(*err)
+		c.forgetName(l)
+	}
+}
+
+func (c *conn) forgetName(l *engine.Link) {
+	key := linkKey{l.Name(), l.Role()}
+	if c.names[key] == l {
+		delete(c.names, key)
+	}
+}
+
+func (c *conn) onDetach(l *engine.Link, closed bool, err *engine.Error) {
+	c.forgetName(l)
+	if handler, ok := l.Data.(linkHandler); ok && handler.detached(closed, err) {
+		return
+	}
+	_ = l.Detach(closed, nil)
+}
+
+// detach ends a link with an error.
+func (c *conn) detach(l *engine.Link, err amqp.Error) {
+	c.forgetName(l)
+	_ = l.Detach(true, &err)
+	if handler, ok := l.Data.(linkHandler); ok {
+		handler.abort()
+	}
+}
+
+func symbolIn(list []amqp.Symbol, s amqp.Symbol) bool { return slices.Contains(list, s) }
+
+// checkCapabilities refuses the capabilities of a terminus that say that it is no queue, or another one than its address says.
+func checkCapabilities(list []amqp.Symbol, address string) *amqp.Error {
+	for _, s := range list {
+		switch s {
+		case amqp.CapTemporaryQueue:
+			if !strings.HasPrefix(address, command.TemporaryQueuePrefix) {
+				return refuse(amqp.ErrCondNotFound, "a temporary queue's name must begin with "+
+					command.TemporaryQueuePrefix)
+			}
+		case amqp.CapTemporaryTopic:
+			if !strings.HasPrefix(address, command.TemporaryTopicPrefix) {
+				return refuse(amqp.ErrCondNotFound, "a temporary topic's name must begin with "+
+					command.TemporaryTopicPrefix)
+			}
+		}
+	}
+	return nil
+}
+
+// offered echoes the capabilities of a terminus that are real.
+func offered(list []amqp.Symbol) (real []amqp.Symbol) {
+	for _, s := range list {
+		switch s {
+		case amqp.CapQueue, amqp.CapTopic, amqp.CapTemporaryQueue, amqp.CapTemporaryTopic, amqp.CapShared, amqp.CapGlobal:
+			real = append(real, s)
+		}
+	}
+	return real
+}

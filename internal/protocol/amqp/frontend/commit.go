@@ -1,0 +1,55 @@
+package frontend
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// onDischarge ends a transaction: by a commit, by a rollback if fail is set, or by a prepare if there is an xid.
+func (k *coordinator) onDischarge(d *engine.Delivery, discharge *amqp.Discharge, xid string, notes amqp.Map) {
+	if len(discharge.TxnID) != len(command.TxID{}) {
+		k.reject(d, refuse(amqp.ErrCondTransactionUnknownID, "the txn-id was not issued by this broker"))
+		return
+	}
+	id := command.TxID(discharge.TxnID)
+	t := k.c.gw.Tx(id)
+	if t == nil && k.tagged { // after a failover, a client may repeat a discharge without its declare
+		t = k.s.gw.Reopen(id, (&transaction{numbered: true}).setID(id))
+	}
+	if t == nil || t.Deciding() {
+		k.reject(d, refuse(amqp.ErrCondTransactionUnknownID, "there is no such transaction, or it was discharged before"))
+		return
+	}
+	if known, ok := knownOf(notes); ok {
+		t.Acknowledge(known)
+	}
+	v, _ := notes.Lookup(string(amqp.AnnotationOperations))
+	if n, ok := unsigned(v); ok {
+		t.Expect(int64(min(n, 1<<31)))
+	}
+	x := transactionOf(t)
+	x.coordinator, x.onRollback, x.undrained = k, failureOf(notes), k.s.undrained(discharge.Fail)
+	if r := t.Finish(gateway.Decision{
+		Rollback: discharge.Fail, XID: xid, ByCause: x.onRollback.Action == amqp.FailureByCause, Receipt: d,
+	}); r != nil {
+		k.reject(d, amqpError(r))
+	}
+}
+
+// Finished answers a discharge, or refuses a declare, in the words that the client's product understands.
+func (x *transaction) Finished(receipt any, result gateway.Result) {
+	d, k := receipt.(*engine.Delivery), x.coordinator
+	x.dropStale()
+	switch result.Status {
+	case gateway.Done:
+		d.Dispose(accepted, true)
+	case gateway.RolledBack:
+		k.reject(d, k.c.rolledBack(result.Cause))
+	case gateway.AlreadyDecided:
+		k.reject(d, alreadyDecided(result.Outcome, result.Cause.Reason))
+	case gateway.Refused:
+		k.reject(d, amqpError(result.Cause.Refusal))
+	}
+}

@@ -1,0 +1,176 @@
+package frontend
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+	"github.com/oncemq/oncemq/internal/transport/sniff"
+)
+
+// Server is another node's client listener, for failover-server-list (conformance.md row 10).
+type Server struct {
+	Host string
+	Port uint16
+}
+
+// Config holds a node's AMQP settings. A zero field stands for its default.
+type Config struct {
+	// ContainerID names this node in Open (default oncemq). Version goes into Open's properties.
+	ContainerID string
+	Version     string
+	// Servers returns the other nodes as a client reaches them with or without TLS. It may be nil, and must be quick.
+	Servers func(secure bool) []Server
+	// IdleTimeout is how long a client may be silent (default 40 s). Half of it is announced [1.5].
+	IdleTimeout time.Duration
+}
+
+// DefaultIdleTimeout is the default of Config.IdleTimeout.
+const DefaultIdleTimeout = 40 * time.Second
+
+// Protocol is AMQP 1.0. It implements protocol.Protocol.
+type Protocol struct{ cfg Config }
+
+// New returns the protocol with a node's settings.
+func New(cfg Config) *Protocol {
+	cfg.ContainerID = cmp.Or(cfg.ContainerID, "oncemq")
+	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, DefaultIdleTimeout)
+	return &Protocol{cfg}
+}
+
+// Speaks implements protocol.Protocol.
+func (*Protocol) Speaks() sniff.Protocol { return sniff.AMQP }
+
+// MaxRequest implements protocol.Protocol. The engine refuses a larger frame by its first bytes.
+func (*Protocol) MaxRequest() (handshake, open int) { return 2 << 10, amqp.DefaultMaxFrameSize }
+
+// Codec is the gateway.Adapter for a connection that has passed SASL. Its input begins with the AMQP protocol header.
+func (p *Protocol) Codec(gw *gateway.Conn) gateway.Codec {
+	return &conn{cfg: &p.cfg, gw: gw, names: make(map[linkKey]*engine.Link), eng: engine.New(engine.Config{
+		Server: true, IdleTimeout: p.cfg.IdleTimeout, MaxMessageSize: gateway.MaxMessageSize,
+		MaxUnsettled: gateway.MaxUnsettled,
+	})}
+}
+
+// conn is one AMQP connection. It implements gateway.Codec.
+type conn struct {
+	cfg *Config
+	gw  *gateway.Conn
+	eng *engine.Conn
+	// ours is set if the client has OncemQ's capability: it resumes, and wants heartbeats while it waits.
+	ours   bool
+	quirks quirks
+	names  map[linkKey]*engine.Link
+	// deliveries is scratch space for one disposition.
+	deliveries []*gateway.Delivery
+}
+
+func (c *conn) Input(b []byte, now time.Time) int {
+	consumed, _ := c.eng.Input(b, now) // its error is also the event Closed
+	c.events()
+	return consumed
+}
+
+func (c *conn) Tick(now time.Time, paused bool) time.Time {
+	if paused {
+		c.eng.Excuse(now)
+	}
+	next := c.eng.Tick(now)
+	c.events()
+	return next
+}
+
+func (c *conn) TakeOutput(spare []byte, now time.Time) []byte { return c.eng.TakeOutput(spare, now) }
+
+func (c *conn) Held() bool       { return c.eng.Held() }
+func (c *conn) Pending() int     { return c.eng.Pressing() }
+func (c *conn) Deferrable() bool { return c.eng.Lazy() }
+func (c *conn) Flush()           { c.eng.Flush() }
+func (c *conn) Heartbeat()       { c.eng.Heartbeat() }
+
+func (c *conn) events() {
+	for ev, ok := c.eng.Next(); ok; ev, ok = c.eng.Next() {
+		if !c.gw.Done() {
+			c.event(&ev)
+		}
+	}
+}
+
+func (c *conn) event(ev *engine.Event) {
+	switch ev.Kind {
+	case engine.Opened:
+		c.onOpen(ev.Open)
+	case engine.Closed:
+		c.onClosed(ev.Err)
+	case engine.SessionBegun:
+		c.onBegin(ev.Session, ev.Begin)
+	case engine.SessionEnded:
+		c.onEnd(ev.Session, ev.Err)
+	case engine.WindowOpened:
+		if s, ok := ev.Session.Data.(*session); ok {
+			s.gw.WindowOpened()
+		}
+	case engine.LinkAttached:
+		if s, ok := ev.Session.Data.(*session); ok {
+			s.onAttach(ev.Link)
+		}
+	case engine.LinkDetached:
+		c.onDetach(ev.Link, ev.Closed, ev.Err)
+	case engine.Received, engine.Aborted, engine.Disposed, engine.Credit:
+		if l, ok := ev.Link.Data.(linkHandler); ok {
+			onLinkEvent(l, ev)
+		}
+	case engine.Stray:
+		c.onStray(ev.State)
+	case engine.Drained, engine.SenderFlow:
+		// The broker never drains, and what senders have available changes nothing.
+	}
+}
+
+// onLinkEvent uses a type switch instead of an interface method, which would move every event to the heap.
+func onLinkEvent(l linkHandler, ev *engine.Event) {
+	switch x := l.(type) {
+	case *sender:
+		x.onEvent(ev)
+	case *receiver:
+		x.onEvent(ev)
+	case *coordinator:
+		if ev.Kind == engine.Received {
+			x.onControl(ev.Delivery)
+		}
+	}
+}
+
+// onClosed ends the connection because the client closed it, was silent, or broke the protocol.
+func (c *conn) onClosed(err *engine.Error) {
+	switch {
+	case err == nil:
+		c.gw.Close(command.EndClosed)
+		_ = c.eng.Close(nil)
+	case err.Remote:
+		c.gw.Close(command.EndFailed)
+		_ = c.eng.Close(nil)
+	case errors.Is(err, engine.ErrIdle):
+		c.gw.Close(command.EndSilent)
+	default:
+		c.gw.Close(command.EndReset)
+	}
+}
+
+// Closed queues Close. Only a client that is known to follow a redirect gets one: others would take it for a final
+// error, whereas amqp:connection:forced makes them connect again.
+func (c *conn) Closed(r *gateway.Refusal, moved bool) {
+	err := amqpError(r)
+	if moved && c.quirks.followsRedirect {
+		if servers := c.others(); len(servers) > 0 {
+			to := servers[c.gw.Peer().Local%uint64(len(servers))]
+			err.Condition = amqp.ErrCondConnectionRedirect
+			err.Info = amqp.Map{{Key: amqp.InfoNetworkHost, Value: to.Host}, {Key: amqp.InfoPort, Value: to.Port}}
+		}
+	}
+	_ = c.eng.Close(err)
+}

@@ -1,0 +1,66 @@
+package frontend
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// sendColours sends n messages to q of which the last one is red, each with pad bytes of a property for a selector to read.
+func (p *pair) sendColours(out *engine.Link, n, pad int) {
+	head := func(colour string) []byte {
+		return amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "colour", Value: colour}, {Key: "pad", Value: strings.Repeat("x", pad)}})
+	}
+	blue, red := head("blue"), head("red")
+	for i := range n {
+		if out.Credit() == 0 {
+			p.r.pump()
+		}
+		b := blue
+		if i == n-1 {
+			b = red
+		}
+		p.send(out, engine.Transfer{Payload: [][]byte{b, text(fmt.Sprint(i))}, Settled: true})
+	}
+}
+
+func only(colour string) func(*amqp.Attach) {
+	return func(a *amqp.Attach) {
+		a.Source.Filter = amqp.Map{{Key: amqp.Symbol("s"), Value: &amqp.Described{Descriptor: amqp.FilterSelector, Value: "colour = '" + colour + "'"}}}
+	}
+}
+
+// Checklist 42, 32 and [4.6]: a drain is over when a selector has looked at all that was there, though that takes several entries.
+func TestDrainBehindSelector(t *testing.T) {
+	r := newRig(t)
+	p := r.open("filler")
+	out := p.sender(p.begin(), "q")
+	p.sendColours(out, 25_000, 1)
+	r.pump()
+	c := r.open("c")
+	l := c.receiver(c.begin(), "q", 0, only("red"))
+	_ = l.SetCredit(5, true)
+	if got := c.want("24999"); len(got) != 1 {
+		t.Fatal("no delivery")
+	}
+	c.find(engine.Drained)
+
+	// The allowance is known to be applied by now, so that the next drain needs a barrier alone. That comes when the others have looked, and used the entry up.
+	for range 10 {
+		c.receiver(l.Session(), "q", 1, only("green"))
+	}
+	r.pump()
+	r.log.held = true
+	p.sendColours(out, 100, 60_000)
+	r.pump()
+	_ = l.SetCredit(4, true)
+	r.log.held = false
+	c.want("99")
+	c.find(engine.Drained)
+	if l.Credit() != 0 {
+		t.Fatal("credit left behind a drain")
+	}
+}

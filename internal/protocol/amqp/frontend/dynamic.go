@@ -1,0 +1,44 @@
+package frontend
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
+
+// temporaryOf reads a dynamic terminus, and refuses one that is not supported or not permitted. The default is a queue
+// that is deleted when its link closes.
+func (c *conn) temporaryOf(
+	address string, durable amqp.TerminusDurability, properties amqp.Map, capabilities []amqp.Symbol,
+) (t gateway.Temporary, err *amqp.Error) {
+	topic := symbolIn(capabilities, amqp.CapTemporaryTopic) || symbolIn(capabilities, amqp.CapTopic)
+	switch {
+	case address != "":
+		return t, refuse(amqp.ErrCondInvalidField, "a dynamic terminus must not have an address: the broker chooses it")
+	case durable != amqp.DurabilityNone:
+		return t, notImplemented("a dynamic node that is durable")
+	case topic && (symbolIn(capabilities, amqp.CapTemporaryQueue) || symbolIn(capabilities, amqp.CapQueue)):
+		return t, refuse(amqp.ErrCondInvalidField,
+			"a dynamic node must be a queue or a topic, but its capabilities ask for both")
+	}
+	for _, s := range []amqp.Symbol{amqp.CapShared, amqp.CapGlobal} {
+		if symbolIn(capabilities, s) {
+			return t, notImplemented("a dynamic node with the capability " + string(s))
+		}
+	}
+	if policy, ok := amqp.LifetimePolicyOf(properties); ok {
+		t.Lifetime = command.Lifetime(policy - amqp.DeleteOnClose)
+	} else if v, _ := properties.Lookup(string(amqp.PropLifetimePolicy)); v != nil {
+		return t, refuse(amqp.ErrCondInvalidField,
+			"the dynamic node's lifetime-policy is not one of the four that AMQP defines")
+	}
+	if t.Kind = command.DynamicQueue; topic {
+		t.Kind = command.DynamicTopic
+	}
+	return t, amqpError(c.gw.CheckTemporary(t))
+}
+
+// nodeProperties describe a dynamic node in the answer to its Attach.
+func nodeProperties(t gateway.Temporary) amqp.Map {
+	return amqp.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnClose + amqp.LifetimePolicy(t.Lifetime)}}
+}

@@ -1,0 +1,60 @@
+package frontend
+
+import (
+	"fmt"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
+
+func refuse(condition amqp.Symbol, description string) *amqp.Error {
+	return &amqp.Error{Condition: condition, Description: description}
+}
+
+// notImplemented refuses a feature instead of half honouring it.
+func notImplemented(what string) *amqp.Error {
+	return refuse(amqp.ErrCondNotImplemented, what+" is not supported yet")
+}
+
+// amqpError converts a refusal, which may be nil. The gateway's conditions are spelt as in AMQP.
+func amqpError(r *gateway.Refusal) *amqp.Error {
+	if r == nil {
+		return nil
+	}
+	return refuse(amqp.Symbol(r.Condition), r.Description)
+}
+
+func refusalOf(err *amqp.Error) *gateway.Refusal {
+	return &gateway.Refusal{Condition: string(err.Condition), Description: err.Description}
+}
+
+// rolledBack is the error of a failed commit.
+func (c *conn) rolledBack(why gateway.Cause) *amqp.Error {
+	err := &amqp.Error{
+		Condition: c.quirks.rollback(), Description: "the transaction is rolled back: " + why.Reason,
+		Info: amqp.Map{{Key: amqp.InfoReason, Value: why.Reason}},
+	}
+	if why.Reason == command.ReasonTimeout {
+		err.Condition = amqp.ErrCondTransactionTimeout
+	}
+	if why.Refusal == nil {
+		return err
+	}
+	detail := why.Refusal.Description
+	if why.Address != "" {
+		detail = fmt.Sprintf("send to %q: %s", why.Address, detail)
+		err.Info = append(err.Info, amqp.Pair{Key: amqp.InfoAddress, Value: why.Address})
+	}
+	err.Description = fmt.Sprintf("%s: %s (%s)", err.Description, detail, why.Refusal.Condition)
+	err.Info = append(err.Info, amqp.Pair{Key: amqp.InfoCause, Value: amqp.Symbol(why.Refusal.Condition)})
+	return err
+}
+
+// alreadyDecided is the error for a transaction that has an outcome from before.
+func alreadyDecided(outcome command.TxOutcome, reason string) *amqp.Error {
+	return &amqp.Error{
+		Condition: amqp.ErrCondTransactionDecided, Description: "the transaction is decided already: " + outcome.String(),
+		Info: amqp.Map{{Key: amqp.InfoOutcome, Value: amqp.Symbol(outcome.String())}, {Key: amqp.InfoReason, Value: reason}},
+	}
+}

@@ -1,0 +1,79 @@
+package frontend
+
+import (
+	"bytes"
+
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// The state reads a message's head in its usual encoding only, and takes anything else for absent. A message in another
+// valid encoding is therefore rewritten here, before it enters the log.
+
+// The annotations that delay a message, and the longest delay in ms that the state accepts.
+const (
+	annotationDeliveryTime  = "x-opt-delivery-time"
+	annotationDeliveryDelay = "x-opt-delivery-delay"
+	maxDeliveryDelay        = 1<<50 - 1
+)
+
+var delayPrefix = []byte("x-opt-delivery-")
+
+// normalize rewrites d.Payload and s if the state would misread the message, or refuses a delay that is no number.
+func normalize(d *engine.Delivery, s *amqp.Sections) *amqp.Error {
+	head := [...][]byte{s.Header, s.DeliveryAnnotations, s.MessageAnnotations, s.Properties, s.ApplicationProperties}
+	size, changed := 0, false
+	for i, section := range head {
+		size += len(section)
+		if len(section) > 1 && (section[1] == 0xa3 || section[1] == 0xb3) { // a symbolic descriptor
+			n, err := amqp.SkipValue(section[1:], amqp.Limits{})
+			if err != nil {
+				return refuse(amqp.ErrCondDecodeError, err.Error())
+			}
+			head[i], changed = append([]byte{0, 0x53, sectionHeader + byte(i)}, section[1+n:]...), true
+		}
+	}
+	if bytes.Contains(s.MessageAnnotations, delayPrefix) {
+		annotations, err := normalizeDelay(s.MessageAnnotations)
+		if err != nil {
+			return err
+		}
+		if annotations != nil {
+			head[2], changed = annotations, true
+		}
+	}
+	if !changed {
+		return nil
+	}
+	d.Payload, d.Owned = append(bytes.Join(head[:], nil), d.Payload[size:]...), true
+	var err *amqp.Error
+	*s, err = parse(d)
+	return err
+}
+
+// normalizeDelay returns the message annotations with their delay as a long, or nil if the state can read them as is.
+func normalizeDelay(section []byte) ([]byte, *amqp.Error) {
+	notes, err := amqp.DecodeMessageAnnotations(section, amqp.Limits{})
+	if err != nil {
+		return nil, refuse(amqp.ErrCondDecodeError, err.Error())
+	}
+	changed := false
+	for i := range notes {
+		key, _ := stringOf(notes[i].Key)
+		if key != annotationDeliveryTime && key != annotationDeliveryDelay || notes[i].Value == nil {
+			continue
+		}
+		ms, ok := integerOf(notes[i].Value)
+		if !ok || key == annotationDeliveryDelay && ms > maxDeliveryDelay {
+			return nil, refuse(amqp.ErrCondInvalidField, "the annotation "+key+" must be a number of milliseconds")
+		}
+		switch notes[i].Value.(type) {
+		case int16, uint16, float32, float64, string:
+			notes[i].Value, changed = ms, true
+		}
+	}
+	if !changed {
+		return nil, nil
+	}
+	return amqp.AppendMessageAnnotations(nil, notes), nil
+}

@@ -1,0 +1,46 @@
+package frontend
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// onPrepare is a discharge that commits later, when somebody asks $oncemq.prepared for it (C15).
+func (k *coordinator) onPrepare(d *engine.Delivery, x *amqp.Prepare, notes amqp.Map) {
+	xid, _ := stringOf(x.XID)
+	if r := gateway.CheckXID(xid); r != nil {
+		k.reject(d, amqpError(r))
+		return
+	}
+	k.onDischarge(d, &amqp.Discharge{TxnID: x.TxnID}, xid, notes)
+}
+
+// askBranch takes a request on $oncemq.prepared. Its xid is a binary or, because JMS has no such properties, a string.
+func (q *question) askBranch(asked amqp.Map) {
+	v, _ := asked.Lookup("action")
+	name, _ := stringOf(v)
+	action := command.BranchActions[name]
+	if action == 0 {
+		q.replyError(refuse(amqp.ErrCondInvalidField,
+			"action must be one of the strings commit, rollback, list and forget"))
+		return
+	}
+	if release, _ := asked.Lookup("release"); release == true && action == command.BranchRollback {
+		action = command.BranchRelease
+	}
+	v, _ = asked.Lookup("xid")
+	xid, _ := stringOf(v)
+	q.from.c.gw.AskBranch(action, xid, func(a gateway.Answer) {
+		if a.Refusal != nil || action != command.BranchList {
+			q.replyOutcome(a)
+			return
+		}
+		list := make(amqp.List, len(a.XIDs))
+		for i, xid := range a.XIDs {
+			list[i] = []byte(xid)
+		}
+		q.reply(nil, list)
+	})
+}

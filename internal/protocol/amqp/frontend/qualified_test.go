@@ -1,0 +1,96 @@
+package frontend
+
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// durableAs makes a receiver's source a durable subscription of a topic, named as its link.
+func durableAs(name string) func(*amqp.Attach) {
+	return func(a *amqp.Attach) {
+		a.Name = name
+		a.Source.Durable, a.Source.ExpiryPolicy, a.Source.Capabilities = amqp.DurabilityUnsettledState, amqp.ExpiryNever, []amqp.Symbol{amqp.CapTopic}
+	}
+}
+
+// A subscription is read as topic::subscription, whatever kind the client says it is, and survives being closed so; a queue is queue::queue too.
+func TestQualifiedAddresses(t *testing.T) {
+	r := newRig(t)
+	p := r.open("app")
+	s := p.begin()
+	l := p.receiver(s, "t", 0, durableAs("sub"))
+	if err := l.Detach(false, nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.End(nil); err != nil {
+		t.Fatal(err)
+	}
+	to := p.sender(p.begin(), "topic://t")
+	p.sendText(to, "1", "2", "3")
+	r.pump()
+	other := r.open("ops")
+	x := other.begin()
+	browser := other.receiver(x, "t::app.sub", 9, copying, func(a *amqp.Attach) { a.Source.Capabilities = []amqp.Symbol{amqp.CapQueue} })
+	other.want("1 2 3")
+	if err := browser.Detach(true, nil); err != nil {
+		t.Fatal(err)
+	}
+	for _, kind := range []amqp.Symbol{amqp.CapQueue, amqp.CapTopic} {
+		l := other.receiver(x, "t::app.sub", 1, func(a *amqp.Attach) { a.Name, a.Source.Capabilities = string(kind), []amqp.Symbol{kind} })
+		r.pump()
+		got := other.want(map[amqp.Symbol]string{amqp.CapQueue: "1", amqp.CapTopic: "2"}[kind])
+		got[0].d.Dispose(&amqp.Accepted{}, true)
+		if err := l.Detach(true, nil); err != nil {
+			t.Fatal(err)
+		}
+		r.pump()
+	}
+	p.receiver(p.begin(), "t", 5, durableAs("sub"))
+	r.pump()
+	p.want("3")
+
+	same := other.sender(x, "q::q")
+	other.sendText(same, "a")
+	other.receiver(x, "queue://q::q", 5)
+	r.pump()
+	other.want("a")
+	r.wantDepth("q", "1/1")
+}
+
+func TestQualifiedRefusals(t *testing.T) {
+	r := newRig(t)
+	p := r.open("app")
+	p.receiver(p.begin(), "t", 0, durableAs("sub"))
+	browse := receiverAttach("b", "none::x")
+	copying(browse)
+	browseNone := receiverAttach("b", "t::none")
+	copying(browseNone)
+	for _, tc := range []struct {
+		a    *amqp.Attach
+		want amqp.Symbol
+	}{
+		{receiverAttach("r", "t::sub"), amqp.ErrCondResourceLocked},
+		{receiverAttach("r", "t::none"), amqp.ErrCondNotFound},
+		{receiverAttach("r", "none::x"), amqp.ErrCondNotFound},
+		{receiverAttach("r", "topic://none::none"), amqp.ErrCondNotFound},
+		{receiverAttach("r", "::x"), amqp.ErrCondInvalidField},
+		{receiverAttach("r", "t::"), amqp.ErrCondInvalidField},
+		{browse, amqp.ErrCondNotFound},
+		{browseNone, amqp.ErrCondNotFound},
+		{senderAttach("s", "t::sub"), amqp.ErrCondNotImplemented},
+		{senderAttach("s", "t::t"), amqp.ErrCondNotAllowed},
+	} {
+		if got := p.refusal(tc.a); got != tc.want {
+			t.Errorf("%+v %+v: refused with %q, want %s", tc.a.Source, tc.a.Target, got, tc.want)
+		}
+	}
+	if n := len(r.log.m.Queues()); n != 1 {
+		t.Fatalf("%d addresses", n)
+	}
+	relay := p.sender(p.begin(), "")
+	d := p.send(relay, engine.Transfer{Payload: [][]byte{amqp.AppendProperties(nil, &amqp.Properties{To: "t::sub"}), text("x")}})
+	r.pump()
+	wantRejected(t, d, amqp.ErrCondNotImplemented)
+}

@@ -1,0 +1,214 @@
+package frontend
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// propTxnID is the key in a Flow's properties by which a controller has messages acquired in a transaction (4.4.3).
+const propTxnID = "txn-id"
+
+// outcomes are those that every source of the broker knows.
+var outcomes = []amqp.Symbol{amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified}
+
+// receiver is a client's receiving link. It implements gateway.ConsumerPort.
+type receiver struct {
+	link
+	gw *gateway.Consumer
+	// byDefault is the outcome of a delivery that is settled without one.
+	byDefault  amqp.DeliveryState
+	filters    filters
+	temporary  gateway.Temporary
+	presettled bool
+	browses    bool
+	visits     bool // it names a subscription, as in address::queue
+	stale      staleWatch
+}
+
+func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
+	if a.Source == nil {
+		return attachFinder(base, a)
+	}
+	c := base.c
+	o, err := c.consumerOptions(a.Source)
+	if err != nil {
+		return err
+	}
+	k := &receiver{link: base, byDefault: defaultOutcome(a.Source.DefaultOutcome), temporary: o.Temporary}
+	if k.filters, err = c.filterOf(a.Source.Filter); err != nil {
+		return err
+	}
+	o.Name, o.Filter = a.Name, k.filters.parsed
+	o.Subscription = subscription(a.Name, a.Source, k.filters.noLocal != nil)
+	if o.Source.Queue != "" {
+		k.visits, k.filters.noLocal = true, nil
+		o.Subscription = existing(o.Source.Queue, a.Source)
+	}
+	if k.browses = o.Source.Browse; !k.browses {
+		k.presettled = a.SenderSettleMode == amqp.SenderSettleSettled
+		o.Presettled, o.Confirm = k.presettled, a.ReceiverSettleMode == amqp.ReceiverSettleSecond
+		o.Resume = a.Unsettled != nil
+		if o.Unsettled, err = base.s.unsettledOf(a); err != nil {
+			return err
+		}
+	}
+	return k.added(base.s.gw.AddConsumer(o, k))
+}
+
+// attachFinder handles an Attach without a source, which asks for the subscription of that name. Closing the link then
+// deletes the subscription (conformance.md rows 73 to 79).
+func attachFinder(base link, a *amqp.Attach) *amqp.Error {
+	if len(a.Unsettled) > 0 {
+		return refuse(amqp.ErrCondInvalidField, "a link without a source can't resume deliveries")
+	}
+	k := &receiver{link: base, byDefault: &amqp.Released{}}
+	return k.added(base.s.gw.FindSubscription(a.Name, find(a), k))
+}
+
+func (k *receiver) added(consumer *gateway.Consumer, r *gateway.Refusal) *amqp.Error {
+	if r == nil {
+		k.gw, k.eng.Data = consumer, k
+	}
+	return amqpError(r)
+}
+
+// consumerOptions reads a source, and refuses one that is not supported or not permitted.
+func (c *conn) consumerOptions(a *amqp.Source) (o gateway.ConsumerOptions, err *amqp.Error) {
+	if err = checkDistribution(a.DistributionMode); err != nil {
+		return o, err
+	}
+	if a.Dynamic {
+		o.Temporary, err = c.temporaryOf(a.Address.V, a.Durable, a.DynamicNodeProperties, a.Capabilities)
+		return o, err
+	}
+	if err = checkCapabilities(a.Capabilities, a.Address.V); err != nil {
+		return o, err
+	}
+	if gateway.IsReserved(a.Address.V) {
+		return o, refuse(amqp.ErrCondNotAllowed, "this reserved address stores no messages, so it can't be received from")
+	}
+	from := gateway.Source{Browse: a.DistributionMode == amqp.DistributionCopy}
+	if from.Address, from.Routing, err = place(a.Address.V, a.Capabilities); err == nil {
+		from.Address, from.Queue, err = cutQualified(from.Address)
+	}
+	if err != nil {
+		return o, err
+	}
+	from, refusal := c.gw.CheckSource(from)
+	return gateway.ConsumerOptions{Source: from}, amqpError(refusal)
+}
+
+// unsettledOf reads the deliveries that a resuming receiver still has.
+func (s *session) unsettledOf(a *amqp.Attach) (list []command.Unsettled, err *amqp.Error) {
+	if len(a.Unsettled) > 0 && !s.gw.Resumable() {
+		return nil, notImplemented("resuming unsettled deliveries on a session without " + string(amqp.CapOncemqSession))
+	}
+	for i := range a.Unsettled {
+		u, ok := parseTag(a.Unsettled[i].Tag)
+		if !ok {
+			return nil, refuse(amqp.ErrCondInvalidField,
+				"the unsettled map has a delivery-tag that this broker did not issue")
+		}
+		list = append(list, u)
+	}
+	return list, nil
+}
+
+// Opened answers the Attach.
+func (k *receiver) Opened(detail *command.LinkOpened) {
+	in, source := k.eng.Remote(), found(detail)
+	if in.Source != nil {
+		source = k.grantedSource(detail.Routing, detail.Subscription)
+	}
+	if k.temporary.Kind != command.DynamicNone {
+		source.Address, source.DynamicNodeProperties = amqp.Some(detail.Address), nodeProperties(k.temporary)
+	}
+	source.DefaultOutcome = k.byDefault
+	if len(source.Outcomes) == 0 {
+		source.Outcomes = outcomes
+	}
+	reply := amqp.Attach{
+		SenderSettleMode: in.SenderSettleMode, ReceiverSettleMode: in.ReceiverSettleMode,
+		Source: &source, Target: in.Target,
+	}
+	if in.Unsettled != nil && k.s.gw.Resumable() && !k.browses {
+		reply.Unsettled = resumedStates(detail)
+	}
+	if k.c.ours {
+		reply.Properties = amqp.Map{{Key: amqp.PropSettleTimeout, Value: detail.SettleTimeout}}
+	}
+	if reply.Target == nil {
+		reply.Target = &amqp.Target{}
+	}
+	k.accept(reply)
+}
+
+// resumedStates is the unsettled map of the answer. Each delivery that both sides have continues with a transfer
+// without payload, which gives it a delivery-id in this session (amqp-extensions.md).
+func resumedStates(detail *command.LinkOpened) []amqp.Unsettled {
+	list := []amqp.Unsettled{}
+	for i := range detail.Resumed {
+		r := &detail.Resumed[i]
+		u := amqp.Unsettled{Tag: appendTag(nil, r.Incarnation, r.Ref)}
+		switch r.State {
+		case command.StillHeld:
+		case command.WasAccepted:
+			u.State = accepted
+		case command.WasReturned:
+			u.State = &amqp.Released{}
+		default: // a lost delivery is omitted
+			continue
+		}
+		list = append(list, u)
+	}
+	return list
+}
+
+func (k *receiver) Window() uint32 { return min(k.usableCredit(), k.eng.Session().Window()) }
+func (k *receiver) Drained()       { k.eng.Drained() }
+func (k *receiver) Unsubscribed()  { _ = k.eng.Detach(true, nil) }
+
+func (k *receiver) onEvent(ev *engine.Event) {
+	if ev.Kind == engine.Disposed {
+		k.onDisposition(ev)
+	} else if ev.Kind == engine.Credit && !k.gw.Detached() {
+		k.onFlow(ev)
+	}
+}
+
+// onFlow handles a change of credit. A txn-id in its properties starts acquisition, and a null one ends it.
+func (k *receiver) onFlow(ev *engine.Event) {
+	if txnID, named := ev.Properties.Lookup(propTxnID); named {
+		id, _ := txnID.([]byte)
+		t := k.c.txOf(id)
+		if t == nil && txnID != nil {
+			k.fail(amqpError(gateway.UnknownTx()))
+			return
+		}
+		if r := k.gw.Acquire(t); r != nil {
+			k.fail(amqpError(r))
+			return
+		}
+	}
+	k.stale.prefetches = k.stale.prefetches || k.Credit() > 1
+	if ev.Drain && k.c.ours {
+		k.gw.WithdrawUnwanted() // OncemQ's client drains without credit before it releases its prefetched messages
+	}
+	k.gw.Flow(ev.Drain)
+}
+
+func (k *receiver) abort() { k.gw.Abort() }
+
+// detached ends the consumer. Without closed, its deliveries can still be settled (conformance.md row 69). Closing
+// without an error ends a durable subscription (AMQP 2.6.4).
+func (k *receiver) detached(closed bool, err *engine.Error) (wait bool) {
+	switch {
+	case !closed:
+		return k.gw.Close(gateway.Suspend)
+	case err != nil:
+		return k.gw.Close(gateway.Leave)
+	}
+	return k.gw.Close(gateway.Unsubscribe)
+}

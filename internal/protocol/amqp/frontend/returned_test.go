@@ -1,0 +1,83 @@
+package frontend
+
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// A message that arrives after a drain must not overtake one that the consumer returns before it gives credit again.
+// Qpid JMS does this in every rollback().
+func TestReturnedMessageKeepsItsPlaceAfterADrain(t *testing.T) {
+	for name, giveBack := range map[string]func(*control, *engine.Delivery){
+		"release": func(_ *control, d *engine.Delivery) { d.Dispose(&amqp.Released{}, true) },
+		"rollback": func(k *control, d *engine.Delivery) {
+			id := k.declare()
+			d.Dispose(inTx(id, &amqp.Accepted{}), true)
+			k.rollback(id)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.fill("q", "1")
+			p := r.open("app")
+			s := p.begin()
+			k, l := p.coordinator(s), p.receiver(s, "q", 10)
+			first := p.want("1")[0]
+			setCredit(t, l, 9, true)
+			r.pump()
+			p.sendText(p.sender(s, "q"), "2")
+			giveBack(k, first.d)
+			r.pump()
+			setCredit(t, l, 10, false)
+			p.want("1 2")
+		})
+	}
+}
+
+func setCredit(t *testing.T, l *engine.Link, credit uint32, drain bool) {
+	t.Helper()
+	if err := l.SetCredit(credit, drain); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The defence of stale.go must leave alone what Qpid JMS does in rollback() and close(), and other clients.
+func TestOnlyARollbackWithStalePrefetchEndsTheConnection(t *testing.T) {
+	for name, c := range map[string]struct {
+		link                            string
+		second, drains, closing, forced bool
+	}{
+		"commit after a failover": {link: qpidCoordinator, forced: true},
+		"rollback":                {link: qpidCoordinator, drains: true},
+		"closing session":         {link: qpidCoordinator, closing: true},
+		"second transaction":      {link: qpidCoordinator, second: true},
+		"another client":          {link: "control"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.fill("q", "1", "2")
+			p := r.open("app", qpidJMS)
+			s := p.begin()
+			k := p.coordinator(s, named(c.link))
+			if c.second {
+				k.commit(k.declare())
+			}
+			id, l := k.declare(), p.receiver(s, "q", 10)
+			p.want("1 2")[0].d.Dispose(inTx(id, &amqp.Accepted{}), true)
+			if c.drains {
+				setCredit(t, l, 8, true)
+				r.pump()
+			}
+			discharge := k.say(notes(nil, &amqp.Discharge{TxnID: id, Fail: true}))
+			if !c.closing {
+				k.say(notes(nil, &amqp.Declare{}))
+			}
+			r.pump()
+			if ended, answered := p.fe.Done(), discharge.State != nil; ended != c.forced || answered == ended {
+				t.Errorf("connection ended: %v, discharge answered: %v", ended, answered)
+			}
+		})
+	}
+}

@@ -1,0 +1,95 @@
+package frontend
+
+import (
+	"maps"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// session is one AMQP session. It implements gateway.SessionPort.
+type session struct {
+	c   *conn
+	eng *engine.Session
+	gw  *gateway.Session
+	// While the session is opening in the state, its attaches wait in deferred.
+	opening  bool
+	deferred []*engine.Link
+	over     bool
+	// firstTx is set for a transacted session of Qpid JMS that has not discharged yet (stale.go).
+	firstTx bool
+}
+
+// onBegin answers an ordinary session at once. A resumable one (amqp-extensions.md) is opened in the state first.
+func (c *conn) onBegin(eng *engine.Session, b *amqp.Begin) {
+	s := &session{c: c, eng: eng}
+	s.gw, eng.Data = c.gw.NewSession(s), s
+	nonce, _ := b.Properties.Lookup(string(amqp.PropNonce))
+	id, ok := nonce.(amqp.UUID)
+	if !c.ours || !ok || !symbolIn(b.DesiredCapabilities, amqp.CapOncemqSession) {
+		_ = eng.Begin(amqp.Begin{})
+		return
+	}
+	options, err := sessionOptions(id, b.Properties)
+	if err != nil {
+		s.over = true
+		_ = eng.End(err)
+		return
+	}
+	s.opening = true
+	s.gw.Open(options)
+}
+
+func sessionOptions(nonce amqp.UUID, properties amqp.Map) (o gateway.SessionOptions, err *amqp.Error) {
+	o.Nonce = nonce
+	if v, _ := properties.Lookup(string(amqp.PropSession)); v != nil {
+		old, ok := v.([]byte)
+		if !ok || len(old) != len(o.ID) {
+			return o, refuse(amqp.ErrCondInvalidField, "oncemq:session is not a binary of 16 bytes")
+		}
+		copy(o.ID[:], old)
+	}
+	o.Rollback, err = flagOf(properties, string(amqp.PropRollback), false)
+	return o, err
+}
+
+// Opened answers the Begin, and then the attaches that followed it.
+func (s *session) Opened(detail *command.SessionOpened) {
+	s.opening = false
+	_ = s.eng.Begin(amqp.Begin{
+		OfferedCapabilities: []amqp.Symbol{amqp.CapOncemqSession},
+		Properties: amqp.Map{
+			{Key: amqp.PropSession, Value: append([]byte(nil), detail.Session[:]...)},
+			{Key: amqp.PropResumed, Value: detail.Resumed},
+			{Key: amqp.PropLastNumber, Value: detail.LastNumber},
+		},
+	})
+	links := s.deferred
+	s.deferred = nil
+	for _, l := range links {
+		if !l.Detached() {
+			s.attach(l)
+		}
+	}
+}
+
+func (s *session) Refused(r *gateway.Refusal) {
+	s.opening, s.over = false, true
+	_ = s.eng.End(amqpError(r))
+}
+
+func (s *session) Channel() uint16 { return s.eng.Channel() }
+
+func (c *conn) onEnd(eng *engine.Session, err *engine.Error) {
+	maps.DeleteFunc(c.names, func(_ linkKey, l *engine.Link) bool { return l.Session() == eng })
+	if s, ok := eng.Data.(*session); ok {
+		s.over = true
+		s.gw.End(gateway.SessionEnding{
+			Aborted:      err != nil && !err.Remote,
+			KeepOutcomes: err != nil && err.AMQP.Condition == amqp.ErrCondOutcomesUnknown,
+		})
+	}
+	_ = eng.End(nil)
+}

@@ -1,0 +1,176 @@
+package frontend
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// onDisposition takes the client's outcome for a run of deliveries.
+func (k *receiver) onDisposition(ev *engine.Event) {
+	if k.gw.Aborted() {
+		k.c.onStray(ev.State)
+	}
+	_, partly := ev.State.(*amqp.Received)
+	switch {
+	case k.gw.Done() || k.presettled:
+	case k.browses:
+		k.passOver(ev)
+	case partly && !ev.Settled:
+	case partly:
+		k.settle(ev.Deliveries, k.byDefault, true)
+	case ev.State != nil:
+		k.settle(ev.Deliveries, ev.State, ev.Settled)
+	default: // without a state, each delivery keeps the one that the client gave it before
+		for ds := ev.Deliveries; len(ds) > 0; {
+			n := 1
+			for n < len(ds) && sameState(ds[n].State, ds[0].State) {
+				n++
+			}
+			k.settle(ds[:n], k.meant(ds[0].State), ev.Settled)
+			ds = ds[n:]
+		}
+	}
+}
+
+// passOver settles a browser's copies, whatever the client says about them.
+func (k *receiver) passOver(ev *engine.Event) {
+	if !ev.Settled {
+		for _, d := range ev.Deliveries {
+			d.Dispose(ev.State, true)
+		}
+	}
+	_ = k.gw.Settle(nil, command.Disposition{}, true)
+}
+
+// meant returns the outcome that an earlier state stands for. That is the link's default if the state is no outcome
+// (conformance.md row 70), or belongs to a transaction that is over (T16).
+func (k *receiver) meant(state amqp.DeliveryState) amqp.DeliveryState {
+	switch x := state.(type) {
+	case nil, *amqp.Received:
+		return k.byDefault
+	case *amqp.TransactionalState:
+		if k.c.txOf(x.TxnID) == nil {
+			return k.byDefault
+		}
+	}
+	return state
+}
+
+func sameState(a, b amqp.DeliveryState) bool {
+	switch a.(type) {
+	case nil:
+		return b == nil
+	case *amqp.Accepted:
+		_, ok := b.(*amqp.Accepted)
+		return ok
+	}
+	return a == b
+}
+
+func (k *receiver) settle(transfers []*engine.Delivery, state amqp.DeliveryState, settled bool) {
+	deliveries := k.c.deliveries[:0]
+	for _, t := range transfers {
+		if d, ok := t.Data.(*gateway.Delivery); ok {
+			deliveries = append(deliveries, d)
+		}
+	}
+	var err *amqp.Error
+	if inTx, ok := state.(*amqp.TransactionalState); ok {
+		err = k.settleInTx(deliveries, inTx, settled)
+	} else {
+		var outcome command.Disposition
+		if outcome, err = dispositionOf(state); err == nil {
+			err = amqpError(k.gw.Settle(deliveries, outcome, settled))
+		}
+	}
+	clear(deliveries)
+	if k.c.deliveries = deliveries; err != nil {
+		k.fail(err)
+	}
+}
+
+func (k *receiver) settleInTx(deliveries []*gateway.Delivery, state *amqp.TransactionalState, settled bool) *amqp.Error {
+	t := k.c.txOf(state.TxnID)
+	if t == nil && k.s.gw.Resumable() {
+		// The client sent this after a declare that is being refused, and learns of it from that refusal.
+		for i := 0; settled && i < len(deliveries); i++ {
+			deliveries[i].Return()
+		}
+		return nil
+	}
+	if t == nil || t.Deciding() && !settled {
+		return amqpError(gateway.UnknownTx())
+	}
+	chosen := state.Outcome
+	if chosen == nil {
+		if !settled {
+			return nil // bound to the transaction, without an outcome yet
+		}
+		chosen = k.byDefault
+	}
+	outcome, err := dispositionOf(chosen)
+	if err != nil {
+		return err
+	}
+	k.stale.enlisted = true
+	return amqpError(t.Settle(k.gw, deliveries, outcome, settled))
+}
+
+func (k *receiver) IsSettled(d *gateway.Delivery) bool {
+	return d.Transfer().(*engine.Delivery).Settled
+}
+
+func (k *receiver) Resolved(d *gateway.Delivery, how gateway.Resolution) {
+	t := d.Transfer().(*engine.Delivery)
+	switch how {
+	case gateway.Applied:
+		t.Dispose(t.State, !k.gw.Keeps())
+	case gateway.Lost:
+		t.Dispose(&amqp.Rejected{Error: refuse(amqp.ErrCondDeliveryLost,
+			"the delivery was no longer held by this link, and its message has gone back to the queue")}, true)
+	case gateway.Committed:
+		state := t.State
+		if inTx, ok := state.(*amqp.TransactionalState); ok {
+			state = inTx.Outcome
+		}
+		t.Dispose(state, true)
+	case gateway.TakenBack:
+		t.Dispose(&amqp.Released{}, true)
+	}
+}
+
+// dispositionOf converts an outcome to the form in which it travels in commands.
+func dispositionOf(state amqp.DeliveryState) (d command.Disposition, err *amqp.Error) {
+	switch x := state.(type) {
+	case *amqp.Accepted:
+		d.Outcome = command.Accepted
+	case *amqp.Released:
+		d.Outcome = command.Released
+	case *amqp.Rejected:
+		if d.Outcome = command.Rejected; x.Error != nil {
+			d.Reason = string(x.Error.Condition)
+			if x.Error.Description != "" {
+				d.Reason = fmt.Sprintf("%s: %s", x.Error.Condition, x.Error.Description)
+			}
+		}
+	case *amqp.Modified:
+		d = command.Disposition{Outcome: command.Modified, Failed: x.DeliveryFailed, UndeliverableHere: x.UndeliverableHere}
+		// Only the broker sets the death annotation: "oncemq dlq retry" sends a message where it says, with an
+		// operator's permissions.
+		isDeath := func(p amqp.Pair) bool {
+			return p.Key == amqp.Symbol(command.DeathAnnotation) || p.Key == command.DeathAnnotation
+		}
+		if own := slices.DeleteFunc(slices.Clone(x.MessageAnnotations), isDeath); len(own) > 0 {
+			d.Annotations = amqp.AppendValue(nil, own)
+		}
+	default:
+		return d, refuse(amqp.ErrCondNotAllowed, "this delivery state is not a valid outcome for a received message")
+	}
+	err = amqpError(gateway.CheckDisposition(&d))
+	return d, err
+}

@@ -1,0 +1,61 @@
+package frontend
+
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
+
+// The answer to an attach describes the terminus that the broker really has (AMQP 2.6.3), which may be less than the
+// client asked for. Only a durable subscription outlives its link, and no terminus has a timeout.
+
+// grantedSource is a receiver's source as it exists. sub is its subscription if the address is a topic.
+func (k *receiver) grantedSource(is command.Routing, sub command.Subscription) amqp.Source {
+	source := *k.eng.Remote().Source
+	source.Filter, source.DynamicNodeProperties, source.Timeout = k.filters.honoured(is), nil, 0
+	source.Capabilities = slices.DeleteFunc(offered(source.Capabilities), func(s amqp.Symbol) bool {
+		return s == amqp.CapShared && !sub.Shared || s == amqp.CapGlobal && !sub.Global
+	})
+	if sub.Durable {
+		source.Durable, source.ExpiryPolicy = max(source.Durable, amqp.DurabilityConfiguration), amqp.ExpiryNever
+	} else {
+		source.Durable, source.ExpiryPolicy = amqp.DurabilityNone, amqp.ExpiryLinkDetach
+	}
+	switch {
+	case source.DistributionMode == "":
+	case k.browses, is == command.Multicast && !k.visits:
+		source.DistributionMode = amqp.DistributionCopy
+	default:
+		source.DistributionMode = amqp.DistributionMove
+	}
+	source.Outcomes = slices.DeleteFunc(slices.Clone(source.Outcomes), func(s amqp.Symbol) bool {
+		return !symbolIn(outcomes, s)
+	})
+	return source
+}
+
+// grantedTarget is a sender's target as it exists.
+func grantedTarget(asked *amqp.Target) *amqp.Target {
+	capabilities := slices.DeleteFunc(offered(asked.Capabilities), func(s amqp.Symbol) bool {
+		return s == amqp.CapShared || s == amqp.CapGlobal
+	})
+	return &amqp.Target{Address: asked.Address, ExpiryPolicy: amqp.ExpiryLinkDetach, Capabilities: capabilities}
+}
+
+// checkDistribution refuses an unknown distribution-mode: a misspelt "copy" must not consume the queue.
+func checkDistribution(mode amqp.Symbol) *amqp.Error {
+	if mode == "" || mode == amqp.DistributionMove || mode == amqp.DistributionCopy {
+		return nil
+	}
+	return refuse(amqp.ErrCondNotImplemented, "the distribution-mode "+string(mode)+" is not supported: use move or copy")
+}
+
+// defaultOutcome is the outcome of a delivery that is settled without one: the one asked for, if it applies to
+// messages, else released.
+func defaultOutcome(asked amqp.DeliveryState) amqp.DeliveryState {
+	if _, err := dispositionOf(asked); err != nil {
+		return &amqp.Released{}
+	}
+	return asked
+}

@@ -1,0 +1,103 @@
+package frontend
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// transaction is the AMQP side of a gateway.Tx. It implements gateway.TxPort, with the *engine.Delivery of a declare or
+// a discharge as each receipt.
+type transaction struct {
+	coordinator *coordinator // the control link that used it last
+	id          command.TxID // the txn-id
+	numbered    bool
+	// accepted answers its sends. acquisition goes with the deliveries that it acquires.
+	accepted, acquisition amqp.TransactionalState
+	onRollback            amqp.Failure // from its discharge
+	// undrained are the receivers that its rollback leaves with stale messages (stale.go).
+	undrained []*receiver
+}
+
+// setID completes a new transaction.
+func (x *transaction) setID(id command.TxID) *transaction {
+	x.id = id
+	x.accepted = amqp.TransactionalState{TxnID: x.id[:], Outcome: accepted}
+	x.acquisition = amqp.TransactionalState{TxnID: x.id[:]}
+	return x
+}
+
+func transactionOf(t *gateway.Tx) *transaction { return t.Port().(*transaction) }
+
+// txOf returns the transaction with a txn-id, or nil.
+func (c *conn) txOf(id []byte) *gateway.Tx {
+	if len(id) != len(command.TxID{}) {
+		return nil
+	}
+	return c.gw.Tx(command.TxID(id))
+}
+
+// onStray takes the state of a transfer or disposition that came on a link which had already ended.
+func (c *conn) onStray(state amqp.DeliveryState) {
+	if x, ok := state.(*amqp.TransactionalState); ok {
+		if t := c.txOf(x.TxnID); t != nil {
+			t.Stray()
+		}
+	}
+}
+
+func (k *coordinator) onDeclare(d *engine.Delivery, declare *amqp.Declare, notes amqp.Map) {
+	if declare.GlobalID != nil {
+		k.reject(d, notImplemented("a global-id"))
+		return
+	}
+	if v, ok := notes.Lookup(string(amqp.AnnotationNumber)); ok && k.tagged {
+		k.declareNumbered(d, v, notes)
+		return
+	}
+	x := &transaction{coordinator: k}
+	t, r := k.s.gw.Begin(x)
+	if r != nil {
+		k.reject(d, amqpError(r))
+		return
+	}
+	x.setID(t.ID()).Begun(d)
+}
+
+// declareNumbered handles a declare with x-opt-oncemq-number (amqp-extensions.md).
+func (k *coordinator) declareNumbered(d *engine.Delivery, annotation any, notes amqp.Map) {
+	number, ok := unsigned(annotation)
+	if !ok || number == 0 {
+		k.reject(d, refuse(amqp.ErrCondInvalidField, "x-opt-oncemq-number must be a number, 1 or higher"))
+		return
+	}
+	id := command.NewTxID(k.s.gw.ID(), number)
+	t := k.c.gw.Tx(id)
+	if _, ok := notes.Lookup(string(amqp.AnnotationKeepAlive)); ok {
+		k.keepAlive(d, t)
+		return
+	}
+	if t != nil {
+		if _, dead := t.RolledBack(); !dead { // declared twice on one connection, it is the same transaction
+			transactionOf(t).coordinator = k
+		}
+	}
+	known, _ := knownOf(notes)
+	x := &transaction{coordinator: k, numbered: true}
+	if _, r := k.s.gw.BeginNumbered(number, known, x.setID(id), d); r != nil {
+		k.reject(d, amqpError(r))
+	}
+}
+
+// Begun answers a declare.
+func (x *transaction) Begun(receipt any) {
+	receipt.(*engine.Delivery).DisposeLazily(&amqp.Declared{TxnID: x.id[:]}, true)
+}
+
+// Broken ends the control link, and with it its transactions without a number (T10, T14).
+func (x *transaction) Broken(why string) {
+	if !x.coordinator.over {
+		x.coordinator.fail(refuse(amqp.ErrCondTransactionRollback, why))
+	}
+}

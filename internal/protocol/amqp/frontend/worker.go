@@ -1,0 +1,80 @@
+package frontend
+
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+// failureOf reads from a discharge's annotations what a rollback is to do with the transaction's deliveries.
+func failureOf(notes amqp.Map) amqp.Failure {
+	v, _ := notes.Lookup(string(amqp.AnnotationOnRollback))
+	action, _ := stringOf(v)
+	v, _ = notes.Lookup(string(amqp.AnnotationLastError))
+	text, _ := stringOf(v)
+	return amqp.Failure{Action: amqp.FailureAction(action), Text: text}
+}
+
+// OnRollback returns the outcome that the discharge asked for. If the broker rolls a numbered transaction back by itself,
+// the outcome carries the explanation, for a dead letter.
+func (x *transaction) OnRollback(cause gateway.Cause, stage gateway.RollbackStage) (command.Disposition, bool) {
+	if stage == gateway.BeforeFinish && x.numbered &&
+		(cause.Reason == command.ReasonTimeout || cause.Reason == command.ReasonTooLarge) {
+		x.onRollback = amqp.Failure{Action: amqp.FailureCount, Text: explain(cause)}
+	}
+	f := x.onRollback
+	switch {
+	case stage == gateway.Afterwards && x.numbered:
+		f = amqp.Failure{Text: explain(cause)}
+	case stage == gateway.Afterwards, f.Action == "":
+		return command.Disposition{}, false
+	case f.Action == amqp.FailureByCause:
+		f.Action, f.Text = amqp.FailureCount, explain(cause)
+		if blameless(cause) {
+			f.Action = amqp.FailureRelease
+		}
+	}
+	f.Text = gateway.CutReason(f.Text)
+	d, err := dispositionOf(f.Outcome())
+	return d, err == nil
+}
+
+func explain(cause gateway.Cause) string {
+	text := "the transaction was rolled back: " + cause.Reason
+	if cause.Refusal != nil {
+		text += ": " + cause.Refusal.Description
+	}
+	return text
+}
+
+// blameless reports whether a transaction cannot commit for a reason that its messages did not cause.
+func blameless(cause gateway.Cause) bool {
+	if cause.Reason == command.ReasonRefused {
+		return cause.Refusal != nil && amqp.Environmental(amqp.Symbol(cause.Refusal.Condition))
+	}
+	return cause.Reason != command.ReasonTimeout && cause.Reason != command.ReasonTooLarge
+}
+
+// keepAlive restarts the idle time-out of an open transaction. For one that was rolled back, it answers with the reason.
+func (k *coordinator) keepAlive(d *engine.Delivery, t *gateway.Tx) {
+	if t == nil {
+		k.reject(d, amqpError(gateway.UnknownTx()))
+		return
+	}
+	if cause, dead := t.RolledBack(); dead {
+		k.reject(d, k.c.rolledBack(cause))
+		return
+	}
+	t.KeepAlive()
+	transactionOf(t).Begun(d)
+}
+
+// txLimits are the properties that tell a resumable client the transaction time-outs.
+func (c *conn) txLimits() amqp.Map {
+	idle, total := c.gw.TxTimeouts()
+	return amqp.Map{
+		{Key: amqp.PropTxIdleTimeout, Value: uint64(idle.Milliseconds())},
+		{Key: amqp.PropTxTimeout, Value: uint64(total.Milliseconds())},
+	}
+}

@@ -1,0 +1,168 @@
+package sniff
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
+
+const (
+	// refusalTime and drainBytes bound what a refused client costs.
+	refusalTime = 2 * time.Second
+	drainBytes  = 64 << 10
+	// maxLogged is how many pairs of host and protocol a port logs. Later ones are logged at debug level.
+	maxLogged = 256
+)
+
+// ErrRefused is what reading from a guarded connection returns once its client was refused. It wraps io.EOF.
+var ErrRefused = fmt.Errorf("the client speaks another protocol: %w", io.EOF)
+
+// Role is whom a port serves.
+type Role uint8
+
+// The roles of a node's ports.
+const (
+	Clients Role = iota
+	WebSocketClients
+	Admin
+	Peers
+)
+
+// Port refuses the clients of one listener that speak another protocol. It is safe for concurrent use, and must not be
+// copied.
+type Port struct {
+	Role Role
+	// Secure says that the port expects TLS.
+	Secure bool
+	// Logger gets one warning for each host and protocol.
+	Logger *slog.Logger
+
+	mu     sync.Mutex
+	logged map[visitor]bool // guarded by mu
+}
+
+type visitor struct {
+	host     string
+	protocol Protocol
+}
+
+// speaks is the port's protocol, inside TLS if it has any.
+func (port *Port) speaks() Protocol {
+	return [...]Protocol{Clients: AMQP, WebSocketClients: HTTP, Admin: HTTP, Peers: Unknown}[port.Role]
+}
+
+// explain is what a client of protocol p is told.
+func (port *Port) explain(p Protocol) string {
+	about := [...]struct{ serves, plain, secure string }{
+		Clients:          {"AMQP 1.0", "amqp", "amqps"},
+		WebSocketClients: {"AMQP 1.0 over WebSocket", "ws", "wss"},
+		Admin:            {"the admin API", "http", "https"},
+	}
+	if port.Role == Peers {
+		return fmt.Sprintf("this OncemQ port is for the other nodes of its cluster, not for %s clients", p)
+	}
+	a := about[port.Role]
+	scheme, with := a.plain, "without"
+	if port.Secure {
+		scheme, with = a.secure, "with"
+	}
+	switch {
+	case p == TLS || p == port.speaks():
+		return fmt.Sprintf("this OncemQ port serves %s %s TLS; connect with %s://", a.serves, with, scheme)
+	case p == AMQP && port.Role == Admin:
+		return "this OncemQ port serves the admin API, not AMQP 1.0; connect to the port of listen or listen-tls"
+	case p == HTTP:
+		return "this OncemQ port serves AMQP 1.0, not HTTP; the admin API and WebSocket have ports of their own"
+	}
+	return fmt.Sprintf("this OncemQ port serves %s (%s://), not %s", a.serves, scheme, p)
+}
+
+// hint is explain as the name of a SASL mechanism, which has at most 20 characters.
+func (port *Port) hint() amqp.Symbol {
+	return "WRONG-PORT-" + [...]amqp.Symbol{
+		Clients: "NEEDS-TLS", WebSocketClients: "WEBSOCKET", Admin: "ADMIN", Peers: "PEER",
+	}[port.Role]
+}
+
+// Refuse tells a client that this port does not serve its protocol p, and logs that. first is what Read has returned.
+// It changes the deadlines of conn, which the caller closes.
+func (port *Port) Refuse(conn net.Conn, p Protocol, first []byte) {
+	text := port.explain(p)
+	port.log(conn, p, text)
+	_ = conn.SetDeadline(time.Now().Add(refusalTime))
+	if port.answer(conn, p, first, text) != nil {
+		return
+	}
+	// Closing a socket with unread input resets it, and the client could lose the answer.
+	if half, ok := conn.(interface{ CloseWrite() error }); ok {
+		_ = half.CloseWrite()
+	}
+	_, _ = io.CopyN(io.Discard, conn, drainBytes)
+}
+
+func (port *Port) log(conn net.Conn, p Protocol, text string) {
+	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	log := port.Logger.Debug
+	port.mu.Lock()
+	if v := (visitor{host, p}); !port.logged[v] && len(port.logged) < maxLogged {
+		if port.logged == nil {
+			port.logged = map[visitor]bool{}
+		}
+		port.logged[v], log = true, port.Logger.Warn
+	}
+	port.mu.Unlock()
+	log("a client speaks another protocol than this port", "event", "connection.protocol",
+		"protocol", p.String(), "peer", host, "port", conn.LocalAddr().String(), "error", text)
+}
+
+// Guard wraps an accepted socket. Its first Read refuses a client of a known protocol other than the port's, which is
+// TLS if the port is Secure, and returns ErrRefused. Unknown bytes pass.
+func (port *Port) Guard(socket net.Conn) *Conn {
+	if port.Secure {
+		return &Conn{Conn: socket, port: port, want: TLS}
+	}
+	return port.GuardInside(socket)
+}
+
+// GuardInside is Guard for the bytes inside a TLS connection.
+func (port *Port) GuardInside(conn net.Conn) *Conn {
+	return &Conn{Conn: conn, port: port, want: port.speaks()}
+}
+
+// Conn is a guarded connection. One goroutine at a time may read.
+type Conn struct {
+	net.Conn
+	port   *Port
+	want   Protocol
+	judged bool
+	first  []byte // read for the verdict, and not passed on yet
+	err    error  // returned once first is passed on
+}
+
+// Read implements net.Conn.
+func (c *Conn) Read(b []byte) (int, error) {
+	if !c.judged {
+		c.judged = true
+		var p Protocol
+		if p, c.first, c.err = Read(c.Conn); p != Unknown && p != c.want {
+			c.port.Refuse(c.Conn, p, c.first)
+			c.first, c.err = nil, ErrRefused
+		}
+	}
+	if len(c.first) > 0 {
+		n := copy(b, c.first)
+		if c.first = c.first[n:]; len(c.first) == 0 {
+			c.first = nil
+		}
+		return n, nil
+	}
+	if c.err != nil {
+		return 0, c.err
+	}
+	return c.Conn.Read(b)
+}
