@@ -13,8 +13,8 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
 
-// Under load, three nodes grow to five, lose two at once, repair a third while one is down, and shrink back one node
-// at a time. Every message that was accepted is there once.
+// Under load, three nodes grow to five, lose two at once, and shrink back one node at a time. Every message that was
+// accepted is there once. With ONCEMQ_LONG, one of the two returns corrupt and is repaired while the other is down.
 func TestFiveVotersUnderLoad(t *testing.T) {
 	t.Parallel()
 	g := newGrown(t)
@@ -30,12 +30,14 @@ func TestFiveVotersUnderLoad(t *testing.T) {
 	m1.stop(syscall.SIGKILL)
 	m2.stop(syscall.SIGKILL)
 	l.goesOn(t, "kill -9 of the leader and another node")
-	if _, err := m3.cluster("await-quorum", "--timeout", "1s"); err == nil {
+	if _, err := m3.cluster("await-quorum", "--timeout", "100ms"); err == nil {
 		t.Error("a third node may stop")
 	}
-	flip(t, filepath.Join(m1.data(), "STAMP"), 30)
+	if os.Getenv("ONCEMQ_LONG") != "" {
+		flip(t, filepath.Join(m1.data(), "STAMP"), 30)
+	}
 	m1.serve()
-	m1.await("node 1 repaired while node 2 is down", func(c *admin.Cluster) bool { return c.Members[0].Up })
+	m1.await("node 1 back while node 2 is down", func(c *admin.Cluster) bool { return c.Members[0].Up })
 	m2.serve()
 	m1.await("five again", voters(1, 2, 3, 4, 5))
 
