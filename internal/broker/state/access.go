@@ -36,6 +36,11 @@ func (m *Machine) accessOf(role bool) map[string]*access {
 
 // Access is what a subject was granted; ok is false where there is no such user or role.
 func (m *Machine) Access(s command.Subject) (info AccessInfo, ok bool) {
+	return m.subjectInfo(s)
+}
+
+// subjectInfo implements Machine.Access.
+func (m *Machine) subjectInfo(s command.Subject) (info AccessInfo, ok bool) {
 	if a := m.accessOf(s.Role)[s.Name]; a != nil {
 		return a.AccessInfo, true
 	}
@@ -57,13 +62,18 @@ func (m *Machine) Roles() []string {
 
 // Permit is all that a user may do; nil where there is no such user.
 func (m *Machine) Permit(user string) *command.Permit {
-	own, ok := m.Access(command.Subject{Name: user})
+	return m.permit(user)
+}
+
+// permit implements Machine.Permit.
+func (m *Machine) permit(user string) *command.Permit {
+	own, ok := m.subjectInfo(command.Subject{Name: user})
 	if !ok {
 		return nil
 	}
 	p := &command.Permit{Grants: slices.Clone(own.Grants), Limits: own.Limits}
 	for _, name := range own.Roles {
-		role, _ := m.Access(command.Subject{Role: true, Name: name})
+		role, _ := m.subjectInfo(command.Subject{Role: true, Name: name})
 		p.Grants = append(p.Grants, role.Grants...)
 	}
 	return p
@@ -71,7 +81,7 @@ func (m *Machine) Permit(user string) *command.Permit {
 
 // manages says that a connection may ask for the outcomes of other users (C3).
 func (m *Machine) manages(c *conn) bool {
-	return m.Permit(c.client.key.principal).Allows(command.RightManage, command.ClusterAddress)
+	return m.permit(c.client.key.principal).Allows(command.RightManage, command.ClusterAddress)
 }
 
 // tooManyConns refuses a connection above its user's limit. One that takes the place of its client's former one is none more.
@@ -90,7 +100,7 @@ func (m *Machine) tooManyConns(c *command.ConnOpen) *command.Refusal {
 
 func (m *Machine) checkAccessPut(c *command.AccessPut) *command.Refusal {
 	s := c.Subject
-	old, there := m.Access(s)
+	old, there := m.subjectInfo(s)
 	switch {
 	case !there && (c.Delete || !s.Role):
 		return refusal(condNotFound, "there is no %.300s", s)
@@ -112,7 +122,7 @@ func (m *Machine) checkAccessPut(c *command.AccessPut) *command.Refusal {
 		}
 	}
 	for _, name := range c.Access.Roles {
-		if _, ok := m.Access(command.Subject{Role: true, Name: name}); !ok {
+		if _, ok := m.subjectInfo(command.Subject{Role: true, Name: name}); !ok {
 			return refusal(condNotFound, "there is no role %.300q", name)
 		}
 	}
@@ -155,7 +165,7 @@ func (m *Machine) changeAccessPut(c *command.AccessPut) {
 	permits := make(map[string]*command.Permit)
 	for _, user := range m.usersOf(c.Subject) {
 		if m.connsOf[user] > 0 {
-			permits[user] = m.Permit(user)
+			permits[user] = m.permit(user)
 		}
 	}
 	e := command.Effect{Existed: m.dropAccess(c.Subject)}
@@ -166,7 +176,7 @@ func (m *Machine) changeAccessPut(c *command.AccessPut) {
 		m.reviewQuotas(c.Subject.Name)
 	}
 	for _, user := range sortedKeys(permits) {
-		now := m.Permit(user)
+		now := m.permit(user)
 		if slices.ContainsFunc(permits[user].Grants, func(g command.Grant) bool {
 			g.Rights &= command.ClientRights
 			return g.Rights != 0 && !now.Includes(m.level.number, g)
@@ -222,7 +232,7 @@ func (m *Machine) flushAccess() {
 	m.dirty.access = emptied(m.dirty.access)
 }
 
-func (m *loader) access(k, v *fields) (err error) {
+func (m *loader) accessRecord(k, v *fields) (err error) {
 	a := &access{object: object{stored: true}}
 	a.Subject.Role = k.byte() != 0
 	a.Subject.Name, a.Revision = string(k.take(len(k.b))), v.uint()

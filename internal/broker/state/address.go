@@ -302,3 +302,12 @@ func (m *Machine) freeChunk(a *address, no uint64, c uint32) {
 		a.tail = chunkMark{}
 	}
 }
+
+// unlist makes the name of a deleted address available again.
+func (m *Machine) unlist(a *address) {
+	if a.wildcard {
+		m.wildcards.remove(a)
+	}
+	delete(m.byName, a.name)
+	m.markAddress(a)
+}

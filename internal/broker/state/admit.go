@@ -42,9 +42,9 @@ func (in *arrival) read(payload []byte, now *civilTime) {
 	}
 }
 
-// store admits a sent message to a and to the wildcard addresses that a feeds. It reports whether any of them keeps
+// storeSend admits a sent message to a and to the wildcard addresses that a feeds. It reports whether any of them keeps
 // the message: a topic keeps nothing that no subscription wants.
-func (m *Machine) store(a *address, payload []byte, from *clientKey, payer *account) (stays bool) {
+func (m *Machine) storeSend(a *address, payload []byte, from *clientKey, payer *account) (stays bool) {
 	fed := m.feeds(a)
 	if a.topic && a.living == 0 {
 		m.steps++

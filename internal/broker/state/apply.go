@@ -68,8 +68,7 @@ func (m *Machine) Apply(index uint64, entry []byte, out Changes, effects []comma
 		return effects, fmt.Errorf("entry %d: %w", index, err)
 	}
 	m.beginEntry(index, out, effects)
-	m.civil.stamp(h)
-	m.running = max(m.running, h.Running)
+	m.advance(h)
 	m.runTimers(m.leastSteps / 2)
 	for len(records) > 0 {
 		if m.record, records, err = command.DecodeRecord(records); err != nil {
@@ -86,7 +85,7 @@ func (m *Machine) Apply(index uint64, entry []byte, out Changes, effects []comma
 func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect) {
 	m.index, m.place, m.steps, m.ticked, m.looks = index, -1, 0, false, m.leastSteps
 	m.effects, m.applied, m.out = effects, m.applied[:0], out
-	m.branches.steps, m.made = 0, 0
+	m.branchSteps, m.made = 0, 0
 }
 
 // endEntry does what ends an entry: jobs, hand-outs, and the keys and values.

@@ -44,7 +44,6 @@ type branches struct {
 	byTx     map[command.TxID]*branch
 	told     timers[*branch]
 	reserved reservations
-	steps    int // that this entry has spent on them
 }
 
 func newBranches() branches {

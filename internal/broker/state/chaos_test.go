@@ -665,7 +665,8 @@ func (c *chaos) finishUp() {
 			c.Fatalf("key %x is left", k)
 		}
 	}
-	if c.m.messages.live()+c.m.deliveries.live()+c.m.chunks.live()+len(c.m.overlays)+len(c.m.remarks)+len(c.m.moved)+len(c.m.excluded) != 0 {
+	if c.m.messages.live()+c.m.deliveries.live()+c.m.chunks.live()+
+		len(c.m.overlays)+len(c.m.remarks)+len(c.m.moved)+len(c.m.excluded) != 0 {
 		c.Fatal("memory is left")
 	}
 	if d := &c.m.duplicates; d.ids.live()+len(d.newest)+len(d.of)+len(d.due.heap)+len(d.idle.heap)+len(d.windows)-1-len(d.free) != 0 {

@@ -182,7 +182,7 @@ func (m *Machine) carryOut(c *command.Commit, p *plan) {
 		}
 		s, sender := &c.Sends[i], p.conn.account
 		a := m.relayed(s.Target, s.Address, s.Routing, sender)
-		if m.store(a, s.Message, &p.conn.client.key, sender.payer()) {
+		if m.storeSend(a, s.Message, &p.conn.client.key, sender.payer()) {
 			m.rememberID(a, p.ids[i])
 		}
 	}

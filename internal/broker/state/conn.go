@@ -115,7 +115,7 @@ func (m *Machine) changeConnOpen(c *command.ConnOpen) {
 	m.addConn(n)
 	m.markConn(n)
 	e := m.tell(n, command.EffectConnOpened)
-	e.Detail = &command.ConnOpened{Conn: n.id, Permit: m.Permit(c.Principal)}
+	e.Detail = &command.ConnOpened{Conn: n.id, Permit: m.permit(c.Principal)}
 }
 
 // supersede ends the former connection of the same client process, without a report
@@ -271,6 +271,11 @@ func (m *Machine) endConn(c *conn, cause endCause) {
 	for _, s := range slices.Clone(c.sessions) {
 		m.loseSession(s, cause)
 	}
+	m.removeConn(c)
+}
+
+// removeConn undoes addConn, once the links and sessions have left the connection.
+func (m *Machine) removeConn(c *conn) {
 	delete(m.conns, c.id)
 	cl := c.client
 	if m.connsOf[cl.key.principal]--; m.connsOf[cl.key.principal] == 0 {

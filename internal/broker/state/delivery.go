@@ -288,7 +288,7 @@ func (m *Machine) putBack(s *subscription, di uint32) {
 	seq := m.messages.at(d.message).seq
 	wish, ok := m.excluded[di]
 	if ok && len(s.picky) >= maxPicky { // in a dead-letter queue the wish is forgotten
-		delete(m.excluded, di)
+		m.dropExclusions(di)
 		ok = false
 	}
 	if ok {
@@ -358,3 +358,6 @@ func (m *Machine) forgetExclusions(s *subscription) {
 	s.picky = keep
 	m.touch(s)
 }
+
+// dropExclusions forgets a delivery's exclusions without marking it to be written.
+func (m *Machine) dropExclusions(di uint32) { delete(m.excluded, di) }

@@ -62,8 +62,10 @@ func (m *Machine) check(c command.Command, p *plan) verdict {
 func (m *Machine) checkLinks(c command.Command, p *plan) verdict {
 	switch c := c.(type) {
 	case *command.LinkOpen:
+		p.session = m.sessions[c.Session]
 		return m.onConn(c.Conn, p).then(func() verdict { return m.checkLinkOpen(c, p) })
 	case *command.SenderOpen:
+		p.session = m.sessions[c.Session]
 		return m.onConn(c.Conn, p).then(func() verdict { return m.checkSenderOpen(c, p) })
 	case *command.LinkEnd:
 		return m.onLink(c.Conn, c.Link, p)

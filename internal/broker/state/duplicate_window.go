@@ -99,11 +99,10 @@ func (m *Machine) rememberID(a *address, id checkedID) {
 	if !id.there {
 		return
 	}
-	d := &m.duplicates
-	w := d.of[a.name]
+	w := m.duplicates.of[a.name]
 	if w == nil {
-		d.made++
-		w = &duplicateWindow{id: d.made, name: a.name}
+		m.duplicates.made++
+		w = &duplicateWindow{id: m.duplicates.made, name: a.name}
 		m.addDuplicates(w)
 		m.markDuplicates(w)
 	}
@@ -124,17 +123,16 @@ func (m *Machine) rememberID(a *address, id checkedID) {
 
 // addDuplicates puts a new or loaded window into the tables.
 func (m *Machine) addDuplicates(w *duplicateWindow) {
-	d := &m.duplicates
-	if n := len(d.free); n > 0 {
-		w.slot = d.free[n-1]
-		d.free = d.free[:n-1]
-		d.windows[w.slot] = w
+	if n := len(m.duplicates.free); n > 0 {
+		w.slot = m.duplicates.free[n-1]
+		m.duplicates.free = m.duplicates.free[:n-1]
+		m.duplicates.windows[w.slot] = w
 	} else {
-		w.slot = uint32(len(d.windows))
-		d.windows = append(d.windows, w)
+		w.slot = uint32(len(m.duplicates.windows))
+		m.duplicates.windows = append(m.duplicates.windows, w)
 	}
 	if !w.dying {
-		d.of[w.name] = w
+		m.duplicates.of[w.name] = w
 		m.ruleDuplicates(w)
 	}
 }
@@ -162,15 +160,14 @@ func (m *Machine) ruleAllDuplicates() {
 
 // appendID puts an id behind those of its window.
 func (m *Machine) appendID(w *duplicateWindow, id duplicateID) {
-	d := &m.duplicates
-	i := d.ids.alloc()
+	i := m.duplicates.ids.alloc()
 	id.window = w.slot
-	*d.ids.at(i) = id
-	d.newest[id.sum] = i
+	*m.duplicates.ids.at(i) = id
+	m.duplicates.newest[id.sum] = i
 	if w.last == 0 {
 		w.first, w.since = i, id.at
 	} else {
-		d.ids.at(w.last).next = i
+		m.duplicates.ids.at(w.last).next = i
 	}
 	w.last, w.used = i, id.at
 	w.next++
@@ -178,18 +175,17 @@ func (m *Machine) appendID(w *duplicateWindow, id duplicateID) {
 
 // orderDuplicates puts a window where its moments belong. One without ids goes.
 func (m *Machine) orderDuplicates(w *duplicateWindow) {
-	d := &m.duplicates
-	d.due.update(w, w.gone)
-	d.idle.update(w, w.gone)
+	m.duplicates.due.update(w, w.gone)
+	m.duplicates.idle.update(w, w.gone)
 	if w.count() > 0 || w.gone {
 		return
 	}
 	w.gone = true
-	if d.of[w.name] == w {
-		delete(d.of, w.name)
+	if m.duplicates.of[w.name] == w {
+		delete(m.duplicates.of, w.name)
 	}
-	d.windows[w.slot] = nil
-	d.free = append(d.free, w.slot)
+	m.duplicates.windows[w.slot] = nil
+	m.duplicates.free = append(m.duplicates.free, w.slot)
 	m.markDuplicates(w)
 }
 
@@ -222,21 +218,20 @@ func (m *Machine) crowded() bool {
 
 // duplicateBytes is what duplicate ids take in memory.
 func (m *Machine) duplicateBytes() uint64 {
-	d, each := &m.duplicates, uint64(duplicateCost)
+	each := uint64(duplicateCost)
 	if !m.since(command.Level3) {
 		each = oldDuplicateCost
 	}
-	return uint64(d.ids.live())*each + uint64(len(d.windows)-1-len(d.free))*duplicateWindowCost
+	return uint64(m.duplicates.ids.live())*each + uint64(len(m.duplicates.windows)-1-len(m.duplicates.free))*duplicateWindowCost
 }
 
 // makeRoom forgets ids where they are crowded, n at most: what has to go anyway, else the oldest ones of the address that has stored none for longest [8.15].
 func (m *Machine) makeRoom(n int) {
-	d := &m.duplicates
-	if d.due.next() <= m.civil.kept() {
-		m.forgetOld(d.due.heap[0], n)
+	if m.duplicates.due.next() <= m.civil.kept() {
+		m.forgetOld(m.duplicates.due.heap[0], n)
 		return
 	}
-	w := d.idle.heap[0]
+	w := m.duplicates.idle.heap[0]
 	from := w.from
 	for ; n > 0 && w.count() > 0 && m.crowded(); n-- {
 		m.forgetFirst(w)
@@ -247,9 +242,8 @@ func (m *Machine) makeRoom(n int) {
 
 // forgetDuplicates forgets what has to go, until the entry has done limit steps [4.2].
 func (m *Machine) forgetDuplicates(limit int) {
-	d := &m.duplicates
-	for m.steps < limit && d.due.next() <= m.civil.kept() {
-		m.forgetOld(d.due.heap[0], limit-m.steps)
+	for m.steps < limit && m.duplicates.due.next() <= m.civil.kept() {
+		m.forgetOld(m.duplicates.due.heap[0], limit-m.steps)
 	}
 	for m.steps < limit && m.crowded() {
 		m.makeRoom(limit - m.steps)
@@ -258,13 +252,12 @@ func (m *Machine) forgetDuplicates(limit int) {
 
 // forgetFirst forgets the oldest id of a window. Its key, if it has one, is for forgotten to delete.
 func (m *Machine) forgetFirst(w *duplicateWindow) {
-	d := &m.duplicates
 	i := w.first
-	x := *d.ids.at(i)
-	if d.newest[x.sum] == i {
-		delete(d.newest, x.sum)
+	x := *m.duplicates.ids.at(i)
+	if m.duplicates.newest[x.sum] == i {
+		delete(m.duplicates.newest, x.sum)
 	}
-	d.ids.release(i)
+	m.duplicates.ids.release(i)
 	if w.fresh == i {
 		w.fresh = x.next
 	}
@@ -272,7 +265,7 @@ func (m *Machine) forgetFirst(w *duplicateWindow) {
 	if w.first = x.next; w.first == 0 {
 		w.last = 0
 	} else {
-		w.since = d.ids.at(w.first).at
+		w.since = m.duplicates.ids.at(w.first).at
 	}
 	m.steps++
 }
@@ -320,13 +313,13 @@ func (m *Machine) flushDuplicates() {
 	d.duplicates, d.remembered = emptied(d.duplicates), emptied(d.remembered)
 }
 
-func (m *loader) duplicates(kind byte, k, v *fields) error {
+func (m *loader) duplicateRecord(kind byte, k, v *fields) error {
 	id := k.be64()
 	if kind == keyDuplicates {
 		m.addDuplicates(&duplicateWindow{object: object{stored: true}, id: id, dying: v.byte()&1 != 0, name: v.string()})
 		return nil
 	}
-	windows := m.Machine.duplicates.windows[1:] // ids rise
+	windows := m.duplicates.windows[1:] // ids rise
 	at, found := slices.BinarySearchFunc(windows, id, func(w *duplicateWindow, id uint64) int { return compare(w.id, id) })
 	if !found {
 		return missing("the address's list of duplicate ids")

@@ -23,6 +23,7 @@ func (m *Machine) flush() {
 	m.flushTimeSet()
 	m.flushSkips()
 	m.flushNodes()
+	m.flushConns()
 	m.flushMembers()
 	m.flushUsers()
 	m.flushPolicies()
@@ -31,9 +32,11 @@ func (m *Machine) flush() {
 	m.flushPauses()
 	m.flushSessions()
 	m.flushStreams()
+	m.flushResults()
 	m.flushWindows()
 	m.flushDuplicates()
 	m.flushBranches()
+	m.flushAddresses()
 	m.flushLinks()
 	m.flushGroups()
 	m.flushSweeps()
@@ -140,10 +143,15 @@ func (m *Machine) flushNodes() {
 			p.flushed = uint64(len(p.data))
 		}
 	}
+	d.nodes, d.parts = emptied(d.nodes), emptied(d.parts)
+}
+
+func (m *Machine) flushConns() {
+	d := &m.dirty
 	for _, c := range d.conns {
 		m.write(&c.object, appendIDKey(m.keyBuf[:0], m.group, keyConn, uint64(c.id)), c.encode)
 	}
-	d.nodes, d.parts, d.conns = emptied(d.nodes), emptied(d.parts), emptied(d.conns)
+	d.conns = emptied(d.conns)
 }
 
 func (m *Machine) flushSessions() {
@@ -196,6 +204,11 @@ func (m *Machine) flushStreams() {
 	for _, s := range d.senders {
 		m.write(&s.object, appendSenderKey(m.keyBuf[:0], m.group, s.conn.id, s.number), s.encode)
 	}
+	d.streams, d.refusals, d.senders = emptied(d.streams), emptied(d.refusals), emptied(d.senders)
+}
+
+func (m *Machine) flushResults() {
+	d := &m.dirty
 	for _, r := range d.results {
 		m.write(&r.object, appendIDKey(m.keyBuf[:0], m.group, keyResults, r.id), r.encode)
 	}
@@ -210,11 +223,10 @@ func (m *Machine) flushStreams() {
 			m.put(m.keyBuf, m.valueBuf)
 		}
 	}
-	d.streams, d.refusals, d.senders = emptied(d.streams), emptied(d.refusals), emptied(d.senders)
 	d.results, d.kept = emptied(d.results), emptied(d.kept)
 }
 
-func (m *Machine) flushLinks() {
+func (m *Machine) flushAddresses() {
 	d := &m.dirty
 	for _, a := range d.addresses {
 		m.write(&a.object, appendIDKey(m.keyBuf[:0], m.group, keyQueue, uint64(a.inc)), a.encode)
@@ -230,6 +242,12 @@ func (m *Machine) flushLinks() {
 		s.position.gone = s.gone
 		m.write(&s.position, appendIDKey(m.keyBuf[:0], m.group, keyPosition, s.id), s.encodePosition)
 	}
+	d.addresses, d.places = emptied(d.addresses), emptied(d.places)
+	d.subscriptions, d.positions = emptied(d.subscriptions), emptied(d.positions)
+}
+
+func (m *Machine) flushLinks() {
+	d := &m.dirty
 	for _, l := range d.links {
 		m.write(&l.object, appendIDKey(m.keyBuf[:0], m.group, keyLink, l.id), l.encode)
 	}
@@ -237,8 +255,6 @@ func (m *Machine) flushLinks() {
 		l.allow.gone = l.gone
 		m.write(&l.allow, appendIDKey(m.keyBuf[:0], m.group, keyAllowance, l.id), l.encodeAllowance)
 	}
-	d.addresses, d.places = emptied(d.addresses), emptied(d.places)
-	d.subscriptions, d.positions = emptied(d.subscriptions), emptied(d.positions)
 	d.links, d.allowances = emptied(d.links), emptied(d.allowances)
 }
 

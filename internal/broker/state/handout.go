@@ -19,8 +19,7 @@ const (
 // for the next entry.
 func (m *Machine) handOutAll(budget int) {
 	m.touchPublished()
-	all := m.touched
-	m.touched = nil // others may be touched meanwhile: queues of dead letters
+	all := m.swapTouched(nil) // others may be touched meanwhile: queues of dead letters
 	slices.SortFunc(all, func(a, b *subscription) int { return compare(a.id, b.id) })
 	first := 0
 	for first < len(all) && all[first].id < m.handTurn {
@@ -53,7 +52,7 @@ func (m *Machine) handOutAll(budget int) {
 			left = append(left, s)
 		}
 	}
-	m.touched = left
+	m.swapTouched(left)
 }
 
 func compare[T command.Incarnation | uint64](a, b T) int {

@@ -22,12 +22,10 @@ func (m *Machine) begin(c *command.ClusterInit) {
 			m.markNode(n)
 		}
 	}
-	m.cluster, m.history, m.founded = c.Cluster, c.History, true
+	m.setIdentity(c)
 	m.dirty.cluster = true
 	m.foundMembers(c.Voters)
-	m.former = append(m.former, sortedSessions(m.sessions)...) // some of a still earlier history may be left
-	slices.SortFunc(m.former, compareSessions)
-	m.leaveTables()
+	m.retireSessions()
 }
 
 // sortedSessions is sortedKeys for sessions.
@@ -70,4 +68,16 @@ func (m *Machine) forgetFormer(limit int) {
 	if m.former = m.former[n:]; len(m.former) == 0 {
 		m.former = nil
 	}
+}
+
+// setIdentity takes the cluster's id and timeline from c.
+func (m *Machine) setIdentity(c *command.ClusterInit) {
+	m.cluster, m.history, m.founded = c.Cluster, c.History, true
+}
+
+// retireSessions makes all sessions former ones, because a new timeline begins.
+func (m *Machine) retireSessions() {
+	m.former = append(m.former, sortedSessions(m.sessions)...) // some of a still earlier history may be left
+	slices.SortFunc(m.former, compareSessions)
+	m.leaveTables()
 }

@@ -7,32 +7,37 @@ import "slices"
 func (m *Machine) runJobs(budget int) int {
 	before := m.steps
 	m.forgetFormer(before + budget)
-	for len(m.ending) > 0 && m.steps-before < budget {
+	m.runUntil(before + budget)
+	return m.steps - before
+}
+
+// runUntil goes on with returns, then deletions and purges, then sweeps, until the entry has taken limit steps.
+func (m *Machine) runUntil(limit int) {
+	for len(m.ending) > 0 && m.steps < limit {
 		l := m.ending[0]
-		m.giveAll(l, before+budget)
+		m.giveAll(l, limit)
 		if l.held > 0 {
 			break
 		}
-		m.ending = slices.Delete(m.ending, 0, 1)
+		m.endFirstReturn()
 		l.sub.returning--
 		m.touch(l.sub)
 		m.dropLink(l)
 	}
-	for len(m.working) > 0 && m.steps-before < budget {
+	for len(m.working) > 0 && m.steps < limit {
 		s := m.working[0]
-		if !m.clean(s, before+budget) {
+		if !m.clean(s, limit) {
 			break
 		}
-		m.working = slices.DeleteFunc(m.working, func(x *subscription) bool { return x == s })
+		m.endWork(s)
 		if m.coversAllStates() && m.displaces(s.address) {
 			m.touch(s) // eviction by bytes has waited for the purge
 		}
 	}
 	if len(m.sweeps) > 0 {
-		m.runSweeps(before + budget)
-		m.runExpiries(before + budget) // or the end of the entry would evict what a shorter TTL has just expired
+		m.runSweeps(limit)
+		m.runExpiries(limit) // or the end of the entry would evict what a shorter TTL has just expired
 	}
-	return m.steps - before
 }
 
 // giveAll returns what an ended link holds, oldest first, until m.steps reaches limit.

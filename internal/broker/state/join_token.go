@@ -33,6 +33,11 @@ type TokenInfo struct {
 
 // Tokens lists the tokens that can still be used, by hash.
 func (m *Machine) Tokens() []TokenInfo {
+	return m.usableTokens()
+}
+
+// usableTokens lists the join tokens that can still be used, by hash.
+func (m *Machine) usableTokens() []TokenInfo {
 	all := make([]TokenInfo, 0, len(m.tokens))
 	for _, hash := range sortedKeys(m.tokens) {
 		if t := m.tokens[hash]; !t.used && t.expires > m.civil.now {
@@ -55,7 +60,7 @@ func (m *Machine) checkTokenPut(c *command.TokenPut, p *plan) verdict {
 	case c.Replace != 0 && m.members[c.Replace] == nil:
 		return p.refuse(refusal(condNotFound, "node %d, which is to be replaced, is not a member of this cluster",
 			c.Replace))
-	case len(m.Tokens()) >= maxTokens:
+	case len(m.usableTokens()) >= maxTokens:
 		return p.refuse(refusal(condLimit,
 			"there are %d unused join tokens, which is the limit; use one, or wait for one to expire", maxTokens))
 	}

@@ -168,8 +168,7 @@ func (m *Machine) contestValue(a *address, mi uint32, sum valueSum, later bool) 
 
 // takeValue makes a message the newest of its value.
 func (m *Machine) takeValue(a *address, mi uint32, sum valueSum) {
-	key := valueKey{a.slot, sum}
-	old := m.newest[key]
+	old := m.newest[valueKey{a.slot, sum}]
 	if old == mi {
 		return
 	}
@@ -179,8 +178,7 @@ func (m *Machine) takeValue(a *address, mi uint32, sum valueSum) {
 	} else if old != 0 {
 		m.outdate(a, old)
 	}
-	m.newest[key], m.valueSums[mi] = mi, sum
-	m.dirty.values = append(m.dirty.values, valueAt{a, sum})
+	m.setNewest(a, mi, sum)
 }
 
 // outdate drops a message for which there is a newer one. A held message is marked, and is dropped if it returns.
@@ -233,4 +231,10 @@ func (m *loader) value(k, v *fields) error {
 	}
 	m.newest[valueKey{a.slot, sum}], m.valueSums[mi] = mi, sum
 	return nil
+}
+
+// setNewest records that a message is the newest one with its last value.
+func (m *Machine) setNewest(a *address, mi uint32, sum valueSum) {
+	m.newest[valueKey{a.slot, sum}], m.valueSums[mi] = mi, sum
+	m.dirty.values = append(m.dirty.values, valueAt{a, sum})
 }

@@ -55,7 +55,7 @@ func (m *Machine) checkFinalize(c *command.Finalize, p *plan) verdict {
 		return p.refuse(refusal(condNotAllowed, "the version name has %d bytes; the limit is %d",
 			len(c.Version), command.MaxVersion))
 	}
-	for _, x := range m.Members() {
+	for _, x := range m.memberInfos() {
 		switch {
 		case x.Leaving || x.Level >= c.Level:
 		case x.Level == 0:

@@ -108,7 +108,7 @@ func removeLink(in *[]*link, l *link) bool {
 }
 
 // openable checks what consumers and senders have in common and finds the queue,
-// which is nil where the command will make it.
+// which is nil where the command will make it. p.session is the session with that id, if there is one.
 func (m *Machine) openable(p *plan, number uint32, id command.SessionID, name, address string, create bool, routing command.Routing) *command.Refusal {
 	switch {
 	case m.place > lastPlace:
@@ -118,12 +118,8 @@ func (m *Machine) openable(p *plan, number uint32, id command.SessionID, name, a
 	case len(name) > 4096:
 		return refusal(condInvalid, "a link name of %d bytes is too long", len(name))
 	}
-	if !id.IsZero() {
-		s := m.sessions[id]
-		if s == nil || s.conn != p.conn {
-			return refusal(condNotAllowed, "session %s isn't open on this connection", id)
-		}
-		p.session = s
+	if !id.IsZero() && (p.session == nil || p.session.conn != p.conn) {
+		return refusal(condNotAllowed, "session %s isn't open on this connection", id)
 	}
 	if address == "" && !create {
 		return nil
@@ -367,7 +363,7 @@ func (m *Machine) endLink(l *link, rule endRule) {
 	}
 	l.ending = rule
 	l.sub.returning++
-	insertLink(&m.ending, l)
+	m.startReturn(l)
 }
 
 // dropLink forgets a link that holds nothing.
@@ -442,3 +438,12 @@ func (m *Machine) changeWithdraw(c *command.Withdraw, p *plan) {
 	e := m.tell(p.conn, command.EffectWithdrawn)
 	e.Link, e.Request = c.Link, c.Request
 }
+
+// startReturn lists an ended link whose deliveries a job has to give back.
+func (m *Machine) startReturn(l *link) { insertLink(&m.ending, l) }
+
+// endFirstReturn takes the first link off that list.
+func (m *Machine) endFirstReturn() { m.ending = slices.Delete(m.ending, 0, 1) }
+
+// cancelReturn takes l off that list, if it is there.
+func (m *Machine) cancelReturn(l *link) { removeLink(&m.ending, l) }

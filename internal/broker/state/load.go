@@ -12,8 +12,8 @@ import (
 // refer to is there.
 type loader struct {
 	*Machine
-	address *address                          // of the last message or delivery key
-	senders map[command.Incarnation][]*sender // of temporary queues whose key is still to come
+	address  *address                          // of the last message or delivery key
+	awaiting map[command.Incarnation][]*sender // senders of temporary queues whose key is still to come
 }
 
 // Load rebuilds a machine from its keys, which keys yields in ascending order (all
@@ -21,7 +21,7 @@ type loader struct {
 // see BodyRange). Key and value are borrowed until the next are yielded. Errors wrap
 // ErrState.
 func Load(group uint16, keys iter.Seq2[[]byte, []byte]) (*Machine, error) {
-	ld := &loader{Machine: New(group), senders: make(map[command.Incarnation][]*sender)}
+	ld := &loader{Machine: New(group), awaiting: make(map[command.Incarnation][]*sender)}
 	var k, v fields
 	for key, value := range keys {
 		if len(key) < 3 || uint16(key[0])<<8|uint16(key[1]) != group {
@@ -35,7 +35,7 @@ func Load(group uint16, keys iter.Seq2[[]byte, []byte]) (*Machine, error) {
 			return nil, fmt.Errorf("%w: the record under key %x is malformed", ErrState, key)
 		}
 	}
-	if len(ld.senders) > 0 {
+	if len(ld.awaiting) > 0 {
 		return nil, missing("the temporary queue of a sender link")
 	}
 	ld.complete()
@@ -81,7 +81,7 @@ func (m *loader) record(kind byte, k, v *fields) error {
 	case keyPolicy:
 		return m.policy(k, v)
 	case keyAccess:
-		return m.access(k, v)
+		return m.accessRecord(k, v)
 	case keySendClock:
 		m.sendClock(k, v)
 	case keyConn:
@@ -93,7 +93,7 @@ func (m *loader) record(kind byte, k, v *fields) error {
 	case keyStream, keyRefusal, keySender, keyWindow, keyStoredID:
 		return m.sender(kind, k, v)
 	case keyDuplicates, keyDuplicateID:
-		return m.duplicates(kind, k, v)
+		return m.duplicateRecord(kind, k, v)
 	case keyBranch:
 		m.branch(k, v)
 	case keyResults, keyResult:
@@ -146,7 +146,7 @@ func (m *loader) node(k, v *fields) {
 func (m *loader) clock(v *fields) {
 	m.civil.now, m.running, m.handTurn = v.int(), v.int(), v.uint()
 	c := &m.counters
-	for _, n := range [...]*uint64{&c.LostPresettled, &c.DeadLettered, &c.Committed, &c.RolledBack, &c.Expired, &c.Resent, &c.ExpiredMessages, &c.Displaced, &c.Duplicates, &c.ForgottenIDs, &m.Machine.duplicates.made} {
+	for _, n := range [...]*uint64{&c.LostPresettled, &c.DeadLettered, &c.Committed, &c.RolledBack, &c.Expired, &c.Resent, &c.ExpiredMessages, &c.Displaced, &c.Duplicates, &c.ForgottenIDs, &m.duplicates.made} {
 		*n = v.uint()
 	}
 	m.civil.sets, m.civil.shift = v.uint(), v.int()
@@ -378,7 +378,7 @@ func (m *loader) link(kind byte, k, v *fields) error {
 // complete rebuilds what is derived, once all keys are there.
 func (m *loader) complete() {
 	m.leaveTables()
-	for _, w := range m.Machine.duplicates.windows[1:] {
+	for _, w := range m.duplicates.windows[1:] {
 		m.orderDuplicates(w)
 	}
 	for _, l := range m.links {

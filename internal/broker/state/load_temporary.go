@@ -13,7 +13,7 @@ func (m *loader) senderLink(id command.ConnID, k, v *fields) error {
 	}
 	s.conn.senders[s.number] = s
 	if inc != 0 {
-		m.senders[inc] = append(m.senders[inc], s)
+		m.awaiting[inc] = append(m.awaiting[inc], s)
 	}
 	return nil
 }
@@ -27,9 +27,9 @@ func (m *loader) temporary(a *address, v *fields) error {
 	} else {
 		return missing("the connection")
 	}
-	for _, s := range m.senders[a.inc] {
+	for _, s := range m.awaiting[a.inc] {
 		s.joinTemporary(a)
 	}
-	delete(m.senders, a.inc)
+	delete(m.awaiting, a.inc)
 	return nil
 }

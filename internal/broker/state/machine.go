@@ -117,6 +117,7 @@ type Machine struct {
 	maxLost              int              // lost windows of one user
 	maxGroups            int              // that a subscription remembers
 	steps                int              // done in this entry
+	branchSteps          int              // spent in it on prepared transactions
 	looks                int              // messages that selectors may still look at in it
 	ticked               bool             // a Tick is in this entry
 	index                uint64           // of this entry
@@ -232,6 +233,11 @@ func (m *Machine) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
 
 // Nodes lists the nodes that have an epoch now, ascending.
 func (m *Machine) Nodes() []command.NodeID {
+	return m.liveNodes()
+}
+
+// liveNodes lists the nodes that have an epoch, ascending.
+func (m *Machine) liveNodes() []command.NodeID {
 	return slices.DeleteFunc(slices.Clone(m.nodeIDs), func(id command.NodeID) bool { return m.nodes[id].epoch == 0 })
 }
 

@@ -63,6 +63,11 @@ type MemberInfo struct {
 
 // Members lists all members by id.
 func (m *Machine) Members() []MemberInfo {
+	return m.memberInfos()
+}
+
+// memberInfos lists all members by id.
+func (m *Machine) memberInfos() []MemberInfo {
 	all := make([]MemberInfo, 0, len(m.members))
 	for _, id := range sortedKeys(m.members) {
 		all = append(all, m.memberInfo(m.members[id]))

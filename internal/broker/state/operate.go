@@ -206,7 +206,7 @@ func (m *Machine) changePublish(c *command.Publish, p *plan) {
 		return
 	}
 	sender := m.accounts.find(c.User)
-	if a := m.relayed(0, c.Address, command.Multicast, sender); m.store(a, c.Message, nil, sender.payer()) {
+	if a := m.relayed(0, c.Address, command.Multicast, sender); m.storeSend(a, c.Message, nil, sender.payer()) {
 		m.rememberID(a, p.id)
 	}
 	if sender.quotas.SendRate != 0 {

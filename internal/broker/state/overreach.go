@@ -29,7 +29,7 @@ func (m *Machine) Overreach() (Overreach, bool) {
 				continue
 			}
 			for _, user := range sortedKeys(m.granted) {
-				permit := m.Permit(user)
+				permit := m.permit(user)
 				if permit.Allows(command.RightManage, p.text) && !permit.Allows(command.RightManage, name) &&
 					!permit.Allows(command.RightManage, command.ClusterAddress) {
 					return Overreach{p.text, name, user}, true

@@ -20,30 +20,10 @@ const maxParts = command.MaxTxBytes + 8<<20
 // What doesn't fit is dropped: the home sends parts in order, one large command at a
 // time.
 func (m *Machine) applyPart(c *command.Part) error {
-	n := m.nodes[m.record.Node]
-	if n == nil {
-		return nil // a leader's own record has no parts
-	}
-	m.steps++
-	if c.Offset == 0 || c.Command != n.parts.command {
-		m.dropParts(n)
-		n.parts.command = c.Command
-	}
-	if c.Offset != uint64(len(n.parts.data)) || len(n.parts.data)+len(c.Data) > maxParts {
-		m.dropParts(n)
+	body, complete := m.joinPart(c)
+	if !complete {
 		return nil
 	}
-	n.parts.data = append(n.parts.data, c.Data...)
-	m.partBytes += uint64(len(c.Data))
-	if !c.Last {
-		if !n.parts.dirty {
-			n.parts.dirty = true
-			m.dirty.parts = append(m.dirty.parts, n)
-		}
-		return nil
-	}
-	body := n.parts.data
-	m.dropParts(n)
 	m.inner.Reset(body)
 	for c := m.inner.Next(); c != nil; c = m.inner.Next() {
 		if _, nested := c.(*command.Part); !nested {
@@ -64,4 +44,33 @@ func (m *Machine) dropParts(n *node) {
 	m.partBytes -= uint64(len(n.parts.data))
 	dirty := n.parts.dirty
 	n.parts = parts{dirty: dirty}
+}
+
+// joinPart appends a part to its node's large command, and returns the whole after the last part.
+func (m *Machine) joinPart(c *command.Part) (body []byte, complete bool) {
+	n := m.nodes[m.record.Node]
+	if n == nil {
+		return nil, false // a leader's own record has no parts
+	}
+	m.steps++
+	if c.Offset == 0 || c.Command != n.parts.command {
+		m.dropParts(n)
+		n.parts.command = c.Command
+	}
+	if c.Offset != uint64(len(n.parts.data)) || len(n.parts.data)+len(c.Data) > maxParts {
+		m.dropParts(n)
+		return nil, false
+	}
+	n.parts.data = append(n.parts.data, c.Data...)
+	m.partBytes += uint64(len(c.Data))
+	if !c.Last {
+		if !n.parts.dirty {
+			n.parts.dirty = true
+			m.dirty.parts = append(m.dirty.parts, n)
+		}
+		return nil, false
+	}
+	body = n.parts.data
+	m.dropParts(n)
+	return body, true
 }

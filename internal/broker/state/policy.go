@@ -187,13 +187,7 @@ func checkValue(v *command.PolicyValue) *command.Refusal {
 }
 
 func (m *Machine) changePolicyPut(c *command.PolicyPut) {
-	at, found := m.findPolicy(c.Pattern)
-	if !found {
-		m.policies = slices.Insert(m.policies, at, &policy{text: c.Pattern})
-	}
-	x := m.policies[at]
-	x.values, x.changed = slices.Clone(c.Values), m.civil.now
-	m.markPolicy(x)
+	found := m.putPolicy(c)
 	m.newRules()
 	e := m.tellAsker(nil, command.EffectPolicy)
 	e.Request, e.Existed = c.Request, found
@@ -207,11 +201,7 @@ func (m *Machine) checkPolicyDelete(c *command.PolicyDelete, p *plan) verdict {
 }
 
 func (m *Machine) changePolicyDelete(c *command.PolicyDelete) {
-	at, _ := m.findPolicy(c.Pattern)
-	x := m.policies[at]
-	m.policies = slices.Delete(m.policies, at, at+1)
-	x.gone = true
-	m.markPolicy(x)
+	m.deletePolicy(c)
 	m.newRules()
 	m.tellAsker(nil, command.EffectPolicy).Request = c.Request
 }
@@ -306,3 +296,27 @@ func (m *loader) policy(k, v *fields) error {
 	m.policies = slices.Insert(m.policies, at, p)
 	return nil
 }
+
+// putPolicy stores a policy, and reports whether it has replaced one.
+func (m *Machine) putPolicy(c *command.PolicyPut) bool {
+	at, found := m.findPolicy(c.Pattern)
+	if !found {
+		m.policies = slices.Insert(m.policies, at, &policy{text: c.Pattern})
+	}
+	x := m.policies[at]
+	x.values, x.changed = slices.Clone(c.Values), m.civil.now
+	m.markPolicy(x)
+	return found
+}
+
+// deletePolicy removes a policy that exists.
+func (m *Machine) deletePolicy(c *command.PolicyDelete) {
+	at, _ := m.findPolicy(c.Pattern)
+	x := m.policies[at]
+	m.policies = slices.Delete(m.policies, at, at+1)
+	x.gone = true
+	m.markPolicy(x)
+}
+
+// invalidateRules makes rulesOf look up the rules of each address again.
+func (m *Machine) invalidateRules() { m.ruling++ }

@@ -121,10 +121,10 @@ func (m *Machine) changeBranch(c *command.Branch, p *plan) {
 
 // affords says whether this entry can do so many steps more for a command of a few bytes, of which it may have thousands [4.2]. The first always can.
 func (m *Machine) affords(steps int) bool {
-	if m.branches.steps > 0 && m.branches.steps+steps > m.maxSteps {
+	if m.branchSteps > 0 && m.branchSteps+steps > m.maxSteps {
 		return false
 	}
-	m.branches.steps += steps
+	m.branchSteps += steps
 	return true
 }
 
@@ -186,7 +186,7 @@ func (m *Machine) storePrepared(s *command.TxSend, from *clientKey) {
 	id := m.checkID(m.byName[s.Address], s.Address, s.Message)
 	if id.known {
 		m.counters.Duplicates++
-	} else if a := m.relayed(0, s.Address, s.Routing, sender); m.store(a, s.Message, from, sender.payer()) {
+	} else if a := m.relayed(0, s.Address, s.Routing, sender); m.storeSend(a, s.Message, from, sender.payer()) {
 		m.rememberID(a, id)
 	}
 }

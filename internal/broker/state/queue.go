@@ -83,21 +83,15 @@ func (m *Machine) removeAddress(a *address, told func(c *conn, link uint32) bool
 	m.accounts.forgetQueues(a)
 	m.setPaused(a, false)
 	m.endSweep(a)
-	if a.wildcard {
-		m.wildcards.remove(a)
-	}
-	delete(m.byName, a.name)
-	m.markAddress(a)
+	m.unlist(a)
 	m.dropTemporary(a, told)
 	a.living = 0
-	m.working = slices.DeleteFunc(m.working, func(x *subscription) bool { return x.address == a })
+	m.cancelWork(a)
 	m.dropGroups(s)
 	for _, sub := range a.subs {
 		m.dropGroups(sub)
 		m.pauseSubscription(sub, false)
-		if m.named[sub.key] == sub {
-			delete(m.named, sub.key)
-		}
+		m.unname(sub)
 		sub.links, sub.ready, sub.returning, sub.inFlight = nil, nil, 0, 0
 		sub.returned, sub.picky, sub.doomed, sub.count, sub.delayed = nil, nil, nil, 0, 0
 	}
@@ -111,7 +105,7 @@ func (m *Machine) removeAddress(a *address, told func(c *conn, link uint32) bool
 		if of := l.session; of != nil && of.links[l.name] == l {
 			delete(of.links, l.name)
 		}
-		removeLink(&m.ending, l)
+		m.cancelReturn(l)
 		l.first, l.last, l.held = 0, 0, 0
 		m.dropLink(l)
 		m.steps++
@@ -167,7 +161,7 @@ func (m *Machine) purge(s *subscription) uint64 {
 	}
 	s.delayed, s.idle = 0, idleHeap{}
 	for _, p := range s.picky {
-		delete(m.excluded, m.deliveryOf(s, m.find(a, p.seq)))
+		m.dropExclusions(m.deliveryOf(s, m.find(a, p.seq)))
 		s.returned.push(p.seq)
 		s.count++
 	}

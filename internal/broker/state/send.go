@@ -100,7 +100,7 @@ func (m *Machine) changeSend(c *command.Send, p *plan) {
 	case no == nil:
 		sender := p.conn.account
 		p.address = m.relayed(c.Target, c.Address, c.Routing, sender)
-		if m.store(p.address, c.Message, &p.conn.client.key, sender.payer()) {
+		if m.storeSend(p.address, c.Message, &p.conn.client.key, sender.payer()) {
 			m.rememberID(p.address, p.id)
 		}
 		if sender.quotas.SendRate != 0 && c.Link != 0 {

@@ -93,10 +93,7 @@ func (m *Machine) changeSenderOpen(c *command.SenderOpen, p *plan) {
 	if c.Numbered {
 		st = p.session.streams[c.Name]
 		if st == nil {
-			st = &stream{id: id, session: p.session, name: c.Name}
-			m.streams[id] = st
-			p.session.streams[c.Name] = st
-			m.markStream(st)
+			st = m.addStream(id, p.session, c.Name)
 		}
 		for _, number := range sortedKeys(p.conn.senders) {
 			if old := p.conn.senders[number]; old.stream == st {
@@ -249,4 +246,13 @@ func (m *loader) stream(kind byte, k, v *fields) error {
 		return m.senderLink(command.ConnID(id), k, v)
 	}
 	return nil
+}
+
+// addStream creates the stream of a session's numbered link.
+func (m *Machine) addStream(id uint64, s *session, name string) *stream {
+	st := &stream{id: id, session: s, name: name}
+	m.streams[id] = st
+	s.streams[name] = st
+	m.markStream(st)
+	return st
 }

@@ -259,22 +259,7 @@ func (m *Machine) forgetSession(s *session) {
 // a million messages that expire at one moment hold nobody up.
 func (m *Machine) runTimers(steps int) {
 	limit := m.steps + steps
-	for m.grace.next() <= m.running && m.steps < limit && !mutant.On(mutant.GraceForever) {
-		m.steps++
-		m.endGrace(m.grace.heap[0])
-	}
-	for m.retain.next() <= m.civil.kept() && m.steps < limit {
-		m.steps++
-		s := m.retain.heap[0]
-		if s.token && !s.ended && len(s.outcomes) > 0 {
-			s.ended = true // unused for 24 h; its outcomes stay as long again (C2)
-			m.markSession(s)
-			m.setRetain(s, s.retainUntil+retention)
-			continue
-		}
-		m.counters.Expired++
-		m.forgetSession(s)
-	}
+	m.expireSessions(limit)
 	m.endHung(limit)
 	m.forgetLost(limit)
 	m.forgetBranches(limit)
@@ -319,4 +304,24 @@ func (m *Machine) sessionAllowed(c *conn) *command.Refusal {
 	}
 	return refusal(condLimit, "this user has %d sessions and transaction tokens, which is the limit; "+
 		"those of disconnected clients expire after a day", m.maxOfUser)
+}
+
+// expireSessions ends grace periods and retentions that are over, until the entry has taken limit steps.
+func (m *Machine) expireSessions(limit int) {
+	for m.grace.next() <= m.running && m.steps < limit && !mutant.On(mutant.GraceForever) {
+		m.steps++
+		m.endGrace(m.grace.heap[0])
+	}
+	for m.retain.next() <= m.civil.kept() && m.steps < limit {
+		m.steps++
+		s := m.retain.heap[0]
+		if s.token && !s.ended && len(s.outcomes) > 0 {
+			s.ended = true // unused for 24 h; its outcomes stay as long again (C2)
+			m.markSession(s)
+			m.setRetain(s, s.retainUntil+retention)
+			continue
+		}
+		m.counters.Expired++
+		m.forgetSession(s)
+	}
 }

@@ -25,10 +25,8 @@ func (m *Machine) Skip(index uint64, entry []byte, out Changes) error {
 		return fmt.Errorf("skipping entry %d: %w", index, err)
 	}
 	m.index, m.out = index, out
-	m.civil.stamp(h)
-	m.running = max(m.running, h.Running)
-	m.skips = append(m.skips, Skipped{Index: index, Sum: xxhash.Sum64(entry)})
-	m.newSkips++
+	m.advance(h)
+	m.noteSkip(index, entry)
 	m.flush()
 	m.out = nil
 	return nil
@@ -41,4 +39,10 @@ func (m *Machine) flushSkips() {
 		m.insert(m.keyBuf, m.valueBuf)
 	}
 	m.newSkips = 0
+}
+
+// noteSkip records that an entry was skipped.
+func (m *Machine) noteSkip(index uint64, entry []byte) {
+	m.skips = append(m.skips, Skipped{Index: index, Sum: xxhash.Sum64(entry)})
+	m.newSkips++
 }

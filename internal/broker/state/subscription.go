@@ -1,5 +1,7 @@
 package state
 
+import "slices"
+
 // A subscription is a cursor and the set of what was handed out: each
 // message below the cursor of its lane has a delivery, held by a link or given back, or is gone.
 // Exception: those of an unfinished purge have none. From the cursor on messages wait that have no delivery; the others there were taken
@@ -123,4 +125,27 @@ func (m *Machine) touchAll(a *address) {
 	for _, s := range a.subs {
 		m.touch(s)
 	}
+}
+
+// swapTouched replaces the list of subscriptions that may have something to deliver, and returns the old list.
+func (m *Machine) swapTouched(list []*subscription) (old []*subscription) {
+	old, m.touched = m.touched, list
+	return old
+}
+
+// unname makes a subscription's name available again.
+func (m *Machine) unname(s *subscription) {
+	if m.named[s.key] == s {
+		delete(m.named, s.key)
+	}
+}
+
+// endWork takes s off the list of subscriptions with a job.
+func (m *Machine) endWork(s *subscription) {
+	m.working = slices.DeleteFunc(m.working, func(x *subscription) bool { return x == s })
+}
+
+// cancelWork is endWork for all subscriptions of an address.
+func (m *Machine) cancelWork(a *address) {
+	m.working = slices.DeleteFunc(m.working, func(x *subscription) bool { return x.address == a })
 }

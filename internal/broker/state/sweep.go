@@ -37,7 +37,7 @@ func (r *rules) stored() storedRules {
 // changeRules makes every address look up its rules again, and sweeps those whose stored messages are affected. The
 // cached rules of an address are always the previous ones: they are filled when it is created or loaded, and here.
 func (m *Machine) changeRules() {
-	m.ruling++
+	m.invalidateRules()
 	for _, inc := range sortedKeys(m.byInc) {
 		a := m.byInc[inc]
 		if before := a.rules.stored(); !a.dying && m.rulesOf(a).stored() != before {

@@ -202,11 +202,7 @@ func (m *Machine) endLapsed() {
 			m.removeAddress(a, func(*conn, uint32) bool { return true })
 		}
 	}
-	m.lapsing = emptied(m.lapsing)
-	m.touched = slices.DeleteFunc(m.touched, func(s *subscription) bool {
-		s.touched = !s.over()
-		return !s.touched
-	})
+	m.clearLapsing()
 }
 
 // checkMaker refuses to attach a link in the place of the one that made the node that it is to be attached to, which would go with that.
@@ -261,4 +257,13 @@ func (m *Machine) tellDeleted(c *conn, number uint32, a *address) {
 	e := m.tell(c, command.EffectLinkEnded)
 	e.Link = number
 	e.Refusal = refusal(condDeleted, "the %s %q was deleted", a.routing(), a.name)
+}
+
+// clearLapsing empties the list that lapse fills, and takes deleted subscriptions out of touched.
+func (m *Machine) clearLapsing() {
+	m.lapsing = emptied(m.lapsing)
+	m.touched = slices.DeleteFunc(m.touched, func(s *subscription) bool {
+		s.touched = !s.over()
+		return !s.touched
+	})
 }

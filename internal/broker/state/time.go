@@ -86,20 +86,15 @@ func (m *Machine) checkSetTime(c *command.SetTime, p *plan) verdict {
 }
 
 func (m *Machine) changeSetTime(c *command.SetTime) {
-	t := &m.civil
-	from := t.now
-	t.shift += from - c.Civil
-	t.now = c.Civil
-	t.sets++
-	t.last, t.dirty = TimeSet{Index: m.index, From: from, To: c.Civil, Node: m.record.Node, By: c.By}, true
+	from := m.setTime(c, m.index, m.record.Node)
 	for _, hash := range sortedKeys(m.tokens) {
 		m.spendToken(m.tokens[hash]) // whose end was said in the former time
 	}
 	e := m.tellAsker(nil, command.EffectCluster)
 	e.Request, e.Civil = c.Request, from
-	for _, id := range m.Nodes() {
+	for _, id := range m.liveNodes() {
 		m.effects = append(m.effects, command.Effect{
-			Kind: command.EffectTimeSet, Node: id, Epoch: m.nodes[id].epoch, Civil: c.Civil, Number: t.sets, Reason: c.By,
+			Kind: command.EffectTimeSet, Node: id, Epoch: m.nodes[id].epoch, Civil: c.Civil, Number: m.civil.sets, Reason: c.By,
 		})
 	}
 }
@@ -119,4 +114,21 @@ func (m *Machine) flushTimeSet() {
 
 func (m *loader) timeSet(v *fields) {
 	m.civil.last = TimeSet{Index: v.uint(), From: v.int(), To: v.int(), Node: command.NodeID(v.uint()), By: v.string()}
+}
+
+// advance moves both clocks to the times of an entry.
+func (m *Machine) advance(h command.EntryHeader) {
+	m.civil.stamp(h)
+	m.running = max(m.running, h.Running)
+}
+
+// setTime sets the wall-clock time, as node has asked in the entry at index, and returns the time before.
+func (m *Machine) setTime(c *command.SetTime, index uint64, node command.NodeID) int64 {
+	t := &m.civil
+	from := t.now
+	t.shift += from - c.Civil
+	t.now = c.Civil
+	t.sets++
+	t.last, t.dirty = TimeSet{Index: index, From: from, To: c.Civil, Node: node, By: c.By}, true
+	return from
 }

@@ -110,11 +110,7 @@ func (m *Machine) checkUserDelete(c *command.UserDelete, p *plan) verdict {
 // their home were lost: nobody reports what they had written (C8).
 func (m *Machine) changeUserDelete(c *command.UserDelete) {
 	u := m.users[c.Name]
-	delete(m.users, u.name)
-	m.dropAccess(command.Subject{Name: u.name})
-	m.reviewQuotas(u.name)
-	u.gone = true
-	m.markUser(u)
+	m.deleteUser(u)
 	for _, id := range sortedKeys(m.conns) {
 		if x := m.conns[id]; x.client.key.principal == u.name {
 			m.oust(x, refusal(condUnauthorized, "user %q was deleted", u.name))
@@ -162,4 +158,13 @@ func (m *loader) user(k, v *fields) error {
 	u.keys = keys
 	m.users[u.name] = u
 	return nil
+}
+
+// deleteUser forgets a user with its permissions and quotas. The caller ends its connections.
+func (m *Machine) deleteUser(u *user) {
+	delete(m.users, u.name)
+	m.dropAccess(command.Subject{Name: u.name})
+	m.reviewQuotas(u.name)
+	u.gone = true
+	m.markUser(u)
 }
