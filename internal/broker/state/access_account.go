@@ -128,13 +128,13 @@ func (as *accounts) forgetQueues(a *address) {
 
 // attributes reports whether the state records x as the creator of what it creates. It does so with or without a
 // quota, so that one that is set later finds the right count.
-func (m *Machine) attributes(x *account) bool {
-	return m.since(command.Level3) && m.users[x.name] != nil
+func (ac *accessControl) attributes(x *account) bool {
+	return ac.cluster.since(command.Level3) && ac.users[x.name] != nil
 }
 
 // noteCreator counts a new address against the user that has created it.
-func (m *Machine) noteCreator(a *address, x *account) {
-	if m.attributes(x) && countsAsQueue(a.name, a.routing()) {
+func (ac *accessControl) noteCreator(a *address, x *account) {
+	if ac.attributes(x) && countsAsQueue(a.name, a.routing()) {
 		a.setCreator(x)
 	}
 }
@@ -145,28 +145,28 @@ func countsAsQueue(name string, routing command.Routing) bool {
 }
 
 // creatorOf returns the account of the user that a QueueCreate comes from.
-func (m *Machine) creatorOf(c *command.QueueCreate, p *plan) *account {
+func (ac *accessControl) creatorOf(c *command.QueueCreate, p *plan) *account {
 	if p.conn != nil {
 		return p.conn.account
 	}
-	if m.users[c.User] == nil {
-		return m.accounts.find("")
+	if ac.users[c.User] == nil {
+		return ac.accounts.find("")
 	}
-	return m.accounts.of(c.User)
+	return ac.accounts.of(c.User)
 }
 
 // reviewQuotas brings a user's account up to date after a change of its access.
-func (m *Machine) reviewQuotas(user string) {
+func (ac *accessControl) reviewQuotas(user string) {
 	var now command.Quotas
-	if a := m.granted[user]; a != nil {
+	if a := ac.granted[user]; a != nil {
 		now = a.Limits.Quotas
 	}
-	if now == m.accounts.find(user).quotas {
+	if now == ac.accounts.find(user).quotas {
 		return
 	}
-	x := m.accounts.of(user)
+	x := ac.accounts.of(user)
 	if now.SendRate != x.quotas.SendRate {
-		m.resetSendClock(x)
+		ac.resetSendClock(x)
 	}
 	x.quotas = now
 }
@@ -181,10 +181,10 @@ type Usage struct {
 
 // Usage returns a user's usage at the civil time now, in ms.
 func (m *Machine) Usage(user string, now int64) Usage {
-	u := Usage{Connections: int(m.connsOf[user])}
-	if x := m.accounts.byName[user]; x != nil {
-		u.Queues = m.queuesOf(x)
-		u.SendRate = x.recent.lastSecond(m.second() + uint32(m.age(m.second(), now)))
+	u := Usage{Connections: int(m.clients.connsOf[user])}
+	if x := m.access.accounts.byName[user]; x != nil {
+		u.Queues = m.addresses.queuesOf(x)
+		u.SendRate = x.recent.lastSecond(m.cluster.second() + uint32(m.cluster.age(m.cluster.second(), now)))
 		if u.StoredBytes = x.bytes; x.payer() != nil {
 			u.StoredBytes += x.preparedBytes
 		}

@@ -21,8 +21,8 @@ type sendClock struct {
 }
 
 // meterSends counts n messages of a user that has a send rate. c is nil if they came through the admin API.
-func (m *Machine) meterSends(x *account, c *conn, n int) {
-	k, now := &x.clock, m.running*nanosPerMilli
+func (ac *accessControl) meterSends(x *account, c *conn, n int) {
+	k, now := &x.clock, ac.cluster.running*nanosPerMilli
 	cost := int64(n) * nanosPerSecond / int64(x.quotas.SendRate)
 	var node command.NodeID
 	if c != nil {
@@ -37,29 +37,29 @@ func (m *Machine) meterSends(x *account, c *conn, n int) {
 	if now > k.sharedUntil { // a single node paces more exactly than the log can tell
 		k.due = min(k.due, now)
 	}
-	m.markSendClock(x)
-	x.recent.add(m.second(), uint64(n))
+	ac.markSendClock(x)
+	x.recent.add(ac.cluster.second(), uint64(n))
 	if c != nil && k.due > now {
-		m.tell(c, command.EffectSendRate).Number = uint64(k.due - now)
+		ac.entry.tell(c, command.EffectSendRate).Number = uint64(k.due - now)
 	}
 }
 
 // SendsAhead returns by how many ns a user is ahead of its send rate at the civil time now, in ms.
 func (m *Machine) SendsAhead(user string, now int64) int64 {
-	uptime := m.running + max(0, now-m.civil.now) // the log's own time stands still while nothing happens
-	return max(0, m.accounts.find(user).clock.due-uptime*nanosPerMilli)
+	uptime := m.cluster.running + max(0, now-m.cluster.civil.now) // the log's own time stands still while nothing happens
+	return max(0, m.access.accounts.find(user).clock.due-uptime*nanosPerMilli)
 }
 
 // resetSendClock forgets what a user has sent at its former rate.
-func (m *Machine) resetSendClock(x *account) {
+func (ac *accessControl) resetSendClock(x *account) {
 	k := &x.clock
 	k.due, k.node, k.sharedUntil, k.gone = 0, 0, 0, true
-	m.markSendClock(x)
+	ac.markSendClock(x)
 }
 
-func (m *Machine) markSendClock(x *account) {
+func (ac *accessControl) markSendClock(x *account) {
 	if x.clock.mark() {
-		m.dirty.sendClocks = append(m.dirty.sendClocks, x)
+		ac.dirty.sendClocks = append(ac.dirty.sendClocks, x)
 	}
 }
 
@@ -67,15 +67,16 @@ func (k *sendClock) encode(dst []byte) []byte {
 	return putInt(putUint(putInt(dst, k.due), uint64(k.node)), k.sharedUntil)
 }
 
-func (m *Machine) flushSendClocks() {
-	for _, x := range m.dirty.sendClocks {
-		m.write(&x.clock.object, append(appendKey(m.keyBuf[:0], m.group, keySendClock), x.name...), x.clock.encode)
+func (ac *accessControl) flushSendClocks() {
+	for _, x := range ac.dirty.sendClocks {
+		ac.writer.write(&x.clock.object,
+			append(appendKey(ac.writer.keyBuf[:0], ac.writer.group, keySendClock), x.name...), x.clock.encode)
 	}
-	m.dirty.sendClocks = emptied(m.dirty.sendClocks)
+	ac.dirty.sendClocks = emptied(ac.dirty.sendClocks)
 }
 
 func (m *loader) sendClock(k, v *fields) {
-	x := m.accounts.of(string(k.take(len(k.b))))
+	x := m.access.accounts.of(string(k.take(len(k.b))))
 	x.clock = sendClock{object{stored: true}, v.int(), command.NodeID(v.uint()), v.int()}
 }
 

@@ -32,7 +32,7 @@ func (u *user) info() UserInfo { return UserInfo{Name: u.name, Keys: u.keys, Cha
 
 // User is the user of that name.
 func (m *Machine) User(name string) (UserInfo, bool) {
-	u := m.users[name]
+	u := m.access.users[name]
 	if u == nil {
 		return UserInfo{}, false
 	}
@@ -41,16 +41,16 @@ func (m *Machine) User(name string) (UserInfo, bool) {
 
 // Users lists all users by name.
 func (m *Machine) Users() []UserInfo {
-	all := make([]UserInfo, 0, len(m.users))
-	for _, name := range sortedKeys(m.users) {
-		all = append(all, m.users[name].info())
+	all := make([]UserInfo, 0, len(m.access.users))
+	for _, name := range sortedKeys(m.access.users) {
+		all = append(all, m.access.users[name].info())
 	}
 	return all
 }
 
 // UserSeed is what the salts of unknown users are derived from: random, alike on all
 // nodes, and told to nobody. Before the first user it is made of zeros.
-func (m *Machine) UserSeed() [32]byte { return m.userSeed }
+func (m *Machine) UserSeed() [32]byte { return m.access.userSeed }
 
 // validUser says whether a user may have that name. The home has prepared it; here only
 // what would do harm is refused.
@@ -66,8 +66,8 @@ func validUser(name string) bool {
 	return true
 }
 
-func (m *Machine) checkUserPut(c *command.UserPut, p *plan) verdict {
-	u := m.users[c.Name]
+func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) verdict {
+	u := ac.users[c.Name]
 	switch {
 	case c.Rule == command.UserChange && u == nil:
 		return p.refuse(refusal(condNotFound, "there is no user %.300q", c.Name))
@@ -75,60 +75,49 @@ func (m *Machine) checkUserPut(c *command.UserPut, p *plan) verdict {
 		return p.refuse(refusal(condPrecondition, "user %.300q already exists", c.Name))
 	case !validUser(c.Name):
 		return p.refuse(refusal(condNotAllowed,
-			"%.300q can't be the name of a user: 1 to %d bytes of UTF-8 without control characters, not %s", c.Name, command.MaxUserName, command.Anonymous))
+			"%.300q can't be the name of a user: 1 to %d bytes of UTF-8 without control characters, not %s", c.Name,
+			command.MaxUserName, command.Anonymous))
 	case !c.Keys.None() && c.Keys.Iterations < leastIterations:
-		return p.refuse(refusal(condNotAllowed, "keys of %d iterations: at least %d are needed", c.Keys.Iterations, leastIterations))
-	case u == nil && len(m.users) >= maxUsers:
+		return p.refuse(refusal(condNotAllowed, "keys of %d iterations: at least %d are needed", c.Keys.Iterations,
+			leastIterations))
+	case u == nil && len(ac.users) >= maxUsers:
 		return p.refuse(refusal(condLimit, "there are %d users, which is the limit", maxUsers))
 	}
 	return act
 }
 
-func (m *Machine) changeUserPut(c *command.UserPut) {
-	if !m.guarded {
-		m.guarded, m.userSeed = true, c.Seed
-		m.dirty.seed = true
+func (ac *accessControl) changeUserPut(c *command.UserPut) {
+	if !ac.guarded {
+		ac.guarded, ac.userSeed = true, c.Seed
+		ac.dirty.seed = true
 	}
-	u := m.users[c.Name]
+	u := ac.users[c.Name]
 	if u == nil {
 		u = &user{name: c.Name}
-		m.users[c.Name] = u
+		ac.users[c.Name] = u
 	}
-	u.keys, u.changed = c.Keys, m.civil.now
-	m.markUser(u)
-	m.tellAsker(nil, command.EffectUser).Request = c.Request
+	u.keys, u.changed = c.Keys, ac.cluster.civil.now
+	ac.markUser(u)
+	ac.entry.tellAsker(nil, command.EffectUser).Request = c.Request
 }
 
-func (m *Machine) checkUserDelete(c *command.UserDelete, p *plan) verdict {
-	if m.users[c.Name] == nil {
+func (ac *accessControl) checkUserDelete(c *command.UserDelete, p *plan) verdict {
+	if ac.users[c.Name] == nil {
 		return p.refuse(refusal(condNotFound, "there is no user %.300q", c.Name))
 	}
 	return act
 }
 
-// changeUserDelete takes the user away and ends its connections in the same step, as if
-// their home were lost: nobody reports what they had written (C8).
-func (m *Machine) changeUserDelete(c *command.UserDelete) {
-	u := m.users[c.Name]
-	m.deleteUser(u)
-	for _, id := range sortedKeys(m.conns) {
-		if x := m.conns[id]; x.client.key.principal == u.name {
-			m.oust(x, refusal(condUnauthorized, "user %q was deleted", u.name))
-		}
-	}
-	m.tellAsker(nil, command.EffectUser).Request = c.Request
-}
-
 // mayOpen says whether connections of principal are let in: its home has checked the
 // password, but the user may have been deleted meanwhile. Where no user was ever made
 // there is only ANONYMOUS, which --dev alone lets in.
-func (m *Machine) mayOpen(principal string) bool {
-	return !m.guarded || principal == command.Anonymous || m.users[principal] != nil
+func (ac *accessControl) mayOpen(principal string) bool {
+	return !ac.guarded || principal == command.Anonymous || ac.users[principal] != nil
 }
 
-func (m *Machine) markUser(u *user) {
+func (ac *accessControl) markUser(u *user) {
 	if u.mark() {
-		m.dirty.users = append(m.dirty.users, u)
+		ac.dirty.users = append(ac.dirty.users, u)
 	}
 }
 
@@ -136,15 +125,15 @@ func (u *user) encode(dst []byte) []byte {
 	return command.AppendScramKeys(putInt(dst, u.changed), &u.keys)
 }
 
-func (m *Machine) flushUsers() {
-	d := &m.dirty
+func (ac *accessControl) flushUsers() {
+	d := &ac.dirty
 	if d.seed {
 		d.seed = false
-		m.keyBuf = appendKey(m.keyBuf[:0], m.group, keySeed)
-		m.insert(m.keyBuf, m.userSeed[:])
+		ac.writer.keyBuf = appendKey(ac.writer.keyBuf[:0], ac.writer.group, keySeed)
+		ac.writer.insert(ac.writer.keyBuf, ac.userSeed[:])
 	}
 	for _, u := range d.users {
-		m.write(&u.object, append(appendKey(m.keyBuf[:0], m.group, keyUser), u.name...), u.encode)
+		ac.writer.write(&u.object, append(appendKey(ac.writer.keyBuf[:0], ac.writer.group, keyUser), u.name...), u.encode)
 	}
 	d.users = emptied(d.users)
 }
@@ -156,15 +145,15 @@ func (m *loader) user(k, v *fields) error {
 		return stored(err)
 	}
 	u.keys = keys
-	m.users[u.name] = u
+	m.access.users[u.name] = u
 	return nil
 }
 
 // deleteUser forgets a user with its permissions and quotas. The caller ends its connections.
-func (m *Machine) deleteUser(u *user) {
-	delete(m.users, u.name)
-	m.dropAccess(command.Subject{Name: u.name})
-	m.reviewQuotas(u.name)
+func (ac *accessControl) deleteUser(u *user) {
+	delete(ac.users, u.name)
+	ac.dropAccess(command.Subject{Name: u.name})
+	ac.reviewQuotas(u.name)
 	u.gone = true
-	m.markUser(u)
+	ac.markUser(u)
 }

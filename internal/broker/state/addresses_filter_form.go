@@ -16,9 +16,9 @@ func (f *filter) same(other *filter) bool {
 }
 
 // upgradeFilter gives a subscription the typed form of its selector, when a consumer attaches with that.
-func (m *Machine) upgradeFilter(s *subscription, wanted *filter) {
+func (ad *addressTable) upgradeFilter(s *subscription, wanted *filter) {
 	if wanted.typed() && !s.filter.typed() && s.filter.same(wanted) {
 		s.filter.encoded, s.filter.selector = wanted.encoded, wanted.selector
-		m.markSubscription(s)
+		ad.markSubscription(s)
 	}
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// A queue can be named by its address and itself, address::queue: a topic's subscription by its own name, and an address that is a queue by its name
-// twice. So a subscription is read by who isn't its subscriber. Nothing is made by it.
+// A queue can be named by its address and itself, address::queue: a topic's subscription by its own name, and an
+// address that is a queue by its name twice. So a subscription is read by who isn't its subscriber. Nothing is made by
+// it.
 
 // separator stands between the two, and in no address.
 const separator = "::"
@@ -16,9 +17,10 @@ const separator = "::"
 // maxDots bounds the places where a container-id may end in a subscription's name [4.2].
 const maxDots = 64
 
-// qualified is the subscription of topic a that is meant by its name on connection c: one of the connection's own container, or else a global one, or else, named
-// container.subscription, one of another container. They are the same user's: those of others are as if they weren't there. Of a queue it is the queue's.
-func (m *Machine) qualified(a *address, want *command.Subscription, c *conn) (*subscription, *command.Refusal) {
+// qualified is the subscription of topic a that is meant by its name on connection c: one of the connection's own
+// container, or else a global one, or else, named container.subscription, one of another container. They are the same
+// user's: those of others are as if they weren't there. Of a queue it is the queue's.
+func (ad *addressTable) qualified(a *address, want *command.Subscription, c *conn) (*subscription, *command.Refusal) {
 	if !a.topic {
 		if want.Name != a.name {
 			return nil, refusal(condNotFound,
@@ -29,12 +31,12 @@ func (m *Machine) qualified(a *address, want *command.Subscription, c *conn) (*s
 	var found []*subscription
 	if c != nil {
 		key := subscriptionKey{principal: c.client.key.principal, container: c.client.key.container, name: want.Name}
-		if found = m.fitting(nil, a, want, key); len(found) == 0 {
+		if found = ad.fitting(nil, a, want, key); len(found) == 0 {
 			key.container = ""
-			found = m.fitting(nil, a, want, key)
+			found = ad.fitting(nil, a, want, key)
 		}
 		if len(found) == 0 {
-			found = m.ofContainers(a, want, key)
+			found = ad.ofContainers(a, want, key)
 		}
 	}
 	switch len(found) {
@@ -49,7 +51,9 @@ func (m *Machine) qualified(a *address, want *command.Subscription, c *conn) (*s
 }
 
 // ofContainers are those that fit where the name begins with a container-id, wherever that ends.
-func (m *Machine) ofContainers(a *address, want *command.Subscription, key subscriptionKey) (found []*subscription) {
+func (ad *addressTable) ofContainers(
+	a *address, want *command.Subscription, key subscriptionKey,
+) (found []*subscription) {
 	for at, dots := 0, 0; dots < maxDots; dots++ {
 		n := strings.IndexByte(want.Name[at:], '.')
 		if n < 0 {
@@ -57,16 +61,19 @@ func (m *Machine) ofContainers(a *address, want *command.Subscription, key subsc
 		}
 		at += n + 1
 		key.container, key.name = want.Name[:at-1], want.Name[at:]
-		found = m.fitting(found, a, want, key)
+		found = ad.fitting(found, a, want, key)
 	}
 	return found
 }
 
 // fitting appends those of an identity, durable or not, that a has and that are as they are wanted.
-func (m *Machine) fitting(found []*subscription, a *address, want *command.Subscription, key subscriptionKey) []*subscription {
+func (ad *addressTable) fitting(
+	found []*subscription, a *address, want *command.Subscription, key subscriptionKey,
+) []*subscription {
 	for _, key.durable = range []bool{true, false} {
-		s := m.named[key]
-		if s == nil || s.address != a || want.Durable && !s.is.Durable || want.Shared && !s.is.Shared || want.Global && !s.is.Global {
+		s := ad.named[key]
+		if s == nil || s.address != a || want.Durable && !s.is.Durable || want.Shared && !s.is.Shared ||
+			want.Global && !s.is.Global {
 			continue
 		}
 		found = append(found, s)
@@ -75,14 +82,14 @@ func (m *Machine) fitting(found []*subscription, a *address, want *command.Subsc
 }
 
 // checkQualified finds the subscription that a consumer names so, and whether it may read it beside those that do.
-func (m *Machine) checkQualified(c *command.LinkOpen, p *plan) *command.Refusal {
+func (ad *addressTable) checkQualified(c *command.LinkOpen, p *plan) *command.Refusal {
 	if p.address == nil {
 		if c.Routing != command.Multicast && c.Subscription.Name == c.Address {
 			return nil // the queue will be made
 		}
 		return refusal(condNotFound, "there is no topic %+.300q", c.Address)
 	}
-	s, no := m.qualified(p.address, &c.Subscription, p.conn)
+	s, no := ad.qualified(p.address, &c.Subscription, p.conn)
 	switch {
 	case no != nil:
 		return no
@@ -91,7 +98,8 @@ func (m *Machine) checkQualified(c *command.LinkOpen, p *plan) *command.Refusal 
 	case len(c.Filter) > 0:
 		return refusal(condNotImplemented, "%q can't be read with a selector that differs from the subscription's own",
 			s.fullName())
-	case !s.is.Shared && slices.ContainsFunc(s.links, func(l *link) bool { return l.session == nil || l.session != p.session || l.name != c.Name }):
+	case !s.is.Shared && slices.ContainsFunc(s.links,
+		func(l *link) bool { return l.session == nil || l.session != p.session || l.name != c.Name }):
 		return refusal(condLocked, "subscription %q isn't shared and already has a consumer: close that first",
 			s.fullName())
 	}

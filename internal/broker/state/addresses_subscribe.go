@@ -26,8 +26,9 @@ func wanted(s command.Subscription) command.Subscription {
 // maxSubscriptions bounds the subscriptions of a topic.
 const maxSubscriptions = 100_000
 
-// checkSubscribe finds which subscription a consumer of a topic reads: an identity's, or none yet. It may have to be replaced (replace).
-func (m *Machine) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal {
+// checkSubscribe finds which subscription a consumer of a topic reads: an identity's, or none yet. It may have to be
+// replaced (replace).
+func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal {
 	is := &c.Subscription
 	if p.address != nil && p.address.living >= maxSubscriptions {
 		return refusal(condLimit, "topic %q has %d subscriptions, which is the limit; delete some",
@@ -44,7 +45,7 @@ func (m *Machine) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal 
 		return refusal(condInvalid, "a durable or shared subscription needs a name of 1 to 4,096 bytes, not %d",
 			len(is.Name))
 	}
-	s := m.named[keyOf(p.conn, is)]
+	s := ad.named[keyOf(p.conn, is)]
 	if s == nil {
 		return nil
 	}
@@ -57,7 +58,8 @@ func (m *Machine) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal 
 			"subscription %q is in use with another topic, selector, no-local or sharing: close its consumers first",
 			s.fullName())
 	}
-	if s.is.Shared != is.Shared { // Jakarta Messaging 3.1, 8.3.4: no reason to begin anew, which would cost it its messages
+	// Jakarta Messaging 3.1, 8.3.4: no reason to begin anew, which would cost it its messages
+	if s.is.Shared != is.Shared {
 		return refusal(condNotAllowed, "subscription %q exists, and a shared and an unshared one can't have the "+
 			"same name: use another name, or unsubscribe first", s.fullName())
 	}
@@ -66,10 +68,10 @@ func (m *Machine) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal 
 }
 
 // checkFind finds the subscription that a consumer without an address means: JMS ends a durable subscription so.
-func (m *Machine) checkFind(c *command.LinkOpen, p *plan) *command.Refusal {
+func (ad *addressTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal {
 	is := c.Subscription
 	is.Durable = true
-	s := m.named[keyOf(p.conn, &is)]
+	s := ad.named[keyOf(p.conn, &is)]
 	switch {
 	case s == nil:
 		return refusal(condNotFound, "there is no durable subscription %q here", is.Name)
@@ -80,68 +82,32 @@ func (m *Machine) checkFind(c *command.LinkOpen, p *plan) *command.Refusal {
 	return nil
 }
 
-// subscribe is the subscription that the plan of a LinkOpen found, or a new one.
-func (m *Machine) subscribe(a *address, c *command.LinkOpen, p *plan) *subscription {
-	if p.replace != nil {
-		m.endSubscription(p.replace)
-	}
-	if s := p.subscription; s != nil {
-		m.upgradeFilter(s, p.filter)
-		if !s.is.Shared {
-			for _, l := range slices.Clone(s.links) {
-				m.takeOver(l)
-			}
-		}
-		return s
-	}
-	var key subscriptionKey
-	is := wanted(c.Subscription)
-	if is.Named() || is.NoLocal {
-		key = keyOf(p.conn, &is)
-	} else if m.attributes(p.conn.account) {
-		key.principal = p.conn.account.name
-	}
-	return m.newSubscription(a, key, is, p.filter)
-}
-
 // newSubscription adds a subscription that gets what is published from now on.
-func (m *Machine) newSubscription(a *address, key subscriptionKey, is command.Subscription, f *filter) *subscription {
-	s := &subscription{id: command.IndexPlace(m.index, m.place), address: a}
+func (ad *addressTable) newSubscription(
+	a *address, key subscriptionKey, is command.Subscription, f *filter,
+) *subscription {
+	s := &subscription{id: command.IndexPlace(ad.entry.index, ad.entry.place), address: a}
 	s.key, s.is, s.filter = key, is, f
 	for _, next := range a.lanes {
 		s.lanes = append(s.lanes, lane{cursor: next})
 	}
-	m.addSubscription(s)
-	m.markSubscription(s)
-	m.markPosition(s)
+	ad.addSubscription(s)
+	ad.markSubscription(s)
+	ad.markPosition(s)
 	return s
 }
 
-// takeOver ends an unshared subscription's link for a newcomer.
-func (m *Machine) takeOver(l *link) {
-	rule := ruleClosed
-	if l.conn != nil {
-		if l.presettled {
-			rule = ruleHomeLost
-		}
-		m.stolen(l.conn, l.number)
-	} else if l.lost != 0 {
-		rule = l.lost
-	}
-	m.endLink(l, rule)
-}
-
 // addSubscription gives a topic's subscription a slot and its places.
-func (m *Machine) addSubscription(s *subscription) {
-	if n := len(m.freeSubscription); n > 0 {
-		s.slot = m.freeSubscription[n-1]
-		m.freeSubscription = m.freeSubscription[:n-1]
-		m.subscriptions[s.slot] = s
+func (ad *addressTable) addSubscription(s *subscription) {
+	if n := len(ad.freeSubscription); n > 0 {
+		s.slot = ad.freeSubscription[n-1]
+		ad.freeSubscription = ad.freeSubscription[:n-1]
+		ad.subscriptions[s.slot] = s
 	} else {
-		s.slot = uint32(len(m.subscriptions))
-		m.subscriptions = append(m.subscriptions, s)
+		s.slot = uint32(len(ad.subscriptions))
+		ad.subscriptions = append(ad.subscriptions, s)
 	}
-	m.subscriptionByID[s.id] = s
+	ad.subscriptionByID[s.id] = s
 	a := s.address
 	a.subs = append(a.subs, s) // ids rise
 	s.goneBytes = a.publishedBytes
@@ -152,74 +118,74 @@ func (m *Machine) addSubscription(s *subscription) {
 		return
 	}
 	a.living++
-	m.accounts.of(s.key.principal).queues++
+	ad.access.accounts.of(s.key.principal).queues++
 	if s.is.Named() && !s.ending {
-		m.named[s.key] = s
+		ad.named[s.key] = s
 	}
 }
 
 // endSubscription frees a subscription's identity; it goes with its last link.
-func (m *Machine) endSubscription(s *subscription) {
-	if m.named[s.key] == s {
-		delete(m.named, s.key)
+func (ad *addressTable) endSubscription(s *subscription) {
+	if ad.named[s.key] == s {
+		delete(ad.named, s.key)
 	}
 	if !s.ending {
 		s.ending = true
-		m.markSubscription(s)
+		ad.markSubscription(s)
 	}
-	m.release(s)
+	ad.release(s)
 }
 
 // release ends a topic's subscription that isn't to outlive its last link.
-func (m *Machine) release(s *subscription) {
+func (ad *addressTable) release(s *subscription) {
 	if s.slot == 0 || s.refs > 0 || s.over() || s.is.Durable && !s.ending {
 		return
 	}
-	if m.named[s.key] == s {
-		delete(m.named, s.key)
+	if ad.named[s.key] == s {
+		delete(ad.named, s.key)
 	}
 	a := s.address
 	a.living--
-	m.accounts.of(s.key.principal).queues--
+	ad.access.accounts.of(s.key.principal).queues--
 	s.left = s.fresh() + s.deliveries
 	s.dying, s.turn = true, 0
-	m.pauseSubscription(s, false)
-	m.dropGroups(s)
-	m.steps++
+	ad.pauseSubscription(s, false)
+	ad.dropGroups(s)
+	ad.entry.steps++
 	if s.left == 0 {
-		m.forgetSubscription(s)
+		ad.forgetSubscription(s)
 		return
 	}
 	s.returned, s.picky, s.doomed, s.count, s.delayed = nil, nil, nil, 0, 0
 	for i, next := range a.lanes {
 		s.lanes[i] = lane{cursor: s.lanes[i].cursor, from: firstOf(next), to: next}
 	}
-	m.markSubscription(s)
-	m.markPosition(s)
-	m.work(s)
+	ad.markSubscription(s)
+	ad.markPosition(s)
+	ad.work(s)
 }
 
 // forgetSubscription forgets a topic's subscription for which nothing is pending.
-func (m *Machine) forgetSubscription(s *subscription) {
+func (ad *addressTable) forgetSubscription(s *subscription) {
 	a := s.address
 	same := func(x *subscription) bool { return x == s }
 	a.subs = slices.DeleteFunc(a.subs, same)
 	a.noLocal = slices.DeleteFunc(a.noLocal, same)
-	m.working = slices.DeleteFunc(m.working, same)
+	ad.working = slices.DeleteFunc(ad.working, same)
 	s.gone = true
-	m.subscriptions[s.slot] = nil
-	m.freeSubscription = append(m.freeSubscription, s.slot)
-	delete(m.subscriptionByID, s.id)
-	m.lapse(a)
-	m.markSubscription(s)
-	m.markPosition(s)
+	ad.subscriptions[s.slot] = nil
+	ad.freeSubscription = append(ad.freeSubscription, s.slot)
+	delete(ad.subscriptionByID, s.id)
+	ad.lapse(a)
+	ad.markSubscription(s)
+	ad.markPosition(s)
 }
 
 // subscription reads a topic's subscription, or where it stands.
 func (m *loader) subscription(kind byte, k, v *fields) error {
 	id := k.be64()
 	if kind == keyPosition {
-		s := m.subscriptionByID[id]
+		s := m.addresses.subscriptionByID[id]
 		if s == nil {
 			return missing("the subscription")
 		}
@@ -228,18 +194,20 @@ func (m *loader) subscription(kind byte, k, v *fields) error {
 		return nil
 	}
 	s := &subscription{object: object{stored: true}, id: id}
-	if s.address = m.byInc[command.Incarnation(v.uint())]; s.address == nil {
+	if s.address = m.addresses.byInc[command.Incarnation(v.uint())]; s.address == nil {
 		return missing("the topic")
 	}
 	flags := v.byte()
 	s.dying, s.ending = flags&1 != 0, flags&2 != 0
-	s.is = command.Subscription{Durable: flags&4 != 0, Shared: flags&8 != 0, Global: flags&16 != 0, NoLocal: flags&32 != 0, Name: v.string()}
+	s.is = command.Subscription{
+		Durable: flags&4 != 0, Shared: flags&8 != 0, Global: flags&16 != 0, NoLocal: flags&32 != 0, Name: v.string(),
+	}
 	s.key = subscriptionKey{principal: v.string(), container: v.string(), name: s.is.Name, durable: s.is.Durable}
 	var err error
 	if s.filter, err = newFilter(v.b); err != nil {
 		return stored(err)
 	}
 	v.b = nil
-	m.addSubscription(s)
+	m.addresses.addSubscription(s)
 	return nil
 }

@@ -4,8 +4,8 @@ import "slices"
 
 // A subscription is a cursor and the set of what was handed out: each
 // message below the cursor of its lane has a delivery, held by a link or given back, or is gone.
-// Exception: those of an unfinished purge have none. From the cursor on messages wait that have no delivery; the others there were taken
-// from among them, by links with selectors.
+// Exception: those of an unfinished purge have none. From the cursor on messages wait that have no delivery; the others
+// there were taken from among them, by links with selectors.
 type subscription struct {
 	object           // a topic's; a queue's is its address's
 	position  object // the second record: turn and lanes
@@ -33,11 +33,12 @@ type subscription struct {
 	heldBytes uint64 // of the messages in flight
 	idle      idleHeap
 	returning int // links whose return job is under way: nothing is handed out (C11)
-	// touched: stands in Machine.touched.
+	// touched: stands in addressTable.touched.
 	touched bool
 }
 
-// doomedHeap is what a purge found given back: a purge takes the heap as it is, however much there is to do of the one before [4.2].
+// doomedHeap is what a purge found given back: a purge takes the heap as it is, however much there is to do of the one
+// before [4.2].
 type doomedHeap struct {
 	gen     uint32 // the subscription's purgeGen before it
 	numbers seqHeap
@@ -76,76 +77,55 @@ func (s *subscription) attached() (n int) {
 // over says that nobody can reach the subscription any more.
 func (s *subscription) over() bool { return s.dying || s.address.dying }
 
-// subscriptionOf is the one whose delivery it is.
-func (m *Machine) subscriptionOf(d *delivery) *subscription {
-	if d.subscription != 0 {
-		return m.subscriptions[d.subscription]
-	}
-	return m.addresses[m.messages.at(d.message).address].queue
-}
-
-// deliveryOf is the subscription's delivery of a message, or 0.
-func (m *Machine) deliveryOf(s *subscription, mi uint32) uint32 {
-	switch {
-	case s.slot != 0:
-		return m.deliveryAt[deliveryKey{s.slot, mi}]
-	case s.address.topic:
-		return 0 // of a topic a message counts there for how many it is
-	}
-	return m.messages.at(mi).delivery
-}
-
-// newDelivery makes the subscription's delivery of a message, which has none.
-func (m *Machine) newDelivery(s *subscription, mi uint32) uint32 {
-	di := m.deliveries.alloc()
-	d := m.deliveries.at(di)
-	d.message, d.subscription = mi, s.slot
-	s.deliveries++
-	if s.slot != 0 {
-		m.deliveryAt[deliveryKey{s.slot, mi}] = di
-	} else {
-		m.messages.at(mi).delivery = di
-	}
-	return di
-}
-
 // touch makes the end of the entry look whether s has something to hand out.
-func (m *Machine) touch(s *subscription) {
+func (ad *addressTable) touch(s *subscription) {
 	if !s.touched && !s.over() {
 		s.touched = true
-		m.touched = append(m.touched, s)
+		ad.touched = append(ad.touched, s)
 	}
 }
 
 // touchAll is touch for each subscription of an address.
-func (m *Machine) touchAll(a *address) {
+func (ad *addressTable) touchAll(a *address) {
 	if !a.topic {
-		m.touch(a.queue)
+		ad.touch(a.queue)
 	}
 	for _, s := range a.subs {
-		m.touch(s)
+		ad.touch(s)
 	}
 }
 
 // swapTouched replaces the list of subscriptions that may have something to deliver, and returns the old list.
-func (m *Machine) swapTouched(list []*subscription) (old []*subscription) {
-	old, m.touched = m.touched, list
+func (ad *addressTable) swapTouched(list []*subscription) (old []*subscription) {
+	old, ad.touched = ad.touched, list
 	return old
 }
 
 // unname makes a subscription's name available again.
-func (m *Machine) unname(s *subscription) {
-	if m.named[s.key] == s {
-		delete(m.named, s.key)
+func (ad *addressTable) unname(s *subscription) {
+	if ad.named[s.key] == s {
+		delete(ad.named, s.key)
 	}
 }
 
 // endWork takes s off the list of subscriptions with a job.
-func (m *Machine) endWork(s *subscription) {
-	m.working = slices.DeleteFunc(m.working, func(x *subscription) bool { return x == s })
+func (ad *addressTable) endWork(s *subscription) {
+	ad.working = slices.DeleteFunc(ad.working, func(x *subscription) bool { return x == s })
 }
 
 // cancelWork is endWork for all subscriptions of an address.
-func (m *Machine) cancelWork(a *address) {
-	m.working = slices.DeleteFunc(m.working, func(x *subscription) bool { return x.address == a })
+func (ad *addressTable) cancelWork(a *address) {
+	ad.working = slices.DeleteFunc(ad.working, func(x *subscription) bool { return x.address == a })
+}
+
+// dropGroups forgets all groups of a subscription that is over.
+func (ad *addressTable) dropGroups(s *subscription) {
+	if s.groups == nil {
+		return
+	}
+	if n := len(s.groups.known.heap); n > 0 {
+		ad.totals.groupsKnown -= n
+		ad.writer.deleteUnder(keyGroup, s.id)
+	}
+	s.groups = nil
 }

@@ -16,10 +16,10 @@ func createdAs(c *command.SubscriptionCreate) (subscriptionKey, command.Subscrip
 }
 
 // checkSubscriptionCreate sets p.subscription if an equal subscription exists.
-func (m *Machine) checkSubscriptionCreate(c *command.SubscriptionCreate, p *plan) *command.Refusal {
+func (ad *addressTable) checkSubscriptionCreate(c *command.SubscriptionCreate, p *plan) *command.Refusal {
 	var err error
 	p.filter, err = newFilter(c.Filter)
-	p.address = m.byName[c.Topic]
+	p.address = ad.byName[c.Topic]
 	switch a := p.address; {
 	case err != nil:
 		return refusal(condInvalid, "the selector can't be read: %v", err)
@@ -33,11 +33,11 @@ func (m *Machine) checkSubscriptionCreate(c *command.SubscriptionCreate, p *plan
 		return refusal(condInvalid, "a subscription needs a name of 1 to 4,096 bytes without |")
 	case len(c.Container) > maxSubscriptionName || c.Container == "" && !c.Shared:
 		return refusal(condInvalid, "an unshared subscription needs a client ID, which has at most 4,096 bytes")
-	case c.User != command.Anonymous && m.users[c.User] == nil:
+	case c.User != command.Anonymous && ad.access.users[c.User] == nil:
 		return refusal(condNotFound, "there is no user %+.300q", c.User)
 	}
 	key, is := createdAs(c)
-	switch s := m.named[key]; {
+	switch s := ad.named[key]; {
 	case s != nil && s.address == p.address && s.is == is && s.filter.same(p.filter):
 		p.subscription = s
 		return nil
@@ -47,8 +47,8 @@ func (m *Machine) checkSubscriptionCreate(c *command.SubscriptionCreate, p *plan
 	case p.address.living >= maxSubscriptions:
 		return refusal(condLimit, "topic %q has %d subscriptions, which is the limit; delete some",
 			c.Topic, maxSubscriptions)
-	case m.place > lastPlace:
+	case ad.entry.place > lastPlace:
 		return refusal(condLimit, "too many commands in one entry; try again")
 	}
-	return m.queuesOverQuota(m.accounts.find(c.User), 1)
+	return ad.queuesOverQuota(ad.access.accounts.find(c.User), 1)
 }

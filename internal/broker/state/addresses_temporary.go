@@ -13,9 +13,9 @@ import (
 // maxTemporary bounds the temporary nodes of one connection: they all go in the entry that ends it [4.2].
 const maxTemporary = 1024
 
-// temporary is what a temporary queue or topic has besides. Only the connection that owns it may consume from it, anybody may send to it. It goes,
-// with all its messages, when its lifetime is over, or with its connection. A dying one has none of this any more. An address that goes by a policy
-// (command.AutoDelete) has this too, but no owner.
+// temporary is what a temporary queue or topic has besides. Only the connection that owns it may consume from it,
+// anybody may send to it. It goes, with all its messages, when its lifetime is over, or with its connection. A dying
+// one has none of this any more. An address that goes by a policy (command.AutoDelete) has this too, but no owner.
 type temporary struct {
 	owner *conn  // nil: nobody's
 	maker uint32 // number of the link that made it, 0: that is gone
@@ -24,25 +24,28 @@ type temporary struct {
 	senders []*sender
 }
 
-// temporaryName is the name of a new temporary node of that kind: its incarnation, and what those who don't have the cluster's seed can't guess. It
-// derives from the log alone, and tells the histories of a restored cluster apart, whose incarnations may be equal.
-func (m *Machine) temporaryName(kind command.Dynamic, inc command.Incarnation) string {
+// temporaryName is the name of a new temporary node of that kind: its incarnation, and what those who don't have the
+// cluster's seed can't guess. It derives from the log alone, and tells the histories of a restored cluster apart, whose
+// incarnations may be equal.
+func (ad *addressTable) temporaryName(kind command.Dynamic, inc command.Incarnation) string {
 	prefix := command.TemporaryQueuePrefix
 	if kind == command.DynamicTopic {
 		prefix = command.TemporaryTopicPrefix
 	}
-	b := append([]byte(prefix), m.userSeed[:]...)
-	b = append(b, m.cluster[:]...)
-	b = binary.BigEndian.AppendUint16(b, m.history)
+	b := append([]byte(prefix), ad.access.userSeed[:]...)
+	b = append(b, ad.cluster.id[:]...)
+	b = binary.BigEndian.AppendUint16(b, ad.cluster.history)
 	b = binary.BigEndian.AppendUint64(b, uint64(inc))
 	sum := sha256.Sum256(b)
 	return fmt.Sprintf("%s%016x-%x", prefix, uint64(inc), sum[:8])
 }
 
 // checkDynamic checks the making of a temporary node.
-func (m *Machine) checkDynamic(kind command.Dynamic, until command.Lifetime, address string, c *conn) *command.Refusal {
+func (ad *addressTable) checkDynamic(
+	kind command.Dynamic, until command.Lifetime, address string, c *conn,
+) *command.Refusal {
 	switch {
-	case kind > command.DynamicReplies, kind == command.DynamicReplies && !m.since(command.Level3):
+	case kind > command.DynamicReplies, kind == command.DynamicReplies && !ad.cluster.since(command.Level3):
 		return refusal(condNotImplemented, "a dynamic node that is neither queue nor topic isn't supported")
 	case until > command.UntilUnlinkedAndEmpty:
 		return refusal(condNotImplemented, "this lifetime of a dynamic node isn't supported")
@@ -54,7 +57,7 @@ func (m *Machine) checkDynamic(kind command.Dynamic, until command.Lifetime, add
 	case c.freeReplies(kind):
 		return nil
 	}
-	return m.queuesOverQuota(c.account, 1)
+	return ad.queuesOverQuota(c.account, 1)
 }
 
 // checkOwner refuses consumers of other connections.
@@ -73,30 +76,33 @@ func (a *address) autoDeletes() bool {
 	return a.temporary != nil && !a.owned() && a.temporary.maker != unused
 }
 
-// The maker of an address that is nobody's: unused says that it has had neither a link nor a message yet, and stays until then.
+// The maker of an address that is nobody's: unused says that it has had neither a link nor a message yet, and stays
+// until then.
 const unused = 1
 
 // addByUse makes an address of a name because a client uses it: by a link (maker 0), or without one (unused).
-func (m *Machine) addByUse(
+func (ad *addressTable) addByUse(
 	inc command.Incarnation, name string, routing command.Routing, maker uint32, user *account,
 ) *address {
-	a := m.addAddress(inc, name, routing)
-	m.noteCreator(a, user)
-	if !a.wildcard && m.rulesOf(a).autoDelete {
+	a := ad.addAddress(inc, name, routing)
+	ad.access.noteCreator(a, user)
+	if !a.wildcard && ad.policies.rulesOf(a).autoDelete {
 		a.temporary = &temporary{until: command.UntilUnlinkedAndEmpty, maker: maker}
 	}
 	return a
 }
 
 // addTemporary makes a temporary queue or topic.
-func (m *Machine) addTemporary(inc command.Incarnation, c *conn, maker uint32, kind command.Dynamic, until command.Lifetime) *address {
+func (ad *addressTable) addTemporary(
+	inc command.Incarnation, c *conn, maker uint32, kind command.Dynamic, until command.Lifetime,
+) *address {
 	routing := command.Anycast
 	if kind == command.DynamicTopic {
 		routing = command.Multicast
 	}
-	a := m.addAddress(inc, m.temporaryName(kind, inc), routing)
+	a := ad.addAddress(inc, ad.temporaryName(kind, inc), routing)
 	if !c.freeReplies(kind) {
-		m.noteCreator(a, c.account)
+		ad.access.noteCreator(a, c.account)
 	}
 	a.own(c, maker, until)
 	return a
@@ -121,43 +127,28 @@ func (x *sender) joinTemporary(a *address) {
 }
 
 // leaveTemporary undoes joinTemporary.
-func (m *Machine) leaveTemporary(x *sender) {
+func (ad *addressTable) leaveTemporary(x *sender) {
 	if x.address == nil {
 		return
 	}
 	t := x.address.temporary
-	m.lapse(x.address)
+	ad.lapse(x.address)
 	if at, found := slices.BinarySearchFunc(t.senders, x, compareSenders); found {
 		t.senders = slices.Delete(t.senders, at, at+1)
 	}
 	x.address = nil
 }
 
-// endMaker is for a link that is detached, or whose name another one takes: if it has made a temporary node, that goes with it, or stays as long as it is in use.
-func (m *Machine) endMaker(c *conn, number uint32) {
-	for _, a := range slices.Clone(c.temporary) {
-		switch t := a.temporary; {
-		case t.maker != number:
-		case t.until == command.UntilClosed:
-			m.removeAddress(a, func(other *conn, of uint32) bool { return other != c || of != number })
-		default:
-			t.maker = 0
-			m.markAddress(a)
-			m.lapse(a)
-		}
-	}
-}
-
 // lapse has the end of the entry look whether a's time is over: a link, a subscription or its last message has gone.
-func (m *Machine) lapse(a *address) {
+func (ad *addressTable) lapse(a *address) {
 	t := a.temporary
 	if t != nil && t.owner == nil && t.maker == unused {
 		t.maker = 0
-		m.markAddress(a)
+		ad.markAddress(a)
 	}
 	if !a.lapsing && (a.wildcard || t != nil && t.until != command.UntilClosed) {
 		a.lapsing = true
-		m.lapsing = append(m.lapsing, a)
+		ad.lapsing = append(ad.lapsing, a)
 	}
 }
 
@@ -176,9 +167,9 @@ func (t *temporary) over(a *address) bool {
 	return false
 }
 
-// lapsed says that an address has to go: a temporary one whose lifetime is over, or one with wildcards that has no subscription. One that is nobody's stays while it has a
-// durable subscription, or the policy no longer wants it gone.
-func (m *Machine) lapsed(a *address) bool {
+// lapsed says that an address has to go: a temporary one whose lifetime is over, or one with wildcards that has no
+// subscription. One that is nobody's stays while it has a durable subscription, or the policy no longer wants it gone.
+func (ad *addressTable) lapsed(a *address) bool {
 	t := a.temporary
 	switch {
 	case a.dying:
@@ -189,30 +180,20 @@ func (m *Machine) lapsed(a *address) bool {
 	if t == nil || !t.over(a) {
 		return false
 	}
-	return t.owner != nil || t.maker != unused && a.living == 0 && m.rulesOf(a).autoDelete && m.reservedAt(a).messages == 0
+	return t.owner != nil || t.maker != unused && a.living == 0 && ad.policies.rulesOf(a).autoDelete &&
+		ad.branches.reservedAt(a).messages == 0
 }
 
-// endLapsed deletes the addresses whose time is over. Whoever is attached to one hears of it.
-func (m *Machine) endLapsed() {
-	if len(m.lapsing) == 0 {
-		return
-	}
-	for _, a := range m.lapsing {
-		if a.lapsing = false; m.lapsed(a) {
-			m.removeAddress(a, func(*conn, uint32) bool { return true })
-		}
-	}
-	m.clearLapsing()
-}
-
-// checkMaker refuses to attach a link in the place of the one that made the node that it is to be attached to, which would go with that.
+// checkMaker refuses to attach a link in the place of the one that made the node that it is to be attached to, which
+// would go with that.
 func checkMaker(p *plan, name string, sender bool) *command.Refusal {
 	if p.address == nil || p.address.temporary == nil || p.address.temporary.owner != p.conn || p.session == nil {
 		return nil
 	}
 	maker := p.address.temporary.maker
 	l, x := p.conn.links[maker], p.conn.senders[maker]
-	if !sender && l != nil && p.session.links[name] == l || sender && x != nil && x.stream != nil && p.session.streams[name] == x.stream {
+	if !sender && l != nil && p.session.links[name] == l ||
+		sender && x != nil && x.stream != nil && p.session.streams[name] == x.stream {
 		return refusal(condIllegal,
 			"the link %+.300q created %s, which is deleted with it: attach to it with another link name",
 			name, p.address.name)
@@ -220,49 +201,10 @@ func checkMaker(p *plan, name string, sender bool) *command.Refusal {
 	return nil
 }
 
-// endTemporaries deletes the temporary nodes of a connection that ends. It comes before the end of the links: what they hold goes with
-// them, and nothing waits for a session to resume.
-func (m *Machine) endTemporaries(c *conn) {
-	for _, a := range slices.Clone(c.temporary) {
-		m.removeAddress(a, func(other *conn, _ uint32) bool { return other != c })
-	}
-}
-
-// dropTemporary takes what makes a temporary off it, and tells its senders where told says so.
-func (m *Machine) dropTemporary(a *address, told func(c *conn, link uint32) bool) {
-	t := a.temporary
-	if t == nil {
-		return
-	}
-	a.temporary = nil
-	if t.owner != nil {
-		t.owner.temporary = slices.DeleteFunc(t.owner.temporary, func(x *address) bool { return x == a })
-	}
-	for _, x := range t.senders {
-		if told(x.conn, x.number) {
-			m.tellDeleted(x.conn, x.number, a)
-		}
-		x.address = nil
-		if x.stream == nil {
-			m.dropSender(x.conn, x)
-		} else {
-			m.markSender(x)
-		}
-		m.steps++
-	}
-}
-
-// tellDeleted tells a link that its queue is gone.
-func (m *Machine) tellDeleted(c *conn, number uint32, a *address) {
-	e := m.tell(c, command.EffectLinkEnded)
-	e.Link = number
-	e.Refusal = refusal(condDeleted, "the %s %q was deleted", a.routing(), a.name)
-}
-
 // clearLapsing empties the list that lapse fills, and takes deleted subscriptions out of touched.
-func (m *Machine) clearLapsing() {
-	m.lapsing = emptied(m.lapsing)
-	m.touched = slices.DeleteFunc(m.touched, func(s *subscription) bool {
+func (ad *addressTable) clearLapsing() {
+	ad.lapsing = emptied(ad.lapsing)
+	ad.touched = slices.DeleteFunc(ad.touched, func(s *subscription) bool {
 		s.touched = !s.over()
 		return !s.touched
 	})

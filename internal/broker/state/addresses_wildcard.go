@@ -10,14 +10,16 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
 
-// Who subscribes to a name with wildcards reads an address of that name, a topic that nobody sends to: what is sent to any other topic that matches is
-// fed to it in the same step. So its subscriptions are like any others, and those of one name share their messages. The body of such a message is stored once, wherever it was
-// first, as those of dead letters are. The address is made by its first subscription and goes with its last.
+// Who subscribes to a name with wildcards reads an address of that name, a topic that nobody sends to: what is sent to
+// any other topic that matches is fed to it in the same step. So its subscriptions are like any others, and those of
+// one name share their messages. The body of such a message is stored once, wherever it was first, as those of dead
+// letters are. The address is made by its first subscription and goes with its last.
 
 const (
 	// maxWildcards bounds the addresses with wildcards: a new one is compared with all others.
 	maxWildcards = 10_000
-	// maxOverlap bounds how many others have a topic in common with a new one. A message is fed to each that matches, in one step: so they are one more at most [4.9].
+	// maxOverlap bounds how many others have a topic in common with a new one. A message is fed to each that matches,
+	// in one step: so they are one more at most [4.9].
 	maxOverlap = 100
 )
 
@@ -56,16 +58,16 @@ func (w *wildcards) matching(name string) []*address {
 }
 
 // checkWildcard checks a consumer's address that has wildcards.
-func (m *Machine) checkWildcard(c *command.LinkOpen) *command.Refusal {
+func (ad *addressTable) checkWildcard(c *command.LinkOpen) *command.Refusal {
 	switch {
-	case !command.IsWildcard(c.Address) || m.byName[c.Address] != nil:
+	case !command.IsWildcard(c.Address) || ad.byName[c.Address] != nil:
 		return nil
 	case c.Subscription.Existing:
 		return refusal(condNotFound, "nobody subscribes to %.300q", c.Address)
 	case c.Routing != command.Multicast:
 		return refusal(condNotAllowed, "%.300q has wildcards, which only topics support: a consumer reads one queue",
 			c.Address)
-	case len(m.wildcards.all) >= maxWildcards:
+	case len(ad.wildcards.all) >= maxWildcards:
 		return refusal(condLimit,
 			"%d wildcard names have subscriptions, which is the limit; delete some subscriptions", maxWildcards)
 	}
@@ -74,7 +76,7 @@ func (m *Machine) checkWildcard(c *command.LinkOpen) *command.Refusal {
 		return refusal(condInvalid, "a wildcard name can have at most %d words, not %d", pattern.MaxWords, len(words))
 	}
 	common := 0
-	for _, a := range m.wildcards.all {
+	for _, a := range ad.wildcards.all {
 		if pattern.Overlaps(c.Address, a.name) {
 			common++
 		}
@@ -87,35 +89,45 @@ func (m *Machine) checkWildcard(c *command.LinkOpen) *command.Refusal {
 }
 
 // refuseWildcard refuses what is for one address alone.
-func (m *Machine) refuseWildcard(name string) *command.Refusal {
+func (ad *addressTable) refuseWildcard(name string) *command.Refusal {
 	if command.IsWildcard(name) {
-		return m.storedRefusal(condNotAllowed, textWildcard, name)
+		return ad.cluster.storedRefusal(condNotAllowed, textWildcard, name)
 	}
 	return nil
 }
 
 // feeds are the addresses that get what a topic does.
-func (m *Machine) feeds(a *address) []*address {
-	w := &m.wildcards
+func (ad *addressTable) feeds(a *address) []*address {
+	w := &ad.wildcards
 	if len(w.all) == 0 || !a.topic || a.wildcard || a.owned() {
 		return nil
 	}
 	if a.fedAt != w.generation { // no steps: a restart has forgotten it
-		a.fed, a.fedAt = m.wildcardsOf(a.name), w.generation
+		a.fed, a.fedAt = ad.wildcardsOf(a.name), w.generation
 	}
 	return a.fed
 }
 
 // takers are the addresses that store what is sent to a.
-func (m *Machine) takers(a *address) iter.Seq[*address] {
+func (ad *addressTable) takers(a *address) iter.Seq[*address] {
 	return func(yield func(*address) bool) {
 		if !yield(a) {
 			return
 		}
-		for _, to := range m.feeds(a) {
+		for _, to := range ad.feeds(a) {
 			if !yield(to) {
 				return
 			}
 		}
 	}
+}
+
+// wanted says whether a message from there would stay at a, or at an address that a is fed to.
+func (ad *addressTable) wanted(a *address, from *clientKey) bool {
+	for to := range ad.takers(a) {
+		if to.wants(from) {
+			return true
+		}
+	}
+	return false
 }

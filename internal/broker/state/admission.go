@@ -1,13 +1,23 @@
 package state
 
-import (
-	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
-)
+import "github.com/oncemq/oncemq/internal/testkit/mutant"
+
+// admission checks limits and quotas and puts messages into addresses. That includes dead letters and expired or
+// evicted messages that are forwarded. It has no data of its own.
+type admission struct {
+	entry     *entry
+	cluster   *clusterState
+	totals    *totals
+	policies  *policyTable
+	access    *accessControl
+	addresses *addressTable
+	store     *messageStore
+	backlog   *backlog
+}
 
 // Every message enters an address through admit, whether a client sent it or it comes from another address.
-// docs/messaging/message-states.md gives the rules. Limits are the one rule that is applied earlier (capacity.go,
-// quota.go), because a change cannot fail.
+// docs/messaging/message-states.md gives the rules. Limits are the one rule that is applied earlier
+// (admission_capacity.go, admission_quota.go), because a change cannot fail.
 
 // arrival is a message on its way into an address.
 type arrival struct {
@@ -44,21 +54,21 @@ func (in *arrival) read(payload []byte, now *civilTime) {
 
 // storeSend admits a sent message to a and to the wildcard addresses that a feeds. It reports whether any of them keeps
 // the message: a topic keeps nothing that no subscription wants.
-func (m *Machine) storeSend(a *address, payload []byte, from *clientKey, payer *account) (stays bool) {
-	fed := m.feeds(a)
+func (am *admission) storeSend(a *address, payload []byte, from *clientKey, payer *account) (stays bool) {
+	fed := am.addresses.feeds(a)
 	if a.topic && a.living == 0 {
-		m.steps++
+		am.entry.steps++
 		if len(fed) == 0 {
 			return false
 		}
 	}
 	in := arrival{from: from, payer: payer}
-	in.read(payload, &m.civil)
+	in.read(payload, &am.cluster.civil)
 	if !a.topic || a.living > 0 {
-		stays = m.admit(a, &in)
+		stays = am.admit(a, &in)
 	}
 	for _, to := range fed {
-		if to.living > 0 && m.admit(to, &in) {
+		if to.living > 0 && am.admit(to, &in) {
 			stays = true
 		}
 	}
@@ -67,54 +77,57 @@ func (m *Machine) storeSend(a *address, payload []byte, from *clientKey, payer *
 
 // admit appends a message to a and applies a's TTL, delay and last-value rules. It returns false if a is a topic and
 // no subscription wants the message.
-func (m *Machine) admit(a *address, in *arrival) (stays bool) {
-	mi := m.appendMessage(a, in)
+func (am *admission) admit(a *address, in *arrival) (stays bool) {
+	mi := am.appendMessage(a, in)
 	if !a.topic {
-		m.touch(a.queue)
+		am.addresses.touch(a.queue)
 	}
-	if in.history != nil && !m.uniformAdmission() {
+	if in.history != nil && !am.cluster.uniformAdmission() {
 		return true
 	}
-	m.startLifetime(a, mi, in)
-	stays = !a.topic || m.publish(a, mi, in)
+	am.store.startLifetime(a, mi, in)
+	stays = !a.topic || am.backlog.publish(a, mi, in)
 	switch {
 	case !stays:
 	case in.due != 0:
-		m.delay(a, mi, in.due)
+		am.backlog.delay(a, mi, in.due)
 	default:
-		m.admitValue(a, mi, &in.head)
+		am.backlog.admitValue(a, mi, &in.head)
 	}
-	if len(m.policies) > 0 {
-		m.holdSenders(a)
+	if len(am.policies.list) > 0 {
+		am.addresses.holdSenders(a)
 	}
 	return stays
 }
 
-// uniformAdmission reports whether messages that come from another address follow the rules of the one they enter.
-// Before level 3 they were appended and nothing more.
-func (m *Machine) uniformAdmission() bool { return m.since(command.Level3) }
-
 // appendMessage gives a message the next number of its priority in a, and returns its index.
-func (m *Machine) appendMessage(a *address, in *arrival) uint32 {
-	at := m.laneOf(a, in.priority)
-	mi := m.putMessage(a, a.lanes[at], in.size)
+func (am *admission) appendMessage(a *address, in *arrival) uint32 {
+	at := am.backlog.laneOf(a, in.priority)
+	mi := am.store.putMessage(a, a.lanes[at], in.size)
 	if in.body.inc == 0 {
 		in.body = origin{a.inc, a.lanes[at], a.topic}
 	} else {
-		m.messages.at(mi).size |= flagMoved
-		m.keepOrigin(mi, in.body)
+		am.store.messages.at(mi).size |= flagMoved
+		am.store.keepOrigin(mi, in.body)
 	}
 	if in.history != nil {
-		m.messages.at(mi).size |= flagOverlay
-		m.keepOverlay(m.overlays, mi, in.history)
+		am.store.messages.at(mi).size |= flagOverlay
+		am.store.keepOverlay(am.store.overlays, mi, in.history)
 	}
-	m.keepHead(mi, in.rawHead, in.group)
+	am.store.keepHead(mi, in.rawHead, in.group)
 	if in.payer != nil {
-		m.accounts.charge(in.payer, a, mi, in.size)
+		am.access.accounts.charge(in.payer, a, mi, in.size)
 	}
 	a.lanes[at]++
-	m.markPlace(a)
-	m.markCreated(mi, in.payload)
-	m.steps++
+	am.addresses.markPlace(a)
+	am.store.markCreated(mi, in.payload)
+	am.entry.steps++
 	return mi
+}
+
+// movable reports whether an operator can take a queue's message. Nobody can know of one that this entry has brought.
+func (am *admission) movable(s *subscription, mi uint32) bool {
+	p := am.store.messages.at(mi)
+	return p.fresh == 0 && !am.store.inHand(mi) && !am.store.purged(s, p.seq, mi) &&
+		(p.size&flagDelayed == 0 || am.cluster.coversAllStates())
 }

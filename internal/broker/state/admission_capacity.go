@@ -17,23 +17,17 @@ func plannedAddress(name string, routing command.Routing) *address {
 	return &address{name: name, topic: routing == command.Multicast, dead: isDead(name), queue: &subscription{}}
 }
 
-// limited reports whether a message that is sent to a has to pass a limit there.
-func (m *Machine) limited(a *address) bool {
-	r := m.rulesOf(a)
-	return (r.maxMessages != 0 || r.maxBytes != 0) && (!a.topic || a.living > 0 || !m.uniformAdmission())
-}
-
 // addDemand adds one message. One that replaces a last value adds only the difference.
-func (m *Machine) addDemand(d *demand, in *arrival) {
+func (am *admission) addDemand(d *demand, in *arrival) {
 	d.messages++
 	d.bytes += int64(in.size)
 	d.largest = max(d.largest, in.size)
-	sum, keyed := m.valueOf(d.address, &in.head)
+	sum, keyed := am.policies.valueOf(d.address, &in.head)
 	if !keyed {
 		return
 	}
-	if !m.uniformAdmission() { // it saved a message, even if it was delayed, but no bytes
-		if old := m.newest[valueKey{d.address.slot, sum}]; old != 0 && !m.inHand(old) {
+	if !am.cluster.uniformAdmission() { // it saved a message, even if it was delayed, but no bytes
+		if old := am.store.newest[valueKey{d.address.slot, sum}]; old != 0 && !am.store.inHand(old) {
 			d.messages--
 		}
 		return
@@ -42,8 +36,8 @@ func (m *Machine) addDemand(d *demand, in *arrival) {
 		return
 	}
 	replaced, again := d.values[sum]
-	if old := m.valueHolder(d.address, sum); !again && old != 0 && !m.inHand(old) {
-		replaced, again = m.messages.at(old).size&sizeMask, true
+	if old := am.backlog.valueHolder(d.address, sum); !again && old != 0 && !am.store.inHand(old) {
+		replaced, again = am.store.messages.at(old).size&sizeMask, true
 	}
 	if again {
 		d.messages--
@@ -54,41 +48,29 @@ func (m *Machine) addDemand(d *demand, in *arrival) {
 	}
 }
 
-// refuses reports whether a full address turns messages away. credited says that they come from a sender that can be
-// stopped by withholding credit instead.
-func (m *Machine) refuses(a *address, credited bool) bool {
-	switch m.rulesOf(a).whenFull {
-	case command.FullRefuse:
-		return true
-	case command.FullHold:
-		return a.wildcard || !credited
-	}
-	return m.uniformAdmission() && !m.displaces(a)
-}
-
 // refusing reports whether a has reached a limit and refuses further messages.
-func (m *Machine) refusing(a *address) bool {
-	if !m.limited(a) || !m.refuses(a, true) {
+func (am *admission) refusing(a *address) bool {
+	if !am.policies.limited(a) || !am.policies.refuses(a, true) {
 		return false
 	}
-	r := m.rulesOf(a)
-	messages, bytes := m.taken(a)
+	r := am.policies.rulesOf(a)
+	messages, bytes := am.addresses.taken(a)
 	return r.maxMessages != 0 && messages >= r.maxMessages || r.maxBytes != 0 && bytes >= r.maxBytes
 }
 
 // overflows returns why an address cannot take a demand, or nil if it can.
-func (m *Machine) overflows(d *demand, credited bool) *command.Refusal {
+func (am *admission) overflows(d *demand, credited bool) *command.Refusal {
 	a := d.address
-	r := m.rulesOf(a)
+	r := am.policies.rulesOf(a)
 	if r.maxBytes != 0 && uint64(d.largest) > r.maxBytes {
 		return refusal(condTooLarge, "a message of %d bytes; the %s %+.300q takes %d in all",
 			d.largest, a.routing(), a.name, r.maxBytes)
 	}
-	if !m.refuses(a, credited) {
+	if !am.policies.refuses(a, credited) {
 		return nil
 	}
 	const full = "the %s %+.300q is full: it has %d %s and takes %d; send again when some are consumed"
-	switch messages, bytes := m.taken(a); {
+	switch messages, bytes := am.addresses.taken(a); {
 	case r.maxMessages != 0 && d.messages > 0 && messages+uint64(d.messages) > r.maxMessages:
 		return refusal(condLimit, full, a.routing(), a.name, messages, "messages", r.maxMessages)
 	case r.maxBytes != 0 && d.bytes > 0 && bytes+uint64(d.bytes) > r.maxBytes:
@@ -98,35 +80,35 @@ func (m *Machine) overflows(d *demand, credited bool) *command.Refusal {
 }
 
 // lacksRoom returns why a queue cannot take a message that comes from another address, or nil if it can.
-func (m *Machine) lacksRoom(a *address, in *arrival) *command.Refusal {
-	if !m.limited(a) {
+func (am *admission) lacksRoom(a *address, in *arrival) *command.Refusal {
+	if !am.policies.limited(a) {
 		return nil
 	}
 	d := demand{address: a}
-	m.addDemand(&d, in)
-	return m.overflows(&d, false)
+	am.addDemand(&d, in)
+	return am.overflows(&d, false)
 }
 
 // overflow returns why a sent message does not fit into a or into a wildcard address that a feeds, or nil if it does.
 // a is nil if the message creates the address with that name. Before level 3 such a message passed every limit.
-// credited is as for [Machine.refuses].
-func (m *Machine) overflow(
+// credited is as for [policyTable.refuses].
+func (am *admission) overflow(
 	a *address, name string, routing command.Routing, message []byte, credited bool,
 ) *command.Refusal {
-	if len(m.policies) == 0 || a == nil && !m.uniformAdmission() {
+	if len(am.policies.list) == 0 || a == nil && !am.cluster.uniformAdmission() {
 		return nil
 	}
 	if a == nil {
 		a = plannedAddress(name, routing)
 	}
-	for to := range m.takers(a) {
-		if !m.limited(to) {
+	for to := range am.addresses.takers(a) {
+		if !am.policies.limited(to) {
 			continue
 		}
 		d, in := demand{address: to}, arrival{}
-		in.read(message, &m.civil)
-		m.addDemand(&d, &in)
-		if no := m.overflows(&d, credited); no != nil {
+		in.read(message, &am.cluster.civil)
+		am.addDemand(&d, &in)
+		if no := am.overflows(&d, credited); no != nil {
 			return no
 		}
 	}
@@ -165,25 +147,25 @@ func (ds *demands) plan(s *command.TxSend) *address {
 
 // commitOverflow returns why an address cannot take what a transaction sends, duplicates aside, or nil if all can. What
 // the transaction accepts from a queue makes room there: otherwise nobody could move messages within a full queue.
-func (m *Machine) commitOverflow(c *command.Commit, p *plan) *command.Refusal {
-	if len(m.policies) == 0 {
+func (am *admission) commitOverflow(c *command.Commit, p *plan) *command.Refusal {
+	if len(am.policies.list) == 0 {
 		return nil
 	}
 	var ds demands
 	for i := range c.Sends {
 		s := &c.Sends[i]
-		a := m.targetOf(s)
-		if p.ids[i].known || a == nil && !m.uniformAdmission() {
+		a := am.addresses.targetOf(s)
+		if p.ids[i].known || a == nil && !am.cluster.uniformAdmission() {
 			continue
 		}
 		if a == nil {
 			a = ds.plan(s)
 		}
-		for to := range m.takers(a) {
-			if m.limited(to) {
+		for to := range am.addresses.takers(a) {
+			if am.policies.limited(to) {
 				var in arrival
-				in.read(s.Message, &m.civil)
-				m.addDemand(ds.at(to), &in)
+				in.read(s.Message, &am.cluster.civil)
+				am.addDemand(ds.at(to), &in)
 			}
 		}
 	}
@@ -192,34 +174,15 @@ func (m *Machine) commitOverflow(c *command.Commit, p *plan) *command.Refusal {
 		l := p.conn.links[s.Link]
 		if d := ds.of[l.sub.address]; d != nil && !d.address.topic && s.Outcome == command.Accepted {
 			d.messages--
-			d.bytes -= int64(m.messages.at(m.deliveries.at(m.held(l, s.Ref)).message).size & sizeMask)
+			d.bytes -= int64(am.store.messages.at(am.store.deliveries.at(am.store.held(l, s.Ref)).message).size & sizeMask)
 		}
 	}
 	for _, d := range ds.all {
-		if no := m.overflows(d, true); no != nil {
+		if no := am.overflows(d, true); no != nil {
 			return no
 		}
 	}
 	return nil
-}
-
-// targetOf returns where a transaction's send goes, or nil if it creates its address.
-func (m *Machine) targetOf(s *command.TxSend) *address {
-	if s.Target != 0 {
-		return m.byInc[s.Target]
-	}
-	return m.byName[s.Address]
-}
-
-// taken returns the messages and bytes that count against a's limit, prepared sends included. The bytes of a purge
-// count until its job has dropped them.
-func (m *Machine) taken(a *address) (messages, bytes uint64) {
-	messages, bytes = a.depth, a.bytes
-	if s := a.queue; !a.topic {
-		messages = s.waiting() + s.inFlight + s.delayed
-	}
-	r := m.reservedAt(a)
-	return messages + r.messages, bytes + r.bytes
 }
 
 // reservation is what prepared transactions will send to one address.
@@ -244,12 +207,4 @@ func (rs reservations) remove(sends []command.TxSend) {
 			delete(rs, name)
 		}
 	}
-}
-
-// reservedAt returns what prepared transactions will send to a. Before level 3 nothing was reserved.
-func (m *Machine) reservedAt(a *address) reservation {
-	if len(m.branches.reserved) == 0 || !m.uniformAdmission() {
-		return reservation{}
-	}
-	return m.branches.reserved[a.name]
 }

@@ -6,41 +6,12 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // adds nothing passes even if the user is over its quota. The wording is stored with numbered sends, so it is part of
 // feature level 3.
 
-// queuesOf counts what a user has created, and the addresses that its prepared transactions will create.
-func (m *Machine) queuesOf(x *account) int {
-	n := x.queues
-	for _, name := range sortedKeys(x.preparedTo) {
-		if m.byName[name] == nil && !command.IsTemporary(name) {
-			n++
-		}
-	}
-	return n
-}
-
-// queuesOverQuota checks that a user may create n more queues, topics or subscriptions.
-func (m *Machine) queuesOverQuota(x *account, n int) *command.Refusal {
-	if x.quotas.Queues == 0 || n <= 0 {
-		return nil
-	}
-	have := m.queuesOf(x)
-	if int64(have+n) <= int64(x.quotas.Queues) {
-		return nil
-	}
-	return refusal(condLimit, "user %+q would exceed its quota queues=%d: it has %d queues, topics and subscriptions "+
-		"and needs %d more; delete some, or have the quota raised", x.name, x.quotas.Queues, have, n)
-}
-
 // newQueues is 1 if creating an address adds to the user's count, and 0 otherwise.
 func (x *account) newQueues(name string, routing command.Routing) int {
 	if _, counted := x.preparedTo[name]; counted || !countsAsQueue(name, routing) {
 		return 0
 	}
 	return 1
-}
-
-// addressOverQuota checks that a user may create an address.
-func (m *Machine) addressOverQuota(x *account, name string, routing command.Routing) *command.Refusal {
-	return m.queuesOverQuota(x, x.newQueues(name, routing))
 }
 
 // maxFreeReplies is how many queues for the broker's replies a connection may have outside its user's quota. Several
@@ -59,26 +30,6 @@ func (c *conn) freeReplies(kind command.Dynamic) bool {
 		}
 	}
 	return free < maxFreeReplies
-}
-
-// consumerOverQuota checks the address and the subscription that a consumer creates.
-func (m *Machine) consumerOverQuota(c *command.LinkOpen, p *plan) *command.Refusal {
-	x, n := p.conn.account, 0
-	topic := c.Routing == command.Multicast
-	switch {
-	case c.Dynamic == command.DynamicTopic:
-		n, topic = 1, true
-	case c.Dynamic != command.DynamicNone: // checkDynamic has done it
-		return nil
-	case p.address == nil:
-		n = x.newQueues(c.Address, c.Routing)
-	default:
-		topic = p.address.topic
-	}
-	if topic && p.subscription == nil && p.replace == nil && !replacesSubscription(c, p) {
-		n++
-	}
-	return m.queuesOverQuota(x, n)
 }
 
 // replacesSubscription reports whether a consumer resumes or replaces a link of its session whose subscription ends
@@ -110,61 +61,61 @@ type spending struct {
 }
 
 // send adds a message once for each address that would keep it, less the last value that it would replace.
-func (s *spending) send(m *Machine, a *address, message []byte) {
+func (s *spending) send(am *admission, a *address, message []byte) {
 	if s.account.payer() == nil {
 		return
 	}
-	for to := range m.takers(a) {
+	for to := range am.addresses.takers(a) {
 		if to.topic && to.living == 0 {
 			continue
 		}
 		s.bytes += int64(len(message))
-		if m.rulesOf(to).lastValue == "" {
+		if am.policies.rulesOf(to).lastValue == "" {
 			continue
 		}
 		var in arrival
-		in.read(message, &m.civil)
-		if sum, keyed := m.valueOf(to, &in.head); keyed && in.due == 0 {
-			if old := m.valueHolder(to, sum); old != 0 && !m.inHand(old) {
-				s.free(m, old)
+		in.read(message, &am.cluster.civil)
+		if sum, keyed := am.policies.valueOf(to, &in.head); keyed && in.due == 0 {
+			if old := am.backlog.valueHolder(to, sum); old != 0 && !am.store.inHand(old) {
+				s.free(am, old)
 			}
 		}
 	}
 }
 
 // free subtracts a stored message, if it is the user's own.
-func (s *spending) free(m *Machine, mi uint32) {
-	if m.accounts.payerOf(mi) != s.account || s.freed[mi] {
+func (s *spending) free(am *admission, mi uint32) {
+	if am.access.accounts.payerOf(mi) != s.account || s.freed[mi] {
 		return
 	}
 	if s.freed == nil {
 		s.freed = make(map[uint32]bool)
 	}
 	s.freed[mi] = true
-	s.bytes -= int64(m.messages.at(mi).size & sizeMask)
+	s.bytes -= int64(am.store.messages.at(mi).size & sizeMask)
 }
 
 // sendOverQuota checks one message. a is nil if the message creates the address with that name.
-func (m *Machine) sendOverQuota(
+func (am *admission) sendOverQuota(
 	x *account, a *address, name string, routing command.Routing, message []byte,
 ) *command.Refusal {
 	if !x.limited() {
 		return nil
 	}
 	if a == nil {
-		if no := m.addressOverQuota(x, name, routing); no != nil {
+		if no := am.addresses.addressOverQuota(x, name, routing); no != nil {
 			return no
 		}
 		a = plannedAddress(name, routing)
 	}
 	s := spending{account: x}
-	s.send(m, a, message)
+	s.send(am, a, message)
 	return x.bytesOverQuota(s.bytes)
 }
 
 // commitOverQuota checks a transaction, duplicates aside. The user's own messages that it consumes make room:
 // otherwise a user at its quota could not process them.
-func (m *Machine) commitOverQuota(c *command.Commit, p *plan) *command.Refusal {
+func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusal {
 	x := p.conn.account
 	s, queues := spending{account: x}, 0
 	var ds demands
@@ -173,36 +124,36 @@ func (m *Machine) commitOverQuota(c *command.Commit, p *plan) *command.Refusal {
 		if p.ids[i].known {
 			continue
 		}
-		a := m.targetOf(send)
+		a := am.addresses.targetOf(send)
 		if a == nil {
 			if ds.planned[send.Address] == nil {
 				queues += x.newQueues(send.Address, send.Routing)
 			}
 			a = ds.plan(send)
 		}
-		s.send(m, a, send.Message)
+		s.send(am, a, send.Message)
 	}
-	if no := m.queuesOverQuota(x, queues); no != nil {
+	if no := am.addresses.queuesOverQuota(x, queues); no != nil {
 		return no
 	}
 	for i := range c.Settles {
 		settle := &c.Settles[i]
 		l := p.conn.links[settle.Link]
-		mi := m.deliveries.at(m.held(l, settle.Ref)).message
-		if last := l.sub.slot == 0 || m.messages.at(mi).delivery == 1; last && settle.Outcome == command.Accepted {
-			s.free(m, mi)
+		mi := am.store.deliveries.at(am.store.held(l, settle.Ref)).message
+		if last := l.sub.slot == 0 || am.store.messages.at(mi).delivery == 1; last && settle.Outcome == command.Accepted {
+			s.free(am, mi)
 		}
 	}
 	return x.bytesOverQuota(s.bytes)
 }
 
 // copyOverQuota checks the copies that a Move would make of a's messages.
-func (m *Machine) copyOverQuota(c *command.Move, a *address) *command.Refusal {
+func (am *admission) copyOverQuota(c *command.Move, a *address) *command.Refusal {
 	var bytes int64
 	for _, seq := range c.Positions {
-		if mi := m.find(a, seq); mi != 0 && m.movable(a.queue, mi) {
-			bytes += int64(m.messages.at(mi).size & sizeMask)
+		if mi := am.store.find(a, seq); mi != 0 && am.movable(a.queue, mi) {
+			bytes += int64(am.store.messages.at(mi).size & sizeMask)
 		}
 	}
-	return m.accounts.find(c.User).bytesOverQuota(bytes)
+	return am.access.accounts.find(c.User).bytesOverQuota(bytes)
 }

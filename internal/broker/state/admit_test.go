@@ -132,7 +132,7 @@ func TestRetryQueueExpiresBackToTheWorkQueue(t *testing.T) {
 func (b *bundle) rests() (messages uint64) {
 	b.Helper()
 	b.tick(0)
-	for i := 0; b.m.nextExpiry() != Never; i++ {
+	for i := 0; b.m.store.nextExpiry() != Never; i++ {
 		if i > 2*maxHops {
 			b.Fatal("messages keep moving")
 		}
@@ -295,7 +295,7 @@ func TestSetTimeLeavesADelayedMessagesTimerAlone(t *testing.T) {
 	properties := section(sectionProperties, append([]byte{0xc0, byte(len(expiry) + 1), 9}, expiry...)...)
 	b.connect(1, "p").send("q", delayed(hour, string(properties)+plainNote("m")))
 	b.civil += 3 * hour / 2
-	b.entryAt(b.m.civil.now, &command.SetTime{Civil: b.civil})
+	b.entryAt(b.m.cluster.civil.now, &command.SetTime{Civil: b.civil})
 	b.tick(hour)
 	b.wantDepth("q", 0, 0)
 }

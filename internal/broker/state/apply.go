@@ -68,14 +68,15 @@ func (m *Machine) Apply(index uint64, entry []byte, out Changes, effects []comma
 		return effects, fmt.Errorf("entry %d: %w", index, err)
 	}
 	m.beginEntry(index, out, effects)
-	m.advance(h)
-	m.runTimers(m.leastSteps / 2)
+	m.cluster.advance(h)
+	m.runTimers(m.entry.leastSteps / 2)
 	for len(records) > 0 {
-		if m.record, records, err = command.DecodeRecord(records); err != nil {
-			return m.effects, fmt.Errorf("entry %d: %w", index, err)
+		if m.entry.record, records, err = command.DecodeRecord(records); err != nil {
+			return m.entry.effects, fmt.Errorf("entry %d: %w", index, err)
 		}
 		if err = m.applyRecord(); err != nil {
-			return m.effects, fmt.Errorf("entry %d, node %d, record %d: %w", index, m.record.Node, m.record.Number, err)
+			return m.entry.effects, fmt.Errorf("entry %d, node %d, record %d: %w", index, m.entry.record.Node,
+				m.entry.record.Number, err)
 		}
 	}
 	return m.endEntry(), nil
@@ -83,38 +84,38 @@ func (m *Machine) Apply(index uint64, entry []byte, out Changes, effects []comma
 
 // beginEntry readies the machine for an entry.
 func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect) {
-	m.index, m.place, m.steps, m.ticked, m.looks = index, -1, 0, false, m.leastSteps
-	m.effects, m.applied, m.out = effects, m.applied[:0], out
-	m.branchSteps, m.made = 0, 0
+	m.entry.index, m.entry.place, m.entry.steps, m.entry.ticked, m.entry.looks = index, -1, 0, false, m.entry.leastSteps
+	m.entry.effects, m.entry.applied, m.writer.out = effects, m.entry.applied[:0], out
+	m.entry.branchSteps, m.entry.made = 0, 0
 }
 
 // endEntry does what ends an entry: jobs, hand-outs, and the keys and values.
 func (m *Machine) endEntry() []command.Effect {
-	budget := max(m.maxSteps-m.steps, m.leastSteps)
+	budget := max(m.entry.maxSteps-m.entry.steps, m.entry.leastSteps)
 	jobs := budget
-	if !m.ticked {
-		// Entries that bring something are many at once, and each would wait for a share of the job done behind each of the others.
-		// Of ticks there is one at a time, and another as soon as that is applied.
-		jobs = m.leastSteps
+	if !m.entry.ticked {
+		// Entries that bring something are many at once, and each would wait for a share of the job done behind each of
+		// the others. Of ticks there is one at a time, and another as soon as that is applied.
+		jobs = m.entry.leastSteps
 	}
 	budget -= m.runJobs(jobs * 4 / 5)
-	m.handOutAll(budget)
-	m.countDisplaced()
-	m.endLapsed()
+	m.dispatcher.handOutAll(budget)
+	m.operator.countDisplaced()
+	m.jobs.endLapsed()
 	m.flush()
-	m.reckonRoom()
-	m.freeSenders()
-	effects := append(m.effects, m.applied...)
-	m.effects, m.out, m.record = nil, nil, command.Record{}
+	m.members.reckonRoom()
+	m.addresses.freeSenders()
+	effects := append(m.entry.effects, m.entry.applied...)
+	m.entry.effects, m.writer.out, m.entry.record = nil, nil, command.Record{}
 	return effects
 }
 
 // applyRecord checks a record's epoch and number [1.1, 1.2] and applies its commands.
 func (m *Machine) applyRecord() error {
-	if m.record.Node != 0 && !m.inSequence() {
+	if m.entry.record.Node != 0 && !m.inSequence() {
 		return nil
 	}
-	m.decoder.Reset(m.record.Body)
+	m.decoder.Reset(m.entry.record.Body)
 	for c := m.decoder.Next(); c != nil; c = m.decoder.Next() {
 		if part, ok := c.(*command.Part); ok {
 			if err := m.applyPart(part); err != nil {
@@ -122,8 +123,8 @@ func (m *Machine) applyRecord() error {
 			}
 			continue
 		}
-		if m.execute(c); m.fault != nil {
-			return m.fault
+		if m.execute(c); m.entry.fault != nil {
+			return m.entry.fault
 		}
 	}
 	return m.decoder.Err()
@@ -132,43 +133,32 @@ func (m *Machine) applyRecord() error {
 // inSequence says whether the record is its node's next one, and notes what the node
 // is to be told.
 func (m *Machine) inSequence() bool {
-	n := m.nodes[m.record.Node]
-	former := n != nil && n.epoch != m.record.Epoch
+	n := m.members.nodes[m.entry.record.Node]
+	former := n != nil && n.epoch != m.entry.record.Epoch
 	if n == nil || n.epoch == 0 || former && !mutant.On(mutant.AnyEpoch) {
 		return false
 	}
 	if mutant.On(mutant.LastNumber) || former {
-		n.last = max(n.last, m.record.Number-1)
+		n.last = max(n.last, m.entry.record.Number-1)
 	}
 	switch {
-	case m.record.Number > n.last+1:
-		m.tellNode(n, command.EffectExpected, n.last+1)
+	case m.entry.record.Number > n.last+1:
+		m.entry.tellNode(n, command.EffectExpected, n.last+1)
 		return false
-	case m.record.Number <= n.last:
+	case m.entry.record.Number <= n.last:
 		return false
 	}
 	n.last++
-	m.markNode(n)
-	m.tellNode(n, command.EffectApplied, n.last)
+	m.members.markNode(n)
+	m.entry.tellNode(n, command.EffectApplied, n.last)
 	return true
-}
-
-// tellNode notes what ends the entry's effects, one of a kind for each node.
-func (m *Machine) tellNode(n *node, kind command.EffectKind, number uint64) {
-	for i := range m.applied {
-		if e := &m.applied[i]; e.Node == n.id && e.Kind == kind && e.Epoch == n.epoch {
-			e.Number = number
-			return
-		}
-	}
-	m.applied = append(m.applied, command.Effect{Kind: kind, Node: n.id, Epoch: n.epoch, Number: number})
 }
 
 // execute checks a command and carries it out.
 func (m *Machine) execute(c command.Command) {
-	m.place++
-	m.steps++
-	if m.fault = m.checkLevel(c); m.fault != nil {
+	m.entry.place++
+	m.entry.steps++
+	if m.entry.fault = m.cluster.checkLevel(c); m.entry.fault != nil {
 		return
 	}
 	m.plan = plan{}
@@ -195,24 +185,42 @@ func (m *Machine) guardedCheck(c command.Command, p *plan) (v verdict) {
 	return m.check(c, p)
 }
 
-// tell appends an effect for a connection and returns it to be filled in.
-func (m *Machine) tell(c *conn, kind command.EffectKind) *command.Effect {
-	m.effects = append(m.effects, command.Effect{Kind: kind, Node: c.node, Epoch: c.epoch, Local: c.local})
-	return &m.effects[len(m.effects)-1]
+// runJobs goes on with what is larger than an entry [4.2] for at most budget steps:
+// sessions of an earlier history, links that have ended, deletions and purges, then sweeps. It returns the steps taken.
+func (m *Machine) runJobs(budget int) int {
+	before := m.entry.steps
+	m.sessions.forgetFormer(before + budget)
+	m.jobs.runUntil(before + budget)
+	return m.entry.steps - before
 }
 
-// tellAsker is tell for commands that the node itself may give.
-func (m *Machine) tellAsker(c *conn, kind command.EffectKind) *command.Effect {
-	if c != nil {
-		return m.tell(c, kind)
+// applyPart joins a part to those before it; the last makes them a run of commands.
+// What doesn't fit is dropped: the home sends parts in order, one large command at a
+// time.
+func (m *Machine) applyPart(c *command.Part) error {
+	body, complete := m.members.joinPart(c)
+	if !complete {
+		return nil
 	}
-	m.effects = append(m.effects, command.Effect{Kind: kind, Node: m.record.Node, Epoch: m.record.Epoch})
-	return &m.effects[len(m.effects)-1]
+	m.inner.Reset(body)
+	for c := m.inner.Next(); c != nil; c = m.inner.Next() {
+		if _, nested := c.(*command.Part); !nested {
+			if m.execute(c); m.entry.fault != nil {
+				return m.entry.fault
+			}
+		}
+	}
+	return m.inner.Err()
 }
 
-// answer is tellAsker for an effect that was put together while others were told.
-func (m *Machine) answer(c *conn, kind command.EffectKind, request uint64, e *command.Effect) {
-	to := m.tellAsker(c, kind)
-	e.Kind, e.Node, e.Epoch, e.Local, e.Request = kind, to.Node, to.Epoch, to.Local, request
-	*to = *e
+// runTimers does what is due, earliest first, for as many steps [4.2, 4.5]. Every entry does a little; a Tick, of which
+// there is one at a time, does the most, so that a million messages that expire at one moment hold nobody up.
+func (m *Machine) runTimers(steps int) {
+	limit := m.entry.steps + steps
+	m.sessions.expireSessions(limit)
+	m.endpoints.endHung(limit)
+	m.senders.forgetLost(limit)
+	m.branches.forgetBranches(limit)
+	m.duplicates.forgetDuplicates(limit)
+	m.dispatcher.runExpiries(limit)
 }

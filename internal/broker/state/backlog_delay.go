@@ -69,105 +69,40 @@ func integer(v []byte) int64 {
 
 // delay keeps a message that was just stored from all subscriptions until at. Each gets a delivery of it that nobody
 // holds: its cursor passes over the message, which waits among the returned ones once it is due.
-func (m *Machine) delay(a *address, mi uint32, at int64) {
-	m.setDue(mi, at)
+func (bl *backlog) delay(a *address, mi uint32, at int64) {
+	bl.store.setDue(mi, at)
 	if !a.topic {
-		m.delayFor(a.queue, mi)
+		bl.delayFor(a.queue, mi)
 		return
 	}
-	seq := m.messages.at(mi).seq
+	seq := bl.store.messages.at(mi).seq
 	for _, s := range a.subs {
 		switch {
-		case s.dying || seq < s.lane(seq).cursor || m.deliveryOf(s, mi) != 0:
-		case !m.coversAllStates() || m.selects(s, mi):
-			m.delayFor(s, mi)
+		case s.dying || seq < s.lane(seq).cursor || bl.store.deliveryOf(s, mi) != 0:
+		case !bl.cluster.coversAllStates() || bl.store.selects(s, mi):
+			bl.delayFor(s, mi)
 		default:
-			if m.skip(s, mi); m.find(a, seq) == 0 {
+			if bl.skip(s, mi); bl.store.find(a, seq) == 0 {
 				return
 			}
 		}
 	}
 }
 
-// selects reports whether a subscription has no selector, or one that matches a message.
-func (m *Machine) selects(s *subscription, mi uint32) bool {
-	return s.filter == nil || m.matches(s.filter.selector, mi, 0)
-}
-
-// scheduled reports whether a message is delayed in s because its sender asked for that, and not in back-off.
-func (m *Machine) scheduled(s *subscription, mi uint32) bool {
-	di := m.deliveryOf(s, mi)
-	return di != 0 && m.deliveries.at(di).flags&deliveryDelayed != 0 && m.deliveries.at(di).attempt == 0
-}
-
-func (m *Machine) delayFor(s *subscription, mi uint32) {
-	seq := m.messages.at(mi).seq
+func (bl *backlog) delayFor(s *subscription, mi uint32) {
+	seq := bl.store.messages.at(mi).seq
 	if ln := s.lane(seq); ln.cursor == seq {
 		ln.cursor++
 	} else {
 		ln.taken++
 	}
-	di := m.newDelivery(s, mi)
-	d := m.deliveries.at(di)
+	di := bl.store.newDelivery(s, mi)
+	d := bl.store.deliveries.at(di)
 	d.flags |= deliveryDelayed
 	d.gen = s.purgeGen
 	s.delayed++
-	m.noteIdle(s, seq)
-	m.markDelivery(di)
-	m.markPosition(s)
-	m.steps++
-}
-
-// arrive makes a message whose time has come wait.
-func (m *Machine) arrive(mi uint32) {
-	p := m.messages.at(mi)
-	a := m.addresses[p.address]
-	if a.dying {
-		return
-	}
-	m.setDue(mi, 0)
-	m.markMessage(a, mi)
-	if !a.topic {
-		m.land(a.queue, mi)
-		return
-	}
-	for left, at := p.delivery, 0; left > 0 && at < len(a.subs); at++ {
-		s := a.subs[at]
-		di := m.deliveryOf(s, mi)
-		if di == 0 || s.dying || m.deliveries.at(di).flags&deliveryDelayed == 0 || m.backoffs[di] != 0 {
-			continue
-		}
-		if !m.land(s, mi) {
-			left--
-		}
-	}
-}
-
-// land makes it wait in s; false: it isn't for s, since it was purged meanwhile or doesn't fit the selector.
-func (m *Machine) land(s *subscription, mi uint32) bool {
-	di := m.deliveryOf(s, mi)
-	d := m.deliveries.at(di)
-	m.steps++
-	if d.gen != s.purgeGen || !m.selects(s, mi) {
-		m.dropDelivery(s, di)
-		m.finish(s, mi)
-		return false
-	}
-	if s.delayed--; s.delayed == 0 && !s.idle.all {
-		s.idle.keys = nil
-	}
-	d.flags &^= deliveryDelayed
-	m.forgetBackoff(di)
-	m.markDelivery(di)
-	m.comeBack(s, di)
-	if d.flags&deliveryGone != 0 {
-		return false
-	}
-	// From level 3 on, a message keeps its key through a back-off, and one that is only due to expire takes none.
-	if s.slot == 0 && (!m.coversAllStates() || d.attempt == 0 && !m.expired(mi)) {
-		if sum, ok := m.storedValue(s.address, mi); ok {
-			m.takeValue(s.address, mi, sum)
-		}
-	}
-	return true
+	bl.noteIdle(s, seq)
+	bl.store.markDelivery(di)
+	bl.addresses.markPosition(s)
+	bl.entry.steps++
 }

@@ -1,32 +1,19 @@
 package state
 
-import (
-	"slices"
-
-	"github.com/oncemq/oncemq/internal/broker/command"
-)
+import "slices"
 
 // An address with when-full=ring or dead-letter evicts at the end of each entry, after its deliveries. A subscription
 // that is over its limit is therefore always among the touched ones.
 
-// displaces reports whether an address makes room by evicting. A queue that keeps its dead letters creates no more.
-func (m *Machine) displaces(a *address) bool {
-	if len(m.policies) == 0 {
-		return false
-	}
-	r := m.rulesOf(a)
-	return r.whenFull == command.FullRing || r.whenFull == command.FullDeadLetter && !a.dead && r.deadLetters != a.name
-}
-
 // overfull reports whether s has to evict a message. Held messages neither count nor go.
-func (m *Machine) overfull(s *subscription) bool {
+func (bl *backlog) overfull(s *subscription) bool {
 	a := s.address
-	if s.slot == 0 && a.topic || !m.displaces(a) {
+	if s.slot == 0 && a.topic || !bl.policies.displaces(a) {
 		return false
 	}
 	n, bytes := s.waiting()+s.delayed, s.bytes()-s.heldBytes
 	switch {
-	case !m.coversAllStates(): // delayed messages did not count, held bytes did, and a topic's bytes did not
+	case !bl.cluster.coversAllStates(): // delayed messages did not count, held bytes did, and a topic's bytes did not
 		if n, bytes = s.waiting(), a.bytes; a.topic {
 			bytes = 0
 		}
@@ -35,44 +22,25 @@ func (m *Machine) overfull(s *subscription) bool {
 	case s.purging() || s.discarding() || len(s.doomed) > 0: // the bytes still include purged messages
 		bytes = 0
 	}
-	r := m.rulesOf(a)
+	r := bl.policies.rulesOf(a)
 	return r.maxMessages != 0 && n > r.maxMessages || r.maxBytes != 0 && n > 1 && bytes > r.maxBytes
 }
 
-// trim evicts from a subscription that is over its limit, for about budget steps.
-func (m *Machine) trim(s *subscription, budget int) (used int) {
-	for used < budget && m.overfull(s) {
-		mi, steps := m.victim(s, budget-used)
-		if used += steps; mi == 0 {
-			break
-		}
-		used++
-		if m.rulesOf(s.address).whenFull == command.FullDeadLetter {
-			m.counters.DeadLettered++
-			m.forward(s, mi, m.deadLetters(s.address), reasonFull, "")
-		} else {
-			m.counters.Displaced++
-		}
-		m.leave(s, mi)
-	}
-	return used
-}
-
 // victim returns the message to evict: the oldest of the lowest priority. It returns 0 if the budget ran out first.
-func (m *Machine) victim(s *subscription, budget int) (mi uint32, steps int) {
-	seq, ok := m.idleVictim(s)
+func (bl *backlog) victim(s *subscription, budget int) (mi uint32, steps int) {
+	seq, ok := bl.idleVictim(s)
 	for at := len(s.lanes) - 1; at >= 0; at-- {
 		if s.freshIn(at) == 0 {
 			continue
 		}
-		skipped, done := m.skipLane(s, at, budget*passedPerStep)
+		skipped, done := bl.skipLane(s, at, budget*passedPerStep)
 		steps += skipped / passedPerStep
 		if !done {
 			return 0, max(steps, budget)
 		}
 		cursor := s.lanes[at].cursor
 		first := order(evictionKey(cursor)) < order(evictionKey(seq))
-		if !ok || first || !m.coversAllStates() && compareLanes(seq, cursor) != 0 {
+		if !ok || first || !bl.cluster.coversAllStates() && compareLanes(seq, cursor) != 0 {
 			seq, ok = cursor, true
 		}
 		break
@@ -80,14 +48,14 @@ func (m *Machine) victim(s *subscription, budget int) (mi uint32, steps int) {
 	if !ok {
 		return 0, steps
 	}
-	return m.find(s.address, seq), steps
+	return bl.store.find(s.address, seq), steps
 }
 
 // idleVictim returns the first message to evict among those that have a delivery and are not held. Before level 3 it
 // was the returned message that would be delivered next.
-func (m *Machine) idleVictim(s *subscription) (seq uint64, ok bool) {
-	if !m.coversAllStates() {
-		if seq, ok = m.top(s); len(s.picky) > 0 && (!ok || order(s.picky[0].seq) < order(seq)) {
+func (bl *backlog) idleVictim(s *subscription) (seq uint64, ok bool) {
+	if !bl.cluster.coversAllStates() {
+		if seq, ok = bl.top(s); len(s.picky) > 0 && (!ok || order(s.picky[0].seq) < order(seq)) {
 			return s.picky[0].seq, true
 		}
 		return seq, ok
@@ -95,7 +63,7 @@ func (m *Machine) idleVictim(s *subscription) (seq uint64, ok bool) {
 	s.idle.complete(s)
 	for {
 		key, ok := s.idle.keys.top()
-		if !ok || m.isIdle(s, evictionKey(key)) {
+		if !ok || bl.isIdle(s, evictionKey(key)) {
 			return evictionKey(key), ok
 		}
 		s.idle.keys.pop()
@@ -129,28 +97,28 @@ func (h *idleHeap) complete(s *subscription) {
 }
 
 // isIdle reports whether s has a delivery of a message that is returned, delayed or in back-off.
-func (m *Machine) isIdle(s *subscription, seq uint64) bool {
-	mi := m.find(s.address, seq)
-	if mi == 0 || m.deliveryOf(s, mi) == 0 {
+func (bl *backlog) isIdle(s *subscription, seq uint64) bool {
+	mi := bl.store.find(s.address, seq)
+	if mi == 0 || bl.store.deliveryOf(s, mi) == 0 {
 		return false
 	}
-	d := m.deliveries.at(m.deliveryOf(s, mi))
+	d := bl.store.deliveries.at(bl.store.deliveryOf(s, mi))
 	return d.link == 0 && d.gen == s.purgeGen && d.flags&deliverySkipped == 0
 }
 
 // noteIdle adds a message to s.idle, and drops the stale entries once they are the majority.
-func (m *Machine) noteIdle(s *subscription, seq uint64) {
+func (bl *backlog) noteIdle(s *subscription, seq uint64) {
 	h := &s.idle
 	if h.keys.push(evictionKey(seq)); len(h.keys) <= 2*(s.count+len(s.picky)+int(s.delayed))+64 {
 		return
 	}
-	h.keys = slices.DeleteFunc(h.keys, func(key uint64) bool { return !m.isIdle(s, evictionKey(key)) })
+	h.keys = slices.DeleteFunc(h.keys, func(key uint64) bool { return !bl.isIdle(s, evictionKey(key)) })
 	slices.SortFunc(h.keys, byOrder) // which makes it a heap
 	h.keys = slices.Compact(h.keys)
 }
 
 // leave removes a message that is not held from s.
-func (m *Machine) leave(s *subscription, mi uint32) {
-	m.unwait(s, mi)
-	m.finish(s, mi)
+func (bl *backlog) leave(s *subscription, mi uint32) {
+	bl.unwait(s, mi)
+	bl.finish(s, mi)
 }

@@ -1,19 +1,10 @@
 package state
 
-import (
-	"slices"
+import "slices"
 
-	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
-)
-
-// exclusive says that one link gets all of s while it lives (command.Exclusive). The others stand by.
-func (m *Machine) exclusive(s *subscription) bool {
-	return len(m.policies) > 0 && m.rulesOf(s.address).exclusive && !mutant.On(mutant.ExclusiveIgnored)
-}
-
-// sole is the place among the ready links of the one that gets all: who got the last message, and when that has ended, of the others the one that attached first. It is -1 where
-// that one has no allowance, or another still holds something: that comes back first, or never (C11).
+// sole is the place among the ready links of the one that gets all: who got the last message, and when that has ended,
+// of the others the one that attached first. It is -1 where that one has no allowance, or another still holds
+// something: that comes back first, or never (C11).
 func (s *subscription) sole() int {
 	byID := func(l *link, id uint64) int { return compare(l.id, id) }
 	at, lives := slices.BinarySearchFunc(s.links, s.turn, byID)
@@ -29,23 +20,16 @@ func (s *subscription) sole() int {
 	return -1
 }
 
-// standbyHasGroups reports whether a link of an exclusive subscription other than the active one still has groups,
-// from before the subscription became exclusive. Before level 3 their messages waited for as long as it stood by.
-func (m *Machine) standbyHasGroups(s *subscription, active *link) bool {
-	return s.groups != nil && m.since(command.Level3) &&
-		slices.ContainsFunc(s.links, func(l *link) bool { return l != active && l.groupsOwned > 0 })
-}
-
 // releaseStandbyGroups frees up to budget of those groups for the active link, and returns how many. Links that stand
 // by hold nothing, so the order within each group is safe.
-func (m *Machine) releaseStandbyGroups(s *subscription, budget int) (used int) {
+func (bl *backlog) releaseStandbyGroups(s *subscription, budget int) (used int) {
 	at := s.sole()
-	if at < 0 || !m.standbyHasGroups(s, s.ready[at]) {
+	if at < 0 || !bl.cluster.standbyHasGroups(s, s.ready[at]) {
 		return 0
 	}
 	for _, id := range sortedKeys(s.groups.of) {
-		if g := s.groups.of[id]; used < budget && g.link != s.ready[at].id && m.lives(g.link) {
-			m.forgetGroup(s, g)
+		if g := s.groups.of[id]; used < budget && g.link != s.ready[at].id && bl.links.lives(g.link) {
+			bl.forgetGroup(s, g)
 			used++
 		}
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// filter is a link's selector, and how far it has looked in each lane: what waits below scan doesn't fit, but for matched.
+// filter is a link's selector, and how far it has looked in each lane: what waits below scan doesn't fit, but for
+// matched.
 type filter struct {
 	encoded  []byte
 	selector *selector.Selector
@@ -37,7 +38,8 @@ func (f *filter) begin(a *address) {
 	}
 }
 
-// lookFrom makes the filter look again at a lane from a number on. What it had found there it will find anew: a loaded machine knows of no more.
+// lookFrom makes the filter look again at a lane from a number on. What it had found there it will find anew: a loaded
+// machine knows of no more.
 func (f *filter) lookFrom(at int, from uint64) {
 	f.scan[at] = from
 	f.matched = slices.DeleteFunc(f.matched, func(seq uint64) bool { return compareLanes(seq, from) == 0 && seq >= from })
@@ -52,57 +54,31 @@ func (f *filter) bytes() []byte {
 	return f.encoded
 }
 
-// waits says that a message of the address waits in s.
-func (m *Machine) waits(s *subscription, seq uint64, mi uint32) bool {
-	di := m.deliveryOf(s, mi)
-	if di == 0 {
-		return seq >= s.lane(seq).cursor
-	}
-	d := m.deliveries.at(di)
-	return d.link == 0 && d.gen == s.purgeGen && d.flags&deliveryDelayed == 0
-}
-
-// givenBack is the delivery of a message that was given back when the purge generation was gen, and that nobody has taken since; else 0.
-func (m *Machine) givenBack(s *subscription, seq uint64, gen uint32) uint32 {
-	mi := m.find(s.address, seq)
-	if mi == 0 {
-		return 0
-	}
-	di := m.deliveryOf(s, mi)
-	if di == 0 {
-		return 0
-	}
-	if d := m.deliveries.at(di); d.link != 0 || d.gen != gen || d.flags&deliveryDelayed != 0 {
-		return 0
-	}
-	return di
-}
-
 // headPerStep is how many bytes of a head a selector reads as one step.
 const headPerStep = 4096
 
 // fits says that a message that waits may go to l.
-func (m *Machine) fits(s *subscription, l *link, mi uint32) bool {
+func (bl *backlog) fits(s *subscription, l *link, mi uint32) bool {
 	count, outside := uint32(0), false
-	if di := m.deliveryOf(s, mi); di != 0 {
-		e := m.excluded[di]
+	if di := bl.store.deliveryOf(s, mi); di != 0 {
+		e := bl.store.excluded[di]
 		if e.has(l.id) {
 			return false
 		}
-		count, outside = m.deliveries.at(di).count, e.n > 0
+		count, outside = bl.store.deliveries.at(di).count, e.n > 0
 	}
-	return (outside || m.isFor(s, l, mi)) && m.matches(l.filter.selector, mi, count)
+	return (outside || bl.isFor(s, l, mi)) && bl.store.matches(l.filter.selector, mi, count)
 }
 
 // matched is the lowest message below l's scan that waits and fits.
-func (m *Machine) matched(s *subscription, l *link) (seq uint64, ok bool) {
+func (bl *backlog) matched(s *subscription, l *link) (seq uint64, ok bool) {
 	f := l.filter
 	for {
 		if seq, ok = f.matched.top(); !ok {
 			return 0, false
 		}
-		if di := m.givenBack(s, seq, s.purgeGen); di != 0 {
-			if e := m.excluded[di]; !e.has(l.id) && (e.n > 0 || m.isFor(s, l, m.deliveries.at(di).message)) {
+		if di := bl.store.givenBack(s, seq, s.purgeGen); di != 0 {
+			if e := bl.store.excluded[di]; !e.has(l.id) && (e.n > 0 || bl.isFor(s, l, bl.store.deliveries.at(di).message)) {
 				return seq, true
 			}
 		}
@@ -110,28 +86,31 @@ func (m *Machine) matched(s *subscription, l *link) (seq uint64, ok bool) {
 	}
 }
 
-// nextMatch is the message that l gets next: the lowest that waits and fits. It looks at about budget messages at most, each a step, and goes on behind them
-// the next time.
-func (m *Machine) nextMatch(s *subscription, l *link, budget int) (seq uint64, ok bool, steps int) {
-	seq, ok = m.matched(s, l)
+// nextMatch is the message that l gets next: the lowest that waits and fits. It looks at about budget messages at most,
+// each a step, and goes on behind them the next time.
+func (bl *backlog) nextMatch(s *subscription, l *link, budget int) (seq uint64, ok bool, steps int) {
+	seq, ok = bl.matched(s, l)
 	for at := range l.filter.scan {
 		if ok && order(l.filter.scan[at]) >= order(seq) {
 			break
 		}
 		var done bool
-		if done, steps = m.scanLane(s, l, at, &seq, &ok, steps, budget); !done {
+		if done, steps = bl.scanLane(s, l, at, &seq, &ok, steps, budget); !done {
 			return 0, false, steps
 		}
 	}
 	return seq, ok, steps
 }
 
-// scanLane is nextMatch for one lane: seq and ok become the message found there if that comes first. It isn't done if the budget is used up.
-func (m *Machine) scanLane(s *subscription, l *link, at int, seq *uint64, ok *bool, steps, budget int) (done bool, used int) {
+// scanLane is nextMatch for one lane: seq and ok become the message found there if that comes first. It isn't done if
+// the budget is used up.
+func (bl *backlog) scanLane(
+	s *subscription, l *link, at int, seq *uint64, ok *bool, steps, budget int,
+) (done bool, used int) {
 	a, scan := s.address, &l.filter.scan[at]
 	for before := *scan; ; steps++ {
 		if *scan != before {
-			m.markAllowance(l)
+			bl.links.markAllowance(l)
 		}
 		if *scan >= a.lanes[at] || *ok && order(*scan) >= order(*seq) {
 			return true, steps
@@ -140,14 +119,14 @@ func (m *Machine) scanLane(s *subscription, l *link, at int, seq *uint64, ok *bo
 			return false, steps
 		}
 		n := uint64(1)
-		m.headBuf = m.headBuf[:0]
-		if no := *scan >> chunkBits; m.chunk(a, no) == 0 {
+		bl.entry.headBuf = bl.entry.headBuf[:0]
+		if no := *scan >> chunkBits; bl.store.chunk(a, no) == 0 {
 			n = min((no+1)<<chunkBits, a.lanes[at]) - *scan
-		} else if mi := m.find(a, *scan); mi != 0 && m.waits(s, *scan, mi) && m.fits(s, l, mi) {
+		} else if mi := bl.store.find(a, *scan); mi != 0 && bl.store.waits(s, *scan, mi) && bl.fits(s, l, mi) {
 			*seq, *ok = *scan, true
 			return true, steps
 		} else {
-			steps += len(m.headBuf) / headPerStep
+			steps += len(bl.entry.headBuf) / headPerStep
 		}
 		*scan += n
 	}
@@ -164,14 +143,14 @@ func (l *link) looksFurther() bool {
 }
 
 // offer lets links whose selectors have looked further know of a message that came back.
-func (m *Machine) offer(s *subscription, seq uint64, mi uint32) {
+func (bl *backlog) offer(s *subscription, seq uint64, mi uint32) {
 	for _, l := range s.filtered {
 		if l.filter.scan[s.address.laneAt(seq)] <= seq || mutant.On(mutant.BackUnseen) {
 			continue
 		}
-		m.headBuf = m.headBuf[:0]
-		fits := m.fits(s, l, mi)
-		m.steps += 1 + len(m.headBuf)/headPerStep
+		bl.entry.headBuf = bl.entry.headBuf[:0]
+		fits := bl.fits(s, l, mi)
+		bl.entry.steps += 1 + len(bl.entry.headBuf)/headPerStep
 		if fits {
 			l.filter.matched.push(seq)
 		}
@@ -179,9 +158,9 @@ func (m *Machine) offer(s *subscription, seq uint64, mi uint32) {
 }
 
 // top is the lowest message given back. Old entries, of what links with selectors have taken from among the others, go.
-func (m *Machine) top(s *subscription) (seq uint64, ok bool) {
+func (bl *backlog) top(s *subscription) (seq uint64, ok bool) {
 	for {
-		if seq, ok = s.returned.top(); !ok || len(s.returned) == s.count || m.returns(s, seq) {
+		if seq, ok = s.returned.top(); !ok || len(s.returned) == s.count || bl.returns(s, seq) {
 			return seq, ok
 		}
 		s.returned.pop()
@@ -189,32 +168,32 @@ func (m *Machine) top(s *subscription) (seq uint64, ok bool) {
 }
 
 // returns says that an entry of returned is true.
-func (m *Machine) returns(s *subscription, seq uint64) bool {
-	di := m.givenBack(s, seq, s.purgeGen)
-	return di != 0 && m.excluded[di].n == 0
+func (bl *backlog) returns(s *subscription, seq uint64) bool {
+	di := bl.store.givenBack(s, seq, s.purgeGen)
+	return di != 0 && bl.store.excluded[di].n == 0
 }
 
 // putReturned makes a message one of those given back.
-func (m *Machine) putReturned(s *subscription, seq uint64) {
+func (bl *backlog) putReturned(s *subscription, seq uint64) {
 	s.returned.push(seq)
 	s.count++
 	if s.idle.all {
-		m.noteIdle(s, seq)
+		bl.noteIdle(s, seq)
 	}
-	m.shelveReturned(s, seq)
+	bl.shelveReturned(s, seq)
 	if len(s.returned) <= 2*s.count+64 {
 		return
 	}
-	s.returned = slices.DeleteFunc(s.returned, func(seq uint64) bool { return !m.returns(s, seq) })
+	s.returned = slices.DeleteFunc(s.returned, func(seq uint64) bool { return !bl.returns(s, seq) })
 	slices.SortFunc(s.returned, byOrder) // which makes it a heap
 	s.returned = slices.Compact(s.returned)
 }
 
-// skipTaken brings the cursors to messages that wait, or behind all, as far as the first lane with one. It passes over as many as budget allows, and says
-// how many, and whether it is there.
-func (m *Machine) skipTaken(s *subscription, budget int) (skipped int, done bool) {
+// skipTaken brings the cursors to messages that wait, or behind all, as far as the first lane with one. It passes over
+// as many as budget allows, and says how many, and whether it is there.
+func (bl *backlog) skipTaken(s *subscription, budget int) (skipped int, done bool) {
 	for at := range s.lanes {
-		n, done := m.skipLane(s, at, budget*passedPerStep-skipped)
+		n, done := bl.skipLane(s, at, budget*passedPerStep-skipped)
 		if skipped += n; !done {
 			return skipped, false
 		}
@@ -226,20 +205,20 @@ func (m *Machine) skipTaken(s *subscription, budget int) (skipped int, done bool
 }
 
 // skipLane is skipTaken for one lane; most is how many it may pass over.
-func (m *Machine) skipLane(s *subscription, at, most int) (skipped int, done bool) {
+func (bl *backlog) skipLane(s *subscription, at, most int) (skipped int, done bool) {
 	a, ln := s.address, &s.lanes[at]
 	for ; ln.taken > 0 && ln.cursor < a.lanes[at]; skipped++ {
 		if skipped >= most {
 			return skipped, false
 		}
-		mi := m.find(a, ln.cursor)
-		if mi != 0 && m.deliveryOf(s, mi) == 0 {
+		mi := bl.store.find(a, ln.cursor)
+		if mi != 0 && bl.store.deliveryOf(s, mi) == 0 {
 			break
 		}
-		m.passed(s, mi)
+		bl.passed(s, mi)
 		ln.cursor++
 		ln.taken--
-		m.markPosition(s)
+		bl.addresses.markPosition(s)
 	}
 	return skipped, true
 }
@@ -248,7 +227,7 @@ func (m *Machine) skipLane(s *subscription, at, most int) (skipped int, done boo
 func (m *loader) scanned(s *subscription) {
 	for _, l := range s.filtered {
 		back := func(seq uint64) {
-			if seq < l.filter.scan[s.address.laneAt(seq)] && m.fits(s, l, m.find(s.address, seq)) {
+			if seq < l.filter.scan[s.address.laneAt(seq)] && m.backlog.fits(s, l, m.store.find(s.address, seq)) {
 				l.filter.matched.push(seq)
 			}
 		}

@@ -8,11 +8,13 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Messages with a group-id (AMQP 1.0 3.2.4, JMSXGroupID) go to one consumer a group: to the one that got the first of them, as long as that lives. A group moves only
-// when nobody holds any of it unsettled, so its messages are handled in their order (C11).
+// Messages with a group-id (AMQP 1.0 3.2.4, JMSXGroupID) go to one consumer a group: to the one that got the first of
+// them, as long as that lives. A group moves only when nobody holds any of it unsettled, so its messages are handled in
+// their order (C11).
 //
-// What is stored of it is who has which group, and how far the subscription has looked. In memory what waits there lies on shelves, so that nobody looks twice
-// at what is another's: on that of its group, or among what is loose. They follow from the rest.
+// What is stored of it is who has which group, and how far the subscription has looked. In memory what waits there lies
+// on shelves, so that nobody looks twice at what is another's: on that of its group, or among what is loose. They
+// follow from the rest.
 
 // group is what a subscription knows of a group: who has it, and what waits for that one.
 type group struct {
@@ -24,7 +26,8 @@ type group struct {
 	link   uint64 // id of who has it, 0: nobody. One that has ended has it no more when nothing of it is held
 	since  uint64 // number of its assignment, in the subscription
 	held   uint32 // deliveries in links' hands
-	// waiting is what was found waiting for the one who has it; first is the number by which the group stands in the heap in.
+	// waiting is what was found waiting for the one who has it; first is the number by which the group stands in the
+	// heap in.
 	waiting shelf
 	first   uint64
 	in      *timers[*group]
@@ -42,8 +45,8 @@ type groups struct {
 	known timers[*group] // those with a key, the one assigned longest ago first
 }
 
-// maxGroups is how many groups a subscription remembers. Of more, the one that was assigned longest ago and of which nobody holds anything is forgotten, and finds
-// its consumer anew.
+// maxGroups is how many groups a subscription remembers. Of more, the one that was assigned longest ago and of which
+// nobody holds anything is forgotten, and finds its consumer anew.
 const maxGroups = 100_000
 
 // shelf has numbers of messages that wait, and old entries besides.
@@ -52,8 +55,8 @@ type shelf struct {
 	most    int // from where on the old entries are thrown out
 }
 
-// groupCode names a message's group by 31 bits of a hash, and says in the lowest one whether the message ends it; 0: it has none. Groups whose
-// hashes meet go to the same consumer.
+// groupCode names a message's group by 31 bits of a hash, and says in the lowest one whether the message ends it; 0: it
+// has none. Groups whose hashes meet go to the same consumer.
 func (s *sections) groupCode() uint32 {
 	id, _ := textOf(listField(s.properties, 10))
 	if len(id) == 0 || mutant.On(mutant.GroupIgnored) {
@@ -64,15 +67,6 @@ func (s *sections) groupCode() uint32 {
 		code |= 1
 	}
 	return code
-}
-
-// groupCode is a message's.
-func (m *Machine) groupCode(mi uint32) uint32 {
-	p := m.messages.at(mi)
-	if p.head&headGrouped == 0 {
-		return 0
-	}
-	return binary.BigEndian.Uint32(m.cells.at(p.head &^ headGrouped).data[:])
 }
 
 // moment orders groups by what waits first (0), and by their assignment (1).
@@ -97,42 +91,37 @@ func newGroups() *groups {
 }
 
 // beginGroups makes s know of groups. What was given back until now is of none, but for what was given back last.
-func (m *Machine) beginGroups(s *subscription) *groups {
+func (bl *backlog) beginGroups(s *subscription) *groups {
 	gs := newGroups()
 	gs.loose.numbers = append(gs.loose.numbers, s.returned...)
 	for i := range s.lanes {
 		gs.scan = append(gs.scan, s.lanes[i].cursor)
 	}
 	s.groups = gs
-	m.markPosition(s)
+	bl.addresses.markPosition(s)
 	return gs
 }
 
-// lives says that a link can still get something.
-func (m *Machine) lives(link uint64) bool {
-	l := m.linkByID[link]
-	return l != nil && !l.ended && l.ending == 0
-}
-
 // mayHave says that l may get what is next of g.
-func (m *Machine) mayHave(l *link, g *group) bool {
-	return g == nil || g.link == l.id || g.held == 0 && !m.lives(g.link)
+func (bl *backlog) mayHave(l *link, g *group) bool {
+	return g == nil || g.link == l.id || g.held == 0 && !bl.links.lives(g.link)
 }
 
-// isFor says that a message that waits isn't of another's group. A message that its consumer has refused for itself has left its group: any other gets it.
-func (m *Machine) isFor(s *subscription, l *link, mi uint32) bool {
+// isFor says that a message that waits isn't of another's group. A message that its consumer has refused for itself has
+// left its group: any other gets it.
+func (bl *backlog) isFor(s *subscription, l *link, mi uint32) bool {
 	if s.groups == nil {
 		return true
 	}
-	code := m.groupCode(mi)
-	return code == 0 || m.mayHave(l, s.groups.of[code>>1])
+	code := bl.store.groupCode(mi)
+	return code == 0 || bl.mayHave(l, s.groups.of[code>>1])
 }
 
 // join notes that l got a message of a group, and so has the group.
-func (m *Machine) join(s *subscription, l *link, di, code uint32) {
+func (bl *backlog) join(s *subscription, l *link, di, code uint32) {
 	gs := s.groups
 	if gs == nil {
-		gs = m.beginGroups(s)
+		gs = bl.beginGroups(s)
 	}
 	g := gs.of[code>>1]
 	if g == nil {
@@ -141,48 +130,49 @@ func (m *Machine) join(s *subscription, l *link, di, code uint32) {
 	}
 	g.held++
 	if g.link != l.id {
-		m.assign(s, g, l)
+		bl.assign(s, g, l)
 	}
-	m.deliveries.at(di).flags |= deliveryGrouped
+	bl.store.deliveries.at(di).flags |= deliveryGrouped
 	if closes := code&1 != 0; closes != g.closed {
 		g.closed = closes
-		m.markGroup(s, g)
+		bl.markGroup(s, g)
 	}
 }
 
 // assign gives a group to a link.
-func (m *Machine) assign(s *subscription, g *group, l *link) {
+func (bl *backlog) assign(s *subscription, g *group, l *link) {
 	gs := s.groups
 	if g.link == 0 {
-		m.groupsKnown++
-	} else if old := m.linkByID[g.link]; old != nil {
+		bl.totals.groupsKnown++
+	} else if old := bl.links.byID[g.link]; old != nil {
 		old.groupsOwned--
 	}
 	l.groupsOwned++
-	m.markPosition(s)
+	bl.addresses.markPosition(s)
 	gs.last++
 	g.link, g.since = l.id, gs.last
 	gs.known.update(g, false)
-	m.markGroup(s, g)
-	m.lineUp(s, g)
+	bl.markGroup(s, g)
+	bl.lineUp(s, g)
 	for range 4 {
-		if len(gs.known.heap) <= m.maxGroups {
+		if len(gs.known.heap) <= bl.maxGroups {
 			return
 		}
 		if oldest := gs.known.heap[0]; oldest.held == 0 {
-			m.forgetGroup(s, oldest)
+			bl.forgetGroup(s, oldest)
 		} else {
 			gs.last++
 			oldest.since = gs.last
 			gs.known.update(oldest, false)
-			m.markGroup(s, oldest)
+			bl.markGroup(s, oldest)
 		}
 	}
 }
 
-// part notes that a message of a group is in nobody's hands any more. With the last one a group that has ended, or whose link has, is free.
-func (m *Machine) part(s *subscription, di uint32) {
-	d := m.deliveries.at(di)
+// part notes that a message of a group is in nobody's hands any more. With the last one a group that has ended, or
+// whose link has, is free.
+func (bl *backlog) part(s *subscription, di uint32) {
+	d := bl.store.deliveries.at(di)
 	if d.flags&deliveryGrouped == 0 {
 		return
 	}
@@ -190,42 +180,42 @@ func (m *Machine) part(s *subscription, di uint32) {
 	if s.groups == nil { // the subscription is over
 		return
 	}
-	g := s.groups.of[m.groupCode(d.message)>>1]
+	g := s.groups.of[bl.store.groupCode(d.message)>>1]
 	g.held--
 	switch {
 	case g.held > 0:
 	case g.closed:
-		m.forgetGroup(s, g)
-	case !m.lives(g.link):
-		m.lineUp(s, g)
-		m.lookAgain(s)
+		bl.forgetGroup(s, g)
+	case !bl.links.lives(g.link):
+		bl.lineUp(s, g)
+		bl.lookAgain(s)
 	}
 }
 
 // forgetGroup makes a group, of which nobody holds anything, one that never had a consumer.
-func (m *Machine) forgetGroup(s *subscription, g *group) {
+func (bl *backlog) forgetGroup(s *subscription, g *group) {
 	gs := s.groups
-	if l := m.linkByID[g.link]; l != nil {
+	if l := bl.links.byID[g.link]; l != nil {
 		l.groupsOwned--
 	}
-	m.groupsKnown--
+	bl.totals.groupsKnown--
 	g.link, g.closed = 0, false
 	gs.known.update(g, true)
 	if g.stored {
 		g.stored = false
-		m.deleteGroupKey(s, g.id)
+		bl.writer.deleteGroupKey(s, g.id)
 	}
-	m.lineUp(s, g)
-	m.lookAgain(s)
+	bl.lineUp(s, g)
+	bl.lookAgain(s)
 }
 
 // leaveGroups makes the groups of a link that ends free, but for those of which it still holds something.
-func (m *Machine) leaveGroups(l *link) {
+func (bl *backlog) leaveGroups(l *link) {
 	s := l.sub
 	if s.groups == nil || l.groupsOwned == 0 {
 		return
 	}
-	m.steps += l.groupsOwned // of which a loaded machine may have fewer in its heap
+	bl.entry.steps += l.groupsOwned // of which a loaded machine may have fewer in its heap
 	mine, free := &l.groups, &s.groups.free
 	if len(mine.heap) > len(free.heap) {
 		mine.heap, free.heap = free.heap, mine.heap
@@ -238,31 +228,32 @@ func (m *Machine) leaveGroups(l *link) {
 		free.update(g, false)
 	}
 	mine.heap = nil
-	m.lookAgain(s)
+	bl.lookAgain(s)
 }
 
-// resumeGroups is for a link that was detached and comes back: what waited for the end of what it holds is its own again. What transactions have of a closed link
-// may come back with another one's id.
-func (m *Machine) resumeGroups(l *link) {
-	for di := l.first; di != 0 && l.sub.groups != nil; di = m.deliveries.at(di).next {
-		if d := m.deliveries.at(di); d.flags&deliveryGrouped != 0 {
-			m.steps++
-			if g := l.sub.groups.of[m.groupCode(d.message)>>1]; g.link != l.id {
-				m.assign(l.sub, g, l)
+// resumeGroups is for a link that was detached and comes back: what waited for the end of what it holds is its own
+// again. What transactions have of a closed link may come back with another one's id.
+func (bl *backlog) resumeGroups(l *link) {
+	for di := l.first; di != 0 && l.sub.groups != nil; di = bl.store.deliveries.at(di).next {
+		if d := bl.store.deliveries.at(di); d.flags&deliveryGrouped != 0 {
+			bl.entry.steps++
+			if g := l.sub.groups.of[bl.store.groupCode(d.message)>>1]; g.link != l.id {
+				bl.assign(l.sub, g, l)
 			} else {
-				m.lineUp(l.sub, g)
+				bl.lineUp(l.sub, g)
 			}
 		}
 	}
 }
 
-// lookAgain is for when a group has become free: links with selectors have passed over what was another's, so they begin again where something may wait.
-func (m *Machine) lookAgain(s *subscription) {
-	m.touch(s)
+// lookAgain is for when a group has become free: links with selectors have passed over what was another's, so they
+// begin again where something may wait.
+func (bl *backlog) lookAgain(s *subscription) {
+	bl.addresses.touch(s)
 	if len(s.filtered) == 0 {
 		return
 	}
-	low, back := m.top(s)
+	low, back := bl.top(s)
 	for at := range s.lanes {
 		from := s.lanes[at].cursor
 		if back {
@@ -276,18 +267,18 @@ func (m *Machine) lookAgain(s *subscription) {
 		for _, l := range s.filtered {
 			if l.filter.scan[at] > from {
 				l.filter.lookFrom(at, from)
-				m.markAllowance(l)
+				bl.links.markAllowance(l)
 			}
 		}
 	}
-	m.steps += len(s.filtered)
+	bl.entry.steps += len(s.filtered)
 }
 
 // markGroup notes that a group's record is to be written.
-func (m *Machine) markGroup(s *subscription, g *group) {
+func (bl *backlog) markGroup(s *subscription, g *group) {
 	if !g.marked {
 		g.marked = true
-		m.dirty.groups = append(m.dirty.groups, groupAt{s, g})
+		bl.dirty.groups = append(bl.dirty.groups, groupAt{s, g})
 	}
 }
 
@@ -296,37 +287,20 @@ type groupAt struct {
 	group        *group
 }
 
-func (m *Machine) deleteGroupKey(s *subscription, id uint32) {
-	m.dirty.gone = appendGroupKey(m.dirty.gone, m.group, s.id, id)
-	m.deleteKey()
-}
-
 func appendGroupKey(dst []byte, group uint16, subscription uint64, id uint32) []byte {
 	return binary.BigEndian.AppendUint32(appendIDKey(dst, group, keyGroup, subscription), id)
 }
 
-func (m *Machine) flushGroups() {
-	for _, at := range m.dirty.groups {
+func (bl *backlog) flushGroups() {
+	for _, at := range bl.dirty.groups {
 		g := at.group
 		if g.marked = false; g.link == 0 || at.subscription.groups == nil {
 			continue
 		}
-		m.keyBuf = appendGroupKey(m.keyBuf[:0], m.group, at.subscription.id, g.id)
-		m.valueBuf = putBools(putUint(putUint(m.valueBuf[:0], g.link), g.since), g.closed)
-		m.save(g.stored, m.keyBuf, m.valueBuf)
+		bl.writer.keyBuf = appendGroupKey(bl.writer.keyBuf[:0], bl.writer.group, at.subscription.id, g.id)
+		bl.writer.valueBuf = putBools(putUint(putUint(bl.writer.valueBuf[:0], g.link), g.since), g.closed)
+		bl.writer.save(g.stored, bl.writer.keyBuf, bl.writer.valueBuf)
 		g.stored = true
 	}
-	m.dirty.groups = emptied(m.dirty.groups)
-}
-
-// dropGroups forgets all groups of a subscription that is over.
-func (m *Machine) dropGroups(s *subscription) {
-	if s.groups == nil {
-		return
-	}
-	if n := len(s.groups.known.heap); n > 0 {
-		m.groupsKnown -= n
-		m.deleteUnder(keyGroup, s.id)
-	}
-	s.groups = nil
+	bl.dirty.groups = emptied(bl.dirty.groups)
 }

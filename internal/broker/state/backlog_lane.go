@@ -7,9 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// A lane holds an address's messages of one priority (AMQP 1.0 3.2.1; JMS: 0 to 9, 4 where none is said). The upper bits of a message's
-// number are its lane's code, so that numbers of one lane rise, and what a number says never changes. Lanes are handed out
-// strictly by priority; the usual one has the code 0, and so the numbers that one has where nobody sets priorities.
+// A lane holds an address's messages of one priority (AMQP 1.0 3.2.1; JMS: 0 to 9, 4 where none is said). The upper
+// bits of a message's number are its lane's code, so that numbers of one lane rise, and what a number says never
+// changes. Lanes are handed out strictly by priority; the usual one has the code 0, and so the numbers that one has
+// where nobody sets priorities.
 const (
 	laneBits      = 60
 	laneMask      = 1<<laneBits - 1
@@ -59,7 +60,7 @@ func (a *address) laneAt(seq uint64) int {
 func (s *subscription) lane(seq uint64) *lane { return &s.lanes[s.address.laneAt(seq)] }
 
 // laneOf is the index of the lane of a priority, made if it isn't there.
-func (m *Machine) laneOf(a *address, priority uint8) int {
+func (bl *backlog) laneOf(a *address, priority uint8) int {
 	if priority == usualPriority && len(a.lanes) == 1 || mutant.On(mutant.PriorityIgnored) {
 		return 0
 	}
@@ -67,25 +68,25 @@ func (m *Machine) laneOf(a *address, priority uint8) int {
 	at, found := slices.BinarySearchFunc(a.lanes, first, compareLanes)
 	if !found {
 		a.lanes = slices.Insert(a.lanes, at, first)
-		m.enterLane(a.queue, at, first)
+		bl.enterLane(a.queue, at, first)
 		for _, s := range a.subs {
-			m.enterLane(s, at, first)
-			m.markPosition(s)
+			bl.enterLane(s, at, first)
+			bl.addresses.markPosition(s)
 		}
 	}
 	return at
 }
 
 // enterLane makes a subscription know of a new lane.
-func (m *Machine) enterLane(s *subscription, at int, first uint64) {
+func (bl *backlog) enterLane(s *subscription, at int, first uint64) {
 	s.lanes = slices.Insert(s.lanes, at, lane{cursor: first})
-	m.steps++
+	bl.entry.steps++
 	if s.groups != nil {
 		s.groups.scan = slices.Insert(s.groups.scan, at, first)
 	}
 	for _, l := range s.filtered {
 		l.filter.scan = slices.Insert(l.filter.scan, at, first)
-		m.markAllowance(l)
+		bl.links.markAllowance(l)
 	}
 }
 

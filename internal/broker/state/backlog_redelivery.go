@@ -32,65 +32,44 @@ func (r *redelivery) after(failures uint32, seed uint64) int64 {
 }
 
 // away is for how many ms a message that has failed doesn't come back, 0: it does at once.
-func (m *Machine) away(s *subscription, d *delivery) int64 {
-	r := &m.rulesOf(s.address).redelivery
+func (bl *backlog) away(s *subscription, d *delivery) int64 {
+	r := &bl.policies.rulesOf(s.address).redelivery
 	if r.delay == 0 || d.failures == 0 {
 		return 0
 	}
-	return r.after(d.failures, m.messages.at(d.message).seq<<8+uint64(d.failures))
+	return r.after(d.failures, bl.store.messages.at(d.message).seq<<8+uint64(d.failures))
 }
 
 // putAside starts a back-off of ms for a returned message. It is delayed, and then waits in its old position.
-func (m *Machine) putAside(s *subscription, di uint32, ms int64) {
-	d := m.deliveries.at(di)
+func (bl *backlog) putAside(s *subscription, di uint32, ms int64) {
+	d := bl.store.deliveries.at(di)
 	d.flags |= deliveryDelayed
 	d.gen = s.purgeGen
 	s.delayed++
-	m.noteIdle(s, m.messages.at(d.message).seq)
-	at := m.civil.in(ms)
-	if m.coversAllStates() {
-		m.backOffUntil(s, di, at)
-		m.touch(s) // it counts against a ring's limit again
+	bl.noteIdle(s, bl.store.messages.at(d.message).seq)
+	at := bl.cluster.civil.in(ms)
+	if bl.cluster.coversAllStates() {
+		bl.store.backOffUntil(s, di, at)
+		bl.addresses.touch(s) // it counts against a ring's limit again
 		return
 	}
 	// Before level 3 all subscriptions shared the message's timer, and waited for the longest back-off.
-	if due := m.due(d.message); due != 0 && m.civil.sooner(at, due) {
+	if due := bl.store.due(d.message); due != 0 && bl.cluster.civil.sooner(at, due) {
 		at = due
 	}
-	m.setDue(d.message, at)
-	m.markMessage(s.address, d.message)
-}
-
-// backOffUntil sets the end of a back-off. A queue uses the message's timer. Each subscription of a topic has its own.
-func (m *Machine) backOffUntil(s *subscription, di uint32, at int64) {
-	mi := m.deliveries.at(di).message
-	if s.slot == 0 {
-		m.setDue(mi, at)
-		m.markMessage(s.address, mi)
-		return
-	}
-	m.forgetBackoff(di)
-	m.backoffs[di] = m.addTimer(expiry{at: at, message: mi, delivery: di})
-	m.markDelivery(di)
+	bl.store.setDue(d.message, at)
+	bl.store.markMessage(s.address, d.message)
 }
 
 // shortenBackoff ends a back-off earlier if the present rules, counted from the moment since, say so.
-func (m *Machine) shortenBackoff(s *subscription, di uint32, since int64) {
-	d := m.deliveries.at(di)
-	until := m.lifetimeOf(d.message).due
-	if t := m.backoffs[di]; t != 0 {
-		until = m.timers.at(t).at
+func (bl *backlog) shortenBackoff(s *subscription, di uint32, since int64) {
+	d := bl.store.deliveries.at(di)
+	until := bl.store.lifetimeOf(d.message).due
+	if t := bl.store.backoffs[di]; t != 0 {
+		until = bl.store.timers.at(t).at
 	}
-	if at := since - m.away(s, d); m.civil.sooner(at, until) { // relative moments are negative
-		m.backOffUntil(s, di, at)
-	}
-}
-
-// forgetBackoff removes a delivery's own timer, if it has one.
-func (m *Machine) forgetBackoff(di uint32) {
-	if t := m.backoffs[di]; t != 0 {
-		m.removeTimer(t)
-		delete(m.backoffs, di)
+	if at := since - bl.away(s, d); bl.cluster.civil.sooner(at, until) { // relative moments are negative
+		bl.store.backOffUntil(s, di, at)
 	}
 }
 

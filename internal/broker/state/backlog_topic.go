@@ -8,8 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// A topic's message is stored once, whatever the number of subscriptions [4.9], and counts for how many of them it is still there: for those whose
-// cursor hasn't come to it, and for those that have a delivery of it. The count is in message.delivery; it isn't stored, since it follows from the rest.
+// A topic's message is stored once, whatever the number of subscriptions [4.9], and counts for how many of them it is
+// still there: for those whose cursor hasn't come to it, and for those that have a delivery of it. The count is in
+// message.delivery; it isn't stored, since it follows from the rest.
 
 // topicAddress is what an address knows as a topic.
 type topicAddress struct {
@@ -17,7 +18,7 @@ type topicAddress struct {
 	living int             // how many aren't dying
 	// noLocal are those of subs that don't want what their own container sends, by id, dying ones too.
 	noLocal   []*subscription
-	published bool // stands in Machine.published
+	published bool // stands in backlog.published
 	marks     int  // deliveries that say that a message isn't for their subscription
 	// publishedBytes grows with every message, so that publishing need not visit the subscriptions. See bytes.
 	publishedBytes uint64
@@ -25,10 +26,11 @@ type topicAddress struct {
 
 // topicPart is what a subscription of a topic has beside a queue's.
 type topicPart struct {
-	slot uint32 // in Machine.subscriptions, 0 of a queue's
+	slot uint32 // in addressTable.subscriptions, 0 of a queue's
 	is   command.Subscription
 	key  subscriptionKey
-	// filter is its selector, nil: none. What doesn't fit goes when the cursor comes to it, and that doesn't wait for a consumer.
+	// filter is its selector, nil: none. What doesn't fit goes when the cursor comes to it, and that doesn't wait for a
+	// consumer.
 	filter *filter
 	refs   int // links, those that have ended and hold something too
 	// ending: its identity is free for another, and it goes with its last link.
@@ -67,18 +69,18 @@ func (s *subscription) fullName() string {
 }
 
 // publish makes a message pending for all subscriptions: one step. It says whether it is for any.
-func (m *Machine) publish(a *address, mi uint32, in *arrival) bool {
+func (bl *backlog) publish(a *address, mi uint32, in *arrival) bool {
 	left := a.living
-	m.messages.at(mi).delivery = uint32(a.living)
-	a.publishedBytes += uint64(m.messages.at(mi).size & sizeMask)
+	bl.store.messages.at(mi).delivery = uint32(a.living)
+	a.publishedBytes += uint64(bl.store.messages.at(mi).size & sizeMask)
 	if !a.published {
 		a.published = true
-		m.published = append(m.published, a)
+		bl.published = append(bl.published, a)
 	}
 	if in.only != nil {
 		for _, s := range a.subs {
 			if s != in.only && !s.dying {
-				m.skip(s, mi)
+				bl.skip(s, mi)
 			}
 		}
 	}
@@ -88,7 +90,7 @@ func (m *Machine) publish(a *address, mi uint32, in *arrival) bool {
 	for _, s := range slices.Clone(a.noLocal) {
 		if s.ignores(in.from) {
 			left--
-			m.skip(s, mi)
+			bl.skip(s, mi)
 		}
 	}
 	return left > 0
@@ -110,86 +112,77 @@ func (a *address) wants(from *clientKey) bool {
 	return !a.topic || left > 0
 }
 
-// wanted says whether a message from there would stay at a, or at an address that a is fed to.
-func (m *Machine) wanted(a *address, from *clientKey) bool {
-	for to := range m.takers(a) {
-		if to.wants(from) {
-			return true
-		}
-	}
-	return false
-}
-
 // touchPublished touches the subscriptions that can do something with what their topics got.
-func (m *Machine) touchPublished() {
-	for _, a := range m.published {
+func (bl *backlog) touchPublished() {
+	for _, a := range bl.published {
 		a.published = false
-		bounded := m.displaces(a)
+		bounded := bl.policies.displaces(a)
 		for _, s := range a.subs {
 			if bounded || s.filter != nil || len(s.ready) > 0 {
-				m.touch(s)
+				bl.addresses.touch(s)
 			}
 		}
 	}
-	m.published = emptied(m.published)
+	bl.published = emptied(bl.published)
 }
 
-// skip makes a message, which was just published, one that isn't for s. Behind the cursor a delivery that nobody has marks it.
-func (m *Machine) skip(s *subscription, mi uint32) {
-	seq := m.messages.at(mi).seq
-	m.steps++
-	m.markPosition(s)
+// skip makes a message, which was just published, one that isn't for s. Behind the cursor a delivery that nobody has
+// marks it.
+func (bl *backlog) skip(s *subscription, mi uint32) {
+	seq := bl.store.messages.at(mi).seq
+	bl.entry.steps++
+	bl.addresses.markPosition(s)
 	if ln := s.lane(seq); ln.cursor == seq {
 		ln.cursor++
 	} else {
-		m.mark(s, mi)
+		bl.mark(s, mi)
 		ln.taken++
 	}
-	m.finish(s, mi)
+	bl.finish(s, mi)
 }
 
 // mark makes the delivery that says that a message behind its cursor isn't for s.
-func (m *Machine) mark(s *subscription, mi uint32) {
-	di := m.newDelivery(s, mi)
-	m.deliveries.at(di).flags |= deliverySkipped
-	m.markDelivery(di)
+func (bl *backlog) mark(s *subscription, mi uint32) {
+	di := bl.store.newDelivery(s, mi)
+	bl.store.deliveries.at(di).flags |= deliverySkipped
+	bl.store.markDelivery(di)
 	s.address.marks++
 }
 
 // passed forgets a mark that s's cursor passes over; mi is 0 where no message is any more.
-func (m *Machine) passed(s *subscription, mi uint32) {
+func (bl *backlog) passed(s *subscription, mi uint32) {
 	if s.slot == 0 || mi == 0 {
 		return
 	}
-	if di := m.deliveryOf(s, mi); di != 0 && m.deliveries.at(di).flags&deliverySkipped != 0 {
-		m.dropDelivery(s, di)
+	if di := bl.store.deliveryOf(s, mi); di != 0 && bl.store.deliveries.at(di).flags&deliverySkipped != 0 {
+		bl.store.dropDelivery(s, di)
 	}
 }
 
 // finish takes a message out of s for good: a queue's goes, a topic's when nobody else has it pending.
-func (m *Machine) finish(s *subscription, mi uint32) {
+func (bl *backlog) finish(s *subscription, mi uint32) {
 	a := s.address
 	if s.slot == 0 {
-		m.drop(a, mi)
+		bl.store.drop(a, mi)
 		return
 	}
-	p := m.messages.at(mi)
+	p := bl.store.messages.at(mi)
 	s.goneBytes += uint64(p.size & sizeMask)
 	if p.delivery--; p.delivery > 0 && !mutant.On(mutant.OneForAll) {
-		m.pass(s, mi)
+		bl.pass(s, mi)
 		return
 	}
 	for at := 0; a.marks > 0 && at < len(a.subs); at++ {
 		other := a.subs[at]
-		if di := m.deliveryOf(other, mi); di != 0 { // a mark
-			m.dropDelivery(other, di)
+		if di := bl.store.deliveryOf(other, mi); di != 0 { // a mark
+			bl.store.dropDelivery(other, di)
 			if other.dying {
 				other.left--
-				m.markPosition(other)
+				bl.addresses.markPosition(other)
 			}
 		}
 	}
-	m.drop(a, mi)
+	bl.store.drop(a, mi)
 }
 
 // discarding says that the cursor is still to pass over what a purge has taken.
@@ -200,16 +193,16 @@ func (s *subscription) discarding() bool {
 // sifts says that the cursor moves without a consumer.
 func (s *subscription) sifts() bool { return s.filter != nil && s.fresh() > 0 || s.discarding() }
 
-// sift moves the cursors of a subscription over what was purged, and with a selector to the end: what fits waits from then on among what came back. It takes
-// about budget steps at most.
-func (m *Machine) sift(s *subscription, budget int) (used int) {
+// sift moves the cursors of a subscription over what was purged, and with a selector to the end: what fits waits from
+// then on among what came back. It takes about budget steps at most.
+func (bl *backlog) sift(s *subscription, budget int) (used int) {
 	for at := range s.lanes {
 		ln := &s.lanes[at]
 		for ln.cursor < s.address.lanes[at] && (s.filter != nil || ln.cursor < ln.to) {
 			if used >= budget {
 				return used
 			}
-			used += m.siftOne(s, ln)
+			used += bl.siftOne(s, ln)
 		}
 		if ln.cursor >= ln.to {
 			ln.to = 0
@@ -219,54 +212,54 @@ func (m *Machine) sift(s *subscription, budget int) (used int) {
 }
 
 // siftOne moves a cursor by one.
-func (m *Machine) siftOne(s *subscription, ln *lane) (used int) {
+func (bl *backlog) siftOne(s *subscription, ln *lane) (used int) {
 	seq := ln.cursor
 	ln.cursor++
-	m.markPosition(s)
-	m.headBuf = m.headBuf[:0]
-	mi := m.find(s.address, seq)
+	bl.addresses.markPosition(s)
+	bl.entry.headBuf = bl.entry.headBuf[:0]
+	mi := bl.store.find(s.address, seq)
 	switch {
-	case mi == 0 || m.deliveryOf(s, mi) != 0:
-		m.passed(s, mi)
+	case mi == 0 || bl.store.deliveryOf(s, mi) != 0:
+		bl.passed(s, mi)
 		ln.taken--
-	case seq >= ln.to && m.matches(s.filter.selector, mi, 0):
-		di := m.newDelivery(s, mi)
-		m.deliveries.at(di).gen = s.purgeGen
-		m.markDelivery(di)
-		m.putReturned(s, seq)
+	case seq >= ln.to && bl.store.matches(s.filter.selector, mi, 0):
+		di := bl.store.newDelivery(s, mi)
+		bl.store.deliveries.at(di).gen = s.purgeGen
+		bl.store.markDelivery(di)
+		bl.putReturned(s, seq)
 	default:
-		m.finish(s, mi)
+		bl.finish(s, mi)
 	}
-	return 1 + len(m.headBuf)/headPerStep
+	return 1 + len(bl.entry.headBuf)/headPerStep
 }
 
 // cleanFor takes a message out of a subscription that dies, where it is pending there.
-func (m *Machine) cleanFor(s *subscription, ln *lane, mi uint32) {
-	m.steps++
-	seq := m.messages.at(mi).seq
-	switch di := m.deliveryOf(s, mi); {
+func (bl *backlog) cleanFor(s *subscription, ln *lane, mi uint32) {
+	bl.entry.steps++
+	seq := bl.store.messages.at(mi).seq
+	switch di := bl.store.deliveryOf(s, mi); {
 	case di != 0:
-		mark := m.deliveries.at(di).flags&deliverySkipped != 0
-		m.dropDelivery(s, di)
+		mark := bl.store.deliveries.at(di).flags&deliverySkipped != 0
+		bl.store.dropDelivery(s, di)
 		s.left--
 		if !mark {
-			m.finish(s, mi)
+			bl.finish(s, mi)
 		}
 	case seq >= ln.cursor:
 		s.left--
-		m.finish(s, mi)
+		bl.finish(s, mi)
 	}
 }
 
 // dropDeliveries forgets what subscriptions of a deleted topic know of a message.
-func (m *Machine) dropDeliveries(a *address, mi uint32) {
+func (bl *backlog) dropDeliveries(a *address, mi uint32) {
 	for _, s := range a.subs {
-		if di := m.deliveryOf(s, mi); di != 0 {
-			m.dropDelivery(s, di)
+		if di := bl.store.deliveryOf(s, mi); di != 0 {
+			bl.store.dropDelivery(s, di)
 		}
-		m.steps++
+		bl.entry.steps++
 	}
-	m.messages.at(mi).delivery = 0
+	bl.store.messages.at(mi).delivery = 0
 }
 
 // countPending counts again for how many subscriptions each message of a topic is there.
@@ -308,7 +301,7 @@ func (m *loader) countDelivery(s *subscription, d *delivery) {
 	if s.slot == 0 || s.address.dying {
 		return
 	}
-	p := m.messages.at(d.message)
+	p := m.store.messages.at(d.message)
 	ln := s.lane(p.seq)
 	covered := p.seq >= ln.cursor && (!s.dying || p.seq < ln.to)
 	switch mark := d.flags&deliverySkipped != 0; {
@@ -324,13 +317,13 @@ func (m *loader) countDelivery(s *subscription, d *delivery) {
 // pendingBetween counts messages of a lane as pending for so many subscriptions, and returns their size.
 func (m *loader) pendingBetween(a *address, from, to uint64, count uint32) (bytes uint64) {
 	for seq := from; seq < to; {
-		if m.chunk(a, seq>>chunkBits) == 0 {
+		if m.store.chunk(a, seq>>chunkBits) == 0 {
 			seq = (seq>>chunkBits + 1) << chunkBits
 			continue
 		}
-		if mi := m.find(a, seq); mi != 0 {
-			m.messages.at(mi).delivery += count
-			bytes += uint64(m.messages.at(mi).size & sizeMask)
+		if mi := m.store.find(a, seq); mi != 0 {
+			m.store.messages.at(mi).delivery += count
+			bytes += uint64(m.store.messages.at(mi).size & sizeMask)
 		}
 		seq++
 	}

@@ -232,8 +232,8 @@ func BenchmarkLoad(b *testing.B) {
 				}
 			}
 		})
-		if err != nil || loaded.messages.live() != n {
-			b.Fatal(err, loaded.messages.live())
+		if err != nil || loaded.store.messages.live() != n {
+			b.Fatal(err, loaded.store.messages.live())
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/n, "ns/message")

@@ -40,9 +40,10 @@ type KeyReader interface {
 	Get(key, dst []byte) (value []byte, ok bool, err error)
 }
 
-// CheckBodies sees that every message of a state has its body, of the length that it says, and counts the bodies that belong to none. Load
-// reads none of them. It walks over messages, dead letters and bodies side by side, in the order of their keys, and keeps only the places
-// that dead letters name. The state isn't changed meanwhile. An error is of reading.
+// CheckBodies sees that every message of a state has its body, of the length that it says, and counts the bodies that
+// belong to none. Load reads none of them. It walks over messages, dead letters and bodies side by side, in the order
+// of their keys, and keeps only the places that dead letters name. The state isn't changed meanwhile. An error is of
+// reading.
 func CheckBodies(group uint16, from KeyReader) (r BodyReport, err error) {
 	w := bodyWalk{group: group, from: from, out: &r}
 	bodyFrom, bodyTo := BodyRange(group)
@@ -59,7 +60,8 @@ func CheckBodies(group uint16, from KeyReader) (r BodyReport, err error) {
 	return r, err
 }
 
-// side is one of the cursors that are walked side by side. Its place is a key without group and kind: incarnation and number.
+// side is one of the cursors that are walked side by side. Its place is a key without group and kind: incarnation and
+// number.
 type side struct {
 	next  Cursor
 	begun bool
@@ -176,7 +178,8 @@ func (w *bodyWalk) deadLetter(place []byte, size uint64) (err error) {
 	return err
 }
 
-// claim notes a body that dead letters name: those of a topic's subscriptions share it, and so do copies, also with the message while that is there.
+// claim notes a body that dead letters name: those of a topic's subscriptions share it, and so do copies, also with the
+// message while that is there.
 func (w *bodyWalk) claim(place []byte) error {
 	if _, again := w.claims[string(place)]; again {
 		return nil

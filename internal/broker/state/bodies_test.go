@@ -47,7 +47,7 @@ func TestCheckBodies(t *testing.T) {
 	b.do(1, &command.QueueCreate{Name: "q"})
 	p.send("q", "again")
 	b.tick(0)
-	inc := func(queue string) command.Incarnation { return b.m.byName[queue].inc }
+	inc := func(queue string) command.Incarnation { return b.m.addresses.byName[queue].inc }
 	body := func(queue string, n uint64) string { return string(MessageKey(nil, testGroup, inc(queue), n)) }
 	dead := func(n uint64) string { return string(appendMessageKey(nil, testGroup, keyMoved, inc("DLQ.q"), n)) }
 	for name, c := range map[string]struct {

@@ -5,8 +5,29 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Bounds of one principal: transactions that are prepared, or were decided by an operator without the owner's knowing; and decided ones, which are remembered so
-// that a second decision gets the first one's answer (C15).
+// branchTable lists prepared transactions and remembers their decisions. transactions prepares and decides them.
+type branchTable struct {
+	writer  *writer
+	entry   *entry
+	cluster *clusterState
+	totals  *totals
+	access  *accessControl
+
+	of       map[string]*ownBranches // by principal
+	byTx     map[command.TxID]*branch
+	told     timers[*branch]
+	reserved reservations
+
+	dirty dirtyBranches
+}
+
+// dirtyBranches lists what the current entry has changed in branchTable, for flush to write.
+type dirtyBranches struct {
+	branches []*branch
+}
+
+// Bounds of one principal: transactions that are prepared, or were decided by an operator without the owner's knowing;
+// and decided ones, which are remembered so that a second decision gets the first one's answer (C15).
 const (
 	maxPrepared = 10_000
 	maxDecided  = 20_000
@@ -36,18 +57,6 @@ type keptSettle struct {
 	keeper uint64
 	ref    command.DeliveryRef
 	command.Disposition
-}
-
-// branches are all of them.
-type branches struct {
-	of       map[string]*ownBranches // by principal
-	byTx     map[command.TxID]*branch
-	told     timers[*branch]
-	reserved reservations
-}
-
-func newBranches() branches {
-	return branches{of: make(map[string]*ownBranches), byTx: make(map[command.TxID]*branch), reserved: reservations{}}
 }
 
 // ownBranches are those of one principal.
@@ -102,25 +111,25 @@ func (o *ownBranches) undecided() (xids []string) {
 }
 
 // addBranch puts a new or loaded one into the tables.
-func (m *Machine) addBranch(b *branch) {
-	of := m.branches.of[b.owner.principal]
+func (bt *branchTable) addBranch(b *branch) {
+	of := bt.of[b.owner.principal]
 	if of == nil {
 		of = &ownBranches{byXID: make(map[string]*branch), waiting: make(map[string]*branch), told: timers[*branch]{which: 1}}
-		m.branches.of[b.owner.principal] = of
+		bt.of[b.owner.principal] = of
 	}
 	of.byXID[b.xid] = b
 	if !b.tx.IsZero() {
-		m.branches.byTx[b.tx] = b
+		bt.byTx[b.tx] = b
 	}
-	m.kept += b.bytes()
-	m.branches.reserved.add(b.sends)
-	m.accounts.of(b.owner.principal).reserve(b.sends)
-	m.orderBranch(b)
+	bt.totals.kept += b.bytes()
+	bt.reserved.add(b.sends)
+	bt.access.accounts.of(b.owner.principal).reserve(b.sends)
+	bt.orderBranch(b)
 }
 
-func (m *Machine) orderBranch(b *branch) {
-	m.branches.told.update(b, b.gone)
-	of := m.branches.of[b.owner.principal]
+func (bt *branchTable) orderBranch(b *branch) {
+	bt.told.update(b, b.gone)
+	of := bt.of[b.owner.principal]
 	of.told.update(b, b.gone)
 	if b.retainUntil == 0 && !b.gone {
 		of.waiting[b.xid] = b
@@ -130,53 +139,53 @@ func (m *Machine) orderBranch(b *branch) {
 }
 
 // toldOwner begins the retention of a decided one. It doesn't end it: the answer may be lost on its way.
-func (m *Machine) toldOwner(b *branch) {
+func (bt *branchTable) toldOwner(b *branch) {
 	if b.retainUntil != 0 {
 		return
 	}
-	if told := m.branches.of[b.owner.principal].told.heap; len(told) >= maxDecided {
-		m.forgetBranch(told[0])
+	if told := bt.of[b.owner.principal].told.heap; len(told) >= maxDecided {
+		bt.forgetBranch(told[0])
 	}
-	b.retainUntil = m.civil.kept() + retention
-	m.orderBranch(b)
-	m.markBranch(b)
+	b.retainUntil = bt.cluster.civil.kept() + retention
+	bt.orderBranch(b)
+	bt.markBranch(b)
 }
 
 // forgetBranch takes a decided one out of the tables.
-func (m *Machine) forgetBranch(b *branch) {
+func (bt *branchTable) forgetBranch(b *branch) {
 	b.gone = true
-	m.orderBranch(b)
-	of := m.branches.of[b.owner.principal]
+	bt.orderBranch(b)
+	of := bt.of[b.owner.principal]
 	if delete(of.byXID, b.xid); len(of.byXID) == 0 {
-		delete(m.branches.of, b.owner.principal)
+		delete(bt.of, b.owner.principal)
 	}
-	delete(m.branches.byTx, b.tx)
-	m.kept -= b.bytes()
-	m.markBranch(b)
-	m.steps++
+	delete(bt.byTx, b.tx)
+	bt.totals.kept -= b.bytes()
+	bt.markBranch(b)
+	bt.entry.steps++
 }
 
-// forgetBranches forgets those whose retention is over, until m.steps reaches limit.
-func (m *Machine) forgetBranches(limit int) {
-	for m.branches.told.next() <= m.civil.kept() && m.steps < limit {
-		m.forgetBranch(m.branches.told.heap[0])
+// forgetBranches forgets those whose retention is over, until entry.steps reaches limit.
+func (bt *branchTable) forgetBranches(limit int) {
+	for bt.told.next() <= bt.cluster.civil.kept() && bt.entry.steps < limit {
+		bt.forgetBranch(bt.told.heap[0])
 	}
 }
 
-func (m *Machine) markBranch(b *branch) {
+func (bt *branchTable) markBranch(b *branch) {
 	if !mutant.On(mutant.PreparedNotStored) && b.mark() {
-		m.dirty.branches = append(m.dirty.branches, b)
+		bt.dirty.branches = append(bt.dirty.branches, b)
 	}
 }
 
-func (m *Machine) flushBranches() {
-	for _, b := range m.dirty.branches {
-		m.write(&b.object, appendIDKey(m.keyBuf[:0], m.group, keyBranch, b.id), b.encode)
-		if cap(m.valueBuf) > command.MaxPlain { // it had all messages of a transaction
-			m.valueBuf = nil
+func (bt *branchTable) flushBranches() {
+	for _, b := range bt.dirty.branches {
+		bt.writer.write(&b.object, appendIDKey(bt.writer.keyBuf[:0], bt.writer.group, keyBranch, b.id), b.encode)
+		if cap(bt.writer.valueBuf) > command.MaxPlain { // it had all messages of a transaction
+			bt.writer.valueBuf = nil
 		}
 	}
-	m.dirty.branches = emptied(m.dirty.branches)
+	bt.dirty.branches = emptied(bt.dirty.branches)
 }
 
 func (b *branch) encode(dst []byte) []byte {
@@ -211,9 +220,11 @@ func (m *loader) branch(k, v *fields) {
 		b.settles = append(b.settles, s)
 	}
 	for range min(v.uint(), command.MaxTxOperations) {
-		b.sends = append(b.sends, command.TxSend{Address: v.string(), Routing: command.Routing(v.byte()), Message: []byte(v.string())})
+		b.sends = append(b.sends, command.TxSend{
+			Address: v.string(), Routing: command.Routing(v.byte()), Message: []byte(v.string()),
+		})
 	}
-	m.addBranch(b)
+	m.branches.addBranch(b)
 }
 
 // BranchInfo is what admin shows of a transaction that was prepared.
@@ -224,11 +235,13 @@ type BranchInfo struct {
 	Outcome command.TxOutcome
 	// Prepared and Decided are civil time in ms; Decided is 0 while Outcome is TxPrepared.
 	Prepared, Decided int64
-	// Sends and Holds count by address what it will store, and the deliveries that it has settled; empty once it is decided. They are the caller's.
+	// Sends and Holds count by address what it will store, and the deliveries that it has settled; empty once it is
+	// decided. They are the caller's.
 	Sends, Holds map[string]int
 }
 
-// Branches lists, by principal and xid, what waits for somebody: transactions that are prepared, and those of whose heuristic outcome the owner wasn't told (C7).
+// Branches lists, by principal and xid, what waits for somebody: transactions that are prepared, and those of whose
+// heuristic outcome the owner wasn't told (C7).
 func (m *Machine) Branches() (all []BranchInfo) {
 	for _, principal := range sortedKeys(m.branches.of) {
 		of := m.branches.of[principal]
@@ -248,9 +261,27 @@ func (m *Machine) branchInfo(b *branch) BranchInfo {
 		info.Sends[b.sends[i].Address]++
 	}
 	for i := range b.settles {
-		if l := m.linkByID[b.settles[i].keeper]; l != nil {
+		if l := m.links.byID[b.settles[i].keeper]; l != nil {
 			info.Holds[l.sub.address.name]++
 		}
 	}
 	return info
+}
+
+// reservedAt returns what prepared transactions will send to a. Before level 3 nothing was reserved.
+func (bt *branchTable) reservedAt(a *address) reservation {
+	if len(bt.reserved) == 0 || !bt.cluster.uniformAdmission() {
+		return reservation{}
+	}
+	return bt.reserved[a.name]
+}
+
+// affords says whether this entry can do so many steps more for a command of a few bytes, of which it may have
+// thousands [4.2]. The first always can.
+func (bt *branchTable) affords(steps int) bool {
+	if bt.entry.branchSteps > 0 && bt.entry.branchSteps+steps > bt.entry.maxSteps {
+		return false
+	}
+	bt.entry.branchSteps += steps
+	return true
 }

@@ -32,20 +32,21 @@ func NewBrowser(q command.Browse) (*Browser, error) {
 	return b, err
 }
 
-// Slice answers a browser. It has a place in each lane, so that it sees also what comes with a higher priority than what it
-// has seen. steps is what the answer has cost, 1 up.
+// Slice answers a browser. It has a place in each lane, so that it sees also what comes with a higher priority than
+// what it has seen. steps is what the answer has cost, 1 up.
 func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	s = command.BrowseSlice{Link: b.Link, Turn: b.Turn, Next: b.After}
-	a := m.byName[b.Queue]
+	a := m.addresses.byName[b.Queue]
 	if a == nil || a.topic && !b.Reads.Existing || b.Incarnation != 0 && a.inc != b.Incarnation {
 		return s, 1
 	}
-	if s.Refusal = checkOwner(a, m.conns[b.Conn]); s.Refusal != nil {
+	if s.Refusal = checkOwner(a, m.clients.conns[b.Conn]); s.Refusal != nil {
 		return s, 1
 	}
 	l := look{a: a, s: a.queue, most: min(b.Most, command.MaxBrowsed), fits: b.fits}
 	if b.Reads.Existing {
-		if l.s, s.Refusal = m.qualified(a, &b.Reads, m.conns[b.Conn]); s.Refusal != nil || b.Life != 0 && l.s.id != b.Life {
+		if l.s, s.Refusal = m.addresses.qualified(a, &b.Reads, m.clients.conns[b.Conn]); s.Refusal != nil ||
+			b.Life != 0 && l.s.id != b.Life {
 			return s, 1
 		}
 		s.Life = l.s.id
@@ -63,12 +64,15 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	return s, l.steps + 1
 }
 
-// Browse appends to dst messages of a queue, held ones and those that are still to be delivered included, behind the position after (0: from the beginning), in the order in which they are handed out,
-// until it has most of them or has looked at so many places that the others have waited long enough: it is one slice [4.7]. next is what the following call
-// passes as after; more says that there may be more. ok is false where there is no queue of that name, or it isn't inc (0: any).
-// With fits they are those alone that it selects. Overlays are borrowed.
-func (m *Machine) Browse(dst []command.Browsed, name string, inc command.Incarnation, after uint64, most int, fits *selector.Selector) (list []command.Browsed, of command.Incarnation, next uint64, more, ok bool) {
-	a := m.byName[name]
+// Browse appends to dst messages of a queue, held ones and those that are still to be delivered included, behind the
+// position after (0: from the beginning), in the order in which they are handed out, until it has most of them or has
+// looked at so many places that the others have waited long enough: it is one slice [4.7]. next is what the following
+// call passes as after; more says that there may be more. ok is false where there is no queue of that name, or it isn't
+// inc (0: any). With fits they are those alone that it selects. Overlays are borrowed.
+func (m *Machine) Browse(
+	dst []command.Browsed, name string, inc command.Incarnation, after uint64, most int, fits *selector.Selector,
+) (list []command.Browsed, of command.Incarnation, next uint64, more, ok bool) {
+	a := m.addresses.byName[name]
 	if a == nil || inc != 0 && a.inc != inc {
 		return dst, 0, after, false, false
 	}
@@ -105,15 +109,15 @@ type look struct {
 // look goes on from a number to before another of the same lane, and gives the first that it has not looked at.
 func (m *Machine) look(l *look, seq, to uint64) uint64 {
 	for ; seq < to && l.most > 0 && l.steps < browseSteps; l.steps++ {
-		if m.chunk(l.a, seq>>chunkBits) == 0 {
+		if m.store.chunk(l.a, seq>>chunkBits) == 0 {
 			seq = min((seq>>chunkBits+1)<<chunkBits, to)
 			continue
 		}
-		if mi := m.find(l.a, seq); mi != 0 {
+		if mi := m.store.find(l.a, seq); mi != 0 {
 			if l.s.filter != nil {
 				l.steps += matchSteps
 			}
-			if m.has(l.s, mi) {
+			if m.backlog.has(l.s, mi) {
 				m.show(l, seq, mi)
 			}
 		}
@@ -128,12 +132,12 @@ func (m *Machine) show(l *look, seq uint64, mi uint32) {
 	if x.Delayed && !l.delayed {
 		return
 	}
-	if !x.Held && m.expired(mi) {
+	if !x.Held && m.store.expired(mi) {
 		return // its going is a matter of work
 	}
 	if l.fits != nil {
-		fits := m.matches(l.fits, mi, x.Count)
-		l.steps += matchSteps + len(m.headBuf)/headPerStep
+		fits := m.store.matches(l.fits, mi, x.Count)
+		l.steps += matchSteps + len(m.entry.headBuf)/headPerStep
 		if !fits {
 			return
 		}
@@ -148,15 +152,16 @@ func (m *Machine) show(l *look, seq uint64, mi uint32) {
 // withImportedDeaths adds to an overlay without deaths those that a message was sent with. An imported dead letter has
 // them there, and operators retry it like any other.
 func (m *Machine) withImportedDeaths(overlay []byte, mi uint32) []byte {
-	m.headBuf = m.head(m.headBuf[:0], mi)
-	deaths := annotation(splitHead(m.headBuf).annotations, annotationDeath)
+	m.entry.headBuf = m.store.head(m.entry.headBuf[:0], mi)
+	deaths := annotation(splitHead(m.entry.headBuf).annotations, annotationDeath)
 	if deaths == nil || overlayValue(overlay, annotationDeath) != nil {
 		return overlay
 	}
 	return mergeOverlay(overlay, wrapMap(append(appendSymbol(nil, annotationDeath), deaths...), 2))
 }
 
-// laneFrom is the index of the lane in which a browser goes on that has come to a position, whoever made that up; 0 for one that begins.
+// laneFrom is the index of the lane in which a browser goes on that has come to a position, whoever made that up; 0 for
+// one that begins.
 func (a *address) laneFrom(position uint64) int {
 	if position == 0 {
 		return 0
@@ -165,35 +170,12 @@ func (a *address) laneFrom(position uint64) int {
 	return at
 }
 
-// has reports whether a message belongs to s, in any state.
-func (m *Machine) has(s *subscription, mi uint32) bool {
-	seq := m.messages.at(mi).seq
-	if s.slot == 0 {
-		return !m.purged(s, seq, mi)
-	}
-	if di := m.deliveryOf(s, mi); di != 0 {
-		d := m.deliveries.at(di)
-		return d.flags&deliverySkipped == 0 && (d.link != 0 || d.gen == s.purgeGen)
-	}
-	ln := s.lane(seq)
-	return seq >= max(ln.cursor, ln.to) && m.selects(s, mi)
-}
-
-// purged says that a message is one of those that a purge has taken and not dropped yet.
-func (m *Machine) purged(s *subscription, seq uint64, mi uint32) bool {
-	di := m.deliveryOf(s, mi)
-	if di == 0 {
-		ln := s.lane(seq)
-		return seq >= ln.from && seq < ln.to
-	}
-	d := m.deliveries.at(di)
-	return d.link == 0 && d.gen != s.purgeGen
-}
-
 func (m *Machine) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
-	b := command.Browsed{Position: seq, Overlay: m.overlayOf(s, mi), Expires: m.civil.when(m.expiresAt(mi))}
-	if di := m.deliveryOf(s, mi); di != 0 {
-		d := m.deliveries.at(di)
+	b := command.Browsed{
+		Position: seq, Overlay: m.store.overlayOf(s, mi), Expires: m.cluster.civil.when(m.store.expiresAt(mi)),
+	}
+	if di := m.store.deliveryOf(s, mi); di != 0 {
+		d := m.store.deliveries.at(di)
 		b.Count, b.Held, b.Delayed = d.count, d.link != 0, d.flags&deliveryDelayed != 0
 	}
 	return b

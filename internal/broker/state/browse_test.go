@@ -86,7 +86,7 @@ func TestBrowsePurged(t *testing.T) {
 	for range 200 {
 		p.send("q", "x", "y")
 	}
-	b.m.maxSteps, b.m.leastSteps = 20, 10
+	b.m.entry.maxSteps, b.m.entry.leastSteps = 20, 10
 	p.do(1, &command.QueuePurge{Request: 1, Name: "q"})
 	p.send("q", "z")
 	if got := b.browseAll("q", 10); got != "z" {
@@ -229,7 +229,7 @@ func TestBrowseExpired(t *testing.T) {
 		return len(list)
 	}
 	before := seen()
-	b.m.civil.now += 1000 // no entry has come that could drop it
+	b.m.cluster.civil.now += 1000 // no entry has come that could drop it
 	if after := seen(); before != 3 || after != 2 {
 		t.Errorf("%d messages, and %d when two have expired of which one is held", before, after)
 	}

@@ -118,9 +118,9 @@ func newBundleAt(t testing.TB, level uint32) *bundle { return foundBundle(t, lev
 // finalize raises the cluster to the newest feature level.
 func (b *bundle) finalize() {
 	b.Helper()
-	for level := b.m.level.number + 1; level <= command.Level; level++ {
+	for level := b.m.cluster.level.number + 1; level <= command.Level; level++ {
 		b.do(1, &command.Finalize{Level: level, Version: "v1"})
-		if b.m.level.number != level {
+		if b.m.cluster.level.number != level {
 			b.Fatalf("finalize to level %d: %+v", level, b.effects)
 		}
 	}
@@ -169,7 +169,7 @@ const noneReceived = 1 << 63
 // was handed out.
 func (b *bundle) received(c command.Command) {
 	fill := func(conn command.ConnID, number uint32, n *uint64) {
-		switch c := b.m.conns[conn]; {
+		switch c := b.m.clients.conns[conn]; {
 		case *n == noneReceived:
 			*n = 0
 		case *n == 0 && c != nil && c.links[number] != nil:
@@ -230,7 +230,7 @@ func (b *bundle) do(n command.NodeID, cs ...command.Command) []command.Effect {
 // entry applies records as one entry.
 func (b *bundle) entry(records ...command.Record) []command.Effect {
 	b.Helper()
-	e := command.AppendEntry(nil, command.EntryHeader{Civil: b.civil, Running: b.running, Sets: b.m.civil.sets})
+	e := command.AppendEntry(nil, command.EntryHeader{Civil: b.civil, Running: b.running, Sets: b.m.cluster.civil.sets})
 	for _, r := range records {
 		e = command.AppendRecord(e, r)
 	}
@@ -262,7 +262,8 @@ func (b *bundle) run(apply func(*Machine, Changes) ([]command.Effect, error)) []
 		if twin, err = Load(testGroup, b.disk.next(testGroup)); err != nil {
 			b.Fatalf("entry %d: load: %v", b.index, err)
 		}
-		twin.maxSteps, twin.leastSteps, twin.maxLost, twin.maxGroups = b.m.maxSteps, b.m.leastSteps, b.m.maxLost, b.m.maxGroups
+		twin.entry.maxSteps, twin.entry.leastSteps, twin.senders.maxLost, twin.backlog.maxGroups = b.m.entry.maxSteps,
+			b.m.entry.leastSteps, b.m.senders.maxLost, b.m.backlog.maxGroups
 		twin.duplicates.most = b.m.duplicates.most
 		b.same("the loaded machine", b.m.dump(), twin.dump())
 		before = b.disk.copy()

@@ -27,7 +27,7 @@ func TestChaosOfQueueRules(t *testing.T) {
 				c.bytes[i] = byte(r.Uint32())
 			}
 			if c.chance(50) {
-				c.m.maxSteps, c.m.leastSteps = 6, 4
+				c.m.entry.maxSteps, c.m.entry.leastSteps = 6, 4
 			}
 			p := c.connect(1, "p")
 			for len(c.bytes) > 0 {
@@ -47,13 +47,14 @@ func TestChaosOfQueueRules(t *testing.T) {
 				t.Fatalf("%+v, %v", r, err)
 			}
 			c.single = true
-			for i := 0; c.m.Next().Job || c.m.nextExpiry() != Never; i++ {
+			for i := 0; c.m.Next().Job || c.m.store.nextExpiry() != Never; i++ {
 				if c.tick(hour); i > 2*maxHops {
 					t.Fatalf("the broker does not come to rest:\n%s", c.m.dump())
 				}
 			}
 			c.finishUp()
-			if n := c.m.timers.live() + len(c.m.lifetimes) + len(c.m.backoffs) + len(c.m.branches.reserved); n != 0 {
+			if n := c.m.store.timers.live() + len(c.m.store.lifetimes) + len(c.m.store.backoffs) +
+				len(c.m.branches.reserved); n != 0 {
 				t.Fatalf("%d timers or reservations are left", n)
 			}
 		})
@@ -75,7 +76,7 @@ func (c *chaos) ruleCommand(p *peer) command.Command {
 	case k < 11:
 		s := c.ruleSend()
 		return &command.Send{Conn: p.id, Address: s.Address, Routing: s.Routing, Create: true, Message: s.Message}
-	case k < 26 && c.m.conns[p.id].links[link] == nil:
+	case k < 26 && c.m.clients.conns[p.id].links[link] == nil:
 		return c.ruleLink(p, link)
 	case k < 18:
 		return &command.Allow{Conn: p.id, Link: link, Messages: uint32(1 + c.n(3)), Bytes: 1000}

@@ -51,8 +51,8 @@ func (c *chaos) queue() string {
 		return []string{"a", "a", "a", "t"}[c.n(4)]
 	}
 	if c.chance(10) {
-		for _, inc := range sortedKeys(c.m.byInc) {
-			if a := c.m.byInc[inc]; a.temporary != nil && c.chance(50) {
+		for _, inc := range sortedKeys(c.m.addresses.byInc) {
+			if a := c.m.addresses.byInc[inc]; a.temporary != nil && c.chance(50) {
 				return a.name
 			}
 		}
@@ -94,7 +94,7 @@ func (c *chaos) lifetime() command.Lifetime { return command.Lifetime(max(0, c.n
 
 // link is a link number, most often one that is there.
 func (c *chaos) link(p *peer) uint32 {
-	if x := c.m.conns[p.id]; x != nil && len(x.links) > 0 && c.chance(75) {
+	if x := c.m.clients.conns[p.id]; x != nil && len(x.links) > 0 && c.chance(75) {
 		numbers := sortedKeys(x.links)
 		return numbers[c.n(len(numbers))]
 	}
@@ -103,7 +103,7 @@ func (c *chaos) link(p *peer) uint32 {
 
 // session is most often one that is open on the connection.
 func (c *chaos) session(p *peer) (id command.SessionID) {
-	if x := c.m.conns[p.id]; x != nil && len(x.sessions) > 0 && c.chance(75) {
+	if x := c.m.clients.conns[p.id]; x != nil && len(x.sessions) > 0 && c.chance(75) {
 		return x.sessions[c.n(len(x.sessions))].id
 	}
 	if len(c.sessions) > 0 && c.chance(85) {
@@ -114,9 +114,10 @@ func (c *chaos) session(p *peer) (id command.SessionID) {
 
 // waiting is most often a session of the connection's client that could resume.
 func (c *chaos) waiting(p *peer) command.SessionID {
-	if x := c.m.conns[p.id]; x != nil && c.chance(80) {
+	if x := c.m.clients.conns[p.id]; x != nil && c.chance(80) {
 		for _, id := range c.sessions {
-			if s := c.m.sessions[id]; s != nil && s.client == x.client && s.process == x.nonce && s.conn == nil && c.chance(50) {
+			if s := c.m.sessions.byID[id]; s != nil && s.client == x.client && s.process == x.nonce && s.conn == nil &&
+				c.chance(50) {
 				return id
 			}
 		}
@@ -126,10 +127,10 @@ func (c *chaos) waiting(p *peer) command.SessionID {
 
 // someRefs are deliveries, most of them the link's own.
 func (c *chaos) someRefs(p *peer, link uint32) (refs []command.DeliveryRef) {
-	if x := c.m.conns[p.id]; x != nil && x.links[link] != nil && c.chance(85) {
-		for di := x.links[link].first; di != 0 && len(refs) < 5; di = c.m.deliveries.at(di).next {
-			if d := c.m.deliveries.at(di); c.chance(50) {
-				refs = append(refs, command.DeliveryRef{Message: c.m.messages.at(d.message).seq, Attempt: d.attempt})
+	if x := c.m.clients.conns[p.id]; x != nil && x.links[link] != nil && c.chance(85) {
+		for di := x.links[link].first; di != 0 && len(refs) < 5; di = c.m.store.deliveries.at(di).next {
+			if d := c.m.store.deliveries.at(di); c.chance(50) {
+				refs = append(refs, command.DeliveryRef{Message: c.m.store.messages.at(d.message).seq, Attempt: d.attempt})
 			}
 		}
 	}
@@ -246,7 +247,7 @@ func (c *chaos) command(p *peer) command.Command {
 			o.Subscription.Durable, o.Subscription.Shared = c.chance(3), c.chance(3)
 			return o
 		}
-		if s := c.m.sessions[o.Session]; s != nil && s.links[o.Name] != nil && c.chance(80) {
+		if s := c.m.sessions.byID[o.Session]; s != nil && s.links[o.Name] != nil && c.chance(80) {
 			sub := s.links[o.Name].sub
 			o.Address, o.Routing, o.Subscription = sub.address.name, command.AnyRouting, sub.is
 			if c.chance(70) {
@@ -254,11 +255,11 @@ func (c *chaos) command(p *peer) command.Command {
 					o.Filter = sub.filter.bytes()
 				}
 			}
-			for di := s.links[o.Name].first; di != 0 && o.Resume; di = c.m.deliveries.at(di).next {
-				if d := c.m.deliveries.at(di); c.chance(60) {
+			for di := s.links[o.Name].first; di != 0 && o.Resume; di = c.m.store.deliveries.at(di).next {
+				if d := c.m.store.deliveries.at(di); c.chance(60) {
 					o.Unsettled = append(o.Unsettled, command.Unsettled{
 						Incarnation: s.links[o.Name].sub.address.inc,
-						Ref:         command.DeliveryRef{Message: c.m.messages.at(d.message).seq, Attempt: d.attempt},
+						Ref:         command.DeliveryRef{Message: c.m.store.messages.at(d.message).seq, Attempt: d.attempt},
 					})
 				}
 			}
@@ -285,7 +286,7 @@ func (c *chaos) command(p *peer) command.Command {
 		}
 		return s
 	case 6:
-		if x := c.m.conns[p.id]; x != nil && len(x.attached) > 0 && c.chance(60) {
+		if x := c.m.clients.conns[p.id]; x != nil && len(x.attached) > 0 && c.chance(60) {
 			link = sortedKeys(x.attached)[0]
 		}
 		return &command.SenderEnd{Conn: p.id, Link: link, Closed: c.chance(50)}
@@ -299,7 +300,7 @@ func (c *chaos) command(p *peer) command.Command {
 		if c.chance(60) {
 			s.Target = c.inc(q)
 		}
-		if x := c.m.conns[p.id]; x != nil && len(x.attached) > 0 && c.chance(60) {
+		if x := c.m.clients.conns[p.id]; x != nil && len(x.attached) > 0 && c.chance(60) {
 			s.Link, s.Number = sortedKeys(x.attached)[0], 0
 			if splitHead(s.Message).properties == nil {
 				s.Message = identified(fmt.Sprint("id", c.n(20)), s.Message)
@@ -313,7 +314,7 @@ func (c *chaos) command(p *peer) command.Command {
 		}
 		return s
 	case 15:
-		if x := c.m.conns[p.id]; x != nil && len(x.senders) > 0 {
+		if x := c.m.clients.conns[p.id]; x != nil && len(x.senders) > 0 {
 			link = sortedKeys(x.senders)[0]
 		}
 		return &command.SendForget{Conn: p.id, Link: link, Numbers: []uint64{uint64(c.n(6)), uint64(c.n(20))}}
@@ -374,7 +375,9 @@ func (c *chaos) decision(p *peer) command.Command {
 
 // step applies one random entry.
 func (c *chaos) step() {
-	c.conns = slices.DeleteFunc(c.conns, func(p *peer) bool { return c.m.conns[p.id] == nil && len(c.conns) > 3 && !c.chance(10) })
+	c.conns = slices.DeleteFunc(c.conns, func(p *peer) bool {
+		return c.m.clients.conns[p.id] == nil && len(c.conns) > 3 && !c.chance(10)
+	})
 	switch k := c.n(100); {
 	case k == 99 && c.chance(15):
 		c.newHistory() // nothing of the old one is found any more
@@ -398,7 +401,7 @@ func (c *chaos) step() {
 		c.policyStep()
 	case k == 4 && c.chance(50):
 		c.clusterCommand()
-	case k < 7 || len(c.conns) == 0 || k < 30 && len(c.m.conns) < 3:
+	case k < 7 || len(c.conns) == 0 || k < 30 && len(c.m.clients.conns) < 3:
 		c.locals++
 		n := command.NodeID(1 + c.n(3))
 		c.do(n, &command.ConnOpen{
@@ -417,7 +420,7 @@ func (c *chaos) step() {
 	case k < 36:
 		var cs []command.Command
 		for _, name := range []string{"alice", "bob"} {
-			if !c.m.guarded { // from now on connections need a user
+			if !c.m.access.guarded { // from now on connections need a user
 				cs = append(cs, &command.UserPut{Rule: command.UserNew, Name: name})
 			}
 		}
@@ -527,7 +530,7 @@ func (c *chaos) clusterCommand() {
 	default:
 		to := c.civil + int64(c.n(200)-150)*3_600_000
 		c.do(command.NodeID(1+c.n(3)), &command.SetTime{Request: 1, Civil: to, By: "chaos"})
-		if c.m.civil.now == to { // not through a node that is down
+		if c.m.cluster.civil.now == to { // not through a node that is down
 			c.civil = to
 		}
 	}
@@ -566,12 +569,12 @@ func (c *chaos) refusedChangesNothing() {
 
 // browses looks at a topic's subscription by its name, which has to show all that waits there or is held.
 func (c *chaos) browses() {
-	a := c.m.byName["t"]
-	if a == nil || len(a.subs) == 0 || len(c.m.conns) == 0 || !c.chance(20) {
+	a := c.m.addresses.byName["t"]
+	if a == nil || len(a.subs) == 0 || len(c.m.clients.conns) == 0 || !c.chance(20) {
 		return
 	}
 	s := a.subs[c.n(len(a.subs))]
-	ids := sortedKeys(c.m.conns)
+	ids := sortedKeys(c.m.clients.conns)
 	x, err := NewBrowser(command.Browse{Conn: ids[c.n(len(ids))], Queue: "t", Most: command.MaxBrowsed, Reads: command.Subscription{Existing: true, Name: s.is.Name, Durable: s.is.Durable}})
 	if err != nil {
 		c.Fatal(err)
@@ -581,7 +584,7 @@ func (c *chaos) browses() {
 		return
 	}
 	got, want := uint64(len(slice.Messages)), s.waiting()+s.inFlight
-	if got > want || got < want && s.filter == nil && c.m.nextExpiry() > c.m.civil.now {
+	if got > want || got < want && s.filter == nil && c.m.store.nextExpiry() > c.m.cluster.civil.now {
 		c.Fatalf("subscription %x shows %d messages, %d wait and %d are held", s.id, got, s.waiting(), s.inFlight)
 	}
 }
@@ -607,7 +610,7 @@ func (c *chaos) learn() {
 				continue
 			}
 			c.refs = append(c.refs, heldRef{p.id, e.Link, e.Incarnation, e.Ref})
-			if x := c.m.conns[p.id]; x != nil && c.m.held(x.links[e.Link], e.Ref) != 0 {
+			if x := c.m.clients.conns[p.id]; x != nil && c.m.store.held(x.links[e.Link], e.Ref) != 0 {
 				held = true
 			}
 		}
@@ -642,7 +645,9 @@ func (c *chaos) finishUp() {
 	c.tick(0)
 	c.tick(2*retention + 1)
 	c.tick(2*retention + 1)
-	if c.m.Sessions() != 0 || len(c.m.clients) != 0 || len(c.m.ofUser) != 0 || len(c.m.linkByID) != 0 || len(c.m.streams) != 0 || len(c.m.results) != 0 || len(c.m.windows) != 0 || len(c.m.lostOf) != 0 {
+	if c.m.Sessions() != 0 || len(c.m.clients.byKey) != 0 || len(c.m.sessions.ofUser) != 0 ||
+		len(c.m.links.byID) != 0 || len(c.m.senders.streams) != 0 || len(c.m.dispatcher.results) != 0 ||
+		len(c.m.senders.windows) != 0 || len(c.m.senders.lostOf) != 0 {
 		c.Fatalf("something is left:\n%s", c.m.dump())
 	}
 	c.up(1)
@@ -665,11 +670,11 @@ func (c *chaos) finishUp() {
 			c.Fatalf("key %x is left", k)
 		}
 	}
-	if c.m.messages.live()+c.m.deliveries.live()+c.m.chunks.live()+
-		len(c.m.overlays)+len(c.m.remarks)+len(c.m.moved)+len(c.m.excluded) != 0 {
+	if c.m.store.messages.live()+c.m.store.deliveries.live()+c.m.store.chunks.live()+
+		len(c.m.store.overlays)+len(c.m.store.remarks)+len(c.m.store.moved)+len(c.m.store.excluded) != 0 {
 		c.Fatal("memory is left")
 	}
-	if d := &c.m.duplicates; d.ids.live()+len(d.newest)+len(d.of)+len(d.due.heap)+len(d.idle.heap)+len(d.windows)-1-len(d.free) != 0 {
+	if d := c.m.duplicates; d.ids.live()+len(d.newest)+len(d.of)+len(d.due.heap)+len(d.idle.heap)+len(d.windows)-1-len(d.free) != 0 {
 		c.Fatalf("duplicate ids are left: %+v", *d)
 	}
 }
@@ -679,7 +684,7 @@ func runChaos(t testing.TB, data []byte) { runTaped(t, data, nil) }
 func runTaped(t testing.TB, data []byte, tape *tape) {
 	c := &chaos{bundle: newTapedBundle(t, tape), bytes: data}
 	if c.chance(50) { // little work an entry: jobs are the rule
-		c.m.maxSteps, c.m.leastSteps, c.m.maxGroups = 6, 4, 2
+		c.m.entry.maxSteps, c.m.entry.leastSteps, c.m.backlog.maxGroups = 6, 4, 2
 		tape.add(tapeFewSteps, 0, nil)
 	}
 	c.crowd = c.chance(40)

@@ -13,7 +13,7 @@ import (
 type Skipped struct{ Index, Sum uint64 }
 
 // Skips lists the entries that were passed over, in the order of their indexes.
-func (m *Machine) Skips() []Skipped { return append([]Skipped(nil), m.skips...) }
+func (m *Machine) Skips() []Skipped { return append([]Skipped(nil), m.cluster.skips...) }
 
 // Skip passes over the entry at index: none of its commands is carried out, of its stamp
 // the times count, and that it was skipped is recorded, and so goes into the digest. No
@@ -24,25 +24,25 @@ func (m *Machine) Skip(index uint64, entry []byte, out Changes) error {
 	if err != nil {
 		return fmt.Errorf("skipping entry %d: %w", index, err)
 	}
-	m.index, m.out = index, out
-	m.advance(h)
-	m.noteSkip(index, entry)
+	m.entry.index, m.writer.out = index, out
+	m.cluster.advance(h)
+	m.cluster.noteSkip(index, entry)
 	m.flush()
-	m.out = nil
+	m.writer.out = nil
 	return nil
 }
 
-func (m *Machine) flushSkips() {
-	for _, s := range m.skips[len(m.skips)-m.newSkips:] {
-		m.keyBuf = appendIDKey(m.keyBuf[:0], m.group, keySkip, s.Index)
-		m.valueBuf = binary.BigEndian.AppendUint64(m.valueBuf[:0], s.Sum)
-		m.insert(m.keyBuf, m.valueBuf)
+func (cl *clusterState) flushSkips() {
+	for _, s := range cl.skips[len(cl.skips)-cl.newSkips:] {
+		cl.writer.keyBuf = appendIDKey(cl.writer.keyBuf[:0], cl.writer.group, keySkip, s.Index)
+		cl.writer.valueBuf = binary.BigEndian.AppendUint64(cl.writer.valueBuf[:0], s.Sum)
+		cl.writer.insert(cl.writer.keyBuf, cl.writer.valueBuf)
 	}
-	m.newSkips = 0
+	cl.newSkips = 0
 }
 
 // noteSkip records that an entry was skipped.
-func (m *Machine) noteSkip(index uint64, entry []byte) {
-	m.skips = append(m.skips, Skipped{Index: index, Sum: xxhash.Sum64(entry)})
-	m.newSkips++
+func (cl *clusterState) noteSkip(index uint64, entry []byte) {
+	cl.skips = append(cl.skips, Skipped{Index: index, Sum: xxhash.Sum64(entry)})
+	cl.newSkips++
 }

@@ -44,8 +44,9 @@ func (t *civilTime) due(kept int64) int64 {
 	return kept - t.shift
 }
 
-// in is the moment of a message that comes so many ms from now: the negative of one of kept, since SetTime must neither stretch nor shorten what counts from a
-// message's coming. One that its sender named is in civil time, which people set right.
+// in is the moment of a message that comes so many ms from now: the negative of one of kept, since SetTime must neither
+// stretch nor shorten what counts from a message's coming. One that its sender named is in civil time, which people set
+// right.
 func (t *civilTime) in(ms int64) int64 { return -(t.kept() + ms) }
 
 // when is the civil time of a message's moment, unless SetTime moves it.
@@ -62,19 +63,20 @@ func (t *civilTime) sooner(a, b int64) bool { return t.when(a) < t.when(b) }
 // reached says that a message's moment has come.
 func (t *civilTime) reached(moment int64) bool { return t.when(moment) <= t.now }
 
-// Lasting is the time that retention, a ttl and a delay are measured in, in ms: civil time without the jumps of SetTime.
-func (m *Machine) Lasting() int64 { return m.civil.kept() }
+// Lasting is the time that retention, a ttl and a delay are measured in, in ms: civil time without the jumps of
+// SetTime.
+func (m *Machine) Lasting() int64 { return m.cluster.civil.kept() }
 
 // TimeSet is the last SetTime.
-func (m *Machine) TimeSet() TimeSet { return m.civil.last }
+func (m *Machine) TimeSet() TimeSet { return m.cluster.civil.last }
 
 // Stamp is what the next leader's stamps begin from: times that are not lower, and the
 // number of SetTimes.
 func (m *Machine) Stamp() command.EntryHeader {
-	return command.EntryHeader{Civil: m.civil.now, Running: m.running, Sets: m.civil.sets}
+	return command.EntryHeader{Civil: m.cluster.civil.now, Running: m.cluster.running, Sets: m.cluster.civil.sets}
 }
 
-func (m *Machine) checkSetTime(c *command.SetTime, p *plan) verdict {
+func (cl *clusterState) checkSetTime(c *command.SetTime, p *plan) verdict {
 	switch {
 	case c.Civil <= 0 || c.Civil >= command.MaxCivil:
 		return p.refuse(refusal(condNotAllowed,
@@ -85,46 +87,34 @@ func (m *Machine) checkSetTime(c *command.SetTime, p *plan) verdict {
 	return act
 }
 
-func (m *Machine) changeSetTime(c *command.SetTime) {
-	from := m.setTime(c, m.index, m.record.Node)
-	for _, hash := range sortedKeys(m.tokens) {
-		m.spendToken(m.tokens[hash]) // whose end was said in the former time
-	}
-	e := m.tellAsker(nil, command.EffectCluster)
-	e.Request, e.Civil = c.Request, from
-	for _, id := range m.liveNodes() {
-		m.effects = append(m.effects, command.Effect{
-			Kind: command.EffectTimeSet, Node: id, Epoch: m.nodes[id].epoch, Civil: c.Civil, Number: m.civil.sets, Reason: c.By,
-		})
-	}
-}
-
-func (m *Machine) flushTimeSet() {
-	t := &m.civil
+func (cl *clusterState) flushTimeSet() {
+	t := &cl.civil
 	if !t.dirty {
 		return
 	}
 	t.dirty = false
-	v := putUint(m.valueBuf[:0], t.last.Index)
+	v := putUint(cl.writer.valueBuf[:0], t.last.Index)
 	v = putInt(putInt(v, t.last.From), t.last.To)
-	m.valueBuf = putString(putUint(v, uint64(t.last.Node)), t.last.By)
-	m.keyBuf = appendKey(m.keyBuf[:0], m.group, keyTimeSet)
-	m.put(m.keyBuf, m.valueBuf)
+	cl.writer.valueBuf = putString(putUint(v, uint64(t.last.Node)), t.last.By)
+	cl.writer.keyBuf = appendKey(cl.writer.keyBuf[:0], cl.writer.group, keyTimeSet)
+	cl.writer.put(cl.writer.keyBuf, cl.writer.valueBuf)
 }
 
 func (m *loader) timeSet(v *fields) {
-	m.civil.last = TimeSet{Index: v.uint(), From: v.int(), To: v.int(), Node: command.NodeID(v.uint()), By: v.string()}
+	m.cluster.civil.last = TimeSet{
+		Index: v.uint(), From: v.int(), To: v.int(), Node: command.NodeID(v.uint()), By: v.string(),
+	}
 }
 
 // advance moves both clocks to the times of an entry.
-func (m *Machine) advance(h command.EntryHeader) {
-	m.civil.stamp(h)
-	m.running = max(m.running, h.Running)
+func (cl *clusterState) advance(h command.EntryHeader) {
+	cl.civil.stamp(h)
+	cl.running = max(cl.running, h.Running)
 }
 
 // setTime sets the wall-clock time, as node has asked in the entry at index, and returns the time before.
-func (m *Machine) setTime(c *command.SetTime, index uint64, node command.NodeID) int64 {
-	t := &m.civil
+func (cl *clusterState) setTime(c *command.SetTime, index uint64, node command.NodeID) int64 {
+	t := &cl.civil
 	from := t.now
 	t.shift += from - c.Civil
 	t.now = c.Civil

@@ -50,8 +50,8 @@ var (
 )
 
 // storedRefusal returns a refusal in the wording of the state's level.
-func (m *Machine) storedRefusal(condition string, text storedWording, args ...any) *command.Refusal {
-	if m.since(command.Level3) {
+func (cl *clusterState) storedRefusal(condition string, text storedWording, args ...any) *command.Refusal {
+	if cl.since(command.Level3) {
 		return refusal(condition, text.fromLevel3, args...)
 	}
 	return refusal(condition, text.belowLevel3, args...)

@@ -124,7 +124,7 @@ func TestReceiverClosedBetweenAcceptAndCommit(t *testing.T) {
 				p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndReset})
 				b.wantDepth("q", 3, 0)
 			}
-			if len(b.m.linkByID) > 1 {
+			if len(b.m.links.byID) > 1 {
 				t.Fatal("the closed link is left")
 			}
 		})
@@ -235,7 +235,7 @@ func TestC2OneUnknownAndManyCommits(t *testing.T) {
 	b.single = false
 	wantOutcome(t, p.outcome(command.NewTxID(id, 1), true), command.TxCommitted, "")
 	wantOutcome(t, p.outcome(command.NewTxID(id, 2), true), command.TxExpired, "")
-	if n := len(b.m.sessions[id].outcomes); n != 2 {
+	if n := len(b.m.sessions.byID[id].outcomes); n != 2 {
 		t.Fatalf("%d records", n)
 	}
 	// The end with one unknown: 24 h; then nothing is known.
@@ -279,7 +279,7 @@ func TestEndedSession(t *testing.T) {
 	id = p.session(command.SessionOpen{Nonce: [16]byte{44}})
 	p.commit(command.Commit{Tx: command.NewTxID(id, 1)})
 	p.do(1, &command.SessionEnd{Conn: p.id, Session: id, Known: command.Known{Through: math.MaxUint64}})
-	if b.m.sessions[id] != nil {
+	if b.m.sessions.byID[id] != nil {
 		t.Fatal("the session is left")
 	}
 	// An end that leaves something unknown keeps the session for a day, also where nothing of it has come here.
@@ -407,7 +407,7 @@ func TestAcknowledgingMakesRoom(t *testing.T) {
 		for n := range uint64(3) {
 			p.commit(command.Commit{Tx: command.NewTxID(id, 2*maxOutcomes+n), Known: k})
 		}
-		if n := len(b.m.sessions[id].outcomes); n > maxOutcomes {
+		if n := len(b.m.sessions.byID[id].outcomes); n > maxOutcomes {
 			t.Fatalf("%d outcomes", n)
 		}
 	}
@@ -426,7 +426,7 @@ func TestC2TokenAskedManyTimes(t *testing.T) {
 	for n := uint64(1); n <= 3*command.MaxUnknown; n++ {
 		wantOutcome(t, p.outcome(command.NewTxID(id, n), true), command.TxRolledBack, command.ReasonResolved)
 	}
-	if n := len(b.m.sessions[id].outcomes); n != command.MaxUnknown {
+	if n := len(b.m.sessions.byID[id].outcomes); n != command.MaxUnknown {
 		t.Fatalf("%d outcomes are kept", n)
 	}
 	wantOutcome(t, p.outcome(command.NewTxID(id, 2*command.MaxUnknown), true), command.TxExpired, "")

@@ -86,10 +86,10 @@ func TestCostsAreWhatThingsTake(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			b := newBundle(t)
 			b.single = true
-			before := b.m.memoryUsed()
+			before := b.m.meter.memoryUsed()
 			tt.fill(b)
 			m := b.m
-			counted := int64(m.memoryUsed() - before)
+			counted := int64(m.meter.memoryUsed() - before)
 			*b = bundle{} // the machine alone stays
 			with := int64(heap())
 			runtime.KeepAlive(m)

@@ -4,56 +4,56 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 
 // check finds what a command is about and whether it may happen. It reads only.
 func (m *Machine) check(c command.Command, p *plan) verdict {
-	if m.record.Node == 0 {
+	if m.entry.record.Node == 0 {
 		return m.checkSystem(c)
 	}
 	switch c := c.(type) {
 	case *command.ConnOpen:
-		return m.checkConnOpen(c, p)
+		return m.sessions.checkConnOpen(c, p)
 	case *command.ConnEnd:
 		return m.onConn(c.Conn, p)
 	case *command.SessionOpen:
-		return m.onConn(c.Conn, p).then(func() verdict { return m.checkSessionOpen(c, p) })
+		return m.onConn(c.Conn, p).then(func() verdict { return m.sessions.checkSessionOpen(c, p) })
 	case *command.SessionEnd:
 		return m.onConn(c.Conn, p).then(func() verdict { return m.onSession(c.Session, p) })
 	case *command.TokenOpen:
-		return m.onConn(c.Conn, p).then(func() verdict { return m.checkTokenOpen(p) })
+		return m.onConn(c.Conn, p).then(func() verdict { return m.sessions.checkTokenOpen(p) })
 	case *command.Outcome:
-		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.checkOutcome(c, p) })
+		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.sessions.checkOutcome(c, p) })
 	case *command.Commit:
-		return m.onConn(c.Conn, p).then(func() verdict { return m.checkCommit(c, p) })
+		return m.onConn(c.Conn, p).then(func() verdict { return m.transactions.checkCommit(c, p) })
 	case *command.Prepare:
-		return m.onConn(c.Conn, p).then(func() verdict { return m.checkPrepare(c, p) })
+		return m.onConn(c.Conn, p).then(func() verdict { return m.transactions.checkPrepare(c, p) })
 	case *command.Branch:
-		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.checkBranch(c, p) })
+		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.transactions.checkBranch(c, p) })
 	case *command.Rollback:
-		return m.onConn(c.Conn, p).then(func() verdict { return m.checkRollback(c, p) })
+		return m.onConn(c.Conn, p).then(func() verdict { return m.transactions.checkRollback(c, p) })
 	case *command.QueueCreate:
-		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.checkQueueCreate(c, p) })
+		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.addresses.checkQueueCreate(c, p) })
 	case *command.QueueDelete:
-		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.checkQueue(c.Name, p) })
+		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.addresses.checkQueue(c.Name, p) })
 	case *command.QueuePurge:
-		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.checkQueue(c.Name, p) })
+		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.addresses.checkQueue(c.Name, p) })
 	case *command.UserPut:
-		return m.checkUserPut(c, p)
+		return m.access.checkUserPut(c, p)
 	case *command.UserDelete:
-		return m.checkUserDelete(c, p)
+		return m.access.checkUserDelete(c, p)
 	case *command.PolicyPut:
-		return m.checkPolicyPut(c, p)
+		return m.policies.checkPolicyPut(c, p)
 	case *command.PolicyDelete:
-		return m.checkPolicyDelete(c, p)
+		return m.policies.checkPolicyDelete(c, p)
 	case *command.DuplicatesClear:
-		return m.checkDuplicatesClear(c, p)
+		return m.duplicates.checkDuplicatesClear(c, p)
 	case *command.TokenPut:
-		return m.checkTokenPut(c, p)
+		return m.members.checkTokenPut(c, p)
 	case *command.MemberAdd:
-		return m.checkMemberAdd(c, p)
+		return m.members.checkMemberAdd(c, p)
 	case *command.MemberRemove:
-		return m.checkMemberRemove(c, p)
+		return m.members.checkMemberRemove(c, p)
 	case *command.Finalize:
-		return m.checkFinalize(c, p)
+		return m.operator.checkFinalize(c, p)
 	case *command.SetTime:
-		return m.checkSetTime(c, p)
+		return m.cluster.checkSetTime(c, p)
 	}
 	return m.checkLinks(c, p)
 }
@@ -62,11 +62,11 @@ func (m *Machine) check(c command.Command, p *plan) verdict {
 func (m *Machine) checkLinks(c command.Command, p *plan) verdict {
 	switch c := c.(type) {
 	case *command.LinkOpen:
-		p.session = m.sessions[c.Session]
-		return m.onConn(c.Conn, p).then(func() verdict { return m.checkLinkOpen(c, p) })
+		p.session = m.sessions.byID[c.Session]
+		return m.onConn(c.Conn, p).then(func() verdict { return m.endpoints.checkLinkOpen(c, p) })
 	case *command.SenderOpen:
-		p.session = m.sessions[c.Session]
-		return m.onConn(c.Conn, p).then(func() verdict { return m.checkSenderOpen(c, p) })
+		p.session = m.sessions.byID[c.Session]
+		return m.onConn(c.Conn, p).then(func() verdict { return m.endpoints.checkSenderOpen(c, p) })
 	case *command.LinkEnd:
 		return m.onLink(c.Conn, c.Link, p)
 	case *command.Allow:
@@ -90,7 +90,7 @@ func (m *Machine) checkLinks(c command.Command, p *plan) verdict {
 			return v
 		}
 		p.sender = p.conn.senders[c.Link]
-		return m.checkSend(c, p)
+		return m.senders.checkSend(c, p)
 	case *command.SendForget:
 		return m.onSender(c.Conn, c.Link, p).then(func() verdict { return numbered(p) })
 	case *command.SenderEnd:
@@ -110,8 +110,8 @@ func (v verdict) then(next func() verdict) verdict {
 // onConn finds the living connection of a command; what an ended one asks for doesn't
 // happen [1.4].
 func (m *Machine) onConn(id command.ConnID, p *plan) verdict {
-	c := m.conns[id]
-	if c == nil || c.node != m.record.Node || c.epoch != m.record.Epoch {
+	c := m.clients.conns[id]
+	if c == nil || c.node != m.entry.record.Node || c.epoch != m.entry.record.Epoch {
 		return ignore
 	}
 	p.conn = c
@@ -168,7 +168,7 @@ func (m *Machine) onSenderEnd(c *command.SenderEnd, p *plan) verdict {
 }
 
 func (m *Machine) onSession(id command.SessionID, p *plan) verdict {
-	if s := m.sessions[id]; s != nil && s.conn == p.conn {
+	if s := m.sessions.byID[id]; s != nil && s.conn == p.conn {
 		p.session = s
 		return act
 	}
@@ -179,51 +179,51 @@ func (m *Machine) onSession(id command.SessionID, p *plan) verdict {
 func (m *Machine) change(c command.Command, p *plan) {
 	switch c := c.(type) {
 	case *command.ConnOpen:
-		m.changeConnOpen(c)
+		m.sessions.changeConnOpen(c)
 	case *command.ConnEnd:
-		m.changeConnEnd(c, p)
+		m.sessions.changeConnEnd(c, p)
 	case *command.SessionOpen:
-		m.changeSessionOpen(c, p)
+		m.sessions.changeSessionOpen(c, p)
 	case *command.SessionEnd:
-		m.changeSessionEnd(c, p)
+		m.sessions.changeSessionEnd(c, p)
 	case *command.TokenOpen:
-		m.changeTokenOpen(c, p)
+		m.sessions.changeTokenOpen(c, p)
 	case *command.Outcome:
-		m.changeOutcome(c, p)
+		m.sessions.changeOutcome(c, p)
 	case *command.Commit:
-		m.changeCommit(c, "", p)
+		m.transactions.changeCommit(c, "", p)
 	case *command.Prepare:
-		m.changeCommit(&c.Commit, c.XID, p)
+		m.transactions.changeCommit(&c.Commit, c.XID, p)
 	case *command.Branch:
-		m.changeBranch(c, p)
+		m.transactions.changeBranch(c, p)
 	case *command.Rollback:
-		m.changeRollback(c, p)
+		m.transactions.changeRollback(c, p)
 	case *command.QueueCreate:
-		m.changeQueueCreate(c, p)
+		m.addresses.changeQueueCreate(c, p)
 	case *command.QueueDelete:
-		m.changeQueueDelete(c, p)
+		m.jobs.changeQueueDelete(c, p)
 	case *command.QueuePurge:
-		m.changeQueuePurge(c, p)
+		m.jobs.changeQueuePurge(c, p)
 	case *command.UserPut:
-		m.changeUserPut(c)
+		m.access.changeUserPut(c)
 	case *command.UserDelete:
-		m.changeUserDelete(c)
+		m.operator.changeUserDelete(c)
 	case *command.PolicyPut:
-		m.changePolicyPut(c)
+		m.operator.changePolicyPut(c)
 	case *command.PolicyDelete:
-		m.changePolicyDelete(c)
+		m.operator.changePolicyDelete(c)
 	case *command.DuplicatesClear:
-		m.changeDuplicatesClear(c)
+		m.duplicates.changeDuplicatesClear(c)
 	case *command.TokenPut:
-		m.changeTokenPut(c)
+		m.members.changeTokenPut(c)
 	case *command.MemberAdd:
-		m.changeMemberAdd(c)
+		m.members.changeMemberAdd(c)
 	case *command.MemberRemove:
-		m.changeMemberRemove(c)
+		m.members.changeMemberRemove(c)
 	case *command.Finalize:
-		m.changeFinalize(c)
+		m.operator.changeFinalize(c)
 	case *command.SetTime:
-		m.changeSetTime(c)
+		m.operator.changeSetTime(c)
 	default:
 		m.changeLinks(c, p)
 	}
@@ -233,25 +233,25 @@ func (m *Machine) change(c command.Command, p *plan) {
 func (m *Machine) changeLinks(c command.Command, p *plan) {
 	switch c := c.(type) {
 	case *command.LinkOpen:
-		m.changeLinkOpen(c, p)
+		m.endpoints.changeLinkOpen(c, p)
 	case *command.LinkEnd:
-		m.changeLinkEnd(c, p)
+		m.endpoints.changeLinkEnd(c, p)
 	case *command.SenderOpen:
-		m.changeSenderOpen(c, p)
+		m.endpoints.changeSenderOpen(c, p)
 	case *command.SenderEnd:
-		m.changeSenderEnd(c, p)
+		m.endpoints.changeSenderEnd(c, p)
 	case *command.Allow:
-		m.changeAllow(c, p)
+		m.endpoints.changeAllow(c, p)
 	case *command.Withdraw:
-		m.changeWithdraw(c, p)
+		m.endpoints.changeWithdraw(c, p)
 	case *command.Send:
-		m.changeSend(c, p)
+		m.senders.changeSend(c, p)
 	case *command.SendForget:
-		m.changeSendForget(c, p)
+		m.senders.changeSendForget(c, p)
 	case *command.Settle:
-		m.changeSettle(c, p)
+		m.dispatcher.changeSettle(c, p)
 	case *command.Forget:
-		m.changeForget(c, p)
+		m.dispatcher.changeForget(c, p)
 	default:
 		m.changeOperation(c, p)
 	}
@@ -265,34 +265,34 @@ func (m *Machine) refuse(c command.Command, p *plan) {
 		m.refuseConn(c, p)
 		return
 	case *command.SessionOpen:
-		e = m.tell(p.conn, command.EffectSessionOpened)
+		e = m.entry.tell(p.conn, command.EffectSessionOpened)
 		e.Request = c.Request
 	case *command.LinkOpen:
-		e = m.tell(p.conn, command.EffectLinkOpened)
+		e = m.entry.tell(p.conn, command.EffectLinkOpened)
 		e.Request, e.Link = c.Request, c.Link
 	case *command.SenderOpen:
-		e = m.tell(p.conn, command.EffectSenderOpened)
-		e.Request, e.Link, e.Detail = c.Request, c.Link, m.missingAddress(c)
+		e = m.entry.tell(p.conn, command.EffectSenderOpened)
+		e.Request, e.Link, e.Detail = c.Request, c.Link, m.addresses.missingAddress(c)
 	case *command.Send:
-		e = m.tell(p.conn, command.EffectSent)
+		e = m.entry.tell(p.conn, command.EffectSent)
 		e.Request, e.Link, e.Number = c.Request, c.Link, c.Number
 	case *command.Settle:
-		e = m.tell(p.conn, command.EffectSettled)
+		e = m.entry.tell(p.conn, command.EffectSettled)
 		e.Request, e.Link, e.Refs = c.Request, c.Link, append(e.Refs, c.Refs...)
 	case *command.Withdraw:
-		e = m.tell(p.conn, command.EffectWithdrawn)
+		e = m.entry.tell(p.conn, command.EffectWithdrawn)
 		e.Request, e.Link = c.Request, c.Link
 	case *command.Commit:
-		e = m.tell(p.conn, command.EffectDecided)
+		e = m.entry.tell(p.conn, command.EffectDecided)
 		e.Request, e.Tx = c.Request, c.Tx
 	case *command.Rollback:
-		e = m.tell(p.conn, command.EffectDecided)
+		e = m.entry.tell(p.conn, command.EffectDecided)
 		e.Request, e.Tx = c.Request, c.Tx
 	case *command.Outcome:
-		e = m.tellAsker(p.conn, command.EffectOutcome)
+		e = m.entry.tellAsker(p.conn, command.EffectOutcome)
 		e.Request, e.Tx = c.Request, c.Tx
 	case *command.TokenOpen:
-		e = m.tell(p.conn, command.EffectTokenOpened)
+		e = m.entry.tell(p.conn, command.EffectTokenOpened)
 		e.Request = c.Request
 	case *command.Prepare:
 		m.refuse(&c.Commit, p)
@@ -302,7 +302,7 @@ func (m *Machine) refuse(c command.Command, p *plan) {
 		if request == nil {
 			return // commands without an answer
 		}
-		e = m.tellAsker(p.conn, kind)
+		e = m.entry.tellAsker(p.conn, kind)
 		e.Request = *request
 	}
 	e.Refusal = p.refusal
@@ -311,11 +311,152 @@ func (m *Machine) refuse(c command.Command, p *plan) {
 // refuseConn answers a newcomer; the home of the one it clashes with is told to look
 // whether that lives [1.5].
 func (m *Machine) refuseConn(c *command.ConnOpen, p *plan) {
-	m.effects = append(m.effects, command.Effect{
-		Kind: command.EffectConnOpened, Node: m.record.Node, Epoch: m.record.Epoch,
+	m.entry.effects = append(m.entry.effects, command.Effect{
+		Kind: command.EffectConnOpened, Node: m.entry.record.Node, Epoch: m.entry.record.Epoch,
 		Local: c.Local, Refusal: p.refusal,
 	})
 	if p.clash != nil {
-		m.tell(p.clash, command.EffectProbe)
+		m.entry.tell(p.clash, command.EffectProbe)
 	}
+}
+
+// checkSystem is for commands of the leader's own records.
+func (m *Machine) checkSystem(c command.Command) verdict {
+	switch c := c.(type) {
+	case *command.NodeUp:
+		// A repeat of an epoch that has ended does nothing: the node asks anew, with another
+		// nonce [1.2]. Who isn't a member, or leaves, has no life here.
+		if n := m.members.nodes[c.Node]; m.members.byID[c.Node] == nil || m.members.outside(m.members.byID[c.Node]) ||
+			n != nil && n.nonce == c.Nonce && n.epoch == 0 {
+			return ignore
+		}
+		if c.Level < m.cluster.level.number { // a binary that can't go on from here [7.1]
+			return ignore
+		}
+	case *command.NodeDown:
+		if n := m.members.nodes[c.Node]; n == nil || n.epoch == 0 || n.epoch != c.Epoch {
+			return ignore
+		}
+	case *command.ClusterInit:
+		if m.cluster.founded && c.History <= m.cluster.history {
+			return ignore
+		}
+	case *command.Digest:
+		if m.members.nodes[c.Node] == nil {
+			return ignore
+		}
+	case *command.NodeRoom:
+		if n := m.members.nodes[c.Node]; n == nil || n.disk == c.Disk && n.memory == c.Memory {
+			return ignore
+		}
+	case *command.MemberGone:
+		if !m.members.outside(m.members.byID[c.Node]) {
+			return ignore
+		}
+	case *command.Tick:
+	default:
+		return m.checkNext(c)
+	}
+	return act
+}
+
+func (m *Machine) changeSystem(c command.Command) {
+	switch c := c.(type) {
+	case *command.NodeUp:
+		m.members.nodeUp(c)
+	case *command.NodeDown:
+		n := m.members.nodes[c.Node]
+		m.members.endEpoch(n)
+		m.members.judgeAgain()
+		m.entry.effects = append(m.entry.effects, command.Effect{
+			Kind: command.EffectNodeDown, Node: n.id, Epoch: c.Epoch, Number: uint64(c.Epoch),
+		})
+	case *command.ClusterInit:
+		if !m.cluster.founded {
+			if m.entry.fault = m.cluster.found(c); m.entry.fault != nil {
+				return
+			}
+		}
+		m.members.begin(c)
+	case *command.Tick:
+		m.entry.ticked = true
+		m.entry.looks = m.entry.maxSteps / 2
+		m.runTimers(m.entry.leastSteps)
+	case *command.Digest:
+		m.members.noteDigest(c)
+	case *command.NodeRoom:
+		n := m.members.nodes[c.Node]
+		n.disk, n.memory = c.Disk, c.Memory
+		m.members.markNode(n)
+	case *command.MemberGone:
+		m.members.dropMember(m.members.byID[c.Node])
+	default:
+		m.changeNext(c)
+	}
+}
+
+// checkOperation is check for the commands of command/operate.go, and AccessPut.
+func (m *Machine) checkOperation(c command.Command, p *plan) verdict {
+	switch c := c.(type) {
+	case *command.AccessPut:
+		p.refusal = m.access.checkAccessPut(c)
+	case *command.ConnClose:
+		if m.clients.conns[c.Target] == nil {
+			p.refusal = refusal(condNotFound, "there is no such connection; it may have closed")
+		}
+	case *command.SubscriptionChange:
+		if s := m.addresses.subscriptionByID[c.ID]; s == nil || s.over() || s.address.name != c.Topic {
+			p.refusal = refusal(condNotFound, "topic %+.300q has no such subscription", c.Topic)
+		} else if c.Action > command.SubscriptionResume {
+			p.refusal = refusal(condInvalid, "there is no action %d for a subscription", c.Action)
+		} else if c.Action == command.SubscriptionDelete && s.attached() > 0 {
+			p.refusal = refusal(condLocked, "subscription %q is in use: close its consumers first", s.fullName())
+		}
+	case *command.SubscriptionCreate:
+		p.refusal = m.addresses.checkSubscriptionCreate(c, p)
+	case *command.QueuePause:
+		return m.addresses.checkQueue(c.Name, p)
+	case *command.Publish:
+		p.refusal = m.operator.checkPublish(c, p)
+	case *command.Move:
+		p.refusal = m.operator.checkMove(c, p)
+	default:
+		return ignore // a system command in a node's record
+	}
+	if p.refusal != nil {
+		return refuse
+	}
+	return act
+}
+
+// changeOperation is change for them, and for the system's.
+func (m *Machine) changeOperation(c command.Command, p *plan) {
+	var e command.Effect
+	switch c := c.(type) {
+	case *command.AccessPut:
+		m.operator.changeAccessPut(c)
+		return
+	case *command.ConnClose:
+		m.sessions.oust(m.clients.conns[c.Target], refusal(condForced, "an operator has closed the connection"))
+	case *command.SubscriptionChange:
+		e.Number = m.operator.changeSubscription(m.addresses.subscriptionByID[c.ID], c.Action)
+	case *command.SubscriptionCreate:
+		if e.Existed = p.subscription != nil; !e.Existed {
+			key, is := createdAs(c)
+			m.addresses.newSubscription(p.address, key, is, p.filter)
+		}
+	case *command.QueuePause:
+		m.addresses.setPaused(p.address, c.Paused)
+	case *command.Publish:
+		e.Existed = p.id.known
+		m.operator.changePublish(c, p)
+	case *command.Move:
+		m.operator.changeMove(c, p)
+		return
+	default:
+		m.changeSystem(c)
+		return
+	}
+	request, kind := command.RequestOf(c)
+	m.entry.answer(nil, kind, *request, &e)
 }

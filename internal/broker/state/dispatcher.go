@@ -4,39 +4,34 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// delivery is what a subscription knows of a message that it has handed out at least
-// once: held by a link, or given back. No pointers [5.1].
-type delivery struct {
-	message uint32 // slab index
-	// subscription is its slot, 0: the queue's only one.
-	subscription uint32
-	link         uint32 // slot of the link that holds it, 0 when it was given back
-	// prev and next are its neighbours in its link's list, oldest hand-out first.
-	prev, next uint32
-	order      uint64 // of the hand-out within its link
-	// told is its place among what the link's home was told since LinkOpened, from 1; 0:
-	// the client has named it as seen.
-	told     uint64
-	attempt  uint32 // 1 and up; the fencing number
-	count    uint32 // failed attempts: AMQP delivery-count (C8)
-	failures uint32 // what the redelivery limit counts (C13)
-	gen      uint32 // the subscription's purgeGen when it was given back
-	flags    uint8
+// dispatcher delivers messages to links, settles them and takes them back.
+type dispatcher struct {
+	writer    *writer
+	entry     *entry
+	cluster   *clusterState
+	totals    *totals
+	policies  *policyTable
+	addresses *addressTable
+	links     *linkTable
+	store     *messageStore
+	backlog   *backlog
+	admission *admission
+
+	// handTurn is the id of the subscription at which dispatch ran out of steps in the last entry, or 0. The next
+	// entry begins there.
+	handTurn uint64
+	results  map[uint64]*results // settlements that are kept for links that may resume
+
+	dirty dirtyDispatcher
 }
 
-const (
-	deliverySeen    = 1 << iota // may have been on a wire: first-acquirer is false (C8)
-	deliverySkipped             // not for this subscription, whose cursor will pass over it: nobody has it
-	deliveryDelayed             // nobody has it, and it is still to arrive
-	deliveryDirty               // stands in dirty.deliveries
-	deliveryStored              // has a key on disk
-	deliveryMarked              // scratch within one command: named already
-	deliveryGone                // removed in this entry; its index is released by flush
-	deliveryGrouped             // held, and counts in its message's group
-)
+// dirtyDispatcher lists what the current entry has changed in dispatcher, for flush to write.
+type dirtyDispatcher struct {
+	results []*results
+	kept    []resultAt
+}
 
 // deliveryKept are the flags that are stored.
 const deliveryKept = deliverySeen | deliverySkipped | deliveryDelayed | deliveryGrouped
@@ -61,187 +56,92 @@ var (
 )
 
 // hold makes l the holder of a message and returns its delivery.
-func (m *Machine) hold(l *link, mi uint32) uint32 {
-	di := m.deliveryOf(l.sub, mi)
+func (dp *dispatcher) hold(l *link, mi uint32) uint32 {
+	di := dp.store.deliveryOf(l.sub, mi)
 	if di == 0 {
-		di = m.newDelivery(l.sub, mi)
-		if l.sub.address.dead && m.messages.at(mi).size&flagMoved != 0 {
-			m.deliveries.at(di).flags |= deliverySeen
+		di = dp.store.newDelivery(l.sub, mi)
+		if l.sub.address.dead && dp.store.messages.at(mi).size&flagMoved != 0 {
+			dp.store.deliveries.at(di).flags |= deliverySeen
 		}
 	}
-	d := m.deliveries.at(di)
+	d := dp.store.deliveries.at(di)
 	d.attempt++
 	l.handed++
 	d.order = l.handed
-	if m.chain(l, di); l.first == di {
-		l.since = m.second()
-		m.awaitSettlement(l)
+	if dp.store.chain(l, di); l.first == di {
+		l.since = dp.cluster.second()
+		dp.links.awaitSettlement(l)
 	}
 	l.sub.inFlight++
-	l.sub.heldBytes += uint64(m.messages.at(mi).size & sizeMask)
-	m.markDelivery(di)
-	return di
-}
-
-// chain appends a delivery to its new link's list.
-func (m *Machine) chain(l *link, di uint32) {
-	d := m.deliveries.at(di)
-	d.link, d.prev, d.next = l.slot, l.last, 0
-	if l.last != 0 {
-		m.deliveries.at(l.last).next = di
-	} else {
-		l.first = di
-	}
-	l.last = di
-	l.held++
-}
-
-func (m *Machine) unchain(l *link, di uint32) {
-	d := m.deliveries.at(di)
-	if d.prev != 0 {
-		m.deliveries.at(d.prev).next = d.next
-	} else {
-		l.first = d.next
-		l.since = m.second()
-		m.awaitSettlement(l)
-	}
-	if d.next != 0 {
-		m.deliveries.at(d.next).prev = d.prev
-	} else {
-		l.last = d.prev
-	}
-	d.link, d.prev, d.next = 0, 0, 0
-	l.held--
-}
-
-// held is the delivery that ref names, if l holds it with that attempt; else 0. Nobody
-// can know a delivery whose message this very entry brought: such a name is a guess.
-func (m *Machine) held(l *link, ref command.DeliveryRef) uint32 {
-	if l == nil {
-		return 0
-	}
-	mi := m.find(l.sub.address, ref.Message)
-	if mi == 0 {
-		return 0
-	}
-	di := m.deliveryOf(l.sub, mi)
-	if di == 0 || m.messages.at(mi).fresh != 0 {
-		return 0
-	}
-	if d := m.deliveries.at(di); d.link != l.slot || d.attempt != ref.Attempt {
-		if d.link == 0 || !mutant.On(mutant.AnyAttempt) {
-			return 0
-		}
-		m.unchain(m.links[d.link], di)
-		m.chain(l, di)
-		d.told = 0
-	}
+	l.sub.heldBytes += uint64(dp.store.messages.at(mi).size & sizeMask)
+	dp.store.markDelivery(di)
 	return di
 }
 
 // letGo takes a delivery out of its link's hands.
-func (m *Machine) letGo(l *link, di uint32) {
-	m.unchain(l, di)
+func (dp *dispatcher) letGo(l *link, di uint32) {
+	dp.store.unchain(l, di)
 	l.sub.inFlight--
-	l.sub.heldBytes -= uint64(m.messages.at(m.deliveries.at(di).message).size & sizeMask)
-	m.part(l.sub, di)
-	if m.exclusive(l.sub) {
-		m.touch(l.sub) // another may have waited for this one
+	l.sub.heldBytes -= uint64(dp.store.messages.at(dp.store.deliveries.at(di).message).size & sizeMask)
+	dp.backlog.part(l.sub, di)
+	if dp.policies.exclusive(l.sub) {
+		dp.addresses.touch(l.sub) // another may have waited for this one
 	}
 }
 
 // consume removes a held message for good.
-func (m *Machine) consume(l *link, di uint32) {
-	mi := m.deliveries.at(di).message
-	m.letGo(l, di)
-	m.dropDelivery(l.sub, di)
-	m.finish(l.sub, mi)
-	m.traffic.Consumed++
+func (dp *dispatcher) consume(l *link, di uint32) {
+	mi := dp.store.deliveries.at(di).message
+	dp.letGo(l, di)
+	dp.store.dropDelivery(l.sub, di)
+	dp.backlog.finish(l.sub, mi)
+	dp.totals.traffic.Consumed++
 	l.sub.address.traffic.Consumed++
-	m.emptied(l)
-}
-
-// dropDelivery forgets a delivery that nobody holds.
-func (m *Machine) dropDelivery(s *subscription, di uint32) {
-	d := m.deliveries.at(di)
-	p := m.messages.at(d.message)
-	s.deliveries--
-	if d.flags&deliverySkipped != 0 {
-		s.address.marks--
-	}
-	if d.flags&deliveryDelayed != 0 && d.gen == s.purgeGen && !s.over() {
-		s.delayed--
-	}
-	if s.slot != 0 {
-		m.forgetBackoff(di)
-		delete(m.deliveryAt, deliveryKey{s.slot, d.message})
-	} else {
-		p.delivery = 0
-	}
-	delete(m.excluded, di)
-	m.forgetOverlay(m.remarks, di)
-	if d.flags&deliveryStored != 0 {
-		m.deleteDeliveryKey(s, p.seq)
-	}
-	d.flags |= deliveryGone
-	m.dirty.freed = append(m.dirty.freed, di)
+	dp.links.emptied(l)
 }
 
 // giveBack returns a held message to its own place, or makes it a dead letter.
-func (m *Machine) giveBack(l *link, di uint32, g give) {
+func (dp *dispatcher) giveBack(l *link, di uint32, g give) {
 	s := l.sub
-	m.letGo(l, di)
-	m.steps++
-	d := m.deliveries.at(di)
-	m.charge(d, g)
-	m.markDelivery(di)
-	m.emptied(l)
+	dp.letGo(l, di)
+	dp.entry.steps++
+	d := dp.store.deliveries.at(di)
+	dp.charge(d, g)
+	dp.store.markDelivery(di)
+	dp.links.emptied(l)
 	if s.over() {
 		return
 	}
-	most := m.rulesOf(s.address).maxFailures
+	most := dp.policies.rulesOf(s.address).maxFailures
 	switch {
-	case m.messages.at(d.message).size&flagOutdated != 0:
-		m.counters.Displaced++
+	case dp.store.messages.at(d.message).size&flagOutdated != 0:
+		dp.totals.counters.Displaced++
 		mi := d.message
-		m.dropDelivery(s, di)
-		m.finish(s, mi)
-	case most != 0 && uint64(d.failures) >= most && !m.keepsDead(s.address):
-		m.deadLetter(s, di, reasonLimit, m.lastError(s, d.message, g))
-	case m.expired(d.message):
-		m.expireFor(s, d.message)
+		dp.store.dropDelivery(s, di)
+		dp.backlog.finish(s, mi)
+	case most != 0 && uint64(d.failures) >= most && !dp.addresses.keepsDead(s.address):
+		dp.admission.deadLetter(s, di, reasonLimit, dp.store.lastError(s, d.message, g))
+	case dp.store.expired(d.message):
+		dp.admission.expireFor(s, d.message)
 		mi := d.message
-		m.dropDelivery(s, di)
-		m.finish(s, mi)
+		dp.store.dropDelivery(s, di)
+		dp.backlog.finish(s, mi)
 	default:
-		if ms := m.away(s, d); g.failure && ms > 0 {
-			m.putAside(s, di, ms)
+		if ms := dp.backlog.away(s, d); g.failure && ms > 0 {
+			dp.backlog.putAside(s, di, ms)
 			return
 		}
-		m.comeBack(s, di)
+		dp.comeBack(s, di)
 	}
 }
 
 // comeBack makes a message that nobody holds wait again, or a dead letter where too many exclude links.
-func (m *Machine) comeBack(s *subscription, di uint32) {
-	if m.isPicky(s, di) && len(s.picky) >= maxPicky && !m.keepsDead(s.address) {
-		m.deadLetter(s, di, reasonUndeliverable, "")
+func (dp *dispatcher) comeBack(s *subscription, di uint32) {
+	if dp.backlog.isPicky(s, di) && len(s.picky) >= maxPicky && !dp.addresses.keepsDead(s.address) {
+		dp.admission.deadLetter(s, di, reasonUndeliverable, "")
 		return
 	}
-	m.putBack(s, di)
-}
-
-// isPicky says that some living link must not get the delivery. The wishes of links that
-// have ended since it was handed out are forgotten.
-func (m *Machine) isPicky(s *subscription, di uint32) bool {
-	e, ok := m.excluded[di]
-	if !ok {
-		return false
-	}
-	if prune(s, &e) {
-		m.keepExclusions(di, e)
-	}
-	return e.n > 0
+	dp.backlog.putBack(s, di)
 }
 
 // prune drops the links from e that have ended, and says whether there were any.
@@ -249,7 +149,8 @@ func prune(s *subscription, e *exclusions) bool {
 	before := e.n
 	e.n = 0
 	for _, id := range e.link[:before] {
-		if _, living := slices.BinarySearchFunc(s.links, id, func(l *link, id uint64) int { return compare(l.id, id) }); living {
+		if _, living := slices.BinarySearchFunc(s.links, id,
+			func(l *link, id uint64) int { return compare(l.id, id) }); living {
 			e.link[e.n] = id
 			e.n++
 		}
@@ -258,18 +159,8 @@ func prune(s *subscription, e *exclusions) bool {
 	return e.n < before
 }
 
-// keepExclusions sets a delivery's exclusions.
-func (m *Machine) keepExclusions(di uint32, e exclusions) {
-	if e.n == 0 {
-		delete(m.excluded, di)
-	} else {
-		m.excluded[di] = e
-	}
-	m.markDelivery(di)
-}
-
 // charge raises a delivery's numbers.
-func (m *Machine) charge(d *delivery, g give) {
+func (dp *dispatcher) charge(d *delivery, g give) {
 	if g.count {
 		d.count++
 	}
@@ -279,30 +170,6 @@ func (m *Machine) charge(d *delivery, g give) {
 	if g.seen {
 		d.flags |= deliverySeen
 	}
-}
-
-// putBack makes a message wait again in its place.
-func (m *Machine) putBack(s *subscription, di uint32) {
-	d := m.deliveries.at(di)
-	d.gen = s.purgeGen
-	seq := m.messages.at(d.message).seq
-	wish, ok := m.excluded[di]
-	if ok && len(s.picky) >= maxPicky { // in a dead-letter queue the wish is forgotten
-		m.dropExclusions(di)
-		ok = false
-	}
-	if ok {
-		at, _ := slices.BinarySearchFunc(s.picky, seq, pickyMessage.compare)
-		s.picky = slices.Insert(s.picky, at, pickyMessage{seq, wish})
-		if s.idle.all {
-			m.noteIdle(s, seq)
-		}
-	} else {
-		m.putReturned(s, seq)
-	}
-	m.rearm(d.message)
-	m.offer(s, seq, d.message)
-	m.touch(s)
 }
 
 // maxExcluded is how many links may be excluded for a message, maxPicky how many
@@ -320,44 +187,66 @@ type exclusions struct {
 
 func (e *exclusions) has(id uint64) bool { return slices.Contains(e.link[:e.n], id) }
 
-// exclude keeps a held delivery from l from now on. false: it can't be noted, since
-// eight others that live are.
-func (m *Machine) exclude(l *link, di uint32) bool {
-	e := m.excluded[di]
-	if l.ended || e.has(l.id) {
-		return true
-	}
-	prune(l.sub, &e)
-	if e.n == maxExcluded {
-		if !m.keepsDead(l.sub.address) {
-			return false
+// giveUnwritten returns, untouched, what a home has not written (C8).
+func (dp *dispatcher) giveUnwritten(l *link, refs []command.DeliveryRef) {
+	for _, ref := range refs {
+		if di := dp.store.held(l, ref); di != 0 {
+			dp.giveBack(l, di, giveUntouched)
 		}
-		copy(e.link[:], e.link[1:]) // a dead-letter queue forgets the oldest
-		e.n--
 	}
-	e.link[e.n] = l.id
-	e.n++
-	m.keepExclusions(di, e)
-	return true
 }
 
-// forgetExclusions clears what the picky messages of s know of a link that ended.
-func (m *Machine) forgetExclusions(s *subscription) {
-	keep := s.picky[:0]
-	for _, p := range s.picky {
-		if prune(s, &p.wish) {
-			m.keepExclusions(m.deliveryOf(s, m.find(s.address, p.seq)), p.wish)
+// giveUnreceived returns, untouched, what was handed out while its home was ending the
+// link or the connection: those behind the first received ones (C8).
+func (dp *dispatcher) giveUnreceived(l *link, received uint64) {
+	for di := l.last; di != 0; {
+		d := dp.store.deliveries.at(di)
+		before := d.prev
+		switch {
+		case d.told > received:
+			dp.giveBack(l, di, giveUntouched)
+		case d.told != 0:
+			return // they rise
 		}
-		if p.wish.n > 0 {
-			keep = append(keep, p)
-		} else {
-			m.putReturned(s, p.seq)
-		}
+		di = before
 	}
-	m.steps += len(s.picky) / passedPerStep // less than touching a message
-	s.picky = keep
-	m.touch(s)
 }
 
-// dropExclusions forgets a delivery's exclusions without marking it to be written.
-func (m *Machine) dropExclusions(di uint32) { delete(m.excluded, di) }
+// giveAll returns what an ended link holds, oldest first, until entry.steps reaches limit.
+func (dp *dispatcher) giveAll(l *link, limit int) {
+	for l.first != 0 && dp.entry.steps < limit {
+		di := l.first
+		if l.presettled {
+			if l.ending == ruleHomeLost {
+				dp.totals.counters.LostPresettled++
+			}
+			dp.consume(l, di)
+			continue
+		}
+		g := giveSeen
+		switch l.ending {
+		case ruleConnLost:
+			g = giveCounted
+			if !l.charged {
+				g = giveFailed
+				l.charged = true
+				dp.links.markLink(l)
+			}
+		case ruleHomeLost, ruleForced:
+			g = giveCounted
+		case ruleClosed:
+		}
+		dp.giveBack(l, di, g)
+	}
+}
+
+// handOver moves a delivery to another link of its subscription, which keeps it for a transaction.
+func (dp *dispatcher) handOver(from, to *link, di uint32) {
+	dp.store.unchain(from, di)
+	dp.store.chain(to, di)
+	to.handed++
+	dp.store.deliveries.at(di).order = to.handed
+	dp.store.markDelivery(di)
+	dp.links.markAllowance(to)
+	dp.entry.steps++
+}

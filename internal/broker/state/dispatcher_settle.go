@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 
@@ -28,24 +27,24 @@ type resultKey struct {
 // deliveries unsettled (amqp-extensions.md). What is beyond isn't kept.
 const maxResults = 100_000
 
-func (m *Machine) changeSettle(c *command.Settle, p *plan) {
+func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 	l := p.link
 	var lost []command.DeliveryRef
 	for _, ref := range c.Refs {
-		m.steps++
-		switch di := m.held(l, ref); {
+		dp.entry.steps++
+		switch di := dp.store.held(l, ref); {
 		case di != 0:
 			if c.Keep {
-				m.keepResult(l, ref, c.Outcome)
+				dp.keepResult(l, ref, c.Outcome)
 			}
-			m.settle(l, di, &c.Disposition)
-		case !m.sameResult(l, ref, c.Outcome):
+			dp.settle(l, di, &c.Disposition)
+		case !dp.sameResult(l, ref, c.Outcome):
 			lost = append(lost, ref)
 		}
 	}
 	if c.Request != 0 {
-		owed := len(c.Refs) == 0 && l != nil && m.fence(l)
-		e := m.tell(p.conn, command.EffectSettled)
+		owed := len(c.Refs) == 0 && l != nil && dp.fence(l)
+		e := dp.entry.tell(p.conn, command.EffectSettled)
 		e.Link, e.Request, e.Refs, e.Owed = c.Link, c.Request, lost, owed
 	}
 }
@@ -53,23 +52,23 @@ func (m *Machine) changeSettle(c *command.Settle, p *plan) {
 // fence hands out now what would be at the end of the entry, so that the answer that
 // follows comes behind it: a home that asks for nothing but an answer wants to know
 // what an allowance brings [4.6]. It is owed more where that is too much for the entry, or a job returns messages.
-func (m *Machine) fence(l *link) (owed bool) {
+func (dp *dispatcher) fence(l *link) (owed bool) {
 	s := l.sub
-	m.steps += m.handOut(s, max(m.maxSteps-m.steps, m.leastSteps/10))
-	return l.messages > 0 && l.bytes > 0 && (s.returning > 0 || m.canHandOut(s))
+	dp.entry.steps += dp.handOut(s, max(dp.entry.maxSteps-dp.entry.steps, dp.entry.leastSteps/10))
+	return l.messages > 0 && l.bytes > 0 && (s.returning > 0 || dp.canHandOut(s))
 }
 
 // settle applies an outcome to a held delivery.
-func (m *Machine) settle(l *link, di uint32, d *command.Disposition) {
+func (dp *dispatcher) settle(l *link, di uint32, d *command.Disposition) {
 	switch d.Outcome {
 	case command.Accepted:
-		m.consume(l, di)
+		dp.consume(l, di)
 	case command.Released:
-		m.giveBack(l, di, giveSeen) // it was on a wire; no attempt has failed (C8)
+		dp.giveBack(l, di, giveSeen) // it was on a wire; no attempt has failed (C8)
 	case command.Rejected:
-		m.reject(l, di, d.Reason)
+		dp.reject(l, di, d.Reason)
 	case command.Modified:
-		m.modify(l, di, d)
+		dp.modify(l, di, d)
 	default:
 		panic("state: unknown outcome of a delivery")
 	}
@@ -77,65 +76,39 @@ func (m *Machine) settle(l *link, di uint32, d *command.Disposition) {
 
 // reject makes a delivery a dead letter. In a dead-letter queue it goes back to its
 // place instead, and not to this link again (C13). said is what the receiver said.
-func (m *Machine) reject(l *link, di uint32, said string) {
+func (dp *dispatcher) reject(l *link, di uint32, said string) {
 	s := l.sub
-	if m.keepsDead(s.address) {
-		m.exclude(l, di)
-		m.giveBack(l, di, giveFailed)
+	if dp.addresses.keepsDead(s.address) {
+		dp.backlog.exclude(l, di)
+		dp.giveBack(l, di, giveFailed)
 		return
 	}
-	m.letGo(l, di)
-	m.charge(m.deliveries.at(di), giveFailed)
-	m.deadLetter(s, di, reasonRejected, said)
-	m.emptied(l) // behind it: the subscription may end with the link
+	dp.letGo(l, di)
+	dp.charge(dp.store.deliveries.at(di), giveFailed)
+	dp.admission.deadLetter(s, di, reasonRejected, said)
+	dp.links.emptied(l) // behind it: the subscription may end with the link
 }
 
-func (m *Machine) modify(l *link, di uint32, d *command.Disposition) {
+func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
 	g := giveSeen
 	if d.Failed {
 		g = giveFailed
 	}
 	if len(d.Annotations) > 0 && len(d.Annotations) <= maxOverlay {
-		m.annotate(l.sub, di, d.Annotations)
+		dp.store.annotate(l.sub, di, d.Annotations)
 	}
-	if d.UndeliverableHere && !m.exclude(l, di) { // nine living links have said so
-		m.letGo(l, di)
-		m.charge(m.deliveries.at(di), g)
-		m.deadLetter(l.sub, di, reasonUndeliverable, "")
-		m.emptied(l) // behind it: the subscription may end with the link
+	if d.UndeliverableHere && !dp.backlog.exclude(l, di) { // nine living links have said so
+		dp.letGo(l, di)
+		dp.charge(dp.store.deliveries.at(di), g)
+		dp.admission.deadLetter(l.sub, di, reasonUndeliverable, "")
+		dp.links.emptied(l) // behind it: the subscription may end with the link
 		return
 	}
-	m.giveBack(l, di, g)
-}
-
-// annotate merges annotations into those of a message, as the subscription of a delivery sees it.
-func (m *Machine) annotate(s *subscription, di uint32, annotations []byte) {
-	mi := m.deliveries.at(di).message
-	overlay := bytes.Clone(mergeOverlay(m.overlayOf(s, mi), annotations))
-	switch p := m.messages.at(mi); {
-	case overlay == nil:
-	case s.slot != 0:
-		m.keepOverlay(m.remarks, di, overlay)
-		m.markDelivery(di)
-	default:
-		p.size |= flagOverlay
-		m.keepOverlay(m.overlays, mi, overlay)
-		m.dirty.overlays = append(m.dirty.overlays, messageAt{s.address, p.seq})
-	}
-}
-
-// overlayOf is what is merged over a message's annotations for who reads s, nil where there is nothing.
-func (m *Machine) overlayOf(s *subscription, mi uint32) []byte {
-	if s.slot != 0 {
-		if own := m.remarks[m.deliveryOf(s, mi)]; own != nil {
-			return own
-		}
-	}
-	return m.overlays[mi] // in a topic, only a message that was moved to one subscription has one
+	dp.giveBack(l, di, g)
 }
 
 // keepResult keeps what became of a delivery for the client's unsettled map.
-func (m *Machine) keepResult(l *link, ref command.DeliveryRef, outcome command.Disposed) {
+func (dp *dispatcher) keepResult(l *link, ref command.DeliveryRef, outcome command.Disposed) {
 	s := l.session
 	if s == nil {
 		return
@@ -144,18 +117,18 @@ func (m *Machine) keepResult(l *link, ref command.DeliveryRef, outcome command.D
 	if r == nil {
 		r = &results{id: l.id, session: s, name: l.name, states: make(map[resultKey]command.UnsettledState)}
 		s.results[l.name] = r
-		m.results[r.id] = r
-		m.markResults(r)
+		dp.results[r.id] = r
+		dp.markResults(r)
 	}
 	if len(r.states) >= maxResults {
 		return
 	}
 	key := resultKey{l.sub.address.inc, ref.Message, ref.Attempt}
 	if _, again := r.states[key]; !again {
-		m.kept += resultCost
+		dp.totals.kept += resultCost
 	}
 	r.states[key] = resultOf(outcome)
-	m.dirty.kept = append(m.dirty.kept, resultAt{r, key})
+	dp.dirty.kept = append(dp.dirty.kept, resultAt{r, key})
 }
 
 func resultOf(outcome command.Disposed) command.UnsettledState {
@@ -166,7 +139,7 @@ func resultOf(outcome command.Disposed) command.UnsettledState {
 }
 
 // sameResult says that this outcome was applied to the delivery before.
-func (m *Machine) sameResult(l *link, ref command.DeliveryRef, outcome command.Disposed) bool {
+func (dp *dispatcher) sameResult(l *link, ref command.DeliveryRef, outcome command.Disposed) bool {
 	if l == nil || l.session == nil {
 		return false
 	}
@@ -186,7 +159,7 @@ func sortedResults(in map[resultKey]command.UnsettledState) []resultKey {
 	return keys
 }
 
-func (m *Machine) changeForget(c *command.Forget, p *plan) {
+func (dp *dispatcher) changeForget(c *command.Forget, p *plan) {
 	l := p.link
 	if l.session == nil || l.session.results[l.name] == nil {
 		return
@@ -196,9 +169,9 @@ func (m *Machine) changeForget(c *command.Forget, p *plan) {
 		key := resultKey{l.sub.address.inc, ref.Message, ref.Attempt}
 		if _, ok := r.states[key]; ok {
 			delete(r.states, key)
-			m.kept -= resultCost
-			m.dirty.kept = append(m.dirty.kept, resultAt{r, key})
-			m.steps++
+			dp.totals.kept -= resultCost
+			dp.dirty.kept = append(dp.dirty.kept, resultAt{r, key})
+			dp.entry.steps++
 		}
 	}
 }
@@ -208,20 +181,50 @@ func (m *Machine) changeForget(c *command.Forget, p *plan) {
 const manyKeys = 1000
 
 // dropResults forgets a link's results.
-func (m *Machine) dropResults(r *results) {
+func (dp *dispatcher) dropResults(r *results) {
 	delete(r.session.results, r.name)
-	delete(m.results, r.id)
-	m.kept -= resultCost * uint64(len(r.states))
+	delete(dp.results, r.id)
+	dp.totals.kept -= resultCost * uint64(len(r.states))
 	if len(r.states) < manyKeys {
 		for _, k := range sortedResults(r.states) {
-			m.dirty.gone = appendResultKey(m.dirty.gone, m.group, r.id, k)
-			m.deleteKey()
-			m.steps++
+			dp.writer.deletions.gone = appendResultKey(dp.writer.deletions.gone, dp.writer.group, r.id, k)
+			dp.writer.deleteKey()
+			dp.entry.steps++
 		}
 	} else {
-		m.deleteUnder(keyResult, r.id)
+		dp.writer.deleteUnder(keyResult, r.id)
 	}
 	r.gone = true
-	m.markResults(r)
-	m.steps++
+	dp.markResults(r)
+	dp.entry.steps++
+}
+
+type resultAt struct {
+	results *results
+	key     resultKey
+}
+
+func (dp *dispatcher) markResults(r *results) {
+	if r.mark() {
+		dp.dirty.results = append(dp.dirty.results, r)
+	}
+}
+
+func (dp *dispatcher) flushResults() {
+	d := &dp.dirty
+	for _, r := range d.results {
+		dp.writer.write(&r.object, appendIDKey(dp.writer.keyBuf[:0], dp.writer.group, keyResults, r.id), r.encode)
+	}
+	for _, k := range d.kept {
+		state, ok := k.results.states[k.key]
+		dp.writer.keyBuf = appendResultKey(dp.writer.keyBuf[:0], dp.writer.group, k.results.id, k.key)
+		switch {
+		case !ok: // also where the whole list went behind it in this entry: the end of the list deleted what was in it then
+			dp.writer.del(dp.writer.keyBuf)
+		case !k.results.gone:
+			dp.writer.valueBuf = append(dp.writer.valueBuf[:0], byte(state))
+			dp.writer.put(dp.writer.keyBuf, dp.writer.valueBuf)
+		}
+	}
+	d.results, d.kept = emptied(d.results), emptied(d.kept)
 }

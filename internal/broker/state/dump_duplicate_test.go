@@ -14,8 +14,8 @@ func (m *Machine) sortedDuplicates() []*duplicateWindow {
 }
 
 func (m *Machine) dumpDuplicates(p func(string, ...any)) {
-	d := &m.duplicates
-	p("duplicates made %d due %d idle %d crowded %v", d.made, d.due.next(), d.idle.next(), m.crowded())
+	d := m.duplicates
+	p("duplicates made %d due %d idle %d crowded %v", d.made, d.due.next(), d.idle.next(), m.duplicates.crowded())
 	for _, w := range m.sortedDuplicates() {
 		p("duplicates %d %q dying %v most %d for %d from %d since %d used %d named %v", w.id, w.name, w.dying, w.most, w.retention, w.from, w.since, w.used, d.of[w.name] == w)
 		for i := w.first; i != 0; i = d.ids.at(i).next {
@@ -27,7 +27,7 @@ func (m *Machine) dumpDuplicates(p func(string, ...any)) {
 
 // verifyDuplicates checks the lists of duplicate ids against their counts and places.
 func (m *Machine) verifyDuplicates() error {
-	d := &m.duplicates
+	d := m.duplicates
 	total, dying := 0, 0
 	for _, w := range m.sortedDuplicates() {
 		n, last := uint64(0), uint32(0)

@@ -35,15 +35,15 @@ func (m *Machine) verifyGroups(s *subscription) error {
 	}
 	held := make(map[uint32][]*link)
 	count := make(map[uint32]uint32)
-	for _, l := range m.links {
+	for _, l := range m.links.bySlot {
 		if l == nil || l.sub != s {
 			continue
 		}
-		for di := l.first; di != 0; di = m.deliveries.at(di).next {
-			d := m.deliveries.at(di)
-			id := m.groupCode(d.message) >> 1
+		for di := l.first; di != 0; di = m.store.deliveries.at(di).next {
+			d := m.store.deliveries.at(di)
+			id := m.store.groupCode(d.message) >> 1
 			if d.flags&deliveryGrouped == 0 {
-				if id != 0 && m.excluded[di].n == 0 {
+				if id != 0 && m.store.excluded[di].n == 0 {
 					return fmt.Errorf("a message of group %x is held and counts in none", id)
 				}
 				continue
@@ -55,10 +55,10 @@ func (m *Machine) verifyGroups(s *subscription) error {
 	}
 	for id, links := range held {
 		for _, l := range links {
-			if len(links) > 1 && m.lives(l.id) {
+			if len(links) > 1 && m.links.lives(l.id) {
 				return fmt.Errorf("%d links hold messages of group %x, and %x lives", len(links), id, l.id)
 			}
-			if m.lives(l.id) && gs.of[id].link != l.id {
+			if m.links.lives(l.id) && gs.of[id].link != l.id {
 				return fmt.Errorf("link %x holds messages of group %x, which %x has", l.id, id, gs.of[id].link)
 			}
 		}
@@ -85,16 +85,16 @@ func (m *Machine) verifyShelves(s *subscription) error {
 	gs := s.groups
 	for seq := range numbers(s.address) {
 		at := s.address.laneAt(seq)
-		mi := m.idle(s, seq)
-		if mi == 0 || m.deliveryOf(s, mi) == 0 && (seq >= gs.scan[at] || seq < s.lanes[at].to) {
+		mi := m.backlog.idle(s, seq)
+		if mi == 0 || m.store.deliveryOf(s, mi) == 0 && (seq >= gs.scan[at] || seq < s.lanes[at].to) {
 			continue
 		}
 		if slices.Contains(gs.loose.numbers, seq) {
 			continue
 		}
-		g := gs.of[m.groupCode(mi)>>1]
+		g := gs.of[m.store.groupCode(mi)>>1]
 		if g == nil || !slices.Contains(g.waiting.numbers, seq) || order(g.first) > order(seq) {
-			return fmt.Errorf("message %x (group %x) waits and lies on no shelf", seq, m.groupCode(mi)>>1)
+			return fmt.Errorf("message %x (group %x) waits and lies on no shelf", seq, m.store.groupCode(mi)>>1)
 		}
 	}
 	return nil
@@ -103,15 +103,15 @@ func (m *Machine) verifyShelves(s *subscription) error {
 // verifyGroupsKnown counts what memory is reckoned by.
 func (m *Machine) verifyGroupsKnown() error {
 	n := 0
-	for _, a := range m.byInc {
+	for _, a := range m.addresses.byInc {
 		for _, s := range append([]*subscription{a.queue}, a.subs...) {
 			if s.groups != nil {
 				n += len(s.groups.known.heap)
 			}
 		}
 	}
-	if n != m.groupsKnown {
-		return fmt.Errorf("%d groups are known, it says %d", n, m.groupsKnown)
+	if n != m.totals.groupsKnown {
+		return fmt.Errorf("%d groups are known, it says %d", n, m.totals.groupsKnown)
 	}
 	return nil
 }

@@ -4,9 +4,9 @@ import "fmt"
 
 // verifyQueueRules checks what the queue rules promise of every address that has no job pending.
 func (m *Machine) verifyQueueRules() error {
-	for _, inc := range sortedKeys(m.byInc) {
-		a := m.byInc[inc]
-		if a.dying || a.sweep != nil || !m.coversAllStates() {
+	for _, inc := range sortedKeys(m.addresses.byInc) {
+		a := m.addresses.byInc[inc]
+		if a.dying || a.sweep != nil || !m.cluster.coversAllStates() {
 			continue
 		}
 		subs := a.subs
@@ -32,32 +32,32 @@ func (m *Machine) verifyStates(s *subscription) error {
 	}
 	var held, bytes uint64
 	for seq := range numbers(s.address) {
-		mi := m.find(s.address, seq)
+		mi := m.store.find(s.address, seq)
 		if mi == 0 {
 			continue
 		}
-		di := m.deliveryOf(s, mi)
+		di := m.store.deliveryOf(s, mi)
 		fresh := di == 0 && (s.slot == 0 || seq >= s.lane(seq).cursor)
-		if fresh || di != 0 && m.deliveries.at(di).flags&deliverySkipped == 0 {
-			bytes += uint64(m.messages.at(mi).size & sizeMask)
+		if fresh || di != 0 && m.store.deliveries.at(di).flags&deliverySkipped == 0 {
+			bytes += uint64(m.store.messages.at(mi).size & sizeMask)
 		}
 		if di == 0 {
 			continue
 		}
-		switch d := m.deliveries.at(di); {
+		switch d := m.store.deliveries.at(di); {
 		case d.link != 0:
-			held += uint64(m.messages.at(mi).size & sizeMask)
+			held += uint64(m.store.messages.at(mi).size & sizeMask)
 		case d.flags&deliveryDelayed == 0:
 		case d.gen != s.purgeGen:
 			return fmt.Errorf("message %x was purged and is still delayed", seq)
-		case m.backoffs[di] == 0 && m.due(mi) == 0:
+		case m.store.backoffs[di] == 0 && m.store.due(mi) == 0:
 			return fmt.Errorf("message %x is delayed for ever", seq)
 		}
 	}
 	if held != s.heldBytes || bytes != s.bytes() {
 		return fmt.Errorf("%d of %d bytes are held, it says %d of %d", held, bytes, s.heldBytes, s.bytes())
 	}
-	if m.overfull(s) && !s.touched {
+	if m.backlog.overfull(s) && !s.touched {
 		return fmt.Errorf("it is over its limit and nothing will evict")
 	}
 	return nil
@@ -66,19 +66,19 @@ func (m *Machine) verifyStates(s *subscription) error {
 // verifyStored checks that the TTL policy and the last-value key apply to every message of an address.
 func (m *Machine) verifyStored(a *address) error {
 	for seq := range numbers(a) {
-		mi := m.find(a, seq)
+		mi := m.store.find(a, seq)
 		if mi == 0 {
 			continue
 		}
-		if m.expiresAt(mi) == 0 && m.limitsLife(a, m.overlays[mi]) {
+		if m.store.expiresAt(mi) == 0 && m.policies.limitsLife(a, m.store.overlays[mi]) {
 			return fmt.Errorf("message %x never expires", seq)
 		}
-		if a.topic || m.purged(a.queue, seq, mi) || m.scheduled(a.queue, mi) || m.expired(mi) {
+		if a.topic || m.store.purged(a.queue, seq, mi) || m.store.scheduled(a.queue, mi) || m.store.expired(mi) {
 			continue
 		}
-		sum, keyed := m.storedValue(a, mi)
-		outdated := m.messages.at(mi).size&flagOutdated != 0
-		if keyed && !outdated && m.newest[valueKey{a.slot, sum}] != mi || outdated && !m.inHand(mi) {
+		sum, keyed := m.store.storedValue(a, mi)
+		outdated := m.store.messages.at(mi).size&flagOutdated != 0
+		if keyed && !outdated && m.store.newest[valueKey{a.slot, sum}] != mi || outdated && !m.store.inHand(mi) {
 			return fmt.Errorf("message %x is not the last of its value", seq)
 		}
 	}

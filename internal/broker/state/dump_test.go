@@ -16,50 +16,51 @@ import (
 func (m *Machine) dump() string {
 	var b strings.Builder
 	p := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	p("clock %+v %d turn %d %+v digest %x", m.civil, m.running, m.handTurn, m.counters, m.digest)
-	p("cluster %x %d %v last node %d", m.cluster, m.history, m.founded, m.lastNode)
-	p("configuration %+v", m.configuration)
-	for _, id := range sortedKeys(m.members) {
-		x := m.members[id]
+	p("clock %+v %d turn %d %+v digest %x", m.cluster.civil, m.cluster.running, m.dispatcher.handTurn,
+		m.totals.counters, m.writer.digest)
+	p("cluster %x %d %v last node %d", m.cluster.id, m.cluster.history, m.cluster.founded, m.members.lastNode)
+	p("configuration %+v", m.members.configuration)
+	for _, id := range sortedKeys(m.members.byID) {
+		x := m.members.byID[id]
 		p("member %d %q leaving %v added %d %+v key %x token %x", id, x.name, x.leaving, x.added, x.addresses, x.key, x.token)
 	}
-	for _, hash := range sortedKeys(m.tokens) {
-		t := m.tokens[hash]
+	for _, hash := range sortedKeys(m.members.tokens) {
+		t := m.members.tokens[hash]
 		p("token %x expires %d replace %d used %v", hash, t.expires, t.replace, t.used)
 	}
-	p("level %+v skips %v next %+v", m.level, m.skips, m.next)
-	for _, id := range sortedKeys(m.nodes) {
-		n := m.nodes[id]
+	p("level %+v skips %v next %+v", m.cluster.level, m.cluster.skips, m.next)
+	for _, id := range sortedKeys(m.members.nodes) {
+		n := m.members.nodes[id]
 		p("node %d epoch %d last %d nonce %x level %d reports %v disk %s memory %d parts %d %x", id, n.epoch, n.last, n.nonce, n.level,
 			n.reports, n.disk, n.memory, n.parts.command, n.parts.data)
 	}
-	p("room %+v kept %d parts %d", m.RoomInfo(), m.kept, m.partBytes)
-	p("seed %x %v", m.userSeed, m.guarded)
-	for _, name := range sortedKeys(m.users) {
-		u := m.users[name]
+	p("room %+v kept %d parts %d", m.RoomInfo(), m.totals.kept, m.totals.partBytes)
+	p("seed %x %v", m.access.userSeed, m.access.guarded)
+	for _, name := range sortedKeys(m.access.users) {
+		u := m.access.users[name]
 		p("user %q %x changed %d", u.name, command.AppendScramKeys(nil, &u.keys), u.changed)
 	}
-	for _, of := range []map[string]*access{m.roles, m.granted} {
+	for _, of := range []map[string]*access{m.access.roles, m.access.granted} {
 		for _, name := range sortedKeys(of) {
 			p("access %+v", of[name].AccessInfo)
 		}
 	}
-	p("connections %v", m.connsOf)
-	for _, inc := range sortedKeys(m.byInc) {
-		if m.byInc[inc].pause != nil {
+	p("connections %v", m.clients.connsOf)
+	for _, inc := range sortedKeys(m.addresses.byInc) {
+		if m.addresses.byInc[inc].pause != nil {
 			p("paused %x", inc)
 		}
 	}
-	for _, id := range sortedKeys(m.subscriptionByID) {
-		if m.subscriptionByID[id].pause != nil {
+	for _, id := range sortedKeys(m.addresses.subscriptionByID) {
+		if m.addresses.subscriptionByID[id].pause != nil {
 			p("paused subscription %x", id)
 		}
 	}
-	for _, x := range m.policies {
+	for _, x := range m.policies.list {
 		p("policy %q %v changed %d", x.text, x.values, x.changed)
 	}
-	for _, id := range sortedKeys(m.conns) {
-		c := m.conns[id]
+	for _, id := range sortedKeys(m.clients.conns) {
+		c := m.clients.conns[id]
 		p("conn %x node %d %d local %d %v nonce %x attempt %d sole %v", id, c.node, c.epoch, c.local, c.client.key, c.nonce, c.attempt, c.sole)
 		for _, n := range sortedKeys(c.links) {
 			p("  link %d %x", n, c.links[n].id)
@@ -91,18 +92,18 @@ func (m *Machine) dump() string {
 	m.dumpBranches(p)
 	m.dumpSessions(p)
 	m.dumpQueues(p)
-	p("grace %d retain %d", m.grace.next(), m.retain.next())
-	for _, l := range m.ending {
+	p("grace %d retain %d", m.sessions.grace.next(), m.sessions.retain.next())
+	for _, l := range m.links.ending {
 		p("ending %x", l.id)
 	}
-	for _, s := range m.working {
+	for _, s := range m.addresses.working {
 		p("working %x", s.id)
 	}
-	for _, w := range m.sweeps {
+	for _, w := range m.jobs.sweeps {
 		p("sweep %x since %d ends %x left %d", w.address.inc, w.since, w.ends, w.left)
 	}
 	p("reserved %v", m.branches.reserved)
-	touched := slices.Clone(m.touched)
+	touched := slices.Clone(m.addresses.touched)
 	slices.SortFunc(touched, func(a, b *subscription) int { return compare(a.id, b.id) })
 	for _, s := range touched {
 		p("touched %x", s.id)
@@ -111,23 +112,23 @@ func (m *Machine) dump() string {
 }
 
 func (m *Machine) dumpWindows(p func(string, ...any)) {
-	for _, id := range sortedKeys(m.windows) {
-		w := m.windows[id]
+	for _, id := range sortedKeys(m.senders.windows) {
+		w := m.senders.windows[id]
 		p("window %x %v %+v until %d next %d ids %x named %v", id, w.client.key, w.key, w.until, w.next, w.ids, w.client.windows[w.key] == w)
 		for _, a := range w.attached {
 			p("  attached %x to %x number %d", a.id, a.conn.id, a.number)
 		}
 	}
-	for _, user := range sortedKeys(m.lostOf) {
-		of := m.lostOf[user]
+	for _, user := range sortedKeys(m.senders.lostOf) {
+		of := m.senders.lostOf[user]
 		p("lost of %s %d, first %x", user, len(of.heap), of.heap[0].id)
 	}
-	p("lost %d next %d", len(m.lost.heap), m.lost.next())
+	p("lost %d next %d", len(m.senders.lost.heap), m.senders.lost.next())
 }
 
 func (m *Machine) dumpSessions(p func(string, ...any)) {
 	var clients []string
-	for k, c := range m.clients {
+	for k, c := range m.clients.byKey {
 		line := fmt.Sprintf("client %v sessions %d conns", k, len(c.sessions))
 		for _, x := range c.conns {
 			line += fmt.Sprintf(" %x", x.id)
@@ -139,14 +140,14 @@ func (m *Machine) dumpSessions(p func(string, ...any)) {
 	}
 	slices.Sort(clients)
 	p("%s", strings.Join(clients, "\n"))
-	for _, user := range sortedKeys(m.ofUser) {
-		p("user %s sessions %d", user, m.ofUser[user])
+	for _, user := range sortedKeys(m.sessions.ofUser) {
+		p("user %s sessions %d", user, m.sessions.ofUser[user])
 	}
 	all := make([]*session, 0)
-	for _, s := range m.sessions {
+	for _, s := range m.sessions.byID {
 		all = append(all, s)
 	}
-	for _, s := range m.former {
+	for _, s := range m.sessions.former {
 		if !s.gone {
 			all = append(all, s)
 		}
@@ -198,8 +199,8 @@ func numbers(a *address) iter.Seq[uint64] {
 }
 
 func (m *Machine) dumpQueues(p func(string, ...any)) {
-	for _, inc := range sortedKeys(m.byInc) {
-		q := m.byInc[inc]
+	for _, inc := range sortedKeys(m.addresses.byInc) {
+		q := m.addresses.byInc[inc]
 		if t := q.temporary; t != nil {
 			owner := command.ConnID(0)
 			if t.owner != nil {
@@ -215,7 +216,8 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			continue
 		}
 		s := q.queue
-		p("queue %x %q next %x depth %d bytes %d dying %v dead %v named %v", inc, q.name, q.lanes, q.depth, q.bytes, q.dying, q.dead, m.byName[q.name] == q)
+		p("queue %x %q next %x depth %d bytes %d dying %v dead %v named %v", inc, q.name, q.lanes, q.depth, q.bytes,
+			q.dying, q.dead, m.addresses.byName[q.name] == q)
 		p("  lanes %x turn %x gen %d inflight %d delayed %d returning %d", s.lanes, s.turn, s.purgeGen, s.inFlight, s.delayed, s.returning)
 		if q.dying {
 			s = &subscription{}
@@ -232,13 +234,13 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			continue
 		}
 		for seq := range numbers(q) {
-			if mi := m.find(q, seq); mi != 0 {
+			if mi := m.store.find(q, seq); mi != 0 {
 				m.dumpMessage(p, mi)
 			}
 		}
 	}
-	for _, id := range sortedKeys(m.linkByID) {
-		l := m.linkByID[id]
+	for _, id := range sortedKeys(m.links.byID) {
+		l := m.links.byID[id]
 		conn, session := "none", "none"
 		if l.conn != nil {
 			conn = fmt.Sprintf("%x", l.conn.id)
@@ -251,39 +253,40 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 		if f := l.filter; f != nil {
 			p("  selector %x scan %d matched %v", f.encoded, f.scan, m.trueMatched(l))
 		}
-		for di := l.first; di != 0; di = m.deliveries.at(di).next {
-			p("  holds %d", m.messages.at(m.deliveries.at(di).message).seq)
+		for di := l.first; di != 0; di = m.store.deliveries.at(di).next {
+			p("  holds %d", m.store.messages.at(m.store.deliveries.at(di).message).seq)
 		}
 	}
 }
 
 func (m *Machine) dumpMessage(p func(string, ...any), mi uint32) {
-	c := m.messages.at(mi)
-	p("  message %d expires %d due %d size %d flags %x overlay %x moved %v", c.seq, m.expiresAt(mi), m.due(mi), c.size&sizeMask, c.size&^sizeMask, m.overlays[mi], m.moved[mi])
-	if l, ok := m.lifetimes[mi]; ok {
+	c := m.store.messages.at(mi)
+	p("  message %d expires %d due %d size %d flags %x overlay %x moved %v", c.seq, m.store.expiresAt(mi),
+		m.store.due(mi), c.size&sizeMask, c.size&^sizeMask, m.store.overlays[mi], m.store.moved[mi])
+	if l, ok := m.store.lifetimes[mi]; ok {
 		p("    lifetime %+v", l)
 	}
-	if sum, ok := m.valueSums[mi]; ok {
+	if sum, ok := m.store.valueSums[mi]; ok {
 		p("    value %x", sum)
-		if m.newest[valueKey{c.address, sum}] != mi {
+		if m.store.newest[valueKey{c.address, sum}] != mi {
 			p("    which is another's")
 		}
 	}
-	if c.delivery != 0 && !m.addresses[c.address].topic {
+	if c.delivery != 0 && !m.addresses.bySlot[c.address].topic {
 		m.dumpDelivery(p, c.delivery)
 	}
 }
 
 func (m *Machine) dumpDelivery(p func(string, ...any), di uint32) {
-	d := m.deliveries.at(di)
+	d := m.store.deliveries.at(di)
 	var link uint64
 	if d.link != 0 {
-		link = m.links[d.link].id
+		link = m.links.bySlot[d.link].id
 	}
 	p("    delivery link %x order %d told %d attempt %d count %d failures %d gen %d flags %d excluded %v remark %x", link, d.order, d.told, d.attempt, d.count,
-		d.failures, d.gen, d.flags&deliveryKept, m.excluded[di], m.remarks[di])
-	if t := m.backoffs[di]; t != 0 {
-		p("    back-off until %d", m.timers.at(t).at)
+		d.failures, d.gen, d.flags&deliveryKept, m.store.excluded[di], m.store.remarks[di])
+	if t := m.store.backoffs[di]; t != 0 {
+		p("    back-off until %d", m.store.timers.at(t).at)
 	}
 }
 
@@ -295,24 +298,26 @@ func sorted(h seqHeap) []uint64 {
 
 // trueReturned are those of returned that are no old entries, ascending.
 func (m *Machine) trueReturned(s *subscription) []uint64 {
-	return slices.Compact(slices.DeleteFunc(sorted(s.returned), func(seq uint64) bool { return !m.returns(s, seq) }))
+	return slices.Compact(slices.DeleteFunc(sorted(s.returned),
+		func(seq uint64) bool { return !m.backlog.returns(s, seq) }))
 }
 
 func (m *Machine) trueMatched(l *link) []uint64 {
 	return slices.Compact(slices.DeleteFunc(sorted(l.filter.matched), func(seq uint64) bool {
-		mi := m.find(l.sub.address, seq)
-		return mi == 0 || m.deliveryOf(l.sub, mi) == 0 || !m.waits(l.sub, seq, mi) || !m.fits(l.sub, l, mi)
+		mi := m.store.find(l.sub.address, seq)
+		return mi == 0 || m.store.deliveryOf(l.sub, mi) == 0 || !m.store.waits(l.sub, seq, mi) ||
+			!m.backlog.fits(l.sub, l, mi)
 	}))
 }
 
 func (m *Machine) doomedNumbers(s *subscription) (all [][]uint64) {
 	for _, x := range s.doomed {
 		numbers := slices.Compact(slices.DeleteFunc(sorted(x.numbers), func(seq uint64) bool {
-			mi := m.find(s.address, seq)
-			if mi == 0 || m.deliveryOf(s, mi) == 0 {
+			mi := m.store.find(s.address, seq)
+			if mi == 0 || m.store.deliveryOf(s, mi) == 0 {
 				return true
 			}
-			d := m.deliveries.at(m.deliveryOf(s, mi))
+			d := m.store.deliveries.at(m.store.deliveryOf(s, mi))
 			return d.link != 0 || d.gen != x.gen || d.flags&deliveryDelayed != 0
 		}))
 		all = append(all, append([]uint64{uint64(x.gen)}, numbers...))
@@ -324,12 +329,12 @@ func (m *Machine) doomedNumbers(s *subscription) (all [][]uint64) {
 // and heaps consistent, counts right.
 func (m *Machine) verify() error {
 	total := 0
-	for _, inc := range sortedKeys(m.byInc) {
-		q := m.byInc[inc]
-		if m.addresses[q.slot] != q {
+	for _, inc := range sortedKeys(m.addresses.byInc) {
+		q := m.addresses.byInc[inc]
+		if m.addresses.bySlot[q.slot] != q {
 			return fmt.Errorf("queue %x isn't in its slot", inc)
 		}
-		if q.lapsing || m.lapsed(q) || q.dying && q.temporary != nil {
+		if q.lapsing || m.addresses.lapsed(q) || q.dying && q.temporary != nil {
 			return fmt.Errorf("the time of %x %q is over", inc, q.name)
 		}
 		if err := m.verifyFeeds(q); err != nil {
@@ -345,7 +350,7 @@ func (m *Machine) verify() error {
 		}
 		total += n
 	}
-	if live := m.messages.live(); live != total {
+	if live := m.store.messages.live(); live != total {
 		return fmt.Errorf("%d messages in the slab, %d in queues", live, total)
 	}
 	if err := m.verifyKept(); err != nil {
@@ -355,29 +360,29 @@ func (m *Machine) verify() error {
 		return err
 	}
 	used := 0
-	for i := range m.overlays {
-		if m.messages.at(i).size&flagOverlay == 0 {
+	for i := range m.store.overlays {
+		if m.store.messages.at(i).size&flagOverlay == 0 {
 			return fmt.Errorf("overlay of message %d without its flag", i)
 		}
 	}
-	for _, b := range m.chunks.blocks {
+	for _, b := range m.store.chunks.blocks {
 		for i := 0; b != nil && i < slabSize; i++ {
 			used += int(b.values[i].used)
 		}
 	}
 	apart := make(map[bodyChunk]uint32)
-	for _, from := range m.moved {
+	for _, from := range m.store.moved {
 		apart[bodyChunk{from.inc, from.seq >> chunkBits}]++
 	}
-	if !maps.Equal(apart, m.apart) {
-		return fmt.Errorf("bodies of dead letters elsewhere by chunk: %v, counted %v", apart, m.apart)
+	if !maps.Equal(apart, m.store.apart) {
+		return fmt.Errorf("bodies of dead letters elsewhere by chunk: %v, counted %v", apart, m.store.apart)
 	}
 	holders := make(map[origin]uint32)
-	for _, from := range m.moved {
+	for _, from := range m.store.moved {
 		holders[from]++
 	}
-	if !maps.Equal(holders, m.holders) {
-		return fmt.Errorf("dead letters by their bodies: %v, counted %v", holders, m.holders)
+	if !maps.Equal(holders, m.store.holders) {
+		return fmt.Errorf("dead letters by their bodies: %v, counted %v", holders, m.store.holders)
 	}
 	if used != total {
 		return fmt.Errorf("%d messages in chunks, %d in queues", used, total)
@@ -385,9 +390,9 @@ func (m *Machine) verify() error {
 	if err := cmp.Or(m.verifyExpiries(), m.verifyQueueRules()); err != nil {
 		return err
 	}
-	for _, id := range sortedKeys(m.linkByID) {
-		l := m.linkByID[id]
-		if m.links[l.slot] != l || l.gone {
+	for _, id := range sortedKeys(m.links.byID) {
+		l := m.links.byID[id]
+		if m.links.bySlot[l.slot] != l || l.gone {
 			return fmt.Errorf("link %x isn't in its slot", id)
 		}
 		if l.conn != nil && l.conn.links[l.number] != l {
@@ -406,17 +411,17 @@ func (m *Machine) verify() error {
 	if err := m.verifyDuplicates(); err != nil {
 		return err
 	}
-	for _, w := range m.windows {
+	for _, w := range m.senders.windows {
 		if err := m.verifyWindow(w); err != nil {
 			return fmt.Errorf("window %x: %w", w.id, err)
 		}
 	}
-	for _, s := range m.sessions {
+	for _, s := range m.sessions.byID {
 		if s.conn == nil != (s.retainUntil != 0) {
 			return fmt.Errorf("session %s: connection %v, retained until %d", s.id, s.conn != nil, s.retainUntil)
 		}
 		for name, l := range s.links {
-			if m.linkByID[l.id] != l || l.session != s || l.name != name {
+			if m.links.byID[l.id] != l || l.session != s || l.name != name {
 				return fmt.Errorf("session %s: link %q is somebody else's", s.id, name)
 			}
 		}
@@ -424,35 +429,37 @@ func (m *Machine) verify() error {
 	return nil
 }
 
-// verifyKept counts anew what Machine.kept and partBytes are kept up to date for.
+// verifyKept counts anew what totals.kept and partBytes are kept up to date for.
 func (m *Machine) verifyKept() error {
 	var parts uint64
 	kept, err := m.verifyBranches()
 	if err != nil {
 		return err
 	}
-	for _, overlay := range slices.Concat(slices.Collect(maps.Values(m.overlays)), slices.Collect(maps.Values(m.remarks))) {
+	for _, overlay := range slices.Concat(slices.Collect(maps.Values(m.store.overlays)),
+		slices.Collect(maps.Values(m.store.remarks))) {
 		kept += overlayCost + uint64(len(overlay))
 	}
-	for _, r := range m.results {
+	for _, r := range m.dispatcher.results {
 		kept += resultCost * uint64(len(r.states))
 	}
-	for _, s := range slices.Concat(sortedSessions(m.sessions), m.former) {
+	for _, s := range slices.Concat(sortedSessions(m.sessions.byID), m.sessions.former) {
 		for i := range s.outcomes {
 			kept += s.outcomeBytes(&s.outcomes[i])
 		}
 	}
-	for _, w := range m.windows {
+	for _, w := range m.senders.windows {
 		kept += storedIDCost * uint64(len(w.ids))
 	}
-	for _, st := range m.streams {
+	for _, st := range m.senders.streams {
 		kept += refusalCost * uint64(len(st.refused))
 	}
-	for _, n := range m.nodes {
+	for _, n := range m.members.nodes {
 		parts += uint64(len(n.parts.data))
 	}
-	if kept != m.kept || parts != m.partBytes {
-		return fmt.Errorf("%d bytes are kept, %d counted; %d of parts, %d counted", kept, m.kept, parts, m.partBytes)
+	if kept != m.totals.kept || parts != m.totals.partBytes {
+		return fmt.Errorf("%d bytes are kept, %d counted; %d of parts, %d counted", kept, m.totals.kept, parts,
+			m.totals.partBytes)
 	}
 	return nil
 }
@@ -462,11 +469,11 @@ func (m *Machine) verifyWindow(w *window) error {
 	if lost != (w.until != 0) || lost != (w.timer[0] != 0) || lost != (w.timer[1] != 0) || lost && len(w.ids) == 0 {
 		return fmt.Errorf("%d attachments, %d ids, until %d, places %v", len(w.attached), len(w.ids), w.until, w.timer)
 	}
-	if m.clients[w.client.key] != w.client || w.client.windows[w.key] != w || w.gone || w.fresh != 0 || w.listed {
+	if m.clients.byKey[w.client.key] != w.client || w.client.windows[w.key] != w || w.gone || w.fresh != 0 || w.listed {
 		return fmt.Errorf("nobody finds it: %+v", *w)
 	}
 	for _, a := range w.attached {
-		if m.conns[a.conn.id] != a.conn || a.conn.attached[a.number] != a || a.conn.client != w.client {
+		if m.clients.conns[a.conn.id] != a.conn || a.conn.attached[a.number] != a || a.conn.client != w.client {
 			return fmt.Errorf("its attachment %x is somebody else's", a.id)
 		}
 	}
@@ -489,7 +496,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 	}
 	for _, x := range s.picky {
 		places[x.seq]++
-		if e := m.excluded[m.messages.at(m.find(q, x.seq)).delivery]; e != x.wish || e.n == 0 {
+		if e := m.store.excluded[m.store.messages.at(m.store.find(q, x.seq)).delivery]; e != x.wish || e.n == 0 {
 			return 0, fmt.Errorf("message %d excludes %v, its place says %v", x.seq, e, x.wish)
 		}
 	}
@@ -506,7 +513,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 	for seq := range numbers(q) {
 		at := q.laneAt(seq)
 		ln := &s.lanes[at]
-		mi := m.find(q, seq)
+		mi := m.store.find(q, seq)
 		if mi == 0 {
 			if places[seq] != 0 {
 				return 0, fmt.Errorf("message %d waits and isn't there", seq)
@@ -517,7 +524,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 			continue
 		}
 		total++
-		p := m.messages.at(mi)
+		p := m.store.messages.at(mi)
 		bytes += uint64(p.size & sizeMask)
 		if p.fresh != 0 || p.seq != seq || p.address != q.slot {
 			return 0, fmt.Errorf("message %d: %+v", seq, *p)
@@ -532,7 +539,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 			}
 			continue
 		}
-		d := m.deliveries.at(p.delivery)
+		d := m.store.deliveries.at(p.delivery)
 		if d.message != mi || d.flags&(deliveryGone|deliveryDirty|deliveryMarked) != 0 {
 			return 0, fmt.Errorf("message %d: delivery %+v", seq, *d)
 		}
@@ -567,13 +574,13 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 	if err := m.verifyGroups(s); err != nil {
 		return 0, err
 	}
-	for _, l := range m.links {
+	for _, l := range m.links.bySlot {
 		if l == nil || l.sub != s {
 			continue
 		}
 		n := uint32(0)
-		for di, before := l.first, uint32(0); di != 0; di, before = m.deliveries.at(di).next, di {
-			d := m.deliveries.at(di)
+		for di, before := l.first, uint32(0); di != 0; di, before = m.store.deliveries.at(di).next, di {
+			d := m.store.deliveries.at(di)
 			if d.prev != before || d.link != l.slot {
 				return 0, fmt.Errorf("link %x: its list is broken", l.id)
 			}

@@ -6,7 +6,8 @@ import (
 )
 
 func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
-	p("topic %x %q lanes %x depth %d bytes %d dying %v named %v living %d", a.inc, a.name, a.lanes, a.depth, a.bytes, a.dying, m.byName[a.name] == a, a.living)
+	p("topic %x %q lanes %x depth %d bytes %d dying %v named %v living %d", a.inc, a.name, a.lanes, a.depth, a.bytes,
+		a.dying, m.addresses.byName[a.name] == a, a.living)
 	if a.dying {
 		return
 	}
@@ -17,7 +18,8 @@ func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
 			continue
 		}
 		p("    bytes %d, held %d", s.bytes(), s.heldBytes)
-		p("    returned %v picky %v doomed %v named %v", m.trueReturned(s), s.picky, m.doomedNumbers(s), m.named[s.key] == s)
+		p("    returned %v picky %v doomed %v named %v", m.trueReturned(s), s.picky, m.doomedNumbers(s),
+			m.addresses.named[s.key] == s)
 		for _, l := range s.links {
 			p("    living %x", l.id)
 		}
@@ -27,14 +29,14 @@ func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
 		m.dumpGroups(p, s)
 	}
 	for seq := range numbers(a) {
-		mi := m.find(a, seq)
+		mi := m.store.find(a, seq)
 		if mi == 0 {
 			continue
 		}
 		m.dumpMessage(p, mi)
-		p("   pending %d", m.messages.at(mi).delivery)
+		p("   pending %d", m.store.messages.at(mi).delivery)
 		for _, s := range a.subs {
-			if di := m.deliveryOf(s, mi); di != 0 && !s.dying {
+			if di := m.store.deliveryOf(s, mi); di != 0 && !s.dying {
 				p("   of %x", s.id)
 				m.dumpDelivery(p, di)
 			}
@@ -47,10 +49,10 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 	pending := make(map[uint64]uint32)
 	living := 0
 	for _, s := range a.subs {
-		if m.subscriptions[s.slot] != s || m.subscriptionByID[s.id] != s || s.gone {
+		if m.addresses.subscriptions[s.slot] != s || m.addresses.subscriptionByID[s.id] != s || s.gone {
 			return 0, fmt.Errorf("subscription %x isn't in its slot", s.id)
 		}
-		if s.touched != slices.Contains(m.touched, s) {
+		if s.touched != slices.Contains(m.addresses.touched, s) {
 			return 0, fmt.Errorf("subscription %x: touched is %v", s.id, s.touched)
 		}
 		if a.dying {
@@ -65,7 +67,7 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 	}
 	bytes := uint64(0)
 	for seq := range numbers(a) {
-		mi := m.find(a, seq)
+		mi := m.store.find(a, seq)
 		if mi == 0 {
 			if pending[seq] != 0 {
 				return 0, fmt.Errorf("message %x is pending for %d and isn't there", seq, pending[seq])
@@ -73,7 +75,7 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 			continue
 		}
 		total++
-		p := m.messages.at(mi)
+		p := m.store.messages.at(mi)
 		bytes += uint64(p.size & sizeMask)
 		if p.fresh != 0 || p.seq != seq || p.address != a.slot {
 			return 0, fmt.Errorf("message %x: %+v", seq, *p)
@@ -92,16 +94,16 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32) error {
 	refs, held := 0, uint64(0)
 	places := make(map[uint64]int)
-	for _, l := range m.links {
+	for _, l := range m.links.bySlot {
 		if l == nil || l.sub != s {
 			continue
 		}
 		refs++
-		for di, before := l.first, uint32(0); di != 0; di, before = m.deliveries.at(di).next, di {
-			if d := m.deliveries.at(di); d.prev != before || d.link != l.slot {
+		for di, before := l.first, uint32(0); di != 0; di, before = m.store.deliveries.at(di).next, di {
+			if d := m.store.deliveries.at(di); d.prev != before || d.link != l.slot {
 				return fmt.Errorf("link %x: its list is broken", l.id)
 			}
-			places[m.messages.at(m.deliveries.at(di).message).seq]++
+			places[m.store.messages.at(m.store.deliveries.at(di).message).seq]++
 			held++
 		}
 	}
@@ -133,11 +135,11 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 		ln := &s.lanes[at]
 		behind := seq >= ln.cursor && (!s.dying || seq < ln.to)
 		di := uint32(0)
-		mi := m.find(s.address, seq)
+		mi := m.store.find(s.address, seq)
 		if mi != 0 {
-			di = m.deliveryOf(s, mi)
+			di = m.store.deliveryOf(s, mi)
 		}
-		switch mark := di != 0 && m.deliveries.at(di).flags&deliverySkipped != 0; {
+		switch mark := di != 0 && m.store.deliveries.at(di).flags&deliverySkipped != 0; {
 		case mi == 0 || mark:
 			if behind {
 				taken[at]++
@@ -149,14 +151,14 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 				deliveries++
 				left++
 			}
-		case di != 0 && m.deliveries.at(di).flags&deliveryDelayed != 0:
+		case di != 0 && m.store.deliveries.at(di).flags&deliveryDelayed != 0:
 			deliveries++
 			left++
 			pending[seq]++
 			if behind {
 				taken[at]++
 			}
-			if !s.dying && m.deliveries.at(di).gen == s.purgeGen {
+			if !s.dying && m.store.deliveries.at(di).gen == s.purgeGen {
 				delayed++
 			}
 			if places[seq] != 0 {
@@ -199,30 +201,31 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 
 // verifyExpiries checks that all that will expire stands in the heap but what links hold, which may.
 func (m *Machine) verifyExpiries() error {
-	if n := m.timers.live(); n < len(m.expiries[0])+len(m.expiries[1]) {
-		return fmt.Errorf("%d timers, %d and %d in the heaps", n, len(m.expiries[0]), len(m.expiries[1]))
+	if n := m.store.timers.live(); n < len(m.store.expiries[0])+len(m.store.expiries[1]) {
+		return fmt.Errorf("%d timers, %d and %d in the heaps", n, len(m.store.expiries[0]), len(m.store.expiries[1]))
 	}
-	for which, h := range m.expiries {
+	for which, h := range m.store.expiries {
 		for i, t := range h {
-			x := m.timers.at(t)
-			owner := m.messages.at(x.message).timer
+			x := m.store.timers.at(t)
+			owner := m.store.messages.at(x.message).timer
 			if x.delivery != 0 {
-				owner = m.backoffs[x.delivery]
+				owner = m.store.backoffs[x.delivery]
 			}
-			if int(x.place) != i+1 || owner != t || i > 0 && h.less(m, i, (i-1)/2) || (x.at < 0) != (which == 1) {
+			if int(x.place) != i+1 || owner != t || i > 0 && h.less(m.store, i, (i-1)/2) || (x.at < 0) != (which == 1) {
 				return fmt.Errorf("timer %d at place %d of heap %d: %+v", t, i, which, *x)
 			}
 		}
 	}
-	for _, a := range m.byInc {
+	for _, a := range m.addresses.byInc {
 		for seq := range numbers(a) {
-			mi := m.find(a, seq)
-			if mi == 0 || a.dying || m.messages.at(mi).timer == 0 || m.timers.at(m.messages.at(mi).timer).place != 0 {
+			mi := m.store.find(a, seq)
+			if mi == 0 || a.dying || m.store.messages.at(mi).timer == 0 ||
+				m.store.timers.at(m.store.messages.at(mi).timer).place != 0 {
 				continue
 			}
 			held := false
 			for _, s := range append([]*subscription{a.queue}, a.subs...) {
-				if di := m.deliveryOf(s, mi); di != 0 && (m.deliveries.at(di).link != 0 || s.dying) || s.dying {
+				if di := m.store.deliveryOf(s, mi); di != 0 && (m.store.deliveries.at(di).link != 0 || s.dying) || s.dying {
 					held = true
 				}
 			}

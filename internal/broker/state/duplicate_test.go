@@ -272,7 +272,9 @@ func TestDuplicatesOfManyAddresses(t *testing.T) {
 	}
 	known(6, 0, 5)
 	b.m.duplicates.most = 100
-	b.system(&command.NodeRoom{Node: 1, Memory: (b.m.duplicateBytes()-3*duplicateCost)*100/duplicateShare + 100})
+	b.system(&command.NodeRoom{
+		Node: 1, Memory: (b.m.duplicates.duplicateBytes()-3*duplicateCost)*100/duplicateShare + 100,
+	})
 	b.tick(0)
 	known(6, 0, 2)
 	if n := b.m.Counters().ForgottenIDs; n != 8 {
@@ -306,7 +308,7 @@ func TestDuplicateOfWhatHasGone(t *testing.T) {
 // Who clears an address, or deletes it, begins anew. The work is a job.
 func TestDuplicatesAreCleared(t *testing.T) {
 	b := newBundle(t)
-	b.m.maxSteps, b.m.leastSteps = 20, 10
+	b.m.entry.maxSteps, b.m.entry.leastSteps = 20, 10
 	p := b.connect(1, "c")
 	b.do(1, &command.QueueCreate{Name: "q"})
 	fill := func() {

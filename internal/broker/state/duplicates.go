@@ -7,6 +7,35 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// duplicateTable holds the duplicate ids of all addresses.
+type duplicateTable struct {
+	writer    *writer
+	entry     *entry
+	cluster   *clusterState
+	totals    *totals
+	policies  *policyTable
+	addresses *addressTable
+
+	ids     slab[duplicateID]
+	newest  map[idSum]uint32   // the last one with a sum
+	windows []*duplicateWindow // by slot; slot 0 is none, free ones are nil
+	free    []uint32
+	of      map[string]*duplicateWindow // by address, without those that die
+	made    uint64                      // windows ever made, the last one's id
+	due     timers[*duplicateWindow]    // by the moment when something of it has to go
+	idle    timers[*duplicateWindow]    // by the coming of its last id
+	most    int                         // addresses that remember ids
+	checked []checkedID                 // scratch
+
+	dirty dirtyDuplicates
+}
+
+// dirtyDuplicates lists what the current entry has changed in duplicateTable, for flush to write.
+type dirtyDuplicates struct {
+	duplicates []*duplicateWindow
+	remembered []*duplicateWindow // with ids that have no key yet
+}
+
 // duplicateID is a duplicate id that an address remembers. No pointers [5.1].
 type duplicateID struct {
 	sum    idSum
@@ -15,8 +44,8 @@ type duplicateID struct {
 	next   uint32 // the one that came behind it, 0: it is the last
 }
 
-// duplicateWindow has the duplicate ids of an address, in the order of their coming: so many, for so long, as policies say (command.DuplicateIDs). They go from the oldest on.
-// There is no window without ids.
+// duplicateWindow has the duplicate ids of an address, in the order of their coming: so many, for so long, as policies
+// say (command.DuplicateIDs). They go from the oldest on. There is no window without ids.
 type duplicateWindow struct {
 	object
 	id   uint64
@@ -36,35 +65,16 @@ type duplicateWindow struct {
 	listed bool // in dirty.remembered
 }
 
-// duplicates are the duplicate ids of all addresses.
-type duplicates struct {
-	ids     slab[duplicateID]
-	newest  map[idSum]uint32   // the last one with a sum
-	windows []*duplicateWindow // by slot; slot 0 is none, free ones are nil
-	free    []uint32
-	of      map[string]*duplicateWindow // by address, without those that die
-	made    uint64                      // windows ever made, the last one's id
-	due     timers[*duplicateWindow]    // by the moment when something of it has to go
-	idle    timers[*duplicateWindow]    // by the coming of its last id
-	most    int                         // addresses that remember ids
-	checked []checkedID                 // scratch
-}
-
 const (
 	// maxDuplicateWindows bounds the addresses that remember duplicate ids.
 	maxDuplicateWindows = 100_000
-	// duplicateShare is how much of the memory that the nodes have for the state duplicate ids may take, in percent [8.15].
+	// duplicateShare is how much of the memory that the nodes have for the state duplicate ids may take, in percent
+	// [8.15].
 	duplicateShare = 10
-	// forgetEvery are the ms of which a multiple has to come for ids whose time is over to be forgotten: a tick for each would keep an idle cluster writing.
+	// forgetEvery are the ms of which a multiple has to come for ids whose time is over to be forgotten: a tick for
+	// each would keep an idle cluster writing.
 	forgetEvery = 60_000
 )
-
-func newDuplicates() duplicates {
-	return duplicates{
-		newest: make(map[idSum]uint32), windows: make([]*duplicateWindow, 1), of: make(map[string]*duplicateWindow),
-		idle: timers[*duplicateWindow]{which: 1}, most: maxDuplicateWindows,
-	}
-}
 
 func (w *duplicateWindow) count() uint64 { return w.next - w.from }
 
@@ -84,180 +94,183 @@ func (w *duplicateWindow) moment(which int) int64 {
 func (w *duplicateWindow) before(other *duplicateWindow) bool { return w.id < other.id }
 func (w *duplicateWindow) place(which int) *int               { return &w.timer[which] }
 
-// remembers says whether the id with that sum is remembered, under an address's rules. One whose time is over may still be there.
-func (m *Machine) remembers(sum idSum, r *rules) bool {
-	i := m.duplicates.newest[sum]
+// remembers says whether the id with that sum is remembered, under an address's rules. One whose time is over may still
+// be there.
+func (dt *duplicateTable) remembers(sum idSum, r *rules) bool {
+	i := dt.newest[sum]
 	if i == 0 {
 		return false
 	}
-	x := m.duplicates.ids.at(i)
-	return !m.duplicates.windows[x.window].dying && m.civil.kept()-x.at < int64(r.duplicateRetention)
+	x := dt.ids.at(i)
+	return !dt.windows[x.window].dying && dt.cluster.civil.kept()-x.at < int64(r.duplicateRetention)
 }
 
 // rememberID notes the duplicate id of a message that is stored in the same step.
-func (m *Machine) rememberID(a *address, id checkedID) {
+func (dt *duplicateTable) rememberID(a *address, id checkedID) {
 	if !id.there {
 		return
 	}
-	w := m.duplicates.of[a.name]
+	w := dt.of[a.name]
 	if w == nil {
-		m.duplicates.made++
-		w = &duplicateWindow{id: m.duplicates.made, name: a.name}
-		m.addDuplicates(w)
-		m.markDuplicates(w)
+		dt.made++
+		w = &duplicateWindow{id: dt.made, name: a.name}
+		dt.addDuplicates(w)
+		dt.markDuplicates(w)
 	}
-	m.appendID(w, duplicateID{sum: id.sum, at: m.civil.kept()})
+	dt.appendID(w, duplicateID{sum: id.sum, at: dt.cluster.civil.kept()})
 	if w.fresh == 0 {
 		w.fresh = w.last
 	}
 	if !w.listed {
 		w.listed = true
-		m.dirty.remembered = append(m.dirty.remembered, w)
+		dt.dirty.remembered = append(dt.dirty.remembered, w)
 	}
-	m.steps++
-	m.forgetOld(w, 2) // one more than came, so that what is too much becomes less
-	if m.crowded() {
-		m.makeRoom(2)
+	dt.entry.steps++
+	dt.forgetOld(w, 2) // one more than came, so that what is too much becomes less
+	if dt.crowded() {
+		dt.makeRoom(2)
 	}
 }
 
 // addDuplicates puts a new or loaded window into the tables.
-func (m *Machine) addDuplicates(w *duplicateWindow) {
-	if n := len(m.duplicates.free); n > 0 {
-		w.slot = m.duplicates.free[n-1]
-		m.duplicates.free = m.duplicates.free[:n-1]
-		m.duplicates.windows[w.slot] = w
+func (dt *duplicateTable) addDuplicates(w *duplicateWindow) {
+	if n := len(dt.free); n > 0 {
+		w.slot = dt.free[n-1]
+		dt.free = dt.free[:n-1]
+		dt.windows[w.slot] = w
 	} else {
-		w.slot = uint32(len(m.duplicates.windows))
-		m.duplicates.windows = append(m.duplicates.windows, w)
+		w.slot = uint32(len(dt.windows))
+		dt.windows = append(dt.windows, w)
 	}
 	if !w.dying {
-		m.duplicates.of[w.name] = w
-		m.ruleDuplicates(w)
+		dt.of[w.name] = w
+		dt.ruleDuplicates(w)
 	}
 }
 
 // ruleDuplicates looks up what policies say of a window.
-func (m *Machine) ruleDuplicates(w *duplicateWindow) {
+func (dt *duplicateTable) ruleDuplicates(w *duplicateWindow) {
 	var r rules
-	if a := m.byName[w.name]; a != nil {
-		r = *m.rulesOf(a)
+	if a := dt.addresses.byName[w.name]; a != nil {
+		r = *dt.policies.rulesOf(a)
 	} else {
-		r = m.rulesFor(w.name)
+		r = dt.policies.rulesFor(w.name)
 	}
 	w.most, w.retention = r.duplicates, int64(r.duplicateRetention)
 }
 
 // ruleAllDuplicates is for policies that have changed: what is too much by them is forgotten soon.
-func (m *Machine) ruleAllDuplicates() {
-	for _, w := range m.duplicates.windows {
+func (dt *duplicateTable) ruleAllDuplicates() {
+	for _, w := range dt.windows {
 		if w != nil && !w.dying {
-			m.ruleDuplicates(w)
-			m.orderDuplicates(w)
+			dt.ruleDuplicates(w)
+			dt.orderDuplicates(w)
 		}
 	}
 }
 
 // appendID puts an id behind those of its window.
-func (m *Machine) appendID(w *duplicateWindow, id duplicateID) {
-	i := m.duplicates.ids.alloc()
+func (dt *duplicateTable) appendID(w *duplicateWindow, id duplicateID) {
+	i := dt.ids.alloc()
 	id.window = w.slot
-	*m.duplicates.ids.at(i) = id
-	m.duplicates.newest[id.sum] = i
+	*dt.ids.at(i) = id
+	dt.newest[id.sum] = i
 	if w.last == 0 {
 		w.first, w.since = i, id.at
 	} else {
-		m.duplicates.ids.at(w.last).next = i
+		dt.ids.at(w.last).next = i
 	}
 	w.last, w.used = i, id.at
 	w.next++
 }
 
 // orderDuplicates puts a window where its moments belong. One without ids goes.
-func (m *Machine) orderDuplicates(w *duplicateWindow) {
-	m.duplicates.due.update(w, w.gone)
-	m.duplicates.idle.update(w, w.gone)
+func (dt *duplicateTable) orderDuplicates(w *duplicateWindow) {
+	dt.due.update(w, w.gone)
+	dt.idle.update(w, w.gone)
 	if w.count() > 0 || w.gone {
 		return
 	}
 	w.gone = true
-	if m.duplicates.of[w.name] == w {
-		delete(m.duplicates.of, w.name)
+	if dt.of[w.name] == w {
+		delete(dt.of, w.name)
 	}
-	m.duplicates.windows[w.slot] = nil
-	m.duplicates.free = append(m.duplicates.free, w.slot)
-	m.markDuplicates(w)
+	dt.windows[w.slot] = nil
+	dt.free = append(dt.free, w.slot)
+	dt.markDuplicates(w)
 }
 
 // clearDuplicates makes an address forget all its duplicate ids at once, and says how many.
-func (m *Machine) clearDuplicates(name string) uint64 {
-	w := m.duplicates.of[name]
+func (dt *duplicateTable) clearDuplicates(name string) uint64 {
+	w := dt.of[name]
 	if w == nil {
 		return 0
 	}
-	delete(m.duplicates.of, name)
+	delete(dt.of, name)
 	w.dying, w.most, w.retention = true, 0, 0
-	m.markDuplicates(w)
-	m.orderDuplicates(w)
+	dt.markDuplicates(w)
+	dt.orderDuplicates(w)
 	return w.count()
 }
 
 // forgetOld forgets the ids of a window that are too old or too many, n at most.
-func (m *Machine) forgetOld(w *duplicateWindow, n int) {
+func (dt *duplicateTable) forgetOld(w *duplicateWindow, n int) {
 	from := w.from
-	for ; n > 0 && w.count() > 0 && (w.count() > w.most || m.civil.kept()-w.since >= w.retention); n-- {
-		m.forgetFirst(w)
+	for ; n > 0 && w.count() > 0 && (w.count() > w.most || dt.cluster.civil.kept()-w.since >= w.retention); n-- {
+		dt.forgetFirst(w)
 	}
-	m.forgotten(w, from)
+	dt.forgotten(w, from)
 }
 
 // crowded says that duplicate ids take more memory than they may, or stand at too many addresses.
-func (m *Machine) crowded() bool {
-	return len(m.duplicates.of) > m.duplicates.most || m.room.budget > 0 && m.duplicateBytes() > m.room.budget/100*duplicateShare
+func (dt *duplicateTable) crowded() bool {
+	return len(dt.of) > dt.most ||
+		dt.totals.room.budget > 0 && dt.duplicateBytes() > dt.totals.room.budget/100*duplicateShare
 }
 
 // duplicateBytes is what duplicate ids take in memory.
-func (m *Machine) duplicateBytes() uint64 {
+func (dt *duplicateTable) duplicateBytes() uint64 {
 	each := uint64(duplicateCost)
-	if !m.since(command.Level3) {
+	if !dt.cluster.since(command.Level3) {
 		each = oldDuplicateCost
 	}
-	return uint64(m.duplicates.ids.live())*each + uint64(len(m.duplicates.windows)-1-len(m.duplicates.free))*duplicateWindowCost
+	return uint64(dt.ids.live())*each + uint64(len(dt.windows)-1-len(dt.free))*duplicateWindowCost
 }
 
-// makeRoom forgets ids where they are crowded, n at most: what has to go anyway, else the oldest ones of the address that has stored none for longest [8.15].
-func (m *Machine) makeRoom(n int) {
-	if m.duplicates.due.next() <= m.civil.kept() {
-		m.forgetOld(m.duplicates.due.heap[0], n)
+// makeRoom forgets ids where they are crowded, n at most: what has to go anyway, else the oldest ones of the address
+// that has stored none for longest [8.15].
+func (dt *duplicateTable) makeRoom(n int) {
+	if dt.due.next() <= dt.cluster.civil.kept() {
+		dt.forgetOld(dt.due.heap[0], n)
 		return
 	}
-	w := m.duplicates.idle.heap[0]
+	w := dt.idle.heap[0]
 	from := w.from
-	for ; n > 0 && w.count() > 0 && m.crowded(); n-- {
-		m.forgetFirst(w)
-		m.counters.ForgottenIDs++
+	for ; n > 0 && w.count() > 0 && dt.crowded(); n-- {
+		dt.forgetFirst(w)
+		dt.totals.counters.ForgottenIDs++
 	}
-	m.forgotten(w, from)
+	dt.forgotten(w, from)
 }
 
 // forgetDuplicates forgets what has to go, until the entry has done limit steps [4.2].
-func (m *Machine) forgetDuplicates(limit int) {
-	for m.steps < limit && m.duplicates.due.next() <= m.civil.kept() {
-		m.forgetOld(m.duplicates.due.heap[0], limit-m.steps)
+func (dt *duplicateTable) forgetDuplicates(limit int) {
+	for dt.entry.steps < limit && dt.due.next() <= dt.cluster.civil.kept() {
+		dt.forgetOld(dt.due.heap[0], limit-dt.entry.steps)
 	}
-	for m.steps < limit && m.crowded() {
-		m.makeRoom(limit - m.steps)
+	for dt.entry.steps < limit && dt.crowded() {
+		dt.makeRoom(limit - dt.entry.steps)
 	}
 }
 
 // forgetFirst forgets the oldest id of a window. Its key, if it has one, is for forgotten to delete.
-func (m *Machine) forgetFirst(w *duplicateWindow) {
+func (dt *duplicateTable) forgetFirst(w *duplicateWindow) {
 	i := w.first
-	x := *m.duplicates.ids.at(i)
-	if m.duplicates.newest[x.sum] == i {
-		delete(m.duplicates.newest, x.sum)
+	x := *dt.ids.at(i)
+	if dt.newest[x.sum] == i {
+		delete(dt.newest, x.sum)
 	}
-	m.duplicates.ids.release(i)
+	dt.ids.release(i)
 	if w.fresh == i {
 		w.fresh = x.next
 	}
@@ -265,47 +278,49 @@ func (m *Machine) forgetFirst(w *duplicateWindow) {
 	if w.first = x.next; w.first == 0 {
 		w.last = 0
 	} else {
-		w.since = m.duplicates.ids.at(w.first).at
+		w.since = dt.ids.at(w.first).at
 	}
-	m.steps++
+	dt.entry.steps++
 }
 
-// forgotten deletes the keys of the ids that a window has lost, from that number on, and puts the window where it belongs now.
-func (m *Machine) forgotten(w *duplicateWindow, from uint64) {
+// forgotten deletes the keys of the ids that a window has lost, from that number on, and puts the window where it
+// belongs now.
+func (dt *duplicateTable) forgotten(w *duplicateWindow, from uint64) {
 	to := min(w.from, w.keyed)
 	if to >= from+leastRun {
-		m.deleteRange(appendNumberedKey(nil, m.group, keyDuplicateID, w.id, from), appendNumberedKey(nil, m.group, keyDuplicateID, w.id, to))
+		dt.writer.deleteRange(appendNumberedKey(nil, dt.writer.group, keyDuplicateID, w.id, from),
+			appendNumberedKey(nil, dt.writer.group, keyDuplicateID, w.id, to))
 	} else {
 		for ; from < to; from++ {
-			m.deleteNumbered(keyDuplicateID, w.id, from)
+			dt.writer.deleteNumbered(keyDuplicateID, w.id, from)
 		}
 	}
-	m.orderDuplicates(w)
+	dt.orderDuplicates(w)
 }
 
-func (m *Machine) markDuplicates(w *duplicateWindow) {
+func (dt *duplicateTable) markDuplicates(w *duplicateWindow) {
 	if w.mark() {
-		m.dirty.duplicates = append(m.dirty.duplicates, w)
+		dt.dirty.duplicates = append(dt.dirty.duplicates, w)
 	}
 }
 
 func (w *duplicateWindow) encode(dst []byte) []byte { return putString(putBools(dst, w.dying), w.name) }
 
 // flushDuplicates writes the windows, and of their ids those that are new.
-func (m *Machine) flushDuplicates() {
-	d := &m.dirty
+func (dt *duplicateTable) flushDuplicates() {
+	d := &dt.dirty
 	for _, w := range d.duplicates {
-		m.write(&w.object, appendIDKey(m.keyBuf[:0], m.group, keyDuplicates, w.id), w.encode)
+		dt.writer.write(&w.object, appendIDKey(dt.writer.keyBuf[:0], dt.writer.group, keyDuplicates, w.id), w.encode)
 	}
 	for _, w := range d.remembered {
 		for i, number := w.fresh, max(w.from, w.keyed); i != 0; number++ {
-			x := m.duplicates.ids.at(i)
-			m.valueBuf = append(putInt(m.valueBuf[:0], x.at), x.sum[:]...)
+			x := dt.ids.at(i)
+			dt.writer.valueBuf = append(putInt(dt.writer.valueBuf[:0], x.at), x.sum[:]...)
 			if mutant.On(mutant.DuplicateForgotten) {
-				m.valueBuf[len(m.valueBuf)-1]++
+				dt.writer.valueBuf[len(dt.writer.valueBuf)-1]++
 			}
-			m.keyBuf = appendNumberedKey(m.keyBuf[:0], m.group, keyDuplicateID, w.id, number)
-			m.insert(m.keyBuf, m.valueBuf)
+			dt.writer.keyBuf = appendNumberedKey(dt.writer.keyBuf[:0], dt.writer.group, keyDuplicateID, w.id, number)
+			dt.writer.insert(dt.writer.keyBuf, dt.writer.valueBuf)
 			i = x.next
 		}
 		w.keyed, w.fresh, w.listed = w.next, 0, false
@@ -316,7 +331,9 @@ func (m *Machine) flushDuplicates() {
 func (m *loader) duplicateRecord(kind byte, k, v *fields) error {
 	id := k.be64()
 	if kind == keyDuplicates {
-		m.addDuplicates(&duplicateWindow{object: object{stored: true}, id: id, dying: v.byte()&1 != 0, name: v.string()})
+		m.duplicates.addDuplicates(&duplicateWindow{
+			object: object{stored: true}, id: id, dying: v.byte()&1 != 0, name: v.string(),
+		})
 		return nil
 	}
 	windows := m.duplicates.windows[1:] // ids rise
@@ -331,7 +348,7 @@ func (m *loader) duplicateRecord(kind byte, k, v *fields) error {
 	if number != w.next {
 		return missing("the duplicate id before the one")
 	}
-	m.appendID(w, duplicateID{at: v.int(), sum: v.id16()})
+	m.duplicates.appendID(w, duplicateID{at: v.int(), sum: v.id16()})
 	w.keyed = w.next
 	return nil
 }

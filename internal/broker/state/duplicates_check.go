@@ -9,12 +9,14 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Duplicate ids (C9, the second kind). An application gives a message an id in its application properties. The address that stores the message remembers the id in the
-// same step, and stores no other one with it while it does (duplicate_window.go). Addresses are told apart by name, so that one that went because it was empty, and is made
-// again, still knows what it has had.
+// Duplicate ids (C9, the second kind). An application gives a message an id in its application properties. The address
+// that stores the message remembers the id in the same step, and stores no other one with it while it does
+// (duplicates.go). Addresses are told apart by name, so that one that went because it was empty, and is made again,
+// still knows what it has had.
 //
-// The other two kinds are looked at first: what is said again under its number, or by Qpid JMS under its message-id, gets its first outcome, also where the policy
-// refuses duplicates. Whether there is room is looked at last: a duplicate needs none.
+// The other two kinds are looked at first: what is said again under its number, or by Qpid JMS under its message-id,
+// gets its first outcome, also where the policy refuses duplicates. Whether there is room is looked at last: a
+// duplicate needs none.
 
 // checkedID is what a check has found about a message's duplicate id.
 type checkedID struct {
@@ -27,8 +29,9 @@ type checkedID struct {
 	restored bool
 }
 
-// checkID looks for a message's duplicate id among those that its address remembers; a is nil where the message would make it, by that name.
-func (m *Machine) checkID(a *address, name string, message []byte) (id checkedID) {
+// checkID looks for a message's duplicate id among those that its address remembers; a is nil where the message would
+// make it, by that name.
+func (dt *duplicateTable) checkID(a *address, name string, message []byte) (id checkedID) {
 	head := splitHead(message)
 	value := duplicateValue(head.application)
 	if value == nil {
@@ -36,9 +39,9 @@ func (m *Machine) checkID(a *address, name string, message []byte) (id checkedID
 	}
 	var r rules
 	if a != nil {
-		name, r = a.name, *m.rulesOf(a)
+		name, r = a.name, *dt.policies.rulesOf(a)
 	} else {
-		r = m.rulesFor(name)
+		r = dt.policies.rulesFor(name)
 	}
 	if r.duplicates == 0 {
 		return id
@@ -48,13 +51,13 @@ func (m *Machine) checkID(a *address, name string, message []byte) (id checkedID
 		text = value
 	}
 	id.there, id.refused, id.sum = true, r.onDuplicate == command.DuplicateReject, sumDuplicate(name, isText, text)
-	id.known = m.remembers(id.sum, &r) && !mutant.On(mutant.DuplicateStored)
-	if !isText && !id.known && m.since(command.Level3) {
+	id.known = dt.remembers(id.sum, &r) && !mutant.On(mutant.DuplicateStored)
+	if !isText && !id.known && dt.cluster.since(command.Level3) {
 		// A number is one ID in every width. The check above finds those that were remembered before level 3.
 		id.sum = sumDuplicate(name, false, appendCanonical(nil, value))
-		id.known = m.remembers(id.sum, &r) && !mutant.On(mutant.DuplicateStored)
+		id.known = dt.remembers(id.sum, &r) && !mutant.On(mutant.DuplicateStored)
 	}
-	id.restored = m.uniformAdmission() && annotation(head.delivery, command.RestoreAnnotation) != nil
+	id.restored = dt.cluster.uniformAdmission() && annotation(head.delivery, command.RestoreAnnotation) != nil
 	return id.excused()
 }
 
@@ -66,15 +69,16 @@ func (id checkedID) excused() checkedID {
 	return id
 }
 
-// checkIDs is checkID for what a transaction sends: of two of its messages with one id the second is the duplicate. The result is valid until the next call.
-func (m *Machine) checkIDs(c *command.Commit, from *clientKey) []checkedID {
-	ids := m.duplicates.checked[:0]
+// checkIDs is checkID for what a transaction sends: of two of its messages with one id the second is the duplicate. The
+// result is valid until the next call.
+func (dt *duplicateTable) checkIDs(c *command.Commit, from *clientKey) []checkedID {
+	ids := dt.checked[:0]
 	var stored map[idSum]bool
 	for i := range c.Sends {
 		s := &c.Sends[i]
-		a := m.targetOf(s)
-		id := m.checkID(a, s.Address, s.Message)
-		if id.there && !id.known && len(c.Sends) > 1 && (a == nil || m.wanted(a, from)) {
+		a := dt.addresses.targetOf(s)
+		id := dt.checkID(a, s.Address, s.Message)
+		if id.there && !id.known && len(c.Sends) > 1 && (a == nil || dt.addresses.wanted(a, from)) {
 			if stored == nil {
 				stored = make(map[idSum]bool)
 			}
@@ -83,7 +87,7 @@ func (m *Machine) checkIDs(c *command.Commit, from *clientKey) []checkedID {
 		}
 		ids = append(ids, id.excused())
 	}
-	m.duplicates.checked = ids
+	dt.checked = ids
 	return ids
 }
 
@@ -126,7 +130,8 @@ func duplicateValue(application []byte) (value []byte) {
 	return value
 }
 
-// notEmpty is an encoded value, nil for null and an empty text: who leaves the property empty doesn't mean that all such messages are one.
+// notEmpty is an encoded value, nil for null and an empty text: who leaves the property empty doesn't mean that all
+// such messages are one.
 func notEmpty(value []byte) []byte {
 	if text, ok := textOf(value); value[0] == 0x40 || ok && len(text) == 0 {
 		return nil
@@ -153,48 +158,52 @@ func sumDuplicate(address string, isText bool, id []byte) idSum {
 	return idSum(all[:16])
 }
 
-func (m *Machine) checkDuplicatesClear(c *command.DuplicatesClear, p *plan) verdict {
-	if m.byName[c.Address] == nil && m.duplicates.of[c.Address] == nil {
+func (dt *duplicateTable) checkDuplicatesClear(c *command.DuplicatesClear, p *plan) verdict {
+	if dt.addresses.byName[c.Address] == nil && dt.of[c.Address] == nil {
 		return p.refuse(refusal(condNotFound,
 			"there is no address %+.300q, and no duplicate ids are stored under that name", c.Address))
 	}
 	return act
 }
 
-func (m *Machine) changeDuplicatesClear(c *command.DuplicatesClear) {
-	n := m.clearDuplicates(c.Address)
-	e := m.tellAsker(nil, command.EffectQueue)
+func (dt *duplicateTable) changeDuplicatesClear(c *command.DuplicatesClear) {
+	n := dt.clearDuplicates(c.Address)
+	e := dt.entry.tellAsker(nil, command.EffectQueue)
 	e.Request, e.Number = c.Request, n
 }
 
 // DuplicatesInfo is what admin shows of the duplicate ids of an address.
 type DuplicatesInfo struct {
-	// IDs are remembered; those whose time was over in the last minute may be among them. The first and the last of them came at Oldest and Newest, civil time in ms;
-	// 0 where there are none.
+	// IDs are remembered; those whose time was over in the last minute may be among them. The first and the last of
+	// them came at Oldest and Newest, civil time in ms; 0 where there are none.
 	IDs            uint64
 	Oldest, Newest int64
-	// Most is how many are remembered, Retention for how many ms, and Refuses says that a duplicate is refused: by the policies.
+	// Most is how many are remembered, Retention for how many ms, and Refuses says that a duplicate is refused: by the
+	// policies.
 	Most      uint64
 	Retention int64
 	Refuses   bool
 }
 
-// Duplicates tells of the duplicate ids of an address; ok is false where there is no such address and none are remembered.
+// Duplicates tells of the duplicate ids of an address; ok is false where there is no such address and none are
+// remembered.
 func (m *Machine) Duplicates(address string) (info DuplicatesInfo, ok bool) {
 	w := m.duplicates.of[address]
-	if w == nil && m.byName[address] == nil {
+	if w == nil && m.addresses.byName[address] == nil {
 		return info, false
 	}
-	r := m.rulesFor(address)
-	info = DuplicatesInfo{Most: r.duplicates, Retention: int64(r.duplicateRetention), Refuses: r.onDuplicate == command.DuplicateReject}
+	r := m.policies.rulesFor(address)
+	info = DuplicatesInfo{
+		Most: r.duplicates, Retention: int64(r.duplicateRetention), Refuses: r.onDuplicate == command.DuplicateReject,
+	}
 	if w != nil {
-		info.IDs, info.Oldest, info.Newest = w.count(), m.civil.due(w.since), m.civil.due(w.used)
+		info.IDs, info.Oldest, info.Newest = w.count(), m.cluster.civil.due(w.since), m.cluster.civil.due(w.used)
 	}
 	return info, true
 }
 
 // IsDuplicate says whether a message with that text as its duplicate id would be a duplicate at an address now.
 func (m *Machine) IsDuplicate(address, id string) bool {
-	r := m.rulesFor(address)
-	return r.duplicates > 0 && m.remembers(sumDuplicate(address, true, []byte(id)), &r)
+	r := m.policies.rulesFor(address)
+	return r.duplicates > 0 && m.duplicates.remembers(sumDuplicate(address, true, []byte(id)), &r)
 }

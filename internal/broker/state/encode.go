@@ -175,29 +175,3 @@ func (l *link) encodeAllowance(dst []byte) []byte {
 	}
 	return dst
 }
-
-func (m *Machine) encodeDelivery(dst []byte, di uint32) []byte {
-	d := m.deliveries.at(di)
-	var link uint64
-	if d.link != 0 {
-		link = m.links[d.link].id
-	}
-	dst = putUint(dst, link)
-	dst = putUint(dst, d.order)
-	dst = putUint(dst, d.told)
-	dst = putUint(dst, uint64(d.attempt))
-	dst = putUint(dst, uint64(d.count))
-	dst = putUint(dst, uint64(d.failures))
-	dst = putUint(dst, uint64(d.gen))
-	if t := m.backoffs[di]; t != 0 {
-		dst = putInt(append(dst, d.flags&deliveryKept|storedBackoff), m.timers.at(t).at)
-	} else {
-		dst = append(dst, d.flags&deliveryKept)
-	}
-	e := m.excluded[di]
-	dst = putUint(dst, uint64(e.n))
-	for _, id := range e.link[:e.n] {
-		dst = putUint(dst, id)
-	}
-	return append(dst, m.remarks[di]...)
-}

@@ -2,17 +2,18 @@ package state
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-func (m *Machine) checkLinkOpen(c *command.LinkOpen, p *plan) verdict {
+func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) verdict {
 	dynamic := c.Dynamic != command.DynamicNone
 	if c.Address == "" && c.Subscription.Name == "" && !dynamic {
 		return p.refuse(refusal(condInvalid, "a consumer needs an address"))
 	}
 	if dynamic {
-		if no := m.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); no != nil {
+		if no := ep.addresses.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); no != nil {
 			return p.refuse(no)
 		}
 		if c.Subscription.Named() {
@@ -20,10 +21,11 @@ func (m *Machine) checkLinkOpen(c *command.LinkOpen, p *plan) verdict {
 				"shared isn't supported: create it, then subscribe"))
 		}
 	}
-	if no := m.checkWildcard(c); no != nil {
+	if no := ep.addresses.checkWildcard(c); no != nil {
 		return p.refuse(no)
 	}
-	if no := m.openable(p, c.Link, c.Session, c.Name, c.Address, c.Create && c.Address != "" && !dynamic, c.Routing); no != nil {
+	if no := ep.openable(p, c.Link, c.Session, c.Name, c.Address, c.Create && c.Address != "" &&
+		!dynamic, c.Routing); no != nil {
 		return p.refuse(no)
 	}
 	if no := cmp.Or(checkOwner(p.address, p.conn), checkMaker(p, c.Name, false)); no != nil {
@@ -33,21 +35,21 @@ func (m *Machine) checkLinkOpen(c *command.LinkOpen, p *plan) verdict {
 	if p.filter, err = newFilter(c.Filter); err != nil {
 		return p.refuse(refusal(condInvalid, "the selector can't be read: %v", err))
 	}
-	if p.filter.typed() && !m.since(command.Level3) {
+	if p.filter.typed() && !ep.cluster.since(command.Level3) {
 		return p.refuse(refusal(condInvalid, "the selector's form needs feature level 3"))
 	}
 	var no *command.Refusal
 	switch {
 	case dynamic:
 	case c.Address == "":
-		no = m.checkFind(c, p)
+		no = ep.addresses.checkFind(c, p)
 	case c.Subscription.Existing:
-		no = m.checkQualified(c, p)
+		no = ep.addresses.checkQualified(c, p)
 	case p.address == nil && c.Routing == command.Multicast || p.address != nil && p.address.topic:
-		no = m.checkSubscribe(c, p)
+		no = ep.addresses.checkSubscribe(c, p)
 	}
 	if no == nil && p.conn.account.quotas.Queues != 0 {
-		no = m.consumerOverQuota(c, p)
+		no = ep.addresses.consumerOverQuota(c, p)
 	}
 	if no != nil {
 		return p.refuse(no)
@@ -55,43 +57,46 @@ func (m *Machine) checkLinkOpen(c *command.LinkOpen, p *plan) verdict {
 	return act
 }
 
-func (m *Machine) changeLinkOpen(c *command.LinkOpen, p *plan) {
-	id := command.IndexPlace(m.index, m.place)
+func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
+	id := command.IndexPlace(ep.entry.index, ep.entry.place)
 	a := p.address
 	switch {
 	case c.Dynamic != command.DynamicNone:
-		a = m.addTemporary(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
+		a = ep.addresses.addTemporary(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
 	case a == nil:
-		a = m.addByUse(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
+		a = ep.addresses.addByUse(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
 	}
-	l := m.resumed(a, c, p)
+	l := ep.resumed(a, c, p)
 	if l == nil {
-		l = m.openLink(id, a, c, p)
+		l = ep.openLink(id, a, c, p)
 	}
 	if s := p.session; s != nil {
 		if r := s.results[c.Name]; r != nil && !c.Resume {
-			m.dropResults(r)
+			ep.dispatcher.dropResults(r)
 		}
 	}
-	m.markLink(l)
-	e := m.tell(p.conn, command.EffectLinkOpened)
+	ep.links.markLink(l)
+	e := ep.entry.tell(p.conn, command.EffectLinkOpened)
 	e.Link, e.Request = c.Link, c.Request
-	detail := &command.LinkOpened{Incarnation: a.inc, Address: a.name, Resumed: m.resume(l, c), Routing: a.routing()}
-	detail.SettleTimeout = m.rulesOf(a).settleTimeout
+	detail := &command.LinkOpened{Incarnation: a.inc, Address: a.name, Resumed: ep.resume(l, c), Routing: a.routing()}
+	detail.SettleTimeout = ep.policies.rulesOf(a).settleTimeout
 	if a.topic {
 		detail.Subscription, detail.Filter = l.sub.is, l.sub.filter.bytes()
 	}
 	e.Detail = detail
-	m.sendUnseen(l) // a new link holds nothing
+	ep.sendUnseen(l) // a new link holds nothing
 }
 
 // openLink makes a link.
-func (m *Machine) openLink(id uint64, a *address, c *command.LinkOpen, p *plan) *link {
-	l := &link{id: id, sub: a.queue, conn: p.conn, number: c.Link, session: p.session, name: c.Name, presettled: c.Presettled, filter: p.filter}
-	if a.topic {
-		l.sub, l.filter = m.subscribe(a, c, p), nil
+func (ep *endpoints) openLink(id uint64, a *address, c *command.LinkOpen, p *plan) *link {
+	l := &link{
+		id: id, sub: a.queue, conn: p.conn, number: c.Link, session: p.session, name: c.Name, presettled: c.Presettled,
+		filter: p.filter,
 	}
-	m.addLink(l)
+	if a.topic {
+		l.sub, l.filter = ep.subscribe(a, c, p), nil
+	}
+	ep.links.addLink(l)
 	if l.session != nil {
 		l.session.links[l.name] = l
 	}
@@ -99,7 +104,7 @@ func (m *Machine) openLink(id uint64, a *address, c *command.LinkOpen, p *plan) 
 }
 
 // resumed is the session's link of that name, attached anew. One that isn't what the client resumes ends.
-func (m *Machine) resumed(a *address, c *command.LinkOpen, p *plan) *link {
+func (ep *endpoints) resumed(a *address, c *command.LinkOpen, p *plan) *link {
 	if p.session == nil {
 		return nil
 	}
@@ -117,30 +122,68 @@ func (m *Machine) resumed(a *address, c *command.LinkOpen, p *plan) *link {
 	}
 	if c.Resume && !c.Presettled && !old.presettled && same {
 		if old.conn != nil && !old.ended {
-			m.stolen(old.conn, old.number)
+			ep.entry.stolen(old.conn, old.number)
 		}
-		m.adopt(old, p.conn, c.Link)
+		ep.adopt(old, p.conn, c.Link)
 		return old
 	}
 	if s := p.subscription; s != nil { // which the newcomer wants
 		s.refs++
 		defer func() { s.refs-- }()
 	}
-	m.replaceLink(old)
+	ep.replaceLink(old)
 	return nil
 }
 
 // adopt attaches a session's link to a connection anew, with what it holds.
-func (m *Machine) adopt(l *link, c *conn, number uint32) {
-	m.unlinkConn(l)
-	m.setAllowance(l, 0, 0)
+func (ep *endpoints) adopt(l *link, c *conn, number uint32) {
+	ep.links.unlinkConn(l)
+	ep.links.setAllowance(l, 0, 0)
 	if l.ended {
 		l.ended = false
-		m.joinSubscription(l)
-		m.resumeGroups(l)
+		ep.links.joinSubscription(l)
+		ep.backlog.resumeGroups(l)
 	}
 	l.conn, l.number, l.lost, l.told = c, number, 0, 0
 	c.links[number] = l
-	m.awaitSettlement(l)
-	m.markAllowance(l)
+	ep.links.awaitSettlement(l)
+	ep.links.markAllowance(l)
+}
+
+// subscribe is the subscription that the plan of a LinkOpen found, or a new one.
+func (ep *endpoints) subscribe(a *address, c *command.LinkOpen, p *plan) *subscription {
+	if p.replace != nil {
+		ep.addresses.endSubscription(p.replace)
+	}
+	if s := p.subscription; s != nil {
+		ep.addresses.upgradeFilter(s, p.filter)
+		if !s.is.Shared {
+			for _, l := range slices.Clone(s.links) {
+				ep.takeOver(l)
+			}
+		}
+		return s
+	}
+	var key subscriptionKey
+	is := wanted(c.Subscription)
+	if is.Named() || is.NoLocal {
+		key = keyOf(p.conn, &is)
+	} else if ep.access.attributes(p.conn.account) {
+		key.principal = p.conn.account.name
+	}
+	return ep.addresses.newSubscription(a, key, is, p.filter)
+}
+
+// takeOver ends an unshared subscription's link for a newcomer.
+func (ep *endpoints) takeOver(l *link) {
+	rule := ruleClosed
+	if l.conn != nil {
+		if l.presettled {
+			rule = ruleHomeLost
+		}
+		ep.entry.stolen(l.conn, l.number)
+	} else if l.lost != 0 {
+		rule = l.lost
+	}
+	ep.endLink(l, rule)
 }

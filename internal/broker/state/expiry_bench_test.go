@@ -36,7 +36,7 @@ func BenchmarkExpiry(b *testing.B) {
 		for range waiting / 1000 {
 			apply(sends)
 		}
-		a := m.byName["expires"]
+		a := m.addresses.byName["expires"]
 		if a.depth != waiting {
 			b.Fatalf("%d wait", a.depth)
 		}

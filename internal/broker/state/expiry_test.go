@@ -21,7 +21,7 @@ func TestExpiry(t *testing.T) {
 	}
 	b.do(1, &command.QueueCreate{Name: "q"})
 	absolute := append([]byte{0xc0, 18, 9, 0x40, 0x40, 0x40, 0x40, 0x40, 0x40, 0x40, 0x40, 0x83},
-		binary.BigEndian.AppendUint64(nil, uint64(b.m.civil.now+1500))...)
+		binary.BigEndian.AppendUint64(nil, uint64(b.m.cluster.civil.now+1500))...)
 	for i, ttl := range []uint32{2000, 1000, 0, 1000, 1000} {
 		put(ttl, fmt.Sprint(i))
 	}
@@ -34,8 +34,8 @@ func TestExpiry(t *testing.T) {
 	refs := b.refs()
 	b.tick(999)
 	b.wantDepth("q", 6, 2)
-	if due := b.m.Next().Civil; due != b.m.civil.now+1 {
-		t.Errorf("the next entry is wanted in %d ms", due-b.m.civil.now)
+	if due := b.m.Next().Civil; due != b.m.cluster.civil.now+1 {
+		t.Errorf("the next entry is wanted in %d ms", due-b.m.cluster.civil.now)
 	}
 	b.tick(1) // 3 and 4
 	b.wantDepth("q", 4, 2)
@@ -53,8 +53,8 @@ func TestExpiry(t *testing.T) {
 	if got := b.delivered(); len(got) != 1 {
 		t.Errorf("left are %q", got)
 	}
-	if b.m.timers.live() != 0 {
-		t.Errorf("%d timers are left", b.m.timers.live())
+	if b.m.store.timers.live() != 0 {
+		t.Errorf("%d timers are left", b.m.store.timers.live())
 	}
 }
 
@@ -62,7 +62,7 @@ func TestExpiry(t *testing.T) {
 func TestExpiryManyAtOnce(t *testing.T) {
 	b := newBundle(t)
 	b.single = true
-	b.m.maxSteps, b.m.leastSteps = 40, 20
+	b.m.entry.maxSteps, b.m.entry.leastSteps = 40, 20
 	p := b.connect(1, "p")
 	b.do(1, &command.QueueCreate{Name: "q"})
 	b.do(1, &command.QueueCreate{Name: "other"})
@@ -71,19 +71,19 @@ func TestExpiryManyAtOnce(t *testing.T) {
 	}
 	b.civil += 1000 // and the next entries come at once, with others' work and a consumer
 	p.send("other", "small work")
-	if gone := 201 - b.m.messages.live(); gone == 0 || gone > b.m.leastSteps/2 { // [4.2]: a Tick does the most
+	if gone := 201 - b.m.store.messages.live(); gone == 0 || gone > b.m.entry.leastSteps/2 { // [4.2]: a Tick does the most
 		t.Fatalf("%d expired in an entry that others wait for", gone)
 	}
 	p.receiver(1, "q", 100)
-	if b.m.messages.live() == 1 {
+	if b.m.store.messages.live() == 1 {
 		t.Fatal("all have expired within an entry")
 	}
 	if got := b.delivered(); len(got) != 0 {
 		t.Fatalf("expired ones went out: %q", got)
 	}
-	for i := 0; b.m.messages.live() > 1; i++ {
+	for i := 0; b.m.store.messages.live() > 1; i++ {
 		if i > 20 {
-			t.Fatalf("%d are left", b.m.messages.live())
+			t.Fatalf("%d are left", b.m.store.messages.live())
 		}
 		b.system(&command.Tick{})
 	}
@@ -122,7 +122,7 @@ func TestExpiryOfATopic(t *testing.T) {
 		t.Errorf("who was behind got %q", got)
 	}
 	b.tick(9000)
-	if a := b.m.byName["t"]; a.marks != 0 {
+	if a := b.m.addresses.byName["t"]; a.marks != 0 {
 		t.Errorf("%d marks are left", a.marks)
 	}
 }

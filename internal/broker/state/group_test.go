@@ -215,16 +215,16 @@ func TestGroupsPurged(t *testing.T) {
 // Of too many groups the one assigned longest ago is forgotten, unless somebody holds something of it.
 func TestGroupsForgotten(t *testing.T) {
 	b := newBundle(t)
-	b.m.maxGroups = 2
+	b.m.backlog.maxGroups = 2
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 100)
 	p.post("q", "a/1", "b/1", "c/1")
-	if n := b.m.groupsKnown; n != 3 {
+	if n := b.m.totals.groupsKnown; n != 3 {
 		t.Fatalf("%d groups are known, of which all are held", n)
 	}
 	p.settle(1, command.Accepted, b.kind(command.EffectDeliver)[0].Ref)
 	p.post("q", "d/1")
-	if n := b.m.groupsKnown; n != 3 {
+	if n := b.m.totals.groupsKnown; n != 3 {
 		t.Fatalf("%d groups are known", n)
 	}
 	p.receiver(2, "q", 100)
@@ -248,12 +248,12 @@ func TestManyWaitForOneGroup(t *testing.T) {
 	for b.m.Next().Job {
 		b.tick(0)
 	}
-	before := b.m.steps
+	before := b.m.entry.steps
 	for i := range 100 {
 		p.post("q", fmt.Sprintf("b/%d", i), "a/x")
 		b.wantHanded(fmt.Sprintf("2:%d", i))
-		if b.m.steps > before+20 {
-			t.Fatalf("%d steps for two messages", b.m.steps)
+		if b.m.entry.steps > before+20 {
+			t.Fatalf("%d steps for two messages", b.m.entry.steps)
 		}
 	}
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})

@@ -124,27 +124,27 @@ func TestHeadInMemory(t *testing.T) {
 		for j := range b {
 			b[j] = byte(r.Uint32())
 		}
-		mi := m.messages.alloc()
-		m.keepHead(mi, b, uint32(i%2*i))
-		if got := m.groupCode(mi); len(b) > 0 && got != uint32(i%2*i) {
+		mi := m.store.messages.alloc()
+		m.store.keepHead(mi, b, uint32(i%2*i))
+		if got := m.store.groupCode(mi); len(b) > 0 && got != uint32(i%2*i) {
 			t.Fatalf("group %d of head %d", got, i)
 		}
 		kept[mi] = b
 		if i%3 == 0 {
 			for other := range kept {
-				m.forgetHead(m.messages.at(other))
+				m.store.forgetHead(m.store.messages.at(other))
 				delete(kept, other)
 				break
 			}
 		}
 	}
 	for mi, want := range kept {
-		if got := m.head([]byte("x"), mi); string(got) != "x"+string(want) {
+		if got := m.store.head([]byte("x"), mi); string(got) != "x"+string(want) {
 			t.Fatalf("%x, want %x", got, want)
 		}
-		m.forgetHead(m.messages.at(mi))
+		m.store.forgetHead(m.store.messages.at(mi))
 	}
-	if n := m.cells.live(); n != 0 {
+	if n := m.store.cells.live(); n != 0 {
 		t.Errorf("%d cells are left", n)
 	}
 }
@@ -158,7 +158,7 @@ func TestReadMessage(t *testing.T) {
 	p.send("q", all...)
 	refs := b.refs()
 	read := func(queue string, n uint64) string {
-		m, ok, err := ReadMessage(nil, testGroup, b.m.byName[queue].inc, n, b.disk.get)
+		m, ok, err := ReadMessage(nil, testGroup, b.m.addresses.byName[queue].inc, n, b.disk.get)
 		if !ok || err != nil {
 			t.Fatal(ok, err)
 		}
@@ -175,12 +175,12 @@ func TestReadMessage(t *testing.T) {
 			t.Errorf("dead letter %q, want %q", got, want)
 		}
 	}
-	if _, ok, err := ReadMessage(nil, testGroup, b.m.byName["q"].inc, 1, b.disk.get); ok || err != nil {
+	if _, ok, err := ReadMessage(nil, testGroup, b.m.addresses.byName["q"].inc, 1, b.disk.get); ok || err != nil {
 		t.Errorf("one that is gone: %v, %v", ok, err)
 	}
-	key := string(appendMessageKey(nil, testGroup, keyMessage, b.m.byName["DLQ.q"].inc, 1))
+	key := string(appendMessageKey(nil, testGroup, keyMessage, b.m.addresses.byName["DLQ.q"].inc, 1))
 	b.disk.kv[key] = string(binary.AppendUvarint(nil, 1<<40)[:3])
-	if _, _, err := ReadMessage(nil, testGroup, b.m.byName["DLQ.q"].inc, 1, b.disk.get); err == nil {
+	if _, _, err := ReadMessage(nil, testGroup, b.m.addresses.byName["DLQ.q"].inc, 1, b.disk.get); err == nil {
 		t.Error("a damaged record is read")
 	}
 }

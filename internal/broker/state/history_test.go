@@ -12,7 +12,7 @@ func (b *bundle) newHistory() {
 	b.Helper()
 	_, history, _ := b.m.Cluster()
 	b.system(&command.ClusterInit{Cluster: [16]byte{77}, History: history + 1, Voters: []command.NodeID{1, 2, 3}})
-	if len(b.m.conns) != 0 || len(b.m.Nodes()) != 0 {
+	if len(b.m.clients.conns) != 0 || len(b.m.Nodes()) != 0 {
 		b.Fatal("a connection or a node's epoch has lived on")
 	}
 	for n := command.NodeID(1); n <= 3; n++ {
@@ -83,7 +83,7 @@ func TestNewHistory(t *testing.T) {
 // true at once, and another history may begin meanwhile.
 func TestNewHistoryInSteps(t *testing.T) {
 	b := newBundle(t)
-	b.m.maxSteps, b.m.leastSteps = 40, 10
+	b.m.entry.maxSteps, b.m.entry.leastSteps = 40, 10
 	p := b.connectGo(1, "app", 1, 1)
 	var ids []command.SessionID
 	for n := range 100 {
@@ -91,7 +91,7 @@ func TestNewHistoryInSteps(t *testing.T) {
 		wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(ids[n], 1)}), command.TxCommitted, "")
 	}
 	b.newHistory()
-	if left := len(b.m.former); left < 20 {
+	if left := len(b.m.sessions.former); left < 20 {
 		t.Fatalf("%d of 100 sessions are left after four entries of 40 steps", left)
 	}
 	p = b.connectGo(1, "app", 1, 2)
@@ -106,13 +106,13 @@ func TestNewHistoryInSteps(t *testing.T) {
 	}
 	p = b.connectGo(1, "app", 1, 3)
 	wantOutcome(t, p.outcome(command.NewTxID(last, 1), true), command.TxExpired, "")
-	for i := 0; len(b.m.former) > 0; i++ {
+	for i := 0; len(b.m.sessions.former) > 0; i++ {
 		if i > 100 {
 			t.Fatal("the work has no end")
 		}
-		before := len(b.m.former)
+		before := len(b.m.sessions.former)
 		b.system(&command.Tick{})
-		if n := before - len(b.m.former); n > 40 {
+		if n := before - len(b.m.sessions.former); n > 40 {
 			t.Fatalf("%d sessions were forgotten in one entry", n)
 		}
 	}
@@ -122,7 +122,7 @@ func TestNewHistoryInSteps(t *testing.T) {
 			left++
 		}
 	}
-	if left != 0 || len(b.m.ofUser) != 0 {
-		t.Errorf("%d keys of sessions are left; users with sessions: %v", left, fmt.Sprint(b.m.ofUser))
+	if left != 0 || len(b.m.sessions.ofUser) != 0 {
+		t.Errorf("%d keys of sessions are left; users with sessions: %v", left, fmt.Sprint(b.m.sessions.ofUser))
 	}
 }

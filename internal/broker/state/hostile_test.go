@@ -51,7 +51,7 @@ func TestTablesOfOneClientAreBounded(t *testing.T) {
 			refused++
 		}
 	}
-	if n := len(b.m.sessions[id].streams); refused != 10 || n != maxStreams {
+	if n := len(b.m.sessions.byID[id].streams); refused != 10 || n != maxStreams {
 		t.Fatalf("%d refused, %d numbered links", refused, n)
 	}
 	refused = 0
@@ -61,7 +61,7 @@ func TestTablesOfOneClientAreBounded(t *testing.T) {
 			refused++
 		}
 	}
-	if n := len(b.m.conns[p.id].sessions); refused != 10 || n != maxSessions {
+	if n := len(b.m.clients.conns[p.id].sessions); refused != 10 || n != maxSessions {
 		t.Fatalf("%d refused, %d sessions", refused, n)
 	}
 }
@@ -70,7 +70,7 @@ func TestTablesOfOneClientAreBounded(t *testing.T) {
 func TestSessionsOfOneUserAreBounded(t *testing.T) {
 	b := newBundle(t)
 	b.single = true
-	b.m.maxOfUser = 5
+	b.m.sessions.maxOfUser = 5
 	for k := range byte(3) { // processes that crash and leave a session each
 		p := b.connectGo(1, "app", k+1, 1)
 		p.session(command.SessionOpen{Nonce: [16]byte{1}})

@@ -14,17 +14,17 @@ import (
 func (b *bundle) wantStored() {
 	b.Helper()
 	want := make(map[string]bool)
-	for _, q := range b.m.addresses {
+	for _, q := range b.m.addresses.bySlot {
 		if q == nil {
 			continue
 		}
 		for seq := range numbers(q) {
-			mi := b.m.find(q, seq)
+			mi := b.m.store.find(q, seq)
 			if mi == 0 {
 				continue
 			}
 			want[string(appendMessageKey(nil, testGroup, keyMessage, q.inc, seq))] = true
-			from, ok := b.m.moved[mi]
+			from, ok := b.m.store.moved[mi]
 			if !ok {
 				from = origin{inc: q.inc, seq: seq}
 			}
@@ -71,7 +71,7 @@ func TestRangesSpareWhatStays(t *testing.T) {
 			b.wantStored()
 			b.wantDepth("DLQ.q", 4, 0)
 			b.single = false
-			b.m.maxSteps, b.m.leastSteps = 2000, 50
+			b.m.entry.maxSteps, b.m.entry.leastSteps = 2000, 50
 			switch end {
 			case "delete":
 				p.do(1, &command.QueueDelete{Conn: p.id, Name: "q"})
@@ -98,14 +98,14 @@ func TestRangesSpareWhatStays(t *testing.T) {
 			if err := b.m.verify(); err != nil {
 				t.Fatal(err)
 			}
-			if n := len(b.m.moved); n < 4 {
+			if n := len(b.m.store.moved); n < 4 {
 				t.Fatalf("%d dead letters are left, want 4 or more", n)
 			}
 			b.do(1, &command.QueueDelete{Name: "DLQ.q"})
 			b.do(1, &command.QueueDelete{Name: "q"})
 			b.tick(0)
 			b.wantStored()
-			if b.m.messages.live() != 0 || len(b.m.apart) != 0 {
+			if b.m.store.messages.live() != 0 || len(b.m.store.apart) != 0 {
 				t.Fatal("something is left")
 			}
 		})
@@ -143,7 +143,7 @@ func TestJobsDeleteRanges(t *testing.T) {
 // doesn't move one heap into the other, which would be work without a bound.
 func TestPurgeWhileAnotherGoesOn(t *testing.T) {
 	b := newBundle(t)
-	b.m.maxSteps, b.m.leastSteps = 2000, 50
+	b.m.entry.maxSteps, b.m.entry.leastSteps = 2000, 50
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 400)
 	purge := func(n int) (returned seqHeap) {
@@ -156,7 +156,7 @@ func TestPurgeWhileAnotherGoesOn(t *testing.T) {
 			t.Fatalf("%d handed out, want %d", len(refs), n)
 		}
 		p.settle(1, command.Released, refs...)
-		returned = b.m.byName["q"].queue.returned
+		returned = b.m.addresses.byName["q"].queue.returned
 		p.do(1, &command.QueuePurge{Conn: p.id, Name: "q"})
 		if e := b.one(command.EffectQueue); e.Number != uint64(n) || !b.m.Next().Job {
 			t.Fatalf("%d were purged, of %d; job under way: %v", e.Number, n, b.m.Next().Job)
@@ -165,7 +165,7 @@ func TestPurgeWhileAnotherGoesOn(t *testing.T) {
 	}
 	purge(400)
 	second := purge(30)
-	q := b.m.byName["q"]
+	q := b.m.addresses.byName["q"]
 	if d := q.queue.doomed; len(d) != 2 || len(d[0].numbers) == 0 || len(d[1].numbers) != 30 || &d[1].numbers[0] != &second[0] {
 		t.Fatalf("the heap of the second purge was not taken as it is: %v", b.m.doomedNumbers(q.queue))
 	}
@@ -175,21 +175,21 @@ func TestPurgeWhileAnotherGoesOn(t *testing.T) {
 	}
 	b.same("the loaded machine", b.m.dump(), loaded.dump())
 	b.tick(0)
-	if len(q.queue.doomed) != 0 || b.m.messages.live() != 0 || b.m.deliveries.live() != 0 {
-		t.Fatalf("%d messages are left", b.m.messages.live())
+	if len(q.queue.doomed) != 0 || b.m.store.messages.live() != 0 || b.m.store.deliveries.live() != 0 {
+		t.Fatalf("%d messages are left", b.m.store.messages.live())
 	}
 	b.wantStored()
 	// Behind the highest number of purges the oldest is still the first.
 	b.single = true // the twin comes from the disk, which doesn't know yet
 	q.queue.purgeGen = 1<<32 - 1
-	b.m.markPlace(q)
+	b.m.addresses.markPlace(q)
 	b.tick(0)
 	b.single = false
 	purge(300)
 	purge(30)
 	b.tick(0)
-	if b.wantStored(); b.m.messages.live() != 0 {
-		t.Fatalf("%d messages are left", b.m.messages.live())
+	if b.wantStored(); b.m.store.messages.live() != 0 {
+		t.Fatalf("%d messages are left", b.m.store.messages.live())
 	}
 }
 
@@ -201,8 +201,8 @@ func TestTicksDoTheJobs(t *testing.T) {
 	b.do(1, &command.QueueCreate{Name: "q"}, &command.QueueCreate{Name: "other"})
 	p.send("q", bodies(1, 9000)...)
 	p.send("q", bodies(1, 9000)...)
-	before := b.m.messages.live()
-	dropped := func() int { n := before - b.m.messages.live(); before -= n; return n }
+	before := b.m.store.messages.live()
+	dropped := func() int { n := before - b.m.store.messages.live(); before -= n; return n }
 	b.do(1, &command.QueuePurge{Name: "q"})
 	if n := dropped(); n < 500 || n > leastSteps {
 		t.Fatalf("the entry of the purge drops %d", n)

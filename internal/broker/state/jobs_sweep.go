@@ -1,10 +1,6 @@
 package state
 
-import (
-	"slices"
-
-	"github.com/oncemq/oncemq/internal/broker/command"
-)
+import "slices"
 
 // sweep is a job that visits every message of an address and brings it in line with the present rules: it computes
 // expiry and back-off again, applies the last-value key, and drops delayed messages that were purged. A visit that has
@@ -19,10 +15,6 @@ type sweep struct {
 	left uint64 // at most this many messages are still to be visited
 }
 
-// coversAllStates reports whether operations and limits act on delayed messages and on a stored backlog. Before level
-// 3 most of them saw only waiting messages, and a policy only those that came after it.
-func (m *Machine) coversAllStates() bool { return m.since(command.Level3) }
-
 // storedRules are the rules that leave a trace in stored messages.
 type storedRules struct {
 	defaultTTL, maxTTL uint64
@@ -36,78 +28,78 @@ func (r *rules) stored() storedRules {
 
 // changeRules makes every address look up its rules again, and sweeps those whose stored messages are affected. The
 // cached rules of an address are always the previous ones: they are filled when it is created or loaded, and here.
-func (m *Machine) changeRules() {
-	m.invalidateRules()
-	for _, inc := range sortedKeys(m.byInc) {
-		a := m.byInc[inc]
-		if before := a.rules.stored(); !a.dying && m.rulesOf(a).stored() != before {
-			m.startSweep(a)
+func (jb *jobs) changeRules() {
+	jb.policies.invalidateRules()
+	for _, inc := range sortedKeys(jb.addresses.byInc) {
+		a := jb.addresses.byInc[inc]
+		if before := a.rules.stored(); !a.dying && jb.policies.rulesOf(a).stored() != before {
+			jb.startSweep(a)
 		}
 	}
 }
 
 // sweepAll brings what earlier levels have stored under the rules of level 3.
-func (m *Machine) sweepAll() {
-	for _, inc := range sortedKeys(m.byInc) {
-		m.startSweep(m.byInc[inc])
+func (jb *jobs) sweepAll() {
+	for _, inc := range sortedKeys(jb.addresses.byInc) {
+		jb.startSweep(jb.addresses.byInc[inc])
 	}
 }
 
 // startSweep starts a's sweep, or starts it over.
-func (m *Machine) startSweep(a *address) {
-	if a.dying || a.depth == 0 || !m.coversAllStates() {
+func (jb *jobs) startSweep(a *address) {
+	if a.dying || a.depth == 0 || !jb.cluster.coversAllStates() {
 		return
 	}
 	if a.sweep == nil {
-		m.addSweep(&sweep{address: a})
+		jb.addSweep(&sweep{address: a})
 	}
 	w := a.sweep
-	w.since, w.ends, w.left = m.civil.in(0), slices.Clone(a.lanes), a.depth
-	m.markSweep(w)
+	w.since, w.ends, w.left = jb.cluster.civil.in(0), slices.Clone(a.lanes), a.depth
+	jb.markSweep(w)
 }
 
-func (m *Machine) addSweep(w *sweep) {
+func (jb *jobs) addSweep(w *sweep) {
 	w.address.sweep = w
-	m.sweeps = slices.Insert(m.sweeps, m.sweepPlace(w), w)
+	jb.sweeps = slices.Insert(jb.sweeps, jb.sweepPlace(w), w)
 }
 
-func (m *Machine) sweepPlace(w *sweep) int {
-	at, _ := slices.BinarySearchFunc(m.sweeps, w, func(x, y *sweep) int { return compareAddresses(x.address, y.address) })
+func (jb *jobs) sweepPlace(w *sweep) int {
+	at, _ := slices.BinarySearchFunc(jb.sweeps, w, func(x, y *sweep) int { return compareAddresses(x.address, y.address) })
 	return at
 }
 
 // endSweep forgets a's sweep, if it has one.
-func (m *Machine) endSweep(a *address) {
+func (jb *jobs) endSweep(a *address) {
 	w := a.sweep
 	if w == nil {
 		return
 	}
-	at := m.sweepPlace(w)
-	m.sweeps = slices.Delete(m.sweeps, at, at+1)
+	at := jb.sweepPlace(w)
+	jb.sweeps = slices.Delete(jb.sweeps, at, at+1)
 	a.sweep, w.gone = nil, true
-	m.markSweep(w)
-	if m.displaces(a) {
-		m.touchAll(a) // eviction has waited for the sweep
+	jb.markSweep(w)
+	if jb.policies.displaces(a) {
+		jb.addresses.touchAll(a) // eviction has waited for the sweep
 	}
 }
 
-// runSweeps continues the sweeps until m.steps reaches limit.
-func (m *Machine) runSweeps(limit int) {
-	for len(m.sweeps) > 0 && m.steps < limit {
-		w := m.sweeps[0]
-		m.markSweep(w)
-		m.steps++
+// runSweeps continues the sweeps until entry.steps reaches limit.
+func (jb *jobs) runSweeps(limit int) {
+	for len(jb.sweeps) > 0 && jb.entry.steps < limit {
+		w := jb.sweeps[0]
+		jb.markSweep(w)
+		jb.entry.steps++
 		if w.left = min(w.left, w.address.depth); w.left == 0 || len(w.ends) == 0 {
-			m.endSweep(w.address)
-		} else if mi := w.next(m); mi != 0 {
+			jb.endSweep(w.address)
+		} else if mi := w.next(jb.store); mi != 0 {
 			w.left--
-			m.review(w.address, mi, w.since)
+			jb.review(w.address, mi, w.since)
 		}
 	}
 }
 
 // next advances to the next message and returns it. It returns 0 after a step's worth of unused numbers.
-func (w *sweep) next(m *Machine) uint32 {
+func (w *sweep) next(st *messageStore) uint32 {
 	for range passedPerStep {
 		end := &w.ends[0]
 		first := firstOf(*end)
@@ -116,9 +108,9 @@ func (w *sweep) next(m *Machine) uint32 {
 			return 0
 		}
 		*end--
-		if no := *end >> chunkBits; m.chunk(w.address, no) == 0 {
+		if no := *end >> chunkBits; st.chunk(w.address, no) == 0 {
 			*end = max(no<<chunkBits, first)
-		} else if mi := m.find(w.address, *end); mi != 0 {
+		} else if mi := st.find(w.address, *end); mi != 0 {
 			return mi
 		}
 	}
@@ -129,52 +121,53 @@ func (w *sweep) next(m *Machine) uint32 {
 const subscriptionsPerStep = 8
 
 // review is a sweep's visit to one message.
-func (m *Machine) review(a *address, mi uint32, since int64) {
-	seq := m.messages.at(mi).seq
-	m.reviewLifetime(a, mi, since)
+func (jb *jobs) review(a *address, mi uint32, since int64) {
+	seq := jb.store.messages.at(mi).seq
+	jb.store.reviewLifetime(a, mi, since)
 	if !a.topic {
-		if m.reviewDelivery(a.queue, mi, since) && !m.purged(a.queue, seq, mi) {
-			m.reviewValue(a, mi)
+		if jb.reviewDelivery(a.queue, mi, since) && !jb.store.purged(a.queue, seq, mi) {
+			jb.backlog.reviewValue(a, mi)
 		}
 		return
 	}
-	m.steps += len(a.subs) / subscriptionsPerStep
+	jb.entry.steps += len(a.subs) / subscriptionsPerStep
 	for _, s := range a.subs {
-		if !s.dying && !m.reviewDelivery(s, mi, since) && m.find(a, seq) == 0 {
+		if !s.dying && !jb.reviewDelivery(s, mi, since) && jb.store.find(a, seq) == 0 {
 			return
 		}
 	}
 }
 
 // reviewDelivery looks at a message that is delayed or in back-off in s. It returns false if it has removed it from s.
-func (m *Machine) reviewDelivery(s *subscription, mi uint32, since int64) bool {
-	di := m.deliveryOf(s, mi)
-	if di == 0 || m.deliveries.at(di).flags&deliveryDelayed == 0 {
+func (jb *jobs) reviewDelivery(s *subscription, mi uint32, since int64) bool {
+	di := jb.store.deliveryOf(s, mi)
+	if di == 0 || jb.store.deliveries.at(di).flags&deliveryDelayed == 0 {
 		return true
 	}
-	m.steps++
-	if m.deliveries.at(di).gen != s.purgeGen || !m.selects(s, mi) {
-		m.dropDelivery(s, di)
-		m.finish(s, mi)
+	jb.entry.steps++
+	if jb.store.deliveries.at(di).gen != s.purgeGen || !jb.store.selects(s, mi) {
+		jb.store.dropDelivery(s, di)
+		jb.backlog.finish(s, mi)
 		return false
 	}
-	if !m.scheduled(s, mi) {
-		m.shortenBackoff(s, di, since)
+	if !jb.store.scheduled(s, mi) {
+		jb.backlog.shortenBackoff(s, di, since)
 	}
 	return true
 }
 
-func (m *Machine) markSweep(w *sweep) {
+func (jb *jobs) markSweep(w *sweep) {
 	if w.mark() {
-		m.dirty.sweeps = append(m.dirty.sweeps, w)
+		jb.dirty.sweeps = append(jb.dirty.sweeps, w)
 	}
 }
 
-func (m *Machine) flushSweeps() {
-	for _, w := range m.dirty.sweeps {
-		m.write(&w.object, appendIDKey(m.keyBuf[:0], m.group, keySweep, uint64(w.address.inc)), w.encode)
+func (jb *jobs) flushSweeps() {
+	for _, w := range jb.dirty.sweeps {
+		jb.writer.write(&w.object, appendIDKey(jb.writer.keyBuf[:0], jb.writer.group, keySweep, uint64(w.address.inc)),
+			w.encode)
 	}
-	m.dirty.sweeps = emptied(m.dirty.sweeps)
+	jb.dirty.sweeps = emptied(jb.dirty.sweeps)
 }
 
 func (w *sweep) encode(dst []byte) []byte {
@@ -193,6 +186,6 @@ func (m *loader) sweep(k, v *fields) error {
 	for len(v.b) > 0 && v.err == nil {
 		w.ends = append(w.ends, v.uint())
 	}
-	m.addSweep(w)
+	m.jobs.addSweep(w)
 	return nil
 }

@@ -49,8 +49,8 @@ func TestTokenOfAMember(t *testing.T) {
 	b.join(1, 0)
 	b.tick(1000)
 	b.member(&command.TokenPut{Request: 7, Hash: [32]byte{2}, Expires: b.civil + 1000})
-	if len(b.m.tokens) != 1 {
-		t.Fatalf("%d tokens; one has expired", len(b.m.tokens))
+	if len(b.m.members.tokens) != 1 {
+		t.Fatalf("%d tokens; one has expired", len(b.m.members.tokens))
 	}
 	b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.civil + 1000}, condPrecondition, "already")
 }
@@ -90,8 +90,8 @@ func TestUsedTokensAreBounded(t *testing.T) {
 		}
 		b.member(&command.MemberRemove{Request: 7, Nodes: ids(command.NodeID(e.Number))})
 	}
-	if len(b.m.tokens) != maxUsedTokens {
-		t.Fatalf("%d tokens are kept, want %d", len(b.m.tokens), maxUsedTokens)
+	if len(b.m.members.tokens) != maxUsedTokens {
+		t.Fatalf("%d tokens are kept, want %d", len(b.m.members.tokens), maxUsedTokens)
 	}
 }
 

@@ -66,8 +66,8 @@ func appendMessageKey(dst []byte, group uint16, kind byte, inc command.Incarnati
 	return binary.BigEndian.AppendUint64(dst, message)
 }
 
-// MessageKey appends the key under which Apply puts the bytes of a message from its body on. Readers use ReadMessage, which knows
-// where the sections before it are, and where dead letters are.
+// MessageKey appends the key under which Apply puts the bytes of a message from its body on. Readers use ReadMessage,
+// which knows where the sections before it are, and where dead letters are.
 func MessageKey(dst []byte, group uint16, inc command.Incarnation, message uint64) []byte {
 	return appendMessageKey(dst, group, keyBody, inc, message)
 }
@@ -101,7 +101,9 @@ func ReadMessage(dst []byte, group uint16, inc command.Incarnation, message uint
 }
 
 // readHead appends the head that stands behind the size in a message's record.
-func readHead(key, dst []byte, get func(key, dst []byte) (value []byte, ok bool, err error)) (head []byte, ok bool, err error) {
+func readHead(
+	key, dst []byte, get func(key, dst []byte,
+	) (value []byte, ok bool, err error)) (head []byte, ok bool, err error) {
 	before := len(dst)
 	if dst, ok, err = get(key, dst); !ok || err != nil {
 		return dst, ok, err
@@ -119,7 +121,8 @@ func BodyRange(group uint16) (from, to []byte) {
 	return appendKey(nil, group, keyBody), appendKey(nil, group, keyBodyBehind)
 }
 
-// ClockRange is the range of the two keys that Load needs for a machine that knows its level, its Digest and its Times, and nothing else.
+// ClockRange is the range of the two keys that Load needs for a machine that knows its level, its Digest and its Times,
+// and nothing else.
 func ClockRange(group uint16) (from, to []byte) {
 	return appendKey(nil, group, keyLevel), appendKey(nil, group, keyClock+1)
 }

@@ -1,15 +1,32 @@
 package state
 
-import (
-	"slices"
+import "slices"
 
-	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
-)
+// linkTable lists the consumer links and keeps their credit. endpoints opens and ends them.
+type linkTable struct {
+	writer    *writer
+	cluster   *clusterState
+	policies  *policyTable
+	addresses *addressTable
+
+	bySlot    []*link // slot 0 is none, free slots are nil
+	freeLink  []uint32
+	byID      map[uint64]*link
+	unsettled timers[*link] // settlement time-outs, by cluster uptime
+	ending    []*link       // ended links whose deliveries a job gives back, by id
+
+	dirty dirtyLinks
+}
+
+// dirtyLinks lists what the current entry has changed in linkTable, for flush to write.
+type dirtyLinks struct {
+	links      []*link
+	allowances []*link
+}
 
 // link is a consumer. It lives on a connection, waits detached for its session to
 // resume, or has ended and still holds deliveries: for a job to give back, or enlisted
-// in open transactions. A keeper (prepare.go) is one that has ended from its beginning.
+// in open transactions. A keeper (transactions_prepare.go) is one that has ended from its beginning.
 type link struct {
 	object
 	allow   object // the second record: messages, bytes, handed
@@ -40,9 +57,9 @@ type link struct {
 
 	first, last uint32 // its deliveries, oldest hand-out first
 	held        uint32
-	since       uint32 // the Machine.second at which first became that; 0: before Load
+	since       uint32 // the clusterState.second at which first became that; 0: before Load
 	settleBy    int64  // running time until which the first has to be settled; 0: none
-	timer       int    // place in Machine.unsettled
+	timer       int    // place in linkTable.unsettled
 
 	groups      timers[*group] // those that it has, and of which something is on their shelf
 	groupsOwned int            // all that it has
@@ -63,20 +80,20 @@ func (l *link) ready() bool {
 }
 
 // addLink gives a link a slot and its place at its subscription.
-func (m *Machine) addLink(l *link) {
-	if n := len(m.freeLink); n > 0 {
-		l.slot = m.freeLink[n-1]
-		m.freeLink = m.freeLink[:n-1]
-		m.links[l.slot] = l
+func (lt *linkTable) addLink(l *link) {
+	if n := len(lt.freeLink); n > 0 {
+		l.slot = lt.freeLink[n-1]
+		lt.freeLink = lt.freeLink[:n-1]
+		lt.bySlot[l.slot] = l
 	} else {
-		l.slot = uint32(len(m.links))
-		m.links = append(m.links, l)
+		l.slot = uint32(len(lt.bySlot))
+		lt.bySlot = append(lt.bySlot, l)
 	}
-	m.linkByID[l.id] = l
+	lt.byID[l.id] = l
 	l.sub.refs++
 	insertLink(&l.sub.address.all, l)
 	if !l.ended && l.ending == 0 {
-		m.joinSubscription(l)
+		lt.joinSubscription(l)
 	}
 	if l.conn != nil {
 		l.conn.links[l.number] = l
@@ -84,7 +101,7 @@ func (m *Machine) addLink(l *link) {
 }
 
 // joinSubscription makes a link one of its subscription's living ones.
-func (m *Machine) joinSubscription(l *link) {
+func (lt *linkTable) joinSubscription(l *link) {
 	insertLink(&l.sub.links, l)
 	if l.filter != nil {
 		insertLink(&l.sub.filtered, l)
@@ -107,306 +124,55 @@ func removeLink(in *[]*link, l *link) bool {
 	return found
 }
 
-// openable checks what consumers and senders have in common and finds the queue,
-// which is nil where the command will make it. p.session is the session with that id, if there is one.
-func (m *Machine) openable(p *plan, number uint32, id command.SessionID, name, address string, create bool, routing command.Routing) *command.Refusal {
-	switch {
-	case m.place > lastPlace:
-		return refusal(condLimit, "too many commands in one entry; attach again")
-	case p.conn.links[number] != nil || p.conn.senders[number] != nil || p.conn.attached[number] != nil || number == 0:
-		return refusal(condIllegal, "link number %d is in use on this connection", number)
-	case len(name) > 4096:
-		return refusal(condInvalid, "a link name of %d bytes is too long", len(name))
-	}
-	if !id.IsZero() && (p.session == nil || p.session.conn != p.conn) {
-		return refusal(condNotAllowed, "session %s isn't open on this connection", id)
-	}
-	if address == "" && !create {
-		return nil
-	}
-	p.address = m.byName[address]
-	if p.address != nil {
-		return m.notAs(p.address, routing)
-	}
-	return m.usable(address, routing, create)
-}
-
-// notAs refuses an address that isn't what it is taken for.
-func (m *Machine) notAs(a *address, routing command.Routing) *command.Refusal {
-	if is := a.routing(); routing != command.AnyRouting && routing != is {
-		return m.storedRefusal(condNotAllowed, textWrongKind, a.name, is, routing)
-	}
-	return nil
-}
-
-// usable says why an address that isn't there can't be made by using it, by a link or a message; nil where it can. Names stand in ASCII alone: refusals are kept with the
-// numbers of sends, and what else is printable depends on the toolchain [4.3].
-func (m *Machine) usable(name string, routing command.Routing, create bool) *command.Refusal {
-	switch {
-	case routing == command.Multicast && isDead(name):
-		return m.storedRefusal(condNotAllowed, textDeadLetterTopic, name)
-	case command.IsTemporary(name):
-		return m.storedRefusal(condNotFound, textNoTemporary, name)
-	case isEvents(name) && routing == command.Multicast && m.level.number >= levelAccess:
-	case !create:
-		return refusal(condNotFound, "there is no queue %+.300q", name)
-	case !validName(name):
-		return m.storedRefusal(condNotAllowed, textBadName, name)
-	case !command.IsWildcard(name) && !m.rulesFor(name).autoCreate:
-		return m.storedRefusal(condNotFound, textNoAutoCreate, name)
-	}
-	return nil
-}
-
-// replaceLink ends a session's link whose name a new one takes. One that has ended
-// and still holds what is enlisted in transactions stays for those.
-func (m *Machine) replaceLink(old *link) {
-	if old.ended && old.conn != nil {
-		delete(old.session.links, old.name)
-		m.markLink(old)
-		return
-	}
-	rule := old.lost
-	if old.conn != nil {
-		rule = ruleClosed
-		if old.presettled {
-			rule = ruleHomeLost // its home had no say in it: what it may have written is counted (C13)
-		}
-		m.stolen(old.conn, old.number)
-		m.endMaker(old.conn, old.number)
-		if old.gone {
-			return
-		}
-	}
-	m.endLink(old, rule)
-}
-
-func (m *Machine) stolen(c *conn, number uint32) {
-	e := m.tell(c, command.EffectLinkEnded)
-	e.Link = number
-	e.Refusal = refusal(condStolen, "the same session has attached a link of the same name")
-}
-
-// resume answers each entry of a client's unsettled map [3.3] and marks what it has
-// seen.
-func (m *Machine) resume(l *link, c *command.LinkOpen) []command.Resumed {
-	if len(c.Unsettled) == 0 {
-		return nil
-	}
-	all := make([]command.Resumed, 0, len(c.Unsettled))
-	for _, u := range c.Unsettled {
-		r := command.Resumed{Unsettled: u, State: command.WasLost}
-		if mutant.On(mutant.AbsentAccepted) {
-			r.State = command.WasAccepted
-		}
-		if di := m.held(l, u.Ref); di != 0 && u.Incarnation == l.sub.address.inc {
-			r.State = command.StillHeld
-			d := m.deliveries.at(di)
-			d.flags |= deliverySeen | deliveryMarked
-			d.told = 0
-			m.markDelivery(di)
-		} else if l.session != nil {
-			if kept := l.session.results[l.name]; kept != nil {
-				if state, ok := kept.states[resultKey{u.Incarnation, u.Ref.Message, u.Ref.Attempt}]; ok {
-					r.State = state
-				}
-			}
-		}
-		m.steps++
-		all = append(all, r)
-	}
-	return all
-}
-
-// sendUnseen sends what the link holds and resume has not marked: the client has
-// proven that it never saw them (amqp-extensions.md).
-func (m *Machine) sendUnseen(l *link) {
-	for di := l.first; di != 0; di = m.deliveries.at(di).next {
-		if d := m.deliveries.at(di); d.flags&deliveryMarked != 0 {
-			d.flags &^= deliveryMarked
-			continue
-		}
-		m.deliver(l, di)
-		m.markDelivery(di)
-		m.steps++
-	}
-}
-
-func (m *Machine) changeLinkEnd(c *command.LinkEnd, p *plan) {
-	l := p.link
-	if m.endMaker(p.conn, c.Link); l.gone {
-		return
-	}
-	m.giveUnwritten(l, c.Unwritten)
-	m.giveUnreceived(l, c.Received)
-	if l.gone { // it had ended before and holds nothing any more
-		return
-	}
-	if !c.Closed && !l.presettled { // on a pre-settled link all the rest was written: gone (C13)
-		m.stopLink(l)
-		m.emptied(l)
-		return
-	}
-	if s := l.session; s != nil && s.links[l.name] == l {
-		if r := s.results[l.name]; r != nil {
-			m.dropResults(r)
-		}
-	}
-	m.splitEnlisted(l, c.Enlisted)
-	if sub := l.sub; c.Terminus && sub.slot != 0 && sub.is.Durable && !slices.ContainsFunc(sub.links, func(x *link) bool { return x != l }) {
-		m.endSubscription(sub) // AMQP 2.6.4: what is closed is gone
-	}
-	m.endLink(l, ruleClosed)
-}
-
-// stopLink takes a link out of all hand-outs; what it holds stays.
-func (m *Machine) stopLink(l *link) {
-	m.setAllowance(l, 0, 0)
-	if !l.ended {
-		l.ended = true
-		m.markLink(l)
-		m.leaveSubscription(l)
-	}
-}
-
-// leaveSubscription takes a link off its subscription's living ones.
-func (m *Machine) leaveSubscription(l *link) {
-	if l.filter != nil {
-		removeLink(&l.sub.filtered, l)
-		l.filter.scan, l.filter.matched = nil, nil
-	}
-	if removeLink(&l.sub.links, l) && !l.sub.address.dying && len(l.sub.picky) > 0 {
-		m.forgetExclusions(l.sub)
-	}
-	m.leaveGroups(l) // behind what has come back to them just now
-	if m.exclusive(l.sub) {
-		m.touch(l.sub) // for who takes over
-	}
-}
-
-// splitEnlisted moves deliveries that are enlisted in open transactions to an ended
-// link of the same number, which keeps them until those are decided.
-func (m *Machine) splitEnlisted(l *link, refs []command.DeliveryRef) {
-	var stub *link
-	for _, ref := range refs {
-		di := m.held(l, ref)
-		if di == 0 || m.place > lastPlace {
-			continue
-		}
-		if stub == nil {
-			stub = &link{
-				id: command.IndexPlace(m.index, m.place), sub: l.sub, number: l.number,
-				session: l.session, name: l.name, presettled: l.presettled, ended: true,
-			}
-		}
-		if stub.slot == 0 {
-			m.addLink(stub)
-		}
-		m.handOver(l, stub, di)
-	}
-	if stub == nil {
-		return
-	}
-	c := l.conn
-	m.unlinkConn(l)
-	stub.conn = c
-	c.links[stub.number] = stub
-	if s := l.session; s != nil && s.links[l.name] == l {
-		s.links[l.name] = stub
-	}
-	m.markLink(stub)
-}
-
-// handOver moves a delivery to another link of its subscription, which keeps it for a transaction.
-func (m *Machine) handOver(from, to *link, di uint32) {
-	m.unchain(from, di)
-	m.chain(to, di)
-	to.handed++
-	m.deliveries.at(di).order = to.handed
-	m.markDelivery(di)
-	m.markAllowance(to)
-	m.steps++
-}
-
 // unlinkConn takes a link off its connection.
-func (m *Machine) unlinkConn(l *link) {
+func (lt *linkTable) unlinkConn(l *link) {
 	if l.conn != nil && l.conn.links[l.number] == l {
 		delete(l.conn.links, l.number)
 	}
 	l.conn = nil
 }
 
-// detachLink makes a link wait for its session; rule is how its deliveries go back if
-// that doesn't come.
-func (m *Machine) detachLink(l *link, rule endRule) {
-	m.setAllowance(l, 0, 0)
-	m.unlinkConn(l)
-	l.lost = rule
-	m.markLink(l)
-	m.steps++
-}
-
-// endLink ends a link for good; a job gives back what it holds.
-func (m *Machine) endLink(l *link, rule endRule) {
-	m.setAllowance(l, 0, 0)
-	m.leaveSubscription(l)
-	m.unlinkConn(l)
-	if s := l.session; s != nil && s.links[l.name] == l {
-		delete(s.links, l.name)
-	}
-	l.session = nil
-	m.steps++
-	m.markLink(l)
-	if l.held == 0 {
-		m.dropLink(l)
-		return
-	}
-	l.ending = rule
-	l.sub.returning++
-	m.startReturn(l)
-}
-
 // dropLink forgets a link that holds nothing.
-func (m *Machine) dropLink(l *link) {
+func (lt *linkTable) dropLink(l *link) {
 	if l.gone {
 		return
 	}
 	l.gone = true
-	m.unsettled.update(l, true)
-	m.links[l.slot] = nil
-	m.freeLink = append(m.freeLink, l.slot)
-	delete(m.linkByID, l.id)
+	lt.unsettled.update(l, true)
+	lt.bySlot[l.slot] = nil
+	lt.freeLink = append(lt.freeLink, l.slot)
+	delete(lt.byID, l.id)
 	removeLink(&l.sub.address.all, l)
-	m.lapse(l.sub.address)
-	m.markLink(l)
-	m.markAllowance(l)
+	lt.addresses.lapse(l.sub.address)
+	lt.markLink(l)
+	lt.markAllowance(l)
 	l.sub.refs--
-	m.release(l.sub)
+	lt.addresses.release(l.sub)
 }
 
 // emptied forgets a link that had ended and now holds nothing. (An ending one is its
 // job's business.)
-func (m *Machine) emptied(l *link) {
+func (lt *linkTable) emptied(l *link) {
 	if !l.ended || l.held != 0 || l.ending != 0 {
 		return
 	}
-	m.unlinkConn(l)
+	lt.unlinkConn(l)
 	if s := l.session; s != nil && s.links[l.name] == l {
 		delete(s.links, l.name)
 	}
-	m.dropLink(l)
+	lt.dropLink(l)
 }
 
 // setAllowance sets what may be handed out to a link.
-func (m *Machine) setAllowance(l *link, messages uint32, bytes uint64) {
+func (lt *linkTable) setAllowance(l *link, messages uint32, bytes uint64) {
 	if l.messages == messages && l.bytes == bytes {
 		return
 	}
 	l.messages, l.bytes = messages, bytes
-	m.markAllowance(l)
+	lt.markAllowance(l)
 	if l.ready() {
 		insertLink(&l.sub.ready, l)
-		m.touch(l.sub)
+		lt.addresses.touch(l.sub)
 	} else {
 		removeLink(&l.sub.ready, l)
 	}
@@ -418,32 +184,65 @@ const (
 	maxAllowBytes    = 1 << 32
 )
 
-func (m *Machine) changeAllow(c *command.Allow, p *plan) {
-	l := p.link
-	if l.ended {
-		return
-	}
-	m.setAllowance(l, min(l.messages+min(c.Messages, maxAllowMessages), maxAllowMessages),
-		min(l.bytes+min(c.Bytes, maxAllowBytes), maxAllowBytes))
-}
-
-func (m *Machine) changeWithdraw(c *command.Withdraw, p *plan) {
-	if l := p.link; l != nil {
-		m.setAllowance(l, 0, 0)
-		m.giveUnwritten(l, c.Unwritten)
-		if !mutant.On(mutant.WithdrawPartly) {
-			m.giveUnreceived(l, c.Received)
-		}
-	}
-	e := m.tell(p.conn, command.EffectWithdrawn)
-	e.Link, e.Request = c.Link, c.Request
-}
-
 // startReturn lists an ended link whose deliveries a job has to give back.
-func (m *Machine) startReturn(l *link) { insertLink(&m.ending, l) }
+func (lt *linkTable) startReturn(l *link) { insertLink(&lt.ending, l) }
 
 // endFirstReturn takes the first link off that list.
-func (m *Machine) endFirstReturn() { m.ending = slices.Delete(m.ending, 0, 1) }
+func (lt *linkTable) endFirstReturn() { lt.ending = slices.Delete(lt.ending, 0, 1) }
 
 // cancelReturn takes l off that list, if it is there.
-func (m *Machine) cancelReturn(l *link) { removeLink(&m.ending, l) }
+func (lt *linkTable) cancelReturn(l *link) { removeLink(&lt.ending, l) }
+
+func (lt *linkTable) markLink(l *link) {
+	if l.mark() {
+		lt.dirty.links = append(lt.dirty.links, l)
+	}
+}
+
+func (lt *linkTable) markAllowance(l *link) {
+	if l.allow.mark() {
+		lt.dirty.allowances = append(lt.dirty.allowances, l)
+	}
+}
+
+func (lt *linkTable) flushLinks() {
+	d := &lt.dirty
+	for _, l := range d.links {
+		lt.writer.write(&l.object, appendIDKey(lt.writer.keyBuf[:0], lt.writer.group, keyLink, l.id), l.encode)
+	}
+	for _, l := range d.allowances {
+		l.allow.gone = l.gone
+		lt.writer.write(&l.allow, appendIDKey(lt.writer.keyBuf[:0], lt.writer.group, keyAllowance, l.id), l.encodeAllowance)
+	}
+	d.links, d.allowances = emptied(d.links), emptied(d.allowances)
+}
+
+// lives says that a link can still get something.
+func (lt *linkTable) lives(link uint64) bool {
+	l := lt.byID[link]
+	return l != nil && !l.ended && l.ending == 0
+}
+
+// keeperOf finds or makes the link that holds what prepared transactions have of s. It goes with the last of that.
+func (lt *linkTable) keeperOf(s *subscription) *link {
+	l := lt.byID[s.id|keeperBit]
+	if l == nil {
+		l = &link{id: s.id | keeperBit, sub: s, ended: true}
+		lt.addLink(l)
+		lt.markLink(l)
+	}
+	return l
+}
+
+// awaitSettlement begins a link's time anew.
+func (lt *linkTable) awaitSettlement(l *link) {
+	by := lt.policies.settleTimeout(l)
+	if by != 0 {
+		by += lt.cluster.running
+	}
+	if by != l.settleBy {
+		l.settleBy = by
+		lt.unsettled.update(l, false)
+		lt.markAllowance(l)
+	}
+}

@@ -39,7 +39,7 @@ func Load(group uint16, keys iter.Seq2[[]byte, []byte]) (*Machine, error) {
 		return nil, missing("the temporary queue of a sender link")
 	}
 	ld.complete()
-	ld.loaded = ld.second()
+	ld.cluster.loaded = ld.cluster.second()
 	return ld.Machine, nil
 }
 
@@ -57,8 +57,8 @@ func (m *loader) record(kind byte, k, v *fields) error {
 	case keyClock:
 		m.clock(v)
 	case keyCluster:
-		m.cluster, m.founded = v.id16(), true
-		m.history, m.lastNode = uint16(v.uint()), command.NodeID(v.uint())
+		m.cluster.id, m.cluster.founded = v.id16(), true
+		m.cluster.history, m.members.lastNode = uint16(v.uint()), command.NodeID(v.uint())
 	case keyNode:
 		m.node(k, v)
 	case keyPart:
@@ -68,14 +68,14 @@ func (m *loader) record(kind byte, k, v *fields) error {
 	case keyToken:
 		m.token(k, v)
 	case keyConfiguration:
-		v.configuration(&m.configuration)
+		v.configuration(&m.members.configuration)
 	case keyTimeSet:
 		m.timeSet(v)
 	case keySkip:
-		m.skips = append(m.skips, Skipped{Index: k.be64(), Sum: v.be64()})
+		m.cluster.skips = append(m.cluster.skips, Skipped{Index: k.be64(), Sum: v.be64()})
 	case keySeed:
-		copy(m.userSeed[:], v.take(len(m.userSeed)))
-		m.guarded = true
+		copy(m.access.userSeed[:], v.take(len(m.access.userSeed)))
+		m.access.guarded = true
 	case keyUser:
 		return m.user(k, v)
 	case keyPolicy:
@@ -140,22 +140,23 @@ func (m *loader) node(k, v *fields) {
 		n.reports = append(n.reports, report{v.uint(), v.be64()})
 	}
 	n.disk, n.memory = command.Room(v.byte()), v.uint()
-	m.setNode(n.id, n)
+	m.members.setNode(n.id, n)
 }
 
 func (m *loader) clock(v *fields) {
-	m.civil.now, m.running, m.handTurn = v.int(), v.int(), v.uint()
-	c := &m.counters
-	for _, n := range [...]*uint64{&c.LostPresettled, &c.DeadLettered, &c.Committed, &c.RolledBack, &c.Expired, &c.Resent, &c.ExpiredMessages, &c.Displaced, &c.Duplicates, &c.ForgottenIDs, &m.duplicates.made} {
+	m.cluster.civil.now, m.cluster.running, m.dispatcher.handTurn = v.int(), v.int(), v.uint()
+	c := &m.totals.counters
+	for _, n := range [...]*uint64{&c.LostPresettled, &c.DeadLettered, &c.Committed, &c.RolledBack, &c.Expired,
+		&c.Resent, &c.ExpiredMessages, &c.Displaced, &c.Duplicates, &c.ForgottenIDs, &m.duplicates.made} {
 		*n = v.uint()
 	}
-	m.civil.sets, m.civil.shift = v.uint(), v.int()
+	m.cluster.civil.sets, m.cluster.civil.shift = v.uint(), v.int()
 	m.loadNext(v)
-	m.digest = v.be64()
+	m.writer.digest = v.be64()
 }
 
 func (m *loader) part(k, v *fields) error {
-	n := m.nodes[command.NodeID(k.be64())]
+	n := m.members.nodes[command.NodeID(k.be64())]
 	if n == nil {
 		return missing("the node")
 	}
@@ -167,7 +168,7 @@ func (m *loader) part(k, v *fields) error {
 	p.stored = append(p.stored, uint64(len(p.data)))
 	p.data = append(p.data, v.b...)
 	p.flushed = uint64(len(p.data))
-	m.partBytes += uint64(len(v.b))
+	m.totals.partBytes += uint64(len(v.b))
 	return nil
 }
 
@@ -176,47 +177,47 @@ func (m *loader) conn(k, v *fields) {
 		object: object{stored: true}, id: command.ConnID(k.be64()), node: command.NodeID(v.uint()),
 		epoch: command.Epoch(v.uint()), local: v.uint(),
 	}
-	c.client = m.client(clientKey{v.string(), v.string()})
+	c.client = m.clients.client(clientKey{v.string(), v.string()})
 	c.nonce = v.id16()
 	c.attempt = uint32(v.uint())
 	c.sole = v.byte()&1 != 0
-	m.addConn(c)
+	m.clients.addConn(c)
 }
 
 func (m *loader) session(k, v *fields) error {
 	s := &session{object: object{stored: true}, id: k.session()}
-	if s.id.History() != m.history {
-		m.former = append(m.former, s) // ids rise
+	if s.id.History() != m.cluster.history {
+		m.sessions.former = append(m.sessions.former, s) // ids rise
 	}
 	flags := v.byte()
 	s.rollback, s.token, s.ended = flags&1 != 0, flags&2 != 0, flags&4 != 0
 	s.principal = v.string()
 	if !s.token {
-		s.client = m.client(clientKey{s.principal, v.string()})
+		s.client = m.clients.client(clientKey{s.principal, v.string()})
 		s.process, s.open = v.id16(), v.id16()
 		if id := command.ConnID(v.uint()); id != 0 {
-			if s.conn = m.conns[id]; s.conn == nil {
+			if s.conn = m.clients.conns[id]; s.conn == nil {
 				return missing("the connection")
 			}
 			s.conn.sessions = append(s.conn.sessions, s) // ids rise
 		}
 		until := v.int()
-		m.addSession(s)
-		m.setGrace(s, until)
+		m.sessions.addSession(s)
+		m.sessions.setGrace(s, until)
 		return nil
 	}
-	m.addSession(s)
+	m.sessions.addSession(s)
 	return nil
 }
 
 func (m *loader) ofSession(kind byte, k, v *fields) error {
-	s := m.sessions[k.session()]
+	s := m.sessions.byID[k.session()]
 	if s == nil {
 		return missing("the session")
 	}
 	if kind == keyProgress {
 		s.progress.stored = true
-		m.setRetain(s, v.int())
+		m.sessions.setRetain(s, v.int())
 		s.last, s.through = v.uint(), v.uint()
 		var n uint64
 		for range min(v.uint(), command.MaxUnknown) {
@@ -225,7 +226,9 @@ func (m *loader) ofSession(kind byte, k, v *fields) error {
 		}
 		return nil
 	}
-	r := outcomeRecord{number: k.be64(), outcome: command.TxOutcome(v.byte()), reason: v.byte(), civil: v.int(), stored: true}
+	r := outcomeRecord{
+		number: k.be64(), outcome: command.TxOutcome(v.byte()), reason: v.byte(), civil: v.int(), stored: true,
+	}
 	switch {
 	case r.reason == reasonOther:
 		if s.reasons == nil {
@@ -236,14 +239,14 @@ func (m *loader) ofSession(kind byte, k, v *fields) error {
 		return fmt.Errorf("%w: reason code %d: written by a newer version", ErrState, r.reason)
 	}
 	s.outcomes = append(s.outcomes, r)
-	m.kept += s.outcomeBytes(&r)
+	m.totals.kept += s.outcomeBytes(&r)
 	return nil
 }
 
 func (m *loader) result(kind byte, k, v *fields) error {
 	id := k.be64()
 	if kind == keyResults {
-		s := m.sessions[v.session()]
+		s := m.sessions.byID[v.session()]
 		if s == nil {
 			return missing("the session")
 		}
@@ -251,15 +254,15 @@ func (m *loader) result(kind byte, k, v *fields) error {
 			object: object{stored: true}, id: id, session: s, name: v.string(),
 			states: make(map[resultKey]command.UnsettledState),
 		}
-		s.results[r.name], m.results[id] = r, r
+		s.results[r.name], m.dispatcher.results[id] = r, r
 		return nil
 	}
-	r := m.results[id]
+	r := m.dispatcher.results[id]
 	if r == nil {
 		return missing("the link's list of results")
 	}
 	r.states[resultKey{command.Incarnation(k.be64()), k.be64(), k.be32()}] = command.UnsettledState(v.byte())
-	m.kept += resultCost
+	m.totals.kept += resultCost
 	return nil
 }
 
@@ -267,21 +270,24 @@ func (m *loader) queueRecord(kind byte, k, v *fields) error {
 	inc := command.Incarnation(k.be64())
 	if kind == keyQueue {
 		flags := v.byte()
-		a := &address{object: object{stored: true}, inc: inc, dying: flags&1 != 0, topic: flags&2 != 0, name: v.string(), lanes: []uint64{1}}
+		a := &address{
+			object: object{stored: true}, inc: inc, dying: flags&1 != 0, topic: flags&2 != 0, name: v.string(),
+			lanes: []uint64{1},
+		}
 		a.queue = &subscription{id: uint64(inc), address: a, lanes: []lane{{cursor: 1}}}
-		m.placeAddress(a)
+		m.addresses.placeAddress(a)
 		if !a.dying {
-			m.byName[a.name] = a
+			m.addresses.byName[a.name] = a
 		}
 		if flags&8 != 0 {
-			a.setCreator(m.accounts.of(v.string()))
+			a.setCreator(m.access.accounts.of(v.string()))
 		}
 		if flags&4 != 0 {
 			return m.temporary(a, v)
 		}
 		return nil
 	}
-	a := m.byInc[inc]
+	a := m.addresses.byInc[inc]
 	if a == nil {
 		return missing("the queue")
 	}
@@ -320,14 +326,14 @@ func (m *loader) position(s *subscription, v *fields) {
 func (m *loader) link(kind byte, k, v *fields) error {
 	id := k.be64()
 	if kind == keyAllowance {
-		l := m.linkByID[id]
+		l := m.links.byID[id]
 		if l == nil {
 			return missing("the link")
 		}
 		l.allow.stored = true
 		l.messages, l.bytes, l.handed, l.told = uint32(v.uint()), v.uint(), v.uint(), v.uint()
 		l.settleBy = v.int()
-		m.unsettled.update(l, false)
+		m.links.unsettled.update(l, false)
 		if l.filter != nil {
 			for at := range l.filter.scan {
 				l.filter.scan[at] += v.uint() - 1
@@ -335,13 +341,13 @@ func (m *loader) link(kind byte, k, v *fields) error {
 		}
 		return nil
 	}
-	a := m.byInc[command.Incarnation(v.uint())]
+	a := m.addresses.byInc[command.Incarnation(v.uint())]
 	if a == nil {
 		return missing("the queue")
 	}
 	l := &link{object: object{stored: true}, id: id, sub: a.queue}
 	if id := v.uint(); id != 0 {
-		if l.sub = m.subscriptionByID[id]; l.sub == nil {
+		if l.sub = m.addresses.subscriptionByID[id]; l.sub == nil {
 			return missing("the subscription")
 		}
 	}
@@ -351,12 +357,12 @@ func (m *loader) link(kind byte, k, v *fields) error {
 	l.presettled, l.ended, l.charged = flags&1 != 0, flags&2 != 0, flags&4 != 0
 	l.lost, l.ending = endRule(v.byte()), endRule(v.byte())
 	if conn != 0 {
-		if l.conn = m.conns[conn]; l.conn == nil {
+		if l.conn = m.clients.conns[conn]; l.conn == nil {
 			return missing("the connection")
 		}
 	}
 	if flags&8 != 0 {
-		if l.session = m.sessions[v.session()]; l.session == nil {
+		if l.session = m.sessions.byID[v.session()]; l.session == nil {
 			return missing("the session")
 		}
 	}
@@ -368,7 +374,7 @@ func (m *loader) link(kind byte, k, v *fields) error {
 		}
 		v.b = nil
 	}
-	m.addLink(l)
+	m.links.addLink(l)
 	if flags&16 != 0 {
 		l.session.links[l.name] = l
 	}
@@ -377,11 +383,11 @@ func (m *loader) link(kind byte, k, v *fields) error {
 
 // complete rebuilds what is derived, once all keys are there.
 func (m *loader) complete() {
-	m.leaveTables()
+	m.sessions.leaveTables()
 	for _, w := range m.duplicates.windows[1:] {
-		m.orderDuplicates(w)
+		m.duplicates.orderDuplicates(w)
 	}
-	for _, l := range m.links {
+	for _, l := range m.links.bySlot {
 		if l == nil {
 			continue
 		}
@@ -391,68 +397,84 @@ func (m *loader) complete() {
 		}
 		if l.ending != 0 {
 			l.sub.returning++
-			insertLink(&m.ending, l)
+			insertLink(&m.links.ending, l)
 		}
 	}
-	for _, a := range m.addresses {
+	for _, a := range m.addresses.bySlot {
 		if a == nil {
 			continue
 		}
-		m.holdSenders(a)
+		m.addresses.holdSenders(a)
 		m.began(a.queue)
 		if a.topic {
 			m.countPending(a)
 		}
 	}
-	for _, s := range m.subscriptions {
+	for _, s := range m.addresses.subscriptions {
 		if s != nil {
 			m.began(s)
 		}
 	}
-	left := m.touched[:0]
-	for _, s := range m.touched {
-		if s.touched = m.canHandOut(s); s.touched {
+	left := m.addresses.touched[:0]
+	for _, s := range m.addresses.touched {
+		if s.touched = m.dispatcher.canHandOut(s); s.touched {
 			left = append(left, s)
 		}
 	}
-	m.touched = left
+	m.addresses.touched = left
 	m.forgetMarks()
-	m.reckonRoom()
+	m.members.reckonRoom()
 }
 
 // began finds what a subscription was about.
 func (m *loader) began(s *subscription) {
 	m.shelved(s)
 	m.scanned(s)
-	m.touch(s)
+	m.addresses.touch(s)
 	if s.slot != 0 && s.address.dying {
 		return // its topic's job
 	}
 	if s.over() || s.purging() || len(s.doomed) > 0 {
-		m.work(s)
+		m.addresses.work(s)
 	}
 }
 
 // sortDeliveries brings a link's list into the order of hand-out.
 func (m *loader) sortDeliveries(l *link) {
 	list := make([]uint32, 0, l.held)
-	for di := l.first; di != 0; di = m.deliveries.at(di).next {
+	for di := l.first; di != 0; di = m.store.deliveries.at(di).next {
 		list = append(list, di)
 	}
-	slices.SortFunc(list, func(a, b uint32) int { return compare(m.deliveries.at(a).order, m.deliveries.at(b).order) })
+	slices.SortFunc(list, func(a, b uint32) int {
+		return compare(m.store.deliveries.at(a).order, m.store.deliveries.at(b).order)
+	})
 	l.first, l.last, l.held = 0, 0, 0
 	for _, di := range list {
-		m.chain(l, di)
+		m.store.chain(l, di)
 	}
 }
 
 // forgetMarks undoes what loading has marked as to be written.
 func (m *loader) forgetMarks() {
-	for _, s := range m.dirty.sessions {
+	for _, s := range m.sessions.dirty.sessions {
 		s.marked = false
 	}
-	for _, s := range m.dirty.progress {
+	for _, s := range m.sessions.dirty.progress {
 		s.progress.marked = false
 	}
-	m.dirty = dirty{}
+	m.writer.deletions = deletions{}
+	m.policies.dirty = dirtyPolicies{}
+	m.access.dirty = dirtyAccess{}
+	m.clients.dirty = dirtyClients{}
+	m.branches.dirty = dirtyBranches{}
+	m.addresses.dirty = dirtyAddresses{}
+	m.links.dirty = dirtyLinks{}
+	m.store.dirty = dirtyStore{}
+	m.backlog.dirty = dirtyBacklog{}
+	m.duplicates.dirty = dirtyDuplicates{}
+	m.dispatcher.dirty = dirtyDispatcher{}
+	m.senders.dirty = dirtySenders{}
+	m.jobs.dirty = dirtyJobs{}
+	m.sessions.dirty = dirtySessions{}
+	m.members.dirty = dirtyMembers{}
 }

@@ -14,8 +14,8 @@ func (m *loader) groupsBegun(s *subscription, v *fields) {
 // groupRecord reads who has a group.
 func (m *loader) groupRecord(k, v *fields) error {
 	id := k.be64()
-	s := m.subscriptionByID[id]
-	if a := m.byInc[command.Incarnation(id)]; s == nil && a != nil {
+	s := m.addresses.subscriptionByID[id]
+	if a := m.addresses.byInc[command.Incarnation(id)]; s == nil && a != nil {
 		s = a.queue
 	}
 	if s == nil || s.groups == nil {
@@ -25,8 +25,8 @@ func (m *loader) groupRecord(k, v *fields) error {
 	g.closed = v.byte()&1 != 0
 	s.groups.of[g.id] = g
 	s.groups.known.update(g, false)
-	m.groupsKnown++
-	if l := m.linkByID[g.link]; l != nil {
+	m.totals.groupsKnown++
+	if l := m.links.byID[g.link]; l != nil {
 		l.groupsOwned++
 	}
 	return nil
@@ -35,7 +35,7 @@ func (m *loader) groupRecord(k, v *fields) error {
 // heldOf counts a delivery that a link holds in its message's group.
 func (m *loader) heldOf(s *subscription, mi uint32) error {
 	if s.groups != nil {
-		if g := s.groups.of[m.groupCode(mi)>>1]; g != nil {
+		if g := s.groups.of[m.store.groupCode(mi)>>1]; g != nil {
 			g.held++
 			return nil
 		}
@@ -50,12 +50,12 @@ func (m *loader) shelved(s *subscription) {
 		return
 	}
 	for _, seq := range s.returned {
-		m.sortIn(s, seq, m.groupCode(m.find(s.address, seq)))
+		m.backlog.sortIn(s, seq, m.store.groupCode(m.store.find(s.address, seq)))
 	}
 	for at := range s.lanes {
 		for seq := s.lanes[at].cursor; seq < gs.scan[at]; seq++ {
-			if mi := m.idle(s, seq); mi != 0 && m.deliveryOf(s, mi) == 0 {
-				m.sortIn(s, seq, m.groupCode(mi))
+			if mi := m.backlog.idle(s, seq); mi != 0 && m.store.deliveryOf(s, mi) == 0 {
+				m.backlog.sortIn(s, seq, m.store.groupCode(mi))
 			}
 		}
 	}

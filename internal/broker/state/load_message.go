@@ -11,7 +11,7 @@ import (
 func (m *loader) of(k *fields) *address {
 	inc := command.Incarnation(k.be64())
 	if m.address == nil || m.address.inc != inc {
-		m.address = m.byInc[inc]
+		m.address = m.addresses.byInc[inc]
 	}
 	return m.address
 }
@@ -24,27 +24,27 @@ func (m *loader) message(kind byte, k, v *fields) error {
 	seq := k.be64()
 	if kind == keyMessage {
 		r := v.messageRecord()
-		mi := m.putMessage(a, seq, r.size)
-		if m.setTimer(mi, r.expires, r.due); r.lifetime != (lifetime{}) {
-			m.lifetimes[mi] = r.lifetime
+		mi := m.store.putMessage(a, seq, r.size)
+		if m.store.setTimer(mi, r.expires, r.due); r.lifetime != (lifetime{}) {
+			m.store.lifetimes[mi] = r.lifetime
 		}
 		if r.payer != "" {
-			m.accounts.charge(m.accounts.of(r.payer), a, mi, r.size&sizeMask)
+			m.access.accounts.charge(m.access.accounts.of(r.payer), a, mi, r.size&sizeMask)
 		}
-		m.keepHead(mi, v.b, r.group)
+		m.store.keepHead(mi, v.b, r.group)
 		v.b = nil
 		return nil
 	}
-	mi := m.find(a, seq)
+	mi := m.store.find(a, seq)
 	if mi == 0 {
 		return missing("the message")
 	}
 	if kind == keyOverlay {
-		m.messages.at(mi).size |= flagOverlay
-		m.keepOverlay(m.overlays, mi, slices.Clone(v.b))
+		m.store.messages.at(mi).size |= flagOverlay
+		m.store.keepOverlay(m.store.overlays, mi, slices.Clone(v.b))
 	} else {
-		m.messages.at(mi).size |= flagMoved
-		m.keepOrigin(mi, origin{command.Incarnation(v.be64()), v.be64(), v.byte()&1 != 0})
+		m.store.messages.at(mi).size |= flagMoved
+		m.store.keepOrigin(mi, origin{command.Incarnation(v.be64()), v.be64(), v.byte()&1 != 0})
 	}
 	return nil
 }
@@ -56,26 +56,27 @@ func (m *loader) delivery(k, v *fields) error {
 	}
 	s := a.queue
 	if id := k.be64(); id != 0 {
-		if s = m.subscriptionByID[id]; s == nil {
+		if s = m.addresses.subscriptionByID[id]; s == nil {
 			return missing("the subscription")
 		}
 	}
-	mi := m.find(a, k.be64())
+	mi := m.store.find(a, k.be64())
 	if mi == 0 {
 		return missing("the message")
 	}
-	di := m.newDelivery(s, mi)
-	d := m.deliveries.at(di)
+	di := m.store.newDelivery(s, mi)
+	d := m.store.deliveries.at(di)
 	id := v.uint()
-	link := m.linkByID[id]
+	link := m.links.byID[id]
 	if id != 0 && link == nil && !s.over() {
 		return missing("the link")
 	}
-	d.order, d.told, d.attempt, d.count, d.failures = v.uint(), v.uint(), uint32(v.uint()), uint32(v.uint()), uint32(v.uint())
+	d.order, d.told, d.attempt, d.count, d.failures = v.uint(), v.uint(), uint32(v.uint()), uint32(v.uint()),
+		uint32(v.uint())
 	d.gen = uint32(v.uint())
 	flags := v.byte()
 	if d.flags = flags&deliveryKept | deliveryStored; flags&storedBackoff != 0 {
-		m.backoffs[di] = m.addTimer(expiry{at: v.int(), message: mi, delivery: di})
+		m.store.backoffs[di] = m.store.addTimer(expiry{at: v.int(), message: mi, delivery: di})
 	}
 	m.countDelivery(s, d)
 	if d.flags&deliverySkipped != 0 {
@@ -83,7 +84,7 @@ func (m *loader) delivery(k, v *fields) error {
 	}
 	if d.flags&deliveryDelayed != 0 && d.gen == s.purgeGen && !s.over() {
 		s.delayed++
-		m.noteIdle(s, m.messages.at(mi).seq)
+		m.backlog.noteIdle(s, m.store.messages.at(mi).seq)
 	}
 	var e exclusions
 	e.n = uint32(min(v.uint(), maxExcluded))
@@ -91,25 +92,25 @@ func (m *loader) delivery(k, v *fields) error {
 		e.link[i] = v.uint()
 	}
 	if e.n > 0 && (link != nil || d.gen == s.purgeGen || d.flags&deliveryDelayed != 0) {
-		m.excluded[di] = e
+		m.store.excluded[di] = e
 	}
 	if len(v.b) > 0 {
-		m.keepOverlay(m.remarks, di, slices.Clone(v.b))
+		m.store.keepOverlay(m.store.remarks, di, slices.Clone(v.b))
 	}
 	return m.placeDelivery(s, di, link)
 }
 
 // placeDelivery puts a loaded delivery where it was: with its link, or among the returned ones.
 func (m *loader) placeDelivery(s *subscription, di uint32, link *link) error {
-	d := m.deliveries.at(di)
+	d := m.store.deliveries.at(di)
 	switch {
 	case s.over():
 	case d.flags&deliverySkipped != 0:
 	case d.flags&deliveryDelayed != 0:
 	case link != nil:
-		m.chain(link, di)
+		m.store.chain(link, di)
 		s.inFlight++
-		s.heldBytes += uint64(m.messages.at(d.message).size & sizeMask)
+		s.heldBytes += uint64(m.store.messages.at(d.message).size & sizeMask)
 		if d.flags&deliveryGrouped != 0 {
 			return m.heldOf(s, d.message)
 		}
@@ -121,8 +122,8 @@ func (m *loader) placeDelivery(s *subscription, di uint32, link *link) error {
 
 // gaveBack puts a given-back delivery where it was.
 func (m *loader) gaveBack(s *subscription, di uint32) {
-	d := m.deliveries.at(di)
-	seq := m.messages.at(d.message).seq
+	d := m.store.deliveries.at(di)
+	seq := m.store.messages.at(d.message).seq
 	if d.gen != s.purgeGen {
 		at, found := slices.BinarySearchFunc(s.doomed, d.gen, func(x doomedHeap, gen uint32) int {
 			return cmp.Compare(x.gen-s.purgeGen, gen-s.purgeGen) // the oldest first, also behind the highest number
@@ -133,7 +134,7 @@ func (m *loader) gaveBack(s *subscription, di uint32) {
 		s.doomed[at].numbers.push(seq)
 		return
 	}
-	if wish, ok := m.excluded[di]; ok {
+	if wish, ok := m.store.excluded[di]; ok {
 		at, _ := slices.BinarySearchFunc(s.picky, seq, pickyMessage.compare)
 		s.picky = slices.Insert(s.picky, at, pickyMessage{seq, wish})
 		return

@@ -3,10 +3,10 @@ package state
 import "github.com/oncemq/oncemq/internal/broker/command"
 
 func (m *loader) senderLink(id command.ConnID, k, v *fields) error {
-	s := &sender{object: object{stored: true}, conn: m.conns[id], number: k.be32()}
+	s := &sender{object: object{stored: true}, conn: m.clients.conns[id], number: k.be32()}
 	stream, inc := v.uint(), command.Incarnation(v.uint())
 	if stream != 0 {
-		s.stream = m.streams[stream]
+		s.stream = m.senders.streams[stream]
 	}
 	if s.conn == nil || stream != 0 && s.stream == nil {
 		return missing("the connection or sender link")
@@ -20,7 +20,7 @@ func (m *loader) senderLink(id command.ConnID, k, v *fields) error {
 
 func (m *loader) temporary(a *address, v *fields) error {
 	id, maker, until := command.ConnID(v.uint()), uint32(v.uint()), command.Lifetime(v.byte())
-	if owner := m.conns[id]; owner != nil {
+	if owner := m.clients.conns[id]; owner != nil {
 		a.own(owner, maker, until)
 	} else if id == 0 {
 		a.temporary = &temporary{maker: maker, until: until}

@@ -141,8 +141,8 @@ func TestTokens(t *testing.T) {
 		t.Fatal("an expired token is shown")
 	}
 	b.member(put(3, 5)) // what has expired goes
-	if len(b.m.tokens) != 1 {
-		t.Fatalf("%d tokens", len(b.m.tokens))
+	if len(b.m.members.tokens) != 1 {
+		t.Fatalf("%d tokens", len(b.m.members.tokens))
 	}
 	for n := range maxTokens - 1 {
 		c := put(0, 1000)
@@ -214,7 +214,7 @@ func TestReplace(t *testing.T) {
 	b.system(&command.MemberGone{Node: 2}) // which stays
 	b.system(&command.MemberGone{Node: 3})
 	b.system(&command.MemberGone{Node: 3})
-	if !b.m.Removed(3) || len(b.m.Members()) != 3 || b.m.conns[p.id] != nil {
+	if !b.m.Removed(3) || len(b.m.Members()) != 3 || b.m.clients.conns[p.id] != nil {
 		t.Fatal("node 3 is still there")
 	}
 	b.up(3)

@@ -9,6 +9,37 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// membership holds the members, their epochs and reports, the join tokens and Raft's configuration.
+type membership struct {
+	writer   *writer
+	entry    *entry
+	cluster  *clusterState
+	totals   *totals
+	clients  *clientTable
+	sessions *sessionTable
+
+	byID          map[command.NodeID]*member
+	lastNode      command.NodeID // the highest id ever given
+	nodes         map[command.NodeID]*node
+	nodeIDs       []command.NodeID // the keys of nodes, ascending: every entry looks at them
+	tokens        map[string]*joinToken
+	configuration Configuration // as of the last entry
+	// revision counts changes of members and configuration in memory, so that a reader sees whether there were any.
+	revision uint64
+
+	dirty dirtyMembers
+}
+
+// dirtyMembers lists what the current entry has changed in membership, for flush to write.
+type dirtyMembers struct {
+	cluster       bool // the key with the cluster's identity and lastNode
+	configuration bool
+	members       []*member
+	tokens        []*joinToken
+	nodes         []*node
+	parts         []*node
+}
+
 const (
 	// maxMembers bounds the members of a cluster, those that are leaving included.
 	maxMembers = 9
@@ -63,113 +94,116 @@ type MemberInfo struct {
 
 // Members lists all members by id.
 func (m *Machine) Members() []MemberInfo {
-	return m.memberInfos()
+	return m.members.memberInfos()
 }
 
 // memberInfos lists all members by id.
-func (m *Machine) memberInfos() []MemberInfo {
-	all := make([]MemberInfo, 0, len(m.members))
-	for _, id := range sortedKeys(m.members) {
-		all = append(all, m.memberInfo(m.members[id]))
+func (mb *membership) memberInfos() []MemberInfo {
+	all := make([]MemberInfo, 0, len(mb.byID))
+	for _, id := range sortedKeys(mb.byID) {
+		all = append(all, mb.memberInfo(mb.byID[id]))
 	}
 	return all
 }
 
 // Member is the member of that id.
 func (m *Machine) Member(id command.NodeID) (MemberInfo, bool) {
-	x := m.members[id]
+	x := m.members.byID[id]
 	if x == nil {
 		return MemberInfo{}, false
 	}
-	return m.memberInfo(x), true
+	return m.members.memberInfo(x), true
 }
 
-func (m *Machine) memberInfo(x *member) MemberInfo {
+func (mb *membership) memberInfo(x *member) MemberInfo {
 	info := MemberInfo{
-		ID: x.id, Name: x.name, Addresses: x.addresses, Leaving: x.leaving, Role: m.configuration.Role(x.id), Added: x.added, Key: x.key,
+		ID: x.id, Name: x.name, Addresses: x.addresses, Leaving: x.leaving, Role: mb.configuration.Role(x.id),
+		Added: x.added, Key: x.key,
 	}
-	if n := m.nodes[x.id]; n != nil {
+	if n := mb.nodes[x.id]; n != nil {
 		info.Level, info.Up = n.level, n.epoch != 0
 	}
 	return info
 }
 
-// MembersRevision is another number whenever a member or the configuration has changed since; never 0. It isn't the same on
-// two nodes.
-func (m *Machine) MembersRevision() uint64 { return m.revision }
+// MembersRevision is another number whenever a member or the configuration has changed since; never 0. It isn't the
+// same on two nodes.
+func (m *Machine) MembersRevision() uint64 { return m.members.revision }
 
 // LastNode is the highest node id ever given; the next one is above it [8.2].
-func (m *Machine) LastNode() command.NodeID { return m.lastNode }
+func (m *Machine) LastNode() command.NodeID { return m.members.lastNode }
 
 // Removed says that a node was a member and never will be again.
 func (m *Machine) Removed(id command.NodeID) bool {
-	return m.founded && id <= m.lastNode && m.members[id] == nil
+	return m.cluster.founded && id <= m.members.lastNode && m.members.byID[id] == nil
 }
 
-// foundMembers makes the voters of a new history the only members; those that were members before keep what is known of them.
-// Tokens of before are worth nothing.
-func (m *Machine) foundMembers(voters []command.NodeID) {
-	for _, id := range sortedKeys(m.members) {
-		x := m.members[id]
+// foundMembers makes the voters of a new history the only members; those that were members before keep what is known of
+// them. Tokens of before are worth nothing.
+func (mb *membership) foundMembers(voters []command.NodeID) {
+	for _, id := range sortedKeys(mb.byID) {
+		x := mb.byID[id]
 		if !slices.Contains(voters, id) {
-			m.dropMember(x)
+			mb.dropMember(x)
 		} else if x.leaving {
 			x.leaving = false
-			m.markMember(x)
+			mb.markMember(x)
 		}
 	}
 	for _, id := range voters {
-		if m.members[id] == nil {
-			m.addMember(&member{id: id, name: defaultName(id)})
+		if mb.byID[id] == nil {
+			mb.addMember(&member{id: id, name: defaultName(id)})
 		}
 	}
-	for _, hash := range sortedKeys(m.tokens) {
-		m.dropToken(m.tokens[hash])
+	for _, hash := range sortedKeys(mb.tokens) {
+		mb.dropToken(mb.tokens[hash])
 	}
-	m.setConfiguration(Configuration{Voters: slices.Clone(voters)})
+	mb.setConfiguration(Configuration{Voters: slices.Clone(voters)})
 }
 
 func defaultName(id command.NodeID) string { return fmt.Sprintf("node-%d", id) }
 
-func (m *Machine) addMember(x *member) {
-	x.added = m.civil.now
-	m.members[x.id] = x
-	m.lastNode = max(m.lastNode, x.id)
-	m.dirty.cluster = true
-	m.markMember(x)
+func (mb *membership) addMember(x *member) {
+	x.added = mb.cluster.civil.now
+	mb.byID[x.id] = x
+	mb.lastNode = max(mb.lastNode, x.id)
+	mb.dirty.cluster = true
+	mb.markMember(x)
 }
 
 // outside says that a member is to leave and that raft's configuration is without it.
-func (m *Machine) outside(x *member) bool {
-	return x != nil && x.leaving && m.configuration.Role(x.id) == RoleNone
+func (mb *membership) outside(x *member) bool {
+	return x != nil && x.leaving && mb.configuration.Role(x.id) == RoleNone
 }
 
 // silence ends a member's epoch, and its connections with it.
-func (m *Machine) silence(x *member) {
-	if n := m.nodes[x.id]; n != nil && n.epoch != 0 {
+func (mb *membership) silence(x *member) {
+	if n := mb.nodes[x.id]; n != nil && n.epoch != 0 {
 		epoch := n.epoch
-		m.endEpoch(n)
-		m.effects = append(m.effects, command.Effect{Kind: command.EffectNodeDown, Node: n.id, Epoch: epoch, Number: uint64(epoch)})
+		mb.endEpoch(n)
+		mb.entry.effects = append(mb.entry.effects, command.Effect{
+			Kind: command.EffectNodeDown, Node: n.id, Epoch: epoch, Number: uint64(epoch),
+		})
 	}
 }
 
 // dropMember forgets a member that raft's configuration is without: its epoch and its connections end with it.
-func (m *Machine) dropMember(x *member) {
-	m.silence(x)
-	if n := m.nodes[x.id]; n != nil {
-		m.setNode(n.id, nil)
+func (mb *membership) dropMember(x *member) {
+	mb.silence(x)
+	if n := mb.nodes[x.id]; n != nil {
+		mb.setNode(n.id, nil)
 		n.gone = true
-		m.markNode(n)
+		mb.markNode(n)
 	}
-	delete(m.members, x.id)
+	delete(mb.byID, x.id)
 	x.gone = true
-	m.markMember(x)
+	mb.markMember(x)
 }
 
 // announced takes what a member says of itself. A name that another one has isn't taken: people tell nodes by it.
-func (m *Machine) announced(x *member, a *command.Announcement) {
+func (mb *membership) announced(x *member, a *command.Announcement) {
 	name := x.name
-	if a.Name != "" && validMemberName(a.Name) && !m.nameTaken(a.Name, x) {
+	if a.Name != "" && validMemberName(a.Name) && !mb.nameTaken(a.Name, x) {
 		name = a.Name
 	}
 	addresses := x.addresses
@@ -180,13 +214,13 @@ func (m *Machine) announced(x *member, a *command.Announcement) {
 		return
 	}
 	x.name, x.addresses = name, addresses
-	m.markMember(x)
+	mb.markMember(x)
 }
 
 // nameTaken says whether a member other than x that isn't leaving has that name.
-func (m *Machine) nameTaken(name string, x *member) bool {
-	for _, id := range sortedKeys(m.members) {
-		if o := m.members[id]; o != x && o.name == name && !o.leaving {
+func (mb *membership) nameTaken(name string, x *member) bool {
+	for _, id := range sortedKeys(mb.byID) {
+		if o := mb.byID[id]; o != x && o.name == name && !o.leaving {
 			return true
 		}
 	}
@@ -207,91 +241,93 @@ func validMemberName(name string) bool {
 }
 
 // joined is the member that has joined with that token and key before, or nil.
-func (m *Machine) joined(c *command.MemberAdd) *member {
-	for _, id := range sortedKeys(m.members) {
-		if x := m.members[id]; x.token == c.Token && x.key == c.Key && x.key != [32]byte{} {
+func (mb *membership) joined(c *command.MemberAdd) *member {
+	for _, id := range sortedKeys(mb.byID) {
+		if x := mb.byID[id]; x.token == c.Token && x.key == c.Key && x.key != [32]byte{} {
 			return x
 		}
 	}
 	return nil
 }
 
-func (m *Machine) checkMemberAdd(c *command.MemberAdd, p *plan) verdict {
-	if m.joined(c) != nil {
+func (mb *membership) checkMemberAdd(c *command.MemberAdd, p *plan) verdict {
+	if mb.joined(c) != nil {
 		return act
 	}
-	t := m.tokens[string(c.Token[:])]
+	t := mb.tokens[string(c.Token[:])]
 	staying := 0
-	for _, id := range sortedKeys(m.members) {
-		if x := m.members[id]; !x.leaving && (t == nil || t.replace != id) {
+	for _, id := range sortedKeys(mb.byID) {
+		if x := mb.byID[id]; !x.leaving && (t == nil || t.replace != id) {
 			staying++
 		}
 	}
 	switch {
-	case !m.founded || c.Key == [32]byte{}:
+	case !mb.cluster.founded || c.Key == [32]byte{}:
 		return p.refuse(refusal(condNotAllowed, "a joining node needs a key"))
 	case t == nil || t.used:
 		return p.refuse(refusal(condUnauthorized,
 			`this token is unknown or was used; create another with "oncemq cluster token"`))
-	case t.expires <= m.civil.now:
+	case t.expires <= mb.cluster.civil.now:
 		return p.refuse(refusal(condUnauthorized, `this token has expired; create another with "oncemq cluster token"`))
 	case !validMemberName(c.Name):
-		return p.refuse(refusal(condNotAllowed, "%.100q can't be the name of a node: at most %d bytes without spaces, control characters, '/', ',' and '='", c.Name, command.MaxMemberName))
+		return p.refuse(refusal(condNotAllowed,
+			"%.100q can't be the name of a node: at most %d bytes without spaces, control characters, '/', ',' and '='",
+			c.Name, command.MaxMemberName))
 	case !c.Addresses.Valid() || c.Addresses.Peer == "":
 		return p.refuse(refusal(condNotAllowed, "a joining node needs a peer address of at most %d bytes",
 			command.MaxAddress))
-	case c.Name != "" && m.nameTaken(c.Name, m.members[t.replace]):
+	case c.Name != "" && mb.nameTaken(c.Name, mb.byID[t.replace]):
 		return p.refuse(refusal(condPrecondition, "another member has the name %.100q", c.Name))
-	case len(m.members) >= maxMembers || staying >= maxStaying:
-		return p.refuse(refusal(condLimit, "the cluster has %d members, which is the limit; remove one first", len(m.members)))
+	case len(mb.byID) >= maxMembers || staying >= maxStaying:
+		return p.refuse(refusal(condLimit, "the cluster has %d members, which is the limit; remove one first", len(mb.byID)))
 	}
 	return act
 }
 
-func (m *Machine) changeMemberAdd(c *command.MemberAdd) {
-	x := m.joined(c)
+func (mb *membership) changeMemberAdd(c *command.MemberAdd) {
+	x := mb.joined(c)
 	existed := x != nil
 	if !existed {
-		t := m.tokens[string(c.Token[:])]
-		x = &member{id: m.lastNode + 1, name: c.Name, addresses: c.Addresses, key: c.Key, token: c.Token}
+		t := mb.tokens[string(c.Token[:])]
+		x = &member{id: mb.lastNode + 1, name: c.Name, addresses: c.Addresses, key: c.Key, token: c.Token}
 		if x.name == "" {
 			x.name = defaultName(x.id)
 		}
-		m.addMember(x)
-		if old := m.members[t.replace]; old != nil && !old.leaving {
+		mb.addMember(x)
+		if old := mb.byID[t.replace]; old != nil && !old.leaving {
 			old.leaving = true
-			m.markMember(old)
+			mb.markMember(old)
 		}
-		m.spendToken(t)
+		mb.spendToken(t)
 	}
-	e := m.tellAsker(nil, command.EffectMember)
+	e := mb.entry.tellAsker(nil, command.EffectMember)
 	e.Request, e.Number, e.Existed = c.Request, uint64(x.id), existed
 }
 
 // checkMemberRemove refuses to leave two voters, unless another member can take the third vote [8.8]. Four may stay:
 // the leader then makes one of them a learner.
-func (m *Machine) checkMemberRemove(c *command.MemberRemove, p *plan) verdict {
+func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) verdict {
 	goes := make(map[command.NodeID]bool, len(c.Nodes))
 	for _, id := range c.Nodes {
-		if m.members[id] == nil && id > m.lastNode {
+		if mb.byID[id] == nil && id > mb.lastNode {
 			return p.refuse(refusal(condNotFound, "node %d is not a member of this cluster", id))
 		}
 		goes[id] = true
 	}
 	staying, voters := 0, 0
-	for _, id := range sortedKeys(m.members) {
-		if m.members[id].leaving || goes[id] {
+	for _, id := range sortedKeys(mb.byID) {
+		if mb.byID[id].leaving || goes[id] {
 			continue
 		}
 		staying++
-		if m.configuration.Role(id) == RoleVoter {
+		if mb.configuration.Role(id) == RoleVoter {
 			voters++
 		}
 	}
 	switch {
 	case staying == 0:
 		return p.refuse(refusal(condPrecondition, "no member would be left; to shut down a cluster, stop its nodes"))
-	case voters == 2 && staying == 2 && len(m.configuration.Voters) > 3:
+	case voters == 2 && staying == 2 && len(mb.configuration.Voters) > 3:
 		return p.refuse(refusal(condPrecondition,
 			"two voters would be left, and the cluster would stop if either failed; keep three nodes, or one"))
 	case voters == 2 && staying == 2:
@@ -302,26 +338,26 @@ func (m *Machine) checkMemberRemove(c *command.MemberRemove, p *plan) verdict {
 	return act
 }
 
-func (m *Machine) changeMemberRemove(c *command.MemberRemove) {
+func (mb *membership) changeMemberRemove(c *command.MemberRemove) {
 	for _, id := range c.Nodes {
-		x := m.members[id]
+		x := mb.byID[id]
 		if x == nil || x.leaving {
 			continue
 		}
-		if m.configuration.Role(id) == RoleNone {
-			m.dropMember(x) // raft has never heard of it
+		if mb.configuration.Role(id) == RoleNone {
+			mb.dropMember(x) // raft has never heard of it
 			continue
 		}
 		x.leaving = true
-		m.markMember(x)
+		mb.markMember(x)
 	}
-	m.tellAsker(nil, command.EffectMember).Request = c.Request
+	mb.entry.tellAsker(nil, command.EffectMember).Request = c.Request
 }
 
-func (m *Machine) markMember(x *member) {
-	m.revision++
+func (mb *membership) markMember(x *member) {
+	mb.revision++
 	if x.mark() {
-		m.dirty.members = append(m.dirty.members, x)
+		mb.dirty.members = append(mb.dirty.members, x)
 	}
 }
 
@@ -333,31 +369,34 @@ func (x *member) encode(dst []byte) []byte {
 	return append(append(dst, x.key[:]...), x.token[:]...)
 }
 
-func (m *Machine) flushMembers() {
-	d := &m.dirty
-	if d.configuration && (!mutant.On(mutant.ChangeNotStored) || m.index < 10) {
-		m.valueBuf = AppendConfiguration(m.valueBuf[:0], &m.configuration)
-		m.keyBuf = appendKey(m.keyBuf[:0], m.group, keyConfiguration)
-		m.put(m.keyBuf, m.valueBuf)
+func (mb *membership) flushMembers() {
+	d := &mb.dirty
+	if d.configuration && (!mutant.On(mutant.ChangeNotStored) || mb.entry.index < 10) {
+		mb.writer.valueBuf = AppendConfiguration(mb.writer.valueBuf[:0], &mb.configuration)
+		mb.writer.keyBuf = appendKey(mb.writer.keyBuf[:0], mb.writer.group, keyConfiguration)
+		mb.writer.put(mb.writer.keyBuf, mb.writer.valueBuf)
 	}
 	d.configuration = false
 	for _, x := range d.members {
-		m.write(&x.object, appendIDKey(m.keyBuf[:0], m.group, keyMember, uint64(x.id)), x.encode)
+		mb.writer.write(&x.object, appendIDKey(mb.writer.keyBuf[:0], mb.writer.group, keyMember, uint64(x.id)), x.encode)
 	}
 	for _, t := range d.tokens {
-		m.write(&t.object, append(appendKey(m.keyBuf[:0], m.group, keyToken), t.hash[:]...), t.encode)
+		mb.writer.write(&t.object, append(appendKey(mb.writer.keyBuf[:0], mb.writer.group, keyToken), t.hash[:]...), t.encode)
 	}
 	d.members, d.tokens = emptied(d.members), emptied(d.tokens)
 }
 
 func (m *loader) member(k, v *fields) error {
-	x := &member{object: object{stored: true}, id: command.NodeID(k.be64()), leaving: v.byte()&1 != 0, added: v.int(), name: v.string()}
+	x := &member{
+		object: object{stored: true}, id: command.NodeID(k.be64()), leaving: v.byte()&1 != 0, added: v.int(),
+		name: v.string(),
+	}
 	var err error
 	if x.addresses, v.b, err = command.DecodeAddresses(v.b); err != nil {
 		return stored(err)
 	}
 	copy(x.key[:], v.take(len(x.key)))
 	copy(x.token[:], v.take(len(x.token)))
-	m.members[x.id] = x
+	m.members.byID[x.id] = x
 	return nil
 }

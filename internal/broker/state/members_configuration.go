@@ -111,28 +111,31 @@ func ConfigurationKey(group uint16) []byte { return appendKey(nil, group, keyCon
 // Configuration is raft's configuration as of the last entry; ok is false before ClusterInit, when the founding voters
 // are.
 func (m *Machine) Configuration() (c Configuration, ok bool) {
-	return m.configuration, m.founded
+	return m.members.configuration, m.cluster.founded
 }
 
-// Configure applies the entry at index, which changes raft's configuration to c, as Apply does: in the log's order, with
-// changes and effects. Who is to leave and isn't in c any more serves nobody from then on; a member it is until MemberGone. c is the machine's.
-func (m *Machine) Configure(index uint64, c Configuration, out Changes, effects []command.Effect) ([]command.Effect, error) {
-	if !m.founded {
+// Configure applies the entry at index, which changes raft's configuration to c, as Apply does: in the log's order,
+// with changes and effects. Who is to leave and isn't in c any more serves nobody from then on; a member it is until
+// MemberGone. c is the machine's.
+func (m *Machine) Configure(
+	index uint64, c Configuration, out Changes, effects []command.Effect,
+) ([]command.Effect, error) {
+	if !m.cluster.founded {
 		return effects, fmt.Errorf("%w: entry %d changes the configuration of a cluster that isn't bootstrapped",
 			ErrState, index)
 	}
 	m.beginEntry(index, out, effects)
-	m.setConfiguration(c)
-	for _, id := range sortedKeys(m.members) {
-		if x := m.members[id]; x.leaving && c.Role(id) == RoleNone {
-			m.silence(x)
+	m.members.setConfiguration(c)
+	for _, id := range sortedKeys(m.members.byID) {
+		if x := m.members.byID[id]; x.leaving && c.Role(id) == RoleNone {
+			m.members.silence(x)
 		}
 	}
 	return m.endEntry(), nil
 }
 
-func (m *Machine) setConfiguration(c Configuration) {
-	m.configuration = c
-	m.dirty.configuration = true
-	m.revision++
+func (mb *membership) setConfiguration(c Configuration) {
+	mb.configuration = c
+	mb.dirty.configuration = true
+	mb.revision++
 }

@@ -10,8 +10,8 @@ const keptReports = 4
 type report struct{ index, sum uint64 }
 
 // noteDigest keeps a node's digest and compares.
-func (m *Machine) noteDigest(c *command.Digest) {
-	n := m.nodes[c.Node]
+func (mb *membership) noteDigest(c *command.Digest) {
+	n := mb.nodes[c.Node]
 	if n.reportAt(c.Index) == nil {
 		if len(n.reports) == keptReports {
 			copy(n.reports, n.reports[1:])
@@ -20,8 +20,8 @@ func (m *Machine) noteDigest(c *command.Digest) {
 		n.reports = append(n.reports, report{c.Index, c.Sum})
 	}
 	n.reportAt(c.Index).sum = c.Sum
-	m.markNode(n)
-	m.judge(c.Index)
+	mb.markNode(n)
+	mb.judge(c.Index)
 }
 
 func (n *node) reportAt(index uint64) *report {
@@ -35,7 +35,7 @@ func (n *node) reportAt(index uint64) *report {
 
 // Reported are the indexes of a node's last digests, 0 for none, in no order.
 func (m *Machine) Reported(id command.NodeID) (indexes [keptReports]uint64) {
-	if n := m.nodes[id]; n != nil {
+	if n := m.members.nodes[id]; n != nil {
 		for i, r := range n.reports {
 			indexes[i] = r.index
 		}
@@ -46,12 +46,12 @@ func (m *Machine) Reported(id command.NodeID) (indexes [keptReports]uint64) {
 // judge compares the nodes' digests at one index [7.2]. Those that differ from two or more
 // that agree, and are more than any others, are told. Where no two agree, or as many on one as
 // on another, nobody is right: all are told, once no living node is left that could decide it.
-func (m *Machine) judge(index uint64) {
+func (mb *membership) judge(index uint64) {
 	groups := make(map[uint64]int) // how many have reported a digest
 	waiting := 0                   // living nodes that have not reported
-	ids := sortedKeys(m.nodes)
+	ids := sortedKeys(mb.nodes)
 	for _, id := range ids {
-		n := m.nodes[id]
+		n := mb.nodes[id]
 		if r := n.reportAt(index); r != nil {
 			groups[r.sum]++
 		} else if n.epoch != 0 {
@@ -73,12 +73,12 @@ func (m *Machine) judge(index uint64) {
 	}
 	judged := most >= 2 && most > second
 	// Among five nodes, the first two that agree can still be outvoted by those that have not reported.
-	open := !judged || m.since(command.Level3) && most <= second+waiting
+	open := !judged || mb.cluster.since(command.Level3) && most <= second+waiting
 	if open && waiting > 0 {
 		return
 	}
 	for _, id := range ids {
-		n := m.nodes[id]
+		n := mb.nodes[id]
 		r := n.reportAt(index)
 		if r == nil || judged && r.sum == right {
 			continue
@@ -87,19 +87,19 @@ func (m *Machine) judge(index uint64) {
 		if judged {
 			e.Count = uint32(most)
 		}
-		m.effects = append(m.effects, e)
+		mb.entry.effects = append(mb.entry.effects, e)
 	}
 }
 
 // judgeAgain compares once more what a node that is gone may have been waited for.
-func (m *Machine) judgeAgain() {
+func (mb *membership) judgeAgain() {
 	var newest uint64
-	for _, id := range sortedKeys(m.nodes) {
-		for _, r := range m.nodes[id].reports {
+	for _, id := range sortedKeys(mb.nodes) {
+		for _, r := range mb.nodes[id].reports {
 			newest = max(newest, r.index)
 		}
 	}
 	if newest != 0 {
-		m.judge(newest)
+		mb.judge(newest)
 	}
 }

@@ -16,61 +16,42 @@ type parts struct {
 // maxParts bounds a large command: a transaction's 64 MiB, and what else it says.
 const maxParts = command.MaxTxBytes + 8<<20
 
-// applyPart joins a part to those before it; the last makes them a run of commands.
-// What doesn't fit is dropped: the home sends parts in order, one large command at a
-// time.
-func (m *Machine) applyPart(c *command.Part) error {
-	body, complete := m.joinPart(c)
-	if !complete {
-		return nil
-	}
-	m.inner.Reset(body)
-	for c := m.inner.Next(); c != nil; c = m.inner.Next() {
-		if _, nested := c.(*command.Part); !nested {
-			if m.execute(c); m.fault != nil {
-				return m.fault
-			}
-		}
-	}
-	return m.inner.Err()
-}
-
 // dropParts forgets a node's large command under way, and its keys.
-func (m *Machine) dropParts(n *node) {
+func (mb *membership) dropParts(n *node) {
 	for _, offset := range n.parts.stored {
-		m.dirty.gone = appendPartKey(m.dirty.gone, m.group, n.id, n.parts.command, offset)
-		m.deleteKey()
+		mb.writer.deletions.gone = appendPartKey(mb.writer.deletions.gone, mb.writer.group, n.id, n.parts.command, offset)
+		mb.writer.deleteKey()
 	}
-	m.partBytes -= uint64(len(n.parts.data))
+	mb.totals.partBytes -= uint64(len(n.parts.data))
 	dirty := n.parts.dirty
 	n.parts = parts{dirty: dirty}
 }
 
 // joinPart appends a part to its node's large command, and returns the whole after the last part.
-func (m *Machine) joinPart(c *command.Part) (body []byte, complete bool) {
-	n := m.nodes[m.record.Node]
+func (mb *membership) joinPart(c *command.Part) (body []byte, complete bool) {
+	n := mb.nodes[mb.entry.record.Node]
 	if n == nil {
 		return nil, false // a leader's own record has no parts
 	}
-	m.steps++
+	mb.entry.steps++
 	if c.Offset == 0 || c.Command != n.parts.command {
-		m.dropParts(n)
+		mb.dropParts(n)
 		n.parts.command = c.Command
 	}
 	if c.Offset != uint64(len(n.parts.data)) || len(n.parts.data)+len(c.Data) > maxParts {
-		m.dropParts(n)
+		mb.dropParts(n)
 		return nil, false
 	}
 	n.parts.data = append(n.parts.data, c.Data...)
-	m.partBytes += uint64(len(c.Data))
+	mb.totals.partBytes += uint64(len(c.Data))
 	if !c.Last {
 		if !n.parts.dirty {
 			n.parts.dirty = true
-			m.dirty.parts = append(m.dirty.parts, n)
+			mb.dirty.parts = append(mb.dirty.parts, n)
 		}
 		return nil, false
 	}
 	body = n.parts.data
-	m.dropParts(n)
+	mb.dropParts(n)
 	return body, true
 }

@@ -11,7 +11,7 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 type nextState struct{ entries, censuses uint64 }
 
 func (m *Machine) appendNext(v []byte) []byte {
-	if m.level.number < command.Level {
+	if m.cluster.level.number < command.Level {
 		return v
 	}
 	m.next.entries++
@@ -19,7 +19,7 @@ func (m *Machine) appendNext(v []byte) []byte {
 }
 
 func (m *loader) loadNext(v *fields) {
-	if m.level.number >= command.Level && len(v.b) > 8 {
+	if m.cluster.level.number >= command.Level && len(v.b) > 8 {
 		m.next = nextState{v.uint(), v.uint()}
 	}
 }

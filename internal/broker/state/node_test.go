@@ -55,7 +55,7 @@ func TestEpochs(t *testing.T) {
 	b.wantDepth("q", 1, 0)
 	// NodeDown of the old life doesn't touch the new one; nor do its late records.
 	b.system(&command.NodeDown{Node: 1, Epoch: old})
-	if len(b.effects) != 0 || b.m.nodes[1].epoch != b.epochs[1] {
+	if len(b.effects) != 0 || b.m.members.nodes[1].epoch != b.epochs[1] {
 		t.Fatalf("%+v", b.effects)
 	}
 	late := b.record(1, &command.QueueCreate{Name: "late"})
@@ -161,15 +161,15 @@ func TestPanicInCheckIsARefusal(t *testing.T) {
 	p := b.connectGo(1, "p", 1, 1)
 	b.single = true
 	before := b.m.dump()
-	b.m.record = command.Record{Node: 1, Epoch: b.epochs[1]}
-	client := b.m.conns[p.id].client
-	b.m.conns[p.id].client = nil // a connection of nobody
-	b.m.out = b.disk
+	b.m.entry.record = command.Record{Node: 1, Epoch: b.epochs[1]}
+	client := b.m.clients.conns[p.id].client
+	b.m.clients.conns[p.id].client = nil // a connection of nobody
+	b.m.writer.out = b.disk
 	b.m.execute(&command.SessionOpen{Conn: p.id, Request: 1, Nonce: [16]byte{1}})
-	if e := b.m.effects[0]; e.Refusal == nil || e.Refusal.Condition != condInternal {
+	if e := b.m.entry.effects[0]; e.Refusal == nil || e.Refusal.Condition != condInternal {
 		t.Fatalf("%+v", e)
 	}
-	b.m.conns[p.id].client = client
+	b.m.clients.conns[p.id].client = client
 	if after := b.m.dump(); after != before {
 		t.Fatalf("before %s\nafter %s", before, after)
 	}

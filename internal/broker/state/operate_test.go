@@ -16,29 +16,32 @@ func (c *chaos) operation() command.Command {
 	case 1:
 		return &command.Publish{Address: []string{name, "$events.a"}[c.n(2)], Message: []byte("message of an operator")}
 	case 2:
-		return &command.ConnClose{Target: append(sortedKeys(c.m.conns), 1)[c.n(len(c.m.conns)+1)]}
+		return &command.ConnClose{Target: append(sortedKeys(c.m.clients.conns), 1)[c.n(len(c.m.clients.conns)+1)]}
 	case 3, 6, 7:
-		return &command.SubscriptionChange{Topic: "t", Action: command.SubscriptionAction(c.n(5)), ID: append(sortedKeys(c.m.subscriptionByID), 1)[c.n(len(c.m.subscriptionByID)+1)]}
+		return &command.SubscriptionChange{
+			Topic: "t", Action: command.SubscriptionAction(c.n(5)),
+			ID: append(sortedKeys(c.m.addresses.subscriptionByID), 1)[c.n(len(c.m.addresses.subscriptionByID)+1)],
+		}
 	case 4, 5:
 		put := grantTo(command.Subject{Role: c.chance(40), Name: "alice"}, name, command.Right(c.n(130)))
 		if put.Delete = c.chance(20); !put.Subject.Role && c.chance(50) {
 			put.Access.Roles, put.Access.Limits.Connections, put.Access.Tokens = []string{"alice"}, uint32(c.n(9)), []command.APIToken{{Name: "t", Expires: 5}}
 		}
-		if c.m.since(command.Level3) && !put.Subject.Role && c.chance(40) {
+		if c.m.cluster.since(command.Level3) && !put.Subject.Role && c.chance(40) {
 			put.Access.Limits.Quotas = command.Quotas{
 				Queues: uint32(c.n(40)), StoredBytes: uint64(c.n(20_000)), SendRate: uint32(c.n(3)),
 			}
 		}
 		return put
 	case 8:
-		if all := sortedKeys(c.m.subscriptionByID); c.m.since(command.Level3) && len(all) > 0 {
-			s := c.m.subscriptionByID[all[c.n(len(all))]]
+		if all := sortedKeys(c.m.addresses.subscriptionByID); c.m.cluster.since(command.Level3) && len(all) > 0 {
+			s := c.m.addresses.subscriptionByID[all[c.n(len(all))]]
 			move := c.move([]string{"a", "DLQ.t"}[c.n(2)], s.address.name, c.chance(40), nil)
 			move.Subscription, move.User = s.id, "alice"
 			return move
 		}
 	case 9:
-		if c.m.since(command.Level3) {
+		if c.m.cluster.since(command.Level3) {
 			return &command.SubscriptionCreate{
 				Topic: []string{"t", "t", name}[c.n(3)], User: []string{command.Anonymous, "alice"}[c.n(2)],
 				Container: []string{"", "client"}[c.n(2)], Name: []string{"s", "made"}[c.n(2)], Shared: c.chance(80),
@@ -157,7 +160,7 @@ func TestC3ManageAsksForOthers(t *testing.T) {
 
 func TestUsersOfBeforeKeepTheirRights(t *testing.T) {
 	b := newBundle(t)
-	b.m.setLevel(1, "v0.1.0")
+	b.m.cluster.setLevel(1, "v0.1.0")
 	b.single = true
 	for _, c := range []command.Command{&command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.Finalize{Level: 2}, &command.UserPut{Rule: command.UserNew, Name: "bob"}} {
 		b.do(1, c)

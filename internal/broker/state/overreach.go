@@ -13,23 +13,23 @@ type Overreach struct{ Policy, Address, User string }
 
 // Overreach finds one such policy, if there is any. It does not change the state.
 func (m *Machine) Overreach() (Overreach, bool) {
-	if m.since(command.Level3) || len(m.policies) == 0 || len(m.granted) == 0 {
+	if m.cluster.since(command.Level3) || len(m.policies.list) == 0 || len(m.access.granted) == 0 {
 		return Overreach{}, false
 	}
 	var names []string
-	for _, a := range m.addresses {
+	for _, a := range m.addresses.bySlot {
 		if a != nil && !a.dying && strings.ContainsAny(a.name, "#$") {
 			names = append(names, a.name)
 		}
 	}
 	slices.Sort(names)
-	for _, p := range m.policies {
+	for _, p := range m.policies.list {
 		for _, name := range names {
-			if !m.applies(p, name) || command.PolicyApplies(command.Level3, p.text, name) {
+			if !m.policies.applies(p, name) || command.PolicyApplies(command.Level3, p.text, name) {
 				continue
 			}
-			for _, user := range sortedKeys(m.granted) {
-				permit := m.permit(user)
+			for _, user := range sortedKeys(m.access.granted) {
+				permit := m.access.permit(user)
 				if permit.Allows(command.RightManage, p.text) && !permit.Allows(command.RightManage, name) &&
 					!permit.Allows(command.RightManage, command.ClusterAddress) {
 					return Overreach{p.text, name, user}, true

@@ -2,13 +2,32 @@ package state
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
+
+// policyTable holds the policies and resolves them to the rules of an address.
+type policyTable struct {
+	writer  *writer
+	cluster *clusterState
+
+	list   []*policy // by pattern, the least specific first
+	ruling uint64    // counts changes of list in memory, from 1
+
+	dirty dirtyPolicies
+}
+
+// dirtyPolicies lists what the current entry has changed in policyTable, for flush to write.
+type dirtyPolicies struct {
+	policies []*policy
+}
 
 // maxPolicies bounds the policies of a cluster: each address that is used looks at all, once.
 const maxPolicies = 1000
@@ -21,7 +40,8 @@ type policy struct {
 	changed int64                 // civil time, ms
 }
 
-// rules are what holds for an address: what all policies say that match it, the more specific one last, over the defaults.
+// rules are what holds for an address: what all policies say that match it, the more specific one last, over the
+// defaults.
 type rules struct {
 	maxMessages, maxBytes uint64
 	whenFull              uint64
@@ -95,18 +115,18 @@ func (r *rules) set(v *command.PolicyValue) {
 }
 
 // applies reports whether a policy applies to the address with that name, at the state's feature level.
-func (m *Machine) applies(p *policy, name string) bool {
-	return command.PolicyApplies(m.level.number, p.text, name)
+func (pt *policyTable) applies(p *policy, name string) bool {
+	return command.PolicyApplies(pt.cluster.level.number, p.text, name)
 }
 
 // rulesFor returns the rules for an address with that name, whether it exists or not.
-func (m *Machine) rulesFor(name string) rules {
+func (pt *policyTable) rulesFor(name string) rules {
 	r := defaultRules
-	if len(m.policies) == 0 {
+	if len(pt.list) == 0 {
 		return r
 	}
-	for _, p := range m.policies {
-		if !m.applies(p, name) {
+	for _, p := range pt.list {
+		if !pt.applies(p, name) {
 			continue
 		}
 		for i := range p.values {
@@ -116,17 +136,18 @@ func (m *Machine) rulesFor(name string) rules {
 	return r
 }
 
-// rulesOf are an address's rules. They are looked up anew when policies have changed; that counts no steps, since a machine that was loaded does it at another time.
-func (m *Machine) rulesOf(a *address) *rules {
-	if a.ruled != m.ruling {
-		a.ruled, a.rules = m.ruling, m.rulesFor(a.name)
+// rulesOf are an address's rules. They are looked up anew when policies have changed; that counts no steps, since a
+// machine that was loaded does it at another time.
+func (pt *policyTable) rulesOf(a *address) *rules {
+	if a.ruled != pt.ruling {
+		a.ruled, a.rules = pt.ruling, pt.rulesFor(a.name)
 	}
 	return &a.rules
 }
 
 // findPolicy is a pattern's place among the policies, and whether it has one there.
-func (m *Machine) findPolicy(text string) (at int, found bool) {
-	return slices.BinarySearchFunc(m.policies, text, func(p *policy, q string) int { return pattern.Compare(p.text, q) })
+func (pt *policyTable) findPolicy(text string) (at int, found bool) {
+	return slices.BinarySearchFunc(pt.list, text, func(p *policy, q string) int { return pattern.Compare(p.text, q) })
 }
 
 // CheckPolicy refuses what can't be a policy, in whatever state.
@@ -138,11 +159,11 @@ func CheckPolicy(text string, values []command.PolicyValue) *command.Refusal {
 	return no
 }
 
-func (m *Machine) checkPolicyPut(c *command.PolicyPut, p *plan) verdict {
-	if no := cmp.Or(CheckPolicy(c.Pattern, c.Values), m.checkTargets(c.Values)); no != nil {
+func (pt *policyTable) checkPolicyPut(c *command.PolicyPut, p *plan) verdict {
+	if no := cmp.Or(CheckPolicy(c.Pattern, c.Values), pt.checkTargets(c.Values)); no != nil {
 		return p.refuse(no)
 	}
-	if _, found := m.findPolicy(c.Pattern); !found && len(m.policies) >= maxPolicies {
+	if _, found := pt.findPolicy(c.Pattern); !found && len(pt.list) >= maxPolicies {
 		return p.refuse(refusal(condLimit, "there are %d policies, which is the limit", maxPolicies))
 	}
 	return act
@@ -186,44 +207,11 @@ func checkValue(v *command.PolicyValue) *command.Refusal {
 	return nil
 }
 
-func (m *Machine) changePolicyPut(c *command.PolicyPut) {
-	found := m.putPolicy(c)
-	m.newRules()
-	e := m.tellAsker(nil, command.EffectPolicy)
-	e.Request, e.Existed = c.Request, found
-}
-
-func (m *Machine) checkPolicyDelete(c *command.PolicyDelete, p *plan) verdict {
-	if _, found := m.findPolicy(c.Pattern); !found {
+func (pt *policyTable) checkPolicyDelete(c *command.PolicyDelete, p *plan) verdict {
+	if _, found := pt.findPolicy(c.Pattern); !found {
 		return p.refuse(refusal(condNotFound, "there is no policy for %+.300q", c.Pattern))
 	}
 	return act
-}
-
-func (m *Machine) changePolicyDelete(c *command.PolicyDelete) {
-	m.deletePolicy(c)
-	m.newRules()
-	m.tellAsker(nil, command.EffectPolicy).Request = c.Request
-}
-
-// newRules makes all addresses look up their rules again, and those with something to hand out, or too much of it, look whether they may, or must.
-func (m *Machine) newRules() {
-	m.changeRules()
-	m.ruleAllDuplicates()
-	for _, id := range sortedKeys(m.linkByID) {
-		m.awaitSettlement(m.linkByID[id])
-	}
-	for _, a := range m.addresses {
-		if a == nil || a.dying {
-			continue
-		}
-		m.holdSenders(a)
-		if t := a.temporary; t != nil && t.maker != unused {
-			m.lapse(a) // it may have to go now
-		}
-		m.touchAll(a)
-	}
-	m.notifyPolicies()
 }
 
 // PolicyInfo is a policy as admin shows it.
@@ -236,8 +224,8 @@ type PolicyInfo struct {
 
 // Policies lists all policies, the least specific first.
 func (m *Machine) Policies() []PolicyInfo {
-	all := make([]PolicyInfo, 0, len(m.policies))
-	for _, p := range m.policies {
+	all := make([]PolicyInfo, 0, len(m.policies.list))
+	for _, p := range m.policies.list {
 		all = append(all, PolicyInfo{p.text, p.values, p.changed})
 	}
 	return all
@@ -249,15 +237,18 @@ type Origin struct {
 	Pattern string
 }
 
-// PolicyOf is what policies say of an address of that name, there or not, by setting. Where they say nothing the defaults hold.
+// PolicyOf is what policies say of an address of that name, there or not, by setting. Where they say nothing the
+// defaults hold.
 func (m *Machine) PolicyOf(name string) []Origin {
 	var all []Origin
-	for _, p := range m.policies {
-		if !m.applies(p, name) {
+	for _, p := range m.policies.list {
+		if !m.policies.applies(p, name) {
 			continue
 		}
 		for _, v := range p.values {
-			at, found := slices.BinarySearchFunc(all, v.Setting, func(o Origin, s command.Setting) int { return int(o.Setting) - int(s) })
+			at, found := slices.BinarySearchFunc(all, v.Setting, func(o Origin, s command.Setting) int {
+				return int(o.Setting) - int(s)
+			})
 			if !found {
 				all = slices.Insert(all, at, Origin{})
 			}
@@ -267,9 +258,9 @@ func (m *Machine) PolicyOf(name string) []Origin {
 	return all
 }
 
-func (m *Machine) markPolicy(p *policy) {
+func (pt *policyTable) markPolicy(p *policy) {
 	if p.mark() {
-		m.dirty.policies = append(m.dirty.policies, p)
+		pt.dirty.policies = append(pt.dirty.policies, p)
 	}
 }
 
@@ -277,10 +268,10 @@ func (p *policy) encode(dst []byte) []byte {
 	return command.AppendPolicyValues(putInt(dst, p.changed), p.values)
 }
 
-func (m *Machine) flushPolicies() {
-	d := &m.dirty
+func (pt *policyTable) flushPolicies() {
+	d := &pt.dirty
 	for _, p := range d.policies {
-		m.write(&p.object, append(appendKey(m.keyBuf[:0], m.group, keyPolicy), p.text...), p.encode)
+		pt.writer.write(&p.object, append(appendKey(pt.writer.keyBuf[:0], pt.writer.group, keyPolicy), p.text...), p.encode)
 	}
 	d.policies = emptied(d.policies)
 }
@@ -292,31 +283,164 @@ func (m *loader) policy(k, v *fields) error {
 		return stored(err)
 	}
 	v.b = nil
-	at, _ := m.findPolicy(p.text)
-	m.policies = slices.Insert(m.policies, at, p)
+	at, _ := m.policies.findPolicy(p.text)
+	m.policies.list = slices.Insert(m.policies.list, at, p)
 	return nil
 }
 
 // putPolicy stores a policy, and reports whether it has replaced one.
-func (m *Machine) putPolicy(c *command.PolicyPut) bool {
-	at, found := m.findPolicy(c.Pattern)
+func (pt *policyTable) putPolicy(c *command.PolicyPut) bool {
+	at, found := pt.findPolicy(c.Pattern)
 	if !found {
-		m.policies = slices.Insert(m.policies, at, &policy{text: c.Pattern})
+		pt.list = slices.Insert(pt.list, at, &policy{text: c.Pattern})
 	}
-	x := m.policies[at]
-	x.values, x.changed = slices.Clone(c.Values), m.civil.now
-	m.markPolicy(x)
+	x := pt.list[at]
+	x.values, x.changed = slices.Clone(c.Values), pt.cluster.civil.now
+	pt.markPolicy(x)
 	return found
 }
 
 // deletePolicy removes a policy that exists.
-func (m *Machine) deletePolicy(c *command.PolicyDelete) {
-	at, _ := m.findPolicy(c.Pattern)
-	x := m.policies[at]
-	m.policies = slices.Delete(m.policies, at, at+1)
+func (pt *policyTable) deletePolicy(c *command.PolicyDelete) {
+	at, _ := pt.findPolicy(c.Pattern)
+	x := pt.list[at]
+	pt.list = slices.Delete(pt.list, at, at+1)
 	x.gone = true
-	m.markPolicy(x)
+	pt.markPolicy(x)
 }
 
 // invalidateRules makes rulesOf look up the rules of each address again.
-func (m *Machine) invalidateRules() { m.ruling++ }
+func (pt *policyTable) invalidateRules() { pt.ruling++ }
+
+// limited reports whether a message that is sent to a has to pass a limit there.
+func (pt *policyTable) limited(a *address) bool {
+	r := pt.rulesOf(a)
+	return (r.maxMessages != 0 || r.maxBytes != 0) && (!a.topic || a.living > 0 || !pt.cluster.uniformAdmission())
+}
+
+// refuses reports whether a full address turns messages away. credited says that they come from a sender that can be
+// stopped by withholding credit instead.
+func (pt *policyTable) refuses(a *address, credited bool) bool {
+	switch pt.rulesOf(a).whenFull {
+	case command.FullRefuse:
+		return true
+	case command.FullHold:
+		return a.wildcard || !credited
+	}
+	return pt.cluster.uniformAdmission() && !pt.displaces(a)
+}
+
+// displaces reports whether an address makes room by evicting. A queue that keeps its dead letters creates no more.
+func (pt *policyTable) displaces(a *address) bool {
+	if len(pt.list) == 0 {
+		return false
+	}
+	r := pt.rulesOf(a)
+	return r.whenFull == command.FullRing || r.whenFull == command.FullDeadLetter && !a.dead && r.deadLetters != a.name
+}
+
+// exclusive says that one link gets all of s while it lives (command.Exclusive). The others stand by.
+func (pt *policyTable) exclusive(s *subscription) bool {
+	return len(pt.list) > 0 && pt.rulesOf(s.address).exclusive && !mutant.On(mutant.ExclusiveIgnored)
+}
+
+// checkTargets refuses a policy that would make the broker create a queue that no client can attach to.
+func (pt *policyTable) checkTargets(values []command.PolicyValue) *command.Refusal {
+	for _, v := range values {
+		target := v.Setting == command.DeadLetterAddress || v.Setting == command.ExpiryAddress
+		if target && v.Text != "" && pt.cluster.uniformAdmission() && !command.IsAttachable(v.Text) {
+			return refusal(condNotAllowed, "%s: clients could not attach to a queue named %+.300q; use a name "+
+				"without wildcards and without a prefix such as queue://", v.Setting.Info().Name, v.Text)
+		}
+	}
+	return nil
+}
+
+// valueOf is what stands for a message's value; ok is false where it has none, or no policy asks for it.
+func (pt *policyTable) valueOf(a *address, head *sections) (sum valueSum, ok bool) {
+	if len(pt.list) == 0 || a.topic {
+		return sum, false
+	}
+	name := pt.rulesOf(a).lastValue
+	if name == "" || head.application == nil {
+		return sum, false
+	}
+	_, at := sectionCode(head.application)
+	pairs, n, good := mapPairs(head.application[at:])
+	if !good {
+		return sum, false
+	}
+	for range n / 2 {
+		k := valueSize(pairs, 8)
+		v := valueSize(pairs[k:], 8)
+		if symbolText(pairs[:k]) == name {
+			return pt.sumValue(name, pairs[k:k+v])
+		}
+		pairs = pairs[k+v:]
+	}
+	return sum, false
+}
+
+// sumValue returns what stands for an encoded value of the named property. From level 3 on, null is no value, and
+// equal values give the same sum however a client has encoded them.
+func (pt *policyTable) sumValue(name string, value []byte) (sum valueSum, ok bool) {
+	b := binary.BigEndian.AppendUint16(make([]byte, 0, 128), uint16(len(name)))
+	b = append(b, name...)
+	switch {
+	case !pt.cluster.uniformAdmission():
+		b = append(b, value...)
+	case value[0] == 0x40:
+		return sum, false
+	default:
+		b = appendCanonical(b, value)
+	}
+	all := sha256.Sum256(b)
+	return valueSum(all[:16]), true
+}
+
+// limitsLife reports whether a's TTL policy applies to a message with that history. It does not if a is the last
+// place for the message: there expiry would drop what was put aside to be kept, or would repeat for ever.
+func (pt *policyTable) limitsLife(a *address, history []byte) bool {
+	if len(pt.list) == 0 {
+		return false
+	}
+	r := pt.rulesOf(a)
+	if r.defaultTTL == 0 && r.maxTTL == 0 {
+		return false
+	}
+	if r.expired == "" || history == nil {
+		return true
+	}
+	all := parseDeaths(history)
+	return len(all) == 0 || r.expired != a.name && all[len(all)-1].queue != a.name
+}
+
+// anyHold reports whether some policy says when-full=hold.
+func (pt *policyTable) anyHold() bool {
+	for _, p := range pt.list {
+		for i := range p.values {
+			if v := &p.values[i]; v.Setting == command.WhenFull && v.Number == command.FullHold {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// describeTarget adds to the answer to a relayed send where the message went, if that address holds its senders.
+func (pt *policyTable) describeTarget(e *command.Effect, c *command.Send, a *address) {
+	if len(pt.list) == 0 || c.Target != 0 || a == nil {
+		return
+	}
+	if w := pt.rulesOf(a).holdWindow(); w != (command.HoldWindow{}) {
+		e.Detail = &command.SenderOpened{Incarnation: a.inc, Window: w}
+	}
+}
+
+// settleTimeout is the link's in ms; 0 where it has none, or nothing is expected of it now.
+func (pt *policyTable) settleTimeout(l *link) int64 {
+	if len(pt.list) == 0 || l.first == 0 || l.conn == nil || l.ended || l.presettled {
+		return 0
+	}
+	return int64(pt.rulesOf(l.sub.address).settleTimeout)
+}

@@ -45,7 +45,7 @@ func TestPoliciesArePutTogether(t *testing.T) {
 	for name, want := range map[string][3]uint64{
 		"other": {100, 3, 0}, "orders": {10, 3, 5}, "orders.us": {10, 3, 5}, "orders.eu": {1, 3, 5}, "DLQ.orders.eu": {0, redeliveryLimit, 0},
 	} {
-		r := b.m.rulesFor(name)
+		r := b.m.policies.rulesFor(name)
 		if got := [3]uint64{r.maxMessages, r.maxFailures, r.redelivery.delay}; got != want {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}
@@ -196,7 +196,7 @@ func TestRedeliveryDelay(t *testing.T) {
 		p.do(1, &command.Settle{Conn: p.id, Link: 1, Disposition: command.Disposition{Outcome: command.Modified, Failed: true}, Refs: refs})
 		b.wantDepth("q", 2, 0)
 		b.tick(ms - 1)
-		if n := b.m.byName["q"].queue.delayed; n != 1 {
+		if n := b.m.addresses.byName["q"].queue.delayed; n != 1 {
 			t.Fatalf("%d: %d are away", i, n)
 		}
 		b.tick(1)
@@ -283,7 +283,7 @@ func TestLastValue(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	p.settle(1, command.Accepted, b.refs()...)
-	if len(b.m.newest)+len(b.m.valueSums) != 0 {
+	if len(b.m.store.newest)+len(b.m.store.valueSums) != 0 {
 		t.Error("something is left")
 	}
 }

@@ -27,14 +27,14 @@ func (m *Machine) verifyBranches() (bytes uint64, err error) {
 		for _, b := range of.byXID {
 			bytes += b.bytes()
 			for _, s := range b.settles {
-				if l := m.linkByID[s.keeper]; l != nil && m.held(l, s.ref) == 0 {
+				if l := m.links.byID[s.keeper]; l != nil && m.store.held(l, s.ref) == 0 {
 					return 0, fmt.Errorf("branch %q has lost %+v", b.xid, s.ref)
 				}
 				held[s.keeper]++
 			}
 		}
 	}
-	for id, l := range m.linkByID {
+	for id, l := range m.links.byID {
 		if id&keeperBit != 0 && (l.held == 0 || l.held != held[id]) {
 			return 0, fmt.Errorf("keeper %x holds %d, branches have %d there", id, l.held, held[id])
 		}

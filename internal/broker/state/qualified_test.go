@@ -65,7 +65,7 @@ func TestQualifiedNames(t *testing.T) {
 		{stranger, "t", existing("p.own"), condNotFound},
 		{p, "t", existing(strings.Repeat(".", 4000) + "own"), condNotFound},
 	} {
-		s, no := b.m.qualified(b.m.byName[x.address], &x.want, b.m.conns[x.of.id])
+		s, no := b.m.addresses.qualified(b.m.addresses.byName[x.address], &x.want, b.m.clients.conns[x.of.id])
 		got := ""
 		switch {
 		case no != nil:
@@ -117,7 +117,7 @@ func TestQualifiedConsumers(t *testing.T) {
 		q.wantRefused(none, command.EffectLinkOpened, condNotFound)
 	}
 	q.wantRefused(q.visit(3, "t", existing("none")), command.EffectLinkOpened, condNotFound)
-	if n := len(b.m.byName["t"].subs); n != 2 {
+	if n := len(b.m.addresses.byName["t"].subs); n != 2 {
 		t.Fatalf("%d subscriptions", n)
 	}
 	for _, name := range []string{"a::b", "::", "a::"} {

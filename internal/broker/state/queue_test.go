@@ -292,12 +292,12 @@ func TestDeleteAfterLongLife(t *testing.T) {
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 100)
 	p.send("q", "a", "b")
-	q := b.m.byName["q"]
+	q := b.m.addresses.byName["q"]
 	for di := q.queue.links[0].first; di != 0; di = q.queue.links[0].first {
-		b.m.consume(q.queue.links[0], di)
+		b.m.dispatcher.consume(q.queue.links[0], di)
 	}
 	q.lanes[0], q.queue.lanes[0].cursor = 1<<40, 1<<40 // after a trillion messages
-	b.m.markPlace(q)
+	b.m.addresses.markPlace(q)
 	p.send("q", "c", "d")
 	p.do(1, &command.QueueDelete{Conn: p.id, Name: "q"})
 	for i := 0; b.m.Next().Job; i++ {
@@ -306,7 +306,7 @@ func TestDeleteAfterLongLife(t *testing.T) {
 		}
 		b.system(&command.Tick{})
 	}
-	if len(b.m.byInc) != 0 || b.m.messages.live() != 0 {
+	if len(b.m.addresses.byInc) != 0 || b.m.store.messages.live() != 0 {
 		t.Fatal("something is left")
 	}
 }
@@ -438,7 +438,7 @@ func TestLargeWorkIsAJob(t *testing.T) {
 	if err := b.m.verify(); err != nil {
 		t.Fatal(err)
 	}
-	if b.m.messages.live() != 0 || b.m.deliveries.live() != 0 || b.m.chunks.live() != 0 {
+	if b.m.store.messages.live() != 0 || b.m.store.deliveries.live() != 0 || b.m.store.chunks.live() != 0 {
 		t.Fatal("memory is left")
 	}
 }
@@ -447,7 +447,7 @@ func TestLargeWorkIsAJob(t *testing.T) {
 func TestDelayedAsQueueGoes(t *testing.T) {
 	for _, routing := range []command.Routing{command.Anycast, command.Multicast} {
 		b := newBundle(t)
-		b.m.maxSteps, b.m.leastSteps = 6, 4
+		b.m.entry.maxSteps, b.m.entry.leastSteps = 6, 4
 		p := b.connect(1, "c")
 		p.attach(&command.LinkOpen{Link: 1, Name: "r", Address: "q", Create: true, Routing: routing}, 0)
 		var cs []command.Command
@@ -455,7 +455,7 @@ func TestDelayedAsQueueGoes(t *testing.T) {
 			cs = append(cs, &command.Send{Conn: p.id, Link: 99, Request: p.next(), Address: "q", Message: late([]byte("m"), annotationDeliveryDelay, 1000)})
 		}
 		b.do(1, append(cs, &command.QueueDelete{Request: 1, Name: "q"})...)
-		if n := b.m.deliveries.live(); n == 0 {
+		if n := b.m.store.deliveries.live(); n == 0 {
 			t.Fatal("the job was done at once")
 		}
 		b.tick(1)
@@ -471,7 +471,7 @@ func TestMadeTwiceInOneEntry(t *testing.T) {
 	}
 	p.do(1, send(), &command.QueueDelete{Conn: p.id, Name: "news"}, send())
 	first := b.one(command.EffectQueue).Incarnation
-	if second := b.m.byName["news"].inc; first == 0 || second == first {
+	if second := b.m.addresses.byName["news"].inc; first == 0 || second == first {
 		t.Fatalf("the incarnation that was deleted is %d, the next one %d", first, second)
 	}
 }

@@ -10,8 +10,8 @@ import (
 
 // dumpAccounts makes every test compare the accounts with those that Load adds up again.
 func (m *Machine) dumpAccounts(p func(string, ...any)) {
-	for _, name := range sortedKeys(m.accounts.byName) {
-		x := m.accounts.byName[name]
+	for _, name := range sortedKeys(m.access.accounts.byName) {
+		x := m.access.accounts.byName[name]
 		if x.quotas != (command.Quotas{}) || x.queues != 0 || x.bytes+x.preparedBytes != 0 || x.clock.due != 0 {
 			p("account %q %+v queues %d bytes %d prepared %d %v clock %x",
 				name, x.quotas, x.queues, x.bytes, x.preparedBytes, x.preparedTo, x.clock.encode(nil))

@@ -64,7 +64,10 @@ func scenarioTape(t testing.TB) *tape {
 
 // limitsOf lists the limits that tests lower, in the order in which tapeLimits stores them.
 func limitsOf(m *Machine) []*int {
-	return []*int{&m.maxSteps, &m.leastSteps, &m.maxGroups, &m.maxLost, &m.maxOfUser, &m.duplicates.most}
+	return []*int{
+		&m.entry.maxSteps, &m.entry.leastSteps, &m.backlog.maxGroups, &m.senders.maxLost, &m.sessions.maxOfUser,
+		&m.duplicates.most,
+	}
 }
 
 // noteLimits records the machine's limits if they have changed.

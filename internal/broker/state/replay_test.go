@@ -154,7 +154,7 @@ func (p *player) prepare(what byte, body []byte) bool {
 		p.m, p.disk = New(testGroup), newDisk()
 		p.disk.quiet = true
 	case tapeFewSteps:
-		p.m.maxSteps, p.m.leastSteps, p.m.maxGroups = 6, 4, 2
+		p.m.entry.maxSteps, p.m.entry.leastSteps, p.m.backlog.maxGroups = 6, 4, 2
 	case tapeName:
 		p.name = string(body)
 	case tapeLimits:
@@ -191,7 +191,8 @@ func (p *player) apply(what byte, index uint64, body []byte, want uint64) (err e
 	}
 	if p.m.Digest() != want {
 		return fmt.Errorf("the digest is %016x, recorded was %016x: at feature level %d this entry now changes the state "+
-			"differently. Gate the change on the open level (docs/internals/releasing.md)", p.m.Digest(), want, p.m.level.number)
+			"differently. Gate the change on the open level (docs/internals/releasing.md)", p.m.Digest(), want,
+			p.m.cluster.level.number)
 	}
 	for _, e := range effects {
 		if e.Refusal == nil || e.Kind == command.EffectConnEnded || e.Kind == command.EffectLinkEnded {

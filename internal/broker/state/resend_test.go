@@ -131,13 +131,13 @@ func TestClosedLinkHasNoWindow(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBundle(t)
-			used := b.m.memoryUsed()
+			used := b.m.meter.memoryUsed()
 			j := b.attachJMS(1, "app", "")
 			b.do(1, &command.QueueCreate{Name: "q"})
 			j.say("1", 1)
 			leave(j)
-			if len(b.m.windows) != 0 {
-				t.Fatalf("%d windows are kept", len(b.m.windows))
+			if len(b.m.senders.windows) != 0 {
+				t.Fatalf("%d windows are kept", len(b.m.senders.windows))
 			}
 			for k := range b.disk.kv {
 				if k[2] == keyWindow || k[2] == keyStoredID {
@@ -152,7 +152,7 @@ func TestClosedLinkHasNoWindow(t *testing.T) {
 			for _, c := range b.m.Connections() {
 				b.do(c.Node, &command.ConnEnd{Conn: c.Conn, Cause: command.EndClosed})
 			}
-			if got := b.m.memoryUsed(); got != used {
+			if got := b.m.meter.memoryUsed(); got != used {
 				t.Fatalf("%d bytes are used at the end, %d at the beginning", got, used)
 			}
 		})
@@ -276,7 +276,7 @@ func TestLateOverFormerAttachment(t *testing.T) {
 // A user's windows of lost connections are bounded: the one that was lost first goes.
 func TestLostWindowsAreBounded(t *testing.T) {
 	b := newBundle(t)
-	b.m.maxLost = 2
+	b.m.senders.maxLost = 2
 	for i, name := range []string{"a", "b", "c"} {
 		j := b.attachJMS(1, name, "q")
 		j.say("1", uint64(i+1))

@@ -150,7 +150,7 @@ func TestRoomInMemory(t *testing.T) {
 	p := b.connect(1, "c")
 	p.receiver(1, "q", 1000)
 	b.system(&command.NodeRoom{Node: 1, Memory: 1 << 30})
-	b.system(&command.NodeRoom{Node: 3, Memory: b.m.memoryUsed() + 100*(messageCost+deliveryCost)})
+	b.system(&command.NodeRoom{Node: 3, Memory: b.m.meter.memoryUsed() + 100*(messageCost+deliveryCost)})
 	b.system(&command.NodeDown{Node: 3, Epoch: b.epochs[3]})
 	b.wantRoom(command.RoomOK)
 	sent, low := 0, false

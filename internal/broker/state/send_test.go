@@ -66,7 +66,7 @@ func TestRefusedSendIsNotARepeat(t *testing.T) {
 		}
 	}
 	p.do(2, &command.SenderEnd{Conn: p.id, Link: 2})
-	if len(b.m.streams) != 0 {
+	if len(b.m.senders.streams) != 0 {
 		t.Fatal("numbers are left")
 	}
 }

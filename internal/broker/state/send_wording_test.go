@@ -12,18 +12,18 @@ import (
 // sendRefusals returns the descriptions of refused sends at a level, one per line.
 func sendRefusals(level uint32) string {
 	m := New(1)
-	m.level.number = level
+	m.cluster.level.number = level
 	var all strings.Builder
 	add := func(_ *address, no *command.Refusal) { fmt.Fprintln(&all, no.Description) }
-	add(m.target(0, "q", command.AnyRouting, true, maxMessage+1))
-	add(m.target(7, "q", command.AnyRouting, true, 1))
-	add(m.target(0, "q", command.AnyRouting, false, 1))
-	add(m.target(0, "DLQ.q", command.Multicast, true, 1))
+	add(m.addresses.target(0, "q", command.AnyRouting, true, maxMessage+1))
+	add(m.addresses.target(7, "q", command.AnyRouting, true, 1))
+	add(m.addresses.target(0, "q", command.AnyRouting, false, 1))
+	add(m.addresses.target(0, "DLQ.q", command.Multicast, true, 1))
 	for _, name := range []string{"q.#", "a::b", command.TemporaryQueuePrefix + "1"} {
-		add(m.target(0, name, command.AnyRouting, true, 1))
+		add(m.addresses.target(0, name, command.AnyRouting, true, 1))
 	}
-	m.room.disk = command.RoomFull
-	add(nil, m.noRoom())
+	m.totals.room.disk = command.RoomFull
+	add(nil, m.totals.noRoom())
 	return all.String()
 }
 

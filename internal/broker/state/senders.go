@@ -4,7 +4,40 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
+
+// senderTable carries out sends outside transactions, and holds what makes a repeated send harmless: the streams of
+// numbered links and the resend windows.
+type senderTable struct {
+	writer     *writer
+	entry      *entry
+	cluster    *clusterState
+	totals     *totals
+	policies   *policyTable
+	access     *accessControl
+	clients    *clientTable
+	addresses  *addressTable
+	duplicates *duplicateTable
+	admission  *admission
+
+	streams map[uint64]*stream
+	windows map[uint64]*window
+	lost    timers[*window]             // windows that nobody has attached, by wall-clock time
+	lostOf  map[string]*timers[*window] // the same by principal
+	maxLost int                         // lost windows of one user
+
+	dirty dirtySenders
+}
+
+// dirtySenders lists what the current entry has changed in senderTable, for flush to write.
+type dirtySenders struct {
+	streams  []*stream
+	refusals []refusalAt
+	senders  []*sender
+	windows  []*window
+	ids      []*window // with ids to be written
+}
 
 // stream is the numbers of one (session, sender link name): the transport's duplicate
 // suppression (C9, [1.6]). It outlives links and connections.
@@ -30,7 +63,8 @@ const maxRefused = 10_000
 // maxStreams bounds the numbered links of a session, attached or not.
 const maxStreams = 4096
 
-// sender is a link of a connection that state knows: it is numbered, or attached to a temporary queue, or both. Of others nothing is kept.
+// sender is a link of a connection that state knows: it is numbered, or attached to a temporary queue, or both. Of
+// others nothing is kept.
 type sender struct {
 	object
 	conn    *conn
@@ -41,86 +75,6 @@ type sender struct {
 
 func (s *stream) find(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(s.refused, number, func(r refusedSend, n uint64) int { return compare(r.number, n) })
-}
-
-func (m *Machine) checkSenderOpen(c *command.SenderOpen, p *plan) verdict {
-	dynamic := c.Dynamic != command.DynamicNone
-	if dynamic {
-		if no := m.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); no != nil {
-			return p.refuse(no)
-		}
-	}
-	if no := m.refuseWildcard(c.Address); no != nil {
-		return p.refuse(no)
-	}
-	if no := m.openable(p, c.Link, c.Session, c.Name, c.Address, c.Create && c.Address != "" && !dynamic, c.Routing); no != nil {
-		return p.refuse(no)
-	}
-	if no := checkMaker(p, c.Name, true); no != nil {
-		return p.refuse(no)
-	}
-	if c.Numbered && p.session == nil {
-		return p.refuse(refusal(condNotAllowed, "a numbered link needs a resumable session"))
-	}
-	if c.Numbered && p.session.streams[c.Name] == nil && len(p.session.streams) >= maxStreams {
-		return p.refuse(refusal(condLimit, "session %s has %d numbered links; close some", p.session.id, maxStreams))
-	}
-	if p.address == nil && c.Address != "" {
-		if no := m.addressOverQuota(p.conn.account, c.Address, c.Routing); no != nil {
-			return p.refuse(no)
-		}
-	}
-	return act
-}
-
-func (m *Machine) changeSenderOpen(c *command.SenderOpen, p *plan) {
-	id := command.IndexPlace(m.index, m.place)
-	a := p.address
-	switch {
-	case c.Dynamic != command.DynamicNone:
-		a = m.addTemporary(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
-	case a == nil && c.Address != "":
-		a = m.addByUse(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
-	}
-	detail := &command.SenderOpened{}
-	if a != nil {
-		detail.Incarnation, detail.Address, detail.Window = a.inc, a.name, m.rulesOf(a).holdWindow()
-		detail.AutoDelete = a.temporary != nil && !a.owned()
-	} else {
-		detail.AnyHold = m.anyHold()
-	}
-	var st *stream
-	if c.Numbered {
-		st = p.session.streams[c.Name]
-		if st == nil {
-			st = m.addStream(id, p.session, c.Name)
-		}
-		for _, number := range sortedKeys(p.conn.senders) {
-			if old := p.conn.senders[number]; old.stream == st {
-				m.stolen(p.conn, number)
-				m.endMaker(p.conn, number)
-				m.dropSender(p.conn, old)
-			}
-		}
-		detail.LastNumber = st.last
-		for _, n := range c.Held {
-			detail.Held = append(detail.Held, st.outcome(n))
-		}
-	}
-	if c.Resends && !c.Numbered {
-		detail.Resent = m.attachWindow(p.conn, c.Link, c.Name, c.Address)
-	}
-	if temporary := a != nil && a.temporary != nil; st != nil || temporary {
-		s := &sender{conn: p.conn, number: c.Link, stream: st}
-		p.conn.senders[c.Link] = s
-		if temporary {
-			s.joinTemporary(a)
-		}
-		m.markSender(s)
-	}
-	e := m.tell(p.conn, command.EffectSenderOpened)
-	e.Link, e.Request = c.Link, c.Request
-	e.Detail = detail
 }
 
 // outcome is a number's first outcome, if it has one.
@@ -134,85 +88,66 @@ func (s *stream) outcome(n uint64) command.SendOutcome {
 	return o
 }
 
-func (m *Machine) dropSender(c *conn, s *sender) {
-	m.leaveTemporary(s)
+func (sn *senderTable) dropSender(c *conn, s *sender) {
+	sn.addresses.leaveTemporary(s)
 	delete(c.senders, s.number)
 	s.gone = true
-	m.markSender(s)
-}
-
-// changeSenderEnd forgets what is kept for a sender link, if it doesn't come back, and the temporary queue that it has made.
-func (m *Machine) changeSenderEnd(c *command.SenderEnd, p *plan) {
-	if p.attachment != nil {
-		m.endAttachment(p.attachment, c.Closed)
-	}
-	x := p.sender
-	if x == nil {
-		return
-	}
-	m.endMaker(x.conn, x.number)
-	switch {
-	case x.gone: // with the queue that it had made
-	case x.stream != nil:
-		m.dropStream(x.stream)
-	default:
-		m.dropSender(x.conn, x)
-	}
+	sn.markSender(s)
 }
 
 // dropStream forgets a link's numbers.
-func (m *Machine) dropStream(st *stream) {
+func (sn *senderTable) dropStream(st *stream) {
 	if c := st.session.conn; c != nil {
 		for _, number := range sortedKeys(c.senders) {
 			if s := c.senders[number]; s.stream == st {
-				m.dropSender(c, s)
+				sn.dropSender(c, s)
 			}
 		}
 	}
 	delete(st.session.streams, st.name)
-	delete(m.streams, st.id)
+	delete(sn.streams, st.id)
 	if len(st.refused) < manyKeys {
 		for len(st.refused) > 0 {
-			m.forgetRefusal(st, len(st.refused)-1)
-			m.steps++
+			sn.forgetRefusal(st, len(st.refused)-1)
+			sn.entry.steps++
 		}
 	} else {
-		m.deleteUnder(keyRefusal, st.id)
-		m.kept -= refusalCost * uint64(len(st.refused))
+		sn.writer.deleteUnder(keyRefusal, st.id)
+		sn.totals.kept -= refusalCost * uint64(len(st.refused))
 	}
 	st.gone = true
-	m.markStream(st)
-	m.steps++
+	sn.markStream(st)
+	sn.entry.steps++
 }
 
 // refuseSend keeps a refusal until the client has settled it.
-func (m *Machine) refuseSend(st *stream, number uint64, no *command.Refusal) {
+func (sn *senderTable) refuseSend(st *stream, number uint64, no *command.Refusal) {
 	if len(st.refused) >= maxRefused {
-		m.forgetRefusal(st, 0)
+		sn.forgetRefusal(st, 0)
 	}
 	at, found := st.find(number)
 	if found {
 		return
 	}
 	st.refused = slices.Insert(st.refused, at, refusedSend{number: number, refusal: no})
-	m.kept += refusalCost
-	m.dirty.refusals = append(m.dirty.refusals, refusalAt{st, number})
+	sn.totals.kept += refusalCost
+	sn.dirty.refusals = append(sn.dirty.refusals, refusalAt{st, number})
 }
 
-func (m *Machine) forgetRefusal(st *stream, at int) {
+func (sn *senderTable) forgetRefusal(st *stream, at int) {
 	if st.refused[at].stored {
-		m.deleteNumbered(keyRefusal, st.id, st.refused[at].number)
+		sn.writer.deleteNumbered(keyRefusal, st.id, st.refused[at].number)
 	}
 	st.refused = slices.Delete(st.refused, at, at+1)
-	m.kept -= refusalCost
+	sn.totals.kept -= refusalCost
 }
 
-func (m *Machine) changeSendForget(c *command.SendForget, p *plan) {
+func (sn *senderTable) changeSendForget(c *command.SendForget, p *plan) {
 	st := p.sender.stream
 	for _, n := range c.Numbers {
 		if at, found := st.find(n); found {
-			m.forgetRefusal(st, at)
-			m.steps++
+			sn.forgetRefusal(st, at)
+			sn.entry.steps++
 		}
 	}
 }
@@ -228,20 +163,22 @@ func (m *loader) sender(kind byte, k, v *fields) error {
 func (m *loader) stream(kind byte, k, v *fields) error {
 	switch id := k.be64(); kind {
 	case keyStream:
-		s := m.sessions[v.session()]
+		s := m.sessions.byID[v.session()]
 		if s == nil {
 			return missing("the session")
 		}
 		st := &stream{object: object{stored: true}, id: id, session: s, last: v.uint(), name: v.string()}
-		s.streams[st.name], m.streams[id] = st, st
+		s.streams[st.name], m.senders.streams[id] = st, st
 	case keyRefusal:
-		st := m.streams[id]
+		st := m.senders.streams[id]
 		if st == nil {
 			return missing("the sender link")
 		}
-		r := refusedSend{number: k.be64(), refusal: &command.Refusal{Condition: v.string(), Description: v.string()}, stored: true}
+		r := refusedSend{
+			number: k.be64(), refusal: &command.Refusal{Condition: v.string(), Description: v.string()}, stored: true,
+		}
 		st.refused = append(st.refused, r)
-		m.kept += refusalCost
+		m.totals.kept += refusalCost
 	case keySender:
 		return m.senderLink(command.ConnID(id), k, v)
 	}
@@ -249,10 +186,77 @@ func (m *loader) stream(kind byte, k, v *fields) error {
 }
 
 // addStream creates the stream of a session's numbered link.
-func (m *Machine) addStream(id uint64, s *session, name string) *stream {
+func (sn *senderTable) addStream(id uint64, s *session, name string) *stream {
 	st := &stream{id: id, session: s, name: name}
-	m.streams[id] = st
+	sn.streams[id] = st
 	s.streams[name] = st
-	m.markStream(st)
+	sn.markStream(st)
 	return st
+}
+
+type refusalAt struct {
+	stream *stream
+	number uint64
+}
+
+func (sn *senderTable) markStream(s *stream) {
+	if s.mark() {
+		sn.dirty.streams = append(sn.dirty.streams, s)
+	}
+}
+
+func (sn *senderTable) markSender(s *sender) {
+	if s.mark() {
+		sn.dirty.senders = append(sn.dirty.senders, s)
+	}
+}
+
+func (sn *senderTable) flushStreams() {
+	d := &sn.dirty
+	for _, s := range d.streams {
+		if mutant.On(mutant.StreamNotStored) && s.stored && !s.gone {
+			s.marked = false
+			continue
+		}
+		sn.writer.write(&s.object, appendIDKey(sn.writer.keyBuf[:0], sn.writer.group, keyStream, s.id), s.encode)
+	}
+	for _, r := range d.refusals {
+		at, found := r.stream.find(r.number)
+		if !found || r.stream.gone {
+			continue
+		}
+		f := &r.stream.refused[at]
+		f.stored = true
+		sn.writer.valueBuf = putString(putString(sn.writer.valueBuf[:0], f.refusal.Condition), f.refusal.Description)
+		sn.writer.keyBuf = appendNumberedKey(sn.writer.keyBuf[:0], sn.writer.group, keyRefusal, r.stream.id, r.number)
+		sn.writer.put(sn.writer.keyBuf, sn.writer.valueBuf)
+	}
+	for _, s := range d.senders {
+		sn.writer.write(&s.object, appendSenderKey(sn.writer.keyBuf[:0], sn.writer.group, s.conn.id, s.number), s.encode)
+	}
+	d.streams, d.refusals, d.senders = emptied(d.streams), emptied(d.refusals), emptied(d.senders)
+}
+
+// dropTemporary takes what makes a temporary off it, and tells its senders where told says so.
+func (sn *senderTable) dropTemporary(a *address, told func(c *conn, link uint32) bool) {
+	t := a.temporary
+	if t == nil {
+		return
+	}
+	a.temporary = nil
+	if t.owner != nil {
+		t.owner.temporary = slices.DeleteFunc(t.owner.temporary, func(x *address) bool { return x == a })
+	}
+	for _, x := range t.senders {
+		if told(x.conn, x.number) {
+			sn.entry.tellDeleted(x.conn, x.number, a)
+		}
+		x.address = nil
+		if x.stream == nil {
+			sn.dropSender(x.conn, x)
+		} else {
+			sn.markSender(x)
+		}
+		sn.entry.steps++
+	}
 }

@@ -214,7 +214,7 @@ func TestResumeAfterGrace(t *testing.T) {
 	// A day after its loss the session is gone.
 	p.do(2, &command.ConnEnd{Conn: p.id, Cause: command.EndSilent})
 	b.tick(retention)
-	if b.m.Sessions() != 0 || len(b.m.clients) != 0 {
+	if b.m.Sessions() != 0 || len(b.m.clients.byKey) != 0 {
 		t.Fatal("the session is left")
 	}
 }
@@ -435,7 +435,7 @@ func TestResumeOnAQueueMadeAgain(t *testing.T) {
 	b := newBundle(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a")
-	old := command.Unsettled{Incarnation: b.m.byName["q"].inc, Ref: b.refs()[0]}
+	old := command.Unsettled{Incarnation: b.m.addresses.byName["q"].inc, Ref: b.refs()[0]}
 	p.do(1, &command.QueueDelete{Conn: p.id, Name: "q"})
 	p.attach(&command.LinkOpen{Link: 2, Session: id, Name: "in", Address: "q", Create: true}, 5)
 	p.send("q", "b")
@@ -638,7 +638,7 @@ func TestResumeStealsOnTheSameConnection(t *testing.T) {
 	ref := b.refs()[0]
 	p.attach(&command.LinkOpen{
 		Link: 7, Session: id, Name: "in", Address: "q", Resume: true,
-		Unsettled: []command.Unsettled{{Incarnation: b.m.byName["q"].inc, Ref: ref}},
+		Unsettled: []command.Unsettled{{Incarnation: b.m.addresses.byName["q"].inc, Ref: ref}},
 	}, 0)
 	if e := b.one(command.EffectLinkEnded); e.Link != 1 || e.Refusal.Condition != condStolen {
 		t.Fatalf("%+v", e)

@@ -6,27 +6,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// A new history begins where the log of the old one can't be believed to be all that was promised: behind the restore of a
-// backup, and behind a forced recovery (C1, [2.2], [8.7]). What it means is one entry, the same for both: every home is lost, no
-// node is known, and no session of the old history is found any more, so that whatever is asked of its transactions is answered
-// Expired (C5). Queues, messages and users stay.
-
-// begin gives the cluster its identity, or another one with a higher history.
-func (m *Machine) begin(c *command.ClusterInit) {
-	if m.founded {
-		for _, id := range sortedKeys(m.nodes) {
-			n := m.nodes[id]
-			m.endEpoch(n)
-			m.setNode(id, nil)
-			n.gone = true
-			m.markNode(n)
-		}
-	}
-	m.setIdentity(c)
-	m.dirty.cluster = true
-	m.foundMembers(c.Voters)
-	m.retireSessions()
-}
+// A new history begins where the log of the old one can't be believed to be all that was promised: behind the restore
+// of a backup, and behind a forced recovery (C1, [2.2], [8.7]). What it means is one entry, the same for both: every
+// home is lost, no node is known, and no session of the old history is found any more, so that whatever is asked of its
+// transactions is answered Expired (C5). Queues, messages and users stay.
 
 // sortedSessions is sortedKeys for sessions.
 func sortedSessions(in map[command.SessionID]*session) []*session {
@@ -38,46 +21,41 @@ func sortedSessions(in map[command.SessionID]*session) []*session {
 	return all
 }
 
-// leaveTables takes the former sessions out of the tables. They may be a million, so forgetting them is a job [4.2]; what they
-// hold goes back to its queues with it.
-func (m *Machine) leaveTables() {
-	for _, s := range m.former {
+// leaveTables takes the former sessions out of the tables. They may be a million, so forgetting them is a job [4.2];
+// what they hold goes back to its queues with it.
+func (ss *sessionTable) leaveTables() {
+	for _, s := range ss.former {
 		if s.former {
 			continue
 		}
 		s.former = true
-		delete(m.sessions, s.id)
+		delete(ss.byID, s.id)
 		if cl := s.client; cl != nil {
 			delete(cl.sessions, clientNonce{s.process, s.open})
-			m.releaseClient(cl)
+			ss.clients.releaseClient(cl)
 		}
 	}
 }
 
-// forgetFormer goes on with the sessions of earlier histories until m.steps reaches limit.
-func (m *Machine) forgetFormer(limit int) {
+// forgetFormer goes on with the sessions of earlier histories until entry.steps reaches limit.
+func (ss *sessionTable) forgetFormer(limit int) {
 	n := 0
-	for ; n < len(m.former) && m.steps < limit; n++ {
-		s := m.former[n]
+	for ; n < len(ss.former) && ss.entry.steps < limit; n++ {
+		s := ss.former[n]
 		if s.gone { // its time was over before its turn came
 			continue
 		}
-		m.steps += 1 + len(s.outcomes) + len(s.streams) + len(s.results)
-		m.forgetSession(s)
+		ss.entry.steps += 1 + len(s.outcomes) + len(s.streams) + len(s.results)
+		ss.forgetSession(s)
 	}
-	if m.former = m.former[n:]; len(m.former) == 0 {
-		m.former = nil
+	if ss.former = ss.former[n:]; len(ss.former) == 0 {
+		ss.former = nil
 	}
-}
-
-// setIdentity takes the cluster's id and timeline from c.
-func (m *Machine) setIdentity(c *command.ClusterInit) {
-	m.cluster, m.history, m.founded = c.Cluster, c.History, true
 }
 
 // retireSessions makes all sessions former ones, because a new timeline begins.
-func (m *Machine) retireSessions() {
-	m.former = append(m.former, sortedSessions(m.sessions)...) // some of a still earlier history may be left
-	slices.SortFunc(m.former, compareSessions)
-	m.leaveTables()
+func (ss *sessionTable) retireSessions() {
+	ss.former = append(ss.former, sortedSessions(ss.byID)...) // some of a still earlier history may be left
+	slices.SortFunc(ss.former, compareSessions)
+	ss.leaveTables()
 }

@@ -19,7 +19,8 @@ type outcomeRecord struct {
 
 // reasonCodes are stored: only append.
 var reasonCodes = []string{
-	command.ReasonClient, command.ReasonIncomplete, command.ReasonTimeout, command.ReasonTooLarge, command.ReasonDeliveryLost,
+	command.ReasonClient, command.ReasonIncomplete, command.ReasonTimeout, command.ReasonTooLarge,
+	command.ReasonDeliveryLost,
 	command.ReasonRefused, command.ReasonResolved, command.ReasonSessionEnded, command.ReasonReused, command.ReasonLimit,
 	command.ReasonDuplicate, command.ReasonXIDInUse, command.ReasonHeuristic,
 }
@@ -46,10 +47,10 @@ const (
 )
 
 // stand finds out. tagged transactions only.
-func (m *Machine) stand(tx command.TxID, p *plan) standing {
+func (ss *sessionTable) stand(tx command.TxID, p *plan) standing {
 	id := tx.Session()
-	s := m.sessions[id]
-	if s == nil || id.History() != m.history || id.Group() != m.group {
+	s := ss.byID[id]
+	if s == nil || id.History() != ss.cluster.history || id.Group() != ss.writer.group {
 		return expired
 	}
 	if p.conn != nil && !p.anybodys && s.principal != p.conn.client.key.principal {
@@ -92,8 +93,8 @@ func (s *session) reasonOf(r outcomeRecord) string {
 }
 
 // decide records an outcome. There is none yet.
-func (m *Machine) decide(s *session, n uint64, outcome command.TxOutcome, reason string) outcomeRecord {
-	r := outcomeRecord{number: n, civil: m.civil.now, outcome: outcome}
+func (ss *sessionTable) decide(s *session, n uint64, outcome command.TxOutcome, reason string) outcomeRecord {
+	r := outcomeRecord{number: n, civil: ss.cluster.civil.now, outcome: outcome}
 	if reason != "" {
 		if r.reason = reasonCode(reason); r.reason == 0 {
 			r.reason = reasonOther
@@ -113,13 +114,13 @@ func (m *Machine) decide(s *session, n uint64, outcome command.TxOutcome, reason
 		return r
 	}
 	s.outcomes = slices.Insert(s.outcomes, at, r)
-	m.kept += s.outcomeBytes(&r)
+	ss.totals.kept += s.outcomeBytes(&r)
 	if n > s.last {
 		s.last = n
-		m.markProgress(s)
+		ss.markProgress(s)
 	}
-	m.dirty.outcomes = append(m.dirty.outcomes, outcomeAt{s, n})
-	m.steps++
+	ss.dirty.outcomes = append(ss.dirty.outcomes, outcomeAt{s, n})
+	ss.entry.steps++
 	return r
 }
 
@@ -136,11 +137,11 @@ func cut(s string, limit int) string {
 
 // acknowledge forgets what the client knows (C2). "Through" never goes back, and what
 // was once forgotten doesn't become unknown again.
-func (m *Machine) acknowledge(s *session, k *command.Known) {
+func (ss *sessionTable) acknowledge(s *session, k *command.Known) {
 	if k.Through < s.through || k.Through == 0 {
 		return
 	}
-	unknown := m.scratch[:0]
+	unknown := ss.entry.scratch[:0]
 	for _, n := range k.Unknown {
 		if n > k.Through || len(unknown) > 0 && n <= unknown[len(unknown)-1] || n == 0 {
 			continue
@@ -152,7 +153,7 @@ func (m *Machine) acknowledge(s *session, k *command.Known) {
 		}
 		unknown = append(unknown, n)
 	}
-	m.scratch = unknown
+	ss.entry.scratch = unknown
 	if len(unknown) > command.MaxUnknown { // the oldest are given up
 		unknown = unknown[len(unknown)-command.MaxUnknown:]
 	}
@@ -161,18 +162,18 @@ func (m *Machine) acknowledge(s *session, k *command.Known) {
 	}
 	s.through = k.Through
 	s.unknown = append(s.unknown[:0], unknown...)
-	m.markProgress(s)
-	m.prune(s)
+	ss.markProgress(s)
+	ss.prune(s)
 }
 
 // prune drops the records that are acknowledged.
-func (m *Machine) prune(s *session) {
+func (ss *sessionTable) prune(s *session) {
 	keep := s.outcomes[:0]
 	for i := range s.outcomes {
 		r := &s.outcomes[i]
 		if r.number <= s.through {
 			if _, kept := slices.BinarySearch(s.unknown, r.number); !kept {
-				m.deleteOutcome(s, r)
+				ss.deleteOutcome(s, r)
 				continue
 			}
 		}
@@ -181,13 +182,13 @@ func (m *Machine) prune(s *session) {
 	s.outcomes = keep
 }
 
-func (m *Machine) deleteOutcome(s *session, r *outcomeRecord) {
+func (ss *sessionTable) deleteOutcome(s *session, r *outcomeRecord) {
 	if r.stored {
-		m.deleteOutcomeKey(s.id, r.number)
+		ss.writer.deleteOutcomeKey(s.id, r.number)
 	}
-	m.kept -= s.outcomeBytes(r)
+	ss.totals.kept -= s.outcomeBytes(r)
 	delete(s.reasons, r.number)
-	m.steps++
+	ss.entry.steps++
 }
 
 // full says that s has all the outcomes that it may keep, and that k acknowledges none.
@@ -201,29 +202,29 @@ func (s *session) full(k *command.Known) bool {
 }
 
 // keepNewest drops what a token has above its 1,000 newest outcomes (C2).
-func (m *Machine) keepNewest(s *session) {
+func (ss *sessionTable) keepNewest(s *session) {
 	if n := len(s.outcomes) - command.MaxUnknown; n > 0 {
-		m.acknowledge(s, &command.Known{Through: s.outcomes[n-1].number})
+		ss.acknowledge(s, &command.Known{Through: s.outcomes[n-1].number})
 	}
 }
 
 // useToken is what naming a transaction by a token's number does: n−1,000 and below
 // are acknowledged, and the token lives 24 h more (C2).
-func (m *Machine) useToken(s *session, n uint64) {
-	m.setRetain(s, m.civil.kept()+retention)
+func (ss *sessionTable) useToken(s *session, n uint64) {
+	ss.setRetain(s, ss.cluster.civil.kept()+retention)
 	if n > command.MaxUnknown {
-		m.acknowledge(s, &command.Known{Through: n - command.MaxUnknown})
+		ss.acknowledge(s, &command.Known{Through: n - command.MaxUnknown})
 	}
-	m.keepNewest(s)
+	ss.keepNewest(s)
 }
 
-func (m *Machine) checkOutcome(c *command.Outcome, p *plan) verdict {
-	p.anybodys = p.conn == nil || m.manages(p.conn)
-	if b := m.branches.byTx[c.Tx]; b != nil && (p.anybodys || b.owner.principal == p.conn.client.key.principal) {
+func (ss *sessionTable) checkOutcome(c *command.Outcome, p *plan) verdict {
+	p.anybodys = p.conn == nil || ss.access.manages(p.conn)
+	if b := ss.branches.byTx[c.Tx]; b != nil && (p.anybodys || b.owner.principal == p.conn.client.key.principal) {
 		p.branch = b // it has outlived its session, perhaps, and isn't undecided [2.5]
 		return act
 	}
-	p.standing = m.stand(c.Tx, p)
+	p.standing = ss.stand(c.Tx, p)
 	if p.standing == noStanding {
 		return refuse
 	}
@@ -233,7 +234,7 @@ func (m *Machine) checkOutcome(c *command.Outcome, p *plan) verdict {
 	return act
 }
 
-func (m *Machine) changeOutcome(c *command.Outcome, p *plan) {
+func (ss *sessionTable) changeOutcome(c *command.Outcome, p *plan) {
 	e := command.Effect{Tx: c.Tx}
 	if p.branch != nil {
 		p.branch.describe(&e)
@@ -250,13 +251,31 @@ func (m *Machine) changeOutcome(c *command.Outcome, p *plan) {
 			e.Outcome = command.TxOpen
 			break
 		}
-		r := m.decide(p.session, c.Tx.Number(), command.TxRolledBack, command.ReasonResolved)
+		r := ss.decide(p.session, c.Tx.Number(), command.TxRolledBack, command.ReasonResolved)
 		if p.session.token {
-			m.keepNewest(p.session)
+			ss.keepNewest(p.session)
 		}
-		m.counters.RolledBack++
+		ss.totals.counters.RolledBack++
 		e.Outcome, e.Reason, e.Civil = r.outcome, command.ReasonResolved, r.civil
 	case noStanding:
 	}
-	m.answer(p.conn, command.EffectOutcome, c.Request, &e)
+	ss.entry.answer(p.conn, command.EffectOutcome, c.Request, &e)
+}
+
+type outcomeAt struct {
+	session *session
+	number  uint64
+}
+
+// decideAnew replaces "prepared" in the session's record, which may outlive the branch.
+func (ss *sessionTable) decideAnew(b *branch) {
+	s := ss.byID[b.tx.Session()]
+	if s == nil {
+		return
+	}
+	if at, found := s.findOutcome(b.tx.Number()); found {
+		r := &s.outcomes[at]
+		r.outcome, r.reason, r.civil = b.outcome, reasonCode(b.reason()), b.decided
+		ss.dirty.outcomes = append(ss.dirty.outcomes, outcomeAt{s, r.number})
+	}
 }

@@ -2,14 +2,14 @@ package state
 
 import "math/bits"
 
-// slab holds values without pointers, addressed by uint32, in blocks that never move: the collector sees a few large pieces
-// and no pointers in them [5.1]. A block in which nothing lives is given back. Index 0 is none. Which index a value gets decides
-// nothing that leaves the machine.
+// slab holds values without pointers, addressed by uint32, in blocks that never move: the collector sees a few large
+// pieces and no pointers in them [5.1]. A block in which nothing lives is given back. Index 0 is none. Which index a
+// value gets decides nothing that leaves the machine.
 type slab[T any] struct {
 	blocks []*block[T] // nil: given back
 	gone   []uint32    // numbers of the blocks given back
-	// open are numbers of blocks that have room, those used next last; some have filled up or are gone since, and are passed over.
-	// listed says of each block whether it stands there.
+	// open are numbers of blocks that have room, those used next last; some have filled up or are gone since, and are
+	// passed over. listed says of each block whether it stands there.
 	open   []uint32
 	listed []bool
 	spare  *block[T] // an empty one: a queue that fills and empties needs no new ones

@@ -76,11 +76,14 @@ type Counters struct {
 	Committed, RolledBack uint64
 	// Expired counts sessions and tokens forgotten after their retention.
 	Expired uint64
-	// Resent counts sends that repeated one stored over an earlier attachment of their link: accepted, and not stored again (C9).
+	// Resent counts sends that repeated one stored over an earlier attachment of their link: accepted, and not stored
+	// again (C9).
 	Resent uint64
-	// Duplicates counts messages that weren't stored, since their address remembered their duplicate id: accepted, or refused where the policy says so (C9).
+	// Duplicates counts messages that weren't stored, since their address remembered their duplicate id: accepted, or
+	// refused where the policy says so (C9).
 	Duplicates uint64
-	// ForgottenIDs counts duplicate ids forgotten before their time, since there were too many of all addresses together [8.15].
+	// ForgottenIDs counts duplicate ids forgotten before their time, since there were too many of all addresses
+	// together [8.15].
 	ForgottenIDs uint64
 	// ExpiredMessages counts messages whose time had come before they were consumed; a topic's for each subscription.
 	ExpiredMessages uint64

@@ -276,7 +276,7 @@ func TestPreparedSendToAQueueThatBecameATopicIsKept(t *testing.T) {
 func TestPurgeFreesTheRoomOfDelayedMessages(t *testing.T) {
 	for _, topic := range []bool{false, true} {
 		b := newBundle(t)
-		b.m.maxSteps, b.m.leastSteps = 6, 4
+		b.m.entry.maxSteps, b.m.entry.leastSteps = 6, 4
 		b.policy("q", number(command.MaxMessages, 10), text(command.ExpiryAddress, "expired"))
 		p := b.connect(1, "p")
 		if topic {
@@ -370,8 +370,8 @@ func TestPolicyChangeWorksThroughABacklogInBoundedSteps(t *testing.T) {
 	p.send("q", note("new"))
 	entries := 0
 	for ; b.m.Jobs() > 0; entries++ {
-		if b.system(&command.Tick{}); b.m.steps > maxSteps {
-			t.Fatalf("an entry took %d steps", b.m.steps)
+		if b.system(&command.Tick{}); b.m.entry.steps > maxSteps {
+			t.Fatalf("an entry took %d steps", b.m.entry.steps)
 		}
 	}
 	if b.wantDepth("q", 1, 0); entries < 2 {

@@ -30,9 +30,9 @@ func giveByCause(reason string, cause *command.CommitRefusal) give {
 }
 
 // lastError is the description for a message that has reached its redelivery limit, or "" if none is known.
-func (m *Machine) lastError(s *subscription, mi uint32, g give) string {
-	if g.why != "" || !m.since(command.Level3) {
+func (st *messageStore) lastError(s *subscription, mi uint32, g give) string {
+	if g.why != "" || !st.cluster.since(command.Level3) {
 		return g.why
 	}
-	return symbolText(overlayValue(m.overlayOf(s, mi), annotationLastError))
+	return symbolText(overlayValue(st.overlayOf(s, mi), annotationLastError))
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// What decides about a message stands in its head: the sections before its body (AMQP 1.0 3.2). The head stays in memory, with its
-// record, and only what follows it is read from the disk by those who hand it on [4.1].
+// What decides about a message stands in its head: the sections before its body (AMQP 1.0 3.2). The head stays in
+// memory, with its record, and only what follows it is read from the disk by those who hand it on [4.1].
 
 // sections are those of a head, encoded as they came; what isn't there is nil. The slices alias the message.
 type sections struct {
@@ -25,7 +25,8 @@ const (
 	sectionApplication = 0x74
 )
 
-// splitHead finds the sections of a message's head. What isn't a section in its place begins the body: it is never refused here.
+// splitHead finds the sections of a message's head. What isn't a section in its place begins the body: it is never
+// refused here.
 func splitHead(message []byte) (s sections) {
 	last := byte(0)
 	for {
@@ -118,24 +119,24 @@ type cell struct {
 const cellBytes = 28
 
 // keepHead stores a message's head. Before it goes its length, and before that the message's groupCode, if it has one.
-func (m *Machine) keepHead(mi uint32, head []byte, group uint32) {
+func (st *messageStore) keepHead(mi uint32, head []byte, group uint32) {
 	if len(head) == 0 {
 		return
 	}
-	first := m.cells.alloc()
-	c := m.cells.at(first)
+	first := st.cells.alloc()
+	c := st.cells.at(first)
 	n := 0
 	if group != 0 {
 		first |= headGrouped
 		binary.BigEndian.PutUint32(c.data[:], group)
 		n = groupBytes
 	}
-	m.messages.at(mi).head = first
+	st.messages.at(mi).head = first
 	n += binary.PutUvarint(c.data[n:], uint64(len(head)))
 	head = head[copy(c.data[n:], head):]
 	for len(head) > 0 {
-		c.next = m.cells.alloc()
-		c = m.cells.at(c.next)
+		c.next = st.cells.alloc()
+		c = st.cells.at(c.next)
 		head = head[copy(c.data[:], head):]
 	}
 }
@@ -146,12 +147,12 @@ const (
 )
 
 // head appends a message's head to dst.
-func (m *Machine) head(dst []byte, mi uint32) []byte {
-	p := m.messages.at(mi)
+func (st *messageStore) head(dst []byte, mi uint32) []byte {
+	p := st.messages.at(mi)
 	if p.head == 0 {
 		return dst
 	}
-	c := m.cells.at(p.head &^ headGrouped)
+	c := st.cells.at(p.head &^ headGrouped)
 	from := 0
 	if p.head&headGrouped != 0 {
 		from = groupBytes
@@ -163,26 +164,35 @@ func (m *Machine) head(dst []byte, mi uint32) []byte {
 		}
 		dst = append(dst, piece...)
 		left -= uint64(len(piece))
-		c = m.cells.at(c.next)
+		c = st.cells.at(c.next)
 	}
 }
 
 // forgetHead lets a message's head go.
-func (m *Machine) forgetHead(p *message) {
+func (st *messageStore) forgetHead(p *message) {
 	for i := p.head &^ headGrouped; i != 0; {
-		next := m.cells.at(i).next
-		m.cells.release(i)
+		next := st.cells.at(i).next
+		st.cells.release(i)
 		i = next
 	}
 	p.head = 0
 }
 
 // matches says whether a message fits a selector; count is its delivery-count.
-func (m *Machine) matches(f *selector.Selector, mi, count uint32) bool {
-	m.headBuf = m.head(m.headBuf[:0], mi)
-	s := splitHead(m.headBuf)
+func (st *messageStore) matches(f *selector.Selector, mi, count uint32) bool {
+	st.entry.headBuf = st.head(st.entry.headBuf[:0], mi)
+	s := splitHead(st.entry.headBuf)
 	return mutant.On(mutant.AnythingFits) || f.Match(&selector.Message{
 		Header: s.header, MessageAnnotations: s.annotations, Properties: s.properties, ApplicationProperties: s.application,
-		DeliveryCount: count, Overlay: m.overlays[mi],
+		DeliveryCount: count, Overlay: st.overlays[mi],
 	})
+}
+
+// groupCode is a message's.
+func (st *messageStore) groupCode(mi uint32) uint32 {
+	p := st.messages.at(mi)
+	if p.head&headGrouped == 0 {
+		return 0
+	}
+	return binary.BigEndian.Uint32(st.cells.at(p.head &^ headGrouped).data[:])
 }

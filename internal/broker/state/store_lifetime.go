@@ -24,73 +24,56 @@ func (l lifetime) expiry(r *rules, t *civilTime) int64 {
 }
 
 // lifetimeOf returns a message's lifetime.
-func (m *Machine) lifetimeOf(mi uint32) lifetime {
-	if l, ok := m.lifetimes[mi]; ok {
+func (st *messageStore) lifetimeOf(mi uint32) lifetime {
+	if l, ok := st.lifetimes[mi]; ok {
 		return l
 	}
-	return lifetime{own: m.expiresAt(mi), due: m.due(mi)}
-}
-
-// limitsLife reports whether a's TTL policy applies to a message with that history. It does not if a is the last
-// place for the message: there expiry would drop what was put aside to be kept, or would repeat for ever.
-func (m *Machine) limitsLife(a *address, history []byte) bool {
-	if len(m.policies) == 0 {
-		return false
-	}
-	r := m.rulesOf(a)
-	if r.defaultTTL == 0 && r.maxTTL == 0 {
-		return false
-	}
-	if r.expired == "" || history == nil {
-		return true
-	}
-	all := parseDeaths(history)
-	return len(all) == 0 || r.expired != a.name && all[len(all)-1].queue != a.name
+	return lifetime{own: st.expiresAt(mi), due: st.due(mi)}
 }
 
 // startLifetime sets the expiry of a message that a has just admitted.
-func (m *Machine) startLifetime(a *address, mi uint32, in *arrival) {
+func (st *messageStore) startLifetime(a *address, mi uint32, in *arrival) {
 	l := lifetime{own: in.expires}
-	if m.limitsLife(a, in.history) {
-		l.since = m.civil.in(0)
-		m.schedule(mi, l, l.expiry(m.rulesOf(a), &m.civil))
+	if st.policies.limitsLife(a, in.history) {
+		l.since = st.cluster.civil.in(0)
+		st.schedule(mi, l, l.expiry(st.policies.rulesOf(a), &st.cluster.civil))
 	} else if l.own != 0 {
-		m.schedule(mi, l, l.own)
+		st.schedule(mi, l, l.own)
 	}
 }
 
 // reviewLifetime computes a stored message's expiry again after a policy change at the moment since.
-func (m *Machine) reviewLifetime(a *address, mi uint32, since int64) {
-	before := m.lifetimeOf(mi)
+func (st *messageStore) reviewLifetime(a *address, mi uint32, since int64) {
+	before := st.lifetimeOf(mi)
 	l := before
-	if !m.limitsLife(a, m.overlays[mi]) {
+	if !st.policies.limitsLife(a, st.overlays[mi]) {
 		l.since = 0
 	} else if l.since == 0 {
 		l.since = since
 	}
-	if expires := l.expiry(m.rulesOf(a), &m.civil); l != before || expires != m.expiresAt(mi) {
-		m.schedule(mi, l, expires)
-		m.markMessage(a, mi)
+	if expires := l.expiry(st.policies.rulesOf(a), &st.cluster.civil); l != before || expires != st.expiresAt(mi) {
+		st.schedule(mi, l, expires)
+		st.markMessage(a, mi)
 	}
 }
 
 // setDue delays a message until a moment, or ends its delay if that is 0.
-func (m *Machine) setDue(mi uint32, due int64) {
-	l := m.lifetimeOf(mi)
+func (st *messageStore) setDue(mi uint32, due int64) {
+	l := st.lifetimeOf(mi)
 	l.due = due
-	m.schedule(mi, l, m.expiresAt(mi))
+	st.schedule(mi, l, st.expiresAt(mi))
 }
 
 // schedule replaces a message's timer. A delayed message that expires first becomes due when it expires.
-func (m *Machine) schedule(mi uint32, l lifetime, expires int64) {
-	m.forgetTimer(m.messages.at(mi))
+func (st *messageStore) schedule(mi uint32, l lifetime, expires int64) {
+	st.forgetTimer(st.messages.at(mi))
 	due := l.due
-	if due != 0 && expires != 0 && m.civil.sooner(expires, due) {
+	if due != 0 && expires != 0 && st.cluster.civil.sooner(expires, due) {
 		due = expires
 	}
-	m.setTimer(mi, expires, due)
-	if (l.since != 0 || l.due != due) && m.uniformAdmission() {
-		m.lifetimes[mi] = l
+	st.setTimer(mi, expires, due)
+	if (l.since != 0 || l.due != due) && st.cluster.uniformAdmission() {
+		st.lifetimes[mi] = l
 	}
 }
 

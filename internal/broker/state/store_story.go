@@ -7,7 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Annotations that tell a message's story. Those that Artemis has too have its names, and tell of the first queue that the message left.
+// Annotations that tell a message's story. Those that Artemis has too have its names, and tell of the first queue that
+// the message left.
 const (
 	annotationDeath           = command.DeathAnnotation
 	annotationOriginalAddress = "x-opt-ORIG-ADDRESS"
@@ -30,28 +31,29 @@ const (
 // maxDeaths is how many deaths a message tells of: the last ones.
 const maxDeaths = 4
 
-// story is the overlay of a message that leaves s: what it had before, and its death, in a list of all of them, the last one last.
-func (m *Machine) story(s *subscription, mi uint32, reason, said string) []byte {
-	before := m.overlayOf(s, mi)
+// story is the overlay of a message that leaves s: what it had before, and its death, in a list of all of them, the
+// last one last.
+func (st *messageStore) story(s *subscription, mi uint32, reason, said string) []byte {
+	before := st.overlayOf(s, mi)
 	var d delivery
-	if di := m.deliveryOf(s, mi); di != 0 {
-		d = *m.deliveries.at(di)
+	if di := st.deliveryOf(s, mi); di != 0 {
+		d = *st.deliveries.at(di)
 	}
-	deaths, n := m.deaths(before)
+	deaths, n := st.deaths(before)
 	var hops uint32
-	if (reason == reasonExpired || reason == reasonFull) && m.uniformAdmission() {
+	if (reason == reasonExpired || reason == reasonFull) && st.cluster.uniformAdmission() {
 		hops = min(lastHops(before), maxHops) + 1
 	}
-	b := appendDeaths(nil, append(deaths, m.death(s, &d, reason, said, hops)...), n+1)
+	b := appendDeaths(nil, append(deaths, st.death(s, &d, reason, said, hops)...), n+1)
 	count := 2
 	if overlayValue(before, annotationOriginalAddress) == nil {
 		b = appendText(appendSymbol(b, annotationOriginalAddress), s.address.name)
 		b = appendText(appendSymbol(b, annotationOriginalQueue), s.fullName())
-		b = binary.BigEndian.AppendUint64(append(appendSymbol(b, annotationOriginalID), 0x81), m.messages.at(mi).seq)
+		b = binary.BigEndian.AppendUint64(append(appendSymbol(b, annotationOriginalID), 0x81), st.messages.at(mi).seq)
 		count += 6
 	}
 	if reason == reasonExpired {
-		b = binary.BigEndian.AppendUint64(append(appendSymbol(b, annotationActualExpiry), 0x81), uint64(m.civil.now))
+		b = binary.BigEndian.AppendUint64(append(appendSymbol(b, annotationActualExpiry), 0x81), uint64(st.cluster.civil.now))
 		count += 2
 	}
 	return mergeOverlay(before, wrapMap(b, count))
@@ -65,15 +67,15 @@ func appendDeaths(dst, deaths []byte, n int) []byte {
 }
 
 // death returns one death as an encoded map. hops is its place in a run of automatic moves, or 0 if it is not one.
-func (m *Machine) death(s *subscription, d *delivery, reason, said string, hops uint32) []byte {
+func (st *messageStore) death(s *subscription, d *delivery, reason, said string, hops uint32) []byte {
 	var b []byte
 	b = appendSymbol(appendSymbol(b, "reason"), reason)
 	b = appendText(appendSymbol(b, "queue"), s.fullName())
 	b = binary.BigEndian.AppendUint32(append(appendSymbol(b, "count"), 0x70), d.count)
 	b = binary.BigEndian.AppendUint32(append(appendSymbol(b, "failures"), 0x70), d.failures)
-	b = binary.BigEndian.AppendUint64(append(appendSymbol(b, "time"), 0x83), uint64(m.civil.now))
+	b = binary.BigEndian.AppendUint64(append(appendSymbol(b, "time"), 0x83), uint64(st.cluster.civil.now))
 	n := 10
-	if node := m.record.Node; node != 0 {
+	if node := st.entry.record.Node; node != 0 {
 		b = binary.BigEndian.AppendUint64(append(appendSymbol(b, "node"), 0x80), uint64(node))
 		n += 2
 	}
@@ -85,18 +87,20 @@ func (m *Machine) death(s *subscription, d *delivery, reason, said string, hops 
 		b = binary.BigEndian.AppendUint32(append(appendSymbol(b, "hops"), 0x70), hops)
 		n += 2
 	}
-	if s.slot != 0 && m.since(command.Level3) { // several subscriptions of a topic can have one name, or none
+	if s.slot != 0 && st.cluster.since(command.Level3) { // several subscriptions of a topic can have one name, or none
 		b = binary.BigEndian.AppendUint64(append(appendSymbol(b, "subscription"), 0x80), s.id)
 		n += 2
 	}
 	return wrapMap(b, n)
 }
 
-// maxSaid is how much of a receiver's description is kept, in bytes: four of them leave room for the rest in an overlay.
+// maxSaid is how much of a receiver's description is kept, in bytes: four of them leave room for the rest in an
+// overlay.
 const maxSaid = 256
 
-// deaths are the encoded deaths that an overlay tells of, and their number, without the first where one more would be too many.
-func (m *Machine) deaths(overlay []byte) (list []byte, n int) {
+// deaths are the encoded deaths that an overlay tells of, and their number, without the first where one more would be
+// too many.
+func (st *messageStore) deaths(overlay []byte) (list []byte, n int) {
 	v := overlayValue(overlay, annotationDeath)
 	if len(v) < 9 || v[0] != 0xd0 {
 		return nil, 0

@@ -69,7 +69,7 @@ func (b *bundle) ended() (all []string) {
 }
 
 func (b *bundle) containerOf(local uint64) string {
-	for _, c := range b.m.conns {
+	for _, c := range b.m.clients.conns {
 		if c.local == local {
 			return c.client.key.container
 		}
@@ -195,22 +195,22 @@ func TestTemporaryNames(t *testing.T) {
 	seen := make(map[string]bool)
 	m := New(testGroup)
 	for history := range uint16(3) {
-		m.history = history
+		m.cluster.history = history
 		for inc := range command.Incarnation(100) {
-			name := m.temporaryName(command.DynamicQueue, inc)
+			name := m.addresses.temporaryName(command.DynamicQueue, inc)
 			if seen[name] || !command.IsTemporary(name) || validName(name) || len(name) != len(command.TemporaryQueuePrefix)+33 {
 				t.Fatalf("%q", name)
 			}
 			seen[name] = true
 		}
 	}
-	queue, topic := m.temporaryName(command.DynamicQueue, 1), m.temporaryName(command.DynamicTopic, 1)
+	queue, topic := m.addresses.temporaryName(command.DynamicQueue, 1), m.addresses.temporaryName(command.DynamicTopic, 1)
 	if !strings.HasPrefix(topic, command.TemporaryTopicPrefix) || queue[len(queue)-16:] == topic[len(topic)-16:] {
 		t.Fatalf("%q and %q", queue, topic)
 	}
-	before := m.temporaryName(command.DynamicQueue, 1)
-	m.userSeed[0]++
-	if after := m.temporaryName(command.DynamicQueue, 1); after == before {
+	before := m.addresses.temporaryName(command.DynamicQueue, 1)
+	m.access.userSeed[0]++
+	if after := m.addresses.temporaryName(command.DynamicQueue, 1); after == before {
 		t.Fatal("the seed is no part of it")
 	}
 }
@@ -337,7 +337,7 @@ func TestTemporaryRefusals(t *testing.T) {
 	p.do(1, &command.SenderEnd{Conn: p.id, Link: 10})
 	p.temporarySender(10)
 	p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndSilent})
-	if n := len(b.m.byInc); n != 0 {
+	if n := len(b.m.addresses.byInc); n != 0 {
 		t.Fatalf("%d queues are left", n)
 	}
 }
@@ -390,7 +390,7 @@ func TestTemporaryDeadLetters(t *testing.T) {
 		p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
 	}
 	b.wantDepth("DLQ.temp-queue", 2, 0)
-	if n := len(b.m.byInc); n != 1 {
+	if n := len(b.m.addresses.byInc); n != 1 {
 		t.Fatalf("%d queues", n)
 	}
 }

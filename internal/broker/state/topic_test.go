@@ -26,14 +26,14 @@ func TestNoLocalBehindTheCursor(t *testing.T) {
 	open(2, false)
 	p.send("t", "own", "own again")
 	q.send("t", "b")
-	if info, _ := b.m.Queue("t"); info.Depth != 4 || b.m.byName["t"].marks != 2 {
-		t.Errorf("%+v, %d marks", info, b.m.byName["t"].marks)
+	if info, _ := b.m.Queue("t"); info.Depth != 4 || b.m.addresses.byName["t"].marks != 2 {
+		t.Errorf("%+v, %d marks", info, b.m.addresses.byName["t"].marks)
 	}
 	p.allow(1, 9)
 	b.wantDelivered("a/0", "b/0")
 	p.allow(2, 9)
 	b.wantDelivered("own/0", "own again/0", "b/0")
-	if n := b.m.byName["t"].marks; n != 0 {
+	if n := b.m.addresses.byName["t"].marks; n != 0 {
 		t.Errorf("%d marks are left", n)
 	}
 }
@@ -48,23 +48,23 @@ func TestTopicMessageGoesWithTheLast(t *testing.T) {
 	p.send("t", "a")
 	ref := b.refs()[0]
 	for n := range uint32(3) {
-		if b.m.messages.live() != 1 {
-			t.Fatalf("%d messages are stored, and %d have read it", b.m.messages.live(), n)
+		if b.m.store.messages.live() != 1 {
+			t.Fatalf("%d messages are stored, and %d have read it", b.m.store.messages.live(), n)
 		}
 		p.settle(n+1, command.Accepted, ref)
 	}
-	if b.m.messages.live() != 0 {
+	if b.m.store.messages.live() != 0 {
 		t.Error("it is still there")
 	}
 	p.send("t", "b")
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true})
-	if b.m.messages.live() != 1 {
+	if b.m.store.messages.live() != 1 {
 		t.Fatal("it went with who didn't read it")
 	}
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 3, Closed: true})
 	b.tick(0)
-	if b.m.messages.live() != 0 || len(b.m.subscriptionByID) != 0 {
+	if b.m.store.messages.live() != 0 || len(b.m.addresses.subscriptionByID) != 0 {
 		t.Error("something is left of subscriptions that are over")
 	}
 }
@@ -72,7 +72,7 @@ func TestTopicMessageGoesWithTheLast(t *testing.T) {
 // A subscription that was unsubscribed ends with the last message that somebody still holds, also where that one becomes a dead letter.
 func TestLastOfASubscriptionIsRejected(t *testing.T) {
 	b := newBundle(t)
-	b.m.maxSteps, b.m.leastSteps = 6, 4 // the rest is a job
+	b.m.entry.maxSteps, b.m.entry.leastSteps = 6, 4 // the rest is a job
 	p := b.connect(1, "p")
 	shared := func(s *command.Subscription) { s.Shared = true }
 	p.subscribed(1, "t", "n", shared)
@@ -87,7 +87,7 @@ func TestLastOfASubscriptionIsRejected(t *testing.T) {
 	for b.m.Next().Job {
 		b.tick(1)
 	}
-	if n := len(b.m.byName["t"].subs); n != 0 {
+	if n := len(b.m.addresses.byName["t"].subs); n != 0 {
 		t.Fatalf("%d subscriptions are left", n)
 	}
 	b.wantDepth("DLQ.t", 1, 0)

@@ -5,25 +5,41 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
+// transactions checks, commits, prepares and rolls back transactions. It has no data of its own.
+type transactions struct {
+	entry      *entry
+	cluster    *clusterState
+	totals     *totals
+	access     *accessControl
+	branches   *branchTable
+	addresses  *addressTable
+	links      *linkTable
+	store      *messageStore
+	duplicates *duplicateTable
+	admission  *admission
+	dispatcher *dispatcher
+	sessions   *sessionTable
+}
+
 // checkCommit looks first for the outcome record, then at the number of operations,
 // then at the operations [2.1]. What it finds stands in the plan: the standing, and
 // the reason why an undecided transaction can't commit.
-func (m *Machine) checkCommit(c *command.Commit, p *plan) verdict {
+func (tr *transactions) checkCommit(c *command.Commit, p *plan) verdict {
 	p.standing = undecided
 	if !c.Tx.IsZero() {
-		if v := m.checkTagged(c.Tx, c.Named, &c.Known, p); v != act {
+		if v := tr.checkTagged(c.Tx, c.Named, &c.Known, p); v != act {
 			return v
 		}
 	}
 	if p.standing == undecided {
-		p.reason = m.checkOperations(c, p)
+		p.reason = tr.checkOperations(c, p)
 	}
 	return act
 }
 
 // checkTagged finds a tagged transaction's standing and who may decide it.
-func (m *Machine) checkTagged(tx command.TxID, named bool, known *command.Known, p *plan) verdict {
-	p.standing = m.stand(tx, p)
+func (tr *transactions) checkTagged(tx command.TxID, named bool, known *command.Known, p *plan) verdict {
+	p.standing = tr.sessions.stand(tx, p)
 	s := p.session
 	switch {
 	case p.standing == noStanding:
@@ -41,7 +57,7 @@ func (m *Machine) checkTagged(tx command.TxID, named bool, known *command.Known,
 }
 
 // checkOperations is why the transaction can't commit, "" where it can.
-func (m *Machine) checkOperations(c *command.Commit, p *plan) string {
+func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	if c.Operations >= 0 && c.Operations != int64(c.Counted) && !mutant.On(mutant.OperationCount) {
 		return command.ReasonIncomplete
 	}
@@ -55,16 +71,16 @@ func (m *Machine) checkOperations(c *command.Commit, p *plan) string {
 	if total > command.MaxTxBytes {
 		return command.ReasonTooLarge
 	}
-	if !m.allHeld(p.conn, c.Settles) {
+	if !tr.allHeld(p.conn, c.Settles) {
 		return command.ReasonDeliveryLost
 	}
 	for i := range c.Sends {
 		s := &c.Sends[i]
-		if _, no := m.target(s.Target, s.Address, s.Routing, s.Create, len(s.Message)); no != nil {
+		if _, no := tr.addresses.target(s.Target, s.Address, s.Routing, s.Create, len(s.Message)); no != nil {
 			return p.rollBack(command.ReasonRefused, i, no)
 		}
 	}
-	p.ids = m.checkIDs(c, &p.conn.client.key)
+	p.ids = tr.duplicates.checkIDs(c, &p.conn.client.key)
 	stores := false
 	for i := range p.ids {
 		if !p.ids[i].known {
@@ -76,12 +92,12 @@ func (m *Machine) checkOperations(c *command.Commit, p *plan) string {
 	if !stores {
 		return ""
 	}
-	no := m.noRoom()
+	no := tr.totals.noRoom()
 	if no == nil {
-		no = m.commitOverflow(c, p)
+		no = tr.admission.commitOverflow(c, p)
 	}
 	if no == nil && p.conn.account.limited() {
-		no = m.commitOverQuota(c, p)
+		no = tr.admission.commitOverQuota(c, p)
 	}
 	if no != nil {
 		return p.rollBack(command.ReasonLimit, -1, no)
@@ -90,24 +106,24 @@ func (m *Machine) checkOperations(c *command.Commit, p *plan) string {
 }
 
 // allHeld says that each settlement names another delivery that its link holds.
-func (m *Machine) allHeld(c *conn, settles []command.TxSettle) bool {
+func (tr *transactions) allHeld(c *conn, settles []command.TxSettle) bool {
 	n := 0
 	for ; n < len(settles); n++ {
-		di := m.held(c.links[settles[n].Link], settles[n].Ref)
-		if di == 0 || m.deliveries.at(di).flags&deliveryMarked != 0 {
+		di := tr.store.held(c.links[settles[n].Link], settles[n].Ref)
+		if di == 0 || tr.store.deliveries.at(di).flags&deliveryMarked != 0 {
 			break
 		}
-		m.deliveries.at(di).flags |= deliveryMarked
+		tr.store.deliveries.at(di).flags |= deliveryMarked
 	}
 	for i := range n {
-		di := m.held(c.links[settles[i].Link], settles[i].Ref)
-		m.deliveries.at(di).flags &^= deliveryMarked
+		di := tr.store.held(c.links[settles[i].Link], settles[i].Ref)
+		tr.store.deliveries.at(di).flags &^= deliveryMarked
 	}
 	return n == len(settles)
 }
 
 // changeCommit decides: all or nothing. With an xid it prepares what could commit.
-func (m *Machine) changeCommit(c *command.Commit, xid string, p *plan) {
+func (tr *transactions) changeCommit(c *command.Commit, xid string, p *plan) {
 	outcome, reason := p.verdictOf(c.Named)
 	s := p.session
 	if p.standing == undecided {
@@ -117,28 +133,28 @@ func (m *Machine) changeCommit(c *command.Commit, xid string, p *plan) {
 		} else if xid != "" {
 			outcome = command.TxPrepared
 		}
-		m.count(outcome)
+		tr.totals.count(outcome)
 		if s != nil {
-			m.decide(s, c.Tx.Number(), outcome, reason)
+			tr.sessions.decide(s, c.Tx.Number(), outcome, reason)
 		}
 		if p.conn.account.quotas.SendRate != 0 && len(c.Sends) > 0 {
-			m.meterSends(p.conn.account, p.conn, len(c.Sends))
+			tr.access.meterSends(p.conn.account, p.conn, len(c.Sends))
 		}
 	}
 	if s != nil {
-		m.noteUse(s, c.Named, c.Tx.Number(), &c.Known)
+		tr.noteUse(s, c.Named, c.Tx.Number(), &c.Known)
 	}
 	switch {
 	case outcome == command.TxPrepared && p.standing == undecided:
-		m.prepare(c, xid, p)
+		tr.prepare(c, xid, p)
 	case outcome != command.TxCommitted:
-		m.giveSettled(p.conn, c.Settles, reason, p.cause, p.firstTime(c.Named))
+		tr.giveSettled(p.conn, c.Settles, reason, p.cause, p.firstTime(c.Named))
 	case p.standing == undecided:
-		m.carryOut(c, p)
+		tr.carryOut(c, p)
 	}
-	m.tellDecided(p.conn, c.Request, c.Tx, outcome, reason)
+	tr.tellDecided(p.conn, c.Request, c.Tx, outcome, reason)
 	if p.cause != nil {
-		m.effects[len(m.effects)-1].Detail = p.cause
+		tr.entry.effects[len(tr.entry.effects)-1].Detail = p.cause
 	}
 }
 
@@ -164,35 +180,35 @@ func (p *plan) verdictOf(named bool) (command.TxOutcome, string) {
 }
 
 // carryOut applies the operations of a transaction that commits.
-func (m *Machine) carryOut(c *command.Commit, p *plan) {
+func (tr *transactions) carryOut(c *command.Commit, p *plan) {
 	for i := range c.Settles {
 		s := &c.Settles[i]
 		l := p.conn.links[s.Link]
-		m.settle(l, m.held(l, s.Ref), &s.Disposition)
-		m.steps++
+		tr.dispatcher.settle(l, tr.store.held(l, s.Ref), &s.Disposition)
+		tr.entry.steps++
 	}
 	for i := range c.Sends {
 		if mutant.On(mutant.HalfCommit) && i > 0 && i == len(c.Sends)-1 {
 			break
 		}
 		if p.ids[i].known {
-			m.counters.Duplicates++
-			m.steps++
+			tr.totals.counters.Duplicates++
+			tr.entry.steps++
 			continue
 		}
 		s, sender := &c.Sends[i], p.conn.account
-		a := m.relayed(s.Target, s.Address, s.Routing, sender)
-		if m.storeSend(a, s.Message, &p.conn.client.key, sender.payer()) {
-			m.rememberID(a, p.ids[i])
+		a := tr.addresses.relayed(s.Target, s.Address, s.Routing, sender)
+		if tr.admission.storeSend(a, s.Message, &p.conn.client.key, sender.payer()) {
+			tr.duplicates.rememberID(a, p.ids[i])
 		}
 	}
 }
 
 // giveSettled returns what a rolled-back transaction had settled: where the receiver
 // has settled it or its link has ended, to its place; else it stays with the link, its
-// attempt counted (AMQP 4.4.2, C8), unless this is a repeat. A rollback for want of room isn't the message's failure: on full disks
-// consumers try again and again, and what they try is no poison (C13, [8.5]).
-func (m *Machine) giveSettled(
+// attempt counted (AMQP 4.4.2, C8), unless this is a repeat. A rollback for want of room isn't the message's failure:
+// on full disks consumers try again and again, and what they try is no poison (C13, [8.5]).
+func (tr *transactions) giveSettled(
 	c *conn, settles []command.TxSettle, reason string, cause *command.CommitRefusal, first bool,
 ) {
 	for i := range settles {
@@ -203,15 +219,15 @@ func (m *Machine) giveSettled(
 			g = giveCounted
 		}
 		l := c.links[s.Link]
-		di := m.held(l, s.Ref)
-		m.steps++
+		di := tr.store.held(l, s.Ref)
+		tr.entry.steps++
 		switch {
 		case di == 0, mutant.On(mutant.RollbackKeeps):
 		case s.Settled || l.ended:
-			m.giveBack(l, di, g)
+			tr.dispatcher.giveBack(l, di, g)
 		case first:
-			m.charge(m.deliveries.at(di), g)
-			m.markDelivery(di)
+			tr.dispatcher.charge(tr.store.deliveries.at(di), g)
+			tr.store.markDelivery(di)
 		}
 	}
 }
@@ -221,40 +237,34 @@ func (m *Machine) giveSettled(
 func (p *plan) firstTime(named bool) bool { return p.standing == undecided || named }
 
 // noteUse takes the client's acknowledgements, or a token's by use.
-func (m *Machine) noteUse(s *session, named bool, number uint64, known *command.Known) {
+func (tr *transactions) noteUse(s *session, named bool, number uint64, known *command.Known) {
 	switch {
 	case s.ended:
 	case named:
-		m.useToken(s, number)
+		tr.sessions.useToken(s, number)
 	default:
-		m.acknowledge(s, known)
+		tr.sessions.acknowledge(s, known)
 	}
 }
 
-func (m *Machine) count(outcome command.TxOutcome) {
-	if outcome == command.TxCommitted {
-		m.counters.Committed++
-	} else if outcome == command.TxRolledBack {
-		m.counters.RolledBack++
-	}
+func (tr *transactions) tellDecided(
+	c *conn, request uint64, tx command.TxID, outcome command.TxOutcome, reason string,
+) {
+	e := tr.entry.tell(c, command.EffectDecided)
+	e.Request, e.Tx, e.Outcome, e.Reason, e.Civil = request, tx, outcome, reason, tr.cluster.civil.now
 }
 
-func (m *Machine) tellDecided(c *conn, request uint64, tx command.TxID, outcome command.TxOutcome, reason string) {
-	e := m.tell(c, command.EffectDecided)
-	e.Request, e.Tx, e.Outcome, e.Reason, e.Civil = request, tx, outcome, reason, m.civil.now
-}
-
-func (m *Machine) checkRollback(c *command.Rollback, p *plan) verdict {
+func (tr *transactions) checkRollback(c *command.Rollback, p *plan) verdict {
 	p.standing = undecided
 	if c.Tx.IsZero() {
 		return act
 	}
-	return m.checkTagged(c.Tx, c.Named, &c.Known, p)
+	return tr.checkTagged(c.Tx, c.Named, &c.Known, p)
 }
 
 // changeRollback records the rollback, unless there is a record: then that is the
 // answer (C10).
-func (m *Machine) changeRollback(c *command.Rollback, p *plan) {
+func (tr *transactions) changeRollback(c *command.Rollback, p *plan) {
 	outcome, reason := p.verdictOf(c.Named)
 	s := p.session
 	if p.standing == undecided {
@@ -262,18 +272,18 @@ func (m *Machine) changeRollback(c *command.Rollback, p *plan) {
 		if reason == "" {
 			reason = command.ReasonClient
 		}
-		m.count(outcome)
+		tr.totals.count(outcome)
 		if s != nil {
-			m.decide(s, c.Tx.Number(), outcome, reason)
+			tr.sessions.decide(s, c.Tx.Number(), outcome, reason)
 		}
 	}
 	if s != nil {
-		m.noteUse(s, c.Named, c.Tx.Number(), &c.Known)
+		tr.noteUse(s, c.Named, c.Tx.Number(), &c.Known)
 	}
 	if outcome != command.TxCommitted {
-		m.giveSettled(p.conn, c.Settles, reason, p.cause, p.firstTime(c.Named))
+		tr.giveSettled(p.conn, c.Settles, reason, p.cause, p.firstTime(c.Named))
 	}
 	if c.Request != 0 {
-		m.tellDecided(p.conn, c.Request, c.Tx, outcome, cut(reason, 1024))
+		tr.tellDecided(p.conn, c.Request, c.Tx, outcome, cut(reason, 1024))
 	}
 }

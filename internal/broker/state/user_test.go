@@ -92,7 +92,7 @@ func TestUserDeletedWhileConnected(t *testing.T) {
 	if e := b.one(command.EffectConnEnded); e.Node != 1 || e.Local != alice.local || e.Refusal == nil || e.Refusal.Condition != condUnauthorized {
 		t.Errorf("ended: %+v", e)
 	}
-	if b.m.conns[alice.id] != nil || b.m.conns[bob.id] == nil || b.m.conns[nobody.id] == nil {
+	if b.m.clients.conns[alice.id] != nil || b.m.clients.conns[bob.id] == nil || b.m.clients.conns[nobody.id] == nil {
 		t.Error("want alice's connection ended, and no other")
 	}
 	b.wantDepth("q", 1, 0)
@@ -113,10 +113,11 @@ func TestUserDeletedWhileConnected(t *testing.T) {
 func TestUsersAreBounded(t *testing.T) {
 	m := New(testGroup)
 	for i := range maxUsers {
-		m.users[strings.Repeat("n", 1+i%64)+string(rune('A'+i/64))] = &user{}
+		m.access.users[strings.Repeat("n", 1+i%64)+string(rune('A'+i/64))] = &user{}
 	}
 	var p plan
-	if v := m.checkUserPut(&command.UserPut{Rule: command.UserNew, Name: "more"}, &p); v != refuse || p.refusal.Condition != condLimit {
+	if v := m.access.checkUserPut(&command.UserPut{Rule: command.UserNew, Name: "more"}, &p); v != refuse ||
+		p.refusal.Condition != condLimit {
 		t.Errorf("one more: %v %+v", v, p.refusal)
 	}
 }
@@ -127,7 +128,7 @@ func TestUserOfANewerVersion(t *testing.T) {
 	b.do(1, &command.UserPut{Request: 7, Rule: command.UserNew, Name: "alice", Keys: someKeys(1)})
 	key := string(append(appendKey(nil, testGroup, keyUser), "alice"...))
 	value := []byte(b.disk.kv[key])
-	value[len(putInt(nil, b.m.civil.now))] = 2
+	value[len(putInt(nil, b.m.cluster.civil.now))] = 2
 	b.disk.kv[key] = string(value)
 	if _, err := Load(testGroup, b.disk.next(testGroup)); err == nil || !strings.Contains(err.Error(), "newer version") {
 		t.Errorf("%v", err)

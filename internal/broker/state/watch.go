@@ -1,16 +1,14 @@
 package state
 
-import (
-	"cmp"
+import "github.com/oncemq/oncemq/internal/broker/command"
 
-	"github.com/oncemq/oncemq/internal/broker/command"
-)
-
-// What this file keeps is for those who watch. It is neither stored nor the same on all nodes, and no decision may look at it.
+// What this file keeps is for those who watch. It is neither stored nor the same on all nodes, and no decision may look
+// at it.
 
 // Traffic counts messages since this machine was loaded.
 type Traffic struct {
-	// Stored came to an address, Delivered were handed out, Redelivered of them not for the first time, Consumed were settled for good.
+	// Stored came to an address, Delivered were handed out, Redelivered of them not for the first time, Consumed were
+	// settled for good.
 	Stored, Delivered, Redelivered, Consumed uint64
 }
 
@@ -21,40 +19,34 @@ func (t *Traffic) deliver(first bool) {
 }
 
 // Traffic is that of all addresses, deleted ones included.
-func (m *Machine) Traffic() Traffic { return m.traffic }
-
-// second is the moment of this entry as ages go by it: it doesn't jump when civil time is set.
-func (m *Machine) second() uint32 { return uint32(m.civil.kept() / 1000) }
+func (m *Machine) Traffic() Traffic { return m.totals.traffic }
 
 // cameTogether is how many neighbours share one stamp: one for each would cost a tenth more memory.
 const cameTogether = 8
 
-// stamp notes when a message comes to a place, unless one before it waits, with which it shares the stamp: it counts as that old.
+// stamp notes when a message comes to a place, unless one before it waits, with which it shares the stamp: it counts as
+// that old.
 func (c *chunk) stamp(place uint64, second uint32) {
 	if at := place / cameTogether; [cameTogether]uint32(c.message[at*cameTogether:]) == [cameTogether]uint32{} {
 		c.came[at] = second
 	}
 }
 
-// age is how many seconds ago a second was, at the civil time now in ms. The log's own time stands still while nothing happens.
-func (m *Machine) age(second uint32, now int64) uint64 {
-	return uint64(max(0, (m.civil.kept()+max(0, now-m.civil.now))/1000-int64(second)))
-}
-
 // Ages are in seconds, 0 where there is no such message. What was there when the machine was loaded counts from then.
 type Ages struct {
-	// Waiting is that of the oldest among the messages that are next, Unsettled for how long a delivery has been the oldest of its link [8.9].
+	// Waiting is that of the oldest among the messages that are next, Unsettled for how long a delivery has been the
+	// oldest of its link [8.9].
 	Waiting, Unsettled uint64
 }
 
 // ages raises x to those of a subscription.
 func (m *Machine) ages(x *Ages, s *subscription, now int64) {
 	look := func(seq uint64) {
-		if c := m.chunk(s.address, seq>>chunkBits); c != 0 {
-			k := m.chunks.at(c)
+		if c := m.store.chunk(s.address, seq>>chunkBits); c != 0 {
+			k := m.store.chunks.at(c)
 			for i := seq & (chunkSize - 1); i < chunkSize; i++ {
 				if k.message[i] != 0 {
-					x.Waiting = max(x.Waiting, m.age(k.came[i/cameTogether], now))
+					x.Waiting = max(x.Waiting, m.cluster.age(k.came[i/cameTogether], now))
 					return
 				}
 			}
@@ -69,15 +61,8 @@ func (m *Machine) ages(x *Ages, s *subscription, now int64) {
 		}
 	}
 	for _, l := range s.links {
-		x.Unsettled = max(x.Unsettled, m.unsettledFor(l, now))
+		x.Unsettled = max(x.Unsettled, m.cluster.unsettledFor(l, now))
 	}
-}
-
-func (m *Machine) unsettledFor(l *link, now int64) uint64 {
-	if l.first == 0 {
-		return 0
-	}
-	return m.age(cmp.Or(l.since, m.loaded), now)
 }
 
 // Watched is a queue or a topic with what goes on there.
@@ -93,7 +78,7 @@ type Watched struct {
 
 func (m *Machine) watch(a *address, now int64) Watched {
 	w := Watched{QueueInfo: a.info(), Traffic: a.traffic, Paused: a.pause != nil, Full: a.holding, Temporary: a.owned()}
-	w.Refusing = m.refusing(a)
+	w.Refusing = m.admission.refusing(a)
 	if !a.topic {
 		m.ages(&w.Ages, a.queue, now)
 	}
@@ -107,7 +92,7 @@ func (m *Machine) watch(a *address, now int64) Watched {
 
 // Watch is the address of that name at the civil time now, in ms.
 func (m *Machine) Watch(name string, now int64) (w Watched, ok bool) {
-	if a := m.byName[name]; a != nil {
+	if a := m.addresses.byName[name]; a != nil {
 		return m.watch(a, now), true
 	}
 	return w, false
@@ -115,8 +100,8 @@ func (m *Machine) Watch(name string, now int64) (w Watched, ok bool) {
 
 // WatchAll is Watch of every address, in no order: entries wait meanwhile, so sorting is the caller's.
 func (m *Machine) WatchAll(now int64) []Watched {
-	all := make([]Watched, 0, len(m.byName))
-	for _, a := range m.addresses {
+	all := make([]Watched, 0, len(m.addresses.byName))
+	for _, a := range m.addresses.bySlot {
 		if a != nil && !a.dying {
 			all = append(all, m.watch(a, now))
 		}
@@ -139,7 +124,7 @@ type SubscriptionInfo struct {
 
 // Subscriptions lists those of all topics, in no order; now is as for Watch.
 func (m *Machine) Subscriptions(now int64) (all []SubscriptionInfo) {
-	for _, s := range m.subscriptions {
+	for _, s := range m.addresses.subscriptions {
 		if s == nil || s.over() {
 			continue
 		}
@@ -166,11 +151,14 @@ type LinkInfo struct {
 
 // Links lists the consumers that haven't ended, in no order; now is as for Watch.
 func (m *Machine) Links(now int64) (all []LinkInfo) {
-	for _, l := range m.links {
+	for _, l := range m.links.bySlot {
 		if l == nil || l.ended || l.ending != 0 {
 			continue
 		}
-		x := LinkInfo{Name: l.name, Address: l.sub.address.name, Selector: l.filter != nil || l.sub.filter != nil, Allowance: l.messages, Held: l.held, Unsettled: m.unsettledFor(l, now)}
+		x := LinkInfo{
+			Name: l.name, Address: l.sub.address.name, Selector: l.filter != nil ||
+				l.sub.filter != nil, Allowance: l.messages, Held: l.held, Unsettled: m.cluster.unsettledFor(l, now),
+		}
 		if l.conn != nil {
 			x.Conn = l.conn.info()
 		}
@@ -180,5 +168,8 @@ func (m *Machine) Links(now int64) (all []LinkInfo) {
 }
 
 func (c *conn) info() ConnInfo {
-	return ConnInfo{Conn: c.id, Node: c.node, Local: c.local, Principal: c.client.key.principal, ContainerID: c.client.key.container, Links: len(c.links)}
+	return ConnInfo{
+		Conn: c.id, Node: c.node, Local: c.local, Principal: c.client.key.principal,
+		ContainerID: c.client.key.container, Links: len(c.links),
+	}
 }

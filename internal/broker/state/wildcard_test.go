@@ -30,13 +30,13 @@ func wildcardExpression(name string) *regexp.Regexp {
 // verifyFeeds checks that a topic is fed to the addresses that match, each once.
 func (m *Machine) verifyFeeds(a *address) error {
 	var want []*address
-	for _, inc := range sortedKeys(m.byInc) {
-		w := m.byInc[inc]
+	for _, inc := range sortedKeys(m.addresses.byInc) {
+		w := m.addresses.byInc[inc]
 		if w.wildcard && !w.dying && a.topic && !a.wildcard && !a.owned() && (a.name[0] == '$') == (w.name[0] == '$') && wildcardExpression(w.name).MatchString("."+a.name) {
 			want = append(want, w)
 		}
 	}
-	if got := m.feeds(a); !slices.Equal(got, want) {
+	if got := m.addresses.feeds(a); !slices.Equal(got, want) {
 		return fmt.Errorf("%q is fed to %d addresses, %d match", a.name, len(got), len(want))
 	}
 	return nil
@@ -105,7 +105,7 @@ func TestWildcardsKeepTheirOwn(t *testing.T) {
 	b.wantDepth("DLQ.a.*", 1, 0)
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true, Terminus: true})
 	b.tick(1)
-	if _, ok := b.m.Queue("a.*"); ok || len(b.m.wildcards.all) != 1 {
+	if _, ok := b.m.Queue("a.*"); ok || len(b.m.addresses.wildcards.all) != 1 {
 		t.Fatal("nobody subscribes to a.*, and it is there")
 	}
 	b.wantBodies(2)
@@ -149,8 +149,8 @@ func TestWildcardsAreLikeOthers(t *testing.T) {
 	b.tick(600)
 	counts(4, 1) // 2: what is brief has gone
 	b.tick(1000)
-	if n := len(b.all); n == 0 || b.m.counters.ExpiredMessages != 1 {
-		t.Errorf("%d expired", b.m.counters.ExpiredMessages)
+	if n := len(b.all); n == 0 || b.m.totals.counters.ExpiredMessages != 1 {
+		t.Errorf("%d expired", b.m.totals.counters.ExpiredMessages)
 	}
 }
 

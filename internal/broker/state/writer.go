@@ -3,8 +3,31 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
+
+// writer passes an entry's changes to the disk and keeps the digest of them. Every part may use its buffers and note
+// deletions in it.
+type writer struct {
+	group    uint16         // the prefix of all keys
+	out      Changes        // of this entry
+	digest   uint64         // after the last entry
+	hash     *xxhash.Digest // of this entry
+	keyBuf   []byte         // scratch
+	valueBuf []byte         // scratch
+
+	deletions deletions
+}
+
+// deletions lists the keys that the current entry deletes. flush deletes them before it writes anything.
+type deletions struct {
+	// gone holds the keys to be deleted, one after the other, and goneEnds their ends.
+	gone     []byte
+	goneEnds []int
+	ranges   []keyRange
+}
 
 // object is the book-keeping of a thing with a key of its own.
 type object struct {
@@ -22,220 +45,43 @@ func (o *object) mark() bool {
 	return true
 }
 
-// dirty is what an entry has touched. flush writes what is left of it at the entry's
-// end, so that what comes and goes within one entry costs no key.
-type dirty struct {
-	cluster       bool
-	configuration bool
-	members       []*member
-	tokens        []*joinToken
-	nodes         []*node
-	parts         []*node
-	seed          bool
-	users         []*user
-	access        []*access
-	sendClocks    []*account
-	pauses        []*pause
-	policies      []*policy
-	conns         []*conn
-	sessions      []*session
-	progress      []*session
-	outcomes      []outcomeAt
-	branches      []*branch
-	streams       []*stream
-	refusals      []refusalAt
-	senders       []*sender
-	windows       []*window
-	ids           []*window // with ids to be written
-	duplicates    []*duplicateWindow
-	remembered    []*duplicateWindow // with ids that have no key yet
-	results       []*results
-	kept          []resultAt
-	addresses     []*address
-	places        []*address
-	subscriptions []*subscription
-	positions     []*subscription
-	links         []*link
-	allowances    []*link
-	groups        []groupAt
-	sweeps        []*sweep
-	created       []createdMessage
-	overlays      []messageAt
-	arrived       []messageAt
-	values        []valueAt
-	deliveries    []uint32
-	freed         []uint32 // deliveries to be released
-	// gone are keys to be deleted, one behind the other; goneEnds are their ends. Ranges
-	// likewise.
-	gone     []byte
-	goneEnds []int
-	ranges   []keyRange
-}
-
-type outcomeAt struct {
-	session *session
-	number  uint64
-}
-
-type refusalAt struct {
-	stream *stream
-	number uint64
-}
-
-type resultAt struct {
-	results *results
-	key     resultKey
-}
-
-type messageAt struct {
-	address *address
-	seq     uint64
-}
-
-type createdMessage struct {
-	index   uint32 // slab index
-	gone    bool   // dropped in the same entry
-	payload []byte // nil for a dead letter
-	body    origin // of one that is gone: its body stays if others have it, too
-}
-
-func (m *Machine) markNode(n *node) {
-	if n.mark() {
-		m.dirty.nodes = append(m.dirty.nodes, n)
-	}
-}
-
-func (m *Machine) markConn(c *conn) {
-	if c.mark() {
-		m.dirty.conns = append(m.dirty.conns, c)
-	}
-}
-
-func (m *Machine) markSession(s *session) {
-	if s.mark() {
-		m.dirty.sessions = append(m.dirty.sessions, s)
-	}
-}
-
-func (m *Machine) markProgress(s *session) {
-	if s.progress.mark() {
-		m.dirty.progress = append(m.dirty.progress, s)
-	}
-}
-
-func (m *Machine) markStream(s *stream) {
-	if s.mark() {
-		m.dirty.streams = append(m.dirty.streams, s)
-	}
-}
-
-func (m *Machine) markSender(s *sender) {
-	if s.mark() {
-		m.dirty.senders = append(m.dirty.senders, s)
-	}
-}
-
-func (m *Machine) markResults(r *results) {
-	if r.mark() {
-		m.dirty.results = append(m.dirty.results, r)
-	}
-}
-
-func (m *Machine) markAddress(a *address) {
-	if a.mark() {
-		m.dirty.addresses = append(m.dirty.addresses, a)
-	}
-}
-
-func (m *Machine) markPlace(a *address) {
-	if a.place.mark() {
-		m.dirty.places = append(m.dirty.places, a)
-	}
-}
-
-func (m *Machine) markSubscription(s *subscription) {
-	if s.mark() {
-		m.dirty.subscriptions = append(m.dirty.subscriptions, s)
-	}
-}
-
-// markPosition is for what moves in a subscription: a queue's stands in its address's place.
-func (m *Machine) markPosition(s *subscription) {
-	switch {
-	case s.slot == 0:
-		m.markPlace(s.address)
-	case s.position.mark():
-		m.dirty.positions = append(m.dirty.positions, s)
-	}
-}
-
-func (m *Machine) markLink(l *link) {
-	if l.mark() {
-		m.dirty.links = append(m.dirty.links, l)
-	}
-}
-
-func (m *Machine) markAllowance(l *link) {
-	if l.allow.mark() {
-		m.dirty.allowances = append(m.dirty.allowances, l)
-	}
-}
-
-func (m *Machine) markCreated(index uint32, payload []byte) {
-	m.traffic.Stored++
-	m.addresses[m.messages.at(index).address].traffic.Stored++
-	m.dirty.created = append(m.dirty.created, createdMessage{index: index, payload: payload})
-	m.messages.at(index).fresh = uint32(len(m.dirty.created))
-}
-
-// markMessage notes that a message's record has changed.
-func (m *Machine) markMessage(a *address, mi uint32) {
-	m.dirty.arrived = append(m.dirty.arrived, messageAt{a, m.messages.at(mi).seq})
-}
-
-func (m *Machine) markDelivery(di uint32) {
-	d := m.deliveries.at(di)
-	if d.flags&deliveryDirty == 0 {
-		d.flags |= deliveryDirty
-		m.dirty.deliveries = append(m.dirty.deliveries, di)
-	}
-}
-
 // deleteKey notes that the key built from the end of the last one on has to go.
-func (m *Machine) deleteKey() { m.dirty.goneEnds = append(m.dirty.goneEnds, len(m.dirty.gone)) }
-
-func (m *Machine) deleteMessageKey(kind byte, inc command.Incarnation, seq uint64) {
-	m.dirty.gone = appendMessageKey(m.dirty.gone, m.group, kind, inc, seq)
-	m.deleteKey()
+func (wr *writer) deleteKey() {
+	wr.deletions.goneEnds = append(wr.deletions.goneEnds, len(wr.deletions.gone))
 }
 
-func (m *Machine) deleteDeliveryKey(s *subscription, seq uint64) {
-	m.dirty.gone = appendDeliveryKey(m.dirty.gone, m.group, s, seq)
-	m.deleteKey()
+func (wr *writer) deleteMessageKey(kind byte, inc command.Incarnation, seq uint64) {
+	wr.deletions.gone = appendMessageKey(wr.deletions.gone, wr.group, kind, inc, seq)
+	wr.deleteKey()
 }
 
-func (m *Machine) deleteNumbered(kind byte, id, number uint64) {
-	m.dirty.gone = appendNumberedKey(m.dirty.gone, m.group, kind, id, number)
-	m.deleteKey()
+func (wr *writer) deleteDeliveryKey(s *subscription, seq uint64) {
+	wr.deletions.gone = appendDeliveryKey(wr.deletions.gone, wr.group, s, seq)
+	wr.deleteKey()
 }
 
-func (m *Machine) deleteOutcomeKey(id command.SessionID, number uint64) {
-	m.dirty.gone = appendOutcomeKey(m.dirty.gone, m.group, id, number)
-	m.deleteKey()
+func (wr *writer) deleteNumbered(kind byte, id, number uint64) {
+	wr.deletions.gone = appendNumberedKey(wr.deletions.gone, wr.group, kind, id, number)
+	wr.deleteKey()
+}
+
+func (wr *writer) deleteOutcomeKey(id command.SessionID, number uint64) {
+	wr.deletions.gone = appendOutcomeKey(wr.deletions.gone, wr.group, id, number)
+	wr.deleteKey()
 }
 
 // deleteUnder notes that all keys of a kind that begin with id have to go.
-func (m *Machine) deleteUnder(kind byte, id uint64) {
-	from := appendIDKey(nil, m.group, kind, id)
-	m.deleteRange(from, after(from))
+func (wr *writer) deleteUnder(kind byte, id uint64) {
+	from := appendIDKey(nil, wr.group, kind, id)
+	wr.deleteRange(from, after(from))
 }
 
 // keyRange are the keys from <= key < to.
 type keyRange struct{ from, to []byte }
 
 // deleteRange notes that all keys of a range have to go; the slices are kept. Puts of the same entry come later.
-func (m *Machine) deleteRange(from, to []byte) {
-	m.dirty.ranges = append(m.dirty.ranges, keyRange{from, to})
+func (wr *writer) deleteRange(from, to []byte) {
+	wr.deletions.ranges = append(wr.deletions.ranges, keyRange{from, to})
 }
 
 func appendIDKey(dst []byte, group uint16, kind byte, id uint64) []byte {
@@ -273,4 +119,113 @@ func appendResultKey(dst []byte, group uint16, id uint64, k resultKey) []byte {
 	dst = appendNumberedKey(dst, group, keyResult, id, uint64(k.inc))
 	dst = binary.BigEndian.AppendUint64(dst, k.message)
 	return binary.BigEndian.AppendUint32(dst, k.attempt)
+}
+
+// The operations of changes, as the digest sees them.
+const (
+	opPut = 1 + iota
+	opDelete
+	opDeleteRange
+)
+
+// put passes a change on and into the digest. The value is in valueBuf.
+func (wr *writer) put(key, value []byte) {
+	wr.sum(opPut, key, value)
+	wr.out.Put(key, value)
+}
+
+// insert is put for a key that is not there: what is deleted before long may then never be stored.
+func (wr *writer) insert(key, value []byte) {
+	wr.sum(opPut, key, value)
+	wr.out.Insert(key, value)
+}
+
+// save is put for a key that is there, insert for one that is not.
+func (wr *writer) save(stored bool, key, value []byte) {
+	if stored {
+		wr.put(key, value)
+	} else {
+		wr.insert(key, value)
+	}
+}
+
+func (wr *writer) del(key []byte) {
+	wr.sum(opDelete, key, nil)
+	wr.out.Delete(key)
+}
+
+func (wr *writer) sum(op byte, key, value []byte) {
+	var head [7]byte
+	head[0] = op
+	binary.BigEndian.PutUint16(head[1:], uint16(len(key)))
+	binary.BigEndian.PutUint32(head[3:], uint32(len(value)))
+	wr.hash.Write(head[:])
+	wr.hash.Write(key)
+	wr.hash.Write(value)
+}
+
+// write writes an object: its deletion if it is gone, else its value.
+func (wr *writer) write(o *object, key []byte, value func(dst []byte) []byte) {
+	o.marked = false
+	wr.keyBuf = key
+	switch {
+	case !o.gone:
+		wr.valueBuf = value(wr.valueBuf[:0])
+		wr.save(o.stored, key, wr.valueBuf)
+		o.stored = true
+	case o.stored:
+		wr.del(key)
+		o.stored = false
+	}
+}
+
+func (wr *writer) flushDeletions() {
+	d := &wr.deletions
+	at := 0
+	for _, end := range d.goneEnds {
+		wr.del(d.gone[at:end])
+		at = end
+	}
+	d.gone, d.goneEnds = d.gone[:0], d.goneEnds[:0]
+	for _, r := range d.ranges {
+		wr.sum(opDeleteRange, r.from, r.to)
+		wr.out.DeleteRange(r.from, r.to)
+	}
+	d.ranges = emptied(d.ranges)
+}
+
+// emptied is the list for the next entry; a list grown by a rare large entry is
+// dropped, and what stays keeps no pointers.
+func emptied[T any](list []T) []T {
+	if cap(list) > 4096 {
+		return nil
+	}
+	clear(list)
+	return list[:0]
+}
+
+func (wr *writer) putOverlay(inc command.Incarnation, seq uint64, overlay []byte) {
+	wr.keyBuf = appendMessageKey(wr.keyBuf[:0], wr.group, keyOverlay, inc, seq)
+	wr.put(wr.keyBuf, overlay)
+}
+
+func (wr *writer) deleteGroupKey(s *subscription, id uint32) {
+	wr.deletions.gone = appendGroupKey(wr.deletions.gone, wr.group, s.id, id)
+	wr.deleteKey()
+}
+
+// endRun deletes the keys of a run, and begins another.
+func (wr *writer) endRun(r *run) {
+	inc := r.address.inc
+	if r.messages < leastRun {
+		for _, seq := range r.first[:r.messages] {
+			wr.deleteMessageKey(keyMessage, inc, seq)
+			wr.deleteMessageKey(keyBody, inc, seq)
+		}
+	} else {
+		for _, kind := range []byte{keyMessage, keyBody} {
+			wr.deleteRange(appendMessageKey(nil, wr.group, kind, inc, r.low), appendMessageKey(nil, wr.group, kind, inc, r.high))
+		}
+	}
+	r.messages = 0
 }

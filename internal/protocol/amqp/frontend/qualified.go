@@ -7,7 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// cutQualified splits a name of the form address::queue (state/addresses_qualified.go); queue is empty where it is a plain address.
+// cutQualified splits a name of the form address::queue (state/addresses_qualified.go); queue is empty where
+// it is a plain address.
 func cutQualified(name string) (address, queue string, refused *amqp.Error) {
 	address, queue, found := strings.Cut(name, "::")
 	if found && (address == "" || queue == "" || len(queue) > 4096) {

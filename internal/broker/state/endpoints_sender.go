@@ -1,0 +1,104 @@
+package state
+
+import "github.com/oncemq/oncemq/internal/broker/command"
+
+func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) verdict {
+	dynamic := c.Dynamic != command.DynamicNone
+	if dynamic {
+		if no := ep.addresses.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); no != nil {
+			return p.refuse(no)
+		}
+	}
+	if no := ep.addresses.refuseWildcard(c.Address); no != nil {
+		return p.refuse(no)
+	}
+	if no := ep.openable(p, c.Link, c.Session, c.Name, c.Address, c.Create && c.Address != "" &&
+		!dynamic, c.Routing); no != nil {
+		return p.refuse(no)
+	}
+	if no := checkMaker(p, c.Name, true); no != nil {
+		return p.refuse(no)
+	}
+	if c.Numbered && p.session == nil {
+		return p.refuse(refusal(condNotAllowed, "a numbered link needs a resumable session"))
+	}
+	if c.Numbered && p.session.streams[c.Name] == nil && len(p.session.streams) >= maxStreams {
+		return p.refuse(refusal(condLimit, "session %s has %d numbered links; close some", p.session.id, maxStreams))
+	}
+	if p.address == nil && c.Address != "" {
+		if no := ep.addresses.addressOverQuota(p.conn.account, c.Address, c.Routing); no != nil {
+			return p.refuse(no)
+		}
+	}
+	return act
+}
+
+func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
+	id := command.IndexPlace(ep.entry.index, ep.entry.place)
+	a := p.address
+	switch {
+	case c.Dynamic != command.DynamicNone:
+		a = ep.addresses.addTemporary(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
+	case a == nil && c.Address != "":
+		a = ep.addresses.addByUse(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
+	}
+	detail := &command.SenderOpened{}
+	if a != nil {
+		detail.Incarnation, detail.Address, detail.Window = a.inc, a.name, ep.policies.rulesOf(a).holdWindow()
+		detail.AutoDelete = a.temporary != nil && !a.owned()
+	} else {
+		detail.AnyHold = ep.policies.anyHold()
+	}
+	var st *stream
+	if c.Numbered {
+		st = p.session.streams[c.Name]
+		if st == nil {
+			st = ep.senders.addStream(id, p.session, c.Name)
+		}
+		for _, number := range sortedKeys(p.conn.senders) {
+			if old := p.conn.senders[number]; old.stream == st {
+				ep.entry.stolen(p.conn, number)
+				ep.jobs.endMaker(p.conn, number)
+				ep.senders.dropSender(p.conn, old)
+			}
+		}
+		detail.LastNumber = st.last
+		for _, n := range c.Held {
+			detail.Held = append(detail.Held, st.outcome(n))
+		}
+	}
+	if c.Resends && !c.Numbered {
+		detail.Resent = ep.senders.attachWindow(p.conn, c.Link, c.Name, c.Address)
+	}
+	if temporary := a != nil && a.temporary != nil; st != nil || temporary {
+		s := &sender{conn: p.conn, number: c.Link, stream: st}
+		p.conn.senders[c.Link] = s
+		if temporary {
+			s.joinTemporary(a)
+		}
+		ep.senders.markSender(s)
+	}
+	e := ep.entry.tell(p.conn, command.EffectSenderOpened)
+	e.Link, e.Request = c.Link, c.Request
+	e.Detail = detail
+}
+
+// changeSenderEnd forgets what is kept for a sender link, if it doesn't come back, and the temporary queue that it has
+// made.
+func (ep *endpoints) changeSenderEnd(c *command.SenderEnd, p *plan) {
+	if p.attachment != nil {
+		ep.senders.endAttachment(p.attachment, c.Closed)
+	}
+	x := p.sender
+	if x == nil {
+		return
+	}
+	ep.jobs.endMaker(x.conn, x.number)
+	switch {
+	case x.gone: // with the queue that it had made
+	case x.stream != nil:
+		ep.senders.dropStream(x.stream)
+	default:
+		ep.senders.dropSender(x.conn, x)
+	}
+}

@@ -1,0 +1,36 @@
+package state
+
+// memoryMeter adds up the memory that the tables use. It changes nothing.
+type memoryMeter struct {
+	cluster    *clusterState
+	totals     *totals
+	policies   *policyTable
+	access     *accessControl
+	clients    *clientTable
+	addresses  *addressTable
+	links      *linkTable
+	store      *messageStore
+	duplicates *duplicateTable
+	senders    *senderTable
+	sessions   *sessionTable
+}
+
+// memoryUsed is the count against the budget. What is counted here one by one is the same behind an entry and after
+// Load.
+func (mm *memoryMeter) memoryUsed() uint64 {
+	n := mm.totals.kept
+	n += uint64(mm.store.messages.live())*messageCost + uint64(mm.store.chunks.live())*chunkCost +
+		uint64(mm.store.deliveries.live())*deliveryCost + uint64(mm.store.cells.live())*cellCost
+	n += uint64(mm.store.timers.live())*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
+	n += uint64(len(mm.store.lifetimes))*lifetimeCost + uint64(len(mm.store.backoffs))*backoffCost
+	n += uint64(len(mm.access.accounts.payers)) * payerCost
+	n += uint64(len(mm.store.moved))*movedCost + uint64(len(mm.store.holders))*holderCost
+	n += uint64(len(mm.addresses.subscriptionByID))*subscriptionCost + uint64(len(mm.store.deliveryAt))*topicDeliveryCost
+	n += uint64(len(mm.addresses.byInc))*mm.cluster.queueCost() + uint64(len(mm.links.byID))*linkCost
+	n += uint64(len(mm.clients.conns))*connCost + uint64(len(mm.sessions.byID))*sessionCost +
+		uint64(len(mm.senders.streams))*streamCost
+	n += uint64(len(mm.senders.windows)) * windowCost
+	n += uint64(len(mm.access.users))*userCost + uint64(len(mm.policies.list))*policyCost +
+		uint64(len(mm.store.valueSums))*valueCost
+	return n + mm.duplicates.duplicateBytes() + mm.totals.partBytes
+}

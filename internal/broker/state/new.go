@@ -1,0 +1,142 @@
+package state
+
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// New is the machine before the first entry.
+func New(group uint16) *Machine {
+	m := &Machine{}
+	m.addBasics(group)
+	m.addTables()
+	m.addMessaging()
+	m.addControl()
+	m.totals.meter = m.meter
+	return m
+}
+
+// addBasics creates the parts that every other one may use.
+func (m *Machine) addBasics(group uint16) {
+	m.writer = &writer{group: group, hash: xxhash.New()}
+	m.entry = &entry{maxSteps: maxSteps, leastSteps: leastSteps}
+	m.cluster = &clusterState{
+		writer: m.writer,
+		level:  level{number: command.Level},
+	}
+	m.totals = &totals{cluster: m.cluster}
+}
+
+// addTables creates the parts that hold the objects.
+func (m *Machine) addTables() {
+	m.policies = &policyTable{
+		writer: m.writer, cluster: m.cluster,
+		ruling: 1,
+	}
+	m.access = &accessControl{
+		writer: m.writer, entry: m.entry, cluster: m.cluster,
+		accounts: newAccounts(), users: make(map[string]*user), roles: make(map[string]*access),
+		granted: make(map[string]*access),
+	}
+	m.clients = &clientTable{
+		writer: m.writer, entry: m.entry, access: m.access,
+		conns: make(map[command.ConnID]*conn), byKey: make(map[clientKey]*client), connsOf: make(map[string]uint32),
+	}
+	m.branches = &branchTable{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access,
+		reserved: reservations{}, of: make(map[string]*ownBranches), byTx: make(map[command.TxID]*branch),
+	}
+	m.addresses = &addressTable{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
+		access: m.access, branches: m.branches,
+		bySlot: make([]*address, 1), subscriptions: make([]*subscription, 1), byName: make(map[string]*address),
+		byInc: make(map[command.Incarnation]*address), subscriptionByID: make(map[uint64]*subscription),
+		named: make(map[subscriptionKey]*subscription),
+	}
+	m.links = &linkTable{
+		writer: m.writer, cluster: m.cluster, policies: m.policies, addresses: m.addresses,
+		bySlot: make([]*link, 1), byID: make(map[uint64]*link),
+	}
+	m.store = &messageStore{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
+		access: m.access, addresses: m.addresses, links: m.links,
+		chunkAt: make(map[chunkKey]uint32), overlays: make(map[uint32][]byte),
+		deliveryAt: make(map[deliveryKey]uint32), remarks: make(map[uint32][]byte),
+		excluded: make(map[uint32]exclusions), lifetimes: make(map[uint32]lifetime),
+		backoffs: make(map[uint32]uint32), newest: make(map[valueKey]uint32), valueSums: make(map[uint32]valueSum),
+		moved: make(map[uint32]origin), holders: make(map[origin]uint32), apart: make(map[bodyChunk]uint32),
+	}
+}
+
+// addMessaging creates the parts that move messages.
+func (m *Machine) addMessaging() {
+	m.backlog = &backlog{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
+		addresses: m.addresses, links: m.links, store: m.store,
+		maxGroups: maxGroups,
+	}
+	m.duplicates = &duplicateTable{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
+		addresses: m.addresses,
+		windows:   make([]*duplicateWindow, 1), idle: timers[*duplicateWindow]{which: 1}, most: maxDuplicateWindows,
+		newest: make(map[idSum]uint32), of: make(map[string]*duplicateWindow),
+	}
+	m.admission = &admission{
+		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
+		addresses: m.addresses, store: m.store, backlog: m.backlog,
+	}
+	m.dispatcher = &dispatcher{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
+		addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog, admission: m.admission,
+		results: make(map[uint64]*results),
+	}
+	m.senders = &senderTable{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
+		access: m.access, clients: m.clients, addresses: m.addresses, duplicates: m.duplicates,
+		admission: m.admission,
+		maxLost:   maxUserLost, streams: make(map[uint64]*stream), windows: make(map[uint64]*window),
+		lostOf: make(map[string]*timers[*window]),
+	}
+	m.jobs = &jobs{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, policies: m.policies, access: m.access,
+		clients: m.clients, addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog,
+		duplicates: m.duplicates, dispatcher: m.dispatcher, senders: m.senders,
+	}
+}
+
+// addControl creates the parts that carry out the commands of clients, nodes and operators.
+func (m *Machine) addControl() {
+	m.endpoints = &endpoints{
+		entry: m.entry, cluster: m.cluster, policies: m.policies, access: m.access, addresses: m.addresses,
+		links: m.links, store: m.store, backlog: m.backlog, dispatcher: m.dispatcher, senders: m.senders,
+		jobs: m.jobs,
+	}
+	m.sessions = &sessionTable{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, clients: m.clients,
+		branches: m.branches, dispatcher: m.dispatcher, senders: m.senders, jobs: m.jobs, endpoints: m.endpoints,
+		maxOfUser: maxUserSessions, retain: timers[*session]{which: 1}, byID: make(map[command.SessionID]*session),
+		ofUser: make(map[string]int),
+	}
+	m.transactions = &transactions{
+		entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, branches: m.branches,
+		addresses: m.addresses, links: m.links, store: m.store, duplicates: m.duplicates, admission: m.admission,
+		dispatcher: m.dispatcher, sessions: m.sessions,
+	}
+	m.members = &membership{
+		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, clients: m.clients,
+		sessions: m.sessions,
+		revision: 1, byID: make(map[command.NodeID]*member), nodes: make(map[command.NodeID]*node),
+		tokens: make(map[string]*joinToken),
+	}
+	m.operator = &operator{
+		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
+		clients: m.clients, addresses: m.addresses, links: m.links, store: m.store, backlog: m.backlog,
+		duplicates: m.duplicates, admission: m.admission, jobs: m.jobs, sessions: m.sessions, members: m.members,
+	}
+	m.meter = &memoryMeter{
+		cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access, clients: m.clients,
+		addresses: m.addresses, links: m.links, store: m.store, duplicates: m.duplicates, senders: m.senders,
+		sessions: m.sessions,
+	}
+}

@@ -1,0 +1,126 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+// checkConnOpen [1.4, 1.5].
+func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) verdict {
+	if ss.entry.place > lastPlace {
+		return p.refuse(refusal(condLimit, "too many commands in one entry; open the connection again"))
+	}
+	if len(c.Principal) > 1024 || len(c.ContainerID) > 4096 {
+		return p.refuse(refusal(condInvalid, "container-id or user name of %d bytes is too long",
+			max(len(c.Principal), len(c.ContainerID))))
+	}
+	if !ss.access.mayOpen(c.Principal) {
+		return p.refuse(refusal(condUnauthorized, "user %.300q no longer exists", c.Principal))
+	}
+	if no := ss.clients.tooManyConns(c); no != nil {
+		return p.refuse(no)
+	}
+	cl := ss.clients.byKey[clientKey{c.Principal, c.ContainerID}]
+	if cl == nil {
+		return act
+	}
+	for _, old := range cl.conns {
+		same := c.Nonce != noNonce && old.nonce == c.Nonce
+		switch {
+		case same && c.Attempt < old.attempt:
+			return p.refuse(refusal(condForced,
+				"connection attempt %d of this client is older than its attempt %d, which is connected",
+				c.Attempt, old.attempt))
+		case !same && c.SoleConnection && old.sole:
+			p.clash = old
+			return p.refuse(refusal(condInvalid, "container-id %.300q is in use by another connection", c.ContainerID))
+		}
+	}
+	return act
+}
+
+func (ss *sessionTable) changeConnOpen(c *command.ConnOpen) {
+	cl := ss.clients.client(clientKey{c.Principal, c.ContainerID})
+	if c.Nonce != noNonce {
+		ss.supersede(cl, c.Nonce)
+	}
+	n := &conn{
+		id: command.ConnID(command.IndexPlace(ss.entry.index, ss.entry.place)), node: ss.entry.record.Node,
+		epoch: ss.entry.record.Epoch, local: c.Local,
+		client: cl, nonce: c.Nonce, attempt: c.Attempt, sole: c.SoleConnection,
+	}
+	ss.clients.addConn(n)
+	ss.clients.markConn(n)
+	e := ss.entry.tell(n, command.EffectConnOpened)
+	e.Detail = &command.ConnOpened{Conn: n.id, Permit: ss.access.permit(c.Principal)}
+}
+
+// supersede ends the former connection of the same client process, without a report
+// of its home (C8: all that was computed for it counts), and the grace of the
+// client's former processes (C6).
+func (ss *sessionTable) supersede(cl *client, nonce [16]byte) {
+	for _, old := range slices.Clone(cl.conns) {
+		if old.nonce == nonce && !mutant.On(mutant.FormerConnLives) {
+			ss.oust(old, refusal(condForced, "the client has opened a newer connection"))
+		}
+	}
+	for _, s := range slices.Clone(cl.grace) {
+		if s.process != nonce && s.conn == nil {
+			ss.endGrace(s)
+		}
+	}
+}
+
+func (ss *sessionTable) changeConnEnd(c *command.ConnEnd, p *plan) {
+	for i := range c.Links {
+		if l := p.conn.links[c.Links[i].Link]; l != nil {
+			ss.dispatcher.giveUnwritten(l, c.Links[i].Unwritten)
+			ss.dispatcher.giveUnreceived(l, c.Links[i].Received)
+		}
+	}
+	cause := endLost
+	switch c.Cause {
+	case command.EndClosed:
+		cause = endClosed
+		ss.senders.endAttachments(p.conn, true)
+	case command.EndFailed: // the client may come again, and say again what it sent
+		cause = endClosed
+	case command.EndReset:
+		cause = endReset
+	case command.EndForced:
+		cause = endForced
+	case command.EndSilent:
+	}
+	ss.endConn(p.conn, cause)
+}
+
+// endConn ends a connection: links of sessions that can resume wait for them, the
+// others end; sessions stay without a connection.
+func (ss *sessionTable) endConn(c *conn, cause endCause) {
+	ss.entry.steps++
+	ss.jobs.endTemporaries(c)
+	for _, number := range sortedKeys(c.links) {
+		l := c.links[number]
+		if l.session != nil && !l.session.rollback && !l.presettled && cause != endClosed && l.session.links[l.name] == l {
+			ss.endpoints.detachLink(l, cause.rule())
+		} else {
+			ss.endpoints.endLink(l, cause.rule())
+		}
+	}
+	for _, number := range sortedKeys(c.senders) {
+		ss.senders.dropSender(c, c.senders[number])
+	}
+	ss.senders.endAttachments(c, false)
+	for _, s := range slices.Clone(c.sessions) {
+		ss.loseSession(s, cause)
+	}
+	ss.clients.removeConn(c)
+}
+
+// oust ends a connection as if its home were lost: nobody reports what it had written (C8).
+func (ss *sessionTable) oust(c *conn, why *command.Refusal) {
+	ss.entry.tell(c, command.EffectConnEnded).Refusal = why
+	ss.endConn(c, endHomeLost)
+}

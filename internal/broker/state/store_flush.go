@@ -1,0 +1,152 @@
+package state
+
+import "encoding/binary"
+
+type messageAt struct {
+	address *address
+	seq     uint64
+}
+
+type createdMessage struct {
+	index   uint32 // slab index
+	gone    bool   // dropped in the same entry
+	payload []byte // nil for a dead letter
+	body    origin // of one that is gone: its body stays if others have it, too
+}
+
+func (st *messageStore) markCreated(index uint32, payload []byte) {
+	st.totals.traffic.Stored++
+	st.addresses.bySlot[st.messages.at(index).address].traffic.Stored++
+	st.dirty.created = append(st.dirty.created, createdMessage{index: index, payload: payload})
+	st.messages.at(index).fresh = uint32(len(st.dirty.created))
+}
+
+// markMessage notes that a message's record has changed.
+func (st *messageStore) markMessage(a *address, mi uint32) {
+	st.dirty.arrived = append(st.dirty.arrived, messageAt{a, st.messages.at(mi).seq})
+}
+
+func (st *messageStore) markDelivery(di uint32) {
+	d := st.deliveries.at(di)
+	if d.flags&deliveryDirty == 0 {
+		d.flags |= deliveryDirty
+		st.dirty.deliveries = append(st.dirty.deliveries, di)
+	}
+}
+
+func (st *messageStore) encodeDelivery(dst []byte, di uint32) []byte {
+	d := st.deliveries.at(di)
+	var link uint64
+	if d.link != 0 {
+		link = st.links.bySlot[d.link].id
+	}
+	dst = putUint(dst, link)
+	dst = putUint(dst, d.order)
+	dst = putUint(dst, d.told)
+	dst = putUint(dst, uint64(d.attempt))
+	dst = putUint(dst, uint64(d.count))
+	dst = putUint(dst, uint64(d.failures))
+	dst = putUint(dst, uint64(d.gen))
+	if t := st.backoffs[di]; t != 0 {
+		dst = putInt(append(dst, d.flags&deliveryKept|storedBackoff), st.timers.at(t).at)
+	} else {
+		dst = append(dst, d.flags&deliveryKept)
+	}
+	e := st.excluded[di]
+	dst = putUint(dst, uint64(e.n))
+	for _, id := range e.link[:e.n] {
+		dst = putUint(dst, id)
+	}
+	return append(dst, st.remarks[di]...)
+}
+
+func (st *messageStore) flushMessages() {
+	d := &st.dirty
+	for i := range d.created {
+		switch c := &d.created[i]; {
+		case !c.gone:
+			st.flushMessage(c)
+		case st.holders[c.body] > 0:
+			st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyBody, c.body.inc, c.body.seq)
+			st.writer.insert(st.writer.keyBuf, c.payload[splitHead(c.payload).size:])
+		}
+	}
+	for _, at := range d.arrived {
+		if mi := st.find(at.address, at.seq); mi != 0 && !at.address.gone {
+			st.encodeMessage(mi)
+			st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyMessage, at.address.inc, at.seq)
+			st.writer.put(st.writer.keyBuf, st.writer.valueBuf)
+		}
+	}
+	d.arrived = emptied(d.arrived)
+	for _, at := range d.overlays {
+		if mi := st.find(at.address, at.seq); mi != 0 && !at.address.gone {
+			st.writer.putOverlay(at.address.inc, at.seq, st.overlays[mi])
+		}
+	}
+	for _, di := range d.deliveries {
+		v := st.deliveries.at(di)
+		v.flags &^= deliveryDirty
+		if v.flags&deliveryGone != 0 {
+			continue
+		}
+		p := st.messages.at(v.message)
+		s := st.subscriptionOf(v)
+		if s.address.dying { // its links are gone, and all that matters is that it is there: it is counted
+			if v.flags&deliveryStored != 0 && !st.cluster.coversAllStates() { // from level 3 on its back-off is counted too
+				continue
+			}
+			v.link = 0
+		}
+		st.writer.keyBuf = appendDeliveryKey(st.writer.keyBuf[:0], st.writer.group, s, p.seq)
+		st.writer.valueBuf = st.encodeDelivery(st.writer.valueBuf[:0], di)
+		st.writer.save(v.flags&deliveryStored != 0, st.writer.keyBuf, st.writer.valueBuf)
+		v.flags |= deliveryStored
+	}
+	for _, di := range d.freed {
+		st.deliveries.release(di)
+	}
+	d.created, d.overlays = emptied(d.created), emptied(d.overlays)
+	d.deliveries, d.freed = d.deliveries[:0], d.freed[:0]
+}
+
+func (st *messageStore) flushMessage(c *createdMessage) {
+	p := st.messages.at(c.index)
+	p.fresh = 0
+	inc := st.addresses.bySlot[p.address].inc
+	head := st.encodeMessage(c.index)
+	st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyMessage, inc, p.seq)
+	st.writer.insert(st.writer.keyBuf, st.writer.valueBuf)
+	if p.size&flagMoved == 0 {
+		st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyBody, inc, p.seq)
+		st.writer.insert(st.writer.keyBuf, c.payload[head:])
+		if p.size&flagOverlay != 0 { // it left its queue in the entry that brought it
+			st.writer.putOverlay(inc, p.seq, st.overlays[c.index])
+		}
+		return
+	}
+	from := st.moved[c.index]
+	st.writer.valueBuf = binary.BigEndian.AppendUint64(st.writer.valueBuf[:0], uint64(from.inc))
+	st.writer.valueBuf = putBools(binary.BigEndian.AppendUint64(st.writer.valueBuf, from.seq), from.shared)
+	st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyMoved, inc, p.seq)
+	st.writer.insert(st.writer.keyBuf, st.writer.valueBuf)
+	if p.size&flagOverlay != 0 {
+		st.writer.putOverlay(inc, p.seq, st.overlays[c.index])
+	}
+}
+
+// encodeMessage puts a message's record into valueBuf, and returns its head's length.
+func (st *messageStore) encodeMessage(mi uint32) (head int) {
+	p := st.messages.at(mi)
+	r := messageRecord{size: p.size & (sizeMask | flagOutdated), group: st.groupCode(mi)}
+	if p.timer != 0 {
+		r.expires, r.due, r.lifetime = st.expiresAt(mi), st.due(mi), st.lifetimes[mi]
+	}
+	if x := st.access.accounts.payerOf(mi); x != nil {
+		r.payer = x.name
+	}
+	st.writer.valueBuf = r.append(st.writer.valueBuf[:0])
+	size := len(st.writer.valueBuf)
+	st.writer.valueBuf = st.head(st.writer.valueBuf, mi)
+	return len(st.writer.valueBuf) - size
+}
