@@ -73,7 +73,8 @@ func (o *ConsumeOptions) complete() error {
 		return errors.New("oncemq: ConsumeOptions.Subscription must be Shared if there is more than one worker")
 	}
 	o.Workers, o.Prefetch = cmp.Or(o.Workers, 1), cmp.Or(o.Prefetch, 1)
-	o.ShutdownGrace, o.MaxBackoff = cmp.Or(o.ShutdownGrace, defaultShutdownGrace), cmp.Or(o.MaxBackoff, defaultMaxBackoff)
+	o.ShutdownGrace = cmp.Or(o.ShutdownGrace, defaultShutdownGrace)
+	o.MaxBackoff = cmp.Or(o.MaxBackoff, defaultMaxBackoff)
 	return nil
 }
 

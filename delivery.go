@@ -128,8 +128,8 @@ func (d *Delivery) Redelivered() bool { return !d.firstAcquirer || d.count > 0 }
 // rejection, and a lost connection while the message may have been in flight each count; Release does not.
 func (d *Delivery) DeliveryCount() uint32 { return d.count }
 
-// LastError returns the error of the latest failed attempt that gave one, through Consume, InTx or Fail. It is shortened
-// to 232 bytes, and empty if there is none.
+// LastError returns the error of the latest failed attempt that gave one, through Consume, InTx or Fail. It is
+// shortened to 232 bytes, and empty if there is none.
 func (d *Delivery) LastError() string { return d.lastError }
 
 // FirstAcquirer reports whether this is certainly the first time that the message was sent to any consumer.

@@ -117,7 +117,7 @@ func ExampleConsumeWith() {
 	_, c, s, end := shop("pears")
 	defer end()
 	attempts := 0
-	var handle oncemq.Handler = func(context.Context, *oncemq.Tx, *oncemq.Delivery) error {
+	handle := oncemq.Handler(func(context.Context, *oncemq.Tx, *oncemq.Delivery) error {
 		switch attempts++; attempts {
 		case 1:
 			return oncemq.RetryLater(errors.New("the database is down"))
@@ -125,7 +125,7 @@ func ExampleConsumeWith() {
 			panic("a bug")
 		}
 		return oncemq.Reject(errors.New("no such fruit"))
-	}
+	})
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	err := oncemq.ConsumeWith(running, c, "orders", &oncemq.ConsumeOptions{
@@ -166,9 +166,9 @@ func ExampleDelivery_Fail() {
 func ExampleReplyWith() {
 	_, c, _, end := shop()
 	defer end()
-	var price oncemq.Responder = func(context.Context, *oncemq.Tx, *oncemq.Delivery) (*oncemq.Message, error) {
+	price := oncemq.Responder(func(context.Context, *oncemq.Tx, *oncemq.Delivery) (*oncemq.Message, error) {
 		return oncemq.NewText("3 EUR"), nil
-	}
+	})
 	go func() {
 		_ = oncemq.ReplyWith(ctx, c, "prices", &oncemq.ConsumeOptions{Workers: 2, HandlerTimeout: time.Minute}, price)
 	}()

@@ -205,8 +205,8 @@ func (d *Delivery) drop() {
 	d.state = dDone
 }
 
-// giveBack returns d after a rollback, by default as a failed attempt (C8), unless the broker has done so because it was told of the
-// settlement; without a connection that waits for the next.
+// giveBack returns d after a rollback, by default as a failed attempt (C8), unless the broker has done so because it
+// was told of the settlement; without a connection that waits for the next.
 func (d *Delivery) giveBack() {
 	d.tx = nil
 	switch {

@@ -76,7 +76,8 @@ func (tx *Tx) KeepAlive() {
 		return
 	}
 	notes := amqp.Map{{Key: amqp.AnnotationNumber, Value: tx.number}, {Key: amqp.AnnotationKeepAlive, Value: true}}
-	k.send(amqp.AppendAMQPValue(amqp.AppendMessageAnnotations(nil, notes), &amqp.Declare{}), &control{tx: tx, alive: true})
+	payload := amqp.AppendAMQPValue(amqp.AppendMessageAnnotations(nil, notes), &amqp.Declare{})
+	k.send(payload, &control{tx: tx, alive: true})
 }
 
 // keptAlive takes the answer to a keep-alive.

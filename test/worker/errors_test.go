@@ -109,7 +109,7 @@ func TestWaitForCreditIsReported(t *testing.T) {
 	r.fill(r.out, 1)
 	r.fill(r.in, 1)
 	p := r.start(oncemq.ConsumeOptions{}, forward(r.out))
-	p.await("waits to send to \"" + r.out)
+	_ = p.await("waits to send to \"" + r.out)
 	r.take(r.out, 2)
 	p.stop()
 }
@@ -125,7 +125,7 @@ func TestTargetDeletedDuringTransactionDoesNotCount(t *testing.T) {
 		}
 		return err
 	})
-	p.await("deleted")
+	_ = p.await("deleted")
 	r.take(r.out, 1)
 	r.wantDepth("DLQ."+r.in, 0)
 }
@@ -158,7 +158,7 @@ func TestOneBlockedMessageDoesNotStopOtherWorkers(t *testing.T) {
 		return forward(r.out)(ctx, tx, d)
 	})
 	for range 3 {
-		p.await("server is down")
+		_ = p.await("server is down")
 	}
 	for range 20 {
 		check(must(r.session.Sender(r.ctx, r.in)).Send(r.ctx, &oncemq.Message{Subject: "good"}))
@@ -173,11 +173,13 @@ func TestFullReplyQueueDoesNotStopOtherRequests(t *testing.T) {
 	r.cli("policy", "set", r.out, "max-messages=1")
 	r.fill(r.out, 1)
 	check(must(r.session.Sender(r.ctx, r.in)).Send(r.ctx, &oncemq.Message{ReplyTo: r.out}))
-	echo := func(_ context.Context, _ *oncemq.Tx, d *oncemq.Delivery) (*oncemq.Message, error) { return d.Message, nil }
+	echo := func(_ context.Context, _ *oncemq.Tx, d *oncemq.Delivery) (*oncemq.Message, error) {
+		return d.Message, nil
+	}
 	p := r.launch(oncemq.ConsumeOptions{}, func(ctx context.Context, opts *oncemq.ConsumeOptions) error {
 		return oncemq.ReplyWith(ctx, r.client, r.in, opts, echo)
 	})
-	p.await("resource limit")
+	_ = p.await("resource limit")
 	if reply := must(must(r.client.NewRequester(r.ctx, r.in)).Request(r.ctx, oncemq.NewText("hi"))); reply.Value != "hi" {
 		t.Errorf("the reply is %v", reply.Value)
 	}
@@ -264,10 +266,14 @@ func TestInTxTreatsErrorsAsConsumeDoes(t *testing.T) {
 		})
 	}
 	for _, result := range []error{nil, context.Canceled, oncemq.RetryLater(errors.New("down"))} {
-		attempt(func(_ context.Context, cancel func(), _ *oncemq.Tx, _ *oncemq.Delivery) error { cancel(); return result })
+		attempt(func(_ context.Context, cancel func(), _ *oncemq.Tx, _ *oncemq.Delivery) error {
+			cancel()
+			return result
+		})
 	}
 	r.wantDepth("DLQ."+r.in, 0)
-	for reason, err := range map[string]error{"max-failures": errors.New("bad"), "rejected": oncemq.Reject(errors.New("bad"))} {
+	bad := errors.New("bad")
+	for reason, err := range map[string]error{"max-failures": bad, "rejected": oncemq.Reject(bad)} {
 		attempt(func(context.Context, func(), *oncemq.Tx, *oncemq.Delivery) error { return err })
 		r.wantDeadLetter(reason, "bad")
 	}

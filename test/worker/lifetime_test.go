@@ -54,7 +54,8 @@ func TestIdleWorkersGetWhatABusyOneHasNotBegun(t *testing.T) {
 			r.fill(r.in, 10)
 			busy, free := make(chan struct{}), make(chan struct{})
 			defer close(free)
-			r.start(oncemq.ConsumeOptions{Prefetch: prefetch}, func(_ context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
+			opts := oncemq.ConsumeOptions{Prefetch: prefetch}
+			r.start(opts, func(_ context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
 				if d.Message.Value == "2" {
 					close(busy)
 					<-free
@@ -77,7 +78,8 @@ func TestFailedMessageIsNotOvertaken(t *testing.T) {
 			r := newRig(t)
 			r.cli("policy", "rm", r.in)
 			r.fill(r.in, 10)
-			r.start(oncemq.ConsumeOptions{Prefetch: prefetch}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+			opts := oncemq.ConsumeOptions{Prefetch: prefetch}
+			r.start(opts, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
 				if strings.Contains("1458", fmt.Sprint(d.Message.Value)) && d.LastError() == "" {
 					return errors.New("once")
 				}
@@ -198,7 +200,7 @@ func TestWorkersOutlastTheLossOfTheMajority(t *testing.T) {
 		}
 		return forward(r.out)(ctx, tx, d)
 	})
-	p.await("no connection to a node with a majority")
+	_ = p.await("no connection to a node with a majority")
 	nodes.Nodes[0].Start()
 	seen := map[any]bool{}
 	for _, d := range r.take(r.out, 10) {

@@ -22,7 +22,9 @@ func pick[T any](g generator, choices ...T) T { return choices[g.IntN(len(choice
 
 func (g generator) size() int { return pick(g, 0, 1, 2, 254, 255, 256, 257, g.IntN(2000)) }
 
-func (g generator) text() string { return strings.Repeat(pick(g, "a", "ü", "\x00", "𝄞", " "), g.size()) }
+func (g generator) text() string {
+	return strings.Repeat(pick(g, "a", "ü", "\x00", "𝄞", " "), g.size())
+}
 
 func (g generator) bytes() []byte { return bytes.Repeat([]byte{byte(g.Uint32())}, g.size()) }
 
@@ -70,7 +72,9 @@ func (g generator) fields(prefix string, n, depth int) map[string]any {
 	return m
 }
 
-func (g generator) id() any { return pick[any](g, nil, g.text(), g.Uint64(), oncemq.UUID{1}, g.bytes()) }
+func (g generator) id() any {
+	return pick[any](g, nil, g.text(), g.Uint64(), oncemq.UUID{1}, g.bytes())
+}
 
 func (g generator) message(serial int) *oncemq.Message {
 	m := &oncemq.Message{

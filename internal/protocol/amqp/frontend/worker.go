@@ -56,7 +56,7 @@ func blameless(cause gateway.Cause) bool {
 	return cause.Reason != command.ReasonTimeout && cause.Reason != command.ReasonTooLarge
 }
 
-// keepAlive restarts the idle time-out of an open transaction. For one that was rolled back, it answers with the reason.
+// keepAlive restarts the idle time-out of an open transaction. For a rolled-back one, it answers with the reason.
 func (k *coordinator) keepAlive(d *engine.Delivery, t *gateway.Tx) {
 	if t == nil {
 		k.reject(d, amqpError(gateway.UnknownTx()))
