@@ -236,7 +236,7 @@ func (d *driver) dialSocket(ctx context.Context, addr string) (net.Conn, error) 
 	secure := tlsconn.Client(conn, tc)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
-		return nil, err
+		return nil, tlsconn.Explain(err)
 	}
 	return secure, nil
 }

@@ -66,6 +66,11 @@ func TestWrongPortIsExplained(t *testing.T) {
 			t.Errorf("%s with a password: %v", url, err)
 		}
 	}
+	for address, want := range map[string]string{m.amqp: "not HTTP", "https://" + m.adminA: "may not use TLS"} {
+		if _, err := g.run("", "queue", "ls", "--admin", address); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("--admin %s: %v, want %q", address, err, want)
+		}
+	}
 	// The Go client goes on to its next address.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -12,8 +12,11 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/transport/tlsconn"
 )
 
 // ErrMayHaveApplied is wrapped by the error of a change that was sent but not answered, and is not safe to repeat.
@@ -36,7 +39,7 @@ func (c Client) open(ctx context.Context, method, path string, body any) (*http.
 		// No proxy and no redirect, because the request carries secrets. Without keep-alive, the transport never
 		// repeats a request by itself, and no connection is kept to a process that is about to be killed.
 		resp, err = (&http.Transport{DisableKeepAlives: true, TLSClientConfig: c.TLS}).RoundTrip(req)
-		return err
+		return tlsconn.Explain(err)
 	}); err != nil {
 		cancel(nil)
 		return nil, err
@@ -46,9 +49,20 @@ func (c Client) open(ctx context.Context, method, path string, body any) (*http.
 		return resp, nil
 	}
 	defer func() { _ = resp.Body.Close() }() // it is only read
+	return nil, &StatusError{Code: resp.StatusCode, Text: cmp.Or(reasonOf(resp), resp.Status)}
+}
+
+// reasonOf reads why a request failed from its response, or returns "".
+func reasonOf(resp *http.Response) string {
+	plain := strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain")
+	if plain && resp.StatusCode == http.StatusBadRequest { // how a node's other ports refuse HTTP
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 200))
+		line, _, _ := strings.Cut(string(text), "\n")
+		return strings.TrimSuffix(resp.Status+": "+strings.TrimSpace(line), ": ")
+	}
 	var said struct{ Detail, Error string } // the second is how v0.1.0 says it
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&said)
-	return nil, &StatusError{Code: resp.StatusCode, Text: cmp.Or(said.Detail, said.Error, resp.Status)}
+	return cmp.Or(said.Detail, said.Error)
 }
 
 func (c Client) newRequest(ctx context.Context, method, path string, body any) (*http.Request, error) {

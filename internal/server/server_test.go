@@ -574,8 +574,11 @@ func TestPanicIsOneConnections(t *testing.T) {
 	for bad.read() == nil {
 	}
 	good.send(l, text("fine"))
-	if n.s.Stats().Panics != 1 {
-		t.Fatalf("%+v", n.s.Stats())
+	// The socket is closed while the panic unwinds, before it is counted.
+	for end := time.Now().Add(patience); n.s.Stats().Panics != 1; <-time.After(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("%+v", n.s.Stats())
+		}
 	}
 }
 
