@@ -229,7 +229,7 @@ $(BIN)/promtool: # out of Debian's package, which would start a server if it wer
 
 .PHONY: reference
 reference: ## regenerates docs/openapi.json and the settings, commands, metrics and errors in docs/reference
-	$(GO) test -count=1 ./cmd/oncemq ./internal/admin -run 'TestReference|TestOpenAPI' -rewrite
+	$(GO) test -count=1 ./internal/cli ./internal/admin -run 'TestReference|TestOpenAPI' -rewrite
 
 guides: tools $(BIN)/promtool ## the guides and the examples of --help with their transcripts, the access tables, the canary, metrics
 	cd test && ONCEMQ_SETUP=1 $(GO) test -v -count=1 -timeout 30m ./operate

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/oncemq/oncemq/internal/cli/bench"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/node"
@@ -52,7 +53,8 @@ func (n *Node) Start() error {
 	ended := make(chan error, 1)
 	go func() {
 		ended <- node.Serve(ctx, node.Options{
-			Config: cfg, Version: "oncetest", Ready: io.Discard, Logger: slog.New(slog.DiscardHandler),
+			DevRoutes: bench.Routes,
+			Config:    cfg, Version: "oncetest", Ready: io.Discard, Logger: slog.New(slog.DiscardHandler),
 			StrictLogin: true, // so that a test can see credentials refused
 		})
 	}()

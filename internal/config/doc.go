@@ -4,6 +4,6 @@
 //
 // Invariant: a Serve that Parse returned needs no further check by anybody.
 //
-// cmd/oncemq calls it. It knows names and limits only: it reads no file but that one, opens no
+// Package cli calls it. It knows names and limits only: it reads no file but that one, opens no
 // socket, and must not know what the values are used for beyond that.
 package config

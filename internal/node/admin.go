@@ -10,7 +10,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/cli/bench"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -97,6 +96,21 @@ func (n *Node) activity(ctx context.Context, list string) ([]byte, error) {
 	return admin.EncodeActivity(uint64(n.replica.Status().Node), all, list), err
 }
 
+// DevRoutes returns further handlers for the admin API of a --dev node, by net/http pattern. newWriter returns a
+// function that proposes one log record and waits until it is applied. jobs counts the unfinished background jobs, and
+// report describes the state store.
+type DevRoutes func(
+	newWriter func() func(context.Context, []byte) error, jobs func(context.Context) (int, error), report func() string,
+) map[string]http.Handler
+
+func (n *Node) devRoutes() map[string]http.Handler {
+	if n.opts.DevRoutes == nil {
+		return nil
+	}
+	newWriter := func() func(context.Context, []byte) error { return n.replica.RawWriter().Write }
+	return n.opts.DevRoutes(newWriter, n.jobs, n.replica.StateReport)
+}
+
 // listenAdmin binds the admin API.
 func (n *Node) listenAdmin(connections int) (err error) {
 	cfg := &n.opts.Config
@@ -106,10 +120,7 @@ func (n *Node) listenAdmin(connections int) (err error) {
 		Node: n.view, Users: n.users, Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
 		PeerActivity: n.replica.AskActivity,
-		Routes: map[string]http.Handler{
-			bench.RawPattern:   bench.RawHandler(n.rawWriter),
-			bench.UsagePattern: bench.UsageHandler(n.jobs, n.replica.StateReport),
-		},
+		Routes:       n.devRoutes(),
 	})
 	return err
 }

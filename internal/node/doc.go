@@ -6,6 +6,6 @@
 // then leadership, then the disk is flushed. When Run returns, nothing that it
 // started is left.
 //
-// cmd/oncemq calls it, and tests that want a whole node in process. It decides
+// Package cli calls it, and tests that want a whole node in process. It decides
 // nothing about messages: it imports the AMQP and storage packages only to wire them up.
 package node

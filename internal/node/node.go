@@ -17,7 +17,6 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/cli/bench"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -49,6 +48,8 @@ type Options struct {
 	NotifySocket string
 	// StrictLogin makes a --dev node refuse names that are no user's, as other nodes do. Anonymous clients still get in.
 	StrictLogin bool
+	// DevRoutes adds the routes that the benchmarks use. It may be nil.
+	DevRoutes DevRoutes
 
 	process   *process
 	announced bool // Ready was written to, by an earlier life
@@ -200,9 +201,6 @@ func (n *Node) certificates() (all []admin.Certificate) {
 	}
 	return all
 }
-
-// rawWriter gives the benchmark a way past the frontend.
-func (n *Node) rawWriter() bench.RawWriter { return n.replica.RawWriter() }
 
 // jobs counts what state has under way that is larger than an entry.
 func (n *Node) jobs(ctx context.Context) (int, error) {

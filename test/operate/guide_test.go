@@ -63,7 +63,7 @@ func TestClusterGuidesRunUnderLoad(t *testing.T) {
 
 func TestExamplesOfHelp(t *testing.T) {
 	enter(t)
-	t.Log(sh(t, "set -v\n"+string(must(os.ReadFile(root+"/cmd/oncemq/examples.sh")))))
+	t.Log(sh(t, "set -v\n"+string(must(os.ReadFile(root+"/internal/cli/examples.sh")))))
 }
 
 // TestContainersFindEachOther: as compose.yaml and the chart have it, all with the same settings but for the name; and a second start changes nothing.

@@ -5,7 +5,7 @@
 // out, errors are counted, never retried silently); all runs of one comparison happen
 // in the same minute on the same machine, interleaved.
 //
-// cmd/oncemq calls it; the node's admin port mounts RawHandler with --dev. Clients go
+// Package cli calls it, and gives Routes to a node's admin API for --dev. Clients go
 // through package oncemq, as any program would. It must not know how a node works,
 // but for the encoding of the one command that the raw run repeats.
 package bench

@@ -20,6 +20,21 @@ type RawWriter interface {
 	Write(ctx context.Context, body []byte) error
 }
 
+// writerFunc is a function as a RawWriter.
+type writerFunc func(context.Context, []byte) error
+
+func (f writerFunc) Write(ctx context.Context, body []byte) error { return f(ctx, body) }
+
+// Routes returns the handlers that the benchmarks need inside a node. It is a node.DevRoutes.
+func Routes(
+	newWriter func() func(context.Context, []byte) error, jobs func(context.Context) (int, error), report func() string,
+) map[string]http.Handler {
+	return map[string]http.Handler{
+		RawPattern:   RawHandler(func() RawWriter { return writerFunc(newWriter()) }),
+		UsagePattern: UsageHandler(jobs, report),
+	}
+}
+
 // RawHandler runs the raw benchmark inside the node: `writers` goroutines, each of
 // which proposes one command of `size` bytes, waits until it is applied, and repeats,
 // for `duration`. Commands go the way of production's through packing, replication,

@@ -5,5 +5,5 @@
 // encoded as well); a queue's messages come in its order, each that is there throughout exactly once; what an import says is
 // in, is committed.
 //
-// cmd/oncemq calls it. It must not know storage, raft or the state.
+// Package cli calls it. It must not know storage, raft or the state.
 package export

@@ -10,7 +10,8 @@
 //   - A restored cluster has a new history (C1): nothing of the old one's sessions is found in it.
 //   - Memory is bounded: a block at a time.
 //
-// package node writes backups for the admin API, cmd/oncemq reads them. The package knows nothing of AMQP, nor of what the
+// package node writes backups for the admin API, package cli reads them.
+// The package knows nothing of AMQP, nor of what the
 // state's keys mean. docs/format/backup.md draws the bytes. A backup holds everybody's messages and what passwords are checked
 // with: whoever has it can read the one and try the other.
 package backup

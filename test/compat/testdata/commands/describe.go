@@ -1,5 +1,5 @@
-// The test adds this file to cmd/oncemq with "go build -overlay". The program then prints its command
-// tree instead of running a command. Unlike --help, this shows hidden flags and argument counts.
+// The test adds this file to the commands' package with "go build -overlay". The program then prints
+// its command tree instead of running a command. Unlike --help, this shows hidden flags and argument counts.
 package main
 
 import (

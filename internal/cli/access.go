@@ -1,0 +1,154 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+const aboutGrants = `A grant is PATTERN=PERMISSION,PERMISSION. The permissions are send, consume, browse, create,
+delete, manage and view. None implies another, and anything not granted is denied. In a pattern,
+* matches one word and # any number of words. $cluster (nodes, users, backups) and $events.#
+must be granted by name. A connection that loses a permission is closed.`
+
+// editAccess changes what a user has, and shows what came of it.
+func (c *call) editAccess(edit func(*admin.Access) error) error {
+	a := admin.Access{Grants: map[string][]string{}}
+	path := admin.Path("users", c.args[0], "access")
+	var err error
+	if !c.is("dry-run") {
+		err = c.api.Edit(c.Context(), path, &a, func() (any, error) { return &a, edit(&a) })
+	} else if err = c.get(path, &a); err == nil {
+		err = edit(&a)
+	}
+	if err != nil {
+		return err
+	}
+	return c.details(a, "roles grants limits")
+}
+
+// addGrants reads PATTERN=RIGHT,RIGHT into a.
+func addGrants(a *admin.Access, args []string) error {
+	for _, arg := range args {
+		at := strings.LastIndex(arg, "=")
+		if at < 0 {
+			return fmt.Errorf("%w: %q isn't a grant, such as 'orders.#=send,create'", config.ErrUsage, arg)
+		}
+		pattern := input.Trim(arg[:at])
+		if err := admin.CheckNoPrefix(pattern); err != nil {
+			return fmt.Errorf("%w: %w", config.ErrUsage, err)
+		}
+		a.Grants[pattern] = input.List(input.Clean(arg[at+1:]))
+	}
+	if _, err := a.Parse(); err != nil {
+		return fmt.Errorf("%w: %w", config.ErrUsage, err)
+	}
+	return nil
+}
+
+func grantCommand() *cobra.Command {
+	return noun("grant", "Manage a user's permissions on addresses\n"+aboutGrants,
+		remote("ls USER", "List a user's grants, including those from its roles",
+			func(c *call) error { return listGrants(c, "", "") }),
+		remote("set USER GRANT...", "Replace a user's permissions for the given patterns; other grants are kept\n"+
+			aboutGrants, func(c *call) error {
+			return c.editAccess(func(a *admin.Access) error { return addGrants(a, c.args[1:]) })
+		}),
+		destroys(remote("rm USER PATTERN", "Revoke a grant", func(c *call) error {
+			return c.editAccess(func(a *admin.Access) error {
+				if a.Grants[c.args[1]] == nil {
+					return fmt.Errorf("user %s has no direct grant for %q; see oncemq grant ls", c.args[0], c.args[1])
+				}
+				delete(a.Grants, c.args[1])
+				return nil
+			})
+		})),
+		remote("test USER ADDRESS [PERMISSION]",
+			"Show the grants that apply to an address; exit status 2 if there are none", func(c *call) error {
+				return listGrants(c, c.args[1], append(c.args, "")[2])
+			}))
+}
+
+func listGrants(c *call, address, right string) error {
+	if right != "" && !slices.Contains(command.AllRights.Names(), right) {
+		return fmt.Errorf("%w: there is no permission %q; the permissions are %s",
+			config.ErrUsage, right, command.AllRights)
+	}
+	rows, _, err := admin.List[object](c.Context(), c.api, admin.Path("users", c.args[0], "rights"), "grants", url.Values{"address": {address}, "where": {"rights~" + right}})
+	switch {
+	case err != nil:
+		return err
+	case len(rows) == 0 && address != "":
+		return cmp.Or(c.say(object{"grants": rows}, "denied: %s has no matching grant", c.args[0]), errCheck)
+	}
+	return c.table("grants", rows, "pattern rights of")
+}
+
+func roleCommand() *cobra.Command {
+	return noun("role", "Manage roles: named sets of grants\nThe roles admin, client and monitor are built in. "+
+		"Assign roles with \"oncemq user roles\".",
+		lister("roles", "List the roles", "name builtin grants"),
+		inspector("ROLE", "role", "roles", "name", "name builtin grants"),
+		remote("set ROLE GRANT...", "Create a role, or replace all its grants\n"+aboutGrants, func(c *call) error {
+			a := admin.Access{Grants: map[string][]string{}}
+			err := addGrants(&a, c.args[1:])
+			if err == nil {
+				err = c.do(http.MethodPut, admin.Path("roles", c.args[0]), a, nil)
+			}
+			if err != nil {
+				return err
+			}
+			return c.details(a, "grants")
+		}),
+		remover("ROLE", "role", "roles", "name", "Delete a role that no user has"))
+}
+
+// remover is the verb rm for one of a list, whose field names it.
+func remover(arg, kind, list, field, about string) *cobra.Command {
+	return destroys(remote("rm "+arg, about, func(c *call) error { return c.remove(kind, list, field) }))
+}
+
+func (c *call) remove(kind, list, field string) error {
+	what := kind + " " + c.args[0]
+	if c.is("dry-run") {
+		if _, err := one[object](c, what, list, field+"="+c.args[0]); err != nil {
+			return err
+		}
+	}
+	return c.destroy(http.MethodDelete, admin.Path(list, c.args[0]), what, "deleted")
+}
+
+func tokenCommand() *cobra.Command {
+	path := func(c *call) string { return admin.Path("users", c.args[0], "tokens", c.args[1]) }
+	add := remote("add USER NAME", "Create an API token and print it once; replaces a token of the same name",
+		func(c *call) error {
+			var t admin.Token
+			if err := c.do(http.MethodPost, path(c), object{"lifetime": c.text("expires")}, &t); err != nil {
+				return err
+			}
+			return c.say(t, "%s", t.Token)
+		})
+	add.Flags().Duration("expires", 0, "`TIME` until the token expires (default: valid until revoked)")
+	return noun("token", "Manage API tokens for the admin API\nA token has the permissions of its user. "+
+		"The cluster stores only its hash.", add,
+		remote("ls USER", "List a user's tokens", func(c *call) error {
+			u, err := one[admin.User](c, "user "+c.args[0], "users", "name="+c.args[0])
+			if err != nil {
+				return err
+			}
+			return c.table("tokens", u.Tokens, "name expires")
+		}),
+		destroys(remote("rm USER NAME", "Revoke an API token", func(c *call) error {
+			return c.destroy(http.MethodDelete, path(c), "token "+c.args[1]+" of "+c.args[0], "revoked")
+		})))
+}

@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+const aboutActivity = `
+Each node is asked for its own clients. If one cannot be asked, a warning names it, and -o json
+lists it under "unreachable". To end a client's connection, use "oncemq conn close".`
+
+func sessionCommand() *cobra.Command {
+	return noun("session", "Inspect the sessions of clients",
+		activityLister("sessions", "List the sessions on all nodes",
+			"connection session user client links transactions | resumes node"))
+}
+
+func linkCommand() *cobra.Command {
+	return noun("link", "Inspect senders and receivers, and their credit",
+		activityLister("links", "List the links on all nodes",
+			"address role connection user credit unsettled blocked | session client name node"))
+}
+
+// activityLister is a lister for what only the node of a client knows. key is sessions, links or transactions.
+func activityLister(key, about, columns string) *cobra.Command {
+	c := listing(about+aboutActivity, columns, nil, func(c *call, query url.Values) (shown, total int, err error) {
+		if !c.is("local") {
+			list, err := c.clusterActivity(key, query)
+			if err == nil {
+				return len(list.rows), list.total, list.show(c, key, columns)
+			}
+			if admin.StatusOf(err) != http.StatusNotFound {
+				return 0, 0, err
+			}
+			c.PrintErrln("warning: this node runs an older version, which lists only its own clients")
+		}
+		return c.showList("node/"+key, columns, query)
+	})
+	c.Flags().Bool("local", false, "list only the clients of the node that answers")
+	return c
+}
+
+// activityList is all pages of a list for the whole cluster.
+type activityList struct {
+	rows        []object
+	total       int
+	unreachable []admin.Unreachable
+}
+
+// clusterActivity is like admin.List, but keeps the nodes that any page reports as unreachable.
+func (c *call) clusterActivity(key string, query url.Values) (activityList, error) {
+	list := activityList{rows: []object{}, unreachable: []admin.Unreachable{}}
+	q := url.Values{"limit": {strconv.Itoa(admin.MaxPage)}}
+	for name, values := range query {
+		q[name] = values
+	}
+	for {
+		var page object
+		if err := c.get(admin.Path("cluster", key)+"?"+q.Encode(), &page); err != nil {
+			return list, err
+		}
+		list.rows, list.total = append(list.rows, loosely[[]object](page[key])...), loosely[int](page["total"])
+		for _, u := range loosely[[]admin.Unreachable](page["unreachable"]) {
+			if !slices.ContainsFunc(list.unreachable, func(x admin.Unreachable) bool { return x.Node == u.Node }) {
+				list.unreachable = append(list.unreachable, u)
+			}
+		}
+		next := loosely[int](page["next"])
+		if next == 0 || query.Has("limit") {
+			return list, nil
+		}
+		q.Set("offset", strconv.Itoa(next))
+	}
+}
+
+func (l *activityList) show(c *call, key, columns string) error {
+	err := show(c.Command, object{key: l.rows, "unreachable": l.unreachable},
+		func(out io.Writer) error { return c.writeTable(out, l.rows, columns) })
+	for _, u := range l.unreachable {
+		node := strings.TrimSuffix(fmt.Sprintf("node %d (%s)", u.Node, harmless(u.Name)), " ()")
+		c.PrintErrf("warning: the list is incomplete: %s could not be asked: %s\n", node, harmless(u.Error))
+	}
+	return err
+}

@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"net/http"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// addressPath is the path of an address, or of a part of it, for a request that applies only if it is of that kind.
+func addressPath(kind, name string, part ...string) string {
+	return admin.Path(append([]string{"queues", name}, part...)...) + "?kind=" + kind
+}
+
+// queue returns the address of that name, whether it is a queue or a topic.
+func (c *call) queue(name string) (q admin.Queue, err error) {
+	err = c.get(admin.Path("queues", name), &q)
+	return q, err
+}
+
+// address returns the address of that name, which must be of the given kind.
+func (c *call) address(kind, name string) (q admin.Queue, err error) {
+	err = c.get(addressPath(kind, name), &q)
+	if err == nil && q.Kind != kind { // nodes of earlier versions ignore the parameter
+		err = admin.WrongKind(name, q.Kind, kind)
+	}
+	return q, err
+}
+
+// peek is like address, but returns nil if the user may not view the address. The user may still be allowed to change
+// it, and the node then checks the kind.
+func (c *call) peek(kind, name string) (*admin.Queue, error) {
+	q, err := c.address(kind, name)
+	if admin.StatusOf(err) == http.StatusForbidden && !c.is("dry-run") {
+		return nil, nil
+	}
+	return &q, err
+}
+
+// deleteAddress deletes a queue or topic in one step, however many messages it has.
+func (c *call) deleteAddress(kind, name string) error {
+	q, err := c.peek(kind, name)
+	switch {
+	case err != nil:
+		return err
+	case c.is("dry-run"):
+		return c.sayDryRun(name, "deleted", q.Depth)
+	case q == nil:
+		err = c.confirm("Delete %s %s with everything in it? You may not view how much that is.", kind, name)
+	case kind == admin.KindTopic && (q.Subscriptions > 0 || q.Depth > 0):
+		err = c.confirm("Delete topic %s with %s and %s?",
+			name, counted(q.Subscriptions, "subscription"), counted(q.Depth, "message"))
+	case q.Depth > 0:
+		err = c.confirm("Delete queue %s with %s?", name, counted(q.Depth, "message"))
+	}
+	if err != nil {
+		return err
+	}
+	return c.removeMessages(http.MethodDelete, addressPath(kind, name), "deleted")
+}
+
+// purgeAddress removes the messages that no consumer holds, in one step.
+func (c *call) purgeAddress(kind, name string) error {
+	q, err := c.peek(kind, name)
+	if err != nil {
+		return err
+	}
+	what, from := "all waiting messages", kind+" "+name
+	if q != nil {
+		waiting := q.Depth - min(q.Depth, q.InFlight)
+		if c.is("dry-run") {
+			return c.sayDryRun(name, "purged", waiting)
+		}
+		if what = counted(waiting, "message"); kind == admin.KindTopic {
+			// A message that one subscription's consumer holds may still wait in another.
+			what = "up to " + counted(q.Depth, "message")
+			from += " and its " + counted(q.Subscriptions, "subscription")
+		}
+	}
+	if q == nil || q.Depth > 0 {
+		if err := c.confirm("Remove %s from %s?", what, from); err != nil {
+			return err
+		}
+	}
+	return c.removeMessages(http.MethodPost, addressPath(kind, name, "purge"), "purged")
+}
+
+func (c *call) sayDryRun(name, done string, messages uint64) error {
+	return c.say(object{"name": name, "removed": messages, "dry_run": true},
+		"%s would be %s: %d messages", name, done, messages)
+}
+
+func (c *call) removeMessages(method, path, done string) error {
+	var answer admin.Done
+	if err := c.do(method, path, nil, &answer); err != nil {
+		return err
+	}
+	return c.say(answer, "%s was %s: %d messages", answer.Name, done, answer.Removed)
+}

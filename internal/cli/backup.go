@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/cli/terminal"
+	"github.com/oncemq/oncemq/internal/cluster/backup"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+// backupFlags are what the backup commands were given.
+type backupFlags struct {
+	rate, keepFree    string
+	stale             bool
+	data, node, peers string
+}
+
+func backupCommand() *cobra.Command {
+	var f backupFlags
+	c := &cobra.Command{
+		Use:   "backup",
+		Short: "Create, verify and restore backups",
+		Long: `Create, verify and restore backups. A backup is a consistent snapshot of the whole cluster,
+taken while it runs.
+
+A backup contains all messages and the password hashes. Anyone who has the file can read the
+messages and try to guess the passwords. It is created readable only by its owner; keep it so.`,
+		Args: noVerb,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	create := &cobra.Command{
+		Use: "create [FILE|-]", Short: "Back up everything that the cluster has acknowledged",
+		Long: `Create a backup through the admin API of any ready node. It is written to a new FILE, or to
+standard output (-). The file appears only once the backup is complete and verified. Without
+FILE, it is named after the current time.`,
+		Args: oneFile(true),
+		RunE: func(c *cobra.Command, args []string) error { return createBackup(c, f, append(args, "")[0]) },
+	}
+	targeted(create)
+	create.Flags().StringVar(&f.rate, "rate", "128MiB",
+		"maximum `BYTES` per second to read from the node's disk; 0 means no limit")
+	create.Flags().StringVar(&f.keepFree, "keep-free", "256MiB",
+		"`BYTES` that must stay free on FILE's disk, which may also be the node's")
+	create.Flags().BoolVar(&f.stale, "stale", false,
+		"allow a node without a quorum; the backup may lack the latest changes")
+	verify := &cobra.Command{
+		Use: "verify FILE|-", Short: "Check every checksum of a backup", Args: oneFile(false),
+		RunE: func(c *cobra.Command, args []string) error {
+			return fromFile(c, args[0], func(r io.Reader) error {
+				info, err := backup.Verify(r)
+				if err != nil {
+					return err
+				}
+				return printBackup(c, "intact", args[0], &info)
+			})
+		},
+	}
+	for _, x := range []*cobra.Command{create, verify, restoreCommand()} {
+		c.AddCommand(formatted(x))
+	}
+	return c
+}
+
+func restoreCommand() *cobra.Command {
+	var f backupFlags
+	restore := &cobra.Command{
+		Use:   "restore FILE|- --data DIR --node N [--peers IDS]",
+		Short: "Create a node's data directory from a backup",
+		Long: `Create the data directory for a node of a new cluster from a backup. DIR must be empty or not
+exist. For three or five nodes, restore the same backup for each node with the same --peers,
+then start them all.
+
+The result is a new cluster with a new timeline ("history"). Transactions that were open or in
+doubt at the time of the backup, or began later, report Expired. Messages that consumers held
+unsettled are redelivered. Do not let the old and the new cluster serve the same clients.`,
+		Args: oneFile(false),
+		RunE: func(c *cobra.Command, args []string) error { return restoreBackup(c, f, args[0]) },
+	}
+	restore.Flags().StringVar(&f.data, "data", "", "data `DIR` to create")
+	restore.Flags().StringVar(&f.node, "node", config.DefaultNode, "`ID` of the node to restore")
+	restore.Flags().StringVar(&f.peers, "peers", "",
+		"`IDS` of all nodes of the new cluster, such as 1,2,3, or their --peers value (default: only this node)")
+	return restore
+}
+
+// oneFile wants the name of a file, perhaps.
+func oneFile(optional bool) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		if len(args) == 1 && args[0] != "" || len(args) == 0 && optional {
+			return nil
+		}
+		return fmt.Errorf("%w: %s takes one FILE, or - for standard input or output", config.ErrUsage, c.CommandPath())
+	}
+}
+
+// createBackup gets a backup from a node.
+func createBackup(c *cobra.Command, f backupFlags, file string) error {
+	api, err := clientOf(c)
+	if err != nil {
+		return err
+	}
+	rate, err := config.ParseBytes(f.rate)
+	if err != nil {
+		return config.Fault("rate", f.rate, err.Error(), "a number of bytes a second such as 128MiB, or 0")
+	}
+	room, err := config.ParseBytes(f.keepFree)
+	if err != nil {
+		return config.Fault("keep-free", f.keepFree, err.Error(), "a number of bytes such as 256MiB, or 0")
+	}
+	if file == "" {
+		file = time.Now().Format("oncemq-20060102-150405.backup")
+	}
+	if file == "-" && terminal.Is(c.OutOrStdout()) {
+		return fmt.Errorf("%w: refusing to write a backup to a terminal; name a file or redirect the output",
+			config.ErrUsage)
+	}
+	if file != "-" {
+		if err := backup.Absent(file); err != nil {
+			return err // the node hasn't begun anything
+		}
+	}
+	body, err := api.OpenBackup(c.Context(), rate, f.stale)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	var got meter
+	stream, end := io.TeeReader(body, &got), progress(c, "MiB", 0, func() uint64 { return got.bytes.Load() >> 20 })
+	if file == "-" {
+		info, err := backup.Copy(terminal.Raw(c.OutOrStdout()), stream)
+		end()
+		if err != nil {
+			return err
+		}
+		c.SetOut(c.ErrOrStderr())
+		return printBackup(c, "created", "standard output", &info)
+	}
+	info, err := backup.Save(stream, file, uint64(room))
+	end()
+	if err != nil {
+		return err
+	}
+	return printBackup(c, "created", file, &info)
+}
+
+// fromFile opens a file, or standard input, for fn.
+func fromFile(c *cobra.Command, file string, fn func(io.Reader) error) error {
+	if file == "-" {
+		return fn(c.InOrStdin())
+	}
+	r, err := input.Open(c.Context(), file)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	if err := fn(r); err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	return nil
+}
+
+func restoreBackup(c *cobra.Command, f backupFlags, file string) error {
+	node, nodes, err := config.ParseNodes(f.node, f.peers)
+	if err != nil {
+		return err
+	}
+	if f.data == "" {
+		return config.Fault("data", f.data, "no directory", "the path of a directory that doesn't exist, or is empty")
+	}
+	return fromFile(c, file, func(r io.Reader) error {
+		info, err := backup.Restore(r, backup.RestoreOptions{Dir: f.data, Node: node, Voters: nodes})
+		if err != nil {
+			return err
+		}
+		return printBackup(c, fmt.Sprintf("restored to %s for node %d of %v", f.data, node, nodes), file, &info)
+	})
+}
+
+// printBackup says what a backup is.
+func printBackup(c *cobra.Command, what, file string, i *backup.Info) error {
+	m := &i.Manifest
+	return say(c, object{
+		"file": file, "id": fmt.Sprintf("%x", i.ID), "made": i.Made.UTC().Format(time.RFC3339Nano), "bytes": i.Bytes, "cluster": fmt.Sprintf("%x", m.Cluster),
+		"history": m.History, "node": m.Node, "entry": m.Index, "files": len(m.Files),
+	}, "%s: %s; %d bytes, created %s by node %d of cluster %x, history %d, up to entry %d",
+		file, what, i.Bytes, i.Made.Local().Format(time.DateTime), m.Node, m.Cluster, m.History, m.Index)
+}

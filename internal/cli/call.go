@@ -1,0 +1,274 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/cli/terminal"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+// call is one run of a command.
+type call struct {
+	*cobra.Command
+	args []string
+	api  admin.Client // of a remote one
+	// fit is the number of columns that tables and wrapped lines may take; 0 means any number.
+	fit int
+}
+
+// noun is a command that has verbs. The first line of about is its short help.
+func noun(name, about string, verbs ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{Use: name, Args: noVerb, SuggestionsMinimumDistance: 2, RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
+	c.AddCommand(verbs...)
+	return described(c, about)
+}
+
+func noVerb(c *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	var names []string
+	for _, x := range c.Commands() {
+		names = append(append(names, x.Name()), x.Aliases...)
+	}
+	return fmt.Errorf("%w: %s has no command %q%s", config.ErrUsage, c.CommandPath(), args[0], config.DidYouMean(args[0], names))
+}
+
+func described(c *cobra.Command, about string) *cobra.Command {
+	short, more, long := strings.Cut(about, "\n")
+	if c.Short = short; long {
+		c.Long = short + ".\n\n" + more
+	}
+	return c
+}
+
+// local is a verb that needs no node. It takes the arguments that use names: [OPTIONAL] and MANY... too.
+func local(use, about string, run func(*call) error) *cobra.Command {
+	words := strings.Fields(use)
+	c := &cobra.Command{
+		Use: use, Aliases: map[string][]string{"info": {"stat"}}[words[0]],
+		Args: func(c *cobra.Command, args []string) error {
+			most := len(words) - 1
+			if len(args) < most-strings.Count(use, "[") || len(args) > most && !strings.Contains(use, "...") || slices.Contains(args, "") {
+				// Not the arguments: one may be a password.
+				return fmt.Errorf("%w: want %s %s; quote arguments that contain *, # or $",
+					config.ErrUsage, c.Parent().CommandPath(), use)
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error { return run(&call{Command: c, args: args}) },
+	}
+	return described(formatted(c), about)
+}
+
+// remote is a verb that asks a node.
+func remote(use, about string, run func(*call) error) *cobra.Command {
+	c := targeted(local(use, about, func(c *call) (err error) {
+		if c.api, err = clientOf(c.Command); err != nil {
+			return err
+		}
+		return run(c)
+	}))
+	c.ValidArgsFunction = complete
+	return c
+}
+
+// complete offers the names that a node has for the next argument.
+func complete(c *cobra.Command, args []string, begun string) (names []string, _ cobra.ShellCompDirective) {
+	words := strings.Fields(c.Use)
+	word := strings.Trim(words[min(len(args)+1, len(words)-1)], "[].")
+	list := map[string]string{"QUEUE": "queues", "TO": "queues", "TOPIC": "queues", "ADDRESS": "queues", "USER": "users", "ROLE": "roles"}[word]
+	api, err := clientOf(c)
+	if list == "" || err != nil {
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+	api.Timeout = time.Second
+	all, _, _ := admin.List[admin.Done](c.Context(), api, admin.Path(list), list, url.Values{"where": {"name~^" + regexp.QuoteMeta(begun)}, "limit": {"200"}})
+	for _, x := range all {
+		names = append(names, x.Name)
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
+// flagOf is a flag's value as text; empty where the command has none of that name.
+func flagOf(c *cobra.Command, name string) string {
+	if f := c.Flag(name); f != nil {
+		return f.Value.String()
+	}
+	return ""
+}
+
+func (c *call) text(flag string) string { return flagOf(c.Command, flag) }
+func (c *call) is(flag string) bool     { return c.text(flag) == "true" }
+
+func (c *call) number(flag string) uint64 {
+	n, _ := strconv.ParseUint(c.text(flag), 10, 64) // the flag's type has checked it
+	return n
+}
+
+func (c *call) get(path string, answer any) error { return c.do(http.MethodGet, path, nil, answer) }
+
+func (c *call) do(method, path string, body, answer any) error {
+	return c.api.Call(c.Context(), method, path, body, answer)
+}
+
+// list is all of one of the API's lists that meet the conditions.
+func list[T any](c *call, name string, where ...string) ([]T, error) {
+	all, _, err := admin.List[T](c.Context(), c.api, admin.Path(name), name, url.Values{"where": where})
+	return all, err
+}
+
+// one is the one of them, which is called what.
+func one[T any](c *call, what, name string, where ...string) (v T, err error) {
+	all, err := list[T](c, name, where...)
+	switch {
+	case err != nil:
+		return v, err
+	case len(all) == 0:
+		return v, fmt.Errorf("there is no %s; see %s ls", what, c.Parent().CommandPath())
+	case len(all) > 1:
+		return v, fmt.Errorf("%w: there are %d matches for %s: select one with the flags in --help",
+			config.ErrUsage, len(all), what)
+	}
+	return all[0], nil
+}
+
+// destroys gives a verb --dry-run and --yes.
+func destroys(c *cobra.Command) *cobra.Command {
+	c.Flags().Bool("dry-run", false, "show what would happen without changing anything")
+	return confirms(c)
+}
+
+// destroy makes a request, but for a dry run, and says "subject was done".
+func (c *call) destroy(method, path, subject, done string) error {
+	if c.is("dry-run") {
+		return c.say(object{"name": c.args[0], "dry_run": true}, "%s would be %s", subject, done)
+	}
+	var answer object
+	if err := c.do(method, path, nil, &answer); err != nil {
+		return err
+	}
+	return c.say(answer, "%s was %s", subject, done)
+}
+
+// lister is the verb ls of one of the API's lists, such as queues or node/links; columns are as for call.table.
+func lister(name, about, columns string, where ...string) *cobra.Command {
+	return listing(about, columns, where, func(c *call, query url.Values) (shown, total int, err error) {
+		return c.showList(name, columns, query)
+	})
+}
+
+// showList prints the items of one of the API's lists that query selects.
+func (c *call) showList(name, columns string, query url.Values) (shown, total int, err error) {
+	key := path.Base(name)
+	rows, total, err := admin.List[object](c.Context(), c.api, admin.Path(strings.Split(name, "/")...), key, query)
+	if err != nil {
+		return 0, 0, err
+	}
+	return len(rows), total, c.table(key, rows, columns)
+}
+
+// listing is a verb ls that turns its flags into a query, and has display get and print the rows.
+func listing(
+	about, columns string, where []string, display func(*call, url.Values) (shown, total int, err error),
+) *cobra.Command {
+	var more []string
+	c := watched(remote("ls [REGEXP]", about+
+		"\nREGEXP filters on the first column. --where and --sort take the field names that -o json shows.",
+		func(c *call) error {
+			query := url.Values{"where": slices.Concat(where, more), "sort": {c.text("sort")}}
+			for _, re := range c.args {
+				query.Add("where", strings.Fields(columns)[0]+"~"+re)
+			}
+			if c.number("limit") > 0 {
+				query.Set("limit", c.text("limit"))
+			}
+			if usual, _, _ := strings.Cut(columns, "|"); c.text("output") == "table" || c.text("output") == "name" {
+				query.Set("fields", strings.Join(strings.Fields(usual), ","))
+			}
+			shown, total, err := display(c, query)
+			if err == nil && total > shown && !c.is("watch") {
+				c.PrintErrf("showing %d of %d; --limit 0 shows all\n", shown, total)
+			}
+			return err
+		}))
+	c.Flags().StringArrayVar(&more, "where", nil,
+		"show only rows that meet `CONDITION`, such as 'depth>0' or 'name~^orders'; may be repeated")
+	c.Flags().String("sort", "", "sort by `FIELD`; prefix it with - for descending order")
+	c.Flags().Uint("limit", 0, "show only the first `N` rows (default: all)")
+	return c
+}
+
+// watched gives a verb --watch.
+func watched(c *cobra.Command) *cobra.Command {
+	on := c.Flags().BoolP("watch", "w", false, "refresh until q or Ctrl-C")
+	every := c.Flags().Duration("every", time.Second, "`TIME` between refreshes")
+	once := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if !*on {
+			return once(c, args)
+		}
+		return watch(c, *every, func() error { return once(c, args) })
+	}
+	return c
+}
+
+// watch repeats once until the command is interrupted. It draws the output over a terminal's screen; elsewhere it
+// appends the output whenever that has changed. Only an error of the first round ends it, because nodes come back.
+func watch(c *cobra.Command, every time.Duration, once func() error) error {
+	out, last := c.OutOrStdout(), ""
+	draws := isTerminal(out)
+	if draws {
+		ctx, stop := terminal.UntilQuit(c.Context(), c.InOrStdin())
+		defer stop()
+		c.SetContext(ctx)
+	}
+	for first := true; first || rest(c.Context(), every); first = false {
+		var frame bytes.Buffer
+		c.SetOut(&frame)
+		err := once()
+		switch {
+		case c.Context().Err() != nil:
+			return nil
+		case err != nil && first:
+			return err
+		case err != nil && draws:
+			err = terminal.Draw(out, errorText(err)+"\n\n"+last)
+		case err != nil:
+			_, err = fmt.Fprintln(c.ErrOrStderr(), errorText(err))
+		case draws:
+			last = frame.String()
+			err = terminal.Draw(out, last)
+		case frame.String() != last:
+			last = frame.String()
+			_, err = fmt.Fprint(out, last)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rest waits; false: ctx has ended.
+func rest(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(max(d, 10*time.Millisecond)):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,343 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+func clusterCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "cluster",
+		Short: "Create a cluster, add and remove nodes, move leadership and clients",
+		Long: `Create a cluster, add and remove nodes, and move leadership and clients.
+
+  oncemq cluster init --data n1                        # once: prints the first user's password
+  oncemq serve --data n1 --peer-listen 10.0.0.1:5673 &
+  oncemq cluster token                                 # on that machine, for each node that joins
+  oncemq cluster join --token-file - --data n2 --peer-listen 10.0.0.2:5673
+  oncemq serve --data n2 --peer-listen 10.0.0.2:5673 &
+
+All commands except init, join and certify use the admin API of a running node.`,
+		Args: noVerb,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	asking := []*cobra.Command{
+		joinTokenCommand(),
+		destroys(removeCommand()), transferCommand(), finalizeCommand(), setTimeCommand(),
+		{
+			Use: "step-down", Short: "Move leadership to another node", Args: noArgs,
+			RunE: func(c *cobra.Command, _ []string) error { return moveLeader(c, "/api/v1/cluster/step-down", nil) },
+		},
+		awaitQuorumCommand(), drainCommand(), reviveCommand(), rebalanceCommand(),
+	}
+	for _, x := range asking {
+		c.AddCommand(targeted(formatted(x)))
+	}
+	for _, x := range []*cobra.Command{initCommand(), joinCommand(), certifyCommand()} {
+		c.AddCommand(configured(formatted(x)))
+	}
+	c.AddCommand(watched(remote("status", "Show the members", clusterStatus)))
+	return c
+}
+
+func oneNode(c *cobra.Command, args []string) error {
+	if len(args) != 1 {
+		return fmt.Errorf("%w: %s takes one NODE, its id or name", config.ErrUsage, c.CommandPath())
+	}
+	return nil
+}
+
+func someNodes(c *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return fmt.Errorf("%w: %s takes one or more NODEs, by id or name", config.ErrUsage, c.CommandPath())
+	}
+	return nil
+}
+
+// ask makes one request to the admin API.
+func ask(c *cobra.Command, method, path string, body, answer any) error {
+	api, err := clientOf(c)
+	if err != nil {
+		return err
+	}
+	return api.Call(c.Context(), method, path, body, answer)
+}
+
+func (c *call) writeMembers(out io.Writer, cl *admin.Cluster, columns string) error {
+	rows := loosely[[]object](cl.Members)
+	for i := range rows {
+		rows[i]["state"], rows[i]["clients"] = stateOf(&cl.Members[i], cl.Leader), clientsOf(&cl.Members[i])
+	}
+	return c.writeTable(out, rows, columns)
+}
+
+func clusterStatus(c *call) error {
+	var cl admin.Cluster
+	if err := c.get(admin.Path("cluster"), &cl); err != nil {
+		return err
+	}
+	return show(c.Command, cl, func(out io.Writer) error {
+		if c.text("output") == "name" {
+			return c.writeMembers(out, &cl, "name")
+		}
+		fmt.Fprintf(out, "cluster %s, history %d, leader %d, feature level %d\n", cl.ID, cl.History, cl.Leader, cl.Level)
+		if cl.Supported > cl.Level {
+			fmt.Fprintf(out, "every member supports feature level %d; \"oncemq cluster finalize\" enables it, "+
+				"after which you cannot downgrade\n", cl.Supported)
+		}
+		if err := c.writeMembers(out, &cl, "node name role state connections peer clients | level added"); err != nil {
+			return err
+		}
+		for _, t := range cl.Tokens {
+			replace := ""
+			if t.Replace != 0 {
+				replace = fmt.Sprintf(" (replaces node %d)", t.Replace)
+			}
+			fmt.Fprintf(out, "unused join token%s, valid until %s\n", replace, t.Expires.Local().Format(time.DateTime))
+		}
+		return nil
+	})
+}
+
+// stateOf is how a member stands, in a word or two.
+func stateOf(m *admin.Member, leader uint64) string {
+	s := "down"
+	switch {
+	case m.Up && m.Node == leader:
+		s = "leads"
+	case m.Up:
+		s = "up"
+	}
+	if m.Leaving {
+		s += ", leaving"
+	}
+	return s
+}
+
+// clientsOf are a member's addresses for clients.
+func clientsOf(m *admin.Member) string {
+	var urls []string
+	if m.AMQP != "" {
+		urls = append(urls, "amqp://"+m.AMQP)
+	}
+	if m.AMQPS != "" {
+		urls = append(urls, "amqps://"+m.AMQPS)
+	}
+	return strings.Join(urls, " ")
+}
+
+// nodeID is the member of that id or name.
+func nodeID(c *cobra.Command, text string) (uint64, error) {
+	if id, err := strconv.ParseUint(text, 10, 64); err == nil {
+		return id, nil
+	}
+	var cl admin.Cluster
+	if err := ask(c, http.MethodGet, "/api/v1/cluster", nil, &cl); err != nil {
+		return 0, err
+	}
+	var ids []uint64
+	for i := range cl.Members {
+		if cl.Members[i].Name == text {
+			ids = append(ids, cl.Members[i].Node)
+		}
+	}
+	if len(ids) != 1 {
+		return 0, fmt.Errorf(`%d members have the name %q; "oncemq cluster status" lists their ids`, len(ids), text)
+	}
+	return ids[0], nil
+}
+
+func transferCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "transfer NODE", Short: "Move leadership to a node", Args: oneNode,
+		RunE: func(c *cobra.Command, args []string) error {
+			id, err := nodeID(c, args[0])
+			if err != nil {
+				return err
+			}
+			return moveLeader(c, "/api/v1/cluster/transfer", map[string]uint64{"to": id})
+		},
+	}
+}
+
+func removeCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "remove NODE...", Short: "Remove members from the cluster, in one step", Args: someNodes,
+		Long: `Remove members from the cluster. A removal that would leave two voters is refused: add a
+replacement first (cluster token --replace), or remove two of the three at once. If one of five
+voters is removed, three keep their vote and the fourth becomes a learner.
+
+Removal is permanent, and the member's data directory can no longer be used. Its machine can
+join again with an empty directory.`,
+		RunE: removeMembers,
+	}
+}
+
+func removeMembers(c *cobra.Command, args []string) error {
+	var ids []uint64
+	for _, a := range args {
+		id, err := nodeID(c, a)
+		if err != nil {
+			return err
+		}
+		ids = append(ids, id)
+	}
+	if dry := (&call{Command: c}); dry.is("dry-run") {
+		return dry.say(object{"leaving": ids, "dry_run": true}, "nodes %v would be removed from the cluster", ids)
+	}
+	var answer struct {
+		Leaving []uint64 `json:"leaving"`
+	}
+	if err := ask(c, http.MethodPost, "/api/v1/cluster/remove", map[string][]uint64{"nodes": ids}, &answer); err != nil {
+		return err
+	}
+	return say(c, answer, "removing nodes %v; \"oncemq cluster status\" lists them until they are gone", answer.Leaving)
+}
+
+func moveLeader(c *cobra.Command, path string, body any) error {
+	var answer struct {
+		Leader uint64 `json:"leader"`
+	}
+	if err := ask(c, http.MethodPost, path, body, &answer); err != nil {
+		return err
+	}
+	return say(c, answer, "node %d leads", answer.Leader)
+}
+
+func awaitQuorumCommand() *cobra.Command {
+	var timeout time.Duration
+	c := &cobra.Command{
+		Use: "await-quorum", Short: "Wait until this node can be stopped without losing the quorum", Args: noArgs,
+		Long: `Wait until this node can be stopped without losing the quorum, that is, until enough other nodes
+are up and have everything that was acknowledged. On a single node it says so and returns
+immediately.
+
+Exit status 1 means that the timeout expired.`,
+		RunE: func(c *cobra.Command, _ []string) error { return awaitQuorum(c, timeout) },
+	}
+	c.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "how long to wait")
+	return c
+}
+
+// pollEvery is how often a command asks again for what it waits for.
+const pollEvery = 200 * time.Millisecond
+
+func awaitQuorum(c *cobra.Command, timeout time.Duration) error {
+	late := time.After(timeout)
+	defer waiting(c.ErrOrStderr(), func() string { return "a majority of the other voters to be up to date" })()
+	for {
+		var q admin.Quorum
+		err := ask(c, http.MethodGet, "/api/v1/node/quorum", nil, &q)
+		switch {
+		case err == nil && q.MayStop:
+			return say(c, q, "%s", q.Why)
+		case err != nil && admin.StatusOf(err) != http.StatusServiceUnavailable:
+			return err
+		case err != nil:
+			q.Why = err.Error()
+		}
+		select {
+		case <-time.After(pollEvery):
+		case <-late:
+			return fmt.Errorf("after %s this node still can't be stopped safely: %s", timeout, q.Why)
+		case <-c.Context().Done():
+			return c.Context().Err()
+		}
+	}
+}
+
+func drainCommand() *cobra.Command {
+	var over, timeout time.Duration
+	c := &cobra.Command{
+		Use: "drain", Short: "Move this node's leadership and clients to other nodes", Args: noArgs,
+		Long: `Move this node's leadership and clients to other nodes before maintenance. The command returns
+once no client is left.
+
+A drained node reports not ready and refuses clients until "cluster undrain" or a restart. It
+still votes and replicates the log.`,
+		RunE: func(c *cobra.Command, _ []string) error { return drain(c, over, timeout) },
+	}
+	c.Flags().DurationVar(&over, "over", 10*time.Second, "period over which to close the connections")
+	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait after --over; 0 returns immediately")
+	return c
+}
+
+func drain(c *cobra.Command, over, timeout time.Duration) error {
+	var s admin.NodeService
+	err := ask(c, http.MethodPost, "/api/v1/node/drain", map[string]string{"over": over.String()}, &s)
+	late := time.After(over + timeout)
+	defer waiting(c.ErrOrStderr(), func() string { return "clients and leadership to move to other nodes" })()
+	for err == nil && timeout > 0 && (s.Connections > 0 || s.Leads && !alone(c)) {
+		select {
+		case <-time.After(pollEvery):
+		case <-late:
+			return fmt.Errorf("node %d still has %d connections after %s (leader: %v); it continues to drain",
+				s.Node, s.Connections, over+timeout, s.Leads)
+		case <-c.Context().Done():
+			return c.Context().Err()
+		}
+		if err = ask(c, http.MethodGet, "/api/v1/node", nil, &s); err == nil && !s.Drained {
+			return fmt.Errorf("node %d was undrained in the meantime", s.Node)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return say(c, s, "node %d is drained, %d connections are left", s.Node, s.Connections)
+}
+
+// alone says that no other node could lead.
+func alone(c *cobra.Command) bool {
+	var cl admin.Cluster
+	if ask(c, http.MethodGet, "/api/v1/cluster", nil, &cl) != nil {
+		return false
+	}
+	for i := range cl.Members {
+		if m := &cl.Members[i]; m.Node != cl.Node && m.Role == "voter" && m.Up {
+			return false
+		}
+	}
+	return true
+}
+
+func reviveCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "undrain", Aliases: []string{"revive"}, Short: "Let a drained node accept clients again", Args: noArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			var s admin.NodeService
+			if err := ask(c, http.MethodPost, "/api/v1/node/revive", nil, &s); err != nil {
+				return err
+			}
+			return say(c, s, "node %d is open to clients", s.Node)
+		},
+	}
+}
+
+func rebalanceCommand() *cobra.Command {
+	var over time.Duration
+	c := &cobra.Command{
+		Use: "rebalance", Short: "Move this node's excess connections to other nodes", Args: noArgs,
+		Long: `Close this node's connections in excess of the average across running nodes, so that those
+clients reconnect elsewhere. Use it after a rolling restart has left most clients on one node;
+"cluster status" shows the counts. It affects only the node that you ask, so run it on each node
+that is above the average.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			var r admin.Rebalanced
+			if err := ask(c, http.MethodPost, "/api/v1/node/rebalance", map[string]string{"over": over.String()}, &r); err != nil {
+				return err
+			}
+			return say(c, r, "%d connections, %d on average; %d are being closed", r.Connections, r.Average, r.Closing)
+		},
+	}
+	c.Flags().DurationVar(&over, "over", 10*time.Second, "period over which to close the connections")
+	return c
+}

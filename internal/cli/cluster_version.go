@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+func finalizeCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "finalize", Short: "Finish an upgrade by raising the cluster's feature level", Args: noArgs,
+		Long: `Finish an upgrade by raising the cluster's feature level. Every member must already run the new
+version.
+
+Until you finalize, the nodes behave like the previous version and can be downgraded one by one.
+Afterwards they cannot: the previous version refuses the data directory.
+
+If the cluster is already at the highest level, the command says so and changes nothing.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			var done admin.Finalized
+			if err := ask(c, http.MethodPost, "/api/v1/cluster/finalize", nil, &done); err != nil {
+				return err
+			}
+			return show(c, done, func(out io.Writer) error {
+				text := fmt.Sprintf("the cluster was at feature level %d and is at %d now\n", done.Was, done.Level)
+				if done.Was == done.Level {
+					text = fmt.Sprintf("the cluster is at feature level %d, the highest that this version supports\n",
+						done.Level)
+				}
+				_, err := io.WriteString(out, text)
+				return err
+			})
+		},
+	}
+}
+
+func setTimeCommand() *cobra.Command {
+	var to string
+	c := &cobra.Command{
+		Use: "set-time", Short: "Set the cluster's wall-clock time, even backwards", Args: noArgs,
+		Long: `Set the cluster's wall-clock time, even backwards. Use it after wrong clocks have moved the
+cluster's time into the future. Correct the nodes' clocks first: the cluster's time follows the
+clocks of the majority, and would otherwise jump ahead again.
+
+Outcomes, sessions and transaction tokens keep their remaining retention time. Join tokens are
+revoked. The cluster records who set the time, and every node logs it.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if to != "" {
+				if _, err := time.Parse(time.RFC3339, to); err != nil {
+					return config.Fault("to", to, "not a time", "an RFC 3339 time such as 2030-01-02T15:04:05Z")
+				}
+			}
+			var done admin.TimeSet
+			if err := ask(c, http.MethodPost, "/api/v1/cluster/set-time", map[string]string{"to": to, "by": admin.WhoAmI()}, &done); err != nil {
+				return err
+			}
+			return say(c, done, "the cluster's time was %s and is now %s",
+				done.From.Format(time.RFC3339), done.To.Format(time.RFC3339))
+		},
+	}
+	c.Flags().StringVar(&to, "to", "",
+		"`TIME` in RFC 3339 format (default: the clock of the node that handles the request)")
+	return c
+}

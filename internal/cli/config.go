@@ -1,0 +1,165 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/node"
+)
+
+// packagedConfig is where the package has its node's settings.
+const packagedConfig = "/etc/oncemq/oncemq.yaml"
+
+// configFile has the settings of the node that a command is about; empty for none. serve itself reads only what it is given.
+func configFile(c *cobra.Command) string {
+	_, here := os.Stat(config.DefaultData)
+	if _, err := os.Stat(packagedConfig); err == nil && here != nil && c.Name() != "serve" {
+		return cmp.Or(given(c, "config"), packagedConfig)
+	}
+	return given(c, "config")
+}
+
+// settable gives a command --set, and a flag for each setting.
+func settable(c *cobra.Command, shown bool) *cobra.Command {
+	c.Flags().StringArray("set", nil, "a setting as `NAME=VALUE`; may be repeated")
+	c.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(config.Canonical(name))
+	})
+	for _, s := range config.Settings() {
+		if s.Traits&config.Switch != 0 {
+			c.Flags().Bool(s.Name, false, s.Usage)
+		} else {
+			c.Flags().String(s.Name, s.Default, s.Usage)
+		}
+		c.Flag(s.Name).Hidden = !shown || s.Traits&config.Hidden != 0
+	}
+	return c
+}
+
+func sourcesOf(c *cobra.Command) config.Sources {
+	s := config.Sources{File: configFile(c), Env: os.LookupEnv, Flags: map[string]string{}}
+	s.Set, _ = c.Flags().GetStringArray("set") // none where there is no such flag
+	for _, x := range config.Settings() {
+		if c.Flags().Changed(x.Name) {
+			s.Flags[x.Name] = flagOf(c, x.Name)
+		}
+	}
+	return s
+}
+
+// configured has those flags of a command that are settings too, such as --data, default to what the node's settings say.
+func configured(c *cobra.Command) *cobra.Command {
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		values, err := sourcesOf(c).LoadContext(c.Context())
+		for _, v := range values {
+			if f := c.Flag(v.Name); f != nil && v.Origin != config.FromDefault {
+				err = cmp.Or(err, f.Value.Set(v.Text))
+			}
+		}
+		if err != nil {
+			return err
+		}
+		warn(c, values)
+		return run(c, args)
+	}
+	return c
+}
+
+// warn prints the warnings about settings to standard error.
+func warn(c *cobra.Command, values config.Values) {
+	for _, text := range values.Warnings() {
+		c.PrintErrln("warning:", text)
+	}
+}
+
+func configCommand() *cobra.Command {
+	show := settable(local("show", "Show the settings that \"serve\" would use with the same flags", showConfig), false)
+	show.Flags().Bool("effective", false, "include settings that have their default value")
+	show.Flags().Bool("origin", false, "show where each value comes from, and whether it can be reloaded")
+	return noun("config", "Check, show and reload a node's settings\nSettings come from the -c file, ONCEMQ_* "+
+		"variables, --set and flags; later sources override\nearlier ones. \"oncemq serve --help\" lists them all.",
+		show,
+		settable(local("check", "Validate the settings and the certificate files that they name", checkConfig), false),
+		local("schema", "Print the JSON Schema of the settings file, for editors", func(c *call) error {
+			e := json.NewEncoder(c.OutOrStdout())
+			e.SetIndent("", "  ")
+			return e.Encode(config.Schema())
+		}),
+		remote("running", "Show the settings of a running node", func(c *call) error {
+			running, err := c.running()
+			if err != nil {
+				return err
+			}
+			return c.table("settings", running, "name value origin reloads")
+		}),
+		remote("diff", "Compare the settings file with a running node's settings", diffConfig),
+		remote("reload", "Reload a running node's settings, like SIGHUP\nIf any setting is invalid, nothing changes.",
+			func(c *call) error {
+				var done admin.Reloaded
+				if err := c.do(http.MethodPost, admin.Path("reload"), nil, &done); err != nil {
+					return err
+				}
+				return c.say(done, "changed: %s\nneeds a restart: %s", cmp.Or(strings.Join(done.Changed, ", "),
+					"nothing"), cmp.Or(strings.Join(done.Restart, ", "), "nothing"))
+			}))
+}
+
+func (c *call) running() ([]admin.Setting, error) {
+	all, _, err := admin.List[admin.Setting](c.Context(), c.api, admin.Path("node", "config"), "settings", nil)
+	return all, err
+}
+
+func showConfig(c *call) error {
+	values, err := sourcesOf(c.Command).LoadContext(c.Context())
+	if err != nil {
+		return err
+	}
+	warn(c.Command, values)
+	columns := "name value | origin reloads"
+	if c.is("origin") {
+		columns = "name value origin reloads"
+	}
+	return c.table("settings", slices.DeleteFunc(node.ShowSettings(values), func(s admin.Setting) bool { return s.Origin == config.FromDefault && !c.is("effective") }), columns)
+}
+
+func checkConfig(c *call) error {
+	sources := sourcesOf(c.Command)
+	values, err := sources.LoadContext(c.Context())
+	cfg, err2 := values.Parse()
+	if err = errors.Join(err, err2); err != nil {
+		return err
+	}
+	warn(c.Command, values)
+	if _, err := node.CheckFiles(&cfg, quietLogger(c.Command)); err != nil {
+		return fmt.Errorf("%w: %w", config.ErrUsage, err)
+	}
+	return c.say(object{"file": sources.File, "valid": true}, "%s: the settings are valid", cmp.Or(sources.File, "no file"))
+}
+
+func diffConfig(c *call) error {
+	file, err := config.Sources{File: configFile(c.Command)}.LoadContext(c.Context())
+	running, err2 := c.running()
+	if err = cmp.Or(err, err2); err != nil {
+		return err
+	}
+	var rows []object
+	for _, s := range running {
+		overridden := strings.HasPrefix(s.Origin, "--") || strings.HasPrefix(s.Origin, "$")
+		if v := file.Of(s.Name); v != nil && !v.Matches(s.Value) && !overridden {
+			rows = append(rows, object{"name": s.Name, "running": s.Value, "file": v.Text, "reloads": s.Reloads})
+		}
+	}
+	return c.table("settings", rows, "name running file reloads")
+}

@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+func dedupCommand() *cobra.Command {
+	path := func(c *call) string { return admin.Path("queues", c.args[0], "duplicates") }
+	look := remote("show ADDRESS", "Show how many duplicate IDs an address remembers, or look one up",
+		func(c *call) error {
+			var d admin.DuplicateIDs
+			if err := c.get(path(c)+"?id="+url.QueryEscape(c.text("id")), &d); err != nil {
+				return err
+			}
+			return show(c.Command, d, func(out io.Writer) error { return printDuplicates(out, &d, c.text("id")) })
+		})
+	look.Flags().String("id", "", "report whether a message with this `ID` would be a duplicate")
+	return noun("dedup", `Show and clear an address's duplicate IDs
+A message with the application property _AMQ_DUPL_ID is stored only once. The address remembers
+the ID, and accepts later messages with that ID without storing them. Policies set how many IDs
+it remembers, for how long, and whether it rejects duplicates instead; see "oncemq policy".`, look,
+		destroys(remote("clear ADDRESS", "Forget all of an address's duplicate IDs, so that they can be stored again",
+			func(c *call) error {
+				var d admin.DuplicateIDs
+				if c.is("dry-run") {
+					if err := c.get(path(c), &d); err != nil {
+						return err
+					}
+					return c.say(object{"removed": d.IDs, "dry_run": true}, "%s would forget %d duplicate ids",
+						c.args[0], d.IDs)
+				}
+				var done admin.Done
+				if err := c.do(http.MethodDelete, path(c), nil, &done); err != nil {
+					return err
+				}
+				return c.say(done, "%s has forgotten %d duplicate ids", c.args[0], done.Removed)
+			})))
+}
+
+func printDuplicates(out io.Writer, d *admin.DuplicateIDs, id string) error {
+	fmt.Fprintf(out, "%s remembers %d duplicate ids of at most %d, each for %v; on-duplicate: %s\n",
+		d.Address, d.IDs, d.Most, time.Duration(d.RetentionMS)*time.Millisecond, d.OnDuplicate)
+	if d.Oldest != nil && d.Newest != nil {
+		fmt.Fprintf(out, "the oldest was stored at %s, the newest at %s\n",
+			d.Oldest.Format(time.RFC3339), d.Newest.Format(time.RFC3339))
+	}
+	if d.Known != nil {
+		would := "would be stored"
+		if *d.Known {
+			would = "is a duplicate"
+		}
+		fmt.Fprintf(out, "a message with the id %q %s\n", id, would)
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/cli/definitions"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+func defCommand() *cobra.Command {
+	diff := remote("diff FILE", "Show what apply would change", func(c *call) error { return applyDefinitions(c, false) })
+	diff.Flags().Bool("exit-code", false, "exit with status 2 if there is a difference")
+	apply := destroys(remote("apply FILE", "Change the cluster to match a definitions file\nChanges are applied one "+
+		"by one; if the command is interrupted, run it again. A new user has no\npassword until you run \"oncemq "+
+		"user passwd\".",
+		func(c *call) error { return applyDefinitions(c, !c.is("dry-run")) }))
+	apply.Flags().Bool("force", false, "also prune addresses that have messages, consumers or subscriptions")
+	for _, c := range []*cobra.Command{diff, apply} {
+		c.Flags().Bool("prune", false, "remove what is not in the file, except for the last administrator and "+
+			"addresses that the broker or the file's policies create")
+	}
+	return noun("def", "Manage queues, topics, policies, roles and users from a file\nThe file is YAML or JSON and "+
+		"contains no secrets. Use - for standard input.", diff, apply,
+		remote("export", "Print the cluster's current definitions", func(c *call) error {
+			f, err := definitions.Export(c.Context(), c.api)
+			if err != nil {
+				return err
+			}
+			return show(c.Command, f, func(out io.Writer) error { return writeYAML(out, f) })
+		}),
+		local("lint FILE", "Validate a definitions file without a cluster", func(c *call) error {
+			if _, err := readDefinitions(c); err != nil {
+				return err
+			}
+			return c.say(object{"file": c.args[0], "valid": true}, "%s: the definitions are valid", c.args[0])
+		}))
+}
+
+// readDefinitions reads the file of the first argument. Each line of an error names the file.
+func readDefinitions(c *call) (*definitions.File, error) {
+	var text []byte
+	err := fromFile(c.Command, c.args[0], func(r io.Reader) (err error) {
+		text, err = input.Read(r, input.MaxDefinitions)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", config.ErrUsage, err)
+	}
+	f, err := input.Await(c.Context(), func() (*definitions.File, error) { return definitions.Parse(text) })
+	if err == nil || c.Context().Err() != nil {
+		return f, c.Context().Err()
+	}
+	place := c.args[0] + ": "
+	if c.args[0] == "-" {
+		place = "standard input: "
+	}
+	return nil, fmt.Errorf("%w: %s", config.ErrUsage, place+strings.ReplaceAll(err.Error(), "\n", "\n"+place))
+}
+
+func applyDefinitions(c *call, really bool) error {
+	want, err := readDefinitions(c)
+	if err != nil {
+		return err
+	}
+	if empty := len(want.Queues)+len(want.Topics)+len(want.Policies)+len(want.Roles)+len(want.Users) == 0; empty && really && c.is("prune") {
+		return fmt.Errorf("%w: %s defines nothing, so --prune would remove everything; nothing was changed", config.ErrUsage, c.args[0])
+	}
+	have, err := definitions.Export(c.Context(), c.api)
+	if err != nil {
+		return err
+	}
+	changes, kept, err := definitions.Diff(have, want, c.is("prune"))
+	if err == nil && really {
+		err = allowRemovals(c, changes)
+	}
+	if err == nil && really {
+		err = c.confirmPolicies(func(all []admin.Policy) []admin.Policy { return definitions.Policies(all, changes) })
+	}
+	if err != nil {
+		return err
+	}
+	result := object{}
+	for _, x := range kept {
+		c.PrintErrf("keeping %s %s: %s\n", x.Kind, x.Name, x.Reason)
+		result["kept"] = kept
+	}
+	for i := 0; really && i < len(changes); i++ {
+		if err = changes[i].Apply(c.Context(), c.api); err != nil {
+			err = fmt.Errorf("%s %s: %w; %d of %d changes were made", changes[i].Kind, changes[i].Name, err, i, len(changes))
+			changes = changes[:i]
+		}
+	}
+	if len(changes) > 0 && c.is("exit-code") {
+		err = errCheck
+	}
+	result["changes"] = changes
+	return cmp.Or(err, show(c.Command, result, func(out io.Writer) error {
+		if len(changes) == 0 && err == nil {
+			fmt.Fprintln(out, "nothing to change")
+		}
+		for _, x := range changes {
+			printChange(out, &x)
+		}
+		return nil
+	}))
+}
+
+// allowRemovals refuses to remove an address that is in use without --force. On a terminal, it lists all that would
+// be removed, and asks.
+func allowRemovals(c *call, changes []definitions.Change) error {
+	var list []string
+	for _, x := range changes {
+		switch {
+		case x.InUse != "" && !c.is("force"):
+			return fmt.Errorf(
+				"%s %s isn't in the file, and has %s; nothing was changed: add it to the file or use --force",
+				x.Kind, x.Name, x.InUse)
+		case x.InUse != "":
+			list = append(list, fmt.Sprintf("  %s %s, with %s\n", x.Kind, x.Name, x.InUse))
+		case x.Action == definitions.Remove:
+			list = append(list, fmt.Sprintf("  %s %s\n", x.Kind, x.Name))
+		}
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	return c.confirm("Not in %s:\n%sRemove %s?", c.args[0], strings.Join(list, ""), counted(len(list), "definition"))
+}
+
+func printChange(out io.Writer, x *definitions.Change) {
+	fmt.Fprintf(out, "%s %s %s\n", x.Action, x.Kind, x.Name)
+	for i, v := range []any{x.Was, x.To} {
+		if text, _ := json.Marshal(v); v != nil {
+			fmt.Fprintf(out, "  %c %s\n", "-+"[i], text)
+		}
+	}
+	if x.InUse != "" {
+		fmt.Fprintf(out, "  ! %s\n", x.InUse)
+	}
+}

@@ -1,0 +1,8 @@
+// Package cli implements the commands of the oncemq binary. They run a node, the demo and the benchmarks, and operate
+// a cluster through the admin API of any node.
+//
+// The package parses arguments, validates them, waits and prints. The exit status is 0 for success, 1 for a failure,
+// 2 for wrong usage or a failed check, and 3 for a check that could not be made.
+//
+// Only cmd/oncemq calls it.
+package cli

@@ -1,0 +1,51 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/cluster/fsck"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/storage/store"
+)
+
+// errDamaged is the end of an fsck that found damage, which is printed by then.
+var errDamaged = errors.New("oncemq: the data directory is damaged")
+
+func fsckCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "fsck DIR",
+		Short: "Check the data directory of a stopped node",
+		Long: `Check the data directory of a stopped node, without changing it.
+
+The command verifies every log append, every table block, the table lists, the identity file
+(STAMP) and the voters. It loads the state as a starting node would, looks up every message
+body, and cross-checks the results. For each corruption it prints the location, what is lost,
+and what you can safely do.
+
+Exit status: 0 healthy, 1 corrupt or could not be checked, 2 wrong usage.`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return fmt.Errorf("%w: %s takes one DIR", config.ErrUsage, c.CommandPath())
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			r, err := fsck.Check(fsck.Options{Dir: args[0]})
+			if errors.Is(err, store.ErrNothing) {
+				return fmt.Errorf("%w: %w", config.ErrUsage, err)
+			}
+			if err != nil {
+				return fmt.Errorf("fsck: %w", err)
+			}
+			err = show(c, r, r.Print)
+			if err == nil && !r.Sound {
+				err = fmt.Errorf("%w: %s", errDamaged, args[0])
+			}
+			return err
+		},
+	}
+	return formatted(c)
+}

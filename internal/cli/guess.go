@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// synonyms are verbs that mean the same. A command with one of the names also answers to the others.
+var synonyms = [][]string{{"ls", "list"}, {"rm", "delete"}, {"info", "show", "describe"}, {"create", "add"}}
+
+// guesses are further names that people try, by command.
+var guesses = map[string][]string{
+	"queue": {"queues"}, "topic": {"topics"}, "sub": {"subs", "subscription", "subscriptions"},
+	"msg": {"message", "messages"}, "conn": {"connection", "connections"}, "consumer": {"consumers"},
+	"policy": {"policies"}, "user": {"users"}, "role": {"roles"}, "context": {"contexts"},
+
+	"cluster status": {"show", "info", "ls", "list"},
+	"context select": {"use"},
+	"msg browse":     {"ls", "list", "peek"},
+	"msg get":        {"show", "info"},
+	"msg recv":       {"receive"},
+	"msg send":       {"publish"},
+	"dlq explain":    {"show", "info"},
+	"def export":     {"show"},
+	"limit ls":       {"show"},
+	"token ls":       {"show"},
+	"grant ls":       {"show"},
+	"policy set":     {"create", "add"},
+	"queue info":     {"status", "stats"},
+	"role set":       {"create", "add"},
+	"topic info":     {"status", "stats"},
+}
+
+// addGuesses gives every command below parent its synonyms and guesses as aliases. A name that is taken is left alone.
+func addGuesses(parent *cobra.Command) {
+	for _, c := range parent.Commands() {
+		names := guesses[strings.TrimPrefix(c.CommandPath(), "oncemq ")]
+		for _, same := range synonyms {
+			if slices.Contains(same, c.Name()) {
+				names = slices.Concat(same, names)
+			}
+		}
+		for _, name := range names {
+			if !slices.ContainsFunc(parent.Commands(), func(x *cobra.Command) bool {
+				return x.Name() == name || x.HasAlias(name)
+			}) {
+				c.Aliases = append(c.Aliases, name)
+			}
+		}
+		addGuesses(c)
+	}
+}
+
+// statusCommand is "cluster status" at the top level.
+func statusCommand() *cobra.Command {
+	return watched(remote("status", `Show the cluster's members, like "cluster status"`, clusterStatus))
+}
+
+// inspector is the verb info for one item of one of the API's lists, whose field names it.
+func inspector(arg, kind, list, field, columns string) *cobra.Command {
+	return remote("info "+arg, "Show a "+kind, func(c *call) error {
+		item, err := one[object](c, kind+" "+c.args[0], list, field+"="+c.args[0])
+		if err != nil {
+			return err
+		}
+		return c.details(item, columns)
+	})
+}

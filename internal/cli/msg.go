@@ -1,0 +1,273 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/cli/export"
+	"github.com/oncemq/oncemq/internal/cli/terminal"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+const messageColumns = "position id count held properties body | delayed bytes reason from"
+
+const aboutMoves = `
+Each message moves atomically, even if a node fails. Messages held by consumers are not moved,
+and delayed ones stay delayed. A moved message loses its own TTL and bypasses duplicate detection.
+The destination's TTL policy, last-value key and limits apply; a full destination is an error.`
+
+func msgCommand() *cobra.Command {
+	to := func(c *call) error {
+		return c.move(c.args[0], func(*admin.Message) destination { return destination{c.args[1], c.text("id")} })
+	}
+	mover := func(use, about string) *cobra.Command {
+		c := destroys(selects(remote(use, about, to), 0))
+		c.Flags().String("id", "", "the `ID` of a subscription of the topic TO, from \"sub ls -o wide\"")
+		return c
+	}
+	count := selects(remote("count QUEUE", "Count messages", countMessages), 0)
+	count.Flags().String("by", "", "count per value of this application `PROPERTY`")
+	c := noun("msg", "Send, inspect, move and remove messages", sendCommand(), count,
+		selects(remote("browse QUEUE", "List messages without consuming them",
+			func(c *call) error { return c.browse(c.args[0], messageColumns) }), 20),
+		remote("get QUEUE POSITION", "Show one message in full", getMessage),
+		selects(remote("recv QUEUE", "Consume waiting messages and print their bodies\nEach message is removed "+
+			"before it is printed. Use this for experiments; programs should use AMQP.", receive), 1),
+		mover("move QUEUE TO", "Move messages to another queue, or to the subscription TOPIC::NAME"+aboutMoves),
+		mover("copy QUEUE TO", "Copy messages to another queue, or to the subscription TOPIC::NAME"),
+		destroys(selects(remote("rm QUEUE", "Remove the messages that match a selector", func(c *call) error {
+			if strings.TrimSpace(c.text("selector")) == "" && c.number("limit") == 0 {
+				return fmt.Errorf("%w: select messages with --selector or --limit; oncemq queue purge removes all",
+					config.ErrUsage)
+			}
+			if err := c.confirmRemoval(c.args[0]); err != nil {
+				return err
+			}
+			return c.move(c.args[0], nil)
+		}), 0)))
+	c.AddCommand(exportCommands()...)
+	return c
+}
+
+// selects gives a verb the flags of call.scan.
+func selects(c *cobra.Command, limit uint) *cobra.Command {
+	c.Flags().StringP("selector", "s", "", "only messages that match this JMS `SELECTOR`, such as \"region = 'EU'\"")
+	c.Flags().Uint("limit", limit, "at most `N` messages; 0 means all")
+	return c
+}
+
+// errEnough ends a scan.
+var errEnough = errors.New("enough")
+
+// scan calls each for the messages that b and --selector ask for, until it has taken --limit, and flush, which may be nil, behind each slice.
+func (c *call) scan(b admin.Browse, each func(*admin.Message) (taken bool, err error), flush func(life uint64) error) error {
+	b.Selector = cmp.Or(b.Selector, c.text("selector"))
+	for left := cmp.Or(c.number("limit"), math.MaxUint64); left > 0; {
+		slice, err := c.api.Browse(c.Context(), b, func(m *admin.Message) error {
+			if left == 0 {
+				return nil
+			}
+			taken, err := each(m)
+			if errors.Is(err, errEnough) {
+				left, err = 0, nil
+			} else if taken {
+				left--
+			}
+			return err
+		})
+		if err == nil && flush != nil {
+			err = flush(slice.Life)
+		}
+		if b.Life, b.After = slice.Life, slice.Next; err != nil || !slice.More {
+			return err
+		}
+	}
+	return nil
+}
+
+// parsed is a stored message; an empty one where it has what the client has no fields for.
+func parsed(m *admin.Message) *oncemq.Message {
+	x, _ := oncemq.ParseMessage(m.Encoded)
+	return cmp.Or(x, new(oncemq.Message))
+}
+
+func bodyOf(m *oncemq.Message) string {
+	switch {
+	case m.Value != nil:
+		return fmt.Sprint(m.Value)
+	case m.Sequence != nil:
+		return fmt.Sprint(m.Sequence)
+	}
+	return string(m.Data)
+}
+
+// rowOf is a message in short; msg get has all.
+func rowOf(queue string, m *admin.Message) object {
+	x, deaths := parsed(m), deathsOf(m)
+	row := object{"queue": queue, "position": strconv.FormatUint(m.Position, 10), "count": m.Count, "held": m.Held, "bytes": len(m.Encoded), "deaths": deaths}
+	row["delayed"] = m.Delayed
+	body, properties := bodyOf(x), object{}
+	if row["body"] = body; utf8.RuneCountInString(body) > 60 {
+		row["body"] = fmt.Sprintf("%.59s…", body)
+	}
+	for name, v := range x.Properties {
+		properties[name] = fmt.Sprint(v)
+	}
+	switch row["properties"] = properties; id := x.ID.(type) {
+	case nil:
+	case oncemq.UUID:
+		row["id"] = fmt.Sprintf("ID:AMQP_UUID:%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+	case []byte:
+		row["id"] = fmt.Sprintf("ID:AMQP_BINARY:%X", id)
+	default:
+		row["id"] = fmt.Sprint(id)
+	}
+	last := lastDeath(deaths)
+	row["reason"], row["from"], row["description"] = last.Reason, last.Queue, last.Description
+	return loosely[object](&row)
+}
+
+func (c *call) browse(queue, columns string) error {
+	var rows []object
+	if err := c.scan(admin.Browse{Queue: queue}, func(m *admin.Message) (bool, error) {
+		rows = append(rows, rowOf(queue, m))
+		return true, nil
+	}, nil); err != nil {
+		return err
+	}
+	return c.table("messages", rows, columns)
+}
+
+func getMessage(c *call) error {
+	position, err := strconv.ParseUint(c.args[1], 10, 64)
+	if err != nil || position == 0 {
+		return fmt.Errorf("%w: %q isn't a POSITION; oncemq msg browse lists the positions", config.ErrUsage, c.args[1])
+	}
+	var line json.RawMessage
+	if _, err = c.api.Browse(c.Context(), admin.Browse{Queue: c.args[0], After: position - 1}, func(m *admin.Message) (err error) {
+		if m.Position == position {
+			line, err = export.Line(c.args[0], m)
+		}
+		return cmp.Or(err, errEnough)
+	}); err != nil && !errors.Is(err, errEnough) {
+		return err
+	}
+	if line == nil {
+		return fmt.Errorf("queue %s has no message at position %d", c.args[0], position)
+	}
+	return show(c.Command, line, func(out io.Writer) error { return writeYAML(out, line) })
+}
+
+func countMessages(c *call) error {
+	by, counts := c.text("by"), map[string]int{}
+	err := c.scan(admin.Browse{Queue: c.args[0], NoBodies: by == ""}, func(m *admin.Message) (bool, error) {
+		value := ""
+		if v := parsed(m).Properties[by]; v != nil {
+			value = fmt.Sprint(v)
+		}
+		counts[value]++
+		return true, nil
+	}, nil)
+	if err != nil {
+		return err
+	}
+	if by == "" {
+		return c.say(object{"messages": counts[""]}, "%d", counts[""])
+	}
+	var rows []any
+	for _, value := range slices.Sorted(maps.Keys(counts)) {
+		rows = append(rows, object{"value": value, "messages": counts[value]})
+	}
+	return c.table("counts", rows, "value messages")
+}
+
+func receive(c *call) error {
+	b := admin.Browse{Queue: c.args[0]}
+	first, err := c.api.Browse(c.Context(), admin.Browse{Queue: b.Queue, NoBodies: true}, func(*admin.Message) error { return nil })
+	if err != nil {
+		return err
+	}
+	b.Life = first.Life
+	none := fmt.Errorf("no message is waiting in %s", b.Queue)
+	err = c.scan(b, func(m *admin.Message) (bool, error) {
+		line, err := export.Line(b.Queue, m)
+		if err != nil || m.Held || m.Delayed {
+			return false, err
+		}
+		removed, err := c.moveOnce(b.Queue, admin.Move{Life: b.Life, Positions: []uint64{m.Position}})
+		if removed.Messages == 0 {
+			return false, err // or a consumer was faster
+		}
+		body := cmp.Or(bodyOf(parsed(m)), string(line))
+		if none = nil; terminal.Is(c.OutOrStdout()) {
+			body = harmless(body)
+		} else {
+			c.SetOut(terminal.Raw(c.OutOrStdout())) // a file or a program gets the body byte for byte
+		}
+		return true, c.say(json.RawMessage(line), "%s", body)
+	}, nil)
+	return cmp.Or(err, none)
+}
+
+func sendCommand() *cobra.Command {
+	var m oncemq.Message
+	var properties []string
+	c := remote("send ADDRESS [TEXT]", "Send TEXT, or standard input, to an existing queue or topic",
+		func(c *call) (err error) {
+			m.ID, m.CreatedAt, m.Properties = cmp.Or(c.text("id"), "ID:"+rand.Text()), time.Now(), object{}
+			for _, p := range properties {
+				name, text, ok := strings.Cut(p, "=")
+				if !ok {
+					return config.Fault("property", p, "no value", "NAME=VALUE")
+				}
+				m.Properties[name] = text
+				if n, err := strconv.ParseInt(text, 10, 64); err == nil && fmt.Sprint(n) == text {
+					m.Properties[name] = n
+				}
+			}
+			if len(c.args) > 1 {
+				m.Value = c.args[1]
+			} else if m.Data, err = input.Bytes(c.InOrStdin(), input.MaxSendBody); err != nil {
+				return fmt.Errorf("standard input: %w; a client or oncemq msg import can send more", err)
+			}
+			done, err := c.send(c.args[0], &m)
+			if err != nil {
+				return err
+			}
+			return c.say(object{"id": m.ID, "duplicate": done.Existed}, "%s %s", harmless(fmt.Sprint(m.ID)),
+				map[bool]string{false: "was accepted", true: "is a duplicate, and wasn't stored again"}[done.Existed])
+		})
+	c.Flags().String("id", "", "message `ID` (default: random)")
+	c.Flags().StringArrayVarP(&properties, "property", "p", nil,
+		"application property as `NAME=VALUE`, where VALUE is a string or an integer; may be repeated")
+	c.Flags().StringVar(&m.DuplicateID, "duplicate-id", "",
+		"duplicate `ID`; the message is stored once, however often it is sent")
+	c.Flags().DurationVar(&m.TTL, "ttl", 0, "`TIME` after which the message expires")
+	c.Flags().DurationVar(&m.DeliveryDelay, "delay", 0, "`TIME` to wait before delivering the message")
+	return c
+}
+
+func (c *call) send(address string, m *oncemq.Message) (done admin.Done, err error) {
+	encoded, err := m.MarshalBinary()
+	if err == nil {
+		err = c.do(http.MethodPost, admin.Path("queues", address, "messages"), admin.Send{Encoded: encoded}, &done)
+	}
+	return done, err
+}

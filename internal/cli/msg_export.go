@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/cli/export"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+// msgFlags are what export and import were given.
+type msgFlags struct {
+	after uint64
+	// skipDuplicates leaves duplicate detection on for an import.
+	skipDuplicates bool
+}
+
+func exportCommands() []*cobra.Command {
+	var f msgFlags
+	out := &cobra.Command{
+		Use: "export QUEUE [FILE|-]", Short: "Write a queue's messages as JSON lines, without consuming them",
+		Long: `Write a queue's messages as JSON lines, in queue order, to a new FILE or standard output. The
+messages stay in the queue. Each line is a complete message: its sections, its values with their
+AMQP types, and its body in base64.
+
+The export includes delayed messages and those held by consumers. A message that was sent with a
+relative delay, rather than a delivery time, waits for the full delay again when imported.`,
+		Args: queueAndFile,
+		RunE: func(c *cobra.Command, args []string) error { return exportQueue(c, f, args) },
+	}
+	targeted(out).Flags().StringP("selector", "s", "", "only messages that match this JMS `SELECTOR`")
+	out.Flags().Uint64Var(&f.after, "after", 0,
+		"only messages after this `POSITION`, such as the end of an earlier export")
+	in := &cobra.Command{
+		Use: "import QUEUE [FILE|-]", Short: "Send messages from JSON lines to a queue",
+		Long: `Send messages from JSON lines, in FILE or on standard input, to a queue. They are sent in order,
+in transactions of about 1,000, and each commit is reported. If the import is interrupted,
+resume it with --after and the last committed line; no message is then skipped or duplicated.
+
+A message is stored even if the queue remembers its duplicate ID, unless --skip-duplicates is given
+or the cluster is below feature level 3. The queue's TTL, last-value key and limits apply. If the
+queue fills up, the import stops after the last line that fits.
+
+The import connects over AMQP, so it needs a user rather than an API token.`,
+		Args: queueAndFile,
+		RunE: func(c *cobra.Command, args []string) error { return importQueue(c, f, args) },
+	}
+	in.Flags().Uint64Var(&f.after, "after", 0, "skip up to and including this `LINE`, counted from 1")
+	in.Flags().BoolVar(&f.skipDuplicates, "skip-duplicates", false,
+		"apply duplicate detection; skipped messages still count as committed")
+	return []*cobra.Command{out, logsIn(targeted(in), "url")}
+}
+
+// queueAndFile wants a queue and perhaps a file.
+func queueAndFile(c *cobra.Command, args []string) error {
+	if len(args) < 1 || len(args) > 2 || args[0] == "" {
+		return fmt.Errorf("%w: %s takes a QUEUE and optionally a FILE or -", config.ErrUsage, c.CommandPath())
+	}
+	return nil
+}
+
+// exportQueue writes to a file that must not exist, or to standard output.
+func exportQueue(c *cobra.Command, f msgFlags, args []string) (err error) {
+	api, err := clientOf(c)
+	if err != nil {
+		return err
+	}
+	var r export.Result
+	w, file, end := c.OutOrStdout(), append(args, "-")[1], func() {}
+	if file != "-" {
+		out, opening := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		if opening != nil {
+			return opening
+		}
+		defer func() { // of the named err: one that shadows it would be told to nobody
+			err = errors.Join(err, out.Sync(), out.Close())
+			if err != nil && r.Messages == 0 {
+				err = errors.Join(err, os.Remove(file)) // there is nothing in it, and it would stand in the way of the next try
+			}
+		}()
+		var q admin.Queue
+		if isTerminal(c.ErrOrStderr()) {
+			q, _ = (&call{Command: c, api: api}).queue(args[0]) // only for the bar; the export reports errors
+		}
+		var written meter
+		w, end = io.MultiWriter(out, &written), progress(c, "messages", q.Depth, written.lines.Load)
+	}
+	r, err = export.Export(c.Context(), api, admin.Browse{Queue: args[0], After: f.after, Selector: flagOf(c, "selector")}, w)
+	end()
+	if err != nil && r.Messages == 0 {
+		return err
+	}
+	_, said := fmt.Fprintf(c.ErrOrStderr(), "%d messages of queue %s, up to position %d\n", r.Messages, args[0], r.Position)
+	return errors.Join(err, said)
+}
+
+// importQueue reads a file or standard input.
+func importQueue(c *cobra.Command, f msgFlags, args []string) error {
+	file := append(args, "-")[1]
+	if file == "-" && flagOf(c, "password-file") == "-" {
+		return fmt.Errorf("%w: standard input cannot supply both the password and the messages; put one in a file",
+			config.ErrUsage)
+	}
+	b, err := brokerOf(c, "url")
+	if err != nil {
+		return err
+	}
+	var failure error // kept apart because fromFile would blame the file for it
+	err = fromFile(c, file, func(r io.Reader) error {
+		client, err := b.connect(c)
+		if err != nil {
+			failure = err
+			return nil
+		}
+		defer disconnect(client)
+		opts := export.ImportOptions{After: f.after, SkipDuplicates: f.skipDuplicates}
+		opts.Waiting = func(what func() string) func() { return waiting(c.ErrOrStderr(), what) }
+		done, err := export.Import(c.Context(), client, args[0], r, opts, func(r export.Result) {
+			fmt.Fprintf(c.ErrOrStderr(), "committed: %d messages, up to line %d\n", r.Messages, r.Position)
+		})
+		if err != nil && !errors.Is(err, export.ErrUnknown) {
+			err = fmt.Errorf("%w; resume with --after %d", err, done.Position)
+		}
+		return err
+	})
+	return errors.Join(failure, err)
+}

@@ -1,0 +1,138 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync/atomic"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// errNoRoom says that a move's destination is at its limit.
+var errNoRoom = errors.New("is too full for the next message: consume some, or raise its limit")
+
+// destination is where a message is moved to: a queue or topic::name, or a topic and the ID of one subscription.
+type destination struct{ address, subscription string }
+
+func (d destination) compare(e destination) int {
+	return cmp.Or(cmp.Compare(d.address, e.address), cmp.Compare(d.subscription, e.subscription))
+}
+
+// mover collects the messages of one slice by destination, and adds up the results.
+type mover struct {
+	*call
+	queue string
+	batch map[destination][]uint64
+	// closed has the destinations that take nothing more, with the error to report or nil. A retry goes on with the
+	// others.
+	closed map[destination]error
+	total  admin.Moved
+}
+
+// move takes the selected messages of a queue to where to says, and leaves those for which it returns the zero
+// destination. If to is nil they are removed. It looks at no more than the queue had at first, or it might never end.
+func (c *call) move(queue string, to func(*admin.Message) destination) error {
+	q, err := c.address(admin.KindQueue, queue)
+	if err != nil {
+		return err
+	}
+	var seen atomic.Uint64
+	x := mover{call: c, queue: queue, batch: map[destination][]uint64{}, closed: map[destination]error{}}
+	end := progress(c.Command, "messages", q.Depth, seen.Load)
+	err = c.scan(admin.Browse{Queue: queue, NoBodies: true}, func(m *admin.Message) (taken bool, _ error) {
+		if seen.Load() == q.Depth {
+			return false, errEnough
+		}
+		var d destination
+		if seen.Add(1); to != nil {
+			d = to(m)
+		}
+		_, closed := x.closed[d]
+		if taken = !m.Held && (to == nil || d.address != "" && !closed); taken {
+			x.batch[d] = append(x.batch[d], m.Position)
+		}
+		return taken, nil
+	}, x.flush)
+	end()
+	for _, d := range slices.SortedFunc(maps.Keys(x.closed), destination.compare) {
+		err = errors.Join(err, x.closed[d])
+	}
+	return x.report(seen.Load(), err)
+}
+
+// confirmRemoval asks before "msg rm". Counting the messages that match takes a scan of its own.
+func (c *call) confirmRemoval(queue string) error {
+	if !c.asks() {
+		return nil
+	}
+	q, err := c.address(admin.KindQueue, queue)
+	if err != nil {
+		return err
+	}
+	var matching atomic.Uint64
+	end := progress(c.Command, "messages match", 0, matching.Load)
+	err = c.scan(admin.Browse{Queue: queue, NoBodies: true}, func(m *admin.Message) (taken bool, _ error) {
+		if !m.Held && matching.Add(1) >= q.Depth { // senders must not keep the scan going
+			return false, errEnough
+		}
+		return !m.Held, nil
+	}, nil)
+	if end(); err != nil || matching.Load() == 0 {
+		return err
+	}
+	return c.confirm("Remove %s from queue %s?", counted(matching.Load(), "message"), queue)
+}
+
+func (x *mover) flush(life uint64) error {
+	defer clear(x.batch)
+	for _, d := range slices.SortedFunc(maps.Keys(x.batch), destination.compare) {
+		done, err := x.moveOnce(x.queue, admin.Move{
+			Life: life, Positions: x.batch[d], To: d.address, Subscription: d.subscription, Keep: x.Name() == "copy",
+		})
+		x.total.Messages += done.Messages
+		x.total.Displaced += done.Displaced
+		switch status := admin.StatusOf(err); {
+		case x.Name() != "retry" && err != nil:
+			return err
+		case errors.Is(err, errNoRoom):
+			x.closed[d] = err
+		case d.subscription != "" && (status == http.StatusNotImplemented || status == http.StatusBadRequest):
+			x.closed[d] = nil
+			x.PrintErrf("warning: dead letters of topic %s were skipped: this needs feature level 3; "+
+				"upgrade all nodes, then run \"oncemq cluster finalize\"\n", harmless(d.address))
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+func (x *mover) report(seen uint64, err error) error {
+	done := map[string]string{"move": "moved", "copy": "copied", "rm": "removed", "retry": "moved back"}[x.Name()]
+	moved, displaced := x.total.Messages, ""
+	if x.total.Displaced > 0 {
+		displaced = fmt.Sprintf(", %d displaced by the destination's last-value key or limit", x.total.Displaced)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; %d messages were %s before the error%s", err, moved, done, displaced)
+	}
+	skipped, dry := seen-moved-x.total.Displaced, x.is("dry-run")
+	return x.say(object{"messages": moved, "displaced": x.total.Displaced, "passed_over": skipped, "dry_run": dry},
+		"%d messages %s %s%s, %d skipped",
+		moved, map[bool]string{false: "were", true: "would be"}[dry], done, displaced, skipped)
+}
+
+func (c *call) moveOnce(queue string, m admin.Move) (done admin.Moved, err error) {
+	if c.is("dry-run") {
+		return admin.Moved{Messages: uint64(len(m.Positions))}, nil
+	}
+	err = c.do(http.MethodPost, admin.Path("queues", queue, "move"), m, &done)
+	if err == nil && done.Full {
+		err = fmt.Errorf("%s %s %w", map[bool]string{true: "queue", false: "topic"}[m.Subscription == ""], m.To, errNoRoom)
+	}
+	return done, err
+}

@@ -1,0 +1,215 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/oncemq/oncemq/internal/cli/terminal"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+type object = map[string]any
+
+var formats = []string{"table", "json", "yaml", "wide", "name"}
+
+// formatted gives a command --output.
+func formatted(c *cobra.Command) *cobra.Command {
+	format := c.Flags().StringP("output", "o", "table", "output `FORMAT`: "+strings.Join(formats, ", "))
+	asJSON := c.Flags().Bool("json", false, "-o json")
+	c.Flag("json").Hidden = true
+	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)) // the flag is there
+	c.PreRunE = func(*cobra.Command, []string) error {
+		if *asJSON {
+			*format = "json"
+		}
+		if *format != "text" && !slices.Contains(formats, *format) {
+			return config.Fault("output", *format, "not a format", strings.Join(formats, ", "))
+		}
+		return nil
+	}
+	return c
+}
+
+// show prints v as JSON or YAML, or as text does.
+func show(c *cobra.Command, v any, text func(io.Writer) error) error {
+	switch out := c.OutOrStdout(); flagOf(c, "output") {
+	case "json":
+		return json.NewEncoder(out).Encode(v)
+	case "yaml":
+		return writeYAML(out, v)
+	default:
+		return text(out)
+	}
+}
+
+// writeYAML goes by way of JSON, for its names and its order.
+func writeYAML(out io.Writer, v any) error {
+	var doc yaml.Node
+	text, err := json.Marshal(v)
+	// JSON leaves some characters as they are that YAML accepts only escaped.
+	escaped := strings.NewReplacer("\ufffe", `\ufffe`, "\uffff", `\uffff`).Replace(terminal.Escape(string(text)))
+	if err = cmp.Or(err, yaml.Unmarshal([]byte(escaped), &doc)); err != nil {
+		return err
+	}
+	var restyle func(n *yaml.Node, depth int)
+	restyle = func(n *yaml.Node, depth int) {
+		if n.Kind != yaml.SequenceNode || depth < 3 || len(n.Content) > 0 && n.Content[0].Kind != yaml.ScalarNode {
+			n.Style = 0
+		}
+		for _, below := range n.Content {
+			restyle(below, depth+1)
+		}
+	}
+	restyle(&doc, 0)
+	e := yaml.NewEncoder(out)
+	e.SetIndent(2)
+	return cmp.Or(e.Encode(&doc), e.Close())
+}
+
+func (c *call) say(v any, format string, args ...any) error {
+	return say(c.Command, v, format, args...)
+}
+
+// say prints v, or a line.
+func say(c *cobra.Command, v any, format string, args ...any) error {
+	return show(c, v, func(out io.Writer) error {
+		_, err := fmt.Fprintf(out, format+"\n", args...)
+		return err
+	})
+}
+
+// loosely is v as JSON has it.
+func loosely[T any](v any) (x T) {
+	if x, ok := v.(T); ok {
+		return x
+	}
+	text, _ := json.Marshal(v) // it came as such
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	_ = d.Decode(&x)
+	return x
+}
+
+// table prints a slice. columns are names of its JSON: the first is that of -o name, those behind | are of -o wide.
+func (c *call) table(key string, items any, columns string) error {
+	rows := append([]object{}, loosely[[]object](items)...)
+	return show(c.Command, object{key: rows}, func(out io.Writer) error { return c.writeTable(out, rows, columns) })
+}
+
+func (c *call) writeTable(to io.Writer, rows []object, columns string) error {
+	usual, wide, _ := strings.Cut(columns, "|")
+	names := strings.Fields(usual)
+	var lines [][]string
+	add := func(of func(name string) string) {
+		cells := make([]string, len(names))
+		for i, name := range names {
+			cells[i] = of(name)
+		}
+		lines = append(lines, cells)
+	}
+	if c.text("output") == "wide" {
+		names = append(names, strings.Fields(wide)...)
+	}
+	if c.text("output") == "name" {
+		names = names[:1]
+	} else {
+		add(func(name string) string { return strings.ToUpper(heading(name)) })
+	}
+	for _, row := range rows {
+		add(func(name string) string { return cell(name, row[name]) })
+	}
+	return terminal.Table{Rows: lines, Fit: c.fit, Flexible: slices.Index(names, "name")}.Write(to)
+}
+
+// writeWrapped prints parts with a separator between them, on as many lines as c.fit requires.
+func (c *call) writeWrapped(out io.Writer, separator string, parts ...string) {
+	line := ""
+	for _, part := range parts {
+		if line != "" && c.fit > 0 && terminal.Width(line+separator+part) > c.fit {
+			fmt.Fprintln(out, line)
+			line = ""
+		}
+		line = strings.TrimPrefix(line+separator+part, separator)
+	}
+	fmt.Fprintln(out, line)
+}
+
+// details prints one item, a field a line.
+func (c *call) details(item any, columns string) error {
+	row := loosely[object](item)
+	return show(c.Command, item, func(out io.Writer) error {
+		if c.text("output") == "name" {
+			return c.writeTable(out, []object{row}, columns)
+		}
+		w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
+		for name := range strings.FieldsSeq(strings.ReplaceAll(columns, "|", "")) {
+			fmt.Fprintf(w, "%s:\t%s\n", heading(name), cell(name, row[name]))
+		}
+		return w.Flush()
+	})
+}
+
+func heading(name string) string { return strings.ReplaceAll(strings.TrimSuffix(name, "_s"), "_", "-") }
+
+// cell is a value of JSON for people.
+func cell(name string, v any) string {
+	var parts []string
+	switch v := v.(type) {
+	case bool:
+		if v {
+			return "yes"
+		}
+		return "no"
+	case json.Number:
+		if n, _ := v.Int64(); strings.HasSuffix(name, "_s") {
+			return (time.Duration(n) * time.Second).String()
+		}
+		return v.String()
+	case string:
+		if name != "name" && strings.HasSuffix(v, "Z") {
+			if t, err := time.Parse(time.RFC3339, v); err == nil {
+				return t.Local().Format(time.DateTime)
+			}
+		}
+		return cmp.Or(harmless(v), "-")
+	case []any:
+		for _, x := range v {
+			parts = append(parts, cell("", x))
+		}
+		return cmp.Or(strings.Join(parts, ","), "-")
+	case object:
+		for _, key := range slices.Sorted(maps.Keys(v)) {
+			text := cell("", v[key])
+			if on, ok := v[key].(bool); ok {
+				text = strconv.FormatBool(on) // as it is typed
+			}
+			parts = append(parts, harmless(key)+"="+text)
+		}
+	}
+	return cmp.Or(strings.Join(parts, " "), "-")
+}
+
+// harmless quotes a text that has what a terminal would obey: clients choose their names and bodies.
+func harmless(text string) string {
+	if !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsGraphic(r) }) {
+		return strconv.Quote(text)
+	}
+	return text
+}
+
+// isTerminal reports whether w is a terminal that can be drawn on.
+func isTerminal(w io.Writer) bool { return terminal.CanDraw(w) }

@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+const originColumns = "setting value pattern"
+
+func policyCommand() *cobra.Command {
+	return noun("policy", `Manage policies: limits, redelivery and dead-lettering for addresses
+A pattern is a list of words separated by dots, where * matches one word and # any number:
+orders.eu, orders.*, orders.#, #. If several policies match an address, their settings are
+merged, and the more specific pattern wins. Settings:
+
+`+settingsHelp(),
+		lister("policies", "List the policies, the least specific first", "pattern settings | changed"),
+		inspector("PATTERN", "policy", "policies", "pattern", "pattern settings changed"),
+		confirms(remote("set PATTERN SETTING=VALUE...", "Create or replace a policy\n"+settingsHelp(), setPolicy)),
+		destroys(remote("rm PATTERN", "Delete a policy", func(c *call) error {
+			// A less specific policy takes over, and may be stricter.
+			if err := c.confirmPolicy(c.args[0], nil); err != nil {
+				return err
+			}
+			return c.remove("policy", "policies", "pattern")
+		})),
+		remote("test ADDRESS", "Show the policy settings for an address, whether or not it exists",
+			func(c *call) error {
+				rows, err := c.policyOf(c.args[0])
+				if err != nil {
+					return err
+				}
+				return c.table("settings", rows, originColumns)
+			}))
+}
+
+// settingsHelp lists the settings with what they mean.
+func settingsHelp() string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
+	for _, s := range admin.SettingDocs() {
+		fmt.Fprintf(w, "  %s\t%s\n", s[0], s[1])
+	}
+	w.Flush() // a strings.Builder never fails
+	return strings.TrimSuffix(b.String(), "\n")
+}
+
+func (c *call) policyOf(address string) ([]object, error) {
+	rows, _, err := admin.List[object](c.Context(), c.api, admin.Path("addresses", address, "policy"), "settings", nil)
+	return rows, err
+}
+
+// putPolicy checks the settings of the arguments, and has put bring them to the node.
+func putPolicy(c *call, put func(path string, s admin.Settings) error) error {
+	s, err := admin.ParseAssignments(c.args[1:])
+	if err == nil {
+		_, err = admin.ParsePolicy(c.args[0], s)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", config.ErrUsage, err)
+	}
+	if err := put(admin.Path("policies", c.args[0]), s); err != nil {
+		return err
+	}
+	return c.say(admin.Policy{Pattern: c.args[0], Settings: s}, "policy %s was set", c.args[0])
+}
+
+func setPolicy(c *call) error {
+	return putPolicy(c, func(path string, s admin.Settings) error {
+		if err := c.confirmPolicy(c.args[0], s); err != nil {
+			return err
+		}
+		return c.do(http.MethodPut, path, s, nil)
+	})
+}
+
+// confirmPolicy asks before the policy of a pattern gets new settings, or is deleted if they are nil, where that may
+// drop stored messages.
+func (c *call) confirmPolicy(pattern string, s admin.Settings) error {
+	return c.confirmPolicies(func(all []admin.Policy) []admin.Policy {
+		all = slices.DeleteFunc(all, func(p admin.Policy) bool { return p.Pattern == pattern })
+		return append(all, admin.Policy{Pattern: pattern, Settings: s})
+	})
+}
+
+// confirmPolicies asks before the cluster's policies become what change returns, where that may drop stored messages.
+func (c *call) confirmPolicies(change func([]admin.Policy) []admin.Policy) error {
+	if !c.asks() {
+		return nil
+	}
+	before, err := list[admin.Policy](c, "policies")
+	queues, err2 := list[admin.Queue](c, "queues", "depth>0")
+	if err = cmp.Or(err, err2); err != nil && admin.StatusOf(err) != http.StatusForbidden {
+		return err
+	}
+	after, messages, names := change(slices.Clone(before)), uint64(0), []string{}
+	for i := range queues {
+		if n := admin.AtRisk(&queues[i], before, after); n > 0 {
+			messages, names = messages+n, append(names, queues[i].Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	if len(names) > 3 {
+		names = append(names[:3], fmt.Sprintf("and %d more", len(names)-3))
+	}
+	return c.confirm("The change also applies to stored messages, and may drop up to %s from %s. Continue?",
+		counted(messages, "message"), strings.Join(names, ", "))
+}
+
+func updatePolicy(c *call, kind string) error {
+	if _, err := c.address(kind, c.args[0]); err != nil {
+		return err
+	}
+	return putPolicy(c, func(path string, s admin.Settings) error {
+		p := admin.Policy{Settings: admin.Settings{}}
+		return c.api.Edit(c.Context(), path, &p, func() (any, error) {
+			maps.Copy(p.Settings, s)
+			return p.Settings, c.confirmPolicy(c.args[0], p.Settings)
+		})
+	})
+}

@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/cli/terminal"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/security/auth"
+)
+
+// ownTerminal is the terminal of whoever runs the command, whatever its standard input is.
+const ownTerminal = "/dev/tty"
+
+// errMistyped says that two inputs differ.
+var errMistyped = errors.New("oncemq: the two passwords differ; nothing was changed")
+
+// promptTwice asks for a new password on the terminal tty, twice, without showing it.
+func promptTwice(ctx context.Context, tty, name string) (auth.Password, error) {
+	t, err := os.OpenFile(tty, os.O_RDWR|syscall.O_NOCTTY, 0)
+	if err != nil {
+		return "", fmt.Errorf(
+			"%w: there is no terminal to ask for a password: use --password-file FILE, or - for standard input",
+			config.ErrUsage)
+	}
+	defer func() { _ = t.Close() }() // only prompts were written
+	lines, err := terminal.ReadPasswords(ctx, t, "Password for "+name+": ", "Repeat the password: ")
+	if err != nil {
+		return "", err
+	}
+	if lines[0] != lines[1] {
+		return "", errMistyped
+	}
+	return auth.Password(lines[0]), nil
+}
+
+// errDeclined ends a command that the user did not confirm.
+var errDeclined = errors.New("not confirmed; nothing was changed")
+
+// confirms gives a command --yes, which skips call.confirm.
+func confirms(c *cobra.Command) *cobra.Command {
+	c.Flags().BoolP("yes", "y", false, "do not ask for confirmation on a terminal")
+	return c
+}
+
+// asks reports whether confirm would ask. Call it first if counting what would be lost takes requests, so that scripts
+// neither wait for those nor need the permissions for them.
+func (c *call) asks() bool { return c.questionOutput() != nil }
+
+// questionOutput returns the terminal on which to ask, or nil if no person is there or wants to be asked.
+func (c *call) questionOutput() io.Writer {
+	if c.is("yes") || c.is("dry-run") || !terminal.Interactive(c.InOrStdin()) {
+		return nil
+	}
+	for _, out := range []io.Writer{c.ErrOrStderr(), c.OutOrStdout()} {
+		if terminal.Is(out) {
+			return out
+		}
+	}
+	return nil // a program that captures the output has only inherited the terminal
+}
+
+// confirm asks a question such as "Delete queue orders with 3 messages?", and returns errDeclined unless the answer is
+// yes. It returns nil without asking in a script, and with --yes or --dry-run.
+func (c *call) confirm(format string, args ...any) error {
+	out := c.questionOutput()
+	if out == nil {
+		return nil
+	}
+	yes, err := terminal.Confirm(terminal.Quiet(c.InOrStdin()), out, fmt.Sprintf(format, args...))
+	if err == nil && !yes {
+		return errDeclined
+	}
+	return err
+}
+
+// counted returns "1 message" or "2 messages" for the noun "message".
+func counted[N int | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}

@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+func recoverCommand() *cobra.Command {
+	var force, yes bool
+	data := ""
+	c := &cobra.Command{
+		Use: "recover", Short: "Run last-resort recovery on a stopped node's data directory", Args: noArgs,
+		Long: `Run last-resort recovery on a stopped node's data directory.
+
+Use --force-new-cluster if a cluster has permanently lost its majority. It turns the surviving
+node into the only member of a new cluster, which other nodes can then join. The new cluster
+keeps everything in this node's log. Anything that only the lost nodes had accepted is lost, and
+there is no way to list it. The command prints what may be lost, and changes nothing without
+--yes.
+
+The new cluster has a new timeline ("history"): nodes of the old cluster cannot rejoin, and its
+transactions report Expired. If the command is interrupted, run it again.
+
+Exit status: 0 done, 1 failed, 2 wrong usage or no --yes.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			switch {
+			case !force:
+				return c.Help()
+			case data == "":
+				return fmt.Errorf("%w: --data is required", config.ErrUsage)
+			}
+			return forceNewCluster(c, data, yes)
+		},
+	}
+	flags := c.Flags()
+	flags.StringVar(&data, "data", data, "data `DIR` of the surviving node")
+	flags.BoolVar(&force, "force-new-cluster", false, "start a new cluster with only this node")
+	flags.BoolVar(&yes, "yes", false, "confirm, and accept the possible data loss")
+	c.AddCommand(skipCommand())
+	return c
+}
+
+func skipCommand() *cobra.Command {
+	var o replica.SkipOptions
+	c := &cobra.Command{
+		Use: "skip", Short: "Skip a log entry that crashes every node", Args: noArgs,
+		Long: `Skip a log entry that crashes every node because of a bug. The node's error says "this entry
+triggers a bug in the broker" and gives the entry's index and term.
+
+Prefer upgrading to a version that fixes the bug, because skipping discards the entry. None of
+its commands runs on any node, the transactions that it would have decided are rolled back, and
+the state records the skip.
+
+Stop all nodes, run this command on each with the same index and term, and start them again. A
+node that does not skip the entry crashes on it again. The nodes compare their states
+afterwards.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if o.Index == 0 || o.Dir == "" {
+				return fmt.Errorf("%w: --index and --data are required", config.ErrUsage)
+			}
+			r, err := replica.SkipEntry(o)
+			if err != nil {
+				return fmt.Errorf("skipping entry %d in %s: %w", o.Index, o.Dir, err)
+			}
+			return show(c, r, func(out io.Writer) error { return printSkip(out, &r) })
+		},
+	}
+	flags := c.Flags()
+	flags.Uint64Var(&o.Index, "index", 0, "index `N` of the entry")
+	flags.Uint64Var(&o.Term, "term", 0, "`TERM` of the entry (default: its term in this directory's log)")
+	flags.StringVar(&o.Dir, "data", "", "data `DIR` of a stopped node")
+	return formatted(c)
+}
+
+func printSkip(out io.Writer, r *replica.SkipReport) error {
+	what := "which isn't in this node's log yet"
+	if r.InLog {
+		var kinds []string
+		for _, kind := range slices.Sorted(maps.Keys(r.Commands)) {
+			kinds = append(kinds, fmt.Sprintf("%d %s", r.Commands[kind], kind))
+		}
+		what = fmt.Sprintf("%d bytes: %s", r.Bytes, strings.Join(kinds, ", "))
+	}
+	fmt.Fprintf(out, "node %d will skip entry %d of term %d (%s)\n", r.Node, r.Index, r.Term, what)
+	if r.Index > r.Commit {
+		fmt.Fprintf(out, "this node doesn't know yet that the entry is committed: its commit index is %d\n", r.Commit)
+	}
+	_, err := fmt.Fprintf(out, "do the same on every other node before you start any: oncemq recover skip --index %d --term %d --data DIR\n", r.Index, r.Term)
+	return err
+}

@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/metrics"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/broker/state/statetest"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/server"
+)
+
+// scrape returns /metrics for a node that has at least one series of every family. s is nil for a follower.
+func scrape(t *testing.T, s *metrics.State) string {
+	t.Helper()
+	n := &metrics.Node{
+		Status:  admin.Status{Certificates: []admin.Certificate{{For: "clients"}}},
+		Replica: replica.Status{Peers: make([]replica.PeerStatus, 1)},
+		Server:  server.Stats{Closed: map[string]uint64{"ended": 1}, Logins: map[server.Login]uint64{{}: 1}},
+		Ready:   map[string]error{"disk": nil},
+		Events:  map[string]uint64{"raft.leader": 1},
+	}
+	w := httptest.NewRecorder()
+	metrics.New().Serve(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil), n, s)
+	return w.Body.String()
+}
+
+// stateWithQuota has a user for the series of quotas.
+func stateWithQuota() *state.Machine {
+	n := statetest.New(command.Level)
+	n.Apply(&command.UserPut{Rule: command.UserNew, Name: "shop"}, &command.AccessPut{
+		Subject: command.Subject{Name: "shop"}, Access: command.Access{Limits: command.Limits{Connections: 1}},
+	})
+	return n.Machine
+}
+
+// metricsTables describes what a leader serves, split into the node's own metrics and those of the replicated state.
+func metricsTables(t *testing.T) string {
+	follower, leader := scrape(t, nil), scrape(t, metrics.Look(stateWithQuota()))
+	put := regexp.MustCompile(`(?:\.put|\.by|histogram)\(\s*"(\w+)"`)
+	for _, m := range put.FindAllStringSubmatch(sourceText(t, "internal/admin/metrics"), -1) {
+		if !strings.Contains(leader, "# HELP oncemq_"+m[1]+" ") {
+			t.Errorf("the sample node in scrape has no series of oncemq_%s", m[1])
+		}
+	}
+	tables := map[string]*markdownTable{}
+	titles := []string{"Node metrics", "Cluster metrics", "Queue metrics"}
+	for _, title := range titles {
+		tables[title] = newTable("Metric", "Type", "Labels", "Description")
+	}
+	family := regexp.MustCompile(`# HELP (oncemq_\w+) (.*)\n# TYPE \w+ (\w+)\n((?:\w.*\n)*)`)
+	label := regexp.MustCompile(`[{,](\w+)="`)
+	for _, m := range family.FindAllStringSubmatch(leader, -1) {
+		name, help, kind, title := m[1], m[2], m[3], titles[1]
+		labels := map[string]bool{}
+		for _, l := range label.FindAllStringSubmatch(m[4], -1) {
+			labels[inCode(l[1])] = true
+		}
+		delete(labels, inCode("le"))
+		if strings.Contains(follower, "# HELP "+name+" ") {
+			title = titles[0]
+		} else if strings.HasPrefix(name, "oncemq_queue_") {
+			title, labels[inCode("queue")] = titles[2], true
+		}
+		tables[title].row(inCode(name), kind, strings.Join(slices.Sorted(maps.Keys(labels)), ", "), prose(help))
+	}
+	var out strings.Builder
+	for _, title := range titles {
+		out.WriteString("## " + title + "\n\n" + tables[title].String() + "\n")
+	}
+	return out.String()
+}

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"runtime/debug"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin/events"
+	"github.com/oncemq/oncemq/internal/cli/bench"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/node"
+)
+
+func serveCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "serve",
+		Short: "Run a node",
+		Long: `Run a node until SIGTERM or SIGINT. SIGHUP reloads its settings. Each flag is also a key in the
+YAML file given with -c, and an environment variable such as ONCEMQ_LOG_LEVEL. Relative paths in
+the file are relative to its directory.
+
+"oncemq serve --dev" runs a single node. To run three nodes on one machine:
+
+  peers=1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003
+  oncemq serve --dev --node 1 --data n1 --peers $peers --listen 127.0.0.1:5672 --admin 127.0.0.1:8161 &
+  oncemq serve --dev --node 2 --data n2 --peers $peers --listen 127.0.0.1:5682 --admin 127.0.0.1:8171 &
+  oncemq serve --dev --node 3 --data n3 --peers $peers --listen 127.0.0.1:5692 --admin 127.0.0.1:8181 &
+
+Without --dev, clients must authenticate; create a user with "oncemq user add". Clients on other
+machines need TLS, and are served only once a user exists:
+
+  oncemq serve --listen-tls 0.0.0.0:5671 --tls-cert mq1.pem --tls-key mq1.key
+
+The --tls-cert, --tls-key and --tls-client-ca files are reloaded when they change. The node
+prints one line to standard output when it is ready; logs go to standard error.
+
+Exit status: 0 stopped by a signal, 1 the node failed, 2 invalid settings. A node that crashes
+ends by SIGABRT, which a shell reports as 134.`,
+		Args: noArgs,
+		RunE: serve,
+	}
+	return settable(c, true)
+}
+
+// serve runs the node.
+func serve(c *cobra.Command, _ []string) error {
+	abortOnCrash()
+	reload := make(chan os.Signal, 1)
+	signal.Notify(reload, syscall.SIGHUP)
+	defer signal.Stop(reload)
+	sources := sourcesOf(c)
+	values, err := sources.LoadContext(c.Context())
+	if errors.Is(err, context.Canceled) {
+		return nil // a signal stopped it while it waited for a pipe
+	}
+	sources.Started = values
+	cfg, err2 := values.Parse()
+	if err = errors.Join(err, err2); err != nil {
+		return err
+	}
+	tuneMemory(node.PlanMemory(cfg.Sizes))
+	logger := slog.New(events.Handler(c.ErrOrStderr(), cfg.LogFormat == "json" || cfg.LogFormat == "auto" && !isTerminal(c.ErrOrStderr())))
+	for _, text := range values.Warnings() {
+		logger.Warn("a setting should be rewritten", "event", "config.outdated", "detail", text)
+	}
+	err = node.Serve(c.Context(), node.Options{
+		Values: values, Sources: sources, Reload: reload, NotifySocket: os.Getenv("NOTIFY_SOCKET"),
+		Config: cfg, Version: versionText(), Ready: c.OutOrStdout(), Logger: logger, DevRoutes: bench.Routes,
+		Fatal: func(err error) {
+			logger.Error("fatal error; the node is exiting", "event", "node.failed", "error", err)
+			if errors.Is(err, replica.ErrDiverged) {
+				err = beginAnew()
+				logger.Error("restarting the process failed", "event", "node.again", "error", err)
+			}
+			os.Exit(exitFailed)
+		},
+	})
+	if err != nil {
+		return fmt.Errorf("node in %s: %w", cfg.Data, err)
+	}
+	return nil
+}
+
+// beginAnew replaces this process by a new one of the same command line. It returns
+// only with an error. With safety off a node that answered what the cluster never got
+// comes back so, with the cluster's state.
+func beginAnew() error {
+	binary, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	return syscall.Exec(binary, os.Args, os.Environ())
+}
+
+// tuneMemory trades memory for less collecting: the live heap of a node is small and
+// pointer-free, so at Go's default the collector would run for every few megabytes
+// of traffic; a deep backlog gets less. What --memory allows bounds it. GOGC and GOMEMLIMIT in the environment have
+// the last word.
+func tuneMemory(m node.Memory) {
+	if os.Getenv("GOGC") == "" {
+		node.PaceCollector()
+	}
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(m.Heap)
+	}
+}

@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+const subColumns = "topic name depth in_flight consumers oldest_s durable paused | shared user client id"
+
+func subCommand() *cobra.Command {
+	return noun("sub", "Create, list, pause, purge and delete topic subscriptions",
+		lister("subscriptions", "List the subscriptions", subColumns),
+		createSubCommand(),
+		subVerb("info TOPIC NAME", "Show a subscription",
+			func(c *call, x admin.Subscription) error { return c.details(x, subColumns) }),
+		destroys(subVerb("rm TOPIC NAME", "Delete a subscription that has no consumers, with its messages", deleteSub)),
+		destroys(subVerb("purge TOPIC NAME", "Remove a subscription's waiting messages; other subscriptions keep theirs",
+			purgeSub)),
+		subVerb("pause TOPIC NAME", "Stop delivering to a subscription's consumers; it still receives messages",
+			func(c *call, x admin.Subscription) error { return c.changeSub(x, http.MethodPut, "paused", "pause") }),
+		subVerb("resume TOPIC NAME", "Resume delivery, unless the topic is paused",
+			func(c *call, x admin.Subscription) error {
+				return c.changeSub(x, http.MethodDelete, "resumed", "pause")
+			}))
+}
+
+// subVerb is a verb about one existing subscription.
+func subVerb(use, about string, run func(*call, admin.Subscription) error) *cobra.Command {
+	c := remote(use, about, func(c *call) error {
+		if _, err := c.peek(admin.KindTopic, c.args[0]); err != nil {
+			return err
+		}
+		x, err := one[admin.Subscription](c, "subscription "+c.args[1], "subscriptions",
+			"topic="+c.args[0], "name="+c.args[1], exactly("id", c.text("id")))
+		if err != nil {
+			return err
+		}
+		return run(c, x)
+	})
+	c.Flags().String("id", "", "the subscription's `ID` from \"ls -o wide\", if several clients use the same name")
+	return c
+}
+
+func deleteSub(c *call, x admin.Subscription) error {
+	if err := c.confirm("Delete subscription %q of topic %s with %s?",
+		x.Name, x.Topic, counted(x.Depth, "message")); err != nil {
+		return err
+	}
+	return c.changeSub(x, http.MethodDelete, "deleted")
+}
+
+func purgeSub(c *call, x admin.Subscription) error {
+	if waiting := x.Depth - min(x.Depth, x.InFlight); waiting > 0 {
+		if err := c.confirm("Remove %s from subscription %q of topic %s?",
+			counted(waiting, "message"), x.Name, x.Topic); err != nil {
+			return err
+		}
+	}
+	return c.changeSub(x, http.MethodPost, "purged", "purge")
+}
+
+func (c *call) changeSub(x admin.Subscription, method, done string, part ...string) error {
+	path := admin.Path(append([]string{"queues", x.Topic, "subscriptions", x.ID}, part...)...)
+	return c.destroy(method, path, fmt.Sprintf("subscription %q with %d messages", x.Name, x.Depth), done)
+}
+
+func createSubCommand() *cobra.Command {
+	var s admin.NewSubscription
+	c := remote("create TOPIC NAME", `Create a durable subscription, which keeps messages until its consumers attach
+A subscription belongs to one user, and its name is unique across that user's topics. Without
+--client-id, all of the user's clients share it: in JMS, use createSharedDurableConsumer on a
+connection without a client ID; in Go, set Durable, Shared and Global.
+
+A consumer that asks for the same name with another selector replaces the subscription and drops
+its messages. One that attaches to TOPIC::NAME reads it as it is.
+
+The command never replaces a subscription. It needs feature level 3.`, func(c *call) error {
+		var done admin.CreatedSubscription
+		s.Name = c.args[1]
+		if _, err := c.peek(admin.KindTopic, c.args[0]); err != nil {
+			return err
+		}
+		if err := c.do(http.MethodPost, admin.Path("queues", c.args[0], "subscriptions"), s, &done); err != nil {
+			return err
+		}
+		return c.say(done, "subscription %q of topic %s was %s for user %s", done.Name, done.Topic,
+			map[bool]string{false: "created", true: "already there"}[done.Existed], done.User)
+	})
+	c.Flags().StringVar(&s.User, "user", "", "`NAME` of the owner (default: the API token's user, or the only user)")
+	c.Flags().StringVar(&s.Client, "client-id", "", "client `ID` of its consumers (default: any)")
+	c.Flags().BoolVar(&s.Shared, "shared", false, "with --client-id, let several consumers read it at once")
+	c.Flags().StringVarP(&s.Selector, "selector", "s", "", "keep only messages that match this JMS `SELECTOR`")
+	return c
+}

@@ -1,0 +1,217 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
+	"github.com/oncemq/oncemq/internal/security/certs"
+)
+
+// A target says how to reach a cluster. Its keys are the names in targetFlags and loginFlags. A context is a target
+// with a name.
+type target map[string]string
+
+var targetFlags = [][2]string{
+	{"admin", "comma-separated `ADDRESSES` of the nodes' admin APIs: host:port on loopback, or https://host:port " +
+		"(default: from the context or the node's settings)"},
+	{"admin-token-file", "`FILE` with an API token (default: " + admin.TokenFile + " in the node's data directory)"},
+	{"admin-ca", "PEM `FILE` with the CAs that sign the node's certificate (default: the system's)"},
+	{"admin-cert", "PEM `FILE` with a client certificate that names a user, instead of an API token"},
+	{"admin-key", "PEM `FILE` with the private key for --admin-cert"},
+}
+
+// adminTimeout is how long a node's admin API may be silent.
+const adminTimeout = 15 * time.Second
+
+// oneNodeCommands are about the node that they ask, so they never fail over: draining another node, or reporting its
+// health, would be worse than an error.
+var oneNodeCommands = []string{
+	"cluster drain", "cluster undrain", "cluster rebalance", "cluster await-quorum",
+	"check node", "check ready", "check disk", "check cert",
+	"config running", "config diff", "config reload",
+}
+
+// targeted gives a command the flags of a target.
+func targeted(c *cobra.Command) *cobra.Command {
+	addTargetFlags(c.Flags())
+	return c
+}
+
+// addTargetFlags hides the less common flags; "context add" shows all.
+func addTargetFlags(flags *pflag.FlagSet) {
+	for i, f := range targetFlags {
+		flags.String(f[0], "", f[1])
+		flags.Lookup(f[0]).Hidden = i > 1
+	}
+	flags.String("context", "", "`NAME` of the context to use (default: the selected one)")
+}
+
+// given is a flag's value, or its variable's.
+func given(c *cobra.Command, flag string) string {
+	text := os.Getenv(config.EnvName(flag))
+	if !exists(text) { // a file's name may have spaces around it
+		text = input.Clean(text)
+	}
+	return cmp.Or(flagOf(c, flag), text)
+}
+
+// targetOf returns the flags and environment variables, merged with the context that applies.
+func targetOf(c *cobra.Command) (target, error) {
+	t, err := contextOf(c)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range targetFlags {
+		t[f[0]] = cmp.Or(flagOf(c, f[0]), t[f[0]], given(c, f[0]))
+	}
+	return t, nil
+}
+
+// contextOf returns the context that applies to a command, or an empty one. The selected context does not apply if the
+// command names another node, because its credentials are not meant for that.
+func contextOf(c *cobra.Command) (target, error) {
+	name, node := given(c, "context"), given(c, "admin")
+	if name == "" && given(c, "config") != "" {
+		return target{}, nil
+	}
+	all, err := readContexts(c)
+	if name == "" && node != "" {
+		// --admin may pick one of several nodes of the selected context.
+		t := all.resolved(all.Contexts[all.Selected])
+		listed, _ := adminAddresses(t["admin"]) // none if it is invalid
+		picked, _ := adminAddresses(node)
+		if len(listed) < 2 || len(picked) != 1 || !slices.Contains(listed, picked[0]) {
+			return target{}, nil
+		}
+		t["admin"] = node
+		return t, nil
+	}
+	if name = cmp.Or(name, all.Selected); err != nil || name == "" {
+		return target{}, err
+	}
+	t, err := all.named(name)
+	known := all.resolved(t)
+	for _, key := range slices.Sorted(maps.Keys(t)) {
+		if _, ok := known[key]; !ok { // not an error: a later release may have written it
+			notice(c.ErrOrStderr(), "%s: ignoring the unknown key %q of context %s%s", all.file, key, name,
+				input.DidYouMean(key, slices.Sorted(maps.Keys(known))))
+		}
+	}
+	return known, err
+}
+
+// adminAddress is one item of --admin.
+type adminAddress struct {
+	hostPort string
+	secure   bool
+}
+
+// adminAddresses parses the value of --admin. An item without a scheme has that of the item before it.
+func adminAddresses(list string) (addrs []adminAddress, err error) {
+	const allowed = "loopback addresses such as " + config.DefaultAdmin + ", or https://HOST:PORT"
+	var a adminAddress
+	for item := range strings.SplitSeq(list, ",") {
+		a.hostPort = strings.TrimSuffix(strings.TrimSpace(item), "/")
+		if scheme, rest, ok := strings.Cut(a.hostPort, "://"); ok {
+			if scheme != "http" && scheme != "https" {
+				return nil, config.Fault("admin", item, "the admin API speaks HTTP, not "+scheme, allowed)
+			}
+			a = adminAddress{rest, scheme == "https"}
+		}
+		_, port, _ := net.SplitHostPort(a.hostPort)
+		_, badPort := strconv.ParseUint(port, 10, 16)
+		switch {
+		case a.hostPort == "" || badPort != nil && (!a.secure || port != ""):
+			return nil, config.Fault("admin", list, strconv.Quote(a.hostPort)+" is not HOST:PORT", allowed)
+		case !a.secure && config.Loopback("admin", a.hostPort) != nil:
+			return nil, config.Fault("admin", a.hostPort, "the API token would cross the network unencrypted", allowed)
+		}
+		addrs = append(addrs, a)
+	}
+	return addrs, nil
+}
+
+// localSettings returns the settings of the node on this machine. They are usable even with an error.
+func localSettings(c *cobra.Command) (config.Values, error) {
+	return config.Sources{File: configFile(c), Env: os.LookupEnv}.LoadContext(commandContext(c))
+}
+
+// clientKey is the key of a command's admin.Client in its context.
+type clientKey struct{}
+
+// clientOf returns the admin API that a command is to ask. Later calls return the same client, which stays with the
+// node that it has picked.
+func clientOf(c *cobra.Command) (admin.Client, error) {
+	if api, ok := commandContext(c).Value(clientKey{}).(admin.Client); ok {
+		return api, nil
+	}
+	nodes, err := endpointsOf(c)
+	if err != nil {
+		return admin.Client{}, err
+	}
+	api := admin.Client{Addr: nodes[0].Addr, TLS: nodes[0].TLS, Token: nodes[0].Token, Timeout: adminTimeout}
+	api.Waiting = func(who string) func() {
+		return waiting(c.ErrOrStderr(), func() string { return who + " to answer" })
+	}
+	if len(nodes) > 1 && !slices.Contains(oneNodeCommands, strings.TrimPrefix(c.CommandPath(), "oncemq ")) {
+		api.Failover = &admin.Failover{Nodes: nodes, Moved: func(to string, why error) {
+			notice(c.ErrOrStderr(), "using %s: %v", to, why)
+		}}
+	}
+	if api.Token != "" || api.Failover != nil { // "check --wait" looks again for the token of a node that is starting
+		c.SetContext(context.WithValue(commandContext(c), clientKey{}, api))
+	}
+	return api, nil
+}
+
+// endpointsOf returns at least one node.
+func endpointsOf(c *cobra.Command) (nodes []admin.Endpoint, err error) {
+	t, err := targetOf(c)
+	if err != nil {
+		return nil, err
+	}
+	// A fault elsewhere in the node's settings must not lock its operator out. One that hides the address must not
+	// lead to another node.
+	own, fault := localSettings(c)
+	if fault != nil && t["admin"] == "" && own.Of("admin").Origin == config.FromDefault {
+		return nil, fault
+	}
+	addrs, err := adminAddresses(cmp.Or(t["admin"], own.Of("admin").Text))
+	if err != nil {
+		return nil, err
+	}
+	var plain, secure admin.Endpoint
+	if file := t["admin-token-file"]; file != "" {
+		if plain.Token, err = tokenIn(c, file); err != nil {
+			return nil, err
+		}
+		secure.Token = plain.Token
+	} else {
+		plain.Token, _ = tokenIn(c, filepath.Join(own.Of("data").Text, admin.TokenFile)) // a node with --dev has none
+	}
+	for _, a := range addrs {
+		node := plain
+		if node.Addr = a.hostPort; a.secure {
+			node.Token = secure.Token
+			if node.TLS, err = certs.Client(t["admin-ca"], t["admin-cert"], t["admin-key"]); err != nil {
+				return nil, err
+			}
+		}
+		nodes = append(nodes, node)
+	}
+	return nodes, nil
+}

@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// onTerminal runs a command on a pseudo-terminal. Once the screen shows prompt, it types keys; with no prompt it types
+// nothing. It returns the exit status and the screen.
+func (o operator) onTerminal(line, prompt, keys string) (status int, screen string) {
+	o.Helper()
+	keyboard, name := pty(o.T)
+	tty, err := os.OpenFile(name, os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		o.Fatal(err)
+	}
+	if err := keyboard.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+		o.Fatal(err)
+	}
+	done := make(chan int, 1)
+	go func() {
+		done <- runWith(o.Context(), append(strings.Fields(line), "--admin", o.admin), tty, tty, tty)
+		_ = tty.Close() // ends the loop below
+	}()
+	var shown []byte
+	for r := bufio.NewReader(keyboard); ; {
+		b, err := r.ReadByte()
+		if os.IsTimeout(err) {
+			o.Fatalf("%s did not end; the screen shows %q", line, shown)
+		} else if err != nil {
+			break
+		}
+		if shown = append(shown, b); prompt != "" && bytes.HasSuffix(shown, []byte(prompt)) {
+			if _, err := keyboard.WriteString(keys); err != nil {
+				o.Fatal(err)
+			}
+			prompt = ""
+		}
+	}
+	return <-done, string(shown)
+}
+
+func TestDestructiveCommandsAskOnATerminal(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
+	fill := func() {
+		o.all("queue create q", "queue purge q", "msg send q a -p n=1", "msg send q b -p n=2",
+			"topic create t", "sub create t s", "topic purge t", "msg send t a")
+	}
+	stored := o.depths
+	for _, tc := range []struct{ line, question string }{
+		{"queue rm q", "Delete queue q with 2 messages?"},
+		{"queue purge q", "Remove 2 messages from queue q?"},
+		{"dlq purge q", "Remove 2 messages from queue q?"},
+		{"msg rm q --selector n=2", "Remove 1 message from queue q?"},
+		{"topic rm t", "Delete topic t with 1 subscription and 1 message?"},
+		{"topic purge t", "Remove up to 1 message from topic t and its 1 subscription?"},
+		{"sub rm t s", `Delete subscription "s" of topic t with 1 message?`},
+		{"sub purge t s", `Remove 1 message from subscription "s" of topic t?`},
+		{"queue update q max-messages=1 when-full=ring", "may drop up to 1 message from q"},
+	} {
+		for _, answer := range []string{"y\n", "--yes"} {
+			fill()
+			before := stored()
+			if answer != "--yes" {
+				status, screen := o.onTerminal(tc.line, "[y/N] ", "\n")
+				wantText(t, tc.line, screen, tc.question, "nothing was changed")
+				if status != exitFailed || stored() != before {
+					t.Errorf("%s, declined: status %d; had %s, has %s", tc.line, status, before, stored())
+				}
+			}
+			line, prompt := tc.line, "[y/N] "
+			if answer == "--yes" {
+				line, prompt = line+" --yes", ""
+			}
+			if status, screen := o.onTerminal(line, prompt, answer); status != exitOK || stored() == before {
+				t.Errorf("%s, confirmed: status %d, nothing was removed; the screen shows %q", line, status, screen)
+			}
+			o.all("policy set q max-failures=5")
+		}
+	}
+	o.all("queue create empty")
+	for _, line := range []string{"queue rm q --dry-run", "queue purge empty", "queue rm empty"} {
+		if status, screen := o.onTerminal(line, "", ""); status != exitOK {
+			t.Errorf("%s drops nothing, but ended with status %d: %q", line, status, screen)
+		}
+	}
+}
+
+// depths returns the names and depths of all addresses.
+func (o operator) depths() string {
+	o.Helper()
+	var page struct{ Queues []map[string]any }
+	path := admin.Path("queues") + "?fields=name,depth,subscriptions"
+	if err := admin.Call(o.Context(), o.admin, http.MethodGet, path, nil, &page); err != nil {
+		o.Fatal(err)
+	}
+	return fmt.Sprint(page)
+}
+
+func TestQEndsTop(t *testing.T) {
+	t.Setenv("TERM", "xterm")
+	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
+	for _, key := range []string{"q", "\x03"} {
+		if status, screen := o.onTerminal("top --every 10ms", "OLDEST", key); status != exitOK {
+			t.Errorf("key %q: status %d, screen %q", key, status, screen)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/events"
+	"github.com/oncemq/oncemq/internal/cli/terminal"
+)
+
+const topColumns = "name in/s out/s again/s depth in_flight consumers oldest_s | unsettled_s bytes"
+
+// busy is a queue with its rates, in messages a second.
+type busy struct {
+	admin.Queue
+	In    uint64 `json:"in/s"`
+	Out   uint64 `json:"out/s"`
+	Again uint64 `json:"again/s"`
+}
+
+// rates remembers the last look.
+type rates struct {
+	at     time.Time
+	queues map[string]admin.Queue
+	// node is the one that answered. Each counts from its own start, so two nodes' counts cannot be compared.
+	node string
+}
+
+// look gives all queues, the busiest first, and their sum.
+func (r *rates) look(c *call) (all []busy, sum busy, err error) {
+	queues, err := list[admin.Queue](c, "queues")
+	if err != nil {
+		return nil, sum, err
+	}
+	before, seconds := r.queues, time.Since(r.at).Seconds()
+	moved := r.node != c.api.Current()
+	*r = rates{time.Now(), map[string]admin.Queue{}, c.api.Current()}
+	rate := func(now, was uint64) uint64 { return uint64(float64(now-min(now, was))/seconds + 0.5) }
+	for _, q := range queues {
+		was := before[q.Name]
+		if moved {
+			was = q
+		}
+		b := busy{q, rate(q.Stored, was.Stored), rate(q.Consumed, was.Consumed), rate(q.Redelivered, was.Redelivered)}
+		r.queues[q.Name], all = q, append(all, b)
+		sum.In, sum.Out, sum.Depth, sum.Waiting = sum.In+b.In, sum.Out+b.Out, sum.Depth+q.Depth, max(sum.Waiting, q.Waiting)
+	}
+	slices.SortStableFunc(all, func(a, b busy) int { return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(b.Depth, a.Depth)) })
+	return all, sum, nil
+}
+
+func topCommand() *cobra.Command {
+	var every time.Duration
+	c := remote("top", "Watch the cluster and its busiest queues, until q or Ctrl-C\nLong names are "+
+		"shortened to fit the terminal, or 80 columns; -o wide shows them in full.", func(c *call) error {
+		var r rates
+		out := c.OutOrStdout()
+		if _, _, err := r.look(c); err != nil {
+			return err
+		}
+		// Rates need two looks. The first screen must not take a long --every to appear.
+		first := every
+		if !c.is("once") {
+			first = min(every, time.Second)
+		}
+		if !rest(c.Context(), first) {
+			return nil
+		}
+		draw := func() error {
+			columns, _ := terminal.Size(out)
+			return r.draw(c, columns)
+		}
+		if c.is("once") {
+			return draw()
+		}
+		return watch(c.Command, every, draw)
+	})
+	c.Flags().DurationVar(&every, "every", time.Second, "`TIME` between refreshes")
+	c.Flags().Bool("once", false, "print once and exit")
+	c.Flags().Uint("limit", 12, "show `N` queues")
+	return c
+}
+
+// draw prints one screen that is at most the given number of columns wide.
+func (r *rates) draw(c *call, columns int) error {
+	all, sum, err := r.look(c)
+	if err != nil {
+		return err
+	}
+	var cl admin.Cluster
+	var st admin.Status
+	prepared, err := list[object](c, "transactions", "heuristic=false")
+	if err = cmp.Or(err, c.get(admin.Path("cluster"), &cl), c.get(admin.Path("status"), &st)); err != nil {
+		return err
+	}
+	first := all[:min(uint64(len(all)), c.number("limit"))]
+	return show(c.Command, object{"cluster": cl, "status": st, "prepared": len(prepared), "queues": first}, func(out io.Writer) error {
+		if c.text("output") != "wide" && c.text("output") != "name" {
+			c.fit = columns
+		}
+		c.writeWrapped(out, "  ", r.at.Format(time.TimeOnly),
+			fmt.Sprintf("%d in/s", sum.In), fmt.Sprintf("%d out/s", sum.Out),
+			fmt.Sprintf("%d messages in %d addresses", sum.Depth, len(all)),
+			fmt.Sprintf("oldest %v", time.Duration(sum.Waiting)*time.Second), fmt.Sprintf("%d prepared", len(prepared)))
+		alarms := "no alarm"
+		if len(st.Alarms) > 0 {
+			alarms = counted(len(st.Alarms), "alarm") + ":"
+		}
+		c.writeWrapped(out, "  ", fmt.Sprintf("memory %d of %d MiB", st.Room.MemoryUsed>>20, st.Room.MemoryBudget>>20),
+			fmt.Sprintf("disk %d MiB free", st.Room.DiskFree>>20), alarms)
+		for _, alarm := range st.Alarms {
+			c.writeWrapped(out, " ", strings.Fields(alarm)...)
+		}
+		fmt.Fprintln(out)
+		err := c.writeMembers(out, &cl, "node name role state connections")
+		fmt.Fprintln(out)
+		return cmp.Or(err, c.writeTable(out, loosely[[]object](first), topColumns))
+	})
+}
+
+func eventsCommand() *cobra.Command {
+	c := remote("events [REGEXP]", "Show a node's recent events, optionally filtered by code\nEvents from all nodes "+
+		"are also published on the topics $events.#. docs/reference/events.md\nexplains each code.",
+		func(c *call) error {
+			var seen events.Event
+			failing := false
+			for first := true; first || c.is("watch") && rest(c.Context(), time.Second); first = false {
+				all, _, err := admin.List[events.Event](c.Context(), c.api, admin.Path("node", "events"), "events",
+					url.Values{"where": {"event~" + append(c.args, "")[0]}})
+				if err != nil && first {
+					return err
+				}
+				if err != nil && !failing && c.Context().Err() == nil {
+					notice(c.ErrOrStderr(), "%v; still trying", err)
+				}
+				failing = err != nil
+				for _, e := range all {
+					if e.Number <= seen.Number && !e.Time.After(seen.Time) { // a node that has restarted counts anew
+						continue
+					}
+					seen = e
+					if err := c.say(e, "%s %-5s %-17s %s  %s", e.Time.Local().Format(time.DateTime), e.Level, e.Code,
+						harmless(e.Text), cell("", loosely[object](e.Attributes))); err != nil {
+						return err
+					}
+				}
+			}
+			return nil
+		})
+	c.Flags().BoolP("watch", "w", false, "keep printing new events until Ctrl-C")
+	return c
+}

@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+func userCommand() *cobra.Command {
+	var roles []string
+	add := remote("add NAME", "Create a user, with no permissions until it gets a role or a grant",
+		func(c *call) error { return addUser(c, roles) })
+	add.Flags().Bool("no-password", false,
+		"set no password; the user authenticates with a TLS certificate for NAME, or an API token")
+	add.Flags().StringSliceVar(&roles, "role", nil, "the user's `ROLES`, such as client, monitor or admin")
+	passwd := remote("passwd USER", "Change a user's password", func(c *call) error {
+		body, err := passwordBody(c)
+		if err == nil {
+			err = c.do(http.MethodPut, admin.Path("users", c.args[0], "password"), body, nil)
+		}
+		if err != nil {
+			return err
+		}
+		return c.say(object{"name": c.args[0]}, "user %s has a new password; existing connections stay open", c.args[0])
+	})
+	for _, x := range []*cobra.Command{add, passwd} {
+		x.Args = oneName
+		x.Flags().String("password-file", "",
+			"`FILE` whose first line is the password; - is standard input (default: prompt)")
+		x.Flags().Bool("keep-spaces", false, "treat spaces around the password in --password-file as part of it")
+	}
+	return noun("user", `Manage users
+Passwords are read from the terminal, or from the first line of a file or standard input. They
+are never taken from the command line, where other users could see them. The cluster stores only
+salted hashes.`, add, passwd,
+		lister("users", "List the users", "name password roles grants | limits changed"),
+		inspector("USER", "user", "users", "name", "name password roles grants limits changed"),
+		destroys(remote("roles USER ROLE...", "Replace a user's roles; - removes all", func(c *call) error {
+			return c.editAccess(func(a *admin.Access) error {
+				a.Roles = slices.DeleteFunc(c.args[1:], func(role string) bool { return role == "-" })
+				return nil
+			})
+		})),
+		remover("USER", "user", "users", "name", "Delete a user with its grants and tokens, and close its connections"))
+}
+
+// oneName wants one argument.
+func oneName(c *cobra.Command, args []string) error {
+	if len(args) != 1 {
+		return fmt.Errorf("%w: %s takes one NAME, and no password: it prompts for that",
+			config.ErrUsage, c.CommandPath())
+	}
+	return nil
+}
+
+func addUser(c *call, roles []string) error {
+	body, err := passwordBody(c)
+	for _, role := range roles { // before anything is made
+		err = cmp.Or(err, c.get(admin.Path("roles", role), nil))
+	}
+	if err == nil {
+		err = c.api.OnlyNew().Call(c.Context(), http.MethodPut, admin.Path("users", c.args[0]), body, nil)
+	}
+	if err != nil {
+		return err
+	}
+	made := object{"name": c.args[0], "roles": roles}
+	if len(roles) == 0 {
+		return c.say(made, `user %s was created; give it permissions with "oncemq grant set" or "oncemq user roles"`,
+			c.args[0])
+	}
+	if err := c.do(http.MethodPut, admin.Path("users", c.args[0], "access"), admin.Access{Roles: roles}, nil); err != nil {
+		return fmt.Errorf("user %s was created, but setting its roles failed: %w", c.args[0], err)
+	}
+	return c.say(made, "user %s was created with roles: %s", c.args[0], strings.Join(roles, ", "))
+}
+
+func passwordBody(c *call) (object, error) {
+	if !c.is("no-password") {
+		p, err := newPassword(c)
+		return object{"password": string(p)}, err
+	}
+	if c.text("password-file") != "" {
+		return nil, fmt.Errorf("%w: --no-password and --password-file are mutually exclusive", config.ErrUsage)
+	}
+	return object{"password": nil}, nil
+}
