@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io"
 	"io/fs"
 	"os"
@@ -292,6 +293,36 @@ func TestSizes(t *testing.T) {
 	})
 	if checked < 50 {
 		t.Errorf("only %d files were read", checked)
+	}
+}
+
+// TestMethodsPerType keeps the limit on files from being met by spreading one type over many of them.
+func TestMethodsPerType(t *testing.T) {
+	const limit = 150
+	methods := make(map[string]int)
+	eachGoFile(t, ".", func(path string, text []byte) {
+		if strings.HasSuffix(path, "_test.go") {
+			return
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, text, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, d := range file.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok && f.Recv != nil {
+				name, _, _ := strings.Cut(strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*"), "[")
+				methods[filepath.Dir(path)+"."+name]++
+			}
+		}
+	})
+	if methods["internal/broker/state.Machine"] == 0 {
+		t.Error("no methods of state.Machine were found")
+	}
+	delete(methods, "internal/sim.world") // the simulator's world is not split yet
+	for name, n := range methods {
+		if n > limit {
+			t.Errorf("%s has %d methods; the limit is %d: split it into parts that own their data", name, n, limit)
+		}
 	}
 }
 

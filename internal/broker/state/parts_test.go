@@ -1,0 +1,237 @@
+package state
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// basics are the parts that every part after them may use.
+var basics = []string{"writer", "entry", "cluster", "totals"}
+
+// shared are the parts whose fields everybody may assign.
+var shared = []string{"writer", "entry", "totals"}
+
+// uses lists, for each part, the other parts that it uses besides the basics. The names are Machine's fields.
+var uses = map[string]string{
+	"writer":       "",
+	"entry":        "",
+	"cluster":      "",
+	"totals":       "",
+	"policies":     "",
+	"access":       "",
+	"clients":      "access",
+	"branches":     "access",
+	"addresses":    "policies access branches",
+	"links":        "policies addresses",
+	"store":        "policies access addresses links",
+	"backlog":      "policies addresses links store",
+	"duplicates":   "policies addresses",
+	"admission":    "policies access addresses store backlog",
+	"dispatcher":   "policies addresses links store backlog admission",
+	"senders":      "policies access clients addresses duplicates admission",
+	"jobs":         "policies access clients addresses links store backlog duplicates dispatcher senders",
+	"endpoints":    "policies access addresses links store backlog dispatcher senders jobs",
+	"sessions":     "access clients branches dispatcher senders jobs endpoints",
+	"transactions": "access branches addresses links store duplicates admission dispatcher sessions",
+	"members":      "clients sessions",
+	"operator":     "policies access clients addresses links store backlog duplicates admission jobs sessions members",
+	"meter":        "policies access clients addresses links store duplicates senders sessions",
+}
+
+// partNames maps the name of each part's type to the name of the part.
+func partNames(t *testing.T) map[string]string {
+	names := make(map[string]string)
+	for f := range reflect.TypeFor[Machine]().Fields() {
+		if f.Type.Kind() == reflect.Pointer {
+			names[f.Type.Elem().Name()] = f.Name
+		}
+	}
+	if len(names) != len(uses) {
+		t.Fatalf("Machine has %d parts, and the table of uses has %d", len(names), len(uses))
+	}
+	return names
+}
+
+func TestPartsUseOnlyListedLowerParts(t *testing.T) {
+	t.Parallel()
+	names := partNames(t)
+	var lower []string
+	for part := range reflect.TypeFor[Machine]().Fields() {
+		if part.Type.Kind() != reflect.Pointer {
+			continue
+		}
+		var got []string
+		for f := range part.Type.Elem().Fields() {
+			if f.Type.Kind() != reflect.Pointer || names[f.Type.Elem().Name()] == "" {
+				wantOnlyData(t, part.Name+"."+f.Name, f.Type, names, make(map[reflect.Type]bool))
+				continue
+			}
+			if to := names[f.Type.Elem().Name()]; f.Name != to || !slices.Contains(lower, to) {
+				t.Errorf("%s.%s must be named %s, which must come before it in Machine", part.Name, f.Name, to)
+			}
+			if !slices.Contains(basics, f.Name) {
+				got = append(got, f.Name)
+			}
+		}
+		if want := strings.Fields(uses[part.Name]); !slices.Equal(got, want) {
+			t.Errorf("%s uses %v; the table allows %v", part.Name, got, want)
+		}
+		lower = append(lower, part.Name)
+	}
+}
+
+// wantOnlyData fails the test if a value of type typ could lead to the Machine or to a part.
+func wantOnlyData(t *testing.T, path string, typ reflect.Type, names map[string]string, seen map[reflect.Type]bool) {
+	foreign := typ.PkgPath() != "" && typ.PkgPath() != reflect.TypeFor[Machine]().PkgPath()
+	if foreign || seen[typ] || slices.Contains([]string{"writer.out", "entry.fault", "totals.meter"}, path) {
+		return
+	}
+	seen[typ] = true
+	switch kind := typ.Kind(); {
+	case typ.Name() == "Machine" || names[typ.Name()] != "" || kind == reflect.Interface || kind == reflect.Func:
+		t.Errorf("%s holds a %s, which bypasses the table of uses", path, typ)
+	case kind == reflect.Struct:
+		for f := range typ.Fields() {
+			wantOnlyData(t, path+"."+f.Name, f.Type, names, seen)
+		}
+	case kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map:
+		wantOnlyData(t, path, typ.Elem(), names, seen)
+	}
+}
+
+func TestPartsPointAtTheirOwnMachine(t *testing.T) {
+	t.Parallel()
+	loaded, err := Load(testGroup, newBundle(t).disk.next(testGroup))
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := partNames(t)
+	for origin, m := range map[string]*Machine{"New": New(testGroup), "Load": loaded} {
+		machine := reflect.ValueOf(m).Elem()
+		for _, name := range names {
+			for _, other := range names {
+				f := machine.FieldByName(name).Elem().FieldByName(other)
+				if want := machine.FieldByName(other); f.IsValid() && f.Type() == want.Type() && !f.Equal(want) {
+					t.Errorf("after %s, %s.%s is not the machine's %[3]s", origin, name, other)
+				}
+			}
+		}
+		if m.totals.meter != m.meter {
+			t.Errorf("after %s, totals.meter is not the machine's meter", origin)
+		}
+	}
+}
+
+func TestPartsKeepToTheirOwnFilesAndFields(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	check := partCheck{T: t, set: token.NewFileSet(), names: partNames(t)}
+	for _, name := range files {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(check.set, name, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, d := range file.Decls {
+			if fn, ok := d.(*ast.FuncDecl); ok {
+				check.function(name, fn)
+			}
+		}
+	}
+	if check.bodies < 500 {
+		t.Errorf("only %d functions were checked", check.bodies)
+	}
+}
+
+// partCheck reads the functions of the package. It goes by names, which TestPartsUseOnlyListedLowerParts makes
+// reliable. The loader is exempt: it fills the fields of all parts.
+type partCheck struct {
+	*testing.T
+	set    *token.FileSet
+	names  map[string]string
+	bodies int
+}
+
+func typeName(f *ast.Field) string { return strings.TrimPrefix(types.ExprString(f.Type), "*") }
+
+func (c *partCheck) function(file string, fn *ast.FuncDecl) {
+	roots := fn.Type.Params.List
+	for _, f := range roots {
+		if typeName(f) == "Machine" {
+			c.Errorf("%s: %s takes the whole Machine; pass it a part", file, fn.Name)
+		}
+	}
+	if fn.Recv != nil {
+		roots = slices.Concat(fn.Recv.List, roots)
+		part := c.names[typeName(roots[0])]
+		if part != "" && file != part+".go" && !strings.HasPrefix(file, part+"_") {
+			c.Errorf("%s: method %s belongs in %s.go or %[3]s_*.go", file, fn.Name, part)
+		}
+	}
+	for _, f := range roots {
+		if typ := typeName(f); len(f.Names) > 0 && (typ == "Machine" || c.names[typ] != "") {
+			c.body(fn.Body, f.Names[0].Name, c.names[typ])
+		}
+	}
+}
+
+// body checks the uses of the variable root, which is the named part, or the Machine if part is empty.
+func (c *partCheck) body(body *ast.BlockStmt, root, part string) {
+	c.bodies++
+	// selected returns other and field for an expression root.other.field..., if other is a part that root uses.
+	selected := func(e ast.Expr) (other, field string) {
+		path := strings.Split(types.ExprString(e), ".")
+		if len(path) < 3 || path[0] != root || !mayUse(part, path[1]) {
+			return "", ""
+		}
+		return path[1], path[2]
+	}
+	assigned := func(e ast.Expr) {
+		if index, ok := e.(*ast.IndexExpr); ok {
+			e = index.X
+		}
+		// A field of something that was looked up is an object's field, not the part's.
+		lookup := strings.ContainsAny(types.ExprString(e), "[(")
+		if other, field := selected(e); other != "" && !lookup && !slices.Contains(shared, other) {
+			c.Errorf("%s: assigns %s.%s; give %[2]s a method for that", c.set.Position(e.Pos()), other, field)
+		}
+	}
+	ast.Inspect(body, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.AssignStmt:
+			for _, e := range n.Lhs {
+				assigned(e)
+			}
+		case *ast.IncDecStmt:
+			assigned(n.X)
+		case *ast.CallExpr:
+			if name := types.ExprString(n.Fun); name == "delete" || name == "clear" {
+				assigned(n.Args[0])
+			}
+		case *ast.SelectorExpr:
+			if other, field := selected(n); other != "" && mayUse(other, field) {
+				c.Errorf("%s: reaches %s through %s", c.set.Position(n.Pos()), field, other)
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// mayUse reports whether part may use a part named other. The empty name stands for the Machine, which uses all.
+func mayUse(part, other string) bool {
+	_, isPart := uses[other]
+	return isPart && (part == "" || slices.Contains(basics, other) || slices.Contains(strings.Fields(uses[part]), other))
+}
