@@ -1,0 +1,67 @@
+package gatewaytest
+
+import (
+	"maps"
+	"slices"
+	"testing"
+)
+
+// cases are named for Driver.Unsupported and for go test -run.
+var cases = map[string]func(*node){
+	"transactions/commit is atomic":                 commitIsAtomic,
+	"transactions/rollback undoes everything":       rollbackUndoesEverything,
+	"transactions/commit waits for the log":         commitWaitsForTheLog,
+	"transactions/refused send fails the commit":    refusedSendFailsTheCommit,
+	"transactions/lost connection rolls back":       lostConnectionRollsBack,
+	"transactions/prepared outlives its connection": preparedOutlivesItsConnection,
+	"outcomes/send waits for the log":               sendWaitsForTheLog,
+	"outcomes/lost answer is found":                 lostAnswerIsFound,
+	"outcomes/rolled back is final":                 rolledBackIsFinal,
+	"redelivery/only failures count":                onlyFailuresCount,
+	"redelivery/close returns in order":             closeReturnsInOrder,
+	"redelivery/unwritten is not a failure":         unwrittenIsNotAFailure,
+	"redelivery/stuck socket gives way":             stuckSocketGivesWay,
+	"reading/drain waits for the log":               drainWaitsForTheLog,
+	"reading/browsing takes nothing":                browsingTakesNothing,
+	"fencing/old connection changes nothing":        oldConnectionChangesNothing,
+	"fencing/no delivery without a lease":           noDeliveryWithoutALease,
+	"fencing/no delivery after the epoch":           noDeliveryAfterTheEpoch,
+	"fencing/cut-off node closes":                   cutOffNodeCloses,
+	"permissions/each action is checked":            eachActionIsChecked,
+	"permissions/denial waits for a barrier":        denialWaitsForABarrier,
+	"permissions/stale denial is never sent":        staleDenialIsNeverSent,
+	"permissions/revocation closes":                 revocationCloses,
+	"limits/idle transaction":                       idleTransactionExpires,
+	"limits/long transaction":                       longTransactionExpires,
+	"limits/transaction memory":                     transactionMemoryIsLimited,
+	"limits/message size":                           messageSizeIsLimited,
+	"limits/links":                                  linksAreLimited,
+	"limits/full cluster":                           fullClusterRefusesSends,
+	"limits/backlog":                                backlogWithholdsCredit,
+}
+
+// Run runs every case as a subtest, each on a new broker.
+func Run(t *testing.T, driver Driver) {
+	for name := range driver.Unsupported {
+		if cases[name] == nil {
+			t.Errorf("the driver skips %q, which is not a case", name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(cases)) {
+		t.Run(name, func(t *testing.T) {
+			if reason, ok := driver.Unsupported[name]; ok {
+				t.Skip(reason)
+			}
+			t.Parallel()
+			n := newNode(t, driver)
+			cases[name](n)
+			for _, w := range n.wires {
+				w.cut()
+			}
+			if census, held := n.gateway.Census(), n.gateway.TxBytes(); held != 0 ||
+				census.Sessions+census.Senders+census.Receivers+census.Transactions != 0 {
+				t.Errorf("after all connections have ended, the node holds %d bytes and %+v", held, census)
+			}
+		})
+	}
+}

@@ -1,0 +1,79 @@
+package gatewaytest
+
+import (
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+)
+
+// Wire is the socket between a Client and the broker.
+type Wire struct {
+	n      *node
+	conn   *gateway.Driver
+	mail   gateway.Mail
+	up     []byte // from the client, not read yet
+	held   []byte // read, and not consumed
+	down   []byte // from the broker
+	active bool   // something has moved in this step
+	over   bool
+
+	// delayed keeps the client's bytes from the broker, and deaf the broker's from the client.
+	delayed, deaf bool
+	// stuck makes the socket take no further write after the next one.
+	stuck bool
+}
+
+// Exchange sends bytes to the broker, runs it until it is at rest, and returns what it has written. ok is false once
+// the broker has closed the socket.
+func (w *Wire) Exchange(out []byte) (in []byte, ok bool) {
+	w.up = append(w.up, out...)
+	if w.n.settle(); w.deaf {
+		return nil, true
+	}
+	in, w.down = w.down, nil
+	return in, !w.over
+}
+
+// Now returns the suite's time.
+func (w *Wire) Now() time.Time { return w.n.now }
+
+// cut breaks the socket.
+func (w *Wire) cut() {
+	w.deaf, w.delayed = true, true
+	w.conn.Lost(command.EndReset, w.n.now)
+	w.n.settle()
+}
+
+// step gives the connection one turn, and reports whether anything moved.
+func (w *Wire) step() bool {
+	if w.over {
+		return false
+	}
+	now, mail := w.n.now, w.mail
+	w.mail = gateway.Mail{}
+	w.active = len(mail.Effects)+len(mail.Barriers)+len(mail.Slices) > 0
+	w.conn.Collect(&mail, now)
+	if len(w.up) > 0 && !w.delayed && !w.conn.Holding() {
+		w.held, w.up, w.active = append(w.held, w.up...), nil, true
+		w.conn.Read(w.held, now)
+	}
+	if w.conn.Turn(now); w.conn.Done() {
+		w.conn.Finish(func(b []byte) bool { return (*socket)(w).Write(b) })
+		w.over = true
+	}
+	return w.active
+}
+
+// socket is a Wire as the gateway.Socket of its connection.
+type socket Wire
+
+func (s *socket) Now() time.Time  { return s.n.now }
+func (s *socket) Check(time.Time) {}
+func (s *socket) Again()          { s.active = true }
+func (s *socket) Consumed(n int)  { s.held = append([]byte(nil), s.held[n:]...) }
+
+func (s *socket) Write(b []byte) (done bool) {
+	s.down, s.active = append(s.down, b...), true
+	return !s.stuck
+}

@@ -1,0 +1,307 @@
+package frontend
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
+)
+
+func TestGatewayConformance(t *testing.T) {
+	t.Parallel()
+	gatewaytest.Run(t, gatewaytest.Driver{
+		Adapter: New(Config{IdleTimeout: time.Hour}).Codec,
+		Dial: func(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
+			return (&suiteClient{name: name}).Reconnect(w)
+		},
+	})
+}
+
+// suiteClient is the suite's AMQP client. It has a resumable session and numbered transactions, as OncemQ's own.
+type suiteClient struct {
+	// These outlive a connection.
+	name      string
+	attempt   uint32
+	sessionID []byte
+	lastTx    uint64
+
+	wire     *gatewaytest.Wire
+	eng      *engine.Conn
+	session  *engine.Session
+	unread   []byte
+	closed   bool
+	serial   int
+	senders  map[string]*engine.Link // the coordinator's is under ""
+	consumer *engine.Link
+	tx       []byte // the open transaction's ID
+
+	inbox    map[*engine.Link][]*engine.Delivery
+	detached map[*engine.Link]*amqp.Error
+	drained  map[*engine.Link]bool
+}
+
+func (old *suiteClient) Reconnect(w *gatewaytest.Wire) (gatewaytest.Client, error) {
+	c := &suiteClient{
+		name: old.name, attempt: old.attempt + 1, lastTx: old.lastTx, wire: w, eng: engine.New(engine.Config{}),
+		senders: map[string]*engine.Link{}, inbox: map[*engine.Link][]*engine.Delivery{},
+		detached: map[*engine.Link]*amqp.Error{}, drained: map[*engine.Link]bool{},
+	}
+	open, begin := amqp.NewOpen(c.name), amqp.NewBegin()
+	ours(1, c.attempt)(open)
+	resumable(1, old.sessionID)(begin)
+	err := c.eng.Open(*open)
+	if err == nil {
+		c.session, err = c.eng.Begin(*begin)
+	}
+	if err == nil {
+		err = c.await(nil, c.session.Active)
+	}
+	if err == nil {
+		c.sessionID = sessionID(c.session)
+	}
+	return c, err
+}
+
+// Err exchanges bytes until neither side has any.
+func (c *suiteClient) Err() error {
+	for moved := true; moved; {
+		out := c.eng.TakeOutput(nil, c.wire.Now())
+		in, ok := c.wire.Exchange(out)
+		c.unread = append(c.unread, in...)
+		n, err := c.eng.Input(c.unread, c.wire.Now())
+		if err != nil {
+			return err
+		}
+		for ev, more := c.eng.Next(); more; ev, more = c.eng.Next() {
+			switch {
+			case ev.Kind == engine.Received:
+				ev.Delivery.Payload = bytes.Clone(ev.Delivery.Payload)
+				c.inbox[ev.Link] = append(c.inbox[ev.Link], ev.Delivery)
+			case ev.Kind == engine.Drained:
+				c.drained[ev.Link] = true
+			case ev.Kind == engine.LinkDetached && ev.Err != nil:
+				c.detached[ev.Link] = &ev.Err.AMQP
+				_ = ev.Link.Detach(true, nil)
+			}
+		}
+		c.unread, c.closed, moved = c.unread[n:], !ok, len(out)+len(in) > 0
+	}
+	if c.closed {
+		return gatewaytest.ErrClosed
+	}
+	return nil
+}
+
+// await returns nil if the broker has brought about a condition, without detaching the link.
+func (c *suiteClient) await(l *engine.Link, done func() bool) error {
+	switch err := c.Err(); {
+	case err != nil:
+		return err
+	case c.detached[l] != nil:
+		return suiteError(c.detached[l])
+	case !done():
+		return gatewaytest.ErrNoAnswer
+	}
+	return nil
+}
+
+func suiteError(err *amqp.Error) error {
+	switch err.Condition {
+	case amqp.ErrCondUnauthorizedAccess:
+		return gatewaytest.ErrDenied
+	case amqp.ErrCondResourceLimitExceeded, amqp.ErrCondMessageSizeExceeded:
+		return gatewaytest.ErrLimit
+	case amqp.ErrCondTransactionRollback, amqp.ErrCondTransactionTimeout:
+		return gatewaytest.ErrRolledBack
+	}
+	return err
+}
+
+func (c *suiteClient) unique() string {
+	c.serial++
+	return fmt.Sprint(c.attempt, "-", c.serial)
+}
+
+func (c *suiteClient) attach(a *amqp.Attach) (*engine.Link, error) {
+	l, err := c.session.Attach(*a)
+	if err != nil {
+		return nil, err
+	}
+	return l, c.await(l, l.Attached)
+}
+
+// transfer sends a message to an address, or with "" to the coordinator, and waits for its outcome.
+func (c *suiteClient) transfer(address string, payload []byte, state amqp.DeliveryState) (err error) {
+	l := c.senders[address]
+	if l == nil {
+		a := senderAttach(c.unique(), address)
+		if address == "" {
+			a = coordinatorAttach(c.unique())
+			tagged(a)
+		}
+		if l, err = c.attach(a); err != nil {
+			return err
+		}
+		c.senders[address] = l
+	}
+	if err := c.await(l, func() bool { return l.Credit() > 0 }); err != nil {
+		return err
+	}
+	d, err := l.Send(engine.Transfer{Tag: []byte(c.unique()), Payload: [][]byte{payload}, State: state})
+	if err != nil {
+		return err
+	}
+	if err := c.await(l, func() bool { return d.Settled }); err != nil {
+		return err
+	}
+	outcome := d.State
+	if x, ok := outcome.(*amqp.TransactionalState); ok {
+		outcome = x.Outcome
+	}
+	if no, ok := outcome.(*amqp.Rejected); ok {
+		return suiteError(no.Error)
+	}
+	return nil
+}
+
+// state wraps an outcome in the open transaction, if there is one.
+func (c *suiteClient) state(outcome amqp.DeliveryState) amqp.DeliveryState {
+	if c.tx != nil {
+		return inTx(c.tx, outcome)
+	}
+	return outcome
+}
+
+func (c *suiteClient) Send(queue, body string) error {
+	return c.transfer(queue, text(body), c.state(nil))
+}
+
+func (c *suiteClient) Consume(queue string, n int) error {
+	l, err := c.attach(receiverAttach(c.unique(), queue))
+	if err != nil {
+		return err
+	}
+	c.consumer = l
+	_ = l.SetCredit(uint32(n), false)
+	return c.Err()
+}
+
+func (c *suiteClient) drain(l *engine.Link, n int) error {
+	c.drained[l] = false
+	_ = l.SetCredit(uint32(n), true)
+	return c.await(l, func() bool { return c.drained[l] })
+}
+
+func (c *suiteClient) Drain(n int) error { return c.drain(c.consumer, n) }
+
+func (c *suiteClient) Browse(queue string) (texts []string, err error) {
+	a := receiverAttach(c.unique(), queue)
+	a.Source.DistributionMode = amqp.DistributionCopy
+	l, err := c.attach(a)
+	if err == nil {
+		err = c.drain(l, 100)
+	}
+	for _, m := range c.take(l) {
+		texts = append(texts, m.Text)
+	}
+	return texts, err
+}
+
+func (c *suiteClient) take(l *engine.Link) (messages []gatewaytest.Message) {
+	for _, d := range c.inbox[l] {
+		s, _ := amqp.ParseSections(d.Payload, amqp.Limits{})
+		header, _ := amqp.DecodeHeader(s.Header)
+		body, _ := textOf(&s)
+		messages = append(messages, gatewaytest.Message{Text: body, Redelivered: header.DeliveryCount > 0, Handle: d})
+	}
+	delete(c.inbox, l)
+	return messages
+}
+
+func (c *suiteClient) Received() []gatewaytest.Message {
+	_ = c.Err() // messages that came before the end still count
+	return c.take(c.consumer)
+}
+
+func (c *suiteClient) Settle(m gatewaytest.Message, outcome command.Disposed) error {
+	m.Handle.(*engine.Delivery).Dispose(c.state(map[command.Disposed]amqp.DeliveryState{
+		command.Accepted: &amqp.Accepted{}, command.Released: &amqp.Released{},
+		command.Modified: &amqp.Modified{DeliveryFailed: true},
+	}[outcome]), true)
+	return c.Err()
+}
+
+func (c *suiteClient) txID() []byte {
+	id := command.NewTxID(command.SessionID(c.sessionID), c.lastTx)
+	return id[:]
+}
+
+func (c *suiteClient) Begin() error {
+	c.lastTx++
+	c.tx = c.txID()
+	return c.transfer("", notes(amqp.Map{{Key: amqp.AnnotationNumber, Value: c.lastTx}}, &amqp.Declare{}), nil)
+}
+
+func (c *suiteClient) finish(request any) error {
+	c.tx = nil
+	return c.transfer("", notes(nil, request), nil)
+}
+
+func (c *suiteClient) Commit() error   { return c.finish(&amqp.Discharge{TxnID: c.tx}) }
+func (c *suiteClient) Rollback() error { return c.finish(&amqp.Discharge{TxnID: c.tx, Fail: true}) }
+
+func (c *suiteClient) Prepare(xid string) error {
+	return c.finish(&amqp.Prepare{TxnID: c.tx, XID: []byte(xid)})
+}
+
+// ask sends a request to a reserved address, and returns the outcome in the reply.
+func (c *suiteClient) ask(address string, request amqp.Map) (command.TxOutcome, error) {
+	replies := "replies-" + c.name + "-" + c.unique()
+	l, err := c.attach(receiverAttach(c.unique(), replies))
+	if err != nil {
+		return 0, err
+	}
+	_ = l.SetCredit(1, false)
+	m := amqp.AppendApplicationProperties(amqp.AppendProperties(nil, &amqp.Properties{ReplyTo: replies}), request)
+	if err := c.transfer(address, m, nil); err != nil {
+		return 0, err
+	}
+	if len(c.inbox[l]) == 0 {
+		return 0, gatewaytest.ErrNoAnswer
+	}
+	s, _ := amqp.ParseSections(c.inbox[l][0].Payload, amqp.Limits{})
+	reply, _ := amqp.DecodeApplicationProperties(s.ApplicationProperties, amqp.Limits{})
+	name, _ := reply.Lookup("outcome")
+	for _, outcome := range []command.TxOutcome{command.TxCommitted, command.TxRolledBack} {
+		if name == outcome.String() {
+			return outcome, nil
+		}
+	}
+	return 0, fmt.Errorf("the reply is %v", reply)
+}
+
+func (c *suiteClient) LastOutcome() (command.TxOutcome, error) {
+	return c.ask(gateway.AddressOutcome, amqp.Map{{Key: "tx", Value: c.txID()}})
+}
+
+func (c *suiteClient) Resolve(xid string, commit bool) error {
+	action := map[bool]string{true: "commit", false: "rollback"}[commit]
+	_, err := c.ask(gateway.AddressPrepared, amqp.Map{{Key: "action", Value: action}, {Key: "xid", Value: xid}})
+	return err
+}
+
+func (c *suiteClient) Close() error {
+	if err := c.eng.Close(nil); err != nil {
+		return err
+	}
+	if _ = c.Err(); !c.closed {
+		return gatewaytest.ErrNoAnswer
+	}
+	return nil
+}
