@@ -135,12 +135,16 @@ func TestImportsFollowTheLattice(t *testing.T) {
 // call no clock is checked in TestCoresReadNoClock.
 func TestPureCores(t *testing.T) {
 	banned := []string{"context", "sync", "net", "os", "log", "log/slog", "math/rand", "math/rand/v2", "sync/atomic", "crypto/rand", "io/fs", "syscall"}
+	noIO := []string{"net", "os", "log", "log/slog", "math/rand", "math/rand/v2", "io", "io/fs", "syscall"}
 	pure := map[string][]string{
 		"broker/state":         append([]string{"time", "unicode"}, banned...),
 		"broker/command":       append([]string{"time", "unicode"}, banned...),
 		"message/selector":     append([]string{"time", "unicode"}, banned...),
 		"protocol/amqp":        banned,
 		"protocol/amqp/engine": banned,
+		// These share counters and a login service between connections, but do no I/O.
+		"gateway":                noIO,
+		"protocol/amqp/frontend": noIO,
 	}
 	seen := 0
 	for _, p := range packages(t) {

@@ -109,8 +109,8 @@ func (t *Tx) Send(p *Producer, m Message) {
 	t.c.in.answerAfterLookup(s, to)
 }
 
-// Refuse takes the place of Send for a message that the adapter cannot accept. The transaction then cannot commit (T11).
-// address is where the message was meant to go, for the commit's error; it may be empty.
+// Refuse takes the place of Send for a message that the adapter cannot accept. The transaction then cannot commit
+// (T11). address is where the message was meant to go, for the commit's error; it may be empty.
 func (t *Tx) Refuse(p *Producer, m Message, address string, r *Refusal) {
 	_ = p.admitOnce(&m)
 	if s := (pendingSend{t: t, p: p, receipt: m.Receipt, noAnswer: m.NoAnswer, to: address}); s.begin() {

@@ -125,8 +125,8 @@ func (p *Producer) Done() bool { return p.over }
 func (p *Producer) anonymous() bool { return p.address == "" }
 func (p *Producer) reserved() bool  { return IsReserved(p.address) }
 
-// Close ends the producer at the client's request. Messages in flight are still stored. Unless forGood is set, the state
-// keeps what it needs to recognise the producer's repeats.
+// Close ends the producer at the client's request. Messages in flight are still stored. Unless forGood is set, the
+// state keeps what it needs to recognise the producer's repeats.
 //
 // After the broker has ended a producer, Close reports that the client knows, so the state can forget its numbers.
 func (p *Producer) Close(forGood bool) {

@@ -26,9 +26,9 @@ type Message struct {
 	Receipt any
 }
 
-// Admit counts a message of size bytes against the producer's credit, and refuses it if it is too large. Send and Refuse
-// do this by themselves. An adapter calls it first to avoid decoding a message in vain, or for a request that uses
-// credit without being sent.
+// Admit counts a message of size bytes against the producer's credit, and refuses it if it is too large. Send and
+// Refuse do this by themselves. An adapter calls it first to avoid decoding a message in vain, or for a request that
+// uses credit without being sent.
 func (p *Producer) Admit(size int) *Refusal {
 	p.credit.size += (size - p.credit.size) / 8
 	p.pacing.lastSize = size

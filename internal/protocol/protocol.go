@@ -48,7 +48,8 @@ const (
 )
 
 // Login authenticates one client. It applies the node's rules for each method, locks out password guessers, and limits
-// the CPU spent on passwords. A successful call sets the connection's user, which a protocol cannot set in any other way.
+// the CPU spent on passwords. A successful call sets the connection's user, which a protocol cannot set in any other
+// way.
 //
 // An error wraps auth.ErrDenied if the credentials are wrong, or auth.ErrLater if the client should try again or try
 // another node (C16).

@@ -14,8 +14,8 @@ const (
 	awayFor = 5 * time.Second
 )
 
-// Drain admits no more connections, and ends the open ones evenly over a time, so that other nodes do not get them all at
-// once. Decisions in flight are answered first, and a protocol may redirect its clients. It returns nil when all are
+// Drain admits no more connections, and ends the open ones evenly over a time, so that other nodes do not get them all
+// at once. Decisions in flight are answered first, and a protocol may redirect its clients. It returns nil when all are
 // gone, or ctx's error. The node stays closed in both cases, until Revive.
 func (s *Server) Drain(ctx context.Context, over time.Duration) error {
 	s.mu.Lock()
@@ -49,8 +49,8 @@ func (s *Server) Drained() bool {
 	return s.drained
 }
 
-// Shed tells n connections to end, as Drain does, and turns away as many that come within the next seconds: a client whose list
-// of addresses begins with this node would else be back at once. It returns when all have been told.
+// Shed tells n connections to end, as Drain does, and turns away as many that come within the next seconds: a client
+// whose list of addresses begins with this node would else be back at once. It returns when all have been told.
 func (s *Server) Shed(ctx context.Context, n int, over time.Duration) error {
 	s.mu.Lock()
 	n = min(n, s.sockets)

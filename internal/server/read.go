@@ -8,8 +8,8 @@ const (
 	readBusy  = 64 << 10
 )
 
-// read moves bytes from the socket to the loop, one chunk at a time: the connection uses it until it says how much it has
-// consumed. rest came after the login.
+// read moves bytes from the socket to the loop, one chunk at a time: the connection uses it until it says how much it
+// has consumed. rest came after the login.
 func (c *conn) read(rest []byte) {
 	defer c.recovered("reader", func() { c.end(io.ErrUnexpectedEOF) })
 	buf := make([]byte, max(readStart, len(rest)))

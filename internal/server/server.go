@@ -21,14 +21,14 @@ import (
 
 // Config is the client listeners of a node. A zero field stands for its default.
 type Config struct {
-	// Listen is host:port of the plaintext listener, empty for none (default, where there is no other: 127.0.0.1:5672). One
-	// elsewhere than on loopback is refused.
+	// Listen is host:port of the plaintext listener, empty for none (default, where there is no other: 127.0.0.1:5672).
+	// One elsewhere than on loopback is refused.
 	Listen string
 	// ListenTLS is host:port of the listener with TLS, empty for none. TLS is its configuration.
 	ListenTLS string
 	TLS       *tls.Config
-	// ListenWS and ListenWSS are host:port of the listeners for WebSocket, in plaintext and with TLS, empty for none. What holds
-	// for Listen and ListenTLS holds for them. Origins are the hosts whose web pages may connect (websocket.Accept).
+	// ListenWS and ListenWSS are host:port of the listeners for WebSocket, in plaintext and with TLS, empty for none. What
+	// holds for Listen and ListenTLS holds for them. Origins are the hosts whose web pages may connect (websocket.Accept).
 	ListenWS, ListenWSS string
 	Origins             []string
 	// Dev admits anonymous clients, on loopback only.
@@ -48,8 +48,8 @@ type Config struct {
 	Gateway gateway.Config
 	// Logger gets what goes wrong (default: discarded).
 	Logger *slog.Logger
-	// OnBusy is called with true when the first connection is accepted and with false when the last one is gone, in order. It
-	// must not block.
+	// OnBusy is called with true when the first connection is accepted and with false when the last one is gone, in order.
+	// It must not block.
 	OnBusy func(busy bool)
 
 	// TLSTimeout limits the TLS handshake, and then the WebSocket's (default 5 s each). LoginTimeout limits the login
@@ -61,7 +61,8 @@ type Config struct {
 	// StopTimeout bounds the wait for commits in flight when Run is told to end (default 5 s).
 	StopTimeout time.Duration
 	// MaxPending and MaxPendingPeer bound the connections, in all and of one IP address, that have not been opened yet
-	// (default 1,000 and 200; this machine's own addresses have no bound of their own). MaxConnections bounds all (default 10,000).
+	// (default 1,000 and 200; this machine's own addresses have no bound of their own). MaxConnections bounds all (default
+	// 10,000).
 	MaxPending, MaxPendingPeer, MaxConnections int
 }
 
@@ -148,7 +149,8 @@ func New(cfg Config) (*Server, error) {
 	}, nil
 }
 
-// Addr is the plaintext listener's bound address, or the only one's; AddrTLS, AddrWS and AddrWSS those of the others, nil without one.
+// Addr is the plaintext listener's bound address, or the only one's; AddrTLS, AddrWS and AddrWSS those of the others,
+// nil without one.
 func (s *Server) Addr() net.Addr { return s.listeners[0].Addr() }
 
 // AddrTLS see Addr.
@@ -213,8 +215,8 @@ func (s *Server) Run(ctx context.Context, log gateway.Log) error {
 	return err
 }
 
-// admit starts a connection, unless there are too many or the node can't serve any. A refused TCP connection is the only
-// "not now" that no client takes for final (conformance.md row 112).
+// admit starts a connection, unless there are too many or the node can't serve any. A refused TCP connection is the
+// only "not now" that no client takes for final (conformance.md row 112).
 func (s *Server) admit(nc net.Conn, l *listener) {
 	s.accepted.Add(1)
 	c := newConn(s, nc, l)
@@ -297,8 +299,8 @@ func (s *Server) remove(c *conn) {
 	s.wg.Done()
 }
 
-// stop closes the listener and tells all connections to end; the second time they don't wait for anything. Those that are
-// not logged in yet have nothing to lose.
+// stop closes the listener and tells all connections to end; the second time they don't wait for anything. Those that
+// are not logged in yet have nothing to lose.
 func (s *Server) stop(reason string) {
 	s.closeListeners()
 	s.mu.Lock()
@@ -366,7 +368,8 @@ type Stats struct {
 	Connections int    // open now
 	Accepted    uint64 // since the start
 	Panics      uint64 // connections closed by a recovered panic
-	// Closed counts connections that were refused, stayed unopened, or ended; Logins login attempts. Both are the caller's.
+	// Closed counts connections that were refused, stayed unopened, or ended; Logins login attempts. Both are the
+	// caller's.
 	Closed map[string]uint64
 	Logins map[Login]uint64
 	gateway.Census

@@ -8,7 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 
-// upgrade takes the WebSocket handshake, where the listener is for that, before the login and in the same bounds as the TLS handshake.
+// upgrade takes the WebSocket handshake, where the listener is for that, before the login and in the same bounds as the
+// TLS handshake.
 func (c *conn) upgrade() bool {
 	if !c.web {
 		return true

@@ -56,7 +56,7 @@ func (m *Metrics) Synced(took time.Duration, entries, bytes int) {
 	m.bytes.Add(float64(bytes))
 }
 
-// Decided is for frontend.Config.
+// Decided is for gateway.Config.
 func (m *Metrics) Decided(total, discharge time.Duration) {
 	m.duration.Observe(total.Seconds())
 	m.discharge.Observe(discharge.Seconds())

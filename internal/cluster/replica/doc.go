@@ -25,7 +25,7 @@
 // and who gets what a step puts out. [Replica] drives it with a thin goroutine for each step
 // (drive.go), [Stepper] leaves that to its caller, so that a simulator runs a cluster in one.
 //
-// Callers: the process (cli, tests) opens, runs and stops it; frontend proposes
+// Callers: the process (cli, tests) opens, runs and stops it; gateway proposes
 // through an interface of its own; admin asks through the process. The package must not
 // know AMQP, nor what commands mean beyond those of the node itself.
 package replica

@@ -122,7 +122,8 @@ func (c *conn) detach(l *engine.Link, err amqp.Error) {
 
 func symbolIn(list []amqp.Symbol, s amqp.Symbol) bool { return slices.Contains(list, s) }
 
-// checkCapabilities refuses the capabilities of a terminus that say that it is no queue, or another one than its address says.
+// checkCapabilities refuses the capabilities of a terminus that say that it is no queue, or another one than its
+// address says.
 func checkCapabilities(list []amqp.Symbol, address string) *amqp.Error {
 	for _, s := range list {
 		switch s {

@@ -47,7 +47,10 @@ func TestRefusedAttaches(t *testing.T) {
 		}), amqp.ErrCondInvalidField},
 		{"no address", rcv(func(s *amqp.Source) { s.Address = amqp.Opt[string]{} }), amqp.ErrCondInvalidField},
 		{"reserved", rcv(func(s *amqp.Source) { s.Address = amqp.Some("$sys") }), amqp.ErrCondNotFound},
-		{"reading outcomes", rcv(func(s *amqp.Source) { s.Address = amqp.Some(gateway.AddressOutcome) }), amqp.ErrCondNotAllowed},
+		{
+			"reading outcomes", rcv(func(s *amqp.Source) { s.Address = amqp.Some(gateway.AddressOutcome) }),
+			amqp.ErrCondNotAllowed,
+		},
 		{"control character", rcv(func(s *amqp.Source) { s.Address = amqp.Some("a\nb") }), amqp.ErrCondInvalidField},
 		{"long", rcv(func(s *amqp.Source) { s.Address = amqp.Some(strings.Repeat("x", 256)) }), amqp.ErrCondInvalidField},
 		{"prefix", rcv(func(s *amqp.Source) { s.Address = amqp.Some("topic://") }), amqp.ErrCondInvalidField},

@@ -11,8 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// A delivery-tag is incarnation ‖ message ‖ attempt, big-endian (amqp-extensions.md). That of a browser's copy lacks the
-// attempt, so it is never taken for a delivery's.
+// A delivery-tag is incarnation ‖ message ‖ attempt, big-endian (amqp-extensions.md). That of a browser's copy lacks
+// the attempt, so it is never taken for a delivery's.
 const (
 	tagSize     = 20
 	copyTagSize = 16
@@ -98,11 +98,12 @@ const (
 	sectionDeliveryAnnotations = 0x71
 )
 
-// cut splits a stored message, which was checked when it came, into its header section and what follows the header and the
-// delivery annotations.
+// cut splits a stored message, which was checked when it came, into its header section and what follows the header and
+// the delivery annotations.
 func cut(payload []byte) (header, rest []byte) {
 	rest = payload
-	for len(rest) > 3 && rest[0] == 0 && rest[1] == 0x53 && (rest[2] == sectionHeader || rest[2] == sectionDeliveryAnnotations) {
+	for len(rest) > 3 && rest[0] == 0 && rest[1] == 0x53 &&
+		(rest[2] == sectionHeader || rest[2] == sectionDeliveryAnnotations) {
 		n, err := amqp.SkipValue(rest, amqp.Limits{})
 		if err != nil {
 			break

@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// filters are what is known of a source's filter set, where descriptors say what is which: the keys are the client's to choose. Filters that aren't known
-// are left out of the answer, which tells the client so (AMQP 1.0 3.5.8).
+// filters are what is known of a source's filter set, where descriptors say what is which: the keys are the client's to
+// choose. Filters that aren't known are left out of the answer, which tells the client so (AMQP 1.0 3.5.8).
 type filters struct {
 	selector amqp.Map // with one pair, or none
 	parsed   []byte   // its form in the log, nil where there is none or it fits every message

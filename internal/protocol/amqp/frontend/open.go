@@ -7,7 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// offers are the capabilities that Open offers to everybody. Each is real: a client that finds one here doesn't look for another way.
+// offers are the capabilities that Open offers to everybody. Each is real: a client that finds one here doesn't look
+// for another way.
 var offers = []amqp.Symbol{
 	amqp.CapAnonymousRelay,  // send.go: a message goes where its "to" says
 	amqp.CapDelayedDelivery, // the state: x-opt-delivery-time

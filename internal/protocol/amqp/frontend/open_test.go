@@ -251,7 +251,9 @@ func TestAccess(t *testing.T) {
 	}{
 		{"send", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", "q")) }},
 		{"consume", command.RightConsume, func(p *pair) amqp.Symbol { return p.refusal(receiverAttach("r", "q")) }},
-		{"outcome", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", gateway.AddressOutcome)) }},
+		{"outcome", command.RightSend, func(p *pair) amqp.Symbol {
+			return p.refusal(senderAttach("s", gateway.AddressOutcome))
+		}},
 		{"name", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", gateway.AddressTx)) }},
 		{"relay", command.RightSend, func(p *pair) amqp.Symbol {
 			m := append(amqp.AppendProperties(nil, &amqp.Properties{To: "q"}), text("x")...)

@@ -40,7 +40,8 @@ func TestEndsTellWhatCame(t *testing.T) {
 	_ = l.Detach(true, nil)
 	r.pump()
 	want := fmt.Sprintf(" *command.LinkEnd&{Conn:%d Link:3 Closed:false Terminus:false Received:0 Unwritten:[] Enlisted:[]}"+
-		" *command.LinkEnd&{Conn:%d Link:1 Closed:true Terminus:true Received:3 Unwritten:[] Enlisted:[]}", c.amqp.gw.ID(), c.amqp.gw.ID())
+		" *command.LinkEnd&{Conn:%d Link:1 Closed:true Terminus:true Received:3 Unwritten:[] Enlisted:[]}",
+		c.amqp.gw.ID(), c.amqp.gw.ID())
 	if got := r.log.proposed(); got != want {
 		t.Fatalf("got %s\nwant%s", got, want)
 	}
@@ -217,7 +218,8 @@ func TestDetachedSenderIsForgotten(t *testing.T) {
 	r.log.held = true
 	_ = l.Detach(false, nil)
 	r.pump()
-	if got, want := r.log.proposed(), fmt.Sprintf(" *command.SenderEnd&{Conn:%d Link:1 Closed:false}", p.amqp.gw.ID()); got != want {
+	want := fmt.Sprintf(" *command.SenderEnd&{Conn:%d Link:1 Closed:false}", p.amqp.gw.ID())
+	if got := r.log.proposed(); got != want {
 		t.Fatalf("got %s, want %s", got, want)
 	}
 	r.log.held = false

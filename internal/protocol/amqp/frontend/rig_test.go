@@ -42,7 +42,10 @@ type lone struct {
 
 func newLone(t testing.TB, now func() time.Time) *lone {
 	t.Helper()
-	l := &lone{m: state.New(0), kv: make(map[string][]byte), conns: make(map[uint64]*gateway.Endpoint), now: now, lease: time.Second}
+	l := &lone{
+		m: state.New(0), kv: make(map[string][]byte), conns: make(map[uint64]*gateway.Endpoint), now: now,
+		lease: time.Second,
+	}
 	effects := l.apply(t, command.Record{Body: command.Append(
 		command.Append(nil, &command.ClusterInit{Cluster: [16]byte{1}, History: 7, Voters: []command.NodeID{1}, Level: command.Level}),
 		&command.NodeUp{Node: 1, Nonce: [16]byte{2}, Announcement: command.Announcement{Level: command.Level}})})

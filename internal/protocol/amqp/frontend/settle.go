@@ -94,8 +94,8 @@ func (k *receiver) settle(transfers []*engine.Delivery, state amqp.DeliveryState
 	}
 }
 
-func (k *receiver) settleInTx(deliveries []*gateway.Delivery, state *amqp.TransactionalState, settled bool) *amqp.Error {
-	t := k.c.txOf(state.TxnID)
+func (k *receiver) settleInTx(deliveries []*gateway.Delivery, x *amqp.TransactionalState, settled bool) *amqp.Error {
+	t := k.c.txOf(x.TxnID)
 	if t == nil && k.s.gw.Resumable() {
 		// The client sent this after a declare that is being refused, and learns of it from that refusal.
 		for i := 0; settled && i < len(deliveries); i++ {
@@ -106,7 +106,7 @@ func (k *receiver) settleInTx(deliveries []*gateway.Delivery, state *amqp.Transa
 	if t == nil || t.Deciding() && !settled {
 		return amqpError(gateway.UnknownTx())
 	}
-	chosen := state.Outcome
+	chosen := x.Outcome
 	if chosen == nil {
 		if !settled {
 			return nil // bound to the transaction, without an outcome yet

@@ -24,8 +24,8 @@ type staleWatch struct {
 	enlisted bool
 }
 
-// usableCredit is the link credit that may be used now. A consumer that seems to have failed over keeps one credit until
-// its session's first discharge, because a full prefetch would look like a drained link.
+// usableCredit is the link credit that may be used now. A consumer that seems to have failed over keeps one credit
+// until its session's first discharge, because a full prefetch would look like a drained link.
 func (k *receiver) usableCredit() uint32 {
 	credit := k.Credit()
 	if credit > 0 && k.s.firstTx && k.stale.prefetches && k.gw.Redelivered() && !k.gw.Draining() {

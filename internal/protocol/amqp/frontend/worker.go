@@ -16,8 +16,8 @@ func failureOf(notes amqp.Map) amqp.Failure {
 	return amqp.Failure{Action: amqp.FailureAction(action), Text: text}
 }
 
-// OnRollback returns the outcome that the discharge asked for. If the broker rolls a numbered transaction back by itself,
-// the outcome carries the explanation, for a dead letter.
+// OnRollback returns the outcome that the discharge asked for. If the broker rolls a numbered transaction back by
+// itself, the outcome carries the explanation, for a dead letter.
 func (x *transaction) OnRollback(cause gateway.Cause, stage gateway.RollbackStage) (command.Disposition, bool) {
 	if stage == gateway.BeforeFinish && x.numbered &&
 		(cause.Reason == command.ReasonTimeout || cause.Reason == command.ReasonTooLarge) {
