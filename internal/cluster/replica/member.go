@@ -69,9 +69,10 @@ type move struct {
 	gone     command.NodeID
 }
 
-// plan compares raft's configuration with who is to be a member. Members begin as learners. Voters change only by joint changes, between
-// odd numbers [8.8], and only once a majority of the new ones has caught up, so that the cluster never waits for a node to fill. A leader
-// that goes hands over while the change is joint, when both configurations still agree on everything.
+// plan compares raft's configuration with who is to be a member. Members begin as learners. Voters change only by
+// joint changes, between odd numbers [8.8], and only once a majority of the new ones has caught up, so that the
+// cluster never waits for a node to fill. A leader that goes hands over while the change is joint, when both
+// configurations still agree on everything.
 func plan(s *situation) move {
 	if s.config.Joint() {
 		return s.leaveJoint()

@@ -31,9 +31,9 @@ type Mailbox interface {
 type Options struct {
 	// Node is this node's raft id.
 	Node command.NodeID
-	// Peers are the peer addresses of the nodes that found the cluster, this one included: 1, 3 or 5. A directory that belongs to a
-	// cluster knows who those were: then more than one must be the same again, and override what the nodes say of themselves; this node
-	// alone is only its own address, and none at all is right as well.
+	// Peers are the peer addresses of the nodes that found the cluster, this one included: 1, 3 or 5. A directory that
+	// belongs to a cluster knows who those were: then more than one must be the same again, and override what the
+	// nodes say of themselves; this node alone is only its own address, and none at all is right as well.
 	Peers map[command.NodeID]string
 	// PeerHints are addresses to try, by id, if a member is not at its known address.
 	PeerHints map[uint64]string

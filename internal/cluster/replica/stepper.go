@@ -19,7 +19,8 @@ import (
 type StepOptions struct {
 	// Node is this node's raft id.
 	Node command.NodeID
-	// Voters are the ids of the nodes that the cluster was founded with, ascending: an odd number. Who joins later is not among them.
+	// Voters are the ids of the nodes that the cluster was founded with, ascending: an odd number. Who joins later is
+	// not among them.
 	Voters []command.NodeID
 	// Cluster is the cluster's id, the same on all nodes: a Stepper's cluster is founded.
 	Cluster [16]byte
@@ -99,7 +100,8 @@ func (o *StepOptions) validate() error {
 	case o.Log == nil || o.State == nil || o.Mailbox == nil || o.Send == nil || o.Rand == nil || o.Cluster == [16]byte{}:
 		return errors.New("oncemq: a stepper needs Cluster, Log, State, Mailbox, Send and Rand")
 	case o.Node == 0 || len(o.Voters)%2 == 0 || !slices.IsSorted(o.Voters):
-		return fmt.Errorf("oncemq: a stepper of node %d with the founding voters %v; want an odd number, ascending", o.Node, o.Voters)
+		return fmt.Errorf("oncemq: a stepper of node %d with the founding voters %v; want an odd number, ascending",
+			o.Node, o.Voters)
 	}
 	return nil
 }

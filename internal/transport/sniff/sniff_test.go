@@ -118,7 +118,8 @@ func TestEachProtocolIsLoggedOnce(t *testing.T) {
 		visit(t, port, "GET / HTTP/1.1\r\n\r\n")
 	}
 	text := log.String()
-	if strings.Count(text, "\n") != 2 || !strings.Contains(text, "protocol=MQTT") || !strings.Contains(text, "protocol=HTTP") {
+	if strings.Count(text, "\n") != 2 ||
+		!strings.Contains(text, "protocol=MQTT") || !strings.Contains(text, "protocol=HTTP") {
 		t.Errorf("the log has:\n%s", text)
 	}
 }
