@@ -85,8 +85,8 @@ type Serve struct {
 	Plain bool
 	// Insecure allows a Listen and a ListenWS that others can reach, in plaintext. Never with Dev.
 	Insecure bool
-	// Peers are the peer addresses of all nodes, this one included: 1, 3 or 5; empty: the members that the data directory knows, or a
-	// lone node.
+	// Peers are the peer addresses of all nodes, this one included: 1, 3 or 5; empty: the members that the data
+	// directory knows, or a lone node.
 	Peers map[uint64]string
 	// PeerHints are the addresses to try, by node id, if a node is not at its known address. Nil: none.
 	PeerHints map[uint64]string
