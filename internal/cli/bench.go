@@ -56,6 +56,7 @@ in every operation that it delayed.`,
 	}
 	flags := c.PersistentFlags()
 	addTargetFlags(flags)
+	showLastResort(flags.Lookup("admin"), config.DefaultAdmin)
 	flags.StringVar(&f.Queue, "queue", "bench", "queue to use; recv and transfer consume whatever is in it")
 	flags.IntVar(&f.Connections, "connections", 4, "number of connections")
 	flags.IntVar(&f.Sessions, "sessions", 16, "total number of sessions (recv, tx, transfer)")

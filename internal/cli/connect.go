@@ -35,6 +35,7 @@ var loginFlags = [][2]string{
 // --url and --urls.
 func logsIn(c *cobra.Command, urlFlag string) *cobra.Command {
 	c.PersistentFlags().String(urlFlag, "", loginFlags[0][1])
+	showLastResort(c.Flag(urlFlag), "amqp://"+config.DefaultListen)
 	for _, f := range loginFlags[1:] {
 		c.PersistentFlags().String(f[0], "", f[1])
 	}
@@ -46,6 +47,13 @@ func logsIn(c *cobra.Command, urlFlag string) *cobra.Command {
 		return pflag.NormalizedName(name)
 	})
 	return c
+}
+
+// showLastResort makes the help show the address that applies if neither the flag, a context nor the node's settings
+// name one. The flag's value stays empty, so that those can.
+func showLastResort(f *pflag.Flag, address string) {
+	about, _, _ := strings.Cut(f.Usage, " (default:")
+	f.Usage, f.DefValue = about+"; a context or the node's settings replace the default", address
 }
 
 // broker says how to connect to a cluster over AMQP.

@@ -123,8 +123,7 @@ func contextCommand() *cobra.Command {
 	add := verb("add NAME", `Save these connection flags as a context, replacing one of the same name
 List every node in --admin, so that commands fail over. "msg import" and "bench" connect over AMQP:
 they use --url, --user, --password-file and --ca, and ask the admin API if there is no --url.`, addContext)
-	add.Flags().StringArray("admin", nil, targetFlags[0][1]+"; may be repeated")
-	for _, f := range slices.Concat(targetFlags[1:], loginFlags) {
+	for _, f := range slices.Concat(targetFlags, loginFlags) {
 		add.Flags().String(f[0], "", f[1])
 	}
 	return noun("context", "Manage named connection profiles\nWithout a context, "+
@@ -154,8 +153,7 @@ they use --url, --user, --password-file and --ca, and ask the admin API if there
 }
 
 func addContext(c *call, all *contexts) (err error) {
-	nodes, _ := c.Flags().GetStringArray("admin") // the flag is there
-	t := target{"admin": cmp.Or(strings.Join(nodes, ","), config.DefaultAdmin)}
+	t := target{"admin": cmp.Or(c.text("admin"), config.DefaultAdmin)}
 	addrs, err := adminAddresses(t["admin"])
 	if err != nil {
 		return err

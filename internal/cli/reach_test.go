@@ -45,7 +45,7 @@ func TestCommandsFollowTheContextAndFailOver(t *testing.T) {
 		out, errs := execute(t, status, strings.Fields(line)...)
 		return out + errs
 	}
-	do(exitOK, "context add prod --admin "+deadAddr+" --admin "+n.admin)
+	do(exitOK, "context add prod --admin "+deadAddr+","+n.admin)
 	do(exitOK, "context use prod")
 	wantText(t, "status", do(exitOK, "cluster status"), "leader 1", "using "+n.admin)
 	for _, line := range []string{
@@ -70,6 +70,10 @@ func TestCommandsFollowTheContextAndFailOver(t *testing.T) {
 	do(exitOK, "context add down --admin "+deadAddr+",localhost:0")
 	for _, line := range []string{"msg import q " + file, "msg export q", "bench send", "queue ls"} {
 		wantText(t, line, do(exitFailed, line+" --context down"), "no node answers", deadAddr, "localhost:0")
+	}
+	do(exitOK, "context add last --admin "+deadAddr+" --admin "+n.admin)
+	if said := do(exitOK, "context show last"); strings.Contains(said, deadAddr) || !strings.Contains(said, n.admin) {
+		t.Errorf("the last --admin must replace an earlier one: %s", said)
 	}
 	for _, flags := range []string{"--admin mq1:8161", "--admin 127.0.0.1:1,", "--url amqp://u:secret@mq1"} {
 		if said := do(exitWrong, "context add bad "+flags); strings.Contains(said, "secret") {
@@ -201,4 +205,25 @@ func TestImport(t *testing.T) {
 		o.wantCount("mine", "25")
 		wantText(t, "import", o.run(exitWrong, "msg import mine --user shop --password-file -"), "both")
 	})
+}
+
+// TestShownDefaultAddressesApplyWithoutAContext resolves the addresses and connects to nothing.
+func TestShownDefaultAddressesApplyWithoutAContext(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	t.Setenv("HOME", t.TempDir())
+	for line, flag := range map[string]string{"bench send": "urls", "msg import": "url", "bench raw": "admin"} {
+		c, _, err := rootCommand(io.Discard).Find(strings.Fields(line))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := brokerOf(c, flag)
+		got := b.urls
+		if flag == "admin" {
+			api, failed := clientOf(c)
+			got, err = api.Addr, failed
+		}
+		if want := c.Flag(flag).DefValue; err != nil || got != want {
+			t.Errorf("%s uses %q (%v), but the help of --%s shows %q", line, got, err, flag, want)
+		}
+	}
 }

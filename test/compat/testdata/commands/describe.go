@@ -25,7 +25,11 @@ func describeForCompat(path string, c *cobra.Command) {
 		}
 	}
 	describeFlag := func(f *pflag.Flag) {
-		fmt.Printf("%s: flag --%s (%s, default %q)\n", path, f.Name, f.Value.Type(), f.DefValue)
+		byDefault := f.DefValue
+		if f.Value.Type() == "duration" && byDefault == "0" {
+			byDefault = "0s" // the same duration
+		}
+		fmt.Printf("%s: flag --%s (%s, default %q)\n", path, f.Name, f.Value.Type(), byDefault)
 		if f.Shorthand != "" {
 			fmt.Printf("%s: flag -%s for --%s\n", path, f.Shorthand, f.Name)
 		}
