@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/cli/bench"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/node"
@@ -31,6 +32,7 @@ func startNode(t *testing.T, data string) served {
 	n, err := node.Open(node.Options{
 		Config:  config.Serve{Node: 1, Data: data, Listen: addrs[0], Admin: addrs[1], PeerListen: addrs[2], Dev: true},
 		Version: "test", Ready: said, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) },
+		DevRoutes: bench.Routes,
 	})
 	if err != nil {
 		t.Fatal(err)
