@@ -20,6 +20,8 @@ import (
 // api holds the handlers.
 type api struct {
 	Config
+	// routes serves all operations. Diagnoses read through it.
+	routes http.Handler
 	// backingUp is held while a backup is made: one at a time, since each reads the whole disk. ruling is held while a policy changes.
 	backingUp, ruling sync.Mutex
 }

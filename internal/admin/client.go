@@ -55,6 +55,9 @@ type Client struct {
 	Waiting func(who string) (end func())
 	// Header goes with each request.
 	Header http.Header
+
+	// transport, if not nil, replaces the network.
+	transport http.RoundTripper
 }
 
 // Path is that of the API with these parts, which it escapes.
@@ -138,7 +141,9 @@ func (c Client) Edit(ctx context.Context, path string, now any, edit func() (bod
 }
 
 // List gets the items that stand under key at a path, page by page; where query has a limit, one page. total is how many there are.
-func List[T any](ctx context.Context, c Client, path, key string, query url.Values) (all []T, total int, err error) {
+func List[T any](
+	ctx context.Context, c Source, path, key string, query url.Values,
+) (all []T, total int, err error) {
 	q := url.Values{"limit": {strconv.Itoa(MaxPage)}}
 	maps.Copy(q, query)
 	// A struct with the key in its tag has the answer decoded in one go.

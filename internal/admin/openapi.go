@@ -28,6 +28,15 @@ var parameterDocs = map[string]string{
 	"limit":    "items per page, 1 to 10000 (default 1000)",
 	"fields":   "comma-separated fields to return for each item",
 	"offset":   "the next value from the previous page",
+
+	"max-messages":  "count at most this many messages; 0 means all",
+	"message-id":    "the ID of the message, as JMS shows it; required",
+	"in":            "a regular expression for the names of the queues to search",
+	"max-depth":     "critical above this many messages (default: no limit)",
+	"max-age":       "critical if a message has waited longer than this, such as 5m (default: no limit)",
+	"min-consumers": "critical below this many consumers",
+	"days":          "critical if a certificate expires within this many days (default 14)",
+	"min-free":      "critical below this percentage of free space (default 10)",
 }
 
 func (a *api) describe(w http.ResponseWriter, _ *http.Request) {

@@ -29,6 +29,15 @@ var operationIDs = map[string]string{
 	"PUT /api/v1/policies/{name}":         "putPolicy",
 	"DELETE /api/v1/policies/{name}":      "deletePolicy",
 
+	"GET /api/v1/queues/{name}/why":          "explainQueue",
+	"GET /api/v1/queues/{name}/dead-letters": "explainDeadLetters",
+	"GET /api/v1/trace":                      "traceMessage",
+	"GET /api/v1/queues/{name}/check":        "checkQueue",
+	"GET /api/v1/checks/cluster":             "checkCluster",
+	"GET /api/v1/checks/node":                "checkNode",
+	"GET /api/v1/checks/cert":                "checkCertificates",
+	"GET /api/v1/checks/disk":                "checkDisk",
+
 	"GET /livez":               "checkLive",
 	"GET /startupz":            "checkStarted",
 	"GET /readyz":              "checkReady",

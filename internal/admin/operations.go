@@ -62,7 +62,8 @@ func op(
 }
 
 func operations() []operation {
-	return slices.Concat(addressOperations(), statusOperations(), userOperations(), clusterOperations())
+	return slices.Concat(
+		addressOperations(), statusOperations(), userOperations(), clusterOperations(), diagnosisOperations())
 }
 
 func addressOperations() []operation {

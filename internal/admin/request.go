@@ -38,7 +38,11 @@ func (c Client) open(ctx context.Context, method, path string, body any) (*http.
 	if err := x.await(func() (err error) {
 		// No proxy and no redirect, because the request carries secrets. Without keep-alive, the transport never
 		// repeats a request by itself, and no connection is kept to a process that is about to be killed.
-		resp, err = (&http.Transport{DisableKeepAlives: true, TLSClientConfig: c.TLS}).RoundTrip(req)
+		transport := c.transport
+		if transport == nil {
+			transport = &http.Transport{DisableKeepAlives: true, TLSClientConfig: c.TLS}
+		}
+		resp, err = transport.RoundTrip(req)
 		return tlsconn.Explain(err)
 	}); err != nil {
 		cancel(nil)

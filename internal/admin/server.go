@@ -36,6 +36,7 @@ type Config struct {
 	Leadership Leadership
 	Service    Service
 	Process    Process
+	Diagnoses  Diagnoses
 	// Activity is what this node's clients have open.
 	Activity func(context.Context) (gateway.Activity, error)
 	// PeerActivity asks another member for its sessions, links or transactions, as [EncodeActivity] encodes them.
@@ -145,7 +146,7 @@ func Handler(cfg Config) http.Handler {
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	mux := http.NewServeMux()
-	(&api{Config: cfg}).mount(mux)
+	(&api{Config: cfg, routes: mux}).mount(mux)
 	if cfg.Dev {
 		mountProfiles(mux)
 		for pattern, h := range cfg.Routes {

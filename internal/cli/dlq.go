@@ -4,62 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"maps"
-	"net/http"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/admin/diagnose"
 )
-
-// death is one time that a message has left a queue (docs/operations/policies.md).
-type death struct {
-	Queue       string    `json:"from"`
-	Reason      string    `json:"reason"`
-	Description string    `json:"description"`
-	Time        time.Time `json:"time"`
-	// Subscription is the ID of the topic's subscription that it left. Below feature level 3 it is not recorded.
-	Subscription string `json:"subscription,omitempty"`
-}
-
-// deathsOf are those that the broker has noted, the last one last.
-func deathsOf(m *admin.Message) (all []death) {
-	v, _, _ := amqp.DecodeValue(m.Overlay, amqp.Limits{})
-	for _, item := range field[amqp.List](v, command.DeathAnnotation) {
-		subscription := ""
-		if id := field[uint64](item, "subscription"); id != 0 {
-			subscription = strconv.FormatUint(id, 16)
-		}
-		all = append(all, death{
-			field[string](item, "queue"), string(field[amqp.Symbol](item, "reason")), field[string](item, "description"),
-			time.UnixMilli(int64(field[amqp.Timestamp](item, "time"))).UTC(), subscription,
-		})
-	}
-	return all
-}
-
-func field[T any](of any, key string) T {
-	pairs, _ := of.(amqp.Map)
-	v, _ := pairs.Lookup(key)
-	x, _ := v.(T)
-	return x
-}
-
-// lastDeath passes over an operator's moves: a dead letter that was put aside still goes back to where it failed.
-func lastDeath(all []death) (last death) {
-	for _, d := range all {
-		if d.Reason != "moved" || last.Reason == "" || last.Reason == "moved" {
-			last = d
-		}
-	}
-	return last
-}
 
 func dlqCommand() *cobra.Command {
 	retry := destroys(selects(remote("retry QUEUE",
@@ -78,30 +30,12 @@ Dead letters from a deleted queue or subscription are skipped; use "oncemq msg m
 }
 
 func explain(c *call) error {
-	const most = 100 // groups: a description may have an id in it
-	type group struct {
-		death
-		Messages int `json:"messages"`
-	}
-	groups := map[death]*group{}
-	if err := c.scan(admin.Browse{Queue: c.args[0], NoBodies: true}, func(m *admin.Message) (bool, error) {
-		d := lastDeath(deathsOf(m))
-		key := death{Queue: d.Queue, Reason: d.Reason, Description: d.Description}
-		if groups[key] == nil && len(groups) >= most {
-			key.Description = "(others)"
-		}
-		if groups[key] == nil {
-			groups[key] = &group{death: key}
-		}
-		groups[key].Messages++
-		groups[key].Time = d.Time
-		return true, nil
-	}, nil); err != nil {
+	result, err := diagnose.Service{}.DeadLetters(
+		c.Context(), c.api, c.args[0], c.text("selector"), c.number("limit"), admin.Scan{})
+	if err != nil {
 		return err
 	}
-	return c.table("groups", slices.SortedFunc(maps.Values(groups), func(a, b *group) int {
-		return cmp.Or(b.Messages-a.Messages, a.Time.Compare(b.Time))
-	}), "from reason messages time description")
+	return c.table("groups", result.Groups, "from reason messages time description")
 }
 
 func retry(c *call) error {
@@ -119,7 +53,7 @@ func retry(c *call) error {
 	}
 	byID, byName := indexSubscriptions(subscriptions)
 	return c.move(c.args[0], func(m *admin.Message) destination {
-		switch d := lastDeath(deathsOf(m)); {
+		switch d := diagnose.LastDeath(diagnose.Deaths(m)); {
 		case d.Reason != cmp.Or(c.text("reason"), d.Reason):
 			return destination{}
 		case d.Subscription != "":
@@ -155,22 +89,14 @@ The command scans stored messages in batches. It cannot find a message that has 
 }
 
 func trace(c *call) error {
-	queues, err := list[admin.Queue](c, "queues", "depth>0", "name~"+c.text("in"))
+	result, err := diagnose.Service{}.Trace(c.Context(), c.api, c.args[0], c.text("in"), admin.Scan{})
+	for _, skipped := range result.NotSearched {
+		c.PrintErrln("not searched:", skipped.Error)
+	}
 	if err != nil {
 		return err
 	}
-	var found []object
-	for _, q := range queues {
-		err := c.scan(admin.Browse{Queue: q.Name, Selector: "JMSMessageID = '" + strings.ReplaceAll(c.args[0], "'", "''") + "'"}, func(m *admin.Message) (bool, error) {
-			found = append(found, rowOf(q.Name, m))
-			return true, nil
-		}, nil)
-		if status := admin.StatusOf(err); status == http.StatusForbidden {
-			c.PrintErrln("not searched:", err)
-		} else if err != nil && status != http.StatusNotFound {
-			return err
-		}
-	}
+	found := loosely[[]object](result.Messages)
 	if len(found) == 0 {
 		return fmt.Errorf("no queue has a message %q: it was consumed, expired or removed, "+
 			"its transaction isn't committed, or it never arrived", c.args[0])
@@ -180,7 +106,7 @@ func trace(c *call) error {
 			if i > 0 {
 				fmt.Fprintln(out, "another message with the same id:")
 			}
-			for _, d := range loosely[[]death](m["deaths"]) {
+			for _, d := range result.Messages[i].Deaths {
 				fmt.Fprintln(out, d.Time.Local().Format(time.DateTime), " left", harmless(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
 			}
 			fmt.Fprintf(out, "%-19s  %s %s at position %s, delivery-count %s\n", "now", map[any]string{true: "is held by a consumer of", false: "waits in"}[m["held"]], m["queue"], m["position"], m["count"])

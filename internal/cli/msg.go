@@ -14,12 +14,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/cli/export"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
@@ -102,52 +102,10 @@ func (c *call) scan(b admin.Browse, each func(*admin.Message) (taken bool, err e
 	return nil
 }
 
-// parsed is a stored message; an empty one where it has what the client has no fields for.
-func parsed(m *admin.Message) *oncemq.Message {
-	x, _ := oncemq.ParseMessage(m.Encoded)
-	return cmp.Or(x, new(oncemq.Message))
-}
-
-func bodyOf(m *oncemq.Message) string {
-	switch {
-	case m.Value != nil:
-		return fmt.Sprint(m.Value)
-	case m.Sequence != nil:
-		return fmt.Sprint(m.Sequence)
-	}
-	return string(m.Data)
-}
-
-// rowOf is a message in short; msg get has all.
-func rowOf(queue string, m *admin.Message) object {
-	x, deaths := parsed(m), deathsOf(m)
-	row := object{"queue": queue, "position": strconv.FormatUint(m.Position, 10), "count": m.Count, "held": m.Held, "bytes": len(m.Encoded), "deaths": deaths}
-	row["delayed"] = m.Delayed
-	body, properties := bodyOf(x), object{}
-	if row["body"] = body; utf8.RuneCountInString(body) > 60 {
-		row["body"] = fmt.Sprintf("%.59s…", body)
-	}
-	for name, v := range x.Properties {
-		properties[name] = fmt.Sprint(v)
-	}
-	switch row["properties"] = properties; id := x.ID.(type) {
-	case nil:
-	case oncemq.UUID:
-		row["id"] = fmt.Sprintf("ID:AMQP_UUID:%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
-	case []byte:
-		row["id"] = fmt.Sprintf("ID:AMQP_BINARY:%X", id)
-	default:
-		row["id"] = fmt.Sprint(id)
-	}
-	last := lastDeath(deaths)
-	row["reason"], row["from"], row["description"] = last.Reason, last.Queue, last.Description
-	return loosely[object](&row)
-}
-
 func (c *call) browse(queue, columns string) error {
-	var rows []object
+	var rows []admin.MessageSummary
 	if err := c.scan(admin.Browse{Queue: queue}, func(m *admin.Message) (bool, error) {
-		rows = append(rows, rowOf(queue, m))
+		rows = append(rows, diagnose.Summarize(queue, m))
 		return true, nil
 	}, nil); err != nil {
 		return err
@@ -179,7 +137,7 @@ func countMessages(c *call) error {
 	by, counts := c.text("by"), map[string]int{}
 	err := c.scan(admin.Browse{Queue: c.args[0], NoBodies: by == ""}, func(m *admin.Message) (bool, error) {
 		value := ""
-		if v := parsed(m).Properties[by]; v != nil {
+		if v := diagnose.Parse(m).Properties[by]; v != nil {
 			value = fmt.Sprint(v)
 		}
 		counts[value]++
@@ -215,7 +173,7 @@ func receive(c *call) error {
 		if removed.Messages == 0 {
 			return false, err // or a consumer was faster
 		}
-		body := cmp.Or(bodyOf(parsed(m)), string(line))
+		body := cmp.Or(diagnose.BodyText(diagnose.Parse(m)), string(line))
 		if none = nil; terminal.Is(c.OutOrStdout()) {
 			body = harmless(body)
 		} else {

@@ -33,6 +33,8 @@ func TestOperatorCommands(t *testing.T) {
 		"the admin API refuses the other kind":                       apiRefusesTheOtherKind,
 		"no output contains escapes":                                 noOutputContainsEscapes,
 		"guessed commands work":                                      guessedCommandsWork,
+		"the diagnosis routes answer as the commands do":             diagnosisRoutesMatchTheCommands,
+		"the diagnosis routes refuse bad requests":                   diagnosisRoutesRefuseBadRequests,
 		"top fits 80 columns":                                        topFits80Columns,
 		"a created subscription keeps its messages for the consumer": createdSubscriptionKeepsMessages,
 	} {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/diagnose"
 )
 
 const (
@@ -66,22 +66,15 @@ func queueCommand() *cobra.Command {
 }
 
 func why(c *call, kind string) error {
-	q, err := c.address(kind, c.args[0])
+	e, err := diagnose.Service{}.Why(c.Context(), c.api, kind, c.args[0])
 	if err != nil {
 		return err
 	}
-	consumers, err := list[admin.Consumer](c, "consumers", "address="+q.Name)
-	settings, err2 := c.policyOf(q.Name)
-	if err = cmp.Or(err, err2); err != nil {
-		return err
-	}
-	reasons := reasonsOf(&q, consumers)
-	var st admin.Status
-	if c.get(admin.Path("status"), &st) == nil { // it needs another right
-		reasons = append(reasons, st.Alarms...)
-	}
-	return show(c.Command, object{"name": q.Name, "reasons": reasons, "settings": settings}, func(out io.Writer) error {
-		fmt.Fprintf(out, "%s has %d messages, %d of them in flight, and %d consumers\n", q.Name, q.Depth, q.InFlight, q.Consumers)
+	reasons, settings := e.Reasons, loosely[[]object](e.Settings)
+	answer := object{"name": e.Name, "reasons": reasons, "settings": settings}
+	return show(c.Command, answer, func(out io.Writer) error {
+		fmt.Fprintf(out, "%s has %d messages, %d of them in flight, and %d consumers\n",
+			e.Name, e.Depth, e.InFlight, e.Consumers)
 		for _, r := range reasons {
 			fmt.Fprintln(out, "-", r)
 		}
@@ -91,40 +84,4 @@ func why(c *call, kind string) error {
 		}
 		return c.writeTable(out, settings, originColumns)
 	})
-}
-
-// reasonsOf says what keeps the messages of an address from being consumed.
-func reasonsOf(q *admin.Queue, consumers []admin.Consumer) []string {
-	const slow = 10 // seconds
-	reasons := []string{}
-	say := func(is bool, format string, args ...any) {
-		if is {
-			reasons = append(reasons, fmt.Sprintf(format, args...))
-		}
-	}
-	var held, credit, unfiltered uint64
-	for _, k := range consumers {
-		if held, credit = held+uint64(k.Held), credit+uint64(k.Credit); !k.Selector {
-			unfiltered += uint64(k.Credit)
-		}
-		away := k.Connection == "0"
-		say(away && k.Held > 0, "%d are reserved for a disconnected client, for up to 60 s", k.Held)
-		say(!away && k.Unsettled >= slow,
-			"client %q has left a delivery unsettled for %d s, and holds %d: oncemq conn close %s",
-			k.Client, k.Unsettled, k.Held, k.Connection)
-	}
-	waits, topic := q.Depth > q.InFlight+q.Delayed && !q.Paused, q.Kind == admin.KindTopic
-	say(q.Paused, "it is paused: oncemq %s resume %s", q.Kind, q.Name)
-	say(q.Full, "it is full, so sends are refused or held back")
-	say(q.Delayed > 0, "%d are waiting for their delivery time or a redelivery delay", q.Delayed)
-	say(q.InFlight > held, "%d belong to transactions that are prepared or undecided: oncemq tx ls", q.InFlight-held)
-	say(topic && q.Subscriptions == 0, "it has no direct subscriptions, so it stores nothing")
-	say(topic && waits, "a message is kept until every subscription has consumed it: oncemq sub ls")
-	say(waits && q.Consumers == 0, "no consumer is attached")
-	say(waits && q.Consumers > 0 && credit == 0, "its consumers have no credit: they are busy, or too few")
-	say(waits && !topic && credit > 0 && unfiltered == 0,
-		"the consumers with credit have selectors that match no waiting message")
-	say(waits && !topic && unfiltered > 0,
-		"the waiting messages are assigned to a busy consumer: their group's, or the exclusive one")
-	return reasons
 }

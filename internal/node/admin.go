@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/input"
@@ -121,6 +122,7 @@ func (n *Node) listenAdmin(connections int) (err error) {
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
 		PeerActivity: n.replica.AskActivity,
 		Routes:       n.devRoutes(),
+		Diagnoses:    diagnose.Service{},
 	})
 	return err
 }

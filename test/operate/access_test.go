@@ -67,6 +67,9 @@ func TestAccessTableOfTheAPI(t *testing.T) {
 				n.put(admin.Access{Grants: grants{map[bool]string{true: to, false: "x"}[to == "$cluster"]: {right}}}, "users", "with", "access")
 			}
 			url := strings.NewReplacer("{name}", "x", "{id}", "1", "{action}", "commit").Replace(path)
+			if path == "/api/v1/trace" {
+				url += "?message-id=1"
+			}
 			var got []int
 			for _, token := range []auth.Password{"", with.Token + "x", without.Token, with.Token} {
 				r := must(http.NewRequest(method, "http://127.0.0.1:8161"+url, strings.NewReader(cmp.Or(bodies[filepath.Base(strings.TrimSuffix(url, "/x"))], "{}"))))

@@ -1,0 +1,111 @@
+package diagnose
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// Check implements [admin.Diagnoses].
+func (Service) Check(ctx context.Context, from admin.Source, check admin.Check) admin.Finding {
+	run := checks[check.Name]
+	if run == nil {
+		return Failed(check.Name, fmt.Errorf("there is no check %q", check.Name))
+	}
+	f, err := run(ctx, from, check)
+	if err != nil {
+		return Failed(check.Name, err)
+	}
+	f.Check = check.Name
+	return f
+}
+
+var checks = map[string]func(context.Context, admin.Source, admin.Check) (admin.Finding, error){
+	"ready": checkReady, "node": checkNode, "cluster": checkCluster,
+	"cert": checkCert, "disk": checkDisk, "queue": checkQueue,
+}
+
+// Failed returns the finding of a check that ended with err. It is critical if the node answered that the subject is
+// missing or unavailable. Otherwise the subject's health is unknown.
+func Failed(check string, err error) admin.Finding {
+	f := admin.Finding{Check: check, Status: admin.CheckUnknown, Text: err.Error(), Values: values{}}
+	if status := admin.StatusOf(err); status == http.StatusNotFound || status >= http.StatusServiceUnavailable {
+		f.Status = admin.CheckCritical
+	}
+	return f
+}
+
+type values = map[string]float64
+
+func finding(critical bool, measured values, format string, args ...any) admin.Finding {
+	f := admin.Finding{Status: admin.CheckOK, Text: fmt.Sprintf(format, args...), Values: measured}
+	if critical {
+		f.Status = admin.CheckCritical
+	}
+	return f
+}
+
+// checkReady, like checkNode, counts a node that does not answer as critical rather than unknown.
+func checkReady(ctx context.Context, from admin.Source, _ admin.Check) (admin.Finding, error) {
+	if err := from.Call(ctx, http.MethodGet, "/readyz", nil, nil); err != nil {
+		return finding(true, values{}, "%v", err), nil
+	}
+	return finding(false, values{}, "the node is ready"), nil
+}
+
+func checkNode(ctx context.Context, from admin.Source, _ admin.Check) (admin.Finding, error) {
+	if err := from.Call(ctx, http.MethodGet, "/livez", nil, nil); err != nil {
+		return finding(true, values{}, "%v", err), nil
+	}
+	st, err := get[admin.Status](ctx, from, admin.Path("status"))
+	return finding(len(st.Alarms) > 0 || st.Recovering != "", values{"alarms": float64(len(st.Alarms))},
+		"node %d, %s, %s: %s", st.Node, st.Role, st.Version,
+		cmp.Or(st.Recovering, strings.Join(st.Alarms, "; "), "no alarm")), err
+}
+
+func checkCert(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {
+	st, err := get[admin.Status](ctx, from, admin.Path("status"))
+	if err != nil || len(st.Certificates) == 0 {
+		return finding(false, values{}, "the node has no certificate"), err
+	}
+	first := slices.MinFunc(st.Certificates, func(a, b admin.Certificate) int { return a.Expires.Compare(b.Expires) })
+	left := time.Until(first.Expires).Round(time.Second)
+	return finding(left.Hours() < 24*float64(check.Days), values{"left_seconds": left.Seconds()},
+		"the next certificate to expire is for %s, at %s", first.For, first.Expires.Local().Format(time.DateTime)), nil
+}
+
+func checkDisk(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {
+	st, err := get[admin.Status](ctx, from, admin.Path("status"))
+	free, total := st.Room.DiskFree, st.Room.DiskTotal
+	return finding(st.Room.Disk != "ok" || free*100 < total*check.MinFree, values{"free_bytes": float64(free)},
+		"%d of %d MiB are free", free>>20, total>>20), err
+}
+
+func checkCluster(ctx context.Context, from admin.Source, _ admin.Check) (admin.Finding, error) {
+	cluster, err := get[admin.Cluster](ctx, from, admin.Path("cluster"))
+	members, voting := len(cluster.Members), 0
+	for _, m := range cluster.Members {
+		if m.Up && m.Role == "voter" && !m.Leaving {
+			voting++
+		}
+	}
+	return finding(voting < members, values{"members": float64(members), "voting": float64(voting)},
+		"%d of %d members are up and voting, node %d leads", voting, members, cluster.Leader), err
+}
+
+func checkQueue(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {
+	q, err := get[admin.Queue](ctx, from, admin.Path("queues", check.Queue))
+	age := time.Duration(q.Waiting) * time.Second
+	critical := check.MaxDepth != nil && q.Depth > *check.MaxDepth ||
+		check.MaxAge > 0 && age > check.MaxAge ||
+		uint64(q.Consumers) < check.MinConsumers
+	measured := values{"depth": float64(q.Depth), "consumers": float64(q.Consumers), "oldest_seconds": age.Seconds()}
+	return finding(critical, measured, "%s has %d messages and %d consumers; the oldest has waited for %v",
+		q.Name, q.Depth, q.Consumers, age), err
+}

@@ -1,0 +1,101 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
+
+// Parse decodes a stored message. It returns an empty one if the Go client cannot represent it.
+func Parse(m *admin.Message) *oncemq.Message {
+	decoded, _ := oncemq.ParseMessage(m.Encoded)
+	return cmp.Or(decoded, new(oncemq.Message))
+}
+
+// BodyText returns the body of a message as text. Binary data is returned unchanged.
+func BodyText(m *oncemq.Message) string {
+	switch {
+	case m.Value != nil:
+		return fmt.Sprint(m.Value)
+	case m.Sequence != nil:
+		return fmt.Sprint(m.Sequence)
+	}
+	return string(m.Data)
+}
+
+// Summarize returns the summary of a message in the given queue.
+func Summarize(queue string, m *admin.Message) admin.MessageSummary {
+	decoded := Parse(m)
+	s := admin.MessageSummary{
+		Queue: queue, Position: strconv.FormatUint(m.Position, 10), Count: m.Count, Held: m.Held, Delayed: m.Delayed,
+		Bytes: len(m.Encoded), Body: BodyText(decoded), Properties: map[string]string{}, Deaths: Deaths(m),
+	}
+	if utf8.RuneCountInString(s.Body) > 60 {
+		s.Body = fmt.Sprintf("%.59s…", s.Body)
+	}
+	for name, value := range decoded.Properties {
+		s.Properties[name] = fmt.Sprint(value)
+	}
+	if decoded.ID != nil {
+		id := idText(decoded.ID)
+		s.ID = &id
+	}
+	last := LastDeath(s.Deaths)
+	s.From, s.Reason, s.Description = last.Queue, last.Reason, last.Description
+	return s
+}
+
+// idText writes UUIDs and binary IDs as JMS does.
+func idText(id any) string {
+	switch id := id.(type) {
+	case oncemq.UUID:
+		return fmt.Sprintf("ID:AMQP_UUID:%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+	case []byte:
+		return fmt.Sprintf("ID:AMQP_BINARY:%X", id)
+	}
+	return fmt.Sprint(id)
+}
+
+// Deaths returns the deaths that the broker has recorded for a message, the oldest first.
+func Deaths(m *admin.Message) (all []admin.Death) {
+	v, _, _ := amqp.DecodeValue(m.Overlay, amqp.Limits{})
+	for _, item := range field[amqp.List](v, command.DeathAnnotation) {
+		subscription := ""
+		if id := field[uint64](item, "subscription"); id != 0 {
+			subscription = strconv.FormatUint(id, 16)
+		}
+		all = append(all, admin.Death{
+			Queue:        field[string](item, "queue"),
+			Reason:       string(field[amqp.Symbol](item, "reason")),
+			Description:  field[string](item, "description"),
+			Time:         time.UnixMilli(int64(field[amqp.Timestamp](item, "time"))).UTC(),
+			Subscription: subscription,
+		})
+	}
+	return all
+}
+
+func field[T any](of any, key string) T {
+	pairs, _ := of.(amqp.Map)
+	v, _ := pairs.Lookup(key)
+	x, _ := v.(T)
+	return x
+}
+
+// LastDeath returns the last of all that is not an operator's move, or the last move if there are only moves. A dead
+// letter that was moved aside thus still names the queue where it failed.
+func LastDeath(all []admin.Death) (last admin.Death) {
+	for _, d := range all {
+		if d.Reason != "moved" || last.Reason == "" || last.Reason == "moved" {
+			last = d
+		}
+	}
+	return last
+}

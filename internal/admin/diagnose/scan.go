@@ -1,0 +1,151 @@
+package diagnose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// cursor is the place at which a scan continues.
+type cursor struct {
+	queue       string
+	life, after uint64
+}
+
+func (c cursor) String() string { return fmt.Sprintf("%d.%d.%x", c.life, c.after, c.queue) }
+
+// scanner reads queues in batches until its time is up.
+type scanner struct {
+	from    admin.Source
+	resume  cursor
+	until   time.Time
+	started bool
+}
+
+func newScanner(from admin.Source, scan admin.Scan) (*scanner, error) {
+	s := &scanner{from: from, until: scan.Until}
+	if scan.After == "" {
+		return s, nil
+	}
+	_, err := fmt.Sscanf(scan.After, "%d.%d.%x", &s.resume.life, &s.resume.after, &s.resume.queue)
+	if err != nil || s.resume.String() != scan.After {
+		return nil, badCursor(scan.After)
+	}
+	return s, nil
+}
+
+func badCursor(text string) error {
+	return &admin.StatusError{
+		Code: http.StatusBadRequest,
+		Text: fmt.Sprintf("after %.60q: want the next value of an earlier response to the same request", text),
+	}
+}
+
+// errEnough ends a scan early.
+var errEnough = errors.New("enough messages")
+
+// read calls each for the messages that b selects, until each returns false. If time runs out first, next says where
+// to continue.
+func (s *scanner) read(ctx context.Context, b admin.Browse, each func(*admin.Message) bool) (next string, err error) {
+	if b.Queue == s.resume.queue {
+		b.Life, b.After = s.resume.life, s.resume.after
+	}
+	for {
+		if s.started && !s.until.IsZero() && time.Now().After(s.until) {
+			return cursor{b.Queue, b.Life, b.After}.String(), nil
+		}
+		s.started = true
+		slice, err := s.from.Browse(ctx, b, func(m *admin.Message) error {
+			if !each(m) {
+				return errEnough
+			}
+			return nil
+		})
+		if errors.Is(err, errEnough) {
+			return "", nil
+		}
+		if err != nil || !slice.More {
+			return "", err
+		}
+		b.Life, b.After = slice.Life, slice.Next
+	}
+}
+
+// maxGroups limits the distinct descriptions in a result, because a description may contain an ID.
+const maxGroups = 100
+
+// DeadLetters implements [admin.Diagnoses].
+func (Service) DeadLetters(
+	ctx context.Context, from admin.Source, queue, selector string, limit uint64, scan admin.Scan,
+) (admin.DeadLetters, error) {
+	result := admin.DeadLetters{Groups: []admin.DeadLetterGroup{}}
+	s, err := newScanner(from, scan)
+	if err != nil {
+		return result, err
+	}
+	if scan.After != "" && s.resume.queue != queue {
+		return result, badCursor(scan.After)
+	}
+	index, counted := map[admin.Death]int{}, uint64(0)
+	browse := admin.Browse{Queue: queue, Selector: selector, NoBodies: true}
+	result.Next, err = s.read(ctx, browse, func(m *admin.Message) bool {
+		death := LastDeath(Deaths(m))
+		key := admin.Death{Queue: death.Queue, Reason: death.Reason, Description: death.Description}
+		if _, known := index[key]; !known && len(index) >= maxGroups {
+			key.Description = "(others)"
+		}
+		if _, known := index[key]; !known {
+			index[key] = len(result.Groups)
+			result.Groups = append(result.Groups, admin.DeadLetterGroup{Death: key})
+		}
+		group := &result.Groups[index[key]]
+		group.Messages++
+		group.Time = death.Time
+		counted++
+		return counted != limit
+	})
+	slices.SortStableFunc(result.Groups, func(a, b admin.DeadLetterGroup) int {
+		return cmp.Or(b.Messages-a.Messages, a.Time.Compare(b.Time))
+	})
+	return result, err
+}
+
+// Trace implements [admin.Diagnoses]. With an error, it also returns what it had found by then.
+func (Service) Trace(ctx context.Context, from admin.Source, id, in string, scan admin.Scan) (admin.Trace, error) {
+	result := admin.Trace{Messages: []admin.MessageSummary{}, NotSearched: []admin.SkippedQueue{}}
+	s, err := newScanner(from, scan)
+	if err != nil {
+		return result, err
+	}
+	query := url.Values{"where": {"depth>0", "name~" + in}, "sort": {"name"}}
+	queues, _, err := admin.List[admin.Queue](ctx, from, admin.Path("queues"), "queues", query)
+	if err != nil {
+		return result, err
+	}
+	selector := "JMSMessageID = '" + strings.ReplaceAll(id, "'", "''") + "'"
+	for _, q := range queues {
+		if q.Name < s.resume.queue {
+			continue
+		}
+		result.Next, err = s.read(ctx, admin.Browse{Queue: q.Name, Selector: selector}, func(m *admin.Message) bool {
+			result.Messages = append(result.Messages, Summarize(q.Name, m))
+			return true
+		})
+		switch status := admin.StatusOf(err); {
+		case status == http.StatusForbidden:
+			result.NotSearched = append(result.NotSearched, admin.SkippedQueue{Queue: q.Name, Error: err.Error()})
+		case status == http.StatusNotFound: // a topic, or a queue that was deleted after the listing
+		case err != nil || result.Next != "":
+			return result, err
+		}
+	}
+	return result, nil
+}

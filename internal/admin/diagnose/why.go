@@ -1,0 +1,71 @@
+package diagnose
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// Why implements [admin.Diagnoses].
+func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e admin.Explanation, err error) {
+	q, err := get[admin.Queue](ctx, from, admin.Path("queues", name)+"?kind="+url.QueryEscape(kind))
+	if err != nil {
+		return e, err
+	}
+	if kind != "" && q.Kind != kind { // nodes of earlier versions ignore the parameter
+		return e, admin.WrongKind(name, q.Kind, kind)
+	}
+	consumers, err := list[admin.Consumer](ctx, from, "consumers", "address="+q.Name)
+	if err != nil {
+		return e, err
+	}
+	e = admin.Explanation{Name: q.Name, Depth: q.Depth, InFlight: q.InFlight, Consumers: q.Consumers}
+	e.Reasons = reasonsOf(&q, consumers)
+	e.Settings, _, err = admin.List[admin.Origin](ctx, from, admin.Path("addresses", q.Name, "policy"), "settings", nil)
+	if err != nil {
+		return e, err
+	}
+	// The status needs a permission that the caller may lack.
+	if st, err := get[admin.Status](ctx, from, admin.Path("status")); err == nil {
+		e.Reasons = append(e.Reasons, st.Alarms...)
+	}
+	return e, nil
+}
+
+// reasonsOf returns what keeps the messages of an address from being consumed.
+func reasonsOf(q *admin.Queue, consumers []admin.Consumer) []string {
+	const slow = 10 // seconds
+	reasons := []string{}
+	say := func(is bool, format string, args ...any) {
+		if is {
+			reasons = append(reasons, fmt.Sprintf(format, args...))
+		}
+	}
+	var held, credit, unfiltered uint64
+	for _, k := range consumers {
+		if held, credit = held+uint64(k.Held), credit+uint64(k.Credit); !k.Selector {
+			unfiltered += uint64(k.Credit)
+		}
+		away := k.Connection == "0"
+		say(away && k.Held > 0, "%d are reserved for a disconnected client, for up to 60 s", k.Held)
+		say(!away && k.Unsettled >= slow,
+			"client %q has left a delivery unsettled for %d s, and holds %d: oncemq conn close %s",
+			k.Client, k.Unsettled, k.Held, k.Connection)
+	}
+	waits, topic := q.Depth > q.InFlight+q.Delayed && !q.Paused, q.Kind == admin.KindTopic
+	say(q.Paused, "it is paused: oncemq %s resume %s", q.Kind, q.Name)
+	say(q.Full, "it is full, so sends are refused or held back")
+	say(q.Delayed > 0, "%d are waiting for their delivery time or a redelivery delay", q.Delayed)
+	say(q.InFlight > held, "%d belong to transactions that are prepared or undecided: oncemq tx ls", q.InFlight-held)
+	say(topic && q.Subscriptions == 0, "it has no direct subscriptions, so it stores nothing")
+	say(topic && waits, "a message is kept until every subscription has consumed it: oncemq sub ls")
+	say(waits && q.Consumers == 0, "no consumer is attached")
+	say(waits && q.Consumers > 0 && credit == 0, "its consumers have no credit: they are busy, or too few")
+	say(waits && !topic && credit > 0 && unfiltered == 0,
+		"the consumers with credit have selectors that match no waiting message")
+	say(waits && !topic && unfiltered > 0,
+		"the waiting messages are assigned to a busy consumer: their group's, or the exclusive one")
+	return reasons
+}

@@ -1,0 +1,142 @@
+package admin
+
+import (
+	"context"
+	"time"
+)
+
+// Source is the admin API as one caller sees it. A command supplies a [Client] of a remote node. The server supplies
+// one that calls its own operations with the credentials of the request that it is answering.
+type Source interface {
+	Call(ctx context.Context, method, path string, body, answer any) error
+	Browse(ctx context.Context, b Browse, fn func(*Message) error) (Slice, error)
+}
+
+// Diagnoses derives explanations from the API's other operations. Package diagnose implements it. An error is that of
+// the Source, or a *StatusError.
+type Diagnoses interface {
+	// Why explains why the messages of an address wait. kind is KindQueue, KindTopic, or empty for either.
+	Why(ctx context.Context, from Source, kind, name string) (Explanation, error)
+	// DeadLetters counts the messages of a queue by their last death. A limit of 0 means all messages.
+	DeadLetters(ctx context.Context, from Source, queue, selector string, limit uint64, scan Scan) (DeadLetters, error)
+	// Trace finds the messages with an ID in the queues whose names match the regular expression in.
+	Trace(ctx context.Context, from Source, id, in string, scan Scan) (Trace, error)
+	// Check runs a health check. An error of the Source becomes part of the result.
+	Check(ctx context.Context, from Source, check Check) Finding
+}
+
+// Scan limits a diagnosis that reads many messages. The zero value reads all of them.
+type Scan struct {
+	// After is the Next of an earlier result, or empty to start at the beginning.
+	After string
+	// Until, unless zero, is the time after which no further batch is read. The first batch is always read.
+	Until time.Time
+}
+
+// Explanation says why the messages of a queue or topic are waiting.
+type Explanation struct {
+	Name      string `json:"name"`
+	Depth     uint64 `json:"depth"`
+	InFlight  uint64 `json:"in_flight"`
+	Consumers int    `json:"consumers"`
+	// Reasons are sentences for people. They include the node's alarms if the caller may view the cluster.
+	Reasons []string `json:"reasons"`
+	// Settings are those that policies set for the address.
+	Settings []Origin `json:"settings"`
+}
+
+// Death records that a message was dead-lettered, expired or moved out of a queue.
+type Death struct {
+	Queue       string    `json:"from"`
+	Reason      string    `json:"reason"`
+	Description string    `json:"description"`
+	Time        time.Time `json:"time"`
+	// Subscription is the ID of the topic's subscription that it left. Below feature level 3 it is not recorded.
+	Subscription string `json:"subscription,omitempty"`
+}
+
+// DeadLetterGroup counts the messages with one source, reason and description. Its time is that of the last of them.
+type DeadLetterGroup struct {
+	Death
+	Messages int `json:"messages"`
+}
+
+// DeadLetters lists the groups of a dead-letter queue, the largest first.
+type DeadLetters struct {
+	Groups []DeadLetterGroup `json:"groups"`
+	// Next is set if the scan ran out of time. It continues the scan as Scan.After.
+	Next string `json:"next,omitempty"`
+}
+
+// MessageSummary is a stored message in short, as text.
+type MessageSummary struct {
+	Queue    string `json:"queue"`
+	Position string `json:"position"`
+	// ID is nil if the message has none.
+	ID *string `json:"id,omitempty"`
+	// Count is the delivery count.
+	Count   uint32 `json:"count"`
+	Held    bool   `json:"held"`
+	Delayed bool   `json:"delayed"`
+	Bytes   int    `json:"bytes"`
+	// Body has at most 60 characters.
+	Body       string            `json:"body"`
+	Properties map[string]string `json:"properties"`
+	// Deaths are in order, the oldest first. From, Reason and Description are those of the last failure among them.
+	Deaths      []Death `json:"deaths"`
+	From        string  `json:"from"`
+	Reason      string  `json:"reason"`
+	Description string  `json:"description"`
+}
+
+// Trace lists the stored messages that have one ID.
+type Trace struct {
+	Messages []MessageSummary `json:"messages"`
+	// NotSearched lists the queues that the caller may view but not browse.
+	NotSearched []SkippedQueue `json:"not_searched"`
+	// Next is set if the scan ran out of time. It continues the scan as Scan.After.
+	Next string `json:"next,omitempty"`
+}
+
+// SkippedQueue is a queue that a Trace left out, and why.
+type SkippedQueue struct {
+	Queue string `json:"queue"`
+	Error string `json:"error"`
+}
+
+// The default thresholds of a Check.
+const (
+	DefaultCertDays = 14
+	DefaultMinFree  = 10
+)
+
+// Check selects a health check and its thresholds.
+type Check struct {
+	// Name is node, ready, cluster, cert, disk or queue.
+	Name string
+	// Days is how long every certificate must remain valid (cert).
+	Days uint64
+	// MinFree is the percentage of the disk that must be free (disk).
+	MinFree uint64
+	// Queue and the limits below are for the check queue. A nil MaxDepth and a zero MaxAge mean no limit.
+	Queue        string
+	MaxDepth     *uint64
+	MaxAge       time.Duration
+	MinConsumers uint64
+}
+
+// The statuses of a Finding.
+const (
+	CheckOK       = "OK"
+	CheckCritical = "CRITICAL"
+	CheckUnknown  = "UNKNOWN"
+)
+
+// Finding is the result of a Check.
+type Finding struct {
+	Check string `json:"check"`
+	// Status is CheckOK, CheckCritical or CheckUnknown.
+	Status string             `json:"status"`
+	Text   string             `json:"text"`
+	Values map[string]float64 `json:"values"`
+}

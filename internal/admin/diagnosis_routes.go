@@ -1,0 +1,122 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+func diagnosisOperations() []operation {
+	view, check := named(command.RightView), diagnosing(diagnosis.check)
+	return []operation{
+		op("GET /api/v1/queues/{name}/why", "Explain why the messages of a queue or topic are waiting",
+			view, diagnosing(diagnosis.why), nil, Explanation{}, "kind"),
+		op("GET /api/v1/queues/{name}/dead-letters", "Count dead letters by source queue, reason and description",
+			named(command.RightBrowse), diagnosing(diagnosis.deadLetters), nil, DeadLetters{},
+			"selector max-messages after"),
+		op("GET /api/v1/trace", "Find a message by its ID; also needs browse on each queue that is to be searched",
+			viewEach, diagnosing(diagnosis.trace), nil, Trace{}, "message-id in after"),
+		op("GET /api/v1/queues/{name}/check", "Check a queue's depth, age and consumers",
+			view, diagnosing(diagnosis.checkQueue), nil, Finding{}, "max-depth max-age min-consumers"),
+		op("GET /api/v1/checks/cluster", "Check that there is a leader and that all members are up",
+			viewer, check, nil, Finding{}, ""),
+		op("GET /api/v1/checks/node", "Check that this node is running and has no alarms",
+			viewer, check, nil, Finding{}, ""),
+		op("GET /api/v1/checks/cert", "Check when this node's certificates expire",
+			viewer, check, nil, Finding{}, "days"),
+		op("GET /api/v1/checks/disk", "Check this node's free disk space", viewer, check, nil, Finding{}, "min-free"),
+	}
+}
+
+// diagnosis is one request for a diagnosis.
+type diagnosis struct {
+	by      Diagnoses
+	from    Source
+	request *http.Request
+	query   url.Values
+	scan    Scan
+}
+
+// diagnosing returns the handler that answers with the result of run.
+func diagnosing(run func(diagnosis, context.Context) (any, error)) func(*api, http.ResponseWriter, *http.Request) {
+	return func(a *api, w http.ResponseWriter, r *http.Request) {
+		if a.Diagnoses == nil {
+			writeError(w, http.StatusNotImplemented, errors.New("this server has no diagnoses"))
+			return
+		}
+		d := diagnosis{by: a.Diagnoses, from: onBehalfOf(r, a.routes), request: r, query: r.URL.Query()}
+		// The second half of the time is for the batch that is in progress.
+		d.scan = Scan{After: d.query.Get("after"), Until: time.Now().Add(a.RequestTimeout / 2)}
+		result, err := run(d, r.Context())
+		if err != nil {
+			writeError(w, cmp.Or(StatusOf(err), http.StatusServiceUnavailable), err)
+			return
+		}
+		writeJSON(w, http.StatusOK, result)
+	}
+}
+
+// parameter reads a query parameter into value, which it leaves alone if the parameter is absent or empty.
+func parameter[T any](query url.Values, name string, parse func(string) (T, error), value *T) (err error) {
+	if text := query.Get(name); text != "" {
+		if *value, err = parse(text); err != nil {
+			return &StatusError{Code: http.StatusBadRequest, Text: fmt.Sprintf("%s %.60q: %v", name, text, err)}
+		}
+	}
+	return nil
+}
+
+func (d diagnosis) why(ctx context.Context) (any, error) {
+	return d.by.Why(ctx, d.from, d.query.Get("kind"), d.request.PathValue("name"))
+}
+
+func (d diagnosis) deadLetters(ctx context.Context) (any, error) {
+	var limit uint64
+	if err := parameter(d.query, "max-messages", input.Number, &limit); err != nil {
+		return nil, err
+	}
+	return d.by.DeadLetters(ctx, d.from, d.request.PathValue("name"), d.query.Get("selector"), limit, d.scan)
+}
+
+// trace takes the ID from the query, because the audit log records paths.
+func (d diagnosis) trace(ctx context.Context) (any, error) {
+	id := d.query.Get("message-id")
+	if id == "" {
+		return nil, &StatusError{Code: http.StatusBadRequest, Text: "the parameter message-id is required"}
+	}
+	return d.by.Trace(ctx, d.from, id, d.query.Get("in"), d.scan)
+}
+
+func (d diagnosis) check(ctx context.Context) (any, error) {
+	c := Check{Name: path.Base(d.request.Pattern), Days: DefaultCertDays, MinFree: DefaultMinFree}
+	if err := cmp.Or(
+		parameter(d.query, "days", input.Number, &c.Days),
+		parameter(d.query, "min-free", input.Number, &c.MinFree),
+	); err != nil {
+		return nil, err
+	}
+	return d.by.Check(ctx, d.from, c), nil
+}
+
+func (d diagnosis) checkQueue(ctx context.Context) (any, error) {
+	c := Check{Name: "queue", Queue: d.request.PathValue("name")}
+	if d.query.Get("max-depth") != "" {
+		c.MaxDepth = new(uint64)
+	}
+	if err := cmp.Or(
+		parameter(d.query, "max-depth", input.Number, c.MaxDepth),
+		parameter(d.query, "max-age", input.Duration, &c.MaxAge),
+		parameter(d.query, "min-consumers", input.Number, &c.MinConsumers),
+	); err != nil {
+		return nil, err
+	}
+	return d.by.Check(ctx, d.from, c), nil
+}
