@@ -20,8 +20,8 @@ func (s *subscription) sole() int {
 	return -1
 }
 
-// releaseStandbyGroups frees up to budget of those groups for the active link, and returns how many. Links that stand
-// by hold nothing, so the order within each group is safe.
+// releaseStandbyGroups frees up to budget groups of standby links for the active link, and returns how many. Links that
+// stand by hold nothing, so the order within each group is safe.
 func (bl *backlog) releaseStandbyGroups(s *subscription, budget int) (used int) {
 	at := s.sole()
 	if at < 0 || !bl.cluster.standbyHasGroups(s, s.ready[at]) {

@@ -674,7 +674,8 @@ func (c *chaos) finishUp() {
 		len(c.m.store.overlays)+len(c.m.store.remarks)+len(c.m.store.moved)+len(c.m.store.excluded) != 0 {
 		c.Fatal("memory is left")
 	}
-	if d := c.m.duplicates; d.ids.live()+len(d.newest)+len(d.of)+len(d.due.heap)+len(d.idle.heap)+len(d.windows)-1-len(d.free) != 0 {
+	if d := c.m.duplicates; d.ids.live()+len(d.newest)+len(d.of)+len(d.due.heap)+len(d.idle.heap)+
+		len(d.windows)-1-len(d.free) != 0 {
 		c.Fatalf("duplicate ids are left: %+v", *d)
 	}
 }

@@ -40,8 +40,10 @@ func (m *Machine) flushClock() {
 	v = putInt(v, m.cluster.running)
 	v = putUint(v, m.dispatcher.handTurn)
 	c := &m.totals.counters
-	for _, n := range [...]uint64{c.LostPresettled, c.DeadLettered, c.Committed, c.RolledBack, c.Expired, c.Resent,
-		c.ExpiredMessages, c.Displaced, c.Duplicates, c.ForgottenIDs, m.duplicates.made} {
+	for _, n := range [...]uint64{
+		c.LostPresettled, c.DeadLettered, c.Committed, c.RolledBack, c.Expired, c.Resent,
+		c.ExpiredMessages, c.Displaced, c.Duplicates, c.ForgottenIDs, m.duplicates.made,
+	} {
 		v = putUint(v, n)
 	}
 	v = putInt(putUint(v, m.cluster.civil.sets), m.cluster.civil.shift)

@@ -102,8 +102,8 @@ func ReadMessage(dst []byte, group uint16, inc command.Incarnation, message uint
 
 // readHead appends the head that stands behind the size in a message's record.
 func readHead(
-	key, dst []byte, get func(key, dst []byte,
-	) (value []byte, ok bool, err error)) (head []byte, ok bool, err error) {
+	key, dst []byte, get func(key, dst []byte) (value []byte, ok bool, err error),
+) (head []byte, ok bool, err error) {
 	before := len(dst)
 	if dst, ok, err = get(key, dst); !ok || err != nil {
 		return dst, ok, err

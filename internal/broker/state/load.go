@@ -146,8 +146,10 @@ func (m *loader) node(k, v *fields) {
 func (m *loader) clock(v *fields) {
 	m.cluster.civil.now, m.cluster.running, m.dispatcher.handTurn = v.int(), v.int(), v.uint()
 	c := &m.totals.counters
-	for _, n := range [...]*uint64{&c.LostPresettled, &c.DeadLettered, &c.Committed, &c.RolledBack, &c.Expired,
-		&c.Resent, &c.ExpiredMessages, &c.Displaced, &c.Duplicates, &c.ForgottenIDs, &m.duplicates.made} {
+	for _, n := range [...]*uint64{
+		&c.LostPresettled, &c.DeadLettered, &c.Committed, &c.RolledBack, &c.Expired,
+		&c.Resent, &c.ExpiredMessages, &c.Displaced, &c.Duplicates, &c.ForgottenIDs, &m.duplicates.made,
+	} {
 		*n = v.uint()
 	}
 	m.cluster.civil.sets, m.cluster.civil.shift = v.uint(), v.int()

@@ -159,9 +159,9 @@ func (wr *writer) sum(op byte, key, value []byte) {
 	head[0] = op
 	binary.BigEndian.PutUint16(head[1:], uint16(len(key)))
 	binary.BigEndian.PutUint32(head[3:], uint32(len(value)))
-	wr.hash.Write(head[:])
-	wr.hash.Write(key)
-	wr.hash.Write(value)
+	_, _ = wr.hash.Write(head[:]) // a hash never fails
+	_, _ = wr.hash.Write(key)
+	_, _ = wr.hash.Write(value)
 }
 
 // write writes an object: its deletion if it is gone, else its value.
