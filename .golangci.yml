@@ -26,8 +26,8 @@ linters:
           files: ["!**/internal/cluster/replica/*.go"]
           deny: [{pkg: "go.etcd.io/raft", desc: "only replica imports raft"}]
         pebble:
-          files: ["!**/internal/storage/store/*.go"]
-          deny: [{pkg: "github.com/cockroachdb/pebble", desc: "only store imports pebble"}]
+          files: ["!**/internal/storage/kv/*.go", "!**/internal/storage/fsys/*.go", "!**/internal/testkit/testdisk/*.go", "!**/internal/storage/**/*_test.go"]
+          deny: [{pkg: "github.com/cockroachdb/pebble", desc: "only kv imports Pebble; fsys and testdisk import its file system"}]
         cores:
           files: ["**/internal/protocol/amqp/*.go", "**/internal/protocol/amqp/engine/*.go", "**/internal/broker/command/*.go", "**/internal/broker/state/*.go", "**/internal/message/selector/*.go", "!$test"]
           deny:

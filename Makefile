@@ -88,7 +88,7 @@ STEPS := /internal/(broker|client|cluster/backup|gateway|message|protocol|sim)(/
 # The same goes for these seeded tests, which drive a replica or a store from one goroutine. "make long" runs them
 # with the race detector too.
 SEEDED       := '^Test(MembersUnderCrashes|CrashImages|CrashWhile(Installing|Healing|Mending)|InspectFindsFlips)$$'
-SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/store
+SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/datadir ./internal/storage/repair
 
 # The step tests read no clock, so they run at the lowest priority, on the CPU time that the others leave. The tests
 # with the race detector have nodes with short election time-outs, so they don't share the disk with the processes.
@@ -159,8 +159,8 @@ mutants-short: ## the mutants that the scripted scenarios find, and a few that r
 mutants: ## faults built in on purpose, each to be found by the simulator within BUDGET seeds; and by its interleavings
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1
 	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants' -count=1
-	$(GO) test -tags mutants ./internal/storage/store -run 'TestMendFindsMutants' -count=1
-	$(GO) test -tags mutants ./internal/storage/store -run 'TestCrashImagesFind' -count=1 -timeout 0 -v
+	$(GO) test -tags mutants ./internal/storage/repair -run 'TestMendFindsMutants' -count=1
+	$(GO) test -tags mutants ./internal/storage/datadir -run 'TestCrashImagesFind' -count=1 -timeout 0 -v
 	cd test && $(GO) test -tags mutants ./sim -run 'Mutants$$' -count=1 -timeout 0 -v -budget $(BUDGET) -mutant '$(MUTANT)'
 
 VERSION ?=
@@ -193,7 +193,7 @@ qemu: ## what runs the other architecture's tests
 	@command -v qemu-aarch64-static >/dev/null && command -v qemu-x86_64-static >/dev/null || { apt-get update -qq && apt-get install -y -qq qemu-user-static; }
 
 crash: ## power loss behind every write, sync and name of a node's directory, log and Pebble together: IMAGES of them from world SEED on
-	$(GO) test ./internal/storage/store -run 'TestCrashImages$$' -count=1 -timeout 0 -v -images $(IMAGES) -seed $(SEED)
+	$(GO) test ./internal/storage/datadir -run 'TestCrashImages$$' -count=1 -timeout 0 -v -images $(IMAGES) -seed $(SEED)
 
 check: lint unit invariants ## what a commit has to pass
 	$(MAKE) fuzz SECONDS=10

@@ -193,14 +193,20 @@ func TestCoresReadNoClock(t *testing.T) {
 }
 
 func TestOneImporterEach(t *testing.T) {
+	// Pebble's file system interface is also that of the log, so the packages that provide file systems import it.
+	const pebbleFiles = "github.com/cockroachdb/pebble/v2/vfs"
+	fileSystems := []string{"storage/fsys", "testkit/testdisk"}
 	only := map[string]string{
 		"github.com/xdg-go":             "security/auth",
 		"github.com/coder":              "transport/websocket",
 		"go.etcd.io/raft":               "cluster/replica",
-		"github.com/cockroachdb/pebble": "storage/store",
+		"github.com/cockroachdb/pebble": "storage/kv",
 	}
 	for _, p := range packages(t) {
 		for _, imp := range p.Imports {
+			if imp == pebbleFiles && slices.Contains(fileSystems, shortName(p.ImportPath)) {
+				continue
+			}
 			for prefix, owner := range only {
 				if strings.HasPrefix(imp, prefix) && shortName(p.ImportPath) != owner {
 					t.Errorf("%s imports %s; only %s may", p.ImportPath, imp, owner)

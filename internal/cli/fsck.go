@@ -8,7 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/cluster/fsck"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 // errDamaged is the end of an fsck that found damage, which is printed by then.
@@ -34,7 +34,7 @@ Exit status: 0 healthy, 1 corrupt or could not be checked, 2 wrong usage.`,
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			r, err := fsck.Check(fsck.Options{Dir: args[0]})
-			if errors.Is(err, store.ErrNothing) {
+			if errors.Is(err, datadir.ErrNothing) {
 				return fmt.Errorf("%w: %w", config.ErrUsage, err)
 			}
 			if err != nil {

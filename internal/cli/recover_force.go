@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/node"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 // errUnconfirmed ends a forced recovery that nobody has confirmed.
@@ -25,7 +25,7 @@ func forceNewCluster(c *cobra.Command, data string, yes bool) error {
 		}
 		return nil
 	}})
-	if errors.Is(err, store.ErrNothing) {
+	if errors.Is(err, datadir.ErrNothing) {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cluster/backup"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 // backups is the replica as package admin wants it for backups.
@@ -25,7 +25,7 @@ func (b backups) Backup(ctx context.Context, stale bool) (admin.Backup, error) {
 
 // cut is a checkpoint that is to be written.
 type cut struct {
-	checkpoint *store.Checkpoint
+	checkpoint *datadir.Checkpoint
 	made       time.Time
 }
 

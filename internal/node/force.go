@@ -12,7 +12,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/security/certs"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 )
 
 // forcingName is the file that says that a directory is being made that of a new cluster: which one, so that a second call
@@ -53,10 +53,10 @@ func Force(opts ForceOptions) (f Forced, err error) {
 	var id string
 	if n, _ := fmt.Sscanf(string(text), "%s %d %d", &id, &f.History, &f.Node); n != 3 || len(id) != 2*len(f.Cluster) {
 		return f, fmt.Errorf("%w: %s is invalid, so the recovery can't be resumed; "+
-			"if you copied the directory beforehand, start again with the copy", store.ErrCorrupt, marker)
+			"if you copied the directory beforehand, start again with the copy", storage.ErrCorrupt, marker)
 	}
 	if _, err := hex.Decode(f.Cluster[:], []byte(id)); err != nil {
-		return f, fmt.Errorf("%w: %s: %w", store.ErrCorrupt, marker, err)
+		return f, fmt.Errorf("%w: %s: %w", storage.ErrCorrupt, marker, err)
 	}
 	owner, err := replica.Whose(opts.Data)
 	if err == nil && (owner.Cluster != f.Cluster || owner.History != f.History) {

@@ -13,7 +13,8 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 // leftAlone is the directory of a node of a cluster with certificates, which was stopped, with a queue in it.
@@ -92,7 +93,7 @@ func TestForce(t *testing.T) {
 		t.Fatalf("%+v, %v", f, err)
 	}
 	wantAlone(t, data, f, was)
-	if _, err := Force(ForceOptions{Data: t.TempDir(), Confirm: agree}); !errors.Is(err, store.ErrNothing) {
+	if _, err := Force(ForceOptions{Data: t.TempDir(), Confirm: agree}); !errors.Is(err, datadir.ErrNothing) {
 		t.Errorf("an empty directory: %v", err)
 	}
 }
@@ -137,7 +138,8 @@ func TestForceGoesOn(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := Force(ForceOptions{Data: data, Confirm: agree})
-		if now, e := replica.Whose(data); !errors.Is(err, store.ErrCorrupt) || !strings.Contains(err.Error(), forcingName) || e != nil || now != was {
+		if now, e := replica.Whose(data); !errors.Is(err, storage.ErrCorrupt) ||
+			!strings.Contains(err.Error(), forcingName) || e != nil || now != was {
 			t.Errorf("%q: %v, %+v, %v", bad, err, now, e)
 		}
 	}

@@ -9,14 +9,16 @@ import (
 	"syscall"
 
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // Disk is one machine's disk, with the log and the state of its node on it, in memory. It outlives the process (Kill) and,
-// but for what was not synced, the machine (Crash). Usually log and state are twins of package store's, which cost little: a
-// batch of a log is then written as a whole or not at all, as it is once store has recovered. DiskOptions.Real takes store's
-// own, with torn and lost blocks to recover from.
+// but for what was not synced, the machine (Crash). Usually log and state are twins of the product's, which cost
+// little: a batch of a log is then written as a whole or not at all, as it is once store has recovered.
+// DiskOptions.Real takes store's own, with torn and lost blocks to recover from.
 type Disk struct {
 	rng  *rand.Rand
 	opts DiskOptions
@@ -45,7 +47,7 @@ type DiskOptions struct {
 	// FlushBytes is about how much is applied between two flushes of the state that nobody asked for, as those of Pebble's
 	// memtables; 1 MiB where 0.
 	FlushBytes int
-	// Real puts package store's own log and state on the disk, instead of their twins.
+	// Real puts the product's own log and state on the disk, instead of their twins.
 	Real bool
 }
 
@@ -61,8 +63,8 @@ func NewDisk(rng *rand.Rand, opts DiskOptions) *Disk {
 	return d
 }
 
-// Open opens log and state, as they are, for a life of the process. Errors are those of package store, and only a disk that
-// has lied, or still fails, has a right to them.
+// Open opens log and state, as they are, for a life of the process. Errors are those of package storage, and only a
+// disk that has lied, or still fails, has a right to them.
 //
 // A start always finds room: the node gives its reserve back before.
 func (d *Disk) Open() (replica.Log, replica.State, error) {
@@ -117,14 +119,15 @@ func (d *Disk) Image() (logImage, error) {
 }
 
 // Left says once what the last loss of power has left of what a real log had not synced.
-func (d *Disk) Left() (left store.Left) {
+func (d *Disk) Left() (left testdisk.Left) {
 	if d.real != nil {
 		left, d.real.left = d.real.left, left
 	}
 	return left
 }
 
-// durable is the applied index of the state that a loss of power would leave at least; of a real one package store asks at a start.
+// durable is the applied index of the state that a loss of power would leave at least; of a real one package kv asks at
+// a start.
 func (d *Disk) durable() uint64 {
 	if d.real != nil {
 		return math.MaxUint64
@@ -235,16 +238,16 @@ func (d *Disk) written() logImage {
 // diskError is the error of a log or a state: final, but where there is only no room.
 func diskError(path string, cause error) error {
 	if errors.Is(cause, syscall.ENOSPC) {
-		return fmt.Errorf("%w: writing to %s: %w", store.ErrFull, path, cause)
+		return fmt.Errorf("%w: writing to %s: %w", storage.ErrFull, path, cause)
 	}
-	return fmt.Errorf("%w: writing to %s: %w; the node has to stop", store.ErrDisk, path, cause)
+	return fmt.Errorf("%w: writing to %s: %w; the node has to stop", storage.ErrDisk, path, cause)
 }
 
 // logImage is what a log holds. Images share entries: those within one are never changed.
 type logImage struct {
-	base, baseTerm uint64        // of the entry before the first
-	entries        []store.Entry // base+1 and on
-	state          store.HardState
+	base, baseTerm uint64      // of the entry before the first
+	entries        []wal.Entry // base+1 and on
+	state          wal.HardState
 	bytes          int64
 }
 
@@ -254,7 +257,7 @@ const entryBytes = 32
 func (m logImage) last() uint64 { return m.base + uint64(len(m.entries)) }
 
 // with is the image after an append.
-func (m logImage) with(entries []store.Entry, state store.HardState) logImage {
+func (m logImage) with(entries []wal.Entry, state wal.HardState) logImage {
 	m.state = state
 	m.bytes += entryBytes // the batch
 	if len(entries) == 0 {

@@ -4,7 +4,7 @@ import (
 	"hash/crc32"
 
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // stored is what an entry is known by.
@@ -16,7 +16,7 @@ type stored struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func storedEntry(e *store.Entry) stored {
+func storedEntry(e *wal.Entry) stored {
 	return stored{e.Term, crc32.Update(uint32(e.Type), castagnoli, e.Data), e.Type}
 }
 
@@ -46,7 +46,7 @@ type watchedLog struct {
 }
 
 // Append implements replica.Log.
-func (l *watchedLog) Append(a store.Append) error {
+func (l *watchedLog) Append(a wal.Append) error {
 	err := l.Log.Append(a)
 	owed := &l.n.owed
 	if len(a.Entries) > 0 {
@@ -65,7 +65,7 @@ func (l *watchedLog) Append(a store.Append) error {
 
 // store notes entries that follow on what a node has, and compares them with those of other nodes: the same index and term
 // is the same entry everywhere.
-func (w *world) store(n *node, entries []store.Entry) {
+func (w *world) store(n *node, entries []wal.Entry) {
 	for i := range entries {
 		e := &entries[i]
 		if e.Index != uint64(len(n.owed.entries))+1 {

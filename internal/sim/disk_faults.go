@@ -4,7 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // diskFault draws what a disk does. At the first error the process must end, and answer nothing that rests on what failed (C14).
@@ -142,7 +143,7 @@ func (n *node) hold() {
 
 // isDamage says that an error tells of lost or wrong data.
 func isDamage(err error) bool {
-	return errors.Is(err, store.ErrCorrupt) || errors.Is(err, store.ErrForeign) || errors.Is(err, store.ErrVersion)
+	return errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrForeign) || errors.Is(err, storage.ErrVersion)
 }
 
 // unfit handles the error of a node that can't start, or go on, for its disk; false: nothing is wrong with the disk.
@@ -161,7 +162,7 @@ func (n *node) unfit(step string, err error) bool {
 		n.gone = true
 		n.crash(false)
 		return true
-	case n.ill && step == "start" && errors.Is(err, store.ErrDisk):
+	case n.ill && step == "start" && errors.Is(err, storage.ErrDisk):
 		n.w.count("start on a failing disk")
 		n.w.say("n%d can't start: %v", n.id, err)
 		n.crash(false)
@@ -174,7 +175,7 @@ func (n *node) unfit(step string, err error) bool {
 }
 
 // cutTail counts what a start had to make of the end of a log.
-func (w *world) cutTail(n *node, left store.Left) {
+func (w *world) cutTail(n *node, left testdisk.Left) {
 	for _, c := range []struct {
 		is   bool
 		what string

@@ -9,20 +9,25 @@ import (
 	"syscall"
 
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// realDisk is a Disk that holds package store's own log and state, in memory: slower than the twins, but what recovers from
-// torn and lost blocks is the product. Log and state have a file system each, since Pebble writes when it likes: of its
-// files a crash leaves what is synced, which hangs on the calls alone.
+// realDisk is a Disk that holds the product's own log and state, in memory: slower than the twins, but what recovers
+// from torn and lost blocks is the product. Log and state have a file system each, since Pebble writes when it likes:
+// of its files a crash leaves what is synced, which hangs on the calls alone.
 type realDisk struct {
-	logFiles   *store.CrashDisk
-	stateFiles store.FS
+	logFiles   *testdisk.CrashDisk
+	stateFiles fsys.FS
 	segment    int64          // bytes of a segment of the log
 	open       []func() error // closes what is open, in order
-	log        *store.Log     // of the running process
+	log        *wal.Log       // of the running process
 	state      *realState     // of the running process
-	left       store.Left     // of the last loss of power
+	left       testdisk.Left  // of the last loss of power
 	losesAll   bool           // a loss of power leaves nothing of what was not synced
 	damage     error          // what Pebble found wrong by itself
 }
@@ -36,7 +41,7 @@ const (
 )
 
 func newRealDisk(segment int64) *realDisk {
-	return &realDisk{logFiles: store.NewCrashDisk(), stateFiles: store.NewMemFS(), segment: segment}
+	return &realDisk{logFiles: testdisk.NewCrashDisk(), stateFiles: testdisk.NewMemFS(), segment: segment}
 }
 
 // openReal opens both directories.
@@ -44,16 +49,16 @@ func (d *Disk) openReal() (replica.Log, replica.State, error) {
 	r := d.real
 	r.close()
 	r.logFiles.Unplug(d.powerGone)
-	log, err := r.openLog(store.FaultFS(r.logFiles, d.decide), d.rng.Uint64)
+	log, err := r.openLog(testdisk.FaultFS(r.logFiles, d.decide), d.rng.Uint64)
 	if err != nil {
 		return nil, nil, err
 	}
-	stateDir, err := store.Open(store.Options{Dir: "/data", FS: r.stateFiles, Node: 1, Random: d.rng.Uint64})
+	stateDir, err := datadir.Open(datadir.Options{Dir: "/data", FS: r.stateFiles, Node: 1, Random: d.rng.Uint64})
 	if err != nil {
 		return nil, nil, err
 	}
 	r.open = append(r.open, stateDir.Close)
-	state, err := stateDir.OpenState(store.StateOptions{
+	state, err := stateDir.OpenState(kv.StateOptions{
 		SpillInApply: true, CacheBytes: 256 << 10, MemTableBytes: 1 << 20, Fatal: func(err error) { r.damage = err },
 	})
 	if err != nil {
@@ -79,13 +84,13 @@ func (r *realDisk) checkpoint() (values map[string][]byte, applied uint64, err e
 }
 
 // openLog opens the log, with segments that are full soon.
-func (r *realDisk) openLog(files store.FS, random func() uint64) (*store.Log, error) {
-	dir, err := store.Open(store.Options{Dir: "/data", FS: files, Node: 1, Random: random})
+func (r *realDisk) openLog(files fsys.FS, random func() uint64) (*wal.Log, error) {
+	dir, err := datadir.Open(datadir.Options{Dir: "/data", FS: files, Node: 1, Random: random})
 	if err != nil {
 		return nil, err
 	}
 	r.open = append(r.open, dir.Close)
-	log, err := dir.OpenLog(store.LogOptions{SegmentBytes: r.segment, TailBytes: 16 << 10, SpareSegments: 2})
+	log, err := dir.OpenLog(wal.LogOptions{SegmentBytes: r.segment, TailBytes: 16 << 10, SpareSegments: 2})
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +114,7 @@ func (r *realDisk) crash(d *Disk) {
 		rng = nil
 	}
 	r.logFiles, r.left = r.logFiles.Crash(rng)
-	r.stateFiles = store.CrashFS(r.stateFiles, 0, 0)
+	r.stateFiles = testdisk.CrashFS(r.stateFiles, 0, 0)
 	past.close()
 	r.open = nil
 }
@@ -153,40 +158,41 @@ func (r *realDisk) flip(d *Disk) (where string, err error) {
 	}
 	slices.Sort(tables)
 	name := tables[d.rng.IntN(len(tables))]
-	at, err := store.FlipBit(r.stateFiles, name, d.rng)
+	at, err := testdisk.FlipBit(r.stateFiles, name, d.rng)
 	return fmt.Sprintf("byte %d of %s", at, name), err
 }
 
 // decide is what becomes of a write or sync of the log.
-func (d *Disk) decide(_ string, bytes int) store.Fault {
+func (d *Disk) decide(_ string, bytes int) testdisk.Fault {
 	switch {
 	case bytes == 0 && d.lying:
 		d.lied = true
-		return store.Fault{Lie: true}
+		return testdisk.Fault{Lie: true}
 	case bytes == 0 && d.tearing:
 		d.tearing = false
-		return store.Fault{Err: syscall.EIO}
+		return testdisk.Fault{Err: syscall.EIO}
 	}
 	if bytes == 0 {
-		return store.Fault{}
+		return testdisk.Fault{}
 	}
 	err := d.writeError()
 	if err == nil {
-		return store.Fault{}
+		return testdisk.Fault{}
 	}
 	if errors.Is(err, syscall.ENOSPC) {
-		return store.Fault{Err: err, Bytes: d.rng.IntN(min(bytes, 32))} // less than a batch
+		return testdisk.Fault{Err: err, Bytes: d.rng.IntN(min(bytes, 32))} // less than a batch
 	}
 	if d.rng.IntN(3) > 0 {
 		d.tearing = true // the write is done, its sync fails
-		return store.Fault{}
+		return testdisk.Fault{}
 	}
-	return store.Fault{Err: err, Bytes: d.rng.IntN(2) * d.rng.IntN(bytes)} // a batch is padded: often all that counts is there
+	// a batch is padded: often all that counts is there
+	return testdisk.Fault{Err: err, Bytes: d.rng.IntN(2) * d.rng.IntN(bytes)}
 }
 
 // realState flushes when the twin would, and compacts now and then.
 type realState struct {
-	*store.State
+	*kv.State
 	d       *Disk
 	bytes   int
 	flushes int
@@ -203,7 +209,7 @@ func (s *realState) Close() error {
 }
 
 // Apply implements replica.State.
-func (s *realState) Apply(b *store.Batch, applied uint64) error {
+func (s *realState) Apply(b *kv.Batch, applied uint64) error {
 	if b != nil {
 		s.bytes += b.Len()
 	}
@@ -214,7 +220,7 @@ func (s *realState) Apply(b *store.Batch, applied uint64) error {
 	if err != nil || s.bytes < min(max(s.d.opts.FlushBytes, realFlushLeast), realFlushBytes) {
 		return err
 	}
-	if err := s.Flush(); !errors.Is(err, store.ErrFull) {
+	if err := s.Flush(); !errors.Is(err, storage.ErrFull) {
 		return err
 	}
 	return nil
@@ -240,7 +246,7 @@ func (s *realState) Flush() error {
 func (r *realDisk) each(fn func(b []byte)) {
 	piece := make([]byte, 16<<10)
 	for _, at := range []struct {
-		files store.FS
+		files fsys.FS
 		dir   string
 	}{{r.logFiles, "/data"}, {r.logFiles, "/data/log"}, {r.stateFiles, "/data/state"}} {
 		names, err := at.files.List(at.dir)

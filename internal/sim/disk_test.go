@@ -9,8 +9,10 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
-	"github.com/oncemq/oncemq/internal/storage/store/storetest"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/storagetest"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 func testDisk(seed uint64) *Disk { return newTestDisk(seed, false) }
@@ -33,23 +35,23 @@ func reopen(t *testing.T, d *Disk) (replica.Log, replica.State) {
 // emptyLog is a replica.Log as the suite wants it.
 type emptyLog struct{ replica.Log }
 
-func (l emptyLog) Empty() bool { return l.LastIndex() == 0 && l.HardState() == store.HardState{} }
+func (l emptyLog) Empty() bool { return l.LastIndex() == 0 && l.HardState() == wal.HardState{} }
 
-// The disks pass what package store's own pass: the twins, and store's own under the faults' file system.
+// The disks pass what the product's own pass: the twins, and the product's own under the faults' file system.
 func TestDisks(t *testing.T) {
 	for name, real := range map[string]bool{"twins": false, "real": true} {
 		t.Run(name, func(t *testing.T) {
-			storetest.RunLog(t, func(*testing.T) storetest.Disk[storetest.Log] {
+			storagetest.RunLog(t, func(*testing.T) storagetest.Disk[storagetest.Log] {
 				d := newTestDisk(1, real)
-				return storetest.Disk[storetest.Log]{Crash: func(uint64) { d.Crash() }, Open: func() storetest.Log {
+				return storagetest.Disk[storagetest.Log]{Crash: func(uint64) { d.Crash() }, Open: func() storagetest.Log {
 					d.Kill()
 					l, _ := reopen(t, d)
 					return emptyLog{l}
 				}}
 			})
-			storetest.RunState(t, func(*testing.T) storetest.Disk[storetest.State] {
+			storagetest.RunState(t, func(*testing.T) storagetest.Disk[storagetest.State] {
 				d := newTestDisk(1, real)
-				return storetest.Disk[storetest.State]{Crash: func(uint64) { d.Crash() }, Open: func() storetest.State {
+				return storagetest.Disk[storagetest.State]{Crash: func(uint64) { d.Crash() }, Open: func() storagetest.State {
 					d.Kill()
 					_, s := reopen(t, d)
 					return s
@@ -60,8 +62,8 @@ func TestDisks(t *testing.T) {
 }
 
 // entry is an append of one entry.
-func entry(index uint64) store.Append {
-	return store.Append{State: store.HardState{Term: 1}, Entries: []store.Entry{{Index: index, Term: 1, Data: []byte("data")}}}
+func entry(index uint64) wal.Append {
+	return wal.Append{State: wal.HardState{Term: 1}, Entries: []wal.Entry{{Index: index, Term: 1, Data: []byte("data")}}}
 }
 
 // appends appends the entries up to last, and returns the first error.
@@ -109,13 +111,13 @@ func (c *diskFault) test(t *testing.T, real bool) {
 		c.fault(d)
 		err := appends(l, 6)
 		if c.name == "full" {
-			if !errors.Is(err, store.ErrFull) || errors.Is(err, store.ErrDisk) {
+			if !errors.Is(err, storage.ErrFull) || errors.Is(err, storage.ErrDisk) {
 				t.Fatalf("%v on a full disk", err)
 			}
-		} else if !errors.Is(err, c.err) || c.err != nil && !errors.Is(err, store.ErrDisk) {
+		} else if !errors.Is(err, c.err) || c.err != nil && !errors.Is(err, storage.ErrDisk) {
 			t.Fatalf("%v, want %v", err, c.err)
 		}
-		if c.err != nil && c.name != "full" && !errors.Is(l.Append(entry(l.LastIndex()+1)), store.ErrDisk) {
+		if c.err != nil && c.name != "full" && !errors.Is(l.Append(entry(l.LastIndex()+1)), storage.ErrDisk) {
 			t.Fatal("a log goes on after an error")
 		}
 		if seed%2 == 0 {
@@ -129,7 +131,7 @@ func (c *diskFault) test(t *testing.T, real bool) {
 			}
 			d.Crash()
 			d.Heal()
-			if l, _, err = d.Open(); err != nil && (c.name != "syncs lie" || !errors.Is(err, store.ErrCorrupt)) {
+			if l, _, err = d.Open(); err != nil && (c.name != "syncs lie" || !errors.Is(err, storage.ErrCorrupt)) {
 				t.Fatal(err)
 			} else if err != nil {
 				continue // a disk that lies may end a node
@@ -171,7 +173,7 @@ func diskLife(t *testing.T, seed uint64, real bool) (found []string) {
 				found = append(found, err.Error())
 				break
 			}
-			b := new(store.Batch)
+			b := new(kv.Batch)
 			b.Put(fmt.Appendf(nil, "\x00%05d", rng.IntN(1000)), a.Entries[0].Data)
 			if err := s.Apply(b, max(s.AppliedIndex()+1, l.LastIndex()-1)); err != nil {
 				t.Fatal(err)
@@ -209,13 +211,13 @@ func TestDeadHandles(t *testing.T) {
 	d := testDisk(1)
 	l, s := d.OpenLog(), d.OpenState()
 	d.Kill()
-	if err := l.Append(entry(1)); !errors.Is(err, store.ErrDisk) {
+	if err := l.Append(entry(1)); !errors.Is(err, storage.ErrDisk) {
 		t.Errorf("append: %v", err)
 	}
-	if err := s.Apply(nil, 1); !errors.Is(err, store.ErrDisk) {
+	if err := s.Apply(nil, 1); !errors.Is(err, storage.ErrDisk) {
 		t.Errorf("apply: %v", err)
 	}
-	if err := s.Flush(); !errors.Is(err, store.ErrDisk) {
+	if err := s.Flush(); !errors.Is(err, storage.ErrDisk) {
 		t.Errorf("flush: %v", err)
 	}
 }
@@ -230,7 +232,7 @@ func TestLostReplacement(t *testing.T) {
 			t.Fatal(err)
 		}
 		d.Lie()
-		replace := store.Append{State: store.HardState{Term: 2}, Entries: []store.Entry{{Index: 3, Term: 2}, {Index: 4, Term: 2}}}
+		replace := wal.Append{State: wal.HardState{Term: 2}, Entries: []wal.Entry{{Index: 3, Term: 2}, {Index: 4, Term: 2}}}
 		if err := l.Append(replace); err != nil || !d.Unsynced() {
 			t.Fatal(err, d.Unsynced())
 		}
@@ -250,9 +252,9 @@ func TestLostReplacement(t *testing.T) {
 // A failing disk ends the state at its flush, a full one has it wait; what was flushed is there afterwards.
 func TestStateFaults(t *testing.T) {
 	for _, full := range []bool{true, false} {
-		fault, want := (*Disk).FailForever, store.ErrDisk
+		fault, want := (*Disk).FailForever, storage.ErrDisk
 		if full {
-			fault, want = (*Disk).Fill, store.ErrFull
+			fault, want = (*Disk).Fill, storage.ErrFull
 		}
 		d := testDisk(1)
 		s := d.OpenState()
@@ -277,7 +279,7 @@ func TestStateFaults(t *testing.T) {
 			if err := errors.Join(s.Apply(nil, 6), s.Flush()); err != nil {
 				t.Errorf("with room again: %v", err)
 			}
-		} else if err := s.Apply(nil, 6); !errors.Is(err, store.ErrDisk) {
+		} else if err := s.Apply(nil, 6); !errors.Is(err, storage.ErrDisk) {
 			t.Errorf("apply after a failed flush: %v", err)
 		}
 		d.Kill()

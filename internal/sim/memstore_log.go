@@ -4,7 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // logPath and statePath are in messages only.
@@ -16,12 +17,12 @@ const (
 // errDead is the cause where a handle was used after its process had ended.
 var errDead = errors.New("the process that opened it has ended")
 
-// MemLog is the twin of store.Log on a Disk; see there for what each method does. Not safe for concurrent use.
+// MemLog is the twin of wal.Log on a Disk; see there for what each method does. Not safe for concurrent use.
 type MemLog struct {
 	d      *Disk
 	life   int
 	now    logImage
-	state  store.HardState // now.state, or one whose commit index isn't written
+	state  wal.HardState // now.state, or one whose commit index isn't written
 	failed error
 }
 
@@ -37,7 +38,7 @@ func (d *Disk) OpenLog() *MemLog {
 }
 
 // Append implements replica.Log.
-func (l *MemLog) Append(a store.Append) error {
+func (l *MemLog) Append(a wal.Append) error {
 	if l.life != l.d.life {
 		l.failed = diskError(logPath, errDead)
 	}
@@ -46,7 +47,7 @@ func (l *MemLog) Append(a store.Append) error {
 	}
 	l.check(a)
 	state := a.State
-	if state == (store.HardState{}) {
+	if state == (wal.HardState{}) {
 		state = l.state
 	}
 	if len(a.Entries) == 0 && state.Term == l.now.state.Term && state.Vote == l.now.state.Vote && !a.Commit {
@@ -55,7 +56,7 @@ func (l *MemLog) Append(a store.Append) error {
 	}
 	next := l.now.with(a.Entries, state)
 	if err := l.d.writeLog(next); err != nil {
-		if err = diskError(logPath, err); !errors.Is(err, store.ErrFull) {
+		if err = diskError(logPath, err); !errors.Is(err, storage.ErrFull) {
 			l.failed = err
 		}
 		return err
@@ -65,7 +66,7 @@ func (l *MemLog) Append(a store.Append) error {
 }
 
 // check panics where raft's rules are broken.
-func (l *MemLog) check(a store.Append) {
+func (l *MemLog) check(a wal.Append) {
 	if a.Group != 0 {
 		panic(fmt.Sprintf("sim: append of group %d", a.Group))
 	}
@@ -103,10 +104,10 @@ func (l *MemLog) FirstIndex() uint64 { return l.now.base + 1 }
 func (l *MemLog) LastIndex() uint64 { return l.now.last() }
 
 // HardState implements replica.Log.
-func (l *MemLog) HardState() store.HardState { return l.state }
+func (l *MemLog) HardState() wal.HardState { return l.state }
 
 // Empty reports that nothing was ever appended.
-func (l *MemLog) Empty() bool { return l.now.last() == 0 && l.state == (store.HardState{}) }
+func (l *MemLog) Empty() bool { return l.now.last() == 0 && l.state == (wal.HardState{}) }
 
 // SizeBytes implements replica.Log.
 func (l *MemLog) SizeBytes() int64 { return l.now.bytes }
@@ -132,9 +133,9 @@ func (l *MemLog) Close() error { return nil }
 func (l *MemLog) Term(index uint64) (uint64, error) {
 	switch m := &l.now; {
 	case index < m.base:
-		return 0, fmt.Errorf("term of entry %d: %w; the log begins at %d", index, store.ErrCut, m.base+1)
+		return 0, fmt.Errorf("term of entry %d: %w; the log begins at %d", index, storage.ErrCut, m.base+1)
 	case index > m.last():
-		return 0, fmt.Errorf("term of entry %d: %w; the log ends at %d", index, store.ErrUnavailable, m.last())
+		return 0, fmt.Errorf("term of entry %d: %w; the log ends at %d", index, storage.ErrUnavailable, m.last())
 	case index == m.base:
 		return m.baseTerm, nil
 	default:
@@ -143,13 +144,13 @@ func (l *MemLog) Term(index uint64) (uint64, error) {
 }
 
 // Entries implements replica.Log.
-func (l *MemLog) Entries(dst []store.Entry, lo, hi, maxBytes uint64) ([]store.Entry, error) {
+func (l *MemLog) Entries(dst []wal.Entry, lo, hi, maxBytes uint64) ([]wal.Entry, error) {
 	m := &l.now
 	switch {
 	case lo <= m.base:
-		return dst, fmt.Errorf("entries %d to %d: %w; the log begins at %d", lo, hi-1, store.ErrCut, m.base+1)
+		return dst, fmt.Errorf("entries %d to %d: %w; the log begins at %d", lo, hi-1, storage.ErrCut, m.base+1)
 	case hi > m.last()+1:
-		return dst, fmt.Errorf("entries %d to %d: %w; the log ends at %d", lo, hi-1, store.ErrUnavailable, m.last())
+		return dst, fmt.Errorf("entries %d to %d: %w; the log ends at %d", lo, hi-1, storage.ErrUnavailable, m.last())
 	}
 	bytes, count := uint64(0), len(dst)
 	for _, e := range m.entries[lo-m.base-1 : hi-m.base-1] {

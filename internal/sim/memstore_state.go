@@ -7,7 +7,8 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -79,7 +80,7 @@ func (m *stateImage) crash(rng *rand.Rand) {
 	m.changes, m.bytes = m.changes[:0], 0
 }
 
-// MemState is the twin of store.State on a Disk; see there for what each method does. Not safe for concurrent use.
+// MemState is the twin of kv.State on a Disk; see there for what each method does. Not safe for concurrent use.
 type MemState struct {
 	d       *Disk
 	life    int
@@ -101,7 +102,7 @@ func (d *Disk) OpenState() *MemState {
 }
 
 // Apply implements replica.State.
-func (s *MemState) Apply(b *store.Batch, applied uint64) error {
+func (s *MemState) Apply(b *kv.Batch, applied uint64) error {
 	if applied <= s.applied {
 		panic(fmt.Sprintf("sim: entry %d applied after entry %d", applied, s.applied))
 	}
@@ -119,7 +120,7 @@ func (s *MemState) Apply(b *store.Batch, applied uint64) error {
 	m := &s.d.state
 	m.note(stateChange{applied: applied})
 	if m.bytes >= s.d.opts.FlushBytes {
-		if err := s.Flush(); !errors.Is(err, store.ErrFull) {
+		if err := s.Flush(); !errors.Is(err, storage.ErrFull) {
 			return err
 		}
 	}
@@ -140,7 +141,7 @@ func (s *MemState) change(c *cell, value []byte) {
 	s.d.state.note(stateChange{cell: c, value: value})
 }
 
-// Put implements store.Changes.
+// Put implements kv.Changes.
 func (s *MemState) Put(key, value []byte) {
 	c, m := s.cells[string(key)], &s.d.state
 	if c == nil {
@@ -156,10 +157,10 @@ func (s *MemState) Put(key, value []byte) {
 	m.bytes += len(key) + n + entryBytes
 }
 
-// Insert implements store.Changes.
+// Insert implements kv.Changes.
 func (s *MemState) Insert(key, value []byte) { s.Put(key, value) }
 
-// Delete implements store.Changes.
+// Delete implements kv.Changes.
 func (s *MemState) Delete(key []byte) {
 	if c := s.cells[string(key)]; c != nil {
 		s.change(c, nil)
@@ -167,7 +168,7 @@ func (s *MemState) Delete(key []byte) {
 	s.d.state.bytes += len(key) + entryBytes
 }
 
-// DeleteRange implements store.Changes. In which order doesn't matter: a flush takes all of an entry.
+// DeleteRange implements kv.Changes. In which order doesn't matter: a flush takes all of an entry.
 func (s *MemState) DeleteRange(start, end []byte) {
 	for k, c := range s.cells {
 		if c.now != nil && k >= string(start) && k < string(end) {

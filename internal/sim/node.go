@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // node is one process of the cluster, and its machine: the disk and the clocks stay when the process dies.
@@ -115,7 +115,7 @@ func (n *node) open() (err error) {
 	if err := n.w.opened(n, log); err != nil {
 		return err
 	}
-	if left := n.disk.Left(); left != (store.Left{}) {
+	if left := n.disk.Left(); left != (testdisk.Left{}) {
 		n.w.cutTail(n, left)
 	}
 	n.step, err = replica.NewStepper(replica.StepOptions{

@@ -8,14 +8,16 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // Wreck makes what is on a disk of twins unreadable, until Restore.
 func (d *Disk) Wreck() { d.wrecked = true }
 
-// Restore puts a confirmed checkpoint in the place of log and state, as store.Dir.Install does on a damaged directory.
-func (d *Disk) Restore(values map[string][]byte, term uint64, state store.HardState) {
+// Restore puts a confirmed checkpoint in the place of log and state, as datadir.Dir.Install does on a damaged
+// directory.
+func (d *Disk) Restore(values map[string][]byte, term uint64, state wal.HardState) {
 	d.synced, d.unsynced, d.lied, d.wrecked = logImage{base: state.Commit, baseTerm: term, state: state}, nil, false, false
 	d.state = newStateImage(values, state.Commit)
 }
@@ -23,7 +25,7 @@ func (d *Disk) Restore(values map[string][]byte, term uint64, state store.HardSt
 // damage is why a wrecked disk can't be opened.
 func (d *Disk) damage() error {
 	if d.wrecked {
-		return fmt.Errorf("%w: %s can't be read", store.ErrCorrupt, logPath)
+		return fmt.Errorf("%w: %s can't be read", storage.ErrCorrupt, logPath)
 	}
 	return nil
 }
@@ -105,7 +107,7 @@ func (n *node) takeOver(maker *node, c replica.Confirmation, id [16]byte) {
 			return
 		}
 		o := c.Offer
-		n.disk.Restore(maker.checkpoint.values, o.Term, store.HardState{Term: c.Term, Vote: c.Leader, Commit: o.Index})
+		n.disk.Restore(maker.checkpoint.values, o.Term, wal.HardState{Term: c.Term, Vote: c.Leader, Commit: o.Index})
 		n.owed = ledger{entries: slices.Clone(n.w.committed[:o.Index]), term: c.Term}
 		n.recovering, n.forgot, n.flipped, n.w.doomed = false, false, false, nil
 		n.w.count("recovered")

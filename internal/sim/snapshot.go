@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // checkpoint is a copy of a node's state for one that is too far behind. It is gone with the process that made it.
@@ -28,8 +28,9 @@ func (d *Disk) Checkpoint() (values map[string][]byte, applied uint64, err error
 	return d.state.values(), d.state.applied, nil
 }
 
-// Install puts a checkpoint in the place of log and state, as store.Dir.Install does: at once, on the disk, with the term and the
-// vote of the log. It reports false where the log has, or had, the checkpoint's entry. Nothing may be open.
+// Install puts a checkpoint in the place of log and state, as datadir.Dir.Install does: at once, on the disk, with the
+// term and the vote of the log. It reports false where the log has, or had, the checkpoint's entry. Nothing may be
+// open.
 //
 // A real disk continues as a pair of twins: the store can only install files from one file system, and a real disk
 // has two. The store's crash tests cover its own installation.
@@ -47,7 +48,7 @@ func (d *Disk) Install(values map[string][]byte, index, term uint64) bool {
 	}
 	state := log.state
 	if term > state.Term {
-		state = store.HardState{Term: term}
+		state = wal.HardState{Term: term}
 	}
 	state.Commit = index
 	d.synced, d.unsynced, d.lied = logImage{base: index, baseTerm: term, state: state}, nil, false

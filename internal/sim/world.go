@@ -268,7 +268,7 @@ type knobs struct {
 	idle, txIdle           time.Duration
 	limits                 replica.Limits
 	flush                  int  // bytes of state changes that stay in memory
-	real                   bool // disks are package store's own, instead of the twins
+	real                   bool // disks are the product's own, instead of the twins
 	members                bool // an operator changes the members
 	ordeal                 bool // a node recovers under hard conditions
 	admins, churn          bool // queues are administered: by themselves, and under clients

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // Same kills all nodes, which have nothing to do any more, and compares their states at the same index, as their disks have them (K8). It fails the
@@ -58,25 +60,25 @@ func (n *Node) applied() uint64 {
 // offline is the directory of a node that is killed.
 type offline struct {
 	tb    testing.TB
-	dir   *store.Dir
-	log   *store.Log
-	state *store.State
+	dir   *datadir.Dir
+	log   *wal.Log
+	state *kv.State
 }
 
 func openOffline(tb testing.TB, n *Node) *offline {
 	tb.Helper()
 	d := &offline{tb: tb}
 	var err error
-	if d.dir, err = store.Open(store.Options{Dir: n.Dir, Node: uint64(n.ID)}); err != nil {
+	if d.dir, err = datadir.Open(datadir.Options{Dir: n.Dir, Node: uint64(n.ID)}); err != nil {
 		tb.Fatal(err)
 	}
-	if _, err = d.dir.Install(store.LogOptions{}); err != nil {
+	if _, err = d.dir.Install(wal.LogOptions{}); err != nil {
 		tb.Fatal(err)
 	}
-	if d.log, err = d.dir.OpenLog(store.LogOptions{}); err != nil {
+	if d.log, err = d.dir.OpenLog(wal.LogOptions{}); err != nil {
 		tb.Fatal(err)
 	}
-	if d.state, err = d.dir.OpenState(store.StateOptions{}); err != nil {
+	if d.state, err = d.dir.OpenState(kv.StateOptions{}); err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { _, _, _ = d.state.Close(), d.log.Close(), d.dir.Close() })

@@ -20,7 +20,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
 // BacklogConfig says how deep a backlog to build, on a lone node that the benchmark starts.
@@ -86,9 +86,9 @@ func RunBacklog(ctx context.Context, c BacklogConfig) (res Backlog, err error) {
 	for i := range c.Queues {
 		b.queues = append(b.queues, fmt.Sprintf("backlog.%d", i))
 	}
-	d, err := store.MeasureSync(c.Dir)
+	d, err := fsys.MeasureSync(c.Dir)
 	if err == nil {
-		b.res.DiskBytesPerS, err = store.MeasureWrite(c.Dir)
+		b.res.DiskBytesPerS, err = fsys.MeasureWrite(c.Dir)
 	}
 	if err != nil {
 		return b.res, err

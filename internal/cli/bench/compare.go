@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
 // row is one line of the comparison.
@@ -70,7 +70,7 @@ func Compare(ctx context.Context, cluster *localcluster.Cluster, dir string, c C
 	results := map[string][]Result{}
 	var syncs []int64
 	for round := range rounds {
-		d, err := store.MeasureSync(dir)
+		d, err := fsys.MeasureSync(dir)
 		if err != nil {
 			return Comparison{}, fmt.Errorf("measuring the disk: %w", err)
 		}

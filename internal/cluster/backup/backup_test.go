@@ -16,7 +16,9 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // TestRoundTrip: what is restored is what the source had when the backup began, for any node and any number of them, again and again.
@@ -43,7 +45,7 @@ func TestRoundTrip(t *testing.T) {
 		node   uint64
 		voters []uint64
 	}{{1, []uint64{1}}, {12, []uint64{12}}, {1, []uint64{1, 2, 3}}, {40, []uint64{5, 40, 41}}} {
-		files := store.NewMemFS()
+		files := testdisk.NewMemFS()
 		if _, err := Restore(slow{bytes.NewReader(stream.Bytes())}, RestoreOptions{Dir: "/a/b", FS: files, Node: tc.node, Voters: tc.voters}); err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +53,7 @@ func TestRoundTrip(t *testing.T) {
 			t.Errorf("the restored state has %d keys, the source %d, and they differ", len(got), len(want))
 		}
 		_, err := Restore(bytes.NewReader(stream.Bytes()), RestoreOptions{Dir: "/a/b", FS: files, Node: tc.node, Voters: tc.voters})
-		if !errors.Is(err, store.ErrNotEmpty) {
+		if !errors.Is(err, storage.ErrNotEmpty) {
 			t.Errorf("over a directory that is in use: %v", err)
 		}
 	}
@@ -67,7 +69,7 @@ func readers(t *testing.T, stream []byte) map[string]error {
 		t.Fatalf("a backup that wasn't whole has left %v, %v", left, err)
 	}
 	_, verified := Verify(bytes.NewReader(stream))
-	files := store.NewMemFS()
+	files := testdisk.NewMemFS()
 	_, restored := Restore(bytes.NewReader(stream), RestoreOptions{Dir: "/d", FS: files, Node: 1, Voters: []uint64{1}})
 	if _, err := files.Stat("/d/STAMP"); restored != nil && err == nil {
 		t.Fatal("a backup that wasn't whole has become a node's directory")
@@ -166,7 +168,9 @@ func TestDamagedSource(t *testing.T) {
 	src := newSource(t)
 	c := src.checkpoint(t)
 	defer c.Remove()
-	at := slices.IndexFunc(c.Manifest.Files, func(f store.CheckpointFile) bool { return strings.HasSuffix(f.Name, ".sst") })
+	at := slices.IndexFunc(c.Manifest.Files, func(f datadir.CheckpointFile) bool {
+		return strings.HasSuffix(f.Name, ".sst")
+	})
 	var stream bytes.Buffer
 	if err := Write(t.Context(), &stream, &c.Manifest, rotten{c, uint64(at) + 1}, time.Now(), 0); err != nil {
 		t.Fatal(err)
@@ -274,27 +278,30 @@ func TestRestoreBrokenOff(t *testing.T) {
 	opts := RestoreOptions{Dir: "/d", Node: 1, Voters: []uint64{1}}
 	count := 0
 	counted := opts
-	counted.FS = store.FaultFS(store.NewMemFS(), func(string, int) store.Fault { count++; return store.Fault{} })
+	counted.FS = testdisk.FaultFS(testdisk.NewMemFS(), func(string, int) testdisk.Fault {
+		count++
+		return testdisk.Fault{}
+	})
 	if _, err := Restore(bytes.NewReader(stream), counted); err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("%d writes and syncs", count)
 	unfinished := 0
 	for fail := range count {
-		mem, n := store.NewMemFS(), 0
+		mem, n := testdisk.NewMemFS(), 0
 		broken := opts
-		broken.FS = store.FaultFS(mem, func(string, int) store.Fault {
+		broken.FS = testdisk.FaultFS(mem, func(string, int) testdisk.Fault {
 			if n++; n > fail {
-				return store.Fault{Err: syscall.EIO}
+				return testdisk.Fault{Err: syscall.EIO}
 			}
-			return store.Fault{}
+			return testdisk.Fault{}
 		})
 		if _, err := Restore(bytes.NewReader(stream), broken); err == nil {
 			t.Fatalf("write %d failed, and nobody noticed", fail)
 		}
 		for _, percent := range []int{0, 50, 100} {
-			files := store.CrashFS(mem, uint64(fail), percent)
-			d, opened := store.Open(store.Options{Dir: "/d", FS: files, Node: 1})
+			files := testdisk.CrashFS(mem, uint64(fail), percent)
+			d, opened := datadir.Open(datadir.Options{Dir: "/d", FS: files, Node: 1})
 			var whole bool
 			switch {
 			case opened == nil:
@@ -303,15 +310,15 @@ func TestRestoreBrokenOff(t *testing.T) {
 				if !whole && fail >= 2 { // the mark of a restore was written and synced
 					t.Fatalf("write %d, %d %% kept: a node begins with nothing of the backup", fail, percent)
 				}
-			case errors.Is(opened, store.ErrUnfinished):
+			case errors.Is(opened, storage.ErrUnfinished):
 				unfinished++
 			default:
 				t.Fatalf("write %d, %d %% kept: %v", fail, percent, opened)
 			}
-			again := store.CrashFS(mem, uint64(fail), percent)
+			again := testdisk.CrashFS(mem, uint64(fail), percent)
 			next := opts
 			next.FS = again
-			if _, err := Restore(bytes.NewReader(stream), next); err != nil && !(whole && errors.Is(err, store.ErrNotEmpty)) {
+			if _, err := Restore(bytes.NewReader(stream), next); err != nil && !(whole && errors.Is(err, storage.ErrNotEmpty)) {
 				t.Fatalf("write %d, %d %% kept: the next restore: %v", fail, percent, err)
 			}
 			if got := contents(t, again, "/d", 1, []uint64{1}, src.index); !maps.Equal(got, want) {

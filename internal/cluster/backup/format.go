@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 // The errors of this package, wrapped with where and what.
@@ -47,7 +47,7 @@ type Info struct {
 	// Made is when it was made, by the clock of the node that made it.
 	Made time.Time
 	// Manifest is of the state in it. The checksums in it are zeros: each stands behind its file.
-	Manifest store.Manifest
+	Manifest datadir.Manifest
 	// Bytes is the length of the stream, known at its end.
 	Bytes int64
 }
@@ -101,7 +101,7 @@ func seal(b []byte, kind byte, id [16]byte, number uint64) {
 func limit(kind byte) int {
 	switch kind {
 	case blockManifest:
-		return store.MaxManifestBytes
+		return datadir.MaxManifestBytes
 	case blockData:
 		return dataBytes
 	case blockFileEnd:

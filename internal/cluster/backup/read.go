@@ -9,7 +9,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 // target takes what a stream brings, file by file in the order of its manifest. What it is given was verified up to there;
@@ -61,8 +62,8 @@ func (s *reader) begin(t target) error {
 	if err != nil {
 		return err
 	}
-	m, err := store.DecodeManifest(data)
-	if errors.Is(err, store.ErrVersion) {
+	m, err := datadir.DecodeManifest(data)
+	if errors.Is(err, storage.ErrVersion) {
 		return fmt.Errorf("%w: %w", ErrVersion, err)
 	}
 	if err != nil || m.ID != s.info.ID {
@@ -73,7 +74,7 @@ func (s *reader) begin(t target) error {
 }
 
 // file reads one file.
-func (s *reader) file(want *store.CheckpointFile, t target) error {
+func (s *reader) file(want *datadir.CheckpointFile, t target) error {
 	sum := xxhash.New()
 	for left := want.Bytes; left > 0; {
 		data, err := s.block(blockData)

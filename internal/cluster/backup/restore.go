@@ -6,7 +6,9 @@ import (
 	"io"
 
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
 // RestoreOptions says what a backup becomes.
@@ -14,7 +16,7 @@ type RestoreOptions struct {
 	// Dir is the data directory: empty, or not there, or what an earlier restore that was broken off has left.
 	Dir string
 	// FS is the file system, the operating system's where nil.
-	FS store.FS
+	FS fsys.FS
 	// Node is the id of the node that the directory is for, Voters the ids of all nodes of the cluster that is to be, ascending.
 	Node   uint64
 	Voters []uint64
@@ -22,7 +24,8 @@ type RestoreOptions struct {
 
 // Restore makes a node's data directory of the backup in r. The same backup, restored with the same Voters for each of them, is
 // one cluster, of a new id and a new history, once its nodes have met; it needs all of them for that, once. What broke off is begun
-// anew by the next Restore, and no node begins with it. Errors: ErrDamaged, ErrVersion, those of store.BeginRestore, of writing.
+// anew by the next Restore, and no node begins with it. Errors: ErrDamaged, ErrVersion, those of datadir.BeginRestore,
+// of writing.
 func Restore(r io.Reader, opts RestoreOptions) (Info, error) {
 	t := &restorer{opts: opts}
 	info, err := read(r, t)
@@ -32,7 +35,7 @@ func Restore(r io.Reader, opts RestoreOptions) (Info, error) {
 	if err == nil {
 		err = t.dir.Finish(replica.CheckState)
 	}
-	if errors.Is(err, store.ErrFetched) {
+	if errors.Is(err, storage.ErrFetched) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return info, errors.Join(err, t.dir.Close())
@@ -41,11 +44,11 @@ func Restore(r io.Reader, opts RestoreOptions) (Info, error) {
 // restorer is the target of a restore.
 type restorer struct {
 	opts RestoreOptions
-	dir  *store.Restore // nil: not begun
+	dir  *datadir.Restore // nil: not begun
 }
 
 func (t *restorer) begin(info *Info) (err error) {
-	t.dir, err = store.BeginRestore(store.RestoreOptions{
+	t.dir, err = datadir.BeginRestore(datadir.RestoreOptions{
 		Dir: t.opts.Dir, FS: t.opts.FS, Node: t.opts.Node, Voters: t.opts.Voters, Group: replica.Group,
 	}, info.Manifest)
 	return err

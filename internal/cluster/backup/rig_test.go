@@ -13,7 +13,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // Of the source that backups are made of.
@@ -26,22 +30,22 @@ const (
 
 // source is a node's state on a disk in memory.
 type source struct {
-	dir   *store.Dir
-	state *store.State
+	dir   *datadir.Dir
+	state *kv.State
 	index uint64
 	m     *state.Machine
 }
 
 func newSource(t testing.TB) *source {
 	t.Helper()
-	d, err := store.Open(store.Options{Dir: "/source", FS: store.NewMemFS(), Node: 3, Cluster: [16]byte{8}})
+	d, err := datadir.Open(datadir.Options{Dir: "/source", FS: testdisk.NewMemFS(), Node: 3, Cluster: [16]byte{8}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := d.SetCluster([16]byte{8}, sourceHistory); err != nil {
 		t.Fatal(err)
 	}
-	s, err := d.OpenState(store.StateOptions{Group: replica.Group, SpillInApply: true})
+	s, err := d.OpenState(kv.StateOptions{Group: replica.Group, SpillInApply: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,10 +96,10 @@ func (s *source) apply(t testing.TB, node command.NodeID, cs ...command.Command)
 }
 
 // checkpoint makes what a node backs up.
-func (s *source) checkpoint(t testing.TB) *store.Checkpoint {
+func (s *source) checkpoint(t testing.TB) *datadir.Checkpoint {
 	t.Helper()
 	digest := s.m.Digest()
-	c, err := s.dir.MakeBackup(s.state, func(m *store.Manifest, _ *store.State) error {
+	c, err := s.dir.MakeBackup(s.state, func(m *datadir.Manifest, _ *kv.State) error {
 		m.Term, m.Digest, m.Voters = sourceTerm, digest, []uint64{1, 2, 3}
 		return nil
 	})
@@ -138,9 +142,9 @@ func blocks(t testing.TB, b []byte) (all []block) {
 }
 
 // contents are the keys and values of a restored directory's state, and checks what else belongs to it.
-func contents(t testing.TB, files store.FS, dir string, node uint64, voters []uint64, index uint64) map[string]string {
+func contents(t testing.TB, files fsys.FS, dir string, node uint64, voters []uint64, index uint64) map[string]string {
 	t.Helper()
-	d, err := store.Open(store.Options{Dir: dir, FS: files, Node: node})
+	d, err := datadir.Open(datadir.Options{Dir: dir, FS: files, Node: node})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,18 +155,19 @@ func contents(t testing.TB, files store.FS, dir string, node uint64, voters []ui
 	if got, err := d.Voters(); err != nil || !slices.Equal(got, voters) {
 		t.Errorf("voters %v, %v; want %v", got, err, voters)
 	}
-	l, err := d.OpenLog(store.LogOptions{Group: replica.Group})
+	l, err := d.OpenLog(wal.LogOptions{Group: replica.Group})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	s, err := d.OpenState(store.StateOptions{Group: replica.Group})
+	s, err := d.OpenState(kv.StateOptions{Group: replica.Group})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	start, err := store.Begin(l, s)
-	if want := (store.HardState{Term: sourceTerm, Commit: index}); err != nil || start.State != want || start.First != index+1 || start.Last != index || start.Applied != index {
+	start, err := datadir.Begin(l, s)
+	if want := (wal.HardState{Term: sourceTerm, Commit: index}); err != nil || start.State != want ||
+		start.First != index+1 || start.Last != index || start.Applied != index {
 		t.Errorf("the start is %+v, %v; want %+v behind entry %d", start, err, want, index)
 	}
 	if term, err := l.Term(index); err != nil || term != sourceTerm {
@@ -172,7 +177,7 @@ func contents(t testing.TB, files store.FS, dir string, node uint64, voters []ui
 }
 
 // values are a state's keys and values.
-func values(t testing.TB, s *store.State) map[string]string {
+func values(t testing.TB, s *kv.State) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	if err := s.IterateRange(nil, []byte{0xFF, 0xFF}, func(k, v []byte) bool { all[string(k)] = string(v); return true }); err != nil {

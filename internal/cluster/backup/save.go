@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
 var errExists = errors.New("it exists already; name another file, or remove this one")
@@ -46,7 +46,7 @@ func Save(r io.Reader, path string, room uint64) (Info, error) {
 		}
 	}
 	if err == nil {
-		err = store.SyncName(path)
+		err = fsys.SyncName(path)
 	}
 	if e := os.Remove(temp); !errors.Is(e, os.ErrNotExist) {
 		err = errors.Join(err, e)
@@ -73,7 +73,7 @@ type looker struct {
 
 func (s *looker) begin(info *Info) error {
 	need := uint64(info.Manifest.Bytes()) + uint64(info.Manifest.Bytes())/1000 + s.room
-	if free, ok := store.FreeBytes(s.dir); ok && free < need {
+	if free, ok := fsys.FreeBytes(s.dir); ok && free < need {
 		return fmt.Errorf("the backup needs %d bytes, including %d to keep free, and %s has %d; "+
 			"name a file on another disk, or use - and redirect the output",
 			need, s.room, s.dir, free)

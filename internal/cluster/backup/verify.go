@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
 // Verify reads a whole backup and checks all of its checksums: those of the stream, and those inside the state's tables, one
@@ -73,7 +73,7 @@ func (v *verifier) Done(uint64) error {
 	if err != nil {
 		return err
 	}
-	if err := store.VerifyTable(v.path); err != nil {
+	if err := kv.VerifyTable(v.path); err != nil {
 		return fmt.Errorf("%w: %s was damaged before the backup was made: %w", ErrDamaged, name, err)
 	}
 	return nil

@@ -10,11 +10,11 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
-// Source is a checkpoint that is written as a backup: [store.Checkpoint] is one.
+// Source is a checkpoint that is written as a backup: [datadir.Checkpoint] is one.
 type Source interface {
 	// Open opens a file for reading: n is the n-th of the manifest's, from 1.
 	Open(file uint64, offset int64) (io.ReadCloser, error)
@@ -34,7 +34,7 @@ type writer struct {
 
 // Write writes the checkpoint of manifest m as a backup that was made at that moment, at no more than rate bytes a second (0: as
 // fast as it goes). An error leaves a stream that every reader finds cut off.
-func Write(ctx context.Context, w io.Writer, m *store.Manifest, from Source, made time.Time, rate int64) error {
+func Write(ctx context.Context, w io.Writer, m *datadir.Manifest, from Source, made time.Time, rate int64) error {
 	s := &writer{
 		ctx: ctx, w: w, id: m.ID, hash: xxhash.New(), buf: make([]byte, blockHead+dataBytes),
 		throttle: throttle.New(float64(rate)),
@@ -56,7 +56,7 @@ func Write(ctx context.Context, w io.Writer, m *store.Manifest, from Source, mad
 }
 
 // file writes one file.
-func (s *writer) file(from Source, number uint64, want *store.CheckpointFile) error {
+func (s *writer) file(from Source, number uint64, want *datadir.CheckpointFile) error {
 	f, err := from.Open(number, 0)
 	if err != nil {
 		return err

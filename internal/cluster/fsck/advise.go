@@ -4,22 +4,22 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 )
 
 // has says whether something of a part is damaged.
-func (c *checker) has(part store.Part) bool {
-	return slices.ContainsFunc(c.in.Damage, func(d store.Damage) bool { return d.Part == part })
+func (c *checker) has(part storage.Part) bool {
+	return slices.ContainsFunc(c.in.Damage, func(d storage.Damage) bool { return d.Part == part })
 }
 
 // lost says what the damage has cost this directory; other nodes have it still, most likely.
 func (c *checker) lost() {
 	l := c.in.Log
 	say := func(format string, args ...any) { c.out.Lost = append(c.out.Lost, fmt.Sprintf(format, args...)) }
-	if c.has(store.PartStamp) {
+	if c.has(storage.PartStamp) {
 		say("the directory's identity, and the key needed to verify the log's checksums")
 	}
-	if c.has(store.PartLog) {
+	if c.has(storage.PartLog) {
 		for i, gap := range l.Missing() {
 			switch {
 			case gap.Last >= gap.First:
@@ -42,10 +42,10 @@ func (c *checker) lost() {
 			say("the newest term and vote: the node can't know whom it voted for")
 		}
 	}
-	if c.has(store.PartState) {
+	if c.has(storage.PartState) {
 		say("the state (queues, messages, sessions, outcomes), except what the log can rebuild")
 	}
-	if c.has(store.PartBounds) && !c.has(store.PartLog) && !c.has(store.PartState) {
+	if c.has(storage.PartBounds) && !c.has(storage.PartLog) && !c.has(storage.PartState) {
 		say("the entries between the state and the start of the log")
 	}
 }
@@ -65,14 +65,14 @@ func (c *checker) advise() {
 		return
 	}
 	say("Copy the whole directory to another disk before anything else, and delete nothing in it.")
-	if c.has(store.PartStamp) {
+	if c.has(storage.PartStamp) {
 		say("Restore STAMP from a copy of this directory. The copy can be of any age, " +
 			"because the key in it never changes. If it names an older generation, fsck reports that.")
 	}
-	if c.has(store.PartVoters) {
+	if c.has(storage.PartVoters) {
 		say("Copy VOTERS from any other node of the cluster: it is the same on all of them.")
 	}
-	if c.has(store.PartStamp) || !c.has(store.PartLog) && !c.has(store.PartState) && !c.has(store.PartBounds) {
+	if c.has(storage.PartStamp) || !c.has(storage.PartLog) && !c.has(storage.PartState) && !c.has(storage.PartBounds) {
 		return
 	}
 	c.adviseRecovery(say)
@@ -82,7 +82,7 @@ func (c *checker) advise() {
 func (c *checker) adviseRecovery(say func(string, ...any)) {
 	l := c.in.Log
 	if c.in.Alone {
-		if !c.has(store.PartLog) && len(l.Pieces) == 1 && l.Pieces[0].First() == 1 {
+		if !c.has(storage.PartLog) && len(l.Pieces) == 1 && l.Pieces[0].First() == 1 {
 			say("The log is intact from its first entry: move %s away, and the node rebuilds the state from the log "+
 				"when it starts.", c.in.State.Path)
 			return
@@ -92,7 +92,7 @@ func (c *checker) adviseRecovery(say func(string, ...any)) {
 		return
 	}
 	switch {
-	case !c.has(store.PartLog):
+	case !c.has(storage.PartLog):
 		say("Start the node while its cluster is running. Its log is intact, " +
 			"and it fetches the state from any other node. Until then it neither votes nor serves clients.")
 	case l.StateSound && !l.TailLost:

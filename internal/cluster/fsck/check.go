@@ -9,7 +9,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // group is the one raft group.
@@ -23,18 +26,18 @@ type Options struct {
 
 // checker is a check under way.
 type checker struct {
-	in      *store.Inspection
+	in      *datadir.Inspection
 	out     *Report
 	machine *state.Machine // nil where it couldn't be loaded
 	bodies  []string       // what is wrong with them
 }
 
 // Check looks into a directory and changes nothing. The node must not be running. What is damaged is no error, but stands in
-// the report. Errors: store.ErrNothing, store.ErrLocked.
+// the report. Errors: datadir.ErrNothing, storage.ErrLocked.
 func Check(opts Options) (*Report, error) {
 	c := &checker{out: &Report{Directory: opts.Dir}}
-	in, err := store.Inspect(store.InspectOptions{Dir: opts.Dir, Group: group, State: c.load})
-	if errors.Is(err, store.ErrLocked) {
+	in, err := datadir.Inspect(datadir.InspectOptions{Dir: opts.Dir, Group: group, State: c.load})
+	if errors.Is(err, storage.ErrLocked) {
 		return nil, fmt.Errorf("stop the node that is using the directory first: %w", err)
 	}
 	if err != nil {
@@ -43,7 +46,7 @@ func Check(opts Options) (*Report, error) {
 	c.in = in
 	c.describe()
 	for _, what := range c.bodies {
-		c.add(store.Damage{Part: store.PartState, Path: in.State.Path, What: what})
+		c.add(storage.Damage{Part: storage.PartState, Path: in.State.Path, What: what})
 	}
 	c.entries()
 	c.identity()
@@ -54,7 +57,7 @@ func Check(opts Options) (*Report, error) {
 }
 
 // load loads the state as a start does.
-func (c *checker) load(s *store.State) error {
+func (c *checker) load(s *kv.State) error {
 	m, err := replica.LoadMachine(s)
 	if err != nil {
 		return fmt.Errorf("the tables are intact, but their contents can't be decoded: %w", err)
@@ -80,7 +83,7 @@ func (c *checker) load(s *store.State) error {
 }
 
 // reader is a state.KeyReader.
-type reader struct{ *store.State }
+type reader struct{ *kv.State }
 
 // Range implements state.KeyReader.
 func (r reader) Range(from, to []byte) (state.Cursor, func() error) {
@@ -125,12 +128,15 @@ func (c *checker) entries() {
 		for next := p.First(); next <= p.Last(); {
 			entries, err := p.Entries(nil, next, p.Last()+1, readBytes)
 			if err != nil || len(entries) == 0 {
-				c.add(store.Damage{Part: store.PartLog, Path: c.in.Log.Path, What: fmt.Sprintf("entry %d can't be read: %v", next, err)})
+				c.add(storage.Damage{
+					Part: storage.PartLog, Path: c.in.Log.Path,
+					What: fmt.Sprintf("entry %d can't be read: %v", next, err),
+				})
 				return
 			}
 			for i := range entries {
 				if err := decode(&entries[i]); err != nil {
-					c.add(store.Damage{Part: store.PartLog, Path: c.in.Log.Path, What: fmt.Sprintf(
+					c.add(storage.Damage{Part: storage.PartLog, Path: c.in.Log.Path, What: fmt.Sprintf(
 						"entry %d has a valid checksum but can't be decoded: %v", entries[i].Index, err)})
 					return
 				}
@@ -141,7 +147,7 @@ func (c *checker) entries() {
 }
 
 // decode decodes an entry and the records in it. Changes of the configuration are raft's.
-func decode(e *store.Entry) error {
+func decode(e *wal.Entry) error {
 	if e.Type != 0 || len(e.Data) == 0 {
 		return nil
 	}
@@ -152,7 +158,7 @@ func decode(e *store.Entry) error {
 	return err
 }
 
-func (c *checker) add(d store.Damage) { c.in.Damage = append(c.in.Damage, d) }
+func (c *checker) add(d storage.Damage) { c.in.Damage = append(c.in.Damage, d) }
 
 // identity compares the stamp with what the state says of itself.
 func (c *checker) identity() {
@@ -164,7 +170,7 @@ func (c *checker) identity() {
 	if !ok || history == stamp.History && cluster == stamp.Cluster || history < stamp.History {
 		return // not founded yet, or a new history has not begun yet
 	}
-	c.add(store.Damage{Part: store.PartBounds, Path: c.in.Base, What: fmt.Sprintf(
+	c.add(storage.Damage{Part: storage.PartBounds, Path: c.in.Base, What: fmt.Sprintf(
 		"the identity file (STAMP) is for cluster %x, history %d, but the state is for cluster %x, history %d",
 		stamp.Cluster, stamp.History, cluster, history)})
 }

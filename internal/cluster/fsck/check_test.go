@@ -16,7 +16,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
 type nobody struct{}
@@ -193,16 +194,16 @@ func TestBodies(t *testing.T) {
 	if r := check(t, dir); !r.Sound || r.State.Bodies != 3 || r.State.BodyBytes != 33 || r.State.Orphans != 0 || r.State.Messages != 3 {
 		t.Fatalf("%+v %+v", r.Damage, r.State)
 	}
-	change := func(change func(b *store.Batch, bodies [][]byte)) *Report {
+	change := func(change func(b *kv.Batch, bodies [][]byte)) *Report {
 		copied := t.TempDir()
 		if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
 			t.Fatal(err)
 		}
-		d, err := store.Open(store.Options{Dir: copied, Node: 1})
+		d, err := datadir.Open(datadir.Options{Dir: copied, Node: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := d.OpenState(store.StateOptions{})
+		s, err := d.OpenState(kv.StateOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -222,13 +223,15 @@ func TestBodies(t *testing.T) {
 	has := func(r *Report, text string) bool {
 		return slices.ContainsFunc(r.Damage, func(d Damage) bool { return d.Part == "state" && strings.Contains(d.What, text) })
 	}
-	if r := change(func(b *store.Batch, bodies [][]byte) { b.Delete(bodies[1]) }); r.Sound || !has(r, "message 2 of the queue") || len(r.Lost) == 0 || len(r.Advice) < 2 {
+	if r := change(func(b *kv.Batch, bodies [][]byte) { b.Delete(bodies[1]) }); r.Sound ||
+		!has(r, "message 2 of the queue") || len(r.Lost) == 0 || len(r.Advice) < 2 {
 		t.Errorf("a body is gone: %+v", r)
 	}
-	if r := change(func(b *store.Batch, bodies [][]byte) { b.Put(bodies[2], []byte("cut")) }); r.Sound || !has(r, "a body of 3 bytes, and should have 12") {
+	if r := change(func(b *kv.Batch, bodies [][]byte) { b.Put(bodies[2], []byte("cut")) }); r.Sound ||
+		!has(r, "a body of 3 bytes, and should have 12") {
 		t.Errorf("a body is cut: %+v", r)
 	}
-	r := change(func(b *store.Batch, bodies [][]byte) { b.Put(append(bodies[2], 0), []byte("nobody's")) })
+	r := change(func(b *kv.Batch, bodies [][]byte) { b.Put(append(bodies[2], 0), []byte("nobody's")) })
 	if has(r, "body") || r.State.Orphans != 1 || !slices.ContainsFunc(r.Notes, func(n string) bool { return strings.Contains(n, "1 bodies") }) {
 		t.Errorf("a body too many: %+v %+v", r, r.State)
 	}
@@ -236,10 +239,10 @@ func TestBodies(t *testing.T) {
 
 // TestNotThere: what isn't a data directory is said to be none.
 func TestNotThere(t *testing.T) {
-	if _, err := Check(Options{Dir: t.TempDir()}); !errors.Is(err, store.ErrNothing) {
+	if _, err := Check(Options{Dir: t.TempDir()}); !errors.Is(err, datadir.ErrNothing) {
 		t.Errorf("an empty directory: %v", err)
 	}
-	if _, err := Check(Options{Dir: "/nowhere/at/all"}); !errors.Is(err, store.ErrNothing) {
+	if _, err := Check(Options{Dir: "/nowhere/at/all"}); !errors.Is(err, datadir.ErrNothing) {
 		t.Errorf("no directory: %v", err)
 	}
 }
@@ -247,7 +250,7 @@ func TestNotThere(t *testing.T) {
 // A cluster that was bootstrapped with one node and has grown repairs a node; it needs no backup.
 func TestAdviceFollowsThePresentMembers(t *testing.T) {
 	dir := directory(t)
-	d, err := store.Open(store.Options{Dir: dir, Node: 1})
+	d, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,8 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -23,8 +24,8 @@ type appendJob struct {
 // sync, as can be.
 type appender struct {
 	log     Log
-	entries []store.Entry // reused
-	fault   func() error  // for tests: what a write fails with
+	entries []wal.Entry  // reused
+	fault   func() error // for tests: what a write fails with
 	synced  func(took time.Duration, entries, bytes int)
 	// rest are the jobs that wait for room on the disk; the first unit of them were one append, which has to be made again as it
 	// was: what the disk may have of it lies where it goes.
@@ -42,19 +43,19 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 		}
 		unit, a.rest = a.unit, nil
 	}
-	var batch store.Append
+	var batch wal.Append
 	batch.Entries = a.entries[:0]
 	from, done := 0, 0 // the first job of the batch; the responses that may go
 	flush := func(to int) error {
-		if len(batch.Entries) > 0 || batch.State != (store.HardState{}) {
+		if len(batch.Entries) > 0 || batch.State != (wal.HardState{}) {
 			if err := a.write(batch); err != nil {
-				if errors.Is(err, store.ErrFull) {
+				if errors.Is(err, storage.ErrFull) {
 					a.rest, a.unit = slices.Clone(jobs[from:]), to-from
 				}
 				return err
 			}
 			clear(batch.Entries)
-			batch = store.Append{Entries: batch.Entries[:0]}
+			batch = wal.Append{Entries: batch.Entries[:0]}
 		}
 		from, done = to, len(responses)
 		return nil
@@ -81,12 +82,12 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 			return nil, fmt.Errorf("raft restored the snapshot of entry %d, which this node doesn't have; report this as a bug", m.GetSnapshot().GetMetadata().GetIndex())
 		}
 		for _, e := range m.GetEntries() {
-			batch.Entries = append(batch.Entries, store.Entry{
+			batch.Entries = append(batch.Entries, wal.Entry{
 				Index: e.GetIndex(), Term: e.GetTerm(), Type: uint8(e.GetType()), Data: e.Data,
 			})
 		}
 		if m.Term != nil && !mutant.On(mutant.VoteNotStored) {
-			batch.State = store.HardState{Term: m.GetTerm(), Vote: m.GetVote(), Commit: m.GetCommit()}
+			batch.State = wal.HardState{Term: m.GetTerm(), Vote: m.GetVote(), Commit: m.GetCommit()}
 		}
 		responses = append(responses, m.GetResponses()...)
 	}
@@ -105,7 +106,7 @@ func (a *appender) raise(err error, l learned) ([]*pb.Message, error) {
 	state := a.log.HardState()
 	if term, err := a.log.Term(l.index); err == nil && term == l.term && l.index > state.Commit {
 		state.Commit = l.index
-		if err := a.log.Append(store.Append{State: state, Commit: true}); err != nil && !errors.Is(err, store.ErrFull) {
+		if err := a.log.Append(wal.Append{State: state, Commit: true}); err != nil && !errors.Is(err, storage.ErrFull) {
 			return nil, err
 		}
 	}
@@ -113,7 +114,7 @@ func (a *appender) raise(err error, l learned) ([]*pb.Message, error) {
 }
 
 // write makes one append.
-func (a *appender) write(batch store.Append) error {
+func (a *appender) write(batch wal.Append) error {
 	if a.fault != nil {
 		if err := a.fault(); err != nil {
 			return err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
 const (
@@ -69,7 +69,7 @@ type applier struct {
 	node     command.NodeID
 	machine  machine
 	state    State
-	batch    *store.Batch
+	batch    *kv.Batch
 	home     *home
 	mailbox  Mailbox
 	requests *requests

@@ -6,7 +6,9 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
 // Group is the one raft group, for who reads and writes directories of stopped nodes.
@@ -21,7 +23,7 @@ const backupTries = 3
 // hard links, so what it holds and the state doesn't any more takes room until then.
 //
 // Errors: ErrNoQuorum, ErrClosed, ErrSafetyOff; others leave the node as it is, but for those of the disk.
-func (r *Replica) Backup(ctx context.Context, stale bool) (c *store.Checkpoint, err error) {
+func (r *Replica) Backup(ctx context.Context, stale bool) (c *datadir.Checkpoint, err error) {
 	if r.opts.SafetyOff {
 		return nil, ErrSafetyOff
 	}
@@ -39,7 +41,7 @@ func (r *Replica) Backup(ctx context.Context, stale bool) (c *store.Checkpoint, 
 		return nil, ErrClosed
 	}
 	for range backupTries {
-		if c, err = r.dir.MakeBackup(r.files, r.describe); !errors.Is(err, store.ErrCut) {
+		if c, err = r.dir.MakeBackup(r.files, r.describe); !errors.Is(err, storage.ErrCut) {
 			break
 		}
 	}
@@ -48,16 +50,16 @@ func (r *Replica) Backup(ctx context.Context, stale bool) (c *store.Checkpoint, 
 
 // CheckState loads what lies in a state that a checkpoint or a backup brought, and compares its digest with what the maker of m
 // found. An error means that no node can begin with it.
-func CheckState(m *store.Manifest, in *store.State) error {
+func CheckState(m *datadir.Manifest, in *kv.State) error {
 	machine, err := loadMachine(in)
 	if err != nil {
-		return fmt.Errorf("%w: %w", store.ErrFetched, err)
+		return fmt.Errorf("%w: %w", storage.ErrFetched, err)
 	}
 	if sum := machine.Digest(); sum != m.Digest {
-		return fmt.Errorf("%w: its digest is %016x, its manifest says %016x", store.ErrFetched, sum, m.Digest)
+		return fmt.Errorf("%w: its digest is %016x, its manifest says %016x", storage.ErrFetched, sum, m.Digest)
 	}
 	if _, history, _ := machine.Cluster(); history > m.History {
-		return fmt.Errorf("%w: its state has history %d, its manifest says %d", store.ErrFetched, history, m.History)
+		return fmt.Errorf("%w: its state has history %d, its manifest says %d", storage.ErrFetched, history, m.History)
 	}
 	return nil
 }

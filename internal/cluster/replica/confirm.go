@@ -9,10 +9,10 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// A node that doesn't know any more what it promised, entries or votes, asks a leader. The leader confirms three things: it hears
-// from a majority in its own term after the question; the asker isn't counted in that, for it answers no heartbeat while it
-// recovers; and the checkpoint that it offers goes at least as far as its log went when it was asked. store.Confirmed says why
-// that is enough.
+// A node that doesn't know any more what it promised, entries or votes, asks a leader. The leader confirms three
+// things: it hears from a majority in its own term after the question; the asker isn't counted in that, for it answers
+// no heartbeat while it recovers; and the checkpoint that it offers goes at least as far as its log went when it was
+// asked. datadir.Confirmed says why that is enough.
 //
 // With three voters, that majority includes every candidate that the asker may have voted for. With five it does not: a
 // candidate outside it could still win with the forgotten vote, and lack entries that the asker has acknowledged since.
@@ -59,8 +59,8 @@ type asking struct {
 	heard bool
 }
 
-// confirm takes a node's question, or its repetition, and says up to which entry a checkpoint must go at least; term is 0 where this
-// node doesn't lead, last is 0 while a majority hasn't been heard yet.
+// confirm takes a node's question, or its repetition, and says up to which entry a checkpoint must go at least; term is
+// 0 where this node doesn't lead, last is 0 while a majority hasn't been heard yet.
 func (c *core) confirm(from uint64, id [16]byte) (term, last uint64) {
 	if !c.leads() || c.transferring() {
 		return 0, 0

@@ -33,7 +33,7 @@ type core struct {
 	stamp        peer.Stamp
 	others       []uint64            // the other nodes of the configuration, ascending
 	config       state.Configuration // raft's
-	storage      *storage
+	storage      *raftStorage
 	announcement command.Announcement // of this node
 	limits       Limits
 	version      string // of the binary, for people

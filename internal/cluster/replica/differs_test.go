@@ -11,7 +11,8 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
 // divided is the real machine, which answers an entry with the words "no two agree" as if it were the digests that showed that.
@@ -65,7 +66,8 @@ func TestNoTwoAgree(t *testing.T) {
 		for _, id := range told {
 			m := c.nodes[id]
 			why := m.Recovering()
-			if !errors.Is(why, store.ErrCorrupt) || !strings.Contains(why.Error(), "no two nodes agree") || m.Ready() == nil || m.Status().Role != roleRecovering {
+			if !errors.Is(why, storage.ErrCorrupt) || !strings.Contains(why.Error(), "no two nodes agree") || m.Ready() == nil ||
+				m.Status().Role != roleRecovering {
 				t.Errorf("node %d: %v, ready: %v, %s", id, why, m.Ready(), m.Status().Role)
 			}
 			for other := range c.peers {
@@ -114,7 +116,7 @@ type untouched struct {
 	t *testing.T
 }
 
-func (u untouched) Apply(*store.Batch, uint64) error {
+func (u untouched) Apply(*kv.Batch, uint64) error {
 	u.t.Error("the changes of an entry that shows that the state differs went to the disk")
 	return nil
 }
@@ -128,11 +130,12 @@ func TestDiffersBeforeTheDisk(t *testing.T) {
 		if err := a.differs([]command.Effect{other, {Kind: command.EffectApplied, Node: 2}}); err != nil {
 			t.Errorf("another node's: %v", err)
 		}
-		if err := a.differs([]command.Effect{other, own}); !errors.Is(err, ErrDiffers) || store.LossOf(err) != store.LostPromise {
-			t.Errorf("%d agree: %v marks %d", 2*agree, err, store.LossOf(err))
+		if err := a.differs([]command.Effect{other, own}); !errors.Is(err, ErrDiffers) ||
+			storage.LossOf(err) != storage.LostPromise {
+			t.Errorf("%d agree: %v marks %d", 2*agree, err, storage.LossOf(err))
 		}
 	}
-	a := &applier{node: 2, machine: differing{}, state: untouched{t: t}, batch: new(store.Batch)}
+	a := &applier{node: 2, machine: differing{}, state: untouched{t: t}, batch: new(kv.Batch)}
 	a.gathered = []*pb.Entry{{Index: proto.Uint64(5), Data: []byte("x")}}
 	if err := a.group(); !errors.Is(err, ErrDiffers) {
 		t.Errorf("the entry: %v", err)

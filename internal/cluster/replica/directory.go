@@ -6,14 +6,15 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 // Joined is what the directory of a node begins with that has joined a cluster.
-type Joined = store.Joined
+type Joined = datadir.Joined
 
-// Prepare locks the directory of a node that joins; see store.Prepare.
-func Prepare(dir string) (*store.Preparation, error) { return store.Prepare(nil, dir) }
+// Prepare locks the directory of a node that joins; see datadir.Prepare.
+func Prepare(dir string) (*datadir.Preparation, error) { return datadir.Prepare(nil, dir) }
 
 // Owner is whose a data directory is.
 type Owner struct {
@@ -24,9 +25,9 @@ type Owner struct {
 	History uint16
 }
 
-// Whose reads whose a data directory is, without locking it. Errors: store.ErrCorrupt, store.ErrVersion.
+// Whose reads whose a data directory is, without locking it. Errors: storage.ErrCorrupt, storage.ErrVersion.
 func Whose(dir string) (Owner, error) {
-	stamp, _, err := store.Whose(nil, dir)
+	stamp, _, err := datadir.Whose(nil, dir)
 	return Owner{Node: command.NodeID(stamp.Node), Cluster: stamp.Cluster, History: stamp.History}, err
 }
 
@@ -34,10 +35,10 @@ func Whose(dir string) (Owner, error) {
 // the stamp anew from that, where there are others to recover from, and gives the error otherwise.
 func WhoseToStart(dir string) (Owner, error) {
 	owner, err := Whose(dir)
-	if !errors.Is(err, store.ErrCorrupt) {
+	if !errors.Is(err, storage.ErrCorrupt) {
 		return owner, err
 	}
-	stamp, ok, logErr := store.WhoseLog(nil, dir)
+	stamp, ok, logErr := datadir.WhoseLog(nil, dir)
 	if logErr != nil || !ok {
 		return owner, errors.Join(err, logErr)
 	}

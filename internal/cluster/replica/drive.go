@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 )
 
 // raftLoop drives the raft step: the raft goroutine.
@@ -82,7 +82,7 @@ func (r *Replica) applyLoop(stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
-		if err := r.apply(); errors.Is(err, store.ErrFull) {
+		if err := r.apply(); errors.Is(err, storage.ErrFull) {
 			return // the replica has ended, and the state with it
 		} else if err != nil {
 			r.fail(err)

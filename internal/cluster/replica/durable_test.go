@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // gates hold the disks of single nodes back.
@@ -138,9 +139,9 @@ func TestVoteWaitsForTheDisk(t *testing.T) {
 // afterwards, once.
 func TestPowerLoss(t *testing.T) {
 	t.Parallel() // mostly waiting
-	disks := map[command.NodeID]store.FS{}
+	disks := map[command.NodeID]fsys.FS{}
 	for id := command.NodeID(1); id <= 3; id++ {
-		disks[id] = store.NewMemFS()
+		disks[id] = testdisk.NewMemFS()
 	}
 	g := &gates{shut: map[command.NodeID]chan struct{}{}}
 	c := newCluster(t, 3, func(o *Options) {
@@ -182,9 +183,9 @@ func TestPowerLoss(t *testing.T) {
 		c.wait("all disks standing still", g.stopped)
 		<-time.After(20 * time.Millisecond) // the third may be writing
 		least := total + answered.Load()
-		images := map[command.NodeID]store.FS{}
+		images := map[command.NodeID]fsys.FS{}
 		for id, disk := range disks {
-			images[id] = store.CrashFS(disk, uint64(round), 50*(round%2))
+			images[id] = testdisk.CrashFS(disk, uint64(round), 50*(round%2))
 		}
 		most := total + begun.Load()
 		close(stop)

@@ -11,7 +11,9 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
 const (
@@ -24,11 +26,11 @@ const (
 // shelf is the checkpoint that others may fetch.
 type shelf struct {
 	mu         sync.Mutex
-	checkpoint *store.Checkpoint // guarded by mu
+	checkpoint *datadir.Checkpoint // guarded by mu
 }
 
 // put offers another checkpoint, or none, and removes the one before.
-func (s *shelf) put(c *store.Checkpoint) {
+func (s *shelf) put(c *datadir.Checkpoint) {
 	s.mu.Lock()
 	old := s.checkpoint
 	s.checkpoint = c
@@ -38,7 +40,7 @@ func (s *shelf) put(c *store.Checkpoint) {
 	}
 }
 
-func (s *shelf) get(id [16]byte) *store.Checkpoint {
+func (s *shelf) get(id [16]byte) *datadir.Checkpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.checkpoint == nil || s.checkpoint.Manifest.ID != id {
@@ -62,7 +64,7 @@ func (r *Replica) makeCheckpoint() (Offer, error) {
 }
 
 // describe says of a checkpoint what the store doesn't know.
-func (r *Replica) describe(m *store.Manifest, in *store.State) (err error) {
+func (r *Replica) describe(m *datadir.Manifest, in *kv.State) (err error) {
 	if m.Term, err = r.log.Term(m.Index); err != nil {
 		return err
 	}
@@ -70,7 +72,7 @@ func (r *Replica) describe(m *store.Manifest, in *store.State) (err error) {
 }
 
 // describeState says of a checkpoint what is in its state.
-func (r *Replica) describeState(m *store.Manifest, in *store.State) (err error) {
+func (r *Replica) describeState(m *datadir.Manifest, in *kv.State) (err error) {
 	if m.Voters, err = votersOf(in, r.stamp().Voters); err == nil {
 		m.Digest, err = digestOf(in)
 	}
@@ -159,7 +161,7 @@ func (r *Replica) endEpoch(reason string) {
 var errOvertaken = errors.New("the checkpoint isn't needed any more")
 
 // fetch fetches a checkpoint; what breaks goes on where it was. note, where given, adds to what is fetched before it is complete.
-func (r *Replica) fetch(ctx context.Context, o *Offer, note func(*store.Fetch) error) error {
+func (r *Replica) fetch(ctx context.Context, o *Offer, note func(*datadir.Fetch) error) error {
 	began, moved, have := time.Now(), time.Now(), int64(-1)
 	for {
 		f, err := r.fetchSome(ctx, o, note)
@@ -169,9 +171,11 @@ func (r *Replica) fetch(ctx context.Context, o *Offer, note func(*store.Fetch) e
 			return nil
 		}
 		switch {
-		case errors.Is(err, store.ErrFetched), errors.Is(err, command.ErrNewer), errors.Is(err, errOvertaken), errors.Is(err, syscall.ENOSPC):
+		case errors.Is(err, storage.ErrFetched), errors.Is(err, command.ErrNewer), errors.Is(err,
+			errOvertaken), errors.Is(err, syscall.ENOSPC):
 			return errors.Join(err, r.dir.DropFetch())
-		case errors.Is(err, peer.ErrRefused), errors.Is(err, store.ErrForeign), errors.Is(err, store.ErrVersion), ctx.Err() != nil:
+		case errors.Is(err, peer.ErrRefused), errors.Is(err, storage.ErrForeign), errors.Is(err,
+			storage.ErrVersion), ctx.Err() != nil:
 			return err
 		}
 		if now := r.fetched.Load(); now != have {
@@ -187,7 +191,7 @@ func (r *Replica) fetch(ctx context.Context, o *Offer, note func(*store.Fetch) e
 }
 
 // fetchSome fetches on one connection what is missing, and verifies the whole.
-func (r *Replica) fetchSome(ctx context.Context, o *Offer, note func(*store.Fetch) error) (*store.Manifest, error) {
+func (r *Replica) fetchSome(ctx context.Context, o *Offer, note func(*datadir.Fetch) error) (*datadir.Manifest, error) {
 	conn, err := r.peers.Fetch(ctx, o.Node)
 	if err != nil {
 		return nil, err
@@ -195,8 +199,8 @@ func (r *Replica) fetchSome(ctx context.Context, o *Offer, note func(*store.Fetc
 	defer conn.Close()
 	var manifest []byte
 	err = conn.Get(o.ID, 0, 0, func(b []byte) error {
-		if manifest = append(manifest, b...); len(manifest) > store.MaxManifestBytes {
-			return fmt.Errorf("%w: a manifest of more than %d bytes", store.ErrFetched, store.MaxManifestBytes)
+		if manifest = append(manifest, b...); len(manifest) > datadir.MaxManifestBytes {
+			return fmt.Errorf("%w: a manifest of more than %d bytes", storage.ErrFetched, datadir.MaxManifestBytes)
 		}
 		return nil
 	})
@@ -210,7 +214,7 @@ func (r *Replica) fetchSome(ctx context.Context, o *Offer, note func(*store.Fetc
 	defer f.Close()
 	if m := &f.Manifest; m.ID != o.ID || m.Index != o.Index || m.Term != o.Term {
 		return nil, fmt.Errorf("%w: it is for entry %d, term %d, but the offer was for entry %d, term %d",
-			store.ErrFetched, m.Index, m.Term, o.Index, o.Term)
+			storage.ErrFetched, m.Index, m.Term, o.Index, o.Term)
 	}
 	if note != nil {
 		if err := note(f); err != nil {
@@ -243,10 +247,10 @@ func (r *Replica) fetchSome(ctx context.Context, o *Offer, note func(*store.Fetc
 }
 
 // checkDigest compares the digest of a fetched state with what its maker found.
-func checkDigest(m *store.Manifest, in *store.State) error {
+func checkDigest(m *datadir.Manifest, in *kv.State) error {
 	sum, err := digestOf(in)
 	if err == nil && sum != m.Digest {
-		err = fmt.Errorf("%w: its digest is %016x, its manifest says %016x", store.ErrFetched, sum, m.Digest)
+		err = fmt.Errorf("%w: its digest is %016x, its manifest says %016x", storage.ErrFetched, sum, m.Digest)
 	}
 	return err
 }

@@ -6,7 +6,11 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // A cluster that has lost its majority for good can't go on: nobody may say what it has committed. An operator may let one of the
@@ -26,7 +30,7 @@ type Forecast struct {
 	LogLast  uint64
 	TailLost bool
 	// Damage is what is wrong with the directory.
-	Damage []store.Damage
+	Damage []storage.Damage
 	// Queues, Messages, Users and Sessions are those of the state as it is, before the entries that it lacks.
 	Queues, Users, Sessions int
 	Messages                uint64
@@ -36,7 +40,7 @@ type Forecast struct {
 type ForceOptions struct {
 	// Dir is the data directory of the survivor, which isn't running; in FS (nil: the operating system's).
 	Dir string
-	FS  store.FS
+	FS  fsys.FS
 	// Cluster is the new cluster's id, History the next of its directory's.
 	Cluster [16]byte
 	History uint16
@@ -45,15 +49,15 @@ type ForceOptions struct {
 // survivor is a directory that is looked into for a forced recovery.
 type survivor struct {
 	Forecast
-	in    *store.Inspection
+	in    *datadir.Inspection
 	fresh bool // the state is made from the log alone
 	from  uint64
 	skips Skips // entries to be passed over [4.4]
 }
 
-// Foresee says what a forced recovery of a directory would keep and lose, and changes nothing. Errors: those of store.Inspect, and of a
-// directory that can't be the survivor's.
-func Foresee(files store.FS, dir string) (*Forecast, error) {
+// Foresee says what a forced recovery of a directory would keep and lose, and changes nothing. Errors: those of
+// datadir.Inspect, and of a directory that can't be the survivor's.
+func Foresee(files fsys.FS, dir string) (*Forecast, error) {
 	s, err := survey(files, dir, false)
 	if err != nil {
 		return nil, err
@@ -62,9 +66,9 @@ func Foresee(files store.FS, dir string) (*Forecast, error) {
 }
 
 // survey looks into a directory; the caller closes in.
-func survey(files store.FS, dir string, locked bool) (*survivor, error) {
+func survey(files fsys.FS, dir string, locked bool) (*survivor, error) {
 	s := &survivor{}
-	in, err := store.Inspect(store.InspectOptions{Dir: dir, FS: files, Group: group, Locked: locked, State: s.count})
+	in, err := datadir.Inspect(datadir.InspectOptions{Dir: dir, FS: files, Group: group, Locked: locked, State: s.count})
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +81,7 @@ func survey(files store.FS, dir string, locked bool) (*survivor, error) {
 }
 
 // count loads the state and counts what is in it.
-func (s *survivor) count(in *store.State) error {
+func (s *survivor) count(in *kv.State) error {
 	m, err := loadMachine(in)
 	if err != nil {
 		return err
@@ -95,7 +99,7 @@ func (s *survivor) plan() error {
 	in := s.in
 	if !in.StampRead {
 		return fmt.Errorf("%w: %s has no readable identity file (STAMP); restore it first, see oncemq fsck",
-			store.ErrCorrupt, in.Path)
+			storage.ErrCorrupt, in.Path)
 	}
 	s.Owner = Owner{Node: command.NodeID(in.Stamp.Node), Cluster: in.Stamp.Cluster, History: in.Stamp.History}
 	s.Voters, s.Commit, s.TailLost = in.Voters, in.Log.State.Commit, in.Log.TailLost
@@ -106,7 +110,7 @@ func (s *survivor) plan() error {
 	s.fresh = !in.State.Opened || len(in.State.Damage) > 0
 	if s.fresh && (len(pieces) == 0 || pieces[0].First() != 1) {
 		return fmt.Errorf("%w: the state in %s can't be used, and the log doesn't reach back to the first entry, "+
-			"so this directory can't be recovered; use another survivor, or a backup", store.ErrCorrupt, in.State.Path)
+			"so this directory can't be recovered; use another survivor, or a backup", storage.ErrCorrupt, in.State.Path)
 	}
 	if !s.fresh {
 		s.from = in.State.Applied
@@ -125,7 +129,7 @@ func (s *survivor) plan() error {
 		}
 	}
 	if s.Last == 0 {
-		return fmt.Errorf("%w: nothing was ever accepted in %s", store.ErrNothing, in.Path)
+		return fmt.Errorf("%w: nothing was ever accepted in %s", datadir.ErrNothing, in.Path)
 	}
 	if s.History == 1<<16-1 {
 		return fmt.Errorf("oncemq: %s has the last of 65,536 history numbers, so no new one can be started", in.Path)
@@ -135,13 +139,13 @@ func (s *survivor) plan() error {
 
 // ForceNewCluster makes the directory of a survivor that of the only node of a new cluster: everything that its log has is applied, and
 // a new history begins. One atomic write decides; before it, nothing of the directory is changed. The node must not be running.
-// Errors: those of Foresee, store.ErrDisk, and of entries that can't be applied.
+// Errors: those of Foresee, storage.ErrDisk, and of entries that can't be applied.
 func ForceNewCluster(o ForceOptions) error {
-	owner, _, err := store.Whose(o.FS, o.Dir)
+	owner, _, err := datadir.Whose(o.FS, o.Dir)
 	if err != nil {
 		return err
 	}
-	d, err := store.Open(store.Options{Dir: o.Dir, FS: o.FS, Node: owner.Node, SafetyOff: owner.SafetyOff})
+	d, err := datadir.Open(datadir.Options{Dir: o.Dir, FS: o.FS, Node: owner.Node, SafetyOff: owner.SafetyOff})
 	if err != nil {
 		return err
 	}
@@ -154,20 +158,20 @@ func ForceNewCluster(o ForceOptions) error {
 	if s.skips, err = d.Skips(); err != nil {
 		return err
 	}
-	return d.Renew(store.Renewal{
+	return d.Renew(datadir.Renewal{
 		Cluster: o.Cluster, History: o.History, Index: s.Last, Term: s.Term, Fresh: s.fresh, Segment: s.in.Log.LastSegment + 1,
 		// Nobody else is there who could know of a vote that this node has forgotten.
-		Hard: store.HardState{Term: max(s.Term, s.in.Log.State.Term)},
-	}, store.LogOptions{Group: group}, store.StateOptions{Group: group}, s.bring)
+		Hard: wal.HardState{Term: max(s.Term, s.in.Log.State.Term)},
+	}, wal.LogOptions{Group: group}, kv.StateOptions{Group: group}, s.bring)
 }
 
 // bring applies what the state lacks. Changes of the configuration are passed over: the new history has its own.
-func (s *survivor) bring(to *store.State) error {
+func (s *survivor) bring(to *kv.State) error {
 	m, err := loadMachine(to)
 	if err != nil {
 		return err
 	}
-	batch := new(store.Batch)
+	batch := new(kv.Batch)
 	for _, p := range s.in.Log.Pieces {
 		for at := to.AppliedIndex(); at < s.Last && p.First() <= at+1 && at < p.Last(); at = to.AppliedIndex() {
 			entries, err := p.Entries(nil, at+1, min(p.Last(), s.Last)+1, groupBytes)
@@ -188,11 +192,11 @@ func (s *survivor) bring(to *store.State) error {
 }
 
 // bringEntry applies an entry, for its changes alone, or passes over it, where the directory says so.
-func (s *survivor) bringEntry(m machine, e *store.Entry, batch *store.Batch) error {
+func (s *survivor) bringEntry(m machine, e *wal.Entry, batch *kv.Batch) error {
 	if e.Type != 0 || len(e.Data) == 0 {
 		return nil
 	}
-	if slices.Contains(s.skips, store.Skip{Index: e.Index, Term: e.Term}) {
+	if slices.Contains(s.skips, datadir.Skip{Index: e.Index, Term: e.Term}) {
 		return m.Skip(e.Index, e.Data, batch)
 	}
 	_, err := guarded(m, e.Index, e.Term, e.Data, batch, nil)

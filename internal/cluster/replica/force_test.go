@@ -9,17 +9,22 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // lostCluster is a cluster of three that has lost two nodes: it returns what is left, whose last entries are only in its log.
-func lostCluster(t *testing.T) (files store.FS, dir string, survivor command.NodeID, session command.SessionID) {
+func lostCluster(t *testing.T) (files fsys.FS, dir string, survivor command.NodeID, session command.SessionID) {
 	t.Helper()
 	boxes := map[command.NodeID]*effects{}
-	disks := map[command.NodeID]store.FS{}
+	disks := map[command.NodeID]fsys.FS{}
 	c := newCluster(t, 3, func(o *Options) {
 		realMachine(o)
-		boxes[o.Node], disks[o.Node] = &effects{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}, store.NewMemFS()
+		boxes[o.Node], disks[o.Node] = &effects{
+			make(chan command.Effect, 1000),
+			make(chan command.Epoch, 10),
+		}, testdisk.NewMemFS()
 		o.Mailbox, o.FS, o.Limits.SegmentBytes = boxes[o.Node], disks[o.Node], 64<<10
 	})
 	l := c.leader()
@@ -110,23 +115,23 @@ func TestForceFromDamage(t *testing.T) {
 			t.Errorf("%s: afterwards %+v, %v", name, after, err)
 		}
 	}
-	if _, err := Foresee(store.NewMemFS(), dir); !errors.Is(err, store.ErrNothing) {
+	if _, err := Foresee(testdisk.NewMemFS(), dir); !errors.Is(err, datadir.ErrNothing) {
 		t.Errorf("nothing there: %v", err)
 	}
 }
 
 // spoilt is a copy of a directory in which a bit of the log or of the list of tables is another.
-func spoilt(t *testing.T, files store.FS, dir, part string) (store.FS, *Forecast) {
+func spoilt(t *testing.T, files fsys.FS, dir, part string) (fsys.FS, *Forecast) {
 	t.Helper()
 	names, err := files.List(dir + "/" + part)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for seed := range uint64(500) {
-		copied := store.CrashFS(files, 1, 100)
+		copied := testdisk.CrashFS(files, 1, 100)
 		for _, name := range names {
 			if strings.HasPrefix(name, "MANIFEST") || name == "0000000000000001.seg" {
-				if _, err := store.FlipBit(copied, dir+"/"+part+"/"+name, rand.New(rand.NewPCG(seed, 1))); err != nil {
+				if _, err := testdisk.FlipBit(copied, dir+"/"+part+"/"+name, rand.New(rand.NewPCG(seed, 1))); err != nil {
 					t.Fatal(err)
 				}
 			}

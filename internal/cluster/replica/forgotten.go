@@ -5,7 +5,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 )
 
 // forgotten is an error where a leader's message shows that this node has acknowledged
@@ -31,5 +31,5 @@ func (c *core) acknowledged(index, by uint64) error {
 	}
 	return fmt.Errorf("%w: this node acknowledged entry %d, according to node %d, but its log ends at %d: "+
 		"the disk lost synced data, or an older copy was restored; "+
-		"it must not vote until it has fetched those entries from a leader", store.ErrCorrupt, index, by, last)
+		"it must not vote until it has fetched those entries from a leader", storage.ErrCorrupt, index, by, last)
 }

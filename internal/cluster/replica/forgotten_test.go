@@ -7,7 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // C14: a node that has forgotten what it had acknowledged finds out from a leader as well that has heard nothing of it since its
@@ -17,7 +18,7 @@ func TestForgottenUnderANewLeader(t *testing.T) {
 	w.ready()
 	leader := w.leader()
 	f, third := w.nodes[leader.id%3], w.nodes[(leader.id+1)%3]
-	old := store.CrashFS(f.files, 0, 100)
+	old := testdisk.CrashFS(f.files, 0, 100)
 	for i := range 20 {
 		w.create(leader, fmt.Sprint("queue ", i))
 	}
@@ -31,7 +32,7 @@ func TestForgottenUnderANewLeader(t *testing.T) {
 	w.until("another leads", func() bool { return third.Status().Role == roleLeader })
 	f.start()
 	w.until("it finds out", func() bool { return f.ended != nil })
-	if !errors.Is(f.ended, store.ErrCorrupt) || !strings.Contains(f.ended.Error(), "this node acknowledged entry") {
+	if !errors.Is(f.ended, storage.ErrCorrupt) || !strings.Contains(f.ended.Error(), "this node acknowledged entry") {
 		t.Errorf("it ends with %v", f.ended)
 	}
 }

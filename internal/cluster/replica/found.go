@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 )
 
 // askPause is the pause between two rounds of the bootstrap question.
@@ -214,7 +214,7 @@ func (r *Replica) checkRestored(stamp peer.Stamp) error {
 	}
 	if listed := r.listed(); !slices.Equal(listed, stamp.Voters) {
 		return fmt.Errorf("%w: %s was restored for the nodes %v, the peer list names %v; give the same list, or restore for this one",
-			store.ErrForeign, r.opts.Dir, stamp.Voters, listed)
+			storage.ErrForeign, r.opts.Dir, stamp.Voters, listed)
 	}
 	return nil
 }
@@ -227,12 +227,13 @@ func (r *Replica) checkVoters() error {
 		return err
 	}
 	if founded == nil {
-		return fmt.Errorf("%w: %s names a cluster, but its list of nodes is missing; put the file VOTERS back", store.ErrCorrupt, r.opts.Dir)
+		return fmt.Errorf("%w: %s names a cluster, but its list of nodes is missing; put the file VOTERS back",
+			storage.ErrCorrupt, r.opts.Dir)
 	}
 	if listed := r.listed(); len(listed) > 1 && !slices.Equal(founded, listed) {
 		return fmt.Errorf(
 			"%w: %s was bootstrapped with the nodes %v, the peer list names %v; give the same list, or none",
-			store.ErrForeign, r.opts.Dir, founded, listed)
+			storage.ErrForeign, r.opts.Dir, founded, listed)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ const (
 )
 
 // init makes the raft node over the log. Stream ids rise from stream on.
-func (c *core) init(s *storage, stream uint64) error {
+func (c *core) init(s *raftStorage, stream uint64) error {
 	c.packer = newPacker()
 	c.packer.commit = c.commit
 	c.epochs = newEpochs()
@@ -61,7 +61,7 @@ func (c *core) init(s *storage, stream uint64) error {
 
 // lastStamp finds the stamps of the newest entry in the log, which the next leader's must
 // not be lower than.
-func (c *core) lastStamp(s *storage) error {
+func (c *core) lastStamp(s *raftStorage) error {
 	for i, n := s.start.Last, 0; i >= s.start.First && i > 0 && n < 100; i, n = i-1, n+1 {
 		entries, err := s.Entries(i, i+1, 0)
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 // grown is a cluster whose nodes come and go.
@@ -30,7 +30,7 @@ func newGrown(t *testing.T, size int, opts func(*Options)) *grown {
 		o.Name = fmt.Sprintf("n%d", o.Node)
 		o.Addresses = command.Addresses{Peer: g.peers[o.Node], AMQP: "amqp"}
 		// A founder is given the list at the first start; afterwards, and who joins, only its own address.
-		if empty, err := store.Empty(nil, o.Dir); err == nil && empty {
+		if empty, err := datadir.Empty(nil, o.Dir); err == nil && empty {
 			o.Peers = g.founders
 		} else {
 			o.Peers = nil
@@ -100,7 +100,7 @@ func (g *grown) admit(replace command.NodeID) command.NodeID {
 	}
 	id := command.NodeID(e.Number)
 	g.place(id)
-	d, err := store.Open(store.Options{Dir: g.dirs[id], Node: uint64(id)})
+	d, err := datadir.Open(datadir.Options{Dir: g.dirs[id], Node: uint64(id)})
 	if err != nil {
 		g.t.Fatal(err)
 	}

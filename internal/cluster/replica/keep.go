@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -32,7 +32,7 @@ func (s *steps) keep(now time.Duration) error {
 	if now >= s.reclaimAt && s.jobEnded.Swap(false) {
 		// Pebble gives back what a purge has deleted when the deletion is on disk, not before.
 		s.reclaimAt = now + reclaimEvery
-		if err := s.state.Flush(); err != nil && !errors.Is(err, store.ErrFull) {
+		if err := s.state.Flush(); err != nil && !errors.Is(err, storage.ErrFull) {
 			return err
 		}
 	}
@@ -63,7 +63,7 @@ func (s *steps) keep(now time.Duration) error {
 	}
 	if size > flushAt && durable+1 < cut || applied > durable+flushEntries {
 		s.kept = 0 // the next step cuts
-		if err := s.state.Flush(); !errors.Is(err, store.ErrFull) {
+		if err := s.state.Flush(); !errors.Is(err, storage.ErrFull) {
 			return err
 		}
 	}

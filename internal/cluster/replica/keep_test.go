@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // keptLog is a log of 1,000 entries of 10 bytes, of which the first are cut.
@@ -14,10 +14,10 @@ type keptLog struct {
 	first uint64
 }
 
-func (l *keptLog) FirstIndex() uint64          { return l.first }
-func (l *keptLog) SizeBytes() int64            { return 10 * int64(1001-l.first) }
-func (l *keptLog) Suffix(bytes int64) uint64   { return max(l.first, 1001-uint64(bytes/10)) }
-func (l *keptLog) Append(a store.Append) error { panic(a) }
+func (l *keptLog) FirstIndex() uint64        { return l.first }
+func (l *keptLog) SizeBytes() int64          { return 10 * int64(1001-l.first) }
+func (l *keptLog) Suffix(bytes int64) uint64 { return max(l.first, 1001-uint64(bytes/10)) }
+func (l *keptLog) Append(a wal.Append) error { panic(a) }
 
 // keptState is a state that has flushed some of what it has applied.
 type keptState struct {

@@ -6,27 +6,32 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // What raft has had written since a commit index was learned stays: a later term, a vote, and other entries, of which the index says nothing.
 func TestRaiseBehindAppends(t *testing.T) {
 	for name, replaced := range map[string]bool{"a vote": false, "a vote and another entry": true} {
 		t.Run(name, func(t *testing.T) {
-			d, err := store.Open(store.Options{Dir: "/data", FS: store.NewMemFS(), Node: 1})
+			d, err := datadir.Open(datadir.Options{Dir: "/data", FS: testdisk.NewMemFS(), Node: 1})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer d.Close()
-			log, err := d.OpenLog(store.LogOptions{SegmentBytes: 32 << 10})
+			log, err := d.OpenLog(wal.LogOptions{SegmentBytes: 32 << 10})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer log.Close()
-			if err := log.Append(store.Append{State: store.HardState{Term: 7}, Entries: []store.Entry{{Index: 1, Term: 7}}}); err != nil {
+			if err := log.Append(wal.Append{
+				State:   wal.HardState{Term: 7},
+				Entries: []wal.Entry{{Index: 1, Term: 7}},
+			}); err != nil {
 				t.Fatal(err)
 			}
-			vote, want := &pb.Message{Term: new(uint64(8)), Vote: new(uint64(2))}, store.HardState{Term: 8, Vote: 2, Commit: 1}
+			vote, want := &pb.Message{Term: new(uint64(8)), Vote: new(uint64(2))}, wal.HardState{Term: 8, Vote: 2, Commit: 1}
 			if replaced {
 				vote.Entries, want.Commit = []*pb.Entry{{Index: new(uint64(1)), Term: new(uint64(8))}}, 0
 			}

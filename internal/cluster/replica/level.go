@@ -9,7 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 )
 
 // entry applies one entry to the machine, or passes over it.
@@ -96,10 +96,10 @@ func (a *applier) differs(effects []command.Effect) error {
 		case e.Count == 0:
 			return fmt.Errorf("%w: %w after entry %d, and no two nodes agree: there is no way to tell which is "+
 				"right, so all have stopped participating; restore a backup, "+
-				"or stop them and choose one with \"oncemq recover --force-new-cluster\"", store.ErrCorrupt, ErrDiffers,
+				"or stop them and choose one with \"oncemq recover --force-new-cluster\"", storage.ErrCorrupt, ErrDiffers,
 				e.Number)
 		default:
-			return fmt.Errorf("%w: %w from that of %d others after entry %d", store.ErrCorrupt, ErrDiffers, e.Count, e.Number)
+			return fmt.Errorf("%w: %w from that of %d others after entry %d", storage.ErrCorrupt, ErrDiffers, e.Count, e.Number)
 		}
 	}
 	return nil

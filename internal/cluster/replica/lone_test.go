@@ -7,7 +7,11 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // nobody is the mailbox of a node without clients.
@@ -25,7 +29,7 @@ type lone struct {
 	end func()
 }
 
-func newLone(t *testing.T, files store.FS) *lone {
+func newLone(t *testing.T, files fsys.FS) *lone {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -33,11 +37,11 @@ func newLone(t *testing.T, files store.FS) *lone {
 			t.Fatal(err)
 		}
 	}
-	d, err := store.Open(store.Options{Dir: "/data", FS: files, Node: 1})
+	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: files, Node: 1})
 	must(err)
-	log, err := d.OpenLog(store.LogOptions{SegmentBytes: 32 << 10})
+	log, err := d.OpenLog(wal.LogOptions{SegmentBytes: 32 << 10})
 	must(err)
-	disk, err := d.OpenState(store.StateOptions{SpillInApply: true})
+	disk, err := d.OpenState(kv.StateOptions{SpillInApply: true})
 	must(err)
 	s, err := NewStepper(StepOptions{
 		Node: 1, Voters: []command.NodeID{1}, Cluster: [16]byte{7}, Log: log, State: disk, Mailbox: nobody{},
@@ -68,7 +72,7 @@ func (l *lone) until(what string, ok func() bool) {
 // append only. A barrier must not be answered from that (C16).
 func TestBarrierOfALoneNodeThatStarts(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1)
-	files := store.NewMemFS()
+	files := testdisk.NewMemFS()
 	first := newLone(t, files)
 	first.until("an epoch", func() bool { return first.Ready() == nil })
 	answered := false

@@ -10,7 +10,8 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // changing is a stepped cluster whose nodes crash at any time while others take their places.
@@ -28,7 +29,7 @@ func (n *steppedNode) change() bool {
 	applied, last := n.state.AppliedIndex(), n.log.LastIndex()
 	entries, err := n.log.Entries(nil, max(applied+1, n.log.FirstIndex()), last+1, 1<<20)
 	n.must(err)
-	return slices.ContainsFunc(entries, func(e store.Entry) bool { return pb.EntryType(e.Type) == pb.EntryConfChangeV2 })
+	return slices.ContainsFunc(entries, func(e wal.Entry) bool { return pb.EntryType(e.Type) == pb.EntryConfChangeV2 })
 }
 
 // chaos is what may happen in a millisecond; two nodes are down at most.
@@ -106,7 +107,7 @@ func (c *changing) replace(old uint64, voters []command.NodeID) []command.NodeID
 		c.t.Fatalf("%+v %+v", e, e.Refusal)
 	}
 	c.budget = 4
-	n := &steppedNode{w: c.stepped, id: e.Number, files: store.NewMemFS()}
+	n := &steppedNode{w: c.stepped, id: e.Number, files: testdisk.NewMemFS()}
 	c.nodes = append(c.nodes, n)
 	n.start()
 	for i := range voters {

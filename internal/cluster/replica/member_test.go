@@ -171,7 +171,7 @@ func TestConfigurationIsRafts(t *testing.T) {
 	step := func(auto pb.ConfChangeTransition, changes ...*pb.ConfChangeSingle) {
 		t.Helper()
 		change := &pb.ConfChangeV2{Transition: auto.Enum(), Changes: changes}
-		storage := &storage{conf: config}
+		storage := &raftStorage{conf: config}
 		n := rawNode(t, storage)
 		want := configurationOf(n.ApplyConfChange(change))
 		got, err := changed(config, change)
@@ -202,7 +202,7 @@ func TestConfigurationIsRafts(t *testing.T) {
 }
 
 // rawNode is a raft over an empty log with that configuration.
-func rawNode(t *testing.T, s *storage) *raft.RawNode {
+func rawNode(t *testing.T, s *raftStorage) *raft.RawNode {
 	t.Helper()
 	memory := raft.NewMemoryStorage()
 	n, err := raft.NewRawNode(&raft.Config{
@@ -217,7 +217,7 @@ func rawNode(t *testing.T, s *storage) *raft.RawNode {
 
 type onlyConf struct {
 	*raft.MemoryStorage
-	conf *storage
+	conf *raftStorage
 }
 
 func (o onlyConf) InitialState() (*pb.HardState, *pb.ConfState, error) {

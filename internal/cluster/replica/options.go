@@ -8,7 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
 // Mailbox receives what applied entries mean for this node's connections. All methods
@@ -43,7 +43,7 @@ type Options struct {
 	Addresses command.Addresses
 	// Dir is the data directory, in FS (nil: the operating system's).
 	Dir string
-	FS  store.FS
+	FS  fsys.FS
 	// Activity answers another node's [Replica.AskActivity]; nil refuses. It is called by several goroutines.
 	Activity func(ctx context.Context, list string) ([]byte, error)
 	// SafetyOff answers before replication and fsync (safety.go); for the demo only. It

@@ -10,7 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 )
 
 func realMachine(o *Options) { o.testMachine = nil }
@@ -170,7 +170,7 @@ func TestFailedWriteEndsTheNode(t *testing.T) {
 		o.Fatal = func(err error) { fatal <- err }
 		o.testFault = func() error {
 			if broken.Load() {
-				return store.ErrDisk
+				return storage.ErrDisk
 			}
 			return nil
 		}
@@ -182,10 +182,10 @@ func TestFailedWriteEndsTheNode(t *testing.T) {
 	if !errors.Is(err, ErrEpochEnded) && !errors.Is(err, ErrClosed) {
 		t.Errorf("Write: %v", err)
 	}
-	if got := <-fatal; !errors.Is(got, store.ErrDisk) || m.Live() == nil {
+	if got := <-fatal; !errors.Is(got, storage.ErrDisk) || m.Live() == nil {
 		t.Errorf("Fatal: %v, Live: %v", got, m.Live())
 	}
-	if err := <-m.ran; !errors.Is(err, store.ErrDisk) {
+	if err := <-m.ran; !errors.Is(err, storage.ErrDisk) {
 		t.Errorf("Run: %v", err)
 	}
 	if got, _, _ := m.box.counts(); got != 1 {

@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
 // A node whose directory is damaged recovers from the others (C14): it doesn't vote, serve or speak raft, and deletes nothing; it
 // asks and fetches until it has what it needs, and ends with ErrInstalled as a node does that was too far behind: the next Open
-// installs it, or finds what was mended, and only a new generation takes the mark off the directory. What a node needs is said at store.Loss.
+// installs it, or finds what was mended, and only a new generation takes the mark off the directory. What a node needs
+// is said at storage.Loss.
 
 const (
 	// askAgain is the pause between two questions to the same nodes; up to maxAskAgain behind what has failed.
@@ -40,7 +42,7 @@ func (r *Replica) openDamaged(err error) error {
 	if err == nil {
 		err = r.dir.Why()
 	}
-	damage := store.LossOf(err)
+	damage := storage.LossOf(err)
 	if damage == 0 || !r.mayRecover() {
 		return err
 	}
@@ -73,7 +75,7 @@ func (r *Replica) closeDisk() (err error) {
 // damaged ends a running replica whose directory turned out to be damaged; the next Open recovers it. It reports false where that
 // isn't possible, or the error is about something else.
 func (r *Replica) damaged(err error) bool {
-	damage := store.LossOf(err)
+	damage := storage.LossOf(err)
 	switch {
 	case damage == 0:
 		return false
@@ -115,7 +117,7 @@ func (r *Replica) recoverLoop(stop <-chan struct{}) {
 	}
 	r.resume(ctx)
 	said, led, rest := time.Time{}, time.Now(), askAgain
-	if r.dir.Loss()&store.LostPromise == 0 && ctx.Err() == nil {
+	if r.dir.Loss()&storage.LostPromise == 0 && ctx.Err() == nil {
 		if err := r.mendAlone(); err != nil {
 			r.logger.Warn("the intact data in the directory isn't enough to repair it", "event", "disk.recovering",
 				"error", err)
@@ -241,8 +243,8 @@ const maxAnswer = 1 << 10
 // fetchConfirmed fetches a confirmed checkpoint, and ends the replica so that the next Open installs it.
 func (r *Replica) fetchConfirmed(ctx context.Context, c Confirmation) error {
 	r.logger.Info("a leader has confirmed a checkpoint to recover with", "event", "disk.recovering", "leader", c.Leader, "term", c.Term, "entry", c.Offer.Index)
-	confirmed := store.Confirmed{ID: c.Offer.ID, Term: c.Term, Leader: c.Leader}
-	if err := r.fetch(ctx, &c.Offer, func(f *store.Fetch) error { return f.Confirm(confirmed) }); err != nil {
+	confirmed := datadir.Confirmed{ID: c.Offer.ID, Term: c.Term, Leader: c.Leader}
+	if err := r.fetch(ctx, &c.Offer, func(f *datadir.Fetch) error { return f.Confirm(confirmed) }); err != nil {
 		return fmt.Errorf("fetching the checkpoint of node %d: %w", c.Offer.Node, err)
 	}
 	r.logger.Info("a checkpoint was fetched; reopening to install it", "event", "snapshot.progress", "entry",

@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/repair"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// A node whose directory has lost no promise, as store.Salvage finds, needs no leader: what is missing are ranges of its log, which any node's log
-// or what is left of one gives, and a state, which any node's is. So two nodes that are damaged in different places, or all three, make each
-// other whole. A leader that is there is asked first, since what it sends is newer.
+// A node whose directory has lost no promise, as repair.Salvage finds, needs no leader: what is missing are ranges of
+// its log, which any node's log or what is left of one gives, and a state, which any node's is. So two nodes that are
+// damaged in different places, or all three, make each other whole. A leader that is there is asked first, since what
+// it sends is newer.
 
 // leaderless reports that nobody has led for long enough, since led: longer than an election takes.
 func (r *Replica) leaderless(led time.Time) bool {
@@ -19,7 +22,7 @@ func (r *Replica) leaderless(led time.Time) bool {
 }
 
 // salvageDir looks into the directory, once, and again behind a mend that failed. What it has found others may fetch.
-func (r *Replica) salvageDir() (*store.Salvage, error) {
+func (r *Replica) salvageDir() (*repair.Salvage, error) {
 	s := &r.salvaged
 	s.mu.RLock()
 	found := s.found
@@ -31,7 +34,7 @@ func (r *Replica) salvageDir() (*store.Salvage, error) {
 		return nil, err
 	}
 	began := time.Now()
-	found, err := r.dir.Salvage(group, r.readable)
+	found, err := repair.Open(r.dir, group, r.readable)
 	if err != nil {
 		return nil, fmt.Errorf("scanning for intact data: %w", err)
 	}
@@ -44,7 +47,7 @@ func (r *Replica) salvageDir() (*store.Salvage, error) {
 }
 
 // readable looks whether a state can be loaded as a start would.
-func (r *Replica) readable(in *store.State) error {
+func (r *Replica) readable(in *kv.State) error {
 	if r.opts.testMachine != nil {
 		return nil
 	}
@@ -62,8 +65,8 @@ func (r *Replica) mendAlone() error {
 }
 
 // mend makes the directory whole, if everything for that is there, and ends the replica.
-func (r *Replica) mend(s *store.Salvage) error {
-	done, err := s.Mend(store.LogOptions{Group: group, SegmentBytes: r.opts.Limits.SegmentBytes})
+func (r *Replica) mend(s *repair.Salvage) error {
+	done, err := s.Mend(wal.LogOptions{Group: group, SegmentBytes: r.opts.Limits.SegmentBytes})
 	if err != nil {
 		return errors.Join(err, r.salvaged.close()) // what could be read may be damaged by now
 	}
@@ -104,7 +107,7 @@ func (r *Replica) mendWithOthers(ctx context.Context) error {
 }
 
 // offerSalvaged makes a checkpoint of the state of a node that recovers, if another node has asked for one.
-func (r *Replica) offerSalvaged(s *store.Salvage) {
+func (r *Replica) offerSalvaged(s *repair.Salvage) {
 	v := &r.salvaged
 	v.mu.Lock()
 	wanted := v.wanted && v.made == nil
@@ -126,7 +129,7 @@ func (r *Replica) offerSalvaged(s *store.Salvage) {
 }
 
 // fetchEntries asks for entries until the log goes down to entry floor, or nobody has more.
-func (r *Replica) fetchEntries(ctx context.Context, s *store.Salvage, floor uint64) error {
+func (r *Replica) fetchEntries(ctx context.Context, s *repair.Salvage, floor uint64) error {
 	var failed error
 	for more := true; more && ctx.Err() == nil; {
 		more = false
@@ -155,8 +158,8 @@ func (r *Replica) fetchEntries(ctx context.Context, s *store.Salvage, floor uint
 var errNotHere = errors.New("the node doesn't have all of it")
 
 // fetchStretch asks one node for entries.
-func (r *Replica) fetchStretch(ctx context.Context, s *store.Salvage, node uint64, q store.StretchQuery) error {
-	answer, err := r.question(ctx, node, appendStretchQuery(nil, q), store.MaxStretchBytes)
+func (r *Replica) fetchStretch(ctx context.Context, s *repair.Salvage, node uint64, q wal.StretchQuery) error {
+	answer, err := r.question(ctx, node, appendStretchQuery(nil, q), wal.MaxStretchBytes)
 	if err != nil {
 		return err
 	}
@@ -176,7 +179,7 @@ func (r *Replica) fetchStretch(ctx context.Context, s *store.Salvage, node uint6
 }
 
 // fetchState fetches a checkpoint that the log follows on, of any node. Where nobody has one it returns how far the newest state goes that there is.
-func (r *Replica) fetchState(ctx context.Context, s *store.Salvage) (has uint64, err error) {
+func (r *Replica) fetchState(ctx context.Context, s *repair.Salvage) (has uint64, err error) {
 	for _, id := range r.elsewhere() {
 		var a checkpointAnswer
 		answer, e := r.question(ctx, id, appendCheckpointQuery(nil, s.Needs()), maxAnswer)

@@ -12,7 +12,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // allComeBack starts nodes and opens them again, as package node does, until they are ready; it returns how often each had recovered.
@@ -49,7 +50,7 @@ func (c *cluster) loseState(id command.NodeID) { c.remove(c.files(id, "state")[0
 // loseBatch damages the directory of a node that isn't running: an append in the segment that lies so far before the last one, or further before
 // it, so that no entry is lost that another node has lost too. How many entries an append has depends on the machine's load, and a segment's
 // number says nothing about another node's.
-func (c *cluster) loseBatch(lost []store.Range, id command.NodeID, before int) []store.Range {
+func (c *cluster) loseBatch(lost []wal.Range, id command.NodeID, before int) []wal.Range {
 	c.t.Helper()
 	begun := slices.DeleteFunc(c.files(id, "log/*.seg"), func(path string) bool {
 		begun := false
@@ -63,7 +64,7 @@ func (c *cluster) loseBatch(lost []store.Range, id command.NodeID, before int) [
 	for i := len(begun) - 1 - before; i > 0; i-- {
 		flip := func() { c.change(begun[i], func(b []byte) []byte { b[4096+60] ^= 1; return b }) }
 		flip()
-		if missing := c.missing(id); missing.First <= missing.Last && !slices.ContainsFunc(lost, func(r store.Range) bool {
+		if missing := c.missing(id); missing.First <= missing.Last && !slices.ContainsFunc(lost, func(r wal.Range) bool {
 			return missing.First <= r.Last && r.First <= missing.Last
 		}) {
 			return append(lost, missing)
@@ -75,9 +76,9 @@ func (c *cluster) loseBatch(lost []store.Range, id command.NodeID, before int) [
 }
 
 // missing is the range of entries that is lost within the log of a node that isn't running.
-func (c *cluster) missing(id command.NodeID) store.Range {
+func (c *cluster) missing(id command.NodeID) wal.Range {
 	c.t.Helper()
-	in, err := store.Inspect(store.InspectOptions{Dir: c.dirs[id], Group: group})
+	in, err := datadir.Inspect(datadir.InspectOptions{Dir: c.dirs[id], Group: group})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -85,7 +86,7 @@ func (c *cluster) missing(id command.NodeID) store.Range {
 	if missing := in.Log.Missing(); len(missing) == 1 && !in.Log.TailLost && in.Log.StateSound {
 		return missing[0]
 	}
-	return store.Range{First: 1}
+	return wal.Range{First: 1}
 }
 
 // TestRecoverWithoutLeader: two of three nodes that are damaged at the same time, and all three in different places, become whole by what the
@@ -127,7 +128,7 @@ func TestRecoverWithoutLeader(t *testing.T) {
 		{"all three", func() {
 			c.loseState(1)
 			c.loseState(2)
-			var lost []store.Range
+			var lost []wal.Range
 			for i, id := range []command.NodeID{3, 2, 1} {
 				lost = c.loseBatch(lost, id, 1+i)
 			}
@@ -214,7 +215,7 @@ func TestRecoverAnswers(t *testing.T) {
 			t.Errorf("%x: %v", b, err)
 		}
 	}
-	if _, _, err := decodeStretchAnswer([]byte{answerOffer, 1}); !errors.Is(err, store.ErrStretch) {
+	if _, _, err := decodeStretchAnswer([]byte{answerOffer, 1}); !errors.Is(err, wal.ErrStretch) {
 		t.Errorf("half an answer: %v", err)
 	}
 	if _, ok, err := decodeStretchAnswer([]byte{answerElsewhere}); ok || err != nil {

@@ -8,16 +8,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/repair"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // salvage is what a node that recovers has read of its own damaged directory. It answers other nodes from it: a mend needs sound bytes, not
 // a sound node.
 type salvage struct {
 	mu     sync.RWMutex
-	found  *store.Salvage // guarded by mu: read-locked while somebody reads from it
-	wanted bool           // a checkpoint is asked for; guarded by mu
-	made   *Offer         // guarded by mu
+	found  *repair.Salvage // guarded by mu: read-locked while somebody reads from it
+	wanted bool            // a checkpoint is asked for; guarded by mu
+	made   *Offer          // guarded by mu
 }
 
 // close closes what was found, if anything was.
@@ -63,7 +64,7 @@ func (r *Replica) answer(from uint64, question []byte) ([]byte, error) {
 		a := r.checkpointFor(least)
 		return a.appendTo(nil), nil
 	case queryStretch:
-		s := store.StretchQuery{Lowest: q.uint(), Last: q.uint(), Anchor: q.uint()}
+		s := wal.StretchQuery{Lowest: q.uint(), Last: q.uint(), Anchor: q.uint()}
 		if err := q.err("question"); err != nil {
 			return nil, err
 		}
@@ -126,8 +127,8 @@ func (s *salvage) offer(least uint64) checkpointAnswer {
 }
 
 // stretchFor answers a node that asks for entries.
-func (r *Replica) stretchFor(q store.StretchQuery) ([]byte, error) {
-	var s store.Stretch
+func (r *Replica) stretchFor(q wal.StretchQuery) ([]byte, error) {
+	var s wal.Stretch
 	var ok bool
 	var err error
 	if r.damage != nil {
@@ -137,7 +138,7 @@ func (r *Replica) stretchFor(q store.StretchQuery) ([]byte, error) {
 			return []byte{answerLater}, nil
 		}
 		s, ok, err = r.salvaged.found.Stretch(q)
-	} else if log, is := r.log.(*store.Log); is {
+	} else if log, is := r.log.(*wal.Log); is {
 		s, ok, err = log.Stretch(q)
 	}
 	if err != nil || !ok {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 )
 
 // comesBack starts a node and opens it again, as package node does, until it is ready: recovered is how often it was found
@@ -267,10 +267,10 @@ func TestRecoverFromDamagedLeader(t *testing.T) {
 // TestUnreadableMessage: who can't read a message has the node end.
 func TestUnreadableMessage(t *testing.T) {
 	s := &steps{state: unreadable{}, appends: newInbox[appendJob]()}
-	if _, err := s.Message(nil, 7, 1); !errors.Is(err, store.ErrCorrupt) {
+	if _, err := s.Message(nil, 7, 1); !errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("the message is there: %v", err)
 	}
-	if _, err := s.append(); !errors.Is(err, store.ErrCorrupt) {
+	if _, err := s.append(); !errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("the node goes on: %v", err)
 	}
 }
@@ -279,7 +279,7 @@ func TestUnreadableMessage(t *testing.T) {
 type unreadable struct{ State }
 
 func (unreadable) Get([]byte, []byte) ([]byte, bool, error) {
-	return nil, false, fmt.Errorf("%w: a block can't be read", store.ErrCorrupt)
+	return nil, false, fmt.Errorf("%w: a block can't be read", storage.ErrCorrupt)
 }
 
 // TestC14Recover: a node whose directory is damaged, in whichever place, comes back by itself with what the others have, as long as those are a

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // What a node that recovers asks of others, drawn in docs/format/peer.md.
@@ -118,7 +118,7 @@ func decodeCheckpointAnswer(b []byte) (a checkpointAnswer, err error) {
 }
 
 // appendStretchQuery asks for entries.
-func appendStretchQuery(dst []byte, q store.StretchQuery) []byte {
+func appendStretchQuery(dst []byte, q wal.StretchQuery) []byte {
 	dst = append(dst, queryStretch)
 	for _, v := range []uint64{q.Lowest, q.Last, q.Anchor} {
 		dst = binary.AppendUvarint(dst, v)
@@ -127,12 +127,12 @@ func appendStretchQuery(dst []byte, q store.StretchQuery) []byte {
 }
 
 // decodeStretchAnswer reads the answer: ok is false where the node hasn't all of it.
-func decodeStretchAnswer(b []byte) (s store.Stretch, ok bool, err error) {
+func decodeStretchAnswer(b []byte) (s wal.Stretch, ok bool, err error) {
 	switch {
 	case len(b) == 1 && (b[0] == answerElsewhere || b[0] == answerLater):
 		return s, false, nil
 	case len(b) > 0 && b[0] == answerOffer:
-		s, err = store.DecodeStretch(b[1:])
+		s, err = wal.DecodeStretch(b[1:])
 		return s, err == nil, err
 	}
 	return s, false, fmt.Errorf("%w: a malformed answer with entries", peer.ErrFrame)

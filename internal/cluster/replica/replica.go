@@ -13,7 +13,10 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // complainEvery is how often the same fault is logged.
@@ -24,8 +27,8 @@ const complainEvery = 10 * time.Second
 type Replica struct {
 	steps
 
-	dir   *store.Dir
-	files *store.State // steps.state
+	dir   *datadir.Dir
+	files *kv.State // steps.state
 	peers *peer.Network
 	shelf shelf // the checkpoint that others may fetch
 
@@ -54,7 +57,7 @@ type Replica struct {
 }
 
 // Open locks and checks the data directory, loads the state, and listens for peers; it
-// starts no goroutine and takes no part in the cluster yet. Errors: those of store.Open,
+// starts no goroutine and takes no part in the cluster yet. Errors: those of datadir.Open,
 // OpenLog, OpenState and Begin, and of the listener.
 func Open(opts Options) (*Replica, error) {
 	if err := opts.validate(); err != nil {
@@ -105,18 +108,18 @@ func (o *Options) validate() error {
 // hasOthers says that there are nodes to recover from where the stamp can't be read: those of the list, or where there is none, those that the
 // directory names.
 func (o *Options) hasOthers() bool {
-	return !o.SafetyOff && (len(o.Peers) > 1 || len(o.Peers) == 0 && store.KnowsOthers(o.FS, o.Dir, uint64(o.Node)))
+	return !o.SafetyOff && (len(o.Peers) > 1 || len(o.Peers) == 0 && datadir.KnowsOthers(o.FS, o.Dir, uint64(o.Node)))
 }
 
 // openFiles opens directory, log and state, and loads the machine.
 func (r *Replica) openFiles() (err error) {
 	o := &r.opts
-	if r.dir, err = store.Open(store.Options{
+	if r.dir, err = datadir.Open(datadir.Options{
 		Dir: o.Dir, FS: o.FS, Node: uint64(o.Node), SafetyOff: o.SafetyOff, CheckLevel: command.CheckLevel, Recover: o.hasOthers(),
 	}); err != nil {
 		return err
 	}
-	logOptions := store.LogOptions{Group: group, SegmentBytes: o.Limits.SegmentBytes}
+	logOptions := wal.LogOptions{Group: group, SegmentBytes: o.Limits.SegmentBytes}
 	r.openRoom()
 	installed, err := r.dir.Install(logOptions)
 	if err != nil {
@@ -129,13 +132,7 @@ func (r *Replica) openFiles() (err error) {
 			return err
 		}
 	}
-	if total, _ := r.dir.DiskBytes(); total > 0 {
-		for _, limit := range []*int64{&o.Limits.RetainBytes, &o.Limits.HoldBytes} {
-			if *limit == maxRetainBytes {
-				*limit = min(*limit, int64(total/5))
-			}
-		}
-	}
+	r.fitRetention()
 	if r.dir.Loss() != 0 {
 		return nil
 	}
@@ -145,7 +142,10 @@ func (r *Replica) openFiles() (err error) {
 	}
 	r.log = log
 	log.Tight(r.meter.level != command.RoomOK)
-	stateOptions := store.StateOptions{Group: group, Fatal: r.fail, Wait: r.awaitRoom, CacheBytes: o.Limits.CacheBytes, MemTableBytes: o.Limits.MemTableBytes}
+	stateOptions := kv.StateOptions{
+		Group: group, Fatal: r.fail, Wait: r.awaitRoom, CacheBytes: o.Limits.CacheBytes,
+		MemTableBytes: o.Limits.MemTableBytes,
+	}
 	if o.SafetyOff {
 		stateOptions.MemTableBytes = memTableSafetyOff
 	}
@@ -166,6 +166,17 @@ func (r *Replica) openFiles() (err error) {
 		return r.dir.SetLevel(r.decides.Level()) // a checkpoint may have brought another
 	}
 	return nil
+}
+
+// fitRetention lowers the default limits of the retained log to a fifth of the disk.
+func (r *Replica) fitRetention() {
+	if total, _ := r.dir.DiskBytes(); total > 0 {
+		for _, limit := range []*int64{&r.opts.Limits.RetainBytes, &r.opts.Limits.HoldBytes} {
+			if *limit == maxRetainBytes {
+				*limit = min(*limit, int64(total/5))
+			}
+		}
+	}
 }
 
 func (r *Replica) listen() (err error) {
@@ -224,7 +235,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		r.home.end() // nobody answers these any more
 	}
 	if r.flush.Load() && r.failure.Load() == nil && r.damage == nil {
-		if r.closeErr = r.state.Flush(); errors.Is(r.closeErr, store.ErrFull) {
+		if r.closeErr = r.state.Flush(); errors.Is(r.closeErr, storage.ErrFull) {
 			r.closeErr = nil // it comes again from the log
 		}
 	}

@@ -14,7 +14,8 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // A lone node is a cluster of one: the same path.
@@ -400,7 +401,7 @@ func TestOldCopyEndsTheNode(t *testing.T) {
 	c.kill(f.id)
 	c.dirs[f.id] = old
 	m := c.start(f.id)
-	if err := <-m.ran; !errors.Is(err, store.ErrCorrupt) || !strings.Contains(err.Error(),
+	if err := <-m.ran; !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(),
 		"this node acknowledged entry") {
 		t.Errorf("Run: %v, want ErrCorrupt", err)
 	}
@@ -452,7 +453,7 @@ func TestOtherPeers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Run(t.Context()); !errors.Is(err, store.ErrForeign) {
+	if err := r.Run(t.Context()); !errors.Is(err, storage.ErrForeign) {
 		t.Errorf("Run: %v, want ErrForeign", err)
 	}
 	c.opts = func(o *Options) {
@@ -537,7 +538,7 @@ func nodeDownNote(epoch command.Epoch) peer.Note {
 // whole, and so do the records behind it.
 func TestPartsOverBrokenStreams(t *testing.T) {
 	// In memory, because a busy disk can silence a node for long enough to end its epoch.
-	c := newCluster(t, 3, func(o *Options) { o.FS = store.NewMemFS() })
+	c := newCluster(t, 3, func(o *Options) { o.FS = testdisk.NewMemFS() })
 	m := c.follower()
 	done := make(chan error, 2)
 	large := body(strings.Repeat("large", 600_000))

@@ -10,13 +10,14 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// A node whose disk is full doesn't end. What is to be written waits until there is room (appender, store.StateOptions.Wait), leadership
-// goes to a node that has some, and all nodes are told; the leader makes a command of it, and state refuses what needs room once a majority
-// has none [8.5]. What frees room is written all the same: the reserve, a file, is given back for it. So is a node's memory told, for
-// the count against the smallest budget.
+// A node whose disk is full doesn't end. What is to be written waits until there is room (appender,
+// kv.StateOptions.Wait), leadership goes to a node that has some, and all nodes are told; the leader makes a command of
+// it, and state refuses what needs room once a majority has none [8.5]. What frees room is written all the same: the
+// reserve, a file, is given back for it. So is a node's memory told, for the count against the smallest budget.
 
 const (
 	// roomEvery is how often the room is measured, and told.
@@ -198,8 +199,8 @@ func (s *steps) roomFound(disk command.Room) { s.events.put(event{kind: evRoom, 
 
 // roomMeter measures the room on this node's disk. The room goroutine's, but for what is atomic.
 type roomMeter struct {
-	reserve *store.Reserve // nil: there is none
-	bytes   int64          // of the reserve: the measure of what is little
+	reserve *datadir.Reserve // nil: there is none
+	bytes   int64            // of the reserve: the measure of what is little
 	level   command.Room
 	waiting atomic.Int32  // writes of the state that wait for room
 	kick    chan struct{} // capacity 1: a write has found no room
@@ -288,13 +289,13 @@ func (r *Replica) roomChanged(total, free uint64) {
 			args...)
 	}
 	r.roomFound(r.meter.level)
-	if log, ok := r.log.(*store.Log); ok && log != nil {
+	if log, ok := r.log.(*wal.Log); ok && log != nil {
 		log.Tight(r.meter.level != command.RoomOK)
 	}
 	r.tight.Store(r.meter.level != command.RoomOK)
 }
 
-// awaitRoom is store.StateOptions.Wait.
+// awaitRoom is kv.StateOptions.Wait.
 func (r *Replica) awaitRoom(err error) (again bool) {
 	if r.meter.waiting.Add(1) == 1 {
 		r.logger.Error("this node's disk is full; flushing the state is waiting for free space", "event", "disk.full",

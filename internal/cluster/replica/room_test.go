@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // The levels of a disk whose reserve has 100 bytes.
@@ -42,21 +43,21 @@ func TestRoomOf(t *testing.T) {
 
 // fullDisks are disks that can be made full: no write finds room then.
 type fullDisks struct {
-	files map[command.NodeID]store.FS
+	files map[command.NodeID]fsys.FS
 	full  map[command.NodeID]*atomic.Bool
 }
 
 // newFullDisks makes them; of is a part of the names of the files that find no room.
 func newFullDisks(of string) *fullDisks {
-	d := &fullDisks{map[command.NodeID]store.FS{}, map[command.NodeID]*atomic.Bool{}}
+	d := &fullDisks{map[command.NodeID]fsys.FS{}, map[command.NodeID]*atomic.Bool{}}
 	for id := command.NodeID(1); id <= 3; id++ {
 		full := new(atomic.Bool)
 		d.full[id] = full
-		d.files[id] = store.FaultFS(store.NewMemFS(), func(name string, bytes int) store.Fault {
+		d.files[id] = testdisk.FaultFS(testdisk.NewMemFS(), func(name string, bytes int) testdisk.Fault {
 			if full.Load() && bytes > 0 && strings.Contains(name, of) {
-				return store.Fault{Err: syscall.ENOSPC, Bytes: bytes / 2}
+				return testdisk.Fault{Err: syscall.ENOSPC, Bytes: bytes / 2}
 			}
-			return store.Fault{}
+			return testdisk.Fault{}
 		})
 	}
 	return d
@@ -136,7 +137,7 @@ func TestKilledWithAFullDisk(t *testing.T) {
 // The reserve is a fiftieth of a small disk, is given back when the disk is nearly full and made again when there is room, and what a
 // lone node finds decides for the cluster.
 func TestReserveIsGivenBack(t *testing.T) {
-	disk := &store.SmallDisk{FS: store.NewMemFS()}
+	disk := &testdisk.SmallDisk{FS: testdisk.NewMemFS()}
 	disk.Free.Store(500 << 20)
 	c := newCluster(t, 1, func(o *Options) { realMachine(o); o.FS = disk })
 	m := c.leader()

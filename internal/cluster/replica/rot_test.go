@@ -6,15 +6,16 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // rotten is a log in which nothing can be read any more.
 type rotten struct{ Log }
 
 // Entries implements Log.
-func (r rotten) Entries([]store.Entry, uint64, uint64, uint64) ([]store.Entry, error) {
-	return nil, fmt.Errorf("%w: a bit has flipped", store.ErrCorrupt)
+func (r rotten) Entries([]wal.Entry, uint64, uint64, uint64) ([]wal.Entry, error) {
+	return nil, fmt.Errorf("%w: a bit has flipped", storage.ErrCorrupt)
 }
 
 // A log that turns out damaged while raft reads it ends the node with an error that says so, not with a panic of raft's.
@@ -29,7 +30,7 @@ func TestDamageWhileRaftReads(t *testing.T) {
 	for range 1000 {
 		leader.Raft(w.now-leader.born, w.now.Milliseconds())
 		if err := leader.Append(); err != nil {
-			if !errors.Is(err, store.ErrCorrupt) {
+			if !errors.Is(err, storage.ErrCorrupt) {
 				t.Errorf("the node ends with %v", err)
 			}
 			return

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 )
 
 func unsafe(o *Options) { o.SafetyOff = true }
@@ -61,7 +61,7 @@ func TestSafetyOffDiverges(t *testing.T) {
 	c.kill(old.id)
 	opts := c.options(old.id, &box{})
 	opts.SafetyOff = false
-	if _, err := Open(opts); !errors.Is(err, store.ErrSafety) {
+	if _, err := Open(opts); !errors.Is(err, storage.ErrSafety) {
 		t.Errorf("opened with safety on: %v, want ErrSafety", err)
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
@@ -60,7 +61,7 @@ func (r *Replica) scrubLoop(stop <-chan struct{}) {
 		case err == nil:
 			r.scrubbed.passes.Add(1)
 			r.scrubbed.damage.Store(nil)
-		case errors.Is(err, store.ErrCorrupt):
+		case errors.Is(err, storage.ErrCorrupt):
 			r.scrubbed.damage.Store(&err)
 			r.logger.Error("the background scrub found corruption", "event", "disk.damaged", "error", err)
 			r.recoverWhenSpared(ctx, err)
@@ -111,7 +112,7 @@ func (r *Replica) scrubOnce(ctx context.Context) error {
 		r.scrubbed.bytes.Add(int64(bytes))
 		return nil
 	}
-	log, ok := r.log.(*store.Log)
+	log, ok := r.log.(*wal.Log)
 	if !ok {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -69,7 +69,7 @@ func (s *steps) Message(dst []byte, inc command.Incarnation, message uint64) ([]
 	switch {
 	case err == nil && !ok:
 		err = command.ErrNoMessage
-	case errors.Is(err, store.ErrCorrupt):
+	case errors.Is(err, storage.ErrCorrupt):
 		s.lose(err)
 	}
 	return body, err

@@ -9,14 +9,18 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // Skips are the entries that a node passes over [4.4].
-type Skips []store.Skip
+type Skips []datadir.Skip
 
 func (s Skips) has(e *pb.Entry) bool {
-	return len(s) > 0 && slices.Contains(s, store.Skip{Index: e.GetIndex(), Term: e.GetTerm()})
+	return len(s) > 0 && slices.Contains(s, datadir.Skip{Index: e.GetIndex(), Term: e.GetTerm()})
 }
 
 // loadSkips reads which entries this node passes over, and forgets those that it has behind it for good.
@@ -26,7 +30,7 @@ func (r *Replica) loadSkips() error {
 		return err
 	}
 	durable := r.state.AppliedIndex() // a start has just read it from the disk
-	left := slices.DeleteFunc(slices.Clone(all), func(s store.Skip) bool { return s.Index <= durable })
+	left := slices.DeleteFunc(slices.Clone(all), func(s datadir.Skip) bool { return s.Index <= durable })
 	if len(left) < len(all) {
 		if err := r.dir.SetSkips(left); err != nil {
 			return err
@@ -40,7 +44,7 @@ func (r *Replica) loadSkips() error {
 // the checkpoint's state with them. The next look at the list would find the damage again otherwise, and the node recover without an end.
 func (r *Replica) forgetSkips() error {
 	_, err := r.dir.Skips()
-	if !errors.Is(err, store.ErrCorrupt) {
+	if !errors.Is(err, storage.ErrCorrupt) {
 		return err
 	}
 	r.logger.Warn("removing the list of skipped entries, because the checkpoint covers them", "event", "node.skipped",
@@ -52,7 +56,7 @@ func (r *Replica) forgetSkips() error {
 type SkipOptions struct {
 	// Dir is the data directory, in FS (nil: the operating system's).
 	Dir string
-	FS  store.FS
+	FS  fsys.FS
 	// Index and Term are the entry's. Term 0: that of the entry in this directory's log.
 	Index, Term uint64
 }
@@ -73,21 +77,24 @@ type SkipReport struct {
 // is carried out, and the state remembers so. Every node has to do the same. Errors: those of opening the
 // directory; an entry that the state has already, that changes the configuration, or whose term nobody knows here.
 func SkipEntry(o SkipOptions) (report SkipReport, err error) {
-	stamp, err := store.StampOf(o.FS, o.Dir)
+	stamp, err := datadir.StampOf(o.FS, o.Dir)
 	if err != nil {
 		return report, err
 	}
-	d, err := store.Open(store.Options{Dir: o.Dir, FS: o.FS, Node: stamp.Node, SafetyOff: stamp.SafetyOff, CheckLevel: command.CheckLevel})
+	d, err := datadir.Open(datadir.Options{
+		Dir: o.Dir, FS: o.FS, Node: stamp.Node, SafetyOff: stamp.SafetyOff,
+		CheckLevel: command.CheckLevel,
+	})
 	if err != nil {
 		return report, err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
-	log, err := d.OpenLog(store.LogOptions{Group: group})
+	log, err := d.OpenLog(wal.LogOptions{Group: group})
 	if err != nil {
 		return report, err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
-	disk, err := d.OpenState(store.StateOptions{Group: group})
+	disk, err := d.OpenState(kv.StateOptions{Group: group})
 	if err != nil {
 		return report, err
 	}
@@ -103,11 +110,11 @@ func SkipEntry(o SkipOptions) (report SkipReport, err error) {
 	if err != nil {
 		return report, err
 	}
-	return report, d.SetSkips(append(before, store.Skip{Index: report.Index, Term: report.Term}))
+	return report, d.SetSkips(append(before, datadir.Skip{Index: report.Index, Term: report.Term}))
 }
 
 // find looks at the entry.
-func (r *SkipReport) find(log *store.Log) error {
+func (r *SkipReport) find(log *wal.Log) error {
 	if r.Index <= r.Applied {
 		return fmt.Errorf(
 			"entry %d is already in this node's state, which has applied up to %d; there is nothing to skip",

@@ -12,7 +12,9 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // deadly is the real machine with a fault: an entry that has the word death in it makes it panic in the middle of its change.
@@ -183,39 +185,42 @@ func TestForcePassesOverSkipped(t *testing.T) {
 
 // An entry that makes the machine panic ends a forced recovery with where it was.
 func TestForceMeetsAPanic(t *testing.T) {
-	e := &store.Entry{Index: 7, Term: 2, Data: command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{}), command.Record{Body: []byte("death")})}
+	e := &wal.Entry{Index: 7, Term: 2, Data: command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{}),
+		command.Record{Body: []byte("death")})}
 	s := &survivor{}
-	err := s.bringEntry(&deadly{Machine: state.New(group)}, e, new(store.Batch))
+	err := s.bringEntry(&deadly{Machine: state.New(group)}, e, new(kv.Batch))
 	if !errors.Is(err, ErrApplyPanicked) || !strings.Contains(err.Error(), "entry 7, term 2") || !strings.Contains(err.Error(), "goroutine") {
 		t.Errorf("%v", err)
 	}
 	s.skips = Skips{{Index: 7, Term: 3}}
-	if err := s.bringEntry(&deadly{Machine: state.New(group)}, e, new(store.Batch)); !errors.Is(err, ErrApplyPanicked) {
+	if err := s.bringEntry(&deadly{Machine: state.New(group)}, e, new(kv.Batch)); !errors.Is(err, ErrApplyPanicked) {
 		t.Errorf("skipped by another term: %v", err)
 	}
 }
 
 // deadlyEntries finds the entry in the logs of nodes that don't run. A home that hears nothing proposes again, so there may be more than one.
-func deadlyEntries(t *testing.T, c *cluster, nodes ...command.NodeID) (all []store.Skip) {
+func deadlyEntries(t *testing.T, c *cluster, nodes ...command.NodeID) (all []datadir.Skip) {
 	t.Helper()
 	for _, node := range nodes {
 		all = append(all, deadlyOf(t, c, node)...)
 	}
-	slices.SortFunc(all, func(a, b store.Skip) int { return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Term, b.Term)) })
+	slices.SortFunc(all, func(a, b datadir.Skip) int {
+		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Term, b.Term))
+	})
 	if all = slices.Compact(all); len(all) == 0 {
 		t.Fatal("there is no such entry in the logs")
 	}
 	return all
 }
 
-func deadlyOf(t *testing.T, c *cluster, node command.NodeID) (found []store.Skip) {
+func deadlyOf(t *testing.T, c *cluster, node command.NodeID) (found []datadir.Skip) {
 	t.Helper()
-	d, err := store.Open(store.Options{Dir: c.dirs[node], Node: uint64(node)})
+	d, err := datadir.Open(datadir.Options{Dir: c.dirs[node], Node: uint64(node)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	log, err := d.OpenLog(store.LogOptions{})
+	log, err := d.OpenLog(wal.LogOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -226,7 +231,7 @@ func deadlyOf(t *testing.T, c *cluster, node command.NodeID) (found []store.Skip
 	}
 	for _, e := range entries {
 		if bytes.Contains(e.Data, []byte("death")) {
-			found = append(found, store.Skip{Index: e.Index, Term: e.Term})
+			found = append(found, datadir.Skip{Index: e.Index, Term: e.Term})
 		}
 	}
 	return found

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
 )
 
 // A node that is too far behind for the log gets a checkpoint of the state from another one. Raft's part in it is small:
@@ -174,10 +174,10 @@ func (s *offers) step(now time.Duration, applied uint64, logger *slog.Logger) er
 	if s.due(old, applied) {
 		s.forget(old)
 		o, err := s.make()
-		if errors.Is(err, store.ErrDisk) || errors.Is(err, store.ErrCorrupt) && s.damaged == nil {
+		if errors.Is(err, storage.ErrDisk) || errors.Is(err, storage.ErrCorrupt) && s.damaged == nil {
 			return err
 		}
-		if errors.Is(err, store.ErrCorrupt) {
+		if errors.Is(err, storage.ErrCorrupt) {
 			s.damaged(err)
 		}
 		if err != nil {

@@ -20,7 +20,11 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // smallLogs makes a node fall behind quickly.
@@ -262,24 +266,24 @@ func (s *sentRaft) Note(uint64, peer.Note) {}
 // TestSnapshotOfTheLogsEnd: an offer of what the log has, but doesn't know to be committed, tells just that: nothing is fetched,
 // since the entries behind it may have been acknowledged, and the leader learns where this node stands.
 func TestSnapshotOfTheLogsEnd(t *testing.T) {
-	d, err := store.Open(store.Options{Dir: "/data", FS: store.NewMemFS(), Node: 1})
+	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: testdisk.NewMemFS(), Node: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	log, err := d.OpenLog(store.LogOptions{SegmentBytes: 32 << 10})
+	log, err := d.OpenLog(wal.LogOptions{SegmentBytes: 32 << 10})
 	if err != nil {
 		t.Fatal(err)
 	}
-	disk, err := d.OpenState(store.StateOptions{SpillInApply: true})
+	disk, err := d.OpenState(kv.StateOptions{SpillInApply: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _, _, _ = disk.Close(), log.Close(), d.Close() }()
-	var entries []store.Entry
+	var entries []wal.Entry
 	for i := uint64(1); i <= 6; i++ {
-		entries = append(entries, store.Entry{Index: i, Term: 1})
+		entries = append(entries, wal.Entry{Index: i, Term: 1})
 	}
-	if err := log.Append(store.Append{State: store.HardState{Term: 1, Commit: 2}, Entries: entries}); err != nil {
+	if err := log.Append(wal.Append{State: wal.HardState{Term: 1, Commit: 2}, Entries: entries}); err != nil {
 		t.Fatal(err)
 	}
 	var sent sentRaft
@@ -324,13 +328,13 @@ func TestSnapshotOfTheLogsEnd(t *testing.T) {
 func TestSnapshotFullDisk(t *testing.T) {
 	var said lockedBuffer
 	var full atomic.Bool
-	disks := map[command.NodeID]store.FS{}
+	disks := map[command.NodeID]fsys.FS{}
 	for id := command.NodeID(1); id <= 3; id++ {
-		disks[id] = store.FaultFS(store.NewMemFS(), func(name string, bytes int) store.Fault {
+		disks[id] = testdisk.FaultFS(testdisk.NewMemFS(), func(name string, bytes int) testdisk.Fault {
 			if full.Load() && bytes > 0 && strings.Contains(name, "/fetch/state/") {
-				return store.Fault{Err: syscall.ENOSPC}
+				return testdisk.Fault{Err: syscall.ENOSPC}
 			}
-			return store.Fault{}
+			return testdisk.Fault{}
 		})
 	}
 	c := newCluster(t, 3, func(o *Options) {

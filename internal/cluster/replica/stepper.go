@@ -71,7 +71,7 @@ type Stepper struct {
 type Pending struct{ Raft, Append, Apply bool }
 
 // NewStepper checks log and state against each other and loads the machine. Errors: those of
-// store.Begin and state.Load, and of missing options.
+// datadir.Begin and state.Load, and of missing options.
 func NewStepper(o StepOptions) (*Stepper, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (s *Stepper) Append() error {
 	return err
 }
 
-// Full reports that an Append waits for room on the disk (store.ErrFull): call it again in a while, Pending or not.
+// Full reports that an Append waits for room on the disk (storage.ErrFull): call it again in a while, Pending or not.
 func (s *Stepper) Full() bool { return s.room.full.Load() }
 
 // Apply applies what is queued and delivers the effects. An error is final: the node has to

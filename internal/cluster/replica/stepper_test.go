@@ -13,7 +13,11 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
 // stepped is a cluster of Steppers with real disks in memory, in one goroutine: all that happens hangs on the seed.
@@ -34,7 +38,7 @@ type steppedNode struct {
 	*Stepper
 	w     *stepped
 	id    uint64
-	files store.FS
+	files fsys.FS
 	close func()
 	born  time.Duration
 	wake  time.Duration
@@ -61,7 +65,7 @@ func newSteppedOf(t *testing.T, seed, voters uint64) *stepped {
 	w := &stepped{t: t, rng: rand.New(rand.NewPCG(seed, 0))}
 	for id := uint64(1); id <= voters; id++ {
 		w.founders = append(w.founders, command.NodeID(id))
-		w.nodes = append(w.nodes, &steppedNode{w: w, id: id, files: store.NewMemFS()})
+		w.nodes = append(w.nodes, &steppedNode{w: w, id: id, files: testdisk.NewMemFS()})
 	}
 	for _, n := range w.nodes {
 		n.start()
@@ -84,15 +88,15 @@ func (w *stepped) say(format string, v ...any) {
 // start opens the disk and begins a life.
 func (n *steppedNode) start() {
 	n.w.t.Helper()
-	d, err := store.Open(store.Options{Dir: "/data", FS: n.files, Node: n.id})
+	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: n.files, Node: n.id})
 	if err != nil {
 		n.w.t.Fatal(err)
 	}
-	log, err := d.OpenLog(store.LogOptions{SegmentBytes: 32 << 10})
+	log, err := d.OpenLog(wal.LogOptions{SegmentBytes: 32 << 10})
 	if err != nil {
 		n.w.t.Fatal(err)
 	}
-	disk, err := d.OpenState(store.StateOptions{SpillInApply: true})
+	disk, err := d.OpenState(kv.StateOptions{SpillInApply: true})
 	if err != nil {
 		n.w.t.Fatal(err)
 	}
@@ -119,7 +123,7 @@ func (n *steppedNode) start() {
 func (n *steppedNode) crash() {
 	n.w.say("n%d crashes", n.id)
 	past := n.close
-	n.files = store.CrashFS(n.files, 0, 100*n.w.rng.IntN(2)) // others hang on the order of a map
+	n.files = testdisk.CrashFS(n.files, 0, 100*n.w.rng.IntN(2)) // others hang on the order of a map
 	past()
 	n.Stepper, n.epoch = nil, 0
 	n.w.wire = slices.DeleteFunc(n.w.wire, func(f wired) bool { return f.from == n.id || f.to == n.id })

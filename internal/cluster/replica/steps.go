@@ -13,7 +13,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
 // Network takes what goes to other nodes; *[peer.Network] is one, and says what each method
@@ -35,7 +37,7 @@ type steps struct {
 	network Network
 	log     Log
 	state   State
-	start   store.Start
+	start   datadir.Start
 	machine *state.Machine
 	decides machine // the same, but in some tests
 	home    *home
@@ -49,7 +51,7 @@ type steps struct {
 	applies *inbox[applyJob]
 
 	core     *core // of the raft step
-	disk     *storage
+	disk     *raftStorage
 	appender appender
 	applier  *applier
 	requests *requests
@@ -93,7 +95,7 @@ func newSteps(opts Options, began time.Time, random func([]byte)) steps {
 
 // load checks log and state against each other and loads the machine.
 func (s *steps) load() (err error) {
-	if s.start, err = store.Begin(s.log, s.state); err != nil {
+	if s.start, err = datadir.Begin(s.log, s.state); err != nil {
 		return err
 	}
 	if s.opts.testMachine != nil {
@@ -122,7 +124,7 @@ func (s *steps) build(stamp peer.Stamp, rng *rand.Rand, stream uint64) error {
 	}
 	c.announcement = command.Announcement{Level: command.Level, Name: s.opts.Name, Addresses: s.opts.Addresses}
 	s.offers.log = s.log
-	s.disk = &storage{log: s.log, start: s.start, conf: s.configuration(stamp), offered: s.offers.offered}
+	s.disk = &raftStorage{log: s.log, start: s.start, conf: s.configuration(stamp), offered: s.offers.offered}
 	if err := c.init(s.disk, stream); err != nil {
 		return err
 	}
@@ -130,7 +132,7 @@ func (s *steps) build(stamp peer.Stamp, rng *rand.Rand, stream uint64) error {
 	c.rooms.own.memory = uint64(s.opts.Limits.StateBytes)
 	s.appender = appender{log: s.log, fault: s.opts.testFault, synced: s.opts.Synced}
 	s.applier = &applier{
-		node: s.opts.Node, machine: s.decides, state: s.state, batch: new(store.Batch),
+		node: s.opts.Node, machine: s.decides, state: s.state, batch: new(kv.Batch),
 		home: s.home, mailbox: s.opts.Mailbox, requests: s.requests, applied: s.start.Applied, history: stamp.History,
 		logger: s.logger, raised: s.raised, skips: s.skips, publish: s.showSenders,
 	}
@@ -244,7 +246,7 @@ func (s *steps) append() (did bool, err error) {
 		return false, nil
 	}
 	responses, err := s.appender.step(s.takenAppends)
-	full := errors.Is(err, store.ErrFull)
+	full := errors.Is(err, storage.ErrFull)
 	if err != nil && !full {
 		return true, err
 	}

@@ -8,33 +8,36 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/storage/store"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
 // group is the one raft group of this version.
 const group = 0
 
-// Log is what a replica needs of its log; *[store.Log] is one, and says what each method does.
+// Log is what a replica needs of its log; *[wal.Log] is one, and says what each method does.
 // The append goroutine calls Append, Prepare and Cut; the rest is called by any.
 type Log interface {
-	Append(a store.Append) error
+	Append(a wal.Append) error
 	Prepare() (more bool, err error)
 	Cut(index uint64) error
 	FirstIndex() uint64
 	LastIndex() uint64
 	Term(index uint64) (uint64, error)
-	Entries(dst []store.Entry, lo, hi, maxBytes uint64) ([]store.Entry, error)
-	HardState() store.HardState
+	Entries(dst []wal.Entry, lo, hi, maxBytes uint64) ([]wal.Entry, error)
+	HardState() wal.HardState
 	SizeBytes() int64
 	Suffix(bytes int64) (index uint64)
 	Path() string
 	Close() error
 }
 
-// State is what a replica needs of the state on disk; *[store.State] is one, and says what each
+// State is what a replica needs of the state on disk; *[kv.State] is one, and says what each
 // method does. The apply goroutine calls Apply; the rest is called by any.
 type State interface {
-	Apply(b *store.Batch, applied uint64) error
+	Apply(b *kv.Batch, applied uint64) error
 	Get(key, dst []byte) (value []byte, ok bool, err error)
 	IterateRange(start, end []byte, fn func(key, value []byte) bool) error
 	AppliedIndex() uint64
@@ -44,11 +47,11 @@ type State interface {
 	Close() error
 }
 
-// storage is raft's view of the log on disk. The append goroutine writes the log; raft
+// raftStorage is raft's view of the log on disk. The append goroutine writes the log; raft
 // reads what is stable, from the log's tail in memory or, for a slow peer, from disk.
-type storage struct {
+type raftStorage struct {
 	log   Log
-	start store.Start
+	start datadir.Start
 	// conf is the configuration: at the start that of the applied index.
 	conf state.Configuration
 	// offered is the checkpoint for a peer that raft can't help from the log alone; nil: not yet.
@@ -57,17 +60,17 @@ type storage struct {
 }
 
 // InitialState implements raft.Storage.
-func (s *storage) InitialState() (*pb.HardState, *pb.ConfState, error) {
+func (s *raftStorage) InitialState() (*pb.HardState, *pb.ConfState, error) {
 	conf := confState(&s.conf)
 	h := s.start.State
-	if h == (store.HardState{}) {
+	if h == (wal.HardState{}) {
 		return nil, conf, nil
 	}
 	return &pb.HardState{Term: &h.Term, Vote: &h.Vote, Commit: &h.Commit}, conf, nil
 }
 
 // Entries implements raft.Storage.
-func (s *storage) Entries(lo, hi, maxBytes uint64) ([]*pb.Entry, error) {
+func (s *raftStorage) Entries(lo, hi, maxBytes uint64) ([]*pb.Entry, error) {
 	entries, err := s.log.Entries(nil, lo, hi, maxBytes)
 	if err != nil {
 		return nil, s.raftError(err)
@@ -87,7 +90,7 @@ func (s *storage) Entries(lo, hi, maxBytes uint64) ([]*pb.Entry, error) {
 }
 
 // Term implements raft.Storage.
-func (s *storage) Term(i uint64) (uint64, error) {
+func (s *raftStorage) Term(i uint64) (uint64, error) {
 	term, err := s.log.Term(i)
 	if err != nil {
 		return 0, s.raftError(err)
@@ -96,13 +99,13 @@ func (s *storage) Term(i uint64) (uint64, error) {
 }
 
 // LastIndex implements raft.Storage.
-func (s *storage) LastIndex() (uint64, error) { return s.log.LastIndex(), nil }
+func (s *raftStorage) LastIndex() (uint64, error) { return s.log.LastIndex(), nil }
 
 // FirstIndex implements raft.Storage.
-func (s *storage) FirstIndex() (uint64, error) { return s.log.FirstIndex(), nil }
+func (s *raftStorage) FirstIndex() (uint64, error) { return s.log.FirstIndex(), nil }
 
 // Snapshot implements raft.Storage. It carries no data: the peer fetches the checkpoint.
-func (s *storage) Snapshot() (*pb.Snapshot, error) {
+func (s *raftStorage) Snapshot() (*pb.Snapshot, error) {
 	o := s.offered()
 	if o == nil {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable // raft asks again with the next heartbeat
@@ -117,11 +120,11 @@ func (s *storage) Snapshot() (*pb.Snapshot, error) {
 
 // raftError is an error as raft knows it. It knows those of a log that is cut or short; over any other it panics, and steps.raft
 // takes that for what it is.
-func (s *storage) raftError(err error) error {
+func (s *raftStorage) raftError(err error) error {
 	switch {
-	case errors.Is(err, store.ErrCut):
+	case errors.Is(err, storage.ErrCut):
 		return raft.ErrCompacted
-	case errors.Is(err, store.ErrUnavailable):
+	case errors.Is(err, storage.ErrUnavailable):
 		return raft.ErrUnavailable
 	}
 	s.failed = fmt.Errorf("reading the log: %w", err)

@@ -69,7 +69,7 @@ const (
 // Members are those of All that changes of the membership show: a test of package replica finds them as well.
 func Members() []Mutant { return []Mutant{OldQuorum, ChangeNotStored} }
 
-// Mends are the faults of mending a damaged directory. Tests of package store find them.
+// Mends are the faults of mending a damaged directory. Tests of package repair find them.
 func Mends() []Mutant { return []Mutant{RangeUnanchored, StateBelowLog} }
 
 // All are the faults that the simulator finds, in the order of their rules.

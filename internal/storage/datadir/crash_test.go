@@ -1,0 +1,179 @@
+package datadir_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+)
+
+// crashes is a log under a script of appends and cuts, with a crash after each operation.
+type crashes struct {
+	t        *testing.T
+	mem      *vfs.MemFS
+	acked    dirtest.Model  // what was acknowledged
+	inFlight *dirtest.Model // what is being written: a crash may leave it, wholly
+	count    int
+	nested   bool
+}
+
+// recovers opens the log in what a crash left and compares it.
+func (c *crashes) recovers(fs fsys.FS, where string, goOn bool) {
+	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
+	if err != nil {
+		c.t.Fatalf("%s: %v", where, err)
+	}
+	defer d.Close()
+	defer l.Close()
+	now := c.acked
+	if err = now.Check(l); err != nil && c.inFlight != nil {
+		now = *c.inFlight
+		err2 := now.Check(l)
+		if err2 != nil {
+			c.t.Fatalf("%s: neither as acknowledged (%v) nor with the append in flight (%v)", where, err, err2)
+		}
+	} else if err != nil {
+		c.t.Fatalf("%s: %v", where, err)
+	}
+	if !goOn {
+		return
+	}
+	// It must be usable, and what is appended now must be there after the next start.
+	a := wal.Append{
+		State:   wal.HardState{Term: now.State.Term + 1, Vote: 3},
+		Entries: []wal.Entry{{Index: uint64(len(now.Entries)) + 1, Term: now.State.Term + 1, Data: []byte(where)}},
+	}
+	if err := l.Append(a); err != nil {
+		c.t.Fatalf("%s: %v", where, err)
+	}
+	d2, l2, err := dirtest.OpenDirLog(testdisk.CrashFS(unwrap(fs), 1, 0), dirtest.SmallLog)
+	if err != nil {
+		c.t.Fatalf("%s: after one more append: %v", where, err)
+	}
+	defer d2.Close()
+	defer l2.Close()
+	if err := now.With(a).Check(l2); err != nil {
+		c.t.Fatalf("%s: after one more append: %v", where, err)
+	}
+}
+
+func unwrap(fs fsys.FS) fsys.FS {
+	if o, ok := fs.(*testdisk.WatchedFS); ok {
+		return o.FS
+	}
+	return fs
+}
+
+// crash recovers from a crash right now, in several ways: unsynced data lost, kept, and some of it.
+func (c *crashes) crash(op string) {
+	c.count++
+	for i, percent := range []int{0, 100, 50, 50, 20, 80} {
+		where := fmt.Sprintf("crash %d (%s), %d %% (%d)", c.count, op, percent, i)
+		clone := testdisk.CrashFS(c.mem, uint64(c.count*10+i), percent)
+		if c.nested && c.count%5 == 0 && i == 3 {
+			// Crash again at every operation of the recovery.
+			again := &testdisk.WatchedFS{FS: clone}
+			again.After = func(op string) {
+				c.recovers(testdisk.CrashFS(clone, uint64(c.count), 50), where+", then ("+op+")", false)
+			}
+			c.recovers(again, where, false)
+			continue
+		}
+		c.recovers(clone, where, c.count%3 == 0)
+	}
+}
+
+// TestCrashEverywhere: whatever a crash behind any operation leaves of the unsynced data, the log opens with all that
+// was acknowledged, and of the append in flight everything or nothing (faults 37–43; C14).
+func TestCrashEverywhere(t *testing.T) {
+	for seed := range uint64(6) {
+		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
+			t.Parallel()
+			c := &crashes{t: t, mem: vfs.NewCrashableMem(), nested: true}
+			fs := &testdisk.WatchedFS{FS: c.mem}
+			d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
+			if err != nil {
+				t.Fatal(err)
+			}
+			fs.After = c.crash
+			c.script(l, rand.New(rand.NewPCG(seed, 7)), 45)
+			if err := c.acked.Check(l); err != nil {
+				t.Fatal(err)
+			}
+			fs.After = nil
+			if l.FirstIndex() == 1 || c.count < 50 {
+				t.Fatalf("the script is too tame: first index %d, %d crashes", l.FirstIndex(), c.count)
+			}
+			l.Close()
+			d.Close()
+		})
+	}
+}
+
+// script makes random appends, conflicts, cuts and preparations.
+func (c *crashes) script(l *wal.Log, rng *rand.Rand, steps int) {
+	state := wal.HardState{Term: 1, Vote: 1}
+	for range steps {
+		switch n := rng.IntN(10); {
+		case n == 0:
+			if _, err := l.Prepare(); err != nil {
+				c.t.Fatal(err)
+			}
+		case n == 1:
+			state.Term, state.Vote = state.Term+1, rng.Uint64N(3)
+			c.append(l, wal.Append{State: state})
+		case n <= 3 && len(c.acked.Entries) > 4:
+			c.acked.Cut = max(c.acked.Cut, uint64(len(c.acked.Entries))-2)
+			if err := l.Cut(c.acked.Cut); err != nil {
+				c.t.Fatal(err)
+			}
+		default:
+			next := uint64(len(c.acked.Entries)) + 1
+			if n == 4 && next-c.acked.Cut > 2 { // a new leader replaces a suffix
+				state.Term++
+				next -= 1 + rng.Uint64N(min(next-c.acked.Cut-1, 20))
+			}
+			a := wal.Append{State: state}
+			for range 1 + rng.IntN(3) {
+				data := make([]byte, rng.IntN(1<<rng.IntN(14)))
+				for i := range data {
+					data[i] = byte(rng.Uint32())
+				}
+				a.Entries = append(a.Entries, wal.Entry{Index: next, Term: state.Term, Type: uint8(rng.IntN(3)), Data: data})
+				next++
+			}
+			c.append(l, a)
+		}
+	}
+}
+
+func (c *crashes) append(l *wal.Log, a wal.Append) {
+	then := c.acked.With(a)
+	c.inFlight = &then
+	if err := l.Append(a); err != nil {
+		c.t.Fatal(err)
+	}
+	c.acked, c.inFlight = then, nil
+}
+
+// TestCrashBeforeFirstAppend: a node may die at any moment of making its directory, and starts all the same.
+func TestCrashBeforeFirstAppend(t *testing.T) {
+	c := &crashes{t: t, mem: vfs.NewCrashableMem(), nested: true}
+	fs := &testdisk.WatchedFS{FS: c.mem, After: c.crash}
+	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !l.Empty() || c.count < 8 {
+		t.Fatalf("empty %v, %d crashes", l.Empty(), c.count)
+	}
+	fs.After = nil
+	l.Close()
+	d.Close()
+}

@@ -1,0 +1,200 @@
+package datadir_test
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+)
+
+// TestStamp: a directory of another node, cluster or safety setting is refused, and the message names both (faults 62,
+// 65).
+func TestStamp(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	one, two := [16]byte{1}, [16]byte{2}
+	open := func(o datadir.Options) (*datadir.Dir, error) {
+		o.Dir, o.FS = "/d", mem
+		return datadir.Open(o)
+	}
+	if empty, err := datadir.Empty(mem, "/d"); err != nil || !empty {
+		t.Fatalf("before: empty %v, %v", empty, err)
+	}
+	d, err := open(datadir.Options{Node: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := open(datadir.Options{Node: 3}); !errors.Is(err, storage.ErrLocked) {
+		t.Errorf("opened twice: %v", err)
+	}
+	if err := d.SetCluster(one, 4); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.SetCluster(two, 5); !errors.Is(err, storage.ErrForeign) {
+		t.Errorf("another cluster: %v", err)
+	}
+	if err := d.SetCluster(one, 3); !errors.Is(err, storage.ErrForeign) {
+		t.Errorf("an older history: %v", err)
+	}
+	d.Close()
+	if empty, err := datadir.Empty(mem, "/d"); err != nil || empty {
+		t.Fatalf("afterwards: empty %v, %v", empty, err)
+	}
+	for _, c := range []struct {
+		o    datadir.Options
+		want error
+		says string
+	}{
+		{datadir.Options{Node: 3}, nil, ""},
+		{datadir.Options{Node: 3, Cluster: one}, nil, ""},
+		{datadir.Options{Node: 2}, storage.ErrForeign, "belongs to node 3, this is node 2"},
+		{datadir.Options{Node: 3, Cluster: two}, storage.ErrForeign, "belongs to cluster 01"},
+		{datadir.Options{Node: 3, SafetyOff: true}, storage.ErrSafety, "needs an empty directory"},
+	} {
+		d, err := open(c.o)
+		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), c.says) {
+			t.Errorf("%+v: %v", c.o, err)
+		}
+		if err == nil {
+			if s := d.Stamp(); s != (datadir.Stamp{Cluster: one, Node: 3, History: 4}) {
+				t.Errorf("stamp %+v", s)
+			}
+			d.Close()
+		}
+	}
+}
+
+// TestStampDamage: a stamp that can't be read, is newer or missing is never replaced.
+func TestStampDamage(t *testing.T) {
+	good := datadir.Stamp{Cluster: [16]byte{9}, Node: 1, History: 7, SafetyOff: true, HasLog: true}
+	b := good.Encode(77)
+	if s, key, err := datadir.DecodeStamp(b, "x"); err != nil || s != good || key != 77 {
+		t.Errorf("round trip: %+v, %d, %v", s, key, err)
+	}
+	for i := range b {
+		bad := append([]byte(nil), b...)
+		bad[i] ^= 4
+		if _, _, err := datadir.DecodeStamp(bad, "x"); !errors.Is(err, storage.ErrCorrupt) {
+			t.Errorf("byte %d flipped: %v", i, err)
+		}
+		if _, _, err := datadir.DecodeStamp(b[:i], "x"); !errors.Is(err, storage.ErrCorrupt) {
+			t.Errorf("%d bytes: %v", i, err)
+		}
+	}
+	mem := vfs.NewCrashableMem()
+	d, l, err := dirtest.OpenDirLog(mem, dirtest.SmallLog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
+	d.Close()
+	if err := mem.Remove("/data/STAMP"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1}); !errors.Is(err, storage.ErrCorrupt) {
+		t.Errorf("a log without a stamp: %v", err)
+	}
+	if _, err := mem.Stat("/data/STAMP"); err == nil {
+		t.Error("a new stamp was written over a log of unknown origin")
+	}
+}
+
+// TestSecondProcess: another process that opens the same directory is refused (fault 63).
+func TestSecondProcess(t *testing.T) {
+	if dir := os.Getenv("STORE_TEST_DIR"); dir != "" {
+		_, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
+		if !errors.Is(err, storage.ErrLocked) {
+			t.Errorf("second process: %v", err)
+		}
+		return
+	}
+	dir := t.TempDir()
+	d, err := datadir.Open(datadir.Options{Dir: dir, Node: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	cmd := exec.Command(os.Args[0], "-test.run=^TestSecondProcess$")
+	cmd.Env = append(os.Environ(), "STORE_TEST_DIR="+dir)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// Directories made above the data directory survive a loss of power as well.
+func TestDeepDirectorySurvives(t *testing.T) {
+	fs := testdisk.NewMemFS()
+	dir := "/var/lib/oncemq/node1"
+	d, err := datadir.Open(datadir.Options{Dir: dir, FS: fs, Node: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	if empty, err := datadir.Empty(testdisk.CrashFS(fs, 1, 0), dir); empty || err != nil {
+		t.Errorf("after a loss of power the directory is gone: %v %v", empty, err)
+	}
+}
+
+// TestReserve: the reserve takes its room, gives it back, and isn't held in part.
+func TestReserve(t *testing.T) {
+	fs := &dirtest.LittleRoom{FS: vfs.NewCrashableMem(), Left: 1 << 20}
+	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	r := d.Reserve(1 << 20)
+	if r.Held() {
+		t.Error("held before it is made")
+	}
+	if err := r.Hold(); err != nil || !r.Held() || fs.Left != 0 {
+		t.Fatalf("%v, %d left", err, fs.Left)
+	}
+	if again := d.Reserve(1 << 20); !again.Held() {
+		t.Error("what a former process held isn't seen")
+	}
+	if err := r.Release(); err != nil || r.Held() {
+		t.Fatal(err)
+	}
+	if err := r.Hold(); !errors.Is(err, syscall.ENOSPC) || r.Held() {
+		t.Fatalf("without room: %v", err)
+	}
+	if names, err := fs.List("/data"); err != nil || len(names) != 2 { // LOCK and STAMP
+		t.Errorf("%v, %v", names, err)
+	}
+}
+
+// TestRecoveries: recoveries are counted while they follow on each other; a file that can't be read counts none.
+func TestRecoveries(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	now := int64(1_000_000)
+	for i := range 3 {
+		if n := d.Recoveries(now); n != i {
+			t.Errorf("%d, want %d", n, i)
+		}
+		if err := d.NoteRecovery(now); err != nil {
+			t.Fatal(err)
+		}
+		now += datadir.RecoveryLasts.Milliseconds()
+	}
+	if n := d.Recoveries(now + 1); n != 0 {
+		t.Errorf("%d much later", n)
+	}
+	dirtest.FlipByte(t, mem, "/data/RECOVERIES", 12)
+	if n := d.Recoveries(now); n != 0 {
+		t.Errorf("%d of a damaged file", n)
+	}
+}

@@ -1,0 +1,222 @@
+package dirtest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+)
+
+// Model is what a log has to hold.
+type Model struct {
+	Entries []wal.Entry // entries[i].Index == i+1; data of those below cut may be gone
+	State   wal.HardState
+	Cut     uint64 // nothing from here on may be gone
+}
+
+// With returns the model after an append.
+func (m Model) With(a wal.Append) Model {
+	if a.State != (wal.HardState{}) {
+		m.State = a.State
+	}
+	if len(a.Entries) > 0 {
+		m.Entries = append(m.Entries[:a.Entries[0].Index-1:a.Entries[0].Index-1], a.Entries...)
+	}
+	return m
+}
+
+// Check compares a log with the model.
+func (m Model) Check(l *wal.Log) error {
+	first, last := l.FirstIndex(), l.LastIndex()
+	if last != uint64(len(m.Entries)) {
+		return fmt.Errorf("last index %d, want %d", last, len(m.Entries))
+	}
+	if first > max(m.Cut, 1) {
+		return fmt.Errorf("first index %d, but only what is below %d was cut", first, m.Cut)
+	}
+	if s := l.HardState(); s.Term != m.State.Term || s.Vote != m.State.Vote || s.Commit > m.State.Commit {
+		return fmt.Errorf("hard state %+v, want %+v", s, m.State)
+	}
+	if first > 1 {
+		if term, err := l.Term(first - 1); err != nil || term != m.Entries[first-2].Term {
+			return fmt.Errorf("term of %d: %d, %v", first-1, term, err)
+		}
+	}
+	got, err := l.Entries(nil, first, last+1, 0)
+	if err != nil {
+		return err
+	}
+	for i, e := range got {
+		want := m.Entries[first-1+uint64(i)]
+		term, err := l.Term(e.Index)
+		if e.Index != want.Index || e.Term != want.Term || e.Type != want.Type || !bytes.Equal(e.Data, want.Data) ||
+			err != nil || term != e.Term {
+			return fmt.Errorf("entry %d/%d (%d bytes), want %d/%d (%d bytes); Term %d, %v", e.Index, e.Term, len(e.Data),
+				want.Index, want.Term, len(want.Data), term, err)
+		}
+	}
+	if len(got) != int(last+1-first) {
+		return fmt.Errorf("%d entries from %d to %d", len(got), first, last)
+	}
+	return nil
+}
+
+// SmallLog makes rollovers, cuts and recycling frequent.
+var SmallLog = wal.LogOptions{SegmentBytes: 32 << 10, TailBytes: 6 << 10, SpareSegments: 2}
+
+// OpenDirLog opens the tests' directory, and has Inspect say of it what opening does.
+func OpenDirLog(fs fsys.FS, opts wal.LogOptions) (*datadir.Dir, *wal.Log, error) {
+	x, err := Look(fs)
+	if err != nil {
+		return nil, nil, err
+	}
+	d, l, err := OpenBare(fs, opts)
+	if x != nil {
+		if e := inspected(x, l, err); e != nil {
+			return nil, nil, fmt.Errorf("inspected: %w", e)
+		}
+	}
+	return d, l, err
+}
+
+// OpenBare is OpenDirLog without the comparison with an inspection.
+func OpenBare(fs fsys.FS, opts wal.LogOptions) (*datadir.Dir, *wal.Log, error) {
+	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
+	if err != nil {
+		return nil, nil, err
+	}
+	l, err := d.OpenLog(opts)
+	if err != nil {
+		d.Close()
+		return nil, nil, err
+	}
+	return d, l, nil
+}
+
+// LittleRoom has room for so many bytes that are set aside.
+type LittleRoom struct {
+	fsys.FS
+	Left int64
+}
+
+type littleRoomFile struct {
+	fsys.File
+	fs *LittleRoom
+}
+
+// OpenReadWrite implements fsys.FS.
+func (fs *LittleRoom) OpenReadWrite(name string, c fsys.DiskWriteCategory, o ...fsys.OpenOption) (fsys.File, error) {
+	f, err := fs.FS.OpenReadWrite(name, c, o...)
+	if err != nil {
+		return nil, err
+	}
+	return &littleRoomFile{f, fs}, nil
+}
+
+func (f *littleRoomFile) Preallocate(at, size int64) error {
+	if size > f.fs.Left {
+		return syscall.ENOSPC
+	}
+	f.fs.Left -= size
+	return nil
+}
+
+// inspected compares what Inspect says of a log with what OpenLog made of the same files: the one calls damaged what
+// the other refuses, and where it isn't both see the same entries and hard state.
+func inspected(x *datadir.Inspection, l *wal.Log, openErr error) error {
+	in := x.Log
+	if openErr != nil {
+		if refused := errors.Is(openErr, storage.ErrCorrupt) || errors.Is(openErr, storage.ErrForeign) ||
+			errors.Is(openErr, storage.ErrVersion); refused != (len(x.Damage) > 0) {
+			return fmt.Errorf("found %+v, and opening said: %w", x.Damage, openErr)
+		}
+		return nil
+	}
+	if len(x.Damage) > 0 || len(in.Pieces) > 1 || !in.StateSound || in.TailLost {
+		return fmt.Errorf("opened, and found %+v in %d pieces, hard state sound: %v", x.Damage, len(in.Pieces), in.StateSound)
+	}
+	h := l.HardState()
+	if len(in.Pieces) == 0 {
+		if !l.Empty() {
+			return fmt.Errorf("no pieces of a log of %d to %d", l.FirstIndex(), l.LastIndex())
+		}
+		return nil
+	}
+	p := in.Pieces[0]
+	if p.First() != l.FirstIndex() || p.Last() != l.LastIndex() || in.State != h {
+		return fmt.Errorf("found %d to %d, %+v; opened: %d to %d, %+v", p.First(), p.Last(), in.State, l.FirstIndex(),
+			l.LastIndex(), h)
+	}
+	return nil
+}
+
+// Look inspects the log of the tests' directory; nil where there is none.
+func Look(fs fsys.FS) (*datadir.Inspection, error) {
+	x, err := datadir.Inspect(datadir.InspectOptions{Dir: "/data", FS: fs, LogOnly: true, Locked: true})
+	if errors.Is(err, datadir.ErrNothing) {
+		return nil, nil
+	}
+	return x, err
+}
+
+// Pieces says what is left of a log: "1-5 7-9", a bar before a piece that is joined, and "…" behind a lost tail.
+func Pieces(in *wal.LogInspection) string {
+	var b strings.Builder
+	for i, p := range in.Pieces {
+		if i > 0 {
+			b.WriteString(map[bool]string{true: "|", false: " "}[p.Joined])
+		}
+		fmt.Fprintf(&b, "%d-%d", p.First(), p.Last())
+	}
+	if in.TailLost {
+		b.WriteString("…")
+	}
+	return b.String()
+}
+
+// EntriesOf reads all pieces and compares them with what was written.
+func (m Model) EntriesOf(in *wal.LogInspection) error {
+	for _, p := range in.Pieces {
+		got, err := p.Entries(nil, p.First(), p.Last()+1, 0)
+		if err != nil {
+			return err
+		}
+		for _, e := range got {
+			want := m.Entries[e.Index-1]
+			if term, err := p.Term(e.Index); e.Term != want.Term || term != want.Term || err != nil ||
+				string(e.Data) != string(want.Data) {
+				return fmt.Errorf("entry %d isn't what was written (%w)", e.Index, err)
+			}
+		}
+	}
+	return nil
+}
+
+// Run makes entries lo to hi, of some size each.
+func Run(lo, hi, term uint64, size int) (entries []wal.Entry) {
+	for i := lo; i <= hi; i++ {
+		entries = append(entries, wal.Entry{
+			Index: i, Term: term, Type: uint8(i % 3),
+			Data: bytes.Repeat([]byte{byte(i), byte(term)}, size/2),
+		})
+	}
+	return entries
+}
+
+// MustAppend fails the test if the append fails.
+func MustAppend(t *testing.T, l *wal.Log, a wal.Append) {
+	t.Helper()
+	if err := l.Append(a); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Unpaced is the Pace of who doesn't wait.
+func Unpaced(int) error { return nil }

@@ -1,0 +1,123 @@
+package datadir_test
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+)
+
+// flip changes one byte of a file.
+func flip(t *testing.T, fs fsys.FS, path string, offset int64) {
+	t.Helper()
+	f, err := fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	var b [1]byte
+	_, err = f.ReadAt(b[:], offset)
+	if b[0] ^= 0x10; err == nil || errors.Is(err, io.EOF) {
+		_, err = f.WriteAt(b[:], offset)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestFetchDamage: a byte that changes on the way, or that was wrong at its source before the checksums were taken, is
+// found before anything is installed.
+func TestFetchDamage(t *testing.T) {
+	for name, sumAgain := range map[string]bool{"on the way": false, "at the source": true} {
+		t.Run(name, func(t *testing.T) {
+			src := newSource(t)
+			c := src.Checkpoint
+			found := 0
+			for i := range c.Manifest.Files {
+				file := c.Manifest.Files[i]
+				if sumAgain && !strings.HasSuffix(file.Name, ".sst") {
+					continue // its maker has no other checksum to find that with
+				}
+				path := c.FS().PathJoin(c.Path(), file.Name)
+				for k := int64(0); k < 8 && file.Bytes > 0; k++ {
+					offset := file.Bytes * k / 8
+					flip(t, c.FS(), path, offset)
+					if sumAgain {
+						c.Manifest.Files[i].Bytes, c.Manifest.Files[i].Sum, _ = datadir.SumFile(c.FS(), path)
+					}
+					mem := vfs.NewCrashableMem()
+					dirtest.NewTarget(t, mem)
+					o, err := dirtest.Start(mem)
+					if err != nil {
+						t.Fatal(err)
+					}
+					if err := src.FetchAll(o.D, 1<<20); !errors.Is(err, storage.ErrFetched) {
+						t.Errorf("%s, byte %d: %v", file.Name, offset, err)
+					} else {
+						found++
+					}
+					o.Close()
+					if o, err = dirtest.Start(mem); err != nil || o.S.AppliedIndex() != dirtest.TargetApplied {
+						t.Errorf("%s, byte %d: %v, applied %d", file.Name, offset, err, o.S.AppliedIndex())
+					}
+					o.Close()
+					flip(t, c.FS(), path, offset)
+					c.Manifest.Files[i] = file
+				}
+			}
+			if found < 8 {
+				t.Errorf("%d damages tried", found)
+			}
+		})
+	}
+}
+
+// TestFetchWrong: more than the manifest says, less, and another checkpoint's files.
+func TestFetchWrong(t *testing.T) {
+	src := newSource(t)
+	mem := vfs.NewCrashableMem()
+	dirtest.NewTarget(t, mem)
+	o, err := dirtest.Start(mem)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer o.Close()
+	f, err := o.D.BeginFetch(src.Checkpoint.Manifest.Encode())
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, offset, err := f.Next() // not the first: an empty file is there as soon as it is looked for
+	if file == 0 || offset != 0 || err != nil {
+		t.Fatalf("next: file %d from %d, %v", file, offset, err)
+	}
+	size := int(f.Manifest.Files[file-1].Bytes)
+	if err := f.Write(make([]byte, size+1)); !errors.Is(err, storage.ErrFetched) {
+		t.Errorf("one byte more than the file has: %v", err)
+	}
+	if err := f.Write(make([]byte, size-1)); err != nil {
+		t.Error(err)
+	}
+	if err := f.Done(); !errors.Is(err, storage.ErrFetched) {
+		t.Errorf("one byte less than the file has: %v", err)
+	}
+	if err := f.Finish(0, nil); !errors.Is(err, storage.ErrFetched) {
+		t.Errorf("finished without its files: %v", err)
+	}
+	f.Close()
+	// It goes on where it was, and finds that what is there is wrong.
+	if err := src.FetchAll(o.D, 777); err != nil {
+		t.Fatal(err)
+	}
+	m := src.Checkpoint.Manifest
+	m.History = 3
+	if _, err := o.D.BeginFetch(m.Encode()); !errors.Is(err, storage.ErrForeign) {
+		t.Errorf("of another history: %v", err)
+	}
+}

@@ -1,0 +1,283 @@
+package datadir_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+)
+
+// TestCrashWhileHealing: power is lost behind every operation of marking a damaged directory and making it whole. A
+// start finds it marked, with all that was there, or whole, with the confirmed term and vote; never something that
+// could vote as it is (C14).
+func TestCrashWhileHealing(t *testing.T) {
+	src := newSource(t)
+	mem := vfs.NewCrashableMem()
+	fs := &testdisk.WatchedFS{FS: mem}
+	dirtest.NewTarget(t, mem)
+	want := wal.HardState{Term: dirtest.SourceTerm + 2, Vote: 3, Commit: dirtest.SourceIndex}
+	confirmed := datadir.Confirmed{ID: src.Checkpoint.Manifest.ID, Term: want.Term, Leader: want.Vote}
+	var images, olds, news int
+	marked, switched := false, false
+	var mu sync.Mutex // Pebble has goroutines
+	crash := func(op string) {
+		mu.Lock()
+		defer mu.Unlock()
+		for _, percent := range []int{0, 100, 50, 50, dirtest.Killed} {
+			images++
+			clone := dirtest.ImageOf(t, mem, uint64(images), percent)
+			o, err := dirtest.Start(clone)
+			damage := storage.Loss(0)
+			if o.D != nil {
+				damage = o.D.Loss()
+			}
+			switch {
+			case err == nil && damage == 0 && o.L.HardState() == want && o.S.AppliedIndex() == dirtest.SourceIndex &&
+				o.L.FirstIndex() == dirtest.SourceIndex+1:
+				news++
+			case switched, marked && damage != storage.LostPromise, !marked && err != nil:
+				t.Errorf("image %d (%s), %d %%: damage %d, error %v", images, op, percent, damage, err)
+			default:
+				olds++
+				if kept := dirtest.Names(t, clone); !slices.Contains(kept, wal.DirName) || !slices.Contains(kept, kv.DirName) {
+					t.Errorf("image %d (%s), %d %%: %v is left of what was there", images, op, percent, kept)
+				}
+			}
+			o.Close()
+		}
+	}
+	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	fs.After = crash
+	if err := d.SetLost(storage.LostPromise, errors.New("found out")); err != nil {
+		t.Fatal(err)
+	}
+	marked = true
+	if why := d.Why(); !errors.Is(why, storage.ErrCorrupt) || !strings.Contains(why.Error(), "found out") {
+		t.Errorf("it is damaged since %v", why)
+	}
+	if err := src.FetchConfirmed(d, confirmed); err != nil {
+		t.Fatal(err)
+	}
+	if m, err := d.Install(dirtest.SmallLog); err != nil || m == nil {
+		t.Fatalf("installed %v, %v", m, err)
+	}
+	switched = true
+	crash("at the end")
+	fs.After = nil
+	if c, _, ok := d.Confirmed(); ok {
+		t.Errorf("the confirmation %+v is left", c)
+	}
+	if left := dirtest.Names(t, mem); d.Why() != nil || slices.Contains(left, datadir.WhyName) {
+		t.Errorf("%v, and %v is left", d.Why(), left)
+	}
+	d.Close()
+	if olds < 100 || news < 20 {
+		t.Errorf("%d images were damaged, %d whole: too few", olds, news)
+	}
+}
+
+// TestHealNot: what isn't confirmed, or was before the damage, makes nothing whole.
+func TestHealNot(t *testing.T) {
+	src := newSource(t)
+	id := src.Checkpoint.Manifest.ID
+	for _, c := range []struct {
+		what   string
+		before *datadir.Confirmed // fetched with before the directory is marked
+		after  *datadir.Confirmed // … after
+		whole  bool
+	}{
+		{"nothing", nil, nil, false},
+		{"not confirmed", nil, &datadir.Confirmed{}, false},
+		{"confirmed before the damage", &datadir.Confirmed{id, dirtest.SourceTerm, 2}, nil, false},
+		{"confirmed", nil, &datadir.Confirmed{id, dirtest.SourceTerm, 2}, true},
+	} {
+		mem := vfs.NewCrashableMem()
+		dirtest.NewTarget(t, mem)
+		d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		fetch := func(with *datadir.Confirmed) {
+			switch {
+			case with == nil:
+			case with.Term == 0:
+				err = src.FetchAll(d, 20_000)
+			default:
+				err = src.FetchConfirmed(d, *with)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		fetch(c.before)
+		if err := d.SetLost(storage.LostPromise, errors.New("found out")); err != nil {
+			t.Fatal(err)
+		}
+		fetch(c.after)
+		m, err := d.Install(dirtest.SmallLog)
+		if err != nil || (m != nil) != c.whole || (d.Loss() == 0) != c.whole {
+			t.Errorf("%s: installed %v, damage %d, %v", c.what, m, d.Loss(), err)
+		}
+		d.Close()
+	}
+}
+
+// TestConfirm: a confirmation is of one checkpoint, and of a term that can have its last entry; a damaged one is none.
+func TestConfirm(t *testing.T) {
+	src := newSource(t)
+	id := src.Checkpoint.Manifest.ID
+	mem := vfs.NewCrashableMem()
+	dirtest.NewTarget(t, mem)
+	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	for _, c := range []datadir.Confirmed{{[16]byte{1}, dirtest.SourceTerm, 2}, {id, dirtest.SourceTerm - 1, 2}} {
+		if err := src.FetchConfirmed(d, c); !errors.Is(err, storage.ErrFetched) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+	good := datadir.Confirmed{id, dirtest.SourceTerm, 2}
+	if err := src.FetchConfirmed(d, good); err != nil {
+		t.Fatal(err)
+	}
+	if c, m, ok := d.Confirmed(); !ok || c != good || m.Index != dirtest.SourceIndex {
+		t.Errorf("%+v of entry %d, %v", c, m.Index, ok)
+	}
+	for at := range int64(datadir.ConfirmedBytes) {
+		dirtest.FlipByte(t, mem, "/data/fetch/CONFIRMED", at)
+		if c, _, ok := d.Confirmed(); ok {
+			t.Errorf("byte %d flipped: %+v", at, c)
+		}
+		dirtest.FlipByte(t, mem, "/data/fetch/CONFIRMED", at)
+	}
+}
+
+// TestKnowsOthers: members or founding voters that aren't the node itself, also where the stamp or one of the lists
+// can't be read.
+func TestKnowsOthers(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	knows := func(want bool, what string) {
+		t.Helper()
+		if got := datadir.KnowsOthers(mem, "/data", 1); got != want {
+			t.Errorf("%s: %v", what, got)
+		}
+	}
+	knows(false, "no list")
+	if err := errors.Join(d.SetVoters([]uint64{1}), d.SetMembers(map[uint64]string{1: "a:1"})); err != nil {
+		t.Fatal(err)
+	}
+	knows(false, "alone in both")
+	if err := d.SetMembers(map[uint64]string{1: "a:1", 4: "b:1"}); err != nil {
+		t.Fatal(err)
+	}
+	knows(true, "a member")
+	dirtest.FlipByte(t, mem, "/data/STAMP", 30)
+	dirtest.FlipByte(t, mem, "/data/VOTERS", 0)
+	knows(true, "a member, and the rest is damaged")
+	dirtest.FlipByte(t, mem, "/data/MEMBERS", 0)
+	knows(false, "all is damaged")
+	if err := d.SetVoters([]uint64{1, 2, 3}); err != nil {
+		t.Fatal(err)
+	}
+	knows(true, "voters, and the members are damaged")
+}
+
+// TestRebirth: a stamp that is gone or damaged is made anew from the segments, marked as damaged, under another key;
+// for a node that recovers only, and where they say that the directory is its own.
+func TestRebirth(t *testing.T) {
+	for _, c := range []struct {
+		what string
+		do   func(files fsys.FS) error
+		opts datadir.Options
+		want error
+	}{
+		{
+			"gone", func(files fsys.FS) error { return files.Remove("/data/STAMP") },
+			datadir.Options{Node: 1, Recover: true},
+			nil,
+		},
+		{
+			"damaged", func(files fsys.FS) error { dirtest.FlipByte(t, files, "/data/STAMP", 30); return nil },
+			datadir.Options{Node: 1, Recover: true},
+			nil,
+		},
+		{"not to be recovered", func(files fsys.FS) error {
+			return files.Remove("/data/STAMP")
+		}, datadir.Options{Node: 1}, storage.ErrCorrupt},
+		{"another node's", func(files fsys.FS) error {
+			return files.Remove("/data/STAMP")
+		}, datadir.Options{Node: 2, Recover: true}, storage.ErrForeign},
+		{"no segment", func(files fsys.FS) error {
+			return errors.Join(files.Remove("/data/STAMP"), files.RemoveAll("/data/log"))
+		}, datadir.Options{Node: 1, Recover: true}, storage.ErrCorrupt},
+	} {
+		mem := vfs.NewCrashableMem()
+		d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1, Cluster: [16]byte{9}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := d.SetCluster([16]byte{9}, 4); err != nil {
+			t.Fatal(err)
+		}
+		l, err := d.OpenLog(dirtest.SmallLog)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := l.Append(wal.Append{State: wal.HardState{Term: 3, Vote: 1}}); err != nil {
+			t.Fatal(err)
+		}
+		s, err := d.OpenState(dirtest.SmallState)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Close()
+		l.Close()
+		key := d.Key()
+		d.Close()
+		if err := c.do(mem); err != nil {
+			t.Fatal(err)
+		}
+		whose, ok, err := datadir.WhoseLog(mem, "/data")
+		if want := (datadir.Stamp{Cluster: [16]byte{9}, Node: 1, History: 4}); err != nil || ok != (c.what != "no segment") ||
+			ok && whose != want {
+			t.Errorf("%s: the log is %+v's: %v, %v", c.what, whose, ok, err)
+		}
+		opts := c.opts
+		opts.Dir, opts.FS = "/data", mem
+		for round := range 2 { // and so it stays
+			d, err := datadir.Open(opts)
+			if !errors.Is(err, c.want) {
+				t.Fatalf("%s: %v", c.what, err)
+			}
+			if err != nil {
+				break
+			}
+			want := datadir.Stamp{Cluster: [16]byte{9}, Node: 1, History: 4, HasLog: true, Loss: storage.LostPromise}
+			if got := d.Stamp(); got != want || d.Key() == key {
+				t.Errorf("%s: %+v, key %d", c.what, got, round)
+			}
+			d.Close()
+		}
+	}
+}

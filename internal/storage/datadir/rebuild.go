@@ -1,0 +1,109 @@
+package datadir
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+)
+
+// RepairDir is the directory of the entries that were fetched to repair the log. It is removed after the repair.
+const RepairDir = "mend"
+
+// Rebuild describes the generation that replaces a corrupt one.
+type Rebuild struct {
+	// Checkpoint is the result of CompleteFetch if that checkpoint becomes the state, otherwise nil.
+	Checkpoint *Manifest
+	// KeepState copies the current state if there is no Checkpoint. With neither, the state starts empty.
+	KeepState bool
+	// Base is the entry after which the new log continues.
+	Base wal.Anchor
+	// Log holds the options of the new log, which must have passed SetDefaults.
+	Log wal.LogOptions
+	// Fill appends the hard state and the entries to the new log.
+	Fill func(*wal.Log) error
+}
+
+// Rebuild writes a new generation beside the corrupt one, and switches to it with one write of the identity file, which
+// also clears the directory's marks. It refuses to switch if the directory is marked with LostPromise by then. Log and
+// state must be closed. If switched is true, an error means only that old files could not be removed.
+// Errors: ErrFull, ErrDisk, ErrCorrupt, and those of Fill.
+func (d *Dir) Rebuild(r Rebuild) (switched bool, err error) {
+	next := d.Stamp().Generation + 1
+	if err := d.build(d.generation(next), r); err != nil {
+		if errors.Is(err, fsys.ErrNoSpace) && !errors.Is(err, storage.ErrFull) {
+			err = fmt.Errorf("%w: %w", storage.ErrFull, err)
+		}
+		return false, errors.Join(fmt.Errorf("mending %s: %w", d.path, err), d.fs.RemoveAll(d.generation(next)))
+	}
+	if d.Loss()&storage.LostPromise != 0 { // found meanwhile
+		return false, d.Why()
+	}
+	if err := d.switchTo(next); err != nil {
+		return false, err
+	}
+	return true, errors.Join(d.sweep(), d.DropFetch(), d.forgetDamage())
+}
+
+// build writes a complete and durable generation to path.
+func (d *Dir) build(path string, r Rebuild) error {
+	if err := d.fs.RemoveAll(path); err != nil {
+		return err
+	}
+	if err := fsys.MakeDirs(d.fs, path); err != nil {
+		return err
+	}
+	state, err := d.fs.PathJoin(path, kv.DirName), error(nil)
+	switch {
+	case r.Checkpoint != nil:
+		err = d.linkFetched(r.Checkpoint, state)
+	case r.KeepState:
+		err = kv.Copy(d.fs, d.fs.PathJoin(d.base(), kv.DirName), state)
+	}
+	if err != nil {
+		return err
+	}
+	seq, err := d.nextSeqOfAll()
+	if err != nil {
+		return err
+	}
+	return wal.Create(d.logIn(path), r.Log, r.Base, seq, r.Fill)
+}
+
+// CheckpointClosed is MakeCheckpoint for a state that is closed, and whose last applied entry the caller knows. It does
+// not verify the blocks of the tables.
+func (d *Dir) CheckpointClosed(
+	group uint16, applied wal.Anchor, about func(*Manifest, *kv.State) error,
+) (*Checkpoint, error) {
+	stamp, state := d.Stamp(), d.fs.PathJoin(d.base(), kv.DirName)
+	c := &Checkpoint{fs: d.fs, Manifest: Manifest{
+		Cluster: stamp.Cluster, History: stamp.History, Node: stamp.Node, Term: applied.Term,
+	}}
+	rand.Read(c.Manifest.ID[:])
+	c.path = d.fs.PathJoin(d.Path(checkpointName), hex.EncodeToString(c.Manifest.ID[:]))
+	err := fsys.MakeDirs(d.fs, d.Path(checkpointName))
+	if err == nil {
+		err = kv.Copy(d.fs, state, c.path)
+	}
+	if err == nil {
+		err = c.describe(group, about, sumFile)
+	}
+	if err == nil && c.Manifest.Index != applied.Index {
+		err = fmt.Errorf("%w: the copy of the state in %s goes up to entry %d instead of %d",
+			storage.ErrCorrupt, state, c.Manifest.Index, applied.Index)
+	}
+	if err != nil {
+		return nil, errors.Join(err, c.Remove())
+	}
+	return c, nil
+}
+
+// Inspect is the function Inspect for a directory that is open, but whose log and state are closed.
+func (d *Dir) Inspect(group uint16, look func(*kv.State) error) (*Inspection, error) {
+	return Inspect(InspectOptions{Dir: d.path, FS: d.fs, Group: group, State: look, Locked: true})
+}

@@ -1,0 +1,199 @@
+package fsys
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/storage"
+)
+
+// FS is a file system: the operating system's, or one in memory for tests and the simulator.
+type FS = vfs.FS
+
+// File is an open file of an FS.
+type File = vfs.File
+
+// DiskWriteCategory and OpenOption appear in the methods of FS.
+type (
+	DiskWriteCategory = vfs.DiskWriteCategory
+	OpenOption        = vfs.OpenOption
+)
+
+// WriteCategoryUnspecified is the write category that the methods of FS are given. OncemQ does not use categories.
+const WriteCategoryUnspecified = vfs.WriteCategoryUnspecified
+
+var (
+	// Default is the operating system's file system.
+	Default = vfs.Default
+	// SequentialReadsOption tells FS.Open that the file will be read from start to end.
+	SequentialReadsOption = vfs.SequentialReadsOption
+)
+
+// LinkOrCopy makes a hard link to a file, or a synced copy if the file system cannot link it.
+func LinkOrCopy(fs FS, from, to string) error { return vfs.LinkOrCopy(fs, from, to) }
+
+// SyncDir makes the names in a directory durable.
+func SyncDir(fs FS, path string) error {
+	dir, err := fs.OpenDir(path)
+	if err != nil {
+		return err
+	}
+	err = dir.Sync()
+	if e := dir.Close(); err == nil {
+		err = e
+	}
+	return err
+}
+
+// MakeDirs makes a directory, and those above it, durably: without the name of a directory far above, all that is
+// synced in it is lost with the power.
+func MakeDirs(fs FS, path string) error {
+	above := []string{fs.PathDir(path)} // to be synced; the one above path always, a process may have died before it did
+	for above[len(above)-1] != fs.PathDir(above[len(above)-1]) {
+		if _, err := fs.Stat(above[len(above)-1]); err == nil {
+			break
+		}
+		above = append(above, fs.PathDir(above[len(above)-1]))
+	}
+	if err := fs.MkdirAll(path, 0o700); err != nil {
+		return err
+	}
+	for _, dir := range above {
+		err := SyncDir(fs, dir)
+		if errors.Is(err, os.ErrPermission) {
+			err = syncUnreadableParent(fs, path)
+		}
+		if err != nil {
+			return fmt.Errorf("syncing %s: %w", dir, err)
+		}
+	}
+	return nil
+}
+
+// syncUnreadableParent makes the name of the directory path durable if a directory above it cannot be opened, as with
+// mode 0711. That takes syncing the whole file system, which can be slow, so it is done only until path has an identity
+// file: that is written afterwards.
+func syncUnreadableParent(fs FS, path string) error {
+	if _, err := fs.Stat(fs.PathJoin(path, StampFile)); err == nil {
+		return nil
+	}
+	dir, err := fs.OpenDir(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(syncFileSystem(dir.Fd()), dir.Close())
+}
+
+// SyncName makes the name of a file on the operating system's file system durable, also in a directory that may be
+// written but not read.
+func SyncName(path string) error {
+	err := SyncDir(vfs.Default, filepath.Dir(path))
+	if !errors.Is(err, os.ErrPermission) {
+		return err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(syncFileSystem(f.Fd()), f.Close())
+}
+
+// ReplaceFile replaces a file or makes it, so that after a crash it holds the old bytes or the new ones: a temporary
+// file, synced, renamed, and the directory synced. An error is ErrDisk.
+func ReplaceFile(fs FS, dir, name string, b []byte) error {
+	path := fs.PathJoin(dir, name)
+	f, err := fs.Create(path+".tmp", vfs.WriteCategoryUnspecified)
+	if err == nil {
+		_, err = f.Write(b)
+		if err == nil {
+			err = f.Sync()
+		}
+		err = errors.Join(err, f.Close())
+	}
+	if err == nil {
+		err = fs.Rename(path+".tmp", path)
+	}
+	if err == nil {
+		err = SyncDir(fs, dir)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: writing %s: %w", storage.ErrDisk, path, err)
+	}
+	return nil
+}
+
+// ReadFull reads len(b) bytes at offset; what lies behind the end of the file reads as zeros. It returns how much the
+// file held.
+func ReadFull(f vfs.File, b []byte, offset int64) (int, error) {
+	n, err := f.ReadAt(b, offset)
+	if n < len(b) {
+		clear(b[n:])
+		if IsEOF(err) {
+			err = nil
+		}
+	} else {
+		err = nil
+	}
+	return n, err
+}
+
+// Copy copies from to its end through a buffer of 1 MiB, and returns the number of bytes.
+func Copy(to io.Writer, from io.Reader) (int64, error) {
+	// The wrappers hide ReadFrom and WriteTo, which would bypass the buffer.
+	return io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, 1<<20))
+}
+
+// StampFile is the name of a data directory's identity file. MakeDirs takes it as proof that the directory's name is
+// already durable.
+const StampFile = "STAMP"
+
+// ReadFile reads a whole file of at most limit bytes.
+func ReadFile(files FS, path string, limit int64) ([]byte, error) {
+	f, err := files.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if err == nil && int64(len(b)) > limit {
+		err = fmt.Errorf("%s is longer than %d bytes: %w", path, limit, fs.ErrInvalid)
+	}
+	return b, err
+}
+
+// IsFull says that an error is about room alone: the disk's, or what a quota leaves. What was written before is as it
+// was, and with room the same write can be done. (EFBIG isn't one: no room helps there.)
+func IsFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// ErrNoSpace is a full disk.
+const ErrNoSpace = syscall.ENOSPC
+
+// CopyFile copies a file, synced.
+func CopyFile(files FS, from, to string) error {
+	source, err := files.Open(from, vfs.SequentialReadsOption)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	target, err := files.Create(to, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	_, err = Copy(target, source)
+	if err == nil {
+		err = target.Sync()
+	}
+	return errors.Join(err, target.Close())
+}
+
+// IsEOF reports the end of a file, reached early or exactly.
+func IsEOF(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }

@@ -1,0 +1,23 @@
+package fsys_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+)
+
+// TestMeasureSync: it measures something and leaves nothing.
+func TestMeasureSync(t *testing.T) {
+	dir := t.TempDir()
+	p50, err := fsys.MeasureSync(dir)
+	if err != nil || p50 <= 0 {
+		t.Errorf("p50 %v, %v", p50, err)
+	}
+	if names, _ := os.ReadDir(dir); len(names) != 0 {
+		t.Errorf("left behind: %v", names)
+	}
+	if _, err := fsys.MeasureSync(dir + "/none"); err == nil {
+		t.Error("measured a directory that isn't there")
+	}
+}

@@ -1,0 +1,58 @@
+package kv
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+)
+
+// Checkpoint flushes the state and writes a copy of it to a new directory, path: hard links where the file system has
+// them. It returns the applied index that was read back from there. An error but for one of the disk's, such as a full
+// one, leaves the state usable; nothing of path is left then.
+func (s *State) Checkpoint(path string) (applied uint64, err error) {
+	if err := s.Flush(); err != nil {
+		return 0, err
+	}
+	if err := s.db.Checkpoint(path); err != nil {
+		return 0, fmt.Errorf("copying the state in %s to %s: %w", s.path, path, err)
+	}
+	view, err := View(s.fs, path, s.group)
+	if err == nil {
+		applied = view.AppliedIndex()
+		err = view.Close()
+	}
+	if err != nil {
+		return 0, errors.Join(fmt.Errorf("inspecting the copy of the state: %w", err), s.fs.RemoveAll(path))
+	}
+	return applied, nil
+}
+
+// Copy copies a state that nobody has open: tables, which never change, by links, the rest by bytes.
+func Copy(files fsys.FS, from, to string) error {
+	if err := fsys.MakeDirs(files, to); err != nil {
+		return err
+	}
+	names, err := files.List(from)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, name := range names {
+		source, target := files.PathJoin(from, name), files.PathJoin(to, name)
+		switch {
+		case name == "LOCK":
+		case strings.HasSuffix(name, ".sst"):
+			err = vfs.LinkOrCopy(files, source, target)
+		default:
+			err = fsys.CopyFile(files, source, target)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return fsys.SyncDir(files, to)
+}

@@ -1,0 +1,9 @@
+// Package kv stores the keys and values of the replicated state in Pebble, behind a buffer of recent changes. It is the
+// only package that uses Pebble's database.
+//
+// After a crash the state is exactly that of one earlier applied index, which [State.AppliedIndex] returns after
+// [Open]. The caller replays the log from there.
+//
+// The package starts a goroutine to write a full buffer. Pebble starts others, and [State.Close] stops them. [Inspect]
+// reads what is left of a corrupt state. docs/format/pebble.md describes the bytes.
+package kv

@@ -1,0 +1,123 @@
+package kv_test
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+)
+
+// noRoom fails writes and creations while it is full.
+func noRoom(fs fsys.FS, full *atomic.Bool) fsys.FS {
+	return testdisk.FaultFS(fs, func(_ string, bytes int) testdisk.Fault {
+		if full.Load() && bytes > 0 {
+			return testdisk.Fault{Err: syscall.ENOSPC, Bytes: bytes / 3}
+		}
+		return testdisk.Fault{}
+	})
+}
+
+// waits is a StateOptions.Wait.
+type waits struct {
+	came  chan error
+	again chan bool
+}
+
+func (w waits) wait(err error) bool {
+	w.came <- err
+	return <-w.again
+}
+
+// TestStateWaitsForRoom: a flush that finds no room waits, Apply and Get go on, and with room it is done, with nothing
+// lost (fault 49). While it waits Flush says so, and Close waits for nothing.
+func TestStateWaitsForRoom(t *testing.T) {
+	var full atomic.Bool
+	w := waits{make(chan error), make(chan bool)}
+	mem := vfs.NewCrashableMem()
+	fs := noRoom(mem, &full)
+	fatal := func(err error) { t.Errorf("fatal: %v", err) }
+	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: fs, Node: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := d.OpenState(kv.StateOptions{Wait: w.wait, Fatal: fatal})
+	if err != nil {
+		t.Fatal(err)
+	}
+	apply := func(from, to uint64) {
+		for i := from; i <= to; i++ {
+			var b kv.Batch
+			b.Put(fmt.Appendf(nil, "key %d", i), make([]byte, 1000))
+			if err := s.Apply(&b, i); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	apply(1, 10)
+	full.Store(true)
+	flushed := make(chan error, 1)
+	go func() { flushed <- s.Flush() }()
+	if err := <-w.came; !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	if err := <-flushed; !errors.Is(err, storage.ErrFull) {
+		t.Fatalf("a flush without room: %v", err)
+	}
+	for range 3 {
+		w.again <- true
+		<-w.came
+	}
+	apply(11, 20)
+	if err := s.Flush(); !errors.Is(err, storage.ErrFull) {
+		t.Fatalf("another flush without room: %v", err)
+	}
+	if _, ok, err := s.Get([]byte("key 3"), nil); !ok || err != nil {
+		t.Fatal(ok, err)
+	}
+	full.Store(false)
+	w.again <- true
+	for {
+		err := s.Flush()
+		if err == nil {
+			break
+		}
+		if !errors.Is(err, storage.ErrFull) {
+			t.Fatal(err)
+		}
+	}
+	if at, err := s.DurableIndex(); at != 20 || err != nil {
+		t.Fatal(at, err)
+	}
+	apply(21, 30)
+	full.Store(true)
+	go func() { flushed <- s.Flush() }()
+	<-w.came
+	<-flushed
+	w.again <- false // the process is about to end
+	closed := make(chan error, 1)
+	go func() { closed <- errors.Join(s.Close(), d.Close()) }()
+	select {
+	case err := <-closed:
+		if err != nil {
+			t.Fatal(err)
+		}
+	case <-time.After(30 * time.Second):
+		t.Fatal("the state doesn't close without room")
+	}
+	full.Store(false)
+	_, s2 := dirtest.OpenState(t, testdisk.CrashFS(mem, 1, 50), kv.StateOptions{Fatal: fatal})
+	if at := s2.AppliedIndex(); at != 20 {
+		t.Errorf("what was flushed ends at %d", at)
+	}
+}

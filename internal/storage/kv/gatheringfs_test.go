@@ -1,0 +1,66 @@
+package kv
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+)
+
+// What a sync has answered for is there after a power loss, also the part that filled no write.
+func TestGatheredIsSynced(t *testing.T) {
+	for name, sync := range map[string]func(vfs.File) error{"Sync": vfs.File.Sync, "SyncData": vfs.File.SyncData} {
+		disk := vfs.NewCrashableMem()
+		f, err := gatheringFS{disk}.Create("/1.sst", vfs.WriteCategoryUnspecified)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := make([]byte, 3*gatherBytes+5)
+		rand.NewChaCha8([32]byte{}).Read(want)
+		for _, piece := range [][]byte{want[:7], want[7 : 2*gatherBytes+9], want[2*gatherBytes+9:]} {
+			if n, err := f.Write(bytes.Clone(piece)); n != len(piece) || err != nil {
+				t.Fatal(n, err)
+			}
+		}
+		if err := errors.Join(sync(f), fsys.SyncDir(disk, "/")); err != nil {
+			t.Fatal(err)
+		}
+		left, err := disk.CrashClone(vfs.CrashCloneCfg{}).Open("/1.sst")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(left); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s: %d bytes of %d, %v", name, len(got), len(want), err)
+		}
+	}
+}
+
+// A write that failed late is told by the sync, and by all that follows.
+func TestGatheredFailsForGood(t *testing.T) {
+	failed := false
+	once := testdisk.FaultFS(vfs.NewMem(), func(_ string, bytes int) (fault testdisk.Fault) {
+		if bytes > 0 && !failed {
+			failed, fault.Err = true, syscall.EIO
+		}
+		return fault
+	})
+	f, err := gatheringFS{once}.Create("1.sst", vfs.WriteCategoryUnspecified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Write([]byte("held")); err != nil {
+		t.Fatal(err)
+	}
+	for i, call := range []func() error{f.Sync, f.SyncData, f.Close} {
+		if err := call(); !errors.Is(err, syscall.EIO) {
+			t.Errorf("call %d: %v", i, err)
+		}
+	}
+}

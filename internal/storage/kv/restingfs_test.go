@@ -1,0 +1,31 @@
+package kv
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+)
+
+type discardingFS struct{ fsys.FS }
+
+func (discardingFS) Remove(string) error { <-time.After(10 * time.Millisecond); return nil }
+
+func TestDeletionsRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := restingFS{discardingFS{}, new(atomic.Bool)}
+		for _, c := range []struct {
+			name    string
+			closing bool
+			ms      int64
+		}{{"1.sst", false, 50}, {"marker", false, 10}, {"1.sst", true, 10}} { // a marker goes under the manifest's lock
+			f.closing.Store(c.closing)
+			began := time.Now()
+			if err := f.Remove(c.name); err != nil || time.Since(began).Milliseconds() != c.ms {
+				t.Errorf("%+v: %v, %v", c, time.Since(began), err)
+			}
+		}
+	})
+}

@@ -1,0 +1,96 @@
+package kv
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+)
+
+// Scrub reads every block of every table of the state once, and its manifests, and checks every checksum. Damage is
+// ErrCorrupt. It may be called by any goroutine; the state must not be closed meanwhile.
+func (s *State) Scrub(pace storage.Pace) error {
+	tables, err := usedTables(s.db)
+	if err != nil {
+		return fmt.Errorf("listing the tables in %s: %w", s.path, err)
+	}
+	var stopped error
+	paced := func(bytes int) error {
+		stopped = pace(bytes)
+		return stopped
+	}
+	options := StateOptions{}.pebble(s.fs, s.path).MakeReaderOptions()
+	for _, name := range tables {
+		path := s.fs.PathJoin(s.path, name)
+		err := guarded(func() error { return verifyTable(s.fs, path, options, paced) })
+		switch {
+		case stopped != nil:
+			return stopped
+		case err == nil:
+			continue
+		}
+		if still, e := usedTables(s.db); e != nil || !slices.Contains(still, name) {
+			continue // it was compacted away
+		}
+		return storage.Damaged(storage.LostState, fmt.Errorf("%w: table %s: %w; found by the background scrub",
+			storage.ErrCorrupt, path, err))
+	}
+	return s.scrubManifests(paced)
+}
+
+// manifestPaceBytes is what reading one of Pebble's manifests counts as, for the pace of a scrub.
+const manifestPaceBytes = 1 << 20
+
+// scrubManifests reads Pebble's lists of tables. The last record of one may be being written, and one may be removed:
+// what is wrong has to be so twice.
+func (s *State) scrubManifests(pace storage.Pace) error {
+	names, err := s.fs.List(s.path)
+	if err != nil {
+		return fmt.Errorf("listing %s: %w", s.path, err)
+	}
+	for _, name := range names {
+		if !strings.HasPrefix(name, "MANIFEST-") {
+			continue
+		}
+		path := s.fs.PathJoin(s.path, name)
+		var at int64
+		for range 2 {
+			if err := pace(manifestPaceBytes); err != nil {
+				return err
+			}
+			if at, err = verifyManifest(s.fs, path); err == nil || errors.Is(err, fs.ErrNotExist) {
+				err = nil
+				break
+			}
+		}
+		if err != nil {
+			return storage.Damaged(storage.LostState,
+				fmt.Errorf("%w: %s at offset %d: %w; found by the background scrub", storage.ErrCorrupt, path, at, err))
+		}
+	}
+	return nil
+}
+
+// SizeBytes is about what the state's files hold.
+func (s *State) SizeBytes() int64 { return int64(s.db.Metrics().DiskSpaceUsage()) }
+
+// pacedFile is a file whose reads are paced, and come from the disk.
+type pacedFile struct {
+	vfs.File
+	pace storage.Pace
+}
+
+// ReadAt implements io.ReaderAt.
+func (f *pacedFile) ReadAt(b []byte, offset int64) (int, error) {
+	if err := f.pace(len(b)); err != nil {
+		return 0, err
+	}
+	fsys.DropCached(f.File, offset, int64(len(b)))
+	return f.File.ReadAt(b, offset)
+}

@@ -1,0 +1,112 @@
+package kv_test
+
+import (
+	"bytes"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+)
+
+// TestScrubState: a bit that is another, in whatever table or the list of them, is found; a table that goes meanwhile
+// is no damage.
+func TestScrubState(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := d.OpenState(dirtest.SmallState)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close(); d.Close() })
+	dirtest.Fill(t, s, map[string]string{}, "x", 1, 100)
+	if err := s.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	tables, err := kv.UsedTables(s.DB())
+	if err != nil || len(tables) == 0 {
+		t.Fatal(tables, err)
+	}
+	if err := s.Scrub(dirtest.Unpaced); err != nil {
+		t.Fatalf("a sound state: %v", err)
+	}
+	found := func(what, path string, at int64) {
+		t.Helper()
+		dirtest.FlipByte(t, mem, path, at)
+		if err := s.Scrub(dirtest.Unpaced); storage.LossOf(err) != storage.LostState || !strings.Contains(err.Error(), path) {
+			t.Errorf("%s: %v", what, err)
+		}
+		dirtest.FlipByte(t, mem, path, at)
+	}
+	for _, name := range tables {
+		path := mem.PathJoin(s.Path(), name)
+		info, err := mem.Stat(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, at := range []int64{3, info.Size() / 2, info.Size() - 3} {
+			found("a table", path, at)
+		}
+	}
+	names, err := mem.List(s.Path())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range names {
+		if strings.HasPrefix(name, "MANIFEST-") {
+			found("a list of tables", mem.PathJoin(s.Path(), name), 30)
+		}
+	}
+	if err := s.Scrub(func(int) error { return s.Compact() }); err != nil {
+		t.Errorf("compacted meanwhile: %v", err)
+	}
+}
+
+// TestVerifyManifest: a cut tail is none to complain about, a changed byte before the last record is.
+func TestVerifyManifest(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	dirtest.NewTarget(t, mem)
+	names, _ := mem.List("/data/state")
+	i := slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, "MANIFEST-") })
+	path := "/data/state/" + names[i]
+	f, err := mem.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	whole, err := io.ReadAll(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	verify := func(b []byte) error {
+		f, err := mem.Create("/data/state/m", vfs.WriteCategoryUnspecified)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.Write(bytes.Clone(b)); err != nil {
+			t.Fatal(err)
+		}
+		f.Close()
+		_, err = kv.VerifyManifest(mem, "/data/state/m")
+		return err
+	}
+	for n := range len(whole) + 1 {
+		if err := verify(whole[:n]); err != nil {
+			t.Fatalf("cut to %d of %d bytes: %v", n, len(whole), err)
+		}
+	}
+	for at := range 40 {
+		b := bytes.Clone(whole)
+		if b[at] ^= 1; verify(b) == nil && at < 30 { // then the last record begins
+			t.Errorf("byte %d of %d was changed, and nothing found", at, len(whole))
+		}
+	}
+}

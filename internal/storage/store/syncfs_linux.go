@@ -1,6 +1,0 @@
-package store
-
-import "golang.org/x/sys/unix"
-
-// syncFileSystem makes everything on the file system of an open file durable.
-func syncFileSystem(fd uintptr) error { return unix.Syncfs(int(fd)) }

@@ -1,6 +1,0 @@
-//go:build !linux
-
-package store
-
-// syncFileSystem does nothing: only Linux can sync one file system and wait for it.
-func syncFileSystem(uintptr) error { return nil }

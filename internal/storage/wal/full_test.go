@@ -1,0 +1,145 @@
+package wal_test
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+)
+
+// TestAppendGoesOn: an append that finds no room, or room for a part, changes nothing; the same one again is done when
+// there is room; and a crash in between, or behind it, finds what was appended (fault 49).
+func TestAppendGoesOn(t *testing.T) {
+	for _, begins := range []bool{false, true} { // within a segment; at the begin of one
+		for _, percent := range []int{0, 50, 100} {
+			fs := &testdisk.FailingDisk{FS: vfs.NewCrashableMem()}
+			d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
+			if err != nil {
+				t.Fatal(err)
+			}
+			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 1, 1, 100)})
+			next := wal.Append{State: wal.HardState{Term: 2, Vote: 1}, Entries: dirtest.Run(2, 4, 2, 3000)}
+			if begins {
+				next.Entries = dirtest.Run(2, 4, 2, 20<<10)
+			}
+			for range 3 {
+				fs.OnWrite = fmt.Errorf("writing: %w", syscall.ENOSPC) // half of it is written
+				if err := l.Append(next); !errors.Is(err, storage.ErrFull) || errors.Is(err, storage.ErrDisk) {
+					t.Fatalf("append without room: %v", err)
+				}
+				if _, err := l.Prepare(); err != nil {
+					t.Fatalf("prepare without room: %v", err)
+				}
+				fs.OnWrite = nil
+				wantCrashed(t, fs, percent, 1)
+				if l.LastIndex() != 1 || l.HardState().Term != 1 {
+					t.Fatalf("last %d, state %+v", l.LastIndex(), l.HardState())
+				}
+			}
+			dirtest.MustAppend(t, l, next)
+			dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(5, 5, 2, 100)})
+			want(t, l, append(dirtest.Run(1, 1, 1, 100), append(next.Entries, dirtest.Run(5, 5, 2, 100)...)...))
+			wantCrashed(t, fs, percent, 5)
+			l.Close()
+			d.Close()
+		}
+	}
+}
+
+// wantCrashed opens what a loss of power leaves.
+func wantCrashed(t *testing.T, fs *testdisk.FailingDisk, percent int, last uint64) {
+	t.Helper()
+	d, l, err := dirtest.OpenDirLog(testdisk.CrashFS(fs.FS, 1, percent), dirtest.SmallLog)
+	if err != nil || l.LastIndex() != last {
+		t.Fatalf("after a crash, %d %% kept: %v", percent, err)
+	}
+	l.Close()
+	d.Close()
+}
+
+// A sync that fails for want of room is as final as any other (C14).
+func TestSyncWithoutRoomIsFinal(t *testing.T) {
+	fail := false
+	fs := testdisk.FaultFS(vfs.NewCrashableMem(), func(_ string, bytes int) testdisk.Fault {
+		if fail && bytes == 0 {
+			return testdisk.Fault{Err: syscall.ENOSPC}
+		}
+		return testdisk.Fault{}
+	})
+	d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	defer l.Close()
+	fail = true
+	if err := l.Append(wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 1, 1, 100)}); !errors.Is(err,
+		storage.ErrDisk) || errors.Is(err, storage.ErrFull) {
+		t.Fatal(err)
+	}
+}
+
+// A log on a disk that is nearly full takes what room there is, in smaller segments, and gives back what it has set
+// aside.
+func TestTightLog(t *testing.T) {
+	fs := &dirtest.LittleRoom{FS: vfs.NewCrashableMem(), Left: 5 << 20}
+	d, l, err := dirtest.OpenDirLog(fs, wal.LogOptions{SegmentBytes: 2 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	defer l.Close()
+	l.Tight(true)
+	last := uint64(0)
+	for {
+		err := l.Append(wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(last+1, last+1, 1, 200<<10)})
+		if errors.Is(err, storage.ErrFull) {
+			break
+		}
+		if err != nil || last > 100 {
+			t.Fatal(last, err)
+		}
+		last++
+	}
+	if fs.Left >= wal.LeastSegment || last < 20 {
+		t.Errorf("the disk is full behind %d entries, with room for %d bytes", last, fs.Left)
+	}
+	names, err := fs.List("/data/log")
+	if err != nil || len(names) != len(l.Live()) {
+		t.Errorf("%v for %d segments: %v", names, len(l.Live()), err)
+	}
+	if err := l.Cut(last); err != nil {
+		t.Fatal(err)
+	}
+	fs.Left = 1 << 40
+	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(last+1, last+1, 1, 200<<10)})
+	if len(l.Ready()) > 1 || len(l.Live()) > 2 {
+		t.Errorf("%d segments are ready, %d in use", len(l.Ready()), len(l.Live()))
+	}
+	// With room again, and without: what was made ready meanwhile goes.
+	l.Tight(false)
+	for i := last + 2; i <= last+40; i++ {
+		dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(i, i, 1, 200<<10)})
+	}
+	if err := l.Cut(last + 40); err != nil {
+		t.Fatal(err)
+	}
+	for more := true; more; {
+		if more, err = l.Prepare(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	before := len(l.Ready())
+	l.Tight(true)
+	if err := l.Cut(last + 40); err != nil || before < 2 || len(l.Ready()) != 1 {
+		t.Errorf("%d segments are ready, of %d: %v", len(l.Ready()), before, err)
+	}
+	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(last+41, last+60, 1, 200<<10)})
+}

@@ -1,0 +1,189 @@
+package wal_test
+
+import (
+	"errors"
+	"math/rand/v2"
+	"reflect"
+	"syscall"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+)
+
+// A log on a disk that tears, reorders and loses has all that it acknowledged after each loss of power within an
+// append, and no more than the append besides.
+func TestLogOnCrashDisk(t *testing.T) {
+	torn := 0
+	for seed := range uint64(50) {
+		rng := rand.New(rand.NewPCG(seed, 2))
+		d, tear := testdisk.NewCrashDisk(), false
+		last := uint64(0)
+		for life := range 6 {
+			dir, l, err := dirtest.OpenDirLog(testdisk.FaultFS(d, func(_ string, bytes int) testdisk.Fault {
+				if bytes == 0 && tear {
+					return testdisk.Fault{Lie: true}
+				}
+				return testdisk.Fault{}
+			}), dirtest.SmallLog)
+			if err != nil {
+				t.Fatalf("seed %d, life %d: %v", seed, life, err)
+			}
+			if at := l.LastIndex(); at != last && at != last+3 {
+				t.Fatalf("seed %d, life %d: the log ends with %d, %d were acknowledged, and an append of 3 was under way", seed,
+					life, at, last)
+			}
+			last = l.LastIndex()
+			for range rng.IntN(20) {
+				dirtest.MustAppend(t, l, wal.Append{
+					State:   wal.HardState{Term: 1},
+					Entries: dirtest.Run(last+1, last+3, 1, rng.IntN(5000)),
+				})
+				last += 3
+			}
+			tear = true
+			dirtest.MustAppend(t, l, wal.Append{
+				State:   wal.HardState{Term: 1},
+				Entries: dirtest.Run(last+1, last+3, 1, rng.IntN(5000)),
+			})
+			tear = false
+			var left testdisk.Left
+			if d, left = d.Crash(rng); left.Torn {
+				torn++
+			}
+			l.Close()
+			dir.Close()
+		}
+	}
+	if torn < 20 {
+		t.Errorf("only %d appends were torn", torn)
+	}
+}
+
+// A log that loses its power before any of the things that it does to its files, of segments made and recycled too, has
+// all that it acknowledged.
+func TestLogLosesPower(t *testing.T) {
+	names := 0
+	for ops := range 120 {
+		rng := rand.New(rand.NewPCG(uint64(ops), 4))
+		d := testdisk.NewCrashDisk()
+		last, cut := uint64(0), uint64(0)
+		for life := range 3 {
+			left := ops + 1
+			d.Unplug(func() bool { left--; return left <= 0 })
+			dir, l, err := dirtest.OpenDirLog(d, dirtest.SmallLog)
+			for err == nil {
+				if err = l.Append(wal.Append{
+					State:   wal.HardState{Term: 1},
+					Entries: dirtest.Run(last+1, last+3, 1, 2000),
+				}); err == nil {
+					last += 3
+				}
+				if last > 12 {
+					cut = last - 12
+					err = errors.Join(err, l.Cut(cut))
+				}
+			}
+			if !errors.Is(err, syscall.EIO) {
+				t.Fatalf("%d operations, life %d: %v", ops, life, err)
+			}
+			if l != nil {
+				l.Close()
+			}
+			if dir != nil {
+				dir.Close()
+			}
+			var lost testdisk.Left
+			if d, lost = d.Crash(rng); lost.Names {
+				names++
+			}
+			if dir, l, err = dirtest.OpenDirLog(d, dirtest.SmallLog); err != nil {
+				t.Fatalf("%d operations, life %d: %v", ops, life, err)
+			}
+			if at := l.LastIndex(); at != last && at != last+3 || l.FirstIndex() > max(cut, 1) {
+				t.Fatalf("%d operations, life %d: the log has %d to %d, %d were acknowledged", ops, life, l.FirstIndex(), at, last)
+			}
+			last = l.LastIndex()
+			l.Close()
+			dir.Close()
+		}
+	}
+	if names < 10 {
+		t.Errorf("only %d names were lost", names)
+	}
+}
+
+// A changed bit of what was acknowledged is found: the log doesn't open, or has lost nothing but its last append.
+func TestLogWithChangedBit(t *testing.T) {
+	refused := 0
+	for seed := range uint64(100) {
+		rng := rand.New(rand.NewPCG(seed, 3))
+		d := testdisk.NewCrashDisk()
+		dir, l, err := dirtest.OpenDirLog(d, dirtest.SmallLog)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range uint64(10) {
+			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(3*i+1, 3*i+3, 1, 2000)})
+		}
+		l.Close()
+		dir.Close()
+		if name, _ := d.Flip(rng, func(name string) bool { return name != "/data/LOCK" }); name == "" {
+			t.Fatal("nothing was changed")
+		}
+		dir, l, err = dirtest.OpenDirLog(d, dirtest.SmallLog)
+		if err != nil {
+			if !errors.Is(err, storage.ErrCorrupt) && !errors.Is(err, storage.ErrForeign) &&
+				!errors.Is(err, storage.ErrVersion) {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			refused++
+			continue
+		}
+		if at := l.LastIndex(); at != 30 && at != 27 {
+			t.Errorf("seed %d: the log ends with %d of 30", seed, at)
+		}
+		got, err := l.Entries(nil, l.FirstIndex(), l.LastIndex()+1, 0)
+		if want := dirtest.Run(1, l.LastIndex(), 1, 2000); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("seed %d: %v, or other entries than were appended", seed, err)
+		}
+		l.Close()
+		dir.Close()
+	}
+	if refused < 50 {
+		t.Errorf("only %d of 100 logs were refused", refused)
+	}
+}
+
+// A crash that cuts the file within the last batch's padding leaves the batch whole: what is prepared ahead goes behind
+// it.
+func TestPrepareBehindCutPadding(t *testing.T) {
+	d := testdisk.NewCrashDisk()
+	for life := range 2 {
+		dir, l, err := dirtest.OpenDirLog(d, dirtest.SmallLog)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if life == 0 {
+			for i := range uint64(8) { // into the second segment, which has no zeros ahead
+				dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i+1, i+1, 1, 100)})
+			}
+			d.DropLastSector(l.SegmentPath(l.LastSeq()))
+		} else if _, err := l.Prepare(); err != nil {
+			t.Fatal(err)
+		}
+		l.Close()
+		dir.Close()
+	}
+	dir, l, err := dirtest.OpenDirLog(d, dirtest.SmallLog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dir.Close()
+	defer l.Close()
+	if l.LastIndex() != 8 {
+		t.Errorf("after zeros were written ahead the log ends with %d of 8", l.LastIndex())
+	}
+}

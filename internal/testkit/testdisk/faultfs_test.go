@@ -1,0 +1,60 @@
+package testdisk_test
+
+import (
+	"errors"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+)
+
+// TestFaultFS: a log on a failing disk says so and has what it had, with none of what failed but perhaps all of it; on
+// a lying one it loses what it acknowledged.
+func TestFaultFS(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		fault testdisk.Fault
+		write bool // else the sync
+		err   error
+		last  uint64 // after a loss of power
+	}{
+		{"no write", testdisk.Fault{Err: syscall.EIO}, true, syscall.EIO, 2},
+		{"half a write", testdisk.Fault{Err: syscall.EIO, Bytes: 20}, true, syscall.EIO, 2},
+		{"no sync", testdisk.Fault{Err: syscall.EIO}, false, syscall.EIO, 2},
+		{"no sync, unsaid", testdisk.Fault{Lie: true}, false, nil, 2},
+		{"none", testdisk.Fault{}, false, nil, 3},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			mem, fault := testdisk.NewMemFS(), testdisk.Fault{}
+			fs := testdisk.FaultFS(mem, func(name string, bytes int) testdisk.Fault {
+				if strings.HasSuffix(name, ".seg") && (bytes > 0) == c.write {
+					return fault
+				}
+				return testdisk.Fault{}
+			})
+			d, l, err := dirtest.OpenDirLog(fs, dirtest.SmallLog)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer d.Close()
+			defer l.Close()
+			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 2, 1, 100)})
+			fault = c.fault
+			if err := l.Append(wal.Append{Entries: dirtest.Run(3, 3, 1, 100)}); !errors.Is(err, c.err) {
+				t.Fatalf("append: %v, want %v", err, c.err)
+			}
+			d2, l2, err := dirtest.OpenDirLog(testdisk.CrashFS(mem, 1, 0), dirtest.SmallLog)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer d2.Close()
+			defer l2.Close()
+			if l2.LastIndex() != c.last {
+				t.Errorf("after a loss of power the log ends at %d, want %d", l2.LastIndex(), c.last)
+			}
+		})
+	}
+}
