@@ -62,8 +62,13 @@ func TestWrongPortIsExplained(t *testing.T) {
 			}
 		}
 		err := amqpRefusal(t, url, amqp.SASLTypePlain("admin", g.password), trusting)
-		if err == nil || !strings.Contains(err.Error(), "WRONG-PORT-") {
-			t.Errorf("%s with a password: %v", url, err)
+		// PLAIN is offered only inside TLS, and then answered with sys-temp.
+		want = "WRONG-PORT-"
+		if strings.HasPrefix(url, "amqps:") {
+			want = "code 0x4"
+		}
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s with a password: %v, want %q", url, err, want)
 		}
 	}
 	for address, want := range map[string]string{m.amqp: "not HTTP", "https://" + m.adminA: "may not use TLS"} {

@@ -2,6 +2,7 @@ package sniff
 
 import (
 	"bytes"
+	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -50,16 +51,21 @@ func mqttRefusal(first []byte, text string) []byte {
 }
 
 // answerAMQP opens a connection only to close it with text. SASL cannot carry text, so it lets the client through as
-// ANONYMOUS. A client that insists on its password sends none, and prints the mechanisms: the second one is for that.
+// ANONYMOUS. A client that chooses another mechanism gets sys-temp, which means "try the next node".
 func (port *Port) answerAMQP(conn io.ReadWriter, first []byte, text string) error {
 	if first[4] == byte(amqp.ProtoSASL) {
-		offer := &amqp.SASLMechanisms{Mechanisms: []amqp.Symbol{"ANONYMOUS", port.hint()}}
+		offer := &amqp.SASLMechanisms{Mechanisms: port.mechanisms(conn)}
 		header := amqp.AppendProtoHeader(nil, amqp.ProtoSASL)
 		if _, err := conn.Write(amqp.AppendFrame(header, 0, offer, nil)); err != nil {
 			return err
 		}
 		rest := io.MultiReader(bytes.NewReader(first[amqp.ProtoHeaderSize:]), conn)
-		if err := skipFrame(rest); err != nil {
+		chosen, err := readChoice(rest)
+		if err != nil {
+			return err
+		}
+		if chosen != anonymous {
+			_, err := conn.Write(amqp.AppendFrame(nil, 0, &amqp.SASLOutcome{Code: amqp.SASLCodeSysTemp}, nil))
 			return err
 		}
 		if _, err := conn.Write(amqp.AppendFrame(nil, 0, &amqp.SASLOutcome{Code: amqp.SASLCodeOK}, nil)); err != nil {
@@ -79,12 +85,32 @@ func (port *Port) answerAMQP(conn io.ReadWriter, first []byte, text string) erro
 	return err
 }
 
-// skipFrame reads past one AMQP frame, or past drainBytes of a larger one.
-func skipFrame(r io.Reader) error {
-	var size [4]byte
-	if _, err := io.ReadFull(r, size[:]); err != nil {
-		return err
+const anonymous amqp.Symbol = "ANONYMOUS"
+
+// mechanisms is the SASL offer of a wrong port. The Go client of v0.2.0 gives up on all its addresses if one offers
+// nothing that it can use, so the offer has a mechanism for each kind of its credentials. A client that still finds
+// none prints the offer, and with it the hint.
+func (port *Port) mechanisms(conn io.ReadWriter) []amqp.Symbol {
+	offer := []amqp.Symbol{anonymous, port.hint(), "SCRAM-SHA-256"}
+	if _, encrypted := conn.(interface{ ConnectionState() tls.ConnectionState }); encrypted {
+		offer = append(offer, "EXTERNAL", "PLAIN")
 	}
-	_, err := io.CopyN(io.Discard, r, min(int64(binary.BigEndian.Uint32(size[:])), drainBytes)-int64(len(size)))
-	return err
+	return offer
+}
+
+// readChoice reads one AMQP frame, or drainBytes of a larger one. If that is a sasl-init, it returns the mechanism.
+func readChoice(r io.Reader) (amqp.Symbol, error) {
+	var frame bytes.Buffer
+	if _, err := io.CopyN(&frame, r, 4); err != nil {
+		return "", err
+	}
+	size := min(int64(binary.BigEndian.Uint32(frame.Bytes())), drainBytes)
+	if _, err := io.CopyN(&frame, r, size-4); err != nil {
+		return "", err
+	}
+	f, _, err := amqp.DecodeFrame(frame.Bytes(), amqp.Limits{MaxFrameSize: drainBytes})
+	if init, ok := f.Body.(*amqp.SASLInit); ok && err == nil {
+		return init.Mechanism, nil
+	}
+	return "", nil
 }

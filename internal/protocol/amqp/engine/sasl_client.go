@@ -171,6 +171,14 @@ func (s *SASLClient) take(b []byte) (int, error) {
 
 // choose answers the offer. A user's name is never given up for ANONYMOUS, nor a mechanism for a weaker one that wasn't asked for.
 func (s *SASLClient) choose(offered []amqp.Symbol) error {
+	// An OncemQ port that is not for this client says so in its offer. Another address of the list may be right.
+	// An anonymous client goes on, because the Close that follows explains more.
+	for _, name := range offered {
+		if kind, ok := strings.CutPrefix(string(name), "WRONG-PORT-"); ok && s.cfg.Mechanisms[0].Name() != "ANONYMOUS" {
+			return fmt.Errorf("oncemq: wrong port or URL scheme: the server describes this port as %q",
+				strings.ToLower(kind))
+		}
+	}
 	for _, m := range s.cfg.Mechanisms {
 		name := amqp.Symbol(m.Name())
 		if !slices.Contains(offered, name) {
@@ -183,13 +191,6 @@ func (s *SASLClient) choose(offered []amqp.Symbol) error {
 		s.chosen = m
 		s.out = amqp.AppendFrame(s.out, 0, &amqp.SASLInit{Mechanism: name, InitialResponse: response, Hostname: s.cfg.Hostname}, nil)
 		return nil
-	}
-	for _, name := range offered {
-		// An OncemQ port that is not for this client says so here. Another address of the list may be right.
-		if kind, ok := strings.CutPrefix(string(name), "WRONG-PORT-"); ok {
-			return fmt.Errorf("oncemq: wrong port or URL scheme: the server describes this port as %q",
-				strings.ToLower(kind))
-		}
 	}
 	return fmt.Errorf("%w: it offers %q", ErrMechanism, offered)
 }

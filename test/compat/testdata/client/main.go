@@ -2,15 +2,18 @@
 //
 //	client exercise URL   uses every AMQP extension of the client and checks the results
 //	client populate URL   creates what session.sh inspects, prints a line, and stays connected
+//	client login URL      connects anonymously, and as the user shop in each way that the scheme allows
 package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -20,7 +23,20 @@ import (
 var ctx = context.Background()
 
 func main() {
-	map[string]func(string){"exercise": exercise, "populate": populate}[os.Args[1]](os.Args[2])
+	map[string]func(string){"exercise": exercise, "populate": populate, "login": login}[os.Args[1]](os.Args[2])
+}
+
+func login(url string) {
+	logins := []oncemq.Credentials{{}, {User: "shop", Password: "of-the-shop"}}
+	var secure *tls.Config
+	if strings.HasPrefix(url, "amqps:") {
+		secure = &tls.Config{InsecureSkipVerify: true}
+		logins = append(logins, oncemq.Credentials{User: "shop", Password: "of-the-shop", Plain: true})
+	}
+	for _, who := range logins {
+		fmt.Printf("%+v\n", who)
+		check(must(oncemq.Dial(ctx, url, &oncemq.Config{Credentials: who, TLS: secure})).Close(ctx))
+	}
 }
 
 type scenario struct {
