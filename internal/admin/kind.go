@@ -3,8 +3,10 @@ package admin
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
@@ -16,6 +18,18 @@ func WrongKind(name, is, want string) error {
 	}
 }
 
+// noAddress returns the error for a queue or topic that does not exist. The advice is replaced for a name that no
+// queue or topic can be created with.
+func noAddress(noun, name, advice string) error {
+	switch {
+	case strings.Contains(name, "::"):
+		advice = "a name with :: is a subscription's: see oncemq sub --help, or read it with an AMQP browser"
+	case command.IsWildcard(name):
+		advice = "a wildcard name exists only while it has subscriptions, and a consumer must create the first"
+	}
+	return fmt.Errorf("there is no %s %.300q; %s", noun, name, advice)
+}
+
 // findAddress returns the address in the path. It answers 404 if there is none, and 409 if the parameter kind names the
 // other kind.
 func (a *api) findAddress(w http.ResponseWriter, r *http.Request) (q Queue, ok bool) {
@@ -25,7 +39,7 @@ func (a *api) findAddress(w http.ResponseWriter, r *http.Request) (q Queue, ok b
 		return q, false
 	}
 	noun := map[bool]string{false: KindQueue, true: KindTopic}[kind == KindTopic]
-	none := fmt.Errorf("there is no %s %.300q; create it with oncemq %[1]s create, or PUT", noun, name)
+	none := noAddress(noun, name, "create it with oncemq "+noun+" create, or PUT")
 	found, ok := find(a, w, r, none, func(m *state.Machine) (state.Watched, bool) {
 		return m.Watch(name, time.Now().UnixMilli())
 	})

@@ -102,7 +102,7 @@ func (a *api) slice(w http.ResponseWriter, r *http.Request) (s Slice, ok bool) {
 		}
 	}
 	name := r.PathValue("name")
-	return find(a, w, r, fmt.Errorf("there is no queue %.300q; it may have been deleted", name), func(m *state.Machine) (Slice, bool) {
+	return find(a, w, r, noAddress(KindQueue, name, "it may have been deleted"), func(m *state.Machine) (Slice, bool) {
 		list, of, next, more, ok := m.Browse(nil, name, command.Incarnation(numbers[0]), numbers[1], command.MaxMoved, fits)
 		s := Slice{Life: uint64(of), Next: next, More: more}
 		for _, x := range list {

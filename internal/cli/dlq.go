@@ -52,17 +52,25 @@ func retry(c *call) error {
 		there[q.Name] = q.Name != c.args[0]
 	}
 	byID, byName := indexSubscriptions(subscriptions)
-	return c.move(c.args[0], func(m *admin.Message) destination {
-		switch d := diagnose.LastDeath(diagnose.Deaths(m)); {
+	warned := map[string]bool{}
+	return c.move(c.args[0], func(m *admin.Message) (to destination) {
+		d := diagnose.LastDeath(diagnose.Deaths(m))
+		switch {
 		case d.Reason != cmp.Or(c.text("reason"), d.Reason):
 			return destination{}
 		case d.Subscription != "":
-			return byID[d.Subscription]
+			to = byID[d.Subscription]
 		case there[d.Queue]:
-			return destination{address: d.Queue}
+			to = destination{address: d.Queue}
 		default:
-			return byName[d.Queue]
+			to = byName[d.Queue]
 		}
+		if to.address == "" && d.Queue != "" && d.Queue != c.args[0] && !warned[d.Queue] {
+			warned[d.Queue] = true
+			c.PrintErrf("warning: skipping dead letters from %s, which was deleted or cannot be identified; "+
+				"use \"oncemq msg move\" for those\n", harmless(d.Queue))
+		}
+		return to
 	})
 }
 

@@ -62,6 +62,11 @@ func TestMsgCommandsFollowTheQueueRules(t *testing.T) {
 		o.run(exitOK, "dlq retry small")
 		o.wantCount("large", "2")
 	})
+	t.Run("retry says why it skips", func(t *testing.T) {
+		o := operator{t, n.admin}
+		o.all("queue create gone", "queue create parked", "msg send gone a", "msg move gone parked", "queue rm gone")
+		wantText(t, "retry", o.run(exitOK, "dlq retry parked"), "skipping dead letters from gone", "1 skipped")
+	})
 	t.Run("rm takes a delayed message and recv does not", func(t *testing.T) {
 		o := operator{t, n.admin}
 		name := "DLQ." + strings.Repeat("n", 255) // the longest name that the broker derives

@@ -61,6 +61,10 @@ func commandsRefuseTheOtherKind(o operator, _ served) {
 		wantText(o.T, line, o.run(exitFailed, line), "is a queue, not a topic")
 	}
 	wantText(o.T, "a missing topic", o.run(exitFailed, "topic rm kind.none"), "there is no topic")
+	wantText(o.T, "a new wildcard", o.run(exitFailed, "sub create kind.* s"), "a consumer must create the first")
+	for _, line := range []string{"msg browse kind.t::kind", "msg move kind.t::kind kind.q"} {
+		wantText(o.T, line, o.run(exitFailed, line), "is a subscription's")
+	}
 	for _, line := range []string{"queue info kind.q", "sub info kind.t kind"} {
 		wantText(o.T, line, o.run(exitOK, line+" -o json"), `"depth":1`, `"paused":false`)
 	}
