@@ -6,7 +6,7 @@ linters:
   settings:
     exhaustive:
       default-signifies-exhaustive: true
-      ignore-enum-types: 'amqp\.(Symbol|Type)$'
+      ignore-enum-types: 'message\.(Symbol|Type)$'
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -29,7 +29,7 @@ linters:
           files: ["!**/internal/storage/kv/*.go", "!**/internal/storage/fsys/*.go", "!**/internal/testkit/testdisk/*.go", "!**/internal/storage/**/*_test.go"]
           deny: [{pkg: "github.com/cockroachdb/pebble", desc: "only kv imports Pebble; fsys and testdisk import its file system"}]
         cores:
-          files: ["**/internal/protocol/amqp/*.go", "**/internal/protocol/amqp/engine/*.go", "**/internal/broker/command/*.go", "**/internal/broker/state/*.go", "**/internal/message/selector/*.go", "!$test"]
+          files: ["**/internal/protocol/amqp/*.go", "**/internal/protocol/amqp/engine/*.go", "**/internal/broker/command/*.go", "**/internal/broker/state/*.go", "**/internal/message/*.go", "**/internal/message/selector/*.go", "!$test"]
           deny:
             - {pkg: context, desc: cores don't wait}
             - {pkg: sync, desc: cores have one owner}

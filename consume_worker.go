@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -84,7 +85,7 @@ func (w *worker) hopeless(err error) bool {
 	case !refused:
 		return !w.started.Load() && !errors.Is(err, context.DeadlineExceeded)
 	}
-	condition := amqp.Symbol(refusal.Condition)
+	condition := message.Symbol(refusal.Condition)
 	return condition != amqp.ErrCondResourceLimitExceeded &&
 		(!w.started.Load() || condition == amqp.ErrCondUnauthorizedAccess || !amqp.Environmental(condition))
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -40,7 +41,7 @@ func (m *Modification) state() (*amqp.Modified, error) {
 	if err != nil {
 		return nil, fmt.Errorf("modification annotations: %w", err)
 	}
-	if n := len(amqp.AppendMessageAnnotations(nil, annotations)); n > maxModification {
+	if n := len(message.AppendMessageAnnotations(nil, annotations)); n > maxModification {
 		return nil, fmt.Errorf("oncemq: Modification.Annotations is %d bytes: the limit is %d", n, maxModification)
 	}
 	return &amqp.Modified{DeliveryFailed: m.Failed, UndeliverableHere: m.UndeliverableHere, MessageAnnotations: annotations}, nil
@@ -62,9 +63,9 @@ func newDelivery(r *Receiver, x *client.Delivery) (d *Delivery, expired bool, er
 	switch { // an older broker states only the remaining TTL
 	case life.Set:
 	case m.TTL > 0:
-		life = amqp.Some(m.TTL)
+		life = message.Some(m.TTL)
 	case m.ExpiresAt.After(x.Arrived): // otherwise the clocks disagree, and the broker would deliver it again
-		life = amqp.Some(m.ExpiresAt.Sub(x.Arrived))
+		life = message.Some(m.ExpiresAt.Sub(x.Arrived))
 	}
 	return d, life.Set && time.Since(x.Arrived) >= life.V, nil
 }

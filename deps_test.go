@@ -139,6 +139,7 @@ func TestPureCores(t *testing.T) {
 	pure := map[string][]string{
 		"broker/state":         append([]string{"time", "unicode"}, banned...),
 		"broker/command":       append([]string{"time", "unicode"}, banned...),
+		"message":              append([]string{"time", "unicode"}, banned...),
 		"message/selector":     append([]string{"time", "unicode"}, banned...),
 		"protocol/amqp":        banned,
 		"protocol/amqp/engine": banned,
@@ -251,7 +252,8 @@ func TestOneMakerOfTLS(t *testing.T) {
 func TestClientStaysLight(t *testing.T) {
 	allowed := []string{module, "github.com/coder/websocket", "github.com/xdg-go/", "golang.org/x/text/"}
 	for _, p := range packages(t) {
-		if !slices.Contains([]string{"oncemq", "client", "protocol/amqp", "protocol/amqp/engine"}, shortName(p.ImportPath)) {
+		if !slices.Contains([]string{"oncemq", "client", "message", "protocol/amqp", "protocol/amqp/engine"},
+			shortName(p.ImportPath)) {
 			continue
 		}
 		for _, dep := range p.Deps {

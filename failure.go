@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -58,7 +59,7 @@ func IsRetryLater(err error) bool {
 		return amqp.Environmental(refusal.Condition)
 	}
 	if refusal, ok := errors.AsType[*Error](err); ok {
-		return amqp.Environmental(amqp.Symbol(refusal.Condition))
+		return amqp.Environmental(message.Symbol(refusal.Condition))
 	}
 	for _, target := range []error{ErrRetryLater, ErrDeliveryLost, ErrOutcomeUnknown, ErrExpired, ErrClosed} {
 		if errors.Is(err, target) {

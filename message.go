@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // Message is an AMQP message. Its body is the first of Value, Sequence and Data that is not nil; if all are nil, it has
@@ -72,7 +72,7 @@ func NewMessage(data []byte) *Message { return &Message{Data: data} }
 // bytes, including content that Message has no field for; changes to its fields are ignored. The message retains
 // encoded, so the caller must not modify it.
 func ParseMessage(encoded []byte) (*Message, error) {
-	if _, err := amqp.ParseSections(encoded, amqp.Limits{}); err != nil {
+	if _, err := message.ParseSections(encoded, message.Limits{}); err != nil {
 		return nil, fmt.Errorf("message sections: %w", err)
 	}
 	m := new(Message)

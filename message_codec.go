@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -61,28 +62,28 @@ func (m *Message) encode() ([]byte, error) {
 		return nil, err
 	}
 	b := make([]byte, 0, 64+len(m.Data)+64*len(m.Properties))
-	h := amqp.NewHeader()
+	h := message.NewHeader()
 	h.Durable = !m.Transient
 	if m.HasPriority || m.Priority > 0 {
-		h.Priority, h.ExplicitDefault = m.Priority, m.Priority == amqp.DefaultPriority
+		h.Priority, h.ExplicitDefault = m.Priority, m.Priority == message.DefaultPriority
 	}
 	if m.TTL > 0 {
-		h.TTL = amqp.Some(uint32(millis(m.TTL)))
+		h.TTL = message.Some(uint32(millis(m.TTL)))
 	}
-	b = amqp.AppendHeader(b, &h)
+	b = message.AppendHeader(b, &h)
 	annotations, err := m.annotations()
 	if err != nil {
 		return nil, fmt.Errorf("message annotations: %w", err)
 	}
 	if len(annotations) > 0 {
-		b = amqp.AppendMessageAnnotations(b, annotations)
+		b = message.AppendMessageAnnotations(b, annotations)
 	}
 	p, err := m.properties()
 	if err != nil {
 		return nil, err
 	}
 	if p != nil {
-		b = amqp.AppendProperties(b, p)
+		b = message.AppendProperties(b, p)
 	}
 	if len(m.Properties) > 0 || m.DuplicateID != "" {
 		props, err := toMap(m.Properties, false)
@@ -93,20 +94,20 @@ func (m *Message) encode() ([]byte, error) {
 			if err := checkText(m.DuplicateID); err != nil {
 				return nil, fmt.Errorf("message DuplicateID: %w", err)
 			}
-			props = append(props, amqp.Pair{Key: propDuplicateID, Value: m.DuplicateID})
+			props = append(props, message.Pair{Key: propDuplicateID, Value: m.DuplicateID})
 		}
-		b = amqp.AppendApplicationProperties(b, props)
+		b = message.AppendApplicationProperties(b, props)
 	}
 	return m.appendBody(b)
 }
 
 // annotations are the message's, with those that fields stand for: these count where both are there.
-func (m *Message) annotations() (amqp.Map, error) {
+func (m *Message) annotations() (message.Map, error) {
 	list, err := toMap(m.Annotations, true)
 	if err != nil {
 		return nil, err
 	}
-	key, ms := amqp.Symbol(annotationDeliveryTime), int64(0)
+	key, ms := message.Symbol(annotationDeliveryTime), int64(0)
 	switch {
 	case m.DeliveryDelay > 0:
 		key, ms = annotationDeliveryDelay, millis(m.DeliveryDelay)
@@ -115,10 +116,10 @@ func (m *Message) annotations() (amqp.Map, error) {
 	default:
 		return list, nil
 	}
-	list = slices.DeleteFunc(list, func(p amqp.Pair) bool {
-		return p.Key == any(amqp.Symbol(annotationDeliveryTime)) || p.Key == any(amqp.Symbol(annotationDeliveryDelay))
+	list = slices.DeleteFunc(list, func(p message.Pair) bool {
+		return p.Key == any(message.Symbol(annotationDeliveryTime)) || p.Key == any(message.Symbol(annotationDeliveryDelay))
 	})
-	return append(list, amqp.Pair{Key: key, Value: ms}), nil
+	return append(list, message.Pair{Key: key, Value: ms}), nil
 }
 
 // readDelay takes the annotations out that fields stand for.
@@ -152,28 +153,28 @@ func (m *Message) appendBody(b []byte) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("message value: %w", err)
 		}
-		return amqp.AppendAMQPValue(b, v), nil
+		return message.AppendAMQPValue(b, v), nil
 	case m.Sequence != nil:
 		v, err := toValue(m.Sequence, 0)
 		if err != nil {
 			return nil, fmt.Errorf("message sequence: %w", err)
 		}
-		list, _ := v.(amqp.List)
-		return amqp.AppendSequence(b, list), nil
+		list, _ := v.(message.List)
+		return message.AppendSequence(b, list), nil
 	}
-	return amqp.AppendData(b, m.Data), nil
+	return message.AppendData(b, m.Data), nil
 }
 
 // properties are those of AMQP 3.2.4, nil if there are none.
-func (m *Message) properties() (*amqp.Properties, error) {
+func (m *Message) properties() (*message.Properties, error) {
 	if m.ID == nil && m.CorrelationID == nil && m.UserID == nil && m.To == "" && m.Subject == "" && m.ReplyTo == "" &&
 		m.ContentType == "" && m.ContentEncoding == "" && m.GroupID == "" && m.GroupSequence == 0 && m.ReplyToGroupID == "" &&
 		m.ExpiresAt.IsZero() && m.CreatedAt.IsZero() {
 		return nil, nil
 	}
-	p := amqp.Properties{
+	p := message.Properties{
 		UserID: m.UserID, To: m.To, Subject: m.Subject, ReplyTo: m.ReplyTo,
-		ContentType: amqp.Symbol(m.ContentType), ContentEncoding: amqp.Symbol(m.ContentEncoding),
+		ContentType: message.Symbol(m.ContentType), ContentEncoding: message.Symbol(m.ContentEncoding),
 		GroupID: m.GroupID, ReplyToGroupID: m.ReplyToGroupID,
 	}
 	for _, s := range []string{m.To, m.Subject, m.ReplyTo, m.GroupID, m.ReplyToGroupID} {
@@ -194,13 +195,13 @@ func (m *Message) properties() (*amqp.Properties, error) {
 		return nil, fmt.Errorf("message CorrelationID: %w", err)
 	}
 	if !m.ExpiresAt.IsZero() {
-		p.AbsoluteExpiryTime = amqp.Some(amqp.Timestamp(m.ExpiresAt.UnixMilli()))
+		p.AbsoluteExpiryTime = message.Some(message.Timestamp(m.ExpiresAt.UnixMilli()))
 	}
 	if !m.CreatedAt.IsZero() {
-		p.CreationTime = amqp.Some(amqp.Timestamp(m.CreatedAt.UnixMilli()))
+		p.CreationTime = message.Some(message.Timestamp(m.CreatedAt.UnixMilli()))
 	}
 	if m.GroupID != "" || m.GroupSequence != 0 {
-		p.GroupSequence = amqp.Some(m.GroupSequence)
+		p.GroupSequence = message.Some(m.GroupSequence)
 	}
 	return &p, nil
 }
@@ -213,43 +214,43 @@ func toID(v any) (any, error) {
 	case string:
 		return v, checkText(x)
 	case UUID:
-		return amqp.UUID(x), nil
+		return message.UUID(x), nil
 	}
 	return nil, fmt.Errorf("oncemq: unsupported type %T: want string, uint64, UUID or []byte", v)
 }
 
 // envelope is what a received message says about its delivery.
 type envelope struct {
-	amqp.Header
-	expiresIn amqp.Opt[time.Duration] // from its arrival
+	message.Header
+	expiresIn message.Opt[time.Duration] // from its arrival
 }
 
-func readEnvelope(s *amqp.Sections) (e envelope, err error) {
-	if e.Header, err = amqp.DecodeHeader(s.Header); err != nil || len(s.DeliveryAnnotations) == 0 {
+func readEnvelope(s *message.Sections) (e envelope, err error) {
+	if e.Header, err = message.DecodeHeader(s.Header); err != nil || len(s.DeliveryAnnotations) == 0 {
 		return e, err
 	}
-	notes, err := amqp.DecodeDeliveryAnnotations(s.DeliveryAnnotations, amqp.Limits{})
+	notes, err := message.DecodeDeliveryAnnotations(s.DeliveryAnnotations, message.Limits{})
 	v, _ := notes.Lookup(string(amqp.AnnotationExpiresIn))
 	if ms, ok := v.(uint64); ok {
-		e.expiresIn = amqp.Some(time.Duration(min(ms, 1<<42)) * time.Millisecond)
+		e.expiresIn = message.Some(time.Duration(min(ms, 1<<42)) * time.Millisecond)
 	}
 	return e, err
 }
 
 // limitsFor is a budget with which any message that Send can encode in size bytes is decoded. Only the elements of an
 // array can take less than a byte each, and Send writes none.
-func limitsFor(size int) amqp.Limits {
+func limitsFor(size int) message.Limits {
 	const perByte = 128 // more than any decoded value takes for each of its bytes
-	return amqp.Limits{
-		MaxElements: amqp.DefaultMaxElements + size,
-		MaxBytes:    int(min(amqp.DefaultMaxBytes+perByte*int64(size), math.MaxInt)),
+	return message.Limits{
+		MaxElements: message.DefaultMaxElements + size,
+		MaxBytes:    int(min(message.DefaultMaxBytes+perByte*int64(size), math.MaxInt)),
 	}
 }
 
 // decode reads payload into m, which may alias it.
 func (m *Message) decode(payload []byte) (envelope, error) {
 	lim := limitsFor(len(payload))
-	s, err := amqp.ParseSections(payload, lim)
+	s, err := message.ParseSections(payload, lim)
 	if err != nil {
 		return envelope{}, err
 	}
@@ -258,14 +259,14 @@ func (m *Message) decode(payload []byte) (envelope, error) {
 		return h, err
 	}
 	m.Transient = !h.Durable
-	if h.Priority != amqp.DefaultPriority || h.ExplicitDefault {
+	if h.Priority != message.DefaultPriority || h.ExplicitDefault {
 		m.Priority, m.HasPriority = min(h.Priority, 9), true // above 9 all are one to a queue
 	}
 	m.TTL = time.Duration(h.TTL.V) * time.Millisecond
 	if err := m.readProperties(s.Properties); err != nil {
 		return h, err
 	}
-	annotations, err := amqp.DecodeMessageAnnotations(s.MessageAnnotations, lim)
+	annotations, err := message.DecodeMessageAnnotations(s.MessageAnnotations, lim)
 	if err != nil {
 		return h, err
 	}
@@ -273,7 +274,7 @@ func (m *Message) decode(payload []byte) (envelope, error) {
 	// Keys are symbols (AMQP 3.2.10). What a foreign sender wrote as another string can't be sent on, and is left out.
 	maps.DeleteFunc(m.Annotations, func(key string, _ any) bool { return checkSymbol(key) != nil })
 	m.readDelay()
-	props, err := amqp.DecodeApplicationProperties(s.ApplicationProperties, lim)
+	props, err := message.DecodeApplicationProperties(s.ApplicationProperties, lim)
 	if err != nil {
 		return h, err
 	}
@@ -288,7 +289,7 @@ func (m *Message) decode(payload []byte) (envelope, error) {
 }
 
 func (m *Message) readProperties(section []byte) error {
-	p, err := amqp.DecodeProperties(section, amqp.Limits{})
+	p, err := message.DecodeProperties(section, message.Limits{})
 	if err != nil {
 		return err
 	}
@@ -306,9 +307,9 @@ func (m *Message) readProperties(section []byte) error {
 }
 
 // readBody joins several sections of data, or of sequences, to one.
-func (m *Message) readBody(s *amqp.Sections, lim amqp.Limits) error {
+func (m *Message) readBody(s *message.Sections, lim message.Limits) error {
 	switch s.BodyKind {
-	case amqp.BodyData:
+	case message.BodyData:
 		var one [1][]byte
 		parts := s.Data(one[:0])
 		if len(parts) == 1 {
@@ -318,7 +319,7 @@ func (m *Message) readBody(s *amqp.Sections, lim amqp.Limits) error {
 		for _, p := range parts {
 			m.Data = append(m.Data, p...)
 		}
-	case amqp.BodySequence:
+	case message.BodySequence:
 		lists, err := s.Sequences(lim)
 		if err != nil {
 			return err
@@ -329,8 +330,8 @@ func (m *Message) readBody(s *amqp.Sections, lim amqp.Limits) error {
 				m.Sequence = append(m.Sequence, fromValue(v))
 			}
 		}
-	case amqp.BodyValue:
-		v, err := s.Value(lim)
+	case message.BodyValue:
+		v, err := amqp.DecodeBody(s, lim)
 		if err != nil {
 			return err
 		}

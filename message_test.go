@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 func TestMessageRoundTrip(t *testing.T) {
@@ -90,9 +90,9 @@ func TestMessageFieldsWithoutMore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, _ := amqp.ParseSections(b, amqp.Limits{})
-		h, _ := amqp.DecodeHeader(s.Header)
-		annotations, _ := amqp.DecodeMessageAnnotations(s.MessageAnnotations, amqp.Limits{})
+		s, _ := message.ParseSections(b, message.Limits{})
+		h, _ := message.DecodeHeader(s.Header)
+		annotations, _ := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
 		if delay, _ := annotations.Lookup(annotationDeliveryDelay); h.Priority != c.want || c.delay > 0 && (delay != c.delay || len(annotations) != 1) {
 			t.Errorf("%+v: priority %d, annotations %v", c.m, h.Priority, annotations)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -23,7 +24,7 @@ type node struct {
 	mu     sync.Mutex
 	down   bool // dials are refused
 	mute   bool // discharges and sends are applied, never answered
-	refuse amqp.Symbol
+	refuse message.Symbol
 	nocred bool // senders get no credit
 	queues map[string][][]byte
 	conns  map[*nodeConn]bool
@@ -211,7 +212,7 @@ func (x *nodeConn) handle(ev engine.Event) {
 			_ = x.e.Close(&amqp.Error{Condition: x.n.refuse})
 			return
 		}
-		_ = x.e.Open(amqp.Open{ContainerID: "node", OfferedCapabilities: []amqp.Symbol{amqp.CapOncemqClient}})
+		_ = x.e.Open(amqp.Open{ContainerID: "node", OfferedCapabilities: []message.Symbol{amqp.CapOncemqClient}})
 	case engine.Closed:
 		_ = x.e.Close(nil)
 	case engine.SessionBegun:
@@ -221,7 +222,9 @@ func (x *nodeConn) handle(ev engine.Event) {
 			x.n.ids++
 			id = binary.BigEndian.AppendUint64(make([]byte, 8), x.n.ids)
 		}
-		_ = ev.Session.Begin(amqp.Begin{Properties: amqp.Map{{Key: amqp.PropSession, Value: append([]byte(nil), id...)}, {Key: amqp.PropResumed, Value: resumed}}})
+		_ = ev.Session.Begin(amqp.Begin{Properties: message.Map{
+			{Key: amqp.PropSession, Value: append([]byte(nil), id...)}, {Key: amqp.PropResumed, Value: resumed},
+		}})
 	case engine.SessionEnded:
 		_ = ev.Session.End(nil)
 	case engine.LinkAttached:
@@ -250,7 +253,7 @@ func (x *nodeConn) attached(ev engine.Event) {
 	}
 	if a.Source != nil && a.Source.Dynamic {
 		source := *a.Source
-		source.Address = amqp.Some("made")
+		source.Address = message.Some("made")
 		a.Source = &source
 	}
 	_ = ev.Link.Accept(a)
@@ -291,17 +294,18 @@ func (x *nodeConn) received(d *engine.Delivery) {
 }
 
 func (x *nodeConn) control(d *engine.Delivery) {
-	s, _ := amqp.ParseSections(d.Payload, amqp.Limits{})
-	v, _ := s.Value(amqp.Limits{})
+	s, _ := message.ParseSections(d.Payload, message.Limits{})
+	v, _ := s.Value(message.Limits{})
 	switch c := v.(type) {
 	case *amqp.Declare:
-		ann, _ := amqp.DecodeMessageAnnotations(s.MessageAnnotations, amqp.Limits{})
+		ann, _ := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
 		n, _ := ann.Lookup("x-opt-oncemq-number")
 		id := binary.BigEndian.AppendUint64(nil, n.(uint64))
 		for done := range x.n.done {
 			if x.n.keeps && x.n.done[done] && strings.HasSuffix(done, string(id)) {
 				d.Dispose(&amqp.Rejected{Error: &amqp.Error{
-					Condition: amqp.ErrCondTransactionDecided, Info: amqp.Map{{Key: amqp.InfoOutcome, Value: amqp.Symbol("committed")}},
+					Condition: amqp.ErrCondTransactionDecided,
+					Info:      message.Map{{Key: amqp.InfoOutcome, Value: message.Symbol("committed")}},
 				}}, true)
 				return
 			}

@@ -7,13 +7,13 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // toValue is v in the codec's types.
 func toValue(v any, depth int) (any, error) {
-	if depth >= amqp.MaxDepth-2 {
-		return nil, fmt.Errorf("oncemq: the value is nested more than %d levels deep", amqp.MaxDepth-2)
+	if depth >= message.MaxDepth-2 {
+		return nil, fmt.Errorf("oncemq: the value is nested more than %d levels deep", message.MaxDepth-2)
 	}
 	switch x := v.(type) {
 	case nil, bool, int8, int16, int32, int64, uint8, uint16, uint32, uint64, float32, float64, []byte:
@@ -25,13 +25,13 @@ func toValue(v any, depth int) (any, error) {
 	case uint:
 		return uint64(x), nil
 	case time.Time:
-		return amqp.Timestamp(x.UnixMilli()), checkTime(x)
+		return message.Timestamp(x.UnixMilli()), checkTime(x)
 	case Symbol:
-		return amqp.Symbol(x), checkSymbol(string(x))
+		return message.Symbol(x), checkSymbol(string(x))
 	case UUID:
-		return amqp.UUID(x), nil
+		return message.UUID(x), nil
 	case []any:
-		list := make(amqp.List, len(x))
+		list := make(message.List, len(x))
 		for i := range x {
 			var err error
 			if list[i], err = toValue(x[i], depth+1); err != nil {
@@ -74,18 +74,18 @@ func checkSymbol(s string) error {
 }
 
 // toMap is a map with keys of strings or, in annotations, of symbols.
-func toMap(m map[string]any, symbols bool) (amqp.Map, error) {
+func toMap(m map[string]any, symbols bool) (message.Map, error) {
 	return sorted(m, symbols, 0)
 }
 
 // sorted keeps an order, so that equal messages have equal bytes.
-func sorted(m map[string]any, symbols bool, depth int) (amqp.Map, error) {
+func sorted(m map[string]any, symbols bool, depth int) (message.Map, error) {
 	keys := make([]string, 0, len(m))
 	for k := range m {
 		keys = append(keys, k)
 	}
 	slices.Sort(keys)
-	out := make(amqp.Map, 0, len(m)+1)
+	out := make(message.Map, 0, len(m)+1)
 	check := checkText
 	if symbols {
 		check = checkSymbol
@@ -98,17 +98,17 @@ func sorted(m map[string]any, symbols bool, depth int) (amqp.Map, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%q: %w", k, err)
 		}
-		p := amqp.Pair{Key: k, Value: v}
+		p := message.Pair{Key: k, Value: v}
 		if symbols {
-			p.Key = amqp.Symbol(k)
+			p.Key = message.Symbol(k)
 		}
 		out = append(out, p)
 	}
 	return out, nil
 }
 
-func unsorted(m map[any]any, depth int) (amqp.Map, error) {
-	out := make(amqp.Map, 0, len(m))
+func unsorted(m map[any]any, depth int) (message.Map, error) {
+	out := make(message.Map, 0, len(m))
 	seen := make(map[any]bool, len(m))
 	for k, v := range m {
 		key, err := toValue(k, depth+1)
@@ -123,7 +123,7 @@ func unsorted(m map[any]any, depth int) (amqp.Map, error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, amqp.Pair{Key: key, Value: value})
+		out = append(out, message.Pair{Key: key, Value: value})
 	}
 	return out, nil
 }
@@ -132,27 +132,27 @@ func unsorted(m map[any]any, depth int) (amqp.Map, error) {
 // is its value, an array a []any, a char a string, a decimal its bytes.
 func fromValue(v any) any {
 	switch x := v.(type) {
-	case amqp.Symbol:
+	case message.Symbol:
 		return Symbol(x)
-	case amqp.UUID:
+	case message.UUID:
 		return UUID(x)
-	case amqp.Timestamp:
+	case message.Timestamp:
 		return time.UnixMilli(int64(x))
-	case amqp.Char:
+	case message.Char:
 		return string(rune(x))
-	case amqp.List:
+	case message.List:
 		return fromList(x)
-	case amqp.Array:
+	case message.Array:
 		return fromList(x.Items)
-	case *amqp.Described:
+	case *message.Described:
 		return fromValue(x.Value)
-	case amqp.Decimal32:
+	case message.Decimal32:
 		return x[:]
-	case amqp.Decimal64:
+	case message.Decimal64:
 		return x[:]
-	case amqp.Decimal128:
+	case message.Decimal128:
 		return x[:]
-	case amqp.Map:
+	case message.Map:
 		if len(x) == 0 {
 			return map[string]any{}
 		}
@@ -179,7 +179,7 @@ func fromList(list []any) []any {
 }
 
 // fromMap takes the entries whose keys are strings or symbols; nil if there are none.
-func fromMap(m amqp.Map) map[string]any {
+func fromMap(m message.Map) map[string]any {
 	if len(m) == 0 {
 		return nil
 	}
@@ -188,7 +188,7 @@ func fromMap(m amqp.Map) map[string]any {
 		switch k := p.Key.(type) {
 		case string:
 			out[k] = fromValue(p.Value)
-		case amqp.Symbol:
+		case message.Symbol:
 			out[string(k)] = fromValue(p.Value)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"io"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -35,7 +36,7 @@ func readFrame(r *bufio.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	size, _ := amqp.FrameSize(head, amqp.Limits{})
+	size, _ := amqp.FrameSize(head, amqp.FrameLimits{})
 	b := make([]byte, max(size, len(head)))
 	_, err = io.ReadFull(r, b)
 	return b, err
@@ -43,7 +44,7 @@ func readFrame(r *bufio.Reader) ([]byte, error) {
 
 // drops says that the connection is to be cut in place of this frame. Called with mu held.
 func (w *network) drops(x *watch, frame []byte, toNode bool) bool {
-	f, _, _ := amqp.DecodeFrame(frame, amqp.Limits{}) // what is no frame is its reader's affair
+	f, _, _ := amqp.DecodeFrame(frame, amqp.FrameLimits{}) // what is no frame is its reader's affair
 	switch p := f.Body.(type) {
 	case *amqp.Begin:
 		if x.channels == nil {
@@ -66,11 +67,11 @@ func (w *network) drops(x *watch, frame []byte, toNode bool) bool {
 
 // commits says that a message is a discharge that doesn't fail, or a prepare.
 func commits(message []byte) bool {
-	s, err := amqp.ParseSections(message, amqp.Limits{})
-	if err != nil || s.BodyKind != amqp.BodyValue {
+	s, err := msgcodec.ParseSections(message, msgcodec.Limits{})
+	if err != nil || s.BodyKind != msgcodec.BodyValue {
 		return false
 	}
-	switch v, _ := s.Value(amqp.Limits{}); v := v.(type) {
+	switch v, _ := amqp.DecodeBody(&s, msgcodec.Limits{}); v := v.(type) {
 	case *amqp.Discharge:
 		return !v.Fail
 	case *amqp.Prepare:

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/test/cluster"
@@ -86,9 +87,9 @@ func (x *thin) attach(role amqp.Role, queue string) *engine.Link {
 	a := amqp.NewAttach(fmt.Sprint(queue, role), role)
 	a.Source, a.Target = &amqp.Source{}, &amqp.Target{}
 	if role == amqp.RoleSender {
-		a.Target.Address = amqp.Some(queue)
+		a.Target.Address = message.Some(queue)
 	} else {
-		a.Source.Address = amqp.Some(queue)
+		a.Source.Address = message.Some(queue)
 	}
 	l, err := x.session.Attach(*a)
 	if err != nil {
@@ -103,8 +104,8 @@ func (x *thin) send(l *engine.Link, id string, body []byte) *engine.Delivery {
 	if x.lost != nil {
 		return nil
 	}
-	head := amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "_AMQ_DUPL_ID", Value: id}})
-	d, err := l.Send(engine.Transfer{Tag: []byte(id), Payload: [][]byte{head, amqp.AppendData(nil, body)}})
+	head := message.AppendApplicationProperties(nil, message.Map{{Key: "_AMQ_DUPL_ID", Value: id}})
+	d, err := l.Send(engine.Transfer{Tag: []byte(id), Payload: [][]byte{head, message.AppendData(nil, body)}})
 	if err != nil {
 		x.t.Fatal(err)
 	}
@@ -180,7 +181,7 @@ func TestLargeMessageOverSmallFrames(t *testing.T) {
 		if x.lost != nil || l.SetCredit(1, false) != nil || !x.until(func() bool { return len(x.got) > 0 }) {
 			return false
 		}
-		if want := amqp.AppendData(nil, large); !bytes.HasSuffix(x.got[0].Payload, want) {
+		if want := message.AppendData(nil, large); !bytes.HasSuffix(x.got[0].Payload, want) {
 			t.Fatalf("%d bytes came, and not those that were sent", len(x.got[0].Payload))
 		}
 		x.got[0].Dispose(&amqp.Accepted{}, false)

@@ -134,7 +134,7 @@ func (a *api) editAccess(w http.ResponseWriter, r *http.Request, edit func(*comm
 			return false, false
 		}
 		e, err := a.Node.Request(r.Context(), put)
-		if err != nil || e.Refusal == nil || e.Refusal.Condition != condPrecondition {
+		if err != nil || e.Refusal == nil || e.Refusal.Condition != command.CondPrecondition {
 			return old.there, answered(w, e, err, safeAgain)
 		}
 	}

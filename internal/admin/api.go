@@ -144,22 +144,20 @@ func answered(w http.ResponseWriter, e command.Effect, err error, advice string)
 	return false
 }
 
-const condPrecondition = "amqp:precondition-failed"
-
 // refusalStatus maps an AMQP error condition to HTTP.
 func refusalStatus(r *command.Refusal) int {
 	switch r.Condition {
-	case "amqp:not-found":
+	case command.CondNotFound:
 		return http.StatusNotFound
-	case "amqp:unauthorized-access", "amqp:not-allowed":
+	case command.CondUnauthorized, command.CondNotAllowed:
 		return http.StatusForbidden
-	case "amqp:resource-locked", condPrecondition:
+	case command.CondLocked, command.CondPrecondition:
 		return http.StatusConflict
-	case "amqp:resource-limit-exceeded":
+	case command.CondLimit:
 		return http.StatusInsufficientStorage
-	case "amqp:not-implemented":
+	case command.CondNotImplemented:
 		return http.StatusNotImplemented
-	case "amqp:internal-error":
+	case command.CondInternal:
 		return http.StatusInternalServerError
 	}
 	return http.StatusBadRequest

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 func TestDuplicateRequests(t *testing.T) {
@@ -28,7 +28,7 @@ func TestDuplicateRequests(t *testing.T) {
 		{name: "clear", method: "DELETE", path: "a/duplicates", node: fakeNode{effect: command.Effect{Number: 7}}, code: 200, says: `"removed":7`, asks: &command.DuplicatesClear{Address: "a"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			message := amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "_AMQ_DUPL_ID", Value: "1"}})
+			message := message.AppendApplicationProperties(nil, message.Map{{Key: "_AMQ_DUPL_ID", Value: "1"}})
 			tc.node.entries = []command.Command{&command.QueueCreate{Name: "a/b"}, &command.Publish{Address: "a/b", Message: message}}
 			w := httptest.NewRecorder()
 			r := httptest.NewRequest(tc.method, "http://127.0.0.1:8161/api/v1/queues/"+tc.path, nil)

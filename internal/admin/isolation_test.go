@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -171,8 +172,8 @@ func (x *isolation) plant(address string, dead bool) []command.Effect {
 		}
 	}
 	x.planted = append(x.planted, p)
-	message := amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "key", Value: "same"}})
-	effects := x.route(x.Apply(&command.Publish{Address: address, Message: amqp.AppendAMQPValue(message, p.body)}))
+	message := msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: "key", Value: "same"}})
+	effects := x.route(x.Apply(&command.Publish{Address: address, Message: msgcodec.AppendAMQPValue(message, p.body)}))
 	p.refused = slices.ContainsFunc(effects, func(e command.Effect) bool { return e.Refusal != nil })
 	return effects
 }
@@ -216,7 +217,7 @@ func (x *isolation) run() (fault string) {
 		x.request(http.MethodGet, Path("queues", q.Name, "messages"), nil)
 	}
 	for _, name := range sinks {
-		x.attach(&amqp.Source{Address: amqp.Some(name)})
+		x.attach(&amqp.Source{Address: msgcodec.Some(name)})
 	}
 	x.locate(func(p *plant, places []string) {
 		read := bytes.Contains(x.seen, p.body)
@@ -318,7 +319,7 @@ func (x *isolation) try(what, method, path string, body any) {
 // receive attaches to an address in one of the ways that AMQP offers, and settles what arrives.
 func (x *isolation) receive(name string) {
 	other := x.address()
-	source := &amqp.Source{Address: amqp.Some(pick(x.r,
+	source := &amqp.Source{Address: msgcodec.Some(pick(x.r,
 		name, name, "topic://"+name, "queue://"+name, name+"::"+name, name+"::all "+name, name+"::app.all "+other,
 	))}
 	switch x.r.IntN(5) {

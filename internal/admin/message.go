@@ -15,8 +15,8 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // Slice is some of a queue's messages, in its order.
@@ -59,7 +59,7 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) {
 		err = fmt.Errorf("the message is %d bytes; this operation accepts 1 to %d", n, most)
 	}
 	if err == nil {
-		_, err = amqp.ParseSections(body.Encoded, amqp.Limits{})
+		_, err = message.ParseSections(body.Encoded, message.Limits{})
 	}
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err)

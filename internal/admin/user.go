@@ -72,7 +72,7 @@ func (a *api) setPassword(w http.ResponseWriter, r *http.Request, rule command.U
 	}
 	name := r.PathValue("name")
 	e, err := a.Users.PutUser(r.Context(), rule, name, password)
-	if e.Refusal != nil && e.Refusal.Condition == condPrecondition {
+	if e.Refusal != nil && e.Refusal.Condition == command.CondPrecondition {
 		if conditional(r) {
 			writeError(w, http.StatusPreconditionFailed, errors.New(e.Refusal.Description))
 			return

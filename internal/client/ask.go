@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -105,14 +106,14 @@ func (a *asker) start() {
 
 // send sends one question.
 func (a *asker) send(q *Query) {
-	asked := amqp.Map{{Key: "tx", Value: q.ID[:]}, {Key: "decide", Value: q.Decide}}
+	asked := message.Map{{Key: "tx", Value: q.ID[:]}, {Key: "decide", Value: q.Decide}}
 	if q.Action != "" {
-		asked = amqp.Map{{Key: "action", Value: q.Action}, {Key: "xid", Value: []byte(q.XID)}}
+		asked = message.Map{{Key: "action", Value: q.Action}, {Key: "xid", Value: []byte(q.XID)}}
 	}
 	if q.Release {
-		asked = append(asked, amqp.Map{{Key: "release", Value: true}}...)
+		asked = append(asked, message.Map{{Key: "release", Value: true}}...)
 	}
-	x := a.requester.Request(amqp.AppendAMQPValue(amqp.AppendApplicationProperties(nil, asked), nil))
+	x := a.requester.Request(message.AppendAMQPValue(message.AppendApplicationProperties(nil, asked), nil))
 	q.request = x
 	x.whenDone(func() {
 		switch {
@@ -155,17 +156,17 @@ func (a *asker) end(q *Query, err error) {
 
 // read takes the answer from a reply.
 func (q *Query) read(reply []byte) error {
-	s, err := amqp.ParseSections(reply, amqp.Limits{})
+	s, err := message.ParseSections(reply, message.Limits{})
 	if err != nil {
 		return ErrBadReply
 	}
-	m, err := amqp.DecodeApplicationProperties(s.ApplicationProperties, amqp.Limits{})
+	m, err := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{})
 	if err != nil {
 		return ErrBadReply
 	}
 	field := func(name string) any { v, _ := m.Lookup(name); return v }
 	if v := field("error"); v != nil {
-		return &amqp.Error{Condition: amqp.Symbol(text(v)), Description: text(field("description"))}
+		return &amqp.Error{Condition: message.Symbol(text(v)), Description: text(field("description"))}
 	}
 	if q.Action == "list" {
 		return q.readList(&s)
@@ -173,7 +174,7 @@ func (q *Query) read(reply []byte) error {
 	q.State, q.Reason, q.XID = text(field("outcome")), text(field("reason")), cmp.Or(text(field("xid")), q.XID)
 	copy(q.ID[:], text(field("tx")))
 	switch at := field("decided-at").(type) {
-	case amqp.Timestamp:
+	case message.Timestamp:
 		q.DecidedAt = time.UnixMilli(int64(at))
 	case int64:
 		q.DecidedAt = time.UnixMilli(at)
@@ -184,9 +185,9 @@ func (q *Query) read(reply []byte) error {
 	return nil
 }
 
-func (q *Query) readList(s *amqp.Sections) error {
-	v, err := s.Value(amqp.Limits{})
-	list, ok := v.(amqp.List)
+func (q *Query) readList(s *message.Sections) error {
+	v, err := s.Value(message.Limits{})
+	list, ok := v.(message.List)
 	if err != nil || !ok {
 		return ErrBadReply
 	}
@@ -200,7 +201,7 @@ func text(v any) string {
 	switch s := v.(type) {
 	case string:
 		return s
-	case amqp.Symbol:
+	case message.Symbol:
 		return string(s)
 	case []byte:
 		return string(s)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -19,11 +20,11 @@ type cluster struct {
 
 	t        testing.TB
 	sessions map[SessionID]*bSession
-	byNonce  map[amqp.UUID]*bSession
+	byNonce  map[message.UUID]*bSession
 	queues   map[string]*bQueue
 	outcomes map[TxID]string
 	ids      uint64
-	attempts map[amqp.UUID]uint32
+	attempts map[message.UUID]uint32
 
 	refuseResume bool        // sessions are gone
 	resumeError  *amqp.Error // why the next resume is refused
@@ -76,8 +77,8 @@ type bMessage struct {
 
 func newCluster(t testing.TB) *cluster {
 	return &cluster{
-		t: t, sessions: map[SessionID]*bSession{}, byNonce: map[amqp.UUID]*bSession{}, queues: map[string]*bQueue{},
-		outcomes: map[TxID]string{}, attempts: map[amqp.UUID]uint32{}, credit: 1000,
+		t: t, sessions: map[SessionID]*bSession{}, byNonce: map[message.UUID]*bSession{}, queues: map[string]*bQueue{},
+		outcomes: map[TxID]string{}, attempts: map[message.UUID]uint32{}, credit: 1000,
 	}
 }
 
@@ -129,7 +130,7 @@ type brokerConn struct {
 	answers []func() // held back while mute
 	mute    bool
 	over    bool
-	nonce   amqp.UUID
+	nonce   message.UUID
 
 	refuseDischarge *amqp.Error // what the next discharge is answered, although it is applied
 	dropQuestions   bool        // questions are never answered
@@ -274,7 +275,7 @@ func (b *brokerConn) handle(ev engine.Event) {
 func (b *brokerConn) opened(o *amqp.Open) {
 	v, _ := o.Properties.Lookup("oncemq:nonce")
 	a, _ := o.Properties.Lookup("oncemq:attempt")
-	nonce, attempt := v.(amqp.UUID), a.(uint32)
+	nonce, attempt := v.(message.UUID), a.(uint32)
 	if attempt <= b.c.attempts[nonce] {
 		b.c.t.Fatalf("broker: attempt %d after %d", attempt, b.c.attempts[nonce])
 	}
@@ -282,14 +283,14 @@ func (b *brokerConn) opened(o *amqp.Open) {
 	if !slices.Contains(o.DesiredCapabilities, amqp.CapOncemqClient) {
 		b.c.t.Fatal("broker: the client doesn't say that it is ours")
 	}
-	_ = b.e.Open(amqp.Open{ContainerID: "broker", OfferedCapabilities: []amqp.Symbol{amqp.CapOncemqClient}})
+	_ = b.e.Open(amqp.Open{ContainerID: "broker", OfferedCapabilities: []message.Symbol{amqp.CapOncemqClient}})
 }
 
 func (b *brokerConn) begun(ev engine.Event) {
 	v, _ := ev.Begin.Properties.Lookup("oncemq:session")
 	id, resume := v.([]byte)
 	n, _ := ev.Begin.Properties.Lookup("oncemq:nonce")
-	nonce := n.(amqp.UUID)
+	nonce := n.(message.UUID)
 	var s *bSession
 	if resume {
 		s = b.c.sessions[SessionID(id)]
@@ -322,7 +323,7 @@ func (b *brokerConn) begun(ev engine.Event) {
 	r, _ := ev.Begin.Properties.Lookup("oncemq:rollback")
 	s.rollback, _ = r.(bool)
 	ev.Session.Data = s
-	_ = ev.Session.Begin(amqp.Begin{OfferedCapabilities: []amqp.Symbol{amqp.CapOncemqSession}, Properties: amqp.Map{
+	_ = ev.Session.Begin(amqp.Begin{OfferedCapabilities: []message.Symbol{amqp.CapOncemqSession}, Properties: message.Map{
 		{Key: amqp.PropSession, Value: s.id[:]}, {Key: amqp.PropResumed, Value: resume}, {Key: amqp.PropLastNumber, Value: s.last},
 	}})
 	if b.c.closeBehind {
@@ -399,10 +400,10 @@ func (b *brokerConn) attachReceiver(s *bSession, ev engine.Event, reply amqp.Att
 	if source.Dynamic {
 		b.c.ids++
 		x.address = fmt.Sprint("temporary-", b.c.ids)
-		x.q, source.Address = b.c.queue(x.address), amqp.Some(x.address)
+		x.q, source.Address = b.c.queue(x.address), message.Some(x.address)
 	}
 	for _, f := range source.Filter {
-		if d, ok := f.Value.(*amqp.Described); ok {
+		if d, ok := f.Value.(*message.Described); ok {
 			text, _ := d.Value.(string)
 			b.c.selectors = append(b.c.selectors, text)
 		}
@@ -459,11 +460,11 @@ func (b *brokerConn) deliver() {
 			x.q.ready = x.q.ready[1:]
 			m.attempt++
 			tag := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, 1), m.id), m.attempt)
-			h := amqp.Header{Durable: true, Priority: 4, DeliveryCount: m.count, FirstAcquirer: !m.seen}
+			h := message.Header{Durable: true, Priority: 4, DeliveryCount: m.count, FirstAcquirer: !m.seen}
 			m.seen = true
 			payload := m.payload
 			if payload == nil {
-				payload = amqp.AppendData(amqp.AppendHeader(nil, &h), []byte(m.body))
+				payload = message.AppendData(message.AppendHeader(nil, &h), []byte(m.body))
 			}
 			if _, err := x.l.Send(engine.Transfer{Tag: tag, Payload: [][]byte{payload}}); err != nil {
 				b.c.t.Fatalf("broker: deliver: %v", err)
@@ -496,7 +497,7 @@ func (b *brokerConn) browse(x *bSender) {
 }
 
 func bodyOf(t testing.TB, payload []byte) string {
-	s, err := amqp.ParseSections(payload, amqp.Limits{})
+	s, err := message.ParseSections(payload, message.Limits{})
 	if err != nil {
 		t.Fatalf("broker: %v", err)
 	}
@@ -568,12 +569,12 @@ func (b *brokerConn) received(d *engine.Delivery) {
 }
 
 func (b *brokerConn) control(s *bSession, d *engine.Delivery) {
-	sec, err := amqp.ParseSections(d.Payload, amqp.Limits{})
+	sec, err := message.ParseSections(d.Payload, message.Limits{})
 	if err != nil {
 		b.c.t.Fatal(err)
 	}
-	ann, _ := amqp.DecodeMessageAnnotations(sec.MessageAnnotations, amqp.Limits{})
-	v, err := sec.Value(amqp.Limits{})
+	ann, _ := message.DecodeMessageAnnotations(sec.MessageAnnotations, message.Limits{})
+	v, err := amqp.DecodeBody(&sec, message.Limits{})
 	if err != nil {
 		b.c.t.Fatal(err)
 	}
@@ -614,12 +615,14 @@ func txID(s SessionID, n uint64) (id TxID) {
 func decidedState(outcome string) amqp.DeliveryState {
 	return &amqp.Rejected{Error: &amqp.Error{
 		Condition: amqp.ErrCondTransactionDecided,
-		Info:      amqp.Map{{Key: amqp.InfoOutcome, Value: amqp.Symbol(outcome)}, {Key: amqp.InfoReason, Value: "as recorded"}},
+		Info: message.Map{{Key: amqp.InfoOutcome, Value: message.Symbol(outcome)}, {
+			Key: amqp.InfoReason, Value: "as recorded",
+		}},
 	}}
 }
 
 // acknowledge drops the outcomes that the client knows (C2).
-func (b *brokerConn) acknowledge(s *bSession, ann amqp.Map) {
+func (b *brokerConn) acknowledge(s *bSession, ann message.Map) {
 	k, ok := ann.Lookup("x-opt-oncemq-known")
 	if !ok {
 		b.c.t.Fatal("broker: a control message without known")
@@ -629,7 +632,7 @@ func (b *brokerConn) acknowledge(s *bSession, ann amqp.Map) {
 	}
 	s.known, s.unknown = k.(uint64), nil
 	if v, ok := ann.Lookup("x-opt-oncemq-unknown"); ok {
-		for _, n := range v.(amqp.Array).Items {
+		for _, n := range v.(message.Array).Items {
 			s.unknown = append(s.unknown, n.(uint64))
 		}
 	}
@@ -692,7 +695,7 @@ func (b *brokerConn) discharge(id TxID, fail bool, operations uint32) amqp.Deliv
 func rolledBack(reason string) amqp.DeliveryState {
 	return &amqp.Rejected{Error: &amqp.Error{
 		Condition: amqp.ErrCondTransactionRollback, Description: reason,
-		Info: amqp.Map{{Key: amqp.InfoReason, Value: reason}},
+		Info: message.Map{{Key: amqp.InfoReason, Value: reason}},
 	}}
 }
 
@@ -744,9 +747,9 @@ func (b *brokerConn) disposed(d *engine.Delivery, said amqp.DeliveryState) {
 
 // asked answers $oncemq.outcome.
 func (b *brokerConn) asked(d *engine.Delivery) {
-	sec, _ := amqp.ParseSections(d.Payload, amqp.Limits{})
-	p, _ := amqp.DecodeProperties(sec.Properties, amqp.Limits{})
-	app, err := amqp.DecodeApplicationProperties(sec.ApplicationProperties, amqp.Limits{})
+	sec, _ := message.ParseSections(d.Payload, message.Limits{})
+	p, _ := message.DecodeProperties(sec.Properties, message.Limits{})
+	app, err := message.DecodeApplicationProperties(sec.ApplicationProperties, message.Limits{})
 	if err != nil {
 		b.c.t.Fatal(err)
 	}
@@ -765,16 +768,17 @@ func (b *brokerConn) asked(d *engine.Delivery) {
 	default:
 		state = "open"
 	}
-	h := amqp.NewHeader()
-	reply := amqp.AppendProperties(amqp.AppendHeader(nil, &h), &amqp.Properties{CorrelationID: p.MessageID})
-	reply = amqp.AppendApplicationProperties(reply, amqp.Map{
+	h := message.NewHeader()
+	reply := message.AppendProperties(message.AppendHeader(nil, &h), &message.Properties{CorrelationID: p.MessageID})
+	reply = message.AppendApplicationProperties(reply, message.Map{
 		{Key: "outcome", Value: state},
 		{Key: "reason", Value: "as recorded"},
-		{Key: "decided-at", Value: amqp.Timestamp(1000)},
+		{Key: "decided-at", Value: message.Timestamp(1000)},
 	})
 	if no := b.c.outcomeError; no != nil {
-		reply = amqp.AppendProperties(nil, &amqp.Properties{CorrelationID: p.MessageID})
-		reply = amqp.AppendApplicationProperties(reply, amqp.Map{{Key: "error", Value: string(no.Condition)}, {Key: "description", Value: no.Description}})
+		reply = message.AppendProperties(nil, &message.Properties{CorrelationID: p.MessageID})
+		reply = message.AppendApplicationProperties(reply,
+			message.Map{{Key: "error", Value: string(no.Condition)}, {Key: "description", Value: no.Description}})
 	}
 	if q := b.c.queues[p.ReplyTo]; q != nil {
 		b.c.ids++

@@ -3,7 +3,7 @@ package client
 import (
 	"encoding/binary"
 
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
@@ -29,9 +29,9 @@ func (b *browser) fresh(ed *engine.Delivery) bool {
 	if b.seen == nil || b.queue != queue {
 		b.queue, b.seen = queue, make(map[uint8]uint64)
 	}
-	priority := amqp.DefaultPriority
-	if s, err := amqp.ParseSections(ed.Payload, amqp.Limits{}); err == nil {
-		if h, err := amqp.DecodeHeader(s.Header); err == nil {
+	priority := message.DefaultPriority
+	if s, err := message.ParseSections(ed.Payload, message.Limits{}); err == nil {
+		if h, err := message.DecodeHeader(s.Header); err == nil {
 			priority = h.Priority
 		}
 	}

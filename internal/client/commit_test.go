@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -143,12 +144,12 @@ func cutOnce(t *testing.T, rollback bool, cutSent, cutGot int) TxOutcome {
 	return outcome
 }
 
-func header(t testing.TB, d *Delivery) amqp.Header {
-	s, err := amqp.ParseSections(d.Payload, amqp.Limits{})
+func header(t testing.TB, d *Delivery) message.Header {
+	s, err := message.ParseSections(d.Payload, message.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	h, err := amqp.DecodeHeader(s.Header)
+	h, err := message.DecodeHeader(s.Header)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -30,9 +31,9 @@ func (k *coordinator) owner() *Session       { return k.session }
 func (k *coordinator) attachNow() {
 	a := *amqp.NewAttach(k.session.linkName("c", ""), amqp.RoleSender)
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
-	a.Source = &amqp.Source{Address: amqp.Some(k.session.core.cfg.ContainerID), Outcomes: outcomes}
-	a.Coordinator = &amqp.Coordinator{Capabilities: []amqp.Symbol{amqp.CapLocalTransactions, amqp.CapOncemqTx}}
-	a.DesiredCapabilities = []amqp.Symbol{amqp.CapOncemqTx}
+	a.Source = &amqp.Source{Address: message.Some(k.session.core.cfg.ContainerID), Outcomes: outcomes}
+	a.Coordinator = &amqp.Coordinator{Capabilities: []message.Symbol{amqp.CapLocalTransactions, amqp.CapOncemqTx}}
+	a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqTx}
 	l, err := k.session.on.Attach(a)
 	if ending(err) {
 		return
@@ -128,9 +129,9 @@ func (k *coordinator) sendDeclare(tx *Tx) bool {
 		return false
 	}
 	s := k.session
-	m := s.known.annotate(amqp.Map{{Key: amqp.AnnotationNumber, Value: tx.number}}, s.txs, s.number)
-	payload := amqp.AppendMessageAnnotations(make([]byte, 0, 128), m)
-	payload = amqp.AppendAMQPValue(payload, &amqp.Declare{})
+	m := s.known.annotate(message.Map{{Key: amqp.AnnotationNumber, Value: tx.number}}, s.txs, s.number)
+	payload := message.AppendMessageAnnotations(make([]byte, 0, 128), m)
+	payload = message.AppendAMQPValue(payload, &amqp.Declare{})
 	tx.declare = k.send(payload, &control{tx: tx})
 	if tx.declare == nil {
 		return false
@@ -147,13 +148,13 @@ func (k *coordinator) sendDischarge(tx *Tx, fail bool) {
 		return
 	}
 	s := k.session
-	m := s.known.annotate(amqp.Map{{Key: amqp.AnnotationOperations, Value: tx.operations}}, s.txs, s.number)
+	m := s.known.annotate(message.Map{{Key: amqp.AnnotationOperations, Value: tx.operations}}, s.txs, s.number)
 	m = tx.annotateRollback(m, fail)
-	payload := amqp.AppendMessageAnnotations(make([]byte, 0, 128), m)
+	payload := message.AppendMessageAnnotations(make([]byte, 0, 128), m)
 	if tx.xid != "" && !fail {
-		payload = amqp.AppendAMQPValue(payload, &amqp.Prepare{TxnID: tx.id[:], XID: []byte(tx.xid)})
+		payload = message.AppendAMQPValue(payload, &amqp.Prepare{TxnID: tx.id[:], XID: []byte(tx.xid)})
 	} else {
-		payload = amqp.AppendAMQPValue(payload, &amqp.Discharge{TxnID: tx.id[:], Fail: fail})
+		payload = message.AppendAMQPValue(payload, &amqp.Discharge{TxnID: tx.id[:], Fail: fail})
 	}
 	tx.discharge = k.send(payload, &control{tx: tx, discharge: true, fail: fail})
 }
@@ -281,7 +282,7 @@ func explained(reason string, e *amqp.Error) error {
 	if !ok {
 		return reasonError(reason)
 	}
-	cause, _ := v.(amqp.Symbol)
+	cause, _ := v.(message.Symbol)
 	text := strings.TrimPrefix(e.Description, "the transaction is rolled back: ")
 	return &RollbackError{Reason: reason, Cause: cause, err: errors.New("oncemq: " + text)}
 }
@@ -292,10 +293,10 @@ func decided(e *amqp.Error) (TxOutcome, error, bool) {
 		return 0, nil, false
 	}
 	v, _ := e.Info.Lookup(string(amqp.InfoOutcome))
-	name, ok := v.(amqp.Symbol)
+	name, ok := v.(message.Symbol)
 	if !ok {
 		s, _ := v.(string)
-		name = amqp.Symbol(s)
+		name = message.Symbol(s)
 	}
 	why, _ := e.Info.Lookup(string(amqp.InfoReason))
 	reason, _ := why.(string)

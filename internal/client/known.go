@@ -3,6 +3,7 @@ package client
 import (
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -46,15 +47,15 @@ func (k *known) raise(txs []*Tx, last uint64) (through uint64, unseen []uint64) 
 }
 
 // annotate appends the acknowledgement to message annotations.
-func (k *known) annotate(m amqp.Map, txs []*Tx, last uint64) amqp.Map {
+func (k *known) annotate(m message.Map, txs []*Tx, last uint64) message.Map {
 	through, unseen := k.raise(txs, last)
-	m = append(m, amqp.Pair{Key: amqp.AnnotationKnown, Value: through})
+	m = append(m, message.Pair{Key: amqp.AnnotationKnown, Value: through})
 	if len(unseen) > 0 {
 		items := make([]any, len(unseen))
 		for i, n := range unseen {
 			items[i] = n
 		}
-		m = append(m, amqp.Pair{Key: amqp.AnnotationUnknown, Value: amqp.Array{Type: amqp.TypeUlong, Items: items}})
+		m = append(m, message.Pair{Key: amqp.AnnotationUnknown, Value: message.Array{Type: message.TypeUlong, Items: items}})
 	}
 	return m
 }

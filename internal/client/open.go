@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -16,15 +17,15 @@ import (
 func (c *Core) sendOpen() error {
 	o := *amqp.NewOpen(c.cfg.ContainerID)
 	o.Hostname = c.cfg.Hostname
-	o.DesiredCapabilities = []amqp.Symbol{amqp.CapOncemqClient}
-	o.Properties = amqp.Map{
+	o.DesiredCapabilities = []message.Symbol{amqp.CapOncemqClient}
+	o.Properties = message.Map{
 		{Key: amqp.PropProduct, Value: "oncemq"},
 		{Key: amqp.PropPlatform, Value: "Go"},
-		{Key: amqp.PropNonce, Value: amqp.UUID(c.cfg.Nonce)},
+		{Key: amqp.PropNonce, Value: message.UUID(c.cfg.Nonce)},
 		{Key: amqp.PropAttempt, Value: c.serial},
 	}
 	if c.cfg.Version != "" {
-		o.Properties = append(o.Properties, amqp.Pair{Key: amqp.PropVersion, Value: c.cfg.Version})
+		o.Properties = append(o.Properties, message.Pair{Key: amqp.PropVersion, Value: c.cfg.Version})
 	}
 	return c.conn.Open(o)
 }
@@ -55,10 +56,10 @@ func (c *Core) learnAddresses(o *amqp.Open) {
 		return
 	}
 	v, _ := o.Properties.Lookup(string(amqp.PropFailoverServerList))
-	list, _ := v.(amqp.List)
+	list, _ := v.(message.List)
 	changed := false
 	for _, item := range list {
-		m, _ := item.(amqp.Map)
+		m, _ := item.(message.Map)
 		h, _ := m.Lookup(string(amqp.InfoNetworkHost))
 		p, _ := m.Lookup(string(amqp.InfoPort))
 		host, _ := h.(string)
@@ -118,7 +119,7 @@ func (c *Core) closed(e *engine.Error, now time.Time) {
 }
 
 // final says that another node would refuse the connection alike (C16: a "no" is given only after a read barrier).
-func final(condition amqp.Symbol) bool {
+func final(condition message.Symbol) bool {
 	return condition == amqp.ErrCondUnauthorizedAccess || condition == amqp.ErrCondInvalidField || condition == amqp.ErrCondNotAllowed
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -126,7 +127,7 @@ func (r *Receiver) attachNow() {
 	if a.Source = r.source(); r.finds {
 		a.Source, a.DesiredCapabilities = nil, r.subscription.capabilities()
 	}
-	a.Target = &amqp.Target{Address: amqp.Some(r.session.core.cfg.ContainerID)}
+	a.Target = &amqp.Target{Address: message.Some(r.session.core.cfg.ContainerID)}
 	r.byTag, r.awaited = nil, 0
 	if r.Attaching.done && r.resumes() && !r.finds {
 		a.Unsettled = make([]amqp.Unsettled, 0, r.count)

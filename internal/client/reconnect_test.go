@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -186,7 +187,9 @@ func TestRefusedConnection(t *testing.T) {
 
 // A forced close moves the client, an unauthorized one ends it with all that is under way.
 func TestClosedByTheNode(t *testing.T) {
-	for condition, final := range map[amqp.Symbol]bool{amqp.ErrCondConnectionForced: false, amqp.ErrCondUnauthorizedAccess: true} {
+	for condition, final := range map[message.Symbol]bool{
+		amqp.ErrCondConnectionForced: false, amqp.ErrCondUnauthorizedAccess: true,
+	} {
 		r := newRig(t)
 		s := r.session(false)
 		out := r.sender(s, "q")
@@ -259,10 +262,10 @@ func TestMaxElapsed(t *testing.T) {
 func TestAddressesLearned(t *testing.T) {
 	r := newRig(t)
 	o := amqp.NewOpen("x")
-	o.Properties = amqp.Map{{Key: amqp.PropFailoverServerList, Value: amqp.List{
-		amqp.Map{{Key: amqp.InfoNetworkHost, Value: "d"}, {Key: amqp.InfoPort, Value: uint16(4)}},
-		amqp.Map{{Key: amqp.InfoNetworkHost, Value: "a"}, {Key: amqp.InfoPort, Value: int32(1)}},
-		amqp.Map{{Key: amqp.InfoPort, Value: uint16(4)}},
+	o.Properties = message.Map{{Key: amqp.PropFailoverServerList, Value: message.List{
+		message.Map{{Key: amqp.InfoNetworkHost, Value: "d"}, {Key: amqp.InfoPort, Value: uint16(4)}},
+		message.Map{{Key: amqp.InfoNetworkHost, Value: "a"}, {Key: amqp.InfoPort, Value: int32(1)}},
+		message.Map{{Key: amqp.InfoPort, Value: uint16(4)}},
 		"nonsense",
 	}}}
 	r.core.learnAddresses(o)

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // errReplyLost is why a request has no reply although its connection was lost and another is there: its temporary queue went with the former.
@@ -43,7 +43,7 @@ type Request struct {
 	of          *Requester
 	number      uint64
 	front, tail []byte // of the message, around its properties
-	properties  amqp.Properties
+	properties  message.Properties
 	send        *Send
 	life        uint64 // whose reply-to it was sent with
 }
@@ -108,9 +108,9 @@ func (q *Requester) Close() *Op {
 // Request sends a message, whose message-id, correlation-id and reply-to are made here. It keeps payload.
 func (q *Requester) Request(payload []byte) *Request {
 	x := &Request{of: q}
-	s, err := amqp.ParseSections(payload, amqp.Limits{})
+	s, err := message.ParseSections(payload, message.Limits{})
 	if err == nil {
-		x.properties, err = amqp.DecodeProperties(s.Properties, amqp.Limits{})
+		x.properties, err = message.DecodeProperties(s.Properties, message.Limits{})
 	}
 	if err == nil {
 		err = q.err
@@ -140,7 +140,7 @@ func (x *Request) message() []byte {
 	id := q.name + strconv.FormatUint(x.number, 10)
 	x.properties.MessageID, x.properties.CorrelationID, x.properties.ReplyTo = id, id, q.replies.address
 	b := make([]byte, 0, len(x.front)+len(x.tail)+256)
-	return append(amqp.AppendProperties(append(b, x.front...), &x.properties), x.tail...)
+	return append(message.AppendProperties(append(b, x.front...), &x.properties), x.tail...)
 }
 
 // sent: the request is stored, or never will be.
@@ -180,11 +180,11 @@ func (q *Requester) take() {
 
 // asked is the request that a message answers, nil where nobody waits for it any more.
 func (q *Requester) asked(reply []byte) *Request {
-	s, err := amqp.ParseSections(reply, amqp.Limits{})
+	s, err := message.ParseSections(reply, message.Limits{})
 	if err != nil {
 		return nil
 	}
-	p, err := amqp.DecodeProperties(s.Properties, amqp.Limits{})
+	p, err := message.DecodeProperties(s.Properties, message.Limits{})
 	if err != nil {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -13,9 +14,9 @@ import (
 func (r *rig) service() (answered, inVain *int) {
 	answered, inVain = new(int), new(int)
 	r.c.onStored = func(payload []byte) {
-		s, err := amqp.ParseSections(payload, amqp.Limits{})
+		s, err := message.ParseSections(payload, message.Limits{})
 		r.must(err)
-		p, err := amqp.DecodeProperties(s.Properties, amqp.Limits{})
+		p, err := message.DecodeProperties(s.Properties, message.Limits{})
 		r.must(err)
 		q := r.c.queues[p.ReplyTo]
 		if q == nil {
@@ -23,10 +24,12 @@ func (r *rig) service() (answered, inVain *int) {
 			return
 		}
 		*answered++
-		reply := amqp.AppendProperties(nil, &amqp.Properties{CorrelationID: p.MessageID, Subject: p.Subject})
+		reply := message.AppendProperties(nil, &message.Properties{CorrelationID: p.MessageID, Subject: p.Subject})
 		r.c.ids++
 		r.c.storedAt = r.conns
-		q.ready = append(q.ready, &bMessage{id: r.c.ids, queue: q, payload: amqp.AppendData(reply, []byte("re: "+bodyOf(r.t, payload)))})
+		q.ready = append(q.ready, &bMessage{
+			id: r.c.ids, queue: q, payload: message.AppendData(reply, []byte("re: "+bodyOf(r.t, payload))),
+		})
 	}
 	return answered, inVain
 }
@@ -47,8 +50,9 @@ func TestRequest(t *testing.T) {
 	q := r.requester()
 	var all []*Request
 	for i := range 5 {
-		h := amqp.NewHeader()
-		payload := amqp.AppendProperties(amqp.AppendHeader(nil, &h), &amqp.Properties{Subject: fmt.Sprint("s", i), ReplyTo: "elsewhere"})
+		h := message.NewHeader()
+		payload := message.AppendProperties(message.AppendHeader(nil, &h),
+			&message.Properties{Subject: fmt.Sprint("s", i), ReplyTo: "elsewhere"})
 		all = append(all, q.Request(append(payload, data(fmt.Sprint(i))...)))
 	}
 	r.run()

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // rig runs a Core against a cluster in one goroutine, with a socket that can be cut after any byte, or fall silent.
@@ -222,7 +222,7 @@ func (r *rig) must(err error) {
 	}
 }
 
-func data(body string) []byte { return amqp.AppendData(nil, []byte(body)) }
+func data(body string) []byte { return message.AppendData(nil, []byte(body)) }
 
 func (r *rig) body(d *Delivery) string { return bodyOf(r.t, d.Payload) }
 

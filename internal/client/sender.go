@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
@@ -65,9 +66,9 @@ func (snd *Sender) owner() *Session { return snd.session }
 func (snd *Sender) attachNow() {
 	a := *amqp.NewAttach(snd.name, amqp.RoleSender)
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
-	a.Source = &amqp.Source{Address: amqp.Some(snd.session.core.cfg.ContainerID), Outcomes: outcomes}
-	a.Target = &amqp.Target{Address: amqp.Some(snd.address)}
-	a.DesiredCapabilities = []amqp.Symbol{amqp.CapOncemqNumbered}
+	a.Source = &amqp.Source{Address: message.Some(snd.session.core.cfg.ContainerID), Outcomes: outcomes}
+	a.Target = &amqp.Target{Address: message.Some(snd.address)}
+	a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqNumbered}
 	if snd.Attaching.done {
 		a.Unsettled = []amqp.Unsettled{}
 		for x := snd.first; x != nil; x = x.succ {
@@ -90,7 +91,7 @@ func (snd *Sender) attachNow() {
 }
 
 // outcomes are those that we understand.
-var outcomes = []amqp.Symbol{amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified}
+var outcomes = []message.Symbol{amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified}
 
 // attached: the reply's unsettled map holds the outcome of every tag that the broker knows; the others are sent again.
 func (snd *Sender) attached(ev *engine.Event) {

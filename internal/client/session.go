@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -81,14 +82,14 @@ func (s *Session) Err() error { return s.err }
 func (s *Session) begin() {
 	b := *amqp.NewBegin()
 	b.HandleMax = 0
-	b.DesiredCapabilities = []amqp.Symbol{amqp.CapOncemqSession}
+	b.DesiredCapabilities = []message.Symbol{amqp.CapOncemqSession}
 	var id any
 	if s.id != (SessionID{}) {
 		id = s.id[:]
 	}
-	b.Properties = amqp.Map{
+	b.Properties = message.Map{
 		{Key: amqp.PropSession, Value: id},
-		{Key: amqp.PropNonce, Value: amqp.UUID(s.nonce)},
+		{Key: amqp.PropNonce, Value: message.UUID(s.nonce)},
 		{Key: amqp.PropRollback, Value: s.Rollback},
 	}
 	es, err := s.core.conn.Begin(b)

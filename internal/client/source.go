@@ -1,6 +1,9 @@
 package client
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // Source is what a receiver asks for.
 type Source struct {
@@ -24,7 +27,9 @@ type Source struct {
 func (r *Receiver) source() *amqp.Source {
 	s := &amqp.Source{Outcomes: outcomes, DefaultOutcome: &amqp.Modified{DeliveryFailed: true}}
 	if r.selector != "" {
-		s.Filter = amqp.Map{{Key: amqp.FilterSelector, Value: &amqp.Described{Descriptor: amqp.FilterSelector, Value: r.selector}}}
+		s.Filter = message.Map{
+			{Key: amqp.FilterSelector, Value: &message.Described{Descriptor: amqp.FilterSelector, Value: r.selector}},
+		}
 	}
 	if r.subscription != nil {
 		r.subscription.ask(s)
@@ -35,7 +40,7 @@ func (r *Receiver) source() *amqp.Source {
 	if r.temporary {
 		askTemporary(s)
 	} else {
-		s.Address = amqp.Some(r.address)
+		s.Address = message.Some(r.address)
 	}
 	return s
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -31,19 +32,19 @@ func (x *Subscription) linkName(made string) string {
 // ask makes the source say it.
 func (x *Subscription) ask(source *amqp.Source) {
 	source.DistributionMode = amqp.DistributionCopy
-	source.Capabilities = append([]amqp.Symbol{amqp.CapTopic}, x.capabilities()...)
+	source.Capabilities = append([]message.Symbol{amqp.CapTopic}, x.capabilities()...)
 	if x.Durable {
 		source.Durable, source.ExpiryPolicy = amqp.DurabilityUnsettledState, amqp.ExpiryNever
 	}
 	if x.NoLocal {
-		source.Filter = append(source.Filter, amqp.Pair{
-			Key: amqp.FilterNoLocal, Value: &amqp.Described{Descriptor: amqp.FilterNoLocal, Value: amqp.List{}},
+		source.Filter = append(source.Filter, message.Pair{
+			Key: amqp.FilterNoLocal, Value: &message.Described{Descriptor: amqp.FilterNoLocal, Value: message.List{}},
 		})
 	}
 }
 
 // capabilities say whose it is, besides the link's name.
-func (x *Subscription) capabilities() (list []amqp.Symbol) {
+func (x *Subscription) capabilities() (list []message.Symbol) {
 	if x.Shared {
 		list = append(list, amqp.CapShared)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -27,7 +28,7 @@ func TestUnsubscribeFailsIfTheClientClosesBeforeTheBrokerAnswers(t *testing.T) {
 }
 
 func TestUnsubscribeReportsTheBrokersAnswer(t *testing.T) {
-	for condition, deleted := range map[amqp.Symbol]bool{
+	for condition, deleted := range map[message.Symbol]bool{
 		amqp.ErrCondNotFound:           true,
 		amqp.ErrCondResourceDeleted:    true,
 		amqp.ErrCondUnauthorizedAccess: false,

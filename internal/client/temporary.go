@@ -1,12 +1,15 @@
 package client
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // askTemporary asks for a queue that the broker makes and names, and that goes with the link or its connection.
 func askTemporary(s *amqp.Source) {
 	s.Dynamic, s.ExpiryPolicy = true, amqp.ExpiryLinkDetach
-	s.DynamicNodeProperties = amqp.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnClose}}
-	s.Capabilities = []amqp.Symbol{amqp.CapTemporaryQueue}
+	s.DynamicNodeProperties = message.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnClose}}
+	s.Capabilities = []message.Symbol{amqp.CapTemporaryQueue}
 }
 
 // named takes the name of the queue that was made; false: there is none.

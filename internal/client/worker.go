@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -14,7 +15,7 @@ type RollbackError struct {
 	// Reason is the reason as the broker records it.
 	Reason string
 	// Cause is the condition with which an operation was refused, if one was.
-	Cause amqp.Symbol
+	Cause message.Symbol
 
 	err error
 }
@@ -62,7 +63,7 @@ type TxLimits struct{ Idle, Total time.Duration }
 func (c *Core) TxLimits() TxLimits { return c.txLimits }
 
 // millisIn reads a property that is a number of milliseconds.
-func millisIn(properties amqp.Map, key amqp.Symbol) (d time.Duration, ok bool) {
+func millisIn(properties message.Map, key message.Symbol) (d time.Duration, ok bool) {
 	v, _ := properties.Lookup(string(key))
 	ms, ok := v.(uint64)
 	return time.Duration(min(ms, 1<<42)) * time.Millisecond, ok
@@ -75,8 +76,8 @@ func (tx *Tx) KeepAlive() {
 	if k == nil || tx.state != txOpen || !tx.declared || tx.session.core.txLimits.Idle == 0 {
 		return
 	}
-	notes := amqp.Map{{Key: amqp.AnnotationNumber, Value: tx.number}, {Key: amqp.AnnotationKeepAlive, Value: true}}
-	payload := amqp.AppendAMQPValue(amqp.AppendMessageAnnotations(nil, notes), &amqp.Declare{})
+	notes := message.Map{{Key: amqp.AnnotationNumber, Value: tx.number}, {Key: amqp.AnnotationKeepAlive, Value: true}}
+	payload := message.AppendAMQPValue(message.AppendMessageAnnotations(nil, notes), &amqp.Declare{})
 	k.send(payload, &control{tx: tx, alive: true})
 }
 
@@ -125,7 +126,7 @@ func (tx *Tx) failure() amqp.Failure {
 }
 
 // annotateRollback adds to a discharge's annotations what the broker is to do with the deliveries if it rolls back.
-func (tx *Tx) annotateRollback(notes amqp.Map, fail bool) amqp.Map {
+func (tx *Tx) annotateRollback(notes message.Map, fail bool) message.Map {
 	if tx.OnRollback == nil || len(tx.enlisted) == 0 {
 		return notes
 	}
@@ -134,10 +135,10 @@ func (tx *Tx) annotateRollback(notes amqp.Map, fail bool) amqp.Map {
 		f = tx.failure()
 	}
 	if f.Action != "" {
-		notes = append(notes, amqp.Pair{Key: amqp.AnnotationOnRollback, Value: amqp.Symbol(f.Action)})
+		notes = append(notes, message.Pair{Key: amqp.AnnotationOnRollback, Value: message.Symbol(f.Action)})
 	}
 	if f.Text != "" {
-		notes = append(notes, amqp.Pair{Key: amqp.AnnotationLastError, Value: f.Text})
+		notes = append(notes, message.Pair{Key: amqp.AnnotationLastError, Value: f.Text})
 	}
 	return notes
 }

@@ -67,7 +67,7 @@ func (a *access) check(right command.Right, address string) *Refusal {
 		a.denials = append(a.denials, denial{id, right, address})
 		c.log.Barrier(func(ok bool) { done(id, ok) })
 	}
-	return refuse(CondUnauthorized, fmt.Sprintf(
+	return refuse(command.CondUnauthorized, fmt.Sprintf(
 		"user %s lacks the %s permission on %q: an operator can give it with oncemq grant set",
 		c.opts.Principal, right, address))
 }
@@ -121,7 +121,7 @@ var noLimits command.Limits
 // itself; a protocol calls this if it has further kinds of links.
 func (c *Conn) CheckLinks(n int) *Refusal {
 	if limit := c.access.limits().Links; limit != 0 && n > int(limit) {
-		return refuse(CondLimit, fmt.Sprintf(
+		return refuse(command.CondLimit, fmt.Sprintf(
 			"a connection of this user may have %d links: close one, or have the limit raised", limit))
 	}
 	return nil

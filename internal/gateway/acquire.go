@@ -1,6 +1,10 @@
 package gateway
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // Acquire makes the consumer's further deliveries part of a transaction until that is decided: a rollback takes them
 // back from the client (T18). A nil transaction ends this earlier.
@@ -10,9 +14,9 @@ func (k *Consumer) Acquire(t *Tx) *Refusal {
 	case t.phase == txDeciding:
 		return UnknownTx()
 	case t.phase == txDead:
-		return refuse(CondRolledBack, t.cause.Reason)
+		return refuse(command.CondRolledBack, t.cause.Reason)
 	case k.browser != nil:
-		return refuse(CondNotAllowed, "a browser (distribution-mode copy) can't acquire messages")
+		return refuse(command.CondNotAllowed, "a browser (distribution-mode copy) can't acquire messages")
 	case k.presettled: // a rollback cannot take back what writing has consumed
 		return notImplemented("acquisition (a flow with txn-id) on a link that sends settled")
 	default:

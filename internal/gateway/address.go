@@ -29,15 +29,15 @@ func IsReserved(address string) bool { return address == AddressTx || TakesQuest
 func checkAddress(address string) *Refusal {
 	switch {
 	case address == "" || len(address) > command.NameLimit(address):
-		return refuse(CondInvalid, "an address must have 1 to 255 bytes")
+		return refuse(command.CondInvalid, "an address must have 1 to 255 bytes")
 	case !utf8.ValidString(address):
-		return refuse(CondInvalid, "an address must be valid UTF-8")
+		return refuse(command.CondInvalid, "an address must be valid UTF-8")
 	case address[0] == '$':
-		return refuse(CondNotFound, "addresses that begin with $ are reserved, and this one doesn't exist")
+		return refuse(command.CondNotFound, "addresses that begin with $ are reserved, and this one doesn't exist")
 	}
 	for _, r := range address {
 		if r < 0x20 || r >= 0x7f && r < 0xa0 {
-			return refuse(CondInvalid, "an address must not contain control characters")
+			return refuse(command.CondInvalid, "an address must not contain control characters")
 		}
 	}
 	for _, prefix := range []string{"temp-queue://", "temp-topic://"} {
@@ -144,9 +144,9 @@ func (c *Conn) CheckTemporary(t Temporary) *Refusal {
 func (c *Conn) ParseSelector(text string) ([]byte, *Refusal) {
 	s, err := selector.Parse(text)
 	if syntax := (*selector.SyntaxError)(nil); errors.As(err, &syntax) {
-		return nil, refuse(CondInvalid, "the selector isn't valid: "+syntax.Error())
+		return nil, refuse(command.CondInvalid, "the selector isn't valid: "+syntax.Error())
 	} else if err != nil {
-		return nil, refuse(CondInvalid, err.Error())
+		return nil, refuse(command.CondInvalid, err.Error())
 	}
 	if c.log.Level() < command.Level3 {
 		return s.AppendUntyped(nil), nil

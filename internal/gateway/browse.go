@@ -91,7 +91,7 @@ func (b *browser) ask(most int, wait bool) {
 	}
 	if err := k.c.log.Browse(b.query, k.c.opts.Browsed); err != nil {
 		b.asked, b.waiting = false, false
-		b.fail(refuse(CondInternal, err.Error()))
+		b.fail(refuse(command.CondInternal, err.Error()))
 	}
 }
 
@@ -109,7 +109,7 @@ func (b *browser) onSlice(s *command.BrowseSlice) {
 		b.open(s)
 		return
 	case s.Incarnation == 0:
-		b.fail(refuse(CondDeleted, "the queue was deleted"))
+		b.fail(refuse(command.CondDeleted, "the queue was deleted"))
 		return
 	}
 	for i := range s.Messages {
@@ -135,14 +135,14 @@ func (b *browser) open(s *command.BrowseSlice) {
 		c.requests.due--
 		b.k.accept(&command.LinkOpened{Address: q.Queue, Routing: command.Anycast})
 	case q.Reads.Name != "" && q.Reads.Name != q.Queue:
-		b.fail(refuse(CondNotFound, "there is no such topic"))
+		b.fail(refuse(command.CondNotFound, "there is no such topic"))
 	case c.access.mayCreate(q.Queue):
 		b.creating = true
 		c.records.add(&command.QueueCreate{
 			Conn: c.id, Name: q.Queue, Routing: command.Anycast, Request: c.expectFunc(command.EffectQueue, b.onCreated),
 		})
 	default:
-		b.fail(refuse(CondNotFound, "there is no such queue, and the user may not create it"))
+		b.fail(refuse(command.CondNotFound, "there is no such queue, and the user may not create it"))
 	}
 }
 

@@ -21,7 +21,7 @@ func (t *Tx) doom(cause Cause) {
 
 // conflict dooms the transaction because the client used one of its deliveries or links wrongly.
 func (t *Tx) conflict(what string) {
-	t.doom(Cause{Reason: command.ReasonRefused, Refusal: refuse(CondIllegalState, what)})
+	t.doom(Cause{Reason: command.ReasonRefused, Refusal: refuse(command.CondIllegalState, what)})
 }
 
 // causeOf explains a decision: by the state's refusal if there is one, and otherwise by this node's.

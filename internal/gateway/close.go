@@ -19,7 +19,7 @@ func (c *Conn) force(reason string, moved bool) {
 	}
 	c.proposeEnd(command.EndForced)
 	c.finish()
-	c.codec.Closed(refuse(CondForced, reason), moved)
+	c.codec.Closed(refuse(command.CondForced, reason), moved)
 }
 
 // leave completes a graceful end.
@@ -29,7 +29,7 @@ func (c *Conn) leave(reason string) { c.force(reason, c.moving && c.phase == pha
 func (c *Conn) onEnded(e *command.Effect) {
 	c.records.closed = true
 	c.finish()
-	c.codec.Closed(refusalOr(e, CondForced, "the connection was ended"), false)
+	c.codec.Closed(refusalOr(e, command.CondForced, "the connection was ended"), false)
 }
 
 // proposeEnd proposes the connection's end, with the deliveries that were never written (C8).

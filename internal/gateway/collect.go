@@ -43,14 +43,15 @@ func (t *Tx) reserve(size int) bool {
 	c, all := t.c, &t.c.txs
 	if t.count() >= command.MaxTxOperations || t.bytes+size > command.MaxTxBytes ||
 		all.bytes+size > 2*command.MaxTxBytes {
-		t.kill(command.ReasonTooLarge, refuse(CondLimit,
+		t.kill(command.ReasonTooLarge, refuse(command.CondLimit,
 			"a transaction may have 10,000 operations and 64 MiB of messages, and those of one connection 128 MiB"))
 		return false
 	}
 	if more := int64(size + operationCost); c.phase != phaseOver {
 		if c.node.txBytes.Add(more) > c.node.cfg.TxBytes {
 			c.node.txBytes.Add(-more)
-			t.kill(command.ReasonLimit, refuse(CondLimit, "the open transactions on this node have used up their memory"))
+			t.kill(command.ReasonLimit, refuse(command.CondLimit,
+				"the open transactions on this node have used up their memory"))
 			return false
 		}
 		all.held += more
@@ -93,7 +94,7 @@ func (t *Tx) Send(p *Producer, m Message) {
 		s.fail(command.ReasonLimit, noRoom())
 		return
 	case !t.reserve(len(m.Payload)):
-		s.reject(refuse(CondLimit,
+		s.reject(refuse(command.CondLimit,
 			"the transaction is too large, or this node's open transactions together are: "+t.cause.Reason))
 		return
 	}
@@ -135,7 +136,7 @@ func (s *pendingSend) begin() bool {
 		return false
 	}
 	if s.t.KeepAlive(); s.t.phase == txDead {
-		s.reject(refuse(CondRolledBack, s.t.cause.Reason))
+		s.reject(refuse(command.CondRolledBack, s.t.cause.Reason))
 		return false
 	}
 	return true

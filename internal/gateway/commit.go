@@ -44,7 +44,7 @@ type Result struct {
 // has applied the decision (C3). If the connection ends first, the outcome is unknown until the client asks.
 func (t *Tx) Finish(d Decision) *Refusal {
 	if t.phase == txDeciding || !t.listed() {
-		return refuse(CondUnknownTx, "there is no such transaction, or it was discharged before")
+		return refuse(command.CondUnknownTx, "there is no such transaction, or it was discharged before")
 	}
 	if d.XID != "" {
 		if r := CheckXID(d.XID); r != nil {

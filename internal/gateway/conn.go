@@ -92,7 +92,7 @@ func (c *Conn) onOpened(e *command.Effect) {
 // refuseOpen ends a connection that the log does not have. A nil refusal means that the log did not answer.
 func (c *Conn) refuseOpen(r *Refusal) {
 	if r == nil {
-		r = refuse(CondForced, "the connection can't be opened here now: try another node")
+		r = refuse(command.CondForced, "the connection can't be opened here now: try another node")
 	}
 	c.records.closed = true
 	c.finish()
@@ -102,7 +102,7 @@ func (c *Conn) refuseOpen(r *Refusal) {
 // checkOpen refuses a request that an adapter makes before the connection is open, or after its end.
 func (c *Conn) checkOpen() *Refusal {
 	if c.phase != phaseOpen {
-		return refuse(CondIllegalState, "the connection is not open")
+		return refuse(command.CondIllegalState, "the connection is not open")
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (c *Conn) onEffect(e *command.Effect) {
 
 // onLinkEnded ends a producer or consumer whose link the state has ended.
 func (c *Conn) onLinkEnded(e *command.Effect) {
-	r := refusalOr(e, CondDeleted, "the queue was deleted")
+	r := refusalOr(e, command.CondDeleted, "the queue was deleted")
 	if k := c.out.consumers[e.Link]; k != nil {
 		k.gone = true
 		k.fail(r)

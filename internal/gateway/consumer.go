@@ -131,7 +131,7 @@ func (k *Consumer) onOpened(e *command.Effect) {
 	if e.Refusal != nil || !ok {
 		k.over = true
 		delete(k.c.out.consumers, k.link)
-		k.port.Refused(refusalOr(e, CondInternal, "the link can't be attached"))
+		k.port.Refused(refusalOr(e, command.CondInternal, "the link can't be attached"))
 		return
 	}
 	k.durable, k.address = detail.Subscription.Durable, detail.Address

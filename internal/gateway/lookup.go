@@ -86,7 +86,7 @@ func onLookup(r request, e *command.Effect) {
 	}
 	for _, s := range waiting {
 		switch {
-		case no == nil || no.Condition == CondLimit: // a limit concerns the lookup itself, so the commit decides
+		case no == nil || no.Condition == command.CondLimit: // a limit concerns the lookup itself, so the commit decides
 			x.accept(s)
 			s.p.Replenish()
 		case s.t.phase == txDeciding: // the address may be created before the commit is applied

@@ -76,7 +76,8 @@ func (c *Conn) NewToken(done func(Answer)) {
 // CheckXID refuses a name that a prepared transaction cannot have.
 func CheckXID(xid string) *Refusal {
 	if xid == "" || len(xid) > command.MaxXID {
-		return refuse(CondInvalid, fmt.Sprintf("an xid must be a binary or a string of 1 to %d bytes", command.MaxXID))
+		return refuse(command.CondInvalid,
+			fmt.Sprintf("an xid must be a binary or a string of 1 to %d bytes", command.MaxXID))
 	}
 	return nil
 }

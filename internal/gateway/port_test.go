@@ -71,13 +71,13 @@ func TestNothingIsProposedBeforeTheConnectionIsOpen(t *testing.T) {
 	a := newCareless()
 	s := a.conn.NewSession(nil)
 	_, r := s.AddProducer(ProducerOptions{}, nil)
-	wantRefusal(t, "producer", r, CondIllegalState)
+	wantRefusal(t, "producer", r, command.CondIllegalState)
 	_, r = s.FindSubscription("name", command.Subscription{}, nil)
-	wantRefusal(t, "subscription", r, CondIllegalState)
+	wantRefusal(t, "subscription", r, command.CondIllegalState)
 	_, r = s.Begin(nil)
-	wantRefusal(t, "transaction", r, CondIllegalState)
+	wantRefusal(t, "transaction", r, command.CondIllegalState)
 	a.conn.AskBranch(command.BranchCommit, "xid", func(answer Answer) { r = answer.Refusal })
-	wantRefusal(t, "branch", r, CondIllegalState)
+	wantRefusal(t, "branch", r, command.CondIllegalState)
 	if a.endpoint.Flush(time.Time{}); len(a.records) > 0 {
 		t.Errorf("%d records were proposed", len(a.records))
 	}
@@ -89,21 +89,21 @@ func TestAdapterCannotSkipPermissionsOrLimits(t *testing.T) {
 	a.apply()
 	s, port := a.conn.NewSession(nil), &carelessProducer{}
 	_, r := s.AddProducer(ProducerOptions{Address: "theirs"}, port)
-	wantRefusal(t, "producer", r, CondUnauthorized)
+	wantRefusal(t, "producer", r, command.CondUnauthorized)
 	_, r = s.AddConsumer(ConsumerOptions{Source: Source{Address: "mine"}}, nil)
-	wantRefusal(t, "consumer", r, CondUnauthorized)
+	wantRefusal(t, "consumer", r, command.CondUnauthorized)
 
 	named, _ := s.AddProducer(ProducerOptions{Name: "a", Address: "mine"}, port)
 	anonymous, _ := s.AddProducer(ProducerOptions{Name: "b"}, port)
 	_, r = s.AddProducer(ProducerOptions{Name: "c"}, port)
-	wantRefusal(t, "third link", r, CondLimit)
+	wantRefusal(t, "third link", r, command.CondLimit)
 	a.apply()
 
 	named.Send(Message{Payload: make([]byte, 101)})
-	wantRefusal(t, "large message", port.refusal, CondTooLarge)
+	wantRefusal(t, "large message", port.refusal, command.CondTooLarge)
 	to, _ := a.conn.Route("theirs", command.AnyRouting) // the adapter ignores the refusal
 	anonymous.Send(Message{Payload: []byte{0, 0x53, 0x77, 0x40}, To: to})
-	wantRefusal(t, "denied destination", port.refusal, CondInvalid)
+	wantRefusal(t, "denied destination", port.refusal, command.CondInvalid)
 	if a.endpoint.Flush(time.Time{}); len(a.records) > 0 {
 		t.Errorf("%d records were proposed", len(a.records))
 	}

@@ -84,7 +84,7 @@ func (s *Session) checkProducer(o *ProducerOptions) *Refusal {
 	switch {
 	case r != nil:
 	case o.Numbered && !s.Resumable():
-		r = refuse(CondNotAllowed, "numbered sends need a resumable session")
+		r = refuse(command.CondNotAllowed, "numbered sends need a resumable session")
 	case o.Temporary.wanted():
 		r = s.c.CheckTemporary(o.Temporary)
 	case o.Address != "":
@@ -101,7 +101,7 @@ func (p *Producer) onOpened(e *command.Effect) {
 	if e.Refusal != nil || !ok {
 		p.over = true
 		delete(p.c.in.producers, p.link)
-		p.port.Refused(refusalOr(e, CondInternal, "the link can't be attached"))
+		p.port.Refused(refusalOr(e, command.CondInternal, "the link can't be attached"))
 		return
 	}
 	p.inc, p.open, p.resent, p.autoDelete = detail.Incarnation, true, detail.Resent, detail.AutoDelete
@@ -170,7 +170,7 @@ func (in *inflow) onAddressDeleted(e *command.Effect) {
 	in.forgetLookups(func(x *lookup) bool { return x.inc == e.Incarnation })
 	for _, p := range inOrder(in.producers) {
 		if p.inc == e.Incarnation {
-			p.fail(refuse(CondDeleted, e.Reason))
+			p.fail(refuse(command.CondDeleted, e.Reason))
 		}
 	}
 }

@@ -6,24 +6,6 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // condition to its own codes, and shows the description to the user.
 type Refusal = command.Refusal
 
-// The conditions of the gateway's refusals. They use AMQP's spelling, because the state stores conditions in that form.
-const (
-	CondInternal       = "amqp:internal-error"
-	CondNotFound       = "amqp:not-found"
-	CondUnauthorized   = "amqp:unauthorized-access"
-	CondLimit          = "amqp:resource-limit-exceeded"
-	CondNotAllowed     = "amqp:not-allowed"
-	CondInvalid        = "amqp:invalid-field"
-	CondNotImplemented = "amqp:not-implemented"
-	CondDeleted        = "amqp:resource-deleted"
-	CondIllegalState   = "amqp:illegal-state"
-	CondForced         = "amqp:connection:forced"
-	CondTooLarge       = "amqp:link:message-size-exceeded"
-	CondUnknownTx      = "amqp:transaction:unknown-id"
-	CondRolledBack     = "amqp:transaction:rollback"
-	CondTxTimeout      = "amqp:transaction:timeout"
-)
-
 func refuse(condition, description string) *Refusal {
 	return &Refusal{Condition: condition, Description: description}
 }
@@ -37,13 +19,13 @@ func refusalOr(e *command.Effect, condition, description string) *Refusal {
 }
 
 func notImplemented(what string) *Refusal {
-	return refuse(CondNotImplemented, what+" is not supported yet")
+	return refuse(command.CondNotImplemented, what+" is not supported yet")
 }
 
 // UnknownTx is the refusal for a request that names no open transaction.
-func UnknownTx() *Refusal { return refuse(CondUnknownTx, "there is no such transaction: declare one") }
+func UnknownTx() *Refusal { return refuse(command.CondUnknownTx, "there is no such transaction: declare one") }
 
 func noRoom() *Refusal {
-	return refuse(CondLimit, "the cluster is out of disk space or memory: nothing is stored until messages are "+
+	return refuse(command.CondLimit, "the cluster is out of disk space or memory: nothing is stored until messages are "+
 		"consumed, purged or deleted, or capacity is added")
 }

@@ -37,9 +37,9 @@ func (p *Producer) Admit(size int) *Refusal {
 	p.c.census.Received++
 	p.admitted, p.oversize = true, nil
 	if limit := p.c.access.limits().MessageBytes; limit != 0 && size > int(limit) && !p.reserved() {
-		p.oversize = refuse(CondTooLarge, fmt.Sprintf("a message of %d bytes; this user's limit is %d", size, limit))
+		p.oversize = refuse(command.CondTooLarge, fmt.Sprintf("a message of %d bytes; this user's limit is %d", size, limit))
 	} else if size > MaxMessageSize {
-		p.oversize = refuse(CondTooLarge, fmt.Sprintf("a message of %d bytes; the limit is %d", size, MaxMessageSize))
+		p.oversize = refuse(command.CondTooLarge, fmt.Sprintf("a message of %d bytes; the limit is %d", size, MaxMessageSize))
 	}
 	return p.oversize
 }
@@ -67,11 +67,11 @@ func (p *Producer) checkMessage(m *Message) *Refusal {
 	switch to := p.destination(m); {
 	case r != nil:
 	case p.over:
-		r = refuse(CondIllegalState, "the producer is closed")
+		r = refuse(command.CondIllegalState, "the producer is closed")
 	case to == "":
-		r = refuse(CondInvalid, "a message of an anonymous producer needs a destination")
+		r = refuse(command.CondInvalid, "a message of an anonymous producer needs a destination")
 	case IsReserved(to):
-		r = refuse(CondNotAllowed, "a reserved address stores no messages")
+		r = refuse(command.CondNotAllowed, "a reserved address stores no messages")
 	}
 	return r
 }

@@ -59,7 +59,7 @@ func (s *Session) onOpened(e *command.Effect) {
 	case e.Refusal != nil || !ok:
 		s.over = true
 		s.forget()
-		s.port.Refused(refusalOr(e, CondInternal, "the session can't be opened"))
+		s.port.Refused(refusalOr(e, command.CondInternal, "the session can't be opened"))
 	default:
 		s.id, s.lastDecided = detail.Session, detail.LastNumber
 		s.port.Opened(detail)
@@ -123,7 +123,7 @@ func (s *Session) forget() {
 
 func (s *Session) checkUsable() *Refusal {
 	if s.opening || s.over {
-		return refuse(CondIllegalState, "the session is not open")
+		return refuse(command.CondIllegalState, "the session is not open")
 	}
 	return s.c.checkOpen()
 }

@@ -31,7 +31,7 @@ func CutReason(text string) string {
 // CheckDisposition shortens an outcome's reason, and refuses annotations that are too large. Settling does the same.
 func CheckDisposition(d *command.Disposition) *Refusal {
 	if d.Reason = CutReason(d.Reason); len(d.Annotations) > maxAnnotations {
-		return refuse(CondLimit, "the annotations of a modified outcome may have at most 4 KiB")
+		return refuse(command.CondLimit, "the annotations of a modified outcome may have at most 4 KiB")
 	}
 	return nil
 }

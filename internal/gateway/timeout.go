@@ -48,7 +48,7 @@ func (all *txTable) expire() (next time.Time) {
 		if t.used.Add(cfg.TxIdle).After(now) {
 			why = fmt.Sprintf("it was not committed within %v of its first operation (tx-timeout)", cfg.TxTotal)
 		}
-		t.kill(command.ReasonTimeout, refuse(CondTxTimeout, why))
+		t.kill(command.ReasonTimeout, refuse(command.CondTxTimeout, why))
 	}
 	return next
 }

@@ -72,7 +72,7 @@ func (s *Session) Begin(port TxPort) (*Tx, *Refusal) {
 // takes work meanwhile. If it is open already, it is returned and keeps its port.
 func (s *Session) BeginNumbered(number uint64, known command.Known, port TxPort, receipt any) (*Tx, *Refusal) {
 	if !s.Resumable() || number == 0 {
-		return nil, refuse(CondNotAllowed, "a numbered transaction needs a resumable session and a number above 0")
+		return nil, refuse(command.CondNotAllowed, "a numbered transaction needs a resumable session and a number above 0")
 	}
 	c, id := s.c, command.NewTxID(s.id, number)
 	if t := c.txs.byID[id]; t != nil && t.phase != txDead {
@@ -109,7 +109,7 @@ func (s *Session) Reopen(id command.TxID, port TxPort) *Tx {
 
 func (s *Session) checkNewTx() *Refusal {
 	if len(s.c.txs.byID) >= maxTxs {
-		return refuse(CondLimit, "too many undecided transactions on this connection: discharge some")
+		return refuse(command.CondLimit, "too many undecided transactions on this connection: discharge some")
 	}
 	return s.checkUsable()
 }
@@ -213,9 +213,9 @@ func (t *Tx) recordID() command.TxID {
 func (t *Tx) Name(name command.TxID, operations int64) *Refusal {
 	switch {
 	case t.numbered:
-		return refuse(CondNotAllowed, "this transaction already has an ID from its session, so it can't be named")
+		return refuse(command.CondNotAllowed, "this transaction already has an ID from its session, so it can't be named")
 	case t.named:
-		return refuse(CondNotAllowed, "the transaction is named already")
+		return refuse(command.CondNotAllowed, "the transaction is named already")
 	}
 	if r := t.c.access.check(command.RightSend, AddressTx); r != nil {
 		return r

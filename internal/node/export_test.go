@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/export"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // TestExportAndImport: what is exported and imported into another queue is what it was, byte for byte, more than a transaction of
@@ -36,10 +36,12 @@ func TestExportAndImport(t *testing.T) {
 		if i%500 == 0 {
 			continue
 		}
-		b := amqp.AppendValue(nil, &amqp.Described{Descriptor: uint64(0x70), Value: amqp.List{true, uint8(i % 10)}})
-		b = amqp.AppendValue(b, &amqp.Described{Descriptor: uint64(0x74), Value: amqp.Map{{Key: "n", Value: int8(i)}, {Key: "big", Value: uint64(1<<63) + uint64(i)}}})
+		b := message.AppendValue(nil, &message.Described{Descriptor: uint64(0x70), Value: message.List{true, uint8(i % 10)}})
+		b = message.AppendValue(b, &message.Described{Descriptor: uint64(0x74), Value: message.Map{
+			{Key: "n", Value: int8(i)}, {Key: "big", Value: uint64(1<<63) + uint64(i)},
+		}})
 		for range i%3 + 1 {
-			b = amqp.AppendValue(b, &amqp.Described{Descriptor: uint64(0x75), Value: bytes.Repeat([]byte{byte(i)}, i)})
+			b = message.AppendValue(b, &message.Described{Descriptor: uint64(0x75), Value: bytes.Repeat([]byte{byte(i)}, i)})
 		}
 		m, err := oncemq.ParseMessage(b)
 		if err != nil {

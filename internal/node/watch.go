@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/metrics"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 const (
@@ -89,10 +89,13 @@ func (n *Node) publish(ctx context.Context, e *events.Event) {
 		return
 	}
 	body, _ := json.Marshal(e) // of strings
-	m := amqp.AppendHeader(nil, &amqp.Header{Priority: amqp.DefaultPriority, TTL: amqp.Some(uint32(eventTTL))})
-	m = amqp.AppendProperties(m, &amqp.Properties{To: topic, Subject: e.Code})
-	m = amqp.AppendApplicationProperties(m, amqp.Map{{Key: "event", Value: e.Code}, {Key: "level", Value: e.Level}, {Key: "node", Value: int64(n.opts.Config.Node)}})
-	_, _ = n.replica.Request(ctx, &command.Publish{Address: topic, Message: amqp.AppendAMQPValue(m, string(body))}) // to log its failure would make another
+	m := message.AppendHeader(nil, &message.Header{Priority: message.DefaultPriority, TTL: message.Some(uint32(eventTTL))})
+	m = message.AppendProperties(m, &message.Properties{To: topic, Subject: e.Code})
+	m = message.AppendApplicationProperties(m, message.Map{
+		{Key: "event", Value: e.Code}, {Key: "level", Value: e.Level}, {Key: "node", Value: int64(n.opts.Config.Node)},
+	})
+	// to log its failure would make another
+	_, _ = n.replica.Request(ctx, &command.Publish{Address: topic, Message: message.AppendAMQPValue(m, string(body))})
 }
 
 // sight is what the leader saw when it looked.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -101,7 +102,7 @@ func TestRow019Redirect(t *testing.T) {
 	product := func(name string) *client {
 		c := &client{t: t, nc: n.dial(), eng: engine.New(engine.Config{})}
 		o := amqp.NewOpen(name)
-		o.Properties = amqp.Map{{Key: amqp.PropProduct, Value: name}}
+		o.Properties = message.Map{{Key: amqp.PropProduct, Value: name}}
 		if err := c.eng.Open(*o); err != nil {
 			t.Fatal(err)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -262,7 +263,7 @@ func outcome(t testing.TB, nc net.Conn) amqp.SASLCode {
 			t.Fatalf("no outcome: %v; read %q", err, buf)
 		}
 		for rest := bytes.TrimPrefix(buf, amqp.AppendProtoHeader(nil, amqp.ProtoSASL)); ; {
-			f, n, err := amqp.DecodeFrame(rest, amqp.Limits{})
+			f, n, err := amqp.DecodeFrame(rest, amqp.FrameLimits{})
 			if err != nil {
 				break
 			}
@@ -332,7 +333,7 @@ func TestOffers(t *testing.T) {
 			if k += i; k <= 8 {
 				continue
 			}
-			if f, _, err := amqp.DecodeFrame(buf[8:k], amqp.Limits{}); err == nil {
+			if f, _, err := amqp.DecodeFrame(buf[8:k], amqp.FrameLimits{}); err == nil {
 				for _, m := range f.Body.(*amqp.SASLMechanisms).Mechanisms {
 					got = append(got, string(m))
 				}
@@ -341,7 +342,7 @@ func TestOffers(t *testing.T) {
 		if strings.Join(got, " ") != tc.want {
 			t.Errorf("%s: offered %v, want %s", tc.name, got, tc.want)
 		}
-		for _, m := range []amqp.Symbol{"EXTERNAL", "PLAIN", "ANONYMOUS", "SCRAM-SHA-1", "SCRAM-SHA-256-PLUS", "x"} {
+		for _, m := range []message.Symbol{"EXTERNAL", "PLAIN", "ANONYMOUS", "SCRAM-SHA-1", "SCRAM-SHA-256-PLUS", "x"} {
 			if strings.Contains(tc.want, string(m)) {
 				continue
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
@@ -214,7 +215,7 @@ func (c *client) sender(s *engine.Session, name, queue string) *engine.Link {
 	c.t.Helper()
 	a := amqp.NewAttach(name, amqp.RoleSender)
 	a.Source = &amqp.Source{}
-	a.Target = &amqp.Target{Address: amqp.Some(queue)}
+	a.Target = &amqp.Target{Address: message.Some(queue)}
 	l, err := s.Attach(*a)
 	if err != nil {
 		c.t.Fatal(err)
@@ -226,7 +227,7 @@ func (c *client) sender(s *engine.Session, name, queue string) *engine.Link {
 func (c *client) receiver(s *engine.Session, name, queue string, credit uint32) *engine.Link {
 	c.t.Helper()
 	a := amqp.NewAttach(name, amqp.RoleReceiver)
-	a.Source = &amqp.Source{Address: amqp.Some(queue)}
+	a.Source = &amqp.Source{Address: message.Some(queue)}
 	a.Target = &amqp.Target{}
 	l, err := s.Attach(*a)
 	if err != nil {
@@ -253,7 +254,7 @@ func (c *client) send(l *engine.Link, payload []byte) *engine.Delivery {
 	return d
 }
 
-func text(s string) []byte { return amqp.AppendAMQPValue(nil, s) }
+func text(s string) []byte { return message.AppendAMQPValue(nil, s) }
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
@@ -269,7 +270,7 @@ func TestThroughARealNode(t *testing.T) {
 	r := c.receiver(c.begin(), "r", "q", 10)
 	for _, want := range [][]byte{small, large} {
 		d := c.await(engine.Received).Delivery
-		s, err := amqp.ParseSections(d.Payload, amqp.Limits{})
+		s, err := message.ParseSections(d.Payload, message.Limits{})
 		if err != nil || !bytes.Equal(s.Body, want) {
 			t.Fatalf("%d bytes came, want %d (%v)", len(s.Body), len(want), err)
 		}
@@ -312,7 +313,7 @@ func readUntil(t testing.TB, nc net.Conn, enough func([]string) bool) (names []s
 				names, buf = append(names, "header"+string('0'+byte(h.ID))), buf[8:]
 				continue
 			}
-			f, n, ferr := amqp.DecodeFrame(buf, amqp.Limits{})
+			f, n, ferr := amqp.DecodeFrame(buf, amqp.FrameLimits{})
 			if ferr != nil {
 				break
 			}
@@ -350,9 +351,12 @@ func TestPipelinedOpen(t *testing.T) {
 	begin.IncomingWindow, begin.OutgoingWindow = 100, 100
 	b = amqp.AppendFrame(b, 0, begin, nil)
 	a := amqp.NewAttach("r", amqp.RoleReceiver)
-	a.Source, a.Target = &amqp.Source{Address: amqp.Some("q")}, &amqp.Target{}
+	a.Source, a.Target = &amqp.Source{Address: message.Some("q")}, &amqp.Target{}
 	b = amqp.AppendFrame(b, 0, a, nil)
-	b = amqp.AppendFlow(b, 0, &amqp.Flow{IncomingWindow: 100, OutgoingWindow: 100, Handle: amqp.Some(uint32(0)), LinkCredit: amqp.Some(uint32(1)), Drain: true})
+	b = amqp.AppendFlow(b, 0, &amqp.Flow{
+		IncomingWindow: 100, OutgoingWindow: 100, Handle: message.Some(uint32(0)),
+		LinkCredit: message.Some(uint32(1)), Drain: true,
+	})
 	if _, err := nc.Write(b); err != nil {
 		t.Fatal(err)
 	}
@@ -615,7 +619,9 @@ func TestEchoFlood(t *testing.T) {
 	c := n.connect("c")
 	c.begin()
 	const flows = 200_000
-	one := amqp.AppendFlow(nil, 0, &amqp.Flow{NextIncomingID: amqp.Some(uint32(0)), IncomingWindow: 10, OutgoingWindow: 10, Echo: true})
+	one := amqp.AppendFlow(nil, 0, &amqp.Flow{
+		NextIncomingID: message.Some(uint32(0)), IncomingWindow: 10, OutgoingWindow: 10, Echo: true,
+	})
 	sent := make(chan error, 1)
 	go func() {
 		_, err := c.nc.Write(bytes.Repeat(one, flows))
@@ -632,7 +638,7 @@ func TestEchoFlood(t *testing.T) {
 			t.Fatalf("after %d answers: %v", answers, err)
 		}
 		for buf = append(buf, b[:k]...); ; answers++ {
-			_, used, err := amqp.DecodeFrame(buf, amqp.Limits{})
+			_, used, err := amqp.DecodeFrame(buf, amqp.FrameLimits{})
 			if err != nil {
 				break
 			}
@@ -657,8 +663,8 @@ func TestResetSocket(t *testing.T) {
 	d := n.connect("d")
 	d.receiver(d.begin(), "r", "q", 10)
 	m := d.await(engine.Received).Delivery
-	s, _ := amqp.ParseSections(m.Payload, amqp.Limits{})
-	if h, _ := amqp.DecodeHeader(s.Header); h.DeliveryCount != 1 {
+	s, _ := message.ParseSections(m.Payload, message.Limits{})
+	if h, _ := message.DecodeHeader(s.Header); h.DeliveryCount != 1 {
 		t.Fatalf("header %+v", h)
 	}
 }
@@ -669,7 +675,7 @@ func TestGarbage(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		b    []byte
-		want amqp.Symbol
+		want message.Symbol
 	}{
 		{"size 4", []byte{0, 0, 0, 4, 2, 0, 0, 0}, amqp.ErrCondFramingError},
 		{"huge", []byte{0x7f, 0xff, 0xff, 0xff, 2, 0, 0, 0}, amqp.ErrCondFramingError},

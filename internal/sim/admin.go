@@ -7,6 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -208,7 +209,7 @@ func (x *admin) applied(c *call, e *command.Effect, err error) {
 	switch {
 	case err != nil:
 		x.fail(c, false, err.Error())
-	case e.Refusal != nil && e.Refusal.Condition == "amqp:not-found":
+	case e.Refusal != nil && e.Refusal.Condition == command.CondNotFound:
 		x.done(c, Operation{})
 	case e.Refusal != nil:
 		x.fail(c, true, e.Refusal.Description)
@@ -271,8 +272,8 @@ func (x *admin) send(queue string) {
 		return
 	}
 	op := w.invoke(w.object(queue), x.name, Send)
-	payload := amqp.AppendProperties(nil, &amqp.Properties{To: queue})
-	s := x.snd.Send(amqp.AppendData(payload, []byte("thing")))
+	payload := msgcodec.AppendProperties(nil, &msgcodec.Properties{To: queue})
+	s := x.snd.Send(msgcodec.AppendData(payload, []byte("thing")))
 	x.sends++
 	w.ops++
 	x.relay.k.then(&s.Op, func() {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -54,7 +55,7 @@ func (p *browser) attach() {
 	}
 	p.looking = true
 	a := *amqp.NewAttach("browse", amqp.RoleReceiver)
-	a.Source = &amqp.Source{Address: amqp.Some(p.queue), DistributionMode: amqp.DistributionCopy, Outcomes: outcomes}
+	a.Source = &amqp.Source{Address: msgcodec.Some(p.queue), DistributionMode: amqp.DistributionCopy, Outcomes: outcomes}
 	a.Target = &amqp.Target{}
 	var err error
 	if p.rcv, err = p.session.Attach(a); err != nil {

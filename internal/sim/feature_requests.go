@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/client"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -79,10 +80,10 @@ type responder struct {
 
 // reply sends a request's body back. It may only be refused because the temporary queue is gone.
 func (r *responder) reply(d *client.Delivery, m *message) {
-	sections, err := amqp.ParseSections(d.Payload, amqp.Limits{})
-	var request amqp.Properties
+	sections, err := msgcodec.ParseSections(d.Payload, msgcodec.Limits{})
+	var request msgcodec.Properties
 	if err == nil {
-		request, err = amqp.DecodeProperties(sections.Properties, amqp.Limits{})
+		request, err = msgcodec.DecodeProperties(sections.Properties, msgcodec.Limits{})
 	}
 	if err != nil {
 		r.w.fail("K2", "the properties of request %s can't be read: %v", m.id, err)
@@ -95,7 +96,7 @@ func (r *responder) reply(d *client.Delivery, m *message) {
 		r.relay = r.s.NewSender("", "")
 	}
 	r.w.ops++
-	x := r.relay.Send(m.encode(&amqp.Properties{To: request.ReplyTo, CorrelationID: request.CorrelationID}))
+	x := r.relay.Send(m.encode(&msgcodec.Properties{To: request.ReplyTo, CorrelationID: request.CorrelationID}))
 	r.k.then(&x.Op, func() {
 		var refused *amqp.Error
 		switch {

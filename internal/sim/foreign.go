@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -49,7 +50,7 @@ func (w *world) newForeign(name string) *foreign {
 // sole is the Open of a client that is to have one connection at a time: a new one ends the former.
 func (g *foreign) sole() *amqp.Open {
 	o := amqp.NewOpen(g.a.name)
-	o.DesiredCapabilities = []amqp.Symbol{amqp.CapSoleConnection}
+	o.DesiredCapabilities = []msgcodec.Symbol{amqp.CapSoleConnection}
 	return o
 }
 
@@ -207,10 +208,10 @@ func (g *foreign) close() {
 }
 
 // sender attaches a sender link with a target, or nil and the reason.
-func (g *foreign) sender(name, queue string, capabilities ...amqp.Symbol) (*engine.Link, error) {
+func (g *foreign) sender(name, queue string, capabilities ...msgcodec.Symbol) (*engine.Link, error) {
 	a := *amqp.NewAttach(name, amqp.RoleSender)
-	a.Source = &amqp.Source{Address: amqp.Some(g.a.name), Outcomes: outcomes}
-	a.Target = &amqp.Target{Address: amqp.Some(queue)}
+	a.Source = &amqp.Source{Address: msgcodec.Some(g.a.name), Outcomes: outcomes}
+	a.Target = &amqp.Target{Address: msgcodec.Some(queue)}
 	a.DesiredCapabilities = capabilities
 	if len(capabilities) > 0 {
 		a.ReceiverSettleMode = amqp.ReceiverSettleSecond
@@ -221,9 +222,11 @@ func (g *foreign) sender(name, queue string, capabilities ...amqp.Symbol) (*engi
 // receiver attaches a receiver link without credit.
 func (g *foreign) receiver(name, queue string) (*engine.Link, error) {
 	a := *amqp.NewAttach(name, amqp.RoleReceiver)
-	a.Source = &amqp.Source{Address: amqp.Some(queue), Outcomes: outcomes, DefaultOutcome: &amqp.Modified{DeliveryFailed: true}}
+	a.Source = &amqp.Source{Address: msgcodec.Some(queue), Outcomes: outcomes, DefaultOutcome: &amqp.Modified{
+		DeliveryFailed: true,
+	}}
 	a.Target = &amqp.Target{}
 	return g.session.Attach(a)
 }
 
-var outcomes = []amqp.Symbol{amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified}
+var outcomes = []msgcodec.Symbol{amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified}

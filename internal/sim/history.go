@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/client"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // verdict is what a client was told of something that it asked for.
@@ -104,7 +104,7 @@ func (w *world) delivered(who, queue string, payload []byte) *message {
 
 // identified is the message that a client got, or looks at, if it may see it (K2).
 func (w *world) identified(who, queue string, payload []byte) *message {
-	s, err := amqp.ParseSections(payload, amqp.Limits{})
+	s, err := msgcodec.ParseSections(payload, msgcodec.Limits{})
 	if err != nil || len(s.Body) == 0 {
 		w.fail("K2", "%s got something from %s that is no message: %x", who, queue, payload)
 		return nil

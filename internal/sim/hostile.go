@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -98,7 +99,9 @@ func (h *hostile) think() {
 			return
 		case h.snd != nil && h.snd.Credit() > 0 && h.w.chance(60):
 			h.w.ops++
-			_, _ = h.snd.Send(engine.Transfer{Tag: []byte{byte(h.w.ops)}, Payload: [][]byte{amqp.AppendData(nil, []byte("x"))}})
+			_, _ = h.snd.Send(engine.Transfer{
+				Tag: []byte{byte(h.w.ops)}, Payload: [][]byte{msgcodec.AppendData(nil, []byte("x"))},
+			})
 		case h.rcv != nil:
 			_ = h.rcv.SetCredit(uint32(h.w.rng.IntN(8)), h.w.chance(20))
 		}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // meddler is an operator who closes the connections of the other jobs, and moves messages to and fro between two queues, by what any node has shown, however
@@ -51,7 +51,8 @@ func (x *meddler) step() {
 		x.do(&command.ConnClose{Target: all[w.rng.IntN(len(all))].Conn}, next("operator closes a connection"))
 	case pick < 4:
 		x.sent++
-		m := amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "_AMQ_DUPL_ID", Value: strconv.FormatUint(x.sent, 10)}})
+		m := msgcodec.AppendApplicationProperties(nil,
+			msgcodec.Map{{Key: "_AMQ_DUPL_ID", Value: strconv.FormatUint(x.sent, 10)}})
 		x.do(&command.Publish{Address: meddled[0], Message: m}, next(""))
 	default:
 		x.check(n)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -14,8 +15,8 @@ import (
 type numbered struct {
 	*foreign
 	queue  string
-	nonces [2]amqp.UUID // of the client and of the session
-	id     []byte       // of the session; nil: to be opened
+	nonces [2]msgcodec.UUID // of the client and of the session
+	id     []byte           // of the session; nil: to be opened
 	snd    *engine.Link
 	open   []*numberedSend // without an answer, in order
 	next   int             // of open, to be handed over
@@ -37,18 +38,18 @@ func (w *world) newNumbered(name, queue string, messages int) *numbered {
 	}
 	n.foreign.open = func() *amqp.Open {
 		o := amqp.NewOpen(name)
-		o.DesiredCapabilities = []amqp.Symbol{amqp.CapOncemqClient}
-		o.Properties = amqp.Map{{Key: amqp.PropNonce, Value: n.nonces[0]}, {Key: amqp.PropAttempt, Value: n.serial}}
+		o.DesiredCapabilities = []msgcodec.Symbol{amqp.CapOncemqClient}
+		o.Properties = msgcodec.Map{{Key: amqp.PropNonce, Value: n.nonces[0]}, {Key: amqp.PropAttempt, Value: n.serial}}
 		return o
 	}
 	n.begin = func() *amqp.Begin {
 		b := amqp.NewBegin()
-		b.DesiredCapabilities = []amqp.Symbol{amqp.CapOncemqSession}
+		b.DesiredCapabilities = []msgcodec.Symbol{amqp.CapOncemqSession}
 		var id any
 		if n.id != nil {
 			id = n.id
 		}
-		b.Properties = amqp.Map{{Key: amqp.PropSession, Value: id}, {Key: amqp.PropNonce, Value: n.nonces[1]}}
+		b.Properties = msgcodec.Map{{Key: amqp.PropSession, Value: id}, {Key: amqp.PropNonce, Value: n.nonces[1]}}
 		return b
 	}
 	n.event, n.reset, n.ended = n.moved, n.forget, n.gone

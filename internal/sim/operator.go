@@ -191,10 +191,12 @@ func (o *operator) letIn(replace command.NodeID) {
 	put := func() command.Command { return &command.TokenPut{Hash: token, Expires: 1 << 50, Replace: replace} }
 	o.ask(put, func(e command.Effect) {
 		switch {
-		case e.Refusal == nil || e.Refusal.Condition == "amqp:precondition-failed": // it is there from a request that wasn't answered
+		// it is there from a request that wasn't answered
+		case e.Refusal == nil || e.Refusal.Condition == command.CondPrecondition:
 			o.admit(token, replace)
 			return
-		case e.Refusal.Condition == "amqp:not-found" && w.nodes[replace-1].removed: // the operator looked at a node that was behind
+		// the operator looked at a node that was behind
+		case e.Refusal.Condition == command.CondNotFound && w.nodes[replace-1].removed:
 			w.count("token for who was removed")
 		default:
 			w.fail("K10", "a token is refused: %s", e.Refusal.Description)
@@ -211,7 +213,7 @@ func (o *operator) admit(token [32]byte, replace command.NodeID) {
 	}
 	o.ask(add, func(e command.Effect) {
 		switch {
-		case e.Refusal != nil && w.timeSet && e.Refusal.Condition == "amqp:unauthorized-access":
+		case e.Refusal != nil && w.timeSet && e.Refusal.Condition == command.CondUnauthorized:
 			w.count("token ended by the time that was set") // it came late, from a node that stood still
 			o.letIn(replace)
 			return

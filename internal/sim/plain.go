@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -52,7 +53,7 @@ func (w *world) newPlain(name, in, out string, transactions int) *plain {
 	}
 	p.open = func() *amqp.Open {
 		o := p.sole()
-		o.Properties = amqp.Map{{Key: amqp.PropProduct, Value: "QpidJMS"}}
+		o.Properties = msgcodec.Map{{Key: amqp.PropProduct, Value: "QpidJMS"}}
 		return o
 	}
 	p.event, p.reset, p.ended = p.moved, p.forget, p.gone
@@ -110,7 +111,7 @@ func (p *plain) moved(ev *engine.Event) {
 func (p *plain) attach() {
 	co := *amqp.NewAttach("tx", amqp.RoleSender)
 	co.Source = &amqp.Source{Outcomes: outcomes}
-	co.Coordinator = &amqp.Coordinator{Capabilities: []amqp.Symbol{amqp.CapLocalTransactions}}
+	co.Coordinator = &amqp.Coordinator{Capabilities: []msgcodec.Symbol{amqp.CapLocalTransactions}}
 	var err [3]error
 	p.co, err[0] = p.session.Attach(co)
 	p.snd, err[1] = p.sender("qpid-jms:sender:"+p.a.name, p.out)
@@ -180,7 +181,7 @@ func (p *plain) next() {
 		p.left--
 		p.number++
 		p.t = p.w.newTx(fmt.Sprintf("%s/%d", p.a.name, p.number))
-		p.control, p.discharge = p.send(p.co, nil, amqp.AppendAMQPValue(nil, &amqp.Declare{})), false
+		p.control, p.discharge = p.send(p.co, nil, msgcodec.AppendAMQPValue(nil, &amqp.Declare{})), false
 		return
 	case len(p.t.sends)+len(p.t.settles) > 0 && p.w.chance(40) || p.w.winding:
 		p.end(p.w.chance(80))
@@ -200,7 +201,7 @@ func (p *plain) next() {
 
 // payload is a message with its id.
 func (p *plain) payload(m *message) []byte {
-	return m.encode(&amqp.Properties{MessageID: m.id})
+	return m.encode(&msgcodec.Properties{MessageID: m.id})
 }
 
 func (p *plain) send(l *engine.Link, state amqp.DeliveryState, payload []byte) *engine.Delivery {
@@ -235,7 +236,8 @@ func (p *plain) end(commit bool) {
 		m.begun = m.begun || commit
 	}
 	p.w.ops++
-	p.control, p.discharge = p.send(p.co, nil, amqp.AppendAMQPValue(nil, &amqp.Discharge{TxnID: p.txn, Fail: !commit})), true
+	p.control, p.discharge = p.send(p.co, nil,
+		msgcodec.AppendAMQPValue(nil, &amqp.Discharge{TxnID: p.txn, Fail: !commit})), true
 }
 
 // disposed takes the broker's answers.

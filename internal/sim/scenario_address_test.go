@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -42,7 +43,7 @@ func (s *stage) has(queue string, want int) {
 }
 
 // storesAs sends a message that the story has made, and waits for the answer.
-func (p *person) storesAs(m *message, properties *amqp.Properties, how string) {
+func (p *person) storesAs(m *message, properties *msgcodec.Properties, how string) {
 	p.w.say("%s sends %s, %s", p.name, m.id, how)
 	p.stage.until(m.id+" is stored", p.hand(p.sender(m.queue), m, m.encode(properties)).x.Done)
 }
@@ -60,7 +61,7 @@ func duplicateID(s *stage) {
 	again.storesAs(m, nil, "with the same duplicate id")
 	s.has("a", 1)
 	for range 2 {
-		again.storesAs(s.newMessage("a"), &amqp.Properties{MessageID: "order-1"}, "with the message-id order-1")
+		again.storesAs(s.newMessage("a"), &msgcodec.Properties{MessageID: "order-1"}, "with the message-id order-1")
 	}
 	s.has("a", 3)
 }
@@ -69,12 +70,12 @@ func jmsResend(s *stage) {
 	m := s.newMessage("a")
 	m.begun = true
 	send := func(at *node) amqp.DeliveryState {
-		g := s.call("jms", "jms", at, true, amqp.Pair{Key: amqp.PropProduct, Value: "QpidJMS"})
+		g := s.call("jms", "jms", at, true, msgcodec.Pair{Key: amqp.PropProduct, Value: "QpidJMS"})
 		s.until("jms is open", func() bool { return g.opened })
 		g.prefix = "qpid-jms:sender:"
 		l := g.producer("a")
 		g.say("sends %s with the message-id ID:1", m.id)
-		return g.answer(g.put(l, nil, m.encode(&amqp.Properties{MessageID: "ID:1"})))
+		return g.answer(g.put(l, nil, m.encode(&msgcodec.Properties{MessageID: "ID:1"})))
 	}
 	s.onEffect(s.home, command.EffectSent, func() { s.soon(func() { s.home.crash(false) }) })
 	s.must(send(s.home) == nil, "the first send is answered")
@@ -123,7 +124,7 @@ func browserAtHome(s *stage) {
 	s.until("consumer has one", func() bool { return len(holder.got) == 1 })
 	holder.say("holds %s", all[0].id)
 	a := *amqp.NewAttach("browse", amqp.RoleReceiver)
-	a.Source = &amqp.Source{Address: amqp.Some("a"), DistributionMode: amqp.DistributionCopy, Outcomes: outcomes}
+	a.Source = &amqp.Source{Address: msgcodec.Some("a"), DistributionMode: amqp.DistributionCopy, Outcomes: outcomes}
 	a.Target = &amqp.Target{}
 	l, _ := g.session.Attach(a)
 	g.queues[l] = "a"

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/client"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -108,7 +109,7 @@ func (p *person) stores(queue string) *message {
 func padded(m *message, size int) []byte {
 	var b []byte
 	if size > 0 {
-		b = amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "padding", Value: make([]byte, size)}})
+		b = msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: "padding", Value: make([]byte, size)}})
 	}
 	return append(b, m.payload()...)
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -61,7 +61,7 @@ func (s *stage) order(n *node, c command.Command) (answer command.Effect) {
 
 // publication is an operator's message, which the checkers don't know.
 func publication(queue string) command.Command {
-	return &command.Publish{Address: queue, Message: amqp.AppendData(nil, nil)}
+	return &command.Publish{Address: queue, Message: msgcodec.AppendData(nil, nil)}
 }
 
 func purgeIsAJob(s *stage) {

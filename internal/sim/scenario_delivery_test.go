@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -98,7 +99,7 @@ func stuck(s *stage, mode amqp.SenderSettleMode) *generic {
 	g.say("reads nothing any more")
 	a := *amqp.NewAttach("from a", amqp.RoleReceiver)
 	a.SenderSettleMode = mode
-	a.Source = &amqp.Source{Address: amqp.Some("a"), Outcomes: outcomes}
+	a.Source = &amqp.Source{Address: msgcodec.Some("a"), Outcomes: outcomes}
 	a.Target = &amqp.Target{}
 	l, _ := g.session.Attach(a)
 	g.queues[l] = "a"

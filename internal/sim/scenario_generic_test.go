@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -52,7 +53,7 @@ func (s *stage) generic(name string, at *node) *generic {
 }
 
 // call connects one under a container-id and doesn't wait.
-func (s *stage) call(name, container string, at *node, sole bool, properties ...amqp.Pair) *generic {
+func (s *stage) call(name, container string, at *node, sole bool, properties ...msgcodec.Pair) *generic {
 	g := &generic{
 		s: s, name: name, at: at, sole: sole, serial: 1, queues: map[*engine.Link]string{}, targets: map[*engine.Link]string{},
 		said: map[*engine.Delivery]amqp.DeliveryState{},
@@ -65,7 +66,7 @@ func (s *stage) call(name, container string, at *node, sole bool, properties ...
 	o := amqp.NewOpen(container)
 	o.Properties = properties
 	if sole {
-		o.DesiredCapabilities = []amqp.Symbol{amqp.CapSoleConnection}
+		o.DesiredCapabilities = []msgcodec.Symbol{amqp.CapSoleConnection}
 	}
 	_ = g.conn.Open(*o)
 	s.after(0, g.a.pump)
@@ -146,8 +147,8 @@ func (g *generic) receive(d *engine.Delivery) {
 		return
 	}
 	m := g.s.delivered(g.name, queue, append([]byte(nil), d.Payload...))
-	sections, _ := amqp.ParseSections(d.Payload, amqp.Limits{})
-	h, _ := amqp.DecodeHeader(sections.Header)
+	sections, _ := msgcodec.ParseSections(d.Payload, msgcodec.Limits{})
+	h, _ := msgcodec.DecodeHeader(sections.Header)
 	g.got = append(g.got, received{m: m, d: d, count: h.DeliveryCount, first: h.FirstAcquirer})
 }
 
@@ -159,7 +160,9 @@ func (g *generic) listen(queue string, credit uint32) *engine.Link {
 func (g *generic) attach(queue string, credit uint32, mode amqp.SenderSettleMode) *engine.Link {
 	a := *amqp.NewAttach("from "+queue, amqp.RoleReceiver)
 	a.SenderSettleMode = mode
-	a.Source = &amqp.Source{Address: amqp.Some(queue), Outcomes: outcomes, DefaultOutcome: &amqp.Modified{DeliveryFailed: true}}
+	a.Source = &amqp.Source{Address: msgcodec.Some(queue), Outcomes: outcomes, DefaultOutcome: &amqp.Modified{
+		DeliveryFailed: true,
+	}}
 	a.Target = &amqp.Target{}
 	l, err := g.session.Attach(a)
 	if err != nil {
@@ -187,8 +190,8 @@ func (g *generic) producer(target string) *engine.Link {
 		}
 	}
 	a := *amqp.NewAttach(g.prefix+"to "+target, amqp.RoleSender)
-	a.Source = &amqp.Source{Address: amqp.Some(g.name), Outcomes: outcomes}
-	a.Target = &amqp.Target{Address: amqp.Some(target)}
+	a.Source = &amqp.Source{Address: msgcodec.Some(g.name), Outcomes: outcomes}
+	a.Target = &amqp.Target{Address: msgcodec.Some(target)}
 	l, err := g.session.Attach(a)
 	if err != nil {
 		g.s.stop("%s can't attach: %v", g.name, err)

@@ -6,6 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -411,7 +412,8 @@ func refusalRepeated(s *stage) {
 	for _, to := range []string{"b", "$oncemq.nonsense", "b"} {
 		m := s.newMessage("b")
 		s.say("producer sends %s to %s", m.id, to)
-		all = append(all, p.hand(snd, m, append(amqp.AppendProperties(nil, &amqp.Properties{To: to}), m.payload()...)))
+		all = append(all,
+			p.hand(snd, m, append(msgcodec.AppendProperties(nil, &msgcodec.Properties{To: to}), m.payload()...)))
 	}
 	s.wait(20 * ms)
 	s.home.crash(false)

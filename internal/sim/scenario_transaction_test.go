@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
@@ -150,20 +151,20 @@ func rollbackAfterUnknown(s *stage) {
 }
 
 // asks sends a question to $oncemq.outcome and gives the reply.
-func (g *generic) asks(properties amqp.Map) (body string, answers amqp.Map) {
+func (g *generic) asks(properties msgcodec.Map) (body string, answers msgcodec.Map) {
 	replies := "reply." + g.name
 	before := len(g.replies)
 	if before == 0 {
 		g.listen(replies, 10)
 	}
-	b := amqp.AppendProperties(nil, &amqp.Properties{ReplyTo: replies})
-	b = amqp.AppendApplicationProperties(b, properties)
-	g.put(g.producer("$oncemq.outcome"), nil, amqp.AppendAMQPValue(b, nil))
+	b := msgcodec.AppendProperties(nil, &msgcodec.Properties{ReplyTo: replies})
+	b = msgcodec.AppendApplicationProperties(b, properties)
+	g.put(g.producer("$oncemq.outcome"), nil, msgcodec.AppendAMQPValue(b, nil))
 	g.s.until("there is a reply", func() bool { return len(g.replies) > before })
-	x, _ := amqp.ParseSections(g.replies[before], amqp.Limits{})
-	answers, _ = amqp.DecodeApplicationProperties(x.ApplicationProperties, amqp.Limits{})
-	if x.BodyKind == amqp.BodyValue {
-		v, _ := x.Value(amqp.Limits{})
+	x, _ := msgcodec.ParseSections(g.replies[before], msgcodec.Limits{})
+	answers, _ = msgcodec.DecodeApplicationProperties(x.ApplicationProperties, msgcodec.Limits{})
+	if x.BodyKind == msgcodec.BodyValue {
+		v, _ := amqp.DecodeBody(&x, msgcodec.Limits{})
 		body, _ = v.(string)
 	}
 	return body, answers
@@ -171,22 +172,22 @@ func (g *generic) asks(properties amqp.Map) (body string, answers amqp.Map) {
 
 func tokenAsks(s *stage) {
 	g := s.generic("jms", s.home)
-	token, _ := g.asks(amqp.Map{{Key: "token", Value: true}})
+	token, _ := g.asks(msgcodec.Map{{Key: "token", Value: true}})
 	s.must(len(token) == 32, "the token is %q", token)
 	g.say("has a token")
 	a := *amqp.NewAttach("tx", amqp.RoleSender)
 	a.Source = &amqp.Source{Outcomes: outcomes}
-	a.Coordinator = &amqp.Coordinator{Capabilities: []amqp.Symbol{amqp.CapLocalTransactions}}
+	a.Coordinator = &amqp.Coordinator{Capabilities: []msgcodec.Symbol{amqp.CapLocalTransactions}}
 	co, _ := g.session.Attach(a)
 	g.a.pump()
 	s.until("the coordinator is there", func() bool { return co.Credit() > 0 })
-	declared, _ := g.answer(g.put(co, nil, amqp.AppendAMQPValue(nil, &amqp.Declare{}))).(*amqp.Declared)
+	declared, _ := g.answer(g.put(co, nil, msgcodec.AppendAMQPValue(nil, &amqp.Declare{}))).(*amqp.Declared)
 	if declared == nil {
 		s.stop("no transaction was declared")
 	}
 	in := &amqp.TransactionalState{TxnID: bytes.Clone(declared.TxnID)}
 	g.say("names its transaction token/1, and sends m0 in it")
-	g.answer(g.put(g.producer("$oncemq.tx"), in, amqp.AppendAMQPValue(nil, token+"/1")))
+	g.answer(g.put(g.producer("$oncemq.tx"), in, msgcodec.AppendAMQPValue(nil, token+"/1")))
 	m := s.newMessage("b")
 	m.begun = true
 	g.answer(g.put(g.producer("b"), in, m.payload()))
@@ -195,18 +196,18 @@ func tokenAsks(s *stage) {
 		s.soon(func() { s.home.crash(false) })
 	})
 	g.say("discharges it")
-	g.put(co, nil, amqp.AppendAMQPValue(nil, &amqp.Discharge{TxnID: in.TxnID}))
+	g.put(co, nil, msgcodec.AppendAMQPValue(nil, &amqp.Discharge{TxnID: in.TxnID}))
 	s.until("its node is gone", func() bool { return g.ended })
 	again := s.generic("jms again", s.third)
-	_, answers := again.asks(amqp.Map{{Key: "tx", Value: token + "/1"}})
+	_, answers := again.asks(msgcodec.Map{{Key: "tx", Value: token + "/1"}})
 	outcome, _ := answers.Lookup("outcome")
 	again.say("asks the log for token/1: %v", outcome)
 	s.must(outcome == "committed", "the outcome by the token is %v", outcome)
 	m.sent = done
-	_, answers = again.asks(amqp.Map{{Key: "tx", Value: token + "/2"}})
+	_, answers = again.asks(msgcodec.Map{{Key: "tx", Value: token + "/2"}})
 	outcome, _ = answers.Lookup("outcome")
 	s.must(outcome == "rolled-back", "the outcome of a number that was never used is %v", outcome)
-	_, answers = again.asks(amqp.Map{{Key: "tx", Value: token + "/2"}, {Key: "decide", Value: false}})
+	_, answers = again.asks(msgcodec.Map{{Key: "tx", Value: token + "/2"}, {Key: "decide", Value: false}})
 	outcome, _ = answers.Lookup("outcome")
 	s.must(outcome == "rolled-back", "asked again, without a decision, it is %v", outcome)
 }

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // traits are what a message says of itself that decides when, in which order and to whom it is handed out. In most worlds none has any.
@@ -20,7 +20,7 @@ type traits struct {
 }
 
 const (
-	usualPriority = amqp.DefaultPriority
+	usualPriority = msgcodec.DefaultPriority
 	longTTL       = 30 * 24 * time.Hour
 )
 
@@ -64,30 +64,31 @@ func (w *world) dressed(queue string) bool {
 func (m *message) payload() []byte { return m.encode(nil) }
 
 // encode is payload with properties.
-func (m *message) encode(properties *amqp.Properties) (b []byte) {
+func (m *message) encode(properties *msgcodec.Properties) (b []byte) {
 	if m.priority != usualPriority || m.ttl > 0 {
-		h := amqp.Header{Priority: m.priority}
+		h := msgcodec.Header{Priority: m.priority}
 		if m.ttl > 0 {
-			h.TTL = amqp.Some(uint32(m.ttl / time.Millisecond))
+			h.TTL = msgcodec.Some(uint32(m.ttl / time.Millisecond))
 		}
-		b = amqp.AppendHeader(b, &h)
+		b = msgcodec.AppendHeader(b, &h)
 	}
 	if m.delay > 0 {
-		b = amqp.AppendMessageAnnotations(b, amqp.Map{{Key: amqp.Symbol("x-opt-delivery-delay"), Value: m.delay.Milliseconds()}})
+		b = msgcodec.AppendMessageAnnotations(b,
+			msgcodec.Map{{Key: msgcodec.Symbol("x-opt-delivery-delay"), Value: m.delay.Milliseconds()}})
 	}
 	if properties == nil && m.group != "" {
-		properties = &amqp.Properties{GroupID: m.group}
+		properties = &msgcodec.Properties{GroupID: m.group}
 	}
 	if properties != nil {
-		b = amqp.AppendProperties(b, properties)
+		b = msgcodec.AppendProperties(b, properties)
 	}
 	switch {
 	case m.unique:
-		b = amqp.AppendApplicationProperties(b, amqp.Map{{Key: "_AMQ_DUPL_ID", Value: m.id}})
+		b = msgcodec.AppendApplicationProperties(b, msgcodec.Map{{Key: "_AMQ_DUPL_ID", Value: m.id}})
 	case m.color != "":
-		b = amqp.AppendApplicationProperties(b, amqp.Map{{Key: "color", Value: m.color}})
+		b = msgcodec.AppendApplicationProperties(b, msgcodec.Map{{Key: "color", Value: m.color}})
 	}
-	return amqp.AppendData(b, []byte(m.id))
+	return msgcodec.AppendData(b, []byte(m.id))
 }
 
 // selectorOf asks for a color; "" for all.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/test/cluster"
 )
@@ -330,10 +331,10 @@ func TestRow100HostileFrames(t *testing.T) {
 func conversation() []byte {
 	snd, rcv := amqp.NewAttach("s", amqp.RoleSender), amqp.NewAttach("r", amqp.RoleReceiver)
 	rcv.Handle = 1
-	address := amqp.Some("hostile")
+	address := message.Some("hostile")
 	snd.Source, snd.Target = &amqp.Source{}, &amqp.Target{Address: address}
 	rcv.Source, rcv.Target = &amqp.Source{Address: address}, &amqp.Target{}
-	number := amqp.Some[uint32]
+	number := message.Some[uint32]
 	b := amqp.AppendFrame(amqp.AppendProtoHeader(nil, amqp.ProtoAMQP), 0, amqp.NewOpen("hostile"), nil)
 	for _, p := range []amqp.Performative{
 		&amqp.Begin{IncomingWindow: 100, OutgoingWindow: 100, HandleMax: 9}, snd, rcv,
@@ -341,7 +342,10 @@ func conversation() []byte {
 	} {
 		b = amqp.AppendFrame(b, 0, p, nil)
 	}
-	b = amqp.AppendFrame(b, 0, &amqp.Transfer{DeliveryID: number(0), DeliveryTag: []byte("t"), MessageFormat: number(0), Settled: amqp.Some(true)}, []byte("\x00Su\xa0\x03abc"))
+	b = amqp.AppendFrame(b, 0, &amqp.Transfer{
+		DeliveryID: number(0), DeliveryTag: []byte("t"), MessageFormat: number(0),
+		Settled: message.Some(true),
+	}, []byte("\x00Su\xa0\x03abc"))
 	for _, p := range []amqp.Performative{
 		&amqp.Disposition{Role: amqp.RoleReceiver, First: 0, Last: number(10), Settled: true, State: &amqp.Accepted{}},
 		&amqp.Detach{Handle: 1, Closed: true}, &amqp.End{}, &amqp.Close{},

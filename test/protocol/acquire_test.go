@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -16,7 +17,7 @@ func deadline() time.Time { return time.Now().Add(patience) }
 // acquiring has a flow name the transaction in which messages are acquired.
 func acquiring(txn []byte) func(*amqp.Flow) {
 	return func(f *amqp.Flow) {
-		f.Properties = amqp.Map{{Key: amqp.Symbol("txn-id"), Value: txn}}
+		f.Properties = msgcodec.Map{{Key: msgcodec.Symbol("txn-id"), Value: txn}}
 	}
 }
 
@@ -203,7 +204,7 @@ func TestRow101LargeTransactions(t *testing.T) {
 		c, l := s.coordinator(), s.sender(q)
 		txn := c.declare()
 		for i := range n {
-			l.send(text(fmt.Sprint(i)), in(txn), func(x *amqp.Transfer) { x.Settled = amqp.Some(true) })
+			l.send(text(fmt.Sprint(i)), in(txn), func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) })
 			if i%100 == 99 { // the node has seen them all; it may take its time to top the credit up
 				_ = p.nc.SetDeadline(deadline())
 				for f := echo(l); int32(f.DeliveryCount.V+f.LinkCredit.V-l.count) < 100; f = echo(l) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -45,7 +46,7 @@ func TestRow029TransfersOwnMode(t *testing.T) {
 	s := p.begin()
 	q := queueName(t)
 	own := func(mode amqp.ReceiverSettleMode) func(*amqp.Transfer) {
-		return func(x *amqp.Transfer) { x.ReceiverSettleMode = amqp.Some(mode) }
+		return func(x *amqp.Transfer) { x.ReceiverSettleMode = msgcodec.Some(mode) }
 	}
 	l := s.sender(q, func(a *amqp.Attach) { a.ReceiverSettleMode = amqp.ReceiverSettleSecond })
 	l.want(l.send(text("1"), own(amqp.ReceiverSettleFirst)), &amqp.Accepted{})
@@ -217,7 +218,7 @@ func TestRow031SourceSaysWhatHolds(t *testing.T) {
 	}
 	src = s.receiver(queueName(t), func(a *amqp.Attach) {
 		a.Source.DefaultOutcome = &amqp.Modified{DeliveryFailed: true}
-		a.Source.Outcomes = []amqp.Symbol{amqp.OutcomeAccepted, amqp.OutcomeModified}
+		a.Source.Outcomes = []msgcodec.Symbol{amqp.OutcomeAccepted, amqp.OutcomeModified}
 	}).attach.Source
 	if d, ok := src.DefaultOutcome.(*amqp.Modified); !ok || !d.DeliveryFailed || len(src.Outcomes) != 2 {
 		t.Errorf("default %v, outcomes %v", src.DefaultOutcome, src.Outcomes)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -23,7 +24,7 @@ func (l *link) wantEmptied() {
 	l.s.p.t.Helper()
 	for {
 		f := l.s.p.linkFlow()
-		if f.Handle != amqp.Some(l.attach.Handle) {
+		if f.Handle != msgcodec.Some(l.attach.Handle) {
 			continue
 		}
 		if f.LinkCredit.V != 0 || !f.Drain {

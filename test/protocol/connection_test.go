@@ -5,11 +5,12 @@ import (
 	"testing"
 	"time"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // offers says whether a node's Open offers a capability.
-func offers(o *amqp.Open, c amqp.Symbol) bool {
+func offers(o *amqp.Open, c msgcodec.Symbol) bool {
 	for _, x := range o.OfferedCapabilities {
 		if x == c {
 			return true
@@ -20,7 +21,7 @@ func offers(o *amqp.Open, c amqp.Symbol) bool {
 
 func sole(container string) func(*amqp.Open) {
 	return func(o *amqp.Open) {
-		o.ContainerID, o.DesiredCapabilities = container, []amqp.Symbol{amqp.CapSoleConnection}
+		o.ContainerID, o.DesiredCapabilities = container, []msgcodec.Symbol{amqp.CapSoleConnection}
 	}
 }
 
@@ -45,7 +46,9 @@ func TestRow008Pipelined(t *testing.T) {
 	begin.IncomingWindow, begin.OutgoingWindow = 10, 10
 	for _, body := range []amqp.Performative{
 		amqp.NewOpen("pipelined"), begin, receiverAttach(queue),
-		&amqp.Flow{IncomingWindow: 10, OutgoingWindow: 10, Handle: amqp.Some(uint32(0)), LinkCredit: amqp.Some(uint32(1))},
+		&amqp.Flow{
+			IncomingWindow: 10, OutgoingWindow: 10, Handle: msgcodec.Some(uint32(0)), LinkCredit: msgcodec.Some(uint32(1)),
+		},
 	} {
 		b = amqp.AppendFrame(b, 0, body, nil)
 	}
@@ -62,7 +65,7 @@ func TestRow008Pipelined(t *testing.T) {
 
 // Each capability is offered only if it is real, and nobody is told that it is the container's only connection who didn't ask.
 func TestRow009Offers(t *testing.T) {
-	all := []amqp.Symbol{amqp.CapSoleConnection, amqp.CapAnonymousRelay, "nobody:knows-this"}
+	all := []msgcodec.Symbol{amqp.CapSoleConnection, amqp.CapAnonymousRelay, "nobody:knows-this"}
 	o := open(t, func(o *amqp.Open) { o.DesiredCapabilities = all }).open
 	if !offers(o, amqp.CapAnonymousRelay) || !offers(o, amqp.CapSoleConnection) || offers(o, "nobody:knows-this") {
 		t.Errorf("offered %v", o.OfferedCapabilities)
@@ -102,7 +105,8 @@ func TestRow012DeadConnection(t *testing.T) {
 	l.flow(1)
 	l.receive().wantText("held")
 	// It asks and reads no answers, until the node's socket is full: what its TCP would have to acknowledge stays there.
-	echo := amqp.AppendFlow(nil, s.channel, &amqp.Flow{NextIncomingID: amqp.Some(s.nextIn), IncomingWindow: 10, OutgoingWindow: 10, Echo: true})
+	echo := amqp.AppendFlow(nil, s.channel,
+		&amqp.Flow{NextIncomingID: msgcodec.Some(s.nextIn), IncomingWindow: 10, OutgoingWindow: 10, Echo: true})
 	var flood []byte
 	for len(flood) < 1<<20 {
 		flood = append(flood, echo...)
@@ -146,13 +150,13 @@ func TestRow013MaxFrameSize(t *testing.T) {
 // The node is heard within half of our idle-time-out, and an idle-time-out that can't be served is refused.
 func TestRow015IdleTimeOut(t *testing.T) {
 	const idle = 400 * time.Millisecond
-	p := open(t, func(o *amqp.Open) { o.IdleTimeout = amqp.Some(uint32(idle.Milliseconds())) })
+	p := open(t, func(o *amqp.Open) { o.IdleTimeout = msgcodec.Some(uint32(idle.Milliseconds())) })
 	_ = p.nc.SetReadDeadline(time.Now().Add(patience))
 	for range 3 {
 		p.fill(len(p.buf) + 8) // an empty frame each
 	}
 	for len(p.buf) > 0 {
-		f, n, err := amqp.DecodeFrame(p.buf, amqp.Limits{})
+		f, n, err := amqp.DecodeFrame(p.buf, amqp.FrameLimits{})
 		if err != nil || f.Body != nil {
 			t.Fatalf("%+v, %v", f, err)
 		}
@@ -162,5 +166,5 @@ func TestRow015IdleTimeOut(t *testing.T) {
 	if !p.open.IdleTimeout.Set || p.open.IdleTimeout.V == 0 {
 		t.Error("the node lets peers be silent for ever")
 	}
-	open(t, func(o *amqp.Open) { o.IdleTimeout = amqp.Some(uint32(1)) }).wantClose(amqp.ErrCondInvalidField)
+	open(t, func(o *amqp.Open) { o.IdleTimeout = msgcodec.Some(uint32(1)) }).wantClose(amqp.ErrCondInvalidField)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -55,7 +56,7 @@ func TestRow065Accepted(t *testing.T) {
 	s := p.begin()
 	_, ms := s.got(q, "1", "2", "3", "4", "5")
 	through := func(last uint32) func(*amqp.Disposition) {
-		return func(d *amqp.Disposition) { d.Last = amqp.Some(last) }
+		return func(d *amqp.Disposition) { d.Last = msgcodec.Some(last) }
 	}
 	s.settle(ms[1].id, &amqp.Accepted{})
 	s.settle(ms[0].id, &amqp.Accepted{}, through(ms[3].id))
@@ -72,18 +73,20 @@ func TestRow066Outcomes(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	l, ms := s.got(q, "1", "2", "3", "4")
-	s.settle(ms[3].id, &amqp.Modified{MessageAnnotations: amqp.Map{{Key: amqp.Symbol("x-opt-why"), Value: "because"}}})
+	s.settle(ms[3].id, &amqp.Modified{
+		MessageAnnotations: msgcodec.Map{{Key: msgcodec.Symbol("x-opt-why"), Value: "because"}},
+	})
 	s.settle(ms[2].id, &amqp.Modified{UndeliverableHere: true})
 	s.settle(ms[1].id, &amqp.Released{})
 	s.settle(ms[0].id, &amqp.Rejected{Error: &amqp.Error{Condition: "test:no", Description: "not this one"}})
 	l.flow(4)
 	l.receive().wantText("2")
 	m := l.receive().wantText("4")
-	notes, err := amqp.DecodeMessageAnnotations(m.sections().MessageAnnotations, amqp.Limits{})
+	notes, err := msgcodec.DecodeMessageAnnotations(m.sections().MessageAnnotations, msgcodec.Limits{})
 	if v, _ := notes.Lookup("x-opt-why"); err != nil || v != "because" {
 		t.Errorf("the annotations are %+v, %v", notes, err)
 	}
-	echo(l, func(f *amqp.Flow) { f.LinkCredit = amqp.Some(uint32(0)) }) // no third comes
+	echo(l, func(f *amqp.Flow) { f.LinkCredit = msgcodec.Some(uint32(0)) }) // no third comes
 	p.close()
 	eventually(t, q, "2", "3", "4")
 	wantQueue(t, q)

@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"testing"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // drain asks for a drain with so much credit.
 func drain(credit uint32) func(*amqp.Flow) {
-	return func(f *amqp.Flow) { f.LinkCredit, f.Drain = amqp.Some(credit), true }
+	return func(f *amqp.Flow) { f.LinkCredit, f.Drain = msgcodec.Some(credit), true }
 }
 
 // wantDrained waits for the end of a drain: all credit back.
@@ -17,7 +18,8 @@ func (l *link) wantDrained(count uint32) {
 	l.s.p.t.Helper()
 	_, body, _ := l.s.p.next()
 	f, ok := body.(*amqp.Flow)
-	if !ok || f.Handle != amqp.Some(l.attach.Handle) || !f.Drain || f.LinkCredit != amqp.Some(uint32(0)) || f.DeliveryCount != amqp.Some(count) {
+	if !ok || f.Handle != msgcodec.Some(l.attach.Handle) || !f.Drain || f.LinkCredit != msgcodec.Some(uint32(0)) ||
+		f.DeliveryCount != msgcodec.Some(count) {
 		l.s.p.t.Fatalf("the end of the drain: %s %+v, want count %d and credit 0", amqp.NameOf(body), body, count)
 	}
 	l.count = count
@@ -34,14 +36,17 @@ func TestRow041Credit(t *testing.T) {
 	l.flow(2)
 	l.receive().wantText("1")
 	l.receive().wantText("2")
-	echo(l, func(f *amqp.Flow) { f.LinkCredit = amqp.Some(uint32(0)) }) // nothing came before the answer
-	l.flow(3, func(f *amqp.Flow) { f.DeliveryCount = amqp.Some(before) })
+	echo(l, func(f *amqp.Flow) { f.LinkCredit = msgcodec.Some(uint32(0)) }) // nothing came before the answer
+	l.flow(3, func(f *amqp.Flow) { f.DeliveryCount = msgcodec.Some(before) })
 	l.receive().wantText("3")
-	if x := echo(l, func(f *amqp.Flow) { f.LinkCredit = amqp.Some(uint32(0)) }); x.DeliveryCount != amqp.Some(l.count) {
+	if x := echo(l, func(f *amqp.Flow) {
+		f.LinkCredit = msgcodec.Some(uint32(0))
+	}); x.DeliveryCount != msgcodec.Some(l.count) {
 		t.Fatalf("the node counts %+v, the peer %d", x.DeliveryCount, l.count)
 	}
-	l.flow(1, func(f *amqp.Flow) { f.DeliveryCount = amqp.Some(before); f.LinkCredit = amqp.Some(uint32(3)) }) // used up
-	echo(l, func(f *amqp.Flow) { f.LinkCredit = amqp.Some(uint32(0)) })
+	// used up
+	l.flow(1, func(f *amqp.Flow) { f.DeliveryCount = msgcodec.Some(before); f.LinkCredit = msgcodec.Some(uint32(3)) })
+	echo(l, func(f *amqp.Flow) { f.LinkCredit = msgcodec.Some(uint32(0)) })
 	p.quiet()
 }
 
@@ -93,9 +98,9 @@ func TestRow044Stop(t *testing.T) {
 	l.flow(5)
 	put(t, q, "1")
 	l.receive().wantText("1")
-	echo(l, func(f *amqp.Flow) { f.LinkCredit = amqp.Some(uint32(0)) })
+	echo(l, func(f *amqp.Flow) { f.LinkCredit = msgcodec.Some(uint32(0)) })
 	put(t, q, "2", "3")
-	echo(l, func(f *amqp.Flow) { f.LinkCredit = amqp.Some(uint32(0)) })
+	echo(l, func(f *amqp.Flow) { f.LinkCredit = msgcodec.Some(uint32(0)) })
 	l.flow(5)
 	l.receive().wantText("2")
 	l.receive().wantText("3")
@@ -121,7 +126,7 @@ func TestRow045ReceiveWithoutWaiting(t *testing.T) {
 				if !ok {
 					t.Fatalf("got %s %+v from an empty queue", amqp.NameOf(body), body)
 				}
-				if f.DeliveryCount == amqp.Some(l.count+1) {
+				if f.DeliveryCount == msgcodec.Some(l.count+1) {
 					l.count++
 					break
 				}
@@ -138,7 +143,7 @@ func TestRow046SendersCredit(t *testing.T) {
 	s := p.begin()
 	l := s.attached(senderAttach(queueName(t)))
 	f := p.linkFlow()
-	if f.Handle != amqp.Some(l.attach.Handle) || f.LinkCredit.V < 2 {
+	if f.Handle != msgcodec.Some(l.attach.Handle) || f.LinkCredit.V < 2 {
 		t.Fatalf("the first flow: %+v", f)
 	}
 	granted, x := f.LinkCredit.V, f
@@ -146,7 +151,7 @@ func TestRow046SendersCredit(t *testing.T) {
 		for x.DeliveryCount.V+x.LinkCredit.V-l.count == 0 {
 			x = p.linkFlow()
 		}
-		l.send(text("x"), func(x *amqp.Transfer) { x.Settled = amqp.Some(true) })
+		l.send(text("x"), func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) })
 	}
 	p.quiet()
 }

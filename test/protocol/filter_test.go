@@ -8,19 +8,21 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // coloured is a message with an application property.
 func coloured(colour, s string) []byte {
-	b := amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "colour", Value: colour}})
+	b := msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: "colour", Value: colour}})
 	return append(b, text(s)...)
 }
 
 // selecting asks for messages that fit a selector, by a descriptor, under a key.
 func selecting(key, descriptor any, selector any) func(*amqp.Attach) {
 	return func(a *amqp.Attach) {
-		a.Source.Filter = append(a.Source.Filter, amqp.Pair{Key: key, Value: &amqp.Described{Descriptor: descriptor, Value: selector}})
+		a.Source.Filter = append(a.Source.Filter,
+			msgcodec.Pair{Key: key, Value: &msgcodec.Described{Descriptor: descriptor, Value: selector}})
 	}
 }
 
@@ -40,7 +42,9 @@ func redAndBlue(t *testing.T) string {
 // The selector is found by its descriptor, a number or a symbol, whatever its key; the others are left for others.
 func TestRow032SelectorByDescriptor(t *testing.T) {
 	for _, descriptor := range []any{amqp.FilterSelectorCode, amqp.FilterSelector} {
-		for _, key := range []any{amqp.FilterKeyJMS, amqp.Symbol("selector"), amqp.FilterSelector, amqp.Symbol("anything")} {
+		for _, key := range []any{
+			amqp.FilterKeyJMS, msgcodec.Symbol("selector"), amqp.FilterSelector, msgcodec.Symbol("anything"),
+		} {
 			q := redAndBlue(t)
 			p := open(t)
 			s := p.begin()
@@ -85,12 +89,13 @@ func TestRow032SelectorAndWhatComesBack(t *testing.T) {
 func TestRow031HonouredFilters(t *testing.T) {
 	p := open(t)
 	s := p.begin()
-	l := s.receiver(queueName(t), selecting(amqp.Symbol("x"), amqp.Symbol("example.org:unknown"), "1"))
+	l := s.receiver(queueName(t), selecting(msgcodec.Symbol("x"), msgcodec.Symbol("example.org:unknown"), "1"))
 	if got := l.attach.Source.Filter; len(got) != 0 {
 		t.Errorf("an unknown filter came back: %v", got)
 	}
-	l = s.receiver(queueName(t), selecting(amqp.Symbol("x"), uint64(1<<60), "1"), selecting(amqp.Symbol("y"), amqp.FilterSelector, "a IS NULL"))
-	if got := l.attach.Source.Filter; len(got) != 1 || got[0].Key != amqp.Symbol("y") {
+	l = s.receiver(queueName(t), selecting(msgcodec.Symbol("x"), uint64(1<<60), "1"),
+		selecting(msgcodec.Symbol("y"), amqp.FilterSelector, "a IS NULL"))
+	if got := l.attach.Source.Filter; len(got) != 1 || got[0].Key != msgcodec.Symbol("y") {
 		t.Errorf("the answer has the filters %v", got)
 	}
 	p.quiet()
@@ -114,7 +119,7 @@ func TestRow033InvalidSelector(t *testing.T) {
 	}
 	a = receiverAttach(queueName(t))
 	selecting(amqp.FilterKeyJMS, amqp.FilterSelectorCode, "a = 1")(a)
-	selecting(amqp.Symbol("more"), amqp.FilterSelector, "b = 1")(a)
+	selecting(msgcodec.Symbol("more"), amqp.FilterSelector, "b = 1")(a)
 	s.refused(a, amqp.ErrCondInvalidField)
 	s.handle = 0
 	s.receiver(queueName(t))

@@ -5,16 +5,17 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // inGroup is a message of a group; its sequence is -1 where it ends that.
 func inGroup(group, s string, ends bool) []byte {
-	of := &amqp.Properties{GroupID: group}
+	of := &msgcodec.Properties{GroupID: group}
 	if ends {
-		of.GroupSequence = amqp.Some[uint32](1<<32 - 1)
+		of.GroupSequence = msgcodec.Some[uint32](1<<32 - 1)
 	}
-	return amqp.AppendAMQPValue(amqp.AppendProperties(nil, of), s)
+	return msgcodec.AppendAMQPValue(msgcodec.AppendProperties(nil, of), s)
 }
 
 // took receives and accepts messages with these texts.

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -20,7 +21,7 @@ type attack struct {
 	name string
 	raw  bool // from the first byte on
 	b    []byte
-	want []amqp.Symbol
+	want []msgcodec.Symbol
 }
 
 func frames(bodies ...amqp.Performative) (b []byte) {
@@ -38,8 +39,8 @@ func framed(body ...byte) []byte {
 // attacks are the kinds of hostile input of a client, in the order of the list that they come from: frame headers, protocol headers,
 // arrays, lists, described types, text, numbers, states, sequence numbers, transfers, attaches, opens, SASL, control links.
 func attacks() []attack {
-	framing, decode := []amqp.Symbol{amqp.ErrCondFramingError}, []amqp.Symbol{amqp.ErrCondDecodeError}
-	u := amqp.Some[uint32]
+	framing, decode := []msgcodec.Symbol{amqp.ErrCondFramingError}, []msgcodec.Symbol{amqp.ErrCondDecodeError}
+	u := msgcodec.Some[uint32]
 	sasl := func(b ...byte) []byte { return append(amqp.AppendProtoHeader(nil, amqp.ProtoSASL), b...) }
 	header := func(b ...byte) []byte { return append(amqp.AppendProtoHeader(nil, amqp.ProtoAMQP), b...) }
 	many := func(n int, b []byte) []byte { return bytes.Repeat(b, n) }
@@ -81,7 +82,7 @@ func attacks() []attack {
 			}
 			return b
 		}()},
-		{name: "open twice", b: frames(amqp.NewOpen("again")), want: []amqp.Symbol{amqp.ErrCondIllegalState}},
+		{name: "open twice", b: frames(amqp.NewOpen("again")), want: []msgcodec.Symbol{amqp.ErrCondIllegalState}},
 		{name: "open of 64 KiB", raw: true, b: header(frames(amqp.NewOpen(strings.Repeat("x", 64<<10)))...), want: framing},
 		{name: "begin before open", raw: true, b: header(frames(amqp.NewBegin())...), want: framing},
 		{name: "SASL without end", raw: true, b: sasl([]byte{0x7f, 255, 255, 255, 2, 1, 0, 0}...)},
@@ -126,7 +127,7 @@ func (a *attack) play() (condition string, err error) {
 			all = all[8:]
 			continue
 		}
-		f, n, err := amqp.DecodeFrame(all, amqp.Limits{})
+		f, n, err := amqp.DecodeFrame(all, amqp.FrameLimits{})
 		if err != nil {
 			break
 		}
@@ -144,7 +145,7 @@ func (a *attack) play() (condition string, err error) {
 func (a *attack) right(condition string) bool {
 	switch {
 	case a.want != nil:
-		return slices.Contains(a.want, amqp.Symbol(condition))
+		return slices.Contains(a.want, msgcodec.Symbol(condition))
 	case a.raw:
 		return true // the SASL layer has no Close
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/test/cluster"
 )
@@ -145,9 +146,9 @@ func texts(all []message) (list []string) {
 }
 
 // text is a message with a text as its body.
-func text(s string) []byte { return amqp.AppendAMQPValue(nil, s) }
+func text(s string) []byte { return msgcodec.AppendAMQPValue(nil, s) }
 
 // addressed is a message for the anonymous relay.
 func addressed(to, s string) []byte {
-	return amqp.AppendAMQPValue(amqp.AppendProperties(nil, &amqp.Properties{To: to}), s)
+	return msgcodec.AppendAMQPValue(msgcodec.AppendProperties(nil, &msgcodec.Properties{To: to}), s)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -122,7 +123,7 @@ func (p *peer) send(channel uint16, body amqp.Performative, payload ...byte) {
 func (p *peer) next() (channel uint16, body amqp.Performative, payload []byte) {
 	p.t.Helper()
 	for {
-		f, n, err := amqp.DecodeFrame(p.buf, amqp.Limits{})
+		f, n, err := amqp.DecodeFrame(p.buf, amqp.FrameLimits{})
 		if errors.Is(err, amqp.ErrShort) {
 			p.fill(len(p.buf) + 1)
 			continue
@@ -183,7 +184,7 @@ func (p *peer) wantEOF() {
 }
 
 // wantClose waits for the node's Close with a condition; the node then ends the socket.
-func (p *peer) wantClose(conditions ...amqp.Symbol) {
+func (p *peer) wantClose(conditions ...msgcodec.Symbol) {
 	p.t.Helper()
 	x := expect[*amqp.Close](p)
 	wantCondition(p.t, x.Error, conditions...)
@@ -217,7 +218,7 @@ func (p *peer) quiet() {
 	_ = p.nc.Close()
 }
 
-func wantCondition(t *testing.T, e *amqp.Error, conditions ...amqp.Symbol) {
+func wantCondition(t *testing.T, e *amqp.Error, conditions ...msgcodec.Symbol) {
 	t.Helper()
 	if e == nil {
 		t.Fatalf("no error, want %s", conditions)
@@ -247,7 +248,7 @@ func (p *peer) begin(change ...func(*amqp.Begin)) *session {
 	p.send(s.channel, b)
 	channel, body, _ := p.next()
 	answer, ok := body.(*amqp.Begin)
-	if !ok || answer.RemoteChannel != amqp.Some(s.channel) {
+	if !ok || answer.RemoteChannel != msgcodec.Some(s.channel) {
 		p.t.Fatalf("the answer to begin is %s %+v", amqp.NameOf(body), body)
 	}
 	s.begin, s.nextIn = answer, answer.NextOutgoingID
@@ -272,7 +273,7 @@ func (s *session) end() {
 }
 
 // wantEnd waits for the node's End with a condition and answers it.
-func (s *session) wantEnd(conditions ...amqp.Symbol) {
+func (s *session) wantEnd(conditions ...msgcodec.Symbol) {
 	s.p.t.Helper()
 	x := expect[*amqp.End](s.p)
 	wantCondition(s.p.t, x.Error, conditions...)
@@ -291,7 +292,7 @@ func (s *session) attached(a *amqp.Attach) *link {
 }
 
 // refused sends an attach that the node refuses: Attach with a null terminus, then Detach with the error.
-func (s *session) refused(a *amqp.Attach, conditions ...amqp.Symbol) *amqp.Error {
+func (s *session) refused(a *amqp.Attach, conditions ...msgcodec.Symbol) *amqp.Error {
 	s.p.t.Helper()
 	l := s.attached(a)
 	if a.Role == amqp.RoleSender && (l.attach.Target != nil || l.attach.Coordinator != nil) || a.Role == amqp.RoleReceiver && l.attach.Source != nil {
@@ -302,17 +303,17 @@ func (s *session) refused(a *amqp.Attach, conditions ...amqp.Symbol) *amqp.Error
 
 func senderAttach(queue string) *amqp.Attach {
 	a := amqp.NewAttach(fmt.Sprintf("s-%d", names.Add(1)), amqp.RoleSender)
-	a.InitialDeliveryCount = amqp.Some(uint32(0))
+	a.InitialDeliveryCount = msgcodec.Some(uint32(0))
 	a.Source, a.Target = &amqp.Source{}, &amqp.Target{}
 	if queue != "" {
-		a.Target.Address = amqp.Some(queue)
+		a.Target.Address = msgcodec.Some(queue)
 	}
 	return a
 }
 
 func receiverAttach(queue string) *amqp.Attach {
 	a := amqp.NewAttach(fmt.Sprintf("r-%d", names.Add(1)), amqp.RoleReceiver)
-	a.Source, a.Target = &amqp.Source{Address: amqp.Some(queue)}, &amqp.Target{}
+	a.Source, a.Target = &amqp.Source{Address: msgcodec.Some(queue)}, &amqp.Target{}
 	return a
 }
 
@@ -347,7 +348,8 @@ func (s *session) receiver(queue string, change ...func(*amqp.Attach)) *link {
 // flowFrame is a Flow of the session as it stands.
 func (s *session) flowFrame() *amqp.Flow {
 	return &amqp.Flow{
-		NextIncomingID: amqp.Some(s.nextIn), IncomingWindow: s.incomingLimit, NextOutgoingID: s.nextOut, OutgoingWindow: 5000,
+		NextIncomingID: msgcodec.Some(s.nextIn), IncomingWindow: s.incomingLimit, NextOutgoingID: s.nextOut,
+		OutgoingWindow: 5000,
 	}
 }
 
@@ -355,7 +357,7 @@ func (s *session) flowFrame() *amqp.Flow {
 func (l *link) flow(credit uint32, change ...func(*amqp.Flow)) {
 	l.s.p.t.Helper()
 	f := l.s.flowFrame()
-	f.Handle, f.DeliveryCount, f.LinkCredit = amqp.Some(l.handle), amqp.Some(l.count), amqp.Some(credit)
+	f.Handle, f.DeliveryCount, f.LinkCredit = msgcodec.Some(l.handle), msgcodec.Some(l.count), msgcodec.Some(credit)
 	for _, g := range change {
 		g(f)
 	}
@@ -377,8 +379,8 @@ func (l *link) send(payload []byte, change ...func(*amqp.Transfer)) uint32 {
 func (l *link) transfer() *amqp.Transfer {
 	l.tag++
 	x := &amqp.Transfer{
-		Handle: l.handle, DeliveryID: amqp.Some(l.s.nextDelivery), DeliveryTag: fmt.Appendf(nil, "%d", l.tag),
-		MessageFormat: amqp.Some(uint32(0)),
+		Handle: l.handle, DeliveryID: msgcodec.Some(l.s.nextDelivery), DeliveryTag: fmt.Appendf(nil, "%d", l.tag),
+		MessageFormat: msgcodec.Some(uint32(0)),
 	}
 	l.s.nextDelivery++
 	l.count++
@@ -406,7 +408,7 @@ func (l *link) want(id uint32, want amqp.DeliveryState) amqp.DeliveryState {
 }
 
 // wantRejected waits for a settled rejection.
-func (l *link) wantRejected(id uint32, conditions ...amqp.Symbol) *amqp.Error {
+func (l *link) wantRejected(id uint32, conditions ...msgcodec.Symbol) *amqp.Error {
 	l.s.p.t.Helper()
 	x := l.want(id, &amqp.Rejected{}).(*amqp.Rejected)
 	wantCondition(l.s.p.t, x.Error, conditions...)
@@ -449,9 +451,9 @@ func (l *link) collect(x *amqp.Transfer, payload []byte) message {
 	return m
 }
 
-func (m message) sections() amqp.Sections {
+func (m message) sections() msgcodec.Sections {
 	m.t.Helper()
-	s, err := amqp.ParseSections(m.payload, amqp.Limits{})
+	s, err := msgcodec.ParseSections(m.payload, msgcodec.Limits{})
 	if err != nil {
 		m.t.Fatalf("a bad message came: %v", err)
 	}
@@ -461,7 +463,7 @@ func (m message) sections() amqp.Sections {
 func (m message) text() string {
 	m.t.Helper()
 	s := m.sections()
-	v, err := s.Value(amqp.Limits{})
+	v, err := amqp.DecodeBody(&s, msgcodec.Limits{})
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -469,9 +471,9 @@ func (m message) text() string {
 	return str
 }
 
-func (m message) header() amqp.Header {
+func (m message) header() msgcodec.Header {
 	m.t.Helper()
-	h, err := amqp.DecodeHeader(m.sections().Header)
+	h, err := msgcodec.DecodeHeader(m.sections().Header)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -513,7 +515,7 @@ func (l *link) detach(closed bool) *amqp.Detach {
 }
 
 // wantDetach waits for the node's Detach with a condition and answers it.
-func (l *link) wantDetach(conditions ...amqp.Symbol) *amqp.Error {
+func (l *link) wantDetach(conditions ...msgcodec.Symbol) *amqp.Error {
 	l.s.p.t.Helper()
 	x := expect[*amqp.Detach](l.s.p)
 	if x.Handle != l.attach.Handle || !x.Closed {

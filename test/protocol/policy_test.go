@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -113,7 +114,8 @@ func TestRow026NoAutoCreate(t *testing.T) {
 
 // once is a message with a duplicate id.
 func once(id, s string) []byte {
-	return amqp.AppendAMQPValue(amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "_AMQ_DUPL_ID", Value: id}}), s)
+	return msgcodec.AppendAMQPValue(msgcodec.AppendApplicationProperties(nil,
+		msgcodec.Map{{Key: "_AMQ_DUPL_ID", Value: id}}), s)
 }
 
 // A duplicate is left out of its transaction and the rest goes on; where the policy refuses duplicates the transaction is rolled back, and a plain send refused.

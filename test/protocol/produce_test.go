@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -29,17 +30,19 @@ func roundTrip(t *testing.T, payload []byte) message {
 // The bare message comes back bit by bit, however it was encoded, with its footer; annotations that nobody knows are kept, and those
 // for the next hop alone are not.
 func TestRow047BareMessage(t *testing.T) {
-	annotations := amqp.Map{{Key: amqp.Symbol("x-opt-unknown"), Value: int32(7)}, {Key: amqp.Symbol("x-other"), Value: "kept"}}
-	head := amqp.AppendHeader(nil, &amqp.Header{Durable: true, Priority: 4})
-	head = amqp.AppendDeliveryAnnotations(head, amqp.Map{{Key: amqp.Symbol("x-hop"), Value: "mine"}})
-	notes := amqp.AppendMessageAnnotations(nil, annotations)
+	annotations := msgcodec.Map{{Key: msgcodec.Symbol("x-opt-unknown"), Value: int32(7)}, {
+		Key: msgcodec.Symbol("x-other"), Value: "kept",
+	}}
+	head := msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true, Priority: 4})
+	head = msgcodec.AppendDeliveryAnnotations(head, msgcodec.Map{{Key: msgcodec.Symbol("x-hop"), Value: "mine"}})
+	notes := msgcodec.AppendMessageAnnotations(nil, annotations)
 	// A list32 where a list8 would do, a str32, an ulong of 8 bytes in the descriptor, a map32, a uint of 4 bytes, a vbin32.
 	bare := []byte{
 		0x00, 0x80, 0, 0, 0, 0, 0, 0, 0, 0x73, 0xd0, 0, 0, 0, 12, 0, 0, 0, 1, 0xb1, 0, 0, 0, 3, 'a', 'b', 'c',
 		0x00, 0x53, 0x74, 0xd1, 0, 0, 0, 15, 0, 0, 0, 2, 0xb1, 0, 0, 0, 1, 'k', 0x70, 0, 0, 0, 5,
 		0x00, 0x53, 0x75, 0xb0, 0, 0, 0, 2, 0xff, 0x00,
 	}
-	footer := amqp.AppendFooter(nil, amqp.Map{{Key: amqp.Symbol("x-sum"), Value: uint64(9)}})
+	footer := msgcodec.AppendFooter(nil, msgcodec.Map{{Key: msgcodec.Symbol("x-sum"), Value: uint64(9)}})
 	m := roundTrip(t, bytes.Join([][]byte{head, notes, bare, footer}, nil))
 	s := m.sections()
 	if !bytes.Equal(s.Bare, bare) {
@@ -57,14 +60,15 @@ func TestRow047BareMessage(t *testing.T) {
 func TestRow048Bodies(t *testing.T) {
 	join := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 	for name, payload := range map[string][]byte{
-		"none, only properties": amqp.AppendProperties(nil, &amqp.Properties{Subject: "s"}),
-		"none, only a header":   amqp.AppendHeader(nil, &amqp.Header{Durable: true, Priority: 4}),
-		"null":                  amqp.AppendAMQPValue(nil, nil),
-		"map":                   amqp.AppendAMQPValue(nil, amqp.Map{{Key: "k", Value: amqp.List{int8(1)}}}),
-		"empty data":            amqp.AppendData(nil, nil),
-		"two data":              join(amqp.AppendData(nil, []byte("1")), amqp.AppendData(nil, []byte("2"))),
-		"two sequences":         join(amqp.AppendSequence(nil, amqp.List{"1"}), amqp.AppendSequence(nil, nil)),
-		"described":             amqp.AppendAMQPValue(nil, &amqp.Described{Descriptor: amqp.Symbol("x:y"), Value: "z"}),
+		"none, only properties": msgcodec.AppendProperties(nil, &msgcodec.Properties{Subject: "s"}),
+		"none, only a header":   msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true, Priority: 4}),
+		"null":                  msgcodec.AppendAMQPValue(nil, nil),
+		"map":                   msgcodec.AppendAMQPValue(nil, msgcodec.Map{{Key: "k", Value: msgcodec.List{int8(1)}}}),
+		"empty data":            msgcodec.AppendData(nil, nil),
+		"two data":              join(msgcodec.AppendData(nil, []byte("1")), msgcodec.AppendData(nil, []byte("2"))),
+		"two sequences":         join(msgcodec.AppendSequence(nil, msgcodec.List{"1"}), msgcodec.AppendSequence(nil, nil)),
+		"described": msgcodec.AppendAMQPValue(nil,
+			&msgcodec.Described{Descriptor: msgcodec.Symbol("x:y"), Value: "z"}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := roundTrip(t, payload)
@@ -80,21 +84,24 @@ func TestRow048BrokenMessages(t *testing.T) {
 	p := open(t)
 	l := p.begin().sender(queueName(t))
 	for name, payload := range map[string][]byte{
-		"nothing":              {},
-		"no section":           {0xa1, 1, 'x'},
-		"a value in between":   append(amqp.AppendHeader(nil, &amqp.Header{Durable: true}), append([]byte{0xa1, 1, 'x'}, text("x")...)...),
+		"nothing":    {},
+		"no section": {0xa1, 1, 'x'},
+		"a value in between": append(msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true}),
+			append([]byte{0xa1, 1, 'x'}, text("x")...)...),
 		"cut":                  text("xyz")[:6],
-		"two bodies":           append(text("x"), amqp.AppendData(nil, []byte("y"))...),
-		"header behind":        append(text("x"), amqp.AppendHeader(nil, &amqp.Header{Durable: true})...),
+		"two bodies":           append(text("x"), msgcodec.AppendData(nil, []byte("y"))...),
+		"header behind":        append(text("x"), msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true})...),
 		"properties no list":   {0x00, 0x53, 0x73, 0xa1, 1, 'x'},
-		"a key that is no key": amqp.AppendApplicationProperties(nil, amqp.Map{{Key: int32(1), Value: "x"}}),
+		"a key that is no key": msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: int32(1), Value: "x"}}),
 	} {
 		l.wantRejected(l.send(payload), amqp.ErrCondDecodeError)
 		if t.Failed() {
 			t.Fatal(name)
 		}
 	}
-	l.wantRejected(l.send(text("x"), func(x *amqp.Transfer) { x.MessageFormat = amqp.Some(uint32(1)) }), amqp.ErrCondNotImplemented)
+	l.wantRejected(l.send(text("x"), func(x *amqp.Transfer) {
+		x.MessageFormat = msgcodec.Some(uint32(1))
+	}), amqp.ErrCondNotImplemented)
 	l.want(l.send(text("x")), &amqp.Accepted{})
 	p.quiet()
 }
@@ -102,10 +109,10 @@ func TestRow048BrokenMessages(t *testing.T) {
 // message-id and correlation-id keep their types.
 func TestRow049Ids(t *testing.T) {
 	for name, id := range map[string]any{
-		"string": "ID:1", "ulong": uint64(1<<40 + 1), "uuid": amqp.UUID{1, 2, 3, 15: 9}, "binary": []byte{0, 0xff},
+		"string": "ID:1", "ulong": uint64(1<<40 + 1), "uuid": msgcodec.UUID{1, 2, 3, 15: 9}, "binary": []byte{0, 0xff},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sent := amqp.AppendProperties(nil, &amqp.Properties{MessageID: id, CorrelationID: id, UserID: []byte("u")})
+			sent := msgcodec.AppendProperties(nil, &msgcodec.Properties{MessageID: id, CorrelationID: id, UserID: []byte("u")})
 			m := roundTrip(t, append(sent, text("x")...))
 			if !bytes.Equal(m.sections().Properties, sent) {
 				t.Errorf("came as % x, sent % x", m.sections().Properties, sent)
@@ -116,10 +123,10 @@ func TestRow049Ids(t *testing.T) {
 
 // Annotations of JMS pass as they are, byte values included.
 func TestRow055JMSAnnotations(t *testing.T) {
-	notes := amqp.AppendMessageAnnotations(nil, amqp.Map{
-		{Key: amqp.Symbol("x-opt-jms-msg-type"), Value: int8(5)},
-		{Key: amqp.Symbol("x-opt-jms-dest"), Value: int8(0)},
-		{Key: amqp.Symbol("x-opt-jms-reply-to"), Value: int8(2)},
+	notes := msgcodec.AppendMessageAnnotations(nil, msgcodec.Map{
+		{Key: msgcodec.Symbol("x-opt-jms-msg-type"), Value: int8(5)},
+		{Key: msgcodec.Symbol("x-opt-jms-dest"), Value: int8(0)},
+		{Key: msgcodec.Symbol("x-opt-jms-reply-to"), Value: int8(2)},
 	})
 	m := roundTrip(t, append(notes, text("x")...))
 	if !bytes.Equal(m.sections().MessageAnnotations, notes) {
@@ -141,8 +148,8 @@ func TestRow058AnonymousRelay(t *testing.T) {
 	s := p.begin()
 	l := s.sender("")
 	l.want(l.send(addressed(q, "1")), &amqp.Accepted{})
-	l.send(addressed(q, "2"), func(x *amqp.Transfer) { x.Settled = amqp.Some(true) })
-	for payload, condition := range map[string]amqp.Symbol{
+	l.send(addressed(q, "2"), func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) })
+	for payload, condition := range map[string]msgcodec.Symbol{
 		string(text("x")): amqp.ErrCondInvalidField, string(addressed("$nobody", "x")): amqp.ErrCondNotFound,
 	} {
 		tag := []byte{9, 9}
@@ -169,9 +176,9 @@ func TestRow058RelayDetaches(t *testing.T) {
 	p := open(t)
 	s := p.begin()
 	l := s.sender("")
-	l.send(bad, func(x *amqp.Transfer) { x.DeliveryTag, x.Settled = tag, amqp.Some(true) })
+	l.send(bad, func(x *amqp.Transfer) { x.DeliveryTag, x.Settled = tag, msgcodec.Some(true) })
 	wantTag(t, l.wantDetach(amqp.ErrCondNotFound), tag)
-	l = s.sender("", func(a *amqp.Attach) { a.Source.Outcomes = []amqp.Symbol{amqp.OutcomeAccepted} })
+	l = s.sender("", func(a *amqp.Attach) { a.Source.Outcomes = []msgcodec.Symbol{amqp.OutcomeAccepted} })
 	l.send(bad, func(x *amqp.Transfer) { x.DeliveryTag = tag })
 	wantTag(t, l.wantDetach(amqp.ErrCondNotFound), tag)
 	p.quiet()
@@ -183,7 +190,7 @@ func TestRow060PreSettled(t *testing.T) {
 	p := open(t)
 	l := p.begin().sender(q)
 	for i, tag := range [][]byte{{1}, {}, {}, nil} {
-		l.send(text(string(rune('1'+i))), func(x *amqp.Transfer) { x.DeliveryTag, x.Settled = tag, amqp.Some(true) })
+		l.send(text(string(rune('1'+i))), func(x *amqp.Transfer) { x.DeliveryTag, x.Settled = tag, msgcodec.Some(true) })
 	}
 	l.want(l.send(text("5")), &amqp.Accepted{})
 	p.quiet()
@@ -217,7 +224,7 @@ func TestRow061Tags(t *testing.T) {
 // link, at most of the session.
 func TestRow061TransferFields(t *testing.T) {
 	for name, change := range map[string]func(*amqp.Transfer){
-		"no delivery-id":  func(x *amqp.Transfer) { x.DeliveryID = amqp.Opt[uint32]{} },
+		"no delivery-id":  func(x *amqp.Transfer) { x.DeliveryID = msgcodec.Opt[uint32]{} },
 		"no delivery-tag": func(x *amqp.Transfer) { x.DeliveryTag = nil },
 		"long tag":        func(x *amqp.Transfer) { x.DeliveryTag = make([]byte, 33) },
 	} {
@@ -250,7 +257,7 @@ func TestRow062SeveralFrames(t *testing.T) {
 	a.put(&amqp.Transfer{Handle: a.handle, DeliveryTag: first.DeliveryTag, More: true}, nil)
 	a.put(&amqp.Transfer{Handle: a.handle}, one[4:])
 	a.want(first.DeliveryID.V, &amqp.Accepted{})
-	b.put(&amqp.Transfer{Handle: b.handle, MessageFormat: amqp.Some(uint32(0))}, two[4:])
+	b.put(&amqp.Transfer{Handle: b.handle, MessageFormat: msgcodec.Some(uint32(0))}, two[4:])
 	b.want(second.DeliveryID.V, &amqp.Accepted{})
 	x := a.transfer()
 	x.More = true
@@ -302,7 +309,7 @@ func TestRow062HalfADelivery(t *testing.T) {
 
 // urgent is a message of a priority.
 func urgent(priority uint8, s string) []byte {
-	return append(amqp.AppendHeader(nil, &amqp.Header{Priority: priority}), text(s)...)
+	return append(msgcodec.AppendHeader(nil, &msgcodec.Header{Priority: priority}), text(s)...)
 }
 
 // Among what waits the higher priority goes first, and of one the older; one without a header has 4. What comes back has its place again.
@@ -348,10 +355,11 @@ func TestRow052Expiry(t *testing.T) {
 	s := p.begin()
 	l := s.sender(q)
 	brief := func(s string) []byte {
-		return append(amqp.AppendHeader(nil, &amqp.Header{Priority: 4, TTL: amqp.Some(uint32(300))}), text(s)...)
+		return append(msgcodec.AppendHeader(nil, &msgcodec.Header{Priority: 4, TTL: msgcodec.Some(uint32(300))}), text(s)...)
 	}
 	absolute := func(s string, at time.Time) []byte {
-		return append(amqp.AppendProperties(nil, &amqp.Properties{AbsoluteExpiryTime: amqp.Some(amqp.Timestamp(at.UnixMilli()))}), text(s)...)
+		return append(msgcodec.AppendProperties(nil,
+			&msgcodec.Properties{AbsoluteExpiryTime: msgcodec.Some(msgcodec.Timestamp(at.UnixMilli()))}), text(s)...)
 	}
 	r := open(t).begin().receiver(q)
 	r.flow(1)
@@ -405,7 +413,7 @@ func nextBody(p *peer) (amqp.Performative, []byte) {
 // A message with a delivery time isn't there for anybody before it, neither for a selector; those sent behind it go on.
 func TestRow053DeliveryTime(t *testing.T) {
 	q := queueName(t)
-	p := open(t, func(o *amqp.Open) { o.DesiredCapabilities = []amqp.Symbol{amqp.CapDelayedDelivery} })
+	p := open(t, func(o *amqp.Open) { o.DesiredCapabilities = []msgcodec.Symbol{amqp.CapDelayedDelivery} })
 	if !slices.Contains(p.open.OfferedCapabilities, amqp.CapDelayedDelivery) {
 		t.Errorf("the node offers %v", p.open.OfferedCapabilities)
 	}
@@ -413,7 +421,8 @@ func TestRow053DeliveryTime(t *testing.T) {
 	l := s.sender(q)
 	due := time.Now().Add(3 * time.Second).Truncate(time.Millisecond)
 	annotated := func(key string, value any, s string) []byte {
-		return append(amqp.AppendMessageAnnotations(nil, amqp.Map{{Key: amqp.Symbol(key), Value: value}}), text(s)...)
+		return append(msgcodec.AppendMessageAnnotations(nil, msgcodec.Map{{Key: msgcodec.Symbol(key), Value: value}}),
+			text(s)...)
 	}
 	l.want(l.send(annotated("x-opt-delivery-time", due.UnixMilli(), "time")), &amqp.Accepted{})
 	l.want(l.send(annotated("x-opt-delivery-delay", int32(3000), "delay")), &amqp.Accepted{})

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -63,7 +64,7 @@ func TestRow016UnknownChannel(t *testing.T) {
 	ended.end()
 	for _, channel := range []uint16{ended.channel, 77} {
 		p.send(channel, &amqp.Flow{IncomingWindow: 1})
-		p.send(channel, &amqp.Transfer{Handle: 3, DeliveryID: amqp.Some(uint32(0)), DeliveryTag: []byte{1}}, text("x")...)
+		p.send(channel, &amqp.Transfer{Handle: 3, DeliveryID: msgcodec.Some(uint32(0)), DeliveryTag: []byte{1}}, text("x")...)
 		p.send(channel, &amqp.Disposition{First: 0, Settled: true})
 		p.send(channel, &amqp.Detach{Handle: 9})
 	}
@@ -157,9 +158,9 @@ func TestRow021PeersWindow(t *testing.T) {
 func echo(l *link, change ...func(*amqp.Flow)) *amqp.Flow {
 	l.s.p.t.Helper()
 	f := l.s.flowFrame()
-	f.Handle, f.Echo = amqp.Some(l.handle), true
+	f.Handle, f.Echo = msgcodec.Some(l.handle), true
 	if l.role == amqp.RoleReceiver {
-		f.DeliveryCount = amqp.Some(l.count)
+		f.DeliveryCount = msgcodec.Some(l.count)
 	}
 	for _, g := range change {
 		g(f)
@@ -182,7 +183,8 @@ func TestRow021OurWindow(t *testing.T) {
 	payload := text("x")
 	for range window + window/2 { // in the queue of nobody who reads: settled, so nothing is answered but flows
 		l.put(&amqp.Transfer{
-			Handle: l.handle, DeliveryID: amqp.Some(s.nextDelivery), DeliveryTag: []byte{1}, Settled: amqp.Some(true), Aborted: true,
+			Handle: l.handle, DeliveryID: msgcodec.Some(s.nextDelivery), DeliveryTag: []byte{1}, Settled: msgcodec.Some(true),
+			Aborted: true,
 		}, nil)
 		s.nextDelivery++
 		if s.nextDelivery%100 == 0 {
@@ -217,17 +219,19 @@ func TestRow021Echo(t *testing.T) {
 	s.send(f)
 	_, body, _ := p.next()
 	x, ok := body.(*amqp.Flow)
-	if !ok || x.Handle.Set || x.Echo || x.LinkCredit.Set || x.NextIncomingID != amqp.Some(s.nextOut) || x.IncomingWindow != s.begin.IncomingWindow {
+	if !ok || x.Handle.Set || x.Echo || x.LinkCredit.Set || x.NextIncomingID != msgcodec.Some(s.nextOut) ||
+		x.IncomingWindow != s.begin.IncomingWindow {
 		t.Fatalf("the answer of the session: %+v", body)
 	}
 	l := s.receiver(queueName(t))
-	x = echo(l, func(f *amqp.Flow) { f.LinkCredit = amqp.Some(uint32(7)) })
-	if x.Handle != amqp.Some(l.attach.Handle) || x.LinkCredit != amqp.Some(uint32(7)) || x.DeliveryCount != amqp.Some(l.count) || x.Echo || x.Drain {
+	x = echo(l, func(f *amqp.Flow) { f.LinkCredit = msgcodec.Some(uint32(7)) })
+	if x.Handle != msgcodec.Some(l.attach.Handle) || x.LinkCredit != msgcodec.Some(uint32(7)) ||
+		x.DeliveryCount != msgcodec.Some(l.count) || x.Echo || x.Drain {
 		t.Fatalf("the answer of a sender: %+v", x)
 	}
 	out := s.sender(queueName(t))
 	x = echo(out)
-	if x.Handle != amqp.Some(out.attach.Handle) || x.LinkCredit.V == 0 || x.Echo {
+	if x.Handle != msgcodec.Some(out.attach.Handle) || x.LinkCredit.V == 0 || x.Echo {
 		t.Fatalf("the answer of a receiver: %+v", x)
 	}
 	p.quiet()
@@ -262,8 +266,8 @@ func TestRow023UnattachedHandle(t *testing.T) {
 	p := open(t)
 	l := p.begin().sender(queueName(t))
 	for name, body := range map[string]amqp.Performative{
-		"flow":     &amqp.Flow{IncomingWindow: 1, Handle: amqp.Some(uint32(9)), LinkCredit: amqp.Some(uint32(1))},
-		"transfer": &amqp.Transfer{Handle: 9, DeliveryID: amqp.Some(uint32(0)), DeliveryTag: []byte{1}},
+		"flow":     &amqp.Flow{IncomingWindow: 1, Handle: msgcodec.Some(uint32(9)), LinkCredit: msgcodec.Some(uint32(1))},
+		"transfer": &amqp.Transfer{Handle: 9, DeliveryID: msgcodec.Some(uint32(0)), DeliveryTag: []byte{1}},
 		"detach":   &amqp.Detach{Handle: 9, Closed: true},
 	} {
 		t.Run(name, func(*testing.T) {
@@ -336,7 +340,7 @@ func TestRow118Garbage(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		frame     []byte
-		condition amqp.Symbol
+		condition msgcodec.Symbol
 	}{
 		"size below the header":  {[]byte{0, 0, 0, 7, 2, 0, 0, 0}, amqp.ErrCondFramingError},
 		"huge size":              {[]byte{0xff, 0xff, 0xff, 0xff, 2, 0, 0, 0}, amqp.ErrCondFramingError},

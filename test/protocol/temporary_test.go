@@ -4,25 +4,26 @@ import (
 	"strings"
 	"testing"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // kinds are the temporary nodes, by the capability that asks for them.
-var kinds = map[amqp.Symbol]string{amqp.CapTemporaryQueue: "temp-queue:", amqp.CapTemporaryTopic: "temp-topic:"}
+var kinds = map[msgcodec.Symbol]string{amqp.CapTemporaryQueue: "temp-queue:", amqp.CapTemporaryTopic: "temp-topic:"}
 
 // creating asks for a temporary node as Qpid JMS does, by a sender.
-func creating(kind amqp.Symbol) func(*amqp.Attach) {
+func creating(kind msgcodec.Symbol) func(*amqp.Attach) {
 	return func(a *amqp.Attach) {
 		a.Target = &amqp.Target{
-			Dynamic: true, ExpiryPolicy: amqp.ExpiryLinkDetach, Capabilities: []amqp.Symbol{kind},
-			DynamicNodeProperties: amqp.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnClose}},
+			Dynamic: true, ExpiryPolicy: amqp.ExpiryLinkDetach, Capabilities: []msgcodec.Symbol{kind},
+			DynamicNodeProperties: msgcodec.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnClose}},
 		}
 	}
 }
 
 // as is how a consumer says what it is attached to.
-func as(kind amqp.Symbol) func(*amqp.Attach) {
-	return func(a *amqp.Attach) { a.Source.Capabilities = []amqp.Symbol{kind} }
+func as(kind msgcodec.Symbol) func(*amqp.Attach) {
+	return func(a *amqp.Attach) { a.Source.Capabilities = []msgcodec.Symbol{kind} }
 }
 
 // The answer names the node, which goes with the link that made it, its session or its connection, however that ends.
@@ -57,7 +58,8 @@ func TestRow037Lifetimes(t *testing.T) {
 		s := p.begin()
 		l := s.receiver("", func(a *amqp.Attach) {
 			a.Source = &amqp.Source{
-				Dynamic: true, Capabilities: []amqp.Symbol{kind}, DynamicNodeProperties: amqp.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnNoLinks}},
+				Dynamic: true, Capabilities: []msgcodec.Symbol{kind},
+				DynamicNodeProperties: msgcodec.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnNoLinks}},
 			}
 		})
 		name := l.attach.Source.Address.V
@@ -114,7 +116,7 @@ func TestRow039Deleted(t *testing.T) {
 		l.detach(true)
 		to.wantDetach(amqp.ErrCondResourceDeleted)
 		a := senderAttach(name)
-		a.Target.Capabilities = []amqp.Symbol{kind}
+		a.Target.Capabilities = []msgcodec.Symbol{kind}
 		s.refused(a, amqp.ErrCondNotFound)
 		relay.wantRejected(relay.send(addressed(name, "late")), amqp.ErrCondNotFound)
 		p.close()

@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"testing"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // onTopic says by a capability that a terminus is a topic's, with others.
-func onTopic(more ...amqp.Symbol) func(*amqp.Attach) {
+func onTopic(more ...msgcodec.Symbol) func(*amqp.Attach) {
 	return func(a *amqp.Attach) {
-		list := append([]amqp.Symbol{amqp.CapTopic}, more...)
+		list := append([]msgcodec.Symbol{amqp.CapTopic}, more...)
 		if a.Role == amqp.RoleSender {
 			a.Target.Capabilities = list
 			return
@@ -87,9 +88,9 @@ func TestRow028QueueAndTopic(t *testing.T) {
 	as := func(a *amqp.Attach, f func(*amqp.Attach)) *amqp.Attach { f(a); return a }
 	asQueue := func(a *amqp.Attach) {
 		if a.Role == amqp.RoleSender {
-			a.Target.Capabilities = []amqp.Symbol{amqp.CapQueue}
+			a.Target.Capabilities = []msgcodec.Symbol{amqp.CapQueue}
 		} else {
-			a.Source.Capabilities = []amqp.Symbol{amqp.CapQueue}
+			a.Source.Capabilities = []msgcodec.Symbol{amqp.CapQueue}
 		}
 	}
 	for _, a := range []*amqp.Attach{
@@ -111,7 +112,9 @@ func TestRow034NoLocal(t *testing.T) {
 	p, other := open(t, container(id)), open(t, container(id))
 	s := p.begin()
 	noLocal := func(a *amqp.Attach) {
-		a.Source.Filter = amqp.Map{{Key: amqp.Symbol("no-local"), Value: &amqp.Described{Descriptor: amqp.FilterNoLocalCode, Value: amqp.List{}}}}
+		a.Source.Filter = msgcodec.Map{{Key: msgcodec.Symbol("no-local"), Value: &msgcodec.Described{
+			Descriptor: amqp.FilterNoLocalCode, Value: msgcodec.List{},
+		}}}
 	}
 	r, all := s.receiver(topic, onTopic(), noLocal), s.receiver(topic, onTopic())
 	if got := r.attach.Source.Filter; len(got) != 1 {
@@ -225,7 +228,7 @@ func TestRow075Changed(t *testing.T) {
 }
 
 // asking is an attach without a source.
-func asking(name string, capabilities ...amqp.Symbol) *amqp.Attach {
+func asking(name string, capabilities ...msgcodec.Symbol) *amqp.Attach {
 	a := amqp.NewAttach(name, amqp.RoleReceiver)
 	a.Target, a.DesiredCapabilities = &amqp.Target{}, capabilities
 	return a

@@ -4,22 +4,23 @@ import (
 	"bytes"
 	"fmt"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // control is a coordinator link.
 type control struct{ *link }
 
-func coordinatorAttach(outcomes ...amqp.Symbol) *amqp.Attach {
+func coordinatorAttach(outcomes ...msgcodec.Symbol) *amqp.Attach {
 	a := amqp.NewAttach(fmt.Sprintf("c-%d", names.Add(1)), amqp.RoleSender)
-	a.InitialDeliveryCount = amqp.Some(uint32(0))
+	a.InitialDeliveryCount = msgcodec.Some(uint32(0))
 	a.Source = &amqp.Source{Outcomes: outcomes}
-	a.Coordinator = &amqp.Coordinator{Capabilities: []amqp.Symbol{amqp.CapLocalTransactions}}
+	a.Coordinator = &amqp.Coordinator{Capabilities: []msgcodec.Symbol{amqp.CapLocalTransactions}}
 	return a
 }
 
 // coordinator attaches a control link and waits for credit.
-func (s *session) coordinator(outcomes ...amqp.Symbol) *control {
+func (s *session) coordinator(outcomes ...msgcodec.Symbol) *control {
 	s.p.t.Helper()
 	l := s.attached(coordinatorAttach(outcomes...))
 	if l.attach.Coordinator == nil {
@@ -34,13 +35,13 @@ func (s *session) coordinator(outcomes ...amqp.Symbol) *control {
 // declare begins a transaction.
 func (c *control) declare() []byte {
 	c.s.p.t.Helper()
-	d := c.want(c.send(amqp.AppendAMQPValue(nil, &amqp.Declare{})), &amqp.Declared{}).(*amqp.Declared)
+	d := c.want(c.send(msgcodec.AppendAMQPValue(nil, &amqp.Declare{})), &amqp.Declared{}).(*amqp.Declared)
 	return bytes.Clone(d.TxnID)
 }
 
 func (c *control) sendDischarge(txn []byte, fail bool) uint32 {
 	c.s.p.t.Helper()
-	return c.send(amqp.AppendAMQPValue(nil, &amqp.Discharge{TxnID: txn, Fail: fail}))
+	return c.send(msgcodec.AppendAMQPValue(nil, &amqp.Discharge{TxnID: txn, Fail: fail}))
 }
 
 // commit discharges a transaction, which succeeds.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -14,7 +15,9 @@ func TestRow080Coordinator(t *testing.T) {
 	p := open(t)
 	c := p.begin().coordinator()
 	got := fmt.Sprint(c.attach.Coordinator.Capabilities)
-	if want := fmt.Sprint([]amqp.Symbol{amqp.CapLocalTransactions, amqp.CapMultiTxnsPerSession, amqp.CapMultiSessionsPerTxn}); got != want {
+	if want := fmt.Sprint([]msgcodec.Symbol{
+		amqp.CapLocalTransactions, amqp.CapMultiTxnsPerSession, amqp.CapMultiSessionsPerTxn,
+	}); got != want {
 		t.Errorf("capabilities %s, want %s", got, want)
 	}
 	_ = c.declare()
@@ -33,14 +36,15 @@ func TestRow080Coordinator(t *testing.T) {
 func TestRow081Declare(t *testing.T) {
 	p := open(t)
 	c := p.begin().coordinator()
-	head := amqp.AppendHeader(nil, &amqp.Header{Durable: true, Priority: 4})
+	head := msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true, Priority: 4})
 	seen := map[string]bool{}
 	for name, payload := range map[string][]byte{
 		"as Qpid JMS":      {0x00, 0x53, 0x77, 0x00, 0x53, 0x31, 0x45},
 		"list8, null":      {0x00, 0x53, 0x77, 0x00, 0x53, 0x31, 0xc0, 2, 1, 0x40},
 		"symbolic, null":   append(append([]byte{0x00, 0x53, 0x77, 0x00, 0xa3, 17}, "amqp:declare:list"...), 0xc0, 2, 1, 0x40),
 		"symbolic section": append(append([]byte{0x00, 0xa3, 17}, "amqp:amqp-value:*"...), 0x00, 0x53, 0x31, 0x45),
-		"with sections":    append(append(head, amqp.AppendProperties(nil, &amqp.Properties{Subject: "s"})...), 0x00, 0x53, 0x77, 0x00, 0x53, 0x31, 0x45),
+		"with sections": append(append(head, msgcodec.AppendProperties(nil, &msgcodec.Properties{Subject: "s"})...), 0x00,
+			0x53, 0x77, 0x00, 0x53, 0x31, 0x45),
 	} {
 		d := c.want(c.send(payload), &amqp.Declared{}).(*amqp.Declared)
 		if n := len(d.TxnID); n == 0 || n > 32 || seen[string(d.TxnID)] {
@@ -68,9 +72,9 @@ func TestRow082Pipelined(t *testing.T) {
 	c, l := s.coordinator(), s.sender(q)
 	txn := c.declare()
 	for i := range 20 {
-		l.send(text(fmt.Sprint(i)), in(txn), func(x *amqp.Transfer) { x.Settled = amqp.Some(true) })
+		l.send(text(fmt.Sprint(i)), in(txn), func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) })
 		first := c.sendDischarge(txn, i%2 == 1)
-		second := c.send(amqp.AppendAMQPValue(nil, &amqp.Declare{}))
+		second := c.send(msgcodec.AppendAMQPValue(nil, &amqp.Declare{}))
 		answered := map[uint32]amqp.DeliveryState{}
 		for len(answered) < 2 {
 			d := expect[*amqp.Disposition](p)
@@ -91,15 +95,15 @@ func TestRow082Pipelined(t *testing.T) {
 // A declare or discharge that is sent settled detaches the control link with an error.
 // Rows T2.
 func TestRow083PreSettled(t *testing.T) {
-	settled := func(x *amqp.Transfer) { x.Settled = amqp.Some(true) }
+	settled := func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) }
 	p := open(t)
 	s := p.begin()
 	c := s.coordinator()
-	c.send(amqp.AppendAMQPValue(nil, &amqp.Declare{}), settled)
+	c.send(msgcodec.AppendAMQPValue(nil, &amqp.Declare{}), settled)
 	c.wantDetach()
 	c = s.coordinator()
 	txn := c.declare()
-	c.send(amqp.AppendAMQPValue(nil, &amqp.Discharge{TxnID: txn}), settled)
+	c.send(msgcodec.AppendAMQPValue(nil, &amqp.Discharge{TxnID: txn}), settled)
 	c.wantDetach()
 	p.quiet()
 }
@@ -109,7 +113,7 @@ func TestRow083PreSettled(t *testing.T) {
 func TestRow084GlobalID(t *testing.T) {
 	p := open(t)
 	s := p.begin()
-	declare := amqp.AppendAMQPValue(nil, &amqp.Declare{GlobalID: []byte("x")})
+	declare := msgcodec.AppendAMQPValue(nil, &amqp.Declare{GlobalID: []byte("x")})
 	c := s.coordinator(amqp.OutcomeAccepted, amqp.OutcomeRejected)
 	c.wantRejected(c.send(declare), amqp.ErrCondNotImplemented, amqp.ErrCondInvalidField)
 	c = s.coordinator(amqp.OutcomeAccepted)
@@ -125,14 +129,16 @@ func TestRowT08ControlLinkOnly(t *testing.T) {
 	c := p.begin().coordinator()
 	txn := c.declare()
 	for name, payload := range map[string][]byte{
-		"a text": text("x"), "data": amqp.AppendData(nil, []byte("x")), "no body": amqp.AppendProperties(nil, &amqp.Properties{Subject: "s"}),
-		"another described": amqp.AppendAMQPValue(nil, &amqp.Described{Descriptor: uint64(0x99), Value: amqp.List{}}),
+		"a text": text("x"), "data": msgcodec.AppendData(nil, []byte("x")),
+		"no body": msgcodec.AppendProperties(nil, &msgcodec.Properties{Subject: "s"}),
+		"another described": msgcodec.AppendAMQPValue(nil,
+			&msgcodec.Described{Descriptor: uint64(0x99), Value: msgcodec.List{}}),
 	} {
 		if c.wantRejected(c.send(payload)); t.Failed() {
 			t.Fatal(name)
 		}
 	}
-	c.wantRejected(c.send(amqp.AppendAMQPValue(nil, &amqp.Declare{}), in(txn)))
+	c.wantRejected(c.send(msgcodec.AppendAMQPValue(nil, &amqp.Declare{}), in(txn)))
 	c.commit(txn)
 	p.quiet()
 }
@@ -342,7 +348,7 @@ func TestRow093UnknownID(t *testing.T) {
 		l.send(text("never"), in(id))
 		l.wantDetach(amqp.ErrCondTransactionUnknownID)
 		l = s.sender(q)
-		l.send(text("never"), in(id), func(x *amqp.Transfer) { x.Settled = amqp.Some(true) })
+		l.send(text("never"), in(id), func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) })
 		l.wantDetach(amqp.ErrCondTransactionUnknownID)
 		l, ms := s.got(q, "1")
 		s.settle(ms[0].id, of(id, &amqp.Accepted{}))
@@ -390,7 +396,7 @@ func TestRow094TheEndRollsBack(t *testing.T) {
 func TestRow095FailedSend(t *testing.T) {
 	q := queueName(t)
 	bad := addressed("$nobody", "x")
-	settled := func(x *amqp.Transfer) { x.Settled = amqp.Some(true) }
+	settled := func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) }
 	p := open(t)
 	s := p.begin()
 	c, l := s.coordinator(), s.sender(q)
@@ -408,7 +414,7 @@ func TestRow095FailedSend(t *testing.T) {
 		},
 		"pre-settled": func(txn []byte) { s.sender("").send(bad, in(txn), settled) },
 		"detached": func(txn []byte) {
-			relay := s.sender("", func(a *amqp.Attach) { a.Source.Outcomes = []amqp.Symbol{amqp.OutcomeAccepted} })
+			relay := s.sender("", func(a *amqp.Attach) { a.Source.Outcomes = []msgcodec.Symbol{amqp.OutcomeAccepted} })
 			relay.send(bad, in(txn))
 			relay.wantDetach(amqp.ErrCondNotFound)
 		},
@@ -436,7 +442,7 @@ func TestRow095FailedSendDetaches(t *testing.T) {
 	s := p.begin()
 	c := s.coordinator(amqp.OutcomeAccepted)
 	txn := c.declare()
-	s.sender("").send(addressed("$nobody", "x"), in(txn), func(x *amqp.Transfer) { x.Settled = amqp.Some(true) })
+	s.sender("").send(addressed("$nobody", "x"), in(txn), func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) })
 	c.sendDischarge(txn, false)
 	c.wantDetach(amqp.ErrCondTransactionRollback)
 	p.quiet()
@@ -444,11 +450,11 @@ func TestRow095FailedSendDetaches(t *testing.T) {
 
 // Qpid JMS takes amqp:transaction:rollback for "in doubt": it hears another condition.
 func TestRow095QpidJMS(t *testing.T) {
-	p := open(t, func(o *amqp.Open) { o.Properties = amqp.Map{{Key: amqp.PropProduct, Value: "QpidJMS"}} })
+	p := open(t, func(o *amqp.Open) { o.Properties = msgcodec.Map{{Key: amqp.PropProduct, Value: "QpidJMS"}} })
 	s := p.begin()
 	c := s.coordinator()
 	txn := c.declare()
-	s.sender("").send(addressed("$nobody", "x"), in(txn), func(x *amqp.Transfer) { x.Settled = amqp.Some(true) })
+	s.sender("").send(addressed("$nobody", "x"), in(txn), func(x *amqp.Transfer) { x.Settled = msgcodec.Some(true) })
 	if e := c.wantRejected(c.sendDischarge(txn, false)); e.Condition == amqp.ErrCondTransactionRollback {
 		t.Errorf("the condition is %s", e.Condition)
 	}

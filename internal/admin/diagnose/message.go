@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // Parse decodes a stored message. It returns an empty one if the Go client cannot represent it.
@@ -65,17 +65,17 @@ func idText(id any) string {
 
 // Deaths returns the deaths that the broker has recorded for a message, the oldest first.
 func Deaths(m *admin.Message) (all []admin.Death) {
-	v, _, _ := amqp.DecodeValue(m.Overlay, amqp.Limits{})
-	for _, item := range field[amqp.List](v, command.DeathAnnotation) {
+	v, _, _ := message.DecodeValue(m.Overlay, message.Limits{})
+	for _, item := range field[message.List](v, command.DeathAnnotation) {
 		subscription := ""
 		if id := field[uint64](item, "subscription"); id != 0 {
 			subscription = strconv.FormatUint(id, 16)
 		}
 		all = append(all, admin.Death{
 			Queue:        field[string](item, "queue"),
-			Reason:       string(field[amqp.Symbol](item, "reason")),
+			Reason:       string(field[message.Symbol](item, "reason")),
 			Description:  field[string](item, "description"),
-			Time:         time.UnixMilli(int64(field[amqp.Timestamp](item, "time"))).UTC(),
+			Time:         time.UnixMilli(int64(field[message.Timestamp](item, "time"))).UTC(),
 			Subscription: subscription,
 		})
 	}
@@ -83,7 +83,7 @@ func Deaths(m *admin.Message) (all []admin.Death) {
 }
 
 func field[T any](of any, key string) T {
-	pairs, _ := of.(amqp.Map)
+	pairs, _ := of.(message.Map)
 	v, _ := pairs.Lookup(key)
 	x, _ := v.(T)
 	return x

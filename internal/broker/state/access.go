@@ -113,27 +113,27 @@ func (ac *accessControl) checkAccessPut(c *command.AccessPut) *command.Refusal {
 	old, there := ac.subjectInfo(s)
 	switch {
 	case !there && (c.Delete || !s.Role):
-		return refusal(condNotFound, "there is no %.300s", s)
+		return refusal(command.CondNotFound, "there is no %.300s", s)
 	case c.Revision != command.AnyRevision && c.Revision != old.Revision:
-		return refusal(condPrecondition, "%.300s has changed since you read it: read it again", s)
+		return refusal(command.CondPrecondition, "%.300s has changed since you read it: read it again", s)
 	case !s.Role:
 	case command.BuiltinRoles[s.Name] != nil:
-		return refusal(condNotAllowed, "%s is built in and can't be changed: use another name", s)
+		return refusal(command.CondNotAllowed, "%s is built in and can't be changed: use another name", s)
 	case !validUser(s.Name) || len(c.Access.Roles)+len(c.Access.Tokens) > 0 || c.Access.Limits != command.Limits{}:
-		return refusal(condInvalid,
+		return refusal(command.CondInvalid,
 			"a role can have only grants, and needs a name of 1 to %d bytes without control characters",
 			command.MaxUserName)
 	case !there && len(ac.roles) >= maxRoles:
-		return refusal(condLimit, "there are %d roles, which is the limit", maxRoles)
+		return refusal(command.CondLimit, "there are %d roles, which is the limit", maxRoles)
 	case c.Delete:
 		if users := ac.usersOf(s); len(users) > 0 {
-			return refusal(condLocked, "%d users have %s, such as %q: remove it from them first",
+			return refusal(command.CondLocked, "%d users have %s, such as %q: remove it from them first",
 				len(users), s, users[0])
 		}
 	}
 	for _, name := range c.Access.Roles {
 		if _, ok := ac.subjectInfo(command.Subject{Role: true, Name: name}); !ok {
-			return refusal(condNotFound, "there is no role %.300q", name)
+			return refusal(command.CondNotFound, "there is no role %.300q", name)
 		}
 	}
 	return CheckAccess(&c.Access)
@@ -142,12 +142,12 @@ func (ac *accessControl) checkAccessPut(c *command.AccessPut) *command.Refusal {
 // CheckAccess refuses what no subject can be granted, in whatever state.
 func CheckAccess(a *command.Access) *command.Refusal {
 	if len(a.Grants) > command.MaxGrants || len(a.Roles) > command.MaxRoles || len(a.Tokens) > command.MaxTokens {
-		return refusal(condInvalid, "at most %d grants, %d roles and %d tokens are possible", command.MaxGrants,
+		return refusal(command.CondInvalid, "at most %d grants, %d roles and %d tokens are possible", command.MaxGrants,
 			command.MaxRoles, command.MaxTokens)
 	}
 	for _, g := range a.Grants {
 		if g.Rights == 0 || g.Rights > command.AllRights {
-			return refusal(condInvalid, "the grant for %+.300q must include at least one of %s",
+			return refusal(command.CondInvalid, "the grant for %+.300q must include at least one of %s",
 				g.Pattern, command.AllRights)
 		}
 		if no := checkPattern(g.Pattern); no != nil {
@@ -156,7 +156,7 @@ func CheckAccess(a *command.Access) *command.Refusal {
 	}
 	for _, t := range a.Tokens {
 		if !validUser(t.Name) {
-			return refusal(condInvalid, "a token needs a name of 1 to %d bytes without control characters",
+			return refusal(command.CondInvalid, "a token needs a name of 1 to %d bytes without control characters",
 				command.MaxUserName)
 		}
 	}

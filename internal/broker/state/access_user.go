@@ -70,18 +70,18 @@ func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) verdict {
 	u := ac.users[c.Name]
 	switch {
 	case c.Rule == command.UserChange && u == nil:
-		return p.refuse(refusal(condNotFound, "there is no user %.300q", c.Name))
+		return p.refuse(refusal(command.CondNotFound, "there is no user %.300q", c.Name))
 	case c.Rule == command.UserNew && u != nil:
-		return p.refuse(refusal(condPrecondition, "user %.300q already exists", c.Name))
+		return p.refuse(refusal(command.CondPrecondition, "user %.300q already exists", c.Name))
 	case !validUser(c.Name):
-		return p.refuse(refusal(condNotAllowed,
+		return p.refuse(refusal(command.CondNotAllowed,
 			"%.300q can't be the name of a user: 1 to %d bytes of UTF-8 without control characters, not %s", c.Name,
 			command.MaxUserName, command.Anonymous))
 	case !c.Keys.None() && c.Keys.Iterations < leastIterations:
-		return p.refuse(refusal(condNotAllowed, "keys of %d iterations: at least %d are needed", c.Keys.Iterations,
+		return p.refuse(refusal(command.CondNotAllowed, "keys of %d iterations: at least %d are needed", c.Keys.Iterations,
 			leastIterations))
 	case u == nil && len(ac.users) >= maxUsers:
-		return p.refuse(refusal(condLimit, "there are %d users, which is the limit", maxUsers))
+		return p.refuse(refusal(command.CondLimit, "there are %d users, which is the limit", maxUsers))
 	}
 	return act
 }
@@ -103,7 +103,7 @@ func (ac *accessControl) changeUserPut(c *command.UserPut) {
 
 func (ac *accessControl) checkUserDelete(c *command.UserDelete, p *plan) verdict {
 	if ac.users[c.Name] == nil {
-		return p.refuse(refusal(condNotFound, "there is no user %.300q", c.Name))
+		return p.refuse(refusal(command.CondNotFound, "there is no user %.300q", c.Name))
 	}
 	return act
 }

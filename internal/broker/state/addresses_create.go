@@ -28,24 +28,24 @@ func (ad *addressTable) checkQueueCreate(c *command.QueueCreate, p *plan) verdic
 	}
 	if p.address = ad.byName[c.Name]; p.address != nil {
 		if is := p.address.routing(); c.Routing != command.AnyRouting && c.Routing != is {
-			return p.refuse(refusal(condNotAllowed, "%q is a %s, not a %s", c.Name, is, c.Routing))
+			return p.refuse(refusal(command.CondNotAllowed, "%q is a %s, not a %s", c.Name, is, c.Routing))
 		}
 		return act
 	}
 	if c.Routing == command.Multicast && isDead(c.Name) {
-		return p.refuse(refusal(condNotAllowed,
+		return p.refuse(refusal(command.CondNotAllowed,
 			"%.300q can't be the name of a topic: it is reserved for a dead-letter queue", c.Name))
 	}
 	if !validName(c.Name) {
-		return p.refuse(refusal(condNotAllowed,
+		return p.refuse(refusal(command.CondNotAllowed,
 			"%.300q can't be the name of a queue: use 1 to 255 bytes of UTF-8 without control characters or ::, "+
 				"not beginning with $, temp-queue: or temp-topic:", c.Name))
 	}
 	if p.conn != nil && !ad.policies.rulesFor(c.Name).autoCreate {
-		return p.refuse(refusal(condNotFound, "there is no queue %q, and its policy disables auto-create", c.Name))
+		return p.refuse(refusal(command.CondNotFound, "there is no queue %q, and its policy disables auto-create", c.Name))
 	}
 	if ad.entry.place > lastPlace {
-		return p.refuse(refusal(condLimit, "too many commands in one entry; try again"))
+		return p.refuse(refusal(command.CondLimit, "too many commands in one entry; try again"))
 	}
 	if no := ad.addressOverQuota(ad.access.creatorOf(c, p), c.Name, c.Routing); no != nil {
 		return p.refuse(no)
@@ -72,7 +72,7 @@ func (ad *addressTable) changeQueueCreate(c *command.QueueCreate, p *plan) {
 // checkQueue is for delete and purge.
 func (ad *addressTable) checkQueue(name string, p *plan) verdict {
 	if p.address = ad.byName[name]; p.address == nil {
-		return p.refuse(refusal(condNotFound, "there is no queue %.300q", name))
+		return p.refuse(refusal(command.CondNotFound, "there is no queue %.300q", name))
 	}
 	return act
 }

@@ -33,7 +33,7 @@ func (ad *addressTable) queueNamed(name string) *address {
 // notAs refuses an address that isn't what it is taken for.
 func (ad *addressTable) notAs(a *address, routing command.Routing) *command.Refusal {
 	if is := a.routing(); routing != command.AnyRouting && routing != is {
-		return ad.cluster.storedRefusal(condNotAllowed, textWrongKind, a.name, is, routing)
+		return ad.cluster.storedRefusal(command.CondNotAllowed, textWrongKind, a.name, is, routing)
 	}
 	return nil
 }
@@ -44,16 +44,16 @@ func (ad *addressTable) notAs(a *address, routing command.Routing) *command.Refu
 func (ad *addressTable) usable(name string, routing command.Routing, create bool) *command.Refusal {
 	switch {
 	case routing == command.Multicast && isDead(name):
-		return ad.cluster.storedRefusal(condNotAllowed, textDeadLetterTopic, name)
+		return ad.cluster.storedRefusal(command.CondNotAllowed, textDeadLetterTopic, name)
 	case command.IsTemporary(name):
-		return ad.cluster.storedRefusal(condNotFound, textNoTemporary, name)
+		return ad.cluster.storedRefusal(command.CondNotFound, textNoTemporary, name)
 	case isEvents(name) && routing == command.Multicast && ad.cluster.level.number >= levelAccess:
 	case !create:
-		return refusal(condNotFound, "there is no queue %+.300q", name)
+		return refusal(command.CondNotFound, "there is no queue %+.300q", name)
 	case !validName(name):
-		return ad.cluster.storedRefusal(condNotAllowed, textBadName, name)
+		return ad.cluster.storedRefusal(command.CondNotAllowed, textBadName, name)
 	case !command.IsWildcard(name) && !ad.policies.rulesFor(name).autoCreate:
-		return ad.cluster.storedRefusal(condNotFound, textNoAutoCreate, name)
+		return ad.cluster.storedRefusal(command.CondNotFound, textNoAutoCreate, name)
 	}
 	return nil
 }
@@ -71,13 +71,13 @@ func (ad *addressTable) target(
 	inc command.Incarnation, name string, routing command.Routing, create bool, size int,
 ) (*address, *command.Refusal) {
 	if size > maxMessage {
-		return nil, refusal(condTooLarge, "a message of %d bytes; the limit is %d", size, maxMessage)
+		return nil, refusal(command.CondTooLarge, "a message of %d bytes; the limit is %d", size, maxMessage)
 	}
 	if inc != 0 {
 		if a := ad.byInc[inc]; a != nil && !a.dying && !a.wildcard {
 			return a, nil
 		}
-		return nil, refusal(condDeleted, "the queue that the link was attached to was deleted; attach again")
+		return nil, refusal(command.CondDeleted, "the queue that the link was attached to was deleted; attach again")
 	}
 	if no := ad.refuseWildcard(name); no != nil {
 		return nil, no

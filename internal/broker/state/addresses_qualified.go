@@ -23,7 +23,7 @@ const maxDots = 64
 func (ad *addressTable) qualified(a *address, want *command.Subscription, c *conn) (*subscription, *command.Refusal) {
 	if !a.topic {
 		if want.Name != a.name {
-			return nil, refusal(condNotFound,
+			return nil, refusal(command.CondNotFound,
 				"%q is a queue, so the name after :: must be the same: there is no %+.300q", a.name, want.Name)
 		}
 		return a.queue, nil
@@ -41,12 +41,12 @@ func (ad *addressTable) qualified(a *address, want *command.Subscription, c *con
 	}
 	switch len(found) {
 	case 0:
-		return nil, refusal(condNotFound, "topic %q has no subscription %+.300q for this client ID, "+
+		return nil, refusal(command.CondNotFound, "topic %q has no subscription %+.300q for this client ID, "+
 			"and no global one; name one of your other client IDs' as container.subscription", a.name, want.Name)
 	case 1:
 		return found[0], nil
 	}
-	return nil, refusal(condNotAllowed, "topic %q has %d subscriptions that match %+.300q: "+
+	return nil, refusal(command.CondNotAllowed, "topic %q has %d subscriptions that match %+.300q: "+
 		"specify in the source whether it is durable, shared or global", a.name, len(found), want.Name)
 }
 
@@ -87,7 +87,7 @@ func (ad *addressTable) checkQualified(c *command.LinkOpen, p *plan) *command.Re
 		if c.Routing != command.Multicast && c.Subscription.Name == c.Address {
 			return nil // the queue will be made
 		}
-		return refusal(condNotFound, "there is no topic %+.300q", c.Address)
+		return refusal(command.CondNotFound, "there is no topic %+.300q", c.Address)
 	}
 	s, no := ad.qualified(p.address, &c.Subscription, p.conn)
 	switch {
@@ -96,11 +96,12 @@ func (ad *addressTable) checkQualified(c *command.LinkOpen, p *plan) *command.Re
 	case s.slot == 0:
 		return nil
 	case len(c.Filter) > 0:
-		return refusal(condNotImplemented, "%q can't be read with a selector that differs from the subscription's own",
+		return refusal(command.CondNotImplemented,
+			"%q can't be read with a selector that differs from the subscription's own",
 			s.fullName())
 	case !s.is.Shared && slices.ContainsFunc(s.links,
 		func(l *link) bool { return l.session == nil || l.session != p.session || l.name != c.Name }):
-		return refusal(condLocked, "subscription %q isn't shared and already has a consumer: close that first",
+		return refusal(command.CondLocked, "subscription %q isn't shared and already has a consumer: close that first",
 			s.fullName())
 	}
 	p.subscription = s

@@ -22,8 +22,9 @@ func (ad *addressTable) queuesOverQuota(x *account, n int) *command.Refusal {
 	if int64(have+n) <= int64(x.quotas.Queues) {
 		return nil
 	}
-	return refusal(condLimit, "user %+q would exceed its quota queues=%d: it has %d queues, topics and subscriptions "+
-		"and needs %d more; delete some, or have the quota raised", x.name, x.quotas.Queues, have, n)
+	return refusal(command.CondLimit,
+		"user %+q would exceed its quota queues=%d: it has %d queues, topics and subscriptions "+
+			"and needs %d more; delete some, or have the quota raised", x.name, x.quotas.Queues, have, n)
 }
 
 // addressOverQuota checks that a user may create an address.

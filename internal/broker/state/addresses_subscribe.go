@@ -31,18 +31,18 @@ const maxSubscriptions = 100_000
 func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal {
 	is := &c.Subscription
 	if p.address != nil && p.address.living >= maxSubscriptions {
-		return refusal(condLimit, "topic %q has %d subscriptions, which is the limit; delete some",
+		return refusal(command.CondLimit, "topic %q has %d subscriptions, which is the limit; delete some",
 			c.Address, maxSubscriptions)
 	}
 	if !is.Named() {
 		return nil
 	}
 	if is.Durable && p.address != nil && p.address.owned() {
-		return refusal(condNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions",
+		return refusal(command.CondNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions",
 			p.address.name)
 	}
 	if is.Name == "" || len(is.Name) > maxSubscriptionName {
-		return refusal(condInvalid, "a durable or shared subscription needs a name of 1 to 4,096 bytes, not %d",
+		return refusal(command.CondInvalid, "a durable or shared subscription needs a name of 1 to 4,096 bytes, not %d",
 			len(is.Name))
 	}
 	s := ad.named[keyOf(p.conn, is)]
@@ -54,13 +54,13 @@ func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Re
 		return nil
 	}
 	if s.attached() > 0 {
-		return refusal(condLocked,
+		return refusal(command.CondLocked,
 			"subscription %q is in use with another topic, selector, no-local or sharing: close its consumers first",
 			s.fullName())
 	}
 	// Jakarta Messaging 3.1, 8.3.4: no reason to begin anew, which would cost it its messages
 	if s.is.Shared != is.Shared {
-		return refusal(condNotAllowed, "subscription %q exists, and a shared and an unshared one can't have the "+
+		return refusal(command.CondNotAllowed, "subscription %q exists, and a shared and an unshared one can't have the "+
 			"same name: use another name, or unsubscribe first", s.fullName())
 	}
 	p.replace = s
@@ -74,9 +74,9 @@ func (ad *addressTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal
 	s := ad.named[keyOf(p.conn, &is)]
 	switch {
 	case s == nil:
-		return refusal(condNotFound, "there is no durable subscription %q here", is.Name)
+		return refusal(command.CondNotFound, "there is no durable subscription %q here", is.Name)
 	case s.attached() > 0:
-		return refusal(condLocked, "subscription %q is in use: close its consumers first", s.fullName())
+		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
 	}
 	p.subscription, p.address = s, s.address
 	return nil

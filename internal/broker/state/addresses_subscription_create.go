@@ -22,19 +22,19 @@ func (ad *addressTable) checkSubscriptionCreate(c *command.SubscriptionCreate, p
 	p.address = ad.byName[c.Topic]
 	switch a := p.address; {
 	case err != nil:
-		return refusal(condInvalid, "the selector can't be read: %v", err)
+		return refusal(command.CondInvalid, "the selector can't be read: %v", err)
 	case a == nil:
-		return refusal(condNotFound, "there is no topic %+.300q", c.Topic)
+		return refusal(command.CondNotFound, "there is no topic %+.300q", c.Topic)
 	case !a.topic:
-		return refusal(condPrecondition, "%q is a queue, not a topic", c.Topic)
+		return refusal(command.CondPrecondition, "%q is a queue, not a topic", c.Topic)
 	case a.owned():
-		return refusal(condNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions", c.Topic)
+		return refusal(command.CondNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions", c.Topic)
 	case c.Name == "" || len(c.Name) > maxSubscriptionName || strings.Contains(c.Name, "|"):
-		return refusal(condInvalid, "a subscription needs a name of 1 to 4,096 bytes without |")
+		return refusal(command.CondInvalid, "a subscription needs a name of 1 to 4,096 bytes without |")
 	case len(c.Container) > maxSubscriptionName || c.Container == "" && !c.Shared:
-		return refusal(condInvalid, "an unshared subscription needs a client ID, which has at most 4,096 bytes")
+		return refusal(command.CondInvalid, "an unshared subscription needs a client ID, which has at most 4,096 bytes")
 	case c.User != command.Anonymous && ad.access.users[c.User] == nil:
-		return refusal(condNotFound, "there is no user %+.300q", c.User)
+		return refusal(command.CondNotFound, "there is no user %+.300q", c.User)
 	}
 	key, is := createdAs(c)
 	switch s := ad.named[key]; {
@@ -42,13 +42,14 @@ func (ad *addressTable) checkSubscriptionCreate(c *command.SubscriptionCreate, p
 		p.subscription = s
 		return nil
 	case s != nil:
-		return refusal(condPrecondition, "subscription %q of topic %q exists with another topic, selector or sharing: "+
-			"use another name, or delete it first", s.fullName(), s.address.name)
+		return refusal(command.CondPrecondition,
+			"subscription %q of topic %q exists with another topic, selector or sharing: "+
+				"use another name, or delete it first", s.fullName(), s.address.name)
 	case p.address.living >= maxSubscriptions:
-		return refusal(condLimit, "topic %q has %d subscriptions, which is the limit; delete some",
+		return refusal(command.CondLimit, "topic %q has %d subscriptions, which is the limit; delete some",
 			c.Topic, maxSubscriptions)
 	case ad.entry.place > lastPlace:
-		return refusal(condLimit, "too many commands in one entry; try again")
+		return refusal(command.CondLimit, "too many commands in one entry; try again")
 	}
 	return ad.queuesOverQuota(ad.access.accounts.find(c.User), 1)
 }

@@ -46,13 +46,13 @@ func (ad *addressTable) checkDynamic(
 ) *command.Refusal {
 	switch {
 	case kind > command.DynamicReplies, kind == command.DynamicReplies && !ad.cluster.since(command.Level3):
-		return refusal(condNotImplemented, "a dynamic node that is neither queue nor topic isn't supported")
+		return refusal(command.CondNotImplemented, "a dynamic node that is neither queue nor topic isn't supported")
 	case until > command.UntilUnlinkedAndEmpty:
-		return refusal(condNotImplemented, "this lifetime of a dynamic node isn't supported")
+		return refusal(command.CondNotImplemented, "this lifetime of a dynamic node isn't supported")
 	case address != "":
-		return refusal(condInvalid, "the broker chooses a dynamic node's address, but %+.300q was requested", address)
+		return refusal(command.CondInvalid, "the broker chooses a dynamic node's address, but %+.300q was requested", address)
 	case len(c.temporary) >= maxTemporary:
-		return refusal(condLimit, "this connection has %d temporary queues and topics, which is the limit; "+
+		return refusal(command.CondLimit, "this connection has %d temporary queues and topics, which is the limit; "+
 			"close some of the links that created them", maxTemporary)
 	case c.freeReplies(kind):
 		return nil
@@ -63,7 +63,7 @@ func (ad *addressTable) checkDynamic(
 // checkOwner refuses consumers of other connections.
 func checkOwner(a *address, c *conn) *command.Refusal {
 	if a != nil && a.owned() && a.temporary.owner != c {
-		return refusal(condLocked, "%s belongs to another connection, and only that one may receive from it", a.name)
+		return refusal(command.CondLocked, "%s belongs to another connection, and only that one may receive from it", a.name)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func checkMaker(p *plan, name string, sender bool) *command.Refusal {
 	l, x := p.conn.links[maker], p.conn.senders[maker]
 	if !sender && l != nil && p.session.links[name] == l ||
 		sender && x != nil && x.stream != nil && p.session.streams[name] == x.stream {
-		return refusal(condIllegal,
+		return refusal(command.CondIllegalState,
 			"the link %+.300q created %s, which is deleted with it: attach to it with another link name",
 			name, p.address.name)
 	}

@@ -63,17 +63,17 @@ func (ad *addressTable) checkWildcard(c *command.LinkOpen) *command.Refusal {
 	case !command.IsWildcard(c.Address) || ad.byName[c.Address] != nil:
 		return nil
 	case c.Subscription.Existing:
-		return refusal(condNotFound, "nobody subscribes to %.300q", c.Address)
+		return refusal(command.CondNotFound, "nobody subscribes to %.300q", c.Address)
 	case c.Routing != command.Multicast:
-		return refusal(condNotAllowed, "%.300q has wildcards, which only topics support: a consumer reads one queue",
+		return refusal(command.CondNotAllowed, "%.300q has wildcards, which only topics support: a consumer reads one queue",
 			c.Address)
 	case len(ad.wildcards.all) >= maxWildcards:
-		return refusal(condLimit,
+		return refusal(command.CondLimit,
 			"%d wildcard names have subscriptions, which is the limit; delete some subscriptions", maxWildcards)
 	}
 	words := strings.Split(c.Address, ".")
 	if len(words) > pattern.MaxWords {
-		return refusal(condInvalid, "a wildcard name can have at most %d words, not %d", pattern.MaxWords, len(words))
+		return refusal(command.CondInvalid, "a wildcard name can have at most %d words, not %d", pattern.MaxWords, len(words))
 	}
 	common := 0
 	for _, a := range ad.wildcards.all {
@@ -82,7 +82,7 @@ func (ad *addressTable) checkWildcard(c *command.LinkOpen) *command.Refusal {
 		}
 	}
 	if common >= maxOverlap {
-		return refusal(condLimit, "%d other subscribed wildcard names overlap with %.300q: "+
+		return refusal(command.CondLimit, "%d other subscribed wildcard names overlap with %.300q: "+
 			"delete some subscriptions, or use one name with selectors", common, c.Address)
 	}
 	return nil
@@ -91,7 +91,7 @@ func (ad *addressTable) checkWildcard(c *command.LinkOpen) *command.Refusal {
 // refuseWildcard refuses what is for one address alone.
 func (ad *addressTable) refuseWildcard(name string) *command.Refusal {
 	if command.IsWildcard(name) {
-		return ad.cluster.storedRefusal(condNotAllowed, textWildcard, name)
+		return ad.cluster.storedRefusal(command.CondNotAllowed, textWildcard, name)
 	}
 	return nil
 }

@@ -1,6 +1,9 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/testkit/mutant"
+import (
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
 
 // admission checks limits and quotas and puts messages into addresses. That includes dead letters and expired or
 // evicted messages that are forwarded. It has no data of its own.
@@ -21,7 +24,7 @@ type admission struct {
 
 // arrival is a message on its way into an address.
 type arrival struct {
-	head     sections
+	head     msgcodec.Head
 	rawHead  []byte
 	size     uint32 // of the whole message, in bytes
 	priority uint8
@@ -44,11 +47,11 @@ type arrival struct {
 // read fills in the arrival of a message that a client or an operator has sent. It works in place because it is on the
 // path of every send, where copying the struct shows in profiles.
 func (in *arrival) read(payload []byte, now *civilTime) {
-	in.head, in.size, in.payload = splitHead(payload), uint32(len(payload)), payload
-	in.rawHead, in.priority, in.group = payload[:in.head.size], in.head.priority(), in.head.groupCode()
-	in.expires = in.head.expiryOf(now)
+	in.head, in.size, in.payload = msgcodec.SplitHead(payload), uint32(len(payload)), payload
+	in.rawHead, in.priority, in.group = payload[:in.head.Size], in.head.Priority(), groupCodeOf(&in.head)
+	in.expires = expiryOf(&in.head, now)
 	if !mutant.On(mutant.DelayIgnored) {
-		in.due = in.head.dueAt(now)
+		in.due = dueAt(&in.head, now)
 	}
 }
 

@@ -63,7 +63,7 @@ func (am *admission) overflows(d *demand, credited bool) *command.Refusal {
 	a := d.address
 	r := am.policies.rulesOf(a)
 	if r.maxBytes != 0 && uint64(d.largest) > r.maxBytes {
-		return refusal(condTooLarge, "a message of %d bytes; the %s %+.300q takes %d in all",
+		return refusal(command.CondTooLarge, "a message of %d bytes; the %s %+.300q takes %d in all",
 			d.largest, a.routing(), a.name, r.maxBytes)
 	}
 	if !am.policies.refuses(a, credited) {
@@ -72,9 +72,9 @@ func (am *admission) overflows(d *demand, credited bool) *command.Refusal {
 	const full = "the %s %+.300q is full: it has %d %s and takes %d; send again when some are consumed"
 	switch messages, bytes := am.addresses.taken(a); {
 	case r.maxMessages != 0 && d.messages > 0 && messages+uint64(d.messages) > r.maxMessages:
-		return refusal(condLimit, full, a.routing(), a.name, messages, "messages", r.maxMessages)
+		return refusal(command.CondLimit, full, a.routing(), a.name, messages, "messages", r.maxMessages)
 	case r.maxBytes != 0 && d.bytes > 0 && bytes+uint64(d.bytes) > r.maxBytes:
-		return refusal(condLimit, full, a.routing(), a.name, bytes, "bytes of messages", r.maxBytes)
+		return refusal(command.CondLimit, full, a.routing(), a.name, bytes, "bytes of messages", r.maxBytes)
 	}
 	return nil
 }

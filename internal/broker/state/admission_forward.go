@@ -1,6 +1,9 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+)
 
 // The default dead-letter queues that all temporary queues and all temporary topics share, so that none is left
 // behind for each temporary address that has gone.
@@ -79,7 +82,7 @@ func (am *admission) departure(s *subscription, mi uint32, reason, said string) 
 		rawHead: am.store.head(nil, mi), size: p.size & sizeMask, priority: priorityOf(p.seq), group: am.store.groupCode(mi),
 		history: am.store.story(s, mi, reason, said), payer: am.access.accounts.payerOf(mi),
 	}
-	in.head = splitHead(in.rawHead)
+	in.head = msgcodec.SplitHead(in.rawHead)
 	if p.fresh != 0 {
 		in.payload = am.store.dirty.created[p.fresh-1].payload
 	}

@@ -48,8 +48,9 @@ func (x *account) bytesOverQuota(more int64) *command.Refusal {
 	if x.quotas.StoredBytes == 0 || more <= 0 || have+uint64(more) <= x.quotas.StoredBytes {
 		return nil
 	}
-	return refusal(condLimit, "user %+q would exceed its quota stored-bytes=%d: it has %d bytes of messages stored "+
-		"and needs %d more; send again when some are consumed, or have the quota raised",
+	return refusal(command.CondLimit,
+		"user %+q would exceed its quota stored-bytes=%d: it has %d bytes of messages stored "+
+			"and needs %d more; send again when some are consumed, or have the quota raised",
 		x.name, x.quotas.StoredBytes, have, more)
 }
 

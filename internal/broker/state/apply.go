@@ -177,7 +177,7 @@ func (m *Machine) guardedCheck(c command.Command, p *plan) (v verdict) {
 	defer func() {
 		if r := recover(); r != nil {
 			v = p.refuse(&command.Refusal{
-				Condition:   condInternal,
+				Condition:   command.CondInternal,
 				Description: "the broker hit a bug while checking this request; nothing was changed; please report it",
 			})
 		}

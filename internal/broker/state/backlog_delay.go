@@ -1,6 +1,6 @@
 package state
 
-import "encoding/binary"
+import msgcodec "github.com/oncemq/oncemq/internal/message"
 
 // Annotations that delay a message (conformance.md row 53): the moment in ms since 1970 at which it may be handed out,
 // or for how many ms it may not.
@@ -10,20 +10,14 @@ const (
 )
 
 // dueAt is the moment when a message that comes now may be handed out, 0: at once.
-func (s *sections) dueAt(t *civilTime) int64 {
-	if s.annotations == nil {
-		return 0
-	}
-	_, at := sectionCode(s.annotations)
-	pairs, n, ok := mapPairs(s.annotations[at:])
-	if !ok {
+func dueAt(head *msgcodec.Head, t *civilTime) int64 {
+	if head.MessageAnnotations == nil {
 		return 0
 	}
 	due := int64(0)
-	for range n / 2 {
-		k := valueSize(pairs, 8)
-		v := valueSize(pairs[k:], 8)
-		switch ms := integer(pairs[k : k+v]); symbolText(pairs[:k]) {
+	entries := msgcodec.SectionValue(head.MessageAnnotations).Entries()
+	for key, value := entries.NextPair(); key != nil; key, value = entries.NextPair() {
+		switch ms := value.Integer(); string(key.Name()) {
 		case annotationDeliveryTime:
 			due = max(0, ms)
 		case annotationDeliveryDelay:
@@ -31,40 +25,11 @@ func (s *sections) dueAt(t *civilTime) int64 {
 				due = t.in(ms)
 			}
 		}
-		pairs = pairs[k+v:]
 	}
 	if t.reached(due) {
 		return 0
 	}
 	return due
-}
-
-// symbolText is an encoded symbol's or string's text, "" of anything else.
-func symbolText(v []byte) string {
-	switch {
-	case len(v) > 2 && (v[0] == 0xa3 || v[0] == 0xa1):
-		return string(v[2:])
-	case len(v) > 5 && (v[0] == 0xb3 || v[0] == 0xb1):
-		return string(v[5:])
-	}
-	return ""
-}
-
-// integer is an encoded whole number or timestamp, 0 of anything else and of what is too large.
-func integer(v []byte) int64 {
-	switch {
-	case len(v) == 2 && (v[0] == 0x52 || v[0] == 0x53 || v[0] == 0x50):
-		return int64(v[1])
-	case len(v) == 2 && (v[0] == 0x54 || v[0] == 0x55 || v[0] == 0x51):
-		return int64(int8(v[1]))
-	case len(v) == 5 && v[0] == 0x70:
-		return int64(binary.BigEndian.Uint32(v[1:]))
-	case len(v) == 5 && v[0] == 0x71:
-		return int64(int32(binary.BigEndian.Uint32(v[1:])))
-	case len(v) == 9 && (v[0] == 0x80 || v[0] == 0x81 || v[0] == 0x83):
-		return max(0, int64(binary.BigEndian.Uint64(v[1:])))
-	}
-	return 0
 }
 
 // delay keeps a message that was just stored from all subscriptions until at. Each gets a delivery of it that nobody

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -55,15 +56,16 @@ type shelf struct {
 	most    int // from where on the old entries are thrown out
 }
 
-// groupCode names a message's group by 31 bits of a hash, and says in the lowest one whether the message ends it; 0: it
+// groupCodeOf names a message's group by 31 bits of a hash, and says in the lowest one whether the message
+// ends it; 0: it
 // has none. Groups whose hashes meet go to the same consumer.
-func (s *sections) groupCode() uint32 {
-	id, _ := textOf(listField(s.properties, 10))
+func groupCodeOf(head *msgcodec.Head) uint32 {
+	id := head.GroupID()
 	if len(id) == 0 || mutant.On(mutant.GroupIgnored) {
 		return 0
 	}
 	code := max(uint32(xxhash.Sum64(id))&^1, 2)
-	if unsigned32(listField(s.properties, 11)) == 1<<32-1 { // -1, as ActiveMQ has it
+	if head.GroupSequence() == 1<<32-1 { // -1, as ActiveMQ has it
 		code |= 1
 	}
 	return code

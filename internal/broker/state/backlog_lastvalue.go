@@ -1,9 +1,8 @@
 package state
 
 import (
-	"encoding/binary"
-
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // Where a policy names an application property (command.LastValueKey), a queue keeps of the waiting messages with one
@@ -25,34 +24,6 @@ type valueAt struct {
 	sum     valueSum
 }
 
-// appendCanonical appends an encoded value in a form that does not depend on its width: a constructor of its kind,
-// and its content.
-func appendCanonical(dst, v []byte) []byte {
-	var n uint64
-	switch v[0] {
-	case 0xa1, 0xa3, 0xb1, 0xb3: // string, symbol
-		text, _ := textOf(v)
-		return append(append(dst, 0xa1), text...)
-	case 0xa0, 0xb0: // binary
-		text, _ := textOf(v)
-		return append(append(dst, 0xa0), text...)
-	case 0x56: // boolean, as true (0x41) or false (0x42)
-		return append(dst, 0x42-min(v[1], 1))
-	case 0x51, 0x54, 0x55, 0x61, 0x71, 0x81: // signed integers
-		if v[1] >= 0x80 {
-			n = 1<<64 - 1
-		}
-	case 0x43, 0x44, 0x50, 0x52, 0x53, 0x60, 0x70, 0x80: // unsigned integers
-	default:
-		return append(dst, v...)
-	}
-	dst = append(dst, 0x80|byte(n&1)) // ulong, or long if it is negative
-	for _, b := range v[1:] {
-		n = n<<8 | uint64(b)
-	}
-	return binary.BigEndian.AppendUint64(dst, n)
-}
-
 // valueHolder returns the message of a that has a value, or 0 if there is none or it was purged.
 func (bl *backlog) valueHolder(a *address, sum valueSum) uint32 {
 	mi := bl.store.newest[valueKey{a.slot, sum}]
@@ -63,7 +34,7 @@ func (bl *backlog) valueHolder(a *address, sum valueSum) uint32 {
 }
 
 // admitValue applies the last-value rule to a message that a has just admitted.
-func (bl *backlog) admitValue(a *address, mi uint32, head *sections) {
+func (bl *backlog) admitValue(a *address, mi uint32, head *msgcodec.Head) {
 	if sum, ok := bl.policies.valueOf(a, head); ok {
 		bl.contestValue(a, mi, sum, true)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
@@ -153,11 +154,14 @@ func (m *Machine) show(l *look, seq uint64, mi uint32) {
 // them there, and operators retry it like any other.
 func (m *Machine) withImportedDeaths(overlay []byte, mi uint32) []byte {
 	m.entry.headBuf = m.store.head(m.entry.headBuf[:0], mi)
-	deaths := annotation(splitHead(m.entry.headBuf).annotations, annotationDeath)
-	if deaths == nil || overlayValue(overlay, annotationDeath) != nil {
+	head := msgcodec.SplitHead(m.entry.headBuf)
+	deaths := msgcodec.SectionValue(head.MessageAnnotations).Lookup(annotationDeath)
+	if deaths == nil || msgcodec.Encoded(overlay).Lookup(annotationDeath) != nil {
 		return overlay
 	}
-	return mergeOverlay(overlay, wrapMap(append(appendSymbol(nil, annotationDeath), deaths...), 2))
+	var history msgcodec.MapBuilder
+	history.Encoded(annotationDeath, deaths)
+	return msgcodec.MergeOverlay(overlay, history.Bytes())
 }
 
 // laneFrom is the index of the lane in which a browser goes on that has come to a position, whoever made that up; 0 for

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // chaos makes commands that are valid in form and arbitrary in meaning, from bytes: a
@@ -302,7 +303,7 @@ func (c *chaos) command(p *peer) command.Command {
 		}
 		if x := c.m.clients.conns[p.id]; x != nil && len(x.attached) > 0 && c.chance(60) {
 			s.Link, s.Number = sortedKeys(x.attached)[0], 0
-			if splitHead(s.Message).properties == nil {
+			if msgcodec.SplitHead(s.Message).Properties == nil {
 				s.Message = identified(fmt.Sprint("id", c.n(20)), s.Message)
 			}
 		} else if x != nil && len(x.senders) > 0 && c.chance(60) {

@@ -61,25 +61,6 @@ type conn struct {
 	temporary []*address
 }
 
-// Conditions of refusals (AMQP 1.0 section 2.8.15 and part 4).
-const (
-	condInternal       = "amqp:internal-error"
-	condNotImplemented = "amqp:not-implemented"
-	condNotFound       = "amqp:not-found"
-	condUnauthorized   = "amqp:unauthorized-access"
-	condNotAllowed     = "amqp:not-allowed"
-	condPrecondition   = "amqp:precondition-failed"
-	condInvalid        = "amqp:invalid-field"
-	condIllegal        = "amqp:illegal-state"
-	condLimit          = "amqp:resource-limit-exceeded"
-	condDeleted        = "amqp:resource-deleted"
-	condLocked         = "amqp:resource-locked"
-	condForced         = "amqp:connection:forced"
-	condDetached       = "amqp:link:detach-forced"
-	condStolen         = "amqp:link:stolen"
-	condTooLarge       = "amqp:link:message-size-exceeded"
-)
-
 func refusal(condition, format string, args ...any) *command.Refusal {
 	return &command.Refusal{Condition: condition, Description: fmt.Sprintf(format, args...)}
 }
@@ -180,7 +161,8 @@ func (ct *clientTable) tooManyConns(c *command.ConnOpen) *command.Refusal {
 		slices.ContainsFunc(cl.conns, func(old *conn) bool { return old.nonce == c.Nonce }) {
 		return nil
 	}
-	return refusal(condLimit, "user %q has reached its limit of %d connections: close one, or have the limit raised",
+	return refusal(command.CondLimit,
+		"user %q has reached its limit of %d connections: close one, or have the limit raised",
 		c.Principal, a.Limits.Connections)
 }
 

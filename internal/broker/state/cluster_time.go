@@ -79,10 +79,10 @@ func (m *Machine) Stamp() command.EntryHeader {
 func (cl *clusterState) checkSetTime(c *command.SetTime, p *plan) verdict {
 	switch {
 	case c.Civil <= 0 || c.Civil >= command.MaxCivil:
-		return p.refuse(refusal(condNotAllowed,
+		return p.refuse(refusal(command.CondNotAllowed,
 			"the cluster's time can't be %d ms since 1970: it must be after 1970 and before the year 9999", c.Civil))
 	case len(c.By) > command.MaxBy:
-		return p.refuse(refusal(condNotAllowed, "the name has %d bytes; the limit is %d", len(c.By), command.MaxBy))
+		return p.refuse(refusal(command.CondNotAllowed, "the name has %d bytes; the limit is %d", len(c.By), command.MaxBy))
 	}
 	return act
 }

@@ -169,10 +169,12 @@ func TestOutcomeDecides(t *testing.T) {
 	// 2.4: another user can't; the node itself can (manage).
 	bob := b.connectAs(2, &command.ConnOpen{Principal: "bob", ContainerID: "x"})
 	for _, n := range []uint64{4, 5} {
-		if e := bob.outcome(command.NewTxID(id, n), true); e.Refusal == nil || e.Refusal.Condition != condUnauthorized {
+		if e := bob.outcome(command.NewTxID(id, n), true); e.Refusal == nil ||
+			e.Refusal.Condition != command.CondUnauthorized {
 			t.Fatalf("%+v", e)
 		}
-		if e := bob.commit(command.Commit{Tx: command.NewTxID(id, n)}); e.Refusal == nil || e.Refusal.Condition != condUnauthorized {
+		if e := bob.commit(command.Commit{Tx: command.NewTxID(id, n)}); e.Refusal == nil ||
+			e.Refusal.Condition != command.CondUnauthorized {
 			t.Fatalf("%+v", e)
 		}
 	}
@@ -254,7 +256,8 @@ func TestUnacknowledgedOutcomesAreBounded(t *testing.T) {
 	for n := uint64(1); n <= maxOutcomes; n++ {
 		wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(id, n)}), command.TxCommitted, "")
 	}
-	if e := p.commit(command.Commit{Tx: command.NewTxID(id, 5000)}); e.Refusal == nil || e.Refusal.Condition != condLimit {
+	if e := p.commit(command.Commit{Tx: command.NewTxID(id, 5000)}); e.Refusal == nil ||
+		e.Refusal.Condition != command.CondLimit {
 		t.Fatalf("%+v", e)
 	}
 	if e := p.outcome(command.NewTxID(id, 5000), true); e.Refusal == nil {

@@ -21,12 +21,12 @@ var forbidden = map[string]bool{
 }
 
 // [4.3]: no map range but into a sorted slice, no unstable sort without a total key, no
-// unicode tables, no clock, no randomness, no float but in selector, where the result of
+// unicode tables, no clock, no randomness, no float but in message and selector, where the result of
 // every operation on floats goes through float64(). Sorting is slices.SortFunc by unique
 // keys, or slices.Sort.
 func TestDeterministicSyntax(t *testing.T) {
 	findStandardLibrary(t)
-	for _, dir := range []string{".", "../command", "../../message/selector"} {
+	for _, dir := range []string{".", "../command", "../../message", "../../message/selector"} {
 		fset := token.NewFileSet()
 		names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(names) == 0 {
@@ -52,7 +52,7 @@ func TestDeterministicSyntax(t *testing.T) {
 		conf := types.Config{Importer: importer.ForCompiler(fset, "source", nil), Error: func(error) {}}
 		conf.Check(dir, fset, files, info) //nolint:errcheck // what other modules' types are doesn't matter here
 		for _, f := range files {
-			inspect(t, fset, f, info, dir == "../../message/selector")
+			inspect(t, fset, f, info, strings.HasPrefix(dir, "../../message"))
 		}
 	}
 }

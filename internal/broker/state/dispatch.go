@@ -402,15 +402,15 @@ func (m *Machine) checkOperation(c command.Command, p *plan) verdict {
 		p.refusal = m.access.checkAccessPut(c)
 	case *command.ConnClose:
 		if m.clients.conns[c.Target] == nil {
-			p.refusal = refusal(condNotFound, "there is no such connection; it may have closed")
+			p.refusal = refusal(command.CondNotFound, "there is no such connection; it may have closed")
 		}
 	case *command.SubscriptionChange:
 		if s := m.addresses.subscriptionByID[c.ID]; s == nil || s.over() || s.address.name != c.Topic {
-			p.refusal = refusal(condNotFound, "topic %+.300q has no such subscription", c.Topic)
+			p.refusal = refusal(command.CondNotFound, "topic %+.300q has no such subscription", c.Topic)
 		} else if c.Action > command.SubscriptionResume {
-			p.refusal = refusal(condInvalid, "there is no action %d for a subscription", c.Action)
+			p.refusal = refusal(command.CondInvalid, "there is no action %d for a subscription", c.Action)
 		} else if c.Action == command.SubscriptionDelete && s.attached() > 0 {
-			p.refusal = refusal(condLocked, "subscription %q is in use: close its consumers first", s.fullName())
+			p.refusal = refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
 		}
 	case *command.SubscriptionCreate:
 		p.refusal = m.addresses.checkSubscriptionCreate(c, p)
@@ -437,7 +437,7 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 		m.operator.changeAccessPut(c)
 		return
 	case *command.ConnClose:
-		m.sessions.oust(m.clients.conns[c.Target], refusal(condForced, "an operator has closed the connection"))
+		m.sessions.oust(m.clients.conns[c.Target], refusal(command.CondForced, "an operator has closed the connection"))
 	case *command.SubscriptionChange:
 		e.Number = m.operator.changeSubscription(m.addresses.subscriptionByID[c.ID], c.Action)
 	case *command.SubscriptionCreate:

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // results are what became of a resumable link's deliveries, kept until the receiver
@@ -94,7 +95,7 @@ func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
 	if d.Failed {
 		g = giveFailed
 	}
-	if len(d.Annotations) > 0 && len(d.Annotations) <= maxOverlay {
+	if len(d.Annotations) > 0 && len(d.Annotations) <= msgcodec.MaxOverlay {
 		dp.store.annotate(l.sub, di, d.Annotations)
 	}
 	if d.UndeliverableHere && !dp.backlog.exclude(l, di) { // nine living links have said so

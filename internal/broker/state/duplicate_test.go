@@ -88,11 +88,11 @@ func TestDuplicateIsRefused(t *testing.T) {
 		t.Fatalf("said again under its number: %s", got)
 	}
 	for range 2 { // the second time it is the refusal that is said again
-		if got := p.sendNumber(2, inc, string(once("1"))); got != condPrecondition {
+		if got := p.sendNumber(2, inc, string(once("1"))); got != command.CondPrecondition {
 			t.Fatal(got)
 		}
 	}
-	if no := p.refused("q", string(once("1"))); no.Condition != condPrecondition {
+	if no := p.refused("q", string(once("1"))); no.Condition != command.CondPrecondition {
 		t.Fatalf("%+v", *no)
 	}
 	b.wantDuplicates(2)
@@ -138,7 +138,7 @@ func TestDuplicateNeedsNoRoom(t *testing.T) {
 	for range 2 {
 		p.sendOnce("q", "1")
 		wantOutcome(t, p.commit(again), command.TxCommitted, "")
-		if no := p.refused("q", string(once("2"))); no.Condition != condLimit {
+		if no := p.refused("q", string(once("2"))); no.Condition != command.CondLimit {
 			t.Fatalf("%+v", *no)
 		}
 		b.disks(command.RoomFull, command.RoomFull)
@@ -334,7 +334,7 @@ func TestDuplicatesAreCleared(t *testing.T) {
 	b.wantDepth("q", 40, 0)
 	b.wantDuplicates(0)
 	b.do(1, &command.DuplicatesClear{Request: 1, Address: "nowhere"})
-	if e := b.one(command.EffectQueue); e.Refusal == nil || e.Refusal.Condition != condNotFound {
+	if e := b.one(command.EffectQueue); e.Refusal == nil || e.Refusal.Condition != command.CondNotFound {
 		t.Fatalf("%+v", e)
 	}
 }

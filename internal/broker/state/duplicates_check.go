@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -32,8 +33,8 @@ type checkedID struct {
 // checkID looks for a message's duplicate id among those that its address remembers; a is nil where the message would
 // make it, by that name.
 func (dt *duplicateTable) checkID(a *address, name string, message []byte) (id checkedID) {
-	head := splitHead(message)
-	value := duplicateValue(head.application)
+	head := msgcodec.SplitHead(message)
+	value := duplicateValue(head.ApplicationProperties)
 	if value == nil {
 		return id
 	}
@@ -46,7 +47,7 @@ func (dt *duplicateTable) checkID(a *address, name string, message []byte) (id c
 	if r.duplicates == 0 {
 		return id
 	}
-	text, isText := textOf(value)
+	text, isText := value.Text()
 	if !isText {
 		text = value
 	}
@@ -54,10 +55,11 @@ func (dt *duplicateTable) checkID(a *address, name string, message []byte) (id c
 	id.known = dt.remembers(id.sum, &r) && !mutant.On(mutant.DuplicateStored)
 	if !isText && !id.known && dt.cluster.since(command.Level3) {
 		// A number is one ID in every width. The check above finds those that were remembered before level 3.
-		id.sum = sumDuplicate(name, false, appendCanonical(nil, value))
+		id.sum = sumDuplicate(name, false, value.AppendCanonical(nil))
 		id.known = dt.remembers(id.sum, &r) && !mutant.On(mutant.DuplicateStored)
 	}
-	id.restored = dt.cluster.uniformAdmission() && annotation(head.delivery, command.RestoreAnnotation) != nil
+	id.restored = dt.cluster.uniformAdmission() &&
+		msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(command.RestoreAnnotation) != nil
 	return id.excused()
 }
 
@@ -99,55 +101,29 @@ var (
 )
 
 // duplicateValue is the encoded duplicate id among a message's application properties, nil where there is none.
-func duplicateValue(application []byte) (value []byte) {
+func duplicateValue(application []byte) (value msgcodec.Encoded) {
 	if !bytes.Contains(application, propDuplicateEnd) {
 		return nil
 	}
-	_, at := sectionCode(application)
-	pairs := application[at:]
-	switch {
-	case len(pairs) >= 3 && pairs[0] == 0xc1:
-		pairs = pairs[3:]
-	case len(pairs) >= 9 && pairs[0] == 0xd1:
-		pairs = pairs[9:]
-	default:
-		return nil
-	}
-	for len(pairs) > 0 {
-		k := valueSize(pairs, 8)
-		v := valueSize(pairs[k:], 8)
-		if k == 0 || v == 0 {
-			break
-		}
-		name, _ := textOf(pairs[:k])
-		if found := notEmpty(pairs[k : k+v]); found != nil && bytes.Equal(name, propDuplicate) {
+	entries := msgcodec.SectionValue(application).UncheckedEntries()
+	for k, v := entries.NextPair(); k != nil; k, v = entries.NextPair() {
+		name, _ := k.Text()
+		if found := notEmpty(v); found != nil && bytes.Equal(name, propDuplicate) {
 			return found
 		} else if bytes.Equal(name, propDuplicateHornet) {
 			value = found
 		}
-		pairs = pairs[k+v:]
 	}
 	return value
 }
 
 // notEmpty is an encoded value, nil for null and an empty text: who leaves the property empty doesn't mean that all
 // such messages are one.
-func notEmpty(value []byte) []byte {
-	if text, ok := textOf(value); value[0] == 0x40 || ok && len(text) == 0 {
+func notEmpty(value msgcodec.Encoded) msgcodec.Encoded {
+	if text, ok := value.Text(); value.IsNull() || ok && len(text) == 0 {
 		return nil
 	}
 	return value
-}
-
-// textOf is what stands in an encoded string, symbol or binary.
-func textOf(v []byte) (text []byte, ok bool) {
-	switch {
-	case len(v) >= 2 && (v[0] == 0xa1 || v[0] == 0xa3 || v[0] == 0xa0):
-		return v[2:], true
-	case len(v) >= 5 && (v[0] == 0xb1 || v[0] == 0xb3 || v[0] == 0xb0):
-		return v[5:], true
-	}
-	return nil, false
 }
 
 // sumDuplicate stands for an id at an address: for a text, however it was encoded, or for another value as it was.
@@ -160,7 +136,7 @@ func sumDuplicate(address string, isText bool, id []byte) idSum {
 
 func (dt *duplicateTable) checkDuplicatesClear(c *command.DuplicatesClear, p *plan) verdict {
 	if dt.addresses.byName[c.Address] == nil && dt.of[c.Address] == nil {
-		return p.refuse(refusal(condNotFound,
+		return p.refuse(refusal(command.CondNotFound,
 			"there is no address %+.300q, and no duplicate ids are stored under that name", c.Address))
 	}
 	return act

@@ -29,14 +29,14 @@ func (ep *endpoints) openable(
 ) *command.Refusal {
 	switch {
 	case ep.entry.place > lastPlace:
-		return refusal(condLimit, "too many commands in one entry; attach again")
+		return refusal(command.CondLimit, "too many commands in one entry; attach again")
 	case p.conn.links[number] != nil || p.conn.senders[number] != nil || p.conn.attached[number] != nil || number == 0:
-		return refusal(condIllegal, "link number %d is in use on this connection", number)
+		return refusal(command.CondIllegalState, "link number %d is in use on this connection", number)
 	case len(name) > 4096:
-		return refusal(condInvalid, "a link name of %d bytes is too long", len(name))
+		return refusal(command.CondInvalid, "a link name of %d bytes is too long", len(name))
 	}
 	if !id.IsZero() && (p.session == nil || p.session.conn != p.conn) {
-		return refusal(condNotAllowed, "session %s isn't open on this connection", id)
+		return refusal(command.CondNotAllowed, "session %s isn't open on this connection", id)
 	}
 	if address == "" && !create {
 		return nil

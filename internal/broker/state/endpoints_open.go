@@ -10,14 +10,14 @@ import (
 func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) verdict {
 	dynamic := c.Dynamic != command.DynamicNone
 	if c.Address == "" && c.Subscription.Name == "" && !dynamic {
-		return p.refuse(refusal(condInvalid, "a consumer needs an address"))
+		return p.refuse(refusal(command.CondInvalid, "a consumer needs an address"))
 	}
 	if dynamic {
 		if no := ep.addresses.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); no != nil {
 			return p.refuse(no)
 		}
 		if c.Subscription.Named() {
-			return p.refuse(refusal(condNotImplemented, "a dynamic node whose first subscription is durable or "+
+			return p.refuse(refusal(command.CondNotImplemented, "a dynamic node whose first subscription is durable or "+
 				"shared isn't supported: create it, then subscribe"))
 		}
 	}
@@ -33,10 +33,10 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) verdict {
 	}
 	var err error
 	if p.filter, err = newFilter(c.Filter); err != nil {
-		return p.refuse(refusal(condInvalid, "the selector can't be read: %v", err))
+		return p.refuse(refusal(command.CondInvalid, "the selector can't be read: %v", err))
 	}
 	if p.filter.typed() && !ep.cluster.since(command.Level3) {
-		return p.refuse(refusal(condInvalid, "the selector's form needs feature level 3"))
+		return p.refuse(refusal(command.CondInvalid, "the selector's form needs feature level 3"))
 	}
 	var no *command.Refusal
 	switch {

@@ -20,10 +20,10 @@ func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) verdict {
 		return p.refuse(no)
 	}
 	if c.Numbered && p.session == nil {
-		return p.refuse(refusal(condNotAllowed, "a numbered link needs a resumable session"))
+		return p.refuse(refusal(command.CondNotAllowed, "a numbered link needs a resumable session"))
 	}
 	if c.Numbered && p.session.streams[c.Name] == nil && len(p.session.streams) >= maxStreams {
-		return p.refuse(refusal(condLimit, "session %s has %d numbered links; close some", p.session.id, maxStreams))
+		return p.refuse(refusal(command.CondLimit, "session %s has %d numbered links; close some", p.session.id, maxStreams))
 	}
 	if p.address == nil && c.Address != "" {
 		if no := ep.addresses.addressOverQuota(p.conn.account, c.Address, c.Routing); no != nil {

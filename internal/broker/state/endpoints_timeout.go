@@ -17,7 +17,7 @@ func (ep *endpoints) endHung(limit int) {
 		if ms := ep.policies.settleTimeout(l); ms != 0 {
 			e := ep.entry.tell(l.conn, command.EffectLinkEnded)
 			e.Link = l.number
-			e.Refusal = refusal(condDetached, "a delivery from %+.300q wasn't settled within its settle-timeout of "+
+			e.Refusal = refusal(command.CondDetached, "a delivery from %+.300q wasn't settled within its settle-timeout of "+
 				"%d ms; the link's messages return to the queue: attach again", l.sub.address.name, ms)
 			if ep.jobs.endMaker(l.conn, l.number); !l.gone {
 				ep.endLink(l, ruleConnLost)

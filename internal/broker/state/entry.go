@@ -61,12 +61,12 @@ func (en *entry) answer(c *conn, kind command.EffectKind, request uint64, e *com
 func (en *entry) stolen(c *conn, number uint32) {
 	e := en.tell(c, command.EffectLinkEnded)
 	e.Link = number
-	e.Refusal = refusal(condStolen, "the same session has attached a link of the same name")
+	e.Refusal = refusal(command.CondStolen, "the same session has attached a link of the same name")
 }
 
 // tellDeleted tells a link that its queue is gone.
 func (en *entry) tellDeleted(c *conn, number uint32, a *address) {
 	e := en.tell(c, command.EffectLinkEnded)
 	e.Link = number
-	e.Refusal = refusal(condDeleted, "the %s %q was deleted", a.routing(), a.name)
+	e.Refusal = refusal(command.CondDeleted, "the %s %q was deleted", a.routing(), a.name)
 }

@@ -4,13 +4,14 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // withProperty is a message with one application property.
 func withProperty(key string, value any) string {
-	return string(amqp.AppendAMQPValue(amqp.AppendApplicationProperties(nil, amqp.Map{{Key: key, Value: value}}), "x"))
+	return string(msgcodec.AppendAMQPValue(msgcodec.AppendApplicationProperties(nil,
+		msgcodec.Map{{Key: key, Value: value}}), "x"))
 }
 
 func TestDurableSubscriptionKeepsItsMessagesWhenItsSelectorBecomesTyped(t *testing.T) {
@@ -26,7 +27,7 @@ func TestDurableSubscriptionKeepsItsMessagesWhenItsSelectorBecomesTyped(t *testi
 			Subscription: command.Subscription{Name: "s", Durable: true},
 		}
 	}
-	p.wantRefused(open(1, s.AppendTo(nil)), command.EffectLinkOpened, condInvalid)
+	p.wantRefused(open(1, s.AppendTo(nil)), command.EffectLinkOpened, command.CondInvalid)
 	p.attach(open(2, s.AppendUntyped(nil)), 10)
 	if p.send("t", withProperty("region", int32(5))); len(b.refs()) != 1 {
 		t.Fatal("level 2 must still select a number")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // post sends messages "group/text" in one entry; -text ends the group.
@@ -24,8 +25,8 @@ func (p *peer) post(queue string, messages ...string) {
 func (b *bundle) handed() (all []string) {
 	for _, e := range b.kind(command.EffectDeliver) {
 		m := b.body(e)
-		head := splitHead([]byte(m))
-		all = append(all, fmt.Sprintf("%d:%s", e.Link, m[head.size:]))
+		head := msgcodec.SplitHead([]byte(m))
+		all = append(all, fmt.Sprintf("%d:%s", e.Link, m[head.Size:]))
 	}
 	return all
 }

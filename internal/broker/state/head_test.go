@@ -67,53 +67,6 @@ func parsed(t testing.TB, text string) []byte {
 	return s.AppendTo(nil)
 }
 
-// A head goes up to the body, and what isn't a head's section in its place is the body's.
-func TestSplitHead(t *testing.T) {
-	header := section(sectionHeader, 0xc0, 3, 1, 0x50, 7)
-	annotations := section(sectionAnnotations, wrapMap(nil, 0)...)
-	properties := section(sectionProperties, 0x45)
-	long := append([]byte{0, 0x80, 0, 0, 0, 0, 0, 0, 0, sectionApplication}, wrapMap(append(text8("k"), 0x41), 2)...)
-	body := section(0x77, 0x40)
-	for name, c := range map[string]struct {
-		pieces [][]byte
-		size   int
-	}{
-		"nothing":                {nil, 0},
-		"a body alone":           {[][]byte{body}, 0},
-		"all sections":           {[][]byte{header, section(sectionDelivery, wrapMap(nil, 0)...), annotations, properties, long, body}, -1},
-		"no body":                {[][]byte{header, properties}, len(header) + len(properties)},
-		"out of order":           {[][]byte{properties, header, body}, len(properties)},
-		"twice":                  {[][]byte{properties, properties}, len(properties)},
-		"cut in a section":       {[][]byte{header, properties[:3]}, len(header)},
-		"longer than the rest":   {[][]byte{section(sectionProperties, 0xd0, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0)}, 0},
-		"no section at all":      {[][]byte{[]byte("plain text")}, 0},
-		"descriptor of symbols":  {[][]byte{{0, 0xa3, 1, 'x', 0x45}}, 0},
-		"descriptor out of code": {[][]byte{{0, 0x80, 1, 0, 0, 0, 0, 0, 0, 0x70, 0x45}}, 0},
-	} {
-		m := bytes.Join(c.pieces, nil)
-		if c.size < 0 {
-			c.size = len(m) - len(body)
-		}
-		if s := splitHead(m); s.size != c.size {
-			t.Errorf("%s: a head of %d bytes, want %d", name, s.size, c.size)
-		}
-	}
-	s := splitHead(bytes.Join([][]byte{header, annotations, properties, long, body}, nil))
-	if !bytes.Equal(s.header, header) || !bytes.Equal(s.annotations, annotations) || !bytes.Equal(s.properties, properties) || !bytes.Equal(s.application, long) {
-		t.Errorf("%+v", s)
-	}
-}
-
-// FuzzSplitHead: no bytes make it panic, and a head is never longer than its message.
-func FuzzSplitHead(f *testing.F) {
-	f.Add(coloured("b", 1))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if s := splitHead(b); s.size < 0 || s.size > len(b) {
-			t.Fatal(s.size)
-		}
-	})
-}
-
 // Heads of all lengths are kept in memory as they are, and nothing is left of them.
 func TestHeadInMemory(t *testing.T) {
 	m := New(testGroup)

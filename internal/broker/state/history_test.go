@@ -52,7 +52,7 @@ func TestNewHistory(t *testing.T) {
 		wantOutcome(t, p.commit(command.Commit{Tx: tx, Sends: []command.TxSend{send("q", "twice")}}), command.TxExpired, "")
 	}
 	p.do(2, &command.SessionOpen{Conn: p.id, Session: id})
-	if e := b.one(command.EffectSessionOpened); e.Refusal == nil || e.Refusal.Condition != condNotFound {
+	if e := b.one(command.EffectSessionOpened); e.Refusal == nil || e.Refusal.Condition != command.CondNotFound {
 		t.Fatalf("a session of the old history was resumed: %+v", e)
 	}
 	next := p.session(command.SessionOpen{Nonce: [16]byte{1, 1}}) // the nonces of the old one

@@ -28,8 +28,9 @@ func TestTokenPutRepeated(t *testing.T) {
 		if e := b.member(put); e.Refusal != nil || !e.Existed {
 			t.Fatalf("%s: %+v", when, e)
 		}
-		b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.civil + 5000}, condPrecondition, "already")
-		b.refused(thief, condUnauthorized, "was used")
+		b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.civil + 5000}, command.CondPrecondition,
+			"already")
+		b.refused(thief, command.CondUnauthorized, "was used")
 		if len(b.m.Tokens()) != 0 {
 			t.Fatalf("%s: it is shown: %+v", when, b.m.Tokens())
 		}
@@ -40,7 +41,7 @@ func TestTokenPutRepeated(t *testing.T) {
 		t.Fatal("node 4 is still there")
 	}
 	spent("its member is gone")
-	b.refused(joining(1), condUnauthorized, "was used")
+	b.refused(joining(1), command.CondUnauthorized, "was used")
 }
 
 // A member's token stays used for as long as the member is there, also behind the token's end.
@@ -52,7 +53,8 @@ func TestTokenOfAMember(t *testing.T) {
 	if len(b.m.members.tokens) != 1 {
 		t.Fatalf("%d tokens; one has expired", len(b.m.members.tokens))
 	}
-	b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.civil + 1000}, condPrecondition, "already")
+	b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.civil + 1000}, command.CondPrecondition,
+		"already")
 }
 
 // SetTime ends the tokens of before for good; used ones don't count among those that can be made.
@@ -65,7 +67,7 @@ func TestTokensBehindSetTime(t *testing.T) {
 	if e := b.member(put); e.Refusal != nil || len(b.m.Tokens()) != 0 {
 		t.Fatalf("%+v %+v", e, b.m.Tokens())
 	}
-	b.refused(joining(1), condUnauthorized, "was used")
+	b.refused(joining(1), command.CondUnauthorized, "was used")
 	for n := range maxTokens {
 		c := &command.TokenPut{Request: 7, Hash: [32]byte{9, byte(n)}, Expires: b.civil + 1000}
 		if e := b.member(c); e.Refusal != nil {
@@ -134,7 +136,7 @@ func TestTokenModel(t *testing.T) {
 				x := model[n]
 				want := x != nil && !x.used && x.expires > b.civil
 				e := b.member(c)
-				if e.Refusal != nil && e.Refusal.Condition == condLimit {
+				if e.Refusal != nil && e.Refusal.Condition == command.CondLimit {
 					continue
 				}
 				if got := e.Refusal == nil && !e.Existed; got != want {

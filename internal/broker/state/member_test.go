@@ -108,7 +108,7 @@ func TestJoin(t *testing.T) {
 	}
 	thief := joining(1)
 	thief.Key = [32]byte{9}
-	b.refused(thief, condUnauthorized, "unknown or was used")
+	b.refused(thief, command.CondUnauthorized, "unknown or was used")
 	// Raft hasn't heard of it: it goes at once, and its id with it.
 	if e := b.member(&command.MemberRemove{Request: 7, Nodes: ids(4)}); e.Refusal != nil || !b.m.Removed(4) {
 		t.Fatalf("%+v", e)
@@ -116,11 +116,11 @@ func TestJoin(t *testing.T) {
 	if e := b.member(&command.MemberRemove{Request: 7, Nodes: ids(4)}); e.Refusal != nil {
 		t.Fatalf("again: %+v", e)
 	}
-	b.refused(joining(1), condUnauthorized, "unknown or was used")
+	b.refused(joining(1), command.CondUnauthorized, "unknown or was used")
 	if id := b.join(2, 0); id != 5 {
 		t.Fatalf("id %d", id)
 	}
-	b.refused(&command.MemberRemove{Request: 7, Nodes: ids(6)}, condNotFound, "node 6")
+	b.refused(&command.MemberRemove{Request: 7, Nodes: ids(6)}, command.CondNotFound, "node 6")
 }
 
 func TestTokens(t *testing.T) {
@@ -129,14 +129,15 @@ func TestTokens(t *testing.T) {
 		return &command.TokenPut{Request: 7, Hash: [32]byte{n}, Expires: b.civil + ms}
 	}
 	b.member(put(1, 1000))
-	b.refused(put(1, 1001), condPrecondition, "already")
-	b.refused(put(2, 0), condNotAllowed, "expired")
-	b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{2}, Expires: b.civil + 1, Replace: 9}, condNotFound, "node 9")
+	b.refused(put(1, 1001), command.CondPrecondition, "already")
+	b.refused(put(2, 0), command.CondNotAllowed, "expired")
+	b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{2}, Expires: b.civil + 1, Replace: 9}, command.CondNotFound,
+		"node 9")
 	if all := b.m.Tokens(); len(all) != 1 || all[0].Hash != [32]byte{1} || all[0].Expires != b.civil+1000 {
 		t.Fatalf("%+v", all)
 	}
 	b.tick(1000)
-	b.refused(joining(1), condUnauthorized, "expired")
+	b.refused(joining(1), command.CondUnauthorized, "expired")
 	if len(b.m.Tokens()) != 0 {
 		t.Fatal("an expired token is shown")
 	}
@@ -149,7 +150,7 @@ func TestTokens(t *testing.T) {
 		c.Hash[1] = byte(1 + n)
 		b.member(c)
 	}
-	b.refused(put(4, 1000), condLimit, "limit")
+	b.refused(put(4, 1000), command.CondLimit, "limit")
 }
 
 // What a node that joins says of itself is checked.
@@ -160,12 +161,14 @@ func TestJoinRefused(t *testing.T) {
 		change          func(*command.MemberAdd)
 		condition, text string
 	}{
-		{func(c *command.MemberAdd) { c.Key = [32]byte{} }, condNotAllowed, "key"},
-		{func(c *command.MemberAdd) { c.Name = "a/b" }, condNotAllowed, "can't be the name"},
-		{func(c *command.MemberAdd) { c.Name = strings.Repeat("n", command.MaxMemberName+1) }, condNotAllowed, "can't be the name"},
-		{func(c *command.MemberAdd) { c.Name = "node-2" }, condPrecondition, "another member"},
-		{func(c *command.MemberAdd) { c.Addresses.Peer = "" }, condNotAllowed, "address"},
-		{func(c *command.MemberAdd) { c.Addresses.Admin = strings.Repeat("n", 256) }, condNotAllowed, "address"},
+		{func(c *command.MemberAdd) { c.Key = [32]byte{} }, command.CondNotAllowed, "key"},
+		{func(c *command.MemberAdd) { c.Name = "a/b" }, command.CondNotAllowed, "can't be the name"},
+		{func(c *command.MemberAdd) {
+			c.Name = strings.Repeat("n", command.MaxMemberName+1)
+		}, command.CondNotAllowed, "can't be the name"},
+		{func(c *command.MemberAdd) { c.Name = "node-2" }, command.CondPrecondition, "another member"},
+		{func(c *command.MemberAdd) { c.Addresses.Peer = "" }, command.CondNotAllowed, "address"},
+		{func(c *command.MemberAdd) { c.Addresses.Admin = strings.Repeat("n", 256) }, command.CondNotAllowed, "address"},
 	} {
 		c := joining(1)
 		test.change(c)
@@ -174,7 +177,7 @@ func TestJoinRefused(t *testing.T) {
 	for n := byte(2); n < 2+maxStaying-3; n++ {
 		b.join(n, 0)
 	}
-	b.refused(joining(1), condLimit, "limit")
+	b.refused(joining(1), command.CondLimit, "limit")
 }
 
 // A replacement has the name of the one it replaces, which leaves from then on and is a member until raft is without it.
@@ -241,15 +244,15 @@ func TestRemoveKeepsTheVotersOdd(t *testing.T) {
 		}
 		return all
 	}
-	b.refused(remove(3), condPrecondition, "two voters")
-	b.refused(remove(1, 2, 3), condPrecondition, "no member")
+	b.refused(remove(3), command.CondPrecondition, "two voters")
+	b.refused(remove(1, 2, 3), command.CondPrecondition, "no member")
 	b.join(1, 0)
 	b.configure(Configuration{Voters: ids(1, 2, 3), Learners: ids(4)})
 	if b.member(remove(3)); !slices.Equal(leaving(), ids(3)) {
 		t.Fatalf("%v", leaving())
 	}
-	b.refused(remove(4), condPrecondition, "two voters") // it is to take 3's place
-	b.member(remove(2))                                  // two leave together: one voter and a learner stay
+	b.refused(remove(4), command.CondPrecondition, "two voters") // it is to take 3's place
+	b.member(remove(2))                                          // two leave together: one voter and a learner stay
 	if b.member(remove(2, 3)); !slices.Equal(leaving(), ids(2, 3)) {
 		t.Fatalf("%v", leaving())
 	}
@@ -262,7 +265,7 @@ func TestRemoveKeepsTheVotersOdd(t *testing.T) {
 	if b.member(remove(1)); !slices.Equal(leaving(), ids(1)) { // the learner takes its place
 		t.Fatalf("%v", leaving())
 	}
-	b.refused(remove(4), condPrecondition, "no member")
+	b.refused(remove(4), command.CondPrecondition, "no member")
 }
 
 // A configuration comes back as it was stored, and hostile bytes don't make one.
@@ -345,7 +348,7 @@ func TestRemoveFromFiveVoters(t *testing.T) {
 		b.configure(Configuration{Voters: ids(1, 2, 3, 4, 5)})
 		remove := &command.MemberRemove{Request: 7, Nodes: going}
 		if len(going) == 3 {
-			b.refused(remove, condPrecondition, "keep three nodes, or one")
+			b.refused(remove, command.CondPrecondition, "keep three nodes, or one")
 		} else if e := b.member(remove); e.Refusal != nil {
 			t.Errorf("removing %v: %+v", going, e.Refusal)
 		}

@@ -263,23 +263,25 @@ func (mb *membership) checkMemberAdd(c *command.MemberAdd, p *plan) verdict {
 	}
 	switch {
 	case !mb.cluster.founded || c.Key == [32]byte{}:
-		return p.refuse(refusal(condNotAllowed, "a joining node needs a key"))
+		return p.refuse(refusal(command.CondNotAllowed, "a joining node needs a key"))
 	case t == nil || t.used:
-		return p.refuse(refusal(condUnauthorized,
+		return p.refuse(refusal(command.CondUnauthorized,
 			`this token is unknown or was used; create another with "oncemq cluster token"`))
 	case t.expires <= mb.cluster.civil.now:
-		return p.refuse(refusal(condUnauthorized, `this token has expired; create another with "oncemq cluster token"`))
+		return p.refuse(refusal(command.CondUnauthorized,
+			`this token has expired; create another with "oncemq cluster token"`))
 	case !validMemberName(c.Name):
-		return p.refuse(refusal(condNotAllowed,
+		return p.refuse(refusal(command.CondNotAllowed,
 			"%.100q can't be the name of a node: at most %d bytes without spaces, control characters, '/', ',' and '='",
 			c.Name, command.MaxMemberName))
 	case !c.Addresses.Valid() || c.Addresses.Peer == "":
-		return p.refuse(refusal(condNotAllowed, "a joining node needs a peer address of at most %d bytes",
+		return p.refuse(refusal(command.CondNotAllowed, "a joining node needs a peer address of at most %d bytes",
 			command.MaxAddress))
 	case c.Name != "" && mb.nameTaken(c.Name, mb.byID[t.replace]):
-		return p.refuse(refusal(condPrecondition, "another member has the name %.100q", c.Name))
+		return p.refuse(refusal(command.CondPrecondition, "another member has the name %.100q", c.Name))
 	case len(mb.byID) >= maxMembers || staying >= maxStaying:
-		return p.refuse(refusal(condLimit, "the cluster has %d members, which is the limit; remove one first", len(mb.byID)))
+		return p.refuse(refusal(command.CondLimit, "the cluster has %d members, which is the limit; remove one first",
+			len(mb.byID)))
 	}
 	return act
 }
@@ -310,7 +312,7 @@ func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) verdic
 	goes := make(map[command.NodeID]bool, len(c.Nodes))
 	for _, id := range c.Nodes {
 		if mb.byID[id] == nil && id > mb.lastNode {
-			return p.refuse(refusal(condNotFound, "node %d is not a member of this cluster", id))
+			return p.refuse(refusal(command.CondNotFound, "node %d is not a member of this cluster", id))
 		}
 		goes[id] = true
 	}
@@ -326,12 +328,12 @@ func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) verdic
 	}
 	switch {
 	case staying == 0:
-		return p.refuse(refusal(condPrecondition, "no member would be left; to shut down a cluster, stop its nodes"))
+		return p.refuse(refusal(command.CondPrecondition, "no member would be left; to shut down a cluster, stop its nodes"))
 	case voters == 2 && staying == 2 && len(mb.configuration.Voters) > 3:
-		return p.refuse(refusal(condPrecondition,
+		return p.refuse(refusal(command.CondPrecondition,
 			"two voters would be left, and the cluster would stop if either failed; keep three nodes, or one"))
 	case voters == 2 && staying == 2:
-		return p.refuse(refusal(condPrecondition,
+		return p.refuse(refusal(command.CondPrecondition,
 			`two voters would be left, and the cluster would stop if either failed; `+
 				`add a replacement first ("oncemq cluster token --replace"), or remove two nodes`))
 	}

@@ -51,17 +51,17 @@ func (mb *membership) checkTokenPut(c *command.TokenPut, p *plan) verdict {
 	t := mb.tokens[string(c.Hash[:])]
 	switch {
 	case c.Expires <= mb.cluster.civil.now:
-		return p.refuse(refusal(condNotAllowed,
+		return p.refuse(refusal(command.CondNotAllowed,
 			"the token would already have expired by the cluster's clock; give it a later expiry"))
 	case t != nil && t.expires == c.Expires && t.replace == c.Replace:
 		return act // repeated
 	case t != nil || mb.joinedWith(c.Hash):
-		return p.refuse(refusal(condPrecondition, "this token already exists; create another one"))
+		return p.refuse(refusal(command.CondPrecondition, "this token already exists; create another one"))
 	case c.Replace != 0 && mb.byID[c.Replace] == nil:
-		return p.refuse(refusal(condNotFound, "node %d, which is to be replaced, is not a member of this cluster",
+		return p.refuse(refusal(command.CondNotFound, "node %d, which is to be replaced, is not a member of this cluster",
 			c.Replace))
 	case len(mb.usableTokens()) >= maxTokens:
-		return p.refuse(refusal(condLimit,
+		return p.refuse(refusal(command.CondLimit,
 			"there are %d unused join tokens, which is the limit; use one, or wait for one to expire", maxTokens))
 	}
 	return act

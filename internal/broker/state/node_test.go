@@ -166,7 +166,7 @@ func TestPanicInCheckIsARefusal(t *testing.T) {
 	b.m.clients.conns[p.id].client = nil // a connection of nobody
 	b.m.writer.out = b.disk
 	b.m.execute(&command.SessionOpen{Conn: p.id, Request: 1, Nonce: [16]byte{1}})
-	if e := b.m.entry.effects[0]; e.Refusal == nil || e.Refusal.Condition != condInternal {
+	if e := b.m.entry.effects[0]; e.Refusal == nil || e.Refusal.Condition != command.CondInternal {
 		t.Fatalf("%+v", e)
 	}
 	b.m.clients.conns[p.id].client = client

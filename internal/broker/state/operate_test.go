@@ -127,7 +127,9 @@ func TestRightsReachConnections(t *testing.T) {
 	if p := b.one(command.EffectPermit).Detail.(*command.Permit); !p.Allows(command.RightSend, "a.b.c") {
 		t.Errorf("%+v", p)
 	}
-	if b.userAnswer(member) != condPrecondition || b.userAnswer(&command.AccessPut{Request: 7, Subject: role, Revision: command.AnyRevision, Delete: true}) != condLocked {
+	if b.userAnswer(member) != command.CondPrecondition || b.userAnswer(&command.AccessPut{
+		Request: 7, Subject: role, Revision: command.AnyRevision, Delete: true,
+	}) != command.CondLocked {
 		t.Error("an old revision counts, or a role in use is deleted")
 	}
 	b.connectGo(2, "x", 1, 2) // in the place of its former one

@@ -115,21 +115,21 @@ func (op *operator) checkFinalize(c *command.Finalize, p *plan) verdict {
 	case c.Level == op.cluster.level.number:
 		return act // said again
 	case c.Level != op.cluster.level.number+1:
-		return p.refuse(refusal(condPrecondition,
+		return p.refuse(refusal(command.CondPrecondition,
 			"the cluster is at feature level %d: it can be raised to %d, not to %d", op.cluster.level.number,
 			op.cluster.level.number+1, c.Level))
 	case len(c.Version) > command.MaxVersion:
-		return p.refuse(refusal(condNotAllowed, "the version name has %d bytes; the limit is %d",
+		return p.refuse(refusal(command.CondNotAllowed, "the version name has %d bytes; the limit is %d",
 			len(c.Version), command.MaxVersion))
 	}
 	for _, x := range op.members.memberInfos() {
 		switch {
 		case x.Leaving || x.Level >= c.Level:
 		case x.Level == 0:
-			return p.refuse(refusal(condPrecondition,
+			return p.refuse(refusal(command.CondPrecondition,
 				"node %d (%s) has not been up since it became a member, so its version is unknown", x.ID, x.Name))
 		default:
-			return p.refuse(refusal(condPrecondition,
+			return p.refuse(refusal(command.CondPrecondition,
 				"node %d (%s) runs a version that knows feature levels up to %d: upgrade it, then finalize",
 				x.ID, x.Name, x.Level))
 		}

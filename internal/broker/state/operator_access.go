@@ -37,7 +37,7 @@ func (op *operator) changeAccessPut(c *command.AccessPut) {
 		if permit, concerned := permits[x.client.key.principal]; permit != nil {
 			op.entry.tell(x, command.EffectPermit).Detail = permit
 		} else if concerned {
-			op.sessions.oust(x, refusal(condForced, "this user has lost a permission: connect again"))
+			op.sessions.oust(x, refusal(command.CondForced, "this user has lost a permission: connect again"))
 		}
 	}
 	op.entry.answer(nil, command.EffectUser, c.Request, &e)
@@ -50,7 +50,7 @@ func (op *operator) changeUserDelete(c *command.UserDelete) {
 	op.access.deleteUser(u)
 	for _, id := range sortedKeys(op.clients.conns) {
 		if x := op.clients.conns[id]; x.client.key.principal == u.name {
-			op.sessions.oust(x, refusal(condUnauthorized, "user %q was deleted", u.name))
+			op.sessions.oust(x, refusal(command.CondUnauthorized, "user %q was deleted", u.name))
 		}
 	}
 	op.entry.tellAsker(nil, command.EffectUser).Request = c.Request

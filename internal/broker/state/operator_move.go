@@ -9,16 +9,16 @@ func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
 	p.address, p.subscription = op.addresses.byName[c.From], op.addresses.subscriptionByID[c.Subscription]
 	switch to := op.addresses.byName[c.To]; {
 	case p.address == nil || p.address.inc != c.Life || p.address.topic:
-		return refusal(condNotFound, "there is no queue %+.300q, or it has been recreated", c.From)
+		return refusal(command.CondNotFound, "there is no queue %+.300q, or it has been recreated", c.From)
 	case len(c.Positions) > command.MaxMoved || c.To == c.From || c.To == "" && c.Keep:
-		return refusal(condInvalid,
+		return refusal(command.CondInvalid,
 			"a move takes at most %d messages at a time, and needs a different destination queue", command.MaxMoved)
 	case c.Subscription != 0:
 		if s := p.subscription; s == nil || s.over() || s.ending || s.address != to {
-			return refusal(condNotFound, "topic %+.300q has no such subscription; it may have been deleted", c.To)
+			return refusal(command.CondNotFound, "topic %+.300q has no such subscription; it may have been deleted", c.To)
 		}
 	case c.To != "" && (to == nil || to.topic):
-		return refusal(condNotFound, "there is no queue %+.300q: create it first", c.To)
+		return refusal(command.CondNotFound, "there is no queue %+.300q: create it first", c.To)
 	}
 	if !c.Keep {
 		return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -164,7 +165,7 @@ func (pt *policyTable) checkPolicyPut(c *command.PolicyPut, p *plan) verdict {
 		return p.refuse(no)
 	}
 	if _, found := pt.findPolicy(c.Pattern); !found && len(pt.list) >= maxPolicies {
-		return p.refuse(refusal(condLimit, "there are %d policies, which is the limit", maxPolicies))
+		return p.refuse(refusal(command.CondLimit, "there are %d policies, which is the limit", maxPolicies))
 	}
 	return act
 }
@@ -172,12 +173,12 @@ func (pt *policyTable) checkPolicyPut(c *command.PolicyPut, p *plan) verdict {
 func checkPattern(text string) *command.Refusal {
 	of := strings.Split(text, ".")
 	if text == "" || len(text) > maxName || !utf8.ValidString(text) || len(of) > pattern.MaxWords {
-		return refusal(condNotAllowed, "%+.300q is not a valid address pattern: use 1 to %d bytes of UTF-8, "+
+		return refusal(command.CondNotAllowed, "%+.300q is not a valid address pattern: use 1 to %d bytes of UTF-8, "+
 			"and at most %d words separated by dots", text, maxName, pattern.MaxWords)
 	}
 	for _, word := range of {
 		if word != command.AnyWord && word != command.AnyWords && hasWildcard(word) {
-			return refusal(condNotAllowed,
+			return refusal(command.CondNotAllowed,
 				"%+.300q is not a valid address pattern: * and # stand for whole words, as in orders.* or orders.#",
 				text)
 		}
@@ -193,23 +194,23 @@ func checkValue(v *command.PolicyValue) *command.Refusal {
 	info := v.Setting.Info()
 	switch {
 	case info == nil:
-		return refusal(condNotAllowed, "setting %d isn't known", v.Setting)
+		return refusal(command.CondNotAllowed, "setting %d isn't known", v.Setting)
 	case info.Kind != command.SettingText && v.Number > info.Max:
-		return refusal(condNotAllowed, "%s can't be %d: the highest is %d", info.Name, v.Number, info.Max)
+		return refusal(command.CondNotAllowed, "%s can't be %d: the highest is %d", info.Name, v.Number, info.Max)
 	case v.Setting == command.RedeliveryMultiplier && v.Number < 100:
-		return refusal(condNotAllowed, "%s must be at least 1", info.Name)
+		return refusal(command.CondNotAllowed, "%s must be at least 1", info.Name)
 	case len(v.Text) > command.MaxSettingText || !utf8.ValidString(v.Text):
-		return refusal(condNotAllowed, "%s takes up to %d bytes of UTF-8", info.Name, command.MaxSettingText)
+		return refusal(command.CondNotAllowed, "%s takes up to %d bytes of UTF-8", info.Name, command.MaxSettingText)
 	case v.Text == "" || v.Setting != command.DeadLetterAddress && v.Setting != command.ExpiryAddress:
 	case !validName(v.Text):
-		return refusal(condNotAllowed, "%s: %+.300q can't be the name of a queue", info.Name, v.Text)
+		return refusal(command.CondNotAllowed, "%s: %+.300q can't be the name of a queue", info.Name, v.Text)
 	}
 	return nil
 }
 
 func (pt *policyTable) checkPolicyDelete(c *command.PolicyDelete, p *plan) verdict {
 	if _, found := pt.findPolicy(c.Pattern); !found {
-		return p.refuse(refusal(condNotFound, "there is no policy for %+.300q", c.Pattern))
+		return p.refuse(refusal(command.CondNotFound, "there is no policy for %+.300q", c.Pattern))
 	}
 	return act
 }
@@ -349,7 +350,7 @@ func (pt *policyTable) checkTargets(values []command.PolicyValue) *command.Refus
 	for _, v := range values {
 		target := v.Setting == command.DeadLetterAddress || v.Setting == command.ExpiryAddress
 		if target && v.Text != "" && pt.cluster.uniformAdmission() && !command.IsAttachable(v.Text) {
-			return refusal(condNotAllowed, "%s: clients could not attach to a queue named %+.300q; use a name "+
+			return refusal(command.CondNotAllowed, "%s: clients could not attach to a queue named %+.300q; use a name "+
 				"without wildcards and without a prefix such as queue://", v.Setting.Info().Name, v.Text)
 		}
 	}
@@ -357,42 +358,32 @@ func (pt *policyTable) checkTargets(values []command.PolicyValue) *command.Refus
 }
 
 // valueOf is what stands for a message's value; ok is false where it has none, or no policy asks for it.
-func (pt *policyTable) valueOf(a *address, head *sections) (sum valueSum, ok bool) {
+func (pt *policyTable) valueOf(a *address, head *msgcodec.Head) (sum valueSum, ok bool) {
 	if len(pt.list) == 0 || a.topic {
 		return sum, false
 	}
 	name := pt.rulesOf(a).lastValue
-	if name == "" || head.application == nil {
+	if name == "" {
 		return sum, false
 	}
-	_, at := sectionCode(head.application)
-	pairs, n, good := mapPairs(head.application[at:])
-	if !good {
-		return sum, false
-	}
-	for range n / 2 {
-		k := valueSize(pairs, 8)
-		v := valueSize(pairs[k:], 8)
-		if symbolText(pairs[:k]) == name {
-			return pt.sumValue(name, pairs[k:k+v])
-		}
-		pairs = pairs[k+v:]
+	if value := head.Property(name); value != nil {
+		return pt.sumValue(name, value)
 	}
 	return sum, false
 }
 
 // sumValue returns what stands for an encoded value of the named property. From level 3 on, null is no value, and
 // equal values give the same sum however a client has encoded them.
-func (pt *policyTable) sumValue(name string, value []byte) (sum valueSum, ok bool) {
+func (pt *policyTable) sumValue(name string, value msgcodec.Encoded) (sum valueSum, ok bool) {
 	b := binary.BigEndian.AppendUint16(make([]byte, 0, 128), uint16(len(name)))
 	b = append(b, name...)
 	switch {
 	case !pt.cluster.uniformAdmission():
 		b = append(b, value...)
-	case value[0] == 0x40:
+	case value.IsNull():
 		return sum, false
 	default:
-		b = appendCanonical(b, value)
+		b = value.AppendCanonical(b)
 	}
 	all := sha256.Sum256(b)
 	return valueSum(all[:16]), true

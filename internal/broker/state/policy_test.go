@@ -56,13 +56,13 @@ func TestPoliciesArePutTogether(t *testing.T) {
 	p := b.connect(1, "p")
 	b.do(1, &command.QueueCreate{Name: "orders.eu"})
 	p.send("orders.eu", "a")
-	if no := p.refused("orders.eu", "b"); no.Condition != condLimit {
+	if no := p.refused("orders.eu", "b"); no.Condition != command.CondLimit {
 		t.Errorf("%+v", no)
 	}
 	b.do(1, &command.PolicyDelete{Pattern: "orders.eu"})
 	p.send("orders.eu", "b")
 	b.do(1, &command.PolicyDelete{Pattern: "orders.eu"})
-	if e := b.one(command.EffectPolicy); e.Refusal == nil || e.Refusal.Condition != condNotFound {
+	if e := b.one(command.EffectPolicy); e.Refusal == nil || e.Refusal.Condition != command.CondNotFound {
 		t.Errorf("%+v", e.Refusal)
 	}
 }
@@ -78,7 +78,7 @@ func TestBadPoliciesAreRefused(t *testing.T) {
 		"a.e": text(command.ExpiryAddress, command.TemporaryQueuePrefix+"x"),
 	} {
 		b.do(1, &command.PolicyPut{Pattern: pattern, Values: []command.PolicyValue{v}})
-		if e := b.one(command.EffectPolicy); e.Refusal == nil || e.Refusal.Condition != condNotAllowed {
+		if e := b.one(command.EffectPolicy); e.Refusal == nil || e.Refusal.Condition != command.CondNotAllowed {
 			t.Errorf("%s: %+v", pattern, e.Refusal)
 		}
 	}
@@ -104,10 +104,10 @@ func TestFullQueueRefuses(t *testing.T) {
 	b.wantDepth("q", 2, 0)
 	b.do(1, &command.QueueCreate{Name: "r"})
 	p.send("r", "12345")
-	if no := p.refused("r", "123456"); no.Condition != condLimit {
+	if no := p.refused("r", "123456"); no.Condition != command.CondLimit {
 		t.Errorf("%+v", no)
 	}
-	if no := p.refused("r", "12345678901"); no.Condition != condTooLarge {
+	if no := p.refused("r", "12345678901"); no.Condition != command.CondTooLarge {
 		t.Errorf("%+v", no)
 	}
 	p.send("r", "12345")

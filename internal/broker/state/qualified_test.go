@@ -51,19 +51,19 @@ func TestQualifiedNames(t *testing.T) {
 		{p, "t", existing("both"), "p both true"},
 		{q, "t", existing("both"), " both true"},
 		{p, "t", command.Subscription{Existing: true, Global: true, Name: "both"}, " both true"},
-		{p, "t", existing("theirs"), condNotFound},
+		{p, "t", existing("theirs"), command.CondNotFound},
 		{p, "t", existing("q.x.theirs"), "q.x theirs true"},
 		{q, "t", existing("p.own"), "p own true"},
-		{p, "t", existing("two"), condNotAllowed},
+		{p, "t", existing("two"), command.CondNotAllowed},
 		{p, "t", command.Subscription{Existing: true, Durable: true, Name: "two"}, "p two true"},
-		{p, "t", existing("elsewhere"), condNotFound},
+		{p, "t", existing("elsewhere"), command.CondNotFound},
 		{p, "u", existing("elsewhere"), "p elsewhere true"},
-		{p, "t", existing("t"), condNotFound},
+		{p, "t", existing("t"), command.CondNotFound},
 		{p, "queue", existing("queue"), "queue"},
-		{p, "queue", existing("own"), condNotFound},
-		{stranger, "t", existing("own"), condNotFound},
-		{stranger, "t", existing("p.own"), condNotFound},
-		{p, "t", existing(strings.Repeat(".", 4000) + "own"), condNotFound},
+		{p, "queue", existing("own"), command.CondNotFound},
+		{stranger, "t", existing("own"), command.CondNotFound},
+		{stranger, "t", existing("p.own"), command.CondNotFound},
+		{p, "t", existing(strings.Repeat(".", 4000) + "own"), command.CondNotFound},
 	} {
 		s, no := b.m.addresses.qualified(b.m.addresses.byName[x.address], &x.want, b.m.clients.conns[x.of.id])
 		got := ""
@@ -88,7 +88,7 @@ func TestQualifiedConsumers(t *testing.T) {
 	p.subscribed(1, "t", "own", nil)
 	p.subscribed(2, "t", "together", func(s *command.Subscription) { s.Shared, s.Global = true, true })
 	p.send("t", "a", "b", "c")
-	q.wantRefused(q.visit(1, "t", existing("p.own")), command.EffectLinkOpened, condLocked)
+	q.wantRefused(q.visit(1, "t", existing("p.own")), command.EffectLinkOpened, command.CondLocked)
 	q.attach(q.visit(1, "t", existing("together")), 1)
 	b.wantDelivered("a/0")
 	p.allow(2, 1)
@@ -99,7 +99,7 @@ func TestQualifiedConsumers(t *testing.T) {
 	b.wantDelivered("a/0", "b/0")
 	q.settle(2, command.Accepted, b.refs()[0])
 	p.subscribed(3, "t", "own", nil)
-	if ended := b.ended(); len(ended) != 1 || ended[0] != "q 2 "+condStolen {
+	if ended := b.ended(); len(ended) != 1 || ended[0] != "q 2 "+command.CondStolen {
 		t.Fatalf("ended %q", ended)
 	}
 	b.tick(1)
@@ -107,16 +107,16 @@ func TestQualifiedConsumers(t *testing.T) {
 	b.wantDelivered("b/0+", "c/0") // the visitor had it
 	selecting := q.visit(3, "t", existing("together"))
 	selecting.Filter = parsed(t, "colour = 2")
-	q.wantRefused(selecting, command.EffectLinkOpened, condNotImplemented)
-	q.wantRefused(q.visit(3, "none", existing("x")), command.EffectLinkOpened, condNotFound)
+	q.wantRefused(selecting, command.EffectLinkOpened, command.CondNotImplemented)
+	q.wantRefused(q.visit(3, "none", existing("x")), command.EffectLinkOpened, command.CondNotFound)
 	for _, routing := range []command.Routing{command.AnyRouting, command.Multicast} {
 		none := q.visit(3, "none", existing("x"))
 		if none.Create, none.Routing = true, routing; routing == command.Multicast {
 			none.Subscription.Name = "none"
 		}
-		q.wantRefused(none, command.EffectLinkOpened, condNotFound)
+		q.wantRefused(none, command.EffectLinkOpened, command.CondNotFound)
 	}
-	q.wantRefused(q.visit(3, "t", existing("none")), command.EffectLinkOpened, condNotFound)
+	q.wantRefused(q.visit(3, "t", existing("none")), command.EffectLinkOpened, command.CondNotFound)
 	if n := len(b.m.addresses.byName["t"].subs); n != 2 {
 		t.Fatalf("%d subscriptions", n)
 	}
@@ -162,7 +162,7 @@ func TestQualifiedBrowsing(t *testing.T) {
 		t.Fatal("it doesn't say whose messages these are")
 	}
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true, Terminus: true})
-	if s, _ = b.m.Slice(x); s.Refusal == nil || s.Refusal.Condition != condNotFound {
+	if s, _ = b.m.Slice(x); s.Refusal == nil || s.Refusal.Condition != command.CondNotFound {
 		t.Errorf("of one that has ended: %+v", s)
 	}
 	p.subscribed(1, "t", "all", nil)

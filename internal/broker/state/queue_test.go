@@ -136,7 +136,8 @@ func TestC13DeadLetters(t *testing.T) {
 	b.wantDelivered("bad/0+", "worse/0+")
 	for i, want := range []string{"max-failures", "no such order"} {
 		e := b.kind(command.EffectDeliver)[i]
-		if pairs, n, ok := mapPairs(e.Overlay); !ok || n != 8 || !hasKey(pairs, n, appendSymbol(nil, annotationDeath)) || !hasKey(pairs, n, appendSymbol(nil, annotationOriginalQueue)) {
+		keys := symbolKeys(e.Overlay)
+		if len(keys) != 4 || !keys[annotationDeath] || !keys[annotationOriginalQueue] {
 			t.Fatalf("overlay %q", e.Overlay)
 		} else if story := string(e.Overlay); !contains(story, want) || !contains(story, "q") {
 			t.Fatalf("overlay %q doesn't say %q", story, want)
@@ -353,7 +354,7 @@ func TestPurgeAndDelete(t *testing.T) {
 	if e := b.one(command.EffectQueue); e.Node != 2 || e.Local != 0 || e.Request != 8 || e.Number != 2 {
 		t.Fatalf("%+v", e)
 	}
-	if e := b.one(command.EffectLinkEnded); e.Link != 1 || e.Refusal.Condition != condDeleted {
+	if e := b.one(command.EffectLinkEnded); e.Link != 1 || e.Refusal.Condition != command.CondDeleted {
 		t.Fatalf("%+v", e)
 	}
 	p.do(1, &command.Settle{Conn: p.id, Link: 1, Request: 3, Disposition: command.Disposition{Outcome: command.Accepted}, Refs: refs})
@@ -361,7 +362,7 @@ func TestPurgeAndDelete(t *testing.T) {
 		t.Fatalf("%+v", e)
 	}
 	p.do(1, &command.Send{Conn: p.id, Link: 2, Target: 77, Message: []byte("late")})
-	if e := b.one(command.EffectSent); e.Refusal == nil || e.Refusal.Condition != condDeleted {
+	if e := b.one(command.EffectSent); e.Refusal == nil || e.Refusal.Condition != command.CondDeleted {
 		t.Fatalf("%+v", e)
 	}
 }

@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // identified puts a message-id, behind its header, into a message that has no properties yet.
 func identified(id string, message []byte) []byte {
 	list := text8(id)
 	properties := section(sectionProperties, append([]byte{0xc0, byte(len(list) + 1), 1}, list...)...)
-	return slices.Insert(slices.Clone(message), len(splitHead(message).header), properties...)
+	return slices.Insert(slices.Clone(message), len(msgcodec.SplitHead(message).Header), properties...)
 }
 
 // jms is a sender link of a client that says its sends again.

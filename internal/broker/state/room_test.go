@@ -76,10 +76,10 @@ func TestFullDisksRefuseSends(t *testing.T) {
 		t.Fatalf("one full disk of three: %q", got)
 	}
 	b.disks(command.RoomFull, command.RoomFull)
-	if got := p.trySend("q", "y"); got != condLimit {
+	if got := p.trySend("q", "y"); got != command.CondLimit {
 		t.Fatalf("two full disks: %q", got)
 	}
-	if got := p.trySend("nowhere", "y"); got != condNotFound {
+	if got := p.trySend("nowhere", "y"); got != command.CondNotFound {
 		t.Fatalf("a queue that isn't there: %q", got)
 	}
 	e := p.commit(command.Commit{
@@ -132,11 +132,11 @@ func TestRefusedForRoomIsNotARepeat(t *testing.T) {
 	p, id := goClient(b, 1, 1)
 	inc := p.numbered(id).Incarnation
 	b.disks(command.RoomFull, command.RoomFull)
-	if got := p.sendNumber(1, inc, "one"); got != condLimit {
+	if got := p.sendNumber(1, inc, "one"); got != command.CondLimit {
 		t.Fatal(got)
 	}
 	b.disks(command.RoomOK, command.RoomOK)
-	if got := p.sendNumber(1, inc, "one"); got != condLimit {
+	if got := p.sendNumber(1, inc, "one"); got != command.CondLimit {
 		t.Fatalf("the repeat: %q", got)
 	}
 	if got := p.sendNumber(2, inc, "two"); got != "" {

@@ -40,7 +40,7 @@ func TestRefusedSendIsNotARepeat(t *testing.T) {
 	if got := p.sendNumber(5, inc, "five"); got != "" {
 		t.Fatal(got)
 	}
-	if got := p.sendNumber(6, 12345, "six"); got != condDeleted {
+	if got := p.sendNumber(6, 12345, "six"); got != command.CondDeleted {
 		t.Fatal(got)
 	}
 	if got := p.sendNumber(7, inc, "seven"); got != "" {
@@ -53,7 +53,7 @@ func TestRefusedSendIsNotARepeat(t *testing.T) {
 	if o.LastNumber != 7 || !o.Held[0].Stored || o.Held[1].Refusal == nil || o.Held[1].Stored || !o.Held[2].Stored || o.Held[3].Stored || o.Held[3].Refusal != nil {
 		t.Fatalf("%+v", o)
 	}
-	for n, want := range map[uint64]string{5: "", 6: condDeleted, 7: ""} {
+	for n, want := range map[uint64]string{5: "", 6: command.CondDeleted, 7: ""} {
 		if got := p.sendNumber(n, inc, "again"); got != want {
 			t.Fatalf("%d: %q", n, got)
 		}
@@ -127,10 +127,10 @@ func TestPlainSendRefusals(t *testing.T) {
 		send command.Send
 		want string
 	}{
-		{command.Send{Address: "nowhere"}, condNotFound},
-		{command.Send{Address: "$oncemq.tx"}, condNotFound},
-		{command.Send{Target: 5}, condDeleted},
-		{command.Send{Address: "nowhere", Number: 4}, condIllegal},
+		{command.Send{Address: "nowhere"}, command.CondNotFound},
+		{command.Send{Address: "$oncemq.tx"}, command.CondNotFound},
+		{command.Send{Target: 5}, command.CondDeleted},
+		{command.Send{Address: "nowhere", Number: 4}, command.CondIllegalState},
 	} {
 		c.send.Conn, c.send.Request = p.id, 8
 		p.do(1, &c.send)

@@ -2,10 +2,10 @@ package state
 
 import (
 	"crypto/sha256"
-	"encoding/binary"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -78,22 +78,8 @@ func (w *window) has(sum idSum, over uint64) bool {
 
 // messageID is a message's message-id as it is encoded, nil where it has none.
 func messageID(message []byte) []byte {
-	properties := splitHead(message).properties
-	_, at := sectionCode(properties)
-	list := properties[at:]
-	switch {
-	case len(list) > 3 && list[0] == 0xc0 && list[2] > 0:
-		list = list[3:]
-	case len(list) > 9 && list[0] == 0xd0 && binary.BigEndian.Uint32(list[5:]) > 0:
-		list = list[9:]
-	default:
-		return nil
-	}
-	n := valueSize(list, 1)
-	if n == 0 || list[0] == 0x40 {
-		return nil
-	}
-	return list[:n]
+	head := msgcodec.SplitHead(message)
+	return head.MessageID()
 }
 
 // resent says whether a send repeats one that was stored over an earlier attachment of its link. If not, the plan knows

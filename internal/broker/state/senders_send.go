@@ -13,7 +13,7 @@ const maxMessage = 64 << 20
 func (sn *senderTable) checkSend(c *command.Send, p *plan) verdict {
 	if c.Number != 0 {
 		if p.sender == nil || p.sender.stream == nil {
-			return p.refuse(refusal(condIllegal, "a numbered send on link %d, which isn't a numbered link", c.Link))
+			return p.refuse(refusal(command.CondIllegalState, "a numbered send on link %d, which isn't a numbered link", c.Link))
 		}
 		if c.Number <= p.sender.stream.last && !mutant.On(mutant.NumberRepeats) {
 			p.repeat = true
@@ -27,7 +27,7 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) verdict {
 		len(c.Message)); p.refusal == nil {
 		if p.id = sn.duplicates.checkID(p.address, c.Address, c.Message); p.id.known {
 			if p.id.refused {
-				p.refusal = refusal(condPrecondition, "a message with this duplicate id was stored there before")
+				p.refusal = refusal(command.CondPrecondition, "a message with this duplicate id was stored there before")
 			}
 			return act // it is counted
 		}

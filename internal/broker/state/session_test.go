@@ -59,7 +59,7 @@ func TestC1SessionOpenIsIdempotent(t *testing.T) {
 	} {
 		o := b.connectAs(1, c)
 		o.do(1, &command.SessionOpen{Conn: o.id, Session: id})
-		if e := b.one(command.EffectSessionOpened); e.Refusal == nil || e.Refusal.Condition != condNotFound {
+		if e := b.one(command.EffectSessionOpened); e.Refusal == nil || e.Refusal.Condition != command.CondNotFound {
 			t.Fatalf("%+v", e)
 		}
 	}
@@ -318,7 +318,7 @@ func TestSoleConnection(t *testing.T) {
 	sole := b.connectAs(2, &command.ConnOpen{Principal: "alice", ContainerID: "app", SoleConnection: true})
 	b.connectAs(1, &command.ConnOpen{Principal: "bob", ContainerID: "app", SoleConnection: true})
 	b.do(3, &command.ConnOpen{Local: 9, Principal: "alice", ContainerID: "app", SoleConnection: true})
-	if e := b.one(command.EffectConnOpened); e.Refusal == nil || e.Refusal.Condition != condInvalid {
+	if e := b.one(command.EffectConnOpened); e.Refusal == nil || e.Refusal.Condition != command.CondInvalid {
 		t.Fatalf("%+v", e)
 	}
 	if e := b.one(command.EffectProbe); e.Node != 2 || e.Local != sole.local {
@@ -640,7 +640,7 @@ func TestResumeStealsOnTheSameConnection(t *testing.T) {
 		Link: 7, Session: id, Name: "in", Address: "q", Resume: true,
 		Unsettled: []command.Unsettled{{Incarnation: b.m.addresses.byName["q"].inc, Ref: ref}},
 	}, 0)
-	if e := b.one(command.EffectLinkEnded); e.Link != 1 || e.Refusal.Condition != condStolen {
+	if e := b.one(command.EffectLinkEnded); e.Link != 1 || e.Refusal.Condition != command.CondStolen {
 		t.Fatalf("%+v", e)
 	}
 	p.settle(7, command.Accepted, ref)

@@ -78,25 +78,25 @@ type session struct {
 
 func (ss *sessionTable) checkSessionOpen(c *command.SessionOpen, p *plan) verdict {
 	if p.conn.nonce == noNonce {
-		return p.refuse(refusal(condNotAllowed, "a client without a nonce can't have resumable sessions"))
+		return p.refuse(refusal(command.CondNotAllowed, "a client without a nonce can't have resumable sessions"))
 	}
 	if !c.Session.IsZero() {
 		s := ss.byID[c.Session]
 		if s == nil || s.token || s.ended || s.client != p.conn.client || s.process != p.conn.nonce {
-			return p.refuse(refusal(condNotFound, "session %s is gone; open a new one", c.Session))
+			return p.refuse(refusal(command.CondNotFound, "session %s is gone; open a new one", c.Session))
 		}
 		p.session = s
 	} else if s := p.conn.client.sessions[clientNonce{p.conn.nonce, c.Nonce}]; s != nil {
 		if s.ended {
-			return p.refuse(refusal(condNotFound, "session %s has ended; open a new one with another nonce", s.id))
+			return p.refuse(refusal(command.CondNotFound, "session %s has ended; open a new one with another nonce", s.id))
 		}
 		p.session = s
 	} else if len(p.conn.sessions) >= maxSessions {
-		return p.refuse(refusal(condLimit, "%d sessions are open on this connection; end some", maxSessions))
+		return p.refuse(refusal(command.CondLimit, "%d sessions are open on this connection; end some", maxSessions))
 	} else if no := ss.sessionAllowed(p.conn); no != nil {
 		return p.refuse(no)
 	} else if ss.entry.place > lastPlace || !ss.cluster.founded {
-		return p.refuse(refusal(condLimit, "no session can be opened in this entry; try again"))
+		return p.refuse(refusal(command.CondLimit, "no session can be opened in this entry; try again"))
 	}
 	return act
 }
@@ -294,7 +294,7 @@ func (ss *sessionTable) checkTokenOpen(p *plan) verdict {
 		return p.refuse(no)
 	}
 	if ss.entry.place > lastPlace || !ss.cluster.founded {
-		return p.refuse(refusal(condLimit, "no token can be opened in this entry; try again"))
+		return p.refuse(refusal(command.CondLimit, "no token can be opened in this entry; try again"))
 	}
 	return act
 }
@@ -324,7 +324,7 @@ func (ss *sessionTable) sessionAllowed(c *conn) *command.Refusal {
 	if ss.ofUser[c.client.key.principal] < ss.maxOfUser {
 		return nil
 	}
-	return refusal(condLimit, "this user has %d sessions and transaction tokens, which is the limit; "+
+	return refusal(command.CondLimit, "this user has %d sessions and transaction tokens, which is the limit; "+
 		"those of disconnected clients expire after a day", ss.maxOfUser)
 }
 

@@ -10,14 +10,14 @@ import (
 // checkConnOpen [1.4, 1.5].
 func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) verdict {
 	if ss.entry.place > lastPlace {
-		return p.refuse(refusal(condLimit, "too many commands in one entry; open the connection again"))
+		return p.refuse(refusal(command.CondLimit, "too many commands in one entry; open the connection again"))
 	}
 	if len(c.Principal) > 1024 || len(c.ContainerID) > 4096 {
-		return p.refuse(refusal(condInvalid, "container-id or user name of %d bytes is too long",
+		return p.refuse(refusal(command.CondInvalid, "container-id or user name of %d bytes is too long",
 			max(len(c.Principal), len(c.ContainerID))))
 	}
 	if !ss.access.mayOpen(c.Principal) {
-		return p.refuse(refusal(condUnauthorized, "user %.300q no longer exists", c.Principal))
+		return p.refuse(refusal(command.CondUnauthorized, "user %.300q no longer exists", c.Principal))
 	}
 	if no := ss.clients.tooManyConns(c); no != nil {
 		return p.refuse(no)
@@ -30,12 +30,12 @@ func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) verdict {
 		same := c.Nonce != noNonce && old.nonce == c.Nonce
 		switch {
 		case same && c.Attempt < old.attempt:
-			return p.refuse(refusal(condForced,
+			return p.refuse(refusal(command.CondForced,
 				"connection attempt %d of this client is older than its attempt %d, which is connected",
 				c.Attempt, old.attempt))
 		case !same && c.SoleConnection && old.sole:
 			p.clash = old
-			return p.refuse(refusal(condInvalid, "container-id %.300q is in use by another connection", c.ContainerID))
+			return p.refuse(refusal(command.CondInvalid, "container-id %.300q is in use by another connection", c.ContainerID))
 		}
 	}
 	return act
@@ -63,7 +63,7 @@ func (ss *sessionTable) changeConnOpen(c *command.ConnOpen) {
 func (ss *sessionTable) supersede(cl *client, nonce [16]byte) {
 	for _, old := range slices.Clone(cl.conns) {
 		if old.nonce == nonce && !mutant.On(mutant.FormerConnLives) {
-			ss.oust(old, refusal(condForced, "the client has opened a newer connection"))
+			ss.oust(old, refusal(command.CondForced, "the client has opened a newer connection"))
 		}
 	}
 	for _, s := range slices.Clone(cl.grace) {

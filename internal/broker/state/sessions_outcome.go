@@ -54,12 +54,12 @@ func (ss *sessionTable) stand(tx command.TxID, p *plan) standing {
 		return expired
 	}
 	if p.conn != nil && !p.anybodys && s.principal != p.conn.client.key.principal {
-		p.refusal = refusal(condUnauthorized, "session %s belongs to another user", id)
+		p.refusal = refusal(command.CondUnauthorized, "session %s belongs to another user", id)
 		return noStanding
 	}
 	n := tx.Number()
 	if n == 0 {
-		p.refusal = refusal(condInvalid, "transactions are numbered from 1")
+		p.refusal = refusal(command.CondInvalid, "transactions are numbered from 1")
 		return noStanding
 	}
 	p.session = s
@@ -229,7 +229,7 @@ func (ss *sessionTable) checkOutcome(c *command.Outcome, p *plan) verdict {
 		return refuse
 	}
 	if p.standing == undecided && c.Decide && !p.session.token && len(p.session.outcomes) >= maxOutcomes {
-		return p.refuse(refusal(condLimit, "session %s has %d unacknowledged outcomes", p.session.id, maxOutcomes))
+		return p.refuse(refusal(command.CondLimit, "session %s has %d unacknowledged outcomes", p.session.id, maxOutcomes))
 	}
 	return act
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // note is a message with a text, and a last-value key "colour" of 1.
@@ -27,7 +28,7 @@ func (b *bundle) contents(queue string) string {
 	var all []string
 	for _, x := range list {
 		v := []byte(b.body(command.Effect{Incarnation: inc, Ref: command.DeliveryRef{Message: x.Position}}))
-		text := string(v[splitHead(v).size+5:])
+		text := string(v[msgcodec.SplitHead(v).Size+5:])
 		if x.Delayed {
 			text += "~"
 		} else if x.Held {

@@ -1,6 +1,10 @@
 package state
 
-import "bytes"
+import (
+	"bytes"
+
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+)
 
 // messageStore holds what memory knows of each message and each delivery. Both are addressed by their slab index.
 // It finds, creates and drops these records. backlog, admission and dispatcher decide when.
@@ -231,7 +235,7 @@ func (st *messageStore) forgetOverlay(of map[uint32][]byte, i uint32) {
 // annotate merges annotations into those of a message, as the subscription of a delivery sees it.
 func (st *messageStore) annotate(s *subscription, di uint32, annotations []byte) {
 	mi := st.deliveries.at(di).message
-	overlay := bytes.Clone(mergeOverlay(st.overlayOf(s, mi), annotations))
+	overlay := bytes.Clone(msgcodec.MergeOverlay(st.overlayOf(s, mi), annotations))
 	switch p := st.messages.at(mi); {
 	case overlay == nil:
 	case s.slot != 0:

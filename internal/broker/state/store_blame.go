@@ -1,6 +1,9 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+)
 
 // annotationLastError is where a consumer leaves the error of a failed attempt, by a modified outcome.
 const annotationLastError = "x-opt-oncemq-last-error"
@@ -21,7 +24,7 @@ func giveByCause(reason string, cause *command.CommitRefusal) give {
 			return g
 		}
 		switch cause.Refusal.Condition {
-		case condNotFound, condDeleted, condUnauthorized, condLimit, condLocked:
+		case command.CondNotFound, command.CondDeleted, command.CondUnauthorized, command.CondLimit, command.CondLocked:
 		default:
 			return g
 		}
@@ -34,5 +37,5 @@ func (st *messageStore) lastError(s *subscription, mi uint32, g give) string {
 	if g.why != "" || !st.cluster.since(command.Level3) {
 		return g.why
 	}
-	return symbolText(overlayValue(st.overlayOf(s, mi), annotationLastError))
+	return string(msgcodec.Encoded(st.overlayOf(s, mi)).Lookup(annotationLastError).Name())
 }

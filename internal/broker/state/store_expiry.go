@@ -2,7 +2,8 @@ package state
 
 import (
 	"cmp"
-	"encoding/binary"
+
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // expiry is when a message expires, or before that is due. It stands in a heap by that moment while it isn't in a
@@ -18,27 +19,11 @@ type expiry struct {
 
 // expiryOf is the moment when a message that comes now expires, 0: never. A ttl counts from its coming, so that the
 // clock of who sent it doesn't matter; without one the absolute time of the properties holds (AMQP 1.0 3.2.1, 3.2.4).
-func (s *sections) expiryOf(t *civilTime) int64 {
-	if ttl := unsigned32(listField(s.header, 2)); ttl > 0 {
+func expiryOf(head *msgcodec.Head, t *civilTime) int64 {
+	if ttl := head.TTL(); ttl > 0 {
 		return t.in(int64(ttl))
 	}
-	if v := listField(s.properties, 8); len(v) == 9 && v[0] == 0x83 {
-		if at := int64(binary.BigEndian.Uint64(v[1:])); at > 0 {
-			return at
-		}
-	}
-	return 0
-}
-
-// unsigned32 is an encoded uint, 0 of anything else.
-func unsigned32(v []byte) uint32 {
-	switch {
-	case len(v) == 2 && v[0] == 0x52:
-		return uint32(v[1])
-	case len(v) == 5 && v[0] == 0x70:
-		return binary.BigEndian.Uint32(v[1:])
-	}
-	return 0
+	return head.ExpiryTime()
 }
 
 // setTimer gives a message without a timer the moments at which it expires and is due, 0 where there is none. A

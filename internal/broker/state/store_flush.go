@@ -1,6 +1,10 @@
 package state
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+)
 
 type messageAt struct {
 	address *address
@@ -68,7 +72,7 @@ func (st *messageStore) flushMessages() {
 			st.flushMessage(c)
 		case st.holders[c.body] > 0:
 			st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyBody, c.body.inc, c.body.seq)
-			st.writer.insert(st.writer.keyBuf, c.payload[splitHead(c.payload).size:])
+			st.writer.insert(st.writer.keyBuf, c.payload[msgcodec.SplitHead(c.payload).Size:])
 		}
 	}
 	for _, at := range d.arrived {

@@ -1,6 +1,10 @@
 package state
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	msgcodec "github.com/oncemq/oncemq/internal/message"
+)
 
 // storedValue is valueOf for a message that a has.
 func (st *messageStore) storedValue(a *address, mi uint32) (sum valueSum, ok bool) {
@@ -8,7 +12,7 @@ func (st *messageStore) storedValue(a *address, mi uint32) (sum valueSum, ok boo
 		return sum, false
 	}
 	st.entry.headBuf = st.head(st.entry.headBuf[:0], mi)
-	head := splitHead(st.entry.headBuf)
+	head := msgcodec.SplitHead(st.entry.headBuf)
 	return st.policies.valueOf(a, &head)
 }
 

@@ -53,10 +53,13 @@ func (b *bundle) wantGone(name string) {
 		}
 	}
 	p := b.connect(3, "later")
-	p.wantRefused(&command.LinkOpen{Conn: p.id, Request: 1, Link: 1, Name: "r", Address: name, Create: true}, command.EffectLinkOpened, condNotFound)
-	p.wantRefused(&command.SenderOpen{Conn: p.id, Request: 1, Link: 1, Name: "s", Address: name, Create: true}, command.EffectSenderOpened, condNotFound)
-	p.wantRefused(&command.Send{Conn: p.id, Request: 1, Link: 1, Address: name, Message: []byte("x")}, command.EffectSent, condNotFound)
-	p.wantRefused(&command.QueueCreate{Conn: p.id, Request: 1, Name: name}, command.EffectQueue, condNotAllowed)
+	p.wantRefused(&command.LinkOpen{Conn: p.id, Request: 1, Link: 1, Name: "r", Address: name, Create: true},
+		command.EffectLinkOpened, command.CondNotFound)
+	p.wantRefused(&command.SenderOpen{Conn: p.id, Request: 1, Link: 1, Name: "s", Address: name, Create: true},
+		command.EffectSenderOpened, command.CondNotFound)
+	p.wantRefused(&command.Send{Conn: p.id, Request: 1, Link: 1, Address: name, Message: []byte("x")}, command.EffectSent,
+		command.CondNotFound)
+	p.wantRefused(&command.QueueCreate{Conn: p.id, Request: 1, Name: name}, command.EffectQueue, command.CondNotAllowed)
 	b.do(3, &command.ConnEnd{Conn: p.id, Cause: command.EndClosed})
 }
 
@@ -141,15 +144,15 @@ func temporaryGoes(t *testing.T, kind command.Dynamic, makers map[string]func(p 
 			if strings.Contains(how, "receiver") || how == "sender" {
 				b.wantDelivered("a/0")
 			}
-			want := []string{"other 2 " + condDeleted}
+			want := []string{"other 2 " + command.CondDeleted}
 			switch c := end.(type) {
 			case *command.NodeDown:
 				b.system(c)
 			case *command.QueueDelete:
-				want = append(want, "owner 1 "+condDeleted)
+				want = append(want, "owner 1 "+command.CondDeleted)
 				b.do(1, c)
 			case *command.SenderEnd:
-				want = append(want, "owner 3 "+condDeleted)
+				want = append(want, "owner 3 "+command.CondDeleted)
 				b.do(1, c)
 			default:
 				b.do(1, c)
@@ -173,9 +176,11 @@ func TestTemporaryQueueHasAnOwner(t *testing.T) {
 	p := b.connect(1, "owner")
 	name := p.temporarySender(1)
 	other := b.connect(1, "other")
-	other.wantRefused(&command.LinkOpen{Conn: other.id, Request: 1, Link: 1, Name: "r", Address: name}, command.EffectLinkOpened, condLocked)
+	other.wantRefused(&command.LinkOpen{Conn: other.id, Request: 1, Link: 1, Name: "r", Address: name},
+		command.EffectLinkOpened, command.CondLocked)
 	same := b.connect(1, "owner") // another connection of the same client
-	same.wantRefused(&command.LinkOpen{Conn: same.id, Request: 1, Link: 1, Name: "r", Address: name}, command.EffectLinkOpened, condLocked)
+	same.wantRefused(&command.LinkOpen{Conn: same.id, Request: 1, Link: 1, Name: "r", Address: name},
+		command.EffectLinkOpened, command.CondLocked)
 	other.send(name, "a")
 	p.attach(&command.LinkOpen{Link: 2, Name: "r", Address: name}, 1)
 	b.wantDelivered("a/0")
@@ -240,7 +245,7 @@ func TestTemporaryLifetimes(t *testing.T) {
 					p.settle(2, command.Accepted, refs[0])
 					there(name, true)
 					p.settle(2, command.Accepted, refs[1])
-					b.wantEnded("other 3 "+condDeleted, "owner 2 "+condDeleted)
+					b.wantEnded("other 3 "+command.CondDeleted, "owner 2 "+command.CondDeleted)
 					b.wantGone(name)
 					return
 				}
@@ -272,10 +277,15 @@ func TestTemporaryTopicHasAnOwner(t *testing.T) {
 	b.dynamic = command.DynamicTopic
 	p, other := b.connect(1, "owner"), b.connect(2, "other")
 	name := p.temporaryReceiver(1, command.SessionID{}, 5)
-	other.wantRefused(&command.LinkOpen{Conn: other.id, Request: 1, Link: 1, Name: "r", Address: name}, command.EffectLinkOpened, condLocked)
+	other.wantRefused(&command.LinkOpen{Conn: other.id, Request: 1, Link: 1, Name: "r", Address: name},
+		command.EffectLinkOpened, command.CondLocked)
 	durable := command.Subscription{Name: "sub", Durable: true}
-	p.wantRefused(&command.LinkOpen{Conn: p.id, Request: 1, Link: 2, Name: "r", Address: name, Subscription: durable}, command.EffectLinkOpened, condNotAllowed)
-	p.wantRefused(&command.LinkOpen{Conn: p.id, Request: 1, Link: 2, Name: "r", Dynamic: command.DynamicTopic, Subscription: durable}, command.EffectLinkOpened, condNotImplemented)
+	p.wantRefused(&command.LinkOpen{Conn: p.id, Request: 1, Link: 2, Name: "r", Address: name, Subscription: durable},
+		command.EffectLinkOpened, command.CondNotAllowed)
+	p.wantRefused(&command.LinkOpen{
+		Conn: p.id, Request: 1, Link: 2, Name: "r", Dynamic: command.DynamicTopic,
+		Subscription: durable,
+	}, command.EffectLinkOpened, command.CondNotImplemented)
 	shared := command.Subscription{Name: "sub", Shared: true}
 	p.attach(&command.LinkOpen{Link: 2, Name: "r", Address: name, Subscription: shared}, 5)
 	p.attach(&command.LinkOpen{Link: 3, Name: "q", Address: name, Subscription: shared}, 5)
@@ -292,7 +302,7 @@ func TestTemporaryTopicHasAnOwner(t *testing.T) {
 	p.settle(1, command.Rejected, b.refs()[0])
 	b.wantDepth("DLQ.temp-topic", 1, 0)
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
-	b.wantEnded("owner 2 "+condDeleted, "owner 3 "+condDeleted)
+	b.wantEnded("owner 2 "+command.CondDeleted, "owner 3 "+command.CondDeleted)
 	if _, ok := b.m.Queue(name); ok {
 		t.Fatal("it is still there")
 	}
@@ -307,7 +317,7 @@ func TestTemporaryQueueIsBrowsedByItsOwner(t *testing.T) {
 	for _, of := range []struct {
 		*peer
 		want string
-	}{{p, ""}, {other, condLocked}} {
+	}{{p, ""}, {other, command.CondLocked}} {
 		q, err := NewBrowser(command.Browse{Conn: of.id, Queue: name, Most: 5})
 		if err != nil {
 			t.Fatal(err)
@@ -323,17 +333,21 @@ func TestTemporaryRefusals(t *testing.T) {
 	b := newBundle(t)
 	p := b.connect(1, "p")
 	open := func(c command.LinkOpen) *command.LinkOpen { c.Conn, c.Request, c.Link = p.id, 1, 5; return &c }
-	p.wantRefused(open(command.LinkOpen{Dynamic: 7}), command.EffectLinkOpened, condNotImplemented)
-	p.wantRefused(open(command.LinkOpen{Dynamic: command.DynamicQueue, Address: "q"}), command.EffectLinkOpened, condInvalid)
-	p.wantRefused(open(command.LinkOpen{Address: "temp-topic:x", Create: true}), command.EffectLinkOpened, condNotFound)
-	p.wantRefused(&command.SenderOpen{Conn: p.id, Request: 1, Link: 5, Dynamic: 7}, command.EffectSenderOpened, condNotImplemented)
-	p.wantRefused(&command.SenderOpen{Conn: p.id, Request: 1, Link: 5, Dynamic: command.DynamicTopic, Lifetime: 9}, command.EffectSenderOpened, condNotImplemented)
-	p.wantRefused(&command.QueueCreate{Request: 1, Name: "temp-topic:x"}, command.EffectQueue, condNotAllowed)
+	p.wantRefused(open(command.LinkOpen{Dynamic: 7}), command.EffectLinkOpened, command.CondNotImplemented)
+	p.wantRefused(open(command.LinkOpen{Dynamic: command.DynamicQueue, Address: "q"}), command.EffectLinkOpened,
+		command.CondInvalid)
+	p.wantRefused(open(command.LinkOpen{Address: "temp-topic:x", Create: true}), command.EffectLinkOpened,
+		command.CondNotFound)
+	p.wantRefused(&command.SenderOpen{Conn: p.id, Request: 1, Link: 5, Dynamic: 7}, command.EffectSenderOpened,
+		command.CondNotImplemented)
+	p.wantRefused(&command.SenderOpen{Conn: p.id, Request: 1, Link: 5, Dynamic: command.DynamicTopic, Lifetime: 9},
+		command.EffectSenderOpened, command.CondNotImplemented)
+	p.wantRefused(&command.QueueCreate{Request: 1, Name: "temp-topic:x"}, command.EffectQueue, command.CondNotAllowed)
 	b.single = true
 	for n := range uint32(maxTemporary) {
 		p.temporarySender(n + 10)
 	}
-	p.wantRefused(open(command.LinkOpen{Dynamic: command.DynamicQueue}), command.EffectLinkOpened, condLimit)
+	p.wantRefused(open(command.LinkOpen{Dynamic: command.DynamicQueue}), command.EffectLinkOpened, command.CondLimit)
 	p.do(1, &command.SenderEnd{Conn: p.id, Link: 10})
 	p.temporarySender(10)
 	p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndSilent})
@@ -351,10 +365,13 @@ func TestTemporaryQueueAndNumbers(t *testing.T) {
 	s := other.session(command.SessionOpen{Nonce: [16]byte{1}})
 	to := other.sender(&command.SenderOpen{Link: 2, Session: s, Name: "s", Address: name, Numbered: true})
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
-	b.wantEnded("other 2 " + condDeleted)
-	other.wantRefused(&command.Send{Conn: other.id, Link: 2, Request: 1, Number: 1, Target: to.Incarnation, Message: []byte("x")}, command.EffectSent, condDeleted)
+	b.wantEnded("other 2 " + command.CondDeleted)
+	other.wantRefused(&command.Send{
+		Conn: other.id, Link: 2, Request: 1, Number: 1, Target: to.Incarnation,
+		Message: []byte("x"),
+	}, command.EffectSent, command.CondDeleted)
 	again := other.sender(&command.SenderOpen{Link: 3, Session: s, Name: "s", Address: "", Numbered: true, Held: []uint64{1}})
-	if o := again.Held[0]; o.Stored || o.Refusal == nil || o.Refusal.Condition != condDeleted {
+	if o := again.Held[0]; o.Stored || o.Refusal == nil || o.Refusal.Condition != command.CondDeleted {
 		t.Fatalf("%+v", o)
 	}
 	b.wantGone(name)
@@ -366,14 +383,18 @@ func TestTemporaryMakerIsNotReplaced(t *testing.T) {
 	p := b.connectGo(1, "p", 1, 1)
 	s := p.session(command.SessionOpen{Nonce: [16]byte{1}})
 	name := p.temporaryReceiver(1, s, 0)
-	p.wantRefused(&command.LinkOpen{Conn: p.id, Request: 1, Link: 2, Session: s, Name: "temp", Address: name}, command.EffectLinkOpened, condIllegal)
+	p.wantRefused(&command.LinkOpen{Conn: p.id, Request: 1, Link: 2, Session: s, Name: "temp", Address: name},
+		command.EffectLinkOpened, command.CondIllegalState)
 	made := p.sender(&command.SenderOpen{Link: 3, Session: s, Name: "out", Numbered: true, Dynamic: command.DynamicQueue}).Address
-	p.wantRefused(&command.SenderOpen{Conn: p.id, Request: 1, Link: 4, Session: s, Name: "out", Numbered: true, Address: made}, command.EffectSenderOpened, condIllegal)
+	p.wantRefused(&command.SenderOpen{
+		Conn: p.id, Request: 1, Link: 4, Session: s, Name: "out", Numbered: true,
+		Address: made,
+	}, command.EffectSenderOpened, command.CondIllegalState)
 	// With another address the link's name is free, and the queue that it had made goes.
 	p.attach(&command.LinkOpen{Link: 2, Session: s, Name: "temp", Dynamic: command.DynamicQueue}, 0)
-	b.wantEnded("p 1 " + condStolen)
+	b.wantEnded("p 1 " + command.CondStolen)
 	p.sender(&command.SenderOpen{Link: 4, Session: s, Name: "out", Numbered: true})
-	b.wantEnded("p 3 " + condStolen)
+	b.wantEnded("p 3 " + command.CondStolen)
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true})
 	b.wantGone(name)
 	b.wantGone(made)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // TestNoLocalBehindTheCursor: what a container sends isn't for its subscription with no-local, also where that has something waiting before it.
@@ -113,8 +114,8 @@ func TestAnnotationsOfASubscription(t *testing.T) {
 	}
 	p.receiver(3, "DLQ.t", 2)
 	for i, e := range b.kind(command.EffectDeliver) {
-		from := overlayValue(e.Overlay, annotationOriginalQueue)
-		if of := overlayValue(e.Overlay, "k"); (of != nil) != (string(from) == string(appendText(nil, "t::one"))) {
+		from := msgcodec.Encoded(e.Overlay).Lookup(annotationOriginalQueue)
+		if of := msgcodec.Encoded(e.Overlay).Lookup("k"); (of != nil) != (string(from) == string(appendText(nil, "t::one"))) {
 			t.Errorf("dead letter %d: %q", i, e.Overlay)
 		}
 	}
@@ -129,7 +130,10 @@ func TestSharedAndUnsharedOfOneName(t *testing.T) {
 		p.send("t", "a")
 		p.do(1, &command.LinkEnd{Conn: p.id, Link: 1})
 		other := command.Subscription{Name: "n", Durable: true, Shared: !shared}
-		p.wantRefused(&command.LinkOpen{Conn: p.id, Link: 2, Name: "2", Address: "t", Routing: command.Multicast, Subscription: other}, command.EffectLinkOpened, condNotAllowed)
+		p.wantRefused(&command.LinkOpen{
+			Conn: p.id, Link: 2, Name: "2", Address: "t", Routing: command.Multicast,
+			Subscription: other,
+		}, command.EffectLinkOpened, command.CondNotAllowed)
 		b.wantDepth("t", 1, 0)
 	}
 }

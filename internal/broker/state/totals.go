@@ -85,9 +85,9 @@ func (tt *totals) memoryRoom() command.Room {
 func (tt *totals) noRoom() *command.Refusal {
 	switch {
 	case tt.room.disk == command.RoomFull:
-		return tt.cluster.storedRefusal(condLimit, textDisksFull)
+		return tt.cluster.storedRefusal(command.CondLimit, textDisksFull)
 	case tt.memoryRoom() == command.RoomFull:
-		return tt.cluster.storedRefusal(condLimit, textMemoryFull)
+		return tt.cluster.storedRefusal(command.CondLimit, textMemoryFull)
 	}
 	return nil
 }

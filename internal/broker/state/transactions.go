@@ -46,12 +46,12 @@ func (tr *transactions) checkTagged(tx command.TxID, named bool, known *command.
 		return refuse
 	case p.standing == expired && s == nil:
 	case named != s.token:
-		return p.refuse(refusal(condNotAllowed,
+		return p.refuse(refusal(command.CondNotAllowed,
 			"session %s: name a token's transactions through $oncemq.tx, and declare a session's", s.id))
 	case !named && s.conn != p.conn && p.standing == undecided:
-		return p.refuse(refusal(condNotAllowed, "session %s isn't open on this connection; resume it first", s.id))
+		return p.refuse(refusal(command.CondNotAllowed, "session %s isn't open on this connection; resume it first", s.id))
 	case p.standing == undecided && !s.token && s.full(known):
-		return p.refuse(refusal(condLimit, "session %s has %d unacknowledged outcomes", s.id, maxOutcomes))
+		return p.refuse(refusal(command.CondLimit, "session %s has %d unacknowledged outcomes", s.id, maxOutcomes))
 	}
 	return act
 }
@@ -86,7 +86,7 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 		if !p.ids[i].known {
 			stores = true
 		} else if p.ids[i].refused {
-			return p.rollBack(command.ReasonDuplicate, i, refusal(condPrecondition, "its duplicate ID was already used"))
+			return p.rollBack(command.ReasonDuplicate, i, refusal(command.CondPrecondition, "its duplicate ID was already used"))
 		}
 	}
 	if !stores {

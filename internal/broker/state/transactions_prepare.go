@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
@@ -74,7 +75,7 @@ func (tr *transactions) checkBranch(c *command.Branch, p *plan) verdict {
 		p.branch = p.branches.byXID[c.XID]
 	}
 	if c.Action == command.BranchForget && p.branch != nil && p.branch.outcome == command.TxPrepared {
-		return p.refuse(refusal(condPrecondition, "the transaction is undecided: commit it, or roll it back"))
+		return p.refuse(refusal(command.CondPrecondition, "the transaction is undecided: commit it, or roll it back"))
 	}
 	return act
 }
@@ -182,7 +183,9 @@ func (tr *transactions) storeStranded(topic *address, message []byte, payer *acc
 	in := arrival{payer: payer}
 	in.read(message, &tr.cluster.civil)
 	in.expires = 0
-	in.history = wrapMap(appendDeaths(nil, tr.store.death(topic.queue, &delivery{}, reasonChanged, "", 0), 1), 2)
+	var history msgcodec.MapBuilder
+	history.List(annotationDeath, tr.store.death(topic.queue, &delivery{}, reasonChanged, "", 0), 1)
+	in.history = history.Bytes()
 	tr.totals.counters.DeadLettered++
 	tr.admission.admit(tr.addresses.queueNamed(topic.defaultDeadLetters()), &in)
 }

@@ -41,20 +41,21 @@ func TestUsers(t *testing.T) {
 		condition string
 		want      string
 	}{
-		{"change of nobody", put(command.UserChange, "alice", someKeys(1), 1), condNotFound},
+		{"change of nobody", put(command.UserChange, "alice", someKeys(1), 1), command.CondNotFound},
 		{"first", put(command.UserNew, "alice", someKeys(1), 2), ""},
-		{"again", put(command.UserNew, "alice", someKeys(2), 3), condPrecondition},
+		{"again", put(command.UserNew, "alice", someKeys(2), 3), command.CondPrecondition},
 		{"change", put(command.UserChange, "alice", someKeys(3), 4), ""},
 		{"without a password", put(command.UserNew, "bob", command.ScramKeys{}, 5), ""},
-		{"weak keys", put(command.UserNew, "eve", command.ScramKeys{Iterations: 4095}, 6), condNotAllowed},
-		{"no name", put(command.UserNew, "", someKeys(1), 6), condNotAllowed},
-		{"the reserved name", put(command.UserNew, command.Anonymous, someKeys(1), 6), condNotAllowed},
-		{"a control character", put(command.UserNew, "a\nb", someKeys(1), 6), condNotAllowed},
-		{"not UTF-8", put(command.UserNew, "a\xff", someKeys(1), 6), condNotAllowed},
-		{"too long", put(command.UserNew, strings.Repeat("n", command.MaxUserName+1), someKeys(1), 6), condNotAllowed},
+		{"weak keys", put(command.UserNew, "eve", command.ScramKeys{Iterations: 4095}, 6), command.CondNotAllowed},
+		{"no name", put(command.UserNew, "", someKeys(1), 6), command.CondNotAllowed},
+		{"the reserved name", put(command.UserNew, command.Anonymous, someKeys(1), 6), command.CondNotAllowed},
+		{"a control character", put(command.UserNew, "a\nb", someKeys(1), 6), command.CondNotAllowed},
+		{"not UTF-8", put(command.UserNew, "a\xff", someKeys(1), 6), command.CondNotAllowed},
+		{"too long", put(command.UserNew, strings.Repeat("n", command.MaxUserName+1), someKeys(1),
+			6), command.CondNotAllowed},
 		{"the longest", put(command.UserNew, strings.Repeat("n", command.MaxUserName), someKeys(1), 6), ""},
 		{"deletion", b.userAnswer(&command.UserDelete{Request: 7, Name: strings.Repeat("n", command.MaxUserName)}), ""},
-		{"deletion of nobody", b.userAnswer(&command.UserDelete{Request: 7, Name: "carol"}), condNotFound},
+		{"deletion of nobody", b.userAnswer(&command.UserDelete{Request: 7, Name: "carol"}), command.CondNotFound},
 	} {
 		if step.condition != step.want {
 			t.Errorf("%s: %q, want %q", step.what, step.condition, step.want)
@@ -89,7 +90,8 @@ func TestUserDeletedWhileConnected(t *testing.T) {
 	bob.send("q", "m1")
 	b.wantDepth("q", 1, 1)
 	b.do(3, &command.UserDelete{Request: 7, Name: "alice"})
-	if e := b.one(command.EffectConnEnded); e.Node != 1 || e.Local != alice.local || e.Refusal == nil || e.Refusal.Condition != condUnauthorized {
+	if e := b.one(command.EffectConnEnded); e.Node != 1 || e.Local != alice.local || e.Refusal == nil ||
+		e.Refusal.Condition != command.CondUnauthorized {
 		t.Errorf("ended: %+v", e)
 	}
 	if b.m.clients.conns[alice.id] != nil || b.m.clients.conns[bob.id] == nil || b.m.clients.conns[nobody.id] == nil {
@@ -100,7 +102,7 @@ func TestUserDeletedWhileConnected(t *testing.T) {
 		b.do(1, &command.ConnOpen{Local: 99, Principal: "alice", ContainerID: "late"})
 		return b.one(command.EffectConnOpened).Refusal
 	}
-	if r := open(); r == nil || r.Condition != condUnauthorized {
+	if r := open(); r == nil || r.Condition != command.CondUnauthorized {
 		t.Errorf("a late ConnOpen: %+v", r)
 	}
 	b.do(1, &command.UserPut{Request: 7, Rule: command.UserNew, Name: "alice", Keys: someKeys(1)})
@@ -117,7 +119,7 @@ func TestUsersAreBounded(t *testing.T) {
 	}
 	var p plan
 	if v := m.access.checkUserPut(&command.UserPut{Rule: command.UserNew, Name: "more"}, &p); v != refuse ||
-		p.refusal.Condition != condLimit {
+		p.refusal.Condition != command.CondLimit {
 		t.Errorf("one more: %v %+v", v, p.refusal)
 	}
 }

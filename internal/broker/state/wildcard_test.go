@@ -161,21 +161,25 @@ func TestWildcardRefusals(t *testing.T) {
 	p.attach(wildcard(1, "a.*"), 0)
 	open := func(c *command.LinkOpen) *command.LinkOpen { c.Conn, c.Request = p.id, 1; return c }
 	for _, name := range []string{"a.*", "b.#"} {
-		p.wantRefused(&command.SenderOpen{Conn: p.id, Request: 1, Link: 9, Address: name, Create: true}, command.EffectSenderOpened, condNotAllowed)
-		p.wantRefused(&command.Send{Conn: p.id, Request: 1, Link: 9, Address: name, Message: []byte("x")}, command.EffectSent, condNotAllowed)
-		p.wantRefused(&command.QueueCreate{Conn: p.id, Request: 1, Name: name, Routing: command.Multicast}, command.EffectQueue, condNotAllowed)
+		p.wantRefused(&command.SenderOpen{Conn: p.id, Request: 1, Link: 9, Address: name, Create: true},
+			command.EffectSenderOpened, command.CondNotAllowed)
+		p.wantRefused(&command.Send{Conn: p.id, Request: 1, Link: 9, Address: name, Message: []byte("x")}, command.EffectSent,
+			command.CondNotAllowed)
+		p.wantRefused(&command.QueueCreate{Conn: p.id, Request: 1, Name: name, Routing: command.Multicast},
+			command.EffectQueue, command.CondNotAllowed)
 		queue := wildcard(9, name)
 		queue.Routing = command.Anycast
-		p.wantRefused(open(queue), command.EffectLinkOpened, condNotAllowed)
+		p.wantRefused(open(queue), command.EffectLinkOpened, command.CondNotAllowed)
 	}
-	p.wantRefused(open(wildcard(9, strings.Repeat("*.", pattern.MaxWords)+"a")), command.EffectLinkOpened, condInvalid)
+	p.wantRefused(open(wildcard(9, strings.Repeat("*.", pattern.MaxWords)+"a")), command.EffectLinkOpened,
+		command.CondInvalid)
 	none := wildcard(9, "b.*")
 	none.Create = false
-	p.wantRefused(open(none), command.EffectLinkOpened, condNotFound)
+	p.wantRefused(open(none), command.EffectLinkOpened, command.CondNotFound)
 	for n := range uint32(maxOverlap - 1) {
 		p.attach(wildcard(10+n, fmt.Sprintf("#.x%d.#", n)), 0)
 	}
-	p.wantRefused(open(wildcard(9, "#")), command.EffectLinkOpened, condLimit)
+	p.wantRefused(open(wildcard(9, "#")), command.EffectLinkOpened, command.CondLimit)
 	p.attach(wildcard(9, "a.*"), 0) // which is there
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 10, Closed: true})
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 11, Closed: true})

@@ -11,7 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // line is a message as a line of JSON. Sections that the message doesn't have are left out.
@@ -54,26 +54,6 @@ type valued struct {
 	Is any `json:"is"`
 }
 
-// The descriptors of sections (AMQP 3.2).
-const (
-	codeHeader = 0x70 + iota
-	codeDeliveryAnnotations
-	codeMessageAnnotations
-	codeProperties
-	codeApplicationProperties
-	codeData
-	codeSequence
-	codeValue
-	codeFooter
-)
-
-// symbols are the same descriptors as symbols.
-var symbols = map[amqp.Symbol]uint64{
-	"amqp:header:list": codeHeader, "amqp:delivery-annotations:map": codeDeliveryAnnotations, "amqp:message-annotations:map": codeMessageAnnotations,
-	"amqp:properties:list": codeProperties, "amqp:application-properties:map": codeApplicationProperties, "amqp:data:binary": codeData,
-	"amqp:amqp-sequence:list": codeSequence, "amqp:amqp-value:*": codeValue, "amqp:footer:map": codeFooter,
-}
-
 // The names of the fields of the two sections that are lists, in their order.
 var (
 	headerFields     = []string{"durable", "priority", "ttl", "first-acquirer", "delivery-count"}
@@ -84,7 +64,7 @@ var (
 )
 
 // limits are for messages that the broker has taken.
-var limits = amqp.Limits{MaxBytes: 256 << 20, MaxElements: 1 << 24}
+var limits = msgcodec.Limits{MaxBytes: 256 << 20, MaxElements: 1 << 24}
 
 // section is one section of a message, decoded.
 type section struct {
@@ -95,23 +75,20 @@ type section struct {
 // sections decodes a message; absent fields at the end of a list are cut, so that equal messages are equal.
 func sections(message []byte) (all []section, err error) {
 	for len(message) > 0 {
-		v, n, err := amqp.DecodeValue(message, limits)
+		v, n, err := msgcodec.DecodeValue(message, limits)
 		if err != nil {
 			return nil, err
 		}
 		message = message[n:]
-		d, ok := v.(*amqp.Described)
+		d, ok := v.(*msgcodec.Described)
 		if !ok {
 			return nil, fmt.Errorf("%w: a section without a descriptor", errValue)
 		}
-		code, known := d.Descriptor.(uint64)
-		if symbol, ok := d.Descriptor.(amqp.Symbol); ok {
-			code, known = symbols[symbol]
-		}
+		code, known := msgcodec.SectionCode(d.Descriptor)
 		if !known {
 			return nil, fmt.Errorf("%w: a section %v", errValue, d.Descriptor)
 		}
-		if l, ok := d.Value.(amqp.List); ok && (code == codeHeader || code == codeProperties) {
+		if l, ok := d.Value.(msgcodec.List); ok && (code == msgcodec.SectionHeader || code == msgcodec.SectionProperties) {
 			for len(l) > 0 && l[len(l)-1] == nil {
 				l = l[:len(l)-1]
 			}
@@ -168,69 +145,69 @@ func (l *line) same(message []byte, all []section) (text []byte, same bool) {
 // annotated merges annotations that came later over those of the message. One that the broker has moved loses the
 // expiry that it was sent with, as it does for consumers: otherwise it would expire as soon as it is imported.
 func annotated(message, overlay []byte) ([]byte, error) {
-	s, err := amqp.ParseSections(message, limits)
+	s, err := msgcodec.ParseSections(message, limits)
 	if err != nil {
 		return nil, err
 	}
-	v, _, err := amqp.DecodeValue(overlay, limits)
-	over, ok := v.(amqp.Map)
+	v, _, err := msgcodec.DecodeValue(overlay, limits)
+	over, ok := v.(msgcodec.Map)
 	if err != nil || !ok {
 		return nil, fmt.Errorf("%w: annotations of the broker", errValue)
 	}
-	stored, err := amqp.DecodeMessageAnnotations(s.MessageAnnotations, limits)
+	stored, err := msgcodec.DecodeMessageAnnotations(s.MessageAnnotations, limits)
 	if err != nil {
 		return nil, err
 	}
 	deaths, moved := over.Lookup(command.DeathAnnotation)
 	if sent, _ := stored.Lookup(command.DeathAnnotation); moved && !reflect.DeepEqual(deaths, sent) {
-		s.Header, s.Properties = amqp.WithoutTTL(s.Header), amqp.WithoutExpiryTime(s.Properties)
+		s.Header, s.Properties = msgcodec.WithoutTTL(s.Header), msgcodec.WithoutExpiryTime(s.Properties)
 	}
 	for _, p := range over {
-		at := slices.IndexFunc(stored, func(q amqp.Pair) bool { return reflect.DeepEqual(q.Key, p.Key) })
+		at := slices.IndexFunc(stored, func(q msgcodec.Pair) bool { return reflect.DeepEqual(q.Key, p.Key) })
 		if at < 0 {
 			stored = append(stored, p)
 		} else {
 			stored[at] = p
 		}
 	}
-	return slices.Concat(s.Header, s.DeliveryAnnotations, amqp.AppendMessageAnnotations(nil, stored), s.Properties,
+	return slices.Concat(s.Header, s.DeliveryAnnotations, msgcodec.AppendMessageAnnotations(nil, stored), s.Properties,
 		s.ApplicationProperties, s.Body, s.Footer), nil
 }
 
 func (l *line) setSections(all []section) error {
 	for _, s := range all {
-		var m amqp.Map
-		var list amqp.List
+		var m msgcodec.Map
+		var list msgcodec.List
 		ok := true
 		switch s.code {
-		case codeHeader, codeProperties, codeSequence:
-			list, ok = s.value.(amqp.List)
-		case codeData, codeValue:
+		case msgcodec.SectionHeader, msgcodec.SectionProperties, msgcodec.SectionAMQPSequence:
+			list, ok = s.value.(msgcodec.List)
+		case msgcodec.SectionData, msgcodec.SectionAMQPValue:
 		default:
-			m, ok = s.value.(amqp.Map)
+			m, ok = s.value.(msgcodec.Map)
 		}
 		if !ok {
 			return fmt.Errorf("%w: a section of another type", errValue)
 		}
 		var err error
 		switch s.code {
-		case codeHeader:
+		case msgcodec.SectionHeader:
 			l.Header, err = named(headerFields, list)
-		case codeProperties:
+		case msgcodec.SectionProperties:
 			l.Properties, err = named(propertiesFields, list)
-		case codeDeliveryAnnotations:
+		case msgcodec.SectionDeliveryAnnotations:
 			l.DeliveryAnnotations = typedMap(m)
-		case codeMessageAnnotations:
+		case msgcodec.SectionMessageAnnotations:
 			l.MessageAnnotations = typedMap(m)
-		case codeApplicationProperties:
+		case msgcodec.SectionApplicationProperties:
 			l.ApplicationProperties = typedMap(m)
-		case codeFooter:
+		case msgcodec.SectionFooter:
 			l.Footer = typedMap(m)
-		case codeSequence:
+		case msgcodec.SectionAMQPSequence:
 			l.Sequence = append(l.Sequence, typedList(list))
-		case codeValue:
+		case msgcodec.SectionAMQPValue:
 			l.Value = &valued{typed(s.value)}
-		case codeData:
+		case msgcodec.SectionData:
 			b, ok := s.value.([]byte)
 			if !ok {
 				return fmt.Errorf("%w: data that isn't binary", errValue)
@@ -247,7 +224,7 @@ func (l *line) setSections(all []section) error {
 }
 
 // named gives a list's fields their names; an empty list is an empty object.
-func named(names []string, list amqp.List) (map[string]any, error) {
+func named(names []string, list msgcodec.List) (map[string]any, error) {
 	if len(list) > len(names) {
 		return nil, fmt.Errorf("%w: %d fields of %d", errValue, len(list), len(names))
 	}
@@ -282,24 +259,24 @@ func (l *line) message() ([]byte, error) {
 		return decodeBase64("encoded", l.Encoded)
 	}
 	e := encoder{}
-	e.fields(codeHeader, headerFields, l.Header)
-	e.pairs(codeDeliveryAnnotations, l.DeliveryAnnotations)
-	e.pairs(codeMessageAnnotations, l.MessageAnnotations)
-	e.fields(codeProperties, propertiesFields, l.Properties)
-	e.pairs(codeApplicationProperties, l.ApplicationProperties)
+	e.fields(msgcodec.SectionHeader, headerFields, l.Header)
+	e.pairs(msgcodec.SectionDeliveryAnnotations, l.DeliveryAnnotations)
+	e.pairs(msgcodec.SectionMessageAnnotations, l.MessageAnnotations)
+	e.fields(msgcodec.SectionProperties, propertiesFields, l.Properties)
+	e.pairs(msgcodec.SectionApplicationProperties, l.ApplicationProperties)
 	for _, text := range l.Data {
 		b, err := decodeBase64("data", text)
-		e.add(codeData, b, err)
+		e.add(msgcodec.SectionData, b, err)
 	}
 	for _, x := range l.Sequence {
 		list, err := untypedList(x)
-		e.add(codeSequence, amqp.List(list), err)
+		e.add(msgcodec.SectionAMQPSequence, msgcodec.List(list), err)
 	}
 	if l.Value != nil {
 		v, err := untyped(l.Value.Is)
-		e.add(codeValue, v, err)
+		e.add(msgcodec.SectionAMQPValue, v, err)
 	}
-	e.pairs(codeFooter, l.Footer)
+	e.pairs(msgcodec.SectionFooter, l.Footer)
 	return e.b, e.err
 }
 
@@ -311,13 +288,13 @@ type encoder struct {
 
 func (e *encoder) add(code uint64, v any, err error) {
 	if err == nil {
-		err = amqp.CheckValue(v)
+		err = msgcodec.CheckValue(v)
 	}
 	if e.err == nil {
 		e.err = err
 	}
 	if e.err == nil {
-		e.b = amqp.AppendValue(e.b, &amqp.Described{Descriptor: code, Value: v})
+		e.b = msgcodec.AppendValue(e.b, &msgcodec.Described{Descriptor: code, Value: v})
 	}
 }
 
@@ -335,7 +312,7 @@ func (e *encoder) fields(code uint64, names []string, fields map[string]any) {
 	if fields == nil {
 		return
 	}
-	list, found := amqp.List{}, 0
+	list, found := msgcodec.List{}, 0
 	for i, name := range names {
 		v, ok := fields[name]
 		if !ok {

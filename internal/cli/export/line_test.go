@@ -11,56 +11,70 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // described is an encoded section.
 func described(code uint64, v any) []byte {
-	return amqp.AppendValue(nil, &amqp.Described{Descriptor: code, Value: v})
+	return msgcodec.AppendValue(nil, &msgcodec.Described{Descriptor: code, Value: v})
 }
 
 // everyType has a value of every AMQP type, and those that JSON would spoil.
-var everyType = amqp.List{
+var everyType = msgcodec.List{
 	nil, true, false, uint8(200), uint16(60000), uint32(math.MaxUint32), uint64(math.MaxUint64), uint64(0), int8(-128), int16(-32768), int32(math.MinInt32),
 	int64(math.MinInt64), int64(1 << 53), int64(1<<53 + 1), float32(0.1), math.Copysign(0, -1), 1e300, math.SmallestNonzeroFloat64, math.Inf(1), math.Inf(-1), float32(math.Inf(1)),
-	amqp.Decimal32{1, 2, 3, 4},
-	amqp.Decimal64{9},
-	amqp.Decimal128{15: 7},
-	amqp.Char('\U0001F600'), amqp.Timestamp(-5), amqp.Timestamp(math.MaxInt64),
-	amqp.UUID{1, 2, 3},
+	msgcodec.Decimal32{1, 2, 3, 4},
+	msgcodec.Decimal64{9},
+	msgcodec.Decimal128{15: 7},
+	msgcodec.Char('\U0001F600'), msgcodec.Timestamp(-5), msgcodec.Timestamp(math.MaxInt64),
+	msgcodec.UUID{1, 2, 3},
 	[]byte{},
 	[]byte{0, 255, '<'},
-	"", "text <&> \u2028 \x00 \" ü", amqp.Symbol("x-opt-a"),
-	amqp.List{},
-	amqp.List{amqp.List{nil}},
-	amqp.Map{},
-	amqp.Map{{Key: "k", Value: nil}, {Key: uint64(5), Value: amqp.Map{{Key: amqp.Symbol("s"), Value: "v"}}}},
-	amqp.Symbols("a", "b"), amqp.Ulongs(1, 1<<63),
-	amqp.Array{Type: amqp.TypeList, Items: []any{amqp.List{int32(1)}}},
-	amqp.Array{Type: amqp.TypeInt, Items: []any{}},
-	&amqp.Described{Descriptor: amqp.Symbol("com.example:point"), Value: amqp.List{1.5, 2.5}}, &amqp.Described{Descriptor: uint64(1 << 40), Value: "x"},
+	"", "text <&> \u2028 \x00 \" ü", msgcodec.Symbol("x-opt-a"),
+	msgcodec.List{},
+	msgcodec.List{msgcodec.List{nil}},
+	msgcodec.Map{},
+	msgcodec.Map{{Key: "k", Value: nil}, {Key: uint64(5), Value: msgcodec.Map{{Key: msgcodec.Symbol("s"), Value: "v"}}}},
+	msgcodec.Symbols("a", "b"), msgcodec.Ulongs(1, 1<<63),
+	msgcodec.Array{Type: msgcodec.TypeList, Items: []any{msgcodec.List{int32(1)}}},
+	msgcodec.Array{Type: msgcodec.TypeInt, Items: []any{}},
+	&msgcodec.Described{Descriptor: msgcodec.Symbol("com.example:point"), Value: msgcodec.List{1.5, 2.5}},
+	&msgcodec.Described{Descriptor: uint64(1 << 40), Value: "x"},
 }
 
 // messages are whole messages, by what is special about them.
 var messages = map[string][]byte{
 	"all sections": bytes.Join([][]byte{
-		described(codeHeader, amqp.List{true, uint8(7), uint32(60000), nil, uint32(3)}),
-		described(codeDeliveryAnnotations, amqp.Map{{Key: amqp.Symbol("d"), Value: uint32(1)}}),
-		described(codeMessageAnnotations, amqp.Map{{Key: amqp.Symbol("x-opt-jms-msg-type"), Value: int8(5)}, {Key: amqp.Symbol("x-opt-b"), Value: everyType}}),
-		described(codeProperties, amqp.List{amqp.UUID{4}, []byte("alice"), "to", nil, "reply", uint64(1 << 60), amqp.Symbol("text/plain"), nil, nil, amqp.Timestamp(1700000000000), "group", uint32(2), "other"}),
-		described(codeApplicationProperties, amqp.Map{{Key: "a", Value: int64(5)}, {Key: "b", Value: "text"}, {Key: "a", Value: "twice"}}),
-		described(codeData, []byte("body")),
-		described(codeFooter, amqp.Map{{Key: amqp.Symbol("f"), Value: true}}),
+		described(msgcodec.SectionHeader, msgcodec.List{true, uint8(7), uint32(60000), nil, uint32(3)}),
+		described(msgcodec.SectionDeliveryAnnotations, msgcodec.Map{{Key: msgcodec.Symbol("d"), Value: uint32(1)}}),
+		described(msgcodec.SectionMessageAnnotations, msgcodec.Map{
+			{Key: msgcodec.Symbol("x-opt-jms-msg-type"), Value: int8(5)}, {Key: msgcodec.Symbol("x-opt-b"), Value: everyType},
+		}),
+		described(msgcodec.SectionProperties,
+			msgcodec.List{
+				msgcodec.UUID{4},
+				[]byte("alice"), "to", nil, "reply", uint64(1 << 60), msgcodec.Symbol("text/plain"),
+				nil, nil, msgcodec.Timestamp(1700000000000), "group", uint32(2), "other",
+			}),
+		described(msgcodec.SectionApplicationProperties,
+			msgcodec.Map{{Key: "a", Value: int64(5)}, {Key: "b", Value: "text"}, {Key: "a", Value: "twice"}}),
+		described(msgcodec.SectionData, []byte("body")),
+		described(msgcodec.SectionFooter, msgcodec.Map{{Key: msgcodec.Symbol("f"), Value: true}}),
 	}, nil),
-	"several data sections": slicesOf(codeData, []byte("a"), []byte{}, []byte("c")),
-	"several sequences":     slicesOf(codeSequence, everyType, amqp.List{}),
-	"a value of each type":  described(codeValue, everyType),
-	"a value that is null":  described(codeValue, nil),
-	"a value that is text":  described(codeValue, "hello"),
-	"an empty header":       append(described(codeHeader, amqp.List{}), described(codeData, []byte("x"))...),
-	"not a number":          described(codeValue, math.Float64frombits(0x7ff8000000000001)),
-	"empty maps":            bytes.Join([][]byte{described(codeMessageAnnotations, amqp.Map{}), described(codeApplicationProperties, amqp.Map{}), described(codeData, []byte{})}, nil),
-	"symbolic descriptors":  amqp.AppendValue(nil, &amqp.Described{Descriptor: amqp.Symbol("amqp:data:binary"), Value: []byte("x")}),
+	"several data sections": slicesOf(msgcodec.SectionData, []byte("a"), []byte{}, []byte("c")),
+	"several sequences":     slicesOf(msgcodec.SectionAMQPSequence, everyType, msgcodec.List{}),
+	"a value of each type":  described(msgcodec.SectionAMQPValue, everyType),
+	"a value that is null":  described(msgcodec.SectionAMQPValue, nil),
+	"a value that is text":  described(msgcodec.SectionAMQPValue, "hello"),
+	"an empty header": append(described(msgcodec.SectionHeader, msgcodec.List{}),
+		described(msgcodec.SectionData, []byte("x"))...),
+	"not a number": described(msgcodec.SectionAMQPValue, math.Float64frombits(0x7ff8000000000001)),
+	"empty maps": bytes.Join([][]byte{
+		described(msgcodec.SectionMessageAnnotations, msgcodec.Map{}),
+		described(msgcodec.SectionApplicationProperties, msgcodec.Map{}), described(msgcodec.SectionData, []byte{}),
+	}, nil),
+	"symbolic descriptors": msgcodec.AppendValue(nil,
+		&msgcodec.Described{Descriptor: msgcodec.Symbol("amqp:data:binary"), Value: []byte("x")}),
 }
 
 func slicesOf(code uint64, values ...any) (b []byte) {
@@ -87,7 +101,8 @@ func TestLossless(t *testing.T) {
 		}
 		want, _ := sections(message)
 		back, err := sections(got)
-		if a, b := fmt.Sprintf("%#v", want), fmt.Sprintf("%#v", back); err != nil || !strings.Contains(a, "amqp.Described") && a != b || len(want) != len(back) {
+		if a, b := fmt.Sprintf("%#v", want), fmt.Sprintf("%#v", back); err != nil ||
+			!strings.Contains(a, "message.Described") && a != b || len(want) != len(back) {
 			t.Errorf("%s: %v\n%s\n%s\n%s", what, err, text, a, b)
 		}
 		if b := l.Encoded; (what == "an empty header") != (b != "") {
@@ -101,7 +116,7 @@ func TestLossless(t *testing.T) {
 
 // TestLineOfOtherEncodings: larger encodings of the same values are the same message; whatever can't be read is there as it is.
 func TestLineOfOtherEncodings(t *testing.T) {
-	large := []byte{0x00, 0x80, 0, 0, 0, 0, 0, 0, 0, codeData, 0xb0, 0, 0, 0, 1, 'x'} // ulong, vbin32
+	large := []byte{0x00, 0x80, 0, 0, 0, 0, 0, 0, 0, msgcodec.SectionData, 0xb0, 0, 0, 0, 1, 'x'} // ulong, vbin32
 	text, err := line{}.write(large, nil)
 	if want := `{"data":["eA=="]}`; err != nil || string(text) != want {
 		t.Errorf("%s, %v; want %s", text, err, want)
@@ -115,9 +130,13 @@ func TestLineOfOtherEncodings(t *testing.T) {
 
 // TestOverlay: what the broker has noted of a message is part of what comes out.
 func TestOverlay(t *testing.T) {
-	message := slicesOf(codeMessageAnnotations, amqp.Map{{Key: amqp.Symbol("a"), Value: "old"}, {Key: amqp.Symbol("b"), Value: "kept"}})
-	message = append(described(codeHeader, amqp.List{true}), append(message, described(codeData, []byte("x"))...)...)
-	over := amqp.AppendValue(nil, amqp.Map{{Key: amqp.Symbol("a"), Value: "new"}, {Key: amqp.Symbol("c"), Value: uint32(1)}})
+	message := slicesOf(msgcodec.SectionMessageAnnotations,
+		msgcodec.Map{{Key: msgcodec.Symbol("a"), Value: "old"}, {Key: msgcodec.Symbol("b"), Value: "kept"}})
+	message = append(described(msgcodec.SectionHeader, msgcodec.List{true}),
+		append(message, described(msgcodec.SectionData, []byte("x"))...)...)
+	over := msgcodec.AppendValue(nil, msgcodec.Map{
+		{Key: msgcodec.Symbol("a"), Value: "new"}, {Key: msgcodec.Symbol("c"), Value: uint32(1)},
+	})
 	text, err := line{}.write(message, over)
 	want := `{"header":{"durable":true},"message-annotations":[[{"symbol":"a"},"new"],[{"symbol":"b"},"kept"],[{"symbol":"c"},{"uint":1}]],"data":["eA=="]}`
 	if err != nil || string(text) != want {
@@ -158,19 +177,19 @@ func TestHostileLines(t *testing.T) {
 }
 
 func TestMovedMessageIsExportedWithoutItsOldExpiry(t *testing.T) {
-	deaths := amqp.Map{{Key: amqp.Symbol(command.DeathAnnotation), Value: amqp.List{"a death"}}}
-	header := amqp.AppendHeader(nil, &amqp.Header{Durable: true, TTL: amqp.Some[uint32](5)})
-	sent := amqp.Properties{Subject: "kept", AbsoluteExpiryTime: amqp.Some[amqp.Timestamp](7)}
-	properties := amqp.AppendProperties(nil, &sent)
-	rest := amqp.AppendAMQPValue(properties, "body")
+	deaths := msgcodec.Map{{Key: msgcodec.Symbol(command.DeathAnnotation), Value: msgcodec.List{"a death"}}}
+	header := msgcodec.AppendHeader(nil, &msgcodec.Header{Durable: true, TTL: msgcodec.Some[uint32](5)})
+	sent := msgcodec.Properties{Subject: "kept", AbsoluteExpiryTime: msgcodec.Some[msgcodec.Timestamp](7)}
+	properties := msgcodec.AppendProperties(nil, &sent)
+	rest := msgcodec.AppendAMQPValue(properties, "body")
 	for name, c := range map[string]struct {
 		annotations []byte
 		expires     bool
 	}{
 		"moved":                {nil, false},
-		"sent with its deaths": {amqp.AppendMessageAnnotations(nil, deaths), true},
+		"sent with its deaths": {msgcodec.AppendMessageAnnotations(nil, deaths), true},
 	} {
-		text, err := line{}.write(slices.Concat(header, c.annotations, rest), amqp.AppendValue(nil, deaths))
+		text, err := line{}.write(slices.Concat(header, c.annotations, rest), msgcodec.AppendValue(nil, deaths))
 		has := func(part string) bool { return bytes.Contains(text, []byte(part)) }
 		if err != nil || !has("kept") || !has("body") || has(`"ttl"`) != c.expires || has("expiry") != c.expires {
 			t.Errorf("%s: %s, %v", name, text, err)

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/input"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // errValue is a value that isn't one of a line.
@@ -27,7 +27,7 @@ func typed(v any) any {
 	switch x := v.(type) {
 	case nil, bool, string:
 		return x
-	case amqp.Symbol:
+	case message.Symbol:
 		return is("symbol", string(x))
 	case []byte:
 		return is("binary", base64.StdEncoding.EncodeToString(x))
@@ -35,21 +35,21 @@ func typed(v any) any {
 		return is("float", real(float64(x), 32, uint64(math.Float32bits(x))))
 	case float64:
 		return is("double", real(x, 64, math.Float64bits(x)))
-	case amqp.UUID:
+	case message.UUID:
 		return is("uuid", hex.EncodeToString(x[:]))
-	case amqp.Decimal32:
+	case message.Decimal32:
 		return is("decimal32", hex.EncodeToString(x[:]))
-	case amqp.Decimal64:
+	case message.Decimal64:
 		return is("decimal64", hex.EncodeToString(x[:]))
-	case amqp.Decimal128:
+	case message.Decimal128:
 		return is("decimal128", hex.EncodeToString(x[:]))
-	case amqp.List:
+	case message.List:
 		return is("list", typedList(x))
-	case amqp.Map:
+	case message.Map:
 		return is("map", typedMap(x))
-	case amqp.Array:
+	case message.Array:
 		return is("array", map[string]any{"type": fmt.Sprintf("%02x", uint8(x.Type)), "descriptor": typed(x.Descriptor), "items": typedList(x.Items)})
-	case *amqp.Described:
+	case *message.Described:
 		return is("described", []any{typed(x.Descriptor), typed(x.Value)})
 	}
 	return typedInteger(v)
@@ -69,8 +69,8 @@ var integers = map[string]struct {
 	"short":     {16, true, func(i int64, _ uint64) any { return int16(i) }},
 	"int":       {32, true, func(i int64, _ uint64) any { return int32(i) }},
 	"long":      {64, true, func(i int64, _ uint64) any { return i }},
-	"char":      {32, true, func(i int64, _ uint64) any { return amqp.Char(i) }},
-	"timestamp": {64, true, func(i int64, _ uint64) any { return amqp.Timestamp(i) }},
+	"char":      {32, true, func(i int64, _ uint64) any { return message.Char(i) }},
+	"timestamp": {64, true, func(i int64, _ uint64) any { return message.Timestamp(i) }},
 }
 
 func typedInteger(v any) any {
@@ -92,9 +92,9 @@ func typedInteger(v any) any {
 		name = "int"
 	case int64:
 		name, small = "long", x <= exact && x >= -exact
-	case amqp.Char:
+	case message.Char:
 		name, text = "char", fmt.Sprint(int32(x))
-	case amqp.Timestamp:
+	case message.Timestamp:
 		name, text, small = "timestamp", fmt.Sprint(int64(x)), x <= exact && x >= -exact
 	default: // what a later decoder brings; the message is then written encoded as well
 		return map[string]any{"unknown": text}
@@ -121,7 +121,7 @@ func typedList(l []any) []any {
 	return all
 }
 
-func typedMap(m amqp.Map) [][2]any {
+func typedMap(m message.Map) [][2]any {
 	all := make([][2]any, len(m))
 	for i := range m {
 		all[i] = [2]any{typed(m[i].Key), typed(m[i].Value)}
@@ -154,7 +154,7 @@ func ofType(name string, v any) (any, error) {
 	switch name {
 	case "list":
 		l, err := untypedList(v)
-		return amqp.List(l), err
+		return message.List(l), err
 	case "map":
 		return untypedMap(v)
 	case "array":
@@ -167,7 +167,7 @@ func ofType(name string, v any) (any, error) {
 		if err != nil {
 			return nil, wrong(name, v, err)
 		}
-		return &amqp.Described{Descriptor: l[0], Value: l[1]}, nil
+		return &message.Described{Descriptor: l[0], Value: l[1]}, nil
 	case "float", "double":
 		return untypedReal(name, v)
 	}
@@ -208,24 +208,24 @@ func ofText(name, text string) (any, error) {
 	}
 	switch name {
 	case "symbol":
-		return amqp.Symbol(text), nil
+		return message.Symbol(text), nil
 	case "binary":
 		b, err := base64.StdEncoding.DecodeString(text)
 		return b, wrong(name, text, err)
 	case "uuid":
-		var x amqp.UUID
+		var x message.UUID
 		err := fixed(x[:])
 		return x, err
 	case "decimal32":
-		var x amqp.Decimal32
+		var x message.Decimal32
 		err := fixed(x[:])
 		return x, err
 	case "decimal64":
-		var x amqp.Decimal64
+		var x message.Decimal64
 		err := fixed(x[:])
 		return x, err
 	case "decimal128":
-		var x amqp.Decimal128
+		var x message.Decimal128
 		err := fixed(x[:])
 		return x, err
 	}
@@ -269,12 +269,12 @@ func untypedList(v any) ([]any, error) {
 	return all, nil
 }
 
-func untypedMap(v any) (amqp.Map, error) {
+func untypedMap(v any) (message.Map, error) {
 	l, ok := v.([]any)
 	if !ok {
 		return nil, wrong("map", v, errValue)
 	}
-	m := make(amqp.Map, len(l))
+	m := make(message.Map, len(l))
 	for i := range l {
 		pair, err := untypedList(l[i])
 		if raw, _ := l[i].([]any); len(raw) != 2 {
@@ -282,7 +282,7 @@ func untypedMap(v any) (amqp.Map, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		m[i] = amqp.Pair{Key: pair[0], Value: pair[1]}
+		m[i] = message.Pair{Key: pair[0], Value: pair[1]}
 	}
 	return m, nil
 }
@@ -298,7 +298,7 @@ func untypedArray(v any) (any, error) {
 		return nil, err
 	}
 	items, err := untypedList(o["items"])
-	return amqp.Array{Type: amqp.Type(kind), Descriptor: descriptor, Items: items}, err
+	return message.Array{Type: message.Type(kind), Descriptor: descriptor, Items: items}, err
 }
 
 // wrong says what is no value of a type; nil where err is.

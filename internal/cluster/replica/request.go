@@ -83,7 +83,9 @@ func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Eff
 		}
 		if <-level < need {
 			return command.Effect{Refusal: &command.Refusal{
-				Condition: "amqp:not-implemented", Description: fmt.Sprintf(`that needs feature level %d: upgrade all nodes, then run "oncemq cluster finalize"`, need),
+				Condition: command.CondNotImplemented,
+				Description: fmt.Sprintf(`that needs feature level %d: upgrade all nodes, then run "oncemq cluster finalize"`,
+					need),
 			}}, nil
 		}
 	}

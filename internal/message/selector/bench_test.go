@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // order is a message as a JMS program sends it: Qpid JMS sets these properties, the program five of its own.
@@ -22,7 +24,10 @@ func TestMatchAllocatesNothing(t *testing.T) {
 	m := rich()
 	m.Properties = properties(uint64(42), []byte("guest"), "to", "type", nil, uuid{1})
 	m.ApplicationProperties = append(m.ApplicationProperties[:0:0], m.ApplicationProperties...)
-	d128 := withProperties("d", raw{codeDecimal, 0x30, 0x41, 0xed, 0x09, 0xbe, 0xad, 0x87, 0xc0, 0x37, 0x8d, 0x8e, 0x63, 0xff, 0xff, 0xff, 0xff}, "e", raw{codeDecimal64, 0x31, 0xa0, 0, 0, 0, 0, 0, 1})
+	d128 := withProperties("d", raw{
+		message.CodeDecimal128, 0x30, 0x41, 0xed, 0x09, 0xbe, 0xad, 0x87, 0xc0, 0x37, 0x8d,
+		0x8e, 0x63, 0xff, 0xff, 0xff, 0xff,
+	}, "e", raw{message.CodeDecimal64, 0x31, 0xa0, 0, 0, 0, 0, 0, 1})
 	for _, row := range []struct {
 		m    *Message
 		text string

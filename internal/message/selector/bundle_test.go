@@ -5,6 +5,8 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // The types that a test's message is made of, beside those of Go.
@@ -22,48 +24,48 @@ func encode(v any) []byte {
 	be := binary.BigEndian
 	switch v := v.(type) {
 	case nil:
-		return []byte{codeNull}
+		return []byte{message.CodeNull}
 	case bool:
 		if v {
-			return []byte{codeTrue}
+			return []byte{message.CodeTrue}
 		}
-		return []byte{codeFalse}
+		return []byte{message.CodeFalse}
 	case int8:
-		return []byte{codeByte, byte(v)}
+		return []byte{message.CodeByte, byte(v)}
 	case uint8:
-		return []byte{codeUbyte, v}
+		return []byte{message.CodeUbyte, v}
 	case int16:
-		return be.AppendUint16([]byte{codeShort}, uint16(v))
+		return be.AppendUint16([]byte{message.CodeShort}, uint16(v))
 	case uint16:
-		return be.AppendUint16([]byte{codeUshort}, v)
+		return be.AppendUint16([]byte{message.CodeUshort}, v)
 	case int32:
-		return be.AppendUint32([]byte{codeInt}, uint32(v))
+		return be.AppendUint32([]byte{message.CodeInt}, uint32(v))
 	case uint32:
-		return be.AppendUint32([]byte{codeUint}, v)
+		return be.AppendUint32([]byte{message.CodeUint}, v)
 	case int:
 		return encode(int64(v))
 	case int64:
-		return be.AppendUint64([]byte{codeLong}, uint64(v))
+		return be.AppendUint64([]byte{message.CodeLong}, uint64(v))
 	case uint64:
-		return be.AppendUint64([]byte{codeUlong}, v)
+		return be.AppendUint64([]byte{message.CodeUlong}, v)
 	case timestamp:
-		return be.AppendUint64([]byte{codeTimestamp}, uint64(v))
+		return be.AppendUint64([]byte{message.CodeTimestamp}, uint64(v))
 	case float32:
-		return be.AppendUint32([]byte{codeFloat}, math.Float32bits(v))
+		return be.AppendUint32([]byte{message.CodeFloat}, math.Float32bits(v))
 	case float64:
-		return be.AppendUint64([]byte{codeDouble}, math.Float64bits(v))
+		return be.AppendUint64([]byte{message.CodeDouble}, math.Float64bits(v))
 	case char:
 		return be.AppendUint32([]byte{0x73}, uint32(v))
 	case uuid:
-		return append([]byte{codeUUID}, v[:]...)
+		return append([]byte{message.CodeUUID}, v[:]...)
 	case raw:
 		return v
 	case string:
-		return variable(codeString8, codeString32, v)
+		return variable(message.CodeString8, message.CodeString32, v)
 	case symbol:
-		return variable(codeSymbol8, codeSymbol32, string(v))
+		return variable(message.CodeSymbol8, message.CodeSymbol32, string(v))
 	case []byte:
-		return variable(codeBinary8, codeBinary32, string(v))
+		return variable(message.CodeBinary8, message.CodeBinary32, string(v))
 	}
 	panic("a type that the tests don't encode")
 }
@@ -85,10 +87,10 @@ func section(descriptor, code byte, elements ...any) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(elements))), body...)
 }
 
-func header(fields ...any) []byte       { return section(0x70, codeList32, fields...) }
-func annotations(pairs ...any) []byte   { return section(0x72, codeMap32, pairs...) }
-func properties(fields ...any) []byte   { return section(0x73, codeList32, fields...) }
-func applications(pairs ...any) []byte  { return section(0x74, codeMap32, pairs...) }
+func header(fields ...any) []byte       { return section(0x70, message.CodeList32, fields...) }
+func annotations(pairs ...any) []byte   { return section(0x72, message.CodeMap32, pairs...) }
+func properties(fields ...any) []byte   { return section(0x73, message.CodeList32, fields...) }
+func applications(pairs ...any) []byte  { return section(0x74, message.CodeMap32, pairs...) }
 func withProperties(ps ...any) *Message { return &Message{ApplicationProperties: applications(ps...)} }
 
 // result evaluates text; it goes through the parsed form twice, which has to be the same both times.

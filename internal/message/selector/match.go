@@ -1,5 +1,7 @@
 package selector
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // Match says whether the message fits: whether the selector is true of it, not false or unknown. It allocates nothing and
 // keeps nothing of m, and never fails: what can't be read is NULL.
 func (s *Selector) Match(m *Message) bool {
@@ -22,7 +24,7 @@ func (s *Selector) fill(m *Message) {
 	}
 	if len(s.annotations) > 0 {
 		if len(m.Overlay) > 0 {
-			c, count := cursor{m.Overlay}.compound(codeMap8, codeMap32)
+			c, count := message.ScanMap(m.Overlay)
 			s.readPairs(c, count, s.annotations)
 		}
 		s.readMap(m.MessageAnnotations, s.annotations)

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // evaluation is a selector and what it comes to: T, F or U.
@@ -32,9 +34,13 @@ func rich() *Message {
 			"a.b", "dotted", symbol("sym"), symbol("bol"), "bytes", []byte("raw"), "tiny", int8(-5), "small", int16(-300), "ub", uint8(200), "us", uint16(60_000),
 			"ui", uint32(4_000_000_000), "ul", uint64(5), "huge", uint64(math.MaxUint64), "at", timestamp(-1), "nan", math.NaN(), "inf", math.Inf(1),
 			"uuid", uuid{0x1b, 0x4e, 0x28, 0xba, 0x2f, 0xa1, 0x11, 0xd2, 0x88, 0x3f, 0x00, 0x16, 0xd3, 0xcc, 0xa4, 0x27}, "char", char('x'),
-			"max", int64(math.MaxInt64), "min", int64(math.MinInt64), "double", 1.1, "float", float32(1.1), "list", raw{codeList0}, "big", int64(1<<53+1),
-			"i0", raw{codeUint0}, "i1", raw{codeUint8, 9}, "i2", raw{codeUlong8, 250}, "i3", raw{codeInt8, 0xfe}, "i4", raw{codeLong8, 0x80}, "b1", raw{codeBoolean, 1}, "b2", raw{codeBoolean, 2},
-			"described", raw{0, codeUlong8, 9, codeInt8, 1}, "u0", raw{codeUlong0}, "negative", int32(-7)),
+			"max", int64(math.MaxInt64), "min", int64(math.MinInt64), "double", 1.1, "float", float32(1.1), "list",
+			raw{message.CodeList0}, "big", int64(1<<53+1),
+			"i0", raw{message.CodeUint0}, "i1", raw{message.CodeUint8, 9}, "i2", raw{message.CodeUlong8, 250}, "i3",
+			raw{message.CodeInt8, 0xfe}, "i4", raw{message.CodeLong8, 0x80}, "b1", raw{message.CodeBoolean, 1}, "b2",
+			raw{message.CodeBoolean, 2},
+			"described", raw{0, message.CodeUlong8, 9, message.CodeInt8, 1}, "u0", raw{message.CodeUlong0}, "negative",
+			int32(-7)),
 		DeliveryCount: 2,
 	}
 }
@@ -457,7 +463,9 @@ func TestAbsent(t *testing.T) {
 	check(t, &Message{}, rows)
 	check(t, &Message{DeliveryCount: 1}, []evaluation{{"JMSRedelivered", "T"}})
 	check(t, withProperties("m.", 1), []evaluation{{`"m." = 1`, "T"}})
-	check(t, &Message{Header: []byte{0, 0x53, 0x70, codeList0}, Properties: []byte{0, 0x53, 0x73, codeList0}, ApplicationProperties: applications()}, rows)
+	check(t, &Message{Header: []byte{0, 0x53, 0x70, message.CodeList0}, Properties: []byte{
+		0, 0x53, 0x73, message.CodeList0,
+	}, ApplicationProperties: applications()}, rows)
 	check(t, &Message{Header: header(nil, nil, nil, nil, uint32(7)), Properties: properties(nil, nil)}, rows)
 }
 
@@ -476,8 +484,8 @@ func TestIDsOfJMS(t *testing.T) {
 		{id, "1b4e28ba-2fa1-11d2-883f-0016d3cca427"},
 		{uint64(42), "ID:AMQP_ULONG:42"},
 		{uint64(math.MaxUint64), "ID:AMQP_ULONG:18446744073709551615"},
-		{raw{codeUlong8, 7}, "ID:AMQP_ULONG:7"},
-		{raw{codeUlong0}, "ID:AMQP_ULONG:0"},
+		{raw{message.CodeUlong8, 7}, "ID:AMQP_ULONG:7"},
+		{raw{message.CodeUlong0}, "ID:AMQP_ULONG:0"},
 		{[]byte{0, 0xff}, "ID:AMQP_BINARY:00FF"},
 		{"ID:AMQP_BINARY:0", "ID:AMQP_BINARY:0"},
 		{"ID:AMQP_OTHER:0", "ID:AMQP_OTHER:0"},
@@ -505,32 +513,44 @@ func TestDecimals(t *testing.T) {
 		d    raw
 		want string
 	}{
-		{raw{codeDecimal32, 0x32, 0x80, 0, 1}, "1"},
-		{raw{codeDecimal32, 0xb2, 0x80, 0, 1}, "-1"},
-		{raw{codeDecimal32, 0x32, 0, 0, 15}, "1.5"},
-		{raw{codeDecimal32, 0x6c, 0xb8, 0x96, 0x7f}, "9999999"},
-		{raw{codeDecimal32, 0x6c, 0xb8, 0x96, 0x80}, "0"}, // ten million: more digits than the type has
-		{raw{codeDecimal64, 0x31, 0xc0, 0, 0, 0, 0, 0, 1}, "1"},
-		{raw{codeDecimal64, 0x31, 0xa0, 0, 0, 0, 0, 0, 1}, "0.1"},
-		{raw{codeDecimal64, 0x6c, 0x73, 0x86, 0xf2, 0x6f, 0xc0, 0xff, 0xff}, "9999999999999999"},
-		{raw{codeDecimal64, 0x6c, 0x73, 0x86, 0xf2, 0x6f, 0xc1, 0, 0}, "0"},
-		{raw{codeDecimal, 0x30, 0x1d, 0xbc, 0x16, 0xd6, 0x74, 0xec, 0x80, 0x0d, 0xe0, 0xb6, 0xb3, 0xa7, 0x64, 0x00, 0x01}, "9007199254740994.0"}, // a bit more than the middle between two floats
-		{raw{codeDecimal, 0x2d, 0xd4, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x01}, "1e-310"},
-		{raw{codeDecimal64, 0x5f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, "1 / 0.0"}, // 9007199254740991e369
-		{raw{codeDecimal64, 0, 0, 0, 0, 0, 0, 0, 1}, "0"},
-		{raw{codeDecimal, 0x30, 0x40, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, "1"},
-		{raw{codeDecimal, 0x30, 0x40, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1}, "18446744073709551617.0"},
-		{raw{codeDecimal, 0x30, 0x41, 0xed, 0x09, 0xbe, 0xad, 0x87, 0xc0, 0x37, 0x8d, 0x8e, 0x63, 0xff, 0xff, 0xff, 0xff}, "9999999999999999999999999999999999.0"},
-		{raw{codeDecimal, 0x30, 0x41, 0xed, 0x09, 0xbe, 0xad, 0x87, 0xc0, 0x37, 0x8d, 0x8e, 0x64, 0, 0, 0, 0}, "0"},
-		{raw{codeDecimal, 0x70, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, "0"},
-		{raw{codeDecimal32, 0x78, 0, 0, 0}, "1 / 0.0"},
-		{raw{codeDecimal32, 0xf8, 0, 0, 0}, "-1 / 0.0"},
-		{raw{codeDecimal, 0x32, 0xa8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, "1e308"},
-		{raw{codeDecimal, 0x32, 0xaa, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, "1 / 0.0"},
+		{raw{message.CodeDecimal32, 0x32, 0x80, 0, 1}, "1"},
+		{raw{message.CodeDecimal32, 0xb2, 0x80, 0, 1}, "-1"},
+		{raw{message.CodeDecimal32, 0x32, 0, 0, 15}, "1.5"},
+		{raw{message.CodeDecimal32, 0x6c, 0xb8, 0x96, 0x7f}, "9999999"},
+		{raw{message.CodeDecimal32, 0x6c, 0xb8, 0x96, 0x80}, "0"}, // ten million: more digits than the type has
+		{raw{message.CodeDecimal64, 0x31, 0xc0, 0, 0, 0, 0, 0, 1}, "1"},
+		{raw{message.CodeDecimal64, 0x31, 0xa0, 0, 0, 0, 0, 0, 1}, "0.1"},
+		{raw{message.CodeDecimal64, 0x6c, 0x73, 0x86, 0xf2, 0x6f, 0xc0, 0xff, 0xff}, "9999999999999999"},
+		{raw{message.CodeDecimal64, 0x6c, 0x73, 0x86, 0xf2, 0x6f, 0xc1, 0, 0}, "0"},
+		// a bit more than the middle between two floats
+		{raw{
+			message.CodeDecimal128, 0x30, 0x1d, 0xbc, 0x16, 0xd6, 0x74, 0xec, 0x80, 0x0d, 0xe0, 0xb6, 0xb3, 0xa7, 0x64, 0x00,
+			0x01,
+		}, "9007199254740994.0"},
+		{raw{
+			message.CodeDecimal128, 0x2d, 0xd4, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
+			0x01,
+		}, "1e-310"},
+		{raw{message.CodeDecimal64, 0x5f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, "1 / 0.0"}, // 9007199254740991e369
+		{raw{message.CodeDecimal64, 0, 0, 0, 0, 0, 0, 0, 1}, "0"},
+		{raw{message.CodeDecimal128, 0x30, 0x40, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, "1"},
+		{raw{message.CodeDecimal128, 0x30, 0x40, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1}, "18446744073709551617.0"},
+		{raw{
+			message.CodeDecimal128, 0x30, 0x41, 0xed, 0x09, 0xbe, 0xad, 0x87, 0xc0, 0x37, 0x8d, 0x8e, 0x63, 0xff, 0xff, 0xff,
+			0xff,
+		}, "9999999999999999999999999999999999.0"},
+		{raw{
+			message.CodeDecimal128, 0x30, 0x41, 0xed, 0x09, 0xbe, 0xad, 0x87, 0xc0, 0x37, 0x8d, 0x8e, 0x64, 0, 0, 0, 0,
+		}, "0"},
+		{raw{message.CodeDecimal128, 0x70, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, "0"},
+		{raw{message.CodeDecimal32, 0x78, 0, 0, 0}, "1 / 0.0"},
+		{raw{message.CodeDecimal32, 0xf8, 0, 0, 0}, "-1 / 0.0"},
+		{raw{message.CodeDecimal128, 0x32, 0xa8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, "1e308"},
+		{raw{message.CodeDecimal128, 0x32, 0xaa, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, "1 / 0.0"},
 	} {
 		check(t, withProperties("d", row.d), []evaluation{{"d = " + row.want, "T"}})
 	}
-	check(t, withProperties("d", raw{codeDecimal64, 0x7c, 0, 0, 0, 0, 0, 0, 0}), []evaluation{{"d <> d", "T"}})
+	check(t, withProperties("d", raw{message.CodeDecimal64, 0x7c, 0, 0, 0, 0, 0, 0, 0}), []evaluation{{"d <> d", "T"}})
 }
 
 // What the broker has added to a message's annotations is seen like them, and before them.

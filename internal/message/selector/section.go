@@ -3,157 +3,14 @@ package selector
 import (
 	"encoding/binary"
 	"math"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
-
-// The constructors of AMQP 1.0 (1.6) that are told apart here.
-const (
-	codeDescribed = 0x00
-	codeNull      = 0x40
-	codeTrue      = 0x41
-	codeFalse     = 0x42
-	codeUint0     = 0x43
-	codeUlong0    = 0x44
-	codeList0     = 0x45
-	codeUbyte     = 0x50
-	codeByte      = 0x51
-	codeUint8     = 0x52
-	codeUlong8    = 0x53
-	codeInt8      = 0x54
-	codeLong8     = 0x55
-	codeBoolean   = 0x56
-	codeUshort    = 0x60
-	codeShort     = 0x61
-	codeUint      = 0x70
-	codeInt       = 0x71
-	codeFloat     = 0x72
-	codeDecimal32 = 0x74
-	codeUlong     = 0x80
-	codeLong      = 0x81
-	codeDouble    = 0x82
-	codeTimestamp = 0x83
-	codeDecimal64 = 0x84
-	codeDecimal   = 0x94
-	codeUUID      = 0x98
-	codeBinary8   = 0xa0
-	codeString8   = 0xa1
-	codeSymbol8   = 0xa3
-	codeBinary32  = 0xb0
-	codeString32  = 0xb1
-	codeSymbol32  = 0xb3
-	codeList8     = 0xc0
-	codeMap8      = 0xc1
-	codeList32    = 0xd0
-	codeMap32     = 0xd1
-)
-
-// data is the bytes of a value behind its constructor at the beginning of b, a size in front of them included; ok is false
-// where b doesn't hold them all or there is no such constructor.
-func data(code byte, b []byte) (d []byte, ok bool) {
-	var n uint64
-	switch code >> 4 {
-	case 0x4:
-	case 0x5:
-		n = 1
-	case 0x6:
-		n = 2
-	case 0x7:
-		n = 4
-	case 0x8:
-		n = 8
-	case 0x9:
-		n = 16
-	case 0xa, 0xc, 0xe:
-		if len(b) < 1 {
-			return nil, false
-		}
-		n = 1 + uint64(b[0])
-	case 0xb, 0xd, 0xf:
-		if len(b) < 4 {
-			return nil, false
-		}
-		n = 4 + uint64(binary.BigEndian.Uint32(b))
-	default:
-		return nil, false
-	}
-	if n > uint64(len(b)) {
-		return nil, false
-	}
-	return b[:n], true
-}
-
-// cursor reads the values of a section, one behind the other. Every value takes a byte at least, so a section is done in as
-// many steps as it has bytes, whatever its counts say.
-type cursor struct{ left []byte }
-
-// next returns the constructor and the data of the next value. A described value is passed over: its code is codeDescribed.
-// ok is false where there is none that can be read.
-func (c *cursor) next() (code byte, d []byte, ok bool) {
-	described := false
-	for {
-		if len(c.left) == 0 {
-			return 0, nil, false
-		}
-		code, c.left = c.left[0], c.left[1:]
-		if code != codeDescribed {
-			break
-		}
-		described = true
-		if !c.descriptor() {
-			return 0, nil, false
-		}
-	}
-	if d, ok = data(code, c.left); !ok {
-		return 0, nil, false
-	}
-	c.left = c.left[len(d):]
-	if described {
-		return codeDescribed, nil, true
-	}
-	return code, d, true
-}
-
-// descriptor passes over a descriptor, which is described itself nowhere in AMQP.
-func (c *cursor) descriptor() bool {
-	if len(c.left) == 0 {
-		return false
-	}
-	d, ok := data(c.left[0], c.left[1:])
-	if ok {
-		c.left = c.left[1+len(d):]
-	}
-	return ok
-}
-
-// open returns a cursor over the elements of a section, and their number: list8 and list32 are the constructors of lists or
-// those of maps. Nothing is left where the section can't be read.
-func open(section []byte, list8, list32 byte) (c cursor, count uint32) {
-	c.left = section
-	if len(section) == 0 || section[0] != codeDescribed {
-		return cursor{}, 0
-	}
-	c.left = section[1:]
-	if !c.descriptor() {
-		return cursor{}, 0
-	}
-	return c.compound(list8, list32)
-}
-
-// compound is open for a list or map without a section around it.
-func (c cursor) compound(list8, list32 byte) (inside cursor, count uint32) {
-	code, d, ok := c.next()
-	switch {
-	case ok && code == list8 && len(d) >= 2:
-		return cursor{d[2:]}, uint32(d[1])
-	case ok && code == list32 && len(d) >= 8:
-		return cursor{d[8:]}, binary.BigEndian.Uint32(d[4:])
-	}
-	return cursor{}, 0
-}
 
 // readHeader sets the registers of the header's fields; what is absent has its default (AMQP 3.2.1).
 func (s *Selector) readHeader(section []byte) {
 	for _, w := range s.header {
-		s.setField(w, codeNull, nil)
+		s.setField(w, message.CodeNull, nil)
 	}
 	s.readList(section, s.header)
 }
@@ -162,10 +19,10 @@ func (s *Selector) readProperties(section []byte) { s.readList(section, s.proper
 
 // readList sets the registers of the fields of a list, which wants has in their order.
 func (s *Selector) readList(section []byte, wants []want) {
-	c, count := open(section, codeList8, codeList32)
+	c, count := message.ScanListSection(section)
 	i := 0
 	for place := uint32(0); place < count; place++ {
-		code, d, ok := c.next()
+		code, d, ok := c.Next()
 		if !ok {
 			return
 		}
@@ -220,7 +77,7 @@ func (s *Selector) setField(w want, code byte, d []byte) {
 		}
 	case fieldJMSMessageID, fieldJMSCorrelationID:
 		switch code {
-		case codeUlong, codeUlong8, codeUlong0:
+		case message.CodeUlong, message.CodeUlong8, message.CodeUlong0:
 			*v = value{kind: typeUlong, bits: unsigned(d)}
 		}
 	default:
@@ -229,26 +86,26 @@ func (s *Selector) setField(w want, code byte, d []byte) {
 
 // readMap sets the registers of the keys of a section that is a map.
 func (s *Selector) readMap(section []byte, keys []key) {
-	c, count := open(section, codeMap8, codeMap32)
+	c, count := message.ScanMapSection(section)
 	s.readPairs(c, count, keys)
 }
 
 // readPairs sets the registers of the keys of a map; of a key that is there twice the first counts.
-func (s *Selector) readPairs(c cursor, count uint32, keys []key) {
+func (s *Selector) readPairs(c message.Cursor, count uint32, keys []key) {
 	missing := len(keys)
 	for ; count >= 2 && missing > 0; count -= 2 {
-		code, d, ok := c.next()
+		code, d, ok := c.Next()
 		if !ok {
 			return
 		}
 		slot := int32(-1)
 		switch code {
-		case codeString8, codeSymbol8:
+		case message.CodeString8, message.CodeSymbol8:
 			slot = find(keys, d[1:])
-		case codeString32, codeSymbol32:
+		case message.CodeString32, message.CodeSymbol32:
 			slot = find(keys, d[4:])
 		}
-		if code, d, ok = c.next(); !ok {
+		if code, d, ok = c.Next(); !ok {
 			return
 		}
 		if slot >= 0 && s.values[slot].kind == typeAbsent {
@@ -289,36 +146,37 @@ func find(keys []key, text []byte) int32 {
 // read sets v to a value of AMQP: NULL where selectors have no such type (char, list, map, array, described).
 func read(v *value, code byte, d []byte) {
 	switch code {
-	case codeString8, codeSymbol8, codeBinary8:
+	case message.CodeString8, message.CodeSymbol8, message.CodeBinary8:
 		*v = value{kind: typeString, text: d[1:]}
-	case codeString32, codeSymbol32, codeBinary32:
+	case message.CodeString32, message.CodeSymbol32, message.CodeBinary32:
 		*v = value{kind: typeString, text: d[4:]}
-	case codeInt8, codeLong8, codeByte:
+	case message.CodeInt8, message.CodeLong8, message.CodeByte:
 		*v = value{kind: typeInteger, bits: uint64(int8(d[0]))}
-	case codeShort:
+	case message.CodeShort:
 		*v = value{kind: typeInteger, bits: uint64(int16(binary.BigEndian.Uint16(d)))}
-	case codeInt:
+	case message.CodeInt:
 		*v = value{kind: typeInteger, bits: uint64(int32(binary.BigEndian.Uint32(d)))}
-	case codeLong, codeTimestamp:
+	case message.CodeLong, message.CodeTimestamp:
 		*v = value{kind: typeInteger, bits: binary.BigEndian.Uint64(d)}
-	case codeUbyte, codeUshort, codeUint, codeUint8, codeUint0, codeUlong8, codeUlong0:
+	case message.CodeUbyte, message.CodeUshort, message.CodeUint, message.CodeUint8, message.CodeUint0, message.CodeUlong8,
+		message.CodeUlong0:
 		*v = value{kind: typeInteger, bits: unsigned(d)}
-	case codeUlong:
+	case message.CodeUlong:
 		*v = ulong(binary.BigEndian.Uint64(d))
-	case codeTrue, codeFalse:
-		*v = valueOf(condOf(code == codeTrue))
-	case codeBoolean:
+	case message.CodeTrue, message.CodeFalse:
+		*v = valueOf(condOf(code == message.CodeTrue))
+	case message.CodeBoolean:
 		*v = value{kind: typeNull}
 		if d[0] <= 1 {
 			*v = value{kind: typeBoolean, bits: uint64(d[0])}
 		}
-	case codeFloat:
+	case message.CodeFloat:
 		*v = floatValue(float64(math.Float32frombits(binary.BigEndian.Uint32(d))))
-	case codeDouble:
+	case message.CodeDouble:
 		*v = value{kind: typeFloat, bits: binary.BigEndian.Uint64(d)}
-	case codeDecimal32, codeDecimal64, codeDecimal:
+	case message.CodeDecimal32, message.CodeDecimal64, message.CodeDecimal128:
 		*v = floatValue(decimal(d))
-	case codeUUID:
+	case message.CodeUUID:
 		*v = value{kind: typeUUID, text: d}
 	default:
 		*v = value{kind: typeNull}

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 func mustParse(t testing.TB, text string) *Selector {
@@ -51,7 +53,8 @@ func TestGarbage(t *testing.T) {
 		{"unknown constructor", "\x00\x53\x74\xc1\x0b\x04\xa1\x01a\x14\x01\xa1\x01b\x54\x02", "U", "U"},
 		{"string longer than the map", "\x00\x53\x74\xc1\x0b\x04\xa1\x01a\xa1\x09\xa1\x01b\x54\x02", "U", "U"},
 		{"long string longer than the map", "\x00\x53\x74\xc1\x0e\x04\xa1\x01a\xb1\xff\xff\xff\xff\xa1\x01b\x54\x02", "U", "U"},
-		{"values of all shapes between", string(section(0x74, codeMap32, "x", raw("\xe0\x02\x01\x40"), "y", raw("\xf0\x00\x00\x00\x05\x00\x00\x00\x00\x40"),
+		{"values of all shapes between", string(section(0x74, message.CodeMap32, "x", raw("\xe0\x02\x01\x40"), "y",
+			raw("\xf0\x00\x00\x00\x05\x00\x00\x00\x00\x40"),
 			"z", raw("\x00\x53\x01\x00\xa3\x01q\xc0\x01\x00"), "w", raw("\xd1\x00\x00\x00\x04\x00\x00\x00\x00"), "v", uuid{}, "a", 1, "b", 2)), "T", "T"},
 		{"described for ever", "\x00\x53\x74\xc1\x0b\x04\xa1\x01a\x00\x40\x00\x40\x00\x40\x00\x40", "U", "U"},
 	} {

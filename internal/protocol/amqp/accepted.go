@@ -5,11 +5,12 @@ type Accepted struct{}
 
 func (*Accepted) deliveryState() {}
 
-func (*Accepted) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (*Accepted) AppendAMQP(dst []byte) []byte {
 	return append(dst, 0x00, 0x53, byte(codeAccepted), 0x45)
 }
 
 func (*Accepted) decode(r *reader) {
-	l := r.openList("accepted", 0)
-	r.closeList(&l)
+	l := r.OpenList("accepted", 0)
+	r.CloseList(&l)
 }

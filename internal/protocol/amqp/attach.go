@@ -1,5 +1,7 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // Attach attaches a link to a session (2.7.3). NewAttach gives one with the specification's defaults.
 type Attach struct {
 	// Name of the link, unique between two containers for each direction. Handle is its number in the session.
@@ -21,13 +23,13 @@ type Attach struct {
 	// IncompleteUnsettled says that Unsettled doesn't hold everything.
 	IncompleteUnsettled bool
 	// InitialDeliveryCount is mandatory from a sender, some of whom leave it out where it is 0, and ignored from a receiver.
-	InitialDeliveryCount Opt[uint32]
+	InitialDeliveryCount message.Opt[uint32]
 	// MaxMessageSize is in bytes; 0 is no limit.
 	MaxMessageSize uint64
 	// OfferedCapabilities and DesiredCapabilities are extensions.
-	OfferedCapabilities, DesiredCapabilities []Symbol
+	OfferedCapabilities, DesiredCapabilities []message.Symbol
 	// Properties of the link.
-	Properties Map
+	Properties message.Map
 }
 
 // Unsettled is one entry of an unsettled map. Tag aliases the decoded bytes; State is nil where the delivery has none.
@@ -43,44 +45,45 @@ func NewAttach(name string, role Role) *Attach {
 
 func (*Attach) frameType() uint8 { return FrameAMQP }
 
-func (x *Attach) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Attach) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeAttach)
-	w.needStr(x.Name)
-	w.uint(x.Handle)
-	w.bool(bool(x.Role))
-	w.ubyteOr(uint8(x.SenderSettleMode), uint8(SenderSettleMixed))
-	w.ubyteOr(uint8(x.ReceiverSettleMode), uint8(ReceiverSettleFirst))
-	w.composite(x.Source != nil, x.Source)
+	w.NeedStr(x.Name)
+	w.Uint(x.Handle)
+	w.Bool(bool(x.Role))
+	w.UbyteOr(uint8(x.SenderSettleMode), uint8(SenderSettleMixed))
+	w.UbyteOr(uint8(x.ReceiverSettleMode), uint8(ReceiverSettleFirst))
+	w.Composite(x.Source != nil, x.Source)
 	if x.Coordinator != nil {
-		w.composite(true, x.Coordinator)
+		w.Composite(true, x.Coordinator)
 	} else {
-		w.composite(x.Target != nil, x.Target)
+		w.Composite(x.Target != nil, x.Target)
 	}
 	w.unsettled(x.Unsettled)
-	w.boolOr(x.IncompleteUnsettled, false)
-	w.optUint(x.InitialDeliveryCount)
-	w.ulongOr(x.MaxMessageSize, 0)
-	w.syms(x.OfferedCapabilities)
-	w.syms(x.DesiredCapabilities)
-	w.mapping(x.Properties)
-	return w.close()
+	w.BoolOr(x.IncompleteUnsettled, false)
+	w.OptUint(x.InitialDeliveryCount)
+	w.UlongOr(x.MaxMessageSize, 0)
+	w.Syms(x.OfferedCapabilities)
+	w.Syms(x.DesiredCapabilities)
+	w.Map(x.Properties)
+	return w.Close()
 }
 
 func (x *Attach) decode(r *reader) {
-	l := r.openList("attach", 14)
-	x.Name = r.needStr(&l, "name")
-	x.Handle = r.needUint(&l, "handle")
-	x.Role = Role(r.needBool(&l, "role"))
-	x.SenderSettleMode = SenderSettleMode(r.ubyteOr(&l, "snd-settle-mode", uint8(SenderSettleMixed), 2))
-	x.ReceiverSettleMode = ReceiverSettleMode(r.ubyteOr(&l, "rcv-settle-mode", uint8(ReceiverSettleFirst), 1))
+	l := r.OpenList("attach", 14)
+	x.Name = r.NeedStr(&l, "name")
+	x.Handle = r.NeedUint(&l, "handle")
+	x.Role = Role(r.NeedBool(&l, "role"))
+	x.SenderSettleMode = SenderSettleMode(r.UbyteOr(&l, "snd-settle-mode", uint8(SenderSettleMixed), 2))
+	x.ReceiverSettleMode = ReceiverSettleMode(r.UbyteOr(&l, "rcv-settle-mode", uint8(ReceiverSettleFirst), 1))
 	x.Source = r.sourceField(&l)
 	x.Target, x.Coordinator = r.targetField(&l)
 	x.Unsettled = r.unsettled(&l, "unsettled")
-	x.IncompleteUnsettled = r.boolOr(&l, "incomplete-unsettled", false)
-	x.InitialDeliveryCount = r.optUint(&l, "initial-delivery-count")
-	x.MaxMessageSize = r.ulongOr(&l, "max-message-size", 0)
-	x.OfferedCapabilities = r.syms(&l, "offered-capabilities")
-	x.DesiredCapabilities = r.syms(&l, "desired-capabilities")
-	x.Properties = r.mapping(&l, "properties")
-	r.closeList(&l)
+	x.IncompleteUnsettled = r.BoolOr(&l, "incomplete-unsettled", false)
+	x.InitialDeliveryCount = r.OptUint(&l, "initial-delivery-count")
+	x.MaxMessageSize = r.UlongOr(&l, "max-message-size", 0)
+	x.OfferedCapabilities = r.Syms(&l, "offered-capabilities")
+	x.DesiredCapabilities = r.Syms(&l, "desired-capabilities")
+	x.Properties = r.Map(&l, "properties")
+	r.CloseList(&l)
 }

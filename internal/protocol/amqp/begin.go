@@ -1,17 +1,19 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // Begin starts a session on a channel (2.7.2). NewBegin gives one with the specification's defaults.
 type Begin struct {
 	// RemoteChannel is set in an answer: the channel of the Begin that it answers.
-	RemoteChannel Opt[uint16]
+	RemoteChannel message.Opt[uint16]
 	// NextOutgoingID is the transfer-id of the next transfer. The windows count transfers.
 	NextOutgoingID, IncomingWindow, OutgoingWindow uint32
 	// HandleMax is the highest handle; 4294967295 is the default.
 	HandleMax uint32
 	// OfferedCapabilities and DesiredCapabilities are extensions, such as CapOncemqSession.
-	OfferedCapabilities, DesiredCapabilities []Symbol
+	OfferedCapabilities, DesiredCapabilities []message.Symbol
 	// Properties of the session, such as PropSession.
-	Properties Map
+	Properties message.Map
 }
 
 // NewBegin is a Begin with the default HandleMax.
@@ -19,28 +21,29 @@ func NewBegin() *Begin { return &Begin{HandleMax: DefaultHandleMax} }
 
 func (*Begin) frameType() uint8 { return FrameAMQP }
 
-func (x *Begin) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Begin) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeBegin)
-	w.optUshort(x.RemoteChannel)
-	w.uint(x.NextOutgoingID)
-	w.uint(x.IncomingWindow)
-	w.uint(x.OutgoingWindow)
-	w.uintOr(x.HandleMax, DefaultHandleMax)
-	w.syms(x.OfferedCapabilities)
-	w.syms(x.DesiredCapabilities)
-	w.mapping(x.Properties)
-	return w.close()
+	w.OptUshort(x.RemoteChannel)
+	w.Uint(x.NextOutgoingID)
+	w.Uint(x.IncomingWindow)
+	w.Uint(x.OutgoingWindow)
+	w.UintOr(x.HandleMax, DefaultHandleMax)
+	w.Syms(x.OfferedCapabilities)
+	w.Syms(x.DesiredCapabilities)
+	w.Map(x.Properties)
+	return w.Close()
 }
 
 func (x *Begin) decode(r *reader) {
-	l := r.openList("begin", 8)
-	x.RemoteChannel = r.optUshort(&l, "remote-channel")
-	x.NextOutgoingID = r.needUint(&l, "next-outgoing-id")
-	x.IncomingWindow = r.needUint(&l, "incoming-window")
-	x.OutgoingWindow = r.needUint(&l, "outgoing-window")
-	x.HandleMax = r.uintOr(&l, "handle-max", DefaultHandleMax)
-	x.OfferedCapabilities = r.syms(&l, "offered-capabilities")
-	x.DesiredCapabilities = r.syms(&l, "desired-capabilities")
-	x.Properties = r.mapping(&l, "properties")
-	r.closeList(&l)
+	l := r.OpenList("begin", 8)
+	x.RemoteChannel = r.OptUshort(&l, "remote-channel")
+	x.NextOutgoingID = r.NeedUint(&l, "next-outgoing-id")
+	x.IncomingWindow = r.NeedUint(&l, "incoming-window")
+	x.OutgoingWindow = r.NeedUint(&l, "outgoing-window")
+	x.HandleMax = r.UintOr(&l, "handle-max", DefaultHandleMax)
+	x.OfferedCapabilities = r.Syms(&l, "offered-capabilities")
+	x.DesiredCapabilities = r.Syms(&l, "desired-capabilities")
+	x.Properties = r.Map(&l, "properties")
+	r.CloseList(&l)
 }

@@ -3,6 +3,8 @@ package amqp
 import (
 	"bytes"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // hotFrames are what a busy connection sends and gets, in transactions too.
@@ -10,21 +12,25 @@ func hotFrames() map[string]Performative {
 	txn := bytes.Repeat([]byte{7}, 24)
 	return map[string]Performative{
 		"transfer": &Transfer{
-			Handle: 1, DeliveryID: Some(uint32(1000)), DeliveryTag: make([]byte, 20), MessageFormat: Some(uint32(0)),
-			Settled: Some(false),
+			Handle: 1, DeliveryID: message.Some(uint32(1000)), DeliveryTag: make([]byte, 20),
+			MessageFormat: message.Some(uint32(0)),
+			Settled:       message.Some(false),
 		},
 		"transfer-tx": &Transfer{
-			Handle: 1, DeliveryID: Some(uint32(1000)), DeliveryTag: make([]byte, 8), MessageFormat: Some(uint32(0)),
-			State: &TransactionalState{TxnID: txn},
+			Handle: 1, DeliveryID: message.Some(uint32(1000)), DeliveryTag: make([]byte, 8),
+			MessageFormat: message.Some(uint32(0)),
+			State:         &TransactionalState{TxnID: txn},
 		},
-		"disposition": &Disposition{Role: RoleReceiver, First: 1000, Last: Some(uint32(1010)), Settled: true, State: &Accepted{}},
+		"disposition": &Disposition{
+			Role: RoleReceiver, First: 1000, Last: message.Some(uint32(1010)), Settled: true, State: &Accepted{},
+		},
 		"disposition-tx": &Disposition{
 			Role: RoleReceiver, First: 1000, Settled: true,
 			State: &TransactionalState{TxnID: txn, Outcome: &Accepted{}},
 		},
 		"flow": &Flow{
-			NextIncomingID: Some(uint32(1)), IncomingWindow: 2048, NextOutgoingID: 5, OutgoingWindow: 1 << 30,
-			Handle: Some(uint32(3)), DeliveryCount: Some(uint32(70000)), LinkCredit: Some(uint32(1000)),
+			NextIncomingID: message.Some(uint32(1)), IncomingWindow: 2048, NextOutgoingID: 5, OutgoingWindow: 1 << 30,
+			Handle: message.Some(uint32(3)), DeliveryCount: message.Some(uint32(70000)), LinkCredit: message.Some(uint32(1000)),
 		},
 	}
 }
@@ -58,13 +64,13 @@ func TestHotPathDoesNotAllocate(t *testing.T) {
 			t.Errorf("encoding a %s allocates %v times", name, n)
 		}
 	}
-	message := benchMessage()
+	encoded := benchMessage()
 	if n := testing.AllocsPerRun(100, func() {
-		s, err := ParseSections(message, Limits{})
+		s, err := message.ParseSections(encoded, message.Limits{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := DecodeHeader(s.Header); err != nil {
+		if _, err := message.DecodeHeader(s.Header); err != nil {
 			t.Fatal(err)
 		}
 	}); n != 0 {
@@ -80,15 +86,16 @@ func payloadOf(p Performative, payload []byte) []byte {
 }
 
 func benchMessage() []byte {
-	h := Header{Durable: true, Priority: DefaultPriority}
-	b := AppendHeader(nil, &h)
-	b = AppendMessageAnnotations(b, Map{{Symbol("x-opt-jms-msg-type"), int8(5)}, {Symbol("x-opt-jms-dest"), int8(0)}})
-	b = AppendProperties(b, &Properties{
+	h := message.Header{Durable: true, Priority: message.DefaultPriority}
+	b := message.AppendHeader(nil, &h)
+	b = message.AppendMessageAnnotations(b,
+		message.Map{{message.Symbol("x-opt-jms-msg-type"), int8(5)}, {message.Symbol("x-opt-jms-dest"), int8(0)}})
+	b = message.AppendProperties(b, &message.Properties{
 		MessageID: "ID:142c2604-b431-441f-b29d-173c7dbb299c:1:1:1-1", To: "orders",
-		CreationTime: Some(Timestamp(1_700_000_000_000)),
+		CreationTime: message.Some(message.Timestamp(1_700_000_000_000)),
 	})
-	b = AppendApplicationProperties(b, Map{{"counter", int64(17)}})
-	return AppendData(b, make([]byte, 1024))
+	b = message.AppendApplicationProperties(b, message.Map{{"counter", int64(17)}})
+	return message.AppendData(b, make([]byte, 1024))
 }
 
 func BenchmarkDecode(b *testing.B) {
@@ -128,11 +135,11 @@ func BenchmarkEncode(b *testing.B) {
 }
 
 func BenchmarkParseSections(b *testing.B) {
-	message := benchMessage()
+	encoded := benchMessage()
 	b.ReportAllocs()
-	b.SetBytes(int64(len(message)))
+	b.SetBytes(int64(len(encoded)))
 	for b.Loop() {
-		if _, err := ParseSections(message, Limits{}); err != nil {
+		if _, err := message.ParseSections(encoded, message.Limits{}); err != nil {
 			b.Fatal(err)
 		}
 	}

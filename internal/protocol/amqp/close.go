@@ -8,14 +8,15 @@ type Close struct {
 
 func (*Close) frameType() uint8 { return FrameAMQP }
 
-func (x *Close) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Close) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeClose)
 	w.fault(x.Error)
-	return w.close()
+	return w.Close()
 }
 
 func (x *Close) decode(r *reader) {
-	l := r.openList("close", 1)
+	l := r.OpenList("close", 1)
 	x.Error = r.fault(&l)
-	r.closeList(&l)
+	r.CloseList(&l)
 }

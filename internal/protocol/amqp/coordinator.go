@@ -1,19 +1,22 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // Coordinator is the target of a link on which transactions are declared and discharged (4.5.1).
 type Coordinator struct {
 	// Capabilities asked for, or in an answer those that are real, such as CapLocalTransactions.
-	Capabilities []Symbol
+	Capabilities []message.Symbol
 }
 
-func (x *Coordinator) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Coordinator) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeCoordinator)
-	w.syms(x.Capabilities)
-	return w.close()
+	w.Syms(x.Capabilities)
+	return w.Close()
 }
 
 func (x *Coordinator) decode(r *reader) {
-	l := r.openList("coordinator", 1)
-	x.Capabilities = r.syms(&l, "capabilities")
-	r.closeList(&l)
+	l := r.OpenList("coordinator", 1)
+	x.Capabilities = r.Syms(&l, "capabilities")
+	r.CloseList(&l)
 }

@@ -6,16 +6,17 @@ type Declare struct {
 	GlobalID any
 }
 
-func (x *Declare) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Declare) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeDeclare)
-	w.any(x.GlobalID)
-	return w.close()
+	w.Any(x.GlobalID)
+	return w.Close()
 }
 
 func (x *Declare) decode(r *reader) {
-	l := r.openList("declare", 1)
-	x.GlobalID = r.any(&l, "global-id")
-	r.closeList(&l)
+	l := r.OpenList("declare", 1)
+	x.GlobalID = r.Any(&l, "global-id")
+	r.CloseList(&l)
 }
 
 // Declared is the outcome of a Declare (4.5.5).
@@ -26,14 +27,15 @@ type Declared struct {
 
 func (*Declared) deliveryState() {}
 
-func (x *Declared) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Declared) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeDeclared)
-	w.needBin(x.TxnID)
-	return w.close()
+	w.NeedBin(x.TxnID)
+	return w.Close()
 }
 
 func (x *Declared) decode(r *reader) {
-	l := r.openList("declared", 1)
-	x.TxnID = r.needBin(&l, "txn-id")
-	r.closeList(&l)
+	l := r.OpenList("declared", 1)
+	x.TxnID = r.NeedBin(&l, "txn-id")
+	r.CloseList(&l)
 }

@@ -1,5 +1,7 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // The numeric descriptors of the specification; domain 0 throughout.
 const (
 	codeOpen                      = 0x10
@@ -33,26 +35,15 @@ const (
 	codeSASLChallenge             = 0x42
 	codeSASLResponse              = 0x43
 	codeSASLOutcome               = 0x44
-	codeHeader                    = 0x70
-	codeDeliveryAnnotations       = 0x71
-	codeMessageAnnotations        = 0x72
-	codeProperties                = 0x73
-	codeApplicationProperties     = 0x74
-	codeData                      = 0x75
-	codeAMQPSequence              = 0x76
-	codeAMQPValue                 = 0x77
-	codeFooter                    = 0x78
 
-	// codePrepare stands for symPrepare, which has no number of its own; it can't come from the wire (see descriptor).
-	codePrepare = 1 << 63
-	// codeUnknown is what any other descriptor is read as.
-	codeUnknown = 1<<63 + 1
+	// codePrepare stands for symPrepare, which has no number of its own; it can't come from the wire.
+	codePrepare = message.FirstPrivateDescriptor
 )
 
-const symPrepare Symbol = "oncemq:prepare:list"
+const symPrepare message.Symbol = "oncemq:prepare:list"
 
 // codeOfSymbol maps symbolic descriptors, whole and never by prefix, to the numeric ones. Read only.
-var codeOfSymbol = map[string]uint64{
+var codeOfSymbol = message.Descriptors{
 	"amqp:open:list":                           codeOpen,
 	"amqp:begin:list":                          codeBegin,
 	"amqp:attach:list":                         codeAttach,
@@ -84,14 +75,5 @@ var codeOfSymbol = map[string]uint64{
 	"amqp:sasl-challenge:list":                 codeSASLChallenge,
 	"amqp:sasl-response:list":                  codeSASLResponse,
 	"amqp:sasl-outcome:list":                   codeSASLOutcome,
-	"amqp:header:list":                         codeHeader,
-	"amqp:delivery-annotations:map":            codeDeliveryAnnotations,
-	"amqp:message-annotations:map":             codeMessageAnnotations,
-	"amqp:properties:list":                     codeProperties,
-	"amqp:application-properties:map":          codeApplicationProperties,
-	"amqp:data:binary":                         codeData,
-	"amqp:amqp-sequence:list":                  codeAMQPSequence,
-	"amqp:amqp-value:*":                        codeAMQPValue,
-	"amqp:footer:map":                          codeFooter,
 	string(symPrepare):                         codePrepare,
 }

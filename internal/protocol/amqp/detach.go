@@ -11,18 +11,19 @@ type Detach struct {
 
 func (*Detach) frameType() uint8 { return FrameAMQP }
 
-func (x *Detach) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Detach) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeDetach)
-	w.uint(x.Handle)
-	w.boolOr(x.Closed, false)
+	w.Uint(x.Handle)
+	w.BoolOr(x.Closed, false)
 	w.fault(x.Error)
-	return w.close()
+	return w.Close()
 }
 
 func (x *Detach) decode(r *reader) {
-	l := r.openList("detach", 3)
-	x.Handle = r.needUint(&l, "handle")
-	x.Closed = r.boolOr(&l, "closed", false)
+	l := r.OpenList("detach", 3)
+	x.Handle = r.NeedUint(&l, "handle")
+	x.Closed = r.BoolOr(&l, "closed", false)
 	x.Error = r.fault(&l)
-	r.closeList(&l)
+	r.CloseList(&l)
 }

@@ -8,17 +8,18 @@ type Discharge struct {
 	Fail bool
 }
 
-func (x *Discharge) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Discharge) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeDischarge)
-	w.needBin(x.TxnID)
+	w.NeedBin(x.TxnID)
 	// The specification gives fail no default, so that it is always written.
-	w.bool(x.Fail)
-	return w.close()
+	w.Bool(x.Fail)
+	return w.Close()
 }
 
 func (x *Discharge) decode(r *reader) {
-	l := r.openList("discharge", 2)
-	x.TxnID = r.needBin(&l, "txn-id")
-	x.Fail = r.boolOr(&l, "fail", false)
-	r.closeList(&l)
+	l := r.OpenList("discharge", 2)
+	x.TxnID = r.NeedBin(&l, "txn-id")
+	x.Fail = r.BoolOr(&l, "fail", false)
+	r.CloseList(&l)
 }

@@ -8,14 +8,15 @@ type End struct {
 
 func (*End) frameType() uint8 { return FrameAMQP }
 
-func (x *End) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *End) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeEnd)
 	w.fault(x.Error)
-	return w.close()
+	return w.Close()
 }
 
 func (x *End) decode(r *reader) {
-	l := r.openList("end", 1)
+	l := r.OpenList("end", 1)
 	x.Error = r.fault(&l)
-	r.closeList(&l)
+	r.CloseList(&l)
 }

@@ -1,5 +1,7 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // Role is the end of a link that sends a frame: the receiver is true on the wire (2.8.1).
 type Role bool
 
@@ -49,24 +51,24 @@ const (
 
 // Expiry policies of a terminus (3.5.6). An empty policy is written as the default, session-end.
 const (
-	ExpiryLinkDetach      Symbol = "link-detach"
-	ExpirySessionEnd      Symbol = "session-end"
-	ExpiryConnectionClose Symbol = "connection-close"
-	ExpiryNever           Symbol = "never"
+	ExpiryLinkDetach      message.Symbol = "link-detach"
+	ExpirySessionEnd      message.Symbol = "session-end"
+	ExpiryConnectionClose message.Symbol = "connection-close"
+	ExpiryNever           message.Symbol = "never"
 )
 
 // Distribution modes of a source (3.5.7).
 const (
-	DistributionMove Symbol = "move"
-	DistributionCopy Symbol = "copy"
+	DistributionMove message.Symbol = "move"
+	DistributionCopy message.Symbol = "copy"
 )
 
 // The symbols that name outcomes in Source.Outcomes (3.5.3).
 const (
-	OutcomeAccepted Symbol = "amqp:accepted:list"
-	OutcomeRejected Symbol = "amqp:rejected:list"
-	OutcomeReleased Symbol = "amqp:released:list"
-	OutcomeModified Symbol = "amqp:modified:list"
+	OutcomeAccepted message.Symbol = "amqp:accepted:list"
+	OutcomeRejected message.Symbol = "amqp:rejected:list"
+	OutcomeReleased message.Symbol = "amqp:released:list"
+	OutcomeModified message.Symbol = "amqp:modified:list"
 )
 
 // SASLCode is the result in a SASLOutcome (5.3.3.6).

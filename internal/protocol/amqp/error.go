@@ -1,15 +1,19 @@
 package amqp
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/oncemq/oncemq/internal/message"
+)
 
 // Error is the error of a close, end, detach or rejected (2.8.14). It is a Go error too.
 type Error struct {
 	// Condition is one of the ErrCond constants or another symbol; mandatory.
-	Condition Symbol
+	Condition message.Symbol
 	// Description is for people.
 	Description string
 	// Info is for programs, such as InfoInvalidField.
-	Info Map
+	Info message.Map
 }
 
 // Error gives the condition and the description.
@@ -20,18 +24,19 @@ func (x *Error) Error() string {
 	return fmt.Sprintf("%s: %s", x.Condition, x.Description)
 }
 
-func (x *Error) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Error) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeError)
-	w.needSym(x.Condition)
-	w.str(x.Description)
-	w.mapping(x.Info)
-	return w.close()
+	w.NeedSym(x.Condition)
+	w.Str(x.Description)
+	w.Map(x.Info)
+	return w.Close()
 }
 
 func (x *Error) decode(r *reader) {
-	l := r.openList("error", 3)
-	x.Condition = r.needSym(&l, "condition")
-	x.Description = r.str(&l, "description")
-	x.Info = r.mapping(&l, "info")
-	r.closeList(&l)
+	l := r.OpenList("error", 3)
+	x.Condition = r.NeedSym(&l, "condition")
+	x.Description = r.Str(&l, "description")
+	x.Info = r.Map(&l, "info")
+	r.CloseList(&l)
 }

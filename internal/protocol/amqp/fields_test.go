@@ -2,10 +2,13 @@ package amqp
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // mandatory names, by descriptor, the positions of the fields that must not be absent or null.
@@ -30,7 +33,7 @@ func fieldsOf(t *testing.T, b []byte) [][]byte {
 	}
 	var fields [][]byte
 	for rest := b[6:]; len(rest) > 0; {
-		n, err := SkipValue(rest, Limits{})
+		n, err := message.SkipValue(rest, message.Limits{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,8 +44,12 @@ func fieldsOf(t *testing.T, b []byte) [][]byte {
 }
 
 func listOf(code byte, fields [][]byte) []byte {
-	b := append(openCompound([]byte{0x00, 0x53, code}), bytes.Join(fields, nil)...)
-	return closeCompound(b, 3, len(fields), 0xc0, 0xd0)
+	content := bytes.Join(fields, nil)
+	if len(content) < 255 {
+		return append([]byte{0x00, 0x53, code, 0xc0, byte(len(content) + 1), byte(len(fields))}, content...)
+	}
+	b := binary.BigEndian.AppendUint32([]byte{0x00, 0x53, code, 0xd0}, uint32(len(content)+4))
+	return append(binary.BigEndian.AppendUint32(b, uint32(len(fields))), content...)
 }
 
 // Every field of every composite: null where it is mandatory, of a wrong type, truncated before it, and one field too many.
@@ -57,8 +64,9 @@ func TestFieldsOfAllComposites(t *testing.T) {
 		seen[code] = true
 		must := func(name string, fields [][]byte, what string) {
 			t.Helper()
-			var de *DecodeError
-			if v, err := readComposite(listOf(code, fields), Limits{}); !errors.As(err, &de) || !strings.Contains(de.What, what) {
+			var de *message.DecodeError
+			if v, err := readComposite(listOf(code, fields), message.Limits{}); !errors.As(err, &de) ||
+				!strings.Contains(de.What, what) {
 				t.Errorf("%s, %s: %+v, %v", g.name, name, v, err)
 			}
 		}
@@ -67,7 +75,7 @@ func TestFieldsOfAllComposites(t *testing.T) {
 		for len(padded) < fieldCount[code] {
 			padded = append(padded, []byte{0x40})
 		}
-		if v, err := readComposite(listOf(code, padded), Limits{}); err != nil || !reflect.DeepEqual(v, g.want) {
+		if v, err := readComposite(listOf(code, padded), message.Limits{}); err != nil || !reflect.DeepEqual(v, g.want) {
 			t.Errorf("%s with all its nulls: %+v, %v", g.name, v, err)
 		}
 		must("one field more", append(padded, []byte{0x40}), "has more fields")
@@ -95,26 +103,26 @@ func TestFieldsOfAllComposites(t *testing.T) {
 }
 
 func TestPropertiesFieldsAreChecked(t *testing.T) {
-	full := AppendProperties(nil, &allProperties)
+	full := message.AppendProperties(nil, &allProperties)
 	fields := fieldsOf(t, full)
-	if len(fields) != propertiesFields {
+	if len(fields) != 13 {
 		t.Fatalf("%d fields", len(fields))
 	}
 	for i := range fields {
 		other := append([][]byte{}, fields...)
 		other[i] = []byte{0x41}
-		b := listOf(codeProperties, other)
-		if _, err := ParseSections(b, Limits{}); err == nil {
+		b := listOf(message.SectionProperties, other)
+		if _, err := message.ParseSections(b, message.Limits{}); err == nil {
 			t.Errorf("field %d may be a boolean in ParseSections", i)
 		}
-		if _, err := DecodeProperties(b, Limits{}); err == nil {
+		if _, err := message.DecodeProperties(b, message.Limits{}); err == nil {
 			t.Errorf("field %d may be a boolean in DecodeProperties", i)
 		}
 	}
 }
 
 func TestStates(t *testing.T) {
-	info := Map{{Symbol("k"), []byte("v")}}
+	info := message.Map{{message.Symbol("k"), []byte("v")}}
 	for _, c := range []struct {
 		state   DeliveryState
 		outcome bool
@@ -137,12 +145,13 @@ func TestStates(t *testing.T) {
 		}
 	}
 	// A clone shares no byte.
-	items := List{[]byte("v"), Array{Type: TypeBinary, Items: []any{[]byte("w")}}}
-	x := &Rejected{Error: &Error{Condition: "c", Info: Map{{Symbol("k"), items}}}}
+	items := message.List{[]byte("v"), message.Array{Type: message.TypeBinary, Items: []any{[]byte("w")}}}
+	x := &Rejected{Error: &Error{Condition: "c", Info: message.Map{{message.Symbol("k"), items}}}}
 	clone := CloneState(x).(*Rejected)
-	l := x.Error.Info[0].Value.(List)
-	l[0].([]byte)[0], l[1].(Array).Items[0].([]byte)[0] = 'X', 'Y'
-	if got := clone.Error.Info[0].Value.(List); string(got[0].([]byte)) != "v" || string(got[1].(Array).Items[0].([]byte)) != "w" {
+	l := x.Error.Info[0].Value.(message.List)
+	l[0].([]byte)[0], l[1].(message.Array).Items[0].([]byte)[0] = 'X', 'Y'
+	if got := clone.Error.Info[0].Value.(message.List); string(got[0].([]byte)) != "v" ||
+		string(got[1].(message.Array).Items[0].([]byte)) != "w" {
 		t.Errorf("the clone shares bytes: %+v", got)
 	}
 }

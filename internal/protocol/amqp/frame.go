@@ -1,5 +1,7 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // Frame types (2.3.1, 5.3.1).
 const (
 	FrameAMQP uint8 = 0
@@ -9,13 +11,8 @@ const (
 // Performative is the body of a frame: *Open, *Begin, *Attach, *Flow, *Transfer, *Disposition, *Detach, *End, *Close, or on
 // the SASL layer *SASLMechanisms, *SASLInit, *SASLChallenge, *SASLResponse, *SASLOutcome. Always pointers.
 type Performative interface {
-	composite
+	message.Composite
 	frameType() uint8
-}
-
-// composite is anything that has a descriptor of its own and can be written as a value.
-type composite interface {
-	appendTo(dst []byte) []byte
 }
 
 // Frame is one frame without its header's lengths.

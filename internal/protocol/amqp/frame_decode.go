@@ -1,10 +1,18 @@
 package amqp
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/oncemq/oncemq/internal/message"
+)
+
+// ErrShort says that src doesn't yet hold a whole frame or protocol header: read more and decode again.
+var ErrShort = errors.New("oncemq: more bytes are needed for a whole frame")
 
 // FrameSize is the size of the frame that src begins with. It is ErrShort before the size is there; a size that is too
 // large or impossible is refused as soon as it is seen, so that nobody waits or allocates for it.
-func FrameSize(src []byte, lim Limits) (int, error) {
+func FrameSize(src []byte, lim FrameLimits) (int, error) {
 	if len(src) < 4 {
 		return 0, ErrShort
 	}
@@ -19,12 +27,12 @@ func FrameSize(src []byte, lim Limits) (int, error) {
 }
 
 func framingError(offset int, what string) error {
-	return &DecodeError{Condition: ErrCondFramingError, Offset: offset, What: what}
+	return &message.DecodeError{Condition: ErrCondFramingError, Offset: offset, What: what}
 }
 
 // DecodeFrame decodes the frame that src begins with and says how many bytes it took. The error is ErrShort as long as src
 // doesn't hold all of it, else a *DecodeError. Byte slices in the frame alias src; everything else is new.
-func DecodeFrame(src []byte, lim Limits) (Frame, int, error) {
+func DecodeFrame(src []byte, lim FrameLimits) (Frame, int, error) {
 	d := Decoder{Limits: lim}
 	return d.Decode(src)
 }
@@ -34,7 +42,7 @@ func DecodeFrame(src []byte, lim Limits) (Frame, int, error) {
 // is for one goroutine; the zero Decoder is ready, with the default limits.
 type Decoder struct {
 	// Limits bounds each frame; it may be changed between two frames, as when Open has been exchanged.
-	Limits Limits
+	Limits FrameLimits
 
 	r           reader
 	transfer    Transfer
@@ -65,8 +73,7 @@ func (d *Decoder) Decode(src []byte) (Frame, int, error) {
 	case len(src) < size:
 		return Frame{}, 0, ErrShort
 	}
-	d.r = newReader(src[:size:size], d.Limits)
-	d.r.off = body
+	d.r = reader{Reader: message.NewReader(src[:size:size], body, d.Limits.Values, knownSymbols)}
 	if err := d.body(&f); err != nil {
 		return Frame{}, 0, err
 	}
@@ -76,29 +83,26 @@ func (d *Decoder) Decode(src []byte) (Frame, int, error) {
 // body decodes what stands behind the frame's header.
 func (d *Decoder) body(f *Frame) error {
 	r := &d.r
-	if r.off == r.end && f.Type == FrameAMQP {
+	if len(r.Rest()) == 0 && f.Type == FrameAMQP {
 		return nil
 	}
-	if r.byte() != 0x00 {
-		r.fail("a frame's body that has no descriptor")
-	}
-	code := r.descriptor()
-	if r.err != nil {
-		return r.err
+	code := r.NeedDescriptor(codeOfSymbol, "a frame's body that has no descriptor")
+	if r.Failed() {
+		return r.Err()
 	}
 	f.Body = d.performative(code)
 	switch {
 	case f.Body == nil:
-		r.fail("a frame's body that is not a performative")
+		r.Fail("a frame's body that is not a performative")
 	case f.Body.frameType() != f.Type:
-		r.fail("a performative in a frame of the other type")
-	case r.off == r.end:
+		r.Fail("a performative in a frame of the other type")
+	case len(r.Rest()) == 0:
 	case code == codeTransfer:
-		f.Payload = r.buf[r.off:r.end:r.end]
+		f.Payload = r.Rest()
 	default:
-		r.fail("bytes behind a performative that has no payload")
+		r.Fail("bytes behind a performative that has no payload")
 	}
-	return r.result()
+	return r.Err()
 }
 
 // performative reads the fields of the performative whose descriptor was code; nil if it is none.
@@ -175,8 +179,8 @@ var mangled = []byte("mangled")
 // mangle makes what was handed out last unusable.
 func (d *Decoder) mangle() {
 	const bad = 0xdbdbdbdb
-	d.transfer = Transfer{Handle: bad, DeliveryID: Some(uint32(bad)), DeliveryTag: mangled}
+	d.transfer = Transfer{Handle: bad, DeliveryID: message.Some(uint32(bad)), DeliveryTag: mangled}
 	d.disposition = Disposition{First: bad}
-	d.flow = Flow{IncomingWindow: bad, NextOutgoingID: bad, OutgoingWindow: bad, Handle: Some(uint32(bad))}
+	d.flow = Flow{IncomingWindow: bad, NextOutgoingID: bad, OutgoingWindow: bad, Handle: message.Some(uint32(bad))}
 	d.tx = TransactionalState{TxnID: mangled}
 }

@@ -15,27 +15,27 @@ func AppendFrame(dst []byte, channel uint16, p Performative, payload []byte) []b
 	if p == nil {
 		return closeFrame(openFrame(dst, FrameAMQP, channel), start)
 	}
-	dst = p.appendTo(openFrame(dst, p.frameType(), channel))
+	dst = p.AppendAMQP(openFrame(dst, p.frameType(), channel))
 	return closeFrame(append(dst, payload...), start)
 }
 
 // AppendTransfer is AppendFrame for a transfer, without boxing it.
 func AppendTransfer(dst []byte, channel uint16, x *Transfer, payload []byte) []byte {
 	start := len(dst)
-	dst = x.appendTo(openFrame(dst, FrameAMQP, channel))
+	dst = x.AppendAMQP(openFrame(dst, FrameAMQP, channel))
 	return closeFrame(append(dst, payload...), start)
 }
 
 // AppendDisposition is AppendFrame for a disposition, without boxing it.
 func AppendDisposition(dst []byte, channel uint16, x *Disposition) []byte {
 	start := len(dst)
-	return closeFrame(x.appendTo(openFrame(dst, FrameAMQP, channel)), start)
+	return closeFrame(x.AppendAMQP(openFrame(dst, FrameAMQP, channel)), start)
 }
 
 // AppendFlow is AppendFrame for a flow, without boxing it.
 func AppendFlow(dst []byte, channel uint16, x *Flow) []byte {
 	start := len(dst)
-	return closeFrame(x.appendTo(openFrame(dst, FrameAMQP, channel)), start)
+	return closeFrame(x.AppendAMQP(openFrame(dst, FrameAMQP, channel)), start)
 }
 
 // AppendTransferPart appends a transfer frame of at most maxFrame bytes with as much of payload as fits, and returns what
@@ -45,13 +45,13 @@ func AppendFlow(dst []byte, channel uint16, x *Flow) []byte {
 func AppendTransferPart(dst []byte, channel uint16, x *Transfer, payload []byte, maxFrame uint32) (out, rest []byte) {
 	start := len(dst)
 	room := int(max(maxFrame, MinMaxFrameSize))
-	dst = x.appendTo(openFrame(dst, FrameAMQP, channel))
+	dst = x.AppendAMQP(openFrame(dst, FrameAMQP, channel))
 	if len(dst)-start+len(payload) <= room || len(payload) == 0 {
 		return closeFrame(append(dst, payload...), start), nil
 	}
 	part := *x
 	part.More = true
-	dst = part.appendTo(openFrame(dst[:start], FrameAMQP, channel))
+	dst = part.AppendAMQP(openFrame(dst[:start], FrameAMQP, channel))
 	n := min(max(room-(len(dst)-start), 0), len(payload))
 	return closeFrame(append(dst, payload[:n]...), start), payload[n:]
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"reflect"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // goldenFrames are whole frames, written by hand.
@@ -35,7 +37,7 @@ func TestGoldenFrames(t *testing.T) {
 			if got := AppendFrame([]byte("before"), g.want.Channel, g.want.Body, g.want.Payload); !bytes.Equal(got[6:], b) {
 				t.Errorf("written %x\n   want %x", got[6:], b)
 			}
-			f, n, err := DecodeFrame(append(b, "behind"...), Limits{})
+			f, n, err := DecodeFrame(append(b, "behind"...), FrameLimits{})
 			if err != nil || n != len(b) {
 				t.Fatalf("%d bytes of %d, %v", n, len(b), err)
 			}
@@ -43,7 +45,7 @@ func TestGoldenFrames(t *testing.T) {
 				t.Errorf("read %+v, want %+v", f, g.want)
 			}
 			for i := range b {
-				if _, _, err := DecodeFrame(b[:i], Limits{}); !errors.Is(err, ErrShort) {
+				if _, _, err := DecodeFrame(b[:i], FrameLimits{}); !errors.Is(err, ErrShort) {
 					t.Errorf("%d bytes of %d: %v", i, len(b), err)
 				}
 			}
@@ -61,13 +63,14 @@ func TestFramesOfAllPerformatives(t *testing.T) {
 		}
 		seen[NameOf(p)] = true
 		b := AppendFrame(nil, 7, p, nil)
-		f, _, err := DecodeFrame(b, Limits{})
+		f, _, err := DecodeFrame(b, FrameLimits{})
 		if err != nil || !reflect.DeepEqual(f.Body, g.want) || f.Type != p.frameType() || f.Channel != 7 {
 			t.Errorf("%s: %+v, %v", g.name, f, err)
 		}
 		extended := append(append(append([]byte{}, b[:8]...), 1, 2, 3, 4), b[8:]...)
 		extended[3], extended[4] = extended[3]+4, 3
-		if f, n, err := DecodeFrame(extended, Limits{}); err != nil || n != len(extended) || !reflect.DeepEqual(f.Body, g.want) {
+		if f, n, err := DecodeFrame(extended, FrameLimits{}); err != nil || n != len(extended) ||
+			!reflect.DeepEqual(f.Body, g.want) {
 			t.Errorf("%s with an extended header: %+v, %v", g.name, f, err)
 		}
 	}
@@ -84,7 +87,7 @@ func TestNameOf(t *testing.T) {
 
 func TestFastPathsWriteTheSame(t *testing.T) {
 	x := &Transfer{
-		Handle: 1, DeliveryID: Some(uint32(2)), DeliveryTag: []byte{3},
+		Handle: 1, DeliveryID: message.Some(uint32(2)), DeliveryTag: []byte{3},
 		State: &TransactionalState{TxnID: []byte("t"), Outcome: &Accepted{}},
 	}
 	if a, b := AppendTransfer(nil, 5, x, []byte("p")), AppendFrame(nil, 5, x, []byte("p")); !bytes.Equal(a, b) {
@@ -94,7 +97,7 @@ func TestFastPathsWriteTheSame(t *testing.T) {
 	if a, b := AppendDisposition(nil, 5, d), AppendFrame(nil, 5, d, nil); !bytes.Equal(a, b) {
 		t.Errorf("disposition: %x, %x", a, b)
 	}
-	f := &Flow{Handle: Some(uint32(1)), Drain: true}
+	f := &Flow{Handle: message.Some(uint32(1)), Drain: true}
 	if a, b := AppendFlow(nil, 5, f), AppendFrame(nil, 5, f, nil); !bytes.Equal(a, b) {
 		t.Errorf("flow: %x, %x", a, b)
 	}
@@ -104,7 +107,7 @@ func TestAppendTransferPart(t *testing.T) {
 	payload := bytes.Repeat([]byte("0123456789"), 200)
 	for _, maxFrame := range []uint32{0, 512, 513, 600, 1000, 2020, 2021, 2022, 1 << 20} {
 		var got []byte
-		x := &Transfer{Handle: 1, DeliveryID: Some(uint32(9)), DeliveryTag: []byte{1}}
+		x := &Transfer{Handle: 1, DeliveryID: message.Some(uint32(9)), DeliveryTag: []byte{1}}
 		rest := payload
 		for frames := 0; ; frames++ {
 			var out []byte
@@ -112,7 +115,7 @@ func TestAppendTransferPart(t *testing.T) {
 			if len(out) > int(max(maxFrame, 512)) {
 				t.Fatalf("max-frame-size %d: a frame of %d bytes", maxFrame, len(out))
 			}
-			f, n, err := DecodeFrame(out, Limits{})
+			f, n, err := DecodeFrame(out, FrameLimits{})
 			if err != nil || n != len(out) {
 				t.Fatalf("max-frame-size %d: %v", maxFrame, err)
 			}
@@ -159,7 +162,7 @@ func TestProtoHeader(t *testing.T) {
 			t.Errorf("%s: %+v, %v", s, h, err)
 		}
 	}
-	var de *DecodeError
+	var de *message.DecodeError
 	for _, s := range []string{"'G", "'AMQQ", "16 03 01", "'AMXP 00 01 00 00"} {
 		if _, err := ParseProtoHeader(wire(t, s)); !errors.As(err, &de) || de.Condition != ErrCondFramingError {
 			t.Errorf("%s: %v", s, err)
@@ -209,7 +212,7 @@ func TestAliases(t *testing.T) {
 		}
 	}
 	b := AppendFrame(nil, 0, &Transfer{DeliveryTag: []byte("tag"), State: &TransactionalState{TxnID: []byte("txn")}}, []byte("pay"))
-	f, _, err := DecodeFrame(b, Limits{})
+	f, _, err := DecodeFrame(b, FrameLimits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -225,9 +228,11 @@ func TestAliases(t *testing.T) {
 		t.Errorf("the clone aliases: %q", state.TxnID)
 	}
 
-	source := &Source{Address: Some("address"), Filter: Map{{Symbol("key"), "value"}}, Capabilities: []Symbol{"cap", CapQueue}}
+	source := &Source{Address: message.Some("address"), Filter: message.Map{
+		{message.Symbol("key"), "value"},
+	}, Capabilities: []message.Symbol{"cap", CapQueue}}
 	b = AppendFrame(nil, 0, &Attach{Name: "name", Source: source}, nil)
-	f, _, err = DecodeFrame(b, Limits{})
+	f, _, err = DecodeFrame(b, FrameLimits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,9 +246,9 @@ func TestAliases(t *testing.T) {
 
 // Slices that are handed out have no room behind them: appending to one doesn't write into the next field.
 func TestSlicesHaveNoRoom(t *testing.T) {
-	b := AppendFrame(nil, 0, &Transfer{DeliveryTag: []byte("tag"), MessageFormat: Some(uint32(7))}, []byte("pay"))
+	b := AppendFrame(nil, 0, &Transfer{DeliveryTag: []byte("tag"), MessageFormat: message.Some(uint32(7))}, []byte("pay"))
 	b = append(b, "next frame"...)
-	f, _, err := DecodeFrame(b, Limits{})
+	f, _, err := DecodeFrame(b, FrameLimits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -257,23 +262,25 @@ func TestSlicesHaveNoRoom(t *testing.T) {
 
 func TestLifetimePolicy(t *testing.T) {
 	for _, p := range []LifetimePolicy{DeleteOnClose, DeleteOnNoLinks, DeleteOnNoMessages, DeleteOnNoLinksOrMessages} {
-		v, _, err := DecodeValue(AppendValue(nil, Map{{PropLifetimePolicy, p}}), Limits{})
+		v, _, err := message.DecodeValue(message.AppendValue(nil, message.Map{{PropLifetimePolicy, p}}), message.Limits{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, ok := LifetimePolicyOf(v.(Map)); !ok || got != p {
+		if got, ok := LifetimePolicyOf(v.(message.Map)); !ok || got != p {
 			t.Errorf("policy 0x%x came back as 0x%x, %v", uint64(p), uint64(got), ok)
 		}
 	}
-	symbolic := Map{{PropLifetimePolicy, &Described{Descriptor: Symbol("amqp:delete-on-no-links:list"), Value: List{}}}}
+	symbolic := message.Map{{PropLifetimePolicy, &message.Described{
+		Descriptor: message.Symbol("amqp:delete-on-no-links:list"), Value: message.List{},
+	}}}
 	if got, ok := LifetimePolicyOf(symbolic); !ok || got != DeleteOnNoLinks {
 		t.Errorf("symbolic: 0x%x, %v", uint64(got), ok)
 	}
-	for _, m := range []Map{
+	for _, m := range []message.Map{
 		nil,
 		{{PropLifetimePolicy, "x"}},
-		{{PropLifetimePolicy, &Described{Descriptor: uint64(0x2f)}}},
-		{{PropLifetimePolicy, &Described{Descriptor: Symbol("amqp:delete-on"), Value: List{}}}},
+		{{PropLifetimePolicy, &message.Described{Descriptor: uint64(0x2f)}}},
+		{{PropLifetimePolicy, &message.Described{Descriptor: message.Symbol("amqp:delete-on"), Value: message.List{}}}},
 	} {
 		if p, ok := LifetimePolicyOf(m); ok {
 			t.Errorf("%v is the policy 0x%x", m, uint64(p))
@@ -282,7 +289,7 @@ func TestLifetimePolicy(t *testing.T) {
 }
 
 func TestLookup(t *testing.T) {
-	m := Map{{[]byte("k"), 1}, {uint64(1), 2}, {"k", 3}, {Symbol("k"), 4}, {Symbol("s"), 5}}
+	m := message.Map{{[]byte("k"), 1}, {uint64(1), 2}, {"k", 3}, {message.Symbol("k"), 4}, {message.Symbol("s"), 5}}
 	if v, ok := m.Lookup("k"); !ok || v != 3 {
 		t.Errorf("k is %v, %v", v, ok)
 	}
@@ -296,12 +303,12 @@ func TestLookup(t *testing.T) {
 
 func TestUint64(t *testing.T) {
 	for _, v := range []any{uint8(7), uint16(7), uint32(7), uint64(7), int8(7), int16(7), int32(7), int64(7)} {
-		if n, ok := Uint64(v); !ok || n != 7 {
+		if n, ok := message.Uint64(v); !ok || n != 7 {
 			t.Errorf("%T: %d, %v", v, n, ok)
 		}
 	}
 	for _, v := range []any{int8(-1), int16(-1), int32(-1), int64(-1), "7", nil, 7.0} {
-		if n, ok := Uint64(v); ok {
+		if n, ok := message.Uint64(v); ok {
 			t.Errorf("%T %v: %d", v, v, n)
 		}
 	}

@@ -6,10 +6,15 @@ import (
 	"math"
 	"reflect"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // fuzzLimits are small, so that what passes them is seen at once when it takes more memory than it should.
-var fuzzLimits = Limits{MaxFrameSize: 1 << 16, MaxElements: 4096, MaxBytes: 1 << 18}
+var (
+	fuzzLimits      = message.Limits{MaxElements: 4096, MaxBytes: 1 << 18}
+	fuzzFrameLimits = FrameLimits{MaxFrameSize: 1 << 16, Values: fuzzLimits}
+)
 
 // fuzzMemory bounds a decode under fuzzLimits: twice the estimate (the test's own noise included), and what grows with the
 // input: at most 20 bytes for each of its bytes.
@@ -22,7 +27,7 @@ func checkMemory(t *testing.T, input []byte, fn func()) {
 
 func checkDecodeError(t *testing.T, err error) {
 	t.Helper()
-	var de *DecodeError
+	var de *message.DecodeError
 	if err != nil && !errors.Is(err, ErrShort) && (!errors.As(err, &de) || de.What == "" ||
 		de.Condition != ErrCondDecodeError && de.Condition != ErrCondFramingError) {
 		t.Errorf("an error of another kind: %v", err)
@@ -30,7 +35,9 @@ func checkDecodeError(t *testing.T, err error) {
 }
 
 // same is reflect.DeepEqual, but that a NaN equals itself by its bits: values are compared as they are written.
-func same(a, b any) bool { return bytes.Equal(AppendValue(nil, a), AppendValue(nil, b)) }
+func same(a, b any) bool {
+	return bytes.Equal(message.AppendValue(nil, a), message.AppendValue(nil, b))
+}
 
 func FuzzValue(f *testing.F) {
 	for _, g := range goldenValues {
@@ -41,14 +48,14 @@ func FuzzValue(f *testing.F) {
 			f.Add(b)
 		}
 	}
-	f.Add(AppendValue(nil, math.NaN()))
+	f.Add(message.AppendValue(nil, math.NaN()))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var v any
 		var n int
 		var err error
-		checkMemory(t, b, func() { v, n, err = DecodeValue(b, fuzzLimits) })
+		checkMemory(t, b, func() { v, n, err = message.DecodeValue(b, fuzzLimits) })
 		checkDecodeError(t, err)
-		skipped, skipErr := SkipValue(b, fuzzLimits)
+		skipped, skipErr := message.SkipValue(b, fuzzLimits)
 		checkDecodeError(t, skipErr)
 		if err != nil {
 			return
@@ -56,19 +63,19 @@ func FuzzValue(f *testing.F) {
 		if skipErr != nil || skipped != n {
 			t.Fatalf("decoded %d bytes, skipped %d, %v", n, skipped, skipErr)
 		}
-		if err := CheckValue(v); err != nil {
+		if err := message.CheckValue(v); err != nil {
 			t.Fatalf("decoded what can't be written: %v", err)
 		}
-		out := AppendValue(nil, v)
+		out := message.AppendValue(nil, v)
 		if len(out) > n && !hasZeroWidth(v) {
 			t.Errorf("written longer: %x became %x", b[:n], out)
 		}
-		again, m, err := DecodeValue(out, Limits{MaxElements: 1 << 30, MaxBytes: 1 << 30})
+		again, m, err := message.DecodeValue(out, message.Limits{MaxElements: 1 << 30, MaxBytes: 1 << 30})
 		if err != nil || m != len(out) || !same(v, again) {
 			t.Fatalf("%x became %x, read as %#v, %v", b[:n], out, again, err)
 		}
-		if !same(v, CloneValue(v)) {
-			t.Errorf("the clone of %#v is %#v", v, CloneValue(v))
+		if !same(v, message.CloneValue(v)) {
+			t.Errorf("the clone of %#v is %#v", v, message.CloneValue(v))
 		}
 	})
 }
@@ -77,21 +84,21 @@ func FuzzValue(f *testing.F) {
 // which we don't write.
 func hasZeroWidth(v any) bool {
 	switch x := v.(type) {
-	case Array:
+	case message.Array:
 		return true
-	case List:
+	case message.List:
 		for _, e := range x {
 			if hasZeroWidth(e) {
 				return true
 			}
 		}
-	case Map:
+	case message.Map:
 		for i := range x {
 			if hasZeroWidth(x[i].Key) || hasZeroWidth(x[i].Value) {
 				return true
 			}
 		}
-	case *Described:
+	case *message.Described:
 		return hasZeroWidth(x.Descriptor) || hasZeroWidth(x.Value)
 	}
 	return false
@@ -123,12 +130,12 @@ func FuzzFrame(f *testing.F) {
 		}
 	}
 	var d Decoder
-	d.Limits = fuzzLimits
+	d.Limits = fuzzFrameLimits
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var fr Frame
 		var n int
 		var err error
-		checkMemory(t, b, func() { fr, n, err = DecodeFrame(b, fuzzLimits) })
+		checkMemory(t, b, func() { fr, n, err = DecodeFrame(b, fuzzFrameLimits) })
 		checkDecodeError(t, err)
 		reused, m, err2 := d.Decode(b)
 		if m != n || (err == nil) != (err2 == nil) {
@@ -144,7 +151,8 @@ func FuzzFrame(f *testing.F) {
 		if got := AppendFrame(nil, reused.Channel, reused.Body, reused.Payload); !bytes.Equal(got, out) {
 			t.Fatalf("the reused decoder read %x, a new one %x", got, out)
 		}
-		again, _, err := DecodeFrame(out, Limits{MaxFrameSize: 1 << 30, MaxElements: 1 << 30, MaxBytes: 1 << 30})
+		wide := FrameLimits{MaxFrameSize: 1 << 30, Values: message.Limits{MaxElements: 1 << 30, MaxBytes: 1 << 30}}
+		again, _, err := DecodeFrame(out, wide)
 		if err != nil {
 			t.Fatalf("%x became %x: %v", b[:n], out, err)
 		}
@@ -178,9 +186,9 @@ func FuzzMessage(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		before := bytes.Clone(b)
-		var s Sections
+		var s message.Sections
 		var err error
-		used := memory(func() { s, err = ParseSections(b, fuzzLimits) })
+		used := memory(func() { s, err = message.ParseSections(b, fuzzLimits) })
 		if used > 16<<10 {
 			t.Errorf("%d bytes of memory to find the sections", used)
 		}
@@ -206,46 +214,47 @@ func FuzzMessage(f *testing.F) {
 }
 
 // readAll decodes every section that ParseSections let pass: only the limits may refuse now, and these are out of reach.
-func readAll(t *testing.T, b []byte, s *Sections) {
-	lim := Limits{MaxElements: 1 << 24, MaxBytes: 1 << 30}
+func readAll(t *testing.T, b []byte, s *message.Sections) {
+	lim := message.Limits{MaxElements: 1 << 24, MaxBytes: 1 << 30}
 	fail := func(what string, err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatalf("%s of %x: %v", what, b, err)
 		}
 	}
-	h, err := DecodeHeader(s.Header)
+	h, err := message.DecodeHeader(s.Header)
 	fail("header", err)
-	if h2, err := DecodeHeader(AppendHeader(nil, &h)); err != nil || h2 != h {
+	if h2, err := message.DecodeHeader(message.AppendHeader(nil, &h)); err != nil || h2 != h {
 		t.Fatalf("header %+v became %+v, %v", h, h2, err)
 	}
-	p, err := DecodeProperties(s.Properties, lim)
+	p, err := message.DecodeProperties(s.Properties, lim)
 	fail("properties", err)
-	if p2, err := DecodeProperties(AppendProperties(nil, &p), lim); err != nil || !reflect.DeepEqual(p2, p) {
+	if p2, err := message.DecodeProperties(message.AppendProperties(nil, &p), lim); err != nil ||
+		!reflect.DeepEqual(p2, p) {
 		t.Fatalf("properties %+v became %+v, %v", p, p2, err)
 	}
-	_, err = DecodeDeliveryAnnotations(s.DeliveryAnnotations, lim)
+	_, err = message.DecodeDeliveryAnnotations(s.DeliveryAnnotations, lim)
 	fail("delivery annotations", err)
-	_, err = DecodeMessageAnnotations(s.MessageAnnotations, lim)
+	_, err = message.DecodeMessageAnnotations(s.MessageAnnotations, lim)
 	fail("message annotations", err)
-	_, err = DecodeApplicationProperties(s.ApplicationProperties, lim)
+	_, err = message.DecodeApplicationProperties(s.ApplicationProperties, lim)
 	fail("application properties", err)
-	_, err = DecodeFooter(s.Footer, lim)
+	_, err = message.DecodeFooter(s.Footer, lim)
 	fail("footer", err)
 	switch s.BodyKind {
-	case BodyData:
+	case message.BodyData:
 		if n := len(s.Data(nil)); n != s.BodyCount {
 			t.Fatalf("%d data sections of %d", n, s.BodyCount)
 		}
-	case BodySequence:
+	case message.BodySequence:
 		l, err := s.Sequences(lim)
 		fail("sequences", err)
 		if len(l) != s.BodyCount {
 			t.Fatalf("%d sequences of %d", len(l), s.BodyCount)
 		}
-	case BodyValue:
+	case message.BodyValue:
 		// A declare or discharge of the wrong shape is well formed as a value, and refused here.
-		_, err := s.Value(lim)
+		_, err := DecodeBody(s, lim)
 		checkDecodeError(t, err)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // wire reads bytes as they are written by hand in the golden tables: hexadecimal bytes, and words of text behind a quote.
@@ -48,9 +50,10 @@ var goldenComposites = []golden{
 		"open, all", `00 53 10 c0 37 0a  a1 02 'c1  a1 01 'h  70 00 10 00 00  60 00 ff  70 00 00 75 30
 		e0 08 01 a3 05 'en-US  40  e0 06 02 a3 01 'a 01 'b  e0 04 01 a3 01 'd  c1 07 02 a3 01 'p a1 01 'q`,
 		&Open{
-			ContainerID: "c1", Hostname: "h", MaxFrameSize: 1 << 20, ChannelMax: 255, IdleTimeout: Some(uint32(30000)),
-			OutgoingLocales: []Symbol{"en-US"}, OfferedCapabilities: []Symbol{"a", "b"}, DesiredCapabilities: []Symbol{"d"},
-			Properties: Map{{Symbol("p"), "q"}},
+			ContainerID: "c1", Hostname: "h", MaxFrameSize: 1 << 20, ChannelMax: 255, IdleTimeout: message.Some(uint32(30000)),
+			OutgoingLocales: []message.Symbol{"en-US"}, OfferedCapabilities: []message.Symbol{"a", "b"},
+			DesiredCapabilities: []message.Symbol{"d"},
+			Properties:          message.Map{{message.Symbol("p"), "q"}},
 		},
 	},
 	{
@@ -61,8 +64,8 @@ var goldenComposites = []golden{
 		"begin, all", `00 53 11 c0 36 08  60 00 05  52 01  52 02  52 03  52 ff  e0 13 01 a3 10 'oncemq:session-1  40
 		c1 12 02 a3 0e 'oncemq:resumed 41`,
 		&Begin{
-			RemoteChannel: Some(uint16(5)), NextOutgoingID: 1, IncomingWindow: 2, OutgoingWindow: 3, HandleMax: 255,
-			OfferedCapabilities: []Symbol{CapOncemqSession}, Properties: Map{{PropResumed, true}},
+			RemoteChannel: message.Some(uint16(5)), NextOutgoingID: 1, IncomingWindow: 2, OutgoingWindow: 3, HandleMax: 255,
+			OfferedCapabilities: []message.Symbol{CapOncemqSession}, Properties: message.Map{{PropResumed, true}},
 		},
 	},
 	{"attach, least", "00 53 12 c0 06 03  a1 01 'l 43 42", NewAttach("l", RoleSender)},
@@ -72,9 +75,10 @@ var goldenComposites = []golden{
 		&Attach{
 			Name: "l", Handle: 1, Role: RoleReceiver, SenderSettleMode: SenderSettleUnsettled,
 			ReceiverSettleMode: ReceiverSettleSecond, Source: &Source{ExpiryPolicy: ExpirySessionEnd},
-			Target:    &Target{Address: Some("t"), ExpiryPolicy: ExpirySessionEnd},
+			Target:    &Target{Address: message.Some("t"), ExpiryPolicy: ExpirySessionEnd},
 			Unsettled: []Unsettled{{Tag: []byte{1}}, {Tag: []byte{2}, State: &Accepted{}}}, IncompleteUnsettled: true,
-			InitialDeliveryCount: Some(uint32(7)), MaxMessageSize: 1 << 20, DesiredCapabilities: []Symbol{"d"}, Properties: Map{},
+			InitialDeliveryCount: message.Some(uint32(7)), MaxMessageSize: 1 << 20, DesiredCapabilities: []message.Symbol{"d"},
+			Properties: message.Map{},
 		},
 	},
 	{
@@ -83,38 +87,45 @@ var goldenComposites = []golden{
 	},
 	{
 		"flow, session", "00 53 13 c0 08 04  52 05 52 0a 43 52 14",
-		&Flow{NextIncomingID: Some(uint32(5)), IncomingWindow: 10, OutgoingWindow: 20},
+		&Flow{NextIncomingID: message.Some(uint32(5)), IncomingWindow: 10, OutgoingWindow: 20},
 	},
 	{
 		"flow, all", `00 53 13 c0 2a 0b  40  70 00 00 07 ff  52 01  70 7f ff ff ff  43  70 ff ff ff fe  70 00 00 03 e8  43  41  41
 		c1 0c 02 a3 06 'txn-id a0 01 aa`,
 		&Flow{
-			IncomingWindow: 2047, NextOutgoingID: 1, OutgoingWindow: 1<<31 - 1, Handle: Some(uint32(0)),
-			DeliveryCount: Some(uint32(0xfffffffe)), LinkCredit: Some(uint32(1000)), Available: Some(uint32(0)), Drain: true,
-			Echo: true, Properties: Map{{Symbol("txn-id"), []byte{0xaa}}},
+			IncomingWindow: 2047, NextOutgoingID: 1, OutgoingWindow: 1<<31 - 1, Handle: message.Some(uint32(0)),
+			DeliveryCount: message.Some(uint32(0xfffffffe)), LinkCredit: message.Some(uint32(1000)),
+			Available: message.Some(uint32(0)), Drain: true,
+			Echo: true, Properties: message.Map{{message.Symbol("txn-id"), []byte{0xaa}}},
 		},
 	},
 	{"transfer, least", "00 53 14 c0 02 01 43", &Transfer{}},
 	{
 		"transfer, usual", "00 53 14 c0 09 05  43 52 01 a0 01 00 43 42",
-		&Transfer{DeliveryID: Some(uint32(1)), DeliveryTag: []byte{0}, MessageFormat: Some(uint32(0)), Settled: Some(false)},
+		&Transfer{DeliveryID: message.Some(uint32(1)), DeliveryTag: []byte{
+			0,
+		}, MessageFormat: message.Some(uint32(0)), Settled: message.Some(false)},
 	},
 	{
 		"transfer, settled, tag without bytes", "00 53 14 c0 07 05  43 43 a0 00 43 41",
-		&Transfer{DeliveryID: Some(uint32(0)), DeliveryTag: []byte{}, MessageFormat: Some(uint32(0)), Settled: Some(true)},
+		&Transfer{
+			DeliveryID: message.Some(uint32(0)), DeliveryTag: []byte{}, MessageFormat: message.Some(uint32(0)),
+			Settled: message.Some(true),
+		},
 	},
 	{
 		"transfer, all", "00 53 14 c0 1d 0b  52 02  70 ff ff ff ff  a0 02 01 02  43  41  41  50 01 " + wireTx + " 41 41 41",
 		&Transfer{
-			Handle: 2, DeliveryID: Some(uint32(0xffffffff)), DeliveryTag: []byte{1, 2}, MessageFormat: Some(uint32(0)),
-			Settled: Some(true), More: true, ReceiverSettleMode: Some(ReceiverSettleSecond),
+			Handle: 2, DeliveryID: message.Some(uint32(0xffffffff)), DeliveryTag: []byte{1, 2},
+			MessageFormat: message.Some(uint32(0)),
+			Settled:       message.Some(true), More: true, ReceiverSettleMode: message.Some(ReceiverSettleSecond),
 			State: &TransactionalState{TxnID: []byte("t")}, Resume: true, Aborted: true, Batchable: true,
 		},
 	},
 	{"disposition, least", "00 53 15 c0 03 02 41 43", &Disposition{Role: RoleReceiver}},
 	{
 		"disposition, range", "00 53 15 c0 0b 05  41 52 03 52 05 41 00 53 24 45",
-		&Disposition{Role: RoleReceiver, First: 3, Last: Some(uint32(5)), Settled: true, State: &Accepted{}},
+		&Disposition{Role: RoleReceiver, First: 3, Last: message.Some(uint32(5)), Settled: true, State: &Accepted{}},
 	},
 	{
 		"disposition, transactional", "00 53 15 c0 13 06  42 43 40 40 " + wireTxAccept + " 41",
@@ -125,14 +136,14 @@ var goldenComposites = []golden{
 	{"end, least", "00 53 17 45", &End{}},
 	{
 		"end, error", "00 53 17 c0 24 01  00 53 1d c0 1e 03 a3 0e 'amqp:not-found a1 02 'no c1 07 02 a3 01 'k a1 01 'v",
-		&End{Error: &Error{Condition: ErrCondNotFound, Description: "no", Info: Map{{Symbol("k"), "v"}}}},
+		&End{Error: &Error{Condition: ErrCondNotFound, Description: "no", Info: message.Map{{message.Symbol("k"), "v"}}}},
 	},
 	{"close, least", "00 53 18 45", &Close{}},
 	{"close, error", "00 53 18 c0 17 01" + wireNotFound, &Close{Error: notFound}},
 
 	{
 		"sasl-mechanisms", "00 53 40 c0 15 01 e0 12 02 a3 05 'PLAIN 09 'ANONYMOUS",
-		&SASLMechanisms{Mechanisms: []Symbol{"PLAIN", "ANONYMOUS"}},
+		&SASLMechanisms{Mechanisms: []message.Symbol{"PLAIN", "ANONYMOUS"}},
 	},
 	{"sasl-init, least", "00 53 41 c0 0c 01 a3 09 'ANONYMOUS", &SASLInit{Mechanism: "ANONYMOUS"}},
 	{
@@ -153,7 +164,9 @@ var goldenComposites = []golden{
 	{"modified, gap", "00 53 27 c0 03 02 40 41", &Modified{UndeliverableHere: true}},
 	{
 		"modified, all", "00 53 27 c0 0b 03 41 41 c1 06 02 a3 01 'k 52 01",
-		&Modified{DeliveryFailed: true, UndeliverableHere: true, MessageAnnotations: Map{{Symbol("k"), uint32(1)}}},
+		&Modified{DeliveryFailed: true, UndeliverableHere: true, MessageAnnotations: message.Map{
+			{message.Symbol("k"), uint32(1)},
+		}},
 	},
 	{"declared", "00 53 33 c0 04 01 a0 01 't", &Declared{TxnID: []byte("t")}},
 	{"transactional-state", wireTx, &TransactionalState{TxnID: []byte("t")}},
@@ -165,14 +178,15 @@ var goldenComposites = []golden{
 		c1 1c 02 a3 0c 'jms-selector 00 80 00 00 46 8c 00 00 00 04 a1 01 'x
 		00 53 27 c0 02 01 41  e0 15 01 a3 12 'amqp:accepted:list  e0 08 01 a3 05 'queue`,
 		&Source{
-			Address: Some("q"), ExpiryPolicy: ExpiryLinkDetach,
-			Filter:         Map{{FilterKeyJMS, &Described{Descriptor: FilterSelectorCode, Value: "x"}}},
-			DefaultOutcome: &Modified{DeliveryFailed: true}, Outcomes: []Symbol{OutcomeAccepted}, Capabilities: []Symbol{CapQueue},
+			Address: message.Some("q"), ExpiryPolicy: ExpiryLinkDetach,
+			Filter:         message.Map{{FilterKeyJMS, &message.Described{Descriptor: FilterSelectorCode, Value: "x"}}},
+			DefaultOutcome: &Modified{DeliveryFailed: true}, Outcomes: []message.Symbol{OutcomeAccepted},
+			Capabilities: []message.Symbol{CapQueue},
 		},
 	},
 	{
 		"source, browser", "00 53 28 c0 0f 07  a1 01 'q 40 40 40 40 40 a3 04 'copy",
-		&Source{Address: Some("q"), ExpiryPolicy: ExpirySessionEnd, DistributionMode: DistributionCopy},
+		&Source{Address: message.Some("q"), ExpiryPolicy: ExpirySessionEnd, DistributionMode: DistributionCopy},
 	},
 	{"target, least", "00 53 29 45", &Target{ExpiryPolicy: ExpirySessionEnd}},
 	{
@@ -180,13 +194,15 @@ var goldenComposites = []golden{
 		c1 16 02 a3 0f 'lifetime-policy 00 53 2b 45`,
 		&Target{
 			Durable: DurabilityConfiguration, ExpiryPolicy: ExpiryNever, Timeout: 10, Dynamic: true,
-			DynamicNodeProperties: Map{{PropLifetimePolicy, &Described{Descriptor: uint64(0x2b), Value: List{}}}},
+			DynamicNodeProperties: message.Map{
+				{PropLifetimePolicy, &message.Described{Descriptor: uint64(0x2b), Value: message.List{}}},
+			},
 		},
 	},
 	{"coordinator, least", "00 53 30 45", &Coordinator{}},
 	{
 		"coordinator, all", "00 53 30 c0 1d 01 e0 1a 01 a3 17 'amqp:local-transactions",
-		&Coordinator{Capabilities: []Symbol{CapLocalTransactions}},
+		&Coordinator{Capabilities: []message.Symbol{CapLocalTransactions}},
 	},
 	{"declare", "00 53 31 45", &Declare{}},
 	{"declare, global", "00 53 31 c0 04 01 a0 01 'g", &Declare{GlobalID: []byte("g")}},
@@ -197,12 +213,9 @@ var goldenComposites = []golden{
 }
 
 // readComposite reads any composite of this package, as a value of its own.
-func readComposite(b []byte, lim Limits) (any, error) {
-	r := newReader(b, lim)
-	if r.byte() != 0x00 {
-		r.fail("no descriptor")
-	}
-	code := r.descriptor()
+func readComposite(b []byte, lim message.Limits) (any, error) {
+	r := reader{Reader: message.NewReader(b, 0, lim, knownSymbols)}
+	code := r.NeedDescriptor(codeOfSymbol, "no descriptor")
 	var v interface{ decode(*reader) }
 	switch code {
 	case codeError:
@@ -231,17 +244,17 @@ func readComposite(b []byte, lim Limits) (any, error) {
 		res = d.performative(code)
 		r = d.r
 	}
-	return res, r.whole()
+	return res, r.Finish()
 }
 
 func TestGoldenComposites(t *testing.T) {
 	for _, g := range goldenComposites {
 		t.Run(g.name, func(t *testing.T) {
 			b := wire(t, g.wire)
-			if got := g.want.(composite).appendTo(nil); !bytes.Equal(got, b) {
+			if got := g.want.(message.Composite).AppendAMQP(nil); !bytes.Equal(got, b) {
 				t.Errorf("written %x\n   want %x", got, b)
 			}
-			got, err := readComposite(b, Limits{})
+			got, err := readComposite(b, message.Limits{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -284,7 +297,7 @@ func TestGoldenCompositesOtherEncodings(t *testing.T) {
 		} {
 			for _, list := range [][]byte{fields, large} {
 				in := append(append([]byte{}, descriptor...), list...)
-				got, err := readComposite(in, Limits{})
+				got, err := readComposite(in, message.Limits{})
 				if err != nil {
 					t.Errorf("%s as %x: %v", g.name, in, err)
 				} else if !reflect.DeepEqual(got, g.want) {
@@ -300,16 +313,16 @@ func TestReadOnlyEncodings(t *testing.T) {
 	for _, g := range []golden{
 		{
 			"a single symbol where there may be more", "00 53 30 c0 1a 01 a3 17 'amqp:local-transactions",
-			&Coordinator{Capabilities: []Symbol{CapLocalTransactions}},
+			&Coordinator{Capabilities: []message.Symbol{CapLocalTransactions}},
 		},
 		{
 			"array32 of symbols", "00 53 30 c0 15 01 f0 00 00 00 0f 00 00 00 02 b3 00 00 00 01 'a 00 00 00 01 'b",
-			&Coordinator{Capabilities: []Symbol{"a", "b"}},
+			&Coordinator{Capabilities: []message.Symbol{"a", "b"}},
 		},
-		{"array without elements", "00 53 30 c0 05 01 e0 02 00 a3", &Coordinator{Capabilities: []Symbol{}}},
+		{"array without elements", "00 53 30 c0 05 01 e0 02 00 a3", &Coordinator{Capabilities: []message.Symbol{}}},
 		{
 			"booleans of two bytes, uints of five", "00 53 15 c0 0f 04 56 01 70 00 00 00 00 70 00 00 00 05 56 01",
-			&Disposition{Role: RoleReceiver, Last: Some(uint32(5)), Settled: true},
+			&Disposition{Role: RoleReceiver, Last: message.Some(uint32(5)), Settled: true},
 		},
 		{"nulls at the end", "00 53 16 c0 04 03 43 40 40", &Detach{}},
 		{"defaults written out", "00 53 10 c0 0c 04 a1 00 40 70 ff ff ff ff 60 ff ff", NewOpen("")},
@@ -321,7 +334,7 @@ func TestReadOnlyEncodings(t *testing.T) {
 		},
 		{"fail absent", "00 53 32 c0 04 01 a0 01 't", &Discharge{TxnID: []byte("t")}},
 	} {
-		got, err := readComposite(wire(t, g.wire), Limits{})
+		got, err := readComposite(wire(t, g.wire), message.Limits{})
 		if err != nil {
 			t.Errorf("%s: %v", g.name, err)
 		} else if !reflect.DeepEqual(got, g.want) {

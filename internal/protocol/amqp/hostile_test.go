@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // hostile is input that must be refused, within a budget of memory that doesn't hang on what it declares.
@@ -257,11 +259,11 @@ func made(name string) []byte {
 		}
 		return append(compound(0xd0, 1000)(len(items)), items...)
 	case "lists nested too deep":
-		return nest(MaxDepth+1, compound(0xd0, 1), []byte{0x40})
+		return nest(message.MaxDepth+1, compound(0xd0, 1), []byte{0x40})
 	case "lists32 nested 100,000 deep":
 		return nest(100_000, compound(0xd0, 1), []byte{0x40})
 	case "maps nested too deep":
-		return nest(MaxDepth+1, compound(0xd1, 2, 0x40), []byte{0x40})
+		return nest(message.MaxDepth+1, compound(0xd1, 2, 0x40), []byte{0x40})
 	case "arrays nested 1,000 deep":
 		b := []byte{0x40}
 		for range 1000 {
@@ -270,7 +272,7 @@ func made(name string) []byte {
 		}
 		return b
 	case "described nested too deep":
-		return append([]byte(strings.Repeat("\x00\x53\x01", MaxDepth+1)), 0x40)
+		return append([]byte(strings.Repeat("\x00\x53\x01", message.MaxDepth+1)), 0x40)
 	case "descriptors nested 100,000 deep":
 		return []byte(strings.Repeat("\x00", 100_000))
 	case "descriptors nested in arrays":
@@ -289,11 +291,11 @@ func memory(fn func()) uint64 {
 }
 
 // checkHostile says what is wrong with a decode that must be refused.
-func checkHostile(t *testing.T, name string, cond Symbol, what string, decode func() error) {
+func checkHostile(t *testing.T, name string, cond message.Symbol, what string, decode func() error) {
 	t.Helper()
 	var err error
 	used := memory(func() { err = decode() })
-	var de *DecodeError
+	var de *message.DecodeError
 	switch {
 	case !errors.As(err, &de):
 		t.Errorf("%s: %v", name, err)
@@ -316,13 +318,19 @@ func frameOf(kind uint8, body []byte) []byte {
 func TestHostileFrames(t *testing.T) {
 	for _, h := range hostileFrames {
 		b := wire(t, h.wire)
-		checkHostile(t, h.name, ErrCondFramingError, h.what, func() error { _, _, err := DecodeFrame(b, Limits{}); return err })
+		checkHostile(t, h.name, ErrCondFramingError, h.what, func() error {
+			_, _, err := DecodeFrame(b, FrameLimits{})
+			return err
+		})
 	}
 	for _, h := range hostileWhole {
 		b := wire(t, h.wire)
-		checkHostile(t, h.name, ErrCondDecodeError, h.what, func() error { _, _, err := DecodeFrame(b, Limits{}); return err })
+		checkHostile(t, h.name, ErrCondDecodeError, h.what, func() error {
+			_, _, err := DecodeFrame(b, FrameLimits{})
+			return err
+		})
 	}
-	small := Limits{MaxFrameSize: MinMaxFrameSize}
+	small := FrameLimits{MaxFrameSize: MinMaxFrameSize}
 	big := AppendFrame(nil, 0, &SASLInit{Mechanism: "PLAIN", InitialResponse: make([]byte, 1<<20)}, nil)
 	checkHostile(t, "initial-response of 1 MB", ErrCondFramingError, "larger than the limit", func() error {
 		_, _, err := DecodeFrame(big[:4], small)
@@ -338,7 +346,10 @@ func TestHostileBodies(t *testing.T) {
 			kind = FrameSASL
 		}
 		b := frameOf(kind, body)
-		checkHostile(t, h.name, ErrCondDecodeError, h.what, func() error { _, _, err := DecodeFrame(b, Limits{}); return err })
+		checkHostile(t, h.name, ErrCondDecodeError, h.what, func() error {
+			_, _, err := DecodeFrame(b, FrameLimits{})
+			return err
+		})
 	}
 }
 
@@ -350,72 +361,87 @@ func hostileValue(t testing.TB, h hostile) []byte {
 }
 
 func TestHostileValues(t *testing.T) {
-	lim := Limits{MaxElements: 10_000}
+	lim := message.Limits{MaxElements: 10_000}
 	for _, h := range hostileValues {
 		b := hostileValue(t, h)
-		checkHostile(t, h.name, ErrCondDecodeError, h.what, func() error { _, _, err := DecodeValue(b, lim); return err })
-		checkHostile(t, h.name+", skipped", ErrCondDecodeError, h.what, func() error { _, err := SkipValue(b, lim); return err })
+		checkHostile(t, h.name, ErrCondDecodeError, h.what, func() error {
+			_, _, err := message.DecodeValue(b, lim)
+			return err
+		})
+		checkHostile(t, h.name+", skipped", ErrCondDecodeError, h.what, func() error {
+			_, err := message.SkipValue(b, lim)
+			return err
+		})
 		// The same as the body of a message and in the properties of a frame.
 		body := append([]byte{0x00, 0x53, 0x77}, b...)
-		checkHostile(t, h.name+" in a message", ErrCondDecodeError, h.what, func() error { _, err := ParseSections(body, lim); return err })
+		checkHostile(t, h.name+" in a message", ErrCondDecodeError, h.what, func() error {
+			_, err := message.ParseSections(body, lim)
+			return err
+		})
 		frame := AppendFrame(nil, 0, &rawProperties{b}, nil)
-		checkHostile(t, h.name+" in a frame", ErrCondDecodeError, h.what, func() error { _, _, err := DecodeFrame(frame, lim); return err })
+		checkHostile(t, h.name+" in a frame", ErrCondDecodeError, h.what, func() error {
+			_, _, err := DecodeFrame(frame, FrameLimits{Values: lim})
+			return err
+		})
 	}
 }
+
+// rawValue is written as it is.
+type rawValue []byte
+
+func (x rawValue) AppendAMQP(dst []byte) []byte { return append(dst, x...) }
 
 // rawProperties is an open whose properties hold raw bytes as a value.
 type rawProperties struct{ value []byte }
 
 func (*rawProperties) frameType() uint8 { return FrameAMQP }
 
-func (x *rawProperties) appendTo(dst []byte) []byte {
+func (x *rawProperties) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeOpen)
-	w.needStr("c")
+	w.NeedStr("c")
 	for range 8 {
-		w.null()
+		w.Null()
 	}
-	m := openCompound(nil)
-	m = append(appendSymbol(m, "p"), x.value...)
-	w.put(append(w.dst, closeCompound(m, 0, 2, 0xc1, 0xd1)...))
-	return w.close()
+	w.Map(message.Map{{Key: message.Symbol("p"), Value: rawValue(x.value)}})
+	return w.Close()
 }
 
 // What is nested as deep as may be is fine everywhere.
 func TestDeepestNesting(t *testing.T) {
 	v := any("x")
-	for range MaxDepth {
-		v = List{v}
+	for range message.MaxDepth {
+		v = message.List{v}
 	}
-	b := AppendValue(nil, v)
-	if _, _, err := DecodeValue(b, Limits{}); err != nil {
+	b := message.AppendValue(nil, v)
+	if _, _, err := message.DecodeValue(b, message.Limits{}); err != nil {
 		t.Error(err)
 	}
-	if _, err := SkipValue(b, Limits{}); err != nil {
+	if _, err := message.SkipValue(b, message.Limits{}); err != nil {
 		t.Error(err)
 	}
 }
 
 // The limits bound what is built, whatever stands in them.
 func TestLimits(t *testing.T) {
-	most := List{}
+	most := message.List{}
 	for range 1000 {
 		most = append(most, uint32(1))
 	}
-	b := AppendValue(nil, most)
-	if _, _, err := DecodeValue(b, Limits{MaxElements: 1000}); err != nil {
+	b := message.AppendValue(nil, most)
+	if _, _, err := message.DecodeValue(b, message.Limits{MaxElements: 1000}); err != nil {
 		t.Error(err)
 	}
 	checkHostile(t, "an element above the limit", ErrCondDecodeError, "more elements", func() error {
-		_, _, err := DecodeValue(b, Limits{MaxElements: 999})
+		_, _, err := message.DecodeValue(b, message.Limits{MaxElements: 999})
 		return err
 	})
 	checkHostile(t, "bytes above the limit", ErrCondDecodeError, "more decoded bytes", func() error {
-		_, _, err := DecodeValue(b, Limits{MaxBytes: 10_000})
+		_, _, err := message.DecodeValue(b, message.Limits{MaxBytes: 10_000})
 		return err
 	})
-	text := AppendValue(nil, strings.Repeat("x", 1000))
+	text := message.AppendValue(nil, strings.Repeat("x", 1000))
 	checkHostile(t, "text above the limit", ErrCondDecodeError, "more decoded bytes", func() error {
-		_, _, err := DecodeValue(text, Limits{MaxBytes: 1000})
+		_, _, err := message.DecodeValue(text, message.Limits{MaxBytes: 1000})
 		return err
 	})
 
@@ -427,7 +453,7 @@ func TestLimits(t *testing.T) {
 			m[i] = Unsettled{Tag: binary.BigEndian.AppendUint64(nil, uint64(i)), State: &Accepted{}}
 		}
 		frame := AppendFrame(nil, 0, &Attach{Name: "l", Unsettled: m}, nil)
-		f, _, err := DecodeFrame(frame, Limits{MaxFrameSize: 1 << 24})
+		f, _, err := DecodeFrame(frame, FrameLimits{MaxFrameSize: 1 << 24})
 		if (err == nil) != ok {
 			t.Errorf("%d unsettled deliveries: %v", n, err)
 		}
@@ -447,19 +473,20 @@ func TestMemoryStaysWithinTheLimit(t *testing.T) {
 		return append(binary.BigEndian.AppendUint32(b, uint32(n)), strings.Repeat(item, n)...)
 	}
 	for name, b := range map[string][]byte{
-		"list0":     zero(0x45, DefaultMaxElements),
-		"null":      zero(0x40, DefaultMaxElements),
-		"ulong0":    zero(0x44, DefaultMaxElements),
-		"strings":   repeat("\xa1\x01x", DefaultMaxElements),
-		"ulongs":    repeat("\x80\x01\x01\x01\x01\x01\x01\x01\x01", DefaultMaxElements),
-		"binaries":  repeat("\xa0\x00", DefaultMaxElements),
-		"maps":      repeat("\xc1\x01\x00", DefaultMaxElements),
-		"arrays":    repeat("\xe0\x02\x00\x40", DefaultMaxElements),
-		"described": repeat("\x00\x53\x01\x40", DefaultMaxElements),
-		"uuids":     repeat("\x98\x01\x02\x03\x04\x05\x06\x07\x08\x01\x02\x03\x04\x05\x06\x07\x08", DefaultMaxElements),
+		"list0":     zero(0x45, message.DefaultMaxElements),
+		"null":      zero(0x40, message.DefaultMaxElements),
+		"ulong0":    zero(0x44, message.DefaultMaxElements),
+		"strings":   repeat("\xa1\x01x", message.DefaultMaxElements),
+		"ulongs":    repeat("\x80\x01\x01\x01\x01\x01\x01\x01\x01", message.DefaultMaxElements),
+		"binaries":  repeat("\xa0\x00", message.DefaultMaxElements),
+		"maps":      repeat("\xc1\x01\x00", message.DefaultMaxElements),
+		"arrays":    repeat("\xe0\x02\x00\x40", message.DefaultMaxElements),
+		"described": repeat("\x00\x53\x01\x40", message.DefaultMaxElements),
+		"uuids": repeat("\x98\x01\x02\x03\x04\x05\x06\x07\x08\x01\x02\x03\x04\x05\x06\x07\x08",
+			message.DefaultMaxElements),
 	} {
 		var err error
-		if used := memory(func() { _, _, err = DecodeValue(b, Limits{}) }); used > 2*DefaultMaxBytes {
+		if used := memory(func() { _, _, err = message.DecodeValue(b, message.Limits{}) }); used > 2*message.DefaultMaxBytes {
 			t.Errorf("%s: %d bytes of memory, %v", name, used, err)
 		}
 	}
@@ -469,15 +496,15 @@ func TestMemoryStaysWithinTheLimit(t *testing.T) {
 func TestExtremesThatTheCodecLetsPass(t *testing.T) {
 	const most = 1<<32 - 1
 	for _, p := range []Performative{
-		&Disposition{First: most, Last: Some(uint32(0))},
-		&Disposition{First: 0, Last: Some(uint32(most))},
-		&Flow{IncomingWindow: most, OutgoingWindow: 0, NextOutgoingID: most, LinkCredit: Some(uint32(most))},
-		&Open{ContainerID: "", MaxFrameSize: 0, ChannelMax: 0, IdleTimeout: Some(uint32(1))},
-		&Open{ContainerID: strings.Repeat("x", 1<<16), IdleTimeout: Some(uint32(most))},
+		&Disposition{First: most, Last: message.Some(uint32(0))},
+		&Disposition{First: 0, Last: message.Some(uint32(most))},
+		&Flow{IncomingWindow: most, OutgoingWindow: 0, NextOutgoingID: most, LinkCredit: message.Some(uint32(most))},
+		&Open{ContainerID: "", MaxFrameSize: 0, ChannelMax: 0, IdleTimeout: message.Some(uint32(1))},
+		&Open{ContainerID: strings.Repeat("x", 1<<16), IdleTimeout: message.Some(uint32(most))},
 		&Transfer{Handle: most, DeliveryTag: make([]byte, 33)},
 		&Attach{Name: strings.Repeat("x", 1<<16), MaxMessageSize: 1<<64 - 1},
 	} {
-		if _, _, err := DecodeFrame(AppendFrame(nil, 0, p, nil), Limits{}); err != nil {
+		if _, _, err := DecodeFrame(AppendFrame(nil, 0, p, nil), FrameLimits{}); err != nil {
 			t.Errorf("%s: %v", NameOf(p), err)
 		}
 	}

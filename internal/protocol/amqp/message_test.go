@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"reflect"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // goldenSections are single sections, written by hand: how we write them and how they are read.
@@ -11,113 +13,160 @@ var goldenSections = []struct {
 	name  string
 	wire  string
 	write func(dst []byte) []byte
-	read  func(s *Sections) (any, error)
+	read  func(s *message.Sections) (any, error)
 	want  any
 }{
 	{
-		"header, least", "00 53 70 45", func(dst []byte) []byte { h := NewHeader(); return AppendHeader(dst, &h) },
-		func(s *Sections) (any, error) { return DecodeHeader(s.Header) },
-		Header{Priority: 4},
+		"header, least", "00 53 70 45", func(dst []byte) []byte {
+			h := message.NewHeader()
+			return message.AppendHeader(dst, &h)
+		},
+		func(s *message.Sections) (any, error) { return message.DecodeHeader(s.Header) },
+		message.Header{Priority: 4},
 	},
 	{
 		"header, all", "00 53 70 c0 0c 05 41 50 09 70 00 00 ea 60 41 52 02",
 		func(dst []byte) []byte {
-			return AppendHeader(dst, &Header{Durable: true, Priority: 9, TTL: Some(uint32(60000)), FirstAcquirer: true, DeliveryCount: 2})
+			return message.AppendHeader(dst, &message.Header{
+				Durable: true, Priority: 9, TTL: message.Some(uint32(60000)), FirstAcquirer: true, DeliveryCount: 2,
+			})
 		},
-		func(s *Sections) (any, error) { return DecodeHeader(s.Header) },
-		Header{Durable: true, Priority: 9, TTL: Some(uint32(60000)), FirstAcquirer: true, DeliveryCount: 2},
+		func(s *message.Sections) (any, error) { return message.DecodeHeader(s.Header) },
+		message.Header{Durable: true, Priority: 9, TTL: message.Some(uint32(60000)), FirstAcquirer: true, DeliveryCount: 2},
 	},
 	{
 		"delivery annotations", "00 53 71 c1 06 02 a3 01 'k 52 07",
-		func(dst []byte) []byte { return AppendDeliveryAnnotations(dst, Map{{Symbol("k"), uint32(7)}}) },
-		func(s *Sections) (any, error) { return DecodeDeliveryAnnotations(s.DeliveryAnnotations, Limits{}) },
-		Map{{Symbol("k"), uint32(7)}},
+		func(dst []byte) []byte {
+			return message.AppendDeliveryAnnotations(dst, message.Map{{message.Symbol("k"), uint32(7)}})
+		},
+		func(s *message.Sections) (any, error) {
+			return message.DecodeDeliveryAnnotations(s.DeliveryAnnotations, message.Limits{})
+		},
+		message.Map{{message.Symbol("k"), uint32(7)}},
 	},
 	{
 		"message annotations", "00 53 72 c1 06 02 a3 01 'k 51 05",
-		func(dst []byte) []byte { return AppendMessageAnnotations(dst, Map{{Symbol("k"), int8(5)}}) },
-		func(s *Sections) (any, error) { return DecodeMessageAnnotations(s.MessageAnnotations, Limits{}) },
-		Map{{Symbol("k"), int8(5)}},
+		func(dst []byte) []byte {
+			return message.AppendMessageAnnotations(dst, message.Map{{message.Symbol("k"), int8(5)}})
+		},
+		func(s *message.Sections) (any, error) {
+			return message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
+		},
+		message.Map{{message.Symbol("k"), int8(5)}},
 	},
 	{
-		"properties, least", "00 53 73 45", func(dst []byte) []byte { return AppendProperties(dst, &Properties{}) },
-		func(s *Sections) (any, error) { return DecodeProperties(s.Properties, Limits{}) },
-		Properties{},
+		"properties, least", "00 53 73 45", func(dst []byte) []byte {
+			return message.AppendProperties(dst, &message.Properties{})
+		},
+		func(s *message.Sections) (any, error) {
+			return message.DecodeProperties(s.Properties, message.Limits{})
+		},
+		message.Properties{},
 	},
 	{
 		"properties, all", `00 53 73 c0 42 0d  a1 03 'ID: a0 01 'u a1 01 'q a1 01 's a1 01 'r
 		98 01 02 03 04 05 06 07 08 09 0a 0b 0c 0d 0e 0f 10  a3 01 't a3 01 'e
 		83 00 00 00 00 00 00 00 01  83 ff ff ff ff ff ff ff ff  a1 01 'g 43 a1 01 'p`,
-		func(dst []byte) []byte { return AppendProperties(dst, &allProperties) },
-		func(s *Sections) (any, error) { return DecodeProperties(s.Properties, Limits{}) }, allProperties,
+		func(dst []byte) []byte { return message.AppendProperties(dst, &allProperties) },
+		func(s *message.Sections) (any, error) {
+			return message.DecodeProperties(s.Properties, message.Limits{})
+		}, allProperties,
 	},
 	{
 		"properties, ulong and binary ids", "00 53 73 c0 0b 06  53 07 40 40 40 40 a0 02 01 02",
 		func(dst []byte) []byte {
-			return AppendProperties(dst, &Properties{MessageID: uint64(7), CorrelationID: []byte{1, 2}})
+			return message.AppendProperties(dst, &message.Properties{MessageID: uint64(7), CorrelationID: []byte{1, 2}})
 		},
-		func(s *Sections) (any, error) { return DecodeProperties(s.Properties, Limits{}) },
-		Properties{MessageID: uint64(7), CorrelationID: []byte{1, 2}},
+		func(s *message.Sections) (any, error) {
+			return message.DecodeProperties(s.Properties, message.Limits{})
+		},
+		message.Properties{MessageID: uint64(7), CorrelationID: []byte{1, 2}},
 	},
 	{
 		"application properties", "00 53 74 c1 0b 04 a1 01 'k a1 01 'v a1 01 'n 41",
-		func(dst []byte) []byte { return AppendApplicationProperties(dst, Map{{"k", "v"}, {"n", true}}) },
-		func(s *Sections) (any, error) { return DecodeApplicationProperties(s.ApplicationProperties, Limits{}) },
-		Map{{"k", "v"}, {"n", true}},
+		func(dst []byte) []byte {
+			return message.AppendApplicationProperties(dst, message.Map{{"k", "v"}, {"n", true}})
+		},
+		func(s *message.Sections) (any, error) {
+			return message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{})
+		},
+		message.Map{{"k", "v"}, {"n", true}},
 	},
 	{
-		"data", "00 53 75 a0 02 'hi", func(dst []byte) []byte { return AppendData(dst, []byte("hi")) },
-		func(s *Sections) (any, error) { return s.Data(nil), nil },
+		"data", "00 53 75 a0 02 'hi", func(dst []byte) []byte { return message.AppendData(dst, []byte("hi")) },
+		func(s *message.Sections) (any, error) { return s.Data(nil), nil },
 		[][]byte{[]byte("hi")},
 	},
 	{
-		"sequence", "00 53 76 c0 03 01 52 07", func(dst []byte) []byte { return AppendSequence(dst, List{uint32(7)}) },
-		func(s *Sections) (any, error) { return s.Sequences(Limits{}) },
-		[]List{{uint32(7)}},
+		"sequence", "00 53 76 c0 03 01 52 07", func(dst []byte) []byte {
+			return message.AppendSequence(dst, message.List{uint32(7)})
+		},
+		func(s *message.Sections) (any, error) { return s.Sequences(message.Limits{}) },
+		[]message.List{{uint32(7)}},
 	},
 	{
-		"value", "00 53 77 a1 02 'hi", func(dst []byte) []byte { return AppendAMQPValue(dst, "hi") },
-		func(s *Sections) (any, error) { return s.Value(Limits{}) }, "hi",
+		"value", "00 53 77 a1 02 'hi", func(dst []byte) []byte { return message.AppendAMQPValue(dst, "hi") },
+		func(s *message.Sections) (any, error) { return DecodeBody(s, message.Limits{}) }, "hi",
 	},
 	{
-		"value, null", "00 53 77 40", func(dst []byte) []byte { return AppendAMQPValue(dst, nil) },
-		func(s *Sections) (any, error) { return s.Value(Limits{}) }, nil,
+		"value, null", "00 53 77 40", func(dst []byte) []byte { return message.AppendAMQPValue(dst, nil) },
+		func(s *message.Sections) (any, error) { return DecodeBody(s, message.Limits{}) }, nil,
 	},
 	{
-		"declare", "00 53 77 00 53 31 45", func(dst []byte) []byte { return AppendAMQPValue(dst, &Declare{}) },
-		func(s *Sections) (any, error) { return s.Value(Limits{}) }, &Declare{},
+		"declare", "00 53 77 00 53 31 45", func(dst []byte) []byte { return message.AppendAMQPValue(dst, &Declare{}) },
+		func(s *message.Sections) (any, error) { return DecodeBody(s, message.Limits{}) }, &Declare{},
 	},
 	{
 		"discharge", "00 53 77 00 53 32 c0 05 02 a0 01 't 41",
-		func(dst []byte) []byte { return AppendAMQPValue(dst, &Discharge{TxnID: []byte("t"), Fail: true}) },
-		func(s *Sections) (any, error) { return s.Value(Limits{}) }, &Discharge{TxnID: []byte("t"), Fail: true},
+		func(dst []byte) []byte {
+			return message.AppendAMQPValue(dst, &Discharge{TxnID: []byte("t"), Fail: true})
+		},
+		func(s *message.Sections) (any, error) {
+			return DecodeBody(s, message.Limits{})
+		}, &Discharge{TxnID: []byte("t"), Fail: true},
 	},
 	{
 		"prepare", "00 53 77 00 a3 13 'oncemq:prepare:list c0 07 02 a0 01 't a0 01 'x",
-		func(dst []byte) []byte { return AppendAMQPValue(dst, &Prepare{TxnID: []byte("t"), XID: []byte("x")}) },
-		func(s *Sections) (any, error) { return s.Value(Limits{}) }, &Prepare{TxnID: []byte("t"), XID: []byte("x")},
+		func(dst []byte) []byte {
+			return message.AppendAMQPValue(dst, &Prepare{TxnID: []byte("t"), XID: []byte("x")})
+		},
+		func(s *message.Sections) (any, error) {
+			return DecodeBody(s, message.Limits{})
+		}, &Prepare{TxnID: []byte("t"), XID: []byte("x")},
 	},
 	{
 		"value that is described", "00 53 77 00 53 05 41",
-		func(dst []byte) []byte { return AppendAMQPValue(dst, &Described{Descriptor: uint64(5), Value: true}) },
-		func(s *Sections) (any, error) { return s.Value(Limits{}) }, &Described{Descriptor: uint64(5), Value: true},
+		func(dst []byte) []byte {
+			return message.AppendAMQPValue(dst, &message.Described{Descriptor: uint64(5), Value: true})
+		},
+		func(s *message.Sections) (any, error) {
+			return DecodeBody(s, message.Limits{})
+		}, &message.Described{Descriptor: uint64(5), Value: true},
 	},
 	{
 		"value that is described by a string", "00 53 77 00 a1 01 'd 41",
-		func(dst []byte) []byte { return AppendAMQPValue(dst, &Described{Descriptor: "d", Value: true}) },
-		func(s *Sections) (any, error) { return s.Value(Limits{}) }, &Described{Descriptor: "d", Value: true},
+		func(dst []byte) []byte {
+			return message.AppendAMQPValue(dst, &message.Described{Descriptor: "d", Value: true})
+		},
+		func(s *message.Sections) (any, error) {
+			return DecodeBody(s, message.Limits{})
+		}, &message.Described{Descriptor: "d", Value: true},
 	},
 	{
-		"footer", "00 53 78 c1 06 02 a3 01 'k 52 07", func(dst []byte) []byte { return AppendFooter(dst, Map{{Symbol("k"), uint32(7)}}) },
-		func(s *Sections) (any, error) { return DecodeFooter(s.Footer, Limits{}) },
-		Map{{Symbol("k"), uint32(7)}},
+		"footer", "00 53 78 c1 06 02 a3 01 'k 52 07", func(dst []byte) []byte {
+			return message.AppendFooter(dst, message.Map{{message.Symbol("k"), uint32(7)}})
+		},
+		func(s *message.Sections) (any, error) { return message.DecodeFooter(s.Footer, message.Limits{}) },
+		message.Map{{message.Symbol("k"), uint32(7)}},
 	},
 }
 
-var allProperties = Properties{
+var allProperties = message.Properties{
 	MessageID: "ID:", UserID: []byte("u"), To: "q", Subject: "s", ReplyTo: "r",
-	CorrelationID: UUID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}, ContentType: "t", ContentEncoding: "e",
-	AbsoluteExpiryTime: Some(Timestamp(1)), CreationTime: Some(Timestamp(-1)), GroupID: "g", GroupSequence: Some(uint32(0)),
+	CorrelationID: message.UUID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}, ContentType: "t",
+	ContentEncoding:    "e",
+	AbsoluteExpiryTime: message.Some(message.Timestamp(1)), CreationTime: message.Some(message.Timestamp(-1)),
+	GroupID: "g", GroupSequence: message.Some(uint32(0)),
 	ReplyToGroupID: "p",
 }
 
@@ -128,7 +177,7 @@ func TestGoldenSections(t *testing.T) {
 			if got := g.write(nil); !bytes.Equal(got, b) {
 				t.Errorf("written %x\n   want %x", got, b)
 			}
-			s, err := ParseSections(b, Limits{})
+			s, err := message.ParseSections(b, message.Limits{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -140,7 +189,7 @@ func TestGoldenSections(t *testing.T) {
 				t.Errorf("read %#v\nwant %#v", got, g.want)
 			}
 			for i := 1; i < len(b); i++ {
-				if _, err := ParseSections(b[:i:i], Limits{}); err == nil {
+				if _, err := message.ParseSections(b[:i:i], message.Limits{}); err == nil {
 					t.Errorf("%d bytes of %d are a whole section", i, len(b))
 				}
 			}
@@ -166,33 +215,36 @@ func TestParseSections(t *testing.T) {
 		name                   string
 		wire                   string
 		rest, bare, body       string
-		kind                   BodyKind
+		kind                   message.BodyKind
 		count                  int
 		header, da, ma, footer bool
 	}{
 		{
 			"all", all, wireMA + wireProps + wireAP + wireData + wireData + wireFooter, wireProps + wireAP + wireData + wireData,
-			wireData + wireData, BodyData, 2, true, true, true, true,
+			wireData + wireData, message.BodyData, 2, true, true, true, true,
 		},
-		{"no bytes", "", "", "", "", BodyNone, 0, false, false, false, false},
-		{"header alone", wireHeader, "", "", "", BodyNone, 0, true, false, false, false},
+		{"no bytes", "", "", "", "", message.BodyNone, 0, false, false, false, false},
+		{"header alone", wireHeader, "", "", "", message.BodyNone, 0, true, false, false, false},
 		{
-			"no body, as of a plain JMS message", wireHeader + wireMA + wireProps, wireMA + wireProps, wireProps, "", BodyNone, 0,
+			"no body, as of a plain JMS message", wireHeader + wireMA + wireProps, wireMA + wireProps, wireProps, "",
+			message.BodyNone, 0,
 			true, false, true, false,
 		},
-		{"body alone", wireValue, wireValue, wireValue, wireValue, BodyValue, 1, false, false, false, false},
+		{"body alone", wireValue, wireValue, wireValue, wireValue, message.BodyValue, 1, false, false, false, false},
 		{
 			"sequences", wireDA + wireSeq + wireSeq + wireSeq, wireSeq + wireSeq + wireSeq, wireSeq + wireSeq + wireSeq,
-			wireSeq + wireSeq + wireSeq, BodySequence, 3, false, true, false, false,
+			wireSeq + wireSeq + wireSeq, message.BodySequence, 3, false, true, false, false,
 		},
-		{"footer behind annotations", wireMA + wireFooter, wireMA + wireFooter, "", "", BodyNone, 0, false, false, true, true},
-		{"footer alone", wireFooter, wireFooter, "", "", BodyNone, 0, false, false, false, true},
+		{"footer behind annotations", wireMA + wireFooter, wireMA +
+			wireFooter, "", "", message.BodyNone, 0, false, false, true, true},
+		{"footer alone", wireFooter, wireFooter, "", "", message.BodyNone, 0, false, false, false, true},
 		{
-			"footer behind a value", wireHeader + wireValue + wireFooter, wireValue + wireFooter, wireValue, wireValue, BodyValue, 1,
+			"footer behind a value", wireHeader + wireValue + wireFooter, wireValue + wireFooter, wireValue, wireValue,
+			message.BodyValue, 1,
 			true, false, false, true,
 		},
 	} {
-		s, err := ParseSections(wire(t, c.wire), Limits{})
+		s, err := message.ParseSections(wire(t, c.wire), message.Limits{})
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
@@ -216,28 +268,29 @@ func TestParseSections(t *testing.T) {
 // A broker writes header and delivery annotations anew and sends the rest as it came: the bare message byte for byte.
 func TestBareMessageIsNeverEncodedAgain(t *testing.T) {
 	rest := wire(t, wireMA+wireProps+wireAP+wireData+wireFooter)
-	s, err := ParseSections(append(wire(t, wireHeader+wireDA), rest...), Limits{})
+	s, err := message.ParseSections(append(wire(t, wireHeader+wireDA), rest...), message.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	h, err := DecodeHeader(s.Header)
+	h, err := message.DecodeHeader(s.Header)
 	if err != nil {
 		t.Fatal(err)
 	}
 	h.DeliveryCount, h.FirstAcquirer = 3, false
-	out := append(AppendHeader(nil, &h), s.Rest...)
-	again, err := ParseSections(out, Limits{})
+	out := append(message.AppendHeader(nil, &h), s.Rest...)
+	again, err := message.ParseSections(out, message.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := DecodeHeader(again.Header); got.DeliveryCount != 3 || !got.Durable {
+	if got, _ := message.DecodeHeader(again.Header); got.DeliveryCount != 3 || !got.Durable {
 		t.Errorf("the header is %+v", got)
 	}
 	if !bytes.Equal(again.Rest, rest) || !bytes.Equal(again.Bare, s.Bare) || again.DeliveryAnnotations != nil {
 		t.Errorf("sent %x", out)
 	}
-	overlay := append(AppendMessageAnnotations(nil, Map{{Symbol("x"), true}}), s.Rest[len(s.MessageAnnotations):]...)
-	third, err := ParseSections(overlay, Limits{})
+	overlay := append(message.AppendMessageAnnotations(nil, message.Map{{message.Symbol("x"), true}}),
+		s.Rest[len(s.MessageAnnotations):]...)
+	third, err := message.ParseSections(overlay, message.Limits{})
 	if err != nil || !bytes.Equal(third.Bare, s.Bare) {
 		t.Errorf("with other annotations: %x, %v", overlay, err)
 	}
@@ -281,19 +334,22 @@ func TestHostileMessages(t *testing.T) {
 		{"value without value", "00 53 77", "bytes are missing"},
 	} {
 		b := wire(t, h.wire)
-		checkHostile(t, h.name, ErrCondDecodeError, h.what, func() error { _, err := ParseSections(b, Limits{}); return err })
+		checkHostile(t, h.name, ErrCondDecodeError, h.what, func() error {
+			_, err := message.ParseSections(b, message.Limits{})
+			return err
+		})
 	}
 }
 
 // A long honest body passes: the budget of elements is for what takes no bytes.
 func TestLongBody(t *testing.T) {
-	l := make(List, 3*DefaultMaxElements)
+	l := make(message.List, 3*message.DefaultMaxElements)
 	for i := range l {
 		l[i] = true
 	}
-	b := AppendSequence(nil, l)
+	b := message.AppendSequence(nil, l)
 	used := memory(func() {
-		if _, err := ParseSections(b, Limits{}); err != nil {
+		if _, err := message.ParseSections(b, message.Limits{}); err != nil {
 			t.Error(err)
 		}
 	})
@@ -304,12 +360,12 @@ func TestLongBody(t *testing.T) {
 
 // The control messages of the coordinator have other sections in front (T2), and anything else is refused or plain.
 func TestValueOfControlMessages(t *testing.T) {
-	s, err := ParseSections(wire(t, wireHeader+wireMA+wireProps+`
-		00 53 77 00 a3 11 'amqp:declare:list d0 00 00 00 05 00 00 00 01 40`), Limits{})
+	s, err := message.ParseSections(wire(t, wireHeader+wireMA+wireProps+`
+		00 53 77 00 a3 11 'amqp:declare:list d0 00 00 00 05 00 00 00 01 40`), message.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if v, err := s.Value(Limits{}); err != nil || !reflect.DeepEqual(v, &Declare{}) {
+	if v, err := DecodeBody(&s, message.Limits{}); err != nil || !reflect.DeepEqual(v, &Declare{}) {
 		t.Errorf("%#v, %v", v, err)
 	}
 	for name, w := range map[string]string{
@@ -322,12 +378,12 @@ func TestValueOfControlMessages(t *testing.T) {
 		"prepare without xid":            "00 53 77 00 a3 13 'oncemq:prepare:list c0 04 01 a0 01 't",
 		"discharge with a string txn-id": "00 53 77 00 53 32 c0 04 01 a1 01 't",
 	} {
-		s, err := ParseSections(wire(t, w), Limits{})
+		s, err := message.ParseSections(wire(t, w), message.Limits{})
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		if v, err := s.Value(Limits{}); err == nil {
+		if v, err := DecodeBody(&s, message.Limits{}); err == nil {
 			t.Errorf("%s: %#v", name, v)
 		}
 	}
@@ -336,37 +392,38 @@ func TestValueOfControlMessages(t *testing.T) {
 // The number that stands for our symbolic descriptor inside is none on the wire.
 func TestPrepareHasNoNumber(t *testing.T) {
 	for _, code := range []string{"80 00 00 00 00 00 00 00", "80 00 00 00 00 00 00 01"} {
-		s, err := ParseSections(wire(t, "00 53 77 00 80 "+code+" c0 07 02 a0 01 't a0 01 'x"), Limits{})
+		s, err := message.ParseSections(wire(t, "00 53 77 00 80 "+code+" c0 07 02 a0 01 't a0 01 'x"), message.Limits{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		v, err := s.Value(Limits{})
-		if _, ok := v.(*Described); !ok {
+		v, err := DecodeBody(&s, message.Limits{})
+		if _, ok := v.(*message.Described); !ok {
 			t.Errorf("%s is %#v, %v", code, v, err)
 		}
 	}
 }
 
 func TestWrongSectionToDecode(t *testing.T) {
-	if _, err := DecodeHeader(wire(t, wireProps)); err == nil {
+	if _, err := message.DecodeHeader(wire(t, wireProps)); err == nil {
 		t.Error("properties are a header")
 	}
-	if _, err := DecodeProperties(wire(t, wireHeader), Limits{}); err == nil {
+	if _, err := message.DecodeProperties(wire(t, wireHeader), message.Limits{}); err == nil {
 		t.Error("a header is properties")
 	}
-	if _, err := DecodeFooter(wire(t, wireMA), Limits{}); err == nil {
+	if _, err := message.DecodeFooter(wire(t, wireMA), message.Limits{}); err == nil {
 		t.Error("annotations are a footer")
 	}
-	if _, err := DecodeHeader(wire(t, wireHeader+"40")); err == nil {
+	if _, err := message.DecodeHeader(wire(t, wireHeader+"40")); err == nil {
 		t.Error("bytes behind a header pass")
 	}
-	if h, err := DecodeHeader(nil); err != nil || h != NewHeader() {
+	if h, err := message.DecodeHeader(nil); err != nil || h != message.NewHeader() {
 		t.Errorf("no header is %+v, %v", h, err)
 	}
-	if p, err := DecodeProperties(nil, Limits{}); err != nil || !reflect.DeepEqual(p, Properties{}) {
+	if p, err := message.DecodeProperties(nil, message.Limits{}); err != nil ||
+		!reflect.DeepEqual(p, message.Properties{}) {
 		t.Errorf("no properties are %+v, %v", p, err)
 	}
-	if m, err := DecodeMessageAnnotations(nil, Limits{}); err != nil || m != nil {
+	if m, err := message.DecodeMessageAnnotations(nil, message.Limits{}); err != nil || m != nil {
 		t.Errorf("no annotations are %+v, %v", m, err)
 	}
 }

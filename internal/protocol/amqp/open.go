@@ -1,5 +1,7 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // Open negotiates the connection (2.7.1). NewOpen gives one with the specification's defaults.
 type Open struct {
 	// ContainerID names the peer; mandatory, may be empty. Hostname is the name that the client dialled; empty is absent.
@@ -9,13 +11,13 @@ type Open struct {
 	// ChannelMax is the highest channel number; 65535 is the default.
 	ChannelMax uint16
 	// IdleTimeout is in milliseconds: the sender closes if it hears nothing for so long.
-	IdleTimeout Opt[uint32]
+	IdleTimeout message.Opt[uint32]
 	// OutgoingLocales and IncomingLocales are in order of preference.
-	OutgoingLocales, IncomingLocales []Symbol
+	OutgoingLocales, IncomingLocales []message.Symbol
 	// OfferedCapabilities and DesiredCapabilities are extensions.
-	OfferedCapabilities, DesiredCapabilities []Symbol
+	OfferedCapabilities, DesiredCapabilities []message.Symbol
 	// Properties tells about the peer, such as PropProduct.
-	Properties Map
+	Properties message.Map
 }
 
 // Defaults of Open and Begin.
@@ -32,32 +34,33 @@ func NewOpen(containerID string) *Open {
 
 func (*Open) frameType() uint8 { return FrameAMQP }
 
-func (x *Open) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Open) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeOpen)
-	w.needStr(x.ContainerID)
-	w.str(x.Hostname)
-	w.uintOr(x.MaxFrameSize, DefaultOpenMaxFrameSize)
-	w.ushortOr(x.ChannelMax, DefaultChannelMax)
-	w.optUint(x.IdleTimeout)
-	w.syms(x.OutgoingLocales)
-	w.syms(x.IncomingLocales)
-	w.syms(x.OfferedCapabilities)
-	w.syms(x.DesiredCapabilities)
-	w.mapping(x.Properties)
-	return w.close()
+	w.NeedStr(x.ContainerID)
+	w.Str(x.Hostname)
+	w.UintOr(x.MaxFrameSize, DefaultOpenMaxFrameSize)
+	w.UshortOr(x.ChannelMax, DefaultChannelMax)
+	w.OptUint(x.IdleTimeout)
+	w.Syms(x.OutgoingLocales)
+	w.Syms(x.IncomingLocales)
+	w.Syms(x.OfferedCapabilities)
+	w.Syms(x.DesiredCapabilities)
+	w.Map(x.Properties)
+	return w.Close()
 }
 
 func (x *Open) decode(r *reader) {
-	l := r.openList("open", 10)
-	x.ContainerID = r.needStr(&l, "container-id")
-	x.Hostname = r.str(&l, "hostname")
-	x.MaxFrameSize = r.uintOr(&l, "max-frame-size", DefaultOpenMaxFrameSize)
-	x.ChannelMax = r.ushortOr(&l, "channel-max", DefaultChannelMax)
-	x.IdleTimeout = r.optUint(&l, "idle-time-out")
-	x.OutgoingLocales = r.syms(&l, "outgoing-locales")
-	x.IncomingLocales = r.syms(&l, "incoming-locales")
-	x.OfferedCapabilities = r.syms(&l, "offered-capabilities")
-	x.DesiredCapabilities = r.syms(&l, "desired-capabilities")
-	x.Properties = r.mapping(&l, "properties")
-	r.closeList(&l)
+	l := r.OpenList("open", 10)
+	x.ContainerID = r.NeedStr(&l, "container-id")
+	x.Hostname = r.Str(&l, "hostname")
+	x.MaxFrameSize = r.UintOr(&l, "max-frame-size", DefaultOpenMaxFrameSize)
+	x.ChannelMax = r.UshortOr(&l, "channel-max", DefaultChannelMax)
+	x.IdleTimeout = r.OptUint(&l, "idle-time-out")
+	x.OutgoingLocales = r.Syms(&l, "outgoing-locales")
+	x.IncomingLocales = r.Syms(&l, "incoming-locales")
+	x.OfferedCapabilities = r.Syms(&l, "offered-capabilities")
+	x.DesiredCapabilities = r.Syms(&l, "desired-capabilities")
+	x.Properties = r.Map(&l, "properties")
+	r.CloseList(&l)
 }

@@ -1,5 +1,7 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // Prepare is the body of a message to the coordinator that prepares a transaction for two-phase commit. It is our
 // extension, with the symbolic descriptor oncemq:prepare:list only (contract C15).
 type Prepare struct {
@@ -7,16 +9,17 @@ type Prepare struct {
 	TxnID, XID []byte
 }
 
-func (x *Prepare) appendTo(dst []byte) []byte {
-	w := openListSymbolic(dst, symPrepare)
-	w.needBin(x.TxnID)
-	w.needBin(x.XID)
-	return w.close()
+// AppendAMQP implements [message.Composite].
+func (x *Prepare) AppendAMQP(dst []byte) []byte {
+	w := message.NewSymbolicListWriter(dst, symPrepare)
+	w.NeedBin(x.TxnID)
+	w.NeedBin(x.XID)
+	return w.Close()
 }
 
 func (x *Prepare) decode(r *reader) {
-	l := r.openList("prepare", 2)
-	x.TxnID = r.needBin(&l, "txn-id")
-	x.XID = r.needBin(&l, "xid")
-	r.closeList(&l)
+	l := r.OpenList("prepare", 2)
+	x.TxnID = r.NeedBin(&l, "txn-id")
+	x.XID = r.NeedBin(&l, "xid")
+	r.CloseList(&l)
 }

@@ -1,5 +1,7 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // ProtoID is the protocol that a protocol header announces (2.2, 5.2, 5.3).
 type ProtoID uint8
 
@@ -31,7 +33,9 @@ func ParseProtoHeader(src []byte) (ProtoHeader, error) {
 	const magic = "AMQP"
 	for i := 0; i < len(magic) && i < len(src); i++ {
 		if src[i] != magic[i] {
-			return ProtoHeader{}, &DecodeError{Condition: ErrCondFramingError, Offset: i, What: "not an AMQP protocol header"}
+			return ProtoHeader{}, &message.DecodeError{
+				Condition: ErrCondFramingError, Offset: i, What: "not an AMQP protocol header",
+			}
 		}
 	}
 	if len(src) < ProtoHeaderSize {

@@ -9,16 +9,17 @@ type Received struct {
 
 func (*Received) deliveryState() {}
 
-func (x *Received) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Received) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeReceived)
-	w.uint(x.SectionNumber)
-	w.ulong(x.SectionOffset)
-	return w.close()
+	w.Uint(x.SectionNumber)
+	w.Ulong(x.SectionOffset)
+	return w.Close()
 }
 
 func (x *Received) decode(r *reader) {
-	l := r.openList("received", 2)
-	x.SectionNumber = r.needUint(&l, "section-number")
-	x.SectionOffset = r.needUlong(&l, "section-offset")
-	r.closeList(&l)
+	l := r.OpenList("received", 2)
+	x.SectionNumber = r.NeedUint(&l, "section-number")
+	x.SectionOffset = r.NeedUlong(&l, "section-offset")
+	r.CloseList(&l)
 }

@@ -8,14 +8,15 @@ type Rejected struct {
 
 func (*Rejected) deliveryState() {}
 
-func (x *Rejected) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Rejected) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeRejected)
 	w.fault(x.Error)
-	return w.close()
+	return w.Close()
 }
 
 func (x *Rejected) decode(r *reader) {
-	l := r.openList("rejected", 1)
+	l := r.OpenList("rejected", 1)
 	x.Error = r.fault(&l)
-	r.closeList(&l)
+	r.CloseList(&l)
 }

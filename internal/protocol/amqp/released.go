@@ -5,11 +5,12 @@ type Released struct{}
 
 func (*Released) deliveryState() {}
 
-func (*Released) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (*Released) AppendAMQP(dst []byte) []byte {
 	return append(dst, 0x00, 0x53, byte(codeReleased), 0x45)
 }
 
 func (*Released) decode(r *reader) {
-	l := r.openList("released", 0)
-	r.closeList(&l)
+	l := r.OpenList("released", 0)
+	r.CloseList(&l)
 }

@@ -1,29 +1,32 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // SASLMechanisms offers mechanisms to the client (5.3.3.1).
 type SASLMechanisms struct {
 	// Mechanisms in order of preference; mandatory.
-	Mechanisms []Symbol
+	Mechanisms []message.Symbol
 }
 
 func (*SASLMechanisms) frameType() uint8 { return FrameSASL }
 
-func (x *SASLMechanisms) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *SASLMechanisms) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeSASLMechanisms)
-	w.needSyms(x.Mechanisms)
-	return w.close()
+	w.NeedSyms(x.Mechanisms)
+	return w.Close()
 }
 
 func (x *SASLMechanisms) decode(r *reader) {
-	l := r.openList("sasl-mechanisms", 1)
-	x.Mechanisms = r.needSyms(&l, "sasl-server-mechanisms")
-	r.closeList(&l)
+	l := r.OpenList("sasl-mechanisms", 1)
+	x.Mechanisms = r.NeedSyms(&l, "sasl-server-mechanisms")
+	r.CloseList(&l)
 }
 
 // SASLInit chooses a mechanism (5.3.3.2).
 type SASLInit struct {
 	// Mechanism is mandatory.
-	Mechanism Symbol
+	Mechanism message.Symbol
 	// InitialResponse is nil if absent, which differs from empty for some mechanisms. It aliases the decoded bytes.
 	InitialResponse []byte
 	// Hostname is the name that the client dialled; empty is absent.
@@ -32,20 +35,21 @@ type SASLInit struct {
 
 func (*SASLInit) frameType() uint8 { return FrameSASL }
 
-func (x *SASLInit) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *SASLInit) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeSASLInit)
-	w.needSym(x.Mechanism)
-	w.bin(x.InitialResponse)
-	w.str(x.Hostname)
-	return w.close()
+	w.NeedSym(x.Mechanism)
+	w.Bin(x.InitialResponse)
+	w.Str(x.Hostname)
+	return w.Close()
 }
 
 func (x *SASLInit) decode(r *reader) {
-	l := r.openList("sasl-init", 3)
-	x.Mechanism = r.needSym(&l, "mechanism")
-	x.InitialResponse = r.bin(&l, "initial-response")
-	x.Hostname = r.str(&l, "hostname")
-	r.closeList(&l)
+	l := r.OpenList("sasl-init", 3)
+	x.Mechanism = r.NeedSym(&l, "mechanism")
+	x.InitialResponse = r.Bin(&l, "initial-response")
+	x.Hostname = r.Str(&l, "hostname")
+	r.CloseList(&l)
 }
 
 // SASLChallenge is a challenge of the server (5.3.3.3).
@@ -56,16 +60,17 @@ type SASLChallenge struct {
 
 func (*SASLChallenge) frameType() uint8 { return FrameSASL }
 
-func (x *SASLChallenge) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *SASLChallenge) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeSASLChallenge)
-	w.needBin(x.Challenge)
-	return w.close()
+	w.NeedBin(x.Challenge)
+	return w.Close()
 }
 
 func (x *SASLChallenge) decode(r *reader) {
-	l := r.openList("sasl-challenge", 1)
-	x.Challenge = r.needBin(&l, "challenge")
-	r.closeList(&l)
+	l := r.OpenList("sasl-challenge", 1)
+	x.Challenge = r.NeedBin(&l, "challenge")
+	r.CloseList(&l)
 }
 
 // SASLResponse answers a challenge (5.3.3.4).
@@ -76,16 +81,17 @@ type SASLResponse struct {
 
 func (*SASLResponse) frameType() uint8 { return FrameSASL }
 
-func (x *SASLResponse) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *SASLResponse) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeSASLResponse)
-	w.needBin(x.Response)
-	return w.close()
+	w.NeedBin(x.Response)
+	return w.Close()
 }
 
 func (x *SASLResponse) decode(r *reader) {
-	l := r.openList("sasl-response", 1)
-	x.Response = r.needBin(&l, "response")
-	r.closeList(&l)
+	l := r.OpenList("sasl-response", 1)
+	x.Response = r.NeedBin(&l, "response")
+	r.CloseList(&l)
 }
 
 // SASLOutcome ends the exchange (5.3.3.5).
@@ -98,16 +104,17 @@ type SASLOutcome struct {
 
 func (*SASLOutcome) frameType() uint8 { return FrameSASL }
 
-func (x *SASLOutcome) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *SASLOutcome) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeSASLOutcome)
-	w.ubyte(uint8(x.Code))
-	w.bin(x.AdditionalData)
-	return w.close()
+	w.Ubyte(uint8(x.Code))
+	w.Bin(x.AdditionalData)
+	return w.Close()
 }
 
 func (x *SASLOutcome) decode(r *reader) {
-	l := r.openList("sasl-outcome", 2)
-	x.Code = SASLCode(r.needUbyte(&l, "code", 4))
-	x.AdditionalData = r.bin(&l, "additional-data")
-	r.closeList(&l)
+	l := r.OpenList("sasl-outcome", 2)
+	x.Code = SASLCode(r.NeedUbyte(&l, "code", 4))
+	x.AdditionalData = r.Bin(&l, "additional-data")
+	r.CloseList(&l)
 }

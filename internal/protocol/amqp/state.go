@@ -1,9 +1,11 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // DeliveryState is the state of a delivery at one end: *Received, the outcomes *Accepted, *Rejected, *Released, *Modified
 // and *Declared, or *TransactionalState. Always pointers; those without fields cost no allocation.
 type DeliveryState interface {
-	composite
+	message.Composite
 	deliveryState()
 }
 
@@ -24,7 +26,7 @@ func CloneState(s DeliveryState) DeliveryState {
 		return &Rejected{Error: cloneError(x.Error)}
 	case *Modified:
 		c := *x
-		c.MessageAnnotations = CloneMap(x.MessageAnnotations)
+		c.MessageAnnotations = message.CloneMap(x.MessageAnnotations)
 		return &c
 	case *Received:
 		c := *x
@@ -41,7 +43,7 @@ func cloneError(e *Error) *Error {
 	if e == nil {
 		return nil
 	}
-	return &Error{Condition: e.Condition, Description: e.Description, Info: CloneMap(e.Info)}
+	return &Error{Condition: e.Condition, Description: e.Description, Info: message.CloneMap(e.Info)}
 }
 
 func cloneBytes(b []byte) []byte {

@@ -1,7 +1,9 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // knownSymbols saves an allocation for the symbols that clients send all the time. Read only.
-var knownSymbols = symbolSet(
+var knownSymbols = message.NewSymbolSet(
 	OutcomeAccepted, OutcomeRejected, OutcomeReleased, OutcomeModified,
 	ExpiryLinkDetach, ExpirySessionEnd, ExpiryConnectionClose, ExpiryNever, DistributionMove, DistributionCopy,
 	CapLocalTransactions, CapMultiTxnsPerSession, CapMultiSessionsPerTxn,
@@ -14,11 +16,3 @@ var knownSymbols = symbolSet(
 	InfoOutcome, InfoReason, "x-opt-jms-msg-type", "x-opt-jms-dest", "x-opt-jms-reply-to", "x-opt-delivery-time",
 	"ANONYMOUS", "PLAIN", "EXTERNAL", "SCRAM-SHA-256", "SCRAM-SHA-512",
 )
-
-func symbolSet(names ...Symbol) map[string]Symbol {
-	m := make(map[string]Symbol, len(names))
-	for _, n := range names {
-		m[string(n)] = n
-	}
-	return m
-}

@@ -1,40 +1,43 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // Target is the end of a link that messages go to (3.5.4).
 type Target struct {
 	// Address of the node; unset for a dynamic one and for the anonymous relay.
-	Address Opt[string]
+	Address message.Opt[string]
 	// Durable, ExpiryPolicy and Timeout as in Source.
 	Durable      TerminusDurability
-	ExpiryPolicy Symbol
+	ExpiryPolicy message.Symbol
 	Timeout      uint32
 	// Dynamic asks for a node to be made, DynamicNodeProperties says how (see LifetimePolicyOf).
 	Dynamic               bool
-	DynamicNodeProperties Map
+	DynamicNodeProperties message.Map
 	// Capabilities are extensions, such as CapQueue.
-	Capabilities []Symbol
+	Capabilities []message.Symbol
 }
 
-func (x *Target) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *Target) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeTarget)
-	w.optStr(x.Address)
-	w.uintOr(uint32(x.Durable), 0)
-	w.symOr(x.ExpiryPolicy, ExpirySessionEnd)
-	w.uintOr(x.Timeout, 0)
-	w.boolOr(x.Dynamic, false)
-	w.mapping(x.DynamicNodeProperties)
-	w.syms(x.Capabilities)
-	return w.close()
+	w.OptStr(x.Address)
+	w.UintOr(uint32(x.Durable), 0)
+	w.SymOr(x.ExpiryPolicy, ExpirySessionEnd)
+	w.UintOr(x.Timeout, 0)
+	w.BoolOr(x.Dynamic, false)
+	w.Map(x.DynamicNodeProperties)
+	w.Syms(x.Capabilities)
+	return w.Close()
 }
 
 func (x *Target) decode(r *reader) {
-	l := r.openList("target", 7)
-	x.Address = r.optStr(&l, "address")
-	x.Durable = TerminusDurability(r.uintMax(&l, "durable", 2))
+	l := r.OpenList("target", 7)
+	x.Address = r.OptStr(&l, "address")
+	x.Durable = TerminusDurability(r.UintMax(&l, "durable", 2))
 	x.ExpiryPolicy = r.expiry(&l)
-	x.Timeout = r.uintOr(&l, "timeout", 0)
-	x.Dynamic = r.boolOr(&l, "dynamic", false)
-	x.DynamicNodeProperties = r.mapping(&l, "dynamic-node-properties")
-	x.Capabilities = r.syms(&l, "capabilities")
-	r.closeList(&l)
+	x.Timeout = r.UintOr(&l, "timeout", 0)
+	x.Dynamic = r.BoolOr(&l, "dynamic", false)
+	x.DynamicNodeProperties = r.Map(&l, "dynamic-node-properties")
+	x.Capabilities = r.Syms(&l, "capabilities")
+	r.CloseList(&l)
 }

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 // The traces in testdata are text that other people's clients printed. Each line is built as a struct from its text, goes
@@ -70,19 +72,19 @@ type jmsTrace struct {
 	fields map[string]string
 }
 
-func (j jmsTrace) optUint(name string) Opt[uint32] {
+func (j jmsTrace) optUint(name string) message.Opt[uint32] {
 	s, ok := j.fields[name]
 	if !ok {
 		j.t.Errorf("no field %s", name)
 	}
 	if s == "null" {
-		return Opt[uint32]{}
+		return message.Opt[uint32]{}
 	}
 	n, err := strconv.ParseUint(s, 10, 32)
 	if err != nil {
 		j.t.Error(err)
 	}
-	return Some(uint32(n))
+	return message.Some(uint32(n))
 }
 
 func (j jmsTrace) uint(name string) uint32 { return j.optUint(name).V }
@@ -117,7 +119,7 @@ func (j jmsTrace) performative(name string) Performative {
 			OutgoingWindow: j.uint("outgoingWindow"), HandleMax: j.uint("handleMax"),
 		}
 		if c := j.optUint("remoteChannel"); c.Set {
-			x.RemoteChannel = Some(uint16(c.V))
+			x.RemoteChannel = message.Some(uint16(c.V))
 		}
 		return x
 	case "Flow":
@@ -134,7 +136,7 @@ func (j jmsTrace) performative(name string) Performative {
 			Resume: j.bool("resume"), Aborted: j.bool("aborted"), Batchable: j.bool("batchable"),
 		}
 		if s := j.fields["settled"]; s != "null" {
-			x.Settled = Some(s == "true")
+			x.Settled = message.Some(s == "true")
 		}
 		return x
 	case "Disposition":
@@ -153,7 +155,7 @@ func (j jmsTrace) performative(name string) Performative {
 	return nil
 }
 
-func jmsOpt(o Opt[uint32]) string {
+func jmsOpt(o message.Opt[uint32]) string {
 	if !o.Set {
 		return "null"
 	}
@@ -238,7 +240,7 @@ func TestTraceOfQpidJMS(t *testing.T) {
 		}
 		p := jmsTrace{t, jmsFields(m[2])}.performative(m[1])
 		payload := unescape(m[4])
-		f, _, err := DecodeFrame(AppendFrame(nil, 1, p, payload), Limits{})
+		f, _, err := DecodeFrame(AppendFrame(nil, 1, p, payload), FrameLimits{})
 		if err != nil {
 			t.Errorf("%s: %v", line, err)
 			continue
@@ -267,44 +269,46 @@ func TestTraceOfQpidJMS(t *testing.T) {
 // its amqp-value holds.
 func traceMessage(t *testing.T, payload []byte) any {
 	t.Helper()
-	s, err := ParseSections(payload, Limits{})
+	s, err := message.ParseSections(payload, message.Limits{})
 	if err != nil {
 		t.Fatalf("%q: %v", payload, err)
 	}
-	h, err1 := DecodeHeader(s.Header)
-	p, err2 := DecodeProperties(s.Properties, Limits{})
-	ma, err3 := DecodeMessageAnnotations(s.MessageAnnotations, Limits{})
-	ap, err4 := DecodeApplicationProperties(s.ApplicationProperties, Limits{})
+	h, err1 := message.DecodeHeader(s.Header)
+	p, err2 := message.DecodeProperties(s.Properties, message.Limits{})
+	ma, err3 := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
+	ap, err4 := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{})
 	for _, err := range []error{err1, err2, err3, err4} {
 		if err != nil {
 			t.Errorf("%q: %v", payload, err)
 		}
 	}
-	again := AppendHeader(nil, &h)
-	again = AppendMessageAnnotations(again, ma)
-	again = AppendProperties(again, &p)
-	again = AppendApplicationProperties(again, ap)
+	again := message.AppendHeader(nil, &h)
+	again = message.AppendMessageAnnotations(again, ma)
+	again = message.AppendProperties(again, &p)
+	again = message.AppendApplicationProperties(again, ap)
 	again = append(again, s.Body...)
-	z, err := ParseSections(again, Limits{})
+	z, err := message.ParseSections(again, message.Limits{})
 	if err != nil {
 		t.Fatalf("%q: %v", again, err)
 	}
-	if h2, _ := DecodeHeader(z.Header); h2 != h {
+	if h2, _ := message.DecodeHeader(z.Header); h2 != h {
 		t.Errorf("header %+v became %+v", h, h2)
 	}
-	if p2, _ := DecodeProperties(z.Properties, Limits{}); !reflect.DeepEqual(p2, p) {
+	if p2, _ := message.DecodeProperties(z.Properties, message.Limits{}); !reflect.DeepEqual(p2, p) {
 		t.Errorf("properties %+v became %+v", p, p2)
 	}
-	if m2, _ := DecodeMessageAnnotations(z.MessageAnnotations, Limits{}); len(ma) > 0 && !reflect.DeepEqual(m2, ma) {
+	if m2, _ := message.DecodeMessageAnnotations(z.MessageAnnotations, message.Limits{}); len(ma) > 0 &&
+		!reflect.DeepEqual(m2, ma) {
 		t.Errorf("annotations %+v became %+v", ma, m2)
 	}
-	if a2, _ := DecodeApplicationProperties(z.ApplicationProperties, Limits{}); len(ap) > 0 && !reflect.DeepEqual(a2, ap) {
+	if a2, _ := message.DecodeApplicationProperties(z.ApplicationProperties, message.Limits{}); len(ap) > 0 &&
+		!reflect.DeepEqual(a2, ap) {
 		t.Errorf("application properties %+v became %+v", ap, a2)
 	}
-	if s.BodyKind != BodyValue {
+	if s.BodyKind != message.BodyValue {
 		return nil
 	}
-	v, err := s.Value(Limits{})
+	v, err := DecodeBody(&s, message.Limits{})
 	if err != nil {
 		t.Errorf("%q: %v", payload, err)
 	}
@@ -318,28 +322,28 @@ func TestTraceMessageOfQpidJMS(t *testing.T) {
 		if !strings.Contains(m[4], "corr") {
 			continue
 		}
-		s, err := ParseSections(unescape(m[4]), Limits{})
+		s, err := message.ParseSections(unescape(m[4]), message.Limits{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		h, _ := DecodeHeader(s.Header)
-		if h != (Header{Durable: true, Priority: 7, TTL: Some(uint32(60000))}) {
+		h, _ := message.DecodeHeader(s.Header)
+		if h != (message.Header{Durable: true, Priority: 7, TTL: message.Some(uint32(60000))}) {
 			t.Errorf("header %+v", h)
 		}
-		ma, _ := DecodeMessageAnnotations(s.MessageAnnotations, Limits{})
+		ma, _ := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
 		if v, _ := ma.Lookup("x-opt-jms-msg-type"); v != int8(5) {
 			t.Errorf("annotations %+v", ma)
 		}
-		p, _ := DecodeProperties(s.Properties, Limits{})
+		p, _ := message.DecodeProperties(s.Properties, message.Limits{})
 		if id, _ := p.MessageID.(string); !strings.HasPrefix(id, "ID:") || p.To != "q" || p.Subject != "ty" || p.ReplyTo != "rt" ||
 			p.CorrelationID != "corr" || p.CreationTime.V-p.AbsoluteExpiryTime.V > 0 || !p.CreationTime.Set {
 			t.Errorf("properties %+v", p)
 		}
-		ap, _ := DecodeApplicationProperties(s.ApplicationProperties, Limits{})
-		if !reflect.DeepEqual(ap, Map{{"k", "v"}}) {
+		ap, _ := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{})
+		if !reflect.DeepEqual(ap, message.Map{{"k", "v"}}) {
 			t.Errorf("application properties %+v", ap)
 		}
-		if v, err := s.Value(Limits{}); err != nil || v != "hi" {
+		if v, err := DecodeBody(&s, message.Limits{}); err != nil || v != "hi" {
 			t.Errorf("body %v, %v", v, err)
 		}
 		return
@@ -359,7 +363,10 @@ func TestTraceOfPythonProton(t *testing.T) {
 		}
 		handle, _ := strconv.ParseUint(m[1], 16, 32)
 		id, _ := strconv.ParseUint(m[2], 16, 32)
-		x := &Transfer{Handle: uint32(handle), DeliveryID: Some(uint32(id)), DeliveryTag: []byte(m[3]), MessageFormat: Some(uint32(0))}
+		x := &Transfer{
+			Handle: uint32(handle), DeliveryID: message.Some(uint32(id)), DeliveryTag: []byte(m[3]),
+			MessageFormat: message.Some(uint32(0)),
+		}
 		if m[4] != "" {
 			x.State = &TransactionalState{TxnID: []byte(m[5])}
 		}
@@ -367,7 +374,7 @@ func TestTraceOfPythonProton(t *testing.T) {
 		if strconv.Itoa(len(payload)) != m[6] {
 			t.Errorf("%s: %d bytes", line, len(payload))
 		}
-		f, _, err := DecodeFrame(AppendFrame(nil, 0, x, payload), Limits{})
+		f, _, err := DecodeFrame(AppendFrame(nil, 0, x, payload), FrameLimits{})
 		if err != nil || !reflect.DeepEqual(f.Body, Performative(x)) || !bytes.Equal(f.Payload, payload) {
 			t.Errorf("%s: %+v, %v", line, f, err)
 		}

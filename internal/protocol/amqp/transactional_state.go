@@ -10,16 +10,17 @@ type TransactionalState struct {
 
 func (*TransactionalState) deliveryState() {}
 
-func (x *TransactionalState) appendTo(dst []byte) []byte {
+// AppendAMQP implements [message.Composite].
+func (x *TransactionalState) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeTransactionalState)
-	w.needBin(x.TxnID)
+	w.NeedBin(x.TxnID)
 	w.state(x.Outcome)
-	return w.close()
+	return w.Close()
 }
 
 func (x *TransactionalState) decode(r *reader) {
-	l := r.openList("transactional-state", 2)
-	x.TxnID = r.needBin(&l, "txn-id")
+	l := r.OpenList("transactional-state", 2)
+	x.TxnID = r.NeedBin(&l, "txn-id")
 	x.Outcome = r.outcome(&l, "outcome")
-	r.closeList(&l)
+	r.CloseList(&l)
 }

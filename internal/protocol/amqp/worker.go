@@ -1,24 +1,26 @@
 package amqp
 
+import "github.com/oncemq/oncemq/internal/message"
+
 // The extensions that let a worker handle failures and long jobs (amqp-extensions.md).
 const (
 	// PropTxIdleTimeout and PropTxTimeout, in Open.Properties, are the node's transaction time-outs in ms.
-	PropTxIdleTimeout Symbol = "oncemq:tx-idle-timeout"
-	PropTxTimeout     Symbol = "oncemq:tx-timeout"
+	PropTxIdleTimeout message.Symbol = "oncemq:tx-idle-timeout"
+	PropTxTimeout     message.Symbol = "oncemq:tx-timeout"
 	// PropSettleTimeout, in Attach.Properties, is the queue's settle-timeout in ms, or 0 if it has none.
-	PropSettleTimeout Symbol = "oncemq:settle-timeout"
+	PropSettleTimeout message.Symbol = "oncemq:settle-timeout"
 	// AnnotationKeepAlive makes a declare restart the idle time-out of a transaction that is already open.
-	AnnotationKeepAlive Symbol = "x-opt-oncemq-keep-alive"
+	AnnotationKeepAlive message.Symbol = "x-opt-oncemq-keep-alive"
 	// AnnotationOnRollback, on a discharge, is a FailureAction.
-	AnnotationOnRollback Symbol = "x-opt-oncemq-on-rollback"
+	AnnotationOnRollback message.Symbol = "x-opt-oncemq-on-rollback"
 	// AnnotationLastError is the error of a failed attempt: on a discharge, in a modified outcome and on a message.
-	AnnotationLastError Symbol = "x-opt-oncemq-last-error"
+	AnnotationLastError message.Symbol = "x-opt-oncemq-last-error"
 	// AnnotationExpiresIn is a delivery annotation: the time in ms until the message expires.
-	AnnotationExpiresIn Symbol = "x-opt-oncemq-expires-in"
+	AnnotationExpiresIn message.Symbol = "x-opt-oncemq-expires-in"
 )
 
 // CondRejected is the condition with which an application rejects a message.
-const CondRejected Symbol = "oncemq:rejected"
+const CondRejected message.Symbol = "oncemq:rejected"
 
 // FailureAction says what becomes of a message whose processing failed.
 type FailureAction string
@@ -52,12 +54,12 @@ func (f Failure) Outcome() DeliveryState {
 	case f.Text == "":
 		return &Modified{DeliveryFailed: true}
 	}
-	return &Modified{DeliveryFailed: true, MessageAnnotations: Map{{Key: AnnotationLastError, Value: f.Text}}}
+	return &Modified{DeliveryFailed: true, MessageAnnotations: message.Map{{Key: AnnotationLastError, Value: f.Text}}}
 }
 
 // Environmental reports whether a refusal with this condition is due to the state of the broker or of the user's
 // permissions, rather than to the content of a message.
-func Environmental(condition Symbol) bool {
+func Environmental(condition message.Symbol) bool {
 	switch condition {
 	case ErrCondUnauthorizedAccess, ErrCondNotFound, ErrCondResourceDeleted, ErrCondResourceLimitExceeded,
 		ErrCondResourceLocked, ErrCondDetachForced, ErrCondConnectionForced, ErrCondInternalError, ErrCondIllegalState:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -77,7 +78,7 @@ func (port *Port) answerAMQP(conn io.ReadWriter, first []byte, text string) erro
 		}
 	}
 	open := amqp.NewOpen("oncemq")
-	open.Properties = amqp.Map{{Key: amqp.PropConnectionEstablishmentFail, Value: true}}
+	open.Properties = message.Map{{Key: amqp.PropConnectionEstablishmentFail, Value: true}}
 	b := amqp.AppendFrame(amqp.AppendProtoHeader(nil, amqp.ProtoAMQP), 0, open, nil)
 	// With this condition, a client that has several addresses goes on to the next.
 	why := &amqp.Error{Condition: amqp.ErrCondConnectionForced, Description: text}
@@ -85,13 +86,13 @@ func (port *Port) answerAMQP(conn io.ReadWriter, first []byte, text string) erro
 	return err
 }
 
-const anonymous amqp.Symbol = "ANONYMOUS"
+const anonymous message.Symbol = "ANONYMOUS"
 
 // mechanisms is the SASL offer of a wrong port. The Go client of v0.2.0 gives up on all its addresses if one offers
 // nothing that it can use, so the offer has a mechanism for each kind of its credentials. A client that still finds
 // none prints the offer, and with it the hint.
-func (port *Port) mechanisms(conn io.ReadWriter) []amqp.Symbol {
-	offer := []amqp.Symbol{anonymous, port.hint(), "SCRAM-SHA-256"}
+func (port *Port) mechanisms(conn io.ReadWriter) []message.Symbol {
+	offer := []message.Symbol{anonymous, port.hint(), "SCRAM-SHA-256"}
 	if _, encrypted := conn.(interface{ ConnectionState() tls.ConnectionState }); encrypted {
 		offer = append(offer, "EXTERNAL", "PLAIN")
 	}
@@ -99,7 +100,7 @@ func (port *Port) mechanisms(conn io.ReadWriter) []amqp.Symbol {
 }
 
 // readChoice reads one AMQP frame, or drainBytes of a larger one. If that is a sasl-init, it returns the mechanism.
-func readChoice(r io.Reader) (amqp.Symbol, error) {
+func readChoice(r io.Reader) (message.Symbol, error) {
 	var frame bytes.Buffer
 	if _, err := io.CopyN(&frame, r, 4); err != nil {
 		return "", err
@@ -108,7 +109,7 @@ func readChoice(r io.Reader) (amqp.Symbol, error) {
 	if _, err := io.CopyN(&frame, r, size-4); err != nil {
 		return "", err
 	}
-	f, _, err := amqp.DecodeFrame(frame.Bytes(), amqp.Limits{MaxFrameSize: drainBytes})
+	f, _, err := amqp.DecodeFrame(frame.Bytes(), amqp.FrameLimits{MaxFrameSize: drainBytes})
 	if init, ok := f.Body.(*amqp.SASLInit); ok && err == nil {
 		return init.Mechanism, nil
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -27,7 +28,7 @@ func TestLoginAtAWrongPortIsSentToTheNextNode(t *testing.T) {
 func TestWrongPortOffersPlainAndExternalOnlyInsideTLS(t *testing.T) {
 	port := &Port{Role: Admin, Secure: true}
 	outside, inside := port.mechanisms(&Conn{}), port.mechanisms(&tls.Conn{})
-	for _, name := range []amqp.Symbol{"PLAIN", "EXTERNAL"} {
+	for _, name := range []message.Symbol{"PLAIN", "EXTERNAL"} {
 		if slices.Contains(outside, name) || !slices.Contains(inside, name) {
 			t.Errorf("%s: the offer is %q without TLS and %q with it", name, outside, inside)
 		}

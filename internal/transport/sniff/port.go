@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 )
 
 const (
@@ -83,8 +83,8 @@ func (port *Port) explain(p Protocol) string {
 }
 
 // hint is explain as the name of a SASL mechanism, which has at most 20 characters.
-func (port *Port) hint() amqp.Symbol {
-	return "WRONG-PORT-" + [...]amqp.Symbol{
+func (port *Port) hint() message.Symbol {
+	return "WRONG-PORT-" + [...]message.Symbol{
 		Clients: "NEEDS-TLS", WebSocketClients: "WEBSOCKET", Admin: "ADMIN", Peers: "PEER",
 	}[port.Role]
 }

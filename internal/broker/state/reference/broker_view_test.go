@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/broker/state/statetest"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // view reads the broker as the admin API and browsers do. Every message that it lists is read from the stored keys.
@@ -87,15 +87,15 @@ func past(overlay []byte) (left []string, reason string) {
 	if len(overlay) == 0 {
 		return nil, ""
 	}
-	value, _, err := amqp.DecodeValue(overlay, amqp.Limits{})
+	value, _, err := msgcodec.DecodeValue(overlay, msgcodec.Limits{})
 	if err != nil {
 		panic(err)
 	}
-	found, _ := value.(amqp.Map).Lookup(command.DeathAnnotation)
-	deaths, _ := found.(amqp.List)
+	found, _ := value.(msgcodec.Map).Lookup(command.DeathAnnotation)
+	deaths, _ := found.(msgcodec.List)
 	for _, death := range deaths {
-		queue, _ := death.(amqp.Map).Lookup("queue")
-		why, _ := death.(amqp.Map).Lookup("reason")
+		queue, _ := death.(msgcodec.Map).Lookup("queue")
+		why, _ := death.(msgcodec.Map).Lookup("reason")
 		left, reason = append(left, fmt.Sprint(queue)), fmt.Sprint(why)
 	}
 	return left, reason

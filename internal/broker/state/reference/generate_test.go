@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
 // choices are the values that each setting can get. Times are a few milliseconds, so that they meet and overtake
@@ -177,7 +177,7 @@ func (g *generator) message() *message {
 		x.delay = pick(g, 0, 3, 7, 18)
 	}
 	if slices.Contains(g.properties, "key") {
-		x.key = pick[any](g, nil, "a", "a", amqp.Symbol("a"), int32(1), uint64(1))
+		x.key = pick[any](g, nil, "a", "a", msgcodec.Symbol("a"), int32(1), uint64(1))
 	}
 	if g.uses("duplicate") {
 		x.duplicate = pick(g, "d1", "d2", "d3")

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-const defaultPriority = int(amqp.DefaultPriority)
+const defaultPriority = int(msgcodec.DefaultPriority)
 
 type opKind string
 
@@ -116,18 +116,19 @@ func optional[T comparable](name string, value T) string {
 
 // encode returns a message as a client sends it. Its body ends with its ID.
 func (x *message) encode() []byte {
-	header := amqp.Header{Priority: uint8(x.priority), TTL: amqp.Opt[uint32]{V: uint32(x.ttl), Set: x.ttl != 0}}
-	b := amqp.AppendHeader(nil, &header)
+	header := msgcodec.Header{Priority: uint8(x.priority), TTL: msgcodec.Opt[uint32]{V: uint32(x.ttl), Set: x.ttl != 0}}
+	b := msgcodec.AppendHeader(nil, &header)
 	if x.delay != 0 {
-		b = amqp.AppendMessageAnnotations(b, amqp.Map{{Key: amqp.Symbol("x-opt-delivery-delay"), Value: int64(x.delay)}})
+		b = msgcodec.AppendMessageAnnotations(b,
+			msgcodec.Map{{Key: msgcodec.Symbol("x-opt-delivery-delay"), Value: int64(x.delay)}})
 	}
-	b = amqp.AppendProperties(b, &amqp.Properties{GroupID: x.group})
-	properties := amqp.Map{{Key: "key", Value: x.key}, {Key: "color", Value: int32(x.color)}}
+	b = msgcodec.AppendProperties(b, &msgcodec.Properties{GroupID: x.group})
+	properties := msgcodec.Map{{Key: "key", Value: x.key}, {Key: "color", Value: int32(x.color)}}
 	if x.duplicate != "" {
-		properties = append(properties, amqp.Pair{Key: "_AMQ_DUPL_ID", Value: x.duplicate})
+		properties = append(properties, msgcodec.Pair{Key: "_AMQ_DUPL_ID", Value: x.duplicate})
 	}
-	b = amqp.AppendApplicationProperties(b, properties)
-	body := make([]byte, x.size-len(b)-len(amqp.AppendData(nil, []byte{})))
+	b = msgcodec.AppendApplicationProperties(b, properties)
+	body := make([]byte, x.size-len(b)-len(msgcodec.AppendData(nil, []byte{})))
 	body[len(body)-2], body[len(body)-1] = byte(x.id>>8), byte(x.id)
-	return amqp.AppendData(b, body)
+	return msgcodec.AppendData(b, body)
 }

@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // Attach begins to attach a link: Role, Name, termini, settle modes, Unsettled and the like are the caller's; Handle,
 // InitialDeliveryCount and, for a receiver where it is zero, MaxMessageSize are filled in. The event LinkAttached tells the
@@ -99,7 +102,7 @@ func (l *Link) sendRefusal() {
 func (l *Link) sendAttach(a *amqp.Attach) error {
 	a.Handle = l.handle
 	if l.role == amqp.RoleSender {
-		a.InitialDeliveryCount = amqp.Some(l.initialCount)
+		a.InitialDeliveryCount = message.Some(l.initialCount)
 		l.hasTerminus = a.Target != nil || a.Coordinator != nil
 		l.mode = a.SenderSettleMode
 	} else {

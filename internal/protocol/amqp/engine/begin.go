@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // outgoingWindow is what we announce: we never hold back a transfer for a window of our own.
 const outgoingWindow = 1<<31 - 1
@@ -54,7 +57,7 @@ func (s *Session) Begin(b amqp.Begin) error {
 	if s.beginOut {
 		return nil
 	}
-	b.RemoteChannel = amqp.Some(s.peerChannel)
+	b.RemoteChannel = message.Some(s.peerChannel)
 	s.sendBegin(&b)
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -107,7 +108,7 @@ func BenchmarkWideDisposition(b *testing.B) {
 		}
 	}
 	n.run()
-	f := amqp.AppendFrame(nil, 0, &amqp.Disposition{Role: amqp.RoleReceiver, Last: amqp.Some(uint32(1<<31 - 1))}, nil)
+	f := amqp.AppendFrame(nil, 0, &amqp.Disposition{Role: amqp.RoleReceiver, Last: message.Some(uint32(1<<31 - 1))}, nil)
 	b.ResetTimer()
 	for i := 0; i < b.N; i++ {
 		if _, err := n.client.c.Input(f, time.Time{}); err != nil {

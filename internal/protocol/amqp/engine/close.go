@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // Close sends Close (before it Open with amqp:connection-establishment-failed, if none was sent), e may be nil. Nothing is
 // sent afterwards and waiting transfers are dropped unwritten. It begins a close, which the event Closed ends, or answers
@@ -21,7 +24,7 @@ func (c *Conn) Close(e *amqp.Error) error {
 func (c *Conn) sendClose(e *amqp.Error) {
 	if !c.openOut {
 		o := amqp.NewOpen("")
-		o.Properties = amqp.Map{{Key: amqp.PropConnectionEstablishmentFail, Value: true}}
+		o.Properties = message.Map{{Key: amqp.PropConnectionEstablishmentFail, Value: true}}
 		c.sendOpen(o)
 	}
 	c.appendFault(0, e, func(e *amqp.Error) amqp.Performative { return &amqp.Close{Error: e} })

@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -217,9 +218,9 @@ func (c *Conn) peerSession(channel uint16) *Session {
 }
 
 // fail ends the connection for a fault of the peer's.
-func (c *Conn) fail(condition amqp.Symbol, what string) { c.failFor(condition, what, nil) }
+func (c *Conn) fail(condition message.Symbol, what string) { c.failFor(condition, what, nil) }
 
-func (c *Conn) failFor(condition amqp.Symbol, what string, cause error) {
+func (c *Conn) failFor(condition message.Symbol, what string, cause error) {
 	if c.err != nil {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -51,7 +52,10 @@ func TestPipelinedBeforeOpen(t *testing.T) {
 	a := amqp.NewAttach("q", amqp.RoleReceiver)
 	a.Source = &amqp.Source{}
 	in = amqp.AppendFrame(in, 0, a, nil)
-	in = amqp.AppendFrame(in, 0, &amqp.Flow{IncomingWindow: 1 << 31, Handle: amqp.Some(uint32(0)), DeliveryCount: amqp.Some(uint32(0)), LinkCredit: amqp.Some(uint32(3))}, nil)
+	in = amqp.AppendFrame(in, 0, &amqp.Flow{
+		IncomingWindow: 1 << 31, Handle: message.Some(uint32(0)),
+		DeliveryCount: message.Some(uint32(0)), LinkCredit: message.Some(uint32(3)),
+	}, nil)
 
 	if n := p.input(in); n != open || !p.c.Held() {
 		t.Fatalf("%d bytes consumed, want the %d of open; held %t", n, open, p.c.Held())
@@ -91,7 +95,7 @@ func TestOpenRefused(t *testing.T) {
 	small := amqp.NewOpen("peer")
 	small.MaxFrameSize = 511
 	idle := amqp.NewOpen("peer")
-	idle.IdleTimeout = amqp.Some(uint32(1))
+	idle.IdleTimeout = message.Some(uint32(1))
 	for _, o := range []*amqp.Open{small, idle} {
 		p := newRawPeer(t, Config{Server: true, ContainerID: "us"})
 		p.send(0, o)
@@ -108,7 +112,7 @@ func TestHostileFrames(t *testing.T) {
 	begin := amqp.AppendFrame(nil, 0, &amqp.Begin{HandleMax: 7}, nil)
 	cases := []struct {
 		name, in  string
-		condition amqp.Symbol
+		condition message.Symbol
 	}{
 		{"size below the header", "\x00\x00\x00\x07", amqp.ErrCondFramingError},
 		{"larger than ours", "\x00\x00\x10\x01", amqp.ErrCondFramingError},
@@ -121,7 +125,10 @@ func TestHostileFrames(t *testing.T) {
 		{"second open", string(amqp.AppendFrame(nil, 0, amqp.NewOpen("x"), nil)), amqp.ErrCondIllegalState},
 		{"channel above channel-max", string(amqp.AppendFrame(nil, 8, &amqp.Begin{}, nil)), amqp.ErrCondFramingError},
 		{"flow above channel-max", string(amqp.AppendFrame(nil, 9, &amqp.Flow{}, nil)), amqp.ErrCondFramingError},
-		{"answer to no begin", string(amqp.AppendFrame(nil, 0, &amqp.Begin{RemoteChannel: amqp.Some(uint16(3))}, nil)), amqp.ErrCondInvalidField},
+		{
+			"answer to no begin", string(amqp.AppendFrame(nil, 0, &amqp.Begin{RemoteChannel: message.Some(uint16(3))}, nil)),
+			amqp.ErrCondInvalidField,
+		},
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
@@ -153,7 +160,7 @@ func TestBeforeOpen(t *testing.T) {
 func TestIdle(t *testing.T) {
 	p := newRawPeer(t, Config{Server: true, IdleTimeout: time.Minute})
 	o := amqp.NewOpen("peer")
-	o.IdleTimeout = amqp.Some(uint32(30_000))
+	o.IdleTimeout = message.Some(uint32(30_000))
 	p.send(0, o)
 	p.wantEvents("Opened peer")
 	if next := p.c.Tick(t0); !next.IsZero() {
@@ -186,7 +193,7 @@ func TestIdle(t *testing.T) {
 func TestIdleAlive(t *testing.T) {
 	p := newRawPeer(t, Config{Server: true, IdleTimeout: time.Minute})
 	o := amqp.NewOpen("peer")
-	o.IdleTimeout = amqp.Some(uint32(1000))
+	o.IdleTimeout = message.Some(uint32(1000))
 	p.send(0, o)
 	_ = p.c.Open(amqp.Open{})
 	p.frames()
@@ -209,7 +216,7 @@ func TestOpenAnnounces(t *testing.T) {
 	if err := c.Open(amqp.Open{ContainerID: "us"}); err != nil {
 		t.Fatal(err)
 	}
-	f, _, err := amqp.DecodeFrame(c.TakeOutput(nil, t0)[amqp.ProtoHeaderSize:], amqp.Limits{})
+	f, _, err := amqp.DecodeFrame(c.TakeOutput(nil, t0)[amqp.ProtoHeaderSize:], amqp.FrameLimits{})
 	o, ok := f.Body.(*amqp.Open)
 	if err != nil || !ok || o.IdleTimeout.V != 30_000 || o.MaxFrameSize != 4096 || o.ChannelMax != 9 {
 		t.Fatalf("%+v %v", f.Body, err)
@@ -274,7 +281,7 @@ func TestFaultFitsSmallFrames(t *testing.T) {
 	if len(b) > 512 {
 		t.Fatalf("a frame of %d bytes", len(b))
 	}
-	f, _, err := amqp.DecodeFrame(b, amqp.Limits{})
+	f, _, err := amqp.DecodeFrame(b, amqp.FrameLimits{})
 	if err != nil || showFrame(f) != "close amqp:internal-error" {
 		t.Fatalf("%v %v", showFrame(f), err)
 	}

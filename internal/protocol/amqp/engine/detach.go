@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // maxLingering bounds a session's links that are detached without closed and have unsettled deliveries.
 const maxLingering = 1024
@@ -26,7 +29,7 @@ func (l *Link) Detach(closed bool, e *amqp.Error) error {
 func (l *Link) sendDetach(closed bool, e *amqp.Error) {
 	s := l.session
 	if !s.beginOut {
-		b := amqp.Begin{RemoteChannel: amqp.Some(s.peerChannel)}
+		b := amqp.Begin{RemoteChannel: message.Some(s.peerChannel)}
 		s.sendBegin(&b)
 	}
 	if !l.attachOut {

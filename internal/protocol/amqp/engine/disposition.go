@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -79,7 +80,7 @@ func (c *Conn) flush() {
 	f := &c.frame.disposition
 	*f = amqp.Disposition{Role: p.role, First: p.first, Settled: p.settled, State: p.state}
 	if p.last != p.first {
-		f.Last = amqp.Some(p.last)
+		f.Last = message.Some(p.last)
 	}
 	start := len(c.out)
 	c.out = amqp.AppendDisposition(c.out, p.s.channel, f)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -155,7 +156,7 @@ func TestWideDisposition(t *testing.T) {
 	n.client.onEvent = func(ev Event) bool { got = append(got, show(ev)); return false }
 	n.client.in = amqp.AppendFrame(n.client.in, out.session.peerChannel, &amqp.Disposition{
 		Role: amqp.RoleReceiver, First: 0xFFFFFFFE,
-		Last: amqp.Some(uint32(0x7FFFFFFD)), Settled: true, State: &amqp.Accepted{},
+		Last: message.Some(uint32(0x7FFFFFFD)), Settled: true, State: &amqp.Accepted{},
 	}, nil)
 	n.run()
 	wantLines(t, "events", got, []string{"Disposed link [4294967295 1] settled accepted", "Disposed two [4294967294 0 2] settled accepted"})
@@ -293,7 +294,7 @@ func TestOutcomeFitsSmallFrames(t *testing.T) {
 	rejected := &amqp.Rejected{Error: &amqp.Error{Condition: amqp.ErrCondResourceLimitExceeded, Description: long}}
 	for i, state := range []amqp.DeliveryState{
 		rejected, &amqp.TransactionalState{TxnID: []byte("tx"), Outcome: rejected},
-		&amqp.Modified{DeliveryFailed: true, MessageAnnotations: amqp.Map{{Key: amqp.Symbol("x-opt-a"), Value: long}}},
+		&amqp.Modified{DeliveryFailed: true, MessageAnnotations: message.Map{{Key: message.Symbol("x-opt-a"), Value: long}}},
 	} {
 		p.xfer(amqp.Transfer{DeliveryID: u(uint32(i)), DeliveryTag: []byte{byte(i)}}, "")
 		p.event(Received).Delivery.Dispose(state, true)
@@ -301,7 +302,7 @@ func TestOutcomeFitsSmallFrames(t *testing.T) {
 	b := p.c.TakeOutput(nil, t0)
 	var got []string
 	for len(b) > 0 {
-		f, n, err := amqp.DecodeFrame(b, amqp.Limits{MaxFrameSize: 512})
+		f, n, err := amqp.DecodeFrame(b, amqp.FrameLimits{MaxFrameSize: 512})
 		if err != nil {
 			t.Fatal(err)
 		}

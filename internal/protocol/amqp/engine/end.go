@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // End ends the session, or answers the peer's End; e may be nil. Where the Begin was not answered yet, it is. Waiting
 // transfers are dropped unwritten, the links are over, late frames of the peer are ignored. Where nothing is due it
@@ -17,7 +20,7 @@ func (s *Session) End(e *amqp.Error) error {
 
 func (s *Session) sendEnd(e *amqp.Error) {
 	if !s.beginOut {
-		b := amqp.Begin{RemoteChannel: amqp.Some(s.peerChannel)}
+		b := amqp.Begin{RemoteChannel: message.Some(s.peerChannel)}
 		s.sendBegin(&b)
 	}
 	s.conn.appendFault(s.channel, e, func(e *amqp.Error) amqp.Performative { return &amqp.End{Error: e} })

@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // EventKind says which fields of an Event hold.
 type EventKind uint8
@@ -78,7 +81,7 @@ type Event struct {
 	Drain      bool
 	Echo       bool
 	Available  uint32
-	Properties amqp.Map
+	Properties message.Map
 
 	// Open, Begin and Attach are the peer's performatives; they belong to the event's receiver.
 	Open   *amqp.Open

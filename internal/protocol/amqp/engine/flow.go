@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // lowWindow is where a window begins to be worth the event WindowOpened.
 const lowWindow = 1024
@@ -56,11 +59,11 @@ func (l *Link) finishDrain() {
 // sendFlow tells the state of the link and of its session.
 func (l *Link) sendFlow(drain bool) {
 	f := l.session.flow()
-	f.Handle = amqp.Some(l.handle)
+	f.Handle = message.Some(l.handle)
 	if l.role == amqp.RoleSender || l.attachIn != nil {
-		f.DeliveryCount = amqp.Some(l.deliveryCount)
+		f.DeliveryCount = message.Some(l.deliveryCount)
 	}
-	f.LinkCredit = amqp.Some(l.credit)
+	f.LinkCredit = message.Some(l.credit)
 	f.Drain = drain
 	l.session.conn.append(l.session.channel, f)
 }
@@ -70,7 +73,7 @@ func (s *Session) flow() *amqp.Flow {
 	f := &s.conn.frame.flow
 	*f = amqp.Flow{IncomingWindow: s.window, NextOutgoingID: s.nextOutgoingID, OutgoingWindow: outgoingWindow}
 	if s.beginIn != nil {
-		f.NextIncomingID = amqp.Some(s.nextIncomingID)
+		f.NextIncomingID = message.Some(s.nextIncomingID)
 	}
 	return f
 }
@@ -127,7 +130,7 @@ func (l *Link) receiverFlow(p *amqp.Flow) {
 	}
 	ev := l.session.conn.emit(Credit)
 	ev.Session, ev.Link, ev.Drain, ev.Echo = l.session, l, p.Drain, p.Echo
-	ev.Properties = amqp.CloneMap(p.Properties)
+	ev.Properties = message.CloneMap(p.Properties)
 }
 
 // senderFlow is a sender's report; an advanced delivery-count gives credit back.
@@ -149,5 +152,5 @@ func (l *Link) senderFlow(p *amqp.Flow) {
 	}
 	ev := l.session.conn.emit(kind)
 	ev.Session, ev.Link, ev.Echo, ev.Available = l.session, l, p.Echo, p.Available.V
-	ev.Properties = amqp.CloneMap(p.Properties)
+	ev.Properties = message.CloneMap(p.Properties)
 }

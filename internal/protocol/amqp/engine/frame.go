@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -69,7 +70,7 @@ func (c *Conn) takeFrame(b []byte) (consumed int) {
 
 // undecodable ends the connection, unless only bytes are missing.
 func (c *Conn) undecodable(err error) {
-	var bad *amqp.DecodeError
+	var bad *message.DecodeError
 	if errors.As(err, &bad) {
 		c.fail(bad.Condition, bad.What)
 	}

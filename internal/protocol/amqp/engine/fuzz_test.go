@@ -101,7 +101,7 @@ func fuzzOutput(t *testing.T, c *Conn, now time.Time, before int) (n int) {
 			before = n
 		}
 		for len(b) > 0 {
-			_, k, err := amqp.DecodeFrame(b, amqp.Limits{})
+			_, k, err := amqp.DecodeFrame(b, amqp.FrameLimits{})
 			if err != nil {
 				t.Fatalf("output: %v", err)
 			}

@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // Link is one attachment of a link: a further Attach of the same name, after Detach or to steal it, makes another Link.
 type Link struct {
@@ -186,7 +189,7 @@ func (l *Link) settle(d *Delivery) {
 }
 
 // fail detaches the link for a fault of the peer's.
-func (l *Link) fail(condition amqp.Symbol, what string) {
+func (l *Link) fail(condition message.Symbol, what string) {
 	err := &Error{Scope: ScopeLink, AMQP: amqp.Error{Condition: condition, Description: what}}
 	left := l.left(true)
 	l.sendDetach(true, &err.AMQP)

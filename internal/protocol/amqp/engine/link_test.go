@@ -5,10 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-func u(v uint32) amqp.Opt[uint32] { return amqp.Some(v) }
+func u(v uint32) message.Opt[uint32] { return message.Some(v) }
 
 // grant is a peer's Flow that gives a sender link credit.
 func grant(handle, count, credit uint32) *amqp.Flow {
@@ -77,7 +78,7 @@ func TestAttachExposesEverything(t *testing.T) {
 	}
 	s, _ := n.client.c.Begin(amqp.Begin{})
 	a := amqp.NewAttach("tx", amqp.RoleSender)
-	a.Coordinator = &amqp.Coordinator{Capabilities: []amqp.Symbol{amqp.CapLocalTransactions}}
+	a.Coordinator = &amqp.Coordinator{Capabilities: []message.Symbol{amqp.CapLocalTransactions}}
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
 	a.Unsettled = []amqp.Unsettled{{Tag: []byte("t0")}, {Tag: []byte("t1"), State: &amqp.Received{}}}

@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -25,7 +26,7 @@ func (c *Conn) sendOpen(o *amqp.Open) {
 	}
 	o.MaxFrameSize, o.ChannelMax = c.cfg.MaxFrameSize, c.cfg.ChannelMax
 	if c.cfg.IdleTimeout > 0 {
-		o.IdleTimeout = amqp.Some(uint32(max(c.cfg.IdleTimeout.Milliseconds()/2, 1)))
+		o.IdleTimeout = message.Some(uint32(max(c.cfg.IdleTimeout.Milliseconds()/2, 1)))
 	}
 	c.openOut = true
 	c.append(0, o)

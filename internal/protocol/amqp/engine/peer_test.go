@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -125,7 +126,7 @@ func (p *rawPeer) frames() (out []string) {
 			p.head = 0
 		}
 		for len(b) > 0 {
-			f, n, err := amqp.DecodeFrame(b, amqp.Limits{})
+			f, n, err := amqp.DecodeFrame(b, amqp.FrameLimits{})
 			if err != nil {
 				p.t.Fatalf("output: %v", err)
 			}
@@ -229,7 +230,7 @@ func showError(e *amqp.Error) string {
 	return " " + string(e.Condition)
 }
 
-func showOpt(name string, o amqp.Opt[uint32]) string {
+func showOpt(name string, o message.Opt[uint32]) string {
 	if !o.Set {
 		return ""
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -22,7 +23,7 @@ type SASLMechanism interface {
 
 // single is a mechanism of one message.
 type single struct {
-	name     amqp.Symbol
+	name     message.Symbol
 	response []byte
 }
 
@@ -49,7 +50,7 @@ func (m *single) Start() ([]byte, error) { return m.response, nil }
 // Answer implements SASLMechanism: a server that didn't see the initial response asks with an empty challenge.
 func (m *single) Answer(challenge []byte) ([]byte, error) {
 	if len(challenge) > 0 {
-		return nil, saslFault(&amqp.DecodeError{Condition: amqp.ErrCondFramingError, What: "a challenge of " + m.Name()})
+		return nil, saslFault(&message.DecodeError{Condition: amqp.ErrCondFramingError, What: "a challenge of " + m.Name()})
 	}
 	return m.response, nil
 }
@@ -138,7 +139,7 @@ func (s *SASLClient) take(b []byte) (int, error) {
 		s.header = true
 		return amqp.ProtoHeaderSize, nil
 	}
-	f, n, err := amqp.DecodeFrame(b, amqp.Limits{MaxFrameSize: maxServerFrame})
+	f, n, err := amqp.DecodeFrame(b, amqp.FrameLimits{MaxFrameSize: maxServerFrame})
 	if errors.Is(err, amqp.ErrShort) {
 		return 0, nil
 	}
@@ -166,11 +167,13 @@ func (s *SASLClient) take(b []byte) (int, error) {
 			return n, nil
 		}
 	}
-	return 0, saslFault(&amqp.DecodeError{Condition: amqp.ErrCondFramingError, What: "an unexpected " + amqp.NameOf(f.Body)})
+	return 0, saslFault(&message.DecodeError{
+		Condition: amqp.ErrCondFramingError, What: "an unexpected " + amqp.NameOf(f.Body),
+	})
 }
 
 // choose answers the offer. A user's name is never given up for ANONYMOUS, nor a mechanism for a weaker one that wasn't asked for.
-func (s *SASLClient) choose(offered []amqp.Symbol) error {
+func (s *SASLClient) choose(offered []message.Symbol) error {
 	// An OncemQ port that is not for this client says so in its offer. Another address of the list may be right.
 	// An anonymous client goes on, because the Close that follows explains more.
 	for _, name := range offered {
@@ -180,7 +183,7 @@ func (s *SASLClient) choose(offered []amqp.Symbol) error {
 		}
 	}
 	for _, m := range s.cfg.Mechanisms {
-		name := amqp.Symbol(m.Name())
+		name := message.Symbol(m.Name())
 		if !slices.Contains(offered, name) {
 			continue
 		}

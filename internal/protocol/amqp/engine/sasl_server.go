@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -14,8 +15,8 @@ type SASLServer struct {
 	// AllowSkip lets a peer begin with the AMQP header, without SASL: skipped then, and nothing consumed. It is set before the first Input.
 	AllowSkip bool
 
-	mechanisms []amqp.Symbol
-	limits     amqp.Limits
+	mechanisms []message.Symbol
+	limits     amqp.FrameLimits
 	out        []byte
 	state      saslState
 	step       SASLStep
@@ -26,7 +27,7 @@ type SASLServer struct {
 type SASLStep struct {
 	// Init: this is the sasl-init, with Mechanism (one of those offered) and Hostname; else a sasl-response.
 	Init      bool
-	Mechanism amqp.Symbol
+	Mechanism message.Symbol
 	Hostname  string
 	// Response is the initial-response or response; it belongs to the receiver. HasResponse tells an absent one from an empty.
 	Response    []byte
@@ -48,8 +49,8 @@ const (
 )
 
 // NewSASLServer offers mechanisms, in this order.
-func NewSASLServer(mechanisms ...amqp.Symbol) *SASLServer {
-	return &SASLServer{mechanisms: mechanisms, limits: amqp.Limits{MaxFrameSize: amqp.MinMaxFrameSize}}
+func NewSASLServer(mechanisms ...message.Symbol) *SASLServer {
+	return &SASLServer{mechanisms: mechanisms, limits: amqp.FrameLimits{MaxFrameSize: amqp.MinMaxFrameSize}}
 }
 
 // Input takes bytes from the client, as Conn.Input does, with frames of at most 512 bytes. It consumes nothing while an answer of
@@ -119,13 +120,15 @@ func (s *SASLServer) takeFrame(b []byte) (int, error) {
 			return n, nil
 		}
 	}
-	return 0, saslFault(&amqp.DecodeError{Condition: amqp.ErrCondFramingError, What: "an unexpected " + amqp.NameOf(f.Body)})
+	return 0, saslFault(&message.DecodeError{
+		Condition: amqp.ErrCondFramingError, What: "an unexpected " + amqp.NameOf(f.Body),
+	})
 }
 
 // saslFault is the connection error for bytes that the layer can't take.
 func saslFault(err error) *Error {
 	e := &Error{Scope: ScopeConnection, AMQP: amqp.Error{Condition: amqp.ErrCondDecodeError}}
-	var bad *amqp.DecodeError
+	var bad *message.DecodeError
 	if errors.As(err, &bad) {
 		e.AMQP.Condition, e.AMQP.Description = bad.Condition, bad.What
 	}

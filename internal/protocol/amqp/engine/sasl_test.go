@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -39,7 +40,7 @@ func TestSASL(t *testing.T) {
 	cases := []struct {
 		name    string
 		client  SASLClientConfig
-		offered []amqp.Symbol
+		offered []message.Symbol
 		code    amqp.SASLCode
 		want    SASLStep
 		err     error
@@ -47,7 +48,7 @@ func TestSASL(t *testing.T) {
 		{
 			"plain",
 			SASLClientConfig{Mechanisms: []SASLMechanism{Plain("u", "p")}, Hostname: "h"},
-			[]amqp.Symbol{"SCRAM-SHA-256", "PLAIN"},
+			[]message.Symbol{"SCRAM-SHA-256", "PLAIN"},
 			amqp.SASLCodeOK,
 			SASLStep{Init: true, Mechanism: "PLAIN", Hostname: "h", Response: []byte("\x00u\x00p"), HasResponse: true},
 			nil,
@@ -55,7 +56,7 @@ func TestSASL(t *testing.T) {
 		{
 			"plain refused",
 			SASLClientConfig{Mechanisms: []SASLMechanism{Plain("u", "p")}},
-			[]amqp.Symbol{"PLAIN"},
+			[]message.Symbol{"PLAIN"},
 			amqp.SASLCodeAuth,
 			SASLStep{Init: true, Mechanism: "PLAIN", Response: []byte("\x00u\x00p"), HasResponse: true},
 			&SASLError{},
@@ -63,7 +64,7 @@ func TestSASL(t *testing.T) {
 		{
 			"anonymous",
 			SASLClientConfig{},
-			[]amqp.Symbol{"ANONYMOUS"},
+			[]message.Symbol{"ANONYMOUS"},
 			amqp.SASLCodeOK,
 			SASLStep{Init: true, Mechanism: "ANONYMOUS", Response: []byte{}, HasResponse: true},
 			nil,
@@ -71,12 +72,14 @@ func TestSASL(t *testing.T) {
 		{
 			"try another",
 			SASLClientConfig{},
-			[]amqp.Symbol{"ANONYMOUS"},
+			[]message.Symbol{"ANONYMOUS"},
 			amqp.SASLCodeSysTemp,
 			SASLStep{Init: true, Mechanism: "ANONYMOUS", Response: []byte{}, HasResponse: true},
 			&SASLError{},
 		},
-		{"no mechanism", SASLClientConfig{Mechanisms: []SASLMechanism{Plain("u", "p")}}, []amqp.Symbol{"ANONYMOUS"}, 0, SASLStep{}, ErrMechanism},
+		{"no mechanism", SASLClientConfig{Mechanisms: []SASLMechanism{Plain("u", "p")}}, []message.Symbol{
+			"ANONYMOUS",
+		}, 0, SASLStep{}, ErrMechanism},
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
@@ -272,8 +275,10 @@ func TestParsePlain(t *testing.T) {
 // FuzzSASL gives both ends arbitrary bytes behind the header: no panic, never more consumed than given, small output.
 func FuzzSASL(f *testing.F) {
 	f.Add(amqp.AppendFrame(nil, 0, &amqp.SASLInit{Mechanism: "PLAIN", InitialResponse: []byte("\x00u\x00p")}, nil))
-	f.Add(amqp.AppendFrame(amqp.AppendFrame(nil, 0, &amqp.SASLMechanisms{Mechanisms: []amqp.Symbol{"ANONYMOUS"}}, nil), 0, &amqp.SASLOutcome{}, nil))
-	f.Add(amqp.AppendFrame(amqp.AppendFrame(nil, 0, &amqp.SASLMechanisms{Mechanisms: []amqp.Symbol{"STEPS"}}, nil), 0, &amqp.SASLChallenge{Challenge: []byte("c")}, nil))
+	f.Add(amqp.AppendFrame(amqp.AppendFrame(nil, 0, &amqp.SASLMechanisms{Mechanisms: []message.Symbol{"ANONYMOUS"}}, nil),
+		0, &amqp.SASLOutcome{}, nil))
+	f.Add(amqp.AppendFrame(amqp.AppendFrame(nil, 0, &amqp.SASLMechanisms{Mechanisms: []message.Symbol{"STEPS"}}, nil), 0,
+		&amqp.SASLChallenge{Challenge: []byte("c")}, nil))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		in = append(amqp.AppendProtoHeader(nil, amqp.ProtoSASL), in...)
 		s, c := NewSASLServer("PLAIN", "X"), NewSASLClient(SASLClientConfig{Mechanisms: []SASLMechanism{&steps{}, Anonymous()}})

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -159,10 +160,10 @@ func (s *Session) sendFrame(d *Delivery) {
 	*t = amqp.Transfer{Handle: l.handle}
 	if d.stage == stageWaiting {
 		l.begin(d)
-		t.DeliveryID = amqp.Some(d.ID)
+		t.DeliveryID = message.Some(d.ID)
 		t.DeliveryTag = d.Tag()
-		t.MessageFormat = amqp.Some(d.Format)
-		t.Settled = amqp.Some(d.Settled)
+		t.MessageFormat = message.Some(d.Format)
+		t.Settled = message.Some(d.Settled)
 		t.Resume, t.Batchable = d.Resume, o.batchable
 		t.State = d.LocalState
 		if t.DeliveryTag == nil {
@@ -173,7 +174,7 @@ func (s *Session) sendFrame(d *Delivery) {
 			t.State = d.LocalState // each frame is part of the transaction (4.4.2)
 		}
 		if d.Settled { // meanwhile, perhaps by a disposition that the peer couldn't apply to what it had of the delivery
-			t.Settled = amqp.Some(true)
+			t.Settled = message.Some(true)
 		}
 	}
 	t.Aborted = d.stage == stageAborting

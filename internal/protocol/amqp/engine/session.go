@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/oncemq/oncemq/internal/protocol/amqp"
+import (
+	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
 
 // Session is one end of a session of a Conn.
 type Session struct {
@@ -85,7 +88,7 @@ func (s *Session) over() bool { return s.endOut || s.endIn || s.conn.ended() }
 func (s *Session) ready() bool { return s.beginOut && !s.over() }
 
 // fail ends the session for a fault of the peer's.
-func (s *Session) fail(condition amqp.Symbol, what string) {
+func (s *Session) fail(condition message.Symbol, what string) {
 	err := &Error{Scope: ScopeSession, AMQP: amqp.Error{Condition: condition, Description: what}}
 	s.sendEnd(&err.AMQP)
 	s.tell(err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -45,15 +46,19 @@ func TestSessionErrors(t *testing.T) {
 	cases := []struct {
 		name      string
 		send      []amqp.Performative
-		condition amqp.Symbol
+		condition message.Symbol
 	}{
 		{"begin twice", []amqp.Performative{&amqp.Begin{}}, amqp.ErrCondIllegalState},
 		{"handle in use", []amqp.Performative{a, b}, amqp.ErrCondHandleInUse},
-		{"flow", []amqp.Performative{&amqp.Flow{Handle: amqp.Some(uint32(9))}}, amqp.ErrCondUnattachedHandle},
+		{"flow", []amqp.Performative{&amqp.Flow{Handle: message.Some(uint32(9))}}, amqp.ErrCondUnattachedHandle},
 		{"transfer", []amqp.Performative{&amqp.Transfer{Handle: 9}}, amqp.ErrCondUnattachedHandle},
 		{"detach", []amqp.Performative{&amqp.Detach{Handle: 9}}, amqp.ErrCondUnattachedHandle},
-		{"next-incoming-id from the future", []amqp.Performative{&amqp.Flow{NextIncomingID: amqp.Some(uint32(1))}}, amqp.ErrCondInvalidField},
-		{"disposition backwards", []amqp.Performative{&amqp.Disposition{First: 5, Last: amqp.Some(uint32(4))}}, amqp.ErrCondInvalidField},
+		{"next-incoming-id from the future", []amqp.Performative{
+			&amqp.Flow{NextIncomingID: message.Some(uint32(1))},
+		}, amqp.ErrCondInvalidField},
+		{"disposition backwards", []amqp.Performative{
+			&amqp.Disposition{First: 5, Last: message.Some(uint32(4))},
+		}, amqp.ErrCondInvalidField},
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
@@ -99,7 +104,7 @@ func TestHandleMaxChannelMax(t *testing.T) {
 	if _, err := p.c.Begin(amqp.Begin{}); !errors.Is(err, ErrNoChannel) {
 		t.Fatal(err)
 	}
-	p.send(9, &amqp.Begin{RemoteChannel: amqp.Some(uint16(1)), HandleMax: 0})
+	p.send(9, &amqp.Begin{RemoteChannel: message.Some(uint16(1)), HandleMax: 0})
 	p.event(Opened)
 	s := p.event(SessionBegun).Session
 	if _, err := s.Attach(*amqp.NewAttach("a", amqp.RoleSender)); err != nil || s.Channel() != 1 {
@@ -116,8 +121,10 @@ func TestHandleMaxChannelMax(t *testing.T) {
 // Checklist 21: we stop at the peer's window, and go on when it opens; ours is opened anew at half and not to be passed.
 func TestSessionWindows(t *testing.T) {
 	p, l := attached(t, Config{Server: true, IncomingWindow: 4}, amqp.RoleReceiver)
-	one := amqp.Some(uint32(0))
-	p.send(0, &amqp.Flow{NextIncomingID: one, IncomingWindow: 2, Handle: one, DeliveryCount: one, LinkCredit: amqp.Some(uint32(9))})
+	one := message.Some(uint32(0))
+	p.send(0, &amqp.Flow{
+		NextIncomingID: one, IncomingWindow: 2, Handle: one, DeliveryCount: one, LinkCredit: message.Some(uint32(9)),
+	})
 	p.wantEvents("Credit link 9")
 	for i := range 4 {
 		if _, err := l.Send(Transfer{Tag: []byte{byte('a' + i)}, Payload: [][]byte{[]byte("m")}}); err != nil {
@@ -125,9 +132,9 @@ func TestSessionWindows(t *testing.T) {
 		}
 	}
 	p.wantFrames(`0 transfer 0 id=0 "a" "m"`, `0 transfer 0 id=1 "b" "m"`)
-	p.send(0, &amqp.Flow{NextIncomingID: amqp.Some(uint32(1)), IncomingWindow: 2}) // one is still in flight
+	p.send(0, &amqp.Flow{NextIncomingID: message.Some(uint32(1)), IncomingWindow: 2}) // one is still in flight
 	p.wantFrames(`0 transfer 0 id=2 "c" "m"`)
-	p.send(0, &amqp.Flow{NextIncomingID: amqp.Some(uint32(3)), IncomingWindow: 2, Echo: true})
+	p.send(0, &amqp.Flow{NextIncomingID: message.Some(uint32(3)), IncomingWindow: 2, Echo: true})
 	p.wantFrames("0 flow in=0 window=4 out=3", `0 transfer 0 id=3 "d" "m"`)
 
 	in := p.attach("in", 1, amqp.RoleSender)
@@ -135,9 +142,9 @@ func TestSessionWindows(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.wantFrames("0 flow handle=1 count=0 credit=100")
-	p.xfer(amqp.Transfer{Handle: 1, DeliveryID: amqp.Some(uint32(0)), DeliveryTag: []byte("1")}, "")
+	p.xfer(amqp.Transfer{Handle: 1, DeliveryID: message.Some(uint32(0)), DeliveryTag: []byte("1")}, "")
 	p.wantFrames()
-	p.xfer(amqp.Transfer{Handle: 1, DeliveryID: amqp.Some(uint32(1)), DeliveryTag: []byte("2")}, "")
+	p.xfer(amqp.Transfer{Handle: 1, DeliveryID: message.Some(uint32(1)), DeliveryTag: []byte("2")}, "")
 	p.wantFrames("0 flow in=2 window=4 out=4")
 }
 
@@ -147,7 +154,7 @@ func TestWindowViolation(t *testing.T) {
 	_ = l.SetCredit(10, false)
 	p.wantFrames("0 flow handle=0 count=0 credit=10")
 	for i := range uint32(3) {
-		p.xfer(amqp.Transfer{DeliveryID: amqp.Some(i), Settled: amqp.Some(true)}, "")
+		p.xfer(amqp.Transfer{DeliveryID: message.Some(i), Settled: message.Some(true)}, "")
 	}
 	p.wantEvents(`Received link 0 "" settled ""`, `Received link 1 "" settled ""`, "SessionEnded session amqp:session:window-violation remote=false")
 	p.wantFrames("0 end amqp:session:window-violation")
@@ -202,8 +209,8 @@ func TestWrapAround(t *testing.T) {
 // Checklist 24: at End the links still say what was unsettled, and who waited was never written.
 func TestSessionEnd(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
-	zero := amqp.Some(uint32(0))
-	p.send(0, &amqp.Flow{IncomingWindow: 1, Handle: zero, DeliveryCount: zero, LinkCredit: amqp.Some(uint32(9))})
+	zero := message.Some(uint32(0))
+	p.send(0, &amqp.Flow{IncomingWindow: 1, Handle: zero, DeliveryCount: zero, LinkCredit: message.Some(uint32(9))})
 	a, _ := l.Send(Transfer{Tag: []byte("a")})
 	b, _ := l.Send(Transfer{Tag: []byte("b")})
 	p.frames()
@@ -251,7 +258,7 @@ func TestLingeringLinksAreBounded(t *testing.T) {
 	for i := range uint32(maxLingering + 1) {
 		l := p.attach("a", 0, amqp.RoleSender)
 		_ = l.SetCredit(1, false)
-		p.xfer(amqp.Transfer{DeliveryID: amqp.Some(i), DeliveryTag: []byte{}}, "")
+		p.xfer(amqp.Transfer{DeliveryID: message.Some(i), DeliveryTag: []byte{}}, "")
 		p.event(Received)
 		p.send(0, &amqp.Detach{})
 		p.event(LinkDetached)
@@ -290,8 +297,10 @@ func TestBacklogHoldsInput(t *testing.T) {
 func TestWindowTold(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleReceiver)
 	s := l.Session()
-	zero := amqp.Some(uint32(0))
-	p.send(0, &amqp.Flow{NextIncomingID: zero, IncomingWindow: 2, Handle: zero, DeliveryCount: zero, LinkCredit: amqp.Some(uint32(9))})
+	zero := message.Some(uint32(0))
+	p.send(0, &amqp.Flow{
+		NextIncomingID: zero, IncomingWindow: 2, Handle: zero, DeliveryCount: zero, LinkCredit: message.Some(uint32(9)),
+	})
 	p.event(Credit)
 	mustSend(t, l, "a", "m")
 	if w := s.Window(); w != 1 {
@@ -306,12 +315,12 @@ func TestWindowTold(t *testing.T) {
 	if s.Window() != 0 || p.c.Pressing() != 0 || p.c.Backlog() != 3 {
 		t.Fatalf("window %d, pressing %d of %d", s.Window(), p.c.Pressing(), p.c.Backlog())
 	}
-	p.send(0, &amqp.Flow{NextIncomingID: amqp.Some(uint32(2)), IncomingWindow: 3})
+	p.send(0, &amqp.Flow{NextIncomingID: message.Some(uint32(2)), IncomingWindow: 3})
 	if ev := p.event(WindowOpened); ev.Session != s || s.Window() != 2 {
 		t.Fatalf("window %d", s.Window())
 	}
 	p.frames()
-	p.send(0, &amqp.Flow{NextIncomingID: amqp.Some(uint32(3)), IncomingWindow: 2}) // no more than there is
+	p.send(0, &amqp.Flow{NextIncomingID: message.Some(uint32(3)), IncomingWindow: 2}) // no more than there is
 	if ev, ok := p.c.Next(); ok {
 		t.Fatalf("event %v", ev.Kind)
 	}

@@ -3,13 +3,16 @@ package engine
 import (
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 var inTx = &amqp.TransactionalState{TxnID: []byte("tx"), Outcome: &amqp.Accepted{}}
 
 func transferOf(handle, id uint32, state amqp.DeliveryState, more bool) amqp.Transfer {
-	return amqp.Transfer{Handle: handle, DeliveryID: amqp.Some(id), DeliveryTag: []byte{byte(id)}, State: state, More: more}
+	return amqp.Transfer{Handle: handle, DeliveryID: message.Some(id), DeliveryTag: []byte{
+		byte(id),
+	}, State: state, More: more}
 }
 
 // T11: what the peer sends in a transaction on a link or session that has ended here is told of; what it sends plainly is not.
@@ -67,7 +70,8 @@ func TestStrayDisposition(t *testing.T) {
 	eventsOf(p.c)
 	_ = l.Detach(true, nil)
 	say := func(first, last uint32) {
-		p.send(0, &amqp.Disposition{Role: amqp.RoleReceiver, First: first, Last: amqp.Some(last), Settled: true, State: inTx})
+		p.send(0,
+			&amqp.Disposition{Role: amqp.RoleReceiver, First: first, Last: message.Some(last), Settled: true, State: inTx})
 	}
 	say(0, 0)
 	p.wantEvents()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -70,7 +71,7 @@ func TestSplitKeepsSize(t *testing.T) {
 		}
 		frames := 0
 		for b := p.c.TakeOutput(nil, t0); len(b) > 0; frames++ {
-			f, n, err := amqp.DecodeFrame(b, amqp.Limits{MaxFrameSize: 512})
+			f, n, err := amqp.DecodeFrame(b, amqp.FrameLimits{MaxFrameSize: 512})
 			if err != nil || showState(f.Body.(*amqp.Transfer).State) != " tx(tx)" { // T9: each frame is part of the transaction
 				t.Fatalf("%v %v", err, showFrame(f))
 			}
@@ -92,9 +93,9 @@ func TestPreSettled(t *testing.T) {
 	_ = l.SetCredit(9, false)
 	p.frames()
 	state := &amqp.TransactionalState{TxnID: []byte("tx")}
-	p.xfer(amqp.Transfer{DeliveryID: u(0), DeliveryTag: []byte{}, Settled: amqp.Some(true), State: state}, "m")
-	p.xfer(amqp.Transfer{DeliveryID: u(1), DeliveryTag: []byte{}, Settled: amqp.Some(true)}, "n")
-	p.xfer(amqp.Transfer{DeliveryID: u(2), Settled: amqp.Some(true)}, "o")
+	p.xfer(amqp.Transfer{DeliveryID: u(0), DeliveryTag: []byte{}, Settled: message.Some(true), State: state}, "m")
+	p.xfer(amqp.Transfer{DeliveryID: u(1), DeliveryTag: []byte{}, Settled: message.Some(true)}, "n")
+	p.xfer(amqp.Transfer{DeliveryID: u(2), Settled: message.Some(true)}, "o")
 	d := p.event(Received).Delivery
 	p.wantEvents(`Received link 1 "" settled "n"`, `Received link 2 "" settled "o"`)
 	if l.Unsettled() != 0 || d.Dispose(&amqp.Accepted{}, true) || showState(d.State) != " tx(tx)" {
@@ -184,7 +185,7 @@ func TestTransferErrors(t *testing.T) {
 	long := first
 	long.DeliveryTag = make([]byte, 33)
 	noTag, noID := first, first
-	noTag.DeliveryTag, noID.DeliveryID = nil, amqp.Opt[uint32]{}
+	noTag.DeliveryTag, noID.DeliveryID = nil, message.Opt[uint32]{}
 	done, back := first, first
 	done.More, back.DeliveryID = false, u(7)
 	back.DeliveryTag = []byte("b")
@@ -200,7 +201,7 @@ func TestTransferErrors(t *testing.T) {
 		{"another id", with(func(x *amqp.Transfer) { x.DeliveryID = u(8) }), "link amqp:invalid-field"},
 		{"another tag", with(func(x *amqp.Transfer) { x.DeliveryTag = []byte("b") }), "link amqp:invalid-field"},
 		{"second on a link that settles first", []amqp.Transfer{{
-			DeliveryID: u(7), DeliveryTag: []byte("a"), ReceiverSettleMode: amqp.Some(amqp.ReceiverSettleSecond),
+			DeliveryID: u(7), DeliveryTag: []byte("a"), ReceiverSettleMode: message.Some(amqp.ReceiverSettleSecond),
 		}}, "link amqp:invalid-field"},
 		{"another format", with(func(x *amqp.Transfer) { x.MessageFormat = u(1) }), "link amqp:invalid-field"},
 		{"too large", []amqp.Transfer{first, {More: true}, {More: true}}, "link amqp:link:message-size-exceeded"},

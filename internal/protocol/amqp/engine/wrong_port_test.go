@@ -5,11 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 func TestClientSendsNoCredentialsToAWrongPort(t *testing.T) {
-	offer := &amqp.SASLMechanisms{Mechanisms: []amqp.Symbol{"ANONYMOUS", "WRONG-PORT-ADMIN", "PLAIN"}}
+	offer := &amqp.SASLMechanisms{Mechanisms: []message.Symbol{"ANONYMOUS", "WRONG-PORT-ADMIN", "PLAIN"}}
 	s := NewSASLClient(SASLClientConfig{Mechanisms: []SASLMechanism{Plain("shop", "secret")}})
 	_, err := s.Input(amqp.AppendFrame(amqp.AppendProtoHeader(nil, amqp.ProtoSASL), 0, offer, nil))
 	if err == nil || errors.Is(err, ErrMechanism) || !strings.Contains(err.Error(), `this port as "admin"`) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -120,11 +121,11 @@ func (c *conn) detach(l *engine.Link, err amqp.Error) {
 	}
 }
 
-func symbolIn(list []amqp.Symbol, s amqp.Symbol) bool { return slices.Contains(list, s) }
+func symbolIn(list []message.Symbol, s message.Symbol) bool { return slices.Contains(list, s) }
 
 // checkCapabilities refuses the capabilities of a terminus that say that it is no queue, or another one than its
 // address says.
-func checkCapabilities(list []amqp.Symbol, address string) *amqp.Error {
+func checkCapabilities(list []message.Symbol, address string) *amqp.Error {
 	for _, s := range list {
 		switch s {
 		case amqp.CapTemporaryQueue:
@@ -143,7 +144,7 @@ func checkCapabilities(list []amqp.Symbol, address string) *amqp.Error {
 }
 
 // offered echoes the capabilities of a terminus that are real.
-func offered(list []amqp.Symbol) (real []amqp.Symbol) {
+func offered(list []message.Symbol) (real []message.Symbol) {
 	for _, s := range list {
 		switch s {
 		case amqp.CapQueue, amqp.CapTopic, amqp.CapTemporaryQueue, amqp.CapTemporaryTopic, amqp.CapShared, amqp.CapGlobal:

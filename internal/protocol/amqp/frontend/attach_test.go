@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -28,44 +29,56 @@ func TestRefusedAttaches(t *testing.T) {
 	heldRcv.Unsettled = []amqp.Unsettled{{Tag: []byte("x")}}
 	some, someRcv := senderAttach("s", "q"), receiverAttach("r", "q")
 	some.IncompleteUnsettled, someRcv.IncompleteUnsettled = true, true
-	selector := amqp.Map{{Key: amqp.FilterKeyJMS, Value: &amqp.Described{Descriptor: amqp.FilterSelectorCode, Value: "a="}}}
+	selector := message.Map{
+		{Key: amqp.FilterKeyJMS, Value: &message.Described{Descriptor: amqp.FilterSelectorCode, Value: "a="}},
+	}
 	for _, tc := range []struct {
 		name string
 		a    *amqp.Attach
-		want amqp.Symbol
+		want message.Symbol
 	}{
 		{"filter", rcv(func(s *amqp.Source) { s.Filter = selector }), amqp.ErrCondInvalidField},
-		{"a queue and a topic", rcv(func(s *amqp.Source) { s.Capabilities = []amqp.Symbol{amqp.CapTopic, amqp.CapQueue} }), amqp.ErrCondInvalidField},
+		{"a queue and a topic", rcv(func(s *amqp.Source) {
+			s.Capabilities = []message.Symbol{amqp.CapTopic, amqp.CapQueue}
+		}), amqp.ErrCondInvalidField},
 		{"dynamic source with an address", rcv(func(s *amqp.Source) { s.Dynamic = true }), amqp.ErrCondInvalidField},
 		{"durable dynamic source", dynamicSource(func(s *amqp.Source) { s.Durable = amqp.DurabilityUnsettledState }), amqp.ErrCondNotImplemented},
 		{"a temporary queue and topic", dynamicSource(func(s *amqp.Source) {
-			s.Capabilities = []amqp.Symbol{amqp.CapTemporaryTopic, amqp.CapTemporaryQueue}
+			s.Capabilities = []message.Symbol{amqp.CapTemporaryTopic, amqp.CapTemporaryQueue}
 		}), amqp.ErrCondInvalidField},
-		{"a shared dynamic source", dynamicSource(func(s *amqp.Source) { s.Capabilities = []amqp.Symbol{amqp.CapTemporaryTopic, amqp.CapShared} }), amqp.ErrCondNotImplemented},
+		{"a shared dynamic source", dynamicSource(func(s *amqp.Source) {
+			s.Capabilities = []message.Symbol{amqp.CapTemporaryTopic, amqp.CapShared}
+		}), amqp.ErrCondNotImplemented},
 		{"no lifetime", dynamicSource(func(s *amqp.Source) {
-			s.DynamicNodeProperties = amqp.Map{{Key: amqp.PropLifetimePolicy, Value: "for ever"}}
+			s.DynamicNodeProperties = message.Map{{Key: amqp.PropLifetimePolicy, Value: "for ever"}}
 		}), amqp.ErrCondInvalidField},
-		{"no address", rcv(func(s *amqp.Source) { s.Address = amqp.Opt[string]{} }), amqp.ErrCondInvalidField},
-		{"reserved", rcv(func(s *amqp.Source) { s.Address = amqp.Some("$sys") }), amqp.ErrCondNotFound},
+		{"no address", rcv(func(s *amqp.Source) { s.Address = message.Opt[string]{} }), amqp.ErrCondInvalidField},
+		{"reserved", rcv(func(s *amqp.Source) { s.Address = message.Some("$sys") }), amqp.ErrCondNotFound},
 		{
-			"reading outcomes", rcv(func(s *amqp.Source) { s.Address = amqp.Some(gateway.AddressOutcome) }),
+			"reading outcomes", rcv(func(s *amqp.Source) { s.Address = message.Some(gateway.AddressOutcome) }),
 			amqp.ErrCondNotAllowed,
 		},
-		{"control character", rcv(func(s *amqp.Source) { s.Address = amqp.Some("a\nb") }), amqp.ErrCondInvalidField},
-		{"long", rcv(func(s *amqp.Source) { s.Address = amqp.Some(strings.Repeat("x", 256)) }), amqp.ErrCondInvalidField},
-		{"prefix", rcv(func(s *amqp.Source) { s.Address = amqp.Some("topic://") }), amqp.ErrCondInvalidField},
+		{"control character", rcv(func(s *amqp.Source) { s.Address = message.Some("a\nb") }), amqp.ErrCondInvalidField},
+		{"long", rcv(func(s *amqp.Source) { s.Address = message.Some(strings.Repeat("x", 256)) }), amqp.ErrCondInvalidField},
+		{"prefix", rcv(func(s *amqp.Source) { s.Address = message.Some("topic://") }), amqp.ErrCondInvalidField},
 		{"a prefix and another capability", rcv(func(s *amqp.Source) {
-			s.Address, s.Capabilities = amqp.Some("topic://x"), []amqp.Symbol{amqp.CapQueue}
+			s.Address, s.Capabilities = message.Some("topic://x"), []message.Symbol{amqp.CapQueue}
 		}), amqp.ErrCondInvalidField},
 		{"a queue's prefix, a topic's capability", snd(func(s *amqp.Target) {
-			s.Address, s.Capabilities = amqp.Some("jms.queue.x"), []amqp.Symbol{amqp.CapTopic}
+			s.Address, s.Capabilities = message.Some("jms.queue.x"), []message.Symbol{amqp.CapTopic}
 		}), amqp.ErrCondInvalidField},
 		{"dynamic target with an address", snd(func(s *amqp.Target) { s.Dynamic = true }), amqp.ErrCondInvalidField},
-		{"temporary topic", snd(func(s *amqp.Target) { s.Capabilities = []amqp.Symbol{amqp.CapTemporaryTopic} }), amqp.ErrCondNotFound},
-		{"temporary queue", snd(func(s *amqp.Target) { s.Capabilities = []amqp.Symbol{amqp.CapTemporaryQueue} }), amqp.ErrCondNotFound},
-		{"a temporary queue that isn't there", snd(func(s *amqp.Target) { s.Address = amqp.Some("temp-queue:0") }), amqp.ErrCondNotFound},
-		{"nor to receive from", rcv(func(s *amqp.Source) { s.Address = amqp.Some("temp-queue:0") }), amqp.ErrCondNotFound},
-		{"reserved target", snd(func(s *amqp.Target) { s.Address = amqp.Some("$oncemq.more") }), amqp.ErrCondNotFound},
+		{"temporary topic", snd(func(s *amqp.Target) {
+			s.Capabilities = []message.Symbol{amqp.CapTemporaryTopic}
+		}), amqp.ErrCondNotFound},
+		{"temporary queue", snd(func(s *amqp.Target) {
+			s.Capabilities = []message.Symbol{amqp.CapTemporaryQueue}
+		}), amqp.ErrCondNotFound},
+		{"a temporary queue that isn't there", snd(func(s *amqp.Target) {
+			s.Address = message.Some("temp-queue:0")
+		}), amqp.ErrCondNotFound},
+		{"nor to receive from", rcv(func(s *amqp.Source) { s.Address = message.Some("temp-queue:0") }), amqp.ErrCondNotFound},
+		{"reserved target", snd(func(s *amqp.Target) { s.Address = message.Some("$oncemq.more") }), amqp.ErrCondNotFound},
 		{"unsettled map of a plain sender", held, amqp.ErrCondNotImplemented},
 		{"unsettled map of a plain receiver", heldRcv, amqp.ErrCondNotImplemented},
 		{"a part of a sender's unsettled map", some, amqp.ErrCondNotImplemented},

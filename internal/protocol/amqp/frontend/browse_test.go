@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -300,7 +301,7 @@ func TestBrowserSelector(t *testing.T) {
 		if i%1000 == 999 {
 			colour = "red"
 		}
-		b := amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "colour", Value: colour}})
+		b := message.AppendApplicationProperties(nil, message.Map{{Key: "colour", Value: colour}})
 		if out.Credit() == 0 {
 			r.pump()
 		}
@@ -309,7 +310,9 @@ func TestBrowserSelector(t *testing.T) {
 	r.pump()
 	c := r.open("browser")
 	a := func(a *amqp.Attach) {
-		a.Source.Filter = amqp.Map{{Key: amqp.Symbol("s"), Value: &amqp.Described{Descriptor: amqp.FilterSelector, Value: "colour = 'red'"}}}
+		a.Source.Filter = message.Map{
+			{Key: message.Symbol("s"), Value: &message.Described{Descriptor: amqp.FilterSelector, Value: "colour = 'red'"}},
+		}
 	}
 	l := c.receiver(c.begin(), "q", 0, copying, presettled, a)
 	if src := l.Remote().Source; src.DistributionMode != amqp.DistributionCopy || len(src.Filter) != 1 {
@@ -377,7 +380,7 @@ func TestBrowserMakesItsQueue(t *testing.T) {
 	c.events = nil
 	c.receiver(s, "q", 3, copying)
 	c.want("1")
-	for _, condition := range []amqp.Symbol{amqp.ErrCondNotFound, amqp.ErrCondUnauthorizedAccess} {
+	for _, condition := range []message.Symbol{amqp.ErrCondNotFound, amqp.ErrCondUnauthorizedAccess} {
 		may[command.RightBrowse] = condition == amqp.ErrCondNotFound
 		a := receiverAttach(string(condition), "none")
 		copying(a)
@@ -419,7 +422,9 @@ func TestBrowserShowsWhatHasChanged(t *testing.T) {
 	r := newRig(t)
 	c, s := r.fill("q", "m")
 	l := c.receiver(s, "q", 1)
-	c.want("m")[0].d.Dispose(&amqp.Modified{DeliveryFailed: true, MessageAnnotations: amqp.Map{{Key: amqp.Symbol("x-opt-a"), Value: "b"}}}, true)
+	c.want("m")[0].d.Dispose(&amqp.Modified{
+		DeliveryFailed: true, MessageAnnotations: message.Map{{Key: message.Symbol("x-opt-a"), Value: "b"}},
+	}, true)
 	r.pump()
 	if err := l.Detach(true, nil); err != nil {
 		t.Fatal(err)

@@ -3,12 +3,13 @@ package frontend
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // onDischarge ends a transaction: by a commit, by a rollback if fail is set, or by a prepare if there is an xid.
-func (k *coordinator) onDischarge(d *engine.Delivery, discharge *amqp.Discharge, xid string, notes amqp.Map) {
+func (k *coordinator) onDischarge(d *engine.Delivery, discharge *amqp.Discharge, xid string, notes message.Map) {
 	if len(discharge.TxnID) != len(command.TxID{}) {
 		k.reject(d, refuse(amqp.ErrCondTransactionUnknownID, "the txn-id was not issued by this broker"))
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -215,8 +216,8 @@ func (c *suiteClient) Browse(queue string) (texts []string, err error) {
 
 func (c *suiteClient) take(l *engine.Link) (messages []gatewaytest.Message) {
 	for _, d := range c.inbox[l] {
-		s, _ := amqp.ParseSections(d.Payload, amqp.Limits{})
-		header, _ := amqp.DecodeHeader(s.Header)
+		s, _ := message.ParseSections(d.Payload, message.Limits{})
+		header, _ := message.DecodeHeader(s.Header)
 		body, _ := textOf(&s)
 		messages = append(messages, gatewaytest.Message{Text: body, Redelivered: header.DeliveryCount > 0, Handle: d})
 	}
@@ -245,7 +246,7 @@ func (c *suiteClient) txID() []byte {
 func (c *suiteClient) Begin() error {
 	c.lastTx++
 	c.tx = c.txID()
-	return c.transfer("", notes(amqp.Map{{Key: amqp.AnnotationNumber, Value: c.lastTx}}, &amqp.Declare{}), nil)
+	return c.transfer("", notes(message.Map{{Key: amqp.AnnotationNumber, Value: c.lastTx}}, &amqp.Declare{}), nil)
 }
 
 func (c *suiteClient) finish(request any) error {
@@ -261,22 +262,22 @@ func (c *suiteClient) Prepare(xid string) error {
 }
 
 // ask sends a request to a reserved address, and returns the outcome in the reply.
-func (c *suiteClient) ask(address string, request amqp.Map) (command.TxOutcome, error) {
+func (c *suiteClient) ask(address string, request message.Map) (command.TxOutcome, error) {
 	replies := "replies-" + c.name + "-" + c.unique()
 	l, err := c.attach(receiverAttach(c.unique(), replies))
 	if err != nil {
 		return 0, err
 	}
 	_ = l.SetCredit(1, false)
-	m := amqp.AppendApplicationProperties(amqp.AppendProperties(nil, &amqp.Properties{ReplyTo: replies}), request)
+	m := message.AppendApplicationProperties(message.AppendProperties(nil, &message.Properties{ReplyTo: replies}), request)
 	if err := c.transfer(address, m, nil); err != nil {
 		return 0, err
 	}
 	if len(c.inbox[l]) == 0 {
 		return 0, gatewaytest.ErrNoAnswer
 	}
-	s, _ := amqp.ParseSections(c.inbox[l][0].Payload, amqp.Limits{})
-	reply, _ := amqp.DecodeApplicationProperties(s.ApplicationProperties, amqp.Limits{})
+	s, _ := message.ParseSections(c.inbox[l][0].Payload, message.Limits{})
+	reply, _ := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{})
 	name, _ := reply.Lookup("outcome")
 	for _, outcome := range []command.TxOutcome{command.TxCommitted, command.TxRolledBack} {
 		if name == outcome.String() {
@@ -287,12 +288,12 @@ func (c *suiteClient) ask(address string, request amqp.Map) (command.TxOutcome, 
 }
 
 func (c *suiteClient) LastOutcome() (command.TxOutcome, error) {
-	return c.ask(gateway.AddressOutcome, amqp.Map{{Key: "tx", Value: c.txID()}})
+	return c.ask(gateway.AddressOutcome, message.Map{{Key: "tx", Value: c.txID()}})
 }
 
 func (c *suiteClient) Resolve(xid string, commit bool) error {
 	action := map[bool]string{true: "commit", false: "rollback"}[commit]
-	_, err := c.ask(gateway.AddressPrepared, amqp.Map{{Key: "action", Value: action}, {Key: "xid", Value: xid}})
+	_, err := c.ask(gateway.AddressPrepared, message.Map{{Key: "action", Value: action}, {Key: "xid", Value: xid}})
 	return err
 }
 

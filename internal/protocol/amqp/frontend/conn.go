@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
@@ -169,7 +170,7 @@ func (c *conn) Closed(r *gateway.Refusal, moved bool) {
 		if servers := c.others(); len(servers) > 0 {
 			to := servers[c.gw.Peer().Local%uint64(len(servers))]
 			err.Condition = amqp.ErrCondConnectionRedirect
-			err.Info = amqp.Map{{Key: amqp.InfoNetworkHost, Value: to.Host}, {Key: amqp.InfoPort, Value: to.Port}}
+			err.Info = message.Map{{Key: amqp.InfoNetworkHost, Value: to.Host}, {Key: amqp.InfoPort, Value: to.Port}}
 		}
 	}
 	_ = c.eng.Close(err)

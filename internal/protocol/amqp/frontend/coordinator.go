@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -24,7 +25,7 @@ type coordinator struct {
 // attachCoordinator answers at once: there is nothing to ask the log. Capabilities are those that are real (T1).
 func attachCoordinator(base link, a *amqp.Attach) *amqp.Error {
 	k, l := &coordinator{link: base}, base.eng
-	caps := []amqp.Symbol{amqp.CapLocalTransactions, amqp.CapMultiTxnsPerSession, amqp.CapMultiSessionsPerTxn}
+	caps := []message.Symbol{amqp.CapLocalTransactions, amqp.CapMultiTxnsPerSession, amqp.CapMultiSessionsPerTxn}
 	asks := symbolIn(a.Coordinator.Capabilities, amqp.CapOncemqTx) || symbolIn(a.DesiredCapabilities, amqp.CapOncemqTx)
 	if asks && k.s.gw.Resumable() {
 		k.tagged = true
@@ -37,7 +38,7 @@ func attachCoordinator(base link, a *amqp.Attach) *amqp.Error {
 		Source: a.Source, Coordinator: &amqp.Coordinator{Capabilities: caps},
 	}
 	if k.tagged {
-		reply.OfferedCapabilities = []amqp.Symbol{amqp.CapOncemqTx}
+		reply.OfferedCapabilities = []message.Symbol{amqp.CapOncemqTx}
 	}
 	if reply.Source == nil {
 		reply.Source = &amqp.Source{}
@@ -70,12 +71,12 @@ func (k *coordinator) onControl(d *engine.Delivery) {
 		k.reject(d, err)
 		return
 	}
-	value, fault := sections.Value(amqp.Limits{})
+	value, fault := amqp.DecodeBody(&sections, message.Limits{})
 	if fault != nil {
 		k.reject(d, refuse(amqp.ErrCondDecodeError, fault.Error()))
 		return
 	}
-	notes, fault := amqp.DecodeMessageAnnotations(sections.MessageAnnotations, amqp.Limits{})
+	notes, fault := message.DecodeMessageAnnotations(sections.MessageAnnotations, message.Limits{})
 	if fault != nil {
 		k.reject(d, refuse(amqp.ErrCondDecodeError, fault.Error()))
 		return
@@ -121,11 +122,11 @@ func (k *coordinator) detached(bool, *engine.Error) (wait bool) {
 
 // checkCounts refuses a control message whose annotations should be numbers and are not. Ignoring one would drop the
 // check of the operation count, or let the broker forget an outcome that the client still needs.
-func checkCounts(notes amqp.Map) *amqp.Error {
+func checkCounts(notes message.Map) *amqp.Error {
 	for _, p := range notes {
 		key, _ := stringOf(p.Key)
 		ok := true
-		switch amqp.Symbol(key) {
+		switch message.Symbol(key) {
 		case amqp.AnnotationOperations, amqp.AnnotationKnown:
 			_, ok = unsigned(p.Value)
 		case amqp.AnnotationUnknown:
@@ -141,11 +142,11 @@ func checkCounts(notes amqp.Map) *amqp.Error {
 // itemsOf reads an array, a list or a single value.
 func itemsOf(v any) []any {
 	switch x := v.(type) {
-	case amqp.Array:
+	case message.Array:
 		return x.Items
-	case *amqp.Array:
+	case *message.Array:
 		return x.Items
-	case amqp.List:
+	case message.List:
 		return x
 	case nil:
 		return nil
@@ -154,7 +155,7 @@ func itemsOf(v any) []any {
 }
 
 // knownOf reads which outcomes the client knows (C2): x-opt-oncemq-known and -unknown.
-func knownOf(notes amqp.Map) (known command.Known, ok bool) {
+func knownOf(notes message.Map) (known command.Known, ok bool) {
 	v, ok := notes.Lookup(string(amqp.AnnotationKnown))
 	if !ok {
 		return known, false

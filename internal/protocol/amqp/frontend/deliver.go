@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -66,8 +67,8 @@ func appendPieces(
 	pieces [][]byte, scratch []byte, e *gateway.Envelope, payload []byte, now time.Time, tellExpiry bool,
 ) [][]byte {
 	header, rest := cut(payload)
-	h := amqp.NewHeader()
-	if stored, err := amqp.DecodeHeader(header); err == nil {
+	h := message.NewHeader()
+	if stored, err := message.DecodeHeader(header); err == nil {
 		h = stored
 	}
 	h.FirstAcquirer, h.DeliveryCount = e.First, e.Count
@@ -81,10 +82,10 @@ func appendPieces(
 			merged, rest = annotations, behind
 		}
 	}
-	head := amqp.AppendHeader(scratch, &h)
+	head := message.AppendHeader(scratch, &h)
 	if tellExpiry && e.Expires != 0 {
 		left := uint64(max(0, e.Expires-now.UnixMilli()))
-		head = amqp.AppendDeliveryAnnotations(head, amqp.Map{{Key: amqp.AnnotationExpiresIn, Value: left}})
+		head = message.AppendDeliveryAnnotations(head, message.Map{{Key: amqp.AnnotationExpiresIn, Value: left}})
 	}
 	if merged != nil {
 		return append(pieces, head, merged, rest)
@@ -104,7 +105,7 @@ func cut(payload []byte) (header, rest []byte) {
 	rest = payload
 	for len(rest) > 3 && rest[0] == 0 && rest[1] == 0x53 &&
 		(rest[2] == sectionHeader || rest[2] == sectionDeliveryAnnotations) {
-		n, err := amqp.SkipValue(rest, amqp.Limits{})
+		n, err := message.SkipValue(rest, message.Limits{})
 		if err != nil {
 			break
 		}
@@ -116,7 +117,7 @@ func cut(payload []byte) (header, rest []byte) {
 	if len(rest) > 3 && rest[0] == 0 && rest[1] == 0x53 && rest[2] > sectionDeliveryAnnotations {
 		return header, rest
 	}
-	s, err := amqp.ParseSections(payload, amqp.Limits{}) // other descriptors than the usual ones
+	s, err := message.ParseSections(payload, message.Limits{}) // other descriptors than the usual ones
 	if err != nil {
 		return header, rest
 	}
@@ -125,21 +126,21 @@ func cut(payload []byte) (header, rest []byte) {
 
 // overlay merges annotations over the stored ones (modified's, a dead letter's story). A message that has left its
 // first queue loses the expiry that it was sent with: clients such as Qpid JMS would discard it.
-func overlay(h *amqp.Header, rest, encoded []byte) (merged, behind []byte, ok bool) {
-	s, err := amqp.ParseSections(rest, amqp.Limits{})
+func overlay(h *message.Header, rest, encoded []byte) (merged, behind []byte, ok bool) {
+	s, err := message.ParseSections(rest, message.Limits{})
 	if err != nil {
 		return nil, nil, false
 	}
-	v, _, err := amqp.DecodeValue(encoded, amqp.Limits{})
-	over, isMap := v.(amqp.Map)
+	v, _, err := message.DecodeValue(encoded, message.Limits{})
+	over, isMap := v.(message.Map)
 	if err != nil || !isMap {
 		return nil, nil, false
 	}
-	stored, err := amqp.DecodeMessageAnnotations(s.MessageAnnotations, amqp.Limits{})
+	stored, err := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
 	if err != nil {
 		return nil, nil, false
 	}
-	all := append(amqp.Map(nil), stored...)
+	all := append(message.Map(nil), stored...)
 	for _, p := range over {
 		replaced := false
 		for i := range all {
@@ -152,10 +153,10 @@ func overlay(h *amqp.Header, rest, encoded []byte) (merged, behind []byte, ok bo
 			all = append(all, p)
 		}
 	}
-	merged, behind = amqp.AppendMessageAnnotations(nil, all), rest[len(s.MessageAnnotations):]
+	merged, behind = message.AppendMessageAnnotations(nil, all), rest[len(s.MessageAnnotations):]
 	if _, moved := over.Lookup(command.DeathAnnotation); moved {
-		h.TTL = amqp.Opt[uint32]{}
-		merged, behind = append(merged, amqp.WithoutExpiryTime(s.Properties)...), behind[len(s.Properties):]
+		h.TTL = message.Opt[uint32]{}
+		merged, behind = append(merged, message.WithoutExpiryTime(s.Properties)...), behind[len(s.Properties):]
 	}
 	return merged, behind, true
 }
@@ -163,8 +164,8 @@ func overlay(h *amqp.Header, rest, encoded []byte) (merged, behind []byte, ok bo
 // sameKey compares keys of annotations, which are symbols or numbers; others may not even be comparable.
 func sameKey(a, b any) bool {
 	switch x := a.(type) {
-	case amqp.Symbol:
-		y, ok := b.(amqp.Symbol)
+	case message.Symbol:
+		y, ok := b.(message.Symbol)
 		return ok && x == y
 	case string:
 		y, ok := b.(string)

@@ -3,6 +3,7 @@ package frontend
 import (
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -11,7 +12,7 @@ import (
 func durable(a *amqp.Attach) {
 	a.Name = "news"
 	a.Source.Durable, a.Source.ExpiryPolicy = amqp.DurabilityUnsettledState, amqp.ExpiryNever
-	a.Source.Capabilities = []amqp.Symbol{amqp.CapTopic}
+	a.Source.Capabilities = []message.Symbol{amqp.CapTopic}
 }
 
 // A client leaves a durable subscription while messages are on their way to it, and attaches it again in the same session: they come over the new link. What it

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -12,7 +13,8 @@ import (
 // sendColours sends n messages to q of which the last one is red, each with pad bytes of a property for a selector to read.
 func (p *pair) sendColours(out *engine.Link, n, pad int) {
 	head := func(colour string) []byte {
-		return amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "colour", Value: colour}, {Key: "pad", Value: strings.Repeat("x", pad)}})
+		return message.AppendApplicationProperties(nil,
+			message.Map{{Key: "colour", Value: colour}, {Key: "pad", Value: strings.Repeat("x", pad)}})
 	}
 	blue, red := head("blue"), head("red")
 	for i := range n {
@@ -29,7 +31,9 @@ func (p *pair) sendColours(out *engine.Link, n, pad int) {
 
 func only(colour string) func(*amqp.Attach) {
 	return func(a *amqp.Attach) {
-		a.Source.Filter = amqp.Map{{Key: amqp.Symbol("s"), Value: &amqp.Described{Descriptor: amqp.FilterSelector, Value: "colour = '" + colour + "'"}}}
+		a.Source.Filter = message.Map{{Key: message.Symbol("s"), Value: &message.Described{
+			Descriptor: amqp.FilterSelector, Value: "colour = '" + colour + "'",
+		}}}
 	}
 }
 

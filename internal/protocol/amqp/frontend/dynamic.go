@@ -3,13 +3,14 @@ package frontend
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // temporaryOf reads a dynamic terminus, and refuses one that is not supported or not permitted. The default is a queue
 // that is deleted when its link closes.
 func (c *conn) temporaryOf(
-	address string, durable amqp.TerminusDurability, properties amqp.Map, capabilities []amqp.Symbol,
+	address string, durable amqp.TerminusDurability, properties message.Map, capabilities []message.Symbol,
 ) (t gateway.Temporary, err *amqp.Error) {
 	topic := symbolIn(capabilities, amqp.CapTemporaryTopic) || symbolIn(capabilities, amqp.CapTopic)
 	switch {
@@ -21,7 +22,7 @@ func (c *conn) temporaryOf(
 		return t, refuse(amqp.ErrCondInvalidField,
 			"a dynamic node must be a queue or a topic, but its capabilities ask for both")
 	}
-	for _, s := range []amqp.Symbol{amqp.CapShared, amqp.CapGlobal} {
+	for _, s := range []message.Symbol{amqp.CapShared, amqp.CapGlobal} {
 		if symbolIn(capabilities, s) {
 			return t, notImplemented("a dynamic node with the capability " + string(s))
 		}
@@ -39,6 +40,6 @@ func (c *conn) temporaryOf(
 }
 
 // nodeProperties describe a dynamic node in the answer to its Attach.
-func nodeProperties(t gateway.Temporary) amqp.Map {
-	return amqp.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnClose + amqp.LifetimePolicy(t.Lifetime)}}
+func nodeProperties(t gateway.Temporary) message.Map {
+	return message.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnClose + amqp.LifetimePolicy(t.Lifetime)}}
 }

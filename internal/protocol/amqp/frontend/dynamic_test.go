@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -23,7 +24,8 @@ func dynamicSource(change func(*amqp.Source)) *amqp.Attach {
 func dynamicTarget(change func(*amqp.Target)) *amqp.Attach {
 	a := senderAttach("creator", "")
 	a.Target = &amqp.Target{
-		Dynamic: true, ExpiryPolicy: amqp.ExpiryLinkDetach, DynamicNodeProperties: lifetime(amqp.DeleteOnClose), Capabilities: []amqp.Symbol{amqp.CapTemporaryQueue},
+		Dynamic: true, ExpiryPolicy: amqp.ExpiryLinkDetach, DynamicNodeProperties: lifetime(amqp.DeleteOnClose),
+		Capabilities: []message.Symbol{amqp.CapTemporaryQueue},
 	}
 	if change != nil {
 		change(a.Target)
@@ -31,12 +33,12 @@ func dynamicTarget(change func(*amqp.Target)) *amqp.Attach {
 	return a
 }
 
-func lifetime(p amqp.LifetimePolicy) amqp.Map {
-	return amqp.Map{{Key: amqp.PropLifetimePolicy, Value: p}}
+func lifetime(p amqp.LifetimePolicy) message.Map {
+	return message.Map{{Key: amqp.PropLifetimePolicy, Value: p}}
 }
 
 // wantLifetime wants the properties of a terminus to say a policy alone.
-func wantLifetime(t *testing.T, m amqp.Map, want amqp.LifetimePolicy) {
+func wantLifetime(t *testing.T, m message.Map, want amqp.LifetimePolicy) {
 	t.Helper()
 	if p, ok := amqp.LifetimePolicyOf(m); !ok || p != want || len(m) != 1 {
 		t.Fatalf("dynamic-node-properties %v", m)
@@ -97,12 +99,12 @@ func TestDynamicTopic(t *testing.T) {
 	r := newRig(t)
 	p, other := r.open("owner"), r.open("other")
 	s := p.begin()
-	l, ev := p.attach(s, dynamicTarget(func(x *amqp.Target) { x.Capabilities = []amqp.Symbol{amqp.CapTemporaryTopic} }))
+	l, ev := p.attach(s, dynamicTarget(func(x *amqp.Target) { x.Capabilities = []message.Symbol{amqp.CapTemporaryTopic} }))
 	target := ev.Attach.Target
 	if !strings.HasPrefix(target.Address.V, command.TemporaryTopicPrefix) || !symbolIn(target.Capabilities, amqp.CapTemporaryTopic) {
 		t.Fatalf("%+v", target)
 	}
-	as := func(a *amqp.Attach) { a.Source.Capabilities = []amqp.Symbol{amqp.CapTemporaryTopic} }
+	as := func(a *amqp.Attach) { a.Source.Capabilities = []message.Symbol{amqp.CapTemporaryTopic} }
 	p.receiver(s, target.Address.V, 5, as)
 	p.receiver(s, target.Address.V, 5, func(a *amqp.Attach) { a.Name = "second" }, as)
 	if got := other.refusal(receiverAttach("r", target.Address.V)); got != amqp.ErrCondResourceLocked {
@@ -118,7 +120,7 @@ func TestDynamicTopic(t *testing.T) {
 	r.pump()
 	other.wantDetached(to, amqp.ErrCondResourceDeleted)
 	m, ev := p.attach(s, dynamicSource(func(x *amqp.Source) {
-		x.Capabilities, x.DynamicNodeProperties = []amqp.Symbol{amqp.CapTopic}, lifetime(amqp.DeleteOnNoLinks)
+		x.Capabilities, x.DynamicNodeProperties = []message.Symbol{amqp.CapTopic}, lifetime(amqp.DeleteOnNoLinks)
 	}))
 	source := ev.Attach.Source
 	wantLifetime(t, source.DynamicNodeProperties, amqp.DeleteOnNoLinks)
@@ -156,12 +158,14 @@ func TestTemporaryQueueOfAnother(t *testing.T) {
 	}
 	relay := other.sender(other.begin(), "")
 	send := func() *engine.Delivery {
-		return other.send(relay, engine.Transfer{Payload: [][]byte{amqp.AppendProperties(nil, &amqp.Properties{To: name}), text("x")}})
+		return other.send(relay, engine.Transfer{
+			Payload: [][]byte{message.AppendProperties(nil, &message.Properties{To: name}), text("x")},
+		})
 	}
 	d := send()
 	r.pump()
 	wantState[*amqp.Accepted](t, d, true)
-	p.receiver(s, name, 1, func(a *amqp.Attach) { a.Source.Capabilities = []amqp.Symbol{amqp.CapTemporaryQueue} })
+	p.receiver(s, name, 1, func(a *amqp.Attach) { a.Source.Capabilities = []message.Symbol{amqp.CapTemporaryQueue} })
 	r.pump()
 	p.want("x")
 	if err := l.Detach(true, nil); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -103,8 +104,10 @@ func TestReplyToIsTheAskersSend(t *testing.T) {
 	}})
 	p := r.open("c")
 	l := p.sender(p.begin(), gateway.AddressOutcome)
-	b := amqp.AppendProperties(nil, &amqp.Properties{ReplyTo: "secret"})
-	d := p.send(l, engine.Transfer{Payload: [][]byte{amqp.AppendApplicationProperties(b, amqp.Map{{Key: "token", Value: true}})}})
+	b := message.AppendProperties(nil, &message.Properties{ReplyTo: "secret"})
+	d := p.send(l, engine.Transfer{Payload: [][]byte{
+		message.AppendApplicationProperties(b, message.Map{{Key: "token", Value: true}}),
+	}})
 	r.pump()
 	wantRejected(t, d, amqp.ErrCondUnauthorizedAccess)
 	r.wantDepth("secret", "none")
@@ -136,7 +139,7 @@ func TestMemoryOfAllTransactions(t *testing.T) {
 	p := r.open("c")
 	s := p.begin()
 	k, l := p.coordinator(s), p.sender(s, "q")
-	half := amqp.AppendData(nil, make([]byte, command.MaxTxBytes/2-9)) // 1 byte less than half, with its section
+	half := message.AppendData(nil, make([]byte, command.MaxTxBytes/2-9)) // 1 byte less than half, with its section
 	for range 4 {
 		p.send(l, engine.Transfer{Payload: [][]byte{half}, State: inTx(k.declare(), nil)})
 		r.pump()

@@ -5,10 +5,11 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-func refuse(condition amqp.Symbol, description string) *amqp.Error {
+func refuse(condition message.Symbol, description string) *amqp.Error {
 	return &amqp.Error{Condition: condition, Description: description}
 }
 
@@ -22,7 +23,7 @@ func amqpError(r *gateway.Refusal) *amqp.Error {
 	if r == nil {
 		return nil
 	}
-	return refuse(amqp.Symbol(r.Condition), r.Description)
+	return refuse(message.Symbol(r.Condition), r.Description)
 }
 
 func refusalOf(err *amqp.Error) *gateway.Refusal {
@@ -33,7 +34,7 @@ func refusalOf(err *amqp.Error) *gateway.Refusal {
 func (c *conn) rolledBack(why gateway.Cause) *amqp.Error {
 	err := &amqp.Error{
 		Condition: c.quirks.rollback(), Description: "the transaction is rolled back: " + why.Reason,
-		Info: amqp.Map{{Key: amqp.InfoReason, Value: why.Reason}},
+		Info: message.Map{{Key: amqp.InfoReason, Value: why.Reason}},
 	}
 	if why.Reason == command.ReasonTimeout {
 		err.Condition = amqp.ErrCondTransactionTimeout
@@ -44,10 +45,10 @@ func (c *conn) rolledBack(why gateway.Cause) *amqp.Error {
 	detail := why.Refusal.Description
 	if why.Address != "" {
 		detail = fmt.Sprintf("send to %q: %s", why.Address, detail)
-		err.Info = append(err.Info, amqp.Pair{Key: amqp.InfoAddress, Value: why.Address})
+		err.Info = append(err.Info, message.Pair{Key: amqp.InfoAddress, Value: why.Address})
 	}
 	err.Description = fmt.Sprintf("%s: %s (%s)", err.Description, detail, why.Refusal.Condition)
-	err.Info = append(err.Info, amqp.Pair{Key: amqp.InfoCause, Value: amqp.Symbol(why.Refusal.Condition)})
+	err.Info = append(err.Info, message.Pair{Key: amqp.InfoCause, Value: message.Symbol(why.Refusal.Condition)})
 	return err
 }
 
@@ -55,6 +56,8 @@ func (c *conn) rolledBack(why gateway.Cause) *amqp.Error {
 func alreadyDecided(outcome command.TxOutcome, reason string) *amqp.Error {
 	return &amqp.Error{
 		Condition: amqp.ErrCondTransactionDecided, Description: "the transaction is decided already: " + outcome.String(),
-		Info: amqp.Map{{Key: amqp.InfoOutcome, Value: amqp.Symbol(outcome.String())}, {Key: amqp.InfoReason, Value: reason}},
+		Info: message.Map{{Key: amqp.InfoOutcome, Value: message.Symbol(outcome.String())}, {
+			Key: amqp.InfoReason, Value: reason,
+		}},
 	}
 }

@@ -4,28 +4,29 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // filters are what is known of a source's filter set, where descriptors say what is which: the keys are the client's to
 // choose. Filters that aren't known are left out of the answer, which tells the client so (AMQP 1.0 3.5.8).
 type filters struct {
-	selector amqp.Map // with one pair, or none
-	parsed   []byte   // its form in the log, nil where there is none or it fits every message
-	noLocal  amqp.Map // with one pair, or none
+	selector message.Map // with one pair, or none
+	parsed   []byte      // its form in the log, nil where there is none or it fits every message
+	noLocal  message.Map // with one pair, or none
 }
 
 // filterOf reads a source's filter set.
-func (c *conn) filterOf(set amqp.Map) (f filters, refused *amqp.Error) {
+func (c *conn) filterOf(set message.Map) (f filters, refused *amqp.Error) {
 	for i := range set {
 		switch kind, value := filterKind(set[i]); kind {
 		case amqp.FilterNoLocal:
-			f.noLocal = amqp.Map{set[i]}
+			f.noLocal = message.Map{set[i]}
 		case amqp.FilterSelector:
 			if f.selector != nil {
 				return f, refuse(amqp.ErrCondInvalidField, "a source can have at most one selector")
 			}
-			f.selector = amqp.Map{set[i]}
+			f.selector = message.Map{set[i]}
 			if f.parsed, refused = c.parseSelector(value); refused != nil {
 				return f, refused
 			}
@@ -36,8 +37,8 @@ func (c *conn) filterOf(set amqp.Map) (f filters, refused *amqp.Error) {
 
 // filterKind returns a filter's descriptor by name, and its value. Bare text under a key that clients use for selectors
 // is a selector: ignoring it would deliver messages that the client did not ask for.
-func filterKind(p amqp.Pair) (kind amqp.Symbol, value any) {
-	d, ok := p.Value.(*amqp.Described)
+func filterKind(p message.Pair) (kind message.Symbol, value any) {
+	d, ok := p.Value.(*message.Described)
 	if !ok {
 		key, _ := stringOf(p.Key)
 		if p.Value != nil && (key == "selector" || key == "jms-selector" || key == string(amqp.FilterSelector)) {
@@ -52,11 +53,11 @@ func filterKind(p amqp.Pair) (kind amqp.Symbol, value any) {
 		return amqp.FilterNoLocal, d.Value
 	}
 	name, _ := stringOf(d.Descriptor)
-	return amqp.Symbol(name), d.Value
+	return message.Symbol(name), d.Value
 }
 
 // honoured are the filters that the answer echoes: no-local means something for topics alone.
-func (f *filters) honoured(is command.Routing) amqp.Map {
+func (f *filters) honoured(is command.Routing) message.Map {
 	if is != command.Multicast {
 		return f.selector
 	}

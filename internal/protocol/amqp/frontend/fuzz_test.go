@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -15,17 +16,22 @@ func seedFrames() [][]byte {
 	begin.IncomingWindow, begin.OutgoingWindow = 100, 100
 	frame := func(p amqp.Performative, payload []byte) []byte { return amqp.AppendFrame(nil, 0, p, payload) }
 	snd := senderAttach("s", "q")
-	snd.InitialDeliveryCount = amqp.Some(uint32(0))
+	snd.InitialDeliveryCount = message.Some(uint32(0))
 	relay := senderAttach("relay", "")
-	relay.Handle, relay.InitialDeliveryCount = 3, amqp.Some(uint32(0))
+	relay.Handle, relay.InitialDeliveryCount = 3, message.Some(uint32(0))
 	rcv := receiverAttach("r", "q")
 	rcv.Handle = 1
 	ctl := coordinatorAttach("c")
-	ctl.Handle, ctl.InitialDeliveryCount = 2, amqp.Some(uint32(0))
+	ctl.Handle, ctl.InitialDeliveryCount = 2, message.Some(uint32(0))
 	transfer := func(handle, id uint32, state amqp.DeliveryState, payload []byte) []byte {
-		return frame(&amqp.Transfer{Handle: handle, DeliveryID: amqp.Some(id), DeliveryTag: []byte{byte(id)}, State: state}, payload)
+		return frame(&amqp.Transfer{Handle: handle, DeliveryID: message.Some(id), DeliveryTag: []byte{
+			byte(id),
+		}, State: state}, payload)
 	}
-	credit := frame(&amqp.Flow{IncomingWindow: 100, OutgoingWindow: 100, Handle: amqp.Some(uint32(1)), LinkCredit: amqp.Some(uint32(9)), Drain: true}, nil)
+	credit := frame(&amqp.Flow{
+		IncomingWindow: 100, OutgoingWindow: 100, Handle: message.Some(uint32(1)),
+		LinkCredit: message.Some(uint32(9)), Drain: true,
+	}, nil)
 	id := make([]byte, 24)
 	session := append([]byte{}, frame(begin, nil)...)
 	session = append(session, frame(snd, nil)...)
@@ -39,7 +45,7 @@ func seedFrames() [][]byte {
 	work = append(work, transfer(0, 2, inTx(id, nil), text("y"))...)
 	work = append(work, frame(&amqp.Disposition{Role: amqp.RoleReceiver, First: 0, Settled: true, State: inTx(id, &amqp.Accepted{})}, nil)...)
 	work = append(work, transfer(2, 3, nil, notes(nil, &amqp.Discharge{TxnID: id}))...)
-	request := amqp.AppendProperties(nil, &amqp.Properties{To: gateway.AddressOutcome, ReplyTo: "q"})
+	request := message.AppendProperties(nil, &message.Properties{To: gateway.AddressOutcome, ReplyTo: "q"})
 	work = append(work, transfer(3, 4, nil, append(request, text("z")...))...)
 	end := append([]byte{}, work...)
 	end = append(end, frame(&amqp.Detach{Handle: 1, Closed: true}, nil)...)
@@ -47,7 +53,9 @@ func seedFrames() [][]byte {
 	end = append(end, frame(&amqp.Close{}, nil)...)
 	resume := amqp.NewBegin()
 	resumable(1, nil)(resume)
-	return [][]byte{session, work, end, frame(resume, nil), frame(&amqp.Disposition{First: 9, Last: amqp.Some(uint32(1))}, nil)}
+	return [][]byte{
+		session, work, end, frame(resume, nil), frame(&amqp.Disposition{First: 9, Last: message.Some(uint32(1))}, nil),
+	}
 }
 
 // FuzzServerConn: whatever a client sends behind its Open, nothing panics, neither here nor in the state; a connection that
@@ -108,7 +116,7 @@ func endsWithClose(out []byte) bool {
 	}
 	last := ""
 	for out = out[8:]; len(out) > 0; {
-		f, n, err := amqp.DecodeFrame(out, amqp.Limits{})
+		f, n, err := amqp.DecodeFrame(out, amqp.FrameLimits{})
 		if err != nil {
 			return false
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
@@ -25,7 +25,7 @@ func (r *rig) holdAt(pattern string, limit command.PolicyValue) {
 
 // addressedTo is a message for the anonymous relay.
 func addressedTo(address, body string) []byte {
-	return amqp.AppendAMQPValue(amqp.AppendProperties(nil, &amqp.Properties{To: address}), body)
+	return message.AppendAMQPValue(message.AppendProperties(nil, &message.Properties{To: address}), body)
 }
 
 // flood sends at most burst messages at a time, until the link gets no more credit, and returns how many it sent.

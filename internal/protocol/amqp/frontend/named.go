@@ -3,12 +3,13 @@ package frontend
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // nameTx takes the send of "token/n" or "token/n/operations" to $oncemq.tx: it names its transaction (C4), and nothing is
 // stored. Whether n was used before is seen when the transaction is decided.
-func nameTx(t *gateway.Tx, s *amqp.Sections) *amqp.Error {
+func nameTx(t *gateway.Tx, s *message.Sections) *amqp.Error {
 	text, ok := textOf(s)
 	if !ok {
 		return refuse(amqp.ErrCondInvalidField, "the body is not a string")
@@ -21,18 +22,18 @@ func nameTx(t *gateway.Tx, s *amqp.Sections) *amqp.Error {
 }
 
 // textOf is the body's text: an amqp-value string, symbol or binary, or data of one piece.
-func textOf(s *amqp.Sections) (string, bool) {
+func textOf(s *message.Sections) (string, bool) {
 	switch s.BodyKind {
-	case amqp.BodyValue:
-		v, err := s.Value(amqp.Limits{})
+	case message.BodyValue:
+		v, err := s.Value(message.Limits{})
 		text, ok := stringOf(v)
 		return text, ok && err == nil
-	case amqp.BodyData:
+	case message.BodyData:
 		data := s.Data(nil)
 		if len(data) == 1 {
 			return string(data[0]), true
 		}
-	case amqp.BodyNone, amqp.BodySequence:
+	case message.BodyNone, message.BodySequence:
 	}
 	return "", false
 }

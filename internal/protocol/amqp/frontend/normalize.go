@@ -3,6 +3,7 @@ package frontend
 import (
 	"bytes"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -20,13 +21,13 @@ const (
 var delayPrefix = []byte("x-opt-delivery-")
 
 // normalize rewrites d.Payload and s if the state would misread the message, or refuses a delay that is no number.
-func normalize(d *engine.Delivery, s *amqp.Sections) *amqp.Error {
+func normalize(d *engine.Delivery, s *message.Sections) *amqp.Error {
 	head := [...][]byte{s.Header, s.DeliveryAnnotations, s.MessageAnnotations, s.Properties, s.ApplicationProperties}
 	size, changed := 0, false
 	for i, section := range head {
 		size += len(section)
 		if len(section) > 1 && (section[1] == 0xa3 || section[1] == 0xb3) { // a symbolic descriptor
-			n, err := amqp.SkipValue(section[1:], amqp.Limits{})
+			n, err := message.SkipValue(section[1:], message.Limits{})
 			if err != nil {
 				return refuse(amqp.ErrCondDecodeError, err.Error())
 			}
@@ -53,7 +54,7 @@ func normalize(d *engine.Delivery, s *amqp.Sections) *amqp.Error {
 
 // normalizeDelay returns the message annotations with their delay as a long, or nil if the state can read them as is.
 func normalizeDelay(section []byte) ([]byte, *amqp.Error) {
-	notes, err := amqp.DecodeMessageAnnotations(section, amqp.Limits{})
+	notes, err := message.DecodeMessageAnnotations(section, message.Limits{})
 	if err != nil {
 		return nil, refuse(amqp.ErrCondDecodeError, err.Error())
 	}
@@ -75,5 +76,5 @@ func normalizeDelay(section []byte) ([]byte, *amqp.Error) {
 	if !changed {
 		return nil, nil
 	}
-	return amqp.AppendMessageAnnotations(nil, notes), nil
+	return message.AppendMessageAnnotations(nil, notes), nil
 }

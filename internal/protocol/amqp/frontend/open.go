@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // offers are the capabilities that Open offers to everybody. Each is real: a client that finds one here doesn't look
 // for another way.
-var offers = []amqp.Symbol{
+var offers = []message.Symbol{
 	amqp.CapAnonymousRelay,  // send.go: a message goes where its "to" says
 	amqp.CapDelayedDelivery, // the state: x-opt-delivery-time
 	amqp.CapSharedSubs,      // topic.go
@@ -23,7 +24,7 @@ const (
 
 // soleProperties tell a client what sole-connection-for-container means here: a second connection is refused, but only
 // if it asks for the capability too.
-var soleProperties = amqp.Map{
+var soleProperties = message.Map{
 	{Key: amqp.PropSoleDetection, Value: weakDetection}, {Key: amqp.PropSoleEnforcement, Value: refuseConnection},
 }
 
@@ -32,7 +33,8 @@ func (c *conn) onOpen(o *amqp.Open) {
 	c.quirks = quirksOf(o.Properties)
 	hello := gateway.Hello{ClientID: o.ContainerID, Sole: symbolIn(o.DesiredCapabilities, amqp.CapSoleConnection)}
 	nonce, _ := o.Properties.Lookup(string(amqp.PropNonce))
-	if id, ok := nonce.(amqp.UUID); ok && id != (amqp.UUID{}) && symbolIn(o.DesiredCapabilities, amqp.CapOncemqClient) {
+	if id, ok := nonce.(message.UUID); ok && id != (message.UUID{}) &&
+		symbolIn(o.DesiredCapabilities, amqp.CapOncemqClient) {
 		attempt, _ := o.Properties.Lookup(string(amqp.PropAttempt))
 		n, _ := unsigned(attempt)
 		hello.Nonce, hello.Attempt, hello.Heartbeats = id, uint32(n), true
@@ -48,7 +50,7 @@ func (c *conn) Opened() {
 	if c.ours {
 		o.OfferedCapabilities = append(o.OfferedCapabilities, amqp.CapOncemqClient)
 	}
-	o.Properties = amqp.Map{{Key: amqp.PropProduct, Value: "OncemQ"}, {Key: amqp.PropVersion, Value: c.cfg.Version}}
+	o.Properties = message.Map{{Key: amqp.PropProduct, Value: "OncemQ"}, {Key: amqp.PropVersion, Value: c.cfg.Version}}
 	if symbolIn(c.eng.Remote().DesiredCapabilities, amqp.CapSoleConnection) {
 		o.OfferedCapabilities = append(o.OfferedCapabilities, amqp.CapSoleConnection)
 		o.Properties = append(o.Properties, soleProperties...)
@@ -57,7 +59,7 @@ func (c *conn) Opened() {
 		o.Properties = append(o.Properties, c.txLimits()...)
 	}
 	if list := c.servers(); len(list) > 0 {
-		o.Properties = append(o.Properties, amqp.Pair{Key: amqp.PropFailoverServerList, Value: list})
+		o.Properties = append(o.Properties, message.Pair{Key: amqp.PropFailoverServerList, Value: list})
 	}
 	if err := c.eng.Open(*o); err != nil {
 		c.gw.Force("the answer to open can't be sent")
@@ -67,9 +69,9 @@ func (c *conn) Opened() {
 // servers is the failover-server-list: all other nodes (conformance.md row 10). It names no scheme, so a client keeps
 // to the one it came with; that is why over WebSocket there is none: members tell each other no addresses of such
 // listeners.
-func (c *conn) servers() (list amqp.List) {
+func (c *conn) servers() (list message.List) {
 	for _, s := range c.others() {
-		list = append(list, amqp.Map{
+		list = append(list, message.Map{
 			{Key: amqp.InfoNetworkHost, Value: s.Host}, {Key: amqp.InfoPort, Value: int32(s.Port)},
 		})
 	}
@@ -88,7 +90,7 @@ func (c *conn) others() []Server {
 func (c *conn) Refused(r *gateway.Refusal) {
 	err := amqpError(r)
 	if err.Condition == amqp.ErrCondInvalidField {
-		err.Info = amqp.Map{{Key: amqp.InfoInvalidField, Value: amqp.InfoContainerID}}
+		err.Info = message.Map{{Key: amqp.InfoInvalidField, Value: amqp.InfoContainerID}}
 		asked, _ := c.eng.Remote().Properties.Lookup(string(amqp.PropSoleEnforcement))
 		if policy, _ := unsigned(asked); policy != uint64(refuseConnection) {
 			err.Description += "; the sole-connection-enforcement-policy close-existing is not supported"

@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -19,7 +20,9 @@ func TestOpenOffers(t *testing.T) {
 		return []Server{{Host: "10.0.0.2", Port: 5672}, {Host: "10.0.0.3", Port: 5673}}
 	}})
 	p := r.open("a", func(o *amqp.Open) {
-		o.DesiredCapabilities = []amqp.Symbol{amqp.CapSoleConnection, amqp.CapDelayedDelivery, amqp.CapAnonymousRelay, amqp.CapSharedSubs}
+		o.DesiredCapabilities = []message.Symbol{
+			amqp.CapSoleConnection, amqp.CapDelayedDelivery, amqp.CapAnonymousRelay, amqp.CapSharedSubs,
+		}
 	})
 	o := p.cl.Remote()
 	if !symbolIn(o.OfferedCapabilities, amqp.CapAnonymousRelay) || !symbolIn(o.OfferedCapabilities, amqp.CapSoleConnection) ||
@@ -27,11 +30,11 @@ func TestOpenOffers(t *testing.T) {
 		t.Fatalf("offered %v", o.OfferedCapabilities)
 	}
 	v, _ := o.Properties.Lookup("failover-server-list")
-	list, _ := v.(amqp.List)
+	list, _ := v.(message.List)
 	if len(list) != 2 {
 		t.Fatalf("failover-server-list %v", v)
 	}
-	first, _ := list[0].(amqp.Map)
+	first, _ := list[0].(message.Map)
 	if host, _ := first.Lookup("network-host"); host != "10.0.0.2" {
 		t.Fatalf("%v", first)
 	}
@@ -51,7 +54,9 @@ func TestPipelinedBehindOpen(t *testing.T) {
 	begin.IncomingWindow, begin.OutgoingWindow = 100, 100
 	b = amqp.AppendFrame(b, 0, begin, nil)
 	b = amqp.AppendFrame(b, 0, receiverAttach("r", "q"), nil)
-	b = amqp.AppendFlow(b, 0, &amqp.Flow{IncomingWindow: 100, OutgoingWindow: 100, Handle: amqp.Some(uint32(0)), LinkCredit: amqp.Some(uint32(5))})
+	b = amqp.AppendFlow(b, 0, &amqp.Flow{
+		IncomingWindow: 100, OutgoingWindow: 100, Handle: message.Some(uint32(0)), LinkCredit: message.Some(uint32(5)),
+	})
 	r.log.held = true
 	p.cut = true // its client end stays out of it
 	n := p.fe.Input(b, r.now)
@@ -76,7 +81,7 @@ func TestPipelinedBehindOpen(t *testing.T) {
 	out := p.fe.TakeOutput(nil, r.now)
 	var names []string
 	for len(out) > 0 {
-		f, n, err := amqp.DecodeFrame(out, amqp.Limits{})
+		f, n, err := amqp.DecodeFrame(out, amqp.FrameLimits{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -111,7 +116,7 @@ func TestOpenTimeout(t *testing.T) {
 // [1.5], checklist 11, 12: a clash of sole connections refuses the newcomer and has the old one probed; once that is gone the
 // newcomer gets in.
 func TestSoleConnection(t *testing.T) {
-	sole := func(o *amqp.Open) { o.DesiredCapabilities = []amqp.Symbol{amqp.CapSoleConnection} }
+	sole := func(o *amqp.Open) { o.DesiredCapabilities = []message.Symbol{amqp.CapSoleConnection} }
 	r := newRig(t)
 	old := r.open("a", sole)
 	p := r.connect()
@@ -247,21 +252,21 @@ func TestAccess(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		right command.Right
-		do    func(p *pair) (refused amqp.Symbol)
+		do    func(p *pair) (refused message.Symbol)
 	}{
-		{"send", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", "q")) }},
-		{"consume", command.RightConsume, func(p *pair) amqp.Symbol { return p.refusal(receiverAttach("r", "q")) }},
-		{"outcome", command.RightSend, func(p *pair) amqp.Symbol {
+		{"send", command.RightSend, func(p *pair) message.Symbol { return p.refusal(senderAttach("s", "q")) }},
+		{"consume", command.RightConsume, func(p *pair) message.Symbol { return p.refusal(receiverAttach("r", "q")) }},
+		{"outcome", command.RightSend, func(p *pair) message.Symbol {
 			return p.refusal(senderAttach("s", gateway.AddressOutcome))
 		}},
-		{"name", command.RightSend, func(p *pair) amqp.Symbol { return p.refusal(senderAttach("s", gateway.AddressTx)) }},
-		{"relay", command.RightSend, func(p *pair) amqp.Symbol {
-			m := append(amqp.AppendProperties(nil, &amqp.Properties{To: "q"}), text("x")...)
+		{"name", command.RightSend, func(p *pair) message.Symbol { return p.refusal(senderAttach("s", gateway.AddressTx)) }},
+		{"relay", command.RightSend, func(p *pair) message.Symbol {
+			m := append(message.AppendProperties(nil, &message.Properties{To: "q"}), text("x")...)
 			d := p.send(p.sender(p.begin(), ""), engine.Transfer{Payload: [][]byte{m}})
 			p.r.pump()
 			return condition(d)
 		}},
-		{"create", command.RightCreate, func(p *pair) amqp.Symbol {
+		{"create", command.RightCreate, func(p *pair) message.Symbol {
 			yes[command.RightSend] = true
 			defer delete(yes, command.RightSend)
 			return p.refusal(senderAttach("s", "new"))
@@ -288,7 +293,7 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-func condition(d *engine.Delivery) amqp.Symbol {
+func condition(d *engine.Delivery) message.Symbol {
 	if s, ok := d.State.(*amqp.Rejected); ok && s.Error != nil {
 		return s.Error.Condition
 	}
@@ -296,7 +301,7 @@ func condition(d *engine.Delivery) amqp.Symbol {
 }
 
 // refusal attaches and gives the condition with which that is refused: "" if it isn't.
-func (p *pair) refusal(a *amqp.Attach) amqp.Symbol {
+func (p *pair) refusal(a *amqp.Attach) message.Symbol {
 	p.r.t.Helper()
 	_, ev := p.attach(p.begin(), a)
 	if !ev.Refused {
@@ -312,7 +317,7 @@ func (p *pair) refusal(a *amqp.Attach) amqp.Symbol {
 // Checklist 15: a client that announces a short idle-time-out hears from us in time, from the first moment on.
 func TestHeartbeats(t *testing.T) {
 	r := newRig(t)
-	p := r.open("a", func(o *amqp.Open) { o.IdleTimeout = amqp.Some(uint32(2000)) })
+	p := r.open("a", func(o *amqp.Open) { o.IdleTimeout = message.Some(uint32(2000)) })
 	before := p.wrote
 	if wake := p.fe.Wake(); wake.After(r.now.Add(time.Second)) {
 		t.Fatalf("the first tick is due in %v", wake.Sub(r.now))
@@ -337,7 +342,7 @@ func TestPingsWhileAMessageArrives(t *testing.T) {
 		s := p.begin()
 		p.sender(s, "q")
 		part := amqp.AppendTransfer(nil, s.Channel(), &amqp.Transfer{
-			Handle: 0, DeliveryID: amqp.Some(uint32(0)), DeliveryTag: []byte("p"), More: true,
+			Handle: 0, DeliveryID: message.Some(uint32(0)), DeliveryTag: []byte("p"), More: true,
 		}, text("part"))
 		if !whole {
 			part = part[:len(part)-3] // not even a frame

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -18,7 +19,7 @@ type question struct {
 }
 
 // onQuestion takes a request for an outcome or a transaction token (C3, C4), or about prepared transactions (C15).
-func (p *sender) onQuestion(d *engine.Delivery, address string, s *amqp.Sections, props *amqp.Properties) {
+func (p *sender) onQuestion(d *engine.Delivery, address string, s *message.Sections, props *message.Properties) {
 	name, _ := command.CutPrefix(props.ReplyTo)
 	if name == "" {
 		p.gw.Decline(d, refusalOf(refuse(amqp.ErrCondInvalidField, "a request must have a reply-to")))
@@ -29,11 +30,11 @@ func (p *sender) onQuestion(d *engine.Delivery, address string, s *amqp.Sections
 		p.gw.Decline(d, r)
 		return
 	}
-	q := &question{from: p, replyTo: replyTo, correlation: amqp.CloneValue(props.MessageID)}
+	q := &question{from: p, replyTo: replyTo, correlation: message.CloneValue(props.MessageID)}
 	if !d.Settled {
 		q.delivery = d
 	}
-	switch asked, err := amqp.DecodeApplicationProperties(s.ApplicationProperties, amqp.Limits{}); {
+	switch asked, err := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{}); {
 	case err != nil:
 		q.replyError(refuse(amqp.ErrCondDecodeError, err.Error()))
 	case address == gateway.AddressPrepared:
@@ -44,7 +45,7 @@ func (p *sender) onQuestion(d *engine.Delivery, address string, s *amqp.Sections
 }
 
 // askOutcome takes a request on $oncemq.outcome.
-func (q *question) askOutcome(asked amqp.Map) {
+func (q *question) askOutcome(asked message.Map) {
 	token, badToken := flagOf(asked, "token", false)
 	decide, badDecide := flagOf(asked, "decide", true)
 	if err := cmp.Or(badToken, badDecide); err != nil {
@@ -80,12 +81,12 @@ func (q *question) replyOutcome(a gateway.Answer) {
 		q.replyError(amqpError(a.Refusal))
 		return
 	}
-	m := amqp.Map{{Key: "outcome", Value: a.Outcome.String()}, {Key: "reason", Value: a.Reason}}
+	m := message.Map{{Key: "outcome", Value: a.Outcome.String()}, {Key: "reason", Value: a.Reason}}
 	if a.DecidedAt != 0 {
-		m = append(m, amqp.Pair{Key: "decided-at", Value: amqp.Timestamp(a.DecidedAt)})
+		m = append(m, message.Pair{Key: "decided-at", Value: message.Timestamp(a.DecidedAt)})
 	}
 	if a.XID != "" {
-		m = append(m, amqp.Pair{Key: "xid", Value: []byte(a.XID)}, amqp.Pair{Key: "tx", Value: a.Tx[:]})
+		m = append(m, message.Pair{Key: "xid", Value: []byte(a.XID)}, message.Pair{Key: "tx", Value: a.Tx[:]})
 	}
 	q.reply(m, nil)
 }
@@ -99,17 +100,17 @@ func (q *question) replyToken(a gateway.Answer) {
 }
 
 func (q *question) replyError(err *amqp.Error) {
-	q.reply(amqp.Map{{Key: "error", Value: string(err.Condition)}, {Key: "description", Value: err.Description}}, nil)
+	q.reply(message.Map{{Key: "error", Value: string(err.Condition)}, {Key: "description", Value: err.Description}}, nil)
 }
 
 // reply sends the answer to the client's queue. Only a token and a list have a body.
-func (q *question) reply(properties amqp.Map, body any) {
-	m := amqp.AppendProperties(nil, &amqp.Properties{To: q.replyTo.Name(), CorrelationID: q.correlation})
+func (q *question) reply(properties message.Map, body any) {
+	m := message.AppendProperties(nil, &message.Properties{To: q.replyTo.Name(), CorrelationID: q.correlation})
 	if len(properties) > 0 {
-		m = amqp.AppendApplicationProperties(m, properties)
+		m = message.AppendApplicationProperties(m, properties)
 	}
 	if body != nil {
-		m = amqp.AppendAMQPValue(m, body)
+		m = message.AppendAMQPValue(m, body)
 	}
 	q.from.c.gw.Reply(q.replyTo, m, q.onReplied)
 }

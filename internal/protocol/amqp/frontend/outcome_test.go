@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -30,18 +31,18 @@ func (r *rig) asker(container string) *asker {
 
 // reply is what came back.
 type reply struct {
-	m    amqp.Map
+	m    message.Map
 	text string
 }
 
 func (r reply) get(key string) any { v, _ := r.m.Lookup(key); return v }
 
-func (a *asker) ask(m amqp.Map) reply {
+func (a *asker) ask(m message.Map) reply {
 	t := a.p.r.t
 	t.Helper()
 	a.last++
-	b := amqp.AppendProperties(nil, &amqp.Properties{MessageID: a.last, ReplyTo: a.replies})
-	b = amqp.AppendApplicationProperties(b, m)
+	b := message.AppendProperties(nil, &message.Properties{MessageID: a.last, ReplyTo: a.replies})
+	b = message.AppendApplicationProperties(b, m)
 	d := a.p.send(a.to, engine.Transfer{Payload: [][]byte{b}})
 	a.p.r.pump()
 	wantState[*amqp.Accepted](t, d, true)
@@ -49,13 +50,13 @@ func (a *asker) ask(m amqp.Map) reply {
 	if len(all) != 1 {
 		t.Fatalf("%d replies", len(all))
 	}
-	s, _ := amqp.ParseSections(all[0].d.Payload, amqp.Limits{})
-	props, _ := amqp.DecodeProperties(s.Properties, amqp.Limits{})
+	s, _ := message.ParseSections(all[0].d.Payload, message.Limits{})
+	props, _ := message.DecodeProperties(s.Properties, message.Limits{})
 	if props.CorrelationID != a.last {
 		t.Fatalf("correlation-id %v, want %d", props.CorrelationID, a.last)
 	}
 	all[0].d.Dispose(&amqp.Accepted{}, true)
-	app, err := amqp.DecodeApplicationProperties(s.ApplicationProperties, amqp.Limits{})
+	app, err := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +65,7 @@ func (a *asker) ask(m amqp.Map) reply {
 
 func (a *asker) token() string {
 	a.p.r.t.Helper()
-	rep := a.ask(amqp.Map{{Key: "token", Value: true}})
+	rep := a.ask(message.Map{{Key: "token", Value: true}})
 	if len(rep.text) != 32 {
 		a.p.r.t.Fatalf("token %q", rep.text)
 	}
@@ -73,7 +74,7 @@ func (a *asker) token() string {
 
 func (a *asker) outcome(tx any, decide bool) string {
 	a.p.r.t.Helper()
-	v, _ := a.ask(amqp.Map{{Key: "tx", Value: tx}, {Key: "decide", Value: decide}}).get("outcome").(string)
+	v, _ := a.ask(message.Map{{Key: "tx", Value: tx}, {Key: "decide", Value: decide}}).get("outcome").(string)
 	return v
 }
 
@@ -105,7 +106,8 @@ func TestNamedTransactions(t *testing.T) {
 	if reason, _ := err.Info.Lookup("reason"); reason != command.ReasonIncomplete {
 		t.Fatalf("%v", err.Info)
 	}
-	if rep := a.ask(amqp.Map{{Key: "tx", Value: token + "/3"}}); rep.get("outcome") != "rolled-back" || rep.get("reason") != command.ReasonIncomplete ||
+	if rep := a.ask(message.Map{{Key: "tx", Value: token + "/3"}}); rep.get("outcome") != "rolled-back" ||
+		rep.get("reason") != command.ReasonIncomplete ||
 		rep.get("decided-at") == nil {
 		t.Fatalf("3 is %v", rep.m)
 	}
@@ -208,24 +210,26 @@ func TestBadNames(t *testing.T) {
 func TestBadQuestions(t *testing.T) {
 	r := newRig(t)
 	a := r.asker("app")
-	for _, m := range []amqp.Map{nil, {{Key: "tx", Value: "nonsense"}}, {{Key: "tx", Value: []byte("short")}}, {{Key: "token", Value: false}}} {
+	for _, m := range []message.Map{nil, {{Key: "tx", Value: "nonsense"}}, {{Key: "tx", Value: []byte("short")}}, {
+		{Key: "token", Value: false},
+	}} {
 		if rep := a.ask(m); rep.get("error") != string(amqp.ErrCondInvalidField) || rep.get("description") == "" {
 			t.Fatalf("%v: %v", m, rep.m)
 		}
 	}
-	for replyTo, want := range map[string]amqp.Symbol{
+	for replyTo, want := range map[string]message.Symbol{
 		"": amqp.ErrCondInvalidField, "$oncemq.tx": amqp.ErrCondNotFound, "queue://": amqp.ErrCondInvalidField,
 	} {
-		b := amqp.AppendProperties(nil, &amqp.Properties{MessageID: "x", ReplyTo: replyTo})
-		b = amqp.AppendApplicationProperties(b, amqp.Map{{Key: "token", Value: true}})
+		b := message.AppendProperties(nil, &message.Properties{MessageID: "x", ReplyTo: replyTo})
+		b = message.AppendApplicationProperties(b, message.Map{{Key: "token", Value: true}})
 		d := a.p.send(a.to, engine.Transfer{Payload: [][]byte{b}})
 		r.pump()
 		wantRejected(t, d, want)
 	}
 	// On the anonymous relay too, and never within a transaction.
 	relay := a.p.sender(a.s, "")
-	b := amqp.AppendProperties(nil, &amqp.Properties{MessageID: "x", ReplyTo: a.replies, To: gateway.AddressOutcome})
-	b = amqp.AppendApplicationProperties(b, amqp.Map{{Key: "token", Value: true}})
+	b := message.AppendProperties(nil, &message.Properties{MessageID: "x", ReplyTo: a.replies, To: gateway.AddressOutcome})
+	b = message.AppendApplicationProperties(b, message.Map{{Key: "token", Value: true}})
 	d := a.p.send(relay, engine.Transfer{Payload: [][]byte{b}})
 	r.pump()
 	wantState[*amqp.Accepted](t, d, true)
@@ -252,15 +256,15 @@ func TestForeignOutcome(t *testing.T) {
 	p.find(engine.Opened)
 	s := p.begin()
 	p.receiver(s, "replies2", 10)
-	b := amqp.AppendProperties(nil, &amqp.Properties{MessageID: "x", ReplyTo: "replies2"})
-	b = amqp.AppendApplicationProperties(b, amqp.Map{{Key: "tx", Value: token + "/1"}})
+	b := message.AppendProperties(nil, &message.Properties{MessageID: "x", ReplyTo: "replies2"})
+	b = message.AppendApplicationProperties(b, message.Map{{Key: "tx", Value: token + "/1"}})
 	p.send(p.sender(s, gateway.AddressOutcome), engine.Transfer{Payload: [][]byte{b}})
 	all := p.received()
 	if len(all) != 1 {
 		t.Fatal("no reply")
 	}
-	sec, _ := amqp.ParseSections(all[0].d.Payload, amqp.Limits{})
-	app, _ := amqp.DecodeApplicationProperties(sec.ApplicationProperties, amqp.Limits{})
+	sec, _ := message.ParseSections(all[0].d.Payload, message.Limits{})
+	app, _ := message.DecodeApplicationProperties(sec.ApplicationProperties, message.Limits{})
 	if v, _ := app.Lookup("error"); v != string(amqp.ErrCondUnauthorizedAccess) {
 		t.Fatalf("%v", app)
 	}

@@ -3,12 +3,13 @@ package frontend
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // onPrepare is a discharge that commits later, when somebody asks $oncemq.prepared for it (C15).
-func (k *coordinator) onPrepare(d *engine.Delivery, x *amqp.Prepare, notes amqp.Map) {
+func (k *coordinator) onPrepare(d *engine.Delivery, x *amqp.Prepare, notes message.Map) {
 	xid, _ := stringOf(x.XID)
 	if r := gateway.CheckXID(xid); r != nil {
 		k.reject(d, amqpError(r))
@@ -18,7 +19,7 @@ func (k *coordinator) onPrepare(d *engine.Delivery, x *amqp.Prepare, notes amqp.
 }
 
 // askBranch takes a request on $oncemq.prepared. Its xid is a binary or, because JMS has no such properties, a string.
-func (q *question) askBranch(asked amqp.Map) {
+func (q *question) askBranch(asked message.Map) {
 	v, _ := asked.Lookup("action")
 	name, _ := stringOf(v)
 	action := command.BranchActions[name]
@@ -37,7 +38,7 @@ func (q *question) askBranch(asked amqp.Map) {
 			q.replyOutcome(a)
 			return
 		}
-		list := make(amqp.List, len(a.XIDs))
+		list := make(message.List, len(a.XIDs))
 		for i, xid := range a.XIDs {
 			list[i] = []byte(xid)
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -34,7 +35,7 @@ func TestC15AnyClientPrepares(t *testing.T) {
 		{"commit", "x1", "outcome", "committed"},
 		{"rollback", []byte("x1"), "outcome", "committed"},
 	} {
-		if got := a.ask(amqp.Map{{Key: "action", Value: c.action}, {Key: "xid", Value: c.xid}}); got.get(c.key) != c.want {
+		if got := a.ask(message.Map{{Key: "action", Value: c.action}, {Key: "xid", Value: c.xid}}); got.get(c.key) != c.want {
 			t.Errorf("%v: %v", c, got.m)
 		}
 	}

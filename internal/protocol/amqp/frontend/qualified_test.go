@@ -3,6 +3,7 @@ package frontend
 import (
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -11,7 +12,8 @@ import (
 func durableAs(name string) func(*amqp.Attach) {
 	return func(a *amqp.Attach) {
 		a.Name = name
-		a.Source.Durable, a.Source.ExpiryPolicy, a.Source.Capabilities = amqp.DurabilityUnsettledState, amqp.ExpiryNever, []amqp.Symbol{amqp.CapTopic}
+		a.Source.Durable, a.Source.ExpiryPolicy, a.Source.Capabilities = amqp.DurabilityUnsettledState, amqp.ExpiryNever,
+			[]message.Symbol{amqp.CapTopic}
 	}
 }
 
@@ -32,15 +34,19 @@ func TestQualifiedAddresses(t *testing.T) {
 	r.pump()
 	other := r.open("ops")
 	x := other.begin()
-	browser := other.receiver(x, "t::app.sub", 9, copying, func(a *amqp.Attach) { a.Source.Capabilities = []amqp.Symbol{amqp.CapQueue} })
+	browser := other.receiver(x, "t::app.sub", 9, copying, func(a *amqp.Attach) {
+		a.Source.Capabilities = []message.Symbol{amqp.CapQueue}
+	})
 	other.want("1 2 3")
 	if err := browser.Detach(true, nil); err != nil {
 		t.Fatal(err)
 	}
-	for _, kind := range []amqp.Symbol{amqp.CapQueue, amqp.CapTopic} {
-		l := other.receiver(x, "t::app.sub", 1, func(a *amqp.Attach) { a.Name, a.Source.Capabilities = string(kind), []amqp.Symbol{kind} })
+	for _, kind := range []message.Symbol{amqp.CapQueue, amqp.CapTopic} {
+		l := other.receiver(x, "t::app.sub", 1, func(a *amqp.Attach) {
+			a.Name, a.Source.Capabilities = string(kind), []message.Symbol{kind}
+		})
 		r.pump()
-		got := other.want(map[amqp.Symbol]string{amqp.CapQueue: "1", amqp.CapTopic: "2"}[kind])
+		got := other.want(map[message.Symbol]string{amqp.CapQueue: "1", amqp.CapTopic: "2"}[kind])
 		got[0].d.Dispose(&amqp.Accepted{}, true)
 		if err := l.Detach(true, nil); err != nil {
 			t.Fatal(err)
@@ -69,7 +75,7 @@ func TestQualifiedRefusals(t *testing.T) {
 	copying(browseNone)
 	for _, tc := range []struct {
 		a    *amqp.Attach
-		want amqp.Symbol
+		want message.Symbol
 	}{
 		{receiverAttach("r", "t::sub"), amqp.ErrCondResourceLocked},
 		{receiverAttach("r", "t::none"), amqp.ErrCondNotFound},
@@ -90,7 +96,9 @@ func TestQualifiedRefusals(t *testing.T) {
 		t.Fatalf("%d addresses", n)
 	}
 	relay := p.sender(p.begin(), "")
-	d := p.send(relay, engine.Transfer{Payload: [][]byte{amqp.AppendProperties(nil, &amqp.Properties{To: "t::sub"}), text("x")}})
+	d := p.send(relay, engine.Transfer{
+		Payload: [][]byte{message.AppendProperties(nil, &message.Properties{To: "t::sub"}), text("x")},
+	})
 	r.pump()
 	wantRejected(t, d, amqp.ErrCondNotImplemented)
 }

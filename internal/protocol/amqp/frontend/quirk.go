@@ -3,6 +3,7 @@ package frontend
 import (
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -22,7 +23,7 @@ type quirks struct {
 }
 
 // quirksOf finds a client's quirks by the product in its Open.
-func quirksOf(properties amqp.Map) quirks {
+func quirksOf(properties message.Map) quirks {
 	v, _ := properties.Lookup(string(amqp.PropProduct))
 	product, _ := stringOf(v)
 	switch product {
@@ -38,7 +39,7 @@ func (q quirks) resendsOver(link string) bool {
 }
 
 // rollback is the condition that says "rolled back" to the client.
-func (q quirks) rollback() amqp.Symbol {
+func (q quirks) rollback() message.Symbol {
 	if q.invertedRollback {
 		return amqp.ErrCondRolledBack
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -22,7 +23,9 @@ func (r *rig) fill(queue string, texts ...string) (*pair, *engine.Session) {
 
 // Checklist 66, 67, 70: each outcome does what it says, and counts as C8 says.
 func TestOutcomes(t *testing.T) {
-	modified := &amqp.Modified{DeliveryFailed: true, MessageAnnotations: amqp.Map{{Key: amqp.Symbol("x-opt-a"), Value: "b"}}}
+	modified := &amqp.Modified{DeliveryFailed: true, MessageAnnotations: message.Map{
+		{Key: message.Symbol("x-opt-a"), Value: "b"},
+	}}
 	for _, tc := range []struct {
 		name         string
 		state        amqp.DeliveryState
@@ -65,8 +68,8 @@ func TestOutcomes(t *testing.T) {
 					t.Fatalf("header %+v, want count %d first %v", g.head, tc.count, tc.first)
 				}
 				if tc.state == modified {
-					sec, _ := amqp.ParseSections(g.d.Payload, amqp.Limits{})
-					notes, err := amqp.DecodeMessageAnnotations(sec.MessageAnnotations, amqp.Limits{})
+					sec, _ := message.ParseSections(g.d.Payload, message.Limits{})
+					notes, err := message.DecodeMessageAnnotations(sec.MessageAnnotations, message.Limits{})
 					if v, _ := notes.Lookup("x-opt-a"); v != "b" || err != nil {
 						t.Fatalf("annotations %v %v", notes, err)
 					}
@@ -439,8 +442,8 @@ func TestLag(t *testing.T) {
 // Checklist 47 to 49: the bare message comes back bit by bit, whatever it is; our header and nothing else is written anew.
 func TestBareMessage(t *testing.T) {
 	bare := func(id any, body []byte) []byte {
-		m := amqp.AppendProperties(nil, &amqp.Properties{MessageID: id, CorrelationID: id, GroupID: "g"})
-		return append(amqp.AppendApplicationProperties(m, amqp.Map{{Key: "k", Value: int32(7)}}), body...)
+		m := message.AppendProperties(nil, &message.Properties{MessageID: id, CorrelationID: id, GroupID: "g"})
+		return append(message.AppendApplicationProperties(m, message.Map{{Key: "k", Value: int32(7)}}), body...)
 	}
 	symbolic := append([]byte{0x00, 0xa3, 16}, "amqp:header:list"...)
 	symbolic = append(symbolic, 0xc0, 2, 1, 0x41) // durable
@@ -450,17 +453,19 @@ func TestBareMessage(t *testing.T) {
 		rest []byte
 	}{
 		{"string id", nil, bare("ID:1", text("x"))},
-		{"uuid id", nil, bare(amqp.UUID{1, 2, 3}, text("x"))},
+		{"uuid id", nil, bare(message.UUID{1, 2, 3}, text("x"))},
 		{"ulong id", nil, bare(uint64(1)<<63, text("x"))},
 		{"binary id", nil, bare([]byte{0, 1}, text("x"))},
-		{"no body", amqp.AppendHeader(nil, &amqp.Header{Durable: true, Priority: 9}), bare("a", nil)},
-		{"null", nil, amqp.AppendAMQPValue(nil, nil)},
-		{"two data", nil, amqp.AppendData(amqp.AppendData(nil, []byte("a")), []byte("b"))},
-		{"sequences", nil, amqp.AppendSequence(amqp.AppendSequence(nil, amqp.List{int32(1)}), amqp.List{})},
+		{"no body", message.AppendHeader(nil, &message.Header{Durable: true, Priority: 9}), bare("a", nil)},
+		{"null", nil, message.AppendAMQPValue(nil, nil)},
+		{"two data", nil, message.AppendData(message.AppendData(nil, []byte("a")), []byte("b"))},
+		{"sequences", nil, message.AppendSequence(message.AppendSequence(nil, message.List{int32(1)}), message.List{})},
 		{
-			"annotations and footer", amqp.AppendDeliveryAnnotations(nil, amqp.Map{{Key: amqp.Symbol("x"), Value: "drop"}}),
-			amqp.AppendFooter(append(amqp.AppendMessageAnnotations(nil, amqp.Map{{Key: amqp.Symbol("x-opt-jms-dest"), Value: int8(0)}}),
-				text("x")...), amqp.Map{{Key: amqp.Symbol("f"), Value: "g"}}),
+			"annotations and footer", message.AppendDeliveryAnnotations(nil,
+				message.Map{{Key: message.Symbol("x"), Value: "drop"}}),
+			message.AppendFooter(append(message.AppendMessageAnnotations(nil,
+				message.Map{{Key: message.Symbol("x-opt-jms-dest"), Value: int8(0)}}),
+				text("x")...), message.Map{{Key: message.Symbol("f"), Value: "g"}}),
 		},
 		{"symbolic header", symbolic, text("x")},
 		{"large", nil, text(strings.Repeat("large ", 200_000))},
@@ -479,13 +484,13 @@ func TestBareMessage(t *testing.T) {
 				if len(g) != 1 {
 					t.Fatal("nothing came")
 				}
-				sec, _ := amqp.ParseSections(g[0].d.Payload, amqp.Limits{})
+				sec, _ := message.ParseSections(g[0].d.Payload, message.Limits{})
 				if !bytes.Equal(sec.Rest, tc.rest) || sec.DeliveryAnnotations != nil {
 					t.Fatalf("came back as % x", g[0].d.Payload)
 				}
-				want := amqp.NewHeader()
-				if stored, err := amqp.ParseSections(append(bytes.Clone(tc.head), tc.rest...), amqp.Limits{}); err == nil {
-					want, _ = amqp.DecodeHeader(stored.Header)
+				want := message.NewHeader()
+				if stored, err := message.ParseSections(append(bytes.Clone(tc.head), tc.rest...), message.Limits{}); err == nil {
+					want, _ = message.DecodeHeader(stored.Header)
 				}
 				want.FirstAcquirer = g[0].head.FirstAcquirer
 				if g[0].head != want {

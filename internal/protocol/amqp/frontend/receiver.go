@@ -3,6 +3,7 @@ package frontend
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -11,7 +12,7 @@ import (
 const propTxnID = "txn-id"
 
 // outcomes are those that every source of the broker knows.
-var outcomes = []amqp.Symbol{amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified}
+var outcomes = []message.Symbol{amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified}
 
 // receiver is a client's receiving link. It implements gateway.ConsumerPort.
 type receiver struct {
@@ -123,7 +124,7 @@ func (k *receiver) Opened(detail *command.LinkOpened) {
 		source = k.grantedSource(detail.Routing, detail.Subscription)
 	}
 	if k.temporary.Kind != command.DynamicNone {
-		source.Address, source.DynamicNodeProperties = amqp.Some(detail.Address), nodeProperties(k.temporary)
+		source.Address, source.DynamicNodeProperties = message.Some(detail.Address), nodeProperties(k.temporary)
 	}
 	source.DefaultOutcome = k.byDefault
 	if len(source.Outcomes) == 0 {
@@ -137,7 +138,7 @@ func (k *receiver) Opened(detail *command.LinkOpened) {
 		reply.Unsettled = resumedStates(detail)
 	}
 	if k.c.ours {
-		reply.Properties = amqp.Map{{Key: amqp.PropSettleTimeout, Value: detail.SettleTimeout}}
+		reply.Properties = message.Map{{Key: amqp.PropSettleTimeout, Value: detail.SettleTimeout}}
 	}
 	if reply.Target == nil {
 		reply.Target = &amqp.Target{}

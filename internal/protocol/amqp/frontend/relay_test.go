@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -17,9 +18,9 @@ func (p *pair) relayIn(id []byte, l *engine.Link, to string) *engine.Delivery {
 }
 
 // wantInTx checks the answer to a transacted send; an empty condition stands for accepted.
-func wantInTx(t *testing.T, d *engine.Delivery, want amqp.Symbol) {
+func wantInTx(t *testing.T, d *engine.Delivery, want msgcodec.Symbol) {
 	t.Helper()
-	var got amqp.Symbol
+	var got msgcodec.Symbol
 	if no, ok := wantState[*amqp.TransactionalState](t, d, true).Outcome.(*amqp.Rejected); ok {
 		got = no.Error.Condition
 	}
@@ -28,7 +29,7 @@ func wantInTx(t *testing.T, d *engine.Delivery, want amqp.Symbol) {
 	}
 }
 
-func wantCause(t *testing.T, discharge *engine.Delivery, condition amqp.Symbol, address string) {
+func wantCause(t *testing.T, discharge *engine.Delivery, condition msgcodec.Symbol, address string) {
 	t.Helper()
 	err := wantRejected(t, discharge, amqp.ErrCondTransactionRollback)
 	if cause, _ := err.Info.Lookup("cause"); cause != condition || !strings.Contains(err.Description, `"`+address+`"`) {
@@ -48,7 +49,7 @@ func TestRelayedSendInATransactionIsCheckedAtOnce(t *testing.T) {
 	p := r.open("p")
 	s := p.begin()
 	k, l := p.coordinator(s), p.sender(s, "")
-	for to, want := range map[string]amqp.Symbol{
+	for to, want := range map[string]msgcodec.Symbol{
 		"fixed.typo": amqp.ErrCondNotFound, "temp-queue:gone": amqp.ErrCondNotFound,
 		"topic://fixed.q": amqp.ErrCondNotAllowed,
 	} {
@@ -102,8 +103,8 @@ func TestRefusedCommitNamesAddressAndCause(t *testing.T) {
 		return &command.PolicyPut{Request: 1, Pattern: "q", Values: []command.PolicyValue{v}}
 	}
 	reject := command.PolicyValue{Setting: command.OnDuplicate, Number: command.DuplicateReject}
-	message := amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "_AMQ_DUPL_ID", Value: "same"}})
-	for cause, before := range map[amqp.Symbol]command.Command{
+	message := msgcodec.AppendApplicationProperties(nil, msgcodec.Map{{Key: "_AMQ_DUPL_ID", Value: "same"}})
+	for cause, before := range map[msgcodec.Symbol]command.Command{
 		amqp.ErrCondResourceDeleted:     &command.QueueDelete{Request: 1, Name: "q"},
 		amqp.ErrCondMessageSizeExceeded: policy(command.PolicyValue{Setting: command.MaxBytes, Number: 1}),
 		amqp.ErrCondPreconditionFailed:  policy(reject),
@@ -128,9 +129,9 @@ func TestDeliveryCarriesTheRemainingTTL(t *testing.T) {
 	r := newRig(t)
 	p := r.open("p")
 	s := p.begin()
-	header := amqp.NewHeader()
-	header.TTL = amqp.Some(uint32(10_000))
-	p.send(p.sender(s, "q"), engine.Transfer{Payload: [][]byte{amqp.AppendHeader(nil, &header), text("1")}})
+	header := msgcodec.NewHeader()
+	header.TTL = msgcodec.Some(uint32(10_000))
+	p.send(p.sender(s, "q"), engine.Transfer{Payload: [][]byte{msgcodec.AppendHeader(nil, &header), text("1")}})
 	r.pump()
 	r.wait(3 * time.Second)
 	p.receiver(s, "q", 1, func(a *amqp.Attach) { a.Source.DistributionMode = amqp.DistributionCopy })

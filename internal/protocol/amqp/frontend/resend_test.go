@@ -4,13 +4,14 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // qpidJMS is the Open of Qpid JMS.
 func qpidJMS(o *amqp.Open) {
-	o.Properties = amqp.Map{{Key: amqp.PropProduct, Value: "QpidJMS"}}
+	o.Properties = message.Map{{Key: amqp.PropProduct, Value: "QpidJMS"}}
 }
 
 // named gives a link a name.
@@ -18,7 +19,9 @@ func named(name string) func(*amqp.Attach) { return func(a *amqp.Attach) { a.Nam
 
 // identified is a message with an id.
 func identified(id string) engine.Transfer {
-	return engine.Transfer{Payload: [][]byte{append(amqp.AppendProperties(nil, &amqp.Properties{MessageID: id}), text(id)...)}}
+	return engine.Transfer{Payload: [][]byte{
+		append(message.AppendProperties(nil, &message.Properties{MessageID: id}), text(id)...),
+	}}
 }
 
 // C9: what Qpid JMS says again over a sender link that it attaches anew is accepted and stored once; other clients mean what they send.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -132,10 +133,10 @@ func (g got) d2ref(t *testing.T) command.DeliveryRef {
 // annotated declares number n, knowing k.
 func (k *control) number(n, known uint64) *engine.Delivery {
 	k.p.r.t.Helper()
-	d := k.say(notes(amqp.Map{
+	d := k.say(notes(message.Map{
 		{Key: amqp.AnnotationNumber, Value: n},
 		{Key: amqp.AnnotationKnown, Value: known},
-		{Key: amqp.AnnotationUnknown, Value: amqp.Array{Type: amqp.TypeUlong}},
+		{Key: amqp.AnnotationUnknown, Value: message.Array{Type: message.TypeUlong}},
 	}, &amqp.Declare{}))
 	k.p.r.pump()
 	return d
@@ -143,7 +144,8 @@ func (k *control) number(n, known uint64) *engine.Delivery {
 
 func (k *control) dischargeWith(id []byte, fail bool, operations uint32) *engine.Delivery {
 	k.p.r.t.Helper()
-	d := k.say(notes(amqp.Map{{Key: amqp.AnnotationOperations, Value: operations}}, &amqp.Discharge{TxnID: id, Fail: fail}))
+	d := k.say(notes(message.Map{{Key: amqp.AnnotationOperations, Value: operations}},
+		&amqp.Discharge{TxnID: id, Fail: fail}))
 	k.p.r.pump()
 	return d
 }
@@ -180,7 +182,7 @@ func TestTaggedTransactions(t *testing.T) {
 	wantState[*amqp.Accepted](t, k.dischargeWith(id, false, 1), true)
 	r.wantDepth("q", "1/0")
 	err := wantRejected(t, k.number(1, 0), amqp.ErrCondTransactionDecided)
-	if o, _ := err.Info.Lookup("outcome"); o != amqp.Symbol("committed") {
+	if o, _ := err.Info.Lookup("outcome"); o != message.Symbol("committed") {
 		t.Fatalf("%v", err.Info)
 	}
 	// A rollback of what is committed says so (C10).
@@ -208,9 +210,9 @@ func TestPipelinedTransaction(t *testing.T) {
 	k := c.p.coordinator(c.s, tagged)
 	l := c.p.sender(c.s, "q")
 	id := txID(t, c.id, 1)
-	d := k.say(notes(amqp.Map{{Key: amqp.AnnotationNumber, Value: uint64(1)}}, &amqp.Declare{}))
+	d := k.say(notes(message.Map{{Key: amqp.AnnotationNumber, Value: uint64(1)}}, &amqp.Declare{}))
 	c.p.send(l, engine.Transfer{Payload: [][]byte{text("1")}, State: inTx(id, nil)})
-	e := k.say(notes(amqp.Map{{Key: amqp.AnnotationOperations, Value: uint32(1)}}, &amqp.Discharge{TxnID: id}))
+	e := k.say(notes(message.Map{{Key: amqp.AnnotationOperations, Value: uint32(1)}}, &amqp.Discharge{TxnID: id}))
 	r.pump()
 	wantState[*amqp.Declared](t, d, true)
 	wantState[*amqp.Accepted](t, e, true)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -227,11 +228,13 @@ func TestDetachedSenderIsForgotten(t *testing.T) {
 
 // C2: outcomes that a client doesn't know stay, in whatever order it names them, and also those for which there is no room.
 func TestKnownNeverTakesTooMuch(t *testing.T) {
-	var many amqp.Array
+	var many message.Array
 	for n := command.MaxUnknown + 5; n > 0; n-- {
 		many.Items = append(many.Items, uint64(2*n))
 	}
-	known, ok := knownOf(amqp.Map{{Key: amqp.AnnotationKnown, Value: uint64(1 << 40)}, {Key: amqp.AnnotationUnknown, Value: many}})
+	known, ok := knownOf(message.Map{{Key: amqp.AnnotationKnown, Value: uint64(1 << 40)}, {
+		Key: amqp.AnnotationUnknown, Value: many,
+	}})
 	if !ok || len(known.Unknown) != command.MaxUnknown || known.Through != 2*(command.MaxUnknown+1)-1 || known.Unknown[0] != 2 {
 		t.Fatalf("through %d, %d unknown", known.Through, len(known.Unknown))
 	}

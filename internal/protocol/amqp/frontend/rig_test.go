@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -428,10 +429,10 @@ func (r *rig) open(container string, change ...func(*amqp.Open)) *pair {
 // ours makes an Open that of our client.
 func ours(nonce byte, attempt uint32) func(*amqp.Open) {
 	return func(o *amqp.Open) {
-		o.DesiredCapabilities = []amqp.Symbol{amqp.CapOncemqClient}
-		o.Properties = amqp.Map{
+		o.DesiredCapabilities = []message.Symbol{amqp.CapOncemqClient}
+		o.Properties = message.Map{
 			{Key: amqp.PropProduct, Value: "oncemq"},
-			{Key: amqp.PropNonce, Value: amqp.UUID{nonce}},
+			{Key: amqp.PropNonce, Value: message.UUID{nonce}},
 			{Key: amqp.PropAttempt, Value: attempt},
 		}
 	}
@@ -454,8 +455,8 @@ func (p *pair) begin(change ...func(*amqp.Begin)) *engine.Session {
 // resumable makes a Begin that of a session with an identity; nil begins a new one.
 func resumable(nonce byte, id []byte) func(*amqp.Begin) {
 	return func(b *amqp.Begin) {
-		b.DesiredCapabilities = []amqp.Symbol{amqp.CapOncemqSession}
-		b.Properties = amqp.Map{{Key: amqp.PropSession, Value: nil}, {Key: amqp.PropNonce, Value: amqp.UUID{nonce}}}
+		b.DesiredCapabilities = []message.Symbol{amqp.CapOncemqSession}
+		b.Properties = message.Map{{Key: amqp.PropSession, Value: nil}, {Key: amqp.PropNonce, Value: message.UUID{nonce}}}
 		if id != nil {
 			b.Properties[0].Value = id
 		}
@@ -468,7 +469,9 @@ func sessionID(s *engine.Session) []byte {
 	return id
 }
 
-var allOutcomes = []amqp.Symbol{amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified}
+var allOutcomes = []message.Symbol{
+	amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified,
+}
 
 // attach attaches and gives the event of the answer.
 func (p *pair) attach(s *engine.Session, a *amqp.Attach) (*engine.Link, engine.Event) {
@@ -485,7 +488,7 @@ func senderAttach(name, address string) *amqp.Attach {
 	a.Source = &amqp.Source{Outcomes: allOutcomes}
 	a.Target = &amqp.Target{}
 	if address != "" {
-		a.Target.Address = amqp.Some(address)
+		a.Target.Address = message.Some(address)
 	}
 	return a
 }
@@ -507,7 +510,7 @@ func (p *pair) sender(s *engine.Session, address string, change ...func(*amqp.At
 func receiverAttach(name, address string) *amqp.Attach {
 	a := amqp.NewAttach(name, amqp.RoleReceiver)
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
-	a.Source = &amqp.Source{Address: amqp.Some(address), Outcomes: allOutcomes}
+	a.Source = &amqp.Source{Address: message.Some(address), Outcomes: allOutcomes}
 	a.Target = &amqp.Target{}
 	return a
 }
@@ -531,7 +534,7 @@ func (p *pair) receiver(s *engine.Session, address string, credit uint32, change
 }
 
 // text is a message with a text body.
-func text(s string) []byte { return amqp.AppendAMQPValue(nil, s) }
+func text(s string) []byte { return message.AppendAMQPValue(nil, s) }
 
 var tags uint64
 
@@ -564,7 +567,7 @@ func (p *pair) sendText(l *engine.Link, texts ...string) (ds []*engine.Delivery)
 type got struct {
 	d    *engine.Delivery
 	text string
-	head amqp.Header
+	head message.Header
 }
 
 // received gives the messages that came since the last take of events.
@@ -578,12 +581,12 @@ func (p *pair) received() (all []got) {
 			continue
 		}
 		g := got{d: ev.Delivery}
-		s, err := amqp.ParseSections(ev.Delivery.Payload, amqp.Limits{})
+		s, err := message.ParseSections(ev.Delivery.Payload, message.Limits{})
 		if err != nil {
 			p.r.t.Fatalf("a bad message came: %v", err)
 		}
-		g.head, _ = amqp.DecodeHeader(s.Header)
-		if v, err := s.Value(amqp.Limits{}); err == nil {
+		g.head, _ = message.DecodeHeader(s.Header)
+		if v, err := s.Value(message.Limits{}); err == nil {
 			g.text, _ = v.(string)
 		}
 		all = append(all, g)
@@ -622,7 +625,7 @@ func wantState[S amqp.DeliveryState](t testing.TB, d *engine.Delivery, settled b
 	return s
 }
 
-func wantRejected(t testing.TB, d *engine.Delivery, condition amqp.Symbol) *amqp.Error {
+func wantRejected(t testing.TB, d *engine.Delivery, condition message.Symbol) *amqp.Error {
 	t.Helper()
 	s, ok := d.State.(*amqp.Rejected)
 	if !ok || s.Error == nil || s.Error.Condition != condition {
@@ -632,7 +635,7 @@ func wantRejected(t testing.TB, d *engine.Delivery, condition amqp.Symbol) *amqp
 }
 
 // wantDetached waits for the link's end with an error.
-func (p *pair) wantDetached(l *engine.Link, condition amqp.Symbol) {
+func (p *pair) wantDetached(l *engine.Link, condition message.Symbol) {
 	p.r.t.Helper()
 	ev := p.find(engine.LinkDetached)
 	if ev.Link != l || ev.Err == nil || ev.Err.AMQP.Condition != condition {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
@@ -21,7 +22,7 @@ type handshake struct {
 	*Protocol
 	login     protocol.Login
 	layer     *engine.SASLServer
-	mechanism amqp.Symbol
+	mechanism message.Symbol
 	asked     bool // for an initial response that did not come
 	err       error
 }
@@ -35,7 +36,7 @@ func (p *Protocol) Handshake(_ context.Context, login protocol.Login) protocol.H
 }
 
 // mechanisms lists the SASL mechanisms to offer, strongest first.
-func mechanisms(m protocol.Methods) (list []amqp.Symbol) {
+func mechanisms(m protocol.Methods) (list []message.Symbol) {
 	if m.ScramPlus {
 		list = append(list, auth.ScramSHA512Plus, auth.ScramSHA256Plus)
 	}

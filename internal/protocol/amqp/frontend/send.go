@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -42,8 +43,8 @@ func (p *sender) onTransfer(d *engine.Delivery) {
 }
 
 // send handles a message outside a transaction. err is what was already found wrong with it.
-func (p *sender) send(d *engine.Delivery, m gateway.Message, s *amqp.Sections, err *amqp.Error) {
-	to, props := p.gw.Address(), amqp.Properties{}
+func (p *sender) send(d *engine.Delivery, m gateway.Message, s *message.Sections, err *amqp.Error) {
+	to, props := p.gw.Address(), message.Properties{}
 	if err == nil && (to == "" || gateway.TakesQuestions(to)) {
 		if props, err = properties(s); err == nil && to == "" {
 			m.To, err = p.c.relay(props.To, s)
@@ -77,7 +78,7 @@ func (p *sender) send(d *engine.Delivery, m gateway.Message, s *amqp.Sections, e
 }
 
 // sendInTx handles a message in the transaction t, which is nil if its txn-id is unknown.
-func (p *sender) sendInTx(t *gateway.Tx, m gateway.Message, s *amqp.Sections, err *amqp.Error) {
+func (p *sender) sendInTx(t *gateway.Tx, m gateway.Message, s *message.Sections, err *amqp.Error) {
 	if t == nil || t.Deciding() {
 		// The link ends, because the two sides disagree about what is going on. OncemQ's client gets an answer to each
 		// message instead: it may have sent them after a declare that is being refused.
@@ -94,7 +95,7 @@ func (p *sender) sendInTx(t *gateway.Tx, m gateway.Message, s *amqp.Sections, er
 	}
 	to := p.gw.Address()
 	if err == nil && to == "" {
-		var props amqp.Properties
+		var props message.Properties
 		if props, err = properties(s); err == nil {
 			m.To, err = p.c.relay(props.To, s)
 			if to = m.To.Name(); err != nil {
@@ -132,7 +133,7 @@ func (p *sender) Accepted(receipt any, t *gateway.Tx) {
 func (p *sender) Rejected(receipt any, t *gateway.Tx, r *gateway.Refusal) {
 	d, err := receipt.(*engine.Delivery), amqpError(r)
 	if p.gw.Address() == "" { // the anonymous relay's specification wants the delivery named (2.2.2 there)
-		err.Info = amqp.Map{{Key: amqp.InfoDeliveryTag, Value: bytes.Clone(d.Tag())}}
+		err.Info = message.Map{{Key: amqp.InfoDeliveryTag, Value: bytes.Clone(d.Tag())}}
 	}
 	switch {
 	case t != nil && d.Settled: // the discharge reports it (T11)
@@ -147,22 +148,22 @@ func (p *sender) Rejected(receipt any, t *gateway.Tx, r *gateway.Refusal) {
 }
 
 // parse checks the structure of a message, so that no poison reaches a consumer.
-func parse(d *engine.Delivery) (amqp.Sections, *amqp.Error) {
+func parse(d *engine.Delivery) (message.Sections, *amqp.Error) {
 	if d.Format != 0 {
-		return amqp.Sections{}, notImplemented("a message-format other than 0")
+		return message.Sections{}, notImplemented("a message-format other than 0")
 	}
 	if len(d.Payload) == 0 {
-		return amqp.Sections{}, refuse(amqp.ErrCondDecodeError, "a message without any section")
+		return message.Sections{}, refuse(amqp.ErrCondDecodeError, "a message without any section")
 	}
-	sections, err := amqp.ParseSections(d.Payload, amqp.Limits{})
+	sections, err := message.ParseSections(d.Payload, message.Limits{})
 	if err != nil {
 		return sections, refuse(amqp.ErrCondDecodeError, err.Error())
 	}
 	return sections, nil
 }
 
-func properties(s *amqp.Sections) (amqp.Properties, *amqp.Error) {
-	props, err := amqp.DecodeProperties(s.Properties, amqp.Limits{})
+func properties(s *message.Sections) (message.Properties, *amqp.Error) {
+	props, err := message.DecodeProperties(s.Properties, message.Limits{})
 	if err != nil {
 		return props, refuse(amqp.ErrCondDecodeError, err.Error())
 	}
@@ -171,7 +172,7 @@ func properties(s *amqp.Sections) (amqp.Properties, *amqp.Error) {
 
 // relay returns the destination of a message on the anonymous relay. A prefix of the address, or a JMS annotation, says
 // whether it is a queue or a topic.
-func (c *conn) relay(address string, s *amqp.Sections) (to gateway.Destination, err *amqp.Error) {
+func (c *conn) relay(address string, s *message.Sections) (to gateway.Destination, err *amqp.Error) {
 	name, routing := command.CutPrefix(address)
 	if name == "" {
 		return to, refuse(amqp.ErrCondInvalidField,
@@ -190,8 +191,8 @@ func (c *conn) relay(address string, s *amqp.Sections) (to gateway.Destination, 
 
 // jmsRouting is what JMS says of a message's destination (conformance.md row 55): a queue, a topic, or one of those
 // that are temporary.
-func jmsRouting(s *amqp.Sections) (command.Routing, *amqp.Error) {
-	annotations, err := amqp.DecodeMessageAnnotations(s.MessageAnnotations, amqp.Limits{})
+func jmsRouting(s *message.Sections) (command.Routing, *amqp.Error) {
+	annotations, err := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
 	if err != nil {
 		return command.AnyRouting, refuse(amqp.ErrCondDecodeError, err.Error())
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -61,7 +62,7 @@ func TestOneReadOneRecord(t *testing.T) {
 	}
 	big := bytes.Repeat([]byte("x"), 100<<10)
 	for range 5 {
-		p.send(s, engine.Transfer{Payload: [][]byte{amqp.AppendData(nil, big)}})
+		p.send(s, engine.Transfer{Payload: [][]byte{message.AppendData(nil, big)}})
 	}
 	r.pump()
 	for _, b := range r.log.queue {
@@ -76,12 +77,12 @@ func TestOneReadOneRecord(t *testing.T) {
 // Checklist 58, anonterm: the anonymous relay.
 func TestAnonymousRelay(t *testing.T) {
 	to := func(s string) []byte {
-		return append(amqp.AppendProperties(nil, &amqp.Properties{To: s}), text("x")...)
+		return append(message.AppendProperties(nil, &message.Properties{To: s}), text("x")...)
 	}
 	for _, tc := range []struct {
 		name    string
 		message []byte
-		want    amqp.Symbol
+		want    message.Symbol
 	}{
 		{"known", to("q"), ""},
 		{"missing", text("x"), amqp.ErrCondInvalidField},
@@ -108,7 +109,7 @@ func TestAnonymousRelay(t *testing.T) {
 				}
 				return
 			}
-			poor := p.sender(s, "", func(a *amqp.Attach) { a.Source.Outcomes = []amqp.Symbol{amqp.OutcomeAccepted} })
+			poor := p.sender(s, "", func(a *amqp.Attach) { a.Source.Outcomes = []message.Symbol{amqp.OutcomeAccepted} })
 			p.send(poor, engine.Transfer{Payload: [][]byte{tc.message}})
 			p.wantDetached(poor, tc.want)
 			pre := p.sender(s, "")
@@ -141,7 +142,7 @@ func TestBadMessages(t *testing.T) {
 		{0},
 		[]byte("hello"), append(text("x"), text("y")...),
 		{0x00, 0x53, 0x77},
-		append(text("x"), amqp.AppendHeader(nil, &amqp.Header{Priority: 1})...),
+		append(text("x"), message.AppendHeader(nil, &message.Header{Priority: 1})...),
 	} {
 		d := p.send(l, engine.Transfer{Payload: [][]byte{m}})
 		r.pump()
@@ -217,7 +218,7 @@ func TestFloodWaitsAtItsSource(t *testing.T) {
 // numbered makes an attach that of a numbered link.
 func numbered(a *amqp.Attach) {
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
-	a.DesiredCapabilities = []amqp.Symbol{amqp.CapOncemqNumbered}
+	a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqNumbered}
 }
 
 func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
@@ -288,7 +289,7 @@ func TestTagsAndAborts(t *testing.T) {
 	}
 	r.wantDepth("q", "3/0")
 	p.cut = true
-	d := p.send(l, engine.Transfer{Payload: [][]byte{amqp.AppendData(nil, make([]byte, 3<<20))}})
+	d := p.send(l, engine.Transfer{Payload: [][]byte{message.AppendData(nil, make([]byte, 3<<20))}})
 	p.up = append(p.up, p.cl.TakeOutput(nil, r.now)...)
 	d.Abort()
 	p.cut = false

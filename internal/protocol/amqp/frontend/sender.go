@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -75,10 +76,10 @@ func (p *sender) Opened(detail *command.SenderOpened) {
 		Source: in.Source, Target: grantedTarget(in.Target), MaxMessageSize: gateway.MaxMessageSize,
 	}
 	if t := reply.Target; in.Target.Dynamic {
-		t.Address, t.Dynamic, t.DynamicNodeProperties = amqp.Some(detail.Address), true, nodeProperties(p.temporary)
+		t.Address, t.Dynamic, t.DynamicNodeProperties = message.Some(detail.Address), true, nodeProperties(p.temporary)
 	}
 	if p.numbered {
-		reply.OfferedCapabilities = []amqp.Symbol{amqp.CapOncemqNumbered}
+		reply.OfferedCapabilities = []message.Symbol{amqp.CapOncemqNumbered}
 		if in.Unsettled != nil {
 			reply.Unsettled = sendOutcomes(detail.Held)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -27,7 +28,7 @@ func (c *conn) onBegin(eng *engine.Session, b *amqp.Begin) {
 	s := &session{c: c, eng: eng}
 	s.gw, eng.Data = c.gw.NewSession(s), s
 	nonce, _ := b.Properties.Lookup(string(amqp.PropNonce))
-	id, ok := nonce.(amqp.UUID)
+	id, ok := nonce.(message.UUID)
 	if !c.ours || !ok || !symbolIn(b.DesiredCapabilities, amqp.CapOncemqSession) {
 		_ = eng.Begin(amqp.Begin{})
 		return
@@ -42,7 +43,7 @@ func (c *conn) onBegin(eng *engine.Session, b *amqp.Begin) {
 	s.gw.Open(options)
 }
 
-func sessionOptions(nonce amqp.UUID, properties amqp.Map) (o gateway.SessionOptions, err *amqp.Error) {
+func sessionOptions(nonce message.UUID, properties message.Map) (o gateway.SessionOptions, err *amqp.Error) {
 	o.Nonce = nonce
 	if v, _ := properties.Lookup(string(amqp.PropSession)); v != nil {
 		old, ok := v.([]byte)
@@ -59,8 +60,8 @@ func sessionOptions(nonce amqp.UUID, properties amqp.Map) (o gateway.SessionOpti
 func (s *session) Opened(detail *command.SessionOpened) {
 	s.opening = false
 	_ = s.eng.Begin(amqp.Begin{
-		OfferedCapabilities: []amqp.Symbol{amqp.CapOncemqSession},
-		Properties: amqp.Map{
+		OfferedCapabilities: []message.Symbol{amqp.CapOncemqSession},
+		Properties: message.Map{
 			{Key: amqp.PropSession, Value: append([]byte(nil), detail.Session[:]...)},
 			{Key: amqp.PropResumed, Value: detail.Resumed},
 			{Key: amqp.PropLastNumber, Value: detail.LastNumber},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -162,11 +163,11 @@ func dispositionOf(state amqp.DeliveryState) (d command.Disposition, err *amqp.E
 		d = command.Disposition{Outcome: command.Modified, Failed: x.DeliveryFailed, UndeliverableHere: x.UndeliverableHere}
 		// Only the broker sets the death annotation: "oncemq dlq retry" sends a message where it says, with an
 		// operator's permissions.
-		isDeath := func(p amqp.Pair) bool {
-			return p.Key == amqp.Symbol(command.DeathAnnotation) || p.Key == command.DeathAnnotation
+		isDeath := func(p message.Pair) bool {
+			return p.Key == message.Symbol(command.DeathAnnotation) || p.Key == command.DeathAnnotation
 		}
 		if own := slices.DeleteFunc(slices.Clone(x.MessageAnnotations), isDeath); len(own) > 0 {
-			d.Annotations = amqp.AppendValue(nil, own)
+			d.Annotations = message.AppendValue(nil, own)
 		}
 	default:
 		return d, refuse(amqp.ErrCondNotAllowed, "this delivery state is not a valid outcome for a received message")

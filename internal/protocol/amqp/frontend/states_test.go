@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -50,20 +51,22 @@ func TestExpiredMessageIsDeliveredWithoutItsOldExpiry(t *testing.T) {
 	})
 	p := r.open("p")
 	s := p.begin()
-	sent := amqp.Properties{Subject: "kept", AbsoluteExpiryTime: amqp.Some(amqp.Timestamp(r.log.now().UnixMilli() + 5))}
-	header := amqp.AppendHeader(nil, &amqp.Header{TTL: amqp.Some[uint32](5)})
-	message := slices.Concat(header, amqp.AppendProperties(nil, &sent), text("offer"))
+	sent := msgcodec.Properties{
+		Subject: "kept", AbsoluteExpiryTime: msgcodec.Some(msgcodec.Timestamp(r.log.now().UnixMilli() + 5)),
+	}
+	header := msgcodec.AppendHeader(nil, &msgcodec.Header{TTL: msgcodec.Some[uint32](5)})
+	message := slices.Concat(header, msgcodec.AppendProperties(nil, &sent), text("offer"))
 	p.send(p.sender(s, "q"), engine.Transfer{Payload: [][]byte{message}})
 	r.pump()
 	r.wait(time.Second)
 	p.receiver(s, "expired", 1)
 	x := p.want("offer")[0]
-	sections, err := amqp.ParseSections(x.d.Payload, amqp.Limits{})
+	sections, err := msgcodec.ParseSections(x.d.Payload, msgcodec.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	props, err := amqp.DecodeProperties(sections.Properties, amqp.Limits{})
-	none := props.AbsoluteExpiryTime == amqp.Opt[amqp.Timestamp]{} && x.head.TTL == amqp.Opt[uint32]{}
+	props, err := msgcodec.DecodeProperties(sections.Properties, msgcodec.Limits{})
+	none := props.AbsoluteExpiryTime == msgcodec.Opt[msgcodec.Timestamp]{} && x.head.TTL == msgcodec.Opt[uint32]{}
 	if err != nil || !none || props.Subject != "kept" {
 		t.Errorf("header %+v, properties %+v, %v", x.head, props, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -14,7 +15,7 @@ import (
 func (k *receiver) grantedSource(is command.Routing, sub command.Subscription) amqp.Source {
 	source := *k.eng.Remote().Source
 	source.Filter, source.DynamicNodeProperties, source.Timeout = k.filters.honoured(is), nil, 0
-	source.Capabilities = slices.DeleteFunc(offered(source.Capabilities), func(s amqp.Symbol) bool {
+	source.Capabilities = slices.DeleteFunc(offered(source.Capabilities), func(s message.Symbol) bool {
 		return s == amqp.CapShared && !sub.Shared || s == amqp.CapGlobal && !sub.Global
 	})
 	if sub.Durable {
@@ -29,7 +30,7 @@ func (k *receiver) grantedSource(is command.Routing, sub command.Subscription) a
 	default:
 		source.DistributionMode = amqp.DistributionMove
 	}
-	source.Outcomes = slices.DeleteFunc(slices.Clone(source.Outcomes), func(s amqp.Symbol) bool {
+	source.Outcomes = slices.DeleteFunc(slices.Clone(source.Outcomes), func(s message.Symbol) bool {
 		return !symbolIn(outcomes, s)
 	})
 	return source
@@ -37,14 +38,14 @@ func (k *receiver) grantedSource(is command.Routing, sub command.Subscription) a
 
 // grantedTarget is a sender's target as it exists.
 func grantedTarget(asked *amqp.Target) *amqp.Target {
-	capabilities := slices.DeleteFunc(offered(asked.Capabilities), func(s amqp.Symbol) bool {
+	capabilities := slices.DeleteFunc(offered(asked.Capabilities), func(s message.Symbol) bool {
 		return s == amqp.CapShared || s == amqp.CapGlobal
 	})
 	return &amqp.Target{Address: asked.Address, ExpiryPolicy: amqp.ExpiryLinkDetach, Capabilities: capabilities}
 }
 
 // checkDistribution refuses an unknown distribution-mode: a misspelt "copy" must not consume the queue.
-func checkDistribution(mode amqp.Symbol) *amqp.Error {
+func checkDistribution(mode message.Symbol) *amqp.Error {
 	if mode == "" || mode == amqp.DistributionMove || mode == amqp.DistributionCopy {
 		return nil
 	}

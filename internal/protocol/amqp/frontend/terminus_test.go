@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -14,22 +15,24 @@ func TestAttachGrantsOnlyWhatIsKept(t *testing.T) {
 	const detach, never, kept = amqp.ExpiryLinkDetach, amqp.ExpiryNever, amqp.DurabilityUnsettledState
 	for name, c := range map[string]struct{ asked, want amqp.Source }{
 		"topic with a timeout": {
-			amqp.Source{Address: amqp.Some("topic://t"), Durable: kept, ExpiryPolicy: amqp.ExpiryConnectionClose, Timeout: 300},
+			amqp.Source{
+				Address: message.Some("topic://t"), Durable: kept, ExpiryPolicy: amqp.ExpiryConnectionClose, Timeout: 300,
+			},
 			amqp.Source{ExpiryPolicy: detach},
 		},
 		"durable subscription": {
-			amqp.Source{Address: amqp.Some("topic://t"), Durable: kept, ExpiryPolicy: never, Timeout: 300},
+			amqp.Source{Address: message.Some("topic://t"), Durable: kept, ExpiryPolicy: never, Timeout: 300},
 			amqp.Source{Durable: kept, ExpiryPolicy: never},
 		},
 		"topic that is to move": {
-			amqp.Source{Address: amqp.Some("topic://t"), DistributionMode: amqp.DistributionMove},
+			amqp.Source{Address: message.Some("topic://t"), DistributionMode: amqp.DistributionMove},
 			amqp.Source{ExpiryPolicy: detach, DistributionMode: amqp.DistributionCopy},
 		},
 		"queue": {
 			amqp.Source{
-				Address: amqp.Some("q"), Durable: kept, ExpiryPolicy: never, Timeout: 300,
-				Capabilities: []amqp.Symbol{amqp.CapShared, amqp.CapGlobal}, DefaultOutcome: &amqp.Declared{TxnID: []byte{1}},
-				Outcomes: []amqp.Symbol{"x:unknown"},
+				Address: message.Some("q"), Durable: kept, ExpiryPolicy: never, Timeout: 300,
+				Capabilities: []message.Symbol{amqp.CapShared, amqp.CapGlobal}, DefaultOutcome: &amqp.Declared{TxnID: []byte{1}},
+				Outcomes: []message.Symbol{"x:unknown"},
 			},
 			amqp.Source{ExpiryPolicy: detach},
 		},
@@ -64,8 +67,8 @@ func TestUnknownDistributionModeIsRefused(t *testing.T) {
 // Rows 11.
 func TestSoleConnectionStatesItsPolicies(t *testing.T) {
 	sole := func(o *amqp.Open) {
-		o.DesiredCapabilities = []amqp.Symbol{amqp.CapSoleConnection}
-		o.Properties = amqp.Map{{Key: amqp.PropSoleEnforcement, Value: uint32(1)}}
+		o.DesiredCapabilities = []message.Symbol{amqp.CapSoleConnection}
+		o.Properties = message.Map{{Key: amqp.PropSoleEnforcement, Value: uint32(1)}}
 	}
 	r := newRig(t)
 	told := r.open("c", sole).cl.Remote().Properties

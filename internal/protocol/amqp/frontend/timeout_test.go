@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -69,7 +70,7 @@ func TestClientIsNotIdleWhileTheNodeDoesNotRead(t *testing.T) {
 	p := r.open("c")
 	l := p.sender(p.begin(), "q")
 	r.log.held = true
-	p.send(l, engine.Transfer{Payload: [][]byte{amqp.AppendData(nil, make([]byte, 2*gateway.MaxBacklog))}})
+	p.send(l, engine.Transfer{Payload: [][]byte{message.AppendData(nil, make([]byte, 2*gateway.MaxBacklog))}})
 	r.pump()
 	if r.wait(3 * time.Second); p.fe.Done() {
 		t.Fatal("the connection was closed for a silence that the node caused")

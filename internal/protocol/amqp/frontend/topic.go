@@ -4,11 +4,12 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // place is what a terminus says of where it is: by the prefix of its address, and by a capability, which is how JMS clients say it.
-func place(address string, capabilities []amqp.Symbol) (name string, routing command.Routing, refused *amqp.Error) {
+func place(address string, capabilities []message.Symbol) (name string, routing command.Routing, refused *amqp.Error) {
 	name, routing = command.CutPrefix(address)
 	for _, s := range capabilities {
 		said := command.AnyRouting
@@ -61,8 +62,9 @@ func find(a *amqp.Attach) command.Subscription {
 // found is the source of a subscription that was asked about.
 func found(d *command.LinkOpened) amqp.Source {
 	source := amqp.Source{
-		Address: amqp.Some(d.Address), Durable: amqp.DurabilityUnsettledState, ExpiryPolicy: amqp.ExpiryNever, DistributionMode: amqp.DistributionCopy,
-		Capabilities: []amqp.Symbol{amqp.CapTopic},
+		Address: message.Some(d.Address), Durable: amqp.DurabilityUnsettledState, ExpiryPolicy: amqp.ExpiryNever,
+		DistributionMode: amqp.DistributionCopy,
+		Capabilities:     []message.Symbol{amqp.CapTopic},
 	}
 	if d.Subscription.Shared {
 		source.Capabilities = append(source.Capabilities, amqp.CapShared)

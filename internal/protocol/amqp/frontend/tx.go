@@ -3,6 +3,7 @@ package frontend
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -47,7 +48,7 @@ func (c *conn) onStray(state amqp.DeliveryState) {
 	}
 }
 
-func (k *coordinator) onDeclare(d *engine.Delivery, declare *amqp.Declare, notes amqp.Map) {
+func (k *coordinator) onDeclare(d *engine.Delivery, declare *amqp.Declare, notes message.Map) {
 	if declare.GlobalID != nil {
 		k.reject(d, notImplemented("a global-id"))
 		return
@@ -66,7 +67,7 @@ func (k *coordinator) onDeclare(d *engine.Delivery, declare *amqp.Declare, notes
 }
 
 // declareNumbered handles a declare with x-opt-oncemq-number (amqp-extensions.md).
-func (k *coordinator) declareNumbered(d *engine.Delivery, annotation any, notes amqp.Map) {
+func (k *coordinator) declareNumbered(d *engine.Delivery, annotation any, notes message.Map) {
 	number, ok := unsigned(annotation)
 	if !ok || number == 0 {
 		k.reject(d, refuse(amqp.ErrCondInvalidField, "x-opt-oncemq-number must be a number, 1 or higher"))

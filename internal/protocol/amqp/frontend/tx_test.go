@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -20,7 +21,7 @@ type control struct {
 func coordinatorAttach(name string) *amqp.Attach {
 	a := amqp.NewAttach(name, amqp.RoleSender)
 	a.Source = &amqp.Source{Outcomes: allOutcomes}
-	a.Coordinator = &amqp.Coordinator{Capabilities: []amqp.Symbol{amqp.CapLocalTransactions}}
+	a.Coordinator = &amqp.Coordinator{Capabilities: []message.Symbol{amqp.CapLocalTransactions}}
 	return a
 }
 
@@ -39,15 +40,15 @@ func (p *pair) coordinator(s *engine.Session, change ...func(*amqp.Attach)) *con
 	return &control{p, l}
 }
 
-func tagged(a *amqp.Attach) { a.DesiredCapabilities = []amqp.Symbol{amqp.CapOncemqTx} }
+func tagged(a *amqp.Attach) { a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqTx} }
 
 // notes are the annotations of a message to the coordinator.
-func notes(m amqp.Map, v any) []byte {
+func notes(m message.Map, v any) []byte {
 	var b []byte
 	if m != nil {
-		b = amqp.AppendMessageAnnotations(nil, m)
+		b = message.AppendMessageAnnotations(nil, m)
 	}
-	return amqp.AppendAMQPValue(b, v)
+	return message.AppendAMQPValue(b, v)
 }
 
 func (k *control) say(b []byte) *engine.Delivery {
@@ -101,7 +102,7 @@ func TestAnswersRideWithTheDischarge(t *testing.T) {
 	r.pump()
 	whole := func(number uint64) (declared, sent, decided *engine.Delivery) {
 		id := command.NewTxID(command.SessionID(c.id), number)
-		declared = k.say(notes(amqp.Map{{Key: amqp.AnnotationNumber, Value: number}}, &amqp.Declare{}))
+		declared = k.say(notes(message.Map{{Key: amqp.AnnotationNumber, Value: number}}, &amqp.Declare{}))
 		sent = c.p.send(l, engine.Transfer{Payload: [][]byte{text("x")}, State: inTx(id[:], nil)})
 		return declared, sent, k.say(notes(nil, &amqp.Discharge{TxnID: id[:]}))
 	}
@@ -118,7 +119,7 @@ func TestAnswersRideWithTheDischarge(t *testing.T) {
 	wantState[*amqp.TransactionalState](t, sent, true)
 	wantState[*amqp.Accepted](t, decided, true)
 
-	k.say(notes(amqp.Map{{Key: amqp.AnnotationNumber, Value: uint64(2)}}, &amqp.Declare{}))
+	k.say(notes(message.Map{{Key: amqp.AnnotationNumber, Value: uint64(2)}}, &amqp.Declare{}))
 	r.log.held = true
 	declared, _, _ = whole(3)
 	r.pump()
@@ -157,7 +158,8 @@ func TestDeclare(t *testing.T) {
 	}{
 		{"numeric", []byte{0x00, 0x53, 0x77, 0x00, 0x53, 0x31, 0x45}},
 		{"symbolic with null", symbolic},
-		{"header and properties", append(amqp.AppendProperties(amqp.AppendHeader(nil, &amqp.Header{Durable: true}), &amqp.Properties{To: "x"}),
+		{"header and properties", append(message.AppendProperties(message.AppendHeader(nil, &message.Header{Durable: true}),
+			&message.Properties{To: "x"}),
 			notes(nil, &amqp.Declare{})...)},
 	} {
 		r := newRig(t)
@@ -175,11 +177,11 @@ func TestDeclare(t *testing.T) {
 	k := p.coordinator(s)
 	for _, tc := range []struct {
 		body      []byte
-		condition amqp.Symbol
+		condition message.Symbol
 	}{
 		{notes(nil, &amqp.Declare{GlobalID: []byte("x")}), amqp.ErrCondNotImplemented},
 		{notes(nil, "hello"), amqp.ErrCondInvalidField},
-		{amqp.AppendData(nil, []byte("x")), amqp.ErrCondDecodeError},
+		{message.AppendData(nil, []byte("x")), amqp.ErrCondDecodeError},
 		{[]byte{1, 2, 3}, amqp.ErrCondDecodeError},
 		{notes(nil, &amqp.Prepare{TxnID: []byte("a"), XID: []byte("b")}), amqp.ErrCondTransactionUnknownID},
 	} {
@@ -191,7 +193,7 @@ func TestDeclare(t *testing.T) {
 	r.pump()
 	wantRejected(t, d, amqp.ErrCondNotAllowed) // T8
 	// T4: where the source doesn't know rejected, the link goes with the error.
-	poor := p.coordinator(s, func(a *amqp.Attach) { a.Source.Outcomes = []amqp.Symbol{amqp.OutcomeAccepted} })
+	poor := p.coordinator(s, func(a *amqp.Attach) { a.Source.Outcomes = []message.Symbol{amqp.OutcomeAccepted} })
 	poor.say(notes(nil, &amqp.Declare{GlobalID: "x"}))
 	p.wantDetached(poor.l, amqp.ErrCondNotImplemented)
 	// T2: a pre-settled declare.
@@ -380,7 +382,7 @@ func TestPartialAtDischarge(t *testing.T) {
 	p.sendIn(id, l, "whole")
 	// The first frame of two, by hand, behind the engine's back.
 	first := amqp.AppendTransfer(nil, s.Channel(), &amqp.Transfer{
-		Handle: 0, DeliveryID: amqp.Some(uint32(1)), DeliveryTag: []byte("p"), More: true, State: inTx(id, nil),
+		Handle: 0, DeliveryID: message.Some(uint32(1)), DeliveryTag: []byte("p"), More: true, State: inTx(id, nil),
 	}, text("part"))
 	p.r.pump()
 	p.fe.Input(first, r.now)
@@ -407,7 +409,7 @@ func TestRefusedOperation(t *testing.T) {
 			p.send(p.sender(s, "q"), engine.Transfer{Payload: [][]byte{{1, 2}}, State: inTx(id, nil), Settled: true})
 		}},
 		{"relay to nowhere", func(p *pair, s *engine.Session, id []byte) {
-			m := append(amqp.AppendProperties(nil, &amqp.Properties{To: "fixed"}), text("x")...)
+			m := append(message.AppendProperties(nil, &message.Properties{To: "fixed"}), text("x")...)
 			p.send(p.sender(s, ""), engine.Transfer{Payload: [][]byte{m}, State: inTx(id, nil)})
 		}},
 		{"relay without to", func(p *pair, s *engine.Session, id []byte) {
@@ -463,8 +465,9 @@ func (p *pair) acquire(l *engine.Link, credit uint32, id any) {
 	p.r.t.Helper()
 	handle := p.amqp.names[linkKey{l.Name(), amqp.RoleSender}].Remote().Handle
 	f := &amqp.Flow{
-		NextIncomingID: amqp.Some(uint32(0)), IncomingWindow: 1000, OutgoingWindow: 100, Handle: amqp.Some(handle),
-		DeliveryCount: amqp.Some(uint32(0)), LinkCredit: amqp.Some(credit), Properties: amqp.Map{{Key: amqp.Symbol("txn-id"), Value: id}},
+		NextIncomingID: message.Some(uint32(0)), IncomingWindow: 1000, OutgoingWindow: 100, Handle: message.Some(handle),
+		DeliveryCount: message.Some(uint32(0)), LinkCredit: message.Some(credit),
+		Properties: message.Map{{Key: message.Symbol("txn-id"), Value: id}},
 	}
 	p.r.pump()
 	if err := l.SetCredit(credit, false); err != nil {
@@ -580,7 +583,7 @@ func TestTransactionSize(t *testing.T) {
 	m.d.Dispose(inTx(id, &amqp.Accepted{}), true)
 	big := bytes.Repeat([]byte("x"), 1<<20)
 	for range command.MaxTxBytes>>20 + 1 {
-		p.send(l, engine.Transfer{Payload: [][]byte{amqp.AppendData(nil, big)}, State: inTx(id, nil)})
+		p.send(l, engine.Transfer{Payload: [][]byte{message.AppendData(nil, big)}, State: inTx(id, nil)})
 		r.pump()
 	}
 	r.wantDepth("q", "1/0")
@@ -665,9 +668,11 @@ func TestTransactionalOutcomeAfterDetach(t *testing.T) {
 
 // amqp-extensions.md: Qpid JMS takes amqp:transaction:rollback for "in doubt"; it is told another condition.
 func TestInvertedRollbackQuirk(t *testing.T) {
-	for product, want := range map[string]amqp.Symbol{"QpidJMS": amqp.ErrCondRolledBack, "other": amqp.ErrCondTransactionRollback} {
+	for product, want := range map[string]message.Symbol{
+		"QpidJMS": amqp.ErrCondRolledBack, "other": amqp.ErrCondTransactionRollback,
+	} {
 		r := newRig(t)
-		p := r.open("a", func(o *amqp.Open) { o.Properties = amqp.Map{{Key: amqp.PropProduct, Value: product}} })
+		p := r.open("a", func(o *amqp.Open) { o.Properties = message.Map{{Key: amqp.PropProduct, Value: product}} })
 		s := p.begin()
 		k := p.coordinator(s)
 		id := k.declare()

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -31,7 +32,7 @@ func integerOf(v any) (int64, bool) {
 		return int64(x), true
 	case uint64:
 		return int64(x), x <= math.MaxInt64
-	case amqp.Timestamp:
+	case message.Timestamp:
 		return int64(x), true
 	case float32:
 		return integerOf(float64(x))
@@ -60,7 +61,7 @@ func stringOf(v any) (string, bool) {
 	switch x := v.(type) {
 	case string:
 		return x, true
-	case amqp.Symbol:
+	case message.Symbol:
 		return string(x), true
 	case []byte:
 		return string(x), true
@@ -69,7 +70,7 @@ func stringOf(v any) (string, bool) {
 }
 
 // flagOf reads the key of a map as a boolean, or as the text "true" or "false". An absent key and null give unset.
-func flagOf(m amqp.Map, key string, unset bool) (bool, *amqp.Error) {
+func flagOf(m message.Map, key string, unset bool) (bool, *amqp.Error) {
 	v, _ := m.Lookup(key)
 	switch text, _ := stringOf(v); {
 	case v == nil:

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -18,8 +19,8 @@ func (p *pair) sendRaw(l *engine.Link, sections ...[]byte) *engine.Delivery {
 	return d
 }
 
-func annotated(key amqp.Symbol, v any) []byte {
-	return amqp.AppendMessageAnnotations(nil, amqp.Map{{Key: key, Value: v}})
+func annotated(key message.Symbol, v any) []byte {
+	return message.AppendMessageAnnotations(nil, message.Map{{Key: key, Value: v}})
 }
 
 func (r *rig) wantDelayed(queue string, want uint64) {
@@ -36,19 +37,19 @@ func TestDelayIsReadFromAnyNumberAndRefusedOtherwise(t *testing.T) {
 	l := p.sender(p.begin(), "q")
 	at := r.now.Add(time.Hour).UnixMilli()
 	var delayed uint64
-	for key, values := range map[amqp.Symbol][]any{
+	for key, values := range map[message.Symbol][]any{
 		annotationDeliveryDelay: {
 			int8(100), uint8(200), int16(5000), uint16(5000), int32(5000), uint32(5000), int64(5000), uint64(5000),
 			float32(5000), 5000.5, "5000",
 		},
-		annotationDeliveryTime: {at, uint64(at), amqp.Timestamp(at), float64(at), "9000000000000"},
+		annotationDeliveryTime: {at, uint64(at), message.Timestamp(at), float64(at), "9000000000000"},
 	} {
 		for _, v := range values {
 			wantState[*amqp.Accepted](t, p.sendRaw(l, annotated(key, v), text("x")), true)
 			delayed++
 			r.wantDelayed("q", delayed)
 		}
-		for _, v := range []any{"tomorrow", true, math.NaN(), math.Inf(1), uint64(1 << 63), amqp.List{}, []byte{1}} {
+		for _, v := range []any{"tomorrow", true, math.NaN(), math.Inf(1), uint64(1 << 63), message.List{}, []byte{1}} {
 			err := wantRejected(t, p.sendRaw(l, annotated(key, v), text("x")), amqp.ErrCondInvalidField)
 			if !strings.Contains(err.Description, string(key)) {
 				t.Errorf("%v: the error %q does not name the annotation", v, err.Description)
@@ -60,19 +61,19 @@ func TestDelayIsReadFromAnyNumberAndRefusedOtherwise(t *testing.T) {
 }
 
 func TestSectionsWithSymbolicDescriptorsAreHonoured(t *testing.T) {
-	symbolic := func(name amqp.Symbol, section []byte) []byte {
-		return append(amqp.AppendValue([]byte{0}, name), section[3:]...)
+	symbolic := func(name message.Symbol, section []byte) []byte {
+		return append(message.AppendValue([]byte{0}, name), section[3:]...)
 	}
 	r := newRig(t)
 	p := r.open("p")
 	l := p.sender(p.begin(), "q")
-	header := amqp.NewHeader()
+	header := message.NewHeader()
 	for range 2 {
 		d := p.sendRaw(l,
-			symbolic("amqp:header:list", amqp.AppendHeader(nil, &header)),
+			symbolic("amqp:header:list", message.AppendHeader(nil, &header)),
 			symbolic("amqp:message-annotations:map", annotated(annotationDeliveryDelay, int64(5000))),
 			symbolic("amqp:application-properties:map",
-				amqp.AppendApplicationProperties(nil, amqp.Map{{Key: "_AMQ_DUPL_ID", Value: "same"}})),
+				message.AppendApplicationProperties(nil, message.Map{{Key: "_AMQ_DUPL_ID", Value: "same"}})),
 			text("x"))
 		wantState[*amqp.Accepted](t, d, true)
 		r.wantDelayed("q", 1)
@@ -96,15 +97,17 @@ func TestJMSDestinationIsReadFromAnyInteger(t *testing.T) {
 func TestSelectorIsReadInEveryUsualForm(t *testing.T) {
 	const never = "1 = 2"
 	for name, filter := range map[string]any{
-		"symbol":            &amqp.Described{Descriptor: amqp.FilterSelector, Value: amqp.Symbol(never)},
-		"binary":            &amqp.Described{Descriptor: amqp.FilterSelector, Value: []byte(never)},
-		"string descriptor": &amqp.Described{Descriptor: string(amqp.FilterSelector), Value: never},
-		"long descriptor":   &amqp.Described{Descriptor: int64(amqp.FilterSelectorCode), Value: never},
+		"symbol":            &message.Described{Descriptor: amqp.FilterSelector, Value: message.Symbol(never)},
+		"binary":            &message.Described{Descriptor: amqp.FilterSelector, Value: []byte(never)},
+		"string descriptor": &message.Described{Descriptor: string(amqp.FilterSelector), Value: never},
+		"long descriptor":   &message.Described{Descriptor: int64(amqp.FilterSelectorCode), Value: never},
 		"bare":              never,
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, s := newRig(t).fill("q", "1")
-			p.receiver(s, "q", 1, func(a *amqp.Attach) { a.Source.Filter = amqp.Map{{Key: amqp.FilterKeyJMS, Value: filter}} })
+			p.receiver(s, "q", 1, func(a *amqp.Attach) {
+				a.Source.Filter = message.Map{{Key: amqp.FilterKeyJMS, Value: filter}}
+			})
 			p.want("")
 		})
 	}
@@ -118,11 +121,11 @@ func TestFlagsAreReadOrRefused(t *testing.T) {
 		{nil, true, false},
 		{false, false, false},
 		{"true", true, false},
-		{amqp.Symbol("false"), false, false},
+		{message.Symbol("false"), false, false},
 		{"yes", false, true},
 		{int32(1), false, true},
 	} {
-		got, err := flagOf(amqp.Map{{Key: "decide", Value: c.value}}, "decide", true)
+		got, err := flagOf(message.Map{{Key: "decide", Value: c.value}}, "decide", true)
 		if got != c.want || (err != nil) != c.refused {
 			t.Errorf("%#v: got %v, %v", c.value, got, err)
 		}
@@ -136,7 +139,7 @@ func TestUnreadableOperationCountRefusesTheDischarge(t *testing.T) {
 	k := p.coordinator(s)
 	id := k.declare()
 	p.sendIn(id, p.sender(s, "q"), "x")
-	d := k.say(notes(amqp.Map{{Key: amqp.AnnotationOperations, Value: "two"}}, &amqp.Discharge{TxnID: id}))
+	d := k.say(notes(message.Map{{Key: amqp.AnnotationOperations, Value: "two"}}, &amqp.Discharge{TxnID: id}))
 	r.wantDepth("q", "0/0")
 	_ = wantRejected(t, d, amqp.ErrCondInvalidField)
 }

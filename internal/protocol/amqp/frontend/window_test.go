@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
@@ -13,16 +14,16 @@ import (
 func (p *pair) flow(s *engine.Session, had, window uint32, link func(*amqp.Flow)) {
 	p.r.t.Helper()
 	p.r.pump()
-	f := amqp.Flow{NextIncomingID: amqp.Some(had), IncomingWindow: window, OutgoingWindow: 1000}
+	f := amqp.Flow{NextIncomingID: message.Some(had), IncomingWindow: window, OutgoingWindow: 1000}
 	if link != nil {
-		f.Handle, f.DeliveryCount = amqp.Some(uint32(0)), amqp.Some(uint32(0))
+		f.Handle, f.DeliveryCount = message.Some(uint32(0)), message.Some(uint32(0))
 		link(&f)
 	}
 	p.fe.Input(amqp.AppendFlow(nil, s.Channel(), &f), p.r.now)
 	p.r.pump()
 }
 
-func credit(n uint32) func(*amqp.Flow) { return func(f *amqp.Flow) { f.LinkCredit = amqp.Some(n) } }
+func credit(n uint32) func(*amqp.Flow) { return func(f *amqp.Flow) { f.LinkCredit = message.Some(n) } }
 
 // [3.4]: a link is handed no more than its session's window lets through, and what was handed to it before the window closed
 // goes back after a second; a drain waits for the window. All goes on when it opens.

@@ -3,12 +3,13 @@ package frontend
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
 // failureOf reads from a discharge's annotations what a rollback is to do with the transaction's deliveries.
-func failureOf(notes amqp.Map) amqp.Failure {
+func failureOf(notes message.Map) amqp.Failure {
 	v, _ := notes.Lookup(string(amqp.AnnotationOnRollback))
 	action, _ := stringOf(v)
 	v, _ = notes.Lookup(string(amqp.AnnotationLastError))
@@ -51,7 +52,7 @@ func explain(cause gateway.Cause) string {
 // blameless reports whether a transaction cannot commit for a reason that its messages did not cause.
 func blameless(cause gateway.Cause) bool {
 	if cause.Reason == command.ReasonRefused {
-		return cause.Refusal != nil && amqp.Environmental(amqp.Symbol(cause.Refusal.Condition))
+		return cause.Refusal != nil && amqp.Environmental(message.Symbol(cause.Refusal.Condition))
 	}
 	return cause.Reason != command.ReasonTimeout && cause.Reason != command.ReasonTooLarge
 }
@@ -71,9 +72,9 @@ func (k *coordinator) keepAlive(d *engine.Delivery, t *gateway.Tx) {
 }
 
 // txLimits are the properties that tell a resumable client the transaction time-outs.
-func (c *conn) txLimits() amqp.Map {
+func (c *conn) txLimits() message.Map {
 	idle, total := c.gw.TxTimeouts()
-	return amqp.Map{
+	return message.Map{
 		{Key: amqp.PropTxIdleTimeout, Value: uint64(idle.Milliseconds())},
 		{Key: amqp.PropTxTimeout, Value: uint64(total.Milliseconds())},
 	}

@@ -1,4 +1,4 @@
-package amqp
+package message
 
 import "encoding/binary"
 

@@ -1,4 +1,4 @@
-package amqp
+package message
 
 // Properties is the immutable part of a message that names it (3.2.4). Empty strings and symbols are absent.
 type Properties struct {
@@ -20,39 +20,39 @@ type Properties struct {
 
 // AppendProperties appends the properties section. A message-id of another type than the four panics, as AppendValue does.
 func AppendProperties(dst []byte, x *Properties) []byte {
-	w := openList(dst, codeProperties)
-	w.any(x.MessageID)
-	w.bin(x.UserID)
-	w.str(x.To)
-	w.str(x.Subject)
-	w.str(x.ReplyTo)
-	w.any(x.CorrelationID)
-	w.symOr(x.ContentType, "")
-	w.symOr(x.ContentEncoding, "")
-	w.optTimestamp(x.AbsoluteExpiryTime)
-	w.optTimestamp(x.CreationTime)
-	w.str(x.GroupID)
-	w.optUint(x.GroupSequence)
-	w.str(x.ReplyToGroupID)
-	return w.close()
+	w := NewListWriter(dst, SectionProperties)
+	w.Any(x.MessageID)
+	w.Bin(x.UserID)
+	w.Str(x.To)
+	w.Str(x.Subject)
+	w.Str(x.ReplyTo)
+	w.Any(x.CorrelationID)
+	w.SymOr(x.ContentType, "")
+	w.SymOr(x.ContentEncoding, "")
+	w.OptTimestamp(x.AbsoluteExpiryTime)
+	w.OptTimestamp(x.CreationTime)
+	w.Str(x.GroupID)
+	w.OptUint(x.GroupSequence)
+	w.Str(x.ReplyToGroupID)
+	return w.Close()
 }
 
-func (x *Properties) decode(r *reader) {
-	l := r.openList("properties", propertiesFields)
+func (x *Properties) decode(r *Reader) {
+	l := r.OpenList("properties", propertiesFields)
 	x.MessageID = r.messageID(&l, "message-id")
-	x.UserID = r.bin(&l, "user-id")
-	x.To = r.str(&l, "to")
-	x.Subject = r.str(&l, "subject")
-	x.ReplyTo = r.str(&l, "reply-to")
+	x.UserID = r.Bin(&l, "user-id")
+	x.To = r.Str(&l, "to")
+	x.Subject = r.Str(&l, "subject")
+	x.ReplyTo = r.Str(&l, "reply-to")
 	x.CorrelationID = r.messageID(&l, "correlation-id")
-	x.ContentType = r.sym(&l, "content-type")
-	x.ContentEncoding = r.sym(&l, "content-encoding")
-	x.AbsoluteExpiryTime = r.optTimestamp(&l, "absolute-expiry-time")
-	x.CreationTime = r.optTimestamp(&l, "creation-time")
-	x.GroupID = r.str(&l, "group-id")
-	x.GroupSequence = r.optUint(&l, "group-sequence")
-	x.ReplyToGroupID = r.str(&l, "reply-to-group-id")
-	r.closeList(&l)
+	x.ContentType = r.Sym(&l, "content-type")
+	x.ContentEncoding = r.Sym(&l, "content-encoding")
+	x.AbsoluteExpiryTime = r.OptTimestamp(&l, "absolute-expiry-time")
+	x.CreationTime = r.OptTimestamp(&l, "creation-time")
+	x.GroupID = r.Str(&l, "group-id")
+	x.GroupSequence = r.OptUint(&l, "group-sequence")
+	x.ReplyToGroupID = r.Str(&l, "reply-to-group-id")
+	r.CloseList(&l)
 }
 
 // DecodeProperties decodes a properties section, such as Sections.Properties. An empty section gives empty Properties.
@@ -62,19 +62,19 @@ func DecodeProperties(section []byte, lim Limits) (Properties, error) {
 		return x, nil
 	}
 	r := newReader(section, lim)
-	r.section(codeProperties)
+	r.section(SectionProperties)
 	x.decode(&r)
-	return x, r.whole()
+	return x, r.Finish()
 }
 
 // messageID is one of the four types of message-id (3.2.11 to 3.2.14); nil if absent.
-func (r *reader) messageID(l *listReader, field string) any {
+func (r *Reader) messageID(l *ListReader, field string) any {
 	c, ok := r.next(l)
 	if !ok {
 		return nil
 	}
 	if !isMessageID(typeOfCode[c]) {
-		r.mistyped(l, field)
+		r.Mistyped(l, field)
 		return nil
 	}
 	return r.valueOf(c)
@@ -99,8 +99,8 @@ var propertiesNames = [propertiesFields]string{
 }
 
 // checkProperties is Properties.decode without building anything.
-func (r *reader) checkProperties() {
-	l := r.openList("properties", propertiesFields)
+func (r *Reader) checkProperties() {
+	l := r.OpenList("properties", propertiesFields)
 	for i, want := range propertiesTypes {
 		c, ok := r.next(&l)
 		if !ok {
@@ -108,10 +108,10 @@ func (r *reader) checkProperties() {
 		}
 		got := typeOfCode[c] // 0 as well: of what is described or undefined
 		if want == 0 && !isMessageID(got) || want != 0 && got != want {
-			r.mistyped(&l, propertiesNames[i])
+			r.Mistyped(&l, propertiesNames[i])
 			break
 		}
 		r.skipOf(c)
 	}
-	r.closeList(&l)
+	r.CloseList(&l)
 }

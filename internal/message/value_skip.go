@@ -1,4 +1,4 @@
-package amqp
+package message
 
 // widthOf is the width in bytes of the values of a constructor, -1 if it varies.
 func widthOf(code byte) int {
@@ -40,14 +40,14 @@ var typeOfCode = [256]Type{
 
 // skip checks one value as value does, and builds nothing. Only elements without width are charged: all others are bounded
 // by the bytes that they take.
-func (r *reader) skip() {
+func (r *Reader) skip() {
 	c := r.byte()
 	if r.err == nil {
 		r.skipOf(c)
 	}
 }
 
-func (r *reader) skipOf(c byte) {
+func (r *Reader) skipOf(c byte) {
 	if c == 0x00 {
 		r.enter()
 		r.skipDescriptor()
@@ -57,7 +57,7 @@ func (r *reader) skipOf(c byte) {
 	}
 	switch typeOfCode[c] {
 	case 0:
-		r.fail("a constructor that is not defined")
+		r.Fail("a constructor that is not defined")
 	case TypeBoolean:
 		r.boolean(c)
 	case TypeChar:
@@ -77,21 +77,21 @@ func (r *reader) skipOf(c byte) {
 	}
 }
 
-func (r *reader) skipDescriptor() {
+func (r *Reader) skipDescriptor() {
 	c := r.byte()
 	if c == 0x40 {
-		r.fail("a descriptor that is null")
+		r.Fail("a descriptor that is null")
 	}
 	if r.err == nil {
 		r.skipOf(c)
 	}
 }
 
-func (r *reader) skipElements(c byte) {
+func (r *Reader) skipElements(c byte) {
 	r.enter()
 	count, end := r.compound(c, 1)
 	if typeOfCode[c] == TypeMap && count%2 != 0 {
-		r.fail("a map with an odd count")
+		r.Fail("a map with an odd count")
 	}
 	if r.err != nil {
 		return
@@ -103,7 +103,7 @@ func (r *reader) skipElements(c byte) {
 	r.outside(outer)
 }
 
-func (r *reader) skipArray(c byte) {
+func (r *Reader) skipArray(c byte) {
 	r.enter()
 	count, end := r.compound(c, 0)
 	if r.err != nil {
@@ -121,7 +121,7 @@ func (r *reader) skipArray(c byte) {
 	switch w := widthOf(code); {
 	case r.err != nil:
 	case w == 0:
-		r.charge(count, 0)
+		r.Charge(count, 0)
 	case w > 0 && t != TypeBoolean && t != TypeChar:
 		r.take(count * uint32(w))
 	default:

@@ -1,4 +1,4 @@
-package amqp
+package message
 
 import (
 	"math"
@@ -25,7 +25,7 @@ func SkipValue(src []byte, lim Limits) (n int, err error) {
 	return r.off, nil
 }
 
-func (r *reader) value() any {
+func (r *Reader) value() any {
 	c := r.byte()
 	if r.err != nil {
 		return nil
@@ -35,7 +35,7 @@ func (r *reader) value() any {
 
 // valueOf reads the value behind its constructor c. The memory that it is charged is that of the box and of what isn't
 // aliased.
-func (r *reader) valueOf(c byte) any {
+func (r *Reader) valueOf(c byte) any {
 	switch {
 	case c == 0x00:
 		return r.describedOf()
@@ -44,16 +44,16 @@ func (r *reader) valueOf(c byte) any {
 	}
 	switch c {
 	case 0xa0, 0xb0:
-		r.charge(0, 24)
+		r.Charge(0, 24)
 		if b := r.take(r.length(c)); b != nil {
 			return b
 		}
 		return nil
 	case 0xa1, 0xb1:
-		r.charge(0, 16)
+		r.Charge(0, 16)
 		return r.string(c)
 	case 0xa3, 0xb3:
-		r.charge(0, 16)
+		r.Charge(0, 16)
 		return r.symbol(c)
 	case 0xc0, 0xd0:
 		return r.listOf(c)
@@ -62,13 +62,13 @@ func (r *reader) valueOf(c byte) any {
 	case 0xe0, 0xf0:
 		return r.arrayOf(c)
 	}
-	r.fail("a constructor that is not defined")
+	r.Fail("a constructor that is not defined")
 	return nil
 }
 
 // fixedOf reads a value of fixed width.
-func (r *reader) fixedOf(c byte) any {
-	r.charge(0, 16)
+func (r *Reader) fixedOf(c byte) any {
+	r.Charge(0, 16)
 	switch c {
 	case 0x40:
 		return nil
@@ -121,41 +121,41 @@ func (r *reader) fixedOf(c byte) any {
 	case 0x98:
 		return UUID(r.array16())
 	}
-	r.fail("a constructor that is not defined")
+	r.Fail("a constructor that is not defined")
 	return nil
 }
 
 // char is a code point. Lone surrogates pass: Java's char is sent so.
-func (r *reader) char() Char {
+func (r *Reader) char() Char {
 	v := r.u32()
 	if v > 0x10ffff {
-		r.fail("a char beyond U+10FFFF")
+		r.Fail("a char beyond U+10FFFF")
 		return 0
 	}
 	return Char(v)
 }
 
-func (r *reader) array4() (a [4]byte) {
+func (r *Reader) array4() (a [4]byte) {
 	copy(a[:], r.take(4))
 	return a
 }
 
-func (r *reader) array8() (a [8]byte) {
+func (r *Reader) array8() (a [8]byte) {
 	copy(a[:], r.take(8))
 	return a
 }
 
-func (r *reader) array16() (a [16]byte) {
+func (r *Reader) array16() (a [16]byte) {
 	copy(a[:], r.take(16))
 	return a
 }
 
-func (r *reader) describedOf() any {
+func (r *Reader) describedOf() any {
 	r.enter()
-	r.charge(1, 48)
+	r.Charge(1, 48)
 	d := &Described{Descriptor: r.value()}
 	if d.Descriptor == nil {
-		r.fail("a descriptor that is null")
+		r.Fail("a descriptor that is null")
 	}
 	d.Value = r.value()
 	r.leave()
@@ -166,23 +166,23 @@ func (r *reader) describedOf() any {
 }
 
 // inside narrows the reader to the elements that end at end, and returns what closes it again.
-func (r *reader) inside(end int) (outer int) {
+func (r *Reader) inside(end int) (outer int) {
 	outer, r.end = r.end, end
 	return outer
 }
 
-func (r *reader) outside(outer int) {
+func (r *Reader) outside(outer int) {
 	if r.err == nil && r.off != r.end {
-		r.fail("a size that is not that of its elements")
+		r.Fail("a size that is not that of its elements")
 	}
 	r.end = outer
 	r.leave()
 }
 
-func (r *reader) listOf(c byte) List {
+func (r *Reader) listOf(c byte) List {
 	r.enter()
 	count, end := r.compound(c, 1)
-	r.charge(count, 24+16*int(count))
+	r.Charge(count, 24+16*int(count))
 	if r.err != nil {
 		return nil
 	}
@@ -195,13 +195,13 @@ func (r *reader) listOf(c byte) List {
 	return l
 }
 
-func (r *reader) mapOf(c byte) Map {
+func (r *Reader) mapOf(c byte) Map {
 	r.enter()
 	count, end := r.compound(c, 1)
 	if count%2 != 0 {
-		r.fail("a map with an odd count")
+		r.Fail("a map with an odd count")
 	}
-	r.charge(count, 24+16*int(count))
+	r.Charge(count, 24+16*int(count))
 	if r.err != nil {
 		return nil
 	}
@@ -215,7 +215,7 @@ func (r *reader) mapOf(c byte) Map {
 	return m
 }
 
-func (r *reader) arrayOf(c byte) any {
+func (r *Reader) arrayOf(c byte) any {
 	r.enter()
 	count, end := r.compound(c, 0)
 	if r.err != nil {
@@ -226,15 +226,15 @@ func (r *reader) arrayOf(c byte) any {
 	code := r.byte()
 	if code == 0x00 && r.err == nil {
 		r.enter()
-		r.charge(0, 16)
+		r.Charge(0, 16)
 		if a.Descriptor = r.value(); a.Descriptor == nil {
-			r.fail("a descriptor that is null")
+			r.Fail("a descriptor that is null")
 		}
 		code = r.byte()
 		r.leave()
 	}
 	a.Type = r.arrayType(code, count)
-	r.charge(count, 64+16*int(count))
+	r.Charge(count, 64+16*int(count))
 	if r.err == nil {
 		a.Items = make([]any, 0, count)
 		for i := uint32(0); i < count && r.err == nil; i++ {
@@ -250,16 +250,16 @@ func (r *reader) arrayOf(c byte) any {
 
 // arrayType checks an array's element constructor, and its count against the bytes that are left. An array whose elements
 // have no width may count anything: the budget of elements bounds it.
-func (r *reader) arrayType(code byte, count uint32) Type {
+func (r *Reader) arrayType(code byte, count uint32) Type {
 	t := typeOfCode[code]
 	if t == 0 {
-		r.fail("an array's constructor that is not defined")
+		r.Fail("an array's constructor that is not defined")
 		return 0
 	}
 	left := uint64(r.end - r.off)
 	switch w := widthOf(code); {
 	case w < 0 && uint64(count) > left, w >= 0 && uint64(count)*uint64(w) != left:
-		r.fail("an array's count that its size can't hold")
+		r.Fail("an array's count that its size can't hold")
 	}
 	return t
 }

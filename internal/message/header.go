@@ -1,4 +1,4 @@
-package amqp
+package message
 
 // Header is the part of a message that a broker writes anew (3.2.1). NewHeader gives one with the default priority.
 type Header struct {
@@ -24,24 +24,24 @@ func NewHeader() Header { return Header{Priority: DefaultPriority} }
 
 // AppendHeader appends the header section.
 func AppendHeader(dst []byte, x *Header) []byte {
-	w := openList(dst, codeHeader)
-	w.boolOr(x.Durable, false)
-	w.optUbyte(Opt[uint8]{V: x.Priority, Set: x.Priority != DefaultPriority || x.ExplicitDefault})
-	w.optUint(x.TTL)
-	w.boolOr(x.FirstAcquirer, false)
-	w.uintOr(x.DeliveryCount, 0)
-	return w.close()
+	w := NewListWriter(dst, SectionHeader)
+	w.BoolOr(x.Durable, false)
+	w.OptUbyte(Opt[uint8]{V: x.Priority, Set: x.Priority != DefaultPriority || x.ExplicitDefault})
+	w.OptUint(x.TTL)
+	w.BoolOr(x.FirstAcquirer, false)
+	w.UintOr(x.DeliveryCount, 0)
+	return w.Close()
 }
 
-func (x *Header) decode(r *reader) {
-	l := r.openList("header", 5)
-	x.Durable = r.boolOr(&l, "durable", false)
-	priority := r.optUbyte(&l, "priority", 255)
+func (x *Header) decode(r *Reader) {
+	l := r.OpenList("header", 5)
+	x.Durable = r.BoolOr(&l, "durable", false)
+	priority := r.OptUbyte(&l, "priority", 255)
 	x.Priority, x.ExplicitDefault = priority.Or(DefaultPriority), priority == Some(DefaultPriority)
-	x.TTL = r.optUint(&l, "ttl")
-	x.FirstAcquirer = r.boolOr(&l, "first-acquirer", false)
-	x.DeliveryCount = r.uintOr(&l, "delivery-count", 0)
-	r.closeList(&l)
+	x.TTL = r.OptUint(&l, "ttl")
+	x.FirstAcquirer = r.BoolOr(&l, "first-acquirer", false)
+	x.DeliveryCount = r.UintOr(&l, "delivery-count", 0)
+	r.CloseList(&l)
 }
 
 // DecodeHeader decodes a header section, such as Sections.Header. An empty section is the default header.
@@ -51,7 +51,7 @@ func DecodeHeader(section []byte) (Header, error) {
 		return x, nil
 	}
 	r := newReader(section, Limits{})
-	r.section(codeHeader)
+	r.section(SectionHeader)
 	x.decode(&r)
-	return x, r.whole()
+	return x, r.Finish()
 }

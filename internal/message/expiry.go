@@ -1,4 +1,4 @@
-package amqp
+package message
 
 // WithoutTTL returns a header section without its ttl. It returns section itself if that has none or is malformed.
 func WithoutTTL(section []byte) []byte {

@@ -1,4 +1,4 @@
-package amqp
+package message
 
 // BodyKind says what the body of a message consists of (3.2).
 type BodyKind uint8
@@ -52,7 +52,7 @@ func ParseSections(payload []byte, lim Limits) (Sections, error) {
 
 // sectionParser holds where the parts of a message begin.
 type sectionParser struct {
-	r reader
+	r Reader
 	s Sections
 	// last is the descriptor of the section before; sections come in the order of their codes.
 	last uint64
@@ -63,10 +63,7 @@ type sectionParser struct {
 // next reads one section.
 func (p *sectionParser) next() {
 	r, start := &p.r, p.r.off
-	if r.byte() != 0x00 {
-		r.fail("a section that has no descriptor")
-	}
-	code := r.descriptor()
+	code := r.NeedDescriptor(sectionCodes, "a section that has no descriptor")
 	if r.err != nil {
 		return
 	}
@@ -74,17 +71,17 @@ func (p *sectionParser) next() {
 		return
 	}
 	p.last = code
-	if p.rest < 0 && code >= codeMessageAnnotations {
+	if p.rest < 0 && code >= SectionMessageAnnotations {
 		p.rest = start
 	}
-	if p.bare < 0 && code >= codeProperties && code <= codeAMQPValue {
+	if p.bare < 0 && code >= SectionProperties && code <= SectionAMQPValue {
 		p.bare = start
 	}
 	p.content(code)
 	if r.err != nil {
 		return
 	}
-	if code >= codeProperties && code <= codeAMQPValue {
+	if code >= SectionProperties && code <= SectionAMQPValue {
 		p.bareEnd = r.off
 	}
 	p.keep(code, start)
@@ -92,40 +89,40 @@ func (p *sectionParser) next() {
 
 func (p *sectionParser) inOrder(code uint64) bool {
 	switch {
-	case code < codeHeader || code > codeFooter:
-		p.r.fail("a section that is not defined")
+	case code < SectionHeader || code > SectionFooter:
+		p.r.Fail("a section that is not defined")
 	case code > p.last && isBody(code) && isBody(p.last):
-		p.r.fail("a body of two kinds")
-	case code > p.last, code == p.last && (code == codeData || code == codeAMQPSequence):
+		p.r.Fail("a body of two kinds")
+	case code > p.last, code == p.last && (code == SectionData || code == SectionAMQPSequence):
 		return true
 	case code == p.last:
-		p.r.fail("a section that comes twice")
+		p.r.Fail("a section that comes twice")
 	default:
-		p.r.fail("a section that comes too late")
+		p.r.Fail("a section that comes too late")
 	}
 	return false
 }
 
-func isBody(code uint64) bool { return code >= codeData && code <= codeAMQPValue }
+func isBody(code uint64) bool { return code >= SectionData && code <= SectionAMQPValue }
 
 // content checks what stands behind the descriptor.
 func (p *sectionParser) content(code uint64) {
 	r := &p.r
 	switch code {
-	case codeHeader:
+	case SectionHeader:
 		var h Header
 		h.decode(r)
-	case codeProperties:
+	case SectionProperties:
 		r.checkProperties()
-	case codeApplicationProperties:
+	case SectionApplicationProperties:
 		r.checkMap(true)
-	case codeDeliveryAnnotations, codeMessageAnnotations, codeFooter:
+	case SectionDeliveryAnnotations, SectionMessageAnnotations, SectionFooter:
 		r.checkMap(false)
-	case codeData:
+	case SectionData:
 		r.checkType(TypeBinary, "a data section that is not a binary")
-	case codeAMQPSequence:
+	case SectionAMQPSequence:
 		r.checkType(TypeList, "a sequence section that is not a list")
-	case codeAMQPValue:
+	case SectionAMQPValue:
 		r.skip()
 	}
 }
@@ -134,23 +131,23 @@ func (p *sectionParser) content(code uint64) {
 func (p *sectionParser) keep(code uint64, start int) {
 	s, b := &p.s, p.r.buf[start:p.r.off:p.r.off]
 	switch code {
-	case codeHeader:
+	case SectionHeader:
 		s.Header = b
-	case codeDeliveryAnnotations:
+	case SectionDeliveryAnnotations:
 		s.DeliveryAnnotations = b
-	case codeMessageAnnotations:
+	case SectionMessageAnnotations:
 		s.MessageAnnotations = b
-	case codeProperties:
+	case SectionProperties:
 		s.Properties = b
-	case codeApplicationProperties:
+	case SectionApplicationProperties:
 		s.ApplicationProperties = b
-	case codeFooter:
+	case SectionFooter:
 		s.Footer = b
 	default:
 		// Body sections stand one behind the other: the range grows.
 		s.Body = p.r.buf[start-len(s.Body) : p.r.off : p.r.off]
 		s.BodyCount++
-		s.BodyKind = BodyKind(code-codeData) + BodyData
+		s.BodyKind = BodyKind(code-SectionData) + BodyData
 	}
 }
 
@@ -166,10 +163,10 @@ func (p *sectionParser) finish() Sections {
 }
 
 // checkType skips a value that must be of type t.
-func (r *reader) checkType(t Type, what string) {
+func (r *Reader) checkType(t Type, what string) {
 	c := r.byte()
 	if r.err == nil && typeOfCode[c] != t {
-		r.fail(what)
+		r.Fail(what)
 		return
 	}
 	if r.err == nil {
@@ -179,10 +176,10 @@ func (r *reader) checkType(t Type, what string) {
 
 // checkMap skips a map; the keys of application properties must be strings (3.2.5). Those of annotations should be symbols
 // or ulongs (3.2.10), but clients send others and nothing here depends on it.
-func (r *reader) checkMap(stringKeys bool) {
+func (r *Reader) checkMap(stringKeys bool) {
 	c := r.byte()
 	if r.err == nil && typeOfCode[c] != TypeMap {
-		r.fail("a section that is not a map")
+		r.Fail("a section that is not a map")
 	}
 	if r.err != nil {
 		return
@@ -194,7 +191,7 @@ func (r *reader) checkMap(stringKeys bool) {
 	r.enter()
 	count, end := r.compound(c, 1)
 	if count%2 != 0 {
-		r.fail("a map with an odd count")
+		r.Fail("a map with an odd count")
 	}
 	if r.err != nil {
 		return

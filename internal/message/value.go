@@ -1,4 +1,4 @@
-package amqp
+package message
 
 // Opt is an optional field that has no default in the specification: V holds if Set. It is a value, so that frames of
 // the hot path decode without allocation. The zero Opt is an absent field.
@@ -153,4 +153,10 @@ func Uint64(v any) (uint64, bool) {
 type Described struct {
 	Descriptor any
 	Value      any
+}
+
+// Composite is a described type that encodes itself, such as a performative or a delivery state of the protocol.
+type Composite interface {
+	// AppendAMQP appends the descriptor and the value.
+	AppendAMQP(dst []byte) []byte
 }

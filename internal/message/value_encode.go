@@ -1,4 +1,4 @@
-package amqp
+package message
 
 import (
 	"encoding/binary"
@@ -11,7 +11,7 @@ import (
 var ErrValue = errors.New("oncemq: a value that AMQP has no type for")
 
 // AppendValue appends v in its smallest encoding. v is one of the types in the package comment, an int (written as long) or
-// a composite of this package. Anything else is a mistake of the program and panics: values that come from outside it, such
+// a Composite. Anything else is a mistake of the program and panics: values that come from outside it, such
 // as an application's properties, are to be checked with CheckValue before.
 func AppendValue(dst []byte, v any) []byte {
 	switch x := v.(type) {
@@ -41,8 +41,8 @@ func AppendValue(dst []byte, v any) []byte {
 		return appendArray(dst, x)
 	case *Described:
 		return AppendValue(AppendValue(append(dst, 0x00), x.Descriptor), x.Value)
-	case composite:
-		return x.appendTo(dst)
+	case Composite:
+		return x.AppendAMQP(dst)
 	}
 	return appendNumber(dst, v)
 }
@@ -62,7 +62,7 @@ func appendNumber(dst []byte, v any) []byte {
 	}
 	t := typeOf(v)
 	if t == 0 {
-		panic(fmt.Sprintf("amqp: a %T has no AMQP type", v))
+		panic(fmt.Sprintf("message: a %T has no AMQP type", v))
 	}
 	return appendWide(append(dst, byte(t)), v)
 }
@@ -166,7 +166,7 @@ func appendWide(dst []byte, v any) []byte {
 	case UUID:
 		return append(dst, x[:]...)
 	}
-	panic(fmt.Sprintf("amqp: a %T has no fixed width", v))
+	panic(fmt.Sprintf("message: a %T has no fixed width", v))
 }
 
 func appendMap(dst []byte, m Map) []byte {
@@ -219,7 +219,7 @@ func checkValue(v any, depth int) error {
 			return fmt.Errorf("%w: a char beyond U+10FFFF", ErrValue)
 		}
 		return nil
-	case composite:
+	case Composite:
 		return nil
 	}
 	if typeOf(v) == 0 {

@@ -1,16 +1,13 @@
-package amqp
+package message
 
-import (
-	"errors"
-	"fmt"
-)
+import "fmt"
 
-// ErrShort says that src doesn't yet hold a whole frame or protocol header: read more and decode again.
-var ErrShort = errors.New("oncemq: more bytes are needed for a whole frame")
+// CondDecodeError is the condition of every DecodeError that this package returns.
+const CondDecodeError Symbol = "amqp:decode-error"
 
 // DecodeError refuses bytes. The connection that they came from is to be closed with Condition.
 type DecodeError struct {
-	// Condition is ErrCondDecodeError or ErrCondFramingError.
+	// Condition is CondDecodeError, or the protocol's framing error if a frame's header is wrong.
 	Condition Symbol
 	// Offset is the place in the decoded bytes where it was noticed.
 	Offset int

@@ -1,4 +1,6 @@
-package amqp
+package message
+
+import "bytes"
 
 // CloneMap is a copy of m that shares no byte slice with it.
 func CloneMap(m Map) Map {
@@ -13,11 +15,11 @@ func CloneMap(m Map) Map {
 }
 
 // CloneValue is a copy of v that shares no byte slice with it, for callers that keep a decoded value beyond its buffer.
-// Composites of this package, which a decode leaves in no value, are shared.
+// A Composite, which no decoded value contains, is shared.
 func CloneValue(v any) any {
 	switch x := v.(type) {
 	case []byte:
-		return cloneBytes(x)
+		return bytes.Clone(x)
 	case List:
 		return List(cloneItems(x))
 	case Map:
