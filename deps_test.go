@@ -330,7 +330,6 @@ func TestMethodsPerType(t *testing.T) {
 	if methods["internal/broker/state.Machine"] == 0 {
 		t.Error("no methods of state.Machine were found")
 	}
-	delete(methods, "internal/sim.world") // the simulator's world is not split yet
 	for name, n := range methods {
 		if n > limit {
 			t.Errorf("%s has %d methods; the limit is %d: split it into parts that own their data", name, n, limit)

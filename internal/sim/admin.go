@@ -20,7 +20,7 @@ const (
 // admin is a client of the admin API: it makes, deletes, purges and reads queues through any node, repeats what was not
 // answered, and, if it has a sender on the anonymous relay, stores messages in its queues.
 type admin struct {
-	w      *world
+	w      *workload
 	name   string
 	queues []string
 	left   int
@@ -46,7 +46,7 @@ type call struct {
 
 // startAdmins starts administrators of queues of their own (K7), and others of queues that clients are attached to. room
 // bounds how many, 0 or less: none.
-func (w *world) startAdmins(room int) {
+func (w *workload) startAdmins(room int) {
 	if w.knobs.admins {
 		queues := []string{"x", "y", "z"}[:1+w.rng.IntN(3)]
 		for i := range 2 + w.rng.IntN(2) {
@@ -57,7 +57,7 @@ func (w *world) startAdmins(room int) {
 		}
 	}
 	if w.knobs.churn {
-		w.mortal["u"] = true
+		w.checker.mortal["u"] = true
 		if room -= 3; room < 0 {
 			return
 		}
@@ -70,8 +70,8 @@ func (w *world) startAdmins(room int) {
 	}
 }
 
-func (w *world) newAdmin(name string, queues []string, requests int, relay bool) *admin {
-	x := &admin{w: w, name: name, queues: queues, left: requests, at: w.rng.IntN(len(w.nodes))}
+func (w *workload) newAdmin(name string, queues []string, requests int, relay bool) *admin {
+	x := &admin{w: w, name: name, queues: queues, left: requests, at: w.rng.IntN(len(w.cluster.nodes))}
 	if relay {
 		x.relay = w.newGoClient(name, false, func() { x.snd = x.relay.s.NewSender("", "") })
 	}
@@ -98,7 +98,7 @@ func (x *admin) next() {
 		return
 	case w.winding || x.left == 0:
 		x.left = 0
-		if w.winding && x.last < len(x.queues) && !w.mortal[x.queues[x.last]] {
+		if w.winding && x.last < len(x.queues) && !w.checker.mortal[x.queues[x.last]] {
 			x.request(x.queues[x.last], Read)
 		} else if !w.winding {
 			w.after(100*time.Millisecond, x.next)
@@ -125,13 +125,15 @@ func (x *admin) next() {
 // request asks the node at hand.
 func (x *admin) request(queue string, kind Kind) {
 	w := x.w
-	c := &call{queue: queue, kind: kind, n: w.nodes[x.at], op: w.invoke(w.object(queue), x.name, kind)}
+	c := &call{
+		queue: queue, kind: kind, n: w.cluster.nodes[x.at], op: w.checker.invoke(w.checker.object(queue), x.name, kind),
+	}
 	x.open, x.again = c, nil
 	w.ops++
 	w.after(w.between(w.knobs.clientDelay[0], w.knobs.clientDelay[1]), func() {
 		n := c.n
 		switch {
-		case n.dark || w.cutOff[n.id]:
+		case n.dark || w.cluster.cutOff[n.id]:
 			w.after(time.Second, func() { x.fail(c, true, "dial timed out") })
 		case !n.up:
 			x.fail(c, true, "connection refused")
@@ -198,7 +200,7 @@ func (x *admin) serve(c *call) {
 func (x *admin) answer(c *call, then func()) {
 	w := x.w
 	c.n.after(w.between(0, w.knobs.wakeup), func() {
-		if !w.cutOff[c.n.id] {
+		if !w.cluster.cutOff[c.n.id] {
 			w.after(w.between(w.knobs.clientDelay[0], w.knobs.clientDelay[1]), then)
 		}
 	})
@@ -226,7 +228,7 @@ func (x *admin) done(c *call, found Operation) {
 	}
 	op := c.op
 	op.Incarnation, op.Existed, op.Number = found.Incarnation, found.Existed, found.Number
-	w.told(op)
+	w.checker.told(op)
 	w.say("%s at n%d: %s: %v", x.name, c.n.id, c.queue, op)
 	if found.Incarnation != 0 {
 		w.count("queue: " + c.kind.String())
@@ -237,7 +239,7 @@ func (x *admin) done(c *call, found Operation) {
 	x.open, x.tries = nil, 0
 	if c.kind != Read && w.chance(40) { // and at once: does another node say so, too?
 		x.again = &call{queue: c.queue, kind: Read}
-		x.at = (x.at + 1 + w.rng.IntN(2)) % len(w.nodes)
+		x.at = (x.at + 1 + w.rng.IntN(2)) % len(w.cluster.nodes)
 		w.after(w.between(0, time.Millisecond), x.next)
 		return
 	}
@@ -256,7 +258,7 @@ func (x *admin) fail(c *call, void bool, why string) {
 		w.count("queue: no answer")
 	}
 	x.open = nil
-	x.at = (x.at + 1 + w.rng.IntN(2)) % len(w.nodes)
+	x.at = (x.at + 1 + w.rng.IntN(2)) % len(w.cluster.nodes)
 	if x.tries++; x.tries <= 3 || c.kind == Read && w.winding {
 		x.again = c
 	} else {
@@ -271,7 +273,7 @@ func (x *admin) send(queue string) {
 	if x.relay.ended() || x.snd.Err() != nil {
 		return
 	}
-	op := w.invoke(w.object(queue), x.name, Send)
+	op := w.checker.invoke(w.checker.object(queue), x.name, Send)
 	payload := msgcodec.AppendProperties(nil, &msgcodec.Properties{To: queue})
 	s := x.snd.Send(msgcodec.AppendData(payload, []byte("thing")))
 	x.sends++
@@ -283,11 +285,11 @@ func (x *admin) send(queue string) {
 		switch {
 		case err == nil:
 			op.Incarnation = AnyIncarnation
-			w.told(op)
+			w.checker.told(op)
 			w.count("queue: send")
 		case errors.Is(err, client.ErrUnknown):
 		case errors.As(err, &refused) && refused.Condition == amqp.ErrCondNotFound:
-			w.told(op)
+			w.checker.told(op)
 		case errors.As(err, &refused):
 			op.Kind = Create // the message was refused; the queue that it was for may have been made
 		default:
@@ -311,7 +313,7 @@ func (x *admin) over() bool {
 	if x.relay != nil && !x.relay.ended() && (x.sends > 0 || !x.relay.s.Opening.Done()) {
 		return false
 	}
-	return x.w.winding && (x.last >= len(x.queues) || x.w.mortal[x.queues[0]])
+	return x.w.winding && (x.last >= len(x.queues) || x.w.checker.mortal[x.queues[0]])
 }
 
 func (x *admin) about() string { return x.name + " administers" }

@@ -30,7 +30,7 @@ type machine interface {
 
 // agent is a client process: a machine, its socket, and the part of the workload that it does.
 type agent struct {
-	w      *world
+	w      *workload
 	name   string
 	user   string // who it has authenticated as; "" is anonymous
 	m      machine
@@ -85,7 +85,7 @@ func (a *agent) pump() {
 		if a.timer.run == nil {
 			a.timer.run = a.tick
 		}
-		a.timer.set(a.w, at.Sub(began))
+		a.timer.set(a.w.kernel, at.Sub(began))
 	}
 }
 
@@ -101,9 +101,9 @@ func (a *agent) tick() {
 func (a *agent) dial(serial uint32, addr string) {
 	var id int
 	_, _ = fmt.Sscanf(addr, "n%d:", &id)
-	n := a.w.nodeAt(id)
+	n := a.w.cluster.nodeAt(id)
 	delay := a.w.between(100*time.Microsecond, time.Millisecond)
-	if n != nil && (n.dark || a.w.cutOff[n.id]) {
+	if n != nil && (n.dark || a.w.cluster.cutOff[n.id]) {
 		delay = time.Second
 	}
 	a.w.after(delay, func() {
@@ -113,7 +113,7 @@ func (a *agent) dial(serial uint32, addr string) {
 		switch {
 		case n == nil:
 			a.m.dialed(serial, errRefused)
-		case n.dark || a.w.cutOff[n.id]:
+		case n.dark || a.w.cluster.cutOff[n.id]:
 			a.m.dialed(serial, errTimeout)
 		case !n.up || n.epoch == 0 && !n.paused:
 			a.m.dialed(serial, errRefused)
@@ -127,7 +127,7 @@ func (a *agent) dial(serial uint32, addr string) {
 
 // open makes the socket.
 func (a *agent) open(n *node, serial uint32) {
-	s := a.w.connect(fmt.Sprintf("%s-n%d", a.name, n.id))
+	s := a.w.cluster.connect(fmt.Sprintf("%s-n%d", a.name, n.id))
 	s.node, s.user = n, a.user
 	a.sock, a.in, a.stuck = s, nil, false
 	s.down.got = func(b []byte) { a.got(s, serial, b) }
@@ -264,20 +264,20 @@ type core struct {
 }
 
 // newCore starts a Go client.
-func (w *world) newCore(name string) (*agent, *core) {
+func (w *workload) newCore(name string) (*agent, *core) {
 	addrs := []string{}
-	at := w.rng.IntN(w.reach())
+	at := w.rng.IntN(w.cluster.reach())
 	if w.home > 0 {
 		at = w.home - 1
 	}
-	for i := range w.reach() {
-		addrs = append(addrs, address((at+i)%w.reach()+1))
+	for i := range w.cluster.reach() {
+		addrs = append(addrs, address((at+i)%w.cluster.reach()+1))
 	}
 	return w.newCoreAt(name, addrs)
 }
 
 // newCoreAt starts a Go client that knows those nodes.
-func (w *world) newCoreAt(name string, addrs []string) (*agent, *core) {
+func (w *workload) newCoreAt(name string, addrs []string) (*agent, *core) {
 	a := &agent{w: w, name: name}
 	k := &core{a: a, available: map[*client.Receiver]func(){}, arrivals: map[*client.Receiver][]time.Duration{}}
 	a.m = k

@@ -15,7 +15,7 @@ type asker struct {
 }
 
 // theAsker is the world's.
-func (w *world) theAsker() *asker {
+func (w *workload) theAsker() *asker {
 	if w.asker == nil {
 		a, k := w.newCore("asker")
 		w.asker = &asker{a: a, k: k}
@@ -25,14 +25,14 @@ func (w *world) theAsker() *asker {
 
 // askSoon has somebody else ask for a transaction that is about to be decided: the answer and what its own client is told
 // must be the same.
-func (w *world) askSoon(t *txn) {
+func (w *workload) askSoon(t *txn) {
 	x := w.theAsker()
 	x.a.soon(0, 200*time.Millisecond, func() { w.ask(x.k, t, true, nil) })
 }
 
 // curious has a transaction that has begun asked about, several times: by others and by its own client, as a mere look or so
 // that it is decided, before and after its end.
-func (w *world) curious(own *goClient, t *txn) {
+func (w *workload) curious(own *goClient, t *txn) {
 	if !w.chance(10) {
 		return
 	}
@@ -52,7 +52,7 @@ func (w *world) curious(own *goClient, t *txn) {
 }
 
 // ask asks, and calls then.
-func (w *world) ask(k *core, t *txn, decide bool, then func()) {
+func (w *workload) ask(k *core, t *txn, decide bool, then func()) {
 	q := &client.Query{ID: t.id, Decide: decide}
 	kind := Peek
 	if decide {
@@ -62,7 +62,7 @@ func (w *world) ask(k *core, t *txn, decide bool, then func()) {
 	if others {
 		w.asker.open++
 	}
-	op := w.invoke(&t.object, k.a.name, kind)
+	op := w.checker.invoke(&t.object, k.a.name, kind)
 	w.count("outcome asked")
 	k.c.Ask(q)
 	k.then(&q.Op, func() {
@@ -74,8 +74,8 @@ func (w *world) ask(k *core, t *txn, decide bool, then func()) {
 			op.void = !decide
 		} else {
 			op.Answer = q.State
-			w.told(op)
-			w.answered(t, q)
+			w.checker.told(op)
+			w.checker.answered(t, q)
 		}
 		if then != nil {
 			then()
@@ -84,7 +84,7 @@ func (w *world) ask(k *core, t *txn, decide bool, then func()) {
 }
 
 // answered takes an answer.
-func (w *world) answered(t *txn, q *client.Query) {
+func (w *checker) answered(t *txn, q *client.Query) {
 	if !q.Decide {
 		w.count("peek")
 	}
@@ -104,7 +104,7 @@ func (w *world) answered(t *txn, q *client.Query) {
 }
 
 // ended takes a transaction's end as its own client is told.
-func (w *world) ended(t *txn, op *Operation, outcome client.TxOutcome, who string) {
+func (w *checker) ended(t *txn, op *Operation, outcome client.TxOutcome, who string) {
 	switch outcome {
 	case client.TxCommitted:
 		op.Answer = "committed"

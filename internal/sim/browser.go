@@ -24,7 +24,7 @@ type browser struct {
 // browserCredit is more than a queue holds.
 const browserCredit = 10_000
 
-func (w *world) newBrowser(name, queue string) *browser {
+func (w *workload) newBrowser(name, queue string) *browser {
 	p := &browser{foreign: w.newForeign(name), queue: queue}
 	p.event, p.reset, p.ended = p.moved, p.forget, p.gone
 	return p
@@ -64,7 +64,7 @@ func (p *browser) attach() {
 }
 
 func (p *browser) received(d *engine.Delivery) {
-	m := p.w.identified(p.a.name, p.queue, bytes.Clone(d.Payload))
+	m := p.w.checker.identified(p.a.name, p.queue, bytes.Clone(d.Payload))
 	d.Dispose(&amqp.Accepted{}, true) // which means nothing
 	if m == nil {
 		return
@@ -83,7 +83,7 @@ func (p *browser) drained() {
 	}
 	p.looking = false
 	p.w.count("queue browsed")
-	for _, m := range p.w.history.list {
+	for _, m := range p.w.checker.history.list {
 		if m.queue == p.queue && m.sent == done && m.told != 0 && m.told < p.began && len(m.settles) == 0 && m.delay == 0 && m.ttl == 0 && !p.saw[m] {
 			p.w.fail("K1", "%s saw %d messages of %s, and not %s, which is there", p.a.name, len(p.saw), p.queue, m.about())
 			break

@@ -7,26 +7,26 @@ import (
 
 // check compares, after the drain, what clients were told with what there was: in linear time, as every message's id is its own.
 func (w *world) check() {
-	for _, m := range w.history.list {
+	for _, m := range w.checker.history.list {
 		if !isTopic(m.queue) {
-			w.checkMessage(m)
+			w.checker.checkMessage(m)
 		}
 	}
-	w.checkSubscriptions()
-	w.checkOrdered()
-	for _, t := range w.history.txs {
-		w.checkTx(t)
+	w.checker.checkSubscriptions()
+	w.checker.checkOrdered()
+	for _, t := range w.checker.history.txs {
+		w.checker.checkTx(t)
 	}
-	for _, q := range sortedKeys(w.mortal) {
-		w.checkConserved(q)
+	for _, q := range sortedKeys(w.checker.mortal) {
+		w.checker.checkConserved(q)
 	}
-	w.checkDigests()
-	w.checkForgotten()
-	w.checkCivil()
+	w.cluster.checkDigests()
+	w.cluster.checkForgotten()
+	w.cluster.checkCivil()
 }
 
 // checkMessage is K1, K2 and K3: a message that is stored is consumed once or still there; one that is not is nowhere.
-func (w *world) checkMessage(m *message) {
+func (w *checker) checkMessage(m *message) {
 	taken, maybe := 0, 0
 	for _, h := range m.settles {
 		switch h.took {
@@ -72,7 +72,7 @@ func (m *message) about() string {
 }
 
 // checkTx is K5 for those that nobody could be asked about: all or nothing of it happened.
-func (w *world) checkTx(t *txn) {
+func (w *checker) checkTx(t *txn) {
 	if t.decided != pending || !t.asked {
 		return
 	}
@@ -110,12 +110,12 @@ func (w *world) checkTx(t *txn) {
 }
 
 // applied notes a node's digest after an apply step (K8).
-func (w *world) applied(n *node) {
+func (w *cluster) applied(n *node) {
 	st := n.step.Status()
-	w.watchTime(n)
+	w.checker.watchTime(n)
 	w.noteCommitted(n, st.Applied)
 	w.noteRemoved(n)
-	w.checkInvariants(n)
+	w.checker.checkInvariants(n)
 	digest := n.step.Machine().Digest()
 	if old, ok := w.digests[st.Applied]; ok && old != digest {
 		w.fail("K8", "n%d has digest %x after entry %d, another node %x", n.id, digest, st.Applied, old)
@@ -124,7 +124,7 @@ func (w *world) applied(n *node) {
 }
 
 // checkDigests compares the nodes at rest.
-func (w *world) checkDigests() {
+func (w *cluster) checkDigests() {
 	type at struct {
 		index, digest uint64
 	}
@@ -151,7 +151,7 @@ func (w *world) checkDigests() {
 }
 
 // fail notes a violation.
-func (w *world) fail(checker, format string, args ...any) {
+func (w *kernel) fail(checker, format string, args ...any) {
 	text := checker + ": " + fmt.Sprintf(format, args...)
 	w.say("VIOLATION %s", text)
 	if len(w.violations) < 20 {
@@ -160,7 +160,7 @@ func (w *world) fail(checker, format string, args ...any) {
 }
 
 // count is a coverage counter (K15).
-func (w *world) count(what string) { w.coverage[what]++ }
+func (w *kernel) count(what string) { w.coverage[what]++ }
 
 // sortedKeys is a map's keys in order.
 func sortedKeys[V any](m map[string]V) []string {

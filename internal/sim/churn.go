@@ -24,7 +24,7 @@ type churner struct {
 	tx     bool // one of them is a transaction
 }
 
-func (w *world) newChurner(name, queue string, operations int) *churner {
+func (w *workload) newChurner(name, queue string, operations int) *churner {
 	c := &churner{queue: queue, left: operations}
 	c.goClient = w.newGoClient(name, w.chance(20), func() {
 		c.attach()
@@ -90,7 +90,7 @@ func (c *churner) next() {
 // noteStored counts a message that was stored although its sender's queue had been deleted: the client has attached
 // again by itself.
 func (c *churner) noteStored(snd *client.Sender, m *message) {
-	for _, op := range c.w.object(c.queue).Operations {
+	for _, op := range c.w.checker.object(c.queue).Operations {
 		deleted := op.Kind == Delete && !op.void && op.Incarnation != 0 && op.Return != 0
 		if snd == c.proven && deleted && op.Call > c.provenAt && op.Return < m.call {
 			c.w.count("send to a deleted queue")
@@ -104,7 +104,7 @@ func (c *churner) send() {
 	if c.snd == nil {
 		return // it was given up meanwhile, and nothing new is to begin
 	}
-	m := c.w.newMessage(c.queue)
+	m := c.w.checker.newMessage(c.queue)
 	m.begun = true
 	snd := c.snd
 	x := snd.Send(m.payload())
@@ -146,7 +146,7 @@ func (c *churner) take() (*client.Delivery, *message) {
 	if d == nil {
 		return nil, nil
 	}
-	return d, c.w.delivered(c.a.name, c.queue, d.Payload)
+	return d, c.w.checker.delivered(c.a.name, c.queue, d.Payload)
 }
 
 // consume settles a message by itself.
@@ -182,7 +182,7 @@ func (c *churner) transact() {
 	}
 	w := c.w
 	c.number++
-	t := w.newTx(fmt.Sprintf("%s/%d", c.a.name, c.number))
+	t := w.checker.newTx(fmt.Sprintf("%s/%d", c.a.name, c.number))
 	t.id, t.named = tx.ID(), true
 	w.curious(c.goClient, t)
 	if d, m := c.take(); m != nil && tx.Settle(d, &amqp.Accepted{}) == nil {
@@ -190,14 +190,14 @@ func (c *churner) transact() {
 		m.settles = append(m.settles, h)
 		t.settles = append(t.settles, h)
 	}
-	m := w.newMessage(c.queue)
+	m := w.checker.newMessage(c.queue)
 	m.tx, m.begun = t, true
 	if _, err := tx.Send(c.snd, m.payload()); err != nil {
 		m.sent = undone
 	} else {
 		t.sends = append(t.sends, m)
 	}
-	op := w.invoke(&t.object, c.a.name, Commit)
+	op := w.checker.invoke(&t.object, c.a.name, Commit)
 	c.open++
 	c.tx = true
 	w.ops++
@@ -207,7 +207,7 @@ func (c *churner) transact() {
 		c.open--
 		c.tx = false
 		outcome, _ := tx.Result()
-		w.ended(t, op, outcome, c.a.name)
+		w.checker.ended(t, op, outcome, c.a.name)
 		if outcome == client.TxCommitted {
 			w.count("commit on a queue that may be deleted")
 			m.stored = w.stamp()

@@ -65,10 +65,10 @@ func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.
 var began = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // after plans run.
-func (w *world) after(d time.Duration, run func()) { w.plan(d, event{run: run}) }
+func (w *kernel) after(d time.Duration, run func()) { w.plan(d, event{run: run}) }
 
 // plan lets an event happen after d.
-func (w *world) plan(d time.Duration, e event) {
+func (w *kernel) plan(d time.Duration, e event) {
 	w.seq++
 	if e.at, e.seq = w.now+max(d, 0), w.seq; e.count != nil {
 		e.was = *e.count
@@ -77,7 +77,7 @@ func (w *world) plan(d time.Duration, e event) {
 }
 
 // runUntil lets everything happen that is due up to the moment, or until stop holds.
-func (w *world) runUntil(moment time.Duration, stop func() bool) {
+func (w *cluster) runUntil(moment time.Duration, stop func() bool) {
 	for len(w.queue) > 0 && w.queue[0].at <= moment && w.fatal == "" {
 		e := w.queue.pop()
 		w.now = e.at
@@ -104,7 +104,7 @@ func (w *world) runUntil(moment time.Duration, stop func() bool) {
 }
 
 // stand is where the nodes are, for a world that doesn't end.
-func (w *world) stand() (s string) {
+func (w *cluster) stand() (s string) {
 	for _, n := range w.nodes {
 		if !n.up {
 			s += fmt.Sprintf("n%d is down; ", n.id)
@@ -126,7 +126,7 @@ type timer struct {
 }
 
 // set plans run at the moment in place of what was planned.
-func (t *timer) set(w *world, at time.Duration) {
+func (t *timer) set(w *kernel, at time.Duration) {
 	at = max(at, w.now)
 	if t.at == at && t.plan != 0 {
 		return
@@ -143,7 +143,7 @@ func (t *timer) set(w *world, at time.Duration) {
 func (t *timer) stop() { t.at = 0; t.plan++ }
 
 // between draws a time from the range.
-func (w *world) between(from, to time.Duration) time.Duration {
+func (w *kernel) between(from, to time.Duration) time.Duration {
 	if to <= from {
 		return from
 	}
@@ -151,4 +151,4 @@ func (w *world) between(from, to time.Duration) time.Duration {
 }
 
 // chance is true in p of 100.
-func (w *world) chance(p int) bool { return w.rng.IntN(100) < p }
+func (w *kernel) chance(p int) bool { return w.rng.IntN(100) < p }

@@ -254,7 +254,7 @@ func (c *conn) arm() {
 	if c.writing {
 		at = min(at, c.stuckAt+writeTimeout)
 	}
-	c.timer.set(c.n.w, at)
+	c.timer.set(c.n.w.kernel, at)
 }
 
 func (c *conn) tick() {

@@ -8,7 +8,7 @@ import (
 
 // lastWord lets a node die right behind something that it wrote to a client: the answer arrives, and has to be true without the
 // node (C14).
-func (w *world) lastWord(n *node, steps int) {
+func (w *injector) lastWord(n *node, steps int) {
 	if n.up {
 		n.writes = 1 + steps%16
 	}
@@ -31,13 +31,13 @@ func (n *node) wrote() {
 
 // flap lets a node die again and again, each time soon after it got an epoch, and come back at once, while the other nodes'
 // disks are slow: what it said in a former life may still be on its way to the log [1.2].
-func (w *world) flap(n *node, steps int) {
-	if !n.up || len(w.nodes) == 1 {
+func (w *injector) flap(n *node, steps int) {
+	if !n.up || len(w.cluster.nodes) == 1 {
 		return
 	}
 	w.count("flapping node")
 	n.flaps = 2 + steps%3
-	for _, other := range w.nodes {
+	for _, other := range w.cluster.nodes {
 		if other != n {
 			other.slow = w.between(50*time.Millisecond, 600*time.Millisecond)
 			w.after(4*time.Second, func() { other.slow = 0 })
@@ -71,8 +71,8 @@ func (n *node) backAtOnce() {
 
 // standStill stops the first node that has a hand-out in its hands, for as long as it takes the others to give its epoch up:
 // the message goes to somebody else, and the node must not write it any more [3.8].
-func (w *world) standStill(steps int) {
-	w.stands = 1700*time.Millisecond + time.Duration(steps)*50*time.Millisecond
+func (w *injector) standStill(steps int) {
+	w.cluster.stands = 1700*time.Millisecond + time.Duration(steps)*50*time.Millisecond
 }
 
 // stood begins that, if one of the effects is a hand-out.

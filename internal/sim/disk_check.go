@@ -65,7 +65,7 @@ func (l *watchedLog) Append(a wal.Append) error {
 
 // store notes entries that follow on what a node has, and compares them with those of other nodes: the same index and term
 // is the same entry everywhere.
-func (w *world) store(n *node, entries []wal.Entry) {
+func (w *cluster) store(n *node, entries []wal.Entry) {
 	for i := range entries {
 		e := &entries[i]
 		if e.Index != uint64(len(n.owed.entries))+1 {
@@ -93,7 +93,7 @@ func (w *world) store(n *node, entries []wal.Entry) {
 }
 
 // committed notes what a node has applied: a majority called it durable before (K9).
-func (w *world) noteCommitted(n *node, applied uint64) {
+func (w *cluster) noteCommitted(n *node, applied uint64) {
 	for index := uint64(len(w.committed)) + 1; index <= min(applied, uint64(len(n.owed.entries))); index++ {
 		if n.owed.entries[index-1].kind == confChange {
 			w.noteConfiguration(n, index)
@@ -113,7 +113,7 @@ func (w *world) noteCommitted(n *node, applied uint64) {
 }
 
 // holders counts the nodes whose disk owes an entry.
-func (w *world) holders(index uint64, is stored) (n int) {
+func (w *cluster) holders(index uint64, is stored) (n int) {
 	for _, other := range w.nodes {
 		if other.owed.has(index, is) {
 			n++
@@ -124,7 +124,7 @@ func (w *world) holders(index uint64, is stored) (n int) {
 
 // checkDisk looks at a node's disk after its end, without its process: what it called durable is there, what was committed on a
 // majority of disks, and nothing was cut that the state hasn't (K9). before tells what the disk had a right to lose.
-func (w *world) checkDisk(n *node, forgets bool) {
+func (w *cluster) checkDisk(n *node, forgets bool) {
 	image, err := n.disk.Image()
 	if err != nil {
 		if forgets {
@@ -153,7 +153,7 @@ func (w *world) checkDisk(n *node, forgets bool) {
 }
 
 // checkHolders: what was committed is on a majority of disks (K9).
-func (w *world) checkHolders(n *node) {
+func (w *cluster) checkHolders(n *node) {
 	for i, is := range w.committed {
 		if !w.safe(uint64(i)+1, is) {
 			w.fail("K9", "entry %d was committed, and too few disks have it after n%d's end", i+1, n.id)
@@ -173,7 +173,7 @@ func (l *ledger) missing(image *logImage) (index uint64, ok bool) {
 }
 
 // opened compares what a node's process finds with what its disk owes it, and adds what it finds beyond that.
-func (w *world) opened(n *node, log replica.Log) error {
+func (w *cluster) opened(n *node, log replica.Log) error {
 	first, last := log.FirstIndex(), log.LastIndex()
 	if have := uint64(len(n.owed.entries)); last < have {
 		if n.flipped && last+1 >= n.owed.batch {
@@ -210,7 +210,7 @@ func (w *world) opened(n *node, log replica.Log) error {
 
 // caughtUp says that all nodes but one have everything that was committed, and know its terms: it may come back without what it has
 // forgotten. Before, it and a node that lags could elect a leader that lacks it (faults.md, "A known limit").
-func (w *world) caughtUp(but *node) bool {
+func (w *cluster) caughtUp(but *node) bool {
 	for _, n := range w.nodes {
 		if n == but || n.gone {
 			continue

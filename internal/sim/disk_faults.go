@@ -9,7 +9,7 @@ import (
 )
 
 // diskFault draws what a disk does. At the first error the process must end, and answer nothing that rests on what failed (C14).
-func (w *world) diskFault(n *node, lasts time.Duration, steps int) {
+func (w *injector) diskFault(n *node, lasts time.Duration, steps int) {
 	if !n.up {
 		return
 	}
@@ -37,7 +37,7 @@ func (w *world) diskFault(n *node, lasts time.Duration, steps int) {
 }
 
 // failDisk lets a disk fail once, for ever or for want of space, or lose its power within a write.
-func (w *world) failDisk(n *node, kind, steps int, lasts time.Duration) {
+func (w *injector) failDisk(n *node, kind, steps int, lasts time.Duration) {
 	if kind == 2 {
 		w.fillDisk(n, lasts)
 		return
@@ -58,7 +58,7 @@ func (w *world) failDisk(n *node, kind, steps int, lasts time.Duration) {
 }
 
 // fillDisk leaves no room on a disk for a while: its node waits, and has to go on with everything when there is some again.
-func (w *world) fillDisk(n *node, lasts time.Duration) {
+func (w *injector) fillDisk(n *node, lasts time.Duration) {
 	w.count("disk full")
 	w.say("n%d's disk is full for %v", n.id, lasts)
 	n.disk.Fill()
@@ -66,7 +66,7 @@ func (w *world) fillDisk(n *node, lasts time.Duration) {
 }
 
 // hangDisk lets writes answer nothing, for a while.
-func (w *world) hangDisk(n *node, lasts time.Duration) {
+func (w *injector) hangDisk(n *node, lasts time.Duration) {
 	w.count("disk hangs")
 	w.say("n%d's disk hangs for %v", n.id, lasts)
 	n.hung = true
@@ -80,16 +80,16 @@ func (w *world) hangDisk(n *node, lasts time.Duration) {
 
 // mayDoom says that a node's disk may lose for good what it called durable: one node's in a world, for two of three that forget are
 // a majority, and nothing can be promised then.
-func (w *world) mayDoom(n *node) bool {
+func (w *cluster) mayDoom(n *node) bool {
 	return len(w.founders) > 1 && !w.lonely && w.lost == nil && !n.gone && !n.removed && (w.doomed == nil || w.doomed == n)
 }
 
 // lie lets a disk's syncs do nothing for a while, and then takes the power away.
-func (w *world) lie(n *node, lasts time.Duration) {
-	if !w.mayDoom(n) {
+func (w *injector) lie(n *node, lasts time.Duration) {
+	if !w.cluster.mayDoom(n) {
 		return
 	}
-	w.doomed = n
+	w.cluster.doomed = n
 	w.count("disk lies")
 	w.say("n%d's disk lies", n.id)
 	n.disk.Lie()
@@ -101,8 +101,8 @@ func (w *world) lie(n *node, lasts time.Duration) {
 }
 
 // flip ends a node, changes a bit of its disk, and starts it again.
-func (w *world) flip(n *node) {
-	if n.disk.real == nil || !w.mayDoom(n) {
+func (w *injector) flip(n *node) {
+	if n.disk.real == nil || !w.cluster.mayDoom(n) {
 		return
 	}
 	n.crash(w.chance(50))
@@ -114,7 +114,7 @@ func (w *world) flip(n *node) {
 		w.fail("K9", "n%d: a bit can't be changed: %v", n.id, err)
 		return
 	}
-	w.doomed = n
+	w.cluster.doomed = n
 	n.flipped = true
 	w.count("bit flipped")
 	w.say("n%d's disk has a wrong bit: %s", n.id, where)
@@ -175,7 +175,7 @@ func (n *node) unfit(step string, err error) bool {
 }
 
 // cutTail counts what a start had to make of the end of a log.
-func (w *world) cutTail(n *node, left testdisk.Left) {
+func (w *cluster) cutTail(n *node, left testdisk.Left) {
 	for _, c := range []struct {
 		is   bool
 		what string
@@ -194,7 +194,7 @@ func (w *world) cutTail(n *node, left testdisk.Left) {
 }
 
 // checkForgotten: a node that has forgotten what it had acknowledged has found out, or was filled in by another leader.
-func (w *world) checkForgotten() {
+func (w *cluster) checkForgotten() {
 	for _, n := range w.nodes {
 		if !n.forgot || !n.up {
 			continue

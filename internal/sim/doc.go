@@ -12,7 +12,10 @@
 // Qpid JMS is, takers that poll or hold, one that numbers its sends by itself, and a hostile one, whose bytes are
 // wrong.
 //
-// In some worlds an operator changes the members ([world.startOperator]): nodes join, leave and take each other's
+// A world has five parts (parts.go): the kernel with the clock and the events, the checker of what clients were told,
+// the cluster of nodes, the workload of clients, and the injector of faults.
+//
+// In some worlds an operator changes the members ([cluster.startOperator]): nodes join, leave and take each other's
 // places, under the same faults and for the same checkers; K8 then also says that no id is used twice and that only who
 // was removed ends as one that was, K10 that the members become those that were asked for.
 //

@@ -22,30 +22,30 @@ const (
 func (w *world) heal() {
 	w.say("healed")
 	w.calm = true
-	for _, n := range w.nodes {
+	for _, n := range w.cluster.nodes {
 		n.dies, n.writes, n.flaps, n.slow, n.onEffect = 0, 0, 0, 0, nil
-		w.mend(n)
+		w.injector.mend(n)
 		n.resume()
 		n.revive()
 		n.disk.Heal()
 		n.ill, n.hung, n.powerless = false, false, false
 	}
-	for _, s := range w.living() {
+	for _, s := range w.cluster.living() {
 		s.up.release()
 		s.down.release()
 	}
 	var second *node
-	if w.cfg.Liveness && len(w.founders) > 1 && !w.lonely && w.lost == nil {
-		w.dead = w.nodes[w.rng.IntN(len(w.nodes))]
-		if w.doomed != nil {
-			w.dead = w.doomed
+	if w.cfg.Liveness && len(w.cluster.founders) > 1 && !w.cluster.lonely && w.cluster.lost == nil {
+		w.cluster.dead = w.cluster.nodes[w.rng.IntN(len(w.cluster.nodes))]
+		if w.cluster.doomed != nil {
+			w.cluster.dead = w.cluster.doomed
 		}
-		w.dead.crash(w.chance(50))
-		w.dead.life++ // nobody starts it again
-		second = w.secondDeath()
+		w.cluster.dead.crash(w.chance(50))
+		w.cluster.dead.life++ // nobody starts it again
+		second = w.injector.secondDeath()
 	}
-	for _, n := range w.nodes {
-		if n != w.dead && n != second {
+	for _, n := range w.cluster.nodes {
+		if n != w.cluster.dead && n != second {
 			n.start()
 		}
 	}
@@ -58,32 +58,33 @@ func (w *world) finish() {
 	}
 	w.winding = true
 	w.rightTime()
-	for _, a := range w.agents {
+	for _, a := range w.workload.agents {
 		w.after(0, a.pump)
 	}
-	w.runUntil(w.now+finishBound, func() bool {
-		for _, j := range w.jobs {
+	w.cluster.runUntil(w.now+finishBound, func() bool {
+		for _, j := range w.workload.jobs {
 			if !j.over() {
 				return false
 			}
 		}
-		return (w.asker == nil || w.asker.open == 0) && (w.operator == nil || w.operator.over()) && !w.setting
+		return (w.workload.asker == nil || w.workload.asker.open == 0) &&
+			(w.cluster.operator == nil || w.cluster.operator.over()) && !w.cluster.setting
 	})
-	if w.operator != nil && !w.operator.over() {
+	if w.cluster.operator != nil && !w.cluster.operator.over() {
 		w.fail("K10", "the operator has no answer %v after everything was healed", finishBound)
 	}
-	for _, j := range w.jobs {
+	for _, j := range w.workload.jobs {
 		if !j.over() {
 			w.fail("K10", "%s and is not done %v after everything was healed", j.about(), finishBound)
 		}
 	}
-	if w.manager != nil {
-		w.manager.finish()
+	if w.workload.manager != nil {
+		w.workload.manager.finish()
 	}
-	w.settleMembers()
+	w.cluster.settleMembers()
 	w.rest()
 	w.probe()
-	for _, j := range w.jobs {
+	for _, j := range w.workload.jobs {
 		if g, ok := j.(interface{ leave() }); ok {
 			g.leave()
 		}
@@ -93,13 +94,13 @@ func (w *world) finish() {
 
 // resolve asks the log about every transaction whose client could not learn its outcome, twice: the answer stays the same.
 func (w *world) resolve() {
-	for _, t := range w.history.txs {
+	for _, t := range w.checker.history.txs {
 		if !t.asked {
-			t.decide(w, undone, "its client, which never asked for the commit")
+			t.decide(w.checker, undone, "its client, which never asked for the commit")
 		}
 	}
 	var open []*txn
-	for _, t := range w.history.txs {
+	for _, t := range w.checker.history.txs {
 		if t.named && t.decided == pending {
 			open = append(open, t)
 		}
@@ -108,10 +109,10 @@ func (w *world) resolve() {
 		return
 	}
 	for _, t := range open {
-		w.askSoon(t)
-		w.askSoon(t)
+		w.workload.askSoon(t)
+		w.workload.askSoon(t)
 	}
-	w.runUntil(w.now+askBound, func() bool { return w.asker.open == 0 && w.decided(open) })
+	w.cluster.runUntil(w.now+askBound, func() bool { return w.workload.asker.open == 0 && w.checker.decided(open) })
 	for _, t := range open {
 		if t.decided == pending {
 			w.fail("K10", "%s: its outcome can't be learned", t.name)
@@ -119,7 +120,7 @@ func (w *world) resolve() {
 	}
 }
 
-func (w *world) decided(txs []*txn) bool {
+func (w *checker) decided(txs []*txn) bool {
 	for _, t := range txs {
 		if t.decided == pending {
 			return false
@@ -149,14 +150,14 @@ func (w *world) drain() {
 		return
 	}
 	d := &drainer{queues: map[string]bool{}, last: map[string]int{}}
-	d.goClient = w.newGoClient("drain", false, func() {
-		for _, q := range slices.Concat([]string{"a", "b", "c"}, w.private, sortedKeys(w.mortal)) {
+	d.goClient = w.workload.newGoClient("drain", false, func() {
+		for _, q := range slices.Concat([]string{"a", "b", "c"}, w.workload.private, sortedKeys(w.checker.mortal)) {
 			d.attach(q)
 		}
 	})
-	w.drainTopics(d)
+	w.workload.drainTopics(d)
 	look := time.Duration(0)
-	w.runUntil(w.now+drainBound, func() bool {
+	w.cluster.runUntil(w.now+drainBound, func() bool {
 		if w.now < look || d.s.ID() == (client.SessionID{}) {
 			return false
 		}
@@ -166,15 +167,15 @@ func (w *world) drain() {
 	if w.fatal == "" && !d.empty() {
 		w.fail("K10", "%v after everything was healed the queues are not empty: %s", drainBound, d.depths())
 	}
-	w.settled = uint64(len(w.committed))
-	w.runUntil(w.now+3*time.Second, w.level) // the followers
-	if w.asker != nil {
-		w.asker.k.c.Close(w.asker.a.clock())
+	w.cluster.settled = uint64(len(w.cluster.committed))
+	w.cluster.runUntil(w.now+3*time.Second, w.cluster.level) // the followers
+	if w.workload.asker != nil {
+		w.workload.asker.k.c.Close(w.workload.asker.a.clock())
 	}
 }
 
 // level says that all nodes that may take part have applied the same, and none has still to find out that it has forgotten something.
-func (w *world) level() bool {
+func (w *cluster) level() bool {
 	for _, n := range w.nodes {
 		if n.recovering || n.up && (n.forgot || n.step.Status().Applied != uint64(len(w.committed))) {
 			return false
@@ -189,11 +190,11 @@ func (d *drainer) attach(queue string) {
 	}
 	d.queues[queue] = true
 	rest := true // nobody holds any: what is there comes in order, whatever became of it before
-	for _, q := range d.w.machine().Queues() {
+	for _, q := range d.w.cluster.machine().Queues() {
 		rest = rest && (q.Name != queue || q.InFlight == 0)
 	}
 	r := d.s.NewReceiver(queue, "", 100)
-	from := &rested{last: map[string]int{}, priority: 255, began: d.w.logTime}
+	from := &rested{last: map[string]int{}, priority: 255, began: d.w.checker.logTime}
 	take := func() { d.take(r, queue, from, rest) }
 	d.k.available[r] = take
 	take()
@@ -202,15 +203,15 @@ func (d *drainer) attach(queue string) {
 
 func (d *drainer) take(r *client.Receiver, queue string, from *rested, rest bool) {
 	for x := r.Take(); x != nil; x = r.Take() {
-		m := d.w.delivered("drain", queue, x.Payload)
+		m := d.w.checker.delivered("drain", queue, x.Payload)
 		if m == nil {
 			continue
 		}
 		switch {
 		case queue == m.queue && rest:
-			d.w.ordered(from, m)
+			d.w.checker.ordered(from, m)
 		case queue == m.queue:
-			d.w.inOrder(from.last, m, x.Attempt(), "drain")
+			d.w.checker.inOrder(from.last, m, x.Attempt(), "drain")
 		}
 		d.open++
 		s := x.Settle(&amqp.Accepted{})
@@ -227,7 +228,7 @@ func (d *drainer) take(r *client.Receiver, queue string, from *rested, rest bool
 }
 
 // ordered checks a message against what a queue at rest has handed out before.
-func (w *world) ordered(from *rested, m *message) {
+func (w *checker) ordered(from *rested, m *message) {
 	if m.hasExpired(from.began) {
 		w.fail("K2", "%s: its time was over, and it is handed out", m.about())
 	}
@@ -250,7 +251,7 @@ func (w *world) ordered(from *rested, m *message) {
 }
 
 // machine is the machine of a node that knows most.
-func (w *world) machine() *state.Machine {
+func (w *cluster) machine() *state.Machine {
 	var best *state.Machine
 	at := uint64(0)
 	for _, n := range w.nodes {
@@ -266,7 +267,7 @@ func (w *world) machine() *state.Machine {
 // empty says that no queue has a message, and attaches to dead-letter queues that have come up.
 func (d *drainer) empty() bool {
 	empty := true
-	for _, q := range d.w.machine().Queues() {
+	for _, q := range d.w.cluster.machine().Queues() {
 		if len(q.Name) > 4 && q.Name[:4] == state.DeadLetterPrefix && d.queues[q.Name[4:]] && !d.queues[q.Name] && q.Depth > 0 {
 			d.attach(q.Name)
 		}
@@ -278,7 +279,7 @@ func (d *drainer) empty() bool {
 }
 
 func (d *drainer) depths() (s string) {
-	for _, q := range d.w.machine().Queues() {
+	for _, q := range d.w.cluster.machine().Queues() {
 		s += fmt.Sprintf("%s has %d, %d of them in flight; ", q.Name, q.Depth, q.InFlight)
 	}
 	return s

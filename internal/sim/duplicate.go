@@ -23,11 +23,11 @@ type repeater struct {
 }
 
 // startRepeaters starts two of them, and a consumer: an id is remembered when its message has gone.
-func (w *world) startRepeaters() {
+func (w *workload) startRepeaters() {
 	w.private = append(w.private, repeated)
 	list := make([]*message, 30)
 	for i := range list {
-		list[i] = w.newMessage(repeated)
+		list[i] = w.checker.newMessage(repeated)
 		list[i].unique = true
 	}
 	for i := range 2 {
@@ -39,7 +39,7 @@ func (w *world) startRepeaters() {
 }
 
 // live begins a life of the process, and plans its end.
-func (x *repeater) live(w *world) {
+func (x *repeater) live(w *workload) {
 	x.open, x.at = false, w.rng.IntN(x.at+1)
 	x.goClient = w.newGoClient(x.name, w.chance(30), func() {
 		x.snd = x.s.NewSender(repeated, "")

@@ -3,7 +3,7 @@ package sim
 import "time"
 
 // planFaults draws the faults of the workload's time. Each has a number, by which the shrinker leaves it out.
-func (w *world) planFaults() {
+func (w *injector) planFaults() {
 	for i := range w.knobs.faults {
 		at := w.between(0, w.knobs.length)
 		run := w.drawFault()
@@ -19,10 +19,10 @@ func (w *world) planFaults() {
 	}
 }
 
-func (w *world) anyNode() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
+func (w *cluster) anyNode() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
 
 // leader is a node that leads, or any.
-func (w *world) leader() *node {
+func (w *cluster) leader() *node {
 	for _, n := range w.nodes {
 		if n.up && n.leads {
 			return n
@@ -32,16 +32,16 @@ func (w *world) leader() *node {
 }
 
 // drawFault chooses what will happen.
-func (w *world) drawFault() func() {
-	n := w.anyNode()
+func (w *injector) drawFault() func() {
+	n := w.cluster.anyNode()
 	lasts := w.between(50*time.Millisecond, 4*time.Second)
 	steps := 1 + w.rng.IntN(40)
 	target := func() *node {
 		if steps%2 == 0 {
-			return w.leader()
+			return w.cluster.leader()
 		}
-		if w.operator != nil { // it may be one that has come since
-			return w.nodes[(n.id+steps)%len(w.nodes)]
+		if w.cluster.operator != nil { // it may be one that has come since
+			return w.cluster.nodes[(n.id+steps)%len(w.cluster.nodes)]
 		}
 		return n
 	}
@@ -60,7 +60,7 @@ func (w *world) drawFault() func() {
 	case 5, 6:
 		return func() { w.partition(target(), lasts, steps) }
 	case 7:
-		return func() { w.pauseNode(target(), lasts) }
+		return func() { w.cluster.pauseNode(target(), lasts) }
 	case 8:
 		return func() { w.shiftClock(target(), steps) }
 	case 9, 10:
@@ -90,7 +90,7 @@ func (w *world) drawFault() func() {
 
 // loseAnswer lets a node apply something for a client, which then never hears of it from there: the node dies, or its sockets
 // break [2.1].
-func (w *world) loseAnswer(n *node, steps int) {
+func (w *injector) loseAnswer(n *node, steps int) {
 	if !n.up {
 		return
 	}
@@ -109,9 +109,9 @@ func (w *world) loseAnswer(n *node, steps int) {
 }
 
 // everyoneDies loses all nodes within a few steps of each other.
-func (w *world) everyoneDies(steps int) {
+func (w *injector) everyoneDies(steps int) {
 	w.count("all nodes die")
-	for _, n := range w.nodes {
+	for _, n := range w.cluster.nodes {
 		if n.up {
 			n.dies = steps + w.rng.IntN(5)
 		}
@@ -119,7 +119,7 @@ func (w *world) everyoneDies(steps int) {
 }
 
 // partition cuts a node off, both ways or one, with its clients or without.
-func (w *world) partition(n *node, lasts time.Duration, kind int) {
+func (w *injector) partition(n *node, lasts time.Duration, kind int) {
 	w.say("n%d is cut off, kind %d, for %v", n.id, kind%6, lasts)
 	w.count("partition")
 	n.eachLink(func(l *link, outgoing bool) {
@@ -128,17 +128,17 @@ func (w *world) partition(n *node, lasts time.Duration, kind int) {
 		}
 	})
 	if kind%6 < 3 {
-		w.cutOff[n.id] = true
+		w.cluster.cutOff[n.id] = true
 	}
 	w.after(lasts, func() { w.mend(n) })
 }
 
-func (w *world) mend(n *node) {
+func (w *injector) mend(n *node) {
 	n.eachLink(func(l *link, _ bool) { l.unblock() })
-	delete(w.cutOff, n.id)
+	delete(w.cluster.cutOff, n.id)
 }
 
-func (w *world) pauseNode(n *node, lasts time.Duration) {
+func (w *cluster) pauseNode(n *node, lasts time.Duration) {
 	n.pause()
 	life := n.life
 	w.after(lasts, func() {
@@ -149,15 +149,15 @@ func (w *world) pauseNode(n *node, lasts time.Duration) {
 }
 
 // shiftClock sets a wall clock forward or back.
-func (w *world) shiftClock(n *node, steps int) {
+func (w *injector) shiftClock(n *node, steps int) {
 	w.count("clock jump")
-	w.clocksRight = false
+	w.cluster.clocksRight = false
 	n.civil = time.Duration(steps-20) * 15 * time.Minute // far less than what outcomes are kept for
 	w.say("n%d's wall clock is off by %v", n.id, n.civil)
 }
 
 // living are the sockets that carry something.
-func (w *world) living() []*socket {
+func (w *cluster) living() []*socket {
 	list := w.open[:0]
 	for _, s := range w.open {
 		if !s.dead() {
@@ -169,8 +169,8 @@ func (w *world) living() []*socket {
 }
 
 // cutClients breaks sockets: one, or all of a node.
-func (w *world) cutClients(steps int) {
-	open := append([]*socket(nil), w.living()...)
+func (w *injector) cutClients(steps int) {
+	open := append([]*socket(nil), w.cluster.living()...)
 	if len(open) == 0 {
 		return
 	}
@@ -185,8 +185,8 @@ func (w *world) cutClients(steps int) {
 }
 
 // jamClient stops one direction of a socket, and lets what gathered go on later [1.4]; or never.
-func (w *world) jamClient(lasts time.Duration, steps int) {
-	open := w.living()
+func (w *injector) jamClient(lasts time.Duration, steps int) {
+	open := w.cluster.living()
 	if len(open) == 0 {
 		return
 	}
@@ -207,9 +207,9 @@ func (w *world) jamClient(lasts time.Duration, steps int) {
 	w.after(lasts, p.release)
 }
 
-func (w *world) killClient(silent bool, steps int) {
-	a := w.agents[steps%len(w.agents)]
-	if w.asker != nil && a == w.asker.a || w.manager != nil && a == w.manager.k.a {
+func (w *injector) killClient(silent bool, steps int) {
+	a := w.workload.agents[steps%len(w.workload.agents)]
+	if w.workload.asker != nil && a == w.workload.asker.a || w.workload.manager != nil && a == w.workload.manager.k.a {
 		return
 	}
 	if steps%3 == 0 {
@@ -222,10 +222,10 @@ func (w *world) killClient(silent bool, steps int) {
 
 // sendAway breaks a client's connection and stops it for longer than the grace period behind a reset: what it holds goes to
 // others. A mover's commit then has operations missing [2.1]; a consumer settles what is not its own any more [3.3].
-func (w *world) sendAway(steps int) {
+func (w *injector) sendAway(steps int) {
 	var movers []*agent
 	var takers []*consumer
-	for _, j := range w.jobs {
+	for _, j := range w.workload.jobs {
 		switch x := j.(type) {
 		case *mover:
 			if !x.ended() && x.a.sock != nil {
@@ -241,12 +241,12 @@ func (w *world) sendAway(steps int) {
 	case len(takers) > 0 && (steps%2 == 0 || len(movers) == 0):
 		takers[steps/2%len(takers)].away = true
 	case len(movers) > 0:
-		w.goAway(movers[steps/2%len(movers)])
+		w.workload.goAway(movers[steps/2%len(movers)])
 	}
 }
 
 // goAway breaks a client's connection, and stops it.
-func (w *world) goAway(a *agent) {
+func (w *workload) goAway(a *agent) {
 	if a.sock == nil {
 		return
 	}
@@ -255,7 +255,7 @@ func (w *world) goAway(a *agent) {
 	a.pause(w.between(5500*time.Millisecond, 8*time.Second))
 }
 
-func (w *world) slowDisk(n *node, lasts time.Duration) {
+func (w *injector) slowDisk(n *node, lasts time.Duration) {
 	w.count("slow disk")
 	w.say("n%d's disk is slow", n.id)
 	n.slow = w.between(10*time.Millisecond, 1500*time.Millisecond)
@@ -263,7 +263,7 @@ func (w *world) slowDisk(n *node, lasts time.Duration) {
 }
 
 // force makes an election.
-func (w *world) force(n *node, steps int) {
+func (w *injector) force(n *node, steps int) {
 	n.run(n.life, func() {
 		w.count("forced election")
 		if steps%3 == 0 {

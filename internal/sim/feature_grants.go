@@ -38,11 +38,11 @@ type prober struct {
 
 // startGrants creates the user and starts its two clients. The revocation also closes the producer's connection, which
 // must not cost it a message.
-func (w *world) startGrants() {
+func (w *workload) startGrants() {
 	w.watchQueue(granted, queueRules{})
 	w.watchQueue(guarded, queueRules{})
 	create := func() command.Command { return &command.UserPut{Rule: command.UserNew, Name: tenant} }
-	(&operator{w: w}).ask(create, func(command.Effect) { // a refusal means that an earlier attempt was applied
+	(&operator{w: w.cluster}).ask(create, func(command.Effect) { // a refusal means that an earlier attempt was applied
 		w.setGrants([]string{granted}, func() {
 			if w.winding {
 				return
@@ -58,10 +58,10 @@ func (w *world) startGrants() {
 
 // setGrants lets the tenant send to exactly those queues. The revision keeps an unanswered attempt from being applied
 // after a later change.
-func (w *world) setGrants(queues []string, next func()) {
+func (w *workload) setGrants(queues []string, next func()) {
 	put := func() command.Command {
 		c := &command.AccessPut{Subject: command.Subject{Name: tenant}}
-		info, _ := w.machine().Access(c.Subject)
+		info, _ := w.cluster.machine().Access(c.Subject)
 		c.Revision = info.Revision
 		for _, q := range queues {
 			c.Access.Grants = append(c.Access.Grants, command.Grant{Pattern: q, Rights: command.ClientRights})
@@ -69,7 +69,7 @@ func (w *world) setGrants(queues []string, next func()) {
 		return c
 	}
 	w.ops++
-	(&operator{w: w}).ask(put, func(e command.Effect) {
+	(&operator{w: w.cluster}).ask(put, func(e command.Effect) {
 		if e.Refusal != nil { // the revision was out of date
 			w.after(50*time.Millisecond, func() { w.setGrants(queues, next) })
 			return
@@ -102,7 +102,7 @@ func (x *prober) probe() {
 	if x.snd == nil || x.snd.Err() != nil {
 		x.snd = x.s.NewSender(guarded, "")
 	}
-	m := w.newMessage(guarded)
+	m := w.checker.newMessage(guarded)
 	m.begun, x.open = true, true
 	w.ops++
 	s := x.snd.Send(m.payload())

@@ -18,7 +18,7 @@ const (
 )
 
 // startLimited plays a queue with max-messages, in one of the four when-full modes.
-func (w *world) startLimited() {
+func (w *workload) startLimited() {
 	limit, mode := uint64(2+w.rng.IntN(8)), uint64(w.rng.IntN(4))
 	evicts := mode == command.FullRing || mode == command.FullDeadLetter
 	name := command.WhenFull.Info().Choices[mode]
@@ -38,7 +38,7 @@ func (w *world) startLimited() {
 	if mode == command.FullRing {
 		rules.mayDrop = func(m *message) bool {
 			w.count("message evicted")
-			return uint64(len(w.sentAfter(m))) >= limit
+			return uint64(len(w.checker.sentAfter(m))) >= limit
 		}
 	}
 	w.withPolicy(limited, rules, func() {
@@ -51,7 +51,7 @@ func (w *world) startLimited() {
 }
 
 // liftLimit removes the limit when the consumer stops. A sender that was held back must then finish (K10).
-func (w *world) liftLimit() {
+func (w *workload) liftLimit() {
 	if !w.winding {
 		w.after(100*time.Millisecond, w.liftLimit)
 		return
@@ -60,7 +60,7 @@ func (w *world) liftLimit() {
 }
 
 // startLastValue plays a queue that keeps the newest message of each color.
-func (w *world) startLastValue() {
+func (w *workload) startLastValue() {
 	rules := queueRules{
 		invariant: func(q state.QueueInfo) string {
 			if q.Depth-q.InFlight > uint64(len(colors)) {
@@ -70,11 +70,11 @@ func (w *world) startLastValue() {
 		},
 		mayDrop: func(m *message) bool {
 			w.count("last value replaced")
-			return slices.ContainsFunc(w.sentAfter(m), func(newer *message) bool { return newer.color == m.color })
+			return slices.ContainsFunc(w.checker.sentAfter(m), func(newer *message) bool { return newer.color == m.color })
 		},
 		final: func(m *message) {
 			replaces := func(newer *message) bool { return newer.color == m.color && newer.sent == done }
-			if m.drained > 0 && !m.dead && slices.ContainsFunc(w.sentAfter(m), replaces) {
+			if m.drained > 0 && !m.dead && slices.ContainsFunc(w.checker.sentAfter(m), replaces) {
 				w.fail("K2", "%s is left although a newer message with its key was stored", m.about())
 			}
 		},
@@ -84,7 +84,7 @@ func (w *world) startLastValue() {
 }
 
 // startBackOff plays a queue with a redelivery delay, whose consumer reports failures.
-func (w *world) startBackOff() {
+func (w *workload) startBackOff() {
 	delay := w.between(100*time.Millisecond, 1500*time.Millisecond).Truncate(time.Millisecond)
 	failedAt := map[*message]time.Duration{}
 	rules := queueRules{delivered: func(who string, m *message) {
@@ -93,7 +93,7 @@ func (w *world) startBackOff() {
 			return
 		}
 		w.count("redelivery after a back-off")
-		if early := at + delay - time.Millisecond - w.logTime; early > 0 {
+		if early := at + delay - time.Millisecond - w.checker.logTime; early > 0 {
 			w.fail("K2", "%s got %s %v before the end of its back-off of %v", who, m.id, early, delay)
 		}
 	}}
@@ -106,7 +106,7 @@ func (w *world) startBackOff() {
 
 // startPaused plays a queue that an operator pauses and resumes. A message that is sent during the pause must not be
 // delivered before its end, and every message must be delivered after it.
-func (w *world) startPaused() {
+func (w *workload) startPaused() {
 	var since int64 // when the pause was confirmed; 0 outside the pause
 	resumed := false
 	resume := func() { w.order(&command.QueuePause{Name: paused}, func() { resumed = true }) }
@@ -118,7 +118,7 @@ func (w *world) startPaused() {
 		},
 		invariant: func(state.QueueInfo) string {
 			// An unanswered request for the pause may be applied late. An operator would resume the queue again.
-			if q, _ := w.machine().Watch(paused, 0); resumed && q.Paused {
+			if q, _ := w.cluster.machine().Watch(paused, 0); resumed && q.Paused {
 				resumed = false
 				resume()
 			}

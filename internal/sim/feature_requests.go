@@ -21,7 +21,7 @@ type requester struct {
 }
 
 // startRequests starts a requester and the service.
-func (w *world) startRequests() {
+func (w *workload) startRequests() {
 	w.watchQueue(requests, queueRules{})
 	x := &requester{left: 40}
 	x.goClient = w.newGoClient("requester", false, func() {
@@ -48,7 +48,7 @@ func (x *requester) think() {
 
 func (x *requester) request() {
 	w := x.w
-	m := w.newMessage(requests)
+	m := w.checker.newMessage(requests)
 	m.begun = true
 	w.ops++
 	r := x.q.Request(m.payload())
@@ -57,7 +57,7 @@ func (x *requester) request() {
 		case err == nil:
 			w.count("reply in a temporary queue")
 			m.sent = done
-			if got := w.identified(x.a.name, requests, r.Reply); got != nil && got != m {
+			if got := w.checker.identified(x.a.name, requests, r.Reply); got != nil && got != m {
 				w.fail("K2", "the reply to %s is the one to %s", m.id, got.id)
 			}
 		case errors.Is(err, client.ErrUnknown):

@@ -24,7 +24,7 @@ func reaches(sentTo, receivedFrom string) bool {
 
 // startWildcards starts publishers on two of the three topics, and a subscriber for each pattern. The subscribers
 // publish to the third.
-func (w *world) startWildcards() {
+func (w *workload) startWildcards() {
 	for _, x := range [][2]string{{"wp0", localTopic}, {"wp1", deepTopic}} {
 		p := w.newProducer(x[0], x[1], 30)
 		p.pace = 8 * w.knobs.think
@@ -35,6 +35,6 @@ func (w *world) startWildcards() {
 		if w.chance(70) {
 			s.name, s.durable = "wild", true
 		}
-		w.jobs = append(w.jobs, w.newSubscriber(x[0], w.newSubscription(s)))
+		w.jobs = append(w.jobs, w.newSubscriber(x[0], w.checker.newSubscription(s)))
 	}
 }

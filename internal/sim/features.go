@@ -25,7 +25,7 @@ type ruledQueue struct {
 
 // startFeatures starts the workloads of some of the queue features, each on addresses of its own. room limits the
 // number of clients.
-func (w *world) startFeatures(room int) {
+func (w *workload) startFeatures(room int) {
 	for _, feature := range []struct {
 		clients int
 		start   func()
@@ -46,9 +46,9 @@ func (w *world) startFeatures(room int) {
 }
 
 // order has an operator send a command until it is answered, and then calls next. A refusal is a violation.
-func (w *world) order(c command.Command, next func()) {
+func (w *workload) order(c command.Command, next func()) {
 	w.ops++
-	(&operator{w: w}).ask(func() command.Command { return c }, func(e command.Effect) {
+	(&operator{w: w.cluster}).ask(func() command.Command { return c }, func(e command.Effect) {
 		if e.Refusal != nil {
 			w.fail("K6", "an operator's %T is refused: %s", c, e.Refusal.Description)
 			return
@@ -59,7 +59,7 @@ func (w *world) order(c command.Command, next func()) {
 
 // withPolicy sets a policy for a queue. Once that is confirmed, the checkers follow rules and start is called, unless
 // the workload has ended by then.
-func (w *world) withPolicy(queue string, rules queueRules, start func(), values ...command.PolicyValue) {
+func (w *workload) withPolicy(queue string, rules queueRules, start func(), values ...command.PolicyValue) {
 	w.order(&command.PolicyPut{Pattern: queue, Values: values}, func() {
 		if !w.winding {
 			w.watchQueue(queue, rules)
@@ -69,13 +69,13 @@ func (w *world) withPolicy(queue string, rules queueRules, start func(), values 
 }
 
 // watchQueue has the checkers follow rules for a queue, and drains it at the end.
-func (w *world) watchQueue(queue string, rules queueRules) {
+func (w *workload) watchQueue(queue string, rules queueRules) {
 	w.private = append(w.private, queue)
-	w.ruled = append(w.ruled, ruledQueue{queue, rules})
+	w.checker.ruled = append(w.checker.ruled, ruledQueue{queue, rules})
 }
 
 // rulesOf returns the rules of a queue, which are empty for most.
-func (w *world) rulesOf(queue string) queueRules {
+func (w *checker) rulesOf(queue string) queueRules {
 	for _, q := range w.ruled {
 		if q.name == queue {
 			return q.queueRules
@@ -85,7 +85,7 @@ func (w *world) rulesOf(queue string) queueRules {
 }
 
 // checkInvariants checks the queues with rules in a node's state.
-func (w *world) checkInvariants(n *node) {
+func (w *checker) checkInvariants(n *node) {
 	for _, r := range w.ruled {
 		if r.invariant == nil {
 			continue
@@ -99,7 +99,7 @@ func (w *world) checkInvariants(n *node) {
 }
 
 // startPair starts a producer that is faster than its consumer, so that the queue has a backlog.
-func (w *world) startPair(queue string) (*producer, *consumer) {
+func (w *workload) startPair(queue string) (*producer, *consumer) {
 	p, c := w.newProducer(queue+"-sender", queue, 60), w.newConsumer(queue+"-reader", queue, 40)
 	p.pace, c.pace = 6*w.knobs.think, 5*w.knobs.think
 	w.jobs = append(w.jobs, p, c)
@@ -107,7 +107,7 @@ func (w *world) startPair(queue string) (*producer, *consumer) {
 }
 
 // sentAfter returns the messages that m's producer sent after m and that may be stored.
-func (w *world) sentAfter(m *message) (later []*message) {
+func (w *checker) sentAfter(m *message) (later []*message) {
 	for _, other := range w.history.list {
 		if other.producer == m.producer && other.n > m.n && other.sent != undone {
 			later = append(later, other)

@@ -23,7 +23,7 @@ func attemptOf(tag []byte) uint32 {
 // handedOut is K11: once somebody has a newer hand-out of a message, no node writes an older one [3.8]. What was on its way, or
 // lay at a client that stood still or has lost its connection, may come late. It came to the client at arrived or later: what that has
 // asked for in advance lies there for as long as it is busy.
-func (w *world) handedOut(a *agent, m *message, queue string, attempt uint32, arrived time.Duration) {
+func (w *checker) handedOut(a *agent, m *message, queue string, attempt uint32, arrived time.Duration) {
 	if queue != m.queue {
 		return
 	}

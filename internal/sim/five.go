@@ -60,7 +60,7 @@ func (o *operator) shrinkToThree() {
 }
 
 // planDoubleFaults adds faults that hit two nodes at the same moment, often including the leader.
-func (w *world) planDoubleFaults() {
+func (w *injector) planDoubleFaults() {
 	if !w.cfg.Five {
 		return
 	}
@@ -69,11 +69,11 @@ func (w *world) planDoubleFaults() {
 			if w.calm {
 				return
 			}
-			a := w.anyNode()
+			a := w.cluster.anyNode()
 			if w.chance(60) {
-				a = w.leader()
+				a = w.cluster.leader()
 			}
-			if b := w.otherThan(a); w.chance(50) {
+			if b := w.cluster.otherThan(a); w.chance(50) {
 				w.crashBoth(a, b)
 			} else {
 				w.splitOff(a, b, w.between(500*time.Millisecond, 5*time.Second))
@@ -83,11 +83,11 @@ func (w *world) planDoubleFaults() {
 }
 
 // otherThan draws any node but n.
-func (w *world) otherThan(n *node) *node {
+func (w *cluster) otherThan(n *node) *node {
 	return w.nodes[(n.id+w.rng.IntN(len(w.nodes)-1))%len(w.nodes)]
 }
 
-func (w *world) crashBoth(a, b *node) {
+func (w *injector) crashBoth(a, b *node) {
 	w.count("two nodes die at once")
 	for _, n := range []*node{a, b} {
 		if n.up {
@@ -98,7 +98,7 @@ func (w *world) crashBoth(a, b *node) {
 }
 
 // splitOff cuts two nodes off from the rest. They still reach each other and their clients, and must decide nothing.
-func (w *world) splitOff(a, b *node, lasts time.Duration) {
+func (w *injector) splitOff(a, b *node, lasts time.Duration) {
 	w.count("two nodes split off")
 	w.say("n%d and n%d are split off for %v", a.id, b.id, lasts)
 	for _, n := range []*node{a, b} {
@@ -112,13 +112,13 @@ func (w *world) splitOff(a, b *node, lasts time.Duration) {
 }
 
 // secondDeath ends a second node for good in liveness mode, if the cluster has five voters throughout.
-func (w *world) secondDeath() *node {
-	if len(w.founders) != 5 || w.operator != nil {
+func (w *injector) secondDeath() *node {
+	if len(w.cluster.founders) != 5 || w.cluster.operator != nil {
 		return nil
 	}
-	n := w.otherThan(w.dead)
+	n := w.cluster.otherThan(w.cluster.dead)
 	w.count("two nodes stay dead")
-	w.say("n%d and n%d stay dead", w.dead.id, n.id)
+	w.say("n%d and n%d stay dead", w.cluster.dead.id, n.id)
 	n.crash(w.chance(50))
 	n.life++
 	return n

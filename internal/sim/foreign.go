@@ -12,7 +12,7 @@ import (
 // connection is lost.
 type foreign struct {
 	a      *agent
-	w      *world
+	w      *workload
 	conn   *engine.Conn // nil: not connected
 	serial uint32       // of the connection
 	at     int          // the node that is dialled, from 0
@@ -32,8 +32,8 @@ type foreign struct {
 }
 
 // newForeign starts a client by that name; its functions are to be set before the world goes on.
-func (w *world) newForeign(name string) *foreign {
-	g := &foreign{a: &agent{w: w, name: name}, w: w, at: w.rng.IntN(w.reach()), serial: 1, pace: w.pace()}
+func (w *workload) newForeign(name string) *foreign {
+	g := &foreign{a: &agent{w: w, name: name}, w: w, at: w.rng.IntN(w.cluster.reach()), serial: 1, pace: w.pace()}
 	if w.home > 0 {
 		g.at = w.home - 1
 	}
@@ -60,7 +60,7 @@ func (g *foreign) now() time.Time { return g.a.clock() }
 func (g *foreign) reconnect(pause time.Duration) {
 	g.reset()
 	g.conn, g.session, g.tickAt = nil, nil, time.Time{}
-	g.at = (g.at + 1) % g.w.reach()
+	g.at = (g.at + 1) % g.w.cluster.reach()
 	g.retry = g.now().Add(pause)
 	g.serial++
 }

@@ -14,7 +14,7 @@ const (
 )
 
 // startOrdered starts the clients of one of the two.
-func (w *world) startOrdered() {
+func (w *workload) startOrdered() {
 	if w.chance(50) {
 		w.startRivals(grouped)
 		return
@@ -22,7 +22,7 @@ func (w *world) startOrdered() {
 	put := func() command.Command {
 		return &command.PolicyPut{Pattern: exclusive, Values: []command.PolicyValue{{Setting: command.Exclusive, Number: 1}}}
 	}
-	(&operator{w: w}).ask(put, func(e command.Effect) {
+	(&operator{w: w.cluster}).ask(put, func(e command.Effect) {
 		if e.Refusal != nil {
 			w.fail("K6", "a policy is refused: %s", e.Refusal.Description)
 		}
@@ -34,7 +34,7 @@ func (w *world) startOrdered() {
 
 // startRivals starts a producer and three consumers, of which two go in the middle of their work: in order, or they die. Each accepts one message
 // after the other, and gives none back: that would put it behind what the consumer has got in advance.
-func (w *world) startRivals(queue string) {
+func (w *workload) startRivals(queue string) {
 	w.private = append(w.private, queue)
 	p := w.newProducer(queue+"-sender", queue, 80)
 	p.pace = 8 * w.knobs.think
@@ -58,7 +58,7 @@ func (w *world) startRivals(queue string) {
 
 // checkOrdered is K4 across consumers: no message is consumed before an earlier one of its group, or of its exclusive queue, whoever had that, and
 // whatever became of that one. A dead letter has left its place.
-func (w *world) checkOrdered() {
+func (w *checker) checkOrdered() {
 	last, left := map[string]*holding{}, map[string]*message{}
 	for _, m := range w.history.list {
 		if m.queue != grouped && m.queue != exclusive || m.dead {

@@ -66,13 +66,13 @@ type txn struct {
 
 // history is what all clients saw.
 type history struct {
-	w        *world
+	w        *checker
 	messages map[string]*message
 	list     []*message
 	txs      []*txn
 }
 
-func (w *world) newMessage(queue string) *message {
+func (w *checker) newMessage(queue string) *message {
 	m := &message{id: fmt.Sprintf("m%d", len(w.history.list)), queue: queue, call: w.stamp()}
 	w.dress(m)
 	w.history.messages[m.id] = m
@@ -80,14 +80,14 @@ func (w *world) newMessage(queue string) *message {
 	return m
 }
 
-func (w *world) newTx(name string) *txn {
+func (w *checker) newTx(name string) *txn {
 	t := &txn{name: name, object: Object{Name: name, Transaction: true}}
 	w.history.txs = append(w.history.txs, t)
 	return t
 }
 
 // delivered notes that a client got a message, and checks that it may see it (K2).
-func (w *world) delivered(who, queue string, payload []byte) *message {
+func (w *checker) delivered(who, queue string, payload []byte) *message {
 	m := w.identified(who, queue, payload)
 	if m == nil {
 		return nil
@@ -103,7 +103,7 @@ func (w *world) delivered(who, queue string, payload []byte) *message {
 }
 
 // identified is the message that a client got, or looks at, if it may see it (K2).
-func (w *world) identified(who, queue string, payload []byte) *message {
+func (w *checker) identified(who, queue string, payload []byte) *message {
 	s, err := msgcodec.ParseSections(payload, msgcodec.Limits{})
 	if err != nil || len(s.Body) == 0 {
 		w.fail("K2", "%s got something from %s that is no message: %x", who, queue, payload)
@@ -128,7 +128,7 @@ func (w *world) identified(who, queue string, payload []byte) *message {
 }
 
 // decide tells a transaction's verdict to all that is in it.
-func (t *txn) decide(w *world, v verdict, by string) {
+func (t *txn) decide(w *checker, v verdict, by string) {
 	if v == pending {
 		return
 	}

@@ -21,7 +21,7 @@ type hostile struct {
 	quit    bool
 }
 
-func (w *world) newHostile(name, queue string, connections int) *hostile {
+func (w *workload) newHostile(name, queue string, connections int) *hostile {
 	h := &hostile{foreign: w.newForeign(name), queue: queue, left: connections}
 	h.event, h.reset, h.ended, h.spoil = h.moved, h.forget, h.gone, h.spoiled
 	h.forget()

@@ -19,8 +19,8 @@ type meddler struct {
 
 var meddled = [2]string{"moved.0", "moved.1"}
 
-func (w *world) startMeddler() {
-	x := &meddler{operator: operator{w: w}}
+func (w *workload) startMeddler() {
+	x := &meddler{operator: operator{w: w.cluster}}
 	x.do(&command.QueueCreate{Name: meddled[0]}, func(command.Effect) {
 		x.do(&command.QueueCreate{Name: meddled[1]}, func(command.Effect) { x.step() })
 	})

@@ -22,7 +22,7 @@ type configured struct {
 const confChange = 2
 
 // newNode makes a node, and what carries frames between it and the others; it isn't started.
-func (w *world) newNode(exact bool) *node {
+func (w *cluster) newNode(exact bool) *node {
 	n := &node{w: w, id: len(w.nodes) + 1, rate: 1_000_000, conns: map[uint64]*conn{}}
 	if !exact {
 		n.rate += int64(w.rng.IntN(2*w.knobs.drift+1) - w.knobs.drift)
@@ -57,7 +57,7 @@ func (w *world) turnMemberKnobs(k *knobs) {
 }
 
 // reach is how many nodes a client has the addresses of: those that come later have them reserved.
-func (w *world) reach() int {
+func (w *cluster) reach() int {
 	if w.operator != nil {
 		return max(len(w.nodes), w.operator.most)
 	}
@@ -65,7 +65,7 @@ func (w *world) reach() int {
 }
 
 // nodeAt is a node by its id, nil while it hasn't come.
-func (w *world) nodeAt(id int) *node {
+func (w *cluster) nodeAt(id int) *node {
 	if id < 1 || id > len(w.nodes) {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (w *world) nodeAt(id int) *node {
 
 // noteConfiguration notes the configuration that an entry which is committed has made. No two are under way at a time: a leader
 // proposes the next when it has applied the one before.
-func (w *world) noteConfiguration(n *node, index uint64) {
+func (w *cluster) noteConfiguration(n *node, index uint64) {
 	c, _ := n.step.Machine().Configuration()
 	w.configs = append(w.configs, configured{index, c})
 	w.count("configuration changed")
@@ -98,10 +98,10 @@ func (w *world) noteConfiguration(n *node, index uint64) {
 
 // recent are the configurations by one of which a leader may count: the newest, and the one before, which holds where the newest isn't
 // applied.
-func (w *world) recent() []configured { return w.configs[max(0, len(w.configs)-2):] }
+func (w *cluster) recent() []configured { return w.configs[max(0, len(w.configs)-2):] }
 
 // electorates are the sets of voters of the recent configurations, each of which has a majority of its own.
-func (w *world) electorates() (all [][]command.NodeID) {
+func (w *cluster) electorates() (all [][]command.NodeID) {
 	for i := range w.recent() {
 		c := &w.recent()[i]
 		all = append(all, c.Voters)
@@ -114,7 +114,7 @@ func (w *world) electorates() (all [][]command.NodeID) {
 
 // safe says that an entry is where it must be once it is committed: a configuration's majority has it on disk, both of a joint one. The node
 // that has a right to have forgotten it counts as one that has it.
-func (w *world) safe(index uint64, is stored) bool {
+func (w *cluster) safe(index uint64, is stored) bool {
 	majority := func(voters []command.NodeID) bool {
 		have := 0
 		for _, id := range voters {
@@ -134,7 +134,7 @@ func (w *world) safe(index uint64, is stored) bool {
 }
 
 // spare says that the others decide without a node, whichever of the recent configurations counts.
-func (w *world) spare(n *node) bool {
+func (w *cluster) spare(n *node) bool {
 	for _, voters := range w.electorates() {
 		if slices.Contains(voters, command.NodeID(n.id)) && len(voters) < 3 {
 			return false
@@ -144,7 +144,7 @@ func (w *world) spare(n *node) bool {
 }
 
 // noteRemoved notes who a node has applied to be no member any more: it ends what it had with it, as package peer does.
-func (w *world) noteRemoved(n *node) {
+func (w *cluster) noteRemoved(n *node) {
 	if w.operator == nil {
 		return
 	}
@@ -162,7 +162,7 @@ func (w *world) noteRemoved(n *node) {
 }
 
 // expel notes that a node was removed: what its disk may have forgotten, or that it never comes back, hurts nobody any more.
-func (w *world) expel(n *node) {
+func (w *cluster) expel(n *node) {
 	if n.removed {
 		return
 	}
@@ -222,7 +222,7 @@ func (l *link) stranger() bool {
 const membersBound = 40 * time.Second
 
 // settleMembers waits until the members are as they are to be (K10), on every node that is one, and nobody else goes on.
-func (w *world) settleMembers() {
+func (w *cluster) settleMembers() {
 	if w.operator == nil || w.fatal != "" || w.dead != nil || w.lost != nil {
 		return
 	}
@@ -242,7 +242,7 @@ func (w *world) settleMembers() {
 }
 
 // unsettled is what isn't as it is to be, "" for nothing.
-func (w *world) unsettled() string {
+func (w *cluster) unsettled() string {
 	m := w.machine()
 	if m == nil {
 		return "no node is up"
@@ -274,7 +274,7 @@ func (w *world) unsettled() string {
 }
 
 // leaves says that a node is no member, or that the configuration is without it: it serves nobody.
-func (w *world) leaves(n *node) bool {
+func (w *cluster) leaves(n *node) bool {
 	m := w.machine()
 	if m == nil || w.operator == nil {
 		return false

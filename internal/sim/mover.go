@@ -24,7 +24,7 @@ type mover struct {
 	prepares bool
 }
 
-func (w *world) newMover(name, from string, to []string, transactions int) *mover {
+func (w *workload) newMover(name, from string, to []string, transactions int) *mover {
 	x := &mover{from: from, to: to, left: transactions}
 	x.goClient = w.newGoClient(name, w.chance(30), func() {
 		x.r = x.s.NewReceiver(from, "", []int{1, 3, 20}[w.rng.IntN(3)])
@@ -67,7 +67,7 @@ func (x *mover) begin() {
 	x.left--
 	x.number++
 	x.tx = tx
-	x.t = x.w.newTx(fmt.Sprintf("%s/%d", x.a.name, x.number))
+	x.t = x.w.checker.newTx(fmt.Sprintf("%s/%d", x.a.name, x.number))
 	x.t.id, x.t.named = tx.ID(), true
 	if !x.prepares {
 		x.w.curious(x.goClient, x.t)
@@ -78,8 +78,8 @@ func (x *mover) begin() {
 func (x *mover) work() {
 	if x.w.chance(70) {
 		if d, arrived := x.k.take(x.r); d != nil {
-			if m := x.w.delivered(x.a.name, x.from, d.Payload); m != nil {
-				x.w.handedOut(x.a, m, x.from, d.Attempt(), arrived)
+			if m := x.w.checker.delivered(x.a.name, x.from, d.Payload); m != nil {
+				x.w.checker.handedOut(x.a, m, x.from, d.Attempt(), arrived)
 				x.settle(d, m)
 			}
 		}
@@ -88,7 +88,7 @@ func (x *mover) work() {
 		return
 	}
 	i := x.w.rng.IntN(len(x.snds))
-	m := x.w.newMessage(x.to[i])
+	m := x.w.checker.newMessage(x.to[i])
 	m.tx = x.t
 	if _, err := x.tx.Send(x.snds[i], m.payload()); err != nil {
 		m.sent = undone
@@ -121,7 +121,7 @@ func (x *mover) end(commit bool) {
 	if commit {
 		kind = Commit
 	}
-	op := x.w.invoke(&t.object, x.a.name, kind)
+	op := x.w.checker.invoke(&t.object, x.a.name, kind)
 	if commit {
 		t.asked = true
 		for _, m := range t.sends {
@@ -160,7 +160,7 @@ func (x *mover) told(t *txn, op *Operation, outcome client.TxOutcome, reason err
 	if outcome == client.TxUnknown {
 		x.w.say("%s: unknown: %v", t.name, reason)
 	}
-	x.w.ended(t, op, outcome, x.a.name)
+	x.w.checker.ended(t, op, outcome, x.a.name)
 	x.tx, x.t, x.open = nil, nil, false
 	x.think()
 }

@@ -11,7 +11,7 @@ const (
 // link is what a node sends to a peer: two ordered streams, up or down together. The other direction is the peer's own link.
 // A stream's frames never overtake each other, but where the seed's network isn't TCP.
 type link struct {
-	w        *world
+	w        *cluster
 	from, to *node
 	up       bool
 	epoch    int // rises with every loss: what was under way is lost with it
@@ -238,7 +238,7 @@ func (l *link) dial(pause time.Duration) {
 }
 
 // link is what from sends to.
-func (w *world) link(from, to *node) *link { return w.links[from.id-1][to.id-1] }
+func (w *cluster) link(from, to *node) *link { return w.links[from.id-1][to.id-1] }
 
 // eachLink calls f for all links that a node has to or from others.
 func (n *node) eachLink(f func(l *link, outgoing bool)) {

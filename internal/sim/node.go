@@ -16,7 +16,7 @@ import (
 
 // node is one process of the cluster, and its machine: the disk and the clocks stay when the process dies.
 type node struct {
-	w    *world
+	w    *cluster
 	id   int
 	disk *Disk
 
@@ -189,7 +189,7 @@ func (n *node) raft() {
 	n.watch()
 	n.plan()
 	n.fetch()
-	n.wake.set(n.w, n.worldly(wake))
+	n.wake.set(n.w.kernel, n.worldly(wake))
 }
 
 // watch notes who leads which term (K8).

@@ -31,7 +31,7 @@ type numberedSend struct {
 	d      *engine.Delivery // on the present connection
 }
 
-func (w *world) newNumbered(name, queue string, messages int) *numbered {
+func (w *workload) newNumbered(name, queue string, messages int) *numbered {
 	n := &numbered{foreign: w.newForeign(name), queue: queue, left: messages}
 	for i := range n.nonces {
 		binary.BigEndian.PutUint64(n.nonces[i][:], w.rng.Uint64())
@@ -105,7 +105,7 @@ func (n *numbered) think() {
 		for burst := n.w.rng.IntN(4); burst >= 0 && n.left > 0 && len(n.open) < 20; burst-- {
 			n.left--
 			n.number++
-			m := n.w.newMessage(n.queue)
+			m := n.w.checker.newMessage(n.queue)
 			m.producer, m.n, m.begun = n.a.name, int(n.number), true
 			n.open = append(n.open, &numberedSend{m: m, number: n.number})
 			n.w.ops++

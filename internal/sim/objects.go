@@ -92,27 +92,27 @@ func (o *Object) String() string {
 }
 
 // stamp is a moment of its own.
-func (w *world) stamp() int64 {
+func (w *kernel) stamp() int64 {
 	w.moments++
 	return w.moments
 }
 
 // invoke notes that an operation on an object begins.
-func (w *world) invoke(o *Object, who string, kind Kind) *Operation {
+func (w *checker) invoke(o *Object, who string, kind Kind) *Operation {
 	op := &Operation{Client: who, Kind: kind, Call: w.stamp()}
 	o.Operations = append(o.Operations, op)
 	return op
 }
 
 // told notes that an operation's caller has its answer.
-func (w *world) told(op *Operation) {
+func (w *checker) told(op *Operation) {
 	if op.Return == 0 && !op.void {
 		op.Return = w.stamp()
 	}
 }
 
 // object is a queue under the administrators' hands.
-func (w *world) object(queue string) *Object {
+func (w *checker) object(queue string) *Object {
 	o := w.queues[queue]
 	if o == nil {
 		o = &Object{Name: queue}
@@ -122,7 +122,7 @@ func (w *world) object(queue string) *Object {
 }
 
 // histories are the objects that K7 is about: queues without consumers, and transactions that somebody asked about.
-func (w *world) histories() (all []*Object) {
+func (w *checker) histories() (all []*Object) {
 	for _, name := range sortedKeys(w.queues) {
 		if !w.mortal[name] {
 			all = append(all, w.queues[name])
@@ -149,7 +149,7 @@ func (w *world) histories() (all []*Object) {
 }
 
 // judge has the histories judged (K7).
-func (w *world) judge() {
+func (w *checker) judge() {
 	if w.cfg.Judge == nil {
 		return
 	}
@@ -162,7 +162,7 @@ func (w *world) judge() {
 }
 
 // removed says that a message that is nowhere now may have expired, or have been taken away by an administrator; or that it was for nobody.
-func (w *world) removed(m *message) bool {
+func (w *checker) removed(m *message) bool {
 	if w.mayHaveExpired(m) {
 		w.count("message expired")
 		return true
@@ -189,7 +189,7 @@ func (o *Operation) takesAway() bool { return !o.void && (o.Kind == Delete || o.
 
 // checkRemoved is K2 for deleted queues: what was stored before a deletion began can't be consumed by one who says so after
 // it has ended.
-func (w *world) checkRemoved(m *message) {
+func (w *checker) checkRemoved(m *message) {
 	if !w.mortal[m.queue] || m.sent != done || m.stored == 0 {
 		return
 	}
@@ -206,7 +206,7 @@ func (w *world) checkRemoved(m *message) {
 }
 
 // checkConserved adds a deleted and purged queue up: what was stored was consumed, removed or is left, and nothing was twice (K1, K3).
-func (w *world) checkConserved(queue string) {
+func (w *checker) checkConserved(queue string) {
 	var stored, perhapsStored, consumed, perhapsConsumed, removed uint64
 	for _, m := range w.history.list {
 		if m.queue != queue {

@@ -19,7 +19,7 @@ const (
 // operator changes who the members of the cluster are, and moves leadership and clients about, while everything else goes on: one thing
 // after the other, through any node, and what isn't answered is asked again.
 type operator struct {
-	w     *world
+	w     *cluster
 	steps []func() // to come
 	going bool     // one of them is
 	most  int      // nodes that there may be
@@ -30,7 +30,7 @@ type operator struct {
 }
 
 // startOperator draws what the operator will do. The world's nodes are the founders.
-func (w *world) startOperator() {
+func (w *cluster) startOperator() {
 	o := &operator{w: w, most: len(w.nodes)}
 	w.operator = o
 	if w.cfg.Five {

@@ -47,7 +47,7 @@ func (o *operator) setTime() {
 }
 
 // checkCivil compares the cluster's civil time with the world's, if it was set when all clocks were right (K6).
-func (w *world) checkCivil() {
+func (w *cluster) checkCivil() {
 	if !w.timeSet || !w.clocksRight || w.fatal != "" {
 		return
 	}

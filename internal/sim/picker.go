@@ -12,7 +12,7 @@ type picker struct {
 }
 
 // startPickers starts a producer and two or three consumers with selectors.
-func (w *world) startPickers() {
+func (w *workload) startPickers() {
 	w.private = append(w.private, picked)
 	p := w.newProducer("sp", picked, 60)
 	p.pace = 4 * w.knobs.think
@@ -49,8 +49,8 @@ func (s *seldom) holds(now time.Duration, ask func() bool) bool {
 
 // missing is a message that fits and that nobody has taken.
 func (x *picker) missing() *message {
-	for _, m := range x.w.history.list {
-		if m.queue == picked && m.color == x.color && m.sent == done && !m.settledByAny() && !x.w.mayHaveExpired(m) {
+	for _, m := range x.w.checker.history.list {
+		if m.queue == picked && m.color == x.color && m.sent == done && !m.settledByAny() && !x.w.checker.mayHaveExpired(m) {
 			return m
 		}
 	}

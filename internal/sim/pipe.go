@@ -9,7 +9,7 @@ const socketBytes = 64 << 10
 type socket struct {
 	user string // who the client has authenticated as; "" is anonymous
 
-	w        *world
+	w        *cluster
 	id       int
 	name     string // for the transcript
 	node     *node
@@ -18,7 +18,7 @@ type socket struct {
 
 // pipe is one direction of a socket: bytes in order, until its end. What is written in one piece may arrive in several.
 type pipe struct {
-	w     *world
+	w     *cluster
 	got   func(b []byte) // at the reader
 	ended func(reset bool)
 	room  func() // the writer may write again
@@ -38,7 +38,7 @@ type pipe struct {
 }
 
 // connect makes a socket; the caller sets the pipes' functions.
-func (w *world) connect(name string) *socket {
+func (w *cluster) connect(name string) *socket {
 	w.sockets++
 	s := &socket{w: w, id: w.sockets, name: name, up: &pipe{w: w}, down: &pipe{w: w}}
 	w.open = append(w.open, s)

@@ -46,7 +46,7 @@ type taken struct {
 	m *message
 }
 
-func (w *world) newPlain(name, in, out string, transactions int) *plain {
+func (w *workload) newPlain(name, in, out string, transactions int) *plain {
 	p := &plain{foreign: w.newForeign(name), in: in, out: out, left: transactions, credit: 5}
 	if w.chance(50) {
 		p.credit = 100
@@ -82,7 +82,7 @@ func (p *plain) abandon() {
 		return
 	}
 	t.asked = false
-	t.decide(p.w, undone, p.a.name)
+	t.decide(p.w.checker, undone, p.a.name)
 }
 
 func (p *plain) moved(ev *engine.Event) {
@@ -90,9 +90,9 @@ func (p *plain) moved(ev *engine.Event) {
 	case engine.SessionBegun:
 		p.attach()
 	case engine.Received:
-		m := p.w.delivered(p.a.name, p.in, bytes.Clone(ev.Delivery.Payload))
+		m := p.w.checker.delivered(p.a.name, p.in, bytes.Clone(ev.Delivery.Payload))
 		if m != nil {
-			p.w.handedOut(p.a, m, p.in, attemptOf(ev.Delivery.Tag()), p.w.now)
+			p.w.checker.handedOut(p.a, m, p.in, attemptOf(ev.Delivery.Tag()), p.w.now)
 			p.waiting = append(p.waiting, taken{ev.Delivery, m})
 		}
 	case engine.Disposed:
@@ -172,7 +172,7 @@ func (p *plain) next() {
 	case p.w.chance(8):
 		p.stop()
 	case p.t == nil && p.w.chance(20):
-		p.sent = p.w.newMessage(p.out)
+		p.sent = p.w.checker.newMessage(p.out)
 		p.sent.begun = true
 		p.w.ops++
 		p.sending = p.send(p.snd, nil, p.payload(p.sent))
@@ -180,7 +180,7 @@ func (p *plain) next() {
 	case p.t == nil:
 		p.left--
 		p.number++
-		p.t = p.w.newTx(fmt.Sprintf("%s/%d", p.a.name, p.number))
+		p.t = p.w.checker.newTx(fmt.Sprintf("%s/%d", p.a.name, p.number))
 		p.control, p.discharge = p.send(p.co, nil, msgcodec.AppendAMQPValue(nil, &amqp.Declare{})), false
 		return
 	case len(p.t.sends)+len(p.t.settles) > 0 && p.w.chance(40) || p.w.winding:
@@ -189,7 +189,7 @@ func (p *plain) next() {
 	case p.w.chance(60) && len(p.waiting) > 0:
 		p.consume()
 	case p.w.chance(60):
-		m := p.w.newMessage(p.out)
+		m := p.w.checker.newMessage(p.out)
 		m.tx = p.t
 		p.t.sends = append(p.t.sends, m)
 		p.w.ops++
@@ -248,7 +248,7 @@ func (p *plain) disposed(d *engine.Delivery, state amqp.DeliveryState) {
 		if x, ok := state.(*amqp.Declared); ok {
 			p.txn = bytes.Clone(x.TxnID)
 		} else {
-			p.t.decide(p.w, undone, p.a.name)
+			p.t.decide(p.w.checker, undone, p.a.name)
 			p.t = nil
 		}
 	case d == p.control:
@@ -259,7 +259,7 @@ func (p *plain) disposed(d *engine.Delivery, state amqp.DeliveryState) {
 		p.sending, p.sent = nil, nil
 		if _, ok := state.(*amqp.Accepted); ok {
 			m.sent = done
-			p.w.known(m)
+			p.w.checker.known(m)
 		} else {
 			m.sent = undone
 		}
@@ -280,11 +280,11 @@ func (p *plain) decided(state amqp.DeliveryState) {
 	_, ok := state.(*amqp.Accepted)
 	switch {
 	case !t.asked:
-		t.decide(p.w, undone, p.a.name)
+		t.decide(p.w.checker, undone, p.a.name)
 	case ok:
-		t.decide(p.w, done, p.a.name)
+		t.decide(p.w.checker, done, p.a.name)
 	default:
-		t.decide(p.w, undone, p.a.name)
+		t.decide(p.w.checker, undone, p.a.name)
 	}
 	// What waits was handed out before; it stays ours.
 }

@@ -12,7 +12,7 @@ import (
 // movers or, where those have died, from the broker's list, which it checks (K13). Nothing of a transaction may be seen before it has asked for the commit (K2),
 // and all answers about one agree (K5).
 type manager struct {
-	w        *world
+	w        *workload
 	k        *core
 	branches map[string]*branch
 	open     int // questions without an answer
@@ -27,7 +27,7 @@ type branch struct {
 }
 
 // startManager starts one, and two movers that prepare.
-func (w *world) startManager(any func() string) {
+func (w *workload) startManager(any func() string) {
 	_, k := w.newCore("manager")
 	w.manager = &manager{w: w, k: k, branches: map[string]*branch{}}
 	for _, name := range []string{"xa0", "xa1"} {
@@ -54,9 +54,9 @@ func (x *mover) prepare() {
 			b.prepared, b.elections = w.stamp(), w.coverage["election"]
 			w.manager.k.a.soon(0, 2*time.Second, func() { w.manager.decide(b) })
 		case client.TxCommitted:
-			b.t.decide(w, done, x.a.name)
+			b.t.decide(w.checker, done, x.a.name)
 		case client.TxRolledBack:
-			b.t.decide(w, undone, x.a.name)
+			b.t.decide(w.checker, undone, x.a.name)
 		case client.TxUnknown:
 		}
 		x.tx, x.t, x.open = nil, nil, false
@@ -102,7 +102,7 @@ func (x *manager) decide(b *branch) {
 	if !w.calm && w.chance(10) {
 		b.forced = true
 		action := command.BranchActions[x.draw(b)]
-		(&operator{w: w}).ask(func() command.Command {
+		(&operator{w: w.cluster}).ask(func() command.Command {
 			return &command.Branch{Action: action, Principal: command.Anonymous, XID: b.t.name}
 		}, func(e command.Effect) { x.told(b, e.Outcome.String(), e.Reason) })
 	}
@@ -119,9 +119,9 @@ func (x *manager) told(b *branch, state, reason string) {
 	w := x.w
 	switch {
 	case state == "committed" && b.t.asked:
-		b.t.decide(w, done, "the manager")
+		b.t.decide(w.checker, done, "the manager")
 	case state == "rolled-back":
-		b.t.decide(w, undone, "the manager")
+		b.t.decide(w.checker, undone, "the manager")
 	default:
 		w.fail("K13", "%s was prepared, and is %s", b.t.name, state)
 	}
@@ -163,7 +163,7 @@ func (x *manager) finish() {
 	w := x.w
 	wait := func() {
 		x.k.a.pump()
-		if w.runUntil(w.now+askBound, func() bool { return x.open == 0 }); x.open > 0 {
+		if w.cluster.runUntil(w.now+askBound, func() bool { return x.open == 0 }); x.open > 0 {
 			w.fail("K10", "the manager has no answer %v after everything was healed", askBound)
 		}
 	}

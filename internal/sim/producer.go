@@ -19,7 +19,7 @@ type job interface {
 type goClient struct {
 	a    *agent
 	k    *core
-	w    *world
+	w    *workload
 	s    *client.Session
 	gone bool          // the session or the client failed for good
 	left bool          // it was closed in order
@@ -27,12 +27,12 @@ type goClient struct {
 }
 
 // newGoClient starts one; ready is called when its session is open.
-func (w *world) newGoClient(name string, rollback bool, ready func()) *goClient {
+func (w *workload) newGoClient(name string, rollback bool, ready func()) *goClient {
 	a, k := w.newCore(name)
 	return w.openSession(a, k, rollback, ready)
 }
 
-func (w *world) openSession(a *agent, k *core, rollback bool, ready func()) *goClient {
+func (w *workload) openSession(a *agent, k *core, rollback bool, ready func()) *goClient {
 	g := &goClient{a: a, k: k, w: w, pace: w.pace()}
 	k.gone = func(error) { g.gone = true }
 	g.s = k.c.OpenSession(rollback)
@@ -48,7 +48,7 @@ func (w *world) openSession(a *agent, k *core, rollback bool, ready func()) *goC
 }
 
 // pace is a client's own: half of them have done all that they are to do before most faults come, the others go on.
-func (w *world) pace() time.Duration {
+func (w *workload) pace() time.Duration {
 	if w.chance(50) {
 		return w.knobs.think
 	}
@@ -77,7 +77,7 @@ type producer struct {
 	left  int // to be sent
 }
 
-func (w *world) newProducer(name, queue string, messages int) *producer {
+func (w *workload) newProducer(name, queue string, messages int) *producer {
 	p := &producer{queue: queue, left: messages}
 	p.goClient = w.newGoClient(name, w.chance(20), func() {
 		p.snd = p.s.NewSender(queue, "")
@@ -103,7 +103,7 @@ func (p *producer) think() {
 func (p *producer) send() {
 	p.left--
 	p.n++
-	m := p.w.newMessage(p.queue)
+	m := p.w.checker.newMessage(p.queue)
 	m.producer, m.n, m.begun = p.a.name, p.n, true
 	x := p.snd.Send(m.payload())
 	p.open++
@@ -115,7 +115,7 @@ func (p *producer) send() {
 		switch {
 		case err == nil:
 			m.sent = done
-			p.w.known(m)
+			p.w.checker.known(m)
 		case x.Unstored() || errors.As(err, &refused) && !errors.Is(err, client.ErrUnknown):
 			p.w.say("%s: %s is not stored: %v", p.a.name, m.id, err)
 			p.w.count("send refused")
@@ -148,7 +148,7 @@ type consumer struct {
 	failed func(m *message, at time.Duration)
 }
 
-func (w *world) newConsumer(name, queue string, messages int) *consumer {
+func (w *workload) newConsumer(name, queue string, messages int) *consumer {
 	c := &consumer{queue: queue, left: messages, last: map[string]int{}, bad: w.chance(40)}
 	c.goClient = w.newGoClient(name, false, func() {
 		prefetch := []int{1, 2, 10, 100}[w.rng.IntN(4)]
@@ -168,13 +168,13 @@ func (c *consumer) take() {
 	if d == nil {
 		return
 	}
-	m := c.w.delivered(c.a.name, c.queue, d.Payload)
+	m := c.w.checker.delivered(c.a.name, c.queue, d.Payload)
 	if m == nil {
 		return
 	}
-	c.w.fits(c.a.name, m, c.color)
-	c.w.handedOut(c.a, m, c.queue, d.Attempt(), arrived)
-	c.w.inOrder(c.last, m, d.Attempt(), c.a.name)
+	c.w.checker.fits(c.a.name, m, c.color)
+	c.w.checker.handedOut(c.a, m, c.queue, d.Attempt(), arrived)
+	c.w.checker.inOrder(c.last, m, d.Attempt(), c.a.name)
 	c.left--
 	c.open++
 	if c.away {
@@ -197,7 +197,7 @@ func (c *consumer) settle(d *client.Delivery, m *message, breaks int) {
 	if c.handle != nil {
 		c.handle(d, m)
 	}
-	reported := c.w.logTime
+	reported := c.w.checker.logTime
 	c.w.ops++
 	var state amqp.DeliveryState = &amqp.Accepted{}
 	h := &holding{m: m, call: c.w.stamp(), by: c.a.name}
@@ -249,7 +249,7 @@ func (c *consumer) over() bool    { return c.ended() || c.open == 0 && c.s.Openi
 func (c *consumer) about() string { return c.a.name + " consumes" }
 
 // inOrder is K4: what comes to a link for the first time at all comes in its producer's order.
-func (w *world) inOrder(last map[string]int, m *message, attempt uint32, who string) {
+func (w *checker) inOrder(last map[string]int, m *message, attempt uint32, who string) {
 	key, ok := m.byProducer()
 	if !ok || attempt != 1 || m.seen != 1 {
 		return

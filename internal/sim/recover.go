@@ -32,15 +32,15 @@ func (d *Disk) damage() error {
 
 // wreck ends a node, and leaves nothing on its disk that can be read: what it acknowledged, and for whom it voted, only the others know,
 // and some of it perhaps one of them alone.
-func (w *world) wreck(n *node) {
-	if n.disk.real != nil || !w.mayDoom(n) {
+func (w *injector) wreck(n *node) {
+	if n.disk.real != nil || !w.cluster.mayDoom(n) {
 		return
 	}
 	n.crash(w.chance(50))
 	if n.held {
 		return // it lied as well
 	}
-	w.doomed, n.flipped = n, true
+	w.cluster.doomed, n.flipped = n, true
 	n.disk.Wreck()
 	n.owed = ledger{}
 	w.count("disk wrecked")
@@ -118,7 +118,7 @@ func (n *node) takeOver(maker *node, c replica.Confirmation, id [16]byte) {
 }
 
 // recovered waits until no node recovers any more: once all is healed, each comes back (K10).
-func (w *world) recovered() {
+func (w *cluster) recovered() {
 	done := func() bool { return !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.recovering }) }
 	w.runUntil(w.now+probeBound, done)
 	if !done() {

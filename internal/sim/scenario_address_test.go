@@ -49,7 +49,7 @@ func (p *person) storesAs(m *message, properties *msgcodec.Properties, how strin
 }
 
 func duplicateID(s *stage) {
-	first, m := s.person("producer", s.home), s.newMessage("a")
+	first, m := s.person("producer", s.home), s.checker.newMessage("a")
 	m.unique = true
 	s.onEffect(s.home, command.EffectSent, func() { first.a.die(false) })
 	s.say("producer sends %s with a duplicate id", m.id)
@@ -61,13 +61,13 @@ func duplicateID(s *stage) {
 	again.storesAs(m, nil, "with the same duplicate id")
 	s.has("a", 1)
 	for range 2 {
-		again.storesAs(s.newMessage("a"), &msgcodec.Properties{MessageID: "order-1"}, "with the message-id order-1")
+		again.storesAs(s.checker.newMessage("a"), &msgcodec.Properties{MessageID: "order-1"}, "with the message-id order-1")
 	}
 	s.has("a", 3)
 }
 
 func jmsResend(s *stage) {
-	m := s.newMessage("a")
+	m := s.checker.newMessage("a")
 	m.begun = true
 	send := func(at *node) amqp.DeliveryState {
 		g := s.call("jms", "jms", at, true, msgcodec.Pair{Key: amqp.PropProduct, Value: "QpidJMS"})
@@ -100,7 +100,7 @@ func (p *person) reads(from client.Source) {
 func selectorAfterRestart(s *stage) {
 	p := s.person("producer", s.home)
 	for _, color := range []string{"blue", "red", "green", "red"} {
-		m := s.newMessage("a")
+		m := s.checker.newMessage("a")
 		m.color = color
 		p.storesAs(m, nil, "which is "+color)
 	}
@@ -111,7 +111,7 @@ func selectorAfterRestart(s *stage) {
 	s.say("consumer asks for %s", selectorOf("red"))
 	c.reads(client.Source{Address: "a", Selector: selectorOf("red"), Prefetch: 10})
 	for range 2 {
-		s.fits(c.name, c.consumes("a"), "red")
+		s.checker.fits(c.name, c.consumes("a"), "red")
 	}
 	s.has("a", 2)
 }
@@ -147,7 +147,7 @@ func browserAtHome(s *stage) {
 func storedOnce(s *stage) {
 	var readers []*person
 	for i := range 3 {
-		r := s.person(fmt.Sprint("reader", i+1), s.nodes[1+i%2])
+		r := s.person(fmt.Sprint("reader", i+1), s.cluster.nodes[1+i%2])
 		r.reads(client.Source{Address: topic, Prefetch: 1})
 		readers = append(readers, r)
 	}

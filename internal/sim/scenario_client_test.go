@@ -30,8 +30,8 @@ func (s *stage) person(name string, at *node) *person {
 // stranger starts one and doesn't wait.
 func (s *stage) stranger(name string, at *node) *person {
 	p := &person{stage: s, name: name, senders: map[string]*client.Sender{}, receivers: map[string]*client.Receiver{}}
-	s.world.home = at.id
-	p.goClient = s.newGoClient(name, false, func() {})
+	s.world.workload.home = at.id
+	p.goClient = s.workload.newGoClient(name, false, func() {})
 	s.people = append(s.people, p)
 	return p
 }
@@ -73,14 +73,14 @@ func (p *person) send(queue string) *sending { return p.sendOf(queue, 0) }
 
 // sendOf sends a message that is that large, and more.
 func (p *person) sendOf(queue string, size int) *sending {
-	m := p.w.newMessage(queue)
+	m := p.w.checker.newMessage(queue)
 	p.w.say("%s sends %s to queue %s", p.name, m.id, queue)
 	return p.hand(p.sender(queue), m, padded(m, size))
 }
 
 // hand gives a message to a sender, and notes what the client is told of it.
 func (p *person) hand(snd *client.Sender, m *message, payload []byte) *sending {
-	m.producer, m.n, m.begun = p.name, len(p.w.history.list), true
+	m.producer, m.n, m.begun = p.name, len(p.w.checker.history.list), true
 	x := &sending{m: m, x: snd.Send(payload)}
 	p.k.then(&x.x.Op, func() {
 		switch err := x.x.Err(); {
@@ -144,7 +144,7 @@ func (p *person) got(r *client.Receiver, queue string) *taking {
 	if d == nil {
 		return nil
 	}
-	m := p.w.delivered(p.name, queue, d.Payload)
+	m := p.w.checker.delivered(p.name, queue, d.Payload)
 	p.w.say("%s gets %s, hand-out %d", p.name, m.id, d.Attempt())
 	p.a.pump()
 	return &taking{m: m, d: d}
@@ -196,7 +196,7 @@ func (p *person) begin() *deal {
 		p.stage.stop("%s can't begin: %v", p.name, err)
 	}
 	p.number++
-	d := &deal{p: p, tx: tx, t: p.w.newTx(fmt.Sprintf("%s/%d", p.name, p.number))}
+	d := &deal{p: p, tx: tx, t: p.w.checker.newTx(fmt.Sprintf("%s/%d", p.name, p.number))}
 	d.t.id, d.t.named = tx.ID(), true
 	return d
 }
@@ -214,7 +214,7 @@ func (d *deal) settle(t *taking) {
 
 // send sends a message in the transaction.
 func (d *deal) send(queue string) *message {
-	m := d.p.w.newMessage(queue)
+	m := d.p.w.checker.newMessage(queue)
 	d.p.w.say("%s sends %s to queue %s in transaction %s", d.p.name, m.id, queue, d.t.name)
 	m.tx, d.t.sends = d.t, append(d.t.sends, m)
 	if _, err := d.tx.Send(d.p.sender(queue), m.payload()); err != nil {
@@ -248,10 +248,10 @@ func (d *deal) told(outcome client.TxOutcome, reason error) {
 	switch outcome {
 	case client.TxCommitted:
 		d.p.w.say("%s is told: %s is committed", d.p.name, d.t.name)
-		d.t.decide(d.p.w, done, d.p.name)
+		d.t.decide(d.p.w.checker, done, d.p.name)
 	case client.TxRolledBack:
 		d.p.w.say("%s is told: %s is rolled back%s", d.p.name, d.t.name, because)
-		d.t.decide(d.p.w, undone, d.p.name)
+		d.t.decide(d.p.w.checker, undone, d.p.name)
 	case client.TxUnknown:
 		d.p.w.say("%s is told: whether %s is committed is unknown%s", d.p.name, d.t.name, because)
 	}

@@ -99,16 +99,16 @@ func leaderDiffers(s *stage) {
 	clock.flushed = slices.Clone(clock.flushed)
 	clock.flushed[len(clock.flushed)-1] ^= 1
 	s.say("n%d's digest is another than the others' from now on", wrong.id)
-	wrong.flipped, s.doomed = true, wrong
-	s.each = func() { clear(s.digests) } // K8 would see it at once; the nodes are to
+	wrong.flipped, s.cluster.doomed = true, wrong
+	s.each = func() { clear(s.cluster.digests) } // K8 would see it at once; the nodes are to
 	wrong.start()
 	s.until("it is back", func() bool { return wrong.epoch > 0 })
-	s.world.leader().step.Transfer(command.NodeID(wrong.id))
-	s.world.leader().plan()
+	s.world.cluster.leader().step.Transfer(command.NodeID(wrong.id))
+	s.world.cluster.leader().plan()
 	s.until("it leads", func() bool { return wrong.leads })
 	s.say("entries go by")
 	s.order(s.home, &command.QueueCreate{Name: "filler"})
-	for len(s.committed) < 4096 {
+	for len(s.cluster.committed) < 4096 {
 		s.order(s.home, publication("filler"))
 	}
 	s.until("it has recovered", func() bool { return s.coverage["recovered"] > 0 && wrong.epoch > 0 })
@@ -121,7 +121,7 @@ func emptyDisk(s *stage) {
 	p := s.person("producer", s.leader)
 	s.cut(s.third)
 	m := p.stores("a")
-	s.wreck(s.home)
+	s.injector.wreck(s.home)
 	s.wait(3 * second)
 	s.must(s.home.recovering, "n2 takes part again on the word of n1 alone")
 	s.say("n%d still waits", s.home.id)
@@ -146,7 +146,8 @@ func memoryIsFull(s *stage) {
 	s.on = true
 	stored, _ := s.depth("a")
 	s.say("%d are stored, the others refused", stored)
-	s.must(s.machine().Room() == command.RoomFull && all[199].m.sent == undone, "there is room, or the last one isn't refused")
+	s.must(s.cluster.machine().Room() == command.RoomFull &&
+		all[199].m.sent == undone, "there is room, or the last one isn't refused")
 	c.accept(first)
 	s.until("the settlement passes", func() bool { return first.told })
 	s.say("consumer takes the rest")
@@ -161,11 +162,12 @@ func memoryIsFull(s *stage) {
 func leadersDiskIsFull(s *stage) {
 	p := s.person("producer", s.home)
 	p.stores("a")
-	s.fillDisk(s.leader, 5*second)
+	s.injector.fillDisk(s.leader, 5*second)
 	m := p.stores("a")
 	s.within(900*ms, "another leads", func() bool { return s.home.leads || s.third.leads })
 	s.wait(6 * second)
-	s.must(s.leader.life == 1 && s.leader.step.Status().Applied == uint64(len(s.committed)), "n1 has ended, or is behind")
+	s.must(s.leader.life == 1 &&
+		s.leader.step.Status().Applied == uint64(len(s.cluster.committed)), "n1 has ended, or is behind")
 	s.say("n%d has room, and everything", s.leader.id)
 	c := s.person("consumer", s.leader)
 	c.consumes("a")
@@ -181,14 +183,14 @@ func twoLostForGood(s *stage) {
 	for _, p := range s.people {
 		p.a.die(true)
 	}
-	for _, n := range s.nodes {
+	for _, n := range s.cluster.nodes {
 		n.crash(true)
 		n.gone = n != survivor
 	}
 	s.say("n1 and n2 burn down; an operator makes n%d a cluster of its own", survivor.id)
 	s.renew(survivor)
 	d.t.decided, d.t.named = pending, false
-	d.t.decide(s.world, undone, "the fire")
+	d.t.decide(s.world.checker, undone, "the fire")
 	survivor.start()
 	s.until("it serves", func() bool { return survivor.epoch > 0 })
 	answer := s.person("recovery", survivor).ask(d.t.id, d.t.name, true)
@@ -200,25 +202,26 @@ func twoLostForGood(s *stage) {
 // renew makes a node the only founder of the next history, and has the checkers forget what its log lacks.
 func (s *stage) renew(n *node) {
 	last := len(n.owed.entries)
-	s.committed, s.entries = s.committed[:last], s.entries[:last]
-	clear(s.digests)
-	s.founders = []command.NodeID{command.NodeID(n.id)}
-	s.configs = []configured{{0, state.Configuration{Voters: s.founders}}}
-	s.renewals++
+	s.cluster.committed, s.cluster.entries = s.cluster.committed[:last], s.cluster.entries[:last]
+	clear(s.cluster.digests)
+	s.cluster.founders = []command.NodeID{command.NodeID(n.id)}
+	s.cluster.configs = []configured{{0, state.Configuration{Voters: s.cluster.founders}}}
+	s.cluster.renewals++
 }
 
 func leaderReplaced(s *stage) {
 	d := moving(s)
-	s.world.operator = &operator{w: s.world, most: 4, going: true}
-	s.world.operator.letIn(command.NodeID(s.leader.id))
-	s.until("n1 is gone", func() bool { return s.leader.gone && s.unsettled() == "" })
-	s.must(len(s.configs) == 4 && len(s.configs[1].Learners) == 1 && s.configs[2].Joint(), "the configurations were %v", s.configs)
-	for _, c := range s.configs {
+	s.world.cluster.operator = &operator{w: s.world.cluster, most: 4, going: true}
+	s.world.cluster.operator.letIn(command.NodeID(s.leader.id))
+	s.until("n1 is gone", func() bool { return s.leader.gone && s.cluster.unsettled() == "" })
+	s.must(len(s.cluster.configs) == 4 && len(s.cluster.configs[1].Learners) == 1 &&
+		s.cluster.configs[2].Joint(), "the configurations were %v", s.cluster.configs)
+	for _, c := range s.cluster.configs {
 		s.must(len(c.Voters) == 3, "the voters were %v", c.Voters)
 	}
 	d.commit()
 	d.committed()
-	s.person("consumer", s.nodes[3]).consumes("b")
+	s.person("consumer", s.cluster.nodes[3]).consumes("b")
 }
 
 func hungConsumer(s *stage) {
@@ -243,7 +246,7 @@ func transactionsInMemory(s *stage) {
 	var deals []*deal
 	for _, name := range []string{"first", "second"} {
 		d := s.person(name, s.home).begin()
-		m := s.newMessage("a")
+		m := s.checker.newMessage("a")
 		m.tx, d.t.sends = d.t, []*message{m}
 		s.say("%s sends 100 KB in transaction %s", name, d.t.name)
 		_, _ = d.tx.Send(d.p.sender("a"), padded(m, 100_000))

@@ -178,7 +178,8 @@ func poison(s *stage) {
 		s.until("it has all five", func() bool { return len(g.got) == 5 })
 		s.on = true
 		g.say("gets five, and crashes over %s, which comes with count %d", g.got[0].m.id, g.got[0].count)
-		s.must(g.got[0].m == s.history.list[0] && int(g.got[0].count) == i, "%s comes with count %d", g.got[0].m.id, g.got[0].count)
+		s.must(g.got[0].m == s.checker.history.list[0] &&
+			int(g.got[0].count) == i, "%s comes with count %d", g.got[0].m.id, g.got[0].count)
 		s.on = false
 		g.die(false)
 		s.wait(50 * ms)
@@ -189,7 +190,7 @@ func poison(s *stage) {
 	s.say("queue a has %d messages, its dead-letter queue %d", left, dead)
 	s.must(left == 4 && dead == 1, "queue a has %d messages, its dead-letter queue %d", left, dead)
 	for i, x := range s.rest("next", s.third).got {
-		s.must(x.m == s.history.list[i+1], "number %d is %s", i, x.m.id)
+		s.must(x.m == s.checker.history.list[i+1], "number %d is %s", i, x.m.id)
 	}
 }
 
@@ -368,7 +369,7 @@ func commitLeaderStandsStill(s *stage) {
 	d := moving(s)
 	s.once(s.home, command.KindCommit, func(h *held) bool {
 		s.say("n%d sends the commit to n%d, the leader", h.l.from.id, h.l.to.id)
-		s.soon(func() { s.pauseNode(h.l.to, 5*second) })
+		s.soon(func() { s.cluster.pauseNode(h.l.to, 5*second) })
 		return false
 	})
 	d.commit()
@@ -415,7 +416,7 @@ func cutOffLeader(s *stage) {
 	s.join(s.leader)
 	s.wait(second)
 	var ids []string
-	for _, m := range s.history.list[1:] {
+	for _, m := range s.checker.history.list[1:] {
 		ids = append(ids, m.id)
 	}
 	slices.Sort(ids)

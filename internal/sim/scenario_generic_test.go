@@ -58,8 +58,8 @@ func (s *stage) call(name, container string, at *node, sole bool, properties ...
 		s: s, name: name, at: at, sole: sole, serial: 1, queues: map[*engine.Link]string{}, targets: map[*engine.Link]string{},
 		said: map[*engine.Delivery]amqp.DeliveryState{},
 	}
-	g.a = &agent{w: s.world, name: name, m: g}
-	s.agents = append(s.agents, g.a)
+	g.a = &agent{w: s.world.workload, name: name, m: g}
+	s.workload.agents = append(s.workload.agents, g.a)
 	s.generics = append(s.generics, g)
 	g.say("connects to n%d", at.id)
 	g.conn = engine.New(engine.Config{IdleTimeout: time.Minute})
@@ -146,7 +146,7 @@ func (g *generic) receive(d *engine.Delivery) {
 		d.Dispose(&amqp.Accepted{}, true)
 		return
 	}
-	m := g.s.delivered(g.name, queue, append([]byte(nil), d.Payload...))
+	m := g.s.checker.delivered(g.name, queue, append([]byte(nil), d.Payload...))
 	sections, _ := msgcodec.ParseSections(d.Payload, msgcodec.Limits{})
 	h, _ := msgcodec.DecodeHeader(sections.Header)
 	g.got = append(g.got, received{m: m, d: d, count: h.DeliveryCount, first: h.FirstAcquirer})

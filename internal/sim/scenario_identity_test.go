@@ -103,7 +103,7 @@ func gapChangesNothing(s *stage) {
 	s.wait(2 * ms)
 	second := p.send("a")
 	s.until("both are answered", func() bool { return first.x.Done() && second.x.Done() })
-	for _, want := range []*message{s.history.list[0], first.m, second.m} {
+	for _, want := range []*message{s.checker.history.list[0], first.m, second.m} {
 		got := s.firstOf("a", want)
 		s.must(got == want, "%s comes where %s is due", got.id, want.id)
 	}
@@ -130,7 +130,7 @@ func lateRecords(s *stage) {
 		late = h
 		return true
 	})
-	m := s.newMessage("a")
+	m := s.checker.newMessage("a")
 	m.begun = true
 	g.say("sends %s to queue a", m.id)
 	d := g.put(l, nil, m.payload())
@@ -138,7 +138,7 @@ func lateRecords(s *stage) {
 	g.say("is told: %s is stored", m.id)
 	m.sent = done
 	s.say("n%d loses its connection to n%d and with it what it knew of that home's stream", s.leader.id, s.home.id)
-	back := s.link(s.leader, s.home)
+	back := s.cluster.link(s.leader, s.home)
 	back.lose()
 	s.until("it is up again", func() bool { return back.up })
 	s.wait(10 * ms)
@@ -161,7 +161,7 @@ func formerLife(s *stage) {
 	s.stranger("client", s.home)
 	s.wait(50 * ms)
 	s.home.crash(false)
-	epoch, _ := s.machine().Epoch(command.NodeID(s.home.id))
+	epoch, _ := s.cluster.machine().Epoch(command.NodeID(s.home.id))
 	s.home.start()
 	s.until("n2 has a new epoch", func() bool { return s.home.epoch > epoch })
 	s.say("the frame arrives")
@@ -171,7 +171,7 @@ func formerLife(s *stage) {
 	s.within(second, "n2 works for its clients", func() bool { return q.s.ID() != client.SessionID{} })
 	s.must(q.at() == s.home, "the client that came to n2 is elsewhere")
 	q.stores("a")
-	for _, c := range s.machine().Connections() {
+	for _, c := range s.cluster.machine().Connections() {
 		s.must(int(c.Node) != s.home.id || c.ContainerID == q.name, "a connection of n2's former life is open")
 	}
 }
@@ -223,10 +223,10 @@ func nodeUpAgain(s *stage) {
 	s.say("the same NodeUp arrives at n%d once more", s.leader.id)
 	again.carry()
 	s.wait(200 * ms)
-	now, _ := s.machine().Epoch(command.NodeID(s.home.id))
+	now, _ := s.cluster.machine().Epoch(command.NodeID(s.home.id))
 	s.must(now == epoch, "n2's epoch is %d, and was %d", now, epoch)
 	s.must(p.at() == s.home, "the client was sent away")
-	s.must(len(s.machine().Connections()) == 1, "%d connections are open", len(s.machine().Connections()))
+	s.must(len(s.cluster.machine().Connections()) == 1, "%d connections are open", len(s.cluster.machine().Connections()))
 	p.stores("a")
 }
 
@@ -239,7 +239,7 @@ func wronglyDead(s *stage) {
 	x := p.send("a")
 	s.wait(20 * ms)
 	s.until("n2's epoch is ended", func() bool {
-		now, _ := s.machine().Epoch(command.NodeID(s.home.id))
+		now, _ := s.cluster.machine().Epoch(command.NodeID(s.home.id))
 		return now == 0
 	})
 	s.say("n%d's epoch %d is ended", s.home.id, epoch)
@@ -262,7 +262,7 @@ func flapping(s *stage) {
 	for i := 1; i <= 3; i++ {
 		s.home.pause()
 		s.until("n2's epoch is ended", func() bool {
-			now, _ := s.machine().Epoch(command.NodeID(s.home.id))
+			now, _ := s.cluster.machine().Epoch(command.NodeID(s.home.id))
 			return now == 0
 		})
 		s.home.resume()
@@ -308,7 +308,7 @@ func commitJammed(s *stage) {
 	next.committed()
 	all, _ := s.depth("b")
 	s.must(all == 3, "%d messages in queue b, not 3 (%s is one)", all, out.id)
-	for _, c := range s.machine().Connections() {
+	for _, c := range s.cluster.machine().Connections() {
 		s.must(c.ContainerID != "mover" || int(c.Node) == d.p.at().id, "mover has a connection to n%d, and is on n%d", c.Node, d.p.at().id)
 	}
 }
@@ -320,8 +320,8 @@ func lowerAttempt(s *stage) {
 		late = h
 		return true
 	})
-	hold := s.sent
-	s.sent = func(l *link, stream int, b []byte) bool { // and what is sent again as well: the way is slow
+	hold := s.cluster.sent
+	s.cluster.sent = func(l *link, stream int, b []byte) bool { // and what is sent again as well: the way is slow
 		if late != nil && l == late.l && stream == 0 && b[8] == 5 {
 			return true
 		}
@@ -334,12 +334,12 @@ func lowerAttempt(s *stage) {
 	p.stores("a")
 	at := p.at()
 	s.say("the first opening arrives")
-	s.sent = nil
+	s.cluster.sent = nil
 	late.carry()
 	s.wait(500 * time.Millisecond)
 	s.must(p.at() == at, "the client was sent away from n%d", at.id)
 	p.stores("a")
-	for _, c := range s.machine().Connections() {
+	for _, c := range s.cluster.machine().Connections() {
 		s.must(int(c.Node) == at.id, "there is a connection to n%d", c.Node)
 	}
 }
@@ -349,7 +349,7 @@ func equalContainerIDs(s *stage) {
 	s.until("both are open", func() bool { return x.opened && y.opened })
 	s.wait(10 * second)
 	s.must(!x.ended && !y.ended, "pod 1 ended: %v, pod 2 ended: %v", x.ended, y.ended)
-	s.must(len(s.machine().Connections()) == 2, "%d connections", len(s.machine().Connections()))
+	s.must(len(s.cluster.machine().Connections()) == 2, "%d connections", len(s.cluster.machine().Connections()))
 }
 
 func deadHost(s *stage) {
@@ -391,7 +391,7 @@ func livingOwner(s *stage) {
 
 // conns are the nodes of a container-id's connections, as state has them.
 func (s *stage) conns(container string) (nodes []int) {
-	for _, c := range s.machine().Connections() {
+	for _, c := range s.cluster.machine().Connections() {
 		if c.ContainerID == container {
 			nodes = append(nodes, int(c.Node))
 		}
@@ -410,7 +410,7 @@ func refusalRepeated(s *stage) {
 	s.say("what n%d sends to producer is jammed: no answer arrives", s.home.id)
 	var all []*sending
 	for _, to := range []string{"b", "$oncemq.nonsense", "b"} {
-		m := s.newMessage("b")
+		m := s.checker.newMessage("b")
 		s.say("producer sends %s to %s", m.id, to)
 		all = append(all,
 			p.hand(snd, m, append(msgcodec.AppendProperties(nil, &msgcodec.Properties{To: to}), m.payload()...)))

@@ -66,7 +66,7 @@ func partsEnd(s *stage) {
 	s.wait(20 * ms)
 	s.say("n%d's state on disk has %d parts", s.leader.id, s.leader.partsOnDisk())
 	s.must(s.leader.partsOnDisk() == 0, "n1's state on disk has %d parts", s.leader.partsOnDisk())
-	s.sent = nil
+	s.cluster.sent = nil
 	y := s.person("another", s.home).sendOf("a", 700<<10)
 	s.until("it is stored", y.x.Done)
 	all, _ := s.depth("a")
@@ -138,7 +138,7 @@ func manyEnds(s *stage) {
 
 // civilOff is how far the log's civil time is from the true one.
 func (s *stage) civilOff() time.Duration {
-	civil, _ := s.machine().Times()
+	civil, _ := s.cluster.machine().Times()
 	return time.Duration(civil-began.Add(s.now).UnixMilli()) * ms
 }
 
@@ -201,7 +201,7 @@ func downtime(s *stage) {
 	p.a.paused = true
 	s.say("consumer's connection breaks; its process stands still")
 	s.wait(2 * second)
-	for _, n := range s.nodes {
+	for _, n := range s.cluster.nodes {
 		n.eachLink(func(l *link, _ bool) { l.block() })
 	}
 	s.say("no node reaches any other")
@@ -209,8 +209,8 @@ func downtime(s *stage) {
 	s.wait(10 * time.Minute)
 	s.on = true
 	s.say("ten minutes later they reach each other again")
-	for _, n := range s.nodes {
-		s.mend(n)
+	for _, n := range s.cluster.nodes {
+		s.injector.mend(n)
 	}
 	s.until("all have an epoch", func() bool { return s.leader.epoch > 0 && s.home.epoch > 0 && s.third.epoch > 0 })
 	s.say("consumer goes on")
@@ -253,7 +253,7 @@ func drainsAtALaggard(s *stage) {
 	s.must(!g.drained, "a home that is behind has said that there is nothing")
 	s.must(len(g.got) == 0, "the message is there already")
 	s.say("the entries arrive at n%d", s.home.id)
-	s.sent = nil
+	s.cluster.sent = nil
 	for _, h := range late {
 		h.l.carry(h.stream, h.frame)
 	}
@@ -361,7 +361,7 @@ func damageIsNotTheEnd(s *stage) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	name, at := s.third.disk.real.logFiles.Flip(rng, func(name string) bool { return strings.HasSuffix(name, ".seg") })
 	s.say("a bit changes on n%d's disk: byte %d of %s", s.third.id, at, name)
-	s.third.flipped, s.doomed = true, s.third
+	s.third.flipped, s.cluster.doomed = true, s.third
 	s.third.start()
 	s.must(s.third.gone, "n3 starts with a damaged log")
 	p.stores("a")
@@ -373,7 +373,7 @@ func commitAllLost(s *stage) {
 	d := moving(s)
 	s.once(s.home, command.KindCommit, func(h *held) bool {
 		s.say("n%d sends the commit to n%d, the leader", h.l.from.id, h.l.to.id)
-		for i, n := range s.nodes {
+		for i, n := range s.cluster.nodes {
 			s.after(3*ms, func() { n.crash(true) })
 			s.after(time.Duration(i+1)*second, n.start)
 		}
@@ -391,11 +391,11 @@ func powerLossBetweenEntries(s *stage) {
 			all = append(all, p.stores("a"))
 		}
 		s.on = false
-		for _, n := range s.nodes {
+		for _, n := range s.cluster.nodes {
 			n.crash(true)
 		}
 		s.on = true
-		for _, n := range s.nodes {
+		for _, n := range s.cluster.nodes {
 			s.say("n%d's state is that of entry %d, its log ends at entry %d", n.id, n.disk.state.applied, n.disk.written().last())
 		}
 		s.powerFails()
@@ -471,7 +471,7 @@ func logCut(s *stage) {
 		s.wait(200 * ms)
 		s.on = true
 		s.say("producer has stored %d messages", count)
-		for _, n := range s.nodes {
+		for _, n := range s.cluster.nodes {
 			s.say("n%d's log begins at entry %d, its state on disk is that of entry %d", n.id, n.disk.written().base+1, n.disk.state.applied)
 		}
 	}

@@ -88,7 +88,7 @@ func lostBelowTheCut(s *stage) {
 	s.on = false
 	s.third.limits.KeepEvery = time.Hour // a node that had truncated its own log would notice the gap
 	s.wait(100 * ms)
-	s.doomed = s.third
+	s.cluster.doomed = s.third
 	s.third.disk.Lie()
 	synced := s.third.disk.real.log.LastIndex()
 	truncated := func(n *node) bool { return n.disk.real.log.FirstIndex() > synced+1 }

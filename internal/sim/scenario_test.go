@@ -68,15 +68,15 @@ func newStage(c *scenario) *stage {
 		c.knobs(&s.world.knobs)
 	}
 	s.after(20*time.Millisecond, func() {
-		s.nodes[0].step.Campaign()
-		s.nodes[0].kick()
+		s.cluster.nodes[0].step.Campaign()
+		s.cluster.nodes[0].kick()
 	})
 	s.found()
 	s.world.rng = rand.New(rand.NewPCG(1, 2)) // whatever the founding of a world draws
-	for i, n := range s.nodes {
+	for i, n := range s.cluster.nodes {
 		n.disk.rng = rand.New(rand.NewPCG(3, uint64(i)))
 	}
-	s.leader, s.home, s.third = s.nodes[0], s.nodes[1], s.nodes[2]
+	s.leader, s.home, s.third = s.cluster.nodes[0], s.cluster.nodes[1], s.cluster.nodes[2]
 	if !s.leader.leads {
 		s.stop("n1 doesn't lead")
 	}
@@ -120,7 +120,7 @@ func (s *stage) until(what string, holds func() bool) {
 func (s *stage) within(limit time.Duration, what string, holds func() bool) {
 	held := holds()
 	if !held {
-		s.runUntil(s.now+limit, func() bool {
+		s.cluster.runUntil(s.now+limit, func() bool {
 			if s.each != nil {
 				s.each()
 			}
@@ -137,11 +137,11 @@ func (s *stage) within(limit time.Duration, what string, holds func() bool) {
 }
 
 // wait lets time pass.
-func (s *stage) wait(d time.Duration) { s.runUntil(s.now+d, nil) }
+func (s *stage) wait(d time.Duration) { s.cluster.runUntil(s.now+d, nil) }
 
 // depth is a queue's messages, and how many of them are with consumers, as the node that knows most has it.
 func (s *stage) depth(queue string) (all, inFlight int) {
-	for _, q := range s.machine().Queues() {
+	for _, q := range s.cluster.machine().Queues() {
 		if q.Name == queue {
 			return int(q.Depth), int(q.InFlight)
 		}
@@ -158,18 +158,18 @@ func (s *stage) cut(n *node) {
 // join ends that.
 func (s *stage) join(n *node) {
 	s.say("n%d reaches the others again", n.id)
-	s.mend(n)
+	s.injector.mend(n)
 }
 
 // powerFails crashes all machines, and starts them again after a second.
 func (s *stage) powerFails() {
 	s.say("all machines lose power")
 	s.on = false
-	for _, n := range s.nodes {
+	for _, n := range s.cluster.nodes {
 		n.crash(true)
 	}
 	s.wait(second)
-	for _, n := range s.nodes {
+	for _, n := range s.cluster.nodes {
 		n.start()
 	}
 	if s.fatal != "" {
@@ -177,13 +177,13 @@ func (s *stage) powerFails() {
 	}
 	s.until("all have an epoch", func() bool { return s.leader.epoch > 0 && s.home.epoch > 0 && s.third.epoch > 0 })
 	s.on = true
-	s.say("all are back; n%d leads", s.world.leader().id)
+	s.say("all are back; n%d leads", s.world.cluster.leader().id)
 }
 
 // end heals everything, lets the clients finish, and has the checkers look.
 func (s *stage) end() {
 	s.on = false
-	s.sent, s.handed = nil, nil
+	s.cluster.sent, s.cluster.handed = nil, nil
 	s.heal()
 	for _, g := range s.generics {
 		g.die(false)

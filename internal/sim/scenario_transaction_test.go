@@ -135,7 +135,7 @@ func unknownIsKept(s *stage) {
 	s.wait(time.Hour)
 	state := s.person("recovery", s.third).ask(d.t.id, d.t.name, true)
 	s.must(state == "committed", "an hour later it is %q", state)
-	d.t.decide(s.world, done, "the log")
+	d.t.decide(s.world.checker, done, "the log")
 }
 
 func rollbackAfterUnknown(s *stage) {
@@ -188,7 +188,7 @@ func tokenAsks(s *stage) {
 	in := &amqp.TransactionalState{TxnID: bytes.Clone(declared.TxnID)}
 	g.say("names its transaction token/1, and sends m0 in it")
 	g.answer(g.put(g.producer("$oncemq.tx"), in, msgcodec.AppendAMQPValue(nil, token+"/1")))
-	m := s.newMessage("b")
+	m := s.checker.newMessage("b")
 	m.begun = true
 	g.answer(g.put(g.producer("b"), in, m.payload()))
 	s.onEffect(s.home, command.EffectDecided, func() {
@@ -236,6 +236,6 @@ func preparedIsNotUndecided(s *stage) {
 		s.must(q.State == "committed", "behind a %s it is %q", action, q.State)
 	}
 	d.t.asked, d.t.sends[0].begun, d.t.sends[1].begun = true, true, true
-	d.t.decide(s.world, done, "the manager")
+	d.t.decide(s.world.checker, done, "the manager")
 	s.has("b", 2)
 }

@@ -70,7 +70,7 @@ func (r *reader) Removed(uint64)             {}
 
 // onFrame calls f for every frame between nodes; where it is true the frame is kept, and the scenario has it.
 func (s *stage) onFrame(f func(h *held, x *frame) bool) {
-	s.sent = func(l *link, stream int, b []byte) bool {
+	s.cluster.sent = func(l *link, stream int, b []byte) bool {
 		var r reader
 		if err := peer.Deliver(&r, uint64(l.from.id), b); err != nil {
 			s.stop("a frame from n%d to n%d: %v", l.from.id, l.to.id, err)
@@ -95,7 +95,7 @@ func (s *stage) once(from *node, kind command.Kind, f func(h *held) bool) {
 // heard of.
 func (s *stage) onEffect(n *node, kind command.EffectKind, f func()) {
 	did := false
-	s.handed = func(at *node, effects []command.Effect) {
+	s.cluster.handed = func(at *node, effects []command.Effect) {
 		for i := range effects {
 			if !did && at == n && effects[i].Kind == kind {
 				did = true

@@ -3,7 +3,7 @@ package sim
 import "time"
 
 // startStrangers starts clients with queues of their own, or with other manners than ours. room bounds how many.
-func (w *world) startStrangers(room int, any func() string) {
+func (w *workload) startStrangers(room int, any func() string) {
 	if w.knobs.polls && room >= 2 {
 		room -= 2
 		w.private = append(w.private, "d")
@@ -18,7 +18,7 @@ func (w *world) startStrangers(room int, any func() string) {
 		p.pace = 6 * w.knobs.think
 		w.jobs = append(w.jobs, p)
 		one, two := w.newTaker("e0", "e", time.Second), w.newTaker("e1", "e", time.Second)
-		two.at = (one.at + 1) % w.reach()
+		two.at = (one.at + 1) % w.cluster.reach()
 		w.jobs = append(w.jobs, one, two)
 	}
 	if w.knobs.numbers && room >= 1 {

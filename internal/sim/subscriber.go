@@ -10,7 +10,8 @@ import (
 )
 
 // subscriber reads a subscription of a topic. It leaves and comes back, in the same session or as another process through another node; it dies and is
-// started again; and now and then it ends its subscription and makes it anew, which begins with nothing. [world.checkSubscriptions] adds up what came.
+// started again; and now and then it ends its subscription and makes it anew, which begins with nothing.
+// [checker.checkSubscriptions] adds up what came.
 type subscriber struct {
 	*goClient // its present life
 	name      string
@@ -29,7 +30,7 @@ type subscriber struct {
 // awayTime is for how long a reader is away, at most.
 const awayTime = 2 * time.Second
 
-func (w *world) newSubscriber(name string, sub *subscription) *subscriber {
+func (w *workload) newSubscriber(name string, sub *subscription) *subscriber {
 	x := &subscriber{name: name, sub: sub, last: map[string]int{}}
 	x.live(w)
 	x.watch()
@@ -37,7 +38,7 @@ func (w *world) newSubscriber(name string, sub *subscription) *subscriber {
 }
 
 // live begins a life of the process.
-func (x *subscriber) live(w *world) {
+func (x *subscriber) live(w *workload) {
 	x.open, x.away, x.planned, x.r, x.snd = 0, true, false, nil, nil
 	var g *goClient
 	g = w.newGoClient(x.name, false, func() {
@@ -110,12 +111,12 @@ func (x *subscriber) take() {
 	if d == nil {
 		return
 	}
-	m := x.w.published(x.a.name, x.sub, d.Payload)
+	m := x.w.checker.published(x.a.name, x.sub, d.Payload)
 	if m == nil {
 		return
 	}
-	x.w.handedOut(x.a, m, m.queue, d.Attempt(), arrived)
-	x.w.inOrder(x.last, m, d.Attempt(), x.a.name)
+	x.w.checker.handedOut(x.a, m, m.queue, d.Attempt(), arrived)
+	x.w.checker.inOrder(x.last, m, d.Attempt(), x.a.name)
 	x.open++
 	x.a.soon(0, x.haste(), func() { x.settle(d, m) })
 }
@@ -160,7 +161,7 @@ func (x *subscriber) transact(d *client.Delivery, m *message) {
 		return
 	}
 	x.number++
-	t := w.newTx(fmt.Sprintf("%s/%d", x.a.name, x.number))
+	t := w.checker.newTx(fmt.Sprintf("%s/%d", x.a.name, x.number))
 	t.id, t.named = tx.ID(), true
 	if tx.Settle(d, &amqp.Accepted{}) == nil {
 		h := &holding{m: m, tx: t}
@@ -170,7 +171,7 @@ func (x *subscriber) transact(d *client.Delivery, m *message) {
 	if x.snd == nil || x.snd.Err() != nil {
 		x.snd = x.s.NewSender(topic, "")
 	}
-	p := w.newMessage(topic)
+	p := w.checker.newMessage(topic)
 	p.tx, p.container = t, x.name
 	if _, err := tx.Send(x.snd, p.payload()); err != nil {
 		p.sent = undone
@@ -182,7 +183,7 @@ func (x *subscriber) transact(d *client.Delivery, m *message) {
 		kind = Commit
 		t.asked, p.begun = true, true
 	}
-	op := w.invoke(&t.object, x.a.name, kind)
+	op := w.checker.invoke(&t.object, x.a.name, kind)
 	if kind == Commit {
 		tx.Commit()
 	} else {
@@ -190,7 +191,7 @@ func (x *subscriber) transact(d *client.Delivery, m *message) {
 	}
 	x.k.then(&tx.Op, func() {
 		outcome, _ := tx.Result()
-		w.ended(t, op, outcome, x.a.name)
+		w.checker.ended(t, op, outcome, x.a.name)
 		x.next(g)
 	})
 }
@@ -249,7 +250,7 @@ func (x *subscriber) forget() {
 func (x *subscriber) anew() {
 	s := *x.sub
 	s.asked, s.stood, s.ending, s.over = 0, 0, 0, false
-	x.sub, x.last = x.w.newSubscription(s), map[string]int{}
+	x.sub, x.last = x.w.checker.newSubscription(s), map[string]int{}
 }
 
 // unsubscribe ends a durable subscription that nobody else reads. Where its client is told so, nothing of it is left.
@@ -289,8 +290,8 @@ func (x *subscriber) missing() *message {
 	if x.r.Err() != nil || !x.sub.durable && x.s.ID() != x.session {
 		return nil
 	}
-	for _, m := range x.w.history.list {
-		if c := x.sub.copies[m]; x.sub.due(m) && (c == nil || !c.settledByAny()) && !x.w.mayHaveExpired(m) {
+	for _, m := range x.w.checker.history.list {
+		if c := x.sub.copies[m]; x.sub.due(m) && (c == nil || !c.settledByAny()) && !x.w.checker.mayHaveExpired(m) {
 			return m
 		}
 	}
@@ -306,7 +307,7 @@ func (x *subscriber) about() string {
 }
 
 // startTopics starts publishers and readers.
-func (w *world) startTopics() {
+func (w *workload) startTopics() {
 	p := w.newProducer("tp0", topic, 30+w.rng.IntN(60))
 	p.pace = 4 * w.knobs.think
 	w.jobs = append(w.jobs, p)
@@ -323,12 +324,15 @@ func (w *world) startTopics() {
 		return ""
 	}
 	own := subscription{stays: w.chance(60), name: "own", container: "r0", durable: true, noLocal: w.chance(40), color: color()}
-	w.jobs = append(w.jobs, w.newSubscriber("r0", w.newSubscription(own)))
+	w.jobs = append(w.jobs, w.newSubscriber("r0", w.checker.newSubscription(own)))
 	if w.chance(60) {
-		shared := w.newSubscription(subscription{stays: w.chance(60), name: "shared", container: "r1", durable: true, shared: true, color: color()})
+		shared := w.checker.newSubscription(subscription{
+			stays: w.chance(60), name: "shared", container: "r1", durable: true, shared: true, color: color(),
+		})
 		w.jobs = append(w.jobs, w.newSubscriber("r1", shared), w.newSubscriber("r2", shared))
 	}
 	if w.chance(60) {
-		w.jobs = append(w.jobs, w.newSubscriber("r3", w.newSubscription(subscription{stays: true, container: "r3", color: color()})))
+		w.jobs = append(w.jobs, w.newSubscriber("r3",
+			w.checker.newSubscription(subscription{stays: true, container: "r3", color: color()})))
 	}
 }

@@ -26,7 +26,7 @@ type taker struct {
 // takerCredit is how many messages one drain asks for.
 const takerCredit = 10
 
-func (w *world) newTaker(name, queue string, hold time.Duration) *taker {
+func (w *workload) newTaker(name, queue string, hold time.Duration) *taker {
 	p := &taker{foreign: w.newForeign(name), queue: queue, hold: hold}
 	p.open, p.event, p.reset, p.ended = p.sole, p.moved, p.forget, p.gone
 	p.forget()
@@ -71,7 +71,7 @@ func (p *taker) poll() {
 		return
 	}
 	p.polling, p.got, p.due = true, 0, nil
-	for _, m := range p.w.history.list {
+	for _, m := range p.w.checker.history.list {
 		if m.queue == p.queue && m.sent == done && m.seen == 0 {
 			p.due = append(p.due, m)
 		}
@@ -97,11 +97,11 @@ func (p *taker) drained() {
 }
 
 func (p *taker) received(d *engine.Delivery) {
-	m := p.w.delivered(p.a.name, p.queue, bytes.Clone(d.Payload))
+	m := p.w.checker.delivered(p.a.name, p.queue, bytes.Clone(d.Payload))
 	if m == nil {
 		return
 	}
-	p.w.handedOut(p.a, m, p.queue, attemptOf(d.Tag()), p.w.now)
+	p.w.checker.handedOut(p.a, m, p.queue, attemptOf(d.Tag()), p.w.now)
 	if p.hold > 0 {
 		p.soon(p.hold, func() { p.accept(d, m) })
 		return

@@ -30,7 +30,7 @@ type subscription struct {
 	copies               map[*message]*message
 }
 
-func (w *world) newSubscription(s subscription) *subscription {
+func (w *checker) newSubscription(s subscription) *subscription {
 	s.copies = map[*message]*message{}
 	w.subscriptions = append(w.subscriptions, &s)
 	return &s
@@ -67,7 +67,7 @@ func (s *subscription) due(m *message) bool {
 }
 
 // published notes that somebody got a message from a subscription, and checks that it may come there (K2). It gives the subscription's copy.
-func (w *world) published(who string, s *subscription, payload []byte) *message {
+func (w *checker) published(who string, s *subscription, payload []byte) *message {
 	m := w.delivered(who, s.address(), payload)
 	if m == nil {
 		return nil
@@ -95,7 +95,7 @@ func (w *world) published(who string, s *subscription, payload []byte) *message 
 }
 
 // checkSubscriptions is K1, K2 and K3 of each subscription: what was published while it stood was consumed there once, and nothing else was.
-func (w *world) checkSubscriptions() {
+func (w *checker) checkSubscriptions() {
 	for _, s := range w.subscriptions {
 		for _, m := range w.history.list {
 			if isTopic(m.queue) {
@@ -105,7 +105,7 @@ func (w *world) checkSubscriptions() {
 	}
 }
 
-func (w *world) checkCopy(s *subscription, m, c *message) {
+func (w *checker) checkCopy(s *subscription, m, c *message) {
 	there, maybe := 0, 0
 	if c != nil {
 		there = c.drained
@@ -133,8 +133,8 @@ func (w *world) checkCopy(s *subscription, m, c *message) {
 }
 
 // drainTopics reads what is left in the subscriptions that still stand.
-func (w *world) drainTopics(d *drainer) {
-	for _, s := range w.subscriptions {
+func (w *workload) drainTopics(d *drainer) {
+	for _, s := range w.checker.subscriptions {
 		if !s.durable || s.over || s.asked == 0 {
 			continue
 		}
@@ -150,11 +150,11 @@ func (w *world) drainTopics(d *drainer) {
 
 func (d *drainer) takeCopies(g *goClient, r *client.Receiver, s *subscription, last map[string]int) {
 	for x := r.Take(); x != nil; x = r.Take() {
-		c := d.w.published("drain", s, x.Payload)
+		c := d.w.checker.published("drain", s, x.Payload)
 		if c == nil {
 			continue
 		}
-		d.w.inOrder(last, c, x.Attempt(), "drain")
+		d.w.checker.inOrder(last, c, x.Attempt(), "drain")
 		d.open++
 		op := x.Settle(&amqp.Accepted{})
 		g.k.then(&op.Op, func() {

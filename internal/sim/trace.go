@@ -16,7 +16,7 @@ type trace struct {
 }
 
 // say writes a line of the transcript.
-func (w *world) say(format string, args ...any) {
+func (w *kernel) say(format string, args ...any) {
 	t := &w.trace
 	t.line = appendMoment(t.line[:0], w.now)
 	t.line = fmt.Appendf(t.line, format, args...)
@@ -28,7 +28,7 @@ func (w *world) say(format string, args ...any) {
 }
 
 // mix puts bytes into the hash alone: what a wire carried.
-func (w *world) mix(b []byte) { w.trace.sum = (w.trace.sum ^ xxhash.Sum64(b)) * 1099511628211 }
+func (w *kernel) mix(b []byte) { w.trace.sum = (w.trace.sum ^ xxhash.Sum64(b)) * 1099511628211 }
 
 func appendMoment(dst []byte, d time.Duration) []byte {
 	return fmt.Appendf(dst, "%4d.%06d  ", d/time.Second, d%time.Second/time.Microsecond)

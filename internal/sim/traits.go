@@ -28,7 +28,7 @@ const (
 var colors = []string{"red", "blue", "green"}
 
 // dress gives a new message its traits.
-func (w *world) dress(m *message) {
+func (w *checker) dress(m *message) {
 	m.priority = usualPriority
 	if m.queue == lastValue {
 		m.color = colors[w.rng.IntN(len(colors))]
@@ -56,7 +56,7 @@ func (w *world) dress(m *message) {
 }
 
 // dressed says that messages of an address have traits: not where the order or number of all is counted.
-func (w *world) dressed(queue string) bool {
+func (w *checker) dressed(queue string) bool {
 	return queue == "a" || queue == "b" || queue == "c" || queue == picked || isTopic(queue)
 }
 
@@ -100,14 +100,14 @@ func selectorOf(color string) string {
 }
 
 // fits is what a selector's consumer has to see, and nothing else (K2).
-func (w *world) fits(who string, m *message, color string) {
+func (w *checker) fits(who string, m *message, color string) {
 	if color != "" && m.color != color {
 		w.fail("K2", "%s asks for what is %s, and got %s, which is %s", who, color, m.id, m.color)
 	}
 }
 
 // inTime is K2 for delays: nothing comes before its time, by the log's clock.
-func (w *world) inTime(who string, m *message) {
+func (w *checker) inTime(who string, m *message) {
 	if m.delay == 0 {
 		return
 	}
@@ -118,14 +118,14 @@ func (w *world) inTime(who string, m *message) {
 }
 
 // known notes that somebody was told that a message is stored.
-func (w *world) known(m *message) {
+func (w *checker) known(m *message) {
 	if m.sent == done && m.after == 0 {
 		m.after, m.told = max(w.logTime, 1), w.stamp()
 	}
 }
 
 // mayHaveExpired says that a message's time may be over.
-func (w *world) mayHaveExpired(m *message) bool {
+func (w *checker) mayHaveExpired(m *message) bool {
 	return m.ttl > 0 && w.logTime >= m.before+m.ttl
 }
 
@@ -146,7 +146,7 @@ func (m *message) byProducer() (key string, ok bool) {
 }
 
 // watchTime keeps the log's time, which never goes back: what a ttl and a delay are measured in.
-func (w *world) watchTime(n *node) {
+func (w *checker) watchTime(n *node) {
 	if w.knobs.traits || w.knobs.features {
 		w.logTime = max(w.logTime, time.Duration(n.step.Machine().Lasting()-began.UnixMilli())*time.Millisecond)
 	}
@@ -181,16 +181,16 @@ func (w *world) rightTime() {
 	if !w.knobs.traits && !w.knobs.features {
 		return
 	}
-	for _, n := range w.nodes {
+	for _, n := range w.cluster.nodes {
 		n.civil = 0
 	}
-	w.clocksRight, w.setting = true, true
-	o := &operator{w: w}
+	w.cluster.clocksRight, w.cluster.setting = true, true
+	o := &operator{w: w.cluster}
 	set := func() command.Command { return &command.SetTime{Civil: began.Add(w.now).UnixMilli(), By: "operator"} }
 	o.ask(set, func(e command.Effect) {
 		if e.Refusal != nil {
 			w.fail("K6", "civil time can't be set: %s", e.Refusal.Description)
 		}
-		w.timeSet, w.setting = true, false
+		w.cluster.timeSet, w.cluster.setting = true, false
 	})
 }

@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"runtime/debug"
 	"time"
 
@@ -51,65 +50,13 @@ type Result struct {
 	Time time.Duration
 }
 
-// world is one run.
+// world is one run. It takes its parts through the phases: start, faults, healing, drain and verdict.
 type world struct {
-	cfg   Config
-	rng   *rand.Rand
-	knobs knobs
-	trace trace
-	now   time.Duration
-	seq   uint64
-	queue events
-	steps int
-
-	nodes   []*node
-	links   [][]*link
-	cutOff  map[int]bool // nodes that no client reaches
-	sockets int
-	open    []*socket
-	agents  []*agent
-	jobs    []job
-	asker   *asker
-	manager *manager // nil: nothing is prepared
-	// operator changes the members; nil: they stay.
-	operator *operator
-	calm     bool          // no further fault
-	stands   time.Duration // how long the next node with a hand-out stands still; 0: it does not
-	winding  bool          // clients begin nothing new
-	ops      int
-	faults   int
-
-	home   int                                                 // where clients begin; 0: anywhere
-	sent   func(l *link, stream int, frame []byte) (kept bool) // a scenario's hands: it keeps the frame, and may carry it later
-	handed func(n *node, e []command.Effect)                   // and its eyes
-
-	moments       int64 // stamps given out
-	queues        map[string]*Object
-	private       []string        // queues of one client each
-	mortal        map[string]bool // queues that are deleted and purged under their clients
-	ruled         []ruledQueue    // queues with a policy that the checkers must know
-	replyQueues   []string        // temporary queues that must be gone at the end
-	history       history
-	logTime       time.Duration // see watchTime
-	subscriptions []*subscription
-	entries       [][]stored // all that was ever stored at an index, by any node
-	committed     []stored   // what was applied, of 1 and on
-	settled       uint64     // what was applied somewhere when the followers began to rest
-	founders      []command.NodeID
-	renewals      uint16       // forced recoveries so far: only a scenario makes one
-	configs       []configured // that were committed, the founders' first
-	lonely        bool         // there are configurations of one voter
-	timeSet       bool         // an operator was told that civil time is set
-	clocksRight   bool         // when that was asked for, and since
-	setting       bool         // civil time, and there is no answer yet
-	doomed        *node        // the one whose disk may lose for good what it called durable
-	lost          *node        // the one that never comes back, and is a member
-	dead          *node        // the one that stays dead when all are healed
-	leaders       map[uint64]int
-	digests       map[uint64]uint64
-	coverage      map[string]int
-	violations    []string
-	fatal         string
+	*kernel
+	checker  *checker
+	cluster  *cluster
+	workload *workload
+	injector *injector
 }
 
 // Run is one world from its beginning to its verdict. A panic, of the product or of the world, is a violation.
@@ -132,23 +79,13 @@ func Run(cfg Config) (r *Result) {
 	w.say("seed %d, liveness %v, knobs %+v", cfg.Seed, cfg.Liveness, w.knobs)
 	w.found()
 	w.startJobs()
-	w.planFaults()
-	w.planOrdeal()
-	w.planDoubleFaults()
-	w.runUntil(w.knobs.length, nil)
+	w.injector.planFaults()
+	w.injector.planOrdeal()
+	w.injector.planDoubleFaults()
+	w.cluster.runUntil(w.knobs.length, nil)
 	w.heal()
 	w.finish()
 	return w.verdict()
-}
-
-// newWorld is a world before anything is in it.
-func newWorld(cfg Config) *world {
-	w := &world{
-		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x6f6e63656d71)), trace: trace{out: cfg.Trace},
-		queues: map[string]*Object{}, mortal: map[string]bool{}, cutOff: map[int]bool{}, leaders: map[uint64]int{}, digests: map[uint64]uint64{}, coverage: map[string]int{},
-	}
-	w.history = history{w: w, messages: map[string]*message{}}
-	return w
 }
 
 // verdict drains the queues and calls the checkers.
@@ -156,22 +93,22 @@ func (w *world) verdict() *Result {
 	w.drain()
 	w.check()
 	w.close()
-	w.judge()
-	w.say("end: %d operations, %d faults, %d violations", w.ops, w.faults, len(w.violations))
+	w.checker.judge()
+	w.say("end: %d operations, %d faults, %d violations", w.ops, w.injector.faults, len(w.violations))
 	return w.result()
 }
 
 // result is what there is to be said of the world up to now.
 func (w *world) result() *Result {
 	return &Result{
-		Violations: w.violations, Sum: w.trace.sum, Coverage: w.coverage, Planned: w.knobs.faults, Faults: w.faults,
-		Clients: len(w.jobs), Ops: w.ops, Steps: w.steps, Time: w.now,
+		Violations: w.violations, Sum: w.trace.sum, Coverage: w.coverage, Planned: w.knobs.faults, Faults: w.injector.faults,
+		Clients: len(w.workload.jobs), Ops: w.ops, Steps: w.steps, Time: w.now,
 	}
 }
 
 // close ends what goes on in real disks, and lets all that they hold count for the world's sum.
 func (w *world) close() {
-	for _, n := range w.nodes {
+	for _, n := range w.cluster.nodes {
 		n.disk.Kill()
 		if n.disk.real != nil {
 			n.disk.real.each(w.mix)
@@ -191,27 +128,27 @@ func (w *world) found() {
 		}
 	}
 	for range count {
-		w.founders = append(w.founders, command.NodeID(w.newNode(count == 1).id))
+		w.cluster.founders = append(w.cluster.founders, command.NodeID(w.cluster.newNode(count == 1).id))
 	}
-	w.configs = []configured{{0, state.Configuration{Voters: w.founders}}}
-	for _, n := range w.nodes {
+	w.cluster.configs = []configured{{0, state.Configuration{Voters: w.cluster.founders}}}
+	for _, n := range w.cluster.nodes {
 		n.start()
 	}
-	w.runUntil(5*time.Second, func() bool {
-		for _, n := range w.nodes {
+	w.cluster.runUntil(5*time.Second, func() bool {
+		for _, n := range w.cluster.nodes {
 			if n.epoch == 0 {
 				return false
 			}
 		}
 		return true
 	})
-	for _, n := range w.nodes {
+	for _, n := range w.cluster.nodes {
 		if n.epoch == 0 {
 			w.fail("K10", "n%d has no epoch 5 s after the start", n.id)
 		}
 	}
 	if w.knobs.members {
-		w.startOperator()
+		w.cluster.startOperator()
 	}
 }
 
@@ -227,28 +164,29 @@ func (w *world) startJobs() {
 		size := 10 + w.rng.IntN(w.knobs.size)
 		switch pick := w.rng.IntN(10); {
 		case i == 0 || pick < 3:
-			w.jobs = append(w.jobs, w.newProducer(fmt.Sprintf("p%d", i), any(), 2*size))
+			w.workload.jobs = append(w.workload.jobs, w.workload.newProducer(fmt.Sprintf("p%d", i), any(), 2*size))
 		case i == 1 || pick < 6:
-			w.jobs = append(w.jobs, w.newMover(fmt.Sprintf("t%d", i), any(), []string{any(), any()}, size))
+			w.workload.jobs = append(w.workload.jobs,
+				w.workload.newMover(fmt.Sprintf("t%d", i), any(), []string{any(), any()}, size))
 		case pick < 8:
-			c := w.newConsumer(fmt.Sprintf("c%d", i), any(), size)
+			c := w.workload.newConsumer(fmt.Sprintf("c%d", i), any(), size)
 			if w.knobs.traits && w.chance(40) {
 				c.color = colors[w.rng.IntN(len(colors))]
 			}
-			w.jobs = append(w.jobs, c)
+			w.workload.jobs = append(w.workload.jobs, c)
 		default:
-			w.jobs = append(w.jobs, w.newPlain(fmt.Sprintf("j%d", i), any(), any(), size))
+			w.workload.jobs = append(w.workload.jobs, w.workload.newPlain(fmt.Sprintf("j%d", i), any(), any(), size))
 		}
 	}
 	room := 100
 	if w.cfg.Jobs > 0 {
-		room = w.cfg.Jobs - len(w.jobs)
+		room = w.cfg.Jobs - len(w.workload.jobs)
 	}
-	w.startAdmins(room)
+	w.workload.startAdmins(room)
 	if w.cfg.Jobs > 0 {
-		room = w.cfg.Jobs - len(w.jobs)
+		room = w.cfg.Jobs - len(w.workload.jobs)
 	}
-	w.startStrangers(room, any)
+	w.workload.startStrangers(room, any)
 }
 
 // knobs are a seed's own settings: half of the seeds turn some of them far from where they usually stand.
@@ -329,4 +267,4 @@ func (w *world) turnKnobs() knobs {
 }
 
 // wild says that the network between nodes does what TCP doesn't.
-func (w *world) wild() bool { return w.knobs.wild && !w.calm }
+func (w *kernel) wild() bool { return w.knobs.wild && !w.calm }
