@@ -47,26 +47,26 @@ type suiteClient struct {
 	drained  map[*engine.Link]bool
 }
 
-func (old *suiteClient) Reconnect(w *gatewaytest.Wire) (gatewaytest.Client, error) {
-	c := &suiteClient{
-		name: old.name, attempt: old.attempt + 1, lastTx: old.lastTx, wire: w, eng: engine.New(engine.Config{}),
+func (c *suiteClient) Reconnect(w *gatewaytest.Wire) (gatewaytest.Client, error) {
+	next := &suiteClient{
+		name: c.name, attempt: c.attempt + 1, lastTx: c.lastTx, wire: w, eng: engine.New(engine.Config{}),
 		senders: map[string]*engine.Link{}, inbox: map[*engine.Link][]*engine.Delivery{},
 		detached: map[*engine.Link]*amqp.Error{}, drained: map[*engine.Link]bool{},
 	}
-	open, begin := amqp.NewOpen(c.name), amqp.NewBegin()
-	ours(1, c.attempt)(open)
-	resumable(1, old.sessionID)(begin)
-	err := c.eng.Open(*open)
+	open, begin := amqp.NewOpen(next.name), amqp.NewBegin()
+	ours(1, next.attempt)(open)
+	resumable(1, c.sessionID)(begin)
+	err := next.eng.Open(*open)
 	if err == nil {
-		c.session, err = c.eng.Begin(*begin)
+		next.session, err = next.eng.Begin(*begin)
 	}
 	if err == nil {
-		err = c.await(nil, c.session.Active)
+		err = next.await(nil, next.session.Active)
 	}
 	if err == nil {
-		c.sessionID = sessionID(c.session)
+		next.sessionID = sessionID(next.session)
 	}
-	return c, err
+	return next, err
 }
 
 // Err exchanges bytes until neither side has any.

@@ -242,7 +242,7 @@ func TestBadQuestions(t *testing.T) {
 	r.pump()
 	wantRejected(t, k.discharge(id, false), amqp.ErrCondTransactionRollback)
 	// Naming outside of a transaction is refused.
-	wantRejected(t, a.p.sendText(a.p.sender(a.s, gateway.AddressTx), "x")[0], amqp.ErrCondNotAllowed)
+	_ = wantRejected(t, a.p.sendText(a.p.sender(a.s, gateway.AddressTx), "x")[0], amqp.ErrCondNotAllowed)
 }
 
 // C3: another principal's transaction is nobody's business.
