@@ -295,7 +295,7 @@ func (x *nodeConn) received(d *engine.Delivery) {
 
 func (x *nodeConn) control(d *engine.Delivery) {
 	s, _ := message.ParseSections(d.Payload, message.Limits{})
-	v, _ := s.Value(message.Limits{})
+	v, _ := amqp.DecodeBody(&s, message.Limits{})
 	switch c := v.(type) {
 	case *amqp.Declare:
 		ann, _ := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
