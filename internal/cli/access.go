@@ -84,7 +84,8 @@ func listGrants(c *call, address, right string) error {
 		return fmt.Errorf("%w: there is no permission %q; the permissions are %s",
 			config.ErrUsage, right, command.AllRights)
 	}
-	rows, _, err := admin.List[object](c.Context(), c.api, admin.Path("users", c.args[0], "rights"), "grants", url.Values{"address": {address}, "where": {"rights~" + right}})
+	rows, _, err := admin.List[object](c.Context(), c.api, admin.Path("users", c.args[0], "rights"), "grants",
+		url.Values{"address": {address}, "where": {"rights~" + right}})
 	switch {
 	case err != nil:
 		return err

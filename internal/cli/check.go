@@ -87,9 +87,11 @@ func printFinding(c *call, f *admin.Finding, format string) error {
 		}
 		text = strings.TrimSuffix(text, " |")
 	case "prometheus":
-		labels := fmt.Sprintf(`check="%s",of="%s"`, f.Check, strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(strings.Join(c.args, "")))
+		labels := fmt.Sprintf(`check="%s",of="%s"`, f.Check,
+			strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(strings.Join(c.args, "")))
 		series := func(name, help string, v any) string {
-			return fmt.Sprintf("# HELP oncemq_check_%s %s\n# TYPE oncemq_check_%[1]s gauge\noncemq_check_%[1]s{%[3]s} %v", name, help, labels, v)
+			return fmt.Sprintf("# HELP oncemq_check_%s %s\n# TYPE oncemq_check_%[1]s gauge\n"+
+				"oncemq_check_%[1]s{%[3]s} %v", name, help, labels, v)
 		}
 		text = series("status", "0 OK, 2 critical, 3 unknown.",
 			map[string]int{admin.CheckCritical: exitWrong, admin.CheckUnknown: exitUnknown}[f.Status])
@@ -126,7 +128,8 @@ func checkProbe(c *call) admin.Finding {
 	}
 	var removed admin.Moved
 	var positions []uint64
-	err := c.scan(admin.Browse{Queue: probeQueue, Selector: "JMSMessageID = '" + id + "'"}, func(m *admin.Message) (bool, error) {
+	browse := admin.Browse{Queue: probeQueue, Selector: "JMSMessageID = '" + id + "'"}
+	err := c.scan(browse, func(m *admin.Message) (bool, error) {
 		positions = append(positions, m.Position)
 		return true, errEnough
 	}, func(life uint64) (err error) {

@@ -63,7 +63,8 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 		}
 	}
 	group("Run", serveCommand(), demoCommand(), benchCommand(), configCommand(), clusterCommand())
-	group("Messages", queueCommand(), addressCommand(admin.KindTopic, topicColumns), subCommand(), msgCommand(), dlqCommand(), txCommand(), policyCommand(), defCommand())
+	group("Messages", queueCommand(), addressCommand(admin.KindTopic, topicColumns), subCommand(), msgCommand(),
+		dlqCommand(), txCommand(), policyCommand(), defCommand())
 	group("Access", userCommand(), roleCommand(), grantCommand(), limitCommand(), tokenCommand())
 	group("Watch", statusCommand(), topCommand(), checkCommand(), eventsCommand(), connCommand(), sessionCommand(),
 		linkCommand(), consumerCommand(), traceCommand(), reportCommand())

@@ -28,7 +28,9 @@ seconds.`,
 			if err != nil {
 				return fmt.Errorf("certify: %w", err)
 			}
-			shown := map[string]any{"cluster": hex.EncodeToString(id.Cluster[:]), "node": id.Node, "expires": expires.UTC().Format(time.RFC3339)}
+			shown := map[string]any{
+				"cluster": hex.EncodeToString(id.Cluster[:]), "node": id.Node, "expires": expires.UTC().Format(time.RFC3339),
+			}
 			return say(c, shown, "installed the certificate for node %d of cluster %x, valid until %s",
 				id.Node, id.Cluster, expires.Local().Format(time.DateTime))
 		},

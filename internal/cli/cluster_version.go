@@ -57,7 +57,8 @@ revoked. The cluster records who set the time, and every node logs it.`,
 				}
 			}
 			var done admin.TimeSet
-			if err := ask(c, http.MethodPost, "/api/v1/cluster/set-time", map[string]string{"to": to, "by": admin.WhoAmI()}, &done); err != nil {
+			body := map[string]string{"to": to, "by": admin.WhoAmI()}
+			if err := ask(c, http.MethodPost, "/api/v1/cluster/set-time", body, &done); err != nil {
 				return err
 			}
 			return say(c, done, "the cluster's time was %s and is now %s",

@@ -70,8 +70,10 @@ func applyDefinitions(c *call, really bool) error {
 	if err != nil {
 		return err
 	}
-	if empty := len(want.Queues)+len(want.Topics)+len(want.Policies)+len(want.Roles)+len(want.Users) == 0; empty && really && c.is("prune") {
-		return fmt.Errorf("%w: %s defines nothing, so --prune would remove everything; nothing was changed", config.ErrUsage, c.args[0])
+	empty := len(want.Queues)+len(want.Topics)+len(want.Policies)+len(want.Roles)+len(want.Users) == 0
+	if empty && really && c.is("prune") {
+		return fmt.Errorf("%w: %s defines nothing, so --prune would remove everything; nothing was changed",
+			config.ErrUsage, c.args[0])
 	}
 	have, err := definitions.Export(c.Context(), c.api)
 	if err != nil {

@@ -115,9 +115,12 @@ func trace(c *call) error {
 				fmt.Fprintln(out, "another message with the same id:")
 			}
 			for _, d := range result.Messages[i].Deaths {
-				fmt.Fprintln(out, d.Time.Local().Format(time.DateTime), " left", harmless(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
+				fmt.Fprintln(out, d.Time.Local().Format(time.DateTime), " left",
+					harmless(strings.TrimSpace(d.Queue+" ("+d.Reason+") "+d.Description)))
 			}
-			fmt.Fprintf(out, "%-19s  %s %s at position %s, delivery-count %s\n", "now", map[any]string{true: "is held by a consumer of", false: "waits in"}[m["held"]], m["queue"], m["position"], m["count"])
+			fmt.Fprintf(out, "%-19s  %s %s at position %s, delivery-count %s\n", "now",
+				map[any]string{true: "is held by a consumer of", false: "waits in"}[m["held"]],
+				m["queue"], m["position"], m["count"])
 		}
 		return nil
 	})

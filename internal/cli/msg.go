@@ -76,8 +76,11 @@ func selects(c *cobra.Command, limit uint) *cobra.Command {
 // errEnough ends a scan.
 var errEnough = errors.New("enough")
 
-// scan calls each for the messages that b and --selector ask for, until it has taken --limit, and flush, which may be nil, behind each slice.
-func (c *call) scan(b admin.Browse, each func(*admin.Message) (taken bool, err error), flush func(life uint64) error) error {
+// scan calls each for the messages that b and --selector ask for, until it has taken --limit, and flush,
+// which may be nil, behind each slice.
+func (c *call) scan(
+	b admin.Browse, each func(*admin.Message) (taken bool, err error), flush func(life uint64) error,
+) error {
 	b.Selector = cmp.Or(b.Selector, c.text("selector"))
 	for left := cmp.Or(c.number("limit"), math.MaxUint64); left > 0; {
 		slice, err := c.api.Browse(c.Context(), b, func(m *admin.Message) error {
@@ -119,7 +122,8 @@ func getMessage(c *call) error {
 		return fmt.Errorf("%w: %q isn't a POSITION; oncemq msg browse lists the positions", config.ErrUsage, c.args[1])
 	}
 	var line json.RawMessage
-	if _, err = c.api.Browse(c.Context(), admin.Browse{Queue: c.args[0], After: position - 1}, func(m *admin.Message) (err error) {
+	browse := admin.Browse{Queue: c.args[0], After: position - 1}
+	if _, err = c.api.Browse(c.Context(), browse, func(m *admin.Message) (err error) {
 		if m.Position == position {
 			line, err = export.Line(c.args[0], m)
 		}
@@ -158,7 +162,8 @@ func countMessages(c *call) error {
 
 func receive(c *call) error {
 	b := admin.Browse{Queue: c.args[0]}
-	first, err := c.api.Browse(c.Context(), admin.Browse{Queue: b.Queue, NoBodies: true}, func(*admin.Message) error { return nil })
+	first, err := c.api.Browse(c.Context(), admin.Browse{Queue: b.Queue, NoBodies: true},
+		func(*admin.Message) error { return nil })
 	if err != nil {
 		return err
 	}

@@ -90,12 +90,14 @@ func exportQueue(c *cobra.Command, f msgFlags, args []string) (err error) {
 		var written meter
 		w, end = io.MultiWriter(out, &written), progress(c, "messages", q.Depth, written.lines.Load)
 	}
-	r, err = export.Export(c.Context(), api, admin.Browse{Queue: args[0], After: f.after, Selector: flagOf(c, "selector")}, w)
+	browse := admin.Browse{Queue: args[0], After: f.after, Selector: flagOf(c, "selector")}
+	r, err = export.Export(c.Context(), api, browse, w)
 	end()
 	if err != nil && r.Messages == 0 {
 		return err
 	}
-	_, said := fmt.Fprintf(c.ErrOrStderr(), "%d messages of queue %s, up to position %d\n", r.Messages, args[0], r.Position)
+	_, said := fmt.Fprintf(c.ErrOrStderr(), "%d messages of queue %s, up to position %d\n",
+		r.Messages, args[0], r.Position)
 	return errors.Join(err, said)
 }
 

@@ -13,8 +13,10 @@ import (
 )
 
 const (
-	queueColumns = "name depth in_flight consumers oldest_s paused | delayed bytes unsettled_s full stored delivered redelivered consumed"
-	topicColumns = "name subscriptions depth consumers oldest_s paused | in_flight bytes unsettled_s stored delivered consumed"
+	queueColumns = "name depth in_flight consumers oldest_s paused | " +
+		"delayed bytes unsettled_s full stored delivered redelivered consumed"
+	topicColumns = "name subscriptions depth consumers oldest_s paused | " +
+		"in_flight bytes unsettled_s stored delivered consumed"
 )
 
 // addressCommand is the noun queue, or topic.

@@ -93,6 +93,7 @@ func printSkip(out io.Writer, r *replica.SkipReport) error {
 	if r.Index > r.Commit {
 		fmt.Fprintf(out, "this node doesn't know yet that the entry is committed: its commit index is %d\n", r.Commit)
 	}
-	_, err := fmt.Fprintf(out, "do the same on every other node before you start any: oncemq recover skip --index %d --term %d --data DIR\n", r.Index, r.Term)
+	_, err := fmt.Fprintf(out, "do the same on every other node before you start any: "+
+		"oncemq recover skip --index %d --term %d --data DIR\n", r.Index, r.Term)
 	return err
 }

@@ -121,8 +121,8 @@ func exitCodesTable(t *testing.T) string {
 
 // conditionsTable lists the conditions that the broker uses, by name or by value.
 func conditionsTable(t *testing.T) string {
-	broker := sourceText(t, "internal/protocol/amqp/engine", "internal/protocol/amqp/frontend", "internal/gateway", "internal/server",
-		"internal/broker/state")
+	broker := sourceText(t, "internal/protocol/amqp/engine", "internal/protocol/amqp/frontend", "internal/gateway",
+		"internal/server", "internal/broker/state")
 	var used []declared
 	for _, d := range declarations(t, "internal/protocol/amqp", `^ErrCond`) {
 		if strings.Contains(broker, "amqp."+d.name) || strings.Contains(broker, strconv.Quote(d.value)) {

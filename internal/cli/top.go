@@ -53,7 +53,9 @@ func (r *rates) look(c *call) (all []busy, sum busy, err error) {
 		r.queues[q.Name], all = q, append(all, b)
 		sum.In, sum.Out, sum.Depth, sum.Waiting = sum.In+b.In, sum.Out+b.Out, sum.Depth+q.Depth, max(sum.Waiting, q.Waiting)
 	}
-	slices.SortStableFunc(all, func(a, b busy) int { return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(b.Depth, a.Depth)) })
+	slices.SortStableFunc(all, func(a, b busy) int {
+		return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(b.Depth, a.Depth))
+	})
 	return all, sum, nil
 }
 
@@ -102,7 +104,8 @@ func (r *rates) draw(c *call, columns int) error {
 		return err
 	}
 	first := all[:min(uint64(len(all)), c.number("limit"))]
-	return show(c.Command, object{"cluster": cl, "status": st, "prepared": len(prepared), "queues": first}, func(out io.Writer) error {
+	answer := object{"cluster": cl, "status": st, "prepared": len(prepared), "queues": first}
+	return show(c.Command, answer, func(out io.Writer) error {
 		if c.text("output") != "wide" && c.text("output") != "name" {
 			c.fit = columns
 		}

@@ -70,6 +70,7 @@ func decideCommand(action, about, done string) *cobra.Command {
 				return err
 			}
 		}
-		return c.destroy(http.MethodPost, admin.Path("transactions", action)+"?"+url.Values{"user": {x.User}, "xid": {x.XID}}.Encode(), x.XID+" of "+x.User, done)
+		query := url.Values{"user": {x.User}, "xid": {x.XID}}.Encode()
+		return c.destroy(http.MethodPost, admin.Path("transactions", action)+"?"+query, x.XID+" of "+x.User, done)
 	}))
 }

@@ -1,5 +1,6 @@
-// Package definitions reads and writes what a cluster is to have (queues, topics, policies, roles, users) as one file, and finds the requests to the
-// admin API that make a cluster agree with it. The file has no secret: passwords and tokens are neither read nor changed.
+// Package definitions reads and writes what a cluster is to have (queues, topics, policies, roles, users) as one
+// file, and finds the requests to the admin API that make a cluster agree with it. The file has no secret:
+// passwords and tokens are neither read nor changed.
 package definitions
 
 import (
@@ -26,7 +27,8 @@ type File struct {
 	hasSecret map[string]bool        // the users that have a password or a valid API token
 }
 
-// Export is what a cluster has, without what the broker makes by itself: temporary addresses, those with wildcards, of events, and DLQ.….
+// Export is what a cluster has, without what the broker makes by itself: temporary addresses, those with
+// wildcards, of events, and DLQ.….
 func Export(ctx context.Context, api admin.Client) (*File, error) {
 	queues, _, err := admin.List[admin.Queue](ctx, api, admin.Path("queues"), "queues", nil)
 	if err != nil {
@@ -41,7 +43,8 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 	}
 	for _, q := range queues {
 		switch f.found[q.Name] = q; {
-		case q.Temporary || q.Name[0] == '$' || command.IsWildcard(q.Name) || strings.HasPrefix(q.Name, command.DeadLetterPrefix):
+		case q.Temporary || q.Name[0] == '$' || command.IsWildcard(q.Name) ||
+			strings.HasPrefix(q.Name, command.DeadLetterPrefix):
 		case q.Kind == admin.KindTopic:
 			f.Topics = append(f.Topics, q.Name)
 		default:

@@ -29,8 +29,10 @@ func TestFaultsOfFiles(t *testing.T) {
 }
 
 func TestSpellingIsNoDifference(t *testing.T) {
-	a, err := Parse([]byte("users:\n  u: {roles: [monitor, client], grants: {a: [view, send]}}\n  v:\npolicies: {a: {redelivery-multiplier: 1.50}}"))
-	b, err2 := Parse([]byte(`{"users": {"u": {"roles": ["client", "monitor"], "grants": {"a": ["send", "view"]}}}, "policies": {"a": {"redelivery-multiplier": 1.5}}}`))
+	a, err := Parse([]byte("users:\n  u: {roles: [monitor, client], grants: {a: [view, send]}}\n  v:\n" +
+		"policies: {a: {redelivery-multiplier: 1.50}}"))
+	b, err2 := Parse([]byte(`{"users": {"u": {"roles": ["client", "monitor"], "grants": {"a": ["send", "view"]}}}, ` +
+		`"policies": {"a": {"redelivery-multiplier": 1.5}}}`))
 	if err != nil || err2 != nil {
 		t.Fatal(err, err2)
 	}

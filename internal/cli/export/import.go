@@ -34,8 +34,8 @@ type ImportOptions struct {
 // Import sends the messages of the lines of r to a queue, in their order, in transactions of about a thousand.
 // progress is called when one is committed: all lines up to its Position are in then, exactly once, and none behind it.
 //
-// The same holds of the result with an error, but for ErrUnknown: then the lines behind it, as many as one transaction has, are
-// all in or none, and the error has the transaction's id for [oncemq.Client.Outcome].
+// The same holds of the result with an error, but for ErrUnknown: then the lines behind it, as many as one
+// transaction has, are all in or none, and the error has the transaction's id for [oncemq.Client.Outcome].
 func Import(ctx context.Context, client *oncemq.Client, queue string, r io.Reader, opts ImportOptions,
 	progress func(Result),
 ) (done Result, err error) {
