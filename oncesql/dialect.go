@@ -86,7 +86,7 @@ func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string) 
 	}
 	d, err := dialectOf(ctx, q)
 	if err != nil {
-		return nil, err
+		return nil, explainOpenRows(q, err)
 	}
 	l.found.CompareAndSwap(nil, &table{dialect: d, name: name})
 	return l.found.Load(), nil

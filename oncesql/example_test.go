@@ -159,6 +159,17 @@ func ExampleInTx() {
 	// Output: true 0
 }
 
+// Rows must be closed before the transaction is used for anything else.
+func ExampleErrRowsOpen() {
+	err := oncesql.InTx(ctx, db, func(ctx context.Context, tx *sql.Tx) error {
+		rows := must(tx.QueryContext(ctx, "SELECT 1 UNION SELECT 2"))
+		defer func() { _ = rows.Close() }() // too late for Add
+		return (&oncesql.Outbox{DB: db}).Add(ctx, tx, &oncemq.Message{To: "shipping"})
+	})
+	fmt.Println(errors.Is(err, oncesql.ErrRowsOpen))
+	// Output: true
+}
+
 // A read-only database is not the message's fault, but a division by zero is.
 func ExampleClassify() {
 	tx := must(db.BeginTx(ctx, &sql.TxOptions{ReadOnly: true}))

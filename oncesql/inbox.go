@@ -65,8 +65,9 @@ func (b *Inbox) CreateTable(ctx context.Context) error {
 // message's fault. In that case Handle pauses before it returns: for 10 ms at first, and for up to 1 s if such errors
 // continue. fn can also mark its error with oncemq.RetryLater or oncemq.Reject.
 //
-// fn must close its sql.Rows, and return the error of a failed statement. If it continues after its transaction has
-// ended, Handle returns ErrTxEnded, as [InTx] does.
+// fn must return the error of a failed statement. If it continues after its transaction has ended, Handle returns
+// ErrTxEnded, as [InTx] does. fn should also close its sql.Rows. On MariaDB, Handle otherwise needs a second connection
+// to the same server, and returns ErrRowsOpen without one.
 func (b *Inbox) Handle(ctx context.Context, d *oncemq.Delivery, fn func(context.Context, *sql.Tx) error) error {
 	id := idOf(d.Message)
 	if id == "" {
@@ -133,15 +134,47 @@ func (b *Inbox) onceOnMariaDB(
 	if err := tx.call(ctx, fn); err != nil {
 		return err
 	}
-	result, err := tx.ExecContext(ctx, t.sql("UPDATE {table} SET handled_at = ?"+row+" = ?"),
-		time.Now().UnixMilli(), consumer, key(id), marker)
+	finish := func(ctx context.Context, q querier) error {
+		result, err := q.ExecContext(ctx, t.sql("UPDATE {table} SET handled_at = ?"+row+" = ?"),
+			time.Now().UnixMilli(), consumer, key(id), marker)
+		if err != nil {
+			return t.checkError(ctx, err)
+		}
+		if n, err := result.RowsAffected(); err != nil || n == 0 {
+			return cmp.Or(err, t.ended())
+		}
+		return nil
+	}
+	if !rowsOpen(tx.Tx) {
+		if err := finish(ctx, tx); err != nil {
+			return err
+		}
+		return tx.commit(ctx)
+	}
+	// Only the commit can close the rows, so the transaction is checked from outside, and its row finished afterwards.
+	if !seesUncommitted(ctx, b.DB, t.sql("SELECT 1 FROM {table}"+row+" = ?"), consumer, key(id), marker) {
+		return ErrRowsOpen
+	}
+	if err := tx.commit(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := finishing(ctx)
+	defer cancel()
+	return inTx(ctx, b.DB, func(tx *sql.Tx) error { return finish(ctx, tx) })
+}
+
+// seesUncommitted reports whether another connection finds a row, committed or not. The pool may have no connection to
+// spare, so it waits only for a short time.
+func seesUncommitted(ctx context.Context, db *sql.DB, query string, args ...any) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadUncommitted})
 	if err != nil {
-		return t.checkError(ctx, err)
+		return false
 	}
-	if n, err := result.RowsAffected(); err != nil || n == 0 {
-		return cmp.Or(err, t.ended())
-	}
-	return tx.commit(ctx)
+	defer func() { _ = tx.Rollback() }()
+	found, err := hasRow(ctx, tx, query, args...)
+	return found && err == nil
 }
 
 // idOf is what a message is known by, empty where it has nothing.

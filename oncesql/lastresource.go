@@ -127,7 +127,7 @@ func (r *LastResource) commit(ctx context.Context, t *table, tx *oncemq.Tx, sqlT
 		// knows that it will never be there.
 		_, err = t.exec(ctx, sqlTx, insertCommit, r.Name, id)
 	}
-	if err == nil {
+	if err = explainOpenRows(sqlTx.Tx, err); err == nil {
 		err = tx.Prepare(ctx, r.xid(id))
 	}
 	if err != nil {

@@ -23,6 +23,8 @@ var ErrTxEnded = errors.New("oncesql: the database transaction ended before its 
 //     rolls back the statements that fn ran after a deadlock, which would otherwise commit one by one.
 //   - It marks errors as [Classify] does. Return the error from a handler, or pass it to Delivery.Fail.
 //
+// fn should close its sql.Rows; on MariaDB, InTx otherwise returns ErrRowsOpen.
+//
 // If the connection is lost during the commit, InTx returns an error although the commit may have happened.
 func InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *sql.Tx) error) error {
 	d, err := cachedDialect(ctx, db)
@@ -120,7 +122,7 @@ func (tx *transaction) run(ctx context.Context, fn func(context.Context, *sql.Tx
 		// a transaction in which a statement has failed.
 		return nil
 	}
-	return tx.dialect.checkError(ctx, err)
+	return explainOpenRows(tx.Tx, tx.dialect.checkError(ctx, err))
 }
 
 // A savepoint disappears with its transaction, so releasing it proves that the transaction is still the same.
@@ -134,11 +136,7 @@ func (d dialect) checkError(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
-	code, answered := codeOf(err)
-	switch {
-	case !answered && ctx.Err() == nil:
-		err = fmt.Errorf("the connection is lost, or sql.Rows are still open: %w", err)
-	case code.noTransaction():
+	if code, _ := codeOf(err); code.noTransaction() {
 		return d.ended()
 	}
 	return classifyOwn(ctx, fmt.Errorf("oncesql: checking the database transaction: %w", err))
@@ -160,11 +158,11 @@ func (t *table) checkOpen(ctx context.Context, tx *sql.Tx) error {
 	case postgres:
 		// This takes the same lock as an insert, but is an error outside a transaction.
 		_, err := tx.ExecContext(ctx, t.sql("LOCK TABLE {table} IN ROW EXCLUSIVE MODE"))
-		return t.checkError(ctx, err)
+		return explainOpenRows(tx, t.checkError(ctx, err))
 	case mariadb:
 		var open bool
 		if err := tx.QueryRowContext(ctx, "SELECT @@in_transaction").Scan(&open); err != nil || open {
-			return t.checkError(ctx, err)
+			return explainOpenRows(tx, t.checkError(ctx, err))
 		}
 	case sqlite:
 		if _, err := tx.ExecContext(ctx, "BEGIN"); err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"maps"
@@ -144,8 +145,8 @@ type global struct {
 }
 
 // InTx begins a transaction on s and in each database, calls fn once, and commits them all. If fn fails or panics, it
-// commits none. fn must not end any of the transactions, and must not modify or retain db. A delivery that fn did not
-// settle remains the caller's responsibility.
+// commits none. fn must close its sql.Rows, must not end any of the transactions, and must not modify or retain db. A
+// delivery that fn did not settle remains the caller's responsibility.
 //
 // A nil result means committed, although a database that failed at the last step shows the changes only after the next
 // Recover. Otherwise InTx returns an *oncemq.TxError with Outcome RolledBack, or Unknown if no broker replied. After
@@ -191,7 +192,7 @@ var errPanic = errors.New("oncesql: the transaction's function panicked")
 // disconnected reports whether the connection to one of the databases is lost.
 func (g *global) disconnected(ctx context.Context) bool {
 	for _, conn := range g.conns {
-		if conn.PingContext(ctx) != nil {
+		if !rowsOpen(conn) && conn.PingContext(ctx) != nil {
 			return true
 		}
 	}
@@ -228,6 +229,9 @@ func (g *global) prepare(ctx context.Context) error {
 		return err
 	}
 	for _, b := range g.branches {
+		if rowsOpen(g.conns[b.Database]) { // a statement would fail, and then wait for them to close
+			return fmt.Errorf("database %s: %w", b.Database, ErrRowsOpen)
+		}
 		if err := b.take(ctx, g.conns[b.Database], stepPrepare); err != nil {
 			return err
 		}
@@ -241,9 +245,16 @@ func (g *global) end(ctx context.Context, outcome oncemq.Outcome) {
 	ctx, cancel := finishing(ctx)
 	defer cancel()
 	for i, b := range g.branches {
-		if conn := g.conns[b.Database]; i < g.prepared && outcome != oncemq.Unknown && b.take(ctx, conn, stepFor(outcome)) == nil {
+		conn := g.conns[b.Database]
+		finished := i < g.prepared && outcome != oncemq.Unknown && b.take(ctx, conn, stepFor(outcome)) == nil
+		switch {
+		case rowsOpen(conn):
+			// database/sql waits for the rows before it gives up a connection. The branch's locks must not wait too.
+			_ = conn.Raw(func(c any) error { return c.(driver.Conn).Close() })
+			go discard(conn)
+		case finished:
 			_ = conn.Close()
-		} else {
+		default:
 			discard(conn)
 		}
 	}

@@ -135,7 +135,55 @@ func TestInboxClosesRowsThatAHandlerLeavesOpen(t *testing.T) {
 			return nil
 		}))
 		want(t, "rows", db.count("done"), 1)
-	}, "sqlite", "pgx")
+		want(t, "unfinished inbox rows", db.count("oncemq_inbox WHERE handled_at >= 4611686018427387904"), 0)
+	}, "sqlite", "pgx", "mysql")
+}
+
+// leaveRowsOpen reads only the first of two rows.
+func leaveRowsOpen(ctx context.Context, s session) error {
+	must(s.QueryContext(ctx, "SELECT 1 UNION SELECT 2")).Next()
+	return nil
+}
+
+// Drivers report open rows like a lost connection, which would be retried for ever.
+func TestOpenRowsNeverLoop(t *testing.T) {
+	t.Parallel()
+	eachWay(t, func(t *testing.T, w *worker) {
+		if w.way == "inbox" || w.way == "intx" && w.db.source.Driver == "pgx" {
+			check(w.handle(w.next(), leaveRowsOpen))
+		} else {
+			wantError(t, w.fails(t, leaveRowsOpen, 1), oncesql.ErrRowsOpen)
+		}
+		failing := func(ctx context.Context, s session) error { return cmp.Or(leaveRowsOpen(ctx, s), errWork) }
+		wantError(t, w.fails(t, failing, 1), errWork)
+	}, "pgx", "mysql")
+}
+
+func TestOpenRowsDoNotHideADeadlock(t *testing.T) {
+	t.Parallel()
+	w := newWorker(newBroker(t), newDatabase(t, "mysql"), "inbox")
+	openAccounts(w.db)
+	err := w.fails(t, func(ctx context.Context, s session) error {
+		want(t, "a deadlock", deadlock(ctx, w.db, s) != nil, true)
+		must(s.ExecContext(ctx, credit))
+		return leaveRowsOpen(ctx, s)
+	}, 1)
+	wantError(t, err, oncesql.ErrRowsOpen)
+	want(t, "changed accounts", w.db.count("accounts WHERE balance <> 0"), 0)
+}
+
+func TestAddAndRecordReportOpenRows(t *testing.T) {
+	t.Parallel()
+	onServers(t, func(t *testing.T, b *broker, db database) {
+		inbox, outbox := &oncesql.Inbox{DB: db.DB}, &oncesql.Outbox{DB: db.DB}
+		check(inbox.CreateTable(b.ctx)) // the outbox has yet to find its dialect
+		tx := must(db.Begin())
+		defer func() { _ = tx.Rollback() }()
+		check(leaveRowsOpen(b.ctx, tx))
+		_, err := inbox.Record(b.ctx, tx, "1")
+		wantError(t, err, oncesql.ErrRowsOpen)
+		wantError(t, outbox.Add(b.ctx, tx, &oncemq.Message{To: "out"}), oncesql.ErrRowsOpen)
+	})
 }
 
 // One connection serves everything, so whatever a transaction leaves on it shows.

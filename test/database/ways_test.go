@@ -14,6 +14,7 @@ import (
 // session is what a handler runs its statements on: a transaction, or the connection of an XA branch.
 type session interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
+	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
 }
 
 // handler is the database work for one message.
