@@ -34,6 +34,7 @@ public final class Layer {
                 context(factory);
                 spring(factory);
                 poison(args[1]);
+                throwingListener(factory);
                 refused(factory);
                 withoutFailover(args[1]);
                 unknown(args[1]);
@@ -187,6 +188,26 @@ public final class Layer {
                 Message next = in.receive(60_000);
                 want(next.getBody(String.class) + next.getJMSRedelivered(), local ? "poisontrue" : "goodfalse");
                 want(have("depth DLQ.poison-" + local), local ? "0" : "1");
+            }
+        }
+    }
+
+    /** Without a transaction, an exception from a listener counts as a failure too. */
+    private static void throwingListener(ConnectionFactory factory) throws Exception {
+        for (int mode : List.of(JMSContext.AUTO_ACKNOWLEDGE, JMSContext.DUPS_OK_ACKNOWLEDGE)) {
+            try (JMSContext c = factory.createContext(mode); JMSContext reader = c.createContext(mode)) {
+                jakarta.jms.Queue q = c.createQueue("throwing-" + mode);
+                c.createProducer().send(q, "poison");
+                BlockingQueue<String> counts = new LinkedBlockingQueue<>();
+                c.createConsumer(q).setMessageListener(m -> {
+                    told(() -> counts.add(m.getStringProperty("JMSXDeliveryCount")));
+                    throw new IllegalArgumentException("poison");
+                });
+                for (int attempt = 1; attempt <= 10; attempt++) {
+                    want(counts.poll(60, TimeUnit.SECONDS), String.valueOf(attempt));
+                }
+                JMSConsumer dead = reader.createConsumer(reader.createQueue("DLQ.throwing-" + mode));
+                want(dead.receiveBody(String.class, 60_000), "poison");
             }
         }
     }

@@ -138,6 +138,9 @@ final class LayerProvider extends ProviderWrapper<Provider> {
         if (consumer != null && (type == ACK_TYPE.DELIVERED || type == ACK_TYPE.ACCEPTED)) {
             consumer.counts.shown(envelope);
         }
+        if (consumer != null && wire.isLost()) {
+            dropIfLost(consumer);
+        }
         if (!wire.carried(envelope)) {
             request.onSuccess(); // Qpid would count it against the credit of the new link
             return;
@@ -145,7 +148,20 @@ final class LayerProvider extends ProviderWrapper<Provider> {
         if (consumer != null && type != ACK_TYPE.DELIVERED) {
             consumer.counts.settled(envelope);
         }
-        next.acknowledge(envelope, type, request);
+        // Qpid releases the message of a listener that has thrown. It would return at once, uncounted and for ever.
+        boolean failed = type == ACK_TYPE.RELEASED && envelope.isDelivered() && !localRecover;
+        next.acknowledge(envelope, failed ? ACK_TYPE.MODIFIED_FAILED : type, request);
+    }
+
+    /**
+     * Drops the messages that a consumer has prefetched over a lost connection. Qpid does that a moment later, on
+     * another thread. Until then the application could receive them all, and would get them again after the failover.
+     * The lock keeps out the next connection, whose messages must stay.
+     */
+    private synchronized void dropIfLost(Prefetch consumer) {
+        if (wire.isLost()) {
+            consumer.drop();
+        }
     }
 
     @Override

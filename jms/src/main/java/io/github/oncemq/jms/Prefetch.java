@@ -72,6 +72,11 @@ final class Prefetch {
         }
     }
 
+    /** Drops the prefetched messages without telling the broker, which is right only if their connection is lost. */
+    void drop() {
+        queue.clear();
+    }
+
     private void release() {
         queue.clear();
         ((AmqpConsumer) info.getId().getProviderHint()).postRollback();
