@@ -120,3 +120,19 @@ func TestConsumeRefusesBadOptions(t *testing.T) {
 		}
 	})
 }
+
+func TestRepeatedConnectionLossesAreLoggedRarely(t *testing.T) {
+	var log strings.Builder
+	bubble(t, Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}, func(_ *testing.T, n *node, _ *Client) {
+		for range 90 {
+			n.kill()
+			<-time.After(time.Second)
+		}
+		<-time.After(15 * time.Second)
+		n.kill()
+		<-time.After(time.Second)
+	})
+	if n := strings.Count(log.String(), "connection lost"); n != 3 {
+		t.Errorf("%d warnings, want one at the start, one after a minute and one for the next outage", n)
+	}
+}

@@ -25,6 +25,8 @@ const (
 	slowHandler = 250 * time.Millisecond
 	// starvedAfter is how long a handler may wait for credit before that is reported.
 	starvedAfter = time.Second
+	// settleMargin is how long before the settle-timeout a wait for credit is ended.
+	settleMargin = 2 * time.Second
 	// overdueAfter is how long a handler may ignore its time-out before it loses its message.
 	overdueAfter = 5 * time.Second
 )
@@ -43,6 +45,8 @@ type watch struct {
 	began    time.Time
 	limit    time.Duration // 0 if there is none
 	interval time.Duration
+	// settleTimeout is the queue's, or 0 if it has none.
+	settleTimeout time.Duration
 	// starved is for how long the handler has been waiting for credit.
 	starved            time.Duration
 	toldStarved, taken bool
@@ -56,6 +60,9 @@ func (w *worker) supervise(ctx context.Context, j *job) error {
 		limits := w.c.d.core.TxLimits()
 		if x.limit = cmp.Or(w.opts.HandlerTimeout, limits.Total); limits.Idle > 0 {
 			x.interval = min(x.interval, limits.Idle/4, limits.Total/4)
+		}
+		if x.settleTimeout, _ = w.receiver.core.SettleTimeout(); x.settleTimeout > 0 {
+			x.interval = min(x.interval, x.settleTimeout/8)
 		}
 	})
 	handling, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
@@ -84,7 +91,7 @@ func (w *worker) supervise(ctx context.Context, j *job) error {
 			x.checkDoomed()
 		case <-tick.C:
 			x.checkDoomed()
-			x.keepAlive()
+			x.keepAlive(handling)
 			x.checkLimit()
 		}
 	}
@@ -99,7 +106,10 @@ func (w *worker) call(ctx context.Context, j *job, done chan<- error) {
 		}
 		done <- err
 	}()
-	err = w.handler(ctx, j.tx, j.d)
+	if err = w.handler(ctx, j.tx, j.d); err != nil {
+		// The methods of a nil pointer in an error interface can panic. Here that counts as the handler's panic.
+		_, _ = err.Error(), errors.Is(err, errGoexit)
+	}
 }
 
 func (x *watch) timeout() error {
@@ -120,7 +130,8 @@ func (x *watch) checkDoomed() {
 }
 
 // keepAlive stops the idle time-out, lets other workers have the prefetched messages, and reports a wait for credit.
-func (x *watch) keepAlive() {
+// It ends such a wait before the queue's settle-timeout, which would count a failure.
+func (x *watch) keepAlive(handling context.Context) {
 	var address string
 	var starved bool
 	x.w.c.d.do(func() {
@@ -128,8 +139,17 @@ func (x *watch) keepAlive() {
 		x.w.receiver.core.Shed()
 		address, starved = x.w.session.core.Starved()
 	})
+	if handling.Err() != nil {
+		return // explain needs to know what the handler was doing when its context ended
+	}
 	if x.starved += x.interval; !starved {
 		x.starved = 0
+	}
+	giveUp := x.settleTimeout - min(x.settleTimeout/2, settleMargin)
+	if x.starved > x.interval && x.settleTimeout > 0 && time.Since(x.began) >= giveUp {
+		x.cancel(RetryLater(fmt.Errorf(
+			"oncemq: cannot send to %q before the settle-timeout: the address or the broker is full", address)))
+		return
 	}
 	if x.starved >= starvedAfter && !x.toldStarved {
 		x.toldStarved = true
@@ -173,9 +193,16 @@ func (x *watch) explain(ctx, handling context.Context, err error) error {
 		if IsRetryLater(cause) {
 			return RetryLater(withCause(err, cause))
 		}
-		if !errors.Is(cause, context.DeadlineExceeded) || x.starved == 0 && x.w.c.Addr() != "" {
-			return withCause(err, cause) // the handler was too slow, or its transaction too large
+		if !errors.Is(cause, context.DeadlineExceeded) {
+			return withCause(err, cause) // such as a transaction that is too large
 		}
+		if blamed := x.w.session.blame(err); IsRetryLater(blamed) {
+			return blamed
+		}
+		if x.starved > x.interval || x.w.c.Addr() == "" {
+			return RetryLater(withCause(err, cause))
+		}
+		return withCause(err, cause) // the handler was too slow
 	}
 	timedOut := errors.Is(err, context.DeadlineExceeded)
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) || timedOut && x.w.c.Addr() == "" {
@@ -187,6 +214,9 @@ func (x *watch) explain(ctx, handling context.Context, err error) error {
 func withCause(err, cause error) error {
 	if errors.Is(err, cause) {
 		return err
+	}
+	if errors.Is(cause, err) {
+		return cause
 	}
 	return fmt.Errorf("%w: %w", cause, err)
 }

@@ -36,12 +36,15 @@ func (w *worker) run(ctx context.Context) error {
 	defer w.close(ctx)
 	for {
 		err := w.attach(ctx)
+		attached := err == nil
 		for err == nil {
 			err = w.next(ctx)
 		}
 		switch {
 		case ctx.Err() != nil:
 			return nil
+		case attached && errors.Is(err, ErrClosed) && w.c.Addr() != "":
+			continue // a handler may have closed its session; if the client is closed, attach says so
 		case w.hopeless(err):
 			return err
 		}

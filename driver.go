@@ -35,6 +35,8 @@ type driver struct {
 	queue   []Event
 	up      *waiter // done at the first connection, or when the core is over
 	first   bool    // up is done
+
+	losses lossLog // used only by the goroutine that passes on events
 }
 
 // socket is one dial and what comes of it.

@@ -2,6 +2,7 @@ package oncemq
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"time"
 
@@ -148,7 +149,7 @@ func (d *driver) log(e Event) {
 	case Connected:
 		log.Debug("connected", "addr", e.Addr, "failover", e.Failover)
 	case Disconnected:
-		log.Warn("connection lost", "addr", e.Addr, "err", e.Err)
+		log.Log(context.Background(), d.losses.level(time.Now()), "connection lost", "addr", e.Addr, "err", e.Err)
 	case Reconnecting:
 		log.Debug("reconnecting", "attempt", e.Attempt, "delay", e.Delay)
 	case ReconnectFailed:
@@ -160,4 +161,18 @@ func (d *driver) log(e Event) {
 	case Closed:
 		log.Debug("closed", "err", e.Err)
 	}
+}
+
+// lossLog keeps an outage from flooding the log, such as when a proxy accepts every connection and then cuts it.
+type lossLog struct{ lost, warned time.Time }
+
+// level returns the log level for a lost connection. It warns of the first after a quiet time, and then once a minute.
+func (l *lossLog) level(now time.Time) slog.Level {
+	const quiet = 10 * time.Second // longer than the default pause between dials
+	repeated := now.Sub(l.lost) < quiet && now.Sub(l.warned) < time.Minute
+	if l.lost = now; repeated {
+		return slog.LevelDebug
+	}
+	l.warned = now
+	return slog.LevelWarn
 }

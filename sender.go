@@ -56,9 +56,9 @@ func (s *Session) Sender(ctx context.Context, address string) (*Sender, error) {
 func (s *Session) kept(ctx context.Context, senders *map[string]*Sender, address string) (*Sender, error) {
 	if snd := (*senders)[address]; snd != nil {
 		s.d.mu.Lock()
-		err := snd.core.Err()
+		usable := snd.core.Usable()
 		s.d.mu.Unlock()
-		if err == nil {
+		if usable {
 			return snd, nil
 		}
 	}
@@ -147,7 +147,8 @@ func (r *Receipt) waitQueued(ctx context.Context, queued chan struct{}) error {
 	return nil
 }
 
-// Close waits until the sends in flight are answered or ctx ends, and detaches the sender.
+// Close waits until the sends in flight are answered or ctx ends, and detaches the sender. Close does not wait for
+// sends in an open transaction: they stay part of it, and the sender detaches when it ends.
 func (s *Sender) Close(ctx context.Context) error {
 	ctx, cancel := bounded(ctx)
 	defer cancel()

@@ -177,6 +177,9 @@ func (snd *Sender) refusing() error {
 
 // pump hands over, in order, as long as there is credit and the next one's transaction is declared.
 func (snd *Sender) pump() {
+	if snd.closing && !snd.Closing.done && snd.onlyTransacted() {
+		snd.session.core.finish(&snd.Closing, nil) // the caller may be the one who must end those transactions
+	}
 	if snd.dormant && snd.next != nil {
 		snd.attachNow()
 	}
@@ -197,6 +200,19 @@ func (snd *Sender) pump() {
 		snd.fail(ErrClosed)
 	}
 }
+
+// onlyTransacted reports whether there are unfinished sends, and all of them belong to transactions.
+func (snd *Sender) onlyTransacted() bool {
+	for x := snd.first; x != nil; x = x.succ {
+		if x.tx == nil {
+			return false
+		}
+	}
+	return snd.first != nil
+}
+
+// Usable reports whether the sender takes further sends.
+func (snd *Sender) Usable() bool { return snd.err == nil && !snd.closing }
 
 // attaching says that the broker's Attach or Detach is due.
 func (snd *Sender) attaching() bool {

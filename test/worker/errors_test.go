@@ -103,6 +103,40 @@ func TestFullAddressDoesNotCount(t *testing.T) {
 	}
 }
 
+// The wait for a full address outlasts a limit that is meant for slow handlers.
+func TestTimeoutsDoNotCountAWaitForCredit(t *testing.T) {
+	t.Parallel()
+	for name, timeout := range map[string]time.Duration{"HandlerTimeout": 200 * time.Millisecond, "settle-timeout": 0} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.cli("policy", "set", r.out, "max-messages=1", "when-full=hold")
+			r.cli("policy", "set", r.in, "max-failures=1", "settle-timeout=4s")
+			r.fill(r.out, 1)
+			r.fill(r.in, 1)
+			p := r.start(oncemq.ConsumeOptions{HandlerTimeout: timeout}, forward(r.out))
+			e := p.await("")
+			for strings.Contains(e.Error(), "still running") {
+				e = p.await("")
+			}
+			p.stop()
+			if !oncemq.IsRetryLater(e) || !strings.Contains(e.Error(), "full") {
+				t.Errorf("reported %v, want a full address", e)
+			}
+			r.wantDepth(r.in, 1)
+		})
+	}
+}
+
+func TestNilPointerAsAnErrorCountsAsAPanic(t *testing.T) {
+	r := newRig(t)
+	r.fill(r.in, 1)
+	r.start(oncemq.ConsumeOptions{}, func(context.Context, *oncemq.Tx, *oncemq.Delivery) error {
+		var refusal *oncemq.Error
+		return refusal
+	})
+	_ = r.take("DLQ."+r.in, 1)
+}
+
 func TestWaitForCreditIsReported(t *testing.T) {
 	r := newRig(t)
 	r.cli("policy", "set", r.out, "max-messages=1", "when-full=hold")

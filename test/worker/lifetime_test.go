@@ -151,6 +151,38 @@ func TestHandlerMayCommitItself(t *testing.T) {
 	}
 }
 
+func TestHandlerMayCloseItsSender(t *testing.T) {
+	r := newRig(t)
+	r.fill(r.in, 3)
+	p := r.start(oncemq.ConsumeOptions{}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+		out := must(tx.Session().Sender(ctx, r.out))
+		if err := errors.Join(tx.Send(ctx, out, d.Message), out.Close(ctx)); err != nil {
+			return oncemq.Reject(err)
+		}
+		return nil
+	})
+	if got := bodies(r.take(r.out, 3)); got != "012" {
+		t.Errorf("forwarded %s", got)
+	}
+	p.stop()
+}
+
+func TestWorkerOutlastsASessionThatItsHandlerCloses(t *testing.T) {
+	r := newRig(t)
+	r.fill(r.in, 2)
+	var closed atomic.Bool
+	p := r.start(oncemq.ConsumeOptions{}, func(ctx context.Context, tx *oncemq.Tx, d *oncemq.Delivery) error {
+		if !closed.Swap(true) {
+			return tx.Session().Close(ctx)
+		}
+		return forward(r.out)(ctx, tx, d)
+	})
+	if got := bodies(r.take(r.out, 2)); got != "01" {
+		t.Errorf("forwarded %s", got)
+	}
+	p.stop()
+}
+
 func TestLongHandlers(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--tx-idle-timeout", "2s", "--tx-timeout", "6s"}
