@@ -122,9 +122,12 @@ func exitCodesTable(t *testing.T) string {
 // conditionsTable lists the conditions that the broker uses, by name or by value.
 func conditionsTable(t *testing.T) string {
 	broker := sourceText(t, "internal/protocol/amqp/engine", "internal/protocol/amqp/frontend", "internal/gateway",
-		"internal/server", "internal/broker/state")
+		"internal/server", "internal/broker/state", "internal/broker/command")
 	var used []declared
 	for _, d := range declarations(t, "internal/protocol/amqp", `^ErrCond`) {
+		if d.value == "" { // its value is the constant of that name in package message
+			d.value = declarations(t, "internal/message", "^"+strings.TrimPrefix(d.name, "Err")+"$")[0].value
+		}
 		if strings.Contains(broker, "amqp."+d.name) || strings.Contains(broker, strconv.Quote(d.value)) {
 			used = append(used, d)
 		}

@@ -1,6 +1,7 @@
 package sniff
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -107,17 +108,18 @@ func (port *Port) Refuse(conn net.Conn, p Protocol, first []byte) {
 
 func (port *Port) log(conn net.Conn, p Protocol, text string) {
 	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-	log := port.Logger.Debug
+	level := slog.LevelDebug
 	port.mu.Lock()
 	if v := (visitor{host, p}); !port.logged[v] && len(port.logged) < maxLogged {
 		if port.logged == nil {
 			port.logged = map[visitor]bool{}
 		}
-		port.logged[v], log = true, port.Logger.Warn
+		port.logged[v], level = true, slog.LevelWarn
 	}
 	port.mu.Unlock()
-	log("a client speaks another protocol than this port", "event", "connection.protocol",
-		"protocol", p.String(), "peer", host, "port", conn.LocalAddr().String(), "error", text)
+	port.Logger.Log(context.Background(), level, "a client speaks another protocol than this port",
+		"event", "connection.protocol", "protocol", p.String(), "peer", host,
+		"port", conn.LocalAddr().String(), "error", text)
 }
 
 // Guard wraps an accepted socket. Its first Read refuses a client of a known protocol other than the port's, which is
