@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/offline"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -49,7 +49,7 @@ Exit status: 0 done, 1 failed, 2 wrong usage or no --yes.`,
 }
 
 func skipCommand() *cobra.Command {
-	var o replica.SkipOptions
+	var o offline.SkipOptions
 	c := &cobra.Command{
 		Use: "skip", Short: "Skip a log entry that crashes every node", Args: noArgs,
 		Long: `Skip a log entry that crashes every node because of a bug. The node's error says "this entry
@@ -66,7 +66,7 @@ afterwards.`,
 			if o.Index == 0 || o.Dir == "" {
 				return fmt.Errorf("%w: --index and --data are required", config.ErrUsage)
 			}
-			r, err := replica.SkipEntry(o)
+			r, err := offline.SkipEntry(o)
 			if err != nil {
 				return fmt.Errorf("skipping entry %d in %s: %w", o.Index, o.Dir, err)
 			}
@@ -80,7 +80,7 @@ afterwards.`,
 	return formatted(c)
 }
 
-func printSkip(out io.Writer, r *replica.SkipReport) error {
+func printSkip(out io.Writer, r *offline.SkipReport) error {
 	what := "which isn't in this node's log yet"
 	if r.InLog {
 		var kinds []string

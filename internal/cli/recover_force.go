@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/offline"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/node"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
@@ -16,7 +16,7 @@ import (
 var errUnconfirmed = errors.New("nothing was changed; copy the directory, then run again with --yes")
 
 func forceNewCluster(c *cobra.Command, data string, yes bool) error {
-	f, err := node.Force(node.ForceOptions{Data: data, Confirm: func(f *replica.Forecast) error {
+	f, err := node.Force(node.ForceOptions{Data: data, Confirm: func(f *offline.Forecast) error {
 		if _, err := fmt.Fprint(c.OutOrStdout(), node.ForecastText(data, f)); err != nil {
 			return err
 		}

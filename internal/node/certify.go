@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
@@ -22,7 +22,7 @@ type CertifyOptions struct {
 // it is and when it ends. Errors: config.ErrUsage where the directory is no node's of a cluster; certs.ErrFiles, certs.ErrIdentity
 // where the certificate isn't this node's, and nothing was changed.
 func Certify(opts CertifyOptions) (id certs.Identity, expires time.Time, err error) {
-	owner, err := replica.Whose(opts.Data)
+	owner, err := stored.Whose(opts.Data)
 	if err != nil {
 		return id, expires, err
 	}

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/certs"
@@ -22,7 +22,7 @@ func enter(ctx context.Context, opts *Options) error {
 	if cfg.JoinTokenFile == "" {
 		return nil
 	}
-	owner, err := replica.WhoseToStart(cfg.Data)
+	owner, err := stored.WhoseToStart(cfg.Data)
 	begun, err2 := exists(filepath.Join(cfg.Data, foundingName))
 	if err = errors.Join(err, err2); err != nil || owner.Node != 0 && !begun {
 		return err

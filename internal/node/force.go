@@ -10,7 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/offline"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/storage"
 )
@@ -25,7 +26,7 @@ type ForceOptions struct {
 	Data string
 	// Confirm is shown what would be kept and lost before anything is changed, and ends it all with an error. It isn't called
 	// where an earlier call was confirmed and broken off.
-	Confirm func(f *replica.Forecast) error
+	Confirm func(f *offline.Forecast) error
 }
 
 // Forced is what a forced recovery made.
@@ -58,9 +59,9 @@ func Force(opts ForceOptions) (f Forced, err error) {
 	if _, err := hex.Decode(f.Cluster[:], []byte(id)); err != nil {
 		return f, fmt.Errorf("%w: %s: %w", storage.ErrCorrupt, marker, err)
 	}
-	owner, err := replica.Whose(opts.Data)
+	owner, err := stored.Whose(opts.Data)
 	if err == nil && (owner.Cluster != f.Cluster || owner.History != f.History) {
-		err = replica.ForceNewCluster(replica.ForceOptions{Dir: opts.Data, Cluster: f.Cluster, History: f.History})
+		err = offline.ForceNewCluster(offline.ForceOptions{Dir: opts.Data, Cluster: f.Cluster, History: f.History})
 	}
 	if err != nil {
 		return f, err
@@ -76,7 +77,7 @@ func Force(opts ForceOptions) (f Forced, err error) {
 
 // forcing asks, and writes down what is going to be done.
 func forcing(opts ForceOptions, marker string) (text []byte, err error) {
-	forecast, err := replica.Foresee(nil, opts.Data)
+	forecast, err := offline.Foresee(nil, opts.Data)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +108,7 @@ func (f *Forced) certify(pki certs.Directory) error {
 }
 
 // ForecastText says what would be kept and what may be lost, for people.
-func ForecastText(dir string, f *replica.Forecast) string {
+func ForecastText(dir string, f *offline.Forecast) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	say("%s is the directory of node %d of cluster %x, history %d, bootstrapped with the nodes %v.",

@@ -10,7 +10,8 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/offline"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/internal/storage"
@@ -18,7 +19,7 @@ import (
 )
 
 // leftAlone is the directory of a node of a cluster with certificates, which was stopped, with a queue in it.
-func leftAlone(t *testing.T) (data string, was replica.Owner) {
+func leftAlone(t *testing.T) (data string, was stored.Owner) {
 	t.Helper()
 	f := startFirst(t)
 	if err := f.api().Call(t.Context(), http.MethodPut, "/api/v1/queues/kept", nil, nil); err != nil {
@@ -26,7 +27,7 @@ func leftAlone(t *testing.T) (data string, was replica.Owner) {
 	}
 	f.stopAndCheck(t)
 	data = f.opts.Config.Data
-	was, err := replica.Whose(data)
+	was, err := stored.Whose(data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,12 +44,12 @@ func copyOf(t *testing.T, data string) string {
 	return to
 }
 
-func agree(*replica.Forecast) error { return nil }
+func agree(*offline.Forecast) error { return nil }
 
 // wantAlone starts the node of a forced recovery and sees that it has what it had, in a new history of another cluster.
-func wantAlone(t *testing.T, data string, f Forced, was replica.Owner) {
+func wantAlone(t *testing.T, data string, f Forced, was stored.Owner) {
 	t.Helper()
-	now, err := replica.Whose(data)
+	now, err := stored.Whose(data)
 	if err != nil || now.Cluster != f.Cluster || now.Cluster == was.Cluster || now.History != was.History+1 || f.History != now.History || f.Node != uint64(was.Node) {
 		t.Fatalf("%+v became %+v, said was %+v; %v", was, now, f, err)
 	}
@@ -73,7 +74,7 @@ func TestForce(t *testing.T) {
 	data, was := leftAlone(t)
 	errNo := errors.New("not today")
 	asked := 0
-	_, err := Force(ForceOptions{Data: data, Confirm: func(f *replica.Forecast) error {
+	_, err := Force(ForceOptions{Data: data, Confirm: func(f *offline.Forecast) error {
 		asked++
 		for _, want := range []string{data, fmt.Sprintf("%x", was.Cluster), "1 queues", "What may be lost", "are refused"} {
 			if !strings.Contains(ForecastText(data, f), want) {
@@ -82,7 +83,7 @@ func TestForce(t *testing.T) {
 		}
 		return errNo
 	}})
-	if now, e := replica.Whose(data); !errors.Is(err, errNo) || asked != 1 || e != nil || now != was {
+	if now, e := stored.Whose(data); !errors.Is(err, errNo) || asked != 1 || e != nil || now != was {
 		t.Fatalf("not confirmed: %v, asked %d times, %+v, %v", err, asked, now, e)
 	}
 	if there, err := exists(filepath.Join(data, forcingName)); err != nil || there {
@@ -107,7 +108,7 @@ func TestForceGoesOn(t *testing.T) {
 	for name, broken := range map[string]func(data string) error{
 		"confirmed": func(string) error { return nil },
 		"renewed": func(data string) error {
-			return replica.ForceNewCluster(replica.ForceOptions{Dir: data, Cluster: cluster, History: was.History + 1})
+			return offline.ForceNewCluster(offline.ForceOptions{Dir: data, Cluster: cluster, History: was.History + 1})
 		},
 		"certified": func(data string) error {
 			_, err := Force(ForceOptions{Data: data, Confirm: agree})
@@ -122,7 +123,10 @@ func TestForceGoesOn(t *testing.T) {
 			if _, _, err := resolve(&config.Serve{Data: data, PeerListen: config.DefaultPeerListen}); !errors.Is(err, ErrHalfMade) || !strings.Contains(err.Error(), "--force-new-cluster") {
 				t.Errorf("the node would start: %v", err)
 			}
-			f, err := Force(ForceOptions{Data: data, Confirm: func(*replica.Forecast) error { t.Error("asked again"); return nil }})
+			f, err := Force(ForceOptions{Data: data, Confirm: func(*offline.Forecast) error {
+				t.Error("asked again")
+				return nil
+			}})
 			if err != nil || f.Cluster != cluster {
 				t.Fatalf("%+v, %v", f, err)
 			}
@@ -138,7 +142,7 @@ func TestForceGoesOn(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := Force(ForceOptions{Data: data, Confirm: agree})
-		if now, e := replica.Whose(data); !errors.Is(err, storage.ErrCorrupt) ||
+		if now, e := stored.Whose(data); !errors.Is(err, storage.ErrCorrupt) ||
 			!strings.Contains(err.Error(), forcingName) || e != nil || now != was {
 			t.Errorf("%q: %v, %+v, %v", bad, err, now, e)
 		}

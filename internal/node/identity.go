@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
@@ -25,7 +25,7 @@ var ErrHalfMade = errors.New("oncemq: the data directory isn't complete")
 // resolve completes a configuration with what the data directory says of the node: its id, and whether other nodes are spoken to
 // with TLS. It refuses a directory that is half made.
 func resolve(cfg *config.Serve) (pki certs.Directory, secure bool, err error) {
-	owner, err := replica.WhoseToStart(cfg.Data)
+	owner, err := stored.WhoseToStart(cfg.Data)
 	if err != nil {
 		return "", false, err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
@@ -66,7 +67,7 @@ func Init(ctx context.Context, opts InitOptions) error {
 			return fmt.Errorf("%w: --own-ca: %w", config.ErrUsage, err)
 		}
 	}
-	owner, err := replica.Whose(opts.Data)
+	owner, err := stored.Whose(opts.Data)
 	if err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ func Init(ctx context.Context, opts InitOptions) error {
 	if err := f.alone(ctx, &opts, marker); err != nil {
 		return err
 	}
-	if owner, err = replica.Whose(opts.Data); err != nil {
+	if owner, err = stored.Whose(opts.Data); err != nil {
 		return err
 	}
 	f.Cluster = owner.Cluster
@@ -113,7 +114,7 @@ func (f *Founded) certify(pki certs.Directory, own *certs.Authorities) error {
 }
 
 // founding writes the file that tells a directory whose cluster is being made, or refuses the directory.
-func founding(data string, pki certs.Directory, owner replica.Owner) (marker string, err error) {
+func founding(data string, pki certs.Directory, owner stored.Owner) (marker string, err error) {
 	marker = filepath.Join(data, foundingName)
 	again, err := exists(marker)
 	if err != nil || again {

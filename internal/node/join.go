@@ -16,6 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
@@ -227,7 +228,7 @@ func joining(data string, token certs.Token) (attempt, error) {
 	a := attempt(filepath.Join(data, joiningName))
 	hash := token.Hash()
 	text := hex.EncodeToString(hash[:]) + "\n"
-	owner, err := replica.Whose(data)
+	owner, err := stored.Whose(data)
 	if err != nil {
 		return "", err
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
@@ -101,7 +101,7 @@ func TestJoin(t *testing.T) {
 	if err != nil || joined.Node != 2 || joined.Cluster != f.made.Cluster || joined.Unsigned {
 		t.Fatalf("%+v, %v", joined, err)
 	}
-	owner, err := replica.Whose(data)
+	owner, err := stored.Whose(data)
 	if err != nil || owner.Node != 2 || owner.Cluster != f.made.Cluster {
 		t.Errorf("directory of %+v, %v", owner, err)
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
@@ -31,7 +31,7 @@ type links struct {
 
 // openLinks reads the certificates and binds the listener.
 func openLinks(cfg *config.Serve, pki certs.Directory, logger *slog.Logger) (*links, error) {
-	owner, err := replica.WhoseToStart(cfg.Data)
+	owner, err := stored.WhoseToStart(cfg.Data)
 	if err != nil {
 		return nil, err
 	}

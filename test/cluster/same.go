@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
@@ -88,7 +88,7 @@ func openOffline(tb testing.TB, n *Node) *offline {
 // digest is that of the state after an entry: what the disk has, and the log from there on.
 func (d *offline) digest(at uint64) uint64 {
 	d.tb.Helper()
-	m, err := replica.LoadMachine(d.state)
+	m, err := stored.LoadMachine(d.state)
 	if err != nil {
 		d.tb.Fatal(err)
 	}

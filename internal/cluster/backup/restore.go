@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
@@ -33,7 +33,7 @@ func Restore(r io.Reader, opts RestoreOptions) (Info, error) {
 		return info, err
 	}
 	if err == nil {
-		err = t.dir.Finish(replica.CheckState)
+		err = t.dir.Finish(stored.CheckState)
 	}
 	if errors.Is(err, storage.ErrFetched) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -49,7 +49,7 @@ type restorer struct {
 
 func (t *restorer) begin(info *Info) (err error) {
 	t.dir, err = datadir.BeginRestore(datadir.RestoreOptions{
-		Dir: t.opts.Dir, FS: t.opts.FS, Node: t.opts.Node, Voters: t.opts.Voters, Group: replica.Group,
+		Dir: t.opts.Dir, FS: t.opts.FS, Node: t.opts.Node, Voters: t.opts.Voters, Group: stored.Group,
 	}, info.Manifest)
 	return err
 }

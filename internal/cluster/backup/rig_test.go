@@ -12,7 +12,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
@@ -45,11 +45,11 @@ func newSource(t testing.TB) *source {
 	if err := d.SetCluster([16]byte{8}, sourceHistory); err != nil {
 		t.Fatal(err)
 	}
-	s, err := d.OpenState(kv.StateOptions{Group: replica.Group, SpillInApply: true})
+	s, err := d.OpenState(kv.StateOptions{Group: stored.Group, SpillInApply: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	src := &source{dir: d, state: s, m: state.New(replica.Group)}
+	src := &source{dir: d, state: s, m: state.New(stored.Group)}
 	t.Cleanup(func() { s.Close(); d.Close() })
 	src.apply(t, 0,
 		&command.ClusterInit{Cluster: [16]byte{8}, History: sourceHistory, Level: command.Level, Voters: []command.NodeID{1, 2, 3}},
@@ -155,12 +155,12 @@ func contents(t testing.TB, files fsys.FS, dir string, node uint64, voters []uin
 	if got, err := d.Voters(); err != nil || !slices.Equal(got, voters) {
 		t.Errorf("voters %v, %v; want %v", got, err, voters)
 	}
-	l, err := d.OpenLog(wal.LogOptions{Group: replica.Group})
+	l, err := d.OpenLog(wal.LogOptions{Group: stored.Group})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	s, err := d.OpenState(kv.StateOptions{Group: replica.Group})
+	s, err := d.OpenState(kv.StateOptions{Group: stored.Group})
 	if err != nil {
 		t.Fatal(err)
 	}

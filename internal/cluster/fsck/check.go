@@ -8,7 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
@@ -58,7 +58,7 @@ func Check(opts Options) (*Report, error) {
 
 // load loads the state as a start does.
 func (c *checker) load(s *kv.State) error {
-	m, err := replica.LoadMachine(s)
+	m, err := stored.LoadMachine(s)
 	if err != nil {
 		return fmt.Errorf("the tables are intact, but their contents can't be decoded: %w", err)
 	}

@@ -3,16 +3,11 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
-	"github.com/oncemq/oncemq/internal/storage/kv"
 )
-
-// Group is the one raft group, for who reads and writes directories of stopped nodes.
-const Group uint16 = group
 
 // backupTries is how often a backup is begun: the log may be cut past the entry that it goes up to, in the moment before its
 // term is looked up.
@@ -46,20 +41,4 @@ func (r *Replica) Backup(ctx context.Context, stale bool) (c *datadir.Checkpoint
 		}
 	}
 	return c, err
-}
-
-// CheckState loads what lies in a state that a checkpoint or a backup brought, and compares its digest with what the maker of m
-// found. An error means that no node can begin with it.
-func CheckState(m *datadir.Manifest, in *kv.State) error {
-	machine, err := loadMachine(in)
-	if err != nil {
-		return fmt.Errorf("%w: %w", storage.ErrFetched, err)
-	}
-	if sum := machine.Digest(); sum != m.Digest {
-		return fmt.Errorf("%w: its digest is %016x, its manifest says %016x", storage.ErrFetched, sum, m.Digest)
-	}
-	if _, history, _ := machine.Cluster(); history > m.History {
-		return fmt.Errorf("%w: its state has history %d, its manifest says %d", storage.ErrFetched, history, m.History)
-	}
-	return nil
 }

@@ -157,3 +157,13 @@ func (c *core) votes(id uint64) bool {
 func (c *core) alone() bool {
 	return len(c.config.Voters) == 1 && c.votes(c.self) && !c.config.Joint()
 }
+
+// votersOf are the voters of the configuration in a state on disk; those of the founding where it has none.
+func votersOf(s State, founding []uint64) ([]uint64, error) {
+	value, ok, err := s.Get(state.ConfigurationKey(group), nil)
+	if err != nil || !ok {
+		return founding, err
+	}
+	c, err := state.DecodeConfiguration(value)
+	return plain(c.Voters), err
+}

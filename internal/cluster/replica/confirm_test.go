@@ -1,11 +1,9 @@
 package replica
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
 // offersCheckpoints lets a stepped node make checkpoints, of what it has applied.
@@ -115,29 +113,5 @@ func TestConfirmAnew(t *testing.T) {
 	}
 	if c := confirmed(2); c.Offer.Index <= last {
 		t.Errorf("asked anew: up to %d, its log had %d before another entry", c.Offer.Index, last)
-	}
-}
-
-// TestConfirmation: answers come over as they are, and no other bytes are taken for one.
-func TestConfirmation(t *testing.T) {
-	offer := Confirmation{Offer: Offer{ID: [16]byte{7, 15: 9}, Node: 2, Index: 1 << 40, Term: 300}, Term: 301, Leader: 2}
-	for _, c := range []Confirmation{{}, {Leader: 3}, {Term: 1}, offer} {
-		b := c.appendTo(nil)
-		if got, err := decodeConfirmation(b); err != nil || got != c {
-			t.Errorf("%+v became %+v, %v", c, got, err)
-		}
-		for n := range b {
-			if got, err := decodeConfirmation(b[:n]); !errors.Is(err, peer.ErrFrame) {
-				t.Errorf("%+v cut at %d became %+v, %v", c, n, got, err)
-			}
-		}
-		if _, err := decodeConfirmation(append(b, 0)); !errors.Is(err, peer.ErrFrame) {
-			t.Errorf("%+v with a byte more: %v", c, err)
-		}
-	}
-	bad := offer
-	bad.Term = 299 // below the last entry's
-	if _, err := decodeConfirmation(bad.appendTo(nil)); !errors.Is(err, peer.ErrFrame) {
-		t.Errorf("%+v: %v", bad, err)
 	}
 }

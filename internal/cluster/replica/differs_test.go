@@ -11,6 +11,9 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/offline"
+	"github.com/oncemq/oncemq/internal/cluster/recovery"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
@@ -19,7 +22,7 @@ import (
 type divided struct{ *state.Machine }
 
 func newDivided(s State) (machine, error) {
-	m, err := loadMachine(s)
+	m, err := stored.LoadMachine(s)
 	return &divided{m}, err
 }
 
@@ -74,7 +77,8 @@ func TestNoTwoAgree(t *testing.T) {
 				if other == id {
 					continue
 				}
-				if answer, err := m.ask(t.Context(), uint64(other), &confirmQuery{}); err == nil && answer.Offer.Index > 0 {
+				if answer, err := recovery.Ask(t.Context(), m.peers, uint64(other), &recovery.ConfirmQuery{}); err == nil &&
+					answer.Offer.Index > 0 {
 					t.Errorf("node %d helps node %d with its state", other, id)
 				}
 			}
@@ -83,11 +87,14 @@ func TestNoTwoAgree(t *testing.T) {
 			c.kill(id)
 		}
 	}
-	f, err := Foresee(nil, c.dirs[chosen])
+	f, err := offline.Foresee(nil, c.dirs[chosen])
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := ForceNewCluster(ForceOptions{Dir: c.dirs[chosen], Cluster: [16]byte{0xAB}, History: f.History + 1}); err != nil {
+	if err := offline.ForceNewCluster(offline.ForceOptions{
+		Dir: c.dirs[chosen], Cluster: [16]byte{0xAB},
+		History: f.History + 1,
+	}); err != nil {
 		t.Fatal(err)
 	}
 	alone := newCluster(t, 0, func(o *Options) { o.testMachine = nil })

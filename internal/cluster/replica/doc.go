@@ -25,6 +25,10 @@
 // and who gets what a step puts out. [Replica] drives it with a thin goroutine for each step
 // (drive.go), [Stepper] leaves that to its caller, so that a simulator runs a cluster in one.
 //
+// The jobs beside Raft are packages of their own, which a Replica connects and runs: snapshot transfers checkpoints,
+// recovery restores a corrupt directory, scrub looks for corruption, and diskspace watches the disk. Package offline
+// has the commands for a stopped node.
+//
 // Callers: the process (cli, tests) opens, runs and stops it; gateway proposes
 // through an interface of its own; admin asks through the process. The package must not
 // know AMQP, nor what commands mean beyond those of the node itself.

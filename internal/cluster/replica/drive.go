@@ -1,9 +1,12 @@
 package replica
 
 import (
+	"context"
 	"errors"
+	"sync"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/cluster/diskspace"
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
@@ -30,9 +33,9 @@ func (r *Replica) appendLoop(stop <-chan struct{}) {
 		// While there is nothing to write, the log prepares the blocks to come.
 		for prepare && !r.appends.awake() {
 			var err error
-			r.appending.Store(int64(r.monotonic()) | 1)
+			r.watchdog.Begin(r.monotonic())
 			prepare, err = r.log.Prepare()
-			r.appending.Store(0)
+			r.watchdog.End()
 			if err != nil {
 				r.fail(err)
 				return
@@ -41,9 +44,9 @@ func (r *Replica) appendLoop(stop <-chan struct{}) {
 		if !r.awaitAppends(stop) {
 			return
 		}
-		r.appending.Store(int64(r.monotonic()) | 1)
+		r.watchdog.Begin(r.monotonic())
 		did, err := r.append()
-		r.appending.Store(0)
+		r.watchdog.End()
 		if err != nil {
 			r.fail(err)
 			return
@@ -63,8 +66,8 @@ func (r *Replica) awaitAppends(stop <-chan struct{}) bool {
 			return false
 		}
 	}
-	r.kickRoom()
-	retry := time.NewTimer(roomRetry)
+	r.meter.Kick()
+	retry := time.NewTimer(diskspace.RetryEvery)
 	defer retry.Stop()
 	select {
 	case <-retry.C:
@@ -102,10 +105,27 @@ func (r *Replica) keepLoop(stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
-		r.noteMembers()
+		r.roster.noteMembers(r.members.Load(), r.peers)
 		if err := r.keep(r.monotonic()); err != nil {
 			r.fail(err)
 			return
 		}
+	}
+}
+
+// withContext adapts a loop that takes a context to one that takes a stop channel. The context ends with stop.
+func withContext(loop func(context.Context)) func(stop <-chan struct{}) {
+	return func(stop <-chan struct{}) {
+		ctx, cancel := context.WithCancel(context.Background())
+		var watch sync.WaitGroup
+		watch.Go(func() {
+			select {
+			case <-stop:
+			case <-ctx.Done():
+			}
+			cancel()
+		})
+		defer func() { cancel(); watch.Wait() }()
+		loop(ctx)
 	}
 }

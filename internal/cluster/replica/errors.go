@@ -1,6 +1,10 @@
 package replica
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/oncemq/oncemq/internal/cluster/stored"
+)
 
 // The errors of this package; match them with errors.Is.
 var (
@@ -29,9 +33,8 @@ var (
 	// ErrDiffers: this node's state is not what the other nodes' is [7.2].
 	ErrDiffers = errors.New("oncemq: this node's state differs")
 
-	// ErrApplyPanicked: a fault of the program, met by an entry that every node has to apply [4.4].
-	ErrApplyPanicked = errors.New("oncemq: this entry triggers a bug in the broker on every node; report it with " +
-		"the log, then run a version that fixes it, or skip the entry with \"oncemq recover skip\" on every node")
+	// ErrApplyPanicked: an entry that every node has to apply triggers a bug in the program.
+	ErrApplyPanicked = stored.ErrApplyPanicked
 
 	// ErrSafetyOff: with safety off there is nothing that a backup could hold to.
 	ErrSafetyOff = errors.New(

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/offline"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
@@ -52,15 +53,18 @@ func lostCluster(t *testing.T) (files fsys.FS, dir string, survivor command.Node
 // old one is known, no other node is a member, and a node of the old cluster is another one's.
 func TestForceNewCluster(t *testing.T) {
 	files, dir, id, session := lostCluster(t)
-	before, err := Foresee(files, dir)
+	before, err := offline.Foresee(files, dir)
 	if err != nil || before.Last < 23 || before.Commit > before.Last || before.Node != id || len(before.Damage) > 0 || before.LogLast != before.Last {
 		t.Fatalf("%+v, %v", before, err)
 	}
 	cluster := [16]byte{0xAB}
-	if err := ForceNewCluster(ForceOptions{Dir: dir, FS: files, Cluster: cluster, History: before.History + 1}); err != nil {
+	if err := offline.ForceNewCluster(offline.ForceOptions{
+		Dir: dir, FS: files, Cluster: cluster,
+		History: before.History + 1,
+	}); err != nil {
 		t.Fatal(err)
 	}
-	after, err := Foresee(files, dir)
+	after, err := offline.Foresee(files, dir)
 	if err != nil || after.Cluster != cluster || after.History != before.History+1 || after.Last != before.Last || len(after.Voters) != 1 || after.Queues != 20 {
 		t.Fatalf("afterwards: %+v, %v", after, err)
 	}
@@ -99,7 +103,7 @@ func TestForceNewCluster(t *testing.T) {
 // makes it anew where its log reaches back to the beginning.
 func TestForceFromDamage(t *testing.T) {
 	files, dir, _, _ := lostCluster(t)
-	whole, err := Foresee(files, dir)
+	whole, err := offline.Foresee(files, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,20 +112,24 @@ func TestForceFromDamage(t *testing.T) {
 		if short := f.Last < whole.Last && f.LogLast == whole.Last; short != (name == "log") {
 			t.Errorf("%s: up to entry %d of %d, the log ends with %d", name, f.Last, whole.Last, f.LogLast)
 		}
-		if err := ForceNewCluster(ForceOptions{Dir: dir, FS: copied, Cluster: [16]byte{1}, History: 1}); err != nil {
+		if err := offline.ForceNewCluster(offline.ForceOptions{
+			Dir: dir, FS: copied, Cluster: [16]byte{1},
+			History: 1,
+		}); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if after, err := Foresee(copied, dir); err != nil || after.Last != f.Last || len(after.Damage) > 0 || name == "state" && after.Queues != 20 {
+		if after, err := offline.Foresee(copied, dir); err != nil || after.Last != f.Last || len(after.Damage) > 0 ||
+			name == "state" && after.Queues != 20 {
 			t.Errorf("%s: afterwards %+v, %v", name, after, err)
 		}
 	}
-	if _, err := Foresee(testdisk.NewMemFS(), dir); !errors.Is(err, datadir.ErrNothing) {
+	if _, err := offline.Foresee(testdisk.NewMemFS(), dir); !errors.Is(err, datadir.ErrNothing) {
 		t.Errorf("nothing there: %v", err)
 	}
 }
 
 // spoilt is a copy of a directory in which a bit of the log or of the list of tables is another.
-func spoilt(t *testing.T, files fsys.FS, dir, part string) (fsys.FS, *Forecast) {
+func spoilt(t *testing.T, files fsys.FS, dir, part string) (fsys.FS, *offline.Forecast) {
 	t.Helper()
 	names, err := files.List(dir + "/" + part)
 	if err != nil {
@@ -136,7 +144,7 @@ func spoilt(t *testing.T, files fsys.FS, dir, part string) (fsys.FS, *Forecast) 
 				}
 			}
 		}
-		if f, err := Foresee(copied, dir); err == nil && len(f.Damage) > 0 {
+		if f, err := offline.Foresee(copied, dir); err == nil && len(f.Damage) > 0 {
 			return copied, f
 		}
 	}

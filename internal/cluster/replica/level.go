@@ -3,12 +3,11 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"runtime/debug"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
@@ -35,38 +34,12 @@ func (a *applier) entry(e *pb.Entry, effects []command.Effect) ([]command.Effect
 		a.out.digests = append(a.out.digests, digest{index, a.machine.Digest()})
 		return effects, nil
 	}
-	effects, err := guarded(a.machine, index, e.GetTerm(), e.Data, a.batch, effects)
-	if p := (*applyPanic)(nil); errors.As(err, &p) {
-		a.logger.Error("applying an entry panicked", "event", "node.failed", "entry", index, "term", p.term, "panic", p.value, "stack", string(p.stack))
+	effects, err := stored.Apply(a.machine, index, e.GetTerm(), e.Data, a.batch, effects)
+	if p := (*stored.ApplyPanic)(nil); errors.As(err, &p) {
+		a.logger.Error("applying an entry panicked", "event", "node.failed", "entry", index, "term", p.Term, "panic", p.Value,
+			"stack", string(p.Stack))
 	}
 	return effects, err
-}
-
-// applyPanic is an ErrApplyPanicked.
-type applyPanic struct {
-	index, term uint64
-	value       any
-	stack       []byte
-}
-
-func (p *applyPanic) Error() string {
-	return fmt.Sprintf("%v: entry %d, term %d: %v", ErrApplyPanicked, p.index, p.term, p.value)
-}
-
-func (p *applyPanic) Unwrap() error { return ErrApplyPanicked }
-
-// guarded applies an entry. A panic of the machine becomes an applyPanic: what it has half
-// changed must not be used any more, and this node must stop [4.4].
-func guarded(m machine, index, term uint64, data []byte, to state.Changes, effects []command.Effect) (out []command.Effect, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = &applyPanic{index, term, p, debug.Stack()}
-		}
-	}()
-	if out, err = m.Apply(index, data, to, effects); err != nil {
-		return out, fmt.Errorf("applying entry %d: %w", index, err)
-	}
-	return out, nil
 }
 
 // keepLevel writes down the level at which the state begins, or to which it has risen.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/cluster/recovery"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
@@ -181,7 +181,7 @@ func TestRecoverPauses(t *testing.T) {
 		c.kill(id)
 		c.change(c.files(id, "log/*.seg")[0], func(b []byte) []byte { b[4096+60] ^= 1; return b })
 	}
-	for i := range freeRecoveries {
+	for i := range recovery.FreeRecoveries {
 		damage()
 		if _, recovered := c.comesBack(id); recovered != 1 {
 			t.Errorf("time %d: it began anew %d times", i, recovered)
@@ -194,31 +194,5 @@ func TestRecoverPauses(t *testing.T) {
 	})
 	if err := m.Ready(); err == nil {
 		t.Error("it is ready")
-	}
-}
-
-// TestRecoverAnswers: questions and answers without a leader come over as they are, and no other bytes are taken for one.
-func TestRecoverAnswers(t *testing.T) {
-	for _, a := range []checkpointAnswer{{}, {Has: 300}, {Later: true}, {Offer: Offer{ID: [16]byte{7}, Node: 2, Index: 1 << 40, Term: 300}}} {
-		b := a.appendTo(nil)
-		if got, err := decodeCheckpointAnswer(b); err != nil || got != a {
-			t.Errorf("%+v became %+v, %v", a, got, err)
-		}
-		for n := range b {
-			if got, err := decodeCheckpointAnswer(b[:n]); !errors.Is(err, peer.ErrFrame) {
-				t.Errorf("%+v cut at %d became %+v, %v", a, n, got, err)
-			}
-		}
-	}
-	for _, b := range [][]byte{nil, {0}, {answerElsewhere, 0}, {9, 9}} {
-		if _, _, err := decodeStretchAnswer(b); !errors.Is(err, peer.ErrFrame) {
-			t.Errorf("%x: %v", b, err)
-		}
-	}
-	if _, _, err := decodeStretchAnswer([]byte{answerOffer, 1}); !errors.Is(err, wal.ErrStretch) {
-		t.Errorf("half an answer: %v", err)
-	}
-	if _, ok, err := decodeStretchAnswer([]byte{answerElsewhere}); ok || err != nil {
-		t.Errorf("none: %v, %v", ok, err)
 	}
 }

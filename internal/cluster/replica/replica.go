@@ -12,7 +12,11 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/diskspace"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/cluster/recovery"
+	"github.com/oncemq/oncemq/internal/cluster/scrub"
+	"github.com/oncemq/oncemq/internal/cluster/snapshot"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
@@ -27,25 +31,23 @@ const complainEvery = 10 * time.Second
 type Replica struct {
 	steps
 
-	dir   *datadir.Dir
-	files *kv.State // steps.state
-	peers *peer.Network
-	shelf shelf // the checkpoint that others may fetch
+	dir    *datadir.Dir
+	files  *kv.State // steps.state
+	roster roster
+	peers  *peer.Network
 
-	scrubbed scrub
+	shelf    snapshot.Shelf // the checkpoint that others may fetch
+	fetcher  *snapshot.Fetcher
+	scrubber *scrub.Scrubber
+	meter    *diskspace.Meter
+	watchdog diskspace.Watchdog // of the writes to the log
 
-	damage   error       // why this node recovers and takes no part; nil: it takes part
-	recovers atomic.Bool // the same, for any goroutine
-	salvaged salvage     // of a node that recovers
-
-	noted   *membership  // written down; of the keep goroutine
-	fetched atomic.Int64 // bytes of checkpoints that were fetched
+	damage    error               // why this node recovers and takes no part; nil: it takes part
+	recovers  atomic.Bool         // the same, for any goroutine
+	recoverer *recovery.Recoverer // nil unless the node recovers
 
 	inUse  sync.RWMutex // read-locked while a backup is made
 	closed bool         // the files are closed; guarded by inUse
-
-	meter     roomMeter
-	appending atomic.Int64 // monotonic ns at which the write to the log that is under way began, odd; 0: none is
 
 	done     chan struct{} // closed when the node ends
 	ended    chan struct{} // closed when all goroutines are gone and the files are closed
@@ -64,20 +66,28 @@ func Open(opts Options) (*Replica, error) {
 		return nil, err
 	}
 	r := &Replica{steps: newSteps(opts, time.Now(), cryptoRandom), done: make(chan struct{}), ended: make(chan struct{})}
-	r.scrubbed.kick = make(chan struct{}, 1)
+	r.scrubber = scrub.New(opts.Limits.ScrubEvery, float64(opts.Limits.ScrubBytes), r.logger)
 	if err := r.openDamaged(r.openFiles()); err != nil {
 		return nil, errors.Join(err, r.closeFiles())
 	}
 	if err := r.listen(); err != nil {
 		return nil, errors.Join(err, r.closeFiles())
 	}
+	src := &source{helper: healthy{&r.steps, r.done}, shelf: &r.shelf, inUse: &r.offers.touched, activity: opts.Activity}
 	r.peers = peer.New(peer.Config{
-		Stamp: r.stamp(), Addresses: r.fixed(), Members: r.known(), Address: r.opts.Addresses.Peer, Listener: r.opts.Listener, Dial: opts.Dial,
+		Stamp: r.roster.stamp(), Addresses: r.roster.fixed(), Members: r.known(), Address: r.opts.Addresses.Peer,
+		Listener: r.opts.Listener, Dial: opts.Dial,
 		Handler: peerHandler{r.events, r.events.putBounded}, Logger: r.logger, QueueBytes: opts.Limits.PeerQueueBytes,
-		Source: r, FetchBytes: r.opts.Limits.FetchBytes, Security: opts.Security, Joiner: opts.Joiner, FetchOnly: r.damage != nil,
-		Hints: opts.PeerHints,
+		Source: src, FetchBytes: r.opts.Limits.FetchBytes, Security: opts.Security, Joiner: opts.Joiner,
+		FetchOnly: r.damage != nil,
+		Hints:     opts.PeerHints,
 	})
 	r.network = r.peers
+	r.fetcher = &snapshot.Fetcher{Dir: r.dir, Peers: r.peers, Logger: r.logger, Applied: r.state.AppliedIndex}
+	if r.damage != nil {
+		r.recoverer = r.newRecoverer()
+		src.helper = r.recoverer
+	}
 	r.starting()
 	r.showDamage()
 	return r, nil
@@ -120,7 +130,8 @@ func (r *Replica) openFiles() (err error) {
 		return err
 	}
 	logOptions := wal.LogOptions{Group: group, SegmentBytes: o.Limits.SegmentBytes}
-	r.openRoom()
+	r.roster = roster{dir: r.dir, path: o.Dir, self: o.Node, address: o.Addresses.Peer, peers: o.Peers, logger: r.logger}
+	r.meter = r.openMeter()
 	installed, err := r.dir.Install(logOptions)
 	if err != nil {
 		return err
@@ -141,9 +152,9 @@ func (r *Replica) openFiles() (err error) {
 		return err
 	}
 	r.log = log
-	log.Tight(r.meter.level != command.RoomOK)
+	log.Tight(r.meter.Status().Level != command.RoomOK)
 	stateOptions := kv.StateOptions{
-		Group: group, Fatal: r.fail, Wait: r.awaitRoom, CacheBytes: o.Limits.CacheBytes,
+		Group: group, Fatal: r.fail, Wait: r.meter.Await, CacheBytes: o.Limits.CacheBytes,
 		MemTableBytes: o.Limits.MemTableBytes,
 	}
 	if o.SafetyOff {
@@ -154,7 +165,7 @@ func (r *Replica) openFiles() (err error) {
 		return err
 	}
 	r.state, r.files = disk, disk
-	r.offers.make, r.offers.drop, r.offers.damaged = r.makeCheckpoint, func(Offer) { r.shelf.put(nil) }, r.damagedForOthers
+	r.offers.make, r.offers.drop, r.offers.damaged = r.makeCheckpoint, func(Offer) { r.shelf.Put(nil) }, r.damagedForOthers
 	if err := r.loadSkips(); err != nil {
 		return err
 	}
@@ -180,9 +191,9 @@ func (r *Replica) fitRetention() {
 }
 
 func (r *Replica) listen() (err error) {
-	others := len(r.elsewhere())
+	others := len(r.roster.elsewhere())
 	if r.damage == nil {
-		conf := r.configuration(r.stamp())
+		conf := r.configuration(r.roster.stamp())
 		others = len(conf.Nodes()) - 1
 	}
 	if r.opts.Listener == nil && others > 0 {
@@ -249,7 +260,7 @@ func (r *Replica) Run(ctx context.Context) error {
 // join makes what takes part in the cluster, or recovers, and returns the goroutines of that.
 func (r *Replica) join(ctx context.Context) ([]func(<-chan struct{}), error) {
 	if r.damage != nil {
-		return []func(<-chan struct{}){r.recoverLoop}, nil
+		return []func(<-chan struct{}){withContext(r.recoverer.Run)}, nil
 	}
 	stamp, err := r.found(ctx)
 	if err != nil {
@@ -259,7 +270,10 @@ func (r *Replica) join(ctx context.Context) ([]func(<-chan struct{}), error) {
 	if err := r.build(stamp, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), uint64(time.Now().UnixMicro())); err != nil {
 		return nil, err
 	}
-	return []func(<-chan struct{}){r.raftLoop, r.appendLoop, r.applyLoop, r.keepLoop, r.fetchLoop, r.roomLoop, r.scrubLoop}, nil
+	return []func(<-chan struct{}){
+		r.raftLoop, r.appendLoop, r.applyLoop, r.keepLoop, withContext(r.fetchLoop), r.roomLoop,
+		withContext(r.scrubLoop),
+	}, nil
 }
 
 // fail ends the node for good, or so that it begins anew to recover.
@@ -298,7 +312,9 @@ func (r *Replica) closeFiles() (err error) {
 	if r.log != nil {
 		err = errors.Join(err, r.log.Close())
 	}
-	err = errors.Join(err, r.salvaged.close())
+	if r.recoverer != nil {
+		err = errors.Join(err, r.recoverer.Close())
+	}
 	if r.dir != nil {
 		err = errors.Join(err, r.dir.Close())
 	}

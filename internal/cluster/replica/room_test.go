@@ -12,35 +12,6 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// The levels of a disk whose reserve has 100 bytes.
-func TestRoomOf(t *testing.T) {
-	const ok, low, full = command.RoomOK, command.RoomLow, command.RoomFull
-	for _, tt := range []struct {
-		before command.Room
-		free   int64
-		stuck  bool
-		want   command.Room
-	}{
-		{ok, 1000, false, ok},
-		{ok, 200, false, ok},
-		{ok, 199, false, low},
-		{low, 249, false, low},
-		{low, 250, false, ok},
-		{low, 50, false, low},
-		{low, 49, false, full},
-		{ok, -100, false, full},
-		{full, 99, false, full},
-		{full, 100, false, low},
-		{full, 249, false, low},
-		{full, 250, false, ok},
-		{ok, 1000, true, full},
-	} {
-		if got := roomOf(tt.before, tt.free, 100, tt.stuck); got != tt.want {
-			t.Errorf("%s, %d free, stuck %v: %s, want %s", tt.before, tt.free, tt.stuck, got, tt.want)
-		}
-	}
-}
-
 // fullDisks are disks that can be made full: no write finds room then.
 type fullDisks struct {
 	files map[command.NodeID]fsys.FS

@@ -12,8 +12,9 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/offline"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
-	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
@@ -24,7 +25,7 @@ type deadly struct {
 }
 
 func newDeadly(s State) (machine, error) {
-	m, err := loadMachine(s)
+	m, err := stored.LoadMachine(s)
 	return &deadly{Machine: m}, err
 }
 
@@ -87,11 +88,11 @@ func TestSkipEntry(t *testing.T) {
 	for _, e := range all {
 		has := 0
 		for id := range c.peers {
-			r, err := SkipEntry(SkipOptions{Dir: c.dirs[id], Index: e.Index})
+			r, err := offline.SkipEntry(offline.SkipOptions{Dir: c.dirs[id], Index: e.Index})
 			if err == nil && r.InLog && r.Term == e.Term && r.Commands["QueueCreate"] == 1 {
 				has++
 			} else {
-				r, err = SkipEntry(SkipOptions{Dir: c.dirs[id], Index: e.Index, Term: e.Term})
+				r, err = offline.SkipEntry(offline.SkipOptions{Dir: c.dirs[id], Index: e.Index, Term: e.Term})
 			}
 			if err != nil || r.Node != id {
 				t.Fatalf("%+v %v", r, err)
@@ -101,7 +102,8 @@ func TestSkipEntry(t *testing.T) {
 			t.Errorf("%d nodes have the entry in their logs", has)
 		}
 	}
-	if _, err := SkipEntry(SkipOptions{Dir: c.dirs[1], Index: index + 1000}); err == nil || !strings.Contains(err.Error(), "give its term") {
+	if _, err := offline.SkipEntry(offline.SkipOptions{Dir: c.dirs[1], Index: index + 1000}); err == nil ||
+		!strings.Contains(err.Error(), "give its term") {
 		t.Errorf("an entry that isn't there: %v", err)
 	}
 	for id := range c.peers {
@@ -154,14 +156,17 @@ func TestForcePassesOverSkipped(t *testing.T) {
 	}
 	<-n.ran
 	index := deadlyEntries(t, c, n.id)[0].Index
-	if _, err := SkipEntry(SkipOptions{Dir: c.dirs[n.id], Index: index}); err != nil {
+	if _, err := offline.SkipEntry(offline.SkipOptions{Dir: c.dirs[n.id], Index: index}); err != nil {
 		t.Fatal(err)
 	}
-	f, err := Foresee(nil, c.dirs[n.id])
+	f, err := offline.Foresee(nil, c.dirs[n.id])
 	if err != nil || f.Last < index {
 		t.Fatalf("%+v %v", f, err)
 	}
-	if err := ForceNewCluster(ForceOptions{Dir: c.dirs[n.id], Cluster: [16]byte{1}, History: f.History + 1}); err != nil {
+	if err := offline.ForceNewCluster(offline.ForceOptions{
+		Dir: c.dirs[n.id], Cluster: [16]byte{1},
+		History: f.History + 1,
+	}); err != nil {
 		t.Fatal(err)
 	}
 	alone := newCluster(t, 0, realMachine)
@@ -180,21 +185,6 @@ func TestForcePassesOverSkipped(t *testing.T) {
 	}
 	if left, err := m.dir.Skips(); err != nil || len(left) != 0 {
 		t.Errorf("what is behind the state is still listed: %v %v", left, err)
-	}
-}
-
-// An entry that makes the machine panic ends a forced recovery with where it was.
-func TestForceMeetsAPanic(t *testing.T) {
-	e := &wal.Entry{Index: 7, Term: 2, Data: command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{}),
-		command.Record{Body: []byte("death")})}
-	s := &survivor{}
-	err := s.bringEntry(&deadly{Machine: state.New(group)}, e, new(kv.Batch))
-	if !errors.Is(err, ErrApplyPanicked) || !strings.Contains(err.Error(), "entry 7, term 2") || !strings.Contains(err.Error(), "goroutine") {
-		t.Errorf("%v", err)
-	}
-	s.skips = Skips{{Index: 7, Term: 3}}
-	if err := s.bringEntry(&deadly{Machine: state.New(group)}, e, new(kv.Batch)); !errors.Is(err, ErrApplyPanicked) {
-		t.Errorf("skipped by another term: %v", err)
 	}
 }
 

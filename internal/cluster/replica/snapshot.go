@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/cluster/snapshot"
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
@@ -23,18 +23,12 @@ import (
 // place of its log and state, as it would after a crash at that point, and the node goes on as one that was stopped for a
 // moment. Its leader only repeats the offer until the node's log is in reach again.
 
-// Offer is a checkpoint that a node has made for those that are too far behind.
-type Offer struct {
-	// ID is the checkpoint's, Node the one that made it and has it.
-	ID   [16]byte
-	Node uint64
-	// Index is the entry up to which it goes, Term that entry's.
-	Index, Term uint64
-}
+// Offer names a checkpoint that a node has made for the nodes that are too far behind.
+type Offer = snapshot.Offer
 
-// appendTo adds what a MsgSnap carries beside index and term: the first index of its sender's log, the node, the id. It is
-// drawn in docs/format/peer.md.
-func (o *Offer) appendTo(dst []byte, first uint64) []byte {
+// appendOffer adds what a MsgSnap carries beside index and term: the first index of its sender's log, the node, the id.
+// It is drawn in docs/format/peer.md.
+func appendOffer(dst []byte, o *Offer, first uint64) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, first), o.Node)
 	return append(dst, o.ID[:]...)
 }
@@ -215,8 +209,3 @@ func (s *offers) forget(o *Offer) {
 		s.drop(*o)
 	}
 }
-
-// errNotOffered is told to a node that asks for a checkpoint which is gone.
-var errNotOffered = errors.New("this checkpoint isn't offered here any more")
-
-var _ peer.Source = (*Replica)(nil)

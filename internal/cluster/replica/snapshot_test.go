@@ -228,7 +228,7 @@ func TestSnapshotWhereItMustNot(t *testing.T) {
 	} {
 		o := Offer{ID: [16]byte{1}, Node: uint64(leader.id), Index: offer.index, Term: offer.of}
 		msg := &raftpb.Message{Type: raftpb.MsgSnap.Enum(), Snapshot: &raftpb.Snapshot{
-			Data: o.appendTo(nil, offer.first), Metadata: &raftpb.SnapshotMetadata{Index: &o.Index, Term: &o.Term},
+			Data: appendOffer(nil, &o, offer.first), Metadata: &raftpb.SnapshotMetadata{Index: &o.Index, Term: &o.Term},
 		}}
 		from, to := uint64(leader.id), uint64(m.id)
 		msg.From, msg.To, msg.Term = &from, &to, &offer.term
@@ -309,7 +309,10 @@ func TestSnapshotOfTheLogsEnd(t *testing.T) {
 		o := Offer{ID: [16]byte{1}, Node: 2, Index: index, Term: 1}
 		sent.messages = nil
 		receive(&raftpb.Message{Type: raftpb.MsgSnap.Enum(), Snapshot: &raftpb.Snapshot{
-			Data: o.appendTo(nil, 40), Metadata: &raftpb.SnapshotMetadata{Index: &o.Index, Term: &o.Term, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}},
+			Data: appendOffer(nil, &o, 40), Metadata: &raftpb.SnapshotMetadata{
+				Index: &o.Index, Term: &o.Term,
+				ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}},
+			},
 		}})
 		got, wanted := s.Wanted()
 		if index == 50 {

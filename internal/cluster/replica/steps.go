@@ -13,6 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
@@ -102,7 +103,7 @@ func (s *steps) load() (err error) {
 		s.decides, err = s.opts.testMachine(s.state)
 		return err
 	}
-	s.machine, err = loadMachine(s.state)
+	s.machine, err = stored.LoadMachine(s.state)
 	s.decides = s.machine
 	return err
 }

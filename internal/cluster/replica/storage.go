@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
@@ -15,7 +16,7 @@ import (
 )
 
 // group is the one raft group of this version.
-const group = 0
+const group = stored.Group
 
 // Log is what a replica needs of its log; *[wal.Log] is one, and says what each method does.
 // The append goroutine calls Append, Prepare and Cut; the rest is called by any.
@@ -111,7 +112,7 @@ func (s *raftStorage) Snapshot() (*pb.Snapshot, error) {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable // raft asks again with the next heartbeat
 	}
 	return &pb.Snapshot{
-		Data: o.appendTo(nil, s.log.FirstIndex()),
+		Data: appendOffer(nil, o, s.log.FirstIndex()),
 		Metadata: &pb.SnapshotMetadata{
 			Index: &o.Index, Term: &o.Term, ConfState: confState(&s.conf),
 		},

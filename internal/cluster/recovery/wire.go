@@ -1,10 +1,11 @@
-package replica
+package recovery
 
 import (
 	"encoding/binary"
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/cluster/snapshot"
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
@@ -13,7 +14,7 @@ const (
 	queryConfirm    = 1 // a checkpoint that a leader confirms
 	queryCheckpoint = 2 // one of any node's state, from an entry on
 	queryStretch    = 3 // entries before one that the asker has
-	queryActivity   = 4 // of any node, for the admin API: what this node's clients have open
+	// Kind 4 is taken by package replica.
 )
 
 // The kinds of answers.
@@ -23,20 +24,20 @@ const (
 	answerOffer     = 3 // here it is
 )
 
-// confirmQuery asks a leader for a checkpoint with everything that the asker may ever have acknowledged.
-type confirmQuery struct {
+// ConfirmQuery asks a leader for a checkpoint with everything that the asker may ever have acknowledged.
+type ConfirmQuery struct {
 	// Asking is drawn by the asker, once for each life: what it acknowledged lies before it.
 	asking [16]byte
 }
 
-func (q *confirmQuery) appendTo(dst []byte) []byte {
+func (q *ConfirmQuery) appendTo(dst []byte) []byte {
 	return append(append(dst, queryConfirm), q.asking[:]...)
 }
 
 // Confirmation is the answer to a node that asks a leader for a checkpoint.
 type Confirmation struct {
 	// Offer is the checkpoint; its Index is 0 where there is none yet: ask again.
-	Offer Offer
+	Offer snapshot.Offer
 	// Term and Leader are of the leader that has confirmed it; Term is 0 where the asked node doesn't lead. Leader is the one that it
 	// knows then, 0 for none.
 	Term, Leader uint64
@@ -78,15 +79,16 @@ func appendCheckpointQuery(dst []byte, least uint64) []byte {
 	return binary.AppendUvarint(append(dst, queryCheckpoint), least)
 }
 
-// checkpointAnswer is the answer: Offer, if its Index isn't 0; otherwise later, or how far the state goes that the node has.
-type checkpointAnswer struct {
-	Offer Offer
+// CheckpointAnswer is the answer: Offer, if its Index isn't 0; otherwise later, or how far the state goes that the node
+// has.
+type CheckpointAnswer struct {
+	Offer snapshot.Offer
 	Later bool
 	// Has is the entry up to which the node's state goes, 0 where it has none that can be used.
 	Has uint64
 }
 
-func (a *checkpointAnswer) appendTo(dst []byte) []byte {
+func (a *CheckpointAnswer) appendTo(dst []byte) []byte {
 	switch {
 	case a.Offer.Index > 0:
 		dst = append(append(dst, answerOffer), a.Offer.ID[:]...)
@@ -100,7 +102,7 @@ func (a *checkpointAnswer) appendTo(dst []byte) []byte {
 	return binary.AppendUvarint(append(dst, answerElsewhere), a.Has)
 }
 
-func decodeCheckpointAnswer(b []byte) (a checkpointAnswer, err error) {
+func decodeCheckpointAnswer(b []byte) (a CheckpointAnswer, err error) {
 	r := queryReader{b: b}
 	switch kind := r.byte(); kind {
 	case answerElsewhere:

@@ -1,4 +1,4 @@
-package replica
+package recovery
 
 import (
 	"context"
@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/cluster/snapshot"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage/repair"
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
@@ -16,13 +17,8 @@ import (
 // damaged in different places, or all three, make each other whole. A leader that is there is asked first, since what
 // it sends is newer.
 
-// leaderless reports that nobody has led for long enough, since led: longer than an election takes.
-func (r *Replica) leaderless(led time.Time) bool {
-	return time.Since(led) > 4*electionTicks*r.opts.Limits.Tick
-}
-
 // salvageDir looks into the directory, once, and again behind a mend that failed. What it has found others may fetch.
-func (r *Replica) salvageDir() (*repair.Salvage, error) {
+func (r *Recoverer) salvageDir() (*repair.Salvage, error) {
 	s := &r.salvaged
 	s.mu.RLock()
 	found := s.found
@@ -30,15 +26,15 @@ func (r *Replica) salvageDir() (*repair.Salvage, error) {
 	if found != nil {
 		return found, nil
 	}
-	if err := r.dir.DropCheckpoints(); err != nil {
+	if err := r.Dir.DropCheckpoints(); err != nil {
 		return nil, err
 	}
 	began := time.Now()
-	found, err := repair.Open(r.dir, group, r.readable)
+	found, err := repair.Open(r.Dir, stored.Group, r.Readable)
 	if err != nil {
 		return nil, fmt.Errorf("scanning for intact data: %w", err)
 	}
-	r.logger.Info("scanned the damaged directory for intact data", "event", "disk.recovering", "leader needed",
+	r.Logger.Info("scanned the damaged directory for intact data", "event", "disk.recovering", "leader needed",
 		found.Unsure(), "offers the state of entry", found.Offers(), "took", time.Since(began))
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,17 +42,8 @@ func (r *Replica) salvageDir() (*repair.Salvage, error) {
 	return found, nil
 }
 
-// readable looks whether a state can be loaded as a start would.
-func (r *Replica) readable(in *kv.State) error {
-	if r.opts.testMachine != nil {
-		return nil
-	}
-	_, err := loadMachine(in)
-	return err
-}
-
 // mendAlone mends the directory if nothing is missing.
-func (r *Replica) mendAlone() error {
+func (r *Recoverer) mendAlone() error {
 	s, err := r.salvageDir()
 	if err != nil {
 		return err
@@ -64,14 +51,14 @@ func (r *Replica) mendAlone() error {
 	return r.mend(s)
 }
 
-// mend makes the directory whole, if everything for that is there, and ends the replica.
-func (r *Replica) mend(s *repair.Salvage) error {
-	done, err := s.Mend(wal.LogOptions{Group: group, SegmentBytes: r.opts.Limits.SegmentBytes})
+// mend makes the directory whole, if everything for that is there, and ends the recovery.
+func (r *Recoverer) mend(s *repair.Salvage) error {
+	done, err := s.Mend(wal.LogOptions{Group: stored.Group, SegmentBytes: r.SegmentBytes})
 	if err != nil {
 		return errors.Join(err, r.salvaged.close()) // what could be read may be damaged by now
 	}
 	if done != nil {
-		r.logger.Info("the damaged directory was repaired", "event", "disk.recovering", "log from", done.Base+1, "to",
+		r.Logger.Info("the damaged directory was repaired", "event", "disk.recovering", "log from", done.Base+1, "to",
 			done.Last, "state of entry", done.Applied, "from node", done.Node)
 		r.again("repaired, with the entries %d to %d after the state of entry %d", done.Base+1, done.Last, done.Applied)
 	}
@@ -79,7 +66,7 @@ func (r *Replica) mend(s *repair.Salvage) error {
 }
 
 // mendWithOthers makes one round: it offers what others may need, and asks them for what is missing here.
-func (r *Replica) mendWithOthers(ctx context.Context) error {
+func (r *Recoverer) mendWithOthers(ctx context.Context) error {
 	s, err := r.salvageDir()
 	if err != nil {
 		return err
@@ -107,7 +94,7 @@ func (r *Replica) mendWithOthers(ctx context.Context) error {
 }
 
 // offerSalvaged makes a checkpoint of the state of a node that recovers, if another node has asked for one.
-func (r *Replica) offerSalvaged(s *repair.Salvage) {
+func (r *Recoverer) offerSalvaged(s *repair.Salvage) {
 	v := &r.salvaged
 	v.mu.Lock()
 	wanted := v.wanted && v.made == nil
@@ -116,24 +103,24 @@ func (r *Replica) offerSalvaged(s *repair.Salvage) {
 	if !wanted {
 		return
 	}
-	c, err := s.Checkpoint(r.describeState)
+	c, err := s.Checkpoint(r.Describe)
 	if err != nil {
-		r.logger.Warn("cannot offer the state to a recovering node", "event", "disk.recovering", "error", err)
+		r.Logger.Warn("cannot offer the state to a recovering node", "event", "disk.recovering", "error", err)
 		return
 	}
-	r.shelf.put(c)
+	r.Shelf.Put(c)
 	m := &c.Manifest
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.made = &Offer{ID: m.ID, Node: m.Node, Index: m.Index, Term: m.Term}
+	v.made = new(snapshot.OfferOf(m))
 }
 
 // fetchEntries asks for entries until the log goes down to entry floor, or nobody has more.
-func (r *Replica) fetchEntries(ctx context.Context, s *repair.Salvage, floor uint64) error {
+func (r *Recoverer) fetchEntries(ctx context.Context, s *repair.Salvage, floor uint64) error {
 	var failed error
 	for more := true; more && ctx.Err() == nil; {
 		more = false
-		for _, id := range r.elsewhere() {
+		for _, id := range r.Others() {
 			q, ok := s.Wants(floor)
 			if !ok {
 				return nil
@@ -158,8 +145,8 @@ func (r *Replica) fetchEntries(ctx context.Context, s *repair.Salvage, floor uin
 var errNotHere = errors.New("the node doesn't have all of it")
 
 // fetchStretch asks one node for entries.
-func (r *Replica) fetchStretch(ctx context.Context, s *repair.Salvage, node uint64, q wal.StretchQuery) error {
-	answer, err := r.question(ctx, node, appendStretchQuery(nil, q), wal.MaxStretchBytes)
+func (r *Recoverer) fetchStretch(ctx context.Context, s *repair.Salvage, node uint64, q wal.StretchQuery) error {
+	answer, err := r.Peers.Query(ctx, node, appendStretchQuery(nil, q), wal.MaxStretchBytes)
 	if err != nil {
 		return err
 	}
@@ -173,21 +160,21 @@ func (r *Replica) fetchStretch(ctx context.Context, s *repair.Salvage, node uint
 	if err := s.Take(&x); err != nil {
 		return err
 	}
-	r.logger.Info("fetched entries to repair the log", "event", "disk.recovering", "first", x.Entries[0].Index, "last",
+	r.Logger.Info("fetched entries to repair the log", "event", "disk.recovering", "first", x.Entries[0].Index, "last",
 		q.Last, "node", node)
 	return nil
 }
 
 // fetchState fetches a checkpoint that the log follows on, of any node. Where nobody has one it returns how far the newest state goes that there is.
-func (r *Replica) fetchState(ctx context.Context, s *repair.Salvage) (has uint64, err error) {
-	for _, id := range r.elsewhere() {
-		var a checkpointAnswer
-		answer, e := r.question(ctx, id, appendCheckpointQuery(nil, s.Needs()), maxAnswer)
+func (r *Recoverer) fetchState(ctx context.Context, s *repair.Salvage) (has uint64, err error) {
+	for _, id := range r.Others() {
+		var a CheckpointAnswer
+		answer, e := r.Peers.Query(ctx, id, appendCheckpointQuery(nil, s.Needs()), maxAnswer)
 		if e == nil {
 			a, e = decodeCheckpointAnswer(answer)
 		}
 		if e == nil && a.Offer.Index > 0 {
-			if e = r.fetch(ctx, &a.Offer, nil); e == nil {
+			if e = r.Fetcher.Fetch(ctx, &a.Offer, nil); e == nil {
 				return 0, nil
 			}
 		}

@@ -1,4 +1,4 @@
-package replica
+package offline
 
 import (
 	"errors"
@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
@@ -20,7 +22,7 @@ import (
 // Forecast is what the new cluster of a survivor begins with, and what may be lost.
 type Forecast struct {
 	// Owner and Voters are those of the directory as it is.
-	Owner
+	stored.Owner
 	Voters []uint64
 	// Last and Term are the entry up to which everything is there. Commit is the last one known to be committed; those behind it may never have been
 	// accepted anywhere, and hold from then on.
@@ -46,13 +48,16 @@ type ForceOptions struct {
 	History uint16
 }
 
+// readBytes is how much of the log is read and applied at once.
+const readBytes = 1 << 20
+
 // survivor is a directory that is looked into for a forced recovery.
 type survivor struct {
 	Forecast
 	in    *datadir.Inspection
 	fresh bool // the state is made from the log alone
 	from  uint64
-	skips Skips // entries to be passed over [4.4]
+	skips []datadir.Skip // entries to be passed over [4.4]
 }
 
 // Foresee says what a forced recovery of a directory would keep and lose, and changes nothing. Errors: those of
@@ -68,7 +73,10 @@ func Foresee(files fsys.FS, dir string) (*Forecast, error) {
 // survey looks into a directory; the caller closes in.
 func survey(files fsys.FS, dir string, locked bool) (*survivor, error) {
 	s := &survivor{}
-	in, err := datadir.Inspect(datadir.InspectOptions{Dir: dir, FS: files, Group: group, Locked: locked, State: s.count})
+	in, err := datadir.Inspect(datadir.InspectOptions{
+		Dir: dir, FS: files, Group: stored.Group, Locked: locked,
+		State: s.count,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +90,7 @@ func survey(files fsys.FS, dir string, locked bool) (*survivor, error) {
 
 // count loads the state and counts what is in it.
 func (s *survivor) count(in *kv.State) error {
-	m, err := loadMachine(in)
+	m, err := stored.LoadMachine(in)
 	if err != nil {
 		return err
 	}
@@ -101,7 +109,7 @@ func (s *survivor) plan() error {
 		return fmt.Errorf("%w: %s has no readable identity file (STAMP); restore it first, see oncemq fsck",
 			storage.ErrCorrupt, in.Path)
 	}
-	s.Owner = Owner{Node: command.NodeID(in.Stamp.Node), Cluster: in.Stamp.Cluster, History: in.Stamp.History}
+	s.Owner = stored.Owner{Node: command.NodeID(in.Stamp.Node), Cluster: in.Stamp.Cluster, History: in.Stamp.History}
 	s.Voters, s.Commit, s.TailLost = in.Voters, in.Log.State.Commit, in.Log.TailLost
 	pieces := in.Log.Pieces
 	if n := len(pieces); n > 0 {
@@ -162,19 +170,19 @@ func ForceNewCluster(o ForceOptions) error {
 		Cluster: o.Cluster, History: o.History, Index: s.Last, Term: s.Term, Fresh: s.fresh, Segment: s.in.Log.LastSegment + 1,
 		// Nobody else is there who could know of a vote that this node has forgotten.
 		Hard: wal.HardState{Term: max(s.Term, s.in.Log.State.Term)},
-	}, wal.LogOptions{Group: group}, kv.StateOptions{Group: group}, s.bring)
+	}, wal.LogOptions{Group: stored.Group}, kv.StateOptions{Group: stored.Group}, s.bring)
 }
 
 // bring applies what the state lacks. Changes of the configuration are passed over: the new history has its own.
 func (s *survivor) bring(to *kv.State) error {
-	m, err := loadMachine(to)
+	m, err := stored.LoadMachine(to)
 	if err != nil {
 		return err
 	}
 	batch := new(kv.Batch)
 	for _, p := range s.in.Log.Pieces {
 		for at := to.AppliedIndex(); at < s.Last && p.First() <= at+1 && at < p.Last(); at = to.AppliedIndex() {
-			entries, err := p.Entries(nil, at+1, min(p.Last(), s.Last)+1, groupBytes)
+			entries, err := p.Entries(nil, at+1, min(p.Last(), s.Last)+1, readBytes)
 			if err != nil {
 				return err
 			}
@@ -191,17 +199,23 @@ func (s *survivor) bring(to *kv.State) error {
 	return nil
 }
 
+// machine is the part of [state.Machine] that a forced recovery uses.
+type machine interface {
+	stored.Applier
+	Skip(index uint64, entry []byte, out state.Changes) error
+}
+
 // bringEntry applies an entry, for its changes alone, or passes over it, where the directory says so.
 func (s *survivor) bringEntry(m machine, e *wal.Entry, batch *kv.Batch) error {
-	if e.Type != 0 || len(e.Data) == 0 {
+	if e.Type != entryNormal || len(e.Data) == 0 {
 		return nil
 	}
 	if slices.Contains(s.skips, datadir.Skip{Index: e.Index, Term: e.Term}) {
 		return m.Skip(e.Index, e.Data, batch)
 	}
-	_, err := guarded(m, e.Index, e.Term, e.Data, batch, nil)
-	if p := (*applyPanic)(nil); errors.As(err, &p) {
-		return fmt.Errorf("%w\n%s", err, p.stack)
+	_, err := stored.Apply(m, e.Index, e.Term, e.Data, batch, nil)
+	if p := (*stored.ApplyPanic)(nil); errors.As(err, &p) {
+		return fmt.Errorf("%w\n%s", err, p.Stack)
 	}
 	return err
 }

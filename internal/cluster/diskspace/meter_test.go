@@ -1,0 +1,36 @@
+package diskspace
+
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// The levels of a disk whose reserve has 100 bytes.
+func TestLevelOf(t *testing.T) {
+	const ok, low, full = command.RoomOK, command.RoomLow, command.RoomFull
+	for _, tt := range []struct {
+		before command.Room
+		free   int64
+		stuck  bool
+		want   command.Room
+	}{
+		{ok, 1000, false, ok},
+		{ok, 200, false, ok},
+		{ok, 199, false, low},
+		{low, 249, false, low},
+		{low, 250, false, ok},
+		{low, 50, false, low},
+		{low, 49, false, full},
+		{ok, -100, false, full},
+		{full, 99, false, full},
+		{full, 100, false, low},
+		{full, 249, false, low},
+		{full, 250, false, ok},
+		{ok, 1000, true, full},
+	} {
+		if got := levelOf(tt.before, tt.free, 100, tt.stuck); got != tt.want {
+			t.Errorf("%s, %d free, stuck %v: %s, want %s", tt.before, tt.free, tt.stuck, got, tt.want)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package replica
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+)
+
+// roster knows the cluster's nodes from the data directory and the operator's options. It needs no state, so it also
+// works before the cluster is bootstrapped and while the node recovers.
+type roster struct {
+	dir     *datadir.Dir
+	path    string // of dir, for messages
+	self    command.NodeID
+	address string                    // this node's peer address
+	peers   map[command.NodeID]string // Options.Peers
+	logger  *slog.Logger
+
+	noted *membership // the last one written to dir; owned by the keep goroutine
+}
+
+// stamp is what this node's directory says of it.
+func (r *roster) stamp() peer.Stamp {
+	s := r.dir.Stamp()
+	voters, err := r.dir.Voters()
+	if fresh := s.Cluster == [16]byte{} && s.History == 0; err != nil || fresh || len(voters) == 0 {
+		voters = r.listed() // found says what is wrong
+	}
+	return peer.Stamp{Cluster: s.Cluster, History: s.History, Node: s.Node, Birth: r.dir.Birth(), Voters: voters}
+}
+
+// listed are the nodes of Options.Peers, ascending.
+func (r *roster) listed() []uint64 {
+	var ids []uint64
+	for id := range r.peers {
+		ids = append(ids, uint64(id))
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// fixed are the addresses that the operator has said.
+func (r *roster) fixed() map[uint64]string {
+	addresses := map[uint64]string{}
+	for id, address := range r.peers {
+		if id != r.self {
+			addresses[uint64(id)] = address
+		}
+	}
+	return addresses
+}
+
+// elsewhere are the other nodes, ascending, as far as the directory's lists and the operator say: without a state.
+func (r *roster) elsewhere() []uint64 {
+	ids := r.listed()
+	if voters, err := r.dir.Voters(); err == nil {
+		ids = append(ids, voters...)
+	}
+	if noted, err := r.dir.Members(); err == nil {
+		ids = slices.AppendSeq(ids, maps.Keys(noted))
+	}
+	slices.Sort(ids)
+	return slices.DeleteFunc(slices.Compact(ids), func(id uint64) bool { return id == uint64(r.self) })
+}
+
+// noteMembers writes down where the members are found, for the next start. It is no loss where that fails: a full disk
+// most likely. The network is asked, and not the state, which knows less than the file while old entries are applied.
+func (r *roster) noteMembers(m *membership, peers *peer.Network) {
+	if m == nil || m == r.noted {
+		return
+	}
+	r.noted = m
+	if err := r.dir.SetMembers(peers.Addresses()); err != nil {
+		r.logger.Warn("cannot save the members' addresses", "event", "cluster.members", "error", err)
+	}
+}
+
+// noteFounding makes the directory one of the cluster that was founded; the stamp goes last.
+func (r *roster) noteFounding(stamp peer.Stamp) error {
+	if err := r.dir.SetVoters(stamp.Voters); err != nil {
+		return err
+	}
+	members := r.fixed()
+	members[stamp.Node] = r.address
+	if err := r.dir.SetMembers(members); err != nil {
+		return err
+	}
+	return r.dir.SetCluster(stamp.Cluster, stamp.History)
+}
+
+// checkRestored wants the list of nodes that a backup was restored for: these found the cluster.
+func (r *roster) checkRestored(stamp peer.Stamp) error {
+	if err := r.checkVoters(); err != nil {
+		return err
+	}
+	if listed := r.listed(); !slices.Equal(listed, stamp.Voters) {
+		return fmt.Errorf(
+			"%w: %s was restored for the nodes %v, the peer list names %v; give the same list, or restore for this one",
+			storage.ErrForeign, r.path, stamp.Voters, listed)
+	}
+	return nil
+}
+
+// checkVoters refuses a list of nodes other than the cluster was founded with. This node's address alone is no list:
+// who the others are stands in the directory.
+func (r *roster) checkVoters() error {
+	founded, err := r.dir.Voters()
+	if err != nil {
+		return err
+	}
+	if founded == nil {
+		return fmt.Errorf("%w: %s names a cluster, but its list of nodes is missing; put the file VOTERS back",
+			storage.ErrCorrupt, r.path)
+	}
+	if listed := r.listed(); len(listed) > 1 && !slices.Equal(founded, listed) {
+		return fmt.Errorf(
+			"%w: %s was bootstrapped with the nodes %v, the peer list names %v; give the same list, or none",
+			storage.ErrForeign, r.path, founded, listed)
+	}
+	return nil
+}

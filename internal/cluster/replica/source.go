@@ -1,0 +1,85 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/cluster/recovery"
+	"github.com/oncemq/oncemq/internal/cluster/snapshot"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+)
+
+// Confirmation is a leader's answer to a recovering node that asks for a checkpoint.
+type Confirmation = recovery.Confirmation
+
+// source answers the requests that other nodes send outside Raft. It implements [peer.Source].
+type source struct {
+	helper   recovery.Helper // set before the network runs
+	shelf    *snapshot.Shelf
+	inUse    *atomic.Bool // set while the checkpoint on the shelf is being fetched
+	activity func(ctx context.Context, list string) ([]byte, error)
+}
+
+// OpenFetch implements peer.Source.
+func (s *source) OpenFetch(id [16]byte, file uint64, offset int64) (io.ReadCloser, error) {
+	return s.shelf.Open(id, file, offset, s.inUse)
+}
+
+// OpenQuery implements peer.Source.
+func (s *source) OpenQuery(from uint64, question []byte) (_ io.ReadCloser, err error) {
+	var answer []byte
+	if len(question) > 0 && question[0] == queryActivity {
+		answer, err = s.activityFor(string(question[1:]))
+	} else {
+		answer, err = recovery.Answer(s.helper, from, question)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return io.NopCloser(bytes.NewReader(answer)), nil
+}
+
+// healthy is the [recovery.Helper] of a node that takes part in the cluster.
+type healthy struct {
+	steps *steps
+	done  <-chan struct{} // closed when the node ends
+}
+
+// Confirm implements recovery.Helper. The raft step decides the answer.
+func (h healthy) Confirm(from uint64, id [16]byte) (Confirmation, error) {
+	s, answer := h.steps, make(chan Confirmation, 1)
+	s.events.put(event{kind: evAsk, ask: func() { answer <- s.confirmation(s.core.confirm(from, id)) }})
+	timer := time.NewTimer(barrierTimeout)
+	defer timer.Stop()
+	select {
+	case c := <-answer:
+		return c, nil
+	case <-timer.C:
+		return Confirmation{}, errors.New("this node isn't making progress")
+	case <-h.done:
+		return Confirmation{}, ErrClosed
+	}
+}
+
+// Checkpoint implements recovery.Helper. Any node answers, whether or not there is a leader.
+func (h healthy) Checkpoint(least uint64) recovery.CheckpointAnswer {
+	if has := h.steps.state.AppliedIndex(); has < least || h.steps.offers.make == nil {
+		return recovery.CheckpointAnswer{Has: has}
+	}
+	if o := h.steps.offers.atLeast(least); o != nil {
+		return recovery.CheckpointAnswer{Offer: *o}
+	}
+	return recovery.CheckpointAnswer{Later: true}
+}
+
+// Stretch implements recovery.Helper.
+func (h healthy) Stretch(q wal.StretchQuery) (s wal.Stretch, ok bool, err error) {
+	if log, onDisk := h.steps.log.(*wal.Log); onDisk {
+		return log.Stretch(q)
+	}
+	return s, false, nil
+}

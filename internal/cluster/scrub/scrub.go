@@ -1,0 +1,122 @@
+package scrub
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/transport/throttle"
+)
+
+// firstPass is the fraction of the interval that passes before the first scrub: one minute of a day.
+const firstPass = 24 * 60
+
+// Target is something on disk that can be scrubbed: the log or the state.
+type Target interface {
+	SizeBytes() int64
+	Scrub(pace storage.Pace) error
+}
+
+// Status is the progress of a Scrubber.
+type Status struct {
+	// Passes counts the complete passes since the start, and Bytes the bytes read.
+	Passes, Bytes int64
+	// Damage describes the corruption that was found and is not repaired yet. It is empty if there is none.
+	Damage string
+}
+
+// Scrubber schedules and paces the passes. One goroutine calls Run; any may call the other methods.
+type Scrubber struct {
+	every   time.Duration
+	minRate float64
+	logger  *slog.Logger
+
+	passes, bytes atomic.Int64
+	damage        atomic.Pointer[error]
+	kick          chan struct{} // capacity 1: start the next pass now
+}
+
+// New returns a Scrubber that starts a pass at the interval every. It reads at minRate bytes per second, or as much
+// faster as it takes to finish within the interval.
+func New(every time.Duration, minRate float64, logger *slog.Logger) *Scrubber {
+	return &Scrubber{every: every, minRate: minRate, logger: logger, kick: make(chan struct{}, 1)}
+}
+
+// Status returns the progress so far.
+func (s *Scrubber) Status() Status {
+	status := Status{Passes: s.passes.Load(), Bytes: s.bytes.Load()}
+	if err := s.damage.Load(); err != nil {
+		status.Damage = (*err).Error()
+	}
+	return status
+}
+
+// Suspect records corruption that was found elsewhere, and starts the next pass at once.
+func (s *Scrubber) Suspect(err error) {
+	s.damage.Store(&err)
+	select {
+	case s.kick <- struct{}{}:
+	default:
+	}
+}
+
+// Run scrubs the targets in order, again and again, until ctx ends. It calls found with any corruption, and continues
+// when that returns.
+func (s *Scrubber) Run(ctx context.Context, found func(context.Context, error), targets ...Target) {
+	for rest := s.every / firstPass; s.wait(ctx, rest); {
+		began := time.Now()
+		err := s.pass(ctx, targets)
+		switch {
+		case err == nil:
+			s.passes.Add(1)
+			s.damage.Store(nil)
+		case errors.Is(err, storage.ErrCorrupt):
+			s.damage.Store(&err)
+			s.logger.Error("the background scrub found corruption", "event", "disk.damaged", "error", err)
+			found(ctx, err)
+		case ctx.Err() == nil:
+			s.logger.Warn("the background scrub can't read the log or state; it will retry", "event", "disk.damaged",
+				"error", err)
+		}
+		rest = max(s.every-time.Since(began), s.every/firstPass)
+	}
+}
+
+// wait waits until the next pass is due. It returns false if ctx has ended.
+func (s *Scrubber) wait(ctx context.Context, rest time.Duration) bool {
+	timer := time.NewTimer(rest)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-s.kick:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// pass reads all targets once.
+func (s *Scrubber) pass(ctx context.Context, targets []Target) error {
+	var size int64
+	for _, target := range targets {
+		size += target.SizeBytes()
+	}
+	limiter, before := throttle.New(max(s.minRate, float64(size)/s.every.Seconds())), 0
+	pace := func(bytes int) error {
+		// Each read waits for the one before it, so that a short log is checked at once even at a low rate.
+		if err := limiter.Wait(ctx, before); err != nil {
+			return err
+		}
+		before = bytes
+		s.bytes.Add(int64(bytes))
+		return nil
+	}
+	for _, target := range targets {
+		if err := target.Scrub(pace); err != nil {
+			return err
+		}
+	}
+	return nil
+}

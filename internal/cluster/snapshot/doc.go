@@ -1,0 +1,3 @@
+// Package snapshot moves checkpoints of the state between nodes. A [Shelf] holds the checkpoint that this node offers,
+// and a [Fetcher] downloads and verifies that of another node. Package replica decides when either is needed.
+package snapshot

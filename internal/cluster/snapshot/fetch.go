@@ -1,0 +1,127 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/transport/throttle"
+)
+
+const (
+	// RetryPause is the pause after a fetch that failed.
+	RetryPause = 200 * time.Millisecond
+	// fetchPatience is for how long a fetch is tried that brings nothing more; then the newest offer is taken.
+	fetchPatience = 15 * time.Second
+)
+
+// Fetcher downloads checkpoints of other nodes into the data directory, where [datadir.Dir.Install] finds them. One
+// goroutine uses it at a time.
+type Fetcher struct {
+	Dir    *datadir.Dir
+	Peers  *peer.Network
+	Logger *slog.Logger
+	// Applied returns the applied index of this node's state. A fetch stops when that reaches the checkpoint.
+	Applied func() uint64
+
+	fetched atomic.Int64 // bytes received so far
+}
+
+// ErrOvertaken: the log has brought the node past the checkpoint that it was fetching.
+var ErrOvertaken = errors.New("the checkpoint isn't needed any more")
+
+// Fetch fetches a checkpoint; what breaks goes on where it was. note, where given, adds to what is fetched before it is
+// complete.
+func (r *Fetcher) Fetch(ctx context.Context, o *Offer, note func(*datadir.Fetch) error) error {
+	began, moved, have := time.Now(), time.Now(), int64(-1)
+	for {
+		f, err := r.fetchSome(ctx, o, note)
+		if err == nil {
+			r.Logger.Info("a checkpoint was fetched and verified", "event", "snapshot.progress", "entry", o.Index,
+				"bytes", f.Bytes(), "took", time.Since(began))
+			return nil
+		}
+		switch {
+		case errors.Is(err, storage.ErrFetched), errors.Is(err, command.ErrNewer), errors.Is(err,
+			ErrOvertaken), errors.Is(err, syscall.ENOSPC):
+			return errors.Join(err, r.Dir.DropFetch())
+		case errors.Is(err, peer.ErrRefused), errors.Is(err, storage.ErrForeign), errors.Is(err,
+			storage.ErrVersion), ctx.Err() != nil:
+			return err
+		}
+		if now := r.fetched.Load(); now != have {
+			moved, have = time.Now(), now
+		}
+		if time.Since(moved) > fetchPatience {
+			return err
+		}
+		r.Logger.Debug("a fetch was interrupted", "event", "snapshot.failed", "entry", o.Index, "node", o.Node, "error",
+			err)
+		throttle.Pause(ctx, RetryPause)
+	}
+}
+
+// fetchSome fetches on one connection what is missing, and verifies the whole.
+func (r *Fetcher) fetchSome(ctx context.Context, o *Offer, note func(*datadir.Fetch) error) (*datadir.Manifest, error) {
+	conn, err := r.Peers.Fetch(ctx, o.Node)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	var manifest []byte
+	err = conn.Get(o.ID, 0, 0, func(b []byte) error {
+		if manifest = append(manifest, b...); len(manifest) > datadir.MaxManifestBytes {
+			return fmt.Errorf("%w: a manifest of more than %d bytes", storage.ErrFetched, datadir.MaxManifestBytes)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	f, err := r.Dir.BeginFetch(manifest)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if m := &f.Manifest; m.ID != o.ID || m.Index != o.Index || m.Term != o.Term {
+		return nil, fmt.Errorf("%w: it is for entry %d, term %d, but the offer was for entry %d, term %d",
+			storage.ErrFetched, m.Index, m.Term, o.Index, o.Term)
+	}
+	if note != nil {
+		if err := note(f); err != nil {
+			return nil, err
+		}
+	}
+	for {
+		file, offset, err := f.Next()
+		if err != nil {
+			return nil, err
+		}
+		if file == 0 {
+			conn.Close()
+			return &f.Manifest, f.Finish(stored.Group, stored.CheckDigest)
+		}
+		err = conn.Get(o.ID, file, offset, func(b []byte) error {
+			r.fetched.Add(int64(len(b)))
+			if r.Applied() >= o.Index {
+				return ErrOvertaken
+			}
+			return f.Write(b)
+		})
+		if err == nil {
+			err = f.Done()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}

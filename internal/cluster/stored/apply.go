@@ -1,0 +1,52 @@
+package stored
+
+import (
+	"errors"
+	"fmt"
+	"runtime/debug"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+)
+
+// ErrApplyPanicked means that an entry that every node has to apply triggers a bug in the program.
+var ErrApplyPanicked = errors.New("oncemq: this entry triggers a bug in the broker on every node; report it with " +
+	"the log, then run a version that fixes it, or skip the entry with \"oncemq recover skip\" on every node")
+
+// Applier is the part of [state.Machine] that applies entries.
+type Applier interface {
+	Apply(index uint64, entry []byte, out state.Changes, effects []command.Effect) ([]command.Effect, error)
+}
+
+// ApplyPanic is an ErrApplyPanicked.
+type ApplyPanic struct {
+	// Index and Term name the entry, and Value is what the machine panicked with.
+	Index, Term uint64
+	Value       any
+	// Stack is the stack of the goroutine that panicked.
+	Stack []byte
+}
+
+// Error names the entry and the value of the panic.
+func (p *ApplyPanic) Error() string {
+	return fmt.Sprintf("%v: entry %d, term %d: %v", ErrApplyPanicked, p.Index, p.Term, p.Value)
+}
+
+// Unwrap returns ErrApplyPanicked.
+func (p *ApplyPanic) Unwrap() error { return ErrApplyPanicked }
+
+// Apply applies an entry. A panic of the machine becomes an ApplyPanic: what it has half
+// changed must not be used any more, and this node must stop [4.4].
+func Apply(
+	m Applier, index, term uint64, data []byte, to state.Changes, effects []command.Effect,
+) (out []command.Effect, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = &ApplyPanic{index, term, p, debug.Stack()}
+		}
+	}()
+	if out, err = m.Apply(index, data, to, effects); err != nil {
+		return out, fmt.Errorf("applying entry %d: %w", index, err)
+	}
+	return out, nil
+}

@@ -1,0 +1,79 @@
+package stored
+
+import (
+	"fmt"
+
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+)
+
+// Group is the ID of the only Raft group.
+const Group = 0
+
+// Keys is a state on disk that can be read in key order, such as a *[kv.State].
+type Keys interface {
+	IterateRange(start, end []byte, fn func(key, value []byte) bool) error
+}
+
+// LoadMachine rebuilds the machine from the stored keys, without the bodies: those are
+// never read to decide.
+func LoadMachine(s Keys) (*state.Machine, error) {
+	bodies, behind := state.BodyRange(Group)
+	return loadRanges(s, [2][]byte{{Group >> 8, Group}, bodies}, [2][]byte{behind, {Group >> 8, Group + 1}})
+}
+
+// Digest is the digest of a state on disk.
+func Digest(s Keys) (uint64, error) {
+	from, to := state.ClockRange(Group)
+	m, err := loadRanges(s, [2][]byte{from, to})
+	if err != nil {
+		return 0, err
+	}
+	return m.Digest(), nil
+}
+
+// loadRanges makes a machine of what lies in some ranges of keys.
+func loadRanges(s Keys, ranges ...[2][]byte) (*state.Machine, error) {
+	var err error
+	keys := func(yield func(k, v []byte) bool) {
+		more := true
+		each := func(k, v []byte) bool { more = yield(k, v); return more }
+		for _, r := range ranges {
+			if err = s.IterateRange(r[0], r[1], each); err != nil || !more {
+				return
+			}
+		}
+	}
+	m, loadErr := state.Load(Group, keys)
+	if err != nil {
+		return nil, err
+	}
+	return m, loadErr
+}
+
+// CheckState loads what lies in a state that a checkpoint or a backup brought, and compares its digest with what the
+// maker of m found. An error means that no node can begin with it.
+func CheckState(m *datadir.Manifest, in *kv.State) error {
+	machine, err := LoadMachine(in)
+	if err != nil {
+		return fmt.Errorf("%w: %w", storage.ErrFetched, err)
+	}
+	if sum := machine.Digest(); sum != m.Digest {
+		return fmt.Errorf("%w: its digest is %016x, its manifest says %016x", storage.ErrFetched, sum, m.Digest)
+	}
+	if _, history, _ := machine.Cluster(); history > m.History {
+		return fmt.Errorf("%w: its state has history %d, its manifest says %d", storage.ErrFetched, history, m.History)
+	}
+	return nil
+}
+
+// CheckDigest compares the digest of a fetched state with what its maker found.
+func CheckDigest(m *datadir.Manifest, in *kv.State) error {
+	sum, err := Digest(in)
+	if err == nil && sum != m.Digest {
+		err = fmt.Errorf("%w: its digest is %016x, its manifest says %016x", storage.ErrFetched, sum, m.Digest)
+	}
+	return err
+}
