@@ -21,8 +21,10 @@ func described(code uint64, v any) []byte {
 
 // everyType has a value of every AMQP type, and those that JSON would spoil.
 var everyType = msgcodec.List{
-	nil, true, false, uint8(200), uint16(60000), uint32(math.MaxUint32), uint64(math.MaxUint64), uint64(0), int8(-128), int16(-32768), int32(math.MinInt32),
-	int64(math.MinInt64), int64(1 << 53), int64(1<<53 + 1), float32(0.1), math.Copysign(0, -1), 1e300, math.SmallestNonzeroFloat64, math.Inf(1), math.Inf(-1), float32(math.Inf(1)),
+	nil, true, false, uint8(200), uint16(60000), uint32(math.MaxUint32), uint64(math.MaxUint64), uint64(0), int8(-128),
+	int16(-32768), int32(math.MinInt32),
+	int64(math.MinInt64), int64(1 << 53), int64(1<<53 + 1), float32(0.1), math.Copysign(0, -1), 1e300,
+	math.SmallestNonzeroFloat64, math.Inf(1), math.Inf(-1), float32(math.Inf(1)),
 	msgcodec.Decimal32{1, 2, 3, 4},
 	msgcodec.Decimal64{9},
 	msgcodec.Decimal128{15: 7},
@@ -84,7 +86,8 @@ func slicesOf(code uint64, values ...any) (b []byte) {
 	return b
 }
 
-// TestLossless: a message that went through a line is the one that it was: the same sections with the same values of the same types.
+// TestLossless: a message that went through a line is the one that it was: the same sections with the same
+// values of the same types.
 func TestLossless(t *testing.T) {
 	for what, message := range messages {
 		text, err := line{Queue: "q", Position: 9}.write(message, nil)
@@ -114,7 +117,8 @@ func TestLossless(t *testing.T) {
 	}
 }
 
-// TestLineOfOtherEncodings: larger encodings of the same values are the same message; whatever can't be read is there as it is.
+// TestLineOfOtherEncodings: larger encodings of the same values are the same message; whatever can't be read
+// is there as it is.
 func TestLineOfOtherEncodings(t *testing.T) {
 	large := []byte{0x00, 0x80, 0, 0, 0, 0, 0, 0, 0, msgcodec.SectionData, 0xb0, 0, 0, 0, 1, 'x'} // ulong, vbin32
 	text, err := line{}.write(large, nil)
@@ -123,7 +127,8 @@ func TestLineOfOtherEncodings(t *testing.T) {
 	}
 	strange := described(0x99, "no section of ours")
 	text, err = line{}.write(strange, nil)
-	if want := fmt.Sprintf(`{"encoded":%q}`, base64.StdEncoding.EncodeToString(strange)); err != nil || string(text) != want {
+	if want := fmt.Sprintf(`{"encoded":%q}`, base64.StdEncoding.EncodeToString(strange)); err != nil ||
+		string(text) != want {
 		t.Errorf("%s, %v; want %s", text, err, want)
 	}
 }
@@ -138,7 +143,8 @@ func TestOverlay(t *testing.T) {
 		{Key: msgcodec.Symbol("a"), Value: "new"}, {Key: msgcodec.Symbol("c"), Value: uint32(1)},
 	})
 	text, err := line{}.write(message, over)
-	want := `{"header":{"durable":true},"message-annotations":[[{"symbol":"a"},"new"],[{"symbol":"b"},"kept"],[{"symbol":"c"},{"uint":1}]],"data":["eA=="]}`
+	want := `{"header":{"durable":true},"message-annotations":[[{"symbol":"a"},"new"],[{"symbol":"b"},` +
+		`"kept"],[{"symbol":"c"},{"uint":1}]],"data":["eA=="]}`
 	if err != nil || string(text) != want {
 		t.Errorf("%v\n%s\n%s", err, text, want)
 	}
@@ -147,10 +153,14 @@ func TestOverlay(t *testing.T) {
 // TestHostileLines: nothing but a line is read as one, and nothing panics.
 func TestHostileLines(t *testing.T) {
 	for _, text := range []string{
-		``, `{`, `null x`, `[]`, `{"data":[5]}`, `{"data":["!"]}`, `{"unknown":1}`, `{"value":{"is":{"int":1.5}}}`, `{"value":{"is":{"int":99999999999}}}`,
-		`{"value":{"is":{"uuid":"00"}}}`, `{"value":{"is":{"none":1}}}`, `{"value":{"is":{"a":1,"b":2}}}`, `{"value":{"is":5}}`, `{"value":{"is":{"map":[[1]]}}}`,
-		`{"value":{"is":{"array":{"type":"71","items":["text"]}}}}`, `{"value":{"is":{"array":5}}}`, `{"value":{"is":{"described":["a"]}}}`, `{"header":{"none":true}}`,
-		`{"data":["eA=="]} {}`, `{"sequence":[{"list":[]}]}`, `{"value":{"is":` + strings.Repeat(`{"list":[`, 40) + strings.Repeat(`]}`, 40) + `}}`,
+		``, `{`, `null x`, `[]`, `{"data":[5]}`, `{"data":["!"]}`, `{"unknown":1}`, `{"value":{"is":{"int":1.5}}}`,
+		`{"value":{"is":{"int":99999999999}}}`,
+		`{"value":{"is":{"uuid":"00"}}}`, `{"value":{"is":{"none":1}}}`, `{"value":{"is":{"a":1,"b":2}}}`,
+		`{"value":{"is":5}}`, `{"value":{"is":{"map":[[1]]}}}`,
+		`{"value":{"is":{"array":{"type":"71","items":["text"]}}}}`, `{"value":{"is":{"array":5}}}`,
+		`{"value":{"is":{"described":["a"]}}}`, `{"header":{"none":true}}`,
+		`{"data":["eA=="]} {}`, `{"sequence":[{"list":[]}]}`,
+		`{"value":{"is":` + strings.Repeat(`{"list":[`, 40) + strings.Repeat(`]}`, 40) + `}}`,
 	} {
 		l, err := parse([]byte(text))
 		if err == nil {

@@ -89,12 +89,14 @@ func benchMessage() []byte {
 	h := message.Header{Durable: true, Priority: message.DefaultPriority}
 	b := message.AppendHeader(nil, &h)
 	b = message.AppendMessageAnnotations(b,
-		message.Map{{message.Symbol("x-opt-jms-msg-type"), int8(5)}, {message.Symbol("x-opt-jms-dest"), int8(0)}})
+		message.Map{{Key: message.Symbol("x-opt-jms-msg-type"), Value: int8(5)}, {
+			Key: message.Symbol("x-opt-jms-dest"), Value: int8(0),
+		}})
 	b = message.AppendProperties(b, &message.Properties{
 		MessageID: "ID:142c2604-b431-441f-b29d-173c7dbb299c:1:1:1-1", To: "orders",
 		CreationTime: message.Some(message.Timestamp(1_700_000_000_000)),
 	})
-	b = message.AppendApplicationProperties(b, message.Map{{"counter", int64(17)}})
+	b = message.AppendApplicationProperties(b, message.Map{{Key: "counter", Value: int64(17)}})
 	return message.AppendData(b, make([]byte, 1024))
 }
 

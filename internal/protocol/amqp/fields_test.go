@@ -122,7 +122,7 @@ func TestPropertiesFieldsAreChecked(t *testing.T) {
 }
 
 func TestStates(t *testing.T) {
-	info := message.Map{{message.Symbol("k"), []byte("v")}}
+	info := message.Map{{Key: message.Symbol("k"), Value: []byte("v")}}
 	for _, c := range []struct {
 		state   DeliveryState
 		outcome bool
@@ -146,7 +146,7 @@ func TestStates(t *testing.T) {
 	}
 	// A clone shares no byte.
 	items := message.List{[]byte("v"), message.Array{Type: message.TypeBinary, Items: []any{[]byte("w")}}}
-	x := &Rejected{Error: &Error{Condition: "c", Info: message.Map{{message.Symbol("k"), items}}}}
+	x := &Rejected{Error: &Error{Condition: "c", Info: message.Map{{Key: message.Symbol("k"), Value: items}}}}
 	clone := CloneState(x).(*Rejected)
 	l := x.Error.Info[0].Value.(message.List)
 	l[0].([]byte)[0], l[1].(message.Array).Items[0].([]byte)[0] = 'X', 'Y'

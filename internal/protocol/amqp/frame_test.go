@@ -229,7 +229,7 @@ func TestAliases(t *testing.T) {
 	}
 
 	source := &Source{Address: message.Some("address"), Filter: message.Map{
-		{message.Symbol("key"), "value"},
+		{Key: message.Symbol("key"), Value: "value"},
 	}, Capabilities: []message.Symbol{"cap", CapQueue}}
 	b = AppendFrame(nil, 0, &Attach{Name: "name", Source: source}, nil)
 	f, _, err = DecodeFrame(b, FrameLimits{})
@@ -262,7 +262,8 @@ func TestSlicesHaveNoRoom(t *testing.T) {
 
 func TestLifetimePolicy(t *testing.T) {
 	for _, p := range []LifetimePolicy{DeleteOnClose, DeleteOnNoLinks, DeleteOnNoMessages, DeleteOnNoLinksOrMessages} {
-		v, _, err := message.DecodeValue(message.AppendValue(nil, message.Map{{PropLifetimePolicy, p}}), message.Limits{})
+		v, _, err := message.DecodeValue(message.AppendValue(nil, message.Map{{Key: PropLifetimePolicy, Value: p}}),
+			message.Limits{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -270,7 +271,7 @@ func TestLifetimePolicy(t *testing.T) {
 			t.Errorf("policy 0x%x came back as 0x%x, %v", uint64(p), uint64(got), ok)
 		}
 	}
-	symbolic := message.Map{{PropLifetimePolicy, &message.Described{
+	symbolic := message.Map{{Key: PropLifetimePolicy, Value: &message.Described{
 		Descriptor: message.Symbol("amqp:delete-on-no-links:list"), Value: message.List{},
 	}}}
 	if got, ok := LifetimePolicyOf(symbolic); !ok || got != DeleteOnNoLinks {
@@ -278,9 +279,11 @@ func TestLifetimePolicy(t *testing.T) {
 	}
 	for _, m := range []message.Map{
 		nil,
-		{{PropLifetimePolicy, "x"}},
-		{{PropLifetimePolicy, &message.Described{Descriptor: uint64(0x2f)}}},
-		{{PropLifetimePolicy, &message.Described{Descriptor: message.Symbol("amqp:delete-on"), Value: message.List{}}}},
+		{{Key: PropLifetimePolicy, Value: "x"}},
+		{{Key: PropLifetimePolicy, Value: &message.Described{Descriptor: uint64(0x2f)}}},
+		{{Key: PropLifetimePolicy, Value: &message.Described{
+			Descriptor: message.Symbol("amqp:delete-on"), Value: message.List{},
+		}}},
 	} {
 		if p, ok := LifetimePolicyOf(m); ok {
 			t.Errorf("%v is the policy 0x%x", m, uint64(p))
@@ -289,7 +292,9 @@ func TestLifetimePolicy(t *testing.T) {
 }
 
 func TestLookup(t *testing.T) {
-	m := message.Map{{[]byte("k"), 1}, {uint64(1), 2}, {"k", 3}, {message.Symbol("k"), 4}, {message.Symbol("s"), 5}}
+	m := message.Map{{Key: []byte("k"), Value: 1}, {Key: uint64(1), Value: 2}, {Key: "k", Value: 3}, {
+		Key: message.Symbol("k"), Value: 4,
+	}, {Key: message.Symbol("s"), Value: 5}}
 	if v, ok := m.Lookup("k"); !ok || v != 3 {
 		t.Errorf("k is %v, %v", v, ok)
 	}

@@ -53,7 +53,7 @@ var goldenComposites = []golden{
 			ContainerID: "c1", Hostname: "h", MaxFrameSize: 1 << 20, ChannelMax: 255, IdleTimeout: message.Some(uint32(30000)),
 			OutgoingLocales: []message.Symbol{"en-US"}, OfferedCapabilities: []message.Symbol{"a", "b"},
 			DesiredCapabilities: []message.Symbol{"d"},
-			Properties:          message.Map{{message.Symbol("p"), "q"}},
+			Properties:          message.Map{{Key: message.Symbol("p"), Value: "q"}},
 		},
 	},
 	{
@@ -65,7 +65,7 @@ var goldenComposites = []golden{
 		c1 12 02 a3 0e 'oncemq:resumed 41`,
 		&Begin{
 			RemoteChannel: message.Some(uint16(5)), NextOutgoingID: 1, IncomingWindow: 2, OutgoingWindow: 3, HandleMax: 255,
-			OfferedCapabilities: []message.Symbol{CapOncemqSession}, Properties: message.Map{{PropResumed, true}},
+			OfferedCapabilities: []message.Symbol{CapOncemqSession}, Properties: message.Map{{Key: PropResumed, Value: true}},
 		},
 	},
 	{"attach, least", "00 53 12 c0 06 03  a1 01 'l 43 42", NewAttach("l", RoleSender)},
@@ -96,7 +96,7 @@ var goldenComposites = []golden{
 			IncomingWindow: 2047, NextOutgoingID: 1, OutgoingWindow: 1<<31 - 1, Handle: message.Some(uint32(0)),
 			DeliveryCount: message.Some(uint32(0xfffffffe)), LinkCredit: message.Some(uint32(1000)),
 			Available: message.Some(uint32(0)), Drain: true,
-			Echo: true, Properties: message.Map{{message.Symbol("txn-id"), []byte{0xaa}}},
+			Echo: true, Properties: message.Map{{Key: message.Symbol("txn-id"), Value: []byte{0xaa}}},
 		},
 	},
 	{"transfer, least", "00 53 14 c0 02 01 43", &Transfer{}},
@@ -136,7 +136,9 @@ var goldenComposites = []golden{
 	{"end, least", "00 53 17 45", &End{}},
 	{
 		"end, error", "00 53 17 c0 24 01  00 53 1d c0 1e 03 a3 0e 'amqp:not-found a1 02 'no c1 07 02 a3 01 'k a1 01 'v",
-		&End{Error: &Error{Condition: ErrCondNotFound, Description: "no", Info: message.Map{{message.Symbol("k"), "v"}}}},
+		&End{Error: &Error{Condition: ErrCondNotFound, Description: "no", Info: message.Map{
+			{Key: message.Symbol("k"), Value: "v"},
+		}}},
 	},
 	{"close, least", "00 53 18 45", &Close{}},
 	{"close, error", "00 53 18 c0 17 01" + wireNotFound, &Close{Error: notFound}},
@@ -165,7 +167,7 @@ var goldenComposites = []golden{
 	{
 		"modified, all", "00 53 27 c0 0b 03 41 41 c1 06 02 a3 01 'k 52 01",
 		&Modified{DeliveryFailed: true, UndeliverableHere: true, MessageAnnotations: message.Map{
-			{message.Symbol("k"), uint32(1)},
+			{Key: message.Symbol("k"), Value: uint32(1)},
 		}},
 	},
 	{"declared", "00 53 33 c0 04 01 a0 01 't", &Declared{TxnID: []byte("t")}},
@@ -179,7 +181,9 @@ var goldenComposites = []golden{
 		00 53 27 c0 02 01 41  e0 15 01 a3 12 'amqp:accepted:list  e0 08 01 a3 05 'queue`,
 		&Source{
 			Address: message.Some("q"), ExpiryPolicy: ExpiryLinkDetach,
-			Filter:         message.Map{{FilterKeyJMS, &message.Described{Descriptor: FilterSelectorCode, Value: "x"}}},
+			Filter: message.Map{
+				{Key: FilterKeyJMS, Value: &message.Described{Descriptor: FilterSelectorCode, Value: "x"}},
+			},
 			DefaultOutcome: &Modified{DeliveryFailed: true}, Outcomes: []message.Symbol{OutcomeAccepted},
 			Capabilities: []message.Symbol{CapQueue},
 		},
@@ -195,7 +199,7 @@ var goldenComposites = []golden{
 		&Target{
 			Durable: DurabilityConfiguration, ExpiryPolicy: ExpiryNever, Timeout: 10, Dynamic: true,
 			DynamicNodeProperties: message.Map{
-				{PropLifetimePolicy, &message.Described{Descriptor: uint64(0x2b), Value: message.List{}}},
+				{Key: PropLifetimePolicy, Value: &message.Described{Descriptor: uint64(0x2b), Value: message.List{}}},
 			},
 		},
 	},

@@ -58,10 +58,10 @@ var goldenValues = []golden{
 	{"list32", "d0 00 00 01 35 00 00 00 01 b1 00 00 01 2c '" + long300, message.List{long300}},
 	{"map8, empty", "c1 01 00", message.Map{}},
 	{"map8, order of the wire", "c1 09 04 a3 01 'b 41 a3 01 'a 42", message.Map{
-		{message.Symbol("b"), true}, {message.Symbol("a"), false},
+		{Key: message.Symbol("b"), Value: true}, {Key: message.Symbol("a"), Value: false},
 	}},
 	{"map8, duplicates", "c1 09 04 a3 01 'a 41 a3 01 'a 42", message.Map{
-		{message.Symbol("a"), true}, {message.Symbol("a"), false},
+		{Key: message.Symbol("a"), Value: true}, {Key: message.Symbol("a"), Value: false},
 	}},
 	{"described", "00 53 05 a1 01 'x", &message.Described{Descriptor: uint64(5), Value: "x"}},
 	{"described by symbol", "00 a3 03 'a:b 45", &message.Described{
@@ -121,7 +121,7 @@ var goldenValues = []golden{
 		message.Array{Type: message.TypeList, Items: []any{message.List{true}, message.List{true, true, true, true}}},
 	},
 	{"array of map", "e0 0c 01 d1 00 00 00 06 00 00 00 02 41 42", message.Array{
-		Type: message.TypeMap, Items: []any{message.Map{{true, false}}},
+		Type: message.TypeMap, Items: []any{message.Map{{Key: true, Value: false}}},
 	}},
 	{
 		"array of array", "e0 0c 01 f0 00 00 00 06 00 00 00 01 50 07",
@@ -182,7 +182,7 @@ func TestReadOnlyValues(t *testing.T) {
 		{"sym32, short", "b3 00 00 00 01 'a", message.Symbol("a")},
 		{"list8, empty", "c0 01 00", message.List{}},
 		{"list32, empty", "d0 00 00 00 04 00 00 00 00", message.List{}},
-		{"map32", "d1 00 00 00 06 00 00 00 02 41 42", message.Map{{true, false}}},
+		{"map32", "d1 00 00 00 06 00 00 00 02 41 42", message.Map{{Key: true, Value: false}}},
 		{"array32", "f0 00 00 00 06 00 00 00 01 50 07", message.Array{Type: message.TypeUbyte, Items: []any{uint8(7)}}},
 		{"array of true without width", "e0 02 02 41", message.Array{Type: message.TypeBoolean, Items: []any{true, true}}},
 		{"array of false without width", "e0 02 01 42", message.Array{Type: message.TypeBoolean, Items: []any{false}}},
@@ -227,8 +227,8 @@ func TestEndOfTheSmallKinds(t *testing.T) {
 		{"list32", nulls(255), 0xd0, 9 + 255},
 		{"list8 of one", message.List{text(252)}, 0xc0, 3 + 254},
 		{"list32 of one", message.List{text(253)}, 0xd0, 9 + 255},
-		{"map8", message.Map{{text(251), nil}}, 0xc1, 3 + 254},
-		{"map32", message.Map{{text(252), nil}}, 0xd1, 9 + 255},
+		{"map8", message.Map{{Key: text(251), Value: nil}}, 0xc1, 3 + 254},
+		{"map32", message.Map{{Key: text(252), Value: nil}}, 0xd1, 9 + 255},
 		{"array8", message.Array{Type: message.TypeNull, Items: nulls(255)}, 0xe0, 4},
 		{"array32", message.Array{Type: message.TypeNull, Items: nulls(256)}, 0xf0, 10},
 		{"array8 of bytes", message.Array{Type: message.TypeString, Items: []any{text(252)}}, 0xe0, 3 + 254},
@@ -281,8 +281,8 @@ func TestCheckValue(t *testing.T) {
 	for name, v := range map[string]any{
 		"struct":                 struct{}{},
 		"in a list":              message.List{make(chan int)},
-		"in a map":               message.Map{{"k", []string{"x"}}},
-		"map key":                message.Map{{struct{}{}, 1}},
+		"in a map":               message.Map{{Key: "k", Value: []string{"x"}}},
+		"map key":                message.Map{{Key: struct{}{}, Value: 1}},
 		"in a described":         &message.Described{Descriptor: uint64(1), Value: struct{}{}},
 		"descriptor null":        &message.Described{Value: "x"},
 		"array item":             message.Array{Type: message.TypeUint, Items: []any{uint64(1)}},

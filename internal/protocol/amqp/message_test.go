@@ -37,22 +37,22 @@ var goldenSections = []struct {
 	{
 		"delivery annotations", "00 53 71 c1 06 02 a3 01 'k 52 07",
 		func(dst []byte) []byte {
-			return message.AppendDeliveryAnnotations(dst, message.Map{{message.Symbol("k"), uint32(7)}})
+			return message.AppendDeliveryAnnotations(dst, message.Map{{Key: message.Symbol("k"), Value: uint32(7)}})
 		},
 		func(s *message.Sections) (any, error) {
 			return message.DecodeDeliveryAnnotations(s.DeliveryAnnotations, message.Limits{})
 		},
-		message.Map{{message.Symbol("k"), uint32(7)}},
+		message.Map{{Key: message.Symbol("k"), Value: uint32(7)}},
 	},
 	{
 		"message annotations", "00 53 72 c1 06 02 a3 01 'k 51 05",
 		func(dst []byte) []byte {
-			return message.AppendMessageAnnotations(dst, message.Map{{message.Symbol("k"), int8(5)}})
+			return message.AppendMessageAnnotations(dst, message.Map{{Key: message.Symbol("k"), Value: int8(5)}})
 		},
 		func(s *message.Sections) (any, error) {
 			return message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
 		},
-		message.Map{{message.Symbol("k"), int8(5)}},
+		message.Map{{Key: message.Symbol("k"), Value: int8(5)}},
 	},
 	{
 		"properties, least", "00 53 73 45", func(dst []byte) []byte {
@@ -85,12 +85,12 @@ var goldenSections = []struct {
 	{
 		"application properties", "00 53 74 c1 0b 04 a1 01 'k a1 01 'v a1 01 'n 41",
 		func(dst []byte) []byte {
-			return message.AppendApplicationProperties(dst, message.Map{{"k", "v"}, {"n", true}})
+			return message.AppendApplicationProperties(dst, message.Map{{Key: "k", Value: "v"}, {Key: "n", Value: true}})
 		},
 		func(s *message.Sections) (any, error) {
 			return message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{})
 		},
-		message.Map{{"k", "v"}, {"n", true}},
+		message.Map{{Key: "k", Value: "v"}, {Key: "n", Value: true}},
 	},
 	{
 		"data", "00 53 75 a0 02 'hi", func(dst []byte) []byte { return message.AppendData(dst, []byte("hi")) },
@@ -154,10 +154,10 @@ var goldenSections = []struct {
 	},
 	{
 		"footer", "00 53 78 c1 06 02 a3 01 'k 52 07", func(dst []byte) []byte {
-			return message.AppendFooter(dst, message.Map{{message.Symbol("k"), uint32(7)}})
+			return message.AppendFooter(dst, message.Map{{Key: message.Symbol("k"), Value: uint32(7)}})
 		},
 		func(s *message.Sections) (any, error) { return message.DecodeFooter(s.Footer, message.Limits{}) },
-		message.Map{{message.Symbol("k"), uint32(7)}},
+		message.Map{{Key: message.Symbol("k"), Value: uint32(7)}},
 	},
 }
 
@@ -288,7 +288,7 @@ func TestBareMessageIsNeverEncodedAgain(t *testing.T) {
 	if !bytes.Equal(again.Rest, rest) || !bytes.Equal(again.Bare, s.Bare) || again.DeliveryAnnotations != nil {
 		t.Errorf("sent %x", out)
 	}
-	overlay := append(message.AppendMessageAnnotations(nil, message.Map{{message.Symbol("x"), true}}),
+	overlay := append(message.AppendMessageAnnotations(nil, message.Map{{Key: message.Symbol("x"), Value: true}}),
 		s.Rest[len(s.MessageAnnotations):]...)
 	third, err := message.ParseSections(overlay, message.Limits{})
 	if err != nil || !bytes.Equal(third.Bare, s.Bare) {

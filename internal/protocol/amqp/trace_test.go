@@ -340,7 +340,7 @@ func TestTraceMessageOfQpidJMS(t *testing.T) {
 			t.Errorf("properties %+v", p)
 		}
 		ap, _ := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{})
-		if !reflect.DeepEqual(ap, message.Map{{"k", "v"}}) {
+		if !reflect.DeepEqual(ap, message.Map{{Key: "k", Value: "v"}}) {
 			t.Errorf("application properties %+v", ap)
 		}
 		if v, err := DecodeBody(&s, message.Limits{}); err != nil || v != "hi" {

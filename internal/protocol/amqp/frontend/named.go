@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// nameTx takes the send of "token/n" or "token/n/operations" to $oncemq.tx: it names its transaction (C4), and nothing is
-// stored. Whether n was used before is seen when the transaction is decided.
+// nameTx takes the send of "token/n" or "token/n/operations" to $oncemq.tx: it names its transaction (C4), and nothing
+// is stored. Whether n was used before is seen when the transaction is decided.
 func nameTx(t *gateway.Tx, s *message.Sections) *amqp.Error {
 	text, ok := textOf(s)
 	if !ok {
