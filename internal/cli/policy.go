@@ -51,7 +51,7 @@ func settingsHelp() string {
 	for _, s := range admin.SettingDocs() {
 		fmt.Fprintf(w, "  %s\t%s\n", s[0], s[1])
 	}
-	w.Flush() // a strings.Builder never fails
+	_ = w.Flush() // a strings.Builder never fails
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
