@@ -131,7 +131,7 @@ func TestRequests(t *testing.T) {
 		{name: "delete unknown", method: "DELETE", path: "/api/v1/queues/x", node: fakeNode{effect: notFound}, code: 404, says: "no such queue"},
 		{name: "purge", method: "POST", path: "/api/v1/queues/orders/purge", node: fakeNode{effect: command.Effect{Number: 7}}, code: 200, asks: &command.QueuePurge{Name: "orders"}},
 		{name: "purge by GET", method: "GET", path: "/api/v1/queues/orders/purge", code: 405, says: "allowed: POST"},
-		{name: "read unknown", method: "GET", path: "/api/v1/queues/x", code: 404, says: "create it with"},
+		{name: "read unknown", method: "GET", path: "/api/v1/queues/x", code: 404, says: "see oncemq queue ls"},
 		{name: "read without quorum", method: "GET", path: "/api/v1/queues/x", node: fakeNode{err: errors.New("no quorum")}, code: 503, says: "no quorum"},
 		{
 			name: "request that hangs", method: "PUT", path: "/api/v1/queues/x", node: fakeNode{hang: true}, code: 503,

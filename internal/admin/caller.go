@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -98,11 +99,14 @@ func (a *api) authenticate(r *http.Request, n need) (caller, error) {
 	return Ask(ctx, a.Node.Read, who)
 }
 
+// anyAddress stands for the address of a request that names none, such as a list.
+const anyAddress = "any address"
+
 func (n need) address(r *http.Request) string {
 	if n.to == toCluster {
 		return toCluster
 	}
-	return cmp.Or(r.PathValue(n.to), "any address")
+	return cmp.Or(r.PathValue(n.to), anyAddress)
 }
 
 func (n need) metBy(c caller, r *http.Request) bool {
@@ -153,8 +157,11 @@ func (a *api) deny(w http.ResponseWriter, r *http.Request, right command.Right, 
 	user, address := callerOf(r).name, fmt.Sprintf("%.300s", address)
 	a.Logger.Warn("permission denied", "event", "audit.denied", "user", user, "right", right.String(), "address",
 		address, "peer", r.RemoteAddr)
+	if address != anyAddress {
+		address = strconv.Quote(address)
+	}
 	writeError(w, http.StatusForbidden, fmt.Errorf(
-		"user %s lacks the %s permission on %q: an operator can give it with oncemq grant set", user, right, address))
+		"user %s lacks the %s permission on %s: an operator can give it with oncemq grant set", user, right, address))
 }
 
 // sees says whether an item of a list is for the caller's eyes.

@@ -39,7 +39,7 @@ func (a *api) findAddress(w http.ResponseWriter, r *http.Request) (q Queue, ok b
 		return q, false
 	}
 	noun := map[bool]string{false: KindQueue, true: KindTopic}[kind == KindTopic]
-	none := noAddress(noun, name, "create it with oncemq "+noun+" create, or PUT")
+	none := noAddress(noun, name, "see oncemq "+noun+" ls")
 	found, ok := find(a, w, r, none, func(m *state.Machine) (state.Watched, bool) {
 		return m.Watch(name, time.Now().UnixMilli())
 	})

@@ -69,7 +69,7 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 	group("Watch", statusCommand(), topCommand(), checkCommand(), eventsCommand(), connCommand(), sessionCommand(),
 		linkCommand(), consumerCommand(), traceCommand(), reportCommand())
 	group("Data", backupCommand(), fsckCommand(), recoverCommand())
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", config.ErrUsage, err) })
+	root.SetFlagErrorFunc(flagError)
 	root.SetOut(stdout)
 	root.InitDefaultCompletionCmd()
 	root.Version = versionLine()
@@ -107,7 +107,8 @@ func runWith(ctx context.Context, args []string, stdin io.Reader, stdout, stderr
 	case admin.StatusOf(err) == http.StatusUnauthorized:
 		err = fmt.Errorf("%w; pass the API token with --admin-token-file, or the node's settings file with -c", err)
 	case errors.Is(err, config.ErrUsage):
-		fmt.Fprintf(errs, "%s\nSee oncemq --help, or oncemq COMMAND --help.\n", errorText(err))
+		c, _, _ := root.Find(args) // the longest known command, even with an error
+		fmt.Fprintf(errs, "%s\nSee %s --help.\n", errorText(err), cmp.Or(c, root).CommandPath())
 		return exitWrong
 	}
 	fmt.Fprintln(errs, errorText(err))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -150,7 +151,10 @@ func nodeID(c *cobra.Command, text string) (uint64, error) {
 			ids = append(ids, cl.Members[i].Node)
 		}
 	}
-	if len(ids) != 1 {
+	if len(ids) == 0 {
+		return 0, fmt.Errorf(`no member has the name %q; "oncemq cluster status" lists the members`, text)
+	}
+	if len(ids) > 1 {
 		return 0, fmt.Errorf(`%d members have the name %q; "oncemq cluster status" lists their ids`, len(ids), text)
 	}
 	return ids[0], nil
@@ -191,8 +195,12 @@ func removeMembers(c *cobra.Command, args []string) error {
 		}
 		ids = append(ids, id)
 	}
-	if dry := (&call{Command: c}); dry.is("dry-run") {
-		return dry.say(object{"leaving": ids, "dry_run": true}, "nodes %v would be removed from the cluster", ids)
+	x := &call{Command: c}
+	if err := x.confirmRemaining(ids); err != nil {
+		return err
+	}
+	if x.is("dry-run") {
+		return x.say(object{"leaving": ids, "dry_run": true}, "nodes %v would be removed from the cluster", ids)
 	}
 	var answer struct {
 		Leaving []uint64 `json:"leaving"`
@@ -201,6 +209,38 @@ func removeMembers(c *cobra.Command, args []string) error {
 		return err
 	}
 	return say(c, answer, "removing nodes %v; \"oncemq cluster status\" lists them until they are gone", answer.Leaving)
+}
+
+// confirmRemaining warns, and asks on a terminal, if too few of the members that would remain are up to form a
+// majority. A removal cannot be taken back, and that one is probably a mistake.
+func (c *call) confirmRemaining(removed []uint64) error {
+	var cl admin.Cluster
+	if ask(c.Command, http.MethodGet, admin.Path("cluster"), nil, &cl) != nil {
+		return nil // the removal needs another permission, and reports its own errors
+	}
+	down, stuck := downAfterRemoval(cl.Members, removed)
+	if !stuck {
+		return nil
+	}
+	c.PrintErrf("warning: the remaining members have no majority while these are down: %s; "+
+		"the removal cannot finish until they return or are replaced\n", strings.Join(down, ", "))
+	return c.confirm("Remove nodes %v for good?", removed)
+}
+
+// downAfterRemoval returns the names of the remaining members that are down, and whether the others are too few for a
+// majority of one, three or five voters.
+func downAfterRemoval(members []admin.Member, removed []uint64) (down []string, stuck bool) {
+	up := 0
+	for i := range members {
+		switch m := &members[i]; {
+		case m.Leaving || slices.Contains(removed, m.Node):
+		case m.Up:
+			up++
+		default:
+			down = append(down, m.Name)
+		}
+	}
+	return down, up < (min(up+len(down), 5)+1)/2
 }
 
 func moveLeader(c *cobra.Command, path string, body any) error {

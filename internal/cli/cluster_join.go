@@ -47,6 +47,20 @@ DIR/pki contains the cluster's private keys. Protect it like the rest of DIR.`,
 	return c
 }
 
+// serveLine returns the command line that starts the node which c has set up, with the same settings.
+func serveLine(c *cobra.Command) string {
+	line, file := "oncemq serve", configFile(c)
+	if file != "" {
+		line += " -c " + file
+	}
+	for _, name := range []string{"data", "peer-listen", "advertise-peer"} {
+		if value := flagOf(c, name); value != "" && (file == "" || c.Flags().Changed(name)) {
+			line += " --" + name + " " + value
+		}
+	}
+	return line
+}
+
 // signing says how a node gets a certificate that others sign.
 func signing(data, identity string) string {
 	return fmt.Sprintf("Have your CA sign %s/pki/node.csr, with the URI name %s, "+
@@ -77,8 +91,11 @@ func showFounded(c *cobra.Command, made *node.Founded, data string) error {
 		if made.Uncertified != "" {
 			io.WriteString(out, signing(data, made.Uncertified))
 		}
-		_, err := fmt.Fprintf(out,
-			"Next: oncemq serve --data %s --peer-listen ADDR, where ADDR is reachable from the other nodes\n", data)
+		next := "oncemq serve --data " + data + " --peer-listen ADDR, where ADDR is"
+		if configFile(c) != "" {
+			next = serveLine(c) + ", with a peer-listen address that is"
+		}
+		_, err := fmt.Fprintf(out, "Next: %s reachable from the other nodes\n", next)
 		return err
 	})
 }
@@ -179,7 +196,7 @@ func join(c *cobra.Command, j *joinFlags, args []string) error {
 			fmt.Fprint(out, "This cluster uses an external CA. "+
 				signing(j.data, certs.Identity{Cluster: joined.Cluster, Node: joined.Node}.String()))
 		}
-		_, err := fmt.Fprintf(out, "Next: oncemq serve --data %s --peer-listen %s\n", j.data, j.peerListen)
+		_, err := fmt.Fprintf(out, "Next: %s\n", serveLine(c))
 		return err
 	})
 }

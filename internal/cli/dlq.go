@@ -25,8 +25,7 @@ Dead letters from a deleted queue or subscription are skipped; use "oncemq msg m
 			return c.browse(c.args[0], "position id from reason description body | properties bytes")
 		}), 20),
 		selects(remote("explain QUEUE", "Count dead letters by source queue, reason and description", explain), 0),
-		destroys(remote("purge QUEUE", "Remove all dead letters from a queue",
-			func(c *call) error { return c.purgeAddress(admin.KindQueue, c.args[0]) })))
+		dlqPurgeCommand())
 }
 
 func explain(c *call) error {

@@ -1,10 +1,15 @@
 package cli
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/oncemq/oncemq/internal/config"
 )
 
 // synonyms are verbs that mean the same. A command with one of the names also answers to the others.
@@ -15,8 +20,10 @@ var guesses = map[string][]string{
 	"queue": {"queues"}, "topic": {"topics"}, "sub": {"subs", "subscription", "subscriptions"},
 	"msg": {"message", "messages"}, "conn": {"connection", "connections"}, "consumer": {"consumers"},
 	"policy": {"policies"}, "user": {"users"}, "role": {"roles"}, "context": {"contexts"},
+	"session": {"sessions"}, "link": {"links"}, "limit": {"limits", "quota", "quotas"}, "cluster": {"node", "nodes"},
 
 	"cluster status": {"show", "info", "ls", "list"},
+	"cluster remove": {"rm"},
 	"context select": {"use"},
 	"msg browse":     {"ls", "list", "peek"},
 	"msg get":        {"show", "info"},
@@ -51,6 +58,21 @@ func addGuesses(parent *cobra.Command) {
 		}
 		addGuesses(c)
 	}
+}
+
+// flagError makes a usage error of a flag that cannot be parsed, and suggests the nearest name for an unknown one.
+func flagError(c *cobra.Command, err error) error {
+	suggestion := ""
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedShortnames() == "" {
+		var names []string
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if !f.Hidden {
+				names = append(names, "--"+f.Name)
+			}
+		})
+		suggestion = config.DidYouMean("--"+unknown.GetSpecifiedName(), names)
+	}
+	return fmt.Errorf("%w: %w%s", config.ErrUsage, err, suggestion)
 }
 
 // statusCommand is "cluster status" at the top level.

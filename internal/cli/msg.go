@@ -161,6 +161,9 @@ func countMessages(c *call) error {
 }
 
 func receive(c *call) error {
+	if _, err := c.peek(admin.KindQueue, c.args[0]); err != nil {
+		return err
+	}
 	b := admin.Browse{Queue: c.args[0]}
 	first, err := c.api.Browse(c.Context(), admin.Browse{Queue: b.Queue, NoBodies: true},
 		func(*admin.Message) error { return nil })

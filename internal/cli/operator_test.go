@@ -31,6 +31,8 @@ func TestOperatorCommands(t *testing.T) {
 	for name, test := range map[string]func(operator, served){
 		"commands refuse the other kind":                             commandsRefuseTheOtherKind,
 		"the admin API refuses the other kind":                       apiRefusesTheOtherKind,
+		"dlq purge spares live messages":                             dlqPurgeSparesLiveMessages,
+		"a typo gets a useful hint":                                  typosGetUsefulHints,
 		"no output contains escapes":                                 noOutputContainsEscapes,
 		"guessed commands work":                                      guessedCommandsWork,
 		"the diagnosis routes answer as the commands do":             diagnosisRoutesMatchTheCommands,
@@ -54,6 +56,7 @@ func commandsRefuseTheOtherKind(o operator, _ served) {
 	}
 	for _, line := range []string{
 		"dlq purge kind.t", "dlq retry kind.t", "msg rm kind.t --limit 1", "msg move kind.t kind.q",
+		"msg recv kind.t",
 	} {
 		wantText(o.T, line, o.run(exitFailed, line), "is a topic, not a queue")
 	}
@@ -68,6 +71,57 @@ func commandsRefuseTheOtherKind(o operator, _ served) {
 	for _, line := range []string{"queue info kind.q", "sub info kind.t kind"} {
 		wantText(o.T, line, o.run(exitOK, line+" -o json"), `"depth":1`, `"paused":false`)
 	}
+}
+
+func dlqPurgeSparesLiveMessages(o operator, n served) {
+	o.all("queue create live", "queue create live.parked", "msg send live a")
+	refused := func() {
+		o.Helper()
+		for _, line := range []string{"dlq purge live", "dlq purge live --yes", "dlq purge live --dry-run"} {
+			wantText(o.T, line, o.run(exitFailed, line), "is not a dead-letter queue", "DLQ.live")
+		}
+		o.wantCount("live", "1")
+	}
+	refused()
+	rejectOne(o, n, "live")
+	o.all("dlq retry DLQ.live")
+	refused()
+
+	rejectOne(o, n, "live")
+	o.all("msg move DLQ.live live.parked", "dlq purge live.parked", "msg send DLQ.live b", "dlq purge DLQ.live")
+	o.wantCount("live.parked", "0")
+	o.wantCount("DLQ.live", "0")
+	o.all("msg send live.parked c", "policy set live dead-letter-address=live.parked", "dlq purge live.parked")
+	o.wantCount("live.parked", "0")
+}
+
+// rejectOne dead-letters the first message of a queue.
+func rejectOne(o operator, n served, queue string) {
+	o.Helper()
+	check := func(err error) {
+		o.Helper()
+		if err != nil {
+			o.Fatal(err)
+		}
+	}
+	client, err := oncemq.Dial(o.Context(), n.url, nil)
+	check(err)
+	defer disconnect(client)
+	session, err := client.OpenSession(o.Context(), nil)
+	check(err)
+	receiver, err := session.NewReceiver(o.Context(), queue, nil)
+	check(err)
+	d, err := receiver.Receive(o.Context())
+	check(err)
+	check(d.Reject(o.Context(), "poison"))
+}
+
+func typosGetUsefulHints(o operator, _ served) {
+	wantText(o.T, "a flag", o.run(exitWrong, "queue ls --contxt x"),
+		`did you mean "--context"?`, "See oncemq queue ls --help")
+	wantText(o.T, "a name", o.run(exitFailed, "queue rm ordrs"), "see oncemq queue ls")
+	wantText(o.T, "a subscription", o.run(exitFailed, "queue purge prices::audit"), "see oncemq sub --help")
+	wantText(o.T, "a member", o.run(exitFailed, "node rm mq9"), `no member has the name "mq9"`)
 }
 
 func apiRefusesTheOtherKind(o operator, n served) {

@@ -181,7 +181,9 @@ func cell(name string, v any) string {
 		return v.String()
 	case string:
 		if name != "name" && strings.HasSuffix(v, "Z") {
-			if t, err := time.Parse(time.RFC3339, v); err == nil {
+			if t, err := time.Parse(time.RFC3339, v); err == nil && t.IsZero() {
+				return "-"
+			} else if err == nil {
 				return t.Local().Format(time.DateTime)
 			}
 		}

@@ -59,6 +59,7 @@ func TestDestructiveCommandsAskOnATerminal(t *testing.T) {
 			"topic create t", "sub create t s", "topic purge t", "msg send t a")
 	}
 	stored := o.depths
+	o.all("policy set work dead-letter-address=q")
 	for _, tc := range []struct{ line, question string }{
 		{"queue rm q", "Delete queue q with 2 messages?"},
 		{"queue purge q", "Remove 2 messages from queue q?"},

@@ -18,13 +18,13 @@ var ErrEncoding = errors.New("not UTF-8")
 const byteOrderMark = "\xef\xbb\xbf"
 
 // toUTF8 returns a reader of r's text in UTF-8. It recognises UTF-16 and UTF-32 by a byte-order mark, or by the zero
-// bytes around a first character in ASCII. A byte-order mark stays in the text.
+// bytes around a first character in Latin-1. A byte-order mark stays in the text.
 func toUTF8(r io.Reader) io.Reader {
 	in := bufio.NewReader(r)
 	head, _ := in.Peek(4) // an error comes again with the next read
 	shape := bytes.Clone(head)
 	for i, b := range shape {
-		if b != 0 && b < utf8.RuneSelf {
+		if b != 0 {
 			shape[i] = 'a'
 		}
 	}

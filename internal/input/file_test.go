@@ -48,6 +48,16 @@ func TestEveryEncodingGivesTheSameText(t *testing.T) {
 	}
 }
 
+func TestUTF16WithoutMarkMayBeginWithAnAccent(t *testing.T) {
+	for _, want := range []string{"Köln\n", "été\n"} {
+		for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+			if got, err := Read(strings.NewReader(wide(want, order, 2)), 100); err != nil || string(got) != want {
+				t.Errorf("%q, %v: %q, %v", want, order, got, err)
+			}
+		}
+	}
+}
+
 func TestDamagedTextIsRefusedWithItsLine(t *testing.T) {
 	head := wide("\ufeffa\nb", binary.LittleEndian, 2)
 	for saved, says := range map[string]string{

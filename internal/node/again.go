@@ -6,13 +6,23 @@ import (
 
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // Serve runs a node until ctx ends, and then returns nil. A node that was too far behind and has fetched a newer state ends by
 // itself, and so does one that has found its directory damaged or has recovered; it is opened again at once at the same addresses: its
 // clients were moved on, as by a restart, and only the first life is announced. Any other end is an error.
 func Serve(ctx context.Context, opts Options) error {
-	if err := opts.begin(); err != nil {
+	// A certificate, a key or the audit log may be a pipe that blocks. The work has a copy, since it may be abandoned.
+	starting := opts
+	opts, err := input.Await(ctx, func() (Options, error) {
+		err := starting.begin()
+		return starting, err
+	})
+	if err != nil {
+		if ctx.Err() != nil {
+			return nil
+		}
 		return err
 	}
 	defer opts.process.log.Configure(nil, "") // closes the audit log

@@ -28,10 +28,18 @@ func (n *Node) supervised(ctx context.Context) {
 	if micros, _ := strconv.ParseInt(os.Getenv("WATCHDOG_USEC"), 10, 48); micros > 0 {
 		feed = time.Tick(time.Duration(micros) * time.Microsecond / 4)
 	}
+	asked, reloaded := n.opts.Reload, make(chan struct{}, 1)
 	for {
 		select {
-		case <-n.opts.Reload:
-			_, _ = n.opts.process.Reload() // it logs
+		case <-asked:
+			// A file may be a pipe that blocks, which must neither starve the watchdog nor hold up a shutdown.
+			asked = nil
+			go func() {
+				_, _ = n.opts.process.Reload() // it logs
+				reloaded <- struct{}{}
+			}()
+		case <-reloaded:
+			asked = n.opts.Reload
 		case <-feed:
 			if n.replica.Live() == nil {
 				n.notify("WATCHDOG=1")

@@ -1,10 +1,13 @@
 package demo
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // Config says what to run.
@@ -57,15 +60,15 @@ func (c Config) Validate() error {
 
 // ParseKillEvery reads "3s-5s" or "4s".
 func ParseKillEvery(text string) (low, high time.Duration, err error) {
-	a, b, ok := strings.Cut(text, "-")
+	a, b, ok := strings.Cut(input.Clean(text), "-")
 	if !ok {
 		b = a
 	}
-	low, errLow := time.ParseDuration(a)
-	high, errHigh := time.ParseDuration(b)
-	if errLow != nil || errHigh != nil {
-		return 0, 0, fmt.Errorf("%w: --kill-every %q: not a duration or a range; allowed: a value such as 4s or 3s-5s",
-			ErrConfig, text)
+	low, errLow := input.Duration(a)
+	high, errHigh := input.Duration(b)
+	if err := cmp.Or(errLow, errHigh); err != nil {
+		return 0, 0, fmt.Errorf("%w: --kill-every %q: %w; a range has a unit at both ends, as in 3s-5s",
+			ErrConfig, text, err)
 	}
 	return low, high, nil
 }

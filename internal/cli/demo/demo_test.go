@@ -153,6 +153,11 @@ func TestParseKillEvery(t *testing.T) {
 	if low, high, err := ParseKillEvery("4s"); err != nil || low != 4*time.Second || high != 4*time.Second {
 		t.Error(low, high, err)
 	}
+	for _, text := range []string{"3 s - 1 minute", ` "3s-1m" `, "3000ms-60 seconds"} {
+		if low, high, err := ParseKillEvery(text); err != nil || low != 3*time.Second || high != time.Minute {
+			t.Errorf("%q: %v, %v, %v", text, low, high, err)
+		}
+	}
 	for _, bad := range []string{"", "3-5", "3s-", "-3s", "soon"} {
 		if _, _, err := ParseKillEvery(bad); !errors.Is(err, ErrConfig) {
 			t.Errorf("%q: %v", bad, err)

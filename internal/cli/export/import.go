@@ -112,11 +112,19 @@ func (i *importer) read(ctx context.Context) (messages []numbered, more bool, er
 			m, err = lineMessage(text, i.restores)
 		}
 		if err != nil {
-			return nil, false, fmt.Errorf("line %d: %w; lines up to %d were committed", i.at, err, i.done.Position)
+			return nil, false, fmt.Errorf("line %d: %w; %s", i.at, err, i.committed())
 		}
 		messages, size = append(messages, numbered{m, i.at}), size+len(text)
 	}
 	return messages, true, nil
+}
+
+// committed says how far the import has come.
+func (i *importer) committed() string {
+	if i.done.Position == 0 {
+		return "nothing was imported"
+	}
+	return fmt.Sprintf("lines up to %d were committed", i.done.Position)
 }
 
 // lineForm is the remedy for a line that is not a message.

@@ -43,7 +43,7 @@ func (w *watched[T]) current(now time.Time) T {
 	}
 	w.looked = now
 	found := look(w.names)
-	if same(found, w.stamps) {
+	if same(found, w.stamps) || slices.ContainsFunc(found, stamp.isPipe) {
 		return w.now
 	}
 	value, err := w.load()
@@ -73,6 +73,9 @@ func (s stamp) same(o stamp) bool {
 	}
 	return s.changed.Equal(o.changed) && s.size == o.size && os.SameFile(s.info, o.info)
 }
+
+// isPipe reports a file that gives its content only once. Reading it again would block every handshake.
+func (s stamp) isPipe() bool { return s.info != nil && s.info.Mode()&os.ModeNamedPipe != 0 }
 
 func same(a, b []stamp) bool { return slices.EqualFunc(a, b, stamp.same) }
 

@@ -1,0 +1,51 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+func TestRemovalWarnsIfTheRestHasNoMajority(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		up, remove string // up has u or d for each node
+		warns      string
+	}{
+		{"uud", "1 2", "down: c;"},
+		{"uud", "2 3", ""},
+		{"uuudd", "1 2", "down: d, e;"},
+		{"uuudd", "1", ""},
+		{"uuudd", "1 4", ""},
+		{"uuuddd", "1", "down: d, e, f;"},
+	} {
+		var cl admin.Cluster
+		for i, state := range tc.up {
+			cl.Members = append(cl.Members, admin.Member{Node: uint64(i + 1), Name: "abcdef"[i : i+1], Up: state == 'u'})
+		}
+		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_ = json.NewEncoder(w).Encode(cl) // the command reports a broken answer
+		}))
+		got := operator{t, api.Listener.Addr().String()}.run(exitOK, "cluster remove "+tc.remove)
+		api.Close()
+		if strings.Contains(got, "warning") != (tc.warns != "") || !strings.Contains(got, tc.warns) {
+			t.Errorf("%s without %s: %q; want the warning %q", tc.up, tc.remove, got, tc.warns)
+		}
+	}
+}
+
+func TestInitSuggestsTheSettingsFileThatItUsed(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "mq1.yaml")
+	if err := os.WriteFile(file, []byte("data: mq1\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, _ := execute(t, exitOK, "cluster", "init", "-c", file)
+	wantText(t, "init", out, "Next: oncemq serve -c "+file+",")
+}

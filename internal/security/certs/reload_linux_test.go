@@ -1,0 +1,30 @@
+package certs
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func TestAPipeIsReadOnlyOnce(t *testing.T) {
+	t.Parallel()
+	pipe := filepath.Join(t.TempDir(), "key.pem")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	reads := 0
+	w, err := watch(slog.New(slog.DiscardHandler), func() (int, error) { reads++; return reads, nil }, pipe)
+	if err != nil {
+		t.Fatal(err)
+	}
+	later := time.Now().Add(time.Hour)
+	if err := os.Chtimes(pipe, later, later); err != nil { // as writing the key into it does
+		t.Fatal(err)
+	}
+	if got := w.current(later); got != 1 {
+		t.Errorf("the pipe was read %d times", got)
+	}
+}
