@@ -161,10 +161,13 @@ func TestHostileJoin(t *testing.T) {
 	// Another cluster at the token's address: nothing is sent to it, and the secret stays one.
 	wrong := f.token(t)
 	wrong.Authority = [32]byte{1}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	_, err := Join(ctx, JoinOptions{Token: wrong, Data: filepath.Join(t.TempDir(), "b"), Peer: "127.0.0.1:7000", Logger: quiet})
-	if !errors.Is(err, certs.ErrIdentity) || !errors.Is(err, context.DeadlineExceeded) {
+	logger := slog.New(slog.NewTextHandler(cancelOnText{certs.ErrIdentity.Error(), cancel}, nil))
+	_, err := Join(ctx, JoinOptions{
+		Token: wrong, Data: filepath.Join(t.TempDir(), "b"), Peer: "127.0.0.1:7000", Logger: logger,
+	})
+	if !errors.Is(err, certs.ErrIdentity) || !errors.Is(err, context.Canceled) {
 		t.Errorf("another fingerprint: %v", err)
 	}
 	short := certs.NewToken(f.made.Authority, []string{f.peer})
@@ -360,4 +363,17 @@ func TestPeersNeedCertificates(t *testing.T) {
 	if !errors.Is(err, config.ErrUsage) || !strings.Contains(err.Error(), "--advertise-peer") {
 		t.Error(err)
 	}
+}
+
+// cancelOnText is a log destination that cancels a context when a line contains text.
+type cancelOnText struct {
+	text   string
+	cancel context.CancelFunc
+}
+
+func (c cancelOnText) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), c.text) {
+		c.cancel()
+	}
+	return len(line), nil
 }
