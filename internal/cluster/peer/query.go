@@ -12,7 +12,7 @@ func (n *Network) Query(ctx context.Context, node uint64, question []byte, limit
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	err = conn.Query(question, func(b []byte) error {
 		if answer = append(answer, b...); len(answer) > limit {
 			return fmt.Errorf("%w: an answer of more than %d bytes", ErrFrame, limit)

@@ -36,7 +36,7 @@ type Fetcher struct {
 	fetched atomic.Int64 // bytes received so far
 }
 
-// ErrOvertaken: the log has brought the node past the checkpoint that it was fetching.
+// ErrOvertaken means that the log has brought the node past the checkpoint that it was fetching.
 var ErrOvertaken = errors.New("the checkpoint isn't needed any more")
 
 // Fetch fetches a checkpoint; what breaks goes on where it was. note, where given, adds to what is fetched before it is
@@ -76,7 +76,7 @@ func (r *Fetcher) fetchSome(ctx context.Context, o *Offer, note func(*datadir.Fe
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	var manifest []byte
 	err = conn.Get(o.ID, 0, 0, func(b []byte) error {
 		if manifest = append(manifest, b...); len(manifest) > datadir.MaxManifestBytes {
@@ -107,7 +107,7 @@ func (r *Fetcher) fetchSome(ctx context.Context, o *Offer, note func(*datadir.Fe
 			return nil, err
 		}
 		if file == 0 {
-			conn.Close()
+			_ = conn.Close()
 			return &f.Manifest, f.Finish(stored.Group, stored.CheckDigest)
 		}
 		err = conn.Get(o.ID, file, offset, func(b []byte) error {

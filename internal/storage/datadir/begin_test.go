@@ -35,7 +35,7 @@ func TestBegin(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer l.Close()
+			defer func() { _ = l.Close() }()
 			a := wal.Append{State: wal.HardState{Term: 1, Commit: c.commit}}
 			for i := range c.last {
 				a.Entries = append(a.Entries, wal.Entry{Index: i + 1, Term: 1})

@@ -29,8 +29,8 @@ func (c *crashes) recovers(fs fsys.FS, where string, goOn bool) {
 	if err != nil {
 		c.t.Fatalf("%s: %v", where, err)
 	}
-	defer d.Close()
-	defer l.Close()
+	defer func() { _ = d.Close() }()
+	defer func() { _ = l.Close() }()
 	now := c.acked
 	if err = now.Check(l); err != nil && c.inFlight != nil {
 		now = *c.inFlight
@@ -56,8 +56,8 @@ func (c *crashes) recovers(fs fsys.FS, where string, goOn bool) {
 	if err != nil {
 		c.t.Fatalf("%s: after one more append: %v", where, err)
 	}
-	defer d2.Close()
-	defer l2.Close()
+	defer func() { _ = d2.Close() }()
+	defer func() { _ = l2.Close() }()
 	if err := now.With(a).Check(l2); err != nil {
 		c.t.Fatalf("%s: after one more append: %v", where, err)
 	}
@@ -110,8 +110,8 @@ func TestCrashEverywhere(t *testing.T) {
 			if l.FirstIndex() == 1 || c.count < 50 {
 				t.Fatalf("the script is too tame: first index %d, %d crashes", l.FirstIndex(), c.count)
 			}
-			l.Close()
-			d.Close()
+			_ = l.Close()
+			_ = d.Close()
 		})
 	}
 }
@@ -174,6 +174,6 @@ func TestCrashBeforeFirstAppend(t *testing.T) {
 		t.Fatalf("empty %v, %d crashes", l.Empty(), c.count)
 	}
 	fs.After = nil
-	l.Close()
-	d.Close()
+	_ = l.Close()
+	_ = d.Close()
 }

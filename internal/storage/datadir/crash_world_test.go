@@ -271,7 +271,7 @@ func sound(image fsys.FS) error {
 // recovers starts on what a crash left, and says what was found: the applied index, and whether what was under way is there.
 func (w *crashWorld) recovers(fs fsys.FS, goOn bool) (applied uint64, isNext bool, err error) {
 	o, err := w.start(fs)
-	defer o.Close()
+	defer func() { o.Close() }()
 	if err != nil {
 		return 0, false, err
 	}
@@ -300,7 +300,7 @@ func (w *crashWorld) recovers(fs fsys.FS, goOn bool) (applied uint64, isNext boo
 		return applied, isNext, err
 	}
 	then, err := w.start(fs.(*testdisk.CrashDisk).CrashKeeping(0, nil))
-	defer then.Close()
+	defer func() { then.Close() }()
 	if err == nil && (then.L.LastIndex() != m.last()+1 || then.L.HardState().Term != m.state.Term+1) {
 		err = fmt.Errorf("the log ends with %d, %+v", then.L.LastIndex(), then.L.HardState())
 	}

@@ -44,7 +44,7 @@ func TestStamp(t *testing.T) {
 	if err := d.SetCluster(one, 3); !errors.Is(err, storage.ErrForeign) {
 		t.Errorf("an older history: %v", err)
 	}
-	d.Close()
+	_ = d.Close()
 	if empty, err := datadir.Empty(mem, "/d"); err != nil || empty {
 		t.Fatalf("afterwards: empty %v, %v", empty, err)
 	}
@@ -67,7 +67,7 @@ func TestStamp(t *testing.T) {
 			if s := d.Stamp(); s != (datadir.Stamp{Cluster: one, Node: 3, History: 4}) {
 				t.Errorf("stamp %+v", s)
 			}
-			d.Close()
+			_ = d.Close()
 		}
 	}
 }
@@ -94,8 +94,8 @@ func TestStampDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.Close()
-	d.Close()
+	_ = l.Close()
+	_ = d.Close()
 	if err := mem.Remove("/data/STAMP"); err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +121,7 @@ func TestSecondProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
+	defer func() { _ = d.Close() }()
 	cmd := exec.Command(os.Args[0], "-test.run=^TestSecondProcess$")
 	cmd.Env = append(os.Environ(), "STORE_TEST_DIR="+dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -137,7 +137,7 @@ func TestDeepDirectorySurvives(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
+	defer func() { _ = d.Close() }()
 	if empty, err := datadir.Empty(testdisk.CrashFS(fs, 1, 0), dir); empty || err != nil {
 		t.Errorf("after a loss of power the directory is gone: %v %v", empty, err)
 	}
@@ -150,7 +150,7 @@ func TestReserve(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
+	defer func() { _ = d.Close() }()
 	r := d.Reserve(1 << 20)
 	if r.Held() {
 		t.Error("held before it is made")
@@ -179,7 +179,7 @@ func TestRecoveries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
+	defer func() { _ = d.Close() }()
 	now := int64(1_000_000)
 	for i := range 3 {
 		if n := d.Recoveries(now); n != i {

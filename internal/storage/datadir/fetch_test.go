@@ -21,7 +21,7 @@ func flip(t *testing.T, fs fsys.FS, path string, offset int64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	var b [1]byte
 	_, err = f.ReadAt(b[:], offset)
 	if b[0] ^= 0x10; err == nil || errors.Is(err, io.EOF) {

@@ -42,7 +42,7 @@ func TestManifestGolden(t *testing.T) {
 }
 
 const (
-	goldenManifest        = "4f4d51434b50310a2e50102e01000000010000000000000000000000000000000200000000000000" +
+	goldenManifest = "4f4d51434b50310a2e50102e01000000010000000000000000000000000000000200000000000000" +
 		"00000000000000000102ac02040500000000000000030102030105612e7373740506000000000000" +
 		"00"
 	goldenStampGeneration = "4f4d5153544d503178c1b31f02000000000000000000000000000000000000000300000000000000" +
@@ -92,7 +92,7 @@ func TestVoters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
+	defer func() { _ = d.Close() }()
 	if v, err := d.Voters(); v != nil || err != nil {
 		t.Errorf("before: %v, %v", v, err)
 	}

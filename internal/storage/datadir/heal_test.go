@@ -84,7 +84,7 @@ func TestCrashWhileHealing(t *testing.T) {
 	if left := dirtest.Names(t, mem); d.Why() != nil || slices.Contains(left, datadir.WhyName) {
 		t.Errorf("%v, and %v is left", d.Why(), left)
 	}
-	d.Close()
+	_ = d.Close()
 	if olds < 100 || news < 20 {
 		t.Errorf("%d images were damaged, %d whole: too few", olds, news)
 	}
@@ -132,7 +132,7 @@ func TestHealNot(t *testing.T) {
 		if err != nil || (m != nil) != c.whole || (d.Loss() == 0) != c.whole {
 			t.Errorf("%s: installed %v, damage %d, %v", c.what, m, d.Loss(), err)
 		}
-		d.Close()
+		_ = d.Close()
 	}
 }
 
@@ -146,7 +146,7 @@ func TestConfirm(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
+	defer func() { _ = d.Close() }()
 	for _, c := range []datadir.Confirmed{{[16]byte{1}, dirtest.SourceTerm, 2}, {id, dirtest.SourceTerm - 1, 2}} {
 		if err := src.FetchConfirmed(d, c); !errors.Is(err, storage.ErrFetched) {
 			t.Errorf("%+v: %v", c, err)
@@ -176,7 +176,7 @@ func TestKnowsOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
+	defer func() { _ = d.Close() }()
 	knows := func(want bool, what string) {
 		t.Helper()
 		if got := datadir.KnowsOthers(mem, "/data", 1); got != want {
@@ -251,10 +251,10 @@ func TestRebirth(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.Close()
-		l.Close()
+		_ = s.Close()
+		_ = l.Close()
 		key := d.Key()
-		d.Close()
+		_ = d.Close()
 		if err := c.do(mem); err != nil {
 			t.Fatal(err)
 		}
@@ -277,7 +277,7 @@ func TestRebirth(t *testing.T) {
 			if got := d.Stamp(); got != want || d.Key() == key {
 				t.Errorf("%s: %+v, key %d", c.what, got, round)
 			}
-			d.Close()
+			_ = d.Close()
 		}
 	}
 }

@@ -47,7 +47,7 @@ func newSource(t *testing.T) *dirtest.Source {
 	if err := s.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { s.Close(); d.Close() })
+	t.Cleanup(func() { _ = s.Close(); _ = d.Close() })
 	return src
 }
 
@@ -114,7 +114,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 	}
 	switched = true
 	crash("at the end")
-	d.Close()
+	_ = d.Close()
 	if o, err = dirtest.Start(mem); err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func goOn(src *dirtest.Source, clone fsys.FS, o *dirtest.Opened, isNew bool, whe
 		return err
 	}
 	again, err := dirtest.Start(testdisk.CrashFS(clone, 1, 0))
-	defer again.Close()
+	defer func() { again.Close() }()
 	if err != nil {
 		return fmt.Errorf("after one more append: %w", err)
 	}
@@ -217,7 +217,7 @@ func TestInstallNot(t *testing.T) {
 			c.spoil(t, mem, &o)
 			o.Close()
 			o, err := dirtest.Start(mem)
-			defer o.Close()
+			defer func() { o.Close() }()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -252,7 +252,7 @@ func TestInstallConflict(t *testing.T) {
 	}
 	o.Close()
 	o, err = dirtest.Start(mem)
-	defer o.Close()
+	defer func() { o.Close() }()
 	if err != nil || o.L.LastIndex() != dirtest.SourceIndex || o.L.HardState() != want ||
 		o.S.AppliedIndex() != dirtest.SourceIndex {
 		t.Errorf("last %d, %+v, applied %d, %v", o.L.LastIndex(), o.L.HardState(), o.S.AppliedIndex(), err)
@@ -270,7 +270,7 @@ func TestGenerationGone(t *testing.T) {
 	if err := d.SwitchTo(3); err != nil {
 		t.Fatal(err)
 	}
-	d.Close()
+	_ = d.Close()
 	o, err := dirtest.Start(mem)
 	o.Close()
 	if !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "gen-00000003") {

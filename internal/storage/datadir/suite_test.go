@@ -41,7 +41,7 @@ func (d *disk) open() *datadir.Dir {
 // end closes the directory, after what was in use of it.
 func (d *disk) end() {
 	if d.dir != nil {
-		d.dir.Close()
+		_ = d.dir.Close()
 	}
 	d.dir = nil
 }
@@ -50,7 +50,7 @@ func (d *disk) end() {
 func (d *disk) crash(seed uint64) {
 	past := d.files
 	d.files = testdisk.CrashFS(past, seed, int(seed%3)*50)
-	d.inUse.Close()
+	_ = d.inUse.Close()
 	d.end()
 }
 

@@ -160,7 +160,7 @@ func ReadFile(files FS, path string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(b)) > limit {
 		err = fmt.Errorf("%s is longer than %d bytes: %w", path, limit, fs.ErrInvalid)
@@ -183,7 +183,7 @@ func CopyFile(files FS, from, to string) error {
 	if err != nil {
 		return err
 	}
-	defer source.Close()
+	defer func() { _ = source.Close() }()
 	target, err := files.Create(to, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err

@@ -27,7 +27,7 @@ func TestScrubState(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { s.Close(); d.Close() })
+	t.Cleanup(func() { _ = s.Close(); _ = d.Close() })
 	dirtest.Fill(t, s, map[string]string{}, "x", 1, 100)
 	if err := s.Flush(); err != nil {
 		t.Fatal(err)
@@ -94,7 +94,7 @@ func TestVerifyManifest(t *testing.T) {
 		if _, err := f.Write(bytes.Clone(b)); err != nil {
 			t.Fatal(err)
 		}
-		f.Close()
+		_ = f.Close()
 		_, err = kv.VerifyManifest(mem, "/data/state/m")
 		return err
 	}

@@ -183,7 +183,7 @@ func (p *patient) helpedBy(others ...*patient) (done *repair.Mended, err error) 
 // whole opens the mended directory as a start does, and compares everything.
 func (p *patient) whole(files fsys.FS) error {
 	o, err := dirtest.Start(files)
-	defer o.Close()
+	defer func() { o.Close() }()
 	if err != nil {
 		return err
 	}

@@ -254,7 +254,7 @@ func TestTruncation(t *testing.T) {
 		t.Errorf("segment 2 removed: %s, %v", got, err)
 	}
 	for seq := uint64(1); seq <= 3; seq++ {
-		fs.Remove("/data/log/" + wal.SegmentName(seq))
+		_ = fs.Remove("/data/log/" + wal.SegmentName(seq))
 	}
 	if got, err := w.outcome(fs); got != "corrupt" {
 		t.Errorf("all segments removed: %s, %v", got, err)

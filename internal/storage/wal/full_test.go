@@ -47,8 +47,8 @@ func TestAppendGoesOn(t *testing.T) {
 			dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(5, 5, 2, 100)})
 			want(t, l, append(dirtest.Run(1, 1, 1, 100), append(next.Entries, dirtest.Run(5, 5, 2, 100)...)...))
 			wantCrashed(t, fs, percent, 5)
-			l.Close()
-			d.Close()
+			_ = l.Close()
+			_ = d.Close()
 		}
 	}
 }
@@ -60,8 +60,8 @@ func wantCrashed(t *testing.T, fs *testdisk.FailingDisk, percent int, last uint6
 	if err != nil || l.LastIndex() != last {
 		t.Fatalf("after a crash, %d %% kept: %v", percent, err)
 	}
-	l.Close()
-	d.Close()
+	_ = l.Close()
+	_ = d.Close()
 }
 
 // A sync that fails for want of room is as final as any other (C14).
@@ -77,8 +77,8 @@ func TestSyncWithoutRoomIsFinal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
-	defer l.Close()
+	defer func() { _ = d.Close() }()
+	defer func() { _ = l.Close() }()
 	fail = true
 	if err := l.Append(wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 1, 1, 100)}); !errors.Is(err,
 		storage.ErrDisk) || errors.Is(err, storage.ErrFull) {
@@ -94,8 +94,8 @@ func TestTightLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
-	defer l.Close()
+	defer func() { _ = d.Close() }()
+	defer func() { _ = l.Close() }()
 	l.Tight(true)
 	last := uint64(0)
 	for {

@@ -50,7 +50,7 @@ func ReadHeader(files fsys.FS, path string) (*Header, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening %s: %w", path, err)
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	var b [segmentHeaderBytes]byte
 	var h segmentHeader
 	if _, err := io.ReadFull(f, b[:]); err != nil || !h.decode(b[:]) || h.version > logVersion {

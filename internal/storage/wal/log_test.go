@@ -28,8 +28,8 @@ func TestRecycle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
-	defer l.Close()
+	defer func() { _ = d.Close() }()
+	defer func() { _ = l.Close() }()
 	for i := uint64(1); i <= 400; i++ {
 		if i == 100 {
 			fs.After = func(op string) {
@@ -56,12 +56,12 @@ func TestPrepare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
+	defer func() { _ = d.Close() }()
 	l, err := d.OpenLog(wal.LogOptions{SegmentBytes: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
+	defer func() { _ = l.Close() }()
 	prepare := func() {
 		for n, more := 0, true; more; n++ {
 			if more, err = l.Prepare(); err != nil || n > 100 {
@@ -102,8 +102,8 @@ func TestFullDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
-	defer l.Close()
+	defer func() { _ = d.Close() }()
+	defer func() { _ = l.Close() }()
 	dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 1, 1, 24<<10)})
 	fs.OnOpen = syscall.ENOSPC
 	if more, err := l.Prepare(); more || err != nil {
@@ -117,8 +117,8 @@ func TestFullDisk(t *testing.T) {
 	if err != nil || l2.LastIndex() != 1 {
 		t.Fatalf("afterwards: %v", err)
 	}
-	l2.Close()
-	d2.Close()
+	_ = l2.Close()
+	_ = d2.Close()
 }
 
 // TestShortWrite: half a batch written is an error now and no entry later (fault 47).
@@ -136,8 +136,8 @@ func TestShortWrite(t *testing.T) {
 	if _, err := l.Prepare(); !errors.Is(err, storage.ErrDisk) {
 		t.Errorf("prepare afterwards: %v", err)
 	}
-	l.Close()
-	d.Close()
+	_ = l.Close()
+	_ = d.Close()
 	fs.OnWrite = nil
 	d, l, err = dirtest.OpenDirLog(fs, dirtest.SmallLog)
 	if err != nil || l.LastIndex() != 1 {
@@ -145,8 +145,8 @@ func TestShortWrite(t *testing.T) {
 	}
 	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(2, 2, 1, 50)})
 	want(t, l, append(dirtest.Run(1, 1, 1, 100), dirtest.Run(2, 2, 1, 50)...))
-	l.Close()
-	d.Close()
+	_ = l.Close()
+	_ = d.Close()
 }
 
 // TestConcurrentReads: readers see every entry as it was appended, or that it was cut, while the log is appended to,
@@ -156,8 +156,8 @@ func TestConcurrentReads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
-	defer l.Close()
+	defer func() { _ = d.Close() }()
+	defer func() { _ = l.Close() }()
 	var stop atomic.Bool
 	var fromDisk atomic.Int64
 	var wg sync.WaitGroup
@@ -251,8 +251,8 @@ func TestSegmentSizes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
-	defer l.Close()
+	defer func() { _ = d.Close() }()
+	defer func() { _ = l.Close() }()
 	for _, size := range []int64{1, 2 << 30} {
 		if _, err := d.OpenLog(wal.LogOptions{SegmentBytes: size}); err == nil {
 			t.Errorf("segments of %d bytes", size)
@@ -274,8 +274,8 @@ func TestSafetyOff(t *testing.T) {
 	if !l.Options().NoSync {
 		t.Error("the log syncs in a directory that is marked safety off")
 	}
-	l.Close()
-	d.Close()
+	_ = l.Close()
+	_ = d.Close()
 	if _, err := datadir.Open(datadir.Options{Dir: "/d", FS: mem, Node: 1}); !errors.Is(err, storage.ErrSafety) {
 		t.Errorf("opened as a safe one: %v", err)
 	}
@@ -287,8 +287,8 @@ func TestStretchOfLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
-	defer l.Close()
+	defer func() { _ = d.Close() }()
+	defer func() { _ = l.Close() }()
 	for i := uint64(1); i <= 20; i++ {
 		if err := l.Append(wal.Append{
 			State:   wal.HardState{Term: 1},

@@ -53,8 +53,8 @@ func TestLogOnCrashDisk(t *testing.T) {
 			if d, left = d.Crash(rng); left.Torn {
 				torn++
 			}
-			l.Close()
-			dir.Close()
+			_ = l.Close()
+			_ = dir.Close()
 		}
 	}
 	if torn < 20 {
@@ -90,10 +90,10 @@ func TestLogLosesPower(t *testing.T) {
 				t.Fatalf("%d operations, life %d: %v", ops, life, err)
 			}
 			if l != nil {
-				l.Close()
+				_ = l.Close()
 			}
 			if dir != nil {
-				dir.Close()
+				_ = dir.Close()
 			}
 			var lost testdisk.Left
 			if d, lost = d.Crash(rng); lost.Names {
@@ -106,8 +106,8 @@ func TestLogLosesPower(t *testing.T) {
 				t.Fatalf("%d operations, life %d: the log has %d to %d, %d were acknowledged", ops, life, l.FirstIndex(), at, last)
 			}
 			last = l.LastIndex()
-			l.Close()
-			dir.Close()
+			_ = l.Close()
+			_ = dir.Close()
 		}
 	}
 	if names < 10 {
@@ -128,8 +128,8 @@ func TestLogWithChangedBit(t *testing.T) {
 		for i := range uint64(10) {
 			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(3*i+1, 3*i+3, 1, 2000)})
 		}
-		l.Close()
-		dir.Close()
+		_ = l.Close()
+		_ = dir.Close()
 		if name, _ := d.Flip(rng, func(name string) bool { return name != "/data/LOCK" }); name == "" {
 			t.Fatal("nothing was changed")
 		}
@@ -149,8 +149,8 @@ func TestLogWithChangedBit(t *testing.T) {
 		if want := dirtest.Run(1, l.LastIndex(), 1, 2000); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("seed %d: %v, or other entries than were appended", seed, err)
 		}
-		l.Close()
-		dir.Close()
+		_ = l.Close()
+		_ = dir.Close()
 	}
 	if refused < 50 {
 		t.Errorf("only %d of 100 logs were refused", refused)
@@ -174,15 +174,15 @@ func TestPrepareBehindCutPadding(t *testing.T) {
 		} else if _, err := l.Prepare(); err != nil {
 			t.Fatal(err)
 		}
-		l.Close()
-		dir.Close()
+		_ = l.Close()
+		_ = dir.Close()
 	}
 	dir, l, err := dirtest.OpenDirLog(d, dirtest.SmallLog)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer dir.Close()
-	defer l.Close()
+	defer func() { _ = dir.Close() }()
+	defer func() { _ = l.Close() }()
 	if l.LastIndex() != 8 {
 		t.Errorf("after zeros were written ahead the log ends with %d of 8", l.LastIndex())
 	}

@@ -20,7 +20,7 @@ func scrubbedLog(t *testing.T, files fsys.FS) *wal.Log {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { l.Close(); d.Close() })
+	t.Cleanup(func() { _ = l.Close(); _ = d.Close() })
 	for i := uint64(1); i <= 40; i += 4 {
 		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i, i+3, 1, 2000)})
 	}

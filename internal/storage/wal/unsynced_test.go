@@ -122,7 +122,7 @@ func TestReadFault(t *testing.T) {
 				t.Errorf("read %d: opened, but %v", nth, err)
 			}
 			l.Close()
-			d.Close()
+			_ = d.Close()
 		}
 	}
 }

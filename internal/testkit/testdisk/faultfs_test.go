@@ -39,8 +39,8 @@ func TestFaultFS(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer d.Close()
-			defer l.Close()
+			defer func() { _ = d.Close() }()
+			defer func() { _ = l.Close() }()
 			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 2, 1, 100)})
 			fault = c.fault
 			if err := l.Append(wal.Append{Entries: dirtest.Run(3, 3, 1, 100)}); !errors.Is(err, c.err) {
@@ -50,8 +50,8 @@ func TestFaultFS(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer d2.Close()
-			defer l2.Close()
+			defer func() { _ = d2.Close() }()
+			defer func() { _ = l2.Close() }()
 			if l2.LastIndex() != c.last {
 				t.Errorf("after a loss of power the log ends at %d, want %d", l2.LastIndex(), c.last)
 			}

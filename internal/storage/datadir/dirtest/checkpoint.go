@@ -101,8 +101,8 @@ func (src *Source) FetchAll(d *datadir.Dir, chunk int) error {
 				err = errors.Join(f.Write(buf[:n]), err)
 			}
 		}
-		r.Close()
-		if err != io.EOF && !strings.HasSuffix(err.Error(), "EOF") {
+		_ = r.Close()
+		if !errors.Is(err, io.EOF) && !strings.HasSuffix(err.Error(), "EOF") {
 			return err
 		}
 		if err := f.Done(); err != nil {
@@ -126,7 +126,7 @@ func (src *Source) FetchUnsynced(t *testing.T, d *datadir.Dir) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer r.Close()
+	defer func() { _ = r.Close() }()
 	b, err := io.ReadAll(r)
 	if err = errors.Join(err, f.Write(b)); err != nil {
 		t.Fatal(err)
@@ -200,13 +200,13 @@ func Start(fs fsys.FS) (o Opened, err error) {
 // Close closes the state, the log and the directory.
 func (o *Opened) Close() {
 	if o.S != nil {
-		o.S.Close()
+		_ = o.S.Close()
 	}
 	if o.L != nil {
-		o.L.Close()
+		_ = o.L.Close()
 	}
 	if o.D != nil {
-		o.D.Close()
+		_ = o.D.Close()
 	}
 }
 
@@ -217,7 +217,7 @@ func (o *Opened) Which(old, fresh map[string]string) (isNew bool, err error) {
 	if o.S.AppliedIndex() == SourceIndex {
 		isNew, want, last, first = true, fresh, SourceIndex, SourceIndex+1
 		if term, err := o.L.Term(SourceIndex); term != SourceTerm || err != nil {
-			return true, fmt.Errorf("the term of entry %d is %d, %v", SourceIndex, term, err)
+			return true, fmt.Errorf("the term of entry %d is %d, %w", SourceIndex, term, err)
 		}
 		if h.Term != SourceTerm || h.Vote != 0 || h.Commit != SourceIndex {
 			return true, fmt.Errorf("hard state %+v", h)

@@ -46,7 +46,7 @@ func (m Model) Check(l *wal.Log) error {
 	}
 	if first > 1 {
 		if term, err := l.Term(first - 1); err != nil || term != m.Entries[first-2].Term {
-			return fmt.Errorf("term of %d: %d, %v", first-1, term, err)
+			return fmt.Errorf("term of %d: %d, %w", first-1, term, err)
 		}
 	}
 	got, err := l.Entries(nil, first, last+1, 0)
@@ -58,7 +58,7 @@ func (m Model) Check(l *wal.Log) error {
 		term, err := l.Term(e.Index)
 		if e.Index != want.Index || e.Term != want.Term || e.Type != want.Type || !bytes.Equal(e.Data, want.Data) ||
 			err != nil || term != e.Term {
-			return fmt.Errorf("entry %d/%d (%d bytes), want %d/%d (%d bytes); Term %d, %v", e.Index, e.Term, len(e.Data),
+			return fmt.Errorf("entry %d/%d (%d bytes), want %d/%d (%d bytes); Term %d, %w", e.Index, e.Term, len(e.Data),
 				want.Index, want.Term, len(want.Data), term, err)
 		}
 	}
@@ -94,7 +94,7 @@ func OpenBare(fs fsys.FS, opts wal.LogOptions) (*datadir.Dir, *wal.Log, error) {
 	}
 	l, err := d.OpenLog(opts)
 	if err != nil {
-		d.Close()
+		_ = d.Close()
 		return nil, nil, err
 	}
 	return d, l, nil
