@@ -34,8 +34,8 @@ func (c *operatedCluster) fillLists() {
 	for _, line := range []string{
 		"user add q --role client --password-file -", "limit set q queues=9 stored-bytes=5GiB send-rate=1000",
 		"token add q t --expires 1h", "role set q q=send", "policy set q max-messages=100", "topic create t",
-		"queue create q", "queue create from", "msg send q held --duplicate-id d", "msg send q later --delay 1h",
-		"msg send from moved", "msg move from q",
+		"queue create q", "queue create from", "msg send q held --duplicate-id d --id m",
+		"msg send q later --delay 1h", "msg send from moved", "msg move from q",
 	} {
 		c.run(line)
 	}
@@ -81,7 +81,7 @@ func TestAnswersMatchTheOpenAPIDocument(t *testing.T) {
 		if item.Get == nil || item.Get.Responses.Status(200).Value.Content.Get("application/json") == nil {
 			continue
 		}
-		resp, body := c.fetch(strings.ReplaceAll(path, "{name}", "q"))
+		resp, body := c.fetch(strings.NewReplacer("{name}", "q", "/trace", "/trace?message-id=m").Replace(path))
 		answer := item.Get.Responses.Status(resp.StatusCode)
 		if strings.Contains(path, "{id}") { // there is none with this ID
 			answer = item.Get.Responses.Default()
