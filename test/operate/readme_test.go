@@ -21,7 +21,6 @@ const readmeProgram = `package main
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/oncemq/oncemq"

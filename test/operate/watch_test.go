@@ -210,7 +210,7 @@ func TestWhatIsOpenIsListed(t *testing.T) {
 		says 'in +sender.*in +receiver.*out +sender.*out +browser' oncemq link ls
 		says ' u .* 4 +1 +yes' oncemq session ls -o wide`)
 	check(tx.Commit(ctx))
-	sh(t, `says 'transactions":..}' oncemq tx open -o json --where id=`+tx.ID().String())
+	sh(t, `says 'transactions":..,"unreachable":..}' oncemq tx open -o json --where id=`+tx.ID().String())
 }
 
 func TestOneSubscriptionIsPausedAndPurged(t *testing.T) {
