@@ -50,7 +50,8 @@ func TestHandlerKeepsItsContextForTheShutdownGrace(t *testing.T) {
 		if !errors.Is(err, context.Canceled) || time.Since(began) != 8*time.Second || n.depth("in") != 2 {
 			t.Errorf("%v after %v, with %d messages left", err, time.Since(began), n.depth("in"))
 		}
-		if len(reported) != 1 || !IsRetryLater(reported[0]) || !strings.Contains(reported[0].Error(), "grace is over: value") {
+		if len(reported) != 1 || !IsRetryLater(reported[0]) ||
+			!strings.Contains(reported[0].Error(), "grace is over: value") {
 			t.Errorf("reported %v", reported)
 		}
 	})

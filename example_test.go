@@ -117,6 +117,7 @@ func ExampleConsumeWith() {
 	_, c, s, end := shop("pears")
 	defer end()
 	attempts := 0
+	//nolint:unconvert // the example names the type
 	handle := oncemq.Handler(func(context.Context, *oncemq.Tx, *oncemq.Delivery) error {
 		switch attempts++; attempts {
 		case 1:
@@ -166,6 +167,7 @@ func ExampleDelivery_Fail() {
 func ExampleReplyWith() {
 	_, c, _, end := shop()
 	defer end()
+	//nolint:unconvert // the example names the type
 	price := oncemq.Responder(func(context.Context, *oncemq.Tx, *oncemq.Delivery) (*oncemq.Message, error) {
 		return oncemq.NewText("3 EUR"), nil
 	})

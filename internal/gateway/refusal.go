@@ -23,7 +23,9 @@ func notImplemented(what string) *Refusal {
 }
 
 // UnknownTx is the refusal for a request that names no open transaction.
-func UnknownTx() *Refusal { return refuse(command.CondUnknownTx, "there is no such transaction: declare one") }
+func UnknownTx() *Refusal {
+	return refuse(command.CondUnknownTx, "there is no such transaction: declare one")
+}
 
 func noRoom() *Refusal {
 	return refuse(command.CondLimit, "the cluster is out of disk space or memory: nothing is stored until messages are "+

@@ -329,7 +329,9 @@ func readUntil(t testing.TB, nc net.Conn, enough func([]string) bool) (names []s
 // Checklist 1, 2: other protocol headers are answered with what we speak, and the socket closed.
 func TestWrongHeader(t *testing.T) {
 	n := start(t)
-	for _, hello := range []string{"HTTP/1.1", "AMQP\x00\x00\x09\x01", "AMQP\x02\x01\x00\x00", "\x00\x00\x00\x00\x00\x00\x00\x00"} {
+	for _, hello := range []string{
+		"HTTP/1.1", "AMQP\x00\x00\x09\x01", "AMQP\x02\x01\x00\x00", "\x00\x00\x00\x00\x00\x00\x00\x00",
+	} {
 		nc := n.dial()
 		if _, err := nc.Write([]byte(hello)); err != nil {
 			t.Fatal(err)

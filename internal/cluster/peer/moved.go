@@ -100,8 +100,8 @@ func answered(err error) bool {
 	return err == nil || errors.Is(err, errNotFounded) || errors.Is(err, errRecovering) || errors.Is(err, ErrRemoved)
 }
 
-// dialAndGreet connects to a peer at its known address, or else at a hinted one. The error is ECONNREFUSED, which others
-// take for the end of the peer's process, only if every address was refused.
+// dialAndGreet connects to a peer at its known address, or else at a hinted one. The error is ECONNREFUSED, which
+// others take for the end of the peer's process, only if every address was refused.
 func (n *Network) dialAndGreet(ctx context.Context, peer uint64, what purpose) (conn net.Conn, stamp Stamp, err error) {
 	known, err := n.address(peer)
 	if err == nil {

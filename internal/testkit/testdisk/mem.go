@@ -27,4 +27,6 @@ func CrashFS(fs fsys.FS, seed uint64, percent int) fsys.FS {
 }
 
 // Clone copies the directory path from one file system to another and syncs it. It reports whether path exists.
-func Clone(from, to fsys.FS, path string) (bool, error) { return vfs.Clone(from, to, path, path, vfs.CloneSync) }
+func Clone(from, to fsys.FS, path string) (bool, error) {
+	return vfs.Clone(from, to, path, path, vfs.CloneSync)
+}
