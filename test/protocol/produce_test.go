@@ -99,7 +99,7 @@ func TestRow048BrokenMessages(t *testing.T) {
 			t.Fatal(name)
 		}
 	}
-	l.wantRejected(l.send(text("x"), func(x *amqp.Transfer) {
+	_ = l.wantRejected(l.send(text("x"), func(x *amqp.Transfer) {
 		x.MessageFormat = msgcodec.Some(uint32(1))
 	}), amqp.ErrCondNotImplemented)
 	l.want(l.send(text("x")), &amqp.Accepted{})

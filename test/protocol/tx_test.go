@@ -138,7 +138,7 @@ func TestRowT08ControlLinkOnly(t *testing.T) {
 			t.Fatal(name)
 		}
 	}
-	c.wantRejected(c.send(msgcodec.AppendAMQPValue(nil, &amqp.Declare{}), in(txn)))
+	_ = c.wantRejected(c.send(msgcodec.AppendAMQPValue(nil, &amqp.Declare{}), in(txn)))
 	c.commit(txn)
 	p.quiet()
 }
