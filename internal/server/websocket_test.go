@@ -49,7 +49,7 @@ func (n *node) dialWSS(ca *certstest.Authority, cert, key string) (*websocket.Co
 func (n *node) overWS(nc net.Conn) *websocket.Conn {
 	n.t.Helper()
 	n.t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(6 * patience)) // for the whole test, which may move megabytes
 	ws, err := websocket.Connect(n.t.Context(), nc, nc.RemoteAddr().String(), "/")
 	if err != nil {
 		n.t.Fatal(err)

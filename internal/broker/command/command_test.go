@@ -78,7 +78,9 @@ func samples() []Command {
 		&DuplicatesClear{Request: 8, Address: "orders"},
 		&Prepare{Commit: Commit{Conn: 5, Request: 9, Operations: 1, Counted: 1, Sends: []TxSend{{Target: 3, Message: []byte("m")}}}, XID: "x\x00\xff"},
 		&Branch{Conn: 5, Request: 10, Action: BranchRollback, Principal: "alice", XID: "x"},
-		&AccessPut{Request: 1, Subject: Subject{true, "r"}, Revision: 2, Delete: true, Access: Access{[]string{"a"}, []Grant{{"a.#", RightView}}, Limits{1, 2, 3, Quotas{}}, []APIToken{{"t", [32]byte{4}, 5}}}},
+		&AccessPut{Request: 1, Subject: Subject{true, "r"}, Revision: 2, Delete: true, Access: Access{
+			[]string{"a"}, []Grant{{"a.#", RightView}}, Limits{1, 2, 3, Quotas{}}, []APIToken{{"t", [32]byte{4}, 5}},
+		}},
 		&ConnClose{1, 2},
 		&SubscriptionChange{1, "t", 2, SubscriptionPause},
 		&QueuePause{1, "q", true},

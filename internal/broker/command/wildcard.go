@@ -34,8 +34,8 @@ const (
 	AnyWords = pattern.Many
 )
 
-// IsWildcard says that a name stands for those of all topics that match it, since one of its words does. A dead-letter queue's, which may have such a word from
-// where its messages were, doesn't.
+// IsWildcard reports whether a name is a pattern for topics, because one of its words is a wildcard. The name of a
+// dead-letter queue is never a pattern, although it may have inherited such a word.
 func IsWildcard(name string) bool {
 	return !strings.HasPrefix(name, DeadLetterPrefix) && pattern.HasWildcard(name)
 }
