@@ -128,8 +128,9 @@ func rollbackReportsCommit(t *testing.T, w *world, gateway *cluster.Node) {
 	r.do("main", "outcome-timeout", 300)
 	commit := loseReply(w, r, gateway, "committed")
 	for _, front := range w.fronts {
-		front.Refuse(true)
+		front.Refuse(front != w.front(gateway))
 	}
+	w.front(gateway).Refuse(true) // last, or the client could reach another node in between
 	commit.wait()
 	if commit.class != "TransactionOutcomeUnknownException" || !strings.Contains(commit.message, "127.0.0.1") {
 		t.Fatalf("got %q, want an unknown outcome that names the nodes and their errors", commit.message)
