@@ -46,27 +46,25 @@ func FreeAddrs(n int) ([]string, error) {
 		span = 20000 // a narrow machine: take what is free, whoever else may want it
 	}
 	var addrs []string
-	var listeners []net.Listener
-	defer func() {
-		for _, l := range listeners {
-			l.Close()
-		}
-	}()
 	var last error
 	for range 100 * n {
 		if len(addrs) == n {
 			break
 		}
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", lowest+rand.IntN(span)))
+		// Claim before probing: a probe of someone else's port can make their node fail to start.
+		addr := fmt.Sprintf("127.0.0.1:%d", lowest+rand.IntN(span))
+		if !claim(addr) {
+			continue
+		}
+		l, err := net.Listen("tcp", addr)
+		if err == nil {
+			err = l.Close()
+		}
 		if err != nil {
 			last = err
 			continue
 		}
-		listeners = append(listeners, l)
-		if !claim(l.Addr().String()) {
-			continue
-		}
-		addrs = append(addrs, l.Addr().String())
+		addrs = append(addrs, addr)
 	}
 	if len(addrs) == n {
 		return addrs, nil
