@@ -106,9 +106,10 @@ test-steps:
 	nice -n 19 $(GO) test -count=1 -timeout 30m $$($(GO) list ./... | grep -E '$(STEPS)')
 	nice -n 19 $(GO) test -count=1 -timeout 30m -run $(SEEDED) $(SEEDED_WHERE)
 
+# The two slowest packages mostly wait, so they start first and the others run beside them.
 test-race:
-	GORACE=atexit_sleep_ms=0 $(GO) test -race -count=1 -p 2 -timeout 30m -skip $(SEEDED) \
-		$$($(GO) list ./... | grep -vE '$(STEPS)')
+	GORACE=atexit_sleep_ms=0 $(GO) test -race -count=1 -p 4 -timeout 30m -skip $(SEEDED) \
+		./internal/cluster/replica ./internal/node $$($(GO) list ./... | grep -vE '$(STEPS)')
 	$(GO) test -count=1 -run TestBudget ./internal/node # the race detector allocates
 
 interop: ## other people's clients and faults that need processes, against the real binary
