@@ -264,3 +264,4 @@ clean:
 
 include test/lint/lint.mk
 include test/compat/compat.mk
+include test/clients/clients.mk

@@ -3,6 +3,7 @@
 # that doesn't lead. NODES=1 or NODES=3, and SUITES="joram rhea", run a part. Ends with each suite's closing line; no test is
 # excused. "suites.sh restart DIR NODE" is for the suites that restart their broker in the middle.
 # joram-layer is Joram through our JMS layer; by default it runs on three nodes only. PORTS is the ports' first 3 digits.
+# joram-CLIENT is Joram through a client of clients/clients.txt, such as joram-imq-6.5.0.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 at=127.0.0.1:${PORTS:-216}
@@ -67,11 +68,11 @@ for nodes in ${NODES:-1 3}; do
 	[ "$nodes" = 1 ] || all="$all joram-layer"
 	for suite in ${SUITES:-$all}; do
 		echo "== $suite, nodes: $nodes"
-		if [ "$suite" = joram-layer ]; then
-			sh "$here/joram-layer.sh" "$suites" 127.0.0.1 "$port"
-		else
-			RESTART="sh $here/suites.sh restart $dir $home" bash "$suites/$suite.sh" 127.0.0.1 "$port"
-		fi >"$dir/run" 2>&1 || failed=1
+		case $suite in
+		joram-layer) sh "$here/joram-layer.sh" "$suites" 127.0.0.1 "$port" ;;
+		joram-*) "$here/clients/joram.sh" "$suites" "${suite#joram-}" 127.0.0.1 "$port" ;;
+		*) RESTART="sh $here/suites.sh restart $dir $home" bash "$suites/$suite.sh" 127.0.0.1 "$port" ;;
+		esac >"$dir/run" 2>&1 || failed=1
 		cat "$dir/run"
 		echo "$suite, nodes: $nodes: $(tail -n 1 "$dir/run")" >>"$dir/closing"
 	done

@@ -8,7 +8,7 @@ MYPY_VERSION       := 2.4.1
 
 .PHONY: lint lint-tools
 
-lint: lint-tools jms spring ## all linters, on the whole checkout or on DIRS
+lint: lint-tools jms spring clients ## all linters, on the whole checkout or on DIRS
 	test/lint/lint.sh $(DIRS)
 
 lint-tools: $(LINT) $(BIN)/shellcheck $(JAVA_TOOLS)/ready $(PYTHON_TOOLS)/ready

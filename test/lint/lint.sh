@@ -88,14 +88,30 @@ lint_java() {
   check java -XX:TieredStopAtLevel=1 -cp "$cache/java/checkstyle/*" com.puppycrawl.tools.checkstyle.Main \
     -c "$rules/checkstyle.xml" "$@"
   classes=$(mktemp -d)
-  check javac -J-XX:TieredStopAtLevel=1 -Xlint:all -Werror -proc:none -cp "$classpath" -d "$classes" "$@"
+  check javac -J-XX:TieredStopAtLevel=1 -Xlint:all,-path -Werror -proc:none -cp "$classpath" -d "$classes" "$@"
   rm -rf "$classes"
 }
 
-java=() spring=() shell=() python=() typed=()
+# lint_clients checks the programs of test/clients. Those in a family's directory need that family's newest client.
+lint_clients() {
+  local file dir client classpath files
+  local -A groups=()
+  for file; do groups[$(basename "$(dirname "$file")")]+=" $file"; done
+  for dir in "${!groups[@]}"; do
+    client=$(grep -oE "^$dir-[0-9.]+ " test/clients/clients.txt | tail -n 1) || client=qpid-2.10.0
+    client=${client% }
+    classpath="$(test/clients/run.sh "$client" --classpath):$cache/clients/joram/*"
+    read -ra files <<<"${groups[$dir]}"
+    if [ "$dir" = hornetq ]; then files=(test/clients/target/"$client"/src/*.java); fi # rewritten for javax.jms
+    lint_java "$classpath" "${files[@]}"
+  done
+}
+
+java=() clients=() spring=() shell=() python=() typed=()
 while read -r file; do
   case $file in
     examples/spring/*.java) spring+=("$file") ;;
+    test/clients/*.java) clients+=("$file") ;;
     *.java) java+=("$file") ;;
     *.sh | *.bash) shell+=("$file") ;;
     test/*.py | */test/*.py | */tests/*.py | */test_*.py | *_test.py) python+=("$file") ;;
@@ -107,6 +123,7 @@ done < <(files_since A)
 lint_go
 ((${#java[@]} == 0)) ||
   lint_java 'jms/jakarta/target/classes:test/jms/target/classes:test/jms/target/lib/*' "${java[@]}"
+lint_clients "${clients[@]}"
 ((${#spring[@]} == 0)) || lint_java 'examples/spring/target/lib/*' "${spring[@]}"
 ((${#shell[@]} == 0)) || check "$cache/bin/shellcheck" "${shell[@]}"
 ((${#python[@]} == 0)) || check "$cache/python/bin/ruff" check -q -n --config "$rules/ruff.toml" "${python[@]}"

@@ -1,0 +1,59 @@
+#!/usr/bin/env bash
+# Downloads the jars that clients.txt lists from Maven Central: fetch.sh DIR.
+# Each line gets the directory DIR/NAME. A line that has not changed since its download is skipped.
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+mkdir -p "$1"
+cache=$(cd "$1" && pwd)
+exec 9>"$cache/lock"
+flock 9
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# pom prints a project that is named $1 and has the content $2.
+pom() {
+  echo "<project><modelVersion>4.0.0</modelVersion><groupId>oncemq</groupId><artifactId>$1</artifactId>"
+  echo "<version>1</version><packaging>pom</packaging>$2</project>"
+}
+
+# dependencies prints its arguments as Maven dependencies. An archive or a shaded jar is complete in itself.
+dependencies() {
+  local artifact group name version type classifier
+  for artifact; do
+    IFS=: read -r group name version type classifier <<<"$artifact"
+    echo "<dependency><groupId>$group</groupId><artifactId>$name</artifactId><version>$version</version>"
+    echo "<type>${type:-jar}</type><classifier>$classifier</classifier>"
+    if [ -n "$type" ] || [ "$name" = joram-jms-tests ]; then
+      echo "<exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>"
+    fi
+    echo "</dependency>"
+  done
+}
+
+declare -A missing=()
+modules=
+while read -r name _ artifacts; do
+  [ "$(cat "$cache/$name/artifacts" 2>/dev/null)" != "$artifacts" ] || continue
+  missing[$name]=$artifacts
+  modules+="<module>$name</module>"
+  read -ra list <<<"$artifacts"
+  mkdir "$work/$name"
+  pom "$name" "<dependencies>$(dependencies "${list[@]}")</dependencies>" >"$work/$name/pom.xml"
+done < <(grep -E '^[a-z]' "$here/clients.txt")
+[ -n "$modules" ] || exit 0
+
+pom all "<modules>$modules</modules>" >"$work/pom.xml"
+mvn -q -B -f "$work/pom.xml" org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies \
+  -DincludeScope=runtime
+
+for name in "${!missing[@]}"; do
+  jars=$work/$name/target/dependency
+  # Open MQ publishes its later clients only inside the distribution.
+  if compgen -G "$jars/*.zip" >/dev/null; then
+    (cd "$jars" && jar xf ./*.zip mq/lib/imq.jar mq/lib/jms.jar && mv mq/lib/*.jar . && rm -r mq ./*.zip)
+  fi
+  echo "${missing[$name]}" >"$jars/artifacts"
+  rm -rf "${cache:?}/$name"
+  mv "$jars" "$cache/$name"
+done
