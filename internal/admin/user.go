@@ -16,13 +16,20 @@ import (
 // Users is the users of the cluster as the API needs them. All methods are safe for
 // concurrent use.
 type Users interface {
-	// PutUser makes a user or changes its password, as rule says; no password: the user
-	// can only come with a certificate. A refusal is in the effect; errors that wrap
+	// PutUser makes a user or changes its password, as rule says. A refusal is in the effect; errors that wrap
 	// auth.ErrName or auth.ErrPassword are the caller's fault; others are about getting
 	// an answer at all.
-	PutUser(ctx context.Context, rule command.UserRule, name string, password *auth.Password) (command.Effect, error)
+	PutUser(ctx context.Context, rule command.UserRule, name string, s Secret) (command.Effect, error)
 	// DeleteUser deletes a user and ends its connections.
 	DeleteUser(ctx context.Context, name string) (command.Effect, error)
+}
+
+// Secret is a user's new password.
+type Secret struct {
+	// Password is nil for a user who logs in only with a certificate or a token.
+	Password *auth.Password
+	// Digest enables or disables Open MQ's digest login. Nil leaves it as it is, which is off for a new user.
+	Digest *bool
 }
 
 // User is one of the answer of GET /api/v1/users.
@@ -30,6 +37,8 @@ type User struct {
 	Name string `json:"name"`
 	// Password is false where the user can only come with a certificate.
 	Password bool `json:"password"`
+	// Digest is true if the user may use Open MQ's digest login.
+	Digest bool `json:"openmq_digest,omitempty"`
 	// Changed is when the user was made or last changed.
 	Changed time.Time `json:"changed"`
 	Access
@@ -39,6 +48,7 @@ type User struct {
 
 type passwordBody struct {
 	Password *string `json:"password"`
+	Digest   *bool   `json:"openmq_digest,omitempty"`
 }
 
 func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
@@ -46,6 +56,7 @@ func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
 		for _, info := range m.Users() {
 			x, _ := m.Access(command.Subject{Name: info.Name})
 			u := User{Name: info.Name, Password: !info.Keys.None(), Changed: moment(info.Changed), Access: ShowAccess(&x.Access)}
+			u.Digest = info.Keys.HasDigest()
 			u.Usage = showUsage(m.Usage(info.Name, time.Now().UnixMilli()), x.Limits.Quotas)
 			for _, t := range x.Tokens {
 				u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: moment(t.Expires)})
@@ -65,20 +76,20 @@ func (a *api) changePassword(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *api) setPassword(w http.ResponseWriter, r *http.Request, rule command.UserRule) {
-	password, err := passwordOf(r)
+	secret, err := secretOf(r)
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err)
 		return
 	}
 	name := r.PathValue("name")
-	e, err := a.Users.PutUser(r.Context(), rule, name, password)
+	e, err := a.Users.PutUser(r.Context(), rule, name, secret)
 	if e.Refusal != nil && e.Refusal.Condition == command.CondPrecondition {
 		if conditional(r) {
 			writeError(w, http.StatusPreconditionFailed, errors.New(e.Refusal.Description))
 			return
 		}
 		rule = command.UserChange
-		e, err = a.Users.PutUser(r.Context(), rule, name, password)
+		e, err = a.Users.PutUser(r.Context(), rule, name, secret)
 	}
 	if answered(w, e, err, lookFirst) {
 		writeJSON(w, made(rule == command.UserChange), Done{Name: name, Existed: rule == command.UserChange})
@@ -94,27 +105,31 @@ func (a *api) deleteUser(w http.ResponseWriter, r *http.Request) {
 
 // errBody never repeats what was sent: it has a password.
 var errBody = errors.New(`the body must be {"password": "..."} with Content-Type application/json; {"password": ` +
-	`null} means that the user has no password`)
+	`null} means that the user has no password; with a password, "openmq_digest" may be true or false`)
 
-// passwordOf reads a request's body; nil where it says null.
-func passwordOf(r *http.Request) (*auth.Password, error) {
+// secretOf reads a request's body.
+func secretOf(r *http.Request) (s Secret, err error) {
 	const longest = 4 << 10
 	text, err := io.ReadAll(io.LimitReader(r.Body, longest+1))
 	if err != nil || len(text) > longest || r.Header.Get("Content-Type") != "application/json" {
-		return nil, errBody
+		return s, errBody
 	}
 	// By a map, as a misspelt field must not be taken for null.
-	var fields map[string]*string
-	if json.Unmarshal(text, &fields) != nil || len(fields) != 1 {
-		return nil, errBody
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(text, &fields) != nil {
+		return s, errBody
 	}
-	clear, ok := fields["password"]
-	switch {
-	case !ok:
-		return nil, errBody
-	case clear == nil:
-		return nil, nil
+	if digest, ok := fields["openmq_digest"]; ok && json.Unmarshal(digest, &s.Digest) == nil {
+		delete(fields, "openmq_digest")
 	}
-	p := auth.Password(*clear)
-	return &p, nil
+	var password *string
+	if len(fields) != 1 || json.Unmarshal(fields["password"], &password) != nil {
+		return s, errBody
+	}
+	if password != nil {
+		s.Password = new(auth.Password(*password))
+	} else if s.Digest != nil && *s.Digest {
+		return s, errBody
+	}
+	return s, nil
 }

@@ -21,10 +21,13 @@ type fakeUsers struct {
 	asked  string
 }
 
-func (u *fakeUsers) PutUser(_ context.Context, rule command.UserRule, name string, p *auth.Password) (command.Effect, error) {
+func (u *fakeUsers) PutUser(_ context.Context, rule command.UserRule, name string, s Secret) (command.Effect, error) {
 	u.asked = fmt.Sprintf("put %d %s none", rule, name)
-	if p != nil {
+	if p := s.Password; p != nil {
 		u.asked = fmt.Sprintf("put %d %s %s", rule, name, string(*p))
+	}
+	if s.Digest != nil {
+		u.asked += fmt.Sprint(" digest ", *s.Digest)
 	}
 	return u.effect, u.err
 }
@@ -56,6 +59,14 @@ func TestUserRequests(t *testing.T) {
 		{name: "a bad password", method: "PUT", path: "/api/v1/users/x", body: body, users: fakeUsers{err: fmt.Errorf("%w: bad", auth.ErrPassword)}, code: 400, says: "bad"},
 		{name: "no quorum", method: "PUT", path: "/api/v1/users/x", body: body, users: fakeUsers{err: errors.New("no quorum")}, code: 503, says: "may have taken effect"},
 		{name: "list without quorum", method: "GET", path: "/api/v1/users", users: fakeUsers{err: errors.New("no quorum")}, code: 503, says: "no quorum"},
+		{
+			name: "digest", method: "PUT", path: "/api/v1/users/x", body: `{"password":"p","openmq_digest":true}`,
+			code: 201, asks: "put 1 x p digest true",
+		},
+		{
+			name: "digest without a password", method: "PUT", path: "/api/v1/users/x",
+			body: `{"password":null,"openmq_digest":true}`, code: 400, says: "password",
+		},
 		{name: "no body", method: "PUT", path: "/api/v1/users/x", code: 400, says: "password"},
 		{name: "no field", method: "PUT", path: "/api/v1/users/x", body: `{}`, code: 400, says: "password"},
 		{name: "a misspelt field", method: "PUT", path: "/api/v1/users/x", body: `{"passwort":"hunter2"}`, code: 400, says: "password"},
@@ -121,8 +132,8 @@ func FuzzPassword(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body string) {
 		r := httptest.NewRequest(http.MethodPut, "/", strings.NewReader(body))
 		r.Header.Set("Content-Type", "application/json")
-		p, err := passwordOf(r)
-		if err != nil && (p != nil || err != errBody) {
+		s, err := secretOf(r)
+		if err != nil && (s.Password != nil || err != errBody) {
 			t.Fatalf("%q: %v", body, err)
 		}
 		if err == nil && !json.Valid([]byte(body)) {

@@ -35,13 +35,15 @@ func userCommand() *cobra.Command {
 		x.Flags().String("password-file", "",
 			"`FILE` whose first line is the password; - is standard input (default: prompt)")
 		x.Flags().Bool("keep-spaces", false, "treat spaces around the password in --password-file as part of it")
+		x.Flags().Bool("openmq-digest", false, "allow Open MQ's digest login, which stores an unsalted hash of the "+
+			"password; a new password keeps this choice unless you give --openmq-digest=false")
 	}
 	return noun("user", `Manage users
 Passwords are read from the terminal, or from the first line of a file or standard input. They
 are never taken from the command line, where other users could see them. The cluster stores only
-salted hashes.`, add, passwd,
-		lister("users", "List the users", "name password roles grants | limits changed"),
-		inspector("USER", "user", "users", "name", "name password roles grants limits changed"),
+salted hashes, unless you give --openmq-digest.`, add, passwd,
+		lister("users", "List the users", "name password roles grants | limits openmq_digest changed"),
+		inspector("USER", "user", "users", "name", "name password openmq_digest roles grants limits changed"),
 		destroys(remote("roles USER ROLE...", "Replace a user's roles; - removes all", func(c *call) error {
 			return c.editAccess(func(a *admin.Access) error {
 				a.Roles = slices.DeleteFunc(c.args[1:], func(role string) bool { return role == "-" })
@@ -85,7 +87,14 @@ func addUser(c *call, roles []string) error {
 func passwordBody(c *call) (object, error) {
 	if !c.is("no-password") {
 		p, err := newPassword(c)
-		return object{"password": string(p)}, err
+		body := object{"password": string(p)}
+		if c.Flags().Changed("openmq-digest") {
+			body["openmq_digest"] = c.is("openmq-digest")
+		}
+		return body, err
+	}
+	if c.is("openmq-digest") {
+		return nil, fmt.Errorf("%w: --openmq-digest needs a password", config.ErrUsage)
 	}
 	if c.text("password-file") != "" {
 		return nil, fmt.Errorf("%w: --no-password and --password-file are mutually exclusive", config.ErrUsage)

@@ -33,6 +33,7 @@ type ServeFlags struct {
 	SizeFlags
 	AdvertiseFlags
 	WatchFlags
+	ProtocolFlags
 	Timeouts
 
 	AdminTLS, Founder, JoinTokenFile string
@@ -99,6 +100,7 @@ type Serve struct {
 	ScrubEvery time.Duration
 	Sizes
 	Watch
+	Protocols
 	Timeouts
 	// AdminTLS is the host:port of the admin API with TLS, empty for none.
 	AdminTLS string
@@ -153,7 +155,7 @@ func (f ServeFlags) Parse() (Serve, error) {
 			"use it with --join-token-file")
 	}
 	faults = slices.Concat(faults, s.Sizes.parse(f.SizeFlags), s.Watch.parse(f.WatchFlags), s.parsePeers(f.Peers), s.Advertised.parse(f.AdvertiseFlags), s.checkTLS(), s.parseWS(f.WSOrigins))
-	faults = append(faults, s.checkAddresses(listenOff)...)
+	faults = slices.Concat(faults, s.checkAddresses(listenOff), s.parseProtocols(f.ProtocolFlags))
 	var err error
 	if s.PeerHints, err = parsePeerHints(f.PeerHints); err != nil {
 		faults = append(faults, err)
@@ -275,7 +277,15 @@ func (s *Serve) parsePeers(list string) (faults []error) {
 func (s *Serve) clashes() (faults []error) {
 	seen := map[string]string{}
 	for _, a := range []struct{ flag, value string }{
-		{"listen", s.Listen}, {"listen-tls", s.ListenTLS}, {"listen-ws", s.ListenWS}, {"listen-wss", s.ListenWSS}, {"admin-tls", s.AdminTLS}, {"peer-listen", s.PeerListen}, {"admin", s.Admin},
+		{"listen", s.Listen},
+		{"listen-tls", s.ListenTLS},
+		{"listen-ws", s.ListenWS},
+		{"listen-wss", s.ListenWSS},
+		{"admin-tls", s.AdminTLS},
+		{"peer-listen", s.PeerListen},
+		{"admin", s.Admin},
+		{"listen-openmq", s.ListenOpenMQ},
+		{"listen-core", s.ListenCore},
 	} {
 		if _, port, err := net.SplitHostPort(a.value); err != nil || port == "0" {
 			continue

@@ -49,7 +49,7 @@ func Canonical(name string) string {
 func Settings() []Setting { return new(ServeFlags).settings() }
 
 func (f *ServeFlags) settings() []Setting {
-	return slices.Concat(f.listenerSettings(), f.nodeSettings(), f.operationSettings())
+	return slices.Concat(f.listenerSettings(), f.protocolSettings(), f.nodeSettings(), f.operationSettings())
 }
 
 func (f *ServeFlags) listenerSettings() []Setting {
@@ -57,8 +57,8 @@ func (f *ServeFlags) listenerSettings() []Setting {
 		{"node", "", Numeric, &f.Node, "this node's `ID`, 1 or higher; never reuse one for another node (default: " +
 			"the ID in the data directory, or 1)"},
 		{"data", DefaultData, Path, &f.Data, "data `DIR`; each node needs its own"},
-		{"listen", DefaultListen, 0, &f.Listen, "loopback `ADDR` for AMQP clients without TLS, or \"off\""},
-		{"listen-tls", "", 0, &f.ListenTLS, "`ADDR` for AMQP clients with TLS (default: none)"},
+		{"listen", DefaultListen, 0, &f.Listen, "loopback `ADDR` for clients without TLS, or \"off\""},
+		{"listen-tls", "", 0, &f.ListenTLS, "`ADDR` for clients with TLS (default: none)"},
 		{"listen-ws", "", 0, &f.ListenWS, "loopback `ADDR` for AMQP over WebSocket without TLS (default: none)"},
 		{"listen-wss", "", 0, &f.ListenWSS, "`ADDR` for AMQP over WebSocket with TLS (default: none)"},
 		{"ws-origin", "", 0, &f.WSOrigins, "comma-separated `HOSTS` whose web pages may connect over WebSocket, " +
@@ -72,11 +72,12 @@ func (f *ServeFlags) listenerSettings() []Setting {
 			"certificates; a client whose certificate names a user (SAN) needs no password"},
 		{
 			InsecureFlag, "false", Switch, &f.Insecure,
-			"allow --listen and --listen-ws on addresses that other machines can reach, without TLS",
+			"allow the client listeners without TLS on addresses that other machines can reach",
 		},
 		{
 			"sasl-plain", "false", Switch, &f.Plain,
-			"allow SASL PLAIN, over TLS or from this machine, for clients that do not support SCRAM",
+			"allow passwords in clear, over TLS or from this machine: SASL PLAIN, Open MQ's basic login, " +
+				"and the login of HornetQ and Artemis clients",
 		},
 	}
 }

@@ -9,6 +9,13 @@ func (c *Conn) Close(cause command.EndCause) {
 	c.finish()
 }
 
+// LogFault tells the operator which rule of the protocol the client has broken. Call it once, before Close.
+func (c *Conn) LogFault(reason string) {
+	if c.opts.Fault != nil {
+		c.opts.Fault(reason)
+	}
+}
+
 // Force ends the connection for a reason on this node's side, so the client should try another node. It calls
 // Codec.Closed.
 func (c *Conn) Force(reason string) { c.force(reason, false) }

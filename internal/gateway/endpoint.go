@@ -14,6 +14,7 @@ type Peer struct {
 	Principal string
 	// Secure is set if the client uses TLS, and Web if it uses WebSocket.
 	Secure, Web bool
+	Protocol    command.Protocol
 }
 
 // Options are what the host supplies for a connection.
@@ -24,6 +25,8 @@ type Options struct {
 	Barrier func(id uint64, ok bool)
 	// Browsed does the same for Endpoint.BrowseDone.
 	Browsed func(s *command.BrowseSlice)
+	// Fault, which may be nil, gets the reasons that the adapter passes to Conn.LogFault.
+	Fault func(reason string)
 }
 
 // Adapter creates a protocol's codec for a new connection.

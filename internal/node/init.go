@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/cluster/stored"
@@ -205,7 +206,7 @@ func (f *Founded) putUser(ctx context.Context, u *users, grown bool) error {
 		return nil
 	}
 	f.Password = auth.Password(generated())
-	eff, err := u.PutUser(ctx, rule, f.User, &f.Password)
+	eff, err := u.PutUser(ctx, rule, f.User, admin.Secret{Password: &f.Password})
 	if err == nil && eff.Refusal == nil { // the only refusal is that of feature level 1, at which users need no grants
 		_, err = u.replica.Request(ctx, &command.AccessPut{
 			Subject: command.Subject{Name: f.User}, Revision: command.AnyRevision, Access: command.Access{Roles: []string{command.RoleAdmin}},

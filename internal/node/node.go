@@ -162,6 +162,7 @@ func (n *Node) listen(clients int) error {
 		Listen:    cfg.Listen,
 		ListenTLS: cfg.ListenTLS, TLS: n.secure(),
 		ListenWS: cfg.ListenWS, ListenWSS: cfg.ListenWSS, Origins: cfg.WSOrigins,
+		ListenOpenMQ: cfg.ListenOpenMQ, ListenCore: cfg.ListenCore, Advertise: cfg.AMQP, AdvertiseTLS: cfg.AMQPS,
 		MaxConnections: clients,
 		Dev:            cfg.Dev, Users: n.users, Plain: cfg.Plain, Insecure: cfg.Insecure,
 		Guests:    !n.opts.StrictLogin,
@@ -228,7 +229,7 @@ func (n *Node) Run(ctx context.Context) error {
 		}()
 	}
 	const theServer, theReplica, theAdmin = 0, 1, 2
-	start(theServer, "AMQP listener", func() error { return n.server.Run(serverCtx, n.replica) })
+	start(theServer, "client listener", func() error { return n.server.Run(serverCtx, n.replica) })
 	start(theReplica, "replica", func() error { return n.replica.Run(base) })
 	start(theAdmin, "admin listener", func() error { return n.admin.Run(adminCtx) })
 
@@ -298,6 +299,7 @@ func (n *Node) announce(ctx context.Context, failed <-chan error) error {
 			urls = append(urls, l.scheme+"://"+l.addr().String())
 		}
 	}
+	urls = append(urls, n.server.ExtraURLs()...)
 	_, err = fmt.Fprintf(n.opts.Ready, "ready: node %d of %d, leader %d, epoch %d, %s, admin http://%s, data %s, pid %d\n",
 		cfg.Node, len(st.Peers)+1, st.Leader, st.Epoch, strings.Join(urls, ", "), n.admin.Addr(), cfg.Data, os.Getpid())
 	return err

@@ -2,13 +2,22 @@ package node
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
+	"github.com/oncemq/oncemq/internal/server"
 )
 
-// protocols lists the wire protocols that the node serves. The first one is the default.
+// protocols lists the wire protocols that the setting "protocols" has chosen. The first one is the default.
 func (n *Node) protocols() []protocol.Protocol {
+	return slices.DeleteFunc(n.allProtocols(), func(p protocol.Protocol) bool {
+		return !n.opts.Config.Serves(server.ProtocolName(p))
+	})
+}
+
+// allProtocols lists the wire protocols that the binary has.
+func (n *Node) allProtocols() []protocol.Protocol {
 	cfg := n.opts.Config
 	return []protocol.Protocol{
 		frontend.New(frontend.Config{

@@ -1,11 +1,15 @@
 package node
 
 import (
+	"cmp"
+	"encoding/hex"
 	"net"
-	"strconv"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 )
 
@@ -18,18 +22,51 @@ func (n *Node) servers(secure bool) []frontend.Server {
 func serversOf(members []state.MemberInfo, self command.NodeID, secure bool) (all []frontend.Server) {
 	for i := range members {
 		x := &members[i]
-		address := x.Addresses.AMQP
-		if secure {
-			address = x.Addresses.AMQPS
+		if a, ok := clientAddress(x, secure); ok && x.ID != self && !x.Leaving {
+			all = append(all, frontend.Server{Host: a.Host, Port: a.Port})
 		}
-		host, text, err := net.SplitHostPort(address)
-		port, err2 := strconv.ParseUint(text, 10, 16)
-		if x.ID == self || x.Leaving || err != nil || err2 != nil || loopback(address) && !loopback(x.Addresses.Peer) {
-			continue
-		}
-		all = append(all, frontend.Server{Host: host, Port: uint16(port)})
 	}
 	return all
+}
+
+// clientAddress returns where another node's clients can reach member x, with TLS or without.
+func clientAddress(x *state.MemberInfo, secure bool) (a protocol.Address, ok bool) {
+	address := x.Addresses.AMQP
+	if secure {
+		address = x.Addresses.AMQPS
+	}
+	a, ok = protocol.ParseAddress(address)
+	return a, ok && (!loopback(address) || loopback(x.Addresses.Peer))
+}
+
+// topology implements protocol.Cluster.
+type topology struct{ node *Node }
+
+// Topology implements protocol.Cluster.
+func (t topology) Topology(s protocol.Socket) protocol.Topology {
+	return topologyOf(t.node.replica.Members(), t.node.replica.Status(), s)
+}
+
+func topologyOf(members []state.MemberInfo, status replica.Status, s protocol.Socket) protocol.Topology {
+	t := protocol.Topology{
+		ClusterID: hex.EncodeToString(status.Cluster[:]), Complete: true,
+		Members: []protocol.Member{{Address: s.Dialed, ID: uint64(status.Node), Self: true, Up: true}},
+	}
+	for i := range members {
+		x := &members[i]
+		if x.ID == status.Node || x.Leaving {
+			continue
+		}
+		a, ok := clientAddress(x, s.Secure)
+		if !ok {
+			t.Complete = false
+			continue
+		}
+		up := slices.ContainsFunc(status.Peers, func(p replica.PeerStatus) bool { return p.Node == x.ID && p.Connected })
+		t.Members = append(t.Members, protocol.Member{Address: a, ID: uint64(x.ID), Up: up})
+	}
+	slices.SortFunc(t.Members, func(a, b protocol.Member) int { return cmp.Compare(a.ID, b.ID) })
+	return t
 }
 
 // loopback says whether an address is this machine's alone.

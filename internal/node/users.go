@@ -57,24 +57,24 @@ func (u *users) all(ctx context.Context) ([]state.UserInfo, error) {
 }
 
 // PutUser implements admin.Users: this is where a password ends and keys begin.
-func (u *users) PutUser(ctx context.Context, rule command.UserRule, name string, password *auth.Password) (command.Effect, error) {
+func (u *users) PutUser(
+	ctx context.Context, rule command.UserRule, name string, s admin.Secret,
+) (command.Effect, error) {
 	c := &command.UserPut{Rule: rule}
 	var err error
 	if c.Name, err = auth.Name(name); err != nil {
 		return command.Effect{}, err
 	}
 	_, _ = rand.Read(c.Seed[:]) // never fails
-	if password != nil {
-		var salt [16]byte
-		_, _ = rand.Read(salt[:])
-		select {
-		case u.making <- struct{}{}:
-		case <-ctx.Done():
-			return command.Effect{}, ctx.Err()
+	if s.Password != nil {
+		if s.Digest == nil && rule == command.UserChange {
+			old, err := u.FindUser(ctx, c.Name)
+			if err != nil {
+				return command.Effect{}, err
+			}
+			s.Digest = new(old.Keys.HasDigest())
 		}
-		c.Keys, err = auth.NewKeys(*password, salt, auth.Iterations)
-		<-u.making
-		if err != nil {
+		if c.Keys, err = u.newKeys(ctx, c.Name, s); err != nil {
 			return command.Effect{}, err
 		}
 	}
@@ -83,6 +83,23 @@ func (u *users) PutUser(ctx context.Context, rule command.UserRule, name string,
 		what = "a user's password was changed"
 	}
 	return u.request(ctx, what, c.Name, c)
+}
+
+// newKeys derives the stored keys of a password.
+func (u *users) newKeys(ctx context.Context, name string, s admin.Secret) (command.ScramKeys, error) {
+	var salt [16]byte
+	_, _ = rand.Read(salt[:]) // never fails
+	select {
+	case u.making <- struct{}{}:
+	case <-ctx.Done():
+		return command.ScramKeys{}, ctx.Err()
+	}
+	defer func() { <-u.making }()
+	keys, err := auth.NewKeys(*s.Password, salt, auth.Iterations)
+	if err == nil && s.Digest != nil && *s.Digest {
+		keys.Digest = auth.DigestKey(name, *s.Password)
+	}
+	return keys, err
 }
 
 // request proposes a change and logs it, done or not.

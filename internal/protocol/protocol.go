@@ -2,8 +2,11 @@ package protocol
 
 import (
 	"context"
+	"fmt"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
@@ -14,13 +17,14 @@ type Protocol interface {
 	// MaxRequest returns the size in bytes of the largest unit that must be read whole, during the handshake and after
 	// it. The server closes a connection that needs more.
 	MaxRequest() (handshake, open int)
-	// Handshake starts on a new connection. ctx ends with the time allowed for the login.
+	// Handshake starts on a new connection.
 	Handshake(ctx context.Context, login Login) Handshake
 }
 
 // Handshake takes one connection from its first byte to its login. One goroutine owns it.
 type Handshake interface {
-	// Step handles input that has not been consumed yet. It may block in calls on the Login.
+	// Step handles input that has not been consumed yet. It may block in calls on the Login, until ctx ends with the
+	// time allowed for the login.
 	Step(ctx context.Context, input []byte) Step
 	// Codec creates the connection's codec after LoggedIn. Its input begins with what the handshake has not consumed.
 	Codec(c *gateway.Conn) gateway.Codec
@@ -31,6 +35,11 @@ type Step struct {
 	Consumed int
 	Output   []byte
 	Status   Status
+	// Fault, with Failed, says which rule of the protocol the client has broken. The server logs it.
+	Fault error
+	// Wait, if not zero, restarts the time allowed for the login with this length. It is for protocols whose clients
+	// keep a connection alive before they log in.
+	Wait time.Duration
 }
 
 // Status says how a handshake continues.
@@ -47,6 +56,10 @@ const (
 	Failed
 )
 
+// ErrMethod is wrapped by a Login's refusal of a method that the connection does not permit. Its text holds no secret,
+// and tells the operator what to change, so an adapter should pass it on to the client. It wraps auth.ErrDenied.
+var ErrMethod = fmt.Errorf("%w: this way to log in is not permitted on this connection", auth.ErrDenied)
+
 // Login authenticates one client. It applies the node's rules for each method, locks out password guessers, and limits
 // the CPU spent on passwords. A successful call sets the connection's user, which a protocol cannot set in any other
 // way.
@@ -56,12 +69,17 @@ const (
 type Login interface {
 	// Methods returns the methods that this client may use. The others are denied.
 	Methods() Methods
+	// Socket describes the client's connection.
+	Socket() Socket
 	// Started reports that the client has begun to log in. When connections are scarce, silent ones are closed first.
 	Started()
 	// Anonymous admits the client without a name.
 	Anonymous() error
 	// Password checks a password that came in clear.
 	Password(ctx context.Context, c Credentials) error
+	// Digest checks a proof that was made from MD5(name:password). matches gets that hash, and must take constant time.
+	// Only users for whom digest login is enabled can pass.
+	Digest(ctx context.Context, name string, matches func(key [16]byte) bool) error
 	// Scram takes the client's next message of a SCRAM exchange, and returns the answer. Errors end the exchange.
 	Scram(ctx context.Context, mechanism string, message []byte) (answer []byte, done bool, err error)
 	// Certificate admits a user that the client's TLS certificate names. name, which may be empty, chooses among them.
@@ -72,7 +90,7 @@ type Login interface {
 
 // Methods lists the ways in which a client may log in.
 type Methods struct {
-	Anonymous, Password, Certificate bool
+	Anonymous, Password, Certificate, Digest bool
 	// Scram permits SCRAM, and ScramPlus its variants that are bound to the TLS channel.
 	Scram, ScramPlus bool
 }

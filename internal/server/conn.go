@@ -31,6 +31,8 @@ type conn struct {
 	tls       *tlsconn.Conn // nil: plaintext
 	web       bool          // the listener is for WebSocket
 	port      *sniff.Port
+	listener  *listener
+	protocol  command.Protocol
 	ws        *websocket.Conn // nil: none, or not yet
 	host      string          // see origin.Of
 	loopback  bool            // the peer is on this machine
@@ -71,7 +73,7 @@ type chunk struct {
 
 func newConn(s *Server, nc net.Conn, l *listener) *conn {
 	c := &conn{
-		s: s, nc: nc, socket: nc, web: l.web, port: l.port, came: time.Now(),
+		s: s, nc: nc, socket: nc, web: l.web, port: l.port, listener: l, came: time.Now(),
 		mail:  mailbox{signal: make(chan struct{}, 1)},
 		input: make(chan chunk), eaten: make(chan int),
 		output: make(chan pieces, 1), written: make(chan error, 1),
@@ -79,7 +81,11 @@ func newConn(s *Server, nc net.Conn, l *listener) *conn {
 	c.host, c.loopback = origin.Of(nc.RemoteAddr())
 	// The guards refuse what does not belong to the TLS and WebSocket layers. Inside those, recognise decides.
 	if l.tls != nil {
-		c.tls = tlsconn.Server(l.port.Guard(nc), l.tls)
+		guarded := l.port.Guard(nc)
+		if !c.web {
+			guarded.Divert = func(p sniff.Protocol) bool { return c.answerDirectory(nc, p) }
+		}
+		c.tls = tlsconn.Server(guarded, l.tls)
 		c.nc = c.tls
 	} else if !c.web {
 		c.direct = newDirect(nc)
@@ -110,8 +116,10 @@ func (c *conn) run(ctx context.Context) {
 	}
 	defer c.retire()
 	c.fe = gateway.NewDriver(node.Accept(adapter, gateway.Options{
-		Peer:    gateway.Peer{Local: c.local, Principal: c.principal, Secure: c.tls != nil, Web: c.web},
-		Barrier: c.mail.barrier, Browsed: c.mail.browsed,
+		Peer: gateway.Peer{
+			Local: c.local, Principal: c.principal, Secure: c.tls != nil, Web: c.web, Protocol: c.protocol,
+		},
+		Barrier: c.mail.barrier, Browsed: c.mail.browsed, Fault: c.fault,
 	}, time.Now()), (*driven)(c))
 	_ = c.nc.SetDeadline(time.Time{})
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.s.cfg.OpenTimeout))

@@ -18,8 +18,8 @@ const (
 // at once. Decisions in flight are answered first, and a protocol may redirect its clients. It returns nil when all are
 // gone, or ctx's error. The node stays closed in both cases, until Revive.
 func (s *Server) Drain(ctx context.Context, over time.Duration) error {
+	s.Bar()
 	s.mu.Lock()
-	s.drained = true
 	n := s.sockets
 	s.mu.Unlock()
 	if err := s.end(ctx, n, over, "this node is drained: connect to another node"); err != nil {
@@ -32,6 +32,7 @@ func (s *Server) Drain(ctx context.Context, over time.Duration) error {
 func (s *Server) Bar() {
 	s.mu.Lock()
 	s.drained = true
+	s.updateListening()
 	s.mu.Unlock()
 }
 
@@ -39,6 +40,7 @@ func (s *Server) Bar() {
 func (s *Server) Revive() {
 	s.mu.Lock()
 	s.drained = false
+	s.updateListening()
 	s.mu.Unlock()
 }
 

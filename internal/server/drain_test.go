@@ -2,7 +2,10 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
+	"syscall"
 	"testing"
 	"time"
 
@@ -11,14 +14,17 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// refuses says whether the listener hangs up on a new connection at once.
+// refuses says whether the listener refuses a new connection, or hangs up on it at once.
 func (n *node) refuses() bool {
 	n.t.Helper()
-	nc := n.dial()
+	nc, err := net.Dial("tcp", n.s.Addr().String())
+	if err != nil {
+		return errors.Is(err, syscall.ECONNREFUSED)
+	}
 	defer nc.Close()
 	_ = nc.SetReadDeadline(time.Now().Add(patience))
 	_, _ = nc.Write(amqp.AppendProtoHeader(nil, amqp.ProtoSASL)) // who is let in gets an answer
-	_, err := nc.Read(make([]byte, 1))
+	_, err = nc.Read(make([]byte, 1))
 	return err != nil && !isTimeout(err)
 }
 

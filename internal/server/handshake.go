@@ -6,7 +6,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
-	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
 // secure takes the TLS handshake, where the listener has TLS.
@@ -24,37 +23,16 @@ func (c *conn) secure(ctx context.Context) bool {
 	return true
 }
 
-// recognise chooses the connection's protocol by its first bytes, which it returns too. The first protocol of the list
-// takes WebSocket connections and unknown bytes. A client of a known protocol that is not served is told so, and the
-// result is nil.
-func (c *conn) recognise() (p protocol.Protocol, first []byte) {
-	served := c.s.cfg.Protocols
-	if c.web {
-		return served[0], nil
-	}
-	speaks, first, _ := sniff.Read(c.nc) // the next read meets the same error
-	if speaks == sniff.Unknown {
-		return served[0], first
-	}
-	for _, p := range served {
-		if p.Speaks() == speaks {
-			return p, first
-		}
-	}
-	c.port.Refuse(c.nc, speaks, first)
-	return nil, nil
-}
-
 // handshake logs the client in, before the reader and the writer start. It returns the protocol's adapter, which is nil
 // after a failure, and the bytes that followed the login.
 func (c *conn) handshake(ctx context.Context) (adapter gateway.Adapter, rest []byte) {
-	ctx, cancel := context.WithTimeout(ctx, c.s.cfg.LoginTimeout)
-	defer cancel()
-	_ = c.nc.SetDeadline(time.Now().Add(c.s.cfg.LoginTimeout))
+	deadline := time.Now().Add(c.s.cfg.LoginTimeout)
+	_ = c.nc.SetDeadline(deadline)
 	p, first := c.recognise()
 	if p == nil {
 		return nil, nil
 	}
+	c.protocol = adapted[p.Speaks()]
 	var limit int
 	limit, c.maxRequest = p.MaxRequest()
 	login := c.newLogin(ctx)
@@ -68,7 +46,13 @@ func (c *conn) handshake(ctx context.Context) (adapter gateway.Adapter, rest []b
 			}
 			buf = buf[:len(buf)+n]
 		}
-		step := h.Step(ctx, buf)
+		stepCtx, cancel := context.WithDeadline(ctx, deadline)
+		step := h.Step(stepCtx, buf)
+		cancel()
+		if step.Wait > 0 {
+			deadline = time.Now().Add(step.Wait)
+			_ = c.nc.SetDeadline(deadline)
+		}
 		if len(step.Output) > 0 {
 			if _, err := c.nc.Write(step.Output); err != nil {
 				return nil, nil
@@ -80,10 +64,22 @@ func (c *conn) handshake(ctx context.Context) (adapter gateway.Adapter, rest []b
 			c.principal = login.principal
 			return h.Codec, buf
 		case status == protocol.LoggedIn, status == protocol.Failed:
+			if step.Fault != nil {
+				c.fault(step.Fault.Error())
+			}
 			c.farewell()
 			return nil, nil
 		}
 	}
+}
+
+// fault logs and counts that the connection is closed because its client has broken the protocol.
+func (c *conn) fault(reason string) {
+	c.s.log.Warn("a client sent invalid data, and its connection is closed", "event", "connection.fault",
+		"protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String(), "error", reason)
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	c.s.faults[c.protocol.String()]++
 }
 
 // farewell lets a refused peer read why: closing a socket with unread input would reset it.

@@ -16,46 +16,63 @@ type listener struct {
 	tls  *tls.Config // nil: plaintext
 	web  bool        // WebSocket
 	port *sniff.Port
+	// only is the one protocol that it serves, or sniff.Unknown for all.
+	only sniff.Protocol
+	// directoryOnly means that other machines can reach it in plaintext, so they get only the port mapper.
+	directoryOnly bool
+	advertised    string // host:port, or empty
+	gate          *gate
 }
 
 // bind binds the addresses of cfg; on an error none stays bound.
 func bind(cfg *Config) (all []listener, err error) {
-	defer func() {
-		if err != nil {
-			for _, l := range all {
-				_ = l.Close()
-			}
-		}
-	}()
 	for _, a := range []struct {
 		address string
-		tls     *tls.Config
-		web     bool
-	}{{cfg.Listen, nil, false}, {cfg.ListenTLS, cfg.TLS, false}, {cfg.ListenWS, nil, true}, {cfg.ListenWSS, cfg.TLS, true}} {
+		listener
+	}{
+		{cfg.Listen, listener{advertised: cfg.Advertise}},
+		{cfg.ListenTLS, listener{tls: cfg.TLS, advertised: cfg.AdvertiseTLS}},
+		{cfg.ListenWS, listener{web: true}},
+		{cfg.ListenWSS, listener{tls: cfg.TLS, web: true}},
+		{cfg.ListenOpenMQ, listener{only: sniff.OpenMQ, directoryOnly: !cfg.Insecure && !cfg.Dev}},
+		{cfg.ListenCore, listener{only: sniff.Core}},
+	} {
 		if a.address == "" {
 			continue
 		}
-		inside := cfg.Dev || a.tls == nil && !cfg.Insecure // for this machine alone
-		if inside {
-			if err := checkLoopback(a.address); err != nil {
-				return all, err
+		if err := a.bind(a.address, cfg); err != nil {
+			for _, l := range all {
+				_ = l.Close()
 			}
+			return nil, err
 		}
-		ln, err := listen(a.address, cfg.WriteTimeout)
-		if err != nil {
-			return all, fmt.Errorf("%w %s: %w", ErrConfig, a.address, err)
-		}
-		l := listener{ln, a.tls, a.web, &sniff.Port{Role: sniff.Clients, Secure: a.tls != nil, Logger: cfg.Logger}}
-		if a.web {
-			l.port.Role = sniff.WebSocketClients
-		}
-		all = append(all, l)
-		// A name may have resolved to anything: what counts is where the socket is.
-		if inside && !l.loopback() {
-			return all, notLoopback(a.address)
-		}
+		all = append(all, a.listener)
 	}
 	return all, nil
+}
+
+// bind opens the socket of l. After an error there is none.
+func (l *listener) bind(address string, cfg *Config) (err error) {
+	inside := cfg.Dev || l.tls == nil && !cfg.Insecure && !l.directoryOnly // for this machine alone
+	if inside {
+		if err := checkLoopback(address); err != nil {
+			return err
+		}
+	}
+	if l.Listener, err = listen(address, cfg.WriteTimeout); err != nil {
+		return fmt.Errorf("%w %s: %w", ErrConfig, address, err)
+	}
+	// A name may have resolved to anything: what counts is where the socket is.
+	if inside && !l.loopback() {
+		_ = l.Close()
+		return notLoopback(address)
+	}
+	l.gate = newGate(l.Listener)
+	l.port = &sniff.Port{Role: sniff.Clients, Secure: l.tls != nil, Logger: cfg.Logger}
+	if l.web {
+		l.port.Role = sniff.WebSocketClients
+	}
+	return nil
 }
 
 // loopback says whether only this machine can reach it.
@@ -100,6 +117,19 @@ func (s *Server) acceptAll() error {
 func (s *Server) closeListeners() {
 	for _, l := range s.listeners {
 		_ = l.Close()
+		l.gate.end()
+	}
+}
+
+// updateListening makes the kernel refuse connections while the node can serve none. Accepting and closing them is not
+// enough: HornetQ's and Artemis's clients move to another node only if the TCP connection fails. s.mu is held.
+func (s *Server) updateListening() {
+	for _, l := range s.listeners {
+		if err := l.gate.set(s.epoch != 0 && !s.drained); err != nil {
+			s.log.Error("cannot listen for clients", "event", "connection.limit", "address", l.Addr(), "error", err)
+			_ = l.Close() // ends Run
+			l.gate.end()
+		}
 	}
 }
 
@@ -113,6 +143,7 @@ func (s *Server) accept(l listener) error {
 			s.admit(nc, &l)
 		case errors.Is(err, net.ErrClosed):
 			return err
+		case l.gate.wait(err):
 		default:
 			// Out of file descriptors, mostly: it passes.
 			if now := time.Now(); now.Sub(complained) >= time.Second {

@@ -23,24 +23,24 @@ type attempt struct {
 	guest     bool   // it names no user of a --dev node
 }
 
-var errMethod = fmt.Errorf("%w: this way to log in is not permitted on this connection", auth.ErrDenied)
-
 // newLogin decides which methods the client may use. A password in clear needs TLS or a peer on this machine.
 func (c *conn) newLogin(ctx context.Context) *attempt {
 	cfg, scram := &c.s.cfg, c.offersScram(ctx)
 	return &attempt{c: c, methods: protocol.Methods{
 		Anonymous: cfg.Dev,
 		Password:  cfg.Guests || cfg.Users != nil && cfg.Plain && (c.tls != nil || c.loopback),
+		Digest:    cfg.Guests || cfg.Users != nil,
 		Scram:     scram, ScramPlus: scram && c.tls != nil, Certificate: scram && len(c.names()) > 0,
 	}}
 }
 
 func (x *attempt) Methods() protocol.Methods { return x.methods }
+func (x *attempt) Socket() protocol.Socket   { return x.c.describe() }
 func (x *attempt) Started()                  { x.c.spoke.Store(true) }
 
 func (x *attempt) Anonymous() error {
 	if !x.methods.Anonymous {
-		return errMethod
+		return protocol.ErrMethod
 	}
 	x.principal = gateway.Anonymous
 	return nil
@@ -48,7 +48,7 @@ func (x *attempt) Anonymous() error {
 
 func (x *attempt) Certificate(ctx context.Context, name string) error {
 	if !x.methods.Certificate {
-		return errMethod
+		return protocol.ErrMethod
 	}
 	u, err := auth.CertificateUser(name, x.c.names(), func(name string) (auth.User, error) {
 		return x.c.s.cfg.Users.FindUser(ctx, name) // a certificate cannot be guessed, so no lock-out applies
@@ -61,7 +61,7 @@ func (x *attempt) Certificate(ctx context.Context, name string) error {
 
 func (x *attempt) Scram(ctx context.Context, mechanism string, message []byte) ([]byte, bool, error) {
 	if !x.methods.Scram {
-		return nil, true, errMethod
+		return nil, true, protocol.ErrMethod
 	}
 	if x.scram == nil {
 		var err error
@@ -88,7 +88,9 @@ func (x *attempt) Scram(ctx context.Context, mechanism string, message []byte) (
 // whole process [8.4].
 func (x *attempt) Password(ctx context.Context, c protocol.Credentials) error {
 	if !x.methods.Password {
-		return errMethod
+		x.user, _ = auth.Name(c.Name)
+		return fmt.Errorf("%w: this client sends its password in clear, which needs the node's setting sasl-plain, "+
+			"and TLS unless the client is on the node's machine", protocol.ErrMethod)
 	}
 	if x.isGuest(ctx, c.Name) {
 		x.principal = gateway.Anonymous
@@ -112,9 +114,41 @@ func (x *attempt) Password(ctx context.Context, c protocol.Credentials) error {
 	return err
 }
 
+// Digest gives the same answer for an unknown user, a user without a digest key and a wrong password. Only the node's
+// log tells them apart.
+func (x *attempt) Digest(ctx context.Context, claimed string, matches func(key [16]byte) bool) error {
+	if !x.methods.Digest {
+		return protocol.ErrMethod
+	}
+	if x.isGuest(ctx, claimed) {
+		x.principal = gateway.Anonymous
+		return nil
+	}
+	name, err := auth.Name(claimed)
+	if err != nil {
+		return fmt.Errorf("%w: %w", auth.ErrDenied, err)
+	}
+	u, err := x.find(ctx, name)
+	if err != nil {
+		return fmt.Errorf("%w: %w", auth.ErrLater, err)
+	}
+	switch right := matches(u.Keys.Digest); {
+	case u.Exists && !u.Keys.HasDigest():
+		err = fmt.Errorf(`%w: digest login is off for this user; enable it with "oncemq user passwd --openmq-digest"`,
+			auth.ErrDenied)
+	case !u.Exists || !right:
+		err = fmt.Errorf("%w: wrong password", auth.ErrDenied)
+	default:
+		x.principal = u.Name
+	}
+	x.judged(err)
+	return err
+}
+
 func (x *attempt) Audit(mechanism string, err error) {
 	c, s, kind := x.c, x.c.s, Login{cmp.Or(mechanism, "none"), "denied"}
-	log := s.log.With("user", x.user, "mechanism", mechanism, "peer", c.nc.RemoteAddr().String(), "tls", c.tls != nil)
+	log := s.log.With("user", x.user, "mechanism", mechanism, "peer", c.nc.RemoteAddr().String(), "tls", c.tls != nil,
+		"protocol", c.protocol.String())
 	if err == nil {
 		kind.Result = "ok"
 		log.Debug("a client authenticated", "event", "audit.login")

@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
+	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
 // Config is the client listeners of a node. A zero field stands for its default.
@@ -31,6 +32,11 @@ type Config struct {
 	// holds for Listen and ListenTLS holds for them. Origins are the hosts whose web pages may connect (websocket.Accept).
 	ListenWS, ListenWSS string
 	Origins             []string
+	// ListenOpenMQ and ListenCore are host:port of further plaintext listeners, each for one protocol, or empty. Other
+	// machines may reach the first even without Insecure, but then only for its port mapper.
+	ListenOpenMQ, ListenCore string
+	// Advertise and AdvertiseTLS are the host:port at which clients reach Listen and ListenTLS, or empty.
+	Advertise, AdvertiseTLS string
 	// Dev admits anonymous clients, on loopback only.
 	Dev bool
 	// Guests accepts any password for a name that is no user's. It has no effect without Dev.
@@ -117,7 +123,9 @@ type Server struct {
 	waiting list.List      // those as *conn, the oldest first
 	closed  map[string]uint64
 	logins  map[Login]uint64
-	drained bool // Drain was called
+	speaks  map[string]uint64 // the connections that have logged in, by protocol
+	faults  map[string]uint64 // those closed for bad input, by protocol
+	drained bool              // Drain was called
 	// away is how many that come until awayUntil are turned away.
 	away      int
 	awayUntil time.Time
@@ -142,11 +150,18 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Server{
+	s := &Server{
 		cfg: cfg, listeners: listeners, log: cfg.Logger, guard: newGuard(), all: make(map[*conn]struct{}), pending: make(map[string]int),
 		closed: map[string]uint64{"refused": 0, "unopened": 0, "ended": 0}, logins: map[Login]uint64{},
+		speaks: map[string]uint64{}, faults: map[string]uint64{},
 		orphans: orphans{signal: make(chan struct{}, 1)},
-	}, nil
+	}
+	for _, p := range cfg.Protocols {
+		name := ProtocolName(p)
+		s.speaks[name], s.faults[name] = 0, 0
+	}
+	s.updateListening()
+	return s, nil
 }
 
 // Addr is the plaintext listener's bound address, or the only one's; AddrTLS, AddrWS and AddrWSS those of the others,
@@ -164,7 +179,7 @@ func (s *Server) AddrWSS() net.Addr { return s.addr(true, true) }
 
 func (s *Server) addr(secure, web bool) net.Addr {
 	for _, l := range s.listeners {
-		if (l.tls != nil) == secure && l.web == web {
+		if (l.tls != nil) == secure && l.web == web && l.only == sniff.Unknown {
 			return l.Addr()
 		}
 	}
@@ -174,7 +189,7 @@ func (s *Server) addr(secure, web bool) net.Addr {
 // Exposed says whether others than this machine can reach a listener: there must be users then.
 func (s *Server) Exposed() bool {
 	for _, l := range s.listeners {
-		if !l.loopback() {
+		if !l.loopback() && !l.directoryOnly {
 			return true
 		}
 	}
@@ -260,6 +275,7 @@ func (s *Server) register(c *conn) *gateway.Node {
 	s.last++
 	c.local = s.last
 	s.table.Store(s.last, c)
+	s.speaks[c.protocol.String()]++
 	return s.node
 }
 
@@ -291,6 +307,9 @@ func (s *Server) remove(c *conn) {
 	}
 	s.mu.Lock()
 	s.closed[how]++
+	if c.local != 0 {
+		s.speaks[c.protocol.String()]--
+	}
 	s.settle(c)
 	delete(s.all, c)
 	s.sockets--
@@ -344,6 +363,7 @@ func (s *Server) EpochBegun(epoch command.Epoch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.epoch = epoch
+	s.updateListening()
 	if s.node != nil {
 		s.node.EpochBegun(epoch)
 	}
@@ -358,6 +378,7 @@ func (s *Server) EpochEnded(reason string) {
 	if s.node != nil {
 		s.node.EpochEnded()
 	}
+	s.updateListening() // first, or the clients would come straight back
 	for c := range s.all {
 		c.mail.endEpoch(reason)
 	}
@@ -372,6 +393,9 @@ type Stats struct {
 	// caller's.
 	Closed map[string]uint64
 	Logins map[Login]uint64
+	// Protocols counts the connections that are logged in now, and Faults those that were closed for bad input, by the
+	// name of their protocol. Both are the caller's.
+	Protocols, Faults map[string]uint64
 	gateway.Census
 }
 
@@ -383,6 +407,7 @@ func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := Stats{Connections: s.sockets, Accepted: s.accepted.Load(), Panics: s.panics.Load(), Closed: maps.Clone(s.closed), Logins: maps.Clone(s.logins)}
+	st.Protocols, st.Faults = maps.Clone(s.speaks), maps.Clone(s.faults)
 	if s.node != nil {
 		st.Census = s.node.Census()
 	}

@@ -540,8 +540,8 @@ func TestEndOfEpoch(t *testing.T) {
 	if ev := c.await(engine.Closed); ev.Err == nil || ev.Err.AMQP.Condition != amqp.ErrCondConnectionForced {
 		t.Fatalf("closed with %v", ev.Err)
 	}
-	if k, err := n.dial().Read(make([]byte, 1)); err == nil {
-		t.Fatalf("read %d bytes of a refused connection", k)
+	if !n.refuses() {
+		t.Fatal("a new connection is served")
 	}
 }
 

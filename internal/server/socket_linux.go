@@ -1,8 +1,10 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"net"
 	"syscall"
 	"time"
@@ -22,7 +24,42 @@ func listen(address string, stalled time.Duration) (net.Listener, error) {
 			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, optUserTimeout, int(stalled.Milliseconds()))
 		})
 	}}
+	cfg.SetMultipathTCP(false) // setListening needs a plain TCP socket
 	return cfg.Listen(context.Background(), "tcp", address)
+}
+
+// setListening stops or resumes listening on a socket that stays bound, so that no other process can take its port.
+func setListening(ln *net.TCPListener, on bool) error {
+	raw, err := ln.SyscallConn()
+	if err != nil {
+		return err
+	}
+	change := stopListening
+	if on {
+		change = resumeListening
+	}
+	var failed error
+	return cmp.Or(raw.Control(func(fd uintptr) { failed = change(int(fd)) }), failed)
+}
+
+func stopListening(fd int) error {
+	address, err := syscall.Getsockname(fd)
+	if err == nil {
+		err = syscall.Shutdown(fd, syscall.SHUT_RD)
+	}
+	if err != nil {
+		return err
+	}
+	// A port that the kernel chose has just been released. For any other, this fails and changes nothing.
+	_ = syscall.Bind(fd, address)
+	return syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 0)
+}
+
+func resumeListening(fd int) error {
+	if err := syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
+		return err
+	}
+	return syscall.Listen(fd, math.MaxUint16) // the kernel lowers it to net.core.somaxconn
 }
 
 // direct writes to a socket without waiting.

@@ -9,6 +9,9 @@ import (
 
 func listen(address string, _ time.Duration) (net.Listener, error) { return net.Listen("tcp", address) }
 
+// setListening does nothing here: the server accepts the connections that it cannot serve, and closes them.
+func setListening(*net.TCPListener, bool) error { return nil }
+
 // direct can't write without waiting here.
 type direct struct{}
 

@@ -179,10 +179,12 @@ func (n *Node) collect(s series) {
 func (n *Node) collectClients(s series) {
 	c := &n.Server
 	s.put("connections", "Open client connections.", float64(c.Connections))
+	s.by("protocol_connections", "Client connections that are logged in, by protocol.", "protocol", c.Protocols)
+	s.by("protocol_faults_total", "Client connections closed for invalid data, by protocol.", "protocol", c.Faults)
 	s.put("connections_opened_total", "Client connections accepted.", float64(c.Accepted))
 	s.by("connections_closed_total", "Client connections closed, by reason: refused, never opened, or other.", "reason",
 		c.Closed)
-	s.put("sessions", "Open AMQP sessions.", float64(c.Sessions))
+	s.put("sessions", "Open client sessions.", float64(c.Sessions))
 	s.by("links", "Attached links, by the client's role.", "role",
 		map[string]uint64{"sender": uint64(c.Senders), "receiver": uint64(c.Receivers)})
 	s.put("tx_open", "Undecided transactions of this node's clients.", float64(c.Transactions))
@@ -192,7 +194,7 @@ func (n *Node) collectClients(s series) {
 	s.put("messages_rejected_total", "Messages sent to this node outside a transaction and refused.",
 		float64(c.Rejected))
 	for login, count := range c.Logins {
-		s.put("auth_attempts_total", "SASL authentication attempts.", float64(count), "mechanism", login.Mechanism,
+		s.put("auth_attempts_total", "Login attempts of clients.", float64(count), "mechanism", login.Mechanism,
 			"result", login.Result)
 	}
 }

@@ -10,8 +10,11 @@ const Anonymous = "ANONYMOUS"
 // it still fits a SASL frame of 512 bytes.
 const MaxUserName = 128
 
-// scramVersion is the first byte of encoded keys. Another one stops the node.
-const scramVersion = 1
+// The first byte of encoded keys. Another one stops the node.
+const (
+	scramVersion  = 1
+	digestVersion = 2 // from feature level 3: the digest key follows
+)
 
 // ScramKeys are what is kept of a password (RFC 5802 section 3): enough to check it,
 // not to read it. Iterations 0 means that there is no password: the user can only
@@ -22,7 +25,13 @@ type ScramKeys struct {
 	// Stored and Server are the StoredKey and ServerKey of each hash.
 	Stored256, Server256 [32]byte
 	Stored512, Server512 [64]byte
+	// Digest is MD5(name:password), for Open MQ's digest login. It is as good as the password for that login, so it is
+	// all zeros unless an operator has enabled it for the user.
+	Digest [16]byte
 }
+
+// HasDigest reports whether the user may use Open MQ's digest login.
+func (k *ScramKeys) HasDigest() bool { return k.Digest != [16]byte{} }
 
 // None reports that there is no password.
 func (k *ScramKeys) None() bool { return k.Iterations == 0 }
@@ -38,12 +47,15 @@ func AppendScramKeys(dst []byte, k *ScramKeys) []byte {
 	if k.None() {
 		return dst
 	}
-	dst = append(dst, scramVersion)
-	dst = appendUint(dst, uint64(k.Iterations))
+	version, digest := byte(scramVersion), []byte(nil)
+	if k.HasDigest() {
+		version, digest = digestVersion, k.Digest[:]
+	}
+	dst = appendUint(append(dst, version), uint64(k.Iterations))
 	for _, b := range [][]byte{k.Salt[:], k.Stored256[:], k.Server256[:], k.Stored512[:], k.Server512[:]} {
 		dst = append(dst, b...)
 	}
-	return dst
+	return append(dst, digest...)
 }
 
 // DecodeScramKeys is the inverse of AppendScramKeys. Errors wrap ErrEncoding.
@@ -52,14 +64,18 @@ func DecodeScramKeys(src []byte) (k ScramKeys, err error) {
 		return k, nil
 	}
 	r := reader{buf: src}
-	if v := r.byte(); v != scramVersion {
+	v := r.byte()
+	if v != scramVersion && v != digestVersion {
 		r.fail(fmt.Sprintf("version %d of a user's keys: written by a newer version", v))
 	}
 	k.Iterations = r.uint32()
 	for _, b := range [][]byte{k.Salt[:], k.Stored256[:], k.Server256[:], k.Stored512[:], k.Server512[:]} {
 		r.fixed(b)
 	}
-	if r.err == nil && (k.Iterations == 0 || len(r.buf) != 0) {
+	if v == digestVersion {
+		r.fixed(k.Digest[:])
+	}
+	if r.err == nil && (k.Iterations == 0 || len(r.buf) != 0 || k.HasDigest() != (v == digestVersion)) {
 		r.fail("a user's keys")
 	}
 	if r.err != nil {
@@ -94,6 +110,8 @@ type UserPut struct {
 
 // Kind implements Command.
 func (*UserPut) Kind() Kind { return KindUserPut }
+
+func (c *UserPut) level() uint32 { return level3If(c.Keys.HasDigest()) }
 
 func (c *UserPut) append(dst []byte) []byte {
 	dst = appendUint(dst, c.Request)

@@ -17,11 +17,17 @@ const (
 	STOMP
 	HTTP // including a WebSocket handshake
 	TLS
+	OpenMQ           // the packets of Open Message Queue
+	OpenMQPortMapper // its question for the port of a service
+	Core             // the core protocol of HornetQ and Artemis
 )
 
 // String is the protocol's usual name.
 func (p Protocol) String() string {
-	return [...]string{"an unknown protocol", "AMQP 1.0", "AMQP 0-9-1", "MQTT", "STOMP", "HTTP", "TLS"}[p]
+	return [...]string{
+		"an unknown protocol", "AMQP 1.0", "AMQP 0-9-1", "MQTT", "STOMP", "HTTP", "TLS",
+		"Open MQ", "Open MQ port mapper", "Artemis core",
+	}[p]
 }
 
 // signatures are the first bytes of each protocol that has fixed ones. None is a prefix of another.
@@ -37,6 +43,9 @@ var signatures = []struct {
 	{STOMP, []string{"CONNECT\n", "CONNECT\r\n", "STOMP\n", "STOMP\r\n"}},
 	{HTTP, []string{"GET ", "HEAD ", "POST ", "PUT ", "PATCH ", "DELETE ", "OPTIONS ", "TRACE ", "CONNECT ", "PRI * "}},
 	{TLS, []string{"\x16\x03"}}, // a handshake record of any version
+	{OpenMQ, []string{"\x1b\xff\xe3\xc2"}},
+	{OpenMQPortMapper, []string{"101\n", "101\r\n"}},
+	{Core, []string{"ARTEMIS", "HORNETQ"}},
 }
 
 // Detect recognizes a protocol by the first bytes of a connection. If certain is false, more bytes are needed; 16 are

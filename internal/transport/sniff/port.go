@@ -75,12 +75,23 @@ func (port *Port) explain(p Protocol) string {
 	switch {
 	case p == TLS || p == port.speaks():
 		return fmt.Sprintf("this OncemQ port serves %s %s TLS; connect with %s://", a.serves, with, scheme)
+	case p == OpenMQ, p == OpenMQPortMapper, p == Core:
+		return port.explainJMS(p)
 	case p == AMQP && port.Role == Admin:
 		return "this OncemQ port serves the admin API, not AMQP 1.0; connect to the port of listen or listen-tls"
 	case p == HTTP:
 		return "this OncemQ port serves AMQP 1.0, not HTTP; the admin API and WebSocket have ports of their own"
 	}
 	return fmt.Sprintf("this OncemQ port serves %s (%s://), not %s", a.serves, scheme, p)
+}
+
+// explainJMS says why a client of Open MQ, HornetQ or Artemis is not served. Only the node's log shows it.
+func (port *Port) explainJMS(p Protocol) string {
+	if port.Role != Clients {
+		return fmt.Sprintf("%s clients must connect to the port of listen or listen-tls", p)
+	}
+	return fmt.Sprintf("this OncemQ port serves %s clients only with TLS: "+
+		"use mq://HOST:PORT/ssljms for Open MQ, or sslEnabled=true for Artemis", p)
 }
 
 // hint is explain as the name of a SASL mechanism, which has at most 20 characters.
@@ -93,7 +104,11 @@ func (port *Port) hint() message.Symbol {
 // Refuse tells a client that this port does not serve its protocol p, and logs that. first is what Read has returned.
 // It changes the deadlines of conn, which the caller closes.
 func (port *Port) Refuse(conn net.Conn, p Protocol, first []byte) {
-	text := port.explain(p)
+	port.RefuseWith(conn, p, first, port.explain(p))
+}
+
+// RefuseWith is Refuse with an explanation that only the caller knows.
+func (port *Port) RefuseWith(conn net.Conn, p Protocol, first []byte, text string) {
 	port.log(conn, p, text)
 	_ = conn.SetDeadline(time.Now().Add(refusalTime))
 	if port.answer(conn, p, first, text) != nil {
@@ -139,8 +154,11 @@ func (port *Port) GuardInside(conn net.Conn) *Conn {
 // Conn is a guarded connection. One goroutine at a time may read.
 type Conn struct {
 	net.Conn
-	port   *Port
-	want   Protocol
+	port *Port
+	want Protocol
+	// Divert, if set before the first Read, is offered a client of another protocol. If it returns true, it has
+	// served the client, and Read returns ErrRefused.
+	Divert func(p Protocol) bool
 	judged bool
 	first  []byte // read for the verdict, and not passed on yet
 	err    error  // returned once first is passed on
@@ -152,7 +170,9 @@ func (c *Conn) Read(b []byte) (int, error) {
 		c.judged = true
 		var p Protocol
 		if p, c.first, c.err = Read(c.Conn); p != Unknown && p != c.want {
-			c.port.Refuse(c.Conn, p, c.first)
+			if c.Divert == nil || !c.Divert(p) {
+				c.port.Refuse(c.Conn, p, c.first)
+			}
 			c.first, c.err = nil, ErrRefused
 		}
 	}

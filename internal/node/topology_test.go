@@ -1,0 +1,37 @@
+package node
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/protocol"
+)
+
+func TestTopologyListsWhatTheClientCanReach(t *testing.T) {
+	members := []state.MemberInfo{
+		{ID: 1, Addresses: command.Addresses{Peer: "a:1", AMQP: "127.0.0.1:5672", AMQPS: "a:5671"}},
+		{ID: 2, Addresses: command.Addresses{Peer: "b:1", AMQPS: "b:5671"}},
+		{ID: 3, Addresses: command.Addresses{Peer: "c:1", AMQP: "c:5672", AMQPS: "[2001:db8::3]:5671"}},
+		{ID: 4, Addresses: command.Addresses{Peer: "d:1", AMQP: "d:5672", AMQPS: "d:5671"}, Leaving: true},
+	}
+	status := replica.Status{Node: 2, Peers: []replica.PeerStatus{{Node: 1, Connected: true}, {Node: 3}}}
+	self := protocol.Member{Address: protocol.Address{Host: "b", Port: 61616}, ID: 2, Self: true, Up: true}
+
+	got := topologyOf(members, status, protocol.Socket{Secure: true, Dialed: self.Address})
+	want := []protocol.Member{
+		{Address: protocol.Address{Host: "a", Port: 5671}, ID: 1, Up: true},
+		self,
+		{Address: protocol.Address{Host: "2001:db8::3", Port: 5671}, ID: 3},
+	}
+	if !got.Complete || !slices.Equal(got.Members, want) {
+		t.Errorf("with TLS: %+v", got)
+	}
+	got = topologyOf(members, status, protocol.Socket{Dialed: self.Address})
+	want = []protocol.Member{self, {Address: protocol.Address{Host: "c", Port: 5672}, ID: 3}}
+	if got.Complete || !slices.Equal(got.Members, want) {
+		t.Errorf("without TLS, where node 1 has only a loopback address: %+v", got)
+	}
+}

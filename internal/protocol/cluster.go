@@ -1,0 +1,74 @@
+package protocol
+
+import (
+	"net"
+	"strconv"
+
+	"github.com/oncemq/oncemq/internal/transport/sniff"
+)
+
+// Address is where a client can reach a node. Host is a name or an IP address, without brackets.
+type Address struct {
+	Host string
+	Port uint16
+}
+
+// ParseAddress reads host:port.
+func ParseAddress(hostPort string) (a Address, ok bool) {
+	host, text, err := net.SplitHostPort(hostPort)
+	if err != nil {
+		return a, false
+	}
+	port, err := strconv.ParseUint(text, 10, 16)
+	return Address{host, uint16(port)}, err == nil
+}
+
+// Socket describes a client's connection to this node.
+type Socket struct {
+	// Secure is set if the client uses TLS.
+	Secure bool
+	// Dialed is the address at which the client has reached this node, as far as the node can know: the listener's
+	// advertised address, or else the socket's own.
+	Dialed Address
+}
+
+// Cluster tells an adapter where its clients can go if their node fails. It is safe for concurrent use, never blocks,
+// and is cheap enough to call on every tick.
+type Cluster interface {
+	// Topology returns the nodes as the client on that socket can reach them. The caller owns the result.
+	Topology(s Socket) Topology
+}
+
+// Topology is a cluster as its clients see it.
+type Topology struct {
+	// ClusterID is the same on all nodes.
+	ClusterID string
+	// Members are the nodes that have an address for this client, by rising ID. This node is always among them.
+	Members []Member
+	// Complete is false if a node is left out because it advertises no such address. The list must then not replace
+	// one that the client has.
+	Complete bool
+}
+
+// Member is one node of a Topology.
+type Member struct {
+	Address
+	ID uint64
+	// Self marks this node. Its address is Socket.Dialed.
+	Self bool
+	// Up is false while this node has no connection to that one.
+	Up bool
+}
+
+// Topology implements Cluster for a cluster that never changes.
+func (t Topology) Topology(Socket) Topology { return t }
+
+// Directory is a Protocol whose clients first ask, on a connection of their own, which port to use. The answer is no
+// secret, so the server gives it without TLS and without a login, on TLS ports too.
+type Directory interface {
+	Protocol
+	// Asks returns what package sniff calls the question.
+	Asks() sniff.Protocol
+	// Answer returns the whole reply. A port is 0 if the client cannot use it.
+	Answer(plainPort, tlsPort uint16) []byte
+}
