@@ -15,6 +15,7 @@ type memoryLog struct {
 	records  [][]byte
 	barriers []func(ok bool)
 	browsers []browser
+	proposed int // counts records
 
 	// stalled stops the log, as if there were no quorum: nothing is applied and no barrier ends.
 	stalled bool
@@ -76,6 +77,7 @@ func (l *memoryLog) Browse(q command.Browse, done func(*command.BrowseSlice)) er
 
 func (l *memoryLog) Propose(body []byte) bool {
 	l.records = append(l.records, body)
+	l.proposed++
 	return true
 }
 

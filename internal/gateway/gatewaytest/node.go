@@ -37,6 +37,17 @@ func newNode(t *testing.T, driver Driver) *node {
 	return n
 }
 
+// close cuts all connections, and checks that they leave nothing on the node.
+func (n *node) close() {
+	for _, w := range n.wires {
+		w.cut()
+	}
+	if census, held := n.gateway.Census(), n.gateway.TxBytes(); held != 0 ||
+		census.Sessions+census.Senders+census.Receivers+census.Transactions != 0 {
+		n.t.Errorf("after all connections have ended, the node holds %d bytes and %+v", held, census)
+	}
+}
+
 // settle runs the connections and the log until nothing moves.
 func (n *node) settle() {
 	for range 10_000 {

@@ -55,13 +55,7 @@ func Run(t *testing.T, driver Driver) {
 			t.Parallel()
 			n := newNode(t, driver)
 			cases[name](n)
-			for _, w := range n.wires {
-				w.cut()
-			}
-			if census, held := n.gateway.Census(), n.gateway.TxBytes(); held != 0 ||
-				census.Sessions+census.Senders+census.Receivers+census.Transactions != 0 {
-				t.Errorf("after all connections have ended, the node holds %d bytes and %+v", held, census)
-			}
+			n.close()
 		})
 	}
 }

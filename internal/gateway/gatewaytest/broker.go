@@ -1,0 +1,75 @@
+package gatewaytest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/gateway"
+)
+
+// The limits of a Broker's transactions.
+const (
+	TxIdle  = txIdle
+	TxBytes = txBytes
+)
+
+// Broker is the suite's broker, for the tests of what is peculiar to one protocol.
+type Broker struct{ n *node }
+
+// NewBroker returns an empty broker. When the test ends, it cuts all connections and checks that they leave nothing.
+func NewBroker(t *testing.T, adapter gateway.Adapter) *Broker {
+	n := newNode(t, Driver{Adapter: adapter})
+	t.Cleanup(n.close)
+	return &Broker{n}
+}
+
+// Connect returns the socket of a new connection whose user has logged in. gateway.Anonymous may do everything.
+func (b *Broker) Connect(principal string) *Wire { return b.n.newWire(principal) }
+
+// Wait lets time pass, in which clients send nothing.
+func (b *Broker) Wait(d time.Duration) { b.n.wait(d) }
+
+// Skip lets time pass in one step, in which no connection runs its timers.
+func (b *Broker) Skip(d time.Duration) {
+	b.n.now = b.n.now.Add(d)
+	b.n.log.Now = b.n.now.UnixMilli()
+	b.n.settle()
+}
+
+// Operate applies an operator's command.
+func (b *Broker) Operate(c command.Command) { b.n.operate(c) }
+
+// Stall stops the log as if there were no quorum, or lets it go on.
+func (b *Broker) Stall(stalled bool) {
+	b.n.log.stalled = stalled
+	b.n.settle()
+}
+
+// SetRoom sets the cluster's free capacity as the connections see it.
+func (b *Broker) SetRoom(room command.Room) { b.n.log.room = room }
+
+// Records returns how many records have been proposed so far. Each can cost a log entry.
+func (b *Broker) Records() int { return b.n.log.proposed }
+
+// State returns the state machine, for reading.
+func (b *Broker) State() *state.Machine { return b.n.log.Machine }
+
+// Depth checks how many messages a queue has.
+func (b *Broker) Depth(queue string, want uint64) {
+	b.n.t.Helper()
+	b.n.depth(queue, want)
+}
+
+// Cut breaks the socket. The broker notices at once.
+func (w *Wire) Cut() { w.cut() }
+
+// Deafen keeps the broker's bytes from the client from now on.
+func (w *Wire) Deafen() { w.deaf = true }
+
+// Stick makes the socket take no further write after the next one.
+func (w *Wire) Stick() { w.stuck = true }
+
+// Unread returns the number of the client's bytes that the broker has not consumed.
+func (w *Wire) Unread() int { return len(w.up) + len(w.held) }
