@@ -16,6 +16,10 @@ func (c *Conn) LogFault(reason string) {
 	}
 }
 
+// ExpectClose says whether the client has closed all that it had open, in a protocol that has no goodbye. If the client
+// then closes its socket, that is a clean close.
+func (c *Conn) ExpectClose(expected bool) { c.closeExpected = expected }
+
 // Force ends the connection for a reason on this node's side, so the client should try another node. It calls
 // Codec.Closed.
 func (c *Conn) Force(reason string) { c.force(reason, false) }

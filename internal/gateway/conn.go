@@ -44,6 +44,8 @@ type Conn struct {
 	// stopping is the reason of a graceful end that waits for decisions in flight.
 	stopping string
 	moving   bool
+	// closeExpected is set while the end of the socket is a clean close.
+	closeExpected bool
 }
 
 // Hello identifies a client to the cluster.

@@ -196,7 +196,12 @@ func (e *Endpoint) Move(reason string, now time.Time) {
 }
 
 // Lost reports that the socket is gone.
-func (e *Endpoint) Lost(cause command.EndCause, now time.Time) { e.at(now).Close(cause) }
+func (e *Endpoint) Lost(cause command.EndCause, now time.Time) {
+	if cause == command.EndReset && e.c.closeExpected {
+		cause = command.EndClosed
+	}
+	e.at(now).Close(cause)
+}
 
 // GiveUp ends a connection after a panic in Lost. The state learns nothing about which deliveries were written.
 func (e *Endpoint) GiveUp() {

@@ -33,6 +33,9 @@ type timers struct {
 	arriving      bool // a request has arrived in part
 }
 
+// WakeBy has Codec.Tick called at t or earlier. It is for a timer that an adapter starts between two ticks.
+func (c *Conn) WakeBy(t time.Time) { c.wakeBy(t) }
+
 func (c *Conn) wakeBy(t time.Time) { c.timers.wake = earliest(c.timers.wake, t) }
 
 // earliest returns the earlier of two times, ignoring a zero time.
