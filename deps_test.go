@@ -143,6 +143,7 @@ func TestPureCores(t *testing.T) {
 		"message/selector":     append([]string{"time", "unicode"}, banned...),
 		"protocol/amqp":        banned,
 		"protocol/amqp/engine": banned,
+		"protocol/core":        banned,
 		"protocol/openmq":      banned,
 		// These share counters and a login service between connections, but do no I/O.
 		"gateway":                noIO,
