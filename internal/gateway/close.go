@@ -6,6 +6,7 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 // its deliveries count as failed, and whether its sessions wait for it to come back. Codec.Closed is not called.
 func (c *Conn) Close(cause command.EndCause) {
 	c.proposeEnd(cause)
+	c.xa.leave(true)
 	c.finish()
 }
 
@@ -58,6 +59,7 @@ func (c *Conn) proposeEnd(cause command.EndCause) {
 // finish returns what the connection holds of the node's shared resources.
 func (c *Conn) finish() {
 	c.phase = phaseOver
+	c.xa.leave(false)
 	c.count()
 	for _, k := range inOrder(c.out.consumers) {
 		if k.browser != nil {

@@ -15,6 +15,8 @@ type Decision struct {
 	ByCause bool
 	// Receipt comes back with the answer.
 	Receipt any
+
+	mode command.PrepareMode // of an XA branch
 }
 
 // Status classifies a Result.
@@ -101,7 +103,7 @@ func (t *Tx) proposeCommit() {
 		Known: t.known, Sends: t.sends, Settles: t.settles, Request: t.expectDecision(),
 	}
 	if d.XID != "" {
-		c.records.add(&command.Prepare{Commit: *commit, XID: d.XID})
+		c.records.add(&command.Prepare{Commit: *commit, XID: d.XID, Mode: d.mode})
 	} else {
 		c.records.add(commit)
 	}

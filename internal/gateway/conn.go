@@ -37,6 +37,7 @@ type Conn struct {
 	in       inflow
 	out      outflow
 	txs      txTable
+	xa       XA
 	timers   timers
 	census   tally
 

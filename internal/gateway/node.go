@@ -38,6 +38,7 @@ type Node struct {
 	census    [censusFields]atomic.Int64
 	buffers   bufferPool
 	schedules sendSchedules
+	branches  branchTable
 }
 
 // NewNode returns a node that proposes to log. It starts nothing.
@@ -49,7 +50,9 @@ func NewNode(cfg Config, log Log) *Node {
 	if cfg.Denied == nil {
 		cfg.Denied = func(string, command.Right, string) {}
 	}
-	return &Node{cfg: cfg, log: log, buffers: make(bufferPool, maxPooled)}
+	n := &Node{cfg: cfg, log: log, buffers: make(bufferPool, maxPooled)}
+	n.branches.init(n)
+	return n
 }
 
 // EpochBegun sets the node's epoch. Connections are accepted afterwards.

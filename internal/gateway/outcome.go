@@ -97,16 +97,19 @@ func (c *Conn) AskBranch(action command.BranchAction, xid string, done func(Answ
 	if !c.mayAsk(AddressPrepared, done) {
 		return
 	}
-	answer := func(e *command.Effect) {
+	c.proposeBranch(command.Branch{Action: action, XID: xid}, done)
+}
+
+func (c *Conn) proposeBranch(b command.Branch, done func(Answer)) {
+	b.Conn = c.id
+	b.Request = c.expectFunc(command.EffectBranch, func(e *command.Effect) {
 		if e.Owed { // the entry had no steps left for the decision
-			c.AskBranch(action, xid, done)
+			c.proposeBranch(b, done)
 			return
 		}
 		done(answerOf(e))
-	}
-	c.records.add(&command.Branch{
-		Conn: c.id, Action: action, XID: xid, Request: c.expectFunc(command.EffectBranch, answer),
 	})
+	c.records.add(&b)
 }
 
 // RouteReply checks the address to which the client wants a reply from the broker. That needs the permission to send,

@@ -68,6 +68,7 @@ func (c *Conn) tick() (next time.Time) {
 		next = earliest(next, now.Add(shortTick))
 	}
 	next = earliest(next, c.txs.expire())
+	next = earliest(next, c.xa.review())
 	next = earliest(next, c.out.audit())
 	next = earliest(next, c.heartbeat())
 	next = earliest(next, c.in.tick())

@@ -33,7 +33,7 @@ func (t *Tx) KeepAlive() {
 func (all *txTable) expire() (next time.Time) {
 	cfg, now := &all.c.node.cfg, all.c.now
 	for _, t := range all.inOrder() {
-		if t.phase == txDead || t.phase == txDeciding || t.empty() {
+		if t.phase == txDead || t.phase == txDeciding || t.empty() || t.XA() {
 			continue
 		}
 		if t.waitsForBroker() {
@@ -44,20 +44,25 @@ func (all *txTable) expire() (next time.Time) {
 			next = earliest(next, due)
 			continue
 		}
-		why := fmt.Sprintf("it had no operation for %v (tx-idle-timeout)", cfg.TxIdle)
-		if t.used.Add(cfg.TxIdle).After(now) {
-			why = fmt.Sprintf("it was not committed within %v of its first operation (tx-timeout)", cfg.TxTotal)
-		}
-		t.kill(command.ReasonTimeout, refuse(command.CondTxTimeout, why))
+		t.kill(command.ReasonTimeout, cfg.timedOut(!t.used.Add(cfg.TxIdle).After(now)))
 	}
 	return next
+}
+
+// timedOut explains the idle time-out or the total one.
+func (cfg *Config) timedOut(idle bool) *Refusal {
+	if idle {
+		return refuse(command.CondTxTimeout, fmt.Sprintf("it had no operation for %v (tx-idle-timeout)", cfg.TxIdle))
+	}
+	return refuse(command.CondTxTimeout,
+		fmt.Sprintf("it was not committed within %v of its first operation (tx-timeout)", cfg.TxTotal))
 }
 
 // waitsForBroker reports whether a pause in the transaction may not be the client's doing: one of its messages is still
 // arriving, or a producer of its session is denied credit. Only the total time-out applies then.
 func (t *Tx) waitsForBroker() bool {
 	for _, p := range t.c.in.producers {
-		if p.s == t.s && p.credit.waiting && p.port.Credit() == 0 {
+		if (p.s == t.s || t.XA()) && p.credit.waiting && p.port.Credit() == 0 {
 			return true
 		}
 	}

@@ -182,6 +182,12 @@ func (t *Tx) ID() command.TxID { return t.id }
 // Port returns the port that the transaction was begun with.
 func (t *Tx) Port() TxPort { return t.port }
 
+// XA reports whether the transaction collects the work of an XA branch. Only [XA] may finish it.
+func (t *Tx) XA() bool {
+	_, ok := t.port.(*branchPort)
+	return ok
+}
+
 // Numbered reports whether the transaction has a number in its session.
 func (t *Tx) Numbered() bool { return t.numbered }
 

@@ -9,9 +9,11 @@ type TxSend struct {
 	Message []byte
 }
 
-// TxSettle is one delivery settled in a transaction. Link is of the committing
-// connection; a link that ended with this delivery enlisted still counts.
+// TxSettle is one delivery settled in a transaction. A link that ended with this delivery enlisted still counts.
 type TxSettle struct {
+	// Conn is the connection that has Link. Zero means the deciding connection. Any other must be of the same user, and
+	// needs level 3.
+	Conn ConnID
 	Link uint32
 	Ref  DeliveryRef
 	// Settled: the receiver settled already, so a rollback returns the delivery (T15);
@@ -182,6 +184,7 @@ func (r *reader) tx() (t TxID) {
 const (
 	txSettled = 1 << iota
 	txByCause
+	txOtherConn
 )
 
 func (c *Commit) level() uint32   { return levelOfSettles(c.Settles) }
@@ -189,7 +192,7 @@ func (c *Rollback) level() uint32 { return levelOfSettles(c.Settles) }
 
 func levelOfSettles(settles []TxSettle) uint32 {
 	for i := range settles {
-		if settles[i].ByCause {
+		if settles[i].ByCause || settles[i].Conn != 0 {
 			return Level3
 		}
 	}
@@ -210,7 +213,11 @@ func appendTxSettles(dst []byte, v []TxSettle) []byte {
 		if s.ByCause {
 			flags |= txByCause
 		}
-		dst = append(dst, flags)
+		if s.Conn == 0 {
+			dst = append(dst, flags)
+		} else {
+			dst = appendUint(append(dst, flags|txOtherConn), uint64(s.Conn))
+		}
 		dst = s.Disposition.append(dst)
 	}
 	return dst
@@ -223,10 +230,14 @@ func (r *reader) txSettles(into []TxSettle) []TxSettle {
 		s := TxSettle{Link: r.uint32()}
 		s.Ref = DeliveryRef{Message: r.uint(), Attempt: r.uint32()}
 		flags := r.byte()
-		if flags&^(txSettled|txByCause) != 0 {
+		if flags&^(txSettled|txByCause|txOtherConn) != 0 {
 			r.fail("settlement flags")
 		}
 		s.Settled, s.ByCause = flags&txSettled != 0, flags&txByCause != 0
+		if flags&txOtherConn != 0 {
+			s.Conn = ConnID(r.uint())
+			r.needed(s.Conn != 0)
+		}
 		s.Disposition.decode(r)
 		into = append(into, s)
 	}

@@ -9,16 +9,47 @@ type Prepare struct {
 	Commit
 	// XID names it among those of its principal: any bytes.
 	XID string
+	// Mode is optional, and needs level 3.
+	Mode PrepareMode
 }
+
+// PrepareMode selects a variant of Prepare for XA. With any of them, the XID replaces that of a finished transaction
+// whose owner knows the outcome. Values are replicated.
+type PrepareMode uint8
+
+const (
+	// PrepareXA prepares as usual.
+	PrepareXA PrepareMode = 1 + iota
+	// PrepareOnePhase commits at once, and records the commit under the XID.
+	PrepareOnePhase
+	// PrepareUnconfirmed is PrepareOnePhase for a client that will confirm the commit with an XA BranchCommit. Until
+	// then the record is kept twice as long, so newer records displace it last.
+	PrepareUnconfirmed
+)
+
+// Commits reports whether the transaction is committed instead of being kept.
+func (m PrepareMode) Commits() bool { return m == PrepareOnePhase || m == PrepareUnconfirmed }
 
 // Kind implements Command.
 func (*Prepare) Kind() Kind { return KindPrepare }
 
-func (c *Prepare) append(dst []byte) []byte { return appendString(c.Commit.append(dst), c.XID) }
+func (c *Prepare) level() uint32 { return max(c.Commit.level(), level3If(c.Mode != 0)) }
+
+func (c *Prepare) append(dst []byte) []byte {
+	if dst = appendString(c.Commit.append(dst), c.XID); c.Mode != 0 {
+		dst = append(dst, byte(c.Mode))
+	}
+	return dst
+}
 
 func (c *Prepare) decode(r *reader) {
 	c.Commit.decode(r)
-	c.XID = r.string()
+	c.XID, c.Mode = r.string(), 0
+	if r.more() {
+		if c.Mode = PrepareMode(r.byte()); c.Mode < PrepareXA || c.Mode > PrepareUnconfirmed {
+			r.fail("mode of a prepare")
+		}
+	}
 }
 
 // BranchAction is what is asked of prepared transactions. Values are replicated.
@@ -32,6 +63,8 @@ const (
 	BranchForget
 	// BranchRelease is BranchRollback without a failure of the settled deliveries (level 3).
 	BranchRelease
+	// BranchAsk reports where the transaction stands, and changes nothing (level 3).
+	BranchAsk
 )
 
 // BranchActions are their names in docs/reference/amqp-extensions.md, in the admin API and on the command line. Never
@@ -47,22 +80,31 @@ type Branch struct {
 	// Principal is whose it is, where an operator asks; a connection asks for its own.
 	Principal string
 	XID       string
+	// XA is optional, and needs level 3. It follows XA's rule that a heuristic outcome stays until BranchForget: the
+	// list includes it, and a commit or rollback only reports it.
+	XA bool
 }
 
 // Kind implements Command.
 func (*Branch) Kind() Kind { return KindBranch }
 
-func (c *Branch) level() uint32 { return level3If(c.Action == BranchRelease) }
+func (c *Branch) level() uint32 { return level3If(c.Action >= BranchRelease || c.XA) }
 
 func (c *Branch) append(dst []byte) []byte {
 	dst = appendUint(appendUint(dst, uint64(c.Conn)), c.Request)
-	return appendString(appendString(append(dst, byte(c.Action)), c.Principal), c.XID)
+	if dst = appendString(appendString(append(dst, byte(c.Action)), c.Principal), c.XID); c.XA {
+		dst = appendBool(dst, true)
+	}
+	return dst
 }
 
 func (c *Branch) decode(r *reader) {
 	c.Conn, c.Request = ConnID(r.uint()), r.uint()
-	if c.Action = BranchAction(r.byte()); c.Action < BranchCommit || c.Action > BranchRelease {
+	if c.Action = BranchAction(r.byte()); c.Action < BranchCommit || c.Action > BranchAsk {
 		r.fail("action on a prepared transaction")
 	}
 	c.Principal, c.XID = r.string(), r.string()
+	if c.XA = r.more(); c.XA {
+		r.needed(r.bool())
+	}
 }

@@ -13,6 +13,7 @@ type admission struct {
 	totals    *totals
 	policies  *policyTable
 	access    *accessControl
+	clients   *clientTable
 	addresses *addressTable
 	store     *messageStore
 	backlog   *backlog

@@ -171,7 +171,7 @@ func (am *admission) commitOverflow(c *command.Commit, p *plan) *command.Refusal
 	}
 	for i := 0; i < len(c.Settles) && len(ds.all) > 0; i++ {
 		s := &c.Settles[i]
-		l := p.conn.links[s.Link]
+		l := am.clients.linkOf(p.conn, s)
 		if d := ds.of[l.sub.address]; d != nil && !d.address.topic && s.Outcome == command.Accepted {
 			d.messages--
 			d.bytes -= int64(am.store.messages.at(am.store.deliveries.at(am.store.held(l, s.Ref)).message).size & sizeMask)

@@ -139,7 +139,7 @@ func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusa
 	}
 	for i := range c.Settles {
 		settle := &c.Settles[i]
-		l := p.conn.links[settle.Link]
+		l := am.clients.linkOf(p.conn, settle)
 		mi := am.store.deliveries.at(am.store.held(l, settle.Ref)).message
 		if last := l.sub.slot == 0 || am.store.messages.at(mi).delivery == 1; last && settle.Outcome == command.Accepted {
 			s.free(am, mi)

@@ -100,10 +100,11 @@ func (b *branch) describe(e *command.Effect) {
 	e.Tx, e.Outcome, e.Reason, e.Civil, e.Detail = b.tx, b.outcome, b.reason(), b.decided, b.xid
 }
 
-// undecided are the xids of those that are prepared, ascending.
-func (o *ownBranches) undecided() (xids []string) {
+// list returns the xids of those that are prepared and, if asked, of heuristic outcomes that wait for the owner. They
+// are in ascending order.
+func (o *ownBranches) list(heuristic bool) (xids []string) {
 	for _, xid := range sortedKeys(o.waiting) {
-		if o.waiting[xid].outcome == command.TxPrepared {
+		if heuristic || o.waiting[xid].outcome == command.TxPrepared {
 			xids = append(xids, xid)
 		}
 	}
@@ -146,9 +147,21 @@ func (bt *branchTable) toldOwner(b *branch) {
 	if told := bt.of[b.owner.principal].told.heap; len(told) >= maxDecided {
 		bt.forgetBranch(told[0])
 	}
-	b.retainUntil = bt.cluster.civil.kept() + retention
+	bt.retain(b, retention)
+}
+
+// retain keeps a decided one for ms from now.
+func (bt *branchTable) retain(b *branch, ms int64) {
+	b.retainUntil = bt.cluster.civil.kept() + ms
 	bt.orderBranch(b)
 	bt.markBranch(b)
+}
+
+// confirm ends the longer retention of command.PrepareUnconfirmed.
+func (bt *branchTable) confirm(b *branch) {
+	if b.retainUntil > bt.cluster.civil.kept()+retention {
+		bt.retain(b, retention)
+	}
 }
 
 // forgetBranch takes a decided one out of the tables.

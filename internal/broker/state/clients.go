@@ -188,3 +188,15 @@ func (ct *clientTable) notifyDeleted(a *address) {
 		e.Incarnation, e.Reason = a.inc, why
 	}
 }
+
+// linkOf returns the link of a settlement in a transaction that c decides, or nil. A link of another user's connection
+// is never found.
+func (ct *clientTable) linkOf(c *conn, s *command.TxSettle) *link {
+	if s.Conn == 0 {
+		return c.links[s.Link]
+	}
+	if other := ct.conns[s.Conn]; other != nil && other.client.key.principal == c.client.key.principal {
+		return other.links[s.Link]
+	}
+	return nil
+}

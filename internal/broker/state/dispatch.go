@@ -193,7 +193,7 @@ func (m *Machine) change(c command.Command, p *plan) {
 	case *command.Commit:
 		m.transactions.changeCommit(c, "", p)
 	case *command.Prepare:
-		m.transactions.changeCommit(&c.Commit, c.XID, p)
+		m.transactions.changePrepare(c, p)
 	case *command.Branch:
 		m.transactions.changeBranch(c, p)
 	case *command.Rollback:

@@ -84,7 +84,7 @@ func (m *Machine) addMessaging() {
 	}
 	m.admission = &admission{
 		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
-		addresses: m.addresses, store: m.store, backlog: m.backlog,
+		clients: m.clients, addresses: m.addresses, store: m.store, backlog: m.backlog,
 	}
 	m.dispatcher = &dispatcher{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
@@ -121,7 +121,7 @@ func (m *Machine) addControl() {
 	m.transactions = &transactions{
 		entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, branches: m.branches,
 		addresses: m.addresses, links: m.links, store: m.store, duplicates: m.duplicates, admission: m.admission,
-		dispatcher: m.dispatcher, sessions: m.sessions,
+		dispatcher: m.dispatcher, sessions: m.sessions, clients: m.clients,
 	}
 	m.members = &membership{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, clients: m.clients,

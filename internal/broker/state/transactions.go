@@ -11,6 +11,7 @@ type transactions struct {
 	cluster    *clusterState
 	totals     *totals
 	access     *accessControl
+	clients    *clientTable
 	branches   *branchTable
 	addresses  *addressTable
 	links      *linkTable
@@ -109,14 +110,14 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 func (tr *transactions) allHeld(c *conn, settles []command.TxSettle) bool {
 	n := 0
 	for ; n < len(settles); n++ {
-		di := tr.store.held(c.links[settles[n].Link], settles[n].Ref)
+		di := tr.store.held(tr.clients.linkOf(c, &settles[n]), settles[n].Ref)
 		if di == 0 || tr.store.deliveries.at(di).flags&deliveryMarked != 0 {
 			break
 		}
 		tr.store.deliveries.at(di).flags |= deliveryMarked
 	}
 	for i := range n {
-		di := tr.store.held(c.links[settles[i].Link], settles[i].Ref)
+		di := tr.store.held(tr.clients.linkOf(c, &settles[i]), settles[i].Ref)
 		tr.store.deliveries.at(di).flags &^= deliveryMarked
 	}
 	return n == len(settles)
@@ -183,7 +184,7 @@ func (p *plan) verdictOf(named bool) (command.TxOutcome, string) {
 func (tr *transactions) carryOut(c *command.Commit, p *plan) {
 	for i := range c.Settles {
 		s := &c.Settles[i]
-		l := p.conn.links[s.Link]
+		l := tr.clients.linkOf(p.conn, s)
 		tr.dispatcher.settle(l, tr.store.held(l, s.Ref), &s.Disposition)
 		tr.entry.steps++
 	}
@@ -218,7 +219,7 @@ func (tr *transactions) giveSettled(
 		} else if reason == command.ReasonLimit {
 			g = giveCounted
 		}
-		l := c.links[s.Link]
+		l := tr.clients.linkOf(c, s)
 		di := tr.store.held(l, s.Ref)
 		tr.entry.steps++
 		switch {

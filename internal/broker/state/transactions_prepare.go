@@ -20,15 +20,43 @@ func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) verdict {
 	if v := tr.checkCommit(&c.Commit, p); v != act || p.standing != undecided || p.reason != "" {
 		return v
 	}
-	switch of := tr.branches.of[p.conn.client.key.principal]; {
+	of := tr.branches.of[p.conn.client.key.principal]
+	if of != nil {
+		p.branch = of.byXID[c.XID]
+	}
+	switch {
 	case c.XID == "" || len(c.XID) > command.MaxXID:
 		p.reason = command.ReasonRefused
-	case of != nil && of.byXID[c.XID] != nil:
+	case p.branch != nil && (c.Mode == 0 || p.branch.retainUntil == 0):
 		p.reason = command.ReasonXIDInUse
-	case tr.entry.place > lastPlace, of != nil && len(of.waiting) >= maxPrepared:
+	case tr.entry.place > lastPlace, of != nil && len(of.waiting) >= maxPrepared && !c.Mode.Commits():
 		p.reason = command.ReasonLimit
 	}
 	return act
+}
+
+// changePrepare prepares a transaction, or commits it in one phase and records that under its xid.
+func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
+	succeeds := p.standing == undecided && p.reason == ""
+	if succeeds && p.branch != nil {
+		tr.branches.forgetBranch(p.branch)
+	}
+	if !c.Mode.Commits() {
+		tr.changeCommit(&c.Commit, c.XID, p)
+		return
+	}
+	if tr.changeCommit(&c.Commit, "", p); !succeeds {
+		return
+	}
+	now := tr.cluster.civil.now
+	b := &branch{
+		id: command.IndexPlace(tr.entry.index, tr.entry.place), owner: p.conn.client.key, xid: c.XID,
+		outcome: command.TxCommitted, prepared: now, decided: now,
+	}
+	tr.branches.addBranch(b)
+	if tr.branches.toldOwner(b); c.Mode == command.PrepareUnconfirmed {
+		tr.branches.retain(b, 2*retention)
+	}
 }
 
 // prepare keeps the operations of a transaction that could commit now.
@@ -39,7 +67,7 @@ func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	}
 	for i := range c.Settles {
 		s := &c.Settles[i]
-		l := p.conn.links[s.Link]
+		l := tr.clients.linkOf(p.conn, s)
 		keeper := tr.links.keeperOf(l.sub)
 		tr.dispatcher.handOver(l, keeper, tr.store.held(l, s.Ref))
 		tr.links.emptied(l)
@@ -89,10 +117,10 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 	case c.Action == command.BranchList:
 		if p.branches != nil {
 			if e.Owed = !tr.branches.affords(len(p.branches.waiting)); !e.Owed {
-				e.Detail = p.branches.undecided()
+				e.Detail = p.branches.list(c.XA)
 			}
 		}
-	case b == nil:
+	case b == nil, c.Action == command.BranchAsk:
 	case c.Action == command.BranchForget:
 		tr.branches.forgetBranch(b)
 	case b.outcome == command.TxPrepared && !tr.branches.affords(b.work()):
@@ -101,8 +129,11 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 		if b.outcome == command.TxPrepared || mutant.On(mutant.SecondDecision) {
 			tr.decideBranch(b, c.Action, p.conn == nil)
 		}
-		if p.conn != nil {
+		if p.conn != nil && (!c.XA || !b.heuristic) {
 			tr.branches.toldOwner(b)
+		}
+		if c.XA && c.Action == command.BranchCommit {
+			tr.branches.confirm(b)
 		}
 	}
 	if b != nil && c.Action != command.BranchList {

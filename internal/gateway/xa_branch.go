@@ -1,0 +1,204 @@
+package gateway
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// Branch is one connection's part in an XA branch that is not prepared yet. It collects that connection's work in a Tx.
+// Each association that XA hands out must be ended by one call of End or Suspend.
+type Branch struct {
+	x    *XA
+	name string
+	tx   *Tx
+	// shared is nil once the branch has no more to do with this connection.
+	shared *sharedBranch
+	share  *share
+	// done answers this connection's decision. It is nil unless one is in the log.
+	done func(*XAError)
+}
+
+// Tx returns the transaction that takes the branch's work while the caller is associated. Settle deliveries in it as
+// settled. If the branch is rolled back meanwhile, it rejects sends and returns deliveries.
+func (b *Branch) Tx() *Tx { return b.tx }
+
+// Name returns the XID as a string.
+func (b *Branch) Name() string { return b.name }
+
+// Over reports whether the branch has been decided, or forgotten after a time-out.
+func (b *Branch) Over() bool { return b.shared == nil }
+
+// End ends an association. After a failure the branch can only roll back, which its decision will report.
+func (b *Branch) End(failed bool) {
+	if failed {
+		b.tx.doom(Cause{Reason: command.ReasonClient})
+	}
+	b.dissociate(false)
+}
+
+// Suspend interrupts an association. The branch cannot be prepared until XA.Resume has continued it, and it has ended.
+func (b *Branch) Suspend() { b.dissociate(true) }
+
+func (b *Branch) dissociate(suspend bool) {
+	if b.shared == nil || b.done != nil {
+		return
+	}
+	if b.tx.hasPartialSend() {
+		b.tx.conflict("one of its messages was incomplete when its work ended")
+	}
+	b.x.c.node.branches.dissociate(b, suspend)
+}
+
+// branch returns this connection's part in a branch, or a new one that adopt can register.
+func (x *XA) branch(name string) *Branch {
+	if b := x.branches[name]; b != nil {
+		if b.review(); b.shared != nil {
+			return b
+		}
+	}
+	return &Branch{x: x, name: name}
+}
+
+// adopt gives a new part its transaction.
+func (x *XA) adopt(b *Branch) {
+	if b.tx != nil {
+		return
+	}
+	if x.session == nil {
+		x.session = &Session{c: x.c, port: noSession{}}
+		x.branches, x.unconfirmed = make(map[string]*Branch), make(map[string]bool)
+	}
+	b.tx = x.session.newTx(x.c.node.localTxID(), false, (*branchPort)(b))
+	x.branches[b.name] = b
+}
+
+func (b *Branch) drop() {
+	b.shared, b.share = nil, nil
+	delete(b.x.branches, b.name)
+	delete(b.x.c.txs.byID, b.tx.id)
+}
+
+// finish proposes the decision, which covers the work of the other connections too.
+func (b *Branch) finish(d Decision, others joinedWork, done func(*XAError)) {
+	t := b.tx
+	t.sends = append(t.sends, others.sends...)
+	t.settles = append(t.settles, others.settles...)
+	if others.cause.Reason != "" {
+		t.doom(others.cause)
+	}
+	if t.count() > command.MaxTxOperations || t.bytes+others.bytes > command.MaxTxBytes {
+		t.doom(Cause{Reason: command.ReasonTooLarge})
+	}
+	b.done = done
+	switch cause := t.cause; {
+	case d.Rollback:
+	case cause.Reason != "":
+		d.Rollback = true
+		b.done = func(*XAError) { done(rolledBackBy(b.name, cause)) }
+	case t.count() > 0 || !d.mode.Commits(): // an empty commit has no outcome worth a log entry
+		d.XID = b.name
+	}
+	if r := t.Finish(d); r != nil { // the adapter has abandoned the transaction
+		b.onFinished(Result{Status: Refused, Cause: Cause{Reason: command.ReasonRefused, Refusal: r}})
+	}
+}
+
+func (b *Branch) onFinished(result Result) {
+	x, d, done := b.x, &b.tx.decision, b.done
+	x.c.node.branches.decided(b.shared, result.Status != Refused)
+	b.done = nil
+	b.drop()
+	switch {
+	case d.Rollback:
+	case result.Status != Done:
+		done(rolledBackBy(b.name, result.Cause))
+		return
+	case d.mode == command.PrepareUnconfirmed && len(x.unconfirmed) < maxTxs:
+		x.unconfirmed[b.name] = d.XID != ""
+	}
+	done(nil)
+}
+
+// review applies the time-outs and what other connections have done with the branches. It returns when to check again,
+// or the zero time.
+func (x *XA) review() (next time.Time) {
+	x.c.node.branches.sweep(x.c.now)
+	for _, b := range x.inOrder() {
+		next = earliest(next, b.review())
+	}
+	return next
+}
+
+func (x *XA) inOrder() (list []*Branch) {
+	if len(x.branches) == 0 {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(x.branches)) {
+		list = append(list, x.branches[name])
+	}
+	return list
+}
+
+func (b *Branch) review() (next time.Time) {
+	t := b.tx
+	if b.done != nil {
+		return next
+	}
+	if !t.empty() && t.waitsForBroker() {
+		t.used = t.c.now
+	}
+	view := t.c.node.branches.review(b)
+	switch view.phase {
+	case branchAborted:
+		t.kill(view.cause.Reason, view.cause.Refusal)
+	case branchOver:
+		if view.covered {
+			t.release() // the other connection's decision has consumed or returned the deliveries
+		}
+		t.kill(command.ReasonClient, nil)
+		b.drop()
+	case branchOpen, branchDeciding:
+	}
+	return view.next
+}
+
+// leave takes the connection out of its branches when it ends. With keep, sends that are complete stay in them.
+func (x *XA) leave(keep bool) {
+	for _, b := range x.inOrder() {
+		x.c.node.branches.leave(b, keep)
+		b.shared, b.share = nil, nil
+	}
+	clear(x.branches)
+}
+
+// branchPort is the TxPort of a Branch's transaction.
+type branchPort Branch
+
+func (*branchPort) Begun(any) {}
+
+func (p *branchPort) Finished(_ any, result Result) {
+	if b := (*Branch)(p); b.shared != nil {
+		b.onFinished(result)
+	}
+}
+
+// Broken finishes a decision that the transaction has dropped. In all other cases its cause tells later.
+func (p *branchPort) Broken(string) {
+	if b := (*Branch)(p); b.done != nil && !b.tx.Deciding() {
+		b.finish(b.tx.decision, joinedWork{}, b.done)
+	}
+}
+
+func (*branchPort) OnRollback(Cause, RollbackStage) (command.Disposition, bool) {
+	return command.Disposition{}, false
+}
+
+// noSession is the port of XA.session, which is never opened.
+type noSession struct{}
+
+func (noSession) Opened(*command.SessionOpened) {}
+func (noSession) Refused(*Refusal)              {}
+func (noSession) Channel() uint16               { return 0 }

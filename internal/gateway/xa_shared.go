@@ -1,0 +1,352 @@
+package gateway
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// A transaction manager may join one branch from several connections, and decide it on any of them. Each connection
+// collects its own work, and publishes it here when its last association ends. The connection that decides takes all
+// published work into its one command. The others find out in XA.review, and let go of their part.
+
+var connectionLost = refuse(command.CondForced, "a connection that had work in it was closed or lost")
+
+type branchKey struct{ principal, name string }
+
+// branchPhase is how far a shared branch has come.
+type branchPhase uint8
+
+const (
+	branchOver     branchPhase = iota // not in the table
+	branchOpen                        // it takes work
+	branchAborted                     // rolled back by the gateway, and kept so that its decision can report why
+	branchDeciding                    // one connection is proposing its decision
+)
+
+// branchTable holds the XA branches of a node that are not prepared yet. Its mutex guards all sharedBranch and share
+// values. A method that takes a Branch must be called on that Branch's goroutine.
+type branchTable struct {
+	node *Node
+
+	mu    sync.Mutex
+	byKey map[branchKey]*sharedBranch
+	// orphans are branches that a connection has left, so that perhaps nobody watches their time-outs.
+	orphans map[*sharedBranch]bool
+	// sweepAt is when to look at them next, in Unix nanoseconds, or 0 if there are none.
+	sweepAt atomic.Int64
+}
+
+type sharedBranch struct {
+	key       branchKey
+	phase     branchPhase
+	shares    []*share
+	suspended int // associations
+	// cause says why it cannot commit. Its Reason is empty as long as it can.
+	cause Cause
+	// decided is set if the log has applied a decision that covered all published work.
+	decided bool
+
+	started time.Time
+	timeout time.Duration // the client's, or 0
+	// began is the time of the first operation, or zero. used is that of the latest operation or XA request.
+	began, used time.Time
+	// held is the part of Node.txBytes that connections have left behind.
+	held int64
+}
+
+// share is what one connection has published.
+type share struct {
+	conn    command.ConnID
+	stale   *atomic.Bool // see XA.stale; nil once the connection has left
+	active  int          // associations
+	sends   []command.TxSend
+	settles []command.TxSettle
+	bytes   int
+}
+
+// joinedWork is what the other connections have done in a branch.
+type joinedWork struct {
+	sends   []command.TxSend
+	settles []command.TxSettle
+	bytes   int
+	cause   Cause
+}
+
+// branchView is what a connection needs to know of a shared branch.
+type branchView struct {
+	phase branchPhase
+	cause Cause
+	// covered means that a decision has dealt with all of this connection's work.
+	covered bool
+	next    time.Time
+}
+
+func (bt *branchTable) init(n *Node) {
+	bt.node, bt.byKey, bt.orphans = n, make(map[branchKey]*sharedBranch), make(map[*sharedBranch]bool)
+}
+
+func (bt *branchTable) start(b *Branch, timeout time.Duration) *XAError {
+	bt.mu.Lock()
+	defer bt.mu.Unlock()
+	key := b.x.key(b.name)
+	if bt.byKey[key] != nil || b.shared != nil {
+		return xaError(XADuplicate, b.name, "has already been started")
+	}
+	s := &sharedBranch{key: key, phase: branchOpen, started: b.x.c.now, used: b.x.c.now, timeout: timeout}
+	bt.byKey[key] = s
+	s.enter(b).active++
+	return nil
+}
+
+// find returns the branch that b belongs to or would join, or nil.
+func (bt *branchTable) find(b *Branch) *sharedBranch {
+	s := b.shared
+	if s == nil {
+		s = bt.byKey[b.x.key(b.name)]
+	}
+	if s == nil || s.phase == branchOver {
+		return nil
+	}
+	bt.expire(s, b.x.c.now)
+	return s
+}
+
+func (bt *branchTable) join(b *Branch, resume bool) *XAError {
+	bt.mu.Lock()
+	defer bt.mu.Unlock()
+	s := bt.find(b)
+	switch {
+	case s == nil || s.phase == branchOver:
+		return unknownBranch(b.name)
+	case s.phase == branchDeciding:
+		return xaError(XAOutOfOrder, b.name, "is being decided")
+	case resume && s.suspended == 0:
+		return xaError(XAOutOfOrder, b.name, "is not suspended")
+	case resume:
+		s.suspended--
+	}
+	if s.phase == branchAborted {
+		return rolledBackBy(b.name, s.cause)
+	}
+	s.used = b.x.c.now
+	s.enter(b).active++
+	return nil
+}
+
+// enter returns b's share, which it creates if necessary.
+func (s *sharedBranch) enter(b *Branch) *share {
+	if b.shared == nil {
+		b.shared, b.share = s, &share{conn: b.x.c.id, stale: &b.x.stale}
+		s.shares = append(s.shares, b.share)
+	}
+	return b.share
+}
+
+func (bt *branchTable) dissociate(b *Branch, suspend bool) {
+	bt.mu.Lock()
+	defer bt.mu.Unlock()
+	s, own, t := b.shared, b.share, b.tx
+	if own.active == 0 || s.phase == branchDeciding || s.phase == branchOver {
+		return // the share stays active, because the decision may lack some of its work
+	}
+	if own.active--; suspend {
+		s.suspended++
+	}
+	bt.observe(b)
+	s.used = t.c.now
+	if own.active == 0 && s.phase == branchOpen {
+		// The transaction only appends to its sends, but may change its settlements.
+		own.sends, own.settles, own.bytes = slices.Clip(t.sends), slices.Clone(t.settles), t.bytes
+	}
+}
+
+// observe takes note of the times and the failure of b's transaction.
+func (bt *branchTable) observe(b *Branch) {
+	s, t := b.shared, b.tx
+	if !t.empty() {
+		if s.began = earliest(s.began, t.began); t.used.After(s.used) {
+			s.used = t.used
+		}
+	}
+	if t.phase == txDead {
+		bt.abort(s, t.cause)
+	} else if s.cause.Reason == "" {
+		s.cause = t.cause
+	}
+}
+
+// claim reserves the decision for b, if the phase that it returns is branchOpen or branchAborted.
+func (bt *branchTable) claim(b *Branch, rollback bool) (others joinedWork, was branchPhase, err *XAError) {
+	bt.mu.Lock()
+	defer bt.mu.Unlock()
+	s := bt.find(b)
+	if s == nil {
+		return others, branchOver, nil
+	}
+	if was = s.phase; was == branchDeciding || was == branchOver {
+		return others, was, nil
+	}
+	if !rollback && s.cause.Reason == "" && (s.suspended > 0 || s.active()) {
+		return others, was, xaError(XAOutOfOrder, b.name, "is still active or suspended: end it first")
+	}
+	s.phase, others.cause = branchDeciding, s.cause
+	own := s.enter(b)
+	for _, other := range s.shares {
+		if other == own {
+			continue
+		}
+		others.sends, others.bytes = append(others.sends, other.sends...), others.bytes+other.bytes
+		for _, settle := range other.settles {
+			settle.Conn = other.conn
+			others.settles = append(others.settles, settle)
+		}
+	}
+	return others, was, nil
+}
+
+func (s *sharedBranch) active() bool {
+	return slices.ContainsFunc(s.shares, func(p *share) bool { return p.active > 0 })
+}
+
+// decided removes a branch whose decision is answered. applied is false if the log may not have acted on it.
+func (bt *branchTable) decided(s *sharedBranch, applied bool) {
+	bt.mu.Lock()
+	defer bt.mu.Unlock()
+	s.decided = applied && s.cause.Reason == ""
+	bt.remove(s)
+}
+
+func (bt *branchTable) isOpen(key branchKey) bool {
+	bt.mu.Lock()
+	defer bt.mu.Unlock()
+	s := bt.byKey[key]
+	return s != nil && s.phase != branchDeciding
+}
+
+// abortOpen aborts a branch, and returns false if the node has none that is still undecided.
+func (bt *branchTable) abortOpen(key branchKey, cause Cause) bool {
+	bt.mu.Lock()
+	defer bt.mu.Unlock()
+	s := bt.byKey[key]
+	if s != nil {
+		bt.abort(s, cause)
+	}
+	return s != nil && s.phase == branchAborted
+}
+
+// abort rolls an open branch back. Each connection returns its own deliveries.
+func (bt *branchTable) abort(s *sharedBranch, cause Cause) {
+	if s.phase != branchOpen {
+		return
+	}
+	if s.phase = branchAborted; s.cause.Reason == "" {
+		s.cause = cause
+	}
+	s.clear()
+}
+
+// clear drops the published work, and has all connections look at the branch.
+func (s *sharedBranch) clear() {
+	for _, p := range s.shares {
+		if p.sends, p.settles, p.bytes = nil, nil, 0; p.stale != nil {
+			p.stale.Store(true)
+		}
+	}
+}
+
+func (bt *branchTable) remove(s *sharedBranch) {
+	s.phase = branchOver
+	s.clear()
+	delete(bt.byKey, s.key)
+	delete(bt.orphans, s)
+	bt.node.txBytes.Add(-s.held)
+	s.held = 0
+}
+
+func (bt *branchTable) review(b *Branch) branchView {
+	bt.mu.Lock()
+	defer bt.mu.Unlock()
+	s := b.shared
+	bt.observe(b)
+	next := bt.expire(s, b.x.c.now)
+	return branchView{phase: s.phase, cause: s.cause, covered: s.decided && b.share.active == 0, next: next}
+}
+
+// expire applies the time-outs, and returns when the next one is due or the zero time.
+func (bt *branchTable) expire(s *sharedBranch, now time.Time) (next time.Time) {
+	cfg := &bt.node.cfg
+	limit := func(from time.Time, d time.Duration) (passed bool) {
+		if passed = !from.Add(d).After(now); !passed {
+			next = earliest(next, from.Add(d))
+		}
+		return passed
+	}
+	var why *Refusal
+	switch working := !s.began.IsZero(); {
+	case s.phase != branchOpen:
+	case s.timeout > 0 && limit(s.started, s.timeout):
+		why = refuse(command.CondTxTimeout, fmt.Sprintf("it was not prepared within the client's time-out of %v", s.timeout))
+	case working && limit(s.began, cfg.TxTotal):
+		why = cfg.timedOut(false)
+	case working && s.timeout == 0 && limit(s.used, cfg.TxIdle):
+		why = cfg.timedOut(true)
+	}
+	if why != nil {
+		bt.abort(s, Cause{Reason: command.ReasonTimeout, Refusal: why})
+		s.used = now
+	}
+	// A client may never decide a branch that has ended, for example because it knows of the failure.
+	if s.phase == branchOpen && !s.active() && limit(s.used, cfg.TxTotal) ||
+		s.phase == branchAborted && !s.active() && limit(s.used, cfg.TxIdle) {
+		bt.remove(s)
+	}
+	return next
+}
+
+// leave takes an ending connection out of a branch. Its deliveries return to their queues, so the branch can commit
+// without it only if it has nothing but published sends.
+func (bt *branchTable) leave(b *Branch, keep bool) {
+	bt.mu.Lock()
+	defer bt.mu.Unlock()
+	s, own, n := b.shared, b.share, bt.node
+	bt.observe(b)
+	// A client that comes and goes must not fill the memory of those that stay.
+	keep = keep && own.active == 0 && len(own.settles) == 0 && n.txBytes.Load() <= n.cfg.TxBytes/2
+	if own.stale, own.active = nil, 0; !keep {
+		bt.abort(s, Cause{Reason: command.ReasonSessionEnded, Refusal: connectionLost})
+	}
+	attended := slices.ContainsFunc(s.shares, func(p *share) bool { return p.stale != nil })
+	switch {
+	case s.phase == branchOver:
+	case b.done != nil, s.phase == branchAborted && !attended:
+		bt.remove(s)
+	case s.phase == branchOpen:
+		held := b.tx.held + operationCost
+		s.held += held
+		n.txBytes.Add(held)
+		fallthrough
+	case !attended:
+		bt.orphans[s] = true
+		bt.sweepAt.CompareAndSwap(0, b.x.c.now.Add(watchTick).UnixNano())
+	}
+}
+
+// sweep applies the time-outs of branches that connections have left. Any connection calls it from time to time.
+func (bt *branchTable) sweep(now time.Time) {
+	if at := bt.sweepAt.Load(); at == 0 || now.UnixNano() < at {
+		return
+	}
+	bt.mu.Lock()
+	defer bt.mu.Unlock()
+	for s := range bt.orphans {
+		bt.expire(s, now)
+	}
+	if bt.sweepAt.Store(0); len(bt.orphans) > 0 {
+		bt.sweepAt.Store(now.Add(watchTick).UnixNano())
+	}
+}
