@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/client"
+	"github.com/oncemq/oncemq/internal/protocol"
 )
 
 var (
@@ -45,6 +46,9 @@ type agent struct {
 	dead   bool
 	timer  timer
 	busy   bool // pump runs
+
+	// protocol returns the adapter that a node serves this client with. If it is nil, the client speaks AMQP.
+	protocol func(*node) protocol.Protocol
 }
 
 // address is a node's.
@@ -128,7 +132,7 @@ func (a *agent) dial(serial uint32, addr string) {
 // open makes the socket.
 func (a *agent) open(n *node, serial uint32) {
 	s := a.w.cluster.connect(fmt.Sprintf("%s-n%d", a.name, n.id))
-	s.node, s.user = n, a.user
+	s.node, s.user, s.protocol = n, a.user, a.protocol
 	a.sock, a.in, a.stuck = s, nil, false
 	s.down.got = func(b []byte) { a.got(s, serial, b) }
 	s.down.ended = func(bool) {

@@ -43,9 +43,13 @@ type conn struct {
 type openDoor struct{ protocol.Login }
 
 func (openDoor) Methods() protocol.Methods { return protocol.Methods{Anonymous: true} }
+func (openDoor) Socket() protocol.Socket   { return protocol.Socket{} }
 func (openDoor) Started()                  {}
 func (openDoor) Anonymous() error          { return nil }
 func (openDoor) Audit(string, error)       {}
+
+func (openDoor) Password(context.Context, protocol.Credentials) error      { return nil }
+func (openDoor) Digest(context.Context, string, func([16]byte) bool) error { return nil }
 
 // accept takes a client's socket; false: refused, as the node has no epoch.
 func (n *node) accept(s *socket) bool {
@@ -54,7 +58,11 @@ func (n *node) accept(s *socket) bool {
 	}
 	n.lastLocal++
 	c := &conn{n: n, s: s, local: n.lastLocal, opened: n.w.now}
-	c.handshake = n.amqp.Handshake(context.Background(), openDoor{})
+	adapter := n.amqp
+	if s.protocol != nil {
+		adapter = s.protocol(n)
+	}
+	c.handshake = adapter.Handshake(context.Background(), openDoor{})
 	n.conns[c.local] = c
 	n.order = append(n.order, c)
 	if len(n.order) == 1 {
@@ -73,15 +81,23 @@ func (n *node) accept(s *socket) bool {
 	s.up.ended = func(bool) { n.run(life, func() { c.lost(command.EndReset) }) }
 	s.down.room = func() { n.run(life, func() { c.wrote() }) }
 	n.after(openTimeout, func() {
-		if !c.over && !c.fe.Greeted() {
+		if !c.over && (c.fe == nil || !c.fe.Greeted()) {
 			c.lost(command.EndSilent)
 		}
 	})
-	c.fe = gateway.NewDriver(n.fe.Accept(c.handshake.Codec, gateway.Options{
-		Peer:    gateway.Peer{Local: c.local, Principal: cmp.Or(s.user, gateway.Anonymous)},
-		Barrier: c.barrier, Browsed: c.browsed,
-	}, n.clock()), c)
+	if s.protocol == nil { // AMQP's codec needs nothing from its handshake
+		c.attach()
+	}
 	return true
+}
+
+// attach gives the connection to the gateway. Until then, c.fe is nil.
+func (c *conn) attach() {
+	c.mail = gateway.Mail{} // the end of an earlier epoch does not concern it
+	c.fe = gateway.NewDriver(c.n.fe.Accept(c.handshake.Codec, gateway.Options{
+		Peer:    gateway.Peer{Local: c.local, Principal: cmp.Or(c.s.user, gateway.Anonymous)},
+		Barrier: c.barrier, Browsed: c.browsed,
+	}, c.n.clock()), c)
 }
 
 // barrier is called by the log, within an apply step.
@@ -107,7 +123,7 @@ func (c *conn) wake() {
 
 func (c *conn) lookAtMail() {
 	c.woken = false
-	if c.over {
+	if c.over || c.fe == nil {
 		return
 	}
 	c.collect()
@@ -148,6 +164,9 @@ func (c *conn) greet() bool {
 			c.close()
 			return false
 		case protocol.LoggedIn:
+			if c.fe == nil {
+				c.attach()
+			}
 			c.handshake = nil
 			return true
 		}
@@ -178,6 +197,10 @@ func (c *conn) lost(cause command.EndCause) {
 	if c.over {
 		return
 	}
+	if c.fe == nil {
+		c.close()
+		return
+	}
 	c.fe.Lost(cause, c.n.clock())
 	c.turn()
 }
@@ -194,7 +217,7 @@ func (c *conn) collect() {
 
 // wrote: the socket has room again.
 func (c *conn) wrote() {
-	if c.over {
+	if c.over || c.fe == nil {
 		return
 	}
 	c.writing = false

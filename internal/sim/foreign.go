@@ -11,15 +11,10 @@ import (
 // foreign is what clients that are not ours have in common: an engine.Conn that is made anew, on the next node, whenever its
 // connection is lost.
 type foreign struct {
-	a      *agent
-	w      *workload
+	dialer
 	conn   *engine.Conn // nil: not connected
-	serial uint32       // of the connection
-	at     int          // the node that is dialled, from 0
-	retry  time.Time
 	tickAt time.Time
 
-	pace    time.Duration   // how long it dwells on something, at most
 	session *engine.Session // the one of the present connection, once it is begun
 	patient bool            // it leaves it to its node to end a connection that comes to nothing
 
@@ -27,23 +22,16 @@ type foreign struct {
 	begin func() *amqp.Begin             // and its session
 	event func(ev *engine.Event)         // all that isn't the connection's own
 	reset func()                         // the connection is gone, and all that hung on it
-	ended func() bool                    // no further connection
 	spoil func(out []byte) (sent []byte) // what is done to the bytes on their way out; nil: nothing
 }
 
 // newForeign starts a client by that name; its functions are to be set before the world goes on.
 func (w *workload) newForeign(name string) *foreign {
-	g := &foreign{a: &agent{w: w, name: name}, w: w, at: w.rng.IntN(w.cluster.reach()), serial: 1, pace: w.pace()}
-	if w.home > 0 {
-		g.at = w.home - 1
-	}
-	g.retry = g.a.clock()
+	g := &foreign{dialer: w.newDialer(name)}
 	g.a.m = g
-	w.agents = append(w.agents, g.a)
 	g.open = func() *amqp.Open { return amqp.NewOpen(name) }
 	g.begin = amqp.NewBegin
 	g.reset = func() {}
-	w.after(0, g.a.pump)
 	return g
 }
 
@@ -54,22 +42,11 @@ func (g *foreign) sole() *amqp.Open {
 	return o
 }
 
-func (g *foreign) now() time.Time { return g.a.clock() }
-
 // reconnect drops everything and plans the next dial.
 func (g *foreign) reconnect(pause time.Duration) {
 	g.reset()
 	g.conn, g.session, g.tickAt = nil, nil, time.Time{}
-	g.at = (g.at + 1) % g.w.cluster.reach()
-	g.retry = g.now().Add(pause)
-	g.serial++
-}
-
-func (g *foreign) socket() (uint32, string) {
-	if g.ended() || g.now().Before(g.retry) {
-		return 0, ""
-	}
-	return g.serial, address(g.at + 1)
+	g.redial(pause)
 }
 
 func (g *foreign) dialed(serial uint32, err error) {
@@ -124,17 +101,11 @@ func (g *foreign) output(serial uint32) []byte {
 	return out
 }
 
-func (g *foreign) events() bool { return false }
-
 func (g *foreign) deadline() time.Time {
-	switch {
-	case g.conn != nil:
+	if g.conn != nil {
 		return g.tickAt
-	case g.now().Before(g.retry):
-		return g.retry
-	default:
-		return time.Time{} // dialling
 	}
+	return g.dialer.deadline()
 }
 
 func (g *foreign) tick() {

@@ -380,7 +380,9 @@ func (n *node) drain(lasts time.Duration) {
 	n.run(n.life, n.handOver)
 	for _, c := range slices.Clone(n.order) {
 		n.after(w.between(0, time.Second), func() {
-			if !c.over {
+			if c.fe == nil {
+				c.lost(command.EndReset)
+			} else if !c.over {
 				c.fe.Stop("this node is drained: connect to another node", n.clock())
 				c.turn()
 			}

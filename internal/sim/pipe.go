@@ -1,13 +1,18 @@
 package sim
 
-import "time"
+import (
+	"time"
+
+	"github.com/oncemq/oncemq/internal/protocol"
+)
 
 // socketBytes is what a socket takes while its other side reads nothing.
 const socketBytes = 64 << 10
 
 // socket is a TCP connection between a client and a node.
 type socket struct {
-	user string // who the client has authenticated as; "" is anonymous
+	user     string                        // who the client has authenticated as; "" is anonymous
+	protocol func(*node) protocol.Protocol // as in agent
 
 	w        *cluster
 	id       int

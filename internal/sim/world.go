@@ -22,6 +22,8 @@ type Config struct {
 	Nodes int
 	// Five makes it a world with five voters, of which two fail at once. Nodes must be 0.
 	Five bool
+	// Vendors adds clients that speak the protocols of other brokers.
+	Vendors bool
 	// Skip drops the faults with these numbers, in the order of their planning: the shrinker's.
 	Skip map[int]bool
 	// Jobs, if not 0, bounds the clients: the shrinker's.
@@ -187,6 +189,12 @@ func (w *world) startJobs() {
 		room = w.cfg.Jobs - len(w.workload.jobs)
 	}
 	w.workload.startStrangers(room, any)
+	if w.cfg.Jobs > 0 {
+		room = w.cfg.Jobs - len(w.workload.jobs)
+	}
+	if w.cfg.Vendors {
+		w.workload.startVendors(room, any)
+	}
 }
 
 // knobs are a seed's own settings: half of the seeds turn some of them far from where they usually stand.

@@ -26,6 +26,8 @@ var (
 	skip = flag.String("without", "", "the numbers of faults that are left out, with commas, as a shrunk failure names them")
 	jobs = flag.Int("jobs", 0, "how many clients there are at most, as a shrunk failure names it")
 	five = flag.Bool("five", false, "whether every world has five voters")
+
+	vendors = flag.Bool("vendors", false, "whether every world has clients of other brokers' protocols")
 )
 
 // firstFiveSeed is where worlds of five voters begin. The budgets for finding mutants are measured on the seeds below.
@@ -33,9 +35,11 @@ const firstFiveSeed = 1000
 
 // configOf is a seed's world; every fourth is in liveness mode. Every seventh has five voters: seven shares no factor
 // with the periods that choose the other kinds of worlds, so each kind also runs on five nodes.
+// For the same reason, every third has clients of other protocols.
 func configOf(seed uint64) sim.Config {
 	cfg := sim.Config{Seed: seed, Liveness: seed%4 == 0, Jobs: *jobs, Judge: judge}
 	cfg.Five = *five || seed >= firstFiveSeed && seed%7 == 3
+	cfg.Vendors = *vendors || seed >= firstFiveSeed && seed%3 == 1
 	for _, f := range strings.Split(*skip, ",") {
 		if n, err := strconv.Atoi(f); err == nil {
 			if cfg.Skip == nil {
@@ -146,7 +150,7 @@ var found = []uint64{
 func TestSeedsThatFound(t *testing.T) {
 	for _, seed := range found {
 		cfg := configOf(seed)
-		cfg.Five = false // they were found on fewer nodes
+		cfg.Five, cfg.Vendors = false, false // they were found on fewer nodes, with AMQP alone
 		for _, v := range sim.Run(cfg).Violations {
 			t.Errorf("seed %d: %s", seed, v)
 		}

@@ -1,0 +1,18 @@
+package sim
+
+import "fmt"
+
+// vendorClients lists the clients of other brokers' protocols. Each consumes from one queue and sends to another, in a
+// limited number of transactions, and sets agent.protocol to its adapter.
+var vendorClients = []func(w *workload, name, in, out string, transactions int) job{}
+
+// startVendors starts one or two of each, on the queues that the AMQP clients use. room limits the number of clients.
+func (w *workload) startVendors(room int, anyQueue func() string) {
+	for kind, start := range vendorClients {
+		for i := range min(room, 1+w.rng.IntN(2)) {
+			room--
+			name := fmt.Sprintf("v%d-%d", kind, i)
+			w.jobs = append(w.jobs, start(w, name, anyQueue(), anyQueue(), 10+w.rng.IntN(w.knobs.size)))
+		}
+	}
+}
