@@ -2,6 +2,7 @@ package core
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -164,28 +165,34 @@ func guard(list tokens, i int, test string) {
 	list[i+2].text += ")"
 }
 
-// clientNames maps the identifiers that JMS clients rewrite in a selector to their names without the vendor's prefix.
+// clientNames has the identifiers that JMS clients rewrite in a selector: as JMS, Artemis and HornetQ write each.
 // Read only.
-var clientNames = map[string]string{
-	"JMSDeliveryMode": "Durable", "JMSPriority": "Priority", "JMSTimestamp": "Timestamp", "JMSMessageID": "UserID",
-	"JMSExpiration": "Expiration", "JMSXGroupID": "GroupID",
+var clientNames = [...][3]string{
+	{"JMSDeliveryMode", "AMQDurable", "HQDurable"},
+	{"JMSPriority", "AMQPriority", "HQPriority"},
+	{"JMSTimestamp", "AMQTimestamp", "HQTimestamp"},
+	{"JMSMessageID", "AMQUserID", "HQUserID"},
+	{"JMSExpiration", "AMQExpiration", "HQExpiration"},
+	{"JMSXGroupID", "AMQGroupID", "JMSXGroupID"},
+	{propertyConnection, propertyConnection, "__HQ_CID"},
+	{"'PERSISTENT'", "'DURABLE'", "'DURABLE'"},
+	{"'NON_PERSISTENT'", "'NON_DURABLE'", "'NON_DURABLE'"},
 }
 
-// Filter returns the filter that a JMS client of the given version sends for a selector. A client compares that text
-// with the filter of an existing durable subscription, which another protocol may have created.
-func Filter(v Version, selector string) string {
-	vendor := "AMQ"
+// FilterFor returns a selector, or either vendor's filter, as a JMS client of the given version would have sent it. A
+// client deletes a durable subscription whose filter differs from its own, and another kind of client may have made it.
+func FilterFor(v Version, text string) string {
+	column := 1
 	if v.HornetQ() {
-		vendor = "HQ"
+		column = 2
 	}
-	list := tokenize(selector)
+	list := tokenize(text)
 	for i, t := range list {
-		switch name := clientNames[t.text]; {
-		case t.text == "'PERSISTENT'" || t.text == "'NON_PERSISTENT'":
-			translateDeliveryMode(&list[i])
-		case name != "" && (name != "GroupID" || !v.HornetQ()):
-			list[i].text = vendor + name
+		for _, names := range clientNames {
+			if slices.Contains(names[:], t.text) {
+				list[i].text = names[column]
+			}
 		}
 	}
-	return list.String() + selector[len(strings.TrimRight(selector, whiteSpace)):]
+	return list.String() + text[len(strings.TrimRight(text, whiteSpace)):]
 }

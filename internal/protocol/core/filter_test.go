@@ -73,14 +73,20 @@ func TestUnsupportedFiltersAreRefusedByName(t *testing.T) {
 
 func TestASelectorBecomesTheFilterThatAClientWouldSend(t *testing.T) {
 	t.Parallel()
-	const text = " JMSPriority>4 AND JMSDeliveryMode = 'PERSISTENT' AND JMSXGroupID = 'JMSPriority' "
-	for v, want := range map[Version]string{
+	const selector = " JMSPriority>4 AND JMSDeliveryMode = 'PERSISTENT' AND JMSXGroupID = 'JMSPriority' "
+	filters := map[Version]string{
 		136: " AMQPriority>4 AND AMQDurable = 'DURABLE' AND AMQGroupID = 'JMSPriority' ",
 		124: " HQPriority>4 AND HQDurable = 'DURABLE' AND JMSXGroupID = 'JMSPriority' ",
-	} {
-		if got := Filter(v, text); got != want {
-			t.Errorf("got %q, want %q", got, want)
+	}
+	for v, want := range filters {
+		for _, text := range []string{selector, filters[124], filters[136]} {
+			if got := FilterFor(v, text); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
 		}
+	}
+	if got := FilterFor(VersionHornetQ, "__AMQ_CID<>'a'"); got != "__HQ_CID<>'a'" {
+		t.Errorf("noLocal became %q", got)
 	}
 }
 
