@@ -12,9 +12,11 @@ type Connection struct {
 	ID   string `json:"id"`
 	Node uint64 `json:"node"`
 	User string `json:"user"`
-	// Client is its container-id.
+	// Client is its container-id, or the client ID that it has set.
 	Client    string `json:"client"`
 	Consumers int    `json:"consumers"`
+	// Protocol is amqp, openmq or core.
+	Protocol string `json:"protocol"`
 }
 
 // Consumer is a link that is handed messages. Connection is "0" while it waits for its client to come back.
@@ -33,7 +35,9 @@ type Consumer struct {
 
 func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
 	listSeen(a, w, r, "connections", "", func(m *state.Machine, _ int64) []state.ConnInfo { return m.Connections() }, func(c *state.ConnInfo) (Connection, string) {
-		return Connection{showID(c.Conn), uint64(c.Node), c.Principal, c.ContainerID, c.Links}, toCluster
+		return Connection{
+			showID(c.Conn), uint64(c.Node), c.Principal, c.ContainerID, c.Links, c.Protocol.String(),
+		}, toCluster
 	})
 }
 

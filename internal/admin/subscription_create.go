@@ -40,7 +40,7 @@ func (a *api) createSubscription(w http.ResponseWriter, r *http.Request) {
 	if err == nil && strings.TrimSpace(body.Selector) != "" {
 		var s *selector.Selector
 		if s, err = selector.Parse(body.Selector); err == nil {
-			c.Filter = s.AppendTo(nil)
+			c.Filter, c.FilterText = s.AppendTo(nil), body.Selector
 		}
 	}
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	connColumns     = "id node user client consumers"
+	connColumns     = "id node user client consumers protocol"
 	consumerColumns = "address connection user credit held unsettled_s | selector client link"
 )
 

@@ -46,6 +46,16 @@ func (a *access) has(right command.Right, address string) bool {
 	return a.permit.Allows(right, address)
 }
 
+// hasAny reports whether the user has any permission on an address.
+func (a *access) hasAny(address string) bool {
+	for right := command.RightSend; right&command.AllRights != 0; right <<= 1 {
+		if a.has(right, address) {
+			return true
+		}
+	}
+	return false
+}
+
 // mayCreate reports whether a missing address should be created. If not, the refusal comes from the state, and so after
 // any grant that precedes it in the log: see onPermit.
 func (a *access) mayCreate(address string) bool {

@@ -88,9 +88,14 @@ type Source struct {
 	Routing command.Routing
 	// Queue, if set, names an existing subscription of the address, or the address itself if that is a queue.
 	Queue string
+	// SubscriptionID, if not zero, names an existing subscription instead: see Catalog.QuerySubscription.
+	SubscriptionID uint64
 	// Browse asks for copies of a queue's messages. It means nothing for a topic.
 	Browse bool
 }
+
+// existing reports whether the source names what it reads, which must exist then.
+func (s Source) existing() bool { return s.Queue != "" || s.SubscriptionID != 0 }
 
 // CheckSource checks a source and the user's permission to read it. It returns the source as the broker understands it:
 // wildcards and events are topics, and Browse is cleared for a topic. Session.AddConsumer makes the same check.
@@ -102,10 +107,10 @@ func (c *Conn) CheckSource(s Source) (Source, *Refusal) {
 	if r := checkAddress(name); r != nil {
 		return s, r
 	}
-	if s.Queue == "" && s.Routing == command.AnyRouting && command.IsWildcard(s.Address) {
+	if !s.existing() && s.Routing == command.AnyRouting && command.IsWildcard(s.Address) {
 		s.Routing = command.Multicast
 	}
-	s.Browse = s.Browse && s.Routing != command.Multicast
+	s.Browse = s.Browse && (s.Routing != command.Multicast || s.SubscriptionID != 0)
 	switch {
 	case command.IsTemporary(s.Address):
 		return s, nil // the state admits only its owner

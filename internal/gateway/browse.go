@@ -19,14 +19,27 @@ type browser struct {
 
 func (k *Consumer) startBrowser(o *ConsumerOptions) {
 	c := k.c
-	k.browser = &browser{k: k, query: command.Browse{
-		Local: c.opts.Local, Link: k.link, Conn: c.id, Queue: o.Source.Address, Filter: o.Filter,
-	}}
-	if o.Source.Queue != "" {
+	k.browser = &browser{k: k, query: c.browseQuery(k.link, o.Source, o.Filter)}
+	if o.Source.existing() {
 		k.browser.query.Reads = o.Subscription
 	}
 	c.await()
 	k.markDirty()
+}
+
+// browseQuery returns the query for the first slice of a source.
+func (c *Conn) browseQuery(link uint32, from Source, filter []byte) command.Browse {
+	return command.Browse{
+		Local: c.opts.Local, Link: link, Conn: c.id, Queue: from.Address, Filter: filter,
+		Reads: command.Subscription{Name: from.Queue, Existing: from.existing()}, Life: from.SubscriptionID,
+	}
+}
+
+func browsedEnvelope(m *command.Browsed, of command.Incarnation) Envelope {
+	return Envelope{
+		Ref: command.DeliveryRef{Message: m.Position}, Incarnation: of, Count: m.Count, Overlay: m.Overlay,
+		Expires: m.Expires,
+	}
 }
 
 // step takes the browser's next step.
@@ -113,11 +126,7 @@ func (b *browser) onSlice(s *command.BrowseSlice) {
 		return
 	}
 	for i := range s.Messages {
-		m := &s.Messages[i]
-		k.outbox.queue.push(dispatched{Envelope: Envelope{
-			Ref: command.DeliveryRef{Message: m.Position}, Incarnation: s.Incarnation, Count: m.Count,
-			Overlay: m.Overlay, Expires: m.Expires,
-		}})
+		k.outbox.queue.push(dispatched{Envelope: browsedEnvelope(&s.Messages[i], s.Incarnation)})
 	}
 	b.query.After = s.Next
 	if !s.More && b.drain != 0 {
@@ -134,7 +143,7 @@ func (b *browser) open(s *command.BrowseSlice) {
 		q.Incarnation, q.Life = s.Incarnation, s.Life
 		c.requests.due--
 		b.k.accept(&command.LinkOpened{Address: q.Queue, Routing: command.Anycast})
-	case q.Reads.Name != "" && q.Reads.Name != q.Queue:
+	case q.Reads.Existing && q.Reads.Name != q.Queue:
 		b.fail(refuse(command.CondNotFound, "there is no such topic"))
 	case c.access.mayCreate(q.Queue):
 		b.creating = true

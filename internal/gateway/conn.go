@@ -25,11 +25,15 @@ type Conn struct {
 	epoch uint64    // the node's when the connection was accepted
 	now   time.Time // of the host's current call
 
-	phase    phase
-	id       command.ConnID
-	clientID string
-	sessions []*Session
-	lastLink uint32
+	phase      phase
+	id         command.ConnID
+	clientID   string
+	claimedID  string // see Catalog.ClaimClientID
+	resumed    bool
+	unexpected func()              // of the Hello that is being opened
+	listings   map[uint32]*Listing // those that wait for a slice
+	sessions   []*Session
+	lastLink   uint32
 
 	records  proposer
 	requests requests
@@ -60,6 +64,10 @@ type Hello struct {
 	Attempt uint32
 	// Heartbeats asks for Codec.Heartbeat twice a second while the client waits for an answer and the node is healthy.
 	Heartbeats bool
+	// Expect says whether the state must know the client already. If that fails, Unexpected is called unless it is nil.
+	// It may call Open again; if it does not, the connection is refused.
+	Expect     command.Expect
+	Unexpected func()
 }
 
 // Open proposes the connection. Codec.Opened or Codec.Refused answers. Only the first call counts.
@@ -67,12 +75,18 @@ func (c *Conn) Open(h Hello) {
 	if c.phase != phaseNew {
 		return
 	}
-	c.phase, c.clientID = phaseOpening, h.ClientID
+	c.phase, c.clientID, c.unexpected = phaseOpening, h.ClientID, h.Unexpected
+	if c.opts.Protocol != command.ProtocolAMQP || h.Expect != command.ExpectAny {
+		if r := c.RequireLevel3("the " + c.opts.Protocol.String() + " protocol"); r != nil {
+			c.refuseOpen(r)
+			return
+		}
+	}
 	c.timers.heartbeats, c.timers.openBy = h.Heartbeats, c.now.Add(c.node.cfg.OpenTimeout)
 	c.wakeBy(c.timers.openBy)
 	c.records.add(&command.ConnOpen{
 		Local: c.opts.Local, Principal: c.opts.Principal, ContainerID: h.ClientID, SoleConnection: h.Sole,
-		Nonce: h.Nonce, Attempt: h.Attempt,
+		Nonce: h.Nonce, Attempt: h.Attempt, Protocol: c.opts.Protocol, Expect: h.Expect,
 	})
 }
 
@@ -80,12 +94,18 @@ func (c *Conn) onOpened(e *command.Effect) {
 	if c.phase != phaseOpening {
 		return
 	}
+	if e.Refusal != nil && e.Refusal.Condition == command.CondPrecondition && c.unexpected != nil {
+		c.phase = phaseNew
+		if c.unexpected(); c.phase != phaseNew {
+			return
+		}
+	}
 	detail, ok := e.Detail.(*command.ConnOpened)
 	if e.Refusal != nil || !ok {
 		c.refuseOpen(e.Refusal)
 		return
 	}
-	c.id = detail.Conn
+	c.id, c.resumed = detail.Conn, detail.Known
 	c.access.setPermit(detail.Permit)
 	c.phase = phaseOpen
 	c.wakeBy(c.now) // the protocol's timers start now
@@ -112,6 +132,9 @@ func (c *Conn) checkOpen() *Refusal {
 
 // ID returns the connection's ID in the cluster, or 0 before it is open.
 func (c *Conn) ID() command.ConnID { return c.id }
+
+// Resumed reports whether the state knew the client when the connection was opened: see command.Expect.
+func (c *Conn) Resumed() bool { return c.resumed }
 
 // Peer describes the client's socket and user.
 func (c *Conn) Peer() Peer { return c.opts.Peer }

@@ -43,6 +43,10 @@ type ConsumerOptions struct {
 	Subscription command.Subscription
 	// Filter is nil, or a result of Conn.ParseSelector.
 	Filter []byte
+	// FilterText is the selector's text, which a named subscription keeps for protocols whose clients compare it.
+	FilterText string
+	// NoTakeOver refuses a second consumer of an unshared subscription with CondLocked, instead of ending the first.
+	NoTakeOver bool
 	// Presettled means that a message is consumed once it is written, without an answer from the client (C13).
 	Presettled bool
 	// Confirm means that the client waits to hear that each outcome is applied, and settles afterwards. In a resumable
@@ -61,7 +65,7 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 	}
 	c, from := s.c, o.Source
 	k := s.newConsumer(o.Name, port)
-	if from.Queue != "" {
+	if from.existing() {
 		o.Subscription.Name, o.Subscription.Existing = from.Queue, true
 	}
 	if from.Browse {
@@ -75,12 +79,15 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 	open := command.LinkOpen{
 		Conn: c.id, Link: k.link, Session: s.id, Name: o.Name, Address: from.Address, Routing: from.Routing,
 		Presettled: o.Presettled, Resume: s.Resumable() && o.Resume, Unsettled: o.Unsettled,
-		Filter: o.Filter, Subscription: o.Subscription,
+		Filter: o.Filter, Subscription: o.Subscription, SubscriptionID: from.SubscriptionID, NoTakeOver: o.NoTakeOver,
 		// A wildcard is a way to subscribe, not an address that somebody owns.
 		Create:  !o.Temporary.wanted() && (command.IsWildcard(from.Address) || c.access.mayCreate(from.Address)),
 		Dynamic: s.temporaryKind(o.Temporary), Lifetime: o.Temporary.Lifetime,
 	}
-	if from.Queue != "" {
+	if o.Filter != nil && o.Subscription.Named() && c.log.Level() >= command.Level3 {
+		open.FilterText = o.FilterText
+	}
+	if from.existing() {
 		k.visitor, open.Routing = true, command.AnyRouting // it reads a queue, which may be a topic's
 		open.Create = open.Create && from.Queue == from.Address && from.Routing != command.Multicast
 	}
@@ -91,6 +98,11 @@ func (s *Session) AddConsumer(o ConsumerOptions, port ConsumerPort) (*Consumer, 
 func (s *Session) checkConsumer(o *ConsumerOptions) (r *Refusal) {
 	if r = s.checkNewLink(); r != nil {
 		return r
+	}
+	if o.NoTakeOver || o.Source.SubscriptionID != 0 {
+		if r = s.c.RequireLevel3("this consumer"); r != nil {
+			return r
+		}
 	}
 	if o.Temporary.wanted() {
 		o.Source = Source{}

@@ -178,11 +178,14 @@ func (o *outflow) recycle(d *Delivery) {
 	d.buf = nil
 }
 
+// unreadable is why a connection ends whose node fails to read its store.
+const unreadable = "this node can't read a message: connect to another node"
+
 // skipUnreadable drops a message that was purged or deleted, which the state knows. Any other error is this node's
 // fault, so it closes the connection and returns false.
 func (k *Consumer) skipUnreadable(err error) bool {
 	if !errors.Is(err, command.ErrNoMessage) {
-		k.c.Force("this node can't read a message: connect to another node")
+		k.c.Force(unreadable)
 		return false
 	}
 	k.outbox.skip()

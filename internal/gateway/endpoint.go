@@ -100,6 +100,8 @@ func (e *Endpoint) BrowseDone(s *command.BrowseSlice, now time.Time) {
 	c := e.at(now)
 	if k := c.out.consumers[s.Link]; k != nil && k.browser != nil && !k.detached && c.phase != phaseOver {
 		k.browser.onSlice(s)
+	} else if l := c.listings[s.Link]; l != nil && c.phase != phaseOver {
+		l.onSlice(s)
 	}
 }
 

@@ -48,11 +48,26 @@ func (c *Conn) mayAsk(address string, done func(Answer)) bool {
 // AskOutcome asks what became of a transaction (C3). With decide, one that is still undecided is rolled back, so that
 // the answer stays true [2.2]. done is called once, unless the connection ends first.
 func (c *Conn) AskOutcome(id command.TxID, decide bool, done func(Answer)) {
+	c.askOutcome(&command.Outcome{Tx: id, Decide: decide}, done)
+}
+
+// AskOutcomeOf is AskOutcome with decide, for a transaction of the session that this client has opened with a
+// SessionOptions.Nonce, on any of its connections. If the state has no such session, the outcome is TxExpired.
+func (c *Conn) AskOutcomeOf(sessionNonce [16]byte, number uint64, done func(Answer)) {
+	if r := c.RequireLevel3("this request"); r != nil {
+		done(Answer{Refusal: r})
+		return
+	}
+	c.askOutcome(&command.Outcome{
+		Tx: command.NewTxID(command.SessionID{}, number), Decide: true, ByNonce: true, SessionNonce: sessionNonce,
+	}, done)
+}
+
+func (c *Conn) askOutcome(cmd *command.Outcome, done func(Answer)) {
 	if c.mayAsk(AddressOutcome, done) {
-		c.records.add(&command.Outcome{
-			Conn: c.id, Tx: id, Decide: decide,
-			Request: c.expectFunc(command.EffectOutcome, func(e *command.Effect) { done(answerOf(e)) }),
-		})
+		cmd.Conn = c.id
+		cmd.Request = c.expectFunc(command.EffectOutcome, func(e *command.Effect) { done(answerOf(e)) })
+		c.records.add(cmd)
 	}
 }
 

@@ -14,12 +14,13 @@ type Producer struct {
 	name string
 	link uint32
 	// address is empty for an anonymous producer. inc is the address's incarnation, or 0 if it stores nothing.
-	address    string
-	inc        command.Incarnation
-	numbered   bool
-	temporary  bool // it creates its address
-	autoDelete bool // its address is deleted once it is empty and has no links
-	resent     bool // its messages may have been sent over an earlier producer of the same name (C9)
+	address      string
+	inc          command.Incarnation
+	numbered     bool
+	temporary    bool // it creates its address
+	autoDelete   bool // its address is deleted once it is empty and has no links
+	resent       bool // its messages may have been sent over an earlier producer of the same name (C9)
+	neverRepeats bool
 	// hasReplyQueue is set once a temporary queue has been created for the replies to its questions.
 	hasReplyQueue bool
 
@@ -49,6 +50,9 @@ type ProducerOptions struct {
 	Unanswered []uint64
 	// Resends means that after a failover the client sends unanswered messages again with the same message-id (C9).
 	Resends bool
+	// NeverRepeats means that a Numbered producer uses its numbers only to learn the result of its last send. A full
+	// cluster can then refuse a message without writing it to the log.
+	NeverRepeats bool
 }
 
 // AddProducer proposes a producer. Unless it returns a refusal, the port's Opened or Refused answers.
@@ -59,7 +63,7 @@ func (s *Session) AddProducer(o ProducerOptions, port ProducerPort) (*Producer, 
 	c := s.c
 	p := &Producer{
 		c: c, s: s, port: port, name: o.Name, link: c.nextLink(), address: o.Address, numbered: o.Numbered,
-		temporary: o.Temporary.wanted(),
+		temporary: o.Temporary.wanted(), neverRepeats: o.NeverRepeats,
 	}
 	open := command.SenderOpen{
 		Conn: c.id, Link: p.link, Name: o.Name, Routing: o.Routing, Numbered: o.Numbered, Resends: o.Resends,

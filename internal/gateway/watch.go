@@ -150,7 +150,7 @@ func (e *Endpoint) Activity(now time.Time) (a Activity) {
 }
 
 func (s *Session) owner() Owner {
-	return Owner{s.c.id, s.c.opts.Principal, s.c.clientID, s.port.Channel()}
+	return Owner{s.c.id, s.c.opts.Principal, cmp.Or(s.c.claimedID, s.c.clientID), s.port.Channel()}
 }
 
 func (t *Tx) info(addresses map[command.Incarnation]string, now time.Time) TxInfo {

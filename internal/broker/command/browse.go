@@ -15,7 +15,7 @@ type Browse struct {
 	Reads Subscription
 	// Incarnation is the queue's life that is meant, 0 for whichever there is.
 	Incarnation Incarnation
-	// Life is that subscription's, as BrowseSlice has it, 0 for whichever fits.
+	// Life is that subscription's ID, as BrowseSlice has it, 0 for whichever fits. It is enough if Reads has no name.
 	Life uint64
 	// Filter is a selector as LinkOpen has it; nil fits all.
 	Filter []byte

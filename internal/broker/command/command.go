@@ -57,6 +57,13 @@ const (
 	KindPublish
 	KindMove
 	KindSubscriptionCreate
+	KindClientIDClaim
+	KindTemporaryCreate
+	KindAddressDelete
+	KindAddressQuery
+	KindSubscriptionDeclare
+	KindSubscriptionDrop
+	KindSubscriptionQuery
 	kindEnd // one past the last
 )
 
@@ -198,6 +205,14 @@ var newCommands = [kindEnd]func() Command{
 	KindPublish:            func() Command { return new(Publish) },
 	KindMove:               func() Command { return new(Move) },
 	KindSubscriptionCreate: func() Command { return new(SubscriptionCreate) },
+
+	KindClientIDClaim:       func() Command { return new(ClientIDClaim) },
+	KindTemporaryCreate:     func() Command { return new(TemporaryCreate) },
+	KindAddressDelete:       func() Command { return new(AddressDelete) },
+	KindAddressQuery:        func() Command { return new(AddressQuery) },
+	KindSubscriptionDeclare: func() Command { return new(SubscriptionDeclare) },
+	KindSubscriptionDrop:    func() Command { return new(SubscriptionDrop) },
+	KindSubscriptionQuery:   func() Command { return new(SubscriptionQuery) },
 }
 
 func newCommand(kind Kind) Command {

@@ -90,7 +90,17 @@ func samples() []Command {
 		&QueueCreate{Request: 1, Name: "q", User: "u"},
 		&Publish{1, "q", []byte("m"), "u"},
 		&Move{1, "q", 2, "t", true, []uint64{3}, 5, "u"},
-		&SubscriptionCreate{1, "t", "u", "c", "s", true, []byte{1}},
+		&SubscriptionCreate{1, "t", "u", "c", "s", true, []byte{1}, "a=1"},
+		&ConnOpen{Local: 4, Principal: "u", ContainerID: "c", Protocol: ProtocolCore, Expect: ExpectNew},
+		&LinkOpen{Conn: 5, Link: 4, Address: "t", SubscriptionID: 7, FilterText: "a=1", NoTakeOver: true},
+		&Outcome{Conn: 5, Request: 8, Tx: NewTxID(SessionID{}, 12), ByNonce: true, SessionNonce: nonce},
+		&ClientIDClaim{Asker{5, 8}, "c", true},
+		&TemporaryCreate{Asker{5, 8}, "temp-queue:@a"},
+		&AddressDelete{Asker{5, 8}, "q", Anycast},
+		&AddressQuery{Asker{5, 8}, "q"},
+		&SubscriptionDeclare{Asker{5, 8}, SubscriptionName{"c", "s", true}, "t", true, true, true, []byte{1}, "a=1"},
+		&SubscriptionDrop{Asker{5, 8}, SubscriptionName{"c", "s", true}},
+		&SubscriptionQuery{Asker{5, 8}, SubscriptionName{"c", "s", true}},
 	}
 }
 

@@ -20,7 +20,23 @@ type ConnOpen struct {
 	// SoleConnection: the client asked for sole-connection-for-container. A clash
 	// with a live one that asked too is refused, and the old home is told to probe.
 	SoleConnection bool
+	// Protocol and Expect need feature level 3 unless they are zero.
+	Protocol Protocol
+	Expect   Expect
 }
+
+// Expect says whether the state must know a client already. It knows one that has a connection, a session or waiting
+// temporary addresses under its principal and container ID. A mismatch is refused with CondPrecondition.
+type Expect uint8
+
+// The expectations.
+const (
+	ExpectAny Expect = iota
+	ExpectNew
+	ExpectKnown
+)
+
+func (c *ConnOpen) extended() bool { return c.Protocol != ProtocolAMQP || c.Expect != ExpectAny }
 
 // Kind implements Command.
 func (*ConnOpen) Kind() Kind { return KindConnOpen }
@@ -31,7 +47,11 @@ func (c *ConnOpen) append(dst []byte) []byte {
 	dst = appendString(dst, c.ContainerID)
 	dst = append(dst, c.Nonce[:]...)
 	dst = appendUint(dst, uint64(c.Attempt))
-	return appendBool(dst, c.SoleConnection)
+	dst = appendBool(dst, c.SoleConnection)
+	if c.extended() {
+		dst = append(dst, byte(c.Protocol), byte(c.Expect))
+	}
+	return dst
 }
 
 func (c *ConnOpen) decode(r *reader) {
@@ -41,6 +61,11 @@ func (c *ConnOpen) decode(r *reader) {
 	r.fixed(c.Nonce[:])
 	c.Attempt = r.uint32()
 	c.SoleConnection = r.bool()
+	c.Protocol, c.Expect = ProtocolAMQP, ExpectAny
+	if r.more() {
+		c.Protocol, c.Expect = Protocol(r.byte()), Expect(r.byte())
+		r.needed(c.extended())
+	}
 }
 
 // EndCause says how a connection ended; it decides counts (C8), limits (C13) and

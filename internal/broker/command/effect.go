@@ -82,6 +82,8 @@ const (
 	EffectDigestDiffers
 	// EffectSendRate: the connection's user has sent through several nodes, and is Number ns ahead of its send rate.
 	EffectSendRate
+	// EffectCatalog answers a CatalogCommand: Existed and Detail as the command describes; Refusal where refused.
+	EffectCatalog
 )
 
 // Refusal is a "no" and its AMQP condition. Shared and never changed.
@@ -128,14 +130,18 @@ type Effect struct {
 type ConnOpened struct {
 	Conn   ConnID
 	Permit *Permit // nil of Anonymous
+	// Known means that the state knew the client before: see Expect.
+	Known bool
 }
 
 // SessionOpened is the detail of EffectSessionOpened.
 type SessionOpened struct {
 	Session SessionID
 	Resumed bool
-	// LastNumber is the session's highest decided transaction number.
-	LastNumber uint64
+	// LastNumber is the session's highest decided transaction number. LastOutcome is that transaction's outcome,
+	// TxExpired if the client has acknowledged it, or TxUnknown if there is none.
+	LastNumber  uint64
+	LastOutcome TxOutcome
 }
 
 // UnsettledState is what became of a delivery that a client re-attached with.
@@ -189,6 +195,7 @@ type SenderOpened struct {
 	Incarnation Incarnation // zero for an anonymous link
 	Address     string      // the name of its queue, empty for an anonymous link
 	LastNumber  uint64
+	LastStored  bool // the message with LastNumber was stored
 	Held        []SendOutcome
 	// Resent: messages were stored over earlier attachments of the link, and what repeats one of them isn't stored again.
 	Resent bool

@@ -76,6 +76,9 @@ func (c *PolicyPut) level() uint32 {
 	return level
 }
 
+func (c *ConnOpen) level() uint32    { return level3If(c.extended()) }
+func (c *LinkOpen) level() uint32    { return level3If(c.extended()) }
+func (c *Outcome) level() uint32     { return level3If(c.ByNonce) }
 func (c *AccessPut) level() uint32   { return level3If(c.Access.Limits.Quotas != Quotas{}) }
 func (c *QueueCreate) level() uint32 { return level3If(c.User != "") }
 func (c *Publish) level() uint32     { return level3If(c.User != "") }

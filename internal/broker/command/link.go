@@ -36,13 +36,13 @@ const (
 )
 
 // The beginnings of the names of temporary nodes. They are reserved: only Dynamic makes such a name, and nobody a second time, so an old
-// reply-to never leads to somebody else's node.
+// reply-to never leads to somebody else's node. The exceptions are the names of TemporaryAddress.
 const (
 	TemporaryQueuePrefix = "temp-queue:"
 	TemporaryTopicPrefix = "temp-topic:"
 )
 
-// IsTemporary says that a name is that of a temporary queue or topic, which only the state makes.
+// IsTemporary says that a name is that of a temporary queue or topic.
 func IsTemporary(name string) bool {
 	return strings.HasPrefix(name, TemporaryQueuePrefix) || strings.HasPrefix(name, TemporaryTopicPrefix)
 }
@@ -79,6 +79,19 @@ type LinkOpen struct {
 	// Dynamic: make a temporary node for the link; Address is empty then, and the answer names it.
 	Dynamic  Dynamic
 	Lifetime Lifetime // of that node
+
+	// The following fields need feature level 3.
+
+	// SubscriptionID, if not zero, names the existing subscription in place of Subscription.Name. It must be the user's.
+	SubscriptionID uint64
+	// FilterText is the text of Filter, which a named subscription keeps.
+	FilterText string
+	// NoTakeOver refuses a second consumer of an unshared subscription, instead of ending the first.
+	NoTakeOver bool
+}
+
+func (c *LinkOpen) extended() bool {
+	return c.SubscriptionID != 0 || c.FilterText != "" || c.NoTakeOver
 }
 
 // Kind implements Command.
@@ -103,7 +116,11 @@ func (c *LinkOpen) append(dst []byte) []byte {
 	dst = appendBytes(dst, c.Filter)
 	dst = append(dst, byte(c.Routing))
 	dst = c.Subscription.append(dst)
-	return append(dst, byte(c.Dynamic), byte(c.Lifetime))
+	dst = append(dst, byte(c.Dynamic), byte(c.Lifetime))
+	if c.extended() {
+		dst = appendBool(appendString(appendUint(dst, c.SubscriptionID), c.FilterText), c.NoTakeOver)
+	}
+	return dst
 }
 
 func (c *LinkOpen) decode(r *reader) {
@@ -127,6 +144,11 @@ func (c *LinkOpen) decode(r *reader) {
 	c.Routing = r.routing()
 	c.Subscription.decode(r)
 	c.Dynamic, c.Lifetime = Dynamic(r.byte()), Lifetime(r.byte())
+	c.SubscriptionID, c.FilterText, c.NoTakeOver = 0, "", false
+	if r.more() {
+		c.SubscriptionID, c.FilterText, c.NoTakeOver = r.uint(), r.string(), r.bool()
+		r.needed(c.extended())
+	}
 }
 
 // LinkEnd ends a consumer link by Detach or End. Unwritten deliveries, and those

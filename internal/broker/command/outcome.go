@@ -39,6 +39,10 @@ type Outcome struct {
 	Request uint64
 	Tx      TxID
 	Decide  bool
+	// SessionNonce, if ByNonce is set, replaces the session in Tx: it is the nonce with which the connection's
+	// client has opened the session. It needs feature level 3.
+	ByNonce      bool
+	SessionNonce [16]byte
 }
 
 // Kind implements Command.
@@ -48,7 +52,11 @@ func (c *Outcome) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
 	dst = appendUint(dst, c.Request)
 	dst = append(dst, c.Tx[:]...)
-	return appendBool(dst, c.Decide)
+	dst = appendBool(dst, c.Decide)
+	if c.ByNonce {
+		dst = append(dst, c.SessionNonce[:]...)
+	}
+	return dst
 }
 
 func (c *Outcome) decode(r *reader) {
@@ -56,6 +64,10 @@ func (c *Outcome) decode(r *reader) {
 	c.Request = r.uint()
 	r.fixed(c.Tx[:])
 	c.Decide = r.bool()
+	c.SessionNonce = [16]byte{}
+	if c.ByNonce = r.more(); c.ByNonce {
+		r.fixed(c.SessionNonce[:])
+	}
 }
 
 // TokenOpen opens a token for the connection's principal: a session identity with

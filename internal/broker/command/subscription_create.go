@@ -12,8 +12,9 @@ type SubscriptionCreate struct {
 	Container string
 	Name      string
 	Shared    bool
-	// Filter is an encoded selector, or empty.
-	Filter []byte
+	// Filter is an encoded selector, or empty. FilterText is its text.
+	Filter     []byte
+	FilterText string
 }
 
 // Kind implements Command.
@@ -24,9 +25,9 @@ func (c *SubscriptionCreate) append(dst []byte) []byte {
 	for _, text := range [...]string{c.Topic, c.User, c.Container, c.Name} {
 		dst = appendString(dst, text)
 	}
-	return appendBytes(appendBool(dst, c.Shared), c.Filter)
+	return appendString(appendBytes(appendBool(dst, c.Shared), c.Filter), c.FilterText)
 }
 
 func (c *SubscriptionCreate) decode(r *reader) {
-	*c = SubscriptionCreate{r.uint(), r.string(), r.string(), r.string(), r.string(), r.bool(), r.bytes()}
+	*c = SubscriptionCreate{r.uint(), r.string(), r.string(), r.string(), r.string(), r.bool(), r.bytes(), r.string()}
 }

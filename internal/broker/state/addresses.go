@@ -24,6 +24,7 @@ type addressTable struct {
 	byName      map[string]*address
 	byInc       map[command.Incarnation]*address
 	wildcards   wildcards
+	absences    absences
 
 	subscriptions    []*subscription // of topics, by slot like bySlot
 	freeSubscription []uint32

@@ -30,7 +30,7 @@ func (ad *addressTable) qualified(a *address, want *command.Subscription, c *con
 	}
 	var found []*subscription
 	if c != nil {
-		key := subscriptionKey{principal: c.client.key.principal, container: c.client.key.container, name: want.Name}
+		key := subscriptionKey{principal: c.client.key.principal, container: c.identity.container, name: want.Name}
 		if found = ad.fitting(nil, a, want, key); len(found) == 0 {
 			key.container = ""
 			found = ad.fitting(nil, a, want, key)
@@ -48,6 +48,30 @@ func (ad *addressTable) qualified(a *address, want *command.Subscription, c *con
 	}
 	return nil, refusal(command.CondNotAllowed, "topic %q has %d subscriptions that match %+.300q: "+
 		"specify in the source whether it is durable, shared or global", a.name, len(found), want.Name)
+}
+
+// identified is the subscription of topic a with that ID, if it is one of the named ones of the connection's user.
+func (ad *addressTable) identified(a *address, id uint64, c *conn) (*subscription, *command.Refusal) {
+	s := ad.subscriptionByID[id]
+	if s == nil || c == nil || s.address != a || ad.named[s.key] != s || s.key.principal != c.client.key.principal {
+		return nil, refusal(command.CondNotFound, "the subscription of %q no longer exists", a.name)
+	}
+	return s, nil
+}
+
+// existing is the subscription that a reader means: by its name if that is given, or else by its ID.
+func (ad *addressTable) existing(
+	a *address, want *command.Subscription, id uint64, c *conn,
+) (*subscription, *command.Refusal) {
+	if want.Name == "" && id != 0 {
+		return ad.identified(a, id, c)
+	}
+	return ad.qualified(a, want, c)
+}
+
+func alreadyRead(s *subscription) *command.Refusal {
+	return refusal(command.CondLocked, "subscription %q isn't shared and already has a consumer: close that first",
+		s.fullName())
 }
 
 // ofContainers are those that fit where the name begins with a container-id, wherever that ends.
@@ -89,20 +113,19 @@ func (ad *addressTable) checkQualified(c *command.LinkOpen, p *plan) *command.Re
 		}
 		return refusal(command.CondNotFound, "there is no topic %+.300q", c.Address)
 	}
-	s, no := ad.qualified(p.address, &c.Subscription, p.conn)
+	s, no := ad.existing(p.address, &c.Subscription, c.SubscriptionID, p.conn)
 	switch {
 	case no != nil:
 		return no
 	case s.slot == 0:
 		return nil
-	case len(c.Filter) > 0:
+	case len(c.Filter) > 0 && (c.SubscriptionID == 0 || !s.filter.same(p.filter)):
 		return refusal(command.CondNotImplemented,
 			"%q can't be read with a selector that differs from the subscription's own",
 			s.fullName())
 	case !s.is.Shared && slices.ContainsFunc(s.links,
 		func(l *link) bool { return l.session == nil || l.session != p.session || l.name != c.Name }):
-		return refusal(command.CondLocked, "subscription %q isn't shared and already has a consumer: close that first",
-			s.fullName())
+		return alreadyRead(s)
 	}
 	p.subscription = s
 	return nil

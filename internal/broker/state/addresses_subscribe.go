@@ -10,7 +10,7 @@ import (
 func keyOf(c *conn, s *command.Subscription) subscriptionKey {
 	key := subscriptionKey{principal: c.client.key.principal, name: s.Name, durable: s.Durable}
 	if !s.Global {
-		key.container = c.client.key.container
+		key.container = c.identity.container
 	}
 	return key
 }
@@ -50,6 +50,9 @@ func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Re
 		return nil
 	}
 	if s.address == p.address && s.is == *is && s.filter.same(p.filter) {
+		if c.NoTakeOver && !is.Shared && s.attached() > 0 {
+			return alreadyRead(s)
+		}
 		p.subscription = s
 		return nil
 	}
@@ -129,6 +132,7 @@ func (ad *addressTable) endSubscription(s *subscription) {
 	if ad.named[s.key] == s {
 		delete(ad.named, s.key)
 	}
+	ad.unhold(s)
 	if !s.ending {
 		s.ending = true
 		ad.markSubscription(s)
@@ -138,7 +142,7 @@ func (ad *addressTable) endSubscription(s *subscription) {
 
 // release ends a topic's subscription that isn't to outlive its last link.
 func (ad *addressTable) release(s *subscription) {
-	if s.slot == 0 || s.refs > 0 || s.over() || s.is.Durable && !s.ending {
+	if s.slot == 0 || s.refs > 0 || s.over() || s.is.Durable && !s.ending || s.holder != nil {
 		return
 	}
 	if ad.named[s.key] == s {
@@ -203,11 +207,24 @@ func (m *loader) subscription(kind byte, k, v *fields) error {
 		Durable: flags&4 != 0, Shared: flags&8 != 0, Global: flags&16 != 0, NoLocal: flags&32 != 0, Name: v.string(),
 	}
 	s.key = subscriptionKey{principal: v.string(), container: v.string(), name: s.is.Name, durable: s.is.Durable}
+	if flags&64 != 0 {
+		c := m.clients.conns[command.ConnID(v.uint())]
+		if c == nil {
+			return missing("the connection")
+		}
+		s.holdBy(c, v.byte()&1 != 0)
+	}
+	var text string
+	if flags&128 != 0 {
+		text = v.string()
+	}
 	var err error
 	if s.filter, err = newFilter(v.b); err != nil {
 		return stored(err)
 	}
-	v.b = nil
+	if v.b = nil; s.filter != nil {
+		s.filter.text = text
+	}
 	m.addresses.addSubscription(s)
 	return nil
 }

@@ -17,9 +17,10 @@ const maxTemporary = 1024
 // anybody may send to it. It goes, with all its messages, when its lifetime is over, or with its connection. A dying
 // one has none of this any more. An address that goes by a policy (command.AutoDelete) has this too, but no owner.
 type temporary struct {
-	owner *conn  // nil: nobody's
-	maker uint32 // number of the link that made it, 0: that is gone
-	until command.Lifetime
+	owner  *conn    // nil: nobody's, or its owner is absent
+	absent *absence // set while a named one waits for its client
+	maker  uint32   // number of the link that made it, 0: that is gone
+	until  command.Lifetime
 	// senders are those attached to it, by connection and number: they are told when it goes.
 	senders []*sender
 }
@@ -62,14 +63,16 @@ func (ad *addressTable) checkDynamic(
 
 // checkOwner refuses consumers of other connections.
 func checkOwner(a *address, c *conn) *command.Refusal {
-	if a != nil && a.owned() && a.temporary.owner != c {
+	if a != nil && a.owned() && (a.temporary.owner != c || c == nil) {
 		return refusal(command.CondLocked, "%s belongs to another connection, and only that one may receive from it", a.name)
 	}
 	return nil
 }
 
 // owned says that an address is a connection's temporary node.
-func (a *address) owned() bool { return a.temporary != nil && a.temporary.owner != nil }
+func (a *address) owned() bool {
+	return a.temporary != nil && (a.temporary.owner != nil || a.temporary.absent != nil)
+}
 
 // autoDeletes reports whether an address was created under auto-delete and has been used.
 func (a *address) autoDeletes() bool {
@@ -106,6 +109,13 @@ func (ad *addressTable) addTemporary(
 	}
 	a.own(c, maker, until)
 	return a
+}
+
+// addNamedTemporary makes a temporary queue or topic that no link has made, so it lasts as long as its connection.
+func (ad *addressTable) addNamedTemporary(inc command.Incarnation, name string, c *conn) {
+	a := ad.addAddress(inc, name, command.TemporaryRouting(name))
+	ad.access.noteCreator(a, c.account)
+	a.own(c, 0, command.UntilClosed)
 }
 
 // own makes a a temporary node of c.

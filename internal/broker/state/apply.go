@@ -219,6 +219,7 @@ func (m *Machine) runTimers(steps int) {
 	limit := m.entry.steps + steps
 	m.sessions.expireSessions(limit)
 	m.endpoints.endHung(limit)
+	m.jobs.endAbandoned(limit)
 	m.senders.forgetLost(limit)
 	m.branches.forgetBranches(limit)
 	m.duplicates.forgetDuplicates(limit)

@@ -13,6 +13,7 @@ import (
 type filter struct {
 	encoded  []byte
 	selector *selector.Selector
+	text     string // of a named subscription's, as a client has written it, or empty
 	scan     []uint64
 	// matched are messages below scan that came back and fit, and old entries besides.
 	matched seqHeap
@@ -52,6 +53,14 @@ func (f *filter) bytes() []byte {
 		return nil
 	}
 	return f.encoded
+}
+
+// written is the filter's text, empty if there is no filter.
+func (f *filter) written() string {
+	if f == nil {
+		return ""
+	}
+	return f.text
 }
 
 // headPerStep is how many bytes of a head a selector reads as one step.

@@ -32,9 +32,13 @@ type topicPart struct {
 	// filter is its selector, nil: none. What doesn't fit goes when the cursor comes to it, and that doesn't wait for a
 	// consumer.
 	filter *filter
+	// holder is the connection that keeps it alive without consumers, or nil.
+	holder *conn
 	refs   int // links, those that have ended and hold something too
 	// ending: its identity is free for another, and it goes with its last link.
 	ending bool
+	// lasting: its holder keeps it until the connection ends. Otherwise the first consumer ends the hold.
+	lasting bool
 	// dying: a job takes it out of what is pending. left says for how many messages, markers included.
 	dying      bool
 	left       uint64

@@ -46,7 +46,7 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	}
 	l := look{a: a, s: a.queue, most: min(b.Most, command.MaxBrowsed), fits: b.fits}
 	if b.Reads.Existing {
-		if l.s, s.Refusal = m.addresses.qualified(a, &b.Reads, m.clients.conns[b.Conn]); s.Refusal != nil ||
+		if l.s, s.Refusal = m.addresses.existing(a, &b.Reads, b.Life, m.clients.conns[b.Conn]); s.Refusal != nil ||
 			b.Life != 0 && l.s.id != b.Life {
 			return s, 1
 		}

@@ -222,6 +222,9 @@ func (c *chaos) inc(name string) command.Incarnation {
 
 // command is a random command of a connection.
 func (c *chaos) command(p *peer) command.Command {
+	if c.m.cluster.since(command.Level3) && !c.crowd && c.chance(8) {
+		return c.catalogCommand(p)
+	}
 	link := c.link(p)
 	kind := c.n(29)
 	if c.crowd && c.chance(60) {

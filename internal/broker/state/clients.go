@@ -15,7 +15,8 @@ type clientTable struct {
 
 	conns   map[command.ConnID]*conn
 	byKey   map[clientKey]*client
-	connsOf map[string]uint32 // the number of connections, by principal
+	connsOf map[string]uint32     // the number of connections, by principal
+	claims  map[clientKey][]*conn // the connections that have claimed a client ID, by id
 
 	dirty dirtyClients
 }
@@ -53,12 +54,18 @@ type conn struct {
 	nonce    [16]byte
 	attempt  uint32
 	sole     bool
+	protocol command.Protocol
+	// identity is what subscriptions and no-local know it by: its client's key, or a claimed client ID in its place.
+	identity clientKey
+	claim    claim
 	links    map[uint32]*link
 	senders  map[uint32]*sender
 	attached map[uint32]*attachment // of links with resend windows
 	sessions []*session             // open on it, by id
 	// temporary are its temporary queues, by incarnation.
 	temporary []*address
+	// held are the subscriptions that it keeps alive, by id.
+	held []*subscription
 }
 
 func refusal(condition, format string, args ...any) *command.Refusal {
@@ -87,6 +94,7 @@ func (ct *clientTable) releaseClient(cl *client) {
 func (ct *clientTable) addConn(c *conn) {
 	c.links, c.senders = make(map[uint32]*link), make(map[uint32]*sender)
 	c.account = ct.access.accounts.of(c.client.key.principal)
+	c.identity = c.client.key
 	ct.conns[c.id] = c
 	ct.connsOf[c.client.key.principal]++
 	ct.byKey[c.client.key] = c.client          // supersede may have released it
@@ -139,6 +147,7 @@ func (c endCause) grace() int64 {
 // removeConn undoes addConn, once the links and sessions have left the connection.
 func (ct *clientTable) removeConn(c *conn) {
 	delete(ct.conns, c.id)
+	ct.dropClaim(c)
 	cl := c.client
 	if ct.connsOf[cl.key.principal]--; ct.connsOf[cl.key.principal] == 0 {
 		delete(ct.connsOf, cl.key.principal)

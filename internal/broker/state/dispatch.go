@@ -95,6 +95,8 @@ func (m *Machine) checkLinks(c command.Command, p *plan) verdict {
 		return m.onSender(c.Conn, c.Link, p).then(func() verdict { return numbered(p) })
 	case *command.SenderEnd:
 		return m.onSenderEnd(c, p)
+	case command.CatalogCommand:
+		return m.onConn(c.From().Conn, p).then(func() verdict { return m.catalog.check(c, p) })
 	}
 	return m.checkOperation(c, p)
 }
@@ -252,6 +254,8 @@ func (m *Machine) changeLinks(c command.Command, p *plan) {
 		m.dispatcher.changeSettle(c, p)
 	case *command.Forget:
 		m.dispatcher.changeForget(c, p)
+	case command.CatalogCommand:
+		m.catalog.change(c, p)
 	default:
 		m.changeOperation(c, p)
 	}
@@ -296,6 +300,9 @@ func (m *Machine) refuse(c command.Command, p *plan) {
 		e.Request = c.Request
 	case *command.Prepare:
 		m.refuse(&c.Commit, p)
+		return
+	case command.CatalogCommand:
+		m.catalog.refuse(c, p)
 		return
 	default:
 		request, kind := command.RequestOf(c)
@@ -443,8 +450,9 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 	case *command.SubscriptionCreate:
 		if e.Existed = p.subscription != nil; !e.Existed {
 			key, is := createdAs(c)
-			m.addresses.newSubscription(p.address, key, is, p.filter)
+			p.subscription = m.addresses.newSubscription(p.address, key, is, p.filter)
 		}
+		m.addresses.noteFilterText(p.subscription, c.FilterText)
 	case *command.QueuePause:
 		m.addresses.setPaused(p.address, c.Paused)
 	case *command.Publish:

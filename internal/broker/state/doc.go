@@ -49,6 +49,7 @@
 //	jobs          deletions, purges, returns and sweeps, which may take several entries
 //
 //	endpoints     opening, resuming and ending links
+//	catalog       a client's requests about client IDs, addresses and subscriptions
 //	sessions      sessions, tokens and outcomes; opening and ending connections
 //	transactions  commit, prepare and rollback
 //	members       members, epochs, join tokens and Raft's configuration

@@ -62,6 +62,10 @@ func (m *Machine) dump() string {
 	for _, id := range sortedKeys(m.clients.conns) {
 		c := m.clients.conns[id]
 		p("conn %x node %d %d local %d %v nonce %x attempt %d sole %v", id, c.node, c.epoch, c.local, c.client.key, c.nonce, c.attempt, c.sole)
+		p("  protocol %v identity %v claim %d of %d", c.protocol, c.identity, c.claim, len(m.clients.claims[c.identity]))
+		for _, s := range c.held {
+			p("  holds %x", s.id)
+		}
 		for _, n := range sortedKeys(c.links) {
 			p("  link %d %x", n, c.links[n].id)
 		}
@@ -207,6 +211,10 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 				owner = t.owner.id
 			}
 			p("temporary of %x by %d until %d", owner, t.maker, t.until)
+			if x := t.absent; x != nil {
+				p("  waits for %v until %d with %d, next %d", x.key, x.until, len(x.addresses),
+					m.addresses.absences.due.next())
+			}
 			for _, x := range t.senders {
 				p("  from %x %d", x.conn.id, x.number)
 			}

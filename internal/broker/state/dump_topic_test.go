@@ -13,6 +13,7 @@ func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
 	}
 	for _, s := range a.subs {
 		p("  sub %x %+v key %+v selector %x dying %v left %d ending %v refs %d", s.id, s.is, s.key, s.filter.bytes(), s.dying, s.left, s.ending, s.refs)
+		p("    text %q held %v lasting %v", s.filter.written(), s.holder != nil, s.lasting)
 		p("    lanes %x turn %x gen %d inflight %d returning %d deliveries %d", s.lanes, s.turn, s.purgeGen, s.inFlight, s.returning, s.deliveries)
 		if s.dying {
 			continue
@@ -107,7 +108,8 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			held++
 		}
 	}
-	if refs != s.refs || !s.dying && held != s.inFlight || refs == 0 && (!s.is.Durable || s.ending) && !s.dying {
+	if refs != s.refs || !s.dying && held != s.inFlight ||
+		refs == 0 && (!s.is.Durable && s.holder == nil || s.ending) && !s.dying {
 		return fmt.Errorf("%d links hold %d, it says %d and %d; %+v ending %v dying %v", refs, held, s.refs, s.inFlight, s.is, s.ending, s.dying)
 	}
 	back := m.trueReturned(s)

@@ -1,6 +1,10 @@
 package state
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // The values of stored records; load.go reads them back. docs/format/state.md draws
 // them.
@@ -26,7 +30,14 @@ func (c *conn) encode(dst []byte) []byte {
 	dst = putString(dst, c.client.key.container)
 	dst = append(dst, c.nonce[:]...)
 	dst = putUint(dst, uint64(c.attempt))
-	return putBools(dst, c.sole)
+	dst = putBools(dst, c.sole, c.claim != unclaimed, c.protocol != command.ProtocolAMQP)
+	if c.claim != unclaimed {
+		dst = putString(append(dst, byte(c.claim)), c.identity.container)
+	}
+	if c.protocol != command.ProtocolAMQP {
+		dst = append(dst, byte(c.protocol))
+	}
+	return dst
 }
 
 func (s *session) encode(dst []byte) []byte {
@@ -91,6 +102,9 @@ func (a *address) encode(dst []byte) []byte {
 			owner = uint64(t.owner.id)
 		}
 		dst = append(putUint(putUint(dst, owner), uint64(t.maker)), byte(t.until))
+		if t.absent != nil {
+			dst = t.absent.encode(dst)
+		}
 	}
 	return dst
 }
@@ -129,10 +143,17 @@ func (s *subscription) encodePosition(dst []byte) []byte {
 
 func (s *subscription) encode(dst []byte) []byte {
 	dst = putUint(dst, uint64(s.address.inc))
-	dst = putBools(dst, s.dying, s.ending, s.is.Durable, s.is.Shared, s.is.Global, s.is.NoLocal)
+	dst = putBools(dst, s.dying, s.ending, s.is.Durable, s.is.Shared, s.is.Global, s.is.NoLocal,
+		s.holder != nil, s.filter.written() != "")
 	dst = putString(dst, s.is.Name)
 	dst = putString(dst, s.key.principal)
 	dst = putString(dst, s.key.container)
+	if s.holder != nil {
+		dst = putBools(putUint(dst, uint64(s.holder.id)), s.lasting)
+	}
+	if s.filter.written() != "" {
+		dst = putString(dst, s.filter.written())
+	}
 	return append(dst, s.filter.bytes()...)
 }
 

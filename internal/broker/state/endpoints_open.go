@@ -97,6 +97,10 @@ func (ep *endpoints) openLink(id uint64, a *address, c *command.LinkOpen, p *pla
 		l.sub, l.filter = ep.subscribe(a, c, p), nil
 	}
 	ep.links.addLink(l)
+	ep.addresses.noteFilterText(l.sub, c.FilterText)
+	if !l.sub.lasting {
+		ep.addresses.unhold(l.sub) // from now on its consumers keep it
+	}
 	if l.session != nil {
 		l.session.links[l.name] = l
 	}

@@ -62,7 +62,7 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 				ep.senders.dropSender(p.conn, old)
 			}
 		}
-		detail.LastNumber = st.last
+		detail.LastNumber, detail.LastStored = st.last, st.last != 0 && st.outcome(st.last).Stored
 		for _, n := range c.Held {
 			detail.Held = append(detail.Held, st.outcome(n))
 		}

@@ -11,11 +11,16 @@ import (
 func (jb *jobs) changeQueueDelete(c *command.QueueDelete, p *plan) {
 	a := p.address
 	removed := a.info().Depth
+	jb.deleteAddress(a)
+	e := jb.entry.tellAsker(p.conn, command.EffectQueue)
+	e.Request, e.Incarnation, e.Number = c.Request, a.inc, removed
+}
+
+// deleteAddress deletes an address on request, and tells all connections.
+func (jb *jobs) deleteAddress(a *address) {
 	jb.removeAddress(a, func(*conn, uint32) bool { return true })
 	jb.clients.notifyDeleted(a)
 	jb.duplicates.clearDuplicates(a.name) // who makes it anew begins anew
-	e := jb.entry.tellAsker(p.conn, command.EffectQueue)
-	e.Request, e.Incarnation, e.Number = c.Request, a.inc, removed
 }
 
 // removeAddress deletes a queue with its links, of which those hear of it that told says. No transaction or link can
@@ -38,6 +43,7 @@ func (jb *jobs) removeAddress(a *address, told func(c *conn, link uint32) bool) 
 		jb.addresses.dropGroups(sub)
 		jb.addresses.pauseSubscription(sub, false)
 		jb.addresses.unname(sub)
+		jb.addresses.unhold(sub)
 		sub.links, sub.ready, sub.returning, sub.inFlight = nil, nil, 0, 0
 		sub.returned, sub.picky, sub.doomed, sub.count, sub.delayed = nil, nil, nil, 0, 0
 	}
@@ -160,9 +166,19 @@ func (jb *jobs) endLapsed() {
 }
 
 // endTemporaries deletes the temporary nodes of a connection that ends. It comes before the end of the links: what they
-// hold goes with them, and nothing waits for a session to resume.
-func (jb *jobs) endTemporaries(c *conn) {
+// hold goes with them, and nothing waits for a session to resume. Those that the client has named may wait for it.
+func (jb *jobs) endTemporaries(c *conn, cause endCause) {
 	for _, a := range slices.Clone(c.temporary) {
-		jb.removeAddress(a, func(other *conn, _ uint32) bool { return other != c })
+		if !jb.addresses.awaitOwner(a, cause) {
+			jb.removeAddress(a, func(other *conn, _ uint32) bool { return other != c })
+		}
+	}
+}
+
+// endAbandoned deletes the temporary addresses whose owner has not come back, until the entry has taken limit steps.
+func (jb *jobs) endAbandoned(limit int) {
+	for due := &jb.addresses.absences.due; due.next() <= jb.cluster.running && jb.entry.steps < limit; {
+		jb.entry.steps++
+		jb.removeAddress(due.heap[0].addresses[0], func(*conn, uint32) bool { return true })
 	}
 }

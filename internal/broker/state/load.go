@@ -182,8 +182,16 @@ func (m *loader) conn(k, v *fields) {
 	c.client = m.clients.client(clientKey{v.string(), v.string()})
 	c.nonce = v.id16()
 	c.attempt = uint32(v.uint())
-	c.sole = v.byte()&1 != 0
+	flags := v.byte()
+	c.sole = flags&1 != 0
 	m.clients.addConn(c)
+	if flags&2 != 0 {
+		how := claim(v.byte())
+		m.clients.addClaim(c, v.string(), how)
+	}
+	if flags&4 != 0 {
+		c.protocol = command.Protocol(v.byte())
+	}
 }
 
 func (m *loader) session(k, v *fields) error {

@@ -24,6 +24,9 @@ func (m *loader) temporary(a *address, v *fields) error {
 		a.own(owner, maker, until)
 	} else if id == 0 {
 		a.temporary = &temporary{maker: maker, until: until}
+		if command.IsNamedTemporary(a.name) {
+			m.addresses.absences.add(a, processKey{clientKey{v.string(), v.string()}, v.id16()}, v.int())
+		}
 	} else {
 		return missing("the connection")
 	}

@@ -33,6 +33,7 @@ type Machine struct {
 	jobs       *jobs
 
 	endpoints    *endpoints
+	catalog      *catalog
 	sessions     *sessionTable
 	transactions *transactions
 	members      *membership
@@ -48,7 +49,7 @@ type Machine struct {
 // Next is when the machine wants the next entry.
 func (m *Machine) Next() Due {
 	return Due{
-		Running: min(m.sessions.grace.next(), m.links.unsettled.next()),
+		Running: min(m.sessions.grace.next(), m.links.unsettled.next(), m.addresses.absences.due.next()),
 		Civil: min(m.cluster.civil.due(min(m.sessions.retain.next(), m.senders.lost.next(), m.branches.told.next(),
 			m.duplicates.due.next())), m.store.nextExpiry()),
 		Job: len(m.sessions.former) > 0 || m.Jobs() > 0 || len(m.addresses.touched) > 0 || m.duplicates.crowded(),

@@ -42,6 +42,7 @@ func (m *Machine) addTables() {
 	m.clients = &clientTable{
 		writer: m.writer, entry: m.entry, access: m.access,
 		conns: make(map[command.ConnID]*conn), byKey: make(map[clientKey]*client), connsOf: make(map[string]uint32),
+		claims: make(map[clientKey][]*conn),
 	}
 	m.branches = &branchTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access,
@@ -52,7 +53,7 @@ func (m *Machine) addTables() {
 		access: m.access, branches: m.branches,
 		bySlot: make([]*address, 1), subscriptions: make([]*subscription, 1), byName: make(map[string]*address),
 		byInc: make(map[command.Incarnation]*address), subscriptionByID: make(map[uint64]*subscription),
-		named: make(map[subscriptionKey]*subscription),
+		named: make(map[subscriptionKey]*subscription), absences: absences{byKey: make(map[processKey]*absence)},
 	}
 	m.links = &linkTable{
 		writer: m.writer, cluster: m.cluster, policies: m.policies, addresses: m.addresses,
@@ -112,9 +113,11 @@ func (m *Machine) addControl() {
 		links: m.links, store: m.store, backlog: m.backlog, dispatcher: m.dispatcher, senders: m.senders,
 		jobs: m.jobs,
 	}
+	m.catalog = &catalog{entry: m.entry, clients: m.clients, addresses: m.addresses, jobs: m.jobs}
 	m.sessions = &sessionTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, clients: m.clients,
-		branches: m.branches, dispatcher: m.dispatcher, senders: m.senders, jobs: m.jobs, endpoints: m.endpoints,
+		branches: m.branches, addresses: m.addresses, dispatcher: m.dispatcher, senders: m.senders, jobs: m.jobs,
+		endpoints: m.endpoints,
 		maxOfUser: maxUserSessions, retain: timers[*session]{which: 1}, byID: make(map[command.SessionID]*session),
 		ofUser: make(map[string]int),
 	}

@@ -243,10 +243,8 @@ func (sn *senderTable) dropTemporary(a *address, told func(c *conn, link uint32)
 	if t == nil {
 		return
 	}
+	sn.addresses.disown(a)
 	a.temporary = nil
-	if t.owner != nil {
-		t.owner.temporary = slices.DeleteFunc(t.owner.temporary, func(x *address) bool { return x == a })
-	}
 	for _, x := range t.senders {
 		if told(x.conn, x.number) {
 			sn.entry.tellDeleted(x.conn, x.number, a)

@@ -71,7 +71,7 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 	case no == nil:
 		sender := p.conn.account
 		p.address = sn.addresses.relayed(c.Target, c.Address, c.Routing, sender)
-		if sn.admission.storeSend(p.address, c.Message, &p.conn.client.key, sender.payer()) {
+		if sn.admission.storeSend(p.address, c.Message, &p.conn.identity, sender.payer()) {
 			sn.duplicates.rememberID(p.address, p.id)
 		}
 		if sender.quotas.SendRate != 0 && c.Link != 0 {

@@ -19,6 +19,7 @@ type sessionTable struct {
 	access     *accessControl
 	clients    *clientTable
 	branches   *branchTable
+	addresses  *addressTable
 	dispatcher *dispatcher
 	senders    *senderTable
 	jobs       *jobs
@@ -118,7 +119,7 @@ func (ss *sessionTable) changeSessionOpen(c *command.SessionOpen, p *plan) {
 	}
 	e := ss.entry.tell(p.conn, command.EffectSessionOpened)
 	e.Request = c.Request
-	e.Detail = &command.SessionOpened{Session: s.id, Resumed: resumed, LastNumber: s.last}
+	e.Detail = &command.SessionOpened{Session: s.id, Resumed: resumed, LastNumber: s.last, LastOutcome: s.lastOutcome()}
 }
 
 // addSession puts a new or loaded session into the tables.

@@ -12,7 +12,7 @@ func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) verdict {
 	if ss.entry.place > lastPlace {
 		return p.refuse(refusal(command.CondLimit, "too many commands in one entry; open the connection again"))
 	}
-	if len(c.Principal) > 1024 || len(c.ContainerID) > 4096 {
+	if len(c.Principal) > 1024 || len(c.ContainerID) > maxClientID {
 		return p.refuse(refusal(command.CondInvalid, "container-id or user name of %d bytes is too long",
 			max(len(c.Principal), len(c.ContainerID))))
 	}
@@ -22,7 +22,16 @@ func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) verdict {
 	if no := ss.clients.tooManyConns(c); no != nil {
 		return p.refuse(no)
 	}
-	cl := ss.clients.byKey[clientKey{c.Principal, c.ContainerID}]
+	if no := ss.checkExpected(c); no != nil {
+		return p.refuse(no)
+	}
+	key := clientKey{c.Principal, c.ContainerID}
+	if c.SoleConnection {
+		if p.clash = ss.clients.rival(nil, key, false); p.clash != nil {
+			return p.refuse(containerInUse(c))
+		}
+	}
+	cl := ss.clients.byKey[key]
 	if cl == nil {
 		return act
 	}
@@ -35,13 +44,34 @@ func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) verdict {
 				c.Attempt, old.attempt))
 		case !same && c.SoleConnection && old.sole:
 			p.clash = old
-			return p.refuse(refusal(command.CondInvalid, "container-id %.300q is in use by another connection", c.ContainerID))
+			return p.refuse(containerInUse(c))
 		}
 	}
 	return act
 }
 
+func containerInUse(c *command.ConnOpen) *command.Refusal {
+	return refusal(command.CondInvalid, "container-id %.300q is in use by another connection", c.ContainerID)
+}
+
+// knows reports whether the state has anything of the client that opens a connection.
+func (ss *sessionTable) knows(c *command.ConnOpen) bool {
+	key := clientKey{c.Principal, c.ContainerID}
+	return ss.clients.byKey[key] != nil || ss.addresses.absences.byKey[processKey{key, c.Nonce}] != nil
+}
+
+func (ss *sessionTable) checkExpected(c *command.ConnOpen) *command.Refusal {
+	switch {
+	case c.Expect == command.ExpectNew && ss.knows(c):
+		return refusal(command.CondPrecondition, "client %+.300q was expected to be new, but is known", c.ContainerID)
+	case c.Expect == command.ExpectKnown && !ss.knows(c):
+		return refusal(command.CondPrecondition, "client %+.300q is not known", c.ContainerID)
+	}
+	return nil
+}
+
 func (ss *sessionTable) changeConnOpen(c *command.ConnOpen) {
+	known := ss.knows(c)
 	cl := ss.clients.client(clientKey{c.Principal, c.ContainerID})
 	if c.Nonce != noNonce {
 		ss.supersede(cl, c.Nonce)
@@ -49,12 +79,13 @@ func (ss *sessionTable) changeConnOpen(c *command.ConnOpen) {
 	n := &conn{
 		id: command.ConnID(command.IndexPlace(ss.entry.index, ss.entry.place)), node: ss.entry.record.Node,
 		epoch: ss.entry.record.Epoch, local: c.Local,
-		client: cl, nonce: c.Nonce, attempt: c.Attempt, sole: c.SoleConnection,
+		client: cl, nonce: c.Nonce, attempt: c.Attempt, sole: c.SoleConnection, protocol: c.Protocol,
 	}
 	ss.clients.addConn(n)
 	ss.clients.markConn(n)
+	ss.addresses.returnTemporaries(n)
 	e := ss.entry.tell(n, command.EffectConnOpened)
-	e.Detail = &command.ConnOpened{Conn: n.id, Permit: ss.access.permit(c.Principal)}
+	e.Detail = &command.ConnOpened{Conn: n.id, Permit: ss.access.permit(c.Principal), Known: known}
 }
 
 // supersede ends the former connection of the same client process, without a report
@@ -100,7 +131,8 @@ func (ss *sessionTable) changeConnEnd(c *command.ConnEnd, p *plan) {
 // others end; sessions stay without a connection.
 func (ss *sessionTable) endConn(c *conn, cause endCause) {
 	ss.entry.steps++
-	ss.jobs.endTemporaries(c)
+	ss.jobs.endTemporaries(c, cause)
+	ss.addresses.endHolds(c)
 	for _, number := range sortedKeys(c.links) {
 		l := c.links[number]
 		if l.session != nil && !l.session.rollback && !l.presettled && cause != endClosed && l.session.links[l.name] == l {

@@ -82,6 +82,29 @@ func (s *session) findOutcome(n uint64) (int, bool) {
 	return slices.BinarySearchFunc(s.outcomes, n, func(r outcomeRecord, n uint64) int { return compare(r.number, n) })
 }
 
+// lastOutcome is the outcome of the session's highest decided transaction.
+func (s *session) lastOutcome() command.TxOutcome {
+	if at, found := s.findOutcome(s.last); found {
+		return s.outcomes[at].outcome
+	}
+	if s.last == 0 {
+		return command.TxUnknown
+	}
+	return command.TxExpired
+}
+
+// txAsked is the transaction that an Outcome is about. An unknown nonce gives an ID that no session has.
+func txAsked(c *command.Outcome, from *conn) command.TxID {
+	if !c.ByNonce || from == nil {
+		return c.Tx
+	}
+	var id command.SessionID
+	if s := from.client.sessions[clientNonce{from.nonce, c.SessionNonce}]; s != nil {
+		id = s.id
+	}
+	return command.NewTxID(id, c.Tx.Number())
+}
+
 func (s *session) reasonOf(r outcomeRecord) string {
 	switch {
 	case r.reason == 0:
@@ -220,11 +243,12 @@ func (ss *sessionTable) useToken(s *session, n uint64) {
 
 func (ss *sessionTable) checkOutcome(c *command.Outcome, p *plan) verdict {
 	p.anybodys = p.conn == nil || ss.access.manages(p.conn)
-	if b := ss.branches.byTx[c.Tx]; b != nil && (p.anybodys || b.owner.principal == p.conn.client.key.principal) {
+	tx := txAsked(c, p.conn)
+	if b := ss.branches.byTx[tx]; b != nil && (p.anybodys || b.owner.principal == p.conn.client.key.principal) {
 		p.branch = b // it has outlived its session, perhaps, and isn't undecided [2.5]
 		return act
 	}
-	p.standing = ss.stand(c.Tx, p)
+	p.standing = ss.stand(tx, p)
 	if p.standing == noStanding {
 		return refuse
 	}
@@ -235,7 +259,7 @@ func (ss *sessionTable) checkOutcome(c *command.Outcome, p *plan) verdict {
 }
 
 func (ss *sessionTable) changeOutcome(c *command.Outcome, p *plan) {
-	e := command.Effect{Tx: c.Tx}
+	e := command.Effect{Tx: txAsked(c, p.conn)}
 	if p.branch != nil {
 		p.branch.describe(&e)
 	}

@@ -63,6 +63,7 @@ type ConnInfo struct {
 	Local                  uint64
 	Principal, ContainerID string
 	Links                  int
+	Protocol               command.Protocol
 }
 
 // Counters are sums since the cluster began, equal on all nodes.

@@ -81,7 +81,7 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 			return p.rollBack(command.ReasonRefused, i, no)
 		}
 	}
-	p.ids = tr.duplicates.checkIDs(c, &p.conn.client.key)
+	p.ids = tr.duplicates.checkIDs(c, &p.conn.identity)
 	stores := false
 	for i := range p.ids {
 		if !p.ids[i].known {
@@ -199,7 +199,7 @@ func (tr *transactions) carryOut(c *command.Commit, p *plan) {
 		}
 		s, sender := &c.Sends[i], p.conn.account
 		a := tr.addresses.relayed(s.Target, s.Address, s.Routing, sender)
-		if tr.admission.storeSend(a, s.Message, &p.conn.client.key, sender.payer()) {
+		if tr.admission.storeSend(a, s.Message, &p.conn.identity, sender.payer()) {
 			tr.duplicates.rememberID(a, p.ids[i])
 		}
 	}

@@ -62,7 +62,7 @@ func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
 // prepare keeps the operations of a transaction that could commit now.
 func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	b := &branch{
-		id: command.IndexPlace(tr.entry.index, tr.entry.place), owner: p.conn.client.key, xid: xid, tx: c.Tx,
+		id: command.IndexPlace(tr.entry.index, tr.entry.place), owner: p.conn.identity, xid: xid, tx: c.Tx,
 		outcome: command.TxPrepared, prepared: tr.cluster.civil.now,
 	}
 	for i := range c.Settles {

@@ -170,6 +170,6 @@ func (m *Machine) Links(now int64) (all []LinkInfo) {
 func (c *conn) info() ConnInfo {
 	return ConnInfo{
 		Conn: c.id, Node: c.node, Local: c.local, Principal: c.client.key.principal,
-		ContainerID: c.client.key.container, Links: len(c.links),
+		ContainerID: c.identity.container, Links: len(c.links), Protocol: c.protocol,
 	}
 }

@@ -13,6 +13,7 @@ import (
 type filters struct {
 	selector message.Map // with one pair, or none
 	parsed   []byte      // its form in the log, nil where there is none or it fits every message
+	text     string      // the selector as the client has written it
 	noLocal  message.Map // with one pair, or none
 }
 
@@ -30,6 +31,7 @@ func (c *conn) filterOf(set message.Map) (f filters, refused *amqp.Error) {
 			if f.parsed, refused = c.parseSelector(value); refused != nil {
 				return f, refused
 			}
+			f.text, _ = stringOf(value)
 		}
 	}
 	return f, nil

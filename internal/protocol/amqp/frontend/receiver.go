@@ -41,7 +41,7 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 	if k.filters, err = c.filterOf(a.Source.Filter); err != nil {
 		return err
 	}
-	o.Name, o.Filter = a.Name, k.filters.parsed
+	o.Name, o.Filter, o.FilterText = a.Name, k.filters.parsed, k.filters.text
 	o.Subscription = subscription(a.Name, a.Source, k.filters.noLocal != nil)
 	if o.Source.Queue != "" {
 		k.visits, k.filters.noLocal = true, nil

@@ -1,0 +1,110 @@
+package command
+
+// CatalogCommand is a client's request about a name: its client ID, an address or a subscription. These commands serve
+// protocols that manage names apart from producers and consumers. They need feature level 3, and EffectCatalog answers
+// them.
+type CatalogCommand interface {
+	Command
+	// From returns the fields that route the answer.
+	From() *Asker
+}
+
+// Asker names the connection that makes a request, and the number that the answer repeats.
+type Asker struct {
+	Conn    ConnID
+	Request uint64
+}
+
+// From implements CatalogCommand.
+func (a *Asker) From() *Asker { return a }
+
+func (a *Asker) appendAsker(dst []byte) []byte {
+	return appendUint(appendUint(dst, uint64(a.Conn)), a.Request)
+}
+
+func (r *reader) asker() Asker { return Asker{ConnID(r.uint()), r.uint()} }
+
+// ClientIDClaim gives an open connection a client ID, which replaces its container ID in the identity of subscriptions.
+// An empty ID gives the claim up. It is refused if another connection of the user has claimed the ID, unless both
+// claims are Shared, or has opened as the ID's sole connection.
+type ClientIDClaim struct {
+	Asker
+	ID     string
+	Shared bool
+}
+
+// Kind implements Command.
+func (*ClientIDClaim) Kind() Kind { return KindClientIDClaim }
+
+func (c *ClientIDClaim) append(dst []byte) []byte {
+	return appendBool(appendString(c.appendAsker(dst), c.ID), c.Shared)
+}
+
+func (c *ClientIDClaim) decode(r *reader) { *c = ClientIDClaim{r.asker(), r.string(), r.bool()} }
+
+// TemporaryCreate creates a temporary queue or topic under a name from TemporaryAddress. It belongs to the client
+// process, and waits for that to reconnect if the connection is lost. Existed is set if the connection has it already.
+type TemporaryCreate struct {
+	Asker
+	Address string
+}
+
+// Kind implements Command.
+func (*TemporaryCreate) Kind() Kind { return KindTemporaryCreate }
+
+func (c *TemporaryCreate) append(dst []byte) []byte {
+	return appendString(c.appendAsker(dst), c.Address)
+}
+
+func (c *TemporaryCreate) decode(r *reader) { *c = TemporaryCreate{r.asker(), r.string()} }
+
+// AddressDelete deletes a queue or topic that has no consumers. A temporary one must be the connection's own.
+type AddressDelete struct {
+	Asker
+	Address string
+	Routing Routing
+}
+
+// Kind implements Command.
+func (*AddressDelete) Kind() Kind { return KindAddressDelete }
+
+func (c *AddressDelete) append(dst []byte) []byte {
+	return append(appendString(c.appendAsker(dst), c.Address), byte(c.Routing))
+}
+
+func (c *AddressDelete) decode(r *reader) { *c = AddressDelete{r.asker(), r.string(), r.routing()} }
+
+// AddressQuery describes the address of that name, or else the temporary address that a client calls so. It changes
+// nothing. The answer's Detail is *AddressInfo.
+type AddressQuery struct {
+	Asker
+	Name string
+}
+
+// Kind implements Command.
+func (*AddressQuery) Kind() Kind { return KindAddressQuery }
+
+func (c *AddressQuery) append(dst []byte) []byte { return appendString(c.appendAsker(dst), c.Name) }
+func (c *AddressQuery) decode(r *reader)         { *c = AddressQuery{r.asker(), r.string()} }
+
+// MaxListedSubscriptions limits AddressInfo.Subscriptions.
+const MaxListedSubscriptions = 256
+
+// AddressInfo answers an AddressQuery.
+type AddressInfo struct {
+	Exists bool
+	// Address is the name under which it is stored.
+	Address   string
+	Routing   Routing
+	Temporary bool
+	// Creatable means that it is missing, and that its name and policy allow a client to create it.
+	Creatable bool
+	// MayCreate means that the user has the permission to create it. The gateway sets it.
+	MayCreate bool
+	// Hidden means that the user has no permission on the name. The gateway sets it, and clears all other fields.
+	Hidden    bool
+	Consumers int
+	Messages  uint64
+	// Subscriptions are the oldest named subscriptions that the user has of a topic.
+	Subscriptions []SubscriptionName
+}

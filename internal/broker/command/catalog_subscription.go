@@ -1,0 +1,92 @@
+package command
+
+// SubscriptionName identifies a subscription among those of one user, whatever protocol has created it.
+type SubscriptionName struct {
+	// ClientID is empty for a global subscription.
+	ClientID string
+	Name     string
+	Durable  bool
+}
+
+func (n *SubscriptionName) appendName(dst []byte) []byte {
+	return appendBool(appendString(appendString(dst, n.ClientID), n.Name), n.Durable)
+}
+
+func (r *reader) subscriptionName() SubscriptionName {
+	return SubscriptionName{r.string(), r.string(), r.bool()}
+}
+
+// SubscriptionDeclare creates a subscription of the connection's user that has no consumer yet. It never replaces one:
+// Existed is set if an equal one is there, and a different one is a refusal. A subscription that is not durable ends
+// with its last consumer, or with the connection if it never gets one.
+type SubscriptionDeclare struct {
+	Asker
+	SubscriptionName
+	Topic string
+	// Create allows it to create the topic.
+	Create bool
+	// Shared is implied if the subscription is global or not durable.
+	Shared bool
+	// Temporary makes a subscription that is not durable last as long as the connection, with or without consumers.
+	Temporary bool
+	// Filter is an encoded selector, or empty. FilterText is the client's text of it.
+	Filter     []byte
+	FilterText string
+}
+
+// Kind implements Command.
+func (*SubscriptionDeclare) Kind() Kind { return KindSubscriptionDeclare }
+
+func (c *SubscriptionDeclare) append(dst []byte) []byte {
+	dst = appendString(c.appendName(c.appendAsker(dst)), c.Topic)
+	dst = appendBool(appendBool(appendBool(dst, c.Create), c.Shared), c.Temporary)
+	return appendString(appendBytes(dst, c.Filter), c.FilterText)
+}
+
+func (c *SubscriptionDeclare) decode(r *reader) {
+	*c = SubscriptionDeclare{
+		r.asker(), r.subscriptionName(), r.string(), r.bool(), r.bool(), r.bool(), r.bytes(), r.string(),
+	}
+}
+
+// SubscriptionDrop deletes a subscription of the connection's user that has no consumers.
+type SubscriptionDrop struct {
+	Asker
+	SubscriptionName
+}
+
+// Kind implements Command.
+func (*SubscriptionDrop) Kind() Kind { return KindSubscriptionDrop }
+
+func (c *SubscriptionDrop) append(dst []byte) []byte { return c.appendName(c.appendAsker(dst)) }
+func (c *SubscriptionDrop) decode(r *reader)         { *c = SubscriptionDrop{r.asker(), r.subscriptionName()} }
+
+// SubscriptionQuery describes a subscription of the connection's user. It changes nothing. The answer's Detail is
+// *SubscriptionInfo.
+type SubscriptionQuery struct {
+	Asker
+	SubscriptionName
+}
+
+// Kind implements Command.
+func (*SubscriptionQuery) Kind() Kind { return KindSubscriptionQuery }
+
+func (c *SubscriptionQuery) append(dst []byte) []byte { return c.appendName(c.appendAsker(dst)) }
+func (c *SubscriptionQuery) decode(r *reader) {
+	*c = SubscriptionQuery{r.asker(), r.subscriptionName()}
+}
+
+// SubscriptionInfo answers a SubscriptionQuery.
+type SubscriptionInfo struct {
+	Exists bool
+	// ID is what LinkOpen.SubscriptionID takes. No later subscription has the same.
+	ID                         uint64
+	Topic                      string
+	Shared, Temporary, NoLocal bool
+	// FilterText is the first text that a client has given for Filter. It is empty for a subscription from before
+	// feature level 3, until a consumer attaches with its selector.
+	Filter     []byte
+	FilterText string
+	Consumers  int
+	Messages   uint64
+}

@@ -1,0 +1,121 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// graceTemporaryReset is how long, in ms of uptime, named temporary addresses wait after the client's side has broken
+// the connection. It is longer than graceReset, because Open MQ's client needs 6 to 15 s to reconnect.
+const graceTemporaryReset = 20_000
+
+// temporaryGrace is how long the named temporary addresses of a connection wait for their client.
+func (c endCause) temporaryGrace() int64 {
+	if c == endReset {
+		return graceTemporaryReset
+	}
+	return c.grace()
+}
+
+// processKey names one instance of a client across its connections.
+type processKey struct {
+	client clientKey
+	nonce  [16]byte
+}
+
+func (c *conn) process() processKey { return processKey{c.client.key, c.nonce} }
+
+// absence is a client process that has lost its connection, with the named temporary addresses that wait for it. It is
+// stored in the records of those addresses.
+type absence struct {
+	key       processKey
+	until     int64      // uptime at which the addresses are deleted
+	addresses []*address // by incarnation, never empty
+	timer     int
+}
+
+func (x *absence) moment(int) int64 { return x.until }
+func (x *absence) place(int) *int   { return &x.timer }
+
+func (x *absence) before(other *absence) bool {
+	if a, b := x.key.client, other.key.client; a != b {
+		return a.principal < b.principal || a.principal == b.principal && a.container < b.container
+	}
+	return slices.Compare(x.key.nonce[:], other.key.nonce[:]) < 0
+}
+
+func (x *absence) encode(dst []byte) []byte {
+	dst = putString(putString(dst, x.key.client.principal), x.key.client.container)
+	return putInt(append(dst, x.key.nonce[:]...), x.until)
+}
+
+// absences lists the absent owners of temporary addresses.
+type absences struct {
+	byKey map[processKey]*absence
+	due   timers[*absence]
+}
+
+// add makes a temporary address wait for a process. Addresses must be added in the order of their incarnations.
+func (t *absences) add(a *address, key processKey, until int64) {
+	x := t.byKey[key]
+	if x == nil {
+		x = &absence{key: key, until: until}
+		t.byKey[key] = x
+		t.due.update(x, false)
+	}
+	x.addresses = append(x.addresses, a)
+	a.temporary.absent = x
+}
+
+// remove undoes add, if the address is waiting.
+func (t *absences) remove(a *address) {
+	x := a.temporary.absent
+	if x == nil {
+		return
+	}
+	a.temporary.absent = nil
+	x.addresses = slices.DeleteFunc(x.addresses, func(other *address) bool { return other == a })
+	if len(x.addresses) == 0 {
+		delete(t.byKey, x.key)
+		t.due.update(x, true)
+	}
+}
+
+// disown takes a temporary address from its connection or absent owner.
+func (ad *addressTable) disown(a *address) {
+	ad.absences.remove(a)
+	if t := a.temporary; t.owner != nil {
+		t.owner.temporary = slices.DeleteFunc(t.owner.temporary, func(x *address) bool { return x == a })
+		t.owner = nil
+	}
+}
+
+// awaitOwner makes a temporary address of a connection that is ending wait for the client's next one. It returns false
+// if the address cannot wait.
+func (ad *addressTable) awaitOwner(a *address, cause endCause) bool {
+	c, grace := a.temporary.owner, cause.temporaryGrace()
+	if grace == 0 || c.nonce == noNonce || !command.IsNamedTemporary(a.name) {
+		return false
+	}
+	ad.disown(a)
+	ad.absences.add(a, c.process(), ad.cluster.running+grace)
+	ad.markAddress(a)
+	ad.entry.steps++
+	return true
+}
+
+// returnTemporaries gives a new connection the temporary addresses that have waited for its client.
+func (ad *addressTable) returnTemporaries(c *conn) {
+	x := ad.absences.byKey[c.process()]
+	if x == nil {
+		return
+	}
+	for _, a := range slices.Clone(x.addresses) {
+		ad.disown(a)
+		a.temporary.owner = c
+		c.temporary = append(c.temporary, a)
+		ad.markAddress(a)
+		ad.entry.steps++
+	}
+}

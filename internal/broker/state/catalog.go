@@ -1,0 +1,143 @@
+package state
+
+import (
+	"cmp"
+	"unicode/utf8"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// catalog carries out a client's requests about names: its client ID, addresses and subscriptions. It has no data of
+// its own.
+type catalog struct {
+	entry     *entry
+	clients   *clientTable
+	addresses *addressTable
+	jobs      *jobs
+}
+
+func (cg *catalog) check(c command.CatalogCommand, p *plan) verdict {
+	switch c := c.(type) {
+	case *command.ClientIDClaim:
+		p.refusal = cg.clients.checkClaim(c, p)
+	case *command.TemporaryCreate:
+		p.refusal = cg.checkTemporaryCreate(c, p)
+	case *command.AddressDelete:
+		p.refusal = cg.checkAddressDelete(c, p)
+	case *command.SubscriptionDeclare:
+		p.refusal = cg.checkDeclare(c, p)
+	case *command.SubscriptionDrop:
+		p.refusal = cg.checkDrop(c, p)
+	}
+	if p.refusal != nil {
+		return refuse
+	}
+	return act
+}
+
+func (cg *catalog) change(c command.CatalogCommand, p *plan) {
+	var e command.Effect
+	switch c := c.(type) {
+	case *command.ClientIDClaim:
+		cg.clients.changeClaim(c, p.conn)
+	case *command.TemporaryCreate:
+		if e.Existed = p.address != nil; !e.Existed {
+			cg.addresses.addNamedTemporary(cg.incarnation(), c.Address, p.conn)
+		}
+	case *command.AddressDelete:
+		cg.deleteAddress(p.address)
+	case *command.AddressQuery:
+		e.Detail = cg.describeAddress(c.Name, p.conn)
+	case *command.SubscriptionDeclare:
+		e.Existed = p.subscription != nil
+		cg.declare(c, p)
+	case *command.SubscriptionDrop:
+		cg.addresses.endSubscription(p.subscription)
+	case *command.SubscriptionQuery:
+		e.Detail = cg.describeSubscription(c.SubscriptionName, p.conn)
+	}
+	cg.entry.answer(p.conn, command.EffectCatalog, c.From().Request, &e)
+}
+
+// refuse answers a refused command. A connection that has a wanted client ID is probed, because it may be dead.
+func (cg *catalog) refuse(c command.CatalogCommand, p *plan) {
+	cg.entry.answer(p.conn, command.EffectCatalog, c.From().Request, &command.Effect{Refusal: p.refusal})
+	if p.clash != nil {
+		cg.entry.tell(p.clash, command.EffectProbe)
+	}
+}
+
+// incarnation is that of an address which the current command creates.
+func (cg *catalog) incarnation() command.Incarnation {
+	return command.Incarnation(command.IndexPlace(cg.entry.index, cg.entry.place))
+}
+
+// checkPlace refuses to create something if the entry has no identity left for it.
+func (cg *catalog) checkPlace() *command.Refusal {
+	if cg.entry.place > lastPlace {
+		return refusal(command.CondLimit, "too many commands in one entry; try again")
+	}
+	return nil
+}
+
+func (cg *catalog) checkTemporaryCreate(c *command.TemporaryCreate, p *plan) *command.Refusal {
+	if name, ok := command.TemporaryName(c.Address); !ok || name == "" || len(c.Address) > maxName ||
+		!utf8.ValidString(name) {
+		return refusal(command.CondInvalid, "%+.300q can't be the address of a temporary queue or topic", c.Address)
+	}
+	if p.address = cg.addresses.byName[c.Address]; p.address != nil {
+		return checkOwner(p.address, p.conn)
+	}
+	return cmp.Or(cg.checkPlace(), cg.addresses.checkDynamic(command.DynamicQueue, command.UntilClosed, "", p.conn))
+}
+
+func (cg *catalog) checkAddressDelete(c *command.AddressDelete, p *plan) *command.Refusal {
+	a := cg.addresses.byName[c.Address]
+	if a == nil {
+		return refusal(command.CondNotFound, "there is no %s %+.300q", c.Routing, c.Address)
+	}
+	if no := cmp.Or(cg.addresses.refuseWildcard(a.name), cg.addresses.notAs(a, c.Routing)); no != nil {
+		return no
+	}
+	if checkOwner(a, p.conn) != nil {
+		return refusal(command.CondLocked, "%s belongs to another connection, and only that one may delete it", a.name)
+	}
+	if a.info().Links > 0 {
+		return refusal(command.CondLocked, "the %s %q is in use: close its consumers first", a.routing(), a.name)
+	}
+	p.address = a
+	return nil
+}
+
+func (cg *catalog) deleteAddress(a *address) {
+	if a.owned() { // the state knows its senders, so only they need to hear of it
+		cg.jobs.removeAddress(a, func(*conn, uint32) bool { return true })
+		return
+	}
+	cg.jobs.deleteAddress(a)
+}
+
+// maxExamined limits the subscriptions of a topic that a query looks at for those of its user.
+const maxExamined = 4096
+
+func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
+	byName := cg.addresses.byName
+	a := cmp.Or(byName[name], byName[command.TemporaryAddress(command.Anycast, name)],
+		byName[command.TemporaryAddress(command.Multicast, name)])
+	if a == nil {
+		return &command.AddressInfo{Creatable: cg.addresses.usable(name, command.AnyRouting, true) == nil}
+	}
+	q := a.info()
+	info := &command.AddressInfo{
+		Exists: true, Address: a.name, Routing: a.routing(), Temporary: a.owned(), Consumers: q.Links, Messages: q.Depth,
+	}
+	for _, s := range a.subs[:min(len(a.subs), maxExamined)] {
+		if s.is.Named() && !s.ending && !s.dying && s.key.principal == c.client.key.principal &&
+			len(info.Subscriptions) < command.MaxListedSubscriptions {
+			info.Subscriptions = append(info.Subscriptions,
+				command.SubscriptionName{ClientID: s.key.container, Name: s.key.name, Durable: s.key.durable})
+		}
+	}
+	cg.entry.steps += len(a.subs) / 64
+	return info
+}

@@ -1,0 +1,113 @@
+package state
+
+import (
+	"cmp"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// keyNamed is the identity of the subscription that a connection means by a name. It is always its own user's.
+func keyNamed(n command.SubscriptionName, c *conn) subscriptionKey {
+	return subscriptionKey{principal: c.client.key.principal, container: n.ClientID, name: n.Name, durable: n.Durable}
+}
+
+// declared returns the options of the subscription that c asks for.
+func declared(c *command.SubscriptionDeclare) command.Subscription {
+	global := c.ClientID == ""
+	return command.Subscription{
+		Name: c.Name, Durable: c.Durable, Global: global, Shared: c.Shared || global || !c.Durable,
+	}
+}
+
+// checkDeclare sets p.subscription if an equal subscription exists, and p.address if the topic does.
+func (cg *catalog) checkDeclare(c *command.SubscriptionDeclare, p *plan) *command.Refusal {
+	var err error
+	p.filter, err = newFilter(c.Filter)
+	switch {
+	case err != nil:
+		return refusal(command.CondInvalid, "the selector can't be read: %v", err)
+	case c.Name == "" || len(c.Name) > maxSubscriptionName || len(c.ClientID) > maxClientID:
+		return refusal(command.CondInvalid, "a subscription needs a name of 1 to 4,096 bytes, "+
+			"and its client ID has at most 4,096")
+	case c.Durable && c.Temporary:
+		return refusal(command.CondInvalid, "a subscription can't be both durable and temporary")
+	}
+	if no := cg.checkTopic(c, p); no != nil {
+		return no
+	}
+	if s := cg.addresses.named[keyNamed(c.SubscriptionName, p.conn)]; s != nil {
+		if s.address != p.address || s.is != declared(c) || !s.filter.same(p.filter) {
+			return refusal(command.CondPrecondition, "subscription %q exists with another topic, selector, no-local or "+
+				"sharing: use another name, or delete it first", s.fullName())
+		}
+		p.subscription = s
+		return nil
+	}
+	needed := 1
+	switch {
+	case p.address == nil:
+		needed += p.conn.account.newQueues(c.Topic, command.Multicast)
+	case p.address.living >= maxSubscriptions:
+		return refusal(command.CondLimit, "topic %q has %d subscriptions, which is the limit; delete some",
+			c.Topic, maxSubscriptions)
+	}
+	if !c.Durable && len(p.conn.held) >= maxHeld {
+		return refusal(command.CondLimit, "this connection has %d temporary subscriptions, which is the limit; "+
+			"delete some", maxHeld)
+	}
+	return cmp.Or(cg.checkPlace(), cg.addresses.queuesOverQuota(p.conn.account, needed))
+}
+
+// checkTopic finds the topic of a new subscription, or checks that it can be created.
+func (cg *catalog) checkTopic(c *command.SubscriptionDeclare, p *plan) *command.Refusal {
+	a := cg.addresses.byName[c.Topic]
+	if p.address = a; a == nil {
+		return cmp.Or(cg.addresses.checkWildcard(&command.LinkOpen{Address: c.Topic, Routing: command.Multicast}),
+			cg.addresses.usable(c.Topic, command.Multicast, c.Create))
+	}
+	if no := cmp.Or(cg.addresses.notAs(a, command.Multicast), checkOwner(a, p.conn)); no != nil {
+		return no
+	}
+	if c.Durable && a.owned() {
+		return refusal(command.CondNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions", a.name)
+	}
+	return nil
+}
+
+func (cg *catalog) declare(c *command.SubscriptionDeclare, p *plan) {
+	s, a := p.subscription, p.address
+	if a == nil {
+		a = cg.addresses.addByUse(cg.incarnation(), c.Topic, command.Multicast, 0, p.conn.account)
+	}
+	if s == nil {
+		s = cg.addresses.newSubscription(a, keyNamed(c.SubscriptionName, p.conn), declared(c), p.filter)
+		if !c.Durable {
+			s.holdBy(p.conn, c.Temporary)
+		}
+	}
+	cg.addresses.upgradeFilter(s, p.filter)
+	cg.addresses.noteFilterText(s, c.FilterText)
+}
+
+func (cg *catalog) checkDrop(c *command.SubscriptionDrop, p *plan) *command.Refusal {
+	p.subscription = cg.addresses.named[keyNamed(c.SubscriptionName, p.conn)]
+	switch s := p.subscription; {
+	case s == nil:
+		return refusal(command.CondNotFound, "there is no subscription %+.300q", c.Name)
+	case s.attached() > 0:
+		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
+	}
+	return nil
+}
+
+func (cg *catalog) describeSubscription(name command.SubscriptionName, c *conn) *command.SubscriptionInfo {
+	s := cg.addresses.named[keyNamed(name, c)]
+	if s == nil {
+		return &command.SubscriptionInfo{}
+	}
+	return &command.SubscriptionInfo{
+		Exists: true, ID: s.id, Topic: s.address.name, Shared: s.is.Shared, Temporary: s.lasting,
+		NoLocal: s.is.NoLocal, Filter: s.filter.bytes(), FilterText: s.filter.written(), Consumers: s.attached(),
+		Messages: s.waiting() + s.inFlight + s.delayed,
+	}
+}

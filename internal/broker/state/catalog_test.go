@@ -1,0 +1,324 @@
+package state
+
+import (
+	"fmt"
+	"reflect"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// catalogCommand is a random request about names, or a consumer that uses what such requests have made.
+func (c *chaos) catalogCommand(p *peer) command.Command {
+	from := command.Asker{Conn: p.id, Request: 1}
+	name := command.SubscriptionName{
+		ClientID: []string{"", "x", "y"}[c.n(3)], Name: fmt.Sprint("n", c.n(2)), Durable: c.chance(40),
+	}
+	switch c.n(11) {
+	case 10:
+		return &command.SubscriptionQuery{Asker: from, SubscriptionName: name}
+	case 0:
+		return &command.ClientIDClaim{Asker: from, ID: name.ClientID, Shared: c.chance(50)}
+	case 1, 2:
+		address := command.TemporaryAddress(command.Routing(c.n(3)), name.Name)
+		return &command.TemporaryCreate{Asker: from, Address: address}
+	case 3:
+		return &command.AddressDelete{Asker: from, Address: c.queue()}
+	case 4:
+		return &command.AddressQuery{Asker: from, Name: c.queue()}
+	case 5:
+		return &command.SubscriptionDrop{Asker: from, SubscriptionName: name}
+	case 6:
+		if all := sortedKeys(c.m.addresses.subscriptionByID); len(all) > 0 {
+			s := c.m.addresses.subscriptionByID[all[c.n(len(all))]]
+			return &command.LinkOpen{
+				Conn: p.id, Link: uint32(1 + c.n(6)), Address: s.address.name, SubscriptionID: s.id,
+				Subscription: command.Subscription{Existing: true},
+			}
+		}
+	}
+	d := &command.SubscriptionDeclare{
+		Asker: from, SubscriptionName: name, Topic: c.queue(), Create: true, Shared: c.chance(50),
+		Temporary: c.chance(40),
+	}
+	if c.chance(30) {
+		d.Filter, d.FilterText = colours(c, c.n(4)), "text"
+	}
+	return d
+}
+
+// ask applies a catalog command, and wants it refused with a condition, or with "" accepted.
+func (p *peer) ask(c command.CatalogCommand, condition string) command.Effect {
+	p.Helper()
+	*c.From() = command.Asker{Conn: p.id, Request: p.next()}
+	p.do(p.node, c)
+	e, got := p.one(command.EffectCatalog), ""
+	if e.Refusal != nil {
+		got = e.Refusal.Condition
+	}
+	if got != condition || e.Request != p.request {
+		p.Fatalf("%T%+[1]v: want %q, got %+v", c, condition, e.Refusal)
+	}
+	return e
+}
+
+func (p *peer) describe(name command.SubscriptionName) *command.SubscriptionInfo {
+	p.Helper()
+	return p.ask(&command.SubscriptionQuery{SubscriptionName: name}, "").Detail.(*command.SubscriptionInfo)
+}
+
+func (p *peer) exists(name string) bool {
+	p.Helper()
+	return p.ask(&command.AddressQuery{Name: name}, "").Detail.(*command.AddressInfo).Exists
+}
+
+// read attaches a consumer to a subscription by its ID.
+func (p *peer) read(number uint32, name command.SubscriptionName, allowance uint32) {
+	p.Helper()
+	p.attach(readerOf(p.describe(name), p, number), allowance)
+}
+
+func readerOf(s *command.SubscriptionInfo, p *peer, number uint32) *command.LinkOpen {
+	return &command.LinkOpen{
+		Conn: p.id, Link: number, Address: s.Topic, SubscriptionID: s.ID, Filter: s.Filter,
+		Subscription: command.Subscription{Existing: true},
+	}
+}
+
+var replies = command.TemporaryAddress(command.Anycast, "10.0.0.1/replies")
+
+func TestNamedTemporaryQueueWaitsForItsOwner(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		end   func(p *peer)
+		grace int64
+	}{
+		"reset":  {func(p *peer) { p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndReset}) }, 20_000},
+		"silent": {func(p *peer) { p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndSilent}) }, 60_000},
+		"node":   {func(p *peer) { p.system(&command.NodeDown{Node: 1, Epoch: p.epochs[1]}) }, 60_000},
+	} {
+		for _, returns := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, " ", returns), func(t *testing.T) {
+				b := newBundle(t)
+				owner, other := b.connectGo(1, "owner", 1, 1), b.connectGo(2, "owner", 2, 1)
+				owner.ask(&command.TemporaryCreate{Address: replies}, "")
+				owner.receiver(1, replies, 1)
+				other.send(replies, "held")
+				c.end(owner)
+				b.tick(c.grace - 1000)
+				other.send(replies, "meanwhile")
+				other.ask(&command.TemporaryCreate{Address: replies}, command.CondLocked)
+				other.ask(&command.AddressDelete{Address: replies}, command.CondLocked)
+				other.wantRefused(&command.LinkOpen{Conn: other.id, Link: 9, Address: replies},
+					command.EffectLinkOpened, command.CondLocked)
+				if returns {
+					owner = b.connectGo(3, "owner", 1, 2)
+				}
+				if b.tick(1000); !returns {
+					b.wantGone(replies)
+					return
+				}
+				if !owner.ask(&command.TemporaryCreate{Address: replies}, "").Existed {
+					t.Fatal("the queue was made anew")
+				}
+				owner.receiver(1, replies, 5)
+				b.wantDelivered("held/1+", "meanwhile/0")
+			})
+		}
+	}
+}
+
+func TestNamedTemporaryQueueEndsOnRequestOrClose(t *testing.T) {
+	t.Parallel()
+	b := newBundle(t)
+	p := b.connectGo(1, "owner", 1, 1)
+	p.ask(&command.TemporaryCreate{Address: replies}, "")
+	p = b.connectGo(2, "owner", 1, 2) // takes the first connection over
+	p.receiver(1, replies, 0)
+	if !b.connect(3, "other").exists("10.0.0.1/replies") {
+		t.Error("it is not found by its client's name")
+	}
+	p.ask(&command.AddressDelete{Address: replies}, command.CondLocked)
+	b.do(2, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
+	p.ask(&command.AddressDelete{Address: replies, Routing: command.Multicast}, command.CondNotAllowed)
+	p.ask(&command.AddressDelete{Address: replies}, "")
+	p.ask(&command.AddressDelete{Address: replies}, command.CondNotFound)
+	p.ask(&command.TemporaryCreate{Address: replies}, "")
+	b.do(2, &command.ConnEnd{Conn: p.id, Cause: command.EndClosed})
+	b.wantGone(replies)
+}
+
+func TestClientCannotChooseOtherTemporaryNames(t *testing.T) {
+	t.Parallel()
+	p := newBundle(t).connect(1, "c")
+	for _, address := range []string{
+		"orders", "temp-queue:0000000000010000-0123456789abcdef", "temp-queue:@", "temp-topic:@a.*", "temp-queue:@a::b",
+		"temp-queue:@%41", "temp-queue:@\xff", command.TemporaryAddress(command.Anycast, string(make([]byte, 100))),
+	} {
+		p.ask(&command.TemporaryCreate{Address: address}, command.CondInvalid)
+	}
+}
+
+func TestClientIDClaimsConflict(t *testing.T) {
+	t.Parallel()
+	b := newBundle(t)
+	first, second := b.connectGo(1, "a", 1, 1), b.connectGo(2, "b", 2, 1)
+	first.ask(&command.ClientIDClaim{ID: "app"}, "")
+	first.ask(&command.ClientIDClaim{ID: "app"}, "")
+	second.ask(&command.ClientIDClaim{ID: "app", Shared: true}, command.CondLocked)
+	if probe := b.one(command.EffectProbe); probe.Node != 1 {
+		t.Errorf("node %d is asked to probe", probe.Node)
+	}
+	second.wantRefused(&command.ConnOpen{Local: 99, Principal: "alice", ContainerID: "app", SoleConnection: true},
+		command.EffectConnOpened, command.CondInvalid)
+	b.connectAs(3, &command.ConnOpen{Principal: "bob", ContainerID: "c"}).ask(&command.ClientIDClaim{ID: "app"}, "")
+
+	first = b.connectGo(3, "a", 1, 2) // a failover
+	first.ask(&command.ClientIDClaim{ID: "app", Shared: true}, "")
+	second.ask(&command.ClientIDClaim{ID: "app"}, command.CondLocked)
+	second.ask(&command.ClientIDClaim{ID: "app", Shared: true}, "")
+	first.ask(&command.ClientIDClaim{}, "")
+	second.ask(&command.ClientIDClaim{ID: "app"}, "")
+	b.do(2, &command.ConnEnd{Conn: second.id, Cause: command.EndReset})
+
+	b.connectAs(1, &command.ConnOpen{Principal: "alice", ContainerID: "app", SoleConnection: true})
+	first.ask(&command.ClientIDClaim{ID: "app", Shared: true}, command.CondLocked)
+}
+
+func TestSubscriptionIsTheSameHoweverItIsNamed(t *testing.T) {
+	t.Parallel()
+	b := newBundle(t)
+	name, filter := command.SubscriptionName{ClientID: "app", Name: "audit", Durable: true}, colours(t, 1)
+	core, amqp, claimer := b.connect(1, "core"), b.connect(2, "app"), b.connect(3, "openmq")
+	declare := &command.SubscriptionDeclare{
+		SubscriptionName: name, Topic: "t", Create: true, Filter: filter, FilterText: "first",
+	}
+	core.ask(declare, "")
+	id := core.describe(name).ID
+	open := command.LinkOpen{
+		Link: 1, Address: "t", Filter: filter, FilterText: "second",
+		Subscription: command.Subscription{Name: "audit", Durable: true},
+	}
+	amqp.attach(&open, 0)
+	want := &command.SubscriptionInfo{
+		Exists: true, ID: id, Topic: "t", Filter: filter, FilterText: "first", Consumers: 1,
+	}
+	if got := core.describe(name); !reflect.DeepEqual(got, want) {
+		t.Fatalf("got %+v, want %+v", got, want)
+	}
+	core.wantRefused(readerOf(want, core, 1), command.EffectLinkOpened, command.CondLocked)
+	core.ask(&command.SubscriptionDrop{SubscriptionName: name}, command.CondLocked)
+	claimer.ask(&command.ClientIDClaim{ID: "app"}, "")
+	open.Conn, open.NoTakeOver = claimer.id, true
+	claimer.wantRefused(&open, command.EffectLinkOpened, command.CondLocked)
+	b.do(2, &command.LinkEnd{Conn: amqp.id, Link: 1, Closed: true})
+
+	stranger := b.connectAs(1, &command.ConnOpen{Principal: "bob", ContainerID: "app"})
+	stranger.wantRefused(readerOf(want, stranger, 1), command.EffectLinkOpened, command.CondNotFound)
+	stranger.ask(&command.SubscriptionDrop{SubscriptionName: name}, command.CondNotFound)
+	info := stranger.ask(&command.AddressQuery{Name: "t"}, "").Detail.(*command.AddressInfo)
+	if stranger.describe(name).Exists || len(info.Subscriptions) > 0 {
+		t.Error("another user sees the subscription")
+	}
+	if !core.ask(declare, "").Existed {
+		t.Error("an equal subscription was replaced")
+	}
+	declare.Filter = nil
+	core.ask(declare, command.CondPrecondition)
+	core.ask(&command.SubscriptionDrop{SubscriptionName: name}, "")
+	core.wantRefused(readerOf(want, core, 1), command.EffectLinkOpened, command.CondNotFound)
+}
+
+func TestNoLocalGoesByTheClaimedClientID(t *testing.T) {
+	t.Parallel()
+	b := newBundle(t)
+	p := b.connect(1, "first")
+	p.ask(&command.ClientIDClaim{ID: "app"}, "")
+	p.attach(&command.LinkOpen{
+		Link: 1, Address: "t", Create: true, Routing: command.Multicast,
+		Subscription: command.Subscription{Name: "s", Durable: true, NoLocal: true},
+	}, 5)
+	p.send("t", "own")
+	b.wantDelivered()
+	b.connect(2, "first").send("t", "foreign")
+	b.wantDelivered("foreign/0")
+}
+
+func TestSubscriptionWithoutConsumerLastsAsDeclared(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ durable, temporary, consumed, outlivesConsumer bool }{
+		{durable: true, consumed: true, outlivesConsumer: true},
+		{temporary: true, consumed: true, outlivesConsumer: true},
+		{consumed: true},
+		{outlivesConsumer: true},
+	} {
+		b := newBundle(t)
+		p, other := b.connect(1, "maker"), b.connect(2, "other")
+		name := command.SubscriptionName{Name: "s", Durable: c.durable}
+		p.ask(&command.SubscriptionDeclare{SubscriptionName: name, Topic: "t", Create: true, Temporary: c.temporary}, "")
+		other.send("t", "early")
+		if c.consumed {
+			other.read(1, name, 1)
+			b.wantDelivered("early/0")
+			b.do(2, &command.LinkEnd{Conn: other.id, Link: 1, Closed: true})
+		}
+		if got := other.describe(name).Exists; got != c.outlivesConsumer {
+			t.Errorf("%+v: without a consumer, exists is %v", c, got)
+		}
+		b.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndSilent})
+		if got := other.describe(name).Exists; got != c.durable {
+			t.Errorf("%+v: after the connection, exists is %v", c, got)
+		}
+	}
+}
+
+// A JMS program may close a topic consumer, which deletes its subscription, and commit afterwards.
+func TestCommitSurvivesTheDeletionOfItsSubscription(t *testing.T) {
+	t.Parallel()
+	b := newBundle(t)
+	p, name := b.connect(1, "c"), command.SubscriptionName{Name: "s"}
+	p.ask(&command.SubscriptionDeclare{SubscriptionName: name, Topic: "t", Create: true, Temporary: true}, "")
+	p.send("t", "m")
+	p.read(1, name, 1)
+	refs := b.refs()
+	b.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true, Enlisted: refs})
+	p.ask(&command.SubscriptionDrop{SubscriptionName: name}, "")
+	accepted := command.TxSettle{
+		Link: 1, Ref: refs[0], Settled: true, Disposition: command.Disposition{Outcome: command.Accepted},
+	}
+	if e := p.commit(command.Commit{Settles: []command.TxSettle{accepted}}); e.Outcome != command.TxCommitted {
+		t.Fatalf("%v: %s", e.Outcome, e.Reason)
+	}
+}
+
+func TestOutcomeIsFoundByTheSessionsNonce(t *testing.T) {
+	t.Parallel()
+	b := newBundle(t)
+	p, open := b.connectGo(1, "c", 1, 1), command.SessionOpen{Nonce: [16]byte{7}, Rollback: true}
+	p.commit(command.Commit{Tx: command.NewTxID(p.session(open), 4)})
+	p = b.connectGo(2, "c", 1, 2)
+	p.session(open)
+	if got := b.one(command.EffectSessionOpened).Detail.(*command.SessionOpened); got.LastNumber != 4 ||
+		got.LastOutcome != command.TxCommitted {
+		t.Errorf("resumed as %+v", got)
+	}
+	for _, c := range []struct {
+		asker  *peer
+		nonce  byte
+		number uint64
+		want   command.TxOutcome
+	}{
+		{p, 7, 4, command.TxCommitted},
+		{p, 7, 5, command.TxRolledBack},
+		{p, 8, 4, command.TxExpired},
+		{b.connectGo(3, "c", 2, 1), 7, 4, command.TxExpired},
+	} {
+		b.do(c.asker.node, &command.Outcome{
+			Conn: c.asker.id, Tx: command.NewTxID(command.SessionID{}, c.number), Decide: true, ByNonce: true,
+			SessionNonce: [16]byte{c.nonce},
+		})
+		if got := b.one(command.EffectOutcome).Outcome; got != c.want {
+			t.Errorf("session %d, number %d: %v, want %v", c.nonce, c.number, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// maxClientID limits a container ID or client ID, in bytes.
+const maxClientID = 4096
+
+// claim says whether a connection has claimed the client ID of its identity, and how.
+type claim uint8
+
+const (
+	unclaimed claim = iota // the identity is the container ID
+	claimExclusive
+	claimShared
+)
+
+// rival returns a connection other than c whose claim conflicts with this use of a client ID, or nil. c may be nil.
+func (ct *clientTable) rival(c *conn, id clientKey, shared bool) *conn {
+	all := ct.claims[id]
+	at := slices.IndexFunc(all, func(other *conn) bool { return other != c })
+	if at < 0 || shared && all[at].claim == claimShared { // all claims of an ID are shared if one is
+		return nil
+	}
+	return all[at]
+}
+
+// checkClaim sets p.clash to the connection that has the ID.
+func (ct *clientTable) checkClaim(c *command.ClientIDClaim, p *plan) *command.Refusal {
+	if len(c.ID) > maxClientID {
+		return refusal(command.CondInvalid, "a client ID has at most 4,096 bytes, not %d", len(c.ID))
+	}
+	if c.ID == "" {
+		return nil
+	}
+	id := clientKey{p.conn.client.key.principal, c.ID}
+	p.clash = ct.rival(p.conn, id, c.Shared)
+	if cl := ct.byKey[id]; p.clash == nil && cl != nil {
+		if at := slices.IndexFunc(cl.conns, func(x *conn) bool { return x.sole && x != p.conn }); at >= 0 {
+			p.clash = cl.conns[at]
+		}
+	}
+	if p.clash != nil {
+		return refusal(command.CondLocked, "client ID %+.300q is in use by another connection", c.ID)
+	}
+	return nil
+}
+
+func (ct *clientTable) changeClaim(c *command.ClientIDClaim, x *conn) {
+	ct.dropClaim(x)
+	switch {
+	case c.ID == "":
+	case c.Shared:
+		ct.addClaim(x, c.ID, claimShared)
+	default:
+		ct.addClaim(x, c.ID, claimExclusive)
+	}
+	ct.markConn(x)
+}
+
+func (ct *clientTable) addClaim(c *conn, id string, how claim) {
+	c.identity.container, c.claim = id, how
+	all := ct.claims[c.identity]
+	at, _ := slices.BinarySearchFunc(all, c.id, func(x *conn, id command.ConnID) int { return cmp.Compare(x.id, id) })
+	ct.claims[c.identity] = slices.Insert(all, at, c)
+}
+
+func (ct *clientTable) dropClaim(c *conn) {
+	if c.claim == unclaimed {
+		return
+	}
+	if rest := slices.DeleteFunc(ct.claims[c.identity], func(x *conn) bool { return x == c }); len(rest) > 0 {
+		ct.claims[c.identity] = rest
+	} else {
+		delete(ct.claims, c.identity)
+	}
+	c.identity, c.claim = c.client.key, unclaimed
+}

@@ -1,0 +1,200 @@
+package gateway
+
+import "github.com/oncemq/oncemq/internal/broker/command"
+
+// Catalog manages names for a connection: its client ID, queues, topics and subscriptions. It serves protocols that do
+// this apart from producers and consumers, and needs feature level 3.
+//
+// Each method calls done once, unless the connection ends first: at once if the gateway refuses the request, and
+// otherwise after the log has applied it. Requests keep their order among the connection's other commands. Queries go
+// through the log too, so an answer is never out of date.
+type Catalog struct{ c *Conn }
+
+// Catalog returns the connection's catalog.
+func (c *Conn) Catalog() Catalog { return Catalog{c} }
+
+// RequireLevel3 refuses a feature, named by what, while the cluster is below feature level 3.
+func (c *Conn) RequireLevel3(what string) *Refusal {
+	if c.log.Level() >= command.Level3 {
+		return nil
+	}
+	return refuse(command.CondPrecondition,
+		what+" needs feature level 3: upgrade every node, then run oncemq cluster finalize")
+}
+
+// Sync calls done once all earlier commands of the connection are applied, unless the connection ends first.
+func (c *Conn) Sync(done func()) {
+	if c.phase == phaseOpen {
+		c.records.add(&command.Settle{
+			Conn: c.id, Disposition: command.Disposition{Outcome: command.Accepted},
+			Request: c.expectFunc(command.EffectSettled, func(*command.Effect) { done() }),
+		})
+	}
+}
+
+// usable refuses any request of a connection that is not open, or of a cluster below level 3.
+func (cat Catalog) usable() *Refusal {
+	if r := cat.c.checkOpen(); r != nil {
+		return r
+	}
+	return cat.c.RequireLevel3("this request")
+}
+
+// ask proposes a command unless check, which may be nil, refuses it.
+func (cat Catalog) ask(cmd command.CatalogCommand, check func() *Refusal, answer func(*command.Effect)) {
+	r := cat.usable()
+	if r == nil && check != nil {
+		r = check()
+	}
+	if r != nil {
+		answer(&command.Effect{Refusal: r})
+		return
+	}
+	*cmd.From() = command.Asker{Conn: cat.c.id, Request: cat.c.expectFunc(command.EffectCatalog, answer)}
+	cat.c.records.add(cmd)
+}
+
+// ClaimClientID makes id the connection's client ID until it ends; an empty id gives the claim up. Subscriptions and
+// no-local then go by this ID. It is refused with CondLocked if another connection of the user has the ID, unless both
+// claim it as shared.
+func (cat Catalog) ClaimClientID(id string, shared bool, done func(*Refusal)) {
+	cat.ask(&command.ClientIDClaim{ID: id, Shared: shared}, nil, func(e *command.Effect) {
+		if e.Refusal == nil {
+			cat.c.claimedID = id
+		}
+		done(e.Refusal)
+	})
+}
+
+// CreateTemporary creates the temporary queue or topic with an address from command.TemporaryAddress, or finds the
+// connection's own. Another's is refused with CondLocked. If the connection has a Hello.Nonce and is lost, the address
+// waits for the client's next connection for a grace period.
+func (cat Catalog) CreateTemporary(address string, done func(existed bool, r *Refusal)) {
+	cat.ask(&command.TemporaryCreate{Address: address}, func() *Refusal {
+		if r := checkAddress(address); r != nil {
+			return r
+		}
+		return cat.c.access.check(command.RightCreate, address)
+	}, func(e *command.Effect) { done(e.Existed, e.Refusal) })
+}
+
+// CreateAddress creates a queue or topic, which needs the create permission and a policy with auto-create. If it
+// exists, any permission on it is enough.
+func (cat Catalog) CreateAddress(address string, routing command.Routing, done func(existed bool, r *Refusal)) {
+	c, r := cat.c, cat.usable()
+	if r == nil {
+		r = checkAddress(address)
+	}
+	switch {
+	case r != nil:
+		done(false, r)
+	case !command.IsTemporary(address) && c.access.has(command.RightCreate, address):
+		c.records.add(&command.QueueCreate{
+			Conn: c.id, Name: address, Routing: routing,
+			Request: c.expectFunc(command.EffectQueue, func(e *command.Effect) { done(e.Existed, e.Refusal) }),
+		})
+	default:
+		cat.QueryAddress(address, func(info command.AddressInfo, r *Refusal) {
+			if r != nil {
+				done(false, r)
+				return
+			}
+			cat.createIfMissing(address, routing, info, done)
+		})
+	}
+}
+
+// createIfMissing continues CreateAddress for a user who could not create the address when it asked.
+func (cat Catalog) createIfMissing(
+	address string, routing command.Routing, info command.AddressInfo, done func(existed bool, r *Refusal),
+) {
+	found := info.Exists && info.Address == address
+	switch {
+	case found && routing != command.AnyRouting && routing != info.Routing:
+		done(false, refuse(command.CondNotAllowed, address+" is a "+info.Routing.String()+", not a "+routing.String()))
+	case found:
+		done(true, nil)
+	case command.IsTemporary(address):
+		done(false, refuse(command.CondNotFound, "there is no "+address+": its connection may have ended"))
+	default:
+		if r := cat.c.access.check(command.RightCreate, address); r != nil {
+			done(false, r)
+			return
+		}
+		cat.CreateAddress(address, routing, done) // the permission has arrived meanwhile
+	}
+}
+
+// DeleteAddress deletes a queue or topic with its messages. It needs the delete permission, except for the connection's
+// own temporary addresses. It is refused with CondLocked if the address has consumers, or is another's temporary one.
+func (cat Catalog) DeleteAddress(address string, routing command.Routing, done func(*Refusal)) {
+	cat.ask(&command.AddressDelete{Address: address, Routing: routing}, func() *Refusal {
+		if r := checkAddress(address); r != nil || command.IsTemporary(address) {
+			return r
+		}
+		return cat.c.access.check(command.RightDelete, address)
+	}, func(e *command.Effect) { done(e.Refusal) })
+}
+
+// QueryAddress describes the address of that name, or else the temporary address that a client calls so. A user learns
+// nothing about a name on which it has no permission.
+func (cat Catalog) QueryAddress(name string, done func(command.AddressInfo, *Refusal)) {
+	cat.ask(&command.AddressQuery{Name: name[:min(len(name), maxQueried)]}, nil, func(e *command.Effect) {
+		info, _ := e.Detail.(*command.AddressInfo)
+		switch {
+		case info == nil:
+			done(command.AddressInfo{}, e.Refusal)
+		case info.Temporary && cat.c.access.has(command.RightCreate, info.Address), cat.c.access.hasAny(name):
+			answer := *info
+			answer.MayCreate = cat.c.access.has(command.RightCreate, name)
+			done(answer, nil)
+		default:
+			done(command.AddressInfo{Hidden: true}, nil)
+		}
+	})
+}
+
+// maxQueried cuts a name that is too long for any address, to keep it out of the log.
+const maxQueried = 2 * command.MaxName
+
+// SubscriptionOptions describe a subscription to create. The fields are those of command.SubscriptionDeclare.
+type SubscriptionOptions struct {
+	command.SubscriptionName
+	Topic             string
+	Shared, Temporary bool
+	// Filter is nil, or the result of Conn.ParseSelector for FilterText or its translation.
+	Filter     []byte
+	FilterText string
+}
+
+// CreateSubscription creates a subscription without a consumer, or finds an equal one. It needs the permission to
+// consume from the topic, and creates the topic as a consumer would. A subscription of the same name that differs is
+// refused with CondPrecondition.
+func (cat Catalog) CreateSubscription(o SubscriptionOptions, done func(existed bool, r *Refusal)) {
+	cmd := &command.SubscriptionDeclare{
+		SubscriptionName: o.SubscriptionName, Topic: o.Topic, Shared: o.Shared, Temporary: o.Temporary,
+		Filter: o.Filter, FilterText: o.FilterText,
+	}
+	cat.ask(cmd, func() *Refusal {
+		_, r := cat.c.CheckSource(Source{Address: o.Topic, Routing: command.Multicast})
+		cmd.Create = r == nil && (command.IsWildcard(o.Topic) || cat.c.access.mayCreate(o.Topic))
+		return r
+	}, func(e *command.Effect) { done(e.Existed, e.Refusal) })
+}
+
+// QuerySubscription describes one of the user's subscriptions. Source.SubscriptionID reads it.
+func (cat Catalog) QuerySubscription(name command.SubscriptionName, done func(command.SubscriptionInfo, *Refusal)) {
+	cat.ask(&command.SubscriptionQuery{SubscriptionName: name}, nil, func(e *command.Effect) {
+		if info, ok := e.Detail.(*command.SubscriptionInfo); ok {
+			done(*info, nil)
+			return
+		}
+		done(command.SubscriptionInfo{}, e.Refusal)
+	})
+}
+
+// DeleteSubscription deletes one of the user's subscriptions with its messages. It is refused with CondLocked while the
+// subscription has consumers.
+func (cat Catalog) DeleteSubscription(name command.SubscriptionName, done func(*Refusal)) {
+	cat.ask(&command.SubscriptionDrop{SubscriptionName: name}, nil, func(e *command.Effect) { done(e.Refusal) })
+}
