@@ -9,7 +9,7 @@ import (
 )
 
 // Branch is one connection's part in an XA branch that is not prepared yet. It collects that connection's work in a Tx.
-// Each association that XA hands out must be ended by one call of End or Suspend.
+// Each association that XA hands out must be ended by one call of End, Abort or Suspend.
 type Branch struct {
 	x    *XA
 	name string
@@ -36,6 +36,12 @@ func (b *Branch) End(failed bool) {
 	if failed {
 		b.tx.doom(Cause{Reason: command.ReasonClient})
 	}
+	b.dissociate(false)
+}
+
+// Abort ends an association and rolls the branch back at once, for a client that may never decide it.
+func (b *Branch) Abort() {
+	b.tx.kill(command.ReasonClient, nil)
 	b.dissociate(false)
 }
 
