@@ -6,6 +6,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
+	openmq "github.com/oncemq/oncemq/internal/protocol/openmq/frontend"
 	"github.com/oncemq/oncemq/internal/server"
 )
 
@@ -24,5 +25,6 @@ func (n *Node) allProtocols() []protocol.Protocol {
 			ContainerID: fmt.Sprintf("oncemq-%d", cfg.Node), Version: n.opts.Version, Servers: n.servers,
 			IdleTimeout: cfg.IdleTimeout,
 		}),
+		openmq.New(openmq.Config{Cluster: topology{n}, Login: cfg.OpenMQLogin, IdleTimeout: cfg.IdleTimeout}),
 	}
 }

@@ -1,0 +1,167 @@
+package frontend
+
+import (
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol"
+	"github.com/oncemq/oncemq/internal/protocol/openmq"
+)
+
+// goodbyeShutdown is the reason in the broker's GOODBYE for which the client reconnects.
+const goodbyeShutdown = 1
+
+// conn is one connection after its login. It implements gateway.Codec.
+type conn struct {
+	cfg   *Config
+	gw    *gateway.Conn
+	hello hello
+	// opening is the request that waits for Opened. leaving is set once the client has said GOODBYE.
+	opening *request
+	leaving bool
+	// recovering is set while a client that has reconnected adds its sessions, consumers and producers again.
+	recovering bool
+	// clientID is the JMS client ID, or empty. sharesID means that other connections may have it too.
+	clientID string
+	sharesID bool
+	lastID   int64
+
+	in        input
+	out       output
+	converter converter
+	sessions  sessionTable
+	producers producerTable
+	consumers consumerTable
+	browsers  browserTable
+	txs       txTable
+	xa        xaTable
+
+	heard  time.Time // when the client last sent something
+	pinged bool      // since then
+}
+
+func newConn(cfg *Config, gw *gateway.Conn) *conn {
+	c := &conn{cfg: cfg, gw: gw, heard: gw.Now()}
+	c.sessions = sessionTable{c: c, byID: make(map[int64]*session)}
+	c.producers = producerTable{c: c, byID: make(map[int64]*producer)}
+	c.consumers = consumerTable{c: c, byID: make(map[int64]*consumer)}
+	c.txs = txTable{c: c, bySession: make(map[int64]*slot)}
+	c.browsers.c, c.xa.c = c, c
+	return c
+}
+
+// open opens the connection in the log, which ends the client's previous one, and then answers r.
+func (c *conn) open(h hello, r *request) {
+	c.hello, c.opening, c.recovering = h, r, h.attempt > 1
+	if no := c.gw.RequireLevel3("Open MQ's protocol"); no != nil {
+		c.gw.Close(command.EndClosed)
+		c.Refused(no)
+		return
+	}
+	c.gw.Open(h.identity())
+}
+
+func (c *conn) Opened() {
+	r := c.opening
+	c.opening = nil
+	if reply := r.begin(openmq.StatusOK); r.kind == openmq.Hello {
+		c.hello.describeBroker(reply, c.cfg.Cluster, protocol.Socket{Secure: c.gw.Peer().Secure})
+	}
+	r.send()
+}
+
+// Refused leaves the client without an answer if only this node is at fault. It then tries its next address, whereas
+// any status would fail its first connect.
+func (c *conn) Refused(no *gateway.Refusal) {
+	switch no.Condition {
+	case command.CondForced:
+	case command.CondUnauthorized:
+		c.opening.refuse(no)
+	default:
+		c.opening.fail(openmq.StatusUnavailable, no.Description)
+	}
+}
+
+func (c *conn) Closed(no *gateway.Refusal, _ bool) {
+	if c.opening == nil {
+		c.out.packet(openmq.Goodbye, 0).Properties.AddInt("JMQGoodbyeReason", goodbyeShutdown).
+			AddString("JMQGoodbyeReasonString", no.Description).AddBool("JMQExit", false)
+		c.out.write()
+	}
+}
+
+// fault closes the connection of a client that has broken the protocol.
+func (c *conn) fault(reason string) {
+	c.gw.LogFault(reason)
+	c.gw.Close(command.EndReset)
+}
+
+// nextID returns an ID for a session, producer, consumer or browser.
+func (c *conn) nextID() int64 {
+	c.lastID++
+	return c.idBase() | c.lastID
+}
+
+func (c *conn) Input(b []byte, now time.Time) (consumed int) {
+	c.heard, c.pinged = now, false
+	for !c.Held() && !c.gw.Done() {
+		n, complete, err := c.in.next(b[consumed:])
+		if err != nil {
+			c.fault(err.Error())
+			break
+		}
+		if consumed += n; !complete {
+			break
+		}
+		c.handle(&c.in.packet)
+		c.in.release()
+	}
+	if c.gw.Done() {
+		return len(b)
+	}
+	return consumed
+}
+
+func (c *conn) TakeOutput(spare []byte, _ time.Time) []byte {
+	c.producers.announce()
+	c.browsers.pump()
+	return c.out.take(spare)
+}
+
+func (c *conn) Held() bool   { return c.opening != nil || c.leaving || c.out.full() }
+func (c *conn) Pending() int { return len(c.out.buf) }
+
+// Deferrable is never true. Deliveries are encoded at once, so they must leave under the lease that admitted them.
+func (c *conn) Deferrable() bool { return false }
+func (c *conn) Flush()           {}
+func (c *conn) Heartbeat()       { c.ping(0) }
+
+func (c *conn) ping(flags openmq.Flags) {
+	c.out.packet(openmq.Ping, 0).Flags = flags
+	c.out.write()
+}
+
+// Tick pings a silent client, because the client's own pings are rare and can be turned off.
+func (c *conn) Tick(now time.Time, paused bool) (next time.Time) {
+	if c.gw.Done() {
+		return next
+	}
+	if paused || c.Held() && c.out.replyBytes < maxReplyBytes { // the client waits for this node
+		c.heard = now
+	}
+	c.sessions.tick(now)
+	c.producers.tick()
+	c.browsers.tick(now)
+	switch silence := now.Sub(c.heard); {
+	case silence >= c.cfg.IdleTimeout:
+		c.gw.Close(command.EndSilent)
+		return next
+	case silence < c.cfg.IdleTimeout/2:
+		return c.heard.Add(c.cfg.IdleTimeout / 2)
+	case !c.pinged:
+		c.pinged = true
+		c.ping(openmq.FlagReplyWanted)
+	}
+	return c.heard.Add(c.cfg.IdleTimeout)
+}

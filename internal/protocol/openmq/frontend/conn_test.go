@@ -1,0 +1,133 @@
+package frontend
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/protocol/openmq"
+)
+
+// withSize makes an encoded packet declare a size.
+func withSize(packet []byte, size int) []byte {
+	binary.BigEndian.PutUint32(packet[8:], uint32(size))
+	return packet
+}
+
+func TestBadPacketClosesOnlyItsConnection(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	bystander := connect(t, b)
+	torn := newPacket(openmq.Acknowledge)
+	torn.Body = make([]byte, 41)
+	huge := withSize(newPacket(openmq.Acknowledge).Append(nil), maxRequestPacket+1)
+	for name, packet := range map[string][]byte{
+		"wrong magic":     []byte("GET / HTTP/1.1\r\n"),
+		"negative size":   withSize(newPacket(openmq.Ping).Append(nil), -1),
+		"huge request":    append(huge, make([]byte, smallPacket)...),
+		"half a pair":     torn.Append(nil),
+		"second HELLO":    newPacket(openmq.Hello).Append(nil),
+		"unanswered type": newPacket(200).Append(nil),
+	} {
+		p := connect(t, b)
+		if p.exchange(packet); !p.closed {
+			t.Errorf("%s: the connection is still open", name)
+		}
+	}
+	bystander.fill("q", queue, "1")
+}
+
+func TestLargeMessageArrivesInPieces(t *testing.T) {
+	t.Parallel()
+	p := connect(t, newBroker(t))
+	text := strings.Repeat("0123456789", 3*smallPacket/10)
+	m := textPacket("q", text, p.producer("q", queue), 0)
+	for piece := range slices.Chunk(append(p.ask(m), p.ask(newPacket(openmq.Ping))...), smallPacket/3) {
+		if p.exchange(piece); p.wire.Unread() >= smallPacket {
+			t.Fatalf("the host must buffer %d bytes", p.wire.Unread())
+		}
+	}
+	for _, number := range []int64{m.Request, p.number} {
+		if _, err := p.replyTo(number); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.consumer("q", queue)
+	p.expect(text)
+}
+
+func TestOversizeMessageIsSkippedAndFailsItsTransaction(t *testing.T) {
+	t.Parallel()
+	p := connect(t, newBroker(t))
+	tx := p.sendIn("1")
+	m := textPacket("q", "", p.producer("q", queue), tx)
+	head, piece := p.ask(m), make([]byte, 1<<20)
+	pieces := maxMessagePacket / len(piece)
+	p.exchange(withSize(head, len(head)+pieces*len(piece)))
+	for range pieces {
+		p.exchange(piece)
+	}
+	if _, err := p.replyTo(m.Request); err == nil || !strings.HasPrefix(err.Error(), "423 ") {
+		t.Fatalf("got %v, want status 423", err)
+	}
+	p.refused(step(openmq.CommitTransaction, tx), openmq.StatusTimeout, "a message may have")
+}
+
+func TestClientThatOutrunsTheBrokerIsNotRead(t *testing.T) {
+	t.Parallel()
+	for name, flood := range map[string]func(*peer) []byte{
+		"reads no replies": func(p *peer) []byte {
+			p.wire.Stick()
+			p.must(newPacket(openmq.Ping))
+			return bytes.Repeat(p.ask(newPacket(openmq.Ping)), 2*maxReplyBytes/openmq.HeaderSize)
+		},
+		"the log is stalled": func(p *peer) []byte {
+			p.broker.Stall(true)
+			return bytes.Repeat(newPacket(openmq.SetClientID).Append(nil), 2*maxUnanswered)
+		},
+	} {
+		p := connect(t, newBroker(t))
+		out := flood(p)
+		if p.exchange(out); p.wire.Unread() < len(out)/3 {
+			t.Errorf("%s: only %d of %d bytes are left unread", name, p.wire.Unread(), len(out))
+		}
+	}
+}
+
+func TestSessionsAreLimited(t *testing.T) {
+	t.Parallel()
+	p := connect(t, newBroker(t))
+	p.exchange(bytes.Repeat(newPacket(openmq.CreateSession).Append(nil), maxSessions-1))
+	p.refused(newPacket(openmq.CreateSession), openmq.StatusError, "2000 sessions")
+}
+
+func TestSilentClientIsPingedAndThenClosed(t *testing.T) {
+	t.Parallel()
+	const idle = 10 * time.Second
+	b := gatewaytest.NewBroker(t, New(Config{IdleTimeout: idle}).Codec)
+	p := connect(t, b)
+	for range 3 {
+		b.Wait(idle * 3 / 4)
+		if p.exchange(nil); len(p.notices) != 1 || p.notices[0].Flags&openmq.FlagReplyWanted == 0 {
+			t.Fatalf("got %d notices, want one PING that asks for a reply", len(p.notices))
+		}
+		p.notices = nil
+		p.tell(newPacket(openmq.Ping.Reply()))
+	}
+	b.Wait(idle)
+	if p.exchange(nil); !p.closed {
+		t.Fatal("the connection is still open")
+	}
+}
+
+func TestLicenceAllowsFailover(t *testing.T) {
+	t.Parallel()
+	reply := connect(t, newBroker(t)).must(newPacket(openmq.GetLicense))
+	if allowed, _ := reply.Properties.String("imq.enable_failover"); allowed != "true" {
+		t.Errorf("imq.enable_failover is %q", allowed)
+	}
+}
