@@ -146,8 +146,9 @@ func TestPureCores(t *testing.T) {
 		"protocol/core":        banned,
 		"protocol/openmq":      banned,
 		// These share counters and a login service between connections, but do no I/O.
-		"gateway":                noIO,
-		"protocol/amqp/frontend": noIO,
+		"gateway":                  noIO,
+		"protocol/amqp/frontend":   noIO,
+		"protocol/openmq/frontend": noIO,
 	}
 	seen := 0
 	for _, p := range packages(t) {
@@ -170,7 +171,7 @@ func TestPureCores(t *testing.T) {
 func TestCoresReadNoClock(t *testing.T) {
 	for _, dir := range []string{
 		"internal/protocol/amqp", "internal/protocol/amqp/engine", "internal/client", "internal/protocol/amqp/frontend",
-		"internal/gateway",
+		"internal/gateway", "internal/protocol/openmq/frontend",
 	} {
 		for path, file := range sources(t, dir) {
 			ast.Inspect(file, func(n ast.Node) bool {

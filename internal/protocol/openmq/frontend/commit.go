@@ -135,6 +135,7 @@ func (t *txTable) onVerify(r *request, id int64) {
 
 // state answers VERIFY.
 func (r *request) state(state int32) {
-	r.begin(openmq.StatusOK).Body = openmq.AppendHashtable(nil, jms.Fields{{Name: []byte("State"), Value: jms.Int(state)}})
+	table := jms.Fields{{Name: []byte("State"), Value: jms.Int(state)}}
+	r.begin(openmq.StatusOK).Body = openmq.AppendHashtable(nil, table)
 	r.send()
 }

@@ -16,7 +16,7 @@ func TestConformance(t *testing.T) {
 		Adapter: patient.Codec,
 		Dial:    func(w *gatewaytest.Wire, _ string) (gatewaytest.Client, error) { return (&driver{}).Reconnect(w) },
 		Unsupported: map[string]string{
-			"reading/drain waits for the log": "the protocol cannot ask whether a queue is empty",
+			"reading/drain waits for the log":               "the protocol cannot ask whether a queue is empty",
 			"transactions/prepared outlives its connection": "XA is not supported",
 		},
 	})

@@ -54,6 +54,7 @@ func newConn(cfg *Config, gw *gateway.Conn) *conn {
 // open opens the connection in the log, which ends the client's previous one, and then answers r.
 func (c *conn) open(h hello, r *request) {
 	c.hello, c.opening, c.recovering = h, r, h.attempt > 1
+	// Open would refuse too, but through a codec that the gateway does not have until Handshake.Codec has returned.
 	if no := c.gw.RequireLevel3("Open MQ's protocol"); no != nil {
 		c.gw.Close(command.EndClosed)
 		c.Refused(no)

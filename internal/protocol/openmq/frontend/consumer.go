@@ -78,9 +78,9 @@ func (t *consumerTable) onAdd(r *request, p *openmq.Packet) {
 		return
 	}
 	k := &consumer{
-		s: s, id: c.nextID(), from: destination{o.Source.Address, o.Source.Routing}, adding: r, size: creditOf(p, unlimited),
-		presettled: o.Presettled, volatile: o.Source.Routing == command.Multicast && !o.Subscription.Durable,
-		held: make(map[openmq.SystemID]heldDelivery),
+		s: s, id: c.nextID(), from: destination{o.Source.Address, o.Source.Routing}, adding: r,
+		size: creditOf(p, unlimited), presettled: o.Presettled, held: make(map[openmq.SystemID]heldDelivery),
+		volatile: o.Source.Routing == command.Multicast && !o.Subscription.Durable,
 	}
 	k.credit, o.Name = k.size, "consumer-"+strconv.FormatInt(k.id, 10)
 	if k.from.temporary() && p.Properties.Has("JMQOldConsumerID") {
@@ -192,7 +192,8 @@ func (t *consumerTable) onDelete(r *request, p *openmq.Packet) {
 		c.gw.Sync(r.ok) // a consumer that the application opens next, on any node, must get the returned messages first
 		return
 	}
-	c.gw.Catalog().DeleteSubscription(command.SubscriptionName{ClientID: c.clientID, Name: name, Durable: true}, r.refuse)
+	subscription := command.SubscriptionName{ClientID: c.clientID, Name: name, Durable: true}
+	c.gw.Catalog().DeleteSubscription(subscription, r.refuse)
 }
 
 // seenThrough returns the number of the last delivery that the application has got, which the client names on closing.

@@ -87,7 +87,8 @@ func TestLogin(t *testing.T) {
 		status, _ := reply.Properties.Int("JMQStatus")
 		reason, _ := reply.Properties.String("JMQReason")
 		got := fmt.Sprint(status, " ", reason)
-		if method != c.method || (s.Status == protocol.LoggedIn) != (c.refusal == "") || !strings.Contains(got, c.refusal) {
+		admitted := s.Status == protocol.LoggedIn
+		if method != c.method || admitted != (c.refusal == "") || !strings.Contains(got, c.refusal) {
 			t.Errorf("%+v: method %s, status %v, reply %q", c, method, s.Status, got)
 		}
 	}
@@ -99,7 +100,8 @@ func TestNothingButTheLoginIsAcceptedBeforeIt(t *testing.T) {
 		newPacket(openmq.CreateSession), newPacket(openmq.Authenticate),
 		{Type: openmq.Hello, Body: make([]byte, maxLoginPacket)},
 	} {
-		if s, _ := stepWith(t, patient.Handshake(t.Context(), guestLogin{}), p); s.Status != protocol.Failed || s.Fault == nil {
+		s, _ := stepWith(t, patient.Handshake(t.Context(), guestLogin{}), p)
+		if s.Status != protocol.Failed || s.Fault == nil {
 			t.Errorf("%v: status %v, fault %v", p.Type, s.Status, s.Fault)
 		}
 	}
