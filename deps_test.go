@@ -149,6 +149,7 @@ func TestPureCores(t *testing.T) {
 		"gateway":                  noIO,
 		"protocol/amqp/frontend":   noIO,
 		"protocol/openmq/frontend": noIO,
+		"protocol/core/frontend":   noIO,
 	}
 	seen := 0
 	for _, p := range packages(t) {
@@ -171,7 +172,7 @@ func TestPureCores(t *testing.T) {
 func TestCoresReadNoClock(t *testing.T) {
 	for _, dir := range []string{
 		"internal/protocol/amqp", "internal/protocol/amqp/engine", "internal/client", "internal/protocol/amqp/frontend",
-		"internal/gateway", "internal/protocol/openmq/frontend",
+		"internal/gateway", "internal/protocol/openmq/frontend", "internal/protocol/core/frontend",
 	} {
 		for path, file := range sources(t, dir) {
 			ast.Inspect(file, func(n ast.Node) bool {

@@ -2,10 +2,13 @@ package node
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
+	core "github.com/oncemq/oncemq/internal/protocol/core/frontend"
 	openmq "github.com/oncemq/oncemq/internal/protocol/openmq/frontend"
 	"github.com/oncemq/oncemq/internal/server"
 )
@@ -26,5 +29,6 @@ func (n *Node) allProtocols() []protocol.Protocol {
 			IdleTimeout: cfg.IdleTimeout,
 		}),
 		openmq.New(openmq.Config{Cluster: topology{n}, Login: cfg.OpenMQLogin, IdleTimeout: cfg.IdleTimeout}),
+		core.New(core.Config{Cluster: topology{n}, Now: time.Now, Random: rand.Uint64}),
 	}
 }

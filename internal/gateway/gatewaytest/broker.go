@@ -73,3 +73,6 @@ func (w *Wire) Stick() { w.stuck = true }
 
 // Unread returns the number of the client's bytes that the broker has not consumed.
 func (w *Wire) Unread() int { return len(w.up) + len(w.held) }
+
+// Wait lets time pass for the whole broker. It is for a Client whose protocol delays an answer on purpose.
+func (w *Wire) Wait(d time.Duration) { w.n.wait(d) }

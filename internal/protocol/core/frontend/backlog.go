@@ -1,0 +1,89 @@
+package frontend
+
+import "github.com/oncemq/oncemq/internal/protocol/core"
+
+// maxBacklog is how many bytes of packets may wait in a connection's sessions before its socket is no longer read.
+const maxBacklog = 4 << 20
+
+// backlog holds the packets of a paused session.
+type backlog struct {
+	frames []byte
+	// paused is set while a packet waits for the log or for credit. running is set while frames are being handled.
+	paused, running bool
+	// calls counts the blocking calls in frames, and others the packets that have nothing to do with sending.
+	calls, others int
+}
+
+// input takes one of the session's packets from the socket. raw is its frame.
+func (s *session) input(p core.Packet, raw []byte) {
+	if _, ok := p.(*core.Confirmed); ok {
+		return // nothing is kept for a re-attachment
+	}
+	blocking, b := blocks(p, s.c.codec.Version), &s.backlog
+	if blocking {
+		s.latest++
+	}
+	switch {
+	case !b.paused && len(b.frames) == 0:
+		if s.current = s.latest; s.take(p) {
+			return
+		}
+	case b.others == 0 && b.calls == 0 && !blocking && s.sender.starved() && overtakesSends(p):
+		s.take(p)
+		return
+	}
+	b.frames = append(b.frames, raw...)
+	s.c.backlog += len(raw)
+	b.count(p, blocking, 1)
+}
+
+// overtakesSends reports whether a packet may pass sends that wait for credit. Otherwise a session that fills a queue
+// could not empty it.
+func overtakesSends(p core.Packet) bool {
+	switch p.(type) {
+	case *core.Ack, *core.Expired, *core.ConsumerCredit, *core.ForceDelivery:
+		return true
+	}
+	return false
+}
+
+func (b *backlog) count(p core.Packet, blocking bool, delta int) {
+	if blocking {
+		b.calls += delta
+	}
+	switch p.(type) {
+	case *core.Send, *core.SendLarge, *core.SendChunk, *core.CreditRequest, *core.CreateProducer, *core.RemoveProducer:
+	default:
+		b.others += delta
+	}
+}
+
+// pause makes the session's further packets wait until resume.
+func (s *session) pause() { s.backlog.paused = true }
+
+// resume handles the packets that have waited, until one pauses the session again.
+func (s *session) resume() {
+	b, c := &s.backlog, s.c
+	if b.paused = false; b.running {
+		return
+	}
+	b.running = true
+	for len(b.frames) > 0 && !b.paused && !c.gw.Done() {
+		f, n, _ := core.ParseFrame(b.frames, maxFrame) // it has been decoded before
+		p, _ := c.codec.Decode(f)
+		blocking := blocks(p, c.codec.Version)
+		s.current = s.latest - uint64(b.calls)
+		if blocking {
+			s.current++
+		}
+		if !s.take(p) {
+			break
+		}
+		b.count(p, blocking, -1)
+		b.frames, c.backlog = b.frames[n:], c.backlog-n
+	}
+	if b.running = false; len(b.frames) == 0 {
+		b.frames, s.sender.impatient = nil, false
+	}
+	s.endBatch()
+}

@@ -1,0 +1,178 @@
+package frontend
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/protocol/core"
+)
+
+func TestGatewayConformance(t *testing.T) {
+	t.Parallel()
+	const (
+		prepared = "transactions/prepared outlives its connection"
+		found    = "outcomes/lost answer is found"
+		final    = "outcomes/rolled back is final"
+	)
+	local := "a local transaction cannot be prepared"
+	unknown := "the client does not compare correlation IDs, so it gets no late answer"
+	for name, c := range map[string]struct {
+		version     core.Version
+		unsupported map[string]string
+	}{
+		"Artemis":      {core.Newest, map[string]string{prepared: local}},
+		"Artemis 2.19": {core.VersionClientID, map[string]string{prepared: local, found: unknown}},
+		"HornetQ":      {core.VersionHornetQ, map[string]string{prepared: local, found: unknown}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			gatewaytest.Run(t, gatewaytest.Driver{
+				Adapter: newProtocol(threeNodes()).Codec, Unsupported: c.unsupported,
+				Dial: func(w *gatewaytest.Wire, _ string) (gatewaytest.Client, error) { return dialSuite(w, c.version) },
+			})
+		})
+	}
+}
+
+// suiteClient is the suite's client. A session's mode is fixed, so it has two: one that sends outside transactions, and
+// a transacted one for everything else.
+type suiteClient struct {
+	*client
+	auto, work *channel
+	inTx       bool
+	// answered is set if the last commit got its reply after a failover.
+	answered bool
+}
+
+func dialSuite(w *gatewaytest.Wire, v core.Version) (_ gatewaytest.Client, err error) {
+	c := &suiteClient{client: newClient(w, v)}
+	if c.auto, err = c.open(autoAck); err == nil {
+		c.work, err = c.open(transacted)
+	}
+	return c, err
+}
+
+func (c *suiteClient) Reconnect(w *gatewaytest.Wire) (_ gatewaytest.Client, err error) {
+	next := &suiteClient{client: newClient(w, c.version)}
+	if next.auto, err = next.restore(c.auto); err != nil {
+		return nil, err
+	}
+	next.work, err = next.restore(c.work)
+	next.answered = slices.ContainsFunc(next.work.drain(), func(p core.Packet) bool {
+		ok, is := p.(*core.OK)
+		return is && ok.Correlation == c.work.correlation
+	})
+	return next, err
+}
+
+// LastOutcome takes the lack of a late answer for a rollback. A real client reports that outcome as unknown.
+func (c *suiteClient) LastOutcome() (command.TxOutcome, error) {
+	if c.answered {
+		return command.TxCommitted, nil
+	}
+	return command.TxRolledBack, nil
+}
+
+func suiteError(err error) error {
+	if e := (*core.Exception)(nil); errors.As(err, &e) {
+		known := map[core.Code]error{
+			core.CodeSecurity: gatewaytest.ErrDenied, core.CodeAddressFull: gatewaytest.ErrLimit,
+			core.CodeRolledBack: gatewaytest.ErrRolledBack,
+		}[e.Code]
+		return errors.Join(known, err)
+	}
+	return err
+}
+
+func (c *suiteClient) Send(queue, text string) error {
+	if c.inTx {
+		return c.work.send(queue, text, false)
+	}
+	return suiteError(c.auto.send(queue, text, true))
+}
+
+// creditFor returns the credit that pays for n of the suite's usual messages, which have one character.
+func (c *suiteClient) creditFor(queue string, n int) int32 {
+	converter, from := core.Converter{Version: c.codec.Version}, core.Destination{Name: queue, Routing: core.Anycast}
+	p := core.Receive{Message: textMessage(c.work.spell(queue), "1")}
+	stored, _ := converter.ToStored(nil, &p.Message, from, 1000)
+	converter.FromStored(&p.Message, &core.Delivery{Stored: stored, From: from})
+	return int32(n * len(c.codec.Append(nil, 0, &p)))
+}
+
+func (c *suiteClient) Consume(queue string, n int) error {
+	return suiteError(c.work.consume(queue, c.creditFor(queue, n), false))
+}
+
+// force asks the latest consumer of a session for what is there, and waits for the marker.
+func force(s *channel, sequence int64) error {
+	if err := s.tell(&core.ForceDelivery{Consumer: s.consumer, Sequence: sequence}); err != nil {
+		return err
+	} else if !slices.Contains(s.markers, sequence) {
+		return gatewaytest.ErrNoAnswer
+	}
+	return nil
+}
+
+func (c *suiteClient) Drain(n int) error {
+	c.work.post(&core.ConsumerCredit{Consumer: c.work.consumer, Credits: c.creditFor("q", n)})
+	return force(c.work, int64(len(c.work.markers)))
+}
+
+func (c *suiteClient) Browse(queue string) (texts []string, err error) {
+	if err = c.auto.consume(queue, -1, true); err == nil {
+		err = force(c.auto, 0)
+	}
+	for _, m := range c.auto.received() {
+		texts = append(texts, m.text)
+	}
+	return texts, suiteError(err)
+}
+
+func (c *suiteClient) Received() (messages []gatewaytest.Message) {
+	for _, m := range c.work.received() {
+		messages = append(messages, gatewaytest.Message{Text: m.text, Redelivered: m.count > 1, Handle: m})
+	}
+	return messages
+}
+
+func (c *suiteClient) Settle(m gatewaytest.Message, outcome command.Disposed) error {
+	if outcome != command.Released {
+		p := ack(m.Handle.(received))
+		p.Individual = true
+		c.work.post(p)
+	}
+	switch {
+	case outcome != command.Accepted:
+		return c.Rollback()
+	case c.inTx:
+		return c.Err()
+	}
+	return c.Commit()
+}
+
+func (c *suiteClient) Begin() error {
+	c.inTx = true
+	return nil
+}
+
+func (c *suiteClient) Commit() error {
+	c.inTx = false
+	return suiteError(c.work.commit())
+}
+
+func (c *suiteClient) Rollback() error {
+	c.inTx = false
+	return c.work.rollback(false)
+}
+
+func (c *suiteClient) Prepare(xid string) error { return fmt.Errorf("cannot prepare %s", xid) }
+
+func (c *suiteClient) Resolve(xid string, _ bool) error { return fmt.Errorf("cannot resolve %s", xid) }
+
+func (c *suiteClient) Err() error   { return c.exchange() }
+func (c *suiteClient) Close() error { return errors.Join(c.work.close(), c.auto.close()) }

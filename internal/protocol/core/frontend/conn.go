@@ -1,0 +1,199 @@
+package frontend
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/core"
+)
+
+const (
+	// maxUnread is how many bytes of replies a client may leave unread before its requests wait.
+	maxUnread = 256 << 10
+	// pollTime is how often the topology is checked for changes.
+	pollTime = time.Second
+	// noticeTime is the least time between two log records about requests that failed without a reply.
+	noticeTime = 10 * time.Second
+)
+
+// conn is one connection after its login. It implements gateway.Codec.
+type conn struct {
+	*control
+	gw *gateway.Conn
+	// user is nil if the host has no handshake.
+	user      *credentials
+	converter core.Converter
+
+	opener   opener
+	sessions map[int64]*session
+	// runnable are sessions that got credit while a send waited. They continue outside the gateway's call.
+	runnable []*session
+	catalog  catalog
+	clientID string
+
+	// consumers counts those of all sessions. backlog and assembling count their bytes of waiting packets and of
+	// incomplete large messages.
+	consumers, backlog, assembling int
+	// lastID is the latest delivery's ID. IDs start at random, so that an acknowledgement that was meant for the
+	// client's previous connection matches nothing. firstID is that start.
+	firstID, lastID int64
+
+	heard, pinged, noticed time.Time
+	// These are scratch space for one message.
+	stored     []byte
+	receive    core.Receive
+}
+
+func newConn(gw *gateway.Conn, ctl *control, user *credentials) *conn {
+	id := int64(ctl.cfg.Random() >> 2)
+	c := &conn{
+		control: ctl, gw: gw, user: user, sessions: make(map[int64]*session), firstID: id, lastID: id, heard: gw.Now(),
+	}
+	c.opener.c, c.catalog.c = c, c
+	return c
+}
+
+func (c *conn) Input(b []byte, now time.Time) (consumed int) {
+	c.heard = now
+	consumed, err := c.readGreeting(b)
+	var last *session
+	for err == nil && c.greeted && !c.Held() && !c.gw.Done() {
+		f, n, bad := core.ParseFrame(b[consumed:], maxFrame)
+		if err = bad; n == 0 {
+			break
+		}
+		raw := b[consumed : consumed+n]
+		consumed += n
+		if last != nil && last.channel != f.Channel {
+			last.endBatch()
+		}
+		last, err = c.dispatch(f, raw)
+	}
+	if last != nil {
+		last.endBatch()
+	}
+	if c.codec.Release(); err != nil {
+		c.fault(err.Error())
+	}
+	if c.gw.Done() {
+		return len(b)
+	}
+	return consumed
+}
+
+// dispatch handles one frame, and returns its session if it has one.
+func (c *conn) dispatch(f core.Frame, raw []byte) (*session, error) {
+	if f.Channel < core.FirstSessionChannel {
+		request, err := c.handle(f)
+		if request != nil {
+			c.opener.onRequest(request)
+		}
+		return nil, err
+	}
+	p, err := c.codec.Decode(f)
+	if err != nil {
+		return nil, err
+	}
+	s := c.sessions[f.Channel]
+	if s == nil {
+		c.answerStray(f.Channel, p)
+		return nil, nil
+	}
+	s.input(p, raw)
+	return s, nil
+}
+
+// answerStray refuses a call on a channel without a session. Other packets there are harmless: a client's threads can
+// still send credit or acknowledgements while one of them closes the session.
+func (c *conn) answerStray(channel int64, p core.Packet) {
+	if correlation, ok := awaitsReply(p, c.codec.Version); ok {
+		c.write(channel, &core.Exception{Code: core.CodeClosed, Text: "the session is closed", Correlation: correlation})
+	}
+}
+
+// fault closes the connection of a client that has broken the protocol or exceeded a limit.
+func (c *conn) fault(reason string) {
+	if !c.gw.Done() {
+		c.gw.LogFault(reason)
+		c.gw.Close(command.EndReset)
+	}
+}
+
+// notice logs the failure of a request that has no reply. An exception would end some other call of the session.
+func (c *conn) notice(what string, e *core.Exception) {
+	if now := c.gw.Now(); c.noticed.IsZero() || now.Sub(c.noticed) >= noticeTime {
+		c.noticed = now
+		c.gw.LogFault(what + " failed, and the client did not wait for the result: " + e.Text)
+	}
+}
+
+func (c *conn) Held() bool {
+	return c.opener.first != nil || c.backlog > maxBacklog || len(c.out) > maxUnread
+}
+
+func (c *conn) TakeOutput(spare []byte, _ time.Time) []byte {
+	if c.run(); len(c.out) == 0 {
+		return spare[:0]
+	}
+	out := c.out
+	c.out = spare[:0]
+	return out
+}
+
+// run continues the runnable sessions.
+func (c *conn) run() {
+	list := c.runnable
+	c.runnable = nil
+	for _, s := range list {
+		s.resume()
+	}
+}
+
+func (c *conn) Pending() int     { return len(c.out) }
+func (c *conn) Deferrable() bool { return false }
+func (c *conn) Flush()           {}
+func (c *conn) Heartbeat()       { c.ping() }
+
+func (c *conn) Tick(now time.Time, paused bool) time.Time {
+	if c.gw.Done() {
+		return time.Time{}
+	}
+	if paused || c.backlog > maxBacklog {
+		// The client's pings are not being read, so it needs other signs of life.
+		if c.heard = now; now.Sub(c.pinged) >= pollTime && len(c.out) == 0 {
+			c.pinged = now
+			c.ping()
+		}
+	}
+	if c.ttl != 0 && now.Sub(c.heard) >= c.ttl {
+		c.gw.Close(command.EndSilent)
+		return time.Time{}
+	}
+	c.announce(false)
+	c.run()
+	if c.backlog > 0 {
+		for _, channel := range slices.Sorted(maps.Keys(c.sessions)) {
+			if s := c.sessions[channel]; s != nil {
+				s.sender.checkPatience(now)
+			}
+		}
+	}
+	return c.opener.tick(now, now.Add(pollTime))
+}
+
+// Opened answers the connection's first request for a session.
+func (c *conn) Opened() { c.opener.onOpened() }
+
+// Refused does so too, with an error.
+func (c *conn) Refused(r *gateway.Refusal) { c.refuseSession(exceptionOf(r)) }
+
+// Closed redirects a client that is meant to move. The protocol cannot give a reason, and the end of the socket makes
+// every client fail over.
+func (c *conn) Closed(_ *gateway.Refusal, moved bool) {
+	if moved {
+		c.redirect(c.gw.Peer().Local)
+	}
+}

@@ -1,0 +1,162 @@
+package frontend
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/core"
+)
+
+// maxConsumers limits the consumers and browsers of a connection.
+const maxConsumers = 10_000
+
+// consumerSet holds a session's consumers.
+type consumerSet struct {
+	s       *session
+	byID    map[int64]*consumer
+	started bool
+	// created counts them. It makes their names unique, which the client's IDs need not be.
+	created int
+	// acking has acknowledgements that have not been passed on, or is nil.
+	acking *consumer
+	// uncommitted have acknowledgements that wait for a commit in client acknowledgement. Some may be closed.
+	uncommitted []*consumer
+}
+
+// inOrder returns the open consumers by rising ID, so that the simulator can repeat a run.
+func (set *consumerSet) inOrder() []*consumer {
+	return slices.SortedFunc(maps.Values(set.byID), func(a, b *consumer) int { return cmp.Compare(a.id, b.id) })
+}
+
+// handle returns false for a packet that does not concern consumers. Packets for an unknown consumer change nothing:
+// they can cross its end on the wire.
+func (set *consumerSet) handle(packet core.Packet) bool {
+	switch p := packet.(type) {
+	case *core.CreateConsumer:
+		set.create(p)
+	case *core.CloseConsumer:
+		if k := set.byID[p.Consumer]; k != nil {
+			k.close()
+		}
+		request := set.s.beginIf(true)
+		set.s.afterLog(func() { request.finish(nil) })
+	case *core.ConsumerCredit:
+		if k := set.byID[p.Consumer]; k != nil {
+			k.addCredit(p.Credits)
+		}
+	case *core.ForceDelivery:
+		if k := set.byID[p.Consumer]; k != nil {
+			k.forced = p.Sequence
+			k.gw.Flow(true)
+		} else {
+			set.s.writeMarker(p.Consumer, "", p.Sequence)
+		}
+	case *core.Expired:
+		if k := set.byID[p.Consumer]; k != nil {
+			k.expire(p.Message)
+		}
+	case *core.Start:
+		set.setStarted(true)
+	case *core.Stop:
+		set.setStarted(false)
+		set.s.beginIf(true).finish(nil)
+	default:
+		return false
+	}
+	return true
+}
+
+func (set *consumerSet) setStarted(started bool) {
+	set.started = started
+	for _, k := range set.inOrder() {
+		if !started {
+			k.gw.Withdraw()
+		}
+		k.gw.Flow(k.gw.Draining())
+	}
+}
+
+func (set *consumerSet) create(p *core.CreateConsumer) {
+	s := set.s
+	set.created++
+	k := &consumer{s: s, id: p.Consumer, browses: p.Browse, request: s.beginIf(p.WantsReply), frameSize: firstFrameSize}
+	s.pause()
+	filter, e := s.c.parseFilter(p.Filter)
+	if e = cmp.Or(set.check(p), e); e != nil {
+		k.refuse(e)
+		return
+	}
+	s.c.catalog.findQueue(s, p.Queue, func(q *queue, e *core.Exception) {
+		if e == nil && !q.info.Exists && !q.hidden {
+			e = exception(core.CodeNoQueue, "queue %q does not exist", p.Queue)
+		}
+		if e != nil {
+			k.refuse(e)
+			return
+		}
+		k.info, k.from, q.source.Browse = &q.info, q.from, k.browses
+		var r *gateway.Refusal
+		if k.gw, r = s.gw.AddConsumer(gateway.ConsumerOptions{
+			Name: fmt.Sprintf("session-%d-consumer-%d", s.channel, set.created), Source: q.source, Filter: filter,
+			Presettled: s.mode.preAck,
+		}, k); r != nil {
+			k.Refused(r)
+		}
+	})
+}
+
+func (set *consumerSet) check(p *core.CreateConsumer) *core.Exception {
+	switch {
+	case set.byID[p.Consumer] != nil:
+		return exception(core.CodeIllegalState, "the session has a consumer with ID %d already", p.Consumer)
+	case set.s.c.consumers >= maxConsumers:
+		return exception(core.CodeIllegalState, "a connection may have %d consumers: close some", maxConsumers)
+	case p.Priority != 0:
+		return unsupported("consumer-priority")
+	}
+	return nil
+}
+
+// parseFilter returns the form of a filter that the gateway takes, or nil for none.
+func (c *conn) parseFilter(filter string) ([]byte, *core.Exception) {
+	selector, err := core.Selector(c.codec.Version, filter)
+	if err != nil {
+		return nil, asException(err)
+	} else if selector == "" {
+		return nil, nil
+	}
+	parsed, r := c.gw.ParseSelector(selector)
+	if r != nil {
+		return nil, exception(core.CodeBadFilter, "%s", r.Description)
+	}
+	return parsed, nil
+}
+
+// closeAll prepares the end of the session, which returns the unacknowledged deliveries.
+func (set *consumerSet) closeAll() {
+	for _, k := range set.inOrder() {
+		k.gw.Withdraw()
+	}
+	set.settleAcked(failed)
+	set.s.c.consumers -= len(set.byID)
+	clear(set.byID)
+}
+
+// giveBack returns the deliveries that the client has dropped from its buffers. With firstFailed, each consumer's first
+// one has reached the application, and counts as a failure.
+func (set *consumerSet) giveBack(firstFailed bool) {
+	for _, k := range set.inOrder() {
+		k.giveBack(firstFailed)
+	}
+}
+
+// The outcomes of deliveries.
+var (
+	accepted = command.Disposition{Outcome: command.Accepted}
+	released = command.Disposition{Outcome: command.Released}
+	failed   = command.Disposition{Outcome: command.Modified, Failed: true}
+)

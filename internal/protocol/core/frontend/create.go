@@ -1,0 +1,154 @@
+package frontend
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/core"
+)
+
+func (cat *catalog) createAddress(p *core.CreateAddress, done func(*core.Exception)) {
+	d := parseDestination(p.Address)
+	anycast, multicast := slices.Contains(p.Routing, core.Anycast), slices.Contains(p.Routing, core.Multicast)
+	routing := command.Multicast
+	if anycast {
+		routing = command.Anycast
+	}
+	switch {
+	case isManagement(d.Name):
+		done(d.problem)
+	case anycast && multicast:
+		done(unsupported("an address that is both anycast and multicast (%q)", p.Address))
+	case anycast && p.AutoCreated, command.IsWildcard(d.stored):
+		// The client creates the queue next, which may be a temporary one. A wildcard is only a way to subscribe.
+		done(nil)
+	default:
+		delete(cat.known, p.Address)
+		cat.c.gw.Catalog().CreateAddress(d.stored, routing, func(existed bool, r *gateway.Refusal) {
+			if existed && !p.AutoCreated {
+				done(exception(core.CodeAddressExists, "address %q exists already", p.Address))
+				return
+			}
+			done(exceptionOf(r))
+		})
+	}
+}
+
+// checkQueue refuses the kinds of queues that OncemQ does not have.
+func checkQueue(p *core.CreateQueue, d *destination) *core.Exception {
+	anycast := p.Routing == core.Anycast || d.required == command.Anycast
+	switch {
+	case d.problem != nil:
+		return d.problem
+	case len(p.Unsupported) > 0:
+		return unsupported("queue settings from a client (%s): set a policy instead", strings.Join(p.Unsupported, ", "))
+	case p.MaxConsumers != core.NoLimit:
+		return unsupported("the queue setting max-consumers")
+	case p.Purge:
+		return unsupported("the queue setting purge-on-no-consumers")
+	case anycast && p.Queue != p.Address && p.Queue != d.Name:
+		return unsupported("an anycast queue (%q) with another name than its address (%q)", p.Queue, p.Address)
+	case anycast && strings.TrimSpace(p.Filter) != "":
+		return unsupported("a filter on an anycast queue (%q): give it to the consumers", p.Queue)
+	}
+	return nil
+}
+
+func (cat *catalog) createQueue(p *core.CreateQueue, done func(*core.Exception)) {
+	created := func(existed bool, r *gateway.Refusal) {
+		// Without a reply the client is restoring its queues after a failover.
+		if r == nil && existed && !p.Shared && p.WantsReply {
+			done(exception(core.CodeQueueExists, "queue %q exists already", p.Queue))
+			return
+		}
+		done(exceptionOf(r))
+	}
+	spelled := parseDestination(p.Address)
+	if e := checkQueue(p, &spelled); e != nil {
+		done(e)
+		return
+	}
+	if p.Temporary && p.Queue == p.Address && (p.Filter == "" || core.IsPlaceholderFilter(p.Filter)) {
+		cat.createTemporary(spelled, p.Filter != "", created)
+		return
+	}
+	cat.resolve(p.Address, func(d destination, _ *command.AddressInfo, r *gateway.Refusal) {
+		// Without a routing type, a queue that has the name of its address is most likely meant as a plain queue.
+		plain := p.Routing == core.RoutingUnsaid && p.Queue == p.Address && p.Filter == "" && d.Routing != core.Multicast
+		switch {
+		case r != nil:
+			done(exceptionOf(r))
+		case p.Routing != core.Anycast && !plain:
+			cat.createSubscription(p, d.stored, created, done)
+		case d.Temporary && d.Routing == core.Anycast:
+			created(true, nil)
+		default:
+			cat.c.gw.Catalog().CreateAddress(d.stored, command.Anycast, created)
+		}
+	})
+}
+
+func (cat *catalog) createTemporary(d destination, topic bool, created func(bool, *gateway.Refusal)) {
+	routing := command.Anycast
+	if topic || d.required == command.Multicast {
+		routing = command.Multicast
+	}
+	if !d.Temporary {
+		d.stored = command.TemporaryAddress(routing, d.Name)
+	}
+	d.Temporary, d.Routing = true, coreRouting(routing)
+	cat.c.gw.Catalog().CreateTemporary(d.stored, func(existed bool, r *gateway.Refusal) {
+		if r == nil {
+			cat.remember(d)
+		} else if r.Condition == command.CondLocked { // it is another connection's
+			existed, r = true, nil
+		}
+		created(existed, r)
+	})
+}
+
+func (cat *catalog) createSubscription(
+	p *core.CreateQueue, topic string, created func(bool, *gateway.Refusal), done func(*core.Exception),
+) {
+	c := cat.c
+	filter, e := c.parseFilter(p.Filter)
+	if e != nil {
+		done(e)
+		return
+	}
+	// A plain queue that is not durable would last until the broker restarts, which a cluster never does.
+	durable := p.Durable && !p.Temporary || !p.Temporary && !p.Shared && p.WantsReply
+	o := gateway.SubscriptionOptions{
+		SubscriptionName: parseSubscription(p.Queue, durable), Topic: topic, Filter: filter, FilterText: p.Filter,
+		Temporary: p.Temporary && !strings.HasPrefix(p.Queue, sharedPrefix),
+	}
+	// Only the durable subscriber of JMS is limited to one consumer.
+	o.Shared = p.Shared || o.ClientID == "" || o.ClientID != c.clientID || !o.Durable
+	c.gw.Catalog().CreateSubscription(o, func(existed bool, r *gateway.Refusal) {
+		switch {
+		case r == nil || r.Condition != command.CondPrecondition:
+			created(existed, r)
+		case p.Shared:
+			done(exception(core.CodeSharedQueueDiffers, "%s", r.Description))
+		default:
+			created(true, nil)
+		}
+	})
+}
+
+func (cat *catalog) deleteQueue(s *session, spelled string, done func(*core.Exception)) {
+	deleted := func(r *gateway.Refusal) { done(exceptionOf(r)) }
+	cat.findQueue(s, spelled, func(q *queue, e *core.Exception) {
+		switch {
+		case e != nil || !q.info.Exists && !q.hidden:
+			done(cmp.Or(e, exception(core.CodeNoQueue, "queue %q does not exist", spelled)))
+		case q.subscription != nil:
+			cat.c.gw.Catalog().DeleteSubscription(*q.subscription, deleted)
+		default:
+			cat.c.gw.Catalog().DeleteAddress(q.source.Address, brokerRouting(q.info.Routing), deleted)
+		}
+	})
+}

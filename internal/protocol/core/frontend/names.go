@@ -1,0 +1,136 @@
+package frontend
+
+import (
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/protocol/core"
+)
+
+// destination is an address as a client spells it and as the broker stores it.
+type destination struct {
+	core.Destination
+	spelled, stored string
+	// required is the kind of address that the spelling asks for.
+	required command.Routing
+	// problem is why the address cannot be used, or nil.
+	problem *core.Exception
+}
+
+// parseDestination interprets an address as far as its spelling allows. A name without a prefix can still turn out to
+// be a temporary address: see destination.learn.
+func parseDestination(spelled string) destination {
+	d := destination{Destination: core.ParseAddress(core.VersionHornetQ, spelled), spelled: spelled}
+	if d.required = brokerRouting(d.Routing); d.required == command.AnyRouting {
+		d.Name, d.required = command.CutPrefix(spelled)
+	}
+	address, queue, qualified := strings.Cut(d.Name, "::")
+	switch d.Name, d.stored = address, address; {
+	case command.IsTemporary(d.Name):
+		d.Temporary, d.required = true, command.TemporaryRouting(d.Name)
+	case d.Temporary:
+		d.stored = command.TemporaryAddress(d.required, d.Name)
+	}
+	d.Routing = coreRouting(d.required)
+	switch {
+	case spelled == "":
+		d.problem = exception(core.CodeNoQueue, "the address is missing")
+	case isManagement(d.Name):
+		d.problem = unsupported("the management address %q: use OncemQ's admin API", d.Name)
+	case qualified && queue != address:
+		d.problem = unsupported("sending to one queue of an address (%q)", spelled)
+	}
+	return d
+}
+
+func isManagement(name string) bool {
+	switch name {
+	case "activemq.management", "activemq.notifications", "hornetq.management", "hornetq.notifications":
+		return true
+	}
+	return false
+}
+
+// learn adds what the state knows about the address.
+func (d *destination) learn(info *command.AddressInfo) {
+	if d.fits(info) {
+		d.stored, d.Routing, d.Temporary = info.Address, coreRouting(info.Routing), command.IsTemporary(info.Address)
+	}
+}
+
+// fits reports whether an address exists, and is of the kind that the spelling asks for.
+func (d *destination) fits(info *command.AddressInfo) bool {
+	return info.Exists && (d.required == command.AnyRouting || d.required == info.Routing)
+}
+
+// topicDestination describes a topic by its stored name.
+func topicDestination(stored string) core.Destination {
+	d := core.Destination{Name: stored, Routing: core.Multicast, Temporary: command.IsTemporary(stored)}
+	if name, ok := command.TemporaryName(stored); ok {
+		d.Name = name
+	}
+	return d
+}
+
+func brokerRouting(r core.Routing) command.Routing {
+	switch r {
+	case core.Anycast:
+		return command.Anycast
+	case core.Multicast:
+		return command.Multicast
+	default:
+		return command.AnyRouting
+	}
+}
+
+func coreRouting(r command.Routing) core.Routing {
+	switch r {
+	case command.Anycast:
+		return core.Anycast
+	case command.Multicast:
+		return core.Multicast
+	default:
+		return core.RoutingUnsaid
+	}
+}
+
+// sharedPrefix begins the queue name of a shared JMS subscription that is not durable.
+const sharedPrefix = "nonDurable."
+
+// parseSubscription returns the subscription that a queue name stands for. JMS clients join the client ID and the
+// subscription's name with a dot, and escape dots and backslashes in both. Splitting them again makes it the same
+// subscription for every protocol. A name of another form is taken as it is.
+func parseSubscription(queue string, durable bool) command.SubscriptionName {
+	rest, shared := strings.CutPrefix(queue, sharedPrefix)
+	name := command.SubscriptionName{Name: rest, Durable: durable && !shared}
+	var part []byte
+	var parts []string
+	for i := 0; i < len(rest); i++ {
+		switch c := rest[i]; {
+		case c == '.':
+			parts, part = append(parts, string(part)), part[:0]
+		case c == '\\' && i+1 < len(rest):
+			i++
+			part = append(part, rest[i])
+		default:
+			part = append(part, c)
+		}
+	}
+	switch {
+	case len(parts) == 0:
+		name.Name = string(part)
+	case len(parts) == 1 && parts[0] != "" && len(part) > 0:
+		name.ClientID, name.Name = parts[0], string(part)
+	}
+	return name
+}
+
+var escaper = strings.NewReplacer(`\`, `\\`, `.`, `\.`)
+
+// queueName is the reverse of parseSubscription, except that it leaves sharedPrefix out.
+func queueName(s command.SubscriptionName) string {
+	if s.ClientID == "" {
+		return escaper.Replace(s.Name)
+	}
+	return escaper.Replace(s.ClientID) + "." + escaper.Replace(s.Name)
+}

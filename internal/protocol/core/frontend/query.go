@@ -1,0 +1,220 @@
+package frontend
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/protocol/core"
+)
+
+// maxKnown limits the addresses that a connection remembers, and maxSpelling the bytes of each.
+const (
+	maxKnown    = 1024
+	maxSpelling = 1024
+)
+
+// catalog maps the protocol's addresses and queues to OncemQ's.
+//
+// In the protocol, messages go to an address, and consumers read a queue that is bound to it. A queue with the name of
+// its anycast address is a queue here. A queue on a multicast address is a subscription of a topic.
+type catalog struct {
+	c *conn
+	// known has the addresses that were looked up, by their spelling.
+	known map[string]destination
+}
+
+// handle returns false for a packet that does not concern the catalog.
+func (cat *catalog) handle(s *session, packet core.Packet) bool {
+	request := s.beginIf(blocks(packet, s.c.codec.Version))
+	conclude := func(e *core.Exception) { s.conclude(request, "restoring a queue", e) }
+	answer := func(p core.Packet, e *core.Exception) {
+		if e != nil {
+			conclude(e)
+			return
+		}
+		request.reply(p)
+		s.resume()
+	}
+	s.pause()
+	switch p := packet.(type) {
+	case *core.AddressQuery:
+		cat.queryAddress(s, p.Address, answer)
+	case *core.QueueQuery:
+		cat.findQueue(s, p.Queue, func(q *queue, e *core.Exception) { answer(&q.info, e) })
+	case *core.CreateAddress:
+		cat.createAddress(p, conclude)
+	case *core.CreateQueue:
+		cat.createQueue(p, conclude)
+	case *core.DeleteQueue:
+		cat.deleteQueue(s, p.Queue, conclude)
+	default:
+		return false
+	}
+	return true
+}
+
+// lookUp sets d to a send's destination. If the state must be asked first, it pauses the session and returns false.
+func (cat *catalog) lookUp(s *session, spelled string, d *destination) bool {
+	known, ok := cat.known[spelled]
+	if !ok {
+		known = parseDestination(spelled)
+		ok = known.required != command.AnyRouting || known.problem != nil || len(spelled) > maxSpelling
+	}
+	if ok {
+		*d = known
+		return true
+	}
+	s.pause()
+	cat.resolve(spelled, func(destination, *command.AddressInfo, *gateway.Refusal) {
+		cat.c.runnable = append(cat.c.runnable, s) // the send may not be in the backlog yet
+		cat.c.gw.WakeBy(cat.c.gw.Now())
+	})
+	return false
+}
+
+// resolve asks the state about an address, and remembers the result.
+func (cat *catalog) resolve(spelled string, done func(destination, *command.AddressInfo, *gateway.Refusal)) {
+	d := parseDestination(spelled)
+	cat.c.gw.Catalog().QueryAddress(d.stored, func(info command.AddressInfo, r *gateway.Refusal) {
+		d.learn(&info)
+		cat.remember(d)
+		done(d, &info, r)
+	})
+}
+
+func (cat *catalog) remember(d destination) {
+	if cat.known == nil || len(cat.known) >= maxKnown {
+		cat.known = make(map[string]destination)
+	}
+	if len(d.spelled) <= maxSpelling {
+		cat.known[d.spelled] = d
+	}
+}
+
+// creatable reports whether a client should go on to create a missing address. A user without any permission on it
+// learns of that from the attempt.
+func creatable(info *command.AddressInfo) bool { return info.Creatable || info.Hidden }
+
+// assumed reports whether a missing address is reported to exist. HornetQ's client creates no destinations, and refuses
+// to use a missing one.
+func (cat *catalog) assumed(d *destination, info *command.AddressInfo) bool {
+	return cat.c.codec.Version.HornetQ() && d.required != command.AnyRouting && !d.Temporary && creatable(info)
+}
+
+func (cat *catalog) queryAddress(s *session, spelled string, done func(core.Packet, *core.Exception)) {
+	cat.resolve(spelled, func(d destination, info *command.AddressInfo, r *gateway.Refusal) {
+		if isManagement(d.Name) || r != nil {
+			done(nil, cmp.Or(d.problem, exceptionOf(r)))
+			return
+		}
+		s.queried = d
+		if command.IsWildcard(d.stored) {
+			info.Exists, info.Routing, d.Routing = true, command.Multicast, core.Multicast
+		}
+		a := &core.AddressInfo{
+			Exists: d.fits(info) || cat.assumed(&d, info), MaxConsumers: core.NoLimit,
+			// With an address of the other kind, the attempt to create it tells the client what is wrong.
+			AutoCreateQueues: info.Exists || creatable(info), AutoCreateAddresses: info.Exists || creatable(info),
+		}
+		a.Anycast, a.Multicast = a.Exists && d.Routing == core.Anycast, a.Exists && d.Routing == core.Multicast
+		if a.Anycast || a.Exists && (d.Temporary || strings.Contains(spelled, "::")) {
+			a.Queues = append(a.Queues, spelled)
+		}
+		for _, name := range info.Subscriptions {
+			a.Queues = append(a.Queues, queueName(name))
+		}
+		done(a, nil)
+	})
+}
+
+// queue is what a queue name stands for.
+type queue struct {
+	info core.QueueInfo
+	// source is what a consumer reads, and from is how its messages name their address.
+	source gateway.Source
+	from   core.Destination
+	// subscription is set if it is one.
+	subscription *command.SubscriptionName
+	// hidden means that the user may not know whether it exists.
+	hidden bool
+}
+
+// findQueue looks for a queue, a durable subscription and another subscription of a name, in one entry of the log.
+func (cat *catalog) findQueue(s *session, spelled string, done func(*queue, *core.Exception)) {
+	bare := spelled
+	if _, name, qualified := strings.Cut(spelled, "::"); qualified {
+		bare = name
+	}
+	names := slices.Compact([]command.SubscriptionName{parseSubscription(bare, true), parseSubscription(bare, false)})
+	subscriptions, due := make([]command.SubscriptionInfo, len(names)), len(names)+1
+	var d destination
+	var address *command.AddressInfo
+	var refusal *gateway.Refusal
+	arrive := func() {
+		if due--; due > 0 {
+			return
+		}
+		q := cat.describeQueue(&d, address)
+		at := slices.IndexFunc(subscriptions, func(info command.SubscriptionInfo) bool { return info.Exists })
+		if at >= 0 && (!q.info.Exists || bare != spelled) {
+			q, refusal = cat.describeSubscription(s, &names[at], &subscriptions[at]), nil
+		}
+		q.info.Name, q.info.MaxConsumers = spelled, core.NoLimit
+		if refusal != nil && refusal.Condition == command.CondInvalid {
+			refusal = nil // a subscription's name need not be a valid address
+		}
+		done(q, exceptionOf(refusal))
+	}
+	for i, name := range names {
+		cat.c.gw.Catalog().QuerySubscription(name, func(info command.SubscriptionInfo, _ *gateway.Refusal) {
+			subscriptions[i] = info
+			arrive()
+		})
+	}
+	cat.resolve(bare, func(found destination, info *command.AddressInfo, r *gateway.Refusal) {
+		d, address, refusal = found, info, r
+		arrive()
+	})
+}
+
+// describeQueue describes the queue with the name of an address. A temporary topic has one too, as a placeholder.
+func (cat *catalog) describeQueue(d *destination, info *command.AddressInfo) *queue {
+	exists := (d.fits(info) || cat.assumed(d, info)) && (d.Routing == core.Anycast || d.Temporary) && d.problem == nil
+	q := &queue{source: gateway.Source{Address: d.stored, Routing: command.Anycast}, from: d.Destination, hidden: info.Hidden}
+	q.info = core.QueueInfo{
+		Exists: exists, Durable: !d.Temporary, Temporary: d.Temporary, Address: d.spelled, Routing: core.Anycast,
+		AutoCreateQueues: info.Exists || creatable(info),
+	}
+	if exists {
+		q.info.Routing, q.info.Consumers, q.info.Messages = d.Routing, int32(info.Consumers), int64(info.Messages)
+	}
+	if cat.c.codec.Version.HornetQ() && d.required == command.AnyRouting {
+		q.from.Routing = core.RoutingUnsaid // a program of the core API expects its address without a prefix
+	}
+	return q
+}
+
+// describeSubscription describes a subscription as a queue. A JMS client deletes a durable one, with its messages, if
+// the address or the filter differs from its own in a single character.
+func (cat *catalog) describeSubscription(
+	s *session, name *command.SubscriptionName, info *command.SubscriptionInfo,
+) *queue {
+	v := cat.c.codec.Version
+	q := &queue{
+		source: gateway.Source{Address: info.Topic, SubscriptionID: info.ID}, from: topicDestination(info.Topic),
+		subscription: name,
+	}
+	q.info = core.QueueInfo{
+		Exists: true, Durable: name.Durable, Temporary: info.Temporary, Consumers: int32(info.Consumers),
+		Messages: int64(info.Messages), Filter: core.FilterFor(v, info.FilterText), Address: q.from.Address(v),
+		AutoCreateQueues: true, Routing: core.Multicast,
+	}
+	if s.queried.stored == info.Topic && !strings.Contains(s.queried.spelled, "::") {
+		// The client asks for the topic just before it subscribes.
+		q.info.Address, q.from.Prefixed = s.queried.spelled, s.queried.Prefixed
+	}
+	return q
+}
