@@ -17,6 +17,15 @@ func (c *Conn) LogFault(reason string) {
 	}
 }
 
+// LogRefusal tells the operator of a refusal whose reason the protocol cannot show to the application. It reports at
+// most one for a connection in 10 s.
+func (c *Conn) LogRefusal(reason string) {
+	if c.opts.Refused != nil && c.now.Sub(c.timers.lastRefusal) >= refusalInterval {
+		c.timers.lastRefusal = c.now
+		c.opts.Refused(reason)
+	}
+}
+
 // ExpectClose says whether the client has closed all that it had open, in a protocol that has no goodbye. If the client
 // then closes its socket, that is a clean close.
 func (c *Conn) ExpectClose(expected bool) { c.closeExpected = expected }

@@ -27,6 +27,8 @@ type Options struct {
 	Browsed func(s *command.BrowseSlice)
 	// Fault, which may be nil, gets the reasons that the adapter passes to Conn.LogFault.
 	Fault func(reason string)
+	// Refused does the same for Conn.LogRefusal.
+	Refused func(reason string)
 }
 
 // Adapter creates a protocol's codec for a new connection.

@@ -19,6 +19,8 @@ const (
 	// A connection is closed after leaseLoss without a lease, or when the replica lags by lagLimit [3.5, 3.8].
 	leaseLoss = 5 * time.Second
 	lagLimit  = 10 * time.Second
+	// refusalInterval is the least time between two logged refusals of a connection.
+	refusalInterval = 10 * time.Second
 )
 
 // timers holds a connection's deadlines and its signs of life.
@@ -27,6 +29,8 @@ type timers struct {
 	openBy  time.Time
 	noLease time.Time // since when the node has had no lease
 	probe   bool
+
+	lastRefusal time.Time // see LogRefusal
 
 	heartbeats    bool // see Hello
 	lastHeartbeat time.Time

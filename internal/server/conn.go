@@ -119,7 +119,7 @@ func (c *conn) run(ctx context.Context) {
 		Peer: gateway.Peer{
 			Local: c.local, Principal: c.principal, Secure: c.tls != nil, Web: c.web, Protocol: c.protocol,
 		},
-		Barrier: c.mail.barrier, Browsed: c.mail.browsed, Fault: c.fault,
+		Barrier: c.mail.barrier, Browsed: c.mail.browsed, Fault: c.fault, Refused: c.refused,
 	}, time.Now()), (*driven)(c))
 	_ = c.nc.SetDeadline(time.Time{})
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.s.cfg.OpenTimeout))

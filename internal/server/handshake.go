@@ -82,6 +82,12 @@ func (c *conn) fault(reason string) {
 	c.s.faults[c.protocol.String()]++
 }
 
+// refused logs a refusal whose reason the client does not show.
+func (c *conn) refused(reason string) {
+	c.s.log.Warn("a request was refused, and the client cannot show why", "event", "connection.refusal",
+		"protocol", c.protocol.String(), "user", c.principal, "peer", c.socket.RemoteAddr().String(), "error", reason)
+}
+
 // farewell lets a refused peer read why: closing a socket with unread input would reset it.
 func (c *conn) farewell() {
 	c.linger(lingerTime)

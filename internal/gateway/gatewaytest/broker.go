@@ -76,3 +76,8 @@ func (w *Wire) Unread() int { return len(w.up) + len(w.held) }
 
 // Wait lets time pass for the whole broker. It is for a Client whose protocol delays an answer on purpose.
 func (w *Wire) Wait(d time.Duration) { w.n.wait(d) }
+
+// Logged returns the faults and refusals that the adapter has logged for the connection.
+func (w *Wire) Logged() []string { return w.logged }
+
+func (w *Wire) note(reason string) { w.logged = append(w.logged, reason) }

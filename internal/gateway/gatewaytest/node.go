@@ -115,6 +115,8 @@ func (n *node) newWire(principal string) *Wire {
 		Barrier: func(id uint64, ok bool) {
 			w.mail.Barriers = append(w.mail.Barriers, gateway.BarrierResult{ID: id, OK: ok})
 		},
+		Fault:   w.note,
+		Refused: w.note,
 		Browsed: func(s *command.BrowseSlice) { w.mail.Slices = append(w.mail.Slices, s) },
 	}, n.now), (*socket)(w))
 	return w

@@ -17,6 +17,7 @@ type Wire struct {
 	down   []byte // from the broker
 	active bool   // something has moved in this step
 	over   bool
+	logged []string
 
 	// delayed keeps the client's bytes from the broker, and deaf the broker's from the client.
 	delayed, deaf bool

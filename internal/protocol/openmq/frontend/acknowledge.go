@@ -203,9 +203,10 @@ func (t *consumerTable) onRedeliver(r *request, p *openmq.Packet) {
 	outcome := released
 	if p.Properties.Bool("JMQSetRedelivered") {
 		outcome = failed
-		if tx, _ := p.Properties.Long("JMQTransactionID"); t.c.isOurs(tx) {
-			for _, pair := range t.pairs {
-				if k := t.byID[pair.Consumer]; k != nil {
+		tx, _ := p.Properties.Long("JMQTransactionID")
+		for _, pair := range t.pairs {
+			if k := t.byID[pair.Consumer]; k != nil {
+				if k.lastRecovered = pair.ID; t.c.isOurs(tx) {
 					k.s.awaitRollback(tx)
 				}
 			}

@@ -88,6 +88,7 @@ func (x *transaction) Finished(receipt any, result gateway.Result) {
 // their prefetched messages and so keeps the order. A subscription that is not durable would lose messages by that.
 func (x *transaction) reportRollback(r *request, cause gateway.Cause) {
 	x.returnLate()
+	x.slot.c.gw.LogRefusal(describe(cause)) // the client replaces the reason with a text of its own
 	var open []*consumer
 	if x.consumer != nil {
 		open = slices.DeleteFunc(slices.Clone(x.consumer.s.consumers), func(k *consumer) bool { return k.closed })

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
 )
@@ -34,11 +35,29 @@ func TestBadPacketClosesOnlyItsConnection(t *testing.T) {
 		"unanswered type": newPacket(200).Append(nil),
 	} {
 		p := connect(t, b)
-		if p.exchange(packet); !p.closed {
-			t.Errorf("%s: the connection is still open", name)
+		if p.exchange(packet); !p.closed || len(p.wire.Logged()) != 1 {
+			t.Errorf("%s: connection closed: %v; logged: %q", name, p.closed, p.wire.Logged())
 		}
 	}
 	bystander.fill("q", queue, "1")
+}
+
+func TestRefusalsThatTheClientCannotShowAreLogged(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	p := connect(t, b)
+	id, tx := p.producer("q", queue), p.sendIn("1")
+	b.Operate(&command.QueueDelete{Name: "q"})
+	p.refused(step(openmq.CommitTransaction, tx), openmq.StatusTimeout, "")
+	b.SetRoom(command.RoomFull)
+	for range 2 {
+		p.tell(textPacket("q", "dropped", id, 0))
+		b.Wait(10 * time.Second)
+	}
+	got := p.wire.Logged()
+	if len(got) != 2 || !strings.Contains(got[0], "rolled back") || !strings.Contains(got[1], "non-persistent") {
+		t.Errorf("logged %q, want the commit and, 10 s later, one message", got)
+	}
 }
 
 func TestLargeMessageArrivesInPieces(t *testing.T) {

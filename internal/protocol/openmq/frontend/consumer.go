@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -17,6 +18,8 @@ const (
 	noAcknowledge = 32768
 	// unlimited is the credit of a consumer without flow control.
 	unlimited = math.MaxUint32
+	// doubtWait is how long session.releaseDoubted waits for an acknowledgement.
+	doubtWait = 2 * time.Second
 )
 
 // consumerTable holds a connection's consumers.
@@ -50,6 +53,10 @@ type consumer struct {
 	lastAcked    openmq.SystemID
 	ackedThrough uint64
 	settling     []settlement // oldest first
+	// lastRecovered is the last message that the application had got before a recover. doubtedAt is when the client named
+	// it on closing the consumer: see session.releaseDoubted.
+	lastRecovered openmq.SystemID
+	doubtedAt     time.Time
 }
 
 type heldDelivery struct {
@@ -87,6 +94,7 @@ func (t *consumerTable) onAdd(r *request, p *openmq.Packet) {
 		// The client does not create it again after a failover, and would never recover if it were missing.
 		c.gw.Catalog().CreateTemporary(k.from.address, func(bool, *gateway.Refusal) {})
 	}
+	s.releaseDoubted(0)
 	if k.gw, no = s.gw.AddConsumer(o, k); no != nil {
 		r.refuse(no)
 		return
@@ -186,7 +194,10 @@ func (t *consumerTable) onDelete(r *request, p *openmq.Packet) {
 		return
 	}
 	if k := t.byID[id]; k != nil && !k.closed {
-		k.close(k.seenThrough(last))
+		if k.close(k.seenThrough(last)); len(last) > 0 && last[0] == k.lastRecovered {
+			k.doubtedAt = c.gw.Now()
+			c.gw.WakeBy(k.doubtedAt.Add(doubtWait))
+		}
 	}
 	if !unsubscribe {
 		c.gw.Sync(r.ok) // a consumer that the application opens next, on any node, must get the returned messages first
@@ -218,6 +229,18 @@ func (k *consumer) close(seen uint64) {
 		_ = k.gw.Settle(prefetched, released, true)
 	}
 	k.endIfIdle()
+}
+
+// releaseDoubted returns the messages of consumers that were closed after a recover, at least some time ago. The client
+// names the same last message whether or not the application has got it again. If it has, an acknowledgement usually
+// follows at once. If not, the messages must not stay with a session that a pool keeps open.
+func (s *session) releaseDoubted(after time.Duration) {
+	for i := len(s.consumers) - 1; i >= 0; i-- { // a consumer may remove itself
+		if k := s.consumers[i]; !k.doubtedAt.IsZero() && s.c.gw.Now().Sub(k.doubtedAt) >= after {
+			clear(k.held)
+			k.endIfIdle()
+		}
+	}
 }
 
 // endIfIdle ends a closed consumer once nothing is left to acknowledge.

@@ -3,6 +3,7 @@ package frontend
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
@@ -81,6 +82,31 @@ func TestClosedConsumersMessagesStayWithItsSession(t *testing.T) {
 	p.must(newPacket(openmq.DestroySession, "SessionID", p.session))
 	other.expect("3*")
 	b.Depth("q", 2)
+}
+
+func TestConsumerClosedAfterARecoverKeepsNoMessageForLong(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	p, other := connect(t, b), connect(t, b)
+	recoverAndClose := func(name string) (again *openmq.Packet) {
+		p.fill(name, queue, "1")
+		id := p.consumer(name, queue)
+		p.tell(naming(newPacket(openmq.Redeliver, "SetRedelivered", true), 0, p.expect("1")...))
+		again = p.expect("1*")[0]
+		p.closeConsumer(id, again)
+		return again
+	}
+	p.acknowledge(0, recoverAndClose("acknowledged"))
+	b.Depth("acknowledged", 0)
+
+	recoverAndClose("reopened")
+	p.consumer("reopened", queue)
+	p.expect("1*")
+
+	recoverAndClose("left")
+	other.consumer("left", queue)
+	b.Wait(doubtWait + time.Second)
+	other.expect("1*")
 }
 
 func TestAcknowledgementWaitsForTheLog(t *testing.T) {

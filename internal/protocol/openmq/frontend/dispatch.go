@@ -82,7 +82,9 @@ func (c *conn) onConnectionRequest(r *request, p *openmq.Packet) {
 	case openmq.Goodbye:
 		c.onGoodbye(r)
 	case openmq.InfoRequest:
-		r.fail(openmq.StatusNotImplemented, "consumer event notifications (INFO_REQUEST) are not supported")
+		const reason = "consumer event notifications (INFO_REQUEST) are not supported"
+		c.gw.LogRefusal(reason) // the client asks for no reply
+		r.fail(openmq.StatusNotImplemented, reason)
 	default:
 		reason := fmt.Sprintf("the packet type %v is not supported", p.Type)
 		if r.fail(openmq.StatusNotImplemented, reason); !r.wanted {

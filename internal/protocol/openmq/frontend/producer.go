@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -175,9 +176,11 @@ func (*producer) Accepted(receipt any, _ *gateway.Tx) {
 	}
 }
 
-func (*producer) Rejected(receipt any, tx *gateway.Tx, no *gateway.Refusal) {
+func (p *producer) Rejected(receipt any, tx *gateway.Tx, no *gateway.Refusal) {
 	r, ok := receipt.(*request)
 	if !ok {
+		p.s.c.gw.LogRefusal(fmt.Sprintf("a non-persistent message to %.300q was dropped: %s", p.to.address,
+			no.Description))
 		return
 	}
 	if tx != nil && no.Condition == command.CondRolledBack {

@@ -179,5 +179,6 @@ func (t *sessionTable) tick(now time.Time) {
 		if s.rollback != 0 && now.Sub(s.pausedAt) >= rollbackWait {
 			t.rolledBack(s.rollback)
 		}
+		s.releaseDoubted(doubtWait)
 	}
 }
