@@ -1,15 +1,222 @@
 package frontend
 
 import (
+	"maps"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
 )
 
-// xaTable holds a connection's XA transactions.
-type xaTable struct{ c *conn }
-
-func (*xaTable) handle(r *request, _ *openmq.Packet) {
-	r.fail(openmq.StatusNotImplemented, "XA transactions are not supported")
+// xaTable holds a connection's XA transactions. They belong to no session: sends and acknowledgements name them by ID.
+type xaTable struct {
+	c      *conn
+	last   uint64 // the number of the latest ID
+	byID   map[int64]*xaTransaction
+	byName map[string]*xaTransaction
 }
 
-func (*xaTable) find(int64) *gateway.Tx { return nil }
+// xaTransaction is a branch that was started or joined on this connection, and is not decided.
+type xaTransaction struct {
+	id     int64
+	xid    gateway.XID
+	branch *gateway.Branch
+	// users counts the starts without an end. The connection has one association as long as it is above 0.
+	users int
+}
+
+// pruneEvery is the number of starts after which transactions that have timed out are dropped.
+const pruneEvery = 256
+
+func (x *xaTable) handle(r *request, p *openmq.Packet) {
+	flags, _ := p.Properties.Int("JMQXAFlags")
+	if p.Type == openmq.RecoverTransaction {
+		x.onRecover(r, flags)
+		return
+	}
+	xid, ok := x.xidOf(r, p)
+	if !ok {
+		return
+	}
+	t := x.byName[xid.String()]
+	switch p.Type {
+	case openmq.StartTransaction:
+		x.onStart(r, xid, t, flags)
+	case openmq.EndTransaction:
+		t.end(flags&openmq.XAFail != 0, !p.Properties.Bool("JMQNoOp"))
+		r.ok() // for an unknown transaction, PREPARE has the fitting answer
+	default:
+		t.end(false, true)
+		x.decide(r, p, xid, flags)
+		if t != nil && p.Type == openmq.RollbackTransaction {
+			x.c.sessions.rolledBack(t.id)
+		}
+	}
+}
+
+// xidOf returns the xid that a request names, in its body or by an ID. If there is none, it deals with the request.
+func (x *xaTable) xidOf(r *request, p *openmq.Packet) (xid gateway.XID, ok bool) {
+	if len(p.Body) == 0 {
+		id, _ := p.Properties.Long("JMQTransactionID")
+		if t := x.byID[id]; t != nil {
+			return t.xid, true
+		}
+		r.fail(openmq.StatusError, "the XA transaction is not open on this connection: name it by its xid")
+		return xid, false
+	}
+	parsed, err := openmq.ParseXid(append([]byte(nil), p.Body...))
+	if err != nil {
+		x.c.fault(err.Error())
+	}
+	return gateway.XID(parsed), err == nil
+}
+
+// onStart starts, joins or resumes a branch. The client does not report a suspension, so a resume is a join unless the
+// connection is still associated.
+func (x *xaTable) onStart(r *request, xid gateway.XID, t *xaTransaction, flags int32) {
+	continues := flags&(openmq.XAJoin|openmq.XAResume) != 0
+	if continues && t != nil && t.users > 0 && !t.branch.Over() {
+		if flags&openmq.XAJoin != 0 {
+			t.users++
+		}
+		r.okWith("JMQTransactionID", t.id)
+		return
+	}
+	var b *gateway.Branch
+	var err *gateway.XAError
+	if continues {
+		b, err = x.c.gw.XA().Join(xid)
+	} else {
+		b, err = x.c.gw.XA().Start(xid, 0)
+	}
+	if err != nil {
+		r.fail(xaStatus(err), err.Text)
+		return
+	}
+	if t == nil || t.branch != b {
+		t = x.add(xid, b)
+	}
+	t.users = 1
+	r.okWith("JMQTransactionID", t.id)
+}
+
+func (x *xaTable) add(xid gateway.XID, b *gateway.Branch) *xaTransaction {
+	if x.byID == nil {
+		x.byID, x.byName = make(map[int64]*xaTransaction), make(map[string]*xaTransaction)
+	}
+	if x.last++; x.last%pruneEvery == 0 {
+		maps.DeleteFunc(x.byID, func(_ int64, t *xaTransaction) bool { return t.branch.Over() })
+		maps.DeleteFunc(x.byName, func(_ string, t *xaTransaction) bool { return t.branch.Over() })
+	}
+	t := &xaTransaction{id: x.c.xaID(x.last), xid: xid, branch: b}
+	x.byID[t.id], x.byName[b.Name()] = t, t
+	return t
+}
+
+// end counts one end, or with all every one that is due. t may be nil.
+func (t *xaTransaction) end(failed, all bool) {
+	if t == nil || t.users == 0 {
+		return
+	}
+	if t.users--; all || failed || t.users == 0 {
+		t.users = 0
+		t.branch.End(failed)
+	}
+}
+
+// find returns the transaction for a send or an acknowledgement, or nil.
+func (x *xaTable) find(id int64) *gateway.Tx {
+	t := x.byID[id]
+	if t == nil || t.branch.Over() {
+		return nil
+	}
+	if t.users == 0 { // a commit must not leave out work that follows the end
+		if _, err := x.c.gw.XA().Join(t.xid); err != nil {
+			return nil
+		}
+		t.users = 1
+	}
+	return t.branch.Tx()
+}
+
+// decide handles PREPARE, COMMIT, ROLLBACK and VERIFY.
+func (x *xaTable) decide(r *request, p *openmq.Packet, xid gateway.XID, flags int32) {
+	manager := x.c.gw.XA()
+	// The client cannot report a heuristic outcome, and never sends a forget. One that agrees with its decision is
+	// forgotten here. Any other stays in the operator's list.
+	answer := func(agrees gateway.XACode) func(*gateway.XAError) {
+		return func(err *gateway.XAError) {
+			switch {
+			case err == nil, err.Code == gateway.XAUnknown && r.kind == openmq.RollbackTransaction:
+				r.ok()
+			case err.Code == agrees:
+				manager.Forget(xid, func(*gateway.XAError) { r.ok() })
+			default:
+				r.fail(xaStatus(err), err.Text)
+			}
+		}
+	}
+	switch {
+	case p.Type == openmq.VerifyTransaction:
+		manager.Outcome(xid, func(outcome command.TxOutcome, err *gateway.XAError) { verified(r, outcome, err) })
+	case p.Type == openmq.RollbackTransaction:
+		manager.Rollback(xid, answer(gateway.XAHeuristicRollback))
+	case p.Type == openmq.PrepareTransaction && p.Properties.Bool("JMQXAOnePhase"):
+		manager.PrepareOnePhase(xid, answer(0))
+	case p.Type == openmq.PrepareTransaction:
+		manager.Prepare(xid, answer(0))
+	case flags&openmq.XAOnePhase != 0:
+		manager.CommitOnePhase(xid, answer(0))
+	default:
+		manager.Commit(xid, answer(gateway.XAHeuristicCommit))
+	}
+}
+
+// verified answers VERIFY. The client takes "not found" for a rollback if its PREPARE was unanswered, and for a success
+// if its COMMIT was. Both are true, because the state drops a record only after the owner's commit or rollback.
+func verified(r *request, outcome command.TxOutcome, err *gateway.XAError) {
+	switch {
+	case err != nil:
+		r.fail(openmq.StatusError, err.Text)
+	case outcome == command.TxPrepared:
+		r.state(statePrepared)
+	case outcome == command.TxCommitted:
+		r.state(stateCommitted)
+	case outcome == command.TxRolledBack:
+		r.state(stateRolledBack)
+	default:
+		r.fail(openmq.StatusNotFound, "there is no record of the transaction")
+	}
+}
+
+func xaStatus(err *gateway.XAError) int32 {
+	switch err.Code {
+	case gateway.XAUnknown:
+		return openmq.StatusNotFound
+	case gateway.XADuplicate:
+		return openmq.StatusConflict
+	default:
+		return openmq.StatusError
+	}
+}
+
+// onRecover lists all prepared branches at the start of a scan, and none afterwards.
+func (x *xaTable) onRecover(r *request, flags int32) {
+	answer := func(xids []gateway.XID, err *gateway.XAError) {
+		if err != nil {
+			r.fail(openmq.StatusForbidden, err.Text)
+			return
+		}
+		reply := r.begin(openmq.StatusOK)
+		reply.Properties.AddInt("JMQQuantity", int32(len(xids)))
+		for _, xid := range xids {
+			reply.Body = openmq.Xid(xid).Append(reply.Body)
+		}
+		r.send()
+	}
+	if flags&openmq.XAStartScan == 0 {
+		answer(nil, nil)
+		return
+	}
+	x.c.gw.XA().Recover(false, answer)
+}
