@@ -1,0 +1,109 @@
+package xa
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/oncemq/oncemq/test/cluster"
+)
+
+// proxied returns a session behind a proxy, with the message "a" in @in.
+func proxied(r *rig) (session, *cluster.Proxy) {
+	proxy := cluster.NewProxy(r.T, r.cluster.Nodes[2].AMQP)
+	s := r.connect(proxy.Addr)
+	s.fill("a")
+	return s, proxy
+}
+
+// Work that follows the failover must neither take effect by itself, nor commit without the work before it.
+func failoverDuringTheBranch(r *rig) {
+	s, proxy := proxied(r)
+	s.do("start @1", "receive @in = a", "send @out x")
+	proxy.Cut()
+	s.ask("recover @") // it returns once the client has noticed the cut
+	s.ask("send @out y")
+	if s.ask("end @1") == "ok" {
+		if got := s.ask("prepare @1"); got == "ok" {
+			r.Fatal("the branch was prepared")
+		}
+	}
+	s.ask("rollback @1")
+	r.wantDepths(1, 0)
+	s.do("start @2", "receive @in = a*", "send @out z", "end @2", "commit @2 one-phase")
+	r.wantDepths(0, 1)
+}
+
+// lostPackets returns a case for each request and each reply of a decision, which cuts the connection there.
+func lostPackets() map[string]func(*rig) {
+	cases := map[string]func(*rig){}
+	for _, step := range []string{"prepare", "commit", "commit one-phase"} {
+		for packet, toServer := range map[string]bool{"request": true, "reply": false} {
+			cases[fmt.Sprint("lost ", packet, " of ", step)] = func(r *rig) { losePacket(r, step, toServer, false) }
+			if step == "commit one-phase" {
+				cases[fmt.Sprint("lost second ", packet, " of ", step)] = func(r *rig) { losePacket(r, step, toServer, true) }
+			}
+		}
+	}
+	return cases
+}
+
+// losePacket cuts the connection in the first or the second packet that a step sends in one direction.
+func losePacket(r *rig, step string, toServer, second bool) {
+	if second && !r.openMQ() {
+		r.Skip("this client commits with one packet")
+	}
+	s, proxy := proxied(r)
+	verb, option, _ := strings.Cut(step, " ")
+	pass := 0
+	if second {
+		s.do("start @0", "end @0")
+		proxy.Arm(toServer, 1<<30, nil)
+		s.do("commit @0 one-phase")
+		_, up, down := proxy.Disarm()
+		pass = map[bool]int{true: up, false: down}[toServer] - 1
+	}
+	s.do("start @1", "receive @in = a", "send @out x", "end @1")
+	if step == "commit" {
+		s.do("prepare @1")
+	}
+	proxy.Arm(toServer, pass, nil)
+	result := s.ask(strings.TrimSpace(verb + " @1 " + option))
+	if armed, _, _ := proxy.Disarm(); armed {
+		r.Fatal("the connection was not cut")
+	}
+	r.Logf("%s: the application sees %q", r.Name(), result)
+	if committed := resolve(r, step, result); committed {
+		r.wantDepths(0, 1)
+	} else {
+		r.wantDepths(1, 0)
+	}
+}
+
+// resolve goes on from a step's result as a transaction manager would, on another node, and reports whether the branch
+// has committed as far as the manager can tell.
+func resolve(r *rig, step, result string) (committed bool) {
+	s := r.node(0)
+	switch {
+	case result == "ok" && step != "prepare":
+		return true
+	case result == "ok":
+		s.do("recover @ = [1]", "commit @1")
+		return true
+	case step == "commit":
+		if strings.HasPrefix(result, "xa 10") {
+			r.Fatalf("a prepared branch was reported as rolled back: %s", result)
+		}
+		s.do("commit @1")
+		return true
+	case strings.HasPrefix(result, "xa 10"): // XA_RB*
+		s.do("recover @ = []")
+		return false
+	case r.openMQ():
+		r.Fatalf("the outcome is unknown: %s", result)
+	case step == "prepare":
+		s.ask("rollback @1")
+		s.do("recover @ = []")
+		return false
+	}
+	return s.ask("commit @1 one-phase") == "ok"
+}
