@@ -98,7 +98,7 @@ func (l *link) arrive(s int) {
 }
 
 // shift takes the first of a few pieces away, and keeps the room.
-func shift(pieces *[][]byte) []byte {
+func shift[T any](pieces *[]T) T {
 	all := *pieces
 	if *pieces = all[1:]; len(all) == 1 {
 		*pieces = all[:0]

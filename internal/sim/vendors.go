@@ -4,7 +4,9 @@ import "fmt"
 
 // vendorClients lists the clients of other brokers' protocols. Each consumes from one queue and sends to another, in a
 // limited number of transactions, and sets agent.protocol to its adapter.
-var vendorClients = []func(w *workload, name, in, out string, transactions int) job{}
+var vendorClients = []func(w *workload, name, in, out string, transactions int) job{
+	newOpenMQClient,
+}
 
 // startVendors starts one or two of each, on the queues that the AMQP clients use. room limits the number of clients.
 func (w *workload) startVendors(room int, anyQueue func() string) {

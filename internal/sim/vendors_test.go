@@ -1,0 +1,27 @@
+package sim
+
+import "testing"
+
+// Clients of other brokers' protocols get every guarantee, and their worlds repeat byte for byte too.
+func TestVendorClients(t *testing.T) {
+	t.Parallel()
+	seen := map[string]int{}
+	for seed := range uint64(7) {
+		cfg := Config{Seed: seed, Vendors: true, Liveness: seed%4 == 0}
+		r := Run(cfg)
+		if len(r.Violations) > 0 {
+			t.Errorf("seed %d: %s", seed, r.Violations[0])
+		}
+		if seed == 1 && Run(cfg).Sum != r.Sum {
+			t.Errorf("seed %d gives two different worlds", seed)
+		}
+		for what, n := range r.Coverage {
+			seen[what] += n
+		}
+	}
+	for _, what := range []string{"Open MQ: commit", "Open MQ: a request waits out a reconnect"} {
+		if seen[what] == 0 {
+			t.Errorf("no world had: %s", what)
+		}
+	}
+}
