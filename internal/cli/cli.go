@@ -64,7 +64,7 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 	}
 	group("Run", serveCommand(), demoCommand(), benchCommand(), configCommand(), clusterCommand())
 	group("Messages", queueCommand(), addressCommand(admin.KindTopic, topicColumns), subCommand(), msgCommand(),
-		dlqCommand(), txCommand(), policyCommand(), defCommand())
+		dlqCommand(), txCommand(), policyCommand(), defCommand(), migrateCommand())
 	group("Access", userCommand(), roleCommand(), grantCommand(), limitCommand(), tokenCommand())
 	group("Watch", statusCommand(), topCommand(), checkCommand(), eventsCommand(), connCommand(), sessionCommand(),
 		linkCommand(), consumerCommand(), traceCommand(), reportCommand())

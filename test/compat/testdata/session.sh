@@ -145,6 +145,8 @@ oncemq check queue orders --format prometheus >out/check.metrics
 json def export
 oncemq def export >definitions.yaml
 json def lint definitions.yaml
+echo '<addresses><address name="invoices"><anycast/></address></addresses>' >broker.xml
+newer=1 json migrate artemis broker.xml
 json backup create friday.backup
 json backup verify friday.backup
 json backup restore friday.backup --data restored

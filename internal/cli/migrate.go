@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/cli/migrate"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+func migrateCommand() *cobra.Command {
+	var properties []string
+	artemis := local("artemis FILE...", "Translate the configuration of ActiveMQ Artemis or HornetQ into definitions\n"+
+		"Give broker.xml, and optionally artemis-users.properties and artemis-roles.properties.\n"+
+		"For HornetQ, give hornetq-configuration.xml, hornetq-jms.xml and hornetq-users.xml.\n"+
+		"The definitions go to standard output, for \"oncemq def apply\". Everything that they\n"+
+		"do not express exactly is listed on standard error.",
+		func(c *call) error { return migrateArtemis(c, properties) })
+	artemis.Aliases = []string{"hornetq"}
+	artemis.Flags().StringArrayVarP(&properties, "property", "D", nil,
+		"`NAME=VALUE` of a ${NAME} in the files (default: the environment variable NAME); can be repeated")
+	return noun("migrate", "Translate another broker's configuration", artemis)
+}
+
+func migrateArtemis(c *call, properties []string) error {
+	given := map[string]string{}
+	for _, text := range properties {
+		name, value, ok := input.Assignment(text)
+		if !ok || name == "" {
+			return fmt.Errorf("%w: --property takes NAME=VALUE", config.ErrUsage)
+		}
+		given[name] = value
+	}
+	source := migrate.Source{
+		Read: func(_ context.Context, name string) (raw []byte, err error) {
+			err = fromFile(c.Command, name, func(r io.Reader) (err error) {
+				raw, err = input.Bytes(r, input.MaxDefinitions)
+				return err
+			})
+			return raw, err
+		},
+		Property: func(name string) (string, bool) {
+			if value, ok := given[name]; ok {
+				return value, true
+			}
+			return os.LookupEnv(name)
+		},
+	}
+	ctx := c.Context()
+	result, err := input.Await(ctx, func() (*migrate.Result, error) { return migrate.Artemis(ctx, source, c.args) })
+	if err != nil {
+		return cmp.Or(ctx.Err(), fmt.Errorf("%w: %w", config.ErrUsage, err))
+	}
+	return show(c.Command, result, func(out io.Writer) error {
+		printMigrationNotes(c, result)
+		return writeYAML(out, result.Definitions)
+	})
+}
+
+// printMigrationNotes writes the notes to standard error, the most important last.
+func printMigrationNotes(c *call, result *migrate.Result) {
+	for _, section := range []struct {
+		kind  migrate.Kind
+		title string
+	}{
+		{migrate.Unneeded, "Not needed"},
+		{migrate.Manual, "To set up by hand"},
+		{migrate.Changed, "Translated with a difference"},
+		{migrate.Unsupported, "No equivalent"},
+	} {
+		title := section.title + ":\n"
+		for _, n := range result.Notes {
+			if n.Kind != section.kind {
+				continue
+			}
+			if n.Text != "" {
+				n.Item += ": " + n.Text
+			}
+			c.PrintErrf("%s  %s:%d: %s\n", title, n.File, n.Line, n.Item)
+			title = ""
+		}
+	}
+	f := result.Definitions
+	c.PrintErrf("Translated: queues %d, topics %d, policies %d, roles %d, users %d\n",
+		len(f.Queues), len(f.Topics), len(f.Policies), len(f.Roles), len(f.Users))
+}

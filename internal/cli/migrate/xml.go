@@ -1,0 +1,116 @@
+package migrate
+
+import (
+	"bytes"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+
+	"golang.org/x/text/encoding/charmap"
+
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+const (
+	// maxDepth limits the nesting of elements in one file.
+	maxDepth = 64
+	// maxElements limits the elements and attributes of one file.
+	maxElements = 500_000
+
+	schemaInstanceSpace = "http://www.w3.org/2001/XMLSchema-instance"
+)
+
+var declaredEncoding = regexp.MustCompile(`^\s*<\?xml[^>]*\sencoding\s*=\s*["']([^"']+)["']`)
+
+// singleByteEncodings has the encodings that a file can only be read in if it declares them. Read only.
+var singleByteEncodings = map[string]*charmap.Charmap{
+	"iso-8859-1": charmap.ISO8859_1, "latin1": charmap.ISO8859_1, "iso-8859-2": charmap.ISO8859_2,
+	"iso-8859-15": charmap.ISO8859_15, "windows-1250": charmap.Windows1250, "windows-1251": charmap.Windows1251,
+	"windows-1252": charmap.Windows1252, "cp1252": charmap.Windows1252,
+}
+
+// decodeText returns an XML file as UTF-8.
+func decodeText(raw []byte) ([]byte, error) {
+	if m := declaredEncoding.FindSubmatch(raw); m != nil {
+		if encoding := singleByteEncodings[strings.ToLower(string(m[1]))]; encoding != nil {
+			raw, _ = encoding.NewDecoder().Bytes(raw) // every byte decodes
+		}
+	}
+	return input.Read(bytes.NewReader(raw), int64(len(raw)))
+}
+
+// parseXML returns the root element of a file.
+func parseXML(file string, raw []byte) (*element, error) {
+	text, err := decodeText(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")) {
+		return nil, fmt.Errorf("%s: it is not XML; %s", file, wantedFiles)
+	}
+	decoder := xml.NewDecoder(bytes.NewReader(text))
+	decoder.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // it is UTF-8 by now
+	document := &element{file: file, line: 1}
+	err = (&treeBuilder{decoder: decoder, file: file}).readContent(document, 0)
+	if syntax := (*xml.SyntaxError)(nil); errors.As(err, &syntax) {
+		return nil, fmt.Errorf("%s: line %d: invalid XML: %s", file, syntax.Line, syntax.Msg)
+	}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", file, err)
+	case len(document.children) != 1 || strings.TrimSpace(document.text) != "":
+		return nil, fmt.Errorf("%s: invalid XML: it must consist of exactly one root element", file)
+	}
+	root := document.children[0]
+	root.parent = nil
+	return root, nil
+}
+
+type treeBuilder struct {
+	decoder *xml.Decoder
+	file    string
+	count   int
+}
+
+// readContent reads the text and the children of e, up to its end tag.
+func (b *treeBuilder) readContent(e *element, depth int) error {
+	var text strings.Builder
+	for {
+		line, _ := b.decoder.InputPos()
+		token, err := b.decoder.Token()
+		if _, end := token.(xml.EndElement); end || errors.Is(err, io.EOF) {
+			e.text = strings.TrimSpace(text.String())
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		switch t := token.(type) {
+		case xml.CharData:
+			text.Write(t)
+		case xml.StartElement:
+			if b.count += 1 + len(t.Attr); b.count > maxElements || depth == maxDepth {
+				return fmt.Errorf("line %d: it has more than %d elements, or they nest more than %d deep",
+					line, maxElements, maxDepth)
+			}
+			child := b.newElement(t, line)
+			e.add(child)
+			if err := b.readContent(child, depth+1); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func (b *treeBuilder) newElement(start xml.StartElement, line int) *element {
+	e := &element{name: start.Name.Local, space: start.Name.Space, file: b.file, line: line}
+	for _, a := range start.Attr {
+		if a.Name.Local != "xmlns" && a.Name.Space != "xmlns" && a.Name.Space != schemaInstanceSpace {
+			e.add(&element{name: a.Name.Local, text: a.Value, isAttribute: true, file: b.file, line: line})
+		}
+	}
+	return e
+}
