@@ -139,7 +139,9 @@ func (c *conn) TakeOutput(spare []byte, _ time.Time) []byte {
 		return spare[:0]
 	}
 	out := c.out
-	c.out = spare[:0]
+	if c.out = spare[:0]; cap(spare) > 4*maxScratch {
+		c.out = nil
+	}
 	return out
 }
 

@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"math"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -21,7 +22,8 @@ type lateAnswer struct {
 	options gateway.SessionOptions
 	// returning is set if the client had the session on an earlier connection.
 	returning bool
-	// last is the highest number of the session's recorded calls, and succeeded is that call's result.
+	// last is the highest number of the session's recorded calls, and succeeded is that call's result when the session
+	// was opened.
 	last      uint64
 	succeeded bool
 	// until is when the session is confirmed after an answer, or the zero time.
@@ -31,6 +33,22 @@ type lateAnswer struct {
 func (l *lateAnswer) open(t ticket, returning bool) {
 	l.options, l.returning = gateway.SessionOptions{Nonce: t.nonce(l.s.channel), Rollback: true}, returning
 	l.s.gw.Open(l.options)
+}
+
+// number returns the number under which the log records a call, or 0 if the call has no correlation ID of its own.
+//
+// The IDs of blocking calls count down from -2 for the life of a session, across failovers. A client that repeats one
+// could take an old answer for a new call's, so it gets a number that no call will have, and no answer after that.
+func (l *lateAnswer) number(correlation int64) uint64 {
+	if correlation >= core.NoCorrelation {
+		return 0
+	}
+	if n := -uint64(correlation); n > l.last {
+		l.last = n
+	} else {
+		l.last = math.MaxInt64
+	}
+	return l.last
 }
 
 func (l *lateAnswer) Channel() uint16 { return uint16(l.s.channel) }

@@ -12,7 +12,7 @@ const (
 	// maxBody limits a message's body on the wire, in bytes. Text takes up to twice the space that it takes when stored.
 	maxBody = 2 * gateway.MaxMessageSize
 	// maxFrame limits a frame after the login, and maxLoginFrame one before it.
-	maxFrame      = maxBody
+	maxFrame      = maxBody - 4
 	maxLoginFrame = 8 << 10
 )
 

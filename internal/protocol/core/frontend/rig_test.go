@@ -38,6 +38,10 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	t.Parallel()
+	return startRig(t)
+}
+
+func startRig(t *testing.T) *rig {
 	cluster := threeNodes()
 	return &rig{gatewaytest.NewBroker(t, newProtocol(cluster).Codec), t, cluster}
 }

@@ -35,8 +35,10 @@ type sender struct {
 	// the backlog.
 	starvedSince time.Time
 	impatient    bool
-	// last is the highest number of a blocking send, and refused the number of one whose refusal the state keeps.
+	// last is the latest numbered send, and refused one whose refusal the state keeps.
 	last, refused uint64
+	// lastCall is the receipt of last.
+	lastCall *call
 
 	// defaultAddress is where a message without an address goes. to is the destination of the next send.
 	defaultAddress string
@@ -160,8 +162,8 @@ func (p *sender) send(m *core.Message, o core.SendOptions, problem *core.Excepti
 	if c.gw.Done() {
 		return
 	}
-	if p.credit == 0 && (o.WantsReply || tx != nil) {
-		// The client gets to hear of this refusal. It had credit for a send that it cannot hear of, so that one passes.
+	if p.credit == 0 && (o.WantsReply || tx != nil || compressed(m)) {
+		// A send whose refusal the client cannot hear of passes, unless its size has no bound in the backlog.
 		problem = exception(core.CodeAddressFull, "the broker has accepted no message from this session for %v: "+
 			"a queue or the cluster is full, or the user's send rate is used up", patience)
 	}
@@ -173,9 +175,13 @@ func (p *sender) send(m *core.Message, o core.SendOptions, problem *core.Excepti
 		p.awaited++
 	}
 	r := p.prepare(&out, m, problem)
+	if size := len(out.Payload); size > 2*len(m.Body)+4096 {
+		// Credit was estimated from earlier messages, and a few bytes of input can inflate to many megabytes.
+		p.credit = min(p.credit, uint32(maxBacklog/size))
+	}
 	switch {
 	case tx == nil:
-		p.propose(out, numberOf(o.Correlation), r)
+		p.propose(out, r)
 	case r != nil:
 		tx.Refuse(p.gw, out, p.to.stored, r)
 	default:
@@ -184,6 +190,12 @@ func (p *sender) send(m *core.Message, o core.SendOptions, problem *core.Excepti
 	if cap(c.stored) > maxScratch {
 		c.stored = nil
 	}
+}
+
+func compressed(m *core.Message) bool {
+	_, artemis := m.Properties.Get("_AMQ_LARGE_COMPRESSED")
+	_, hornetQ := m.Properties.Get("_HQ_LARGE_COMPRESSED")
+	return artemis || hornetQ
 }
 
 // prepare sets a message's destination and stored form.
@@ -208,9 +220,11 @@ func (p *sender) prepare(out *gateway.Message, m *core.Message, problem *core.Ex
 }
 
 // propose sends or refuses a message outside a transaction. A number lets the state keep the result for a late answer.
-func (p *sender) propose(out gateway.Message, number uint64, r *gateway.Refusal) {
-	if p.numbered() && number > p.last && !out.NoAnswer {
-		out.Number, p.last = number, number
+func (p *sender) propose(out gateway.Message, r *gateway.Refusal) {
+	if request, ok := out.Receipt.(*call); ok && p.numbered() {
+		if number := p.s.late.number(request.correlation); number > p.last {
+			out.Number, p.last, p.lastCall = number, number, request
+		}
 	}
 	p.s.confirmations.unapplied = true
 	stale := p.refused
@@ -267,8 +281,8 @@ func (p *sender) Rejected(receipt any, _ *gateway.Tx, r *gateway.Refusal) {
 		return
 	}
 	p.awaited--
-	if number := numberOf(request.correlation); number != 0 && number == p.last {
-		p.refused = number
+	if request == p.lastCall {
+		p.refused = p.last
 	}
 	request.finish(e)
 }

@@ -40,12 +40,3 @@ func (t ticket) nonce(channel int64) (nonce [16]byte) {
 	binary.BigEndian.PutUint64(nonce[8:], uint64(channel))
 	return nonce
 }
-
-// numberOf returns the number under which the log records a call, or 0 if the call has no correlation ID of its own.
-// The IDs of blocking calls count down from -2 for the life of a session, across failovers.
-func numberOf(correlation int64) uint64 {
-	if correlation >= core.NoCorrelation || correlation == math.MinInt64 {
-		return 0
-	}
-	return uint64(-correlation)
-}

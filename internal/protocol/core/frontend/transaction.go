@@ -54,7 +54,7 @@ func (t *transaction) commit(p *core.Commit) {
 	case tx == nil:
 		request.finish(nil)
 	default:
-		if n := numberOf(p.Correlation); n != 0 && s.gw.Resumable() {
+		if n := s.late.number(p.Correlation); n != 0 {
 			tx.Number(n, command.Known{Through: n - 1}) // the client has stopped waiting for all earlier calls
 		}
 		if r := tx.Finish(gateway.Decision{Receipt: &request}); r != nil {
