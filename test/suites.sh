@@ -64,7 +64,7 @@ for nodes in ${NODES:-1 3}; do
 	for node in $running; do ready "$dir" "$node" || exit 1; done
 	home=$(($(sed -n 's/.*leader \([0-9]\).*/\1/p' "$dir/out1") % nodes + 1))
 	port=${at#*:}7$home
-	all="goamqp proton proton-examples rhea watermill joram"
+	all="goamqp proton proton-examples rhea watermill joram joram-hornetq-2.4.9 joram-artemis-2.57.0"
 	[ "$nodes" = 1 ] || all="$all joram-layer"
 	for suite in ${SUITES:-$all}; do
 		echo "== $suite, nodes: $nodes"

@@ -10,7 +10,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 cache=$(cd "$here/../.." && pwd)/.cache/clients
 runner=$1/joram/src/Run.java
 client=$2
-work=$here/target/joram
+work=$here/target/joram/$client
 mkdir -p "$work"
 
 # The tests are compiled for javax.jms, so a client of jakarta.jms gets a converted copy.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/core"
 )
@@ -16,42 +17,46 @@ func TestGatewayConformance(t *testing.T) {
 	const (
 		prepared = "transactions/prepared outlives its connection"
 		found    = "outcomes/lost answer is found"
-		final    = "outcomes/rolled back is final"
 	)
 	local := "a local transaction cannot be prepared"
 	unknown := "the client does not compare correlation IDs, so it gets no late answer"
 	for name, c := range map[string]struct {
 		version     core.Version
+		xa          bool
 		unsupported map[string]string
 	}{
-		"Artemis":      {core.Newest, map[string]string{prepared: local}},
-		"Artemis 2.19": {core.VersionClientID, map[string]string{prepared: local, found: unknown}},
-		"HornetQ":      {core.VersionHornetQ, map[string]string{prepared: local, found: unknown}},
+		"XA":           {core.Newest, true, map[string]string{found: "XA has recovery in place of the late answer"}},
+		"Artemis":      {core.Newest, false, map[string]string{prepared: local}},
+		"Artemis 2.19": {core.VersionClientID, false, map[string]string{prepared: local, found: unknown}},
+		"HornetQ":      {core.VersionHornetQ, false, map[string]string{prepared: local, found: unknown}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			gatewaytest.Run(t, gatewaytest.Driver{
 				Adapter: newProtocol(threeNodes()).Codec, Unsupported: c.unsupported,
-				Dial: func(w *gatewaytest.Wire, _ string) (gatewaytest.Client, error) { return dialSuite(w, c.version) },
+				Dial: func(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
+					return dialSuite(w, name, c.version, c.xa)
+				},
 			})
 		})
 	}
 }
 
 // suiteClient is the suite's client. A session's mode is fixed, so it has two: one that sends outside transactions, and
-// a transacted one for everything else.
+// a transacted or XA one for everything else.
 type suiteClient struct {
 	*client
 	auto, work *channel
 	inTx       bool
+	xid        core.Xid
 	// answered is set if the last commit got its reply after a failover.
 	answered bool
 }
 
-func dialSuite(w *gatewaytest.Wire, v core.Version) (_ gatewaytest.Client, err error) {
-	c := &suiteClient{client: newClient(w, v)}
+func dialSuite(w *gatewaytest.Wire, name string, v core.Version, xa bool) (_ gatewaytest.Client, err error) {
+	c := &suiteClient{client: newClient(w, v), xid: core.Xid{Global: []byte(name)}}
 	if c.auto, err = c.open(autoAck); err == nil {
-		c.work, err = c.open(transacted)
+		c.work, err = c.open(core.CreateSession{XA: xa})
 	}
 	return c, err
 }
@@ -141,6 +146,12 @@ func (c *suiteClient) Received() (messages []gatewaytest.Message) {
 }
 
 func (c *suiteClient) Settle(m gatewaytest.Message, outcome command.Disposed) error {
+	outside := !c.inTx
+	if outside {
+		if err := c.Begin(); err != nil {
+			return err
+		}
+	}
 	if outcome != command.Released {
 		p := ack(m.Handle.(received))
 		p.Individual = true
@@ -149,30 +160,68 @@ func (c *suiteClient) Settle(m gatewaytest.Message, outcome command.Disposed) er
 	switch {
 	case outcome != command.Accepted:
 		return c.Rollback()
-	case c.inTx:
-		return c.Err()
+	case outside:
+		return c.Commit()
 	}
-	return c.Commit()
+	return c.Err()
 }
 
-func (c *suiteClient) Begin() error {
-	c.inTx = true
+// xa makes calls about a branch.
+func (c *suiteClient) xa(xid core.Xid, onePhase bool, ops ...core.Type) error {
+	for _, op := range ops {
+		p, err := ask[*core.XAReply](c.work, &core.XACall{Op: op, Xid: xid, OnePhase: onePhase})
+		switch {
+		case err != nil:
+			return err
+		case p.Error && p.Code >= int32(gateway.XARolledBack):
+			return gatewaytest.ErrRolledBack
+		case p.Error:
+			return fmt.Errorf("XA error %d: %s", p.Code, p.Text)
+		}
+	}
 	return nil
 }
 
+func (c *suiteClient) Begin() error {
+	if c.inTx = true; !c.work.request.XA {
+		return nil
+	}
+	return c.xa(c.xid, false, core.TypeXAStart)
+}
+
 func (c *suiteClient) Commit() error {
-	c.inTx = false
-	return suiteError(c.work.commit())
+	if c.inTx = false; !c.work.request.XA {
+		return suiteError(c.work.commit())
+	}
+	defer c.nextXid()
+	return c.xa(c.xid, true, core.TypeXAEnd, core.TypeXACommit)
 }
 
 func (c *suiteClient) Rollback() error {
-	c.inTx = false
-	return c.work.rollback(false)
+	if c.inTx = false; !c.work.request.XA {
+		return c.work.rollback(false)
+	}
+	defer c.nextXid()
+	return c.xa(c.xid, false, core.TypeXAEnd, core.TypeXARollback)
 }
 
-func (c *suiteClient) Prepare(xid string) error { return fmt.Errorf("cannot prepare %s", xid) }
+func (c *suiteClient) nextXid() { c.xid.Format++ }
 
-func (c *suiteClient) Resolve(xid string, _ bool) error { return fmt.Errorf("cannot resolve %s", xid) }
+func (c *suiteClient) Prepare(string) error {
+	c.inTx = false
+	return c.xa(c.xid, false, core.TypeXAEnd, core.TypeXAPrepare)
+}
+
+// Resolve decides the one prepared branch that recovery finds.
+func (c *suiteClient) Resolve(_ string, commit bool) error {
+	found, err := ask[*core.XARecovered](c.work, &core.XARecover{})
+	if err != nil || len(found.Xids) != 1 {
+		return fmt.Errorf("recovery found %+v: %w", found, err)
+	} else if commit {
+		return c.xa(found.Xids[0], false, core.TypeXACommit)
+	}
+	return c.xa(found.Xids[0], false, core.TypeXARollback)
+}
 
 func (c *suiteClient) Err() error   { return c.exchange() }
 func (c *suiteClient) Close() error { return errors.Join(c.work.close(), c.auto.close()) }

@@ -15,8 +15,6 @@ const (
 	maxUnread = 256 << 10
 	// pollTime is how often the topology is checked for changes.
 	pollTime = time.Second
-	// noticeTime is the least time between two log records about requests that failed without a reply.
-	noticeTime = 10 * time.Second
 )
 
 // conn is one connection after its login. It implements gateway.Codec.
@@ -41,10 +39,10 @@ type conn struct {
 	// client's previous connection matches nothing. firstID is that start.
 	firstID, lastID int64
 
-	heard, pinged, noticed time.Time
+	heard, pinged time.Time
 	// These are scratch space for one message.
-	stored     []byte
-	receive    core.Receive
+	stored  []byte
+	receive core.Receive
 }
 
 func newConn(gw *gateway.Conn, ctl *control, user *credentials) *conn {
@@ -124,10 +122,7 @@ func (c *conn) fault(reason string) {
 
 // notice logs the failure of a request that has no reply. An exception would end some other call of the session.
 func (c *conn) notice(what string, e *core.Exception) {
-	if now := c.gw.Now(); c.noticed.IsZero() || now.Sub(c.noticed) >= noticeTime {
-		c.noticed = now
-		c.gw.LogFault(what + " failed, and the client did not wait for the result: " + e.Text)
-	}
+	c.gw.LogRefusal(what + " failed, and the client cannot be told why: " + e.Text)
 }
 
 func (c *conn) Held() bool {

@@ -46,8 +46,8 @@ func TestBadPacketsCloseOnlyTheirConnection(t *testing.T) {
 		"broker joins": frame(0, &core.SubscribeTopology{Cluster: true, Version: core.Newest}),
 	} {
 		c := r.session(core.Newest, autoAck).c
-		if c.out = bytes; !errors.Is(c.exchange(), gatewaytest.ErrClosed) {
-			t.Errorf("%s: the connection is still open", name)
+		if c.out = bytes; !errors.Is(c.exchange(), gatewaytest.ErrClosed) || len(c.wire.Logged()) != 1 {
+			t.Errorf("%s: closed: %v, logged: %q", name, c.closed, c.wire.Logged())
 		}
 	}
 	r.ok(bystander.send("q", "1", true))

@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"errors"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -33,12 +34,11 @@ func FuzzBytes(f *testing.F) {
 // FuzzRequests sends valid packets in any order, while the log stalls and time passes. In the end the session must
 // still answer, and its close must return all deliveries.
 func FuzzRequests(f *testing.F) {
-	all := make([]byte, 0, 64)
-	for op := range byte(32) {
-		all = append(all, op, op/2)
-	}
-	for mode := range byte(32) {
-		f.Add(mode*8+mode%8, append(all[2*mode:len(all):len(all)], all[:2*mode]...))
+	random := rand.NewChaCha8([32]byte{})
+	for range 48 {
+		script := make([]byte, 200)
+		_, _ = random.Read(script) // never fails
+		f.Add(byte(random.Uint64()), script)
 	}
 	f.Fuzz(func(t *testing.T, mode byte, script []byte) {
 		r := startRig(t)
@@ -64,11 +64,19 @@ func FuzzRequests(f *testing.F) {
 		if _, err := ask[*core.QueueInfo](s, &core.QueueQuery{Queue: "kept"}); !errors.Is(err, gatewaytest.ErrClosed) {
 			r.ok(errors.Join(err, s.close()))
 		}
-		if q, _ := r.State().Queue("kept"); q.InFlight > 0 && len(r.State().Branches()) == 0 && !s.request.XA && !s.c.closed {
+		manager := r.session(core.Newest, core.CreateSession{XA: true})
+		for global := range byte(4) { // a branch outlives its session, and its xid can be both open and prepared
+			_, err := ask[*core.XAReply](manager, &core.XACall{Op: core.TypeXARollback, Xid: fuzzXid(global)})
+			r.ok(err)
+		}
+		r.Wait(pollTime)
+		if q, _ := r.State().Queue("kept"); q.InFlight > 0 {
 			t.Errorf("a closed session holds %d deliveries", q.InFlight)
 		}
 	})
 }
+
+func fuzzXid(n byte) core.Xid { return core.Xid{Global: []byte{n % 2}, Branch: []byte{1}} }
 
 func fuzzVersion(mode byte) core.Version {
 	return [...]core.Version{core.Newest, core.VersionHornetQ, core.VersionClientID, core.Newest + 1}[mode>>6]
@@ -84,7 +92,7 @@ func fuzzMode(mode byte) core.CreateSession {
 // fuzzPacket returns a packet of the kind op, or nil for a pause.
 func fuzzPacket(s *channel, op, arg byte, m received) core.Packet {
 	name := [...]string{"q", "t", "jms.topic.t", "a.sub", "nonDurable.s", "$bad", "t::a.sub", "jms.tempqueue.x"}[arg%8]
-	consumer, flag, xid := int64(arg%3), arg&8 != 0, core.Xid{Global: []byte{arg % 2}, Branch: []byte{1}}
+	consumer, flag, xid := int64(arg%3), arg&8 != 0, fuzzXid(arg)
 	options := core.SendOptions{WantsReply: flag}
 	if flag {
 		options.Correlation = s.nextCorrelation()

@@ -39,7 +39,9 @@ func TestRefusedSendWithoutAReplyRaisesNoException(t *testing.T) {
 	s := r.session(core.Newest, autoAck)
 	r.ok(s.send("$bad", "1", false))
 	r.ok(s.send("q", "2", true))
-	r.expectSilence(s.drain())
+	if r.expectSilence(s.drain()); len(s.c.wire.Logged()) != 1 {
+		t.Errorf("the log has %q", s.c.wire.Logged())
+	}
 }
 
 func TestTransactionIsOneRecord(t *testing.T) {

@@ -115,7 +115,9 @@ func (x *xaState) associate(manager *gateway.XA, op core.Type, xid gateway.XID) 
 	return nil
 }
 
-func (x *xaState) isIn(xid gateway.XID) bool { return x.branch != nil && x.branch.Name() == xid.String() }
+func (x *xaState) isIn(xid gateway.XID) bool {
+	return x.branch != nil && x.branch.Name() == xid.String()
+}
 
 func (x *xaState) end(failed bool) {
 	x.branch.End(failed)

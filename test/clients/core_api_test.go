@@ -1,0 +1,24 @@
+package clients_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/test/clients"
+	"github.com/oncemq/oncemq/test/cluster"
+)
+
+// The programs use ServerLocator and ClientSession instead of JMS, and check the results themselves.
+func TestCoreAPIOfHornetQAndArtemis(t *testing.T) {
+	t.Parallel()
+	address := cluster.Start(t, 1).Nodes[0].AMQP
+	for _, client := range clients.Pick(clients.HornetQ, clients.Artemis) {
+		t.Run(client, func(t *testing.T) {
+			t.Parallel()
+			out := clients.Run(t, client, "CoreApi", address, strings.ReplaceAll(client, ".", "_"))
+			if !strings.Contains(out, "ok confirmed") {
+				t.Errorf("the last case did not run:\n%s", out)
+			}
+		})
+	}
+}
