@@ -5,3 +5,13 @@ clients: | jms ## the JMS clients that test/clients/clients.txt lists
 	test/clients/fetch.sh $(CACHE)/clients
 
 setup-tests: clients
+
+.PHONY: spring-artemis
+spring-artemis: examples/spring-artemis/target/ready ## the Spring Boot example that uses Artemis's client
+
+examples/spring-artemis/target/ready: examples/spring-artemis/pom.xml $(shell find examples/spring-artemis/src -type f) | jms
+	rm -rf examples/spring-artemis/target
+	cd examples/spring-artemis && mvn -q -B compile dependency:copy-dependencies -DoutputDirectory=target/lib -DincludeScope=runtime
+	touch $@
+
+setup-tests lint: spring-artemis

@@ -3,6 +3,7 @@ package database
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -92,6 +93,12 @@ func (e *example) killWorker() {
 	check(e.worker.Start())
 }
 
+func restart(n *cluster.Node) {
+	n.Kill()
+	n.Start()
+	n.WaitReady()
+}
+
 func (e *example) killDatabase() {
 	check(e.server.Kill())
 	check(e.server.Start(e.t.Context()))
@@ -110,6 +117,24 @@ func (e *example) audit() {
 	e.awaitDepth("payments", 0)
 	want(e.t, "rows", e.db.count("payments WHERE booked AND id = amount::text"), e.sent)
 	want(e.t, "accounts with the sum of all", e.db.count(fmt.Sprint("accounts WHERE balance = ", e.sent*(e.sent+1)/2)), 1)
+}
+
+// auditReceipts checks that each payment has one receipt.
+func (e *example) auditReceipts() {
+	t := e.t
+	receipts, seen := must(e.session.NewReceiver(t.Context(), "receipts", nil)), map[any]int{}
+	d, err := receipts.ReceiveNoWait(t.Context())
+	for ; err == nil; d, err = receipts.ReceiveNoWait(t.Context()) {
+		seen[d.Message.Value]++
+		if len(seen)%1000 == 0 {
+			check(receipts.AcceptThrough(t.Context(), d))
+		}
+	}
+	want(t, "the end of the receipts", errors.Is(err, oncemq.ErrNoMessage), true)
+	want(t, "payments with a receipt", len(seen), e.sent)
+	for id := 1; id <= e.sent; id++ {
+		want(t, fmt.Sprint("receipts for payment ", id), seen[fmt.Sprint(id)], 1)
+	}
 }
 
 func (e *example) setMaxFailures(n int) {

@@ -1,13 +1,10 @@
 package database
 
 import (
-	"errors"
-	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/test/cluster"
@@ -42,7 +39,7 @@ func TestS9ExampleSpring(t *testing.T) {
 		"BROKER_URI="+uri, "BROKER_USER=bank", "BROKER_PASSWORD=secret", "SPRING_DATASOURCE_URL="+jdbcURL(db))
 	kills := []func(){e.killWorker, e.killDatabase}
 	for _, n := range c.Nodes {
-		kills = append(kills, func() { n.Kill(); n.Start(); n.WaitReady() })
+		kills = append(kills, func() { restart(n) })
 	}
 	rounds := longForm(1, 20)
 	for range rounds {
@@ -55,20 +52,7 @@ func TestS9ExampleSpring(t *testing.T) {
 	e.audit()
 	e.outlastReadOnlyDatabase()
 	e.passPoison()
-
-	receipts, seen := must(e.session.NewReceiver(t.Context(), "receipts", nil)), map[any]int{}
-	d, err := receipts.ReceiveNoWait(t.Context())
-	for ; err == nil; d, err = receipts.ReceiveNoWait(t.Context()) {
-		seen[d.Message.Value]++
-		if len(seen)%1000 == 0 {
-			check(receipts.AcceptThrough(t.Context(), d))
-		}
-	}
-	want(t, "the end of the receipts", errors.Is(err, oncemq.ErrNoMessage), true)
-	want(t, "payments with a receipt", len(seen), e.sent)
-	for id := 1; id <= e.sent; id++ {
-		want(t, fmt.Sprint("receipts for payment ", id), seen[fmt.Sprint(id)], 1)
-	}
+	e.auditReceipts()
 	t.Logf("%d payments, each booked once with one receipt; "+
 		"kills: %d of nodes, %d of the application, %[3]d of PostgreSQL",
 		e.sent, 3*rounds, rounds)

@@ -120,7 +120,10 @@ public final class XaShell {
             consumers.put(queue, session.createConsumer(Clients.queue(queue)));
         }
         Message message = consumers.get(queue).receive(60_000);
-        return message == null ? "nothing" : ((TextMessage) message).getText() + (message.getJMSRedelivered() ? "*" : "");
+        if (message == null) {
+            return "nothing";
+        }
+        return ((TextMessage) message).getText() + (message.getJMSRedelivered() ? "*" : "");
     }
 
     /** Returns in brackets the global IDs that a scan finds, as far as they have the prefix. */
