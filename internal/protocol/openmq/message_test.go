@@ -120,7 +120,7 @@ func TestMessageOfAnotherProtocol(t *testing.T) {
 		describe(got.Items) != describe(m.Items) {
 		t.Errorf("%.200q", fmt.Sprint(got))
 	}
-	if want := "char=9:0é bytes=9:0ab null=0:0 long=9:0" + string(long); describe(got.Properties) != want {
+	if want := "char=9:0é bytes=9:0ab long=9:0" + string(long); describe(got.Properties) != want {
 		t.Errorf("%.200q", describe(got.Properties))
 	}
 }
@@ -232,6 +232,7 @@ func FuzzConversion(f *testing.F) {
 			return
 		}
 		got := readMessage(t, deliver(t, &m))
+		m.Properties = slices.DeleteFunc(m.Properties, func(f jms.Field) bool { return f.Value.Kind == jms.KindNull })
 		if m.Type != jms.BodyNone && got.Type != m.Type || describe(got.Items) != describe(m.Items) ||
 			fromClient && (len(got.Properties) != len(m.Properties) || got.Expiration != max(0, m.Expiration)) {
 			t.Fatalf("\n got %+v\nwant %+v", got, m)

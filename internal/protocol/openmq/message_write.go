@@ -32,8 +32,8 @@ var destinationClasses = [...][]byte{
 // AppendMessage appends the packet of a message. It fails, and returns dst, only if the name of the destination is
 // longer than 32,767 bytes. Other headers are truncated to that size. A destination of unknown kind is a queue.
 //
-// JMS properties cannot be chars or byte arrays, so these become strings, the arrays in hexadecimal. A property whose
-// name is longer than 65,535 bytes is left out.
+// JMS properties cannot be chars or byte arrays, so these become strings, the arrays in hexadecimal. A property is
+// left out if its name is longer than 65,535 bytes, or if it is null, for which the client would drop the message.
 func AppendMessage(dst []byte, m *jms.Message, e *Envelope) ([]byte, error) {
 	if len(m.To.Name) > maxItem {
 		return dst, fmt.Errorf("%w: its destination has a name of %d bytes", ErrTooLarge, len(m.To.Name))
@@ -102,7 +102,9 @@ func appendMessageProperties(dst []byte, m *jms.Message) []byte {
 		}
 	}
 	for i := range m.Properties {
-		add(m.Properties[i].Name, m.Properties[i].Value)
+		if f := &m.Properties[i]; f.Value.Kind != jms.KindNull {
+			add(f.Name, f.Value)
+		}
 	}
 	if m.GroupID != nil {
 		add([]byte(propertyGroupID), jms.String(m.GroupID))
@@ -131,12 +133,10 @@ func appendPropertyValue(dst []byte, v jms.Value) []byte {
 	if code := propertyTypes[v.Kind]; code != 0 {
 		return v.AppendPrimitive(append(dst, 0, code))
 	}
-	if v.Kind == jms.KindString {
-		if short, ok := appendUTF(append(dst, 0, propertyString), v.Data); ok {
-			return short
-		}
+	if short, ok := appendUTF(append(dst, 0, propertyString), v.Data); ok {
+		return short
 	}
-	// Null and long strings need a Java stream.
+	// A longer string needs a Java stream.
 	dst = append(dst, 0, propertyObject, 0, 0, 0, 0)
 	at := len(dst)
 	dst = appendJavaValues(dst, jms.Field{Value: v})
