@@ -152,6 +152,7 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 	c, e := k.s.c, d.Envelope()
 	p := &c.receive
 	c.converter.FromStored(&p.Message, &core.Delivery{Stored: stored, Overlay: e.Overlay, Expires: e.Expires, From: k.from})
+	c.catalog.noteReplyTo(&p.Message)
 	c.lastID++
 	p.Message.ID, p.Consumer, p.DeliveryCount = c.lastID, k.id, 0
 	if !k.browses {

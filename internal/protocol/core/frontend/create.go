@@ -57,7 +57,7 @@ func checkQueue(p *core.CreateQueue, d *destination) *core.Exception {
 	return nil
 }
 
-func (cat *catalog) createQueue(p *core.CreateQueue, done func(*core.Exception)) {
+func (cat *catalog) createQueue(s *session, p *core.CreateQueue, done func(*core.Exception)) {
 	created := func(existed bool, r *gateway.Refusal) {
 		// Without a reply the client is restoring its queues after a failover.
 		if r == nil && existed && !p.Shared && p.WantsReply {
@@ -72,8 +72,16 @@ func (cat *catalog) createQueue(p *core.CreateQueue, done func(*core.Exception))
 		return
 	}
 	if p.Temporary && p.Queue == p.Address && (p.Filter == "" || core.IsPlaceholderFilter(p.Filter)) {
+		if s.queried.spelled == p.Address && !s.queried.Temporary && isUUID(p.Address) {
+			// JMS never asks for the name of a new temporary queue. It is trying to revive one to send to it.
+			done(exception(core.CodeNoQueue, "the temporary queue %q no longer exists", p.Queue))
+			return
+		}
 		cat.createTemporary(spelled, p.Filter != "", created)
 		return
+	}
+	if p.Queue == p.Address {
+		delete(cat.known, p.Address) // it may have been a temporary queue
 	}
 	cat.resolve(p.Address, func(d destination, _ *command.AddressInfo, r *gateway.Refusal) {
 		// Without a routing type, a queue that has the name of its address is most likely meant as a plain queue.
@@ -91,15 +99,16 @@ func (cat *catalog) createQueue(p *core.CreateQueue, done func(*core.Exception))
 	})
 }
 
+func isUUID(name string) bool {
+	return len(name) == 36 && strings.Count(name, "-") == 4 && strings.Trim(name, "0123456789abcdef-") == ""
+}
+
 func (cat *catalog) createTemporary(d destination, topic bool, created func(bool, *gateway.Refusal)) {
 	routing := command.Anycast
 	if topic || d.required == command.Multicast {
 		routing = command.Multicast
 	}
-	if !d.Temporary {
-		d.stored = command.TemporaryAddress(routing, d.Name)
-	}
-	d.Temporary, d.Routing = true, coreRouting(routing)
+	d = d.asTemporary(routing)
 	cat.c.gw.Catalog().CreateTemporary(d.stored, func(existed bool, r *gateway.Refusal) {
 		if r == nil {
 			cat.remember(d)

@@ -88,8 +88,12 @@ func (h *handshake) logIn(ctx context.Context, p *core.CreateSession) protocol.S
 		h.user = credentialsOf(p)
 		return protocol.LoggedIn
 	case errors.Is(err, auth.ErrLater):
-		h.control.refuseSession(exception(core.CodeTryLater, "this node cannot check the login now: try again"))
+		h.control.refuseSession(exception(core.CodeTryLater, "this node cannot check the login now, because it has no "+
+			"majority or has seen too many wrong passwords: try again"))
 		return protocol.Continue
+	case p.User == "":
+		h.control.refuseSession(exception(core.CodeSecurity, "log in with a user name and password, or with a "+
+			"certificate that names a user"))
 	case errors.Is(err, protocol.ErrMethod):
 		h.control.refuseSession(exception(core.CodeSecurity, "%v", err))
 	default:

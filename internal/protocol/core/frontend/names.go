@@ -51,6 +51,14 @@ func isManagement(name string) bool {
 	return false
 }
 
+// asTemporary returns the temporary queue or topic of d's name.
+func (d destination) asTemporary(routing command.Routing) destination {
+	if !d.Temporary {
+		d.stored, d.Temporary, d.Routing = command.TemporaryAddress(routing, d.Name), true, coreRouting(routing)
+	}
+	return d
+}
+
 // learn adds what the state knows about the address.
 func (d *destination) learn(info *command.AddressInfo) {
 	if d.fits(info) {

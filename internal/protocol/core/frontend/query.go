@@ -47,7 +47,7 @@ func (cat *catalog) handle(s *session, packet core.Packet) bool {
 	case *core.CreateAddress:
 		cat.createAddress(p, conclude)
 	case *core.CreateQueue:
-		cat.createQueue(p, conclude)
+		cat.createQueue(s, p, conclude)
 	case *core.DeleteQueue:
 		cat.deleteQueue(s, p.Queue, conclude)
 	default:
@@ -79,6 +79,10 @@ func (cat *catalog) lookUp(s *session, spelled string, d *destination) bool {
 func (cat *catalog) resolve(spelled string, done func(destination, *command.AddressInfo, *gateway.Refusal)) {
 	d := parseDestination(spelled)
 	cat.c.gw.Catalog().QueryAddress(d.stored, func(info command.AddressInfo, r *gateway.Refusal) {
+		if old := cat.known[spelled]; old.Temporary && !info.Exists {
+			// A client would create it again to send its reply, and nobody would ever read that.
+			d, info = old, command.AddressInfo{}
+		}
 		d.learn(&info)
 		cat.remember(d)
 		done(d, &info, r)
@@ -91,6 +95,18 @@ func (cat *catalog) remember(d destination) {
 	}
 	if len(d.spelled) <= maxSpelling {
 		cat.known[d.spelled] = d
+	}
+}
+
+// noteReplyTo remembers that a delivered message names a temporary address for its reply. When Artemis's client sends
+// the reply, it gives only the bare name.
+func (cat *catalog) noteReplyTo(m *core.Message) {
+	value, _ := m.Properties.Get("JMSReplyTo")
+	address, _ := value.(string)
+	for routing, prefix := range [...]string{command.Anycast: "temp-queue://", command.Multicast: "temp-topic://"} {
+		if name, ok := strings.CutPrefix(address, prefix); ok && prefix != "" && !cat.known[name].Temporary {
+			cat.remember(parseDestination(name).asTemporary(command.Routing(routing)))
+		}
 	}
 }
 
