@@ -49,8 +49,11 @@ mvn -q -B -f "$work/pom.xml" org.apache.maven.plugins:maven-dependency-plugin:3.
 
 for name in "${!missing[@]}"; do
   jars=$work/$name/target/dependency
-  # Open MQ publishes its later clients only inside the distribution.
-  if compgen -G "$jars/*.zip" >/dev/null; then
+  # Open MQ publishes its later clients and its resource adapter only inside the distribution.
+  if [[ $name == imqra-* ]]; then
+    (cd "$jars" && jar xf ./*.zip mq/lib/imqjmsra.rar mq/lib/jms.jar && mv mq/lib/jms.jar . &&
+      jar xf mq/lib/imqjmsra.rar imqjmsra.jar imqbroker.jar imqjmx.jar && rm -r mq ./*.zip)
+  elif compgen -G "$jars/*.zip" >/dev/null; then
     (cd "$jars" && jar xf ./*.zip mq/lib/imq.jar mq/lib/jms.jar && mv mq/lib/*.jar . && rm -r mq ./*.zip)
   fi
   echo "${missing[$name]}" >"$jars/artifacts"

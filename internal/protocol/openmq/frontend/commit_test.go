@@ -233,7 +233,7 @@ func TestTransactedSessionsShareFewSessionsInTheState(t *testing.T) {
 	if n := b.State().Sessions(); n != 1 {
 		t.Errorf("the state has %d sessions, want 1", n)
 	}
-	if p.must(newPacket(openmq.Goodbye)); b.State().Sessions() != 0 || !p.closed {
-		t.Errorf("after GOODBYE: %d sessions; connection closed: %v", b.State().Sessions(), p.closed)
+	if p.must(newPacket(openmq.Goodbye)); b.State().Sessions() != 0 {
+		t.Errorf("%d sessions are left after GOODBYE", b.State().Sessions())
 	}
 }

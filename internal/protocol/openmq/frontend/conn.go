@@ -9,17 +9,23 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
 )
 
-// goodbyeShutdown is the reason in the broker's GOODBYE for which the client reconnects.
-const goodbyeShutdown = 1
+const (
+	// goodbyeShutdown is the reason in the broker's GOODBYE for which the client reconnects.
+	goodbyeShutdown = 1
+	// goodbyeWait is how long a client has to close its socket after its own GOODBYE.
+	goodbyeWait = 5 * time.Second
+)
 
 // conn is one connection after its login. It implements gateway.Codec.
 type conn struct {
 	cfg   *Config
 	gw    *gateway.Conn
 	hello hello
-	// opening is the request that waits for Opened. leaving is set once the client has said GOODBYE.
+	// opening is the request that waits for Opened. leaving is set once the client has said GOODBYE, and leftAt once
+	// that is answered.
 	opening *request
 	leaving bool
+	leftAt  time.Time
 	// recovering is set while a client that has reconnected adds its sessions, consumers and producers again.
 	recovering bool
 	// clientID is the JMS client ID, or empty. sharesID means that other connections may have it too.
@@ -85,7 +91,7 @@ func (c *conn) Refused(no *gateway.Refusal) {
 }
 
 func (c *conn) Closed(no *gateway.Refusal, _ bool) {
-	if c.opening == nil {
+	if c.opening == nil && !c.leaving {
 		c.out.packet(openmq.Goodbye, 0).Properties.AddInt("JMQGoodbyeReason", goodbyeShutdown).
 			AddString("JMQGoodbyeReasonString", no.Description).AddBool("JMQExit", false)
 		c.out.write()
@@ -106,7 +112,7 @@ func (c *conn) nextID() int64 {
 
 func (c *conn) Input(b []byte, now time.Time) (consumed int) {
 	c.heard, c.pinged = now, false
-	for !c.Held() && !c.gw.Done() {
+	for !c.Held() && !c.leaving && !c.gw.Done() {
 		n, complete, err := c.in.next(b[consumed:])
 		if err != nil {
 			c.fault(err.Error())
@@ -118,7 +124,7 @@ func (c *conn) Input(b []byte, now time.Time) (consumed int) {
 		c.handle(&c.in.packet)
 		c.in.release()
 	}
-	if c.gw.Done() {
+	if c.leaving || c.gw.Done() {
 		return len(b)
 	}
 	return consumed
@@ -130,7 +136,7 @@ func (c *conn) TakeOutput(spare []byte, _ time.Time) []byte {
 	return c.out.take(spare)
 }
 
-func (c *conn) Held() bool   { return c.opening != nil || c.leaving || c.out.full() }
+func (c *conn) Held() bool   { return c.opening != nil || c.out.full() }
 func (c *conn) Pending() int { return len(c.out.buf) }
 
 // Deferrable is never true. Deliveries are encoded at once, so they must leave under the lease that admitted them.
@@ -145,7 +151,10 @@ func (c *conn) ping(flags openmq.Flags) {
 
 // Tick pings a silent client, because the client's own pings are rare and can be turned off.
 func (c *conn) Tick(now time.Time, paused bool) (next time.Time) {
-	if c.gw.Done() {
+	if !c.leftAt.IsZero() && now.Sub(c.leftAt) >= goodbyeWait {
+		c.gw.Close(command.EndClosed)
+	}
+	if c.leaving || c.gw.Done() {
 		return next
 	}
 	if paused || c.Held() && c.out.replyBytes < maxReplyBytes { // the client waits for this node

@@ -143,6 +143,24 @@ func TestSilentClientIsPingedAndThenClosed(t *testing.T) {
 	}
 }
 
+func TestClientClosesItsSocketFirstAfterGoodbye(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	p, lingering := connect(t, b), connect(t, b)
+	p.must(p.link(openmq.CreateDestination, replies, temporaryQueue))
+	p.must(newPacket(openmq.Goodbye))
+	if lingering.must(newPacket(openmq.Goodbye)); lingering.closed {
+		t.Fatal("the broker has closed the socket first")
+	}
+	if p.wire.Cut(); len(b.State().Queues()) != 0 {
+		t.Error("the temporary queue waits for a client that has said GOODBYE")
+	}
+	b.Wait(goodbyeWait + time.Second)
+	if lingering.exchange(nil); !lingering.closed {
+		t.Error("the connection is still open")
+	}
+}
+
 func TestLicenceAllowsFailover(t *testing.T) {
 	t.Parallel()
 	reply := connect(t, newBroker(t)).must(newPacket(openmq.GetLicense))

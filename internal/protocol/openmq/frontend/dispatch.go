@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
 )
@@ -106,9 +105,11 @@ func (c *conn) onSetClientID(r *request, p *openmq.Packet) {
 }
 
 // onGoodbye answers once the client's work is applied and its client ID is free, so that the application can use that
-// ID on any node as soon as close returns.
+// ID on any node as soon as close returns. The client closes the socket: with TLS, its close throws an exception if
+// the broker is first.
 func (c *conn) onGoodbye(r *request) {
 	c.leaving = true
+	c.gw.ExpectClose(true)
 	c.sessions.endAll()
 	c.txs.endAll()
 	if c.clientID != "" {
@@ -116,6 +117,7 @@ func (c *conn) onGoodbye(r *request) {
 	}
 	c.gw.Sync(func() {
 		r.ok()
-		c.gw.Close(command.EndClosed)
+		c.leftAt = c.gw.Now()
+		c.gw.WakeBy(c.leftAt.Add(goodbyeWait))
 	})
 }

@@ -31,6 +31,9 @@ type handshake struct {
 	hello hello
 	// method is empty until HELLO is answered. nonce is the challenge of a digest login.
 	method, nonce string
+	// refused is set after a failed login. The client closes the connection then: if the broker did so first, the
+	// application would get an I/O error instead of the refusal.
+	refused bool
 	// authenticate is the request that has logged the client in. The codec answers it once the connection is open.
 	authenticate openmq.Packet
 }
@@ -53,11 +56,11 @@ func (h *handshake) Step(ctx context.Context, input []byte) (s protocol.Step) {
 	case err != nil:
 	case p.Type == openmq.Hello && h.method == "":
 		s.Status = h.onHello(&p)
-	case p.Type == openmq.Authenticate && h.method != "":
+	case p.Type == openmq.Authenticate && h.method != "" && !h.refused:
 		s.Status, err = h.onAuthenticate(ctx, &p)
 	case p.Type == openmq.Goodbye:
 		h.out.accept(&p).ok()
-		s.Status = protocol.Failed
+		s.Status, h.refused = protocol.Continue, true
 	default:
 		err = fmt.Errorf("a %v packet came before the login was complete", p.Type)
 	}
@@ -118,13 +121,11 @@ func (h *handshake) onAuthenticate(ctx context.Context, p *openmq.Packet) (proto
 		h.out.accept(p).fail(openmq.StatusUnavailable, "logins cannot be checked now: try again later")
 	case errors.Is(err, protocol.ErrMethod):
 		h.out.accept(p).fail(openmq.StatusForbidden, err.Error())
-	case h.method == LoginDigest:
-		h.out.accept(p).fail(openmq.StatusForbidden, "wrong user name or password, or digest login is not enabled "+
-			"for this user: an operator can enable it with oncemq user passwd NAME --openmq-digest")
 	default:
 		h.out.accept(p).fail(openmq.StatusForbidden, "wrong user name or password")
 	}
-	return protocol.Failed, nil
+	h.refused = true
+	return protocol.Continue, nil
 }
 
 // check authenticates the client, and returns the name of the mechanism that decided.

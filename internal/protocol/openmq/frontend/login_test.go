@@ -73,7 +73,7 @@ func TestLogin(t *testing.T) {
 		{"", "5.1.4", plain, LoginBasic, "?", "403 wrong user name"},
 		{"", "5.1.4", noPlain, LoginDigest, proof, ""},
 		{"", "6.5.0", plain, LoginDigest, proof, ""},
-		{"", "6.5.0", plain, LoginDigest, proof[1:], "--openmq-digest"},
+		{"", "6.5.0", plain, LoginDigest, proof[1:], "403 wrong user name"},
 		{LoginBasic, "6.5.0", plain, LoginBasic, "Z3Vlc3Q=", ""},
 		{LoginDigest, "4.5.2", plain, LoginDigest, proof, ""},
 		{"", "6.5.0", guestLogin{err: auth.ErrLater}, LoginDigest, proof, "503"},
@@ -90,6 +90,13 @@ func TestLogin(t *testing.T) {
 		admitted := s.Status == protocol.LoggedIn
 		if method != c.method || admitted != (c.refusal == "") || !strings.Contains(got, c.refusal) {
 			t.Errorf("%+v: method %s, status %v, reply %q", c, method, s.Status, got)
+		}
+		if admitted {
+			continue
+		}
+		again := &openmq.Packet{Type: openmq.Authenticate, Body: openmq.AppendCredentials(nil, "guest", proof)}
+		if s, _ = stepWith(t, h, again); s.Status != protocol.Failed {
+			t.Errorf("%+v: a second attempt has status %v", c, s.Status)
 		}
 	}
 }

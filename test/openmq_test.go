@@ -1,0 +1,78 @@
+package test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/test/clients"
+	"github.com/oncemq/oncemq/test/cluster"
+)
+
+func TestOpenMQClientsLogInWithAndWithoutTLS(t *testing.T) {
+	t.Parallel()
+	g := startGuarded(t)
+	g.user(password+"\n", "add", "digest", "--role", "client", "--password-file", "-", "--openmq-digest")
+	store := filepath.Join(t.TempDir(), "ca.p12")
+	run(t, time.Minute, "keytool", "-importcert", "-noprompt", "-alias", "ca", "-file", g.ca.File,
+		"-keystore", store, "-storetype", "PKCS12", "-storepass", "changeit")
+	old, newest := clients.OpenMQ[:len(clients.OpenMQ)-1], []string{clients.NewestOpenMQ}
+	for _, client := range clients.Pick(old, newest) {
+		withoutDigest := "ok"
+		if client == clients.NewestOpenMQ { // it cannot do basic
+			withoutDigest = "JMSSecurityException"
+		}
+		p := clients.Start(t, client, "-Djavax.net.ssl.trustStore="+store,
+			"-Djavax.net.ssl.trustStorePassword=changeit", "OpenMqLogin")
+		for _, c := range []struct{ address, user, password, want string }{
+			{g.plain, "digest", password, "ok"},
+			{"mqtcp://" + g.plain + "/jms", "digest", password, "ok"},
+			{"mq://" + g.secure + "/ssljms", "digest", password, "ok"},
+			{"mq://" + g.plain + "/ssljms", "digest", password, "ok"},
+			{"mqssl://" + g.secure + "/ssljms", "digest", password, "ok"},
+			{"mqssl://" + g.secure + "/ssljms", "alice", password, withoutDigest},
+			{g.plain, "guest", "guest", "JMSSecurityException"},
+		} {
+			got := p.Ask(strings.Join([]string{c.address, c.user, c.password}, "\t"), "result ")
+			if got != c.want && (c.want == "ok" || !strings.Contains(got, c.want)) {
+				t.Errorf("%s, %s as %s: %s; want %s", client, c.address, c.user, got, c.want)
+			}
+		}
+		p.Wait()
+	}
+}
+
+// The client's own pings are too rare for the node's idle time-out, so it stays only if it answers the node's.
+func TestIdleOpenMQClientsStayConnected(t *testing.T) {
+	t.Parallel()
+	cfg, idle := localcluster.Config{Nodes: 1, Flags: []string{"--idle-timeout", "6s"}}, 8*time.Second
+	if os.Getenv("ONCEMQ_LONG") != "" {
+		cfg.Flags, idle = nil, 3*time.Minute
+	}
+	node := cluster.StartWith(t, cfg).Nodes[0]
+	programs := map[string]*clients.Program{}
+	for _, client := range clients.Pick(clients.OpenMQ) {
+		programs[client] = clients.Start(t, client, "OpenMqLogin", "pause")
+		programs[client].Ask(node.AMQP+"\tguest\tguest", "connected")
+	}
+	time.Sleep(idle)
+	for client, p := range programs {
+		if got := p.Ask("", "result "); got != "ok" {
+			t.Errorf("%s: %s", client, got)
+		}
+		p.Wait()
+	}
+}
+
+func TestGlassFishResourceAdapter(t *testing.T) {
+	t.Parallel()
+	out := clients.Run(t, "imqra-6.5.0", "ResourceAdapterCheck", cluster.Start(t, 1).Nodes[0].AMQP)
+	for _, want := range []string{"forwarded once: 20", "dead letter: poison", "shared by the cluster: 10"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the output lacks %q:\n%s", want, out)
+		}
+	}
+}
