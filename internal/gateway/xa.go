@@ -33,8 +33,8 @@ func (x *XA) admit(xid XID, code XACode) *XAError {
 		return err
 	}
 	r := x.c.checkOpen()
-	if r == nil && x.c.log.Level() < command.Level3 {
-		r = refuse(command.CondPrecondition, "XA needs feature level 3: run oncemq cluster finalize")
+	if r == nil {
+		r = x.c.RequireLevel3("XA")
 	}
 	if r == nil {
 		r = x.c.access.check(command.RightSend, AddressPrepared)

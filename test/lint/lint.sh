@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs every linter on the given directories and their subdirectories, or on the whole checkout.
-# "make lint-tools jms spring" installs the tools.
+# "make lint-tools jms spring spring-artemis clients" installs the tools.
 #
 #   test/lint/lint.sh [DIR...]
 #
@@ -107,10 +107,11 @@ lint_clients() {
   done
 }
 
-java=() clients=() spring=() shell=() python=() typed=()
+java=() clients=() spring=() artemis=() shell=() python=() typed=()
 while read -r file; do
   case $file in
     examples/spring/*.java) spring+=("$file") ;;
+    examples/spring-artemis/*.java) artemis+=("$file") ;;
     test/clients/*.java) clients+=("$file") ;;
     *.java) java+=("$file") ;;
     *.sh | *.bash) shell+=("$file") ;;
@@ -125,6 +126,7 @@ lint_go
   lint_java 'jms/jakarta/target/classes:test/jms/target/classes:test/jms/target/lib/*' "${java[@]}"
 lint_clients "${clients[@]}"
 ((${#spring[@]} == 0)) || lint_java 'examples/spring/target/lib/*' "${spring[@]}"
+((${#artemis[@]} == 0)) || lint_java 'examples/spring-artemis/target/lib/*' "${artemis[@]}"
 ((${#shell[@]} == 0)) || check "$cache/bin/shellcheck" "${shell[@]}"
 ((${#python[@]} == 0)) || check "$cache/python/bin/ruff" check -q -n --config "$rules/ruff.toml" "${python[@]}"
 ((${#typed[@]} == 0)) || check env PYTHONPATH="$cache/python" \

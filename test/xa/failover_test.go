@@ -107,3 +107,28 @@ func resolve(r *rig, step, result string) (committed bool) {
 	}
 	return s.ask("commit @1 one-phase") == "ok"
 }
+
+// A manager joins two resources that call themselves the same, and only one node knows an open branch.
+func sameManagerAfterAFailover(r *rig) {
+	if !strings.HasPrefix(r.client, "artemis") {
+		r.Skip("this client never calls two connections the same")
+	}
+	r.cluster = cluster.Start(r.T, 3)
+	s, first := r.node(0), r.cluster.Nodes[0]
+	s.do("same " + r.node(0).name + " = true")
+	first.Kill()
+	for s.ask("recover @") != "[]" { // until it has failed over
+		continue
+	}
+	first.Start()
+	first.WaitReady()
+	for i := range r.cluster.Nodes {
+		other := r.node(i)
+		same := s.ask("same " + other.name)
+		if r.Logf("the same as a connection to node %d: %s", i+1, same); same == "true" {
+			s.do("start @1")
+			other.do("start @1 join", "end @1")
+			s.do("end @1", "rollback @1")
+		}
+	}
+}

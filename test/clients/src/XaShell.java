@@ -103,6 +103,9 @@ public final class XaShell {
                 producer.send(session.createTextMessage(option));
                 producer.close();
             }
+            case "same" -> {
+                return String.valueOf(resource.isSameRM(SESSIONS.get(name).resource));
+            }
             case "receive" -> {
                 return receive(name);
             }

@@ -17,7 +17,7 @@ func TestConformance(t *testing.T) {
 		Dial:    func(w *gatewaytest.Wire, _ string) (gatewaytest.Client, error) { return (&driver{}).Reconnect(w) },
 		Unsupported: map[string]string{
 			"reading/drain waits for the log":               "the protocol cannot ask whether a queue is empty",
-			"transactions/prepared outlives its connection": "XA is not supported",
+			"transactions/prepared outlives its connection": "a local transaction cannot be prepared",
 		},
 	})
 }
@@ -28,7 +28,7 @@ type driver struct {
 	session   int64
 	producers map[string]int64
 	consumers []int64
-	// tx is the open transaction or 0, and last the latest one. xid is set if it is an XA transaction.
+	// tx is the open transaction or 0, and last the latest one.
 	tx, last int64
 	acked    []*openmq.Packet // in tx
 }
