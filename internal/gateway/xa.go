@@ -76,6 +76,7 @@ func (x *XA) associate(xid XID, enter func(*Branch) *XAError) (*Branch, *XAError
 		return nil, err
 	}
 	x.adopt(b)
+	delete(x.unconfirmed, b.name) // the xid is being used again
 	return b, nil
 }
 

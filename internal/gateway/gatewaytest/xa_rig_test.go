@@ -81,15 +81,15 @@ func (n *node) directAs(principal string) *direct {
 	return d
 }
 
-// send sends a message of about size bytes to a queue, in a branch unless that is nil.
-func (d *direct) send(b *gateway.Branch, queue string, size uint8) {
+// send sends a message to a queue, in a branch unless that is nil.
+func (d *direct) send(b *gateway.Branch, queue string) {
 	d.n.t.Helper()
 	p, r := d.session.AddProducer(gateway.ProducerOptions{Address: queue}, directProducer{d: d})
 	if r != nil {
 		d.n.t.Fatal(r.Description)
 	}
 	d.n.settle()
-	m := gateway.Message{Payload: append([]byte{0, 0x53, 0x75, 0xa0, size}, make([]byte, size)...)}
+	m := gateway.Message{Payload: []byte{0, 0x53, 0x77, 0x40}}
 	if b == nil {
 		p.Send(m)
 	} else {
@@ -102,7 +102,7 @@ func (d *direct) send(b *gateway.Branch, queue string, size uint8) {
 func (d *direct) consume(count int) {
 	d.n.t.Helper()
 	for range count {
-		d.send(nil, "in", 1)
+		d.send(nil, "in")
 	}
 	k, r := d.session.AddConsumer(gateway.ConsumerOptions{Source: gateway.Source{Address: "in"}}, directConsumer{d: d})
 	if r != nil {

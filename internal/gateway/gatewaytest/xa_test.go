@@ -15,7 +15,7 @@ func joined(n *node) (consumer, producer *direct) {
 	consumer.consume(1)
 	first, second := consumer.start("g"), producer.join("g")
 	consumer.acknowledge(first)
-	producer.send(second, "out", 1)
+	producer.send(second, "out")
 	second.End(false)
 	producer.call(xaPrepare, "g", gateway.XAOutOfOrder)
 	first.End(false)
@@ -94,13 +94,13 @@ func TestXARequestsOutOfOrderChangeNothing(t *testing.T) {
 	n.code(err, gateway.XADuplicate)
 	_, err = x.Resume(xid("g"))
 	n.code(err, gateway.XAOutOfOrder)
-	d.send(b, "out", 1)
+	d.send(b, "out")
 	b.Suspend()
 	d.call(xaPrepare, "g", gateway.XAOutOfOrder)
 	other := n.direct()
 	b, err = other.conn.XA().Resume(xid("g"))
 	n.code(err, xaOK)
-	other.send(b, "out", 1)
+	other.send(b, "out")
 	b.End(false)
 	d.call(xaCommit, "g", gateway.XAOutOfOrder)
 	d.call(xaPrepare, "g", xaOK)
@@ -117,14 +117,14 @@ func TestXALostConnectionNeverLeavesAPartialCommit(t *testing.T) {
 	producer.call(xaPrepare, "g", gateway.XARolledBack)
 
 	b, unfinished := producer.start("h"), n.direct()
-	producer.send(b, "out", 1)
+	producer.send(b, "out")
 	b.End(false)
-	unfinished.send(unfinished.join("h"), "out", 1)
+	unfinished.send(unfinished.join("h"), "out")
 	unfinished.wire.cut()
 	producer.call(xaOnePhase, "h", gateway.XARolledBack)
 
 	b = producer.conn.XA().Interrupted(xid("i"))
-	producer.send(b, "out", 1)
+	producer.send(b, "out")
 	b.End(false)
 	producer.call(xaOnePhase, "i", gateway.XARolledBack)
 	n.depth("in", 1)
@@ -136,7 +136,7 @@ func TestXAEndedSendsOutliveTheirConnection(t *testing.T) {
 	n := newXANode(t)
 	consumer, producer := joined(n)
 	forgotten := producer.start("forgotten")
-	producer.send(forgotten, "out", 1)
+	producer.send(forgotten, "out")
 	forgotten.End(false)
 	producer.conn.Close(command.EndClosed)
 	consumer.call(xaOnePhase, "g", xaOK)
@@ -157,7 +157,7 @@ func TestXAWorkAfterARollbackIsNotDone(t *testing.T) {
 		reaper.call(xaRollback, "g", xaOK)
 		n.wait(time.Second)
 		d.acknowledge(b)
-		if d.send(b, "out", 1); d.rejected != 1 {
+		if d.send(b, "out"); d.rejected != 1 {
 			t.Errorf("%d sends were rejected, want 1", d.rejected)
 		}
 		b.End(false)
@@ -176,13 +176,13 @@ func TestXATimeouts(t *testing.T) {
 	n.code(err, xaOK)
 	hasty, err := producer.conn.XA().Start(xid("hasty"), time.Second)
 	n.code(err, xaOK)
-	producer.send(patient, "out", 1)
+	producer.send(patient, "out")
 
 	// Work on one connection keeps the branch alive for the other.
 	b := producer.join("g")
 	for range 3 {
 		n.wait(txIdle / 2)
-		producer.send(b, "out", 1)
+		producer.send(b, "out")
 	}
 	consumer.holds(0)
 	b.End(false)
@@ -195,7 +195,7 @@ func TestXATimeouts(t *testing.T) {
 	consumer.holds(1)
 	producer.call(xaPrepare, "g", gateway.XATimedOut)
 	n.wait(txTotal)
-	producer.send(empty, "out", 1)
+	producer.send(empty, "out")
 	empty.End(false)
 	producer.call(xaOnePhase, "empty", xaOK)
 	n.depth("out", 2)
@@ -212,7 +212,7 @@ func TestXAOutcomeStaysTrue(t *testing.T) {
 
 	for _, name := range []string{"one", "two"} {
 		b := producer.start(name)
-		producer.send(b, "out", 1)
+		producer.send(b, "out")
 		b.End(false)
 	}
 	producer.call(xaPrepareOnePhase, "one", xaOK)
@@ -256,4 +256,17 @@ func TestXABranchBelongsToItsUser(t *testing.T) {
 	other.recovers("")
 	other.call(xaCommit, "g", gateway.XAUnknown)
 	owner.recovers("g")
+}
+
+func TestXAReusedXIDIsNotTakenForItsEarlierCommit(t *testing.T) {
+	n := newXANode(t)
+	d := n.direct()
+	d.start("g").End(false)
+	d.call(xaPrepareOnePhase, "g", xaOK)
+	b := d.start("g")
+	d.send(b, "out")
+	b.End(false)
+	d.call(xaPrepare, "g", xaOK)
+	d.call(xaCommit, "g", xaOK)
+	n.depth("out", 1)
 }
