@@ -6,6 +6,7 @@ import "fmt"
 // limited number of transactions, and sets agent.protocol to its adapter.
 var vendorClients = []func(w *workload, name, in, out string, transactions int) job{
 	newOpenMQClient,
+	newArtemisClient,
 }
 
 // startVendors starts one or two of each, on the queues that the AMQP clients use. room limits the number of clients.

@@ -19,7 +19,9 @@ func TestVendorClients(t *testing.T) {
 			seen[what] += n
 		}
 	}
-	for _, what := range []string{"Open MQ: commit", "Open MQ: a request waits out a reconnect"} {
+	for _, what := range []string{
+		"Open MQ: commit", "Open MQ: a request waits out a reconnect", "core: commit", "core: a packet waits out a failover",
+	} {
 		if seen[what] == 0 {
 			t.Errorf("no world had: %s", what)
 		}
