@@ -198,6 +198,8 @@ func announced(c *client) (list []string) {
 		case *core.Topology:
 			if p.Exit {
 				list = append(list, p.Node+" exit")
+			} else if p.Live == nil {
+				list = append(list, p.Node+" alone")
 			} else {
 				list = append(list, fmt.Sprint(p.Node, " ", p.Live.HostPort(), " ", p.Backup.HostPort(), " ", p.Last))
 			}
@@ -227,6 +229,9 @@ func TestTopologyIsARingOfHealthyNodes(t *testing.T) {
 	r.cluster.Members[1].Up = false
 	r.Wait(pollTime)
 	expect("c-2 exit", "c-1 n1:5672 n3:5672 false", "c-3 n3:5672 n1:5672 true")
+	r.cluster.Members = r.cluster.Members[:1]
+	r.Wait(pollTime)
+	expect("c-3 exit", "c-1 alone")
 }
 
 func TestDrainRedirectsToAHealthyNode(t *testing.T) {

@@ -39,11 +39,10 @@ func (c *control) announce(force bool) {
 	}
 	r.members = healthy
 	for i, m := range healthy {
-		p := core.Topology{
-			Node: r.nodeID(m), Event: r.event, Live: c.connector(m), Last: i == len(healthy)-1, Version: c.codec.Version,
-		}
+		p := core.Topology{Node: r.nodeID(m), Event: r.event, Last: i == len(healthy)-1, Version: c.codec.Version}
+		// A single node gives no address. The client then keeps its own, with its TLS settings and any port mapping.
 		if len(healthy) > 1 {
-			p.Backup = c.connector(healthy[(i+1)%len(healthy)])
+			p.Live, p.Backup = c.connector(m), c.connector(healthy[(i+1)%len(healthy)])
 		}
 		c.write(core.ChannelPing, &p)
 	}
