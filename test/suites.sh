@@ -1,7 +1,8 @@
 #!/bin/sh
 # Runs other people's suites ($1 = their folder) against bin/oncemq: a lone node first, then three, where they talk to one
 # that doesn't lead. NODES=1 or NODES=3, and SUITES="joram rhea", run a part. Ends with each suite's closing line; no test is
-# excused. "suites.sh restart DIR NODE" is for the suites that restart their broker in the middle.
+# excused, unless the client fails it by itself (see clients/joram.sh).
+# "suites.sh restart DIR NODE" is for the suites that restart their broker in the middle.
 # joram-layer is Joram through our JMS layer; by default it runs on three nodes only. PORTS is the ports' first 3 digits.
 # joram-CLIENT is Joram through a client of clients/clients.txt, such as joram-imq-6.5.0.
 set -u
@@ -64,7 +65,7 @@ for nodes in ${NODES:-1 3}; do
 	for node in $running; do ready "$dir" "$node" || exit 1; done
 	home=$(($(sed -n 's/.*leader \([0-9]\).*/\1/p' "$dir/out1") % nodes + 1))
 	port=${at#*:}7$home
-	all="goamqp proton proton-examples rhea watermill joram joram-hornetq-2.4.9 joram-artemis-2.57.0"
+	all="goamqp proton proton-examples rhea watermill joram joram-imq-6.5.0 joram-hornetq-2.4.9 joram-artemis-2.57.0"
 	[ "$nodes" = 1 ] || all="$all joram-layer"
 	for suite in ${SUITES:-$all}; do
 		echo "== $suite, nodes: $nodes"

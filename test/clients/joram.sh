@@ -4,8 +4,9 @@
 #   test/clients/joram.sh SUITES CLIENT HOST PORT [USER PASSWORD]
 #
 # SUITES is the folder that has joram.sh, whose runner this script uses. ONLY=text selects tests by name.
+# joram/known-FAMILY.txt lists the tests that a client fails without asking the broker. They count as skipped.
 set -euo pipefail
-[ $# -ge 4 ] || { sed -n 2,6p "$0" >&2; exit 2; }
+[ $# -ge 4 ] || { sed -n 2,7p "$0" >&2; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
 cache=$(cd "$here/../.." && pwd)/.cache/clients
 runner=$1/joram/src/Run.java
@@ -31,5 +32,7 @@ fi
 echo jms.provider.admin.class=JoramAdmin >"$work/provider.properties"
 echo "timeout=${TIMEOUT_MS:-10000}" >"$work/test.properties"
 
+known=$here/joram/known-${client%%-*}.txt
+[ -f "$known" ] || known=
 timeout "${LIMIT_S:-900}" "$here/run.sh" "$client" -Daddress="$3:$4" ${5:+"-Duser=$5" "-Dpassword=${6:-}"} \
-  Run "" "${ONLY:-}"
+  Run "$known" "${ONLY:-}"
