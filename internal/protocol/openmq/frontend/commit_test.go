@@ -219,6 +219,17 @@ func TestMessagesDoNotSpinInATimedOutTransaction(t *testing.T) {
 	p.expect("1*")
 }
 
+func TestWaitingForCreditIsNotIdleness(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	p := connect(t, b)
+	tx := p.sendIn("1")
+	b.SetRoom(command.RoomLow)
+	b.Wait(gatewaytest.TxIdle + 2*time.Second)
+	b.SetRoom(0)
+	p.commit(tx)
+}
+
 func TestTransactedSessionsShareFewSessionsInTheState(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)

@@ -86,6 +86,7 @@ func (c *conn) Refused(no *gateway.Refusal) {
 	case command.CondUnauthorized:
 		c.opening.refuse(no)
 	default:
+		c.gw.LogRefusal(no.Description) // with TLS, the client may report only that the socket has closed
 		c.opening.fail(openmq.StatusUnavailable, no.Description)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
 )
@@ -114,6 +115,35 @@ func TestClientThatOutrunsTheBrokerIsNotRead(t *testing.T) {
 		if p.exchange(out); p.wire.Unread() < len(out)/3 {
 			t.Errorf("%s: only %d of %d bytes are left unread", name, p.wire.Unread(), len(out))
 		}
+	}
+}
+
+func TestConnectionAboveTheUsersLimitIsRefusedButAReconnectIsNot(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	b.Operate(&command.UserPut{Rule: command.UserNew, Name: "alice"})
+	b.Operate(&command.AccessPut{
+		Subject: command.Subject{Name: "alice"}, Revision: command.AnyRevision,
+		Access: command.Access{Limits: command.Limits{Connections: 1}},
+	})
+	first, _ := dial(b.Connect("alice"), nil)
+	second, err := dial(b.Connect("alice"), nil)
+	if err == nil || !strings.HasPrefix(err.Error(), "503 ") || len(second.wire.Logged()) != 1 {
+		t.Errorf("got %v, and logged %q", err, second.wire.Logged())
+	}
+	if _, err := dial(b.Connect("alice"), first); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestNodeWithoutAMajorityClosesWithoutAnAnswer(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	b.Stall(true)
+	c, _ := dial(b.Connect(gateway.Anonymous), nil)
+	b.Wait(10 * time.Second)
+	if c.exchange(nil); !c.closed || len(c.replies)+len(c.notices) > 0 {
+		t.Errorf("connection closed: %v, after the replies %v", c.closed, c.replies)
 	}
 }
 
