@@ -13,6 +13,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/transport/nowait"
 	"github.com/oncemq/oncemq/internal/transport/origin"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 	"github.com/oncemq/oncemq/internal/transport/tlsconn"
@@ -49,7 +50,7 @@ type conn struct {
 	mail       mailbox
 	got        mail
 
-	input   chan chunk  // reader → loop
+	input   chan chunk  // reader → loop, unless the reader can take the turn itself
 	eaten   chan int    // loop → reader: bytes consumed of the chunk
 	output  chan pieces // loop → writer
 	written chan error  // writer → loop
@@ -58,7 +59,8 @@ type conn struct {
 	writing  bool // the writer has something to write
 	readOver bool // the reader has ended, or is told to
 	greeted  bool
-	direct   direct
+	direct   nowait.Writer
+	turns    turns
 	liveness
 
 	lingering sync.Mutex // guards limit and the deadlines of writes
@@ -75,9 +77,10 @@ func newConn(s *Server, nc net.Conn, l *listener) *conn {
 	c := &conn{
 		s: s, nc: nc, socket: nc, web: l.web, port: l.port, listener: l, came: time.Now(),
 		mail:  mailbox{signal: make(chan struct{}, 1)},
-		input: make(chan chunk), eaten: make(chan int),
+		input: make(chan chunk), eaten: make(chan int, 1),
 		output: make(chan pieces, 1), written: make(chan error, 1),
 	}
+	c.turns.c = c
 	c.host, c.loopback = origin.Of(nc.RemoteAddr())
 	// The guards refuse what does not belong to the TLS and WebSocket layers. Inside those, recognise decides.
 	if l.tls != nil {
@@ -88,7 +91,7 @@ func newConn(s *Server, nc net.Conn, l *listener) *conn {
 		c.tls = tlsconn.Server(guarded, l.tls)
 		c.nc = c.tls
 	} else if !c.web {
-		c.direct = newDirect(nc)
+		c.direct = nowait.NewWriter(nc)
 	}
 	if c.web {
 		c.nc = l.port.GuardInside(c.nc)
@@ -145,7 +148,9 @@ func (c *conn) run(ctx context.Context) {
 			}
 		}
 	}()
-	c.loop()
+	if c.turns.loop() {
+		c.finish()
+	}
 }
 
 // retire takes the connection out of the table. What came for it meanwhile may be the answer to a ConnOpen that was given
@@ -188,40 +193,6 @@ func (c *conn) abandon() {
 	c.fe.Lost(command.EndForced, time.Now())
 }
 
-// loop drives the gateway until the connection is over.
-func (c *conn) loop() {
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
-	var armed time.Time
-	for {
-		now := time.Now()
-		c.fe.Turn(now)
-		if c.fe.Done() {
-			c.finish()
-			return
-		}
-		if wake := c.nextWake(); !wake.Equal(armed) {
-			armed = wake
-			timer.Reset(max(0, wake.Sub(now)))
-		}
-		input := c.input
-		if c.holding || c.readOver {
-			input = nil
-		}
-		select {
-		case ck := <-input:
-			c.take(ck, time.Now())
-		case <-c.mail.signal:
-			c.collect(time.Now())
-		case err := <-c.written:
-			c.wrote(err, time.Now())
-		case <-timer.C:
-			armed = time.Time{}
-			c.fe.Tick(time.Now())
-		}
-	}
-}
-
 func (c *conn) nextWake() time.Time {
 	wake := c.fe.Wake()
 	if wake.IsZero() {
@@ -246,7 +217,7 @@ func (d *driven) Consumed(n int) {
 
 // Write writes what the socket takes at once, which saves the writer's wake-up. Only the rest goes to the writer.
 func (d *driven) Write(b []byte) (done bool) {
-	n := d.direct.write(b)
+	n := d.direct.Write(b)
 	if d.writing = n < len(b); d.writing {
 		d.output <- pieces{b, n}
 	}

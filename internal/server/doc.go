@@ -3,7 +3,7 @@
 //
 // # Invariants
 //
-//   - Only the loop goroutine touches a connection's gateway.Driver. The reader and the writer only move bytes.
+//   - One goroutine at a time touches a connection's gateway.Driver; turn.go says which. The writer only moves bytes.
 //   - Deliver, EpochBegun and EpochEnded are called by the replica's apply goroutine and never block: an effect's place
 //     is reserved by the command or the replicated credit that caused it [4.8].
 //   - A panic on a connection closes that connection and is counted; the node lives on.

@@ -30,7 +30,7 @@ func (m *mailbox) wake() {
 	}
 }
 
-// deliver copies effects in; false if nobody will look any more.
+// deliver copies effects in, and wakes nobody; false if nobody will look any more.
 func (m *mailbox) deliver(effects []command.Effect) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -38,7 +38,6 @@ func (m *mailbox) deliver(effects []command.Effect) bool {
 		return false
 	}
 	m.mail.Effects = append(m.mail.Effects, effects...)
-	m.wake()
 	return true
 }
 

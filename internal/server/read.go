@@ -17,7 +17,7 @@ func (c *conn) read(rest []byte) {
 	fresh := n > 0 // there are bytes that the loop hasn't seen
 	for {
 		if fresh {
-			c.input <- chunk{b: buf[:n]}
+			c.turns.read(buf[:n])
 			eaten := <-c.eaten
 			if eaten < 0 {
 				return
@@ -38,7 +38,7 @@ func (c *conn) read(rest []byte) {
 		fresh = k > 0
 		if err != nil {
 			if fresh {
-				c.input <- chunk{b: buf[:n]}
+				c.turns.read(buf[:n])
 				if <-c.eaten < 0 {
 					return
 				}

@@ -346,16 +346,32 @@ func (s *Server) Close() error {
 
 // Deliver implements replica's Mailbox: effects of one connection, in order; they are copied, and nothing blocks.
 func (s *Server) Deliver(local uint64, effects []command.Effect) {
-	if v, ok := s.table.Load(local); ok {
-		if v.(*conn).mail.deliver(effects) {
-			return
-		}
+	if c := s.post(local, effects); c != nil {
+		c.mail.wake()
+	}
+}
+
+// DeliverLast implements replica's EagerMailbox.
+func (s *Server) DeliverLast(local uint64, effects []command.Effect) interface{ Finish() } {
+	if !quick(effects) {
+		s.Deliver(local, effects)
+	} else if c := s.post(local, effects); c != nil {
+		return &c.turns
+	}
+	return nil
+}
+
+// post puts effects into a connection's mailbox, and returns the connection, or nil if it is gone.
+func (s *Server) post(local uint64, effects []command.Effect) *conn {
+	if v, ok := s.table.Load(local); ok && v.(*conn).mail.deliver(effects) {
+		return v.(*conn)
 	}
 	for i := range effects {
 		if effects[i].Kind == command.EffectConnOpened {
 			s.orphans.add(effects[i])
 		}
 	}
+	return nil
 }
 
 // EpochBegun implements replica's Mailbox: connections are accepted from now on.

@@ -12,12 +12,5 @@ func listen(address string, _ time.Duration) (net.Listener, error) { return net.
 // setListening does nothing here: the server accepts the connections that it cannot serve, and closes them.
 func setListening(*net.TCPListener, bool) error { return nil }
 
-// direct can't write without waiting here.
-type direct struct{}
-
-func newDirect(net.Conn) direct { return direct{} }
-
-func (*direct) write([]byte) int { return 0 }
-
 // unacknowledged can't be told here: the idle time-out decides.
 func unacknowledged(net.Conn) int { return 0 }

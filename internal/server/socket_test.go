@@ -7,6 +7,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/transport/nowait"
 )
 
 // socketPair is two ends of a TCP connection.
@@ -39,10 +41,10 @@ func TestUnacknowledged(t *testing.T) {
 		}
 	}
 	// A peer that takes nothing any more: its window is closed, so that bytes stay here.
-	d := newDirect(b)
+	d := nowait.NewWriter(b)
 	chunk := make([]byte, 1<<20)
 	for i := 0; ; i++ {
-		if d.write(chunk) == 0 {
+		if d.Write(chunk) == 0 {
 			break
 		}
 		if i > 100 {
@@ -58,9 +60,9 @@ func TestUnacknowledged(t *testing.T) {
 // A direct write never waits, and what it takes arrives.
 func TestDirectWrite(t *testing.T) {
 	a, b := socketPair(t)
-	d := newDirect(b)
+	d := nowait.NewWriter(b)
 	want := []byte("hello")
-	if n := d.write(want); n != len(want) {
+	if n := d.Write(want); n != len(want) {
 		t.Fatalf("%d of %d bytes", n, len(want))
 	}
 	got := make([]byte, len(want))
@@ -68,7 +70,7 @@ func TestDirectWrite(t *testing.T) {
 		t.Fatalf("%q %v", got, err)
 	}
 	_ = b.Close()
-	if n := d.write(want); n != 0 {
+	if n := d.Write(want); n != 0 {
 		t.Fatalf("%d bytes into a closed socket", n)
 	}
 }

@@ -75,7 +75,8 @@ func (l *link) serve(ctx context.Context, urgent, bulk net.Conn) {
 		conn net.Conn
 		q    *queue
 	}{{urgent, uq}, {bulk, bq}} {
-		wg.Go(func() { s.q.writeLoop(s.conn, lost); lose() })
+		s.q.conn = s.conn.(outgoing)
+		wg.Go(func() { s.q.writeLoop(lost); lose() })
 		wg.Go(func() { watch(s.conn); lose() })
 	}
 	l.set(uq, bq)

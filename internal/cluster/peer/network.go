@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/transport/nowait"
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
@@ -137,7 +138,8 @@ func (n *Network) dialAt(ctx context.Context, address string, peer uint64, what 
 	// The end of ctx must end a handshake too.
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	var stamp Stamp
-	secured, err := n.secureDial(dialCtx, conn, peer)
+	socket := nowait.Wrap(conn)
+	secured, err := n.secureDial(dialCtx, socket, peer)
 	if err == nil {
 		stamp, err = n.greet(secured, peer, what)
 	}
@@ -148,7 +150,7 @@ func (n *Network) dialAt(ctx context.Context, address string, peer uint64, what 
 		conn.Close()
 		return nil, Stamp{}, secureError(err)
 	}
-	return secured, stamp, nil
+	return outgoing{secured, socket}, stamp, nil
 }
 
 // accept takes connections until the listener is closed.
@@ -197,7 +199,9 @@ func (n *Network) receive(ctx context.Context, conn net.Conn, admitted func()) {
 	if v.joining {
 		return
 	}
-	r := bufio.NewReaderSize(v.conn, 64<<10)
+	in := &batchReader{conn: v.conn, drained: n.config.Drained}
+	defer in.endBatch()
+	r := bufio.NewReaderSize(in, 64<<10)
 	h, err := n.admit(v.conn, r, v.node)
 	admitted()
 	if err != nil {
@@ -205,17 +209,36 @@ func (n *Network) receive(ctx context.Context, conn net.Conn, admitted func()) {
 		return
 	}
 	n.accredit(conn, h.stamp.Node)
-	n.serve(ctx, v.conn, r, h)
+	n.serve(ctx, in, r, h)
+}
+
+// batchReader reads a stream, and calls Config.Drained between the batches of frames.
+type batchReader struct {
+	conn    net.Conn
+	drained func()
+	handled bool // a frame went to the Handler since the last read
+}
+
+func (b *batchReader) Read(p []byte) (int, error) {
+	b.endBatch()
+	return b.conn.Read(p)
+}
+
+func (b *batchReader) endBatch() {
+	if b.handled && b.drained != nil {
+		b.drained()
+	}
+	b.handled = false
 }
 
 // serve reads a stream until it ends.
-func (n *Network) serve(ctx context.Context, conn net.Conn, r *bufio.Reader, h hello) {
+func (n *Network) serve(ctx context.Context, in *batchReader, r *bufio.Reader, h hello) {
 	from := h.stamp.Node
 	switch h.purpose {
 	case purposeAsk:
 		return
 	case purposeFetch:
-		if err := n.serveFetch(ctx, conn, r, from); errors.Is(err, ErrFrame) {
+		if err := n.serveFetch(ctx, in.conn, r, from); errors.Is(err, ErrFrame) {
 			n.complain(from, "serving a fetch", err)
 		}
 		return
@@ -229,7 +252,7 @@ func (n *Network) serve(ctx context.Context, conn net.Conn, r *bufio.Reader, h h
 	for {
 		kind, body, grown, err := readFrame(r, buf, maxBody)
 		if err == nil {
-			err = dispatch(handler, from, kind, body)
+			err, in.handled = dispatch(handler, from, kind, body), true
 		}
 		if err != nil {
 			if errors.Is(err, ErrFrame) {

@@ -127,6 +127,9 @@ type Config struct {
 	Members Members
 	// Address is where this node says that it is reached; empty: nowhere.
 	Address string
+	// Drained, if not nil, is called on a stream's reader after frames went to the Handler, before it reads more from
+	// the socket. The Handler may put its work off until then, and so do it in batches.
+	Drained func()
 	// Listener takes connections; Run closes it. Nil for a lone node.
 	Listener net.Listener
 	// Dial reaches an address; nil: TCP.

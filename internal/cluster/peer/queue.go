@@ -4,6 +4,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/transport/nowait"
 )
 
 const (
@@ -11,6 +13,8 @@ const (
 	writeBytes = 256 << 10
 	// writeTimeout ends a stream whose other side takes nothing.
 	writeTimeout = 10 * time.Second
+	// directBytes is the largest item that is written by whoever puts it.
+	directBytes = 32 << 10
 	// itemBytes is what a queued item counts beside its payload.
 	itemBytes = 64
 )
@@ -45,14 +49,24 @@ func (it *item) appendTo(dst []byte) []byte {
 	return dst
 }
 
-// queue is what waits for one stream's writer, which takes all of it at once.
+// outgoing is a connection that this node has dialed.
+type outgoing struct {
+	net.Conn              // socket, or TLS on top of it
+	socket   *nowait.Conn // nil: every item goes to the writer
+}
+
+// queue is what waits for one stream's writer, which takes all of it at once. While the stream is idle, a small item
+// is written by whoever puts it, which saves the writer's wake-up.
 type queue struct {
 	limit int
 	wake  chan struct{} // capacity 1
+	conn  outgoing
 
 	mu    sync.Mutex
 	items []item // guarded by mu
 	bytes int    // of items; guarded by mu
+	busy  bool   // the writer has work; guarded by mu
+	frame []byte // reused for direct writes; guarded by mu
 }
 
 func newQueue(limit int) *queue { return &queue{limit: limit, wake: make(chan struct{}, 1)} }
@@ -61,13 +75,19 @@ func newQueue(limit int) *queue { return &queue{limit: limit, wake: make(chan st
 func (q *queue) put(it item) bool {
 	size := it.size()
 	q.mu.Lock()
-	if q.bytes > 0 && q.bytes+size > q.limit {
-		q.mu.Unlock()
+	defer q.mu.Unlock()
+	switch {
+	case q.bytes > 0 && q.bytes+size > q.limit:
 		return false
+	case !q.busy && size <= directBytes && q.conn.socket != nil:
+		if q.frame = it.appendTo(q.frame[:0]); q.conn.socket.Hurry(q.conn.Conn, q.frame) {
+			return true
+		}
+	default:
+		q.items = append(q.items, it)
+		q.bytes += size
 	}
-	q.items = append(q.items, it)
-	q.bytes += size
-	q.mu.Unlock()
+	q.busy = true
 	select {
 	case q.wake <- struct{}{}:
 	default:
@@ -75,18 +95,18 @@ func (q *queue) put(it item) bool {
 	return true
 }
 
-// take returns everything queued and leaves into in its place.
+// take returns everything queued and leaves into in its place. If that is nothing, the stream is idle.
 func (q *queue) take(into []item) []item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	items := q.items
-	q.items, q.bytes = into[:0], 0
+	q.items, q.bytes, q.busy = into[:0], 0, len(items) > 0
 	return items
 }
 
 // writeLoop writes what is queued until the connection fails or stop is closed. It flushes
 // whenever the queue is empty.
-func (q *queue) writeLoop(conn net.Conn, stop <-chan struct{}) {
+func (q *queue) writeLoop(stop <-chan struct{}) {
 	var buf []byte
 	var items []item
 	for {
@@ -95,18 +115,18 @@ func (q *queue) writeLoop(conn net.Conn, stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
-		for {
-			items = q.take(items)
-			if len(items) == 0 {
-				break
-			}
+		q.mu.Lock()
+		q.busy = true // the signal may be an old one
+		q.mu.Unlock()
+		if !q.write(nil) {
+			return
+		}
+		for items = q.take(items); len(items) > 0; items = q.take(items) {
 			for i := range items {
 				buf = items[i].appendTo(buf)
 				items[i] = item{}
 				if len(buf) >= writeBytes || i == len(items)-1 {
-					conn.SetWriteDeadline(time.Now().Add(writeTimeout))
-					if _, err := conn.Write(buf); err != nil {
-						conn.Close()
+					if !q.write(buf) {
 						return
 					}
 					buf = buf[:0]
@@ -117,4 +137,18 @@ func (q *queue) writeLoop(conn net.Conn, stop <-chan struct{}) {
 			}
 		}
 	}
+}
+
+// write writes the rest of a direct write, and then b. It closes the connection if that fails.
+func (q *queue) write(b []byte) bool {
+	_ = q.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+	err := q.conn.socket.Flush()
+	if err == nil && len(b) > 0 {
+		_, err = q.conn.Write(b)
+	}
+	if err != nil {
+		_ = q.conn.Close()
+	}
+	_ = q.conn.SetWriteDeadline(time.Time{}) // or it would fail later direct writes
+	return err == nil
 }

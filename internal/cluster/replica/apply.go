@@ -283,10 +283,13 @@ func (a *applier) deliver(effects []command.Effect) {
 // handOver gives the mailbox what was collected for it, and then the home the number up to
 // which its records are applied: who waits for that finds the effects delivered.
 func (a *applier) handOver() {
-	a.sorter.deliver(a.mailbox)
+	last := a.sorter.deliver(a.mailbox)
 	if a.ownNumber != 0 {
 		a.home.applied(a.epoch, a.ownNumber)
 		a.ownNumber = 0
+	}
+	if last != nil { // after the home, so that the connection sees the lower backlog
+		last.Finish()
 	}
 }
 
@@ -380,12 +383,19 @@ func (s *sorter) add(e *command.Effect) {
 	s.lists[at] = append(s.lists[at], *e)
 }
 
-func (s *sorter) deliver(mailbox Mailbox) {
+// deliver empties the sorter. The caller must finish the result, unless it is nil.
+func (s *sorter) deliver(mailbox Mailbox) (last interface{ Finish() }) {
+	eager, _ := mailbox.(EagerMailbox)
 	for i, local := range s.locals {
-		mailbox.Deliver(local, s.lists[i])
+		if eager != nil && i == len(s.locals)-1 {
+			last = eager.DeliverLast(local, s.lists[i])
+		} else {
+			mailbox.Deliver(local, s.lists[i])
+		}
 		clear(s.lists[i])
 		s.lists[i] = s.lists[i][:0]
 	}
 	s.locals = s.locals[:0]
 	clear(s.places)
+	return last
 }

@@ -10,22 +10,6 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// raftLoop drives the raft step: the raft goroutine.
-func (r *Replica) raftLoop(stop <-chan struct{}) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-r.events.wake:
-		case <-timer.C:
-		case <-stop:
-			return
-		}
-		wake := r.raft(r.monotonic, r.opts.Civil())
-		timer.Reset(wake - r.monotonic())
-	}
-}
-
 // appendLoop drives the append step: the append goroutine.
 func (r *Replica) appendLoop(stop <-chan struct{}) {
 	prepare := true

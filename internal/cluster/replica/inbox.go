@@ -10,11 +10,13 @@ const inboxBytes = 16 << 20
 // inbox is a queue whose consumer takes all of it at once.
 type inbox[T any] struct {
 	wake chan struct{} // capacity 1
+	// borrow, if not nil, runs the consumer's step on the caller's goroutine, or returns false.
+	borrow func() bool
 
 	mu     sync.Mutex
 	room   sync.Cond // waited on while bytes is above the bound
 	items  []T       // guarded by mu
-	bytes  int       // of what came by putBounded; guarded by mu
+	bytes  int       // of what came by addBounded; guarded by mu
 	closed bool      // guarded by mu: nothing is taken any more
 }
 
@@ -39,10 +41,11 @@ func (q *inbox[T]) add(items ...T) {
 	q.mu.Unlock()
 }
 
-// putBounded blocks while more than inboxBytes wait.
-func (q *inbox[T]) putBounded(item T, bytes int) {
+// addBounded is add that blocks while more than inboxBytes wait.
+func (q *inbox[T]) addBounded(item T, bytes int) {
 	q.mu.Lock()
 	for q.bytes > inboxBytes && !q.closed {
+		q.kick()
 		q.room.Wait()
 	}
 	if !q.closed {
@@ -50,7 +53,13 @@ func (q *inbox[T]) putBounded(item T, bytes int) {
 		q.bytes += bytes
 	}
 	q.mu.Unlock()
-	q.kick()
+}
+
+// run has the queue consumed: on the caller's goroutine if that is possible, else by waking the consumer.
+func (q *inbox[T]) run() {
+	if q.borrow == nil || !q.borrow() {
+		q.kick()
+	}
 }
 
 // kick wakes the consumer.

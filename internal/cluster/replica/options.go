@@ -27,6 +27,13 @@ type Mailbox interface {
 	EpochEnded(reason string)
 }
 
+// EagerMailbox is a Mailbox that can handle one connection's effects on the apply goroutine, to save a wake-up.
+type EagerMailbox interface {
+	// DeliverLast replaces Deliver for the last connection of a group. Unless the result is nil, the connection gets
+	// the effects only when its Finish is called, which may use the Replica as a connection does.
+	DeliverLast(local uint64, effects []command.Effect) interface{ Finish() }
+}
+
 // Options configures a Replica. Node, Dir and Mailbox are required, and Peers where the directory is empty.
 type Options struct {
 	// Node is this node's raft id.

@@ -12,7 +12,9 @@ import (
 // peerHandler takes what peers send; its methods run on their readers' goroutines. What may
 // be large goes through bounded, which holds its stream back.
 type peerHandler struct {
-	events  *inbox[event]
+	events *inbox[event]
+	// queue and bounded take the events of frames. They need not wake the raft step: peer.Config.Drained does.
+	queue   func(e ...event)
 	bounded func(e event, bytes int)
 }
 
@@ -26,7 +28,7 @@ func (h peerHandler) Raft(from uint64, message []byte) {
 		h.bounded(event{kind: evMessage, from: from, message: m}, len(message))
 		return
 	}
-	h.events.put(event{kind: evMessage, from: from, message: m})
+	h.queue(event{kind: evMessage, from: from, message: m})
 }
 
 // newMessage is a message to decode into. Each of its numbers is a pointer, which the decoder would allocate; raft reads one that is
@@ -50,7 +52,7 @@ func (h peerHandler) Records(from uint64, r peer.Records) {
 // Note implements peer.Handler.
 func (h peerHandler) Note(from uint64, n peer.Note) {
 	n.Data = bytes.Clone(n.Data)
-	h.events.put(event{kind: evNote, from: from, note: n})
+	h.queue(event{kind: evNote, from: from, note: n})
 }
 
 // PeerUp implements peer.Handler.

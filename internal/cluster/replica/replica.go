@@ -30,6 +30,7 @@ const complainEvery = 10 * time.Second
 // connections. All exported methods are safe for concurrent use.
 type Replica struct {
 	steps
+	runner *raftRunner
 
 	dir    *datadir.Dir
 	files  *kv.State // steps.state
@@ -73,11 +74,15 @@ func Open(opts Options) (*Replica, error) {
 	if err := r.listen(); err != nil {
 		return nil, errors.Join(err, r.closeFiles())
 	}
+	r.runner = &raftRunner{events: r.events, clock: r.monotonic}
+	r.runner.step = func() time.Duration { return r.raft(r.runner.clock, r.opts.Civil()) }
+	r.events.borrow = r.runner.try
 	src := &source{helper: healthy{&r.steps, r.done}, shelf: &r.shelf, inUse: &r.offers.touched, activity: opts.Activity}
 	r.peers = peer.New(peer.Config{
 		Stamp: r.roster.stamp(), Addresses: r.roster.fixed(), Members: r.known(), Address: r.opts.Addresses.Peer,
 		Listener: r.opts.Listener, Dial: opts.Dial,
-		Handler: peerHandler{r.events, r.events.putBounded}, Logger: r.logger, QueueBytes: opts.Limits.PeerQueueBytes,
+		Handler: peerHandler{r.events, r.events.add, r.events.addBounded}, Drained: r.events.run,
+		Logger: r.logger, QueueBytes: opts.Limits.PeerQueueBytes,
 		Source: src, FetchBytes: r.opts.Limits.FetchBytes, Security: opts.Security, Joiner: opts.Joiner,
 		FetchOnly: r.damage != nil,
 		Hints:     opts.PeerHints,
@@ -271,7 +276,7 @@ func (r *Replica) join(ctx context.Context) ([]func(<-chan struct{}), error) {
 		return nil, err
 	}
 	return []func(<-chan struct{}){
-		r.raftLoop, r.appendLoop, r.applyLoop, r.keepLoop, withContext(r.fetchLoop), r.roomLoop,
+		r.runner.loop, r.appendLoop, r.applyLoop, r.keepLoop, withContext(r.fetchLoop), r.roomLoop,
 		withContext(r.scrubLoop),
 	}, nil
 }

@@ -13,8 +13,14 @@ import (
 // Propose queues a record body (encoded commands of one connection, or of none) and owns
 // it from then on. Records of one node are applied in the order proposed, but for bodies
 // above command.MaxPlain, which travel in parts while records of other connections pass.
-// It never blocks. false: the node has no epoch now.
-func (s *steps) Propose(body []byte) bool { return s.propose(body, nil) }
+// It may run the raft step, and waits for nothing else. false: the node has no epoch now.
+func (s *steps) Propose(body []byte) bool {
+	if !s.home.propose(body, nil) {
+		return false
+	}
+	s.events.run()
+	return true
+}
 
 func (s *steps) propose(body []byte, done func(error)) bool {
 	if !s.home.propose(body, done) {

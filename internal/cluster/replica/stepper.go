@@ -86,7 +86,7 @@ func NewStepper(o StepOptions) (*Stepper, error) {
 	}
 	s := &Stepper{steps: newSteps(opts, o.Began, drawFrom(o.Rand))}
 	s.log, s.state, s.network = o.Log, o.State, frames(o.Send)
-	s.handler = peerHandler{s.events, func(e event, _ int) { s.events.put(e) }}
+	s.handler = peerHandler{s.events, s.events.put, func(e event, _ int) { s.events.put(e) }}
 	s.offers.make, s.offers.drop = o.Checkpoint, o.Drop
 	if err := s.load(); err != nil {
 		return nil, err

@@ -261,7 +261,8 @@ func (s *steps) append() (did bool, err error) {
 		}
 	}
 	if len(own) > 0 {
-		s.events.put(event{kind: evStored, messages: own})
+		s.events.add(event{kind: evStored, messages: own})
+		s.events.run()
 	}
 	return !full, nil
 }
@@ -295,7 +296,8 @@ func (s *steps) apply() error {
 		events = append(events, event{kind: evDigest, note: peer.Note{Kind: peer.NoteDigest, Index: d.index, Number: d.sum}})
 	}
 	if len(events) > 0 {
-		s.events.put(events...)
+		s.events.add(events...)
+		s.events.run()
 	}
 	return nil
 }
