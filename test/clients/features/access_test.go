@@ -1,0 +1,124 @@
+package features
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+)
+
+// withEachClient runs a test for all clients on one node.
+func withEachClient(t *testing.T, test func(t *testing.T, s scope, client string), flags ...string) {
+	t.Parallel()
+	startBroker(t, 1, flags...).eachClient(t, allClients(), test)
+}
+
+// addUser adds a user that only this scope uses, and returns the parameter that selects it.
+func (s scope) addUser(flags ...string) string {
+	s.t.Helper()
+	s.b.addUser(s.t, s.prefix, flags...)
+	return "user=" + s.prefix
+}
+
+func TestWrongPasswordsLockTheUserOut(t *testing.T) {
+	withEachClient(t, func(t *testing.T, s scope, client string) {
+		user := s.addUser("--role", "client")
+		s.run(client, "AccessFeatures.failToLogIn", user, "password=wrong")
+		s.run(client, "AccessFeatures.work", user)
+		// The first lock-out may be over before the next attempt, but each lasts twice as long.
+		for attempt := 1; strings.Contains(s.run(client, "AccessFeatures.failToConnect", user, "password=wrong"),
+			"SecurityException"); attempt++ {
+			if attempt == 12 {
+				t.Fatal("passwords are still checked after 12 wrong ones")
+			}
+		}
+		s.run(client, "AccessFeatures.work") // another user is not affected
+	})
+}
+
+func TestMissingPermissionsAreSecurityExceptions(t *testing.T) {
+	withEachClient(t, func(t *testing.T, s scope, client string) {
+		user := s.addUser()
+		s.b.cli(t, "grant", "set", s.prefix, s.queue()+"=send")
+		s.b.cli(t, "queue", "create", s.queue())
+		s.b.cli(t, "topic", "create", s.topic())
+		s.run(client, "AccessFeatures.onlySend", user)
+		s.run(client, "AccessFeatures.receiveAllowed")
+	})
+}
+
+func TestSubscriptionsBelongToTheirUser(t *testing.T) {
+	withEachClient(t, func(_ *testing.T, s scope, client string) {
+		s.run(client, "CrossingFeatures.subscribe")
+		s.run(client, "CrossingFeatures.missSubscription", s.addUser("--role", "client"))
+		s.run(client, "CrossingFeatures.takeSubscriptionOver")
+	})
+}
+
+func TestLimitsOfUsersApply(t *testing.T) {
+	withEachClient(t, func(t *testing.T, s scope, client string) {
+		user := s.addUser("--role", "client")
+		s.b.cli(t, "limit", "set", s.prefix, "connections=1", "links=4", "message-bytes=10000")
+		s.run(client, "AccessFeatures.reachLimits", user)
+	})
+}
+
+func TestFullQueueRefusesOrHoldsSenders(t *testing.T) {
+	withEachClient(t, func(t *testing.T, s scope, client string) {
+		s.b.cli(t, "policy", "set", s.queue(), "max-messages=2", "when-full=refuse")
+		s.run(client, "AccessFeatures.fillQueue")
+
+		s = s.b.scope(t)
+		s.b.cli(t, "policy", "set", s.queue(), "max-messages=50", "when-full=hold")
+		sending := s.start(client, "AccessFeatures.outrunConsumer").paused()
+		waitFor(t, "the queue is full", func() bool {
+			q, _, err := s.b.Nodes[0].Queue(t.Context(), s.queue())
+			return err == nil && q.Depth >= 50
+		})
+		sending.resume().passed()
+	})
+}
+
+func TestClientsConnectWithTLS(t *testing.T) {
+	ca := certstest.New(t)
+	cert, key := ca.Issue("server", "127.0.0.1")
+	free, err := localcluster.FreeAddrs(1)
+	must(t, err)
+	withEachClient(t, func(_ *testing.T, s scope, client string) {
+		s.run(client, "AccessFeatures.useTls", "address="+free[0], "ca="+ca.File)
+	}, "--listen-tls", free[0], "--tls-cert", cert, "--tls-key", key)
+}
+
+func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
+	t.Parallel()
+	idle, flags := 5*time.Second, []string{"--idle-timeout", "2s", "--tx-idle-timeout", "2s"}
+	if os.Getenv("ONCEMQ_LONG") != "" {
+		idle, flags = 150*time.Second, nil // above every default time-out of the broker and the clients
+	}
+	b := startBroker(t, 1, flags...)
+	protocols := map[string]string{"imq": "openmq", "hornetq": "core", "artemis": "core", "qpid": "amqp"}
+	var cases []*javaCase
+	listed := map[string]admin.Connection{}
+	for _, client := range allClients() {
+		s := b.scope(t)
+		cases = append(cases, s.start(client, "AccessFeatures.stayConnected").paused())
+		family, _, _ := strings.Cut(client, "-")
+		c := b.connectionOf(t, s.clientID())
+		if listed[s.clientID()] = c; c.User != "app" || c.Protocol != protocols[family] || c.Consumers != 1 {
+			t.Errorf("%s is listed as %+v", client, c)
+		}
+	}
+	time.Sleep(idle) // being idle is what is tested
+	for id, before := range listed {
+		if after := b.connectionOf(t, id); after != before {
+			t.Errorf("the connection %+v has become %+v", before, after)
+		}
+	}
+	for _, c := range cases {
+		c.resume().passed()
+	}
+}

@@ -1,0 +1,119 @@
+package features
+
+import (
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/test/clients"
+	"github.com/oncemq/oncemq/test/cluster"
+)
+
+const password = "pass word, = %&"
+
+// vendors are the clients of the protocols other than AMQP.
+func vendors() []string { return clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis) }
+
+// allClients adds Qpid JMS, which shows that a case asks only for what AMQP's users get.
+func allClients() []string { return append(vendors(), clients.Qpid) }
+
+// broker is a cluster with the user "app", who has the role client.
+type broker struct {
+	*cluster.Cluster
+	scopes atomic.Int64
+}
+
+func startBroker(t *testing.T, nodes int, flags ...string) *broker {
+	t.Helper()
+	b := &broker{Cluster: cluster.StartWith(t, localcluster.Config{
+		Dir: t.TempDir(), Nodes: nodes, Flags: append(flags, "--sasl-plain"),
+	})}
+	b.addUser(t, "app", "--role", "client")
+	return b
+}
+
+// cli runs a command of the binary against the last node, and returns its output.
+func (b *broker) cli(t *testing.T, args ...string) []byte {
+	t.Helper()
+	cmd := exec.Command(cluster.Binary(t), append(args, "--admin", b.Nodes[len(b.Nodes)-1].Admin)...)
+	var stderr strings.Builder
+	cmd.Stdin, cmd.Stderr = strings.NewReader(password), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("oncemq %s: %v\n%s", args, err, &stderr)
+	}
+	return out
+}
+
+func (b *broker) addUser(t *testing.T, name string, flags ...string) {
+	t.Helper()
+	b.cli(t, append([]string{"user", "add", name, "--password-file", "-", "--openmq-digest"}, flags...)...)
+}
+
+// connectionOf returns what "conn ls" shows of a client ID's connection, or the zero value.
+func (b *broker) connectionOf(t *testing.T, clientID string) admin.Connection {
+	t.Helper()
+	var list struct{ Connections []admin.Connection }
+	must(t, json.Unmarshal(b.cli(t, "conn", "ls", "--json"), &list))
+	for _, c := range list.Connections {
+		if c.Client == clientID {
+			return c
+		}
+	}
+	return admin.Connection{}
+}
+
+// scope is a set of names on a broker that no other test uses. Cases with the same scope meet each other.
+type scope struct {
+	t      *testing.T
+	b      *broker
+	prefix string
+}
+
+func (b *broker) scope(t *testing.T) scope { return scope{t, b, fmt.Sprint("s", b.scopes.Add(1))} }
+
+// queue, topic and clientID are the names that FeatureCase derives.
+func (s scope) queue() string    { return s.prefix + ".q" }
+func (s scope) topic() string    { return s.prefix + ".t" }
+func (s scope) clientID() string { return s.prefix + ".id" }
+
+// start starts a case as the user "app" on the first node, unless the parameters say otherwise.
+func (s scope) start(client, name string, parameters ...string) *javaCase {
+	s.t.Helper()
+	return startCase(s.t, client, name, append([]string{
+		"scope=" + s.prefix, "address=" + s.b.Nodes[0].AMQP, "user=app", "password=" + password,
+	}, parameters...)...)
+}
+
+func (s scope) run(client, name string, parameters ...string) string {
+	s.t.Helper()
+	return s.start(client, name, parameters...).passed()
+}
+
+// eachClient runs a parallel subtest with its own scope for each client.
+func (b *broker) eachClient(t *testing.T, names []string, test func(t *testing.T, s scope, client string)) {
+	for _, client := range names {
+		t.Run(client, func(t *testing.T) {
+			t.Parallel()
+			test(t, b.scope(t), client)
+		})
+	}
+}
+
+// waitFor polls a condition of the broker.
+func waitFor(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	ticker := time.NewTicker(250 * time.Millisecond)
+	defer ticker.Stop()
+	for end := time.Now().Add(patience); !holds(); <-ticker.C {
+		if time.Now().After(end) {
+			t.Fatalf("waited in vain until %s", what)
+		}
+	}
+}

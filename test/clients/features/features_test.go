@@ -1,0 +1,88 @@
+package features
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oncemq/oncemq/test/clients"
+)
+
+func TestJMSFeatures(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, 1)
+	b.eachClient(t, allClients(), func(t *testing.T, _ scope, client string) {
+		for _, group := range []string{"Message", "Queue", "Acknowledge", "Topic", "Temporary"} {
+			names := strings.Fields(startCase(t, client, group+"Features").passed())
+			if len(names) == 0 {
+				t.Errorf("%sFeatures has no cases", group)
+			}
+			for _, name := range names {
+				t.Run(name, func(t *testing.T) { b.scope(t).run(client, group+"Features."+name) })
+			}
+		}
+	})
+}
+
+// eachPair runs a subtest for each ordered pair of different clients in which at least one is its family's newest.
+func eachPair(t *testing.T, test func(s scope, first, second string)) {
+	t.Parallel()
+	b := startBroker(t, 1)
+	newest := []string{clients.NewestOpenMQ, clients.NewestHornetQ, clients.NewestArtemis, clients.Qpid}
+	b.eachClient(t, allClients(), func(t *testing.T, _ scope, first string) {
+		for _, second := range allClients() {
+			if second != first && (slices.Contains(newest, first) || slices.Contains(newest, second)) {
+				t.Run(second, func(t *testing.T) { test(b.scope(t), first, second) })
+			}
+		}
+	})
+}
+
+func TestMessagesCrossProtocols(t *testing.T) {
+	eachPair(t, func(s scope, sender, receiver string) {
+		s.run(sender, "CrossingFeatures.send")
+		s.run(receiver, "CrossingFeatures.receive")
+		s.run(sender, "CrossingFeatures.sendCompressed")
+		s.run(receiver, "CrossingFeatures.receiveCompressed")
+	})
+}
+
+func TestRepliesAndClientIDsCrossProtocols(t *testing.T) {
+	eachPair(t, func(s scope, requester, service string) {
+		waiting := s.start(requester, "CrossingFeatures.request").paused()
+		s.run(service, "CrossingFeatures.findClientIdInUse")
+		s.run(service, "CrossingFeatures.reply")
+		waiting.resume().passed()
+	})
+}
+
+func TestDurableSubscriptionsCrossProtocols(t *testing.T) {
+	eachPair(t, func(s scope, before, after string) {
+		s.run(before, "CrossingFeatures.subscribe")
+		s.run(after, "CrossingFeatures.takeSubscriptionOver")
+	})
+}
+
+func TestTemporaryDestinationsAndClientIDSurviveFailover(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, 3)
+	doomed, survivor := b.Nodes[0], b.Nodes[2]
+	var scopes []scope
+	var cases []*javaCase
+	for _, client := range vendors() {
+		s := b.scope(t)
+		scopes = append(scopes, s)
+		cases = append(cases, s.start(client, "FailoverFeatures.keepNames", "survivor="+survivor.AMQP).paused())
+	}
+	doomed.Kill()
+	for _, c := range cases {
+		c.resume().paused()
+	}
+	for i, s := range scopes {
+		waitFor(t, cases[i].name+" has its three consumers again", func() bool {
+			c := b.connectionOf(t, s.clientID())
+			return c.Node != uint64(doomed.ID) && c.Consumers == 3
+		})
+		cases[i].resume().passed()
+	}
+}
