@@ -57,7 +57,7 @@ func AppendMessage(dst []byte, m *jms.Message, e *Envelope) ([]byte, error) {
 		dst = jms.AppendUTF8(dst, m.Body)
 	case m.Type == jms.BodyMap:
 		dst = appendJavaMap(dst, classHashMap, m.Items)
-	case m.Type == jms.BodyStream && len(m.Items) > 0:
+	case m.Type == jms.BodyStream: // even an empty one, or reading it fails with a NullPointerException
 		dst = appendJavaValues(dst, m.Items...)
 	default:
 		dst = append(dst, m.Body...)

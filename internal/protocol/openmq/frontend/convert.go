@@ -77,10 +77,7 @@ func (v *converter) nameForClient(d *jms.Destination, fallback jms.DestinationKi
 		if named.temporary() || named.routing != command.AnyRouting {
 			d.Kind = named.kind()
 		}
-		if name, ok := command.TemporaryName(named.address); ok {
-			named.address = name
-		}
-		d.Name = v.message.Keep(named.address)
+		d.Name = v.message.Keep(named.clientName())
 	}
 	if d.Kind == jms.UnknownKind {
 		d.Kind = fallback

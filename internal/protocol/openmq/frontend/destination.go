@@ -22,19 +22,41 @@ type destination struct {
 	routing command.Routing
 }
 
-// destinationNamed translates the client's name for a destination. The broker's own name for a temporary destination,
-// which the client has from an AMQP sender's reply-to, stays as it is.
+// destinationNamed translates the client's name for a destination. It is the reverse of clientName.
 func destinationNamed(name string, topic, temporary bool) destination {
 	d := destination{address: name, routing: command.Anycast}
 	if topic {
 		d.routing = command.Multicast
 	}
+	if address := strings.TrimPrefix(name, d.temporaryPrefix()); command.IsTemporary(address) {
+		d.address = address
+		return d
+	}
 	temporary = temporary || strings.HasPrefix(name, openmq.TemporaryQueuePrefix) ||
 		strings.HasPrefix(name, openmq.TemporaryTopicPrefix)
-	if temporary && !command.IsTemporary(name) {
+	if temporary {
 		d.address = command.TemporaryAddress(d.routing, name)
 	}
 	return d
+}
+
+// clientName returns the client's name for a destination. The client rejects a temporary one whose name lacks its
+// prefix, so that of another protocol is the prefix and the broker's address.
+func (d destination) clientName() string {
+	if !d.temporary() {
+		return d.address
+	}
+	if name, _ := command.TemporaryName(d.address); strings.HasPrefix(name, d.temporaryPrefix()) {
+		return name
+	}
+	return d.temporaryPrefix() + d.address
+}
+
+func (d destination) temporaryPrefix() string {
+	if d.routing == command.Multicast {
+		return openmq.TemporaryTopicPrefix
+	}
+	return openmq.TemporaryQueuePrefix
 }
 
 // destinationOf returns the destination that a request names.
