@@ -79,9 +79,9 @@ func TestTemporaryDestinationsAndClientIDSurviveFailover(t *testing.T) {
 		c.resume().paused()
 	}
 	for i, s := range scopes {
-		waitFor(t, cases[i].name+" has its three consumers again", func() bool {
+		waitFor(t, cases[i].name+" has its four consumers again", func() bool {
 			c := b.connectionOf(t, s.clientID())
-			return c.Node != uint64(doomed.ID) && c.Consumers == 3
+			return c.Node != uint64(doomed.ID) && c.Consumers == 4
 		})
 		cases[i].resume().passed()
 	}

@@ -42,7 +42,12 @@ func jvmOf(t *testing.T, client string) *jvm {
 	if j := jvms.of[client]; j != nil {
 		return j
 	}
-	cmd := clients.Command(t, client, "Features")
+	args := []string{"Features"}
+	if strings.HasPrefix(client, "hornetq") {
+		// The old Netty of this client loses part of a TLS 1.3 handshake in compatibility mode.
+		args = []string{"-Djdk.tls.client.useCompatibilityMode=false", "Features"}
+	}
+	cmd := clients.Command(t, client, args...)
 	stdin, err := cmd.StdinPipe()
 	must(t, err)
 	stdout, err := cmd.StdoutPipe()

@@ -39,10 +39,12 @@ public final class AcknowledgeFeatures {
         c.expectLeft("3*", "4");
     }
 
-    public static void vendorModeWithoutAcknowledgementConsumesAtOnce(FeatureCase c) throws JMSException {
+    public static void vendorModeWithoutAcknowledgementConsumesAtOnce(FeatureCase c) throws Exception {
         c.fill(c.queue(), 2);
         Connection connection = c.connect(null);
-        Session session = connection.createSession(false, FeatureCase.is("imq") ? 32768 : 100);
+        Session session = FeatureCase.is("imq") // the method is older than JMS 2.0 there
+            ? (Session) connection.getClass().getMethod("createSession", int.class).invoke(connection, 32768)
+            : connection.createSession(false, 100);
         // Open MQ's client allows the mode only for plain subscribers of topics.
         MessageConsumer consumer = session.createConsumer(FeatureCase.is("imq") ? c.topic() : c.queue());
         c.fill(c.topic(), 2);
@@ -116,7 +118,8 @@ public final class AcknowledgeFeatures {
             }
             arrived.add(message);
         });
-        FeatureCase.equal("0*", FeatureCase.describe(FeatureCase.take(arrived)), "the second attempt");
+        String want = FeatureCase.is("qpid") ? "0" : "0*"; // Qpid JMS releases it, which counts no attempt
+        FeatureCase.equal(want, FeatureCase.describe(FeatureCase.take(arrived)), "the second attempt");
     }
 
     public static void poisonMessageBecomesADeadLetter(FeatureCase c) throws JMSException {

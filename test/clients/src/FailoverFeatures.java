@@ -2,7 +2,6 @@ import jakarta.jms.Connection;
 import jakarta.jms.Destination;
 import jakarta.jms.InvalidClientIDException;
 import jakarta.jms.MessageConsumer;
-import jakarta.jms.Queue;
 import jakarta.jms.Session;
 import jakarta.jms.TextMessage;
 import java.util.ArrayList;
@@ -23,6 +22,7 @@ public final class FailoverFeatures {
         Destination unread = owner.createTemporaryQueue();
         Destination topic = owner.createTemporaryTopic();
         MessageConsumer queueReplies = owner.createConsumer(queue, "text = 'reply'");
+        MessageConsumer stored = FeatureCase.auto(connection).createConsumer(queue, "text = 'stored'");
         MessageConsumer topicReplies = owner.createConsumer(topic);
         MessageConsumer durable = owner.createDurableSubscriber(c.topic(), "s");
 
@@ -46,8 +46,7 @@ public final class FailoverFeatures {
         FeatureCase.equal("published", ((TextMessage) FeatureCase.receive(durable)).getText(), "the publication");
         FeatureCase.send(service, replyTo.get(2), "reply");
         FeatureCase.expect(topicReplies, "reply");
-        FeatureCase.equal(List.of("stored"), QueueFeatures.browse(owner.createBrowser((Queue) queue, "text = 'stored'")),
-            "what the queue had");
+        FeatureCase.equal("stored", ((TextMessage) FeatureCase.receive(stored)).getText(), "what the queue had");
         if (!FeatureCase.is("imq")) { // that client refuses new consumers on its older temporary destinations
             FeatureCase.expect(owner.createConsumer(unread), "stored");
         }

@@ -50,8 +50,10 @@ public final class MessageFeatures {
     public static void emptyBodiesKeepTheirType(FeatureCase c) throws JMSException {
         Session session = c.session();
         MessageProducer producer = session.createProducer(c.queue());
-        for (Message message : List.of(session.createTextMessage(), session.createBytesMessage(),
-                session.createMapMessage(), session.createStreamMessage(), session.createObjectMessage())) {
+        BytesMessage bytes = session.createBytesMessage();
+        bytes.writeBytes(new byte[0]); // Artemis's client sends four bytes for a body that was never touched
+        for (Message message : List.of(session.createTextMessage(), bytes, session.createMapMessage(),
+                session.createStreamMessage(), session.createObjectMessage())) {
             producer.send(message);
         }
         MessageConsumer consumer = session.createConsumer(c.queue());
