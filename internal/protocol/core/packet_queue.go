@@ -145,7 +145,17 @@ func (p *QueueInfo) fields(c *coder) {
 		c.bool(&p.Purge)
 		c.byte((*int8)(&p.Routing))
 		c.int(&p.MaxConsumers)
+		if !c.reading && p.Exists && p.Routing == Multicast {
+			c.b = appendUnmanaged(c.b)
+		}
 	}
+}
+
+// appendUnmanaged appends the optional end of a QueueInfo. Its last field says that the queue does not come from a
+// configuration file. Without that, clients up to 2.40 throw a NullPointerException when they replace a subscription.
+func appendUnmanaged(dst []byte) []byte {
+	const nullSettings, present, no = 16, 0xff, 0
+	return append(append(dst, make([]byte, nullSettings)...), present, no)
 }
 
 // AddressQuery asks for an AddressInfo. Artemis calls it a binding query.
