@@ -1,0 +1,27 @@
+// Writes the command line that does the same as an action. It must be safe to paste, whatever a name contains.
+
+import { visible } from "./dom.js";
+
+/** @param {string} word */
+function quote(word) {
+  if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word)) return word;
+  if (visible(word) === word && !/[\n\r\t]/.test(word)) return `'${word.replaceAll("'", "'\\''")}'`;
+  const escaped = word.replace(/['\\]/g, "\\$&").replaceAll("\n", "\\n").replaceAll("\r", "\\r");
+  return `$'${visible(escaped.replaceAll("\t", "\\t"))}'`;
+}
+
+/**
+ * @param {string} words such as "queue purge"
+ * @param {string[]} [args]
+ * @param {Record<string, string | string[] | boolean | undefined>} [flags] empty and false ones are left out
+ */
+export function command(words, args = [], flags = {}) {
+  const options = Object.entries(flags).flatMap(([name, value]) =>
+    [value].flat().flatMap((one) => {
+      if (!one) return [];
+      return one === true ? [`--${name}`] : [`--${name}`, quote(one)];
+    }));
+  const quoted = args.map(quote);
+  const rest = args.some((arg) => arg.startsWith("-")) ? [...options, "--", ...quoted] : [...quoted, ...options];
+  return ["oncemq", words, ...rest].join(" ");
+}

@@ -1,0 +1,47 @@
+// Knows who is logged in, and what the user may do. The node enforces permissions; this only decides what to offer.
+
+import { change, get, hasSession, keepCsrf } from "./api.js";
+
+/** @type {API.Identity} */
+export let me = { user: "", dev: false, cluster_rights: [], rights: [], any_rights: [], csrf: "" };
+
+/** Asks the node who we are. Returns whether a session has just ended. */
+export async function identify() {
+  me = await get(["session"]);
+  if (me.user || !hasSession()) return false;
+  keepCsrf("");
+  return true;
+}
+
+/** @param {Partial<API.Login>} login */
+export async function logIn(login) {
+  me = await change("POST", ["session"], { body: login });
+  keepCsrf(me.csrf);
+}
+
+export async function logOut() {
+  try {
+    await change("DELETE", ["session"]);
+  } finally {
+    keepCsrf(""); // without it the cookie is useless, even if the node did not answer
+  }
+}
+
+/**
+ * The user's permissions on an address.
+ * @param {string} address
+ * @returns {Promise<string[]>}
+ */
+export async function rightsOn(address) {
+  return (await get(["session"], { address })).rights;
+}
+
+/**
+ * Says which permission is missing, or returns "" if none is.
+ * @param {string} right
+ * @param {string[]} [rights] those on the address; by default those on the cluster
+ */
+export function lacks(right, rights) {
+  if ((rights ?? me.cluster_rights).includes(right)) return "";
+  return `You need the ${right} permission${rights ? "" : " on $cluster"} for this.`;
+}

@@ -1,0 +1,77 @@
+// Starts the console: finds out who is logged in, and shows the login form or the page that the URL names.
+
+import { signals } from "./lib/api.js";
+import { h } from "./lib/dom.js";
+import { forgetRegions, poll, refreshEvery } from "./lib/live.js";
+import { current } from "./lib/route.js";
+import { identify, logOut, me } from "./lib/session.js";
+import { applyTheme } from "./lib/theme.js";
+import { loginPage } from "./pages/login.js";
+import { pageFor } from "./pages/sections.js";
+import { closeDialogs } from "./ui/dialog.js";
+import { failure } from "./ui/parts.js";
+import { Shell } from "./ui/shell.js";
+import { toasts } from "./ui/toast.js";
+
+/** @type {Shell | undefined} It is undefined while nobody is logged in. */
+let shell;
+
+/** @param {Node} content */
+function replaceAll(content) {
+  closeDialogs();
+  forgetRegions();
+  shell = undefined;
+  document.body.replaceChildren(content, toasts);
+}
+
+/** @param {string} reason why the user has to log in again, if there is one */
+function showLogin(reason) {
+  replaceAll(loginPage(reason, showConsole));
+  document.querySelector("input")?.focus();
+}
+
+function showConsole() {
+  const frame = new Shell({ logIn: () => showLogin(""), logOut: () => logOut().finally(start) });
+  replaceAll(frame.element);
+  shell = frame;
+  showPage();
+  void frame.watch();
+}
+
+function showPage() {
+  if (!shell) return;
+  closeDialogs();
+  forgetRegions();
+  const { section, content } = pageFor(current().path);
+  shell.show(section, content);
+}
+
+async function start() {
+  try {
+    const ended = await identify();
+    if (me.user) showConsole();
+    else showLogin(ended ? "Your session has ended. Log in again to continue." : "");
+  } catch (error) {
+    replaceAll(h("main", { class: "login" }, failure(error)));
+    setTimeout(start, refreshEvery);
+  }
+}
+
+function tick() {
+  if (document.hidden || !shell) return; // a page that nobody looks at costs the node nothing
+  void shell.watch();
+  poll();
+}
+
+signals.addEventListener("unauthorized", () => {
+  if (!shell) return;
+  shell = undefined;
+  void start();
+});
+addEventListener("hashchange", showPage);
+// Another tab has logged in or out, or changed the theme.
+addEventListener("storage", (event) => (event.key === "oncemq-theme" ? applyTheme() : start()));
+document.addEventListener("visibilitychange", tick);
+setInterval(tick, refreshEvery);
+applyTheme();
+void start();

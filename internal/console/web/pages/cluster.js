@@ -1,0 +1,127 @@
+// The members of the cluster, and the node that serves the console.
+
+import { change, get } from "../lib/api.js";
+import { command } from "../lib/command.js";
+import { h } from "../lib/dom.js";
+import { bytes, count, moment, number, sentence } from "../lib/format.js";
+import { nodeName, overview } from "../lib/health.js";
+import { region } from "../lib/live.js";
+import { href } from "../lib/route.js";
+import { lacks } from "../lib/session.js";
+import { ask } from "../ui/dialog.js";
+import { list } from "../ui/list.js";
+import { badge, button, card, columns, facts, heading, mono, muted, name, notice, padded, tabs } from "../ui/parts.js";
+import { healthSentence } from "./overview.js";
+
+/** @param {API.NodeHealth} n */
+function askTransfer(n) {
+  ask({
+    title: `Make ${nodeName(n)} the leader`, label: "Move leadership",
+    about: "Clients stay connected, and notice at most a short pause.",
+    command: () => command("cluster transfer", [String(n.node)]),
+    run: async () => {
+      await change("POST", ["cluster", "transfer"], { body: { to: n.node } });
+      return `${nodeName(n)} is the leader now.`;
+    },
+  });
+}
+
+/** @param {API.NodeHealth} n */
+function askDrain(n) {
+  ask({
+    title: `Drain ${nodeName(n)}`, label: "Drain",
+    loss: `This closes ${count(n.connections, "connection")} over 10 seconds and rolls back their open transactions. ` +
+      "The node refuses clients until you undrain or restart it. No stored message is lost.",
+    command: () => command("cluster drain"),
+    run: () => change("POST", ["node", "drain"]).then(() => `${nodeName(n)} is draining.`),
+  });
+}
+
+/** @param {API.NodeHealth} n */
+function askUndrain(n) {
+  ask({
+    title: `Undrain ${nodeName(n)}`, label: "Undrain", about: "The node accepts clients again.",
+    command: () => command("cluster undrain"),
+    run: () => change("POST", ["node", "revive"]).then(() => `${nodeName(n)} accepts clients again.`),
+  });
+}
+
+/**
+ * @param {API.NodeHealth} n
+ * @param {API.Status} status
+ * @param {boolean} drained whether the node that serves the console is
+ */
+function member(n, status, drained) {
+  const [self, leads] = [n.node === status.node, n.node === status.leader && n.serving];
+  const options = { small: true, lacks: lacks("manage") };
+  const actions = [
+    n.serving && !leads && n.role === "voter" && button("Make leader", () => askTransfer(n), options),
+    self && (drained ? button("Undrain", () => askUndrain(n), options) : button("Drain", () => askDrain(n), options)),
+  ];
+  return card(nodeName(n), [
+    padded(facts([
+      ["Role", `${n.role}, ID ${n.node}`], ["Connections", number(n.connections)],
+      ["Clients", (n.amqps || n.amqp) && mono(n.amqps || n.amqp)], ["Peers", n.peer && mono(n.peer)],
+      ["Joined", moment(n.added)],
+    ])),
+    actions.some(Boolean) && h("footer", {}, actions),
+  ], h("div", { class: "row" },
+    self && badge("this node"), self && drained && badge("drained", "warning"),
+    n.leaving && badge("leaving", "warning"),
+    leads && badge("leader", "info"), n.serving ? badge("up", "ok") : badge("down", "critical")));
+}
+
+/**
+ * @param {string} label
+ * @param {number} used
+ * @param {number} total
+ */
+function usage(label, used, total) {
+  return total > 0 && h("div", { class: "usage" },
+    h("div", { class: "row" }, label, muted(`${bytes(used)} of ${bytes(total)}`)),
+    h("div", { class: "meter" }, h("div", { style: { width: `${Math.min(100, 100 * used / total)}%` } })));
+}
+
+async function members() {
+  /** @type {[API.Overview, API.NodeService]} */
+  const [o, service] = await Promise.all([overview(), get(["node"])]);
+  const { room, ...s } = o.status;
+  return [
+    healthSentence(o),
+    h("div", { class: "nodes" }, o.nodes.map((n) => member(n, o.status, service.drained))),
+    columns(
+      card("This node", padded(facts([
+        ["Version", s.version], ["Raft", `${s.role} in term ${number(s.term)}`],
+        ["Applied entry", number(s.applied_index)], ["Lag", `${number(s.lag_ms)} ms`],
+        ["Certificates expire", s.certificates?.map((c) => h("div", {}, `${moment(c.expires)} (for ${c.for})`))],
+      ]))),
+      card("Capacity", padded(
+        usage("Disk of this node", room.disk_total_bytes - room.disk_free_bytes, room.disk_total_bytes),
+        usage("Memory for the cluster's state", room.memory_used_bytes, room.memory_budget_bytes),
+        s.alarms.map((alarm) => notice("warning", sentence(alarm)))))),
+  ];
+}
+
+function settings() {
+  /** @type {import("../ui/table.js").Column<API.Setting>[]} */
+  const settingColumns = [
+    { title: "Setting", sort: "name", cell: (s) => s.name },
+    { title: "Value", wraps: true, cell: (s) => mono(s.value) },
+    { title: "Source", sort: "origin", cell: (s) => name(s.origin) },
+    { title: "A change needs", minor: true, cell: (s) => muted(s.reloads ? "a reload" : "a restart") },
+  ];
+  return list({
+    label: "settings", path: ["node", "config"], key: "settings", columns: settingColumns, words: "config running",
+    none: ["No settings", "This node was configured by a program."],
+  });
+}
+
+/** @param {string} [tab] */
+export function clusterPage(tab) {
+  return [
+    heading("Cluster", { about: "Every node has all messages. A majority of them must be up." }),
+    tabs("Cluster", [["Nodes", href(["cluster"]), tab !== "settings"],
+      ["This node's settings", href(["cluster", "settings"]), tab === "settings"]]),
+    tab === "settings" ? settings() : region(members),
+  ];
+}

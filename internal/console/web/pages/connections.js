@@ -1,0 +1,71 @@
+// The connections of all nodes, and their senders and receivers.
+
+import { change } from "../lib/api.js";
+import { command } from "../lib/command.js";
+import { count } from "../lib/format.js";
+import { href } from "../lib/route.js";
+import { lacks } from "../lib/session.js";
+import { ask } from "../ui/dialog.js";
+import { list } from "../ui/list.js";
+import { badge, button, heading, mono, muted, name, tabs } from "../ui/parts.js";
+import { figure } from "../ui/table.js";
+
+/** @import { Column } from "../ui/table.js" */
+
+const protocols = new Map([["amqp", "AMQP 1.0"], ["openmq", "Open MQ"], ["core", "Core"]]);
+
+/** @param {API.Connection} c */
+function askClose(c) {
+  ask({
+    title: `Close the connection of ${c.client}`, label: "Close connection",
+    loss: `This detaches ${count(c.consumers, "consumer")} and rolls back the connection's open transactions. ` +
+      "The messages that it holds are delivered again, and the client may reconnect.",
+    command: () => command("conn close", [c.id]),
+    run: () => change("DELETE", ["connections", c.id]).then(() => "The connection was closed."),
+  });
+}
+
+/** @type {Column<API.Connection>[]} */
+const connectionColumns = [
+  { title: "Client", sort: "client", cell: (c) => name(c.client, href(["connections", "links"], { search: c.id })) },
+  { title: "User", sort: "user", cell: (c) => name(c.user) },
+  { title: "Protocol", sort: "protocol", cell: (c) => badge(protocols.get(c.protocol) ?? (c.protocol || "unknown")) },
+  { title: "ID", minor: true, cell: (c) => muted(mono(c.id)) },
+  { title: "Node", sort: "node", numeric: true, minor: true, cell: (c) => c.node },
+  { title: "Consumers", sort: "consumers", numeric: true, minor: true, cell: (c) => figure(c.consumers) },
+  {
+    title: "",
+    cell: (c) => button("Close", () => askClose(c), { small: true, kind: "danger", lacks: lacks("manage") }),
+  },
+];
+
+/** @type {Column<API.Link>[]} */
+const linkColumns = [
+  {
+    title: "Address", sort: "address",
+    cell: (l) => [l.address ? name(l.address, href(["queues", l.address])) : muted("any"),
+      l.blocked && badge("blocked", "warning")],
+  },
+  { title: "Role", sort: "role", cell: (l) => l.role },
+  { title: "Client", sort: "client", cell: (l) => name(l.client) },
+  { title: "User", sort: "user", minor: true, cell: (l) => name(l.user) },
+  { title: "Credit", sort: "credit", numeric: true, minor: true, cell: (l) => figure(l.credit) },
+  { title: "Unsettled", sort: "unsettled", numeric: true, cell: (l) => figure(l.unsettled) },
+];
+
+/** @param {string} [tab] */
+export function connectionsPage(tab) {
+  return [
+    heading("Connections", { about: "The clients of all nodes." }),
+    tabs("Connections", [["Connections", href(["connections"]), tab !== "links"],
+      ["Senders and receivers", href(["connections", "links"]), tab === "links"]]),
+    tab === "links" ? list({
+      label: "links", path: ["cluster", "links"], key: "links", columns: linkColumns, words: "link ls",
+      filters: { Blocked: ["blocked=true"] }, none: ["No senders or receivers", "No client has opened one."],
+    }) : list({
+      label: "connections", path: ["connections"], key: "connections", columns: connectionColumns, words: "conn ls",
+      filters: Object.fromEntries([...protocols].map(([key, title]) => [title, [`protocol=${key}`]])), sort: "client",
+      none: ["No client is connected", "The cluster page lists the addresses that clients connect to."],
+    }),
+  ];
+}

@@ -1,0 +1,93 @@
+// The consumers of an address, and the subscriptions of a topic.
+
+import { change } from "../lib/api.js";
+import { command } from "../lib/command.js";
+import { count, duration } from "../lib/format.js";
+import { href } from "../lib/route.js";
+import { lacks, me } from "../lib/session.js";
+import { ask } from "../ui/dialog.js";
+import { list } from "../ui/list.js";
+import { badge, button, muted, name } from "../ui/parts.js";
+import { figure } from "../ui/table.js";
+
+/** @type {import("../ui/table.js").Column<API.Consumer>[]} */
+const consumerColumns = [
+  {
+    title: "Client", sort: "client",
+    cell: (c) => [c.connection === "0" ? badge("disconnected", "warning")
+      : name(c.client, href(["connections"], { search: c.connection })), c.selector && badge("selector")],
+  },
+  { title: "User", sort: "user", cell: (c) => name(c.user) },
+  { title: "Link", sort: "link", minor: true, cell: (c) => muted(name(c.link)) },
+  { title: "Credit", sort: "credit", numeric: true, cell: (c) => figure(c.credit) },
+  { title: "Holds", sort: "held", numeric: true, cell: (c) => figure(c.held) },
+  { title: "Unsettled for", sort: "unsettled_s", numeric: true, cell: (c) => figure(c.unsettled_s, duration) },
+];
+
+/** @param {string} address */
+export function consumerList(address) {
+  return list({
+    label: "consumers", path: ["consumers"], key: "consumers", where: [`address=${address}`], words: "consumer ls",
+    columns: consumerColumns, none: ["No consumers", "Messages stay here until a client receives them."],
+  });
+}
+
+/**
+ * @param {API.Subscription} s
+ * @param {"Pause" | "Resume" | "Purge" | "Delete"} verb
+ */
+function askChange(s, verb) {
+  const { word, method, path, loss } = {
+    Pause: { word: "pause", method: "PUT", path: ["pause"], loss: "" },
+    Resume: { word: "resume", method: "DELETE", path: ["pause"], loss: "" },
+    Purge: {
+      word: "purge", method: "POST", path: ["purge"],
+      loss: `This subscription will never get its ${count(s.depth - s.in_flight, "waiting message")}.`,
+    },
+    Delete: {
+      word: "rm", method: "DELETE", path: [],
+      loss: `This deletes the subscription with ${count(s.depth, "message")} for good, and it gets no new ones.`,
+    },
+  }[verb];
+  ask({
+    title: `${verb} subscription ${s.name || s.id}`, label: verb, loss,
+    about: "The topic's other subscriptions are not affected.",
+    command: () => command(`sub ${word}`, [s.topic, s.name], { id: s.id }),
+    run: async () => {
+      await change(method, ["queues", s.topic, "subscriptions", s.id, ...path]);
+      return `The subscription was ${verb.toLowerCase()}d.`;
+    },
+  });
+}
+
+/** @param {API.Subscription} s */
+function subscriptionActions(s) {
+  /** @type {(verb: Parameters<typeof askChange>[1], right: string, kind?: "danger") => HTMLElement} */
+  const action = (verb, right, kind) =>
+    button(verb, () => askChange(s, verb), { small: true, kind, lacks: lacks(right, me.any_rights) });
+  return [action(s.paused ? "Resume" : "Pause", "manage"), action("Purge", "manage", "danger"),
+    action("Delete", "delete", "danger")];
+}
+
+/** @type {import("../ui/table.js").Column<API.Subscription>[]} */
+const subscriptionColumns = [
+  {
+    title: "Name", sort: "name",
+    cell: (s) => [s.name ? name(s.name) : muted("unnamed"), s.durable && badge("durable"), s.shared && badge("shared"),
+      s.paused && badge("paused", "warning")],
+  },
+  { title: "User", sort: "user", minor: true, cell: (s) => name(s.user) },
+  { title: "Messages", sort: "depth", numeric: true, cell: (s) => figure(s.depth) },
+  { title: "Oldest", sort: "oldest_s", numeric: true, minor: true, cell: (s) => figure(s.oldest_s, duration) },
+  { title: "Consumers", sort: "consumers", numeric: true, cell: (s) => figure(s.consumers) },
+  { title: "", cell: subscriptionActions },
+];
+
+/** @param {string} topic */
+export function subscriptionList(topic) {
+  return list({
+    label: "subscriptions", path: ["subscriptions"], key: "subscriptions", where: [`topic=${topic}`], words: "sub ls",
+    columns: subscriptionColumns, sort: "name",
+    none: ["No subscriptions", "A topic without subscriptions stores nothing."],
+  });
+}

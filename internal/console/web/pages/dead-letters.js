@@ -1,0 +1,108 @@
+// Dead letters, grouped by where and why they failed, and their retry.
+
+import { change, get } from "../lib/api.js";
+import { command } from "../lib/command.js";
+import { h } from "../lib/dom.js";
+import { bytes, count, duration, moment, number } from "../lib/format.js";
+import { region } from "../lib/live.js";
+import { go, href } from "../lib/route.js";
+import { lacks, rightsOn } from "../lib/session.js";
+import { ask } from "../ui/dialog.js";
+import { form } from "../ui/form.js";
+import { list } from "../ui/list.js";
+import { badge, button, card, empty, heading, muted, name, notice, padded } from "../ui/parts.js";
+import { figure, table } from "../ui/table.js";
+import { terminal } from "../ui/terminal.js";
+import { toast } from "../ui/toast.js";
+import { askPurge } from "./queue-actions.js";
+
+/** Grouping reads every message that it counts, so it stops here to keep the page quick. */
+const counted = 10_000;
+
+/**
+ * @param {string} queue
+ * @param {number} limit how many messages there are to retry
+ * @param {API.DeadLetterGroup} [group] undefined for all
+ */
+function askRetry(queue, limit, group) {
+  // This description stands for all those that did not get a group of their own, so it matches no message.
+  const description = group?.description === "(others)" ? undefined : group?.description;
+  ask({
+    title: `Retry ${count(limit, "dead letter")}`, label: "Retry",
+    about: `Each moves back to ${group?.from ?? "where it came from"}, and its failure count restarts at 0. ` +
+      (group ? "The command selects by reason alone, so it may retry other groups too." : ""),
+    command: () => command("dlq retry", [queue], { reason: group?.reason }),
+    run: async () => {
+      const total = { messages: 0, skipped: 0, next: "" };
+      do {
+        const rest = limit - total.messages - total.skipped;
+        const body = { from: group?.from, reason: group?.reason, description, limit: rest, after: total.next };
+        /** @type {API.Retried} */
+        const done = await change("POST", ["queues", queue, "retry"], { body });
+        Object.assign(total,
+          { messages: total.messages + done.messages, skipped: total.skipped + done.skipped, next: done.next });
+      } while (total.next);
+      const skipped = ` Skipped ${number(total.skipped)}: a consumer holds them, or their source is gone or full.`;
+      toast(`Moved ${count(total.messages, "message")} back.${total.skipped ? skipped : ""}`,
+        total.skipped ? "warning" : "ok");
+    },
+  });
+}
+
+/** @param {string} queue */
+async function causes(queue) {
+  /** @type {[API.Queue, API.DeadLetters, string[]]} */
+  const [q, { groups }, rights] = await Promise.all([
+    get(["queues", queue]), get(["queues", queue, "dead-letters"], { "max-messages": counted }), rightsOn(queue)]);
+  const missing = lacks("consume", rights);
+  const seen = groups.reduce((sum, g) => sum + g.messages, 0);
+  const content = groups.length === 0 ? empty("No dead letters", "This queue is empty.", "ok") : table("Causes", [
+    { title: "From", cell: (g) => (g.from ? name(g.from, href(["queues", g.from])) : muted("sent here directly")) },
+    { title: "Reason", cell: (g) => g.reason && badge(g.reason, "warning") },
+    { title: "Description", wraps: true, cell: (g) => g.description },
+    { title: "Messages", numeric: true, cell: (g) => figure(g.messages) },
+    { title: "Latest", minor: true, cell: (g) => muted(moment(g.time)) },
+    {
+      title: "",
+      cell: (g) => g.from && button("Retry", () => askRetry(queue, g.messages, g), { small: true, lacks: missing }),
+    },
+  ], groups);
+  return [
+    heading(queue, {
+      up: [["Dead letters", href(["dead-letters"])]], about: count(q.depth, "message"),
+      actions: [
+        h("a", { class: "button", href: href(["queues", queue, "messages"]) }, "Browse"),
+        button("Purge", () => askPurge(q), { kind: "danger", lacks: lacks("manage", rights) }),
+        button("Retry all", () => askRetry(queue, q.depth),
+          { kind: "primary", lacks: q.depth ? missing : "There is nothing to retry." }),
+      ],
+    }),
+    seen >= counted && seen < q.depth && notice("info", `The causes are those of the first ${number(seen)} messages.`),
+    card("Causes", [content, h("footer", {}, terminal(command("dlq explain", [queue])))]),
+  ];
+}
+
+/** @type {import("../ui/table.js").Column<API.QueueRate>[]} */
+const columns = [
+  { title: "Queue", sort: "name", cell: (q) => name(q.name, href(["dead-letters", q.name])) },
+  { title: "Dead letters", sort: "depth", numeric: true, cell: (q) => figure(q.depth) },
+  { title: "Size", sort: "bytes", numeric: true, minor: true, cell: (q) => figure(q.bytes, bytes) },
+  { title: "Oldest", sort: "oldest_s", numeric: true, cell: (q) => figure(q.oldest_s, duration) },
+];
+
+/** @param {string} [queue] */
+export function deadLettersPage(queue) {
+  if (queue) return region(() => causes(queue), { polls: false });
+  return [
+    heading("Dead letters", { about: "Messages that consumers rejected or failed on. Open a queue to see why." }),
+    list({
+      label: "dead-letter queues", path: ["queue-rates"], key: "queues", where: ["name~^DLQ\\."], sort: "-depth",
+      columns,
+      none: ["No dead letters", "A message that keeps failing in the queue orders moves to DLQ.orders."],
+    }),
+    card("Another queue", padded(form({
+      inline: true, label: "Show causes", submit: (v) => go(href(["dead-letters", v.queue])),
+      fields: [{ name: "queue", label: "A policy's dead-letter or expiry address", required: true }],
+    }))),
+  ];
+}

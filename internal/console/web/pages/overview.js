@@ -1,0 +1,76 @@
+// The start page: health in one sentence, totals, charts, and the queues that need attention.
+
+import { get } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import { bytes, count, duration, number, rate } from "../lib/format.js";
+import { overview } from "../lib/health.js";
+import { region } from "../lib/live.js";
+import { href } from "../lib/route.js";
+import { depthChart, historyCharts, rateChart } from "../ui/history.js";
+import { icon } from "../ui/icons.js";
+import { card, empty, heading, name, stats } from "../ui/parts.js";
+import { figure, table } from "../ui/table.js";
+
+/** @type {import("../ui/history.js").HistoryChart} */
+const transactionChart = {
+  title: "Transactions", unit: "per second",
+  lines: [["Committed", "committed_per_s", "blue"], ["Rolled back", "rolled_back_per_s", "amber"]],
+};
+
+/** @type {import("../ui/history.js").HistoryChart} */
+const deadLetterChart = {
+  title: "Failures", unit: "per second",
+  lines: [["Redelivered", "redelivered_per_s", "amber"], ["Dead-lettered", "dead_lettered_per_s", "red"]],
+};
+
+/**
+ * The sentence on health. A critical one is in the banner already.
+ * @param {API.Overview} o
+ */
+export function healthSentence(o) {
+  const tone = o.health === "ok" ? "ok" : "warning";
+  return o.health !== "critical" && h("p", { class: `notice health ${tone}` }, icon(tone), o.summary);
+}
+
+/** @param {API.Overview} o */
+function totals({ totals: t, nodes, health }) {
+  const serving = nodes.filter((n) => n.serving).length;
+  return stats([
+    {
+      label: "Nodes up", value: `${serving} of ${nodes.length}`, href: href(["cluster"]),
+      note: `majority: ${Math.floor(nodes.filter((n) => n.role === "voter").length / 2) + 1}`,
+      tone: serving === nodes.length ? undefined : health === "critical" ? "critical" : "warning",
+    },
+    { label: "Messages", value: number(t.messages), note: bytes(t.bytes), href: href(["queues"], { sort: "-depth" }) },
+    { label: "Queues", value: number(t.queues), note: `and ${count(t.topics, "topic")}`, href: href(["queues"]) },
+    { label: "Connections", value: number(t.connections), note: count(t.consumers, "consumer"), href: "#/connections" },
+    {
+      label: "Prepared", value: number(t.prepared), note: `${number(t.in_doubt)} in doubt`,
+      href: href(["transactions", "prepared"]), tone: t.in_doubt ? "warning" : undefined,
+    },
+    { label: "Dead letters", value: number(t.dead_letters), note: "in DLQ queues", href: href(["dead-letters"]) },
+  ]);
+}
+
+async function deepest() {
+  /** @type {{queues: API.QueueRate[]}} */
+  const { queues } = await get(["queue-rates"], { sort: "-depth", where: "depth>0", limit: 5 });
+  if (queues.length === 0) return empty("No messages are waiting", "Every queue is empty.", "ok");
+  return table("Largest backlogs", [
+    { title: "Name", cell: (q) => name(q.name, href(["queues", q.name])) },
+    { title: "Messages", numeric: true, cell: (q) => figure(q.depth) },
+    { title: "Oldest", numeric: true, cell: (q) => figure(q.oldest_s, duration) },
+    { title: "Consumers", numeric: true, minor: true, cell: (q) => figure(q.consumers) },
+    { title: "In/s", numeric: true, minor: true, cell: (q) => figure(q.stored_per_s, rate) },
+    { title: "Out/s", numeric: true, minor: true, cell: (q) => figure(q.consumed_per_s, rate) },
+  ], queues);
+}
+
+export function overviewPage() {
+  return [
+    heading("Overview"),
+    region(() => overview().then((o) => [healthSentence(o), totals(o)])),
+    ...historyCharts(["history"], [rateChart, depthChart, transactionChart, deadLetterChart]),
+    card("Largest backlogs", region(deepest), h("a", { href: href(["queues"], { sort: "-depth" }) }, "All queues")),
+  ];
+}

@@ -1,0 +1,142 @@
+// The list of policies, and their editor.
+
+import { change, get, request } from "../lib/api.js";
+import { command } from "../lib/command.js";
+import { h } from "../lib/dom.js";
+import { count, lines, moment } from "../lib/format.js";
+import { lacks, me } from "../lib/session.js";
+import { ask } from "../ui/dialog.js";
+import { list } from "../ui/list.js";
+import { pairs } from "../ui/pairs.js";
+import { button, facts, heading, messageOf, muted, name } from "../ui/parts.js";
+import { toast } from "../ui/toast.js";
+
+/** @type {API.PolicySetting[]} The settings that the node knows, once they have been loaded. */
+let known = [];
+
+/** @type {Record<string, [suffix: string, size: number][]>} */
+const units = {
+  milliseconds: [["h", 3_600_000], ["m", 60_000], ["s", 1000], ["ms", 1]],
+  bytes: [["GiB", 2 ** 30], ["MiB", 2 ** 20], ["KiB", 1024]],
+};
+
+/**
+ * A setting's value as a person would write it, such as 30s for 30000.
+ * @param {string} setting
+ * @param {unknown} value
+ */
+function settingText(setting, value) {
+  const scale = units[known.find((s) => s.name === setting)?.unit ?? ""];
+  const unit = typeof value === "number" && value > 0 && scale?.find(([, size]) => value % size === 0);
+  return unit ? `${Number(value) / unit[1]}${unit[0]}` : String(value);
+}
+
+/** Loads the descriptions of the settings, and returns the function that formats their values. */
+export async function settingTexts() {
+  if (known.length === 0) known = (await get(["policy-settings"])).settings;
+  return settingText;
+}
+
+/**
+ * @param {API.Policy} p
+ * @returns {[string, string][]}
+ */
+const entriesOf = (p) => Object.entries(p.settings).map(([setting, value]) => [setting, settingText(setting, value)]);
+
+/**
+ * Says what a change of policies may drop, or returns "".
+ * @param {API.Risk} risk
+ */
+export function riskText({ messages, addresses }) {
+  const more = addresses.length > 3 ? ` and ${addresses.length - 3} more` : "";
+  return messages === 0 ? "" : "The change also applies to stored messages, and may drop up to " +
+    `${count(messages, "message")} from ${addresses.slice(0, 3).join(", ")}${more} for good.`;
+}
+
+/**
+ * @param {string} pattern
+ * @param {string[]} assignments
+ * @returns {Promise<API.PolicyPreview>}
+ */
+const preview = (pattern, assignments) => change("POST", ["policies", pattern, "preview"], { body: { assignments } });
+
+/** @param {string} [pattern] of an existing policy */
+async function askEdit(pattern) {
+  // The condition keeps this dialog from overwriting what somebody else has saved meanwhile.
+  const old = pattern ? await request("GET", ["policies", pattern]) : undefined;
+  /** @type {Record<string, string>} */
+  const headers = old ? { "If-Match": old.tag } : { "If-None-Match": "*" };
+  /** @param {import("../ui/form.js").Values} v */
+  const line = (v) => command("policy set", [pattern ?? (v.pattern || "PATTERN"), ...lines(v.settings)]);
+  const patternField = {
+    name: "pattern", label: "Pattern", required: true, placeholder: "orders.#",
+    hint: "* matches one word of a name, and # any number of words.",
+  };
+  ask({
+    title: pattern ? `Edit policy ${pattern}` : "Add a policy", label: "Save", command: line,
+    fields: [...pattern ? [] : [patternField], {
+      name: "settings", label: "Settings", rows: 5, required: true, hint: "One setting=value on each line.",
+      placeholder: "max-messages=100000\nredelivery-delay=5s",
+      value: old && entriesOf(old.data).map((entry) => entry.join("=")).join("\n"),
+    }],
+    after: h("details", {}, h("summary", {}, "All settings"), facts(known.map((s) => [s.name, s.description]))),
+    run: async (v) => {
+      const { settings, risk } = await preview(pattern ?? v.pattern, lines(v.settings));
+      const run = () => change("PUT", ["policies", pattern ?? v.pattern], { body: settings, headers }).then(
+        () => "The policy was saved.",
+        (error) => {
+          throw error.status === 412 && !old ? new Error("this pattern already has a policy: edit that one") : error;
+        });
+      if (risk.messages === 0) return run();
+      ask({ title: "Drop stored messages?", label: "Save and drop", loss: riskText(risk), command: () => line(v),
+        run });
+      return undefined;
+    },
+  });
+}
+
+/** @param {string} pattern */
+async function askDelete(pattern) {
+  const { risk } = await preview(pattern, []);
+  ask({
+    title: `Delete policy ${pattern}`, label: "Delete",
+    loss: `Its addresses lose these settings, and fall back to other policies or the defaults. ${riskText(risk)}`,
+    command: () => command("policy rm", [pattern]),
+    run: () => change("DELETE", ["policies", pattern]).then(() => "The policy was deleted."),
+  });
+}
+
+/**
+ * @param {string} label
+ * @param {() => Promise<void>} open reads from the node before it opens a dialog
+ * @param {Parameters<typeof button>[2]} options
+ */
+function action(label, open, options) {
+  return button(label, () => settingTexts().then(open).catch((error) => toast(messageOf(error), "critical")),
+    { ...options, lacks: lacks("manage", me.any_rights) });
+}
+
+/** @type {import("../ui/table.js").Column<API.Policy>[]} */
+const columns = [
+  { title: "Pattern", sort: "pattern", cell: (p) => h("strong", {}, name(p.pattern)) },
+  { title: "Settings", wraps: true, cell: (p) => pairs(entriesOf(p)) },
+  { title: "Changed", sort: "changed", minor: true, cell: (p) => muted(moment(p.changed)) },
+  {
+    title: "",
+    cell: (p) => [action("Edit", () => askEdit(p.pattern), { small: true }),
+      action("Delete", () => askDelete(p.pattern), { small: true, kind: "danger" })],
+  },
+];
+
+export function policiesPage() {
+  return [
+    heading("Policies", {
+      about: "Limits, redelivery and expiry for the addresses that match a pattern. The more specific pattern wins.",
+      actions: action("Add a policy", () => askEdit(), { kind: "primary" }),
+    }),
+    list({
+      label: "policies", path: ["policies"], key: "policies", columns, words: "policy ls", prepare: settingTexts,
+      none: ["No policies", "Every queue has the default settings."],
+    }),
+  ];
+}

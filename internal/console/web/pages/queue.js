@@ -1,0 +1,90 @@
+// One queue or topic: its heading, its tabs, and the summary of what goes on in it.
+
+import { get } from "../lib/api.js";
+import { command } from "../lib/command.js";
+import { h } from "../lib/dom.js";
+import { bytes, count, duration, number, sentence } from "../lib/format.js";
+import { region } from "../lib/live.js";
+import { href } from "../lib/route.js";
+import { rightsOn } from "../lib/session.js";
+import { depthChart, historyCharts, rateChart } from "../ui/history.js";
+import { card, columns, empty, heading, mono, name, notice, padded, stats, tabs } from "../ui/parts.js";
+import { table } from "../ui/table.js";
+import { terminal } from "../ui/terminal.js";
+import { consumerList, subscriptionList } from "./consumers.js";
+import { messagePage } from "./message.js";
+import { messageBrowser } from "./messages.js";
+import { settingTexts } from "./policies.js";
+import { queueActions } from "./queue-actions.js";
+import { stateBadges } from "./queues.js";
+
+/** @param {API.Queue} q */
+function figures(q) {
+  return stats([
+    { label: "Messages", value: number(q.depth), note: bytes(q.bytes) },
+    { label: "In flight", value: number(q.in_flight), note: "not yet settled" },
+    { label: "Delayed", value: number(q.delayed), note: "due later" },
+    { label: "Oldest", value: q.oldest_s ? duration(q.oldest_s) : "–", note: "waiting for delivery" },
+    {
+      label: "Consumers", value: number(q.consumers),
+      note: q.kind === "topic" ? count(q.subscriptions, "subscription") : "attached now",
+    },
+  ]);
+}
+
+/** @param {string} address */
+async function diagnosis(address) {
+  /** @type {[API.Queue, API.Explanation, (setting: string, value: unknown) => string]} */
+  const [q, why, text] = await Promise.all([get(["queues", address]), get(["queues", address, "why"]), settingTexts()]);
+  const reasons = why.reasons.length > 0
+    ? padded(h("div", { class: "reasons" }, why.reasons.map((reason) => notice("info", sentence(reason)))))
+    : empty("Nothing is waiting", q.depth > 0 && "Consumers are working on all of its messages.", "ok");
+  const policy = why.settings.length === 0 ? empty("No policy applies", "Every setting has its default.", "policies")
+    : table("Effective policy", [
+      { title: "Setting", cell: (s) => s.setting },
+      { title: "Value", cell: (s) => mono(text(s.setting, s.value)) },
+      { title: "From policy", cell: (s) => name(s.pattern, href(["policies"], { search: s.pattern })) },
+    ], why.settings);
+  return columns(
+    card("Why messages wait", [reasons, h("footer", {}, terminal(command(`${q.kind} why`, [address])))]),
+    card("Effective policy", [policy, h("footer", {}, terminal(command("policy test", [address])))]));
+}
+
+/**
+ * @param {string} address
+ * @param {string} tab
+ * @param {HTMLElement} below is hidden unless the address can be read, so that an error is shown only once
+ */
+async function top(address, tab, below) {
+  /** @type {[API.Queue, string[]]} */
+  const [q, rights] = await Promise.all([get(["queues", address]), rightsOn(address)]).catch((error) => {
+    below.hidden = error.status === 403 || error.status === 404;
+    throw error;
+  });
+  below.hidden = false;
+  const names = ["", q.kind === "topic" ? "subscriptions" : "messages", "consumers"];
+  return [
+    heading(address, {
+      up: [["Queues and topics", href(["queues"])]], badges: stateBadges(q), actions: queueActions(q, rights),
+    }),
+    tabs(`Views of the ${q.kind}`, names.map((t) => [
+      t ? t[0].toUpperCase() + t.slice(1) : "Summary", href(t ? ["queues", address, t] : ["queues", address]),
+      t === tab,
+    ])),
+    !tab && figures(q),
+  ];
+}
+
+/**
+ * @param {string} address
+ * @param {string} [tab]
+ * @param {string} [position] of a message
+ */
+export function queuePage(address, tab = "", position = "") {
+  if (tab === "messages" && position) return messagePage(address, position);
+  const view = new Map([["messages", messageBrowser], ["consumers", consumerList], ["subscriptions", subscriptionList]])
+    .get(tab);
+  const below = h("div", { class: "region" }, view ? view(address) : [
+    region(() => diagnosis(address)), historyCharts(["queues", address, "history"], [rateChart, depthChart])]);
+  return [region(() => top(address, view ? tab : "", below)), below];
+}

@@ -1,0 +1,65 @@
+// The list of queues and topics.
+
+import { change } from "../lib/api.js";
+import { command } from "../lib/command.js";
+import { bytes, duration, rate } from "../lib/format.js";
+import { go, href } from "../lib/route.js";
+import { lacks, me } from "../lib/session.js";
+import { ask } from "../ui/dialog.js";
+import { list } from "../ui/list.js";
+import { badge, button, heading, name } from "../ui/parts.js";
+import { figure } from "../ui/table.js";
+
+/** @param {API.Queue} q */
+export function stateBadges(q) {
+  return [q.kind === "topic" && badge("topic", "info"), q.temporary && badge("temporary"),
+    q.paused && badge("paused", "warning"), q.full && badge("full", "critical")];
+}
+
+/** @type {import("../ui/table.js").Column<API.QueueRate>[]} */
+const columns = [
+  { title: "Name", sort: "name", cell: (q) => [name(q.name, href(["queues", q.name])), stateBadges(q)] },
+  { title: "Messages", sort: "depth", numeric: true, cell: (q) => figure(q.depth) },
+  { title: "In flight", sort: "in_flight", numeric: true, minor: true, cell: (q) => figure(q.in_flight) },
+  { title: "Delayed", sort: "delayed", numeric: true, minor: true, cell: (q) => figure(q.delayed) },
+  { title: "Size", sort: "bytes", numeric: true, minor: true, cell: (q) => figure(q.bytes, bytes) },
+  { title: "Oldest", sort: "oldest_s", numeric: true, minor: true, cell: (q) => figure(q.oldest_s, duration) },
+  { title: "Consumers", sort: "consumers", numeric: true, cell: (q) => figure(q.consumers) },
+  { title: "In/s", sort: "stored_per_s", numeric: true, minor: true, cell: (q) => figure(q.stored_per_s, rate) },
+  { title: "Out/s", sort: "consumed_per_s", numeric: true, minor: true, cell: (q) => figure(q.consumed_per_s, rate) },
+];
+
+function askCreate() {
+  ask({
+    title: "Create a queue or topic", label: "Create",
+    fields: [
+      { name: "name", label: "Name", required: true, placeholder: "orders.eu" },
+      {
+        name: "kind", label: "Kind", choices: ["queue", "topic"],
+        hint: "A queue gives each message to one consumer. A topic gives it to every subscription.",
+      },
+    ],
+    command: (v) => command(`${v.kind} create`, [v.name || "NAME"]),
+    run: async (v) => {
+      /** @type {API.Done} */
+      const done = await change("PUT", ["queues", v.name], { query: { kind: v.kind } });
+      go(href(["queues", v.name]));
+      return `The ${v.kind} ${v.name} ${done.existed ? "already exists" : "was created"}.`;
+    },
+  });
+}
+
+export function queuesPage() {
+  return [
+    heading("Queues and topics", {
+      actions: button("Create", askCreate, { kind: "primary", lacks: lacks("create", me.any_rights) }),
+    }),
+    list({
+      label: "queues", path: ["queue-rates"], key: "queues", columns, sort: "name",
+      filters: {
+        Queues: ["kind=queue"], Topics: ["kind=topic"], "With messages": ["depth>0"], Paused: ["paused=true"],
+      },
+      none: ["No queues yet", "Create one here. By default, a queue is also created when a client first uses it."],
+    }),
+  ];
+}

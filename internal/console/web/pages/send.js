@@ -1,0 +1,58 @@
+// The form that sends a text message.
+
+import { change } from "../lib/api.js";
+import { command } from "../lib/command.js";
+import { h, patch } from "../lib/dom.js";
+import { lines } from "../lib/format.js";
+import { href, param } from "../lib/route.js";
+import { lacks, me } from "../lib/session.js";
+import { form } from "../ui/form.js";
+import { heading, mono, notice, padded } from "../ui/parts.js";
+
+/** @param {string} line */
+function property(line) {
+  const [name, value] = line.split(/=(.*)/);
+  if (!name || value === undefined) throw new Error(`the property “${line}” must be written as name=value`);
+  return [name.trim(), value.trim()];
+}
+
+/** @param {import("../ui/form.js").Values} v */
+async function send(v) {
+  /** @type {API.TextMessage} */
+  const text = {
+    body: v.body, id: v.id || `ID:${crypto.randomUUID()}`, duplicate_id: v.duplicate, ttl: v.ttl, delay: v.delay,
+    properties: Object.fromEntries(lines(v.properties).map(property)),
+  };
+  /** @type {API.Done} */
+  const done = await change("POST", ["queues", v.to, "messages"], { body: { text } });
+  if (done.existed) return notice("warning", "The duplicate ID is known, so the message was not stored again.");
+  return notice("ok", "Sent as ", mono(text.id), ". ", h("a", { href: href(["queues", v.to]) }, `Open ${v.to}`));
+}
+
+export function sendPage() {
+  const result = h("div", { role: "status" });
+  return [
+    heading("Send a message", { about: "It is confirmed once a majority of the nodes has it on disk." }),
+    h("section", { class: "card narrow" }, padded(form({
+      label: "Send", lacks: lacks("send", me.any_rights), after: result,
+      fields: [
+        { name: "to", label: "Queue or topic", required: true, value: param("to"), placeholder: "orders" },
+        { name: "body", label: "Body", rows: 6, hint: "Text of up to 512 KiB." },
+        {
+          name: "properties", label: "Properties", rows: 2, placeholder: "region=EU",
+          hint: "One name=value on each line. Whole numbers are sent as integers.",
+        },
+        { name: "id", label: "Message ID", half: true, placeholder: "random" },
+        { name: "duplicate", label: "Duplicate ID", half: true, placeholder: "none" },
+        { name: "ttl", label: "Time to live", half: true, placeholder: "such as 1h" },
+        { name: "delay", label: "Delay", half: true, placeholder: "such as 30s" },
+      ],
+      command: (v) => command("msg send", [v.to || "QUEUE", v.body.length > 400 ? "BODY" : v.body],
+        { property: lines(v.properties), id: v.id, "duplicate-id": v.duplicate, ttl: v.ttl, delay: v.delay }),
+      submit: async (v) => {
+        patch(result);
+        patch(result, await send(v));
+      },
+    }))),
+  ];
+}

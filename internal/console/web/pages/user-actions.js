@@ -1,0 +1,185 @@
+// What an operator can do to users and roles. A password never appears in a command.
+
+import { change, request } from "../lib/api.js";
+import { command } from "../lib/command.js";
+import { h } from "../lib/dom.js";
+import { count, lines } from "../lib/format.js";
+import { go, href } from "../lib/route.js";
+import { me } from "../lib/session.js";
+import { ask, dialog } from "../ui/dialog.js";
+import { button, notice } from "../ui/parts.js";
+
+/** @import { Field } from "../ui/form.js" */
+
+export const permissions = ["send", "consume", "browse", "create", "delete", "manage", "view"];
+
+/** @type {Field} */
+const passwordField = { name: "password", label: "Password", type: "password", autocomplete: "new-password" };
+const rolesField = { name: "roles", label: "Roles", hint: "Separated by commas. Built in: admin, client and monitor." };
+const closes = "Connections that lose a permission are closed.";
+
+/** @param {string} text */
+const items = (text) => lines(text.replaceAll(",", "\n"));
+
+/**
+ * Changes a user's access, unless somebody else changes it between the read and the write.
+ * @param {string} user
+ * @param {(access: API.Access) => Partial<API.Access>} edit returns the parts to replace
+ */
+async function editAccess(user, edit) {
+  const { data, tag } = await request("GET", ["users", user, "access"]);
+  await change("PUT", ["users", user, "access"], { body: { ...data, ...edit(data) }, headers: { "If-Match": tag } });
+}
+
+export function askAddUser() {
+  ask({
+    title: "Add a user", label: "Add",
+    fields: [{ name: "name", label: "Name", required: true },
+      { ...passwordField, hint: "Leave it empty for a user that has only a certificate or API tokens." }, rolesField],
+    command: (v) => command("user add", [v.name || "NAME"], { role: items(v.roles), "no-password": !v.password }),
+    run: async (v) => {
+      const roles = items(v.roles);
+      await Promise.all(roles.map((role) => request("GET", ["roles", role]))); // a typo must not leave half a user
+      await change("PUT", ["users", v.name],
+        { body: { password: v.password || null }, headers: { "If-None-Match": "*" } });
+      if (roles.length > 0) await editAccess(v.name, () => ({ roles }));
+      return `The user ${v.name} was added.`;
+    },
+  });
+}
+
+/** @param {API.User} u */
+export function askPassword(u) {
+  ask({
+    title: `Set the password of ${u.name}`, label: "Set password", fields: [{ ...passwordField, required: true }],
+    about: "The old password stops working, and console sessions that used it end.",
+    command: () => command("user passwd", [u.name]),
+    run: (body) => change("PUT", ["users", u.name, "password"], { body }).then(() => "The password was set."),
+  });
+}
+
+/** @param {API.User} u */
+export function askDeleteUser(u) {
+  ask({
+    title: `Delete user ${u.name}`, label: "Delete",
+    loss: `This deletes the user with its grants and ${count(u.tokens?.length ?? 0, "API token")}, and closes ` +
+      `${count(u.usage.connections, "connection")}.${u.name === me.user ? " You are logged in as this user." : ""}`,
+    command: () => command("user rm", [u.name]),
+    run: async () => {
+      await change("DELETE", ["users", u.name]);
+      go(href(["users"]));
+      return `The user ${u.name} was deleted.`;
+    },
+  });
+}
+
+/** @param {API.User} u */
+export function askSetRoles(u) {
+  ask({
+    title: `Set the roles of ${u.name}`, label: "Save", about: closes,
+    fields: [{ ...rolesField, value: u.roles?.join(", ") }],
+    command: (v) => command("user roles", [u.name, ...items(v.roles)]),
+    run: (v) => editAccess(u.name, () => ({ roles: items(v.roles) })).then(() => "The roles were saved."),
+  });
+}
+
+/** @param {API.User} u */
+export function askGrant(u) {
+  ask({
+    title: `Add a grant to ${u.name}`, label: "Save", about: "It replaces the user's grant on the same pattern.",
+    fields: [
+      { name: "pattern", label: "Pattern", required: true, placeholder: "orders.#" },
+      { name: "rights", label: "Permissions", required: true, hint: `Any of: ${permissions.join(", ")}.` },
+    ],
+    command: (v) => command("grant set", [u.name, `${v.pattern || "PATTERN"}=${items(v.rights)}`]),
+    run: async (v) => {
+      await editAccess(u.name, ({ grants }) => ({ grants: { ...grants, [v.pattern]: items(v.rights) } }));
+      return "The grant was saved.";
+    },
+  });
+}
+
+/**
+ * @param {API.User} u
+ * @param {string} pattern
+ */
+export function askRemoveGrant(u, pattern) {
+  ask({
+    title: `Remove the grant on ${pattern}`, label: "Remove",
+    loss: `${u.name} loses these permissions, unless another grant gives them. ${closes}`,
+    command: () => command("grant rm", [u.name, pattern]),
+    run: async () => {
+      await editAccess(u.name, ({ grants }) =>
+        ({ grants: Object.fromEntries(Object.entries(grants ?? {}).filter(([other]) => other !== pattern)) }));
+      return "The grant was removed.";
+    },
+  });
+}
+
+/** @param {API.User} u */
+export function askCreateToken(u) {
+  ask({
+    title: `Create an API token for ${u.name}`, label: "Create",
+    about: "It has the user's permissions, and replaces a token of the same name.",
+    fields: [{ name: "name", label: "Name", required: true, half: true },
+      { name: "lifetime", label: "Lifetime", value: "720h", half: true, hint: "Empty means until it is revoked." }],
+    command: (v) => command("token add", [u.name, v.name || "NAME"], { expires: v.lifetime }),
+    run: async (v) => {
+      /** @type {API.Token} */
+      const { token } = await change("POST", ["users", u.name, "tokens", v.name], { body: { lifetime: v.lifetime } });
+      dialog("The new API token", (close) => [
+        notice("info", "Copy it now. It cannot be shown again."),
+        h("input", { readonly: true, value: token, "aria-label": "API token" }),
+        h("div", { class: "buttons" }, button("Done", close, { kind: "primary" })),
+      ]).querySelector("input")?.select();
+    },
+  });
+}
+
+/**
+ * @param {API.User} u
+ * @param {string} token its name
+ */
+export function askRevokeToken(u, token) {
+  ask({
+    title: `Revoke token ${token}`, label: "Revoke", loss: "Scripts and console sessions that use it stop working.",
+    command: () => command("token rm", [u.name, token]),
+    run: () => change("DELETE", ["users", u.name, "tokens", token]).then(() => "The token was revoked."),
+  });
+}
+
+/** @param {string} line */
+function grantOf(line) {
+  const at = line.lastIndexOf("=");
+  if (at < 1) throw new Error(`the grant “${line}” must be written as pattern=permissions`);
+  return [line.slice(0, at).trim(), items(line.slice(at + 1))];
+}
+
+/** @param {API.Role} [role] an existing one */
+export function askSetRole(role) {
+  ask({
+    title: role ? `Edit role ${role.name}` : "Add a role", label: "Save", about: role && closes,
+    fields: [...role ? [] : [{ name: "name", label: "Name", required: true }], {
+      name: "grants", label: "Grants", rows: 4, required: true, placeholder: "orders.#=send,consume",
+      hint: `One pattern=permissions on each line. The permissions are ${permissions.join(", ")}.`,
+      value: Object.entries(role?.grants ?? {}).map(([pattern, rights]) => `${pattern}=${rights}`).join("\n"),
+    }],
+    command: (v) => command("role set", [role?.name ?? (v.name || "NAME"), ...lines(v.grants)]),
+    run: async (v) => {
+      const body = { grants: Object.fromEntries(lines(v.grants).map(grantOf)) };
+      await change("PUT", ["roles", role?.name ?? v.name], { body, headers: role ? {} : { "If-None-Match": "*" } })
+        .catch((error) => Promise.reject(error.status === 412 ? new Error("this role already exists") : error));
+      return "The role was saved.";
+    },
+  });
+}
+
+/** @param {API.Role} role */
+export function askDeleteRole(role) {
+  ask({
+    title: `Delete role ${role.name}`, label: "Delete",
+    loss: `This deletes its ${count(Object.keys(role.grants ?? {}).length, "grant")}. It fails if a user has the role.`,
+    command: () => command("role rm", [role.name]),
+    run: () => change("DELETE", ["roles", role.name]).then(() => "The role was deleted."),
+  });
+}

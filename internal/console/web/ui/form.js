@@ -1,0 +1,82 @@
+// Builds forms.
+
+import { h, patch } from "../lib/dom.js";
+import { messageOf, notice } from "./parts.js";
+import { terminal } from "./terminal.js";
+
+/** @import { Content } from "../lib/dom.js" */
+/** @typedef {Record<string, string>} Values */
+/**
+ * @typedef {object} Field
+ * @property {string} name
+ * @property {string} label
+ * @property {string} [value]
+ * @property {string} [hint]
+ * @property {string} [placeholder]
+ * @property {"password" | "checkbox"} [type] a checkbox has the value "on" or ""
+ * @property {number} [rows] makes it a text area
+ * @property {string[]} [choices] makes it a selection
+ * @property {boolean} [required]
+ * @property {boolean} [half] lets it share a row
+ * @property {string} [autocomplete]
+ */
+
+let fieldCount = 0;
+
+/** @param {Field} f */
+export function field(f) {
+  const id = `field-${++fieldCount}`;
+  const props = {
+    id, name: f.name, required: f.required, placeholder: f.placeholder, spellcheck: "false", autocapitalize: "off",
+    autocomplete: f.autocomplete ?? "off", "aria-describedby": f.hint && `${id}-hint`,
+  };
+  let control;
+  if (f.choices) control = h("select", props, f.choices.map((choice) => h("option", { value: choice }, choice)));
+  else if (f.rows) control = h("textarea", { ...props, rows: f.rows });
+  else control = h("input", { ...props, type: f.type ?? "text", checked: f.type === "checkbox" && Boolean(f.value) });
+  if (f.value && f.type !== "checkbox") control.value = f.value;
+  return h("div", { class: `field ${f.type === "checkbox" ? "check" : ""} ${f.half ? "half" : ""}` },
+    h("label", { for: id }, f.label), control, f.hint && h("small", { id: `${id}-hint` }, f.hint));
+}
+
+/**
+ * Returns a form that shows its command while the user types, and its error if submit fails.
+ * @param {object} spec
+ * @param {Field[]} [spec.fields]
+ * @param {Content} [spec.after] shown below the fields
+ * @param {(values: Values) => string} [spec.command]
+ * @param {(values: Values) => unknown} spec.submit
+ * @param {string} spec.label of the submit button
+ * @param {boolean} [spec.danger]
+ * @param {string} [spec.lacks] disables the button, and says why
+ * @param {Content} [spec.buttons] shown before the submit button
+ * @param {boolean} [spec.inline] puts the fields and the button in one row
+ */
+export function form({ fields = [], after, command, submit, label, danger, lacks, buttons, inline }) {
+  const [line, problem] = [h("div", { class: "command" }), h("div", { class: "problem", role: "alert" })];
+  const style = `button ${danger ? "danger solid" : "primary"}`;
+  const send = h("button", { class: style, disabled: Boolean(lacks) }, label);
+  const element = h("form", { class: inline ? "inline" : "" }, fields.map(field), after, line, problem,
+    h("div", { class: "buttons" }, lacks && h("small", {}, lacks), buttons, send));
+  const values = () => {
+    const data = new FormData(element);
+    return Object.fromEntries(fields.map((f) => [f.name, String(data.get(f.name) ?? "")]));
+  };
+  const showCommand = () => patch(line, command && terminal(command(values())));
+  element.oninput = showCommand;
+  element.onsubmit = async (event) => {
+    event.preventDefault();
+    if (send.ariaDisabled) return; // "disabled" would take the focus away
+    send.ariaDisabled = "true";
+    patch(problem);
+    try {
+      await submit(values());
+    } catch (error) {
+      patch(problem, notice("critical", messageOf(error)));
+    } finally {
+      send.ariaDisabled = null;
+    }
+  };
+  showCommand();
+  return element;
+}

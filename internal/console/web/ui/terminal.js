@@ -1,0 +1,16 @@
+// Shows the command line that is equivalent to a view or an action.
+
+import { h } from "../lib/dom.js";
+import { icon } from "./icons.js";
+import { toast } from "./toast.js";
+
+/** @param {string} line */
+export function terminal(line) {
+  const copy = () => navigator.clipboard.writeText(line).then(
+    () => toast("The command was copied."),
+    () => toast("The browser refused to copy. Select the command instead.", "warning"));
+  return h("div", { class: "terminal" },
+    h("code", {}, line),
+    h("button", { type: "button", class: "plain", "aria-label": "Copy the command", title: "Copy", onclick: copy },
+      icon("copy")));
+}
