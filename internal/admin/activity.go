@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/events"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/gateway"
 )
@@ -35,7 +36,24 @@ type activity struct {
 	Sessions     []Session         `json:"sessions,omitempty"`
 	Links        []Link            `json:"links,omitempty"`
 	Transactions []OpenTransaction `json:"transactions,omitempty"`
+	Events       []NodeEvent       `json:"events,omitempty"`
 }
+
+// EventsList is the name under which one node asks another for its events.
+const EventsList = "events"
+
+// NodeEvent is an event, and the node that logged it.
+type NodeEvent struct {
+	Node uint64 `json:"node"`
+	events.Event
+}
+
+func showEvents(node uint64, all []events.Event) activity {
+	return activity{Events: showAll(all, func(e *events.Event) NodeEvent { return NodeEvent{node, *e} })}
+}
+
+// EncodeEvents returns what a node answers to another node's [Config.PeerActivity] for [EventsList].
+func EncodeEvents(node uint64, all []events.Event) []byte { return encode(showEvents(node, all)) }
 
 // showActivity converts the list with the given key: sessions, links or transactions.
 func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
@@ -77,6 +95,11 @@ func (x *activity) write(w http.ResponseWriter, r *http.Request, key string, mor
 		writePageWith(w, r, key, "", x.Sessions, more)
 	case "links":
 		writePageWith(w, r, key, "address", x.Links, more)
+	case EventsList:
+		slices.SortFunc(x.Events, func(a, b NodeEvent) int {
+			return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Number, a.Number))
+		})
+		writePageWith(w, r, key, "", x.Events, more)
 	default:
 		writePageWith(w, r, key, "", x.Transactions, more)
 	}
@@ -85,6 +108,9 @@ func (x *activity) write(w http.ResponseWriter, r *http.Request, key string, mor
 // activityOf gets one list from a member, which may be this node.
 func (a *api) activityOf(ctx context.Context, node uint64, key string) (x activity, err error) {
 	if node == a.Node.Status().Node {
+		if key == EventsList {
+			return showEvents(node, a.Process.Events()), nil
+		}
 		all, err := a.Activity(ctx)
 		return showActivity(node, all, key), err
 	}
@@ -135,7 +161,7 @@ func (a *api) listClusterActivity(w http.ResponseWriter, r *http.Request) {
 			continue
 		}
 		all.Sessions, all.Links = append(all.Sessions, x.Sessions...), append(all.Links, x.Links...)
-		all.Transactions = append(all.Transactions, x.Transactions...)
+		all.Transactions, all.Events = append(all.Transactions, x.Transactions...), append(all.Events, x.Events...)
 	}
 	slices.SortStableFunc(all.Transactions, func(x, y OpenTransaction) int { return cmp.Compare(y.Age, x.Age) })
 	all.write(w, r, key, object{"unreachable": missing})

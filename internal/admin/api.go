@@ -24,6 +24,9 @@ type api struct {
 	routes http.Handler
 	// backingUp is held while a backup is made: one at a time, since each reads the whole disk. ruling is held while a policy changes.
 	backingUp, ruling sync.Mutex
+
+	sessions  sessionStore
+	passwords passwordChecker
 }
 
 // maxBody bounds a request's body, in bytes.
@@ -55,7 +58,13 @@ func (a *api) mount(mux *http.ServeMux) {
 
 // serve is the one way to every operation.
 func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
-	if r = a.admit(w, r, op.need); r == nil {
+	path := r.URL.Path
+	// Browsers remove the path segments . and .., even if they are escaped, so such a name comes as a parameter.
+	if name := r.URL.Query().Get("name"); name != "" && r.PathValue("name") == "$" {
+		r.SetPathValue("name", name)
+		path = strings.Replace(path, "$", name, 1)
+	}
+	if r = a.admit(w, withStale(r), op.need); r == nil {
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
@@ -64,7 +73,7 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 		w = seen
 		defer func() { // without the query: a selector tells of messages
 			a.Logger.Info("admin API request", "event", "audit.request", "user", callerOf(r).name, "peer", r.RemoteAddr,
-				"method", r.Method, "path", r.URL.Path, "status", seen.status)
+				"method", r.Method, "path", path, "status", seen.status)
 		}()
 		if _, lasts := op.out.(stream); lasts {
 			unlimited(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { op.handle(a, w, r) })).ServeHTTP(w, r)
@@ -85,9 +94,10 @@ func Ask[T any](ctx context.Context, by func(context.Context, func(*state.Machin
 	return <-found, nil
 }
 
-// read is Ask behind a barrier; where there is none it answers.
+// read is Ask by [ReadState]. It answers all but success.
 func read[T any](a *api, w http.ResponseWriter, r *http.Request, fn func(*state.Machine) T) (T, bool) {
-	v, err := Ask(r.Context(), a.Node.Read, fn)
+	by := func(ctx context.Context, fn func(*state.Machine)) error { return ReadState(ctx, a.Node, fn) }
+	v, err := Ask(r.Context(), by, fn)
 	if err != nil {
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("%w; retry, here or on another node", err))
 	}

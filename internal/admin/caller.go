@@ -72,31 +72,43 @@ func identify(m *state.Machine, token string, names []string) caller {
 	return caller{string(name), m.Permit(string(name))}
 }
 
-// authenticate finds the caller. To view, what this replica knows is enough, so that a node without a majority can be watched; a "no" (C16) and all other
-// rights stand behind a barrier.
+// authenticate finds the caller by its token, login session or client certificate.
 func (a *api) authenticate(r *http.Request, n need) (caller, error) {
-	_, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	var names []string
-	if r.TLS != nil {
-		names = certs.Names(*r.TLS)
+	var c credentials
+	_, c.token, _ = strings.Cut(r.Header.Get("Authorization"), " ")
+	if c.token == "" && r.Header.Get(CSRFHeader) != "" {
+		s := a.sessions.find(r, time.Now())
+		if s == nil { // also with --dev, or a user whose session has ended would gain every permission
+			return caller{}, nil
+		}
+		c = s.credentials
+	} else if r.TLS != nil {
+		c.names = certs.Names(*r.TLS)
 	}
+	return a.resolve(r, c, n)
+}
+
+// resolve finds the caller that credentials identify. This replica's copy of the users is enough to view, so that a
+// node without a majority can be watched. A refusal (C16) and all other permissions need a read barrier.
+func (a *api) resolve(r *http.Request, c credentials, n need) (caller, error) {
 	switch all := command.BuiltinRoles[command.RoleAdmin]; {
-	case r.TLS == nil && token != "" && subtle.ConstantTimeCompare([]byte(token), []byte(a.Token)) == 1:
+	case c.user != "":
+	case r.TLS == nil && c.token != "" && subtle.ConstantTimeCompare([]byte(c.token), []byte(a.Token)) == 1:
 		return caller{operator, all}, nil
-	case a.Dev && (token == "" || strings.HasPrefix(token, tokenPrefix+".")): // the command line may have found another node's
+	case a.Dev && (c.token == "" || IsNodeToken(auth.Password(c.token))): // the command line may have another node's
 		return caller{command.Anonymous, all}, nil
-	case token == "" && len(names) == 0:
+	case c.token == "" && len(c.names) == 0:
 		return caller{}, nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), a.RequestTimeout)
 	defer cancel()
-	who := func(m *state.Machine) caller { return identify(m, token, names) }
-	if n.right == command.RightView {
-		if c, err := Ask(ctx, a.Node.Look, who); err == nil && n.metBy(c, r) {
-			return c, nil
+	if n.right == command.RightView || n == public {
+		who, err := Ask(ctx, a.Node.Look, c.identify)
+		if err == nil && who.name != "" && (n == public || n.metBy(who, r)) {
+			return who, nil
 		}
 	}
-	return Ask(ctx, a.Node.Read, who)
+	return Ask(ctx, a.Node.Read, c.identify)
 }
 
 // anyAddress stands for the address of a request that names none, such as a list.

@@ -1,5 +1,7 @@
 // Package admin is the node's HTTP interface for operators and programs, and its client.
 //
+// The web console (package console) is served beside it, and logs in with a session (session.go).
+//
 // One table (operations.go) has every operation with the right that it needs. Routes, access checks, the audit log and the OpenAPI description
 // (docs/openapi.json) are made of it, so none of them can lack one. docs/reference/admin-api.md says what all have in
 // common.

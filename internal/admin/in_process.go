@@ -23,8 +23,10 @@ type inProcess struct {
 // large. The handler ends with the request's context, or when the body is closed.
 func (t inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	r.TLS, r.RemoteAddr = t.origin.TLS, t.origin.RemoteAddr
-	r.Header.Set("Authorization", t.origin.Header.Get("Authorization"))
+	r.TLS, r.RemoteAddr, r.Host = t.origin.TLS, t.origin.RemoteAddr, t.origin.Host
+	for _, name := range []string{"Authorization", "Cookie", CSRFHeader} {
+		r.Header[name] = t.origin.Header[name]
+	}
 	body, pipe := io.Pipe()
 	w := &pipedResponse{PipeWriter: pipe, header: http.Header{}, status: make(chan int, 1)}
 	go func() {

@@ -46,6 +46,8 @@ type Message struct {
 // Send is a message to be stored: all its sections, as on the wire.
 type Send struct {
 	Encoded []byte `json:"encoded"`
+	// Text replaces Encoded, for callers that cannot encode AMQP.
+	Text *TextMessage `json:"text,omitempty"`
 }
 
 // maxSend bounds a Send, in bytes.
@@ -55,6 +57,11 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) {
 	var body Send
 	name, most := r.PathValue("name"), min(maxSend, int(cmp.Or(callerOf(r).permit.Limits.MessageBytes, maxSend)))
 	err := cmp.Or(CheckName(name), bodyOf(r, &body))
+	if err == nil && body.Text != nil && len(body.Encoded) > 0 {
+		err = errors.New("give either encoded or text, not both")
+	} else if err == nil && body.Text != nil {
+		body.Encoded, err = a.Codec.Compose(body.Text)
+	}
 	if n := len(body.Encoded); err == nil && (n == 0 || n > most) {
 		err = fmt.Errorf("the message is %d bytes; this operation accepts 1 to %d", n, most)
 	}
@@ -79,39 +86,48 @@ func (a *api) mayOpen(w http.ResponseWriter, r *http.Request) bool {
 	return !command.IsTemporary(r.PathValue("name")) || a.also(w, r, command.RightManage, toCluster)
 }
 
-// slice is the one that a request asks for, without the messages' bytes [4.7].
-func (a *api) slice(w http.ResponseWriter, r *http.Request) (s Slice, ok bool) {
-	var numbers [2]uint64
-	for i, key := range []string{"life", "after"} {
-		text := r.FormValue(key)
-		if text == "" {
-			continue
-		}
-		var err error
-		if numbers[i], err = strconv.ParseUint(text, 10, 64); err != nil {
+// sliceQuery selects a slice of a queue. fits is nil for all messages.
+type sliceQuery struct {
+	life, after uint64
+	fits        *selector.Selector
+}
+
+// sliceQueryOf reads a request's parameters, and answers all but success.
+func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool) {
+	var err error
+	for key, number := range map[string]*uint64{"life": &q.life, "after": &q.after} {
+		text := cmp.Or(r.FormValue(key), "0")
+		if *number, err = strconv.ParseUint(text, 10, 64); err != nil {
 			writeError(w, http.StatusBadRequest, fmt.Errorf("%s %q: want a number from an earlier response", key, text))
-			return s, false
+			return q, false
 		}
 	}
-	var fits *selector.Selector
 	if text := r.FormValue("selector"); strings.TrimSpace(text) != "" {
-		var err error
-		if fits, err = selector.Parse(text); err != nil {
+		if q.fits, err = selector.Parse(text); err != nil {
 			writeError(w, http.StatusBadRequest, err)
-			return s, false
+			return q, false
 		}
 	}
+	return q, true
+}
+
+// read returns the slice without the messages' bytes [4.7].
+func (q sliceQuery) read(m *state.Machine, queue string) (Slice, bool) {
+	list, of, next, more, ok := m.Browse(nil, queue, command.Incarnation(q.life), q.after, command.MaxMoved, q.fits)
+	s := Slice{Life: uint64(of), Next: next, More: more}
+	for _, x := range list {
+		s.Messages = append(s.Messages, Message{
+			Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: slices.Clone(x.Overlay),
+		})
+	}
+	return s, ok
+}
+
+// readSlice reads a slice of the path's queue, and answers all but success.
+func (a *api) readSlice(w http.ResponseWriter, r *http.Request, q sliceQuery) (Slice, bool) {
 	name := r.PathValue("name")
-	return find(a, w, r, noAddress(KindQueue, name, "it may have been deleted"), func(m *state.Machine) (Slice, bool) {
-		list, of, next, more, ok := m.Browse(nil, name, command.Incarnation(numbers[0]), numbers[1], command.MaxMoved, fits)
-		s := Slice{Life: uint64(of), Next: next, More: more}
-		for _, x := range list {
-			s.Messages = append(s.Messages, Message{
-				Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: slices.Clone(x.Overlay),
-			})
-		}
-		return s, ok
-	})
+	return find(a, w, r, noAddress(KindQueue, name, "it may have been deleted"),
+		func(m *state.Machine) (Slice, bool) { return q.read(m, name) })
 }
 
 // browse writes a JSON object for each message of a slice, and at last the Slice.
@@ -119,7 +135,11 @@ func (a *api) browse(w http.ResponseWriter, r *http.Request) {
 	if !a.mayOpen(w, r) {
 		return
 	}
-	slice, ok := a.slice(w, r)
+	q, ok := sliceQueryOf(w, r)
+	if !ok {
+		return
+	}
+	slice, ok := a.readSlice(w, r, q)
 	if !ok {
 		return
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // Node is the node that the API speaks for. All methods are safe for concurrent use.
@@ -19,9 +18,7 @@ type Node interface {
 	// Request proposes a command of the node itself (zero Conn) and waits for its
 	// effect. A refusal is in the effect; the error is about getting one at all.
 	Request(ctx context.Context, cmd command.Command) (command.Effect, error)
-	// Read runs fn with the state behind a read barrier, Look without one. fn must be quick and only read.
-	Read(ctx context.Context, fn func(*state.Machine)) error
-	Look(ctx context.Context, fn func(*state.Machine)) error
+	Replica
 	// Message appends a message's bytes as they were stored; command.ErrNoMessage where it is gone.
 	Message(dst []byte, life command.Incarnation, position uint64) ([]byte, error)
 }

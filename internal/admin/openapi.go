@@ -29,6 +29,12 @@ var parameterDocs = map[string]string{
 	"fields":   "comma-separated fields to return for each item",
 	"offset":   "the next value from the previous page",
 
+	"search":      "only items that have this text, in any case, in one of their text fields",
+	"last":        "the period to return, such as 5m (default 1h)",
+	"page-size":   "messages per page, 1 to 256 (default 25)",
+	"body-offset": "the first byte of the body to return",
+	"body-length": "how many bytes of the body to return, up to 4194304 (default 65536)",
+
 	"max-messages":  "count at most this many messages; 0 means all",
 	"message-id":    "the ID of the message, as JMS shows it; required",
 	"in":            "a regular expression for the names of the queues to search",
@@ -72,7 +78,7 @@ var pathPart = regexp.MustCompile(`\{(\w+)\}`)
 func (s schemas) operation(op *operation) object {
 	content := func(media string, schema object) object { return object{media: object{"schema": schema}} }
 	query, text := op.query, object{"type": "string"}
-	const paging = " where sort limit offset fields"
+	const paging = " where sort limit offset fields search"
 	var answer object
 	switch out := op.out.(type) {
 	case stream:

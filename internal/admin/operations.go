@@ -63,7 +63,8 @@ func op(
 
 func operations() []operation {
 	return slices.Concat(
-		addressOperations(), statusOperations(), userOperations(), clusterOperations(), diagnosisOperations())
+		addressOperations(), statusOperations(), userOperations(), clusterOperations(), diagnosisOperations(),
+		consoleOperations())
 }
 
 func addressOperations() []operation {

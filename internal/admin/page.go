@@ -105,6 +105,10 @@ func arrange(items reflect.Value, query url.Values, first string) ([]int, error)
 		}
 		order = slices.DeleteFunc(order, func(i int) bool { return !fits(i) })
 	}
+	if text := query.Get("search"); text != "" {
+		has := search(items, text)
+		order = slices.DeleteFunc(order, func(i int) bool { return !has(i) })
+	}
 	name, down := strings.CutPrefix(query.Get("sort"), "-")
 	by, _, err := column(items, name)
 	if err != nil {
@@ -150,6 +154,8 @@ func column(items reflect.Value, name string) (cells []cell, numeric bool, err e
 			cells[i].number = float64(v.Uint())
 		case v.CanInt():
 			cells[i].number = float64(v.Int())
+		case v.CanFloat():
+			cells[i].number = v.Float()
 		case v.Kind() == reflect.String:
 			cells[i].text = v.String()
 		case v.Type() == reflect.TypeFor[time.Time]():
@@ -159,7 +165,7 @@ func column(items reflect.Value, name string) (cells []cell, numeric bool, err e
 		}
 	}
 	zero := reflect.Zero(f.Type)
-	return cells, zero.CanUint() || zero.CanInt(), nil
+	return cells, zero.CanUint() || zero.CanInt() || zero.CanFloat(), nil
 }
 
 var conditionForm = regexp.MustCompile(`^ *([\w-]+) *(!=|[=<>~])(.*)$`)

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"regexp"
+	"strings"
 	"sync"
 	"time"
 
@@ -37,6 +38,11 @@ type Config struct {
 	Service    Service
 	Process    Process
 	Diagnoses  Diagnoses
+	Monitor    Monitor
+	Codec      Codec
+	Tasks      Tasks
+	// Console serves the web console's files under /console/; nil for none.
+	Console http.Handler
 	// Activity is what this node's clients have open.
 	Activity func(context.Context) (gateway.Activity, error)
 	// PeerActivity asks another member for its sessions, links or transactions, as [EncodeActivity] encodes them.
@@ -146,7 +152,11 @@ func Handler(cfg Config) http.Handler {
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	mux := http.NewServeMux()
-	(&api{Config: cfg, routes: mux}).mount(mux)
+	(&api{Config: cfg, routes: mux, passwords: newPasswordChecker()}).mount(mux)
+	if cfg.Console != nil {
+		mux.Handle("GET /console/", http.StripPrefix("/console", cfg.Console))
+		mux.Handle("GET /{$}", http.RedirectHandler("/console/", http.StatusFound))
+	}
 	if cfg.Dev {
 		mountProfiles(mux)
 		for pattern, h := range cfg.Routes {
@@ -156,7 +166,7 @@ func Handler(cfg Config) http.Handler {
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusNotFound, fmt.Errorf("no such path: %s; /api/v1/openapi.json lists them", r.URL.Path))
 	})
-	return guard(mux)
+	return Guard(mux)
 }
 
 // mountProfiles mounts net/http/pprof at its usual place.
@@ -180,12 +190,14 @@ func unlimited(h http.Handler) http.Handler {
 	})
 }
 
-// guard refuses what a web page could make a browser send here.
-func guard(h http.Handler) http.Handler {
+// Guard refuses what another site could make a browser send to h: a request for a name that is rebound to a plaintext
+// loopback listener, and any request from another origin except for the console's files.
+func Guard(h http.Handler) http.Handler {
 	cross := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
+		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
 		host := r.Host
 		if name, _, err := net.SplitHostPort(host); err == nil {
 			host = name
@@ -196,6 +208,12 @@ func guard(h http.Handler) http.Handler {
 		}
 		if err := cross.Check(r); err != nil {
 			writeError(w, http.StatusForbidden, err)
+			return
+		}
+		// A GET changes nothing, but a backup or a profile is costly, and --dev asks for no credentials.
+		site, page := r.Header.Get("Sec-Fetch-Site"), r.URL.Path == "/" || strings.HasPrefix(r.URL.Path, "/console")
+		if (site == "cross-site" || site == "same-site") && !page {
+			writeError(w, http.StatusForbidden, errors.New("another site cannot use the admin API through a browser"))
 			return
 		}
 		h.ServeHTTP(w, r)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/cli/definitions"
+	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -70,8 +70,7 @@ func applyDefinitions(c *call, really bool) error {
 	if err != nil {
 		return err
 	}
-	empty := len(want.Queues)+len(want.Topics)+len(want.Policies)+len(want.Roles)+len(want.Users) == 0
-	if empty && really && c.is("prune") {
+	if want.Empty() && really && c.is("prune") {
 		return fmt.Errorf("%w: %s defines nothing, so --prune would remove everything; nothing was changed",
 			config.ErrUsage, c.args[0])
 	}

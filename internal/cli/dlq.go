@@ -38,32 +38,18 @@ func explain(c *call) error {
 }
 
 func retry(c *call) error {
-	queues, err := list[admin.Queue](c, "queues", "kind="+admin.KindQueue)
+	origins, err := diagnose.ReadOrigins(c.Context(), c.api, c.args[0])
 	if err != nil {
 		return err
 	}
-	subscriptions, err := list[admin.Subscription](c, "subscriptions")
-	if err != nil {
-		return err
-	}
-	there := map[string]bool{}
-	for _, q := range queues {
-		there[q.Name] = q.Name != c.args[0]
-	}
-	byID, byName := indexSubscriptions(subscriptions)
 	warned := map[string]bool{}
 	return c.move(c.args[0], func(m *admin.Message) (to destination) {
 		d := diagnose.LastDeath(diagnose.Deaths(m))
-		switch {
-		case d.Reason != cmp.Or(c.text("reason"), d.Reason):
+		if d.Reason != cmp.Or(c.text("reason"), d.Reason) {
 			return destination{}
-		case d.Subscription != "":
-			to = byID[d.Subscription]
-		case there[d.Queue]:
-			to = destination{address: d.Queue}
-		default:
-			to = byName[d.Queue]
 		}
+		origin := origins.Of(d)
+		to = destination{origin.Address, origin.Subscription}
 		if to.address == "" && d.Queue != "" && d.Queue != c.args[0] && !warned[d.Queue] {
 			warned[d.Queue] = true
 			c.PrintErrf("warning: skipping dead letters from %s, which was deleted or cannot be identified; "+
@@ -71,21 +57,6 @@ func retry(c *call) error {
 		}
 		return to
 	})
-}
-
-// indexSubscriptions returns them by ID and by topic::name. A name that several share has the zero destination, because
-// a dead letter must not reach the wrong one.
-func indexSubscriptions(all []admin.Subscription) (byID, byName map[string]destination) {
-	byID, byName = map[string]destination{}, map[string]destination{}
-	for _, s := range all {
-		d, name := destination{s.Topic, s.ID}, s.Topic+"::"+s.Name
-		byID[s.ID] = d
-		if _, shared := byName[name]; shared {
-			d = destination{}
-		}
-		byName[name] = d
-	}
-	return byID, byName
 }
 
 func traceCommand() *cobra.Command {

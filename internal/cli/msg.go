@@ -203,10 +203,7 @@ func sendCommand() *cobra.Command {
 				if !ok {
 					return config.Fault("property", p, "no value", "NAME=VALUE")
 				}
-				m.Properties[name] = text
-				if n, err := strconv.ParseInt(text, 10, 64); err == nil && fmt.Sprint(n) == text {
-					m.Properties[name] = n
-				}
+				m.Properties[name] = diagnose.PropertyValue(text)
 			}
 			if len(c.args) > 1 {
 				m.Value = c.args[1]

@@ -16,10 +16,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input/yamldoc"
 )
 
 type object = map[string]any
@@ -58,26 +58,8 @@ func show(c *cobra.Command, v any, text func(io.Writer) error) error {
 
 // writeYAML goes by way of JSON, for its names and its order.
 func writeYAML(out io.Writer, v any) error {
-	var doc yaml.Node
 	text, err := json.Marshal(v)
-	// JSON leaves some characters as they are that YAML accepts only escaped.
-	escaped := strings.NewReplacer("\ufffe", `\ufffe`, "\uffff", `\uffff`).Replace(terminal.Escape(string(text)))
-	if err = cmp.Or(err, yaml.Unmarshal([]byte(escaped), &doc)); err != nil {
-		return err
-	}
-	var restyle func(n *yaml.Node, depth int)
-	restyle = func(n *yaml.Node, depth int) {
-		if n.Kind != yaml.SequenceNode || depth < 3 || len(n.Content) > 0 && n.Content[0].Kind != yaml.ScalarNode {
-			n.Style = 0
-		}
-		for _, below := range n.Content {
-			restyle(below, depth+1)
-		}
-	}
-	restyle(&doc, 0)
-	e := yaml.NewEncoder(out)
-	e.SetIndent(2)
-	return cmp.Or(e.Encode(&doc), e.Close())
+	return cmp.Or(err, yamldoc.FromJSON(out, terminal.Escape(string(text))))
 }
 
 func (c *call) say(v any, format string, args ...any) error {

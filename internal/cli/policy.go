@@ -103,12 +103,8 @@ func (c *call) confirmPolicies(change func([]admin.Policy) []admin.Policy) error
 	if err = cmp.Or(err, err2); err != nil && admin.StatusOf(err) != http.StatusForbidden {
 		return err
 	}
-	after, messages, names := change(slices.Clone(before)), uint64(0), []string{}
-	for i := range queues {
-		if n := admin.AtRisk(&queues[i], before, after); n > 0 {
-			messages, names = messages+n, append(names, queues[i].Name)
-		}
-	}
+	risk := admin.RiskOf(queues, before, change(slices.Clone(before)))
+	messages, names := risk.Messages, risk.Addresses
 	if len(names) == 0 {
 		return nil
 	}

@@ -10,8 +10,10 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
+	"github.com/oncemq/oncemq/internal/admin/tasks"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	"github.com/oncemq/oncemq/internal/console"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
@@ -91,8 +93,11 @@ func (n *Node) ownToken() auth.Password {
 	return auth.Password(token)
 }
 
-// activity answers another node that lists the sessions, links or transactions of the whole cluster.
+// activity answers another node that lists the sessions, links, transactions or events of the whole cluster.
 func (n *Node) activity(ctx context.Context, list string) ([]byte, error) {
+	if list == admin.EventsList {
+		return admin.EncodeEvents(uint64(n.replica.Status().Node), n.opts.process.Events()), nil
+	}
 	all, err := n.server.Activity(ctx)
 	return admin.EncodeActivity(uint64(n.replica.Status().Node), all, list), err
 }
@@ -122,7 +127,8 @@ func (n *Node) listenAdmin(connections int) (err error) {
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
 		PeerActivity: n.replica.AskActivity,
 		Routes:       n.devRoutes(),
-		Diagnoses:    diagnose.Service{},
+		Diagnoses:    diagnose.Service{}, Codec: diagnose.Service{}, Tasks: tasks.Service{},
+		Monitor: monitor{&n.opts.process.history, n.replica}, Console: console.Handler(),
 	})
 	return err
 }

@@ -24,7 +24,7 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 	}
 	c := admin.Cluster{ID: hex.EncodeToString(stamp.Cluster[:]), History: stamp.History, Node: stamp.Node}
 	found := make(chan admin.Cluster, 1)
-	err = r.Read(ctx, func(m *state.Machine) {
+	err = admin.ReadState(ctx, r, func(m *state.Machine) {
 		counts := countsOf(m)
 		config, _ := m.Configuration()
 		for i, x := range m.Members() {

@@ -236,7 +236,7 @@ func (n *Node) Run(ctx context.Context) error {
 	var tending sync.WaitGroup
 	tendCtx, stopTending := context.WithCancel(base)
 	defer stopTending()
-	for _, tend := range []func(context.Context){n.links.tend, n.watch, n.supervised} {
+	for _, tend := range []func(context.Context){n.links.tend, n.watch, n.recordHistory, n.supervised} {
 		tending.Go(func() { tend(tendCtx) })
 	}
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/events"
+	"github.com/oncemq/oncemq/internal/admin/history"
 	"github.com/oncemq/oncemq/internal/admin/metrics"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs"
@@ -21,6 +22,7 @@ type process struct {
 	log      *events.Log
 	logger   *slog.Logger
 	metrics  *metrics.Metrics
+	history  history.Recorder
 	sources  config.Sources
 	watch    atomic.Pointer[config.Watch]
 	tls      *certs.Listener // nil: no listener with TLS

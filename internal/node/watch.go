@@ -18,8 +18,6 @@ import (
 const (
 	// watchEvery is how often the leader looks for what the state can't tell of itself.
 	watchEvery = 2 * time.Second
-	// inDoubtAfter is from when on a prepared transaction is worth an event.
-	inDoubtAfter = time.Minute
 	// eventTTL, in ms, keeps a subscription that nobody reads from growing for ever.
 	eventTTL = 24 * 60 * 60 * 1000
 )
@@ -126,7 +124,7 @@ func (n *Node) look(ctx context.Context, last *sight) *sight {
 			if err == nil && e.Outcome == command.TxRolledBack {
 				log.Warn("a prepared transaction was rolled back by prepared-timeout", "event", "audit.heuristic", "owner", b.Principal, "xid", admin.ShowXID(b.XID))
 			}
-		case now.at.Sub(since) >= inDoubtAfter && last.at.Sub(since) < inDoubtAfter:
+		case now.at.Sub(since) >= admin.InDoubtAfter && last.at.Sub(since) < admin.InDoubtAfter:
 			log.Warn("a prepared transaction is waiting for its owner", "event", "transaction.in-doubt", "owner",
 				b.Principal, "xid", admin.ShowXID(b.XID))
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// Service implements [admin.Diagnoses]. It has no state.
+// Service implements [admin.Diagnoses] and [admin.Codec]. It has no state.
 type Service struct{}
 
 func get[T any](ctx context.Context, from admin.Source, path string) (answer T, err error) {

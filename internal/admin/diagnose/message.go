@@ -33,9 +33,13 @@ func BodyText(m *oncemq.Message) string {
 // Summarize returns the summary of a message in the given queue.
 func Summarize(queue string, m *admin.Message) admin.MessageSummary {
 	decoded := Parse(m)
+	return summarize(queue, m, decoded, BodyText(decoded))
+}
+
+func summarize(queue string, m *admin.Message, decoded *oncemq.Message, body string) admin.MessageSummary {
 	s := admin.MessageSummary{
 		Queue: queue, Position: strconv.FormatUint(m.Position, 10), Count: m.Count, Held: m.Held, Delayed: m.Delayed,
-		Bytes: len(m.Encoded), Body: BodyText(decoded), Properties: map[string]string{}, Deaths: Deaths(m),
+		Bytes: len(m.Encoded), Body: body, Properties: map[string]string{}, Deaths: Deaths(m),
 	}
 	if utf8.RuneCountInString(s.Body) > 60 {
 		s.Body = fmt.Sprintf("%.59s…", s.Body)

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/cli/definitions"
+	"github.com/oncemq/oncemq/internal/admin/definitions"
 )
 
 // Kind says what a Note asks of its reader.

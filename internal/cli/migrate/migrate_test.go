@@ -12,7 +12,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/oncemq/oncemq/internal/cli/definitions"
+	"github.com/oncemq/oncemq/internal/admin/definitions"
 )
 
 // translate translates the file /etc/broker.xml. files has pairs of a name and a content, for it to include.

@@ -27,6 +27,11 @@ type File struct {
 	hasSecret map[string]bool        // the users that have a password or a valid API token
 }
 
+// Empty reports whether the file defines nothing.
+func (f *File) Empty() bool {
+	return len(f.Queues)+len(f.Topics)+len(f.Policies)+len(f.Roles)+len(f.Users) == 0
+}
+
 // Export is what a cluster has, without what the broker makes by itself: temporary addresses, those with
 // wildcards, of events, and DLQ.….
 func Export(ctx context.Context, api admin.Client) (*File, error) {

@@ -1,0 +1,46 @@
+package admin
+
+import "github.com/oncemq/oncemq/internal/broker/command"
+
+// consoleOperations are the operations that the web console needs beyond those of the command line.
+func consoleOperations() []operation {
+	view, browse := named(command.RightView), named(command.RightBrowse)
+	return []operation{
+		op("POST /api/v1/session", "Log in with a password or a token, and get a session cookie",
+			public, (*api).logIn, Login{}, Identity{}, ""),
+		op("GET /api/v1/session", "Show who the caller is, and its permissions",
+			public, (*api).showIdentity, nil, Identity{}, "address"),
+		op("DELETE /api/v1/session", "Log out", public, (*api).logOut, nil, Identity{}, ""),
+
+		op("GET /api/v1/overview", "Sum up the cluster's health as this node sees it; works without a quorum",
+			viewer, showOverview, nil, Overview{}, ""),
+		op("GET /api/v1/history", "Get the cluster's rates and totals for up to an hour",
+			viewer, showHistory, nil, History{}, "last"),
+		op("GET /api/v1/queues/{name}/history", "Get an address's rates and depth for up to an hour",
+			view, showHistory, nil, History{}, "last"),
+		op("GET /api/v1/queue-rates", "List queues and topics with their current message rates",
+			viewEach, listQueueRates, nil, listOf{"queues", QueueRate{}}, ""),
+		op("GET /api/v1/cluster/events", "List the last 1,000 events of each node, the newest first",
+			viewer, (*api).listClusterActivity, nil, clusterList{"events", NodeEvent{}}, ""),
+
+		op("GET /api/v1/queues/{name}/previews", "Browse a page of messages, each summarized as text",
+			browse, listPreviews, nil, Previews{}, "life after selector page-size"),
+		op("GET /api/v1/queues/{name}/previews/{id}", "Read the message at position id, with a part of its body",
+			browse, showMessage, nil, MessageDetail{}, "life body-offset body-length"),
+		op("POST /api/v1/queues/{name}/retry",
+			"Move dead letters back to where they came from; also needs view and browse, and view and send there",
+			named(command.RightConsume), running(retryDeadLetters), Retry{}, Retried{}, ""),
+
+		op("GET /api/v1/policy-settings", "List the settings that a policy can have",
+			viewEach, listPolicySettings, nil, listOf{"settings", PolicySetting{}}, ""),
+		op("POST /api/v1/policies/{name}/preview", "Check a policy, and estimate how many messages it would drop",
+			named(command.RightManage), previewPolicy, PolicyDraft{}, PolicyPreview{}, ""),
+
+		op("GET /api/v1/definitions", "Export the queues, topics, policies, roles and users that the caller may view",
+			viewer, running(exportDefinitions), nil, Definitions{}, ""),
+		op("POST /api/v1/definitions/diff", "Show what applying definitions would change",
+			manager, running(diffDefinitions), Definitions{}, Plan{}, ""),
+		op("POST /api/v1/definitions/apply", "Apply definitions; each change needs its own permission",
+			manager, running(applyDefinitions), Definitions{}, Plan{}, ""),
+	}
+}

@@ -1,0 +1,52 @@
+package diagnose
+
+import (
+	"context"
+
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+// Origins finds the queue or subscription that a dead letter came from.
+type Origins struct {
+	queues       map[string]bool
+	byID, byName map[string]Origin
+}
+
+// Origin is a queue, or a topic and the ID of one of its subscriptions. The zero value means none.
+type Origin struct{ Address, Subscription string }
+
+// ReadOrigins lists the possible origins of the messages in a dead-letter queue.
+func ReadOrigins(ctx context.Context, from admin.Source, deadLetterQueue string) (*Origins, error) {
+	queues, err := list[admin.Queue](ctx, from, "queues", "kind="+admin.KindQueue)
+	if err != nil {
+		return nil, err
+	}
+	subscriptions, err := list[admin.Subscription](ctx, from, "subscriptions")
+	if err != nil {
+		return nil, err
+	}
+	o := &Origins{queues: map[string]bool{}, byID: map[string]Origin{}, byName: map[string]Origin{}}
+	for _, q := range queues {
+		o.queues[q.Name] = q.Name != deadLetterQueue
+	}
+	for _, s := range subscriptions {
+		origin, name := Origin{s.Topic, s.ID}, s.Topic+"::"+s.Name
+		o.byID[s.ID] = origin
+		if _, shared := o.byName[name]; shared { // a dead letter must not reach the wrong one
+			origin = Origin{}
+		}
+		o.byName[name] = origin
+	}
+	return o, nil
+}
+
+// Of returns where a message died, or the zero Origin if that place was deleted or cannot be identified.
+func (o *Origins) Of(d admin.Death) Origin {
+	switch {
+	case d.Subscription != "":
+		return o.byID[d.Subscription]
+	case o.queues[d.Queue]:
+		return Origin{Address: d.Queue}
+	}
+	return o.byName[d.Queue]
+}

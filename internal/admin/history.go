@@ -1,0 +1,63 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+// Monitor is what a node observes beside the replicated state. All methods are safe for concurrent use.
+type Monitor interface {
+	// Connected lists the other nodes to which this one has a connection.
+	Connected() []uint64
+	// History returns the samples of the last period for an address, or for the cluster if address is empty.
+	History(address string, last time.Duration) History
+	// Rates returns the messages per second that an address stored and that were consumed from it, between the last
+	// two samples.
+	Rates(address string) (stored, consumed float64)
+}
+
+// History is a series of samples, the oldest first. A node takes none while it has no leader.
+type History struct {
+	// Now is the node's clock, and Times are those of the samples, in milliseconds since 1970.
+	Now   int64   `json:"now_ms"`
+	Times []int64 `json:"times_ms"`
+	// Step is the usual distance between two samples.
+	Step int64 `json:"step_ms"`
+	// Series has a value for each time. Names that end in _per_s are rates since the previous sample.
+	Series map[string][]float64 `json:"series"`
+}
+
+// QueueRate is a queue or topic with its current message rates.
+type QueueRate struct {
+	Queue
+	StoredRate   float64 `json:"stored_per_s"`
+	ConsumedRate float64 `json:"consumed_per_s"`
+}
+
+func showHistory(a *api, w http.ResponseWriter, r *http.Request) {
+	last := time.Hour
+	err := parameter(r.URL.Query(), "last", input.Duration, &last)
+	if err != nil || last <= 0 || last > time.Hour {
+		writeError(w, http.StatusBadRequest, cmp.Or(err, errors.New("last must be more than 0 and at most 1h")))
+		return
+	}
+	name := r.PathValue("name")
+	if name != "" {
+		if _, ok := a.findAddress(w, r); !ok {
+			return
+		}
+	}
+	writeJSON(w, http.StatusOK, a.Monitor.History(name, last))
+}
+
+func listQueueRates(a *api, w http.ResponseWriter, r *http.Request) {
+	listSeen(a, w, r, "queues", "name", (*state.Machine).WatchAll, func(q *state.Watched) (QueueRate, string) {
+		stored, consumed := a.Monitor.Rates(q.Name)
+		return QueueRate{showQueue(q), stored, consumed}, q.Name
+	})
+}

@@ -1,0 +1,143 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+)
+
+// The values of Overview.Health.
+const (
+	HealthOK       = "ok"
+	HealthWarning  = "warning"
+	HealthCritical = "critical"
+)
+
+// Overview is the cluster as one node sees it.
+type Overview struct {
+	// Health is HealthOK, HealthWarning or HealthCritical, and Summary says why in one sentence.
+	Health  string `json:"health"`
+	Summary string `json:"summary"`
+	// Current reports that the node follows a leader and keeps up. Otherwise its answers may be out of date.
+	Current bool         `json:"current"`
+	Status  Status       `json:"status"`
+	Nodes   []NodeHealth `json:"nodes"`
+	Totals  Totals       `json:"totals"`
+}
+
+// NodeHealth is a member, and whether it serves.
+type NodeHealth struct {
+	Member
+	// Serving reports that the member is up and that the node which answers has a connection to it.
+	Serving bool `json:"serving"`
+}
+
+// Totals are sums over the whole cluster.
+type Totals struct {
+	Queues      int    `json:"queues"`
+	Topics      int    `json:"topics"`
+	Messages    uint64 `json:"messages"`
+	Bytes       uint64 `json:"bytes"`
+	Consumers   int    `json:"consumers"`
+	Connections uint64 `json:"connections"`
+	// DeadLetters counts the messages in queues whose names begin with DLQ.
+	DeadLetters uint64 `json:"dead_letters"`
+	// Prepared counts undecided prepared transactions, and InDoubt those of them that are older than a minute.
+	Prepared int `json:"prepared"`
+	InDoubt  int `json:"in_doubt"`
+}
+
+// InDoubtAfter is the age at which a prepared transaction deserves an operator's attention.
+const InDoubtAfter = time.Minute
+
+func totalsOf(m *state.Machine) (t Totals) {
+	now := time.Now().UnixMilli()
+	all := m.WatchAll(now)
+	for i := range all {
+		q := &all[i]
+		t.Messages, t.Bytes, t.Consumers = t.Messages+q.Depth, t.Bytes+q.Bytes, t.Consumers+q.Links
+		if q.Topic {
+			t.Topics++
+		}
+		if strings.HasPrefix(q.Name, command.DeadLetterPrefix) {
+			t.DeadLetters += q.Depth
+		}
+	}
+	t.Queues = len(all) - t.Topics
+	for _, b := range m.Branches() {
+		if b.Decided == 0 {
+			t.Prepared++
+			if now-b.Prepared >= InDoubtAfter.Milliseconds() {
+				t.InDoubt++
+			}
+		}
+	}
+	return t
+}
+
+// showOverview never waits for a barrier, and answers even if the node has no state to read.
+func showOverview(a *api, w http.ResponseWriter, r *http.Request) {
+	ctx := acceptStale(r.Context())
+	notReady := a.Node.Ready()["replica"]
+	o := Overview{Status: a.Node.Status(), Current: notReady == nil, Nodes: []NodeHealth{}}
+	cluster, err := a.Members.Cluster(ctx)
+	if err == nil {
+		o.Totals, err = Ask(ctx, a.Node.Look, totalsOf)
+	}
+	connected := a.Monitor.Connected()
+	for _, m := range cluster.Members {
+		reached := m.Node == o.Status.Node || slices.Contains(connected, m.Node)
+		// Up changes through the log, so it means nothing without a leader. With safety off, only the leader is up.
+		up := m.Up || !o.Current || o.Status.Safety == "off"
+		o.Nodes = append(o.Nodes, NodeHealth{m, reached && up})
+		o.Totals.Connections += m.Connections
+	}
+	o.Health, o.Summary = o.judge(cmp.Or(notReady, err))
+	writeJSON(w, http.StatusOK, o)
+}
+
+// judge returns the health and the sentence about the worst problem. notReady is why this node cannot serve, or nil.
+func (o *Overview) judge(notReady error) (health, summary string) {
+	var down []string
+	voters, serving := 0, 0
+	for _, n := range o.Nodes {
+		if !n.Serving {
+			down = append(down, cmp.Or(n.Name, fmt.Sprint("node ", n.Node)))
+		}
+		if n.Role == "voter" {
+			if voters++; n.Serving {
+				serving++
+			}
+		}
+	}
+	switch {
+	case voters > 0 && serving <= voters/2:
+		return HealthCritical, fmt.Sprintf("This node reaches only %d of %d voting nodes, which is no majority: "+
+			"it cannot send or deliver messages.", serving, voters)
+	case notReady != nil && o.Status.Leader == 0 && o.Status.Recovering == "":
+		return HealthCritical, "This node has no leader: it cannot send or deliver messages until a majority elects one."
+	case notReady != nil:
+		return HealthCritical, "This node cannot serve clients: " + strings.TrimPrefix(notReady.Error(), "oncemq: ") + "."
+	case len(down) > 0:
+		return HealthWarning, fmt.Sprintf("%s %s down; the cluster still has a majority and serves clients.",
+			strings.Join(down, " and "), map[bool]string{true: "is", false: "are"}[len(down) == 1])
+	case len(o.Status.Alarms) > 0:
+		return HealthWarning, "This node has an alarm: " + strings.TrimSuffix(o.Status.Alarms[0], ".") + "."
+	case o.Status.Safety == "off":
+		return HealthWarning, "Safety is off: the cluster confirms messages before they are replicated, and can lose them."
+	case o.Totals.InDoubt == 1:
+		return HealthWarning, "A prepared transaction has waited over a minute for a decision."
+	case o.Totals.InDoubt > 1:
+		return HealthWarning, fmt.Sprintf("%d prepared transactions have waited over a minute for a decision.",
+			o.Totals.InDoubt)
+	case len(o.Nodes) == 1:
+		return HealthOK, "The node is up and serving clients; as a single node, it has no replica."
+	}
+	return HealthOK, fmt.Sprintf("All %d nodes are up, and every message is replicated.", len(o.Nodes))
+}

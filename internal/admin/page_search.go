@@ -1,0 +1,34 @@
+package admin
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+// search returns a test of whether the item at an index has the text, in any case, in a field of text, or in a list or
+// map of texts.
+func search(items reflect.Value, text string) func(int) bool {
+	text = strings.ToLower(strings.TrimSpace(text))
+	var paths [][]int
+	for name, f := range fieldsOf(items.Type().Elem()) {
+		kind := f.Type.Kind()
+		// Every address has the kind "queue" or "topic", which would make a search for those words useless.
+		if name != "kind" && (kind == reflect.String || kind == reflect.Map || f.Type == reflect.TypeFor[[]string]()) {
+			paths = append(paths, f.Index)
+		}
+	}
+	return func(i int) bool {
+		for _, path := range paths {
+			v := items.Index(i).FieldByIndex(path)
+			value := v.String()
+			if v.Kind() != reflect.String {
+				value = strings.TrimPrefix(fmt.Sprint(v), "map")
+			}
+			if strings.Contains(strings.ToLower(value), text) {
+				return true
+			}
+		}
+		return false
+	}
+}

@@ -1,0 +1,157 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+// Codec converts between stored messages and text, for callers that cannot decode AMQP. Package diagnose implements it.
+type Codec interface {
+	// Describe returns a message with its whole body, which may share memory with m. Other long values are cut short.
+	Describe(queue string, m *Message) MessageDetail
+	// Compose encodes a message. Its errors are the caller's fault.
+	Compose(m *TextMessage) ([]byte, error)
+}
+
+// TextMessage is a message with a text body, as "oncemq msg send" takes it.
+type TextMessage struct {
+	Body string `json:"body"`
+	// ID is random if it is empty.
+	ID          string `json:"id,omitempty"`
+	DuplicateID string `json:"duplicate_id,omitempty"`
+	// Properties that look like integers are sent as integers.
+	Properties map[string]string `json:"properties,omitempty"`
+	// TTL and Delay are times such as 30s.
+	TTL   string `json:"ttl,omitempty"`
+	Delay string `json:"delay,omitempty"`
+}
+
+// Previews is a page of a queue's messages. Life and Next are decimal text, because they need all 64 bits.
+type Previews struct {
+	Messages []MessageSummary `json:"messages"`
+	Life     string           `json:"life"`
+	// Next is the parameter after for the following page, or absent at the end of the queue. A page can be short or
+	// empty before the end, because the work for one request is limited.
+	Next string `json:"next,omitempty"`
+}
+
+// MessageDetail is one message, with a part of its body.
+type MessageDetail struct {
+	Message MessageSummary `json:"message"`
+	Life    string         `json:"life"`
+	// Headers are the fields of the AMQP header and properties that are set.
+	Headers     map[string]string `json:"headers"`
+	Annotations map[string]string `json:"annotations"`
+	// BodyType is text, binary, none, or value for an AMQP map, list or number, which is shown as JSON.
+	BodyType string `json:"body_type"`
+	// Body has the bytes from BodyOffset on, out of BodyBytes.
+	Body       []byte `json:"body"`
+	BodyOffset uint64 `json:"body_offset"`
+	BodyBytes  uint64 `json:"body_bytes"`
+}
+
+const (
+	// previewBytes and previewSlices end a page early, so that large messages or a rare selector cannot stall it.
+	previewBytes  = 16 << 20
+	previewSlices = 40
+	// defaultBodyPart and maxBodyPart are lengths of MessageDetail.Body.
+	defaultBodyPart = 64 << 10
+	maxBodyPart     = 4 << 20
+)
+
+func listPreviews(a *api, w http.ResponseWriter, r *http.Request) {
+	size := uint64(25)
+	err := parameter(r.URL.Query(), "page-size", input.Number, &size)
+	if err != nil || size < 1 || size > command.MaxMoved {
+		writeError(w, http.StatusBadRequest, fmt.Errorf("page-size must be 1 to %d", command.MaxMoved))
+		return
+	}
+	q, ok := sliceQueryOf(w, r)
+	if !ok || !a.mayOpen(w, r) {
+		return
+	}
+	page, read := Previews{Messages: []MessageSummary{}}, 0
+	for range previewSlices {
+		s, ok := a.readSlice(w, r, q)
+		if !ok {
+			return
+		}
+		page.Life = strconv.FormatUint(s.Life, 10)
+		for _, m := range s.Messages {
+			if uint64(len(page.Messages)) == size || read >= previewBytes {
+				writeJSON(w, http.StatusOK, page)
+				return
+			}
+			page.Next = strconv.FormatUint(m.Position, 10)
+			if m.Encoded, err = a.Node.Message(nil, command.Incarnation(s.Life), m.Position); err == nil {
+				read += len(m.Encoded)
+				page.Messages = append(page.Messages, a.Codec.Describe(r.PathValue("name"), &m).Message)
+			} else if !errors.Is(err, command.ErrNoMessage) {
+				writeError(w, http.StatusServiceUnavailable, err)
+				return
+			}
+		}
+		if q.life, q.after, page.Next = s.Life, s.Next, strconv.FormatUint(s.Next, 10); !s.More {
+			page.Next = ""
+			break
+		}
+	}
+	writeJSON(w, http.StatusOK, page)
+}
+
+func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
+	offset, length := uint64(0), uint64(defaultBodyPart)
+	position, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
+	if err != nil || position == 0 {
+		err = fmt.Errorf("%.60q is not a position; oncemq msg browse lists the positions", r.PathValue("id"))
+	}
+	err = cmp.Or(err, parameter(r.URL.Query(), "body-offset", input.Number, &offset),
+		parameter(r.URL.Query(), "body-length", input.Number, &length))
+	if err != nil || length > maxBodyPart {
+		writeError(w, http.StatusBadRequest, cmp.Or(err, fmt.Errorf("body-length must be at most %d", maxBodyPart)))
+		return
+	}
+	q, ok := sliceQueryOf(w, r)
+	if !ok || !a.mayOpen(w, r) {
+		return
+	}
+	name := r.PathValue("name")
+	gone := fmt.Errorf("queue %.300q has no message at position %d: it was consumed, moved or has expired", name, position)
+	found, ok := find(a, w, r, gone, func(m *state.Machine) (Slice, bool) { return messageAt(m, name, q.life, position) })
+	if !ok {
+		return
+	}
+	m := &found.Messages[0]
+	switch m.Encoded, err = a.Node.Message(nil, command.Incarnation(found.Life), position); {
+	case errors.Is(err, command.ErrNoMessage):
+		writeError(w, http.StatusNotFound, gone)
+	case err != nil:
+		writeError(w, http.StatusServiceUnavailable, err)
+	default:
+		d := a.Codec.Describe(name, m)
+		d.Life, d.BodyBytes = strconv.FormatUint(found.Life, 10), uint64(len(d.Body))
+		d.BodyOffset = min(offset, d.BodyBytes)
+		d.Body = d.Body[d.BodyOffset:min(d.BodyOffset+length, d.BodyBytes)]
+		writeJSON(w, http.StatusOK, d)
+	}
+}
+
+// messageAt returns a slice whose only message is at the position.
+func messageAt(m *state.Machine, queue string, life, position uint64) (Slice, bool) {
+	s, _ := sliceQuery{life: life, after: position - 1}.read(m, queue)
+	// Position 0 means the head of the queue, where messages of higher priority come before position 1. Their positions
+	// are negative as signed numbers.
+	for position == 1 && s.More && int64(s.Next) < 0 {
+		s, _ = sliceQuery{life: life, after: s.Next}.read(m, queue)
+	}
+	s.Messages = slices.DeleteFunc(s.Messages, func(x Message) bool { return x.Position != position })
+	return s, len(s.Messages) == 1
+}

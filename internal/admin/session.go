@@ -1,0 +1,195 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/transport/origin"
+)
+
+// Login is the body of POST /api/v1/session: a user and its password, or a token.
+type Login struct {
+	User     string `json:"user,omitempty"`
+	Password string `json:"password,omitempty"`
+	Token    string `json:"token,omitempty"`
+}
+
+// Identity says who the caller is. User is empty if it has not logged in.
+type Identity struct {
+	User string `json:"user"`
+	// Dev reports that the node lets everybody in.
+	Dev bool `json:"dev"`
+	// ClusterRights are the caller's permissions on $cluster, Rights those on the address that the request names, and
+	// AnyRights those that it has on at least one address.
+	ClusterRights []string `json:"cluster_rights"`
+	Rights        []string `json:"rights"`
+	AnyRights     []string `json:"any_rights"`
+	// CSRF is only in the answer to a login. Every later request must have it in the header X-Oncemq-Csrf.
+	CSRF string `json:"csrf,omitempty"`
+}
+
+var (
+	errWrongLogin = errors.New("wrong user name or password")
+	errWrongToken = errors.New("the token is not valid: it is mistyped, expired or revoked")
+)
+
+// lockedOut is the time that a caller must wait after too many failed logins.
+type lockedOut time.Duration
+
+func (l lockedOut) seconds() int { return int(math.Ceil(time.Duration(l).Seconds())) }
+
+func (l lockedOut) Error() string {
+	return fmt.Sprintf("too many failed logins: try again in %d s", l.seconds())
+}
+
+// passwordChecker checks one password at a time, so that logins cannot take more than one core from the broker.
+type passwordChecker struct {
+	// turn holds a value during a check, and guards lockout.
+	turn    chan struct{}
+	lockout *auth.Lockout
+}
+
+func newPasswordChecker() passwordChecker {
+	return passwordChecker{make(chan struct{}, 1), auth.NewLockout()}
+}
+
+// check returns nil, errWrongLogin, lockedOut or ctx's error. An unknown user costs as much as a wrong password.
+func (p passwordChecker) check(ctx context.Context, u *auth.User, password auth.Password, peer string) error {
+	address, _ := netip.ParseAddrPort(peer) // net/http has formatted it
+	host, _ := origin.Of(net.TCPAddrFromAddrPort(address))
+	select {
+	case p.turn <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { <-p.turn }()
+	if wait := p.lockout.Wait(u.Name, host, time.Now()); wait > 0 {
+		return lockedOut(wait)
+	}
+	if !auth.Matches(password, &u.Keys) || !u.Exists {
+		p.lockout.Failed(u.Name, host, time.Now())
+		return errWrongLogin
+	}
+	p.lockout.Passed(u.Name, host)
+	return nil
+}
+
+// passwordCredentials verifies a password. Without a leader it uses this replica's copy of the user, so that an
+// operator can log in during an outage. Anything but viewing is verified again after a read barrier.
+func (a *api) passwordCredentials(r *http.Request, login Login) (credentials, error) {
+	name, err := auth.Name(login.User)
+	if err != nil {
+		return credentials{}, errWrongLogin
+	}
+	lookUp := func(m *state.Machine) auth.User {
+		if u, ok := m.User(name); ok && !u.Keys.None() {
+			return auth.User{Name: name, Keys: u.Keys, Exists: true}
+		}
+		return auth.Unknown(m.UserSeed(), name)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), a.RequestTimeout/4)
+	defer cancel()
+	u, noBarrier := Ask(ctx, a.Node.Read, lookUp)
+	if noBarrier != nil {
+		if u, err = Ask(r.Context(), a.Node.Look, lookUp); err != nil {
+			return credentials{}, err
+		}
+	}
+	err = a.passwords.check(r.Context(), &u, auth.Password(login.Password), r.RemoteAddr)
+	if errors.Is(err, errWrongLogin) && noBarrier != nil {
+		err = errors.New("this node does not know that user and password, and cannot ask the cluster for recent changes")
+	}
+	return credentials{user: name, key: u.Keys.Stored256}, err
+}
+
+// verifyLogin returns the credentials of a login and the caller that they identify.
+func (a *api) verifyLogin(r *http.Request, login Login) (c credentials, who caller, err error) {
+	if login.Token == "" {
+		if c, err = a.passwordCredentials(r, login); err != nil {
+			return c, who, err
+		}
+	} else {
+		c.token = strings.TrimSpace(login.Token)
+	}
+	if who, err = a.resolve(r, c, public); err == nil && who.name == "" {
+		err = errWrongToken
+	}
+	return c, who, err
+}
+
+func (a *api) logIn(w http.ResponseWriter, r *http.Request) {
+	var login Login
+	// The parser's error is left out, because it may quote the password.
+	if err := bodyOf(r, &login); err != nil || (login.User == "") == (strings.TrimSpace(login.Token) == "") {
+		writeError(w, http.StatusBadRequest, errors.New(
+			`want {"user": "...", "password": "..."} or {"token": "..."}, with Content-Type application/json`))
+		return
+	}
+	c, who, err := a.verifyLogin(r, login)
+	wait, locked := errors.AsType[lockedOut](err)
+	switch {
+	case locked:
+		w.Header().Set("Retry-After", strconv.Itoa(wait.seconds()))
+		writeError(w, http.StatusTooManyRequests, err)
+	case errors.Is(err, errWrongLogin), errors.Is(err, errWrongToken):
+		a.Logger.Warn("console login failed", "event", "audit.refused", "user", c.user, "peer", r.RemoteAddr)
+		writeError(w, http.StatusUnauthorized, err)
+	case err != nil:
+		a.Logger.Warn("console login could not be verified", "event", "audit.refused", "user", c.user, "peer",
+			r.RemoteAddr)
+		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("cannot verify your credentials now: %w", err))
+	default:
+		identity := a.identityOf(who, "")
+		var cookie string
+		cookie, identity.CSRF = a.sessions.open(who.name, c, time.Now())
+		setSessionCookie(w, r, cookie)
+		a.Logger.Info("console login", "event", "audit.session", "user", who.name, "peer", r.RemoteAddr)
+		writeJSON(w, http.StatusOK, identity)
+	}
+}
+
+func (a *api) logOut(w http.ResponseWriter, r *http.Request) {
+	if s := a.sessions.find(r, time.Now()); s != nil {
+		a.sessions.close(s)
+		setSessionCookie(w, r, "")
+		a.Logger.Info("console logout", "event", "audit.session", "user", s.owner, "peer", r.RemoteAddr)
+	}
+	writeJSON(w, http.StatusOK, a.identityOf(caller{}, ""))
+}
+
+func (a *api) showIdentity(w http.ResponseWriter, r *http.Request) {
+	who, err := a.authenticate(r, public)
+	if err != nil {
+		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("cannot verify your credentials now: %w", err))
+		return
+	}
+	writeJSON(w, http.StatusOK, a.identityOf(who, r.URL.Query().Get("address")))
+}
+
+func (a *api) identityOf(who caller, address string) Identity {
+	rights := func(has func(command.Right) bool) []string {
+		names := []string{}
+		for right := command.RightSend; right <= command.RightView; right <<= 1 {
+			if has(right) {
+				names = append(names, right.String())
+			}
+		}
+		return names
+	}
+	return Identity{
+		User: who.name, Dev: a.Dev, AnyRights: rights(who.permit.Has),
+		ClusterRights: rights(func(x command.Right) bool { return who.permit.Allows(x, toCluster) }),
+		Rights:        rights(func(x command.Right) bool { return address != "" && who.permit.Allows(x, address) }),
+	}
+}

@@ -1,0 +1,130 @@
+package admin
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/state"
+)
+
+const (
+	// CSRFHeader carries the second half of a login session's credentials. Browsers send a cookie to every port of a
+	// host, so the cookie alone must be worth nothing.
+	CSRFHeader = "X-Oncemq-Csrf"
+	// sessionLifetime is how long a login lasts.
+	sessionLifetime = 12 * time.Hour
+	// maxSessionsPerUser bounds a user's sessions on one node. A further login ends the oldest.
+	maxSessionsPerUser = 32
+)
+
+// credentials identify a caller: an API token, a verified password, or the names of a client certificate.
+type credentials struct {
+	token string
+	// user has logged in with the password whose stored key is key. A new password has another key.
+	user  string
+	key   [32]byte
+	names []string
+}
+
+func (c credentials) identify(m *state.Machine) caller {
+	if c.user == "" {
+		return identify(m, c.token, c.names)
+	}
+	if u, ok := m.User(c.user); !ok || u.Keys.Stored256 != c.key {
+		return caller{}
+	}
+	return caller{c.user, m.Permit(c.user)}
+}
+
+// loginSession keeps credentials and not permissions, so that every change to the user applies to its next request.
+type loginSession struct {
+	credentials
+	owner, csrf string
+	expires     time.Time
+}
+
+// sessionStore has this node's login sessions, in memory. The zero value is ready, and safe for concurrent use.
+type sessionStore struct {
+	mu sync.Mutex
+	// byHash is keyed by the cookie's hash, so that the time of a lookup says nothing about a cookie.
+	byHash map[[sha256.Size]byte]*loginSession
+}
+
+// open starts a session, and returns the values of its cookie and of its CSRFHeader.
+func (s *sessionStore) open(owner string, c credentials, now time.Time) (cookie, csrf string) {
+	cookie, csrf = rand.Text(), rand.Text()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var own [][sha256.Size]byte
+	for hash, x := range s.byHash {
+		if now.After(x.expires) {
+			delete(s.byHash, hash)
+		} else if x.owner == owner {
+			own = append(own, hash)
+		}
+	}
+	if len(own) >= maxSessionsPerUser {
+		delete(s.byHash, slices.MinFunc(own, func(a, b [sha256.Size]byte) int {
+			return s.byHash[a].expires.Compare(s.byHash[b].expires)
+		}))
+	}
+	if s.byHash == nil {
+		s.byHash = map[[sha256.Size]byte]*loginSession{}
+	}
+	s.byHash[sha256.Sum256([]byte(cookie))] = &loginSession{c, owner, csrf, now.Add(sessionLifetime)}
+	return cookie, csrf
+}
+
+// find returns the session whose cookie and CSRFHeader the request has, or nil.
+func (s *sessionStore) find(r *http.Request, now time.Time) *loginSession {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, cookie := range r.CookiesNamed(cookieName(r)) {
+		x := s.byHash[sha256.Sum256([]byte(cookie.Value))]
+		if x != nil && !now.After(x.expires) &&
+			subtle.ConstantTimeCompare([]byte(x.csrf), []byte(r.Header.Get(CSRFHeader))) == 1 {
+			return x
+		}
+	}
+	return nil
+}
+
+func (s *sessionStore) close(x *loginSession) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for hash, other := range s.byHash {
+		if other == x {
+			delete(s.byHash, hash)
+		}
+	}
+}
+
+// cookieName includes the port, so that logins to several nodes on one host do not replace each other.
+func cookieName(r *http.Request) string {
+	name := "oncemq-session"
+	if _, port, err := net.SplitHostPort(r.Host); err == nil {
+		name += "-" + port
+	}
+	if r.TLS != nil {
+		return "__Host-" + name
+	}
+	return name
+}
+
+// setSessionCookie sets the cookie until the browser closes, or removes it if value is empty.
+func setSessionCookie(w http.ResponseWriter, r *http.Request, value string) {
+	cookie := &http.Cookie{
+		Name: cookieName(r), Value: value, Path: "/",
+		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: r.TLS != nil,
+	}
+	if value == "" {
+		cookie.MaxAge = -1
+	}
+	http.SetCookie(w, cookie)
+}

@@ -1,0 +1,125 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+)
+
+// Tasks carries out jobs that consist of many operations of the API. Package tasks implements it. Each method makes
+// its requests through a client with the caller's credentials, and starts no further step after the time until. An
+// error is the client's, or a *StatusError.
+type Tasks interface {
+	Retry(ctx context.Context, api Client, queue string, want Retry, until time.Time) (Retried, error)
+	// Export returns the cluster's definitions as YAML.
+	Export(ctx context.Context, api Client) (string, error)
+	Diff(ctx context.Context, api Client, want Definitions) (Plan, error)
+	Apply(ctx context.Context, api Client, want Definitions, until time.Time) (Plan, error)
+}
+
+// Retry selects the dead letters to move back. A field that is absent matches every message.
+type Retry struct {
+	From        *string `json:"from,omitempty"`
+	Reason      *string `json:"reason,omitempty"`
+	Description *string `json:"description,omitempty"`
+	// Limit is the highest number of messages to handle. It is required, because a message that fails again returns to
+	// the dead-letter queue, and a retry would never end.
+	Limit uint64 `json:"limit"`
+	// After is the Next of an earlier answer.
+	After string `json:"after,omitempty"`
+}
+
+// Retried is the result of a Retry.
+type Retried struct {
+	Messages uint64 `json:"messages"`
+	// Skipped counts matching messages that stay: a consumer holds them, or their source is gone or full.
+	Skipped uint64 `json:"skipped"`
+	// Next is set if time ran out. Repeat the request with it as After, and with the limit lowered by both counts.
+	Next string `json:"next,omitempty"`
+}
+
+// Definitions is a definitions file, and how to apply it.
+type Definitions struct {
+	// Text is YAML or JSON.
+	Text string `json:"text"`
+	// Prune removes what the file does not have, and Force does so even for addresses that are in use.
+	Prune bool `json:"prune,omitempty"`
+	Force bool `json:"force,omitempty"`
+	// Plan, if set, is the ID of a Plan. Nothing is applied if the changes are no longer those.
+	Plan string `json:"plan,omitempty"`
+}
+
+// Plan lists the changes that are needed for the cluster to match a definitions file.
+type Plan struct {
+	ID      string          `json:"id"`
+	Changes []PlannedChange `json:"changes"`
+	// Kept has a sentence for each definition that a prune spares.
+	Kept []string `json:"kept"`
+	Risk Risk     `json:"risk"`
+	// Applied counts the changes that this request made. If Changes is not empty afterwards, time ran out: repeat the
+	// request with the new ID.
+	Applied int `json:"applied"`
+}
+
+// PlannedChange is one change of a Plan.
+type PlannedChange struct {
+	// Action is add, update or remove. Kind is queue, topic, policy, role or user.
+	Action string `json:"action"`
+	Kind   string `json:"kind"`
+	Name   string `json:"name"`
+	// Was and To are the definition before and after, as YAML.
+	Was string `json:"was"`
+	To  string `json:"to"`
+	// InUse says what would be lost with an address that is removed.
+	InUse string `json:"in_use"`
+}
+
+// task is one request for a job of Tasks.
+type task struct {
+	Tasks
+	api     Client
+	request *http.Request
+	until   time.Time
+}
+
+// running returns the handler that decodes a body for run, and answers with its result.
+func running[In, Out any](run func(task, In) (Out, error)) func(*api, http.ResponseWriter, *http.Request) {
+	return func(a *api, w http.ResponseWriter, r *http.Request) {
+		var in In
+		if err := bodyOf(r, &in); err != nil {
+			writeError(w, http.StatusBadRequest, err)
+			return
+		}
+		out, err := run(task{a.Tasks, onBehalfOf(r, a.routes), r, time.Now().Add(a.RequestTimeout / 2)}, in)
+		if err != nil {
+			writeError(w, cmp.Or(StatusOf(err), http.StatusServiceUnavailable), err)
+			return
+		}
+		writeJSON(w, http.StatusOK, out)
+	}
+}
+
+// BadRequest returns err as an answer with status 400.
+func BadRequest(err error) error { return &StatusError{Code: http.StatusBadRequest, Text: err.Error()} }
+
+func retryDeadLetters(t task, want Retry) (Retried, error) {
+	if want.Limit == 0 {
+		return Retried{}, BadRequest(errors.New(`want a limit above 0, as in {"reason": "rejected", "limit": 100}`))
+	}
+	return t.Retry(t.request.Context(), t.api, t.request.PathValue("name"), want, t.until)
+}
+
+func exportDefinitions(t task, _ struct{}) (Definitions, error) {
+	text, err := t.Export(t.request.Context(), t.api)
+	return Definitions{Text: text}, err
+}
+
+func diffDefinitions(t task, want Definitions) (Plan, error) {
+	return t.Diff(t.request.Context(), t.api, want)
+}
+
+func applyDefinitions(t task, want Definitions) (Plan, error) {
+	return t.Apply(t.request.Context(), t.api, want, t.until)
+}

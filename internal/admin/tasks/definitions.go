@@ -1,0 +1,129 @@
+package tasks
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/definitions"
+	"github.com/oncemq/oncemq/internal/input/yamldoc"
+)
+
+// Export implements [admin.Tasks].
+func (Service) Export(ctx context.Context, api admin.Client) (string, error) {
+	file, err := definitions.Export(ctx, api)
+	if err != nil {
+		return "", err
+	}
+	return toYAML(file)
+}
+
+func toYAML(v any) (string, error) {
+	if v == nil {
+		return "", nil
+	}
+	var out strings.Builder
+	text, err := json.Marshal(v)
+	err = cmp.Or(err, yamldoc.FromJSON(&out, string(text)))
+	return out.String(), err
+}
+
+// Diff implements [admin.Tasks].
+func (Service) Diff(ctx context.Context, api admin.Client, want admin.Definitions) (admin.Plan, error) {
+	changes, plan, err := compare(ctx, api, want)
+	if err != nil {
+		return plan, err
+	}
+	before, _, err := admin.List[admin.Policy](ctx, api, admin.Path("policies"), "policies", nil)
+	queues, _, err2 := admin.List[admin.Queue](ctx, api, admin.Path("queues"), "queues", url.Values{"where": {"depth>0"}})
+	plan.Risk = admin.RiskOf(queues, before, definitions.Policies(slices.Clone(before), changes))
+	return plan, cmp.Or(err, err2)
+}
+
+// Apply implements [admin.Tasks].
+func (Service) Apply(
+	ctx context.Context, api admin.Client, want admin.Definitions, until time.Time,
+) (admin.Plan, error) {
+	changes, plan, err := compare(ctx, api, want)
+	if err != nil {
+		return plan, err
+	}
+	if want.Plan != "" && want.Plan != plan.ID {
+		return plan, &admin.StatusError{
+			Code: http.StatusPreconditionFailed,
+			Text: "the cluster has changed since the comparison, and nothing more was applied: compare again",
+		}
+	}
+	for _, c := range changes {
+		if c.InUse != "" && !want.Force {
+			return plan, &admin.StatusError{Code: http.StatusConflict, Text: fmt.Sprintf(
+				"%s %s is not in the file, and has %s; nothing was changed: add it, or set force", c.Kind, c.Name, c.InUse)}
+		}
+	}
+	for _, c := range changes {
+		if plan.Applied > 0 && time.Now().After(until) {
+			break
+		}
+		if err := c.Apply(ctx, api); err != nil {
+			return plan, fmt.Errorf("%s %s: %w; %d of %d changes were made", c.Kind, c.Name, err, plan.Applied, len(changes))
+		}
+		plan.Applied++
+	}
+	plan.Changes = plan.Changes[plan.Applied:]
+	plan.ID = planID(plan.Changes)
+	return plan, nil
+}
+
+// compare returns the changes that want needs, and the same as a plan.
+func compare(
+	ctx context.Context, api admin.Client, want admin.Definitions,
+) (changes []definitions.Change, plan admin.Plan, err error) {
+	file, err := definitions.Parse([]byte(want.Text))
+	if err != nil {
+		return nil, plan, admin.BadRequest(err)
+	}
+	if file.Empty() {
+		return nil, plan, admin.BadRequest(errors.New("the text defines no queue, topic, policy, role or user"))
+	}
+	have, err := definitions.Export(ctx, api)
+	if err != nil {
+		return nil, plan, err
+	}
+	changes, kept, err := definitions.Diff(have, file, want.Prune)
+	if err != nil {
+		return nil, plan, &admin.StatusError{Code: http.StatusConflict, Text: err.Error()}
+	}
+	plan = admin.Plan{Changes: []admin.PlannedChange{}, Kept: []string{}, Risk: admin.Risk{Addresses: []string{}}}
+	for _, c := range changes {
+		was, err := toYAML(c.Was)
+		to, err2 := toYAML(c.To)
+		if err = cmp.Or(err, err2); err != nil {
+			return nil, plan, err
+		}
+		plan.Changes = append(plan.Changes,
+			admin.PlannedChange{Action: c.Action, Kind: c.Kind, Name: c.Name, Was: was, To: to, InUse: c.InUse})
+	}
+	for _, k := range kept {
+		plan.Kept = append(plan.Kept, fmt.Sprintf("%s %s is kept: %s", k.Kind, k.Name, k.Reason))
+	}
+	plan.ID = planID(plan.Changes)
+	return changes, plan, nil
+}
+
+// planID leaves out the counts of an address that is in use, because they change with every message.
+func planID(changes []admin.PlannedChange) string {
+	var text []byte
+	for _, c := range changes {
+		text = fmt.Appendf(text, "%q %t\n", []string{c.Action, c.Kind, c.Name, c.Was, c.To}, c.InUse != "")
+	}
+	return fmt.Sprintf("%.12x", sha256.Sum256(text))
+}

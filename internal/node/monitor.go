@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/history"
+	"github.com/oncemq/oncemq/internal/cluster/replica"
+)
+
+// monitor implements admin.Monitor.
+type monitor struct {
+	*history.Recorder
+	replica *replica.Replica
+}
+
+// Connected implements admin.Monitor.
+func (m monitor) Connected() (nodes []uint64) {
+	for _, p := range m.replica.Status().Peers {
+		if p.Connected {
+			nodes = append(nodes, uint64(p.Node))
+		}
+	}
+	return nodes
+}
+
+// recordHistory takes samples for the console's charts until ctx ends. It takes none while the replica is not ready,
+// because replaying the log would look like a burst of traffic.
+func (n *Node) recordHistory(ctx context.Context) {
+	tick := time.NewTicker(history.Step)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if n.replica.Ready() != nil {
+			continue
+		}
+		if sample, err := admin.Ask(ctx, n.replica.Look, history.Take); err == nil {
+			n.opts.process.history.Record(sample)
+		}
+	}
+}
