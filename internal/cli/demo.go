@@ -25,6 +25,8 @@ func demoCommand() *cobra.Command {
 independent checker. Kill or pause a node every few seconds. At the end, check that every order
 took effect exactly once. With --nodes 5, two nodes are killed or paused at once.
 
+The demo prints the address of a live page, on which you can kill, freeze or isolate nodes yourself.
+
 With --database, two bookkeeper processes also write the ledger to a PostgreSQL table. They are
 killed too, as is PostgreSQL if it is "local". The table must match the orders row for row.
 
@@ -54,6 +56,8 @@ are kept), 1 the demo could not run.`,
 	flags.IntVar(&cfg.Rate, "rate", 1000, "maximum orders per second")
 	flags.StringVar(&killEvery, "kill-every", "3s-5s", "time between failures, as `MIN-MAX`")
 	flags.BoolVar(&cfg.NoKill, "no-kill", false, "do not kill or pause any node")
+	flags.StringVar(&cfg.Page, "page", "127.0.0.1:0",
+		"loopback `ADDRESS` of the live page, where port 0 means any; \"off\" for no page")
 	flags.StringVar(&cfg.Dir, "dir", "", "`DIR` for data and logs, empty or new (default: a temporary one)")
 	flags.BoolVar(&asJSON, "json", false, "print the summary as one JSON object, the last line of standard output")
 	flags.StringVar(&safety, "safety", "on",
@@ -75,6 +79,9 @@ func runDemo(c *cobra.Command, cfg demo.Config, asJSON bool) error {
 	var err error
 	if cfg.Binary, err = os.Executable(); err != nil {
 		return fmt.Errorf("locating the oncemq executable: %w", err)
+	}
+	if cfg.Page == "off" {
+		cfg.Page = ""
 	}
 	out := c.OutOrStdout()
 	if asJSON {

@@ -2,6 +2,7 @@ package demo
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 )
 
@@ -37,6 +38,7 @@ const (
 type fate struct {
 	sent     Outcome
 	dead     bool
+	absent   bool  // from the queue, before any worker committed it
 	received uint8 // receipts consumed
 	ledger   [2]uint8
 	commits  uint8 // transactions over it that were reported committed
@@ -50,6 +52,8 @@ type Checker struct {
 	orders     [][]fate      // by producer, by number-1
 	receipts   []int         // last receipt number seen of each worker
 	first      [][]int       // [worker][producer]: highest number seen with attempt 1
+	working    []OrderID     // by worker: the order that it received last and has not decided
+	settled    []int         // by producer: how many of its first orders are accounted for
 	ledgerSum  int64         // over both sides
 	violations []string      // of order
 	phantoms   []string      // effects of orders that nobody sent
@@ -63,6 +67,7 @@ type CheckerCounts struct {
 	Committed  int // transactions reported committed
 	RolledBack int // transactions reported rolled back
 	Unknown    int // outcomes that a call could not report, even if they were learned later
+	Lost       int // orders known to be missing, so far; the verdict can find more
 	Duplicated int // effects too many, so far
 	Violations int // of order, so far
 }
@@ -70,6 +75,7 @@ type CheckerCounts struct {
 // NewChecker returns a checker for numbered producers and workers.
 func NewChecker(producers, workers int) *Checker {
 	c := &Checker{orders: make([][]fate, producers), receipts: make([]int, workers), first: make([][]int, workers)}
+	c.working, c.settled = make([]OrderID, workers), make([]int, producers)
 	for w := range c.first {
 		c.first[w] = make([]int, producers)
 	}
@@ -113,7 +119,7 @@ func (c *Checker) Received(worker int, id OrderID, attempt uint32) {
 		c.phantom("worker %d received %v, which was never sent", worker+1, id)
 		return
 	}
-	if attempt != 1 {
+	if c.working[worker] = id; attempt != 1 {
 		return
 	}
 	if last := c.first[worker][id.Producer]; id.Number <= last {
@@ -128,10 +134,17 @@ func (c *Checker) Decided(id OrderID, o Outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f := c.find(id)
+	if worker := slices.Index(c.working, id); worker >= 0 {
+		c.working[worker] = OrderID{}
+	}
 	switch o {
 	case Done:
 		c.counts.Committed++
 		if f != nil {
+			if f.absent {
+				f.absent = false
+				c.counts.Lost--
+			}
 			bump(&f.commits)
 			c.counts.Duplicated += over(f.commits)
 		}

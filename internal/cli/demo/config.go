@@ -27,6 +27,8 @@ type Config struct {
 	Rate int
 	// Live draws a picture for a terminal, in the place of a line a second.
 	Live bool
+	// Page is the loopback address of the live page, in which port 0 means any; empty: no page.
+	Page string
 	// KillMin and KillMax bound the time between two events.
 	KillMin, KillMax time.Duration
 	// NoKill leaves the events out.

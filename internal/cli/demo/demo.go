@@ -51,6 +51,12 @@ type Demo struct {
 	backlogged atomic.Bool // producers hold back
 	kills      atomic.Int64
 	pauses     atomic.Int64
+	isolations atomic.Int64
+	// page and network are nil without a live page.
+	page     *page
+	network  *network
+	controls controls
+	timeline timeline
 
 	mu      sync.Mutex // of out, and the picture's text
 	picture picture
@@ -63,11 +69,21 @@ func Run(ctx context.Context, cfg Config, out, faults io.Writer) (Result, error)
 	if err := cfg.Validate(); err != nil {
 		return Result{}, err
 	}
+	d := &Demo{cfg: cfg, patience: callTimeout, out: out, begun: time.Now(), checker: NewChecker(producers, workers)}
+	d.controls.changed = make(chan struct{}, 1)
+	if cfg.Page != "" {
+		var err error
+		if d.page, err = listenPage(d); err != nil {
+			return Result{}, err
+		}
+		defer func() { _ = d.page.listener.Close() }() // the page's server may have closed it
+		d.network = newNetwork()
+		defer d.network.close()
+	}
 	dir, remove, err := makeDir(cfg.Dir)
 	if err != nil {
 		return Result{}, err
 	}
-	d := &Demo{cfg: cfg, patience: callTimeout, out: out, begun: time.Now(), checker: NewChecker(producers, workers)}
 	res, err := d.run(ctx, dir, faults)
 	if err == nil {
 		return res, remove()
@@ -102,10 +118,11 @@ func makeDir(dir string) (path string, remove func() error, err error) {
 
 // run starts the cluster, and takes care that it ends.
 func (d *Demo) run(ctx context.Context, dir string, faults io.Writer) (res Result, err error) {
-	d.cluster, err = localcluster.Start(localcluster.Config{
-		Binary: d.cfg.Binary, Dir: dir, Nodes: cmp.Or(d.cfg.Nodes, 3), SafetyOff: d.cfg.SafetyOff,
-	})
-	if err != nil {
+	nodes := localcluster.Config{Binary: d.cfg.Binary, Dir: dir, Nodes: cmp.Or(d.cfg.Nodes, 3), SafetyOff: d.cfg.SafetyOff}
+	if d.network != nil {
+		nodes.Dial = d.network.route
+	}
+	if d.cluster, err = localcluster.Start(nodes); err != nil {
 		return Result{}, err
 	}
 	defer func() {
@@ -114,12 +131,22 @@ func (d *Demo) run(ctx context.Context, dir string, faults io.Writer) (res Resul
 			err = fmt.Errorf("%w: a node did not shut down cleanly", ErrCheck)
 		}
 	}()
+	for _, n := range d.cluster.Nodes() {
+		if err := d.network.up(n.ID); err != nil {
+			return Result{}, err
+		}
+	}
 	startCtx, cancel := context.WithTimeout(ctx, startBound)
 	defer cancel()
 	if err := d.cluster.WaitReady(startCtx); err != nil {
 		return Result{}, err
 	}
 	d.introduce()
+	if d.page != nil {
+		d.say("watch it, and break nodes yourself, at %s", d.page.url())
+		defer d.page.serve(ctx)()
+		defer func() { d.page.conclude(ctx, res, err) }()
+	}
 	d.urls = d.cluster.URLs
 	var workErr error
 	if d.cfg.Database == "" {

@@ -16,6 +16,8 @@ const (
 	downTime = 2 * time.Second
 	// pauseTime is how long a node is stopped (SIGSTOP).
 	pauseTime = 2 * time.Second
+	// isolationTime is how long a node is cut off from the others.
+	isolationTime = 5 * time.Second
 	// readyBound is how long a node may take to be ready after an event.
 	readyBound = 30 * time.Second
 	// lastEvent is how long before the end of production the last event may begin, so
@@ -23,34 +25,47 @@ const (
 	lastEvent = 3 * time.Second
 )
 
-// disturb lets the seed's events happen until production is to end.
+// disturb lets the seed's events and the live page's faults happen, one at a time, until production is to end.
 func (d *Demo) disturb(ctx context.Context) error {
-	end := time.NewTimer(d.cfg.Duration)
-	defer end.Stop()
-	deadline := time.Now().Add(d.cfg.Duration)
+	d.controls.set(func(s *settings) {
+		s.running, s.deadline, s.automatic = true, time.Now().Add(d.cfg.Duration), !d.cfg.NoKill
+	})
+	defer d.controls.set(func(s *settings) { s.running, s.waiting = false, press{} })
 	plan := newSchedule(d.cfg.Seed, d.cfg.KillMin, d.cfg.KillMax)
-	last := time.Now()
-	for !d.cfg.NoKill {
-		e := plan.next()
-		last = last.Add(e.after)
-		if now := time.Now(); last.Before(now) {
-			last = now // the event before took longer
+	e := plan.next()
+	for due := time.Now().Add(e.after); ; {
+		if now := time.Now(); due.Before(now) {
+			due = now // the event before took longer
 		}
-		if last.After(deadline.Add(-lastEvent)) {
-			break
+		s := d.controls.get()
+		wake, scheduled := s.deadline, s.automatic && !due.After(s.deadline.Add(-lastEvent))
+		if scheduled {
+			wake = due
 		}
-		if err := wait(ctx, time.Until(last)); err != nil {
+		var err error
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-d.controls.changed:
+			var wanted press
+			if d.controls.set(func(s *settings) { wanted, s.waiting = s.waiting, press{} }); wanted.Node != 0 {
+				err = d.happen(ctx, wanted.Fault, func(*localcluster.Node) []*localcluster.Node {
+					return d.cluster.Nodes()[wanted.Node-1 : wanted.Node]
+				})
+			}
+		case <-time.After(time.Until(wake)):
+			if !scheduled {
+				return nil
+			}
+			err = d.happen(ctx, e.fault(), func(leader *localcluster.Node) []*localcluster.Node {
+				return largestMinority(d.cluster.Nodes(), d.victim(e, leader), e.pick)
+			})
+			e = plan.next()
+			due = due.Add(e.after)
+		}
+		if err != nil {
 			return err
 		}
-		if err := d.happen(ctx, e); err != nil {
-			return err
-		}
-	}
-	select {
-	case <-end.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 
@@ -66,18 +81,22 @@ func wait(ctx context.Context, long time.Duration) error {
 	}
 }
 
-// happen carries one event out and waits until the cluster is whole again.
-func (d *Demo) happen(ctx context.Context, e event) error {
+// happen causes a fault in the nodes that choose returns, and waits until the cluster is whole again.
+func (d *Demo) happen(
+	ctx context.Context, fault string, choose func(leader *localcluster.Node) []*localcluster.Node,
+) error {
 	bound, cancel := context.WithTimeout(ctx, readyBound)
 	defer cancel()
 	leader, err := d.cluster.Leader(bound)
 	if err != nil {
 		return err
 	}
-	victims := largestMinority(d.cluster.Nodes(), d.victim(e, leader), e.pick)
-	if e.kind == pauseNode {
+	switch victims := choose(leader); fault {
+	case faultFreeze:
 		err = d.pause(ctx, victims, leader)
-	} else {
+	case faultIsolate:
+		err = d.isolate(ctx, victims[0], leader)
+	default:
 		err = d.kill(ctx, victims, leader)
 	}
 	if err != nil {
@@ -153,10 +172,14 @@ func (d *Demo) signal(victims []*localcluster.Node, leader *localcluster.Node, s
 
 // kill kills nodes at once, and starts them again later.
 func (d *Demo) kill(ctx context.Context, victims []*localcluster.Node, leader *localcluster.Node) error {
+	for _, n := range victims {
+		d.network.down(n.ID)
+	}
 	hits, err := d.signal(victims, leader, syscall.SIGKILL)
 	if err != nil {
 		return err
 	}
+	defer d.mark(faultKill, hits)()
 	signalled := time.Now()
 	for _, h := range hits {
 		d.kills.Add(1)
@@ -175,7 +198,7 @@ func (d *Demo) kill(ctx context.Context, victims []*localcluster.Node, leader *l
 		return err
 	}
 	for _, n := range victims {
-		if err := n.Start(); err != nil {
+		if err := errors.Join(n.Start(), d.network.up(n.ID)); err != nil {
 			return err
 		}
 	}
@@ -197,6 +220,7 @@ func (d *Demo) pause(ctx context.Context, victims []*localcluster.Node, leader *
 	if err != nil {
 		return err
 	}
+	defer d.mark(faultFreeze, hits)()
 	stopped := time.Now()
 	for _, h := range hits {
 		d.pauses.Add(1)
@@ -211,6 +235,16 @@ func (d *Demo) pause(ctx context.Context, victims []*localcluster.Node, leader *
 	err = wait(ctx, pauseTime)
 	_, resumed := d.signal(victims, leader, syscall.SIGCONT)
 	return errors.Join(err, resumed)
+}
+
+// isolate cuts a node off from the others for a while. Its clients still reach it.
+func (d *Demo) isolate(ctx context.Context, victim, leader *localcluster.Node) error {
+	h := hit{victim, victim.PID(), victim == leader, d.residents(victim)}
+	defer d.mark(faultIsolate, []hit{h})()
+	defer d.network.isolate(victim.ID)()
+	d.isolations.Add(1)
+	d.say("isolate node %d (pid %d) for %v: %s", h.ID, h.pid, isolationTime, role(h.leads, h.residents))
+	return wait(ctx, isolationTime)
 }
 
 // role describes a node for the progress lines.

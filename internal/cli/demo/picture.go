@@ -48,7 +48,7 @@ func (d *Demo) draw(ctx context.Context) {
 		fmt.Fprintf(&b, "  node %d  \x1b[%-19s\x1b[0m%s\n", n.ID, look, strings.Repeat(" ◂ worker", len(d.residents(n))))
 	}
 	c, p := d.checker.Counts(), &d.picture
-	rate := c.Committed - p.committed
+	rate, duration := c.Committed-p.committed, d.cfg.Duration+d.controls.get().extended
 	p.rates, p.committed = append(p.rates[max(0, len(p.rates)-curveWidth+1):], rate), c.Committed
 	b.WriteString("\n  ")
 	for _, r := range p.rates {
@@ -56,7 +56,11 @@ func (d *Demo) draw(ctx context.Context) {
 	}
 	fmt.Fprintf(&b, " %d commits/s\n  sent %d   committed %d   \x1b[1mDUPLICATED %d\x1b[0m   out of order %d   unknown %d\n", rate*int(time.Second/drawEvery), c.Sent, c.Committed, c.Duplicated, c.Violations, c.Unknown)
 	fmt.Fprintf(&b, "  kills %d   pauses %d   last failover %.2f s   p99 %.1f ms   %v of %v\n\x1b[?7h", d.kills.Load(), d.pauses.Load(),
-		d.watch.last(watchFailover).Seconds(), d.latency.take99().Seconds()*1000, min(d.cfg.Duration, time.Since(d.begun).Round(time.Second)), d.cfg.Duration)
+		d.watch.last(watchFailover).Seconds(), d.latency.take99().Seconds()*1000,
+		min(duration, time.Since(d.begun).Round(time.Second)), duration)
+	if d.page != nil {
+		fmt.Fprintf(&b, "\x1b[?7l  live page: %s\n\x1b[?7h", d.page.url())
+	}
 	d.show(b.String())
 }
 

@@ -10,6 +10,7 @@ import (
 type Result struct {
 	Kills           int    `json:"kills"`
 	Pauses          int    `json:"pauses"`
+	Isolations      int    `json:"isolations,omitempty"` // only the live page causes them
 	Sent            int    `json:"sent"`
 	Committed       int    `json:"committed"` // transactions
 	RolledBack      int    `json:"rolled_back"`
@@ -34,8 +35,8 @@ func (d *Demo) result(v *Verdict) Result {
 		database = &d.ledger.result
 	}
 	return Result{
-		Database: database,
-		Kills:    int(d.kills.Load()), Pauses: int(d.pauses.Load()),
+		Database: database, Isolations: int(d.isolations.Load()),
+		Kills: int(d.kills.Load()), Pauses: int(d.pauses.Load()),
 		Sent: c.Sent, Committed: c.Committed, RolledBack: c.RolledBack, Unknown: c.Unknown,
 		Lost: len(v.Lost), Duplicated: len(v.Duplicated), DeadLettered: len(v.DeadLettered),
 		OrderViolations: len(v.OrderViolations), LedgerSum: v.LedgerSum,

@@ -26,6 +26,13 @@ type event struct {
 	pick  int // which follower, worker or node: taken modulo their number
 }
 
+func (e event) fault() string {
+	if e.kind == pauseNode {
+		return faultFreeze
+	}
+	return faultKill
+}
+
 // schedule is the endless row of events of one seed.
 type schedule struct {
 	rand     *rand.Rand
