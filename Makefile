@@ -119,7 +119,7 @@ interop: ## other people's clients and faults that need processes, against the r
 long: setup ## the long forms of all checks, one after the other; takes several hours, as root
 	$(GO) test -race -count=1 -timeout 0 -run $(SEEDED) $(SEEDED_WHERE)
 	$(MAKE) -j1 sim model mutants crash SEEDS=200000 SEED=$(SEED)
-	cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0 . ./clients/... ./cluster ./database ./xa ./failover
+	cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0 . ./clients/... ./cluster ./console ./database ./xa ./failover
 	$(MAKE) -j1 faults soak power fuzz replay SEED=$(SEED)
 	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks"
 
@@ -264,4 +264,5 @@ clean:
 
 include test/lint/lint.mk
 include test/compat/compat.mk
+include test/console/console.mk
 include test/clients/clients.mk

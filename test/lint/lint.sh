@@ -4,8 +4,8 @@
 #
 #   test/lint/lint.sh [DIR...]
 #
-# All Go code must pass .golangci.yml. The other rules apply only to Go lines, and to Java, shell and
-# Python files, that the baseline commit does not have. A moved file is not new.
+# All Go code must pass .golangci.yml. The other rules apply only to Go lines, and to Java, JavaScript,
+# shell and Python files, that the baseline commit does not have. A moved file is not new.
 set -euo pipefail
 
 baseline=22f7a1b
@@ -107,13 +107,14 @@ lint_clients() {
   done
 }
 
-java=() clients=() spring=() artemis=() shell=() python=() typed=()
+java=() clients=() spring=() artemis=() shell=() python=() typed=() javascript=()
 while read -r file; do
   case $file in
     examples/spring/*.java) spring+=("$file") ;;
     examples/spring-artemis/*.java) artemis+=("$file") ;;
     test/clients/*.java) clients+=("$file") ;;
     *.java) java+=("$file") ;;
+    *.js) javascript+=("$file") ;;
     *.sh | *.bash) shell+=("$file") ;;
     test/*.py | */test/*.py | */tests/*.py | */test_*.py | *_test.py) python+=("$file") ;;
     *.py) python+=("$file") typed+=("$file") ;;
@@ -128,6 +129,7 @@ lint_clients "${clients[@]}"
 ((${#spring[@]} == 0)) || lint_java 'examples/spring/target/lib/*' "${spring[@]}"
 ((${#artemis[@]} == 0)) || lint_java 'examples/spring-artemis/target/lib/*' "${artemis[@]}"
 ((${#shell[@]} == 0)) || check "$cache/bin/shellcheck" "${shell[@]}"
+((${#javascript[@]} == 0)) || check "$rules/javascript.sh"
 ((${#python[@]} == 0)) || check "$cache/python/bin/ruff" check -q -n --config "$rules/ruff.toml" "${python[@]}"
 ((${#typed[@]} == 0)) || check env PYTHONPATH="$cache/python" \
   "$cache/proton/bin/python" -m mypy --strict --cache-dir "$cache/mypy" "${typed[@]}"

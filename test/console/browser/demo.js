@@ -1,0 +1,44 @@
+// The demo's live page, with the real demo behind it.
+
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { breakLeader, checkAccessibility, long, open, press, see, startDemo } from "./harness.js";
+
+/** @param {import("playwright-core").Page} page */
+export function demoTests(page) {
+  it("survives the faults of its buttons with two zeros", async (t) => {
+    const demo = await startDemo(page, "--rate", "20", "--duration", long ? "5s" : "10m");
+    t.after(demo.stop);
+    await press(page, "Add a minute");
+    const isolated = await breakLeader(page, "Isolate");
+    await see(page, `The leader, node ${isolated}, was isolated`);
+    await page.locator(".machines:has(.machine.warning):has(.machine.info)").waitFor(); // another leads meanwhile
+    await breakLeader(page, "Freeze");
+    await see(page, "was frozen");
+    const killed = await breakLeader(page, "Kill");
+    await see(page, `kill ${killed}`, ".mark");
+    assert.deepEqual(await page.locator(".zero-card.ok strong").allInnerTexts(), ["0", "0"]);
+    await checkAccessibility(page, "dark");
+    if (long) {
+      await page.locator("text=took effect exactly once").waitFor({ timeout: 240_000 });
+      await checkAccessibility(page, "light");
+      assert.equal(await demo.exited, 0);
+      return;
+    }
+    // The demo's nodes run with --dev, so their console needs no login.
+    await page.goto(String(await page.getAttribute(".machine.info a", "href")));
+    await see(page, "(dev)");
+    await open(page, "queues");
+    await see(page, "ledger.debit");
+  });
+
+  it("turns its counters red while it runs with safety off", { skip: !long && "set ONCEMQ_LONG=1" }, async (t) => {
+    const demo = await startDemo(page, "--safety", "off", "--duration", "10m");
+    t.after(demo.stop);
+    await see(page, "safety off");
+    await press(page, "Start random faults");
+    for (const counter of ["Lost", "Duplicated"]) {
+      await page.locator(`.critical[data-counter=${counter}]`).waitFor({ timeout: 240_000 });
+    }
+  });
+}

@@ -1,0 +1,52 @@
+// The console while nodes are drained or killed.
+
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { api, checkAccessibility, confirm, control, logIn, open, press, see } from "./harness.js";
+
+/** @param {import("playwright-core").Page} page */
+export function failureTests(page) {
+  it("drains its node, and moves the leadership", async () => {
+    await open(page, "cluster");
+    await press(page, "Drain");
+    await confirm(page, { warns: "refuses clients", command: "cluster drain", reports: "draining" });
+    await see(page, "leader", ".nodes .card:not(:first-child) .badge");
+    await press(page, "Undrain");
+    await confirm(page, { command: "cluster undrain", reports: "accepts clients" });
+    await press(page, "Make leader");
+    await confirm(page, { command: "cluster transfer 1", reports: "mq1 is the leader" });
+    assert.equal((await api("node")).drained, false);
+  });
+
+  it("notices by itself that the leader was killed, and goes on working", async () => {
+    await api("cluster/transfer", { method: "POST", body: '{"to":2}' });
+    await open(page, "overview");
+    await see(page, "3 of 3");
+    await control("kill", 2);
+    await see(page, "mq2 is down; the cluster still has a majority", ".health");
+    await open(page, "transactions");
+    await see(page, "mq2 did not answer");
+    await open(page, "queues/mail.outgoing");
+    await press(page, "Resume");
+    await confirm(page, { command: "queue resume", reports: "resumed" });
+  });
+
+  it("shows what it can without a majority, also after a new login", async () => {
+    await control("kill", 3);
+    await see(page, "only 1 of 3 voting nodes", ".banner");
+    await page.click("text=Log out");
+    await logIn(page, "admin");
+    for (const [view, text] of [["queues/orders.eu", "No consumer"], ["cluster", "down"], ["users", "watcher"]]) {
+      await open(page, view);
+      await see(page, text, "main");
+    }
+    await checkAccessibility(page, "light", ["color-contrast"]);
+  });
+
+  it("keeps its content when its own node dies, and says how old that is", async () => {
+    await control("kill", 1);
+    await see(page, "This node does not answer", ".banner");
+    await see(page, "watcher", ".region.old");
+    await see(page, "Open mq2", ".banner");
+  });
+}

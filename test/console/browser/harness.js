@@ -1,0 +1,243 @@
+// Starts the browser, and gives the scripts what the Go side has set up.
+
+import assert from "node:assert/strict";
+import { execFile, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { createRequire } from "node:module";
+import { createInterface } from "node:readline";
+import { promisify } from "node:util";
+
+/** @import { Page } from "playwright-core" */
+
+const require = createRequire(`${process.env.ONCEMQ_TOOLS}/`);
+/** @type {typeof import("playwright-core")} */
+const { chromium } = require("playwright-core");
+
+export const long = Boolean(process.env.ONCEMQ_LONG);
+const binary = String(process.env.ONCEMQ);
+
+/**
+ * @type {{
+ *   nodes: {Admin: string, Token: string, Config: string}[], control: string, password: string, hostile: string,
+ *   hostileUser: string
+ * }}
+ */
+export const fixture = JSON.parse(String(process.env.ONCEMQ_FIXTURE));
+
+export const browser = await chromium.launch({
+  executablePath: execFileSync("sh", ["-c", 'command -v "${CHROMIUM:-chromium}"'], { encoding: "utf8" }).trim(),
+  chromiumSandbox: process.getuid?.() !== 0, // Chromium cannot use its sandbox as root
+  args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+    "--disable-component-update", "--disable-sync"],
+});
+
+/** @type {string[]} What no page may cause: exceptions, alerts, violations of the security policy, foreign requests. */
+export const incidents = [];
+
+/** Opens a page with its own cookies and storage. */
+export async function newPage() {
+  const page = await browser.newPage({ viewport: { width: 1360, height: 860 }, reducedMotion: "reduce" });
+  page.setDefaultTimeout(60_000);
+  page.on("pageerror", (error) => incidents.push(String(error.stack)));
+  page.on("dialog", (dialog) => incidents.push(`alert ${dialog.message()}`));
+  page.on("console", (m) => m.type() === "error" && !m.text().startsWith("Failed to load") && incidents.push(m.text()));
+  page.on("request", (r) => /^(blob:)?http:\/\/127\.0\.0\.1:/.test(r.url()) || incidents.push(`request ${r.url()}`));
+  return page;
+}
+
+/**
+ * @param {Page} page
+ * @param {string} user
+ * @param {number} [node]
+ */
+export async function logIn(page, user, node = 1) {
+  if (!page.url().includes(fixture.nodes[node - 1].Admin)) await page.goto(`http://${fixture.nodes[node - 1].Admin}/`);
+  await page.getByLabel("User").fill(user);
+  await page.getByLabel("Password").fill(fixture.password);
+  await page.keyboard.press("Enter");
+  await see(page, "Log out");
+}
+
+/**
+ * Goes to a view, and waits until all of it has loaded.
+ * @param {Page} page
+ * @param {string} view what follows #/ in the URL
+ */
+export function open(page, view) {
+  return page.evaluate(async (hash) => {
+    const start = performance.now();
+    history.pushState(null, "", hash);
+    dispatchEvent(new HashChangeEvent("hashchange"));
+    await new Promise((loaded) => {
+      const check = () => document.querySelector("[aria-busy]") || loaded(observer.disconnect());
+      const observer = new MutationObserver(check);
+      observer.observe(document.body, { subtree: true, attributes: true });
+      check();
+    });
+    void document.body.offsetHeight; // includes the layout in the time
+    return performance.now() - start;
+  }, `#/${view}`);
+}
+
+/**
+ * Waits until a text is on the page.
+ * @param {Page} page
+ * @param {string} text
+ * @param {string} [within] a selector
+ */
+export async function see(page, text, within = "body") {
+  /** @param {string[]} args */
+  const shown = ([selector, wanted]) => [...document.querySelectorAll(selector)]
+    .some((e) => e instanceof HTMLElement && e.innerText.includes(wanted));
+  await page.locator(within).filter({ hasText: text }).first().waitFor({ state: "attached" }).catch(() => undefined);
+  if (!await page.evaluate(shown, [within, text])) {
+    assert.fail(`"${text}" is not in ${within} of ${page.url()}:\n${await page.innerText("body")}`);
+  }
+}
+
+/**
+ * Clicks a button, in the table row that has a text if one is given.
+ * @param {Page} page
+ * @param {string} label
+ * @param {string} [row]
+ */
+export function press(page, label, row) {
+  const scope = row ? page.locator("tr", { hasText: row }) : page.locator("main");
+  return scope.locator(`button:text-is(${JSON.stringify(label)})`).first().click();
+}
+
+/**
+ * @param {Page} page
+ * @param {Record<string, string>} values by the name of the field
+ */
+export async function fill(page, values) {
+  for (const [name, value] of Object.entries(values)) {
+    const field = page.locator(`[name="${name}"]`).last();
+    await (["kind", "permission"].includes(name) ? field.selectOption(value) : field.fill(value));
+  }
+}
+
+/**
+ * Runs a command line from the console in a shell, against node 1.
+ * @param {string} line
+ * @param {string} [flags] are added to it
+ */
+export async function shell(line, flags = "") {
+  const script = `oncemq() { "$ONCEMQ" "$1" "$2" -c "$CONFIG" ${flags} "\${@:3}"; }; ${line}`;
+  const env = { ...process.env, CONFIG: fixture.nodes[0].Config };
+  return (await promisify(execFile)("bash", ["-c", script], { env })).stdout;
+}
+
+/**
+ * Fills in the open dialog and confirms it. The command that it shows must be one that oncemq has.
+ * @param {Page} page
+ * @param {{values?: Record<string, string>, warns?: string, command: string, reports?: string}} expected
+ */
+export async function confirm(page, { values = {}, warns, command, reports }) {
+  await page.locator("dialog").waitFor();
+  await fill(page, values);
+  if (warns) await see(page, warns, "dialog .notice");
+  await see(page, command, "dialog .terminal");
+  const line = await page.innerText("dialog .terminal code");
+  assert.ok((await shell(line, "--help")).includes(line.split(" ", 3).join(" ")), `no such command: ${line}`);
+  await page.locator("dialog .buttons button").last().click();
+  if (reports) await see(page, reports, ".toasts");
+}
+
+/**
+ * Calls the admin API with a node's own token, to check what the console did.
+ * @param {string} path
+ * @param {RequestInit & {node?: number}} [options]
+ * @returns {Promise<any>}
+ */
+export async function api(path, { node = 1, ...options } = {}) {
+  const { Admin, Token } = fixture.nodes[node - 1];
+  const headers = { Authorization: `Bearer ${Token}`, "Content-Type": "application/json" };
+  return (await fetch(`http://${Admin}/api/v1/${path}`, { ...options, headers })).json();
+}
+
+/**
+ * @param {"kill" | "start"} action
+ * @param {number} node
+ */
+export async function control(action, node) {
+  const response = await fetch(`${fixture.control}/${action}/${node}`, { method: "POST" });
+  assert.ok(response.ok, await response.text());
+}
+
+/**
+ * Fails if axe-core has a serious or critical finding on the page.
+ * @param {Page} page
+ * @param {"light" | "dark"} colorScheme
+ * @param {string[]} [only] the rules to check
+ */
+export async function checkAccessibility(page, colorScheme, only) {
+  await page.emulateMedia({ colorScheme });
+  if (!await page.evaluate("'axe' in window")) await page.evaluate(require("axe-core").source);
+  const options = JSON.stringify({ resultTypes: ["violations"], preload: false, runOnly: only });
+  /** @type {import("axe-core").Result[]} */
+  const found = await page.evaluate(`axe.run(${options}).then((result) => result.violations)`);
+  const serious = found.filter((v) => v.impact === "serious" || v.impact === "critical");
+  assert.deepEqual(serious.map((v) => `${page.url()} ${colorScheme} ${v.id}: ${v.nodes[0].html}`), []);
+}
+
+/**
+ * Starts "oncemq demo" without automatic faults, and opens its page.
+ * @param {Page} page
+ * @param {...string} flags
+ */
+export async function startDemo(page, ...flags) {
+  const demo = spawn(binary, ["demo", "--no-kill", ...flags], { stdio: ["ignore", "pipe", "ignore"] });
+  const exited = once(demo, "exit").then(([code]) => code);
+  let output = "";
+  const url = await new Promise((found, failed) => {
+    createInterface(demo.stdout).on("line", (line) => {
+      output += `${line}\n`;
+      if (line.includes("http://")) found(line.slice(line.indexOf("http://")));
+    });
+    void exited.then(() => failed(new Error(`the demo printed no address:\n${output}`)));
+  });
+  await page.goto(url);
+  await see(page, "left");
+  return { exited, stop: () => (demo.kill("SIGINT"), exited) };
+}
+
+/**
+ * Presses a fault's button on the demo's leader, and returns that node's number.
+ * @param {Page} page
+ * @param {"Kill" | "Freeze" | "Isolate"} fault
+ */
+export async function breakLeader(page, fault) {
+  const id = (await page.innerText(".machine.info h2")).replace("Node ", "");
+  await page.getByLabel(`${fault} node ${id}`).click();
+  return id;
+}
+
+/** Every page of the console, with a text that it shows for the shop. */
+export const views = [
+  ["overview", "overview", "Largest backlogs"],
+  ["cluster", "cluster", "mq3"],
+  ["settings", "cluster/settings?search=listen", "peer-listen"],
+  ["queues", "queues", "mail.outgoing"],
+  ["queue", "queues/orders.eu", "No consumer is attached"],
+  ["messages", "queues/orders.eu/messages", "order-48000"],
+  ["message", "queues/DLQ.payments/messages/1", "card declined"],
+  ["consumers", "queues/shipping.labels/consumers", "label-printer"],
+  ["subscriptions", "queues/prices/subscriptions", "search-index"],
+  ["send", "send?to=orders.eu", "oncemq msg send orders.eu"],
+  ["dead-letters", "dead-letters", "DLQ.payments"],
+  ["causes", "dead-letters/DLQ.payments", "unknown currency"],
+  ["transactions", "transactions", "batch-import"],
+  ["prepared", "transactions/prepared?id=sale-20417", "It waits for its owner"],
+  ["heuristic", "transactions/heuristic", "No heuristic decisions"],
+  ["connections", "connections", "ledger-sync"],
+  ["links", "connections/links?search=label", "shipping.labels"],
+  ["policies", "policies", "redelivery-delay=2s"],
+  ["users", "users", "watcher"],
+  ["user", "users/user/shop", "role order-desk"],
+  ["roles", "users/roles", "built in"],
+  ["check", "users/check?user=shop&permission=view&address=orders.eu", "Yes."],
+  ["events", "events?search=session", "console login"],
+  ["definitions", "definitions", "Nothing compared yet"],
+  ["missing", "queues/misspelt", "There is no queue"],
+];
