@@ -174,10 +174,11 @@ func TestRestoringNeverRaisesAnException(t *testing.T) {
 	existing, refused := createQueue("q", "q", core.Anycast), createQueue("q", "q", core.Multicast)
 	existing.WantsReply, refused.WantsReply = false, false
 	s.post(existing, refused, &core.CreateConsumer{Consumer: 7, Queue: "gone"})
-	packets := s.drain()
-	if p, ok := packets[0].(*core.DisconnectConsumer); len(packets) != 1 || !ok || p.Consumer != 7 {
-		t.Errorf("got %d packets, beginning with %+v", len(packets), packets[0])
+	p, err := reply[*core.DisconnectConsumer](s)
+	if r.ok(err); p.Consumer != 7 {
+		t.Errorf("consumer %d was disconnected", p.Consumer)
 	}
+	r.expectSilence(s.drain())
 }
 
 func TestReattachmentIsRefusedAndFailoverAllowed(t *testing.T) {
@@ -243,7 +244,11 @@ func TestDrainRedirectsToAHealthyNode(t *testing.T) {
 		codec = newProtocol(cluster).Codec(c)
 		return codec
 	})}
-	for v, want := range map[core.Version]string{core.Newest: "leave c-1 for c-3", core.VersionHornetQ: "leave c-1 for "} {
+	for _, v := range []core.Version{core.Newest, core.Newest, core.VersionHornetQ} {
+		want := "leave c-1 for c-3"
+		if v.HornetQ() {
+			want = "leave c-1 for "
+		}
 		c := r.session(v, autoAck).c
 		announced(c)
 		if codec.Closed(nil, true); !slices.Equal(announced(c), []string{want}) {
