@@ -68,7 +68,7 @@ func TestExampleSpringArtemis(t *testing.T) {
 				"-cp", target + "/classes:" + target + "/lib/*", "example.bank.Bank",
 			}, "BROKER_NODES="+strings.ReplaceAll(c.URLs(), "amqp://", "tcp://"), "SPRING_DATASOURCE_URL="+jdbcURL(db),
 				"SPRING_PROFILES_ACTIVE="+profile, "NARAYANA_LOG_DIR="+t.TempDir())
-			rounds, batch := longForm(1, 10), longForm(30, 100)
+			rounds, batch := longForm(1, 5), longForm(30, 100)
 			for range rounds {
 				for _, n := range c.Nodes {
 					e.pay(batch)

@@ -98,7 +98,7 @@ func resolve(r *rig, step, result string) (committed bool) {
 	case strings.HasPrefix(result, "xa 10"): // XA_RB*
 		s.do("recover @ = []")
 		return false
-	case r.openMQ():
+	case r.openMQ() && !r.hidesRollbacks():
 		r.Fatalf("the outcome is unknown: %s", result)
 	case step == "prepare":
 		s.ask("rollback @1")

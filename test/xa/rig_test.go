@@ -69,6 +69,9 @@ type rig struct {
 
 func (r *rig) openMQ() bool { return strings.HasPrefix(r.client, "imq") }
 
+// hidesRollbacks reports whether the client turns every failed commit into XAER_RMFAIL.
+func (r *rig) hidesRollbacks() bool { return r.client == "imq-4.5.2" }
+
 // session is an XA session.
 type session struct {
 	*rig

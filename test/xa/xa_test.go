@@ -11,8 +11,8 @@ import (
 	"github.com/oncemq/oncemq/test/cluster"
 )
 
-// The cases share one cluster, and a JVM for each client. They all run at once, because most of their time is a
-// client's pause before it reconnects.
+// The cases share one cluster, and a JVM for each client. A client's cases all run at once, because most of their
+// time is its pause before it reconnects.
 func TestXAThroughStockClients(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
@@ -30,22 +30,19 @@ func TestXAThroughStockClients(t *testing.T) {
 		"same manager":               sameManagerAfterAFailover,
 	}
 	maps.Copy(cases, lostPackets())
-	var all sync.WaitGroup
 	for _, client := range clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis) {
-		all.Go(func() {
-			t.Run(client, func(t *testing.T) {
-				s := startShell(t, client)
-				var running sync.WaitGroup
-				for name, run := range cases {
-					running.Go(func() {
-						t.Run(name, func(t *testing.T) { run(&rig{t, s, c, fmt.Sprint("c", numbers.Add(1), "_")}) })
-					})
-				}
-				running.Wait()
-			})
+		t.Run(client, func(t *testing.T) {
+			t.Parallel()
+			s := startShell(t, client)
+			var running sync.WaitGroup
+			for name, run := range cases {
+				running.Go(func() {
+					t.Run(name, func(t *testing.T) { run(&rig{t, s, c, fmt.Sprint("c", numbers.Add(1), "_")}) })
+				})
+			}
+			running.Wait()
 		})
 	}
-	all.Wait()
 }
 
 func recoveryOnAnotherNode(r *rig) {
@@ -119,9 +116,12 @@ func heuristicOutcomes(r *rig) {
 		r.tx(verb, xid, "--yes")
 	}
 	r.wantDepths(0, 1)
-	if r.openMQ() {
+	switch {
+	case r.hidesRollbacks():
+		s.do("recover @ = []", "commit @1", "commit @2 = xa -7")
+	case r.openMQ():
 		s.do("recover @ = []", "commit @1", "commit @2 = xa 100")
-	} else {
+	default:
 		s.do("recover @ = [1,2]", "rollback @1 = xa 7", "commit @2 = xa 6", "forget @1", "recover @ = [2]")
 	}
 	if list := r.tx("ls"); strings.Contains(list, r.prefix+"1") || !strings.Contains(list, r.prefix+"2") {
