@@ -26,6 +26,8 @@ type artemisConn struct {
 	codec   wire.Codec
 	// given is the version in the first SessionCreated, which the client repeats.
 	given wire.Version
+	// cutPercent is the share of calls during which the connection may be cut.
+	cutPercent int
 
 	out             []byte
 	open, recovered bool // there is a socket; the session has been created on it
@@ -69,10 +71,26 @@ func (c *artemisConn) tell(p wire.Packet, then func()) {
 
 // ask sends a blocking call. then gets done for OK, undone for an exception, and pending if there was no reply.
 func (c *artemisConn) ask(p wire.Packet, correlation int64, then func(verdict)) {
-	c.tell(p,
-		func() {
-			c.call = &artemisCall{correlation: correlation, until: c.now().Add(artemisCallTimeout), then: then}
-		})
+	c.tell(p, func() {
+		c.call = &artemisCall{correlation: correlation, until: c.now().Add(artemisCallTimeout), then: then}
+		if !c.w.winding && c.w.chance(c.cutPercent) {
+			c.cutDuring(c.call)
+		}
+	})
+}
+
+// cutDuring loses the connection while a call waits. The world's own faults seldom hit that moment.
+func (c *artemisConn) cutDuring(call *artemisCall) {
+	c.a.soon(0, 10*time.Millisecond, func() {
+		if c.call != call || !c.recovered {
+			return
+		}
+		if c.a.sock != nil && c.w.chance(50) { // the node does not notice
+			c.a.sock.down.vanish()
+			c.a.sock = nil
+		}
+		c.hangUp()
+	})
 }
 
 // answer wakes the thread that waits for a call. It usually runs at once, and sometimes after a late answer's pause.

@@ -36,7 +36,7 @@ type artemisDelivery struct {
 
 func newArtemisClient(w *workload, name, in, out string, transactions int) job {
 	version := []wire.Version{wire.VersionHornetQ, wire.VersionClientID, wire.Newest, wire.Newest}[w.rng.IntN(4)]
-	c := &artemisConn{dialer: w.newDialer(name), codec: wire.Codec{Version: version}}
+	c := &artemisConn{dialer: w.newDialer(name), codec: wire.Codec{Version: version}, cutPercent: 15 * w.rng.IntN(3)}
 	s := &artemisSession{
 		c: c, app: newJMSApp(&c.dialer, in, out, transactions), converter: wire.Converter{Version: version},
 		window: []int{200, 2000, 1 << 20}[w.rng.IntN(3)], individual: w.chance(30), blockingAcks: w.chance(50),

@@ -20,7 +20,8 @@ func TestVendorClients(t *testing.T) {
 		}
 	}
 	for _, what := range []string{
-		"Open MQ: commit", "Open MQ: a request waits out a reconnect", "core: commit", "core: a packet waits out a failover",
+		"Open MQ: commit", "Open MQ: a request waits out a reconnect", "core: commit", "core: a late answer",
+		"core: a packet waits out a failover",
 	} {
 		if seen[what] == 0 {
 			t.Errorf("no world had: %s", what)
