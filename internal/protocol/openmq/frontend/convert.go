@@ -39,8 +39,9 @@ func (v *converter) fromPacket(p *openmq.Packet) (to jms.Destination, no *gatewa
 func (v *converter) store(to destination) (payload []byte, owned bool) {
 	m := &v.message
 	m.To = jms.Destination{Name: m.Keep(to.address), Kind: to.kind()}
-	if reply := &m.ReplyTo; reply.Kind.IsTemporary() {
-		reply.Name = m.Keep(destinationNamed(string(reply.Name), reply.Kind.IsTopic(), true).address)
+	if reply := &m.ReplyTo; reply.Kind.IsTemporary() || bytes.HasPrefix(reply.Name, []byte(aliasMark)) {
+		named := destinationNamed(string(reply.Name), reply.Kind.IsTopic(), reply.Kind.IsTemporary())
+		reply.Name = m.Keep(named.address)
 	}
 	payload = m.Append(v.stored[:0])
 	if v.stored = payload; len(payload) > smallPacket {
@@ -77,10 +78,21 @@ func (v *converter) nameForClient(d *jms.Destination, fallback jms.DestinationKi
 		if named.temporary() || named.routing != command.AnyRouting {
 			d.Kind = named.kind()
 		}
-		d.Name = v.message.Keep(named.clientName())
+		if d.Name = v.message.Keep(named.clientName()); named.temporary() {
+			return
+		}
 	}
 	if d.Kind == jms.UnknownKind {
 		d.Kind = fallback
+	}
+	// The address is not temporary, whatever its sender has stated.
+	if d.Kind.IsTopic() {
+		d.Kind = jms.Topic
+	} else {
+		d.Kind = jms.Queue
+	}
+	if needsAlias(d.Name) {
+		d.Name = v.message.Commit(appendAlias(v.message.Scratch(), d.Name))
 	}
 }
 

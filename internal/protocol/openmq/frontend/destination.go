@@ -24,7 +24,7 @@ type destination struct {
 
 // destinationNamed translates the client's name for a destination. It is the reverse of clientName.
 func destinationNamed(name string, topic, temporary bool) destination {
-	d := destination{address: name, routing: command.Anycast}
+	d := destination{address: resolveAlias(name), routing: command.Anycast}
 	if topic {
 		d.routing = command.Multicast
 	}
