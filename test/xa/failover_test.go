@@ -95,7 +95,7 @@ func resolve(r *rig, step, result string) (committed bool) {
 		}
 		s.do("commit @1")
 		return true
-	case strings.HasPrefix(result, "xa 10"): // XA_RB*
+	case strings.HasPrefix(result, "xa 10"), result == "xa -4": // XA_RB*, XAER_NOTA
 		s.do("recover @ = []")
 		return false
 	case r.openMQ() && !r.hidesRollbacks():
