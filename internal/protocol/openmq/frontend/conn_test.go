@@ -105,6 +105,14 @@ func TestClientThatOutrunsTheBrokerIsNotRead(t *testing.T) {
 			p.must(newPacket(openmq.Ping))
 			return bytes.Repeat(p.ask(newPacket(openmq.Ping)), 2*maxReplyBytes/openmq.HeaderSize)
 		},
+		"deletes producers before they are open": func(p *peer) (out []byte) {
+			p.broker.Stall(true)
+			for i := range int64(2 * maxUnanswered) {
+				out = p.link(openmq.AddProducer, "q", queue).Append(out)
+				out = newPacket(openmq.DeleteProducer, "ProducerID", p.session+1+i).Append(out)
+			}
+			return out
+		},
 		"the log is stalled": func(p *peer) []byte {
 			p.broker.Stall(true)
 			return bytes.Repeat(newPacket(openmq.SetClientID).Append(nil), 2*maxUnanswered)

@@ -92,7 +92,8 @@ func (t *consumerTable) onAdd(r *request, p *openmq.Packet) {
 	k.credit, o.Name = k.size, "consumer-"+strconv.FormatInt(k.id, 10)
 	if k.from.temporary() && p.Properties.Has("JMQOldConsumerID") {
 		// The client does not create it again after a failover, and would never recover if it were missing.
-		c.gw.Catalog().CreateTemporary(k.from.address, func(bool, *gateway.Refusal) {})
+		creating := c.out.accept(&openmq.Packet{})
+		c.gw.Catalog().CreateTemporary(k.from.address, func(bool, *gateway.Refusal) { creating.ok() })
 	}
 	s.releaseDoubted(0)
 	if k.gw, no = s.gw.AddConsumer(o, k); no != nil {

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/message/jms"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
 )
@@ -71,6 +73,29 @@ func TestTemporaryQueueBelongsToItsCreator(t *testing.T) {
 	producer := server.producer(replies, temporaryQueue)
 	p.must(p.link(openmq.DestroyDestination, replies, temporaryQueue))
 	server.refused(textPacket(replies, "late", producer, 0), openmq.StatusNotFound, "")
+}
+
+func TestProducerOfADeletedTemporaryQueueLeavesNothing(t *testing.T) {
+	t.Parallel()
+	var last *conn
+	b := gatewaytest.NewBroker(t, func(gw *gateway.Conn) gateway.Codec {
+		last = newConn(&patient.cfg, gw)
+		return last
+	})
+	requester, server := connect(t, b), connect(t, b)
+	requester.must(requester.link(openmq.CreateDestination, replies, temporaryQueue))
+	id := server.producer(replies, temporaryQueue)
+	requester.must(requester.link(openmq.DestroyDestination, replies, temporaryQueue))
+	if n := len(last.producers.byID); n != 0 {
+		t.Errorf("the server's connection has %d producers", n)
+	}
+
+	server.exchange(nil)
+	m := textPacket(replies, "late", id, 0)
+	m.Flags, server.credit[id] = m.Flags|openmq.FlagFlow, 0
+	if server.refused(m, openmq.StatusNotFound, ""); server.credit[id] == 0 {
+		t.Error("the client's next send would block for ever")
+	}
 }
 
 func TestTemporaryQueueSurvivesAFailover(t *testing.T) {

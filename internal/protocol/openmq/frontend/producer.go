@@ -16,7 +16,7 @@ type producerTable struct {
 	byID map[int64]*producer
 	// opened are the producers whose ADD_PRODUCER is answered with the next output, when their credit is known.
 	opened []*producer
-	// stray takes the messages of producers that the connection does not know: they have waited out a reconnect.
+	// stray takes the messages of producers that the connection does not know, as after a reconnect.
 	stray *producer
 }
 
@@ -95,6 +95,7 @@ func (t *producerTable) announce() {
 			p.adding = nil
 			r.begin(openmq.StatusOK).Properties.AddLong("JMQProducerID", p.id).AddInt("JMQSize", int32(p.credit))
 			r.send()
+			p.forgetIfOrphaned()
 		}
 	}
 	t.opened = nil
@@ -104,6 +105,15 @@ func (p *producer) Ended(no *gateway.Refusal) {
 	p.gw = nil
 	p.SetCredit(1)
 	p.failSends(no)
+	p.forgetIfOrphaned()
+}
+
+// forgetIfOrphaned drops the producer of a temporary destination that is gone. A server that replies through one JMS
+// producer adds one for each requester, and never deletes them. Further messages go through producerTable.stray.
+func (p *producer) forgetIfOrphaned() {
+	if p.gw == nil && p.adding == nil && p.to.temporary() {
+		p.close()
+	}
 }
 
 // failSends refuses the messages in flight that turn out not to be stored. The gateway does not report those once their
@@ -133,8 +143,8 @@ func (p *producer) close() {
 	if p.gw != nil {
 		p.gw.Close(true)
 	}
-	if p.adding != nil {
-		p.adding.refuse(closed)
+	if p.adding != nil { // it counts as unanswered until the log has caught up
+		p.sends, p.adding = append(p.sends, p.adding), nil
 	}
 	p.failSends(closed)
 	delete(p.s.c.producers.byID, p.id)
@@ -150,9 +160,12 @@ func (p *producer) SetCredit(n uint32) {
 		return
 	}
 	p.repeatFlow = !p.used
-	out := &p.s.c.out
-	out.packet(openmq.ResumeFlow, 0).Properties.AddLong("JMQProducerID", p.id).AddInt("JMQSize", int32(n))
-	out.write()
+	p.s.c.producers.grant(p.id, n)
+}
+
+func (t *producerTable) grant(id int64, credit uint32) {
+	t.c.out.packet(openmq.ResumeFlow, 0).Properties.AddLong("JMQProducerID", id).AddInt("JMQSize", int32(credit))
+	t.c.out.write()
 }
 
 // tick repeats credit that the client may have missed. It also keeps a transaction from timing out as idle while one of

@@ -47,7 +47,9 @@ func (t *producerTable) senderOf(packet *openmq.Packet) *producer {
 		if t.stray == nil {
 			t.stray = &producer{s: t.c.sessions.shared()}
 		}
-		p = t.stray
+		if p = t.stray; packet.Flags&openmq.FlagFlow != 0 {
+			t.grant(packet.Items.Producer, 1)
+		}
 	}
 	p.used = true
 	if p.credit -= min(p.credit, 1); packet.Flags&openmq.FlagFlow != 0 {
