@@ -53,8 +53,8 @@ type consumer struct {
 	lastAcked    openmq.SystemID
 	ackedThrough uint64
 	settling     []settlement // oldest first
-	// lastRecovered is the last message that the application had got before a recover. doubtedAt is when the client named
-	// it on closing the consumer: see session.releaseDoubted.
+	// lastRecovered is the last message that the application had got before a recover. doubtedAt is when the client
+	// named it on closing the consumer: see session.releaseDoubted.
 	lastRecovered openmq.SystemID
 	doubtedAt     time.Time
 }

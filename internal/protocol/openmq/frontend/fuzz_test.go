@@ -63,7 +63,8 @@ func (s *script) request() *openmq.Packet {
 	place := s.choose(3)
 	p := newPacket(kind, "Destination", []string{"q", "news", replies}[place],
 		"DestType", []int{queue, topic, temporaryQueue}[place], "Size", s.choose(4)-1,
-		"SetRedelivered", s.choose(2) == 0, "ConsumerID", s.id(), "ProducerID", s.id(), "TransactionID", s.id(), "ClientID", "app")
+		"SetRedelivered", s.choose(2) == 0, "ConsumerID", s.id(), "ProducerID", s.id(),
+		"TransactionID", s.id(), "ClientID", "app")
 	switch s.choose(4) {
 	case 0:
 		p.Properties.AddLong("JMQSessionID", s.session)

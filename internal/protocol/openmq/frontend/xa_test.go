@@ -18,7 +18,9 @@ func TestConformanceWithXA(t *testing.T) {
 		Dial: func(w *gatewaytest.Wire, name string) (gatewaytest.Client, error) {
 			return (&xaDriver{&driver{}, openmq.Xid{Global: []byte(name)}}).Reconnect(w)
 		},
-		Unsupported: map[string]string{"reading/drain waits for the log": "the protocol cannot ask whether a queue is empty"},
+		Unsupported: map[string]string{
+			"reading/drain waits for the log": "the protocol cannot ask whether a queue is empty",
+		},
 	})
 }
 

@@ -13,8 +13,8 @@ import java.util.logging.LogManager;
 
 /**
  * Reads lines of address, user and password, separated by tabs. For each it connects, passes a message through a
- * transaction, and prints "result" with "ok" or the exception. Given any argument, it prints "connected" in between, and
- * waits for a line.
+ * transaction, and prints "result" with "ok" or the exception. Given any argument, it prints "connected" in between,
+ * and waits for a line.
  */
 public final class OpenMqLogin {
     private OpenMqLogin() {
