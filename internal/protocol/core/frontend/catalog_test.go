@@ -43,7 +43,8 @@ func TestDurableSubscriptionIsDescribedInTheAskersSpelling(t *testing.T) {
 	}{{core.VersionHornetQ, "jms.topic.t", p.Filter}, {core.Newest, "t", artemis}, {core.Newest, "jms.topic.t", artemis}} {
 		s := r.session(c.version, autoAck)
 		r.addressInfo(s, c.topic)
-		if info := r.queueInfo(s, queue); !info.Exists || !info.Durable || info.Address != c.topic || info.Filter != c.filter {
+		info := r.queueInfo(s, queue)
+		if !info.Exists || !info.Durable || info.Address != c.topic || info.Filter != c.filter {
 			t.Errorf("version %d with topic %s: %+v", c.version, c.topic, info)
 		}
 	}

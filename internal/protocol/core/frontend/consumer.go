@@ -151,7 +151,8 @@ func (k *consumer) Unsettled() int {
 func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer, error) {
 	c, e := k.s.c, d.Envelope()
 	p := &c.receive
-	c.converter.FromStored(&p.Message, &core.Delivery{Stored: stored, Overlay: e.Overlay, Expires: e.Expires, From: k.from})
+	from := core.Delivery{Stored: stored, Overlay: e.Overlay, Expires: e.Expires, From: k.from}
+	c.converter.FromStored(&p.Message, &from)
 	c.catalog.noteReplyTo(&p.Message)
 	c.lastID++
 	p.Message.ID, p.Consumer, p.DeliveryCount = c.lastID, k.id, 0

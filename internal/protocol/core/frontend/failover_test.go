@@ -94,7 +94,8 @@ func TestClientsThatWouldMisreadALateAnswerGetNone(t *testing.T) {
 			_, packets := r.failOver(s)
 			r.expectSilence(packets)
 			known := v <= core.Newest
-			if ticketed, fenced := s.request.Version >= firstTicket, s.c.exchange() != nil; ticketed != known || fenced != known {
+			ticketed, fenced := s.request.Version >= firstTicket, s.c.exchange() != nil
+			if ticketed != known || fenced != known {
 				t.Errorf("the client got version %d; its old connection has ended: %v", s.request.Version, fenced)
 			}
 		})

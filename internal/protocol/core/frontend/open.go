@@ -44,7 +44,8 @@ func (o *opener) onRequest(p *core.CreateSession) {
 	}
 	// A newer client than this adapter knows would take a ticket for a promise of newer features.
 	o.first, o.ticketed = p, c.claimed <= core.Newest
-	if v := c.codec.Version; p.ConfirmationWindow > 0 && v >= core.VersionCorrelation && v < core.VersionCommitCorrelation {
+	v := c.codec.Version
+	if p.ConfirmationWindow > 0 && v >= core.VersionCorrelation && v < core.VersionCommitCorrelation {
 		// These clients would take the reply to an asynchronous send for that of their commit.
 		c.codec.Version, o.ticketed = core.VersionArtemis, false
 	}

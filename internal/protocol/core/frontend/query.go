@@ -199,7 +199,9 @@ func (cat *catalog) findQueue(s *session, spelled string, done func(*queue, *cor
 // describeQueue describes the queue with the name of an address. A temporary topic has one too, as a placeholder.
 func (cat *catalog) describeQueue(d *destination, info *command.AddressInfo) *queue {
 	exists := (d.fits(info) || cat.assumed(d, info)) && (d.Routing == core.Anycast || d.Temporary) && d.problem == nil
-	q := &queue{source: gateway.Source{Address: d.stored, Routing: command.Anycast}, from: d.Destination, hidden: info.Hidden}
+	q := &queue{
+		source: gateway.Source{Address: d.stored, Routing: command.Anycast}, from: d.Destination, hidden: info.Hidden,
+	}
 	q.info = core.QueueInfo{
 		Exists: exists, Durable: !d.Temporary, Temporary: d.Temporary, Address: d.spelled, Routing: core.Anycast,
 		AutoCreateQueues: info.Exists || creatable(info),
