@@ -48,7 +48,8 @@ func TestOpenMQClientsLogInWithAndWithoutTLS(t *testing.T) {
 // The client's own pings are too rare for the node's idle time-out, so it stays only if it answers the node's.
 func TestIdleOpenMQClientsStayConnected(t *testing.T) {
 	t.Parallel()
-	cfg, idle := localcluster.Config{Nodes: 1, Flags: []string{"--idle-timeout", "6s"}}, 8*time.Second
+	cfg := localcluster.Config{Dir: t.TempDir(), Nodes: 1, Flags: []string{"--idle-timeout", "6s"}}
+	idle := 8 * time.Second
 	if os.Getenv("ONCEMQ_LONG") != "" {
 		cfg.Flags, idle = nil, 3*time.Minute
 	}
