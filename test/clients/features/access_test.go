@@ -95,7 +95,7 @@ func TestClientsConnectWithTLS(t *testing.T) {
 
 func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 	t.Parallel()
-	idle, flags := 5*time.Second, []string{"--idle-timeout", "2s", "--tx-idle-timeout", "2s"}
+	idle, flags := 10*time.Second, []string{"--idle-timeout", "4s", "--tx-idle-timeout", "2s"}
 	if os.Getenv("ONCEMQ_LONG") != "" {
 		idle, flags = 150*time.Second, nil // above every default time-out of the broker and the clients
 	}

@@ -8,6 +8,9 @@ import (
 	"github.com/oncemq/oncemq/test/clients"
 )
 
+// jms11 is the client that lacks shared subscriptions.
+const jms11 = "imq-4.5.2"
+
 func TestJMSFeatures(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, 1)
@@ -60,6 +63,10 @@ func TestDurableSubscriptionsCrossProtocols(t *testing.T) {
 	eachPair(t, func(s scope, before, after string) {
 		s.run(before, "CrossingFeatures.subscribe")
 		s.run(after, "CrossingFeatures.takeSubscriptionOver")
+		if before != jms11 && after != jms11 {
+			s.run(before, "CrossingFeatures.subscribeShared")
+			s.run(after, "CrossingFeatures.takeSharedSubscriptionsOver")
+		}
 	})
 }
 
@@ -79,9 +86,9 @@ func TestTemporaryDestinationsAndClientIDSurviveFailover(t *testing.T) {
 		c.resume().paused()
 	}
 	for i, s := range scopes {
-		waitFor(t, cases[i].name+" has its four consumers again", func() bool {
+		waitFor(t, cases[i].name+" has its five consumers again", func() bool {
 			c := b.connectionOf(t, s.clientID())
-			return c.Node != uint64(doomed.ID) && c.Consumers == 4
+			return c.Node != uint64(doomed.ID) && c.Consumers == 5
 		})
 		cases[i].resume().passed()
 	}

@@ -1,3 +1,4 @@
+import jakarta.jms.Connection;
 import jakarta.jms.Destination;
 import jakarta.jms.InvalidClientIDException;
 import jakarta.jms.InvalidDestinationException;
@@ -78,6 +79,24 @@ public final class CrossingFeatures {
         FeatureCase.expect(consumer, "kept", "new");
         consumer.close();
         session.unsubscribe("audit.log");
+    }
+
+    /** Leaves a message in each of two shared durable subscriptions: one of a client ID, and a global one. */
+    public static void subscribeShared(FeatureCase c) throws JMSException {
+        for (Connection connection : List.of(c.connect(c.name("id")), c.connect(null))) {
+            FeatureCase.auto(connection).createSharedDurableConsumer(c.topic(), c.name("s"), SELECTOR).close();
+        }
+        FeatureCase.send(c.session(), c.topic(), "skipped", "kept");
+    }
+
+    public static void takeSharedSubscriptionsOver(FeatureCase c) throws JMSException {
+        for (Connection connection : List.of(c.connect(c.name("id")), c.connect(null))) {
+            Session session = FeatureCase.auto(connection);
+            MessageConsumer consumer = session.createSharedDurableConsumer(c.topic(), c.name("s"), SELECTOR);
+            FeatureCase.expect(consumer, "kept");
+            consumer.close();
+            session.unsubscribe(c.name("s"));
+        }
     }
 
     /** Checks that another user's subscription of the same client ID and name is out of reach. */

@@ -25,6 +25,9 @@ public final class FailoverFeatures {
         MessageConsumer stored = FeatureCase.auto(connection).createConsumer(queue, "text = 'stored'");
         MessageConsumer topicReplies = owner.createConsumer(topic);
         MessageConsumer durable = owner.createDurableSubscriber(c.topic(), "s");
+        String later = "text = 'afterwards'"; // it may or may not get what is published during the failover
+        MessageConsumer shared = Clients.name().equals("imq-4.5.2")
+            ? owner.createConsumer(c.topic(), later) : owner.createSharedConsumer(c.topic(), "shared", later);
 
         Connection other = c.open(Clients.factory(c.parameter("survivor")));
         other.start();
@@ -46,6 +49,8 @@ public final class FailoverFeatures {
         FeatureCase.equal("published", ((TextMessage) FeatureCase.receive(durable)).getText(), "the publication");
         FeatureCase.send(service, replyTo.get(2), "reply");
         FeatureCase.expect(topicReplies, "reply");
+        FeatureCase.send(service, c.topic(), "afterwards");
+        FeatureCase.expect(shared, "afterwards");
         FeatureCase.equal("stored", ((TextMessage) FeatureCase.receive(stored)).getText(), "what the queue had");
         if (!FeatureCase.is("imq")) { // that client refuses new consumers on its older temporary destinations
             FeatureCase.expect(owner.createConsumer(unread), "stored");

@@ -9,6 +9,7 @@ import jakarta.jms.Queue;
 import jakarta.jms.Session;
 import jakarta.jms.TextMessage;
 import jakarta.jms.Topic;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
@@ -69,7 +70,9 @@ public final class FeatureCase implements AutoCloseable {
     /** Returns a factory. A setting applies only to the client family before its colon, as in "imq:name=value". */
     ConnectionFactory factory(String... settings) {
         String mine = Clients.family() + ":";
-        return Clients.factory(parameter("address"), Arrays.stream(settings).filter(s -> s.startsWith(mine))
+        List<String> all = new ArrayList<>(List.of(settings));
+        all.add("qpid:amqp.saslMechanisms=PLAIN"); // SCRAM would take most of the client's time
+        return Clients.factory(parameter("address"), all.stream().filter(s -> s.startsWith(mine))
             .map(s -> s.substring(mine.length())).toArray(String[]::new));
     }
 

@@ -52,7 +52,8 @@ public final class Features {
         try (FeatureCase c = new FeatureCase(id, Arrays.asList(request).subList(2, request.length))) {
             RUNNING.put(id, c);
             Class<?> group = Class.forName(name[0]);
-            Object result = name.length == 1 ? list(group) : group.getMethod(name[1], FeatureCase.class).invoke(null, c);
+            Object result = name.length == 1 ? list(group)
+                : group.getMethod(name[1], FeatureCase.class).invoke(null, c);
             c.closeConnections();
             answer(id, "ok", Objects.toString(result, ""));
         } catch (InvocationTargetException e) {

@@ -144,8 +144,8 @@ public final class MessageFeatures {
         try (JMSContext context = c.factory().createContext(c.parameter("user"), c.parameter("password"))) {
             Queue queue = context.createQueue(c.name("q").replace('.', '_'));
             context.createProducer().send(queue, Map.of("n", 1));
-            FeatureCase.equal(Map.of("n", 1), context.createConsumer(queue).receiveBody(Map.class, FeatureCase.PATIENCE),
-                "the body");
+            Object body = context.createConsumer(queue).receiveBody(Map.class, FeatureCase.PATIENCE);
+            FeatureCase.equal(Map.of("n", 1), body, "the body");
         }
     }
 }

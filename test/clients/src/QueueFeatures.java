@@ -60,7 +60,8 @@ public final class QueueFeatures {
         Session sender = c.session();
         for (String text : List.of("first", "second")) {
             FeatureCase.send(sender, c.queue(), text);
-            FeatureCase.equal(List.of(text), browse(sender.createBrowser(c.queue(), "text = '" + text + "'")), "waiting");
+            FeatureCase.equal(List.of(text), browse(sender.createBrowser(c.queue(), "text = '" + text + "'")),
+                "waiting");
             FeatureCase.equal(null, arrived.peek(), "a message while stopped");
             connection.start();
             FeatureCase.equal(text, FeatureCase.describe(FeatureCase.take(arrived)), "the message");

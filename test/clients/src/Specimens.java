@@ -98,7 +98,8 @@ final class Specimens {
             message.setStringProperty("JMSXGroupID", "group");
             message.setIntProperty("JMSXGroupSeq", 3);
             producer.send(message, mode(type), 7, type.equals("map") ? 0 : LIFETIME);
-            String stamps = message.getJMSMessageID() + " " + message.getJMSTimestamp() + " " + message.getJMSExpiration();
+            String stamps = message.getJMSMessageID() + " " + message.getJMSTimestamp() + " "
+                + message.getJMSExpiration();
             producer.send(session.createTextMessage(stamps), DeliveryMode.PERSISTENT, 7, 0);
         }
         producer.close();
@@ -126,7 +127,8 @@ final class Specimens {
         }
     }
 
-    private static void checkHeaders(FeatureCase c, Message message, String type, Destination from) throws JMSException {
+    private static void checkHeaders(FeatureCase c, Message message, String type, Destination from)
+            throws JMSException {
         FeatureCase.equal(type, message.getJMSType(), "JMSType");
         FeatureCase.equal("order-" + type, message.getJMSCorrelationID(), "JMSCorrelationID");
         FeatureCase.equal(mode(type), message.getJMSDeliveryMode(), "JMSDeliveryMode");

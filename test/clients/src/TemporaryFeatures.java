@@ -47,7 +47,8 @@ public final class TemporaryFeatures {
             FeatureCase.refused(JMSException.class, () -> service.createConsumer(replyTo));
             FeatureCase.send(service, replyTo, "reply");
             Message reply = FeatureCase.expect(replies, "reply");
-            FeatureCase.equal(Specimens.nameOf(temporary), Specimens.nameOf(reply.getJMSDestination()), "JMSDestination");
+            FeatureCase.equal(Specimens.nameOf(temporary), Specimens.nameOf(reply.getJMSDestination()),
+                "JMSDestination");
         }
     }
 
