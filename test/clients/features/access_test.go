@@ -1,7 +1,6 @@
 package features
 
 import (
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -14,7 +13,7 @@ import (
 // withEachClient runs a test for all clients on one node.
 func withEachClient(t *testing.T, test func(t *testing.T, s scope, client string), flags ...string) {
 	t.Parallel()
-	startBroker(t, 1, flags...).eachClient(t, allClients(), test)
+	startBroker(t, 1, flags...).eachClient(t, subjects(), test)
 }
 
 // addUser adds a user that only this scope uses, and returns the parameter that selects it.
@@ -96,14 +95,14 @@ func TestClientsConnectWithTLS(t *testing.T) {
 func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 	t.Parallel()
 	idle, flags := 10*time.Second, []string{"--idle-timeout", "4s", "--tx-idle-timeout", "2s"}
-	if os.Getenv("ONCEMQ_LONG") != "" {
+	if long() {
 		idle, flags = 150*time.Second, nil // above every default time-out of the broker and the clients
 	}
 	b := startBroker(t, 1, flags...)
 	protocols := map[string]string{"imq": "openmq", "hornetq": "core", "artemis": "core", "qpid": "amqp"}
 	var cases []*javaCase
 	listed := map[string]admin.Connection{}
-	for _, client := range allClients() {
+	for _, client := range subjects() {
 		s := b.scope(t)
 		cases = append(cases, s.start(client, "AccessFeatures.stayConnected").paused())
 		family, _, _ := strings.Cut(client, "-")

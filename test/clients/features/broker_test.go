@@ -3,6 +3,7 @@ package features
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 	"sync/atomic"
@@ -20,8 +21,19 @@ const password = "pass word, = %&"
 // vendors are the clients of the protocols other than AMQP.
 func vendors() []string { return clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis) }
 
-// allClients adds Qpid JMS, which shows that a case asks only for what AMQP's users get.
+// allClients adds Qpid JMS.
 func allClients() []string { return append(vendors(), clients.Qpid) }
+
+// subjects are the clients that run each case on their own. The long form includes Qpid JMS, to show that all protocols
+// behave alike.
+func subjects() []string {
+	if long() {
+		return allClients()
+	}
+	return vendors()
+}
+
+func long() bool { return os.Getenv("ONCEMQ_LONG") != "" }
 
 // broker is a cluster with the user "app", who has the role client.
 type broker struct {

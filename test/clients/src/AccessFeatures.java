@@ -16,6 +16,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.IntStream;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLEngine;
 import javax.net.ssl.TrustManagerFactory;
 
 /** Logins, permissions, limits and TLS. The test sets up the user and the policies that each case needs. */
@@ -138,7 +139,15 @@ public final class AccessFeatures {
             trusted.setCertificateEntry("ca", CertificateFactory.getInstance("X.509").generateCertificate(in));
             trusted.store(out, "secret".toCharArray());
         }
-        for (ConnectionFactory factory : tlsFactories(c.parameter("address"), trusted, store)) {
+        TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
+        trust.init(trusted);
+        SSLContext context = SSLContext.getInstance("TLS");
+        context.init(null, trust.getTrustManagers(), null);
+        // The broker limits the time of a handshake, so load the JVM's TLS code first.
+        SSLEngine engine = context.createSSLEngine();
+        engine.setUseClientMode(true);
+        engine.beginHandshake();
+        for (ConnectionFactory factory : tlsFactories(c.parameter("address"), context, store)) {
             Connection connection = c.open(factory);
             connection.start();
             Session session = FeatureCase.auto(connection);
@@ -148,13 +157,10 @@ public final class AccessFeatures {
         }
     }
 
-    private static List<ConnectionFactory> tlsFactories(String address, KeyStore trusted, Path store) throws Exception {
+    private static List<ConnectionFactory> tlsFactories(String address, SSLContext context, Path store)
+            throws Exception {
         switch (Clients.family()) {
             case "imq":
-                TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
-                trust.init(trusted);
-                SSLContext context = SSLContext.getInstance("TLS");
-                context.init(null, trust.getTrustManagers(), null);
                 SSLContext.setDefault(context); // the client has no setting for a trust store
                 return List.of(Clients.factory("mqssl://" + address + "/ssljms"),
                     Clients.factory("mq://" + address + "/ssljms"));
