@@ -2,6 +2,7 @@ import jakarta.jms.Connection;
 import jakarta.jms.Destination;
 import jakarta.jms.InvalidClientIDException;
 import jakarta.jms.MessageConsumer;
+import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
 import jakarta.jms.TextMessage;
 import java.util.ArrayList;
@@ -28,6 +29,7 @@ public final class FailoverFeatures {
         String later = "text = 'afterwards'"; // it may or may not get what is published during the failover
         MessageConsumer shared = Clients.name().equals("imq-4.5.2")
             ? owner.createConsumer(c.topic(), later) : owner.createSharedConsumer(c.topic(), "shared", later);
+        MessageProducer producer = owner.createProducer(c.queue());
 
         Connection other = c.open(Clients.factory(c.parameter("survivor")));
         other.start();
@@ -45,6 +47,8 @@ public final class FailoverFeatures {
         FeatureCase.send(service, c.topic(), "published");
         c.pause();
 
+        // A send waits for the end of the client's recovery. Before that, Open MQ's client fails to acknowledge.
+        producer.send(owner.createTextMessage("back"));
         FeatureCase.equal("reply", ((TextMessage) FeatureCase.receive(queueReplies)).getText(), "the reply");
         FeatureCase.equal("published", ((TextMessage) FeatureCase.receive(durable)).getText(), "the publication");
         FeatureCase.send(service, replyTo.get(2), "reply");
