@@ -25,8 +25,8 @@ import (
 // password is that of every user.
 const password = "correct horse battery"
 
-// patient keeps the open transactions of the tests open.
-const patient = "tx-idle-timeout: 1h\ntx-timeout: 1h\n"
+// settings keeps the tests' open transactions open, and their directories small.
+const settings = "tx-idle-timeout: 1h\ntx-timeout: 1h\ndisk-reserve: 16MiB\n"
 
 // secured is a cluster of three nodes that require a login, made as an operator makes one.
 type secured struct {
@@ -78,7 +78,7 @@ func startSecured(tb testing.TB) *secured {
 		n.Config, n.Log = n.dir+".yaml", n.dir+".log"
 		n.Args = []string{c.binary, "serve", "-c", n.Config}
 		c.check(os.WriteFile(n.Config, fmt.Appendf(nil, "name: %s\ndata: %s\nlisten: %s\nadmin: %s\npeer-listen: %s\n%s",
-			name, n.dir, n.AMQP, n.Admin, addresses[3*i+2], patient), 0o600))
+			name, n.dir, n.AMQP, n.Admin, addresses[3*i+2], settings), 0o600))
 		if i == 0 {
 			c.run(n, "", "cluster", "init")
 		} else {

@@ -3,6 +3,7 @@ package demo
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -124,6 +125,9 @@ func (p *page) watched() bool {
 
 // conclude publishes the verdict, and gives visitors time to fetch it before the process ends.
 func (p *page) conclude(ctx context.Context, res Result, err error) {
+	if err != nil && !errors.Is(err, ErrCheck) { // the run was interrupted, so there is none
+		return
+	}
 	p.verdict.Store(&pageVerdict{err == nil, res})
 	if p.watched() {
 		_ = wait(ctx, 2*time.Second) // an interrupt only ends the wait

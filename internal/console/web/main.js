@@ -2,7 +2,7 @@
 
 import { signals } from "./lib/api.js";
 import { h } from "./lib/dom.js";
-import { forgetRegions, poll, refreshEvery } from "./lib/live.js";
+import { followInPlace, forgetRegions, poll, refreshEvery } from "./lib/live.js";
 import { current } from "./lib/route.js";
 import { identify, logOut, me } from "./lib/session.js";
 import { applyTheme } from "./lib/theme.js";
@@ -68,6 +68,7 @@ signals.addEventListener("unauthorized", () => {
   shell = undefined;
   void start();
 });
+addEventListener("click", followInPlace);
 addEventListener("hashchange", showPage);
 // Another tab has logged in or out, or changed the theme.
 addEventListener("storage", (event) => (event.key === "oncemq-theme" ? applyTheme() : start()));

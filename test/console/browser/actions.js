@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { api, confirm, fill, fixture, open, press, see } from "./harness.js";
+import { api, confirm, fill, fixture, open, press, see, shell } from "./harness.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -117,6 +117,9 @@ function administrationTests(page) {
     await press(page, "Add a role");
     await confirm(page, { values: { name: "qa", grants: "t.#=send" }, command: "role set qa",
       reports: "role was saved" });
+    await press(page, "Edit", "qa");
+    await confirm(page, { values: { grants: "t.#=send,view" }, command: "role set qa 't.#=send,view'" });
+    await see(page, "t.#=send,view", "tbody");
     await press(page, "Add a user");
     await confirm(page, { values: { name: "eve", roles: "qa" }, command: "user add eve --role qa", reports: "added" });
     await open(page, "users/user/eve");
@@ -166,7 +169,10 @@ function administrationTests(page) {
 
   it("applies only the differences that it has shown", async () => {
     await open(page, "definitions");
-    await press(page, "Compare").then(() => see(page, "Nothing to change"));
+    const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Download")]);
+    assert.match(await shell(`oncemq def diff ${await download.path()} --prune`), /nothing to change/);
+    await press(page, "Compare");
+    await see(page, "Nothing to change");
     const text = (await page.inputValue("textarea")).replace("- aside", "- fresh")
       .replace("failures: 5", "failures: 7");
     await page.setInputFiles("[type=file]", { name: "d.yaml", mimeType: "text/yaml", buffer: Buffer.from(text) });

@@ -69,6 +69,9 @@ export function pageTests(page) {
     await see(page, '"ledger": 9007199254740993'); // not rounded
     await page.click("text=Hex");
     await see(page, "00000000  7b 22 6f");
+    assert.equal(await page.innerText(":focus"), "Hex");
+    await page.goBack();
+    await see(page, '"order": 48003');
     assert.deepEqual(await api("queues/orders.eu/previews"), before);
   });
 

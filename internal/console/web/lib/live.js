@@ -38,6 +38,18 @@ export function setParams(params) {
 }
 
 /**
+ * Follows a click on a link that has the attribute data-in-place.
+ * @param {MouseEvent} event
+ */
+export function followInPlace(event) {
+  const link = event.target instanceof Element && event.target.closest("a[data-in-place]");
+  if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  event.preventDefault();
+  history.pushState(null, "", link.getAttribute("href"));
+  void reload();
+}
+
+/**
  * Returns an element that shows what load returns. If the node stops answering, the last content stays, marked as old.
  * @param {() => Promise<Content>} load
  * @param {{polls?: boolean}} [options] polls is false for reads that are costly or audited

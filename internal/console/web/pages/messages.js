@@ -7,7 +7,7 @@ import { bytes, count } from "../lib/format.js";
 import { region, reload, setParams } from "../lib/live.js";
 import { href, param, withParams } from "../lib/route.js";
 import { form } from "../ui/form.js";
-import { badge, button, empty, mono, muted, name, padded } from "../ui/parts.js";
+import { badge, button, empty, mono, muted, name, padded, turn } from "../ui/parts.js";
 import { figure, table } from "../ui/table.js";
 import { terminal } from "../ui/terminal.js";
 
@@ -48,8 +48,8 @@ async function load(queue) {
   return [content, h("footer", {}, terminal(command("msg browse", [queue], { selector })),
     h("div", { class: "row pager" }, muted(count(page.messages.length, "message")),
       button("Refresh", reload, { small: true }),
-      after && h("a", { class: "button small", href: withParams({ after: "" }) }, "First"),
-      page.next && h("a", { class: "button small", href: withParams({ after: page.next }) }, "Next")))];
+      after && turn("First", withParams({ after: "" })),
+      page.next && turn("Next", withParams({ after: page.next }))))];
 }
 
 /** @param {string} queue */

@@ -3,7 +3,7 @@
 import { h } from "../lib/dom.js";
 import { bytes, number } from "../lib/format.js";
 import { param, withParams } from "../lib/route.js";
-import { block, card, empty, muted, tabs } from "./parts.js";
+import { block, card, empty, muted, tabs, turn } from "./parts.js";
 
 /** The size of the parts in which the node sends a body. */
 const partSize = 65_536;
@@ -52,7 +52,7 @@ function indent(text) {
 function pager({ body_offset: offset, body_bytes: total }) {
   const end = Math.min(total, offset + partSize);
   /** @type {(text: string, to: number) => HTMLElement} */
-  const link = (text, to) => h("a", { class: "button small", href: withParams({ offset: to }) }, text);
+  const link = (text, to) => turn(text, withParams({ offset: to }));
   return total > partSize && h("footer", {},
     muted(`Bytes ${number(offset)}–${number(end)} of ${bytes(total)}`),
     h("div", { class: "row" }, offset > 0 && link("Previous part", Math.max(0, offset - partSize)),

@@ -28,10 +28,12 @@ export const depthChart = {
  * @param {HistoryChart[]} charts
  */
 export function historyCharts(path, charts) {
-  const minutes = periods.has(Number(param("minutes"))) ? Number(param("minutes")) : 60;
+  const minutes = () => (periods.has(Number(param("minutes"))) ? Number(param("minutes")) : 60);
+  const choice = async () => tabs("Period",
+    [...periods].map(([n, label]) => [label, withParams({ minutes: n }), n === minutes()]), "segments");
   const load = async () => {
     /** @type {API.History} */
-    const history = await get(path, { last: `${minutes}m` });
+    const history = await get(path, { last: `${minutes()}m` });
     // A node that has just started has less than the period. Its samples fill the chart instead of a corner.
     const latest = history.times_ms.at(-1) ?? 0;
     const to = history.now_ms - latest > 2 * history.step_ms ? history.now_ms : latest;
@@ -42,8 +44,7 @@ export function historyCharts(path, charts) {
     })));
   };
   return [
-    h("div", { class: "section" }, h("h2", {}, "Activity"), tabs("Period", [...periods].map(([n, label]) =>
-      [label, withParams({ minutes: n }), n === minutes]), "segments")),
+    h("div", { class: "section" }, h("h2", {}, "Activity"), region(choice, { polls: false })),
     region(load),
   ];
 }

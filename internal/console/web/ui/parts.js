@@ -89,15 +89,23 @@ export function facts(pairs) {
 }
 
 /**
- * Links to the variants of a view.
+ * Links to the variants of a view. Segments must be inside a region, because they update the view in place.
  * @param {string} label
  * @param {[text: string, href: string, selected: boolean][]} items
  * @param {"tabs" | "segments"} [style]
  */
 export function tabs(label, items, style = "tabs") {
   return h("nav", { class: style, "aria-label": label },
-    items.map(([text, href, selected]) => h("a", { href, "aria-current": selected && "true" }, text)));
+    items.map(([text, href, selected]) =>
+      h("a", { href, "aria-current": selected && "true", "data-in-place": style === "segments" }, text)));
 }
+
+/**
+ * A link to another part of the same content. It reloads the view's regions, and so keeps the focus.
+ * @param {string} text
+ * @param {string} href
+ */
+export const turn = (text, href) => h("a", { class: "button small", href, "data-in-place": true }, text);
 
 /**
  * @param {Tone} tone

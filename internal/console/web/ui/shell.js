@@ -55,7 +55,7 @@ export class Shell {
    */
   show(section, content) {
     const first = !this.#section;
-    const tab = document.activeElement?.closest(".tabs, .segments") && document.activeElement.textContent;
+    const tab = document.activeElement?.closest(".tabs") && document.activeElement.textContent;
     this.#section = section;
     patch(this.#nav, sections.filter((s) => !s.cluster || !lacks("view")).map((s) => [
       s.group && h("p", {}, s.group),
