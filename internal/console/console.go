@@ -9,11 +9,16 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"embed"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"path"
+	"strconv"
+	"strings"
+	"sync"
 	"time"
 )
 
@@ -41,22 +46,37 @@ func DemoHandler() http.Handler { return site("demo.html") }
 // site is the name of the file that / stands for.
 type site string
 
+// version is a directory name that changes with the files. The pages load their files through it, so a browser can
+// keep those for good, and still gets new ones after an upgrade.
+var version = sync.OnceValue(func() string {
+	sum := sha256.New()
+	_ = fs.WalkDir(files, "web", func(name string, _ fs.DirEntry, _ error) error { // embedded files cannot fail
+		content, _ := files.ReadFile(name) // a directory has none
+		sum.Write(content)
+		return nil
+	})
+	return fmt.Sprintf("/%.6x/", sum.Sum(nil))
+})
+
 func (index site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	name := "web" + r.URL.Path
-	if r.URL.Path == "/" {
-		name += string(index)
-	}
-	content, err := files.ReadFile(name)
+	name, versioned := strings.CutPrefix(r.URL.Path, version())
+	name = cmp.Or(strings.TrimPrefix(name, "/"), string(index))
+	content, err := files.ReadFile("web/" + name)
 	if err != nil {
 		http.NotFound(w, r)
 		return
+	}
+	if path.Ext(name) == ".html" {
+		content = bytes.ReplaceAll(content, []byte(`="./`), []byte(`=".`+version()))
 	}
 	header := w.Header()
 	header.Set("Content-Type", mediaTypes[path.Ext(name)])
 	header.Set("Content-Security-Policy", securityPolicy)
 	header.Set("Cross-Origin-Opener-Policy", "same-origin")
 	header.Set("Referrer-Policy", "no-referrer")
-	header.Set("Cache-Control", "no-cache") // revalidate, so that an upgraded node's files are used at once
-	header.Set("ETag", fmt.Sprintf(`"%.12x"`, sha256.Sum256(content)))
+	header.Set("ETag", strconv.Quote(version()))
+	if header.Set("Cache-Control", "no-cache"); versioned {
+		header.Set("Cache-Control", "max-age=31536000, immutable")
+	}
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
 }

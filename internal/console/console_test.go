@@ -36,3 +36,16 @@ func TestEveryFileIsServedUnderTheSecurityPolicy(t *testing.T) {
 		t.Fatal(served, err)
 	}
 }
+
+func TestOnlyVersionedFilesAreCachedForGood(t *testing.T) {
+	page, script := httptest.NewRecorder(), httptest.NewRecorder()
+	Handler().ServeHTTP(page, httptest.NewRequest("GET", "/", nil))
+	link := regexp.MustCompile(`src="\.(.*?)"`).FindStringSubmatch(page.Body.String())
+	if link == nil || page.Header().Get("Cache-Control") != "no-cache" {
+		t.Fatalf("%v\n%s", page.Header(), page.Body)
+	}
+	Handler().ServeHTTP(script, httptest.NewRequest("GET", link[1], nil))
+	if script.Code != 200 || !strings.Contains(script.Header().Get("Cache-Control"), "immutable") {
+		t.Errorf("%s: %d %v", link[1], script.Code, script.Header())
+	}
+}

@@ -6,6 +6,7 @@ package definitions
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -35,7 +36,8 @@ func (f *File) Empty() bool {
 // Export is what a cluster has, without what the broker makes by itself: temporary addresses, those with
 // wildcards, of events, and DLQ.….
 func Export(ctx context.Context, api admin.Client) (*File, error) {
-	queues, _, err := admin.List[admin.Queue](ctx, api, admin.Path("queues"), "queues", nil)
+	queues, _, err := admin.List[admin.Queue](ctx, api, admin.Path("queues"), "queues",
+		url.Values{"fields": {"name,kind,temporary,depth,consumers,subscriptions"}})
 	if err != nil {
 		return nil, err
 	}

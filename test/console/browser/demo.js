@@ -7,7 +7,7 @@ import { breakLeader, checkAccessibility, long, open, press, see, startDemo } fr
 /** @param {import("playwright-core").Page} page */
 export function demoTests(page) {
   it("survives the faults of its buttons with two zeros", async (t) => {
-    const demo = await startDemo(page, "--rate", "20", "--duration", long ? "5s" : "10m");
+    const demo = await startDemo(page, "--rate", "20", "--duration", long ? "1m" : "10m");
     t.after(demo.stop);
     await press(page, "Add a minute");
     const isolated = await breakLeader(page, "Isolate");

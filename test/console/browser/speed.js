@@ -35,8 +35,10 @@ await open(page, "queues");
 console.log((await median(async () => {
   await page.reload();
   await see(page, "tenant.00001");
-  return page.evaluate(() =>
-    Math.max(...performance.getEntriesByType("resource").map((e) => e.startTime + e.duration)));
+  return page.evaluate(() => {
+    const list = performance.getEntriesByType("resource").find((request) => request.name.includes("queue-rates"));
+    return Number(list?.startTime) + Number(list?.duration);
+  });
 })).toFixed(0), "ms/reload");
 
 /** @param {string} name */
