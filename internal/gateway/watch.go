@@ -109,8 +109,7 @@ type TxInfo struct {
 	// Reason says why it can no longer commit, or is empty.
 	Reason    string
 	Age, Idle time.Duration
-	// Sends and Holds count, by address, the messages that it will store and those that it has settled. Sends of a
-	// producer that has ended count under "".
+	// Sends and Holds count, by address, the messages that it will store and those that it has settled.
 	Sends, Holds map[string]int
 }
 
@@ -159,7 +158,8 @@ func (t *Tx) info(addresses map[command.Incarnation]string, now time.Time) TxInf
 		Sends: map[string]int{}, Holds: map[string]int{},
 	}
 	for i := range t.sends {
-		x.Sends[cmp.Or(t.sends[i].Address, addresses[t.sends[i].Target])]++
+		send := &t.sends[i]
+		x.Sends[cmp.Or(send.Address, addresses[send.Target], t.closedAddresses[send.Target])]++
 	}
 	for _, d := range t.deliveries {
 		x.Holds[d.k.address]++
