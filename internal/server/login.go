@@ -21,6 +21,7 @@ type attempt struct {
 	user      string // who the client claims to be, for the log
 	principal string // who it is
 	guest     bool   // it names no user of a --dev node
+	unknown   bool   // the user that it claims to be does not exist
 }
 
 // newLogin decides which methods the client may use. A password in clear needs TLS or a peer on this machine.
@@ -153,6 +154,9 @@ func (x *attempt) Audit(mechanism string, err error) {
 		kind.Result = "ok"
 		log.Debug("a client authenticated", "event", "audit.login")
 	} else {
+		if x.unknown && !x.guest && errors.Is(err, auth.ErrDenied) {
+			err = fmt.Errorf("%w: there is no such user", auth.ErrDenied) // only the log may tell
+		}
 		log.Warn("a client failed to authenticate", "event", "audit.refused", "error", err)
 	}
 	if errors.Is(err, auth.ErrLater) {
@@ -169,7 +173,9 @@ func (x *attempt) find(ctx context.Context, name string) (auth.User, error) {
 	if err := x.mayTry(name); err != nil {
 		return auth.User{}, err
 	}
-	return x.c.s.cfg.Users.FindUser(ctx, name)
+	u, err := x.c.s.cfg.Users.FindUser(ctx, name)
+	x.unknown = err == nil && !u.Exists
+	return u, err
 }
 
 // mayTry is an error while the user, existing or not, is locked out at this address.

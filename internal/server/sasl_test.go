@@ -445,6 +445,8 @@ func TestRefusalsAreLogged(t *testing.T) {
 	}{
 		{engine.Plain("alice", "gu3ss"), false, []string{"level=WARN", "user=alice", "mechanism=PLAIN", "peer=127.0.0.1:", "wrong password"}},
 		{scramOf(t, auth.ScramSHA256, "eve", "gu3ss"), false, []string{"level=WARN", "user=eve", "mechanism=SCRAM-SHA-256"}},
+		{scramOf(t, auth.ScramSHA256, "guest", "gu3ss"), false, []string{"user=guest", "there is no such user"}},
+		{engine.Plain("alcie", "gu3ss"), false, []string{"user=alcie", "there is no such user"}},
 		{engine.Plain("al\nice", "gu3ss"), false, []string{"level=WARN", "SASLprep"}},
 		{engine.Plain("alice", "gu3ss"), true, []string{"level=WARN", "no majority"}},
 		{engine.Plain("alice", "secret"), false, []string{"level=DEBUG", "authenticated", "user=alice"}},
