@@ -34,3 +34,10 @@ func TestWrongPortOffersPlainAndExternalOnlyInsideTLS(t *testing.T) {
 		}
 	}
 }
+
+// A TLS hello does not show which protocol would follow, so the advice must fit all clients.
+func TestTLSAtThePlainClientPortIsSentToTheTLSPort(t *testing.T) {
+	if got := (&Port{Role: Clients}).explain(TLS); !strings.Contains(got, "listen-tls") {
+		t.Errorf("the explanation %q does not name listen-tls", got)
+	}
+}

@@ -73,6 +73,8 @@ func (port *Port) explain(p Protocol) string {
 		scheme, with = a.secure, "with"
 	}
 	switch {
+	case p == TLS && port.Role == Clients && !port.Secure:
+		return "this OncemQ port has no TLS; connect to the port of listen-tls, or without TLS (amqp://, mq://, tcp://)"
 	case p == TLS || p == port.speaks():
 		return fmt.Sprintf("this OncemQ port serves %s %s TLS; connect with %s://", a.serves, with, scheme)
 	case p == OpenMQ, p == OpenMQPortMapper, p == Core:
