@@ -108,6 +108,11 @@ func storeHeader(out *jms.Message, f jms.Field) bool {
 		return storeText(&out.JMSType, v)
 	case propertyGroupID:
 		return storeText(&out.GroupID, v)
+	case propertyJMSGroupID:
+		if len(out.GroupID) == 0 {
+			storeText(&out.GroupID, v)
+		}
+		return false // HornetQ's getObjectProperty reads it under this name
 	case propertyUser, propertyJMSUser:
 		return storeText(&out.UserID, v)
 	case propertyGroupSequence, propertyJMSGroupSequence:

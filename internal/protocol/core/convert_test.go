@@ -170,6 +170,22 @@ func TestPropertiesArriveAsTheyWereSent(t *testing.T) {
 	}
 }
 
+// HornetQ's setObjectProperty does not translate JMSXGroupID, as its setStringProperty does.
+func TestJMSXGroupIDAsAPlainPropertyNamesTheGroup(t *testing.T) {
+	t.Parallel()
+	for want, p := range map[string]Properties{
+		"plain":  Properties{}.Add("JMSXGroupID", "plain"),
+		"before": Properties{}.Add("_HQ_GROUP_ID", "before").Add("JMSXGroupID", "plain"),
+		"after":  Properties{}.Add("JMSXGroupID", "plain").Add("_HQ_GROUP_ID", "after"),
+	} {
+		stored := store(t, VersionHornetQ, &Message{Header: Header{Properties: p}})
+		got := maps.Collect(deliver(t, VersionHornetQ, Delivery{Stored: stored}).Properties.All())
+		if got["_HQ_GROUP_ID"] != want || got["JMSXGroupID"] != "plain" {
+			t.Errorf("got %v, want the group %q and the property as it was sent", got, want)
+		}
+	}
+}
+
 func TestOtherProtocolsCanReplyToATemporaryQueue(t *testing.T) {
 	t.Parallel()
 	m := Message{Header: Header{Properties: Properties{}.Add("JMSReplyTo", "jms.tempqueue.abc")}}

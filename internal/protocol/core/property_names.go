@@ -26,6 +26,8 @@ const (
 	// HornetQ has no names of its own for these two.
 	propertyJMSGroupSequence = "JMSXGroupSeq"
 	propertyJMSUser          = "JMSXUserID"
+	// propertyJMSGroupID is what HornetQ's setObjectProperty sends in place of propertyGroupID.
+	propertyJMSGroupID = "JMSXGroupID"
 )
 
 // deathProperties pairs the annotations of a dead letter with the properties that Artemis gives one. Read only.
