@@ -1,6 +1,10 @@
 package gateway
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"fmt"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // Catalog manages names for a connection: its client ID, queues, topics and subscriptions. It serves protocols that do
 // this apart from producers and consumers, and needs feature level 3.
@@ -118,6 +122,11 @@ func (cat Catalog) createIfMissing(
 		done(false, refuse(command.CondNotFound, "there is no "+address+": its connection may have ended"))
 	default:
 		if r := cat.c.access.check(command.RightCreate, address); r != nil {
+			if info.Hidden { // it may well exist, and then the create permission would not help
+				r = refuse(r.Condition, fmt.Sprintf("user %s has no permission on %q: it needs send or consume, and "+
+					"the create permission if the address is missing; an operator can give them with oncemq grant set",
+					cat.c.opts.Principal, address))
+			}
 			done(false, r)
 			return
 		}

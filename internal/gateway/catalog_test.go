@@ -129,6 +129,21 @@ func TestCatalogAppliesPermissionsAndPolicies(t *testing.T) {
 	}
 }
 
+// A client tries to create any address that it cannot see, although its user may only lack the permission to send.
+func TestRefusedCreationNamesWhatTheUserLacks(t *testing.T) {
+	t.Parallel()
+	a := openCataloger()
+	for name, want := range map[string]string{
+		"secret": "send or consume", "missing": "send or consume", "out.new": "lacks the create permission",
+	} {
+		var got *Refusal
+		a.conn.Catalog().CreateAddress(name, command.Anycast, func(_ bool, r *Refusal) { got = r })
+		if a.settle(); got == nil || !strings.Contains(got.Description, want) {
+			t.Errorf("%s: got %+v, want a refusal with %q", name, got, want)
+		}
+	}
+}
+
 func TestQueryShowsNothingWithoutAPermission(t *testing.T) {
 	t.Parallel()
 	a := openCataloger()
