@@ -41,6 +41,10 @@ func queues(names ...string) string {
 	return text + "</addresses>"
 }
 
+func acceptor(url string) string {
+	return `<acceptors><acceptor name="a">` + url + "</acceptor></acceptors>"
+}
+
 // settings takes pairs of a match and its content.
 func settings(pairs ...string) string {
 	text := "<address-settings>"
@@ -120,8 +124,12 @@ func TestSettingsKeepTheirMeaning(t *testing.T) {
 		},
 		"a typo": {
 			settings("a", "<expiry-dealy>5</expiry-dealy>"), `{}`,
-			`unsupported address-setting "a": expiry-dealy`,
+			`unsupported address-setting "a": expiry-dealy: it is misspelt, or`,
 		},
+		"a password needs a setting": {acceptor("tcp://localhost:61616"), `{}`, `"sasl-plain"`},
+		"so it does with TLS":        {acceptor("tcp://mq:1?sslEnabled=true;protocols=HORNETQ"), `{}`, `"sasl-plain"`},
+		"other machines need TLS":    {acceptor("tcp://0.0.0.0:61616"), `{}`, `other machines need "listen-tls"`},
+		"AMQP has no core listener":  {acceptor("tcp://mq:1?protocols=AMQP"), `{}`, `set "listen" in`},
 		"a repeat": {
 			settings("a", "<expiry-delay>4</expiry-delay>"+ttl), `{'policies':{'a':{'default-ttl':5}}}`,
 			"repeated",

@@ -32,6 +32,7 @@ var hints = []hint{
 	newHint(Manual, "metrics|metrics-plugin|enable-metrics", "every node serves Prometheus metrics"),
 	newHint(Manual, "journal-retention-directory", "set \"retain-log\" in the node's settings"),
 	newHint(Manual, "connection-factory", "configure the connection factory in the client"),
+	newHint(Manual, "default-consumer-window-size", "set consumerWindowSize in the clients' URL"),
 	newHint(Unsupported, "entry", "there is no JNDI; bind the name in the client"),
 	newHint(Unsupported, "filter|selector", "a queue takes every message; give its consumers a selector"),
 	newHint(Unsupported, "divert|diverts",
@@ -101,7 +102,7 @@ func explain(e *element) (Kind, string) {
 			return h.kind, h.text
 		}
 	}
-	return Unsupported, ""
+	return Unsupported, "it is misspelt, or OncemQ has nothing like it"
 }
 
 var (
@@ -130,10 +131,26 @@ func reportAcceptors(r *report, config *element) {
 		case strings.HasPrefix(e.text, "vm:"):
 			r.note(Unsupported, e, "OncemQ does not run inside a JVM")
 		case len(served) == 0 && len(missing) > 0:
-		case acceptorTLS.MatchString(e.text):
-			r.note(Manual, e, "set \"listen-tls\", \"tls-cert\" and \"tls-key\" in the node's settings")
 		default:
-			r.note(Manual, e, "set \"listen\" or \"listen-core\" in the node's settings")
+			amqpOnly := slices.Equal(served, []string{"AMQP"})
+			r.note(Manual, e, "%s", listenerAdvice(acceptorTLS.MatchString(e.text), !amqpOnly))
 		}
+	}
+}
+
+// listenerAdvice names the settings without which an acceptor's clients cannot connect and log in.
+func listenerAdvice(tls, coreClients bool) string {
+	const remote = `; clients on other machines need "listen-tls"`
+	const login = `; Artemis and HornetQ clients need "sasl-plain" to log in with a password`
+	const secure = `set "listen-tls", "tls-cert" and "tls-key" in the node's settings`
+	switch {
+	case tls && coreClients:
+		return secure + login
+	case tls:
+		return secure
+	case coreClients:
+		return `set "listen" or "listen-core" in the node's settings` + remote + login
+	default:
+		return `set "listen" in the node's settings` + remote
 	}
 }
