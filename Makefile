@@ -161,6 +161,7 @@ mutants: ## faults built in on purpose, each to be found by the simulator within
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1
 	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/repair -run 'TestMendFindsMutants' -count=1
+	$(GO) test -tags mutants ./internal/storage/kv -run 'TestValueFileTestsFindMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/datadir -run 'TestCrashImagesFind' -count=1 -timeout 0 -v
 	cd test && $(GO) test -tags mutants ./sim -run 'Mutants$$' -count=1 -timeout 0 -v -budget $(BUDGET) -mutant '$(MUTANT)'
 

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/oncemq/oncemq/internal/cluster/replica"
+	storedstate "github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
@@ -53,13 +54,19 @@ func (d *Disk) openReal() (replica.Log, replica.State, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	stateDir, err := datadir.Open(datadir.Options{Dir: "/data", FS: r.stateFiles, Node: 1, Random: d.rng.Uint64})
+	if err := fsys.MakeDirs(r.logFiles, realStateDir); err != nil {
+		return nil, nil, err
+	}
+	files, layout := &linkedFS{FS: r.stateFiles, log: r.logFiles}, storedstate.Layout()
+	layout.MinBulkBytes = 1 // the bodies of a simulation are small
+	stateDir, err := datadir.Open(datadir.Options{Dir: "/data", FS: files, Node: 1, Random: d.rng.Uint64})
 	if err != nil {
 		return nil, nil, err
 	}
 	r.open = append(r.open, stateDir.Close)
 	state, err := stateDir.OpenState(kv.StateOptions{
 		SpillInApply: true, CacheBytes: 256 << 10, MemTableBytes: 1 << 20, Fatal: func(err error) { r.damage = err },
+		Layout: layout, Log: log,
 	})
 	if err != nil {
 		return nil, nil, err
@@ -241,6 +248,14 @@ func (s *realState) Flush() error {
 	return nil
 }
 
+// Clean implements replica.State.
+func (s *realState) Clean(tight bool) error {
+	if s.d.failing || s.d.full {
+		return nil // it would flush, and Pebble's file system has no faults
+	}
+	return s.State.Clean(tight)
+}
+
 // each calls fn with what every file of log and state holds: for a hash over all that a world has written. Pebble's manifests have
 // the time of day in them.
 func (r *realDisk) each(fn func(b []byte)) {
@@ -248,7 +263,7 @@ func (r *realDisk) each(fn func(b []byte)) {
 	for _, at := range []struct {
 		files fsys.FS
 		dir   string
-	}{{r.logFiles, "/data"}, {r.logFiles, "/data/log"}, {r.stateFiles, "/data/state"}} {
+	}{{r.logFiles, "/data"}, {r.logFiles, realLogDir}, {r.logFiles, realStateDir}, {r.stateFiles, realStateDir}} {
 		names, err := at.files.List(at.dir)
 		if err != nil {
 			continue

@@ -209,6 +209,9 @@ func (s *MemState) AppliedIndex() uint64 { return s.applied }
 // DurableIndex implements replica.State.
 func (s *MemState) DurableIndex() (uint64, error) { return s.d.state.applied, s.failed }
 
+// Clean implements replica.State. The twin has no value files.
+func (s *MemState) Clean(bool) error { return nil }
+
 // Flush implements replica.State.
 func (s *MemState) Flush() error {
 	if s.life != s.d.life {

@@ -121,6 +121,12 @@ func BodyRange(group uint16) (from, to []byte) {
 	return appendKey(nil, group, keyBody), appendKey(nil, group, keyBodyBehind)
 }
 
+// MessagePrefixes returns what the keys of messages' records begin with, and what those of their bodies begin with. All
+// these keys have the same length, and end in the message's number.
+func MessagePrefixes(group uint16) (records, bodies []byte) {
+	return appendKey(nil, group, keyMessage), appendKey(nil, group, keyBody)
+}
+
 // ClockRange is the range of the two keys that Load needs for a machine that knows its level, its Digest and its Times,
 // and nothing else.
 func ClockRange(group uint16) (from, to []byte) {

@@ -31,6 +31,9 @@ type record struct {
 func (r record) message() *oncemq.Message {
 	m := oncemq.NewMessage(fmt.Appendf(nil, "producer %d number %d amount %d worker %d receipt %d",
 		r.id.Producer, r.id.Number, r.amount, r.worker, r.receipt))
+	if r.id.Number%4 == 0 { // nodes store short and long bodies differently, and the workload is to check both
+		m.Data = fmt.Appendf(m.Data, "%300s", "")
+	}
 	m.ID = r.id.String()
 	return m
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
+	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
@@ -172,7 +173,22 @@ func TestDamagedSource(t *testing.T) {
 		return strings.HasSuffix(f.Name, ".sst")
 	})
 	var stream bytes.Buffer
-	if err := Write(t.Context(), &stream, &c.Manifest, rotten{c, uint64(at) + 1}, time.Now(), 0); err != nil {
+	if err := Write(t.Context(), &stream, &c.Manifest, rotten{c, uint64(at) + 1, false}, time.Now(), 0); err != nil {
+		t.Fatal(err)
+	}
+	for who, err := range readers(t, stream.Bytes()) {
+		if found := errors.Is(err, ErrDamaged); found != (who != "save") {
+			t.Errorf("%s: %v", who, err)
+		}
+	}
+}
+
+func TestDamagedValueFileInABackupIsFound(t *testing.T) {
+	c := newSource(t).checkpoint(t)
+	defer c.Remove()
+	at := slices.IndexFunc(c.Manifest.Files, func(f datadir.CheckpointFile) bool { return kv.IsValueFile(f.Name) })
+	var stream bytes.Buffer
+	if err := Write(t.Context(), &stream, &c.Manifest, rotten{c, uint64(at) + 1, true}, time.Now(), 0); err != nil {
 		t.Fatal(err)
 	}
 	for who, err := range readers(t, stream.Bytes()) {
@@ -186,6 +202,7 @@ func TestDamagedSource(t *testing.T) {
 type rotten struct {
 	Source
 	file uint64
+	last bool // the wrong byte is the last one
 }
 
 func (r rotten) Open(file uint64, offset int64) (io.ReadCloser, error) {
@@ -195,7 +212,11 @@ func (r rotten) Open(file uint64, offset int64) (io.ReadCloser, error) {
 	}
 	defer f.Close()
 	b, err := io.ReadAll(f)
-	b[len(b)/3] ^= 4
+	if r.last {
+		b[len(b)-1] ^= 4
+	} else {
+		b[len(b)/3] ^= 4
+	}
 	return io.NopCloser(bytes.NewReader(b)), err
 }
 

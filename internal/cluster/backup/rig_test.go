@@ -31,6 +31,7 @@ const (
 // source is a node's state on a disk in memory.
 type source struct {
 	dir   *datadir.Dir
+	log   *wal.Log
 	state *kv.State
 	index uint64
 	m     *state.Machine
@@ -38,19 +39,23 @@ type source struct {
 
 func newSource(t testing.TB) *source {
 	t.Helper()
-	d, err := datadir.Open(datadir.Options{Dir: "/source", FS: testdisk.NewMemFS(), Node: 3, Cluster: [16]byte{8}})
+	d, err := datadir.Open(datadir.Options{Dir: "/source", FS: testdisk.NewCrashDisk(), Node: 3, Cluster: [16]byte{8}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := d.SetCluster([16]byte{8}, sourceHistory); err != nil {
 		t.Fatal(err)
 	}
-	s, err := d.OpenState(kv.StateOptions{Group: stored.Group, SpillInApply: true})
+	log, err := d.OpenLog(wal.LogOptions{Group: stored.Group, SegmentBytes: 256 << 10})
 	if err != nil {
 		t.Fatal(err)
 	}
-	src := &source{dir: d, state: s, m: state.New(stored.Group)}
-	t.Cleanup(func() { s.Close(); d.Close() })
+	s, err := d.OpenState(kv.StateOptions{Group: stored.Group, SpillInApply: true, Layout: stored.Layout(), Log: log})
+	if err != nil {
+		t.Fatal(err)
+	}
+	src := &source{dir: d, log: log, state: s, m: state.New(stored.Group)}
+	t.Cleanup(func() { s.Close(); log.Close(); d.Close() })
 	src.apply(t, 0,
 		&command.ClusterInit{Cluster: [16]byte{8}, History: sourceHistory, Level: command.Level, Voters: []command.NodeID{1, 2, 3}},
 		&command.NodeUp{Node: 3, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}})
@@ -87,10 +92,27 @@ func (s *source) apply(t testing.TB, node command.NodeID, cs ...command.Command)
 	s.index++
 	b := s.state.NewBatch()
 	entry := command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{Civil: int64(s.index), Running: int64(s.index)}), r)
+	if s.index%200 == 0 { // these bodies go to value files, and the others to tables
+		s.logAt(t, entry)
+		b.From(s.index, sourceTerm, entry)
+	}
 	if _, err := s.m.Apply(s.index, entry, b, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.state.Apply(b, s.index); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// logAt appends an entry at the present index, after empty ones in place of those that were not logged.
+func (s *source) logAt(t testing.TB, data []byte) {
+	t.Helper()
+	var entries []wal.Entry
+	for i := s.log.LastIndex() + 1; i <= s.index; i++ {
+		entries = append(entries, wal.Entry{Index: i, Term: sourceTerm})
+	}
+	entries[len(entries)-1].Data = data
+	if err := s.log.Append(wal.Append{Group: stored.Group, Entries: entries}); err != nil {
 		t.Fatal(err)
 	}
 }

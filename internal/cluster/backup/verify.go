@@ -1,24 +1,29 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/cluster/stored"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// Verify reads a whole backup and checks all of its checksums: those of the stream, and those inside the state's tables, one
-// table at a time in a file in a directory of its own under os.TempDir. That the state can be loaded, [Restore] finds out alone. Errors: ErrDamaged, ErrVersion.
+// Verify reads a whole backup and checks all of its checksums: those of the stream, those inside the state's tables,
+// and those of the values in its value files. It works in a directory of its own under os.TempDir, which holds one file
+// at a time, and all of Pebble's files if there are value files. That the state can be loaded, [Restore] finds out
+// alone. Errors: ErrDamaged, ErrVersion.
 func Verify(r io.Reader) (info Info, err error) {
 	dir, err := os.MkdirTemp("", "oncemq-verify-")
 	if err != nil {
 		return info, fmt.Errorf("creating a temporary directory: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	v := &verifier{path: filepath.Join(dir, "table.sst")}
+	v := &verifier{dir: dir}
 	info, err = read(r, v)
 	if v.file != nil {
 		v.file.Close()
@@ -28,53 +33,78 @@ func Verify(r io.Reader) (info Info, err error) {
 
 // verifier is the target of a verification.
 type verifier struct {
-	path string
+	dir  string
 	info *Info
 	at   int // the file at hand
 	file *os.File
+
+	// hasValues means that Pebble's files are kept, because they hold the checksums of the value files that follow.
+	hasValues bool
+	values    *kv.ValueIndex // nil before the first value file
 }
 
-func (v *verifier) begin(info *Info) error { v.info = info; return nil }
-
-// name is the file at hand's, ok whether it is a table.
-func (v *verifier) name() (name string, ok bool) {
-	name = v.info.Manifest.Files[v.at].Name
-	return name, strings.HasSuffix(name, ".sst")
+func (v *verifier) begin(info *Info) error {
+	v.info = info
+	for _, f := range info.Manifest.Files {
+		v.hasValues = v.hasValues || kv.IsValueFile(f.Name)
+	}
+	return nil
 }
+
+// name is the name of the file at hand.
+func (v *verifier) name() string { return v.info.Manifest.Files[v.at].Name }
 
 // Write implements target.
 func (v *verifier) Write(b []byte) (err error) {
-	if _, ok := v.name(); !ok {
-		return nil
-	}
 	if v.file == nil {
-		if v.file, err = os.OpenFile(v.path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600); err != nil {
+		if v.file, err = os.OpenFile(filepath.Join(v.dir, v.name()), os.O_CREATE|os.O_WRONLY, 0o600); err != nil {
 			return err
 		}
 	}
 	if _, err = v.file.Write(b); err != nil {
-		return fmt.Errorf("writing a temporary copy of a table: %w; set TMPDIR to use another directory", err)
+		return fmt.Errorf("writing a temporary copy of %s: %w; set TMPDIR to use another directory", v.name(), err)
 	}
 	return nil
 }
 
 // Done implements target.
 func (v *verifier) Done(uint64) error {
-	name, ok := v.name()
-	v.at++
-	if !ok {
-		return nil
+	if err := v.Write(nil); err != nil { // creates an empty file
+		return err
 	}
-	if v.file == nil {
-		return fmt.Errorf("%w: the table %s is empty", ErrDamaged, name)
-	}
-	err := v.file.Close()
-	v.file = nil
+	name, err := v.name(), v.file.Close()
+	v.at, v.file = v.at+1, nil
 	if err != nil {
 		return err
 	}
-	if err := kv.VerifyTable(v.path); err != nil {
+	path := filepath.Join(v.dir, name)
+	switch {
+	case strings.HasSuffix(name, ".sst"):
+		err = kv.VerifyTable(path)
+	case kv.IsValueFile(name):
+		err = v.verifyValues(name, path)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %s was damaged before the backup was made: %w", ErrDamaged, name, err)
 	}
-	return nil
+	if v.hasValues && !kv.IsValueFile(name) {
+		return nil
+	}
+	return os.Remove(path)
+}
+
+// verifyValues checks a value file. All of Pebble's files come before the first one.
+func (v *verifier) verifyValues(name, path string) error {
+	if v.values == nil {
+		index, err := kv.ReadValueIndex(fsys.Default, v.dir, stored.Group)
+		if err != nil {
+			return err
+		}
+		v.values = &index
+	}
+	f, err := fsys.Default.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(v.values.Verify(name, f), f.Close())
 }

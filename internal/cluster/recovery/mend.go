@@ -75,11 +75,9 @@ func (r *Recoverer) mendWithOthers(ctx context.Context) error {
 	if s.Unsure() != nil {
 		return nil // the warning about nobody that leads says enough
 	}
-	applied, own := s.State()
-	if own {
-		if err := r.fetchEntries(ctx, s, applied); err != nil {
-			return err
-		}
+	var failed error // a checkpoint may still do, if nobody that answers has the entries
+	if floor, own := s.Floor(); own {
+		failed = r.fetchEntries(ctx, s, floor)
 	}
 	if !s.Whole() {
 		has, err := r.fetchState(ctx, s)
@@ -87,7 +85,7 @@ func (r *Recoverer) mendWithOthers(ctx context.Context) error {
 			err = r.fetchEntries(ctx, s, has)
 		}
 		if err != nil {
-			return err
+			return errors.Join(failed, err)
 		}
 	}
 	return r.mend(s)

@@ -36,6 +36,10 @@ func (s *steps) keep(now time.Duration) error {
 			return err
 		}
 	}
+	// This comes before the cut, because the log can reuse only segments that the state has let go of.
+	if err := s.state.Clean(tight); err != nil {
+		return err
+	}
 	if everyone+applied == s.kept {
 		return nil
 	}

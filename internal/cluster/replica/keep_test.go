@@ -25,7 +25,9 @@ type keptState struct {
 	applied, durable uint64
 }
 
-func (s *keptState) AppliedIndex() uint64          { return s.applied }
+func (s *keptState) AppliedIndex() uint64 { return s.applied }
+func (s *keptState) Clean(bool) error     { return nil }
+
 func (s *keptState) DurableIndex() (uint64, error) { return s.durable, nil }
 func (s *keptState) Flush() error                  { s.durable = s.applied; return nil }
 

@@ -34,6 +34,9 @@ func (a *applier) entry(e *pb.Entry, effects []command.Effect) ([]command.Effect
 		a.out.digests = append(a.out.digests, digest{index, a.machine.Digest()})
 		return effects, nil
 	}
+	if a.level >= command.Level3 { // an earlier release can't follow a reference to the log
+		a.batch.From(index, e.GetTerm(), e.Data)
+	}
 	effects, err := stored.Apply(a.machine, index, e.GetTerm(), e.Data, a.batch, effects)
 	if p := (*stored.ApplyPanic)(nil); errors.As(err, &p) {
 		a.logger.Error("applying an entry panicked", "event", "node.failed", "entry", index, "term", p.Term, "panic", p.Value,

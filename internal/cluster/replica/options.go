@@ -123,7 +123,7 @@ type Limits struct {
 	RecoverPause time.Duration
 	// OfferFor is how long a checkpoint is kept that nobody asks for or fetches any more. 60 s.
 	OfferFor time.Duration
-	// SegmentBytes is the size of a log segment. 64 MiB.
+	// SegmentBytes is the size of a log segment. 64 MiB, or 1/128 of the disk if that is less.
 	SegmentBytes int64
 	// ReserveBytes is how much room on the disk is set aside for what frees room when it is full [8.5]. 256 MiB, or a fiftieth of
 	// the disk where that is less.
@@ -139,6 +139,9 @@ type Limits struct {
 
 // maxReserveBytes is the most of a disk that is set aside, where nobody says otherwise.
 const maxReserveBytes = 256 << 20
+
+// maxSegmentBytes is the default size of a log segment on a disk that is not small.
+const maxSegmentBytes = 64 << 20
 
 // maxRetainBytes is the most of the log that is kept for a node that is behind, where nobody says otherwise.
 const maxRetainBytes = 8 << 30
@@ -180,7 +183,7 @@ func (l Limits) withDefaults() Limits {
 		l.LogFlushBytes = 256 << 20
 	}
 	if l.SegmentBytes == 0 {
-		l.SegmentBytes = 64 << 20
+		l.SegmentBytes = maxSegmentBytes
 	}
 	def(&l.EntryBytes, 256<<10)
 	def(&l.EntriesInFlight, 4)

@@ -17,6 +17,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/recovery"
 	"github.com/oncemq/oncemq/internal/cluster/scrub"
 	"github.com/oncemq/oncemq/internal/cluster/snapshot"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
@@ -134,6 +135,7 @@ func (r *Replica) openFiles() (err error) {
 	}); err != nil {
 		return err
 	}
+	r.fitSegments()
 	logOptions := wal.LogOptions{Group: group, SegmentBytes: o.Limits.SegmentBytes}
 	r.roster = roster{dir: r.dir, path: o.Dir, self: o.Node, address: o.Addresses.Peer, peers: o.Peers, logger: r.logger}
 	r.meter = r.openMeter()
@@ -160,7 +162,7 @@ func (r *Replica) openFiles() (err error) {
 	log.Tight(r.meter.Status().Level != command.RoomOK)
 	stateOptions := kv.StateOptions{
 		Group: group, Fatal: r.fail, Wait: r.meter.Await, CacheBytes: o.Limits.CacheBytes,
-		MemTableBytes: o.Limits.MemTableBytes,
+		MemTableBytes: o.Limits.MemTableBytes, Layout: stored.Layout(), Log: log,
 	}
 	if o.SafetyOff {
 		stateOptions.MemTableBytes = memTableSafetyOff
@@ -182,6 +184,14 @@ func (r *Replica) openFiles() (err error) {
 		return r.dir.SetLevel(r.decides.Level()) // a checkpoint may have brought another
 	}
 	return nil
+}
+
+// fitSegments lowers the default size of a segment on a small disk. Space is freed a segment at a time, and emptying a
+// sparse one needs room for its remaining bodies, so a segment has to be well below the size of the reserve.
+func (r *Replica) fitSegments() {
+	if total, _ := r.dir.DiskBytes(); total > 0 && r.opts.Limits.SegmentBytes == maxSegmentBytes {
+		r.opts.Limits.SegmentBytes = min(maxSegmentBytes, max(1, int64(total/128)>>20)<<20)
+	}
 }
 
 // fitRetention lowers the default limits of the retained log to a fifth of the disk.

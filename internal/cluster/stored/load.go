@@ -12,6 +12,12 @@ import (
 // Group is the ID of the only Raft group.
 const Group = 0
 
+// Layout describes the state's keys to the store: bodies may stay in the log, and messages are numbered.
+func Layout() kv.Layout {
+	records, bodies := state.MessagePrefixes(Group)
+	return kv.Layout{Bulk: bodies, Numbered: [][]byte{records, bodies}}
+}
+
 // Keys is a state on disk that can be read in key order, such as a *[kv.State].
 type Keys interface {
 	IterateRange(start, end []byte, fn func(key, value []byte) bool) error

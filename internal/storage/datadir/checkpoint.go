@@ -32,35 +32,36 @@ type Checkpoint struct {
 
 // MakeCheckpoint makes a checkpoint of the state, with the checksum of each file. about fills in what only its caller knows of
 // the state in it: term, digest and voters; the state is open for reading during the call. It reads all files: about two seconds
-// for each gigabyte. ErrCorrupt: a block of a table is damaged, and nobody could use the checkpoint.
+// for each gigabyte. ErrCorrupt: a block of a table or a value is damaged, and nobody could use the checkpoint.
 func (d *Dir) MakeCheckpoint(s *kv.State, about func(m *Manifest, in *kv.State) error) (*Checkpoint, error) {
-	return d.makeCheckpoint(s, about, func(fs fsys.FS, path string) (int64, uint64, error) {
-		bytes, sum, err := sumFile(fs, path)
+	verified := func(m *Manifest, in *kv.State) error {
+		if err := in.VerifyValues(); err != nil {
+			return err
+		}
+		return about(m, in)
+	}
+	return d.makeCheckpoint(s, verified, func(fs fsys.FS, path string, bytes int64) (uint64, error) {
+		sum, err := sumFile(fs, path, bytes)
 		if err == nil && strings.HasSuffix(path, ".sst") {
 			if bad := kv.CheckTable(fs, path); bad != nil {
 				err = storage.Damaged(storage.LostState, fmt.Errorf("%w: table %s: %w", storage.ErrCorrupt, path, bad))
 			}
 		}
-		return bytes, sum, err
+		return sum, err
 	})
 }
 
 // MakeBackup is MakeCheckpoint without the checksums, which are zero: whoever reads the files once sees what is in them. It
 // takes as long as flushing does.
 func (d *Dir) MakeBackup(s *kv.State, about func(m *Manifest, in *kv.State) error) (*Checkpoint, error) {
-	return d.makeCheckpoint(s, about, func(fs fsys.FS, path string) (int64, uint64, error) {
-		info, err := fs.Stat(path)
-		if err != nil {
-			return 0, 0, err
-		}
-		return info.Size(), 0, nil
-	})
+	return d.makeCheckpoint(s, about, func(fsys.FS, string, int64) (uint64, error) { return 0, nil })
 }
 
-// makeCheckpoint is MakeCheckpoint; measure is a file's length and checksum.
-func (d *Dir) makeCheckpoint(
-	s *kv.State, about func(*Manifest, *kv.State) error, measure func(fsys.FS, string) (int64, uint64, error),
-) (*Checkpoint, error) {
+// summer returns the checksum of the first bytes of a file.
+type summer func(fs fsys.FS, path string, bytes int64) (uint64, error)
+
+// makeCheckpoint is MakeCheckpoint with sum for the checksums of the files.
+func (d *Dir) makeCheckpoint(s *kv.State, about func(*Manifest, *kv.State) error, sum summer) (*Checkpoint, error) {
 	stamp := d.Stamp()
 	c := &Checkpoint{fs: d.fs, Manifest: Manifest{Cluster: stamp.Cluster, History: stamp.History, Node: stamp.Node}}
 	rand.Read(c.Manifest.ID[:])
@@ -68,38 +69,24 @@ func (d *Dir) makeCheckpoint(
 	if _, err := s.Checkpoint(c.path); err != nil {
 		return nil, err
 	}
-	if err := c.describe(s.Group(), about, measure); err != nil {
+	if err := c.describe(s.Group(), about, sum); err != nil {
 		return nil, errors.Join(err, c.Remove())
 	}
 	return c, nil
 }
 
 // describe fills the manifest in.
-func (c *Checkpoint) describe(
-	group uint16, about func(*Manifest, *kv.State) error, measure func(fsys.FS, string) (int64, uint64, error),
-) error {
-	names, err := c.fs.List(c.path)
-	if err != nil {
-		return fmt.Errorf("listing %s: %w", c.path, err)
-	}
-	slices.Sort(names)
-	m := &c.Manifest
-	for _, name := range names {
-		if !flatName(name) {
-			continue // the lock
-		}
-		f := CheckpointFile{Name: name}
-		if f.Bytes, f.Sum, err = measure(c.fs, c.fs.PathJoin(c.path, name)); err != nil {
-			return err
-		}
-		m.Files = append(m.Files, f)
-	}
+func (c *Checkpoint) describe(group uint16, about func(*Manifest, *kv.State) error, sum summer) error {
 	view, err := kv.View(c.fs, c.path, group)
 	if err != nil {
 		return err
 	}
+	m := &c.Manifest
 	m.Index = view.AppliedIndex()
-	if err = errors.Join(about(m, view), view.Close()); err != nil {
+	if err = c.listFiles(view, sum); err == nil {
+		err = about(m, view)
+	}
+	if err = errors.Join(err, view.Close()); err != nil {
 		return err
 	}
 	c.encoded = m.Encode()
@@ -107,18 +94,50 @@ func (c *Checkpoint) describe(
 	return err
 }
 
-// sumFile is the length and the checksum of a file.
-func sumFile(fs fsys.FS, path string) (bytes int64, sum uint64, err error) {
+// listFiles puts the files into the manifest. Of a value file it takes only the part that ends with its last value,
+// because the log may still be appending to it.
+func (c *Checkpoint) listFiles(view *kv.State, sum summer) error {
+	names, err := c.fs.List(c.path)
+	if err != nil {
+		return fmt.Errorf("listing %s: %w", c.path, err)
+	}
+	used, err := view.ValueFiles()
+	if err != nil {
+		return err
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		path, f := c.fs.PathJoin(c.path, name), CheckpointFile{Name: name, Bytes: used[name]}
+		switch {
+		case !flatName(name), kv.IsValueFile(name) && f.Bytes == 0: // the lock, or an unused value file
+			continue
+		case !kv.IsValueFile(name):
+			info, err := c.fs.Stat(path)
+			if err != nil {
+				return err
+			}
+			f.Bytes = info.Size()
+		}
+		if f.Sum, err = sum(c.fs, path, f.Bytes); err != nil {
+			return err
+		}
+		c.Manifest.Files = append(c.Manifest.Files, f)
+	}
+	return nil
+}
+
+// sumFile is a summer.
+func sumFile(fs fsys.FS, path string, bytes int64) (uint64, error) {
 	f, err := fs.Open(path, fsys.SequentialReadsOption)
 	if err != nil {
-		return 0, 0, fmt.Errorf("opening %s: %w", path, err)
+		return 0, fmt.Errorf("opening %s: %w", path, err)
 	}
 	defer f.Close()
 	h := xxhash.New()
-	if bytes, err = fsys.Copy(h, f); err != nil {
-		return 0, 0, fmt.Errorf("%w: reading %s: %w", storage.ErrCorrupt, path, err)
+	if _, err = fsys.Copy(h, io.LimitReader(f, bytes)); err != nil {
+		return 0, fmt.Errorf("%w: reading %s: %w", storage.ErrCorrupt, path, err)
 	}
-	return bytes, h.Sum64(), nil
+	return h.Sum64(), nil
 }
 
 // Open opens a file for reading from offset on: 0 is the manifest, n the n-th of its files. The caller closes it.
@@ -136,14 +155,36 @@ func (c *Checkpoint) Open(file uint64, offset int64) (io.ReadCloser, error) {
 	if file == 0 {
 		return io.NopCloser(&section{at: memory(c.encoded), offset: offset, end: size}), nil
 	}
-	f, err := c.fs.Open(c.fs.PathJoin(c.path, c.Manifest.Files[file-1].Name), fsys.SequentialReadsOption)
+	name := c.Manifest.Files[file-1].Name
+	path := c.fs.PathJoin(c.path, name)
+	f, err := c.fs.Open(path, fsys.SequentialReadsOption)
 	if err != nil {
 		return nil, err
 	}
-	return &sectionFile{section{at: f, offset: offset, end: size}, f}, nil
+	var at io.ReaderAt = f
+	if kv.IsValueFile(name) {
+		at = linkedFile{f, c.fs, path}
+	}
+	return &sectionFile{section{at: at, offset: offset, end: size}, f}, nil
 }
 
-// Remove deletes the checkpoint. Who reads a file of it can go on.
+// linkedFile reads a value file only while it has its name. Without that, the log may reuse the file.
+type linkedFile struct {
+	file io.ReaderAt
+	fs   fsys.FS
+	path string
+}
+
+// ReadAt implements io.ReaderAt.
+func (f linkedFile) ReadAt(b []byte, offset int64) (int, error) {
+	n, err := f.file.ReadAt(b, offset)
+	if _, gone := f.fs.Stat(f.path); gone != nil {
+		return 0, gone
+	}
+	return n, err
+}
+
+// Remove deletes the checkpoint. Reading an open value file then fails; other open files can still be read.
 func (c *Checkpoint) Remove() error { return c.fs.RemoveAll(c.path) }
 
 // section reads a file up to the length that the manifest says.
@@ -189,8 +230,8 @@ func (d *Dir) DropCheckpoints() error {
 	return nil
 }
 
-// verifyState verifies the files of a checkpoint as a whole: every block of every table, the applied index, and what
-// check finds in the state, which is open for reading during the call.
+// verifyState verifies the files of a checkpoint as a whole: every block of every table, every value, the applied
+// index, and what check finds in the state, which is open for reading during the call.
 func verifyState(
 	files fsys.FS, path string, group uint16, m *Manifest, check func(m *Manifest, in *kv.State) error,
 ) (err error) {
@@ -216,6 +257,11 @@ func verifyState(
 	}
 	if err == nil && check != nil {
 		err = check(m, view)
+	}
+	if err == nil {
+		if bad := view.VerifyValues(); bad != nil { // not wrapped: it is not this node's directory that is corrupt
+			err = fmt.Errorf("%w: %s", storage.ErrFetched, storage.Describe(bad))
+		}
 	}
 	return errors.Join(err, view.Close())
 }

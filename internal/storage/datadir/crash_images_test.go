@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -35,7 +36,10 @@ func TestCrashImages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, what := range []string{"append", "conflict", "cut", "flush", "compact", "install", "renew", "restart", "crash", "voters", "reserve", "offer"} {
+	for _, what := range []string{
+		"append", "conflict", "cut", "flush", "compact", "install", "renew", "restart", "crash", "voters", "reserve",
+		"offer", "link a value file", "remove a value file",
+	} {
 		if seen[what] == 0 && *images >= 3000 {
 			t.Errorf("never: %s; the script is too tame", what)
 		}
@@ -54,11 +58,14 @@ func crashImages(seed uint64, limit int64) (worlds, total int64, seen map[string
 			for count.Load() < limit {
 				w := newCrashWorld(seed+uint64(next.Add(1))-1, &count, limit)
 				if limit < 20_000 {
-					w.sparse = 8
+					w.sparse = 20
 				}
 				e := w.play(40)
 				mu.Lock()
 				for what, n := range w.seen {
+					seen[what] += n
+				}
+				for what, n := range w.files {
 					seen[what] += n
 				}
 				if e != nil && err == nil {
@@ -147,6 +154,8 @@ func (w *crashWorld) step() error {
 		{"compact", 2, w.compact},
 		{"cut", 8, w.cut},
 		{"prepare", 4, w.prepare},
+		{"clean", 5, w.clean},
+		{"turn over", 5, w.turnOver},
 		{"voters", 2, w.voters},
 		{"reserve", 2, w.reserve},
 		{"offer", 2, w.offer},
@@ -325,7 +334,17 @@ func (w *crashWorld) ahead(m *crashModel, at uint64) (*dirtest.Source, error) {
 	if err := d.SetCluster(m.cluster, m.history); err != nil {
 		return nil, err
 	}
-	s, err := d.OpenState(w.state)
+	log, err := d.OpenLog(dirtest.SmallLog)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	for some := range slices.Chunk(m.entries, 16) {
+		if err := log.Append(wal.Append{Entries: some}); err != nil {
+			return nil, err
+		}
+	}
+	s, err := d.OpenState(w.stateOver(log))
 	if err != nil {
 		return nil, err
 	}
@@ -408,7 +427,10 @@ func TestCrashImagesFind(t *testing.T) {
 		t.Skip("without the build tag mutants nothing can be broken")
 	}
 	defer mutant.Set("")
-	for _, m := range []mutant.Mutant{mutant.NoSync, mutant.NameNotSynced} {
+	for _, m := range []mutant.Mutant{
+		mutant.NoSync, mutant.NameNotSynced, mutant.SharedSegmentReused, mutant.CensusOfMemory,
+		mutant.NewReferenceIgnored,
+	} {
 		if !mutant.Set(m) {
 			t.Fatalf("%s can't be switched on", m)
 		}

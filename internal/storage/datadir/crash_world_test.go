@@ -46,6 +46,7 @@ type crashWorld struct {
 	crash  *rand.Rand // what a crash leaves
 	failed error
 	seen   map[string]int
+	files  map[string]int // what was done to value files; guarded by mu
 }
 
 // crashModel is what a directory has to hold.
@@ -83,6 +84,7 @@ func changes(e *wal.Entry, put func(key string, value []byte), remove func(key s
 			put(key, value)
 		}
 	}
+	bulkChanges(e, put, remove)
 }
 
 // grow adds an entry to the history, above last.
@@ -103,6 +105,7 @@ func (m *crashModel) last() uint64 { return uint64(len(m.entries)) }
 func (m *crashModel) batch(from, to uint64) *kv.Batch {
 	b := new(kv.Batch)
 	for i := from; i <= to; i++ {
+		b.From(i, m.entries[i-1].Term, m.entries[i-1].Data)
 		changes(&m.entries[i-1], func(key string, value []byte) { b.Put([]byte(key), value) }, func(key string) { b.Delete([]byte(key)) },
 			func(from, to string) { b.DeleteRange([]byte(from), []byte(to)) })
 	}
@@ -164,7 +167,7 @@ var imageCache = sync.OnceValue(func() *pebble.Cache { return pebble.NewCache(4 
 func newCrashWorld(seed uint64, total *atomic.Int64, limit int64) *crashWorld {
 	w := &crashWorld{
 		seed: seed, rng: rand.New(rand.NewPCG(seed, 11)), crash: rand.New(rand.NewPCG(seed, 12)), total: total, limit: limit,
-		disk: testdisk.NewCrashDisk(), seen: map[string]int{},
+		disk: testdisk.NewCrashDisk(), seen: map[string]int{}, files: map[string]int{},
 		// In every other world Pebble's goroutines do what they like.
 		state: kv.StateOptions{
 			MemTableBytes: 256 << 10, SpillInApply: seed%2 == 0, Fatal: func(error) {},
@@ -198,7 +201,7 @@ func (w *crashWorld) start(fs fsys.FS) (o dirtest.Opened, err error) {
 	if o.L, err = o.D.OpenLog(dirtest.SmallLog); err != nil {
 		return o, err
 	}
-	if o.S, err = o.D.OpenState(w.state); err != nil {
+	if o.S, err = o.D.OpenState(w.stateOver(o.L)); err != nil {
 		return o, err
 	}
 	_, err = datadir.Begin(o.L, o.S)
@@ -209,6 +212,7 @@ func (w *crashWorld) start(fs fsys.FS) (o dirtest.Opened, err error) {
 func (w *crashWorld) look(op string, disk *testdisk.CrashDisk) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.countValueFiles(op)
 	if w.over() || disk != w.disk || w.sparse > 0 && w.crash.IntN(w.sparse) > 0 {
 		return
 	}

@@ -223,6 +223,7 @@ func (d *Dir) logIn(parent string) wal.Location {
 
 // OpenState opens or creates the state of the current generation. Errors: ErrCorrupt, ErrVersion.
 func (d *Dir) OpenState(opts kv.StateOptions) (*kv.State, error) {
+	opts.Random = d.draw
 	return kv.Open(d.fs, d.base(), opts)
 }
 

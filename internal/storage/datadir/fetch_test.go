@@ -50,7 +50,7 @@ func TestFetchDamage(t *testing.T) {
 					offset := file.Bytes * k / 8
 					flip(t, c.FS(), path, offset)
 					if sumAgain {
-						c.Manifest.Files[i].Bytes, c.Manifest.Files[i].Sum, _ = datadir.SumFile(c.FS(), path)
+						c.Manifest.Files[i].Sum, _ = datadir.SumFile(c.FS(), path, file.Bytes)
 					}
 					mem := vfs.NewCrashableMem()
 					dirtest.NewTarget(t, mem)

@@ -21,6 +21,8 @@ type Rebuild struct {
 	Checkpoint *Manifest
 	// KeepState copies the current state if there is no Checkpoint. With neither, the state starts empty.
 	KeepState bool
+	// Lost are the corrupt values of the state that is kept. They are restored from the new log.
+	Lost kv.LostValues
 	// Base is the entry after which the new log continues.
 	Base wal.Anchor
 	// Log holds the options of the new log, which must have passed SetDefaults.
@@ -72,7 +74,18 @@ func (d *Dir) build(path string, r Rebuild) error {
 	if err != nil {
 		return err
 	}
-	return wal.Create(d.logIn(path), r.Log, r.Base, seq, r.Fill)
+	return wal.Create(d.logIn(path), r.Log, r.Base, seq, func(l *wal.Log) error {
+		if err := r.Fill(l); err != nil || r.Checkpoint != nil || !r.KeepState {
+			return err
+		}
+		return r.Lost.Restore(d.fs, path, r.Log.Group, func(index uint64) ([]byte, error) {
+			entries, err := l.Entries(nil, index, index+1, 0)
+			if err != nil {
+				return nil, err
+			}
+			return entries[0].Data, nil
+		})
+	})
 }
 
 // CheckpointClosed is MakeCheckpoint for a state that is closed, and whose last applied entry the caller knows. It does

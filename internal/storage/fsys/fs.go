@@ -20,10 +20,11 @@ type FS = vfs.FS
 // File is an open file of an FS.
 type File = vfs.File
 
-// DiskWriteCategory and OpenOption appear in the methods of FS.
+// DiskWriteCategory, OpenOption and FileInfo appear in the methods of FS.
 type (
 	DiskWriteCategory = vfs.DiskWriteCategory
 	OpenOption        = vfs.OpenOption
+	FileInfo          = vfs.FileInfo
 )
 
 // WriteCategoryUnspecified is the write category that the methods of FS are given. OncemQ does not use categories.

@@ -146,7 +146,8 @@ func (b *buffer) get(key []byte) (value []byte, exists, known bool) {
 func (b *buffer) full() bool { return b.arena.used >= bufferBytes }
 
 // write adds everything to a batch, in the order of keys, which is what a memtable takes fastest. The buffer can be read meanwhile.
-func (b *buffer) write(to *pebble.Batch) error {
+// numbered is Layout.Numbered.
+func (b *buffer) write(to *pebble.Batch, numbered [][]byte) error {
 	b.order = b.order[:0]
 	for i := range b.changes {
 		if b.changes[i].living {
@@ -159,16 +160,23 @@ func (b *buffer) write(to *pebble.Batch) error {
 		}
 	}
 	slices.SortFunc(b.order, compareKeys)
-	for _, c := range b.order {
+	for rest := b.order; len(rest) > 0; {
+		c, n := rest[0], 1
 		var err error
-		if c.deleted {
-			err = to.Delete([]byte(c.key), nil)
-		} else {
+		if !c.deleted {
 			err = to.Set([]byte(c.key), c.value, nil)
+		} else if run := deletedRun(rest, numbered); run >= minRun {
+			n, err = run, to.DeleteRange([]byte(c.key), []byte(rest[run-1].key+"\x00"), nil)
+		} else {
+			n = max(run, 1)
+			for i := 0; i < n && err == nil; i++ {
+				err = to.Delete([]byte(rest[i].key), nil)
+			}
 		}
 		if err != nil {
 			return err
 		}
+		rest = rest[n:]
 	}
 	return nil
 }

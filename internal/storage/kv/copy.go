@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -15,6 +17,8 @@ import (
 // them. It returns the applied index that was read back from there. An error but for one of the disk's, such as a full
 // one, leaves the state usable; nothing of path is left then.
 func (s *State) Checkpoint(path string) (applied uint64, err error) {
+	s.values.pinned.RLock()
+	defer s.values.pinned.RUnlock()
 	if err := s.Flush(); err != nil {
 		return 0, err
 	}
@@ -24,7 +28,7 @@ func (s *State) Checkpoint(path string) (applied uint64, err error) {
 	view, err := View(s.fs, path, s.group)
 	if err == nil {
 		applied = view.AppliedIndex()
-		err = view.Close()
+		err = errors.Join(s.linkValueFiles(view), view.Close())
 	}
 	if err != nil {
 		return 0, errors.Join(fmt.Errorf("inspecting the copy of the state: %w", err), s.fs.RemoveAll(path))
@@ -32,7 +36,24 @@ func (s *State) Checkpoint(path string) (applied uint64, err error) {
 	return applied, nil
 }
 
-// Copy copies a state that nobody has open: tables, which never change, by links, the rest by bytes.
+// linkValueFiles gives a checkpoint the value files that it refers to.
+func (s *State) linkValueFiles(checkpoint *State) error {
+	names, err := checkpoint.ValueFiles()
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		source := s.fs.PathJoin(s.path, name)
+		if err := vfs.LinkOrCopy(s.fs, source, s.fs.PathJoin(checkpoint.path, name)); errors.Is(err, fs.ErrNotExist) {
+			return valueError(source, 0, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return fsys.SyncDir(s.fs, checkpoint.path)
+}
+
+// Copy copies a state that nobody has open: tables and value files by links, the rest by bytes.
 func Copy(files fsys.FS, from, to string) error {
 	if err := fsys.MakeDirs(files, to); err != nil {
 		return err
@@ -45,7 +66,7 @@ func Copy(files fsys.FS, from, to string) error {
 		source, target := files.PathJoin(from, name), files.PathJoin(to, name)
 		switch {
 		case name == "LOCK":
-		case strings.HasSuffix(name, ".sst"):
+		case strings.HasSuffix(name, ".sst"), IsValueFile(name):
 			err = vfs.LinkOrCopy(files, source, target)
 		default:
 			err = fsys.CopyFile(files, source, target)

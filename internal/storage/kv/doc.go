@@ -4,6 +4,9 @@
 // After a crash the state is exactly that of one earlier applied index, which [State.AppliedIndex] returns after
 // [Open]. The caller replays the log from there.
 //
+// A large value that is part of a log entry need not be written again. The state links the entry's segment into its own
+// directory as a value file, and stores a reference. Readers never see references. [State.Clean] frees value files.
+//
 // The package starts a goroutine to write a full buffer. Pebble starts others, and [State.Close] stops them. [Inspect]
 // reads what is left of a corrupt state. docs/format/pebble.md describes the bytes.
 package kv

@@ -14,3 +14,15 @@ var (
 func (s *State) DB() *pebble.DB { return s.db }
 
 func (s *State) ReadApplied(opts *pebble.IterOptions) (uint64, error) { return s.readApplied(opts) }
+
+// Tombstones counts the deletions in the tables.
+func (s *State) Tombstones() (points, ranges uint64) {
+	levels, _ := s.db.SSTables(pebble.WithProperties())
+	for _, level := range levels {
+		for _, table := range level {
+			p := table.Properties
+			points, ranges = points+p.NumDeletions-p.NumRangeDeletions, ranges+p.NumRangeDeletions
+		}
+	}
+	return points, ranges
+}

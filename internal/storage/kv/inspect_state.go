@@ -21,7 +21,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // StateInspection is what the files of the state hold.
 type StateInspection struct {
 	Path string
-	// Tables is how many there are in use, Bytes their length.
+	// Tables is how many there are in use. Bytes is their length plus that of the values in value files.
 	Tables int
 	Bytes  int64
 	// Opened: it could be opened, and Applied is the applied index in it.
@@ -29,6 +29,8 @@ type StateInspection struct {
 	Applied uint64
 	// Damage is what is wrong.
 	Damage []storage.Damage
+	// Lost is not empty if nothing is wrong but some values in value files.
+	Lost LostValues
 }
 
 func (x *StateInspection) damage(path string, offset int64, format string, args ...any) {
@@ -38,7 +40,7 @@ func (x *StateInspection) damage(path string, offset int64, format string, args 
 	})
 }
 
-// Inspect looks into a state: every block of every table, the manifest, and what look finds in it.
+// Inspect looks into a state: every block of every table, the manifest, the value files, and what look finds in it.
 // look may be nil. It is called only for a state that is intact so far, which is closed after the call.
 func Inspect(files fsys.FS, path string, group uint16, look func(*State) error) *StateInspection {
 	x := &StateInspection{Path: path}
@@ -64,12 +66,18 @@ func Inspect(files fsys.FS, path string, group uint16, look func(*State) error) 
 	} else {
 		x.tables(files, used)
 	}
+	if len(x.Damage) == 0 {
+		if err := guarded(func() error { return x.values(view) }); err != nil {
+			x.damage(path, 0, "%s", storage.Describe(err))
+		}
+	}
 	if len(x.Damage) == 0 && look != nil {
 		if err := guarded(func() error { return look(view) }); err != nil {
 			x.damage(path, 0, "%s", storage.Describe(err))
 		}
 	}
 	if err := view.Close(); err != nil {
+		x.Lost = LostValues{}
 		x.damage(path, 0, "%v", err)
 	}
 	return x

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -19,7 +20,8 @@ type restingFS struct {
 func (f restingFS) Remove(name string) error {
 	began := time.Now()
 	err := f.FS.Remove(name)
-	if took := time.Since(began); took > time.Millisecond && !f.closing.Load() && strings.HasSuffix(name, ".sst") {
+	large := strings.HasSuffix(name, ".sst") || IsValueFile(filepath.Base(name))
+	if took := time.Since(began); took > time.Millisecond && !f.closing.Load() && large {
 		time.Sleep(min(4*took, 100*time.Millisecond))
 	}
 	return err

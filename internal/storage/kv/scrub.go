@@ -13,8 +13,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// Scrub reads every block of every table of the state once, and its manifests, and checks every checksum. Damage is
-// ErrCorrupt. It may be called by any goroutine; the state must not be closed meanwhile.
+// Scrub reads every block of every table of the state once, its manifests and the values in its value files, and
+// checks every checksum. Damage is ErrCorrupt.
+// It may be called by any goroutine; the state must not be closed meanwhile.
 func (s *State) Scrub(pace storage.Pace) error {
 	tables, err := usedTables(s.db)
 	if err != nil {
@@ -41,7 +42,10 @@ func (s *State) Scrub(pace storage.Pace) error {
 		return storage.Damaged(storage.LostState, fmt.Errorf("%w: table %s: %w; found by the background scrub",
 			storage.ErrCorrupt, path, err))
 	}
-	return s.scrubManifests(paced)
+	if err := s.scrubManifests(paced); err != nil {
+		return err
+	}
+	return s.scrubValues(pace)
 }
 
 // manifestPaceBytes is what reading one of Pebble's manifests counts as, for the pace of a scrub.
@@ -78,7 +82,9 @@ func (s *State) scrubManifests(pace storage.Pace) error {
 }
 
 // SizeBytes is about what the state's files hold.
-func (s *State) SizeBytes() int64 { return int64(s.db.Metrics().DiskSpaceUsage()) }
+func (s *State) SizeBytes() int64 {
+	return int64(s.db.Metrics().DiskSpaceUsage()) + s.cleaner.liveBytes.Load()
+}
 
 // pacedFile is a file whose reads are paced, and come from the disk.
 type pacedFile struct {

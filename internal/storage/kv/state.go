@@ -35,6 +35,14 @@ type StateOptions struct {
 	// Cache is a block cache that several states share. If it is nil, the state has its own.
 	Cache *pebble.Cache
 
+	// Layout describes the keys.
+	Layout Layout
+	// Log lets the state store references to values in the log, instead of the values; see [Batch.From]. A state can
+	// follow its references without it.
+	Log Log
+	// Random returns numbers that no client can predict. References need it.
+	Random func() uint64
+
 	// Logf takes Pebble's information and error lines; nil drops them.
 	Logf func(format string, args ...any)
 	// Wait is called, from any goroutine, by a write that finds no room on the disk, with the error; it returns true when
@@ -73,6 +81,11 @@ type State struct {
 	inApply  bool    // StateOptions.SpillInApply
 	room     *waitFS // nil: writes that find no room fail
 	over     bool    // somebody has given up waiting for room: the process is about to end; guarded by mu
+
+	values  valueFiles
+	linker  linker // guarded by mu
+	cleaner cleaner
+	moved   bool // the buffer has changes that no applied index stands for; guarded by mu
 }
 
 // DirName is the directory of the state, inside the parent directory that Open is given.
@@ -80,6 +93,18 @@ const DirName = "state"
 
 // Open opens or creates the state in the directory parent. Errors: ErrCorrupt, ErrVersion.
 func Open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
+	s, err := open(fs, parent, opts)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.findValueFiles(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// open is Open for a state whose value files may be corrupt.
+func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	s := &State{path: fs.PathJoin(parent, DirName), fs: fs, group: opts.Group, inApply: opts.SpillInApply}
 	s.ahead.most = int(cmp.Or(opts.CacheBytes, defaultCacheBytes) / 4 / pageBytes)
 	if err := fs.MkdirAll(s.path, 0o700); err != nil {
@@ -103,6 +128,10 @@ func Open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	if err := s.begin(db); err != nil {
 		return nil, err
 	}
+	s.cleaner.state, s.cleaner.files = s, files
+	if err := s.linker.open(&s.values, &opts); err != nil {
+		return nil, errors.Join(fmt.Errorf("listing %s: %w", s.path, err), s.Close())
+	}
 	if s.room != nil {
 		s.room.start(s.giveUp)
 	}
@@ -117,6 +146,12 @@ func (s *State) begin(db *pebble.DB) error {
 	if err != nil {
 		return errors.Join(err, s.Close())
 	}
+	marker, err := readMarker(db, s.group)
+	if err != nil {
+		return errors.Join(s.readError(err), s.Close())
+	}
+	s.values.fs, s.values.dir = s.fs, s.path
+	s.values.marker.Store(marker)
 	s.inMemory.Store(applied)
 	s.written = applied
 	return nil
@@ -151,14 +186,18 @@ func (s *State) Apply(b *Batch, applied uint64) error {
 		s.inMemory.Store(applied)
 		return nil
 	}
-	b.each(func(kind operationKind, key, value []byte) {
-		switch kind {
+	b.each(func(op *operation, key, value []byte) {
+		s.linker.note(op, key, applied)
+		if op.source > 0 {
+			value = s.linker.store(s.buffer, s.group, key, value, &b.sources[op.source-1], op.offset, applied)
+		}
+		switch op.kind {
 		case opDelete:
 			s.buffer.remove(key)
 		case opDeleteRange:
 			s.buffer.removeRange(key, value)
 		default:
-			s.buffer.put(key, value, kind == opInsert)
+			s.buffer.put(key, value, op.kind == opInsert)
 		}
 	})
 	b.Reset()
@@ -178,12 +217,13 @@ func (s *State) spill() {
 	if s.over && s.err == nil {
 		s.err = fmt.Errorf("%w: the state in %s; unflushed changes will be replayed from the log", storage.ErrFull, s.path)
 	}
-	if s.written == s.inMemory.Load() || s.err != nil {
+	if s.written == s.inMemory.Load() && !s.moved || s.err != nil {
 		return
 	}
+	s.moved = false
 	if s.inApply {
 		s.written = s.inMemory.Load()
-		s.err = s.commit(s.written, s.buffer.write(s.scratch))
+		s.err = s.commit(s.written, s.buffer.write(s.scratch, s.linker.layout.Numbered))
 		s.ahead.forget(s.buffer)
 		s.buffer.reset()
 		return
@@ -195,7 +235,7 @@ func (s *State) spill() {
 
 // write is the goroutine of a spill.
 func (s *State) write(b *buffer, applied uint64) {
-	err := s.commit(applied, b.write(s.scratch))
+	err := s.commit(applied, b.write(s.scratch, s.linker.layout.Numbered))
 	s.ahead.forget(b)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -227,6 +267,9 @@ func (s *State) commit(applied uint64, err error) error {
 	var key [appliedKeyBytes]byte
 	var value [8]byte
 	binary.BigEndian.PutUint64(value[:], applied)
+	if err == nil {
+		err = s.linker.syncNames()
+	}
 	if err == nil && mutant.On(mutant.IndexApart) {
 		err = s.db.Set(appendAppliedKey(key[:0], s.group), value[:], pebble.NoSync)
 	}
@@ -241,73 +284,6 @@ func (s *State) commit(applied uint64, err error) error {
 			s.path, err)
 	}
 	s.scratch.Reset()
-	return nil
-}
-
-// Get appends the value of key to dst. ok is false where there is no such key. Keys that differ in their last byte alone are cheap to read together.
-func (s *State) Get(key, dst []byte) (value []byte, ok bool, err error) {
-	s.mu.RLock()
-	v, exists, known := s.buffer.get(key)
-	if !known && s.spilling != nil {
-		v, exists, known = s.spilling.get(key)
-	}
-	dst = append(dst, v...)
-	s.mu.RUnlock()
-	if known {
-		return dst, exists, nil
-	}
-	if dst, exists, known, err = s.ahead.get(key, dst, s.readPage); err != nil {
-		return dst, false, s.readError(err)
-	} else if known {
-		return dst, exists, nil
-	}
-	v, closer, err := s.db.Get(key)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return dst, false, nil
-	}
-	if err != nil {
-		return dst, false, s.readError(err)
-	}
-	dst = append(dst, v...)
-	closer.Close()
-	return dst, true, nil
-}
-
-// Iterate calls fn for every key with the prefix, in order, until fn returns false. key and value are borrowed for the
-// call. It sees the state as of its beginning.
-func (s *State) Iterate(prefix []byte, fn func(key, value []byte) bool) error {
-	return s.IterateRange(prefix, prefixEnd(prefix), fn)
-}
-
-// IterateRange is Iterate for start <= key < end; a nil end is behind everything.
-func (s *State) IterateRange(start, end []byte, fn func(key, value []byte) bool) error {
-	s.mu.Lock()
-	err := s.spillAll()
-	s.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
-	if err != nil {
-		return s.readError(err)
-	}
-	for ok := it.First(); ok && fn(it.Key(), it.Value()); {
-		ok = it.Next()
-	}
-	if err = errors.Join(it.Error(), it.Close()); err != nil {
-		return s.readError(err)
-	}
-	return nil
-}
-
-// prefixEnd is the first key behind all that have the prefix, nil where there is none.
-func prefixEnd(prefix []byte) []byte {
-	end := bytes.Clone(prefix)
-	for n := len(end); n > 0; n-- {
-		if end[n-1]++; end[n-1] != 0 {
-			return end[:n]
-		}
-	}
 	return nil
 }
 
@@ -368,7 +344,10 @@ func (s *State) readError(err error) error {
 // AppliedIndex of the call.
 //
 // ErrFull: there is no room for it now; it is done when there is, without another call.
-func (s *State) Flush() error {
+func (s *State) Flush() error { return s.flushUnless(nil) }
+
+// flushUnless is Flush that gives up with the first error from failed.
+func (s *State) flushUnless(failed <-chan error) error {
 	if full, _ := s.room.full(); full {
 		return s.fullError()
 	}
@@ -390,6 +369,8 @@ func (s *State) Flush() error {
 		select {
 		case <-done:
 			return nil
+		case err := <-failed:
+			return err
 		case <-changed:
 		}
 	}
@@ -420,6 +401,7 @@ func (s *State) Close() error {
 		}
 		s.closed = true
 		s.mu.Unlock()
+		s.values.close()
 		closed <- errors.Join(s.scratch.Close(), s.db.Close())
 	}()
 	for {

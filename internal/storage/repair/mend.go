@@ -39,7 +39,7 @@ func (s *Salvage) Mend(opts wal.LogOptions) (*Mended, error) {
 		return nil, err
 	}
 	switched, err := d.Rebuild(datadir.Rebuild{
-		Checkpoint: m, KeepState: stand.applied > 0, Base: stand.base, Log: opts,
+		Checkpoint: m, KeepState: stand.applied > 0, Lost: s.in.State.Lost, Base: stand.base, Log: opts,
 		Fill: func(l *wal.Log) error { return s.copyLog(l, stand) },
 	})
 	if !switched {
@@ -108,7 +108,7 @@ func (s *Salvage) Stretch(q wal.StretchQuery) (x wal.Stretch, ok bool, err error
 // Offers is the entry up to which a checkpoint goes that Checkpoint would make, 0 where it can't make any: the state
 // isn't sound, or the term of its last entry isn't certain.
 func (s *Salvage) Offers() uint64 {
-	if applied, ok := s.State(); ok && s.committedTerm(applied) > 0 {
+	if applied, ok := s.State(); ok && s.in.State.Lost.Empty() && s.committedTerm(applied) > 0 {
 		return applied
 	}
 	return 0

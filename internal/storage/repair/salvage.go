@@ -29,6 +29,8 @@ import (
 //   - The state is one that was applied, so it holds committed entries only, and belongs at an index c that the log reaches down to. Where a
 //     checkpoint goes beyond the log, or has another term at c, nothing that was here from c on was ever committed, or can be: the log
 //     begins empty behind c, as raft does with a snapshot. What was committed up to c is in the checkpoint.
+//   - A value that the state has left in a log segment is corrupt together with its entry. It is restored from the
+//     same entry in the mended log, and must then have the checksum that the state holds for it.
 //   - The commit index only rises, to c, and the term to that of entry c; then the vote is free, as it is in a term that the node has never heard of.
 //
 // What isn't certain stays LostPromise, and only a leader makes up for it (Confirmed): two of three nodes with lost tails may be the only ones
@@ -104,10 +106,10 @@ func (s *Salvage) mark() error {
 	if s.unsure != nil {
 		more |= storage.LostPromise
 	}
-	if !s.in.State.Opened || len(s.in.State.Damage) > 0 {
+	if !s.in.State.Opened || len(s.in.State.Damage) > 0 && s.in.State.Lost.Empty() {
 		more |= storage.LostState
 	}
-	if len(s.in.Log.Damage) > 0 {
+	if len(s.in.Log.Damage) > 0 || !s.in.State.Lost.Empty() {
 		more |= storage.LostLog
 	}
 	why := s.unsure
@@ -250,13 +252,23 @@ func (s *Salvage) State() (applied uint64, ok bool) {
 	return s.in.State.Applied, s.dir.Loss()&storage.LostState == 0
 }
 
+// Floor is the entry down to which the log must go for the directory's own state; false if that can't be used. It is
+// below the state's applied index if values have to be restored from the entries that brought them.
+func (s *Salvage) Floor() (index uint64, ok bool) {
+	index, ok = s.State()
+	if lost := s.in.State.Lost; !lost.Empty() {
+		index = min(index, lost.FirstEntry()-1)
+	}
+	return index, ok
+}
+
 // Needs is the least entry up to which a checkpoint has to go that the log is to follow on.
 func (s *Salvage) Needs() uint64 { return max(s.anchor.Index, 1) }
 
 // Whole reports that there is all that Mend needs, without a checkpoint: the own state and all entries behind it, or all entries there ever were.
 func (s *Salvage) Whole() bool {
-	applied, ok := s.State()
-	return s.unsure == nil && (s.anchor.Index == 0 || ok && s.anchor.Index <= applied)
+	floor, ok := s.Floor()
+	return s.unsure == nil && (s.anchor.Index == 0 || ok && s.anchor.Index <= floor)
 }
 
 // footing is what a mended log stands on: the entry before its first one, its last one (the same: it is empty), its hard state, and the entry up to which the state goes.

@@ -14,6 +14,10 @@ const (
 	zeroStep  = 1 << 20
 )
 
+// largeAppend is the average size of appends from which no zeros are written ahead. Zeros spare each sync a commit of
+// the file system's journal, but double the bytes written. That pays only if the syncs are small and many.
+const largeAppend = 32 << 10
+
 // zeros is what is written ahead, and padding.
 var zeros [zeroStep]byte
 
@@ -73,7 +77,8 @@ func (l *Log) Prepare() (more bool, err error) {
 	if ahead < min(lowAhead, l.opts.SegmentBytes/2) {
 		l.zeroing = true
 	}
-	if !l.zeroing || l.opts.NoSync || l.tight.Load() || ahead >= min(highAhead, l.opts.SegmentBytes) {
+	useless := l.opts.NoSync || l.tight.Load() || l.typical >= largeAppend
+	if !l.zeroing || useless || ahead >= min(highAhead, l.opts.SegmentBytes) {
 		l.zeroing = false
 		return false, nil
 	}

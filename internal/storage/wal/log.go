@@ -73,6 +73,7 @@ type Log struct {
 	starts  []uint32   // where its entries begin, in the batch
 	vote    [8]byte    // scratch
 	zeroing bool       // Prepare is catching up
+	typical int64      // moving average of the bytes of an append
 	tight   atomic.Bool
 	failed  error // the ErrDisk that ended it all
 
@@ -237,6 +238,7 @@ func (l *Log) write(a Append, state HardState) (*segment, error) {
 		l.lastSeq, l.full = seg.seq, false
 	}
 	seg.zeroed = max(seg.zeroed, seg.end)
+	l.typical += (int64(len(l.buf)) - l.typical) / 16
 	if !l.opts.NoSync {
 		l.mark = position{seg.seq, uint32(seg.end)}
 	}

@@ -83,16 +83,31 @@ func TestPrepare(t *testing.T) {
 		}
 		return n
 	}
-	dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(1, 1, 1, 300<<10)})
-	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(2, 2, 1, 300<<10)})
+	var all []wal.Entry
+	add := func(count, bytes int) {
+		for range count {
+			next := dirtest.Run(l.LastIndex()+1, l.LastIndex()+1, 1, bytes)
+			dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: next})
+			all = append(all, next...)
+		}
+	}
+	add(25, 23<<10)
 	prepare()
 	before := size()
-	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(3, 3, 1, 300<<10)})
-	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(4, 4, 1, 300<<10)}) // the next segment
+	add(25, 23<<10) // into the next segment
 	if l.LastSeq() != 2 || size() != before {
 		t.Errorf("segment %d; %d bytes grew to %d", l.LastSeq(), before, size())
 	}
-	want(t, l, append(dirtest.Run(1, 3, 1, 300<<10), dirtest.Run(4, 4, 1, 300<<10)...))
+	add(2, 400<<10)
+	before = size()
+	if prepare(); size() != before {
+		t.Errorf("zeros were written ahead of large appends: %d bytes grew to %d", before, size())
+	}
+	add(10, 100)
+	if prepare(); size() == before {
+		t.Error("no zeros are written once the appends are small again")
+	}
+	want(t, l, all)
 }
 
 // TestFullDisk: a full disk is ErrFull for an append, and for Prepare no error at all (fault 49).

@@ -12,6 +12,7 @@ import (
 // segment is one file of the log. Its number never comes again; a recycled file gets a new one.
 type segment struct {
 	seq  uint64
+	path string
 	salt uint32
 	file fsys.File
 	// inUse is read-locked while somebody reads the file outside Log.mu, and locked to close it.
@@ -53,7 +54,7 @@ func (l *Log) openSegment(seq uint64) (*segment, error) {
 		return nil, err
 	}
 	return &segment{
-		seq: seq, salt: salt(l.at.Key, seq), file: f, inUse: new(sync.RWMutex),
+		seq: seq, path: l.path(seq), salt: salt(l.at.Key, seq), file: f, inUse: new(sync.RWMutex),
 		size:   max(l.opts.SegmentBytes, roundUp(info.Size())),
 		zeroed: info.Size() &^ (blockBytes - 1),
 	}, nil
@@ -87,15 +88,15 @@ func (l *Log) createSegment(least int64) (*segment, error) {
 	return seg, nil
 }
 
-// recycle gives the oldest segment's file a new number behind all others, or removes it where there are enough. One
-// rename and one sync of the directory, so that after a crash the numbers have no gap.
+// recycle gives the oldest segment's file a new number behind all others, or removes it if there are enough or it is
+// shared. One rename and one sync of the directory, so that after a crash the numbers have no gap.
 func (l *Log) recycle() error {
 	l.mu.Lock()
 	old := l.live[0]
 	l.live = append(l.live[:0], l.live[1:]...)
 	l.mu.Unlock()
 
-	if len(l.ready) >= l.spare() || old.size != l.opts.SegmentBytes {
+	if len(l.ready) >= l.spare() || old.size != l.opts.SegmentBytes || old.shared() {
 		old.inUse.Lock() // until the last reader is gone
 		err := old.file.Close()
 		old.inUse.Unlock()
@@ -117,7 +118,7 @@ func (l *Log) recycle() error {
 	// A reader may still hold old and read the file: the new number is in every checksum, so it can't take a new record
 	// for an old one.
 	l.ready = append(l.ready, &segment{
-		seq: seq, salt: salt(l.at.Key, seq), file: old.file, inUse: old.inUse,
+		seq: seq, path: l.path(seq), salt: salt(l.at.Key, seq), file: old.file, inUse: old.inUse,
 		size: old.size, zeroed: max(old.zeroed, old.end),
 	})
 	return nil

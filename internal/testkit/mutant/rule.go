@@ -28,7 +28,7 @@ func (m Mutant) Rule() string {
 		return "[4.3]"
 	case StreamNotStored, OutcomeNotStored, IndexApart, DuplicateForgotten:
 		return "[6.1]"
-	case NoSync, MemoryCut, NameNotSynced:
+	case NoSync, MemoryCut, NameNotSynced, SharedSegmentReused, CensusOfMemory, NewReferenceIgnored, MoveUnchecked:
 		return "[6.2]"
 	case OldQuorum, ChangeNotStored:
 		return "[8.8]"
@@ -66,7 +66,8 @@ func (m Mutant) contract() string {
 		return "C9"
 	case AnyAttempt:
 		return "C12"
-	case SyncAgain, TailNotWritten, DamageIsEnd, RecordUnchecked, AskerCounts, LowCheckpoint, RangeUnanchored, StateBelowLog:
+	case SyncAgain, TailNotWritten, DamageIsEnd, RecordUnchecked, AskerCounts, LowCheckpoint, RangeUnanchored,
+		StateBelowLog, ValueUnchecked:
 		return "C14"
 	case LocalBarrier:
 		return "C16"

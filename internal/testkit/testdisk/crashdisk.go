@@ -434,5 +434,5 @@ func (d *CrashDisk) Stat(name string) (vfs.FileInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	return crashInfo{name, len(f.data), f.dir}, nil
+	return d.describe(name, f), nil
 }

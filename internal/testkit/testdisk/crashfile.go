@@ -122,7 +122,7 @@ func (f *crashFile) SyncTo(int64) (fullSync bool, err error) { return false, nil
 func (f *crashFile) Stat() (vfs.FileInfo, error) {
 	f.d.mu.Lock()
 	defer f.d.mu.Unlock()
-	return crashInfo{f.name, len(f.f.data), f.f.dir}, nil
+	return f.d.describe(f.name, f.f), nil
 }
 
 func (f *crashFile) Sync() error {
@@ -146,6 +146,24 @@ type crashInfo struct {
 	name  string
 	bytes int
 	dir   bool
+	links linkCount
+}
+
+// linkCount is how many names a file has.
+type linkCount uint64
+
+// Links is what fsys.Links looks for.
+func (n linkCount) Links() uint64 { return uint64(n) }
+
+// describe describes a file. mu is held.
+func (d *CrashDisk) describe(name string, f *inode) crashInfo {
+	info := crashInfo{name: name, bytes: len(f.data), dir: f.dir}
+	for _, other := range d.names {
+		if other == f {
+			info.links++
+		}
+	}
+	return info
 }
 
 func (i crashInfo) Name() string           { return path.Base(i.name) }
@@ -153,5 +171,5 @@ func (i crashInfo) Size() int64            { return int64(i.bytes) }
 func (i crashInfo) Mode() fs.FileMode      { return 0o600 }
 func (i crashInfo) ModTime() time.Time     { return time.Time{} }
 func (i crashInfo) IsDir() bool            { return i.dir }
-func (i crashInfo) Sys() any               { return nil }
+func (i crashInfo) Sys() any               { return i.links }
 func (i crashInfo) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }

@@ -1,0 +1,103 @@
+package datadir_test
+
+import (
+	"encoding/binary"
+	"math/rand/v2"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
+	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/storage/wal"
+)
+
+// bulkKeys is how many keys of a crash world have values that stay in the log.
+const bulkKeys = 48
+
+// consumes reports that an entry deletes all or most of the values that stay in the log.
+func consumes(e *wal.Entry) bool { return e.Data[1]%8 == 0 }
+
+// bulkChanges are the changes of an entry whose values are parts of its data.
+func bulkChanges(e *wal.Entry, put func(key string, value []byte), remove func(key string)) {
+	rng := rand.New(rand.NewPCG(binary.LittleEndian.Uint64(e.Data), 6))
+	if consumes(e) {
+		for n := rng.Uint64N(2) * 8; n < bulkKeys; n++ {
+			remove(string(dirtest.BulkKey(n)))
+		}
+	}
+	for range 1 + rng.IntN(2) {
+		put(string(dirtest.BulkKey(rng.Uint64N(bulkKeys))), e.Data[rng.IntN(len(e.Data)):])
+	}
+}
+
+// stateOver returns the options of a state that leaves values in log.
+func (w *crashWorld) stateOver(log *wal.Log) kv.StateOptions {
+	opts := w.state
+	opts.Layout, opts.Log = dirtest.BulkLayout, log
+	return opts
+}
+
+// countValueFiles notes that a value file was linked or removed. w.mu is held.
+func (w *crashWorld) countValueFiles(op string) {
+	if verb, name, _ := strings.Cut(op, " "); kv.IsValueFile(name) && (w.doing == "clean" || w.doing == "apply") {
+		w.files[verb+" a value file"]++
+	}
+}
+
+// clean runs the cleaner for a while. With tight space it flushes and moves values at once.
+func (w *crashWorld) clean() error {
+	w.under("clean", func(*crashModel) {})
+	tight := w.rng.IntN(2) == 0
+	for range 3 {
+		if err := w.o.S.Clean(tight); err != nil {
+			return err
+		}
+	}
+	return w.done(nil)
+}
+
+// turnOver takes a segment through its whole life: filled, consumed, cleaned and cut. The cleaner also runs at the
+// worst moments, when references or their deletions are not flushed yet.
+func (w *crashWorld) turnOver() error {
+	fill := func() error { return w.commit(20_000, false) } // two do not fit into one segment
+	consume := func() error { return w.commit(100, true) }
+	steps := []func() error{
+		fill, fill, w.readAndClean, w.flush, consume, w.readAndClean, w.clean, w.cut,
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// commit appends an entry of some bytes, which consumes or does not, and applies the whole log.
+func (w *crashWorld) commit(bytes int, consume bool) error {
+	state := w.now.state
+	state.Term = max(state.Term, 1)
+	e := wal.Entry{Index: w.now.last() + 1, Term: state.Term, Data: make([]byte, bytes)}
+	for first := true; first || consumes(&e) != consume; first = false {
+		for i := range e.Data {
+			e.Data[i] = byte(w.rng.Uint32())
+		}
+	}
+	w.under("append", func(m *crashModel) {
+		m.state = state
+		m.grow(e.Index-1, e)
+	})
+	err := w.done(w.o.L.Append(wal.Append{State: state, Entries: []wal.Entry{e}}))
+	for err == nil && w.o.S.AppliedIndex() < e.Index {
+		err = w.apply()
+	}
+	return err
+}
+
+// readAndClean compares the running state with the model, which takes the buffer to Pebble's memtable. Then it runs one
+// step of the cleaner.
+func (w *crashWorld) readAndClean() error {
+	if err := w.now.check(&w.o); err != nil {
+		return err
+	}
+	w.under("clean", func(*crashModel) {})
+	return w.done(w.o.S.Clean(false))
+}

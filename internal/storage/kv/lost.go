@@ -1,0 +1,100 @@
+package kv
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/storage"
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+)
+
+// maxLostValues is how many corrupt values an inspection lists. With more, the whole state counts as lost.
+const maxLostValues = 1 << 20
+
+// LostValues are the values of a state that can't be read from their value files. The log entries that brought them
+// can restore them. The zero value is empty.
+type LostValues struct {
+	list []keyedReference // by entry
+}
+
+// Empty reports that no value is lost.
+func (l LostValues) Empty() bool { return len(l.list) == 0 }
+
+// FirstEntry is the lowest log entry that Restore needs. l must not be empty.
+func (l LostValues) FirstEntry() uint64 { return l.list[0].index }
+
+// values reads every value in the value files, and reports one damage for each file with corrupt values.
+func (x *StateInspection) values(view *State) error {
+	var lost []keyedReference
+	var value []byte
+	places := map[uint64]int{} // of each corrupt file in x.Damage
+	total := 0
+	err := view.eachReference(scan{}, func(key []byte, r *reference) bool {
+		x.Bytes += int64(r.length)
+		var err error
+		if value, err = view.values.read(value[:0], r); err == nil {
+			return true
+		}
+		if _, known := places[r.file]; !known {
+			places[r.file] = len(x.Damage)
+			x.damage(view.values.path(r.file), int64(r.offset), "message bodies in a value file are damaged or missing")
+		}
+		x.Damage[places[r.file]].Bytes += int64(r.length)
+		if total++; total <= maxLostValues {
+			lost = append(lost, keyedReference{bytes.Clone(key), *r})
+		}
+		return true
+	})
+	if err == nil && total <= maxLostValues {
+		slices.SortStableFunc(lost, func(a, b keyedReference) int { return cmp.Compare(a.index, b.index) })
+		x.Lost.list = lost
+	}
+	return err
+}
+
+// Restore stores the lost values, durably, in a copy of the state that they were found in. The copy is in the
+// directory parent, and must be closed. entry returns the data of a log entry. Errors: ErrCorrupt if an entry does not
+// contain its value, and those of entry and of the disk.
+func (l LostValues) Restore(files fsys.FS, parent string, group uint16, entry func(uint64) ([]byte, error)) error {
+	if l.Empty() {
+		return nil
+	}
+	failed := make(chan error, 1)
+	s, err := open(files, parent, StateOptions{Group: group, SpillInApply: true, Fatal: func(err error) {
+		select {
+		case failed <- err:
+		default:
+		}
+	}})
+	if err != nil {
+		return err
+	}
+	if err = l.restore(s, entry); err == nil {
+		err = s.flushUnless(failed)
+	}
+	return errors.Join(err, s.Close())
+}
+
+func (l LostValues) restore(s *State, entry func(uint64) ([]byte, error)) (err error) {
+	var data []byte
+	for i := range l.list {
+		r := &l.list[i]
+		if i == 0 || r.index != l.list[i-1].index {
+			if data, err = entry(r.index); err != nil {
+				return err
+			}
+		}
+		end := int64(r.entryOffset) + int64(r.length)
+		if end > int64(len(data)) || !r.matches(data[r.entryOffset:end]) {
+			return fmt.Errorf("%w: entry %d does not contain the value that the state in %s expects at offset %d",
+				storage.ErrCorrupt, r.index, s.path, r.entryOffset)
+		}
+		if err := s.inline(r.key, &r.reference, data[r.entryOffset:end]); err != nil {
+			return err
+		}
+	}
+	return nil
+}

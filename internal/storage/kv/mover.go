@@ -1,0 +1,159 @@
+package kv
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+const (
+	// restSteps is how long a sparse file must stay unchanged before it is emptied. A file that is still shrinking is
+	// usually at the head of a queue, and will be free soon at no cost.
+	restSteps = 30
+	// slackFiles is how many files' worth of unused bytes are tolerated beyond as many as are in use. Above that,
+	// sparse files are emptied without a rest.
+	slackFiles = 4
+	// passBytes limits the values that one pass moves, and so the extra disk space that it needs.
+	passBytes = 64 << 20
+	// One step of a pass moves at most stepBytes, and looks at no more than stepReferences.
+	stepBytes      = 8 << 20
+	stepReferences = 200_000
+)
+
+// mover empties sparse value files by storing their remaining values in Pebble, as ordinary values. A pass takes some
+// files and walks once over the keys that may refer to them. The next census then finds those files unused.
+type mover struct {
+	sparse     map[uint64]bool // the files of the current pass; nil between passes
+	next, last []byte          // the keys that the pass has yet to visit
+	unflushed  bool            // a pass has ended, and its changes have not been flushed
+}
+
+// keyedReference is a reference with its key.
+type keyedReference struct {
+	key []byte
+	reference
+}
+
+// run does one step of a pass, and starts one among the files ids if none is under way. It reports that a pass ended.
+func (m *mover) run(c *cleaner, ids []uint64, tight bool) (done bool, err error) {
+	s := c.state
+	if full, _ := s.room.full(); full {
+		return false, nil
+	}
+	if m.sparse == nil {
+		if m.begin(c, ids, tight); m.sparse == nil {
+			return false, nil
+		}
+	}
+	found, next, err := m.collect(s)
+	if err != nil {
+		return false, err
+	}
+	var value []byte
+	for i := range found {
+		// The file is still there, because only the goroutine of this step removes files.
+		if value, err = s.values.read(value[:0], &found[i].reference); err != nil {
+			return false, err
+		}
+		if err := s.inline(found[i].key, &found[i].reference, value); err != nil {
+			return false, err
+		}
+	}
+	if m.next = next; next == nil {
+		m.sparse, m.unflushed = nil, true
+	}
+	return next == nil, nil
+}
+
+// begin chooses the files of a pass, the emptiest first.
+func (m *mover) begin(c *cleaner, ids []uint64, tight bool) {
+	ids, crowded := sparseFiles(c, ids, tight)
+	if len(ids) == 0 {
+		return
+	}
+	budget := int64(passBytes)
+	if usage, err := c.state.fs.GetDiskUsage(c.state.path); err == nil && usage.TotalBytes > 0 {
+		// A flush that finds no space would keep every file from being removed.
+		budget = min(budget, int64(usage.AvailBytes/2))
+	}
+	slices.SortStableFunc(ids, func(a, b uint64) int { return cmp.Compare(c.uses[a].live, c.uses[b].live) })
+	for _, id := range ids {
+		use := c.uses[id]
+		if use.live > budget || !tight && !crowded && c.step-use.since < restSteps {
+			continue
+		}
+		if m.sparse == nil {
+			m.sparse, m.next, m.last = map[uint64]bool{}, use.first, use.last
+		}
+		m.sparse[id], budget = true, budget-use.live
+		m.next = slices.MinFunc([][]byte{m.next, use.first}, bytes.Compare)
+		m.last = slices.MaxFunc([][]byte{m.last, use.last}, bytes.Compare)
+	}
+}
+
+// sparseFiles returns those of the files ids of which less than half is in use, or less than two thirds if disk space
+// is tight. crowded reports that they waste too much space to wait.
+func sparseFiles(c *cleaner, ids []uint64, tight bool) (sparse []uint64, crowded bool) {
+	var wasted, largest int64
+	for _, id := range ids {
+		use := c.uses[id]
+		if use == nil {
+			continue
+		}
+		if use.size == 0 {
+			info, err := c.state.fs.Stat(c.state.values.path(id))
+			if err != nil {
+				continue // a read or the scrub reports it
+			}
+			use.size = info.Size()
+		}
+		if 2*use.live < use.size || tight && 3*use.live < 2*use.size {
+			sparse, wasted, largest = append(sparse, id), wasted+use.size-use.live, max(largest, use.size)
+		}
+	}
+	return sparse, wasted > c.liveBytes.Load()+slackFiles*largest
+}
+
+// collect finds the references that this step moves. next is the key at which the pass continues, or nil at its end.
+func (m *mover) collect(s *State) (found []keyedReference, next []byte, err error) {
+	size, visited := 0, 0
+	err = s.eachReference(scan{from: m.next}, func(key []byte, r *reference) bool {
+		if bytes.Compare(key, m.last) > 0 {
+			return false
+		}
+		if visited++; size >= stepBytes || visited > stepReferences {
+			next = bytes.Clone(key)
+			return false
+		}
+		if m.sparse[r.file] {
+			found, size = append(found, keyedReference{bytes.Clone(key), *r}), size+int(r.length)
+		}
+		return true
+	})
+	return found, next, err
+}
+
+// inline stores a value in place of its reference, unless the key has been changed or deleted meanwhile. Readers see
+// no difference, so the change belongs to whichever applied index is current.
+func (s *State) inline(key []byte, r *reference, value []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stored, exists, known := s.buffered(key)
+	if !known {
+		var err error
+		if stored, exists, err = s.getFromPebble(key, nil); err != nil {
+			return err
+		}
+	}
+	now, isReference, _ := s.values.marker.Load().decode(key, stored)
+	if (!exists || !isReference || now != *r) && !mutant.On(mutant.MoveUnchecked) {
+		return nil
+	}
+	s.buffer.put(key, value, false)
+	if s.moved = true; s.buffer.full() {
+		s.spill()
+	}
+	return s.err
+}

@@ -1,0 +1,101 @@
+package kv
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// Get appends the value of key to dst. ok is false where there is no such key. Keys that differ in their last byte alone are cheap to read together.
+func (s *State) Get(key, dst []byte) (value []byte, ok bool, err error) {
+	s.values.reading.RLock()
+	defer s.values.reading.RUnlock()
+	if value, ok, err = s.getStored(key, dst); ok {
+		value, err = s.values.resolve(key, value, len(dst))
+	}
+	return value, ok && err == nil, err
+}
+
+// buffered looks a key up in the changes that may not be in Pebble yet, as buffer.get does. mu is held.
+func (s *State) buffered(key []byte) (value []byte, exists, known bool) {
+	if value, exists, known = s.buffer.get(key); !known && s.spilling != nil {
+		return s.spilling.get(key)
+	}
+	return value, exists, known
+}
+
+// getStored is Get that does not follow a reference.
+func (s *State) getStored(key, dst []byte) (value []byte, ok bool, err error) {
+	s.mu.RLock()
+	v, exists, known := s.buffered(key)
+	dst = append(dst, v...)
+	s.mu.RUnlock()
+	if known {
+		return dst, exists, nil
+	}
+	if dst, exists, known, err = s.ahead.get(key, dst, s.readPage); err != nil {
+		return dst, false, s.readError(err)
+	} else if known {
+		return dst, exists, nil
+	}
+	return s.getFromPebble(key, dst)
+}
+
+// getFromPebble appends what Pebble has for a key to dst.
+func (s *State) getFromPebble(key, dst []byte) (value []byte, ok bool, err error) {
+	v, closer, err := s.db.Get(key)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return dst, false, nil
+	}
+	if err != nil {
+		return dst, false, s.readError(err)
+	}
+	dst = append(dst, v...)
+	closer.Close()
+	return dst, true, nil
+}
+
+// Iterate calls fn for every key with the prefix, in order, until fn returns false. key and value are borrowed for the
+// call. It sees the state as of its beginning.
+func (s *State) Iterate(prefix []byte, fn func(key, value []byte) bool) error {
+	return s.IterateRange(prefix, prefixEnd(prefix), fn)
+}
+
+// IterateRange is Iterate for start <= key < end; a nil end is behind everything.
+func (s *State) IterateRange(start, end []byte, fn func(key, value []byte) bool) error {
+	s.values.pinned.RLock()
+	defer s.values.pinned.RUnlock()
+	s.mu.Lock()
+	err := s.spillAll()
+	s.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
+	if err != nil {
+		return s.readError(err)
+	}
+	var buf []byte
+	for ok := it.First(); ok; ok = it.Next() {
+		var value []byte
+		if value, err = s.values.follow(it.Key(), it.Value(), &buf); err != nil || !fn(it.Key(), value) {
+			break
+		}
+	}
+	if err := errors.Join(it.Error(), it.Close()); err != nil {
+		return s.readError(err)
+	}
+	return err
+}
+
+// prefixEnd is the first key behind all that have the prefix, nil where there is none.
+func prefixEnd(prefix []byte) []byte {
+	end := bytes.Clone(prefix)
+	for n := len(end); n > 0; n-- {
+		if end[n-1]++; end[n-1] != 0 {
+			return end[:n]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,204 @@
+package kv
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+// valueFileName is the name of a value file in the state's directory. It sorts after all of Pebble's files.
+func valueFileName(id uint64) string { return fmt.Sprintf("values-%016x", id) }
+
+// parseValueFileName is the inverse of valueFileName. ok is false for any other name.
+func parseValueFileName(name string) (id uint64, ok bool) {
+	if _, err := fmt.Sscanf(name, "values-%016x", &id); err != nil || valueFileName(id) != name {
+		return 0, false
+	}
+	return id, true
+}
+
+// IsValueFile reports whether a file of a state's directory is a value file: a hard link to a log segment, or a copy
+// of one, that holds values to which the state refers.
+func IsValueFile(name string) bool {
+	_, ok := parseValueFileName(name)
+	return ok
+}
+
+// maxOpenValueFiles is how many value files stay open between reads.
+const maxOpenValueFiles = 64
+
+// errBadChecksum means that a value file does not hold what a reference says.
+var errBadChecksum = errors.New("bad checksum")
+
+// valueFiles reads and removes the value files of a state. It is safe for concurrent use.
+type valueFiles struct {
+	fs     fsys.FS
+	dir    string
+	marker atomic.Pointer[marker] // nil until the state has held a reference
+
+	// reading is read-locked from the lookup of one reference until its value is read. A removal waits for it.
+	reading sync.RWMutex
+	// pinned is read-locked while an older view of the whole state is in use. A removal is put off until it is free.
+	pinned sync.RWMutex
+
+	mu   sync.Mutex
+	open map[uint64]*openFile // guarded by mu
+}
+
+// openFile is a value file that is open for reading.
+type openFile struct {
+	fsys.File
+	users int // guarded by valueFiles.mu
+}
+
+func (v *valueFiles) path(id uint64) string { return v.fs.PathJoin(v.dir, valueFileName(id)) }
+
+// list returns the IDs of the value files in the directory.
+func (v *valueFiles) list() (ids []uint64, err error) {
+	names, err := v.fs.List(v.dir)
+	for _, name := range names {
+		if id, ok := parseValueFileName(name); ok {
+			ids = append(ids, id)
+		}
+	}
+	return ids, err
+}
+
+// resolve takes dst, which holds the stored value of key from start on. If that is a reference, it replaces it with
+// the value. The caller holds reading or pinned.
+func (v *valueFiles) resolve(key, dst []byte, start int) ([]byte, error) {
+	r, ok, err := v.marker.Load().decode(key, dst[start:])
+	if err != nil {
+		return dst[:start], valueError(v.dir, 0, err)
+	}
+	if !ok {
+		return dst, nil
+	}
+	return v.read(dst[:start], &r)
+}
+
+// follow returns the value for what is stored under key: stored itself, or the value that it refers to, read into buf.
+// The caller holds pinned.
+func (v *valueFiles) follow(key, stored []byte, buf *[]byte) (value []byte, err error) {
+	if m := v.marker.Load(); m == nil || !bytes.HasPrefix(stored, m.mark[:]) {
+		return stored, nil
+	}
+	*buf, err = v.resolve(key, append((*buf)[:0], stored...), 0)
+	return *buf, err
+}
+
+// read appends the value that r refers to, and verifies its checksum. Errors: ErrCorrupt, or a lack of file
+// descriptors.
+func (v *valueFiles) read(dst []byte, r *reference) ([]byte, error) {
+	f, err := v.acquire(r.file)
+	if fsys.IsOutOfFiles(err) {
+		return dst, fmt.Errorf("opening the value file %s: %w", v.path(r.file), err)
+	}
+	if err == nil {
+		dst, err = readValue(f, dst, r)
+		v.release(f)
+	}
+	if err != nil {
+		return dst, valueError(v.path(r.file), int64(r.offset), err)
+	}
+	return dst, nil
+}
+
+// readValue appends the value that r refers to in f, and verifies its checksum.
+func readValue(f fsys.File, dst []byte, r *reference) ([]byte, error) {
+	start := len(dst)
+	dst = slices.Grow(dst, int(r.length))[:start+int(r.length)]
+	n, err := fsys.ReadFull(f, dst[start:], int64(r.offset))
+	switch {
+	case err != nil:
+		return dst[:start], err
+	case n < int(r.length):
+		return dst[:start], errors.New("the file is too short")
+	case !r.matches(dst[start:]) && !mutant.On(mutant.ValueUnchecked):
+		return dst[:start], errBadChecksum
+	}
+	return dst, nil
+}
+
+// acquire opens a file, or finds it open. It stays open until release.
+func (v *valueFiles) acquire(id uint64) (*openFile, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	f := v.open[id]
+	if f == nil {
+		v.closeIdle(maxOpenValueFiles - 1)
+		file, err := v.fs.Open(v.path(id))
+		if fsys.IsOutOfFiles(err) {
+			v.closeIdle(0)
+			file, err = v.fs.Open(v.path(id))
+		}
+		if err != nil {
+			return nil, err
+		}
+		if v.open == nil {
+			v.open = map[uint64]*openFile{}
+		}
+		f = &openFile{File: file}
+		v.open[id] = f
+	}
+	f.users++
+	return f, nil
+}
+
+func (v *valueFiles) release(f *openFile) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	f.users--
+}
+
+// closeIdle closes files that nobody is reading, until at most keep are open. mu is held.
+func (v *valueFiles) closeIdle(keep int) {
+	for id, f := range v.open {
+		if len(v.open) <= keep {
+			return
+		}
+		if f.users == 0 {
+			_ = f.Close() // it was only read
+			delete(v.open, id)
+		}
+	}
+}
+
+// dropCached makes the next reads of a file come from the disk.
+func (v *valueFiles) dropCached(id uint64) {
+	if f, err := v.acquire(id); err == nil { // the next read reports an error
+		fsys.DropCached(f.File, 0, 0)
+		v.release(f)
+	}
+}
+
+// retire waits for readers that may still hold a reference to a file that the state no longer refers to, and closes
+// the file. It returns false if the file has to stay for now, because an older view of the state is in use.
+func (v *valueFiles) retire(id uint64) bool {
+	if !v.pinned.TryLock() {
+		return false
+	}
+	defer v.pinned.Unlock()
+	v.reading.Lock()
+	defer v.reading.Unlock()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if f := v.open[id]; f != nil {
+		_ = f.Close() // it was only read
+		delete(v.open, id)
+	}
+	return true
+}
+
+// close closes all files. Nobody may be reading.
+func (v *valueFiles) close() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.closeIdle(0)
+}
