@@ -19,6 +19,8 @@ func dlqCommand() *cobra.Command {
 The failure count restarts at 0. A topic's dead letter goes back to its own subscription only.
 Dead letters from a deleted queue or subscription are skipped; use "oncemq msg move" for those.`, retry), 0))
 	retry.Flags().String("reason", "", "only messages dead-lettered for this `REASON`, as shown by \"dlq explain\"")
+	retry.Flags().String("from", "", "only messages that came from this `ADDRESS`, as shown by \"dlq explain\"")
+	retry.Flags().String("description", "", "only messages whose failure has exactly this `TEXT`, which may be empty")
 	return noun("dlq", "Inspect and retry dead letters\nQUEUE is the dead-letter queue, such as DLQ.orders.", retry,
 		lister("queues", "List the queues whose names start with \"DLQ.\"", queueColumns, `name~^DLQ\.`),
 		selects(remote("browse QUEUE", "List dead letters", func(c *call) error {
@@ -45,7 +47,8 @@ func retry(c *call) error {
 	warned := map[string]bool{}
 	return c.move(c.args[0], func(m *admin.Message) (to destination) {
 		d := diagnose.LastDeath(diagnose.Deaths(m))
-		if d.Reason != cmp.Or(c.text("reason"), d.Reason) {
+		if d.Reason != cmp.Or(c.text("reason"), d.Reason) || d.Queue != cmp.Or(c.text("from"), d.Queue) ||
+			c.Flags().Changed("description") && d.Description != c.text("description") {
 			return destination{}
 		}
 		origin := origins.Of(d)
