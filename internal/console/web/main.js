@@ -2,7 +2,7 @@
 
 import { signals } from "./lib/api.js";
 import { h } from "./lib/dom.js";
-import { followInPlace, forgetRegions, poll, refreshEvery } from "./lib/live.js";
+import { followInPlace, forgetRegions, poll, refreshEvery, reload } from "./lib/live.js";
 import { current } from "./lib/route.js";
 import { identify, logOut, me } from "./lib/session.js";
 import { applyTheme } from "./lib/theme.js";
@@ -15,11 +15,15 @@ import { toasts } from "./ui/toast.js";
 
 /** @type {Shell | undefined} It is undefined while nobody is logged in. */
 let shell;
+/**
+ * The page that was open when the session ended. It may hold text that the user has typed.
+ * @type {{shell: Shell, user: string, url: string, title: string} | undefined}
+ */
+let interrupted;
 
 /** @param {Node} content */
 function replaceAll(content) {
   closeDialogs();
-  forgetRegions();
   shell = undefined;
   document.body.replaceChildren(content, toasts);
 }
@@ -31,10 +35,17 @@ function showLogin(reason) {
 }
 
 function showConsole() {
-  const frame = new Shell({ logIn: () => showLogin(""), logOut: () => logOut().finally(start) });
+  const resumed = interrupted?.user === me.user && interrupted.url === location.href ? interrupted : undefined;
+  interrupted = undefined;
+  const frame = resumed?.shell ?? new Shell({ logIn: () => showLogin(""), logOut: () => logOut().finally(start) });
   replaceAll(frame.element);
   shell = frame;
-  showPage();
+  if (resumed) {
+    document.title = resumed.title;
+    void reload();
+  } else {
+    showPage();
+  }
   void frame.watch();
 }
 
@@ -65,6 +76,7 @@ function tick() {
 
 signals.addEventListener("unauthorized", () => {
   if (!shell) return;
+  interrupted = { shell, user: me.user, url: location.href, title: document.title };
   shell = undefined;
   void start();
 });

@@ -2,17 +2,18 @@
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { api, checkAccessibility, confirm, control, logIn, open, press, see } from "./harness.js";
+import { api, checkAccessibility, confirm, control, fixture, logIn, open, press, see } from "./harness.js";
 
 /** @param {import("playwright-core").Page} page */
 export function failureTests(page) {
   it("drains its node, and moves the leadership", async () => {
     await open(page, "cluster");
     await press(page, "Drain");
-    await confirm(page, { warns: "refuses clients", command: "cluster drain", reports: "draining" });
+    const node = `--admin ${fixture.nodes[0].Admin}`;
+    await confirm(page, { warns: "refuses clients", command: `cluster drain ${node}`, reports: "draining" });
     await see(page, "leader", ".nodes .card:not(:first-child) .badge");
     await press(page, "Undrain");
-    await confirm(page, { command: "cluster undrain", reports: "accepts clients" });
+    await confirm(page, { command: `cluster undrain ${node}`, reports: "accepts clients" });
     await press(page, "Make leader");
     await confirm(page, { command: "cluster transfer 1", reports: "mq1 is the leader" });
     assert.equal((await api("node")).drained, false);

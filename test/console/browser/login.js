@@ -48,6 +48,32 @@ export function loginTests(page) {
     await see(page, "Your session has ended");
   });
 
+  it("notices on a form that the session has ended, and keeps the typed text for the same user only", async () => {
+    const withToken = async () => {
+      const { token } = await api("users/desk/tokens/draft", { method: "POST" });
+      await page.click("text=Use a token");
+      await page.getByLabel("API token").fill(token);
+      await page.keyboard.press("Enter");
+      await see(page, "Log out");
+    };
+    const revoke = async () => {
+      await api("users/desk/tokens/draft", { method: "DELETE" });
+      await page.evaluate(() => document.dispatchEvent(new Event("visibilitychange"))); // refreshes at once
+      await see(page, "Your session has ended");
+    };
+    await withToken();
+    await open(page, "send");
+    await page.getByLabel("Body").fill("a draft");
+    await revoke();
+    await withToken();
+    assert.equal(await page.getByLabel("Body").inputValue(), "a draft");
+    await revoke();
+    await logIn(page, "watcher");
+    assert.equal(await page.getByLabel("Body").inputValue(), "");
+    await open(page, "policies");
+    await logOut();
+  });
+
   it("returns to the same view after a login, and keeps the session and the theme over a reload", async () => {
     await logIn(page, "admin");
     await see(page, "Policies", "h1");

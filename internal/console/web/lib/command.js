@@ -2,6 +2,9 @@
 
 import { visible } from "./dom.js";
 
+/** The value of --admin for a command that acts on one node, which must be the one that serves this page. */
+export const thisNode = () => (location.protocol === "https:" ? location.origin : location.host);
+
 /** @param {string} word */
 function quote(word) {
   if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word)) return word;
@@ -13,12 +16,13 @@ function quote(word) {
 /**
  * @param {string} words such as "queue purge"
  * @param {string[]} [args]
- * @param {Record<string, string | string[] | boolean | undefined>} [flags] empty and false ones are left out
+ * @param {Record<string, string | string[] | boolean | undefined>} [flags] empty and false ones are left out, but
+ *   every string in a list is written
  */
 export function command(words, args = [], flags = {}) {
   const options = Object.entries(flags).flatMap(([name, value]) =>
     [value].flat().flatMap((one) => {
-      if (!one) return [];
+      if (one === undefined || one === false || value === "") return [];
       return one === true ? [`--${name}`] : [`--${name}`, quote(one)];
     }));
   const quoted = args.map(quote);

@@ -1,6 +1,6 @@
 // Knows who is logged in, and what the user may do. The node enforces permissions; this only decides what to offer.
 
-import { change, get, hasSession, keepCsrf } from "./api.js";
+import { change, get, hasSession, keepCsrf, signals } from "./api.js";
 
 /** @type {API.Identity} */
 export let me = { user: "", dev: false, cluster_rights: [], rights: [], any_rights: [], csrf: "" };
@@ -11,6 +11,14 @@ export async function identify() {
   if (me.user || !hasSession()) return false;
   keepCsrf("");
   return true;
+}
+
+/** Fires "unauthorized" if the session has ended. It needs no permission. */
+export async function checkSession() {
+  const { user } = me;
+  const now = await get(["session"]);
+  // An answer from before a login or logout says nothing about the present session.
+  if (me.user === user && now.user !== user) signals.dispatchEvent(new Event("unauthorized"));
 }
 
 /** @param {Partial<API.Login>} login */

@@ -1,7 +1,7 @@
 // The members of the cluster, and the node that serves the console.
 
 import { change, get } from "../lib/api.js";
-import { command } from "../lib/command.js";
+import { command, thisNode } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { bytes, count, moment, number, sentence } from "../lib/format.js";
 import { nodeName, overview } from "../lib/health.js";
@@ -32,7 +32,7 @@ function askDrain(n) {
     title: `Drain ${nodeName(n)}`, label: "Drain",
     loss: `This closes ${count(n.connections, "connection")} over 10 seconds and rolls back their open transactions. ` +
       "The node refuses clients until you undrain or restart it. No stored message is lost.",
-    command: () => command("cluster drain"),
+    command: () => command("cluster drain", [], { admin: thisNode() }),
     run: () => change("POST", ["node", "drain"]).then(() => `${nodeName(n)} is draining.`),
   });
 }
@@ -41,7 +41,7 @@ function askDrain(n) {
 function askUndrain(n) {
   ask({
     title: `Undrain ${nodeName(n)}`, label: "Undrain", about: "The node accepts clients again.",
-    command: () => command("cluster undrain"),
+    command: () => command("cluster undrain", [], { admin: thisNode() }),
     run: () => change("POST", ["node", "revive"]).then(() => `${nodeName(n)} accepts clients again.`),
   });
 }

@@ -29,9 +29,10 @@ function askRetry(queue, limit, group) {
   const description = group?.description === "(others)" ? undefined : group?.description;
   ask({
     title: `Retry ${count(limit, "dead letter")}`, label: "Retry",
-    about: `Each moves back to ${group?.from ?? "where it came from"}, and its failure count restarts at 0. ` +
-      (group ? "The command selects by reason alone, so it may retry other groups too." : ""),
-    command: () => command("dlq retry", [queue], { reason: group?.reason }),
+    about: `Each moves back to ${group?.from ?? "where it came from"}, and its failure count restarts at 0.`,
+    command: () => command("dlq retry", [queue], {
+      reason: group?.reason, from: group?.from, description: description === undefined ? [] : [description],
+    }),
     run: async () => {
       const total = { messages: 0, skipped: 0, next: "" };
       do {
@@ -42,7 +43,8 @@ function askRetry(queue, limit, group) {
         Object.assign(total,
           { messages: total.messages + done.messages, skipped: total.skipped + done.skipped, next: done.next });
       } while (total.next);
-      const skipped = ` Skipped ${number(total.skipped)}: a consumer holds them, or their source is gone or full.`;
+      const skipped = ` Skipped ${number(total.skipped)}: a consumer holds them, or their source is unknown, ` +
+        "gone or full.";
       toast(`Moved ${count(total.messages, "message")} back.${total.skipped ? skipped : ""}`,
         total.skipped ? "warning" : "ok");
     },

@@ -1,6 +1,6 @@
 // The list of policies, and their editor.
 
-import { change, get, request } from "../lib/api.js";
+import { change, get, request, unless } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { count, lines, moment } from "../lib/format.js";
@@ -60,10 +60,10 @@ export function riskText({ messages, addresses }) {
  */
 const preview = (pattern, assignments) => change("POST", ["policies", pattern, "preview"], { body: { assignments } });
 
-/** @param {string} [pattern] of an existing policy */
+/** @param {string} [pattern] the dialog asks for it if it is missing */
 async function askEdit(pattern) {
   // The condition keeps this dialog from overwriting what somebody else has saved meanwhile.
-  const old = pattern ? await request("GET", ["policies", pattern]) : undefined;
+  const old = pattern ? await unless(request("GET", ["policies", pattern]), 404) : undefined;
   /** @type {Record<string, string>} */
   const headers = old ? { "If-Match": old.tag } : { "If-None-Match": "*" };
   /** @param {import("../ui/form.js").Values} v */
@@ -73,7 +73,7 @@ async function askEdit(pattern) {
     hint: "* matches one word of a name, and # any number of words.",
   };
   ask({
-    title: pattern ? `Edit policy ${pattern}` : "Add a policy", label: "Save", command: line,
+    title: pattern ? `${old ? "Edit" : "Add"} policy ${pattern}` : "Add a policy", label: "Save", command: line,
     fields: [...pattern ? [] : [patternField], {
       name: "settings", label: "Settings", rows: 5, required: true, hint: "One setting=value on each line.",
       placeholder: "max-messages=100000\nredelivery-delay=5s",
@@ -115,6 +115,12 @@ function action(label, open, options) {
   return button(label, () => settingTexts().then(open).catch((error) => toast(messageOf(error), "critical")),
     { ...options, lacks: lacks("manage", me.any_rights) });
 }
+
+/**
+ * The button that edits the policy of exactly one address, or adds it.
+ * @param {string} address
+ */
+export const policyButton = (address) => action("Set its policy", () => askEdit(address), { small: true });
 
 /** @type {import("../ui/table.js").Column<API.Policy>[]} */
 const columns = [

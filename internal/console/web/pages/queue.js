@@ -14,7 +14,7 @@ import { terminal } from "../ui/terminal.js";
 import { consumerList, subscriptionList } from "./consumers.js";
 import { messagePage } from "./message.js";
 import { messageBrowser } from "./messages.js";
-import { settingTexts } from "./policies.js";
+import { policyButton, settingTexts } from "./policies.js";
 import { queueActions } from "./queue-actions.js";
 import { stateBadges } from "./queues.js";
 
@@ -47,7 +47,8 @@ async function diagnosis(address) {
     ], why.settings);
   return columns(
     card("Why messages wait", [reasons, h("footer", {}, terminal(command(`${q.kind} why`, [address])))]),
-    card("Effective policy", [policy, h("footer", {}, terminal(command("policy test", [address])))]));
+    card("Effective policy",
+      [policy, h("footer", {}, terminal(command("policy test", [address])), policyButton(address))]));
 }
 
 /**

@@ -17,6 +17,17 @@ function property(line) {
 }
 
 /** @param {import("../ui/form.js").Values} v */
+function sendCommand(v) {
+  const to = v.to || "QUEUE";
+  const flags = {
+    property: lines(v.properties).map((line) => line.replace(/\s*=\s*/, "=")), // the command keeps such spaces
+    id: v.id, "duplicate-id": v.duplicate, ttl: v.ttl, delay: v.delay,
+  };
+  // The command refuses an empty argument.
+  return v.body ? command("msg send", [to, v.body], flags) : `${command("msg send", [to], flags)} </dev/null`;
+}
+
+/** @param {import("../ui/form.js").Values} v */
 async function send(v) {
   /** @type {API.TextMessage} */
   const text = {
@@ -47,8 +58,7 @@ export function sendPage() {
         { name: "ttl", label: "Time to live", half: true, placeholder: "such as 1h" },
         { name: "delay", label: "Delay", half: true, placeholder: "such as 30s" },
       ],
-      command: (v) => command("msg send", [v.to || "QUEUE", v.body.length > 400 ? "BODY" : v.body],
-        { property: lines(v.properties), id: v.id, "duplicate-id": v.duplicate, ttl: v.ttl, delay: v.delay }),
+      command: sendCommand,
       submit: async (v) => {
         patch(result);
         patch(result, await send(v));

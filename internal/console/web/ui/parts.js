@@ -20,7 +20,7 @@ export function heading(title, { about, actions, up, badges } = {}) {
     h("div", {},
       up && h("nav", { class: "crumbs", "aria-label": "Breadcrumbs" },
         up.map(([text, href]) => h("a", { href }, text))),
-      h("div", { class: "row" }, h("h1", {}, title), badges),
+      h("div", { class: "row" }, h("h1", {}, markEnds(title)), badges),
       about && h("p", { class: "muted" }, about)),
     h("div", { class: "row" }, actions));
 }
@@ -52,8 +52,14 @@ export const badge = (text, tone) => h("span", { class: `badge ${tone ?? ""}` },
  * @param {string} [href]
  */
 export function name(text, href) {
-  return h(href ? "a" : "span", { class: "name", href, title: text.length > 24 && visible(text) }, text);
+  return h(href ? "a" : "span", { class: "name", href, title: text.length > 24 && visible(text) }, markEnds(text));
 }
+
+/**
+ * Shows the spaces at either end of a name, which would otherwise look like the name without them.
+ * @param {string} text
+ */
+const markEnds = (text) => text.replace(/^\s+|\s+$/g, (spaces) => "␣".repeat(spaces.length));
 
 /** @param {string} text */
 export const mono = (text) => h("code", {}, text);

@@ -5,7 +5,7 @@ import { h, patch } from "../lib/dom.js";
 import { clock } from "../lib/format.js";
 import { nodeName, overview, probe } from "../lib/health.js";
 import { href } from "../lib/route.js";
-import { lacks, me } from "../lib/session.js";
+import { checkSession, lacks, me } from "../lib/session.js";
 import { toggleTheme } from "../lib/theme.js";
 import { sections } from "../pages/sections.js";
 import { icon } from "./icons.js";
@@ -71,7 +71,7 @@ export class Shell {
 
   /** Asks the node how it is, and updates the banner. */
   async watch() {
-    const asked = lacks("view") ? undefined : overview().catch(() => undefined);
+    const asked = (lacks("view") ? checkSession().then(() => undefined) : overview()).catch(() => undefined);
     this.#state = await probe();
     if (this.#state !== "silent") {
       this.#lastAnswer = Date.now();
