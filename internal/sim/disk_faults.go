@@ -149,7 +149,7 @@ func isDamage(err error) bool {
 // unfit handles the error of a node that can't start, or go on, for its disk; false: nothing is wrong with the disk.
 func (n *node) unfit(step string, err error) bool {
 	switch {
-	case (n.forgot || n.flipped) && isDamage(err):
+	case (n.forgot || n.flipped || n.disk.mayLackBodies()) && isDamage(err):
 		what := "forgotten data"
 		if n.flipped {
 			what = "wrong bit"

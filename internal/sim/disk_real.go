@@ -30,6 +30,7 @@ type realDisk struct {
 	state      *realState     // of the running process
 	left       testdisk.Left  // of the last loss of power
 	losesAll   bool           // a loss of power leaves nothing of what was not synced
+	lostSynced bool           // a loss of power has followed syncs that lied
 	damage     error          // what Pebble found wrong by itself
 }
 
@@ -115,6 +116,7 @@ func (r *realDisk) close() {
 
 // crash leaves what a loss of power leaves.
 func (r *realDisk) crash(d *Disk) {
+	r.lostSynced = r.lostSynced || d.lied
 	past := *r
 	rng := d.rng
 	if r.losesAll {
@@ -125,6 +127,10 @@ func (r *realDisk) crash(d *Disk) {
 	past.close()
 	r.open = nil
 }
+
+// mayLackBodies reports that the disk has lost data that it called synced. Its log can be intact all the same, if the
+// loss is in segments that only the state still has. The node then finds out when it reads a body.
+func (d *Disk) mayLackBodies() bool { return d.real != nil && d.real.lostSynced }
 
 // image is the log that a loss of power would leave at least.
 func (r *realDisk) image() (image logImage, err error) {
