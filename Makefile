@@ -218,7 +218,7 @@ COMPARE ?=
 $(PEERS)/versions: test/compare/install.sh | jms
 	sh test/compare/install.sh $(PEERS)
 
-compare: build jms tools $(PEERS:=/versions) ## docs/reference/benchmarks.md, in about half an hour, as root; COMPARE=-help lists its flags, PEERS= leaves the peers out
+compare: build jms clients tools $(PEERS:=/versions) ## docs/reference/benchmarks.md, in about an hour, as root; COMPARE=-help lists its flags, PEERS= leaves the peers out
 	cd test && $(GO) build -o ../$(BIN)/compare ./compare
 	unshare --net --pid --mount-proc --kill-child sh -c 'ip link set lo up && exec $(BIN)/compare -peers "$(PEERS)" $(COMPARE)'
 

@@ -60,7 +60,7 @@ func (a artemis) create(string) (urls []string) {
 
 func (a artemis) remove(queue string) {
 	for _, name := range []string{queue, queue + ".to"} {
-		java(nil, "destroy", a.create("")[0], name, 0, 0, 0)
+		java(qpidJars, nil, "destroy", a.create("")[0], name, 0, 0, 0)
 	}
 }
 

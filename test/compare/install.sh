@@ -1,13 +1,33 @@
 #!/bin/sh
-# install.sh DIR: brings the peers from Maven Central, the Go proxy and Debian. RabbitMQ is only unpacked: its package would start a server.
+# install.sh DIR: fetches the other brokers from Maven Central, the Go proxy and conda-forge.
 set -eu
-mkdir -p "$1/artemis"
+artemis=2.44.0 openmq=6.5.0 kafka=4.1.0 rabbit=4.2.5 nats=2.15.3
+command -v micromamba >/dev/null || { echo "RabbitMQ comes from conda-forge: install micromamba first" >&2; exit 1; }
+mkdir -p "$1/artemis" "$1/openmq" "$1/kafka"
 cd "$1"
-apt-get update -qq
-apt-get install -y -qq --no-install-recommends libaio1 $(apt-cache depends rabbitmq-server | awk '/Depends: erlang-/ && !/hipe/ {print $2}')
-apt-get download -qq rabbitmq-server
-dpkg-deb -x rabbitmq-server_*.deb rabbit
-mvn -q -B dependency:copy -Dartifact=org.apache.activemq:apache-artemis:2.44.0:tar.gz:bin -DoutputDirectory=.
-tar -xzf apache-artemis-2.44.0-bin.tar.gz -C artemis --strip-components 1
-GOBIN=$PWD go install github.com/nats-io/nats-server/v2@v2.15.3
-echo "ActiveMQ Artemis 2.44.0, RabbitMQ $(dpkg-deb -f rabbitmq-server_*.deb Version), NATS 2.15.3" >versions
+dpkg -s libaio1 >/dev/null 2>&1 || { apt-get update -qq && apt-get install -y -qq --no-install-recommends libaio1; }
+fetch() { mvn -q -B dependency:copy -Dartifact="$1" -DoutputDirectory=.; }
+
+fetch "org.apache.activemq:apache-artemis:$artemis:tar.gz:bin"
+tar -xzf "apache-artemis-$artemis-bin.tar.gz" -C artemis --strip-components 1
+
+fetch "org.glassfish.mq:mq-distribution:$openmq:zip"
+(cd openmq && jar xf "../mq-distribution-$openmq.zip" && chmod +x mq/bin/*)
+
+cat >kafka/pom.xml <<END
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>io.github.oncemq</groupId><artifactId>kafka-peer</artifactId><version>0</version>
+  <dependencies>
+    <dependency>
+      <groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>$kafka</version>
+    </dependency>
+  </dependencies>
+</project>
+END
+mvn -q -B -f kafka/pom.xml dependency:copy-dependencies -DoutputDirectory=lib -DincludeScope=runtime
+
+rm -rf rabbit
+micromamba create -q -y -p "$PWD/rabbit" -c conda-forge "rabbitmq-server=$rabbit"
+GOBIN=$PWD go install "github.com/nats-io/nats-server/v2@v$nats"
+echo "ActiveMQ Artemis $artemis, RabbitMQ $rabbit, NATS $nats, Kafka $kafka, Open MQ $openmq" >versions

@@ -1,5 +1,5 @@
-// Compare measures OncemQ beside ActiveMQ Artemis, RabbitMQ and NATS JetStream, then its own curves and an overload,
-// and writes docs/reference/benchmarks.md.
+// Compare measures OncemQ beside ActiveMQ Artemis, Open MQ, RabbitMQ, Kafka and NATS JetStream, then its own storage,
+// curves and an overload, and writes docs/reference/benchmarks.md.
 //
 // `make compare` installs the peers and runs it from the project's root, in a network and a process namespace of its own: ports are fixed, and all that it
 // starts ends with it. Any error ends it; the parts that were done by then are in results.json, and stay there until they are run again.
@@ -18,10 +18,15 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
+const allParts = "peers,clients,steady,storage,overload,curves,backlog"
+
 var (
 	peers     = flag.String("peers", "", "directory of install.sh; empty: OncemQ alone")
 	out       = flag.String("out", "docs/reference/benchmarks", "directory for plots and results; the page is DIR.md")
-	parts     = flag.String("parts", "peers,overload,curves,backlog", "what to measure; none: only rewrite the page")
+	parts     = flag.String("parts", allParts, "what to measure; none: only rewrite the page")
+	patience  = flag.Duration("patience", 15*time.Second, "longest wait for an idle machine before a run")
+	steadyFor = flag.Duration("steady", time.Minute, "of each steady run")
+	deepest   = flag.Int("deepest", 10_000_000, "messages in the deep queue of the part storage")
 	rounds    = flag.Int("rounds", 5, "runs of each work on each broker")
 	warm      = flag.Int("warm", 3, "rounds before those that aren't counted, for all that has a JVM")
 	only      = flag.String("only", "", "only the runs that match this regexp, such as \"single send, OncemQ$\"; no page")
@@ -45,6 +50,7 @@ type results struct {
 	IdleMiB, IdleOwnMiB float64
 	Curves              map[string][]run
 	Overload            []run
+	Storage             *storage `json:",omitempty"`
 }
 
 // run is a Result with who had the cores, the largest node's resident MiB, and its place on a curve.
@@ -67,6 +73,14 @@ func must[T any](v T, err error) T {
 	return v
 }
 
+// parts returns what measures each part, by its name.
+func (r *results) parts() map[string]func() {
+	return map[string]func(){
+		"peers": r.compare, "clients": r.compareClients, "steady": r.compareSteady, "storage": r.measureStorage,
+		"overload": r.overload, "curves": r.curves, "backlog": r.backlog,
+	}
+}
+
 func main() {
 	flag.Parse()
 	if os.Getpid() != 1 && (*parts != "none" || *only != "") || *rounds < 1 || *before != "" && *only == "" {
@@ -74,18 +88,23 @@ func main() {
 		os.Exit(2)
 	}
 	r, file := results{About: map[string]string{}, Curves: map[string][]run{}}, filepath.Join(*out, "results.json")
-	if text, err := os.ReadFile(file); err == nil {
+	r.Runs = map[string]map[string][]run{}
+	if text, err := os.ReadFile(file); err == nil && *only == "" {
 		check(json.Unmarshal(text, &r))
 	}
 	scratch = must(os.MkdirTemp("/var/tmp", "oncemq-compare-")) // /tmp may be memory
 	if *only != "" {
-		r.compare()
+		for _, part := range []string{"peers", "clients", "steady"} {
+			if strings.Contains(*parts, part) {
+				r.parts()[part]()
+			}
+		}
 		check(os.RemoveAll(scratch))
 		fmt.Print(r.pairs())
 		return
 	}
 	for name := range strings.SplitSeq(*parts, ",") {
-		part, ok := map[string]func(){"peers": r.compare, "overload": r.overload, "curves": r.curves, "backlog": r.backlog}[name]
+		part, ok := r.parts()[name]
 		if ok {
 			r.About[name] = about()
 			part()

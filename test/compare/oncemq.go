@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -72,6 +73,7 @@ type ourClient struct {
 	sender  *oncemq.Sender
 	next    func(context.Context) ([]byte, error)
 	stop    func() error
+	from    *oncemq.Receiver
 }
 
 func (*cluster) dial(urls []string, queue string) client {
@@ -100,6 +102,19 @@ func (c *ourClient) receive(bound context.Context) (_ []byte, err error) {
 		check(err)
 	}
 	return c.next(bound)
+}
+
+func (c *ourClient) move(ctx context.Context) error {
+	if c.from == nil {
+		c.from = must(c.session.NewReceiver(ctx, c.queue, nil))
+	}
+	d, err := c.from.Receive(ctx)
+	if err != nil {
+		return err
+	}
+	return c.session.InTx(ctx, func(tx *oncemq.Tx) error {
+		return errors.Join(tx.Accept(d), tx.Send(ctx, c.sender, &oncemq.Message{Data: d.Message.Data}))
+	})
 }
 
 func (c *ourClient) close() {

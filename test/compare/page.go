@@ -55,11 +55,15 @@ var shown = map[string]string{
 	"W1": "rate p50 p99 CPU client idle", "W2": "rate CPU client idle",
 	"W3": "rate p50 p99 CPU client idle", "W4": "rate CPU client idle",
 	"W5": "rate p50 p99 CPU client idle", "W6": "rate p50 p99 CPU client idle", "W8": "gap", "W8tx": "gap",
+	"S2": "rate CPU client idle", "S3": "rate p50 p99 CPU client idle", "S5": "rate p50 p99 CPU client idle",
 }
 
 // Workloads has a section for each workload: the figures of every broker, then the ratios that the summary omits.
 func (p page) Workloads() (text string) {
-	for _, w := range slices.Concat(works, kills) {
+	for _, w := range allWorks() {
+		if len(p.Runs[w.id]) == 0 {
+			continue
+		}
 		text += fmt.Sprintf("\n### %s\n\n%s\n", capitalized(w.name), w.about) + p.table(w) + p.otherRatios(w)
 	}
 	return text

@@ -62,6 +62,14 @@ func listens(port int) {
 	})
 }
 
+// gone returns an error while a process runs.
+func gone(pid int) error {
+	if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil && !strings.Contains(string(stat), ") Z") {
+		return fmt.Errorf("process %d still runs", pid)
+	}
+	return nil
+}
+
 func number(text string) float64 { return must(strconv.ParseFloat(strings.TrimSpace(text), 64)) }
 
 // cpu is the µs that processes have used (proc(5): ticks of 10 ms).
@@ -86,12 +94,12 @@ func memory(pids []int, field string) (most float64) {
 	return most
 }
 
-// calm waits until what the run before has left to do is done: until the machine is 90 % idle, 15 s at most.
+// calm lets the previous run finish its work: it waits until the machine is 90 % idle, or for -patience at most.
 func calm() {
 	const look = 300 * time.Millisecond
 	unix.Sync()
 	idle := func() float64 { return number(strings.Fields(read("/proc/stat"))[4]) / 100 } // not while it waits for a disk
-	for range 50 {
+	for range *patience / look {
 		before := idle()
 		if <-time.After(look); idle()-before >= 0.9*look.Seconds()*float64(runtime.NumCPU()) {
 			return

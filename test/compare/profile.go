@@ -22,10 +22,10 @@ type stage struct {
 // stages are tried in this order; a sample belongs to the first that it fits.
 var stages = []stage{
 	{"collector", regexp.MustCompile(`^runtime\.(gcBgMarkWorker|gcAssistAlloc|bgsweep|bgscavenge)$`)},
-	{"reads", regexp.MustCompile(`/store\.\(\*State\)\.Get`)},
-	{"Pebble", regexp.MustCompile(`/store\.\(\*State\)\.write$|/pebble/v2(/sstable)?\.`)},
+	{"reads", regexp.MustCompile(`/kv\.\(\*State\)\.Get`)},
+	{"Pebble", regexp.MustCompile(`/kv\.\(\*State\)\.write$|/pebble/v2(/sstable)?\.`)},
 	{"log", regexp.MustCompile(`\.appendLoop$`)},
-	{"raft", regexp.MustCompile(`\.raftLoop$`)},
+	{"raft", regexp.MustCompile(`\.\(\*steps\)\.raft$`)},
 	{"apply", regexp.MustCompile(`\.applyLoop$`)},
 	{"peers", regexp.MustCompile(`/internal/cluster/peer\.`)},
 	{"connections", regexp.MustCompile(`/internal/server\.`)},

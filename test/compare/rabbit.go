@@ -1,10 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"os"
 	"sync"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -23,15 +24,19 @@ func rabbitLine(i int, program string, args ...string) []string {
 	return append([]string{
 		"env", "HOME=" + scratch, "LANG=C.UTF-8", fmt.Sprintf("RABBITMQ_NODENAME=r%d@localhost", i), fmt.Sprint("RABBITMQ_NODE_PORT=", 6200+i), fmt.Sprint("RABBITMQ_DIST_PORT=", 6210+i),
 		"RABBITMQ_MNESIA_BASE=" + dir, "RABBITMQ_LOG_BASE=" + dir, "RABBITMQ_PID_FILE=" + dir + "/pid", "RABBITMQ_CONFIG_FILE=" + dir + "/rabbitmq.conf",
-		"RABBITMQ_ENABLED_PLUGINS_FILE=" + dir + "/plugins", must(filepath.Glob(*peers + "/rabbit/usr/lib/rabbitmq/lib/*/sbin/" + program))[0],
+		"RABBITMQ_ENABLED_PLUGINS_FILE=" + dir + "/plugins", "PATH=" + *peers + "/rabbit/bin:" + os.Getenv("PATH"),
+		*peers + "/rabbit/lib/rabbitmq/sbin/" + program,
 	}, args...)
 }
 
 func startRabbit() rabbits {
 	r := make(rabbits, 3)
 	for i := range r {
-		write(rabbitDir(i)+"/rabbitmq.conf", "cluster_formation.peer_discovery_backend = classic_config\ncluster_formation.classic_config.nodes.1 = r0@localhost\n"+
-			fmt.Sprintf("cluster_formation.classic_config.nodes.2 = r%d@localhost\n", i))
+		settings := "cluster_formation.peer_discovery_backend = classic_config\n"
+		for peer := range i + 1 {
+			settings += fmt.Sprintf("cluster_formation.classic_config.nodes.%d = r%d@localhost\n", peer+1, peer)
+		}
+		write(rabbitDir(i)+"/rabbitmq.conf", settings)
 		r.start(i)
 	}
 	output(rabbitLine(0, "rabbitmqctl", "await_online_nodes", "3", "--timeout", "30")...)
@@ -104,16 +109,27 @@ func (c *rabbitClient) commit(ctx context.Context, body []byte) error {
 }
 
 func (c *rabbitClient) receive(ctx context.Context) ([]byte, error) {
-	c.mode.Do(func() {
-		check(c.Qos(500, 0, false))
-		c.deliveries = must(c.Consume(c.queue, "", false, false, false, false, nil))
-	})
+	c.mode.Do(c.subscribe)
 	select {
 	case d := <-c.deliveries:
 		return d.Body, d.Ack(false)
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+func (c *rabbitClient) move(ctx context.Context) error {
+	c.mode.Do(func() { check(c.Tx()); c.subscribe() })
+	body, err := c.receive(ctx)
+	if err == nil {
+		_, err = c.send(ctx, body)
+	}
+	return cmp.Or(err, c.TxCommit())
+}
+
+func (c *rabbitClient) subscribe() {
+	check(c.Qos(500, 0, false))
+	c.deliveries = must(c.Consume(c.queue, "", false, false, false, false, nil))
 }
 
 func (c *rabbitClient) close() { _ = c.conn.Close() } // its node may have been killed

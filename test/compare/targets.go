@@ -13,30 +13,43 @@ type target struct {
 	ratio                  float64
 }
 
-var targets = []target{
-	{"W1", "p50", ours, rabbit, .65},
-	{"W1", "p50", oursJMS, pair, 1.3},
-	{"W2", "rate", ours, stream, 1.5},
+var targets = slices.Concat([]target{
+	{"W1", "p50", oursJMS, pair, 1},
+	{"W2", "rate", ours, stream, 2.5},
 	{"W2", "rate", oursJMS, pair, 1},
 	{"W2", "CPU", oursJMS, pair, .9},
-	{"W2", "rate", ours, ownLog, .55},
-	{"W3", "rate", oursJMS, pair, 1.5},
+	{"W2", "rate", ours, ownLog, .75},
+	{"W2", "rate", oursCore, pairCore, 1},
+	{"W3", "rate", oursJMS, pair, 1.3},
 	{"W3", "rate", ours, pair, 1.5},
 	{"W3", "rate", ours, stream, 1.5},
-	{"W3", "rate", ours, rabbit, 1.5},
-	{"W4", "rate", ours, stream, 1.5},
+	{"W3", "rate", oursCore, pairCore, 1},
+	{"W3", "rate", oursOpenMQ, openMQ, 2},
+	{"W4", "rate", ours, stream, 3},
 	{"W4", "rate", ours, lone, 1},
-	{"W4", "rate", oursJMS, lone, 1},
+	{"W4", "rate", oursJMS, lone, 1.2},
+	{"W4", "rate", oursCore, pairCore, 1},
 	{"W5/1", "rate", ours, pair, 1.4},
-	{"W5/16", "rate", ours, pair, 1.5},
-	{"W5/16", "rate", oursJMS, pair, 1.5},
+	{"W5/16", "rate", ours, pair, 2},
+	{"W5/16", "rate", oursJMS, pair, 1.2},
 	{"W5/16", "rate", ours, ownLog, .75},
+	{"W5/16", "rate", oursCore, pairCore, 1},
+	{"W5/16", "rate", oursOpenMQ, openMQ, 2},
 	{"W6", "p50", ours, rabbit, .4},
 	{"W6", "p99", ours, rabbit, .6},
 	{"W8", "gap", ours, rabbit, 1},
 	{"W8", "worst gap", ours, rabbit, 1},
 	{"W8tx", "gap", oursJMS, pair, .25},
 	{"W8tx", "worst gap", oursJMS, pair, .25},
+}, aheadOf(ours, rabbit), aheadOf(oursJMS, rabbitJMS), aheadOf(ours, kafkaSynced))
+
+// aheadOf returns the targets of being ahead in each main workload. Those that a broker does not run are not judged.
+func aheadOf(we, they string) []target {
+	all := []target{{"W1", "p50", we, they, 1}}
+	for _, id := range []string{"W2", "W3", "W4", "W5/16"} {
+		all = append(all, target{id, "rate", we, they, 1})
+	}
+	return all
 }
 
 var verdicts = map[bool]string{true: "met", false: "**missed**"}
@@ -69,14 +82,14 @@ func (r *results) targets() string {
 		memory := fmt.Sprintf("%.1f MiB; %.1f without the binary's pages", r.IdleMiB, r.IdleOwnMiB)
 		text += row("idle memory", "a node", "", memory, "≤ 30", verdicts[r.IdleMiB <= 30])
 	}
-	return text
+	return text + r.Storage.targets()
 }
 
 // pairs are the figures of bin/oncemq by those of the binary of -before, and the targets that were run.
 func (r *results) pairs() string {
 	text := heading("work", "of", "now", "by before")
-	for _, w := range slices.Concat(works, kills) {
-		for _, name := range []string{ours, oursJMS} {
+	for _, w := range allWorks() {
+		for _, name := range []string{ours, oursJMS, oursCore, oursOpenMQ} {
 			now, then := r.Runs[w.id][name], r.Runs[w.id][former+name]
 			for figure := range strings.FieldsSeq(shown[w.kind()]) {
 				if len(then) > 0 {

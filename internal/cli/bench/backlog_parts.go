@@ -172,7 +172,7 @@ func (b *backlog) findLast(ctx context.Context, s *oncemq.Session) error {
 	if err != nil {
 		return err
 	}
-	m := oncemq.NewMessage(make([]byte, b.Size))
+	m := oncemq.NewMessage(Body(b.Size))
 	m.Properties = map[string]any{"price": int64(11), "region": "EU"}
 	if err := sender.Send(ctx, m); err != nil {
 		return err

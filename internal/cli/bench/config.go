@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"time"
@@ -77,6 +78,13 @@ func (c Config) Validate() error {
 		return fmt.Errorf("%w: --duration %v: allowed: 100ms to 10m", ErrConfig, c.Duration)
 	}
 	return nil
+}
+
+// Body returns a new message body of random bytes, which no disk or broker can compress.
+func Body(size int) []byte {
+	body := make([]byte, size)
+	_, _ = rand.Read(body) // never fails
+	return body
 }
 
 // callTimeout bounds one call: longer than any failover.

@@ -70,7 +70,7 @@ func Consume(ctx context.Context, c *oncemq.Client, queue string, opts *oncemq.R
 // Across is EndToEnd by any client. send owns the body, of 16 bytes at least, and needn't wait for an answer. What else receive gives isn't counted.
 func (c Config) Across(ctx context.Context, send func(context.Context, []byte) error, receive func(context.Context) ([]byte, error)) (Result, error) {
 	c.Rate = cmp.Or(c.Rate, 1000)
-	run, body, m := []byte(rand.Text()[:8]), make([]byte, max(c.Size, 16)), c.meter()
+	run, body, m := []byte(rand.Text()[:8]), Body(max(c.Size, 16)), c.meter()
 	copy(body, run)
 	bound, cancel := context.WithTimeout(ctx, c.Duration+callTimeout)
 	defer cancel()

@@ -32,6 +32,16 @@ type prober struct {
 	errors atomic.Int64
 }
 
+// ProbeDuring probes queue until work returns.
+func ProbeDuring(ctx context.Context, urls, queue string, work func()) (Probe, error) {
+	p, err := startProbe(ctx, urls, queue)
+	if err != nil {
+		return Probe{}, err
+	}
+	work()
+	return p.end()
+}
+
 // startProbe begins to probe queue.
 func startProbe(ctx context.Context, urls, queue string) (*prober, error) {
 	cs, err := dial(ctx, urls, nil, 1)

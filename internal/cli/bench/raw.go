@@ -66,7 +66,7 @@ func runRaw(r *http.Request, writer func() RawWriter) (Result, error) {
 	if err != nil || over <= 0 || over > 10*time.Minute {
 		return Result{}, fmt.Errorf("duration %q: allowed: up to 10m", r.URL.Query().Get("duration"))
 	}
-	body := command.Append(nil, &command.Send{Message: make([]byte, size)})
+	body := command.Append(nil, &command.Send{Message: Body(size)})
 	return Config{Duration: over}.Measure(r.Context(), fmt.Sprintf("raw %d", writers), writers, func(int) (Op, error) {
 		w := writer()
 		return func(ctx context.Context) error { return w.Write(ctx, bytes.Clone(body)) }, nil

@@ -101,7 +101,7 @@ func openLanes(ctx context.Context, cs clients, c Config) ([]*lane, error) {
 		if err != nil {
 			return nil, fmt.Errorf("attaching to %s: %w", c.Queue, err)
 		}
-		lanes = append(lanes, &lane{sender: sender, window: max(1, c.Outstanding/len(cs)), body: make([]byte, c.Size)})
+		lanes = append(lanes, &lane{sender: sender, window: max(1, c.Outstanding/len(cs)), body: Body(c.Size)})
 	}
 	return lanes, nil
 }

@@ -62,7 +62,7 @@ func Recv(ctx context.Context, c Config) (Result, error) {
 
 // Tx measures transactions of Batch sends each, on Sessions.
 func Tx(ctx context.Context, c Config) (Result, error) {
-	body := make([]byte, c.Size)
+	body := Body(c.Size)
 	return c.onSessions(ctx, fmt.Sprintf("tx %d", c.Sessions), func(ctx context.Context, s *oncemq.Session) (Op, error) {
 		sender, err := s.NewSender(ctx, c.Queue, nil)
 		if err != nil {

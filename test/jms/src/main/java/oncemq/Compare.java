@@ -6,15 +6,16 @@ import java.io.InputStreamReader;
 import java.util.*;
 import java.util.concurrent.*;
 import java.util.concurrent.atomic.*;
-import org.apache.qpid.jms.JmsConnectionFactory;
 
 /**
- * The works of test/compare through Qpid JMS. A line of input is one run, WORK URL QUEUE SESSIONS MILLIS NUMBER, and is answered by a line of JSON;
- * two lines before it mark the measured part. One process serves all runs and brokers, so it is as warm for each.
+ * The works of test/compare through the JMS client on the class path. A line of input is one run, WORK URL QUEUE
+ * SESSIONS MILLIS NUMBER, and is answered by a line of JSON; two lines before it mark the measured part. One process
+ * serves all runs and brokers of a client, so it is as warm for each.
  */
 public final class Compare {
     private static final byte[] BODY = new byte[1024];
-    private static final int WINDOW = 64, PREFETCH = 1000;
+    static { new Random().nextBytes(BODY); }
+    private static final int WINDOW = 64, PREFETCH = 1000, OPEN_MQ_PREFETCH = 100, FILL_BATCH = 100, DRAINERS = 4;
     private static final long WARM_UP_NANOS = 500_000_000;
 
     private interface Op { void run() throws Exception; }
@@ -53,14 +54,35 @@ public final class Compare {
             case "W2" -> measure(false, Long.MAX_VALUE, this::pipelined);
             case "W3" -> measure(true, Long.MAX_VALUE, s -> sends(s, queue, 10));
             case "W4", "W5" -> consume(work.equals("W5"));
+            case "S2" -> drained(() -> run("W2"));
+            case "S3" -> drained(() -> run("W3"));
+            case "S5" -> circulate();
             case "W8tx" -> gap();
             case "destroy" -> destroy();
             default -> throw new IllegalArgumentException(work);
         };
     }
 
+    /** Chooses the client by the URL. It uses reflection, because each process has only one client. */
+    private ConnectionFactory factory() throws JMSException {
+        try {
+            if (url.startsWith("mq:")) {
+                Object f = Class.forName("com.sun.messaging.ConnectionFactory").getConstructor().newInstance();
+                var set = f.getClass().getMethod("setProperty", String.class, String.class);
+                set.invoke(f, "imqAddressList", url);
+                set.invoke(f, "imqConsumerFlowLimit", String.valueOf(OPEN_MQ_PREFETCH));
+                return (ConnectionFactory) f;
+            }
+            String name = url.startsWith("tcp:") ? "org.apache.activemq.artemis.jms.client.ActiveMQConnectionFactory"
+                : "org.apache.qpid.jms.JmsConnectionFactory";
+            return (ConnectionFactory) Class.forName(name).getConstructor(String.class).newInstance(url);
+        } catch (ReflectiveOperationException e) {
+            throw new JMSException("no client for " + url + ": " + e);
+        }
+    }
+
     private Session session(boolean transacted) throws JMSException {
-        Connection c = new JmsConnectionFactory(url).createConnection();
+        Connection c = factory().createConnection();
         connections.add(c);
         c.start();
         return c.createSession(transacted ? Session.SESSION_TRANSACTED : Session.AUTO_ACKNOWLEDGE);
@@ -98,10 +120,40 @@ public final class Compare {
 
     /** Takes up to NUMBER messages from a queue that has more by what consumers prefetch. */
     private String consume(boolean transacted) throws Exception {
-        Op fill = sends(session(true), queue, PREFETCH);
-        for (int i = 0; i <= number / PREFETCH + sessions; i++) fill.run();
-        return measure(transacted, number, s -> {
-            Op then = transacted ? sends(s, queue + ".to", 1) : () -> { };
+        fill(number + (sessions + 1) * PREFETCH);
+        return receive(transacted, number, queue + ".to");
+    }
+
+    /** Each transaction sends its message back to the same queue, so the work never runs out. */
+    private String circulate() throws Exception {
+        fill((sessions + 1) * (url.startsWith("mq:") ? OPEN_MQ_PREFETCH : PREFETCH));
+        return receive(true, Long.MAX_VALUE, queue);
+    }
+
+    /** Runs a work that sends, while consumers keep its queue short. They end with their connections. */
+    private String drained(Callable<String> work) throws Exception {
+        for (int i = 0; i < DRAINERS; i++) {
+            Session s = session(false);
+            s.createConsumer(s.createQueue(queue)).setMessageListener(m -> { });
+        }
+        return work.call();
+    }
+
+    private void fill(long count) throws Exception {
+        if (queue.startsWith("/queues/")) { // RabbitMQ has no transactions in AMQP 1.0
+            Session s = session(false);
+            Op send = pipelined(s);
+            for (long i = 0; i < count; i++) send.run();
+            sends(s, queue, 1).run(); // confirmed after the others
+            return;
+        }
+        Op commit = sends(session(true), queue, FILL_BATCH);
+        for (long i = 0; i < count; i += FILL_BATCH) commit.run();
+    }
+
+    private String receive(boolean transacted, long most, String to) throws Exception {
+        return measure(transacted, most, s -> {
+            Op then = transacted ? sends(s, to, 1) : () -> { };
             MessageConsumer[] c = new MessageConsumer[1];
             return () -> {
                 if (c[0] == null) c[0] = s.createConsumer(s.createQueue(queue)); // nothing is prefetched before the clock runs

@@ -1,0 +1,193 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/cli/bench"
+)
+
+// storage is what storing messages costs three nodes.
+type storage struct {
+	// Written is the bytes that reach the device for each byte of body and each node, over a fill and a drain.
+	Written float64
+	// DrainedMiB is the largest node's resident memory 30 s after that drain, and DeepMiB with Deep messages waiting.
+	DrainedMiB, DeepMiB float64
+	Deep                int
+	// Large has, for each round, the bytes a second of 1 MiB messages divided by those of a plain synced writer, of
+	// which three share the disk. DeepRate has the rate of sends to the deep queue divided by that to an empty one.
+	Large, DeepRate []float64
+	// Growing, Purged and Expiring are another queue's p99.9 in ms while that happens to a backlog.
+	Growing, Purged, Expiring float64
+}
+
+const (
+	filled   = 1_000_000 // messages in the fill and drain
+	deepSize = 100       // bytes of a message in the deep queue
+)
+
+func (r *results) measureStorage() {
+	r.Storage = &storage{Deep: *deepest}
+	for _, part := range []func(*cluster){r.Storage.fillAndDrain, r.Storage.largeMessages, r.Storage.backlog} {
+		o := startOurs(3)
+		part(o)
+		o.stop()
+	}
+}
+
+// deviceWrites returns the bytes that the device of the scratch directory has written, once all data has reached it.
+func deviceWrites() float64 {
+	unix.Sync()
+	var st unix.Stat_t
+	check(unix.Stat(scratch, &st))
+	stat := read(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(st.Dev), unix.Minor(st.Dev)))
+	return 512 * number(strings.Fields(stat)[6])
+}
+
+func (s *storage) fillAndDrain(o *cluster) {
+	count := min(filled, *deepest)
+	t := &trial{ctx: ctx, broker: o, urls: o.create(""), Config: bench.Config{Queue: "filled", Sessions: 16}}
+	from := deviceWrites()
+	check(bench.Fill(ctx, bench.Config{URLs: t.urls[0], Queue: t.Queue, Size: size, Outstanding: 1024}, count))
+	stop := t.keepDrained()
+	o.awaitEmpty(t.Queue)
+	stop()
+	t.hangUp()
+	<-time.After(30 * time.Second)
+	s.Written, s.DrainedMiB = (deviceWrites()-from)/3/float64(count*size), memory(o.pids(), "VmRSS:")
+}
+
+func (c *cluster) awaitEmpty(queue string) {
+	until(func() error {
+		q, _, err := c.leader().Queue(ctx, queue)
+		if err == nil && q.Depth > 0 {
+			return fmt.Errorf("%s still has %d messages", queue, q.Depth)
+		}
+		return err
+	})
+}
+
+func (s *storage) largeMessages(o *cluster) {
+	for range *rounds {
+		sent := on(o, "1 MiB", func(t *trial) bench.Result {
+			t.Size, t.Outstanding, t.Duration = 1<<20, 16, 3*t.Duration // long enough for a rate in whole messages
+			return t.send()
+		})
+		calm()
+		s.Large = append(s.Large, sent.PerS/plainWrites())
+	}
+}
+
+// plainWrites returns how many MiB a second each of three writers appends to a file, with a sync after each.
+func plainWrites() float64 {
+	c, body := bench.Config{Duration: *duration}, bench.Body(1<<20)
+	var files []*os.File
+	res := must(c.Measure(ctx, "", 3, func(int) (bench.Op, error) {
+		f, err := os.CreateTemp(scratch, "plain")
+		files = append(files, f)
+		return func(context.Context) error { must(f.Write(body)); return unix.Fdatasync(int(f.Fd())) }, err
+	}))
+	for _, f := range files {
+		check(f.Close())
+		check(os.Remove(f.Name()))
+	}
+	return res.PerS / 3
+}
+
+func (s *storage) backlog(o *cluster) {
+	url := o.create("")[0]
+	fill := func(queue string, count int) {
+		check(bench.Fill(ctx, bench.Config{URLs: url, Queue: queue, Size: deepSize, Outstanding: 4096}, count))
+	}
+	call := func(method string, body any, path ...string) {
+		check(admin.Call(ctx, o.leader().Admin, method, admin.Path(path...), body, nil))
+	}
+	s.Growing = beside(url, func() { fill("deep", s.Deep) })
+	calm()
+	s.DeepMiB = memory(o.pids(), "VmRSS:")
+	rate := func(queue string) float64 {
+		return on(o, "sends to "+queue, func(t *trial) bench.Result {
+			if t.Size = deepSize; queue == "deep" {
+				deep := *t // the trial's own queue is deleted afterwards
+				deep.Queue = queue
+				return deep.send()
+			}
+			return t.send()
+		}).PerS
+	}
+	for range *rounds {
+		s.DeepRate = append(s.DeepRate, rate("deep")/rate("empty"))
+	}
+	s.Purged = beside(url, func() { call(http.MethodPost, nil, "queues", "deep", "purge"); o.awaitEmpty("deep") })
+	fill("expiring", s.Deep/10)
+	s.Expiring = beside(url, func() {
+		output("bin/oncemq", "--admin", o.leader().Admin, "policy", "set", "expiring", "max-ttl=1s", "--yes")
+		o.awaitEmpty("expiring")
+	})
+}
+
+// beside returns the p99.9 in ms of small sends to another queue, over the time that work takes and 10 s at least.
+func beside(url string, work func()) float64 {
+	calm()
+	var wg sync.WaitGroup
+	wg.Go(func() { <-time.After(10 * time.Second) })
+	probe := must(bench.ProbeDuring(ctx, url, "probe", func() { work(); wg.Wait() }))
+	if probe.Errors > 0 {
+		check(fmt.Errorf("%d sends of the probe failed", probe.Errors))
+	}
+	return float64(probe.P999) / 1000
+}
+
+// storageRow is one figure with its target: a minimum if atLeast is set, else a maximum.
+type storageRow struct {
+	name    string
+	values  []float64
+	target  float64
+	atLeast bool
+}
+
+func (s *storage) rows() []storageRow {
+	deep := fmt.Sprintf("%g million", float64(s.Deep)/1e6)
+	return []storageRow{
+		{"Bytes written to disk per byte of body, on each node", []float64{s.Written}, 1.4, false},
+		{"Resident MiB 30 s after that drain", []float64{s.DrainedMiB}, 150, false},
+		{"Bytes per second of 1 MiB messages, relative to three plain synced writers", s.Large, .6, true},
+		{"Resident MiB with " + deep + " messages waiting", []float64{s.DeepMiB}, 500, false},
+		{"Rate of sends with " + deep + " waiting, relative to an empty queue", s.DeepRate, .9, true},
+		{"Another queue's p99.9 in ms while that backlog grows", []float64{s.Growing}, 50, false},
+		{"The same while it is purged", []float64{s.Purged}, 50, false},
+		{"The same while a tenth as many expire", []float64{s.Expiring}, 50, false},
+	}
+}
+
+// Table shows the figures on the page.
+func (s *storage) Table() string {
+	text := heading("figure", "value")
+	for _, x := range s.rows() {
+		text += row(x.name, spread(x.values))
+	}
+	return text
+}
+
+// targets returns rows for the table of targets, or nothing if the part was not measured.
+func (s *storage) targets() (text string) {
+	if s == nil {
+		return ""
+	}
+	for _, x := range s.rows() {
+		sign, met := "≤", median(x.values) <= x.target
+		if x.atLeast {
+			sign, met = "≥", median(x.values) >= x.target
+		}
+		text += row(x.name, ours, "", spread(x.values), fmt.Sprint(sign, " ", x.target), verdicts[met])
+	}
+	return text
+}

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The brokers, by the client that is used.
+const (
+	ours    = "OncemQ"
+	oursJMS = "OncemQ, JMS"
+	ownLog  = "bench raw"
+	pair    = "Artemis pair, JMS"
+	lone    = "one Artemis, JMS"
+	rabbit  = "RabbitMQ"
+	stream  = "JetStream"
+
+	rabbitJMS   = "RabbitMQ, JMS"
+	kafkaLazy   = "Kafka"
+	kafkaSynced = "Kafka with flush"
+	oursCore    = "OncemQ, Artemis client"
+	pairCore    = "Artemis pair, Artemis client"
+	oursOpenMQ  = "OncemQ, Open MQ client"
+	openMQ      = "Open MQ, Open MQ client"
+
+	former = "former " // before one of ours: the binary of -before
+)
+
+var durability = map[string]string{
+	ours: "3 nodes, synced on 2", oursJMS: "3 nodes, synced on 2", ownLog: "3 nodes, synced on 2", pair: "2 nodes, libaio, datasync; no quorum",
+	lone: "1 node, libaio, datasync", rabbit: "3 nodes, quorum queue", stream: "3 nodes, R3, sync_interval always",
+	rabbitJMS: "3 nodes, quorum queue", oursCore: "3 nodes, synced on 2", oursOpenMQ: "3 nodes, synced on 2",
+	pairCore: "2 nodes, libaio, datasync; no quorum", openMQ: "1 node, file store, synced",
+	kafkaLazy: "3 nodes, acks=all, **not synced**", kafkaSynced: "3 nodes, acks=all, flush per message",
+}
+
+// work is what is measured, and on whom. Each session has a connection of its own.
+type work struct {
+	id          string // the key in results.json, and the command for Compare.java
+	name, about string // for people
+	sessions    int
+	on          []string
+}
+
+func (w work) kind() string { return strings.Split(w.id, "/")[0] }
+
+// wants says that the work is run on that broker.
+func (w work) wants(name string) bool {
+	return slices.Contains(w.on, name) &&
+		(must(regexp.MatchString(*only, w.name+", "+name)) || must(regexp.MatchString(*only, w.id+", "+name)))
+}
+
+var works = []work{
+	{
+		"W1", "single send", "One sender waits for each confirmation before it sends the next message.",
+		1,
+		[]string{kafkaLazy, kafkaSynced, ours, rabbit, rabbitJMS, oursJMS, pair, oursCore, pairCore},
+	},
+	{
+		"W2", "pipelined sends", "Sixteen senders keep 64 messages in flight each.",
+		16,
+		[]string{kafkaLazy, kafkaSynced, ownLog, ours, stream, rabbit, rabbitJMS, oursJMS, pair, oursCore, pairCore},
+	},
+	{
+		"W3", "transactions", "Sixteen sessions commit transactions of 10 sends. An operation is one transaction.",
+		16,
+		[]string{kafkaLazy, kafkaSynced, rabbit, stream, ours, pair, oursJMS, oursCore, pairCore, oursOpenMQ, openMQ},
+	},
+	{
+		"W4", "draining a queue", "Sixteen consumers empty a queue that was filled beforehand.",
+		16,
+		[]string{kafkaSynced, stream, ours, rabbit, rabbitJMS, lone, oursJMS, oursCore, pairCore},
+	},
+	{
+		"W5/1", "transfer, 1 session", "One session receives a message, sends one, and commits both.",
+		1,
+		[]string{ours, pair, oursJMS},
+	},
+	{
+		"W5/16", "transfer, 16 sessions", "Sixteen sessions each receive a message, send one, and commit both.",
+		16,
+		[]string{kafkaLazy, kafkaSynced, rabbit, ownLog, ours, pair, oursJMS, oursCore, pairCore, oursOpenMQ, openMQ},
+	},
+	{
+		"W6", "end-to-end latency", "The time from send to receive, at 1,000 messages per second.",
+		1,
+		[]string{ours, rabbit},
+	},
+}
+
+// kills come last: they leave a JVM cold.
+var kills = []work{
+	{
+		"W8", "failover of sends", "The time from `kill -9` of the leader to the next confirmed send.",
+		1,
+		[]string{ours, rabbit},
+	},
+	{
+		"W8tx", "failover of commits", "The time from `kill -9` of the leader to the next commit.",
+		1,
+		[]string{ours, pair, oursJMS},
+	},
+}
+
+// steady works run once, for a minute, so that each broker also has to clean up.
+var steady = []work{
+	{
+		"S2", "pipelined sends, steady", "Sixteen senders keep 64 messages in flight each, and four consumers receive.",
+		16,
+		[]string{kafkaSynced, rabbit, ours, stream},
+	},
+	{
+		"S3", "transactions, steady", "Sixteen sessions commit transactions of 10 sends, and four consumers receive.",
+		16,
+		[]string{pair, oursJMS},
+	},
+	{
+		"S5", "transfer, steady", "Sixteen sessions each move a message from the head of a queue to its tail.",
+		16,
+		[]string{ours, pair, oursJMS},
+	},
+}
+
+func allWorks() []work { return slices.Concat(works, steady, kills) }
+
+// workNamed returns the workload with an ID.
+func workNamed(id string) work {
+	all := allWorks()
+	return all[slices.IndexFunc(all, func(w work) bool { return w.id == id })]
+}
