@@ -1,13 +1,11 @@
 package test
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/test/clients"
 	"github.com/oncemq/oncemq/test/cluster"
 )
@@ -40,29 +38,6 @@ func TestOpenMQClientsLogInWithAndWithoutTLS(t *testing.T) {
 			if got != c.want && (c.want == "ok" || !strings.Contains(got, c.want)) {
 				t.Errorf("%s, %s as %s: %s; want %s", client, c.address, c.user, got, c.want)
 			}
-		}
-		p.Wait()
-	}
-}
-
-// The client's own pings are too rare for the node's idle time-out, so it stays only if it answers the node's.
-func TestIdleOpenMQClientsStayConnected(t *testing.T) {
-	t.Parallel()
-	cfg := localcluster.Config{Dir: t.TempDir(), Nodes: 1, Flags: []string{"--idle-timeout", "6s"}}
-	idle := 8 * time.Second
-	if os.Getenv("ONCEMQ_LONG") != "" {
-		cfg.Flags, idle = nil, 3*time.Minute
-	}
-	node := cluster.StartWith(t, cfg).Nodes[0]
-	programs := map[string]*clients.Program{}
-	for _, client := range clients.Pick(clients.OpenMQ) {
-		programs[client] = clients.Start(t, client, "OpenMqLogin", "pause")
-		programs[client].Ask(node.AMQP+"\tguest\tguest", "connected")
-	}
-	time.Sleep(idle)
-	for client, p := range programs {
-		if got := p.Ask("", "result "); got != "ok" {
-			t.Errorf("%s: %s", client, got)
 		}
 		p.Wait()
 	}

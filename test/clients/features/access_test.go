@@ -1,12 +1,15 @@
 package features
 
 import (
+	"io"
+	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 )
 
@@ -92,11 +95,26 @@ func TestClientsConnectWithTLS(t *testing.T) {
 	}, "--listen-tls", free[0], "--tls-cert", cert, "--tls-key", key)
 }
 
+// awaitIdleTimeout returns when the node has closed a connection whose client has been silent since the call.
+func awaitIdleTimeout(t *testing.T, address string) {
+	t.Helper()
+	silent, err := net.Dial("tcp", address)
+	must(t, err)
+	defer func() { _ = silent.Close() }()
+	must(t, silent.SetDeadline(time.Now().Add(2*time.Minute)))
+	_, err = silent.Write(amqp.AppendFrame(amqp.AppendProtoHeader(nil, amqp.ProtoAMQP), 0, amqp.NewOpen("silent"), nil))
+	must(t, err)
+	answer, err := io.ReadAll(silent)
+	if err != nil || !strings.Contains(string(answer), "idle") {
+		t.Fatalf("a silent client was not closed for being idle: %q, %v", answer, err)
+	}
+}
+
 func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 	t.Parallel()
-	idle, flags := 10*time.Second, []string{"--idle-timeout", "4s", "--tx-idle-timeout", "2s"}
+	timeouts, flags := 2, []string{"--idle-timeout", "4s", "--tx-idle-timeout", "2s"}
 	if long() {
-		idle, flags = 150*time.Second, nil // above every default time-out of the broker and the clients
+		timeouts, flags = 4, nil // 160 s, above every default time-out of the broker and the clients
 	}
 	b := startBroker(t, 1, flags...)
 	protocols := map[string]string{"imq": "openmq", "hornetq": "core", "artemis": "core", "qpid": "amqp"}
@@ -111,7 +129,9 @@ func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 			t.Errorf("%s is listed as %+v", client, c)
 		}
 	}
-	time.Sleep(idle) // being idle is what is tested
+	for range timeouts {
+		awaitIdleTimeout(t, b.Nodes[0].AMQP)
+	}
 	for id, before := range listed {
 		if after := b.connectionOf(t, id); after != before {
 			t.Errorf("the connection %+v has become %+v", before, after)

@@ -13,8 +13,7 @@ import java.util.logging.LogManager;
 
 /**
  * Reads lines of address, user and password, separated by tabs. For each it connects, passes a message through a
- * transaction, and prints "result" with "ok" or the exception. Given any argument, it prints "connected" in between,
- * and waits for a line.
+ * transaction, and prints "result" with "ok" or the exception.
  */
 public final class OpenMqLogin {
     private OpenMqLogin() {
@@ -27,15 +26,14 @@ public final class OpenMqLogin {
         for (String line = in.readLine(); line != null; line = in.readLine()) {
             String[] fields = line.split("\t");
             try {
-                System.out.println("result " + use(fields[0], fields[1], fields[2], args.length > 0 ? in : null));
+                System.out.println("result " + use(fields[0], fields[1], fields[2]));
             } catch (JMSException e) {
                 System.out.println("result " + e.toString().replace('\n', ' '));
             }
         }
     }
 
-    private static String use(String address, String user, String password, BufferedReader pause)
-        throws JMSException, IOException {
+    private static String use(String address, String user, String password) throws JMSException {
         ConnectionFactory factory = new ConnectionFactory();
         factory.setProperty("imqAddressList", address);
         factory.setProperty("imqSSLIsHostTrusted", "false");
@@ -45,10 +43,6 @@ public final class OpenMqLogin {
             Queue queue = session.createTemporaryQueue();
             MessageConsumer consumer = session.createConsumer(queue);
             connection.start();
-            if (pause != null) {
-                System.out.println("connected");
-                pause.readLine();
-            }
             session.createProducer(queue).send(session.createTextMessage("ok"));
             session.commit(); // fails if the connection was lost meanwhile
             String text = ((TextMessage) consumer.receive()).getText();
