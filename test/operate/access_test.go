@@ -78,7 +78,7 @@ func TestAccessTableOfTheAPI(t *testing.T) {
 			}
 			t.Logf("%-6s %-42s %-8s %-9s %v", method, path, right, to, got)
 			open := path == "/livez" || path == "/startupz" || path == "/api/v1/session" ||
-			 strings.HasPrefix(path, "/readyz")
+				strings.HasPrefix(path, "/readyz")
 			if open != (right == "") || !open && !slices.Equal(got[:3], []int{401, 401, 403}) || got[3] == 401 || got[3] == 403 || got[3] >= 500 || method != "GET" && right == "view" {
 				t.Errorf("%s %s: nobody, a wrong token, without the right, with it: %v", method, path, got)
 			}

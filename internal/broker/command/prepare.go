@@ -3,8 +3,9 @@ package command
 // MaxXID is the length of an xid in bytes, at most; it has one at least. X/Open's, of 4 + 64 + 64 bytes, fits.
 const MaxXID = 256
 
-// Prepare is the first of two phases (C15): a Commit that is checked as ever, and then kept, neither carried out nor undone, until a Branch command
-// decides it. Answer: EffectDecided, with TxPrepared where Commit's would have TxCommitted.
+// Prepare is the first of two phases (C15): a Commit that is checked as ever, and then kept, neither carried out nor
+// undone, until a Branch command decides it. Answer: EffectDecided, with TxPrepared where Commit's would have
+// TxCommitted.
 type Prepare struct {
 	Commit
 	// XID names it among those of its principal: any bytes.
@@ -69,10 +70,12 @@ const (
 
 // BranchActions are their names in docs/reference/amqp-extensions.md, in the admin API and on the command line. Never
 // changed.
-var BranchActions = map[string]BranchAction{"commit": BranchCommit, "rollback": BranchRollback, "list": BranchList, "forget": BranchForget}
+var BranchActions = map[string]BranchAction{
+	"commit": BranchCommit, "rollback": BranchRollback, "list": BranchList, "forget": BranchForget,
+}
 
-// Branch decides a prepared transaction, forgets a decided one, or lists the undecided ones (C15). With a zero Conn it is an operator's, through the node
-// itself, and a decision is heuristic (C7). Answer: EffectBranch.
+// Branch decides a prepared transaction, forgets a decided one, or lists the undecided ones (C15). With a zero Conn it
+// is an operator's, through the node itself, and a decision is heuristic (C7). Answer: EffectBranch.
 type Branch struct {
 	Conn    ConnID
 	Request uint64

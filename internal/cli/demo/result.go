@@ -54,20 +54,24 @@ func (r Result) WriteTo(w io.Writer) (int64, error) {
 		}
 		return fmt.Sprintf("%d times: min %d, median %d, max %d ms", m.N, m.Min, m.Median, m.Max)
 	}
-	rows := ""
+	rows, isolations := "", ""
+	if r.Isolations > 0 {
+		isolations = fmt.Sprintf("   isolations %d", r.Isolations)
+	}
 	if db := r.Database; db != nil {
 		rows = fmt.Sprintf("   rows %d   bookkeeper kills %d, PostgreSQL kills %d",
 			db.Rows, db.BookkeeperKills, db.Kills)
 	}
 	n, err := fmt.Fprintf(w, `
-kills %d   pauses %d
+kills %d   pauses %d%s
 sent %d   committed %d   rolled back %d   unknown %d
 LOST %d   DUPLICATED %d   dead-lettered %d   out of order %d
 ledger sum: %d (must be 0)%s
 leader killed, next commit          %s
 worker's node killed, next commit   %s
 worker's node paused, next commit   %s
-`, r.Kills, r.Pauses, r.Sent, r.Committed, r.RolledBack, r.Unknown, r.Lost, r.Duplicated, r.DeadLettered, r.OrderViolations,
+`, r.Kills, r.Pauses, isolations, r.Sent, r.Committed, r.RolledBack, r.Unknown,
+		r.Lost, r.Duplicated, r.DeadLettered, r.OrderViolations,
 		r.LedgerSum, rows, times(r.Failover), times(r.HomeFailover), times(r.Pause))
 	return int64(n), err
 }

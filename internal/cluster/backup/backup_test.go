@@ -185,7 +185,7 @@ func TestDamagedSource(t *testing.T) {
 
 func TestDamagedValueFileInABackupIsFound(t *testing.T) {
 	c := newSource(t).checkpoint(t)
-	defer c.Remove()
+	defer func() { _ = c.Remove() }()
 	at := slices.IndexFunc(c.Manifest.Files, func(f datadir.CheckpointFile) bool { return kv.IsValueFile(f.Name) })
 	var stream bytes.Buffer
 	if err := Write(t.Context(), &stream, &c.Manifest, rotten{c, uint64(at) + 1, true}, time.Now(), 0); err != nil {

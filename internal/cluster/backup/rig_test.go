@@ -55,7 +55,7 @@ func newSource(t testing.TB) *source {
 		t.Fatal(err)
 	}
 	src := &source{dir: d, log: log, state: s, m: state.New(stored.Group)}
-	t.Cleanup(func() { s.Close(); log.Close(); d.Close() })
+	t.Cleanup(func() { _, _, _ = s.Close(), log.Close(), d.Close() })
 	src.apply(t, 0,
 		&command.ClusterInit{Cluster: [16]byte{8}, History: sourceHistory, Level: command.Level, Voters: []command.NodeID{1, 2, 3}},
 		&command.NodeUp{Node: 3, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}})

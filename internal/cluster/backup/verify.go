@@ -22,11 +22,11 @@ func Verify(r io.Reader) (info Info, err error) {
 	if err != nil {
 		return info, fmt.Errorf("creating a temporary directory: %w", err)
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	v := &verifier{dir: dir}
 	info, err = read(r, v)
 	if v.file != nil {
-		v.file.Close()
+		_ = v.file.Close()
 	}
 	return info, err
 }

@@ -163,7 +163,8 @@ func (r *Recoverer) fetchStretch(ctx context.Context, s *repair.Salvage, node ui
 	return nil
 }
 
-// fetchState fetches a checkpoint that the log follows on, of any node. Where nobody has one it returns how far the newest state goes that there is.
+// fetchState fetches a checkpoint that the log follows on, of any node. Where nobody has one it returns how far the
+// newest state goes that there is.
 func (r *Recoverer) fetchState(ctx context.Context, s *repair.Salvage) (has uint64, err error) {
 	for _, id := range r.Others() {
 		var a CheckpointAnswer

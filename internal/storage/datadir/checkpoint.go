@@ -19,8 +19,8 @@ import (
 // checkpointName is the directory of the checkpoints that are offered; a start empties it.
 const checkpointName = "checkpoint"
 
-// Checkpoint is a copy of the state at one applied index, hard-linked, that stands still while the state goes on. Its methods
-// may be called by any goroutine.
+// Checkpoint is a copy of the state at one applied index, hard-linked, that stands still while the state goes on. Its
+// methods may be called by any goroutine.
 type Checkpoint struct {
 	// Manifest describes it; never changed.
 	Manifest Manifest
@@ -30,9 +30,10 @@ type Checkpoint struct {
 	path    string
 }
 
-// MakeCheckpoint makes a checkpoint of the state, with the checksum of each file. about fills in what only its caller knows of
-// the state in it: term, digest and voters; the state is open for reading during the call. It reads all files: about two seconds
-// for each gigabyte. ErrCorrupt: a block of a table or a value is damaged, and nobody could use the checkpoint.
+// MakeCheckpoint makes a checkpoint of the state, with the checksum of each file. about fills in what only its caller
+// knows of the state in it: term, digest and voters; the state is open for reading during the call. It reads all files:
+// about two seconds for each gigabyte. ErrCorrupt: a block of a table or a value is damaged, and nobody could use the
+// checkpoint.
 func (d *Dir) MakeCheckpoint(s *kv.State, about func(m *Manifest, in *kv.State) error) (*Checkpoint, error) {
 	verified := func(m *Manifest, in *kv.State) error {
 		if err := in.VerifyValues(); err != nil {
@@ -51,8 +52,8 @@ func (d *Dir) MakeCheckpoint(s *kv.State, about func(m *Manifest, in *kv.State) 
 	})
 }
 
-// MakeBackup is MakeCheckpoint without the checksums, which are zero: whoever reads the files once sees what is in them. It
-// takes as long as flushing does.
+// MakeBackup is MakeCheckpoint without the checksums, which are zero: whoever reads the files once sees what is in
+// them. It takes as long as flushing does.
 func (d *Dir) MakeBackup(s *kv.State, about func(m *Manifest, in *kv.State) error) (*Checkpoint, error) {
 	return d.makeCheckpoint(s, about, func(fsys.FS, string, int64) (uint64, error) { return 0, nil })
 }
@@ -132,7 +133,7 @@ func sumFile(fs fsys.FS, path string, bytes int64) (uint64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("opening %s: %w", path, err)
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }() // it was only read
 	h := xxhash.New()
 	if _, err = fsys.Copy(h, io.LimitReader(f, bytes)); err != nil {
 		return 0, fmt.Errorf("%w: reading %s: %w", storage.ErrCorrupt, path, err)

@@ -338,7 +338,7 @@ func (w *crashWorld) ahead(m *crashModel, at uint64) (*dirtest.Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close()
+	defer func() { _ = log.Close() }()
 	for some := range slices.Chunk(m.entries, 16) {
 		if err := log.Append(wal.Append{Entries: some}); err != nil {
 			return nil, err

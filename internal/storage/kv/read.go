@@ -7,7 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Get appends the value of key to dst. ok is false where there is no such key. Keys that differ in their last byte alone are cheap to read together.
+// Get appends the value of key to dst. ok is false where there is no such key. Keys that differ in their last byte
+// alone are cheap to read together.
 func (s *State) Get(key, dst []byte) (value []byte, ok bool, err error) {
 	s.values.reading.RLock()
 	defer s.values.reading.RUnlock()
@@ -52,7 +53,7 @@ func (s *State) getFromPebble(key, dst []byte) (value []byte, ok bool, err error
 		return dst, false, s.readError(err)
 	}
 	dst = append(dst, v...)
-	closer.Close()
+	_ = closer.Close()
 	return dst, true, nil
 }
 
