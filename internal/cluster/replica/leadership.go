@@ -60,16 +60,24 @@ func (r *Replica) Transfer(ctx context.Context, to command.NodeID) error {
 	case before.Leader == to:
 		return nil
 	}
-	r.askTransfer(before.Leader, to)
 	ctx, cancel := context.WithTimeout(ctx, transferWait)
 	defer cancel()
+	moved := func(leader command.NodeID) bool {
+		return leader != 0 && leader != before.Leader && (to == 0 || leader == to)
+	}
+	var askedIn uint64 // a term
 	r.until(ctx, func() bool {
 		now := r.Status()
-		return now.Leader != 0 && now.Leader != before.Leader && (to == 0 || now.Leader == to)
+		// A successor with a slow disk can lose its election. The winner is then asked in turn.
+		if now.Leader != 0 && now.Term != askedIn && !moved(now.Leader) {
+			askedIn = now.Term
+			r.askTransfer(now.Leader, to)
+		}
+		return moved(now.Leader)
 	})
 	now := r.Status()
 	switch {
-	case now.Leader != 0 && now.Leader != before.Leader && (to == 0 || now.Leader == to):
+	case moved(now.Leader):
 		return nil
 	case to == 0:
 		return fmt.Errorf("%w: node %d still leads; no other voter is reachable and up to date",
