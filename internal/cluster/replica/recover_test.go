@@ -231,7 +231,8 @@ func TestRecoverRunning(t *testing.T) {
 // TestRecoverFromDamagedLeader: the leader that a damaged node asks for a checkpoint finds its own state damaged by that. It goes on, since the two have
 // the majority, has the third one lead, which has a sound state, and recovers itself when the other one is back.
 func TestRecoverFromDamagedLeader(t *testing.T) {
-	c := newCluster(t, 3, manySegments)
+	// With short ticks, a busy machine elects the sound node, and the damaged one is never asked.
+	c := newCluster(t, 3, func(o *Options) { manySegments(o); o.Limits.Tick = 200 * time.Millisecond })
 	c.fill("before")
 	id := c.follower().id
 	c.kill(id)
