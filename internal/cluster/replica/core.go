@@ -371,6 +371,9 @@ func (c *core) wake() time.Duration {
 		earlier(c.digests.wake())
 	}
 	if c.leads() {
+		if c.packer.gathering {
+			earlier(c.packer.gatherUntil)
+		}
 		if c.now < c.tickAfter {
 			earlier(c.tickAfter)
 		}

@@ -1,6 +1,10 @@
 package replica
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // packer is the leader's side of the nodes' streams: it holds what has come and not been
 // proposed, and packs it into entries, taking from the nodes in turn, by bytes [8.6].
@@ -16,6 +20,10 @@ type packer struct {
 	fresh  int        // proposed since the last Ready: their index isn't known yet
 	commit uint64
 	bytes  int // of window
+
+	// gathering is set while records wait for more to join them, which they do until gatherUntil at most.
+	gathering   bool
+	gatherUntil time.Duration
 }
 
 // stream is what has come from one node.
@@ -171,13 +179,24 @@ func (p *packer) due() (due *stream) {
 	return due
 }
 
+// gatherFor is the longest that a small entry waits for the previous one to commit. Each entry costs every node an
+// fsync and several network calls, and the disks are busy with the previous one anyway. The limit keeps entries
+// pipelined on a slow network.
+const gatherFor = 5 * time.Millisecond
+
 // pack proposes what waits, as far as the window allows.
 func (c *core) pack() {
 	p := c.packer
+	p.gathering = false
 	for c.leads() && !c.transferring() && p.inFlight() < c.limits.EntriesInFlight && p.bytes < c.limits.ApplyBehindBytes {
 		entry := p.held
 		if entry == nil {
-			if p.waiting(c.limits.EntryBytes) == 0 {
+			waiting := p.waiting(c.limits.EntryBytes)
+			if waiting == 0 {
+				return
+			}
+			small := waiting < c.limits.EntryBytes/2
+			if p.gathering = small && c.safety && p.inFlight() > 0 && c.now < p.gatherUntil; p.gathering {
 				return
 			}
 			entry = p.next(c.limits.EntryBytes, c.clock.stamp(c.now, c.civil))
@@ -192,6 +211,7 @@ func (c *core) pack() {
 		}
 		p.held, p.spare = nil, entry
 		p.fresh++
+		p.gatherUntil = c.now + gatherFor
 	}
 }
 
