@@ -359,7 +359,8 @@ func damageIsNotTheEnd(s *stage) {
 	s.on = true
 	s.third.crash(false)
 	rng := rand.New(rand.NewPCG(1, 1))
-	name, at := s.third.disk.real.logFiles.Flip(rng, func(name string) bool { return strings.HasSuffix(name, ".seg") })
+	// In the last segment, the bit could fall into the last append, which may be torn.
+	name, at := s.third.disk.real.logFiles.Flip(rng, func(name string) bool { return strings.HasSuffix(name, "08.seg") })
 	s.say("a bit changes on n%d's disk: byte %d of %s", s.third.id, at, name)
 	s.third.flipped, s.cluster.doomed = true, s.third
 	s.third.start()
