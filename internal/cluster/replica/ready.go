@@ -110,6 +110,10 @@ func (c *core) send(m *pb.Message) {
 	if m.GetType() == pb.MsgReadIndexResp && (c.epochs.dooms(m.GetTo(), c.progress.epochs) || c.goes(m.GetTo())) {
 		return // it asks again
 	}
+	if _, ended := c.epochs.downs[m.GetTo()]; ended && m.GetType() == pb.MsgReadIndexResp {
+		// The end may have been applied after Raft chose the index. The node must apply it before its lease counts.
+		m.Index = new(max(m.GetIndex(), c.progress.index))
+	}
 	if m.GetType() == pb.MsgApp && c.notices.holds(m) {
 		return
 	}
