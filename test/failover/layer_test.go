@@ -133,7 +133,7 @@ func rollbackReportsCommit(t *testing.T, w *world, gateway *cluster.Node) {
 	w.front(gateway).Refuse(true) // last, or the client could reach another node in between
 	commit.wait()
 	if commit.class != "TransactionOutcomeUnknownException" || !strings.Contains(commit.message, "127.0.0.1") {
-		t.Fatalf("got %q, want an unknown outcome that names the nodes and their errors", commit.message)
+		t.Fatalf("got %s %q, want an unknown outcome that names the nodes and their errors", commit.class, commit.message)
 	}
 	w.front(gateway).Set(false, cluster.Conditions{})
 	for _, front := range w.fronts {

@@ -36,6 +36,7 @@ final class Outcomes {
     private final Queue<Token> spareTokens;
     private final List<URI> nodes = new CopyOnWriteArrayList<>(); // only grows
     private volatile int nextNode;
+    private boolean ignoresMembers; // the URI forbids using the addresses that nodes advertise
 
     Outcomes(OncemqConnectionFactory factory, String username, String password, LayerProvider own)
             throws JMSException {
@@ -51,6 +52,7 @@ final class Outcomes {
                 return;
             }
             URISupport.CompositeData list = URISupport.parseComposite(uri);
+            ignoresMembers = "IGNORE".equalsIgnoreCase(list.getParameters().get("failover.amqpOpenServerListAction"));
             Map<String, String> nested = PropertyUtil.filterProperties(list.getParameters(), "failover.nested.");
             for (URI node : list.getComponents()) {
                 nodes.add(URISupport.applyParameters(node, nested));
@@ -62,6 +64,9 @@ final class Outcomes {
 
     /** Adds the members that a node has advertised. They are reached with the same options as that node. */
     void learn(URI node, Collection<String> addresses) {
+        if (ignoresMembers) {
+            return;
+        }
         for (String address : addresses) {
             if (nodes.stream().noneMatch(known -> address.equals(known.getAuthority()))) {
                 nodes.add(URI.create(node.toString().replace("//" + node.getAuthority(), "//" + address)));
