@@ -28,7 +28,8 @@ const (
 )
 
 var durability = map[string]string{
-	ours: "3 nodes, synced on 2", oursJMS: "3 nodes, synced on 2", ownLog: "3 nodes, synced on 2", pair: "2 nodes, libaio, datasync; no quorum",
+	ours: "3 nodes, synced on 2", oursJMS: "3 nodes, synced on 2", ownLog: "3 nodes, synced on 2",
+	pair: "2 nodes, libaio, datasync; no quorum",
 	lone: "1 node, libaio, datasync", rabbit: "3 nodes, quorum queue", stream: "3 nodes, R3, sync_interval always",
 	rabbitJMS: "3 nodes, quorum queue", oursCore: "3 nodes, synced on 2", oursOpenMQ: "3 nodes, synced on 2",
 	pairCore: "2 nodes, libaio, datasync; no quorum", openMQ: "1 node, file store, synced",
