@@ -2,6 +2,7 @@
 
 import { signals } from "./lib/api.js";
 import { h } from "./lib/dom.js";
+import { refreshDue } from "./lib/health.js";
 import { followInPlace, forgetRegions, poll, refreshEvery, reload } from "./lib/live.js";
 import { current } from "./lib/route.js";
 import { identify, logOut, me } from "./lib/session.js";
@@ -68,10 +69,17 @@ async function start() {
   }
 }
 
-function tick() {
+let waited = 0;
+
+function refresh() {
   if (document.hidden || !shell) return; // a page that nobody looks at costs the node nothing
+  waited = 0;
   void shell.watch();
   poll();
+}
+
+async function tick() {
+  if (!document.hidden && shell && await refreshDue(++waited)) refresh();
 }
 
 signals.addEventListener("unauthorized", () => {
@@ -84,7 +92,7 @@ addEventListener("click", followInPlace);
 addEventListener("hashchange", showPage);
 // Another tab has logged in or out, or changed the theme.
 addEventListener("storage", (event) => (event.key === "oncemq-theme" ? applyTheme() : start()));
-document.addEventListener("visibilitychange", tick);
+document.addEventListener("visibilitychange", refresh);
 setInterval(tick, refreshEvery);
 applyTheme();
 void start();

@@ -43,7 +43,7 @@ console.log((await median(async () => {
 
 /** @param {string} name */
 async function cost(name) {
-  const [before, period] = [processorTime(), 20_000];
+  const [before, period] = [processorTime(), 30_000]; // the longest time between two refreshes
   await watchFor(period);
   console.log((100 * (processorTime() - before) / period).toFixed(2), `%core/${name}`);
 }

@@ -5,11 +5,30 @@ import { get } from "./api.js";
 /** @type {Promise<API.Overview> | undefined} */
 let pending;
 
+/** A refresh reads every queue, so each further so many make the pause between two refreshes one period longer. */
+const queuesPerPeriod = 2000;
+const mostPeriods = 6;
+let periods = 1;
+
 /** @returns {Promise<API.Overview>} */
 export function overview() {
-  pending ??= get(["overview"]).finally(() => (pending = undefined));
+  pending ??= load().finally(() => (pending = undefined));
   return pending;
 }
+
+async function load() {
+  periods = 1;
+  /** @type {API.Overview} */
+  const o = await get(["overview"]);
+  if (o.health === "ok") periods = Math.min(mostPeriods, Math.max(1, Math.ceil(o.totals.queues / queuesPerPeriod)));
+  return o;
+}
+
+/**
+ * Whether a refresh is due. A large cluster gets fewer, but only while it is healthy and the node is ready.
+ * @param {number} waited periods since the last refresh
+ */
+export const refreshDue = async (waited) => waited >= periods || (await probe()) !== "ready";
 
 /**
  * Whether the node is alive, and whether it follows a leader. This needs no permission.

@@ -96,6 +96,7 @@ export function definitionsPage() {
   });
   editor.addEventListener("input", reset); // a comparison of an older text must not be applied
   const text = /** @type {HTMLTextAreaElement} */ (editor.querySelector("textarea"));
+  text.wrap = "off"; // keeps YAML's indentation readable, and spares the browser the wrapping of a long file
   const picker = h("input", {
     type: "file", accept: ".yaml,.yml,.json", hidden: true,
     onchange: async () => {
