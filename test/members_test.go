@@ -414,9 +414,9 @@ func (g *grown) drainAndRevive(all ...*machine) {
 	}
 	last := all[len(all)-1]
 	last.await("the clients are elsewhere", func(c *admin.Cluster) bool { return connectionsOf(c, last) == 0 && total(c) > clients })
-	// Where a client goes is its own choice, so one round may not be enough.
+	// Where a client goes is its own choice, so one round may not be enough, and any node may end up with too many.
 	last.await("the clients are spread", func(c *admin.Cluster) bool {
-		for _, m := range all[:2] {
+		for _, m := range all {
 			m.ok("rebalance", "--over", "10ms")
 		}
 		return connectionsOf(c, last) > 0 && connectionsOf(c, all[0]) > 0 && connectionsOf(c, all[1]) > 0
