@@ -121,10 +121,20 @@ func BodyRange(group uint16) (from, to []byte) {
 	return appendKey(nil, group, keyBody), appendKey(nil, group, keyBodyBehind)
 }
 
-// MessagePrefixes returns what the keys of messages' records begin with, and what those of their bodies begin with. All
-// these keys have the same length, and end in the message's number.
-func MessagePrefixes(group uint16) (records, bodies []byte) {
-	return appendKey(nil, group, keyMessage), appendKey(nil, group, keyBody)
+// BulkPrefixes returns, in ascending order, what the keys begin with whose values are copied from entries: the parts of
+// large commands, and bodies.
+func BulkPrefixes(group uint16) [][]byte {
+	return [][]byte{appendKey(nil, group, keyPart), appendKey(nil, group, keyBody)}
+}
+
+// NumberedKeys calls fn with the prefix and the length of each kind of key that ends in a rising number, and is written
+// for every message or transaction.
+func NumberedKeys(group uint16, fn func(prefix []byte, keyBytes int)) {
+	fn(appendKey(nil, group, keyMessage), keyHead+8+8)
+	fn(appendKey(nil, group, keyBody), keyHead+8+8)
+	fn(appendKey(nil, group, keyDelivery), keyHead+8+8+8)
+	fn(appendKey(nil, group, keyOutcome), keyHead+16+8)
+	fn(appendKey(nil, group, keyDuplicateID), keyHead+8+8)
 }
 
 // ClockRange is the range of the two keys that Load needs for a machine that knows its level, its Digest and its Times,

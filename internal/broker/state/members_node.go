@@ -88,6 +88,7 @@ func (mb *membership) flushNodes() {
 		p := &n.parts
 		p.dirty = false
 		if uint64(len(p.data)) > p.flushed {
+			p.announce(mb.writer.out)
 			mb.writer.keyBuf = appendPartKey(mb.writer.keyBuf[:0], mb.writer.group, n.id, p.command, p.flushed)
 			mb.writer.insert(mb.writer.keyBuf, p.data[p.flushed:])
 			p.stored = append(p.stored, p.flushed)

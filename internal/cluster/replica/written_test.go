@@ -106,7 +106,7 @@ func (c *meteredNode) fill(count, size, atOnce int) {
 			n++
 		}
 		c.ask(command.EffectSent, sends...)
-		if n%(count/10) == 0 {
+		if n%(count/8) == 0 {
 			c.must(c.Keep())
 		}
 	}
@@ -131,7 +131,7 @@ func (c *meteredNode) drain(count, size, atOnce int) {
 				c.t.Fatalf("message %d has %d bytes, or other ones: %v", n, len(m), err)
 			}
 			settle.Refs = append(settle.Refs, e.Ref)
-			if n++; n%(count/10) == 0 {
+			if n++; n%(count/8) == 0 {
 				c.must(c.Keep())
 			}
 		}
@@ -143,18 +143,25 @@ func (c *meteredNode) drain(count, size, atOnce int) {
 // and drained, and until the space is free again.
 func TestBodiesAreWrittenOnce(t *testing.T) {
 	t.Parallel()
-	const count, size = 32_000, 1024
+	t.Run("small", func(t *testing.T) { checkBytesWritten(t, 32_000, 1024, 100, 1.3) })
+	t.Run("in parts", func(t *testing.T) { checkBytesWritten(t, 32, 1<<20, 1, 1.2) })
+	t.Run("small ones in parts", func(t *testing.T) { checkBytesWritten(t, 3200, 10<<10, 100, 1.2) })
+}
+
+// checkBytesWritten sends count messages, atOnce in a record, and drains them. budget is in bytes per byte of body.
+func checkBytesWritten(t *testing.T, count, size, atOnce int, budget float64) {
+	t.Parallel()
 	c := newMeteredNode(t)
-	c.fill(count, size, 100)
-	c.drain(count, size, 200)
+	c.fill(count, size, atOnce)
+	c.drain(count, size, 2*atOnce)
 	for range 15 {
 		c.must(c.Keep())
 		c.must(c.Append())
 	}
-	perByte := float64(c.written.Load()) / (count * size)
+	perByte := float64(c.written.Load()) / float64(count*size)
 	t.Logf("%.2f bytes written for each byte of body", perByte)
-	if perByte > 1.4 {
-		t.Errorf("%.2f bytes were written for each byte of body; the budget is 1.4", perByte)
+	if perByte > budget {
+		t.Errorf("%.2f bytes were written for each byte of body; the budget is %.1f", perByte, budget)
 	}
 	names, err := c.disk.List("/data/state")
 	c.must(err)

@@ -14,9 +14,15 @@ const Group = 0
 
 // Layout describes the state's keys to the store: bodies may stay in the log, and messages are numbered.
 func Layout() kv.Layout {
-	records, bodies := state.MessagePrefixes(Group)
-	return kv.Layout{Bulk: bodies, Numbered: [][]byte{records, bodies}}
+	layout := kv.Layout{Bulk: state.BulkPrefixes(Group)}
+	state.NumberedKeys(Group, func(prefix []byte, keyBytes int) {
+		layout.Numbered = append(layout.Numbered, kv.Numbered{Prefix: prefix, KeyBytes: keyBytes})
+	})
+	return layout
 }
+
+// The machine finds this out at run time, and would silently store large bodies twice without it.
+var _ state.Joiner = (*kv.Batch)(nil)
 
 // Keys is a state on disk that can be read in key order, such as a *[kv.State].
 type Keys interface {

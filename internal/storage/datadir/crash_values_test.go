@@ -2,8 +2,12 @@ package datadir_test
 
 import (
 	"encoding/binary"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/kv"
@@ -27,6 +31,55 @@ func bulkChanges(e *wal.Entry, put func(key string, value []byte), remove func(k
 	for range 1 + rng.IntN(2) {
 		put(string(dirtest.BulkKey(rng.Uint64N(bulkKeys))), e.Data[rng.IntN(len(e.Data)):])
 	}
+}
+
+// queueChanges takes the changes of queueStep. *kv.Batch is one.
+type queueChanges interface {
+	kv.Changes
+	Joined(whole []byte, pieces []kv.Piece)
+}
+
+// queueStep makes the changes of the last of the entries to keys that are used like a queue's, and so lie in runs. Each
+// entry inserts its own numbers. Some of the values are joined from it and the entry before it.
+func queueStep(entries []wal.Entry, to queueChanges) {
+	const perEntry = 11
+	e := &entries[len(entries)-1]
+	rng, next := rand.New(rand.NewPCG(binary.LittleEndian.Uint64(e.Data), 7)), bulkKeys+uint64(len(entries))*perEntry
+	if consumes(e) {
+		end := next - rng.Uint64N(2)*5
+		split := end - min(rng.Uint64N(100), end-bulkKeys)
+		to.DeleteRange(dirtest.BulkKey(bulkKeys), dirtest.BulkKey(split))
+		for n := split; n < end; n++ {
+			to.Delete(dirtest.BulkKey(n))
+		}
+	}
+	to.Delete(dirtest.BulkKey(bulkKeys + rng.Uint64N(next-bulkKeys)))
+	for n := range uint64(perEntry - 1) {
+		value := e.Data[rng.IntN(len(e.Data)):]
+		to.Insert(dirtest.BulkKey(next+n), value[:min(len(value), 8<<n%80)])
+	}
+	if len(entries) > 1 && !consumes(e) && rng.IntN(2) == 0 {
+		before := &entries[len(entries)-2]
+		first, second := before.Data[len(before.Data)/2:], e.Data[:len(e.Data)/2]
+		whole := slices.Concat(first, []byte("from nowhere"), second)
+		to.Joined(whole, []kv.Piece{
+			{Length: len(first), Index: before.Index, Term: before.Term, Offset: len(before.Data) / 2},
+			{At: len(whole) - len(second), Length: len(second), Index: e.Index, Term: e.Term},
+		})
+		to.Insert(dirtest.BulkKey(next+perEntry-1), whole[1:])
+	}
+}
+
+// hashes is the model's side of queueChanges: the hash of each key's value.
+type hashes map[string]uint64
+
+func (h hashes) Put(key, value []byte)    { h[string(key)] = xxhash.Sum64(value) }
+func (h hashes) Insert(key, value []byte) { h.Put(key, value) }
+func (h hashes) Delete(key []byte)        { delete(h, string(key)) }
+func (hashes) Joined([]byte, []kv.Piece)  {}
+
+func (h hashes) DeleteRange(from, to []byte) {
+	maps.DeleteFunc(h, func(key string, _ uint64) bool { return key >= string(from) && key < string(to) })
 }
 
 // stateOver returns the options of a state that leaves values in log.

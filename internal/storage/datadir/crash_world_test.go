@@ -95,6 +95,7 @@ func (m *crashModel) grow(last uint64, e wal.Entry) {
 		func(from, to string) {
 			maps.DeleteFunc(content, func(key string, _ uint64) bool { return key >= from && key < to })
 		})
+	queueStep(m.entries, hashes(content))
 	m.contents = append(m.contents[:last+1:last+1], content)
 }
 
@@ -108,6 +109,7 @@ func (m *crashModel) batch(from, to uint64) *kv.Batch {
 		b.From(i, m.entries[i-1].Term, m.entries[i-1].Data)
 		changes(&m.entries[i-1], func(key string, value []byte) { b.Put([]byte(key), value) }, func(key string) { b.Delete([]byte(key)) },
 			func(from, to string) { b.DeleteRange([]byte(from), []byte(to)) })
+		queueStep(m.entries[:i], b)
 	}
 	return b
 }

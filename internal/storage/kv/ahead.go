@@ -131,6 +131,14 @@ func (a *readAhead) forget(b *buffer) {
 		return
 	}
 	var key []byte
+	for _, c := range b.blocks.all {
+		for at := 0; at < blockKeys; at += pageKeys {
+			key = c.id.appendKey(key[:0], at)
+			if p := a.place(key); p.has(key) {
+				p.known &^= uint32((c.present | c.deleted) >> at)
+			}
+		}
+	}
 	for i := range b.changes {
 		if c := &b.changes[i]; c.living && len(c.key) >= 2 {
 			key = append(key[:0], c.key...)

@@ -6,28 +6,34 @@ import "unsafe"
 // safe for concurrent use.
 type Batch struct {
 	ops      []operation
-	data     []byte   // keys and values, one behind the other
-	sources  []source // the last one is the current one
-	borrowed int      // bytes of the values that are in sources instead of data
+	data     []byte // keys and values, one behind the other
+	sources  []source
+	current  int // position in sources of the current entry; values that it has joined follow
+	borrowed int // bytes of the values that are in sources instead of data
 }
 
 // operation is one change; key and value are lengths.
 type operation struct {
 	kind       operationKind
 	key, value int
-	// source is the position in Batch.sources, counted from 1, of the entry that holds the value at offset. If it is 0,
+	// source is the position in Batch.sources, counted from 1, of the source that holds the value at offset. If it is 0,
 	// the value follows the key in Batch.data.
 	source, offset int
 }
 
-// source is a log entry whose changes are in a batch.
+// source is memory that values are borrowed from: the data of a log entry, or a value that was joined from several.
 type source struct {
-	index, term uint64
-	data        []byte
-	// State.Apply sets these when it first needs them: the entry's value file (0: none), and the offset of data in it.
-	located bool
-	file    uint64
-	offset  int64
+	data   []byte
+	entry  Piece   // all of data, if that is an entry
+	pieces []Piece // of a joined value
+}
+
+// Piece says that the Length bytes at offset At of a joined value are those at Offset in the data of the log entry
+// Index, Term. It is an alias, so that callers can declare the same type without importing this package.
+type Piece = struct {
+	At, Length  int
+	Index, Term uint64
+	Offset      int
 }
 
 type operationKind uint8
@@ -59,16 +65,40 @@ func (b *Batch) DeleteRange(start, end []byte) {
 // From says that the following changes come from a log entry that is committed. A value that is a subslice of data is
 // then not copied, and a state that has a Log may store a reference to it. data must not change until the batch is
 // emptied.
+//
+// From also allows the state to store numbered keys in runs, from this batch on. Earlier releases can read neither runs
+// nor references.
 func (b *Batch) From(index, term uint64, data []byte) {
-	b.sources = append(b.sources, source{index: index, term: term, data: data})
+	b.current = len(b.sources)
+	b.sources = append(b.sources, source{data: data, entry: Piece{Length: len(data), Index: index, Term: term}})
+}
+
+// Origin returns the place of part in the entry that From named last, as a piece at offset 0. ok is false if part is
+// not a subslice of that entry's data.
+func (b *Batch) Origin(part []byte) (piece Piece, ok bool) {
+	if len(b.sources) == 0 {
+		return piece, false
+	}
+	e := &b.sources[b.current]
+	offset, ok := offsetIn(e.data, part)
+	return Piece{Length: len(part), Index: e.entry.Index, Term: e.entry.Term, Offset: offset}, ok
+}
+
+// Joined says that whole contains copies of pieces of this entry and earlier ones. Until the next From, a value that is
+// a subslice of whole is treated like one of the entry. The pieces ascend and don't overlap, but may leave gaps. Neither
+// argument may change until the batch is emptied.
+func (b *Batch) Joined(whole []byte, pieces []Piece) {
+	if len(b.sources) > 0 && len(pieces) > 0 {
+		b.sources = append(b.sources, source{data: whole, pieces: pieces})
+	}
 }
 
 func (b *Batch) add(kind operationKind, key, value []byte) {
 	op := operation{kind: kind, key: len(key), value: len(value)}
 	b.data = append(b.data, key...)
-	if n := len(b.sources); n > 0 && kind != opDeleteRange {
-		if offset, ok := offsetIn(b.sources[n-1].data, value); ok {
-			op.source, op.offset, value = n, offset, nil
+	for i := b.current; i < len(b.sources) && len(value) > 0 && kind != opDeleteRange; i++ {
+		if offset, ok := offsetIn(b.sources[i].data, value); ok {
+			op.source, op.offset, value = i+1, offset, nil
 			b.borrowed += op.value
 		}
 	}
@@ -94,7 +124,7 @@ func (b *Batch) Len() int { return len(b.data) + b.borrowed }
 // Reset empties the batch.
 func (b *Batch) Reset() {
 	clear(b.sources)
-	b.ops, b.data, b.sources, b.borrowed = b.ops[:0], b.data[:0], b.sources[:0], 0
+	b.ops, b.data, b.sources, b.current, b.borrowed = b.ops[:0], b.data[:0], b.sources[:0], 0, 0
 	if cap(b.data) > 4*bufferBytes {
 		b.ops, b.data = nil, nil
 	}

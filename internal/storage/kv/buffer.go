@@ -6,20 +6,24 @@ import (
 	"encoding/binary"
 	"slices"
 	"strings"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // bufferBytes is how much the write buffer takes, about, before it is written to Pebble.
 const bufferBytes = 1 << 20
 
+// maxBufferBytes is how far the write buffer grows while Pebble is busy with the previous one. Then Apply waits.
+const maxBufferBytes = 16 << 20
+
 // buffer holds the changes that were applied last, before they go to Pebble in one batch: of a key that changes with
 // every entry only the last value gets there, and of a message that comes and goes nothing. Not safe for concurrent use.
 type buffer struct {
+	numbering numbering
+	blocks    blockBuffer // the changes of numbered keys; the other keys follow
+
 	places  map[string]int // of the living changes, by key
 	changes []change
 	arena   arena
-	order   []sortKey  // of write
+	order   []sortKey  // of sorted
 	ranges  []keyRange // deleted: of what is in Pebble or in a buffer before this one; what is in changes came later
 }
 
@@ -60,9 +64,16 @@ func compareKeys(x, y sortKey) int {
 	return strings.Compare(x.key, y.key)
 }
 
-func newBuffer() *buffer { return &buffer{places: make(map[string]int)} }
+func newBuffer(n numbering) *buffer {
+	blocks := blockBuffer{byID: map[blockID]*blockChanges{}, last: make([]*blockChanges, len(n))}
+	return &buffer{numbering: n, blocks: blocks, places: make(map[string]int)}
+}
 
 func (b *buffer) put(key, value []byte, fresh bool) {
+	if kind := b.numbering.kindOf(key); kind >= 0 {
+		b.blocks.put(kind, key, value, fresh)
+		return
+	}
 	at, ok := b.places[string(key)]
 	if !ok {
 		at = b.add(key, fresh)
@@ -77,6 +88,10 @@ func (b *buffer) put(key, value []byte, fresh bool) {
 }
 
 func (b *buffer) remove(key []byte) {
+	if kind := b.numbering.kindOf(key); kind >= 0 {
+		b.blocks.remove(kind, key)
+		return
+	}
 	at, ok := b.places[string(key)]
 	if !ok {
 		at = b.add(key, false)
@@ -91,6 +106,10 @@ func (b *buffer) remove(key []byte) {
 
 // removeRange deletes all keys from <= key < to. Both are kept in a copy.
 func (b *buffer) removeRange(from, to []byte) {
+	if bytes.Compare(from, to) >= 0 {
+		return
+	}
+	b.blocks.removeRange(b.numbering, from, to)
 	for i := range b.changes {
 		if c := &b.changes[i]; c.living && c.key >= string(from) && c.key < string(to) {
 			delete(b.places, c.key)
@@ -129,56 +148,46 @@ const changeBytes = 128
 // get finds what is known here of a key: its value, or that it is deleted; known is false where Pebble has the answer.
 // value is borrowed until the next change.
 func (b *buffer) get(key []byte) (value []byte, exists, known bool) {
-	at, known := b.places[string(key)]
-	if !known {
-		for i := range b.ranges {
-			if r := &b.ranges[i]; bytes.Compare(key, r.from) >= 0 && bytes.Compare(key, r.to) < 0 {
-				return nil, false, true
-			}
+	if b.numbering.kindOf(key) >= 0 {
+		if value, exists, known = b.blocks.get(key); known {
+			return value, exists, true
 		}
-		return nil, false, false
+	} else if at, ok := b.places[string(key)]; ok {
+		return b.changes[at].value, !b.changes[at].deleted, true
 	}
-	c := &b.changes[at]
-	return c.value, !c.deleted, true
+	for i := range b.ranges {
+		if r := &b.ranges[i]; bytes.Compare(key, r.from) >= 0 && bytes.Compare(key, r.to) < 0 {
+			return nil, false, true
+		}
+	}
+	return nil, false, false
 }
 
-// full says that the buffer is to be written.
-func (b *buffer) full() bool { return b.arena.used >= bufferBytes }
+// inRanges returns the keys of a block that lie in deleted ranges.
+func (b *buffer) inRanges(id *blockID) (keys uint64) {
+	for _, r := range b.ranges {
+		keys |= id.within(r.from, r.to)
+	}
+	return keys
+}
 
-// write adds everything to a batch, in the order of keys, which is what a memtable takes fastest. The buffer can be read meanwhile.
-// numbered is Layout.Numbered.
-func (b *buffer) write(to *pebble.Batch, numbered [][]byte) error {
+// size is about the memory that the changes take, in bytes.
+func (b *buffer) size() int { return b.arena.used + b.blocks.size() }
+
+// full says that the buffer is to be written.
+func (b *buffer) full() bool { return b.size() >= bufferBytes }
+
+// sorted returns the changes of keys that are not numbered in key order, which is what a memtable takes fastest. The
+// buffer can be read meanwhile.
+func (b *buffer) sorted() []sortKey {
 	b.order = b.order[:0]
 	for i := range b.changes {
 		if b.changes[i].living {
 			b.order = append(b.order, newSortKey(&b.changes[i]))
 		}
 	}
-	for i := range b.ranges { // first: what they deleted of this buffer is gone already
-		if err := to.DeleteRange(b.ranges[i].from, b.ranges[i].to, nil); err != nil {
-			return err
-		}
-	}
 	slices.SortFunc(b.order, compareKeys)
-	for rest := b.order; len(rest) > 0; {
-		c, n := rest[0], 1
-		var err error
-		if !c.deleted {
-			err = to.Set([]byte(c.key), c.value, nil)
-		} else if run := deletedRun(rest, numbered); run >= minRun {
-			n, err = run, to.DeleteRange([]byte(c.key), []byte(rest[run-1].key+"\x00"), nil)
-		} else {
-			n = max(run, 1)
-			for i := 0; i < n && err == nil; i++ {
-				err = to.Delete([]byte(rest[i].key), nil)
-			}
-		}
-		if err != nil {
-			return err
-		}
-		rest = rest[n:]
-	}
-	return nil
+	return b.order
 }
 
 // reset empties the buffer.
@@ -189,8 +198,10 @@ func (b *buffer) reset() {
 	clear(b.ranges)
 	b.changes, b.order, b.ranges = b.changes[:0], b.order[:0], b.ranges[:0]
 	b.arena.reset()
-	if cap(b.changes)+cap(b.ranges) > 1<<16 { // grown by something rare
-		*b = *newBuffer()
+	b.blocks.reset()
+	// A buffer that has grown by something rare gives its memory back.
+	if cap(b.changes)+cap(b.ranges) > 1<<16 || len(b.arena.chunks)*arenaChunk > 4*bufferBytes {
+		*b = *newBuffer(b.numbering)
 	}
 }
 

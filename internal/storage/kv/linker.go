@@ -1,14 +1,16 @@
 package kv
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"hash/crc32"
+	"maps"
 	"math"
+	"sort"
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 // Log is what a State needs of the log in order to leave values there. *wal.Log implements it.
@@ -22,13 +24,14 @@ type Log interface {
 
 // Layout tells a State what it may assume about its keys. The zero value assumes nothing.
 type Layout struct {
-	// Bulk begins the keys whose values may stay in the log. It must be the same whenever a state is opened with a Log.
-	Bulk []byte
+	// Bulk lists the prefixes of the keys whose values may stay in the log, in ascending order. A state keeps the list
+	// that it had when it stored its first reference.
+	Bulk [][]byte
 	// MinBulkBytes is the size of the smallest value that stays in the log, 256 if 0.
 	MinBulkBytes int
-	// Numbered lists prefixes under which all keys have the same length and end in a big-endian number of 8 bytes.
-	// Deletions of consecutive numbers are then stored as one range.
-	Numbered [][]byte
+	// Numbered lists the keys that are buffered in blocks, and stored in runs. A state keeps the list that it had when
+	// runs were first allowed; see [Batch.From].
+	Numbered []Numbered
 }
 
 // defaultMinBulkBytes is Layout.MinBulkBytes if that is 0. Below it, a reference would save little, and would cost a
@@ -46,15 +49,27 @@ type linker struct {
 	// newest has all value files, each with the applied index that added its last reference; 0 if that was before Open.
 	newest map[uint64]uint64
 	nextID uint64
-	// segment is the log segment that was linked last, and file its value file; 0 if the link failed. A file from
-	// before Open gets no new references: in a copied directory it is no longer the file that the log appends to.
-	segment, file uint64
+	// linked has the value files of the segments that were linked since Open, or 0 if that failed. A file from before
+	// gets no new references: in a copied directory it is no longer the file that the log appends to.
+	linked map[uint64]uint64
+	// before and applied are the applied indexes before and after the current batch, and located is the entry that was
+	// looked up last for it.
+	before, applied uint64
+	located         locatedEntry
 	// changed is the last applied index that changed a key under Layout.Bulk.
 	changed uint64
 	// unsynced is set while the name of a value file may not be durable. It is not guarded by State.mu.
 	unsynced atomic.Bool
 
-	encoded []byte // scratch
+	// These are reused.
+	extents []extent
+	encoded []byte
+}
+
+// locatedEntry is the value file of a log entry, 0 if it has none, and the offset of the entry's data in it.
+type locatedEntry struct {
+	index, file uint64
+	offset      int64
 }
 
 // open finds the value files that exist.
@@ -64,6 +79,10 @@ func (l *linker) open(values *valueFiles, opts *StateOptions) error {
 	if len(l.layout.Bulk) == 0 || l.random == nil {
 		l.log = nil
 	}
+	if m := values.marker.Load(); m != nil {
+		l.layout.Bulk = m.prefixes
+	}
+	l.linked = map[uint64]uint64{}
 	ids, err := values.list()
 	l.newest, l.nextID = make(map[uint64]uint64, len(ids)), 1
 	for _, id := range ids {
@@ -72,53 +91,108 @@ func (l *linker) open(values *valueFiles, opts *StateOptions) error {
 	return err
 }
 
-// note records that an operation of the batch with the index applied may change references.
-func (l *linker) note(op *operation, key []byte, applied uint64) {
-	if l.changed != applied && (op.kind == opDeleteRange || bytes.HasPrefix(key, l.layout.Bulk)) {
-		l.changed = applied
+// begin starts a batch that takes the applied index from before to applied.
+func (l *linker) begin(before, applied uint64) {
+	l.before, l.applied, l.located = before, applied, locatedEntry{}
+	if cap(l.encoded) > bufferBytes {
+		l.encoded = nil
 	}
 }
 
-// store returns what is to be stored for a value that is part of entry e, at entryOffset: a reference if possible, and
-// otherwise the value. A reference is valid until the next call. The state's first reference puts the marker into to.
-func (l *linker) store(to *buffer, group uint16, key, value []byte, e *source, entryOffset int, applied uint64) []byte {
-	if l.log == nil || len(value) < l.layout.MinBulkBytes || !bytes.HasPrefix(key, l.layout.Bulk) {
+// note records that an operation of the batch may change references.
+func (l *linker) note(op *operation, key []byte) {
+	if l.changed != l.applied && (op.kind == opDeleteRange || hasAnyPrefix(key, l.layout.Bulk)) {
+		l.changed = l.applied
+	}
+}
+
+// store returns what is to be stored for a value that lies at offset in from: references if possible, and otherwise
+// the value. The result is valid until the next call. The state's first reference puts the marker into to.
+func (l *linker) store(to *buffer, group uint16, key, value []byte, from *source, offset int) []byte {
+	if l.log == nil || len(value) < l.layout.MinBulkBytes || !hasAnyPrefix(key, l.layout.Bulk) {
 		return value
 	}
-	if !e.located {
-		e.located = true
-		e.file, e.offset = l.fileOf(e)
-	}
-	offset := e.offset + int64(entryOffset)
-	if e.file == 0 || offset+int64(len(value)) > math.MaxInt32 {
+	defer func() { clear(l.extents) }()
+	if !l.split(value, from, offset) {
 		return value
 	}
 	m := l.values.marker.Load()
 	if m == nil {
-		m = &marker{prefix: l.layout.Bulk}
+		m = &marker{prefixes: l.layout.Bulk}
 		binary.LittleEndian.PutUint64(m.mark[:], l.random())
-		to.put(markerKey(group), append(m.mark[:], m.prefix...), false)
+		to.put(markerKey(group), m.stored(), false)
 		l.values.marker.Store(m)
 	}
-	l.newest[e.file] = applied
-	l.encoded = m.encode(l.encoded[:0], &reference{
-		file: e.file, offset: uint32(offset), length: uint32(len(value)), crc: crc32.Checksum(value, castagnoli),
-		index: e.index, entryOffset: uint32(entryOffset),
-	})
+	l.encoded = m.encode(l.encoded[:0], l.extents)
 	return l.encoded
 }
 
-// fileOf returns the value file that holds an entry, and the offset of the entry's data in it. The file is 0 if there
-// can be none.
-func (l *linker) fileOf(e *source) (file uint64, offset int64) {
-	path, segment, offset, ok := l.log.Locate(e.index, e.term)
+// split fills l.extents for a value that lies at offset in from. It reports whether there is a reference among them.
+func (l *linker) split(value []byte, from *source, offset int) bool {
+	pieces := []Piece{from.entry}
+	if all := from.pieces; all != nil {
+		pieces = all[sort.Search(len(all), func(i int) bool { return all[i].At+all[i].Length > offset }):]
+	}
+	l.extents = l.extents[:0]
+	done := 0 // bytes of value that the extents cover
+	for i := 0; i < len(pieces) && pieces[i].At < offset+len(value); i++ {
+		p := &pieces[i]
+		start, end := max(p.At-offset, 0), min(p.At+p.Length-offset, len(value))
+		r, ok := l.refer(value[start:end], p, p.Offset+offset+start-p.At, from)
+		if !ok {
+			continue
+		}
+		if start > done {
+			l.extents = append(l.extents, extent{literal: value[done:start]})
+		}
+		l.extents, done = append(l.extents, extent{reference: r}), end
+	}
+	if done > 0 && done < len(value) {
+		l.extents = append(l.extents, extent{literal: value[done:]})
+	}
+	return done > 0
+}
+
+// refer returns a reference to data, which lies at entryOffset in the entry of p. ok is false if there can be none.
+func (l *linker) refer(data []byte, p *Piece, entryOffset int, from *source) (r reference, ok bool) {
+	if len(data) < l.layout.MinBulkBytes {
+		return r, false
+	}
+	e := &l.located
+	fresh := e.index != p.Index
+	if fresh {
+		*e = l.locate(p.Index, p.Term)
+	}
+	if e.file == 0 {
+		return r, false
+	}
+	if fresh || from.pieces != nil {
+		if p.Index > l.before || !mutant.On(mutant.OldPieceUncounted) {
+			l.newest[e.file] = l.applied
+		}
+		l.values.windows.settle(e.file, e.offset+int64(p.Offset+p.Length))
+	}
+	offset := e.offset + int64(entryOffset)
+	return reference{
+		file: e.file, offset: uint32(offset), length: uint32(len(data)), crc: crc32.Checksum(data, castagnoli),
+		index: p.Index, entryOffset: uint32(entryOffset),
+	}, offset+int64(len(data)) <= math.MaxInt32
+}
+
+// locate finds the value file of an entry. It links the segment only for an entry of the current batch: the log may be
+// reusing the segment of an earlier one at this moment.
+func (l *linker) locate(index, term uint64) locatedEntry {
+	path, segment, offset, ok := l.log.Locate(index, term)
 	if !ok {
-		return 0, 0
+		return locatedEntry{index: index}
 	}
-	if segment != l.segment {
-		l.segment, l.file = segment, l.link(path)
+	file, known := l.linked[segment]
+	if !known && index > l.before {
+		maps.DeleteFunc(l.linked, func(_, file uint64) bool { return file == 0 })
+		file = l.link(path)
+		l.linked[segment] = file
 	}
-	return l.file, offset
+	return locatedEntry{index, file, offset}
 }
 
 // link gives a log segment a second name, as a new value file. It returns 0 if the disk is full, or if the file
@@ -151,16 +225,14 @@ func (l *linker) forget(id, upTo uint64) bool {
 	if l.newest[id] > upTo {
 		return false
 	}
-	if l.file == id {
-		l.segment, l.file = 0, 0
-	}
+	maps.DeleteFunc(l.linked, func(_, file uint64) bool { return file == id })
 	return true
 }
 
 // active returns the value file that is the log's active segment, or 0.
 func (l *linker) active() uint64 {
-	if l.log == nil || l.segment != l.log.ActiveSegment() {
+	if l.log == nil {
 		return 0
 	}
-	return l.file
+	return l.linked[l.log.ActiveSegment()]
 }

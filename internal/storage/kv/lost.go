@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/storage"
@@ -78,8 +79,13 @@ func (l LostValues) Restore(files fsys.FS, parent string, group uint16, entry fu
 	return errors.Join(err, s.Close())
 }
 
+// restoreBytes is how many restored bytes are collected before they are stored. A value that came in many entries is
+// then not written again for each of them.
+const restoreBytes = 64 << 20
+
 func (l LostValues) restore(s *State, entry func(uint64) ([]byte, error)) (err error) {
 	var data []byte
+	byKey, size := map[string][]movedBytes{}, 0
 	for i := range l.list {
 		r := &l.list[i]
 		if i == 0 || r.index != l.list[i-1].index {
@@ -92,9 +98,16 @@ func (l LostValues) restore(s *State, entry func(uint64) ([]byte, error)) (err e
 			return fmt.Errorf("%w: entry %d does not contain the value that the state in %s expects at offset %d",
 				storage.ErrCorrupt, r.index, s.path, r.entryOffset)
 		}
-		if err := s.inline(r.key, &r.reference, data[r.entryOffset:end]); err != nil {
-			return err
+		byKey[string(r.key)] = append(byKey[string(r.key)], movedBytes{r.reference, bytes.Clone(data[r.entryOffset:end])})
+		if size += int(r.length); size < restoreBytes && i+1 < len(l.list) {
+			continue
 		}
+		for _, key := range slices.Sorted(maps.Keys(byKey)) {
+			if err := s.inline([]byte(key), byKey[key]); err != nil {
+				return err
+			}
+		}
+		byKey, size = map[string][]movedBytes{}, 0
 	}
 	return nil
 }

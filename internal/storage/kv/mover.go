@@ -51,15 +51,21 @@ func (m *mover) run(c *cleaner, ids []uint64, tight bool) (done bool, err error)
 	if err != nil {
 		return false, err
 	}
-	var value []byte
+	var moved []movedBytes
 	for i := range found {
+		r := &found[i]
 		// The file is still there, because only the goroutine of this step removes files.
-		if value, err = s.values.read(value[:0], &found[i].reference); err != nil {
+		value, err := s.values.read(nil, &r.reference)
+		if err != nil {
 			return false, err
 		}
-		if err := s.inline(found[i].key, &found[i].reference, value); err != nil {
+		if moved = append(moved, movedBytes{r.reference, value}); i+1 < len(found) && bytes.Equal(r.key, found[i+1].key) {
+			continue
+		}
+		if err := s.inline(r.key, moved); err != nil {
 			return false, err
 		}
+		moved = moved[:0]
 	}
 	if m.next = next; next == nil {
 		m.sparse, m.unflushed = nil, true
@@ -123,7 +129,9 @@ func (m *mover) collect(s *State) (found []keyedReference, next []byte, err erro
 		if bytes.Compare(key, m.last) > 0 {
 			return false
 		}
-		if visited++; size >= stepBytes || visited > stepReferences {
+		// A step ends between two keys, so that the next one can begin with a key.
+		sameKey := len(found) > 0 && bytes.Equal(key, found[len(found)-1].key)
+		if visited++; (size >= stepBytes || visited > stepReferences) && !sameKey {
 			next = bytes.Clone(key)
 			return false
 		}
@@ -135,25 +143,44 @@ func (m *mover) collect(s *State) (found []keyedReference, next []byte, err erro
 	return found, next, err
 }
 
-// inline stores a value in place of its reference, unless the key has been changed or deleted meanwhile. Readers see
-// no difference, so the change belongs to whichever applied index is current.
-func (s *State) inline(key []byte, r *reference, value []byte) error {
+// movedBytes are the bytes that a reference stands for.
+type movedBytes struct {
+	reference
+	value []byte
+}
+
+// inline stores bytes in place of references of one key, unless the key has been changed or deleted meanwhile. Its
+// other references stay, because moving them could make their files sparse in turn. Readers see no difference, so the
+// change belongs to whichever applied index is current.
+func (s *State) inline(key []byte, moved []movedBytes) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stored, exists, known := s.buffered(key)
 	if !known {
-		var err error
-		if stored, exists, err = s.getFromPebble(key, nil); err != nil {
+		if stored, exists, err = s.getSpilled(key, nil); err != nil {
 			return err
 		}
 	}
-	now, isReference, _ := s.values.marker.Load().decode(key, stored)
-	if (!exists || !isReference || now != *r) && !mutant.On(mutant.MoveUnchecked) {
-		return nil
+	var extents []extent
+	m := s.values.marker.Load()
+	if exists && m.marks(key, stored) {
+		if extents, err = decodeExtents(nil, stored); err != nil {
+			return s.readError(err)
+		}
+	} else if mutant.On(mutant.MoveUnchecked) {
+		extents = []extent{{reference: moved[0].reference}}
 	}
-	s.buffer.put(key, value, false)
-	if s.moved = true; s.buffer.full() {
-		s.spill()
+	changed := false
+	for _, piece := range moved {
+		if i := slices.IndexFunc(extents, func(e extent) bool { return e.reference == piece.reference }); i >= 0 {
+			extents[i], changed = extent{literal: piece.value}, true
+		}
+	}
+	if changed {
+		s.buffer.put(key, m.encode(nil, extents), false)
+		if s.moved = true; s.buffer.full() {
+			s.spill()
+		}
 	}
 	return s.err
 }

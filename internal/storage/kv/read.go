@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -10,10 +11,14 @@ import (
 // Get appends the value of key to dst. ok is false where there is no such key. Keys that differ in their last byte
 // alone are cheap to read together.
 func (s *State) Get(key, dst []byte) (value []byte, ok bool, err error) {
+	return s.get(key, dst, readThroughWindows)
+}
+
+func (s *State) get(key, dst []byte, mode readMode) (value []byte, ok bool, err error) {
 	s.values.reading.RLock()
 	defer s.values.reading.RUnlock()
 	if value, ok, err = s.getStored(key, dst); ok {
-		value, err = s.values.resolve(key, value, len(dst))
+		value, err = s.values.resolve(key, value, len(dst), mode)
 	}
 	return value, ok && err == nil, err
 }
@@ -35,6 +40,20 @@ func (s *State) getStored(key, dst []byte) (value []byte, ok bool, err error) {
 	if known {
 		return dst, exists, nil
 	}
+	return s.getSpilled(key, dst)
+}
+
+// getSpilled is getStored for a key that the buffers know nothing of. A key can move from a run to a single key, but
+// never the other way, so the run is asked first.
+func (s *State) getSpilled(key, dst []byte) (value []byte, exists bool, err error) {
+	if s.numbering.kindOf(key) >= 0 {
+		if dst, exists, err = s.runs.get(s.db, key, dst); err != nil {
+			return dst, false, s.readError(err)
+		} else if exists {
+			return dst, true, nil
+		}
+	}
+	var known bool
 	if dst, exists, known, err = s.ahead.get(key, dst, s.readPage); err != nil {
 		return dst, false, s.readError(err)
 	} else if known {
@@ -73,21 +92,14 @@ func (s *State) IterateRange(start, end []byte, fn func(key, value []byte) bool)
 	if err != nil {
 		return err
 	}
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
-	if err != nil {
-		return s.readError(err)
-	}
 	var buf []byte
-	for ok := it.First(); ok; ok = it.Next() {
+	var bad error
+	err = s.eachStored([]keyRange{{start, end}}, false, func(key, stored []byte) bool {
 		var value []byte
-		if value, err = s.values.follow(it.Key(), it.Value(), &buf); err != nil || !fn(it.Key(), value) {
-			break
-		}
-	}
-	if err := errors.Join(it.Error(), it.Close()); err != nil {
-		return s.readError(err)
-	}
-	return err
+		value, bad = s.values.follow(key, stored, &buf)
+		return bad == nil && fn(key, value)
+	})
+	return cmp.Or(err, bad)
 }
 
 // prefixEnd is the first key behind all that have the prefix, nil where there is none.

@@ -7,8 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
-
-	"github.com/cockroachdb/pebble/v2"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/storage"
 )
@@ -20,11 +19,21 @@ const markBytes = 8
 type marker struct {
 	// mark is random, so that no client can send a message body that passes for a reference.
 	mark [markBytes]byte
-	// prefix begins every key that may hold a reference.
-	prefix []byte
+	// prefixes begin the keys that may hold references, in ascending order.
+	prefixes [][]byte
 }
 
-// reference is stored in place of a value whose bytes are in a value file.
+// hasAnyPrefix reports whether key begins with one of the prefixes.
+func hasAnyPrefix(key []byte, prefixes [][]byte) bool {
+	for _, prefix := range prefixes {
+		if bytes.HasPrefix(key, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// reference stands for bytes in a value file: a value, or a piece of one that came in several entries.
 type reference struct {
 	file           uint64
 	offset, length uint32
@@ -41,11 +50,34 @@ func (r *reference) end() int64 { return int64(r.offset) + int64(r.length) }
 // matches reports whether value is the one that r refers to.
 func (r *reference) matches(value []byte) bool { return crc32.Checksum(value, castagnoli) == r.crc }
 
-// encode appends the stored form of r to dst.
-func (m *marker) encode(dst []byte, r *reference) []byte {
-	dst = binary.LittleEndian.AppendUint32(append(dst, m.mark[:]...), r.crc)
-	for _, n := range [...]uint64{r.file, uint64(r.offset), uint64(r.length), r.index, uint64(r.entryOffset)} {
-		dst = binary.AppendUvarint(dst, n)
+// extent is a piece of a value that is stored as references. Its bytes are in a value file, or are literal if the
+// reference's file is 0.
+type extent struct {
+	reference
+	literal []byte
+}
+
+// size is the length of the piece.
+func (e *extent) size() int { return int(e.length) + len(e.literal) }
+
+// encode appends the stored form of a value to dst. A value without references is stored as it is.
+func (m *marker) encode(dst []byte, extents []extent) []byte {
+	plain := !slices.ContainsFunc(extents, func(e extent) bool { return e.file != 0 })
+	if !plain {
+		dst = append(dst, m.mark[:]...)
+	}
+	for i := range extents {
+		switch e := &extents[i]; {
+		case plain:
+			dst = append(dst, e.literal...)
+		case e.file == 0:
+			dst = append(binary.AppendUvarint(append(dst, 0), uint64(len(e.literal))), e.literal...)
+		default:
+			for _, n := range [...]uint64{e.file, uint64(e.offset), uint64(e.length), e.index, uint64(e.entryOffset)} {
+				dst = binary.AppendUvarint(dst, n)
+			}
+			dst = binary.LittleEndian.AppendUint32(dst, e.crc)
+		}
 	}
 	return dst
 }
@@ -53,51 +85,60 @@ func (m *marker) encode(dst []byte, r *reference) []byte {
 // errBadReference means that a value has the mark of a reference but not its form.
 var errBadReference = errors.New("a reference to a value file can't be decoded")
 
-// decode reads the stored value of a key. ok is false for an ordinary value, and always if m is nil.
-func (m *marker) decode(key, stored []byte) (r reference, ok bool, err error) {
-	if m == nil || !bytes.HasPrefix(stored, m.mark[:]) || !bytes.HasPrefix(key, m.prefix) {
-		return r, false, nil
-	}
-	rest := stored[markBytes:]
-	if len(rest) < 4 {
-		return r, false, errBadReference
-	}
-	r.crc, rest = binary.LittleEndian.Uint32(rest), rest[4:]
-	var fields [5]uint64
-	for i := range fields {
-		var n int
-		if fields[i], n = binary.Uvarint(rest); n <= 0 {
-			return r, false, errBadReference
+// marks reports whether what is stored under key is a list of extents. It is false if m is nil.
+func (m *marker) marks(key, stored []byte) bool {
+	return m != nil && len(stored) >= markBytes && [markBytes]byte(stored) == m.mark && hasAnyPrefix(key, m.prefixes)
+}
+
+// decodeExtents appends the extents of a stored value that has the mark to dst. Literals share memory with stored.
+func decodeExtents(dst []extent, stored []byte) ([]extent, error) {
+	for in := storage.NewFieldReader(stored[markBytes:]); !in.Done(); {
+		var e extent
+		if e.file = in.Uint(0); e.file == 0 {
+			e.literal = in.Take(int(in.Uint(math.MaxInt32)))
+		} else {
+			e.offset, e.length = uint32(in.Uint(math.MaxInt32)), uint32(in.Uint(math.MaxInt32))
+			e.index, e.entryOffset = in.Uint(0), uint32(in.Uint(math.MaxInt32))
+			if crc := in.Take(4); len(crc) == 4 {
+				e.crc = binary.LittleEndian.Uint32(crc)
+			}
 		}
-		rest = rest[n:]
+		if in.Failed() {
+			return dst, errBadReference
+		}
+		dst = append(dst, e)
 	}
-	if len(rest) > 0 || max(fields[1], fields[2], fields[4]) > math.MaxInt32 {
-		return r, false, errBadReference
-	}
-	r.file, r.index = fields[0], fields[3]
-	r.offset, r.length, r.entryOffset = uint32(fields[1]), uint32(fields[2]), uint32(fields[4])
-	return r, true, nil
+	return dst, nil
 }
 
 // markerKey is the store's own key for the marker of a group.
 func markerKey(group uint16) []byte { return []byte{0xFF, 0xFF, 'v', byte(group >> 8), byte(group)} }
 
-// readMarker returns the marker of a database, or nil if it has never held a reference.
-func readMarker(db *pebble.DB, group uint16) (*marker, error) {
-	stored, closer, err := db.Get(markerKey(group))
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, nil
+// stored is the value of markerKey.
+func (m *marker) stored() []byte {
+	value := bytes.Clone(m.mark[:])
+	for _, prefix := range m.prefixes {
+		value = append(append(value, byte(len(prefix))), prefix...)
 	}
-	if err != nil {
-		return nil, err
+	return value
+}
+
+// errBadMarker means that the value of markerKey does not have its form.
+var errBadMarker = errors.New("the mark of references can't be decoded")
+
+func decodeMarker(stored []byte) (*marker, error) {
+	if len(stored) <= markBytes {
+		return nil, errBadMarker
 	}
-	var m *marker
-	if len(stored) > markBytes {
-		m = &marker{mark: [markBytes]byte(stored), prefix: bytes.Clone(stored[markBytes:])}
-	} else {
-		err = fmt.Errorf("the mark of references has %d bytes", len(stored))
+	m := &marker{mark: [markBytes]byte(stored)}
+	for rest := stored[markBytes:]; len(rest) > 0; {
+		end := 1 + int(rest[0])
+		if end == 1 || end > len(rest) {
+			return nil, errBadMarker
+		}
+		m.prefixes, rest = append(m.prefixes, bytes.Clone(rest[1:end])), rest[end:]
 	}
-	return m, errors.Join(err, closer.Close())
+	return m, nil
 }
 
 // scan selects the references that eachReference visits. The zero value selects all that Pebble has.
@@ -106,33 +147,42 @@ type scan struct {
 	durable bool   // leave the memtables out
 }
 
-// eachReference calls fn with references in key order, until fn returns false. key is borrowed for the call. Changes
-// that are still in the buffer are not seen.
+// eachReference calls fn with references in key order, until fn returns false. A key may have several. key is borrowed
+// for the call. Changes that are still in the buffer are not seen.
+//
+// It sees one state for all prefixes, because a reference can pass from a key under one to a key under another.
 func (s *State) eachReference(sc scan, fn func(key []byte, r *reference) bool) error {
 	m := s.values.marker.Load()
 	if m == nil {
 		return nil
 	}
-	if sc.from == nil {
-		sc.from = m.prefix
-	}
-	it, err := s.db.NewIter(&pebble.IterOptions{
-		LowerBound: sc.from, UpperBound: prefixEnd(m.prefix), OnlyReadGuaranteedDurable: sc.durable,
-	})
-	if err != nil {
-		return s.readError(err)
-	}
-	var r reference
-	for more := it.First(); more; more = it.Next() {
-		var ok bool
-		if r, ok, err = m.decode(it.Key(), it.Value()); err != nil || ok && !fn(it.Key(), &r) {
-			break
+	var spans []keyRange
+	for _, prefix := range m.prefixes {
+		from, to := slices.MaxFunc([][]byte{prefix, sc.from}, bytes.Compare), prefixEnd(prefix)
+		if bytes.Compare(from, to) < 0 {
+			spans = append(spans, keyRange{from, to})
 		}
 	}
-	if err = errors.Join(err, it.Error(), it.Close()); err != nil {
-		return s.readError(err)
+	var extents []extent
+	var bad error
+	err := s.eachStored(spans, sc.durable, func(key, stored []byte) bool {
+		if !m.marks(key, stored) {
+			return true
+		}
+		if extents, bad = decodeExtents(extents[:0], stored); bad != nil {
+			return false
+		}
+		for i := range extents {
+			if extents[i].file != 0 && !fn(key, &extents[i].reference) {
+				return false
+			}
+		}
+		return true
+	})
+	if bad != nil {
+		return s.readError(bad)
 	}
-	return nil
+	return err
 }
 
 // valueError describes a value that can't be read. It counts as corruption of the log, because the log's entries can

@@ -76,11 +76,14 @@ type State struct {
 	err      error     // of a spill that failed: the state is over; guarded by mu
 	closed   bool      // guarded by mu
 	closing  atomic.Bool
-	scratch  *pebble.Batch
-	ahead    readAhead
-	inApply  bool    // StateOptions.SpillInApply
-	room     *waitFS // nil: writes that find no room fail
-	over     bool    // somebody has given up waiting for room: the process is about to end; guarded by mu
+	spiller  spiller
+	// numbering is the stored one, or else that of the Layout. It does not change while the state is open.
+	numbering numbering
+	runs      runReader
+	ahead     readAhead // of single keys
+	inApply   bool      // StateOptions.SpillInApply
+	room      *waitFS   // nil: writes that find no room fail
+	over      bool      // somebody has given up waiting for room: the process is about to end; guarded by mu
 
 	values  valueFiles
 	linker  linker // guarded by mu
@@ -125,7 +128,7 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	if err != nil {
 		return nil, s.openError(err)
 	}
-	if err := s.begin(db); err != nil {
+	if err := s.begin(db, opts.Layout.Numbered); err != nil {
 		return nil, err
 	}
 	s.cleaner.state, s.cleaner.files = s, files
@@ -138,18 +141,25 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 	return s, nil
 }
 
-// begin takes an opened database; on an error it is closed.
-func (s *State) begin(db *pebble.DB) error {
-	s.db, s.scratch, s.buffer, s.empty = db, db.NewBatch(pebble.WithMaxRetainedSizeBytes(4*bufferBytes)), newBuffer(), newBuffer()
+// begin takes an opened database; on an error it is closed. numbered is used if the state has no numbering yet.
+func (s *State) begin(db *pebble.DB, numbered numbering) error {
+	s.db, s.spiller = db, spiller{db: db, batch: db.NewBatch(pebble.WithMaxRetainedSizeBytes(4 * bufferBytes))}
 	s.spilled.L = &s.mu
 	applied, err := s.readApplied(&pebble.IterOptions{})
 	if err != nil {
 		return errors.Join(err, s.Close())
 	}
-	marker, err := readMarker(db, s.group)
+	marker, err := readOwn(db, markerKey(s.group), decodeMarker)
 	if err != nil {
 		return errors.Join(s.readError(err), s.Close())
 	}
+	if s.numbering, err = readOwn(db, numberingKey(s.group), decodeNumbering); err != nil {
+		return errors.Join(s.readError(err), s.Close())
+	}
+	if s.runs.inUse.Store(s.numbering != nil); s.numbering == nil {
+		s.numbering = numbered
+	}
+	s.buffer, s.empty = newBuffer(s.numbering), newBuffer(s.numbering)
 	s.values.fs, s.values.dir = s.fs, s.path
 	s.values.marker.Store(marker)
 	s.inMemory.Store(applied)
@@ -172,7 +182,7 @@ func (s *State) openError(err error) error {
 
 // Apply takes the batch and the applied index as one, without a sync, and empties the batch for reuse. applied must be
 // higher than before, or it panics (a batch may hold the changes of several entries). A nil batch moves the applied index
-// alone. An error is ErrDisk, perhaps of changes that were applied earlier.
+// alone. An error is ErrDisk or ErrCorrupt, perhaps of changes that were applied earlier.
 func (s *State) Apply(b *Batch, applied uint64) error {
 	if before := s.inMemory.Load(); applied <= before {
 		panic(fmt.Sprintf("oncemq: entry %d applied after entry %d", applied, before))
@@ -186,10 +196,14 @@ func (s *State) Apply(b *Batch, applied uint64) error {
 		s.inMemory.Store(applied)
 		return nil
 	}
+	if len(b.sources) > 0 && len(s.numbering) > 0 && !s.runs.inUse.Swap(true) {
+		s.buffer.put(numberingKey(s.group), s.numbering.encode(), false)
+	}
+	s.linker.begin(s.inMemory.Load(), applied)
 	b.each(func(op *operation, key, value []byte) {
-		s.linker.note(op, key, applied)
+		s.linker.note(op, key)
 		if op.source > 0 {
-			value = s.linker.store(s.buffer, s.group, key, value, &b.sources[op.source-1], op.offset, applied)
+			value = s.linker.store(s.buffer, s.group, key, value, &b.sources[op.source-1], op.offset)
 		}
 		switch op.kind {
 		case opDelete:
@@ -202,10 +216,15 @@ func (s *State) Apply(b *Batch, applied uint64) error {
 	})
 	b.Reset()
 	s.inMemory.Store(applied)
-	if s.buffer.full() {
+	s.spillIfFull()
+	return s.err
+}
+
+// spillIfFull spills a full buffer. While Pebble is busy, the buffer grows up to a limit instead. mu is held.
+func (s *State) spillIfFull() {
+	if s.buffer.full() && (s.spilling == nil || s.over || s.buffer.size() >= maxBufferBytes) {
 		s.spill()
 	}
-	return s.err
 }
 
 // spill has the buffer written to Pebble, with the applied index that it belongs to, while Apply goes on with another; where
@@ -223,20 +242,18 @@ func (s *State) spill() {
 	s.moved = false
 	if s.inApply {
 		s.written = s.inMemory.Load()
-		s.err = s.commit(s.written, s.buffer.write(s.scratch, s.linker.layout.Numbered))
-		s.ahead.forget(s.buffer)
+		s.err = s.commit(s.buffer, s.written, s.runs.inUse.Load())
 		s.buffer.reset()
 		return
 	}
 	s.spilling, s.buffer, s.empty = s.buffer, s.empty, nil
 	s.written = s.inMemory.Load()
-	go s.write(s.spilling, s.written)
+	go s.write(s.spilling, s.written, s.runs.inUse.Load())
 }
 
 // write is the goroutine of a spill.
-func (s *State) write(b *buffer, applied uint64) {
-	err := s.commit(applied, b.write(s.scratch, s.linker.layout.Numbered))
-	s.ahead.forget(b)
+func (s *State) write(b *buffer, applied uint64, runs bool) {
+	err := s.commit(b, applied, runs)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b.reset()
@@ -262,8 +279,14 @@ func (s *State) giveUp() {
 	s.spilled.Broadcast()
 }
 
-// commit writes scratch with the applied index, unless err says that it is broken.
-func (s *State) commit(applied uint64, err error) error {
+// commit writes a buffer to Pebble, with its applied index. runs says whether the state could have runs at that index.
+func (s *State) commit(b *buffer, applied uint64, runs bool) error {
+	defer s.runs.forget(b)
+	defer s.ahead.forget(b)
+	err := s.spiller.write(b, runs)
+	if errors.Is(err, errReadingRun) {
+		return s.readError(err)
+	}
 	var key [appliedKeyBytes]byte
 	var value [8]byte
 	binary.BigEndian.PutUint64(value[:], applied)
@@ -274,16 +297,16 @@ func (s *State) commit(applied uint64, err error) error {
 		err = s.db.Set(appendAppliedKey(key[:0], s.group), value[:], pebble.NoSync)
 	}
 	if err == nil {
-		err = s.scratch.Set(appendAppliedKey(key[:0], s.group), value[:], nil)
+		err = s.spiller.batch.Set(appendAppliedKey(key[:0], s.group), value[:], nil)
 	}
 	if err == nil {
-		err = s.scratch.Commit(pebble.NoSync)
+		err = s.spiller.batch.Commit(pebble.NoSync)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: applying entry %d to the state in %s: %w; the node has to stop", storage.ErrDisk, applied,
 			s.path, err)
 	}
-	s.scratch.Reset()
+	s.spiller.batch.Reset()
 	return nil
 }
 
@@ -402,7 +425,7 @@ func (s *State) Close() error {
 		s.closed = true
 		s.mu.Unlock()
 		s.values.close()
-		closed <- errors.Join(s.scratch.Close(), s.db.Close())
+		closed <- errors.Join(s.spiller.batch.Close(), s.db.Close())
 	}()
 	for {
 		full, changed := s.room.full()

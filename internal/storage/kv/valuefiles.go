@@ -47,6 +47,8 @@ type valueFiles struct {
 	// pinned is read-locked while an older view of the whole state is in use. A removal is put off until it is free.
 	pinned sync.RWMutex
 
+	windows windows
+
 	mu   sync.Mutex
 	open map[uint64]*openFile // guarded by mu
 }
@@ -70,26 +72,59 @@ func (v *valueFiles) list() (ids []uint64, err error) {
 	return ids, err
 }
 
-// resolve takes dst, which holds the stored value of key from start on. If that is a reference, it replaces it with
-// the value. The caller holds reading or pinned.
-func (v *valueFiles) resolve(key, dst []byte, start int) ([]byte, error) {
-	r, ok, err := v.marker.Load().decode(key, dst[start:])
+// readMode says whether a value may come from bytes that were read ahead.
+type readMode bool
+
+const (
+	readThroughWindows readMode = true
+	readFromFile       readMode = false
+)
+
+// resolve takes dst, which holds the stored value of key from start on. If that is a list of extents, it replaces it
+// with the value. The caller holds reading or pinned.
+func (v *valueFiles) resolve(key, dst []byte, start int, mode readMode) ([]byte, error) {
+	if !v.marker.Load().marks(key, dst[start:]) {
+		return dst, nil
+	}
+	var few [2]extent
+	extents, err := decodeExtents(few[:0], dst[start:])
 	if err != nil {
 		return dst[:start], valueError(v.dir, 0, err)
 	}
-	if !ok {
-		return dst, nil
+	size := 0
+	for i := range extents {
+		extents[i].literal = bytes.Clone(extents[i].literal) // dst is about to be overwritten
+		size += extents[i].size()
 	}
-	return v.read(dst[:start], &r)
+	dst = slices.Grow(dst[:start], size)
+	for i := range extents {
+		e, at := &extents[i], len(dst)
+		if e.file == 0 {
+			dst = append(dst, e.literal...)
+			continue
+		}
+		if mode == readThroughWindows {
+			if ahead, ok := v.windows.read(v, dst, &e.reference); ok {
+				if dst = ahead; !e.matches(dst[at:]) && !mutant.On(mutant.ValueUnchecked) {
+					return dst[:start], valueError(v.path(e.file), int64(e.offset), errBadChecksum)
+				}
+				continue
+			}
+		}
+		if dst, err = v.read(dst, &e.reference); err != nil {
+			return dst[:start], err
+		}
+	}
+	return dst, nil
 }
 
 // follow returns the value for what is stored under key: stored itself, or the value that it refers to, read into buf.
 // The caller holds pinned.
 func (v *valueFiles) follow(key, stored []byte, buf *[]byte) (value []byte, err error) {
-	if m := v.marker.Load(); m == nil || !bytes.HasPrefix(stored, m.mark[:]) {
+	if !v.marker.Load().marks(key, stored) {
 		return stored, nil
 	}
-	*buf, err = v.resolve(key, append((*buf)[:0], stored...), 0)
+	*buf, err = v.resolve(key, append((*buf)[:0], stored...), 0, readFromFile)
 	return *buf, err
 }
 
@@ -187,6 +222,7 @@ func (v *valueFiles) retire(id uint64) bool {
 	defer v.pinned.Unlock()
 	v.reading.Lock()
 	defer v.reading.Unlock()
+	v.windows.forget(id)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if f := v.open[id]; f != nil {

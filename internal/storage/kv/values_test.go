@@ -165,7 +165,7 @@ func TestIterationKeepsItsValueFiles(t *testing.T) {
 	b, _ := newBulk(t)
 	b.Insert(0, 72)
 	n := uint64(0)
-	b.Must(b.S.Iterate(dirtest.BulkLayout.Bulk, func(_, value []byte) bool {
+	b.Must(b.S.Iterate(dirtest.BulkPrefix, func(_, value []byte) bool {
 		if n == 0 {
 			b.Delete(0, 72)
 			b.Cut()
@@ -218,7 +218,7 @@ func TestCorruptValueIsFound(t *testing.T) {
 	_, checkpointErr := b.D.MakeCheckpoint(b.S, func(*datadir.Manifest, *kv.State) error { return nil })
 	for who, err := range map[string]error{
 		"Get": getErr, "Scrub": b.S.Scrub(dirtest.Unpaced), "MakeCheckpoint": checkpointErr,
-		"Iterate": b.S.Iterate(dirtest.BulkLayout.Bulk, func(_, _ []byte) bool { return true }),
+		"Iterate": b.S.Iterate(dirtest.BulkPrefix, func(_, _ []byte) bool { return true }),
 	} {
 		if !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), disk.PathBase(path)) {
 			t.Errorf("%s: %v", who, err)
@@ -296,19 +296,6 @@ func TestCheckpointKeepsItsValuesWhileTheLogMovesOn(t *testing.T) {
 	other.Holds(dirtest.Numbers(0, 96)...)
 }
 
-func TestConsecutiveDeletionsAreOneRange(t *testing.T) {
-	b, _ := newBulk(t)
-	b.Insert(0, 200)
-	b.Must(b.S.Flush())
-	b.Delete(1, 199, 100, 110)
-	b.Must(b.S.Flush())
-	b.Holds(0, 100, 110, 199)
-	points, ranges := b.S.Tombstones()
-	if points != 9 || ranges != 2 {
-		t.Errorf("%d single deletions and %d ranges, want 9 and 2", points, ranges)
-	}
-}
-
 // Each fault of value files is found by a test, which runs in a process of its own.
 func TestValueFileTestsFindMutants(t *testing.T) {
 	if !mutant.Enabled {
@@ -320,6 +307,10 @@ func TestValueFileTestsFindMutants(t *testing.T) {
 		mutant.NewReferenceIgnored: "TestValueFileWithUnflushedReferencesStays",
 		mutant.MoveUnchecked:       "TestMovingValuesKeepsLaterChanges",
 		mutant.ValueUnchecked:      "TestCorruptValueIsFound",
+		mutant.OldPieceUncounted:   "TestJoinedValueKeepsTheFilesOfItsEarlierPieces",
+		mutant.UnwrittenReadAhead:  "TestValuesAreNotReadAheadOfTheLog",
+		mutant.StaleRunKept:        "TestRunsMatchTheModel",
+		mutant.SplitRunKept:        "TestRunsMatchTheModel",
 	}
 	for _, m := range mutant.ValueFiles() {
 		for _, on := range []mutant.Mutant{m, ""} {

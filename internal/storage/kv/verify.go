@@ -24,7 +24,7 @@ func View(fs fsys.FS, path string, group uint16) (*State, error) {
 	if err != nil {
 		return nil, s.openError(err)
 	}
-	if err := s.begin(db); err != nil {
+	if err := s.begin(db, nil); err != nil {
 		return nil, err
 	}
 	return s, nil

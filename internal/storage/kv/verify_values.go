@@ -69,8 +69,11 @@ func (s *State) scrubValues(pace storage.Pace) error {
 	for err == nil {
 		var some []keyedReference
 		err = s.eachReference(scan{from: from}, func(key []byte, r *reference) bool {
+			if len(some) >= scrubReferences && !bytes.Equal(key, some[len(some)-1].key) {
+				return false
+			}
 			some = append(some, keyedReference{bytes.Clone(key), *r})
-			return len(some) < scrubReferences
+			return true
 		})
 		if err != nil || len(some) == 0 {
 			break
@@ -84,8 +87,11 @@ func (s *State) scrubValues(pace storage.Pace) error {
 				uncached[r.file] = true
 				s.values.dropCached(r.file)
 			}
-			// Get looks the key up again, because the value may have been deleted or moved by now.
-			if value, _, err = s.Get(r.key, value[:0]); err != nil {
+			if i+1 < len(some) && bytes.Equal(r.key, some[i+1].key) {
+				continue // a value is read once, when all its pieces are paid for
+			}
+			// The key is looked up again, because the value may have been deleted or moved by now.
+			if value, _, err = s.get(r.key, value[:0], readFromFile); err != nil {
 				return fmt.Errorf("%w; found by the background scrub", err)
 			}
 		}
@@ -95,22 +101,22 @@ func (s *State) scrubValues(pace storage.Pace) error {
 }
 
 // ValueIndex lists the values of a state by value file, so that the files can be verified one at a time.
-type ValueIndex struct{ files map[uint64][]extent }
+type ValueIndex struct{ files map[uint64][]checkedBytes }
 
-// extent is the part of a reference that a verification needs.
-type extent struct{ offset, length, crc uint32 }
+// checkedBytes is the part of a reference that a verification needs.
+type checkedBytes struct{ offset, length, crc uint32 }
 
 // ReadValueIndex reads the references of the state in a directory, which needs only Pebble's files. It takes 12 bytes
 // of memory for each. Errors: ErrCorrupt, ErrVersion.
 func ReadValueIndex(files fsys.FS, path string, group uint16) (x ValueIndex, err error) {
-	x.files = map[uint64][]extent{}
+	x.files = map[uint64][]checkedBytes{}
 	err = guarded(func() error {
 		view, err := View(files, path, group)
 		if err != nil {
 			return err
 		}
 		err = view.eachReference(scan{}, func(_ []byte, r *reference) bool {
-			x.files[r.file] = append(x.files[r.file], extent{r.offset, r.length, r.crc})
+			x.files[r.file] = append(x.files[r.file], checkedBytes{r.offset, r.length, r.crc})
 			return true
 		})
 		return errors.Join(err, view.Close())

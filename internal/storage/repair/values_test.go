@@ -19,7 +19,8 @@ import (
 func withCorruptValue(t *testing.T, file int, cut bool) *testdisk.CrashDisk {
 	disk := testdisk.NewCrashDisk()
 	b := dirtest.OpenBulk(t, disk, "/data")
-	b.Insert(0, 96)
+	b.Insert(0, 48)
+	b.InsertJoined(48, 96, 8_100, nil)
 	b.Must(b.S.Flush())
 	if cut {
 		b.Cut()

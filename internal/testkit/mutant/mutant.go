@@ -66,18 +66,25 @@ const (
 	MovedStays         Mutant = "moved-stays"                   // C13: a message that an operator moves stays where it was too
 )
 
-// The faults of keeping values in the log's segments.
+// The faults of keeping values in the log's segments and in runs.
 const (
-	SharedSegmentReused Mutant = "shared-segment-reused"     // [6.2] the log overwrites a file that the state refers to
-	CensusOfMemory      Mutant = "census-of-unflushed-state" // [6.2] an unflushed deletion frees a value file
-	NewReferenceIgnored Mutant = "new-reference-ignored"     // [6.2] a file goes despite a newer reference
-	MoveUnchecked       Mutant = "moved-value-not-looked-up" // [6.2] emptying a sparse file brings a deleted value back
-	ValueUnchecked      Mutant = "value-checksum-ignored"    // C14: a changed value is taken as it is
+	SharedSegmentReused Mutant = "shared-segment-reused"      // [6.2] the log overwrites a file that the state refers to
+	CensusOfMemory      Mutant = "census-of-unflushed-state"  // [6.2] an unflushed deletion frees a value file
+	NewReferenceIgnored Mutant = "new-reference-ignored"      // [6.2] a file goes despite a newer reference
+	MoveUnchecked       Mutant = "moved-value-not-looked-up"  // [6.2] emptying a sparse file brings a deleted value back
+	ValueUnchecked      Mutant = "value-checksum-ignored"     // C14: a changed value is taken as it is
+	OldPieceUncounted   Mutant = "old-piece-not-counted"      // [6.2] a file goes although a joined value refers to it
+	UnwrittenReadAhead  Mutant = "unwritten-bytes-read-ahead" // [6.1] bytes are read ahead before the log wrote them
+	StaleRunKept        Mutant = "stale-run-kept"             // [6.1] readers get a run as it was before a change
+	SplitRunKept        Mutant = "split-run-kept"             // [6.1] a range deletion leaves its part of a run
 )
 
-// ValueFiles are the faults of keeping values in the log's segments. Tests of package kv find them.
+// ValueFiles are the faults of keeping values in the log's segments and in runs. Tests of package kv find them.
 func ValueFiles() []Mutant {
-	return []Mutant{SharedSegmentReused, CensusOfMemory, NewReferenceIgnored, MoveUnchecked, ValueUnchecked}
+	return []Mutant{
+		SharedSegmentReused, CensusOfMemory, NewReferenceIgnored, MoveUnchecked, ValueUnchecked, OldPieceUncounted,
+		UnwrittenReadAhead, StaleRunKept, SplitRunKept,
+	}
 }
 
 // Members are those of All that changes of the membership show: a test of package replica finds them as well.

@@ -26,9 +26,11 @@ func (m Mutant) Rule() string {
 		return "[3.8]"
 	case MapOrder:
 		return "[4.3]"
-	case StreamNotStored, OutcomeNotStored, IndexApart, DuplicateForgotten:
+	case StreamNotStored, OutcomeNotStored, IndexApart, DuplicateForgotten, UnwrittenReadAhead, StaleRunKept,
+		SplitRunKept:
 		return "[6.1]"
-	case NoSync, MemoryCut, NameNotSynced, SharedSegmentReused, CensusOfMemory, NewReferenceIgnored, MoveUnchecked:
+	case NoSync, MemoryCut, NameNotSynced, SharedSegmentReused, CensusOfMemory, NewReferenceIgnored, MoveUnchecked,
+		OldPieceUncounted:
 		return "[6.2]"
 	case OldQuorum, ChangeNotStored:
 		return "[8.8]"

@@ -14,11 +14,16 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// BulkLayout lets the values of BulkKey stay in the log.
-var BulkLayout = kv.Layout{Bulk: []byte("\x00\x00b"), MinBulkBytes: 32, Numbered: [][]byte{[]byte("\x00\x00b")}}
+// BulkPrefix begins every BulkKey.
+var BulkPrefix = []byte("\x00\x00b")
+
+// BulkLayout lets the values of BulkKey stay in the log, and stores them in runs.
+var BulkLayout = kv.Layout{
+	Bulk: [][]byte{BulkPrefix}, MinBulkBytes: 32, Numbered: []kv.Numbered{{Prefix: BulkPrefix, KeyBytes: 3 + 8}},
+}
 
 // BulkKey is the key of the value number n.
-func BulkKey(n uint64) []byte { return binary.BigEndian.AppendUint64(bytes.Clone(BulkLayout.Bulk), n) }
+func BulkKey(n uint64) []byte { return binary.BigEndian.AppendUint64(bytes.Clone(BulkPrefix), n) }
 
 // BulkValue is the value number n: 1,000 random bytes.
 func BulkValue(n uint64) []byte {
@@ -51,12 +56,6 @@ func OpenBulk(t testing.TB, files fsys.FS, path string) *Bulk {
 	b.S, err = b.D.OpenState(opts)
 	b.Must(err)
 	return b
-}
-
-// Close closes the directory without a flush.
-func (b *Bulk) Close() {
-	b.Opened.Close()
-	b.Opened = Opened{}
 }
 
 // Must fails the test if err is not nil.
@@ -95,6 +94,41 @@ func (b *Bulk) Insert(from, to uint64) {
 		})
 	}
 }
+
+// InsertJoined stores the values from <= n < to as one large command does: their bytes come in entries of partBytes
+// each, and the last of these stores them all. between is called after each earlier entry, and may be nil.
+func (b *Bulk) InsertJoined(from, to uint64, partBytes int, between func()) {
+	b.t.Helper()
+	var whole []byte
+	for n := from; n < to; n++ {
+		whole = append(whole, BulkValue(n)...)
+	}
+	var pieces []kv.Piece
+	for at := 0; at < len(whole); at += partBytes {
+		end := min(at+partBytes, len(whole))
+		data := append([]byte("part"), whole[at:end]...)
+		b.Commit(data, func(batch *kv.Batch) {
+			piece, _ := batch.Origin(data[len("part"):])
+			piece.At = at
+			pieces = append(pieces, piece)
+			batch.Joined(whole, pieces)
+			if end < len(whole) {
+				batch.Insert(BulkKey(firstPartKey+uint64(len(pieces))), whole[at:end])
+				return
+			}
+			batch.DeleteRange(BulkKey(firstPartKey), BulkKey(2*firstPartKey))
+			for n := from; n < to; n++ {
+				batch.Insert(BulkKey(n), whole[(n-from)*1000:][:1000])
+			}
+		})
+		if between != nil && end < len(whole) {
+			between()
+		}
+	}
+}
+
+// firstPartKey is the number from which InsertJoined stores parts until the last one has come.
+const firstPartKey = 1 << 32
 
 // Delete deletes the values from <= n < to in one entry, except those in keep.
 func (b *Bulk) Delete(from, to uint64, keep ...uint64) {
@@ -148,8 +182,8 @@ func Numbers(from, to uint64) (all []uint64) {
 func (b *Bulk) Holds(want ...uint64) {
 	b.t.Helper()
 	var got []uint64
-	b.Must(b.S.Iterate(BulkLayout.Bulk, func(key, value []byte) bool {
-		n := binary.BigEndian.Uint64(key[len(BulkLayout.Bulk):])
+	b.Must(b.S.Iterate(BulkPrefix, func(key, value []byte) bool {
+		n := binary.BigEndian.Uint64(key[len(BulkPrefix):])
 		if got = append(got, n); !bytes.Equal(value, BulkValue(n)) {
 			b.t.Errorf("Iterate gives other bytes for value %d", n)
 		}

@@ -197,7 +197,7 @@ func Start(fs fsys.FS) (o Opened, err error) {
 	return o, err
 }
 
-// Close closes the state, the log and the directory.
+// Close closes the state, the log and the directory. A second call does nothing.
 func (o *Opened) Close() {
 	if o.S != nil {
 		_ = o.S.Close()
@@ -208,6 +208,7 @@ func (o *Opened) Close() {
 	if o.D != nil {
 		_ = o.D.Close()
 	}
+	*o = Opened{}
 }
 
 // Which says which generation was found, and that it is whole: the old or the new one.

@@ -1,0 +1,188 @@
+package kv
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"math/bits"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+const (
+	// maxRunValueBytes is the size of the largest value in a run. Every change of a run writes all of its values again.
+	maxRunValueBytes = 512
+	// minNewRun is the least number of new values for which a run is read or begun. Fewer become single keys.
+	minNewRun = 4
+	// minRangeKeys is the least number of consecutive single keys that are deleted as one range, and minRangeBlocks
+	// that of whole blocks. A range costs Pebble's readers more than a single deletion does.
+	minRangeKeys   = 32
+	minRangeBlocks = 8
+)
+
+// spiller turns a buffer into a Pebble batch. One goroutine at a time uses it, while Pebble has all earlier buffers.
+type spiller struct {
+	db    *pebble.DB
+	batch *pebble.Batch
+
+	from   *buffer
+	runs   bool  // the state may have runs
+	err    error // the first error of the batch
+	doomed consecutiveKeys
+
+	// These are reused.
+	order        []*blockChanges
+	run          loadedRun
+	key, encoded []byte
+}
+
+// consecutiveKeys are count keys with one stem, whose numbers begin at first.
+type consecutiveKeys struct {
+	stem         []byte
+	first, count uint64
+}
+
+// errReadingRun marks the failures of write that are not the batch's.
+var errReadingRun = errors.New("reading a run of values")
+
+// write adds the changes of b to the batch. b can be read meanwhile.
+func (w *spiller) write(b *buffer, runs bool) error {
+	w.from, w.runs, w.err = b, runs, nil
+	for _, r := range b.ranges { // first: what they deleted of this buffer is gone already
+		w.deleteRange(r.from, r.to)
+	}
+	for _, c := range b.sorted() {
+		if w.key = append(w.key[:0], c.key...); c.deleted {
+			w.note(w.batch.Delete(w.key, nil))
+		} else {
+			w.note(w.batch.Set(w.key, c.value, nil))
+		}
+	}
+	w.order = b.blocks.sorted(w.order[:0])
+	for rest := w.order; len(rest) > 0 && w.err == nil; {
+		n := deletedBlocks(rest)
+		if n >= minRangeBlocks {
+			w.deleteRange(rest[0].id.bytes(), append(rest[n-1].id.appendKey(nil, blockKeys-1), 0))
+		} else {
+			n = 1
+			w.block(rest[0])
+		}
+		rest = rest[n:]
+	}
+	w.deleteDoomed()
+	clear(w.order)
+	return w.err
+}
+
+func (w *spiller) note(err error) {
+	if w.err == nil {
+		w.err = err
+	}
+}
+
+// deleteRange deletes the single keys from <= key < to, and the runs whose blocks begin there. The run of a block that
+// the range splits has to be written afterwards.
+func (w *spiller) deleteRange(from, to []byte) {
+	w.note(w.batch.DeleteRange(from, to, nil))
+	if w.runs && w.from.numbering.overlaps(from, to) {
+		w.note(w.batch.DeleteRange(appendRunKey(nil, from), appendRunKey(nil, to), nil))
+	}
+}
+
+// deletedBlocks returns how many blocks at the start of sorted are consecutive, and deleted entirely.
+func deletedBlocks(sorted []*blockChanges) (n int) {
+	first := &sorted[0].id
+	for n < len(sorted) && sorted[n].deleted == allKeys && bytes.Equal(sorted[n].id.stem(), first.stem()) &&
+		sorted[n].id.number() == first.number()+uint64(n)*blockKeys {
+		n++
+	}
+	return n
+}
+
+// block writes the changes of one block.
+func (w *spiller) block(c *blockChanges) {
+	var wasInRun, inRun uint64
+	if w.runs {
+		wasInRun, inRun = w.writeRun(c)
+	}
+	for at := range positions(c.present &^ inRun) {
+		w.key = c.id.appendKey(w.key[:0], at)
+		w.note(w.batch.Set(w.key, w.from.blocks.value(c, at), nil))
+	}
+	for at := range positions(c.deleted &^ wasInRun) {
+		w.doom(c.id.stem(), c.id.number()+uint64(at))
+	}
+}
+
+// writeRun applies the changes of a block to its run. It returns the changed keys that were in the run, and those that
+// are now. The others are single keys.
+func (w *spiller) writeRun(c *blockChanges) (was, is uint64) {
+	var small uint64
+	for at := range positions(c.present) {
+		if c.values[at].length <= maxRunValueBytes {
+			small |= 1 << at
+		}
+	}
+	fresh, gone := small&^c.stored, w.from.inRanges(&c.id)
+	worthRun := bits.OnesCount64(fresh) >= minNewRun
+	if c.stored == 0 && !c.split && !worthRun {
+		return 0, 0
+	}
+	r := &w.run
+	if r.keys = 0; (c.present&^c.stored)|gone != allKeys || c.split && gone != allKeys {
+		if err := r.load(w.db, &c.id); err != nil {
+			w.note(errors.Join(errReadingRun, err))
+			return 0, 0
+		}
+	}
+	before := r.keys
+	if !mutant.On(mutant.SplitRunKept) {
+		r.keys &^= gone
+	}
+	changed := c.present | c.deleted
+	if was, is = r.keys&changed, r.keys&small; worthRun || r.keys != 0 {
+		is |= fresh
+	}
+	r.keys = r.keys&^changed | is
+	for at := range positions(is) {
+		r.values[at] = w.from.blocks.value(c, at)
+	}
+	w.key = appendRunKey(w.key[:0], c.id.bytes())
+	switch {
+	case r.keys == 0 && before != 0:
+		w.note(w.batch.Delete(w.key, nil))
+	case r.keys != 0 && (r.keys != before || is != 0 || c.split):
+		w.encoded = r.encode(w.encoded[:0])
+		w.note(w.batch.Set(w.key, w.encoded, nil))
+	}
+	clear(r.values[:])
+	return was, is
+}
+
+// doom deletes a single numbered key, together with the previous ones if it continues them.
+func (w *spiller) doom(stem []byte, number uint64) {
+	d := &w.doomed
+	if d.count == 0 || number != d.first+d.count || !bytes.Equal(stem, d.stem) {
+		w.deleteDoomed()
+		d.stem, d.first = append(d.stem[:0], stem...), number
+	}
+	d.count++
+}
+
+func (w *spiller) deleteDoomed() {
+	d := &w.doomed
+	key := func(dst []byte, i uint64) []byte {
+		return binary.BigEndian.AppendUint64(append(dst, d.stem...), d.first+i)
+	}
+	if d.count >= minRangeKeys {
+		w.note(w.batch.DeleteRange(key(nil, 0), append(key(nil, d.count-1), 0), nil))
+	} else {
+		for i := range d.count {
+			w.key = key(w.key[:0], i)
+			w.note(w.batch.Delete(w.key, nil))
+		}
+	}
+	d.count = 0
+}
