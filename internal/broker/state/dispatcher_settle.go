@@ -125,11 +125,12 @@ func (dp *dispatcher) keepResult(l *link, ref command.DeliveryRef, outcome comma
 		return
 	}
 	key := resultKey{l.sub.address.inc, ref.Message, ref.Attempt}
-	if _, again := r.states[key]; !again {
+	_, again := r.states[key]
+	if !again {
 		dp.totals.kept += resultCost
 	}
 	r.states[key] = resultOf(outcome)
-	dp.dirty.kept = append(dp.dirty.kept, resultAt{r, key})
+	dp.dirty.kept = append(dp.dirty.kept, resultAt{results: r, key: key, stored: again})
 }
 
 func resultOf(outcome command.Disposed) command.UnsettledState {
@@ -171,7 +172,7 @@ func (dp *dispatcher) changeForget(c *command.Forget, p *plan) {
 		if _, ok := r.states[key]; ok {
 			delete(r.states, key)
 			dp.totals.kept -= resultCost
-			dp.dirty.kept = append(dp.dirty.kept, resultAt{r, key})
+			dp.dirty.kept = append(dp.dirty.kept, resultAt{results: r, key: key, stored: true})
 			dp.entry.steps++
 		}
 	}
@@ -203,6 +204,8 @@ func (dp *dispatcher) dropResults(r *results) {
 type resultAt struct {
 	results *results
 	key     resultKey
+	// stored is false for a new result. If that is forgotten soon, as nearly all are, it never reaches the disk.
+	stored bool
 }
 
 func (dp *dispatcher) markResults(r *results) {
@@ -224,7 +227,7 @@ func (dp *dispatcher) flushResults() {
 			dp.writer.del(dp.writer.keyBuf)
 		case !k.results.gone:
 			dp.writer.valueBuf = append(dp.writer.valueBuf[:0], byte(state))
-			dp.writer.put(dp.writer.keyBuf, dp.writer.valueBuf)
+			dp.writer.save(k.stored, dp.writer.keyBuf, dp.writer.valueBuf)
 		}
 	}
 	d.results, d.kept = emptied(d.results), emptied(d.kept)
