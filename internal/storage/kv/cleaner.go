@@ -20,7 +20,9 @@ const (
 	// flushSteps is how long changes of references may stay unflushed. Only a flushed deletion frees a file.
 	flushSteps = 10
 	// A census waits until it has earned one credit for each reference that the last one visited. A step earns
-	// minCredit, or as much as it takes to allow a census every maxCensusSteps, or every tightCensusSteps.
+	// minCredit, or as much as it takes to allow a census every maxCensusSteps, or every tightCensusSteps. While
+	// references are only added, a census can find little to free, and a step earns only fillingCredit.
+	fillingCredit    = 5_000
 	minCredit        = 100_000
 	maxCensusSteps   = 60
 	tightCensusSteps = 3
@@ -71,7 +73,7 @@ func (c *cleaner) run(tight bool) error {
 	s := c.state
 	c.step++
 	s.mu.RLock()
-	files, changed := maps.Clone(s.linker.newest), s.linker.changed
+	files, changed, released := maps.Clone(s.linker.newest), s.linker.changed, s.linker.released
 	delete(files, s.linker.active()) // the log needs it anyway
 	s.mu.RUnlock()
 	if len(files) == 0 {
@@ -80,7 +82,7 @@ func (c *cleaner) run(tight bool) error {
 	if err := c.flush(changed, tight); err != nil {
 		return err
 	}
-	if c.censusDue(changed, tight) {
+	if c.censusDue(changed, released, tight) {
 		if err := c.census(); err != nil {
 			return err
 		}
@@ -128,12 +130,14 @@ func (c *cleaner) flush(changed uint64, tight bool) error {
 }
 
 // censusDue reports whether a census could find something new, and has been paid for.
-func (c *cleaner) censusDue(changed uint64, tight bool) bool {
-	steps := maxCensusSteps
+func (c *cleaner) censusDue(changed, released uint64, tight bool) bool {
+	steps, earned := maxCensusSteps, minCredit
 	if tight {
 		steps = tightCensusSteps
+	} else if released <= c.counted && !c.recount {
+		earned = fillingCredit
 	}
-	c.credit = min(c.cost, c.credit+max(minCredit, c.cost/steps))
+	c.credit = min(c.cost, c.credit+max(earned, c.cost/steps))
 	news := min(changed, c.durable) > c.counted || c.recount && !c.mover.unflushed
 	return c.uses == nil || news && c.credit >= c.cost
 }

@@ -56,8 +56,9 @@ type linker struct {
 	// looked up last for it.
 	before, applied uint64
 	located         locatedEntry
-	// changed is the last applied index that changed a key under Layout.Bulk.
-	changed uint64
+	// changed is the last applied index that changed a key under Layout.Bulk, and released the last that may have
+	// deleted or replaced one.
+	changed, released uint64
 	// unsynced is set while the name of a value file may not be durable. It is not guarded by State.mu.
 	unsynced atomic.Bool
 
@@ -101,8 +102,12 @@ func (l *linker) begin(before, applied uint64) {
 
 // note records that an operation of the batch may change references.
 func (l *linker) note(op *operation, key []byte) {
-	if l.changed != l.applied && (op.kind == opDeleteRange || hasAnyPrefix(key, l.layout.Bulk)) {
-		l.changed = l.applied
+	noted := l.released == l.applied || l.changed == l.applied && op.kind == opInsert
+	if noted || op.kind != opDeleteRange && !hasAnyPrefix(key, l.layout.Bulk) {
+		return
+	}
+	if l.changed = l.applied; op.kind != opInsert {
+		l.released = l.applied
 	}
 }
 
