@@ -9,8 +9,9 @@ import (
 )
 
 // partsAhead is how many parts of a large command are under way at once, so that other
-// records go between them [5.2].
-const partsAhead = 2
+// records go between them [5.2]. It is a little above Limits.EntriesInFlight: with fewer, the disks wait while
+// parts are applied, and with more, other records only wait longer.
+const partsAhead = 6
 
 // home is what this node has proposed and not yet applied [1.1]: the records of its
 // present epoch, numbered without a gap, in order. Connections add, raft's goroutine sends,

@@ -179,11 +179,11 @@ func TestHome(t *testing.T) {
 	}
 }
 
-// [5.2] Never more than two parts are under way, and the bytes are counted once.
+// [5.2] Only a few parts are under way, and the bytes are counted once.
 func TestHomeParts(t *testing.T) {
 	h := newHome(cryptoRandom)
 	h.begin(1)
-	large := []byte(strings.Repeat("x", 5*command.MaxPlain))
+	large := []byte(strings.Repeat("x", 3*partsAhead*command.MaxPlain))
 	done := false
 	h.propose(slices.Clone(large), func(error) { done = true })
 	var joined []byte
