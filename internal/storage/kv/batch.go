@@ -85,8 +85,8 @@ func (b *Batch) Origin(part []byte) (piece Piece, ok bool) {
 }
 
 // Joined says that whole contains copies of pieces of this entry and earlier ones. Until the next From, a value that is
-// a subslice of whole is treated like one of the entry. The pieces ascend and don't overlap, but may leave gaps. Neither
-// argument may change until the batch is emptied.
+// a subslice of whole is treated like one of the entry. The pieces ascend and don't overlap, but may leave gaps.
+// Neither argument may change until the batch is emptied.
 func (b *Batch) Joined(whole []byte, pieces []Piece) {
 	if len(b.sources) > 0 && len(pieces) > 0 {
 		b.sources = append(b.sources, source{data: whole, pieces: pieces})

@@ -7,6 +7,8 @@
 // A large value that is part of a log entry need not be written again. The state links the entry's segment into its own
 // directory as a value file, and stores a reference. Readers never see references. [State.Clean] frees value files.
 //
+// Small values of keys with consecutive numbers share one Pebble value, a run. Readers never see runs either.
+//
 // The package starts a goroutine to write a full buffer. Pebble starts others, and [State.Close] stops them. [Inspect]
 // reads what is left of a corrupt state. docs/format/pebble.md describes the bytes.
 package kv

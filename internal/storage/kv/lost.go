@@ -98,7 +98,8 @@ func (l LostValues) restore(s *State, entry func(uint64) ([]byte, error)) (err e
 			return fmt.Errorf("%w: entry %d does not contain the value that the state in %s expects at offset %d",
 				storage.ErrCorrupt, r.index, s.path, r.entryOffset)
 		}
-		byKey[string(r.key)] = append(byKey[string(r.key)], movedBytes{r.reference, bytes.Clone(data[r.entryOffset:end])})
+		piece := movedBytes{r.reference, bytes.Clone(data[r.entryOffset:end])}
+		byKey[string(r.key)] = append(byKey[string(r.key)], piece)
 		if size += int(r.length); size < restoreBytes && i+1 < len(l.list) {
 			continue
 		}

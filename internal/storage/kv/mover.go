@@ -59,7 +59,8 @@ func (m *mover) run(c *cleaner, ids []uint64, tight bool) (done bool, err error)
 		if err != nil {
 			return false, err
 		}
-		if moved = append(moved, movedBytes{r.reference, value}); i+1 < len(found) && bytes.Equal(r.key, found[i+1].key) {
+		moved = append(moved, movedBytes{r.reference, value})
+		if i+1 < len(found) && bytes.Equal(r.key, found[i+1].key) {
 			continue
 		}
 		if err := s.inline(r.key, moved); err != nil {

@@ -54,7 +54,8 @@ func (n numbering) blockAround(bound []byte) (id blockID, ok bool) {
 // overlaps reports whether there can be numbered keys from <= key < to.
 func (n numbering) overlaps(from, to []byte) bool {
 	for _, kind := range n {
-		if bytes.Compare(to, kind.Prefix) > 0 && (bytes.Compare(from, kind.Prefix) < 0 || bytes.HasPrefix(from, kind.Prefix)) {
+		fromBelowEnd := bytes.Compare(from, kind.Prefix) < 0 || bytes.HasPrefix(from, kind.Prefix)
+		if fromBelowEnd && bytes.Compare(to, kind.Prefix) > 0 {
 			return true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math/bits"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -133,7 +134,7 @@ func (w *spiller) writeRun(c *blockChanges) (was, is uint64) {
 	r := &w.run
 	if r.keys = 0; (c.present&^c.stored)|gone != allKeys || c.split && gone != allKeys {
 		if err := r.load(w.db, &c.id); err != nil {
-			w.note(errors.Join(errReadingRun, err))
+			w.note(fmt.Errorf("%w: %w", errReadingRun, err))
 			return 0, 0
 		}
 	}

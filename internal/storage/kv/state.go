@@ -284,7 +284,7 @@ func (s *State) commit(b *buffer, applied uint64, runs bool) error {
 	defer s.runs.forget(b)
 	defer s.ahead.forget(b)
 	err := s.spiller.write(b, runs)
-	if errors.Is(err, errReadingRun) {
+	if errors.Is(err, errReadingRun) && !fsys.IsOutOfFiles(err) {
 		return s.readError(err)
 	}
 	var key [appliedKeyBytes]byte
