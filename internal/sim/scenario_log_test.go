@@ -31,7 +31,7 @@ A message was accepted through one home while another is behind. A consumer ther
 a time-out does). Answered from what its home knows it would be told "nothing". A read barrier makes the home wait until it has
 applied what was committed before the question.`},
 		{name: "5.2-parts", play: largeInParts, breaks: []mutant.Mutant{mutant.NoRewind}, about: `
-A message of 700 KB travels to the log in parts. Another client's message goes between them; the same client's next message must
+A message of 2 MiB travels to the log in parts. Another client's message goes between them; the same client's next message must
 not. The leader dies after the second part. The home sends them again to the next one, and the message is whole and stored once.`},
 		{name: "5.2-parts-end-with-the-epoch", play: partsEnd, knobs: func(k *knobs) { k.flush = 1 }, about: `
 A home dies, and its client too, when one of three parts of a large message is in the log. Parts belong to the node's epoch and end
@@ -279,7 +279,7 @@ func largeInParts(s *stage) {
 		}
 		return false
 	})
-	x := p.sendOf("a", 700<<10)
+	x := p.sendOf("a", 2<<20)
 	y := p.send("a")
 	z := q.send("a")
 	s.until("all are answered", func() bool { return x.x.Done() && y.x.Done() && z.x.Done() })
@@ -292,7 +292,7 @@ func largeInParts(s *stage) {
 		c.say("gets %s of %d bytes", r.m.id, len(r.d.Payload))
 	}
 	s.must(order[0] == z.m && order[1] == x.m && order[2] == y.m, "the order is %s, %s, %s", order[0].id, order[1].id, order[2].id)
-	s.must(len(c.got[3].d.Payload) > 700<<10, "it has %d bytes", len(c.got[3].d.Payload))
+	s.must(len(c.got[3].d.Payload) > 2<<20, "it has %d bytes", len(c.got[3].d.Payload))
 }
 
 // storageScenarios are those of section 6.

@@ -429,7 +429,7 @@ func TestCrashImagesFind(t *testing.T) {
 	defer mutant.Set("")
 	for _, m := range []mutant.Mutant{
 		mutant.NoSync, mutant.NameNotSynced, mutant.SharedSegmentReused, mutant.CensusOfMemory,
-		mutant.NewReferenceIgnored,
+		mutant.NewReferenceIgnored, mutant.SplitRunKept,
 	} {
 		if !mutant.Set(m) {
 			t.Fatalf("%s can't be switched on", m)
