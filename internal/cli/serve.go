@@ -106,6 +106,7 @@ func beginAnew() error {
 func tuneMemory(m node.Memory) {
 	if os.Getenv("GOGC") == "" {
 		node.PaceCollector()
+		go node.ReturnIdleMemory()
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(m.Heap)

@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/config"
 )
@@ -42,7 +43,8 @@ func PlanMemory(s config.Sizes) Memory {
 	}
 	return Memory{
 		Total: total, Heap: total / 10 * 9, State: total / 2,
-		Cache: min(max(total/128, 8<<20), 256<<20), MemTable: min(max(total/64, 4<<20), 64<<20), Transactions: total / 8,
+		Cache: min(max(total/128, 8<<20), 16<<20), MemTable: min(max(total/64, 4<<20), 16<<20),
+		Transactions: total / 8,
 	}
 }
 
@@ -67,3 +69,34 @@ func pace(before int) {
 
 // garbagePercent is how much garbage may gather, in percent of so many live bytes: three times as much up to 384 MiB, and half as much at least.
 func garbagePercent(live uint64) int { return int(min(max(100*(384<<20)/max(live, 1), 50), 300)) }
+
+// ReturnIdleMemory gives free memory back to the operating system whenever the process falls idle after work. The
+// runtime alone takes minutes, because an idle process causes no collection. It never returns.
+func ReturnIdleMemory() {
+	var watch idleWatch
+	allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	for range time.Tick(idlePeriod) {
+		if metrics.Read(allocated); watch.fellIdle(allocated[0].Value.Uint64()) {
+			runtime.GC() // a sync.Pool survives one collection
+			debug.FreeOSMemory()
+		}
+	}
+}
+
+const (
+	idlePeriod = 5 * time.Second
+	idleBytes  = 4 << 20  // a process that allocates less in a period is idle
+	workBytes  = 32 << 20 // allocations after which returning memory is worth two collections
+)
+
+// idleWatch follows how many bytes the process has allocated.
+type idleWatch struct{ atLastPeriod, atLastReturn uint64 }
+
+// fellIdle takes the total at the end of a period, and reports whether memory should be returned now.
+func (w *idleWatch) fellIdle(allocated uint64) bool {
+	idle := allocated-w.atLastPeriod < idleBytes && allocated-w.atLastReturn >= workBytes
+	if w.atLastPeriod = allocated; idle {
+		w.atLastReturn = allocated
+	}
+	return idle
+}

@@ -81,6 +81,12 @@ func (as *accounts) refund(a *address, mi, size uint32) {
 	}
 }
 
+// detach forgets who pays for a message that is paged out. The message still counts.
+func (as *accounts) detach(mi uint32) { delete(as.payers, mi) }
+
+// attach undoes detach.
+func (as *accounts) attach(mi uint32, payer string) { as.payers[mi] = as.of(payer).slot }
+
 // payerOf returns the account that a message counts against, or nil.
 func (as *accounts) payerOf(mi uint32) *account {
 	if len(as.payers) == 0 {

@@ -62,7 +62,13 @@ func (p *plan) refuse(r *command.Refusal) verdict {
 // effects and returned. The entry's bytes may be kept in effects' payloads until the
 // effects are dropped. Indexes rise. An error means that the node must stop; the
 // machine is unusable then. A panic means the same (a broken invariant).
-func (m *Machine) Apply(index uint64, entry []byte, out Changes, effects []command.Effect) ([]command.Effect, error) {
+func (m *Machine) Apply(
+	index uint64, entry []byte, out Changes, effects []command.Effect,
+) (_ []command.Effect, err error) {
+	if err = m.store.pager.failed; err != nil {
+		return effects, err
+	}
+	defer catchPageFault(&err)
 	h, records, err := command.DecodeEntry(entry)
 	if err != nil {
 		return effects, fmt.Errorf("entry %d: %w", index, err)
@@ -176,6 +182,9 @@ func (m *Machine) execute(c command.Command) {
 func (m *Machine) guardedCheck(c command.Command, p *plan) (v verdict) {
 	defer func() {
 		if r := recover(); r != nil {
+			if _, local := r.(pageFault); local { // the other nodes do not refuse
+				panic(r)
+			}
 			v = p.refuse(&command.Refusal{
 				Condition:   command.CondInternal,
 				Description: "the broker hit a bug while checking this request; nothing was changed; please report it",

@@ -98,7 +98,7 @@ func (h *idleHeap) complete(s *subscription) {
 
 // isIdle reports whether s has a delivery of a message that is returned, delayed or in back-off.
 func (bl *backlog) isIdle(s *subscription, seq uint64) bool {
-	mi := bl.store.find(s.address, seq)
+	mi := bl.store.resident(s.address, seq)
 	if mi == 0 || bl.store.deliveryOf(s, mi) == 0 {
 		return false
 	}

@@ -129,7 +129,7 @@ func (bl *backlog) scanLane(
 		}
 		n := uint64(1)
 		bl.entry.headBuf = bl.entry.headBuf[:0]
-		if no := *scan >> chunkBits; bl.store.chunk(a, no) == 0 {
+		if no := *scan >> chunkBits; !bl.store.hasChunk(a, no) {
 			n = min((no+1)<<chunkBits, a.lanes[at]) - *scan
 		} else if mi := bl.store.find(a, *scan); mi != 0 && bl.store.waits(s, *scan, mi) && bl.fits(s, l, mi) {
 			*seq, *ok = *scan, true

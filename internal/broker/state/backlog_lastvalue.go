@@ -118,5 +118,6 @@ func (m *loader) value(k, v *fields) error {
 		return missing("the message")
 	}
 	m.store.newest[valueKey{a.slot, sum}], m.store.valueSums[mi] = mi, sum
+	m.store.cache.pin(&m.store.chunks, m.store.messages.at(mi).chunk)
 	return nil
 }

@@ -9,7 +9,12 @@ func (bl *backlog) shelve(s *subscription, x *shelf, seq uint64) {
 	if len(x.numbers) <= x.most {
 		return
 	}
-	x.numbers = slices.DeleteFunc(x.numbers, func(seq uint64) bool { return bl.idle(s, seq) == 0 })
+	x.numbers = slices.DeleteFunc(x.numbers, func(seq uint64) bool {
+		if bl.store.pagedOut(s.address, seq) { // it has no delivery, and a long shelf must not be read in as a whole
+			return seq < s.lane(seq).cursor
+		}
+		return bl.idle(s, seq) == 0
+	})
 	slices.SortFunc(x.numbers, byOrder) // which makes it a heap
 	x.numbers = slices.Compact(x.numbers)
 	x.most = 2*len(x.numbers) + 64
@@ -174,7 +179,7 @@ func (bl *backlog) glance(s *subscription, at int) {
 	a, scan := s.address, &s.groups.scan[at]
 	bl.addresses.markPosition(s)
 	seq := *scan
-	if no := seq >> chunkBits; bl.store.chunk(a, no) == 0 {
+	if no := seq >> chunkBits; !bl.store.hasChunk(a, no) {
 		*scan = min((no+1)<<chunkBits, a.lanes[at])
 		return
 	}

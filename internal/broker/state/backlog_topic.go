@@ -321,8 +321,16 @@ func (m *loader) countDelivery(s *subscription, d *delivery) {
 // pendingBetween counts messages of a lane as pending for so many subscriptions, and returns their size.
 func (m *loader) pendingBetween(a *address, from, to uint64, count uint32) (bytes uint64) {
 	for seq := from; seq < to; {
-		if m.store.chunk(a, seq>>chunkBits) == 0 {
-			seq = (seq>>chunkBits + 1) << chunkBits
+		no := seq >> chunkBits
+		end := (no + 1) << chunkBits
+		if summary := m.store.pager.of(a, no); summary != nil && seq == no<<chunkBits && end <= to {
+			summary.pending += count
+			bytes += summary.bytes
+			seq = end
+			continue
+		}
+		if !m.store.hasChunk(a, no) {
+			seq = end
 			continue
 		}
 		if mi := m.store.find(a, seq); mi != 0 {

@@ -107,10 +107,15 @@ type look struct {
 	delayed bool
 }
 
-// look goes on from a number to before another of the same lane, and gives the first that it has not looked at.
-func (m *Machine) look(l *look, seq, to uint64) uint64 {
+// look goes on from a number to before another of the same lane, and gives the first that it has not looked at. If
+// messages can't be paged in it makes no progress, and Trim reports the error.
+func (m *Machine) look(l *look, seq, to uint64) (next uint64) {
+	if next = seq; m.store.pager.failed != nil {
+		return next
+	}
+	defer catchPageFault(&m.store.pager.failed)
 	for ; seq < to && l.most > 0 && l.steps < browseSteps; l.steps++ {
-		if m.store.chunk(l.a, seq>>chunkBits) == 0 {
+		if !m.store.hasChunk(l.a, seq>>chunkBits) {
 			seq = min((seq>>chunkBits+1)<<chunkBits, to)
 			continue
 		}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"iter"
 	"reflect"
@@ -82,7 +83,7 @@ func (d *disk) next(group uint16) iter.Seq2[[]byte, []byte] {
 }
 
 // bundle drives a machine and, entry by entry, another one that is loaded from the
-// keys before the entry: both must do the same.
+// keys before the entry and pages nearly all messages out: both must do the same.
 type bundle struct {
 	testing.TB
 	m       *Machine
@@ -99,7 +100,8 @@ type bundle struct {
 	nonces  byte
 	// single leaves out the second machine, for large tests.
 	single bool
-	tape   *tape // takes what is applied; nil: nothing does
+	paging *pagingTwin // nil: there is none
+	tape   *tape       // takes what is applied; nil: nothing does
 	// dynamic is the kind of the temporary nodes that tests make.
 	dynamic command.Dynamic
 }
@@ -259,14 +261,15 @@ func (b *bundle) run(apply func(*Machine, Changes) ([]command.Effect, error)) []
 	var before *disk
 	if !b.single {
 		var err error
-		if twin, err = Load(testGroup, b.disk.next(testGroup)); err != nil {
+		before = b.disk.copy()
+		if twin, err = LoadPaged(testGroup, b.disk.next(testGroup), Paging{before, 1 + b.index%3*1000}); err != nil {
 			b.Fatalf("entry %d: load: %v", b.index, err)
 		}
 		twin.entry.maxSteps, twin.entry.leastSteps, twin.senders.maxLost, twin.backlog.maxGroups = b.m.entry.maxSteps,
 			b.m.entry.leastSteps, b.m.senders.maxLost, b.m.backlog.maxGroups
 		twin.duplicates.most = b.m.duplicates.most
 		b.same("the loaded machine", b.m.dump(), twin.dump())
-		before = b.disk.copy()
+		b.trim(twin)
 	}
 	b.disk.log, b.disk.quiet = nil, b.single
 	effects, err := apply(b.m, b.disk)
@@ -274,6 +277,9 @@ func (b *bundle) run(apply func(*Machine, Changes) ([]command.Effect, error)) []
 		b.Fatalf("entry %d: %v", b.index, err)
 	}
 	b.tape.digest(b.m)
+	if b.paging != nil {
+		b.paging.follow(b, apply, effects)
+	}
 	if twin != nil {
 		again, err := apply(twin, before)
 		if err != nil {
@@ -289,7 +295,7 @@ func (b *bundle) run(apply func(*Machine, Changes) ([]command.Effect, error)) []
 		if b.m.Digest() != twin.Digest() {
 			b.Fatal("digests differ")
 		}
-		if err := b.m.verify(); err != nil {
+		if err := cmp.Or(b.m.verify(), twin.verifyCache()); err != nil {
 			b.Fatalf("entry %d: %v\n%s", b.index, err, b.m.dump())
 		}
 	}

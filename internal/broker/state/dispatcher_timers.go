@@ -68,6 +68,8 @@ func (dp *dispatcher) runExpiries(limit int) {
 		t := dp.store.timers.at((*h)[0])
 		h.remove(dp.store, (*h)[0])
 		switch {
+		case t.page != 0:
+			dp.store.pager.wake(dp.store, t)
 		case t.delivery != 0:
 			if s := dp.store.subscriptionOf(dp.store.deliveries.at(t.delivery)); !s.over() {
 				dp.land(s, t.message)

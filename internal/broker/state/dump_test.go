@@ -34,6 +34,9 @@ func (m *Machine) dump() string {
 		p("node %d epoch %d last %d nonce %x level %d reports %v disk %s memory %d parts %d %x", id, n.epoch, n.last, n.nonce, n.level,
 			n.reports, n.disk, n.memory, n.parts.command, n.parts.data)
 	}
+	p("room %+v, %d chunks of weight %d may be paged", m.RoomInfo(), m.store.cache.count+m.store.pager.pages.live(),
+		m.store.cache.weight+m.store.pager.weight)
+	m.pageAllIn()
 	p("room %+v kept %d parts %d", m.RoomInfo(), m.totals.kept, m.totals.partBytes)
 	p("seed %x %v", m.access.userSeed, m.access.guarded)
 	for _, name := range sortedKeys(m.access.users) {
@@ -336,6 +339,7 @@ func (m *Machine) doomedNumbers(s *subscription) (all [][]uint64) {
 // verify checks the machine's own invariants: each message in exactly one place, lists
 // and heaps consistent, counts right.
 func (m *Machine) verify() error {
+	m.pageAllIn()
 	total := 0
 	for _, inc := range sortedKeys(m.addresses.byInc) {
 		q := m.addresses.byInc[inc]
@@ -378,19 +382,8 @@ func (m *Machine) verify() error {
 			used += int(b.values[i].used)
 		}
 	}
-	apart := make(map[bodyChunk]uint32)
-	for _, from := range m.store.moved {
-		apart[bodyChunk{from.inc, from.seq >> chunkBits}]++
-	}
-	if !maps.Equal(apart, m.store.apart) {
-		return fmt.Errorf("bodies of dead letters elsewhere by chunk: %v, counted %v", apart, m.store.apart)
-	}
-	holders := make(map[origin]uint32)
-	for _, from := range m.store.moved {
-		holders[from]++
-	}
-	if !maps.Equal(holders, m.store.holders) {
-		return fmt.Errorf("dead letters by their bodies: %v, counted %v", holders, m.store.holders)
+	if err := cmp.Or(m.verifyHolds(), m.verifyCache()); err != nil {
+		return err
 	}
 	if used != total {
 		return fmt.Errorf("%d messages in chunks, %d in queues", used, total)

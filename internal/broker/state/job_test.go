@@ -105,7 +105,7 @@ func TestRangesSpareWhatStays(t *testing.T) {
 			b.do(1, &command.QueueDelete{Name: "q"})
 			b.tick(0)
 			b.wantStored()
-			if b.m.store.messages.live() != 0 || len(b.m.store.apart) != 0 {
+			if b.m.store.messages.live() != 0 || len(b.m.store.holds.held) != 0 {
 				t.Fatal("something is left")
 			}
 		})

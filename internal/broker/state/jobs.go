@@ -161,10 +161,10 @@ func (jb *jobs) passEmpty(s *subscription, ln *lane, r *run, seq uint64) uint64 
 	a := r.address
 	n, no := uint64(1), seq>>chunkBits
 	for range chunkSize {
-		if no<<chunkBits >= ln.to || (no+1)<<chunkBits <= ln.from || jb.store.chunk(a, no) != 0 {
+		if no<<chunkBits >= ln.to || (no+1)<<chunkBits <= ln.from || jb.store.hasChunk(a, no) {
 			break
 		}
-		if jb.store.apart[bodyChunk{a.inc, no}] != 0 {
+		if jb.store.holds.inChunk(a, no) {
 			jb.writer.endRun(r)
 		}
 		if s.over() {
@@ -196,7 +196,7 @@ func (jb *jobs) cleanMessage(s *subscription, r *run, mi uint32) {
 		}
 		jb.store.dropDelivery(s, di)
 	}
-	if jb.store.apart[bodyChunk{a.inc, p.seq >> chunkBits}] != 0 { // among its neighbours' bodies is one that has to stay
+	if jb.store.holds.inChunk(a, p.seq>>chunkBits) { // among its neighbours' bodies is one that has to stay
 		jb.writer.endRun(r)
 		jb.store.drop(a, mi)
 		return

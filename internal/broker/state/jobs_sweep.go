@@ -108,7 +108,7 @@ func (w *sweep) next(st *messageStore) uint32 {
 			return 0
 		}
 		*end--
-		if no := *end >> chunkBits; st.chunk(w.address, no) == 0 {
+		if no := *end >> chunkBits; !st.hasChunk(w.address, no) {
 			*end = max(no<<chunkBits, first)
 		} else if mi := st.find(w.address, *end); mi != 0 {
 			return mi

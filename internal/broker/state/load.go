@@ -14,14 +14,23 @@ type loader struct {
 	*Machine
 	address  *address                          // of the last message or delivery key
 	awaiting map[command.Incarnation][]*sender // senders of temporary queues whose key is still to come
+	chunk    chunkKey                          // of the last message
 }
 
 // Load rebuilds a machine from its keys, which keys yields in ascending order (all
 // keys with the group's prefix; bodies may be left out: they are never read here,
 // see BodyRange). Key and value are borrowed until the next are yielded. Errors wrap
-// ErrState.
+// ErrState. The machine keeps all messages in memory.
 func Load(group uint16, keys iter.Seq2[[]byte, []byte]) (*Machine, error) {
+	return LoadPaged(group, keys, Paging{})
+}
+
+// LoadPaged is Load for a machine that pages messages out, which it already does while it loads. Errors may also wrap
+// ErrPageIn.
+func LoadPaged(group uint16, keys iter.Seq2[[]byte, []byte], paging Paging) (_ *Machine, err error) {
+	defer catchPageFault(&err)
 	ld := &loader{Machine: New(group), awaiting: make(map[command.Incarnation][]*sender)}
+	ld.store.pager.Paging = paging
 	var k, v fields
 	for key, value := range keys {
 		if len(key) < 3 || uint16(key[0])<<8|uint16(key[1]) != group {
@@ -40,7 +49,7 @@ func Load(group uint16, keys iter.Seq2[[]byte, []byte]) (*Machine, error) {
 	}
 	ld.complete()
 	ld.cluster.loaded = ld.cluster.second()
-	return ld.Machine, nil
+	return ld.Machine, ld.Trim()
 }
 
 // stored is an error of another package about a record.

@@ -54,6 +54,7 @@ func (m *loader) shelved(s *subscription) {
 	}
 	for at := range s.lanes {
 		for seq := s.lanes[at].cursor; seq < gs.scan[at]; seq++ {
+			m.trimBefore(s.address, seq)
 			if mi := m.backlog.idle(s, seq); mi != 0 && m.store.deliveryOf(s, mi) == 0 {
 				m.backlog.sortIn(s, seq, m.store.groupCode(mi))
 			}

@@ -22,16 +22,14 @@ func (m *loader) message(kind byte, k, v *fields) error {
 		return missing("the queue")
 	}
 	seq := k.be64()
+	m.trimBefore(a, seq)
 	if kind == keyMessage {
 		r := v.messageRecord()
 		mi := m.store.putMessage(a, seq, r.size)
-		if m.store.setTimer(mi, r.expires, r.due); r.lifetime != (lifetime{}) {
-			m.store.lifetimes[mi] = r.lifetime
-		}
-		if r.payer != "" {
+		if m.store.restore(mi, &r, v.b); r.payer != "" {
 			m.access.accounts.charge(m.access.accounts.of(r.payer), a, mi, r.size&sizeMask)
 		}
-		m.store.keepHead(mi, v.b, r.group)
+		m.store.weigh(mi)
 		v.b = nil
 		return nil
 	}
@@ -40,13 +38,21 @@ func (m *loader) message(kind byte, k, v *fields) error {
 		return missing("the message")
 	}
 	if kind == keyOverlay {
-		m.store.messages.at(mi).size |= flagOverlay
-		m.store.keepOverlay(m.store.overlays, mi, slices.Clone(v.b))
+		m.store.restoreOverlay(mi, v.b)
 	} else {
 		m.store.messages.at(mi).size |= flagMoved
-		m.store.keepOrigin(mi, origin{command.Incarnation(v.be64()), v.be64(), v.byte()&1 != 0})
+		m.store.keepOrigin(mi, v.origin())
 	}
+	m.store.weigh(mi)
 	return nil
+}
+
+// trimBefore pages messages out whenever loading moves on to another chunk.
+func (m *loader) trimBefore(a *address, seq uint64) {
+	if at := (chunkKey{a.slot, seq >> chunkBits}); at != m.chunk {
+		m.chunk = at
+		m.store.pager.trim(m.store)
+	}
 }
 
 func (m *loader) delivery(k, v *fields) error {

@@ -119,7 +119,11 @@ func (m *Machine) Configuration() (c Configuration, ok bool) {
 // MemberGone. c is the machine's.
 func (m *Machine) Configure(
 	index uint64, c Configuration, out Changes, effects []command.Effect,
-) ([]command.Effect, error) {
+) (_ []command.Effect, err error) {
+	if err = m.store.pager.failed; err != nil {
+		return effects, err
+	}
+	defer catchPageFault(&err)
 	if !m.cluster.founded {
 		return effects, fmt.Errorf("%w: entry %d changes the configuration of a cluster that isn't bootstrapped",
 			ErrState, index)

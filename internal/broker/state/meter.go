@@ -1,5 +1,7 @@
 package state
 
+import "github.com/oncemq/oncemq/internal/broker/command"
+
 // memoryMeter adds up the memory that the tables use. It changes nothing.
 type memoryMeter struct {
 	cluster    *clusterState
@@ -16,15 +18,15 @@ type memoryMeter struct {
 }
 
 // memoryUsed is the count against the budget. What is counted here one by one is the same behind an entry and after
-// Load.
+// Load, whatever is paged out.
 func (mm *memoryMeter) memoryUsed() uint64 {
 	n := mm.totals.kept
 	n += uint64(mm.store.messages.live())*messageCost + uint64(mm.store.chunks.live())*chunkCost +
 		uint64(mm.store.deliveries.live())*deliveryCost + uint64(mm.store.cells.live())*cellCost
-	n += uint64(mm.store.timers.live())*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
+	n += uint64(mm.store.timers.live()-mm.store.pager.timers)*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
 	n += uint64(len(mm.store.lifetimes))*lifetimeCost + uint64(len(mm.store.backoffs))*backoffCost
 	n += uint64(len(mm.access.accounts.payers)) * payerCost
-	n += uint64(len(mm.store.moved))*movedCost + uint64(len(mm.store.holders))*holderCost
+	n += uint64(len(mm.store.moved))*movedCost + mm.store.holds.cost(mm.cluster)
 	n += uint64(len(mm.addresses.subscriptionByID))*subscriptionCost + uint64(len(mm.store.deliveryAt))*topicDeliveryCost
 	n += uint64(len(mm.addresses.byInc))*mm.cluster.queueCost() + uint64(len(mm.links.byID))*linkCost
 	n += uint64(len(mm.clients.conns))*connCost + uint64(len(mm.sessions.byID))*sessionCost +
@@ -32,5 +34,8 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n += uint64(len(mm.senders.windows)) * windowCost
 	n += uint64(len(mm.access.users))*userCost + uint64(len(mm.policies.list))*policyCost +
 		uint64(len(mm.store.valueSums))*valueCost
+	if n += mm.store.pager.weight; mm.cluster.since(command.Level3) {
+		n -= mm.store.pagingSaves()
+	}
 	return n + mm.duplicates.duplicateBytes() + mm.totals.partBytes
 }

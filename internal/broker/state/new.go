@@ -66,7 +66,8 @@ func (m *Machine) addTables() {
 		deliveryAt: make(map[deliveryKey]uint32), remarks: make(map[uint32][]byte),
 		excluded: make(map[uint32]exclusions), lifetimes: make(map[uint32]lifetime),
 		backoffs: make(map[uint32]uint32), newest: make(map[valueKey]uint32), valueSums: make(map[uint32]valueSum),
-		moved: make(map[uint32]origin), holders: make(map[origin]uint32), apart: make(map[bodyChunk]uint32),
+		moved: make(map[uint32]origin),
+		holds: bodyHolds{held: make(map[bodyChunk]uint64), others: make(map[origin]uint32)},
 	}
 }
 

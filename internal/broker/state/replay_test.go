@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/binary"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -153,6 +154,7 @@ func (p *player) prepare(what byte, body []byte) bool {
 	case tapeBegin:
 		p.m, p.disk = New(testGroup), newDisk()
 		p.disk.quiet = true
+		p.m.store.pager.Paging = Paging{p.disk, 1} // the recording machine kept all messages in memory
 	case tapeFewSteps:
 		p.m.entry.maxSteps, p.m.entry.leastSteps, p.m.backlog.maxGroups = 6, 4, 2
 	case tapeName:
@@ -186,7 +188,7 @@ func (p *player) apply(what byte, index uint64, body []byte, want uint64) (err e
 	default:
 		err = fmt.Errorf("unknown item %d", what)
 	}
-	if err != nil {
+	if err = errors.Join(err, p.m.Trim()); err != nil {
 		return err
 	}
 	if p.m.Digest() != want {

@@ -37,9 +37,11 @@ type messageStore struct {
 	newest    map[valueKey]uint32 // messages that are the newest with their last value
 	valueSums map[uint32]valueSum // of those, by message
 
-	moved   map[uint32]origin    // by message; dead letters and copies for wildcard addresses
-	holders map[origin]uint32    // how many messages elsewhere have their body there
-	apart   map[bodyChunk]uint32 // how many bodies of a chunk belong to messages elsewhere
+	moved map[uint32]origin // by message; dead letters and copies for wildcard addresses
+	holds bodyHolds
+
+	cache chunkCache
+	pager pager
 
 	dirty dirtyStore
 }
@@ -64,6 +66,8 @@ type message struct {
 	fresh    uint32 // place in dirty.created + 1 while this entry created it
 	head     uint32 // first cell, 0: it has none; and headGrouped
 	timer    uint32 // in messageStore.timers, 0: it never expires
+	chunk    uint32 // slab index
+	weight   uint32 // see messageStore.weigh; 0 while this entry created it
 }
 
 const (
@@ -82,6 +86,10 @@ type chunk struct {
 	used    uint32
 	message [chunkSize]uint32
 	came    [chunkSize / cameTogether]uint32 // see chunk.stamp
+
+	pins         uint32 // deliveries and last values of its messages
+	older, newer uint32 // its neighbours in chunkCache
+	weight       uint64 // chunkCost and the weights of its messages
 }
 
 const (
@@ -94,15 +102,38 @@ type chunkKey struct {
 	no      uint64
 }
 
-// find is the slab index of a message of a, or 0.
+// find is the slab index of a message of a, or 0. It pages the message in if necessary.
 func (st *messageStore) find(a *address, seq uint64) uint32 {
 	c := st.chunk(a, seq>>chunkBits)
 	if c == 0 {
-		return 0
+		if !st.pagedOut(a, seq) {
+			return 0
+		}
+		c = st.pager.pageIn(st, st.pager.of(a, seq>>chunkBits))
 	}
 	return st.chunks.at(c).message[seq&(chunkSize-1)]
 }
 
+// resident is like find, but returns 0 for a message that is paged out. A message with a delivery never is.
+func (st *messageStore) resident(a *address, seq uint64) uint32 {
+	if c := st.chunk(a, seq>>chunkBits); c != 0 {
+		return st.chunks.at(c).message[seq&(chunkSize-1)]
+	}
+	return 0
+}
+
+// pagedOut reports whether a has a message with that number on disk only.
+func (st *messageStore) pagedOut(a *address, seq uint64) bool {
+	summary := st.pager.of(a, seq>>chunkBits)
+	return summary != nil && summary.present>>(seq&(chunkSize-1))&1 != 0
+}
+
+// hasChunk reports whether a chunk of a has messages, resident or not.
+func (st *messageStore) hasChunk(a *address, no uint64) bool {
+	return st.chunk(a, no) != 0 || st.pager.of(a, no) != nil
+}
+
+// chunk is the slab index of a chunk of a, or 0 if it is empty or paged out.
 func (st *messageStore) chunk(a *address, no uint64) uint32 {
 	if a.tail.index != 0 && a.tail.no == no {
 		return a.tail.index
@@ -113,28 +144,59 @@ func (st *messageStore) chunk(a *address, no uint64) uint32 {
 	c := st.chunkAt[chunkKey{a.slot, no}]
 	if c != 0 {
 		a.head = chunkMark{no, c}
+		st.cache.touch(&st.chunks, c)
 	}
 	return c
 }
 
-// place puts a message into its address's sequence.
+func (st *messageStore) newChunk(a *address, no uint64) uint32 {
+	c := st.chunks.alloc()
+	st.chunks.at(c).weight = chunkCost
+	st.chunkAt[chunkKey{a.slot, no}] = c
+	st.cache.add(&st.chunks, c)
+	return c
+}
+
+// putMessage adds a message to its address's sequence.
 func (st *messageStore) putMessage(a *address, seq uint64, size uint32) uint32 {
-	i := st.messages.alloc()
-	*st.messages.at(i) = message{seq: seq, address: a.slot, size: size}
 	no := seq >> chunkBits
 	c := st.chunk(a, no)
 	if c == 0 {
-		c = st.chunks.alloc()
-		st.chunkAt[chunkKey{a.slot, no}] = c
+		if summary := st.pager.of(a, no); summary != nil {
+			c = st.pager.pageIn(st, summary)
+		} else {
+			c = st.newChunk(a, no)
+		}
 		a.tail = chunkMark{no, c}
 	}
-	p := st.chunks.at(c)
-	p.used++
-	p.stamp(seq&(chunkSize-1), st.cluster.second())
-	p.message[seq&(chunkSize-1)] = i
+	st.chunks.at(c).stamp(seq&(chunkSize-1), st.cluster.second())
 	a.depth++
 	a.bytes += uint64(size & sizeMask)
+	return st.placeMessage(a, c, seq, size)
+}
+
+// placeMessage makes a message resident in the chunk c.
+func (st *messageStore) placeMessage(a *address, c uint32, seq uint64, size uint32) uint32 {
+	i := st.messages.alloc()
+	*st.messages.at(i) = message{seq: seq, address: a.slot, size: size, chunk: c}
+	k := st.chunks.at(c)
+	k.used++
+	k.message[seq&(chunkSize-1)] = i
 	return i
+}
+
+// restore gives a message the timer and the head of its stored record.
+func (st *messageStore) restore(mi uint32, r *messageRecord, head []byte) {
+	if st.setTimer(mi, r.expires, r.due); r.lifetime != (lifetime{}) {
+		st.lifetimes[mi] = r.lifetime
+	}
+	st.keepHead(mi, head, r.group)
+}
+
+// restoreOverlay gives a message a copy of its stored overlay.
+func (st *messageStore) restoreOverlay(mi uint32, overlay []byte) {
+	st.messages.at(mi).size |= flagOverlay
+	st.keepOverlay(st.overlays, mi, bytes.Clone(overlay))
 }
 
 // drop takes a message out of a: consumed, purged, deleted or moved. Its body stays where a dead letter has it. Its
@@ -143,7 +205,7 @@ func (st *messageStore) drop(a *address, i uint32) {
 	p := st.messages.at(i)
 	if p.fresh == 0 {
 		st.writer.deleteMessageKey(keyMessage, a.inc, p.seq)
-		if p.size&flagMoved == 0 && st.holders[origin{a.inc, p.seq, a.topic}] == 0 {
+		if p.size&flagMoved == 0 && !st.holds.has(origin{a.inc, p.seq, a.topic}) {
 			st.writer.deleteMessageKey(keyBody, a.inc, p.seq)
 		}
 	}
@@ -166,7 +228,7 @@ func (st *messageStore) dropExtras(a *address, i uint32) {
 			st.writer.deleteMessageKey(keyMoved, a.inc, p.seq)
 		}
 		st.forgetOrigin(i)
-		if st.holders[from] == 0 && !st.stands(from) {
+		if !st.holds.has(from) && !st.stands(from) {
 			st.writer.deleteMessageKey(keyBody, from.inc, from.seq)
 		}
 	}
@@ -185,8 +247,8 @@ func (st *messageStore) forgetMessage(a *address, i uint32) {
 		panic("state: a message with a delivery can't be dropped")
 	}
 	st.entry.steps++
-	no := p.seq >> chunkBits
-	c := st.chunk(a, no)
+	no, c := p.seq>>chunkBits, p.chunk
+	st.cache.setWeight(&st.chunks, p, 0)
 	k := st.chunks.at(c)
 	k.message[p.seq&(chunkSize-1)] = 0
 	st.forgetHead(p)
@@ -208,6 +270,7 @@ func (st *messageStore) forgetMessage(a *address, i uint32) {
 
 func (st *messageStore) freeChunk(a *address, no uint64, c uint32) {
 	delete(st.chunkAt, chunkKey{a.slot, no})
+	st.cache.remove(&st.chunks, c)
 	st.chunks.release(c)
 	if a.head.index == c {
 		a.head = chunkMark{}

@@ -95,7 +95,7 @@ func (st *messageStore) held(l *link, ref command.DeliveryRef) uint32 {
 	if l == nil {
 		return 0
 	}
-	mi := st.find(l.sub.address, ref.Message)
+	mi := st.resident(l.sub.address, ref.Message)
 	if mi == 0 {
 		return 0
 	}
@@ -119,6 +119,7 @@ func (st *messageStore) dropDelivery(s *subscription, di uint32) {
 	d := st.deliveries.at(di)
 	p := st.messages.at(d.message)
 	s.deliveries--
+	st.cache.unpin(&st.chunks, p.chunk)
 	if d.flags&deliverySkipped != 0 {
 		s.address.marks--
 	}
@@ -166,7 +167,7 @@ func (st *messageStore) waits(s *subscription, seq uint64, mi uint32) bool {
 // givenBack is the delivery of a message that was given back when the purge generation was gen, and that nobody has
 // taken since; else 0.
 func (st *messageStore) givenBack(s *subscription, seq uint64, gen uint32) uint32 {
-	mi := st.find(s.address, seq)
+	mi := st.resident(s.address, seq)
 	if mi == 0 {
 		return 0
 	}
@@ -226,6 +227,7 @@ func (st *messageStore) newDelivery(s *subscription, mi uint32) uint32 {
 	d := st.deliveries.at(di)
 	d.message, d.subscription = mi, s.slot
 	s.deliveries++
+	st.cache.pin(&st.chunks, st.messages.at(mi).chunk)
 	if s.slot != 0 {
 		st.deliveryAt[deliveryKey{s.slot, mi}] = di
 	} else {

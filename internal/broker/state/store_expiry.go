@@ -15,6 +15,8 @@ type expiry struct {
 	place   uint32 // in its heap of messageStore.expiries + 1, 0: not there
 	// delivery is set if this is not the message's timer, but ends one subscription's back-off (messageStore.backoffs).
 	delivery uint32
+	// page is set instead of message if this is the earliest expiry in a chunk that is paged out.
+	page uint32
 }
 
 // expiryOf is the moment when a message that comes now expires, 0: never. A ttl counts from its coming, so that the
@@ -54,12 +56,17 @@ func (st *messageStore) removeTimer(i uint32) {
 }
 
 // heapOf is the heap of a moment: each of the two times has its own, since SetTime moves one against the other.
-func (st *messageStore) heapOf(moment int64) *expiryHeap {
+func (st *messageStore) heapOf(moment int64) *expiryHeap { return &st.expiries[heapFor(moment)] }
+
+func heapFor(moment int64) int {
 	if moment < 0 {
-		return &st.expiries[1]
+		return 1
 	}
-	return &st.expiries[0]
+	return 0
 }
+
+// earlier compares two moments of the same heap.
+func earlier(a, b int64) bool { return max(a, -a) < max(b, -b) }
 
 // forgetTimer is for a message that goes, and before another setTimer.
 func (st *messageStore) forgetTimer(p *message) {
@@ -116,16 +123,28 @@ type expiryHeap []uint32
 func (h expiryHeap) less(st *messageStore, i, j int) bool {
 	a, b := st.timers.at(h[i]), st.timers.at(h[j])
 	if a.at != b.at {
-		return max(a.at, -a.at) < max(b.at, -b.at)
+		return earlier(a.at, b.at)
 	}
-	p, q := st.messages.at(a.message), st.messages.at(b.message)
-	if p.address != q.address {
-		return st.addresses.bySlot[p.address].inc < st.addresses.bySlot[q.address].inc
+	aSlot, aSeq := a.position(st)
+	bSlot, bSeq := b.position(st)
+	if aSlot != bSlot {
+		return st.addresses.bySlot[aSlot].inc < st.addresses.bySlot[bSlot].inc
 	}
-	if p.seq != q.seq {
-		return p.seq < q.seq
+	if aSeq != bSeq {
+		return aSeq < bSeq
 	}
 	return a.subscription(st) < b.subscription(st)
+}
+
+// position returns the address's slot and the number of a timer's message. A page has the first number of its chunk,
+// so that its timer comes no later than those it stands for.
+func (t *expiry) position(st *messageStore) (slot uint32, seq uint64) {
+	if t.page != 0 {
+		summary := st.pager.pages.at(t.page)
+		return summary.address, summary.no << chunkBits
+	}
+	p := st.messages.at(t.message)
+	return p.address, p.seq
 }
 
 // subscription returns the id of the subscription whose back-off the timer ends, or 0 for a message's own timer.

@@ -70,13 +70,14 @@ func (st *messageStore) flushMessages() {
 		switch c := &d.created[i]; {
 		case !c.gone:
 			st.flushMessage(c)
-		case st.holders[c.body] > 0:
+		case st.holds.has(c.body):
 			st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyBody, c.body.inc, c.body.seq)
 			st.writer.insert(st.writer.keyBuf, c.payload[msgcodec.SplitHead(c.payload).Size:])
 		}
 	}
 	for _, at := range d.arrived {
 		if mi := st.find(at.address, at.seq); mi != 0 && !at.address.gone {
+			st.weigh(mi)
 			st.encodeMessage(mi)
 			st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyMessage, at.address.inc, at.seq)
 			st.writer.put(st.writer.keyBuf, st.writer.valueBuf)
@@ -85,6 +86,7 @@ func (st *messageStore) flushMessages() {
 	d.arrived = emptied(d.arrived)
 	for _, at := range d.overlays {
 		if mi := st.find(at.address, at.seq); mi != 0 && !at.address.gone {
+			st.weigh(mi)
 			st.writer.putOverlay(at.address.inc, at.seq, st.overlays[mi])
 		}
 	}
@@ -117,6 +119,7 @@ func (st *messageStore) flushMessages() {
 func (st *messageStore) flushMessage(c *createdMessage) {
 	p := st.messages.at(c.index)
 	p.fresh = 0
+	st.weigh(c.index)
 	inc := st.addresses.bySlot[p.address].inc
 	head := st.encodeMessage(c.index)
 	st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyMessage, inc, p.seq)

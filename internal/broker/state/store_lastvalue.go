@@ -30,6 +30,7 @@ func (st *messageStore) forgetValue(mi uint32) {
 	}
 	a := st.addresses.bySlot[st.messages.at(mi).address]
 	delete(st.valueSums, mi)
+	st.cache.unpin(&st.chunks, st.messages.at(mi).chunk)
 	delete(st.newest, valueKey{a.slot, sum})
 	st.dirty.values = append(st.dirty.values, valueAt{a, sum})
 }
@@ -52,5 +53,6 @@ func (st *messageStore) flushValues() {
 // setNewest records that a message is the newest one with its last value.
 func (st *messageStore) setNewest(a *address, mi uint32, sum valueSum) {
 	st.newest[valueKey{a.slot, sum}], st.valueSums[mi] = mi, sum
+	st.cache.pin(&st.chunks, st.messages.at(mi).chunk)
 	st.dirty.values = append(st.dirty.values, valueAt{a, sum})
 }

@@ -22,6 +22,7 @@ type totals struct {
 const (
 	messageCost  = 56
 	chunkCost    = 336
+	pageCost     = 224 // of a chunk that is paged out
 	cellCost     = 40
 	deliveryCost = 96
 	movedCost    = 72

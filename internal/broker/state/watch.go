@@ -1,6 +1,10 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/broker/command"
+import (
+	"math/bits"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
 
 // What this file keeps is for those who watch. It is neither stored nor the same on all nodes, and no decision may look
 // at it.
@@ -42,7 +46,11 @@ type Ages struct {
 // ages raises x to those of a subscription.
 func (m *Machine) ages(x *Ages, s *subscription, now int64) {
 	look := func(seq uint64) {
-		if c := m.store.chunk(s.address, seq>>chunkBits); c != 0 {
+		if summary := m.store.pager.of(s.address, seq>>chunkBits); summary != nil {
+			if rest := summary.present &^ (1<<(seq&(chunkSize-1)) - 1); rest != 0 {
+				x.Waiting = max(x.Waiting, m.cluster.age(summary.came[bits.TrailingZeros64(rest)/cameTogether], now))
+			}
+		} else if c := m.store.chunk(s.address, seq>>chunkBits); c != 0 {
 			k := m.store.chunks.at(c)
 			for i := seq & (chunkSize - 1); i < chunkSize; i++ {
 				if k.message[i] != 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 const (
@@ -23,6 +24,8 @@ const (
 // of this package can count instead.
 type machine interface {
 	Apply(index uint64, entry []byte, out state.Changes, effects []command.Effect) ([]command.Effect, error)
+	Trim() error
+	NeedsTrim() bool
 	Next() state.Due
 	Digest() uint64
 	Cluster() (id [16]byte, history uint16, ok bool)
@@ -161,7 +164,7 @@ func (a *applier) step(jobs []applyJob) error {
 	}
 	a.passBarriers()
 	a.out.browsers = a.browsers.pass(a.machine, a.applied)
-	return nil
+	return a.machine.Trim() // browsers page messages in too
 }
 
 // gather adds an entry to the group that is applied next.
@@ -173,25 +176,43 @@ func (a *applier) gather(e *pb.Entry) error {
 	return a.group()
 }
 
-// group applies what was gathered, with one batch of changes.
+// group applies what was gathered, usually with one batch of changes.
 func (a *applier) group() error {
-	if len(a.gathered) == 0 {
-		return nil
-	}
-	effects := a.effects[:0]
-	for _, e := range a.gathered {
-		index := e.GetIndex()
-		var err error
-		if effects, err = a.entry(e, effects); err != nil {
+	for done := 0; done < len(a.gathered); {
+		n, err := a.applyBatch(a.gathered[done:])
+		if err != nil {
 			return err
+		}
+		done += n
+	}
+	clear(a.gathered)
+	a.gathered, a.gatheredBytes = a.gathered[:0], 0
+	return nil
+}
+
+// applyBatch applies the first n entries with one batch of changes. It stops early if the machine needs to page out,
+// because a run of small entries can page in a whole backlog.
+func (a *applier) applyBatch(entries []*pb.Entry) (n int, err error) {
+	effects := a.effects[:0]
+	for ; n < len(entries) && (n == 0 || !a.machine.NeedsTrim()); n++ {
+		e := entries[n]
+		index := e.GetIndex()
+		if effects, err = a.entry(e, effects); err != nil {
+			return n, err
 		}
 		a.applied = index
 		if index%digestEvery == 0 {
 			a.out.digests = append(a.out.digests, digest{index, a.machine.Digest()})
 		}
+		if mutant.On(mutant.PagedBeforeStored) {
+			_ = a.machine.Trim()
+		}
 	}
-	clear(a.gathered)
-	a.gathered, a.gatheredBytes = a.gathered[:0], 0
+	return n, a.commit(effects)
+}
+
+// commit gives the batch to the store, and then the effects to whom they are for.
+func (a *applier) commit(effects []command.Effect) error {
 	if err := a.differs(effects); err != nil {
 		return err
 	}
@@ -211,7 +232,7 @@ func (a *applier) group() error {
 		a.effects = nil
 	}
 	a.report()
-	return nil
+	return a.machine.Trim()
 }
 
 // report tells raft's goroutine what is applied.

@@ -216,6 +216,9 @@ func (m *countingMachine) Epoch(id command.NodeID) (command.Epoch, uint64) {
 	return 0, 0
 }
 
+func (m *countingMachine) Trim() error     { return nil }
+func (m *countingMachine) NeedsTrim() bool { return false }
+
 // NodeRoom: it doesn't count.
 func (m *countingMachine) NodeRoom(id command.NodeID) (command.NodeRoom, bool) {
 	return command.NodeRoom{}, false

@@ -133,6 +133,8 @@ type Limits struct {
 	// CacheBytes and MemTableBytes are the store's, 0 for its defaults.
 	CacheBytes    int64
 	MemTableBytes uint64
+	// MessageCacheBytes is [state.Paging.CacheBytes], for tests.
+	MessageCacheBytes uint64
 	// KeepEvery is how often it is looked whether the log can be cut. 1 s.
 	KeepEvery time.Duration
 }

@@ -103,7 +103,7 @@ func (s *steps) load() (err error) {
 		s.decides, err = s.opts.testMachine(s.state)
 		return err
 	}
-	s.machine, err = stored.LoadMachine(s.state)
+	s.machine, err = stored.LoadMachineWithCache(s.state, s.opts.Limits.MessageCacheBytes)
 	s.decides = s.machine
 	return err
 }
@@ -271,7 +271,7 @@ func (s *steps) append() (did bool, err error) {
 func (s *steps) apply() error {
 	s.takenApplies = s.applies.take(s.takenApplies)
 	if err := s.applier.step(s.takenApplies); err != nil {
-		return err
+		return stored.MarkCorrupt(err)
 	}
 	out := &s.applier.out
 	if out.browsers {

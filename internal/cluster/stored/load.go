@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -26,20 +27,24 @@ var _ state.Joiner = (*kv.Batch)(nil)
 
 // Keys is a state on disk that can be read in key order, such as a *[kv.State].
 type Keys interface {
+	state.Source
 	IterateRange(start, end []byte, fn func(key, value []byte) bool) error
 }
 
 // LoadMachine rebuilds the machine from the stored keys, without the bodies: those are
-// never read to decide.
-func LoadMachine(s Keys) (*state.Machine, error) {
+// never read to decide. The machine reads messages that it has paged out from s, which must stay open while it is used.
+func LoadMachine(s Keys) (*state.Machine, error) { return LoadMachineWithCache(s, 0) }
+
+// LoadMachineWithCache is LoadMachine with a value for [state.Paging.CacheBytes].
+func LoadMachineWithCache(s Keys, cacheBytes uint64) (*state.Machine, error) {
 	bodies, behind := state.BodyRange(Group)
-	return loadRanges(s, [2][]byte{{Group >> 8, Group}, bodies}, [2][]byte{behind, {Group >> 8, Group + 1}})
+	return loadRanges(s, cacheBytes, [2][]byte{{Group >> 8, Group}, bodies}, [2][]byte{behind, {Group >> 8, Group + 1}})
 }
 
 // Digest is the digest of a state on disk.
 func Digest(s Keys) (uint64, error) {
 	from, to := state.ClockRange(Group)
-	m, err := loadRanges(s, [2][]byte{from, to})
+	m, err := loadRanges(s, 0, [2][]byte{from, to})
 	if err != nil {
 		return 0, err
 	}
@@ -47,7 +52,7 @@ func Digest(s Keys) (uint64, error) {
 }
 
 // loadRanges makes a machine of what lies in some ranges of keys.
-func loadRanges(s Keys, ranges ...[2][]byte) (*state.Machine, error) {
+func loadRanges(s Keys, cacheBytes uint64, ranges ...[2][]byte) (*state.Machine, error) {
 	var err error
 	keys := func(yield func(k, v []byte) bool) {
 		more := true
@@ -58,11 +63,20 @@ func loadRanges(s Keys, ranges ...[2][]byte) (*state.Machine, error) {
 			}
 		}
 	}
-	m, loadErr := state.Load(Group, keys)
+	m, loadErr := state.LoadPaged(Group, keys, state.Paging{Source: s, CacheBytes: cacheBytes})
 	if err != nil {
 		return nil, err
 	}
-	return m, loadErr
+	return m, MarkCorrupt(loadErr)
+}
+
+// MarkCorrupt turns a machine's failure to page messages in into corruption of the state, which a node repairs from its
+// peers. It returns other errors as they are.
+func MarkCorrupt(err error) error {
+	if !errors.Is(err, state.ErrPageIn) || errors.Is(err, storage.ErrCorrupt) {
+		return err
+	}
+	return storage.Damaged(storage.LostState, fmt.Errorf("%w: %w; the node must not serve from it", storage.ErrCorrupt, err))
 }
 
 // CheckState loads what lies in a state that a checkpoint or a backup brought, and compares its digest with what the

@@ -66,6 +66,12 @@ const (
 	MovedStays         Mutant = "moved-stays"                   // C13: a message that an operator moves stays where it was too
 )
 
+// The faults of paging messages out.
+const (
+	PagedBeforeStored Mutant = "paged-before-stored" // [6.1] messages leave memory before the store has their changes
+	PagedNeverExpires Mutant = "paged-never-expires" // [4.3] a message that is paged out loses its timer
+)
+
 // The faults of keeping values in the log's segments and in runs.
 const (
 	SharedSegmentReused Mutant = "shared-segment-reused"      // [6.2] the log overwrites a file that the state refers to
@@ -104,5 +110,6 @@ func All() []Mutant {
 		EarlyAnswer, EarlySent, UnknownRolledBack, ClientRepeats, ResendStored,
 		AnythingFits, BackUnseen, OneForAll, PriorityIgnored, DelayIgnored,
 		DuplicateStored, DuplicateForgotten, GroupIgnored, ExclusiveIgnored, PreparedNotStored, SecondDecision, MovedStays,
+		PagedBeforeStored, PagedNeverExpires,
 	}
 }

@@ -24,9 +24,9 @@ func (m Mutant) Rule() string {
 		return "[3.7]"
 	case AlwaysLease:
 		return "[3.8]"
-	case MapOrder:
+	case MapOrder, PagedNeverExpires:
 		return "[4.3]"
-	case StreamNotStored, OutcomeNotStored, IndexApart, DuplicateForgotten, UnwrittenReadAhead, StaleRunKept,
+	case StreamNotStored, OutcomeNotStored, IndexApart, PagedBeforeStored, DuplicateForgotten, UnwrittenReadAhead, StaleRunKept,
 		SplitRunKept:
 		return "[6.1]"
 	case NoSync, MemoryCut, NameNotSynced, SharedSegmentReused, CensusOfMemory, NewReferenceIgnored, MoveUnchecked,

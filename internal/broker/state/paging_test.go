@@ -1,0 +1,258 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// pagingTwin follows a bundle's machine, which keeps all messages in memory, with a cache of about one chunk. Unlike
+// the bundle's usual twin it is not dumped, so its messages stay paged out across entries.
+type pagingTwin struct {
+	m    *Machine
+	disk *disk
+}
+
+// restartPagingTwin loads the paging twin from the bundle's keys.
+func (b *bundle) restartPagingTwin() {
+	b.Helper()
+	d := b.disk.copy()
+	d.quiet = true
+	m, err := LoadPaged(testGroup, d.next(testGroup), Paging{d, 4 << 10})
+	if err != nil {
+		b.Fatal(err)
+	}
+	m.entry.maxSteps, m.entry.leastSteps = b.m.entry.maxSteps, b.m.entry.leastSteps
+	b.single, b.paging = true, &pagingTwin{m, d}
+}
+
+// follow applies an entry that the bundle's machine has applied with these effects.
+func (w *pagingTwin) follow(b *bundle, apply func(*Machine, Changes) ([]command.Effect, error), want []command.Effect) {
+	b.Helper()
+	effects, err := apply(w.m, w.disk)
+	if err != nil {
+		b.Fatalf("entry %d with paging: %v", b.index, err)
+	}
+	b.trim(w.m)
+	show := func(m *Machine) string {
+		return fmt.Sprintf("digest %x, %d steps, %d bytes, %+v", m.Digest(), m.entry.steps, m.meter.memoryUsed(), m.Queues())
+	}
+	if show(w.m) != show(b.m) || !reflect.DeepEqual(effects, want) {
+		b.Fatalf("entry %d\nwith paging: %s\n%+v\nwithout: %s\n%+v", b.index, show(w.m), effects, show(b.m), want)
+	}
+}
+
+// deepLoad gives random commands to backlogs of many chunks: a queue, a topic with its subscriptions, a wildcard
+// subscription and their dead letters.
+type deepLoad struct {
+	*peer
+	r    *rand.Rand
+	held map[uint32][]command.DeliveryRef // by link
+}
+
+const deepLinks = 6
+
+func (l *deepLoad) open(link uint32) {
+	c := &command.LinkOpen{Conn: l.id, Link: link, Address: []string{"q", "q", "DLQ.q", "t.a", "t.a", "t.*"}[link-1]}
+	if c.Create = true; link > 3 {
+		c.Routing, c.Subscription = command.Multicast, command.Subscription{Durable: true, Name: fmt.Sprint(link)}
+	}
+	if link == 2 {
+		c.Filter = colours(l, 1)
+	}
+	l.do(1, c)
+}
+
+func (l *deepLoad) burst() {
+	to, kind := []string{"q", "t.a"}[l.r.IntN(2)], l.r.IntN(7)
+	var sends []command.Command
+	for range 1 + l.r.IntN(200) {
+		m := coloured("m", l.r.IntN(8))
+		switch kind {
+		case 0:
+			m = brief(m, usualPriority, uint32(1+l.r.IntN(3)*20_000))
+		case 1:
+			m = brief(m, uint8(l.r.IntN(3)), uint32(1+l.r.IntN(50_000)))
+		case 2:
+			m = grouped(fmt.Sprint(l.r.IntN(3)), false, m)
+		case 3:
+			if l.r.IntN(80) == 0 {
+				m = late(m, annotationDeliveryDelay, 5000)
+			}
+		}
+		sends = append(sends, &command.Send{Conn: l.id, Link: 99, Request: l.next(), Address: to, Message: m})
+	}
+	l.do(1, sends...)
+}
+
+func (l *deepLoad) step() {
+	link, name := uint32(1+l.r.IntN(deepLinks)), []string{"q", "t.a", "DLQ.q"}[l.r.IntN(3)]
+	switch n := l.r.IntN(100); {
+	case n < 30:
+		l.burst()
+	case n < 50:
+		l.allow(link, uint32(1+l.r.IntN(150)))
+	case n < 78:
+		how := []command.Disposition{{Outcome: command.Accepted}, rejection, rejection, failedAttempt}[l.r.IntN(4)]
+		l.do(1, &command.Settle{Conn: l.id, Link: link, Disposition: how, Refs: l.held[link]})
+		delete(l.held, link)
+	case n < 86:
+		l.civil += int64(l.r.IntN(15_000))
+		l.system(&command.Tick{})
+	case n < 89:
+		l.policy(name, number(command.MaxTTL, uint64(1+l.r.IntN(100_000))), text(command.ExpiryAddress, "DLQ.q"))
+	case n < 92:
+		l.do(1, l.move("DLQ.q", "q", l.r.IntN(2) == 0, nil))
+	case n < 94:
+		l.do(1, &command.QueuePurge{Name: name})
+	case n < 96:
+		l.do(1, &command.LinkEnd{Conn: l.id, Link: link, Closed: true})
+		l.open(link)
+	case n < 97:
+		l.do(1, &command.QueueDelete{Name: name})
+		for link := range uint32(deepLinks) {
+			l.do(1, &command.LinkEnd{Conn: l.id, Link: link + 1})
+			l.open(link + 1)
+		}
+	default:
+		l.restartPagingTwin()
+	}
+	for _, e := range l.all {
+		if e.Kind == command.EffectDeliver {
+			l.held[e.Link] = append(l.held[e.Link], e.Ref)
+		}
+	}
+	l.all = nil
+}
+
+func TestPagingChangesNothingInDeepBacklogs(t *testing.T) {
+	t.Parallel()
+	for seed := *chaosFrom; seed < *chaosFrom+max(*chaosSeeds/10, 1); seed++ {
+		b := newBundleAt(t, command.Level2+uint32(min(seed%4, 1)))
+		b.tape, b.m.entry.maxSteps, b.m.entry.leastSteps = nil, 150+seed%7*100, 100
+		b.restartPagingTwin()
+		l := &deepLoad{b.connect(1, "c"), rand.New(rand.NewPCG(uint64(seed), 5)), map[uint32][]command.DeliveryRef{}}
+		if seed%2 == 1 {
+			b.setQuotas(command.Quotas{StoredBytes: 1 << 30})
+		}
+		for link := range uint32(deepLinks) {
+			l.open(link + 1)
+		}
+		most := 0
+		for range 150 {
+			l.step()
+			most = max(most, b.paging.m.store.pager.pages.live())
+		}
+		b.same(fmt.Sprint("the paging machine of seed ", seed), b.m.dump(), b.paging.m.dump())
+		if err := b.paging.m.verify(); err != nil || most < 10 {
+			t.Errorf("seed %d: %v; at most %d chunks were paged out", seed, err, most)
+		}
+	}
+}
+
+func TestDeepBacklogIsNotResident(t *testing.T) {
+	t.Parallel()
+	const many = 3000
+	for name, fill := range map[string]func(p *peer){
+		"queue": func(p *peer) { p.stock("q", many) },
+		"queue with a TTL": func(p *peer) {
+			p.stock("q", many)
+			p.policy("q", number(command.MaxTTL, hour))
+		},
+		"durable subscriptions": func(p *peer) {
+			p.subscribed(1, "t", "one", func(*command.Subscription) {})
+			p.subscribed(2, "t", "two", func(*command.Subscription) {})
+			p.post("t", bodies(0, many)...)
+		},
+		"dead letters": func(p *peer) {
+			p.stock("q", many)
+			p.policy("q", number(command.MaxTTL, 1), text(command.ExpiryAddress, "dead"))
+		},
+	} {
+		b := newBundle(t)
+		b.tape = nil
+		b.restartPagingTwin()
+		fill(b.connect(1, "c"))
+		b.tick(0)
+		b.tick(10)
+		for _, when := range []string{"before", "after"} {
+			all, resident := b.m.store.messages.live(), b.paging.m.store.messages.live()
+			if all != many || resident > chunkSize {
+				t.Errorf("%s, %s a restart: %d of %d messages are resident", name, when, resident, all)
+			}
+			b.restartPagingTwin()
+		}
+	}
+}
+
+func TestBudgetCountsOnlySummariesOfDeepBacklog(t *testing.T) {
+	t.Parallel()
+	b := newBundleAt(t, command.Level2)
+	b.tape, b.single = nil, true
+	b.system(&command.NodeRoom{Node: 1, Memory: 6 << 20})
+	p := b.connect(1, "c")
+	b.stock("q", 105_000)
+	b.wantRoom(command.RoomFull)
+	b.finalize()
+	before := b.m.RoomInfo().Used
+	b.stock("q", 100*chunkSize)
+	if each := (b.m.RoomInfo().Used - before) / 100; each != pageCost || p.trySend("q", "m") != "" {
+		t.Errorf("a further chunk costs %d bytes, want %d; %+v", each, pageCost, b.m.RoomInfo())
+	}
+}
+
+// brokenSource fails every read.
+type brokenSource struct{}
+
+func (brokenSource) Get(_, dst []byte) ([]byte, bool, error) {
+	return dst, false, errors.ErrUnsupported
+}
+
+func TestFailedPageInStopsTheMachine(t *testing.T) {
+	t.Parallel()
+	faults := map[string]func(w *pagingTwin, key string){
+		"read error": func(w *pagingTwin, _ string) { w.m.store.pager.Source = brokenSource{} },
+		"missing":    func(w *pagingTwin, key string) { delete(w.disk.kv, key) },
+		"truncated":  func(w *pagingTwin, key string) { w.disk.kv[key] = w.disk.kv[key][:1] },
+		"resized":    func(w *pagingTwin, key string) { w.disk.kv[key] = "\x09" + w.disk.kv[key][1:] },
+	}
+	apply := func(b *bundle, c command.Command) error {
+		entry := command.AppendRecord(command.AppendEntry(nil, b.m.Stamp()), b.record(1, c))
+		_, err := b.paging.m.Apply(b.index+1, entry, b.paging.disk, nil)
+		return err
+	}
+	uses := map[string]func(p *peer) error{
+		"delivery": func(p *peer) error {
+			return apply(p.bundle, &command.Allow{Conn: p.id, Link: 1, Messages: 1, Bytes: 1})
+		},
+		"check of a command": func(p *peer) error {
+			c := p.move("q", "other", true, nil)
+			c.User = "alice"
+			return apply(p.bundle, c)
+		},
+		"browser": func(p *peer) error {
+			if list, _, _, more, _ := p.paging.m.Browse(nil, "q", 0, 0, 10, nil); len(list) > 0 || !more {
+				t.Errorf("a browser got %d messages, more: %v", len(list), more)
+			}
+			return p.paging.m.Trim()
+		},
+	}
+	for fault, damage := range faults {
+		for name, use := range uses {
+			p := withQuotas(t, command.Quotas{StoredBytes: 1 << 30})
+			p.tape, p.single = nil, true
+			p.queues("other")
+			p.stock("q", 3*chunkSize)
+			p.receiver(1, "q", 0)
+			p.restartPagingTwin()
+			damage(p.paging, string(appendMessageKey(nil, testGroup, keyMessage, p.m.addresses.byName["q"].inc, 5)))
+			if err := use(p); !errors.Is(err, ErrPageIn) {
+				t.Errorf("%s, %s: %v", fault, name, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package state
+
+// chunkCache lists the resident chunks that may be paged out, least recently used first. A chunk is in the list unless
+// it is pinned, which it is while a delivery or a last value refers to one of its messages by slab index.
+type chunkCache struct {
+	oldest, newest uint32
+	count          int
+	weight         uint64 // of the chunks in the list
+}
+
+func (cc *chunkCache) add(chunks *slab[chunk], c uint32) {
+	k := chunks.at(c)
+	k.older, k.newer = cc.newest, 0
+	if cc.newest != 0 {
+		chunks.at(cc.newest).newer = c
+	} else {
+		cc.oldest = c
+	}
+	cc.newest = c
+	cc.count++
+	cc.weight += k.weight
+}
+
+func (cc *chunkCache) remove(chunks *slab[chunk], c uint32) {
+	k := chunks.at(c)
+	if k.older != 0 {
+		chunks.at(k.older).newer = k.newer
+	} else {
+		cc.oldest = k.newer
+	}
+	if k.newer != 0 {
+		chunks.at(k.newer).older = k.older
+	} else {
+		cc.newest = k.older
+	}
+	cc.count--
+	cc.weight -= k.weight
+}
+
+// touch makes a chunk the last to be paged out.
+func (cc *chunkCache) touch(chunks *slab[chunk], c uint32) {
+	if c != cc.newest && chunks.at(c).pins == 0 {
+		cc.remove(chunks, c)
+		cc.add(chunks, c)
+	}
+}
+
+// pin keeps a chunk resident until unpin has been called as often.
+func (cc *chunkCache) pin(chunks *slab[chunk], c uint32) {
+	k := chunks.at(c)
+	if k.pins++; k.pins == 1 {
+		cc.remove(chunks, c)
+	}
+}
+
+func (cc *chunkCache) unpin(chunks *slab[chunk], c uint32) {
+	k := chunks.at(c)
+	if k.pins--; k.pins == 0 {
+		cc.add(chunks, c)
+	}
+}
+
+// setWeight changes what a message adds to the weight of its chunk.
+func (cc *chunkCache) setWeight(chunks *slab[chunk], p *message, weight uint32) {
+	k, change := chunks.at(p.chunk), uint64(weight)-uint64(p.weight) // wraps around if the weight falls
+	p.weight = weight
+	if k.weight += change; k.pins == 0 {
+		cc.weight += change
+	}
+}
+
+// weigh brings a message's weight up to date. It must be called whenever the message's keys are written or read. The
+// weight is exactly what memoryUsed stops counting when the message is paged out.
+func (st *messageStore) weigh(mi uint32) {
+	p := st.messages.at(mi)
+	weight := uint32(messageCost)
+	for i := p.head &^ headGrouped; i != 0; i = st.cells.at(i).next {
+		weight += cellCost
+	}
+	if p.timer != 0 {
+		weight += expiryCost
+	}
+	if _, ok := st.lifetimes[mi]; ok {
+		weight += lifetimeCost
+	}
+	if p.size&flagOverlay != 0 {
+		weight += overlayCost + uint32(len(st.overlays[mi]))
+	}
+	if p.size&flagMoved != 0 {
+		weight += movedCost
+	}
+	if st.access.accounts.payerOf(mi) != nil {
+		weight += payerCost
+	}
+	st.cache.setWeight(&st.chunks, p, weight)
+	st.cache.touch(&st.chunks, p.chunk)
+}
+
+// The size of the cache of chunks, in bytes of weight. It is part of feature level 3, because memoryUsed counts it.
+const (
+	baseCache      = 8 << 20
+	cachePerReader = 16 << 10 // for each address and subscription: about the chunks at its two ends
+	leastCache     = 4 << 20
+)
+
+// cacheSize returns how much the chunks that may be paged out weigh at most before some are.
+func (st *messageStore) cacheSize() uint64 {
+	size := baseCache + cachePerReader*uint64(len(st.addresses.byInc)+len(st.addresses.subscriptionByID))
+	if budget := st.totals.room.budget; budget != 0 {
+		size = max(min(size, budget/4), leastCache)
+	}
+	return size
+}
+
+// pagingSaves returns by how much paging lowers the memory in use: the chunks that are not pinned cost a summary each,
+// and the cache. The result does not depend on which of them are resident.
+func (st *messageStore) pagingSaves() uint64 {
+	weight := st.cache.weight + st.pager.weight
+	if weight <= leastCache {
+		return 0
+	}
+	return weight - min(weight, st.cacheSize()+pageCost*uint64(st.cache.count+st.pager.pages.live()))
+}
