@@ -18,6 +18,7 @@ import (
 const (
 	littleMemory = 64 << 20
 	mostResident = 2 * littleMemory
+	leastCache   = 4 << 20 // of messages; those beyond it are paged out
 )
 
 // Row 11: small messages by the thousand a transaction, more than the nodes have memory for. Senders are held back before it is used up, settlements pass, no
@@ -82,8 +83,8 @@ func memory(t *testing.T, enough func(w *World, stored *atomic.Int64)) {
 		cancel()
 		programs.Wait()
 		used := w.status(w.Nodes[0]).Room.MemoryUsed - before
-		if bytes := int64(used) / stored.Load(); bytes < 80 || bytes > 120 {
-			t.Errorf("%d messages, %d bytes of state counted each", stored.Load(), bytes)
+		if n := uint64(stored.Load()); used < min(80*n, leastCache) || used > 120*n {
+			t.Errorf("%d messages, %d bytes of state counted", n, used)
 		}
 		var said strings.Builder
 		for _, n := range w.Nodes {

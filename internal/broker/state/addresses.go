@@ -60,7 +60,7 @@ type address struct {
 	// lanes are the numbers of the next message of each lane in use, in the order in which they are handed out. The
 	// usual lane is always there.
 	lanes []uint64
-	depth uint64 // messages in memory, those of an unfinished purge included
+	depth uint64 // messages, those of an unfinished purge included
 	bytes uint64
 	// dying: deleted; a job takes the messages away. Nobody can reach it any more.
 	dying bool

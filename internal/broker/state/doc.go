@@ -16,7 +16,8 @@
 //     gone because it was consumed (C13).
 //
 // What scales with messages, deliveries and outcomes lives in pointer-free slabs
-// addressed by uint32 [5.1].
+// addressed by uint32 [5.1]. Waiting messages are paged out (store_pager.go), so the
+// slab index of a message without a delivery or a last value is valid for one entry only.
 //
 // Caller: replica, on its apply goroutine; admin reads there too. The package must
 // not know AMQP frames, raft, Pebble or the network. docs/format/state.md draws

@@ -104,7 +104,7 @@ func (l *deepLoad) step() {
 		l.civil += int64(l.r.IntN(15_000))
 		l.system(&command.Tick{})
 	case n < 89:
-		l.policy(name, number(command.MaxTTL, uint64(1+l.r.IntN(100_000))), text(command.ExpiryAddress, "DLQ.q"))
+		l.policy(name, text(command.ExpiryAddress, "DLQ.q"), number(command.MaxTTL, uint64(1+l.r.IntN(100_000))))
 	case n < 92:
 		l.do(1, l.move("DLQ.q", "q", l.r.IntN(2) == 0, nil))
 	case n < 94:
@@ -166,11 +166,11 @@ func TestDeepBacklogIsNotResident(t *testing.T) {
 		"durable subscriptions": func(p *peer) {
 			p.subscribed(1, "t", "one", func(*command.Subscription) {})
 			p.subscribed(2, "t", "two", func(*command.Subscription) {})
-			p.post("t", bodies(0, many)...)
+			p.send("t", bodies(1, many)...)
 		},
 		"dead letters": func(p *peer) {
 			p.stock("q", many)
-			p.policy("q", number(command.MaxTTL, 1), text(command.ExpiryAddress, "dead"))
+			p.policy("q", text(command.ExpiryAddress, "dead"), number(command.MaxTTL, 1))
 		},
 	} {
 		b := newBundle(t)
@@ -195,8 +195,10 @@ func TestBudgetCountsOnlySummariesOfDeepBacklog(t *testing.T) {
 	b.tape, b.single = nil, true
 	b.system(&command.NodeRoom{Node: 1, Memory: 6 << 20})
 	p := b.connect(1, "c")
-	b.stock("q", 105_000)
-	b.wantRoom(command.RoomFull)
+	b.stock("q", 110_000)
+	if q, _ := b.m.Queue("q"); q.Depth == 110_000 {
+		t.Errorf("level 2 refused nothing: %+v", b.m.RoomInfo())
+	}
 	b.finalize()
 	before := b.m.RoomInfo().Used
 	b.stock("q", 100*chunkSize)

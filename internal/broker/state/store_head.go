@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// What decides about a message stands in its head: the sections before its body (AMQP 1.0 3.2). The head stays in
-// memory, with its record, and only what follows it is read from the disk by those who hand it on [4.1].
+// What decides about a message stands in its head: the sections before its body (AMQP 1.0 3.2). The head is paged in
+// and out with its record, and only what follows it is read from the disk by those who hand it on [4.1].
 
 // cell is a piece of a head in memory: heads are chains of them, so that they have no pointers and leave no gaps [5.1].
 type cell struct {

@@ -76,7 +76,8 @@ func MarkCorrupt(err error) error {
 	if !errors.Is(err, state.ErrPageIn) || errors.Is(err, storage.ErrCorrupt) {
 		return err
 	}
-	return storage.Damaged(storage.LostState, fmt.Errorf("%w: %w; the node must not serve from it", storage.ErrCorrupt, err))
+	return storage.Damaged(storage.LostState,
+		fmt.Errorf("%w: %w; the node must not serve from it", storage.ErrCorrupt, err))
 }
 
 // CheckState loads what lies in a state that a checkpoint or a backup brought, and compares its digest with what the

@@ -26,8 +26,8 @@ func (m Mutant) Rule() string {
 		return "[3.8]"
 	case MapOrder, PagedNeverExpires:
 		return "[4.3]"
-	case StreamNotStored, OutcomeNotStored, IndexApart, PagedBeforeStored, DuplicateForgotten, UnwrittenReadAhead, StaleRunKept,
-		SplitRunKept:
+	case StreamNotStored, OutcomeNotStored, IndexApart, DuplicateForgotten, UnwrittenReadAhead, StaleRunKept,
+		SplitRunKept, PagedBeforeStored:
 		return "[6.1]"
 	case NoSync, MemoryCut, NameNotSynced, SharedSegmentReused, CensusOfMemory, NewReferenceIgnored, MoveUnchecked,
 		OldPieceUncounted:
