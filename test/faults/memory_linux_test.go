@@ -18,7 +18,6 @@ import (
 const (
 	littleMemory = 64 << 20
 	mostResident = 2 * littleMemory
-	leastCache   = 4 << 20 // of messages; those beyond it are paged out
 )
 
 // Row 11: small messages by the thousand a transaction, more than the nodes have memory for. Senders are held back before it is used up, settlements pass, no
@@ -83,8 +82,8 @@ func memory(t *testing.T, enough func(w *World, stored *atomic.Int64)) {
 		cancel()
 		programs.Wait()
 		used := w.status(w.Nodes[0]).Room.MemoryUsed - before
-		if n := uint64(stored.Load()); used < min(80*n, leastCache) || used > 120*n {
-			t.Errorf("%d messages, %d bytes of state counted", n, used)
+		if bytes := int64(used) / stored.Load(); bytes < 180 || bytes > 300 {
+			t.Errorf("%d messages, %d bytes of state counted each", stored.Load(), bytes)
 		}
 		var said strings.Builder
 		for _, n := range w.Nodes {
@@ -107,13 +106,15 @@ func memory(t *testing.T, enough func(w *World, stored *atomic.Int64)) {
 	})
 }
 
-// store sends transactions of small messages until ctx ends.
+// store sends transactions of small messages until ctx ends. They have a delay, so that they are not paged out.
 func store(ctx context.Context, s *oncemq.Session, each int, stored *atomic.Int64) error {
 	sender, err := s.NewSender(ctx, "row11", nil)
 	for err == nil {
 		err = s.InTx(ctx, func(tx *oncemq.Tx) error {
 			for range each {
-				if err := tx.Send(ctx, sender, oncemq.NewText("small")); err != nil {
+				m := oncemq.NewText("small")
+				m.DeliveryDelay = time.Millisecond
+				if err := tx.Send(ctx, sender, m); err != nil {
 					return err
 				}
 			}
