@@ -22,6 +22,7 @@ type buffer struct {
 
 	places  map[string]int // of the living changes, by key
 	changes []change
+	free    []int // the places in changes of keys that came and went
 	arena   arena
 	order   []sortKey  // of sorted
 	ranges  []keyRange // deleted: of what is in Pebble or in a buffer before this one; what is in changes came later
@@ -98,7 +99,9 @@ func (b *buffer) remove(key []byte) {
 	}
 	if b.changes[at].fresh {
 		delete(b.places, string(key))
-		b.changes[at] = change{}
+		// The place is reused, so that short-lived keys don't fill the buffer and take the living ones to Pebble.
+		b.changes[at], b.free = change{}, append(b.free, at)
+		b.arena.used -= len(key) + changeBytes
 		return
 	}
 	b.changes[at].value, b.changes[at].deleted = nil, true
@@ -136,7 +139,12 @@ const rangesLookedAt = 4
 
 func (b *buffer) add(key []byte, fresh bool) int {
 	at := len(b.changes)
-	b.changes = append(b.changes, change{key: string(key), fresh: fresh, living: true})
+	if n := len(b.free); n > 0 {
+		at, b.free = b.free[n-1], b.free[:n-1]
+	} else {
+		b.changes = append(b.changes, change{})
+	}
+	b.changes[at] = change{key: string(key), fresh: fresh, living: true}
 	b.places[b.changes[at].key] = at
 	b.arena.used += len(key) + changeBytes
 	return at
@@ -196,7 +204,7 @@ func (b *buffer) reset() {
 	clear(b.changes)
 	clear(b.order)
 	clear(b.ranges)
-	b.changes, b.order, b.ranges = b.changes[:0], b.order[:0], b.ranges[:0]
+	b.changes, b.free, b.order, b.ranges = b.changes[:0], b.free[:0], b.order[:0], b.ranges[:0]
 	b.arena.reset()
 	b.blocks.reset()
 	// A buffer that has grown by something rare gives its memory back.

@@ -162,6 +162,30 @@ func TestInsertedAndDeletedIsNeverStored(t *testing.T) {
 	}
 }
 
+func TestShortLivedKeysDoNotFillTheBuffer(t *testing.T) {
+	t.Parallel()
+	_, s := dirtest.OpenState(t, vfs.NewMem(), kv.StateOptions{SpillInApply: true})
+	b := s.NewBatch()
+	const count, living = 20_000, 1000
+	for i := range count + living {
+		if i < count {
+			b.Insert(fmt.Appendf(nil, "\x00\x00%06d", i), []byte{1})
+		}
+		if i >= living {
+			b.Delete(fmt.Appendf(nil, "\x00\x00%06d", i-living))
+		}
+		if err := s.Apply(b, uint64(i+1)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	if points, _ := s.Tombstones(); points > 0 {
+		t.Errorf("%d keys reached Pebble", points)
+	}
+}
+
 // TestReadersWhileApplying: who reads a key that nobody changes finds it, wherever it is at the moment.
 func TestReadersWhileApplying(t *testing.T) {
 	_, s := dirtest.OpenState(t, vfs.NewCrashableMem(), kv.StateOptions{})
