@@ -75,7 +75,7 @@ func (m *Machine) Apply(
 	}
 	m.beginEntry(index, out, effects)
 	m.cluster.advance(h)
-	m.runTimers(m.entry.leastSteps / 2)
+	m.runTimers(m.share(m.entry.leastSteps/2, len(entry)/entryBytesPerStep))
 	for len(records) > 0 {
 		if m.entry.record, records, err = command.DecodeRecord(records); err != nil {
 			return m.entry.effects, fmt.Errorf("entry %d: %w", index, err)
@@ -92,17 +92,36 @@ func (m *Machine) Apply(
 func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect) {
 	m.entry.index, m.entry.place, m.entry.steps, m.entry.ticked, m.entry.looks = index, -1, 0, false, m.entry.leastSteps
 	m.entry.effects, m.entry.applied, m.writer.out = effects, m.entry.applied[:0], out
-	m.entry.branchSteps, m.entry.made = 0, 0
+	m.entry.branchSteps, m.entry.made, m.entry.busy = 0, 0, m.Jobs() > 0
+}
+
+// From level 3 on, an entry's share of jobs and timers follows its own size. A step of a sweep or an expiry takes
+// microseconds, so with a fixed share a few hundred small entries a second would saturate the apply goroutine.
+const (
+	leastShare        = 64
+	tickShare         = 2_000
+	entryBytesPerStep = 64
+)
+
+// share returns how many steps of background work the entry does: wanted, within limits.
+func (m *Machine) share(most, wanted int) int {
+	if !m.cluster.since(command.Level3) {
+		return most
+	}
+	return min(most, max(wanted, leastShare))
 }
 
 // endEntry does what ends an entry: jobs, hand-outs, and the keys and values.
 func (m *Machine) endEntry() []command.Effect {
 	budget := max(m.entry.maxSteps-m.entry.steps, m.entry.leastSteps)
-	jobs := budget
+	jobs, wanted := budget, tickShare
 	if !m.entry.ticked {
 		// Entries that bring something are many at once, and each would wait for a share of the job done behind each of
 		// the others. Of ticks there is one at a time, and another as soon as that is applied.
-		jobs = m.entry.leastSteps
+		jobs, wanted = m.entry.leastSteps, m.entry.steps
+	}
+	if m.entry.busy { // otherwise a small job ends in the entry that starts it
+		jobs = m.share(jobs, wanted)
 	}
 	budget -= m.runJobs(jobs * 4 / 5)
 	m.dispatcher.handOutAll(budget)

@@ -9,6 +9,7 @@ type entry struct {
 	record command.Record // that the current command is in
 	place  int            // of the current command in the entry
 	ticked bool           // the entry has a Tick
+	busy   bool           // jobs were under way before the entry
 	fault  error          // of a command: the node must stop
 
 	// maxSteps limits an entry's work. leastSteps is what jobs and dispatch get after an entry full of commands.

@@ -132,8 +132,8 @@ func TestJobsDeleteRanges(t *testing.T) {
 				t.Fatalf("%T: an entry makes %d changes", end, len(b.disk.log))
 			}
 		}
-		if ranges != 4 { // 800 messages with the command, the others with the tick; records and bodies
-			t.Errorf("%T: %d ranges, want 4", end, ranges)
+		if ranges != 6 { // 800 messages with the command, the others with two ticks; records and bodies
+			t.Errorf("%T: %d ranges, want 6", end, ranges)
 		}
 		b.wantStored()
 	}
@@ -209,11 +209,11 @@ func TestTicksDoTheJobs(t *testing.T) {
 	}
 	p.send("other", "x")
 	before++
-	if n := dropped(); n < 500 || n > leastSteps {
+	if n := dropped(); n == 0 || n > leastShare {
 		t.Fatalf("a send's entry drops %d", n)
 	}
 	b.system(&command.Tick{})
-	if n := dropped(); n < maxSteps/2 || n > maxSteps {
+	if n := dropped(); n < tickShare/2 || n > tickShare {
 		t.Fatalf("a tick drops %d", n)
 	}
 }
