@@ -178,12 +178,19 @@ func explain(t *testing.T, all *tally) {
 	if all.seeds < 200 {
 		return
 	}
-	for _, k := range mustHappen {
+	wanted := mustHappen
+	if all.seeds >= 10_000 {
+		wanted = slices.Concat(mustHappen, mustHappenInLongRuns)
+	}
+	for _, k := range wanted {
 		if all.coverage[k] == 0 && !(*five && strings.HasPrefix(k, "ordeal")) { // ordeals need three nodes
 			t.Errorf("K15: in %d seeds there was no %q", all.seeds, k)
 		}
 	}
 }
+
+// mustHappenInLongRuns is what occurs only once or twice in 1,000 seeds, so that a short run may miss it by chance.
+var mustHappenInLongRuns = []string{"ordeal: wrecked again"}
 
 // mustHappen is what a run of some hundred seeds has to have seen, or it says little.
 var mustHappen = []string{
@@ -200,7 +207,7 @@ var mustHappen = []string{
 	"members change", "node joined", "node removed", "node replaced", "node lost for good", "members told to go", "learner", "joint configuration",
 	"removed node told so", "removed node ended", "checkpoint installed", "transfer of leadership asked for", "step-down", "node drained",
 	"civil time set", "finalize refused",
-	"ordeal: an old leader is asked", "ordeal: wrecked again",
+	"ordeal: an old leader is asked",
 	"topic: delivery", "topic: redelivery", "topic: unsubscribed", "delayed message", "message expired", "queue browsed",
 	"duplicate accepted", "duplicate id rolled back", "group moved", "exclusive consumer followed",
 	"prepared across a failover", "prepared: recovered", "prepared: decided again", "prepared: heuristic outcome",
