@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -96,7 +97,8 @@ func (k *kafka) remove(string) {
 
 func kafkaOptions(topic string, more ...kgo.Opt) []kgo.Opt {
 	return append(more, kgo.SeedBrokers(kafkaURLs...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0),
-		kgo.ProducerBatchCompression(kgo.NoCompression()))
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.MetadataMinAge(50*time.Millisecond)) // or a new topic can stall its first send for 5 s
 }
 
 func consuming(topic string) []kgo.Opt {
@@ -117,9 +119,11 @@ func (k *kafka) circulate(t *trial) bench.Result {
 		k.addTopic(topic)
 		filler := k.dial(nil, topic)
 		defer filler.close()
-		for range 100 {
-			check(filler.commit(t.ctx, bench.Body(size)))
+		var confirmed bench.Op
+		for range 1000 {
+			confirmed = must(filler.send(t.ctx, bench.Body(size)))
 		}
+		check(confirmed(t.ctx))
 		s := must(kgo.NewGroupTransactSession(append(consuming(topic), kgo.TransactionalID(rand.Text()))...))
 		sessions = append(sessions, s)
 		move := func(ctx context.Context) error { return kafkaMove(ctx, s) }
