@@ -31,8 +31,9 @@ A message was accepted through one home while another is behind. A consumer ther
 a time-out does). Answered from what its home knows it would be told "nothing". A read barrier makes the home wait until it has
 applied what was committed before the question.`},
 		{name: "5.2-parts", play: largeInParts, breaks: []mutant.Mutant{mutant.NoRewind}, about: `
-A message of 2 MiB travels to the log in parts. Another client's message goes between them; the same client's next message must
-not. The leader dies after the second part. The home sends them again to the next one, and the message is whole and stored once.`},
+A message of 2 MiB travels to the log in parts. Another client's message goes between them; the same client's next
+message must not. The leader dies after the second part. The gateway node sends the parts again to the next leader, and
+the message is whole and stored once.`},
 		{name: "5.2-parts-end-with-the-epoch", play: partsEnd, knobs: func(k *knobs) { k.flush = 1 }, about: `
 A home dies, and its client too, when one of three parts of a large message is in the log. Parts belong to the node's epoch and end
 with it: nothing of them stays in the state, in memory or on disk.`},
