@@ -205,6 +205,9 @@ func (o *operator) letIn(replace command.NodeID) {
 	})
 }
 
+// mostMembers is the documented limit of a cluster's members, not counting those that are leaving.
+const mostMembers = 6
+
 // admit makes a node a member by its token, and starts it.
 func (o *operator) admit(token [32]byte, replace command.NodeID) {
 	w := o.w
@@ -217,6 +220,9 @@ func (o *operator) admit(token [32]byte, replace command.NodeID) {
 			w.count("token ended by the time that was set") // it came late, from a node that stood still
 			o.letIn(replace)
 			return
+		case e.Refusal != nil && e.Refusal.Condition == command.CondLimit && replace == 0 &&
+			len(o.members()) == mostMembers:
+			w.count("join refused at the limit")
 		case e.Refusal != nil:
 			w.fail("K10", "a node with a token isn't let in: %s", e.Refusal.Description)
 		case e.Number != uint64(len(w.nodes))+1:
