@@ -191,6 +191,9 @@ func (m *merger) walk(keys keyRange, n numbering) (more bool, err error) {
 		}
 		upper = appendRunKey(nil, keys.to)
 	}
+	if len(keys.from) == 0 {
+		keys.from = nil // under the race detector, Pebble sometimes panics on a bound that is empty but not nil
+	}
 	m.runs.SetBounds(lower, upper)
 	m.singles.SetBounds(keys.from, keys.to)
 	m.singles.First()

@@ -147,7 +147,11 @@ func TestRunsMatchTheModel(t *testing.T) {
 // countKeys counts Pebble's keys from <= key < to.
 func countKeys(t *testing.T, s *kv.State, from, to string) (n int) {
 	t.Helper()
-	it, err := s.DB().NewIter(&pebble.IterOptions{LowerBound: []byte(from), UpperBound: []byte(to)})
+	bounds := &pebble.IterOptions{UpperBound: []byte(to)}
+	if from != "" { // under the race detector, Pebble sometimes panics on a bound that is empty but not nil
+		bounds.LowerBound = []byte(from)
+	}
+	it, err := s.DB().NewIter(bounds)
 	if err != nil {
 		t.Fatal(err)
 	}
