@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"testing"
@@ -16,18 +17,38 @@ import (
 // test where they differ, or where one doesn't apply what the others have within a minute.
 func (c *Cluster) Same() {
 	c.tb.Helper()
-	at := c.settle()
+	settled := c.settle()
 	for _, n := range c.Nodes {
 		n.Kill()
 	}
+	c.compareDisks(settled)
+}
+
+// compareDisks compares the states of nodes that are down, all of which had applied the entry settled.
+//
+// The nodes do not stop at the same instant. The last ones can commit and flush entries that the first never got,
+// such as the notice of its death. So the entries after settled come from the node whose state is furthest.
+func (c *Cluster) compareDisks(settled uint64) {
+	c.tb.Helper()
 	disks := make([]*offline, len(c.Nodes))
 	for i, n := range c.Nodes {
 		disks[i] = openOffline(c.tb, n)
-		at = max(at, disks[i].state.AppliedIndex())
+		if last := disks[i].log.LastIndex(); last < settled {
+			c.tb.Fatalf("node %d applied entry %d, but its log ends at %d", n.ID, settled, last)
+		}
 	}
+	furthest := slices.MaxFunc(disks, func(a, b *offline) int {
+		return cmp.Compare(a.state.AppliedIndex(), b.state.AppliedIndex())
+	})
+	at := max(settled, furthest.state.AppliedIndex())
 	var sums []uint64
 	for _, d := range disks {
-		sums = append(sums, d.digest(at))
+		sums = append(sums, d.digest(at, func(index uint64) *wal.Log {
+			if index > settled {
+				return furthest.log
+			}
+			return d.log
+		}))
 	}
 	for i, sum := range sums {
 		if sum != sums[0] {
@@ -85,8 +106,8 @@ func openOffline(tb testing.TB, n *Node) *offline {
 	return d
 }
 
-// digest is that of the state after an entry: what the disk has, and the log from there on.
-func (d *offline) digest(at uint64) uint64 {
+// digest is that of the state after an entry: what the disk has, and each later entry from the log that logOf names.
+func (d *offline) digest(at uint64, logOf func(index uint64) *wal.Log) uint64 {
 	d.tb.Helper()
 	m, err := stored.LoadMachine(d.state)
 	if err != nil {
@@ -94,7 +115,7 @@ func (d *offline) digest(at uint64) uint64 {
 	}
 	batch := d.state.NewBatch()
 	for i := d.state.AppliedIndex() + 1; i <= at; i++ {
-		entries, err := d.log.Entries(nil, i, i+1, 0)
+		entries, err := logOf(i).Entries(nil, i, i+1, 0)
 		if err != nil {
 			d.tb.Fatal(err)
 		}
@@ -103,9 +124,7 @@ func (d *offline) digest(at uint64) uint64 {
 				d.tb.Fatal(err)
 			}
 		}
-		if batch.Reset(); i > d.log.LastIndex() {
-			d.tb.Fatalf("entry %d isn't there", i)
-		}
+		batch.Reset()
 	}
 	return m.Digest()
 }
