@@ -7,13 +7,13 @@ import "time"
 // Config.OutputLimit. An empty result means that there is nothing to write. The deliveries whose first frame is in the
 // result are Written from now on.
 func (c *Conn) TakeOutput(spare []byte, now time.Time) []byte {
+	if len(c.out) == 0 && cap(spare) > cap(c.out) { // or a burst of transfers would grow a second buffer
+		c.out, spare = spare[:0], c.out
+	}
 	c.reopen()
 	c.Flush()
 	b := c.out
 	if len(b) == 0 {
-		if cap(spare) > cap(c.out) {
-			c.out = spare[:0]
-		}
 		return nil
 	}
 	c.taken += uint64(len(b))
