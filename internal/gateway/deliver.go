@@ -21,7 +21,7 @@ type outflow struct {
 	turn  int         // the index in ready that is served next
 	busy  []*Consumer // they have deliveries in the codec
 
-	buffers    [][]byte // for messages that are read from the store
+	buffers    readBuffers // for messages that are read from the store
 	barriers   map[uint64]drainBarrier
 	stuckSince time.Time // since when a write has waited for the socket
 }
@@ -160,9 +160,7 @@ func (k *Consumer) deliverNext() bool {
 
 // read fetches a delivery's message from the store.
 func (o *outflow) read(d *Delivery) ([]byte, error) {
-	if n := len(o.buffers); n > 0 {
-		d.buf, o.buffers = o.buffers[n-1], o.buffers[:n-1]
-	}
+	d.buf = o.buffers.get()
 	b, err := o.c.log.Message(d.buf[:0], d.m.Incarnation, d.m.Ref.Message)
 	if cap(b) > 0 {
 		d.buf = b
@@ -172,9 +170,7 @@ func (o *outflow) read(d *Delivery) ([]byte, error) {
 
 // recycle keeps a delivery's buffer for the next message.
 func (o *outflow) recycle(d *Delivery) {
-	if cap(d.buf) > 0 && cap(d.buf) <= 64<<10 && len(o.buffers) < 64 {
-		o.buffers = append(o.buffers, d.buf)
-	}
+	o.buffers.put(d.buf)
 	d.buf = nil
 }
 
