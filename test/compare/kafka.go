@@ -98,6 +98,9 @@ func (k *kafka) remove(string) {
 func kafkaOptions(topic string, more ...kgo.Opt) []kgo.Opt {
 	return append(more, kgo.SeedBrokers(kafkaURLs...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		// By default, a transaction that begins before the previous one is cleaned up waits 250 ms.
+		kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }),
+		kgo.ConcurrentTransactionsBackoff(5*time.Millisecond),
 		kgo.MetadataMinAge(50*time.Millisecond)) // or a new topic can stall its first send for 5 s
 }
 

@@ -45,7 +45,7 @@ func (r *results) compareSteady() {
 	o, brokers := r.start("steady", steady, false)
 	defer stopAll(o, brokers)
 	defer func(usual time.Duration) { *duration = usual }(*duration)
-	*duration = *steadyFor / 6
+	*duration = *steadyFor / 3
 	r.round(-1, steady, brokers)
 	*duration = *steadyFor
 	r.round(0, steady, brokers)

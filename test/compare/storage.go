@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,6 +28,8 @@ type storage struct {
 	Large, DeepRate []float64
 	// Growing, Purged and Expiring are another queue's p99.9 in ms while that happens to a backlog.
 	Growing, Purged, Expiring float64
+	// DiskStall is the longest wait in ms of three plain synced writers that write about as fast as that backlog grows.
+	DiskStall float64
 }
 
 const (
@@ -41,6 +44,8 @@ func (r *results) measureStorage() {
 		part(o)
 		o.stop()
 	}
+	calm()
+	r.Storage.DiskStall = float64(plainWrites(bench.Config{Duration: 10 * *duration, Rate: 600}, 200<<10).Max) / 1000
 }
 
 // deviceWrites returns the bytes that the device of the scratch directory has written, once all data has reached it.
@@ -82,13 +87,13 @@ func (s *storage) largeMessages(o *cluster) {
 			return t.send()
 		})
 		calm()
-		s.Large = append(s.Large, sent.PerS/plainWrites())
+		s.Large = append(s.Large, sent.PerS/(plainWrites(bench.Config{Duration: *duration}, 1<<20).PerS/3))
 	}
 }
 
-// plainWrites returns how many MiB a second each of three writers appends to a file, with a sync after each.
-func plainWrites() float64 {
-	c, body := bench.Config{Duration: *duration}, bench.Body(1<<20)
+// plainWrites measures three writers that each append pieces of some bytes to a file, with a sync after each.
+func plainWrites(c bench.Config, bytes int) bench.Result {
+	body := bench.Body(bytes)
 	var files []*os.File
 	res := must(c.Measure(ctx, "", 3, func(int) (bench.Op, error) {
 		f, err := os.CreateTemp(scratch, "plain")
@@ -99,7 +104,7 @@ func plainWrites() float64 {
 		check(f.Close())
 		check(os.Remove(f.Name()))
 	}
-	return res.PerS / 3
+	return res
 }
 
 func (s *storage) backlog(o *cluster) {
@@ -123,8 +128,15 @@ func (s *storage) backlog(o *cluster) {
 			return t.send()
 		}).PerS
 	}
-	for range *rounds {
-		s.DeepRate = append(s.DeepRate, rate("deep")/rate("empty"))
+	for round := range *rounds {
+		queues, rates := []string{"deep", "empty"}, map[string]float64{}
+		if round%2 != 0 {
+			slices.Reverse(queues)
+		}
+		for _, queue := range queues {
+			rates[queue] = rate(queue)
+		}
+		s.DeepRate = append(s.DeepRate, rates["deep"]/rates["empty"])
 	}
 	s.Purged = beside(url, func() { call(http.MethodPost, nil, "queues", "deep", "purge"); o.awaitEmpty("deep") })
 	fill("expiring", s.Deep/10)
@@ -174,7 +186,8 @@ func (s *storage) Table() string {
 	for _, x := range s.rows() {
 		text += row(x.name, spread(x.values))
 	}
-	return text
+	const control = "For comparison: the longest wait in ms of three plain synced writers at 40 MB/s each"
+	return text + row(control, short(s.DiskStall))
 }
 
 // targets returns rows for the table of targets, or nothing if the part was not measured.
