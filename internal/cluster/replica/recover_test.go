@@ -231,8 +231,13 @@ func TestRecoverRunning(t *testing.T) {
 // TestRecoverFromDamagedLeader: the leader that a damaged node asks for a checkpoint finds its own state damaged by that. It goes on, since the two have
 // the majority, has the third one lead, which has a sound state, and recovers itself when the other one is back.
 func TestRecoverFromDamagedLeader(t *testing.T) {
-	// With short ticks, a busy machine elects the sound node, and the damaged one is never asked.
-	c := newCluster(t, 3, func(o *Options) { manySegments(o); o.Limits.Tick = 200 * time.Millisecond })
+	c := newCluster(t, 3, func(o *Options) {
+		manySegments(o)
+		// With short ticks, a busy machine elects the sound node, and the damaged one is never asked.
+		o.Limits.Tick = 200 * time.Millisecond
+		// A sixth table would start a compaction, which replaces the damaged one from the block cache.
+		o.Limits.LogFlushBytes = 1 << 30
+	})
 	c.fill("before")
 	id := c.follower().id
 	c.kill(id)
@@ -240,13 +245,16 @@ func TestRecoverFromDamagedLeader(t *testing.T) {
 		c.remove(path)
 	}
 	leader := c.leader()
+	if _, err := leader.state.DurableIndex(); err != nil { // brings the table into the block cache
+		t.Fatal(err)
+	}
 	c.change(c.files(leader.id, "state/*.sst")[0], flipAt(0.3)) // which it has open, and needn't read
 	m, met := c.start(id), false
 	for m.Ready() != nil {
 		select {
 		case err := <-m.ran:
 			m = c.anew(id, err)
-		case err := <-leader.ran: // it did read it, for a compaction
+		case err := <-leader.ran: // its scrub has confirmed the damage
 			leader, met = c.anew(leader.id, err), true
 		case <-time.After(5 * time.Millisecond):
 		}
