@@ -256,15 +256,24 @@ func TestBarrier(t *testing.T) {
 // [5.2] A large body comes whole, in parts; records of other connections pass it, those of
 // its own don't.
 func TestParts(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	var disks sync.RWMutex // no log is written while it is locked
+	c := newCluster(t, 3, func(o *Options) {
+		o.testFault = func() error {
+			disks.RLock()
+			defer disks.RUnlock()
+			return nil
+		}
+	})
 	f := c.follower()
 	conn := func(id uint64, text string) []byte {
 		return command.Append(nil, &command.QueueCreate{Conn: command.ConnID(id), Name: text})
 	}
 	large := conn(1, strings.Repeat("large ", 1<<18))
+	disks.Lock() // once the first part is applied, the last one is queued and nothing can pass it
 	f.Propose(slices.Clone(large))
 	f.Propose(conn(1, "own"))
 	f.Propose(conn(2, "other"))
+	disks.Unlock()
 	c.wait("all three", func() bool { got, _, _ := f.box.counts(); return got == 3 })
 	want := [][]byte{conn(2, "other"), large, conn(1, "own")}
 	for i := range want {
