@@ -150,8 +150,10 @@ func (u *upgrade) formerIsRefused(advice string) {
 	untouched, said := sums(u.t, n.Dir), n.says(advice)
 	n.SetBinary(u.former)
 	n.Start()
-	n.ExpectEnd()
-	n.Wait()
+	// The process may exit before ExpectEnd could be called, so take the report of its end instead.
+	if ended := <-u.Unexpected(); ended.Node != n.Node {
+		u.t.Fatal(ended.Err)
+	}
 	if n.ExitCode() != 1 || n.says(advice) == said {
 		u.t.Errorf("the former version exited with status %d; want 1 and %q in its log", n.ExitCode(), advice)
 	}
