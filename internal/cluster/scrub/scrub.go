@@ -54,7 +54,8 @@ func (s *Scrubber) Status() Status {
 	return status
 }
 
-// Suspect records corruption that was found elsewhere, and starts the next pass at once.
+// Suspect records corruption that was found elsewhere, and has it confirmed or cleared as fast as the disk reads: the
+// current pass and the next one, which starts at once, are not paced.
 func (s *Scrubber) Suspect(err error) {
 	s.damage.Store(&err)
 	select {
@@ -66,13 +67,18 @@ func (s *Scrubber) Suspect(err error) {
 // Run scrubs the targets in order, again and again, until ctx ends. It calls found with any corruption, and continues
 // when that returns.
 func (s *Scrubber) Run(ctx context.Context, found func(context.Context, error), targets ...Target) {
-	for rest := s.every / firstPass; s.wait(ctx, rest); {
+	for rest := s.every / firstPass; ; {
+		urgent := s.wait(ctx, rest)
+		if ctx.Err() != nil {
+			return
+		}
 		began := time.Now()
-		err := s.pass(ctx, targets)
+		err := s.pass(ctx, targets, urgent)
 		switch {
 		case err == nil:
-			s.passes.Add(1)
-			s.damage.Store(nil)
+			if s.passes.Add(1); !s.kicked() { // or this pass may have read the place before it was corrupt
+				s.damage.Store(nil)
+			}
 		case errors.Is(err, storage.ErrCorrupt):
 			s.damage.Store(&err)
 			s.logger.Error("the background scrub found corruption", "event", "disk.damaged", "error", err)
@@ -85,26 +91,33 @@ func (s *Scrubber) Run(ctx context.Context, found func(context.Context, error), 
 	}
 }
 
-// wait waits until the next pass is due. It returns false if ctx has ended.
-func (s *Scrubber) wait(ctx context.Context, rest time.Duration) bool {
+// kicked reports whether a call of Suspect waits for its pass.
+func (s *Scrubber) kicked() bool { return len(s.kick) > 0 }
+
+// wait waits until the next pass is due or ctx has ended. It reports whether Suspect has asked for the pass.
+func (s *Scrubber) wait(ctx context.Context, rest time.Duration) (urgent bool) {
 	timer := time.NewTimer(rest)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 	case <-s.kick:
+		return true
 	case <-ctx.Done():
 	}
-	return ctx.Err() == nil
+	return false
 }
 
 // pass reads all targets once.
-func (s *Scrubber) pass(ctx context.Context, targets []Target) error {
+func (s *Scrubber) pass(ctx context.Context, targets []Target, urgent bool) error {
 	var size int64
 	for _, target := range targets {
 		size += target.SizeBytes()
 	}
 	limiter, before := throttle.New(max(s.minRate, float64(size)/s.every.Seconds())), 0
 	pace := func(bytes int) error {
+		if urgent || s.kicked() {
+			before = 0
+		}
 		// Each read waits for the one before it, so that a short log is checked at once even at a low rate.
 		if err := limiter.Wait(ctx, before); err != nil {
 			return err
