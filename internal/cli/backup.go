@@ -132,7 +132,7 @@ func createBackup(c *cobra.Command, f backupFlags, file string) error {
 	var got meter
 	stream, end := io.TeeReader(body, &got), progress(c, "MiB", 0, func() uint64 { return got.bytes.Load() >> 20 })
 	if file == "-" {
-		info, err := backup.Copy(terminal.Raw(c.OutOrStdout()), stream)
+		info, err := backup.Copy(terminal.Raw(c.OutOrStdout()), stream, uint64(room))
 		end()
 		if err != nil {
 			return err
@@ -183,6 +183,10 @@ func restoreBackup(c *cobra.Command, f backupFlags, file string) error {
 
 // printBackup says what a backup is.
 func printBackup(c *cobra.Command, what, file string, i *backup.Info) error {
+	if i.Unchecked != nil {
+		c.PrintErrf("warning: the backup is complete, but was not checked for data that was corrupt on the node: %v; "+
+			"run \"oncemq backup verify\" on it\n", i.Unchecked)
+	}
 	m := &i.Manifest
 	return say(c, object{
 		"file": file, "id": fmt.Sprintf("%x", i.ID), "made": i.Made.UTC().Format(time.RFC3339Nano), "bytes": i.Bytes, "cluster": fmt.Sprintf("%x", m.Cluster),

@@ -54,7 +54,7 @@ func (r *running) backupOf(t *testing.T) []byte {
 	}
 	defer stream.Close()
 	var b bytes.Buffer
-	if _, err := backup.Copy(&b, stream); err != nil {
+	if _, err := backup.Copy(&b, stream, 0); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()

@@ -60,6 +60,9 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
+// streamOnly is so much space to keep free that Copy checks only the stream, which is quick.
+const streamOnly = 1 << 60
+
 // readers are all that read a stream, with what they must not leave behind.
 func readers(t *testing.T, stream []byte) map[string]error {
 	t.Helper()
@@ -97,7 +100,7 @@ func TestCut(t *testing.T) {
 		}
 	}
 	for at := range headerBytes {
-		if _, err := Copy(io.Discard, bytes.NewReader(stream[:at])); !errors.Is(err, ErrDamaged) {
+		if _, err := Copy(io.Discard, bytes.NewReader(stream[:at]), streamOnly); !errors.Is(err, ErrDamaged) {
 			t.Fatalf("cut at %d: %v", at, err)
 		}
 	}
@@ -113,14 +116,14 @@ func TestFlipped(t *testing.T) {
 		return b
 	}
 	for at := range headerBytes {
-		_, err := Copy(io.Discard, bytes.NewReader(flip(at)))
+		_, err := Copy(io.Discard, bytes.NewReader(flip(at)), streamOnly)
 		if !errors.Is(err, ErrDamaged) {
 			t.Fatalf("flipped at %d: %v", at, err)
 		}
 	}
 	for _, b := range blocks(t, stream) {
 		for at := b.from; at < min(b.from+blockHead, b.to); at++ {
-			if _, err := Copy(io.Discard, bytes.NewReader(flip(at))); !errors.Is(err, ErrDamaged) {
+			if _, err := Copy(io.Discard, bytes.NewReader(flip(at)), streamOnly); !errors.Is(err, ErrDamaged) {
 				t.Fatalf("flipped at %d, byte %d of a block: %v", at, at-b.from, err)
 			}
 		}
@@ -158,13 +161,13 @@ func TestNewerVersion(t *testing.T) {
 	copy(head[8:12], []byte{0, 0, 0, 0})
 	sum := crc(head[12:])
 	head[8], head[9], head[10], head[11] = byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24)
-	if _, err := Copy(io.Discard, bytes.NewReader(head)); !errors.Is(err, ErrVersion) {
+	if _, err := Copy(io.Discard, bytes.NewReader(head), 0); !errors.Is(err, ErrVersion) {
 		t.Errorf("%v", err)
 	}
 }
 
 // TestDamagedSource: a table that was damaged before the backup was made has the right checksums in the stream, and is found
-// nevertheless by who verifies, and by who restores.
+// nevertheless by every reader.
 func TestDamagedSource(t *testing.T) {
 	src := newSource(t)
 	c := src.checkpoint(t)
@@ -177,7 +180,7 @@ func TestDamagedSource(t *testing.T) {
 		t.Fatal(err)
 	}
 	for who, err := range readers(t, stream.Bytes()) {
-		if found := errors.Is(err, ErrDamaged); found != (who != "save") {
+		if !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: %v", who, err)
 		}
 	}
@@ -192,7 +195,7 @@ func TestDamagedValueFileInABackupIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	for who, err := range readers(t, stream.Bytes()) {
-		if found := errors.Is(err, ErrDamaged); found != (who != "save") {
+		if !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: %v", who, err)
 		}
 	}

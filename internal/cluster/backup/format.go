@@ -50,6 +50,8 @@ type Info struct {
 	Manifest datadir.Manifest
 	// Bytes is the length of the stream, known at its end.
 	Bytes int64
+	// Unchecked says why Save or Copy could verify only the stream, and not the contents of its files. Else it is nil.
+	Unchecked error
 }
 
 func (i *Info) header() []byte {

@@ -22,6 +22,7 @@ func Absent(path string) error {
 
 // Save writes a backup that comes from r to a new file, which is there when the whole has come and was verified as it came, or not at all.
 // Its mode is 0600. room is how many bytes are to stay free of the disk that it lies on. Errors: ErrDamaged (it broke off), of writing.
+// A backup of corrupt data is ErrDamaged too.
 func Save(r io.Reader, path string, room uint64) (Info, error) {
 	if err := Absent(path); err != nil {
 		return Info{}, err
@@ -31,8 +32,9 @@ func Save(r io.Reader, path string, room uint64) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	dir := filepath.Dir(path)
-	info, err := read(io.TeeReader(r, &stepped{file: f}), &looker{dir: dir, room: room})
+	check := &precheck{parent: filepath.Dir(path), keepFree: room, shared: true}
+	info, err := read(io.TeeReader(r, &stepped{file: f}), check)
+	check.close()
 	if err == nil {
 		err = f.Sync()
 	}
@@ -54,31 +56,12 @@ func Save(r io.Reader, path string, room uint64) (Info, error) {
 	return info, err
 }
 
-// Copy passes a backup from r on to w and verifies it on the way.
-func Copy(w io.Writer, r io.Reader) (Info, error) { return read(io.TeeReader(r, w), nowhere{}) }
-
-// nowhere is the target of who wants only the stream.
-type nowhere struct{}
-
-func (nowhere) begin(*Info) error  { return nil }
-func (nowhere) Write([]byte) error { return nil }
-func (nowhere) Done(uint64) error  { return nil }
-
-// looker looks whether there is room, before most of the stream comes.
-type looker struct {
-	nowhere
-	dir  string
-	room uint64
-}
-
-func (s *looker) begin(info *Info) error {
-	need := uint64(info.Manifest.Bytes()) + uint64(info.Manifest.Bytes())/1000 + s.room
-	if free, ok := fsys.FreeBytes(s.dir); ok && free < need {
-		return fmt.Errorf("the backup needs %d bytes, including %d to keep free, and %s has %d; "+
-			"name a file on another disk, or use - and redirect the output",
-			need, s.room, s.dir, free)
-	}
-	return nil
+// Copy passes a backup from r on to w and verifies it on the way, with temporary files under os.TempDir. room is how
+// many bytes are to stay free there. Errors: ErrDamaged, ErrVersion, of writing.
+func Copy(w io.Writer, r io.Reader, room uint64) (Info, error) {
+	check := &precheck{parent: os.TempDir(), keepFree: room}
+	defer check.close()
+	return read(io.TeeReader(r, w), check)
 }
 
 // saveStep is after how many bytes they are synced, so that the last sync isn't a long one for others on the disk.

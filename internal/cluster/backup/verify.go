@@ -22,13 +22,9 @@ func Verify(r io.Reader) (info Info, err error) {
 	if err != nil {
 		return info, fmt.Errorf("creating a temporary directory: %w", err)
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
 	v := &verifier{dir: dir}
-	info, err = read(r, v)
-	if v.file != nil {
-		_ = v.file.Close()
-	}
-	return info, err
+	defer v.close()
+	return read(r, v)
 }
 
 // verifier is the target of a verification.
@@ -49,6 +45,14 @@ func (v *verifier) begin(info *Info) error {
 		v.hasValues = v.hasValues || kv.IsValueFile(f.Name)
 	}
 	return nil
+}
+
+// close removes the directory.
+func (v *verifier) close() {
+	if v.file != nil {
+		_ = v.file.Close()
+	}
+	_ = os.RemoveAll(v.dir)
 }
 
 // name is the name of the file at hand.
