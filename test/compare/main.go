@@ -24,7 +24,7 @@ var (
 	peers     = flag.String("peers", "", "directory of install.sh; empty: OncemQ alone")
 	out       = flag.String("out", "docs/reference/benchmarks", "directory for plots and results; the page is DIR.md")
 	parts     = flag.String("parts", allParts, "what to measure; none: only rewrite the page")
-	patience  = flag.Duration("patience", 15*time.Second, "longest wait for an idle machine before a run")
+	patience  = flag.Duration("patience", 5*time.Second, "longest wait for an idle machine before a run")
 	steadyFor = flag.Duration("steady", time.Minute, "of each steady run")
 	deepest   = flag.Int("deepest", 10_000_000, "messages in the deep queue of the part storage")
 	rounds    = flag.Int("rounds", 5, "runs of each work on each broker")
@@ -32,7 +32,7 @@ var (
 	only      = flag.String("only", "", "only the runs that match this regexp, such as \"single send, OncemQ$\"; no page")
 	before    = flag.String("before", "", "with -only: another binary of OncemQ, which takes turns with bin/oncemq")
 	profiling = flag.Bool("profile", true, "run each work of ours once more, with a profile of the nodes")
-	duration  = flag.Duration("duration", 3*time.Second, "of each run")
+	duration  = flag.Duration("duration", 2*time.Second, "of each run")
 
 	ctx     = context.Background()
 	scratch string // for data and logs
