@@ -25,6 +25,8 @@ type barriers struct {
 	seq     uint64        // begins at random, so that an answer to a former life can't fit
 	waiters []waiter      // not covered by a barrier that was sent
 	sent    []sentBarrier // without an answer, oldest first
+	// newLeader is set if a leader has become known since the last barrier was sent, which it has then not got.
+	newLeader bool
 
 	wanted      bool          // a lease is
 	wantedSince time.Duration // or since the last one that was had
@@ -70,7 +72,7 @@ func (b *barriers) lastSent() (at time.Duration, open bool) {
 // due reports that a barrier is to be sent now.
 func (b *barriers) due(now time.Duration) bool {
 	if at, open := b.lastSent(); open {
-		return now >= at+barrierRetry
+		return b.newLeader || now >= at+barrierRetry
 	}
 	return len(b.waiters) > 0 || b.wanted && now >= b.lease-leaseLength+leaseRenew
 }
@@ -95,7 +97,7 @@ func (c *core) barrierTimer() {
 	}
 	b.seq++
 	b.sent = append(b.sent, sentBarrier{b.seq, c.now, b.waiters})
-	b.waiters = nil
+	b.waiters, b.newLeader = nil, false
 	var ctx [8]byte
 	binary.LittleEndian.PutUint64(ctx[:], b.seq)
 	if mutant.On(mutant.LocalBarrier) {

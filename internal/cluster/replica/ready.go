@@ -146,6 +146,7 @@ func (c *core) changed(role raft.StateType, lead uint64) {
 	if lead != c.lead {
 		c.lead, c.leaderless = lead, c.now
 		c.failover.leaderChanged(lead)
+		c.barriers.newLeader = lead != 0
 	}
 	c.term = c.node.BasicStatus().GetTerm()
 	if role == raft.StateLeader && was != role {
