@@ -18,7 +18,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
-const allParts = "peers,clients,steady,storage,overload,curves,backlog"
+const allParts = "peers,failover,clients,steady,storage,overload,curves,backlog"
 
 var (
 	peers     = flag.String("peers", "", "directory of install.sh; empty: OncemQ alone")
@@ -77,7 +77,7 @@ func must[T any](v T, err error) T {
 func (r *results) parts() map[string]func() {
 	return map[string]func(){
 		"peers": r.compare, "clients": r.compareClients, "steady": r.compareSteady, "storage": r.measureStorage,
-		"overload": r.overload, "curves": r.curves, "backlog": r.backlog,
+		"overload": r.overload, "curves": r.curves, "backlog": r.backlog, "failover": r.compareFailovers,
 	}
 }
 
@@ -94,7 +94,7 @@ func main() {
 	}
 	scratch = must(os.MkdirTemp("/var/tmp", "oncemq-compare-")) // /tmp may be memory
 	if *only != "" {
-		for _, part := range []string{"peers", "clients", "steady"} {
+		for _, part := range []string{"peers", "failover", "clients", "steady"} {
 			if strings.Contains(*parts, part) {
 				r.parts()[part]()
 			}

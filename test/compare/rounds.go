@@ -16,15 +16,21 @@ import (
 // vendors are the rows that use a client of Artemis or Open MQ. They are a part of their own.
 var vendors = []string{oursCore, pairCore, oursOpenMQ, openMQ}
 
-// compare measures the workloads and the failovers, with Go clients and Qpid JMS.
+// compare measures the workloads, with Go clients and Qpid JMS.
 func (r *results) compare() {
-	o, brokers := r.start("peers", slices.Concat(works, kills), false)
+	o, brokers := r.start("peers", works, false)
 	defer stopAll(o, brokers)
 	r.IdleMiB, r.IdleOwnMiB = resident(o.pids()), memory(o.pids(), "RssAnon:")
 	for round := -*warm; round < *rounds; round++ {
 		r.round(round, works, brokers)
 	}
 	r.profileWorks(o, ours, oursJMS)
+}
+
+// compareFailovers measures how soon each broker serves again after its leader is killed.
+func (r *results) compareFailovers() {
+	o, brokers := r.start("failover", kills, false)
+	defer stopAll(o, brokers)
 	for round := range *rounds {
 		r.round(round, kills, brokers)
 	}

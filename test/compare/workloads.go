@@ -90,7 +90,7 @@ var works = []work{
 	},
 }
 
-// kills come last: they leave a JVM cold.
+// kills are a part of their own, because they leave a JVM cold.
 var kills = []work{
 	{
 		"W8", "failover of sends", "The time from `kill -9` of the leader to the next confirmed send.",
