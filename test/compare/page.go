@@ -16,7 +16,7 @@ var pageTemplate string
 
 // explainedCommit is the measurement that the explanations in page.md.tmpl describe. They are left out of a page
 // about any other, so after a new measurement, check them and change this.
-const explainedCommit = "961dd08"
+const explainedCommit = "2f4c25d6"
 
 // pageWidth is the column at which the page's prose wraps.
 const pageWidth = 100
