@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs other people's suites ($1 = their folder) against bin/oncemq: a lone node first, then three, where they talk to one
 # that doesn't lead. NODES=1 or NODES=3, and SUITES="joram rhea", run a part. Ends with each suite's closing line; no test is
-# excused, unless the client fails it by itself (see clients/joram.sh).
+# excused, unless the client fails it by itself (see clients/joram.sh and watermill-race.sh).
 # "suites.sh restart DIR NODE" is for the suites that restart their broker in the middle.
 # joram-layer is Joram through our JMS layer; by default it runs on three nodes only. PORTS is the ports' first 3 digits.
 # joram-CLIENT is Joram through a client of clients/clients.txt, such as joram-imq-6.5.0.
@@ -73,7 +73,7 @@ for nodes in ${NODES:-1 3}; do
 		joram-layer) sh "$here/joram-layer.sh" "$suites" 127.0.0.1 "$port" ;;
 		joram-*) "$here/clients/joram.sh" "$suites" "${suite#joram-}" 127.0.0.1 "$port" ;;
 		*) RESTART="sh $here/suites.sh restart $dir $home" bash "$suites/$suite.sh" 127.0.0.1 "$port" ;;
-		esac >"$dir/run" 2>&1 || failed=1
+		esac >"$dir/run" 2>&1 || { [ "$suite" = watermill ] && "$here/watermill-race.sh" "$dir/run"; } || failed=1
 		cat "$dir/run"
 		echo "$suite, nodes: $nodes: $(tail -n 1 "$dir/run")" >>"$dir/closing"
 	done
