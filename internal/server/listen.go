@@ -22,6 +22,13 @@ type listener struct {
 	directoryOnly bool
 	advertised    string // host:port, or empty
 	gate          *gate
+	release       func() // undoes closeFirst
+}
+
+// Close closes the socket. It may be called more than once.
+func (l listener) Close() error {
+	l.release()
+	return l.Listener.Close()
 }
 
 // bind binds the addresses of cfg; on an error none stays bound.
@@ -62,6 +69,7 @@ func (l *listener) bind(address string, cfg *Config) (err error) {
 	if l.Listener, err = listen(address, cfg.WriteTimeout); err != nil {
 		return fmt.Errorf("%w %s: %w", ErrConfig, address, err)
 	}
+	l.release = closeFirst(l.Listener)
 	// A name may have resolved to anything: what counts is where the socket is.
 	if inside && !l.loopback() {
 		_ = l.Close()
