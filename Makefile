@@ -173,12 +173,12 @@ AMD     := $(if $(filter x86_64 amd64,$(shell uname -m)),,-exec "qemu-x86_64-sta
 
 .PHONY: record fixtures
 record: ## records the two replay logs of release VERSION (docs/internals/releasing.md)
-	@test -n "$(VERSION)" || { echo "make record VERSION=v0.3.0"; exit 2; }
+	@test -n "$(VERSION)" || { echo "make record VERSION=v0.4.0"; exit 2; }
 	@test ! -e internal/broker/state/testdata/logs/$(VERSION).log.gz || { echo "$(VERSION) is recorded already"; exit 2; }
 	$(GO) test ./internal/broker/state -skip TestReleasedLogs -count=1 -record testdata/logs/$(VERSION).log.gz -scenarios testdata/logs/$(VERSION)-scenarios.log.gz
 
 fixtures: ## writes the data fixtures of release VERSION with the binary of its COMMIT
-	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make fixtures VERSION=v0.3.0 COMMIT=abc1234"; exit 2; }
+	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make fixtures VERSION=v0.4.0 COMMIT=abc1234"; exit 2; }
 	cd test && $(GO) test ./fixtures -run TestGenerate -count=1 -version $(VERSION) -commit $(COMMIT)
 
 replay: qemu test-nextlevel ## the recorded logs of the releases, and one of now, on amd64, amd64 v3 and arm64: the same digests; and the next level's tests

@@ -11,14 +11,15 @@ import (
 const (
 	Level1 = 1 // v0.1.0
 	Level2 = 2 // v0.2.0: grants, limits, tokens, events, pause, and an operator's sends, moves and closes
-	Level3 = 3 // not released yet: every change of what an entry does belongs here
+	Level3 = 3 // v0.3.0: other protocols, XA, quotas, five voters, and bodies that stay in the log
+	Level4 = 4 // not released yet: every change of what an entry does belongs here
 
 	// ReleasedLevel is the highest level that is frozen: its behaviour and its stored bytes never change again.
 	ReleasedLevel = Level2
 	// Level is the highest level that this binary knows. New clusters begin at it.
 	Level = newestLevel + nextLevels
 
-	newestLevel = Level3
+	newestLevel = Level4
 )
 
 // LastKind is the highest kind of command, leaving out that of the nextlevel build tag.
@@ -54,8 +55,10 @@ func (k Kind) level() uint32 {
 		return Level1
 	case k <= KindMove:
 		return Level2
-	case k < kindEnd:
+	case k <= KindSubscriptionQuery:
 		return Level3
+	case k < kindEnd:
+		return Level4
 	}
 	return newestLevel + 1 // the nextlevel build tag's
 }
@@ -65,7 +68,7 @@ func (s Setting) level() uint32 {
 	if s <= SettleTimeout {
 		return Level1
 	}
-	return Level3
+	return Level4
 }
 
 func (c *PolicyPut) level() uint32 {
