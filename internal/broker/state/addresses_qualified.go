@@ -119,14 +119,30 @@ func (ad *addressTable) checkQualified(c *command.LinkOpen, p *plan) *command.Re
 		return no
 	case s.slot == 0:
 		return nil
-	case len(c.Filter) > 0 && (c.SubscriptionID == 0 || !s.filter.same(p.filter)):
-		return refusal(command.CondNotImplemented,
-			"%q can't be read with a selector that differs from the subscription's own",
-			s.fullName())
-	case !s.is.Shared && slices.ContainsFunc(s.links,
-		func(l *link) bool { return l.session == nil || l.session != p.session || l.name != c.Name }):
+	case len(c.Filter) > 0 && (c.SubscriptionID == 0 || !s.filter.same(p.filter)) && !ad.cluster.since(command.Level4):
+		return refusal(command.CondNotImplemented, "reading %q with a selector other than the subscription's own needs "+
+			"feature level 4: upgrade every node, then run oncemq cluster finalize", s.fullName())
+	case !s.is.Shared && slices.ContainsFunc(s.links, func(l *link) bool {
+		return !(l.shares && ad.shares(c)) && (l.session == nil || l.session != p.session || l.name != c.Name)
+	}):
 		return alreadyRead(s)
 	}
 	p.subscription = s
 	return nil
+}
+
+// shares reports whether a new link admits others of its kind to an unshared subscription. Only the core protocol names
+// subscriptions by ID. Its JMS clients enforce the limit of one consumer themselves, and its resource adapter and core
+// API read such a subscription with many.
+func (ad *addressTable) shares(c *command.LinkOpen) bool {
+	return c.Subscription.Existing && c.Subscription.Name == "" && c.SubscriptionID != 0 &&
+		ad.cluster.since(command.Level4)
+}
+
+// ownFilter returns the selector that a new link applies besides that of its subscription s, or nil.
+func (ad *addressTable) ownFilter(c *command.LinkOpen, s *subscription, wanted *filter) *filter {
+	if !c.Subscription.Existing || !ad.cluster.since(command.Level4) || s.filter.same(wanted) {
+		return nil
+	}
+	return wanted
 }

@@ -68,6 +68,9 @@ const headPerStep = 4096
 
 // fits says that a message that waits may go to l.
 func (bl *backlog) fits(s *subscription, l *link, mi uint32) bool {
+	if s.slot != 0 && !bl.has(s, mi) {
+		return false
+	}
 	count, outside := uint32(0), false
 	if di := bl.store.deliveryOf(s, mi); di != 0 {
 		e := bl.store.excluded[di]

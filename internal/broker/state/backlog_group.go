@@ -85,8 +85,9 @@ func (g *group) moment(which int) int64 {
 func (g *group) before(other *group) bool { return g.id < other.id }
 func (g *group) place(which int) *int     { return &g.places[which] }
 
-// grouping says that more than one link may read s: for one alone groups mean nothing.
-func (s *subscription) grouping() bool { return s.slot == 0 || s.is.Shared }
+// grouping says that more than one link may read s: for one alone groups mean nothing. An unshared subscription has
+// groups once a link that shares it has got a grouped message.
+func (s *subscription) grouping() bool { return s.slot == 0 || s.is.Shared || s.groups != nil }
 
 func newGroups() *groups {
 	return &groups{of: make(map[uint32]*group), known: timers[*group]{which: 1}}

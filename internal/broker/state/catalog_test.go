@@ -28,12 +28,12 @@ func (c *chaos) catalogCommand(p *peer) command.Command {
 		return &command.AddressQuery{Asker: from, Name: c.queue()}
 	case 5:
 		return &command.SubscriptionDrop{Asker: from, SubscriptionName: name}
-	case 6:
+	case 6, 7:
 		if all := sortedKeys(c.m.addresses.subscriptionByID); len(all) > 0 {
 			s := c.m.addresses.subscriptionByID[all[c.n(len(all))]]
 			return &command.LinkOpen{
 				Conn: p.id, Link: uint32(1 + c.n(6)), Address: s.address.name, SubscriptionID: s.id,
-				Subscription: command.Subscription{Existing: true},
+				Subscription: command.Subscription{Existing: true}, Filter: colours(c, c.n(4)),
 			}
 		}
 	}

@@ -110,6 +110,16 @@ func (c *chaos) ruleLink(p *peer, link uint32) command.Command {
 		o.Address = ruleQueues[link-1]
 		return o
 	}
+	if a := c.m.addresses.byName["t"]; a != nil && len(a.subs) > 0 && c.chance(60) {
+		o.Address, o.SubscriptionID, o.Filter = "t", a.subs[c.n(len(a.subs))].id, colours(c, c.n(4))
+		if o.Subscription.Existing = true; c.m.cluster.since(command.Level3) {
+			return o
+		}
+		o = &command.LinkOpen{Conn: p.id, Link: link, Create: true}
+	}
+	if c.chance(50) {
+		o.Subscription = command.Subscription{Name: fmt.Sprint(link), Durable: true}
+	}
 	o.Address, o.Routing, o.Filter = []string{"t", "t", "#"}[c.n(3)], command.Multicast, colours(c, c.n(2))
 	return o
 }

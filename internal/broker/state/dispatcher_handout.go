@@ -227,7 +227,7 @@ func (dp *dispatcher) handTo(s *subscription, l *link, seq uint64) {
 		panic("state: a waiting message isn't there")
 	}
 	code := dp.store.groupCode(mi)
-	if code != 0 && (!s.grouping() || dp.store.excluded[dp.store.deliveryOf(s, mi)].n > 0) {
+	if code != 0 && (!s.grouping() && !l.shares || dp.store.excluded[dp.store.deliveryOf(s, mi)].n > 0) {
 		code = 0 // it is of none here, or has left it
 	}
 	dp.backlog.take(s, seq, mi)

@@ -261,6 +261,9 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 		}
 		p("link %x sub %x conn %s number %d session %s name %q presettled %v ended %v lost %d ending %d charged %v allow %d %d handed %d told %d held %d by %d %v",
 			id, l.sub.id, conn, l.number, session, l.name, l.presettled, l.ended, l.lost, l.ending, l.charged, l.messages, l.bytes, l.handed, l.told, l.held, l.settleBy, l.timer != 0)
+		if l.shares {
+			p("  shares")
+		}
 		if f := l.filter; f != nil {
 			p("  selector %x scan %d matched %v", f.encoded, f.scan, m.trueMatched(l))
 		}

@@ -171,7 +171,7 @@ func (l *link) encode(dst []byte) []byte {
 	dst = putUint(dst, conn)
 	dst = putUint(dst, uint64(l.number))
 	named := l.session != nil && l.session.links[l.name] == l
-	dst = putBools(dst, l.presettled, l.ended, l.charged, l.session != nil, named, l.filter != nil)
+	dst = putBools(dst, l.presettled, l.ended, l.charged, l.session != nil, named, l.filter != nil, l.shares)
 	dst = append(dst, byte(l.lost), byte(l.ending))
 	if l.session != nil {
 		dst = append(dst, l.session.id[:]...)

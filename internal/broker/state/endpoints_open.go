@@ -94,10 +94,13 @@ func (ep *endpoints) openLink(id uint64, a *address, c *command.LinkOpen, p *pla
 		filter: p.filter,
 	}
 	if a.topic {
-		l.sub, l.filter = ep.subscribe(a, c, p), nil
+		l.sub, l.shares = ep.subscribe(a, c, p), ep.addresses.shares(c)
+		l.filter = ep.addresses.ownFilter(c, l.sub, p.filter)
 	}
 	ep.links.addLink(l)
-	ep.addresses.noteFilterText(l.sub, c.FilterText)
+	if l.filter == nil {
+		ep.addresses.noteFilterText(l.sub, c.FilterText)
+	}
 	if !l.sub.lasting {
 		ep.addresses.unhold(l.sub) // from now on its consumers keep it
 	}
@@ -121,7 +124,7 @@ func (ep *endpoints) resumed(a *address, c *command.LinkOpen, p *plan) *link {
 		same = old.sub.address == a && !old.sub.over() && old.sub.is == wanted(c.Subscription) &&
 			old.sub.filter.same(p.filter)
 		if c.Subscription.Existing {
-			same = old.sub == p.subscription
+			same = old.sub == p.subscription && old.filter.same(ep.addresses.ownFilter(c, old.sub, p.filter))
 		}
 	}
 	if c.Resume && !c.Presettled && !old.presettled && same {
@@ -161,7 +164,7 @@ func (ep *endpoints) subscribe(a *address, c *command.LinkOpen, p *plan) *subscr
 	}
 	if s := p.subscription; s != nil {
 		ep.addresses.upgradeFilter(s, p.filter)
-		if !s.is.Shared {
+		if !s.is.Shared && !ep.addresses.shares(c) {
 			for _, l := range slices.Clone(s.links) {
 				ep.takeOver(l)
 			}

@@ -47,6 +47,8 @@ type link struct {
 	ending endRule
 	// charged: the oldest delivery of a lost connection has its failure.
 	charged bool
+	// shares: it named its subscription by ID, and admits others that do so, even if the subscription is unshared.
+	shares bool
 
 	filter *filter // its selector, nil: none
 

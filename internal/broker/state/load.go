@@ -374,6 +374,7 @@ func (m *loader) link(kind byte, k, v *fields) error {
 	l.number = uint32(v.uint())
 	flags := v.byte()
 	l.presettled, l.ended, l.charged = flags&1 != 0, flags&2 != 0, flags&4 != 0
+	l.shares = flags&64 != 0
 	l.lost, l.ending = endRule(v.byte()), endRule(v.byte())
 	if conn != 0 {
 		if l.conn = m.clients.conns[conn]; l.conn == nil {

@@ -105,9 +105,6 @@ func TestQualifiedConsumers(t *testing.T) {
 	b.tick(1)
 	p.allow(3, 9)
 	b.wantDelivered("b/0+", "c/0") // the visitor had it
-	selecting := q.visit(3, "t", existing("together"))
-	selecting.Filter = parsed(t, "colour = 2")
-	q.wantRefused(selecting, command.EffectLinkOpened, command.CondNotImplemented)
 	q.wantRefused(q.visit(3, "none", existing("x")), command.EffectLinkOpened, command.CondNotFound)
 	for _, routing := range []command.Routing{command.AnyRouting, command.Multicast} {
 		none := q.visit(3, "none", existing("x"))

@@ -161,7 +161,7 @@ func (st *messageStore) waits(s *subscription, seq uint64, mi uint32) bool {
 		return seq >= s.lane(seq).cursor
 	}
 	d := st.deliveries.at(di)
-	return d.link == 0 && d.gen == s.purgeGen && d.flags&deliveryDelayed == 0
+	return d.link == 0 && d.gen == s.purgeGen && d.flags&(deliveryDelayed|deliverySkipped) == 0
 }
 
 // givenBack is the delivery of a message that was given back when the purge generation was gen, and that nobody has
@@ -175,7 +175,9 @@ func (st *messageStore) givenBack(s *subscription, seq uint64, gen uint32) uint3
 	if di == 0 {
 		return 0
 	}
-	if d := st.deliveries.at(di); d.link != 0 || d.gen != gen || d.flags&deliveryDelayed != 0 {
+	d := st.deliveries.at(di)
+	if d.link != 0 || d.gen != gen || d.flags&deliveryDelayed != 0 ||
+		d.flags&deliverySkipped != 0 && st.cluster.since(command.Level4) {
 		return 0
 	}
 	return di
