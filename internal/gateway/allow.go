@@ -62,6 +62,9 @@ func (k *Consumer) takes() int { return int(min(k.port.Credit(), k.port.Window()
 
 // room is how many more unsettled deliveries the consumer may have.
 func (k *Consumer) room() int {
+	if k.late >= maxLate {
+		return 0
+	}
 	return MaxUnsettled - k.port.Unsettled() - len(k.outbox.sending) - k.outbox.queue.len()
 }
 

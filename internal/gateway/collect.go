@@ -216,8 +216,8 @@ func (t *Tx) enlist(d *Delivery, outcome command.Disposition, settled bool) {
 		})
 		t.deliveries = append(t.deliveries, d)
 	case !settled: // it cannot be part of the decision, and stays with the client
-	case t.phase == txDead:
-		t.returnLate(d)
+	case t.late.listed:
+		t.holdLate(d)
 	default:
 		d.Return()
 	}
@@ -225,15 +225,18 @@ func (t *Tx) enlist(d *Delivery, outcome command.Disposition, settled bool) {
 
 // enlisted lists a consumer's deliveries that transactions have. They outlive the consumer.
 func (all *txTable) enlisted(k *Consumer) (refs []command.DeliveryRef) {
-	for _, t := range all.inOrder() {
-		if t.phase == txDead {
-			continue
-		}
-		for _, d := range t.deliveries {
+	add := func(deliveries []*Delivery) {
+		for _, d := range deliveries {
 			if d.k == k {
 				refs = append(refs, d.m.Ref)
 			}
 		}
+	}
+	for _, t := range all.inOrder() {
+		add(t.deliveries)
+	}
+	for _, t := range all.failed {
+		add(t.late.deliveries)
 	}
 	return refs
 }

@@ -19,6 +19,9 @@ type Consumer struct {
 	browser         *browser // nil unless it browses
 	acquires        *Tx      // the transaction that its deliveries belong to, or nil
 
+	// late counts its deliveries that wait in transactions which were rolled back early.
+	late int
+
 	open        bool
 	redelivered bool // see Redelivered
 	// detached: it gets no more messages, but settlements still count. over: nothing counts any more. gone: the state

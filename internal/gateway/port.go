@@ -146,6 +146,6 @@ const (
 	AtFinish RollbackStage = iota
 	// BeforeFinish means that the gateway is rolling the transaction back by itself, as at a time-out.
 	BeforeFinish
-	// Afterwards means that the client has settled a delivery in a transaction that was already rolled back.
+	// Afterwards means that the client has settled deliveries in a transaction that was already rolled back.
 	Afterwards
 )

@@ -8,6 +8,11 @@ import (
 
 // proposeRollback proposes the rollback that answers Finish.
 func (t *Tx) proposeRollback() {
+	if b, xa := t.port.(*branchPort); xa && b.associations > 0 {
+		t.noteRollback() // another session is still working in it
+	} else {
+		t.endLate()
+	}
 	rest := t.returnAsAsked(AtFinish)
 	for _, d := range t.deliveries {
 		d.k.WithdrawUnwanted()
@@ -23,17 +28,6 @@ func (t *Tx) chosenOutcome(stage RollbackStage) (command.Disposition, bool) {
 	outcome, ok := t.port.OnRollback(t.cause, stage)
 	ok = ok && outcome.Outcome != command.Accepted && CheckDisposition(&outcome) == nil
 	return outcome, ok
-}
-
-// returnLate returns a delivery that the client has settled in the transaction after its rollback.
-func (t *Tx) returnLate(d *Delivery) {
-	if t.cause.Reason == command.ReasonLimit {
-		d.returnAs(released) // a lack of memory is not the message's failure
-	} else if outcome, ok := t.chosenOutcome(Afterwards); ok {
-		d.returnAs(outcome)
-	} else {
-		d.Return()
-	}
 }
 
 // returnAsAsked returns the settled deliveries in the way that the port chooses. It returns the settlements that are
@@ -70,6 +64,7 @@ func (t *Tx) kill(reason string, why *Refusal) {
 		return
 	}
 	t.cause = Cause{Reason: reason, Refusal: why}
+	t.noteRollback()
 	rest := t.returnAsAsked(BeforeFinish)
 	records, r := &t.c.records, t.rollbackCommand(reason)
 	if r.Settles = rest; t.named {
@@ -99,6 +94,7 @@ func (c *Conn) Abandon(match func(*Tx) bool) {
 			reason = command.ReasonSessionEnded
 		}
 		t.kill(reason, nil)
+		t.endLate()
 		delete(c.txs.byID, t.id)
 	}
 }

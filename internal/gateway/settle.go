@@ -60,7 +60,7 @@ func (k *Consumer) proposeOutcome(deliveries []*Delivery, outcome command.Dispos
 	s := k.settleCommand(outcome)
 	s.Refs = c.records.scratch.refs[:0]
 	var waiting []*Delivery
-	var forget []command.DeliveryRef
+	var forget, excused []command.DeliveryRef
 	for _, d := range deliveries {
 		switch {
 		case d.k != k, d.conflictsWithTx(settled):
@@ -68,6 +68,9 @@ func (k *Consumer) proposeOutcome(deliveries []*Delivery, outcome command.Dispos
 			if settled && k.keeps {
 				forget = append(forget, d.m.Ref)
 			}
+		case settled && outcome.Failed && c.txs.excused(d):
+			d.proposed = true
+			excused = append(excused, d.m.Ref)
 		default:
 			d.proposed = true
 			s.Refs = append(s.Refs, d.m.Ref)
@@ -86,6 +89,11 @@ func (k *Consumer) proposeOutcome(deliveries []*Delivery, outcome command.Dispos
 		if outcome.Outcome != command.Accepted && settled {
 			c.records.markUnanswered()
 		}
+	}
+	if len(excused) > 0 {
+		outcome.Failed = false
+		k.settleRefs(excused, outcome)
+		c.records.markUnanswered()
 	}
 	if len(forget) > 0 {
 		c.records.add(&command.Forget{Conn: c.id, Link: k.link, Refs: forget})
@@ -132,10 +140,17 @@ func (d *Delivery) returnAs(outcome command.Disposition) {
 }
 
 func (k *Consumer) settleOne(ref command.DeliveryRef, outcome command.Disposition) {
-	scratch, s := &k.c.records.scratch, k.settleCommand(outcome)
+	scratch := &k.c.records.scratch
 	scratch.refs = append(scratch.refs[:0], ref)
-	s.Refs = scratch.refs
-	k.c.records.add(s)
+	k.settleRefs(scratch.refs, outcome)
+}
+
+func (k *Consumer) settleRefs(refs []command.DeliveryRef, outcome command.Disposition) {
+	if len(refs) > 0 {
+		s := k.settleCommand(outcome)
+		s.Refs = refs
+		k.c.records.add(s)
+	}
 }
 
 // settleCommand returns the connection's scratch Settle, without deliveries.

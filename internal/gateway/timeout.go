@@ -32,11 +32,14 @@ func (t *Tx) KeepAlive() {
 // expire rolls back the transactions that have been idle or open for too long, and returns when to check again.
 func (all *txTable) expire() (next time.Time) {
 	cfg, now := &all.c.node.cfg, all.c.now
+	// The brokers of the other protocols never time out a local transaction, so their programs pause for as long as
+	// they like.
+	idles := all.c.node.txIdleSet || all.c.opts.Protocol == command.ProtocolAMQP
 	for _, t := range all.inOrder() {
 		if t.phase == txDead || t.phase == txDeciding || t.empty() || t.XA() {
 			continue
 		}
-		if t.waitsForBroker() {
+		if !idles || t.waitsForBroker() {
 			t.used = now
 		}
 		due := earliest(t.used.Add(cfg.TxIdle), t.began.Add(cfg.TxTotal))
@@ -46,7 +49,7 @@ func (all *txTable) expire() (next time.Time) {
 		}
 		t.kill(command.ReasonTimeout, cfg.timedOut(!t.used.Add(cfg.TxIdle).After(now)))
 	}
-	return next
+	return earliest(next, all.expireLate())
 }
 
 // timedOut explains the idle time-out or the total one.

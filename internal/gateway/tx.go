@@ -18,6 +18,9 @@ type txTable struct {
 	deciding int   // how many have their decision in the log
 	bytes    int   // of their messages
 	held     int64 // their part of Node.txBytes
+	// failed are those that were rolled back early, and in which the client may still work. An XA branch can be here
+	// after it has left byID.
+	failed []*Tx
 }
 
 // txPhase is how far a transaction has come.
@@ -47,6 +50,7 @@ type Tx struct {
 	known      command.Known
 
 	txWork
+	late lateWork
 	// cause says why it cannot commit. Its Reason is empty as long as it can.
 	cause Cause
 	// began is the time of the first operation, or of its beginning until there is one. used is that of the latest.
@@ -117,6 +121,9 @@ func (s *Session) checkNewTx() *Refusal {
 func (s *Session) newTx(id command.TxID, numbered bool, port TxPort) *Tx {
 	c := s.c
 	t := &Tx{c: c, s: s, port: port, id: id, numbered: numbered, operations: -1, began: c.now, used: c.now}
+	if dead := c.txs.byID[id]; dead != nil {
+		dead.endLate()
+	}
 	c.txs.byID[id] = t
 	c.wakeBy(c.now.Add(watchTick))
 	return t
@@ -161,6 +168,7 @@ func onNumberChecked(r request, e *command.Effect) {
 		}
 	}
 	t.closeOut(false)
+	t.endLate()
 	delete(t.c.txs.byID, t.id)
 	if t.port.Finished(r.receipt, result); t.postponed {
 		t.port.Finished(t.decision.Receipt, result)
@@ -173,7 +181,7 @@ func (c *Conn) Tx(id command.TxID) *Tx { return c.txs.byID[id] }
 // Transactions returns the connection's undecided transactions by rising ID.
 func (c *Conn) Transactions() []*Tx { return c.txs.inOrder() }
 
-// TxTimeouts returns how long a transaction may be idle, and how long it may last.
+// TxTimeouts returns how long an AMQP transaction or an XA branch may be idle, and how long any transaction may last.
 func (c *Conn) TxTimeouts() (idle, total time.Duration) { return c.node.cfg.TxIdle, c.node.cfg.TxTotal }
 
 // ID returns the transaction's ID on this connection.

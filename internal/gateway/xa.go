@@ -76,6 +76,7 @@ func (x *XA) associate(xid XID, enter func(*Branch) *XAError) (*Branch, *XAError
 		return nil, err
 	}
 	x.adopt(b)
+	b.associations++
 	delete(x.unconfirmed, b.name) // the xid is being used again
 	return b, nil
 }
@@ -88,7 +89,7 @@ func (x *XA) Interrupted(xid XID) *Branch {
 		b, err = x.Start(xid, 0)
 	}
 	if err != nil {
-		b = &Branch{x: x}
+		b = &Branch{x: x, associations: 1}
 		x.adopt(b)
 		b.tx.kill(command.ReasonSessionEnded, connectionLost)
 		b.drop()

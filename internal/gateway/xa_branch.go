@@ -17,12 +17,15 @@ type Branch struct {
 	// shared is nil once the branch has no more to do with this connection.
 	shared *sharedBranch
 	share  *share
+	// associations counts this connection's. They can outlast the branch.
+	associations int
 	// done answers this connection's decision. It is nil unless one is in the log.
 	done func(*XAError)
 }
 
 // Tx returns the transaction that takes the branch's work while the caller is associated. Settle deliveries in it as
-// settled. If the branch is rolled back meanwhile, it rejects sends and returns deliveries.
+// settled. If the branch is rolled back meanwhile, it rejects sends, and returns deliveries once the
+// association has ended.
 func (b *Branch) Tx() *Tx { return b.tx }
 
 // Name returns the XID as a string.
@@ -43,19 +46,28 @@ func (b *Branch) End(failed bool) {
 func (b *Branch) Abort() {
 	b.tx.kill(command.ReasonClient, nil)
 	b.dissociate(false)
+	b.endLate()
 }
 
 // Suspend interrupts an association. The branch cannot be prepared until XA.Resume has continued it, and it has ended.
 func (b *Branch) Suspend() { b.dissociate(true) }
 
 func (b *Branch) dissociate(suspend bool) {
-	if b.shared == nil || b.done != nil {
+	if b.associations--; b.shared == nil || b.done != nil {
+		b.endLate()
 		return
 	}
 	if b.tx.hasPartialSend() {
 		b.tx.conflict("one of its messages was incomplete when its work ended")
 	}
 	b.x.c.node.branches.dissociate(b, suspend)
+}
+
+// endLate ends the work in a branch that is over, unless an association remains.
+func (b *Branch) endLate() {
+	if b.associations == 0 {
+		b.tx.endLate()
+	}
 }
 
 // branch returns this connection's part in a branch, or a new one that adopt can register.
@@ -79,12 +91,16 @@ func (x *XA) adopt(b *Branch) {
 	}
 	b.tx = x.session.newTx(x.c.node.localTxID(), false, (*branchPort)(b))
 	x.branches[b.name] = b
+	if b.shared != nil {
+		b.tx.late.counted = &b.shared.failures
+	}
 }
 
 func (b *Branch) drop() {
 	b.shared, b.share = nil, nil
 	delete(b.x.branches, b.name)
 	delete(b.x.c.txs.byID, b.tx.id)
+	b.endLate()
 }
 
 // finish proposes the decision, which covers the work of the other connections too.

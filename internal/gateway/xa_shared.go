@@ -49,7 +49,8 @@ type sharedBranch struct {
 	// cause says why it cannot commit. Its Reason is empty as long as it can.
 	cause Cause
 	// decided is set if the log has applied a decision that covered all published work.
-	decided bool
+	decided  bool
+	failures failureSet
 
 	started time.Time
 	timeout time.Duration // the client's, or 0

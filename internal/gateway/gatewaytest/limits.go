@@ -71,6 +71,54 @@ func idleTransactionExpires(n *node) {
 	n.transferred(false)
 }
 
+// acceptAll settles messages until no more arrive, and returns their number.
+func (c client) acceptAll() (count int) {
+	c.n.t.Helper()
+	for batch := c.Received(); len(batch) > 0 && count < 100; batch = c.Received() {
+		for _, m := range batch {
+			c.n.ok(c.Settle(m, command.Accepted))
+			count++
+		}
+	}
+	return count
+}
+
+// timedOutJob leaves a client in a transaction that has timed out after the first of three messages, and has then
+// taken all that it could get. A second failure would make a dead letter of a message.
+func (n *node) timedOutJob() client {
+	n.t.Helper()
+	n.operate(&command.PolicyPut{Pattern: "in", Values: []command.PolicyValue{{Setting: command.MaxFailures, Number: 2}}})
+	n.fill("in", "1", "2", "3")
+	c := n.consumer("in", 100)
+	first := c.expect("1 2 3")
+	n.ok(c.Begin())
+	n.ok(c.Settle(first[0], command.Accepted))
+	n.wait(txIdle + time.Second)
+	n.ok(c.Settle(first[1], command.Accepted))
+	n.ok(c.Settle(first[2], command.Accepted))
+	if count := c.acceptAll(); count != 1 {
+		n.t.Fatalf("%d messages came again in the same transaction, want only the first", count)
+	}
+	return c
+}
+
+func workAfterATimeoutFailsOnce(n *node) {
+	c := n.timedOutJob()
+	n.fails(c.Commit(), ErrRolledBack)
+	c.expect("1* 2* 3*")
+	n.depth("in", 3)
+}
+
+func forgottenWorkAfterATimeoutReturns(n *node) {
+	c := n.timedOutJob()
+	n.wait(txTotal + time.Second)
+	if count := c.acceptAll(); count != 3 {
+		n.t.Fatalf("%d messages came back, want 3", count)
+	}
+	n.ok(c.Rollback())
+	n.depth("in", 3)
+}
+
 func longTransactionExpires(n *node) {
 	c := n.dial()
 	n.ok(c.Begin())

@@ -27,12 +27,19 @@ type node struct {
 	gateway *gateway.Node
 	now     time.Time
 	wires   []*Wire // by Local, less 1
+	// protocol is that of the next connection.
+	protocol command.Protocol
 }
 
 func newNode(t *testing.T, driver Driver) *node {
-	n := &node{t: t, driver: driver, log: &memoryLog{Node: statetest.New(command.Level)}}
+	return newNodeWith(t, driver, command.Level, gateway.Config{TxIdle: txIdle, TxTotal: txTotal, TxBytes: txBytes})
+}
+
+func newNodeWith(t *testing.T, driver Driver, level uint32, cfg gateway.Config) *node {
+	n := &node{t: t, driver: driver, log: &memoryLog{Node: statetest.New(level)}}
+	cfg.Dev = true
 	n.now = time.UnixMilli(n.log.Now)
-	n.gateway = gateway.NewNode(gateway.Config{Dev: true, TxIdle: txIdle, TxTotal: txTotal, TxBytes: txBytes}, n.log)
+	n.gateway = gateway.NewNode(cfg, n.log)
 	n.gateway.EpochBegun(n.log.Epoch)
 	return n
 }
@@ -111,7 +118,7 @@ func (n *node) newWire(principal string) *Wire {
 	w := &Wire{n: n}
 	n.wires = append(n.wires, w)
 	w.conn = gateway.NewDriver(n.gateway.Accept(n.driver.Adapter, gateway.Options{
-		Peer: gateway.Peer{Local: uint64(len(n.wires)), Principal: principal},
+		Peer: gateway.Peer{Local: uint64(len(n.wires)), Principal: principal, Protocol: n.protocol},
 		Barrier: func(id uint64, ok bool) {
 			w.mail.Barriers = append(w.mail.Barriers, gateway.BarrierResult{ID: id, OK: ok})
 		},

@@ -32,6 +32,8 @@ var cases = map[string]func(*node){
 	"permissions/stale denial is never sent":        staleDenialIsNeverSent,
 	"permissions/revocation closes":                 revocationCloses,
 	"limits/idle transaction":                       idleTransactionExpires,
+	"limits/work after a time-out":                  workAfterATimeoutFailsOnce,
+	"limits/forgotten work after a time-out":        forgottenWorkAfterATimeoutReturns,
 	"limits/long transaction":                       longTransactionExpires,
 	"limits/transaction memory":                     transactionMemoryIsLimited,
 	"limits/message size":                           messageSizeIsLimited,

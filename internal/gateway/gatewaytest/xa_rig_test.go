@@ -121,10 +121,22 @@ func (d *direct) holds(want int) {
 	}
 }
 
-// acknowledge accepts the oldest delivery in a branch.
-func (d *direct) acknowledge(b *gateway.Branch) {
+// failedOnce checks that each delivery that the connection holds has failed exactly once.
+func (d *direct) failedOnce() {
 	d.n.t.Helper()
-	if r := b.Tx().Settle(d.consumer, d.received[:1], command.Disposition{Outcome: command.Accepted}, true); r != nil {
+	for _, delivery := range d.received {
+		if e := delivery.Envelope(); e.Count != 1 {
+			d.n.t.Errorf("message %d has failed %d times, want 1", e.Ref.Message, e.Count)
+		}
+	}
+}
+
+// acknowledge accepts the oldest delivery in a branch.
+func (d *direct) acknowledge(b *gateway.Branch) { d.n.t.Helper(); d.acknowledgeIn(b.Tx()) }
+
+func (d *direct) acknowledgeIn(tx *gateway.Tx) {
+	d.n.t.Helper()
+	if r := tx.Settle(d.consumer, d.received[:1], command.Disposition{Outcome: command.Accepted}, true); r != nil {
 		d.n.t.Fatal(r.Description)
 	}
 	d.received = d.received[1:]

@@ -160,12 +160,35 @@ func TestXAWorkAfterARollbackIsNotDone(t *testing.T) {
 		if d.send(b, "out"); d.rejected != 1 {
 			t.Errorf("%d sends were rejected, want 1", d.rejected)
 		}
+		d.holds(1)
+		d.acknowledge(b)
+		d.holds(0) // or the same two messages would go round
 		b.End(false)
 		d.call(xaOnePhase, "g", gateway.XAUnknown)
 		d.holds(2)
+		d.failedOnce()
 		n.depth("out", 0)
 		n.isEmpty()
 	}
+}
+
+func TestXAConnectionsOfABranchCountOneFailureTogether(t *testing.T) {
+	n := newXANode(t)
+	first, second := n.direct(), n.direct()
+	first.consume(1)
+	a, b := first.start("g"), second.join("g")
+	first.acknowledge(a)
+	first.consumer.Close(gateway.Leave)
+	second.consume(0)
+	n.wait(txIdle + time.Second)
+	second.holds(1)
+	second.acknowledge(b)
+	a.End(false)
+	b.End(false)
+	first.call(xaPrepare, "g", gateway.XATimedOut)
+	n.wait(time.Second)
+	second.holds(1)
+	second.failedOnce()
 }
 
 func TestXATimeouts(t *testing.T) {

@@ -153,10 +153,6 @@ func (t *consumerTable) acknowledgeIn(id int64, outcome command.Disposition) *ga
 		return no
 	}
 	local, _ := tx.Port().(*transaction)
-	if _, dead := tx.RolledBack(); dead && local != nil {
-		t.holdLate(local)
-		return nil
-	}
 	all := t.takePairs(true, func(k *consumer, list []*gateway.Delivery) {
 		if local != nil {
 			local.consumer = k
@@ -168,30 +164,6 @@ func (t *consumerTable) acknowledgeIn(id int64, outcome command.Disposition) *ga
 		return notHeld()
 	}
 	return nil
-}
-
-// holdLate keeps the messages of t.pairs until the application learns that their transaction has timed out. Returned at
-// once, they would be delivered into the same transaction again and again, until they reached the redelivery limit.
-func (t *consumerTable) holdLate(tx *transaction) {
-	for _, pair := range t.pairs {
-		k := t.byID[pair.Consumer]
-		if k == nil {
-			continue
-		}
-		if d, ok := k.held[pair.ID]; ok {
-			d.late, tx.consumer, tx.late = true, k, true
-			k.held[pair.ID], k.lastAcked, k.ackedThrough = d, pair.ID, max(k.ackedThrough, d.number)
-		}
-	}
-}
-
-// returnLate returns the messages that holdLate has kept.
-func (s *session) returnLate() {
-	for i := len(s.consumers) - 1; i >= 0; i-- { // a consumer may remove itself
-		k := s.consumers[i]
-		_ = k.gw.Settle(k.take(func(d heldDelivery) bool { return d.late }), failed, true)
-		k.endIfIdle()
-	}
 }
 
 // onRedeliver returns messages to their queues, for a recover or a rollback. Those that are acknowledged in a

@@ -87,7 +87,6 @@ func (x *transaction) Finished(receipt any, result gateway.Result) {
 // reportRollback fails a COMMIT. With StatusGone the client closes and reopens the session's consumers, which drops
 // their prefetched messages and so keeps the order. A subscription that is not durable would lose messages by that.
 func (x *transaction) reportRollback(r *request, cause gateway.Cause) {
-	x.returnLate()
 	x.slot.c.gw.LogRefusal(describe(cause)) // the client replaces the reason with a text of its own
 	var open []*consumer
 	if x.consumer != nil {

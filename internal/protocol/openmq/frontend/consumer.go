@@ -62,8 +62,6 @@ type consumer struct {
 type heldDelivery struct {
 	*gateway.Delivery
 	number uint64
-	// late is set if it was acknowledged in a transaction that the broker had rolled back.
-	late bool
 }
 
 func (t *consumerTable) onAdd(r *request, p *openmq.Packet) {

@@ -42,9 +42,8 @@ type transaction struct {
 	gw *gateway.Tx
 	// broken, if not nil, says why an operation could not be added.
 	broken *gateway.Refusal
-	// consumer is one whose messages it has acknowledged. late is set if consumerTable.holdLate keeps some.
+	// consumer is one whose messages it has acknowledged.
 	consumer *consumer
-	late     bool
 }
 
 // handle acts on any request about transactions.
@@ -186,14 +185,6 @@ func (x *transaction) rollback() {
 	}
 	if x.slot.current = nil; x.gw != nil {
 		_ = x.gw.Finish(gateway.Decision{Rollback: true}) // it is open, so this is not refused
-		x.returnLate()
-	}
-}
-
-func (x *transaction) returnLate() {
-	if x.late {
-		x.late = false
-		x.consumer.s.returnLate()
 	}
 }
 

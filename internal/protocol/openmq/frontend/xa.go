@@ -94,6 +94,7 @@ func (x *xaTable) onStart(r *request, xid gateway.XID, t *xaTransaction, flags i
 		return
 	}
 	if t == nil || t.branch != b {
+		t.end(false, true)
 		t = x.add(xid, b)
 	}
 	t.users = 1
@@ -105,13 +106,17 @@ func (x *xaTable) add(xid gateway.XID, b *gateway.Branch) *xaTransaction {
 		x.byID, x.byName = make(map[int64]*xaTransaction), make(map[string]*xaTransaction)
 	}
 	if x.last++; x.last%pruneEvery == 0 {
-		maps.DeleteFunc(x.byID, func(_ int64, t *xaTransaction) bool { return t.branch.Over() })
-		maps.DeleteFunc(x.byName, func(_ string, t *xaTransaction) bool { return t.branch.Over() })
+		maps.DeleteFunc(x.byID, func(_ int64, t *xaTransaction) bool { return t.over() })
+		maps.DeleteFunc(x.byName, func(_ string, t *xaTransaction) bool { return t.over() })
 	}
 	t := &xaTransaction{id: x.c.xaID(x.last), xid: xid, branch: b}
 	x.byID[t.id], x.byName[b.Name()] = t, t
 	return t
 }
+
+// over reports whether the client has no more use for the transaction. If another connection has rolled it back, this
+// one's work must still go to it until the end.
+func (t *xaTransaction) over() bool { return t.users == 0 && t.branch.Over() }
 
 // end counts one end, or with all every one that is due. t may be nil.
 func (t *xaTransaction) end(failed, all bool) {
@@ -127,7 +132,7 @@ func (t *xaTransaction) end(failed, all bool) {
 // find returns the transaction for a send or an acknowledgement, or nil.
 func (x *xaTable) find(id int64) *gateway.Tx {
 	t := x.byID[id]
-	if t == nil || t.branch.Over() {
+	if t == nil || t.over() {
 		return nil
 	}
 	if t.users == 0 { // a commit must not leave out work that follows the end

@@ -1,0 +1,86 @@
+package gatewaytest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/gateway"
+)
+
+// local begins a local transaction that acknowledges the connection's oldest delivery.
+func (d *direct) local() *gateway.Tx {
+	d.n.t.Helper()
+	tx, r := d.session.Begin(directTx{})
+	if r != nil {
+		d.n.t.Fatal(r.Description)
+	}
+	d.acknowledgeIn(tx)
+	return tx
+}
+
+type directTx struct{ gateway.TxPort }
+
+func (directTx) Finished(any, gateway.Result) {}
+
+func (directTx) OnRollback(gateway.Cause, gateway.RollbackStage) (command.Disposition, bool) {
+	return command.Disposition{}, false
+}
+
+func TestOnlyAMQPHasAnIdleTimeoutForLocalTransactionsByDefault(t *testing.T) {
+	t.Parallel()
+	for _, protocol := range []command.Protocol{command.ProtocolAMQP, command.ProtocolOpenMQ, command.ProtocolCore} {
+		for _, setting := range []time.Duration{0, time.Minute} {
+			n := newNodeWith(t, Driver{}, command.Level, gateway.Config{TxIdle: setting, TxTotal: 2 * time.Minute})
+			n.protocol = protocol
+			d := n.direct()
+			d.consume(2)
+			tx, b := d.local(), d.start("g")
+			d.acknowledge(b)
+			n.wait(61 * time.Second)
+			if _, dead := tx.RolledBack(); dead != (setting != 0 || protocol == command.ProtocolAMQP) {
+				t.Errorf("%v with tx-idle-timeout=%v: rolled back is %v after 61 s", protocol, setting, dead)
+			}
+			if _, dead := b.Tx().RolledBack(); !dead {
+				t.Errorf("%v with tx-idle-timeout=%v: an idle XA branch is still open", protocol, setting)
+			}
+			n.wait(time.Minute)
+			if _, dead := tx.RolledBack(); !dead {
+				t.Errorf("%v with tx-idle-timeout=%v: tx-timeout does not apply", protocol, setting)
+			}
+		}
+	}
+}
+
+// Open MQ's client reports the messages of a transaction as failed before it rolls back, and Artemis's its last one.
+func TestFailureReportedBeforeTheRollbackIsNotASecondOne(t *testing.T) {
+	n := newXANode(t)
+	d := n.direct()
+	d.consume(1)
+	d.local()
+	n.wait(txIdle + time.Second)
+	for _, want := range []uint32{1, 2} { // only the first report belongs to the transaction
+		held := d.received
+		d.received = nil
+		_ = d.consumer.Settle(held, command.Disposition{Outcome: command.Modified, Failed: true}, true)
+		if d.holds(1); d.received[0].Envelope().Count != want {
+			t.Fatalf("the message has failed %d times, want %d", d.received[0].Envelope().Count, want)
+		}
+	}
+}
+
+// A JMS template opens a consumer for each message.
+func TestWorkAfterATimeoutOutlivesItsConsumer(t *testing.T) {
+	n := newXANode(t)
+	d := n.direct()
+	d.consume(2)
+	tx := d.local()
+	n.wait(txIdle + time.Second)
+	d.acknowledgeIn(tx)
+	d.acknowledgeIn(tx)
+	d.consumer.Close(gateway.Leave)
+	d.consume(0)
+	_ = tx.Finish(gateway.Decision{})
+	d.holds(2)
+	d.failedOnce()
+}
