@@ -82,6 +82,29 @@ func (a *access) check(right command.Right, address string) *Refusal {
 		c.opts.Principal, right, address))
 }
 
+// checkClaim checks the permissions on the name that a client has given to a temporary address.
+func (a *access) checkClaim(address string) *Refusal {
+	name := command.ClaimedName(address, a.has)
+	if name == "" {
+		return nil
+	}
+	r := a.check(command.RightCreate, name)
+	if r == nil {
+		r = a.check(command.RightConsume, name)
+	}
+	if r != nil {
+		r.Description = "a temporary queue or topic gets the messages for its name, unless that is a UUID: " + r.Description
+	}
+	return r
+}
+
+// mayCount reports whether the user may know the numbers of messages and consumers of an address. Those who can read
+// the messages could count them anyway.
+func (a *access) mayCount(address string) bool {
+	return a.has(command.RightView, address) ||
+		!command.IsTemporary(address) && (a.has(command.RightConsume, address) || a.has(command.RightBrowse, address))
+}
+
 // confirm releases the denial that waited for a barrier, if there is one.
 func (a *access) confirm(barrier uint64, ok bool) {
 	at := slices.IndexFunc(a.denials, func(d denial) bool { return d.barrier == barrier })

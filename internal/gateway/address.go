@@ -113,7 +113,7 @@ func (c *Conn) CheckSource(s Source) (Source, *Refusal) {
 	s.Browse = s.Browse && (s.Routing != command.Multicast || s.SubscriptionID != 0)
 	switch {
 	case command.IsTemporary(s.Address):
-		return s, nil // the state admits only its owner
+		return s, c.access.checkClaim(s.Address) // the state admits only its owner
 	case s.Browse:
 		return s, c.access.check(command.RightBrowse, s.Address)
 	}

@@ -72,13 +72,16 @@ func (cat Catalog) ClaimClientID(id string, shared bool, done func(*Refusal)) {
 
 // CreateTemporary creates the temporary queue or topic with an address from command.TemporaryAddress, or finds the
 // connection's own. Another's is refused with CondLocked. If the connection has a Hello.Nonce and is lost, the address
-// waits for the client's next connection for a grace period.
+// waits for the client's next connection for a grace period. Some names need permissions: see command.ClaimedName.
 func (cat Catalog) CreateTemporary(address string, done func(existed bool, r *Refusal)) {
 	cat.ask(&command.TemporaryCreate{Address: address}, func() *Refusal {
 		if r := checkAddress(address); r != nil {
 			return r
 		}
-		return cat.c.access.check(command.RightCreate, address)
+		if r := cat.c.access.check(command.RightCreate, address); r != nil {
+			return r
+		}
+		return cat.c.access.checkClaim(address)
 	}, func(e *command.Effect) { done(e.Existed, e.Refusal) })
 }
 
@@ -141,12 +144,18 @@ func (cat Catalog) DeleteAddress(address string, routing command.Routing, done f
 		if r := checkAddress(address); r != nil || command.IsTemporary(address) {
 			return r
 		}
-		return cat.c.access.check(command.RightDelete, address)
+		return cat.CheckDelete(address)
 	}, func(e *command.Effect) { done(e.Refusal) })
 }
 
+// CheckDelete checks the delete permission on an address. An adapter calls it before DeleteSubscription if the request
+// is not the application's own wish to unsubscribe.
+func (cat Catalog) CheckDelete(address string) *Refusal {
+	return cat.c.access.check(command.RightDelete, address)
+}
+
 // QueryAddress describes the address of that name, or else the temporary address that a client calls so. A user learns
-// nothing about a name on which it has no permission.
+// nothing about a name on which it has no permission, and gets its counters only with view, consume or browse.
 func (cat Catalog) QueryAddress(name string, done func(command.AddressInfo, *Refusal)) {
 	cat.ask(&command.AddressQuery{Name: name[:min(len(name), maxQueried)]}, nil, func(e *command.Effect) {
 		info, _ := e.Detail.(*command.AddressInfo)
@@ -156,6 +165,9 @@ func (cat Catalog) QueryAddress(name string, done func(command.AddressInfo, *Ref
 		case info.Temporary && cat.c.access.has(command.RightCreate, info.Address), cat.c.access.hasAny(name):
 			answer := *info
 			answer.MayCreate = cat.c.access.has(command.RightCreate, name)
+			if !info.Own && !cat.c.access.mayCount(info.Address) {
+				answer.Consumers, answer.Messages = 0, 0
+			}
 			done(answer, nil)
 		default:
 			done(command.AddressInfo{Hidden: true}, nil)
@@ -195,7 +207,11 @@ func (cat Catalog) CreateSubscription(o SubscriptionOptions, done func(existed b
 func (cat Catalog) QuerySubscription(name command.SubscriptionName, done func(command.SubscriptionInfo, *Refusal)) {
 	cat.ask(&command.SubscriptionQuery{SubscriptionName: name}, nil, func(e *command.Effect) {
 		if info, ok := e.Detail.(*command.SubscriptionInfo); ok {
-			done(*info, nil)
+			answer := *info
+			if !command.IsTemporary(info.Topic) && !cat.c.access.mayCount(info.Topic) {
+				answer.Messages = 0 // it has gone on collecting since the user lost the permission
+			}
+			done(answer, nil)
 			return
 		}
 		done(command.SubscriptionInfo{}, e.Refusal)

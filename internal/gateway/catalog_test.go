@@ -96,7 +96,11 @@ func TestCatalogAppliesPermissionsAndPolicies(t *testing.T) {
 		o := SubscriptionOptions{SubscriptionName: command.SubscriptionName{Name: topic}, Topic: topic}
 		return func() { cat.CreateSubscription(o, created) }
 	}
-	temporary := command.TemporaryAddress(command.Anycast, "r")
+	const uuid = "3d9d0273-81a4-4578-b0cc-0871f5720af2"
+	temporary := command.TemporaryAddress(command.Anycast, uuid)
+	named := func(name string) func() {
+		return func() { cat.CreateTemporary(command.TemporaryAddress(command.Anycast, name), created) }
+	}
 	for i, c := range []struct {
 		request func()
 		want    string
@@ -113,6 +117,10 @@ func TestCatalogAppliesPermissionsAndPolicies(t *testing.T) {
 		{func() { cat.CreateTemporary(temporary, created) }, "ok"},
 		{create(temporary, command.Anycast), "existed"},
 		{remove(temporary), "ok"},
+		{named("own.replies"), "ok"},
+		{named("out.q." + uuid), "ok"},
+		{named("out.replies"), command.CondUnauthorized},
+		{named("secret." + uuid), command.CondUnauthorized},
 		{remove("out.q"), command.CondUnauthorized},
 		{remove("own.q"), "ok"},
 		{subscribe("own.t"), "ok"},

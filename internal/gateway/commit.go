@@ -16,7 +16,9 @@ type Decision struct {
 	// Receipt comes back with the answer.
 	Receipt any
 
-	mode command.PrepareMode // of an XA branch
+	// These are for an XA branch.
+	mode   command.PrepareMode
+	joined []command.JoinedSends
 }
 
 // Status classifies a Result.
@@ -103,7 +105,7 @@ func (t *Tx) proposeCommit() {
 		Known: t.known, Sends: t.sends, Settles: t.settles, Request: t.expectDecision(),
 	}
 	if d.XID != "" {
-		c.records.add(&command.Prepare{Commit: *commit, XID: d.XID, Mode: d.mode})
+		c.records.add(&command.Prepare{Commit: *commit, XID: d.XID, Mode: d.mode, Joined: d.joined})
 	} else {
 		c.records.add(commit)
 	}
@@ -182,7 +184,7 @@ func (t *Tx) closeOut(committed bool) {
 			d.proposed = true
 			d.k.port.Resolved(d, Committed)
 		case d.k.port.IsSettled(d):
-			d.Return()
+			d.returnAs(released) // the rollback has counted the failure
 		}
 	}
 	t.release()

@@ -10,7 +10,8 @@ import (
 // XA is a connection's resource manager in the sense of X/Open. It needs feature level 3.
 //
 // Until it is prepared, a branch exists only on the node that started it. All of its user's connections to that node
-// can join it and decide it. Once it is prepared, any connection of the user to any node can.
+// can join it and decide it. Once it is prepared, any connection of the user to any node can. Other users can
+// only join it: see xa_guest.go.
 //
 // Each done is called once, unless the connection ends first. It may be called before the request returns.
 type XA struct {

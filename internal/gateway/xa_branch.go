@@ -108,6 +108,9 @@ func (b *Branch) finish(d Decision, others joinedWork, done func(*XAError)) {
 	t := b.tx
 	t.sends = append(t.sends, others.sends...)
 	t.settles = append(t.settles, others.settles...)
+	if len(others.senders) > 0 && t.c.log.Level() >= command.Level4 {
+		d.joined = others.senders
+	}
 	if others.cause.Reason != "" {
 		t.doom(others.cause)
 	}

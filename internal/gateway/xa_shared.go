@@ -35,6 +35,8 @@ type branchTable struct {
 
 	mu    sync.Mutex
 	byKey map[branchKey]*sharedBranch
+	// byOrigin lists them for other users.
+	byOrigin map[branchOrigin][]*sharedBranch
 	// orphans are branches that a connection has left, so that perhaps nobody watches their time-outs.
 	orphans map[*sharedBranch]bool
 	// sweepAt is when to look at them next, in Unix nanoseconds, or 0 if there are none.
@@ -43,6 +45,7 @@ type branchTable struct {
 
 type sharedBranch struct {
 	key       branchKey
+	origin    branchOrigin
 	phase     branchPhase
 	shares    []*share
 	suspended int // associations
@@ -63,6 +66,7 @@ type sharedBranch struct {
 // share is what one connection has published.
 type share struct {
 	conn    command.ConnID
+	user    string
 	stale   *atomic.Bool // see XA.stale; nil once the connection has left
 	active  int          // associations
 	sends   []command.TxSend
@@ -73,6 +77,7 @@ type share struct {
 // joinedWork is what the other connections have done in a branch.
 type joinedWork struct {
 	sends   []command.TxSend
+	senders []command.JoinedSends
 	settles []command.TxSettle
 	bytes   int
 	cause   Cause
@@ -89,6 +94,7 @@ type branchView struct {
 
 func (bt *branchTable) init(n *Node) {
 	bt.node, bt.byKey, bt.orphans = n, make(map[branchKey]*sharedBranch), make(map[*sharedBranch]bool)
+	bt.byOrigin = make(map[branchOrigin][]*sharedBranch)
 }
 
 func (bt *branchTable) start(b *Branch, timeout time.Duration) *XAError {
@@ -99,16 +105,21 @@ func (bt *branchTable) start(b *Branch, timeout time.Duration) *XAError {
 		return xaError(XADuplicate, b.name, "has already been started")
 	}
 	s := &sharedBranch{key: key, phase: branchOpen, started: b.x.c.now, used: b.x.c.now, timeout: timeout}
-	bt.byKey[key] = s
+	bt.byKey[key], s.origin = s, b.origin()
+	bt.byOrigin[s.origin] = append(bt.byOrigin[s.origin], s)
 	s.enter(b).active++
 	return nil
 }
 
-// find returns the branch that b belongs to or would join, or nil.
-func (bt *branchTable) find(b *Branch) *sharedBranch {
+// find returns the branch that b belongs to or would join, or nil. Another user's counts only if b's user has joined it
+// before, or if joins is set.
+func (bt *branchTable) find(b *Branch, joins bool) *sharedBranch {
 	s := b.shared
 	if s == nil {
 		s = bt.byKey[b.x.key(b.name)]
+	}
+	if s == nil {
+		s = bt.findAsGuest(b, joins)
 	}
 	if s == nil || s.phase == branchOver {
 		return nil
@@ -120,10 +131,13 @@ func (bt *branchTable) find(b *Branch) *sharedBranch {
 func (bt *branchTable) join(b *Branch, resume bool) *XAError {
 	bt.mu.Lock()
 	defer bt.mu.Unlock()
-	s := bt.find(b)
+	s := bt.find(b, !resume)
 	switch {
 	case s == nil || s.phase == branchOver:
 		return unknownBranch(b.name)
+	case b.isGuestOf(s) && b.x.c.log.Level() < command.Level4:
+		return xaError(XAFailed, b.name, "belongs to another user, and joining it needs feature level 4: "+
+			"upgrade every node, then run oncemq cluster finalize")
 	case s.phase == branchDeciding:
 		return xaError(XAOutOfOrder, b.name, "is being decided")
 	case resume && s.suspended == 0:
@@ -142,7 +156,7 @@ func (bt *branchTable) join(b *Branch, resume bool) *XAError {
 // enter returns b's share, which it creates if necessary.
 func (s *sharedBranch) enter(b *Branch) *share {
 	if b.shared == nil {
-		b.shared, b.share = s, &share{conn: b.x.c.id, stale: &b.x.stale}
+		b.shared, b.share = s, &share{conn: b.x.c.id, user: b.x.c.opts.Principal, stale: &b.x.stale}
 		s.shares = append(s.shares, b.share)
 	}
 	return b.share
@@ -185,12 +199,15 @@ func (bt *branchTable) observe(b *Branch) {
 func (bt *branchTable) claim(b *Branch, rollback bool) (others joinedWork, was branchPhase, err *XAError) {
 	bt.mu.Lock()
 	defer bt.mu.Unlock()
-	s := bt.find(b)
+	s := bt.find(b, false)
 	if s == nil {
 		return others, branchOver, nil
 	}
 	if was = s.phase; was == branchDeciding || was == branchOver {
 		return others, was, nil
+	}
+	if !rollback && b.isGuestOf(s) {
+		return others, was, xaError(XAOutOfOrder, b.name, "can be prepared or committed only by the user who started it")
 	}
 	if !rollback && s.cause.Reason == "" && (s.suspended > 0 || s.active()) {
 		return others, was, xaError(XAOutOfOrder, b.name, "is still active or suspended: end it first")
@@ -202,6 +219,9 @@ func (bt *branchTable) claim(b *Branch, rollback bool) (others joinedWork, was b
 			continue
 		}
 		others.sends, others.bytes = append(others.sends, other.sends...), others.bytes+other.bytes
+		if n := len(other.sends); n > 0 {
+			others.senders = append(others.senders, command.JoinedSends{User: other.user, Count: uint32(n)})
+		}
 		for _, settle := range other.settles {
 			settle.Conn = other.conn
 			others.settles = append(others.settles, settle)
@@ -264,6 +284,7 @@ func (bt *branchTable) remove(s *sharedBranch) {
 	s.phase = branchOver
 	s.clear()
 	delete(bt.byKey, s.key)
+	bt.forgetOrigin(s)
 	delete(bt.orphans, s)
 	bt.node.txBytes.Add(-s.held)
 	s.held = 0

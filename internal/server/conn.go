@@ -120,7 +120,7 @@ func (c *conn) run(ctx context.Context) {
 	defer c.retire()
 	c.fe = gateway.NewDriver(node.Accept(adapter, gateway.Options{
 		Peer: gateway.Peer{
-			Local: c.local, Principal: c.principal, Secure: c.tls != nil, Web: c.web, Protocol: c.protocol,
+			Local: c.local, Principal: c.principal, Host: c.host, Secure: c.tls != nil, Web: c.web, Protocol: c.protocol,
 		},
 		Barrier: c.mail.barrier, Browsed: c.mail.browsed, Fault: c.fault, Refused: c.refused,
 	}, time.Now()), (*driven)(c))

@@ -97,12 +97,15 @@ type AddressInfo struct {
 	Address   string
 	Routing   Routing
 	Temporary bool
+	// Own means that it is a temporary address of the asking connection.
+	Own bool
 	// Creatable means that it is missing, and that its name and policy allow a client to create it.
 	Creatable bool
 	// MayCreate means that the user has the permission to create it. The gateway sets it.
 	MayCreate bool
 	// Hidden means that the user has no permission on the name. The gateway sets it, and clears all other fields.
-	Hidden    bool
+	Hidden bool
+	// The gateway clears Consumers and Messages for a user who may not know them.
 	Consumers int
 	Messages  uint64
 	// Subscriptions are the oldest named subscriptions that the user has of a topic.

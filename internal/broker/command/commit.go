@@ -11,8 +11,8 @@ type TxSend struct {
 
 // TxSettle is one delivery settled in a transaction. A link that ended with this delivery enlisted still counts.
 type TxSettle struct {
-	// Conn is the connection that has Link. Zero means the deciding connection. Any other must be of the same user, and
-	// needs level 3.
+	// Conn is the connection that has Link. Zero means the deciding connection. Any other needs level 3, and before
+	// level 4 must be of the same user.
 	Conn ConnID
 	Link uint32
 	Ref  DeliveryRef

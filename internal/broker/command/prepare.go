@@ -12,6 +12,15 @@ type Prepare struct {
 	XID string
 	// Mode is optional, and needs level 3.
 	Mode PrepareMode
+	// Joined says who made the last of the Sends, in their order. It is optional, and needs a Mode and level 4.
+	Joined []JoinedSends
+}
+
+// JoinedSends are the sends that one other connection has made in an XA branch. That connection may have ended, so a
+// revocation does not reach them by closing it. The state checks its user's permissions instead.
+type JoinedSends struct {
+	User  string
+	Count uint32
 }
 
 // PrepareMode selects a variant of Prepare for XA. With any of them, the XID replaces that of a finished transaction
@@ -34,21 +43,42 @@ func (m PrepareMode) Commits() bool { return m == PrepareOnePhase || m == Prepar
 // Kind implements Command.
 func (*Prepare) Kind() Kind { return KindPrepare }
 
-func (c *Prepare) level() uint32 { return max(c.Commit.level(), level3If(c.Mode != 0)) }
+func (c *Prepare) level() uint32 {
+	if len(c.Joined) > 0 {
+		return Level4
+	}
+	return max(c.Commit.level(), level3If(c.Mode != 0))
+}
 
 func (c *Prepare) append(dst []byte) []byte {
 	if dst = appendString(c.Commit.append(dst), c.XID); c.Mode != 0 {
 		dst = append(dst, byte(c.Mode))
+	}
+	if len(c.Joined) > 0 {
+		dst = appendUint(dst, uint64(len(c.Joined)))
+		for _, j := range c.Joined {
+			dst = appendUint(appendString(dst, j.User), uint64(j.Count))
+		}
 	}
 	return dst
 }
 
 func (c *Prepare) decode(r *reader) {
 	c.Commit.decode(r)
-	c.XID, c.Mode = r.string(), 0
+	c.XID, c.Mode, c.Joined = r.string(), 0, nil
 	if r.more() {
 		if c.Mode = PrepareMode(r.byte()); c.Mode < PrepareXA || c.Mode > PrepareUnconfirmed {
 			r.fail("mode of a prepare")
+		}
+	}
+	if r.more() {
+		var total uint64
+		for range r.count(2) {
+			j := JoinedSends{r.string(), r.uint32()}
+			c.Joined, total = append(c.Joined, j), total+uint64(j.Count)
+		}
+		if r.needed(len(c.Joined) > 0); total > uint64(len(c.Sends)) {
+			r.fail("more joined sends than sends")
 		}
 	}
 }

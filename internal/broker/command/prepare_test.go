@@ -21,3 +21,19 @@ func TestXAFieldsNeedLevel3(t *testing.T) {
 		}
 	}
 }
+
+func TestJoinedSendsNeedLevel4AndMustBeAmongTheSends(t *testing.T) {
+	c := &Prepare{
+		Commit: Commit{Sends: []TxSend{{Target: 3, Message: []byte("m")}}}, XID: "x", Mode: PrepareXA,
+		Joined: []JoinedSends{{"bob", 1}},
+	}
+	var d Decoder
+	d.Reset(Append(nil, c))
+	if got := d.Next(); !reflect.DeepEqual(got, c) || LevelOf(c) != Level4 {
+		t.Errorf("decoded %+v (%v) of level %d, want %+v", got, d.Err(), LevelOf(c), c)
+	}
+	c.Joined[0].Count++
+	if d.Reset(Append(nil, c)); d.Next() != nil || d.Err() == nil {
+		t.Error("decoded more joined sends than sends")
+	}
+}

@@ -62,3 +62,33 @@ func TemporaryRouting(address string) Routing {
 	}
 	return Anycast
 }
+
+// openMQTemporary begins the names that Open MQ's client gives to its temporary queues and topics.
+const openMQTemporary = "temporary_destination://"
+
+// IsUUID reports whether a name is a UUID as Java writes it.
+func IsUUID(name string) bool {
+	return len(name) == 36 && strings.Count(name, "-") == 4 && strings.Trim(name, "0123456789abcdef-") == ""
+}
+
+// IsGeneratedName reports whether a name is of the kind that JMS clients generate for temporary queues and topics.
+func IsGeneratedName(name string) bool {
+	return IsUUID(name) || strings.HasPrefix(name, openMQTemporary)
+}
+
+// ClaimedName returns the name on which the owner of a temporary address needs the create and consume permissions, or
+// "" if there is none. allows reports the owner's permissions.
+//
+// The core protocol reaches a temporary address by its bare name, so the owner gets what others send to that name.
+// Generated names are free. So is an address that the owner may send to followed by a dot and a UUID, which is how
+// ClientRequestor names its reply queue.
+func ClaimedName(address string, allows func(Right, string) bool) string {
+	name, ok := TemporaryName(address)
+	if !ok || IsGeneratedName(name) {
+		return ""
+	}
+	if dot := strings.LastIndexByte(name, '.'); dot > 0 && IsUUID(name[dot+1:]) && allows(RightSend, name[:dot]) {
+		return ""
+	}
+	return name
+}

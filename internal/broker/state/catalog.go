@@ -122,14 +122,22 @@ const maxExamined = 4096
 
 func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
 	byName := cg.addresses.byName
-	a := cmp.Or(byName[name], byName[command.TemporaryAddress(command.Anycast, name)],
-		byName[command.TemporaryAddress(command.Multicast, name)])
-	if a == nil {
+	queue := byName[command.TemporaryAddress(command.Anycast, name)]
+	topic := byName[command.TemporaryAddress(command.Multicast, name)]
+	a := cmp.Or(byName[name], queue, topic)
+	if a != nil {
+		cg.entry.steps += len(a.subs) / 64
+	}
+	if a == queue && queue != nil && topic != nil && topic.inc < queue.inc {
+		a = topic // a newcomer must not take the name of another's address
+	}
+	if a == nil || a.name != name && (command.IsTemporary(name) || !cg.answersToName(a)) {
 		return &command.AddressInfo{Creatable: cg.addresses.usable(name, command.AnyRouting, true) == nil}
 	}
 	q := a.info()
 	info := &command.AddressInfo{
 		Exists: true, Address: a.name, Routing: a.routing(), Temporary: a.owned(), Consumers: q.Links, Messages: q.Depth,
+		Own: a.owned() && a.temporary.owner == c,
 	}
 	for _, s := range a.subs[:min(len(a.subs), maxExamined)] {
 		if s.is.Named() && !s.ending && !s.dying && s.key.principal == c.client.key.principal &&
@@ -138,6 +146,22 @@ func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
 				command.SubscriptionName{ClientID: s.key.container, Name: s.key.name, Durable: s.key.durable})
 		}
 	}
-	cg.entry.steps += len(a.subs) / 64
 	return info
+}
+
+// answersToName reports whether the bare name of a temporary address leads to it. That ends when its owner loses the
+// permissions that the name needs, although the address outlives the connection that this closes.
+func (cg *catalog) answersToName(a *address) bool {
+	if !a.owned() {
+		return true
+	}
+	var owner string
+	if t := a.temporary; t.owner != nil {
+		owner = t.owner.client.key.principal
+	} else {
+		owner = t.absent.key.client.principal
+	}
+	permit := cg.clients.access.permit(owner)
+	name := command.ClaimedName(a.name, permit.Allows)
+	return name == "" || owner == command.Anonymous || permit.Allows(command.RightCreate|command.RightConsume, name)
 }

@@ -85,7 +85,9 @@ func readerOf(s *command.SubscriptionInfo, p *peer, number uint32) *command.Link
 	}
 }
 
-var replies = command.TemporaryAddress(command.Anycast, "10.0.0.1/replies")
+const repliesName = "temporary_destination://queue/10.0.0.1/replies"
+
+var replies = command.TemporaryAddress(command.Anycast, repliesName)
 
 func TestNamedTemporaryQueueWaitsForItsOwner(t *testing.T) {
 	t.Parallel()
@@ -128,6 +130,23 @@ func TestNamedTemporaryQueueWaitsForItsOwner(t *testing.T) {
 	}
 }
 
+func TestNameOfATemporaryAddressCannotBeTakenOver(t *testing.T) {
+	t.Parallel()
+	b := newBundle(t)
+	topic := command.TemporaryAddress(command.Multicast, repliesName)
+	b.connect(1, "owner").ask(&command.TemporaryCreate{Address: topic}, "")
+	rival := b.connectAs(2, &command.ConnOpen{Principal: command.Anonymous, ContainerID: "rival"})
+	rival.ask(&command.TemporaryCreate{Address: replies}, "")
+	if info := rival.ask(&command.AddressQuery{Name: repliesName}, "").Detail.(*command.AddressInfo); info.Address != topic {
+		t.Errorf("the name leads to %s", info.Address)
+	}
+	const gone = command.TemporaryQueuePrefix + "1"
+	rival.ask(&command.TemporaryCreate{Address: command.TemporaryAddress(command.Anycast, gone)}, "")
+	if rival.exists(gone) {
+		t.Error("a client has taken the name of an address that the state had named")
+	}
+}
+
 func TestNamedTemporaryQueueEndsOnRequestOrClose(t *testing.T) {
 	t.Parallel()
 	b := newBundle(t)
@@ -135,7 +154,7 @@ func TestNamedTemporaryQueueEndsOnRequestOrClose(t *testing.T) {
 	p.ask(&command.TemporaryCreate{Address: replies}, "")
 	p = b.connectGo(2, "owner", 1, 2) // takes the first connection over
 	p.receiver(1, replies, 0)
-	if !b.connect(3, "other").exists("10.0.0.1/replies") {
+	if !b.connect(3, "other").exists(repliesName) {
 		t.Error("it is not found by its client's name")
 	}
 	p.ask(&command.AddressDelete{Address: replies}, command.CondLocked)

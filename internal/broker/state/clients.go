@@ -204,7 +204,8 @@ func (ct *clientTable) linkOf(c *conn, s *command.TxSettle) *link {
 	if s.Conn == 0 {
 		return c.links[s.Link]
 	}
-	if other := ct.conns[s.Conn]; other != nil && other.client.key.principal == c.client.key.principal {
+	other := ct.conns[s.Conn]
+	if other != nil && (other.client.key.principal == c.client.key.principal || ct.access.cluster.since(command.Level4)) {
 		return other.links[s.Link]
 	}
 	return nil

@@ -22,10 +22,14 @@ func (op *operator) changeAccessPut(c *command.AccessPut) {
 	if !c.Subject.Role {
 		op.access.reviewQuotas(c.Subject.Name)
 	}
+	used := command.ClientRights
+	if op.cluster.since(command.Level4) {
+		used |= command.RightDelete // the core protocol can delete a queue
+	}
 	for _, user := range sortedKeys(permits) {
 		now := op.access.permit(user)
 		if slices.ContainsFunc(permits[user].Grants, func(g command.Grant) bool {
-			g.Rights &= command.ClientRights
+			g.Rights &= used
 			return g.Rights != 0 && !now.Includes(op.cluster.level.number, g)
 		}) {
 			now = nil

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
@@ -20,6 +21,9 @@ func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) verdict {
 	if v := tr.checkCommit(&c.Commit, p); v != act || p.standing != undecided || p.reason != "" {
 		return v
 	}
+	if p.reason = tr.checkJoined(c, p); p.reason != "" {
+		return act
+	}
 	of := tr.branches.of[p.conn.client.key.principal]
 	if of != nil {
 		p.branch = of.byXID[c.XID]
@@ -33,6 +37,28 @@ func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) verdict {
 		p.reason = command.ReasonLimit
 	}
 	return act
+}
+
+// checkJoined returns why the users of the other connections may no longer make their sends, or "" if they may.
+func (tr *transactions) checkJoined(c *command.Prepare, p *plan) string {
+	end := len(c.Sends)
+	for _, joined := range slices.Backward(c.Joined) {
+		first, permit := end-int(joined.Count), tr.access.permit(joined.User)
+		var allowed string // the previous send's address
+		for i := first; i < end && joined.User != command.Anonymous; i++ {
+			name, rights := c.Sends[i].Address, command.RightSend|command.RightCreate
+			if a := tr.addresses.targetOf(&c.Sends[i]); a != nil {
+				name, rights = a.name, command.RightSend
+			}
+			if name != allowed && !permit.Allows(rights, name) {
+				return p.rollBack(command.ReasonRefused, i, refusal(command.CondUnauthorized,
+					"user %s has lost a permission on %q since it sent the message", joined.User, name))
+			}
+			allowed = name
+		}
+		end = first
+	}
+	return ""
 }
 
 // changePrepare prepares a transaction, or commits it in one phase and records that under its xid.

@@ -14,8 +14,8 @@ func (p *peer) prepareXA(mode command.PrepareMode, xid string, c command.Commit)
 	return p.one(command.EffectDecided)
 }
 
-func TestSettlementsOfAnotherConnectionNeedTheSameUser(t *testing.T) {
-	p, _ := goClient(newBundle(t), 1, 1)
+func TestSettlementsOfAnotherConnectionNeedTheSameUserAtLevel3(t *testing.T) {
+	p, _ := goClient(newBundleAt(t, command.Level3), 1, 1)
 	p.send("q", "a")
 	settles := accept(1, p.refs()...)
 	settles[0].Conn, settles[0].Settled = p.id, true

@@ -27,8 +27,9 @@ type node struct {
 	gateway *gateway.Node
 	now     time.Time
 	wires   []*Wire // by Local, less 1
-	// protocol is that of the next connection.
+	// protocol and host are those of the next connection.
 	protocol command.Protocol
+	host     string
 }
 
 func newNode(t *testing.T, driver Driver) *node {
@@ -102,9 +103,13 @@ const user = "alice"
 
 // setAccess gives the user its permissions and limits.
 func (n *node) setAccess(limits command.Limits, grants ...command.Grant) {
-	n.operate(&command.UserPut{Rule: command.UserNew, Name: user}) // refused if it exists
+	n.setAccessOf(user, limits, grants...)
+}
+
+func (n *node) setAccessOf(name string, limits command.Limits, grants ...command.Grant) {
+	n.operate(&command.UserPut{Rule: command.UserNew, Name: name}) // refused if it exists
 	n.operate(&command.AccessPut{
-		Subject: command.Subject{Name: user}, Revision: command.AnyRevision,
+		Subject: command.Subject{Name: name}, Revision: command.AnyRevision,
 		Access: command.Access{Grants: grants, Limits: limits},
 	})
 }
@@ -118,7 +123,7 @@ func (n *node) newWire(principal string) *Wire {
 	w := &Wire{n: n}
 	n.wires = append(n.wires, w)
 	w.conn = gateway.NewDriver(n.gateway.Accept(n.driver.Adapter, gateway.Options{
-		Peer: gateway.Peer{Local: uint64(len(n.wires)), Principal: principal, Protocol: n.protocol},
+		Peer: gateway.Peer{Local: uint64(len(n.wires)), Principal: principal, Host: n.host, Protocol: n.protocol},
 		Barrier: func(id uint64, ok bool) {
 			w.mail.Barriers = append(w.mail.Barriers, gateway.BarrierResult{ID: id, OK: ok})
 		},

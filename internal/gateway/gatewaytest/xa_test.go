@@ -271,6 +271,7 @@ func TestXABranchBelongsToItsUser(t *testing.T) {
 	n.code(err, gateway.XAFailed)
 
 	n.setAccess(command.Limits{}, use("#"))
+	n.host = "elsewhere"
 	other := n.directAs(user)
 	_, err = other.conn.XA().Join(xid("g"))
 	n.code(err, gateway.XAUnknown)
@@ -279,6 +280,87 @@ func TestXABranchBelongsToItsUser(t *testing.T) {
 	other.recovers("")
 	other.call(xaCommit, "g", gateway.XAUnknown)
 	owner.recovers("g")
+}
+
+// guestIn returns a branch g that Anonymous has started, and in which the user has moved a message from "in" to "out".
+func guestIn(n *node) (starter, guest *direct) {
+	n.setAccess(command.Limits{}, use("in"), use("out"))
+	starter, guest = n.direct(), n.directAs(user)
+	guest.consume(1)
+	first := starter.start("g")
+	starter.send(first, "own")
+	first.End(false)
+	guest.call(xaRollback, "g", gateway.XAUnknown) // it has not joined yet
+	second := guest.join("g")
+	guest.acknowledge(second)
+	guest.send(second, "out")
+	second.End(false)
+	return starter, guest
+}
+
+func TestXAAnotherUserJoinsButDoesNotCommit(t *testing.T) {
+	n := newXANode(t)
+	starter, guest := guestIn(n)
+	guest.call(xaPrepare, "g", gateway.XAOutOfOrder)
+	guest.call(xaOnePhase, "g", gateway.XAOutOfOrder)
+	starter.call(xaPrepare, "g", xaOK)
+	guest.recovers("")
+	guest.call(xaRollback, "g", gateway.XAUnknown)
+	starter.call(xaCommit, "g", xaOK)
+	n.depth("in", 0)
+	n.depth("out", 1)
+	n.depth("own", 1)
+	n.isEmpty()
+}
+
+func TestXAAnotherUserThatHasJoinedCanRollBack(t *testing.T) {
+	n := newXANode(t)
+	starter, guest := guestIn(n)
+	guest.call(xaRollback, "g", xaOK)
+	starter.call(xaOnePhase, "g", gateway.XAUnknown)
+	guest.holds(1)
+	n.depth("own", 0)
+	n.isEmpty()
+}
+
+func TestXAAnotherUserJoinsOnlyAnUnambiguousBranchFromLevel4(t *testing.T) {
+	n := newNodeWith(t, Driver{}, command.Level3, gateway.Config{})
+	n.setAccess(command.Limits{}, use("#"))
+	n.direct().start("g")
+	_, err := n.directAs(user).conn.XA().Join(xid("g"))
+	n.code(err, gateway.XAFailed)
+
+	n = newXANode(t)
+	n.setAccess(command.Limits{}, use("#"))
+	n.setAccessOf("bob", command.Limits{}, use("#"))
+	n.direct().start("g")
+	n.directAs("bob").start("g")
+	_, err = n.directAs(user).conn.XA().Join(xid("g"))
+	n.code(err, gateway.XAUnknown)
+}
+
+func TestXASendsOfAClosedConnectionNeedTheirPermissionAtTheDecision(t *testing.T) {
+	t.Parallel()
+	for _, decider := range []string{user, gateway.Anonymous} {
+		for _, revoked := range []bool{false, true} {
+			n := newNode(t, Driver{})
+			n.setAccess(command.Limits{}, use("in"), use("out"))
+			starter, sender := n.directAs(decider), n.directAs(user)
+			starter.start("g").End(false)
+			b := sender.join("g")
+			sender.send(b, "out")
+			b.End(false)
+			sender.conn.Close(command.EndClosed)
+			starter.conn.Close(command.EndClosed)
+			want, stored := xaOK, uint64(1)
+			if revoked {
+				n.setAccess(command.Limits{}, use("in"))
+				want, stored = gateway.XARolledBack, 0
+			}
+			n.directAs(decider).call(xaOnePhase, "g", want)
+			n.depth("out", stored)
+		}
+	}
 }
 
 func TestXAReusedXIDIsNotTakenForItsEarlierCommit(t *testing.T) {

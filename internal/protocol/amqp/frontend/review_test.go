@@ -152,6 +152,13 @@ func TestSettledBehindTheDischarge(t *testing.T) {
 	r.pump()
 	wantState[*amqp.Accepted](t, d, true)
 	r.wantDepth("q", "2/0")
+	o := r.open("o")
+	o.receiver(o.begin(), "q", 2)
+	for _, g := range o.want("1 2") {
+		if g.head.DeliveryCount != 1 {
+			t.Errorf("%s has count %d", g.text, g.head.DeliveryCount)
+		}
+	}
 }
 
 // drainAtItsBarrier is a consumer whose drain waits for a barrier, which done answers; the log is held. send sends to its queue.

@@ -26,6 +26,8 @@ type consumer struct {
 	id      int64
 	from    core.Destination
 	browses bool
+	// visits is its queue's name if the application named that as address::queue.
+	visits string
 	// request and info are for the answer to its creation.
 	request call
 	info    *core.QueueInfo

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -40,6 +41,7 @@ func (set *consumerSet) handle(packet core.Packet) bool {
 		set.create(p)
 	case *core.CloseConsumer:
 		if k := set.byID[p.Consumer]; k != nil {
+			set.s.visited = k.visits
 			k.close()
 		}
 		request := set.s.beginIf(true)
@@ -84,6 +86,9 @@ func (set *consumerSet) create(p *core.CreateConsumer) {
 	s := set.s
 	set.created++
 	k := &consumer{s: s, id: p.Consumer, browses: p.Browse, request: s.beginIf(p.WantsReply), frameSize: firstFrameSize}
+	if strings.Contains(p.Queue, "::") || strings.HasSuffix(s.queried.spelled, "::"+p.Queue) {
+		k.visits = p.Queue
+	}
 	s.pause()
 	filter, e := s.c.parseFilter(p.Filter)
 	if e = cmp.Or(set.check(p), e); e != nil {

@@ -72,7 +72,7 @@ func (cat *catalog) createQueue(s *session, p *core.CreateQueue, done func(*core
 		return
 	}
 	if p.Temporary && p.Queue == p.Address && (p.Filter == "" || core.IsPlaceholderFilter(p.Filter)) {
-		if s.queried.spelled == p.Address && !s.queried.Temporary && isUUID(p.Address) {
+		if s.queried.spelled == p.Address && !s.queried.Temporary && command.IsUUID(p.Address) {
 			// JMS never asks for the name of a new temporary queue. It is trying to revive one to send to it.
 			done(exception(core.CodeNoQueue, "the temporary queue %q no longer exists", p.Queue))
 			return
@@ -97,10 +97,6 @@ func (cat *catalog) createQueue(s *session, p *core.CreateQueue, done func(*core
 			cat.c.gw.Catalog().CreateAddress(d.stored, command.Anycast, created)
 		}
 	})
-}
-
-func isUUID(name string) bool {
-	return len(name) == 36 && strings.Count(name, "-") == 4 && strings.Trim(name, "0123456789abcdef-") == ""
 }
 
 func (cat *catalog) createTemporary(d destination, topic bool, created func(bool, *gateway.Refusal)) {
@@ -150,11 +146,20 @@ func (cat *catalog) createSubscription(
 
 func (cat *catalog) deleteQueue(s *session, spelled string, done func(*core.Exception)) {
 	deleted := func(r *gateway.Refusal) { done(exceptionOf(r)) }
+	// A user may always unsubscribe. But some JMS clients also delete a queue whenever they close a consumer that named
+	// it in full, and leave it to the delete permission whether the subscription survives that.
+	leaving := s.visited == spelled
 	cat.findQueue(s, spelled, func(q *queue, e *core.Exception) {
 		switch {
 		case e != nil || !q.info.Exists && !q.hidden:
 			done(cmp.Or(e, exception(core.CodeNoQueue, "queue %q does not exist", spelled)))
 		case q.subscription != nil:
+			if leaving && q.subscription.Durable {
+				if r := cat.c.gw.Catalog().CheckDelete(q.source.Address); r != nil {
+					deleted(r)
+					return
+				}
+			}
 			cat.c.gw.Catalog().DeleteSubscription(*q.subscription, deleted)
 		default:
 			cat.c.gw.Catalog().DeleteAddress(q.source.Address, brokerRouting(q.info.Routing), deleted)

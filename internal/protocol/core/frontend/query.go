@@ -43,6 +43,7 @@ func (cat *catalog) handle(s *session, packet core.Packet) bool {
 	case *core.AddressQuery:
 		cat.queryAddress(s, p.Address, answer)
 	case *core.QueueQuery:
+		s.visited = ""
 		cat.findQueue(s, p.Queue, func(q *queue, e *core.Exception) { answer(&q.info, e) })
 	case *core.CreateAddress:
 		cat.createAddress(p, conclude)
@@ -99,12 +100,14 @@ func (cat *catalog) remember(d destination) {
 }
 
 // noteReplyTo remembers that a delivered message names a temporary address for its reply. When Artemis's client sends
-// the reply, it gives only the bare name.
+// the reply, it gives only the bare name. Only generated names count, or any sender could redirect what this connection
+// sends to a queue.
 func (cat *catalog) noteReplyTo(m *core.Message) {
 	value, _ := m.Properties.Get("JMSReplyTo")
 	address, _ := value.(string)
 	for routing, prefix := range [...]string{command.Anycast: "temp-queue://", command.Multicast: "temp-topic://"} {
-		if name, ok := strings.CutPrefix(address, prefix); ok && prefix != "" && !cat.known[name].Temporary {
+		name, ok := strings.CutPrefix(address, prefix)
+		if ok && prefix != "" && !cat.known[name].Temporary && command.IsGeneratedName(name) {
 			cat.remember(parseDestination(name).asTemporary(command.Routing(routing)))
 		}
 	}

@@ -38,6 +38,9 @@ type session struct {
 	confirmations confirmations
 	// queried is the address of the latest query.
 	queried destination
+	// visited is the queue of the latest closed consumer if that was opened as address::queue. A query clears it,
+	// because JMS makes one before it unsubscribes.
+	visited string
 }
 
 func newSession(c *conn, p *core.CreateSession) *session {
