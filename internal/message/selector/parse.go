@@ -16,6 +16,13 @@ func Parse(text string) (*Selector, error) {
 	return Decode(prog.appendTo(nil))
 }
 
+// CheckJMS returns a *SyntaxError if a selector has a fault, a list of numbers after IN, or a comparison of TRUE or
+// FALSE with a number or string. Parse accepts the last two, which are errors in JMS.
+func CheckJMS(text string) error {
+	_, err := parseAs(text, true)
+	return err
+}
+
 // parser is a recursive descent over the text: the next token decides. It writes the postfix program as it goes. The first
 // fault sticks, and the token is then that of the end, so that every loop ends.
 type parser struct {
@@ -25,6 +32,8 @@ type parser struct {
 	err   *SyntaxError
 	prog  program
 	index map[name]uint64
+	// strict: see CheckJMS.
+	strict bool
 }
 
 // kind is what is known of an operand before there is a message.
@@ -43,7 +52,9 @@ func (k kind) String() string {
 	return [...]string{"a name", "a number", "a string", "TRUE or FALSE", "a condition"}[k]
 }
 
-func parse(text string) (program, error) {
+func parse(text string) (program, error) { return parseAs(text, false) }
+
+func parseAs(text string, strict bool) (program, error) {
 	if len(text) > MaxLength {
 		return program{}, syntaxError(text, 0, fmt.Sprintf("the selector has %d bytes; the limit is %d", len(text), MaxLength))
 	}
@@ -54,7 +65,7 @@ func parse(text string) (program, error) {
 		}
 		i += n
 	}
-	p := &parser{text: text, index: make(map[name]uint64)}
+	p := &parser{text: text, strict: strict, index: make(map[name]uint64)}
 	p.next()
 	if p.err == nil && p.tok.kind == tokenEnd {
 		p.emit(item{op: opTrue})
@@ -256,6 +267,9 @@ func (p *parser) comparison(k kind, at int) kind {
 			p.number(k, at, c.symbol)
 			p.number(right, rightAt, c.symbol)
 		}
+		if p.strict && k == kindBoolean && (right == kindNumber || right == kindString) {
+			p.fail(rightAt, "JMS cannot compare TRUE or FALSE with "+right.String())
+		}
 		p.bareIDs()
 		p.emit(item{op: c.op})
 		return kindCondition
@@ -321,6 +335,9 @@ func (p *parser) list(k kind) item {
 			if !ok {
 				p.expected("a string or a number")
 				break
+			}
+			if p.strict {
+				p.fail(at, "JMS allows only strings after IN: compare numbers with = and OR")
 			}
 			it.numbers = append(it.numbers, n)
 		}

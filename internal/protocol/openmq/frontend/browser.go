@@ -59,7 +59,9 @@ func (t *browserTable) source(r *request, p *openmq.Packet) (from gateway.Source
 		return from, nil, false
 	}
 	text, _ := p.Properties.String("JMQSelector")
-	if filter, no = t.c.parseSelector(text); no != nil {
+	// Without a subscription to look up, the answer comes at once.
+	t.c.gw.Catalog().ParseJMSSelector(text, false, nil, func(b []byte, r *gateway.Refusal) { filter, no = b, r })
+	if no != nil {
 		r.fail(openmq.StatusBadRequest, no.Description)
 	}
 	return from, filter, no == nil

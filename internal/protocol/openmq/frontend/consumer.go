@@ -78,24 +78,42 @@ func (t *consumerTable) onAdd(r *request, p *openmq.Packet) {
 		r.refuse(no)
 		return
 	}
-	if o.Filter, no = c.parseSelector(o.FilterText); no != nil {
-		r.fail(openmq.StatusBadRequest, no.Description)
-		return
-	}
 	k := &consumer{
 		s: s, id: c.nextID(), from: destination{o.Source.Address, o.Source.Routing}, adding: r,
 		size: creditOf(p, unlimited), presettled: o.Presettled, held: make(map[openmq.SystemID]heldDelivery),
 		volatile: o.Source.Routing == command.Multicast && !o.Subscription.Durable,
 	}
 	k.credit, o.Name = k.size, "consumer-"+strconv.FormatInt(k.id, 10)
-	if k.from.temporary() && p.Properties.Has("JMQOldConsumerID") {
+	restoring := p.Properties.Has("JMQOldConsumerID")
+	c.gw.Catalog().ParseJMSSelector(o.FilterText, restoring, c.nameOf(o.Subscription),
+		func(filter []byte, no *gateway.Refusal) {
+			if o.Filter = filter; no != nil {
+				r.fail(openmq.StatusBadRequest, no.Description)
+				return
+			}
+			t.add(k, o, restoring)
+		})
+}
+
+// nameOf returns the name of one of the connection's subscriptions, or nil if it has none.
+func (c *conn) nameOf(s command.Subscription) *command.SubscriptionName {
+	if !s.Named() {
+		return nil
+	}
+	return &command.SubscriptionName{ClientID: c.clientID, Name: s.Name, Durable: s.Durable}
+}
+
+func (t *consumerTable) add(k *consumer, o gateway.ConsumerOptions, restoring bool) {
+	c, s := t.c, k.s
+	if k.from.temporary() && restoring {
 		// The client does not create it again after a failover, and would never recover if it were missing.
 		creating := c.out.accept(&openmq.Packet{})
 		c.gw.Catalog().CreateTemporary(k.from.address, func(bool, *gateway.Refusal) { creating.ok() })
 	}
 	s.releaseDoubted(0)
+	var no *gateway.Refusal
 	if k.gw, no = s.gw.AddConsumer(o, k); no != nil {
-		r.refuse(no)
+		k.adding.refuse(no)
 		return
 	}
 	t.byID[k.id], s.consumers = k, append(s.consumers, k)
@@ -126,13 +144,6 @@ func (c *conn) consumerOptions(p *openmq.Packet) (o gateway.ConsumerOptions, no 
 		no = refusal(command.CondIllegalState, "a durable subscription that is not shared needs a client ID")
 	}
 	return o, no
-}
-
-func (c *conn) parseSelector(text string) ([]byte, *gateway.Refusal) {
-	if text == "" {
-		return nil, nil
-	}
-	return c.gw.ParseSelector(text)
 }
 
 // creditOf returns the credit that a packet gives, or fallback if it states none.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/message/selector"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
 )
 
@@ -259,4 +260,24 @@ func TestAbandonedBrowsersAreLimited(t *testing.T) {
 	fetch := newPacket(openmq.Deliver, "ConsumerID", long(oldest, "ConsumerID"))
 	fetch.Body = oldest.Body
 	p.refused(fetch, openmq.StatusError, "get a new one")
+}
+
+func TestSelectorsThatJMSLacksAreRefusedUnlessInUse(t *testing.T) {
+	t.Parallel()
+	b, text := newBroker(t), "x IN (1, 2)"
+	parsed, err := selector.Parse(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.Operate(&command.QueueCreate{Name: "t", Routing: command.Multicast})
+	b.Operate(&command.SubscriptionCreate{
+		Topic: "t", Name: "stored", User: command.Anonymous, Shared: true, Filter: parsed.AppendTo(nil),
+	})
+	p := connect(t, b)
+	p.refused(p.link(openmq.AddConsumer, "q", queue, "Selector", "TRUE = 0"), openmq.StatusBadRequest, "cannot compare")
+	p.refused(p.link(openmq.Browse, "q", queue, "Selector", text), openmq.StatusBadRequest, "only strings")
+	p.refused(p.link(openmq.AddConsumer, "t", topic, "Selector", text, "DurableName", "new", "JMSShare", true),
+		openmq.StatusBadRequest, "only strings")
+	p.consumer("t", topic, "Selector", text, "DurableName", "stored", "JMSShare", true)
+	p.consumer("q", queue, "Selector", text, "OldConsumerID", int64(1))
 }

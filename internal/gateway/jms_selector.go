@@ -1,0 +1,49 @@
+package gateway
+
+import (
+	"bytes"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/message/selector"
+)
+
+// ParseJMSSelector is Conn.ParseSelector for clients whose own brokers refuse what selector.CheckJMS refuses. An empty
+// text gives nil. A selector that is in use keeps working: the check is left out if the client is restoring a consumer
+// after a failover, or if the subscription of, which may be nil, has this selector already.
+func (cat Catalog) ParseJMSSelector(
+	text string, restoring bool, of *command.SubscriptionName, done func([]byte, *Refusal),
+) {
+	if text == "" {
+		done(nil, nil)
+		return
+	}
+	parsed, r := cat.c.ParseSelector(text)
+	if r != nil || restoring {
+		done(parsed, r)
+		return
+	}
+	err := selector.CheckJMS(text)
+	if err == nil {
+		done(parsed, nil)
+		return
+	}
+	r = refuse(command.CondInvalid, "the selector isn't valid: "+err.Error())
+	if of == nil {
+		done(nil, r)
+		return
+	}
+	cat.QuerySubscription(*of, func(info command.SubscriptionInfo, _ *Refusal) {
+		if !sameSelector(info.Filter, parsed) {
+			done(nil, r)
+			return
+		}
+		done(parsed, nil)
+	})
+}
+
+// sameSelector compares two parsed selectors, which may be from different feature levels.
+func sameSelector(a, b []byte) bool {
+	x, errX := selector.Decode(a)
+	y, errY := selector.Decode(b)
+	return errX == nil && errY == nil && bytes.Equal(x.AppendUntyped(nil), y.AppendUntyped(nil))
+}
