@@ -53,6 +53,9 @@ type Destination struct {
 	name string
 	// Routing says whether the address must be a queue or a topic.
 	Routing command.Routing
+	// DropIfGone makes a send succeed without a trace if the address is temporary and no longer exists. It has no effect
+	// below feature level 4.
+	DropIfGone bool
 }
 
 // Name returns the address.
@@ -68,17 +71,20 @@ func (c *Conn) Route(address string, routing command.Routing) (Destination, *Ref
 	if r := c.access.check(command.RightSend, address); r != nil {
 		return Destination{}, r
 	}
-	return Destination{address, routing}, nil
+	return Destination{name: address, Routing: routing}, nil
 }
 
-// target is a destination together with whether a send creates it.
+// target is a destination together with whether a send creates it. For a temporary address, create means DropIfGone.
 type target struct {
 	Destination
 	create bool
 }
 
 func (c *Conn) targetOf(to Destination) target {
-	return target{to, !command.IsTemporary(to.name) && c.access.mayCreate(to.name)}
+	if command.IsTemporary(to.name) {
+		return target{to, to.DropIfGone && c.log.Level() >= command.Level4}
+	}
+	return target{to, c.access.mayCreate(to.name)}
 }
 
 // Source is what a consumer reads.

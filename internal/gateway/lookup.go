@@ -75,7 +75,9 @@ func onLookup(r request, e *command.Effect) {
 			x.only = nil
 		}
 	case *command.AddressMissing:
-		if x.to.create {
+		if x.to.create && command.IsTemporary(x.to.name) {
+			no = nil // the commit drops the message
+		} else if x.to.create {
 			no = detail.Uncreatable
 		}
 	}

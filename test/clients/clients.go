@@ -29,6 +29,15 @@ var (
 	}
 )
 
+// WithoutGreeting returns the clients that speak the protocol of HornetQ 2.3 if ONCEMQ_LONG is set, and otherwise none.
+// The second is Artemis's client with HornetQ's protocol manager.
+func WithoutGreeting() []string {
+	if os.Getenv("ONCEMQ_LONG") == "" {
+		return nil
+	}
+	return []string{"hornetq-2.3.25", "artemis-2.57.0-hq"}
+}
+
 // Pick returns all clients of the given families if ONCEMQ_LONG is set, and otherwise the newest of each.
 func Pick(families ...[]string) []string {
 	var names []string

@@ -118,6 +118,9 @@ type Branch struct {
 	XA bool
 }
 
+// XAPrefix begins the XID of a branch that an XA transaction manager has named.
+const XAPrefix = "xa:"
+
 // Kind implements Command.
 func (*Branch) Kind() Kind { return KindBranch }
 

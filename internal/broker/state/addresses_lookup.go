@@ -66,6 +66,11 @@ func (ad *addressTable) missingAddress(c *command.SenderOpen) any {
 	return &command.AddressMissing{Uncreatable: ad.usable(c.Address, c.Routing, true)}
 }
 
+// drops reports whether a message is dropped, because its temporary address is gone and its sender allows that.
+func (ad *addressTable) drops(inc command.Incarnation, name string, allowed bool) bool {
+	return allowed && inc == 0 && command.IsTemporary(name) && ad.byName[name] == nil && ad.cluster.since(command.Level4)
+}
+
 // target finds where a message goes, or says why it doesn't. Neither: the send makes its address.
 func (ad *addressTable) target(
 	inc command.Incarnation, name string, routing command.Routing, create bool, size int,

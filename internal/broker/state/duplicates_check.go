@@ -28,6 +28,19 @@ type checkedID struct {
 	refused bool
 	// restored: it comes from an import, and is stored even if it is a duplicate.
 	restored bool
+	// dropped: the message is left out like a duplicate, but because its temporary address is gone.
+	dropped bool
+}
+
+// droppedSend is the checkedID of a message that addressTable.drops leaves out.
+var droppedSend = checkedID{known: true, dropped: true}
+
+// duplicates is what a message that is left out adds to the count of duplicates.
+func (id checkedID) duplicates() uint64 {
+	if id.dropped {
+		return 0
+	}
+	return 1
 }
 
 // checkID looks for a message's duplicate id among those that its address remembers; a is nil where the message would
@@ -78,6 +91,10 @@ func (dt *duplicateTable) checkIDs(c *command.Commit, from *clientKey) []checked
 	var stored map[idSum]bool
 	for i := range c.Sends {
 		s := &c.Sends[i]
+		if dt.addresses.drops(s.Target, s.Address, s.Create) {
+			ids = append(ids, droppedSend)
+			continue
+		}
 		a := dt.addresses.targetOf(s)
 		id := dt.checkID(a, s.Address, s.Message)
 		if id.there && !id.known && len(c.Sends) > 1 && (a == nil || dt.addresses.wanted(a, from)) {

@@ -23,6 +23,10 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) verdict {
 	if p.resent = sn.resent(c, p); p.resent {
 		return act
 	}
+	if sn.addresses.drops(c.Target, c.Address, c.Create) {
+		p.id = droppedSend
+		return act
+	}
 	if p.address, p.refusal = sn.addresses.target(c.Target, c.Address, c.Routing, c.Create,
 		len(c.Message)); p.refusal == nil {
 		if p.id = sn.duplicates.checkID(p.address, c.Address, c.Message); p.id.known {
@@ -67,7 +71,7 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 	case p.resent:
 		sn.totals.counters.Resent++
 	case p.id.known:
-		sn.totals.counters.Duplicates++
+		sn.totals.counters.Duplicates += p.id.duplicates()
 	case no == nil:
 		sender := p.conn.account
 		p.address = sn.addresses.relayed(c.Target, c.Address, c.Routing, sender)

@@ -77,7 +77,8 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	}
 	for i := range c.Sends {
 		s := &c.Sends[i]
-		if _, no := tr.addresses.target(s.Target, s.Address, s.Routing, s.Create, len(s.Message)); no != nil {
+		if _, no := tr.addresses.target(s.Target, s.Address, s.Routing, s.Create, len(s.Message)); no != nil &&
+			!tr.addresses.drops(s.Target, s.Address, s.Create) {
 			return p.rollBack(command.ReasonRefused, i, no)
 		}
 	}
@@ -193,7 +194,7 @@ func (tr *transactions) carryOut(c *command.Commit, p *plan) {
 			break
 		}
 		if p.ids[i].known {
-			tr.totals.counters.Duplicates++
+			tr.totals.counters.Duplicates += p.ids[i].duplicates()
 			tr.entry.steps++
 			continue
 		}

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
@@ -103,7 +104,7 @@ func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	}
 	for i, s := range c.Sends {
 		if tr.entry.steps++; p.ids[i].known {
-			tr.totals.counters.Duplicates++
+			tr.totals.counters.Duplicates += p.ids[i].duplicates()
 			continue
 		}
 		if a := tr.addresses.targetOf(&s); a != nil {
@@ -147,6 +148,11 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 			}
 		}
 	case b == nil, c.Action == command.BranchAsk:
+	case c.Action == command.BranchForget && p.conn == nil && b.heuristic && strings.HasPrefix(b.xid, command.XAPrefix) &&
+		tr.cluster.since(command.Level4):
+		// It leaves the lists. The record stays for an owner that is only late, and is among the last to be evicted.
+		tr.branches.toldOwner(b)
+		tr.branches.retain(b, 2*retention)
 	case c.Action == command.BranchForget:
 		tr.branches.forgetBranch(b)
 	case b.outcome == command.TxPrepared && !tr.branches.affords(b.work()):

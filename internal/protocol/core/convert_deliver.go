@@ -108,6 +108,9 @@ func (w *propertyWriter) headers() {
 	w.text(user, in.UserID)
 	if in.GroupSequence.Set {
 		w.header(sequence, jms.Int(in.GroupSequence.V))
+		if w.version == VersionHornetQ23 { // it may be Artemis's client, which does not translate this name
+			w.out.add([]byte(propertyGroupSequence), jms.Int(in.GroupSequence.V))
+		}
 	}
 	if in.DeliveryTime != 0 {
 		w.header(propertyDeliveryTime, jms.Long(in.DeliveryTime))

@@ -181,7 +181,11 @@ var clientNames = [...][3]string{
 
 // FilterFor returns a selector, or either vendor's filter, as a JMS client of the given version would have sent it. A
 // client deletes a durable subscription whose filter differs from its own, and another kind of client may have made it.
+// Both vendors' clients speak VersionHornetQ23, each with its own names, so that version gets the text as it is.
 func FilterFor(v Version, text string) string {
+	if v == VersionHornetQ23 {
+		return text
+	}
 	column := 1
 	if v.HornetQ() {
 		column = 2

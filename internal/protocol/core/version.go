@@ -12,7 +12,10 @@ type Version int32
 
 // The versions in which a layout changed.
 const (
-	// VersionHornetQ is spoken by HornetQ 2.4.
+	// VersionHornetQ23 is spoken by HornetQ 2.3, and by Artemis's client with HornetQ's protocol manager. Neither sends
+	// a greeting.
+	VersionHornetQ23 Version = 123
+	// VersionHornetQ (2.4) adds DisconnectConsumer and shared queues.
 	VersionHornetQ Version = 124
 	// VersionArtemis (Artemis 2.0) has a new message layout and routing types.
 	VersionArtemis Version = 129
@@ -31,7 +34,9 @@ const (
 )
 
 // Supported reports whether this package knows the version's layouts.
-func (v Version) Supported() bool { return v == VersionHornetQ || v >= VersionArtemis && v <= Newest }
+func (v Version) Supported() bool {
+	return v == VersionHornetQ23 || v == VersionHornetQ || v >= VersionArtemis && v <= Newest
+}
 
 // HornetQ reports whether the version has HornetQ's message layout, address prefixes and property names.
 func (v Version) HornetQ() bool { return v < VersionArtemis }

@@ -45,7 +45,11 @@ var signatures = []struct {
 	{TLS, []string{"\x16\x03"}}, // a handshake record of any version
 	{OpenMQ, []string{"\x1b\xff\xe3\xc2"}},
 	{OpenMQPortMapper, []string{"101\n", "101\r\n"}},
-	{Core, []string{"ARTEMIS", "HORNETQ"}},
+	{Core, []string{
+		"ARTEMIS", "HORNETQ",
+		// Before HornetQ 2.4 there is no greeting. A client begins with a ping, or asks for the topology.
+		"\x00\x00\x00\x11\x0a\x00", "\x00\x00\x00\x0e\x71\x00", "\x00\x00\x00\x0a\x70\x00",
+	}},
 }
 
 // Detect recognizes a protocol by the first bytes of a connection. If certain is false, more bytes are needed; 16 are

@@ -35,7 +35,9 @@ func TestReadRecognizesProtocolsByteByByte(t *testing.T) {
 		"GET / HTTP/1.1\r\n":                   HTTP,
 		"\x16\x03\x01\x02\x00":                 TLS,
 		"SSH-2.0-":                             Unknown,
-		"\x00":                                 Unknown,
+		"\x00\x01":                             Unknown,
+		"\x00\x00\x00\x11\x0a\x00":             Core,
+		"\x00\x00\x00\x0e\x71\x00":             Core,
 	} {
 		got, first, err := Read(iotest.OneByteReader(strings.NewReader(hello)))
 		if got != want || err != nil || !strings.HasPrefix(hello, string(first)) {

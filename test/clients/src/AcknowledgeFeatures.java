@@ -75,7 +75,7 @@ public final class AcknowledgeFeatures {
         FeatureCase.send(session, c.queue(), "dropped");
         session.rollback();
         Message again = FeatureCase.expect(consumer, "0*", "1*");
-        if (!Clients.name().equals("imq-4.5.2")) {
+        if (Clients.hasJms2()) {
             FeatureCase.equal(2, again.getIntProperty("JMSXDeliveryCount"), "JMSXDeliveryCount");
         }
         FeatureCase.send(session, c.queue(), "kept");

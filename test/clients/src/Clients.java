@@ -9,6 +9,7 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.stream.Collectors;
 
@@ -35,6 +36,16 @@ public final class Clients {
     /** Returns "imq", "hornetq", "artemis" or "qpid". */
     public static String family() {
         return name().split("-")[0];
+    }
+
+    /** Reports whether the client implements more than JMS 1.1. */
+    public static boolean hasJms2() {
+        return !List.of("imq-4.5.2", "hornetq-2.3.25").contains(name());
+    }
+
+    /** Reports whether this is Artemis's client with HornetQ's protocol manager. */
+    public static boolean playsHornetQ() {
+        return name().endsWith("-hq");
     }
 
     /** Returns a factory with the vendor's defaults and the given settings. */
@@ -74,6 +85,11 @@ public final class Clients {
     /** Returns a factory of the given kind, which is "", "Queue", "Topic" or "XA". */
     static Object factoryOf(String kind, String addresses, String... settings) {
         Map<String, String> values = new LinkedHashMap<>();
+        if (playsHornetQ()) {
+            values.put("protocolManagerFactoryStr",
+                "org.apache.activemq.artemis.core.protocol.hornetq.client.HornetQClientProtocolManagerFactory");
+            values.put("enable1xPrefixes", "true");
+        }
         for (String setting : settings) {
             String[] parts = setting.split("=", 2);
             values.put(parts[0], parts[1]);
@@ -105,6 +121,10 @@ public final class Clients {
         String prefix = Map.of("imq", "com.sun.messaging.", "hornetq", HORNETQ, "artemis", ARTEMIS,
             "qpid", "org.apache.qpid.jms.Jms").get(family());
         try {
+            if (playsHornetQ()) {
+                return Class.forName(prefix + kind).getConstructor(String.class, String.class)
+                    .newInstance("jms." + kind.toLowerCase(Locale.ROOT) + "." + name, name);
+            }
             return create(prefix + kind, name);
         } catch (ReflectiveOperationException e) {
             throw new IllegalStateException("cannot create the destination " + name, e);

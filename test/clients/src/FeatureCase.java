@@ -143,7 +143,7 @@ public final class FeatureCase implements AutoCloseable {
     }
 
     static void needJms2() {
-        skipUnless(!Clients.name().equals("imq-4.5.2"), "the client implements JMS 1.1");
+        skipUnless(Clients.hasJms2(), "the client implements JMS 1.1");
     }
 
     static void send(Session session, Destination to, String... texts) throws JMSException {

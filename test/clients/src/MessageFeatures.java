@@ -106,7 +106,9 @@ public final class MessageFeatures {
         producer.send(later);
         MessageConsumer consumer = session.createConsumer(c.queue(), "text IS NULL");
         Message got = FeatureCase.expect(consumer, "later");
-        FeatureCase.equal(later.getJMSDeliveryTime(), got.getJMSDeliveryTime(), "JMSDeliveryTime");
+        if (!Clients.playsHornetQ()) { // that client renames the property in the message that it has sent
+            FeatureCase.equal(later.getJMSDeliveryTime(), got.getJMSDeliveryTime(), "JMSDeliveryTime");
+        }
         FeatureCase.equal(true, System.currentTimeMillis() >= got.getJMSDeliveryTime(), "it has waited");
         consumer.close();
         c.expectLeft();

@@ -84,6 +84,10 @@ public final class TemporaryFeatures {
     private static void expectGone(FeatureCase c) throws JMSException {
         Session service = c.session();
         Destination replyTo = nextReplyTo(c, service);
-        FeatureCase.refused(JMSException.class, () -> FeatureCase.send(service, replyTo, "late"));
+        if (FeatureCase.is("artemis") && !Clients.playsHornetQ()) {
+            FeatureCase.send(service, replyTo, "late"); // as with its own broker, the reply goes nowhere
+        } else {
+            FeatureCase.refused(JMSException.class, () -> FeatureCase.send(service, replyTo, "late"));
+        }
     }
 }

@@ -157,28 +157,6 @@ func TestTemporaryQueueLastsAsLongAsItsClient(t *testing.T) {
 	r.fails(replier.send("uuid", "late", true), core.CodeNoQueue)
 }
 
-func TestTemporaryAddressThatIsGoneIsNotCreatedAgain(t *testing.T) {
-	r := newRig(t)
-	const gone = "a8f1c7e2-81a4-4578-b0cc-0871f5720af2"
-	service := r.consumer(core.Newest, autoAck, "requests")
-	p := &core.Send{Message: textMessage("requests", "1")}
-	p.Message.Properties = p.Message.Properties.Add("JMSReplyTo", "temp-topic://"+gone)
-	r.ok(r.session(core.Newest, autoAck).tell(p))
-	r.expect(service, "1")
-	if info := r.addressInfo(service, gone); info.Exists || info.AutoCreateAddresses || info.AutoCreateQueues {
-		t.Errorf("got %+v", info)
-	}
-	r.fails(service.send(gone, "reply", true), core.CodeNoQueue)
-
-	const uuid = "3d9d0273-81a4-4578-b0cc-0871f5720af2"
-	queue := createQueue(uuid, uuid, core.Anycast)
-	r.addressInfo(service, uuid)
-	queue.Temporary = true
-	r.fails(service.call(queue), core.CodeNoQueue)
-	queue.Temporary = false
-	r.ok(service.call(queue))
-}
-
 func TestClientIDIsHeldUntilTheLastSessionCloses(t *testing.T) {
 	r := newRig(t)
 	s, rival := r.session(core.Newest, transacted), r.session(core.VersionHornetQ, transacted)

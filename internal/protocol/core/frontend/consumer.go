@@ -74,7 +74,7 @@ func (k *consumer) Refused(r *gateway.Refusal) { k.refuse(exceptionOf(r)) }
 // refuse reports that the consumer could not be created. After a failover the client does not wait for that.
 func (k *consumer) refuse(e *core.Exception) {
 	if !k.request.wanted() {
-		k.s.c.write(k.s.channel, &core.DisconnectConsumer{Consumer: k.id})
+		k.disconnect()
 	}
 	k.s.conclude(k.request, "restoring a consumer", e)
 }
@@ -90,7 +90,16 @@ func (k *consumer) Ended(r *gateway.Refusal) {
 		if k.forget(); k.gw.Draining() {
 			k.Drained()
 		}
-		s.c.write(s.channel, &core.DisconnectConsumer{Consumer: k.id})
+		k.disconnect()
+	}
+}
+
+// disconnect closes the client's consumer. HornetQ 2.3 has no packet for that.
+func (k *consumer) disconnect() {
+	if c := k.s.c; c.codec.Version >= core.VersionHornetQ {
+		c.write(k.s.channel, &core.DisconnectConsumer{Consumer: k.id})
+	} else {
+		c.notice("a consumer", exception(core.CodeNoQueue, "it gets no more messages from %q", k.from.Name))
 	}
 }
 

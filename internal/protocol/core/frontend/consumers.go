@@ -90,8 +90,7 @@ func (set *consumerSet) create(p *core.CreateConsumer) {
 		k.visits = p.Queue
 	}
 	s.pause()
-	filter, e := s.c.parseFilter(p.Filter)
-	if e = cmp.Or(set.check(p), e); e != nil {
+	if e := set.check(p); e != nil {
 		k.refuse(e)
 		return
 	}
@@ -104,13 +103,17 @@ func (set *consumerSet) create(p *core.CreateConsumer) {
 			return
 		}
 		k.info, k.from, q.source.Browse = &q.info, q.from, k.browses
-		var r *gateway.Refusal
-		if k.gw, r = s.gw.AddConsumer(gateway.ConsumerOptions{
-			Name: fmt.Sprintf("session-%d-consumer-%d", s.channel, set.created), Source: q.source, Filter: filter,
-			Presettled: s.mode.preAck,
-		}, k); r != nil {
-			k.Refused(r)
-		}
+		s.c.parseFilter(p.Filter, !p.WantsReply, q.subscription, func(filter []byte, e *core.Exception) {
+			var r *gateway.Refusal
+			if e != nil {
+				k.refuse(e)
+			} else if k.gw, r = s.gw.AddConsumer(gateway.ConsumerOptions{
+				Name: fmt.Sprintf("session-%d-consumer-%d", s.channel, set.created), Source: q.source, Filter: filter,
+				Presettled: s.mode.preAck,
+			}, k); r != nil {
+				k.Refused(r)
+			}
+		})
 	})
 }
 
@@ -126,19 +129,23 @@ func (set *consumerSet) check(p *core.CreateConsumer) *core.Exception {
 	return nil
 }
 
-// parseFilter returns the form of a filter that the gateway takes, or nil for none.
-func (c *conn) parseFilter(filter string) ([]byte, *core.Exception) {
+// parseFilter passes on the form of a filter that the gateway takes, or nil for none. The other arguments are those of
+// gateway.Catalog.ParseJMSSelector.
+func (c *conn) parseFilter(
+	filter string, restoring bool, of *command.SubscriptionName, done func([]byte, *core.Exception),
+) {
 	selector, err := core.Selector(c.codec.Version, filter)
 	if err != nil {
-		return nil, asException(err)
-	} else if selector == "" {
-		return nil, nil
+		done(nil, asException(err))
+		return
 	}
-	parsed, r := c.gw.ParseSelector(selector)
-	if r != nil {
-		return nil, exception(core.CodeBadFilter, "%s", r.Description)
-	}
-	return parsed, nil
+	c.gw.Catalog().ParseJMSSelector(selector, restoring, of, func(parsed []byte, r *gateway.Refusal) {
+		if r != nil {
+			done(nil, exception(core.CodeBadFilter, "%s", r.Description))
+			return
+		}
+		done(parsed, nil)
+	})
 }
 
 // closeAll prepares the end of the session, which returns the unacknowledged deliveries.

@@ -36,15 +36,19 @@ func newControl(cfg *Config, socket protocol.Socket) *control {
 // write queues a packet.
 func (c *control) write(channel int64, p core.Packet) { c.out = c.codec.Append(c.out, channel, p) }
 
-// readGreeting consumes the bytes with which a client begins, once they are all there.
+// readGreeting consumes the bytes with which a client begins, once they are all there. Clients of version 123
+// have none.
 func (c *control) readGreeting(b []byte) (consumed int, err error) {
 	if c.greeted || len(b) < core.GreetingSize {
 		return 0, nil
 	}
-	switch string(b[:core.GreetingSize]) {
-	case core.GreetingHornetQ:
+	switch greeting := string(b[:core.GreetingSize]); {
+	case b[0] == 0: // the length of a first frame
+		c.codec.Version, c.greeted = core.VersionHornetQ23, true
+		return 0, nil
+	case greeting == core.GreetingHornetQ:
 		c.codec.Version = core.VersionHornetQ
-	case core.GreetingArtemis:
+	case greeting == core.GreetingArtemis:
 		c.codec.Version = core.VersionArtemis
 	default:
 		return 0, errors.New("the connection begins with neither ARTEMIS nor HORNETQ")
@@ -103,7 +107,7 @@ func (c *control) checkVersion() *core.Exception {
 		return nil
 	}
 	return exception(core.CodeVersion,
-		"core protocol version %d is not supported: use the client of HornetQ 2.4 or of Artemis 2", c.claimed)
+		"core protocol version %d is not supported: use the client of HornetQ 2.3 or 2.4, or of Artemis 2", c.claimed)
 }
 
 // refuseSession answers a request for a session with an error.

@@ -22,7 +22,7 @@ func (cat *catalog) createAddress(p *core.CreateAddress, done func(*core.Excepti
 		done(d.problem)
 	case anycast && multicast:
 		done(unsupported("an address that is both anycast and multicast (%q)", p.Address))
-	case anycast && p.AutoCreated, command.IsWildcard(d.stored):
+	case p.AutoCreated && (anycast || d.forReplies() && cat.known[p.Address].Temporary), command.IsWildcard(d.stored):
 		// The client creates the queue next, which may be a temporary one. A wildcard is only a way to subscribe.
 		done(nil)
 	default:
@@ -72,9 +72,11 @@ func (cat *catalog) createQueue(s *session, p *core.CreateQueue, done func(*core
 		return
 	}
 	if p.Temporary && p.Queue == p.Address && (p.Filter == "" || core.IsPlaceholderFilter(p.Filter)) {
-		if s.queried.spelled == p.Address && !s.queried.Temporary && command.IsUUID(p.Address) {
-			// JMS never asks for the name of a new temporary queue. It is trying to revive one to send to it.
-			done(exception(core.CodeNoQueue, "the temporary queue %q no longer exists", p.Queue))
+		if s.queried.spelled == p.Address && spelled.forReplies() {
+			// Artemis's JMS client asks for the address of a reply, and creates it again if it is missing. It never asks
+			// for the name of a new queue. Nobody would read this one, so the reply is dropped instead.
+			cat.remember(s.queried.asTemporary(command.Anycast))
+			done(nil)
 			return
 		}
 		cat.createTemporary(spelled, p.Filter != "", created)
@@ -119,20 +121,15 @@ func (cat *catalog) createSubscription(
 	p *core.CreateQueue, topic string, created func(bool, *gateway.Refusal), done func(*core.Exception),
 ) {
 	c := cat.c
-	filter, e := c.parseFilter(p.Filter)
-	if e != nil {
-		done(e)
-		return
-	}
 	// A plain queue that is not durable would last until the broker restarts, which a cluster never does.
 	durable := p.Durable && !p.Temporary || !p.Temporary && !p.Shared && p.WantsReply
 	o := gateway.SubscriptionOptions{
-		SubscriptionName: parseSubscription(p.Queue, durable), Topic: topic, Filter: filter, FilterText: p.Filter,
+		SubscriptionName: parseSubscription(p.Queue, durable), Topic: topic, FilterText: p.Filter,
 		Temporary: p.Temporary && !strings.HasPrefix(p.Queue, sharedPrefix),
 	}
 	// Only the durable subscriber of JMS is limited to one consumer.
 	o.Shared = p.Shared || o.ClientID == "" || o.ClientID != c.clientID || !o.Durable
-	c.gw.Catalog().CreateSubscription(o, func(existed bool, r *gateway.Refusal) {
+	answer := func(existed bool, r *gateway.Refusal) {
 		switch {
 		case r == nil || r.Condition != command.CondPrecondition:
 			created(existed, r)
@@ -141,6 +138,31 @@ func (cat *catalog) createSubscription(
 		default:
 			created(true, nil)
 		}
+	}
+	cat.preferLiteral(p.Queue, &o, func() {
+		c.parseFilter(p.Filter, !p.WantsReply, &o.SubscriptionName, func(filter []byte, e *core.Exception) {
+			if o.Filter = filter; e != nil {
+				done(e)
+				return
+			}
+			c.gw.Catalog().CreateSubscription(o, answer)
+		})
+	})
+}
+
+// preferLiteral makes o name the subscription that an operator has created for the queue, if its topic has one. A
+// second one would hide the first and its messages.
+func (cat *catalog) preferLiteral(queue string, o *gateway.SubscriptionOptions, done func()) {
+	literal := literalSubscription(queue)
+	if !o.Durable || literal == o.SubscriptionName {
+		done()
+		return
+	}
+	cat.c.gw.Catalog().QuerySubscription(literal, func(info command.SubscriptionInfo, _ *gateway.Refusal) {
+		if info.Exists && info.Topic == o.Topic {
+			o.SubscriptionName = literal
+		}
+		done()
 	})
 }
 

@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -58,6 +59,10 @@ func (d destination) asTemporary(routing command.Routing) destination {
 	}
 	return d
 }
+
+// forReplies reports whether the name was generated for one temporary address. No other address will ever have it, so a
+// message to it may be dropped once that is gone.
+func (d *destination) forReplies() bool { return command.IsGeneratedName(d.Name) || command.IsTemporary(d.Name) }
 
 // learn adds what the state knows about the address.
 func (d *destination) learn(info *command.AddressInfo) {
@@ -135,10 +140,28 @@ func parseSubscription(queue string, durable bool) command.SubscriptionName {
 
 var escaper = strings.NewReplacer(`\`, `\\`, `.`, `\.`)
 
-// queueName is the reverse of parseSubscription, except that it leaves sharedPrefix out.
-func queueName(s command.SubscriptionName) string {
-	if s.ClientID == "" {
-		return escaper.Replace(s.Name)
+// literalSubscription returns the subscription that an operator creates under a queue's name. It differs from
+// parseSubscription's if the name has one dot, or a backslash.
+func literalSubscription(queue string) command.SubscriptionName {
+	return command.SubscriptionName{Name: queue, Durable: true}
+}
+
+// subscriptionsNamed returns the subscriptions that a queue name can stand for, the most likely first.
+func subscriptionsNamed(queue string) []command.SubscriptionName {
+	names := slices.Compact([]command.SubscriptionName{parseSubscription(queue, true), parseSubscription(queue, false)})
+	if literal := literalSubscription(queue); literal != names[0] {
+		names = append(names, literal)
 	}
-	return escaper.Replace(s.ClientID) + "." + escaper.Replace(s.Name)
+	return names
+}
+
+// queueName returns a name under which subscriptionsNamed finds a subscription.
+func queueName(s command.SubscriptionName) string {
+	switch {
+	case s.ClientID != "":
+		return escaper.Replace(s.ClientID) + "." + escaper.Replace(s.Name)
+	case slices.Contains(subscriptionsNamed(s.Name), s):
+		return s.Name
+	}
+	return escaper.Replace(s.Name)
 }

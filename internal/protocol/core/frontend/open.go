@@ -42,8 +42,9 @@ func (o *opener) onRequest(p *core.CreateSession) {
 		o.open(p)
 		return
 	}
-	// A newer client than this adapter knows would take a ticket for a promise of newer features.
-	o.first, o.ticketed = p, c.claimed <= core.Newest
+	// A newer client than this adapter knows would take a ticket for a promise of newer features. So would
+	// Artemis's client when it plays HornetQ 2.3.
+	o.first, o.ticketed = p, c.claimed <= core.Newest && c.claimed != core.VersionHornetQ23
 	v := c.codec.Version
 	if p.ConfirmationWindow > 0 && v >= core.VersionCorrelation && v < core.VersionCommitCorrelation {
 		// These clients would take the reply to an asynchronous send for that of their commit.

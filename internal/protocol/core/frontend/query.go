@@ -81,9 +81,9 @@ func (cat *catalog) resolve(spelled string, done func(destination, *command.Addr
 	d := parseDestination(spelled)
 	cat.c.gw.Catalog().QueryAddress(d.stored, func(info command.AddressInfo, r *gateway.Refusal) {
 		if old := cat.known[spelled]; old.Temporary && !info.Exists {
-			// A client would create it again to send its reply, and nobody would ever read that.
-			d, info = old, command.AddressInfo{}
+			d = old
 		}
+		info.Creatable = info.Creatable || d.Temporary && d.forReplies() // see createQueue
 		d.learn(&info)
 		cat.remember(d)
 		done(d, &info, r)
@@ -142,8 +142,15 @@ func (cat *catalog) queryAddress(s *session, spelled string, done func(core.Pack
 		if a.Anycast || a.Exists && (d.Temporary || strings.Contains(spelled, "::")) {
 			a.Queues = append(a.Queues, spelled)
 		}
+		// A client that asks for address::queue looks for its own spelling of the queue in the list.
+		_, asked, _ := strings.Cut(spelled, "::")
+		meant := subscriptionsNamed(asked)
 		for _, name := range info.Subscriptions {
-			a.Queues = append(a.Queues, queueName(name))
+			if slices.Contains(meant, name) {
+				a.Queues = append(a.Queues, asked)
+			} else {
+				a.Queues = append(a.Queues, queueName(name))
+			}
 		}
 		done(a, nil)
 	})
@@ -167,7 +174,7 @@ func (cat *catalog) findQueue(s *session, spelled string, done func(*queue, *cor
 	if _, name, qualified := strings.Cut(spelled, "::"); qualified {
 		bare = name
 	}
-	names := slices.Compact([]command.SubscriptionName{parseSubscription(bare, true), parseSubscription(bare, false)})
+	names := subscriptionsNamed(bare)
 	subscriptions, due := make([]command.SubscriptionInfo, len(names)), len(names)+1
 	var d destination
 	var address *command.AddressInfo
@@ -189,7 +196,9 @@ func (cat *catalog) findQueue(s *session, spelled string, done func(*queue, *cor
 	}
 	for i, name := range names {
 		cat.c.gw.Catalog().QuerySubscription(name, func(info command.SubscriptionInfo, _ *gateway.Refusal) {
-			subscriptions[i] = info
+			if bare != spelled || !s.wantsOwn(names[0], name, info.Topic) {
+				subscriptions[i] = info
+			}
 			arrive()
 		})
 	}
@@ -197,6 +206,13 @@ func (cat *catalog) findQueue(s *session, spelled string, done func(*queue, *cor
 		d, address, refusal = found, info, r
 		arrive()
 	})
+}
+
+// wantsOwn reports whether the session is about to create the JMS subscription own, and found is an unrelated one of
+// another topic with a name that reads alike. The client would delete that one.
+func (s *session) wantsOwn(own, found command.SubscriptionName, topic string) bool {
+	return own.ClientID != found.ClientID && own.ClientID == s.c.clientID && s.queried.stored != "" &&
+		s.queried.stored != topic
 }
 
 // describeQueue describes the queue with the name of an address. A temporary topic has one too, as a placeholder.

@@ -211,6 +211,7 @@ func (p *sender) prepare(out *gateway.Message, m *core.Message, problem *core.Ex
 	if out.To, r = c.gw.Route(p.to.stored, routing); r != nil {
 		return r
 	}
+	out.To.DropIfGone = p.to.forReplies() // otherwise a service rolls back, and gets the request again
 	stored, err := c.converter.ToStored(c.stored[:0], m, to, gateway.MaxMessageSize)
 	if err != nil {
 		return refusalOf(asException(err))
