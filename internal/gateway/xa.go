@@ -213,6 +213,9 @@ func (x *XA) Recover(heuristic bool, done func([]XID, *XAError)) {
 // Outcome reports whether a branch is prepared, committed or rolled back. A branch that is still open on this node is
 // rolled back, so that the answer stays true. command.TxExpired means that the state has no record: the branch was not
 // prepared, or its owner was told the decision and the record has been dropped since.
+//
+// A branch that an operator has committed counts as prepared, because a client that asks about its prepare takes any
+// other answer for a rollback. Its decision then learns the outcome.
 func (x *XA) Outcome(xid XID, done func(command.TxOutcome, *XAError)) {
 	if err := x.admit(xid, XAUnavailable); err != nil {
 		done(0, err)
@@ -227,6 +230,9 @@ func (x *XA) Outcome(xid XID, done func(command.TxOutcome, *XAError)) {
 		if a.Refusal != nil {
 			done(0, &XAError{XAUnavailable, a.Refusal.Description})
 			return
+		}
+		if a.Outcome == command.TxCommitted && a.Reason == command.ReasonHeuristic {
+			a.Outcome = command.TxPrepared
 		}
 		done(a.Outcome, nil)
 	})

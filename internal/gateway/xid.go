@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // XID is X/Open's identifier of a transaction branch.
@@ -20,7 +22,6 @@ const (
 	// maxHexPart is the longest part that is written in hex. Two longer ones would exceed command.MaxXID.
 	maxHexPart = 58
 
-	xidPrefix    = "xa"
 	hexPrefix    = "0x"
 	base64Prefix = "b64="
 )
@@ -28,7 +29,7 @@ const (
 // String returns the name under which the state keeps the branch and operators see it: xa:FORMAT:GLOBAL:BRANCH. The
 // name is stored, so its spelling can never change.
 func (x XID) String() string {
-	return fmt.Sprintf("%s:%d:%s:%s", xidPrefix, x.Format, spellPart(x.Global), spellPart(x.Branch))
+	return fmt.Sprintf("%s%d:%s:%s", command.XAPrefix, x.Format, spellPart(x.Global), spellPart(x.Branch))
 }
 
 func spellPart(part []byte) string {

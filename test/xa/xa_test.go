@@ -30,7 +30,8 @@ func TestXAThroughStockClients(t *testing.T) {
 		"same manager":               sameManagerAfterAFailover,
 	}
 	maps.Copy(cases, lostPackets())
-	for _, client := range clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis) {
+	for _, client := range append(clients.Pick(clients.OpenMQ, clients.HornetQ, clients.Artemis),
+		clients.WithoutGreeting()...) {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
 			s := startShell(t, client)
@@ -126,6 +127,13 @@ func heuristicOutcomes(r *rig) {
 	}
 	if list := r.tx("ls"); strings.Contains(list, r.prefix+"1") || !strings.Contains(list, r.prefix+"2") {
 		r.Fatalf("only the outcome that is not forgotten should be listed:\n%s", list)
+	}
+	r.tx("forget", "xa:7:"+r.prefix+"2:0x00ff", "--yes")
+	if r.openMQ() {
+		// This client reports success for any error if it has no record of the branch.
+		s.do("commit @2 = xa -7", "commit @never = xa -7")
+	} else {
+		s.do("recover @ = []", "commit @2 = xa 6", "commit @never = xa -4")
 	}
 }
 

@@ -68,6 +68,8 @@ func dial(w *gatewaytest.Wire, previous *client) (c *client, err error) {
 	if previous != nil {
 		hello.Properties.AddLong("JMQConnectionID", long(previous.hello, "ConnectionID")).
 			AddLong("JMQStoreSession", long(previous.hello, "StoreSession"))
+		cluster, _ := previous.hello.Properties.String("JMQClusterID")
+		hello.Properties.AddString("JMQClusterID", cluster)
 	}
 	c.hello, err = c.call(hello)
 	return c, err

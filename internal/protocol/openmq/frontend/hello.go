@@ -25,6 +25,8 @@ type hello struct {
 	attempt uint32
 	level   int32
 	version string
+	// cluster is the ID of the cluster that the instance first connected to, or empty for a new instance.
+	cluster string
 }
 
 // readHello reads HELLO, and draws an identity for a client that brings none.
@@ -36,9 +38,15 @@ func readHello(p *openmq.Packet, cfg *Config) (h hello) {
 		h.instance, h.attempt = randomID(cfg), 1
 		return h
 	}
+	h.cluster, _ = p.Properties.String("JMQClusterID")
 	previous, _ := p.Properties.Long("JMQConnectionID")
 	h.attempt = uint32(previous) + 1
 	return h
+}
+
+// restored reports whether the client has known another cluster, as it has after a restore or a forced recovery.
+func (h *hello) restored(cluster protocol.Cluster) bool {
+	return h.cluster != "" && h.cluster != cluster.Topology(protocol.Socket{}).ClusterID
 }
 
 // randomID returns a random number above 0.

@@ -3,7 +3,6 @@ package frontend
 import (
 	"maps"
 
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
 )
@@ -14,6 +13,7 @@ type xaTable struct {
 	last   uint64 // the number of the latest ID
 	byID   map[int64]*xaTransaction
 	byName map[string]*xaTransaction
+	steps  xaSteps
 }
 
 // xaTransaction is a branch that was started or joined on this connection, and is not decided.
@@ -142,56 +142,6 @@ func (x *xaTable) find(id int64) *gateway.Tx {
 		t.users = 1
 	}
 	return t.branch.Tx()
-}
-
-// decide handles PREPARE, COMMIT, ROLLBACK and VERIFY.
-func (x *xaTable) decide(r *request, p *openmq.Packet, xid gateway.XID, flags int32) {
-	manager := x.c.gw.XA()
-	// The client cannot report a heuristic outcome, and never sends a forget. One that agrees with its decision is
-	// forgotten here. Any other stays in the operator's list.
-	answer := func(agrees gateway.XACode) func(*gateway.XAError) {
-		return func(err *gateway.XAError) {
-			switch {
-			case err == nil, err.Code == gateway.XAUnknown && r.kind == openmq.RollbackTransaction:
-				r.ok()
-			case err.Code == agrees:
-				manager.Forget(xid, func(*gateway.XAError) { r.ok() })
-			default:
-				r.fail(xaStatus(err), err.Text)
-			}
-		}
-	}
-	switch {
-	case p.Type == openmq.VerifyTransaction:
-		manager.Outcome(xid, func(outcome command.TxOutcome, err *gateway.XAError) { verified(r, outcome, err) })
-	case p.Type == openmq.RollbackTransaction:
-		manager.Rollback(xid, answer(gateway.XAHeuristicRollback))
-	case p.Type == openmq.PrepareTransaction && p.Properties.Bool("JMQXAOnePhase"):
-		manager.PrepareOnePhase(xid, answer(0))
-	case p.Type == openmq.PrepareTransaction:
-		manager.Prepare(xid, answer(0))
-	case flags&openmq.XAOnePhase != 0:
-		manager.CommitOnePhase(xid, answer(0))
-	default:
-		manager.Commit(xid, answer(gateway.XAHeuristicCommit))
-	}
-}
-
-// verified answers VERIFY. The client takes "not found" for a rollback if its PREPARE was unanswered, and for a success
-// if its COMMIT was. Both are true, because the state drops a record only after the owner's commit or rollback.
-func verified(r *request, outcome command.TxOutcome, err *gateway.XAError) {
-	switch {
-	case err != nil:
-		r.fail(openmq.StatusError, err.Text)
-	case outcome == command.TxPrepared:
-		r.state(statePrepared)
-	case outcome == command.TxCommitted:
-		r.state(stateCommitted)
-	case outcome == command.TxRolledBack:
-		r.state(stateRolledBack)
-	default:
-		r.fail(openmq.StatusNotFound, "there is no record of the transaction")
-	}
 }
 
 func xaStatus(err *gateway.XAError) int32 {
