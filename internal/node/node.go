@@ -118,6 +118,7 @@ func (n *Node) openReplica() (err error) {
 		Limits:    limits(cfg),
 		Synced:    n.opts.process.metrics.Synced,
 		Mailbox:   n.server,
+		CutOff:    n.server.SetCutOff,
 		Activity:  n.activity,
 		Fatal:     n.opts.Fatal,
 		Version:   n.opts.Version,

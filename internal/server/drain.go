@@ -10,8 +10,8 @@ import (
 const (
 	// paceStep is the most time between two connections that are told to end.
 	paceStep = 50 * time.Millisecond
-	// awayFor is how long after a Shed those that come back are turned away.
-	awayFor = 5 * time.Second
+	// awayFor is how long after a Shed the node still refuses connections.
+	awayFor = time.Second
 )
 
 // Drain admits no more connections, and ends the open ones evenly over a time, so that other nodes do not get them all
@@ -51,26 +51,25 @@ func (s *Server) Drained() bool {
 	return s.drained
 }
 
-// Shed tells n connections to end, as Drain does, and turns away as many that come within the next seconds: a client
-// whose list of addresses begins with this node would else be back at once. It returns when all have been told.
+// Shed tells n connections to end, as Drain does, and returns when all have been told. Meanwhile, and for a second
+// more, the node refuses connections: a client whose list of addresses begins with it would else be back at once.
 func (s *Server) Shed(ctx context.Context, n int, over time.Duration) error {
 	s.mu.Lock()
 	n = min(n, s.sockets)
-	s.away, s.awayUntil = n, time.Now().Add(over+awayFor)
 	s.mu.Unlock()
+	if n == 0 {
+		return nil
+	}
+	s.countShedding(1)
+	defer time.AfterFunc(awayFor, func() { s.countShedding(-1) })
 	return s.end(ctx, n, over, "this node has more connections than others: connect to another node")
 }
 
-// turnedAway reports that a new connection has to go elsewhere. s.mu is held.
-func (s *Server) turnedAway() bool {
-	if s.drained {
-		return true
-	}
-	if s.away == 0 || time.Now().After(s.awayUntil) {
-		return false
-	}
-	s.away--
-	return true
+func (s *Server) countShedding(by int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.shedding += by
+	s.updateListening()
 }
 
 // end tells n connections to end, one after the other.

@@ -62,7 +62,7 @@ func TestDrain(t *testing.T) {
 	n.connect("again")
 }
 
-// TestShed: so many connections end, as many that come back are turned away, and the rest goes on.
+// TestShed: so many connections end, they cannot come back at once, and the rest goes on.
 func TestShed(t *testing.T) {
 	n := start(t)
 	for i := range 5 {
@@ -82,11 +82,10 @@ func TestShed(t *testing.T) {
 	if told != 2 {
 		t.Errorf("%d were told to end, want 2", told)
 	}
-	for range 2 {
-		if !n.refuses() {
-			t.Error("a connection that was shed may come back at once")
-		}
+	if !n.refuses() {
+		t.Error("a connection that was shed may come back at once")
 	}
+	n.awaitServing()
 	n.connect("another")
 	if err := n.s.Shed(t.Context(), 0, time.Second); err != nil {
 		t.Error(err)
@@ -141,5 +140,15 @@ func TestRow019Redirect(t *testing.T) {
 	go n.stop()
 	if ev := jms.await(engine.Closed); ev.Err == nil || ev.Err.AMQP.Condition != amqp.ErrCondConnectionForced {
 		t.Errorf("a node that stops: closed with %v", ev.Err)
+	}
+}
+
+// awaitServing returns when the node takes connections again.
+func (n *node) awaitServing() {
+	n.t.Helper()
+	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
+	defer cancel()
+	if err := n.s.gone(ctx, n.s.canServe); err != nil {
+		n.t.Fatalf("the node does not take connections again: %v", err)
 	}
 }

@@ -17,8 +17,9 @@ type gate struct {
 	ended   bool
 }
 
+// newGate takes a listener of bindSocket, which is off.
 func newGate(ln net.Listener) *gate {
-	g := &gate{}
+	g := &gate{off: true}
 	g.socket, _ = ln.(*net.TCPListener)
 	g.changed.L = &g.mu
 	return g

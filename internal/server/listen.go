@@ -66,7 +66,7 @@ func (l *listener) bind(address string, cfg *Config) (err error) {
 			return err
 		}
 	}
-	if l.Listener, err = listen(address, cfg.WriteTimeout); err != nil {
+	if l.Listener, err = bindSocket(address, cfg.WriteTimeout); err != nil {
 		return fmt.Errorf("%w %s: %w", ErrConfig, address, err)
 	}
 	l.release = closeFirst(l.Listener)
@@ -129,11 +129,27 @@ func (s *Server) closeListeners() {
 	}
 }
 
+// SetCutOff refuses new connections while the replica cannot get commands committed. Open connections stay.
+func (s *Server) SetCutOff(cutOff bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cutOff = cutOff
+	s.updateListening()
+}
+
+// canServe reports whether a new connection could be served now. s.mu is held.
+func (s *Server) canServe() bool {
+	return s.epoch != 0 && !s.cutOff && !s.drained && s.shedding == 0 && !s.full()
+}
+
+// full reports that the limit of connections is reached, and that none of them could give way. s.mu is held.
+func (s *Server) full() bool { return s.sockets >= s.cfg.MaxConnections && s.waiting.Len() == 0 }
+
 // updateListening makes the kernel refuse connections while the node can serve none. Accepting and closing them is not
 // enough: HornetQ's and Artemis's clients move to another node only if the TCP connection fails. s.mu is held.
 func (s *Server) updateListening() {
 	for _, l := range s.listeners {
-		if err := l.gate.set(s.epoch != 0 && !s.drained); err != nil {
+		if err := l.gate.set(s.canServe()); err != nil {
 			s.log.Error("cannot listen for clients", "event", "connection.limit", "address", l.Addr(), "error", err)
 			_ = l.Close() // ends Run
 			l.gate.end()

@@ -180,6 +180,7 @@ func TestNodeThatCannotServeRefusesTCPConnections(t *testing.T) {
 	for name, steps := range map[string][2]func(){
 		"no majority": {func() { n.s.EpochEnded("test") }, func() { n.s.EpochBegun(max(epoch, 1)) }},
 		"drained":     {n.s.Bar, n.s.Revive},
+		"cut off":     {func() { n.s.SetCutOff(true) }, func() { n.s.SetCutOff(false) }},
 	} {
 		steps[0]()
 		if _, err := net.Dial("tcp", n.s.Addr().String()); !errors.Is(err, syscall.ECONNREFUSED) {

@@ -126,9 +126,10 @@ type Server struct {
 	speaks  map[string]uint64 // the connections that have logged in, by protocol
 	faults  map[string]uint64 // those closed for bad input, by protocol
 	drained bool              // Drain was called
-	// away is how many that come until awayUntil are turned away.
-	away      int
-	awayUntil time.Time
+	cutOff  bool              // see SetCutOff
+	// shedding counts the calls of Shed that still keep clients away.
+	shedding int
+	warnedAt time.Time // when the limit of connections was last logged
 
 	table    sync.Map // local → *conn, for Deliver
 	orphans  orphans
@@ -160,7 +161,6 @@ func New(cfg Config) (*Server, error) {
 		name := ProtocolName(p)
 		s.speaks[name], s.faults[name] = 0, 0
 	}
-	s.updateListening()
 	return s, nil
 }
 
@@ -238,7 +238,7 @@ func (s *Server) admit(nc net.Conn, l *listener) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	s.mu.Lock()
-	refused := s.stopped || s.epoch == 0 || s.node == nil || s.turnedAway() || !s.makeRoom(c)
+	refused := s.stopped || s.node == nil || !s.canServe() || !s.makeRoom(c)
 	if refused {
 		s.closed["refused"]++
 	} else {
@@ -284,6 +284,12 @@ func (s *Server) opened(c *conn) {
 	s.log.Debug("a client has connected", "event", "connection.opened", "user", c.principal, "peer", c.socket.RemoteAddr().String())
 	s.mu.Lock()
 	s.settle(c)
+	s.updateListening()
+	if s.full() && time.Since(s.warnedAt) >= time.Minute {
+		s.warnedAt = time.Now()
+		s.log.Warn("the node has as many connections as it allows, and refuses more", "event", "connection.limit",
+			"connections", s.sockets)
+	}
 	s.mu.Unlock()
 }
 
@@ -313,6 +319,7 @@ func (s *Server) remove(c *conn) {
 	s.settle(c)
 	delete(s.all, c)
 	s.sockets--
+	s.updateListening()
 	s.busy(s.sockets == 0)
 	s.mu.Unlock()
 	s.wg.Done()

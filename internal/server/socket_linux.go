@@ -2,9 +2,10 @@ package server
 
 import (
 	"cmp"
-	"context"
+	"errors"
 	"math"
 	"net"
+	"os"
 	"syscall"
 	"time"
 	"unsafe"
@@ -15,16 +16,59 @@ const (
 	ioctlOutq      = 0x5411 // SIOCOUTQ
 )
 
-// listen binds a listener. The kernel gives a connection up whose peer has taken none of its bytes for stalled.
-func listen(address string, stalled time.Duration) (net.Listener, error) {
-	cfg := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {
-		// Accepted sockets inherit it.
-		return raw.Control(func(fd uintptr) {
-			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, optUserTimeout, int(stalled.Milliseconds()))
-		})
-	}}
-	cfg.SetMultipathTCP(false) // setListening needs a plain TCP socket
-	return cfg.Listen(context.Background(), "tcp", address)
+// bindSocket returns a listener that has its port but does not listen yet, so that the kernel refuses connections until
+// setListening. The kernel gives a connection up whose peer has taken none of its bytes for stalled.
+func bindSocket(address string, stalled time.Duration) (net.Listener, error) {
+	tcp, err := net.ResolveTCPAddr("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	fd, local, err := newSocket(tcp)
+	if err != nil {
+		return nil, os.NewSyscallError("socket", err)
+	}
+	file := os.NewFile(uintptr(fd), address)
+	defer func() { _ = file.Close() }() // the listener has a descriptor of its own
+	// Accepted sockets inherit it.
+	_ = syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, optUserTimeout, int(stalled.Milliseconds()))
+	if err := bindExclusively(fd, local); err != nil {
+		return nil, os.NewSyscallError("bind", err)
+	}
+	return net.FileListener(file)
+}
+
+// newSocket returns a TCP socket for an address. As with net.Listen, a wildcard address stands for IPv4 and IPv6.
+func newSocket(a *net.TCPAddr) (fd int, local syscall.Sockaddr, err error) {
+	const kind = syscall.SOCK_STREAM | syscall.SOCK_CLOEXEC
+	v4, v6 := &syscall.SockaddrInet4{Port: a.Port}, &syscall.SockaddrInet6{Port: a.Port}
+	switch {
+	case a.IP == nil || a.IP.IsUnspecified():
+		if fd, err = syscall.Socket(syscall.AF_INET6, kind, 0); err == nil {
+			_ = syscall.SetsockoptInt(fd, syscall.IPPROTO_IPV6, syscall.IPV6_V6ONLY, 0) // an unbound socket takes it
+			return fd, v6, nil
+		}
+	case a.IP.To4() == nil:
+		copy(v6.Addr[:], a.IP)
+		fd, err = syscall.Socket(syscall.AF_INET6, kind, 0)
+		return fd, v6, err
+	default:
+		copy(v4.Addr[:], a.IP.To4())
+	}
+	fd, err = syscall.Socket(syscall.AF_INET, kind, 0)
+	return fd, v4, err
+}
+
+// bindExclusively binds a socket so that no other can be bound to its port. Sockets that do not listen may share a port
+// if the first had SO_REUSEADDR when it was bound, so that is set only if old connections still occupy the port.
+func bindExclusively(fd int, local syscall.Sockaddr) error {
+	if err := syscall.Bind(fd, local); !errors.Is(err, syscall.EADDRINUSE) {
+		return err
+	}
+	return cmp.Or(reuseAddress(fd, 1), syscall.Bind(fd, local), reuseAddress(fd, 0))
+}
+
+func reuseAddress(fd, on int) error {
+	return syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, on)
 }
 
 // setListening stops or resumes listening on a socket that stays bound, so that no other process can take its port.
@@ -51,11 +95,11 @@ func stopListening(fd int) error {
 	}
 	// A port that the kernel chose has just been released. For any other, this fails and changes nothing.
 	_ = syscall.Bind(fd, address)
-	return syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 0)
+	return reuseAddress(fd, 0)
 }
 
 func resumeListening(fd int) error {
-	if err := syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
+	if err := reuseAddress(fd, 1); err != nil {
 		return err
 	}
 	return syscall.Listen(fd, math.MaxUint16) // the kernel lowers it to net.core.somaxconn

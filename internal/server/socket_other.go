@@ -7,7 +7,10 @@ import (
 	"time"
 )
 
-func listen(address string, _ time.Duration) (net.Listener, error) { return net.Listen("tcp", address) }
+// bindSocket listens at once here.
+func bindSocket(address string, _ time.Duration) (net.Listener, error) {
+	return net.Listen("tcp", address)
+}
 
 // setListening does nothing here: the server accepts the connections that it cannot serve, and closes them.
 func setListening(*net.TCPListener, bool) error { return nil }

@@ -14,7 +14,7 @@ import (
 // socketPair is two ends of a TCP connection.
 func socketPair(t *testing.T) (a, b net.Conn) {
 	t.Helper()
-	ln, err := listen("127.0.0.1:0", time.Minute)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,6 +59,9 @@ type Options struct {
 
 	// Mailbox receives the effects. Open calls nothing on it, Run does.
 	Mailbox Mailbox
+	// CutOff is called with true when the node has lost contact with a majority or is ending, and with false when it has
+	// contact again. It must not block. It may be nil.
+	CutOff func(bool)
 	// Fatal is called once, from any goroutine, when the node can't go on: a failed
 	// write or sync (C14), corruption, a panic in Apply. It has to end the process. Nil:
 	// Run returns the error, and nothing more is written.

@@ -314,7 +314,12 @@ func (r *Replica) finish(err error) {
 }
 
 // end makes all goroutines end.
-func (r *Replica) end() { r.endOnce.Do(func() { close(r.done) }) }
+func (r *Replica) end() {
+	r.endOnce.Do(func() {
+		r.contact.set(true, true, r.opts.CutOff)
+		close(r.done)
+	})
+}
 
 // closeFiles closes what is open.
 func (r *Replica) closeFiles() (err error) {

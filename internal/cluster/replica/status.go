@@ -69,6 +69,7 @@ func (s *steps) publish() {
 	c := s.core
 	s.lease.Store(int64(c.barriers.granted(c.progress.index)))
 	s.lagNanos.Store(int64(c.lag.of(c.now)))
+	s.contact.update(c, s.opts.CutOff)
 	old := s.shown.Load()
 	epoch, _, _ := s.home.life()
 	if old.Role == roleName(c.role) && uint64(old.Leader) == c.lead && old.Term == c.term && old.Epoch == epoch &&

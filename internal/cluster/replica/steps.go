@@ -56,6 +56,7 @@ type steps struct {
 	appender appender
 	applier  *applier
 	requests *requests
+	contact  contact
 	lazy     lazySends             // of the raft step
 	shownAt  time.Duration         // of the raft step
 	offers   offers                // checkpoints made here

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"errors"
+	"net"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func (r *running) refuses() bool {
+	nc, err := net.Dial("tcp", r.server.Addr().String())
+	if err == nil {
+		_ = nc.Close()
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// An idle node keeps its epoch when the others are gone, so the end of the epoch is not what closes its listeners.
+func TestIdleNodeRefusesConnectionsOnceItHasNoMajority(t *testing.T) {
+	nodes, _ := serveAll(t, t.TempDir(), 1, 2, 3)
+	for _, n := range nodes {
+		if n.refuses() {
+			t.Fatal("a ready node refuses connections")
+		}
+	}
+	for _, n := range nodes[1:] {
+		if err := n.replica.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if !n.refuses() {
+			t.Error("a node whose replica has ended accepts connections")
+		}
+	}
+	deadline, tick := time.After(20*time.Second), time.Tick(10*time.Millisecond)
+	for !nodes[0].refuses() {
+		select {
+		case <-tick:
+		case <-deadline:
+			t.Fatal("the last node still accepts connections")
+		}
+	}
+}
