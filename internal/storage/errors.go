@@ -21,6 +21,9 @@ var (
 	// must delete nothing.
 	ErrCorrupt = errors.New("oncemq: the data directory is damaged")
 
+	// ErrUnreadable: the system refused a read for a reason that says nothing about the data.
+	ErrUnreadable = errors.New("oncemq: a file can't be read now")
+
 	// ErrDisk: a write or a sync failed. It is final: the process has to end, and every later call returns it again.
 	ErrDisk = errors.New("oncemq: a write to the disk failed")
 

@@ -30,10 +30,14 @@ type damageError struct {
 func (e *damageError) Error() string { return e.err.Error() }
 func (e *damageError) Unwrap() error { return e.err }
 
-// Damaged says which part an error is about, if it is about damage.
+// Damaged says which part an error is about, if it is about damage. An ErrCorrupt whose cause is only [Unreadable]
+// becomes ErrUnreadable.
 func Damaged(d Loss, err error) error {
 	if err == nil || !errors.Is(err, ErrCorrupt) {
 		return err
+	}
+	if unreadable := Unreadable(err); unreadable != nil {
+		return unreadable
 	}
 	return &damageError{d, err}
 }

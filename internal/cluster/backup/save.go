@@ -41,10 +41,11 @@ func Save(r io.Reader, path string, room uint64) (Info, error) {
 	err = errors.Join(err, f.Close())
 	if err == nil {
 		err = os.Link(temp, path) // unlike a renaming it never replaces one that came meanwhile
-		if errors.Is(err, os.ErrExist) {
-			err = fmt.Errorf("%s: %w", path, errExists)
-		} else if err != nil { // a file system without links
-			err = os.Rename(temp, path)
+		if err != nil {
+			// It exists, or the file system has no links.
+			if err = Absent(path); err == nil {
+				err = os.Rename(temp, path)
+			}
 		}
 	}
 	if err == nil {

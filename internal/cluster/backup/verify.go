@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/cluster/stored"
+	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
@@ -88,7 +89,9 @@ func (v *verifier) Done(uint64) error {
 	case kv.IsValueFile(name):
 		err = v.verifyValues(name, path)
 	}
-	if err != nil {
+	if unreadable := storage.Unreadable(err); unreadable != nil {
+		return unreadable
+	} else if err != nil {
 		return fmt.Errorf("%w: %s was damaged before the backup was made: %w", ErrDamaged, name, err)
 	}
 	if v.hasValues && !kv.IsValueFile(name) {

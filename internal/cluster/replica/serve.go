@@ -75,7 +75,7 @@ func (s *steps) Message(dst []byte, inc command.Incarnation, message uint64) ([]
 	switch {
 	case err == nil && !ok:
 		err = command.ErrNoMessage
-	case errors.Is(err, storage.ErrCorrupt):
+	case errors.Is(err, storage.ErrCorrupt), errors.Is(err, storage.ErrUnreadable):
 		s.lose(err)
 	}
 	return body, err

@@ -52,7 +52,7 @@ func (r *Fetcher) Fetch(ctx context.Context, o *Offer, note func(*datadir.Fetch)
 		}
 		switch {
 		case errors.Is(err, storage.ErrFetched), errors.Is(err, command.ErrNewer), errors.Is(err,
-			ErrOvertaken), errors.Is(err, syscall.ENOSPC):
+			ErrOvertaken), errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 			return errors.Join(err, r.Dir.DropFetch())
 		case errors.Is(err, peer.ErrRefused), errors.Is(err, storage.ErrForeign), errors.Is(err,
 			storage.ErrVersion), ctx.Err() != nil:

@@ -136,7 +136,7 @@ func sumFile(fs fsys.FS, path string, bytes int64) (uint64, error) {
 	defer func() { _ = f.Close() }() // it was only read
 	h := xxhash.New()
 	if _, err = fsys.Copy(h, io.LimitReader(f, bytes)); err != nil {
-		return 0, fmt.Errorf("%w: reading %s: %w", storage.ErrCorrupt, path, err)
+		return 0, storage.ReadError(path, err)
 	}
 	return h.Sum64(), nil
 }

@@ -153,6 +153,7 @@ func (w *crashWorld) step() error {
 		{"flush", 8, w.flush},
 		{"compact", 2, w.compact},
 		{"cut", 8, w.cut},
+		{"give back", 3, w.giveBack},
 		{"prepare", 4, w.prepare},
 		{"clean", 5, w.clean},
 		{"turn over", 5, w.turnOver},
@@ -258,6 +259,13 @@ func (w *crashWorld) cut() error {
 	w.under("cut", func(m *crashModel) { m.cut = max(m.cut, durable+1) })
 	w.acknowledged()
 	return w.o.L.Cut(durable + 1)
+}
+
+// giveBack is a cut on a disk that is nearly full: the log removes its spare segments.
+func (w *crashWorld) giveBack() error {
+	w.o.L.Tight(true)
+	defer w.o.L.Tight(false)
+	return w.cut()
 }
 
 func (w *crashWorld) prepare() error {

@@ -189,6 +189,9 @@ func (w *crashWorld) use(disk *testdisk.CrashDisk) {
 	w.fs = &testdisk.WatchedFS{FS: disk, After: func(op string) { w.look(op, disk) }}
 }
 
+// crashLog keeps enough spare segments for several to be removed at once.
+var crashLog = wal.LogOptions{SegmentBytes: dirtest.SmallLog.SegmentBytes, TailBytes: dirtest.SmallLog.TailBytes}
+
 // start opens a directory as a node does.
 func (w *crashWorld) start(fs fsys.FS) (o dirtest.Opened, err error) {
 	if o.D, err = datadir.Open(datadir.Options{
@@ -200,7 +203,7 @@ func (w *crashWorld) start(fs fsys.FS) (o dirtest.Opened, err error) {
 	if _, err = o.D.Install(dirtest.SmallLog); err != nil {
 		return o, err
 	}
-	if o.L, err = o.D.OpenLog(dirtest.SmallLog); err != nil {
+	if o.L, err = o.D.OpenLog(crashLog); err != nil {
 		return o, err
 	}
 	if o.S, err = o.D.OpenState(w.stateOver(o.L)); err != nil {

@@ -90,9 +90,17 @@ func Open(opts Options) (*Dir, error) {
 
 // lockError tells a lock that someone holds from a directory that can't be written to.
 func lockError(path string, err error) error {
-	var errno syscall.Errno
-	if errors.As(err, &errno) && errno != syscall.EAGAIN {
-		return fmt.Errorf("locking %s/%s: %w; the directory must be writable for the user that runs the node", path, lockName, err)
+	errno, isErrno := errors.AsType[syscall.Errno](err)
+	_, opening := errors.AsType[*fs.PathError](err)
+	switch held := errno == syscall.EAGAIN || errno == syscall.EACCES && !opening; { // fcntl may answer either
+	case !isErrno || held:
+	case errno == syscall.ENOLCK || errors.Is(errno, errors.ErrUnsupported):
+		return fmt.Errorf("locking %s/%s: %w; the file system must support POSIX locks", path, lockName, err)
+	case errors.Is(errno, fs.ErrPermission) || errno == syscall.EROFS:
+		return fmt.Errorf("locking %s/%s: %w; the directory must be writable for the user that runs the node",
+			path, lockName, err)
+	default:
+		return fmt.Errorf("locking %s/%s: %w", path, lockName, err)
 	}
 	return fmt.Errorf("%w: %s (%w); stop the other process, or give this node a directory of its own", storage.ErrLocked,
 		path, err)
@@ -105,6 +113,10 @@ func (d *Dir) load(opts Options) error {
 		return fmt.Errorf("reading the data directory %s: %w", d.path, err)
 	}
 	if !empty {
+		// A killed process may have renamed the identity file without syncing, and this start acts on what it reads.
+		if err := fsys.SyncDir(d.fs, d.path); err != nil {
+			return fmt.Errorf("%w: syncing %s: %w", storage.ErrDisk, d.path, err)
+		}
 		if marked, err := restoring(d.fs, d.path); err != nil {
 			return err
 		} else if marked { // its last step is missing

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/cespare/xxhash/v2"
@@ -55,7 +56,7 @@ func (d *Dir) BeginFetch(manifest []byte) (*Fetch, error) {
 	f.state = d.fs.PathJoin(f.path, kv.DirName)
 	if old, err := fsys.ReadFile(d.fs, d.fs.PathJoin(f.path, manifestName), MaxManifestBytes); err == nil &&
 		bytes.Equal(old, manifest) {
-		return f, nil
+		return f, fsys.MakeDirs(d.fs, f.state) // a crash may have interrupted DropFetch
 	}
 	if err := d.DropFetch(); err != nil {
 		return nil, err
@@ -113,9 +114,7 @@ func (f *Fetch) resume(want *CheckpointFile) (whole bool, err error) {
 		return false, nil
 	}
 	if f.offset == want.Bytes && f.hash.Sum64() == want.Sum {
-		err = f.file.Sync()
-		f.closeFile()
-		return true, err
+		return true, f.syncAndClose()
 	}
 	// Behind a loss of power a file may have its length and not its bytes.
 	f.closeFile()
@@ -141,10 +140,26 @@ func (f *Fetch) Write(b []byte) error {
 	if f.offset-f.begun >= syncStep {
 		f.begun = f.offset
 		if _, err := f.file.SyncTo(f.offset); err != nil {
-			return fmt.Errorf("writing %s: %w", f.name(), err)
+			return f.discard(err)
 		}
 	}
 	return nil
+}
+
+// syncAndClose makes the file at hand durable, or removes it.
+func (f *Fetch) syncAndClose() error {
+	if err := f.file.Sync(); err != nil {
+		return f.discard(err)
+	}
+	f.closeFile()
+	return nil
+}
+
+// discard removes the file at hand after a failed sync. Its bytes could still be read from the page cache, and the next
+// sync would succeed without writing them.
+func (f *Fetch) discard(why error) error {
+	f.closeFile()
+	return errors.Join(fmt.Errorf("syncing %s: %w", f.name(), why), f.dir.fs.Remove(f.name()))
 }
 
 // Done says that the sender has sent all of the file that Next named. It is ErrFetched if that is not all, or wrong for the
@@ -156,10 +171,8 @@ func (f *Fetch) Done() error {
 			storage.ErrFetched, want.Name, want.Bytes, f.offset)
 	}
 	right := f.hash.Sum64() == want.Sum
-	err := f.file.Sync()
-	f.closeFile()
-	if err != nil {
-		return fmt.Errorf("syncing %s: %w", f.name(), err)
+	if err := f.syncAndClose(); err != nil {
+		return err
 	}
 	if right {
 		f.at, f.again = f.at+1, false

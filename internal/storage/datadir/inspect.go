@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -57,7 +58,8 @@ type Inspection struct {
 var ErrNothing = errors.New("oncemq: not a node's data directory")
 
 // Inspect looks into the data directory of a node that isn't running, and changes nothing in it. What is damaged is no error, but
-// described in what it returns. Errors: ErrNothing, ErrLocked, and those of a directory that can't be listed.
+// described in what it returns. Errors: ErrNothing, ErrLocked, ErrUnreadable, and those of a directory that can't be
+// listed.
 func Inspect(opts InspectOptions) (*Inspection, error) {
 	if opts.FS == nil {
 		opts.FS = fsys.Default
@@ -73,7 +75,9 @@ func Inspect(opts InspectOptions) (*Inspection, error) {
 		}
 		x.lock = lock
 	}
-	if err := x.inspect(fsys.ReadOnly(opts.FS), opts); err != nil {
+	files := &fsys.Witness{FS: opts.FS}
+	err := x.inspect(fsys.ReadOnly(files), opts)
+	if err = cmp.Or(files.Err(), err); err != nil {
 		return nil, errors.Join(err, x.Close())
 	}
 	return x, nil

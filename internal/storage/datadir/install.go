@@ -45,7 +45,7 @@ func (d *Dir) Install(opts wal.LogOptions) (installed *Manifest, err error) {
 func (d *Dir) install(m *Manifest, state wal.HardState, seq uint64, opts wal.LogOptions) (*Manifest, error) {
 	next := d.Stamp().Generation + 1
 	if err := d.prepare(next, m, state, seq, opts); err != nil {
-		if errors.Is(err, fsys.ErrNoSpace) {
+		if fsys.IsFull(err) {
 			return nil, errors.Join(d.fs.RemoveAll(d.generation(next)), d.DropFetch())
 		}
 		return nil, fmt.Errorf("installing the fetched checkpoint of entry %d: %w", m.Index, err)

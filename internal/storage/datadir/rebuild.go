@@ -38,7 +38,7 @@ type Rebuild struct {
 func (d *Dir) Rebuild(r Rebuild) (switched bool, err error) {
 	next := d.Stamp().Generation + 1
 	if err := d.build(d.generation(next), r); err != nil {
-		if errors.Is(err, fsys.ErrNoSpace) && !errors.Is(err, storage.ErrFull) {
+		if fsys.IsFull(err) && !errors.Is(err, storage.ErrFull) {
 			err = fmt.Errorf("%w: %w", storage.ErrFull, err)
 		}
 		return false, errors.Join(fmt.Errorf("mending %s: %w", d.path, err), d.fs.RemoveAll(d.generation(next)))

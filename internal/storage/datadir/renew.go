@@ -94,7 +94,7 @@ func (d *Dir) settleVoters() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("%w: reading %s: %w", storage.ErrCorrupt, path, err)
+		return storage.ReadError(path, err)
 	}
 	if _, ok := decodeVoters(b); !ok {
 		return fmt.Errorf("%w: %s is not a list of nodes with the right checksum", storage.ErrCorrupt, path)

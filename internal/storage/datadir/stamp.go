@@ -110,7 +110,7 @@ func readStamp(files fsys.FS, path string) (Stamp, uint64, error) {
 	var b [stampBytes + 1]byte
 	n, err := io.ReadFull(f, b[:])
 	if err != nil && !fsys.IsEOF(err) {
-		return Stamp{}, 0, fmt.Errorf("%w: reading %s: %w", storage.ErrCorrupt, path, err)
+		return Stamp{}, 0, storage.ReadError(path, err)
 	}
 	return decodeStamp(b[:n], path)
 }

@@ -32,7 +32,7 @@ const WriteCategoryUnspecified = vfs.WriteCategoryUnspecified
 
 var (
 	// Default is the operating system's file system.
-	Default = vfs.Default
+	Default = Tolerant(vfs.Default)
 	// SequentialReadsOption tells FS.Open that the file will be read from start to end.
 	SequentialReadsOption = vfs.SequentialReadsOption
 )
@@ -95,7 +95,7 @@ func syncUnreadableParent(fs FS, path string) error {
 // SyncName makes the name of a file on the operating system's file system durable, also in a directory that may be
 // written but not read.
 func SyncName(path string) error {
-	err := SyncDir(vfs.Default, filepath.Dir(path))
+	err := SyncDir(Default, filepath.Dir(path))
 	if !errors.Is(err, os.ErrPermission) {
 		return err
 	}

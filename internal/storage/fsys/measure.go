@@ -14,12 +14,12 @@ import (
 // each followed by fdatasync, by one writer (the d of the benchmark tables). dir has to exist; no file is left behind.
 func MeasureSync(dir string) (p50 time.Duration, err error) {
 	path := filepath.Join(dir, "measure-sync.tmp")
-	f, err := vfs.Default.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+	f, err := Default.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return 0, fmt.Errorf("measuring the disk under %s: %w", dir, err)
 	}
 	defer func() {
-		if e := errors.Join(f.Close(), vfs.Default.Remove(path)); err == nil && e != nil {
+		if e := errors.Join(f.Close(), Default.Remove(path)); err == nil && e != nil {
 			err = fmt.Errorf("measuring the disk under %s: %w", dir, e)
 		}
 	}()
@@ -58,7 +58,7 @@ func MeasureSync(dir string) (p50 time.Duration, err error) {
 // at the end. dir has to exist; no file is left behind.
 func MeasureWrite(dir string) (perSecond float64, err error) {
 	path := filepath.Join(dir, "measure-write.tmp")
-	f, err := vfs.Default.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+	f, err := Default.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return 0, fmt.Errorf("measuring the disk under %s: %w", dir, err)
 	}
@@ -72,7 +72,7 @@ func MeasureWrite(dir string) (perSecond float64, err error) {
 		err = f.SyncData()
 	}
 	took := time.Since(begin)
-	if err = errors.Join(err, f.Close(), vfs.Default.Remove(path)); err != nil {
+	if err = errors.Join(err, f.Close(), Default.Remove(path)); err != nil {
 		return 0, fmt.Errorf("measuring the disk under %s: %w", dir, err)
 	}
 	return size / took.Seconds(), nil
@@ -80,6 +80,6 @@ func MeasureWrite(dir string) (perSecond float64, err error) {
 
 // FreeBytes is what is free on the disk of an existing directory for this process; false where the system doesn't say.
 func FreeBytes(dir string) (uint64, bool) {
-	usage, err := vfs.Default.GetDiskUsage(dir)
+	usage, err := Default.GetDiskUsage(dir)
 	return usage.AvailBytes, err == nil
 }

@@ -73,7 +73,7 @@ func CheckTable(fs fsys.FS, path string) error {
 
 // VerifyTable reads every block of a table file of the operating system's file system, and so its checksum.
 func VerifyTable(path string) error {
-	if err := verifyTable(vfs.Default, path, StateOptions{}.pebble(vfs.Default, path).MakeReaderOptions(),
+	if err := verifyTable(fsys.Default, path, StateOptions{}.pebble(fsys.Default, path).MakeReaderOptions(),
 		nil); err != nil {
 		return fmt.Errorf("%w: a table: %w", storage.ErrFetched, err)
 	}

@@ -40,7 +40,7 @@ func writeStretch(d *datadir.Dir, x *wal.Stretch) error {
 		binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[stretchHead:], castagnoli))
 		err = fsys.ReplaceFile(d.FS(), dir, stretchName(x.Entries[len(x.Entries)-1].Index), b)
 	}
-	if errors.Is(err, fsys.ErrNoSpace) {
+	if fsys.IsFull(err) {
 		return fmt.Errorf("%w: %w", storage.ErrFull, err)
 	}
 	return err

@@ -84,7 +84,7 @@ func (l *Log) Prepare() (more bool, err error) {
 	}
 	if seg == nil {
 		if _, err = l.createSegment(l.opts.SegmentBytes); err != nil {
-			if fsys.IsFull(err) {
+			if _, final := errors.AsType[*syncError](err); !final && (fsys.IsFull(err) || fsys.IsOutOfFiles(err)) {
 				return false, nil // appends say so when they need it
 			}
 			return false, l.fail("preparing a segment in", nil, err)

@@ -2,10 +2,8 @@ package wal
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
@@ -73,8 +71,10 @@ func (l *Log) list() ([]uint64, error) {
 	if err := l.fs.MkdirAll(l.dirPath, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the log directory %s: %w", l.dirPath, err)
 	}
-	if err := fsys.SyncDir(l.fs, l.at.Parent); err != nil {
-		return nil, fmt.Errorf("%w: syncing %s: %w", storage.ErrDisk, l.at.Parent, err)
+	for _, dir := range []string{l.at.Parent, l.dirPath} { // a killed process may have left names that are not durable
+		if err := fsys.SyncDir(l.fs, dir); err != nil {
+			return nil, fmt.Errorf("%w: syncing %s: %w", storage.ErrDisk, dir, err)
+		}
 	}
 	names, err := l.fs.List(l.dirPath)
 	if err != nil {
@@ -319,9 +319,4 @@ func isZero(b []byte) bool {
 		}
 	}
 	return true
-}
-
-// unsupported reports that a file system doesn't know an operation that is only there for speed.
-func unsupported(err error) bool {
-	return errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EINVAL)
 }

@@ -72,9 +72,9 @@ func (l *Log) createSegment(least int64) (*segment, error) {
 		seg.size = roundUp(seg.size / 2)
 		err = seg.file.Preallocate(0, seg.size)
 	}
-	if err != nil && !unsupported(err) {
+	if err != nil && !fsys.IsUnsupported(err) {
 		// What it could reserve would be in the way of everything else.
-		return nil, errors.Join(fmt.Errorf("reserving %d bytes: %w", seg.size, err), seg.file.Close(), l.fs.Remove(l.path(seg.seq)))
+		return nil, errors.Join(fmt.Errorf("reserving %d bytes: %w", seg.size, err), l.remove(seg))
 	}
 	if mutant.On(mutant.NameNotSynced) {
 		l.ready = append(l.ready, seg)
@@ -97,19 +97,12 @@ func (l *Log) recycle() error {
 	l.mu.Unlock()
 
 	if len(l.ready) >= l.spare() || old.size != l.opts.SegmentBytes || old.shared() {
-		old.inUse.Lock() // until the last reader is gone
-		err := old.file.Close()
-		old.inUse.Unlock()
-		if err == nil {
-			err = l.fs.Remove(l.path(old.seq))
-		}
-		if err == nil {
-			err = fsys.SyncDir(l.fs, l.dirPath)
-		}
-		return err
+		return l.remove(old)
 	}
 	seq := l.NextSegment()
-	if err := l.fs.Rename(l.path(old.seq), l.path(seq)); err != nil {
+	if err := l.fs.Rename(l.path(old.seq), l.path(seq)); fsys.IsFull(err) { // the directory cannot grow
+		return l.remove(old)
+	} else if err != nil {
 		return err
 	}
 	if err := fsys.SyncDir(l.fs, l.dirPath); err != nil {
@@ -124,6 +117,24 @@ func (l *Log) recycle() error {
 	return nil
 }
 
+// remove deletes the oldest or the newest segment, durably. Removals that shared one sync of the directory could reach
+// the disk in any order, and a crash would leave a gap in the numbers.
+func (l *Log) remove(seg *segment) error {
+	seg.inUse.Lock() // until the last reader is gone
+	err := seg.file.Close()
+	seg.inUse.Unlock()
+	if err == nil {
+		err = l.fs.Remove(l.path(seg.seq))
+	}
+	if err == nil {
+		err = fsys.SyncDir(l.fs, l.dirPath)
+	}
+	if err != nil {
+		return &syncError{err}
+	}
+	return nil
+}
+
 // spare is how many segments are kept ready.
 func (l *Log) spare() int {
 	if l.tight.Load() {
@@ -134,23 +145,11 @@ func (l *Log) spare() int {
 
 // giveSpare removes the segments that are ready beyond those to be kept, the newest first, so that the numbers have no gap.
 func (l *Log) giveSpare() error {
-	gone := false
 	for n := len(l.ready); n > l.spare(); n = len(l.ready) {
 		seg := l.ready[n-1]
-		seg.inUse.Lock()
-		err := seg.file.Close()
-		seg.inUse.Unlock()
-		if err == nil {
-			err = l.fs.Remove(l.path(seg.seq))
-		}
-		if err != nil {
+		l.ready = l.ready[:n-1]
+		if err := l.remove(seg); err != nil {
 			return l.fail("removing", seg, err)
-		}
-		l.ready, gone = l.ready[:n-1], true
-	}
-	if gone {
-		if err := fsys.SyncDir(l.fs, l.dirPath); err != nil {
-			return l.fail("removing segments from", nil, err)
 		}
 	}
 	return nil
