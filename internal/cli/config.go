@@ -84,6 +84,11 @@ func warn(c *cobra.Command, values config.Values) {
 	}
 }
 
+// ignoredSettings describes the variables and settings that have no effect; see node.IgnoredSettings.
+func ignoredSettings(values config.Values, cfg *config.Serve, starting bool) []string {
+	return append(config.UnknownVariables(os.Environ()), node.IgnoredSettings(values, cfg, starting)...)
+}
+
 func configCommand() *cobra.Command {
 	show := settable(local("show", "Show the settings that \"serve\" would use with the same flags", showConfig), false)
 	show.Flags().Bool("effective", false, "include settings that have their default value")
@@ -142,6 +147,9 @@ func checkConfig(c *call) error {
 		return err
 	}
 	warn(c.Command, values)
+	for _, text := range ignoredSettings(values, &cfg, false) {
+		c.PrintErrln("warning:", text)
+	}
 	if _, err := node.CheckFiles(&cfg, quietLogger(c.Command)); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}

@@ -70,6 +70,9 @@ func serve(c *cobra.Command, _ []string) error {
 	for _, text := range values.Warnings() {
 		logger.Warn("a setting should be rewritten", "event", "config.outdated", "detail", text)
 	}
+	for _, text := range ignoredSettings(values, &cfg, true) {
+		logger.Warn("a setting has no effect", "event", "config.ignored", "detail", text)
+	}
 	err = node.Serve(c.Context(), node.Options{
 		Values: values, Sources: sources, Reload: reload, NotifySocket: os.Getenv("NOTIFY_SOCKET"),
 		Config: cfg, Version: versionText(), Ready: c.OutOrStdout(), Logger: logger, DevRoutes: bench.Routes,

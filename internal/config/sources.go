@@ -39,6 +39,9 @@ type Value struct {
 
 	written string // the value before it was cleaned and resolved
 	inFile  bool
+	// shadowed is the place in the file of another value, which a variable overrides. Unlike a flag, a variable is easy
+	// to overlook.
+	shadowed string
 }
 
 // Values has one for each of Settings, in their order.
@@ -64,6 +67,11 @@ func (vs Values) Warnings() (all []string) {
 
 func (vs Values) set(name, text, origin string, inFile bool) error {
 	if v := vs.Of(Canonical(name)); v != nil {
+		if !strings.HasPrefix(origin, "$") {
+			v.shadowed = ""
+		} else if v.inFile && text != v.written {
+			v.shadowed = v.Origin
+		}
 		v.Text, v.written, v.Origin, v.inFile = text, text, origin, inFile
 		return nil
 	}
@@ -134,11 +142,15 @@ func (v *Value) clean() error {
 
 // fault returns an error about the value, with its place.
 func (v *Value) fault(why error) error {
-	place := v.Origin
-	if place != "--"+v.Name {
-		place += ": " + v.Name
+	return fmt.Errorf("%w: %s %.200q: %w", ErrUsage, v.place(), v.Text, why)
+}
+
+// place names the setting and where its value stands.
+func (v *Value) place() string {
+	if v.Origin == "--"+v.Name {
+		return v.Origin
 	}
-	return fmt.Errorf("%w: %s %.200q: %w", ErrUsage, place, v.Text, why)
+	return v.Origin + ": " + v.Name
 }
 
 // ReadYAML decodes the one document of a text, if it has any, and refuses keys that into doesn't have.

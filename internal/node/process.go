@@ -117,6 +117,9 @@ func (p *process) reload() (done admin.Reloaded, err error) {
 	if err != nil {
 		return done, err
 	}
+	if ignored := IgnoredSettings(values, &cfg, true); len(ignored) > 0 {
+		p.logger.Warn("a setting has no effect", "event", "config.ignored", "detail", strings.Join(ignored, "\n"))
+	}
 	both := tls != nil && p.tls != nil // TLS as such comes and goes with a restart
 	if both {
 		p.tls.Adopt(tls)

@@ -1,0 +1,94 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Directory is what a data directory adds to the settings.
+type Directory struct {
+	// Certificates means that it has certificates for other nodes, or is about to get them.
+	Certificates bool
+	// Node is this node's ID, or 0 if that is not known yet.
+	Node uint64
+	// Others means that it names other nodes.
+	Others bool
+}
+
+// Ignored returns a sentence for each value that was given but has no effect. s is the result of Parse.
+func (vs Values) Ignored(s *Serve, dir Directory) (all []string) {
+	for _, r := range slices.Concat(s.ignoredForPeers(dir), s.ignoredForClients(), s.ignoredTimes()) {
+		if v := vs.Of(r.setting); r.applies && v.Origin != FromDefault && v.Text != "" {
+			all = append(all, fmt.Sprintf("%s has no effect: %s", v.place(), r.why))
+		}
+	}
+	for _, v := range vs {
+		if v.shadowed != "" {
+			all = append(all, fmt.Sprintf("%s: %s has no effect: %s overrides it", v.shadowed, v.Name, v.Origin))
+		}
+	}
+	return all
+}
+
+// ignoring says why a setting has no effect, if applies is true.
+type ignoring struct {
+	setting string
+	applies bool
+	why     string
+}
+
+func (s *Serve) ignoredForPeers(dir Directory) []ignoring {
+	const single = `this is a single node; "oncemq cluster init" prepares it for a cluster`
+	alone := !dir.Certificates && !dir.Others && len(s.Peers) < 2
+	all := []ignoring{
+		{"peer-listen", alone, single},
+		{"peer-listen", !alone && !dir.Certificates && len(s.Peers) > 0 && s.Peers[s.Node] != s.PeerListen,
+			fmt.Sprintf("the node listens on %s, its entry in peers", s.Peers[s.Node])},
+		{"advertise-peer", !dir.Certificates,
+			`only nodes with certificates from "oncemq cluster init" or "oncemq cluster join" use it`},
+		{"peer-hints", alone, single},
+		{"retain-log", alone, single},
+		{"snapshot-rate", alone, single},
+		{"founder", s.Name == "", "it is compared with the setting name, which is not set"},
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.PeerHints)) {
+		own := id == dir.Node
+		all = append(all,
+			ignoring{"peer-hints", !alone && own, fmt.Sprintf("node %d is this node; use advertise-peer", id)},
+			ignoring{"peer-hints", !own && s.Peers[id] != "", fmt.Sprintf("peers fixes the address of node %d", id)})
+	}
+	return all
+}
+
+func (s *Serve) ignoredForClients() []ignoring {
+	plain := []string{s.Listen, s.ListenWS, s.ListenCore, s.ListenOpenMQ}
+	exposed := slices.ContainsFunc(plain, func(a string) bool { return a != "" && Loopback("", a) != nil })
+	return []ignoring{
+		{"advertise", cmp.Or(s.Listen, s.ListenCore, s.ListenOpenMQ) == "",
+			"listen is off, so clients would be sent to an address that this node does not serve"},
+		{"advertise-tls", s.ListenTLS == "",
+			"listen-tls is not set, so clients would be sent to an address that this node does not serve"},
+		{InsecureFlag, s.Insecure && !exposed, "no listener without TLS has an address that other machines can reach"},
+		{"openmq-login", s.OpenMQLogin != "" && !s.Serves("openmq"), "protocols lacks openmq"},
+		{"openmq-login", s.OpenMQLogin == "basic" && s.Serves("openmq") && !s.Plain && !s.Dev,
+			"the node refuses basic logins without sasl-plain"},
+	}
+}
+
+// defaultTxTimeout is what the gateway uses if Timeouts.TxTimeout is 0.
+const defaultTxTimeout = 15 * time.Minute
+
+func (s *Serve) ignoredTimes() []ignoring {
+	const zero = "0 stands for the default, and does not turn it off"
+	total := cmp.Or(s.TxTimeout, defaultTxTimeout)
+	return []ignoring{
+		{"idle-timeout", s.IdleTimeout == 0, zero},
+		{"tx-idle-timeout", s.TxIdleTimeout == 0, zero},
+		{"tx-timeout", s.TxTimeout == 0, zero},
+		{"scrub-every", s.ScrubEvery == 0, zero},
+		{"tx-idle-timeout", s.TxIdleTimeout > total, fmt.Sprintf("tx-timeout ends a transaction first, after %v", total)},
+	}
+}

@@ -1,0 +1,53 @@
+package config
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const envPrefix = "ONCEMQ_"
+
+// commandFlags are the flags, other than settings, that the commands also read from the environment.
+var commandFlags = []string{"config", "context", "admin-token-file", "admin-ca", "admin-cert", "admin-key"}
+
+var (
+	// kubernetesVariable matches the NAME=VALUE pairs that a pod gets for a Service whose name begins with oncemq.
+	kubernetesVariable = regexp.MustCompile(
+		`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
+	// toolVariable matches the names that the demo and the project's tests use, and pass on to their nodes.
+	toolVariable = regexp.MustCompile(`^` + envPrefix + `((DEMO|FAULTS|SOAK|TEST)_\w+|` +
+		`CATCHUP|DEB|FIXTURE|LONG|LOSSES|MUTANT|SCREENSHOTS|SEED|SETUP|TOOLS)$`)
+)
+
+// UnknownVariables returns a sentence for each variable that looks like a setting but is none. environ has NAME=VALUE
+// pairs, as from os.Environ. The sentences never contain a value, which might be a secret.
+func UnknownVariables(environ []string) (all []string) {
+	var known []string
+	for _, s := range Settings() {
+		if known = append(known, s.Name); s.Alias() != "" {
+			known = append(known, s.Alias())
+		}
+	}
+	known = append(known, commandFlags...)
+	for _, pair := range slices.Sorted(slices.Values(environ)) {
+		name, value, _ := strings.Cut(pair, "=")
+		typed, ours := strings.CutPrefix(strings.ToUpper(name), envPrefix)
+		if !ours || value == "" || kubernetesVariable.MatchString(pair) || toolVariable.MatchString(name) ||
+			slices.ContainsFunc(known, func(flag string) bool { return EnvName(flag) == name }) {
+			continue
+		}
+		all = append(all, fmt.Sprintf("$%.100s has no effect: there is no such setting%s", name, suggest(typed, known)))
+	}
+	return all
+}
+
+// suggest is DidYouMean for the part of a variable's name after the prefix.
+func suggest(typed string, flags []string) string {
+	_, quoted, found := strings.Cut(DidYouMean(strings.ReplaceAll(typed, "_", "-"), flags), `"`)
+	if !found {
+		return ""
+	}
+	return fmt.Sprintf("; did you mean %s?", EnvName(strings.TrimSuffix(quoted, `"?`)))
+}

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"cmp"
+	"path/filepath"
+
+	"github.com/oncemq/oncemq/internal/cluster/stored"
+	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/security/certs"
+	"github.com/oncemq/oncemq/internal/storage/datadir"
+)
+
+// IgnoredSettings returns a sentence for each value that has no effect on a node with the data directory of cfg.
+// starting means that the node starts now. Otherwise "cluster init" or "cluster join" may still prepare an empty
+// directory, and the settings that they need are not reported.
+func IgnoredSettings(values config.Values, cfg *config.Serve, starting bool) []string {
+	owner, err := stored.Whose(cfg.Data)
+	dir := config.Directory{Node: cmp.Or(cfg.Node, uint64(owner.Node))}
+	undecided := err != nil || owner.Node == 0 && !starting && !cfg.Dev
+	dir.Certificates = certs.Directory(filepath.Join(cfg.Data, pkiName)).Exists() ||
+		owner.Node == 0 && cfg.JoinTokenFile != "" || undecided && len(cfg.Peers) == 0
+	dir.Others = datadir.KnowsOthers(nil, cfg.Data, dir.Node)
+	return values.Ignored(cfg, dir)
+}
