@@ -200,6 +200,10 @@ func listing(
 				query.Set("fields", strings.Join(strings.Fields(usual), ","))
 			}
 			shown, total, err := display(c, query)
+			if admin.StatusOf(err) == http.StatusBadRequest && strings.Contains(err.Error(), "fields: there is no field") {
+				query.Del("fields") // an older node lacks a column, which then stays empty
+				shown, total, err = display(c, query)
+			}
 			if err == nil && total > shown && !c.is("watch") {
 				c.PrintErrf("showing %d of %d; --limit 0 shows all\n", shown, total)
 			}
