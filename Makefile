@@ -126,7 +126,7 @@ long: setup ## the long forms of all checks, one after the other; takes several 
 .PHONY: model crash
 model: ## the reference model of queues and the isolation of users, with 20,000 and 10,000 histories from SEED on
 	$(GO) test ./internal/broker/state/reference -count=1 -timeout 0 -model.seed=$(SEED) -model.seeds=20000
-	$(GO) test ./internal/admin -count=1 -timeout 0 -run StayWithinTheirGrants -isolation.seed=$(SEED) -isolation.seeds=10000
+	$(GO) test ./internal/admin ./internal/protocol/*/frontend -count=1 -timeout 0 -run StayWithinTheirGrants -isolation.seed=$(SEED) -isolation.seeds=10000
 
 faults: ## every row of docs/internals/testing/faults.md that needs real processes, disks and sockets; as root for most
 	cd test && ONCEMQ_LONG=1 ONCEMQ_SOAK_MINUTES=1 $(GO) test -v -count=1 -parallel 1 -timeout 90m ./faults

@@ -22,6 +22,8 @@ type memoryLog struct {
 	noLease bool
 	backlog int
 	room    command.Room
+	// beforeRecord, if set, is called before each record is applied.
+	beforeRecord func()
 }
 
 type browser struct {
@@ -35,6 +37,9 @@ func (l *memoryLog) step(deliver func([]command.Effect)) bool {
 	case l.stalled:
 		return false
 	case len(l.records) > 0:
+		if l.beforeRecord != nil {
+			l.beforeRecord()
+		}
 		body := l.records[0]
 		l.records = l.records[1:]
 		deliver(l.ApplyEncoded(body))

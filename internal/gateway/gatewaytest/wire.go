@@ -18,6 +18,7 @@ type Wire struct {
 	active bool   // something has moved in this step
 	over   bool
 	logged []string
+	tap    func(b []byte) // if set, it sees what the broker writes
 
 	// delayed keeps the client's bytes from the broker, and deaf the broker's from the client.
 	delayed, deaf bool
@@ -75,6 +76,9 @@ func (s *socket) Again()          { s.active = true }
 func (s *socket) Consumed(n int)  { s.held = append([]byte(nil), s.held[n:]...) }
 
 func (s *socket) Write(b []byte) (done bool) {
+	if s.tap != nil {
+		s.tap(b)
+	}
 	s.down, s.active = append(s.down, b...), true
 	return !s.stuck
 }

@@ -1,0 +1,56 @@
+package gatewaytest
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+var grantPatterns = []string{
+	"#", "#", "*", "sales.#", "sales.#", "sales.*", "hr.*", "orders", "fresh", "service", "DLQ.#", "temp-queue",
+}
+
+// grants judge access as the manual describes it, by regular expressions and not by the code under test.
+type grants []command.Grant
+
+func drawGrants(u *User) (list grants) {
+	for _, i := range u.Perm(len(grantPatterns))[:1+u.IntN(3)] {
+		g := command.Grant{Pattern: grantPatterns[i], Rights: Pick(u, command.AllRights, command.ClientRights,
+			command.ClientRights, command.RightSend, command.Right(1+u.IntN(int(command.AllRights))))}
+		if !slices.ContainsFunc(list, func(other command.Grant) bool { return other.Pattern == g.Pattern }) {
+			list = append(list, g)
+		}
+	}
+	return list
+}
+
+// allow reports whether a grant gives one of the rights on an address.
+func (list grants) allow(rights command.Right, address string) bool {
+	if command.IsTemporary(address) {
+		address, _, _ = strings.Cut(address, ":")
+	}
+	origin, dead := strings.CutPrefix(address, "DLQ.")
+	return slices.ContainsFunc(list, func(g command.Grant) bool {
+		covers := grantExpressions[g.Pattern].MatchString
+		return g.Rights&rights != 0 && covers("."+address) && (!dead || g.Pattern == "DLQ.#" || covers("."+origin))
+	})
+}
+
+// allowName reports whether the grants allow a temporary queue or topic with a name.
+func (list grants) allowName(name string) bool {
+	requests, isRequestor := strings.CutSuffix(name, "."+otherUUID)
+	return name == ownerUUID || name == otherUUID || strings.HasPrefix(name, "temporary_destination://") ||
+		isRequestor && list.allow(command.RightSend, requests) || command.IsTemporary(name) ||
+		list.allow(command.RightCreate, name) && list.allow(command.RightConsume, name)
+}
+
+var grantExpressions = func() map[string]*regexp.Regexp {
+	all := map[string]*regexp.Regexp{}
+	words := strings.NewReplacer(".*", `\.[^.]*`, ".#", `(\.[^.]*)*`, ".", `\.`)
+	for _, text := range grantPatterns {
+		all[text] = regexp.MustCompile("^" + words.Replace("."+text) + "$")
+	}
+	return all
+}()
