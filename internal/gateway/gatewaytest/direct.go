@@ -44,10 +44,14 @@ func (p directProducer) Rejected(any, *gateway.Tx, *gateway.Refusal) { p.d.rejec
 func (n *node) direct() *direct { return n.directAs(gateway.Anonymous) }
 
 func (n *node) directAs(principal string) *direct {
+	return n.directWith(principal, gateway.Hello{ClientID: "direct"})
+}
+
+func (n *node) directWith(principal string, hello gateway.Hello) *direct {
 	d := &direct{n: n}
 	n.driver.Adapter = func(c *gateway.Conn) gateway.Codec { d.conn = c; return d }
 	d.wire = n.newWire(principal)
-	d.conn.Open(gateway.Hello{ClientID: "direct"})
+	d.conn.Open(hello)
 	n.settle()
 	d.session = d.conn.NewSession(nil)
 	return d

@@ -140,6 +140,9 @@ func (j *judge) review() {
 func (j *judge) reviewBranches() {
 	prepared := map[branchName]map[*User]grants{}
 	for _, b := range j.x.log.Machine.Branches() {
+		if b.Principal != gateway.Anonymous && b.Sends[vault] > 0 {
+			j.x.fail("%s has prepared a branch of the owner's", b.Principal)
+		}
 		name := branchName{b.Principal, b.XID}
 		if prepared[name] = j.promised[name]; prepared[name] == nil {
 			prepared[name] = map[*User]grants{j.x.users[0]: j.x.users[0].grants, j.x.users[1]: j.x.users[1].grants}
