@@ -55,7 +55,10 @@ func (l *toyCodec) TakeOutput([]byte, time.Time) (out []byte) {
 	return out
 }
 
-func (l *toyCodec) Opened()                        { l.out = fmt.Appendln(l.out, l.c.Peer().Principal) }
+func (l *toyCodec) Opened() {
+	l.out = fmt.Appendln(l.out, l.c.Peer().Principal, "from", l.c.Peer().Host)
+}
+
 func (l *toyCodec) Closed(*gateway.Refusal, bool)  {}
 func (l *toyCodec) Held() bool                     { return false }
 func (l *toyCodec) Tick(time.Time, bool) time.Time { return time.Time{} }
@@ -80,7 +83,7 @@ func withToy(c *Config) { c.Protocols = append(c.Protocols, toy{}) }
 func TestOneListenerServesSeveralProtocols(t *testing.T) {
 	n := start(t, withToy)
 	n.connect("amqp")
-	if got := n.greet(""); got != gateway.Anonymous {
+	if got := n.greet(""); got != gateway.Anonymous+" from 127.0.0.1" {
 		t.Errorf("the second protocol answered %q", got)
 	}
 	if got := start(t).greet(""); got != "ERROR" {
@@ -99,7 +102,7 @@ func TestProtocolCannotAdmitWhomTheLoginRefuses(t *testing.T) {
 			t.Errorf("%q was admitted as %q", c.credentials, got)
 		}
 	}
-	if got := plain.greet("alice secret"); got != "alice" {
+	if got := plain.greet("alice secret"); got != "alice from 127.0.0.1" {
 		t.Errorf("with the right password, the answer is %q", got)
 	}
 	if logins := plain.s.Stats().Logins; logins[Login{"line", "denied"}] != 2 || logins[Login{"line", "ok"}] != 1 {

@@ -19,15 +19,21 @@ type direct struct {
 	consumer *gateway.Consumer
 	received []*gateway.Delivery
 	rejected int
+	out      []byte
 }
 
-func (*direct) Opened()                             {}
-func (*direct) Closed(*gateway.Refusal, bool)       {}
-func (*direct) Held() bool                          { return false }
-func (*direct) Pending() int                        { return 0 }
-func (*direct) Deferrable() bool                    { return false }
-func (*direct) Tick(time.Time, bool) time.Time      { return time.Time{} }
-func (*direct) TakeOutput([]byte, time.Time) []byte { return nil }
+func (*direct) Opened()                        {}
+func (*direct) Closed(*gateway.Refusal, bool)  {}
+func (*direct) Held() bool                     { return false }
+func (*direct) Pending() int                   { return 0 }
+func (*direct) Deferrable() bool               { return false }
+func (*direct) Tick(time.Time, bool) time.Time { return time.Time{} }
+
+// TakeOutput stands for the latest deliveries, which the gateway takes for unwritten until there is output.
+func (d *direct) TakeOutput([]byte, time.Time) (out []byte) {
+	out, d.out = d.out, nil
+	return out
+}
 
 type directProducer struct {
 	gateway.ProducerPort

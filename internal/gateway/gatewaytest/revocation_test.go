@@ -13,7 +13,7 @@ func TestDeleteDoesNotPassItsRevocationInTheLogFromLevel4(t *testing.T) {
 		n := newNodeWith(t, Driver{}, level, gateway.Config{})
 		n.setAccess(command.Limits{}, use("q"), command.Grant{Pattern: "#", Rights: command.RightDelete})
 		d := n.directAs(user)
-		d.send(nil, "q")
+		n.operate(&command.QueueCreate{Name: "q"})
 		n.log.stalled = true
 		n.setAccess(command.Limits{}, use("q"))
 		d.conn.Catalog().DeleteAddress("q", command.Anycast, func(*gateway.Refusal) {})

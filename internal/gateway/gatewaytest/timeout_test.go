@@ -1,6 +1,7 @@
 package gatewaytest
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -83,4 +84,32 @@ func TestWorkAfterATimeoutOutlivesItsConsumer(t *testing.T) {
 	_ = tx.Finish(gateway.Decision{})
 	d.holds(2)
 	d.failedOnce()
+}
+
+func TestWorkAfterATimeoutIsLimited(t *testing.T) {
+	const limit, stored = 100_000, 102_000
+	n := newXANode(t)
+	d := n.direct()
+	d.consume(1)
+	tx := d.local()
+	n.wait(txIdle + time.Second)
+	publish := &command.Publish{Address: "in", Message: []byte{0, 0x53, 0x77, 0x40}}
+	taken := 0
+	for range stored / 1000 {
+		n.deliver(n.log.Apply(slices.Repeat([]command.Command{publish}, 1000)...))
+		for n.settle(); len(d.received) > 0; n.settle() {
+			taken += len(d.received)
+			_ = tx.Settle(d.consumer, d.received, command.Disposition{Outcome: command.Accepted}, true)
+			d.received = nil
+		}
+	}
+	if taken < limit || taken >= stored {
+		t.Errorf("the transaction has taken %d messages, want about %d", taken, limit)
+	}
+	d.consumer.Close(gateway.Leave)
+	_ = tx.Finish(gateway.Decision{})
+	n.settle()
+	if q, _ := n.log.Machine.Queue("in"); q.Depth != stored+1 || q.InFlight != 0 {
+		t.Errorf("the queue has %d messages, of which %d are held", q.Depth, q.InFlight)
+	}
 }

@@ -14,12 +14,12 @@ type directConsumer struct {
 }
 
 func (directConsumer) Opened(*command.LinkOpened) {}
-func (directConsumer) Credit() uint32             { return 10 }
-func (directConsumer) Window() uint32             { return 10 }
+func (directConsumer) Credit() uint32             { return 500 }
+func (directConsumer) Window() uint32             { return 500 }
 func (directConsumer) Unsettled() int             { return 0 }
 
 func (k directConsumer) Deliver(d *gateway.Delivery, _ []byte) (gateway.Transfer, error) {
-	k.d.received = append(k.d.received, d)
+	k.d.received, k.d.out = append(k.d.received, d), append(k.d.out, 0)
 	return written{}, nil
 }
 
