@@ -21,6 +21,7 @@ import (
 // To add a release, add its commit here.
 var Commits = []string{
 	"22f7a1b", // v0.2.0
+	"5258348", // v0.3.0
 }
 
 // Root returns the top directory of the checkout that contains the working directory.

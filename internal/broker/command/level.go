@@ -15,7 +15,7 @@ const (
 	Level4 = 4 // not released yet: every change of what an entry does belongs here
 
 	// ReleasedLevel is the highest level that is frozen: its behaviour and its stored bytes never change again.
-	ReleasedLevel = Level2
+	ReleasedLevel = Level3
 	// Level is the highest level that this binary knows. New clusters begin at it.
 	Level = newestLevel + nextLevels
 
