@@ -118,9 +118,10 @@ interop: ## other people's clients and faults that need processes, against the r
 
 long: setup ## the long forms of all checks, one after the other; takes several hours, as root
 	$(GO) test -race -count=1 -timeout 0 -run $(SEEDED) $(SEEDED_WHERE)
+	$(GO) test ./internal/sim -run OneWay -all-patterns -count=1 -timeout 0
 	$(MAKE) -j1 sim model mutants crash SEEDS=200000 SEED=$(SEED)
 	cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0 . ./clients/... ./cluster ./console ./database ./xa ./failover
-	$(MAKE) -j1 faults soak power fuzz replay SEED=$(SEED)
+	$(MAKE) -j1 faults soak power fuzz replay appservers SEED=$(SEED)
 	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks"
 
 .PHONY: model crash
@@ -150,8 +151,8 @@ fmt: $(LINT) ## gofumpt and gci
 sim: ## whole clusters under faults: SEEDS worlds from SEED on, with FOR=5m as many of them as fit; SEEDS=1 prints one's transcript
 	cd test && $(GO) test ./sim -run 'TestSeeds$$' -count=1 -timeout 0 -v -seeds $(SEEDS) -seed $(SEED) -jobs $(JOBS) -without '$(SKIP)' -for $(FOR)
 
-# One mutant of each kind of rule: durability, commit, redelivery, fencing and duplicates.
-SOME_MUTANTS := log-not-synced,half-a-commit,rollback-keeps-deliveries,any-epoch,duplicate-id-not-compared
+# One mutant of each kind of rule: durability, commit, redelivery, fencing, duplicates and liveness.
+SOME_MUTANTS := log-not-synced,half-a-commit,rollback-keeps-deliveries,any-epoch,duplicate-id-not-compared,one-way-node-keeps-its-epoch
 
 mutants-short: ## the mutants that the scripted scenarios find, and a few that random seeds must find
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1

@@ -10,7 +10,10 @@ import (
 type complaints struct{ n *node }
 
 // explained are the beginnings of errors that clocks and disks of this world give cause for.
-var explained = []string{"this node's clock", "this node's disk", "cannot create a checkpoint"}
+var explained = []string{
+	"this node's clock", "this node's disk", "this node's state lags", "this node's followers",
+	"cannot create a checkpoint",
+}
 
 // Enabled implements slog.Handler.
 func (c complaints) Enabled(_ context.Context, level slog.Level) bool {

@@ -62,7 +62,11 @@ func (w *injector) fillDisk(n *node, lasts time.Duration) {
 	w.count("disk full")
 	w.say("n%d's disk is full for %v", n.id, lasts)
 	n.disk.Fill()
-	w.after(lasts, n.disk.Empty)
+	w.after(lasts, func() {
+		if !n.lasting.full {
+			n.disk.Empty()
+		}
+	})
 }
 
 // hangDisk lets writes answer nothing, for a while.

@@ -18,10 +18,13 @@ const (
 	askBound    = 30 * time.Second
 )
 
-// heal ends all faults. In liveness mode one node of three stays dead, or two of five.
+// heal ends all faults, except those of a minority in liveness mode.
 func (w *world) heal() {
 	w.say("healed")
 	w.calm = true
+	for _, n := range w.injector.chooseMinority() {
+		w.injector.keepFaults(n)
+	}
 	for _, n := range w.cluster.nodes {
 		n.dies, n.writes, n.flaps, n.slow, n.onEffect = 0, 0, 0, 0, nil
 		w.injector.mend(n)
@@ -34,18 +37,9 @@ func (w *world) heal() {
 		s.up.release()
 		s.down.release()
 	}
-	var second *node
-	if w.cfg.Liveness && len(w.cluster.founders) > 1 && !w.cluster.lonely && w.cluster.lost == nil {
-		w.cluster.dead = w.cluster.nodes[w.rng.IntN(len(w.cluster.nodes))]
-		if w.cluster.doomed != nil {
-			w.cluster.dead = w.cluster.doomed
-		}
-		w.cluster.dead.crash(w.chance(50))
-		w.cluster.dead.life++ // nobody starts it again
-		second = w.injector.secondDeath()
-	}
+	w.injector.startLastingFaults()
 	for _, n := range w.cluster.nodes {
-		if n != w.cluster.dead && n != second {
+		if !w.cluster.staysDead(n) {
 			n.start()
 		}
 	}
@@ -83,6 +77,7 @@ func (w *world) finish() {
 	}
 	w.cluster.settleMembers()
 	w.rest()
+	w.injector.endLastingFaults()
 	w.probe()
 	for _, j := range w.workload.jobs {
 		if g, ok := j.(interface{ leave() }); ok {

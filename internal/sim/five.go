@@ -110,16 +110,3 @@ func (w *injector) splitOff(a, b *node, lasts time.Duration) {
 		w.after(lasts, func() { w.mend(n) })
 	}
 }
-
-// secondDeath ends a second node for good in liveness mode, if the cluster has five voters throughout.
-func (w *injector) secondDeath() *node {
-	if len(w.cluster.founders) != 5 || w.cluster.operator != nil {
-		return nil
-	}
-	n := w.cluster.otherThan(w.cluster.dead)
-	w.count("two nodes stay dead")
-	w.say("n%d and n%d stay dead", w.cluster.dead.id, n.id)
-	n.crash(w.chance(50))
-	n.life++
-	return n
-}

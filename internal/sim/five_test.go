@@ -16,7 +16,7 @@ func TestFiveVoters(t *testing.T) {
 		}
 	}
 	for _, what := range []string{
-		"two nodes die at once", "two nodes split off", "two nodes stay dead",
+		"two nodes die at once", "two nodes split off", "lasting: link",
 		"from 3 voters to 5", "from 5 voters to 3", "voter becomes a learner",
 	} {
 		if seen[what] == 0 {

@@ -225,7 +225,7 @@ const membersBound = 40 * time.Second
 
 // settleMembers waits until the members are as they are to be (K10), on every node that is one, and nobody else goes on.
 func (w *cluster) settleMembers() {
-	if w.operator == nil || w.fatal != "" || w.dead != nil || w.lost != nil {
+	if w.operator == nil || w.fatal != "" || len(w.dead) > 0 || w.lost != nil {
 		return
 	}
 	var wrong string

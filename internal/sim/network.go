@@ -24,6 +24,7 @@ type link struct {
 	gone    bool             // PeerGone was called since the loss
 	refused bool             // with refused
 	dialing bool
+	lasting bool // unblock has no effect
 }
 
 // send queues a frame; false: the link is down.
@@ -154,7 +155,7 @@ func (l *link) block() {
 
 // unblock ends it; what waits arrives, late.
 func (l *link) unblock() {
-	if !l.blocked {
+	if !l.blocked || l.lasting {
 		return
 	}
 	l.blocked = false

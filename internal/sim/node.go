@@ -54,6 +54,8 @@ type node struct {
 	hung                                     bool // the disk answers nothing
 	powerless                                bool // the next failure of the disk is the end of the machine
 
+	lasting lasting // its faults in liveness mode
+
 	owed    ledger
 	forgot  bool // its disk has lost what it called durable
 	flipped bool // a bit of its disk
@@ -212,7 +214,7 @@ func (n *node) plan() {
 	p := n.step.Pending()
 	if p.Append && !n.appendPlanned {
 		n.appendPlanned = true
-		n.after(n.w.between(n.w.knobs.disk[0], n.w.knobs.disk[1])+n.slow, n.steps.append)
+		n.after(n.w.between(n.w.knobs.disk[0], n.w.knobs.disk[1])+max(n.slow, n.lasting.slow), n.steps.append)
 	}
 	if p.Apply && !n.applyPlanned {
 		n.applyPlanned = true
@@ -224,7 +226,7 @@ func (n *node) plan() {
 }
 
 func (n *node) append() {
-	if n.hung {
+	if n.hung || n.lasting.appendHangs {
 		n.after(100*time.Millisecond, n.append)
 		return
 	}
@@ -247,6 +249,10 @@ func (n *node) append() {
 }
 
 func (n *node) apply() {
+	if n.lasting.applyHangs {
+		n.after(100*time.Millisecond, n.apply)
+		return
+	}
 	n.applyPlanned = false
 	if n.dying() {
 		return
@@ -404,7 +410,7 @@ func (n *node) pause() {
 }
 
 func (n *node) resume() {
-	if !n.paused {
+	if !n.paused || n.lasting.frozen {
 		return
 	}
 	n.w.say("n%d goes on", n.id)

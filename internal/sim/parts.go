@@ -73,7 +73,8 @@ type cluster struct {
 	setting     bool         // civil time, and there is no answer yet
 	doomed      *node        // the one whose disk may lose for good what it called durable
 	lost        *node        // the one that never comes back, and is a member
-	dead        *node        // the one that stays dead when all are healed
+	dead        []*node      // in liveness mode: those that never come back
+	faulty      []*node      // in liveness mode: those that run with lasting faults
 	leaders     map[uint64]int
 	digests     map[uint64]uint64
 }

@@ -21,34 +21,37 @@ func (w *world) rest() {
 		return
 	}
 	var stuck string
-	var out, held uint64
 	look := time.Duration(0)
 	w.cluster.runUntil(w.now+restBound, func() bool {
 		if w.now < look {
 			return false
 		}
 		look = w.now + 50*time.Millisecond
-		stuck = ""
-		for _, q := range w.cluster.machine().Queues() {
-			if q.Name != "a" && q.Name != "b" && q.Name != "c" {
-				continue
-			}
-			held = 0
-			for _, j := range w.workload.jobs {
-				if k, ok := j.(keeper); ok {
-					held += k.holds(q.Name)
-				}
-			}
-			if out = q.InFlight; out != held {
-				stuck = q.Name
-				return false
-			}
-		}
-		return true
+		stuck = w.stranded()
+		return stuck == ""
 	})
 	if stuck != "" && w.fatal == "" {
-		w.fail("K10", "%v after everything was healed %d messages of %s are handed out, and living clients have %d", restBound, out, stuck, held)
+		w.fail("K10", "%v after the healing, %s", restBound, stuck)
 	}
+}
+
+// stranded describes deliveries that the state has assigned but no living client holds. It is empty if there are none.
+func (w *world) stranded() string {
+	for _, q := range w.cluster.machine().Queues() {
+		if q.Name != "a" && q.Name != "b" && q.Name != "c" {
+			continue
+		}
+		var held uint64
+		for _, j := range w.workload.jobs {
+			if k, ok := j.(keeper); ok {
+				held += k.holds(q.Name)
+			}
+		}
+		if q.InFlight != held {
+			return fmt.Sprintf("%d messages of %s are assigned, and living clients hold %d", q.InFlight, q.Name, held)
+		}
+	}
+	return ""
 }
 
 // probeBound is for how long a node may not serve a new client, once all are healed.

@@ -15,8 +15,8 @@ import (
 type Config struct {
 	// Seed decides everything.
 	Seed uint64
-	// Liveness: when the faults end a minority stays dead, and all that is pending must end within a bound (K10). Without it
-	// everybody is healed.
+	// Liveness heals only a majority. The other nodes stay dead, frozen, partly cut off or with bad disks, and all
+	// clients must still finish within a bound (K10). Without it, all nodes are healed.
 	Liveness bool
 	// Nodes is 1 or 3 (default 3, and now and then 1 by the seed).
 	Nodes int
@@ -86,6 +86,7 @@ func Run(cfg Config) (r *Result) {
 	w.injector.planDoubleFaults()
 	w.cluster.runUntil(w.knobs.length, nil)
 	w.heal()
+	w.workOn()
 	w.finish()
 	return w.verdict()
 }

@@ -27,6 +27,8 @@ var (
 	jobs = flag.Int("jobs", 0, "how many clients there are at most, as a shrunk failure names it")
 	five = flag.Bool("five", false, "whether every world has five voters")
 
+	liveness = flag.Bool("liveness", false, "whether every world runs in liveness mode")
+
 	vendors = flag.Bool("vendors", false, "whether every world has clients of other brokers' protocols")
 )
 
@@ -37,7 +39,7 @@ const firstFiveSeed = 1000
 // with the periods that choose the other kinds of worlds, so each kind also runs on five nodes.
 // For the same reason, every third has clients of other protocols.
 func configOf(seed uint64) sim.Config {
-	cfg := sim.Config{Seed: seed, Liveness: seed%4 == 0, Jobs: *jobs, Judge: judge}
+	cfg := sim.Config{Seed: seed, Liveness: *liveness || seed%4 == 0, Jobs: *jobs, Judge: judge}
 	cfg.Five = *five || seed >= firstFiveSeed && seed%7 == 3
 	cfg.Vendors = *vendors || seed >= firstFiveSeed && seed%3 == 1
 	for _, f := range strings.Split(*skip, ",") {
@@ -216,4 +218,5 @@ var mustHappen = []string{
 	"last value replaced", "redelivery after a back-off", "queue paused", "topic: delivery by a wildcard",
 	"reply in a temporary queue", "reply lost with its temporary queue", "reply to a deleted temporary queue",
 	"send with a grant", "send without a grant",
+	"lasting: link", "lasting: death", "lasting: frozen node", "lasting: full disk", "lasting: slow or hanging disk",
 }

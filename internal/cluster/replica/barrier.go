@@ -30,6 +30,7 @@ type barriers struct {
 
 	wanted      bool          // a lease is
 	wantedSince time.Duration // or since the last one that was had
+	first       bool          // none has been granted since it became wanted
 	lease       time.Duration // until then; 0: none
 	// after is the index from which on the lease counts. Behind a gap the node may have lost its epoch, and what it had
 	// handed out is with others: it must have applied that before it writes anything more.
@@ -56,7 +57,7 @@ func (b *barriers) wait(now time.Duration, done func(bool)) {
 
 func (b *barriers) want(now time.Duration, wanted bool) {
 	if wanted && !b.wanted {
-		b.wantedSince = now
+		b.wantedSince, b.first = now, now >= b.lease
 	}
 	b.wanted = wanted
 }
@@ -140,6 +141,7 @@ func (b *barriers) expire(c *core) {
 func (c *core) barrierAnswered(seq, index uint64) {
 	b := &c.barriers
 	c.heardMajority(seq)
+	c.lag.known = max(c.lag.known, index) // heartbeats alone never show entries that this node has not received
 	for len(b.sent) > 0 && b.sent[0].seq <= seq {
 		s := b.sent[0]
 		b.sent = b.sent[1:]
@@ -148,7 +150,7 @@ func (c *core) barrierAnswered(seq, index uint64) {
 				b.after = index
 			}
 			b.lease = s.at + leaseLength
-			b.wantedSince = c.now
+			b.wantedSince, b.first = c.now, false
 		}
 		if len(s.waiters) > 0 {
 			c.out.applies = append(c.out.applies, applyJob{kind: jobBarrier, index: index, waiters: s.waiters})

@@ -70,7 +70,7 @@ type core struct {
 	failover   failover
 	lag        lagMeter
 	digests    digests
-	disk       stalled
+	stall      stallWatch
 	rooms      rooms
 	cutIndex   uint64 // told or known to be on every node's disk
 	cutTick    time.Duration
@@ -235,7 +235,7 @@ func (c *core) woke(slept time.Duration) {
 		c.logger.Warn("the process was stalled", "event", "node.stalled", "for", slept)
 	}
 	c.epochs.forgive(c.now)
-	c.disk.since, c.disk.behind = c.now, 0
+	c.stall.reset(c.now)
 	if c.leads() {
 		// Running time stands as well: whoever has a grace period could not use it [4.5].
 		c.clock.runningAt += slept - c.limits.Tick
@@ -245,7 +245,7 @@ func (c *core) woke(slept time.Duration) {
 func (c *core) handle(e *event) {
 	switch e.kind {
 	case evMessage:
-		c.epochs.heard(e.from, c.now)
+		c.epochs.received(e.message, c.now)
 		if err := c.forgotten(e.message); err != nil {
 			c.out.lost = err
 			return
@@ -271,7 +271,6 @@ func (c *core) handle(e *event) {
 	case evRecords:
 		c.records(e)
 	case evNote:
-		c.epochs.heard(e.from, c.now)
 		c.note(e)
 	case evUp, evLost, evGone:
 		c.peerChanged(e)
@@ -307,7 +306,7 @@ func (c *core) timers() {
 		c.node.Tick()
 		c.tick = max(c.tick+c.limits.Tick, c.now+c.limits.Tick/2)
 		if c.leads() && !c.alone() {
-			c.checkDisk()
+			c.checkStall()
 		}
 	}
 	c.campaignTimer()

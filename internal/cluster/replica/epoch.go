@@ -4,16 +4,21 @@ import (
 	"slices"
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
 const (
-	// silence is how long a leader has neither heard nor answered a node before it ends its
-	// epoch; longer than leaseLength [3.8].
+	// silence is how long a node may leave the leader unanswered. The leader then grants it no further lease, and ends
+	// its epoch once the last grant is that old too. It is longer than leaseLength [3.8].
 	silence = 1500 * time.Millisecond
 	// askEvery is how often a node asks for its epoch.
 	askEvery = 200 * time.Millisecond
+	// resignEvery is how often a lagging node asks for the end of its old epoch.
+	resignEvery = time.Second
 	// downEvery is how often NodeDown is proposed for the same node.
 	downEvery = 300 * time.Millisecond
 	// refusedFor is how long a refused dial counts.
@@ -24,6 +29,9 @@ const (
 	// closeAfterLag and closeAfterLeaseless are when a home gives its clients up [3.5, 3.8].
 	closeAfterLag       = 10 * time.Second
 	closeAfterLeaseless = 5 * time.Second
+	// closeAfterNoFirstLease replaces closeAfterLeaseless until the first lease after an idle time. A node without
+	// clients does not notice that it is cut off, and its next client may have just waited out another node.
+	closeAfterNoFirstLease = 2 * time.Second
 	// notReadyLag is the lag from which a node isn't ready.
 	notReadyLag = 2 * time.Second
 )
@@ -33,9 +41,11 @@ const (
 type epochs struct {
 	askAt  time.Duration // when to ask (again)
 	ended  []time.Duration
-	ending bool // the apply goroutine was told to give the clients up
+	ending bool          // the apply goroutine was told to give the clients up
+	// resignAt is when a lagging node may ask for the end of its old epoch again.
+	resignAt time.Duration
 
-	since  map[uint64]time.Duration // when a node was heard or answered last
+	since  map[uint64]time.Duration // when a node last answered a heartbeat or an append
 	leased map[uint64]time.Duration // when a node was answered last: its lease may last from then
 	downs  map[uint64]nodeDown      // its NodeDown that was proposed last
 	// refused[n] is which nodes, this one included, had a dial of n refused, and when.
@@ -72,10 +82,22 @@ func (e *epochs) setNodes(others []uint64, now time.Duration) {
 	}
 }
 
-func (e *epochs) heard(node uint64, now time.Duration) { e.since[node] = now }
+// received takes a peer's Raft message. Only an answer shows that the links work both ways: a node that can send but
+// not receive keeps asking for votes and leases, although it cannot serve its clients.
+func (e *epochs) received(m *pb.Message, now time.Duration) {
+	if t := m.GetType(); t == pb.MsgHeartbeatResp || t == pb.MsgAppResp || mutant.On(mutant.OneWayIsAlive) {
+		e.since[m.GetFrom()] = now
+	}
+}
+
+// silent reports that another node has stopped answering this leader.
+func (e *epochs) silent(node uint64, now time.Duration) bool {
+	at, known := e.since[node]
+	return known && now-at >= silence
+}
 
 // answered notes a read barrier's answer to a node: its lease may last from then [3.8].
-func (e *epochs) answered(node uint64, now time.Duration) { e.since[node], e.leased[node] = now, now }
+func (e *epochs) answered(node uint64, now time.Duration) { e.leased[node] = now }
 
 // elected counts everybody's silence and lease anew: what the former leader has answered isn't known.
 func (e *epochs) elected(now time.Duration) {
@@ -125,6 +147,11 @@ func (e *epochs) gone(node uint64, now time.Duration) bool {
 	return n >= 2
 }
 
+// withholdsLease reports that the leader must not answer a node's read barrier, because its epoch is about to end.
+func (c *core) withholdsLease(node uint64) bool {
+	return c.epochs.silent(node, c.now) || c.epochs.dooms(node, c.progress.epochs) || c.goes(node)
+}
+
 // epochTimers asks for this node's epoch and, on the leader, ends those of dead nodes.
 func (c *core) epochTimers() {
 	c.ownEpoch()
@@ -137,7 +164,8 @@ func (c *core) epochTimers() {
 			continue
 		}
 		doomed := c.epochs.dooms(node, c.progress.epochs) // what was proposed may have been dropped
-		if !doomed && !c.epochs.gone(node, c.now) && c.now-c.epochs.since[node] < silence {
+		lapsed := c.now-c.epochs.since[node] >= silence && c.epochs.unleased(node, c.now)
+		if !doomed && !lapsed && !c.epochs.gone(node, c.now) {
 			continue
 		}
 		if doomed && c.now-c.epochs.downs[node].at < downEvery {
@@ -157,15 +185,43 @@ func (c *core) propose(cmd command.Command) { c.packer.system = append(c.packer.
 func (c *core) ownEpoch() {
 	epoch, nonce, wanted := c.home.life()
 	if epoch != 0 {
-		c.giveUp()
+		if c.giveUp(); c.epochs.ending { // the apply goroutine, which ends it here, may be stuck
+			c.resign(epoch)
+		}
 		return
 	}
 	c.epochs.ending = false
-	if c.progress.members.outside(c.self) || !wanted || c.lead == 0 || !c.safety && !c.leads() || c.now < c.epochs.askAt || c.lag.of(c.now) > notReadyLag {
+	if c.progress.members.outside(c.self) || !wanted || c.lead == 0 || !c.safety && !c.leads() || c.now < c.epochs.askAt {
+		return
+	}
+	if c.lag.of(c.now) > notReadyLag {
+		for _, ne := range c.progress.epochs {
+			if uint64(ne.node) == c.self {
+				c.resign(ne.epoch)
+			}
+		}
 		return
 	}
 	c.epochs.askAt = c.now + askEvery
 	c.tellLeader(peer.Note{Kind: peer.NoteNodeUp, Nonce: nonce, Data: command.AppendAnnouncement(nil, &c.announcement)})
+}
+
+// resign asks the leader to end an epoch that this node has stopped serving. A lagging node asks for no new epoch, but
+// still answers heartbeats, so nothing else would free its clients' messages and IDs.
+func (c *core) resign(epoch command.Epoch) {
+	if c.now < c.epochs.resignAt || mutant.On(mutant.GivenUpEpochStays) {
+		return
+	}
+	c.epochs.resignAt = c.now + resignEvery
+	c.tellLeader(peer.Note{Kind: peer.NoteNodeDown, Index: uint64(epoch)})
+}
+
+// leaseUntil is until when this node may write deliveries, or 0. A node that has given up its epoch has no lease.
+func (c *core) leaseUntil() time.Duration {
+	if c.epochs.ending {
+		return 0
+	}
+	return c.barriers.granted(c.progress.index)
 }
 
 // giveUp closes the clients of a home that lags or has no lease for too long.
@@ -177,11 +233,13 @@ func (c *core) giveUp() {
 		reason = "safety is off and this node isn't the leader; try another node"
 	case c.lag.of(c.now) > closeAfterLag:
 		reason = "this node is too far behind the cluster; try another node"
-	case c.barriers.leaseless(c.now) > closeAfterLeaseless:
+	case c.barriers.leaseless(c.now) > closeAfterLeaseless,
+		c.barriers.first && c.barriers.leaseless(c.now) > closeAfterNoFirstLease:
 		reason = "this node can't reach a majority of the cluster; try another node"
 	}
 	if reason != "" {
-		c.epochs.ending = true
+		// A connection may have just checked the lease, so the leader hears of the end only when that has run out.
+		c.epochs.ending, c.epochs.resignAt = true, c.now+silence
 		c.out.applies = append(c.out.applies, applyJob{kind: jobEndEpoch, reason: reason})
 	}
 }
@@ -218,19 +276,25 @@ func (c *core) nodeUp(node uint64, note peer.Note) {
 	c.propose(&command.NodeUp{Node: command.NodeID(node), Nonce: note.Nonce, Announcement: announcement})
 }
 
+// mayBeCurrent reports that this replica has not applied the end of an epoch. An epoch is the index of its first entry.
+func (c *core) mayBeCurrent(ne nodeEpoch) bool {
+	return uint64(ne.epoch) > c.progress.index || slices.Contains(c.progress.epochs, ne)
+}
+
 // note takes a peer's note.
 func (c *core) note(e *event) {
 	n := e.note
 	switch n.Kind {
 	case peer.NoteNodeUp:
 		c.notices.asked(e.from, c.now)
-		if c.leads() {
+		if c.leads() && !c.epochs.silent(e.from, c.now) {
 			c.nodeUp(e.from, n)
 		}
 	case peer.NoteNodeDown:
 		c.notices.asked(e.from, c.now)
-		if c.leads() {
-			c.propose(&command.NodeDown{Node: command.NodeID(e.from), Epoch: command.Epoch(n.Index)})
+		// A lagging node repeats this after the end, which it has not applied.
+		if ne := (nodeEpoch{command.NodeID(e.from), command.Epoch(n.Index)}); c.leads() && c.mayBeCurrent(ne) {
+			c.propose(&command.NodeDown{Node: ne.node, Epoch: ne.epoch})
 		}
 	case peer.NoteRefused:
 		c.epochs.refusedDial(n.Node, e.from, c.now)

@@ -104,7 +104,6 @@ func (c *core) takeOwn() {
 
 // records takes a home's records, if they are for this leader in this term.
 func (c *core) records(e *event) {
-	c.epochs.heard(e.from, c.now)
 	c.notices.asked(e.from, c.now)
 	if !c.leads() || e.term != c.term {
 		return

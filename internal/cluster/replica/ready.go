@@ -107,7 +107,7 @@ func (c *core) entries(entries []*pb.Entry) {
 
 // send passes a raft message on, with what rides along.
 func (c *core) send(m *pb.Message) {
-	if m.GetType() == pb.MsgReadIndexResp && (c.epochs.dooms(m.GetTo(), c.progress.epochs) || c.goes(m.GetTo())) {
+	if m.GetType() == pb.MsgReadIndexResp && c.withholdsLease(m.GetTo()) {
 		return // it asks again
 	}
 	if _, ended := c.epochs.downs[m.GetTo()]; ended && m.GetType() == pb.MsgReadIndexResp {
@@ -176,7 +176,7 @@ func (c *core) elected() {
 	c.planAt, c.changeAt, c.planMark = 0, 0, math.MaxUint64
 	c.transferUntil = 0
 	c.epochs.elected(c.now)
-	c.disk = stalled{since: c.now}
+	c.stall.reset(c.now)
 	if !c.progress.founded {
 		// The first command of a cluster, and of a new history: nothing comes before it. Repeats change nothing.
 		founding := &command.ClusterInit{Cluster: c.stamp.Cluster, History: c.stamp.History, Level: command.Level, Version: c.version}

@@ -67,7 +67,7 @@ type PeerStatus struct {
 // where something but indexes has changed; those are read where they are.
 func (s *steps) publish() {
 	c := s.core
-	s.lease.Store(int64(c.barriers.granted(c.progress.index)))
+	s.lease.Store(int64(c.leaseUntil()))
 	s.lagNanos.Store(int64(c.lag.of(c.now)))
 	s.contact.update(c, s.opts.CutOff)
 	old := s.shown.Load()

@@ -72,6 +72,13 @@ const (
 	PagedNeverExpires Mutant = "paged-never-expires" // [4.3] a message that is paged out loses its timer
 )
 
+// The faults that keep a cluster from making progress. The simulator's liveness mode finds them.
+const (
+	OneWayIsAlive      Mutant = "one-way-node-keeps-its-epoch" // [3.8] a node that can only send counts as alive
+	GivenUpEpochStays  Mutant = "given-up-epoch-stays"         // [3.5] a lagging node's closed clients keep their messages
+	StalledLeaderStays Mutant = "stalled-leader-stays"         // [3.5] a leader that cannot commit does not hand over
+)
+
 // The faults of keeping values in the log's segments and in runs.
 const (
 	SharedSegmentReused Mutant = "shared-segment-reused"      // [6.2] the log overwrites a file that the state refers to
@@ -110,6 +117,6 @@ func All() []Mutant {
 		EarlyAnswer, EarlySent, UnknownRolledBack, ClientRepeats, ResendStored,
 		AnythingFits, BackUnseen, OneForAll, PriorityIgnored, DelayIgnored,
 		DuplicateStored, DuplicateForgotten, GroupIgnored, ExclusiveIgnored, PreparedNotStored, SecondDecision, MovedStays,
-		PagedBeforeStored, PagedNeverExpires,
+		PagedBeforeStored, PagedNeverExpires, OneWayIsAlive, GivenUpEpochStays, StalledLeaderStays,
 	}
 }

@@ -20,9 +20,11 @@ func (m Mutant) Rule() string {
 		return "[3.3]"
 	case WithdrawPartly:
 		return "[3.4]"
+	case GivenUpEpochStays, StalledLeaderStays:
+		return "[3.5]"
 	case GraceForever:
 		return "[3.7]"
-	case AlwaysLease:
+	case AlwaysLease, OneWayIsAlive:
 		return "[3.8]"
 	case MapOrder, PagedNeverExpires:
 		return "[4.3]"

@@ -1,0 +1,140 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// In liveness mode, only a majority of the nodes and the links among them are healed. The other nodes keep their faults
+// and get new ones, and all clients must finish their work regardless.
+
+// workUnderFaults is how long clients still begin new work after the majority is healed.
+const workUnderFaults = 2 * time.Second
+
+// lasting are the faults of a node that no timer ends.
+type lasting struct {
+	frozen      bool          // the process stands still
+	full        bool          // the disk has no free space
+	appendHangs bool          // writes to the log never return
+	applyHangs  bool          // writes to the state never return
+	slow        time.Duration // added to each write to the log
+}
+
+// chooseMinority picks the nodes that liveness mode does not heal: one of three, or two of five.
+func (w *injector) chooseMinority() []*node {
+	c := w.cluster
+	if !w.cfg.Liveness || len(c.founders) == 1 || c.lonely || c.lost != nil {
+		return nil
+	}
+	first := c.doomed // it cannot be part of a healthy majority
+	if first == nil {
+		if first = c.anyNode(); w.chance(50) {
+			first = c.leader()
+		}
+	}
+	if len(c.founders) == 5 && c.operator == nil {
+		return []*node{first, c.otherThan(first)}
+	}
+	return []*node{first}
+}
+
+// keepFaults makes the present faults of a node permanent, and adds some. Call it before healing.
+func (w *injector) keepFaults(n *node) {
+	c := w.cluster
+	// An operator would wait for a faulty member, and a node that has lost data must not return.
+	if c.operator != nil || n == c.doomed || !n.up || w.chance(15) {
+		c.dead = append(c.dead, n)
+		return
+	}
+	n.lasting = lasting{frozen: n.paused, full: n.disk.full, appendHangs: n.hung, slow: n.slow}
+	switch w.rng.IntN(8) {
+	case 0:
+		n.lasting.frozen = true
+	case 1:
+		n.lasting.full = true
+	case 2:
+		n.lasting.appendHangs = true
+	case 3:
+		n.lasting.applyHangs = true
+	case 4:
+		n.lasting.slow = w.between(100*time.Millisecond, 1500*time.Millisecond)
+	}
+	cut := []int{0, 25, 50}[w.rng.IntN(3)]
+	if n.lasting == (lasting{}) {
+		cut = max(cut, 25)
+	}
+	n.eachLink(func(l *link, _ bool) {
+		if l.blocked || w.chance(cut) {
+			l.cutForGood()
+		}
+	})
+	c.faulty = append(c.faulty, n)
+}
+
+// cutForGood blocks one direction between two nodes until endLastingFaults.
+func (l *link) cutForGood() {
+	l.w.count("lasting: link")
+	l.w.say("n%d cannot send to n%d from now on", l.from.id, l.to.id)
+	l.block()
+	l.lasting = true
+}
+
+// startLastingFaults applies what keepFaults has chosen, once everything else is healed.
+func (w *injector) startLastingFaults() {
+	for _, n := range w.cluster.dead {
+		w.count("lasting: death")
+		w.say("n%d stays dead", n.id)
+		n.crash(w.chance(50))
+		n.life++ // cancels a planned restart
+	}
+	for _, n := range w.cluster.faulty {
+		w.say("n%d stays faulty: %+v", n.id, n.lasting)
+		f := n.lasting
+		if f.frozen {
+			w.count("lasting: frozen node")
+			n.pause()
+		}
+		if f.full {
+			w.count("lasting: full disk")
+			n.disk.Fill()
+		}
+		if f.appendHangs || f.applyHangs || f.slow > 0 {
+			w.count("lasting: slow or hanging disk")
+		}
+	}
+}
+
+// endLastingFaults heals the minority too, except for its dead nodes. It must then catch up and serve again.
+func (w *injector) endLastingFaults() {
+	if len(w.cluster.faulty) == 0 {
+		return
+	}
+	w.say("the minority is healed")
+	for _, n := range w.cluster.faulty {
+		n.lasting = lasting{}
+		n.eachLink(func(l *link, _ bool) { l.lasting = false })
+		w.mend(n)
+		n.disk.Empty()
+		n.resume()
+	}
+	w.cluster.faulty = nil
+}
+
+// workOn gives a cluster with lasting faults new work, so that the check does not depend on what happens to be open.
+func (w *world) workOn() {
+	if len(w.cluster.faulty) == 0 || w.fatal != "" {
+		return
+	}
+	for _, n := range w.cluster.faulty {
+		w.workload.home = n.id
+		w.workload.jobs = append(w.workload.jobs,
+			w.workload.newProducer(fmt.Sprintf("late-p%d", n.id), "a", 10),
+			w.workload.newPlain(fmt.Sprintf("late-j%d", n.id), "a", "b", 100))
+	}
+	w.workload.home = 0
+	w.cluster.runUntil(w.now+workUnderFaults, nil)
+}
+
+// staysDead reports that liveness mode has ended a node for good.
+func (w *cluster) staysDead(n *node) bool { return slices.Contains(w.dead, n) }
