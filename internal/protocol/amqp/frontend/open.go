@@ -89,6 +89,9 @@ func (c *conn) others() []Server {
 // Refused answers in the form that Qpid JMS understands: Open{connection-establishment-failed}, then Close.
 func (c *conn) Refused(r *gateway.Refusal) {
 	err := amqpError(r)
+	if !c.ours && err.Condition != amqp.ErrCondConnectionForced {
+		c.gw.LogRefusal(r.Description) // Qpid's failover transport retries in silence
+	}
 	if err.Condition == amqp.ErrCondInvalidField {
 		err.Info = message.Map{{Key: amqp.InfoInvalidField, Value: amqp.InfoContainerID}}
 		asked, _ := c.eng.Remote().Properties.Lookup(string(amqp.PropSoleEnforcement))

@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -133,6 +134,9 @@ func TestSoleConnection(t *testing.T) {
 	}
 	if v, _ := ev.Err.AMQP.Info.Lookup("invalid-field"); v != amqp.InfoContainerID {
 		t.Fatalf("info %v", ev.Err.AMQP.Info)
+	}
+	if len(p.logged) != 1 || !strings.Contains(p.logged[0], `"a" is in use`) {
+		t.Fatalf("the node logged %q", p.logged)
 	}
 	if !old.fe.TakeProbe() || old.fe.TakeProbe() {
 		t.Fatal("the old connection is to be probed, once")

@@ -272,6 +272,8 @@ func newRig(t testing.TB, cfg ...settings) *rig {
 
 // pair is a connection with both its ends.
 type pair struct {
+	logged []string // the refusals in the node's log
+
 	r      *rig
 	cl     *engine.Conn
 	fe     *gateway.Endpoint
@@ -300,6 +302,8 @@ func (r *rig) connect() *pair {
 		p.fe.BarrierDone(id, ok, r.now)
 	}, Browsed: func(s *command.BrowseSlice) {
 		p.fe.BrowseDone(s, r.now)
+	}, Refused: func(reason string) {
+		p.logged = append(p.logged, reason)
 	}}, r.now)
 	r.log.conns[r.local] = p.fe
 	r.pairs = append(r.pairs, p)

@@ -36,6 +36,7 @@ public final class Layer {
                 poison(args[1]);
                 throwingListener(factory);
                 refused(factory);
+                clientIdInUse(factory);
                 withoutFailover(args[1]);
                 unknown(args[1]);
             }
@@ -225,6 +226,20 @@ public final class Layer {
             want(in.receiveBody(String.class, 60_000) + in.receiveBody(String.class, 60_000), "ab");
             c.commit();
             want(have("depth refused"), "0");
+        }
+    }
+
+    /** A first connect gives up, and does not take the ID later. */
+    private static void clientIdInUse(ConnectionFactory factory) throws Exception {
+        try (Connection second = factory.createConnection()) {
+            try (Connection first = factory.createConnection()) {
+                first.setClientID("taken");
+                want(told(() -> second.setClientID("taken")), "InvalidClientIDException");
+            }
+            want(told(second::start), "JmsConnectionFailedException");
+            try (Connection third = factory.createConnection()) {
+                third.setClientID("taken");
+            }
         }
     }
 

@@ -98,6 +98,8 @@ final class LayerProvider extends ProviderWrapper<Provider> {
                 others.values().removeIf(other -> other.info.isClosed()); // the broker refused or closed them
                 others.put(consumer.getId(), new Prefetch(consumer));
             }
+        } else if (resource instanceof JmsConnectionInfo && failsOver()) {
+            ClientIdWatch.start(info, request, this::onConnectionFailure);
         }
         next.create(resource, request);
     }
