@@ -341,3 +341,22 @@ func TestOutcomeIsFoundByTheSessionsNonce(t *testing.T) {
 		}
 	}
 }
+
+func TestSendToAMissingTemporaryAddressIsDroppedOnRequestFromLevel4(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		level           uint32
+		allowed, passes bool
+	}{{command.Level3, true, false}, {command.Level4, false, false}, {command.Level4, true, true}} {
+		b := newBundleAt(t, c.level)
+		p := b.connect(1, "service")
+		b.do(1, &command.Send{Conn: p.id, Request: p.next(), Address: replies, Create: c.allowed, Message: []byte("m")})
+		sent := b.one(command.EffectSent).Refusal == nil
+		e := p.commit(command.Commit{Sends: []command.TxSend{{Address: replies, Create: c.allowed, Message: []byte("m")}}})
+		if sent != c.passes || e.Outcome == command.TxCommitted != c.passes {
+			t.Errorf("%+v: sent: %v; the commit: %v", c, sent, e.Outcome)
+		}
+		b.wantGone(replies)
+		b.wantDuplicates(0)
+	}
+}

@@ -56,3 +56,23 @@ func TestUnconfirmedCommitOutlastsNewerRecords(t *testing.T) {
 	p.tick(2 * retention)
 	wantOutcome(t, p.branch(command.BranchAsk, "unconfirmed"), command.TxExpired, "")
 }
+
+func TestForgottenXAOutcomeIsKeptForItsOwnerFromLevel4(t *testing.T) {
+	t.Parallel()
+	for level, want := range map[uint32]command.TxOutcome{
+		command.Level3: command.TxExpired, command.Level4: command.TxRolledBack,
+	} {
+		const xid = command.XAPrefix + "7:g:b"
+		p, _ := goClient(newBundleAt(t, level), 1, 1)
+		p.prepareXA(command.PrepareXA, xid, command.Commit{})
+		operator := &peer{bundle: p.bundle, node: 3}
+		operator.branch(command.BranchRollback, xid)
+		operator.branch(command.BranchForget, xid)
+		p.tick(retention + hour)
+		if got := p.branch(command.BranchAsk, xid).Outcome; got != want || len(p.m.Branches()) > 0 {
+			t.Errorf("level %d: %v, want %v; listed: %+v", level, got, want, p.m.Branches())
+		}
+		p.tick(retention)
+		wantOutcome(t, p.branch(command.BranchAsk, xid), command.TxExpired, "")
+	}
+}

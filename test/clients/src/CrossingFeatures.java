@@ -62,7 +62,10 @@ public final class CrossingFeatures {
     }
 
     public static void findClientIdInUse(FeatureCase c) {
-        FeatureCase.refused(InvalidClientIDException.class, () -> c.connect(c.name("id")));
+        boolean old = Clients.name().startsWith("hornetq-2.3"); // it has this exception for every broker
+        Class<? extends JMSException> type = old ? jakarta.jms.IllegalStateException.class
+            : InvalidClientIDException.class;
+        FeatureCase.refused(type, () -> c.connect(c.name("id")));
     }
 
     /** Creates a durable subscription and leaves a message in it. */
