@@ -53,6 +53,9 @@ for name in "${!missing[@]}"; do
   if [[ $name == imqra-* ]]; then
     (cd "$jars" && jar xf ./*.zip mq/lib/imqjmsra.rar mq/lib/jms.jar && mv mq/lib/jms.jar . &&
       jar xf mq/lib/imqjmsra.rar imqjmsra.jar imqbroker.jar imqjmx.jar && rm -r mq ./*.zip)
+  elif [[ $name == differential-* ]]; then
+    (cd "$jars" && jar xf ./*.zip mq/lib/{imq,imqbroker,imqutil,imqjmx,hk2-api,hk2-runlevel}.jar mq/lib/props &&
+      mv mq/lib/*.jar . && rm ./*.zip)
   elif compgen -G "$jars/*.zip" >/dev/null; then
     (cd "$jars" && jar xf ./*.zip mq/lib/imq.jar mq/lib/jms.jar && mv mq/lib/*.jar . && rm -r mq ./*.zip)
   fi
