@@ -126,6 +126,9 @@ oncemq def lint definitions.yaml
 	echo '<addresses><address name="invoices"><anycast/></address></addresses>' > broker.xml
 oncemq migrate artemis broker.xml > migrated.yaml
 	says 'queue invoices' oncemq def diff migrated.yaml
+	echo imq.autocreate.topic=true > config.properties
+oncemq migrate openmq config.properties > migrated.yaml
+	says 'queue mq.sys.dmq' oncemq def diff migrated.yaml
 oncemq queue purge orders --dry-run
 	says 'purged: 4 messages' oncemq queue purge orders
 	says 'is a queue, not a topic.*exit 1' oncemq topic rm orders.old

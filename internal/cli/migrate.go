@@ -21,14 +21,25 @@ func migrateCommand() *cobra.Command {
 		"For HornetQ, give hornetq-configuration.xml, hornetq-jms.xml and hornetq-users.xml.\n"+
 		"The definitions go to standard output, for \"oncemq def apply\". Everything that they\n"+
 		"do not express exactly is listed on standard error.",
-		func(c *call) error { return migrateArtemis(c, properties) })
+		func(c *call) error { return translateFiles(c, migrate.Artemis, properties) })
 	artemis.Aliases = []string{"hornetq"}
-	artemis.Flags().StringArrayVarP(&properties, "property", "D", nil,
-		"`NAME=VALUE` of a ${NAME} in the files (default: the environment variable NAME); can be repeated")
-	return noun("migrate", "Translate another broker's configuration", artemis)
+	openMQ := local("openmq FILE...", "Translate the configuration of Open MQ into definitions\n"+
+		"Give config.properties, the user file passwd, accesscontrol.properties, and the output\n"+
+		"of \"imqcmd query dst\" for each destination, in any order.\n"+
+		"The definitions go to standard output, for \"oncemq def apply\". Everything that they\n"+
+		"do not express exactly is listed on standard error.",
+		func(c *call) error { return translateFiles(c, migrate.OpenMQ, properties) })
+	for _, command := range []*cobra.Command{artemis, openMQ} {
+		command.Flags().StringArrayVarP(&properties, "property", "D", nil,
+			"`NAME=VALUE` of a ${NAME} in the files (default: the environment variable NAME); can be repeated")
+	}
+	return noun("migrate", "Translate another broker's configuration", artemis, openMQ)
 }
 
-func migrateArtemis(c *call, properties []string) error {
+// translator translates the files of one kind of broker.
+type translator func(ctx context.Context, source migrate.Source, files []string) (*migrate.Result, error)
+
+func translateFiles(c *call, translate translator, properties []string) error {
 	given := map[string]string{}
 	for _, text := range properties {
 		name, value, ok := input.Assignment(text)
@@ -53,7 +64,7 @@ func migrateArtemis(c *call, properties []string) error {
 		},
 	}
 	ctx := c.Context()
-	result, err := input.Await(ctx, func() (*migrate.Result, error) { return migrate.Artemis(ctx, source, c.args) })
+	result, err := input.Await(ctx, func() (*migrate.Result, error) { return translate(ctx, source, c.args) })
 	if err != nil {
 		return cmp.Or(ctx.Err(), fmt.Errorf("%w: %w", config.ErrUsage, err))
 	}
@@ -89,4 +100,5 @@ func printMigrationNotes(c *call, result *migrate.Result) {
 	f := result.Definitions
 	c.PrintErrf("Translated: queues %d, topics %d, policies %d, roles %d, users %d\n",
 		len(f.Queues), len(f.Topics), len(f.Policies), len(f.Roles), len(f.Users))
+	c.PrintErrf("Checked: %d addresses and sample names against the old rules\n", result.Checked)
 }

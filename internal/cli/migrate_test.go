@@ -22,11 +22,15 @@ func TestMigratedDefinitionsApplyToANode(t *testing.T) {
 			[]string{"hornetq-configuration.xml", "hornetq-jms.xml", "hornetq-users.xml"},
 			"guest quotes send", "guest news send",
 		},
+		"openmq": {
+			[]string{"config.properties", "passwd", "accesscontrol.properties", "destinations.txt"},
+			"payroll salaries consume", "web salaries consume",
+		},
 	} {
 		t.Run(broker, func(t *testing.T) {
 			t.Parallel()
 			source, dir := filepath.Join("migrate", "testdata", broker), t.TempDir()
-			args := []string{"migrate", "artemis"}
+			args := []string{"migrate", broker}
 			for _, file := range c.files {
 				args = append(args, filepath.Join(source, file))
 			}

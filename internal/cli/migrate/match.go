@@ -1,138 +1,145 @@
 package migrate
 
 import (
-	"cmp"
+	"errors"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
 
-// syntax is the old broker's wildcard syntax.
-type syntax struct{ delimiter, one, many string }
+// anyWord stands, in a witness, for all words that no pattern names at that position. It has only letters, because
+// Open MQ's wildcards match nothing else.
+const anyWord = "anyʘword"
 
-func readSyntax(r *report, config *element) syntax {
-	e := config.take("wildcard-addresses")
-	s := syntax{
-		delimiter: cmp.Or(r.text(e.take("delimiter")), "."),
-		one:       cmp.Or(r.text(e.take("single-word")), pattern.One),
-		many:      cmp.Or(r.text(e.take("any-words")), pattern.Many),
-	}
-	if s != (syntax{".", pattern.One, pattern.Many}) {
-		r.note(Changed, e, "the matches were translated, but clients must subscribe with *, # and dots")
-	}
-	return s
-}
+// maxWitnesses limits the work for patterns that overlap in very many ways.
+const maxWitnesses = 100_000
 
-// match is the match attribute of an address setting or a security setting.
+// certainty says whether a match applies to the names that a witness stands for.
+type certainty int
+
+const (
+	never certainty = iota
+	sometimes
+	always
+)
+
+// match is the set of addresses to which a rule of the old broker applies.
 type match struct {
 	text string
-	// pattern is OncemQ's pattern for it, or empty if its wildcards cannot be translated.
-	pattern string
-	// kind is admin.KindQueue or admin.KindTopic if a prefix restricts it to those.
-	kind string
-	// temporary is "temp-queue" or "temp-topic" if a prefix restricts it to those. internal is set if it is for the
-	// old broker's own addresses. pattern is empty for both.
-	temporary string
-	internal  bool
-
+	// expression is the old broker's own test. Without it, the match is the one name in start.
 	expression *regexp.Regexp
-	// generality is 0 without wildcards, 1 with only those for one word, and 2 otherwise.
-	generality int
+	// pattern denotes the same set, and has no # before its end. It is empty if there is no such pattern.
+	pattern string
+	// start is the text with which all matching names begin.
+	start string
 }
 
-// jmsPrefix matches what HornetQ and Artemis 1 put before the name of a JMS destination, or wildcards for that.
-var jmsPrefix = regexp.MustCompile(`^jms\.(?:(queue|topic|tempqueue|temptopic|\*)\.|(#))`)
-
-// isInternal reports whether an address or match is one of those through which the old broker is managed.
-func isInternal(name string) bool {
-	name = strings.TrimPrefix(name, "jms.queue.")
-	for _, prefix := range []string{"activemq.", "hornetq."} {
-		if rest, ok := strings.CutPrefix(name, prefix); ok {
-			return rest == pattern.Many || strings.HasPrefix(rest, "management") ||
-				strings.HasPrefix(rest, "notifications")
+// test is exact for a real name.
+func (m *match) test(name string) certainty {
+	known, _, isWitness := strings.Cut(name, anyWord)
+	switch {
+	case isWitness && m.pattern == "":
+		if strings.HasPrefix(known, m.start) || strings.HasPrefix(m.start, known) {
+			return sometimes
 		}
+	case m.expression == nil && name == m.start,
+		m.expression != nil && strings.HasPrefix(name, m.start) && m.expression.MatchString(name):
+		return always
 	}
-	return strings.HasPrefix(name, "$") || strings.HasPrefix(name, "mops.")
+	return never
 }
 
-func (s syntax) parse(text string) *match {
-	m := &match{text: text, expression: s.compile(text), internal: isInternal(text)}
-	if strings.Contains(text, s.many) {
-		m.generality = 2
-	} else if strings.Contains(text, s.one) {
-		m.generality = 1
-	}
-	translated := s.translate(text)
-	if prefix := jmsPrefix.FindStringSubmatch(translated); prefix != nil {
-		translated = prefix[2] + translated[len(prefix[0]):]
-		m.kind = map[string]string{"queue": admin.KindQueue, "topic": admin.KindTopic}[prefix[1]]
-		m.temporary = map[string]string{"tempqueue": "temp-queue", "temptopic": "temp-topic"}[prefix[1]]
-	}
-	translated, _ = command.CutPrefix(translated)
-	if _, err := admin.ParsePolicy(translated, nil); err == nil && !m.internal && m.temporary == "" {
-		m.pattern = translated
-	}
-	return m
-}
-
-// translate returns text in OncemQ's syntax, or the empty string if a wildcard is not a whole word between dots.
-// Names keep their delimiters, because clients go on using them.
-func (s syntax) translate(text string) string {
-	if text == s.many {
-		return pattern.Many
-	}
-	words := strings.Split(text, ".")
+// patternOf joins words. It returns the empty string unless they form a pattern for a match, with room for ".#".
+func patternOf(words []string) string {
 	for i, word := range words {
-		switch {
-		case word == s.many && s.delimiter == ".":
-			words[i] = pattern.Many
-		case word == s.one && s.delimiter == ".":
-			words[i] = pattern.One
-		case strings.Contains(word, s.many) || strings.Contains(word, s.one) || strings.ContainsAny(word, "*#"):
+		wildcard := word == pattern.One || word == pattern.Many && i == len(words)-1
+		if word == "" || !wildcard && strings.ContainsAny(word, pattern.One+pattern.Many) {
 			return ""
 		}
 	}
-	return strings.Join(words, ".")
-}
-
-// compile returns an expression for the addresses that the old broker matches with text.
-func (s syntax) compile(text string) *regexp.Regexp {
-	quote := func(text string) string { return regexp.QuoteMeta(strings.ToValidUTF8(text, "?")) }
-	delimiter, many := quote(s.delimiter), quote(s.many)
-	word := "[^" + strings.ReplaceAll(delimiter, "-", `\-`) + "]+"
-	body := strings.NewReplacer(delimiter+many, "(?:"+delimiter+".*)?", many, ".*", quote(s.one),
-		word).Replace(quote(text))
-	expression, err := regexp.Compile("^" + body + "$")
-	if err != nil { // a wildcard character that is part of an escape sequence
-		return regexp.MustCompile("^" + quote(text) + "$")
+	p := strings.Join(words, ".")
+	if len(words) >= pattern.MaxWords || len(p+".#") > command.MaxName || !utf8.ValidString(p) {
+		return ""
 	}
-	return expression
+	return p
 }
 
-// compareMatches orders matches from the least to the most specific, as the old broker does.
-func compareMatches(a, b *match) int {
-	return cmp.Or(cmp.Compare(b.generality, a.generality), cmp.Compare(len(a.text), len(b.text)))
-}
-
-// covers reports whether m matches all that other does.
-func (m *match) covers(other *match) bool {
-	if m.pattern == "" || other.pattern == "" {
-		return m.expression.MatchString(other.text)
+// showWitness returns a witness as a pattern, for notes.
+func showWitness(name string) string {
+	if start, ok := strings.CutSuffix(name, anyWord+"."+anyWord); ok {
+		for strings.HasSuffix(start, anyWord+".") {
+			start = strings.TrimSuffix(start, anyWord+".")
+		}
+		name = start + pattern.Many
 	}
-	return (m.kind == "" || m.kind == other.kind) && pattern.Covers(m.pattern, other.pattern)
+	return strings.ReplaceAll(name, anyWord, pattern.One)
 }
 
-// mayOverlap reports whether m's pattern could match an address that other matched in the old broker.
-func (m *match) mayOverlap(other *match) bool {
-	switch {
-	case other.internal || other.temporary != "":
-		return false
-	case other.pattern == "":
-		return true
-	default:
-		return pattern.Overlaps(m.pattern, other.pattern)
+// witness is a name that stands for all names whose most specific pattern, among those of all witnesses, is pattern.
+type witness struct {
+	pattern, name string
+	// incidental is set if pattern is a name on the way to a longer pattern, or adds a # that no pattern has there.
+	incidental bool
+}
+
+// witnesses divides all names into sets that the patterns cannot tell apart, and returns a witness of each.
+//
+// It walks the tree of the patterns' words: first the names that go on with words that no pattern has, then the name
+// that ends here, then *, then each literal word. That is the order in which OncemQ ranks patterns, so a policy for
+// one witness's pattern never overrides a policy for a later one.
+func witnesses(patterns []string) ([]witness, error) {
+	var w witnessWalk
+	var rests [][]string
+	for _, p := range slices.Compact(slices.Sorted(slices.Values(patterns))) {
+		rests = append(rests, strings.Split(p, "."))
+		w.depth = max(w.depth, strings.Count(p, ".")+1)
 	}
+	if w.visit(nil, rests); len(w.found) > maxWitnesses {
+		return nil, errors.New("the wildcards of the rules overlap in too many ways to be checked; remove some of them")
+	}
+	return w.found, nil
+}
+
+type witnessWalk struct {
+	// depth is the number of words in the longest pattern.
+	depth int
+	found []witness
+}
+
+// visit adds the witnesses that begin with path. rests has the remaining words of the patterns that match so far.
+func (w *witnessWalk) visit(path []string, rests [][]string) {
+	if len(w.found) > maxWitnesses {
+		return
+	}
+	path = slices.Clip(path)
+	beyond := slices.Repeat([]string{pattern.One}, w.depth+2-len(path))
+	open := slices.ContainsFunc(rests, func(rest []string) bool { return len(rest) > 0 && rest[0] == pattern.Many })
+	ends := slices.ContainsFunc(rests, func(rest []string) bool { return len(rest) == 0 })
+	w.add(append(path, pattern.Many), append(path, beyond...), len(path) > 0 && !open)
+	if len(path) > 0 {
+		w.add(path, path, !open && !ends && !slices.Contains(path, pattern.One))
+	}
+	next := map[string][][]string{}
+	for _, rest := range rests {
+		if len(rest) > 0 && rest[0] != pattern.Many {
+			next[rest[0]] = append(next[rest[0]], rest[1:])
+		}
+	}
+	stars := next[pattern.One]
+	if delete(next, pattern.One); stars != nil {
+		w.visit(append(path, pattern.One), stars)
+	}
+	for _, word := range slices.Sorted(maps.Keys(next)) {
+		w.visit(append(path, word), append(next[word], stars...))
+	}
+}
+
+func (w *witnessWalk) add(patternWords, nameWords []string, incidental bool) {
+	name := strings.ReplaceAll(strings.Join(nameWords, "."), pattern.One, anyWord)
+	w.found = append(w.found, witness{strings.Join(patternWords, "."), name, incidental})
 }

@@ -1,6 +1,11 @@
-// Package migrate translates the configuration files of ActiveMQ Artemis and HornetQ into definitions.
+// Package migrate translates the configuration files of ActiveMQ Artemis, HornetQ and Open MQ into definitions.
 //
-// Nothing is ignored silently. The translators take the elements and attributes that they understand, and every one
+// The brokers combine their rules in different ways, so no rule is translated on its own. Each old broker is an
+// [oldBroker], which answers what applied to one address. [translateBroker] asks it about every declared address
+// and a witness of every set of names that the rules can tell apart, writes the policies and grants that give those
+// answers, and checks the result. Where no definitions can give an answer, it grants less and keeps more.
+//
+// Nothing is ignored silently. The readers take the elements and attributes that they understand, and every one
 // that is left becomes a [Note]. Notes never quote a value that was not taken, because it may be a password.
 package migrate
 
@@ -9,11 +14,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 )
 
@@ -48,6 +50,8 @@ type Result struct {
 	Definitions *definitions.File `json:"definitions"`
 	// Notes is sorted by file and line.
 	Notes []Note `json:"notes"`
+	// Checked counts the declared addresses and witness names for which the definitions were compared with the files.
+	Checked int `json:"checked"`
 }
 
 // Source gives access to the files and to the values of ${properties}.
@@ -58,61 +62,43 @@ type Source struct {
 	Property func(name string) (string, bool)
 }
 
-// Artemis translates the files of one broker: broker.xml with its users and roles in properties files, or HornetQ's
-// XML files. An error has one fault on each line, with its file and line.
-func Artemis(ctx context.Context, source Source, files []string) (*Result, error) {
-	r := &report{property: source.Property}
-	users := newUsers(r)
-	config := &element{}
-	for _, name := range files {
-		var err error
-		if strings.EqualFold(filepath.Ext(name), ".properties") {
-			err = users.readProperties(ctx, source, name)
-		} else {
-			err = loadConfiguration(ctx, source, r, config, name)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	syntax := readSyntax(r, config)
-	policies := newPolicies(r)
-	addresses := readAddresses(r, config, policies)
-	readAddressSettings(r, config, syntax, addresses, policies)
-	roles := readSecurity(r, config, syntax, addresses)
-	users.readXML(config)
-	file := &definitions.File{
-		Queues: addresses.names(admin.KindQueue), Topics: addresses.names(admin.KindTopic),
-		Policies: policies.finish(), Roles: roles.access, Users: users.finish(roles),
-	}
-	reportAcceptors(r, config)
-	reportUntaken(r, config)
-	if len(r.faults) > 0 {
-		return nil, errors.Join(r.faults...)
-	}
-	slices.SortStableFunc(r.notes, func(a, b Note) int {
-		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line))
-	})
-	return &Result{Definitions: file, Notes: append([]Note{}, slices.Compact(r.notes)...)}, nil
-}
-
 // maxFaults limits the lines of an error.
 const maxFaults = 20
 
-// report collects what the translators have to say, and reads values for them.
+// report collects what the readers and translators have to say, without repeats, and reads values for them.
 type report struct {
 	property func(name string) (string, bool)
 	notes    []Note
+	noted    map[Note]bool
 	faults   []error
 }
 
+func newReport(property func(name string) (string, bool)) *report {
+	return &report{property: property, notes: []Note{}, noted: map[Note]bool{}}
+}
+
 func (r *report) note(kind Kind, e *element, format string, args ...any) {
-	r.notes = append(r.notes, Note{kind, e.file, e.line, e.describe(), fmt.Sprintf(format, args...)})
+	if n := (Note{kind, e.file, e.line, e.describe(), fmt.Sprintf(format, args...)}); !r.noted[n] {
+		r.notes, r.noted[n] = append(r.notes, n), true
+	}
 }
 
 // fault records a mistake that the old broker would refuse too.
 func (r *report) fault(e *element, format string, args ...any) {
-	if len(r.faults) < maxFaults {
-		r.faults = append(r.faults, e.errorf("%s: %s", e.describe(), fmt.Sprintf(format, args...)))
+	err := e.errorf("%s: %s", e.describe(), fmt.Sprintf(format, args...))
+	if len(r.faults) < maxFaults && !slices.ContainsFunc(r.faults, func(x error) bool { return x.Error() == err.Error() }) {
+		r.faults = append(r.faults, err)
 	}
+}
+
+// finish adds the notes to a result, or returns the faults if there are any, or else err.
+func (r *report) finish(result *Result, err error) (*Result, error) {
+	if err := cmp.Or(errors.Join(r.faults...), err); err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(r.notes, func(a, b Note) int {
+		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line))
+	})
+	result.Notes = r.notes
+	return result, nil
 }

@@ -105,7 +105,8 @@ func TestSettingsKeepTheirMeaning(t *testing.T) {
 		},
 		"other wildcards": {
 			"<wildcard-addresses><any-words>&gt;</any-words><single-word>+</single-word></wildcard-addresses>" +
-				settings("a.+.&gt;", ttl), `{'policies':{'a.*.#':{'default-ttl':5}}}`, "clients must subscribe",
+				settings("a.+.&gt;", ttl),
+			`{'policies':{'a':{'default-ttl':0},'a.#':{'default-ttl':5}}}`, "clients must subscribe",
 		},
 		"another delimiter": {
 			"<wildcard-addresses><delimiter>/</delimiter></wildcard-addresses>" + queues("a/b", "a/b/c") +
@@ -113,11 +114,11 @@ func TestSettingsKeepTheirMeaning(t *testing.T) {
 		},
 		"another winner": {
 			settings("*.eu", ttl, "a.#", "<expiry-delay>6</expiry-delay>"),
-			`{'policies':{'*.eu':{'default-ttl':5},'a.#':{'default-ttl':6}}}`, `"a.#" matches too`,
+			`{'policies':{'*.eu':{'default-ttl':5},'a.#':{'default-ttl':6},'a.eu':{'default-ttl':5}}}`, "",
 		},
 		"two matches become one": {
 			settings("#", ttl, "jms.topic.#", "<expiry-delay>6</expiry-delay>"),
-			`{'policies':{'#':{'default-ttl':6}}}`, "has the same pattern",
+			`{'policies':{'#':{'default-ttl':6}}}`, "has the safer one",
 		},
 		"a value out of range": {
 			settings("a", "<redelivery-delay-multiplier>0.5</redelivery-delay-multiplier>"), `{}`, "at least 1",
@@ -139,8 +140,8 @@ func TestSettingsKeepTheirMeaning(t *testing.T) {
 		"both kinds": {`<queue name="a"/><topic name="a"/>`, `{'queues':['a']}`, "cannot be both"},
 		"an exception does not widen access": {
 			queues("open", "secret.a") + senders("#", "all", "secret.#", "few"),
-			`{'queues':['open','secret.a'],'roles':{'all':{'grants':{'open':['send']}},` +
-				`'few':{'grants':{'secret.#':['send']}}}}`, `not on "secret.#"`,
+			`{'queues':['open','secret.a'],'roles':{'all':{'grants':{'open':['send'],` +
+				`'temp-queue':['send'],'temp-topic':['send']}},'few':{'grants':{'secret.#':['send']}}}}`, `not on "secret.#"`,
 		},
 		"a built-in role's name": {
 			senders("a", "admin"), `{'roles':{'admin-2':{'grants':{'a':['send']}}}}`,
@@ -185,6 +186,7 @@ func TestEveryWayToSaveAFileGivesTheSameQueue(t *testing.T) {
 		"UTF-16":            string(wide),
 		"Latin-1":           declared("ISO-8859-1") + core(queues("K\xf6ln")),
 		"a reference":       core(queues("K&#246;ln")),
+		"an entity":         `<!DOCTYPE c [<!ENTITY o "&#246;"><!ENTITY city 'K&o;ln'>]>` + core(queues("&city;")),
 		"a fragment":        queues("Köln"),
 		"a prefix":          `<a:core xmlns:a="urn:activemq:core"><a:queue name="Köln"/></a:core>`,
 		"a relative file":   core(`<xi:include href="sub/q.xml"/>`),
@@ -205,18 +207,22 @@ func TestWrongFilesAreRefusedWithTheCause(t *testing.T) {
 		"":            "it is not XML",
 		"queues: [a]": "it is not XML",
 		"<beans/>":    "ActiveMQ Classic",
-		"<configuration><appender/></configuration>":                           "not a broker's configuration",
-		"<core>\n<addresses>\n</core>":                                         "line 3: invalid XML",
-		"<core>\n<addresses>":                                                  "invalid XML: unexpected EOF",
-		"<core/><core/>":                                                       "exactly one root",
-		strings.Repeat("<core>", 100):                                          "nest more than 64",
-		core(queues("K\xf6ln")):                                                "not UTF-8",
-		core(queues("")):                                                       "it has no name",
-		core(queues("${shop}")):                                                "add --property shop=VALUE",
-		core(`<xi:include href="no.xml"/>`):                                    "/etc/no.xml: file does not exist",
-		core(`<xi:include href="broker.xml"/>`):                                "includes itself",
-		core(`<xi:include href="http://broker.invalid/a.xml"/>`):               "only local files",
-		core(`<xi:include href="a.xml" xpointer="x"/>`):                        "whole XML file",
+		"<configuration><appender/></configuration>":                   "not a broker's configuration",
+		"<core>\n<addresses>\n</core>":                                 "line 3: invalid XML",
+		"<core>\n<addresses>":                                          "invalid XML: unexpected EOF",
+		"<core/><core/>":                                               "exactly one root",
+		strings.Repeat("<core>", 100):                                  "nest more than 64",
+		core(queues("K\xf6ln")):                                        "not UTF-8",
+		core(queues("")):                                               "it has no name",
+		core(queues("${shop}")):                                        "add --property shop=VALUE",
+		core(`<xi:include href="no.xml"/>`):                            "/etc/no.xml: file does not exist",
+		core(`<xi:include href="broker.xml"/>`):                        "includes itself",
+		core(`<xi:include href="http://broker.invalid/a.xml"/>`):       "only local files",
+		core(`<xi:include href="a.xml" xpointer="x"/>`):                "whole XML file",
+		`<!DOCTYPE core [<!ENTITY a SYSTEM "a.xml">]><core>&a;</core>`: "not plain text",
+		`<!DOCTYPE core [<!ENTITY a "&a;">]><core/>`:                   "not declared before it",
+		`<!DOCTYPE core [<!ENTITY a "` + strings.Repeat("x", 1<<12) + `"><!ENTITY b "` + strings.Repeat("&a;", 1<<10) +
+			`">]><core>&b;&b;&b;</core>`: "expand to",
 		core(settings("a", "<max-size-bytes>1.5G</max-size-bytes>")):           "not a size",
 		core(settings("a", "<expiry-delay>5s</expiry-delay>")):                 "not a whole number",
 		core(settings("a", "<last-value-queue>y</last-value-queue>")):          "neither true nor false",
@@ -229,7 +235,7 @@ func TestWrongFilesAreRefusedWithTheCause(t *testing.T) {
 	}
 }
 
-// FuzzArtemis checks that whatever is translated can be applied.
+// FuzzArtemis checks that whatever is translated can be applied, and that no grant fails the final check.
 func FuzzArtemis(f *testing.F) {
 	files, _ := filepath.Glob("testdata/hornetq/*.xml")
 	for _, file := range append(files, "testdata/artemis/etc/addresses.xml") {
@@ -241,6 +247,8 @@ func FuzzArtemis(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if r, err := translate(text); err == nil {
 			valid(t, r)
+		} else if strings.Contains(err.Error(), "would gain") {
+			t.Error(err)
 		}
 	})
 }

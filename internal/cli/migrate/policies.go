@@ -1,100 +1,91 @@
 package migrate
 
 import (
-	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/oncemq/oncemq/internal/admin"
-	"github.com/oncemq/oncemq/internal/broker/pattern"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// setting is one translated setting of a policy.
-type setting struct {
-	name, value string
-	from        *element
+// maxPolicies is the number of policies that a cluster can have.
+const maxPolicies = 1000
+
+// patternPolicy is a policy of the definitions.
+type patternPolicy struct {
+	pattern  string
+	settings policy
 }
 
-func newSetting(from *element, name string, value any) setting {
-	return setting{name: name, value: fmt.Sprint(value), from: from}
-}
+// policyList has the policies of the definitions. Of two that match the same name, the more specific comes later.
+type policyList []patternPolicy
 
-// policies collects settings by pattern and name.
-type policies struct {
-	r       *report
-	matched map[string]map[string]setting
-	// own has the settings in the declarations of queues, which override those of all matches.
-	own map[string][]setting
-}
-
-func newPolicies(r *report) *policies {
-	return &policies{r: r, matched: map[string]map[string]setting{}, own: map[string][]setting{}}
-}
-
-func (p *policies) addOwn(queue string, settings []setting) {
-	p.own[queue] = append(p.own[queue], settings...)
-}
-
-// add overrides earlier settings of the pattern, and returns those that had another value.
-func (p *policies) add(pattern string, settings []setting) (replaced []setting) {
-	for _, s := range settings {
-		if p.matched[pattern] == nil {
-			p.matched[pattern] = map[string]setting{}
+func (l policyList) effective(name string) policy {
+	p := policy{}
+	for _, x := range l {
+		if command.PolicyApplies(command.Level, x.pattern, name) {
+			maps.Copy(p, x.settings)
 		}
-		if earlier, ok := p.matched[pattern][s.name]; ok && earlier.value != s.value {
-			replaced = append(replaced, earlier)
-		}
-		p.matched[pattern][s.name] = s
 	}
-	return replaced
+	return p
 }
 
-// finish returns the policies, without the settings that a node would refuse or that have no effect.
-func (p *policies) finish() map[string]admin.Settings {
-	for _, queue := range slices.Sorted(maps.Keys(p.own)) {
-		p.add(queue, p.own[queue])
-	}
+// writePolicies gives each probe's pattern the settings in which the probe differs from what it would inherit.
+func writePolicies(r *report, probes []*probe) map[string]admin.Settings {
+	var list policyList
 	all := map[string]admin.Settings{}
-	for _, pattern := range slices.Sorted(maps.Keys(p.matched)) {
-		settings := admin.Settings{}
-		for _, name := range slices.Sorted(maps.Keys(p.matched[pattern])) {
-			s := p.matched[pattern][name]
-			if p.restatesDefault(pattern, s) {
-				continue
-			}
-			if value, err := checkSetting(pattern, s); err != nil {
-				p.r.note(Unsupported, s.from, "%v", err)
-			} else {
-				settings[name] = value
-			}
+	reported := map[*element]bool{}
+	for _, p := range probes {
+		if p.temporary() || len(list) > maxPolicies {
+			continue
 		}
-		if len(settings) > 0 {
-			all[pattern] = settings
+		wanted := p.policies[0]
+		for _, other := range p.policies[1:] {
+			wanted = safer(wanted, other)
+		}
+		reportGivenUp(r, p, wanted, reported)
+		if own := difference(wanted, list.effective(p.name)); len(own) > 0 && canName(p.pattern) {
+			list = append(list, patternPolicy{p.pattern, own})
+			all[p.pattern] = admin.Settings{}
+			for s, v := range own {
+				all[p.pattern][s.Info().Name] = admin.ShowSetting(&command.PolicyValue{
+					Setting: s, Number: v.number, Text: v.text,
+				})
+			}
 		}
 	}
 	return all
 }
 
-func checkSetting(pattern string, s setting) (any, error) {
-	value, err := admin.ReadSetting(s.name, s.value)
-	if err != nil {
-		return nil, err
-	}
-	values, err := admin.ParsePolicy(pattern, admin.Settings{s.name: value})
-	return admin.ShowSettings(values)[s.name], err
-}
-
-// restatesDefault reports whether s switches off something that no less specific policy switches on.
-func (p *policies) restatesDefault(own string, s setting) bool {
-	isOff := func(s setting) bool { return s.value == "0" || s.value == "" || s.value == "false" }
-	if !isOff(s) || s.name == "max-failures" || s.name == "duplicate-ids" || s.name == "auto-create" {
-		return false
-	}
-	for other, settings := range p.matched {
-		if x, ok := settings[s.name]; ok && !isOff(x) && pattern.Overlaps(own, other) &&
-			pattern.Compare(other, own) < 0 {
-			return false
+// difference returns the settings of wanted that inherited does not give. A default that the files state is kept if it
+// is not simply "off".
+func difference(wanted, inherited policy) policy {
+	own := policy{}
+	for _, info := range command.Settings {
+		s, v := info.Setting, wanted.get(info.Setting)
+		_, isSet := inherited[s]
+		stated := !isSet && (v.from != nil && v.number > 0 || s == command.WhenFull)
+		if wanted.matters(s) && (stated || !v.equals(inherited.get(s))) {
+			own[s] = v
 		}
 	}
-	return true
+	return own
+}
+
+// reportGivenUp reports, once for each element, the values that apply to only some of what a probe stands for.
+func reportGivenUp(r *report, p *probe, chosen policy, reported map[*element]bool) {
+	for _, old := range p.policies {
+		for _, info := range command.Settings {
+			s, v := info.Setting, old[info.Setting]
+			if v.from == nil || reported[v.from] || !old.matters(s) || v.equals(chosen.get(s)) {
+				continue
+			}
+			reported[v.from] = true
+			where := "undeclared addresses in "
+			if p.declared {
+				where = ""
+			}
+			r.note(Changed, v.from, "it does not apply to %s%q, where another value can apply too; %s has the safer one",
+				where, p.pattern, info.Name)
+		}
+	}
 }

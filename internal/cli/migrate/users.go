@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -23,18 +22,24 @@ const firstAdministrator = "admin"
 // user is a user of the old broker.
 type user struct {
 	// from is where the user was first named.
-	from   *element
-	roles  []string
-	limits admin.Limits
+	from *element
+	// spelling is the name in the files, before it was prepared.
+	spelling string
+	roles    []string
+	limits   admin.Limits
 }
 
 // users collects the users from all files. It never keeps a password.
 type users struct {
 	r      *report
 	byName map[string]*user
+	// passwordFlags ends the command that sets a password.
+	passwordFlags string
 }
 
-func newUsers(r *report) *users { return &users{r: r, byName: map[string]*user{}} }
+func newUsers(r *report, passwordFlags string) *users {
+	return &users{r: r, byName: map[string]*user{}, passwordFlags: passwordFlags}
+}
 
 // get returns the user with the given name, and creates it if necessary.
 func (u *users) get(from *element, name string) *user {
@@ -44,7 +49,11 @@ func (u *users) get(from *element, name string) *user {
 		return &user{}
 	}
 	if u.byName[prepared] == nil {
-		u.byName[prepared] = &user{from: from}
+		u.byName[prepared] = &user{from: from, spelling: name}
+	}
+	if other := u.byName[prepared].spelling; other != name {
+		u.r.note(Unsupported, from, "OncemQ takes %+q and %+q for the same name; rename one", name, other)
+		return &user{}
 	}
 	return u.byName[prepared]
 }
@@ -58,15 +67,11 @@ func (u *users) readProperties(ctx context.Context, source Source, file string) 
 		return fmt.Errorf("%s: only the properties files of users and of roles are supported, and the name must "+
 			"say which it is, as in artemis-users.properties and artemis-roles.properties", file)
 	}
-	raw, err := source.Read(ctx, file)
+	text, err := readText(ctx, source, file)
 	if err != nil {
 		return err
 	}
-	text, err := input.Read(bytes.NewReader(raw), int64(len(raw)))
-	if err != nil {
-		return fmt.Errorf("%s: %w", file, err)
-	}
-	for _, p := range parseProperties(string(text)) {
+	for _, p := range parseProperties(u.r, file, text) {
 		from := &element{name: fmt.Sprintf("user %.300q", p.key), file: file, line: p.line}
 		if !isRoles {
 			u.get(from, p.key)
@@ -132,7 +137,8 @@ func (u *users) finish(roles roles) map[string]admin.Access {
 			access.Roles = append([]string{command.RoleAdmin},
 				access.Roles[:min(len(access.Roles), command.MaxRoles-1)]...)
 		}
-		u.r.note(Manual, x.from, "passwords are not copied; run: oncemq user passwd %s", shellWord(name))
+		u.r.note(Manual, x.from, "passwords are not copied; run: oncemq user passwd %s%s", shellWord(name),
+			u.passwordFlags)
 		all[name] = access
 	}
 	return all

@@ -20,6 +20,9 @@ const (
 	// maxElements limits the elements and attributes of one file.
 	maxElements = 500_000
 
+	// maxEntities limits the entities of one file, and maxEntityBytes all the text that they expand to.
+	maxEntities, maxEntityBytes = 200, 16 << 20
+
 	schemaInstanceSpace = "http://www.w3.org/2001/XMLSchema-instance"
 )
 
@@ -54,7 +57,7 @@ func parseXML(file string, raw []byte) (*element, error) {
 	decoder := xml.NewDecoder(bytes.NewReader(text))
 	decoder.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // it is UTF-8 by now
 	document := &element{file: file, line: 1}
-	err = (&treeBuilder{decoder: decoder, file: file}).readContent(document, 0)
+	err = (&treeBuilder{decoder: decoder, file: file, text: text}).readContent(document, 0)
 	if syntax := (*xml.SyntaxError)(nil); errors.As(err, &syntax) {
 		return nil, fmt.Errorf("%s: line %d: invalid XML: %s", file, syntax.Line, syntax.Msg)
 	}
@@ -72,7 +75,10 @@ func parseXML(file string, raw []byte) (*element, error) {
 type treeBuilder struct {
 	decoder *xml.Decoder
 	file    string
+	text    []byte
 	count   int
+	// entityBytes is the size of the entities, and of all that they expand to.
+	entityBytes int
 }
 
 // readContent reads the text and the children of e, up to its end tag.
@@ -91,6 +97,10 @@ func (b *treeBuilder) readContent(e *element, depth int) error {
 		switch t := token.(type) {
 		case xml.CharData:
 			text.Write(t)
+		case xml.Directive:
+			if err := b.readEntities(string(t)); err != nil {
+				return fmt.Errorf("line %d: %w", line, err)
+			}
 		case xml.StartElement:
 			if b.count += 1 + len(t.Attr); b.count > maxElements || depth == maxDepth {
 				return fmt.Errorf("line %d: it has more than %d elements, or they nest more than %d deep",
@@ -103,6 +113,44 @@ func (b *treeBuilder) readContent(e *element, depth int) error {
 			}
 		}
 	}
+}
+
+var (
+	entityDeclaration = regexp.MustCompile(`<!ENTITY\s+(\S+)\s+(?:"([^"]*)"|'([^']*)'|(\S))`)
+	entityReference   = regexp.MustCompile(`&[^;&\s]+;`)
+)
+
+// readEntities tells the decoder the entities that a DOCTYPE declares. Each must be text, and may use earlier ones.
+func (b *treeBuilder) readEntities(doctype string) error {
+	if b.decoder.Entity == nil {
+		b.decoder.Entity = map[string]string{}
+	}
+	for _, m := range entityDeclaration.FindAllStringSubmatch(doctype, -1) {
+		name, text := m[1], m[2]+m[3]
+		if m[4] != "" || strings.Contains(text, "<") {
+			return fmt.Errorf("the entity %.60q is not plain text, which is not supported; paste its content in its "+
+				"place, or use xi:include", name)
+		}
+		if _, repeated := b.decoder.Entity[name]; repeated {
+			continue // the first declaration counts
+		}
+		size := len(text)
+		for _, reference := range entityReference.FindAllString(text, -1) {
+			size += len(b.decoder.Entity[strings.Trim(reference, "&;")])
+		}
+		b.entityBytes += min(size, maxEntityBytes) * (1 + bytes.Count(b.text, []byte("&"+name+";")))
+		if b.entityBytes >= maxEntityBytes || len(b.decoder.Entity) == maxEntities {
+			return fmt.Errorf("it has more than %d entities, or they expand to %s or more", maxEntities,
+				input.FormatSize(maxEntityBytes))
+		}
+		inner := xml.NewDecoder(strings.NewReader("<e>" + text + "</e>"))
+		inner.Entity = b.decoder.Entity
+		if err := inner.Decode(&text); err != nil {
+			return fmt.Errorf("the entity %.60q refers to one that is not declared before it", name)
+		}
+		b.decoder.Entity[name] = text
+	}
+	return nil
 }
 
 func (b *treeBuilder) newElement(start xml.StartElement, line int) *element {

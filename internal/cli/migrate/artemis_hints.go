@@ -1,0 +1,168 @@
+package migrate
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// artemisHints explains what no reader takes. The first that matches applies. Read only.
+var artemisHints = []hint{
+	newHint(Manual, "name", "set \"name\" in the node's settings"),
+	newHint(Manual, "(journal|bindings|paging|large-messages)-directory",
+		"a node has one directory; set \"data\" in its settings"),
+	newHint(Manual, "connectors", "set \"advertise\" in each node's settings"),
+	newHint(Manual, "ha-policy|cluster-connections|backup|shared-store|failover-on-shutdown|allow-failback",
+		"start three nodes with \"peers\"; each has a replica of every queue"),
+	newHint(Manual, "transaction-timeout", "set \"tx-timeout\" in the node's settings"),
+	newHint(Manual, "global-max-size.*|global-max-messages",
+		"set \"memory\" in the node's settings, and max-bytes in policies"),
+	newHint(Manual, "max-disk-usage|min-disk-free", "set \"disk-reserve\" in the node's settings"),
+	newHint(Manual, "metrics|metrics-plugin|enable-metrics", "every node serves Prometheus metrics"),
+	newHint(Manual, "journal-retention-directory", "set \"retain-log\" in the node's settings"),
+	newHint(Manual, "connection-factory", "configure the connection factory in the client"),
+	newHint(Manual, "default-consumer-window-size", "set consumerWindowSize in the clients' URL"),
+	newHint(Manual, "connection-ttl-override", "set \"idle-timeout\" in the node's settings"),
+	newHint(Manual, "graceful-shutdown-.*", "drain a node before you stop it: oncemq cluster drain"),
+	newHint(Manual, "max-size-bytes-reject-threshold|disk-full-policy",
+		"the policy setting when-full chooses between waiting and refusing"),
+	newHint(Unsupported, "management-notification-address", managedElsewhere),
+	newHint(Unsupported, "(default-)?non-destructive", "a consumed message is removed; browse the queue to keep it"),
+	newHint(Unsupported, "send-to-dla-on-no-route|retroactive-message-count",
+		"a topic drops a message that no subscription takes; create a durable subscription to keep it"),
+	newHint(Unsupported, "auto-create-expiry-resources|expiry-queue-(prefix|suffix)",
+		"expired messages share the queue that expiry-address names"),
+	newHint(Unsupported, "dead-letter-queue-(prefix|suffix)", "the dead-letter queue of NAME is DLQ.NAME"),
+	newHint(Unsupported, "(default-)?purge-on-no-consumers|auto-delete-.*",
+		"a queue keeps its messages; auto-delete removes only an empty, unused address that a client created"),
+	newHint(Unsupported, "(temporary-queue|uuid)-namespace", "temporary addresses follow only the policies for * and #"),
+	newHint(Unsupported, "default-(queue|address)-routing-type", "the client says whether it means a queue or a topic"),
+	newHint(Unsupported, "mqtt-.*", "OncemQ does not speak MQTT"),
+	newHint(Unsupported, "(default-)?(group-(rebalance|rebalance-pause-dispatch|buckets|first-key)|"+
+		"(consumers|delay)-before-dispatch)|enable-ingress-timestamp|(populate|reject-empty)-validated-user|"+
+		"connection-routers|(wild-card-)?routing-enabled|enabled|user|ring-size|exclusive|last-value(-key)?|durable",
+		"OncemQ has nothing like it here"),
+	newHint(Unsupported, "entry", "there is no JNDI; bind the name in the client"),
+	newHint(Unsupported, "filter|selector", "a queue takes every message; give its consumers a selector"),
+	newHint(Unsupported, "divert|diverts",
+		"nothing is rerouted; use a topic with selectors, or a consumer that forwards"),
+	newHint(Unsupported, "bridge|bridges|federations?|broker-connections",
+		"a cluster does not forward to other brokers"),
+	newHint(Unsupported, "broadcast-groups|discovery-groups",
+		"clients learn the nodes from the first one that they reach"),
+	newHint(Unsupported, "security-setting-plugin|role-mapping", "users and roles are kept in the cluster"),
+	newHint(Unsupported, "broker-plugins|remoting-.*interceptors|connector-services",
+		"Java classes cannot be plugged in"),
+	newHint(Unsupported, "slow-consumer-.*", "the policy setting settle-timeout takes messages from a stuck consumer"),
+	newHint(Unsupported, "(default-)?max-consumers",
+		"the policy setting exclusive lets one consumer receive at a time"),
+	newHint(Unsupported, "security-enabled", "only a node with \"dev\" admits clients without a login"),
+	newHint(Unsupported, "persistence-enabled", "every message is stored"),
+	newHint(Unneeded, "journal-.*|create-.*-dir|log-journal-.*|page-.*|purge-page-folders|.*-page-.*|read-whole-page|"+
+		"large-message-sync|store|persist-.*|max-redelivery-records|initial-queue-buffer-size",
+		"it tunes the old broker's storage"),
+	newHint(Unneeded, ".*thread.*|.*-(scan|check|refresh)-(period|interval)|critical-analyzer.*|memory-.*|"+
+		".*-cache-size|security-invalidation-interval|server-dump-interval|async-connection-execution-enabled",
+		"it tunes the old broker's internals"),
+	newHint(Unneeded, "(system-property|internal-naming)-prefix|amqp-use-core-subscription-naming|"+
+		"resolve-protocols|resolveProtocols|log-delegate-factory-class-name|suppress-session-notifications|"+
+		"view-permission-method-match-pattern|file-deployment-enabled|perf-blast-pages|run-sync-speed-test",
+		"it tunes the old broker's internals"),
+	newHint(Unneeded, "lock-coordinators|node-manager-lock-directory|mirror-.*|check-for-live-server|"+
+		"replication-clustername|max-saved-replicated-journals-size|backup-(group-name|servers)|failback-delay",
+		"it tunes the old broker's replication"),
+	newHint(Unneeded, "cluster-user|cluster-password|redistribution-delay|grouping-handler|network-check-.*|clustered",
+		"every node serves every queue"),
+	newHint(Unneeded, "jmx-.*|management-.*|message-counter-.*|mask-password|password-codec|config-delete-.*",
+		"OncemQ is managed through its command line and admin API"),
+}
+
+// usual has the values at which a setting asks for what OncemQ does anyway, if they are not false, -1 or empty.
+// Read only.
+var usual = map[string][]string{
+	"security-enabled": {"true"}, "persistence-enabled": {"true"}, "enabled": {"true"}, "durable": {"true"},
+	"routing-enabled": {"true"}, "wild-card-routing-enabled": {"true"}, "resolve-protocols": {"true"},
+	"default-queue-routing-type": {"ANYCAST"}, "default-address-routing-type": {"ANYCAST"},
+	"consumers-before-dispatch": {"0"}, "default-consumers-before-dispatch": {"0"}, "retroactive-message-count": {"0"},
+	"management-notification-address": {"activemq.notifications", "hornetq.notifications"},
+	"auto-delete-queues-delay":        {"0"}, "auto-delete-addresses-delay": {"0"}, "auto-delete-queues-message-count": {"0"},
+}
+
+func explainArtemis(e *element) (Kind, string) {
+	values, special := usual[e.name]
+	if !special {
+		values = []string{"false", "-1", ""}
+	}
+	if len(e.children) == 0 &&
+		slices.ContainsFunc(values, func(v string) bool { return strings.EqualFold(v, e.text) }) {
+		return Unneeded, "its value asks for nothing that OncemQ lacks"
+	}
+	return findHint(artemisHints, e)
+}
+
+var (
+	acceptorProtocols = regexp.MustCompile(`(?i)[?;&]protocols?=([A-Z_,]+)`)
+	acceptorTLS       = regexp.MustCompile(`(?i)[?;&]ssl-?Enabled=true`)
+)
+
+// reportAcceptors names the listener that replaces each acceptor. It quotes no part of the URL but the protocols.
+func reportAcceptors(r *report, config *element) {
+	for _, e := range config.all("acceptors", "acceptor") {
+		e.takeTree()
+		url := acceptorURL(e)
+		var served, missing []string
+		if m := acceptorProtocols.FindStringSubmatch(url); m != nil {
+			for protocol := range strings.SplitSeq(strings.ToUpper(m[1]), ",") {
+				if slices.Contains([]string{"CORE", "HORNETQ", "AMQP"}, protocol) {
+					served = append(served, protocol)
+				} else {
+					missing = append(missing, protocol)
+				}
+			}
+		}
+		if len(missing) > 0 {
+			r.note(Unsupported, e, "OncemQ does not speak %s", strings.Join(missing, ", "))
+		}
+		switch {
+		case strings.HasPrefix(url, "vm:"):
+			r.note(Unsupported, e, "OncemQ does not run inside a JVM")
+		case len(served) == 0 && len(missing) > 0:
+		default:
+			amqpOnly := slices.Equal(served, []string{"AMQP"})
+			r.note(Manual, e, "%s", listenerAdvice(acceptorTLS.MatchString(url), !amqpOnly))
+		}
+	}
+}
+
+// acceptorURL returns the URL of an acceptor. HornetQ has a class and parameters instead.
+func acceptorURL(e *element) string {
+	url := e.text
+	for _, class := range e.all("factory-class") {
+		if strings.Contains(class.text, "InVM") {
+			return "vm:"
+		}
+	}
+	for _, param := range e.all("param") {
+		if key, value := param.peek("key"), param.peek("value"); key != nil && value != nil {
+			url += ";" + key.text + "=" + strings.ReplaceAll(value.text, " ", "")
+		}
+	}
+	return url
+}
+
+// listenerAdvice names the settings without which an acceptor's clients cannot connect and log in.
+func listenerAdvice(tls, coreClients bool) string {
+	const remote = `; clients on other machines need "listen-tls"`
+	const login = `; Artemis and HornetQ clients need "sasl-plain" to log in with a password`
+	const secure = `set "listen-tls", "tls-cert" and "tls-key" in the node's settings`
+	switch {
+	case tls && coreClients:
+		return secure + login
+	case tls:
+		return secure
+	case coreClients:
+		return `set "listen" or "listen-core" in the node's settings` + remote + login
+	default:
+		return `set "listen" in the node's settings` + remote
+	}
+}

@@ -1,0 +1,234 @@
+package migrate
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/pattern"
+	"github.com/oncemq/oncemq/internal/input"
+)
+
+// The permission types of Artemis. Read only.
+var (
+	// addressPermissions has the types that a role needs together for each of OncemQ's permissions.
+	addressPermissions = map[command.Right][]string{
+		command.RightSend: {"send"}, command.RightConsume: {"consume"}, command.RightBrowse: {"browse"},
+		command.RightCreate: {"createDurableQueue", "createAddress"},
+		command.RightDelete: {"deleteDurableQueue", "deleteAddress"},
+	}
+	managementPermissions = []string{"manage", "view", "edit"}
+	temporaryPermissions  = []string{
+		"createNonDurableQueue", "deleteNonDurableQueue", "createTempQueue", "deleteTempQueue",
+	}
+	allPermissions = slices.Concat(slices.Concat(slices.Collect(maps.Values(addressPermissions))...),
+		managementPermissions, temporaryPermissions)
+)
+
+// securitySettings works out permissions as Artemis does: only the most specific match of an address counts.
+type securitySettings struct {
+	r     *report
+	names *artemisNames
+	// security has the rules from the least to the most specific.
+	security []*rule
+	// perQueue has the rules for ADDRESS::QUEUE, by address and queue. They replace the address's rule for that queue.
+	perQueue map[string]map[string]*rule
+	// holders has the roles by permission type, and rights OncemQ's permissions by role.
+	holders map[*rule]map[string][]string
+	rights  map[*rule]map[string]command.Right
+	// temporary is the name under which a temporary address without a prefix is checked.
+	temporary string
+	// checksOperations is set if a management message needs view or edit as well as manage.
+	checksOperations bool
+	// shared returns further addresses whose rules governed the queues named DLQ.NAME.
+	shared func() []*oldAddress
+}
+
+func readSecurity(r *report, config *element, names *artemisNames, settings *addressSettings) *securitySettings {
+	s := &securitySettings{
+		r: r, names: names, perQueue: map[string]map[string]*rule{}, holders: map[*rule]map[string][]string{},
+		rights: map[*rule]map[string]command.Right{}, temporary: anyWord, shared: settings.sharedDeadLetterAddresses,
+		checksOperations: r.boolean(config.peek("management-message-rbac")),
+	}
+	if namespace := r.text(config.peek("uuid-namespace")); namespace != "" {
+		s.temporary = namespace + names.syntax.delimiter + anyWord
+	}
+	elements := config.all(securityPath...)
+	slices.Reverse(elements) // of several with the same match, the last counts
+	for _, x := range names.readRules(r, elements, nil) {
+		s.readPermissions(x)
+		if address, queue, ok := strings.Cut(x.text, "::"); ok {
+			if s.perQueue[address] == nil {
+				s.perQueue[address] = map[string]*rule{}
+			}
+			s.perQueue[address][queue] = x
+			r.note(Changed, x.e, "grants name addresses, not their queues; a role needs a permission on both to keep it")
+			continue
+		}
+		s.security = append(s.security, x)
+		if names.isForManagement(x) {
+			r.note(Manual, x.e, "it is for the old broker's own addresses; give operators the role admin or monitor")
+		} else if x.pattern == "" {
+			r.note(Changed, x.e, "%s; only the declared addresses follow it exactly", wholeWords)
+		}
+	}
+	return s
+}
+
+func (s *securitySettings) readPermissions(x *rule) {
+	holders := map[string][]string{}
+	for _, e := range x.e.all("permission") {
+		kind := s.r.required(e, "type")
+		roles := slices.DeleteFunc(input.List(s.r.text(e.take("roles"))), func(role string) bool { return role == "" })
+		holders[kind] = append(holders[kind], roles...)
+		if slices.Contains(temporaryPermissions, kind) && !s.names.isForManagement(x) {
+			s.r.note(Changed, e, "every user who may send or consume can use temporary queues; subscribing needs consume")
+		} else if !slices.Contains(allPermissions, kind) {
+			s.r.note(Unsupported, e, "there is no such permission%s",
+				input.DidYouMean(kind, slices.Sorted(slices.Values(allPermissions))))
+		}
+	}
+	if s.names.syntax.hornetQ {
+		holders["browse"] = holders["consume"]
+	}
+	s.holders[x], s.rights[x] = holders, map[string]command.Right{}
+	for _, right := range slices.Sorted(maps.Keys(addressPermissions)) {
+		kinds := addressPermissions[right]
+		if s.names.prefixed { // these versions had no permissions for addresses
+			kinds = kinds[:1]
+		}
+		first, last := holders[kinds[0]], holders[kinds[len(kinds)-1]]
+		for _, role := range slices.Concat(first, last) {
+			if slices.Contains(first, role) && slices.Contains(last, role) {
+				s.rights[x][role] |= right
+			} else if !s.names.isForManagement(x) {
+				s.r.note(Changed, x.e, "the role %q does not get %s, which stands for both %s", role, right,
+					strings.Join(kinds, " and "))
+			}
+		}
+	}
+}
+
+// governing returns the rules that can be the most specific one for an address. A nil one means that none matches.
+func (s *securitySettings) governing(address string) (rules []*rule) {
+	var certain *rule
+	for _, x := range slices.Backward(s.security) {
+		if certain != nil && !slices.Equal(x.rank, certain.rank) {
+			break
+		}
+		if c := s.names.applies(x, address); c == always {
+			rules, certain = slices.Insert(rules, 0, x), x
+		} else if c == sometimes {
+			rules = append(rules, x)
+		}
+	}
+	if certain == nil {
+		rules = slices.Insert(rules, 0, nil)
+	}
+	return rules
+}
+
+func (s *securitySettings) permissions(name string) (all []ruling) {
+	for _, address := range s.checkedAs(name) {
+		rules := s.governing(address.name)
+		for _, queue := range address.queues {
+			queueName := address.name
+			if queue != nil {
+				queueName = queue.label()
+			}
+			if x := s.perQueue[address.name][queueName]; x != nil && address.kind != admin.KindTopic {
+				rules = append(rules, x)
+			}
+		}
+		for _, x := range rules {
+			if x == nil {
+				all = append(all, ruling{scope: strconv.Quote(showWitness(address.name))})
+			} else {
+				all = append(all, ruling{x.e, strconv.Quote(x.text), s.rights[x], x.namesDeadLetters()})
+			}
+		}
+	}
+	return all
+}
+
+// checkedAs returns the addresses whose permissions a role needs for a name.
+func (s *securitySettings) checkedAs(name string) []*oldAddress {
+	if s.names.declared.byName[name] != nil {
+		return s.names.declared.byName[name]
+	}
+	if isDeadLetterQueue(name) {
+		return append(s.names.oldAddresses(name, s.security), s.shared()...)
+	}
+	if name != temporaryQueue && name != temporaryTopic {
+		return s.names.oldAddresses(name, s.security)
+	}
+	plain, prefixed := &oldAddress{name: s.temporary}, &oldAddress{
+		name: "jms." + strings.ReplaceAll(name, "-", "") + "." + anyWord,
+	}
+	isNamed := func(x *rule) bool { return strings.HasPrefix(x.text, "jms.") && x.test(prefixed.name) != never }
+	switch {
+	case s.names.prefixed:
+		return []*oldAddress{prefixed}
+	case slices.ContainsFunc(s.security, isNamed):
+		return []*oldAddress{plain, prefixed}
+	}
+	return []*oldAddress{plain}
+}
+
+// management translates manage, which Artemis checks on its management address, and view and edit, which it checks on
+// a name for each operation. Only a role that had one of them on all those names gets it.
+func (s *securitySettings) management() ruling {
+	operations := s.operationRules()
+	governing := map[string][]*rule{
+		"manage": s.governing(s.names.managementAddress), "view": operations, "edit": operations,
+	}
+	granted := map[string]command.Right{
+		"manage": command.RightManage | command.RightView, "view": command.RightView, "edit": command.RightManage,
+	}
+	all := ruling{rights: map[string]command.Right{}}
+	for _, x := range s.security {
+		for _, e := range x.e.all("permission") {
+			kind := s.r.required(e, "type")
+			for _, role := range s.holders[x][kind] {
+				switch lacks := func(y *rule) bool { return !slices.Contains(s.holders[y][kind], role) }; {
+				case granted[kind] == 0:
+				case !slices.Contains(governing[kind], x):
+					s.r.note(Unneeded, e, "it had no effect, because this match did not govern the broker's management")
+				case kind == "manage" && s.checksOperations:
+					s.r.note(Changed, e, "under management-message-rbac, only view and edit become permissions")
+				case slices.ContainsFunc(governing[kind], lacks):
+					s.r.note(Changed, e, "the role %q had it for only some operations, so it does not get it", role)
+				default:
+					all.rights[role] |= granted[kind]
+					all.from = cmp.Or(all.from, x.e)
+				}
+			}
+		}
+	}
+	return all
+}
+
+// operationRules returns the rules that govern the name of some management operation, such as mops.broker.purge.
+func (s *securitySettings) operationRules() (rules []*rule) {
+	prefix := s.names.operationPrefix
+	patterns := []string{prefix + "*.*.#"}
+	for _, x := range s.security {
+		if x.pattern != "" && pattern.Overlaps(x.pattern, patterns[0]) {
+			patterns = append(patterns, x.pattern)
+		}
+	}
+	all, err := witnesses(patterns)
+	if err != nil || s.names.syntax.delimiter != "." {
+		return append(s.governing(strings.TrimSuffix(prefix, ".")+s.names.syntax.delimiter+anyWord), nil)
+	}
+	for _, w := range all {
+		if pattern.Match(patterns[0], w.name) {
+			rules = append(rules, s.governing(w.name)...)
+		}
+	}
+	return rules
+}

@@ -1,0 +1,182 @@
+package migrate
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/broker/pattern"
+)
+
+// roles is the translation of the old broker's roles.
+type roles struct {
+	access map[string]admin.Access
+	// names has the roles that stand for each role of the old broker.
+	names map[string][]string
+}
+
+// allowed returns the permissions that a role had on every address that p stands for. On a temporary address only
+// send can be granted, so the others are harmless.
+func (p *probe) allowed(role string, management ruling) command.Right {
+	rights := command.AllRights
+	for _, x := range p.rulings {
+		rights &= x.rights[role]
+	}
+	if p.temporary() {
+		rights |= command.AllRights &^ command.RightSend
+	}
+	return rights | management.rights[role]
+}
+
+// grantable returns the permissions that a grant on the pattern of p is made for. OncemQ creates dead-letter queues
+// with other addresses' messages, so a rule that merely happens to match their names opens none.
+func (p *probe) grantable() command.Right {
+	switch {
+	case p.temporary():
+		return command.RightSend
+	case p.incidental, !p.declared && isDeadLetterQueue(p.name+".") && !p.rulings[0].namesDeadLetters:
+		return 0
+	}
+	return command.AllRights
+}
+
+// granter finds the widest grants that give no role more than it had. Grants add up and have no exceptions, so a
+// pattern is granted only if the role had the permission on every probe that the pattern matches.
+type granter struct {
+	r          *report
+	management ruling
+	// matched has the probes that the pattern of each probe matches.
+	matched map[*probe][]*probe
+	// grants is by role, and granted by probe and role.
+	grants  map[string][]command.Grant
+	granted map[*probe]map[string]command.Right
+	// first has the rule from which each role got its first grant, for notes.
+	first map[string]*element
+}
+
+func writeRoles(r *report, probes []*probe, management ruling) roles {
+	g := granter{
+		r: r, management: management, matched: map[*probe][]*probe{}, grants: map[string][]command.Grant{},
+		granted: map[*probe]map[string]command.Right{}, first: map[string]*element{},
+	}
+	var index pattern.Index[*probe]
+	for _, p := range probes {
+		index.Put(p.pattern, p)
+		g.granted[p] = map[string]command.Right{}
+	}
+	for _, p := range probes {
+		for _, wider := range index.Matching(p.name) {
+			g.matched[wider] = append(g.matched[wider], p)
+		}
+	}
+	for _, p := range probes {
+		for _, x := range []ruling{p.rulings[0], management} {
+			for role := range x.rights {
+				g.grant(p, role, x.from)
+			}
+		}
+	}
+	g.reportWithheld(probes)
+	return g.roles()
+}
+
+// grant gives a role what it may have on the whole pattern of p, and does not have yet.
+func (g *granter) grant(p *probe, role string, from *element) {
+	rights := p.grantable() &^ g.granted[p][role]
+	for _, other := range g.matched[p] {
+		if rights &= other.allowed(role, g.management); rights == 0 {
+			return
+		}
+	}
+	if !canName(p.pattern) {
+		g.r.note(Unsupported, from, "no grant can name the address %.300q", p.pattern)
+		return
+	}
+	permit := command.Permit{Grants: []command.Grant{{Pattern: p.pattern, Rights: rights}}}
+	g.grants[role], g.first[role] = append(g.grants[role], permit.Grants...), cmp.Or(g.first[role], from)
+	for _, other := range g.matched[p] {
+		if permit.Allows(rights, other.name) {
+			g.granted[other][role] |= rights
+		}
+	}
+}
+
+// reportWithheld reports the permissions that a rule gave and the grants do not. Each role gets one note for each rule
+// and permission.
+func (g *granter) reportWithheld(probes []*probe) {
+	type holder struct {
+		from *element
+		role string
+	}
+	reported := map[holder]command.Right{}
+	for _, p := range probes {
+		advice := "add grants for the addresses that are not declared"
+		if p.declared {
+			advice = "add a grant if it needs one"
+		}
+		for _, x := range p.rulings {
+			for _, role := range slices.Sorted(maps.Keys(x.rights)) {
+				lost := x.rights[role] & p.grantable() &^ g.granted[p][role] &^ reported[holder{x.from, role}]
+				for scope, part := g.obstacle(p, role, lost); part != 0; scope, part = g.obstacle(p, role, lost) {
+					lost &^= part
+					reported[holder{x.from, role}] |= part
+					g.r.note(Changed, x.from, "the role %q has %s here but not on %s, so it gets no grant on %q; %s",
+						role, strings.Join(part.Names(), ", "), scope, p.pattern, advice)
+				}
+			}
+		}
+	}
+}
+
+// obstacle names addresses within the pattern of p on which a role lacked some of the permissions, and returns those.
+func (g *granter) obstacle(p *probe, role string, rights command.Right) (scope string, lacking command.Right) {
+	for i := 0; rights != 0 && i < len(g.matched[p]); i++ {
+		other := g.matched[p][i]
+		for _, x := range other.rulings {
+			if lacking = rights &^ other.allowed(role, g.management) &^ x.rights[role]; lacking != 0 {
+				return x.scope, lacking
+			}
+		}
+	}
+	return "", 0
+}
+
+// roles names the roles, and splits those that have too many grants.
+func (g *granter) roles() roles {
+	all := roles{access: map[string]admin.Access{}, names: map[string][]string{}}
+	for _, old := range slices.Sorted(maps.Keys(g.grants)) {
+		if len(old) > command.MaxUserName-len("-1000") || strings.ContainsFunc(old, unicode.IsControl) {
+			g.r.note(Unsupported, g.first[old], "the name of the role %.60q is too long, or has control characters",
+				old)
+			continue
+		}
+		for grants := range slices.Chunk(g.grants[old], command.MaxGrants) {
+			name := g.freeName(old, all.access)
+			all.access[name] = admin.ShowAccess(&command.Access{Grants: grants})
+			all.names[old] = append(all.names[old], name)
+		}
+		if names := all.names[old]; len(names) > 1 {
+			g.r.note(Changed, g.first[old], "the role %q has more than %d grants, so it became the roles %q",
+				old, command.MaxGrants, names)
+		} else if names[0] != old {
+			g.r.note(Changed, g.first[old], "the role %q became %q, because a built-in role has its name", old,
+				names[0])
+		}
+	}
+	return all
+}
+
+// freeName returns old, with a number after it if the name is in use.
+func (g *granter) freeName(old string, used map[string]admin.Access) string {
+	for name, n := old, 2; ; name, n = old+"-"+strconv.Itoa(n), n+1 {
+		if _, exists := used[name]; !exists && command.BuiltinRoles[name] == nil &&
+			(name == old || g.grants[name] == nil) {
+			return name
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package migrate
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+var (
+	// destinationLine begins a destination in the output of "imqcmd query dst". The table before it has two titles.
+	destinationLine = regexp.MustCompile(`(?m)^[ \t]*Destination Name[ \t]+(\S+)[ \t]*$`)
+	attributeLine   = regexp.MustCompile(`^(Destination Type|Limit Behavior|Use Dead Message Queue|` +
+		`Max Total Message Bytes|Max Bytes per Message|XML schema validation enabled|` +
+		`Max Number of (?:Messages|Producers|Active Consumers|Backup Consumers)) (.+)$`)
+	openMQSize = regexp.MustCompile(`(?i)^(-?\d{1,18})([bkm]?)$`)
+)
+
+// readDestinations reads the output of any number of runs of "imqcmd query dst".
+func (o *openMQ) readDestinations(file, text string) error {
+	var all []*element
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.Join(strings.Fields(line), " ")
+		if m := destinationLine.FindStringSubmatch(line); m != nil {
+			all = append(all, &element{name: "destination", file: file, line: i + 1})
+			all[len(all)-1].add(&element{name: "name", text: m[1], isAttribute: true})
+		} else if m := attributeLine.FindStringSubmatch(line); m != nil && len(all) > 0 {
+			all[len(all)-1].add(&element{name: m[1], text: m[2], file: file, line: i + 1})
+		}
+	}
+	if queries := strings.Count(text, "Querying the destination where"); queries > len(all) {
+		return fmt.Errorf("%s: it has %d queries but only %d destinations; repeat the queries that failed", file,
+			queries, len(all))
+	}
+	if o.queried == nil {
+		o.queried = map[*oldAddress]policy{}
+	}
+	for _, e := range all {
+		if err := o.readDestination(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o *openMQ) readDestination(e *element) error {
+	for _, name := range []string{
+		"Destination Type", "Max Number of Messages", "Max Total Message Bytes", "Limit Behavior",
+		"Use Dead Message Queue",
+	} {
+		if len(e.all(name)) != 1 {
+			return e.errorf(`%s needs one line %q; give the whole output of "imqcmd query dst"`, e.describe(), name)
+		}
+	}
+	name, kind := e.label(), strings.ToLower(e.peek("Destination Type").text)
+	if o.owns(name) {
+		o.r.note(Unneeded, e, "it is temporary, or one of the old broker's own")
+		return nil
+	}
+	if !slices.Contains(kinds, kind) {
+		return e.errorf("%s: %.60q is neither Queue nor Topic", e.describe(), kind)
+	}
+	old, _ := o.declared.declare(e, name, kind)
+	o.queried[old] = destination{
+		messages: e.peek("Max Number of Messages"), bytes: e.peek("Max Total Message Bytes"),
+		whenFull: e.peek("Limit Behavior"), useDMQ: e.peek("Use Dead Message Queue"),
+		consumers: e.peek("Max Number of Active Consumers"),
+	}.policy(o.r, policy{})
+	if size := e.peek("Max Bytes per Message"); o.r.openMQLimit(size) > 0 {
+		o.r.note(Manual, size, limitMessageSize)
+	}
+	// Open MQ shows 100 producers and no backup consumers unless someone has changed them.
+	if n := e.peek("Max Number of Producers"); o.r.openMQLimit(n) > 0 && n.text != "100" {
+		o.r.note(Unsupported, n, limitClients)
+	}
+	if n := e.peek("Max Number of Backup Consumers"); o.r.openMQLimit(n) > 0 {
+		o.r.note(Unsupported, n, limitClients)
+	}
+	if validates := e.peek("XML schema validation enabled"); o.r.boolean(validates) {
+		o.r.note(Unsupported, validates, "message bodies are not checked")
+	}
+	return nil
+}
+
+// destination has the settings of a destination of Open MQ. A nil one has its default.
+type destination struct{ messages, bytes, whenFull, useDMQ, consumers *element }
+
+// policy adds the settings to p, which has the default limits. Open MQ redelivers a message for ever.
+func (d destination) policy(r *report, p policy) policy {
+	p[command.MaxFailures] = value{}
+	if d.messages != nil {
+		p.setNumber(r, command.MaxMessages, d.messages, r.openMQLimit(d.messages))
+	}
+	if d.bytes != nil {
+		p.setNumber(r, command.MaxBytes, d.bytes, r.openMQLimit(d.bytes))
+	}
+	keepsDead := d.useDMQ == nil || r.boolean(d.useDMQ)
+	if keepsDead {
+		p[command.DeadLetterAddress] = value{text: deadMessageQueue, from: d.useDMQ}
+		p[command.ExpiryAddress] = value{text: deadMessageQueue, from: d.useDMQ}
+	}
+	switch behavior := r.text(d.whenFull); behavior {
+	case "", "REJECT_NEWEST":
+	case "FLOW_CONTROL":
+		p[command.WhenFull] = value{number: command.FullHold, from: d.whenFull}
+	case "REMOVE_OLDEST", "REMOVE_LOW_PRIORITY":
+		if p[command.WhenFull] = (value{number: command.FullRing, from: d.whenFull}); keepsDead {
+			p[command.WhenFull] = value{number: command.FullDeadLetter, from: d.whenFull}
+		}
+		if behavior == "REMOVE_OLDEST" && p.limited() {
+			r.note(Changed, d.whenFull, "the oldest message of the lowest priority is removed first")
+		}
+	default:
+		r.fault(d.whenFull, "%.60q is not FLOW_CONTROL, REJECT_NEWEST, REMOVE_OLDEST or REMOVE_LOW_PRIORITY", behavior)
+	}
+	if n := r.openMQLimit(d.consumers); n == 1 {
+		p.setFlag(command.Exclusive, d.consumers, true)
+	} else if n > 1 {
+		r.note(Unsupported, d.consumers, limitClients)
+	}
+	return p
+}
+
+// openMQLimit reads a count, or a size with the unit b, k or m. No limit and a nil element give 0.
+func (r *report) openMQLimit(e *element) int64 {
+	text, ok := r.lookup(e)
+	if !ok || strings.HasPrefix(text, "unlimited") {
+		return 0
+	}
+	if m := openMQSize.FindStringSubmatch(text); m != nil {
+		n, _ := strconv.ParseInt(m[1], 10, 64) // the syntax allows only numbers that fit
+		if shift := map[string]int{"k": 10, "m": 20}[strings.ToLower(m[2])]; shift == 0 || n < 1<<31 {
+			return max(n, 0) << shift
+		}
+	}
+	r.fault(e, "%.60q is not a limit such as 1000, 10m or -1", text)
+	return 0
+}
