@@ -5,6 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
 // Connection is a client's, at any node.
@@ -27,6 +28,8 @@ type Consumer struct {
 	User       string `json:"user"`
 	Client     string `json:"client"`
 	Selector   bool   `json:"selector"`
+	// SelectorText is equivalent to its selector, together with that of its subscription.
+	SelectorText string `json:"selector_text"`
 	// Credit is how many more messages it takes now, Held how many it hasn't settled, Unsettled for how many seconds the oldest has been that.
 	Credit    uint32 `json:"credit"`
 	Held      uint32 `json:"held"`
@@ -49,8 +52,27 @@ func (a *api) closeConnection(w http.ResponseWriter, r *http.Request) {
 
 func (a *api) listConsumers(w http.ResponseWriter, r *http.Request) {
 	listSeen(a, w, r, "consumers", "address", (*state.Machine).Links, func(l *state.LinkInfo) (Consumer, string) {
-		return Consumer{l.Address, l.Name, showID(l.Conn.Conn), l.Conn.Principal, l.Conn.ContainerID, l.Selector, l.Allowance, l.Held, l.Unsettled}, l.Address
+		text := selectorText(l.Selector)
+		if shared := selectorText(l.SubscriptionSelector); text == "" {
+			text = shared
+		} else if shared != "" {
+			text = "(" + shared + ") AND (" + text + ")"
+		}
+		return Consumer{
+			Address: l.Address, Link: l.Name, Connection: showID(l.Conn.Conn), User: l.Conn.Principal,
+			Client: l.Conn.ContainerID, Selector: text != "", SelectorText: text, Credit: l.Allowance, Held: l.Held,
+			Unsettled: l.Unsettled,
+		}, l.Address
 	})
+}
+
+// selectorText returns a selector for people, or "" if there is none.
+func selectorText(s state.SelectorInfo) string {
+	if s.Text != "" || len(s.Form) == 0 {
+		return s.Text
+	}
+	text, _ := selector.Text(s.Form) // the state has decoded it
+	return text
 }
 
 // Owner is gateway.Owner; Session is the channel.

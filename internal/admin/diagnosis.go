@@ -79,6 +79,8 @@ type MessageSummary struct {
 	Held    bool   `json:"held"`
 	Delayed bool   `json:"delayed"`
 	Bytes   int    `json:"bytes"`
+	// Arrived is when it entered the queue, to the second. It is absent if it was stored below feature level 4.
+	Arrived time.Time `json:"arrived,omitzero"`
 	// Body has at most 60 characters.
 	Body       string            `json:"body"`
 	Properties map[string]string `json:"properties"`

@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -38,6 +40,8 @@ type Message struct {
 	Held  bool   `json:"held,omitempty"`
 	// Delayed: it is delayed or in back-off.
 	Delayed bool `json:"delayed,omitempty"`
+	// Arrived is when it entered the queue, to the second. It is absent if it was stored below feature level 4.
+	Arrived time.Time `json:"arrived,omitzero"`
 	// Overlay are annotations that came later than the message, an encoded AMQP map; Encoded is the message.
 	Overlay []byte `json:"overlay,omitempty"`
 	Encoded []byte `json:"encoded"`
@@ -118,6 +122,7 @@ func (q sliceQuery) read(m *state.Machine, queue string) (Slice, bool) {
 	for _, x := range list {
 		s.Messages = append(s.Messages, Message{
 			Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: slices.Clone(x.Overlay),
+			Arrived: moment(x.Arrived),
 		})
 	}
 	return s, ok
@@ -174,6 +179,14 @@ type Browse struct {
 	Life, After uint64
 	// NoBodies leaves Message.Encoded out.
 	NoBodies bool
+}
+
+// Before returns the value for Browse.After with which a slice starts at a position, if that has a message.
+func Before(position uint64) uint64 {
+	if position == 1 {
+		return math.MaxUint64 - 1 // the end of the next higher priority; 0 would mean the head of the queue
+	}
+	return position - 1
 }
 
 // Browse asks for one slice, and calls fn for each message. With a Failover, a slice that breaks off continues on

@@ -146,12 +146,7 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 
 // messageAt returns a slice whose only message is at the position.
 func messageAt(m *state.Machine, queue string, life, position uint64) (Slice, bool) {
-	s, _ := sliceQuery{life: life, after: position - 1}.read(m, queue)
-	// Position 0 means the head of the queue, where messages of higher priority come before position 1. Their positions
-	// are negative as signed numbers.
-	for position == 1 && s.More && int64(s.Next) < 0 {
-		s, _ = sliceQuery{life: life, after: s.Next}.read(m, queue)
-	}
+	s, _ := sliceQuery{life: life, after: Before(position)}.read(m, queue)
 	s.Messages = slices.DeleteFunc(s.Messages, func(x Message) bool { return x.Position != position })
 	return s, len(s.Messages) == 1
 }

@@ -143,6 +143,8 @@ type Subscription struct {
 	InFlight  uint64 `json:"in_flight"`
 	Consumers int    `json:"consumers"`
 	Paused    bool   `json:"paused"`
+	// SelectorText is equivalent to its selector, or empty.
+	SelectorText string `json:"selector_text"`
 	Ages
 }
 
@@ -157,7 +159,10 @@ func pathID(r *http.Request) uint64 {
 
 func (a *api) listSubscriptions(w http.ResponseWriter, r *http.Request) {
 	listSeen(a, w, r, "subscriptions", "topic", (*state.Machine).Subscriptions, func(s *state.SubscriptionInfo) (Subscription, string) {
-		return Subscription{showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links, s.Paused, Ages(s.Ages)}, s.Topic
+		return Subscription{
+			showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links,
+			s.Paused, selectorText(s.Selector), Ages(s.Ages),
+		}, s.Topic
 	})
 }
 

@@ -39,7 +39,7 @@ func Summarize(queue string, m *admin.Message) admin.MessageSummary {
 func summarize(queue string, m *admin.Message, decoded *oncemq.Message, body string) admin.MessageSummary {
 	s := admin.MessageSummary{
 		Queue: queue, Position: strconv.FormatUint(m.Position, 10), Count: m.Count, Held: m.Held, Delayed: m.Delayed,
-		Bytes: len(m.Encoded), Body: body, Properties: map[string]string{}, Deaths: Deaths(m),
+		Bytes: len(m.Encoded), Body: body, Properties: map[string]string{}, Deaths: Deaths(m), Arrived: m.Arrived,
 	}
 	if utf8.RuneCountInString(s.Body) > 60 {
 		s.Body = fmt.Sprintf("%.59s…", s.Body)

@@ -100,7 +100,7 @@ var ofQueues = []struct {
 	{"bytes", "Total size of the queue's messages.", "", func(q *state.Watched) uint64 { return q.Bytes }},
 	{"consumers", "Consumers attached to the queue.", "", func(q *state.Watched) uint64 { return uint64(q.Links) }},
 	{
-		"oldest_message_age_seconds", "How long the next message has waited, counted from the node's start at most.", "",
+		"oldest_message_age_seconds", "How long the next message has waited.", "",
 		func(q *state.Watched) uint64 { return q.Waiting },
 	},
 	{

@@ -46,6 +46,9 @@ type Browsed struct {
 	Delayed bool
 	// Expires is when it expires, in ms since 1970; 0 for never.
 	Expires int64
+	// Arrived is when it entered the queue, in ms since 1970 and exact to the second. It is set only for operators, and
+	// not for a message that was stored below feature level 4.
+	Arrived int64
 }
 
 // BrowseSlice answers a Browse. The asker owns it.

@@ -132,6 +132,6 @@ func (am *admission) appendMessage(a *address, in *arrival) uint32 {
 // movable reports whether an operator can take a queue's message. Nobody can know of one that this entry has brought.
 func (am *admission) movable(s *subscription, mi uint32) bool {
 	p := am.store.messages.at(mi)
-	return p.fresh == 0 && !am.store.inHand(mi) && !am.store.purged(s, p.seq, mi) &&
+	return p.fresh() == 0 && !am.store.inHand(mi) && !am.store.purged(s, p.seq, mi) &&
 		(p.size&flagDelayed == 0 || am.cluster.coversAllStates())
 }

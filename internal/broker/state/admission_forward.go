@@ -83,8 +83,8 @@ func (am *admission) departure(s *subscription, mi uint32, reason, said string) 
 		history: am.store.story(s, mi, reason, said), payer: am.access.accounts.payerOf(mi),
 	}
 	in.head = msgcodec.SplitHead(in.rawHead)
-	if p.fresh != 0 {
-		in.payload = am.store.dirty.created[p.fresh-1].payload
+	if p.fresh() != 0 {
+		in.payload = am.store.dirty.created[p.fresh()-1].payload
 	}
 	if from, moved := am.store.moved[mi]; in.payload == nil && moved {
 		in.body = from

@@ -150,6 +150,7 @@ func (m *Machine) show(l *look, seq uint64, mi uint32) {
 	}
 	if l.delayed {
 		x.Overlay = m.withImportedDeaths(x.Overlay, mi)
+		x.Arrived = m.cluster.arrived(m.store.messages.at(mi).birth)
 	}
 	l.list = append(l.list, x)
 	l.most--

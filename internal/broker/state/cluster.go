@@ -56,7 +56,25 @@ func (cl *clusterState) second() uint32 { return uint32(cl.civil.kept() / 1000) 
 // age is how many seconds ago a second was, at the civil time now in ms. The log's own time stands still while nothing
 // happens.
 func (cl *clusterState) age(second uint32, now int64) uint64 {
-	return uint64(max(0, (cl.civil.kept()+max(0, now-cl.civil.now))/1000-int64(second)))
+	present := uint32((cl.civil.kept() + max(0, now-cl.civil.now)) / 1000)
+	return uint64(max(0, int32((present-second)<<2)>>2)) // modulo 2^30, as in a birth
+}
+
+// birthNow is the birth of a message that the current entry stores.
+func (cl *clusterState) birthNow() birth {
+	b := birth(cl.second()) & birthSeconds
+	if cl.since(command.Level4) {
+		b |= birthStored
+	}
+	return b
+}
+
+// arrived converts a birth to ms since 1970. It returns 0 for an estimate.
+func (cl *clusterState) arrived(b birth) int64 {
+	if !b.stored() {
+		return 0
+	}
+	return cl.civil.due((cl.civil.kept()/1000 - int64(cl.age(b.second(), cl.civil.now))) * 1000)
 }
 
 func (cl *clusterState) unsettledFor(l *link, now int64) uint64 {

@@ -260,7 +260,7 @@ func (dp *dispatcher) deliver(l *link, di uint32) {
 	if p.size&flagOverlay != 0 || len(dp.store.remarks) > 0 {
 		e.Overlay = dp.store.overlayOf(l.sub, d.message)
 	}
-	if p.fresh != 0 {
-		e.Payload = dp.store.dirty.created[p.fresh-1].payload
+	if p.fresh() != 0 {
+		e.Payload = dp.store.dirty.created[p.fresh()-1].payload
 	}
 }

@@ -275,6 +275,9 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 
 func (m *Machine) dumpMessage(p func(string, ...any), mi uint32) {
 	c := m.store.messages.at(mi)
+	if at := m.store.messages.at(mi).birth; at.stored() {
+		p("  arrived %d", at.second())
+	}
 	p("  message %d expires %d due %d size %d flags %x overlay %x moved %v", c.seq, m.store.expiresAt(mi),
 		m.store.due(mi), c.size&sizeMask, c.size&^sizeMask, m.store.overlays[mi], m.store.moved[mi])
 	if l, ok := m.store.lifetimes[mi]; ok {
@@ -530,7 +533,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 		total++
 		p := m.store.messages.at(mi)
 		bytes += uint64(p.size & sizeMask)
-		if p.fresh != 0 || p.seq != seq || p.address != q.slot {
+		if p.fresh() != 0 || p.seq != seq || p.address != q.slot {
 			return 0, fmt.Errorf("message %d: %+v", seq, *p)
 		}
 		if q.dying {

@@ -78,7 +78,7 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 		total++
 		p := m.store.messages.at(mi)
 		bytes += uint64(p.size & sizeMask)
-		if p.fresh != 0 || p.seq != seq || p.address != a.slot {
+		if p.fresh() != 0 || p.seq != seq || p.address != a.slot {
 			return 0, fmt.Errorf("message %x: %+v", seq, *p)
 		}
 		if !a.dying && (p.delivery != pending[seq] || p.delivery == 0) {

@@ -201,7 +201,7 @@ func (jb *jobs) cleanMessage(s *subscription, r *run, mi uint32) {
 		jb.store.drop(a, mi)
 		return
 	}
-	if p.fresh == 0 {
+	if p.fresh() == 0 {
 		r.extend(p.seq)
 	}
 	jb.store.dropExtras(a, mi)

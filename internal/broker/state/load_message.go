@@ -26,6 +26,7 @@ func (m *loader) message(kind byte, k, v *fields) error {
 	if kind == keyMessage {
 		r := v.messageRecord()
 		mi := m.store.putMessage(a, seq, r.size)
+		m.store.messages.at(mi).birth = r.birth.or(m.cluster.second())
 		if m.store.restore(mi, &r, v.b); r.payer != "" {
 			m.access.accounts.charge(m.access.accounts.of(r.payer), a, mi, r.size&sizeMask)
 		}

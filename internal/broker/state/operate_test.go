@@ -107,11 +107,12 @@ func TestEventsGoToThoseWhoAskForThem(t *testing.T) {
 func TestAges(t *testing.T) {
 	b := newBundle(t)
 	p := b.connect(1, "x")
-	p.receiver(1, "q", cameTogether-1) // numbers begin at 1
-	p.send("q", slices.Repeat([]string{"held"}, cameTogether-1)...)
+	p.receiver(1, "q", 3)
+	p.send("q", slices.Repeat([]string{"held"}, 3)...)
 	b.tick(5000)
 	p.send("q", "waits")
-	if w, _ := b.m.Watch("q", b.civil+3000); w.Ages != (Ages{Waiting: 3, Unsettled: 8}) || w.Traffic != (Traffic{Stored: cameTogether, Delivered: cameTogether - 1}) {
+	w, _ := b.m.Watch("q", b.civil+3000)
+	if w.Ages != (Ages{Waiting: 3, Unsettled: 8}) || w.Traffic != (Traffic{Stored: 4, Delivered: 3}) {
 		t.Errorf("%+v", w)
 	}
 }

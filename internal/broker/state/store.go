@@ -63,7 +63,7 @@ type message struct {
 	address  uint32 // slot
 	size     uint32 // bytes, and flags in the upper bits
 	delivery uint32 // of the queue's subscription; with several: the first of a list
-	fresh    uint32 // place in dirty.created + 1 while this entry created it
+	birth    birth
 	head     uint32 // first cell, 0: it has none; and headGrouped
 	timer    uint32 // in messageStore.timers, 0: it never expires
 	chunk    uint32 // slab index
@@ -85,7 +85,6 @@ const (
 type chunk struct {
 	used    uint32
 	message [chunkSize]uint32
-	came    [chunkSize / cameTogether]uint32 // see chunk.stamp
 
 	pins         uint32 // deliveries and last values of its messages
 	older, newer uint32 // its neighbours in chunkCache
@@ -169,7 +168,6 @@ func (st *messageStore) putMessage(a *address, seq uint64, size uint32) uint32 {
 		}
 		a.tail = chunkMark{no, c}
 	}
-	st.chunks.at(c).stamp(seq&(chunkSize-1), st.cluster.second())
 	a.depth++
 	a.bytes += uint64(size & sizeMask)
 	return st.placeMessage(a, c, seq, size)
@@ -203,7 +201,7 @@ func (st *messageStore) restoreOverlay(mi uint32, overlay []byte) {
 // delivery is gone already.
 func (st *messageStore) drop(a *address, i uint32) {
 	p := st.messages.at(i)
-	if p.fresh == 0 {
+	if p.fresh() == 0 {
 		st.writer.deleteMessageKey(keyMessage, a.inc, p.seq)
 		if p.size&flagMoved == 0 && !st.holds.has(origin{a.inc, p.seq, a.topic}) {
 			st.writer.deleteMessageKey(keyBody, a.inc, p.seq)
@@ -216,15 +214,15 @@ func (st *messageStore) drop(a *address, i uint32) {
 // dropExtras deletes what a message has on disk beside what every message has, and its overlay and origin.
 func (st *messageStore) dropExtras(a *address, i uint32) {
 	p := st.messages.at(i)
-	if p.fresh != 0 {
-		c := &st.dirty.created[p.fresh-1]
+	if p.fresh() != 0 {
+		c := &st.dirty.created[p.fresh()-1]
 		if c.gone = true; p.size&flagMoved == 0 {
 			c.body = origin{a.inc, p.seq, a.topic}
 		}
 	}
 	if p.size&flagMoved != 0 {
 		from := st.moved[i]
-		if p.fresh == 0 {
+		if p.fresh() == 0 {
 			st.writer.deleteMessageKey(keyMoved, a.inc, p.seq)
 		}
 		st.forgetOrigin(i)
@@ -233,7 +231,7 @@ func (st *messageStore) dropExtras(a *address, i uint32) {
 		}
 	}
 	if p.size&flagOverlay != 0 {
-		if p.fresh == 0 {
+		if p.fresh() == 0 {
 			st.writer.deleteMessageKey(keyOverlay, a.inc, p.seq)
 		}
 		st.forgetOverlay(st.overlays, i)

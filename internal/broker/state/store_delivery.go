@@ -100,7 +100,7 @@ func (st *messageStore) held(l *link, ref command.DeliveryRef) uint32 {
 		return 0
 	}
 	di := st.deliveryOf(l.sub, mi)
-	if di == 0 || st.messages.at(mi).fresh != 0 {
+	if di == 0 || st.messages.at(mi).fresh() != 0 {
 		return 0
 	}
 	if d := st.deliveries.at(di); d.link != l.slot || d.attempt != ref.Attempt {

@@ -22,7 +22,7 @@ func (st *messageStore) markCreated(index uint32, payload []byte) {
 	st.totals.traffic.Stored++
 	st.addresses.bySlot[st.messages.at(index).address].traffic.Stored++
 	st.dirty.created = append(st.dirty.created, createdMessage{index: index, payload: payload})
-	st.messages.at(index).fresh = uint32(len(st.dirty.created))
+	st.messages.at(index).birth = birthFresh | birth(len(st.dirty.created))
 }
 
 // markMessage notes that a message's record has changed.
@@ -118,7 +118,7 @@ func (st *messageStore) flushMessages() {
 
 func (st *messageStore) flushMessage(c *createdMessage) {
 	p := st.messages.at(c.index)
-	p.fresh = 0
+	p.birth = st.cluster.birthNow()
 	st.weigh(c.index)
 	inc := st.addresses.bySlot[p.address].inc
 	head := st.encodeMessage(c.index)
@@ -145,7 +145,7 @@ func (st *messageStore) flushMessage(c *createdMessage) {
 // encodeMessage puts a message's record into valueBuf, and returns its head's length.
 func (st *messageStore) encodeMessage(mi uint32) (head int) {
 	p := st.messages.at(mi)
-	r := messageRecord{size: p.size & (sizeMask | flagOutdated), group: st.groupCode(mi)}
+	r := messageRecord{size: p.size & (sizeMask | flagOutdated), group: st.groupCode(mi), birth: p.birth}
 	if p.timer != 0 {
 		r.expires, r.due, r.lifetime = st.expiresAt(mi), st.due(mi), st.lifetimes[mi]
 	}

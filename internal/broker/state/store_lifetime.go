@@ -1,5 +1,7 @@
 package state
 
+import "encoding/binary"
+
 // lifetime is what a message's timer is computed from. It is kept, from level 3 on, only where the timer alone does
 // not tell it, so that a policy change can compute the expiry again. All three are moments (civilTime.in), or 0.
 type lifetime struct {
@@ -83,11 +85,15 @@ const storedLifetime = 1 << 29
 // storedPayer is the bit of a message record's size that says that a user's name precedes its head.
 const storedPayer = 1 << 30
 
+// storedArrival is the bit of a message record's size that says that its arrival time follows its group.
+const storedArrival = 1 << 31
+
 // messageRecord is the part of a message's record that comes before its head.
 type messageRecord struct {
 	size         uint32 // with flagOutdated
 	expires, due int64
 	group        uint32
+	birth        birth    // written only with birthStored
 	lifetime     lifetime // zero if none is kept
 	payer        string   // the user whose quota it counts against, or empty
 }
@@ -100,7 +106,13 @@ func (r *messageRecord) append(dst []byte) []byte {
 	if r.payer != "" {
 		size |= storedPayer
 	}
+	if r.birth.stored() {
+		size |= storedArrival
+	}
 	dst = putUint(putInt(putInt(putUint(dst, size), r.expires), r.due), uint64(r.group))
+	if r.birth.stored() {
+		dst = binary.BigEndian.AppendUint32(dst, r.birth.second())
+	}
 	if size&storedLifetime != 0 {
 		dst = putInt(putInt(putInt(dst, r.lifetime.own), r.lifetime.since), r.lifetime.due)
 	}
@@ -113,6 +125,10 @@ func (r *messageRecord) append(dst []byte) []byte {
 // messageRecord reads up to the message's head.
 func (f *fields) messageRecord() messageRecord {
 	r := messageRecord{size: uint32(f.uint()), expires: f.int(), due: f.int(), group: uint32(f.uint())}
+	if r.size&storedArrival != 0 {
+		r.size &^= storedArrival
+		r.birth = birth(f.be32())&birthSeconds | birthStored
+	}
 	if r.size&storedLifetime != 0 {
 		r.size &^= storedLifetime
 		r.lifetime = lifetime{own: f.int(), since: f.int(), due: f.int()}

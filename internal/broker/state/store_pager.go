@@ -51,7 +51,8 @@ type page struct {
 	present, overlays, moved uint64
 	bytes, weight            uint64
 	timers                   [2]uint32 // the earliest expiry in each of messageStore.expiries, or 0
-	came                     [chunkSize / cameTogether]uint32
+	// arrived has, for each run of places, the second at which the first of its messages arrived.
+	arrived [chunkSize / arrivalRun]uint32
 }
 
 // pageFault is what a failed page-in panics with, because the lookups that cause it can't fail.
@@ -110,7 +111,7 @@ func (pg *pager) trim(st *messageStore) {
 // summarize returns the page for a chunk that is not pinned. It fails for a chunk of a topic in which a subscription's
 // cursor stands, and for a delayed message, whose timer does more than expire it.
 func summarize(st *messageStore, k *chunk) (summary page, ok bool) {
-	summary = page{weight: k.weight, came: k.came}
+	summary = page{weight: k.weight}
 	for place, mi := range &k.message {
 		if mi == 0 {
 			continue
@@ -120,6 +121,9 @@ func summarize(st *messageStore, k *chunk) (summary page, ok bool) {
 			return summary, false
 		}
 		summary.no, summary.address, summary.pending = p.seq>>chunkBits, p.address, p.delivery
+		if summary.present>>(place/arrivalRun*arrivalRun) == 0 {
+			summary.arrived[place/arrivalRun] = p.birth.second()
+		}
 		summary.present |= 1 << place
 		summary.bytes += uint64(p.size & sizeMask)
 		if p.size&flagOverlay != 0 {
@@ -202,7 +206,6 @@ func (pg *pager) pageIn(st *messageStore, of *page) uint32 {
 	pg.forget(st, of)
 	c := st.newChunk(a, summary.no)
 	k := st.chunks.at(c)
-	k.came = summary.came
 	var bytes uint64
 	for rest := summary.present; rest != 0; rest &= rest - 1 {
 		place := bits.TrailingZeros64(rest)
@@ -210,6 +213,7 @@ func (pg *pager) pageIn(st *messageStore, of *page) uint32 {
 		v := pg.read(st, keyMessage, a, seq)
 		r := v.messageRecord()
 		mi := st.placeMessage(a, c, seq, r.size)
+		st.messages.at(mi).birth = r.birth.or(summary.arrived[place/arrivalRun])
 		st.messages.at(mi).delivery = summary.pending
 		if st.restore(mi, &r, v.b); r.payer != "" {
 			st.access.accounts.attach(mi, r.payer)

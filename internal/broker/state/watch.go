@@ -25,18 +25,8 @@ func (t *Traffic) deliver(first bool) {
 // Traffic is that of all addresses, deleted ones included.
 func (m *Machine) Traffic() Traffic { return m.totals.traffic }
 
-// cameTogether is how many neighbours share one stamp: one for each would cost a tenth more memory.
-const cameTogether = 8
-
-// stamp notes when a message comes to a place, unless one before it waits, with which it shares the stamp: it counts as
-// that old.
-func (c *chunk) stamp(place uint64, second uint32) {
-	if at := place / cameTogether; [cameTogether]uint32(c.message[at*cameTogether:]) == [cameTogether]uint32{} {
-		c.came[at] = second
-	}
-}
-
-// Ages are in seconds, 0 where there is no such message. What was there when the machine was loaded counts from then.
+// Ages are in seconds, 0 where there is no such message. Unsettled counts from the loading of the machine at most, and
+// so does Waiting for a message that was stored below feature level 4.
 type Ages struct {
 	// Waiting is that of the oldest among the messages that are next, Unsettled for how long a delivery has been the
 	// oldest of its link [8.9].
@@ -48,13 +38,13 @@ func (m *Machine) ages(x *Ages, s *subscription, now int64) {
 	look := func(seq uint64) {
 		if summary := m.store.pager.of(s.address, seq>>chunkBits); summary != nil {
 			if rest := summary.present &^ (1<<(seq&(chunkSize-1)) - 1); rest != 0 {
-				x.Waiting = max(x.Waiting, m.cluster.age(summary.came[bits.TrailingZeros64(rest)/cameTogether], now))
+				x.Waiting = max(x.Waiting, m.cluster.age(summary.arrived[bits.TrailingZeros64(rest)/arrivalRun], now))
 			}
 		} else if c := m.store.chunk(s.address, seq>>chunkBits); c != 0 {
 			k := m.store.chunks.at(c)
 			for i := seq & (chunkSize - 1); i < chunkSize; i++ {
 				if k.message[i] != 0 {
-					x.Waiting = max(x.Waiting, m.cluster.age(k.came[i/cameTogether], now))
+					x.Waiting = max(x.Waiting, m.cluster.age(m.store.messages.at(k.message[i]).birth.second(), now))
 					return
 				}
 			}
@@ -127,7 +117,8 @@ type SubscriptionInfo struct {
 	Depth, InFlight uint64
 	Links           int
 	// Paused: by itself, or with its topic.
-	Paused bool
+	Paused   bool
+	Selector SelectorInfo
 }
 
 // Subscriptions lists those of all topics, in no order; now is as for Watch.
@@ -139,6 +130,7 @@ func (m *Machine) Subscriptions(now int64) (all []SubscriptionInfo) {
 		x := SubscriptionInfo{
 			Subscription: s.is, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
 			Depth: s.waiting() + s.inFlight + s.delayed, InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
+			Selector: s.filter.info(),
 		}
 		m.ages(&x.Ages, s, now)
 		all = append(all, x)
@@ -146,12 +138,27 @@ func (m *Machine) Subscriptions(now int64) (all []SubscriptionInfo) {
 	return all
 }
 
+// SelectorInfo is a selector, or zero for none.
+type SelectorInfo struct {
+	// Form is its parsed form, which nobody may change. Text is what a client wrote, if that was kept.
+	Form []byte
+	Text string
+}
+
+func (f *filter) info() SelectorInfo {
+	if f == nil {
+		return SelectorInfo{}
+	}
+	return SelectorInfo{Form: f.encoded, Text: f.text}
+}
+
 // LinkInfo is what admin shows of a consumer.
 type LinkInfo struct {
 	Name, Address string
 	// Conn is zero while it waits for its client to come back.
-	Conn     ConnInfo
-	Selector bool
+	Conn ConnInfo
+	// Selector is its own, and SubscriptionSelector that of the subscription that it reads.
+	Selector, SubscriptionSelector SelectorInfo
 	// Allowance and Held count messages; Unsettled is as in Ages.
 	Allowance, Held uint32
 	Unsettled       uint64
@@ -164,8 +171,8 @@ func (m *Machine) Links(now int64) (all []LinkInfo) {
 			continue
 		}
 		x := LinkInfo{
-			Name: l.name, Address: l.sub.address.name, Selector: l.filter != nil ||
-				l.sub.filter != nil, Allowance: l.messages, Held: l.held, Unsettled: m.cluster.unsettledFor(l, now),
+			Name: l.name, Address: l.sub.address.name, Selector: l.filter.info(), SubscriptionSelector: l.sub.filter.info(),
+			Allowance: l.messages, Held: l.held, Unsettled: m.cluster.unsettledFor(l, now),
 		}
 		if l.conn != nil {
 			x.Conn = l.conn.info()
@@ -180,4 +187,32 @@ func (c *conn) info() ConnInfo {
 		Conn: c.id, Node: c.node, Local: c.local, Principal: c.client.key.principal,
 		ContainerID: c.identity.container, Links: len(c.links), Protocol: c.protocol,
 	}
+}
+
+// NoRecord says why the state has no outcome for a transaction.
+type NoRecord uint8
+
+// The reasons for the outcome command.TxExpired.
+const (
+	// NoSession means that the session never existed, closed with all outcomes acknowledged, or ended too long ago.
+	NoSession NoRecord = iota
+	// OtherTimeline means that the session is of another timeline than the cluster's.
+	OtherTimeline
+	// Acknowledged means that the session is known, and its client has acknowledged the outcome.
+	Acknowledged
+	// TokenMovedOn means that the session is a transaction token, which has been used for too many later transactions.
+	TokenMovedOn
+)
+
+// WhyNoRecord explains the outcome command.TxExpired of a transaction.
+func (m *Machine) WhyNoRecord(tx command.TxID) NoRecord {
+	switch s := m.sessions.byID[tx.Session()]; {
+	case tx.Session().History() != m.cluster.history:
+		return OtherTimeline
+	case s == nil:
+		return NoSession
+	case s.token:
+		return TokenMovedOn
+	}
+	return Acknowledged
 }

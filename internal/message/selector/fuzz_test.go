@@ -59,6 +59,9 @@ func FuzzDecode(f *testing.F) {
 			}
 			return
 		}
+		if _, err := Text(form); err != nil {
+			t.Fatal(err)
+		}
 		first := s.Match(m)
 		if second := s.Match(m); !bytes.Equal(s.AppendTo(nil), form) || first != second {
 			t.Fatalf("%x is unsteady", form)
