@@ -68,7 +68,7 @@ func TestStopwatch(t *testing.T) {
 	if got, want := s.times(watchHome, at(5000)), (Millis{1, 500, 500, 500}); got != want {
 		t.Errorf("home %+v, want %+v", got, want)
 	}
-	if got := s.last(watchFailover); got != 100*time.Millisecond {
+	if got := s.last(); got != 100*time.Millisecond {
 		t.Errorf("last failover %v, want 100 ms", got)
 	}
 }
@@ -202,6 +202,20 @@ func TestEventsHitOneNodeOfThreeAndEveryPairOfFive(t *testing.T) {
 		}
 		if len(sets) != want {
 			t.Errorf("%d nodes: %d different sets of victims, want %d", size, len(sets), want)
+		}
+	}
+}
+
+func TestLastFailoverIsThatOfTheNewestFault(t *testing.T) {
+	var s stopwatch
+	at := time.Unix(1000, 0)
+	for i, kind := range []watchKind{watchPause, watchIsolation, watchFailover} {
+		at = at.Add(time.Minute)
+		want := time.Duration(i+1) * time.Second
+		s.startFor(kind, at, hit{leads: true})
+		s.committed(0, at, at.Add(want))
+		if got := s.last(); got != want {
+			t.Errorf("kind %d: %v, want %v", kind, got, want)
 		}
 	}
 }

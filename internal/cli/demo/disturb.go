@@ -224,12 +224,7 @@ func (d *Demo) pause(ctx context.Context, victims []*localcluster.Node, leader *
 	stopped := time.Now()
 	for _, h := range hits {
 		d.pauses.Add(1)
-		for _, w := range h.residents {
-			d.watch.start(watchPause, stopped, w)
-		}
-		if h.leads && h.residents == nil {
-			d.watch.start(watchPause, stopped, anyWorker)
-		}
+		d.watch.startFor(watchPause, stopped, h)
 		d.say("kill -STOP node %d (pid %d) for %v: %s", h.ID, h.pid, pauseTime, role(h.leads, h.residents))
 	}
 	err = wait(ctx, pauseTime)
@@ -243,6 +238,7 @@ func (d *Demo) isolate(ctx context.Context, victim, leader *localcluster.Node) e
 	defer d.mark(faultIsolate, []hit{h})()
 	defer d.network.isolate(victim.ID)()
 	d.isolations.Add(1)
+	d.watch.startFor(watchIsolation, time.Now(), h)
 	d.say("isolate node %d (pid %d) for %v: %s", h.ID, h.pid, isolationTime, role(h.leads, h.residents))
 	return wait(ctx, isolationTime)
 }

@@ -170,7 +170,7 @@ func (p *page) showState(w http.ResponseWriter, r *http.Request) {
 		Running:   s.running, Automatic: s.automatic, Waiting: s.waiting, SafetyOff: d.cfg.SafetyOff,
 		Sent: c.Sent, Committed: c.Committed, Lost: c.Lost, Duplicated: c.Duplicated,
 		Faults:   d.kills.Load() + d.pauses.Load() + d.isolations.Load(),
-		Failover: d.watch.last(watchFailover).Milliseconds(), Verdict: p.verdict.Load(),
+		Failover: d.watch.last().Milliseconds(), Verdict: p.verdict.Load(),
 	}
 	if v := state.Verdict; v != nil {
 		state.Lost, state.Duplicated = v.Result.Lost, v.Result.Duplicated

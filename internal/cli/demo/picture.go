@@ -56,7 +56,7 @@ func (d *Demo) draw(ctx context.Context) {
 	}
 	fmt.Fprintf(&b, " %d commits/s\n  sent %d   committed %d   \x1b[1mDUPLICATED %d\x1b[0m   out of order %d   unknown %d\n", rate*int(time.Second/drawEvery), c.Sent, c.Committed, c.Duplicated, c.Violations, c.Unknown)
 	fmt.Fprintf(&b, "  kills %d   pauses %d   last failover %.2f s   p99 %.1f ms   %v of %v\n\x1b[?7h", d.kills.Load(), d.pauses.Load(),
-		d.watch.last(watchFailover).Seconds(), d.latency.take99().Seconds()*1000,
+		d.watch.last().Seconds(), d.latency.take99().Seconds()*1000,
 		min(duration, time.Since(d.begun).Round(time.Second)), duration)
 	if d.page != nil {
 		fmt.Fprintf(&b, "\x1b[?7l  live page: %s\n\x1b[?7h", d.page.url())

@@ -47,7 +47,7 @@ func (d *Demo) progress() {
 	c := d.checker.Counts()
 	d.say("sent %d  committed %d  in flight %d  DUPLICATED %d  out of order %d  unknown %d  kills %d  pauses %d  last failover %.2f s  p99 %.1f ms",
 		c.Sent, c.Committed, c.Sent-c.Committed, c.Duplicated, c.Violations, c.Unknown, d.kills.Load(), d.pauses.Load(),
-		d.watch.last(watchFailover).Seconds(), float64(d.latency.take99().Microseconds())/1000)
+		d.watch.last().Seconds(), float64(d.latency.take99().Microseconds())/1000)
 }
 
 // latencies collects the commit latencies of the running second. It is safe for

@@ -27,9 +27,10 @@ func millis(took []time.Duration) Millis {
 type watchKind uint8
 
 const (
-	watchFailover watchKind = iota // a killed leader: anybody's commit
-	watchHome                      // a killed home: a commit of a worker that lived there
-	watchPause                     // a stopped node, likewise
+	watchFailover  watchKind = iota // a killed leader: anybody's commit
+	watchHome                       // a killed home: a commit of a worker that lived there
+	watchPause                      // a stopped node, likewise
+	watchIsolation                  // an isolated node, likewise
 	watchKinds
 )
 
@@ -40,6 +41,9 @@ type stopwatch struct {
 	mu      sync.Mutex
 	running []watch
 	took    [watchKinds][]time.Duration
+	// newest is when the newest fault with a result began, and newestTook the first of its results.
+	newest     time.Time
+	newestTook time.Duration
 }
 
 // watch is one measurement under way.
@@ -75,6 +79,9 @@ func (s *stopwatch) committed(worker int, sent, acked time.Time) {
 			return false
 		}
 		s.took[w.kind] = append(s.took[w.kind], acked.Sub(w.since))
+		if w.since.After(s.newest) {
+			s.newest, s.newestTook = w.since, acked.Sub(w.since)
+		}
 		return true
 	})
 }
@@ -93,12 +100,19 @@ func (s *stopwatch) times(kind watchKind, now time.Time) Millis {
 	return millis(took)
 }
 
-// last is the newest measurement of a kind, 0 where there is none.
-func (s *stopwatch) last(kind watchKind) time.Duration {
+// last is how long the newest fault of any kind kept commits waiting, or 0 if none has.
+func (s *stopwatch) last() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := len(s.took[kind]); n > 0 {
-		return s.took[kind][n-1]
+	return s.newestTook
+}
+
+// startFor begins the measurements for a node that has fallen silent.
+func (s *stopwatch) startFor(kind watchKind, since time.Time, h hit) {
+	for _, w := range h.residents {
+		s.start(kind, since, w)
 	}
-	return 0
+	if h.leads && h.residents == nil {
+		s.start(kind, since, anyWorker)
+	}
 }
