@@ -31,12 +31,18 @@ type Unreachable struct {
 // activityTimeout limits the wait for one member, so that a silent one leaves time to answer.
 const activityTimeout = 3 * time.Second
 
+// connectionsList is the name under which one node asks another for its sockets.
+const connectionsList = "connections"
+
 // activity is one node's lists. Only the one that was asked for is filled in.
 type activity struct {
 	Sessions     []Session         `json:"sessions,omitempty"`
 	Links        []Link            `json:"links,omitempty"`
 	Transactions []OpenTransaction `json:"transactions,omitempty"`
 	Events       []NodeEvent       `json:"events,omitempty"`
+	// Connections has the sockets by the ID of their connection.
+	Connections map[string]Socket `json:"connections,omitempty"`
+	Resources   []Resources       `json:"resources,omitempty"`
 }
 
 // EventsList is the name under which one node asks another for its events.
@@ -55,12 +61,17 @@ func showEvents(node uint64, all []events.Event) activity {
 // EncodeEvents returns what a node answers to another node's [Config.PeerActivity] for [EventsList].
 func EncodeEvents(node uint64, all []events.Event) []byte { return encode(showEvents(node, all)) }
 
-// showActivity converts the list with the given key: sessions, links or transactions.
+// showActivity converts the list with the given key: connections, sessions, links or transactions.
 func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
 	owner := func(o gateway.Owner) Owner {
 		return Owner{showID(o.Conn), o.Principal, o.ContainerID, o.Channel, node}
 	}
 	switch key {
+	case connectionsList:
+		x.Connections = map[string]Socket{}
+		for _, c := range all.Connections {
+			x.Connections[showID(c.Conn)] = Socket{c.Address, moment(c.Since.UnixMilli()), c.BytesIn, c.BytesOut}
+		}
 	case "sessions":
 		x.Sessions = showAll(all.Sessions, func(s *gateway.SessionInfo) Session {
 			return Session{owner(s.Owner), s.Links, s.Transactions, s.Resumes}
@@ -108,8 +119,11 @@ func (x *activity) write(w http.ResponseWriter, r *http.Request, key string, mor
 // activityOf gets one list from a member, which may be this node.
 func (a *api) activityOf(ctx context.Context, node uint64, key string) (x activity, err error) {
 	if node == a.Node.Status().Node {
-		if key == EventsList {
+		switch key {
+		case EventsList:
 			return showEvents(node, a.Process.Events()), nil
+		case ResourcesList:
+			return activity{Resources: []Resources{a.Resources()}}, nil
 		}
 		all, err := a.Activity(ctx)
 		return showActivity(node, all, key), err
@@ -117,6 +131,9 @@ func (a *api) activityOf(ctx context.Context, node uint64, key string) (x activi
 	text, err := a.PeerActivity(ctx, node, key)
 	if err == nil {
 		err = json.Unmarshal(text, &x)
+	}
+	if err == nil && key == ResourcesList && len(x.Resources) == 0 {
+		err = errors.New("it runs an older version, which does not report its memory and disk to other nodes")
 	}
 	return x, err
 }
@@ -132,17 +149,18 @@ func (a *api) listActivity(w http.ResponseWriter, r *http.Request) {
 	x.write(w, r, key, nil)
 }
 
-// listClusterActivity answers with the parts of all members that can be asked, and names the others. It needs no
+// askMembers gets one list from each member that wanted selects, and names those that could not be asked. It needs no
 // quorum, because it is most wanted when nodes are down.
-func (a *api) listClusterActivity(w http.ResponseWriter, r *http.Request) {
-	members, err := Ask(r.Context(), a.Node.Look, (*state.Machine).Members)
+func (a *api) askMembers(
+	ctx context.Context, key string, wanted func(*state.MemberInfo) bool,
+) (answers []activity, missing []Unreachable, err error) {
+	members, err := Ask(ctx, a.Node.Look, (*state.Machine).Members)
 	if err != nil {
-		writeError(w, http.StatusServiceUnavailable, fmt.Errorf("%w; retry, here or on another node", err))
-		return
+		return nil, nil, fmt.Errorf("%w; retry, here or on another node", err)
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), activityTimeout)
+	members = slices.DeleteFunc(members, func(m state.MemberInfo) bool { return !wanted(&m) })
+	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
 	defer cancel()
-	key := path.Base(r.Pattern)
 	parts, errs := make([]activity, len(members)), make([]error, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
@@ -153,13 +171,27 @@ func (a *api) listClusterActivity(w http.ResponseWriter, r *http.Request) {
 		})
 	}
 	asking.Wait()
-	var all activity
-	missing := []Unreachable{}
+	missing = []Unreachable{}
 	for i, x := range parts {
 		if errs[i] != nil {
 			missing = append(missing, Unreachable{uint64(members[i].ID), members[i].Name, errs[i].Error()})
-			continue
+		} else {
+			answers = append(answers, x)
 		}
+	}
+	return answers, missing, nil
+}
+
+// listClusterActivity answers with the parts of all members that can be asked, and names the others.
+func (a *api) listClusterActivity(w http.ResponseWriter, r *http.Request) {
+	key := path.Base(r.Pattern)
+	parts, missing, err := a.askMembers(r.Context(), key, func(*state.MemberInfo) bool { return true })
+	if err != nil {
+		writeError(w, http.StatusServiceUnavailable, err)
+		return
+	}
+	var all activity
+	for _, x := range parts {
 		all.Sessions, all.Links = append(all.Sessions, x.Sessions...), append(all.Links, x.Links...)
 		all.Transactions, all.Events = append(all.Transactions, x.Transactions...), append(all.Events, x.Events...)
 	}

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"maps"
 	"net/http"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -18,6 +20,17 @@ type Connection struct {
 	Consumers int    `json:"consumers"`
 	// Protocol is amqp, openmq or core.
 	Protocol string `json:"protocol"`
+	Socket
+}
+
+// Socket is what only a connection's own node knows. It is zero if that node does not answer, or runs an older version.
+type Socket struct {
+	// Address is the client's host and port, and Since when it connected.
+	Address string    `json:"address"`
+	Since   time.Time `json:"since,omitzero"`
+	// BytesIn came from the client and BytesOut went to it, not counting the login, TLS and WebSocket.
+	BytesIn  uint64 `json:"bytes_in"`
+	BytesOut uint64 `json:"bytes_out"`
 }
 
 // Consumer is a link that is handed messages. Connection is "0" while it waits for its client to come back.
@@ -37,11 +50,24 @@ type Consumer struct {
 }
 
 func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
-	listSeen(a, w, r, "connections", "", func(m *state.Machine, _ int64) []state.ConnInfo { return m.Connections() }, func(c *state.ConnInfo) (Connection, string) {
-		return Connection{
-			showID(c.Conn), uint64(c.Node), c.Principal, c.ContainerID, c.Links, c.Protocol.String(),
-		}, toCluster
-	})
+	found, ok := read(a, w, r, (*state.Machine).Connections)
+	if !ok {
+		return
+	}
+	nodes := map[command.NodeID]bool{}
+	for i := range found {
+		nodes[found[i].Node] = true
+	}
+	// Without the members the list only lacks the sockets, which is no reason to refuse it.
+	parts, _, _ := a.askMembers(r.Context(), connectionsList, func(m *state.MemberInfo) bool { return nodes[m.ID] })
+	sockets := map[string]Socket{}
+	for _, x := range parts {
+		maps.Copy(sockets, x.Connections)
+	}
+	writePage(w, r, "connections", "", showAll(found, func(c *state.ConnInfo) Connection {
+		id := showID(c.Conn)
+		return Connection{id, uint64(c.Node), c.Principal, c.ContainerID, c.Links, c.Protocol.String(), sockets[id]}
+	}))
 }
 
 func (a *api) closeConnection(w http.ResponseWriter, r *http.Request) {

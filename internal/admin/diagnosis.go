@@ -21,6 +21,8 @@ type Diagnoses interface {
 	DeadLetters(ctx context.Context, from Source, queue, selector string, limit uint64, scan Scan) (DeadLetters, error)
 	// Trace finds the messages with an ID in the queues whose names match the regular expression in.
 	Trace(ctx context.Context, from Source, id, in string, scan Scan) (Trace, error)
+	// UserRemoval says what deleting a user would leave behind.
+	UserRemoval(ctx context.Context, from Source, user string) (UserRemoval, error)
 	// Check runs a health check. An error of the Source becomes part of the result.
 	Check(ctx context.Context, from Source, check Check) Finding
 }
@@ -45,6 +47,18 @@ type Explanation struct {
 	Settings []Origin `json:"settings"`
 }
 
+// UserRemoval is what to know before deleting a user.
+type UserRemoval struct {
+	// Subscriptions are the user's durable ones that the caller may view. Transactions are its prepared ones, and
+	// heuristic outcomes. Both stay, and a new user of the same name inherits them.
+	Subscriptions []Subscription `json:"subscriptions"`
+	Transactions  []Transaction  `json:"transactions"`
+	// LastAdministrator means that no other user who can log in may manage the cluster.
+	LastAdministrator bool `json:"last_administrator"`
+	// Warnings say all that in sentences for people. There are none if the removal leaves nothing behind.
+	Warnings []string `json:"warnings"`
+}
+
 // Death records that a message was dead-lettered, expired or moved out of a queue.
 type Death struct {
 	Queue       string    `json:"from"`
@@ -55,10 +69,13 @@ type Death struct {
 	Subscription string `json:"subscription,omitempty"`
 }
 
-// DeadLetterGroup counts the messages with one source, reason and description. Its time is that of the last of them.
+// DeadLetterGroup counts the messages with one source and reason whose descriptions differ at most in numbers and IDs.
+// If they do differ, its description has * for each of those. Its time is that of the last message.
 type DeadLetterGroup struct {
 	Death
 	Messages int `json:"messages"`
+	// Example is the description of the first message.
+	Example string `json:"example"`
 }
 
 // DeadLetters lists the groups of a dead-letter queue, the largest first.

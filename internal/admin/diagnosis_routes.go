@@ -22,6 +22,8 @@ func diagnosisOperations() []operation {
 		op("GET /api/v1/queues/{name}/dead-letters", "Count dead letters by source queue, reason and description",
 			named(command.RightBrowse), diagnosing(diagnosis.deadLetters), nil, DeadLetters{},
 			"selector max-messages after"),
+		op("GET /api/v1/users/{name}/removal", "Show what a user owns, and whether it is the last administrator",
+			viewer, diagnosing(diagnosis.userRemoval), nil, UserRemoval{}, ""),
 		op("GET /api/v1/trace", "Find a message by its ID; also needs browse on each queue that is to be searched",
 			viewEach, diagnosing(diagnosis.trace), nil, Trace{}, "message-id in after"),
 		op("GET /api/v1/queues/{name}/check", "Check a queue's depth, age and consumers",
@@ -84,6 +86,10 @@ func (d diagnosis) deadLetters(ctx context.Context) (any, error) {
 		return nil, err
 	}
 	return d.by.DeadLetters(ctx, d.from, d.request.PathValue("name"), d.query.Get("selector"), limit, d.scan)
+}
+
+func (d diagnosis) userRemoval(ctx context.Context) (any, error) {
+	return d.by.UserRemoval(ctx, d.from, d.request.PathValue("name"))
 }
 
 // trace takes the ID from the query, because the audit log records paths.

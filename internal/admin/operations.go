@@ -186,6 +186,8 @@ func clusterOperations() []operation {
 			viewer, (*api).listClusterActivity, nil, clusterList{"links", Link{}}, ""),
 		op("GET /api/v1/cluster/transactions", "List the open transactions of all nodes' clients",
 			viewer, (*api).listClusterActivity, nil, clusterList{"transactions", OpenTransaction{}}, ""),
+		op("GET /api/v1/cluster/resources", "List each node's memory and disk",
+			viewer, (*api).listResources, nil, clusterList{ResourcesList, Resources{}}, ""),
 		op("POST /api/v1/cluster/tokens", "Create a join token", manager, (*api).makeToken, joinBody{}, JoinToken{}, ""),
 		op("POST /api/v1/cluster/remove", "Remove members",
 			manager, (*api).removeMembers, removeBody{}, map[string][]uint64{}, ""),

@@ -19,6 +19,24 @@ type Outcome struct {
 	State     string    `json:"state"`
 	Reason    string    `json:"reason,omitempty"`
 	DecidedAt time.Time `json:"decided-at,omitzero"`
+	// Why and Retention are sentences for people, and are set if State is expired. They say why there is no record, and
+	// how long records are kept.
+	Why       string `json:"why,omitempty"`
+	Retention string `json:"retention,omitempty"`
+}
+
+// OutcomeRetention says how long the outcome of a transaction is kept.
+const OutcomeRetention = "An outcome is kept until its client confirms that it has learned it, and at most 24 hours " +
+	"after its session has ended. A transaction token keeps its newest 1,000 outcomes until 24 hours after its last use."
+
+// whyNoRecord has the values of Outcome.Why.
+var whyNoRecord = map[state.NoRecord]string{
+	state.NoSession: "The cluster does not know its session: the client closed it after learning every outcome, it " +
+		"ended more than 24 hours ago, or the ID is mistyped or of another cluster.",
+	state.OtherTimeline: "The ID is not of this timeline: it is from before a restore or a forced recovery, mistyped, " +
+		"or of another cluster.",
+	state.Acknowledged: "Its client has confirmed that it learned the outcome, so look in that application's log.",
+	state.TokenMovedOn: "Its transaction token has been used for a transaction whose number is at least 1,000 higher.",
 }
 
 // Transaction is one of "transactions" in the answer of GET /api/v1/transactions.
@@ -82,10 +100,24 @@ func (a *api) peek(w http.ResponseWriter, r *http.Request) {
 	id, _, err := command.ParseTokenTx(r.PathValue("id"))
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err)
-	} else if e, ok := a.change(w, r, &command.Outcome{Tx: id}); ok {
-		xid, _ := e.Detail.(string)
-		writeJSON(w, http.StatusOK, Outcome{ID: id.String(), XID: ShowXID(xid), State: e.Outcome.String(), Reason: e.Reason, DecidedAt: moment(e.Civil)})
+		return
 	}
+	e, ok := a.change(w, r, &command.Outcome{Tx: id})
+	if !ok {
+		return
+	}
+	xid, _ := e.Detail.(string)
+	o := Outcome{
+		ID: id.String(), XID: ShowXID(xid), State: e.Outcome.String(), Reason: e.Reason, DecidedAt: moment(e.Civil),
+	}
+	if e.Outcome == command.TxExpired {
+		why, ok := read(a, w, r, func(m *state.Machine) state.NoRecord { return m.WhyNoRecord(id) })
+		if !ok {
+			return
+		}
+		o.Why, o.Retention = whyNoRecord[why], OutcomeRetention
+	}
+	writeJSON(w, http.StatusOK, o)
 }
 
 // decideTransaction is POST /api/v1/transactions/commit, /rollback and /forget, with the parameters user and xid.

@@ -45,7 +45,9 @@ type Config struct {
 	Console http.Handler
 	// Activity is what this node's clients have open.
 	Activity func(context.Context) (gateway.Activity, error)
-	// PeerActivity asks another member for its sessions, links or transactions, as [EncodeActivity] encodes them.
+	// Resources measures this node's memory and disk.
+	Resources func() Resources
+	// PeerActivity asks another member for one of its lists, as [EncodeActivity] encodes them.
 	PeerActivity func(ctx context.Context, node uint64, list string) ([]byte, error)
 	// Metrics answers a scrape: of the queues alone that only matches, where it isn't nil.
 	Metrics func(w http.ResponseWriter, r *http.Request, only *regexp.Regexp)

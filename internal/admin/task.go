@@ -21,8 +21,9 @@ type Tasks interface {
 
 // Retry selects the dead letters to move back. A field that is absent matches every message.
 type Retry struct {
-	From        *string `json:"from,omitempty"`
-	Reason      *string `json:"reason,omitempty"`
+	From   *string `json:"from,omitempty"`
+	Reason *string `json:"reason,omitempty"`
+	// Description is the exact text, or that of a DeadLetterGroup, with * for each number and ID.
 	Description *string `json:"description,omitempty"`
 	// Limit is the highest number of messages to handle. It is required, because a message that fails again returns to
 	// the dead-letter queue, and a retry would never end.

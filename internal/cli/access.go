@@ -100,25 +100,46 @@ func roleCommand() *cobra.Command {
 		"Assign roles with \"oncemq user roles\".",
 		lister("roles", "List the roles", "name builtin grants"),
 		inspector("ROLE", "role", "roles", "name", "name builtin grants"),
-		remote("set ROLE GRANT...", "Create a role, or replace all its grants\n"+aboutGrants, func(c *call) error {
+		puts(remote("set ROLE GRANT...", "Create a role, or replace all its grants\n"+aboutGrants, func(c *call) error {
 			a := admin.Access{Grants: map[string][]string{}}
 			err := addGrants(&a, c.args[1:])
 			if err == nil {
-				err = c.do(http.MethodPut, admin.Path("roles", c.args[0]), a, nil)
+				err = c.put("role", admin.Path("roles", c.args[0]), a)
 			}
 			if err != nil {
 				return err
 			}
 			return c.details(a, "grants")
-		}),
-		remover("ROLE", "role", "roles", "name", "Delete a role that no user has"))
+		})),
+		destroys(remote("rm ROLE", "Delete a role that no user has",
+			func(c *call) error { return c.remove("role", "roles", "name") })))
 }
 
-// remover is the verb rm for one of a list, whose field names it.
-func remover(arg, kind, list, field, about string) *cobra.Command {
-	return destroys(remote("rm "+arg, about, func(c *call) error { return c.remove(kind, list, field) }))
+// puts gives a verb --new, for call.put.
+func puts(c *cobra.Command) *cobra.Command {
+	c.Flags().Bool("new", false, "only create it; fail if it exists")
+	return c
 }
 
+// put creates or replaces the thing of that kind at path. With --new it does not replace one.
+func (c *call) put(kind, path string, body any) error {
+	if !c.is("new") {
+		return c.do(http.MethodPut, path, body, nil)
+	}
+	// The read is for the first release, which ignores the condition.
+	err := c.get(path, nil)
+	if status := admin.StatusOf(err); status == http.StatusNotFound || status == http.StatusForbidden {
+		if err = c.api.OnlyNew().Call(c.Context(), http.MethodPut, path, body, nil); err == nil {
+			return nil
+		}
+	}
+	if err == nil || admin.StatusOf(err) == http.StatusPreconditionFailed {
+		return fmt.Errorf("%s %s already exists, and was not changed; leave out --new to replace it", kind, c.args[0])
+	}
+	return err
+}
+
+// remove deletes the item of a list whose field has the first argument.
 func (c *call) remove(kind, list, field string) error {
 	what := kind + " " + c.args[0]
 	if c.is("dry-run") {

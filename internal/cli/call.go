@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -131,6 +132,9 @@ func list[T any](c *call, name string, where ...string) ([]T, error) {
 	return all, err
 }
 
+// errNone is wrapped by the error of one for a list that has no such item.
+var errNone = errors.New("there is no")
+
 // one is the one of them, which is called what.
 func one[T any](c *call, what, name string, where ...string) (v T, err error) {
 	all, err := list[T](c, name, where...)
@@ -138,7 +142,7 @@ func one[T any](c *call, what, name string, where ...string) (v T, err error) {
 	case err != nil:
 		return v, err
 	case len(all) == 0:
-		return v, fmt.Errorf("there is no %s; see %s ls", what, c.Parent().CommandPath())
+		return v, fmt.Errorf("%w %s; see %s ls", errNone, what, c.Parent().CommandPath())
 	case len(all) > 1:
 		return v, fmt.Errorf("%w: there are %d matches for %s: select one with the flags in --help",
 			config.ErrUsage, len(all), what)
@@ -174,7 +178,12 @@ func lister(name, about, columns string, where ...string) *cobra.Command {
 // showList prints the items of one of the API's lists that query selects.
 func (c *call) showList(name, columns string, query url.Values) (shown, total int, err error) {
 	key := path.Base(name)
-	rows, total, err := admin.List[object](c.Context(), c.api, admin.Path(strings.Split(name, "/")...), key, query)
+	route := admin.Path(strings.Split(name, "/")...)
+	rows, total, err := admin.List[object](c.Context(), c.api, route, key, query)
+	if admin.StatusOf(err) == http.StatusBadRequest && query.Has("fields") {
+		query.Del("fields") // an older node refuses a column that it lacks
+		rows, total, err = admin.List[object](c.Context(), c.api, route, key, query)
+	}
 	if err != nil {
 		return 0, 0, err
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"math/bits"
 	"net/http"
 	"slices"
 	"strconv"
@@ -14,6 +15,8 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
 )
+
+const memberColumns = "node name role state connections peer clients memory disk | level added version"
 
 func clusterCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -46,7 +49,7 @@ All commands except init, join and certify use the admin API of a running node.`
 	for _, x := range []*cobra.Command{initCommand(), joinCommand(), certifyCommand()} {
 		c.AddCommand(configured(formatted(x)))
 	}
-	c.AddCommand(watched(remote("status", "Show the members", clusterStatus)))
+	c.AddCommand(watched(remote("status", "Show the members, with the memory and disk space that each uses", clusterStatus)))
 	return c
 }
 
@@ -73,12 +76,31 @@ func ask(c *cobra.Command, method, path string, body, answer any) error {
 	return api.Call(c.Context(), method, path, body, answer)
 }
 
-func (c *call) writeMembers(out io.Writer, cl *admin.Cluster, columns string) error {
+func (c *call) writeMembers(out io.Writer, cl *admin.Cluster, resources []admin.Resources, columns string) error {
 	rows := loosely[[]object](cl.Members)
 	for i := range rows {
 		rows[i]["state"], rows[i]["clients"] = stateOf(&cl.Members[i], cl.Leader), clientsOf(&cl.Members[i])
+		for _, r := range resources {
+			if r.Node == cl.Members[i].Node {
+				rows[i]["memory"], rows[i]["version"] = shareOf(r.MemoryUsed, r.MemoryLimit), r.Version
+				rows[i]["disk"] = shareOf(r.DiskTotal-r.DiskFree, r.DiskTotal)
+			}
+		}
 	}
 	return c.writeTable(out, rows, columns)
+}
+
+// shareOf writes two sizes in bytes as "used/total", or nothing if the total is unknown.
+func shareOf(used, total uint64) string {
+	if total == 0 {
+		return ""
+	}
+	size := func(n uint64) string {
+		power := min(max(bits.Len64(n)-1, 0)/10, 4)
+		unit := []string{"B", "KiB", "MiB", "GiB", "TiB"}[power]
+		return fmt.Sprintf("%.1f%s", float64(n)/float64(uint64(1)<<(10*power)), unit)
+	}
+	return size(used) + "/" + size(total)
 }
 
 func clusterStatus(c *call) error {
@@ -86,16 +108,23 @@ func clusterStatus(c *call) error {
 	if err := c.get(admin.Path("cluster"), &cl); err != nil {
 		return err
 	}
-	return show(c.Command, cl, func(out io.Writer) error {
+	// The members are worth showing without these, and an older node has no such route.
+	resources, _, _ := admin.List[admin.Resources](c.Context(), c.api, admin.Path("cluster", admin.ResourcesList),
+		admin.ResourcesList, nil)
+	answer := struct {
+		admin.Cluster
+		Resources []admin.Resources `json:"resources,omitempty"`
+	}{cl, resources}
+	return show(c.Command, answer, func(out io.Writer) error {
 		if c.text("output") == "name" {
-			return c.writeMembers(out, &cl, "name")
+			return c.writeMembers(out, &cl, nil, "name")
 		}
 		fmt.Fprintf(out, "cluster %s, history %d, leader %d, feature level %d\n", cl.ID, cl.History, cl.Leader, cl.Level)
 		if cl.Supported > cl.Level {
 			fmt.Fprintf(out, "every member supports feature level %d; \"oncemq cluster finalize\" enables it, "+
 				"after which you cannot downgrade\n", cl.Supported)
 		}
-		if err := c.writeMembers(out, &cl, "node name role state connections peer clients | level added"); err != nil {
+		if err := c.writeMembers(out, &cl, resources, memberColumns); err != nil {
 			return err
 		}
 		for _, t := range cl.Tokens {

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	connColumns     = "id node user client consumers protocol"
-	consumerColumns = "address connection user credit held unsettled_s | selector client link"
+	connColumns     = "id node user client consumers protocol address since bytes_in bytes_out"
+	consumerColumns = "address connection user credit held unsettled_s selector_text | selector client link"
 )
 
 func connCommand() *cobra.Command {
-	verb := func(use, about string, run func(*call, admin.Connection) error) *cobra.Command {
+	verb := func(use, about string, run func(*call, object) error) *cobra.Command {
 		return remote(use, about, func(c *call) error {
-			x, err := one[admin.Connection](c, "connection "+c.args[0], "connections", "id="+c.args[0])
+			x, err := one[object](c, "connection "+c.args[0], "connections", "id="+c.args[0])
 			if err != nil {
 				return err
 			}
@@ -28,8 +28,8 @@ func connCommand() *cobra.Command {
 	}
 	return noun("conn", "List and close client connections on all nodes",
 		lister("connections", "List the connections", connColumns),
-		verb("info ID", "Show a connection and its consumers", func(c *call, x admin.Connection) error {
-			consumers, err := list[object](c, "consumers", "connection="+x.ID)
+		verb("info ID", "Show a connection and its consumers", func(c *call, x object) error {
+			consumers, err := list[object](c, "consumers", "connection="+c.args[0])
 			if err != nil {
 				return err
 			}
@@ -38,9 +38,9 @@ func connCommand() *cobra.Command {
 			})
 		}),
 		destroys(verb("close ID", "Close a connection as if its node had failed; clients with failover reconnect",
-			func(c *call, x admin.Connection) error {
-				return c.destroy(http.MethodDelete, admin.Path("connections", x.ID), fmt.Sprintf(
-					"the connection of %s, client %q,", x.User, x.Client), "closed")
+			func(c *call, x object) error {
+				return c.destroy(http.MethodDelete, admin.Path("connections", c.args[0]), fmt.Sprintf(
+					"the connection of %s, client %q,", x["user"], x["client"]), "closed")
 			})))
 }
 

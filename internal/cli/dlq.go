@@ -20,13 +20,15 @@ The failure count restarts at 0. A topic's dead letter goes back to its own subs
 Dead letters from a deleted queue or subscription are skipped; use "oncemq msg move" for those.`, retry), 0))
 	retry.Flags().String("reason", "", "only messages dead-lettered for this `REASON`, as shown by \"dlq explain\"")
 	retry.Flags().String("from", "", "only messages that came from this `ADDRESS`, as shown by \"dlq explain\"")
-	retry.Flags().String("description", "", "only messages whose failure has exactly this `TEXT`, which may be empty")
+	retry.Flags().String("description", "", "only messages whose failure has this `TEXT`, which may be empty; "+
+		"as shown by \"dlq explain\", it may have * in place of every number and ID")
 	return noun("dlq", "Inspect and retry dead letters\nQUEUE is the dead-letter queue, such as DLQ.orders.", retry,
 		lister("queues", "List the queues whose names start with \"DLQ.\"", queueColumns, `name~^DLQ\.`),
 		selects(remote("browse QUEUE", "List dead letters", func(c *call) error {
-			return c.browse(c.args[0], "position id from reason description body | properties bytes")
+			return c.browse(c.args[0], "position id from reason description body | properties bytes arrived")
 		}), 20),
-		selects(remote("explain QUEUE", "Count dead letters by source queue, reason and description", explain), 0),
+		selects(remote("explain QUEUE", "Count dead letters by source queue, reason and description\n"+
+			"Descriptions that differ only in numbers and IDs count as one, and have * in their place.", explain), 0),
 		dlqPurgeCommand())
 }
 
@@ -36,7 +38,7 @@ func explain(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.table("groups", result.Groups, "from reason messages time description")
+	return c.table("groups", result.Groups, "from reason messages time description | example")
 }
 
 func retry(c *call) error {
@@ -48,7 +50,7 @@ func retry(c *call) error {
 	return c.move(c.args[0], func(m *admin.Message) (to destination) {
 		d := diagnose.LastDeath(diagnose.Deaths(m))
 		if d.Reason != cmp.Or(c.text("reason"), d.Reason) || d.Queue != cmp.Or(c.text("from"), d.Queue) ||
-			c.Flags().Changed("description") && d.Description != c.text("description") {
+			c.Flags().Changed("description") && !diagnose.HasCause(d.Description, c.text("description")) {
 			return destination{}
 		}
 		origin := origins.Of(d)

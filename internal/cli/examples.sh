@@ -66,6 +66,7 @@ oncemq msg import orders.old orders.jsonl --user shop --password-file password.t
 oncemq msg copy orders orders.old --limit 1
 oncemq msg move orders.old orders --selector "region = 'US'"
 oncemq msg rm orders.old --selector 'amount < 5' --dry-run
+oncemq msg rm orders.old --position 1 --dry-run
 oncemq msg recv orders.old
 	says 'orders +3 .*orders.old +1 ' oncemq queue ls
 oncemq queue dedup show orders --id order-18

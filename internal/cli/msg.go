@@ -11,9 +11,9 @@ import (
 	"math"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -26,7 +26,7 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-const messageColumns = "position id count held properties body | delayed bytes reason from"
+const messageColumns = "position id count held properties body arrived | delayed bytes reason from"
 
 const aboutMoves = `
 Each message moves atomically, even if a node fails. Messages held by consumers are not moved,
@@ -35,10 +35,14 @@ The destination's TTL policy, last-value key and limits apply; a full destinatio
 
 func msgCommand() *cobra.Command {
 	to := func(c *call) error {
-		return c.move(c.args[0], func(*admin.Message) destination { return destination{c.args[1], c.text("id")} })
+		d := destination{c.args[1], c.text("id")}
+		if c.byPosition() {
+			return c.movePositions(c.args[0], d)
+		}
+		return c.move(c.args[0], func(*admin.Message) destination { return d })
 	}
 	mover := func(use, about string) *cobra.Command {
-		c := destroys(selects(remote(use, about, to), 0))
+		c := positioned(destroys(selects(remote(use, about, to), 0)))
 		c.Flags().String("id", "", "the `ID` of a subscription of the topic TO, from \"sub ls -o wide\"")
 		return c
 	}
@@ -52,18 +56,23 @@ func msgCommand() *cobra.Command {
 			"before it is printed. Use this for experiments; programs should use AMQP.", receive), 1),
 		mover("move QUEUE TO", "Move messages to another queue, or to the subscription TOPIC::NAME"+aboutMoves),
 		mover("copy QUEUE TO", "Copy messages to another queue, or to the subscription TOPIC::NAME"),
-		destroys(selects(remote("rm QUEUE", "Remove the messages that match a selector", func(c *call) error {
-			if strings.TrimSpace(c.text("selector")) == "" && c.number("limit") == 0 {
-				return fmt.Errorf("%w: select messages with --selector or --limit; oncemq queue purge removes all",
-					config.ErrUsage)
-			}
-			if err := c.confirmRemoval(c.args[0]); err != nil {
-				return err
-			}
-			return c.move(c.args[0], nil)
-		}), 0)))
+		positioned(destroys(selects(remote("rm QUEUE", "Remove messages by position or selector", removeSelected), 0))))
 	c.AddCommand(exportCommands()...)
 	return c
+}
+
+func removeSelected(c *call) error {
+	if c.byPosition() {
+		return c.movePositions(c.args[0], destination{})
+	}
+	if strings.TrimSpace(c.text("selector")) == "" && c.number("limit") == 0 {
+		return fmt.Errorf("%w: select messages with --position, --selector or --limit; oncemq queue purge removes all",
+			config.ErrUsage)
+	}
+	if err := c.confirmRemoval(c.args[0]); err != nil {
+		return err
+	}
+	return c.move(c.args[0], nil)
 }
 
 // selects gives a verb the flags of call.scan.
@@ -117,12 +126,12 @@ func (c *call) browse(queue, columns string) error {
 }
 
 func getMessage(c *call) error {
-	position, err := strconv.ParseUint(c.args[1], 10, 64)
-	if err != nil || position == 0 {
-		return fmt.Errorf("%w: %q isn't a POSITION; oncemq msg browse lists the positions", config.ErrUsage, c.args[1])
+	position, err := parsePosition(c.args[1])
+	if err != nil {
+		return err
 	}
 	var line json.RawMessage
-	browse := admin.Browse{Queue: c.args[0], After: position - 1}
+	browse := admin.Browse{Queue: c.args[0], After: admin.Before(position)}
 	if _, err = c.api.Browse(c.Context(), browse, func(m *admin.Message) (err error) {
 		if m.Position == position {
 			line, err = export.Line(c.args[0], m)
@@ -209,6 +218,10 @@ func sendCommand() *cobra.Command {
 				m.Value = c.args[1]
 			} else if m.Data, err = input.Bytes(c.InOrStdin(), input.MaxSendBody); err != nil {
 				return fmt.Errorf("standard input: %w; a client or oncemq msg import can send more", err)
+			} else if c.is("text") {
+				if m.Value, m.Data = string(m.Data), nil; !utf8.ValidString(m.Value.(string)) {
+					return fmt.Errorf("%w: standard input is not UTF-8; leave out --text to send bytes", config.ErrUsage)
+				}
 			}
 			done, err := c.send(c.args[0], &m)
 			if err != nil {
@@ -218,6 +231,7 @@ func sendCommand() *cobra.Command {
 				map[bool]string{false: "was accepted", true: "is a duplicate, and wasn't stored again"}[done.Existed])
 		})
 	c.Flags().String("id", "", "message `ID` (default: random)")
+	c.Flags().Bool("text", false, "send standard input as a text message, like TEXT, and not as bytes")
 	c.Flags().StringArrayVarP(&properties, "property", "p", nil,
 		"application property as `NAME=VALUE`, where VALUE is a string or an integer; may be repeated")
 	c.Flags().StringVar(&m.DuplicateID, "duplicate-id", "",

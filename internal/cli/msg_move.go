@@ -117,13 +117,13 @@ func (x *mover) report(seen uint64, err error) error {
 	if x.total.Displaced > 0 {
 		displaced = fmt.Sprintf(", %d displaced by the destination's last-value key or limit", x.total.Displaced)
 	}
-	if err != nil {
-		return fmt.Errorf("%w; %d messages were %s before the error%s", err, moved, done, displaced)
-	}
 	skipped, dry := seen-moved-x.total.Displaced, x.is("dry-run")
+	were := map[bool]string{false: "were", true: "would be"}[dry]
+	if err != nil {
+		return fmt.Errorf("%w; %d messages %s %s before the error%s", err, moved, were, done, displaced)
+	}
 	return x.say(object{"messages": moved, "displaced": x.total.Displaced, "passed_over": skipped, "dry_run": dry},
-		"%d messages %s %s%s, %d skipped",
-		moved, map[bool]string{false: "were", true: "would be"}[dry], done, displaced, skipped)
+		"%d messages %s %s%s, %d skipped", moved, were, done, displaced, skipped)
 }
 
 func (c *call) moveOnce(queue string, m admin.Move) (done admin.Moved, err error) {

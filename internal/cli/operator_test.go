@@ -37,6 +37,11 @@ func TestOperatorCommands(t *testing.T) {
 		"guessed commands work":                                      guessedCommandsWork,
 		"the diagnosis routes answer as the commands do":             diagnosisRoutesMatchTheCommands,
 		"the diagnosis routes refuse bad requests":                   diagnosisRoutesRefuseBadRequests,
+		"positions name exactly their messages":                      positionsNameTheirMessages,
+		"a position of another incarnation is refused":               positionsOfAnotherIncarnationAreRefused,
+		"lists show sockets, selectors and resources":                listsShowSocketsAndSelectors,
+		"a missing record is explained":                              missingRecordIsExplained,
+		"definitions escape direction overrides":                     definitionsEscapeOverrides,
 		"top fits 80 columns":                                        topFits80Columns,
 		"a created subscription keeps its messages for the consumer": createdSubscriptionKeepsMessages,
 	} {

@@ -26,7 +26,7 @@ merged, and the more specific pattern wins. Settings:
 `+settingsHelp(),
 		lister("policies", "List the policies, the least specific first", "pattern settings | changed"),
 		inspector("PATTERN", "policy", "policies", "pattern", "pattern settings changed"),
-		confirms(remote("set PATTERN SETTING=VALUE...", "Create or replace a policy\n"+settingsHelp(), setPolicy)),
+		puts(confirms(remote("set PATTERN SETTING=VALUE...", "Create or replace a policy\n"+settingsHelp(), setPolicy))),
 		destroys(remote("rm PATTERN", "Delete a policy", func(c *call) error {
 			// A less specific policy takes over, and may be stricter.
 			if err := c.confirmPolicy(c.args[0], nil); err != nil {
@@ -80,7 +80,7 @@ func setPolicy(c *call) error {
 		if err := c.confirmPolicy(c.args[0], s); err != nil {
 			return err
 		}
-		return c.do(http.MethodPut, path, s, nil)
+		return c.put("policy", path, s)
 	})
 }
 

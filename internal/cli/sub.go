@@ -9,7 +9,8 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-const subColumns = "topic name depth in_flight consumers oldest_s durable paused | shared user client id"
+const subColumns = "topic name depth in_flight consumers oldest_s durable paused | shared user client id " +
+	"selector_text"
 
 func subCommand() *cobra.Command {
 	return noun("sub", "Create, list, pause, purge and delete topic subscriptions",
@@ -34,14 +35,19 @@ func subVerb(use, about string, run func(*call, admin.Subscription) error) *cobr
 		if _, err := c.peek(admin.KindTopic, c.args[0]); err != nil {
 			return err
 		}
+		name := "name=" + c.args[1]
+		if c.args[1] == "-" && c.text("id") != "" {
+			name = "name~^-?$"
+		}
 		x, err := one[admin.Subscription](c, "subscription "+c.args[1], "subscriptions",
-			"topic="+c.args[0], "name="+c.args[1], exactly("id", c.text("id")))
+			"topic="+c.args[0], name, exactly("id", c.text("id")))
 		if err != nil {
 			return err
 		}
 		return run(c, x)
 	})
-	c.Flags().String("id", "", "the subscription's `ID` from \"ls -o wide\", if several clients use the same name")
+	c.Flags().String("id", "", "the subscription's `ID` from \"ls -o wide\", if several clients use the same name; "+
+		"for a subscription without a name, give - as NAME")
 	return c
 }
 

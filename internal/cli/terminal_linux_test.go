@@ -119,3 +119,30 @@ func TestQEndsTop(t *testing.T) {
 		}
 	}
 }
+
+func TestUserRemovalSaysWhatStaysAndAsks(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
+	o.all("user add root --no-password --role admin", "token add root t", "user add spare --no-password --role admin",
+		"user add shop --no-password --role client", "topic create t", "sub create t till --user shop", "msg send t a")
+	for user, warnings := range map[string][]string{
+		"shop": {"t::till (depth 1)", "A new user named shop inherits"}, "root": {"is the last administrator"},
+	} {
+		status, screen := o.onTerminal("user rm "+user, "[y/N] ", "n\n")
+		if wantText(t, user, screen, warnings...); status != exitFailed {
+			t.Errorf("%s, declined: status %d", user, status)
+		}
+		o.all("user info " + user)
+	}
+	if status, screen := o.onTerminal("user rm spare", "", ""); status != exitOK || strings.Contains(screen, "warning") {
+		t.Errorf("a user that leaves nothing behind: status %d, %q", status, screen)
+	}
+	out, errs := execute(t, exitOK, "user", "rm", "shop", "--admin", o.admin)
+	if wantText(t, "in a script", errs, "t::till"); out != "user shop was deleted\n" {
+		t.Errorf("a script got %q", out)
+	}
+	if status, screen := o.onTerminal("user rm root", "[y/N] ", "y\n"); status != exitOK {
+		t.Errorf("confirmed: status %d, %q", status, screen)
+	}
+	o.run(exitFailed, "user info root")
+}

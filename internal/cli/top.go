@@ -123,7 +123,7 @@ func (r *rates) draw(c *call, columns int) error {
 			c.writeWrapped(out, " ", strings.Fields(alarm)...)
 		}
 		fmt.Fprintln(out)
-		err := c.writeMembers(out, &cl, "node name role state connections")
+		err := c.writeMembers(out, &cl, nil, "node name role state connections")
 		fmt.Fprintln(out)
 		return cmp.Or(err, c.writeTable(out, loosely[[]object](first), topColumns))
 	})

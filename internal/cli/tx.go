@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 
@@ -44,14 +47,22 @@ func showTx(c *call) error {
 	if err == nil {
 		return c.details(x, txColumns)
 	}
-	var outcome admin.Outcome
-	if _, _, noID := command.ParseTokenTx(c.args[0]); noID == nil {
-		err = c.get(admin.Path("outcomes", c.args[0]), &outcome)
-	}
-	if err != nil {
+	if _, _, noID := command.ParseTokenTx(c.args[0]); noID != nil && errors.Is(err, errNone) {
+		return fmt.Errorf("%w. An XID is listed from its prepare until its owner has decided it, or has learned of an "+
+			"operator's decision. A transaction ID is kept longer: it has 32 hex digits, a slash and a number", err)
+	} else if noID != nil {
 		return err
 	}
-	return c.details(outcome, "id state reason decided-at xid")
+	var outcome admin.Outcome
+	if err := c.get(admin.Path("outcomes", c.args[0]), &outcome); err != nil {
+		return err
+	}
+	if outcome.State != command.TxExpired.String() {
+		return c.details(outcome, "id state reason decided-at xid")
+	}
+	outcome.Why = cmp.Or(outcome.Why, "This node runs an older version, which does not say.")
+	outcome.Retention = cmp.Or(outcome.Retention, admin.OutcomeRetention)
+	return c.details(outcome, "id state why retention")
 }
 
 func decideCommand(action, about, done string) *cobra.Command {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -50,7 +51,30 @@ salted hashes, unless you give --openmq-digest.`, add, passwd,
 				return nil
 			})
 		})),
-		remover("USER", "user", "users", "name", "Delete a user with its grants and tokens, and close its connections"))
+		destroys(remote("rm USER", `Delete a user with its grants and tokens, and close its connections
+Its durable subscriptions and prepared transactions stay, and a new user of the same name inherits
+them. The command names them, and on a terminal it asks first, as it does for the last administrator.`, removeUser)))
+}
+
+func removeUser(c *call) error {
+	r, err := diagnose.Service{}.UserRemoval(c.Context(), c.api, c.args[0])
+	switch status := admin.StatusOf(err); {
+	case err == nil || status == http.StatusNotFound: // the deletion reports that there is no such user
+	case status == http.StatusForbidden: // deleting needs no permission to view
+		r.Warnings = []string{fmt.Sprintf("You may not view what user %s owns. A new user of that name inherits it.",
+			c.args[0])}
+	default:
+		return err
+	}
+	for _, warning := range r.Warnings {
+		c.PrintErrln("warning:", harmless(warning))
+	}
+	if len(r.Warnings) > 0 {
+		if err := c.confirm("Delete user %s?", c.args[0]); err != nil {
+			return err
+		}
+	}
+	return c.remove("user", "users", "name")
 }
 
 // oneName wants one argument.

@@ -71,9 +71,20 @@ func (e *Endpoint) Usage() Usage {
 
 // Activity lists what connections have open, which only their node knows. The caller owns its slices and maps.
 type Activity struct {
+	Connections  []ConnInfo
 	Sessions     []SessionInfo
 	Links        []LinkInfo
 	Transactions []TxInfo
+}
+
+// ConnInfo describes a connection. The gateway sets only Conn; the rest is for the owner of the socket.
+type ConnInfo struct {
+	Conn command.ConnID
+	// Address is the client's host and port, and Since when the socket was accepted.
+	Address string
+	Since   time.Time
+	// BytesIn and BytesOut count the protocol's bytes after the login, without those of TLS and WebSocket.
+	BytesIn, BytesOut uint64
 }
 
 // Owner identifies a session and its connection.
@@ -119,6 +130,7 @@ func (e *Endpoint) Activity(now time.Time) (a Activity) {
 	if c.phase != phaseOpen {
 		return a
 	}
+	a.Connections = []ConnInfo{{Conn: c.id}}
 	links, txs, addresses := map[*Session]int{}, map[*Session]int{}, map[command.Incarnation]string{}
 	link := func(s *Session, port LinkPort, name, role, address string, blocked bool) {
 		links[s]++

@@ -93,9 +93,22 @@ func (n *Node) ownToken() auth.Password {
 	return auth.Password(token)
 }
 
-// activity answers another node that lists the sessions, links, transactions or events of the whole cluster.
+// resources implements admin.Config.Resources.
+func (n *Node) resources() admin.Resources {
+	room := showRoom(n.replica.RoomStatus())
+	return admin.Resources{
+		Node: uint64(n.replica.Status().Node), Version: n.opts.Version,
+		MemoryUsed: residentMemory(), MemoryLimit: uint64(PlanMemory(n.opts.Config.Sizes).Total),
+		Disk: room.Disk, DiskFree: room.DiskFree, DiskTotal: room.DiskTotal,
+	}
+}
+
+// activity answers another node that makes a list for the whole cluster.
 func (n *Node) activity(ctx context.Context, list string) ([]byte, error) {
-	if list == admin.EventsList {
+	switch list {
+	case admin.ResourcesList:
+		return admin.EncodeResources(n.resources()), nil
+	case admin.EventsList:
 		return admin.EncodeEvents(uint64(n.replica.Status().Node), n.opts.process.Events()), nil
 	}
 	all, err := n.server.Activity(ctx)
@@ -125,9 +138,9 @@ func (n *Node) listenAdmin(connections int) (err error) {
 		Addr: cfg.Admin, AddrTLS: cfg.AdminTLS, TLS: n.secure(), Token: n.ownToken(), MaxConnections: connections, Dev: cfg.Dev, Logger: n.opts.Logger,
 		Node: n.view, Users: n.users, Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
-		PeerActivity: n.replica.AskActivity,
-		Routes:       n.devRoutes(),
-		Diagnoses:    diagnose.Service{}, Codec: diagnose.Service{}, Tasks: tasks.Service{},
+		PeerActivity: n.replica.AskActivity, Resources: n.resources,
+		Routes:    n.devRoutes(),
+		Diagnoses: diagnose.Service{}, Codec: diagnose.Service{}, Tasks: tasks.Service{},
 		Monitor: monitor{&n.opts.process.history, n.replica}, Console: console.Handler(),
 	})
 	return err

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"fmt"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -46,6 +48,19 @@ func PlanMemory(s config.Sizes) Memory {
 		Cache: min(max(total/128, 8<<20), 16<<20), MemTable: min(max(total/64, 4<<20), 16<<20),
 		Transactions: total / 8,
 	}
+}
+
+// residentMemory returns the bytes of memory that the process occupies. Without /proc, it counts only Go's own.
+func residentMemory() uint64 {
+	var size, resident uint64
+	if text, err := os.ReadFile("/proc/self/statm"); err == nil {
+		if _, err := fmt.Sscan(string(text), &size, &resident); err == nil {
+			return resident * uint64(os.Getpagesize())
+		}
+	}
+	own := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(own)
+	return own[0].Value.Uint64() - own[1].Value.Uint64()
 }
 
 // defaultMemoryPercent is the default of --memory.

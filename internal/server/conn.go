@@ -55,6 +55,8 @@ type conn struct {
 	output  chan pieces // loop → writer
 	written chan error  // writer → loop
 
+	bytesIn, bytesOut uint64 // see gateway.ConnInfo
+
 	holding  bool // the reader waits for Consumed
 	writing  bool // the writer has something to write
 	readOver bool // the reader has ended, or is told to
@@ -212,11 +214,13 @@ func (d *driven) Again()       { d.mail.wake() }
 
 func (d *driven) Consumed(n int) {
 	d.holding = false
+	d.bytesIn += uint64(n)
 	d.eaten <- n
 }
 
 // Write writes what the socket takes at once, which saves the writer's wake-up. Only the rest goes to the writer.
 func (d *driven) Write(b []byte) (done bool) {
+	d.bytesOut += uint64(len(b))
 	n := d.direct.Write(b)
 	if d.writing = n < len(b); d.writing {
 		d.output <- pieces{b, n}

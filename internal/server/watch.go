@@ -24,6 +24,7 @@ func (s *Server) Activity(ctx context.Context) (all gateway.Activity, err error)
 			return all, ctx.Err()
 		}
 		a := &asked[local].answer
+		all.Connections = append(all.Connections, a.Connections...)
 		all.Sessions = append(all.Sessions, a.Sessions...)
 		all.Links = append(all.Links, a.Links...)
 		all.Transactions = append(all.Transactions, a.Transactions...)
@@ -54,6 +55,10 @@ func (c *conn) answer(now time.Time) {
 		defer close(q.done)
 		if c.fe != nil {
 			q.answer = c.fe.Activity(now)
+		}
+		for i := range q.answer.Connections {
+			x := &q.answer.Connections[i]
+			x.Address, x.Since, x.BytesIn, x.BytesOut = c.socket.RemoteAddr().String(), c.came, c.bytesIn, c.bytesOut
 		}
 	}
 }

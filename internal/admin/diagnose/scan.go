@@ -79,9 +79,6 @@ func (s *scanner) read(ctx context.Context, b admin.Browse, each func(*admin.Mes
 	}
 }
 
-// maxGroups limits the distinct descriptions in a result, because a description may contain an ID.
-const maxGroups = 100
-
 // DeadLetters implements [admin.Diagnoses].
 func (Service) DeadLetters(
 	ctx context.Context, from admin.Source, queue, selector string, limit uint64, scan admin.Scan,
@@ -94,24 +91,14 @@ func (Service) DeadLetters(
 	if scan.After != "" && s.resume.queue != queue {
 		return result, badCursor(scan.After)
 	}
-	index, counted := map[admin.Death]int{}, uint64(0)
+	groups, counted := grouper{index: map[admin.Death]int{}, all: result.Groups}, uint64(0)
 	browse := admin.Browse{Queue: queue, Selector: selector, NoBodies: true}
 	result.Next, err = s.read(ctx, browse, func(m *admin.Message) bool {
-		death := LastDeath(Deaths(m))
-		key := admin.Death{Queue: death.Queue, Reason: death.Reason, Description: death.Description}
-		if _, known := index[key]; !known && len(index) >= maxGroups {
-			key.Description = "(others)"
-		}
-		if _, known := index[key]; !known {
-			index[key] = len(result.Groups)
-			result.Groups = append(result.Groups, admin.DeadLetterGroup{Death: key})
-		}
-		group := &result.Groups[index[key]]
-		group.Messages++
-		group.Time = death.Time
+		groups.add(LastDeath(Deaths(m)))
 		counted++
 		return counted != limit
 	})
+	result.Groups = groups.all
 	slices.SortStableFunc(result.Groups, func(a, b admin.DeadLetterGroup) int {
 		return cmp.Or(b.Messages-a.Messages, a.Time.Compare(b.Time))
 	})

@@ -64,5 +64,6 @@ func (Service) Retry(
 
 func selects(want admin.Retry, d admin.Death) bool {
 	is := func(wanted *string, value string) bool { return wanted == nil || *wanted == value }
-	return is(want.From, d.Queue) && is(want.Reason, d.Reason) && is(want.Description, d.Description)
+	return is(want.From, d.Queue) && is(want.Reason, d.Reason) &&
+		(want.Description == nil || diagnose.HasCause(d.Description, *want.Description))
 }

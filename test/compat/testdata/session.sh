@@ -100,6 +100,7 @@ record 0 msg import orders.old orders.jsonl --url "amqp://$NET.1:13072" --user s
 json msg copy orders orders.old --limit 1
 json msg move orders.old orders --selector "region = 'US'"
 json msg rm orders.old --selector "region = 'EU'" --dry-run
+newer=1 json msg copy orders orders.old --position 1 --dry-run
 json msg recv orders.old
 json queue dedup show orders --id order-18
 json queue dedup clear orders --dry-run

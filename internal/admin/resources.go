@@ -1,0 +1,48 @@
+package admin
+
+import (
+	"net/http"
+
+	"github.com/oncemq/oncemq/internal/broker/state"
+)
+
+// ResourcesList is the name under which one node asks another for its [Resources].
+const ResourcesList = "resources"
+
+// Resources is one node's memory and disk.
+type Resources struct {
+	Node    uint64 `json:"node"`
+	Version string `json:"version"`
+	// MemoryUsed is the process's resident memory, and MemoryLimit what its setting memory allows.
+	MemoryUsed  uint64 `json:"memory_used_bytes"`
+	MemoryLimit uint64 `json:"memory_limit_bytes"`
+	// Disk, DiskFree and DiskTotal are as in [Room].
+	Disk      string `json:"disk"`
+	DiskFree  uint64 `json:"disk_free_bytes"`
+	DiskTotal uint64 `json:"disk_total_bytes"`
+}
+
+// EncodeResources returns what a node answers to another node's [Config.PeerActivity] for [ResourcesList].
+func EncodeResources(own Resources) []byte { return encode(activity{Resources: []Resources{own}}) }
+
+// listResources does not ask members that are known to be down, because a frozen one would delay every answer.
+func (a *api) listResources(w http.ResponseWriter, r *http.Request) {
+	own, down := a.Node.Status(), []Unreachable{}
+	known := own.Leader != 0 && own.Safety != "off" // otherwise the log does not say who is up
+	parts, missing, err := a.askMembers(r.Context(), ResourcesList, func(m *state.MemberInfo) bool {
+		ask := m.Up || !known || uint64(m.ID) == own.Node
+		if !ask {
+			down = append(down, Unreachable{uint64(m.ID), m.Name, "it is down"})
+		}
+		return ask
+	})
+	if err != nil {
+		writeError(w, http.StatusServiceUnavailable, err)
+		return
+	}
+	var all []Resources
+	for _, x := range parts {
+		all = append(all, x.Resources...)
+	}
+	writePageWith(w, r, ResourcesList, "node", all, object{"unreachable": append(missing, down...)})
+}

@@ -1,0 +1,138 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin"
+)
+
+func (o operator) must(err error) {
+	o.Helper()
+	if err != nil {
+		o.Fatal(err)
+	}
+}
+
+// decoded runs a command with -o json.
+func decoded[T any](o operator, line string) (answer T) {
+	o.Helper()
+	o.must(json.Unmarshal([]byte(o.run(exitOK, line+" -o json")), &answer))
+	return answer
+}
+
+func (o operator) wantBodies(queue, want string) {
+	o.Helper()
+	var bodies []string
+	for _, m := range decoded[admin.Previews](o, "msg browse "+queue).Messages {
+		if bodies = append(bodies, m.Body); time.Since(m.Arrived).Abs() > time.Hour {
+			o.Errorf("%s arrived at %v", m.Body, m.Arrived)
+		}
+	}
+	if got := strings.Join(bodies, " "); got != want {
+		o.Errorf("%s has %q, want %q", queue, got, want)
+	}
+}
+
+// session connects a client until the test ends.
+func (o operator) session(n served, clientID string) *oncemq.Session {
+	o.Helper()
+	client, err := oncemq.Dial(o.Context(), n.url, &oncemq.Config{ClientID: clientID})
+	o.must(err)
+	o.Cleanup(func() { disconnect(client) })
+	session, err := client.OpenSession(o.Context(), nil)
+	o.must(err)
+	return session
+}
+
+func positionsNameTheirMessages(o operator, n served) {
+	o.all("queue create at.q", "queue create at.to")
+	to, err := o.session(n, "at").Sender(o.Context(), "at.q")
+	o.must(err)
+	for _, body := range strings.Fields("a b c d") { // without IDs
+		o.must(to.Send(o.Context(), oncemq.NewText(body)))
+	}
+	o.must(to.Send(o.Context(), &oncemq.Message{Value: "urgent", Priority: 9}))
+	wantText(o.T, "behind a higher priority", o.run(exitOK, "msg get at.q 1 -o json"), `"a"`)
+	for _, flags := range []string{
+		"--position=", "--position 0", "--position x", "--position 2 --limit 1", "--position 2 -s a=1", "--incarnation 1",
+	} {
+		o.run(exitWrong, "msg rm at.q "+flags)
+	}
+	wantText(o.T, "a dry run", o.run(exitOK, "msg rm at.q --position 1,2 --dry-run"), "2 messages would be removed")
+	o.all("msg rm at.q --position 3", "msg copy at.q at.to --position 4,1,4", "msg move at.q at.to --position 2")
+	o.wantBodies("at.q", "urgent a d")
+	o.wantBodies("at.to", "d a b")
+	wantText(o.T, "a gone message", o.run(exitFailed, "msg rm at.q --position 3,4"), "at 1 of 2 positions")
+	urgent := decoded[admin.Previews](o, "msg browse at.q").Messages[0].Position
+	o.all("msg rm at.q --position " + urgent)
+	o.wantBodies("at.q", "a")
+}
+
+func positionsOfAnotherIncarnationAreRefused(o operator, n served) {
+	o.all("queue create again", "msg send again old")
+	var page admin.Previews
+	o.must(admin.Call(o.Context(), n.admin, http.MethodGet, admin.Path("queues", "again", "previews"), nil, &page))
+	line := "msg rm again --position 1 --incarnation " + page.Life
+	o.all(line, "queue rm again", "queue create again", "msg send again new")
+	wantText(o.T, line, o.run(exitFailed, line), "recreated")
+	o.wantBodies("again", "new")
+}
+
+func listsShowSocketsAndSelectors(o operator, n served) {
+	s := o.session(n, "socket")
+	r, err := s.NewReceiver(o.Context(), "socket.q", &oncemq.ReceiverOptions{Selector: "n>1 and m is null"})
+	o.must(err)
+	o.all("msg send socket.q -p n=2 " + strings.Repeat("x", 50_000))
+	_, err = r.Receive(o.Context())
+	o.must(err)
+	c := decoded[struct{ Connections []admin.Connection }](o, "conn ls --where client=socket").Connections[0]
+	host, _, err := net.SplitHostPort(c.Address)
+	if err != nil || !net.ParseIP(host).IsLoopback() || strings.HasSuffix(n.url, c.Address) ||
+		time.Since(c.Since).Abs() > time.Hour || c.BytesOut < 50_000 || c.BytesIn == 0 || c.BytesIn > 10_000 {
+		o.Errorf("%+v", c)
+	}
+	wantText(o.T, "conn info", o.run(exitOK, "conn info "+c.ID), c.Address, "n > 1 AND m IS NULL")
+	x := decoded[struct{ Resources []admin.Resources }](o, "cluster status").Resources
+	if len(x) != 1 || x[0].MemoryUsed < 1<<20 || x[0].MemoryLimit == 0 || x[0].DiskFree > x[0].DiskTotal {
+		o.Errorf("%+v", x)
+	}
+	wantText(o.T, "cluster status", o.run(exitOK, "cluster status"), "MEMORY", "iB/")
+}
+
+func missingRecordIsExplained(o operator, n served) {
+	s := o.session(n, "record")
+	to, err := s.Sender(o.Context(), "record.q")
+	o.must(err)
+	var ids []string
+	for range 3 { // a commit confirms the outcomes before it
+		tx, err := s.Begin(o.Context())
+		o.must(err)
+		o.must(tx.Send(o.Context(), to, oncemq.NewText("m")))
+		o.must(tx.Commit(o.Context()))
+		ids = append(ids, tx.ID().String())
+	}
+	other := map[bool]string{true: "0", false: "f"}[ids[0][31] == 'f']
+	for id, why := range map[string]string{
+		ids[0]: "has confirmed", ids[0][:31] + other + "/1": "does not know its session", "ffff" + ids[0][4:]: "timeline",
+	} {
+		wantText(o.T, id, o.run(exitOK, "tx show "+id), "expired", why, "24 hours")
+	}
+	wantText(o.T, "an XID", o.run(exitFailed, "tx show sale-0"), "An XID is listed from its prepare")
+}
+
+func definitionsEscapeOverrides(o operator, _ served) {
+	o.all("queue create safe\u202egnp.exe", "policy set \u2066p max-failures=2")
+	text := o.run(exitOK, "def export")
+	wantText(o.T, "the export", text, `"safe\u202egnp.exe"`, `"\u2066p"`)
+	file := filepath.Join(o.TempDir(), "definitions.yaml")
+	o.must(os.WriteFile(file, []byte(text), 0o600))
+	wantText(o.T, "the diff", o.run(exitOK, fmt.Sprint("def diff ", file)), "nothing to change")
+}

@@ -1,0 +1,117 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+// positioned gives a verb the flags of call.movePositions.
+func positioned(c *cobra.Command) *cobra.Command {
+	c.Flags().StringSlice("position", nil, "only the messages at these `POSITIONS`, from \"msg browse\"; "+
+		"exit status 1 if one is gone or held by a consumer")
+	c.Flags().Uint64("incarnation", 0, "with --position, fail unless the queue still has this incarnation `NUMBER`, "+
+		"which changes when it is deleted and created again; the console's commands give it")
+	return c
+}
+
+// byPosition reports whether the command line names messages by position, even by an empty list.
+func (c *call) byPosition() bool {
+	return c.Flags().Changed("position") || c.Flags().Changed("incarnation")
+}
+
+func parsePosition(text string) (uint64, error) {
+	position, err := strconv.ParseUint(text, 10, 64)
+	if err != nil || position == 0 {
+		return 0, fmt.Errorf("%w: %q isn't a POSITION; oncemq msg browse lists the positions", config.ErrUsage, text)
+	}
+	return position, nil
+}
+
+// positions returns those of --position in their order, each once.
+func (c *call) positions() (all []uint64, err error) {
+	texts, err := c.Flags().GetStringSlice("position")
+	switch {
+	case err != nil:
+		return nil, err
+	case len(texts) == 0:
+		return nil, fmt.Errorf("%w: --position names no message", config.ErrUsage)
+	case c.Flags().Changed("selector") || c.Flags().Changed("limit"):
+		return nil, fmt.Errorf("%w: --position cannot be combined with --selector or --limit", config.ErrUsage)
+	}
+	seen := map[uint64]bool{}
+	for _, text := range texts {
+		position, err := parsePosition(strings.TrimSpace(text))
+		if err != nil {
+			return nil, err
+		}
+		if !seen[position] {
+			seen[position], all = true, append(all, position)
+		}
+	}
+	return all, nil
+}
+
+// movePositions moves or copies the messages of --position to a destination, or removes them if that is zero. The
+// request names messages by position in every release, so no node can mistake it for one about other messages.
+func (c *call) movePositions(queue string, to destination) error {
+	positions, err := c.positions()
+	if err != nil {
+		return err
+	}
+	if _, err := c.peek(admin.KindQueue, queue); err != nil {
+		return err
+	}
+	named, life := uint64(len(positions)), c.number("incarnation")
+	if life == 0 || c.is("dry-run") || c.asks() {
+		if positions, life, err = c.waitingAt(queue, life, positions); err != nil {
+			return err
+		}
+	}
+	if to.address == "" && len(positions) > 0 {
+		if err := c.confirm("Remove %s from queue %s?", counted(len(positions), "message"), queue); err != nil {
+			return err
+		}
+	}
+	x := mover{call: c, queue: queue, batch: map[destination][]uint64{}}
+	for batch := range slices.Chunk(positions, command.MaxMoved) {
+		x.batch[to] = batch
+		if err = x.flush(life); err != nil {
+			break
+		}
+	}
+	if missed := named - x.total.Messages - x.total.Displaced; err == nil && missed > 0 {
+		err = fmt.Errorf("queue %s has no waiting message at %d of %s: consumed, moved, expired, or held by a consumer",
+			queue, missed, counted(named, "position"))
+	}
+	return x.report(named, err)
+}
+
+// waitingAt returns those positions at which a message waits, and the queue's incarnation. life is 0 for any.
+func (c *call) waitingAt(queue string, life uint64, positions []uint64) (waiting []uint64, _ uint64, err error) {
+	movable := map[uint64]bool{} // by position, for every message that was seen
+	for _, position := range positions {
+		if _, seen := movable[position]; !seen {
+			b := admin.Browse{Queue: queue, Life: life, After: admin.Before(position), NoBodies: true}
+			slice, err := c.api.Browse(c.Context(), b, func(m *admin.Message) error {
+				movable[m.Position] = !m.Held
+				return nil
+			})
+			if err != nil {
+				return nil, 0, err
+			}
+			life = slice.Life
+		}
+		if movable[position] {
+			waiting = append(waiting, position)
+		}
+	}
+	return waiting, life, nil
+}
