@@ -132,6 +132,9 @@ func (c *secured) browse(script string) string {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		}
 	})
+	twin := &twinClient{url: "amqp://" + c.nodes[0].AMQP}
+	defer twin.close(c.ctx)
+	mux.Handle("PUT /client/{scene}", twin)
 	control := httptest.NewServer(mux)
 	defer control.Close()
 	fixture, err := json.Marshal(map[string]any{

@@ -109,15 +109,17 @@ func (c *secured) openShop() {
 	})
 	c.send(s, "images", 300, func(int) *oncemq.Message { return &oncemq.Message{Priority: 9, HasPriority: true} })
 	c.put(nil, "queues", "mail.outgoing", "pause")
-	declined, timeout := "card declined by the issuer", "payment gateway timed out after 30 s"
-	c.reject(c.session(1, "shop", "billing-1"), "payments",
-		declined, timeout, declined, declined, timeout, declined, "unknown currency XTS", declined, timeout)
+	declined := func(card int) string { return fmt.Sprint("card declined by the issuer: card ending in ", card) }
+	timeout := "payment gateway timed out after 30 s"
+	c.reject(c.session(1, "shop", "billing-1"), "payments", declined(4242), timeout, declined(1881), declined(5100),
+		timeout, declined(3704), "unknown currency XTS", declined(6011), timeout)
 	ledger := c.session(2, "shop", "ledger-sync")
 	c.begin(ledger, "ledger", "sale-20417")
 	c.begin(ledger, "ledger", "sale-20418")
 	c.begin(c.session(1, "shop", "batch-import"), "invoices", "")
 	printer := c.session(2, "shop", "label-printer")
-	r, err := printer.NewReceiver(c.ctx, "shipping.labels", &oncemq.ReceiverOptions{Prefetch: 2})
+	r, err := printer.NewReceiver(c.ctx, "shipping.labels",
+		&oncemq.ReceiverOptions{Prefetch: 2, Selector: "region in ('EU','US')"})
 	c.check(err)
 	_, err = r.Receive(c.ctx)
 	c.check(err)

@@ -74,7 +74,6 @@ function queueTests(page) {
     await open(page, "dead-letters/DLQ.payments");
     await press(page, "Retry", "timed out");
     const line = await page.innerText("dialog .terminal code");
-    assert.match(await shell(line, "--dry-run"), /\b3 messages/);
     assert.match(await shell(line.replace("--from payments", "--from other"), "--dry-run"), /\b0 messages/);
     await confirm(page, { command: "dlq retry DLQ.payments --reason rejected", reports: "Moved 3 messages back." });
     assert.deepEqual([await depth("payments"), await depth("DLQ.payments")], [3, 6]);
@@ -87,23 +86,6 @@ function queueTests(page) {
 
 /** @param {Page} page */
 function detailTests(page) {
-  it("offers a command that sends the same body and properties as the form", async () => {
-    await api("queues/twins", { method: "PUT" });
-    await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
-    await open(page, "send?to=twins");
-    for (const body of ["", "it's long\n".repeat(100)]) {
-      await fill(page, { body, properties: "region = EU" });
-      await press(page, "Send");
-      await see(page, "Sent as ID:");
-      await page.getByLabel("Copy the command").click();
-      await shell(await page.evaluate(() => navigator.clipboard.readText()));
-      const [form, pasted] = (await api("queues/twins/previews")).messages.slice(-2);
-      assert.deepEqual([pasted.body, pasted.properties], [form.body, form.properties]);
-    }
-    assert.equal(await depth("twins"), 4);
-    await api("queues/twins", { method: "DELETE" });
-  });
-
   it("shows the space at the end of a name, and sets that queue's policy from its page", async () => {
     await api("queues/padded%20", { method: "PUT" });
     await open(page, "queues?search=padded");

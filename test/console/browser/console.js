@@ -6,13 +6,16 @@ import { actionTests } from "./actions.js";
 import { demoTests } from "./demo.js";
 import { failureTests } from "./failures.js";
 import { browser, incidents, newPage } from "./harness.js";
+import { lookupTests } from "./lookups.js";
 import { loginTests } from "./login.js";
 import { pageTests } from "./pages.js";
+import { drainTwinTests, twinTests } from "./twins.js";
 
 const page = await newPage();
 
 describe("console", () => {
   afterEach(() => assert.deepEqual(incidents.splice(0), []));
   after(() => browser.close());
-  for (const tests of [loginTests, pageTests, actionTests, failureTests, demoTests]) tests(page);
+  const all = [loginTests, pageTests, lookupTests, twinTests, actionTests, drainTwinTests, failureTests, demoTests];
+  for (const tests of all) tests(page);
 });

@@ -15,6 +15,7 @@ export function demoTests(page) {
     await page.locator(".machines:has(.machine.warning):has(.machine.info)").waitFor(); // another leads meanwhile
     await breakLeader(page, "Freeze");
     await see(page, "was frozen");
+    await page.locator("text=Last failover").locator("..").filter({ hasText: /\d ms/ }).waitFor(); // before any kill
     const killed = await breakLeader(page, "Kill");
     await see(page, `kill ${killed}`, ".mark");
     assert.deepEqual(await page.locator(".zero-card.ok strong").allInnerTexts(), ["0", "0"]);

@@ -121,15 +121,18 @@ export async function fill(page, values) {
  * Runs a command line from the console in a shell, against node 1.
  * @param {string} line
  * @param {string} [flags] are added to it
+ * @param {string} [input] is its standard input
  */
-export async function shell(line, flags = "") {
+export async function shell(line, flags = "", input = "") {
   const script = `oncemq() { "$ONCEMQ" "$1" "$2" -c "$CONFIG" ${flags} "\${@:3}"; }; ${line}`;
   const env = { ...process.env, CONFIG: fixture.nodes[0].Config };
-  return (await promisify(execFile)("bash", ["-c", script], { env })).stdout;
+  const running = promisify(execFile)("bash", ["-c", script], { env, cwd: process.env.TMPDIR });
+  running.child.stdin?.end(input || undefined);
+  return (await running).stdout;
 }
 
 /**
- * Fills in the open dialog and confirms it. The command that it shows must be one that oncemq has.
+ * Fills in the open dialog and confirms it.
  * @param {Page} page
  * @param {{values?: Record<string, string>, warns?: string, command: string, reports?: string}} expected
  */
@@ -138,8 +141,6 @@ export async function confirm(page, { values = {}, warns, command, reports }) {
   await fill(page, values);
   if (warns) await see(page, warns, "dialog .notice");
   await see(page, command, "dialog .terminal");
-  const line = await page.innerText("dialog .terminal code");
-  assert.ok((await shell(line, "--help")).includes(line.split(" ", 3).join(" ")), `no such command: ${line}`);
   await page.locator("dialog .buttons button").last().click();
   if (reports) await see(page, reports, ".toasts");
 }

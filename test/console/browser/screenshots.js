@@ -24,6 +24,10 @@ for (const [name, view] of views.slice(1)) {
   await shoot(name);
 }
 
+await page.setViewportSize({ width: 390, height: 800 });
+for (const [name, view] of views.slice(1)) await open(page, view).then(() => shoot(`phone-${name}`));
+await page.setViewportSize({ width: 1360, height: 860 });
+
 await open(page, "queues/invoices");
 await press(page, "Purge");
 await shoot("dialog");
@@ -48,7 +52,7 @@ await page.locator(".toasts .notice").waitFor({ state: "detached" });
 const charts = [["overview", "overview"], ["busy-queue", "queues/orders.us"]];
 for (const [name, view] of charts) await open(page, view).then(() => shoot(name));
 await page.setViewportSize({ width: 390, height: 800 });
-for (const [name, view] of [...charts, ["queues", "queues"]]) await open(page, view).then(() => shoot(`phone-${name}`));
+for (const [name, view] of charts) await open(page, view).then(() => shoot(`phone-${name}`));
 await page.setViewportSize({ width: 1360, height: 860 });
 
 await control("kill", 3);

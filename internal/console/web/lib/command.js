@@ -26,6 +26,6 @@ export function command(words, args = [], flags = {}) {
       return one === true ? [`--${name}`] : [`--${name}`, quote(one)];
     }));
   const quoted = args.map(quote);
-  const rest = args.some((arg) => arg.startsWith("-")) ? [...options, "--", ...quoted] : [...quoted, ...options];
+  const rest = args.some((arg) => /^-./s.test(arg)) ? [...options, "--", ...quoted] : [...quoted, ...options];
   return ["oncemq", words, ...rest].join(" ");
 }

@@ -118,6 +118,8 @@ function patchElement(old, next) {
     if (name === "style" && (old instanceof HTMLElement || old instanceof SVGElement)) old.style.cssText = value;
     else old.setAttribute(name, value);
   }
+  // Otherwise a check mark would stay in a row that now shows another item.
+  if (old instanceof HTMLInputElement && old.type === "checkbox") old.checked = next.hasAttribute("checked");
   for (const name of handlers) Reflect.set(old, name, Reflect.get(next, name));
   patchChildren(old, [...next.childNodes]);
 }

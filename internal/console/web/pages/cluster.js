@@ -1,6 +1,6 @@
 // The members of the cluster, and the node that serves the console.
 
-import { change, get } from "../lib/api.js";
+import { change, get, unless } from "../lib/api.js";
 import { command, thisNode } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { bytes, count, moment, number, sentence } from "../lib/format.js";
@@ -12,6 +12,8 @@ import { ask } from "../ui/dialog.js";
 import { list } from "../ui/list.js";
 import { badge, button, card, columns, facts, heading, mono, muted, name, notice, padded, tabs } from "../ui/parts.js";
 import { healthSentence } from "./overview.js";
+
+/** @typedef {{resources: API.Resources[], unreachable: API.Unreachable[]}} AllResources */
 
 /** @param {API.NodeHealth} n */
 function askTransfer(n) {
@@ -50,9 +52,11 @@ function askUndrain(n) {
  * @param {API.NodeHealth} n
  * @param {API.Status} status
  * @param {boolean} drained whether the node that serves the console is
+ * @param {AllResources} all
  */
-function member(n, status, drained) {
+function member(n, status, drained, all) {
   const [self, leads] = [n.node === status.node, n.node === status.leader && n.serving];
+  const own = all.resources.find((r) => r.node === n.node);
   const options = { small: true, lacks: lacks("manage") };
   const actions = [
     n.serving && !leads && n.role === "voter" && button("Make leader", () => askTransfer(n), options),
@@ -62,8 +66,11 @@ function member(n, status, drained) {
     padded(facts([
       ["Role", `${n.role}, ID ${n.node}`], ["Connections", number(n.connections)],
       ["Clients", (n.amqps || n.amqp) && mono(n.amqps || n.amqp)], ["Peers", n.peer && mono(n.peer)],
-      ["Joined", moment(n.added)],
-    ])),
+      ["Joined", moment(n.added)], ["Version", own?.version],
+    ]), own ? [usage("Memory", own.memory_used_bytes, own.memory_limit_bytes),
+      usage("Disk", own.disk_total_bytes - own.disk_free_bytes, own.disk_total_bytes),
+      own.disk !== "ok" && notice("warning", `Its disk is ${own.disk === "low" ? "nearly full" : own.disk}.`)]
+      : muted(`Memory and disk are unknown: ${all.unreachable.find((u) => u.node === n.node)?.error ?? "no answer"}.`)),
     actions.some(Boolean) && h("footer", {}, actions),
   ], h("div", { class: "row" },
     self && badge("this node"), self && drained && badge("drained", "warning"),
@@ -83,20 +90,21 @@ function usage(label, used, total) {
 }
 
 async function members() {
-  /** @type {[API.Overview, API.NodeService]} */
-  const [o, service] = await Promise.all([overview(), get(["node"])]);
+  /** @type {[API.Overview, API.NodeService, AllResources | undefined]} */
+  const [o, service, found] =
+    await Promise.all([overview(), get(["node"]), unless(get(["cluster", "resources"]), 503)]);
+  const all = found ?? { resources: [], unreachable: [] };
   const { room, ...s } = o.status;
   return [
     healthSentence(o),
-    h("div", { class: "nodes" }, o.nodes.map((n) => member(n, o.status, service.drained))),
+    h("div", { class: "nodes" }, o.nodes.map((n) => member(n, o.status, service.drained, all))),
     columns(
       card("This node", padded(facts([
-        ["Version", s.version], ["Raft", `${s.role} in term ${number(s.term)}`],
+        ["Raft", `${s.role} in term ${number(s.term)}`],
         ["Applied entry", number(s.applied_index)], ["Lag", `${number(s.lag_ms)} ms`],
         ["Certificates expire", s.certificates?.map((c) => h("div", {}, `${moment(c.expires)} (for ${c.for})`))],
       ]))),
       card("Capacity", padded(
-        usage("Disk of this node", room.disk_total_bytes - room.disk_free_bytes, room.disk_total_bytes),
         usage("Memory for the cluster's state", room.memory_used_bytes, room.memory_budget_bytes),
         s.alarms.map((alarm) => notice("warning", sentence(alarm)))))),
   ];

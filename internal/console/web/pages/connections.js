@@ -2,7 +2,8 @@
 
 import { change } from "../lib/api.js";
 import { command } from "../lib/command.js";
-import { count } from "../lib/format.js";
+import { h } from "../lib/dom.js";
+import { bytes, count, moment } from "../lib/format.js";
 import { href } from "../lib/route.js";
 import { lacks } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
@@ -27,11 +28,17 @@ function askClose(c) {
 
 /** @type {Column<API.Connection>[]} */
 const connectionColumns = [
-  { title: "Client", sort: "client", cell: (c) => name(c.client, href(["connections", "links"], { search: c.id })) },
+  {
+    title: "Client", sort: "client",
+    cell: (c) => h("div", { class: "stack" }, name(c.client, href(["connections", "links"], { search: c.id })),
+      h("small", {}, `${c.id} on node ${c.node}`)),
+  },
   { title: "User", sort: "user", cell: (c) => name(c.user) },
   { title: "Protocol", sort: "protocol", cell: (c) => badge(protocols.get(c.protocol) ?? (c.protocol || "unknown")) },
-  { title: "ID", minor: true, cell: (c) => muted(mono(c.id)) },
-  { title: "Node", sort: "node", numeric: true, minor: true, cell: (c) => c.node },
+  { title: "Address", sort: "address", cell: (c) => (c.address ? mono(c.address) : muted("unknown")) },
+  { title: "Since", sort: "since", cell: (c) => muted(moment(c.since)) },
+  { title: "In", sort: "bytes_in", numeric: true, cell: (c) => figure(c.bytes_in, bytes) },
+  { title: "Out", sort: "bytes_out", numeric: true, cell: (c) => figure(c.bytes_out, bytes) },
   { title: "Consumers", sort: "consumers", numeric: true, minor: true, cell: (c) => figure(c.consumers) },
   {
     title: "",

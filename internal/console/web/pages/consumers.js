@@ -7,17 +7,21 @@ import { href } from "../lib/route.js";
 import { lacks, me } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
 import { list } from "../ui/list.js";
-import { badge, button, muted, name } from "../ui/parts.js";
+import { badge, button, mono, muted, name } from "../ui/parts.js";
 import { figure } from "../ui/table.js";
+
+/** @param {{selector_text: string}} reader */
+const selectorOf = (reader) => (reader.selector_text ? mono(reader.selector_text) : figure(0));
 
 /** @type {import("../ui/table.js").Column<API.Consumer>[]} */
 const consumerColumns = [
   {
     title: "Client", sort: "client",
-    cell: (c) => [c.connection === "0" ? badge("disconnected", "warning")
-      : name(c.client, href(["connections"], { search: c.connection })), c.selector && badge("selector")],
+    cell: (c) => (c.connection === "0" ? badge("disconnected", "warning")
+      : name(c.client, href(["connections"], { search: c.connection }))),
   },
   { title: "User", sort: "user", cell: (c) => name(c.user) },
+  { title: "Selector", wraps: true, cell: selectorOf },
   { title: "Link", sort: "link", minor: true, cell: (c) => muted(name(c.link)) },
   { title: "Credit", sort: "credit", numeric: true, cell: (c) => figure(c.credit) },
   { title: "Holds", sort: "held", numeric: true, cell: (c) => figure(c.held) },
@@ -52,7 +56,7 @@ function askChange(s, verb) {
   ask({
     title: `${verb} subscription ${s.name || s.id}`, label: verb, loss,
     about: "The topic's other subscriptions are not affected.",
-    command: () => command(`sub ${word}`, [s.topic, s.name], { id: s.id }),
+    command: () => command(`sub ${word}`, [s.topic, s.name || "-"], { id: s.id }),
     run: async () => {
       await change(method, ["queues", s.topic, "subscriptions", s.id, ...path]);
       return `The subscription was ${verb.toLowerCase()}d.`;
@@ -77,6 +81,7 @@ const subscriptionColumns = [
       s.paused && badge("paused", "warning")],
   },
   { title: "User", sort: "user", minor: true, cell: (s) => name(s.user) },
+  { title: "Selector", wraps: true, minor: true, cell: selectorOf },
   { title: "Messages", sort: "depth", numeric: true, cell: (s) => figure(s.depth) },
   { title: "Oldest", sort: "oldest_s", numeric: true, minor: true, cell: (s) => figure(s.oldest_s, duration) },
   { title: "Consumers", sort: "consumers", numeric: true, cell: (s) => figure(s.consumers) },

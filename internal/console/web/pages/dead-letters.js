@@ -19,21 +19,25 @@ import { askPurge } from "./queue-actions.js";
 /** Grouping reads every message that it counts, so it stops here to keep the page quick. */
 const counted = 10_000;
 
+/** This description stands for all those that did not get a group of their own, so it selects no message. */
+const others = "(others)";
+
 /**
  * @param {string} queue
- * @param {number} limit how many messages there are to retry
+ * @param {number} messages how many there are to retry
  * @param {API.DeadLetterGroup} [group] undefined for all
  */
-function askRetry(queue, limit, group) {
-  // This description stands for all those that did not get a group of their own, so it matches no message.
-  const description = group?.description === "(others)" ? undefined : group?.description;
+function askRetry(queue, messages, group) {
+  const description = group?.description;
   ask({
-    title: `Retry ${count(limit, "dead letter")}`, label: "Retry",
-    about: `Each moves back to ${group?.from ?? "where it came from"}, and its failure count restarts at 0.`,
+    title: `Retry ${count(messages, "dead letter")}`, label: "Retry",
+    about: `Each moves back to ${group?.from ?? "where it came from"}, and its failure count restarts at 0. ` +
+      `This includes any${group ? " with the same cause" : ""} that are not counted yet.`,
     command: () => command("dlq retry", [queue], {
       reason: group?.reason, from: group?.from, description: description === undefined ? [] : [description],
     }),
     run: async () => {
+      const limit = Math.max(1, (await get(["queues", queue])).depth); // as in the command
       const total = { messages: 0, skipped: 0, next: "" };
       do {
         const rest = limit - total.messages - total.skipped;
@@ -61,12 +65,17 @@ async function causes(queue) {
   const content = groups.length === 0 ? empty("No dead letters", "This queue is empty.", "ok") : table("Causes", [
     { title: "From", cell: (g) => (g.from ? name(g.from, href(["queues", g.from])) : muted("sent here directly")) },
     { title: "Reason", cell: (g) => g.reason && badge(g.reason, "warning") },
-    { title: "Description", wraps: true, cell: (g) => g.description },
+    {
+      title: "Description", wraps: true,
+      cell: (g) => [g.description,
+        g.example !== g.description && h("div", {}, h("small", {}, `Such as: ${g.example}`))],
+    },
     { title: "Messages", numeric: true, cell: (g) => figure(g.messages) },
     { title: "Latest", minor: true, cell: (g) => muted(moment(g.time)) },
     {
       title: "",
-      cell: (g) => g.from && button("Retry", () => askRetry(queue, g.messages, g), { small: true, lacks: missing }),
+      cell: (g) => g.from && g.description !== others &&
+        button("Retry", () => askRetry(queue, g.messages, g), { small: true, lacks: missing }),
     },
   ], groups);
   return [

@@ -43,7 +43,8 @@ function askApply(want, plan, result) {
   const force = removed.some((c) => c.in_use);
   ask({
     title: `Apply ${count(plan.changes.length, "change")}`, label: "Apply",
-    about: "The changes are applied one by one. A new user has no password until you set one.",
+    about: "The changes are applied one by one. A new user has no password until you set one. The command needs the " +
+      `text as ${file}, which Download saves.`,
     loss: (removed.length > 0 ? removal : "") + riskText(plan.risk),
     command: () => command("def apply", [file], { prune: want.prune, force }),
     run: async () => {
@@ -102,7 +103,7 @@ export function definitionsPage() {
     onchange: async () => {
       text.value = await picker.files?.[0]?.text() ?? text.value;
       picker.value = "";
-      reset();
+      text.dispatchEvent(new Event("input", { bubbles: true }));
     },
   });
   reset();

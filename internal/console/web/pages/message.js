@@ -1,45 +1,18 @@
 // One message: its headers, its history, and its body a part at a time.
 
-import { change, get } from "../lib/api.js";
+import { get } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { bytes, moment, number } from "../lib/format.js";
 import { region } from "../lib/live.js";
-import { go, href, param } from "../lib/route.js";
+import { href, param } from "../lib/route.js";
 import { lacks, rightsOn } from "../lib/session.js";
 import { bodyCard } from "../ui/body.js";
-import { ask } from "../ui/dialog.js";
-import { button, card, columns, empty, facts, heading, mono, name, padded } from "../ui/parts.js";
+import { card, columns, empty, facts, heading, mono, name, padded } from "../ui/parts.js";
 import { table } from "../ui/table.js";
 import { terminal } from "../ui/terminal.js";
+import { messageActions } from "./message-actions.js";
 import { messageBadges } from "./messages.js";
-
-/**
- * @param {API.MessageDetail} detail
- * @param {"Move" | "Copy" | "Remove"} verb
- */
-function askMove({ message: m, life }, verb) {
-  const selector = m.id ? `JMSMessageID = '${m.id.replaceAll("'", "''")}'` : "JMSMessageID IS NULL";
-  const word = verb === "Remove" ? "rm" : verb.toLowerCase();
-  ask({
-    title: `${verb} the message`, label: verb,
-    loss: verb === "Remove" && `This deletes the message from ${m.queue} for good. No consumer will get it.`,
-    fields: verb === "Remove" ? [] : [{ name: "to", label: "To queue", required: true, value: m.from }],
-    command: ({ to }) =>
-      command(`msg ${word}`, verb === "Remove" ? [m.queue] : [m.queue, to || "TO"], { selector, limit: "1" }),
-    run: async ({ to }) => {
-      // The two numbers have 64 bits, which JavaScript's numbers cannot hold.
-      const json = `{"life":${life},"positions":[${m.position}],"to":${JSON.stringify(to ?? "")},` +
-        `"keep":${verb === "Copy"}}`;
-      /** @type {API.Moved} */
-      const done = await change("POST", ["queues", m.queue, "move"], { json });
-      if (done.full) throw new Error(`${to} is full, and nothing was changed`);
-      if (!done.messages && !done.displaced) throw new Error("a consumer has taken it, and nothing was changed");
-      if (verb !== "Copy") go(href(["queues", m.queue, "messages"]));
-      return `The message was ${{ Move: "moved", Copy: "copied", Remove: "removed" }[verb]}.`;
-    },
-  });
-}
 
 /** @param {[string, string][]} entries */
 const asFacts = (entries) => facts(entries.map(([key, value]) => [key, mono(value)]));
@@ -59,13 +32,12 @@ async function load(queue, position) {
     heading(`Message ${position}`, {
       up: [["Queues and topics", href(["queues"])], [queue, href(["queues", queue, "messages"])]],
       badges: messageBadges(m),
-      actions: [button("Copy", () => askMove(detail, "Copy"), { lacks: missing }),
-        button("Move", () => askMove(detail, "Move"), { lacks: missing }),
-        button("Remove", () => askMove(detail, "Remove"), { kind: "danger", lacks: missing })],
+      actions: messageActions({ queue, life: detail.life, messages: [m] }, { lacks: missing }),
     }),
     columns(
       card("Headers", padded(asFacts(Object.entries({
-        ...(m.id && { "message-id": m.id }), ...detail.headers, "delivery-count": number(m.count), size: bytes(m.bytes),
+        ...(m.id && { "message-id": m.id }), ...(m.arrived && { arrived: moment(m.arrived) }), ...detail.headers,
+        "delivery-count": number(m.count), size: bytes(m.bytes),
       })))),
       card("Properties and annotations", extras.length > 0 ? padded(asFacts(extras)) : empty("None"))),
     bodyCard(detail),

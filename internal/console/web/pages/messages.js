@@ -2,14 +2,16 @@
 
 import { get } from "../lib/api.js";
 import { command } from "../lib/command.js";
-import { h } from "../lib/dom.js";
-import { bytes, count } from "../lib/format.js";
+import { h, patch } from "../lib/dom.js";
+import { bytes, count, moment, number } from "../lib/format.js";
 import { region, reload, setParams } from "../lib/live.js";
 import { href, param, withParams } from "../lib/route.js";
+import { lacks, rightsOn } from "../lib/session.js";
 import { form } from "../ui/form.js";
 import { badge, button, empty, mono, muted, name, padded, turn } from "../ui/parts.js";
 import { figure, table } from "../ui/table.js";
 import { terminal } from "../ui/terminal.js";
+import { messageActions } from "./message-actions.js";
 
 /** @param {API.MessageSummary} m */
 export function messageBadges(m) {
@@ -17,18 +19,48 @@ export function messageBadges(m) {
 }
 
 /**
+ * The page's messages with a checkbox each, below the buttons for those that are checked.
+ * @param {string} queue
  * @param {API.Previews} page
+ * @param {string} missing why the user may not use the buttons
+ */
+function selectable(queue, { life, messages }, missing) {
+  const free = messages.filter((m) => !m.held);
+  /** @param {API.MessageSummary[]} chosen */
+  const bar = (chosen) => [
+    h("label", { class: "row" }, h("input", {
+      type: "checkbox", disabled: free.length === 0, checked: chosen.length > 0 && chosen.length === free.length,
+    }), chosen.length > 0 ? `${number(chosen.length)} selected` : "Select all"),
+    h("div", { class: "row" }, messageActions({ queue, life, messages: chosen },
+      { small: true, lacks: missing || (chosen.length > 0 ? "" : "Select messages first.") })),
+  ];
+  /** @param {MouseEvent} event */
+  const onclick = ({ target, currentTarget: within }) => {
+    if (!(target instanceof HTMLInputElement && within instanceof HTMLElement)) return;
+    const [all, ...boxes] = [...within.querySelectorAll("input")].filter((box) => !box.disabled);
+    if (target === all) for (const box of boxes) box.checked = all.checked;
+    patch(within.children[0], bar(free.filter((_, i) => boxes[i].checked)));
+  };
+  return h("div", { class: "selectable", onclick }, h("div", { class: "selection" }, bar([])),
+    table("Messages", columnsOf(life), messages));
+}
+
+/**
+ * @param {string} life
  * @returns {import("../ui/table.js").Column<API.MessageSummary>[]}
  */
-function columnsOf({ life }) {
+function columnsOf(life) {
   return [
     {
       title: "Message ID",
-      cell: (m) => [name(m.id || `position ${m.position}`, href(["queues", m.queue, "messages", m.position], { life })),
+      cell: (m) => [
+        h("input", { type: "checkbox", disabled: m.held, "aria-label": `Select position ${m.position}` }),
+        name(m.id || `position ${m.position}`, href(["queues", m.queue, "messages", m.position], { life })),
         messageBadges(m)],
     },
+    { title: "Arrived", cell: (m) => muted(moment(m.arrived) || "unknown") },
     { title: "Body", cell: (m) => (m.body.includes("\ufffd") ? muted("binary") : mono(m.body.replace(/\s+/g, " "))) },
-    { title: "Size", numeric: true, cell: (m) => bytes(m.bytes) },
+    { title: "Size", numeric: true, minor: true, cell: (m) => bytes(m.bytes) },
     { title: "Deliveries", numeric: true, minor: true, cell: (m) => figure(m.count) },
   ];
 }
@@ -36,9 +68,9 @@ function columnsOf({ life }) {
 /** @param {string} queue */
 async function load(queue) {
   const [selector, after] = [param("selector"), param("after")];
-  /** @type {API.Previews} */
-  const page = await get(["queues", queue, "previews"], { selector, after });
-  let content = table("Messages", columnsOf(page), page.messages);
+  /** @type {[API.Previews, string[]]} */
+  const [page, rights] = await Promise.all([get(["queues", queue, "previews"], { selector, after }), rightsOn(queue)]);
+  let content = selectable(queue, page, lacks("consume", rights));
   if (page.messages.length === 0 && page.next) {
     content = empty("No match so far", "A request searches only a part of a long queue. Continue with Next.", "search");
   } else if (page.messages.length === 0) {

@@ -67,7 +67,8 @@ async function askEdit(pattern) {
   /** @type {Record<string, string>} */
   const headers = old ? { "If-Match": old.tag } : { "If-None-Match": "*" };
   /** @param {import("../ui/form.js").Values} v */
-  const line = (v) => command("policy set", [pattern ?? (v.pattern || "PATTERN"), ...lines(v.settings)]);
+  const line = (v) => command("policy set", [pattern ?? (v.pattern || "PATTERN"), ...lines(v.settings)],
+    { new: !old });
   const patternField = {
     name: "pattern", label: "Pattern", required: true, placeholder: "orders.#",
     hint: "* matches one word of a name, and # any number of words.",

@@ -23,8 +23,8 @@ function sendCommand(v) {
     property: lines(v.properties).map((line) => line.replace(/\s*=\s*/, "=")), // the command keeps such spaces
     id: v.id, "duplicate-id": v.duplicate, ttl: v.ttl, delay: v.delay,
   };
-  // The command refuses an empty argument.
-  return v.body ? command("msg send", [to, v.body], flags) : `${command("msg send", [to], flags)} </dev/null`;
+  if (v.body) return command("msg send", [to, v.body], flags);
+  return `${command("msg send", [to], { ...flags, text: true })} </dev/null`; // it refuses an empty argument
 }
 
 /** @param {import("../ui/form.js").Values} v */

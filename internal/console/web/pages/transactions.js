@@ -117,7 +117,7 @@ const meanings = new Map([
   ["rolled-back", ["warning", "Rolled back.", "None of it took effect, and it can never commit."]],
   ["open", ["info", "Not decided.", "Nothing has taken effect so far, and its client can still commit it."]],
   ["prepared", ["info", "Prepared.", "It waits for its owner or an operator to commit or roll back."]],
-  ["expired", ["warning", "No record.", "The cluster never had this ID, or no longer keeps its outcome."]],
+  ["expired", ["warning", "No record.", "This does not mean that it was rolled back."]],
 ]);
 
 /** @param {{state: string} & Partial<API.Outcome>} o */
@@ -125,7 +125,7 @@ function verdict(o) {
   const [tone, state, meaning] = meanings.get(o.state) ?? ["info", o.state, ""];
   return [notice(tone, h("strong", {}, state), ` ${meaning}`), facts([
     ["ID", o.id && mono(o.id)], ["XID", o.xid && mono(o.xid)], ["Owner", o.user], ["Reason", o.reason],
-    ["Decided", moment(o["decided-at"])],
+    ["Decided", moment(o["decided-at"])], ["Why", o.why], ["Retention", o.retention],
   ])];
 }
 

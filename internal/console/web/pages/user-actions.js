@@ -1,6 +1,6 @@
 // What an operator can do to users and roles. A password never appears in a command.
 
-import { change, request } from "../lib/api.js";
+import { change, get, request } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { count, lines } from "../lib/format.js";
@@ -20,6 +20,16 @@ const closes = "Connections that lose a permission are closed.";
 
 /** @param {string} text */
 const items = (text) => lines(text.replaceAll(",", "\n"));
+
+/**
+ * Reads a grant's pattern as the commands do.
+ * @param {string} text
+ */
+function patternOf(text) {
+  const prefix = /^(?:(?:queue|topic):\/\/|\/(?:queue|topic)\/|jms\.(?:queue|topic)\.)/.exec(text.trim());
+  if (prefix) throw new Error(`this pattern would match no address, because ${prefix[0]} is not part of a name`);
+  return text.trim();
+}
 
 /**
  * Changes a user's access, unless somebody else changes it between the read and the write.
@@ -59,11 +69,14 @@ export function askPassword(u) {
 }
 
 /** @param {API.User} u */
-export function askDeleteUser(u) {
+export async function askDeleteUser(u) {
+  /** @type {API.UserRemoval} */
+  const { warnings } = await get(["users", u.name, "removal"]);
   ask({
     title: `Delete user ${u.name}`, label: "Delete",
     loss: `This deletes the user with its grants and ${count(u.tokens?.length ?? 0, "API token")}, and closes ` +
-      `${count(u.usage.connections, "connection")}.${u.name === me.user ? " You are logged in as this user." : ""}`,
+      `${count(u.usage.connections, "connection")}.${u.name === me.user ? " You are logged in as this user." : ""}` +
+      warnings.map((warning) => `\n${warning}`).join(""),
     command: () => command("user rm", [u.name]),
     run: async () => {
       await change("DELETE", ["users", u.name]);
@@ -78,7 +91,7 @@ export function askSetRoles(u) {
   ask({
     title: `Set the roles of ${u.name}`, label: "Save", about: closes,
     fields: [{ ...rolesField, value: u.roles?.join(", ") }],
-    command: (v) => command("user roles", [u.name, ...items(v.roles)]),
+    command: (v) => command("user roles", [u.name, ...items(v.roles).length > 0 ? items(v.roles) : ["-"]]),
     run: (v) => editAccess(u.name, () => ({ roles: items(v.roles) })).then(() => "The roles were saved."),
   });
 }
@@ -91,9 +104,9 @@ export function askGrant(u) {
       { name: "pattern", label: "Pattern", required: true, placeholder: "orders.#" },
       { name: "rights", label: "Permissions", required: true, hint: `Any of: ${permissions.join(", ")}.` },
     ],
-    command: (v) => command("grant set", [u.name, `${v.pattern || "PATTERN"}=${items(v.rights)}`]),
+    command: (v) => command("grant set", [u.name, `${v.pattern.trim() || "PATTERN"}=${items(v.rights)}`]),
     run: async (v) => {
-      await editAccess(u.name, ({ grants }) => ({ grants: { ...grants, [v.pattern]: items(v.rights) } }));
+      await editAccess(u.name, ({ grants }) => ({ grants: { ...grants, [patternOf(v.pattern)]: items(v.rights) } }));
       return "The grant was saved.";
     },
   });
@@ -152,7 +165,7 @@ export function askRevokeToken(u, token) {
 function grantOf(line) {
   const at = line.lastIndexOf("=");
   if (at < 1) throw new Error(`the grant “${line}” must be written as pattern=permissions`);
-  return [line.slice(0, at).trim(), items(line.slice(at + 1))];
+  return [patternOf(line.slice(0, at)), items(line.slice(at + 1))];
 }
 
 /** @param {API.Role} [role] an existing one */
@@ -164,7 +177,7 @@ export function askSetRole(role) {
       hint: `One pattern=permissions on each line. The permissions are ${permissions.join(", ")}.`,
       value: Object.entries(role?.grants ?? {}).map(([pattern, rights]) => `${pattern}=${rights}`).join("\n"),
     }],
-    command: (v) => command("role set", [role?.name ?? (v.name || "NAME"), ...lines(v.grants)]),
+    command: (v) => command("role set", [role?.name ?? (v.name || "NAME"), ...lines(v.grants)], { new: !role }),
     run: async (v) => {
       const body = { grants: Object.fromEntries(lines(v.grants).map(grantOf)) };
       await change("PUT", ["roles", role?.name ?? v.name], { body, headers: role ? {} : { "If-None-Match": "*" } })

@@ -1,6 +1,6 @@
 // Every action goes through a dialog, which says what will happen and shows the command that does the same.
 
-import { h } from "../lib/dom.js";
+import { h, visible } from "../lib/dom.js";
 import { reload } from "../lib/live.js";
 import { form } from "./form.js";
 import { button, notice } from "./parts.js";
@@ -26,7 +26,7 @@ import { toast } from "./toast.js";
  * @param {(close: () => void) => Content} content
  */
 export function dialog(title, content) {
-  const element = h("dialog", { "aria-label": title, onclose: () => element.remove() });
+  const element = h("dialog", { "aria-label": visible(title), onclose: () => element.remove() });
   element.append(h("div", {}, h("h2", {}, title), content(() => element.close())));
   document.body.append(element);
   element.showModal();

@@ -1,6 +1,6 @@
 // Builds forms.
 
-import { h, patch } from "../lib/dom.js";
+import { h, patch, visible } from "../lib/dom.js";
 import { messageOf, notice } from "./parts.js";
 import { terminal } from "./terminal.js";
 
@@ -23,6 +23,18 @@ import { terminal } from "./terminal.js";
 
 let fieldCount = 0;
 
+/**
+ * A control cannot spell out invisible characters, so this shows the lines that have one.
+ * @param {string} text
+ */
+function invisibleIn(text) {
+  if (visible(text) === text) return undefined;
+  const found = text.split("\n").filter((line) => visible(line) !== line);
+  return notice("warning", "This text has invisible characters:",
+    found.slice(0, 5).map((line) => h("div", {}, h("code", {}, line.slice(0, 200)))),
+    found.length > 5 && `and in ${found.length - 5} more lines`);
+}
+
 /** @param {Field} f */
 export function field(f) {
   const id = `field-${++fieldCount}`;
@@ -30,13 +42,17 @@ export function field(f) {
     id, name: f.name, required: f.required, placeholder: f.placeholder, spellcheck: "false", autocapitalize: "off",
     autocomplete: f.autocomplete ?? "off", "aria-describedby": f.hint && `${id}-hint`,
   };
+  /** @type {HTMLSelectElement | HTMLTextAreaElement | HTMLInputElement} */
   let control;
   if (f.choices) control = h("select", props, f.choices.map((choice) => h("option", { value: choice }, choice)));
   else if (f.rows) control = h("textarea", { ...props, rows: f.rows });
   else control = h("input", { ...props, type: f.type ?? "text", checked: f.type === "checkbox" && Boolean(f.value) });
   if (f.value && f.type !== "checkbox") control.value = f.value;
+  const warning = h("div");
+  if (f.type !== "password") control.oninput = () => patch(warning, invisibleIn(control.value));
+  patch(warning, invisibleIn(f.value ?? ""));
   return h("div", { class: `field ${f.type === "checkbox" ? "check" : ""} ${f.half ? "half" : ""}` },
-    h("label", { for: id }, f.label), control, f.hint && h("small", { id: `${id}-hint` }, f.hint));
+    h("label", { for: id }, f.label), control, f.hint && h("small", { id: `${id}-hint` }, f.hint), warning);
 }
 
 /**

@@ -88,7 +88,7 @@ async function load(spec) {
   return [
     missingNodes(answer.unreachable),
     table(spec.label, spec.columns, rows, { by: sort, set: (by) => setParams({ sort: by, page: "" }) }),
-    h("footer", {}, spec.words && terminal(command(spec.words, [], { where })), pager(page, answer.total)),
+    h("footer", {}, spec.words && terminal(command(spec.words, [], { where, sort })), pager(page, answer.total)),
   ];
 }
 

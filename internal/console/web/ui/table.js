@@ -53,7 +53,8 @@ function header(c, order) {
  */
 export function table(label, columns, rows, order) {
   return h("div", { class: "scroll", tabindex: 0, role: "group", "aria-label": label },
-    h("table", {},
+    h("table", { class: columns.some((c) => !c.title) && "has-actions" },
       h("thead", {}, h("tr", {}, columns.map((c) => header(c, order)))),
-      h("tbody", {}, rows.map((row) => h("tr", {}, columns.map((c) => h("td", { class: styleOf(c) }, c.cell(row))))))));
+      h("tbody", {}, rows.map((row) => h("tr", {},
+        columns.map((c) => h("td", { class: styleOf(c), "data-title": c.title }, c.cell(row))))))));
 }

@@ -1,0 +1,56 @@
+// Copies, moves and removes messages, which are named by their position.
+
+import { change } from "../lib/api.js";
+import { command } from "../lib/command.js";
+import { count, number } from "../lib/format.js";
+import { go, href } from "../lib/route.js";
+import { ask } from "../ui/dialog.js";
+import { button } from "../ui/parts.js";
+import { toast } from "../ui/toast.js";
+
+/** @typedef {{queue: string, life: string, messages: API.MessageSummary[]}} Selection life is the queue's */
+
+/**
+ * @param {Selection} selection
+ * @param {"Move" | "Copy" | "Remove"} verb
+ */
+function askMove({ queue, life, messages }, verb) {
+  const [word, done] = { Move: ["move", "moved"], Copy: ["copy", "copied"], Remove: ["rm", "removed"] }[verb];
+  const what = messages.length === 1 ? "the message" : count(messages.length, "message");
+  const position = messages.map((m) => m.position).join(",");
+  const source = messages.every((m) => m.from === messages[0].from) ? messages[0].from : "";
+  ask({
+    title: `${verb} ${what}`, label: verb,
+    loss: verb === "Remove" && `This deletes ${what} from ${queue} for good.`,
+    fields: verb === "Remove" ? [] : [{ name: "to", label: "To queue", required: true, value: source }],
+    command: ({ to }) =>
+      command(`msg ${word}`, verb === "Remove" ? [queue] : [queue, to || "TO"], { position, incarnation: life }),
+    run: async ({ to }) => {
+      // These numbers have 64 bits, which JavaScript's numbers cannot hold.
+      const json = `{"life":${life},"positions":[${position}],"to":${JSON.stringify(to ?? "")},` +
+        `"keep":${verb === "Copy"}}`;
+      /** @type {API.Moved} */
+      const result = await change("POST", ["queues", queue, "move"], { json });
+      const taken = result.messages + (result.displaced ?? 0);
+      const why = result.full ? `${to} is full` : "a consumer was faster";
+      if (taken === 0) throw new Error(`nothing was changed: ${why}`);
+      // The page of a single message has nothing to show any more.
+      if (verb !== "Copy" && location.hash.startsWith(`${href(["queues", queue, "messages"])}/`)) {
+        go(href(["queues", queue, "messages"]));
+      }
+      if (taken === messages.length) return taken === 1 ? `The message was ${done}.` : `${what} were ${done}.`;
+      toast(`Only ${number(taken)} of ${what} could be ${done}: ${why}.`, "warning");
+      return undefined;
+    },
+  });
+}
+
+/**
+ * @param {Selection} selection
+ * @param {{lacks: string, small?: boolean}} options
+ */
+export function messageActions(selection, options) {
+  return [button("Copy", () => askMove(selection, "Copy"), options),
+    button("Move", () => askMove(selection, "Move"), options),
+    button("Remove", () => askMove(selection, "Remove"), { ...options, kind: "danger" })];
+}

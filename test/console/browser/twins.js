@@ -1,0 +1,289 @@
+// Does every action twice from the same state: with its button, and with the command that its dialog shows.
+
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { isDeepStrictEqual } from "node:util";
+import { api, fill, fixture, long, open, press, shell } from "./harness.js";
+
+/** @import { Page } from "playwright-core" */
+/**
+ * @typedef {object} Twin
+ * @property {string} name
+ * @property {() => Promise<unknown>} arrange puts what observe looks at into the starting state
+ * @property {() => Promise<unknown>} observe
+ * @property {string} view
+ * @property {[label: string, row?: string]} [button] opens the dialog; without it the view has the form
+ * @property {(page: Page) => Promise<unknown>} [before] runs before the button is pressed
+ * @property {Record<string, string>} [values]
+ * @property {RegExp} [result] what observe must see afterwards, as JSON
+ * @property {boolean} [refused] both ways must fail, and change nothing
+ * @property {boolean} [short] puts it into the short run, which has those whose two ways differ most
+ */
+
+/** @type {(method: string, path: string, body?: unknown) => Promise<any>} */
+const call = (method, path, body) => api(path, { method, body: JSON.stringify(body) });
+
+/** @type {(scene: string, name?: string) => Promise<void>} */
+async function client(scene, name = "") {
+  const response = await fetch(`${fixture.control}/client/${scene}?name=${name}`, { method: "PUT" });
+  assert.ok(response.ok, await response.text());
+}
+
+const queues = ["twin.q", "twin.to", "DLQ.twin.q"];
+
+async function clear() {
+  await client("leave");
+  await Promise.all([...[...queues, "twin.t"].map((q) => `queues/${q}`), "users/twin", "policies/twin.q"]
+    .map((path) => call("DELETE", path)));
+  await call("DELETE", "roles/twin");
+}
+
+/** @param {string} [scene] of the client, or none for empty queues */
+const withQueues = (scene) => async () => {
+  await clear();
+  await Promise.all(["twin.q", "twin.to"].map((q) => call("PUT", `queues/${q}`)));
+  if (scene) await client(scene);
+};
+
+/** The bodies in each queue, and its other facts. */
+async function contents() {
+  const bodies = await Promise.all(queues.map(async (q) =>
+    (await api(`queues/${q}/previews`)).messages?.map((/** @type {API.MessageSummary} */ m) => m.body).join("")));
+  return [bodies, (await api("queues?where=name~twin[.]&fields=name,kind,depth,paused")).queues,
+    (await api("policies/twin.q")).settings];
+}
+
+/** @type {(...positions: number[]) => (page: Page) => Promise<void>} */
+const select = (...positions) => async (page) => {
+  for (const position of positions) await page.getByLabel(`Select position ${position}`).check();
+};
+
+/** @returns {Twin[]} */
+function messageTwins() {
+  const base = { arrange: withQueues("fill"), observe: contents };
+  const [one, list] = [{ ...base, view: "queues/twin.q/messages/3" }, { ...base, view: "queues/twin.q/messages" }];
+  const [values, before] = [{ to: "twin.to" }, select(2, 4)];
+  const dead = { arrange: withQueues("reject"), observe: contents, view: "dead-letters/DLQ.twin.q" };
+  const send = {
+    arrange: withQueues(), view: "send?to=twin.q",
+    observe: async () => {
+      const { message: m, headers: { created, expires, due, ...headers } = {}, body_type, body } =
+        await api("queues/twin.q/previews/1");
+      return [m?.id, m?.properties, m?.delayed, headers, [created, expires, due].map(Boolean), body_type, body];
+    },
+  };
+  const extras = { properties: "region = EU\nn=2", duplicate: "d", ttl: "2h", delay: "1h" };
+  return [
+    { ...one, name: "remove a message without an ID", button: ["Remove"], result: /"abd",""/, short: true },
+    { ...one, name: "move a message without an ID", button: ["Move"], values, result: /"abd","c"/ },
+    { ...one, name: "copy a message without an ID", button: ["Copy"], values, result: /"abcd","c"/ },
+    { ...list, name: "remove several messages", before, button: ["Remove"], result: /"ac",""/ },
+    { ...list, name: "move several messages", before, button: ["Move"], values, result: /"ac","bd"/, short: true },
+    { ...list, name: "copy several messages", before, button: ["Copy"], values, result: /"abcd","bd"/ },
+    { ...dead, name: "retry a masked cause", button: ["Retry", "order * not"], result: /"ac","","bd"/, short: true },
+    { ...dead, name: "retry an exact cause", button: ["Retry", "timed out"], result: /"b","","acd"/ },
+    { ...dead, name: "retry all", button: ["Retry all"], result: /"abcd","",""/ },
+    { ...dead, name: "purge dead letters", button: ["Purge"], result: /"","",""/ },
+    { ...send, name: "send a long text", values: { ...extras, id: "x", body: "it's long\n".repeat(100) }, short: true },
+    { ...send, name: "send an empty text", values: { id: "x" }, result: /"text"/, short: true },
+  ];
+}
+
+/** @returns {Twin[]} */
+function addressTwins() {
+  const queue = { arrange: withQueues("fill"), observe: contents, view: "queues/twin.q" };
+  const paused = () => queue.arrange().then(() => call("PUT", "queues/twin.q/pause"));
+  const ruled = () => queue.arrange().then(() => call("PUT", "policies/twin.q", { "max-failures": 3, "max-ttl": 9e6 }));
+  const policies = { observe: contents, view: "policies?search=twin" };
+  const values = { pattern: "twin.q", settings: "max-failures = 4\nmax-bytes=1MiB" };
+  const create = { arrange: clear, observe: contents, view: "queues" };
+  return [
+    { ...create, name: "create a queue", button: ["Create"], values: { name: "twin.q" } },
+    { ...create, name: "create a topic", button: ["Create"], values: { name: "twin.t", kind: "topic" } },
+    { ...queue, name: "pause a queue", button: ["Pause"] },
+    { ...queue, name: "resume a queue", arrange: paused, button: ["Resume"] },
+    { ...queue, name: "purge a queue", button: ["Purge"] },
+    { ...queue, name: "delete a queue", button: ["Delete"] },
+    { ...policies, name: "add a policy", arrange: clear, button: ["Add a policy"], values },
+    { ...policies, name: "add a taken policy", arrange: ruled, button: ["Add a policy"], values, refused: true,
+      short: true },
+    { ...policies, name: "edit a policy", arrange: ruled, button: ["Edit"], values: { settings: values.settings } },
+    { ...policies, name: "delete a policy", arrange: ruled, button: ["Delete"] },
+    { ...create, name: "apply definitions", view: "definitions", button: ["Apply"], before: compareDefinitions },
+  ];
+}
+
+/** @param {Page} page */
+async function compareDefinitions(page) {
+  await fill(page, { text: "queues: [twin.q]\npolicies: {twin.q: {max-failures: 2}}\n" });
+  const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Download")]);
+  await download.saveAs(`${process.env.TMPDIR}/${download.suggestedFilename()}`);
+  await press(page, "Compare");
+}
+
+/** @returns {Twin[]} */
+function topicTwins() {
+  const subscriptions = async () => (await api("subscriptions?where=topic=twin.t&sort=name")).subscriptions;
+  const arrange = async () => {
+    await clear();
+    await call("PUT", "queues/twin.t?kind=topic");
+    for (const name of ["first", "second"]) await call("POST", "queues/twin.t/subscriptions", { name, user: "shop" });
+    await client("listen", "twin.t");
+    await call("POST", "queues/twin.t/messages", { text: { body: "m" } });
+  };
+  const observe = async () => [await contents(), (await subscriptions()).map((/** @type {API.Subscription} */ s) =>
+    [s.name, s.depth, s.paused])];
+  const [topic, sub] = ["", "/subscriptions"].map((tab) => ({ arrange, observe, view: `queues/twin.t${tab}` }));
+  const paused = async () => {
+    await arrange();
+    await call("PUT", `queues/twin.t/subscriptions/${(await subscriptions())[2].id}/pause`);
+  };
+  return [
+    { ...topic, name: "pause a topic", button: ["Pause"] },
+    { ...topic, name: "resume a topic", arrange: () => arrange().then(() => call("PUT", "queues/twin.t/pause")),
+      button: ["Resume"] },
+    { ...topic, name: "purge a topic", button: ["Purge"] },
+    { ...topic, name: "delete a topic", button: ["Delete"] },
+    { ...sub, name: "pause a subscription without a name", button: ["Pause", "unnamed"], short: true },
+    { ...sub, name: "resume a subscription", arrange: paused, button: ["Resume", "second"] },
+    { ...sub, name: "purge a subscription", button: ["Purge", "second"] },
+    { ...sub, name: "delete a subscription", button: ["Delete", "second"] },
+  ];
+}
+
+/** @returns {Twin[]} */
+function accessTwins() {
+  const arrange = async () => {
+    await clear();
+    await call("PUT", "roles/twin", { grants: { a: ["send"] } });
+    await call("PUT", "users/twin", { password: null });
+    await call("PUT", "users/twin/access", { roles: ["monitor"], grants: { b: ["view"], c: ["send"] } });
+    await call("POST", "users/twin/tokens/old");
+  };
+  const observe = async () => {
+    const { users: [u] } = await api("users?where=name=twin");
+    const login = u?.password && await call("POST", "session", { user: "twin", password: fixture.password });
+    const hours = (/** @type {API.Token} */ t) => [t.name, Math.round((Date.parse(t.expires) - Date.now()) / 3.6e6)];
+    return [u && [u.roles, u.grants, u.tokens?.map(hours), login?.user], (await api("roles/twin")).grants];
+  };
+  const [user, roles] = ["user/twin", "roles?search=twin"].map((tab) => ({ arrange, observe, view: `users/${tab}` }));
+  const [role, { password }] = [{ name: "twin", grants: "x.# = send, view\ny=consume" }, fixture];
+  const add = { ...roles, arrange: clear };
+  return [
+    { ...add, name: "add a user", button: ["Add a user"], values: { name: "twin", password, roles: "monitor,client" } },
+    { ...add, name: "add a user without a password", button: ["Add a user"], values: { name: "twin" } },
+    { ...user, name: "set a password", button: ["Set password"], values: { password }, result: /"twin"/ },
+    { ...user, name: "set roles", button: ["Set roles"], values: { roles: "twin, client" } },
+    { ...user, name: "take all roles", button: ["Set roles"], values: { roles: "" }, short: true },
+    { ...user, name: "add a grant", button: ["Add a grant"], values: { pattern: " d.# ", rights: "send, view" },
+      short: true },
+    { ...user, name: "add a grant with a prefix", button: ["Add a grant"], refused: true,
+      values: { pattern: "jms.queue.d", rights: "send" } },
+    { ...user, name: "remove a grant", button: ["Remove", "send"] },
+    { ...user, name: "create a token", button: ["Create a token"], values: { name: "new" } },
+    { ...user, name: "create a lasting token", button: ["Create a token"], values: { name: "new", lifetime: "" } },
+    { ...user, name: "revoke a token", button: ["Revoke"] },
+    { ...user, name: "delete a user", button: ["Delete"] },
+    { ...add, name: "add a role", button: ["Add a role"], values: role },
+    { ...roles, name: "add a taken role", button: ["Add a role"], values: role, refused: true },
+    { ...roles, name: "edit a role", button: ["Edit"], values: { grants: role.grants } },
+    { ...roles, name: "delete a role", button: ["Delete"] },
+  ];
+}
+
+/** @returns {Twin[]} */
+function clusterTwins() {
+  let serial = 0;
+  /** @param {string} action */
+  const decide = (action) => call("POST", `transactions/${action}?user=shop&xid=twin-${serial}`);
+  const prepare = async () => {
+    for (const action of ["rollback", "forget"]) await decide(action);
+    await withQueues()();
+    await client("prepare", `twin-${++serial}`);
+  };
+  const tx = {
+    arrange: prepare, view: "transactions/prepared",
+    observe: async () => [await contents(), (await api(`transactions?where=xid=twin-${serial}&fields=state`))],
+  };
+  let connection = "";
+  const connect = async () => {
+    await withQueues("fill")();
+    connection = (await api("connections?where=client=twin")).connections[0].id;
+  };
+  return [
+    { ...tx, name: "commit", button: ["Commit", "twin-"], result: /"prepared".*committed/ },
+    { ...tx, name: "roll back", button: ["Roll back", "twin-"], result: /rolled-back/ },
+    { ...tx, name: "forget", arrange: () => prepare().then(() => decide("rollback")), view: "transactions/heuristic",
+      button: ["Forget", "twin-"] },
+    { name: "close a connection", arrange: connect, view: "connections?search=twin", button: ["Close"],
+      observe: async () => (await api(`connections?where=id=${connection}`)).total },
+    { name: "move the leadership", arrange: () => call("POST", "cluster/transfer", { to: 2 }), view: "cluster",
+      button: ["Make leader"], observe: async () => (await api("status")).leader },
+  ];
+}
+
+/**
+ * Arranges the state, and opens and fills in the form.
+ * @param {Page} page
+ * @param {Twin} twin
+ */
+async function begin(page, twin) {
+  await twin.arrange();
+  const state = await twin.observe();
+  await open(page, twin.view);
+  await twin.before?.(page);
+  if (twin.button) await press(page, ...twin.button);
+  const form = page.locator(twin.button ? "dialog form" : "main form");
+  await form.waitFor();
+  await fill(page, twin.values ?? {});
+  return { state, form };
+}
+
+/**
+ * @param {Page} page
+ * @param {Twin} twin
+ */
+async function bothWays(page, twin) {
+  const { state, form } = await begin(page, twin);
+  await form.locator(".buttons button").last().evaluate((button) => new Promise((done) => {
+    new MutationObserver(() => button.ariaDisabled || done(undefined)).observe(button, { attributes: true });
+    if (button instanceof HTMLElement) button.click();
+  }));
+  assert.equal(await page.locator(".problem .notice").count(), twin.refused ? 1 : 0, await page.innerText("body"));
+  const byButton = await twin.observe();
+  assert.equal(isDeepStrictEqual(byButton, state), Boolean(twin.refused), JSON.stringify(byButton));
+  assert.match(JSON.stringify(byButton), twin.result ?? /./);
+
+  assert.deepEqual((await begin(page, twin)).state, state);
+  await form.getByLabel("Copy the command").click();
+  const line = await page.evaluate(() => navigator.clipboard.readText());
+  // There is no terminal to type the password at.
+  const running = shell(line, twin.values?.password ? "--password-file -" : "", twin.values?.password);
+  await (twin.refused ? assert.rejects(running, /already exists|match no address/) : running);
+  assert.deepEqual(await twin.observe(), byButton, line);
+}
+
+/** @param {Page} page */
+export function twinTests(page) {
+  it("does the same with a button and with its command", async (t) => {
+    await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+    const twins = [messageTwins, addressTwins, topicTwins, accessTwins, clusterTwins].flatMap((list) => list());
+    for (const twin of twins.filter(({ short }) => short || long)) await t.test(twin.name, () => bothWays(page, twin));
+    await clear();
+  });
+}
+
+/**
+ * Draining moves the shop's clients, so this runs after the tests that need them.
+ * @param {Page} page
+ */
+export function drainTwinTests(page) {
+  /** @type {(path: string) => () => Promise<unknown>} */
+  const after = (path) => () => call("POST", `node/${path}`, path === "drain" ? { over: "1ms" } : undefined);
+  const node = { view: "cluster", observe: async () => (await api("node")).drained };
+  it("drains and undrains with a button as with its command", { skip: !long && "set ONCEMQ_LONG=1" }, async () => {
+    await bothWays(page, { ...node, name: "drain", arrange: after("revive"), button: ["Drain"] });
+    await bothWays(page, { ...node, name: "undrain", arrange: after("drain"), button: ["Undrain"] });
+    await call("POST", "cluster/transfer", { to: 1 });
+  });
+}

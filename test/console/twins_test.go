@@ -1,0 +1,84 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/oncemq/oncemq"
+)
+
+// twinClient gives browser/twins.js what only a client can set up.
+type twinClient struct {
+	url    string
+	client *oncemq.Client
+}
+
+// ServeHTTP replaces the client "twin" with a new one, which does what the path's scene says.
+func (c *twinClient) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if err := c.play(r.Context(), r.PathValue("scene"), r.FormValue("name")); err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	}
+}
+
+func (c *twinClient) close(ctx context.Context) {
+	if c.client != nil {
+		_ = c.client.Close(ctx) // a test may have closed its connection
+		c.client = nil
+	}
+}
+
+func (c *twinClient) play(ctx context.Context, scene, name string) (err error) {
+	if c.close(ctx); scene == "leave" {
+		return nil
+	}
+	c.client, err = oncemq.Dial(ctx, c.url, &oncemq.Config{
+		ClientID: "twin", Credentials: oncemq.Credentials{User: "shop", Password: password}, Logger: quiet,
+	})
+	if err != nil {
+		return err
+	}
+	s, err := c.client.OpenSession(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if scene == "listen" {
+		_, err = s.NewReceiver(ctx, name, nil)
+		return err
+	}
+	to, err := s.Sender(ctx, "twin.q")
+	if err != nil {
+		return err
+	}
+	if scene == "prepare" {
+		tx, err := s.Begin(ctx)
+		if err != nil {
+			return err
+		}
+		return errors.Join(tx.Send(ctx, to, oncemq.NewText("prepared")), tx.Prepare(ctx, oncemq.XID(name)))
+	}
+	for _, body := range []string{"a", "b", "c", "d"} {
+		err = errors.Join(err, to.Send(ctx, oncemq.NewText(body))) // without an ID
+	}
+	if scene == "reject" && err == nil {
+		return rejectAll(ctx, s, "order 17 not found", "timed out", "order 4711 not found", "order not found")
+	}
+	return err
+}
+
+func rejectAll(ctx context.Context, s *oncemq.Session, reasons ...string) error {
+	r, err := s.NewReceiver(ctx, "twin.q", nil)
+	if err != nil {
+		return err
+	}
+	for _, reason := range reasons {
+		d, err := r.Receive(ctx)
+		if err == nil {
+			err = d.Reject(ctx, reason)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return r.Close(ctx)
+}
