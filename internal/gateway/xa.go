@@ -70,7 +70,7 @@ func (x *XA) associate(xid XID, enter func(*Branch) *XAError) (*Branch, *XAError
 		return nil, err
 	}
 	b := x.branch(xid.String())
-	if b.tx == nil && len(x.c.txs.byID) >= maxTxs {
+	if b.tx == nil && max(len(x.c.txs.byID), len(x.c.txs.failed)) >= maxTxs {
 		return nil, &XAError{XAFailed, "too many undecided transactions on this connection: commit or roll back some"}
 	}
 	if err := enter(b); err != nil {

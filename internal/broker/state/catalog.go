@@ -11,6 +11,7 @@ import (
 // its own.
 type catalog struct {
 	entry     *entry
+	access    *accessControl
 	clients   *clientTable
 	addresses *addressTable
 	jobs      *jobs
@@ -161,7 +162,7 @@ func (cg *catalog) answersToName(a *address) bool {
 	} else {
 		owner = t.absent.key.client.principal
 	}
-	permit := cg.clients.access.permit(owner)
+	permit := cg.access.permit(owner)
 	name := command.ClaimedName(a.name, permit.Allows)
 	return name == "" || owner == command.Anonymous || permit.Allows(command.RightCreate|command.RightConsume, name)
 }

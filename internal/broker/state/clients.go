@@ -9,9 +9,10 @@ import (
 
 // clientTable lists the open connections and the clients that they belong to. sessionTable opens and ends them.
 type clientTable struct {
-	writer *writer
-	entry  *entry
-	access *accessControl
+	writer  *writer
+	entry   *entry
+	cluster *clusterState
+	access  *accessControl
 
 	conns   map[command.ConnID]*conn
 	byKey   map[clientKey]*client
@@ -205,7 +206,7 @@ func (ct *clientTable) linkOf(c *conn, s *command.TxSettle) *link {
 		return c.links[s.Link]
 	}
 	other := ct.conns[s.Conn]
-	if other != nil && (other.client.key.principal == c.client.key.principal || ct.access.cluster.since(command.Level4)) {
+	if other != nil && (other.client.key.principal == c.client.key.principal || ct.cluster.since(command.Level4)) {
 		return other.links[s.Link]
 	}
 	return nil

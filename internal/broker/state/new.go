@@ -40,7 +40,7 @@ func (m *Machine) addTables() {
 		granted: make(map[string]*access),
 	}
 	m.clients = &clientTable{
-		writer: m.writer, entry: m.entry, access: m.access,
+		writer: m.writer, entry: m.entry, cluster: m.cluster, access: m.access,
 		conns: make(map[command.ConnID]*conn), byKey: make(map[clientKey]*client), connsOf: make(map[string]uint32),
 		claims: make(map[clientKey][]*conn),
 	}
@@ -114,7 +114,7 @@ func (m *Machine) addControl() {
 		links: m.links, store: m.store, backlog: m.backlog, dispatcher: m.dispatcher, senders: m.senders,
 		jobs: m.jobs,
 	}
-	m.catalog = &catalog{entry: m.entry, clients: m.clients, addresses: m.addresses, jobs: m.jobs}
+	m.catalog = &catalog{entry: m.entry, access: m.access, clients: m.clients, addresses: m.addresses, jobs: m.jobs}
 	m.sessions = &sessionTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, clients: m.clients,
 		branches: m.branches, addresses: m.addresses, dispatcher: m.dispatcher, senders: m.senders, jobs: m.jobs,

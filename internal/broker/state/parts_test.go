@@ -38,7 +38,7 @@ var uses = map[string]string{
 	"senders":      "policies access clients addresses duplicates admission",
 	"jobs":         "policies access clients addresses links store backlog duplicates dispatcher senders",
 	"endpoints":    "policies access addresses links store backlog dispatcher senders jobs",
-	"catalog":      "clients addresses jobs",
+	"catalog":      "access clients addresses jobs",
 	"sessions":     "access clients branches addresses dispatcher senders jobs endpoints",
 	"transactions": "access clients branches addresses links store duplicates admission dispatcher sessions",
 	"members":      "clients sessions",
