@@ -84,8 +84,9 @@ var usual = map[string][]string{
 	"routing-enabled": {"true"}, "wild-card-routing-enabled": {"true"}, "resolve-protocols": {"true"},
 	"default-queue-routing-type": {"ANYCAST"}, "default-address-routing-type": {"ANYCAST"},
 	"consumers-before-dispatch": {"0"}, "default-consumers-before-dispatch": {"0"}, "retroactive-message-count": {"0"},
+	"auto-delete-queues-delay": {"0"}, "auto-delete-addresses-delay": {"0"}, "auto-delete-queues-message-count": {"0"},
+
 	"management-notification-address": {"activemq.notifications", "hornetq.notifications"},
-	"auto-delete-queues-delay":        {"0"}, "auto-delete-addresses-delay": {"0"}, "auto-delete-queues-message-count": {"0"},
 }
 
 func explainArtemis(e *element) (Kind, string) {

@@ -86,7 +86,8 @@ func (r *report) note(kind Kind, e *element, format string, args ...any) {
 // fault records a mistake that the old broker would refuse too.
 func (r *report) fault(e *element, format string, args ...any) {
 	err := e.errorf("%s: %s", e.describe(), fmt.Sprintf(format, args...))
-	if len(r.faults) < maxFaults && !slices.ContainsFunc(r.faults, func(x error) bool { return x.Error() == err.Error() }) {
+	same := func(other error) bool { return other.Error() == err.Error() }
+	if len(r.faults) < maxFaults && !slices.ContainsFunc(r.faults, same) {
 		r.faults = append(r.faults, err)
 	}
 }

@@ -95,7 +95,6 @@ func safer(a, b policy) policy {
 		command.RedeliveryDelay, command.RedeliveryMultiplier, command.RedeliveryJitter, command.Exclusive)
 	prefer(func(s command.Setting) bool { return b.get(s).number < a.get(s).number },
 		command.AutoCreate, command.AutoDelete, command.DuplicateIDs)
-	prefer(func(s command.Setting) bool { return a[s].text == "" }, command.DeadLetterAddress, command.ExpiryAddress)
 
 	if lifetime := max(a.lifetime(), b.lifetime()); lifetime == p.bound(command.MaxTTL) {
 		delete(p, command.DefaultTTL)
@@ -109,10 +108,11 @@ func safer(a, b policy) policy {
 	if !a[command.LastValueKey].equals(b[command.LastValueKey]) {
 		delete(p, command.LastValueKey)
 	}
-	// Either of two queues might have readers who must not see the other's messages.
-	for s, neutral := range map[command.Setting]string{command.DeadLetterAddress: "", command.ExpiryAddress: expiredQueue} {
-		if a[s].text != "" && b[s].text != "" && a[s].text != b[s].text {
-			p[s] = value{text: neutral}
+	// The readers of one address's dead or expired messages may have no right to see the other's.
+	neutral := map[command.Setting]string{command.DeadLetterAddress: "", command.ExpiryAddress: expiredQueue}
+	for s, queue := range neutral {
+		if a[s].text != b[s].text {
+			p[s] = value{text: queue}
 		}
 	}
 	return p

@@ -26,7 +26,7 @@ const (
 )
 
 // operations has names on which Artemis checks view and edit.
-var operations = []string{"mops.broker.listQueues", "mops.queue.a.purge", "mops.queue.a.b.count", "mops.address.z.pause"}
+var operations = []string{"mops.broker.listQueues", "mops.queue.a.purge", "mops.queue.a.b.count", "mops.address.z.add"}
 
 // holders is a list of ROLE:CHECK_TYPE, with spaces around each.
 type holders string
@@ -286,6 +286,7 @@ func (c *comparison) comparePolicy(name string, exact *tally) {
 		exact = &tally{}
 	}
 	for _, address := range c.oldNames(name, func(a *answer) bool { return a.InSettings }) {
+		c.compareTargets(name, c.answers[address])
 		for i := range c.answers[address].Queues {
 			old, got := c.answers[address].retention(i), now
 			if slices.Contains(c.result.Definitions.Topics, name) { // last-value-key has no effect on a topic
@@ -301,6 +302,18 @@ func (c *comparison) comparePolicy(name string, exact *tally) {
 				old.bytes = unlimited
 			}
 			exact.count(got == old)
+		}
+	}
+}
+
+// compareTargets checks that dead and expired messages reach no new readers: they go to the old queue, or to a
+// dead-letter queue of OncemQ's own.
+func (c *comparison) compareTargets(name string, old *answer) {
+	targets := map[command.Setting]string{command.DeadLetterAddress: old.DeadLetters, command.ExpiryAddress: old.Expiry}
+	for _, v := range c.cluster.PolicyOf(name) {
+		target, isTarget := targets[v.Setting]
+		if target, _ = command.CutPrefix(target); isTarget && !slices.Contains([]string{"", "DLQ.expired", target}, v.Text) {
+			c.t.Errorf("%s has %s=%s instead of %q", name, v.Setting.Info().Name, v.Text, target)
 		}
 	}
 }

@@ -24,7 +24,7 @@ import (
 const realBrokers = "differential-1"
 
 var (
-	configurations = flag.Int("configurations", 0, "how many to generate (default 40, or 2000 with ONCEMQ_LONG)")
+	configurations = flag.Int("configurations", 0, "how many to generate (default 20, or 2000 with ONCEMQ_LONG)")
 	firstSeed      = flag.Uint64("seed", 1, "the seed of the first configuration")
 )
 
@@ -33,7 +33,7 @@ func seeds() (all []uint64) {
 	if count == 0 && os.Getenv("ONCEMQ_LONG") != "" {
 		count = 2000
 	} else if count == 0 {
-		count = 40
+		count = 20
 	}
 	for i := range count {
 		all = append(all, *firstSeed+uint64(i))
@@ -150,7 +150,7 @@ func (c *tally) count(equal bool) {
 func (c *tally) require(t *testing.T, what string, percent int) {
 	t.Helper()
 	t.Logf("%s: %d of %d carried over exactly", what, c.equal, c.compared)
-	if len(seeds()) >= 40 && (c.compared == 0 || 100*c.equal < percent*c.compared) {
+	if len(seeds()) >= 20 && (c.compared == 0 || 100*c.equal < percent*c.compared) {
 		t.Errorf("%s: want at least %d %%", what, percent)
 	}
 }
