@@ -30,6 +30,12 @@ type Handshake interface {
 	Codec(c *gateway.Conn) gateway.Codec
 }
 
+// Dismisser is a Handshake whose client does not notice a closed socket while it waits for an answer.
+type Dismisser interface {
+	// Dismiss is called in place of Codec if the node can no longer serve the client. It returns the last bytes to write.
+	Dismiss() []byte
+}
+
 // Step is the result of Handshake.Step. The server writes Output, and then acts on Status.
 type Step struct {
 	Consumed int

@@ -111,16 +111,17 @@ func (c *conn) run(ctx context.Context) {
 	if !c.secure(ctx) || !c.upgrade() {
 		return
 	}
-	adapter, rest := c.handshake(ctx)
-	if adapter == nil {
+	h, rest := c.handshake(ctx)
+	if h == nil {
 		return
 	}
 	node := c.s.register(c)
 	if node == nil {
+		c.dismiss(h)
 		return
 	}
 	defer c.retire()
-	c.fe = gateway.NewDriver(node.Accept(adapter, gateway.Options{
+	c.fe = gateway.NewDriver(node.Accept(h.Codec, gateway.Options{
 		Peer: gateway.Peer{
 			Local: c.local, Principal: c.principal, Host: c.host, Secure: c.tls != nil, Web: c.web, Protocol: c.protocol,
 		},

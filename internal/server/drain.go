@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 const (
@@ -12,6 +14,8 @@ const (
 	paceStep = 50 * time.Millisecond
 	// awayFor is how long after a Shed the node still refuses connections.
 	awayFor = time.Second
+	// settleTime is how long a client may need from its connect until its sessions are restored.
+	settleTime = time.Second
 )
 
 // Drain admits no more connections, and ends the open ones evenly over a time, so that other nodes do not get them all
@@ -100,17 +104,37 @@ func (s *Server) endOne(reason string) bool {
 			continue
 		}
 		c.told = true
-		if c.local == 0 { // not logged in: nothing to lose
-			c.cancel()
-			_ = c.socket.Close()
-			return true
-		}
-		c.mail.stop(reason, true)
+		s.tellToEnd(c, reason, true)
 		// A commit that gets no answer must not hold the connection for ever.
 		time.AfterFunc(s.cfg.StopTimeout, func() { c.mail.stop(reason, true) })
 		return true
 	}
 	return false
+}
+
+// tellToEnd ends a connection. One that is not logged in has nothing to lose, and is just closed. s.mu is held.
+//
+// The clients of HornetQ and Artemis do not notice a closed socket while they restore their sessions, and wait for
+// their whole call time-out. So a new connection that may be one of theirs first gets settleTime. At a stop, all
+// of theirs do: if the other nodes are stopping too, they have then closed their listeners before the clients come.
+func (s *Server) tellToEnd(c *conn, reason string, moved bool) {
+	wait, core := settleTime-time.Since(c.came), c.local != 0 && c.protocol == command.ProtocolCore
+	if core {
+		wait = max(wait, settleTime-time.Since(s.stoppedAt))
+	}
+	switch {
+	case wait > 0 && (c.local == 0 || core):
+		time.AfterFunc(wait, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.tellToEnd(c, reason, moved)
+		})
+	case c.local == 0:
+		c.cancel()
+		_ = c.socket.Close()
+	default:
+		c.mail.stop(reason, moved)
+	}
 }
 
 // gone waits for a condition under s.mu.

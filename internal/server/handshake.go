@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol"
 )
 
@@ -23,9 +22,9 @@ func (c *conn) secure(ctx context.Context) bool {
 	return true
 }
 
-// handshake logs the client in, before the reader and the writer start. It returns the protocol's adapter, which is nil
-// after a failure, and the bytes that followed the login.
-func (c *conn) handshake(ctx context.Context) (adapter gateway.Adapter, rest []byte) {
+// handshake logs the client in, before the reader and the writer start. It returns the protocol's handshake, which is
+// nil after a failure, and the bytes that followed the login.
+func (c *conn) handshake(ctx context.Context) (h protocol.Handshake, rest []byte) {
 	deadline := time.Now().Add(c.s.cfg.LoginTimeout)
 	_ = c.nc.SetDeadline(deadline)
 	p, first := c.recognise()
@@ -36,7 +35,7 @@ func (c *conn) handshake(ctx context.Context) (adapter gateway.Adapter, rest []b
 	var limit int
 	limit, c.maxRequest = p.MaxRequest()
 	login := c.newLogin(ctx)
-	h := p.Handshake(ctx, login)
+	h = p.Handshake(ctx, login)
 	buf := append(make([]byte, 0, max(limit, len(first))), first...)
 	for status := protocol.Continue; ; {
 		if status == protocol.NeedInput {
@@ -62,7 +61,7 @@ func (c *conn) handshake(ctx context.Context) (adapter gateway.Adapter, rest []b
 		switch status = step.Status; {
 		case status == protocol.LoggedIn && login.principal != "":
 			c.principal = login.principal
-			return h.Codec, buf
+			return h, buf
 		case status == protocol.LoggedIn, status == protocol.Failed:
 			if step.Fault != nil {
 				c.fault(step.Fault.Error())
@@ -70,6 +69,14 @@ func (c *conn) handshake(ctx context.Context) (adapter gateway.Adapter, rest []b
 			c.farewell()
 			return nil, nil
 		}
+	}
+}
+
+// dismiss ends a connection that has logged in to a node that can no longer serve it.
+func (c *conn) dismiss(h protocol.Handshake) {
+	if d, ok := h.(protocol.Dismisser); ok {
+		_, _ = c.nc.Write(d.Dismiss()) // a client that has gone needs no answer
+		c.farewell()
 	}
 }
 

@@ -112,21 +112,22 @@ type Server struct {
 	log       *slog.Logger
 	guard     *guard
 
-	mu      sync.Mutex
-	node    *gateway.Node // nil until Run
-	epoch   command.Epoch // 0: none, nobody is accepted
-	stopped bool
-	last    uint64 // local keys, never used twice
-	all     map[*conn]struct{}
-	sockets int            // all that are accepted, opened or not
-	pending map[string]int // of them, not opened, by address
-	waiting list.List      // those as *conn, the oldest first
-	closed  map[string]uint64
-	logins  map[Login]uint64
-	speaks  map[string]uint64 // the connections that have logged in, by protocol
-	faults  map[string]uint64 // those closed for bad input, by protocol
-	drained bool              // Drain was called
-	cutOff  bool              // see SetCutOff
+	mu        sync.Mutex
+	node      *gateway.Node // nil until Run
+	epoch     command.Epoch // 0: none, nobody is accepted
+	stopped   bool
+	stoppedAt time.Time
+	last      uint64 // local keys, never used twice
+	all       map[*conn]struct{}
+	sockets   int            // all that are accepted, opened or not
+	pending   map[string]int // of them, not opened, by address
+	waiting   list.List      // those as *conn, the oldest first
+	closed    map[string]uint64
+	logins    map[Login]uint64
+	speaks    map[string]uint64 // the connections that have logged in, by protocol
+	faults    map[string]uint64 // those closed for bad input, by protocol
+	drained   bool              // Drain was called
+	cutOff    bool              // see SetCutOff
 	// shedding counts the calls of Shed that still keep clients away.
 	shedding int
 	warnedAt time.Time // when the limit of connections was last logged
@@ -269,7 +270,7 @@ func (s *Server) busy(changed bool) {
 func (s *Server) register(c *conn) *gateway.Node {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stopped || s.epoch == 0 {
+	if s.epoch == 0 || s.stopped && c.protocol != command.ProtocolCore { // see tellToEnd
 		return nil
 	}
 	s.last++
@@ -325,20 +326,16 @@ func (s *Server) remove(c *conn) {
 	s.wg.Done()
 }
 
-// stop closes the listener and tells all connections to end; the second time they don't wait for anything. Those that
-// are not logged in yet have nothing to lose.
+// stop closes the listener and tells all connections to end; the second time they don't wait for anything.
 func (s *Server) stop(reason string) {
 	s.closeListeners()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stopped = true
+	if !s.stopped {
+		s.stopped, s.stoppedAt = true, time.Now()
+	}
 	for c := range s.all {
-		if c.local == 0 {
-			c.cancel()
-			_ = c.socket.Close()
-			continue
-		}
-		c.mail.stop(reason, false)
+		s.tellToEnd(c, reason, false)
 	}
 }
 

@@ -8,7 +8,8 @@ type Code int32
 // The codes that both HornetQ and Artemis know. HornetQ's client cannot decode any other.
 const (
 	CodeInternal           Code = 0
-	CodeUnsupported        Code = 1   // IllegalStateException
+	CodeUnsupported        Code = 1 // IllegalStateException
+	CodeNotConnected       Code = 2
 	CodeNoQueue            Code = 100 // InvalidDestinationException
 	CodeQueueExists        Code = 101 // InvalidDestinationException
 	CodeClosed             Code = 102 // IllegalStateException

@@ -188,8 +188,11 @@ func (c *conn) Opened() { c.opener.onOpened() }
 func (c *conn) Refused(r *gateway.Refusal) { c.refuseSession(exceptionOf(r)) }
 
 // Closed redirects a client that is meant to move. The protocol cannot give a reason, and the end of the socket makes
-// every client fail over.
+// every client fail over, unless it is failing over already.
 func (c *conn) Closed(_ *gateway.Refusal, moved bool) {
+	if c.opener.restoring() {
+		c.abortRestore()
+	}
 	if moved {
 		c.redirect(c.gw.Peer().Local)
 	}

@@ -116,6 +116,15 @@ func (c *control) refuseSession(e *core.Exception) {
 	c.write(core.ChannelControl, e)
 }
 
+// abortRestore fails the request for a session that a client is restoring. During a failover the client ignores the end
+// of the socket, and would wait for its whole call time-out before it tries another node.
+func (c *control) abortRestore() {
+	c.refuseSession(exception(core.CodeNotConnected, "this node cannot serve clients now: connect to another node"))
+}
+
+// restores reports whether a request for a session is part of a failover.
+func (c *control) restores(p *core.CreateSession) bool { return c.reattaching || ticketIn(p) != 0 }
+
 // ping shows the client that the node is alive.
 func (c *control) ping() {
 	if c.greeted {

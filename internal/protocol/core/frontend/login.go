@@ -27,6 +27,8 @@ type handshake struct {
 	login   protocol.Login
 	user    credentials
 	denials int
+	// restoring is set if the request that logged in is part of a failover.
+	restoring bool
 }
 
 // Handshake implements protocol.Protocol.
@@ -35,6 +37,14 @@ func (p *Protocol) Handshake(_ context.Context, login protocol.Login) protocol.H
 }
 
 func (h *handshake) Codec(gw *gateway.Conn) gateway.Codec { return newConn(gw, h.control, &h.user) }
+
+// Dismiss implements protocol.Dismisser.
+func (h *handshake) Dismiss() []byte {
+	if h.restoring {
+		h.control.abortRestore()
+	}
+	return h.control.out
+}
 
 func (h *handshake) Step(ctx context.Context, input []byte) protocol.Step {
 	s := h.step(ctx, input)
@@ -85,7 +95,7 @@ func (h *handshake) logIn(ctx context.Context, p *core.CreateSession) protocol.S
 	h.login.Audit("core", err)
 	switch {
 	case err == nil:
-		h.user = credentialsOf(p)
+		h.user, h.restoring = credentialsOf(p), h.control.restores(p)
 		return protocol.LoggedIn
 	case errors.Is(err, auth.ErrLater):
 		h.control.refuseSession(exception(core.CodeTryLater, "this node cannot check the login now, because it has no "+

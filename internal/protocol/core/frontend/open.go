@@ -101,6 +101,12 @@ func (o *opener) open(p *core.CreateSession) {
 	s.late.open(cmp.Or(ticketIn(p), o.ticket), ticketIn(p) != 0)
 }
 
+// restoring reports whether a client waits for a session that it is restoring.
+func (o *opener) restoring() bool {
+	return o.first != nil && o.c.restores(o.first) ||
+		slices.ContainsFunc(o.opening, func(s *session) bool { return s.confirmations.restoring })
+}
+
 // confirmLater confirms a session that has just got a late answer.
 func (o *opener) confirmLater(s *session) {
 	pause := longPause

@@ -49,7 +49,7 @@ func newSession(c *conn, p *core.CreateSession) *session {
 	s.gw = c.gw.NewSession(&s.late)
 	s.sender = sender{s: s, defaultAddress: p.DefaultAddress}
 	s.consumers = consumerSet{s: s, byID: make(map[int64]*consumer)}
-	s.confirmations = confirmations{s: s, on: p.ConfirmationWindow > 0, restoring: c.reattaching || ticketIn(p) != 0}
+	s.confirmations = confirmations{s: s, on: p.ConfirmationWindow > 0, restoring: c.restores(p)}
 	return s
 }
 
