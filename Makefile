@@ -121,7 +121,7 @@ long: setup ## the long forms of all checks, one after the other; takes several 
 	$(GO) test ./internal/sim -run OneWay -all-patterns -count=1 -timeout 0
 	$(MAKE) -j1 sim model mutants crash SEEDS=200000 SEED=$(SEED)
 	cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0 . ./clients/... ./cluster ./console ./database ./xa ./failover
-	$(MAKE) -j1 faults soak power fuzz replay appservers SEED=$(SEED)
+	$(MAKE) -j1 prometheus faults soak power fuzz replay appservers SEED=$(SEED)
 	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks"
 
 .PHONY: model crash
@@ -229,6 +229,11 @@ suites: build ## other people's suites, where they lie beside the project
 $(BIN)/promtool: # out of Debian's package, which would start a server if it were installed
 	mkdir -p $(BIN) && cd $(CACHE) && { apt-get download -qq prometheus || { apt-get update -qq && apt-get download -qq prometheus; }; }
 	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/promtool
+
+.PHONY: prometheus
+prometheus: $(BIN)/promtool ## the dashboard's queries and the alerts in a real Prometheus, while nodes go down
+	dpkg-deb --fsys-tarfile $(CACHE)/prometheus_*.deb | tar -x -C $(BIN) --strip-components 3 ./usr/bin/prometheus
+	cd test && PATH="$(abspath $(BIN)):$$PATH" ONCEMQ_LONG=1 $(GO) test -v -count=1 ./watch
 
 .PHONY: reference
 reference: ## regenerates docs/openapi.json and the settings, commands, metrics and errors in docs/reference

@@ -2,6 +2,12 @@
 groups:
   - name: oncemq
     rules:
+      # This one fires even if no node can be scraped, or service discovery finds none.
+      - alert: OncemqClusterDown
+        expr: absent(oncemq_raft_is_leader{job="oncemq"} == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "No node is the leader, so the cluster serves no clients."}
       - alert: OncemqNodeDown
         expr: up{job="oncemq"} == 0
         for: 1m

@@ -4,6 +4,7 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'up{job="oncemq"}', values: 1x59 0x30}
+      - {series: 'oncemq_raft_is_leader{job="oncemq"}', values: 1x59 stale}
       - {series: 'oncemq_raft_has_leader', values: 1x59 0x30}
       - {series: 'oncemq_raft_peer_up', values: 1x59 0x30}
       - {series: 'oncemq_raft_leader_changes_total', values: 1x59 2+1x30}
@@ -25,6 +26,7 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 85m
         exp_samples:
+          - {labels: '{alertname="OncemqClusterDown"}', value: 1}
           - {labels: '{alertname="OncemqNodeDown"}', value: 1}
           - {labels: '{alertname="OncemqNoLeader"}', value: 1}
           - {labels: '{alertname="OncemqPeerDown"}', value: 1}
