@@ -62,7 +62,9 @@ func (d destination) asTemporary(routing command.Routing) destination {
 
 // forReplies reports whether the name was generated for one temporary address. No other address will ever have it, so a
 // message to it may be dropped once that is gone.
-func (d *destination) forReplies() bool { return command.IsGeneratedName(d.Name) || command.IsTemporary(d.Name) }
+func (d *destination) forReplies() bool {
+	return command.IsGeneratedName(d.Name) || command.IsTemporary(d.Name)
+}
 
 // learn adds what the state knows about the address.
 func (d *destination) learn(info *command.AddressInfo) {
