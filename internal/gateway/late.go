@@ -12,7 +12,7 @@ import (
 // The client then goes on receiving and acknowledging in it, and gets the returned messages again. Two rules keep that
 // from making dead letters:
 //
-//   - A delivery that is settled late waits here until the client ends the transaction, so it does not come round again.
+//   - A delivery that is settled late waits here until the client ends the transaction, so it does not come again.
 //   - The transaction counts at most one failure for each message.
 
 const (

@@ -137,7 +137,8 @@ func TestNameOfATemporaryAddressCannotBeTakenOver(t *testing.T) {
 	b.connect(1, "owner").ask(&command.TemporaryCreate{Address: topic}, "")
 	rival := b.connectAs(2, &command.ConnOpen{Principal: command.Anonymous, ContainerID: "rival"})
 	rival.ask(&command.TemporaryCreate{Address: replies}, "")
-	if info := rival.ask(&command.AddressQuery{Name: repliesName}, "").Detail.(*command.AddressInfo); info.Address != topic {
+	info := rival.ask(&command.AddressQuery{Name: repliesName}, "").Detail.(*command.AddressInfo)
+	if info.Address != topic {
 		t.Errorf("the name leads to %s", info.Address)
 	}
 	const gone = command.TemporaryQueuePrefix + "1"

@@ -50,7 +50,7 @@ func (x *intruder) Moves() map[string]func() error {
 		"send":        x.send,
 		"relay":       x.relay,
 		"receive":     x.receive,
-		"browse":      func() error { return x.read(x.source(), func(a *amqp.Attach) { a.Source.DistributionMode = "copy" }) },
+		"browse":      func() error { return x.read(x.source(), askForCopies) },
 		"presettled":  func() error { return x.read(x.source(), presettle) },
 		"subscribe":   x.subscribe,
 		"unsubscribe": x.unsubscribe,
@@ -67,7 +67,8 @@ func (x *intruder) Moves() map[string]func() error {
 	}
 }
 
-func presettle(a *amqp.Attach) { a.SenderSettleMode = amqp.SenderSettleSettled }
+func askForCopies(a *amqp.Attach) { a.Source.DistributionMode = amqp.DistributionCopy }
+func presettle(a *amqp.Attach)    { a.SenderSettleMode = amqp.SenderSettleSettled }
 
 // address returns an address in one of its spellings.
 func (x *intruder) address() string {
