@@ -166,9 +166,9 @@ func (k *consumer) Deliver(d *gateway.Delivery, stored []byte) (gateway.Transfer
 	c.converter.FromStored(&p.Message, &from)
 	c.catalog.noteReplyTo(&p.Message)
 	c.lastID++
-	p.Message.ID, p.Consumer, p.DeliveryCount = c.lastID, k.id, 0
+	p.Message.ID, p.Consumer, p.DeliveryCount = c.lastID, k.id, int32(min(e.Count, 1<<30))
 	if !k.browses {
-		p.DeliveryCount = int32(min(e.Count, 1<<30)) + 1
+		p.DeliveryCount++
 	}
 	before := len(c.out)
 	c.write(k.s.channel, p)

@@ -25,12 +25,20 @@ func (cat *catalog) createAddress(p *core.CreateAddress, done func(*core.Excepti
 	case p.AutoCreated && (anycast || d.forReplies() && cat.known[p.Address].Temporary), command.IsWildcard(d.stored):
 		// The client creates the queue next, which may be a temporary one. A wildcard is only a way to subscribe.
 		done(nil)
+	case anycast && cat.known[p.Address].Temporary:
+		cat.resolve(p.Address, func(_ destination, info *command.AddressInfo, r *gateway.Refusal) {
+			if r != nil || info.Exists { // a new queue would hide the temporary one
+				done(exceptionOf(r))
+				return
+			}
+			delete(cat.known, p.Address)
+			cat.createAddress(p, done)
+		})
 	default:
 		delete(cat.known, p.Address)
 		cat.c.gw.Catalog().CreateAddress(d.stored, routing, func(existed bool, r *gateway.Refusal) {
-			if existed && !p.AutoCreated {
-				done(exception(core.CodeAddressExists, "address %q exists already", p.Address))
-				return
+			if anycast && !existed && r == nil {
+				cat.awaitsQueue = p.Address
 			}
 			done(exceptionOf(r))
 		})
@@ -57,7 +65,26 @@ func checkQueue(p *core.CreateQueue, d *destination) *core.Exception {
 	return nil
 }
 
-func (cat *catalog) createQueue(s *session, p *core.CreateQueue, done func(*core.Exception)) {
+// createQueue refuses a name that a queue of any kind has, because the state keeps the kinds apart. The names that JMS
+// clients use for the queues that they create need no check.
+func (cat *catalog) createQueue(s *session, p core.CreateQueue, done func(*core.Exception)) {
+	if p.Queue == cat.awaitsQueue && !p.Temporary {
+		cat.awaitsQueue, p.WantsReply = "", false // the queue is new to the client
+	}
+	if !p.WantsReply || p.Shared || p.AutoCreated || command.IsUUID(p.Queue) || cat.c.codec.Version.HornetQ() {
+		cat.createUnchecked(s, &p, done)
+		return
+	}
+	cat.findQueue(s, p.Queue, func(q *queue, _ *core.Exception) {
+		if q.info.Exists {
+			done(exception(core.CodeQueueExists, "queue %q exists already", p.Queue))
+			return
+		}
+		cat.createUnchecked(s, &p, done)
+	})
+}
+
+func (cat *catalog) createUnchecked(s *session, p *core.CreateQueue, done func(*core.Exception)) {
 	created := func(existed bool, r *gateway.Refusal) {
 		// Without a reply the client is restoring its queues after a failover.
 		if r == nil && existed && !p.Shared && p.WantsReply {
@@ -126,6 +153,12 @@ func (cat *catalog) createSubscription(
 	o := gateway.SubscriptionOptions{
 		SubscriptionName: parseSubscription(p.Queue, durable), Topic: topic, FilterText: p.Filter,
 		Temporary: p.Temporary && !strings.HasPrefix(p.Queue, sharedPrefix),
+	}
+	if !o.Durable && !o.Temporary && !strings.HasPrefix(p.Queue, sharedPrefix) {
+		if cat.shared == nil || len(cat.shared) >= maxConsumers {
+			cat.shared = make(map[string]bool)
+		}
+		cat.shared[p.Queue] = true
 	}
 	// Only the durable subscriber of JMS is limited to one consumer.
 	o.Shared = p.Shared || o.ClientID == "" || o.ClientID != c.clientID || !o.Durable

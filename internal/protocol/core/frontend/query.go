@@ -24,6 +24,11 @@ type catalog struct {
 	c *conn
 	// known has the addresses that were looked up, by their spelling.
 	known map[string]destination
+	// shared has the names of the shared queues that are not durable, and that the client has created without
+	// sharedPrefix. Only the core API does that.
+	shared map[string]bool
+	// awaitsQueue is the latest anycast address that the client has created. That has created its queue too.
+	awaitsQueue string
 }
 
 // handle returns false for a packet that does not concern the catalog.
@@ -48,7 +53,7 @@ func (cat *catalog) handle(s *session, packet core.Packet) bool {
 	case *core.CreateAddress:
 		cat.createAddress(p, conclude)
 	case *core.CreateQueue:
-		cat.createQueue(s, p, conclude)
+		cat.createQueue(s, *p, conclude)
 	case *core.DeleteQueue:
 		cat.deleteQueue(s, p.Queue, conclude)
 	default:
@@ -196,7 +201,7 @@ func (cat *catalog) findQueue(s *session, spelled string, done func(*queue, *cor
 	}
 	for i, name := range names {
 		cat.c.gw.Catalog().QuerySubscription(name, func(info command.SubscriptionInfo, _ *gateway.Refusal) {
-			if bare != spelled || !s.wantsOwn(names[0], name, info.Topic) {
+			if cat.fits(bare, name, &info) && (bare != spelled || !s.wantsOwn(names[0], name, info.Topic)) {
 				subscriptions[i] = info
 			}
 			arrive()
@@ -213,6 +218,12 @@ func (cat *catalog) findQueue(s *session, spelled string, done func(*queue, *cor
 func (s *session) wantsOwn(own, found command.SubscriptionName, topic string) bool {
 	return own.ClientID != found.ClientID && own.ClientID == s.c.clientID && s.queried.stored != "" &&
 		s.queried.stored != topic
+}
+
+// fits reports whether a queue name can stand for a subscription that subscriptionsNamed has proposed. A shared
+// subscription that is not durable may have the name of a durable one, and JMS tells them apart by sharedPrefix.
+func (cat *catalog) fits(queue string, name command.SubscriptionName, info *command.SubscriptionInfo) bool {
+	return name.Durable || info.Temporary || strings.HasPrefix(queue, sharedPrefix) || cat.shared[queue]
 }
 
 // describeQueue describes the queue with the name of an address. A temporary topic has one too, as a placeholder.

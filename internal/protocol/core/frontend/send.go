@@ -31,6 +31,8 @@ type sender struct {
 	reopened func(*command.SenderOpened)
 	credit   uint32
 	awaited  int // sends whose reply is due
+	// asynchronous is set if the client has not waited for one of those replies.
+	asynchronous bool
 	// starvedSince is when a send began to wait for credit, or the zero time. impatient ends the wait for all sends in
 	// the backlog.
 	starvedSince time.Time
@@ -72,7 +74,7 @@ func (p *sender) ready(packet core.Packet) bool {
 		}
 		address = p.large.Header().Address
 	default:
-		return true
+		return p.repliesSent(packet)
 	}
 	s := p.s
 	if p.gw == nil && p.refusal == nil {
@@ -88,6 +90,23 @@ func (p *sender) ready(packet core.Packet) bool {
 	if s.pause(); !p.starved() {
 		p.starvedSince = s.c.gw.Now()
 	}
+	return false
+}
+
+// repliesSent makes a blocking call wait for the replies to earlier asynchronous sends. The client keeps only the latest
+// reply of a channel, so one of those could replace the call's own, and the call would time out.
+func (p *sender) repliesSent(packet core.Packet) bool {
+	s, c := p.s, p.s.c
+	_, commit := packet.(*core.Commit)
+	if !p.asynchronous || p.awaited == 0 || !blocks(packet, c.codec.Version) || commit && s.tx.open != nil {
+		return true // the reply to a commit follows those to its sends anyway
+	}
+	p.asynchronous = false
+	s.pause()
+	c.gw.Sync(func() {
+		c.runnable = append(c.runnable, s) // the call may not be in the backlog yet
+		c.gw.WakeBy(c.gw.Now())
+	})
 	return false
 }
 
@@ -173,6 +192,7 @@ func (p *sender) send(m *core.Message, o core.SendOptions, problem *core.Excepti
 		request := s.begin(o.Correlation)
 		out.Receipt = &request
 		p.awaited++
+		p.asynchronous = p.asynchronous || o.Correlation > 0
 	}
 	r := p.prepare(&out, m, problem)
 	if size := len(out.Payload); size > 2*len(m.Body)+4096 {

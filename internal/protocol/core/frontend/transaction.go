@@ -66,8 +66,9 @@ func (t *transaction) commit(p *core.Commit) {
 // rollback returns all unsettled deliveries, because the client has emptied its buffers.
 func (t *transaction) rollback(lastAsDelivered bool) {
 	s, request := t.s, t.s.beginIf(true)
-	// In client acknowledgement every message that the application has seen is acknowledged already.
-	s.consumers.giveBack(lastAsDelivered && !s.mode.clientAck())
+	// In CLIENT_ACKNOWLEDGE every message that the application has seen is acknowledged already. INDIVIDUAL_ACKNOWLEDGE
+	// has the same mode on the wire, but its acknowledgements never wait for a commit.
+	s.consumers.giveBack(lastAsDelivered && len(s.consumers.uncommitted) == 0)
 	s.consumers.settleAcked(failed)
 	if s.mode.xa {
 		s.xaAbort()

@@ -133,6 +133,8 @@ func (x *xaState) onEnd(manager *gateway.XA, xid gateway.XID, failed bool) *gate
 	b, err := manager.Resume(xid)
 	if err == nil {
 		b.End(failed)
+	} else if err.Code == gateway.XAOutOfOrder && !failed {
+		return nil // as on Artemis, because transaction managers sometimes end a branch twice
 	}
 	return err
 }
