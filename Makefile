@@ -121,7 +121,7 @@ long: setup ## the long forms of all checks, one after the other; takes several 
 	$(GO) test ./internal/sim -run OneWay -all-patterns -count=1 -timeout 0
 	$(MAKE) -j1 sim model mutants crash SEEDS=200000 SEED=$(SEED)
 	cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0 . ./clients/... ./cluster ./console ./database ./xa ./failover
-	$(MAKE) -j1 prometheus faults soak power fuzz replay appservers SEED=$(SEED)
+	$(MAKE) -j1 prometheus differential faults soak power fuzz replay appservers SEED=$(SEED)
 	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks"
 
 .PHONY: model crash

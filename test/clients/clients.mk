@@ -6,6 +6,13 @@ clients: | jms ## the JMS clients that test/clients/clients.txt lists
 
 setup-tests: clients
 
+PROGRAMS ?= 5000
+
+.PHONY: differential
+differential: clients ## PROGRAMS generated programs from SEED on, against the real Artemis, the real Open MQ and OncemQ; FOR=5m stops early
+	cd test && ONCEMQ_SETUP=1 $(GO) test ./clients/differential -count=1 -timeout 0 -v \
+		-programs $(PROGRAMS) -seed $(SEED) -for $(FOR)
+
 .PHONY: spring-artemis
 spring-artemis: examples/spring-artemis/target/ready ## the Spring Boot example that uses Artemis's client
 
