@@ -21,11 +21,11 @@ const consumerColumns = [
       : name(c.client, href(["connections"], { search: c.connection }))),
   },
   { title: "User", sort: "user", cell: (c) => name(c.user) },
-  { title: "Selector", wraps: true, cell: selectorOf },
   { title: "Link", sort: "link", minor: true, cell: (c) => muted(name(c.link)) },
   { title: "Credit", sort: "credit", numeric: true, cell: (c) => figure(c.credit) },
   { title: "Holds", sort: "held", numeric: true, cell: (c) => figure(c.held) },
   { title: "Unsettled for", sort: "unsettled_s", numeric: true, cell: (c) => figure(c.unsettled_s, duration) },
+  { title: "Selector", wraps: true, cell: selectorOf },
 ];
 
 /** @param {string} address */

@@ -76,7 +76,7 @@ export async function askDeleteUser(u) {
     title: `Delete user ${u.name}`, label: "Delete",
     loss: `This deletes the user with its grants and ${count(u.tokens?.length ?? 0, "API token")}, and closes ` +
       `${count(u.usage.connections, "connection")}.${u.name === me.user ? " You are logged in as this user." : ""}` +
-      warnings.map((warning) => `\n${warning}`).join(""),
+      warnings.map((warning) => `\n\n${warning}`).join(""),
     command: () => command("user rm", [u.name]),
     run: async () => {
       await change("DELETE", ["users", u.name]);
