@@ -49,7 +49,7 @@ All commands except init, join and certify use the admin API of a running node.`
 	for _, x := range []*cobra.Command{initCommand(), joinCommand(), certifyCommand()} {
 		c.AddCommand(configured(formatted(x)))
 	}
-	c.AddCommand(watched(remote("status", "Show the members, with the memory and disk space that each uses", clusterStatus)))
+	c.AddCommand(watched(remote("status", "Show the members, with their memory and disk space", clusterStatus)))
 	return c
 }
 
