@@ -28,7 +28,7 @@ func allClients() []string { return append(vendors(), clients.Qpid) }
 // behave alike.
 func subjects() []string {
 	if long() {
-		return append(allClients(), clients.WithoutGreeting()...)
+		return allClients()
 	}
 	return vendors()
 }

@@ -14,7 +14,7 @@ const jms11 = "imq-4.5.2"
 func TestJMSFeatures(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, 1)
-	b.eachClient(t, subjects(), func(t *testing.T, _ scope, client string) {
+	b.eachClient(t, append(subjects(), clients.WithoutGreeting()...), func(t *testing.T, _ scope, client string) {
 		for _, group := range []string{"Message", "Queue", "Acknowledge", "Topic", "Temporary"} {
 			names := strings.Fields(startCase(t, client, group+"Features").passed())
 			if len(names) == 0 {
