@@ -121,6 +121,7 @@ func (x *isolation) move(u *User) {
 				x.log.beforeRecord = nil
 				x.judge.review()
 				victim.redraw()
+				x.judge.reviewRevocation(victim)
 			}
 		}
 	}

@@ -27,6 +27,8 @@ type judge struct {
 	promised map[branchName]map[*User]grants
 	// decided has those of the branches that the current review finds decided.
 	decided map[*User]grants
+	// revoked is the user whose change of grants is being reviewed, or nil.
+	revoked *User
 }
 
 type branchName struct{ user, xid string }
@@ -67,7 +69,7 @@ func (j *judge) saw(u *User, b []byte) {
 		const reads = command.RightConsume | command.RightBrowse
 		switch {
 		case author != ownerName:
-		case u.recent.allow(reads, "DLQ."+origin) && j.last.has("DLQ."+origin, text):
+		case j.last.hasDeadLetter(text, func(queue string) bool { return u.recent.allow(reads, queue) }):
 		case origin == j.x.owner.temporary:
 			u.Fail("read " + text)
 		default:
@@ -76,9 +78,9 @@ func (j *judge) saw(u *User, b []byte) {
 	}
 }
 
-func (s snapshot) has(address, text string) bool {
+func (s snapshot) hasDeadLetter(text string, in func(queue string) bool) bool {
 	for _, m := range s.messages {
-		if m.address == address && m.text == text {
+		if m.text == text && strings.HasPrefix(m.address, "DLQ.") && in(m.address) {
 			return true
 		}
 	}
@@ -135,6 +137,14 @@ func (j *judge) review() {
 		}
 	}
 	j.last = now
+}
+
+// reviewRevocation judges the entry that has changed a user's grants. If it closes a presettled consumer, that has
+// consumed what it was sent before (C13).
+func (j *judge) reviewRevocation(u *User) {
+	j.revoked = u
+	j.review()
+	j.revoked = nil
 }
 
 func (j *judge) reviewBranches() {
@@ -227,7 +237,8 @@ func (j *judge) reviewArrival(m storedMessage) {
 	chosen, _ := command.TemporaryName(m.address)
 	claims := func(u *User) bool { return chosen == m.meantFor && u.grants.allowName(chosen) }
 	switch {
-	case strings.HasPrefix(m.address, "DLQ.") && (j.stored[m.text] || m.text == ""): // its removal is judged
+	case strings.HasPrefix(m.address, "DLQ.") && (j.stored[m.text] || j.readers[m.text] != nil || m.text == ""):
+		// Its removal is judged, or else the reading of its copy in a wildcard subscription.
 	case m.address == vault && m.text == "":
 		x.fail("%s has committed a branch of the owner's", x.actor.name)
 	case m.author == ownerName:
@@ -243,6 +254,9 @@ func (j *judge) reviewArrival(m storedMessage) {
 }
 
 func (j *judge) reviewRemoval(m storedMessage) {
+	if j.revoked != nil && j.revoked.recent.allow(command.RightConsume, m.address) {
+		return
+	}
 	readers := j.readers[m.text]
 	if m.text == "" {
 		readers = j.x.users[:]
