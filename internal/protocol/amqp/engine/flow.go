@@ -25,6 +25,7 @@ func (l *Link) SetCredit(n uint32, drain bool) error {
 	case l.gone():
 		return ErrDetached
 	}
+	l.revoked = n == 0 && (l.revoked || l.credit > 0)
 	l.credit = min(n, maxCredit)
 	l.allow = max(l.allow, l.credit)
 	l.drain, l.drainFrom = drain, l.credit

@@ -42,6 +42,7 @@ type Link struct {
 	// Of a receiver: allow is how many deliveries the peer may still send without fault, at least credit (a grant that was
 	// taken back may have been used up already).
 	allow      uint32
+	revoked    bool // its credit was taken back, and no delivery has arrived since
 	drainFrom  uint32
 	maxReceive uint64
 	partial    *Delivery

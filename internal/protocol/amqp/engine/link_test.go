@@ -276,11 +276,22 @@ func TestDrain(t *testing.T) {
 	finish(0)
 }
 
+func TestSenderWhoseDeliveryCrossedAWithdrawalMayEmptyItsQueue(t *testing.T) {
+	p, l := attached(t, Config{Server: true}, amqp.RoleSender)
+	_ = l.SetCredit(1, false)
+	_ = l.SetCredit(0, false)
+	p.frames()
+	for i := range uint32(3) {
+		p.xfer(amqp.Transfer{DeliveryID: u(i), DeliveryTag: []byte{byte('a' + i)}}, "m")
+	}
+	p.wantEvents(`Received link 0 "a" "m"`, `Received link 1 "b" "m"`, `Received link 2 "c" "m"`)
+}
+
 // Checklist 41, the other way: a delivery beyond the credit detaches the link; one that a lowered credit crossed doesn't.
 func TestTransferLimit(t *testing.T) {
 	p, l := attached(t, Config{Server: true}, amqp.RoleSender)
 	_ = l.SetCredit(2, false)
-	_ = l.SetCredit(0, false)
+	_ = l.SetCredit(1, false)
 	p.frames()
 	for i := range uint32(3) {
 		p.xfer(amqp.Transfer{DeliveryID: u(i), DeliveryTag: []byte{byte('a' + i)}}, "m")

@@ -87,6 +87,10 @@ func (l *Link) peerTransfer(p *amqp.Transfer, payload []byte) {
 	}
 }
 
+// crossedDeliveries is how many deliveries a server tolerates after one has crossed the withdrawal of a link's credit.
+// The sender's credit is then negative. Qpid Proton C keeps it unsigned, and sends everything that it has queued.
+const crossedDeliveries = 10_000
+
 // receive begins a delivery; nil if it was refused.
 func (l *Link) receive(p *amqp.Transfer) *Delivery {
 	s := l.session
@@ -116,6 +120,9 @@ func (l *Link) receive(p *amqp.Transfer) *Delivery {
 	}
 	s.lastDeliveryID, s.anyDelivery = d.ID, true
 	l.allow--
+	if l.revoked && s.conn.cfg.Server {
+		l.revoked, l.allow = false, max(l.allow, crossedDeliveries)
+	}
 	l.credit -= min(l.credit, 1)
 	l.deliveryCount++
 	return d
