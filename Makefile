@@ -87,7 +87,7 @@ examples/spring/target/ready: test/jms/target/ready examples/spring/pom.xml $(sh
 STEPS := /internal/(broker|client|cluster/backup|gateway|message|protocol|sim)(/.*)?$$
 # The same goes for these seeded tests, which drive a replica or a store from one goroutine. "make long" runs them
 # with the race detector too.
-SEEDED       := '^Test(MembersUnderCrashes|CrashImages|CrashWhile(Installing|Healing|Mending)|InspectFindsFlips)$$'
+SEEDED       := '^Test(SmallDiskAlwaysAcceptsSendsAgain|MembersUnderCrashes|CrashImages|CrashWhile(Installing|Healing|Mending)|InspectFindsFlips)$$'
 SEEDED_WHERE := ./internal/cluster/replica ./internal/storage/datadir ./internal/storage/repair
 
 # The step tests read no clock, so they run at the lowest priority, on the CPU time that the others leave. The tests
@@ -119,7 +119,7 @@ interop: ## other people's clients and faults that need processes, against the r
 long: setup ## the long forms of all checks, one after the other; takes several hours, as root
 	$(GO) test -race -count=1 -timeout 0 -run $(SEEDED) $(SEEDED_WHERE)
 	$(GO) test ./internal/sim -run OneWay -all-patterns -count=1 -timeout 0
-	$(MAKE) -j1 sim model mutants crash SEEDS=200000 SEED=$(SEED)
+	$(MAKE) -j1 sim model mutants crash small-disk SEEDS=200000 SEED=$(SEED)
 	cd test && ONCEMQ_SETUP=1 ONCEMQ_LONG=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 0 . ./clients/... ./cluster ./console ./database ./xa ./failover
 	$(MAKE) -j1 prometheus differential faults soak power fuzz replay appservers SEED=$(SEED)
 	$(MAKE) compare COMPARE="-out $(CACHE)/benchmarks"
@@ -160,7 +160,7 @@ mutants-short: ## the mutants that the scripted scenarios find, and a few that r
 
 mutants: ## faults built in on purpose, each to be found by the simulator within BUDGET seeds; and by its interleavings
 	$(GO) test -tags mutants ./internal/sim -run 'TestScenariosFind' -count=1
-	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants' -count=1
+	$(GO) test -tags mutants ./internal/cluster/replica -run 'TestMembersFindMutants|TestSmallDiskTestFinds' -count=1
 	$(GO) test -tags mutants ./internal/storage/repair -run 'TestMendFindsMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/kv -run 'TestValueFileTestsFindMutants' -count=1
 	$(GO) test -tags mutants ./internal/storage/datadir -run 'TestCrashImagesFind' -count=1 -timeout 0 -v
@@ -197,6 +197,11 @@ qemu: ## what runs the other architecture's tests
 
 crash: ## power loss behind every write, sync and name of a node's directory, log and Pebble together: IMAGES of them from world SEED on
 	$(GO) test ./internal/storage/datadir -run 'TestCrashImages$$' -count=1 -timeout 0 -v -images $(IMAGES) -seed $(SEED)
+
+.PHONY: small-disk
+small-disk: ## one node fills and frees a small simulated disk: 500 seeds from SEED on, then 10 on the smallest real size
+	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlways -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 500
+	$(GO) test ./internal/cluster/replica -run TestSmallDiskAlways -count=1 -timeout 0 -disk.seed $(SEED) -disk.seeds 10 -disk.mib 240
 
 check: lint unit invariants ## what a commit has to pass
 	$(MAKE) fuzz SECONDS=10

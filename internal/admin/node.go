@@ -67,6 +67,8 @@ type Room struct {
 	Disk      string `json:"disk"`
 	DiskFree  uint64 `json:"disk_free_bytes"`
 	DiskTotal uint64 `json:"disk_total_bytes"`
+	// DiskReclaimable is the space that consumed messages still take in this node's state; the node frees it by itself.
+	DiskReclaimable uint64 `json:"disk_reclaimable_bytes"`
 	// DiskReserve is the size of the reserve, DiskReserveHeld whether it is set aside now.
 	DiskReserve     uint64 `json:"disk_reserve_bytes"`
 	DiskReserveHeld bool   `json:"disk_reserve_held"`

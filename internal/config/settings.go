@@ -133,7 +133,7 @@ func (f *ServeFlags) nodeSettings() []Setting {
 		{"memory", "", Numeric, &f.Memory, "memory limit, in `BYTES` or as a percentage of the machine's, " +
 			"such as 4GiB or 25%; messages may use half of the smallest node's limit (default: 50%)"},
 		{"disk-reserve", "", Numeric, &f.DiskReserve, "`BYTES` of disk reserved so that consuming and purging " +
-			"still work when the disk is full (default: 256MiB or 2% of the disk, whichever is less)"},
+			"still work when the disk is full (default: 1/18 of the disk, from 27MiB to 256MiB)"},
 	}
 }
 

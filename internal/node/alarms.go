@@ -19,6 +19,7 @@ func showRoom(r replica.RoomStatus) admin.Room {
 		Cluster: r.Cluster.Room.String(), Disks: r.Cluster.Disk.String(), Memory: r.Cluster.Memory.String(),
 		MemoryUsed: r.Cluster.Used, MemoryBudget: r.Cluster.Budget,
 		Disk: r.Disk.String(), DiskFree: r.Free, DiskTotal: r.Total, DiskReserve: r.Reserve, DiskReserveHeld: r.Held, Waiting: r.Waiting,
+		DiskReclaimable: r.Reclaimable,
 	}
 }
 

@@ -162,6 +162,8 @@ func (n *Node) collect(s series) {
 	}
 	s.put("disk_free_bytes", "Free space on the data directory's disk.", float64(room.DiskFree))
 	s.put("disk_size_bytes", "Size of the data directory's disk.", float64(room.DiskTotal))
+	s.put("disk_reclaimable_bytes", "Space that consumed, purged and expired messages still take in the state's files.",
+		float64(room.DiskReclaimable))
 	s.put("disk_limit_bytes", "Space reserved so that queues can be drained when the disk is full.",
 		float64(room.DiskReserve))
 	s.by("store_bytes", "Size of the log on disk, and accounted size of the state in memory.", "kind",

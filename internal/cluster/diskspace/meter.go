@@ -2,6 +2,8 @@ package diskspace
 
 import (
 	"log/slog"
+	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +18,9 @@ const (
 	measureEvery = time.Second
 	// complainEvery is how often the same failure is logged.
 	complainEvery = 10 * time.Second
+	// The start reserve is this part of the headroom. It holds Pebble's manifest and a few small files.
+	startReserveShare = 48
+	minStartReserve   = 64 << 10
 )
 
 // Config is everything that a Meter uses of its node.
@@ -23,13 +28,13 @@ type Config struct {
 	// Dir is the data directory. Path names it in messages.
 	Dir  *datadir.Dir
 	Path string
-	// ReserveBytes is the size of the reserve, and the scale of the levels. With NoReserve no file is created.
-	ReserveBytes int64
-	NoReserve    bool
-	Logger       *slog.Logger
+	// Plan gives the levels, the floors and the size of the reserve. With NoReserve no file is created.
+	Plan      Plan
+	NoReserve bool
+	Logger    *slog.Logger
 	// LogWaits reports that an append to the log is waiting for space.
 	LogWaits func() bool
-	// Changed is called with each new level, by Open and Run. The level starts as command.RoomOK.
+	// Changed is called with each new level, on the goroutine that measures. The level starts as command.RoomOK.
 	Changed func(command.Room)
 	// Done is closed when the node ends.
 	Done <-chan struct{}
@@ -44,31 +49,74 @@ type Status struct {
 	Held, Waiting bool
 }
 
-// Meter measures the free space. It holds a reserve file while there is enough, and releases it when the disk is full,
-// so that operations that free space can still be written. One goroutine calls Run; any may call the other methods.
+// Meter measures the free space, and shares it out as its [Plan] says. It holds a reserve file while there is enough,
+// and releases it when the disk is full. One goroutine calls Run; any may call the other methods.
 type Meter struct {
-	config     Config
-	reserve    *datadir.Reserve // nil if there is none
-	level      command.Room
-	complained time.Time
+	config Config
+
+	mu sync.Mutex
+	// reserve and startReserve are nil if there are none. mu guards them, and the fields below them.
+	reserve, startReserve *datadir.Reserve
+	started               bool
+	level                 command.Room
+	complained, holdAt    time.Time
 
 	waiting atomic.Int32  // writes of the state that are waiting for space
+	lent    atomic.Bool   // the log's next segment may come from below its floor
 	kick    chan struct{} // capacity 1: measure now
 	shown   atomic.Pointer[Status]
 }
 
-// Open measures the disk once, and holds or releases the reserve accordingly.
+// Open measures the disk once. If it is full, both reserves are released, so that the node can open its files. Call
+// [Meter.Started] after that.
 func Open(config Config) *Meter {
 	m := &Meter{config: config, kick: make(chan struct{}, 1)}
-	if total, _ := config.Dir.DiskBytes(); total > 0 && !config.NoReserve {
-		m.reserve = config.Dir.Reserve(config.ReserveBytes)
+	if config.Plan.Disk > 0 && !config.NoReserve {
+		m.reserve, m.startReserve = config.Dir.Reserve(datadir.ReserveFile), config.Dir.Reserve(datadir.StartReserveFile)
+		if m.reserve.Held() {
+			m.complain(m.reserve.Hold(config.Plan.Reserve)) // it may have been smaller
+		}
 	}
-	m.measure()
-	if m.reserve != nil && m.reserve.Held() {
-		_ = m.reserve.Hold() // it may have another size; after a failure it is not held, and Run tries again
+	if m.Available(); m.startReserve != nil && m.level == command.RoomFull {
+		m.complain(m.startReserve.Release())
 	}
 	return m
 }
+
+// Started sets space aside for the next start, as much of it as there is.
+func (m *Meter) Started() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.started = true
+	m.holdStartReserve()
+}
+
+func (m *Meter) holdStartReserve() {
+	if m.startReserve == nil || !m.started {
+		return
+	}
+	size := max(minStartReserve, min(m.config.Plan.Headroom, maxHeadroom)/startReserveShare)
+	for size >= minStartReserve && m.startReserve.Hold(size) != nil {
+		size /= 2
+	}
+}
+
+// CompactionFloor is the free space, in bytes, that a compaction leaves for flushes and the log.
+func (m *Meter) CompactionFloor() int64 { return m.config.Plan.compactionFloor() }
+
+// LogAllowance measures the disk, and returns how many bytes a new log segment may take.
+func (m *Meter) LogAllowance() int64 {
+	available := m.Available()
+	allowance := available - m.config.Plan.logFloor()
+	if m.lent.Swap(false) {
+		return max(allowance, available/4)
+	}
+	return allowance
+}
+
+// Lend lets the log's next segment take a quarter of the free space, even below the log's floor. Call it when the log
+// is waiting and the state has just been flushed: the floor is there for flushes, and a purge has to be written first.
+func (m *Meter) Lend() { m.lent.Store(true) }
 
 // Status returns the latest measurement.
 func (m *Meter) Status() Status { return *m.shown.Load() }
@@ -87,7 +135,7 @@ func (m *Meter) Run(stop <-chan struct{}, w *Watchdog) (hung bool) {
 		case <-stop:
 			return false
 		}
-		m.measure()
+		m.Available()
 	}
 }
 
@@ -118,38 +166,57 @@ func (m *Meter) Await(err error) (again bool) {
 	}
 }
 
-// measure measures the disk, and holds or releases the reserve.
-func (m *Meter) measure() {
+// Available measures the disk, and holds or releases the reserve. It returns the bytes that the node can still write,
+// which include the reserve.
+func (m *Meter) Available() int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	plan := &m.config.Plan
 	total, free := m.config.Dir.DiskBytes()
 	stuck := m.config.LogWaits() || m.waiting.Load() > 0
-	left, size := int64(free), m.config.ReserveBytes
-	if m.reserve != nil && !m.reserve.Held() {
-		left -= size
+	available := int64(free)
+	switch {
+	case total == 0:
+		available = math.MaxInt64
+	case m.reserve != nil && m.reserve.Held():
+		available += plan.Reserve
 	}
 	before := m.level
-	if m.level = levelOf(before, left, size, stuck); total == 0 && !stuck {
-		m.level = command.RoomOK
-	}
+	m.level = levelOf(before, available, plan.Headroom, stuck)
 	if m.reserve != nil {
-		var err error
 		switch held := m.reserve.Held(); {
 		case held && m.level == command.RoomFull:
-			err = m.reserve.Release()
-		case !held && m.level < command.RoomFull && left >= 0:
-			err = m.reserve.Hold()
-		}
-		if err != nil && time.Since(m.complained) > complainEvery {
-			m.complained = time.Now()
-			m.config.Logger.Warn("cannot adjust the disk reserve", "event", "disk.full", "error", err)
+			m.complain(m.reserve.Release())
+		case !held && m.level < command.RoomFull && !time.Now().Before(m.holdAt):
+			m.holdReserves()
 		}
 	}
 	if m.level != before {
 		m.announce(total, free)
 	}
 	m.shown.Store(&Status{
-		Level: m.level, Total: total, Free: free, Reserve: uint64(size),
+		Level: m.level, Total: total, Free: free, Reserve: uint64(plan.Reserve),
 		Held: m.reserve != nil && m.reserve.Held(), Waiting: stuck,
 	})
+	return available
+}
+
+// holdReserves creates the reserves. After a failure the next attempt waits, because measurements are frequent.
+func (m *Meter) holdReserves() {
+	if err := m.reserve.Hold(m.config.Plan.Reserve); err != nil {
+		m.holdAt = time.Now().Add(measureEvery)
+		m.complain(err)
+		return
+	}
+	m.holdStartReserve()
+}
+
+// complain logs a failure to hold or release a reserve. err may be nil.
+func (m *Meter) complain(err error) {
+	if err != nil && time.Since(m.complained) > complainEvery {
+		m.complained = time.Now()
+		m.config.Logger.Warn("cannot adjust the disk reserve", "event", "disk.full", "error", err)
+	}
 }
 
 // announce logs a new level and reports it to the node.
@@ -165,20 +232,20 @@ func (m *Meter) announce(total, free uint64) {
 	m.config.Changed(m.level)
 }
 
-// levelOf is the level of a disk: free bytes, where a reserve that isn't held counts as taken, beside the reserve's
-// size; before is the level so far, which is left only with some more room, and stuck says that a write waits for room.
-func levelOf(before command.Room, free, reserve int64, stuck bool) command.Room {
-	full, low := reserve/2, 2*reserve
+// levelOf is the level of a disk with so many bytes available. The level so far, before, is left only with a sixth of
+// the headroom to spare. stuck says that a write is waiting for space.
+func levelOf(before command.Room, available, headroom int64, stuck bool) command.Room {
+	full, low := headroom/2, headroom
 	if before == command.RoomFull {
-		full = reserve
+		full += headroom / 6
 	}
 	if before >= command.RoomLow {
-		low = 5 * reserve / 2
+		low += headroom / 6
 	}
 	switch {
-	case stuck || free < full:
+	case stuck || available < full:
 		return command.RoomFull
-	case free < low:
+	case available < low:
 		return command.RoomLow
 	}
 	return command.RoomOK

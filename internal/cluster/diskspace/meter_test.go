@@ -6,7 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// The levels of a disk whose reserve has 100 bytes.
+// The levels of a disk whose headroom is 300 bytes, of which the reserve holds 100.
 func TestLevelOf(t *testing.T) {
 	const ok, low, full = command.RoomOK, command.RoomLow, command.RoomFull
 	for _, tt := range []struct {
@@ -29,7 +29,7 @@ func TestLevelOf(t *testing.T) {
 		{full, 250, false, ok},
 		{ok, 1000, true, full},
 	} {
-		if got := levelOf(tt.before, tt.free, 100, tt.stuck); got != tt.want {
+		if got := levelOf(tt.before, tt.free+100, 300, tt.stuck); got != tt.want {
 			t.Errorf("%s, %d free, stuck %v: %s, want %s", tt.before, tt.free, tt.stuck, got, tt.want)
 		}
 	}

@@ -129,3 +129,25 @@ func TestOfferExpires(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckpointThatNobodyFetchesGoesWhenTheStateHasShrunk(t *testing.T) {
+	var sent int64
+	s := offers{drop: func(Offer) {}, sent: func() int64 { return sent }}
+	s.made.Store(&Offer{Index: 5})
+	now := time.Duration(0)
+	for _, c := range []struct {
+		what          string
+		fetched, size int64
+		offered       bool
+	}{
+		{"not fetched, but the next would be as large", 0, 1000, true},
+		{"a little smaller", 0, 900, true},
+		{"much smaller, but being fetched", 1, 100, true},
+		{"much smaller", 0, 100, false},
+	} {
+		now, sent = now+time.Minute, sent+c.fetched
+		if s.dropOutsized(now, time.Second, c.size, 1<<40); (s.made.Load() != nil) != c.offered {
+			t.Errorf("%s: offered is not %v", c.what, c.offered)
+		}
+	}
+}

@@ -91,6 +91,7 @@ type Options struct {
 
 	testMachine func(State) (machine, error) // nil: the real one
 	testFault   func() error                 // what a write to the log fails with
+	testAnyDisk bool                         // a new directory is accepted on a disk that is too small
 	testDrop    func(entry []byte) bool      // an entry that gets lost on the leader [1.1]
 }
 
@@ -128,8 +129,8 @@ type Limits struct {
 	OfferFor time.Duration
 	// SegmentBytes is the size of a log segment. 64 MiB, or 1/128 of the disk if that is less.
 	SegmentBytes int64
-	// ReserveBytes is how much room on the disk is set aside for what frees room when it is full [8.5]. 256 MiB, or a fiftieth of
-	// the disk where that is less.
+	// ReserveBytes is how much room on the disk is set aside for what frees room when it is full [8.5]. A third of the
+	// headroom of a [diskspace.Plan].
 	ReserveBytes int64
 	// StateBytes is how many bytes of state the node has memory for, as state counts them [8.5]; 0: it doesn't say.
 	StateBytes int64
@@ -141,9 +142,6 @@ type Limits struct {
 	// KeepEvery is how often it is looked whether the log can be cut. 1 s.
 	KeepEvery time.Duration
 }
-
-// maxReserveBytes is the most of a disk that is set aside, where nobody says otherwise.
-const maxReserveBytes = 256 << 20
 
 // maxSegmentBytes is the default size of a log segment on a disk that is not small.
 const maxSegmentBytes = 64 << 20

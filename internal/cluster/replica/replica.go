@@ -17,7 +17,6 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/recovery"
 	"github.com/oncemq/oncemq/internal/cluster/scrub"
 	"github.com/oncemq/oncemq/internal/cluster/snapshot"
-	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
@@ -135,10 +134,14 @@ func (r *Replica) openFiles() (err error) {
 	}); err != nil {
 		return err
 	}
-	r.fitSegments()
+	plan, err := r.planSpace()
+	if err != nil {
+		return err
+	}
 	logOptions := wal.LogOptions{Group: group, SegmentBytes: o.Limits.SegmentBytes}
 	r.roster = roster{dir: r.dir, path: o.Dir, self: o.Node, address: o.Addresses.Peer, peers: o.Peers, logger: r.logger}
-	r.meter = r.openMeter()
+	r.meter = r.openMeter(plan)
+	defer r.meter.Started()
 	installed, err := r.dir.Install(logOptions)
 	if err != nil {
 		return err
@@ -154,24 +157,10 @@ func (r *Replica) openFiles() (err error) {
 	if r.dir.Loss() != 0 {
 		return nil
 	}
-	log, err := r.dir.OpenLog(logOptions)
-	if err != nil {
+	if err := r.openLogAndState(plan, logOptions); err != nil {
 		return err
 	}
-	r.log = log
-	log.Tight(r.meter.Status().Level != command.RoomOK)
-	stateOptions := kv.StateOptions{
-		Group: group, Fatal: r.fail, Wait: r.meter.Await, CacheBytes: o.Limits.CacheBytes,
-		MemTableBytes: o.Limits.MemTableBytes, Layout: stored.Layout(), Log: log,
-	}
-	if o.SafetyOff {
-		stateOptions.MemTableBytes = memTableSafetyOff
-	}
-	disk, err := r.dir.OpenState(stateOptions)
-	if err != nil {
-		return err
-	}
-	r.state, r.files = disk, disk
+	r.offers.sent = r.shelf.SentBytes
 	r.offers.make, r.offers.drop, r.offers.damaged = r.makeCheckpoint, func(Offer) { r.shelf.Put(nil) }, r.damagedForOthers
 	if err := r.loadSkips(); err != nil {
 		return err
@@ -184,14 +173,6 @@ func (r *Replica) openFiles() (err error) {
 		return r.dir.SetLevel(r.decides.Level()) // a checkpoint may have brought another
 	}
 	return nil
-}
-
-// fitSegments lowers the default size of a segment on a small disk. Space is freed a segment at a time, and emptying a
-// sparse one needs room for its remaining bodies, so a segment has to be well below the size of the reserve.
-func (r *Replica) fitSegments() {
-	if total, _ := r.dir.DiskBytes(); total > 0 && r.opts.Limits.SegmentBytes == maxSegmentBytes {
-		r.opts.Limits.SegmentBytes = min(maxSegmentBytes, max(1, int64(total/128)>>20)<<20)
-	}
 }
 
 // fitRetention lowers the default limits of the retained log to a fifth of the disk.

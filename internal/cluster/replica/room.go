@@ -11,6 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/diskspace"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/cluster/stored"
+	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
@@ -39,6 +41,7 @@ type said struct {
 type rooms struct {
 	own      said
 	others   map[uint64]said
+	ofOthers othersRoom // as of the last time that this node told its own
 	tellAt   time.Duration
 	moveAt   time.Duration
 	proposed map[uint64]said
@@ -67,7 +70,7 @@ func (c *core) roomSaid(from uint64, n peer.Note) {
 func (c *core) roomTimer() {
 	r := &c.rooms
 	if c.now >= r.tellAt {
-		r.tellAt = c.now + roomEvery
+		r.tellAt, r.ofOthers = c.now+roomEvery, c.othersRoom()
 		for _, other := range c.others {
 			c.out.notes = append(c.out.notes, outNote{
 				other,
@@ -101,6 +104,31 @@ func (c *core) roomTimer() {
 	}
 }
 
+// othersRoom sums up what the other nodes say of their disks.
+type othersRoom uint32
+
+const (
+	othersUnknown  othersRoom = iota // there are none, or one is silent
+	othersHaveRoom                   // none is full, so the cluster can do without this node
+	otherIsFull
+)
+
+// othersRoom returns what the other nodes have said lately.
+func (c *core) othersRoom() othersRoom {
+	heard := 0
+	for _, id := range c.others {
+		if other, ok := c.rooms.others[id]; ok && c.now-other.at < roomStale {
+			if heard++; other.disk == command.RoomFull {
+				return otherIsFull
+			}
+		}
+	}
+	if heard == 0 || heard < len(c.others) {
+		return othersUnknown
+	}
+	return othersHaveRoom
+}
+
 // proposeRoom proposes it, but not what is on its way.
 func (c *core) proposeRoom(node uint64, now said) {
 	if last, ok := c.rooms.proposed[node]; ok && last.disk == now.disk && last.memory == now.memory &&
@@ -123,6 +151,8 @@ type RoomStatus struct {
 	// Total and Free are the bytes of the disk and of what is free of it, Reserve those of the reserve, held or not; zeros
 	// where the system doesn't say.
 	Total, Free, Reserve uint64
+	// Reclaimable is how many bytes of the state's files hold nothing that is still needed.
+	Reclaimable uint64
 	// Held: the reserve is there.
 	Held bool
 	// Waiting: a write waits for room.
@@ -134,6 +164,7 @@ type nodeRoom struct {
 	cluster atomic.Uint32                  // command.Room, as applied
 	detail  atomic.Pointer[state.RoomInfo] // as applied
 	full    atomic.Bool                    // an append waits for room
+	others  atomic.Uint32                  // othersRoom, as of the last raft step
 	holding atomic.Pointer[holding]
 	level   atomic.Uint32 // the feature level, as applied
 }
@@ -199,18 +230,63 @@ func (s *steps) noteRoom(full bool) {
 // roomFound hands what was found of this node's disk to the raft step.
 func (s *steps) roomFound(disk command.Room) { s.events.put(event{kind: evRoom, room: disk}) }
 
-// openMeter measures the disk. It runs before log and state are opened, so that a full disk has its reserve released by
-// then.
-func (r *Replica) openMeter() *diskspace.Meter {
-	reserve := r.opts.Limits.ReserveBytes
-	if reserve == 0 {
-		total, _ := r.dir.DiskBytes()
-		reserve = min(maxReserveBytes, int64(total/50))
+// planSpace sizes segments, tables and the reserve for the disk. It refuses a disk that is too small, unless the
+// directory has been used before: its data must keep opening.
+func (r *Replica) planSpace() (diskspace.Plan, error) {
+	limits := &r.opts.Limits
+	total, _ := r.dir.DiskBytes()
+	segment := limits.SegmentBytes
+	if segment == maxSegmentBytes {
+		segment = 0
 	}
+	plan := diskspace.NewPlan(int64(total), limits.ReserveBytes, segment)
+	limits.SegmentBytes, r.smallState = plan.Segment, plan.Headroom/12
+	err := plan.Check(r.opts.Dir)
+	if err != nil && (r.dir.Stamp().HasLog || r.opts.SafetyOff || r.opts.testAnyDisk) {
+		r.logger.Warn("this node may not recover by itself from a full disk", "event", "disk.full", "error", err)
+		return plan, nil
+	}
+	return plan, err
+}
+
+// openMeter measures the disk. It runs before log and state are opened, so that a full disk has its reserves released
+// by then.
+func (r *Replica) openMeter(plan diskspace.Plan) *diskspace.Meter {
 	return diskspace.Open(diskspace.Config{
-		Dir: r.dir, Path: r.opts.Dir, ReserveBytes: reserve, NoReserve: r.opts.SafetyOff, Logger: r.logger,
+		Dir: r.dir, Path: r.opts.Dir, Plan: plan, NoReserve: r.opts.SafetyOff, Logger: r.logger,
 		LogWaits: r.room.full.Load, Changed: r.roomChanged, Done: r.done,
 	})
+}
+
+// openLogAndState opens both. On a full disk it first removes what they do not need, because opening the state writes.
+func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions) error {
+	o, level := &r.opts, r.meter.Status().Level
+	logOptions.Allowance = r.meter.LogAllowance
+	log, err := r.dir.OpenLog(logOptions)
+	if err != nil {
+		return err
+	}
+	r.log, r.lend = log, r.meter.Lend
+	log.Tight(level != command.RoomOK)
+	if level == command.RoomFull {
+		log.Idle(true)
+		if err := log.Cut(log.FirstIndex()); err != nil {
+			return err
+		}
+		_ = r.dir.RemoveLeftovers(group) // opening the state reports what is wrong with it
+	}
+	stateOptions := kv.StateOptions{
+		Group: group, Fatal: r.fail, Wait: r.meter.Await, CacheBytes: o.Limits.CacheBytes,
+		MemTableBytes: o.Limits.MemTableBytes, Layout: stored.Layout(), Log: log, Space: r.meter, TableBytes: plan.Table,
+	}
+	if o.SafetyOff {
+		stateOptions.MemTableBytes, stateOptions.TableBytes = memTableSafetyOff, 0
+	}
+	disk, err := r.dir.OpenState(stateOptions)
+	if err == nil {
+		r.state, r.files = disk, disk
+	}
+	return err
 }
 
 // roomChanged passes a new level of this node's disk on to Raft, the log and the keep step.
@@ -247,6 +323,9 @@ func (r *Replica) fence() {
 func (r *Replica) RoomStatus() RoomStatus {
 	m := r.meter.Status()
 	room := RoomStatus{Disk: m.Level, Total: m.Total, Free: m.Free, Reserve: m.Reserve, Held: m.Held, Waiting: m.Waiting}
+	if r.files != nil {
+		room.Reclaimable = uint64(r.files.ReclaimableBytes())
+	}
 	if detail := r.room.detail.Load(); detail != nil {
 		room.Cluster = *detail
 	}

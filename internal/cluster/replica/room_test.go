@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/cluster/diskspace"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
@@ -105,12 +107,12 @@ func TestKilledWithAFullDisk(t *testing.T) {
 	c.digests()
 }
 
-// The reserve is a fiftieth of a small disk, is given back when the disk is nearly full and made again when there is room, and what a
-// lone node finds decides for the cluster.
+// The reserve is released when the disk is nearly full, and held again when there is space. What a single node finds
+// decides for the cluster.
 func TestReserveIsGivenBack(t *testing.T) {
 	disk := &testdisk.SmallDisk{FS: testdisk.NewMemFS()}
 	disk.Free.Store(500 << 20)
-	c := newCluster(t, 1, func(o *Options) { realMachine(o); o.FS = disk })
+	c := newCluster(t, 1, func(o *Options) { realMachine(o); o.FS, o.Limits.ReserveBytes = disk, 40<<20 })
 	m := c.leader()
 	want := func(room command.Room, held int64) {
 		t.Helper()
@@ -119,12 +121,12 @@ func TestReserveIsGivenBack(t *testing.T) {
 			return got.Disk == room && got.Cluster.Disk == room && got.Held == (held > 0) && disk.Held() == held
 		})
 	}
-	want(command.RoomOK, 20<<20)
-	disk.Free.Store(55 << 20) // 35 beside the reserve
-	want(command.RoomLow, 20<<20)
-	disk.Free.Store(25 << 20)
+	want(command.RoomOK, 40<<20)
+	disk.Free.Store(110 << 20) // 70 beside the reserve
+	want(command.RoomLow, 40<<20)
+	disk.Free.Store(50 << 20)
 	want(command.RoomFull, 0)
-	disk.Free.Store(39 << 20) // 19 if the reserve were there
+	disk.Free.Store(78 << 20) // 38 if the reserve were there
 	select {
 	case <-time.After(1500 * time.Millisecond):
 	case err := <-m.ran:
@@ -132,7 +134,7 @@ func TestReserveIsGivenBack(t *testing.T) {
 	}
 	want(command.RoomFull, 0)
 	disk.Free.Store(500 << 20)
-	want(command.RoomOK, 20<<20)
+	want(command.RoomOK, 40<<20)
 }
 
 // The budget that a node names reaches the state of all, and the smallest counts.
@@ -146,4 +148,54 @@ func TestMemoryBudget(t *testing.T) {
 		}
 		return true
 	})
+}
+
+func TestTooSmallDiskIsRefusedUnlessTheDirectoryHasRunOnIt(t *testing.T) {
+	disk := testdisk.NewCrashDisk()
+	options := smallOptions(disk, &box{})
+	options.testAnyDisk, options.Limits.SegmentBytes = false, 1<<20
+	for _, c := range []struct {
+		capacity int64
+		want     error
+	}{{100 << 20, diskspace.ErrTooSmall}, {100 << 20, diskspace.ErrTooSmall}, {300 << 20, nil}, {100 << 20, nil}} {
+		disk.SetCapacity(c.capacity)
+		r, err := Open(options)
+		if err == nil {
+			err = r.Close()
+		}
+		if !errors.Is(err, c.want) {
+			t.Fatalf("on %d MiB: %v, want %v", c.capacity>>20, err, c.want)
+		}
+	}
+}
+
+// A node whose disk is smaller than the others' cannot write the sends that precede a purge in the log.
+func TestFullNodeSkipsPurgedMessages(t *testing.T) {
+	disk := testdisk.NewCrashDisk()
+	disk.SetCapacity(12 << 20)
+	boxes := map[command.NodeID]*effects{}
+	c := newCluster(t, 3, func(o *Options) {
+		realMachine(o)
+		o.Limits.SegmentBytes, o.Limits.KeepEvery, o.Limits.ReserveBytes = 1<<20, 20*time.Millisecond, 1<<20
+		boxes[o.Node] = &effects{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}
+		if o.Mailbox = boxes[o.Node]; o.Node == 3 {
+			o.FS, o.testAnyDisk = disk, true
+		} else {
+			o.FS = testdisk.NewCrashDisk()
+		}
+	})
+	n := &smallNode{Replica: c.nodes[1].Replica, t: t, box: boxes[1], disk: disk}
+	n.connect()
+	n.request(&command.QueueCreate{Name: smallQueues[0]})
+	for range 20 {
+		n.send(func() (queue, size int) { return 0, 100_000 }, 1<<20)
+	}
+	full := c.nodes[3]
+	c.wait("the small disk is full", func() bool { return full.RoomStatus().Waiting })
+	n.request(&command.QueuePurge{Name: smallQueues[0]})
+	c.wait("it has fetched a checkpoint", func() bool { return errors.Is(full.Live(), ErrInstalled) })
+	c.kill(3)
+	full = c.start(3)
+	c.digests()
+	c.wait("it has space again", func() bool { return full.RoomStatus().Disk == command.RoomOK })
 }

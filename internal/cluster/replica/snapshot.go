@@ -111,6 +111,14 @@ type offers struct {
 	// marks are what this node had applied at the last keep steps, the oldest first.
 	marks [3]uint64
 	said  time.Duration // of the keep step: when a failure was complained about last
+
+	// sent counts the bytes of files that were fetched; nil: nothing does. lastSent is its value at the last keep step,
+	// and usedAt is when it last rose, or the checkpoint was made, or a node caught up a little.
+	sent     func() int64
+	lastSent int64
+	usedAt   time.Duration
+	// largest is the largest size of the state since the checkpoint was made, in bytes.
+	largest int64
 }
 
 // unmarked is what no node can have reached.
@@ -183,7 +191,7 @@ func (s *offers) step(now time.Duration, applied uint64, logger *slog.Logger) er
 			return nil
 		}
 		s.made.Store(&o)
-		s.idle = now
+		s.idle, s.usedAt, s.largest = now, now, 0
 		s.marks = unmarked
 	}
 	return nil
@@ -196,10 +204,22 @@ func (s *offers) expire(now, after time.Duration, everyone, applied uint64, caug
 	caughtUp = caughtUp || everyone >= s.marks[0]
 	s.marks = [3]uint64{s.marks[1], s.marks[2], applied}
 	if everyone != s.everyone {
-		s.everyone, s.idle = everyone, now
+		s.everyone, s.idle, s.usedAt = everyone, now, now
 	}
 	if o := s.made.Load(); o != nil && (now-s.idle > after || everyone > o.Index && caughtUp) {
 		s.forget(o)
+	}
+}
+
+// dropOutsized drops a checkpoint of which nothing was fetched for some time, if the state has shrunk to size since: by
+// a quarter, or by slack bytes. A node that has no space for a checkpoint keeps asking for it, and its links would keep
+// the files of consumed messages on this disk. The next checkpoint may fit.
+func (s *offers) dropOutsized(now, after time.Duration, size, slack int64) {
+	if sent := s.sent(); sent != s.lastSent {
+		s.lastSent, s.usedAt = sent, now
+	}
+	if s.largest = max(s.largest, size); now-s.usedAt > after && s.largest-size > min(slack, s.largest/4) {
+		s.forget(s.made.Load())
 	}
 }
 

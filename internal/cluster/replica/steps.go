@@ -61,9 +61,7 @@ type steps struct {
 	shownAt  time.Duration         // of the raft step
 	offers   offers                // checkpoints made here
 	wanted   atomic.Pointer[Offer] // one of another node, that this one has to fetch
-	kept     uint64                // of the keep step: what was seen when it last did something
-	// keptTight is of the keep step: whether there was little room then.
-	keptTight bool
+	keeping
 
 	// hadJob is of the apply step: whether a job was under way before.
 	hadJob bool
@@ -174,6 +172,7 @@ func (s *steps) raft(clock func() time.Duration, civil int64) (wake time.Duratio
 	// The time is read last: after a pause here, no event may seem to have arrived earlier than it did.
 	wake = s.core.step(clock(), civil, s.takenEvents)
 	s.route(&s.core.out)
+	s.room.others.Store(uint32(s.core.rooms.ofOthers))
 	s.publish()
 	return wake
 }

@@ -30,7 +30,11 @@ var errNotOffered = errors.New("this checkpoint isn't offered here any more")
 type Shelf struct {
 	mu         sync.Mutex
 	checkpoint *datadir.Checkpoint // guarded by mu
+	sent       atomic.Int64
 }
+
+// SentBytes is how many bytes have been read from the files of all checkpoints, without their manifests.
+func (s *Shelf) SentBytes() int64 { return s.sent.Load() }
 
 // Put offers another checkpoint, or none, and removes the one before.
 func (s *Shelf) Put(c *datadir.Checkpoint) {
@@ -64,16 +68,22 @@ func (s *Shelf) Open(id [16]byte, file uint64, offset int64, inUse *atomic.Bool)
 	if err != nil {
 		return nil, err
 	}
-	return &touching{f, inUse}, nil
+	if file == 0 {
+		return &touching{f, inUse, new(atomic.Int64)}, nil
+	}
+	return &touching{f, inUse, &s.sent}, nil
 }
 
-// touching sets a flag on every read.
+// touching sets a flag on every read, and counts the bytes.
 type touching struct {
 	io.ReadCloser
 	inUse *atomic.Bool
+	sent  *atomic.Int64
 }
 
 func (t *touching) Read(b []byte) (int, error) {
 	t.inUse.Store(true)
-	return t.ReadCloser.Read(b)
+	n, err := t.ReadCloser.Read(b)
+	t.sent.Add(int64(n))
+	return n, err
 }

@@ -6,56 +6,56 @@ import (
 	"io/fs"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
+	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// reserveName is the file that holds room back.
-const reserveName = "RESERVE"
+// The files that keep disk space from other programs.
+const (
+	// ReserveFile is released when the disk is full, for the writes that free space.
+	ReserveFile = "RESERVE"
+	// StartReserveFile is released only while a node starts on a full disk, because opening the state writes files.
+	StartReserveFile = "RESERVE.start"
+)
 
-// Reserve is a file that takes room on the disk while there is enough, so that there is some left when there isn't: what frees
-// room (settlements, purges, deletions) is written then, and so is what Pebble merges in order to delete [8.5]. One goroutine
-// calls its methods.
+// Reserve is a file that holds disk space until it is needed. It is not safe for concurrent use.
 type Reserve struct {
-	dir   *Dir
-	bytes int64
-	held  bool
+	dir  *Dir
+	path string
+	held bool
 }
 
-// Reserve is the directory's reserve of so many bytes. It isn't held yet; what a former process held counts as held.
-func (d *Dir) Reserve(bytes int64) *Reserve {
-	r := &Reserve{dir: d, bytes: bytes}
-	_, err := d.fs.Stat(d.Path(reserveName))
-	r.held = err == nil
-	return r
+// Reserve returns the reserve in the file name. A file that an earlier process left counts as held.
+func (d *Dir) Reserve(name string) *Reserve {
+	_, err := d.fs.Stat(d.Path(name))
+	return &Reserve{dir: d, path: d.Path(name), held: err == nil}
 }
 
-// Bytes is its size, Held whether it has it now.
-func (r *Reserve) Bytes() int64 { return r.bytes }
-
-// Held reports that the file is there.
+// Held reports that the file exists.
 func (r *Reserve) Held() bool { return r.held }
 
-// Hold makes the file. Where there is no room for all of it, or the file system can't set room aside, none is held, and the
-// error says why.
-func (r *Reserve) Hold() error {
-	path := r.dir.Path(reserveName)
-	f, err := r.dir.fs.OpenReadWrite(path, fsys.WriteCategoryUnspecified)
+// Hold creates the file, or enlarges it. If the space is not there, or the file system cannot set space aside, none is
+// held and the error says why.
+func (r *Reserve) Hold(bytes int64) error {
+	f, err := r.dir.fs.OpenReadWrite(r.path, fsys.WriteCategoryUnspecified)
 	if err == nil {
-		err = f.Preallocate(0, r.bytes)
+		err = f.Preallocate(0, bytes)
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("setting %d bytes aside in %s: %w", r.bytes, path, err), r.Release())
+		return errors.Join(fmt.Errorf("setting %d bytes aside in %s: %w", bytes, r.path, err), r.Release())
 	}
 	r.held = true
 	return nil
 }
 
-// Release removes the file: what it took is free.
+// Release removes the file.
 func (r *Reserve) Release() error {
-	path := r.dir.Path(reserveName)
-	if err := r.dir.fs.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("removing %s: %w", path, err)
+	if err := r.dir.fs.Remove(r.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("removing %s: %w", r.path, err)
 	}
 	r.held = false
 	return nil
 }
+
+// RemoveLeftovers is [kv.RemoveLeftovers] for the state of the current generation.
+func (d *Dir) RemoveLeftovers(group uint16) error { return kv.RemoveLeftovers(d.fs, d.base(), group) }

@@ -47,7 +47,10 @@ type cleaner struct {
 	credit  int
 	recount bool // values were moved since
 
-	liveBytes atomic.Int64 // of the last census
+	sizes map[uint64]int64 // of the value files that no longer grow
+
+	liveBytes   atomic.Int64 // of the last census
+	unusedBytes atomic.Int64 // of the value files that it covers
 }
 
 // fileUse is what a census found of one value file.
@@ -55,18 +58,27 @@ type fileUse struct {
 	live        int64  // bytes that references cover
 	first, last []byte // the lowest and the highest key that refers to it
 	since       int    // the step from which live has been the same
-	size        int64  // of the file; 0 until it is needed
 }
 
 // Clean does one step of freeing disk space. It removes value files that the state no longer refers to, and moves the
-// remaining values of sparse ones into Pebble, at a limited rate. With tight set, it is quicker to do both. Call it
-// about once a second, from one goroutine. Errors: ErrDisk, ErrCorrupt.
+// remaining values of sparse ones into Pebble, at a limited rate. It also starts the compaction of tables that hold
+// many deleted keys. With tight set, it acts sooner and tolerates less waste. Call it about once a second, from one
+// goroutine, and not during Close. Errors: ErrDisk, ErrCorrupt.
 func (s *State) Clean(tight bool) error {
-	err := s.cleaner.run(tight)
+	err := s.compactor.run(s, tight)
+	if err == nil {
+		err = s.cleaner.run(tight)
+	}
 	if errors.Is(err, storage.ErrFull) || fsys.IsOutOfFiles(err) {
 		return nil // a later step continues
 	}
 	return err
+}
+
+// ReclaimableBytes is how many bytes of the value files and tables hold nothing that is still needed, as of the last
+// steps of Clean. The log's active segment does not count.
+func (s *State) ReclaimableBytes() int64 {
+	return s.cleaner.unusedBytes.Load() + s.compactor.garbage.Load()
 }
 
 func (c *cleaner) run(tight bool) error {
@@ -77,6 +89,8 @@ func (c *cleaner) run(tight bool) error {
 	delete(files, s.linker.active()) // the log needs it anyway
 	s.mu.RUnlock()
 	if len(files) == 0 {
+		c.liveBytes.Store(0)
+		c.unusedBytes.Store(0)
 		return nil
 	}
 	if err := c.flush(changed, tight); err != nil {
@@ -90,12 +104,34 @@ func (c *cleaner) run(tight bool) error {
 	// The census says nothing about a file that got a reference later.
 	maps.DeleteFunc(files, func(_, newest uint64) bool { return newest > c.horizon() })
 	ids := slices.Sorted(maps.Keys(files))
+	c.measure(ids)
 	if err := c.removeUnused(ids); err != nil || c.recount {
 		return err
 	}
 	done, err := c.mover.run(c, ids, tight)
 	c.recount = done
 	return err
+}
+
+// measure finds the sizes of the files ids, and adds up their unused bytes.
+func (c *cleaner) measure(ids []uint64) {
+	sizes, unused := make(map[uint64]int64, len(ids)), int64(0)
+	for _, id := range ids {
+		size, known := c.sizes[id]
+		if !known {
+			info, err := c.state.fs.Stat(c.state.values.path(id))
+			if err != nil {
+				continue // a read or the scrub reports it
+			}
+			size = info.Size()
+		}
+		if sizes[id] = size; c.uses[id] != nil {
+			size -= c.uses[id].live
+		}
+		unused += max(0, size)
+	}
+	c.sizes = sizes
+	c.unusedBytes.Store(unused)
 }
 
 // horizon is the applied index up to which the last census saw all references.

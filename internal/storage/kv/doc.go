@@ -5,10 +5,11 @@
 // [Open]. The caller replays the log from there.
 //
 // A large value that is part of a log entry need not be written again. The state links the entry's segment into its own
-// directory as a value file, and stores a reference. Readers never see references. [State.Clean] frees value files.
+// directory as a value file, and stores a reference. Readers never see references. [State.Clean] frees value files
+// and the space of deleted keys.
 //
 // Small values of keys with consecutive numbers share one Pebble value, a run. Readers never see runs either.
 //
-// The package starts a goroutine to write a full buffer. Pebble starts others, and [State.Close] stops them. [Inspect]
-// reads what is left of a corrupt state. docs/format/pebble.md describes the bytes.
+// The package starts goroutines to write a full buffer and to compact. Pebble starts others, and [State.Close] stops
+// them. [Inspect] reads what is left of a corrupt state. docs/format/pebble.md describes the bytes.
 package kv

@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
@@ -16,15 +17,21 @@ const (
 	// sparse files are emptied without a rest.
 	slackFiles = 4
 	// passBytes limits the values that one pass moves, and so the extra disk space that it needs.
-	passBytes = 64 << 20
-	// One step of a pass moves at most stepBytes, and looks at no more than stepReferences.
-	stepBytes      = 8 << 20
-	stepReferences = 200_000
+	passBytes = 1 << 30
+	// One step of a pass moves at most stepBytes, or urgentStepBytes if space is tight or sparse files waste too much.
+	// It looks at no more than stepReferences.
+	stepBytes       = 8 << 20
+	urgentStepBytes = 32 << 20
+	stepReferences  = 200_000
 )
 
 // mover empties sparse value files by storing their remaining values in Pebble, as ordinary values. A pass takes some
 // files and walks once over the keys that may refer to them. The next census then finds those files unused.
 type mover struct {
+	space Space // nil: the file system is asked
+
+	left       int64 // bytes that the pass has yet to move
+	urgent     bool
 	sparse     map[uint64]bool // the files of the current pass; nil between passes
 	next, last []byte          // the keys that the pass has yet to visit
 	unflushed  bool            // a pass has ended, and its changes have not been flushed
@@ -47,6 +54,10 @@ func (m *mover) run(c *cleaner, ids []uint64, tight bool) (done bool, err error)
 			return false, nil
 		}
 	}
+	if m.left > m.available(s)/2 { // senders have taken the space meanwhile
+		m.sparse, m.unflushed = nil, true
+		return true, nil
+	}
 	found, next, err := m.collect(s)
 	if err != nil {
 		return false, err
@@ -59,7 +70,7 @@ func (m *mover) run(c *cleaner, ids []uint64, tight bool) (done bool, err error)
 		if err != nil {
 			return false, err
 		}
-		moved = append(moved, movedBytes{r.reference, value})
+		moved, m.left = append(moved, movedBytes{r.reference, value}), m.left-int64(len(value))
 		if i+1 < len(found) && bytes.Equal(r.key, found[i+1].key) {
 			continue
 		}
@@ -80,11 +91,9 @@ func (m *mover) begin(c *cleaner, ids []uint64, tight bool) {
 	if len(ids) == 0 {
 		return
 	}
-	budget := int64(passBytes)
-	if usage, err := c.state.fs.GetDiskUsage(c.state.path); err == nil && usage.TotalBytes > 0 {
-		// A flush that finds no space would keep every file from being removed.
-		budget = min(budget, int64(usage.AvailBytes/2))
-	}
+	// A flush that finds no space would keep every file from being removed.
+	budget := min(passBytes, m.available(c.state)/4)
+	m.left, m.urgent = 0, tight || crowded
 	slices.SortStableFunc(ids, func(a, b uint64) int { return cmp.Compare(c.uses[a].live, c.uses[b].live) })
 	for _, id := range ids {
 		use := c.uses[id]
@@ -94,30 +103,31 @@ func (m *mover) begin(c *cleaner, ids []uint64, tight bool) {
 		if m.sparse == nil {
 			m.sparse, m.next, m.last = map[uint64]bool{}, use.first, use.last
 		}
-		m.sparse[id], budget = true, budget-use.live
+		m.sparse[id], budget, m.left = true, budget-use.live, m.left+use.live
 		m.next = slices.MinFunc([][]byte{m.next, use.first}, bytes.Compare)
 		m.last = slices.MaxFunc([][]byte{m.last, use.last}, bytes.Compare)
 	}
 }
 
-// sparseFiles returns those of the files ids of which less than half is in use, or less than two thirds if disk space
-// is tight. crowded reports that they waste too much space to wait.
+// available is how many bytes can still be written to the disk.
+func (m *mover) available(s *State) int64 {
+	if m.space != nil {
+		return m.space.Available()
+	}
+	if usage, err := s.fs.GetDiskUsage(s.path); err == nil && usage.TotalBytes > 0 {
+		return int64(usage.AvailBytes)
+	}
+	return math.MaxInt64
+}
+
+// sparseFiles returns those of the files ids of which less than half is in use, or less than seven eighths if disk
+// space is tight. crowded reports that they waste too much space to wait.
 func sparseFiles(c *cleaner, ids []uint64, tight bool) (sparse []uint64, crowded bool) {
 	var wasted, largest int64
 	for _, id := range ids {
-		use := c.uses[id]
-		if use == nil {
-			continue
-		}
-		if use.size == 0 {
-			info, err := c.state.fs.Stat(c.state.values.path(id))
-			if err != nil {
-				continue // a read or the scrub reports it
-			}
-			use.size = info.Size()
-		}
-		if 2*use.live < use.size || tight && 3*use.live < 2*use.size {
-			sparse, wasted, largest = append(sparse, id), wasted+use.size-use.live, max(largest, use.size)
+		use, size := c.uses[id], c.sizes[id]
+		if use != nil && (2*use.live < size || tight && 8*use.live < 7*size) {
+			sparse, wasted, largest = append(sparse, id), wasted+size-use.live, max(largest, size)
 		}
 	}
 	return sparse, wasted > c.liveBytes.Load()+slackFiles*largest
@@ -125,14 +135,17 @@ func sparseFiles(c *cleaner, ids []uint64, tight bool) (sparse []uint64, crowded
 
 // collect finds the references that this step moves. next is the key at which the pass continues, or nil at its end.
 func (m *mover) collect(s *State) (found []keyedReference, next []byte, err error) {
-	size, visited := 0, 0
+	size, visited, limit := 0, 0, stepBytes
+	if m.urgent {
+		limit = urgentStepBytes
+	}
 	err = s.eachReference(scan{from: m.next}, func(key []byte, r *reference) bool {
 		if bytes.Compare(key, m.last) > 0 {
 			return false
 		}
 		// A step ends between two keys, so that the next one can begin with a key.
 		sameKey := len(found) > 0 && bytes.Equal(key, found[len(found)-1].key)
-		if visited++; (size >= stepBytes || visited > stepReferences) && !sameKey {
+		if visited++; (size >= limit || visited > stepReferences) && !sameKey {
 			next = bytes.Clone(key)
 			return false
 		}

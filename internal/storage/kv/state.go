@@ -29,6 +29,9 @@ type StateOptions struct {
 	// MemTableBytes is the size at which a memtable is flushed, 64 MiB where 0. The first ones are smaller (256 KiB,
 	// doubling), so that an idle node needs little.
 	MemTableBytes uint64
+	// TableBytes is about the size of a table, 8 MiB if 0. The levels, the memtables and so the space that a compaction
+	// needs are sized in proportion.
+	TableBytes int64
 	// SpillInApply has Apply write a full buffer to Pebble itself, instead of a goroutine: slower, but what a crash leaves then
 	// hangs on the calls alone; and nothing is compacted but by Compact. For simulators, with a MemTableBytes that is never reached.
 	SpillInApply bool
@@ -49,6 +52,9 @@ type StateOptions struct {
 	// the write is to be tried again, and false where the process is about to end: the write then never returns, and Close leaves
 	// everything open. Nil: such a write fails like any other.
 	Wait func(err error) (again bool)
+	// Space limits compactions and the moving of values to what fits on the disk. If it is nil, a compaction waits for
+	// space like any other write.
+	Space Space
 	// Fatal is called, from a goroutine of Pebble's, when a flush or compaction failed or a table turned out damaged; it
 	// has to end the process. The error wraps ErrDisk or ErrCorrupt. Nil panics.
 	Fatal func(error)
@@ -88,7 +94,11 @@ type State struct {
 	values  valueFiles
 	linker  linker // guarded by mu
 	cleaner cleaner
-	moved   bool // the buffer has changes that no applied index stands for; guarded by mu
+	// compactor frees the space of deleted keys, and limited fails the compactions that do not fit; it may be nil.
+	compactor compactor
+	limited   *compactionFS
+	maxBuffer int  // bytes to which the buffer grows while Pebble is busy with the previous one
+	moved     bool // the buffer has changes that no applied index stands for; guarded by mu
 }
 
 // DirName is the directory of the state, inside the parent directory that Open is given.
@@ -121,17 +131,27 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 		s.room = &waitFS{FS: fs, dir: s.path + string(filepath.Separator), wait: opts.Wait, changed: make(chan struct{})}
 		files = s.room
 	}
+	if opts.Space != nil && !mutant.On(mutant.NoHeadroom) {
+		s.limited = &compactionFS{FS: files, direct: fs, space: opts.Space}
+		files = s.limited
+	}
 	if !opts.SpillInApply {
 		files = gatheringFS{restingFS{files, &s.closing}}
 	}
-	db, err := pebble.Open(s.path, opts.pebble(files, s.path))
+	options := opts.pebble(files, s.path)
+	if s.limited != nil {
+		options.EventListener.CompactionEnd, options.L0StopWritesThreshold = s.limited.ended, neverStall
+	}
+	db, err := pebble.Open(s.path, options)
 	if err != nil {
 		return nil, s.openError(err)
 	}
 	if err := s.begin(db, opts.Layout.Numbered); err != nil {
 		return nil, err
 	}
-	s.cleaner.state, s.cleaner.files = s, files
+	s.cleaner.state, s.cleaner.files, s.cleaner.mover.space = s, files, opts.Space
+	s.compactor.open(db, opts.tableBytes())
+	s.maxBuffer = int(min(maxBufferBytes, 2*opts.tableBytes()))
 	if err := s.linker.open(&s.values, &opts); err != nil {
 		return nil, errors.Join(fmt.Errorf("listing %s: %w", s.path, err), s.Close())
 	}
@@ -222,7 +242,7 @@ func (s *State) Apply(b *Batch, applied uint64) error {
 
 // spillIfFull spills a full buffer. While Pebble is busy, the buffer grows up to a limit instead. mu is held.
 func (s *State) spillIfFull() {
-	if s.buffer.full() && (s.spilling == nil || s.over || s.buffer.size() >= maxBufferBytes) {
+	if s.buffer.full() && (s.spilling == nil || s.over || s.buffer.size() >= s.maxBuffer) {
 		s.spill()
 	}
 }
@@ -300,7 +320,8 @@ func (s *State) commit(b *buffer, applied uint64, runs bool) error {
 		err = s.spiller.batch.Set(appendAppliedKey(key[:0], s.group), value[:], nil)
 	}
 	if err == nil {
-		err = s.spiller.batch.Commit(pebble.NoSync)
+		s.limited.awaitCompactions(s.db, &s.closing)
+		err = s.compactor.spans.commit(s.spiller.batch)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: applying entry %d to the state in %s: %w; the node has to stop", storage.ErrDisk, applied,
@@ -418,6 +439,7 @@ func (s *State) Close() error {
 	s.closing.Store(true)
 	closed := make(chan error, 1)
 	go func() {
+		s.compactor.close()
 		s.mu.Lock()
 		for s.spilling != nil {
 			s.spilled.Wait()

@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -16,8 +18,17 @@ const pebbleFormat = pebble.FormatTableFormatV6
 // tableBlockBytes is about the size of a block of a table, the unit of reading and of the checksum.
 const tableBlockBytes = 32 << 10
 
-// tableBytes is about the size of a table, in all levels: deleting a larger one holds the log up for longer (restingFS).
-const tableBytes = 8 << 20
+// defaultTableBytes is about the size of a table, in all levels. Deleting a larger one holds the log up for longer
+// (restingFS).
+const defaultTableBytes = 8 << 20
+
+// maxSublevels is the depth of level 0 at which writes wait for a compaction, and neverStall one that is not reached.
+const (
+	maxSublevels = 24
+	neverStall   = 1 << 20
+)
+
+func (o StateOptions) tableBytes() int64 { return cmp.Or(o.TableBytes, defaultTableBytes) }
 
 // defaultCacheBytes is StateOptions.CacheBytes where that is 0.
 const defaultCacheBytes = 8 << 20
@@ -30,6 +41,9 @@ func (o StateOptions) pebble(files fsys.FS, path string) *pebble.Options {
 	if o.MemTableBytes == 0 {
 		o.MemTableBytes = 64 << 20
 	}
+	if o.TableBytes > 0 {
+		o.MemTableBytes = min(o.MemTableBytes, uint64(max(2*o.TableBytes, 256<<10)))
+	}
 	log := pebbleLog{o.Logf, o.fatal(path)}
 	opts := &pebble.Options{
 		FS:                 files,
@@ -38,7 +52,11 @@ func (o StateOptions) pebble(files fsys.FS, path string) *pebble.Options {
 		Comparer:           pebble.DefaultComparer,
 		Logger:             log,
 		EventListener: &pebble.EventListener{
-			BackgroundError: func(err error) { log.fatal(fmt.Errorf("%w: %w", storage.ErrDisk, err)) },
+			BackgroundError: func(err error) {
+				if !errors.Is(err, errCompactionTooLarge) {
+					log.fatal(fmt.Errorf("%w: %w", storage.ErrDisk, err))
+				}
+			},
 			DataCorruption: func(info pebble.DataCorruptionInfo) {
 				log.fatal(fmt.Errorf("%w: table %s: %w", storage.ErrCorrupt, info.Path, info.Details))
 			},
@@ -48,7 +66,9 @@ func (o StateOptions) pebble(files fsys.FS, path string) *pebble.Options {
 		MemTableSize:                o.MemTableBytes,
 		MemTableStopWritesThreshold: 4, // before Apply stalls on a slow disk
 		L0CompactionThreshold:       12,
-		L0StopWritesThreshold:       24,
+		L0StopWritesThreshold:       maxSublevels,
+		LBaseMaxBytes:               8 * o.tableBytes(),
+		MaxManifestFileSize:         o.tableBytes(),
 		MaxOpenFiles:                256,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 1 }, // the CPU is the limit, and it is the messages'
 	}
@@ -56,12 +76,12 @@ func (o StateOptions) pebble(files fsys.FS, path string) *pebble.Options {
 	opts.Experimental.FileCacheShards = 1
 	opts.Experimental.ReadSamplingMultiplier = -1 // what is read is about to be deleted: compacting it would be in vain
 	if o.SpillInApply {
-		opts.DisableAutomaticCompactions, opts.L0StopWritesThreshold = true, 1<<20
+		opts.DisableAutomaticCompactions, opts.L0StopWritesThreshold = true, neverStall
 	}
 	// Pebble's default makes 2 MiB tables, each with syncs of its own, beside which the log has to wait, and 5,000 files of ten
 	// million messages.
 	for level := range opts.TargetFileSizes {
-		opts.TargetFileSizes[level] = tableBytes
+		opts.TargetFileSizes[level] = o.tableBytes()
 	}
 	// A queue is read in the order in which it was written: a large block brings the messages that come next.
 	opts.Levels[0].BlockSize = tableBlockBytes

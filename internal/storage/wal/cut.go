@@ -28,7 +28,7 @@ func (l *Log) Cut(index uint64) error {
 	if l.failed != nil {
 		return l.failed
 	}
-	if l.tight.Load() {
+	if l.tight.Load() || l.idle.Load() {
 		if err := l.giveSpare(); err != nil {
 			return err
 		}

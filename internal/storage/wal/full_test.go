@@ -143,3 +143,48 @@ func TestTightLog(t *testing.T) {
 	}
 	dirtest.MustAppend(t, l, wal.Append{Entries: dirtest.Run(last+41, last+60, 1, 200<<10)})
 }
+
+func TestLogTakesNoMoreThanItsAllowance(t *testing.T) {
+	allowed := int64(600 << 10)
+	d, l, err := dirtest.OpenDirLog(testdisk.NewCrashDisk(),
+		wal.LogOptions{SegmentBytes: 1 << 20, Allowance: func() int64 { return allowed }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = d.Close() }()
+	defer func() { _ = l.Close() }()
+	entry := func(i uint64) wal.Append {
+		return wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i, i, 1, 200<<10)}
+	}
+	for i := uint64(1); i <= 7; i++ { // five in the first segment, two in one of half the size
+		dirtest.MustAppend(t, l, entry(i))
+	}
+	allowed = 100 << 10
+	if err := l.Append(entry(8)); !errors.Is(err, storage.ErrFull) {
+		t.Fatalf("an append beyond the allowance: %v", err)
+	}
+	allowed = 1 << 20
+	dirtest.MustAppend(t, l, entry(8))
+}
+
+func TestIdleLogRemovesItsSpareSegments(t *testing.T) {
+	d, l, err := dirtest.OpenDirLog(testdisk.NewCrashDisk(), wal.LogOptions{SegmentBytes: 32 << 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = d.Close() }()
+	defer func() { _ = l.Close() }()
+	for i := uint64(1); i <= 5; i++ {
+		dirtest.MustAppend(t, l, wal.Append{State: wal.HardState{Term: 1}, Entries: dirtest.Run(i, i, 1, 20<<10)})
+	}
+	for _, c := range []struct {
+		idle, tight bool
+		spares      int
+	}{{false, false, 4}, {true, false, 1}, {true, true, 0}} {
+		l.Idle(c.idle)
+		l.Tight(c.tight)
+		if err := l.Cut(5); err != nil || len(l.Ready()) != c.spares {
+			t.Errorf("%+v: %d spares, %v", c, len(l.Ready()), err)
+		}
+	}
+}

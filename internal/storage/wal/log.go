@@ -50,6 +50,9 @@ type LogOptions struct {
 	TailBytes int64
 	// SpareSegments is how many recycled segments are kept for reuse, 4 where 0; more are deleted.
 	SpareSegments int
+	// Allowance returns how many bytes a new segment may take. An append that needs more fails as on a full disk. If it
+	// is nil, the disk is the only limit.
+	Allowance func() int64
 	// NoSync leaves out every sync: for a directory marked "safety off", where it is always set, and for tests.
 	NoSync bool
 }
@@ -75,6 +78,7 @@ type Log struct {
 	zeroing bool       // Prepare is catching up
 	typical int64      // moving average of the bytes of an append
 	tight   atomic.Bool
+	idle    atomic.Bool
 	failed  error // the ErrDisk that ended it all
 
 	mu    sync.RWMutex
@@ -247,13 +251,6 @@ func (l *Log) write(a Append, state HardState) (*segment, error) {
 	}
 	return seg, nil
 }
-
-// leastSegment is the size of the smallest segment that is made on a disk that is nearly full.
-const leastSegment = 256 << 10
-
-// Tight says whether there is little room on the disk: no more space is set aside then than must be, and Cut gives back what
-// was. May be called by any goroutine.
-func (l *Log) Tight(on bool) { l.tight.Store(on) }
 
 // segmentToBegin is the segment to begin now: the one made ready, or one made on the spot.
 func (l *Log) segmentToBegin() (*segment, error) {

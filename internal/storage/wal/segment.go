@@ -67,12 +67,7 @@ func (l *Log) createSegment(least int64) (*segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = seg.file.Preallocate(0, seg.size)
-	for err != nil && fsys.IsFull(err) && seg.size/2 >= least {
-		seg.size = roundUp(seg.size / 2)
-		err = seg.file.Preallocate(0, seg.size)
-	}
-	if err != nil && !fsys.IsUnsupported(err) {
+	if err = l.allocate(seg, least); err != nil && !fsys.IsUnsupported(err) {
 		// What it could reserve would be in the way of everything else.
 		return nil, errors.Join(fmt.Errorf("reserving %d bytes: %w", seg.size, err), l.remove(seg))
 	}
@@ -133,14 +128,6 @@ func (l *Log) remove(seg *segment) error {
 		return &syncError{err}
 	}
 	return nil
-}
-
-// spare is how many segments are kept ready.
-func (l *Log) spare() int {
-	if l.tight.Load() {
-		return 1
-	}
-	return l.opts.SpareSegments
 }
 
 // giveSpare removes the segments that are ready beyond those to be kept, the newest first, so that the numbers have no gap.

@@ -92,6 +92,10 @@ const (
 	SplitRunKept        Mutant = "split-run-kept"             // [6.1] a range deletion leaves its part of a run
 )
 
+// NoHeadroom lets compactions, moved bodies and the log use up the space that flushes need. The test of package replica
+// that fills a small disk finds it.
+const NoHeadroom Mutant = "no-headroom-on-disk"
+
 // ValueFiles are the faults of keeping values in the log's segments and in runs. Tests of package kv find them.
 func ValueFiles() []Mutant {
 	return []Mutant{

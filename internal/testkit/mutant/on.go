@@ -17,7 +17,7 @@ func On(m Mutant) bool { return m == active }
 
 // Set switches one fault on and the others off; "" is none. false: there is no such fault. Nothing may be running.
 func Set(m Mutant) bool {
-	if m != "" && !slices.Contains(slices.Concat(All(), Mends(), ValueFiles()), m) {
+	if m != "" && m != NoHeadroom && !slices.Contains(slices.Concat(All(), Mends(), ValueFiles()), m) {
 		return false
 	}
 	active = m

@@ -22,6 +22,8 @@ func (m Mutant) Rule() string {
 		return "[3.4]"
 	case GivenUpEpochStays, StalledLeaderStays:
 		return "[3.5]"
+	case NoHeadroom:
+		return "[8.5]"
 	case GraceForever:
 		return "[3.7]"
 	case AlwaysLease, OneWayIsAlive:

@@ -28,6 +28,8 @@ type CrashDisk struct {
 	locked  map[string]bool
 	gone    func() bool
 	ordered func(dir string) bool // nil: none
+
+	capacity int64 // bytes; 0: no limit
 }
 
 // inode is a file or a directory.
@@ -36,6 +38,8 @@ type inode struct {
 	data   []byte
 	synced []byte
 	dirty  [][2]int // what was written since the last sync, from and to
+
+	reserved int // bytes that Preallocate has set aside
 }
 
 // move is a change of names in one directory.

@@ -53,9 +53,6 @@ func (d *CrashDisk) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs
 	return d.OpenReadWrite(to, c)
 }
 
-// GetDiskUsage implements FS: nothing is known.
-func (d *CrashDisk) GetDiskUsage(string) (vfs.DiskUsage, error) { return vfs.DiskUsage{}, nil }
-
 // Unwrap implements FS.
 func (d *CrashDisk) Unwrap() vfs.FS { return nil }
 
@@ -103,14 +100,15 @@ func (f *crashFile) WriteAt(b []byte, at int64) (int, error) {
 	if err := f.d.power(); err != nil {
 		return 0, err
 	}
+	if err := f.d.grow(f.f, int(at)+len(b)); err != nil {
+		return 0, err
+	}
 	f.f.write(b, int(at))
 	if len(b) > 0 {
 		f.f.dirty = append(f.f.dirty, [2]int{int(at), int(at) + len(b)})
 	}
 	return len(b), nil
 }
-
-func (f *crashFile) Preallocate(int64, int64) error { return nil }
 
 func (f *crashFile) Prefetch(int64, int64) error { return nil }
 

@@ -1,0 +1,97 @@
+package diskspace
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/oncemq/oncemq/internal/testkit/mutant"
+)
+
+const (
+	// The headroom is a sixth of the disk, within these limits. The lower one holds a message or transaction of the
+	// largest size, 64 MiB, above the log's floor.
+	minHeadroom = 80 << 20
+	maxHeadroom = 768 << 20
+	// maxSegmentBytes is the default size of a log segment on a disk that is not small.
+	maxSegmentBytes = 64 << 20
+	// tablesInHeadroom sizes the state's tables. A compaction from level 0 reads about 12 memtables of two tables each,
+	// and a base level of 8 tables plus what the previous one added. That is 56 tables at worst; 72 fit above its floor.
+	tablesInHeadroom = 96
+)
+
+// ErrTooSmall means that a disk cannot hold the space that recovering from a full disk needs.
+var ErrTooSmall = errors.New("oncemq: the disk is too small")
+
+// Plan divides the space that a node needs in order to free space. All sizes are in bytes.
+//
+// Consuming and purging write before they free: log entries, then a flush, then moved bodies and compacted tables. So
+// senders stop while the headroom is still free, and each kind of write leaves a floor for those that it depends on.
+//
+//	free space       what stops
+//	headroom         credit for senders
+//	headroom / 2     sends; the reserve is released
+//	headroom / 4     compactions
+//	headroom / 6     the log, except for small segments after a flush
+//	0                flushes
+type Plan struct {
+	// Disk is the size of the disk, or 0 if the system does not report it.
+	Disk int64
+	// Headroom is the free space, including the reserve, below which senders get no credit.
+	Headroom int64
+	// Reserve is the part of the headroom that a file protects from other programs.
+	Reserve int64
+	// Segment is the size of a log segment, and Table that of a table of the state.
+	Segment, Table int64
+
+	needed int64 // the smallest disk for these settings
+}
+
+// NewPlan returns the plan for a disk. reserve and segment are the operator's settings, or 0 for the defaults.
+func NewPlan(disk, reserve, segment int64) Plan {
+	p := Plan{Disk: disk, Headroom: maxHeadroom, Segment: cmp.Or(segment, maxSegmentBytes)}
+	if disk > 0 {
+		p.Segment = cmp.Or(segment, min(maxSegmentBytes, max(1, disk/128>>20)<<20))
+		p.Headroom = min(p.Headroom, disk/6)
+	}
+	if reserve > 0 {
+		p.Headroom = min(p.Headroom, 3*reserve)
+	}
+	p.Headroom = max(p.Headroom, minHeadroom, 4*p.Segment)
+	p.needed = max(3*p.Headroom, 4*min(reserve, 1<<60))
+	if disk > 0 {
+		p.Headroom = min(p.Headroom, disk/3) // a directory that already lives on too small a disk
+	}
+	p.Table = min(p.Headroom, maxHeadroom) / tablesInHeadroom
+	p.Reserve = cmp.Or(reserve, p.Headroom/3)
+	p.Headroom = max(p.Headroom, 3*p.Reserve)
+	if mutant.On(mutant.NoHeadroom) {
+		p.Reserve = cmp.Or(reserve, disk/50)
+		p.Headroom, p.Table = 3*p.Reserve, 0
+	}
+	return p
+}
+
+// Check returns ErrTooSmall if the disk of the data directory path is too small for the plan.
+func (p Plan) Check(path string) error {
+	if p.Disk == 0 || p.Disk >= p.needed {
+		return nil
+	}
+	advice := "use a larger disk"
+	if p.needed > 3*minHeadroom {
+		advice += ", or lower disk-reserve or log-segment"
+	}
+	return fmt.Errorf("%w: %s is on a disk of %d MiB, and a node needs %d MiB to recover when it is full; %s",
+		ErrTooSmall, path, p.Disk>>20, (p.needed+1<<20-1)>>20, advice)
+}
+
+// logFloor is the free space that the log leaves for flushes: 16 tables, twice what all memtables hold.
+func (p Plan) logFloor() int64 {
+	if mutant.On(mutant.NoHeadroom) {
+		return 0
+	}
+	return p.Headroom / 6
+}
+
+// compactionFloor is the free space that a compaction leaves for flushes and the log.
+func (p Plan) compactionFloor() int64 { return p.Headroom / 4 }
