@@ -122,7 +122,8 @@ func startPrometheus(t *testing.T, c *cluster.Cluster) *prometheus {
 	config := fmt.Sprintf("global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [%q]\n"+
 		"scrape_configs: [{job_name: oncemq, static_configs: [{targets: [%q, %q, %q]}]}]\n",
 		rules, c.Nodes[0].Admin, c.Nodes[1].Admin, c.Nodes[2].Admin)
-	if err = errors.Join(err, err2, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600)); err != nil {
+	err = errors.Join(err, err2, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
+	if err != nil {
 		t.Fatal(err)
 	}
 	server := exec.CommandContext(t.Context(), "prometheus", "--web.listen-address", free[0], "--log.level", "error",
