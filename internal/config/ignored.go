@@ -43,12 +43,11 @@ type ignoring struct {
 func (s *Serve) ignoredForPeers(dir Directory) []ignoring {
 	const single = `this is a single node; "oncemq cluster init" prepares it for a cluster`
 	alone := !dir.Certificates && !dir.Others && len(s.Peers) < 2
+	elsewhere := !alone && !dir.Certificates && len(s.Peers) > 0 && s.Peers[s.Node] != s.PeerListen
 	all := []ignoring{
 		{"peer-listen", alone, single},
-		{"peer-listen", !alone && !dir.Certificates && len(s.Peers) > 0 && s.Peers[s.Node] != s.PeerListen,
-			fmt.Sprintf("the node listens on %s, its entry in peers", s.Peers[s.Node])},
-		{"advertise-peer", !dir.Certificates,
-			`only nodes with certificates from "oncemq cluster init" or "oncemq cluster join" use it`},
+		{"peer-listen", elsewhere, fmt.Sprintf("the node listens on %s, its entry in peers", s.Peers[s.Node])},
+		{"advertise-peer", !dir.Certificates, `it needs the certificates that "oncemq cluster init" or "join" creates`},
 		{"peer-hints", alone, single},
 		{"retain-log", alone, single},
 		{"snapshot-rate", alone, single},
@@ -66,15 +65,14 @@ func (s *Serve) ignoredForPeers(dir Directory) []ignoring {
 func (s *Serve) ignoredForClients() []ignoring {
 	plain := []string{s.Listen, s.ListenWS, s.ListenCore, s.ListenOpenMQ}
 	exposed := slices.ContainsFunc(plain, func(a string) bool { return a != "" && Loopback("", a) != nil })
+	const unserved = ", so clients would be sent to an address that this node does not serve"
+	refused := s.OpenMQLogin == "basic" && s.Serves("openmq") && !s.Plain && !s.Dev
 	return []ignoring{
-		{"advertise", cmp.Or(s.Listen, s.ListenCore, s.ListenOpenMQ) == "",
-			"listen is off, so clients would be sent to an address that this node does not serve"},
-		{"advertise-tls", s.ListenTLS == "",
-			"listen-tls is not set, so clients would be sent to an address that this node does not serve"},
+		{"advertise", cmp.Or(s.Listen, s.ListenCore, s.ListenOpenMQ) == "", "listen is off" + unserved},
+		{"advertise-tls", s.ListenTLS == "", "listen-tls is not set" + unserved},
 		{InsecureFlag, s.Insecure && !exposed, "no listener without TLS has an address that other machines can reach"},
 		{"openmq-login", s.OpenMQLogin != "" && !s.Serves("openmq"), "protocols lacks openmq"},
-		{"openmq-login", s.OpenMQLogin == "basic" && s.Serves("openmq") && !s.Plain && !s.Dev,
-			"the node refuses basic logins without sasl-plain"},
+		{"openmq-login", refused, "the node refuses basic logins without sasl-plain"},
 	}
 }
 

@@ -188,14 +188,12 @@ func TestFetchDoesNotTrustAFileWhoseSyncFailed(t *testing.T) {
 		t.Fatal(err)
 	}
 	after, err := dirtest.Start(disk.CrashKeeping(0, nil))
-	defer after.Close()
-	if isNew := false; err == nil {
-		if isNew, err = after.Which(old, src.Values); !isNew {
-			t.Error("the checkpoint did not survive a power loss")
-		}
-	}
 	if err != nil {
 		t.Fatal(err)
+	}
+	defer after.Close()
+	if isNew, err := after.Which(old, src.Values); err != nil || !isNew {
+		t.Errorf("the checkpoint did not survive a power loss: %v", err)
 	}
 }
 
