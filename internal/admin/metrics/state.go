@@ -65,7 +65,8 @@ func (x *State) collect(s series) {
 	s.put("messages_dead_lettered_total", "Messages moved to a dead-letter queue.", float64(c.DeadLettered))
 	s.put("messages_deduplicated_total", "Duplicate or resent messages that were not stored again.",
 		float64(c.Duplicates+c.Resent))
-	s.put("messages_displaced_total", "Messages replaced by newer ones in a ring or last-value queue.",
+	s.put("messages_displaced_total",
+		"Messages replaced by newer ones in a ring or last-value queue, and dropped late replies.",
 		float64(c.Displaced))
 	s.put("messages_presettled_lost_total", "Pre-settled messages that a failed node may not have delivered.",
 		float64(c.LostPresettled))

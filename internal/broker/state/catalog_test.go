@@ -359,5 +359,8 @@ func TestSendToAMissingTemporaryAddressIsDroppedOnRequestFromLevel4(t *testing.T
 		}
 		b.wantGone(replies)
 		b.wantDuplicates(0)
+		if n := b.m.Counters().Displaced; n == 2 != c.passes {
+			t.Errorf("%+v: %d messages are counted as dropped", c, n)
+		}
 	}
 }

@@ -35,12 +35,13 @@ type checkedID struct {
 // droppedSend is the checkedID of a message that addressTable.drops leaves out.
 var droppedSend = checkedID{known: true, dropped: true}
 
-// duplicates is what a message that is left out adds to the count of duplicates.
-func (id checkedID) duplicates() uint64 {
+// countSkipped counts a message that is left out, so that none disappears without a trace.
+func (id checkedID) countSkipped(c *Counters) {
 	if id.dropped {
-		return 0
+		c.Displaced++
+	} else {
+		c.Duplicates++
 	}
-	return 1
 }
 
 // checkID looks for a message's duplicate id among those that its address remembers; a is nil where the message would

@@ -71,7 +71,7 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 	case p.resent:
 		sn.totals.counters.Resent++
 	case p.id.known:
-		sn.totals.counters.Duplicates += p.id.duplicates()
+		p.id.countSkipped(&sn.totals.counters)
 	case no == nil:
 		sender := p.conn.account
 		p.address = sn.addresses.relayed(c.Target, c.Address, c.Routing, sender)

@@ -89,5 +89,6 @@ type Counters struct {
 	// ExpiredMessages counts messages whose time had come before they were consumed; a topic's for each subscription.
 	ExpiredMessages uint64
 	// Displaced counts messages that went for newer ones: out of a full ring, or with the same last value.
+	// From feature level 4 it also counts late replies, which were dropped because their temporary address was gone.
 	Displaced uint64
 }

@@ -194,7 +194,7 @@ func (tr *transactions) carryOut(c *command.Commit, p *plan) {
 			break
 		}
 		if p.ids[i].known {
-			tr.totals.counters.Duplicates += p.ids[i].duplicates()
+			p.ids[i].countSkipped(&tr.totals.counters)
 			tr.entry.steps++
 			continue
 		}

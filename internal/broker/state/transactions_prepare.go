@@ -104,7 +104,7 @@ func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	}
 	for i, s := range c.Sends {
 		if tr.entry.steps++; p.ids[i].known {
-			tr.totals.counters.Duplicates += p.ids[i].duplicates()
+			p.ids[i].countSkipped(&tr.totals.counters)
 			continue
 		}
 		if a := tr.addresses.targetOf(&s); a != nil {
