@@ -22,3 +22,19 @@ examples/spring-artemis/target/ready: examples/spring-artemis/pom.xml $(shell fi
 	touch $@
 
 setup-tests lint: spring-artemis
+
+APPSERVERS := org.wildfly:wildfly-dist:39.0.1.Final:zip fish.payara.distributions:payara:6.2025.9:zip
+
+$(CACHE)/appservers/ready: | jms
+	@command -v unzip >/dev/null || { apt-get update -qq && apt-get install -y -qq unzip; }
+	for artifact in $(APPSERVERS); do mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
+		-Dartifact=$$artifact -DoutputDirectory=$(CURDIR)/$(@D) || exit; done
+	touch $@
+
+# The servers listen on fixed ports, some on all addresses, so they get a network of their own.
+SERVERS ?= WildFly|Payara
+.PHONY: appservers
+appservers: build clients databases tools $(CACHE)/appservers/ready ## a message-driven bean with XA on WildFly and Payara, under kills; as root
+	cd test && $(GO) test -c -o ../$(BIN)/appservers ./database
+	cd test/database && ONCEMQ_APPSERVERS=$(CURDIR)/$(CACHE)/appservers unshare --net --pid --mount-proc --kill-child \
+		sh -c 'ip link set lo up && ../../$(BIN)/appservers -test.v -test.run "$(SERVERS)"'

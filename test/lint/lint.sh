@@ -107,11 +107,12 @@ lint_clients() {
   done
 }
 
-java=() clients=() spring=() artemis=() shell=() python=() typed=() javascript=()
+java=() clients=() spring=() artemis=() beans=() shell=() python=() typed=() javascript=()
 while read -r file; do
   case $file in
     examples/spring/*.java) spring+=("$file") ;;
     examples/spring-artemis/*.java) artemis+=("$file") ;;
+    examples/appserver/*.java) beans+=("$file") ;;
     test/clients/*.java) clients+=("$file") ;;
     *.java) java+=("$file") ;;
     *.js) javascript+=("$file") ;;
@@ -128,6 +129,7 @@ lint_go
 lint_clients "${clients[@]}"
 ((${#spring[@]} == 0)) || lint_java 'examples/spring/target/lib/*' "${spring[@]}"
 ((${#artemis[@]} == 0)) || lint_java 'examples/spring-artemis/target/lib/*' "${artemis[@]}"
+((${#beans[@]} == 0)) || lint_java "$cache/clients/jakartaee/*" "${beans[@]}"
 ((${#shell[@]} == 0)) || check "$cache/bin/shellcheck" "${shell[@]}"
 ((${#javascript[@]} == 0)) || check "$rules/javascript.sh"
 ((${#python[@]} == 0)) || check "$cache/python/bin/ruff" check -q -n --config "$rules/ruff.toml" "${python[@]}"
