@@ -221,7 +221,8 @@ func (c *artemisConn) handle(channel int64, packet wire.Packet, size int) {
 			c.answer(undone)
 			return
 		}
-		if p.Code != wire.CodeTryLater { // the real client would close the connection for good
+		// After any other code, the real client would close the connection for good.
+		if p.Code != wire.CodeTryLater && p.Code != wire.CodeNotConnected {
 			c.w.fail("K14", "%s cannot create its session: %d %s", c.a.name, p.Code, p.Text)
 		}
 		c.hangUp()
