@@ -41,7 +41,7 @@ const (
 type epochs struct {
 	askAt  time.Duration // when to ask (again)
 	ended  []time.Duration
-	ending bool          // the apply goroutine was told to give the clients up
+	ending bool // the apply goroutine was told to give the clients up
 	// resignAt is when a lagging node may ask for the end of its old epoch again.
 	resignAt time.Duration
 
