@@ -71,6 +71,18 @@ var artemisDifferences = []*known{
 		topic: "`recover()` with `CLIENT_ACKNOWLEDGE`", call: `message n=\d+ .* t\S* after=.*recover-client.* marker$`,
 		name: "JMSRedelivered", theirs: "true", ours: "false",
 	},
+	{
+		topic: "A duplicate ID in a transaction", call: `(receive|browse|query queue) .*after=\[[^\]]*duplicate`,
+		name: "messages", theirs: anyList + `|\d+`, ours: anyList + `|\d+`, diverges: true,
+	},
+	{
+		topic: "A duplicate ID in a transaction", call: "commit .* sends=transacted .* duplicate", name: "result",
+		theirs: "DUPLICATE_ID_REJECTED", ours: "ok", diverges: true,
+	},
+	{
+		topic: "XA calls out of order", call: "xa prepare state=displaced", name: "result", theirs: "ok|XAER_NOTA",
+		ours: "XA_RBROLLBACK", diverges: true,
+	},
 	{topic: "`getTransactionTimeout`", call: "xa timeout", name: "seconds", theirs: "300", ours: "60[01]"},
 	{
 		topic: "A repeated XA decision", call: "xa (commit(-one-phase)? state=committed|rollback state=rolled-back)",

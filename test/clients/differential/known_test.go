@@ -63,9 +63,8 @@ func oursHasMore(theirs, ours string) bool {
 	return !slices.ContainsFunc(numbers(theirs), func(n int) bool { return !slices.Contains(all, n) })
 }
 
-func theirsHasMore(theirs, ours string) bool { return oursHasMore(ours, theirs) }
 func sameMessages(theirs, ours string) bool {
-	return oursHasMore(theirs, ours) && theirsHasMore(theirs, ours)
+	return oursHasMore(theirs, ours) && oursHasMore(ours, theirs)
 }
 
 // theirsIsHigher and oursIsHigher compare two counts.

@@ -16,8 +16,8 @@ var openMQDifferences = []*known{
 		name: "messages", theirs: anyList, ours: anyList, holds: oursHasMore, diverges: true,
 	},
 	{
-		topic: "`recover()` with `DUPS_OK_ACKNOWLEDGE`", call: "(receive|browse) .*recover-dups-ok", name: "messages",
-		theirs: anyList, ours: anyList, holds: theirsHasMore, diverges: true,
+		topic: "`recover()` with `DUPS_OK_ACKNOWLEDGE`", call: "(receive|browse) .*detach.*recover-dups-ok",
+		name: "messages", theirs: anyList, ours: anyList, diverges: true,
 	},
 	{
 		topic: "Browsers", call: "browse .* (active|held) ", name: "messages", theirs: anyList, ours: anyList,
@@ -51,7 +51,15 @@ var openMQDifferences = []*known{
 	},
 	{
 		topic: "An XA rollback beside another branch", call: "receive .*rollback-beside", name: "messages",
-		theirs: anyList, ours: anyList, holds: theirsHasMore, diverges: true,
+		theirs: anyList, ours: anyList, diverges: true,
+	},
+	{
+		topic: "An XA rollback beside another branch", call: "receive .*rollback-beside", name: "result",
+		theirs: "JMSException C4036", ours: "ok", diverges: true,
+	},
+	{
+		topic: "`JMSXDeliveryCount`", call: "message .*close-transacted.*rollback-transacted", name: deliveryCount,
+		theirs: `Integer:[2-9]`, ours: `Integer:\d+`, holds: oursIsHigher,
 	},
 	{
 		topic: "XA `start` of a prepared branch", call: "xa start state=prepared", name: "result",

@@ -93,8 +93,8 @@ func (p *sender) ready(packet core.Packet) bool {
 	return false
 }
 
-// repliesSent makes a blocking call wait for the replies to earlier asynchronous sends. The client keeps only the latest
-// reply of a channel, so one of those could replace the call's own, and the call would time out.
+// repliesSent makes a blocking call wait for the replies to earlier asynchronous sends. The client keeps only the
+// latest reply of a channel, so one of those could replace the call's own, and the call would time out.
 func (p *sender) repliesSent(packet core.Packet) bool {
 	s, c := p.s, p.s.c
 	_, commit := packet.(*core.Commit)

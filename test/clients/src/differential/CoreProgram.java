@@ -32,6 +32,7 @@ final class CoreProgram extends Program {
         String name;
         boolean autoSends;
         String acks;
+        boolean duplicate;
         ClientSession session;
         ClientProducer producer;
         final Set<Box> holds = new LinkedHashSet<>();
@@ -70,6 +71,8 @@ final class CoreProgram extends Program {
     private final List<Box> boxes = new ArrayList<>();
     private final Map<Integer, String> traits = new HashMap<>();
     private final Map<Integer, Long> timestamps = new HashMap<>();
+    /** The addresses that have had the one duplicate ID that repeats. */
+    private final Set<String> withFixedId = new TreeSet<>();
     private ClientSessionFactory factory;
     private ClientSession admin;
     private int serial;
@@ -80,7 +83,8 @@ final class CoreProgram extends Program {
 
     @Override
     void begin() throws Exception {
-        String settings = run.vendor().settings(dice);
+        // With a window that fills up, the request of receiveImmediate can overtake the client's credit.
+        String settings = run.vendor().settings(dice).replace("consumerWindowSize=3000", "");
         log.record("connect core " + settings, Map.of());
         factory = ((ActiveMQConnectionFactory) run.vendor().factory(run.address(), settings)).getServerLocator()
             .createSessionFactory();
@@ -240,6 +244,10 @@ final class CoreProgram extends Program {
             }
             log.attempt("send " + w + " to " + to + " n=" + n + " " + traits.get(n),
                 () -> w.producer.send(to.address, m));
+            if (traits.get(n).contains("duplicate-id0") && !withFixedId.add(to.address)) {
+                boxes.stream().filter(b -> b.address.equals(to.address)).forEach(b -> b.history.add("duplicate"));
+                w.duplicate = true;
+            }
             if (!w.autoSends) {
                 w.sentTo.add(to.address);
             }
@@ -251,7 +259,7 @@ final class CoreProgram extends Program {
         byte type = dice.of(Message.DEFAULT_TYPE, Message.DEFAULT_TYPE, Message.TEXT_TYPE, Message.BYTES_TYPE,
             Message.MAP_TYPE, Message.OBJECT_TYPE, Message.STREAM_TYPE);
         ClientMessage m = w.session.createMessage(type, dice.percent(70));
-        int size = dice.size();
+        int size = Math.min(dice.size(), 250_000);
         boolean streamed = size > 0 && dice.percent(10);
         traits.put(n, "type=" + type + " size=" + size + (streamed ? " streamed" : ""));
         if (streamed) {
@@ -379,7 +387,7 @@ final class CoreProgram extends Program {
     private void settle() throws ActiveMQException {
         Worker w = worker();
         if (dice.percent(55)) {
-            log.attempt("commit " + w, w.session::commit);
+            log.attempt("commit " + w + (w.duplicate ? " duplicate" : ""), w.session::commit);
             w.sentTo.clear();
             return;
         }

@@ -178,8 +178,9 @@ final class JmsProgram extends Program {
     private void giveBack(Worker w, String event) {
         for (Source s : w.holds) {
             s.history.add(event);
-            // Open MQ returns the messages of a closed session in the order of a hash table.
-            s.scrambled |= event.matches("close.*|recover-dups-ok") && run.vendor() instanceof OpenMq;
+            // Open MQ returns the messages of a closed session or consumer in any order.
+            s.scrambled |= (event.matches("close.*|recover-dups-ok") || s.history.contains("detach"))
+                && run.vendor() instanceof OpenMq;
             s.shuffled |= s.consumer != null && s.worker != w;
         }
         w.holds.clear();
