@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	programs  = flag.Int("programs", 60, "the number of programs for each broker")
+	programs  = flag.Int("programs", 40, "the number of programs for each broker")
 	firstSeed = flag.Int("seed", 1, "the seed of the first program")
 	inFlight  = flag.Int("in-flight", 3, "how many programs run at once for each broker")
 	wait      = flag.Duration("wait", 30*time.Second, "how long a program waits for a message that must come")

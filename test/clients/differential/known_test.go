@@ -67,11 +67,12 @@ func sameMessages(theirs, ours string) bool {
 	return oursHasMore(theirs, ours) && oursHasMore(ours, theirs)
 }
 
-// theirsIsHigher and oursIsHigher compare two counts.
-func oursIsHigher(theirs, ours string) bool { return theirsIsHigher(ours, theirs) }
+// theirsIsHigher compares two counts.
 func theirsIsHigher(theirs, ours string) bool {
 	return slices.Compare(numbers(theirs), numbers(ours)) > 0
 }
+
+func oursIsHigher(theirs, ours string) bool { return theirsIsHigher(ours, theirs) }
 
 // callsHeading begins the table that has only differences which the programs find.
 const callsHeading = "### Results of single calls\n"
