@@ -282,8 +282,8 @@ func (w *crashWorld) voters() error {
 
 func (w *crashWorld) reserve() error {
 	w.under("reserve", func(*crashModel) {})
-	r := w.o.D.Reserve(1 << 20)
-	err := r.Hold()
+	r := w.o.D.Reserve(datadir.ReserveFile)
+	err := r.Hold(1 << 20)
 	if err == nil && w.rng.IntN(2) == 0 {
 		err = r.Release()
 	}

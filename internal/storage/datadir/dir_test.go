@@ -151,20 +151,20 @@ func TestReserve(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = d.Close() }()
-	r := d.Reserve(1 << 20)
+	r := d.Reserve(datadir.ReserveFile)
 	if r.Held() {
 		t.Error("held before it is made")
 	}
-	if err := r.Hold(); err != nil || !r.Held() || fs.Left != 0 {
+	if err := r.Hold(1 << 20); err != nil || !r.Held() || fs.Left != 0 {
 		t.Fatalf("%v, %d left", err, fs.Left)
 	}
-	if again := d.Reserve(1 << 20); !again.Held() {
+	if again := d.Reserve(datadir.ReserveFile); !again.Held() {
 		t.Error("what a former process held isn't seen")
 	}
 	if err := r.Release(); err != nil || r.Held() {
 		t.Fatal(err)
 	}
-	if err := r.Hold(); !errors.Is(err, syscall.ENOSPC) || r.Held() {
+	if err := r.Hold(1 << 20); !errors.Is(err, syscall.ENOSPC) || r.Held() {
 		t.Fatalf("without room: %v", err)
 	}
 	if names, err := fs.List("/data"); err != nil || len(names) != 2 { // LOCK and STAMP
