@@ -200,7 +200,7 @@ func (t *browserTable) read(f *fetch) []byte {
 		return nil
 	}
 	envelope := envelopeFor(m, &e, f.id)
-	envelope.DeliveryCount, envelope.Flags = 0, 0 // as on Open MQ, a browser's copy is no delivery
+	envelope.DeliveryCount, envelope.Flags = 0, 0       // as on Open MQ, a browser's copy is no delivery
 	packet, _ := t.c.converter.appendTo(nil, &envelope) // nil after an error
 	return packet
 }
