@@ -32,7 +32,11 @@ type runner struct {
 
 func startRunner(t *testing.T) *runner {
 	t.Helper()
-	cmd := clients.Command(t, "differential-1", "-Xmx3g", "-Xms256m", "-Xmn64m",
+	compiler := "-XX:TieredStopAtLevel=1"
+	if *programs > 1000 { // long enough for the optimizing compiler to pay off
+		compiler = "-XX:TieredStopAtLevel=4"
+	}
+	cmd := clients.Command(t, "differential-1", compiler, "-Xmx3g", "-Xms256m", "-Xmn64m",
 		"-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote",
 		fmt.Sprint("-Dpatience=", wait.Milliseconds()), "Programs", scratchDir(t))
 	var stderr strings.Builder
