@@ -158,8 +158,8 @@ func (f *ServeFlags) operationSettings() []Setting {
 		{"idle-timeout", "", 0, &f.IdleTimeout, "`TIME` after which a client that sends no heartbeat, or reads nothing, " +
 			"is disconnected, 1s to 24h; raise it for clients that block while they work (default: 40s)"},
 		{"tx-idle-timeout", "", 0, &f.TxIdleTimeout, "`TIME` without an operation after which a transaction is rolled " +
-			"back, 100ms or more; an empty transaction never times out (default: 60s, and never for local " +
-			"transactions of the clients of Artemis, HornetQ and Open MQ)"},
+			"back, 100ms or more; an empty transaction never times out (default: 60s; for the clients of " +
+			"Artemis, HornetQ and Open MQ, 5m in XA and otherwise never)"},
 		{
 			"tx-timeout", "", 0, &f.TxTimeout,
 			"`TIME` from its first operation after which a transaction is rolled back, 100ms or more (default: 15m)",

@@ -19,7 +19,7 @@ type Config struct {
 	// OpenTimeout limits the wait for a connection to be opened in the log (default 5 s).
 	OpenTimeout time.Duration
 	// TxIdle and TxTotal are the transaction time-outs (defaults 60 s and 15 min), counted from the first operation.
-	// The default of TxIdle does not apply to the local transactions of protocols other than AMQP.
+	// That default of TxIdle is for AMQP. Other protocols have none for local transactions, and 5 min for XA branches.
 	TxIdle, TxTotal time.Duration
 	// TxBytes limits the memory of all undecided transactions on the node (default 256 MiB). The transaction that would
 	// exceed it is rolled back [8.14].
@@ -31,7 +31,8 @@ type Config struct {
 // Node is what the connections of a node share, whatever their protocol. It is safe for concurrent use.
 type Node struct {
 	cfg       Config
-	txIdleSet bool // Config.TxIdle is the operator's choice
+	txIdleSet bool          // Config.TxIdle is the operator's choice
+	xaIdle    time.Duration // replaces Config.TxIdle for XA branches
 	log       Log
 	lastEpoch atomic.Uint64
 	liveEpoch atomic.Uint64 // equals lastEpoch until that ends, then 0
@@ -47,13 +48,15 @@ type Node struct {
 func NewNode(cfg Config, log Log) *Node {
 	cfg.OpenTimeout = cmp.Or(cfg.OpenTimeout, 5*time.Second)
 	txIdleSet := cfg.TxIdle != 0
+	// Artemis gives a branch 5 min. Its client sends acknowledgements in batches, so a busy branch can look idle.
+	xaIdle := cmp.Or(cfg.TxIdle, 5*time.Minute)
 	cfg.TxIdle = cmp.Or(cfg.TxIdle, 60*time.Second)
 	cfg.TxTotal = cmp.Or(cfg.TxTotal, 15*time.Minute)
 	cfg.TxBytes = cmp.Or(cfg.TxBytes, 256<<20)
 	if cfg.Denied == nil {
 		cfg.Denied = func(string, command.Right, string) {}
 	}
-	n := &Node{cfg: cfg, txIdleSet: txIdleSet, log: log, buffers: make(bufferPool, maxPooled)}
+	n := &Node{cfg: cfg, txIdleSet: txIdleSet, xaIdle: xaIdle, log: log, buffers: make(bufferPool, maxPooled)}
 	n.branches.init(n)
 	return n
 }

@@ -47,18 +47,22 @@ func (all *txTable) expire() (next time.Time) {
 			next = earliest(next, due)
 			continue
 		}
-		t.kill(command.ReasonTimeout, cfg.timedOut(!t.used.Add(cfg.TxIdle).After(now)))
+		why := idleTooLong(cfg.TxIdle)
+		if t.used.Add(cfg.TxIdle).After(now) {
+			why = openTooLong(cfg.TxTotal)
+		}
+		t.kill(command.ReasonTimeout, why)
 	}
 	return earliest(next, all.expireLate())
 }
 
-// timedOut explains the idle time-out or the total one.
-func (cfg *Config) timedOut(idle bool) *Refusal {
-	if idle {
-		return refuse(command.CondTxTimeout, fmt.Sprintf("it had no operation for %v (tx-idle-timeout)", cfg.TxIdle))
-	}
+func idleTooLong(limit time.Duration) *Refusal {
+	return refuse(command.CondTxTimeout, fmt.Sprintf("it had no operation for %v (tx-idle-timeout)", limit))
+}
+
+func openTooLong(limit time.Duration) *Refusal {
 	return refuse(command.CondTxTimeout,
-		fmt.Sprintf("it was not committed within %v of its first operation (tx-timeout)", cfg.TxTotal))
+		fmt.Sprintf("it was not committed within %v of its first operation (tx-timeout)", limit))
 }
 
 // waitsForBroker reports whether a pause in the transaction may not be the client's doing: one of its messages is still

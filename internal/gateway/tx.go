@@ -181,8 +181,11 @@ func (c *Conn) Tx(id command.TxID) *Tx { return c.txs.byID[id] }
 // Transactions returns the connection's undecided transactions by rising ID.
 func (c *Conn) Transactions() []*Tx { return c.txs.inOrder() }
 
-// TxTimeouts returns how long an AMQP transaction or an XA branch may be idle, and how long any transaction may last.
+// TxTimeouts returns how long an AMQP transaction may be idle, and how long any transaction may last.
 func (c *Conn) TxTimeouts() (idle, total time.Duration) { return c.node.cfg.TxIdle, c.node.cfg.TxTotal }
+
+// XAIdleTimeout returns how long an XA branch may be idle if its client sets no time-out.
+func (c *Conn) XAIdleTimeout() time.Duration { return c.node.xaIdle }
 
 // ID returns the transaction's ID on this connection.
 func (t *Tx) ID() command.TxID { return t.id }

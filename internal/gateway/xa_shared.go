@@ -314,9 +314,9 @@ func (bt *branchTable) expire(s *sharedBranch, now time.Time) (next time.Time) {
 	case s.timeout > 0 && limit(s.started, s.timeout):
 		why = refuse(command.CondTxTimeout, fmt.Sprintf("it was not prepared within the client's time-out of %v", s.timeout))
 	case working && limit(s.began, cfg.TxTotal):
-		why = cfg.timedOut(false)
-	case working && s.timeout == 0 && limit(s.used, cfg.TxIdle):
-		why = cfg.timedOut(true)
+		why = openTooLong(cfg.TxTotal)
+	case working && s.timeout == 0 && limit(s.used, bt.node.xaIdle):
+		why = idleTooLong(bt.node.xaIdle)
 	}
 	if why != nil {
 		bt.abort(s, Cause{Reason: command.ReasonTimeout, Refusal: why})

@@ -32,7 +32,7 @@ func TestOnlyAMQPHasAnIdleTimeoutForLocalTransactionsByDefault(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []command.Protocol{command.ProtocolAMQP, command.ProtocolOpenMQ, command.ProtocolCore} {
 		for _, setting := range []time.Duration{0, time.Minute} {
-			n := newNodeWith(t, Driver{}, command.Level, gateway.Config{TxIdle: setting, TxTotal: 2 * time.Minute})
+			n := newNodeWith(t, Driver{}, command.Level, gateway.Config{TxIdle: setting, TxTotal: 6 * time.Minute})
 			n.protocol = protocol
 			d := n.direct()
 			d.consume(2)
@@ -42,6 +42,10 @@ func TestOnlyAMQPHasAnIdleTimeoutForLocalTransactionsByDefault(t *testing.T) {
 			if _, dead := tx.RolledBack(); dead != (setting != 0 || protocol == command.ProtocolAMQP) {
 				t.Errorf("%v with tx-idle-timeout=%v: rolled back is %v after 61 s", protocol, setting, dead)
 			}
+			if _, dead := b.Tx().RolledBack(); dead != (setting != 0) {
+				t.Errorf("%v with tx-idle-timeout=%v: the XA branch's rolled back is %v after 61 s", protocol, setting, dead)
+			}
+			n.wait(4 * time.Minute)
 			if _, dead := b.Tx().RolledBack(); !dead {
 				t.Errorf("%v with tx-idle-timeout=%v: an idle XA branch is still open", protocol, setting)
 			}

@@ -58,7 +58,9 @@ func checkQueue(p *core.CreateQueue, d *destination) *core.Exception {
 	case p.Purge:
 		return unsupported("the queue setting purge-on-no-consumers")
 	case anycast && p.Queue != p.Address && p.Queue != d.Name:
-		return unsupported("an anycast queue (%q) with another name than its address (%q)", p.Queue, p.Address)
+		// The client also tries this when a consumer names a subscription that does not exist.
+		return unsupported("an anycast queue (%q) with another name than its address (%q), "+
+			"and has no subscription of that name", p.Queue, p.Address)
 	case anycast && strings.TrimSpace(p.Filter) != "":
 		return unsupported("a filter on an anycast queue (%q): give it to the consumers", p.Queue)
 	}

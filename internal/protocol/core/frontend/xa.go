@@ -41,7 +41,7 @@ func (s *session) onXA(packet core.Packet) {
 	default:
 		timeout := s.xa.timeout
 		if timeout == 0 {
-			timeout, _ = s.c.gw.TxTimeouts()
+			timeout = s.c.gw.XAIdleTimeout()
 		}
 		request.reply(&core.XAGetTimeoutReply{Seconds: int32(timeout / time.Second)})
 	}
