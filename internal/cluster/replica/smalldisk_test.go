@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"strings"
+	"regexp"
 	"testing"
 	"time"
 
@@ -134,10 +134,10 @@ func TestSmallDiskTestFindsMissingHeadroom(t *testing.T) {
 		"-test.failfast", "-test.timeout=10m", "-disk.seeds=20")
 	cmd.Env = append(os.Environ(), "ONCEMQ_MUTANT="+string(mutant.NoHeadroom))
 	out, err := cmd.CombinedOutput()
-	_, found, ok := strings.Cut(string(out), stuck)
-	if err == nil || !ok {
+	// Pebble panics if it has no space for its manifest when the node starts.
+	found := regexp.MustCompile("(" + stuck + "|MANIFEST flush failed).*").Find(out)
+	if err == nil || found == nil {
 		t.Fatalf("the node did not get stuck: %v\n%s", err, out)
 	}
-	found, _, _ = strings.Cut(found, "\n")
-	t.Log(stuck + found)
+	t.Logf("%s", found)
 }

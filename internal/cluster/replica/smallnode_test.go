@@ -55,13 +55,7 @@ func startSmallNode(t *testing.T, capacity int64) *smallNode {
 	n := &smallNode{t: t, disk: testdisk.NewCrashDisk(), capacity: capacity}
 	n.disk.SetCapacity(capacity)
 	n.open()
-	t.Cleanup(func() {
-		n.disk.SetCapacity(0) // lets a write end that is waiting
-		time.Sleep(time.Second)
-		if err := n.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	t.Cleanup(n.stop)
 	n.connect()
 	for _, name := range smallQueues {
 		n.request(&command.QueueCreate{Name: name})
@@ -89,13 +83,21 @@ func (n *smallNode) connect() {
 	n.next(command.EffectSenderOpened)
 }
 
-// kill ends the node without a flush.
-func (n *smallNode) kill() {
-	n.t.Helper()
-	n.await(reclaimTime, "writes to end", func() bool { return !n.RoomStatus().Waiting })
+// stop ends the node. It first lets the writes end that are waiting for space, which Close would leave behind.
+func (n *smallNode) stop() {
+	n.disk.SetCapacity(0)
+	time.Sleep(2 * time.Second)
 	if err := n.Close(); err != nil {
-		n.t.Fatal(err)
+		n.t.Error(err)
 	}
+}
+
+// kill is kill -9: the next start finds the disk as it is now.
+func (n *smallNode) kill() {
+	image := n.disk.CrashKeeping(100, nil)
+	n.stop()
+	n.disk = image
+	n.disk.SetCapacity(n.capacity)
 }
 
 func (n *smallNode) restart() {
@@ -108,10 +110,10 @@ func (n *smallNode) restart() {
 // restartWithoutFreeSpace lets another program take all free space, also the released reserve, until the node is up.
 func (n *smallNode) restartWithoutFreeSpace() {
 	n.t.Helper()
-	filler, err := n.disk.Create("/filler", fsys.WriteCategoryUnspecified)
-	n.must(err)
 	size := int64(0)
 	takeAll := func() {
+		filler, err := n.disk.OpenReadWrite("/filler", fsys.WriteCategoryUnspecified)
+		n.must(err)
 		for filler.Preallocate(0, size+4096) == nil {
 			size += 4096
 		}

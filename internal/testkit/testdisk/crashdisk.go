@@ -137,7 +137,7 @@ func sortedNames(names map[string]*inode) []string { return slices.Sorted(maps.K
 
 // copy leaves everything.
 func (f *inode) copy() *inode {
-	return &inode{dir: f.dir, data: slices.Clone(f.data), synced: slices.Clone(f.data)}
+	return &inode{dir: f.dir, data: slices.Clone(f.data), synced: slices.Clone(f.data), reserved: f.reserved}
 }
 
 // crash leaves of the unsynced sectors none, all, the first ones, any, or zeros in place of the last ones.
