@@ -122,7 +122,7 @@ func (n *smallNode) checkDiskUse() {
 	n.t.Logf("%d KiB used for %d KiB of messages, %d KiB reclaimable; disk %s", used>>10, live>>10,
 		room.Reclaimable>>10, room.Disk)
 	if used > allowed+fixed || int64(room.Reclaimable) > allowed-live+fixed {
-		n.t.Fatalf("the node takes too much space: %s", n.describe())
+		n.t.Fatalf("%s: the space does not come back: %s", stuck, n.describe())
 	}
 }
 
