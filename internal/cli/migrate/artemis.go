@@ -82,6 +82,8 @@ var prefixes = []string{"jms.queue.", "jms.topic.", "queue://", "topic://", "/qu
 type artemisNames struct {
 	syntax   syntax
 	declared *addresses
+	// unfiltered has the declared multicast queues that get every message, by the old name of their address.
+	unfiltered map[string][]string
 	// prefixed is set for HornetQ and Artemis 1, where every JMS destination has a prefix.
 	prefixed bool
 	// managementAddress takes the requests that manage the broker, and notificationAddress publishes its events.
@@ -91,7 +93,7 @@ type artemisNames struct {
 }
 
 func readNames(r *report, config *element) *artemisNames {
-	n := &artemisNames{syntax: readSyntax(r, config), declared: newAddresses(r)}
+	n := &artemisNames{syntax: readSyntax(r, config), declared: newAddresses(r), unfiltered: map[string][]string{}}
 	usual := "activemq.management"
 	if n.syntax.hornetQ {
 		usual = "jms.queue.hornetq.management"

@@ -106,6 +106,9 @@ func (a addressReader) readQueue(old *oldAddress, e *element) {
 func (a addressReader) readSubscription(old *oldAddress, e *element, topic string) {
 	old.queues = append(old.queues, &element{})
 	name := a.r.required(e, "name")
+	if e.peek("filter") == nil {
+		a.names.unfiltered[old.name] = append(a.names.unfiltered[old.name], name)
+	}
 	if topic == "" {
 		return
 	}

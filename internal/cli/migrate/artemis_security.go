@@ -92,6 +92,7 @@ func (s *securitySettings) readPermissions(x *rule) {
 				input.DidYouMean(kind, slices.Sorted(slices.Values(allPermissions))))
 		}
 	}
+	holders["createNonDurableQueue"] = append(holders["createNonDurableQueue"], holders["createTempQueue"]...)
 	if s.names.syntax.hornetQ {
 		holders["browse"] = holders["consume"]
 	}
@@ -145,14 +146,60 @@ func (s *securitySettings) permissions(name string) (all []ruling) {
 			}
 		}
 		for _, x := range rules {
-			if x == nil {
-				all = append(all, ruling{scope: strconv.Quote(showWitness(address.name))})
-			} else {
-				all = append(all, ruling{x.e, strconv.Quote(x.text), s.rights[x], x.namesDeadLetters()})
+			answer := ruling{scope: strconv.Quote(showWitness(address.name))}
+			if x != nil {
+				answer = ruling{
+					from: x.e, scope: strconv.Quote(x.text), rights: s.rights[x],
+					namesDeadLetters: x.namesDeadLetters(), confined: s.confined(x, address, name),
+				}
 			}
+			if address.kind != admin.KindQueue {
+				answer.lacked = func(role string) []string { return s.lacked(x, role, name) }
+			}
+			all = append(all, answer)
 		}
 	}
 	return all
+}
+
+// confined returns and reports the roles that x lets consume from a declared topic, but that could neither create a
+// queue there nor read one without a filter.
+func (s *securitySettings) confined(x *rule, address *oldAddress, name string) map[string]bool {
+	if address.kind != admin.KindTopic {
+		return nil
+	}
+	roles := map[string]bool{}
+	for _, role := range s.holders[x]["consume"] {
+		reads := func(queue string) bool {
+			return s.holds(cmp.Or(s.perQueue[address.name][queue], x), role, "consume")
+		}
+		if s.holds(x, role, "createDurableQueue") || s.holds(x, role, "createNonDurableQueue") ||
+			slices.ContainsFunc(s.names.unfiltered[address.name], reads) {
+			continue
+		}
+		roles[role] = true
+		s.r.note(Changed, x.e, "the role %q does not get consume on the topic %q: it could neither create a queue "+
+			"there nor read one without a filter, and consume would let it subscribe to every message; to allow that, "+
+			"run for each of its users: oncemq grant set USER %s", role, name, shellWord(name+"=consume"))
+	}
+	return roles
+}
+
+// lacked implements ruling.lacked for a name that x governs.
+func (s *securitySettings) lacked(x *rule, role, name string) []string {
+	declared := s.names.declared.byName[name] != nil
+	needed := []string{"createDurableQueue", "createNonDurableQueue"}
+	if !declared && (name == temporaryQueue || name == temporaryTopic) {
+		needed = needed[1:]
+	}
+	if !declared && !s.names.prefixed { // a wildcard subscription and a temporary queue each created an address
+		needed = append(needed, "createAddress")
+	}
+	return slices.DeleteFunc(needed, func(kind string) bool { return s.holds(x, role, kind) })
+}
+
+func (s *securitySettings) holds(x *rule, role, kind string) bool {
+	return slices.Contains(s.holders[x][kind], role)
 }
 
 // checkedAs returns the addresses whose permissions a role needs for a name.
@@ -194,7 +241,7 @@ func (s *securitySettings) management() ruling {
 		for _, e := range x.e.all("permission") {
 			kind := s.r.required(e, "type")
 			for _, role := range s.holders[x][kind] {
-				switch lacks := func(y *rule) bool { return !slices.Contains(s.holders[y][kind], role) }; {
+				switch lacks := func(y *rule) bool { return !s.holds(y, role, kind) }; {
 				case granted[kind] == 0:
 				case !slices.Contains(governing[kind], x):
 					s.r.note(Unneeded, e, "it had no effect, because this match did not govern the broker's management")

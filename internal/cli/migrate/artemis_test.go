@@ -150,6 +150,55 @@ func TestGrantsGiveNothingThatArtemisWithheld(t *testing.T) {
 	})
 }
 
+func topicWith(name, queues string) string {
+	return fmt.Sprintf(`<addresses><address name=%q><multicast>%s</multicast></address></addresses>`, name, queues)
+}
+
+func TestConsumeOnATopicShowsNoMessageThatARoleCouldNotRead(t *testing.T) {
+	t.Parallel()
+	const (
+		filtered, open    = `<queue name="some"><filter string="x=1"/></queue>`, `<queue name="all"/>`
+		withheld, granted = `{'topics':['t']}`, `{'topics':['t'],'roles':{'r':{'grants':{'t':['consume']}}}}`
+		advice            = "oncemq grant set USER 't=consume'"
+	)
+	consume := secured("t", "consume", "r")
+	creating := func(kind string) string { return topicWith("t", filtered) + secured("t", "consume", "r", kind, "r") }
+	checkExamples(t, map[string]example{
+		"only a filtered queue": {topicWith("t", filtered) + consume, withheld, advice},
+		"no queue":              {topicWith("t", "") + consume, withheld, advice},
+		"an unfiltered queue":   {topicWith("t", filtered+open) + consume, granted, "can now create subscriptions"},
+		"an unfiltered queue of others": {
+			topicWith("t", filtered+open) + consume + secured("t::all", "send", "s"), withheld, advice,
+		},
+		"durable queues":     {creating("createDurableQueue"), granted, `it lacked createNonDurableQueue on "t"`},
+		"non-durable queues": {creating("createNonDurableQueue"), granted, `it lacked createDurableQueue on "t"`},
+		"their older name":   {creating("createTempQueue"), granted, `it lacked createDurableQueue on "t"`},
+		"a wildcard over the topic": {
+			topicWith("t", filtered) + queues("q") + secured("#", "consume", "r"),
+			`{'queues':['q'],'topics':['t'],'roles':{'r':{'grants':{'q':['consume']}}}}`,
+			`not on all messages of "t", so it gets no grant on "#"`,
+		},
+	})
+}
+
+func TestARoleThatCanNowCreateQueuesIsReportedOnce(t *testing.T) {
+	t.Parallel()
+	r, err := translate(core(queues("q") + secured("q", "consume", "worker") + secured("a.#", "consume", "reader") +
+		secured("b.#", "consume", "reader", "browse", "viewer") + secured("#", "send", "full", "consume", "full",
+		"createAddress", "full", "createDurableQueue", "full", "createNonDurableQueue", "full")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]int{
+		"can now create": 2, `"worker" can now create temporary queues`: 1,
+		`"reader" can now create subscriptions`: 1, ", and temporary queues": 1,
+	} {
+		if got := strings.Count(notesOf(r), text); got != want {
+			t.Errorf("%q %d times, want %d, in\n%s", text, got, want, notesOf(r))
+		}
+	}
+}
+
 func TestHornetQIsReadByItsOwnRules(t *testing.T) {
 	t.Parallel()
 	listener := func(class, key, value string) string {

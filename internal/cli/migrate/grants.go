@@ -25,7 +25,9 @@ type roles struct {
 func (p *probe) allowed(role string, management ruling) command.Right {
 	rights := command.AllRights
 	for _, x := range p.rulings {
-		rights &= x.rights[role]
+		if rights &= x.rights[role]; x.confined[role] {
+			rights &^= command.RightConsume
+		}
 	}
 	if p.temporary() {
 		rights |= command.AllRights &^ command.RightSend
@@ -82,6 +84,9 @@ func writeRoles(r *report, probes []*probe, management ruling) roles {
 		}
 	}
 	g.reportWithheld(probes)
+	for _, role := range slices.Sorted(maps.Keys(g.grants)) {
+		g.reportGains(probes, role)
+	}
 	return g.roles()
 }
 
@@ -141,9 +146,39 @@ func (g *granter) obstacle(p *probe, role string, rights command.Right) (scope s
 			if lacking = rights &^ other.allowed(role, g.management) &^ x.rights[role]; lacking != 0 {
 				return x.scope, lacking
 			}
+			if other != p && x.confined[role] && rights&command.RightConsume != 0 {
+				return "all messages of " + strconv.Quote(other.name), command.RightConsume
+			}
 		}
 	}
 	return "", 0
+}
+
+// reportGains writes one note if a role can now create subscriptions or temporary addresses where it could not before.
+// No grant can prevent that.
+func (g *granter) reportGains(probes []*probe, role string) {
+	isClient := slices.ContainsFunc(g.grants[role], func(x command.Grant) bool {
+		return x.Rights&(command.RightSend|command.RightConsume) != 0
+	})
+	var subscriptions, temporary string
+	for _, p := range probes { // declared addresses come last, and make the better example
+		for _, x := range p.rulings {
+			if x.lacked == nil {
+				continue
+			}
+			switch lacked := strings.Join(x.lacked(role), ", "); {
+			case lacked == "":
+			case p.temporary() && isClient:
+				temporary = "temporary queues and topics (it lacked " + lacked + ")"
+			case !p.temporary() && g.granted[p][role]&command.RightConsume != 0:
+				subscriptions = "subscriptions wherever it may consume (it lacked " + lacked + " on " + x.scope + ")"
+			}
+		}
+	}
+	gains := slices.DeleteFunc([]string{subscriptions, temporary}, func(s string) bool { return s == "" })
+	if len(gains) > 0 {
+		g.r.note(Changed, g.first[role], "the role %q can now create %s", role, strings.Join(gains, ", and "))
+	}
 }
 
 // roles names the roles, and splits those that have too many grants.

@@ -37,6 +37,12 @@ type ruling struct {
 	rights map[string]command.Right
 	// namesDeadLetters is set if the rule was written for names that begin with DLQ.
 	namesDeadLetters bool
+	// confined has the roles that had consume on a topic, but no way to all its messages. They do not get consume,
+	// because it would let them subscribe.
+	confined map[string]bool
+	// lacked returns the old permissions that a role lacked to subscribe to the address, or to create it if it is
+	// temporary. It is nil if the old broker had none for that.
+	lacked func(role string) []string
 }
 
 // probe is a declared address or a witness, with the old broker's answers.

@@ -30,8 +30,8 @@ type brokerXML struct {
 	delimiter, one, many string
 	// prefixed lets names begin with jms.queue., and odd lets wildcards be parts of words.
 	prefixed, odd bool
-	// declared has the addresses, and topics those that are multicast.
-	declared, topics []string
+	// declared has the addresses, topics those that are multicast, and open the topics with an unfiltered queue.
+	declared, topics, open []string
 }
 
 func newBrokerXML(seed uint64) *brokerXML {
@@ -91,7 +91,11 @@ func (g *brokerXML) addresses() (text string) {
 			g.pick("", "", "", `last-value-key="own"`))
 		if g.oneIn(4) {
 			g.topics = append(g.topics, name)
-			content = g.pick("<multicast/>", `<multicast><queue name="`+name+`-sub"/></multicast>`)
+			content = g.pick("<multicast/>", `<multicast><queue name="`+name+`-sub"/></multicast>`,
+				`<multicast><queue name="`+name+`-sub"><filter string="x=1"/></queue></multicast>`)
+			if strings.Contains(content, `-sub"/>`) {
+				g.open = append(g.open, name)
+			}
 		} else if g.oneIn(6) {
 			content = "<anycast/>"
 		}

@@ -160,8 +160,9 @@ func (c *comparison) had(role string, right command.Right, address string) bool 
 		return manages || onAllOperations("VIEW")
 	}
 	check := strings.ToUpper(right.String())
-	if slices.Contains(c.g.topics, address) { // a subscriber creates a queue of its own
-		return a.Holders.has(role, check)
+	if slices.Contains(c.g.topics, address) { // a subscriber creates a queue of its own, which gets every message
+		return a.Holders.has(role, check) && (right != command.RightConsume ||
+			a.Holders.has(role, "CREATE_DURABLE_QUEUE") || slices.Contains(c.g.open, address))
 	}
 	for _, queue := range a.Queues {
 		if !queue.Holders.has(role, check) {
@@ -184,11 +185,18 @@ func (c *comparison) comparePermissions(name string, exact *tally) {
 			if !had || right&(command.RightManage|command.RightView) != 0 {
 				continue
 			}
-			if exact.count(has); !has && !strings.HasPrefix(name, "DLQ") && !mentions(c.result, `"`+role+`"`) {
+			if exact.count(has); !has && !strings.HasPrefix(name, "DLQ") && !c.reportsLoss(role) {
 				c.t.Errorf("%s loses %s on %s, and the report does not say so", role, right, name)
 			}
 		}
 	}
+}
+
+// reportsLoss reports whether a note names the role, other than the one about what it gains.
+func (c *comparison) reportsLoss(role string) bool {
+	return slices.ContainsFunc(c.result.Notes, func(n migrate.Note) bool {
+		return strings.Contains(n.Text, `"`+role+`"`) && !strings.Contains(n.Text, "can now create")
+	})
 }
 
 func (c *comparison) compareTemporary() {
