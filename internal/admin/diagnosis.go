@@ -53,7 +53,7 @@ type UserRemoval struct {
 	// heuristic outcomes. Both stay, and a new user of the same name inherits them.
 	Subscriptions []Subscription `json:"subscriptions"`
 	Transactions  []Transaction  `json:"transactions"`
-	// LastAdministrator means that no other user who can log in may manage the cluster.
+	// LastAdministrator means that it may manage the cluster, and no other user with a password or API token may.
 	LastAdministrator bool `json:"last_administrator"`
 	// Warnings say all that in sentences for people. There are none if the removal leaves nothing behind.
 	Warnings []string `json:"warnings"`

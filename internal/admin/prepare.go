@@ -19,8 +19,8 @@ type Outcome struct {
 	State     string    `json:"state"`
 	Reason    string    `json:"reason,omitempty"`
 	DecidedAt time.Time `json:"decided-at,omitzero"`
-	// Why and Retention are sentences for people, and are set if State is expired. They say why there is no record, and
-	// how long records are kept.
+	// Why and Retention are sentences for people. Why says why there is no record, if State is open or expired.
+	// Retention says how long records are kept, if State is expired.
 	Why       string `json:"why,omitempty"`
 	Retention string `json:"retention,omitempty"`
 }
@@ -29,7 +29,12 @@ type Outcome struct {
 const OutcomeRetention = "An outcome is kept until its client confirms that it has learned it, and at most 24 hours " +
 	"after its session has ended. A transaction token keeps its newest 1,000 outcomes until 24 hours after its last use."
 
-// whyNoRecord has the values of Outcome.Why.
+// WhyOpen is Outcome.Why for the state open.
+const WhyOpen = "The cluster has no record of it yet: it may be open on some node (see oncemq tx open), or may never " +
+	"have begun. To decide it, call Client.Outcome in Go or factory.resolve in JMS, which roll it back unless it has " +
+	"committed or been prepared by then."
+
+// whyNoRecord has the values of Outcome.Why for the state expired.
 var whyNoRecord = map[state.NoRecord]string{
 	state.NoSession: "The cluster does not know its session: the client closed it after learning every outcome, it " +
 		"ended more than 24 hours ago, or the ID is mistyped or of another cluster.",
@@ -109,6 +114,9 @@ func (a *api) peek(w http.ResponseWriter, r *http.Request) {
 	xid, _ := e.Detail.(string)
 	o := Outcome{
 		ID: id.String(), XID: ShowXID(xid), State: e.Outcome.String(), Reason: e.Reason, DecidedAt: moment(e.Civil),
+	}
+	if e.Outcome == command.TxOpen {
+		o.Why = WhyOpen
 	}
 	if e.Outcome == command.TxExpired {
 		why, ok := read(a, w, r, func(m *state.Machine) state.NoRecord { return m.WhyNoRecord(id) })

@@ -146,14 +146,15 @@ func checkConfig(c *call) error {
 	if err = errors.Join(err, err2); err != nil {
 		return err
 	}
-	warn(c.Command, values)
-	for _, text := range ignoredSettings(values, &cfg, false) {
+	warnings := append([]string{}, slices.Concat(values.Warnings(), ignoredSettings(values, &cfg, false))...)
+	for _, text := range warnings {
 		c.PrintErrln("warning:", text)
 	}
 	if _, err := node.CheckFiles(&cfg, quietLogger(c.Command)); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
-	return c.say(object{"file": sources.File, "valid": true}, "%s: the settings are valid", cmp.Or(sources.File, "no file"))
+	return c.say(object{"file": sources.File, "valid": true, "warnings": warnings},
+		"%s: the settings are valid", cmp.Or(sources.File, "no file"))
 }
 
 func diffConfig(c *call) error {

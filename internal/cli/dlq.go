@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,13 +48,15 @@ func retry(c *call) error {
 	if err != nil {
 		return err
 	}
-	warned := map[string]bool{}
-	return c.move(c.args[0], func(m *admin.Message) (to destination) {
+	warned, reasons, sources, matched := map[string]bool{}, map[string]bool{}, map[string]bool{}, false
+	err = c.move(c.args[0], func(m *admin.Message) (to destination) {
 		d := diagnose.LastDeath(diagnose.Deaths(m))
+		reasons[d.Reason], sources[d.Queue] = true, true
 		if d.Reason != cmp.Or(c.text("reason"), d.Reason) || d.Queue != cmp.Or(c.text("from"), d.Queue) ||
 			c.Flags().Changed("description") && !diagnose.HasCause(d.Description, c.text("description")) {
 			return destination{}
 		}
+		matched = true
 		origin := origins.Of(d)
 		to = destination{origin.Address, origin.Subscription}
 		if to.address == "" && d.Queue != "" && d.Queue != c.args[0] && !warned[d.Queue] {
@@ -62,6 +66,38 @@ func retry(c *call) error {
 		}
 		return to
 	})
+	if err == nil && !matched {
+		c.warnOfNoMatch(reasons, sources)
+	}
+	return err
+}
+
+// warnOfNoMatch says that the filters of a retry, if it has any, matched nothing, and which values it came across.
+func (c *call) warnOfNoMatch(reasons, sources map[string]bool) {
+	var filters []string
+	for _, name := range []string{"reason", "from", "description", "selector"} {
+		if c.Flags().Changed(name) {
+			filters = append(filters, fmt.Sprintf("--%s %q", name, c.text(name)))
+		}
+	}
+	if len(filters) == 0 {
+		return
+	}
+	found := ""
+	list := func(what string, values map[string]bool) {
+		const most = 10
+		delete(values, "")
+		if names := slices.Sorted(maps.Keys(values)); len(names) > most {
+			found += fmt.Sprintf("; %s found: %s, …", what, strings.Join(names[:most], ", "))
+		} else if len(names) > 0 {
+			found += fmt.Sprintf("; %s found: %s", what, strings.Join(names, ", "))
+		}
+	}
+	if list("reasons", reasons); c.Flags().Changed("from") {
+		list("sources", sources)
+	}
+	c.PrintErrf("warning: no message in %s matches %s%s; see oncemq dlq explain\n",
+		harmless(c.args[0]), strings.Join(filters, " "), harmless(found))
 }
 
 func traceCommand() *cobra.Command {

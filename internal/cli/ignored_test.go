@@ -31,4 +31,6 @@ func TestConfigCheckWarnsOfWhatHasNoEffectAndPasses(t *testing.T) {
 	if got := check("--advertise-peer", "mq1:5673"); len(got) != 1 {
 		t.Errorf(`settings that "cluster init" will need are reported: %q`, got)
 	}
+	out, _ := execute(t, exitOK, "config", "check", "-o", "json")
+	wantText(t, "JSON", out, `"valid":true,"warnings":["`, "did you mean ONCEMQ_MEMORY?")
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/oncemq/oncemq"
@@ -61,6 +62,9 @@ func positionsNameTheirMessages(o operator, n served) {
 	}
 	o.must(to.Send(o.Context(), &oncemq.Message{Value: "urgent", Priority: 9}))
 	wantText(o.T, "behind a higher priority", o.run(exitOK, "msg get at.q 1 -o json"), `"a"`)
+	if m := decoded[struct{ Arrived time.Time }](o, "msg get at.q 1"); time.Since(m.Arrived).Abs() > time.Hour {
+		o.Errorf("it arrived at %v", m.Arrived)
+	}
 	for _, flags := range []string{
 		"--position=", "--position 0", "--position x", "--position 2 --limit 1", "--position 2 -s a=1", "--incarnation 1",
 	} {
@@ -125,6 +129,11 @@ func missingRecordIsExplained(o operator, n served) {
 	} {
 		wantText(o.T, id, o.run(exitOK, "tx show "+id), "expired", why, "24 hours")
 	}
+	unused := "tx show " + ids[0][:32] + "/99"
+	wantText(o.T, unused, o.run(exitOK, unused), "no record of it yet", "never have begun", "Client.Outcome")
+	if got := decoded[admin.Outcome](o, unused); got.State != "open" || got.Why != admin.WhyOpen {
+		o.Errorf("%+v", got)
+	}
 	wantText(o.T, "an XID", o.run(exitFailed, "tx show sale-0"), "An XID is listed from its prepare")
 }
 
@@ -135,4 +144,51 @@ func definitionsEscapeOverrides(o operator, _ served) {
 	file := filepath.Join(o.TempDir(), "definitions.yaml")
 	o.must(os.WriteFile(file, []byte(text), 0o600))
 	wantText(o.T, "the diff", o.run(exitOK, fmt.Sprint("def diff ", file)), "nothing to change")
+}
+
+func retryThatMatchesNothingWarns(o operator, n served) {
+	o.all("queue create typo", "msg send typo a")
+	rejectOne(o, n, "typo")
+	for filter, want := range map[string]string{
+		"--reason=rejcted": `matches --reason "rejcted"; reasons found: rejected`, "--from=tpyo": "sources found: typo",
+		"--description=x": "matches --description", "--selector=n=1": "matches --selector",
+	} {
+		_, warning := execute(o.T, exitOK, "dlq", "retry", "DLQ.typo", filter, "--admin", o.admin)
+		wantText(o.T, filter, warning, "warning: no message in DLQ.typo", want)
+	}
+	for _, line := range []string{"dlq retry DLQ.typo --reason rejected", "dlq retry DLQ.typo"} {
+		if got := o.run(exitOK, line); strings.Contains(got, "warning") {
+			o.Errorf("%s: %s", line, got)
+		}
+	}
+	o.wantCount("typo", "1")
+}
+
+func mistakenMoveNamesTheMistake(o operator, _ served) {
+	o.all("queue create slip.q", "topic create slip.t", "msg send slip.q a")
+	for _, flags := range []string{"", " --position 1", " --dry-run"} {
+		for _, verb := range []string{"msg move", "msg copy"} {
+			wantText(o.T, verb, o.run(exitFailed, verb+" slip.q slip.t"+flags), "is a topic", "slip.t::NAME")
+			wantText(o.T, verb, o.run(exitFailed, verb+" slip.q slip.q"+flags), "both the source and the destination")
+		}
+	}
+	wantText(o.T, "rm", o.run(exitWrong, "msg rm slip.q 1"), "--position 1")
+	wantText(o.T, "move", o.run(exitWrong, "msg move slip.q other 1 2"), "--position 1,2")
+	o.wantCount("slip.q", "1")
+}
+
+func TestUserRemovalWarnsUnlessAnotherAdministratorHasASecret(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
+	removal := func(user string) string { return o.run(exitOK, "user rm --dry-run "+user) }
+	o.all("user add admin --no-password --role admin")
+	wantText(t, "the only one", removal("admin"), "admin is the last administrator. ")
+	o.all("user add second --no-password --role admin")
+	wantText(t, "the first", removal("admin"), "no other one (second) has a password or an API token")
+	wantText(t, "the second", removal("second"), "no other one (admin) has a password or an API token")
+	o.all("token add second t")
+	wantText(t, "the one with a token", removal("second"), "may be the last administrator")
+	if got := removal("admin"); strings.Contains(got, "warning") {
+		t.Errorf("another administrator has a token: %s", got)
+	}
 }

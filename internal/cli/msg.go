@@ -36,6 +36,9 @@ The destination's TTL policy, last-value key and limits apply; a full destinatio
 func msgCommand() *cobra.Command {
 	to := func(c *call) error {
 		d := destination{c.args[1], c.text("id")}
+		if err := c.checkDestination(c.args[0], d); err != nil {
+			return err
+		}
 		if c.byPosition() {
 			return c.movePositions(c.args[0], d)
 		}
@@ -134,7 +137,7 @@ func getMessage(c *call) error {
 	browse := admin.Browse{Queue: c.args[0], After: admin.Before(position)}
 	if _, err = c.api.Browse(c.Context(), browse, func(m *admin.Message) (err error) {
 		if m.Position == position {
-			line, err = export.Line(c.args[0], m)
+			line, err = export.LineWithArrival(c.args[0], m)
 		}
 		return cmp.Or(err, errEnough)
 	}); err != nil && !errors.Is(err, errEnough) {

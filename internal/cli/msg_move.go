@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/admin"
@@ -20,6 +21,21 @@ type destination struct{ address, subscription string }
 
 func (d destination) compare(e destination) int {
 	return cmp.Or(cmp.Compare(d.address, e.address), cmp.Compare(d.subscription, e.subscription))
+}
+
+// checkDestination refuses the source itself, and a whole topic. It leaves all other faults to the node.
+func (c *call) checkDestination(queue string, d destination) error {
+	if d.subscription != "" || strings.Contains(d.address, "::") {
+		return nil
+	}
+	if d.address == queue {
+		return fmt.Errorf("%q is both the source and the destination; name another queue", queue)
+	}
+	if _, err := c.address(admin.KindQueue, d.address); admin.StatusOf(err) == http.StatusConflict {
+		return fmt.Errorf("%q is a topic, not a queue; name one of its subscriptions as %q (see oncemq sub ls)",
+			d.address, d.address+"::NAME")
+	}
+	return nil
 }
 
 // mover collects the messages of one slice by destination, and adds up the results.

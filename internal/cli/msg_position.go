@@ -19,6 +19,16 @@ func positioned(c *cobra.Command) *cobra.Command {
 		"exit status 1 if one is gone or held by a consumer")
 	c.Flags().Uint64("incarnation", 0, "with --position, fail unless the queue still has this incarnation `NUMBER`, "+
 		"which changes when it is deleted and created again; the console's commands give it")
+	checkArgs, wanted := c.Args, len(strings.Fields(c.Use))-1
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) > wanted {
+			if extra := strings.Join(args[wanted:], ","); strings.Trim(extra, "0123456789,") == "" && extra != "" {
+				return fmt.Errorf("%w: want %s %s; to name messages by position, write --position %s",
+					config.ErrUsage, c.Parent().CommandPath(), c.Use, extra)
+			}
+		}
+		return checkArgs(c, args)
+	}
 	return c
 }
 

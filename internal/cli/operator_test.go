@@ -41,6 +41,8 @@ func TestOperatorCommands(t *testing.T) {
 		"a position of another incarnation is refused":               positionsOfAnotherIncarnationAreRefused,
 		"lists show sockets, selectors and resources":                listsShowSocketsAndSelectors,
 		"a missing record is explained":                              missingRecordIsExplained,
+		"a retry that matches nothing warns":                         retryThatMatchesNothingWarns,
+		"a mistaken move names the mistake":                          mistakenMoveNamesTheMistake,
 		"definitions escape direction overrides":                     definitionsEscapeOverrides,
 		"top fits 80 columns":                                        topFits80Columns,
 		"a created subscription keeps its messages for the consumer": createdSubscriptionKeepsMessages,

@@ -126,7 +126,7 @@ func TestUserRemovalSaysWhatStaysAndAsks(t *testing.T) {
 	o.all("user add root --no-password --role admin", "token add root t", "user add spare --no-password --role admin",
 		"user add shop --no-password --role client", "topic create t", "sub create t till --user shop", "msg send t a")
 	for user, warnings := range map[string][]string{
-		"shop": {"t::till (depth 1)", "A new user named shop inherits"}, "root": {"is the last administrator"},
+		"shop": {"t::till (depth 1)", "A new user named shop inherits"}, "root": {"the last administrator"},
 	} {
 		status, screen := o.onTerminal("user rm "+user, "[y/N] ", "n\n")
 		if wantText(t, user, screen, warnings...); status != exitFailed {

@@ -57,6 +57,10 @@ func showTx(c *call) error {
 	if err := c.get(admin.Path("outcomes", c.args[0]), &outcome); err != nil {
 		return err
 	}
+	if outcome.State == command.TxOpen.String() {
+		outcome.Why = cmp.Or(outcome.Why, admin.WhyOpen) // an older node does not say
+		return c.details(outcome, "id state why")
+	}
 	if outcome.State != command.TxExpired.String() {
 		return c.details(outcome, "id state reason decided-at xid")
 	}

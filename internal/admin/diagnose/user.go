@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// maxNamed is how many subscriptions or transactions a warning names.
+// maxNamed is how many subscriptions, transactions or users a warning names.
 const maxNamed = 5
 
 // UserRemoval implements [admin.Diagnoses].
@@ -33,10 +33,11 @@ func (Service) UserRemoval(ctx context.Context, from admin.Source, user string) 
 	r := admin.UserRemoval{
 		Subscriptions: slices.DeleteFunc(subscriptions,
 			func(s admin.Subscription) bool { return s.User != user || !s.Durable }),
-		Transactions:      slices.DeleteFunc(transactions, func(t admin.Transaction) bool { return t.User != user }),
-		LastAdministrator: lastAdministrator(&users[at], users, roles),
+		Transactions: slices.DeleteFunc(transactions, func(t admin.Transaction) bool { return t.User != user }),
 	}
-	r.Warnings = removalWarnings(user, &r)
+	var others []string
+	r.LastAdministrator, others = lastAdministrator(&users[at], users, roles)
+	r.Warnings = removalWarnings(user, &r, others)
 	return r, cmp.Or(err1, err2, err3)
 }
 
@@ -49,7 +50,9 @@ func listIfKnown[T any](ctx context.Context, from admin.Source, name string, whe
 	return all, err
 }
 
-func lastAdministrator(user *admin.User, users []admin.User, roles []admin.Role) bool {
+// lastAdministrator reports whether user is an administrator, and no other one has a password or an API token. If so,
+// it returns the others: they may have certificates, but may also be users that nobody can log in as.
+func lastAdministrator(user *admin.User, users []admin.User, roles []admin.Role) (last bool, others []string) {
 	allows := func(a admin.Access) bool {
 		parsed, _ := a.Parse() // the cluster has checked it
 		return (&command.Permit{Grants: parsed.Grants}).Allows(command.RightManage, command.ClusterAddress)
@@ -59,14 +62,22 @@ func lastAdministrator(user *admin.User, users []admin.User, roles []admin.Role)
 			return slices.Contains(u.Roles, r.Name) && allows(r.Access)
 		})
 	}
-	// A user without a secret may have a certificate, but may also be one that nobody can log in as.
-	hasSecret := func(u *admin.User) bool { return u.Password || len(u.Tokens) > 0 }
-	return administers(user) && !slices.ContainsFunc(users, func(u admin.User) bool {
-		return u.Name != user.Name && (hasSecret(&u) || !hasSecret(user)) && administers(&u)
-	})
+	if !administers(user) {
+		return false, nil
+	}
+	for _, u := range users {
+		if u.Name == user.Name || !administers(&u) {
+			continue
+		}
+		if u.Password || len(u.Tokens) > 0 {
+			return false, nil
+		}
+		others = append(others, u.Name)
+	}
+	return true, others
 }
 
-func removalWarnings(user string, r *admin.UserRemoval) []string {
+func removalWarnings(user string, r *admin.UserRemoval, otherAdministrators []string) []string {
 	warnings := []string{}
 	var subscriptions, transactions []string
 	for _, s := range r.Subscriptions {
@@ -86,8 +97,12 @@ func removalWarnings(user string, r *admin.UserRemoval) []string {
 	if len(warnings) > 0 {
 		warnings = append(warnings, fmt.Sprintf("A new user named %s inherits them.", user))
 	}
-	if r.LastAdministrator {
-		warnings = append(warnings, fmt.Sprintf("User %s is the last administrator with a way to log in. Without it, "+
+	if len(otherAdministrators) > 0 {
+		warnings = append(warnings, fmt.Sprintf("User %s may be the last administrator who can log in: no other one "+
+			"(%s) has a password or an API token. Without it, managing the cluster needs a TLS certificate for one of "+
+			"those, or the %s in a node's data directory.", user, firstFew(otherAdministrators), admin.TokenFile))
+	} else if r.LastAdministrator {
+		warnings = append(warnings, fmt.Sprintf("User %s is the last administrator. Without it, "+
 			"only the %s in a node's data directory can manage the cluster.", user, admin.TokenFile))
 	}
 	return warnings

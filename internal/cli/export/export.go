@@ -76,8 +76,21 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 
 // Line is a message of a queue as one line of JSON, without its end.
 func Line(queue string, m *admin.Message) ([]byte, error) {
-	l := line{Queue: queue, Position: count(m.Position), DeliveryCount: count(m.Count), Held: m.Held}
+	return placeOf(queue, m).write(m.Encoded, m.Overlay)
+}
+
+// LineWithArrival is [Line] with the time at which the message entered the queue, if that is known. An export leaves
+// it out, because earlier releases refuse to import a key that they do not know.
+func LineWithArrival(queue string, m *admin.Message) ([]byte, error) {
+	l := placeOf(queue, m)
+	if !m.Arrived.IsZero() {
+		l.Arrived = m.Arrived.Format(time.RFC3339)
+	}
 	return l.write(m.Encoded, m.Overlay)
+}
+
+func placeOf(queue string, m *admin.Message) line {
+	return line{Queue: queue, Position: count(m.Position), DeliveryCount: count(m.Count), Held: m.Held}
 }
 
 // writeError is an error of the output.

@@ -16,11 +16,12 @@ import (
 
 // line is a message as a line of JSON. Sections that the message doesn't have are left out.
 type line struct {
-	// Queue, Position, DeliveryCount and Held say where it was; an import passes over them.
+	// Queue, Position, DeliveryCount, Held and Arrived say where it was; an import passes over them.
 	Queue         string `json:"queue,omitempty"`
 	Position      count  `json:"position,omitempty"`
 	DeliveryCount count  `json:"delivery-count,omitempty"`
 	Held          bool   `json:"held,omitempty"`
+	Arrived       string `json:"arrived,omitempty"`
 
 	Header                map[string]any `json:"header,omitempty"`
 	DeliveryAnnotations   any            `json:"delivery-annotations,omitempty"`
