@@ -80,7 +80,7 @@ func TestReadmeRuns(t *testing.T) {
 		t.Fatalf("%v:\n%s", err, out)
 	}
 
-	quickStart := strings.Replace(readme.Code("sh"), "oncemq demo", "oncemq demo --duration 1s --rate 50 > demo", 1)
+	quickStart := strings.Replace(readme.Code("sh"), "make demo", "oncemq demo --duration 1s --rate 50 > demo", 1)
 	sh(t, `make() { echo "make $*" >> made; }`+"\n"+quickStart+
 		"java -XX:TieredStopAtLevel=1 -cp '"+lib+"/*' Readme.java > java.out\n"+
 		"./worker | sort > receipts\n")
