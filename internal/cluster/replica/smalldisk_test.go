@@ -109,7 +109,7 @@ func (n *smallNode) checkDiskUse() {
 			n.t.Fatalf("%s has %d messages, want %d", info.Name, info.Depth, n.depth[queue])
 		}
 	}
-	time.Sleep(reclaimTime) // simulated
+	testdisk.Advance(reclaimTime)
 	room := n.RoomStatus()
 	used, allowed := int64(room.Total-room.Free), 2*live
 	if room.Held {

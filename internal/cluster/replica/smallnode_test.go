@@ -86,7 +86,7 @@ func (n *smallNode) connect() {
 // stop ends the node. It first lets the writes end that are waiting for space, which Close would leave behind.
 func (n *smallNode) stop() {
 	n.disk.SetCapacity(0)
-	time.Sleep(2 * time.Second)
+	testdisk.Advance(2 * time.Second)
 	if err := n.Close(); err != nil {
 		n.t.Error(err)
 	}
@@ -154,7 +154,7 @@ func (n *smallNode) describe() string {
 
 func (n *smallNode) await(limit time.Duration, what string, done func() bool) {
 	n.t.Helper()
-	for end := time.Now().Add(limit); !done(); time.Sleep(time.Second) {
+	for end := time.Now().Add(limit); !done(); testdisk.Advance(time.Second) {
 		if time.Now().After(end) {
 			n.t.Fatalf("%s: waiting for %s: %s", stuck, what, n.describe())
 		}
@@ -244,7 +244,7 @@ func (n *smallNode) fill(traffic func() (queue, size int)) {
 		if n.Room() == command.RoomOK && n.send(traffic, 256<<10) {
 			last = time.Now()
 		} else {
-			time.Sleep(100 * time.Millisecond)
+			testdisk.Advance(100 * time.Millisecond)
 		}
 	}
 }

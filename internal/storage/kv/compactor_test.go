@@ -67,7 +67,7 @@ func (s *tabled) deleteEvery(step, count int) {
 func (s *tabled) clean(tight bool) int64 {
 	for range 30 {
 		s.must(s.Clean(tight))
-		time.Sleep(time.Second) // simulated
+		testdisk.Advance(time.Second)
 	}
 	return s.DB().Metrics().Total().TablesSize / 1000
 }

@@ -15,3 +15,6 @@ func InSimulatedTime(t *testing.T, test func(t *testing.T)) {
 		test(t)
 	})
 }
+
+// Advance waits for d of simulated time, which takes no real time. Call it only within InSimulatedTime.
+func Advance(d time.Duration) { time.Sleep(d) }
