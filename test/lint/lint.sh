@@ -13,6 +13,8 @@ root=$(git rev-parse --show-toplevel)
 rules=$root/test/lint
 cache=$root/.cache
 status=0
+# Cached findings hold absolute paths, so a cache shared with another checkout would name files that are gone.
+export GOLANGCI_LINT_CACHE=$cache/golangci
 
 dirs=()
 for dir in "${@:-$root}"; do

@@ -16,7 +16,7 @@ import org.apache.qpid.proton.amqp.transport.ErrorCondition;
 
 /**
  * Ends a first connect whose client ID is in use. Qpid's failover transport retries that refusal for ever, and reports
- * it to nobody. It does ask for the open properties before each attempt, and the previous attempt is still at hand then.
+ * it to no listener. It does ask for the open properties before each attempt, while the previous attempt is readable.
  * Once the connection has been open, the ID is its own, and a failover keeps trying.
  */
 final class ClientIdWatch implements BiFunction<Connection, URI, Object> {
