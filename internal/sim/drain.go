@@ -55,7 +55,8 @@ func (w *world) finish() {
 	for _, a := range w.workload.agents {
 		w.after(0, a.pump)
 	}
-	w.cluster.runUntil(w.now+finishBound, func() bool {
+	bound := finishBound + w.slowDiskTime()
+	w.cluster.runUntil(w.now+bound, func() bool {
 		for _, j := range w.workload.jobs {
 			if !j.over() {
 				return false
@@ -65,11 +66,11 @@ func (w *world) finish() {
 			(w.cluster.operator == nil || w.cluster.operator.over()) && !w.cluster.setting
 	})
 	if w.cluster.operator != nil && !w.cluster.operator.over() {
-		w.fail("K10", "the operator has no answer %v after everything was healed", finishBound)
+		w.fail("K10", "the operator has no answer %v after everything was healed", bound)
 	}
 	for _, j := range w.workload.jobs {
 		if !j.over() {
-			w.fail("K10", "%s and is not done %v after everything was healed", j.about(), finishBound)
+			w.fail("K10", "%s and is not done %v after everything was healed", j.about(), bound)
 		}
 	}
 	if w.workload.manager != nil {

@@ -136,5 +136,14 @@ func (w *world) workOn() {
 	w.cluster.runUntil(w.now+workUnderFaults, nil)
 }
 
+// slowDiskTime returns the extra time that clients get if a node keeps a slow disk. Such a node still serves, and a
+// consumer there that settles one message at a time waits for up to two writes for each message.
+func (w *world) slowDiskTime() (extra time.Duration) {
+	for _, n := range w.cluster.faulty {
+		extra = max(extra, 2*n.lasting.slow*time.Duration(len(w.checker.history.list)))
+	}
+	return extra
+}
+
 // staysDead reports that liveness mode has ended a node for good.
 func (w *cluster) staysDead(n *node) bool { return slices.Contains(w.dead, n) }

@@ -145,14 +145,16 @@ func TestSeeds(t *testing.T) {
 // found are seeds that have found a fault once, of the product or of a checker.
 var found = []uint64{
 	7002477, 60380, 94773, 122597, 132855, 174265, 2519, 15765, 22324, 24566, 25047, 30326, 32756, 35508, 37093, 39157,
-	50839, 53012, 54420, 55239, 57997, 9565, 72055, 82229, 207104, 5876,
+	50839, 53012, 54420, 55239, 57997, 9565, 72055, 82229, 207104, 5876, 1743329276, 1743330320,
 }
 
 // TestSeedsThatFound runs those again.
 func TestSeedsThatFound(t *testing.T) {
 	for _, seed := range found {
 		cfg := configOf(seed)
-		cfg.Five, cfg.Vendors = false, false // they were found on fewer nodes, with AMQP alone
+		if seed < 1e9 { // these were found on fewer nodes, with AMQP alone
+			cfg.Five, cfg.Vendors = false, false
+		}
 		for _, v := range sim.Run(cfg).Violations {
 			t.Errorf("seed %d: %s", seed, v)
 		}
