@@ -144,15 +144,13 @@ func (x *xaTable) find(id int64) *gateway.Tx {
 	return t.branch.Tx()
 }
 
+// xaStatus returns the status that reports an XA error. Open MQ reports a duplicate xid with StatusConflict, but the
+// client then repeats its request for ever, without a pause.
 func xaStatus(err *gateway.XAError) int32 {
-	switch err.Code {
-	case gateway.XAUnknown:
+	if err.Code == gateway.XAUnknown {
 		return openmq.StatusNotFound
-	case gateway.XADuplicate:
-		return openmq.StatusConflict
-	default:
-		return openmq.StatusError
 	}
+	return openmq.StatusError
 }
 
 // onRecover lists all prepared branches at the start of a scan, and none afterwards.

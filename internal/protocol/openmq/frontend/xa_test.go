@@ -103,3 +103,13 @@ func (d *xaDriver) LastOutcome() (command.TxOutcome, error) {
 		return command.TxUnknown, fmt.Errorf("state %d: %w", state, err)
 	}
 }
+
+// The client would repeat its request for ever after the status "conflict".
+func TestStartOfAnOpenBranchFailsForGood(t *testing.T) {
+	t.Parallel()
+	p := connect(t, newBroker(t))
+	start := newPacket(openmq.StartTransaction, "XAFlags", 0)
+	start.Body = openmq.Xid{Global: []byte("twice")}.Append(nil)
+	p.must(start)
+	p.refused(start, openmq.StatusError, "has already been started")
+}
