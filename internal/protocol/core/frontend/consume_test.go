@@ -31,18 +31,22 @@ func TestAckCoversEarlierDeliveriesUnlessIndividual(t *testing.T) {
 
 func TestRollbackCountsOnlyWhatTheApplicationHasSeen(t *testing.T) {
 	for name, c := range map[string]struct {
-		mode            core.CreateSession
-		lastAsDelivered bool
-		want            []string
+		mode                 core.CreateSession
+		jms, lastAsDelivered bool
+		want                 []string
 	}{
-		"transacted":         {transacted, false, []string{"1*", "2", "3"}},
-		"listener throws":    {autoAck, true, []string{"2*", "3"}},
-		"client acknowledge": {clientAck, true, []string{"1*", "2", "3"}},
+		"transacted":         {transacted, true, false, []string{"1*", "2", "3"}},
+		"listener throws":    {autoAck, true, true, []string{"2*", "3"}},
+		"client acknowledge": {clientAck, true, true, []string{"1*", "2", "3"}},
+		"core API":           {clientAck, false, true, []string{"1*", "2*", "3"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.fill("q", "1", "2", "3")
 			s := r.consumer(core.Newest, c.mode, "q")
+			if c.jms {
+				r.ok(s.call(&core.Metadata{Key: jmsSessionKey, WantsReply: true}))
+			}
 			s.post(ack(r.expect(s, "1", "2", "3")[0]))
 			r.ok(s.rollback(c.lastAsDelivered))
 			r.expect(s, c.want...)

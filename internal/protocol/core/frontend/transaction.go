@@ -66,9 +66,11 @@ func (t *transaction) commit(p *core.Commit) {
 // rollback returns all unsettled deliveries, because the client has emptied its buffers.
 func (t *transaction) rollback(lastAsDelivered bool) {
 	s, request := t.s, t.s.beginIf(true)
-	// In CLIENT_ACKNOWLEDGE every message that the application has seen is acknowledged already. INDIVIDUAL_ACKNOWLEDGE
-	// has the same mode on the wire, but its acknowledgements never wait for a commit.
-	s.consumers.giveBack(lastAsDelivered && len(s.consumers.uncommitted) == 0)
+	// In JMS's CLIENT_ACKNOWLEDGE, the client has acknowledged every message that the application has seen, so the next
+	// one is only prefetched. INDIVIDUAL_ACKNOWLEDGE has the same mode on the wire, but its acknowledgements never wait
+	// for a commit. A program of the core API acknowledges for itself, and means what it asks for.
+	onlyPrefetched := s.jms && len(s.consumers.uncommitted) > 0
+	s.consumers.giveBack(lastAsDelivered && !onlyPrefetched)
 	s.consumers.settleAcked(failed)
 	if s.mode.xa {
 		s.xaAbort()
