@@ -16,6 +16,18 @@ var artemisDifferences = []*known{
 		theirs: anyList + `|\d+`, ours: anyList + `|\d+`, diverges: true,
 	},
 	{
+		topic: "Routing of a transacted send", call: "query a queue that was deleted before the commit", name: "result",
+		theirs: "missing", ours: `[1-9]\d* messages`, diverges: true,
+	},
+	{
+		topic: "Browsing another connection's temporary queue", call: `browse queue temp-queue\d+ .* foreign `,
+		name: "result", theirs: "ok", ours: "IllegalStateException ILLEGAL_STATE", diverges: true,
+	},
+	{
+		topic: "A queue with an invalid filter", call: `query address of \w+ MULTICAST missing .*invalid-filter`,
+		name: "exists|multicast", theirs: "true", ours: "false",
+	},
+	{
 		topic: "`_AMQ_ROUTING_TYPE`", call: `message .* type=\d size=\d+( streamed)?( duplicate-\w+)?$`,
 		name: "property _AMQ_ROUTING_TYPE", theirs: absent, ours: "Byte:[01]",
 	},
@@ -89,6 +101,18 @@ var artemisDifferences = []*known{
 		name: "result", theirs: "XAER_NOTA", ours: "ok", diverges: true,
 	},
 	{
+		topic: "A repeated XA decision", call: "xa (commit(-one-phase)?|prepare) state=rolled-back", name: "result",
+		theirs: "XAER_NOTA", ours: "XA_RBROLLBACK",
+	},
+	{
+		topic: "XA `forget` of a decided branch", call: "xa forget state=(committed|rolled-back)", name: "result",
+		theirs: "XAER_NOTA", ours: "ok", diverges: true,
+	},
+	{
+		topic: "XA `join` and `resume`", call: "xa (join state=(failed-)?suspended|resume state=(failed-)?suspended.* busy )",
+		name: "result", theirs: "XAER_PROTO", ours: "ok", diverges: true,
+	},
+	{
 		topic: "XA `start` of a prepared branch", call: "xa start state=prepared", name: "result", theirs: "XAER_DUPID",
 		ours: "ok", diverges: true,
 	},
@@ -106,6 +130,6 @@ var artemisDifferences = []*known{
 	},
 	{
 		topic: "XA `rollback` before `end`", call: "xa rollback state=(failed-)?(active|suspended)", name: "result",
-		theirs: "XAER_PROTO", ours: "ok", diverges: true,
+		theirs: "XAER_(PROTO|RMFAIL)", ours: "ok", diverges: true,
 	},
 }

@@ -57,10 +57,11 @@ func numbers(text string) (list []int) {
 	return list
 }
 
-// oursHasMore reports whether OncemQ's list of messages includes the real broker's.
+// oursHasMore reports whether OncemQ's list of messages includes the real broker's, and has no message twice.
 func oursHasMore(theirs, ours string) bool {
-	all := numbers(ours)
-	return !slices.ContainsFunc(numbers(theirs), func(n int) bool { return !slices.Contains(all, n) })
+	all := slices.Sorted(slices.Values(numbers(ours)))
+	lost := slices.ContainsFunc(numbers(theirs), func(n int) bool { return !slices.Contains(all, n) })
+	return !lost && len(slices.Compact(all)) == len(all)
 }
 
 func sameMessages(theirs, ours string) bool {
@@ -116,6 +117,7 @@ func TestListedDifferenceHidesNoOther(t *testing.T) {
 	}{
 		"only the listed one": {[]string{"browse\tmessages=[1, 2]\t#text=b", "receive\tmessages=[2]"}, 0},
 		"a lost message":      {[]string{"browse\tmessages=[1]", "receive\tmessages=[2]"}, 1},
+		"a repeated message":  {[]string{"browse\tmessages=[2, 2]", "receive\tmessages=[2]"}, 1},
 		"another result":      {[]string{"browse\tmessages=[1, 2]\tbody=x", "receive\tmessages=[2]"}, 1},
 		"a later call":        {[]string{"browse\tmessages=[1, 2]", "receive\tmessages=[1, 2]"}, 1},
 		"an early end":        {[]string{"browse\tmessages=[2]"}, 1},

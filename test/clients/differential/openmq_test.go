@@ -62,8 +62,20 @@ var openMQDifferences = []*known{
 		theirs: `Integer:[2-9]`, ours: `Integer:\d+`, holds: oursIsHigher,
 	},
 	{
-		topic: "XA `start` of a prepared branch", call: "xa start state=prepared", name: "result",
-		theirs: "XAER_(DUPID|RMFAIL)", ours: "ok", diverges: true,
+		topic: "An XA rollback beside another branch", call: "message .*rollback-beside", name: "JMSRedelivered",
+		theirs: "false", ours: "true",
+	},
+	{
+		topic: "An XA rollback beside another branch", call: "message .*rollback-beside", name: deliveryCount,
+		theirs: "Integer:1", ours: "Integer:2",
+	},
+	{
+		topic: "An XA rollback on another session", call: `receive session\d mode=xa .*rollback-elsewhere`,
+		name: "messages", theirs: anyList, ours: anyList, holds: oursHasMore, diverges: true,
+	},
+	{
+		topic: "Closing a consumer after a rollback", call: "receive .*detach.*rollback-transacted", name: "messages",
+		theirs: anyList, ours: anyList, holds: sameMessages, diverges: true,
 	},
 	{topic: "`isSameRM`", call: "xa timeout", name: "same", theirs: "true", ours: "false"},
 	{
@@ -80,10 +92,14 @@ var openMQDifferences = []*known{
 	},
 	{
 		topic: "An XA decision before `end`", name: "result", theirs: "XAER_RMFAIL", ours: "ok", diverges: true,
-		call: `xa (prepare|commit-one-phase|rollback) state=((failed-)?(active|suspended)|abandoned|ended \w+ joined)`,
+		call: `xa (prepare|commit-one-phase|rollback) state=((failed-)?(active|suspended)|abandoned|(ended|displaced) \w+ joined)`,
 	},
 	{
 		topic: "Work after XA `end`", call: "(send|receive) .* state=outside", name: "result",
 		theirs: "JMSException C4036", ours: "ok", diverges: true,
+	},
+	{
+		topic: "Work after XA `end`", call: "(send|receive) .* state=outside last=prepared", name: "result",
+		theirs: "ok", ours: "JMSException C4036", diverges: true,
 	},
 }

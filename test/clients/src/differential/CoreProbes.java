@@ -47,7 +47,8 @@ final class CoreProbes {
         log.attempt("create an anycast queue " + how, () -> session.createQueue(queue));
     }
 
-    private void count(String call, SimpleString name) {
+    /** Records whether a queue exists, and how many messages it has. */
+    void count(String call, SimpleString name) {
         log.query(call, () -> {
             ClientSession.QueueQuery info = session.queueQuery(name);
             return Map.of("result", info.isExists() ? info.getMessageCount() + " messages" : "missing");

@@ -75,6 +75,7 @@ final class CoreProgram extends Program {
     private final Set<String> withFixedId = new TreeSet<>();
     private ClientSessionFactory factory;
     private ClientSession admin;
+    private CoreProbes probes;
     private int serial;
 
     CoreProgram(Run run) {
@@ -112,7 +113,8 @@ final class CoreProgram extends Program {
         offer(3, this::queryQueue);
         offer(2, this::queryAddress);
         offer(2, this::browse);
-        offer(2, new CoreProbes(run, admin)::play);
+        probes = new CoreProbes(run, admin);
+        offer(2, probes::play);
     }
 
     private List<Box> consumed() {
@@ -177,6 +179,8 @@ final class CoreProgram extends Program {
             if (workers.stream().anyMatch(w -> w.sentTo.contains(b.address))) {
                 b.history.add("created-before-commit");
             }
+        } else if (filtered && b.kind.equals("missing")) {
+            boxes.stream().filter(x -> x.address.equals(b.address)).forEach(x -> x.history.add("invalid-filter"));
         }
     }
 
@@ -388,6 +392,11 @@ final class CoreProgram extends Program {
         Worker w = worker();
         if (dice.percent(55)) {
             log.attempt("commit " + w + (w.duplicate ? " duplicate" : ""), w.session::commit);
+            for (Box b : boxes) {
+                if (b.kind.equals("missing") && b.routing() == RoutingType.ANYCAST && w.sentTo.contains(b.address)) {
+                    probes.count("query a queue that was deleted before the commit", SimpleString.of(b.name));
+                }
+            }
             w.sentTo.clear();
             return;
         }

@@ -264,7 +264,7 @@ final class JmsProgram extends Program {
     private void attach(Worker w, Source wanted, Source old) throws JMSException {
         String call = "consume " + wanted.kind + " " + wanted.name + " on " + wanted.place.name() + " " + w
             + " id=" + wanted.clientId + (wanted.noLocal ? " no-local" : "")
-            + (wanted.place.owner() == null || wanted.place.owner() == w.link ? "" : " foreign")
+            + foreign(wanted.place, w)
             + (old == null || old.name == null ? "" : " exists=" + old.kind + usage(old) + changes(old, wanted))
             + " selector=" + wanted.selector;
         MessageConsumer consumer = log.open(call, () -> createConsumer(w.session, wanted));
@@ -289,6 +289,10 @@ final class JmsProgram extends Program {
         s.noLocal = wanted.noLocal;
         s.worker = w;
         s.consumer = consumer;
+    }
+
+    private static String foreign(Place place, Worker w) {
+        return place.owner() == null || place.owner() == w.link ? "" : " foreign";
     }
 
     private String usage(Source s) {
@@ -402,7 +406,7 @@ final class JmsProgram extends Program {
             dice.percent(20) ? Selectors.invalid(dice) : "");
         String usage = usage(s);
         List<Messages.Seen> seen = new ArrayList<>();
-        log.query("browse " + s + usage + " selector=" + selector, () -> {
+        log.query("browse " + s + usage + foreign(s.place, w) + " selector=" + selector, () -> {
             try (QueueBrowser browser = w.session.createBrowser((Queue) s.place.destination(), selector)) {
                 for (Enumeration<?> all = browser.getEnumeration(); all.hasMoreElements();) {
                     seen.add(messages.see((Message) all.nextElement()));

@@ -8,6 +8,7 @@ import jakarta.jms.XASession;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -23,6 +24,8 @@ import javax.transaction.xa.Xid;
 final class XaProgram extends Program {
     private static final List<String> CALLS = List.of("start", "join", "resume", "end", "fail", "suspend", "prepare",
         "commit", "commit-one-phase", "rollback", "forget");
+    /** The phases of a branch that is started and not decided. */
+    private static final String UNDECIDED = "ended|failed|prepared";
 
     /** A branch. Its phase is what the successful calls imply. */
     private static final class Branch implements Xid {
@@ -33,7 +36,7 @@ final class XaProgram extends Program {
         String phase = "new";
         boolean worked;
         boolean joined;
-        boolean received;
+        final Set<Worker> receivers = new HashSet<>();
         final List<Worker> suspended = new ArrayList<>();
 
         @Override
@@ -62,6 +65,7 @@ final class XaProgram extends Program {
         Queue queue;
         MessageConsumer consumer;
         Branch branch;
+        Branch lastBranch;
     }
 
     private final List<Worker> workers = new ArrayList<>();
@@ -184,6 +188,9 @@ final class XaProgram extends Program {
     }
 
     private void call(Worker w, Branch b, String call) {
+        if (call.equals("start") && b.phase.matches(UNDECIDED) && run.vendor() instanceof OpenMq) {
+            return; // Open MQ answers "in use", and its client then repeats the request for ever
+        }
         String circumstances = "xa " + call + " state=" + state(b, w) + (b.worked ? " worked" : " empty")
             + (b.joined ? " joined" : "") + (w.branch == null ? " free" : w.branch == b ? " own" : " busy")
             + (legal(b, w).contains(call) ? " legal " : " illegal ") + w.name + " " + b.name;
@@ -204,7 +211,8 @@ final class XaProgram extends Program {
             call(w, displaced, "prepare");
         }
         // XA does not say what holds after these. Open MQ's client also loses track of its branches at any error.
-        if (displaced != null || illegal && (accepted[0] || call.equals("start") || run.vendor() instanceof OpenMq)) {
+        boolean confused = run.vendor() instanceof OpenMq && (illegal || !accepted[0] && call.equals("join"));
+        if (displaced != null || confused || illegal && (accepted[0] || call.equals("start"))) {
             log.giveUp();
         }
     }
@@ -235,6 +243,7 @@ final class XaProgram extends Program {
                 b.joined |= call.equals("join");
                 b.suspended.remove(w);
                 w.branch = b;
+                w.lastBranch = b;
             }
             case "end", "fail" -> {
                 b.phase = call.equals("fail") && b.phase.equals("ended") ? "failed" : b.phase;
@@ -253,7 +262,10 @@ final class XaProgram extends Program {
                 b.phase = b.phase.matches("new|committed") ? b.phase : "rolled-back";
                 w.branch = w.branch == b ? null : w.branch;
                 history.add("rollback");
-                if (branches.stream().anyMatch(x -> x.received && x.phase.matches("ended|failed|prepared"))) {
+                if (b.receivers.stream().anyMatch(other -> other != w)) {
+                    history.add("rollback-elsewhere");
+                }
+                if (branches.stream().anyMatch(x -> !x.receivers.isEmpty() && x.phase.matches(UNDECIDED))) {
                     history.add("rollback-beside");
                 }
             }
@@ -276,7 +288,8 @@ final class XaProgram extends Program {
     }
 
     private String describe(Worker w) {
-        return w.name + " mode=xa state=" + (w.branch == null ? "outside" : state(w.branch, w));
+        String outside = w.lastBranch == null ? "outside" : "outside last=" + w.lastBranch.phase;
+        return w.name + " mode=xa state=" + (w.branch == null ? outside : state(w.branch, w));
     }
 
     private void send() throws Exception {
@@ -293,7 +306,7 @@ final class XaProgram extends Program {
             w.consumer = log.open("consume " + describe(w), () -> w.session.createConsumer(w.queue));
         }
         if (w.branch != null) {
-            w.branch.received = true;
+            w.branch.receivers.add(w);
         }
         if (w.consumer != null) {
             // A rollback on another session returns messages while some are prefetched.
@@ -358,7 +371,7 @@ final class XaProgram extends Program {
         }
         recover();
         for (Branch b : branches) {
-            if (b.phase.matches("ended|failed|prepared")) {
+            if (b.phase.matches(UNDECIDED)) {
                 call(workers.get(0), b, b.phase.equals("prepared") ? dice.of("commit", "rollback") : "rollback");
             }
         }
