@@ -11,14 +11,14 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Times of the admin API and of its clients.
+// Timing of the admin API and its clients.
 const (
-	adminTimeout = 5 * time.Second        // of a request, at the node and at the client
-	adminLook    = 100 * time.Millisecond // how soon a client notices that the process at the other end is gone
+	adminTimeout      = 5 * time.Second        // for one request, at the node and at the client
+	adminPollInterval = 100 * time.Millisecond // how soon a client notices that the node's process has died
 )
 
-// admin is a client of the admin API: it makes, deletes, purges and reads queues through any node, repeats what was not
-// answered, and, if it has a sender on the anonymous relay, stores messages in its queues.
+// admin is a client of the admin API. It creates, deletes, purges and reads queues through any node, and
+// repeats requests that get no answer. If it has a relay, it also sends messages to its queues.
 type admin struct {
 	w      *workload
 	name   string
@@ -28,44 +28,44 @@ type admin struct {
 	open   *call
 	relay  *goClient
 	snd    *client.Sender
-	sends  int // without an answer
-	// again is what is said again, as its last call had no answer.
+	sends  int // sends that have no answer yet
+	// again is the next request to make: a repeat of an unanswered one, or a read that follows a change.
 	again *call
 	tries int
-	last  int // queues that were read once all was healed
+	last  int // the number of queues read since the faults ended
 }
 
 // call is one request to one node.
 type call struct {
-	queue string
-	kind  Kind
-	op    *Operation
-	n     *node
-	life  int
+	queue       string
+	kind        Kind
+	op          *Operation
+	n           *node
+	incarnation int
 }
 
-// startAdmins starts administrators of queues of their own (K7), and others of queues that clients are attached to. room
-// bounds how many, 0 or less: none.
-func (w *workload) startAdmins(room int) {
+// startAdmins starts administrators that have queues of their own (K7), and others that delete and purge a
+// queue while clients use it. It starts at most maxClients clients.
+func (w *workload) startAdmins(maxClients int) {
 	if w.knobs.admins {
 		queues := []string{"x", "y", "z"}[:1+w.rng.IntN(3)]
 		for i := range 2 + w.rng.IntN(2) {
-			if room--; room < 0 {
+			if maxClients--; maxClients < 0 {
 				return
 			}
 			w.jobs = append(w.jobs, w.newAdmin([]string{"admin0", "admin1", "admin2"}[i], queues, 6+w.rng.IntN(15), w.chance(60)))
 		}
 	}
 	if w.knobs.churn {
-		w.checker.mortal["u"] = true
-		if room -= 3; room < 0 {
+		w.checker.churned["u"] = true
+		if maxClients -= 3; maxClients < 0 {
 			return
 		}
 		w.jobs = append(w.jobs, w.newChurner("u0", "u", 40), w.newAdmin("remover", []string{"u"}, 8, false))
 		if w.chance(50) {
 			w.jobs = append(w.jobs, w.newChurner("u1", "u", 40))
 		} else {
-			w.jobs = append(w.jobs, w.newPlain("u1", "u", "u", 15))
+			w.jobs = append(w.jobs, w.newQpidClient("u1", "u", "u", 15))
 		}
 	}
 }
@@ -81,13 +81,13 @@ func (w *workload) newAdmin(name string, queues []string, requests int, relay bo
 
 func (x *admin) think() {
 	long := 8 * x.w.knobs.think
-	if x.w.winding {
+	if x.w.windingDown {
 		long = 20 * time.Millisecond
 	}
 	x.w.after(x.w.between(0, long), x.next)
 }
 
-// next makes the next request, or reads all queues at the end.
+// next makes the next request. When the run winds down, it reads each queue once.
 func (x *admin) next() {
 	w := x.w
 	switch {
@@ -96,11 +96,11 @@ func (x *admin) next() {
 	case x.again != nil:
 		x.request(x.again.queue, x.again.kind)
 		return
-	case w.winding || x.left == 0:
+	case w.windingDown || x.left == 0:
 		x.left = 0
-		if w.winding && x.last < len(x.queues) && !w.checker.mortal[x.queues[x.last]] {
+		if w.windingDown && x.last < len(x.queues) && !w.checker.churned[x.queues[x.last]] {
 			x.request(x.queues[x.last], Read)
-		} else if !w.winding {
+		} else if !w.windingDown {
 			w.after(100*time.Millisecond, x.next)
 		}
 		return
@@ -122,7 +122,7 @@ func (x *admin) next() {
 	}
 }
 
-// request asks the node at hand.
+// request sends a request to the current node.
 func (x *admin) request(queue string, kind Kind) {
 	w := x.w
 	c := &call{
@@ -133,33 +133,33 @@ func (x *admin) request(queue string, kind Kind) {
 	w.after(w.between(w.knobs.clientDelay[0], w.knobs.clientDelay[1]), func() {
 		n := c.n
 		switch {
-		case n.dark || w.cluster.cutOff[n.id]:
+		case n.poweredOff || w.cluster.cutOff[n.id]:
 			w.after(time.Second, func() { x.fail(c, true, "dial timed out") })
 		case !n.up:
 			x.fail(c, true, "connection refused")
 		default:
-			c.life = n.life
+			c.incarnation = n.incarnation
 			n.after(w.between(0, w.knobs.wakeup), func() { x.serve(c) })
 			w.after(adminTimeout, func() { x.fail(c, false, "no answer in time") })
-			x.look(c)
+			x.watchNode(c)
 		}
 	})
 }
 
-// look notices that the node's process is gone.
-func (x *admin) look(c *call) {
-	x.w.after(adminLook, func() {
+// watchNode fails the call once the node's process has died.
+func (x *admin) watchNode(c *call) {
+	x.w.after(adminPollInterval, func() {
 		switch {
 		case x.open != c:
-		case c.n.life != c.life && !c.n.dark:
+		case c.n.incarnation != c.incarnation && !c.n.poweredOff:
 			x.fail(c, false, "connection reset")
 		default:
-			x.look(c)
+			x.watchNode(c)
 		}
 	})
 }
 
-// serve is the node's side, in the order of package admin's handlers and of package node.
+// serve handles the request on the node, in the same order of steps as packages admin and node.
 func (x *admin) serve(c *call) {
 	n := c.n
 	var cmd command.Command
@@ -196,7 +196,7 @@ func (x *admin) serve(c *call) {
 	n.kick()
 }
 
-// answer carries an answer from a node to its client; it is lost with the node, or with the network between the two.
+// answer sends a node's reply to its client. The reply is lost if the node dies or is cut off from its clients.
 func (x *admin) answer(c *call, then func()) {
 	w := x.w
 	c.n.after(w.between(0, w.knobs.wakeup), func() {
@@ -206,7 +206,7 @@ func (x *admin) answer(c *call, then func()) {
 	})
 }
 
-// applied takes the effect of a command.
+// applied turns a command's effect into the call's result.
 func (x *admin) applied(c *call, e *command.Effect, err error) {
 	switch {
 	case err != nil:
@@ -220,7 +220,7 @@ func (x *admin) applied(c *call, e *command.Effect, err error) {
 	}
 }
 
-// done: the client has an answer.
+// done records the answer to a call.
 func (x *admin) done(c *call, found Operation) {
 	w := x.w
 	if x.open != c {
@@ -229,15 +229,15 @@ func (x *admin) done(c *call, found Operation) {
 	op := c.op
 	op.Incarnation, op.Existed, op.Number = found.Incarnation, found.Existed, found.Number
 	w.checker.told(op)
-	w.say("%s at n%d: %s: %v", x.name, c.n.id, c.queue, op)
+	w.logf("%s at n%d: %s: %v", x.name, c.n.id, c.queue, op)
 	if found.Incarnation != 0 {
 		w.count("queue: " + c.kind.String())
 	}
-	if c.kind == Read && w.winding {
+	if c.kind == Read && w.windingDown {
 		x.last++
 	}
 	x.open, x.tries = nil, 0
-	if c.kind != Read && w.chance(40) { // and at once: does another node say so, too?
+	if c.kind != Read && w.chance(40) { // check at once that another node shows the change
 		x.again = &call{queue: c.queue, kind: Read}
 		x.at = (x.at + 1 + w.rng.IntN(2)) % len(w.cluster.nodes)
 		w.after(w.between(0, time.Millisecond), x.next)
@@ -246,20 +246,21 @@ func (x *admin) done(c *call, found Operation) {
 	x.think()
 }
 
-// fail: there is no answer. void: for certain it had no effect. It is safe to ask again, at another node.
+// fail records that a call got no answer, and retries it at another node. If void is set, the call certainly
+// had no effect.
 func (x *admin) fail(c *call, void bool, why string) {
 	w := x.w
 	if x.open != c {
 		return
 	}
 	c.op.void = void || c.kind == Read
-	w.say("%s at n%d: %v %s: %s", x.name, c.n.id, c.kind, c.queue, why)
+	w.logf("%s at n%d: %v %s: %s", x.name, c.n.id, c.kind, c.queue, why)
 	if !c.op.void {
 		w.count("queue: no answer")
 	}
 	x.open = nil
 	x.at = (x.at + 1 + w.rng.IntN(2)) % len(w.cluster.nodes)
-	if x.tries++; x.tries <= 3 || c.kind == Read && w.winding {
+	if x.tries++; x.tries <= 3 || c.kind == Read && w.windingDown {
 		x.again = c
 	} else {
 		x.tries = 0
@@ -267,7 +268,8 @@ func (x *admin) fail(c *call, void bool, why string) {
 	w.after(w.between(20*time.Millisecond, 400*time.Millisecond), x.next)
 }
 
-// send stores a message by the anonymous relay, which makes the queue unless its connection did before.
+// send sends a message through the anonymous relay. That creates the queue, unless this connection has done so
+// before.
 func (x *admin) send(queue string) {
 	w := x.w
 	if x.relay.ended() || x.snd.Err() != nil {
@@ -291,7 +293,7 @@ func (x *admin) send(queue string) {
 		case errors.As(err, &refused) && refused.Condition == amqp.ErrCondNotFound:
 			w.checker.told(op)
 		case errors.As(err, &refused):
-			op.Kind = Create // the message was refused; the queue that it was for may have been made
+			op.Kind = Create // the message was refused, but its queue may have been created
 		default:
 			op.void = true
 		}
@@ -313,7 +315,7 @@ func (x *admin) over() bool {
 	if x.relay != nil && !x.relay.ended() && (x.sends > 0 || !x.relay.s.Opening.Done()) {
 		return false
 	}
-	return x.w.winding && (x.last >= len(x.queues) || x.w.checker.mortal[x.queues[0]])
+	return x.w.windingDown && (x.last >= len(x.queues) || x.w.checker.churned[x.queues[0]])
 }
 
 func (x *admin) about() string { return x.name + " administers" }

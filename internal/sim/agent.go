@@ -16,48 +16,50 @@ var (
 	errTimeout = errors.New("dial timed out")
 )
 
-// machine is one end of a client's sockets: client.Core, or an engine.Conn that stands for a JMS client.
-type machine interface {
-	// socket is what should exist: its serial, 0 for none, and the node's address.
+// clientMachine is the protocol state machine of a simulated client. It does no I/O; its agent moves the bytes.
+type clientMachine interface {
+	// socket returns the connection that the client wants: its serial number, or 0 for none, and the node's
+	// address.
 	socket() (serial uint32, addr string)
 	dialed(serial uint32, err error)
 	input(serial uint32, b []byte) (consumed int)
 	output(serial uint32) []byte
 	lost(serial uint32, err error)
-	events() bool // works off what happened; false: nothing did
+	events() bool // handles pending events, and reports whether there were any
 	deadline() time.Time
 	tick()
 }
 
-// agent is a client process: a machine, its socket, and the part of the workload that it does.
+// agent is a client process. It connects a clientMachine to the simulated network and clock.
 type agent struct {
 	w      *workload
 	name   string
-	user   string // who it has authenticated as; "" is anonymous
-	m      machine
+	user   string // the authenticated user, or "" for an anonymous client
+	m      clientMachine
 	serial uint32
 	sock   *socket
-	in     []byte // not consumed
+	in     []byte // input that the machine has not consumed
 	stuck  bool
 	paused bool
-	wentOn time.Duration // the end of the last pause
-	away   bool          // its connection was lost, and it has no other yet: what it takes lay at it
-	queue  []func()      // while paused
+	wentOn time.Duration // when the last pause ended
+	away   bool          // it has lost its connection and has no new one, so its buffered deliveries may be stale
+	queue  []func()      // work that waits for the end of a pause
 	dead   bool
 	timer  timer
-	busy   bool // pump runs
+	busy   bool // pump is running
 
 	// protocol returns the adapter that a node serves this client with. If it is nil, the client speaks AMQP.
 	protocol func(*node) protocol.Protocol
 }
 
-// address is a node's.
+// address returns the client address of a node.
 func address(id int) string { return fmt.Sprintf("n%d:5672", id) }
 
-// clock is the client's.
+// clock returns the client's current time.
 func (a *agent) clock() time.Time { return began.Add(a.w.now) }
 
-// pump moves what can be moved, and plans the next timer.
+// pump handles the machine's events and writes its output until it has nothing left to do. Then it sets the
+// timer.
 func (a *agent) pump() {
 	if a.busy || a.dead || a.paused {
 		return
@@ -101,13 +103,13 @@ func (a *agent) tick() {
 	a.pump()
 }
 
-// dial connects to a node after a while.
+// dial connects to a node after a random delay.
 func (a *agent) dial(serial uint32, addr string) {
 	var id int
 	_, _ = fmt.Sscanf(addr, "n%d:", &id)
 	n := a.w.cluster.nodeAt(id)
 	delay := a.w.between(100*time.Microsecond, time.Millisecond)
-	if n != nil && (n.dark || a.w.cluster.cutOff[n.id]) {
+	if n != nil && (n.poweredOff || a.w.cluster.cutOff[n.id]) {
 		delay = time.Second
 	}
 	a.w.after(delay, func() {
@@ -117,7 +119,7 @@ func (a *agent) dial(serial uint32, addr string) {
 		switch {
 		case n == nil:
 			a.m.dialed(serial, errRefused)
-		case n.dark || a.w.cluster.cutOff[n.id]:
+		case n.poweredOff || a.w.cluster.cutOff[n.id]:
 			a.m.dialed(serial, errTimeout)
 		case !n.up || n.epoch == 0 && !n.paused:
 			a.m.dialed(serial, errRefused)
@@ -129,7 +131,7 @@ func (a *agent) dial(serial uint32, addr string) {
 	})
 }
 
-// open makes the socket.
+// open creates the socket and hands it to the node.
 func (a *agent) open(n *node, serial uint32) {
 	s := a.w.cluster.connect(fmt.Sprintf("%s-n%d", a.name, n.id))
 	s.node, s.user, s.protocol = n, a.user, a.protocol
@@ -148,21 +150,21 @@ func (a *agent) open(n *node, serial uint32) {
 			}
 		})
 	}
-	s.up.room = func() {
+	s.up.writable = func() {
 		if a.sock == s && a.stuck {
 			a.stuck = false
 			a.pump()
 		}
 	}
-	life := n.life
+	incarnation := n.incarnation
 	s.up.got = func([]byte) {}
 	s.up.ended = func(bool) {}
-	if n.paused { // its kernel takes the connection, and what is sent
+	if n.paused { // the kernel of a frozen process still accepts the connection and buffers its input
 		var early [][]byte
 		n.backlog = append(n.backlog, s)
 		s.up.got = func(b []byte) { early = append(early, b) }
 		n.queue = append(n.queue, func() {
-			n.backlog = n.backlog[1:] // in the order in which they came
+			n.backlog = n.backlog[1:] // connections are accepted in the order of their arrival
 			if !n.accept(s) {
 				s.down.end(true)
 				return
@@ -173,12 +175,12 @@ func (a *agent) open(n *node, serial uint32) {
 		})
 		return
 	}
-	if n.life != life || !n.accept(s) {
+	if n.incarnation != incarnation || !n.accept(s) {
 		s.down.end(true)
 	}
 }
 
-// run calls f, or once the client goes on.
+// run calls f now, or at the end of the client's pause. It does nothing if the client is dead.
 func (a *agent) run(f func()) {
 	switch {
 	case a.dead:
@@ -189,12 +191,12 @@ func (a *agent) run(f func()) {
 	}
 }
 
-// pause stops the process for a while.
+// pause freezes the process for d.
 func (a *agent) pause(d time.Duration) {
 	if a.dead || a.paused {
 		return
 	}
-	a.w.say("%s stands still", a.name)
+	a.w.logf("%s stands still", a.name)
 	a.paused = true
 	a.w.after(d, func() {
 		a.paused, a.wentOn = false, a.w.now
@@ -233,12 +235,12 @@ func (a *agent) hangUp(orderly bool) {
 	a.sock = nil
 }
 
-// die ends the client process: by a reset, or without a word.
+// die kills the client process. Its node sees a reset or, if silent is set, nothing at all.
 func (a *agent) die(silent bool) {
 	if a.dead {
 		return
 	}
-	a.w.say("%s dies", a.name)
+	a.w.logf("%s dies", a.name)
 	a.w.count("client died")
 	a.dead = true
 	a.timer.stop()
@@ -253,37 +255,37 @@ func (a *agent) die(silent bool) {
 	a.hangUp(false)
 }
 
-// core is client.Core as a machine.
-type core struct {
+// goMachine adapts the Go client's state machine to clientMachine.
+type goMachine struct {
 	a *agent
 	c *client.Core
-	// available is called for a receiver that has something.
+	// available has the function to call when a receiver gets a delivery.
 	available map[*client.Receiver]func()
-	// arrivals are when what lies at a receiver came, in order.
+	// arrivals has the arrival times of each receiver's buffered deliveries, oldest first.
 	arrivals map[*client.Receiver][]time.Duration
-	gone     func(err error) // the client is over
-	breaks   int             // connections that it lost
-	broke    time.Duration   // when the last of them
-	spare    []byte          // its last output
+	gone     func(err error) // called when the client has closed
+	breaks   int             // the number of connections that it has lost
+	broke    time.Duration   // when it lost the last one
+	spare    []byte          // the buffer of its last output, for reuse
 }
 
-// newCore starts a Go client.
-func (w *workload) newCore(name string) (*agent, *core) {
+// newGoMachine starts a Go client that knows all nodes.
+func (w *workload) newGoMachine(name string) (*agent, *goMachine) {
 	addrs := []string{}
-	at := w.rng.IntN(w.cluster.reach())
-	if w.home > 0 {
-		at = w.home - 1
+	at := w.rng.IntN(w.cluster.knownNodes())
+	if w.firstNode > 0 {
+		at = w.firstNode - 1
 	}
-	for i := range w.cluster.reach() {
-		addrs = append(addrs, address((at+i)%w.cluster.reach()+1))
+	for i := range w.cluster.knownNodes() {
+		addrs = append(addrs, address((at+i)%w.cluster.knownNodes()+1))
 	}
-	return w.newCoreAt(name, addrs)
+	return w.newGoMachineAt(name, addrs)
 }
 
-// newCoreAt starts a Go client that knows those nodes.
-func (w *workload) newCoreAt(name string, addrs []string) (*agent, *core) {
+// newGoMachineAt starts a Go client that knows only the given addresses.
+func (w *workload) newGoMachineAt(name string, addrs []string) (*agent, *goMachine) {
 	a := &agent{w: w, name: name}
-	k := &core{a: a, available: map[*client.Receiver]func(){}, arrivals: map[*client.Receiver][]time.Duration{}}
+	k := &goMachine{a: a, available: map[*client.Receiver]func(){}, arrivals: map[*client.Receiver][]time.Duration{}}
 	a.m = k
 	var nonce [16]byte
 	binary.BigEndian.PutUint64(nonce[:], w.rng.Uint64())
@@ -293,23 +295,23 @@ func (w *workload) newCoreAt(name string, addrs []string) (*agent, *core) {
 	return a, k
 }
 
-func (k *core) socket() (uint32, string)        { return k.c.Socket() }
-func (k *core) dialed(serial uint32, err error) { k.c.Dialed(serial, err, k.a.clock()) }
-func (k *core) lost(serial uint32, err error)   { k.c.Lost(serial, err, k.a.clock()) }
-func (k *core) deadline() time.Time             { return k.c.Deadline() }
-func (k *core) tick()                           { k.c.Tick(k.a.clock()) }
+func (k *goMachine) socket() (uint32, string)        { return k.c.Socket() }
+func (k *goMachine) dialed(serial uint32, err error) { k.c.Dialed(serial, err, k.a.clock()) }
+func (k *goMachine) lost(serial uint32, err error)   { k.c.Lost(serial, err, k.a.clock()) }
+func (k *goMachine) deadline() time.Time             { return k.c.Deadline() }
+func (k *goMachine) tick()                           { k.c.Tick(k.a.clock()) }
 
-func (k *core) output(serial uint32) []byte {
+func (k *goMachine) output(serial uint32) []byte {
 	k.spare = k.c.TakeOutput(serial, k.spare[:0], k.a.clock())
 	return k.spare
 }
 
-func (k *core) input(serial uint32, b []byte) int {
+func (k *goMachine) input(serial uint32, b []byte) int {
 	n, _ := k.c.Input(serial, b, k.a.clock())
 	return n
 }
 
-func (k *core) events() (moved bool) {
+func (k *goMachine) events() (moved bool) {
 	for ev, ok := k.c.Next(); ok; ev, ok = k.c.Next() {
 		moved = true
 		switch ev.Kind {
@@ -324,31 +326,31 @@ func (k *core) events() (moved bool) {
 			}
 		case client.Connected:
 			k.a.away = false
-			k.a.w.say("%s is on %s", k.a.name, ev.Addr)
+			k.a.w.logf("%s is on %s", k.a.name, ev.Addr)
 			if ev.Failover {
 				k.a.w.count("client failover")
 			}
 		case client.Disconnected:
 			k.breaks, k.broke = k.breaks+1, k.a.w.now
 			k.a.away = true
-			k.a.w.say("%s lost %s: %v", k.a.name, ev.Addr, ev.Err)
+			k.a.w.logf("%s lost %s: %v", k.a.name, ev.Addr, ev.Err)
 			if errors.Is(ev.Err, client.ErrSilent) {
 				k.a.w.count("client left a silent node")
 			}
 		case client.Closed:
-			k.a.w.say("%s is closed: %v", k.a.name, ev.Err)
+			k.a.w.logf("%s is closed: %v", k.a.name, ev.Err)
 			if k.gone != nil {
 				k.gone(ev.Err)
 			}
-		default: // dials
+		default: // dial events
 		}
 	}
 	return moved
 }
 
-// take takes a delivery, nil if there is none, and says when it came at the earliest: one that is given up while it lies here leaves
-// its moment to the next.
-func (k *core) take(r *client.Receiver) (d *client.Delivery, arrived time.Duration) {
+// take returns the receiver's next delivery, or nil, and the earliest time at which it can have arrived. The
+// time is a lower bound because a buffered delivery that is revoked leaves its arrival time to the next one.
+func (k *goMachine) take(r *client.Receiver) (d *client.Delivery, arrived time.Duration) {
 	if d = r.Take(); d == nil {
 		delete(k.arrivals, r)
 		return nil, 0
@@ -359,8 +361,8 @@ func (k *core) take(r *client.Receiver) (d *client.Delivery, arrived time.Durati
 	return d, arrived
 }
 
-// then sets what happens at the end of an operation; at once where it has ended.
-func (k *core) then(op *client.Op, f func()) {
+// then calls f when op completes, or at once if it already has.
+func (k *goMachine) then(op *client.Op, f func()) {
 	if op.Done() {
 		f()
 		return
@@ -368,7 +370,7 @@ func (k *core) then(op *client.Op, f func()) {
 	op.Data = f
 }
 
-// soon does something a little later as this client.
+// soon runs f in this client after a random delay between from and to.
 func (a *agent) soon(from, to time.Duration, f func()) {
 	a.w.after(a.w.between(from, to), func() {
 		a.run(func() {

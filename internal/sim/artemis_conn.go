@@ -42,9 +42,9 @@ type artemisCall struct {
 	correlation int64
 	until       time.Time
 	// result is what the waiting thread will find when it wakes. A later one overwrites it.
-	result verdict
+	result opResult
 	waking bool
-	then   func(verdict)
+	then   func(opResult)
 }
 
 const artemisChannel = wire.FirstSessionChannel
@@ -70,16 +70,16 @@ func (c *artemisConn) tell(p wire.Packet, then func()) {
 }
 
 // ask sends a blocking call. then gets done for OK, undone for an exception, and pending if there was no reply.
-func (c *artemisConn) ask(p wire.Packet, correlation int64, then func(verdict)) {
+func (c *artemisConn) ask(p wire.Packet, correlation int64, then func(opResult)) {
 	c.tell(p, func() {
 		c.call = &artemisCall{correlation: correlation, until: c.now().Add(artemisCallTimeout), then: then}
-		if !c.w.winding && c.w.chance(c.cutPercent) {
+		if !c.w.windingDown && c.w.chance(c.cutPercent) {
 			c.cutDuring(c.call)
 		}
 	})
 }
 
-// cutDuring loses the connection while a call waits. The world's own faults seldom hit that moment.
+// cutDuring breaks the connection while a call waits. The random faults seldom hit that moment.
 func (c *artemisConn) cutDuring(call *artemisCall) {
 	c.a.soon(0, 10*time.Millisecond, func() {
 		if c.call != call || !c.recovered {
@@ -94,7 +94,7 @@ func (c *artemisConn) cutDuring(call *artemisCall) {
 }
 
 // answer wakes the thread that waits for a call. It usually runs at once, and sometimes after a late answer's pause.
-func (c *artemisConn) answer(result verdict) {
+func (c *artemisConn) answer(result opResult) {
 	call := c.call
 	if call == nil {
 		return
@@ -145,7 +145,7 @@ func (c *artemisConn) createSession() {
 
 // created ends a failover in the real client's order: restore, give up the waiting call, let other writes continue.
 func (c *artemisConn) created(p *wire.SessionCreated) {
-	c.w.say("%s is on n%d", c.a.name, c.at+1)
+	c.w.logf("%s is on n%d", c.a.name, c.at+1)
 	first := c.given == 0
 	if c.recovered = true; first {
 		c.given = p.Version
@@ -169,7 +169,7 @@ func (c *artemisConn) hangUp() {
 
 func (c *artemisConn) lost(serial uint32, _ error) {
 	if serial == c.serial {
-		c.w.say("%s lost n%d", c.a.name, c.at+1)
+		c.w.logf("%s lost n%d", c.a.name, c.at+1)
 		c.open, c.recovered, c.out = false, false, nil
 		c.redial(c.w.between(time.Millisecond, artemisRetry))
 	}
@@ -216,7 +216,7 @@ func (c *artemisConn) handle(channel int64, packet wire.Packet, size int) {
 			}
 		}
 	case *wire.Exception:
-		c.w.say("%s got the exception %d on channel %d: %s", c.a.name, p.Code, channel, p.Text)
+		c.w.logf("%s got the exception %d on channel %d: %s", c.a.name, p.Code, channel, p.Text)
 		if channel == artemisChannel {
 			c.answer(undone)
 			return

@@ -96,7 +96,7 @@ func (s *artemisSession) spend(size int) {
 }
 
 // receive also works during a failover, from the buffer of the lost connection.
-func (s *artemisSession) receive(then func(verdict)) []byte {
+func (s *artemisSession) receive(then func(opResult)) []byte {
 	if len(s.buffer) == 0 {
 		then(done)
 		return nil
@@ -130,7 +130,7 @@ func (s *artemisSession) flushAck(then func()) {
 	then()
 }
 
-func (s *artemisSession) send(m *jms.Message, then func(verdict)) {
+func (s *artemisSession) send(m *jms.Message, then func(opResult)) {
 	p := &wire.Send{}
 	// The packet may wait out a failover, so it cannot share the session's converter.
 	converter := wire.Converter{Version: s.c.codec.Version}
@@ -148,7 +148,7 @@ func (s *artemisSession) send(m *jms.Message, then func(verdict)) {
 }
 
 // finish checks for a failover where the real client does: before and after the acknowledgements, and after the reply.
-func (s *artemisSession) finish(commit bool, then func(verdict)) {
+func (s *artemisSession) finish(commit bool, then func(opResult)) {
 	if !commit || s.rollbackOnly {
 		s.rollBack(func() { then(undone) })
 		return
@@ -159,7 +159,7 @@ func (s *artemisSession) finish(commit bool, then func(verdict)) {
 			return
 		}
 		correlation := s.nextCorrelation(wire.VersionCommitCorrelation)
-		s.c.ask(&wire.Commit{Correlation: correlation}, correlation, func(v verdict) {
+		s.c.ask(&wire.Commit{Correlation: correlation}, correlation, func(v opResult) {
 			if v == pending || v == done && s.rollbackOnly {
 				s.c.w.count("core: an unknown outcome")
 				s.rollBack(func() { then(pending) })
@@ -177,7 +177,7 @@ func (s *artemisSession) finish(commit bool, then func(verdict)) {
 // rollBack starts again if a failover interrupts it, as an application would.
 func (s *artemisSession) rollBack(then func()) {
 	step := func(p wire.Packet, next func()) {
-		s.c.ask(p, wire.NoCorrelation, func(v verdict) {
+		s.c.ask(p, wire.NoCorrelation, func(v opResult) {
 			if v == done {
 				next()
 			} else {
@@ -214,5 +214,5 @@ func (s *artemisSession) close() {
 		s.c.hangUp()
 		return
 	}
-	s.c.ask(&wire.Close{}, wire.NoCorrelation, func(verdict) { s.c.hangUp() })
+	s.c.ask(&wire.Close{}, wire.NoCorrelation, func(opResult) { s.c.hangUp() })
 }

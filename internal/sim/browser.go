@@ -9,23 +9,24 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// browser looks at a queue without taking anything, again and again from the front (distribution-mode copy). By the end of a look it has seen each message once that
-// was stored before and that nobody has consumed, and none twice. That it leaves everything as it is, the other clients' checkers say.
+// browser repeatedly browses a queue from its head (distribution mode "copy"). Each pass must show every
+// message that was stored before it began and that no client has consumed, and must show none twice. The checks
+// of the other clients show that browsing changes nothing.
 type browser struct {
-	*foreign
+	*amqpClient
 	queue   string
 	rcv     *engine.Link
-	began   int64             // moment of the look
-	saw     map[*message]bool // by this look
+	began   int64             // the moment at which this pass began
+	saw     map[*message]bool // the messages of this pass
 	looking bool
 	leaving bool
 }
 
-// browserCredit is more than a queue holds.
+// browserCredit is more than any simulated queue holds.
 const browserCredit = 10_000
 
 func (w *workload) newBrowser(name, queue string) *browser {
-	p := &browser{foreign: w.newForeign(name), queue: queue}
+	p := &browser{amqpClient: w.newAMQPClient(name), queue: queue}
 	p.event, p.reset, p.ended = p.moved, p.forget, p.gone
 	return p
 }
@@ -38,7 +39,7 @@ func (p *browser) moved(ev *engine.Event) {
 		p.soon(10*p.w.knobs.think, p.attach)
 	case engine.LinkAttached:
 		p.w.ops++
-		p.began, p.saw = p.w.stamp(), map[*message]bool{}
+		p.began, p.saw = p.w.nextMoment(), map[*message]bool{}
 		_ = p.rcv.SetCredit(browserCredit, true)
 	case engine.Received:
 		p.received(ev.Delivery)
@@ -48,9 +49,9 @@ func (p *browser) moved(ev *engine.Event) {
 	}
 }
 
-// attach begins a look.
+// attach begins a pass.
 func (p *browser) attach() {
-	if p.w.winding || p.leaving {
+	if p.w.windingDown || p.leaving {
 		return
 	}
 	p.looking = true
@@ -65,7 +66,7 @@ func (p *browser) attach() {
 
 func (p *browser) received(d *engine.Delivery) {
 	m := p.w.checker.identified(p.a.name, p.queue, bytes.Clone(d.Payload))
-	d.Dispose(&amqp.Accepted{}, true) // which means nothing
+	d.Dispose(&amqp.Accepted{}, true) // a browser's disposition must have no effect
 	if m == nil {
 		return
 	}
@@ -76,7 +77,8 @@ func (p *browser) received(d *engine.Delivery) {
 	p.w.count("message browsed")
 }
 
-// drained is the end of a look. What nobody has tried to consume by now was in the queue all the time.
+// drained ends a pass. A message that no client has tried to consume was in the queue throughout, so the pass
+// must have shown it.
 func (p *browser) drained() {
 	if !p.looking {
 		return
@@ -89,10 +91,10 @@ func (p *browser) drained() {
 			break
 		}
 	}
-	p.soon(0, p.hangUp) // the next look begins at the front, through another node
+	p.soon(0, p.hangUp) // the next pass starts from the head, on another node
 }
 
-// leave closes the connection, for good.
+// leave closes the connection permanently.
 func (p *browser) leave() {
 	p.leaving = true
 	p.close()
@@ -100,5 +102,5 @@ func (p *browser) leave() {
 }
 
 func (p *browser) gone() bool    { return p.a.dead || p.leaving && p.conn == nil }
-func (p *browser) over() bool    { return p.gone() || p.w.winding && !p.looking }
+func (p *browser) over() bool    { return p.gone() || p.w.windingDown && !p.looking }
 func (p *browser) about() string { return p.a.name + " browses " + p.queue }

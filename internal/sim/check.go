@@ -5,8 +5,9 @@ import (
 	"sort"
 )
 
-// check compares, after the drain, what clients were told with what there was: in linear time, as every message's id is its own.
-func (w *world) check() {
+// check runs after the drain, and compares what the clients were told with what was left in the queues. Message
+// IDs are unique, so it takes linear time.
+func (w *simulation) check() {
 	for _, m := range w.checker.history.list {
 		if !isTopic(m.queue) {
 			w.checker.checkMessage(m)
@@ -17,21 +18,22 @@ func (w *world) check() {
 	for _, t := range w.checker.history.txs {
 		w.checker.checkTx(t)
 	}
-	for _, q := range sortedKeys(w.checker.mortal) {
+	for _, q := range sortedKeys(w.checker.churned) {
 		w.checker.checkConserved(q)
 	}
 	w.cluster.checkDigests()
-	w.cluster.checkForgotten()
-	w.cluster.checkCivil()
+	w.cluster.checkDataLoss()
+	w.cluster.checkWallClock()
 }
 
-// checkMessage is K1, K2 and K3: a message that is stored is consumed once or still there; one that is not is nowhere.
+// checkMessage checks that a stored message was either consumed once or is still queued, and that a message
+// whose send failed never appears (K1, K2, K3).
 func (w *checker) checkMessage(m *message) {
 	taken, maybe := 0, 0
 	for _, h := range m.settles {
-		switch h.took {
+		switch h.result {
 		case done:
-			if !h.back {
+			if !h.rejected {
 				taken++
 			}
 		case pending:
@@ -63,7 +65,7 @@ func (m *message) about() string {
 		s += ", in " + m.tx.name
 	}
 	for _, h := range m.settles {
-		s += ", taken " + h.took.String()
+		s += ", taken " + h.result.String()
 		if h.tx != nil {
 			s += " in " + h.tx.name
 		}
@@ -71,7 +73,8 @@ func (m *message) about() string {
 	return s + ")"
 }
 
-// checkTx is K5 for those that nobody could be asked about: all or nothing of it happened.
+// checkTx checks that a transaction whose outcome stayed unknown took effect either completely or not at all
+// (K5).
 func (w *checker) checkTx(t *txn) {
 	if t.decided != pending || !t.asked {
 		return
@@ -91,9 +94,9 @@ func (w *checker) checkTx(t *txn) {
 		for _, x := range h.m.settles {
 			switch {
 			case x == h:
-			case x.took == done:
+			case x.result == done:
 				other = true
-			case x.took == pending:
+			case x.result == pending:
 				open++
 			}
 		}
@@ -101,7 +104,7 @@ func (w *checker) checkTx(t *txn) {
 		case h.m.drained > 0 || other:
 			no = h.m.about()
 		case open == 0 && !w.removed(h.m):
-			yes = h.m.about() // consumed by nobody else
+			yes = h.m.about() // no other client can have consumed it
 		}
 	}
 	if yes != "" && no != "" {
@@ -109,7 +112,8 @@ func (w *checker) checkTx(t *txn) {
 	}
 }
 
-// applied notes a node's digest after an apply step (K8).
+// applied runs the checks that follow a node's apply step. All nodes must have the same digest at each index
+// (K8).
 func (w *cluster) applied(n *node) {
 	st := n.step.Status()
 	w.checker.watchTime(n)
@@ -123,7 +127,7 @@ func (w *cluster) applied(n *node) {
 	w.digests[st.Applied] = digest
 }
 
-// checkDigests compares the nodes at rest.
+// checkDigests compares the digests of the idle nodes at the end of the run.
 func (w *cluster) checkDigests() {
 	type at struct {
 		index, digest uint64
@@ -150,19 +154,18 @@ func (w *cluster) checkDigests() {
 	}
 }
 
-// fail notes a violation.
+// fail records a violation of the named checker.
 func (w *kernel) fail(checker, format string, args ...any) {
 	text := checker + ": " + fmt.Sprintf(format, args...)
-	w.say("VIOLATION %s", text)
+	w.logf("VIOLATION %s", text)
 	if len(w.violations) < 20 {
 		w.violations = append(w.violations, text)
 	}
 }
 
-// count is a coverage counter (K15).
+// count increments a coverage counter (K15).
 func (w *kernel) count(what string) { w.coverage[what]++ }
 
-// sortedKeys is a map's keys in order.
 func sortedKeys[V any](m map[string]V) []string {
 	keys := make([]string, 0, len(m))
 	for k := range m {

@@ -8,11 +8,12 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// churner sends to and consumes from a queue that administrators delete, purge and make again, by itself and in transactions:
-// what it is told must hold, its links must end with the reason, and with new ones it goes on.
+// churner sends to and consumes from a queue that administrators delete, purge and recreate, both in
+// transactions and outside them. Every result that it gets must be true, its links must close with the right
+// error, and new links must work.
 type churner struct {
-	proven   *client.Sender // the last sender that has stored a message,
-	provenAt int64          // and when it did
+	proven   *client.Sender // the last sender that has stored a message
+	provenAt int64          // the moment at which it did
 
 	*goClient
 	queue  string
@@ -20,8 +21,8 @@ type churner struct {
 	r      *client.Receiver
 	left   int
 	number int
-	open   int  // operations without an answer
-	tx     bool // one of them is a transaction
+	open   int  // operations that have no answer yet
+	tx     bool // one of those operations is a commit
 }
 
 func (w *workload) newChurner(name, queue string, operations int) *churner {
@@ -35,7 +36,7 @@ func (w *workload) newChurner(name, queue string, operations int) *churner {
 
 func (c *churner) think() { c.a.soon(0, 3*c.w.knobs.think, c.next) }
 
-// attach makes links in the place of those that have ended.
+// attach replaces the links that have closed.
 func (c *churner) attach() {
 	if c.snd == nil || c.snd.Err() != nil {
 		c.linkEnded("sender", c.snd != nil, func() error { return c.snd.Err() })
@@ -49,7 +50,7 @@ func (c *churner) attach() {
 	}
 }
 
-// linkEnded checks why a link has ended (K6).
+// linkEnded checks that a link closed only because its queue was deleted, or because the client closed it (K6).
 func (c *churner) linkEnded(which string, was bool, err func() error) {
 	if !was {
 		return
@@ -58,7 +59,7 @@ func (c *churner) linkEnded(which string, was bool, err func() error) {
 	switch {
 	case errors.As(err(), &e) && e.Condition == amqp.ErrCondResourceDeleted || errors.Is(err(), client.ErrClosed):
 		c.w.count("link of a deleted queue")
-		c.w.say("%s attaches a new %s: %v", c.a.name, which, err())
+		c.w.logf("%s attaches a new %s: %v", c.a.name, which, err())
 	default:
 		c.w.fail("K6", "%s's %s has ended with %v", c.a.name, which, err())
 	}
@@ -66,7 +67,7 @@ func (c *churner) linkEnded(which string, was bool, err func() error) {
 
 func (c *churner) next() {
 	switch {
-	case c.ended() || c.left == 0 || c.w.winding:
+	case c.ended() || c.left == 0 || c.w.windingDown:
 		c.left = 0
 		return
 	case c.open > 4 || c.tx:
@@ -87,8 +88,8 @@ func (c *churner) next() {
 	c.think()
 }
 
-// noteStored counts a message that was stored although its sender's queue had been deleted: the client has attached
-// again by itself.
+// noteStored counts a message that was stored although its sender's queue had been deleted. That shows that the
+// client reattached automatically.
 func (c *churner) noteStored(snd *client.Sender, m *message) {
 	for _, op := range c.w.checker.object(c.queue).Operations {
 		deleted := op.Kind == Delete && !op.void && op.Incarnation != 0 && op.Return != 0
@@ -99,10 +100,10 @@ func (c *churner) noteStored(snd *client.Sender, m *message) {
 	c.proven, c.provenAt = snd, m.stored
 }
 
-// send sends by itself. A refusal because the queue is gone means that the link has to be made anew.
+// send sends outside a transaction. If the send is refused because the queue was deleted, it replaces the link.
 func (c *churner) send() {
 	if c.snd == nil {
-		return // it was given up meanwhile, and nothing new is to begin
+		return // the sender was closed, and the run is winding down
 	}
 	m := c.w.checker.newMessage(c.queue)
 	m.begun = true
@@ -116,7 +117,7 @@ func (c *churner) send() {
 		var refused *amqp.Error
 		switch {
 		case err == nil:
-			m.sent, m.stored = done, c.w.stamp()
+			m.sent, m.stored = done, c.w.nextMoment()
 			c.noteStored(snd, m)
 		case errors.Is(err, client.ErrUnknown):
 			c.w.count("send unknown")
@@ -134,9 +135,9 @@ func (c *churner) send() {
 	})
 }
 
-// attachSoon makes a sender anew once its former one has been given up.
+// attachSoon replaces a sender that was closed.
 func (c *churner) attachSoon() {
-	if c.snd == nil && !c.ended() && !c.w.winding {
+	if c.snd == nil && !c.ended() && !c.w.windingDown {
 		c.attach()
 	}
 }
@@ -149,13 +150,13 @@ func (c *churner) take() (*client.Delivery, *message) {
 	return d, c.w.checker.delivered(c.a.name, c.queue, d.Payload)
 }
 
-// consume settles a message by itself.
+// consume accepts a message outside a transaction.
 func (c *churner) consume() {
 	d, m := c.take()
 	if m == nil {
 		return
 	}
-	h := &holding{m: m, call: c.w.stamp()}
+	h := &consumeAttempt{m: m, call: c.w.nextMoment()}
 	m.settles = append(m.settles, h)
 	x := d.Settle(&amqp.Accepted{})
 	c.open++
@@ -164,10 +165,10 @@ func (c *churner) consume() {
 		c.open--
 		switch err := x.Err(); {
 		case err == nil:
-			h.took = done
+			h.result = done
 		case errors.Is(err, client.ErrDeliveryLost):
 			c.w.count("delivery lost")
-			h.took = undone
+			h.result = undone
 		default:
 			c.w.count("settlement unknown")
 		}
@@ -184,9 +185,9 @@ func (c *churner) transact() {
 	c.number++
 	t := w.checker.newTx(fmt.Sprintf("%s/%d", c.a.name, c.number))
 	t.id, t.named = tx.ID(), true
-	w.curious(c.goClient, t)
+	w.maybeWatch(c.goClient, t)
 	if d, m := c.take(); m != nil && tx.Settle(d, &amqp.Accepted{}) == nil {
-		h := &holding{m: m, tx: t, call: w.stamp()}
+		h := &consumeAttempt{m: m, tx: t, call: w.nextMoment()}
 		m.settles = append(m.settles, h)
 		t.settles = append(t.settles, h)
 	}
@@ -210,7 +211,7 @@ func (c *churner) transact() {
 		w.checker.ended(t, op, outcome, c.a.name)
 		if outcome == client.TxCommitted {
 			w.count("commit on a queue that may be deleted")
-			m.stored = w.stamp()
+			m.stored = w.nextMoment()
 		}
 	})
 }

@@ -5,22 +5,23 @@ import (
 	"time"
 )
 
-// event is something that happens at a moment of the world's time. What decides whether it still does stands here and not in a
-// closure, which would be an allocation for each.
+// event is a function that runs at a simulated time. The conditions for running it are fields, because wrapping
+// each function in a closure would allocate.
 type event struct {
 	at  time.Duration
-	seq uint64 // of two at one moment the one that was planned first is first
+	seq uint64 // events with the same time run in the order in which they were scheduled
 	run func()
-	// It is dropped unless count, where there is one, is still what it was; and waits while node, where there is one, stands still.
+	// If count is set, the event is dropped unless *count still equals was. If node is set, the event waits
+	// while that node is frozen.
 	count *int
 	was   int
 	node  *node
 }
 
-// events is a heap, the first event on top.
+// events is a min-heap ordered by time.
 type events []event
 
-// push adds an event. Package container/heap would make a copy in the heap of each: a world has ten thousands.
+// push adds an event. container/heap would allocate for each one, and a run has tens of thousands.
 func (q *events) push(e event) {
 	*q = append(*q, e)
 	s := *q
@@ -35,7 +36,7 @@ func (q *events) push(e event) {
 	s[i] = e
 }
 
-// pop takes the first event out.
+// pop removes and returns the earliest event.
 func (q *events) pop() event {
 	s := *q
 	first, n := s[0], len(s)-1
@@ -61,13 +62,13 @@ func (q *events) pop() event {
 
 func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
 
-// began is the civil moment of every world's beginning.
+// began is the wall-clock time at which every simulation starts.
 var began = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// after plans run.
+// after schedules run to be called after d.
 func (w *kernel) after(d time.Duration, run func()) { w.plan(d, event{run: run}) }
 
-// plan lets an event happen after d.
+// plan schedules e to happen after d.
 func (w *kernel) plan(d time.Duration, e event) {
 	w.seq++
 	if e.at, e.seq = w.now+max(d, 0), w.seq; e.count != nil {
@@ -76,7 +77,8 @@ func (w *kernel) plan(d time.Duration, e event) {
 	w.queue.push(e)
 }
 
-// runUntil lets everything happen that is due up to the moment, or until stop holds.
+// runUntil runs all events that are due by the given time. It returns early once stop, if not nil, returns
+// true.
 func (w *cluster) runUntil(moment time.Duration, stop func() bool) {
 	for len(w.queue) > 0 && w.queue[0].at <= moment && w.fatal == "" {
 		e := w.queue.pop()
@@ -94,7 +96,7 @@ func (w *cluster) runUntil(moment time.Duration, stop func() bool) {
 			return
 		}
 		if w.steps > w.cfg.MaxSteps {
-			w.fail("K10", "%d steps and no end: something goes round and round; %s", w.steps, w.stand())
+			w.fail("K10", "%d steps and no end: something goes round and round; %s", w.steps, w.describe())
 			w.fatal = "steps"
 		}
 	}
@@ -103,8 +105,8 @@ func (w *cluster) runUntil(moment time.Duration, stop func() bool) {
 	}
 }
 
-// stand is where the nodes are, for a world that doesn't end.
-func (w *cluster) stand() (s string) {
+// describe returns the status of each node, for the report of a run that does not finish.
+func (w *cluster) describe() (s string) {
 	for _, n := range w.nodes {
 		if !n.up {
 			s += fmt.Sprintf("n%d is down; ", n.id)
@@ -117,15 +119,15 @@ func (w *cluster) stand() (s string) {
 	return s
 }
 
-// timer is one moment that can be moved: only the newest plan counts.
+// timer is a deadline that can be moved. Only its latest setting fires.
 type timer struct {
 	run  func()
-	at   time.Duration // 0: none
+	at   time.Duration // 0 if the timer is not set
 	plan int
-	ring func() // run, and no plan any more
+	ring func() // stops the timer and calls run
 }
 
-// set plans run at the moment in place of what was planned.
+// set schedules run for the given time, and cancels any earlier setting.
 func (t *timer) set(w *kernel, at time.Duration) {
 	at = max(at, w.now)
 	if t.at == at && t.plan != 0 {
@@ -139,10 +141,10 @@ func (t *timer) set(w *kernel, at time.Duration) {
 	w.plan(at-w.now, event{run: t.ring, count: &t.plan})
 }
 
-// stop drops the plan.
+// stop cancels the timer.
 func (t *timer) stop() { t.at = 0; t.plan++ }
 
-// between draws a time from the range.
+// between returns a random duration in [from, to).
 func (w *kernel) between(from, to time.Duration) time.Duration {
 	if to <= from {
 		return from
@@ -150,5 +152,5 @@ func (w *kernel) between(from, to time.Duration) time.Duration {
 	return from + time.Duration(w.rng.Int64N(int64(to-from)))
 }
 
-// chance is true in p of 100.
+// chance returns true with a probability of p percent.
 func (w *kernel) chance(p int) bool { return w.rng.IntN(100) < p }

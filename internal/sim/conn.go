@@ -10,48 +10,49 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol"
 )
 
-// The time-outs that package server has as well: for the first Open, for a stuck write and for a probe.
+// The time-outs of package server: for the first Open, for a blocked write and for a probe.
 const (
 	openTimeout  = 10 * time.Second
 	writeTimeout = 30 * time.Second
 	probeTime    = 3 * time.Second
 )
 
-// conn is a client connection at its node. It is the gateway.Socket of the same driver that package server uses.
+// conn is the node's end of a client connection. It implements gateway.Socket for the same driver that package
+// server uses.
 type conn struct {
 	n         *node
 	s         *socket
 	local     uint64
 	handshake protocol.Handshake // nil once it is done
-	fe        *gateway.Driver
+	driver    *gateway.Driver
 
-	unread  []byte // in the socket, not read while input is held
-	held    []byte // read and not consumed
-	writing bool   // the socket took all it can
+	unread  []byte // input that waits in the socket while the driver holds reads back
+	held    []byte // input that was read but not consumed
+	writing bool   // the socket's buffer is full
 	stuckAt time.Duration
 	probing time.Duration
 	opened  time.Duration
 	over    bool
 
-	mail  gateway.Mail
-	woken bool   // an event that looks at the mail is planned
-	look  func() // lookAtMail
-	timer timer
+	mail   gateway.Mail
+	woken  bool   // an event that checks the mail is scheduled
+	onWake func() // checkMail, bound once to avoid allocations
+	timer  timer
 }
 
-// openDoor is a login that admits everybody. A client's user comes from its socket instead.
-type openDoor struct{ protocol.Login }
+// anyLogin is a login that admits every client. A client's user comes from its socket instead.
+type anyLogin struct{ protocol.Login }
 
-func (openDoor) Methods() protocol.Methods { return protocol.Methods{Anonymous: true} }
-func (openDoor) Socket() protocol.Socket   { return protocol.Socket{} }
-func (openDoor) Started()                  {}
-func (openDoor) Anonymous() error          { return nil }
-func (openDoor) Audit(string, error)       {}
+func (anyLogin) Methods() protocol.Methods { return protocol.Methods{Anonymous: true} }
+func (anyLogin) Socket() protocol.Socket   { return protocol.Socket{} }
+func (anyLogin) Started()                  {}
+func (anyLogin) Anonymous() error          { return nil }
+func (anyLogin) Audit(string, error)       {}
 
-func (openDoor) Password(context.Context, protocol.Credentials) error      { return nil }
-func (openDoor) Digest(context.Context, string, func([16]byte) bool) error { return nil }
+func (anyLogin) Password(context.Context, protocol.Credentials) error      { return nil }
+func (anyLogin) Digest(context.Context, string, func([16]byte) bool) error { return nil }
 
-// accept takes a client's socket; false: refused, as the node has no epoch.
+// accept accepts a client's socket. It returns false if the node is down, is drained or has no epoch.
 func (n *node) accept(s *socket) bool {
 	if !n.up || n.epoch == 0 || n.drained {
 		return false
@@ -62,26 +63,26 @@ func (n *node) accept(s *socket) bool {
 	if s.protocol != nil {
 		adapter = s.protocol(n)
 	}
-	c.handshake = adapter.Handshake(context.Background(), openDoor{})
+	c.handshake = adapter.Handshake(context.Background(), anyLogin{})
 	n.conns[c.local] = c
 	n.order = append(n.order, c)
 	if len(n.order) == 1 {
 		n.step.WantLease(true)
 	}
-	life := n.life
+	incarnation := n.incarnation
 	tick := c.tick
-	c.timer.run, c.look = func() { n.run(life, tick) }, c.lookAtMail
+	c.timer.run, c.onWake = func() { n.run(incarnation, tick) }, c.checkMail
 	s.up.got = func(b []byte) {
-		if n.runs(life) {
+		if n.runs(incarnation) {
 			c.take(b)
 			return
 		}
-		n.run(life, func() { c.take(b) })
+		n.run(incarnation, func() { c.take(b) })
 	}
-	s.up.ended = func(bool) { n.run(life, func() { c.lost(command.EndReset) }) }
-	s.down.room = func() { n.run(life, func() { c.wrote() }) }
+	s.up.ended = func(bool) { n.run(incarnation, func() { c.lost(command.EndReset) }) }
+	s.down.writable = func() { n.run(incarnation, func() { c.wrote() }) }
 	n.after(openTimeout, func() {
-		if !c.over && (c.fe == nil || !c.fe.Greeted()) {
+		if !c.over && (c.driver == nil || !c.driver.Greeted()) {
 			c.lost(command.EndSilent)
 		}
 	})
@@ -93,44 +94,44 @@ func (n *node) accept(s *socket) bool {
 
 // attach gives the connection to the gateway. Until then, c.fe is nil.
 func (c *conn) attach() {
-	c.mail = gateway.Mail{} // the end of an earlier epoch does not concern it
-	c.fe = gateway.NewDriver(c.n.fe.Accept(c.handshake.Codec, gateway.Options{
+	c.mail = gateway.Mail{} // the end of an earlier epoch does not affect this connection
+	c.driver = gateway.NewDriver(c.n.gateway.Accept(c.handshake.Codec, gateway.Options{
 		Peer:    gateway.Peer{Local: c.local, Principal: cmp.Or(c.s.user, gateway.Anonymous)},
 		Barrier: c.barrier, Browsed: c.browsed,
 	}, c.n.clock()), c)
 }
 
-// barrier is called by the log, within an apply step.
+// barrier queues the result of a read barrier. The replica calls it during an apply step.
 func (c *conn) barrier(id uint64, ok bool) {
 	c.mail.Barriers = append(c.mail.Barriers, gateway.BarrierResult{ID: id, OK: ok})
 	c.wake()
 }
 
-// browsed is called by the log, within an apply step.
+// browsed queues a browser's next messages. The replica calls it during an apply step.
 func (c *conn) browsed(s *command.BrowseSlice) {
 	c.mail.Slices = append(c.mail.Slices, s)
 	c.wake()
 }
 
-// wake plans a look at the mail.
+// wake schedules a check of the mail.
 func (c *conn) wake() {
 	if c.woken || c.over {
 		return
 	}
 	c.woken = true
-	c.n.after(c.n.w.between(0, c.n.w.knobs.wakeup), c.look)
+	c.n.after(c.n.w.between(0, c.n.w.knobs.wakeup), c.onWake)
 }
 
-func (c *conn) lookAtMail() {
+func (c *conn) checkMail() {
 	c.woken = false
-	if c.over || c.fe == nil {
+	if c.over || c.driver == nil {
 		return
 	}
 	c.collect()
 	c.turn()
 }
 
-// take reads from the socket.
+// take handles bytes that arrive on the socket.
 func (c *conn) take(b []byte) {
 	if c.over {
 		return
@@ -142,7 +143,7 @@ func (c *conn) take(b []byte) {
 		}
 		b, c.unread = c.unread, nil
 	}
-	if c.fe.Holding() {
+	if c.driver.Holding() {
 		c.unread = append(c.unread, b...)
 		return
 	}
@@ -150,7 +151,7 @@ func (c *conn) take(b []byte) {
 	c.turn()
 }
 
-// greet runs the handshake; true once the client has logged in.
+// greet runs the handshake, and reports whether the client has logged in.
 func (c *conn) greet() bool {
 	for {
 		step := c.handshake.Step(context.Background(), c.unread)
@@ -164,7 +165,7 @@ func (c *conn) greet() bool {
 			c.close()
 			return false
 		case protocol.LoggedIn:
-			if c.fe == nil {
+			if c.driver == nil {
 				c.attach()
 			}
 			c.handshake = nil
@@ -175,7 +176,7 @@ func (c *conn) greet() bool {
 
 func (c *conn) read(b []byte) {
 	c.held = append(append(make([]byte, 0, len(c.held)+len(b)), c.held...), b...)
-	c.fe.Read(c.held, c.n.clock())
+	c.driver.Read(c.held, c.n.clock())
 }
 
 // Consumed overwrites the buffer, because the server's reader reuses its own.
@@ -192,47 +193,47 @@ func (c *conn) Consumed(n int) {
 	}
 }
 
-// lost says that the socket has ended.
+// lost handles the end of the socket.
 func (c *conn) lost(cause command.EndCause) {
 	if c.over {
 		return
 	}
-	if c.fe == nil {
+	if c.driver == nil {
 		c.close()
 		return
 	}
-	c.fe.Lost(cause, c.n.clock())
+	c.driver.Lost(cause, c.n.clock())
 	c.turn()
 }
 
-// collect takes the mail.
+// collect passes the mail to the driver.
 func (c *conn) collect() {
 	m := c.mail
 	c.mail = gateway.Mail{}
-	c.fe.Collect(&m, c.n.clock())
+	c.driver.Collect(&m, c.n.clock())
 	if m.Reset(); c.mail.Effects == nil {
 		c.mail.Effects = m.Effects
 	}
 }
 
-// wrote: the socket has room again.
+// wrote handles the socket becoming writable again.
 func (c *conn) wrote() {
-	if c.over || c.fe == nil {
+	if c.over || c.driver == nil {
 		return
 	}
 	c.writing = false
-	c.fe.Wrote()
+	c.driver.Wrote()
 	c.turn()
 }
 
-// turn ends what one wake-up began.
+// turn lets the driver flush its work after any event, and then closes the connection or sets its timer.
 func (c *conn) turn() {
 	if c.over {
 		return
 	}
-	c.fe.Turn(c.n.clock())
+	c.driver.Turn(c.n.clock())
 	c.n.plan()
-	if c.fe.Done() {
+	if c.driver.Done() {
 		c.finish()
 		return
 	}
@@ -250,10 +251,11 @@ func (c *conn) Write(b []byte) (done bool) {
 	return !c.writing
 }
 
-// Check starts a probe and ends it [1.5]. The peer's TCP has acknowledged everything when the pipe is empty.
+// Check starts a probe of the client, and judges it after probeTime [1.5]. An empty pipe means that the
+// client's TCP has acknowledged everything.
 func (c *conn) Check(time.Time) {
 	now := c.n.w.now
-	if c.fe.TakeProbe() && c.probing == 0 {
+	if c.driver.TakeProbe() && c.probing == 0 {
 		c.probing = now + probeTime
 	}
 	if c.probing == 0 || now < c.probing {
@@ -261,14 +263,14 @@ func (c *conn) Check(time.Time) {
 	}
 	c.probing = 0
 	if c.writing || c.s.down.bytes > 0 || c.s.down.lost {
-		c.fe.Lost(command.EndSilent, c.n.clock())
+		c.driver.Lost(command.EndSilent, c.n.clock())
 	}
 }
 
-// arm plans the next tick.
+// arm schedules the next tick.
 func (c *conn) arm() {
 	at := c.n.w.now + time.Second
-	if wake := c.fe.Wake(); !wake.IsZero() {
+	if wake := c.driver.Wake(); !wake.IsZero() {
 		at = c.n.moment(wake)
 	}
 	if c.probing != 0 {
@@ -285,24 +287,25 @@ func (c *conn) tick() {
 		return
 	}
 	if c.writing && c.n.w.now >= c.stuckAt+writeTimeout {
-		c.fe.Lost(command.EndSilent, c.n.clock())
+		c.driver.Lost(command.EndSilent, c.n.clock())
 	} else {
-		c.fe.Tick(c.n.clock())
+		c.driver.Tick(c.n.clock())
 	}
 	c.turn()
 }
 
-// finish writes the last bytes and closes the socket; what came meanwhile may be the answer to a ConnOpen that was given up.
+// finish writes the last bytes and closes the socket. The driver still gets the remaining effects, because one
+// may answer a ConnOpen that was abandoned.
 func (c *conn) finish() {
-	c.fe.Finish(func(b []byte) bool { c.s.down.write(b); return true })
+	c.driver.Finish(func(b []byte) bool { c.s.down.write(b); return true })
 	c.close()
 	if len(c.mail.Effects) > 0 {
-		c.fe.Effects(c.mail.Effects, c.n.clock())
+		c.driver.Effects(c.mail.Effects, c.n.clock())
 	}
 	c.n.kick()
 }
 
-// close ends the socket and forgets the connection.
+// close closes the socket and removes the connection from its node.
 func (c *conn) close() {
 	c.over = true
 	c.timer.stop()

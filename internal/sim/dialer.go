@@ -6,19 +6,19 @@ import "time"
 type dialer struct {
 	a      *agent
 	w      *workload
-	serial uint32 // of the connection
-	at     int    // the node that is dialled, from 0
+	serial uint32 // the number of the current connection
+	at     int    // the index of the node to dial
 	retry  time.Time
 
-	pace  time.Duration // how long the client dwells on something, at most
-	ended func() bool   // no further connection
+	pace  time.Duration // the longest pause between two operations
+	ended func() bool   // reports that the client needs no further connection
 }
 
-// newDialer adds a client process to the world. The caller sets the agent's machine, and ended.
+// newDialer adds a client process to the simulation. The caller must set the agent's machine, and ended.
 func (w *workload) newDialer(name string) dialer {
-	d := dialer{a: &agent{w: w, name: name}, w: w, at: w.rng.IntN(w.cluster.reach()), serial: 1, pace: w.pace()}
-	if w.home > 0 {
-		d.at = w.home - 1
+	d := dialer{a: &agent{w: w, name: name}, w: w, at: w.rng.IntN(w.cluster.knownNodes()), serial: 1, pace: w.pace()}
+	if w.firstNode > 0 {
+		d.at = w.firstNode - 1
 	}
 	d.retry = d.a.clock()
 	w.agents = append(w.agents, d.a)
@@ -30,7 +30,7 @@ func (d *dialer) now() time.Time { return d.a.clock() }
 
 // redial gives up the connection, and dials the next node after a pause.
 func (d *dialer) redial(pause time.Duration) {
-	d.at = (d.at + 1) % d.w.cluster.reach()
+	d.at = (d.at + 1) % d.w.cluster.knownNodes()
 	d.retry = d.now().Add(pause)
 	d.serial++
 }

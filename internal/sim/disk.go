@@ -15,43 +15,45 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// Disk is one machine's disk, with the log and the state of its node on it, in memory. It outlives the process (Kill) and,
-// but for what was not synced, the machine (Crash). Usually log and state are twins of the product's, which cost
-// little: a batch of a log is then written as a whole or not at all, as it is once store has recovered.
-// DiskOptions.Real takes store's own, with torn and lost blocks to recover from.
+// Disk is one machine's disk, kept in memory. It holds the node's log and state. Its contents survive the end
+// of the process (Kill), and its synced contents survive a power loss (Crash).
+//
+// By default the log and the state are cheap fakes (MemLog and MemState). The fake log writes a batch
+// completely or not at all, as the real log appears to after recovery. DiskOptions.Real selects the real
+// storage code, which has to recover from torn and lost blocks.
 type Disk struct {
-	rng  *rand.Rand
-	opts DiskOptions
-	life int // of what is open: handles of earlier ones are dead
+	rng         *rand.Rand
+	opts        DiskOptions
+	incarnation int // handles that were opened in an earlier incarnation fail
 
 	synced   logImage
-	unsynced []logImage // what was written since, oldest first
-	lied     bool       // some of it was acknowledged
+	unsynced []logImage // the log after each write since the last sync, oldest first
+	lied     bool       // an unsynced write was reported as synced
 	state    stateImage
-	real     *realDisk // instead of the twins
+	real     *realDisk // replaces the fakes if it is not nil
 
-	fails   int  // writes to come that fail
-	failing bool // all writes fail
-	full    bool
-	lying   bool
-	ops     int  // writes, syncs and changes of names to come before the power goes, of a real log; 0: it stays
-	dark    bool // it is gone
-	wrecked bool // nothing can be read
-	tearing bool // of a real log: the next sync fails
-	slow    int
-	syncs   int // of the twin of the log, so far
+	fails      int  // the number of upcoming writes that fail
+	failing    bool // all writes fail
+	full       bool
+	lying      bool
+	ops        int  // file operations of a real log until the power fails; 0 if no failure is planned
+	poweredOff bool // the power has failed
+	wrecked    bool // nothing on the disk can be read
+	tearing    bool // the next sync of a real log fails
+	slow       int
+	syncs      int // the number of syncs of the fake log
 }
 
-// DiskOptions are what differs between disks without being a fault.
+// DiskOptions configures a Disk.
 type DiskOptions struct {
-	// FlushBytes is about how much is applied between two flushes of the state that nobody asked for, as those of Pebble's
-	// memtables; 1 MiB where 0.
+	// FlushBytes is roughly how many bytes of changes trigger an automatic flush of the state, like the size of
+	// Pebble's memtable. The default is 1 MiB.
 	FlushBytes int
-	// Real puts the product's own log and state on the disk, instead of their twins.
+	// Real uses the real log and state instead of the fakes.
 	Real bool
 }
 
-// NewDisk is an empty disk. rng decides what a fault leaves, and is the disk's alone.
+// NewDisk returns an empty disk. rng decides what survives a fault, and must not be shared.
 func NewDisk(rng *rand.Rand, opts DiskOptions) *Disk {
 	if opts.FlushBytes == 0 {
 		opts.FlushBytes = 1 << 20
@@ -63,10 +65,10 @@ func NewDisk(rng *rand.Rand, opts DiskOptions) *Disk {
 	return d
 }
 
-// Open opens log and state, as they are, for a life of the process. Errors are those of package storage, and only a
-// disk that has lied, or still fails, has a right to them.
+// Open opens the log and the state for a new incarnation of the process. It returns the errors of package
+// storage, and only if the disk has lied about a sync, is corrupt or is still failing.
 //
-// A start always finds room: the node gives its reserve back before.
+// Open succeeds on a full disk, because a real node releases its reserve before it starts.
 func (d *Disk) Open() (replica.Log, replica.State, error) {
 	full := d.full
 	d.full = false
@@ -74,7 +76,7 @@ func (d *Disk) Open() (replica.Log, replica.State, error) {
 	if d.real != nil {
 		return d.openReal()
 	}
-	if err := d.damage(); err != nil {
+	if err := d.corruption(); err != nil {
 		return nil, nil, err
 	}
 	if d.written().bytes > 0 {
@@ -85,11 +87,11 @@ func (d *Disk) Open() (replica.Log, replica.State, error) {
 	return d.OpenLog(), d.OpenState(), nil
 }
 
-// Kill ends what is open, as the end of a process does: what it has written is there, synced or not; what the state had in
-// memory is gone. A write that failed is there or isn't.
+// Kill simulates the end of the process. All completed writes survive, synced or not, and unflushed changes of
+// the state are lost. A write that failed may or may not survive.
 func (d *Disk) Kill() {
-	d.life++
-	d.tearing, d.ops, d.dark = false, 0, false
+	d.incarnation++
+	d.tearing, d.ops, d.poweredOff = false, 0, false
 	if d.real != nil {
 		d.real.close()
 		return
@@ -97,10 +99,10 @@ func (d *Disk) Kill() {
 	d.state.crash(d.rng)
 }
 
-// Crash ends what is open, as a loss of power does: what was not synced is gone, wholly or from some write on.
+// Crash simulates a power loss. All unsynced writes are lost, or those from a random one onwards.
 func (d *Disk) Crash() {
-	d.life++
-	d.tearing, d.ops, d.dark = false, 0, false
+	d.incarnation++
+	d.tearing, d.ops, d.poweredOff = false, 0, false
 	if d.real != nil {
 		d.real.crash(d)
 		d.lied = false
@@ -110,15 +112,15 @@ func (d *Disk) Crash() {
 	d.lose()
 }
 
-// Image is the log that a loss of power would leave at least; nothing may be writing.
+// Image returns the part of the log that would survive any power loss. No write may be in progress.
 func (d *Disk) Image() (logImage, error) {
 	if d.real != nil {
 		return d.real.image()
 	}
-	return d.synced, d.damage()
+	return d.synced, d.corruption()
 }
 
-// Left says once what the last loss of power has left of what a real log had not synced.
+// Left returns what the last power loss did to the unsynced data of a real log, and resets that report.
 func (d *Disk) Left() (left testdisk.Left) {
 	if d.real != nil {
 		left, d.real.left = d.real.left, left
@@ -126,8 +128,8 @@ func (d *Disk) Left() (left testdisk.Left) {
 	return left
 }
 
-// durable is the applied index of the state that a loss of power would leave at least; of a real one package kv asks at
-// a start.
+// durable returns the applied index that would survive any power loss. For a real state it returns the maximum,
+// because package kv makes that check itself when it opens.
 func (d *Disk) durable() uint64 {
 	if d.real != nil {
 		return math.MaxUint64
@@ -135,7 +137,7 @@ func (d *Disk) durable() uint64 {
 	return d.state.applied
 }
 
-// lose drops what was not synced, or the end of it.
+// lose drops a random suffix of the unsynced writes.
 func (d *Disk) lose() {
 	if kept := d.rng.IntN(len(d.unsynced) + 1); kept > 0 {
 		d.synced = d.unsynced[kept-1]
@@ -146,11 +148,11 @@ func (d *Disk) lose() {
 // Fail makes the next n writes to the log fail, at the write or at its sync (EIO).
 func (d *Disk) Fail(n int) { d.fails = n }
 
-// FailForever makes all writes fail, of the log and of the state, until Heal.
+// FailForever makes all writes to the log and the state fail until Heal.
 func (d *Disk) FailForever() { d.failing = true }
 
-// Unplug takes the power away within the writes to come: at the first, or of a real log at one of the first few things that it
-// does to its files. All that is tried from then on fails (EIO), until the Crash that has to follow.
+// Unplug cuts the power during an upcoming write: the next write of the fake log, or file operation number ops
+// of a real log. Every later operation fails with EIO until the caller calls Crash.
 func (d *Disk) Unplug(ops int) {
 	if d.real == nil {
 		d.fails = 1
@@ -159,47 +161,47 @@ func (d *Disk) Unplug(ops int) {
 	d.ops = ops
 }
 
-// powerGone counts down.
+// powerGone counts one file operation, and reports whether the power has failed.
 func (d *Disk) powerGone() bool {
 	if d.ops > 0 {
 		d.ops--
-		d.dark = d.ops == 0
+		d.poweredOff = d.ops == 0
 	}
-	return d.dark
+	return d.poweredOff
 }
 
-// Fill makes the disk full, until Heal or Empty: nothing can be written (ENOSPC).
+// Fill makes all writes fail with ENOSPC until Heal or Empty.
 func (d *Disk) Fill() { d.full = true }
 
-// Empty makes room on it again.
+// Empty undoes Fill.
 func (d *Disk) Empty() { d.full = false }
 
-// Lie makes syncs of the log do nothing but say that they did, until Heal.
+// Lie makes syncs of the log report success without syncing, until Heal.
 func (d *Disk) Lie() { d.lying = true }
 
-// Slow makes a write take up to some number of the world's steps; 0: none. The world asks by Delay.
+// Slow makes each write take up to the given number of steps, which Delay returns.
 func (d *Disk) Slow(steps int) { d.slow = steps }
 
-// Delay is how many steps the next write takes.
+// Delay returns how many steps the next write takes.
 func (d *Disk) Delay() int { return d.rng.IntN(d.slow + 1) }
 
-// Faulty reports that a write fails or lies.
+// Faulty reports whether writes fail or syncs lie.
 func (d *Disk) Faulty() bool { return d.fails > 0 || d.failing || d.full || d.lying }
 
-// Heal ends all faults. What was written and never synced is so until the next sync.
+// Heal ends all faults. Unsynced data stays unsynced until the next sync.
 func (d *Disk) Heal() {
 	d.fails, d.failing, d.full, d.lying, d.slow = 0, false, false, false, 0
-	d.tearing, d.ops, d.dark = false, 0, false
+	d.tearing, d.ops, d.poweredOff = false, 0, false
 }
 
-// Unsynced reports that a Crash may now lose what was acknowledged, since syncs have lied.
+// Unsynced reports whether Crash may lose acknowledged data, because syncs have lied.
 func (d *Disk) Unsynced() bool { return d.lied }
 
-// writeLog writes and syncs.
+// writeLog writes and syncs a new image of the fake log.
 func (d *Disk) writeLog(next logImage) error {
 	d.syncs++
 	if err := d.writeError(); err != nil {
-		if !d.full && d.rng.IntN(2) == 0 { // it was the sync that failed
+		if !d.full && d.rng.IntN(2) == 0 { // the write succeeded and the sync failed
 			d.unsynced = append(d.unsynced, next)
 		}
 		return err
@@ -213,7 +215,7 @@ func (d *Disk) writeLog(next logImage) error {
 	return nil
 }
 
-// writeError is what a write fails with.
+// writeError returns the error of the next write, or nil.
 func (d *Disk) writeError() error {
 	switch {
 	case d.failing:
@@ -227,7 +229,7 @@ func (d *Disk) writeError() error {
 	return nil
 }
 
-// written is the log as the operating system has it.
+// written returns the log as the operating system sees it, including unsynced writes.
 func (d *Disk) written() logImage {
 	if n := len(d.unsynced); n > 0 {
 		return d.unsynced[n-1]
@@ -235,7 +237,7 @@ func (d *Disk) written() logImage {
 	return d.synced
 }
 
-// diskError is the error of a log or a state: final, but where there is only no room.
+// diskError wraps the cause of a failed write as the real storage would. Only a full disk is recoverable.
 func diskError(path string, cause error) error {
 	if errors.Is(cause, syscall.ENOSPC) {
 		return fmt.Errorf("%w: writing to %s: %w", storage.ErrFull, path, cause)
@@ -243,23 +245,23 @@ func diskError(path string, cause error) error {
 	return fmt.Errorf("%w: writing to %s: %w; the node has to stop", storage.ErrDisk, path, cause)
 }
 
-// logImage is what a log holds. Images share entries: those within one are never changed.
+// logImage is the content of a fake log. Images share entries, so an entry is never modified.
 type logImage struct {
-	base, baseTerm uint64      // of the entry before the first
-	entries        []wal.Entry // base+1 and on
+	base, baseTerm uint64      // the index and term of the entry before the first
+	entries        []wal.Entry // from index base+1
 	state          wal.HardState
 	bytes          int64
 }
 
-// entryBytes is what an entry costs beside its data.
+// entryBytes is the overhead of an entry, without its data.
 const entryBytes = 32
 
 func (m logImage) last() uint64 { return m.base + uint64(len(m.entries)) }
 
-// with is the image after an append.
+// with returns the image after an append.
 func (m logImage) with(entries []wal.Entry, state wal.HardState) logImage {
 	m.state = state
-	m.bytes += entryBytes // the batch
+	m.bytes += entryBytes // the batch header
 	if len(entries) == 0 {
 		return m
 	}
@@ -267,7 +269,7 @@ func (m logImage) with(entries []wal.Entry, state wal.HardState) logImage {
 		for _, e := range m.entries[at:] {
 			m.bytes -= entryBytes + int64(len(e.Data))
 		}
-		m.entries = slices.Clip(m.entries[:at]) // another image has those behind
+		m.entries = slices.Clip(m.entries[:at]) // another image still uses the overwritten entries
 	}
 	m.entries = append(m.entries, entries...)
 	for _, e := range entries {
@@ -276,7 +278,7 @@ func (m logImage) with(entries []wal.Entry, state wal.HardState) logImage {
 	return m
 }
 
-// cut is the image without the entries below index; the last one stays.
+// cut returns the image without the entries below index. It always keeps the last entry.
 func (m logImage) cut(index uint64) logImage {
 	index = min(index, m.last())
 	if index <= m.base+1 {
@@ -284,7 +286,7 @@ func (m logImage) cut(index uint64) logImage {
 	}
 	n := index - m.base - 1
 	m.base, m.baseTerm = index-1, m.entries[n-1].Term
-	m.entries = slices.Clone(m.entries[n:]) // so that what was cut is free
+	m.entries = slices.Clone(m.entries[n:]) // lets the removed entries be garbage-collected
 	m.bytes = 0
 	for _, e := range m.entries {
 		m.bytes += entryBytes + int64(len(e.Data))

@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// stored is what an entry is known by.
+// stored identifies a log entry by its term, checksum and type.
 type stored struct {
 	term uint64
 	sum  uint32
@@ -20,26 +20,27 @@ func storedEntry(e *wal.Entry) stored {
 	return stored{e.Term, crc32.Update(uint32(e.Type), castagnoli, e.Data), e.Type}
 }
 
-// ledger is what a node has called durable, entry by entry: what it may tell a leader, and what its disk owes it (K9).
-type ledger struct {
-	entries []stored // of 1 and on
-	term    uint64   // the highest it has stored
+// durableLog records the entries that a node's log has reported as durable. The node may acknowledge them to a
+// leader, so its disk must keep them (K9).
+type durableLog struct {
+	entries []stored // from index 1
+	term    uint64   // the highest term that was stored
 	batch   uint64   // the first index of the last append
 }
 
-// has says that the disk owes the node that entry.
-func (l *ledger) has(index uint64, e stored) bool {
+// has reports whether e was reported as durable at index.
+func (l *durableLog) has(index uint64, e stored) bool {
 	return index <= uint64(len(l.entries)) && l.entries[index-1] == e
 }
 
-// drop forgets what is above last.
-func (l *ledger) drop(last uint64) {
+// drop removes the entries after last.
+func (l *durableLog) drop(last uint64) {
 	if last < uint64(len(l.entries)) {
 		l.entries = l.entries[:last]
 	}
 }
 
-// watchedLog is a node's log with somebody who notes what is said to be on disk.
+// watchedLog wraps a node's log, and records each append in the node's durableLog.
 type watchedLog struct {
 	replica.Log
 	n *node
@@ -48,32 +49,32 @@ type watchedLog struct {
 // Append implements replica.Log.
 func (l *watchedLog) Append(a wal.Append) error {
 	err := l.Log.Append(a)
-	owed := &l.n.owed
+	durable := &l.n.durable
 	if len(a.Entries) > 0 {
-		owed.drop(a.Entries[0].Index - 1) // and where it failed, nobody knows what is there
+		durable.drop(a.Entries[0].Index - 1) // if the append failed, the entries from here on are unknown
 	}
 	if err != nil {
 		return err
 	}
-	owed.term = max(owed.term, a.State.Term)
+	durable.term = max(durable.term, a.State.Term)
 	if len(a.Entries) > 0 {
-		owed.batch = a.Entries[0].Index
+		durable.batch = a.Entries[0].Index
 		l.n.w.store(l.n, a.Entries)
 	}
 	return nil
 }
 
-// store notes entries that follow on what a node has, and compares them with those of other nodes: the same index and term
-// is the same entry everywhere.
+// store records entries that extend a node's log. It checks that all nodes have the same entry for an index and
+// term.
 func (w *cluster) store(n *node, entries []wal.Entry) {
 	for i := range entries {
 		e := &entries[i]
-		if e.Index != uint64(len(n.owed.entries))+1 {
-			w.fail("K9", "n%d stores entry %d behind %d", n.id, e.Index, len(n.owed.entries))
+		if e.Index != uint64(len(n.durable.entries))+1 {
+			w.fail("K9", "n%d stores entry %d behind %d", n.id, e.Index, len(n.durable.entries))
 			return
 		}
 		is := storedEntry(e)
-		n.owed.entries = append(n.owed.entries, is)
+		n.durable.entries = append(n.durable.entries, is)
 		for uint64(len(w.entries)) < e.Index {
 			w.entries = append(w.entries, nil)
 		}
@@ -92,19 +93,20 @@ func (w *cluster) store(n *node, entries []wal.Entry) {
 	}
 }
 
-// committed notes what a node has applied: a majority called it durable before (K9).
+// noteCommitted records the entries that a node has applied. It checks that a majority reported each as durable
+// first (K9).
 func (w *cluster) noteCommitted(n *node, applied uint64) {
-	for index := uint64(len(w.committed)) + 1; index <= min(applied, uint64(len(n.owed.entries))); index++ {
-		if n.owed.entries[index-1].kind == confChange {
+	for index := uint64(len(w.committed)) + 1; index <= min(applied, uint64(len(n.durable.entries))); index++ {
+		if n.durable.entries[index-1].kind == confChange {
 			w.noteConfiguration(n, index)
 		}
 	}
 	for index := uint64(len(w.committed)) + 1; index <= applied; index++ {
-		if index > uint64(len(n.owed.entries)) {
-			w.fail("K9", "n%d has applied entry %d, and has %d of them on disk", n.id, index, len(n.owed.entries))
+		if index > uint64(len(n.durable.entries)) {
+			w.fail("K9", "n%d has applied entry %d, and has %d of them on disk", n.id, index, len(n.durable.entries))
 			return
 		}
-		is := n.owed.entries[index-1]
+		is := n.durable.entries[index-1]
 		w.committed = append(w.committed, is)
 		if !w.safe(index, is) {
 			w.fail("K9", "n%d has applied entry %d, which is on the disks of %d of %d nodes, and the voters are %v", n.id, index, w.holders(index, is), len(w.nodes), w.electorates())
@@ -112,25 +114,26 @@ func (w *cluster) noteCommitted(n *node, applied uint64) {
 	}
 }
 
-// holders counts the nodes whose disk owes an entry.
+// holders counts the nodes that have reported an entry as durable.
 func (w *cluster) holders(index uint64, is stored) (n int) {
 	for _, other := range w.nodes {
-		if other.owed.has(index, is) {
+		if other.durable.has(index, is) {
 			n++
 		}
 	}
 	return n
 }
 
-// checkDisk looks at a node's disk after its end, without its process: what it called durable is there, what was committed on a
-// majority of disks, and nothing was cut that the state hasn't (K9). before tells what the disk had a right to lose.
-func (w *cluster) checkDisk(n *node, forgets bool) {
+// checkDisk inspects a node's disk after a crash (K9). The disk must have every entry that was reported as
+// durable, and its log must not be truncated beyond the flushed state. A majority of disks must still have each
+// committed entry. mayLose is set if an injected fault allows this disk to lose durable data.
+func (w *cluster) checkDisk(n *node, mayLose bool) {
 	image, err := n.disk.Image()
 	if err != nil {
-		if forgets {
-			n.forgot = true
+		if mayLose {
+			n.lostData = true
 		}
-		if !forgets || !isDamage(err) {
+		if !mayLose || !isCorruption(err) {
 			w.fail("K9", "n%d's disk: %v", n.id, err)
 		}
 		return
@@ -138,21 +141,21 @@ func (w *cluster) checkDisk(n *node, forgets bool) {
 	if applied := n.disk.durable(); applied < image.base {
 		w.fail("K9", "n%d's log begins behind entry %d, its state has %d", n.id, image.base, applied)
 	}
-	if at, ok := n.owed.missing(&image); ok {
-		if !forgets {
+	if at, ok := n.durable.missing(&image); ok {
+		if !mayLose {
 			w.fail("K9", "n%d called entry %d durable, and its disk doesn't have it (%d to %d)", n.id, at, image.base+1, image.last())
 		}
-		n.owed.drop(at - 1)
-		n.forgot = forgets
+		n.durable.drop(at - 1)
+		n.lostData = mayLose
 	}
-	if image.state.Term < n.owed.term && !forgets {
-		w.fail("K9", "n%d stored term %d, and its disk has %d", n.id, n.owed.term, image.state.Term)
+	if image.state.Term < n.durable.term && !mayLose {
+		w.fail("K9", "n%d stored term %d, and its disk has %d", n.id, n.durable.term, image.state.Term)
 	}
 	w.count("disk checked")
 	w.checkHolders(n)
 }
 
-// checkHolders: what was committed is on a majority of disks (K9).
+// checkHolders checks that a majority of disks has each committed entry (K9).
 func (w *cluster) checkHolders(n *node) {
 	for i, is := range w.committed {
 		if !w.safe(uint64(i)+1, is) {
@@ -162,8 +165,8 @@ func (w *cluster) checkHolders(n *node) {
 	}
 }
 
-// missing is the first entry that an image lacks.
-func (l *ledger) missing(image *logImage) (index uint64, ok bool) {
+// missing returns the first durable entry that the image lacks.
+func (l *durableLog) missing(image *logImage) (index uint64, ok bool) {
 	for i := image.base; i < uint64(len(l.entries)); i++ {
 		if i >= image.last() || storedEntry(&image.entries[i-image.base]) != l.entries[i] {
 			return i + 1, true
@@ -172,17 +175,18 @@ func (l *ledger) missing(image *logImage) (index uint64, ok bool) {
 	return 0, false
 }
 
-// opened compares what a node's process finds with what its disk owes it, and adds what it finds beyond that.
+// opened checks the log that a starting node finds against its durableLog, and records any further entries in
+// it.
 func (w *cluster) opened(n *node, log replica.Log) error {
 	first, last := log.FirstIndex(), log.LastIndex()
-	if have := uint64(len(n.owed.entries)); last < have {
-		if n.flipped && last+1 >= n.owed.batch {
-			w.count("last batch damaged") // nothing behind it says that it was synced
-			n.forgot = true
+	if have := uint64(len(n.durable.entries)); last < have {
+		if n.flipped && last+1 >= n.durable.batch {
+			w.count("last batch damaged") // no later batch proves that this one was synced
+			n.lostData = true
 		} else {
 			w.fail("K9", "n%d starts with %d entries, it called %d durable", n.id, last, have)
 		}
-		n.owed.drop(last)
+		n.durable.drop(last)
 	}
 	if last < first {
 		return nil
@@ -194,29 +198,31 @@ func (w *cluster) opened(n *node, log replica.Log) error {
 	for i := range entries {
 		e := &entries[i]
 		switch {
-		case e.Index > uint64(len(n.owed.entries)) || storedEntry(e) == n.owed.entries[e.Index-1]:
-		case n.flipped && e.Index >= n.owed.batch:
-			n.forgot = true // what the last batch replaced is back
-			n.owed.drop(e.Index - 1)
+		case e.Index > uint64(len(n.durable.entries)) || storedEntry(e) == n.durable.entries[e.Index-1]:
+		case n.flipped && e.Index >= n.durable.batch:
+			n.lostData = true // the entries that the last batch overwrote are back
+			n.durable.drop(e.Index - 1)
 		default:
 			w.fail("K9", "n%d starts with another entry %d than it stored", n.id, e.Index)
 		}
 	}
-	if more := uint64(len(n.owed.entries)) + 1; more <= last && more >= first {
+	if more := uint64(len(n.durable.entries)) + 1; more <= last && more >= first {
 		w.store(n, entries[more-first:])
 	}
 	return nil
 }
 
-// caughtUp says that all nodes but one have everything that was committed, and know its terms: it may come back without what it has
-// forgotten. Before, it and a node that lags could elect a leader that lacks it (faults.md, "A known limit").
+// caughtUp reports whether all other nodes have every committed entry, and a term at least as high as that of
+// but. Only then may but return after losing data. Earlier, it and a lagging node could elect a leader that
+// lacks a committed entry (faults.md, "A known limit").
 func (w *cluster) caughtUp(but *node) bool {
 	for _, n := range w.nodes {
 		if n == but || n.gone {
 			continue
 		}
 		last := len(w.committed)
-		if len(n.owed.entries) < last || n.owed.term < but.owed.term || last > 0 && n.owed.entries[last-1] != w.committed[last-1] {
+		if len(n.durable.entries) < last || n.durable.term < but.durable.term ||
+			last > 0 && n.durable.entries[last-1] != w.committed[last-1] {
 			return false
 		}
 	}

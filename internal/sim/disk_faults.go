@@ -8,14 +8,15 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// diskFault draws what a disk does. At the first error the process must end, and answer nothing that rests on what failed (C14).
+// diskFault injects a random disk fault. A node must stop at the first disk error, and must not acknowledge
+// anything that depends on the failed write (C14).
 func (w *injector) diskFault(n *node, lasts time.Duration, steps int) {
 	if !n.up {
 		return
 	}
 	kind := steps % 8
 	if n.disk.real != nil && w.rng.IntN(3) == 0 {
-		kind = []int{4, 7}[steps%2] // what only a real disk can show
+		kind = []int{4, 7}[steps%2] // faults that only real storage can show
 	}
 	switch kind {
 	case 0, 1, 2, 4:
@@ -36,14 +37,14 @@ func (w *injector) diskFault(n *node, lasts time.Duration, steps int) {
 	}
 }
 
-// failDisk lets a disk fail once, for ever or for want of space, or lose its power within a write.
+// failDisk makes a disk fail once, fail permanently, fill up, or lose power during a write.
 func (w *injector) failDisk(n *node, kind, steps int, lasts time.Duration) {
 	if kind == 2 {
 		w.fillDisk(n, lasts)
 		return
 	}
-	w.say("n%d's disk fails", n.id)
-	n.ill = true
+	w.logf("n%d's disk fails", n.id)
+	n.diskFailing = true
 	switch kind {
 	case 0:
 		n.disk.Fail(1)
@@ -57,10 +58,10 @@ func (w *injector) failDisk(n *node, kind, steps int, lasts time.Duration) {
 	}
 }
 
-// fillDisk leaves no room on a disk for a while: its node waits, and has to go on with everything when there is some again.
+// fillDisk fills a disk for a while. Its node must wait, and then continue without losing anything.
 func (w *injector) fillDisk(n *node, lasts time.Duration) {
 	w.count("disk full")
-	w.say("n%d's disk is full for %v", n.id, lasts)
+	w.logf("n%d's disk is full for %v", n.id, lasts)
 	n.disk.Fill()
 	w.after(lasts, func() {
 		if !n.lasting.full {
@@ -69,70 +70,71 @@ func (w *injector) fillDisk(n *node, lasts time.Duration) {
 	})
 }
 
-// hangDisk lets writes answer nothing, for a while.
+// hangDisk blocks all writes to the log for a while.
 func (w *injector) hangDisk(n *node, lasts time.Duration) {
 	w.count("disk hangs")
-	w.say("n%d's disk hangs for %v", n.id, lasts)
+	w.logf("n%d's disk hangs for %v", n.id, lasts)
 	n.hung = true
-	life := n.life
+	incarnation := n.incarnation
 	w.after(lasts, func() {
-		if n.life == life {
+		if n.incarnation == incarnation {
 			n.hung = false
 		}
 	})
 }
 
-// mayDoom says that a node's disk may lose for good what it called durable: one node's in a world, for two of three that forget are
-// a majority, and nothing can be promised then.
-func (w *cluster) mayDoom(n *node) bool {
-	return len(w.founders) > 1 && !w.lonely && w.lost == nil && !n.gone && !n.removed && (w.doomed == nil || w.doomed == n)
+// mayLoseData reports whether n's disk may permanently lose durable data. Only one node at a time may: two of
+// three are a majority, and no guarantee survives that.
+func (w *cluster) mayLoseData(n *node) bool {
+	return len(w.initialVoters) > 1 && !w.singleVoter && w.lost == nil && !n.gone && !n.removed &&
+		(w.lossy == nil || w.lossy == n)
 }
 
-// lie lets a disk's syncs do nothing for a while, and then takes the power away.
+// lie makes a disk ignore syncs for a while, and then cuts the power.
 func (w *injector) lie(n *node, lasts time.Duration) {
-	if !w.cluster.mayDoom(n) {
+	if !w.cluster.mayLoseData(n) {
 		return
 	}
-	w.cluster.doomed = n
+	w.cluster.lossy = n
 	w.count("disk lies")
-	w.say("n%d's disk lies", n.id)
+	w.logf("n%d's disk lies", n.id)
 	n.disk.Lie()
 	w.after(lasts, func() {
-		if n.up && n.disk.Unsynced() && !w.calm {
+		if n.up && n.disk.Unsynced() && !w.healed {
 			n.crash(true)
 		}
 	})
 }
 
-// flip ends a node, changes a bit of its disk, and starts it again.
+// flip crashes a node, flips a bit on its disk, and restarts it.
 func (w *injector) flip(n *node) {
-	if n.disk.real == nil || !w.cluster.mayDoom(n) {
+	if n.disk.real == nil || !w.cluster.mayLoseData(n) {
 		return
 	}
 	n.crash(w.chance(50))
 	if n.held {
-		return // it lied as well
+		return // the disk has also lied about syncs, and its restart is already scheduled
 	}
 	where, err := n.disk.real.flip(n.disk)
 	if err != nil {
 		w.fail("K9", "n%d: a bit can't be changed: %v", n.id, err)
 		return
 	}
-	w.cluster.doomed = n
+	w.cluster.lossy = n
 	n.flipped = true
 	w.count("bit flipped")
-	w.say("n%d's disk has a wrong bit: %s", n.id, where)
+	w.logf("n%d's disk has a wrong bit: %s", n.id, where)
 	n.hold()
 }
 
-// hold keeps a node down whose disk may have forgotten something, until nobody needs it for that.
+// hold keeps a node down whose disk may have lost data, until the other nodes have all committed entries.
 func (n *node) hold() {
 	n.disk.Heal()
 	n.held = true
-	life := n.life
+	incarnation := n.incarnation
 	var look func()
 	look = func() {
-		if n.life != life {
+		if n.incarnation != incarnation {
 			return
 		}
 		if !n.w.caughtUp(n) {
@@ -145,15 +147,16 @@ func (n *node) hold() {
 	n.w.after(n.w.between(n.w.knobs.restart[0], n.w.knobs.restart[1]), look)
 }
 
-// isDamage says that an error tells of lost or wrong data.
-func isDamage(err error) bool {
+// isCorruption reports whether err means that stored data is lost or wrong.
+func isCorruption(err error) bool {
 	return errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrForeign) || errors.Is(err, storage.ErrVersion)
 }
 
-// unfit handles the error of a node that can't start, or go on, for its disk; false: nothing is wrong with the disk.
-func (n *node) unfit(step string, err error) bool {
+// handleDiskError handles an error that stops a node, if an injected disk fault explains it. It reports whether
+// it did.
+func (n *node) handleDiskError(step string, err error) bool {
 	switch {
-	case (n.forgot || n.flipped || n.disk.mayLackBodies()) && isDamage(err):
+	case (n.lostData || n.flipped || n.disk.mayLackBodies()) && isCorruption(err):
 		what := "forgotten data"
 		if n.flipped {
 			what = "wrong bit"
@@ -162,23 +165,23 @@ func (n *node) unfit(step string, err error) bool {
 		if n.recovers() {
 			return true
 		}
-		n.w.say("n%d ends for good: %s: %v", n.id, step, err)
+		n.w.logf("n%d ends for good: %s: %v", n.id, step, err)
 		n.gone = true
 		n.crash(false)
 		return true
-	case n.ill && step == "start" && errors.Is(err, storage.ErrDisk):
+	case n.diskFailing && step == "start" && errors.Is(err, storage.ErrDisk):
 		n.w.count("start on a failing disk")
-		n.w.say("n%d can't start: %v", n.id, err)
+		n.w.logf("n%d can't start: %v", n.id, err)
 		n.crash(false)
 		n.disk.Heal()
-		n.ill = false
+		n.diskFailing = false
 		n.restartLater()
 		return true
 	}
 	return false
 }
 
-// cutTail counts what a start had to make of the end of a log.
+// cutTail counts the kinds of damage that a power loss left at the end of a log.
 func (w *cluster) cutTail(n *node, left testdisk.Left) {
 	for _, c := range []struct {
 		is   bool
@@ -194,13 +197,13 @@ func (w *cluster) cutTail(n *node, left testdisk.Left) {
 			w.count(c.what)
 		}
 	}
-	w.say("n%d has lost unsynced data: %+v", n.id, left)
+	w.logf("n%d has lost unsynced data: %+v", n.id, left)
 }
 
-// checkForgotten: a node that has forgotten what it had acknowledged has found out, or was filled in by another leader.
-func (w *cluster) checkForgotten() {
+// checkDataLoss checks that a node that lost acknowledged entries has either stopped or caught up again.
+func (w *cluster) checkDataLoss() {
 	for _, n := range w.nodes {
-		if !n.forgot || !n.up {
+		if !n.lostData || !n.up {
 			continue
 		}
 		if at := n.step.Status().Applied; at < w.settled {

@@ -18,27 +18,30 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// realDisk is a Disk that holds the product's own log and state, in memory: slower than the twins, but what recovers
-// from torn and lost blocks is the product. Log and state have a file system each, since Pebble writes when it likes:
-// of its files a crash leaves what is synced, which hangs on the calls alone.
+// realDisk holds the real log and state on in-memory file systems. It is slower than the fakes, but exercises
+// the product's own recovery from torn and lost blocks.
+//
+// The log and the state have separate file systems, because Pebble writes in the background at unpredictable
+// times. A crash keeps exactly the synced part of Pebble's files, which depends only on the calls that were
+// made.
 type realDisk struct {
 	logFiles   *testdisk.CrashDisk
 	stateFiles fsys.FS
-	segment    int64          // bytes of a segment of the log
-	open       []func() error // closes what is open, in order
-	log        *wal.Log       // of the running process
-	state      *realState     // of the running process
-	left       testdisk.Left  // of the last loss of power
-	losesAll   bool           // a loss of power leaves nothing of what was not synced
-	lostSynced bool           // a loss of power has followed syncs that lied
-	damage     error          // what Pebble found wrong by itself
+	segment    int64          // the size of a log segment in bytes
+	open       []func() error // functions that close the open handles, in order
+	log        *wal.Log       // the log of the running process
+	state      *realState     // the state of the running process
+	left       testdisk.Left  // the damage that the last power loss did
+	losesAll   bool           // a power loss drops all unsynced data
+	lostSynced bool           // a power loss has followed syncs that lied
+	corruption error          // corruption that Pebble found in the background
 }
 
 const (
-	// realFlushBytes bounds DiskOptions.FlushBytes, so that Pebble has no reason to flush by itself; realFlushLeast does so from
-	// below, since each flush makes a table.
+	// DiskOptions.FlushBytes is clamped to this range. The upper limit keeps Pebble from flushing on its own.
+	// The lower limit keeps the number of tables small, because each flush creates one.
 	realFlushBytes, realFlushLeast = 128 << 10, 2 << 10
-	// realTables is after how many flushes the tables are compacted.
+	// realTables is the number of flushes between compactions.
 	realTables = 8
 )
 
@@ -46,7 +49,7 @@ func newRealDisk(segment int64) *realDisk {
 	return &realDisk{logFiles: testdisk.NewCrashDisk(), stateFiles: testdisk.NewMemFS(), segment: segment}
 }
 
-// openReal opens both directories.
+// openReal opens the real log and state.
 func (d *Disk) openReal() (replica.Log, replica.State, error) {
 	r := d.real
 	r.close()
@@ -66,7 +69,7 @@ func (d *Disk) openReal() (replica.Log, replica.State, error) {
 	}
 	r.open = append(r.open, stateDir.Close)
 	state, err := stateDir.OpenState(kv.StateOptions{
-		SpillInApply: true, CacheBytes: 256 << 10, MemTableBytes: 1 << 20, Fatal: func(err error) { r.damage = err },
+		SpillInApply: true, CacheBytes: 256 << 10, MemTableBytes: 1 << 20, Fatal: func(err error) { r.corruption = err },
 		Layout: layout, Log: log,
 	})
 	if err != nil {
@@ -91,7 +94,7 @@ func (r *realDisk) checkpoint() (values map[string][]byte, applied uint64, err e
 	return values, r.state.AppliedIndex(), err
 }
 
-// openLog opens the log, with segments that are full soon.
+// openLog opens the log, with small segments so that it often starts a new one.
 func (r *realDisk) openLog(files fsys.FS, random func() uint64) (*wal.Log, error) {
 	dir, err := datadir.Open(datadir.Options{Dir: "/data", FS: files, Node: 1, Random: random})
 	if err != nil {
@@ -106,7 +109,7 @@ func (r *realDisk) openLog(files fsys.FS, random func() uint64) (*wal.Log, error
 	return log, nil
 }
 
-// close ends what is open. Errors are of no interest: the process is gone.
+// close closes all handles. It ignores errors, because the simulated process is dead.
 func (r *realDisk) close() {
 	for _, c := range r.open {
 		_ = c()
@@ -114,7 +117,7 @@ func (r *realDisk) close() {
 	r.open = nil
 }
 
-// crash leaves what a loss of power leaves.
+// crash replaces both file systems with what a power loss leaves of them.
 func (r *realDisk) crash(d *Disk) {
 	r.lostSynced = r.lostSynced || d.lied
 	past := *r
@@ -128,11 +131,11 @@ func (r *realDisk) crash(d *Disk) {
 	r.open = nil
 }
 
-// mayLackBodies reports that the disk has lost data that it called synced. Its log can be intact all the same, if the
-// loss is in segments that only the state still has. The node then finds out when it reads a body.
+// mayLackBodies reports whether the disk has lost data that it reported as synced. The log can still be intact,
+// if the loss is in segments that only the state refers to. The node then finds the loss when it reads a body.
 func (d *Disk) mayLackBodies() bool { return d.real != nil && d.real.lostSynced }
 
-// image is the log that a loss of power would leave at least.
+// image returns the part of the log that would survive any power loss.
 func (r *realDisk) image() (image logImage, err error) {
 	offline := realDisk{segment: r.segment}
 	defer offline.close()
@@ -148,7 +151,7 @@ func (r *realDisk) image() (image logImage, err error) {
 	return image, err
 }
 
-// flip changes a bit of the log, of the stamp or of a table of the state, and says where.
+// flip flips a bit in the log, in the identity file or in a table of the state, and describes the place.
 func (r *realDisk) flip(d *Disk) (where string, err error) {
 	if d.rng.IntN(4) > 0 {
 		name, at := r.logFiles.Flip(d.rng, func(name string) bool {
@@ -175,7 +178,7 @@ func (r *realDisk) flip(d *Disk) (where string, err error) {
 	return fmt.Sprintf("byte %d of %s", at, name), err
 }
 
-// decide is what becomes of a write or sync of the log.
+// decide returns the fault for a write to the log, or for a sync if bytes is 0.
 func (d *Disk) decide(_ string, bytes int) testdisk.Fault {
 	switch {
 	case bytes == 0 && d.lying:
@@ -196,14 +199,14 @@ func (d *Disk) decide(_ string, bytes int) testdisk.Fault {
 		return testdisk.Fault{Err: err, Bytes: d.rng.IntN(min(bytes, 32))} // less than a batch
 	}
 	if d.rng.IntN(3) > 0 {
-		d.tearing = true // the write is done, its sync fails
+		d.tearing = true // the write succeeds, and its sync fails
 		return testdisk.Fault{}
 	}
-	// a batch is padded: often all that counts is there
+	// A batch is padded, so a partial write often contains all of its data.
 	return testdisk.Fault{Err: err, Bytes: d.rng.IntN(2) * d.rng.IntN(bytes)}
 }
 
-// realState flushes when the twin would, and compacts now and then.
+// realState wraps the real state. It flushes as often as the fake does, and compacts periodically.
 type realState struct {
 	*kv.State
 	d       *Disk
@@ -212,7 +215,8 @@ type realState struct {
 	closed  bool
 }
 
-// Close implements replica.State. Again it does nothing: the end of the process closes what is open.
+// Close implements replica.State. It may be called twice, because the end of the process also closes all
+// handles.
 func (s *realState) Close() error {
 	if s.closed {
 		return nil
@@ -228,7 +232,7 @@ func (s *realState) Apply(b *kv.Batch, applied uint64) error {
 	}
 	err := s.State.Apply(b, applied)
 	if err == nil {
-		err = s.d.real.damage
+		err = s.d.real.corruption
 	}
 	if err != nil || s.bytes < min(max(s.d.opts.FlushBytes, realFlushLeast), realFlushBytes) {
 		return err
@@ -257,13 +261,13 @@ func (s *realState) Flush() error {
 // Clean implements replica.State.
 func (s *realState) Clean(tight bool) error {
 	if s.d.failing || s.d.full {
-		return nil // it would flush, and Pebble's file system has no faults
+		return nil // Clean would flush, and Pebble's file system cannot inject the fault
 	}
 	return s.State.Clean(tight)
 }
 
-// each calls fn with what every file of log and state holds: for a hash over all that a world has written. Pebble's manifests have
-// the time of day in them.
+// each calls fn with the name and contents of every file, for the hash of the run. It skips the contents of
+// Pebble's manifests, which contain the real time.
 func (r *realDisk) each(fn func(b []byte)) {
 	piece := make([]byte, 16<<10)
 	for _, at := range []struct {
@@ -285,7 +289,7 @@ func (r *realDisk) each(fn func(b []byte)) {
 				continue
 			}
 			for n := len(piece); n == len(piece); {
-				n, _ = io.ReadFull(f, piece) // what can't be read differs as well
+				n, _ = io.ReadFull(f, piece) // a read error changes the hash too
 				fn(piece[:n])
 			}
 			_ = f.Close()

@@ -21,7 +21,7 @@ func newTestDisk(seed uint64, real bool) *Disk {
 	return NewDisk(rand.New(rand.NewPCG(seed, 1)), DiskOptions{FlushBytes: 8 << 10, Real: real})
 }
 
-// reopen opens what is on a disk.
+// reopen opens the disk's log and state.
 func reopen(t *testing.T, d *Disk) (replica.Log, replica.State) {
 	t.Helper()
 	l, s, err := d.Open()
@@ -32,13 +32,13 @@ func reopen(t *testing.T, d *Disk) (replica.Log, replica.State) {
 	return l, s
 }
 
-// emptyLog is a replica.Log as the suite wants it.
+// emptyLog adds the Empty method that the conformance suite needs.
 type emptyLog struct{ replica.Log }
 
 func (l emptyLog) Empty() bool { return l.LastIndex() == 0 && l.HardState() == wal.HardState{} }
 
-// The disks pass what the product's own pass: the twins, and the product's own under the faults' file system.
-func TestDisks(t *testing.T) {
+// Both kinds of simulated disk pass the conformance suites of the real log and state.
+func TestSimulatedDisksPassTheStorageSuites(t *testing.T) {
 	for name, real := range map[string]bool{"twins": false, "real": true} {
 		t.Run(name, func(t *testing.T) {
 			storagetest.RunLog(t, func(*testing.T) storagetest.Disk[storagetest.Log] {
@@ -61,7 +61,7 @@ func TestDisks(t *testing.T) {
 	}
 }
 
-// entry is an append of one entry.
+// entry returns an append of one entry.
 func entry(index uint64) wal.Append {
 	return wal.Append{State: wal.HardState{Term: 1}, Entries: []wal.Entry{{Index: index, Term: 1, Data: []byte("data")}}}
 }
@@ -76,17 +76,17 @@ func appends(l replica.Log, last uint64) error {
 	return nil
 }
 
-// diskFault is a fault, and what it may leave.
+// diskFault is a fault, and the range of logs that may survive it.
 type diskFault struct {
 	name     string
 	fault    func(*Disk)
 	err      error
-	min, max uint64 // of the last index after the end of the process
-	power    uint64 // the lowest after a loss of power
+	min, max uint64 // the range of the last index after the process is killed
+	power    uint64 // the lowest last index after a power loss
 }
 
-// What each fault leaves behind after the end of the process, and after a loss of power.
-func TestDiskFaults(t *testing.T) {
+// Each fault leaves the expected part of the log, after a kill and after a power loss.
+func TestDiskFaultsLeaveTheExpectedLog(t *testing.T) {
 	for _, c := range []diskFault{
 		{"none", func(*Disk) {}, nil, 6, 6, 6},
 		{"one write fails", func(d *Disk) { d.Fail(1) }, syscall.EIO, 3, 4, 3},
@@ -134,7 +134,7 @@ func (c *diskFault) test(t *testing.T, real bool) {
 			if l, _, err = d.Open(); err != nil && (c.name != "syncs lie" || !errors.Is(err, storage.ErrCorrupt)) {
 				t.Fatal(err)
 			} else if err != nil {
-				continue // a disk that lies may end a node
+				continue // a disk that lies may leave a corrupt log
 			}
 			power = min(power, l.LastIndex())
 		}
@@ -145,7 +145,7 @@ func (c *diskFault) test(t *testing.T, real bool) {
 	}
 }
 
-// goesOn: after the fault the disk is as good as new.
+// goesOn checks that the disk works normally after the fault.
 func (c *diskFault) goesOn(t *testing.T, d *Disk) {
 	d.Kill()
 	l, _ := reopen(t, d)
@@ -158,14 +158,14 @@ func (c *diskFault) goesOn(t *testing.T, d *Disk) {
 	}
 }
 
-// diskLife does much to a disk, in ten lives, and says what it found.
-func diskLife(t *testing.T, seed uint64, real bool) (found []string) {
+// exerciseDisk runs random operations on a disk through ten restarts, and returns what each restart found.
+func exerciseDisk(t *testing.T, seed uint64, real bool) (found []string) {
 	d, rng := newTestDisk(seed, real), rand.New(rand.NewPCG(seed, 2))
-	for life := range 10 {
+	for incarnation := range 10 {
 		l, s := reopen(t, d)
 		n := 0
 		err := s.IterateRange([]byte{0}, []byte{1}, func(_, v []byte) bool { n += len(v); return true })
-		found = append(found, fmt.Sprint(life, l.FirstIndex(), l.LastIndex(), l.HardState(), s.AppliedIndex(), n, err))
+		found = append(found, fmt.Sprint(incarnation, l.FirstIndex(), l.LastIndex(), l.HardState(), s.AppliedIndex(), n, err))
 		for range 40 {
 			a := entry(l.LastIndex() + 1)
 			a.Entries[0].Data = make([]byte, rng.IntN(5000))
@@ -195,19 +195,19 @@ func diskLife(t *testing.T, seed uint64, real bool) (found []string) {
 	return found
 }
 
-// The same seed and calls leave the same, whatever Pebble does in the background.
+// The same seed and calls give the same contents, whatever Pebble does in the background.
 func TestDiskIsDeterministic(t *testing.T) {
 	for seed := range uint64(2) {
 		for name, real := range map[string]bool{"twins": false, "real": true} {
-			if first, second := diskLife(t, seed, real), diskLife(t, seed, real); !slices.Equal(first, second) {
+			if first, second := exerciseDisk(t, seed, real), exerciseDisk(t, seed, real); !slices.Equal(first, second) {
 				t.Errorf("%s, seed %d:\n%q, then\n%q", name, seed, first, second)
 			}
 		}
 	}
 }
 
-// What belongs to a process that has ended does nothing any more.
-func TestDeadHandles(t *testing.T) {
+// Handles of a process that has ended return errors.
+func TestHandlesFailAfterTheirProcessEnds(t *testing.T) {
 	d := testDisk(1)
 	l, s := d.OpenLog(), d.OpenState()
 	d.Kill()
@@ -222,8 +222,8 @@ func TestDeadHandles(t *testing.T) {
 	}
 }
 
-// What replaces the end of a log on a disk that lies, and is lost, leaves what was there before.
-func TestLostReplacement(t *testing.T) {
+// If a lying disk loses an append that overwrote the end of the log, the old entries come back.
+func TestLostOverwriteRestoresTheOldEntries(t *testing.T) {
 	seen := map[uint64]bool{}
 	for seed := range uint64(20) {
 		d := testDisk(seed)
@@ -249,8 +249,9 @@ func TestLostReplacement(t *testing.T) {
 	}
 }
 
-// A failing disk ends the state at its flush, a full one has it wait; what was flushed is there afterwards.
-func TestStateFaults(t *testing.T) {
+// A flush to a failing disk stops the state, and a flush to a full disk can be retried. Flushed changes survive
+// both.
+func TestFlushStopsOnAFailingDiskAndWaitsOnAFullOne(t *testing.T) {
 	for _, full := range []bool{true, false} {
 		fault, want := (*Disk).FailForever, storage.ErrDisk
 		if full {

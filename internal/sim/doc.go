@@ -1,26 +1,28 @@
-// Package sim runs a whole cluster in one goroutine from one seed: the real state, replica (raft included), frontend,
-// engine and client.Core, on simulated disks, with a simulated network, clock and clients. Nothing in it waits: every
-// message, write, timer and fault is an event in one queue, and the same seed gives the same events, byte for byte.
+// Package sim is a deterministic simulator of a whole cluster. It runs the real state machine, replica (with
+// raft), gateway, protocol adapters and Go client in one goroutine, on simulated disks, networks and clocks.
+// Nothing blocks: every message, write, timer and fault is an event in one queue, and the same seed gives the
+// same events, byte for byte.
 //
-// [Run] is one world: a workload under faults, then everything is healed, the queues are drained, and the checkers (K1
-// to K6, K8 to K11 and K14 of rules.md, and the coverage counters K15) compare what the clients were told with what
-// there is. What is small, queues and the outcomes of transactions, has to be linearizable (K7): its histories go to
-// [Config].Judge, as the search for an order takes a module that only tests need.
+// [Run] runs one simulation. Clients work while faults are injected. Then the faults end, the queues are
+// drained, and the checkers compare what the clients were told with what happened. docs/internals/rules.md
+// lists the checkers as K1 to K15. The histories of administered queues and of transaction outcomes must be
+// linearizable (K7). They are passed to [Config].Judge, because that check needs a module that only tests may
+// import.
 //
-// What stands for what: a node is a replica.Stepper and a gateway.Node with its Conns, driven in the order of package
-// server; a crash drops all of it but the disk. A Go client is a client.Core; somebody else's is an engine.Conn: one as
-// Qpid JMS is, takers that poll or hold, one that numbers its sends by itself, and a hostile one, whose bytes are
-// wrong.
+// A simulated node is a replica.Stepper and a gateway.Node, driven in the same order as package server drives
+// them. A crash discards everything except the disk. A Go client is the real state machine of package client.
+// Other AMQP clients are built on engine.Conn: one behaves like Qpid JMS, some poll or hold messages, one
+// numbers its own sends, and one corrupts its bytes. Two more imitate the clients of Artemis and Open MQ.
 //
-// A world has five parts (parts.go): the kernel with the clock and the events, the checker of what clients were told,
-// the cluster of nodes, the workload of clients, and the injector of faults.
+// A simulation has five parts (parts.go): the kernel with the clock and the event queue, the checker, the
+// cluster, the workload of clients, and the fault injector.
 //
-// In some worlds an operator changes the members ([cluster.startOperator]): nodes join, leave and take each other's
-// places, under the same faults and for the same checkers; K8 then also says that no id is used twice and that only who
-// was removed ends as one that was, K10 that the members become those that were asked for.
+// In some runs an operator adds, removes and replaces nodes ([cluster.startOperator]), under the same faults
+// and checkers. Then no node ID may be used twice, only a removed node may exit as removed (K8), and the
+// membership must end up as requested (K10).
 //
-// The interleavings of the design (numbers such as [1.1]) are played as stories of their own, in worlds without chance:
-// testdata/README.md is their table, and testdata has their transcripts.
+// The scripted scenarios replay specific interleavings, numbered like [1.1], without randomness. testdata holds
+// their transcripts, and testdata/README.md lists them.
 //
-// A failure is replayed by its seed: `make sim SEEDS=1 SEED=n` prints the transcript.
+// To replay a failure, run `make sim SEEDS=1 SEED=n`, which prints the transcript.
 package sim

@@ -10,8 +10,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Bounds of what must end once everything is healed (K10). A dead client's messages come back after its idle time-out and a
-// grace period of 60 s.
+// Time limits for the phases after the faults have ended (K10). They allow for a dead client, whose messages
+// return only after its idle time-out and a grace period of 60 s.
 const (
 	finishBound = 90 * time.Second
 	drainBound  = 240 * time.Second
@@ -19,21 +19,21 @@ const (
 )
 
 // heal ends all faults, except those of a minority in liveness mode.
-func (w *world) heal() {
-	w.say("healed")
-	w.calm = true
+func (w *simulation) heal() {
+	w.logf("healed")
+	w.healed = true
 	for _, n := range w.injector.chooseMinority() {
 		w.injector.keepFaults(n)
 	}
 	for _, n := range w.cluster.nodes {
 		n.dies, n.writes, n.flaps, n.slow, n.onEffect = 0, 0, 0, 0, nil
-		w.injector.mend(n)
+		w.injector.reconnect(n)
 		n.resume()
-		n.revive()
+		n.undrain()
 		n.disk.Heal()
-		n.ill, n.hung, n.powerless = false, false, false
+		n.diskFailing, n.hung, n.powerless = false, false, false
 	}
-	for _, s := range w.cluster.living() {
+	for _, s := range w.cluster.liveSockets() {
 		s.up.release()
 		s.down.release()
 	}
@@ -45,12 +45,12 @@ func (w *world) heal() {
 	}
 }
 
-// finish lets the clients end what they have begun.
-func (w *world) finish() {
+// finish waits for the clients to complete their work, and checks that every node serves.
+func (w *simulation) finish() {
 	if w.fatal != "" {
 		return
 	}
-	w.winding = true
+	w.windingDown = true
 	w.rightTime()
 	for _, a := range w.workload.agents {
 		w.after(0, a.pump)
@@ -62,7 +62,7 @@ func (w *world) finish() {
 				return false
 			}
 		}
-		return (w.workload.asker == nil || w.workload.asker.open == 0) &&
+		return (w.workload.resolver == nil || w.workload.resolver.open == 0) &&
 			(w.cluster.operator == nil || w.cluster.operator.over()) && !w.cluster.setting
 	})
 	if w.cluster.operator != nil && !w.cluster.operator.over() {
@@ -88,8 +88,9 @@ func (w *world) finish() {
 	w.resolve()
 }
 
-// resolve asks the log about every transaction whose client could not learn its outcome, twice: the answer stays the same.
-func (w *world) resolve() {
+// resolve queries every transaction whose client did not learn its outcome. It asks twice, and the answers must
+// agree.
+func (w *simulation) resolve() {
 	for _, t := range w.checker.history.txs {
 		if !t.asked {
 			t.decide(w.checker, undone, "its client, which never asked for the commit")
@@ -105,10 +106,10 @@ func (w *world) resolve() {
 		return
 	}
 	for _, t := range open {
-		w.workload.askSoon(t)
-		w.workload.askSoon(t)
+		w.workload.resolveSoon(t)
+		w.workload.resolveSoon(t)
 	}
-	w.cluster.runUntil(w.now+askBound, func() bool { return w.workload.asker.open == 0 && w.checker.decided(open) })
+	w.cluster.runUntil(w.now+askBound, func() bool { return w.workload.resolver.open == 0 && w.checker.decided(open) })
 	for _, t := range open {
 		if t.decided == pending {
 			w.fail("K10", "%s: its outcome can't be learned", t.name)
@@ -125,7 +126,7 @@ func (w *checker) decided(txs []*txn) bool {
 	return true
 }
 
-// drainer takes everything that is left.
+// drainer is the client that consumes all remaining messages.
 type drainer struct {
 	*goClient
 	queues map[string]bool
@@ -133,21 +134,22 @@ type drainer struct {
 	open   int
 }
 
-// rested is what a queue hands out while nobody holds any: by priority, and of one producer in order (K4).
-type rested struct {
+// drainOrder tracks the order of deliveries from a queue that has none in flight. They must come by priority,
+// and each producer's messages in the order of sending (K4).
+type drainOrder struct {
 	last     map[string]int
 	priority uint8
-	began    time.Duration // of the log
+	began    time.Duration // the log's time when the drain began
 }
 
-// drain empties all queues, dead letters too.
-func (w *world) drain() {
+// drain empties all queues, including dead-letter queues.
+func (w *simulation) drain() {
 	if w.fatal != "" {
 		return
 	}
 	d := &drainer{queues: map[string]bool{}, last: map[string]int{}}
 	d.goClient = w.workload.newGoClient("drain", false, func() {
-		for _, q := range slices.Concat([]string{"a", "b", "c"}, w.workload.private, sortedKeys(w.checker.mortal)) {
+		for _, q := range slices.Concat([]string{"a", "b", "c"}, w.workload.private, sortedKeys(w.checker.churned)) {
 			d.attach(q)
 		}
 	})
@@ -164,16 +166,17 @@ func (w *world) drain() {
 		w.fail("K10", "%v after everything was healed the queues are not empty: %s", drainBound, d.depths())
 	}
 	w.cluster.settled = uint64(len(w.cluster.committed))
-	w.cluster.runUntil(w.now+3*time.Second, w.cluster.level) // the followers
-	if w.workload.asker != nil {
-		w.workload.asker.k.c.Close(w.workload.asker.a.clock())
+	w.cluster.runUntil(w.now+3*time.Second, w.cluster.allCaughtUp) // let the followers catch up
+	if w.workload.resolver != nil {
+		w.workload.resolver.k.c.Close(w.workload.resolver.a.clock())
 	}
 }
 
-// level says that all nodes that may take part have applied the same, and none has still to find out that it has forgotten something.
-func (w *cluster) level() bool {
+// allCaughtUp reports whether every running node has applied all committed entries, and no node is recovering
+// or has undetected data loss.
+func (w *cluster) allCaughtUp() bool {
 	for _, n := range w.nodes {
-		if n.recovering || n.up && (n.forgot || n.step.Status().Applied != uint64(len(w.committed))) {
+		if n.recovering || n.up && (n.lostData || n.step.Status().Applied != uint64(len(w.committed))) {
 			return false
 		}
 	}
@@ -185,19 +188,19 @@ func (d *drainer) attach(queue string) {
 		return
 	}
 	d.queues[queue] = true
-	rest := true // nobody holds any: what is there comes in order, whatever became of it before
+	rest := true // with nothing in flight, even redelivered messages must come in order
 	for _, q := range d.w.cluster.machine().Queues() {
 		rest = rest && (q.Name != queue || q.InFlight == 0)
 	}
 	r := d.s.NewReceiver(queue, "", 100)
-	from := &rested{last: map[string]int{}, priority: 255, began: d.w.checker.logTime}
+	from := &drainOrder{last: map[string]int{}, priority: 255, began: d.w.checker.logTime}
 	take := func() { d.take(r, queue, from, rest) }
 	d.k.available[r] = take
 	take()
 	d.a.pump()
 }
 
-func (d *drainer) take(r *client.Receiver, queue string, from *rested, rest bool) {
+func (d *drainer) take(r *client.Receiver, queue string, from *drainOrder, rest bool) {
 	for x := r.Take(); x != nil; x = r.Take() {
 		m := d.w.checker.delivered("drain", queue, x.Payload)
 		if m == nil {
@@ -223,12 +226,12 @@ func (d *drainer) take(r *client.Receiver, queue string, from *rested, rest bool
 	}
 }
 
-// ordered checks a message against what a queue at rest has handed out before.
-func (w *checker) ordered(from *rested, m *message) {
+// ordered checks a drained message against the ones that the queue delivered before it.
+func (w *checker) ordered(from *drainOrder, m *message) {
 	if m.hasExpired(from.began) {
 		w.fail("K2", "%s: its time was over, and it is handed out", m.about())
 	}
-	if m.delay > 0 { // it may have come meanwhile
+	if m.delay > 0 { // it may have become due during the drain
 		return
 	}
 	if m.priority > from.priority {
@@ -246,7 +249,7 @@ func (w *checker) ordered(from *rested, m *message) {
 	from.last[key] = m.n
 }
 
-// machine is the machine of a node that knows most.
+// machine returns the state machine of the running node that has applied the most entries.
 func (w *cluster) machine() *state.Machine {
 	var best *state.Machine
 	at := uint64(0)
@@ -260,7 +263,7 @@ func (w *cluster) machine() *state.Machine {
 	return best
 }
 
-// empty says that no queue has a message, and attaches to dead-letter queues that have come up.
+// empty reports whether all queues are empty. It also attaches to any new dead-letter queue.
 func (d *drainer) empty() bool {
 	empty := true
 	for _, q := range d.w.cluster.machine().Queues() {

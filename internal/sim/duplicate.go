@@ -7,23 +7,27 @@ import (
 	"github.com/oncemq/oncemq/internal/client"
 )
 
-// repeated is a queue whose messages have duplicate ids, and are all sent more than once.
+// repeated is a queue whose messages have duplicate IDs and are all sent more than once.
 const repeated = "repeated"
 
-// repeater sends a list of messages under their duplicate ids, by themselves and in transactions, beside another that sends the same list (C9, the second kind).
-// It keeps no book: started again, it begins somewhere before where it was. Each message is stored once (K3), and is there as soon as anybody was told so,
-// though a transaction with its id was rolled back before (K1).
-type repeater struct {
-	*goClient // its present life
+// duplicateSender sends a list of messages with duplicate IDs, in transactions and outside them, while a second
+// one sends the same list (C9). It does not persist its position, so after a restart it begins at an earlier
+// one.
+//
+// Each message must be stored only once (K3). It must be stored as soon as either sender is told so, even if an
+// earlier transaction with its ID was rolled back (K1).
+type duplicateSender struct {
+	*goClient // the current incarnation of the process
 	name      string
-	list      []*message // shared
-	at        int        // what it sends next
+	list      []*message // shared by both senders
+	at        int        // the index of the next message to send
 	snd       *client.Sender
-	open      bool // an answer is due
+	open      bool // an operation has no answer yet
 }
 
-// startRepeaters starts two of them, and a consumer: an id is remembered when its message has gone.
-func (w *workload) startRepeaters() {
+// startDuplicateSenders starts two senders and a consumer. The consumer shows that an ID is remembered after
+// its message is gone.
+func (w *workload) startDuplicateSenders() {
 	w.private = append(w.private, repeated)
 	list := make([]*message, 30)
 	for i := range list {
@@ -31,33 +35,33 @@ func (w *workload) startRepeaters() {
 		list[i].unique = true
 	}
 	for i := range 2 {
-		x := &repeater{name: fmt.Sprintf("repeater%d", i), list: list}
-		x.live(w)
+		x := &duplicateSender{name: fmt.Sprintf("repeater%d", i), list: list}
+		x.start(w)
 		w.jobs = append(w.jobs, x)
 	}
 	w.jobs = append(w.jobs, w.newConsumer("repeated-reader", repeated, len(list)/2))
 }
 
-// live begins a life of the process, and plans its end.
-func (x *repeater) live(w *workload) {
+// start starts an incarnation of the process, and schedules its crash.
+func (x *duplicateSender) start(w *workload) {
 	x.open, x.at = false, w.rng.IntN(x.at+1)
 	x.goClient = w.newGoClient(x.name, w.chance(30), func() {
 		x.snd = x.s.NewSender(repeated, "")
 		x.think()
 	})
 	w.after(w.between(time.Second, 8*time.Second), func() {
-		if !w.winding {
+		if !w.windingDown {
 			x.a.die(w.chance(30))
-			x.live(w)
+			x.start(w)
 		}
 	})
 }
 
-func (x *repeater) think() {
+func (x *duplicateSender) think() {
 	x.open = false
 	x.a.soon(0, 2*x.pace, func() {
 		switch {
-		case x.at == len(x.list) || x.w.winding || x.ended():
+		case x.at == len(x.list) || x.w.windingDown || x.ended():
 		case x.w.chance(50):
 			x.send(x.list[x.at])
 		default:
@@ -66,7 +70,7 @@ func (x *repeater) think() {
 	})
 }
 
-func (x *repeater) send(m *message) {
+func (x *duplicateSender) send(m *message) {
 	x.w.ops++
 	x.open, m.begun = true, true
 	op := x.snd.Send(m.payload())
@@ -78,8 +82,8 @@ func (x *repeater) send(m *message) {
 	})
 }
 
-// transact sends some in a transaction; what it rolls back it sends again.
-func (x *repeater) transact(some []*message) {
+// transact sends the messages in a transaction. After a rollback, they are sent again.
+func (x *duplicateSender) transact(some []*message) {
 	tx, err := x.s.Begin()
 	if err != nil {
 		x.think()
@@ -109,8 +113,8 @@ func (x *repeater) transact(some []*message) {
 	})
 }
 
-// stored notes that it was told so of the next ones of its list.
-func (x *repeater) stored(some ...*message) {
+// stored records that the next messages of the list were reported as stored.
+func (x *duplicateSender) stored(some ...*message) {
 	for _, m := range some {
 		if m.sent == done {
 			x.w.count("duplicate accepted")
@@ -120,5 +124,5 @@ func (x *repeater) stored(some ...*message) {
 	}
 }
 
-func (x *repeater) over() bool    { return x.ended() || !x.open && x.s.Opening.Done() }
-func (x *repeater) about() string { return x.name + " repeats" }
+func (x *duplicateSender) over() bool    { return x.ended() || !x.open && x.s.Opening.Done() }
+func (x *duplicateSender) about() string { return x.name + " repeats" }

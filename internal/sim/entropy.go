@@ -2,7 +2,7 @@ package sim
 
 import "crypto/rand"
 
-// constant is a source of bytes without chance.
+// constant is a source of random bytes that returns only zeros.
 type constant struct{}
 
 func (constant) Read(b []byte) (int, error) {
@@ -10,7 +10,7 @@ func (constant) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Raft draws its election timeouts from crypto/rand.Reader, which is one for the whole process, while worlds run side by
-// side: a source that always says the same makes all of them repeatable. Raft's own timeout is then the shortest; elections
-// differ by what the world does with ticks, and by the replica's own pauses, which are drawn from the world's seed.
+// Raft takes its election time-outs from crypto/rand.Reader, which all simulations in a process share. A
+// constant source makes each of them repeatable. Raft then always uses its shortest time-out. Elections still
+// vary, through the simulated ticks and the replica's own pauses, which come from the seed.
 func init() { rand.Reader = constant{} }

@@ -2,17 +2,17 @@ package sim
 
 import "time"
 
-// planFaults draws the faults of the workload's time. Each has a number, by which the shrinker leaves it out.
+// planFaults schedules the run's random faults. They are numbered, so that the shrinker can skip single ones.
 func (w *injector) planFaults() {
 	for i := range w.knobs.faults {
 		at := w.between(0, w.knobs.length)
-		run := w.drawFault()
+		run := w.randomFault()
 		if w.cfg.Skip[i] {
 			continue
 		}
 		w.faults++
 		w.after(at-w.now, func() {
-			if !w.calm {
+			if !w.healed {
 				run()
 			}
 		})
@@ -21,7 +21,7 @@ func (w *injector) planFaults() {
 
 func (w *cluster) anyNode() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
 
-// leader is a node that leads, or any.
+// leader returns a node that believes it is the leader, or a random node if there is none.
 func (w *cluster) leader() *node {
 	for _, n := range w.nodes {
 		if n.up && n.leads {
@@ -31,8 +31,8 @@ func (w *cluster) leader() *node {
 	return w.anyNode()
 }
 
-// drawFault chooses what will happen.
-func (w *injector) drawFault() func() {
+// randomFault returns a function that injects a random fault.
+func (w *injector) randomFault() func() {
 	n := w.cluster.anyNode()
 	lasts := w.between(50*time.Millisecond, 4*time.Second)
 	steps := 1 + w.rng.IntN(40)
@@ -40,7 +40,7 @@ func (w *injector) drawFault() func() {
 		if steps%2 == 0 {
 			return w.cluster.leader()
 		}
-		if w.cluster.operator != nil { // it may be one that has come since
+		if w.cluster.operator != nil { // include nodes that have joined since
 			return w.cluster.nodes[(n.id+steps)%len(w.cluster.nodes)]
 		}
 		return n
@@ -76,39 +76,39 @@ func (w *injector) drawFault() func() {
 	case 13:
 		return func() { w.slowDisk(target(), lasts) }
 	case 20, 21:
-		return func() { w.lastWord(target(), steps) }
+		return func() { w.crashAfterReply(target(), steps) }
 	case 22:
 		return func() { w.flap(n, steps) }
 	case 23, 26:
-		return func() { w.standStill(steps) }
+		return func() { w.freezeOnDelivery(steps) }
 	case 14:
-		return func() { w.force(target(), steps) }
+		return func() { w.forceElection(target(), steps) }
 	default:
 		return func() { w.diskFault(target(), lasts, steps) }
 	}
 }
 
-// loseAnswer lets a node apply something for a client, which then never hears of it from there: the node dies, or its sockets
-// break [2.1].
+// loseAnswer lets a node apply a client's command, and then crashes the node or breaks its sockets before the
+// client gets the reply [2.1].
 func (w *injector) loseAnswer(n *node, steps int) {
 	if !n.up {
 		return
 	}
 	n.onEffect = func() {
 		w.count("answer lost")
-		w.say("n%d has answers that nobody gets", n.id)
+		w.logf("n%d has answers that nobody gets", n.id)
 		if steps%3 > 0 {
 			n.crash(steps%9 == 1)
 			n.restartLater()
 			return
 		}
 		for _, c := range append([]*conn(nil), n.order...) {
-			c.s.cut() // what the node writes from now on goes nowhere
+			c.s.cut() // the node's further writes are lost
 		}
 	}
 }
 
-// everyoneDies loses all nodes within a few steps of each other.
+// everyoneDies crashes all nodes within a few steps of each other.
 func (w *injector) everyoneDies(steps int) {
 	w.count("all nodes die")
 	for _, n := range w.cluster.nodes {
@@ -118,9 +118,9 @@ func (w *injector) everyoneDies(steps int) {
 	}
 }
 
-// partition cuts a node off, both ways or one, with its clients or without.
+// partition cuts a node off from its peers, in one direction or both, and sometimes from its clients too.
 func (w *injector) partition(n *node, lasts time.Duration, kind int) {
-	w.say("n%d is cut off, kind %d, for %v", n.id, kind%6, lasts)
+	w.logf("n%d is cut off, kind %d, for %v", n.id, kind%6, lasts)
 	w.count("partition")
 	n.eachLink(func(l *link, outgoing bool) {
 		if kind%3 == 0 || outgoing == (kind%3 == 1) {
@@ -130,19 +130,19 @@ func (w *injector) partition(n *node, lasts time.Duration, kind int) {
 	if kind%6 < 3 {
 		w.cluster.cutOff[n.id] = true
 	}
-	w.after(lasts, func() { w.mend(n) })
+	w.after(lasts, func() { w.reconnect(n) })
 }
 
-func (w *injector) mend(n *node) {
+func (w *injector) reconnect(n *node) {
 	n.eachLink(func(l *link, _ bool) { l.unblock() })
 	delete(w.cluster.cutOff, n.id)
 }
 
 func (w *cluster) pauseNode(n *node, lasts time.Duration) {
 	n.pause()
-	life := n.life
+	incarnation := n.incarnation
 	w.after(lasts, func() {
-		if n.life == life {
+		if n.incarnation == incarnation {
 			n.resume()
 		}
 	})
@@ -152,12 +152,12 @@ func (w *cluster) pauseNode(n *node, lasts time.Duration) {
 func (w *injector) shiftClock(n *node, steps int) {
 	w.count("clock jump")
 	w.cluster.clocksRight = false
-	n.civil = time.Duration(steps-20) * 15 * time.Minute // far less than what outcomes are kept for
-	w.say("n%d's wall clock is off by %v", n.id, n.civil)
+	n.wallOffset = time.Duration(steps-20) * 15 * time.Minute // much less than the retention of outcomes
+	w.logf("n%d's wall clock is off by %v", n.id, n.wallOffset)
 }
 
-// living are the sockets that carry something.
-func (w *cluster) living() []*socket {
+// liveSockets returns the client sockets that are open in at least one direction.
+func (w *cluster) liveSockets() []*socket {
 	list := w.open[:0]
 	for _, s := range w.open {
 		if !s.dead() {
@@ -168,9 +168,9 @@ func (w *cluster) living() []*socket {
 	return list
 }
 
-// cutClients breaks sockets: one, or all of a node.
+// cutClients breaks one client socket, or all of those to one node.
 func (w *injector) cutClients(steps int) {
-	open := append([]*socket(nil), w.cluster.living()...)
+	open := append([]*socket(nil), w.cluster.liveSockets()...)
 	if len(open) == 0 {
 		return
 	}
@@ -178,15 +178,15 @@ func (w *injector) cutClients(steps int) {
 	for _, other := range open {
 		if other == s || steps%5 == 0 && other.node == s.node {
 			w.count("socket cut")
-			w.say("%s is cut", other.name)
+			w.logf("%s is cut", other.name)
 			other.cut()
 		}
 	}
 }
 
-// jamClient stops one direction of a socket, and lets what gathered go on later [1.4]; or never.
+// jamClient blocks one direction of a client socket. The buffered bytes arrive late [1.4], or never.
 func (w *injector) jamClient(lasts time.Duration, steps int) {
-	open := w.cluster.living()
+	open := w.cluster.liveSockets()
 	if len(open) == 0 {
 		return
 	}
@@ -197,19 +197,20 @@ func (w *injector) jamClient(lasts time.Duration, steps int) {
 	}
 	if steps%7 == 0 {
 		w.count("socket loses one way")
-		w.say("%s loses one way", s.name)
+		w.logf("%s loses one way", s.name)
 		p.vanish()
 		return
 	}
 	w.count("socket jammed")
-	w.say("%s is jammed for %v", s.name, lasts)
+	w.logf("%s is jammed for %v", s.name, lasts)
 	p.jammed = true
 	w.after(lasts, p.release)
 }
 
 func (w *injector) killClient(silent bool, steps int) {
 	a := w.workload.agents[steps%len(w.workload.agents)]
-	if w.workload.asker != nil && a == w.workload.asker.a || w.workload.manager != nil && a == w.workload.manager.k.a {
+	if w.workload.resolver != nil && a == w.workload.resolver.a ||
+		w.workload.manager != nil && a == w.workload.manager.k.a {
 		return
 	}
 	if steps%3 == 0 {
@@ -220,8 +221,9 @@ func (w *injector) killClient(silent bool, steps int) {
 	a.die(silent)
 }
 
-// sendAway breaks a client's connection and stops it for longer than the grace period behind a reset: what it holds goes to
-// others. A mover's commit then has operations missing [2.1]; a consumer settles what is not its own any more [3.3].
+// sendAway breaks a client's connection and freezes the client for longer than the grace period after a reset,
+// so its messages go to other consumers. A mover then commits with operations missing [2.1], and a consumer
+// settles a delivery that it has lost [3.3].
 func (w *injector) sendAway(steps int) {
 	var movers []*agent
 	var takers []*consumer
@@ -245,7 +247,7 @@ func (w *injector) sendAway(steps int) {
 	}
 }
 
-// goAway breaks a client's connection, and stops it.
+// goAway breaks a client's connection and freezes the client.
 func (w *workload) goAway(a *agent) {
 	if a.sock == nil {
 		return
@@ -257,14 +259,14 @@ func (w *workload) goAway(a *agent) {
 
 func (w *injector) slowDisk(n *node, lasts time.Duration) {
 	w.count("slow disk")
-	w.say("n%d's disk is slow", n.id)
+	w.logf("n%d's disk is slow", n.id)
 	n.slow = w.between(10*time.Millisecond, 1500*time.Millisecond)
 	w.after(lasts, func() { n.slow = 0 })
 }
 
-// force makes an election.
-func (w *injector) force(n *node, steps int) {
-	n.run(n.life, func() {
+// forceElection makes a node campaign, or give up its leadership.
+func (w *injector) forceElection(n *node, steps int) {
+	n.run(n.incarnation, func() {
 		w.count("forced election")
 		if steps%3 == 0 {
 			n.step.Transfer(0)

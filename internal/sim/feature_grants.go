@@ -16,7 +16,7 @@ const (
 	guarded = "guarded"
 )
 
-// grantPhase is how far the operator has come with the grant for the guarded queue.
+// grantPhase is the progress of granting and revoking the permission for the guarded queue.
 type grantPhase uint8
 
 const (
@@ -44,7 +44,7 @@ func (w *workload) startGrants() {
 	create := func() command.Command { return &command.UserPut{Rule: command.UserNew, Name: tenant} }
 	(&operator{w: w.cluster}).ask(create, func(command.Effect) { // a refusal means that an earlier attempt was applied
 		w.setGrants([]string{granted}, func() {
-			if w.winding {
+			if w.windingDown {
 				return
 			}
 			p, x := w.newProducer("tenant-sender", granted, 40), &prober{}
@@ -91,7 +91,7 @@ func (x *prober) change(asked grantPhase, queues []string, next func()) {
 
 func (x *prober) think() {
 	x.a.soon(0, 150*time.Millisecond, func() {
-		if !x.w.winding && !x.ended() {
+		if !x.w.windingDown && !x.ended() {
 			x.probe()
 		}
 	})

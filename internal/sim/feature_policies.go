@@ -17,7 +17,7 @@ const (
 	paused    = "paused"
 )
 
-// startLimited plays a queue with max-messages, in one of the four when-full modes.
+// startLimited tests a queue with max-messages, in one of the four when-full modes.
 func (w *workload) startLimited() {
 	limit, mode := uint64(2+w.rng.IntN(8)), uint64(w.rng.IntN(4))
 	evicts := mode == command.FullRing || mode == command.FullDeadLetter
@@ -52,14 +52,14 @@ func (w *workload) startLimited() {
 
 // liftLimit removes the limit when the consumer stops. A sender that was held back must then finish (K10).
 func (w *workload) liftLimit() {
-	if !w.winding {
+	if !w.windingDown {
 		w.after(100*time.Millisecond, w.liftLimit)
 		return
 	}
 	w.order(&command.PolicyPut{Pattern: limited, Values: []command.PolicyValue{{Setting: command.MaxMessages}}}, func() {})
 }
 
-// startLastValue plays a queue that keeps the newest message of each color.
+// startLastValue tests a queue that keeps the newest message of each color.
 func (w *workload) startLastValue() {
 	rules := queueRules{
 		invariant: func(q state.QueueInfo) string {
@@ -83,7 +83,7 @@ func (w *workload) startLastValue() {
 		command.PolicyValue{Setting: command.LastValueKey, Text: "color"})
 }
 
-// startBackOff plays a queue with a redelivery delay, whose consumer reports failures.
+// startBackOff tests a queue with a redelivery delay, whose consumer reports failures.
 func (w *workload) startBackOff() {
 	delay := w.between(100*time.Millisecond, 1500*time.Millisecond).Truncate(time.Millisecond)
 	failedAt := map[*message]time.Duration{}
@@ -104,8 +104,8 @@ func (w *workload) startBackOff() {
 	}, command.PolicyValue{Setting: command.RedeliveryDelay, Number: uint64(delay.Milliseconds())})
 }
 
-// startPaused plays a queue that an operator pauses and resumes. A message that is sent during the pause must not be
-// delivered before its end, and every message must be delivered after it.
+// startPaused tests a queue that an operator pauses and resumes. A message that is sent during the pause must
+// not be delivered before the pause ends, and every message must be delivered afterwards.
 func (w *workload) startPaused() {
 	var since int64 // when the pause was confirmed; 0 outside the pause
 	resumed := false
@@ -130,7 +130,7 @@ func (w *workload) startPaused() {
 	pause := func() {
 		w.order(&command.QueuePause{Name: paused, Paused: true}, func() {
 			w.count("queue paused")
-			since = w.stamp()
+			since = w.nextMoment()
 			w.after(w.between(200*time.Millisecond, 4*time.Second), func() {
 				since = 0
 				resume()

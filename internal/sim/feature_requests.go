@@ -37,7 +37,7 @@ func (w *workload) startRequests() {
 
 func (x *requester) think() {
 	x.a.soon(0, 6*x.w.knobs.think, func() {
-		if x.left == 0 || x.w.winding || x.ended() || x.q.Opening.Err() != nil {
+		if x.left == 0 || x.w.windingDown || x.ended() || x.q.Opening.Err() != nil {
 			return
 		}
 		x.left--

@@ -23,9 +23,9 @@ type ruledQueue struct {
 	queueRules
 }
 
-// startFeatures starts the workloads of some of the queue features, each on addresses of its own. room limits the
-// number of clients.
-func (w *workload) startFeatures(room int) {
+// startFeatures starts the workloads of some of the queue features, each on addresses of its own. It starts at
+// most maxClients clients.
+func (w *workload) startFeatures(maxClients int) {
 	for _, feature := range []struct {
 		clients int
 		start   func()
@@ -38,8 +38,8 @@ func (w *workload) startFeatures(room int) {
 		{2, w.startRequests},
 		{2, w.startGrants},
 	} {
-		if chosen := w.chance(40); chosen && room >= feature.clients {
-			room -= feature.clients
+		if chosen := w.chance(40); chosen && maxClients >= feature.clients {
+			maxClients -= feature.clients
 			feature.start()
 		}
 	}
@@ -61,7 +61,7 @@ func (w *workload) order(c command.Command, next func()) {
 // the workload has ended by then.
 func (w *workload) withPolicy(queue string, rules queueRules, start func(), values ...command.PolicyValue) {
 	w.order(&command.PolicyPut{Pattern: queue, Values: values}, func() {
-		if !w.winding {
+		if !w.windingDown {
 			w.watchQueue(queue, rules)
 			start()
 		}

@@ -5,14 +5,15 @@ import (
 	"time"
 )
 
-// handOut is the newest hand-out of a message that anybody has got.
-type handOut struct {
+// lastDelivery is the latest delivery of a message that any client has received.
+type lastDelivery struct {
 	attempt uint32
 	at      time.Duration
 	to      *agent
 }
 
-// attemptOf is the last part of a delivery-tag of ours, behind incarnation and message (amqp-extensions.md).
+// attemptOf returns the delivery attempt from one of the broker's delivery tags. It follows the queue's
+// incarnation and the message's position (amqp-extensions.md).
 func attemptOf(tag []byte) uint32 {
 	if len(tag) != 20 {
 		return 0
@@ -20,16 +21,17 @@ func attemptOf(tag []byte) uint32 {
 	return binary.BigEndian.Uint32(tag[16:])
 }
 
-// handedOut is K11: once somebody has a newer hand-out of a message, no node writes an older one [3.8]. What was on its way, or
-// lay at a client that stood still or has lost its connection, may come late. It came to the client at arrived or later: what that has
-// asked for in advance lies there for as long as it is busy.
-func (w *checker) handedOut(a *agent, m *message, queue string, attempt uint32, arrived time.Duration) {
+// checkFencing checks that no node writes an older delivery of a message once a client has received a newer one
+// (K11, [3.8]). An older delivery may still come late if it was already in flight, or was buffered in a client
+// that froze or lost its connection. arrived is the earliest time at which it can have reached the client's
+// prefetch buffer.
+func (w *checker) checkFencing(a *agent, m *message, queue string, attempt uint32, arrived time.Duration) {
 	if queue != m.queue {
 		return
 	}
 	last := &m.newest
 	if attempt >= last.attempt {
-		*last = handOut{attempt, w.now, a}
+		*last = lastDelivery{attempt, w.now, a}
 		return
 	}
 	w.count("late hand-out")

@@ -7,8 +7,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// fiveFounders is how many nodes a world of five voters begins with. With an operator, three may grow to five.
-func (w *world) fiveFounders() int {
+// initialSize returns the number of nodes that a run with five voters starts with. With an operator, three may
+// grow to five.
+func (w *simulation) initialSize() int {
 	if w.knobs.members && w.chance(50) {
 		return 3
 	}
@@ -66,7 +67,7 @@ func (w *injector) planDoubleFaults() {
 	}
 	for range 2 {
 		w.after(w.between(0, w.knobs.length), func() {
-			if w.calm {
+			if w.healed {
 				return
 			}
 			a := w.cluster.anyNode()
@@ -82,7 +83,7 @@ func (w *injector) planDoubleFaults() {
 	}
 }
 
-// otherThan draws any node but n.
+// otherThan returns a random node other than n.
 func (w *cluster) otherThan(n *node) *node {
 	return w.nodes[(n.id+w.rng.IntN(len(w.nodes)-1))%len(w.nodes)]
 }
@@ -100,13 +101,13 @@ func (w *injector) crashBoth(a, b *node) {
 // splitOff cuts two nodes off from the rest. They still reach each other and their clients, and must decide nothing.
 func (w *injector) splitOff(a, b *node, lasts time.Duration) {
 	w.count("two nodes split off")
-	w.say("n%d and n%d are split off for %v", a.id, b.id, lasts)
+	w.logf("n%d and n%d are split off for %v", a.id, b.id, lasts)
 	for _, n := range []*node{a, b} {
 		n.eachLink(func(l *link, _ bool) {
 			if within := (l.from == a || l.from == b) && (l.to == a || l.to == b); !within {
 				l.block()
 			}
 		})
-		w.after(lasts, func() { w.mend(n) })
+		w.after(lasts, func() { w.reconnect(n) })
 	}
 }

@@ -7,13 +7,14 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Queues that several consumers read, and whose order holds all the same (C11): within each group of the one, and in all of the other.
+// Two queues that keep their order although they have several consumers (C11): the first within each message
+// group, the second overall.
 const (
 	grouped   = "grouped"
 	exclusive = "exclusive"
 )
 
-// startOrdered starts the clients of one of the two.
+// startOrdered starts the clients of one of these two queues.
 func (w *workload) startOrdered() {
 	if w.chance(50) {
 		w.startRivals(grouped)
@@ -26,14 +27,15 @@ func (w *workload) startOrdered() {
 		if e.Refusal != nil {
 			w.fail("K6", "a policy is refused: %s", e.Refusal.Description)
 		}
-		if !w.winding {
+		if !w.windingDown {
 			w.startRivals(exclusive)
 		}
 	})
 }
 
-// startRivals starts a producer and three consumers, of which two go in the middle of their work: in order, or they die. Each accepts one message
-// after the other, and gives none back: that would put it behind what the consumer has got in advance.
+// startRivals starts a producer and three consumers. Two of the consumers close or crash in the middle of their
+// work. Each accepts its messages one at a time and releases none, because a released message would come back
+// after those that it has prefetched.
 func (w *workload) startRivals(queue string) {
 	w.private = append(w.private, queue)
 	p := w.newProducer(queue+"-sender", queue, 80)
@@ -56,10 +58,10 @@ func (w *workload) startRivals(queue string) {
 	}
 }
 
-// checkOrdered is K4 across consumers: no message is consumed before an earlier one of its group, or of its exclusive queue, whoever had that, and
-// whatever became of that one. A dead letter has left its place.
+// checkOrdered checks the order across consumers (K4). No message may be consumed before an earlier one of its
+// group or its exclusive queue, whichever consumer held the earlier one. Dead letters are exempt.
 func (w *checker) checkOrdered() {
-	last, left := map[string]*holding{}, map[string]*message{}
+	last, left := map[string]*consumeAttempt{}, map[string]*message{}
 	for _, m := range w.history.list {
 		if m.queue != grouped && m.queue != exclusive || m.dead {
 			continue
@@ -68,7 +70,7 @@ func (w *checker) checkOrdered() {
 			left[m.group] = m
 		}
 		for _, h := range m.settles {
-			if h.took != done {
+			if h.result != done {
 				continue
 			}
 			switch before := last[m.group]; {

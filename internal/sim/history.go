@@ -7,64 +7,64 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// verdict is what a client was told of something that it asked for.
-type verdict uint8
+// opResult is the result of an operation, as its client was told.
+type opResult uint8
 
 const (
-	pending verdict = iota // not answered, or nobody may say
-	done                   // it happened, for certain
-	undone                 // it did not, for certain
+	pending opResult = iota // there is no answer, or the answer was "unknown"
+	done                    // it certainly took effect
+	undone                  // it certainly had no effect
 )
 
-func (v verdict) String() string { return [...]string{"unknown", "done", "undone"}[v] }
+func (v opResult) String() string { return [...]string{"unknown", "done", "undone"}[v] }
 
-// message is one message's life as clients saw it.
+// message records what the clients have observed of one message.
 type message struct {
 	id       string
 	queue    string
-	producer string // of plain sends that are in order; else empty
-	n        int    // in the producer's order
-	tx       *txn   // nil: sent by itself
-	sent     verdict
-	begun    bool // the send, or its transaction's commit, was asked for: it may be seen
+	producer string // set only for ordered sends outside transactions
+	n        int    // its number in the producer's order
+	tx       *txn   // nil if it was sent outside a transaction
+	sent     opResult
+	begun    bool // the send, or its transaction's commit, was requested, so the message may be delivered
 
-	seen    int        // deliveries
-	settles []*holding // attempts to consume it
-	drained int        // in the end
-	dead    bool       // it was drained from the dead-letter queue
-	newest  handOut
+	seen    int               // the number of deliveries
+	settles []*consumeAttempt // attempts to consume it
+	drained int               // how often the final drain received it
+	dead    bool              // it was drained from the dead-letter queue
+	newest  lastDelivery
 
-	call, stored int64 // when it came up, and when somebody was told that it is stored
+	call, stored int64 // the moments at which it was created, and at which its sender learned that it is stored
 
 	traits
-	container string // of a publisher that reads as well
-	told      int64  // like stored, of every message that a client sent
+	container string // the container ID of its publisher, if that also subscribes
+	told      int64  // like stored, but set by checker.known
 }
 
-// holding is one attempt to consume a message.
-type holding struct {
-	m    *message
-	tx   *txn // nil: by itself
-	took verdict
-	back bool // not consumed but rejected: a dead letter
-	call int64
-	by   string // the consumer, where order across consumers is checked
+// consumeAttempt is one attempt to consume a message.
+type consumeAttempt struct {
+	m        *message
+	tx       *txn // nil outside a transaction
+	result   opResult
+	rejected bool // the message was rejected, so it becomes a dead letter
+	call     int64
+	by       string // the consumer's name, if the order across consumers is checked
 }
 
-// txn is a transaction as its client saw it.
+// txn records what the clients have observed of one transaction.
 type txn struct {
 	name    string
-	id      client.TxID // zero: nobody can ask
-	named   bool        // id holds
+	id      client.TxID // the ID for outcome queries
+	named   bool        // id is set
 	sends   []*message
-	settles []*holding
-	decided verdict
-	asked   bool // its commit was asked for
+	settles []*consumeAttempt
+	decided opResult
+	asked   bool // its commit was requested
 	told    []string
 	object  Object
 }
 
-// history is what all clients saw.
+// history records all messages and transactions of a run.
 type history struct {
 	w        *checker
 	messages map[string]*message
@@ -73,8 +73,8 @@ type history struct {
 }
 
 func (w *checker) newMessage(queue string) *message {
-	m := &message{id: fmt.Sprintf("m%d", len(w.history.list)), queue: queue, call: w.stamp()}
-	w.dress(m)
+	m := &message{id: fmt.Sprintf("m%d", len(w.history.list)), queue: queue, call: w.nextMoment()}
+	w.assignTraits(m)
 	w.history.messages[m.id] = m
 	w.history.list = append(w.history.list, m)
 	return m
@@ -86,7 +86,7 @@ func (w *checker) newTx(name string) *txn {
 	return t
 }
 
-// delivered notes that a client got a message, and checks that it may see it (K2).
+// delivered records that a client received a message, and checks that it was allowed to (K2).
 func (w *checker) delivered(who, queue string, payload []byte) *message {
 	m := w.identified(who, queue, payload)
 	if m == nil {
@@ -102,7 +102,8 @@ func (w *checker) delivered(who, queue string, payload []byte) *message {
 	return m
 }
 
-// identified is the message that a client got, or looks at, if it may see it (K2).
+// identified returns the message in a payload that a client received or browsed, or nil if it is unknown. It
+// checks that the message may be visible on that queue (K2).
 func (w *checker) identified(who, queue string, payload []byte) *message {
 	s, err := msgcodec.ParseSections(payload, msgcodec.Limits{})
 	if err != nil || len(s.Body) == 0 {
@@ -127,8 +128,9 @@ func (w *checker) identified(who, queue string, payload []byte) *message {
 	return m
 }
 
-// decide tells a transaction's verdict to all that is in it.
-func (t *txn) decide(w *checker, v verdict, by string) {
+// decide sets the result of a transaction and of all its operations. It must agree with any earlier result
+// (K5).
+func (t *txn) decide(w *checker, v opResult, by string) {
 	if v == pending {
 		return
 	}
@@ -143,7 +145,7 @@ func (t *txn) decide(w *checker, v verdict, by string) {
 		w.known(m)
 	}
 	for _, h := range t.settles {
-		h.took = v
+		h.result = v
 	}
 	if v == undone {
 		w.count("rollback")
@@ -152,7 +154,7 @@ func (t *txn) decide(w *checker, v verdict, by string) {
 	}
 }
 
-// bodyOf is what a data section holds.
+// bodyOf returns the content of a data section.
 func bodyOf(section []byte) []byte {
 	switch {
 	case len(section) >= 5 && section[3] == 0xa0:

@@ -8,21 +8,21 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// hostile is a client whose bytes are wrong: by a few bits in what a real one says, or altogether. Its node must do no more
-// than end its connection (K14); a queue of its own takes what happens to be right.
+// hostile is a client that sends corrupt frames or pure noise. Its node may do no more than close its
+// connection (K14). It uses a queue of its own, because some of its frames are valid.
 type hostile struct {
-	*foreign
+	*amqpClient
 	queue   string
 	snd     *engine.Link
 	rcv     *engine.Link
-	left    int  // connections
-	noise   bool // this one carries nothing that makes sense: the node has to end it
+	left    int  // connections still to make
+	noise   bool // this connection sends only noise, so the node must close it
 	written bool
 	quit    bool
 }
 
 func (w *workload) newHostile(name, queue string, connections int) *hostile {
-	h := &hostile{foreign: w.newForeign(name), queue: queue, left: connections}
+	h := &hostile{amqpClient: w.newAMQPClient(name), queue: queue, left: connections}
 	h.event, h.reset, h.ended, h.spoil = h.moved, h.forget, h.gone, h.spoiled
 	h.forget()
 	return h
@@ -32,12 +32,12 @@ func (h *hostile) forget() {
 	h.snd, h.rcv, h.written = nil, nil, false
 	h.noise = h.w.chance(25)
 	h.patient = h.noise
-	if h.left--; h.left <= 0 || h.w.winding {
+	if h.left--; h.left <= 0 || h.w.windingDown {
 		h.quit = true
 	}
 }
 
-// spoiled is what goes out in place of what the engine says.
+// spoiled returns the bytes to send in place of the engine's output.
 func (h *hostile) spoiled(out []byte) []byte {
 	rng := h.w.rng
 	switch {
@@ -50,7 +50,7 @@ func (h *hostile) spoiled(out []byte) []byte {
 		for i := range out {
 			out[i] = byte(rng.Uint32())
 		}
-		out[0] = 'B' // no protocol header begins so
+		out[0] = 'B' // no protocol header starts with this byte
 		return out
 	case !h.w.chance(20):
 		return out
@@ -85,7 +85,7 @@ func (h *hostile) moved(ev *engine.Event) {
 			ev.Delivery.Dispose(&amqp.Accepted{}, h.w.chance(50))
 		case 1:
 			ev.Delivery.Dispose(&amqp.Released{}, h.w.chance(50))
-		default: // it keeps it
+		default: // keep the delivery unsettled
 		}
 	default:
 	}
@@ -94,7 +94,7 @@ func (h *hostile) moved(ev *engine.Event) {
 func (h *hostile) think() {
 	h.soon(h.w.knobs.think, func() {
 		switch {
-		case h.w.winding || h.w.chance(5):
+		case h.w.windingDown || h.w.chance(5):
 			h.hangUp()
 			return
 		case h.snd != nil && h.snd.Credit() > 0 && h.w.chance(60):
@@ -109,15 +109,17 @@ func (h *hostile) think() {
 	})
 }
 
-// leave does nothing more.
+// leave stops the client from reconnecting.
 func (h *hostile) leave() { h.quit = true }
 
 func (h *hostile) gone() bool { return h.a.dead || h.quit && h.conn == nil }
 
-// over: it hangs up by itself, but for a connection that carries noise: that is for its node to end, where it hears of it.
+// over reports whether the last connection has ended. The client closes its connections itself, except one that
+// sent noise. The node must close that one, unless the socket has failed or the node is frozen.
 func (h *hostile) over() bool {
 	s := h.a.sock
-	return h.gone() || h.w.winding && (h.conn == nil || s != nil && (s.up.lost || s.down.lost || s.node.lasting.frozen))
+	return h.gone() || h.w.windingDown &&
+		(h.conn == nil || s != nil && (s.up.lost || s.down.lost || s.node.lasting.frozen))
 }
 
 func (h *hostile) about() string { return h.a.name + " (hostile) has a connection" }

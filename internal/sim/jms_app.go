@@ -6,15 +6,15 @@ import (
 	"github.com/oncemq/oncemq/internal/message/jms"
 )
 
-// jmsSession is a vendor's JMS session, with one consumer and one producer. One call is in progress at a time. Each
-// ends by calling then with what the application is told: done for success, undone for an error that says that the call
-// had no effect, and pending for any other error.
+// jmsSession is a vendor's JMS session, with one consumer and one producer. One call is in progress at a time.
+// Each ends by calling then with the result that the application sees: done for success, undone for an error
+// that guarantees that the call had no effect, and pending for any other error.
 type jmsSession interface {
 	// receive returns a message in its stored form, or nil if none is prefetched. It acknowledges the message.
-	receive(then func(verdict)) []byte
-	send(m *jms.Message, then func(verdict))
-	// finish commits or rolls back, and starts the next transaction. The verdict is that of the transaction.
-	finish(commit bool, then func(verdict))
+	receive(then func(opResult)) []byte
+	send(m *jms.Message, then func(opResult))
+	// finish commits or rolls back, and starts the next transaction. The result is that of the transaction.
+	finish(commit bool, then func(opResult))
 	// prefetched returns the number of messages that wait for receive, and false while the session is reconnecting.
 	prefetched() (int, bool)
 	close()
@@ -27,7 +27,7 @@ type jmsApp struct {
 	session    jmsSession
 	in, out    string
 	transacted bool
-	left       int  // transactions, or else steps
+	left       int  // transactions still to run, or operations if it is not transacted
 	t          *txn // nil until the transaction's first operation
 	sent       int
 	busy       bool // a call is in progress
@@ -57,7 +57,7 @@ func (x *jmsApp) think() {
 func (x *jmsApp) next() {
 	w := x.d.w
 	switch {
-	case x.closed, x.t == nil && w.winding: // it keeps what it has prefetched, until it is told to leave
+	case x.closed, x.t == nil && w.windingDown: // it keeps what it has prefetched, until it is told to leave
 		return
 	case x.t == nil && x.left == 0:
 		x.leave()
@@ -71,7 +71,7 @@ func (x *jmsApp) next() {
 		x.t = w.checker.newTx(fmt.Sprintf("%s/%d", x.d.a.name, x.left))
 	}
 	switch {
-	case x.t != nil && (w.winding || len(x.t.sends)+len(x.t.settles) > 0 && w.chance(40)):
+	case x.t != nil && (w.windingDown || len(x.t.sends)+len(x.t.settles) > 0 && w.chance(40)):
 		x.finish(w.chance(80))
 	case w.chance(55):
 		x.receive()
@@ -81,7 +81,7 @@ func (x *jmsApp) next() {
 }
 
 // after continues after a send or receive. An application rolls back if one of them fails.
-func (x *jmsApp) after(v verdict) {
+func (x *jmsApp) after(v opResult) {
 	if x.t != nil && v != done {
 		x.finish(false)
 		return
@@ -90,10 +90,10 @@ func (x *jmsApp) after(v verdict) {
 }
 
 func (x *jmsApp) receive() {
-	w, h := x.d.w, &holding{tx: x.t, by: x.d.a.name, call: x.d.w.stamp()}
-	stored := x.session.receive(func(v verdict) {
+	w, h := x.d.w, &consumeAttempt{tx: x.t, by: x.d.a.name, call: x.d.w.nextMoment()}
+	stored := x.session.receive(func(v opResult) {
 		if h.tx == nil {
-			h.took = v
+			h.result = v
 		}
 		x.after(v)
 	})
@@ -131,7 +131,7 @@ func (x *jmsApp) send() {
 	if m.color != "" {
 		view.Properties.Add([]byte("color"), jms.String([]byte(m.color)))
 	}
-	x.session.send(view, func(v verdict) {
+	x.session.send(view, func(v opResult) {
 		if m.tx == nil {
 			m.sent = v
 			w.checker.known(m)
@@ -147,7 +147,7 @@ func (x *jmsApp) finish(commit bool) {
 	for _, m := range t.sends {
 		m.begun = commit
 	}
-	x.session.finish(commit, func(v verdict) {
+	x.session.finish(commit, func(v opResult) {
 		t.decide(x.d.w.checker, v, x.d.a.name)
 		x.t = nil
 		x.think()

@@ -14,7 +14,7 @@ const workUnderFaults = 2 * time.Second
 
 // lasting are the faults of a node that no timer ends.
 type lasting struct {
-	frozen      bool          // the process stands still
+	frozen      bool          // the process is stopped
 	full        bool          // the disk has no free space
 	appendHangs bool          // writes to the log never return
 	applyHangs  bool          // writes to the state never return
@@ -24,16 +24,16 @@ type lasting struct {
 // chooseMinority picks the nodes that liveness mode does not heal: one of three, or two of five.
 func (w *injector) chooseMinority() []*node {
 	c := w.cluster
-	if !w.cfg.Liveness || len(c.founders) == 1 || c.lonely || c.lost != nil {
+	if !w.cfg.Liveness || len(c.initialVoters) == 1 || c.singleVoter || c.lost != nil {
 		return nil
 	}
-	first := c.doomed // it cannot be part of a healthy majority
+	first := c.lossy // it cannot be part of a healthy majority
 	if first == nil {
 		if first = c.anyNode(); w.chance(50) {
 			first = c.leader()
 		}
 	}
-	if len(c.founders) == 5 && c.operator == nil {
+	if len(c.initialVoters) == 5 && c.operator == nil {
 		return []*node{first, c.otherThan(first)}
 	}
 	return []*node{first}
@@ -43,7 +43,7 @@ func (w *injector) chooseMinority() []*node {
 func (w *injector) keepFaults(n *node) {
 	c := w.cluster
 	// An operator would wait for a faulty member, and a node that has lost data must not return.
-	if c.operator != nil || n == c.doomed || !n.up || w.chance(15) {
+	if c.operator != nil || n == c.lossy || !n.up || w.chance(15) {
 		c.dead = append(c.dead, n)
 		return
 	}
@@ -75,7 +75,7 @@ func (w *injector) keepFaults(n *node) {
 // cutForGood blocks one direction between two nodes until endLastingFaults.
 func (l *link) cutForGood() {
 	l.w.count("lasting: link")
-	l.w.say("n%d cannot send to n%d from now on", l.from.id, l.to.id)
+	l.w.logf("n%d cannot send to n%d from now on", l.from.id, l.to.id)
 	l.block()
 	l.lasting = true
 }
@@ -84,12 +84,12 @@ func (l *link) cutForGood() {
 func (w *injector) startLastingFaults() {
 	for _, n := range w.cluster.dead {
 		w.count("lasting: death")
-		w.say("n%d stays dead", n.id)
+		w.logf("n%d stays dead", n.id)
 		n.crash(w.chance(50))
-		n.life++ // cancels a planned restart
+		n.incarnation++ // cancels a planned restart
 	}
 	for _, n := range w.cluster.faulty {
-		w.say("n%d stays faulty: %+v", n.id, n.lasting)
+		w.logf("n%d stays faulty: %+v", n.id, n.lasting)
 		f := n.lasting
 		if f.frozen {
 			w.count("lasting: frozen node")
@@ -110,11 +110,11 @@ func (w *injector) endLastingFaults() {
 	if len(w.cluster.faulty) == 0 {
 		return
 	}
-	w.say("the minority is healed")
+	w.logf("the minority is healed")
 	for _, n := range w.cluster.faulty {
 		n.lasting = lasting{}
 		n.eachLink(func(l *link, _ bool) { l.lasting = false })
-		w.mend(n)
+		w.reconnect(n)
 		n.disk.Empty()
 		n.resume()
 	}
@@ -122,28 +122,28 @@ func (w *injector) endLastingFaults() {
 }
 
 // workOn gives a cluster with lasting faults new work, so that the check does not depend on what happens to be open.
-func (w *world) workOn() {
+func (w *simulation) workOn() {
 	if len(w.cluster.faulty) == 0 || w.fatal != "" {
 		return
 	}
 	for _, n := range w.cluster.faulty {
-		w.workload.home = n.id
+		w.workload.firstNode = n.id
 		w.workload.jobs = append(w.workload.jobs,
 			w.workload.newProducer(fmt.Sprintf("late-p%d", n.id), "a", 10),
-			w.workload.newPlain(fmt.Sprintf("late-j%d", n.id), "a", "b", 100))
+			w.workload.newQpidClient(fmt.Sprintf("late-j%d", n.id), "a", "b", 100))
 	}
-	w.workload.home = 0
+	w.workload.firstNode = 0
 	w.cluster.runUntil(w.now+workUnderFaults, nil)
 }
 
 // slowDiskTime returns the extra time that clients get if a node keeps a slow disk. Such a node still serves, and a
 // consumer there that settles one message at a time waits for up to two writes for each message.
-func (w *world) slowDiskTime() (extra time.Duration) {
+func (w *simulation) slowDiskTime() (extra time.Duration) {
 	for _, n := range w.cluster.faulty {
 		extra = max(extra, 2*n.lasting.slow*time.Duration(len(w.checker.history.list)))
 	}
 	return extra
 }
 
-// staysDead reports that liveness mode has ended a node for good.
+// staysDead reports whether liveness mode has killed a node permanently.
 func (w *cluster) staysDead(n *node) bool { return slices.Contains(w.dead, n) }

@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 )
 
-// configured is a configuration that was committed, and the entry that made it; 0 is the founders'.
+// configured is a committed configuration and the index of its entry. The initial configuration has index 0.
 type configured struct {
 	index uint64
 	state.Configuration
@@ -21,7 +21,8 @@ type configured struct {
 // confChange is the type of an entry that changes the configuration.
 const confChange = 2
 
-// newNode makes a node, and what carries frames between it and the others; it isn't started.
+// newNode creates a node and its links to the other nodes, but does not start it. If exact is set, its clock
+// does not drift.
 func (w *cluster) newNode(exact bool) *node {
 	n := &node{w: w, id: len(w.nodes) + 1, rate: 1_000_000, conns: map[uint64]*conn{}}
 	if !exact {
@@ -47,9 +48,9 @@ func (w *cluster) newNode(exact bool) *node {
 	return n
 }
 
-// turnMemberKnobs are those of a world whose members change: there is more time, and mostly so little log that who comes anew needs a
-// checkpoint.
-func (w *world) turnMemberKnobs(k *knobs) {
+// turnMemberKnobs adjusts the knobs for a run whose membership changes. The run is longer, and usually retains
+// so little log that a new node needs a checkpoint.
+func (w *simulation) turnMemberKnobs(k *knobs) {
 	w.count("members change")
 	k.length += 4 * time.Second
 	if w.chance(60) {
@@ -58,15 +59,15 @@ func (w *world) turnMemberKnobs(k *knobs) {
 	}
 }
 
-// reach is how many nodes a client has the addresses of: those that come later have them reserved.
-func (w *cluster) reach() int {
+// knownNodes returns the number of node addresses that clients know. It includes nodes that will join later.
+func (w *cluster) knownNodes() int {
 	if w.operator != nil {
 		return max(len(w.nodes), w.operator.most)
 	}
 	return len(w.nodes)
 }
 
-// nodeAt is a node by its id, nil while it hasn't come.
+// nodeAt returns the node with that ID, or nil if it has not joined yet.
 func (w *cluster) nodeAt(id int) *node {
 	if id < 1 || id > len(w.nodes) {
 		return nil
@@ -74,8 +75,8 @@ func (w *cluster) nodeAt(id int) *node {
 	return w.nodes[id-1]
 }
 
-// noteConfiguration notes the configuration that an entry which is committed has made. No two are under way at a time: a leader
-// proposes the next when it has applied the one before.
+// noteConfiguration records the configuration that a committed entry has produced. Only one change is in flight
+// at a time, because a leader proposes the next only after it has applied the previous one.
 func (w *cluster) noteConfiguration(n *node, index uint64) {
 	c, _ := n.step.Machine().Configuration()
 	w.configs = append(w.configs, configured{index, c})
@@ -89,20 +90,20 @@ func (w *cluster) noteConfiguration(n *node, index uint64) {
 	switch {
 	case c.Joint():
 		w.count("joint configuration")
-		w.say("entry %d makes %v the voters in the place of %v", index, c.Voters, c.Outgoing)
+		w.logf("entry %d makes %v the voters in the place of %v", index, c.Voters, c.Outgoing)
 	case len(c.Learners) > 0:
 		w.count("learner")
-		w.say("with entry %d the voters are %v, %v learn", index, c.Voters, c.Learners)
+		w.logf("with entry %d the voters are %v, %v learn", index, c.Voters, c.Learners)
 	default:
-		w.say("with entry %d the voters are %v", index, c.Voters)
+		w.logf("with entry %d the voters are %v", index, c.Voters)
 	}
 }
 
-// recent are the configurations by one of which a leader may count: the newest, and the one before, which holds where the newest isn't
-// applied.
+// recent returns the configurations that a leader may be using: the newest, and the one before it for a leader
+// that has not applied the newest.
 func (w *cluster) recent() []configured { return w.configs[max(0, len(w.configs)-2):] }
 
-// electorates are the sets of voters of the recent configurations, each of which has a majority of its own.
+// electorates returns the sets of voters in the recent configurations. A joint configuration has two.
 func (w *cluster) electorates() (all [][]command.NodeID) {
 	for i := range w.recent() {
 		c := &w.recent()[i]
@@ -114,13 +115,13 @@ func (w *cluster) electorates() (all [][]command.NodeID) {
 	return all
 }
 
-// safe says that an entry is where it must be once it is committed: a configuration's majority has it on disk, both of a joint one. The node
-// that has a right to have forgotten it counts as one that has it.
+// safe reports whether an entry may be committed: a majority of a recent configuration has it on disk, or both
+// majorities of a joint one. The node that is allowed to lose data counts as having it.
 func (w *cluster) safe(index uint64, is stored) bool {
 	majority := func(voters []command.NodeID) bool {
 		have := 0
 		for _, id := range voters {
-			if n := w.nodeAt(int(id)); n != nil && (n == w.doomed || n.owed.has(index, is)) {
+			if n := w.nodeAt(int(id)); n != nil && (n == w.lossy || n.durable.has(index, is)) {
 				have++
 			}
 		}
@@ -135,7 +136,7 @@ func (w *cluster) safe(index uint64, is stored) bool {
 	return false
 }
 
-// spare says that the others decide without a node, whichever of the recent configurations counts.
+// spare reports whether the other voters are a majority without n, in every recent configuration.
 func (w *cluster) spare(n *node) bool {
 	for _, voters := range w.electorates() {
 		if slices.Contains(voters, command.NodeID(n.id)) && len(voters) < 3 {
@@ -145,7 +146,7 @@ func (w *cluster) spare(n *node) bool {
 	return true
 }
 
-// noteRemoved notes who a node has applied to be no member any more: it ends what it had with it, as package peer does.
+// noteRemoved closes a node's links to the members whose removal it has applied, as package peer does.
 func (w *cluster) noteRemoved(n *node) {
 	if w.operator == nil {
 		return
@@ -156,23 +157,24 @@ func (w *cluster) noteRemoved(n *node) {
 			continue
 		}
 		if !m.Removed(command.NodeID(n.id)) {
-			w.expel(other) // until a member knows it, its vote may be needed
+			w.expel(other) // until a remaining member knows of the removal, the removed node's vote may be needed
 		}
 		w.link(n, other).drop()
 		w.link(other, n).lose()
 	}
 }
 
-// expel notes that a node was removed: what its disk may have forgotten, or that it never comes back, hurts nobody any more.
+// expel records that a node was removed. From now on, it does not matter if its disk loses data or it never
+// returns.
 func (w *cluster) expel(n *node) {
 	if n.removed {
 		return
 	}
 	n.removed = true
 	w.count("node removed")
-	w.say("n%d is no member any more", n.id)
-	if w.doomed == n {
-		w.doomed = nil
+	w.logf("n%d is no member any more", n.id)
+	if w.lossy == n {
+		w.lossy = nil
 	}
 	if w.lost == n {
 		w.lost = nil
@@ -180,7 +182,8 @@ func (w *cluster) expel(n *node) {
 	n.held, n.recovering = false, false
 }
 
-// leaves ends a process for good that has learned that its node was removed (ErrRemoved). Only one that was has a right to.
+// leaves stops a node permanently if err is replica.ErrRemoved, and reports whether it did. Only a node that
+// was really removed may get that error (K8).
 func (n *node) leaves(err error) bool {
 	if !errors.Is(err, replica.ErrRemoved) {
 		return false
@@ -192,22 +195,23 @@ func (n *node) leaves(err error) bool {
 		n.w.fail("K8", "n%d ends as one that was removed, and it was not: %v", n.id, err)
 	}
 	n.w.count("removed node ended")
-	n.w.say("n%d ends: %v", n.id, err)
+	n.w.logf("n%d ends: %v", n.id, err)
 	n.gone = true
 	n.crash(false)
 	return true
 }
 
-// stranger handles a dial between two of which one may know that the other was removed; true: nothing comes of it.
-func (l *link) stranger() bool {
+// refusedAsRemoved handles a dial between two nodes of which one may have been removed. It reports whether the
+// dial fails for that reason.
+func (l *link) refusedAsRemoved() bool {
 	if l.w.operator == nil {
 		return false
 	}
 	if l.from.step.Machine().Removed(command.NodeID(l.to.id)) {
-		return true // nobody dials who was removed
+		return true // a node does not dial a removed member
 	}
 	if m := l.to.step.Machine(); m.Removed(command.NodeID(l.to.id)) && m.Removed(command.NodeID(l.from.id)) {
-		l.dial(time.Second) // only a member may say so
+		l.dial(time.Second) // only a member may tell a node that it was removed
 		return true
 	}
 	if !l.to.step.Machine().Removed(command.NodeID(l.from.id)) {
@@ -220,10 +224,11 @@ func (l *link) stranger() bool {
 	return true
 }
 
-// membersBound is for how long a change of the members may go on, once all are healed.
+// membersBound is how long a membership change may take after the faults have ended.
 const membersBound = 40 * time.Second
 
-// settleMembers waits until the members are as they are to be (K10), on every node that is one, and nobody else goes on.
+// settleMembers waits until every member has the requested configuration and every removed node has exited
+// (K10).
 func (w *cluster) settleMembers() {
 	if w.operator == nil || w.fatal != "" || len(w.dead) > 0 || w.lost != nil {
 		return
@@ -239,11 +244,11 @@ func (w *cluster) settleMembers() {
 		return wrong == ""
 	})
 	if wrong != "" && w.fatal == "" {
-		w.fail("K10", "%v after everything was healed %s; %s", membersBound, wrong, w.stand())
+		w.fail("K10", "%v after everything was healed %s; %s", membersBound, wrong, w.describe())
 	}
 }
 
-// unsettled is what isn't as it is to be, "" for nothing.
+// unsettled describes why the membership is not yet as requested. It returns "" if it is.
 func (w *cluster) unsettled() string {
 	m := w.machine()
 	if m == nil {
@@ -275,7 +280,7 @@ func (w *cluster) unsettled() string {
 	return w.operator.unkept(m)
 }
 
-// leaves says that a node is no member, or that the configuration is without it: it serves nobody.
+// leaves reports whether a node was removed or is not in the configuration, so that it need not serve clients.
 func (w *cluster) leaves(n *node) bool {
 	m := w.machine()
 	if m == nil || w.operator == nil {

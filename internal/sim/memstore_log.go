@@ -8,25 +8,27 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// logPath and statePath are in messages only.
+// logPath and statePath appear only in error messages.
 const (
 	logPath   = "memory/log"
 	statePath = "memory/state"
 )
 
-// errDead is the cause where a handle was used after its process had ended.
+// errDead is the cause of the error from a handle whose process has ended.
 var errDead = errors.New("the process that opened it has ended")
 
-// MemLog is the twin of wal.Log on a Disk; see there for what each method does. Not safe for concurrent use.
+// MemLog is a fake of wal.Log on a Disk. Its methods behave like those of wal.Log. It is not safe for
+// concurrent use.
 type MemLog struct {
-	d      *Disk
-	life   int
-	now    logImage
-	state  wal.HardState // now.state, or one whose commit index isn't written
-	failed error
+	d           *Disk
+	incarnation int
+	now         logImage
+	state       wal.HardState // like now.state, but its commit index may be newer than the one on disk
+	failed      error
 }
 
-// OpenLog opens the log on the disk, as it is, and syncs it: what was written may be behind a failed sync. Open it once in a life.
+// OpenLog opens the fake log and syncs it, because its last sync may have failed. Call it once in each
+// incarnation.
 func (d *Disk) OpenLog() *MemLog {
 	now := d.written()
 	if d.lying {
@@ -34,12 +36,12 @@ func (d *Disk) OpenLog() *MemLog {
 	} else {
 		d.synced, d.unsynced, d.lied = now, nil, false
 	}
-	return &MemLog{d: d, life: d.life, now: now, state: now.state}
+	return &MemLog{d: d, incarnation: d.incarnation, now: now, state: now.state}
 }
 
 // Append implements replica.Log.
 func (l *MemLog) Append(a wal.Append) error {
-	if l.life != l.d.life {
+	if l.incarnation != l.d.incarnation {
 		l.failed = diskError(logPath, errDead)
 	}
 	if l.failed != nil {
@@ -65,7 +67,7 @@ func (l *MemLog) Append(a wal.Append) error {
 	return nil
 }
 
-// check panics where raft's rules are broken.
+// check panics if an append breaks raft's rules.
 func (l *MemLog) check(a wal.Append) {
 	if a.Group != 0 {
 		panic(fmt.Sprintf("sim: append of group %d", a.Group))
@@ -85,9 +87,9 @@ func (l *MemLog) check(a wal.Append) {
 // Prepare implements replica.Log: there is nothing to prepare.
 func (l *MemLog) Prepare() (more bool, err error) { return false, l.failed }
 
-// Cut implements replica.Log. It is exact, and synced with the next append.
+// Cut implements replica.Log. It truncates exactly at index, and the next append syncs that.
 func (l *MemLog) Cut(index uint64) error {
-	if l.failed != nil || l.life != l.d.life {
+	if l.failed != nil || l.incarnation != l.d.incarnation {
 		return l.failed
 	}
 	if next := l.now.cut(index); next.base != l.now.base {
@@ -106,7 +108,7 @@ func (l *MemLog) LastIndex() uint64 { return l.now.last() }
 // HardState implements replica.Log.
 func (l *MemLog) HardState() wal.HardState { return l.state }
 
-// Empty reports that nothing was ever appended.
+// Empty reports whether nothing was ever appended.
 func (l *MemLog) Empty() bool { return l.now.last() == 0 && l.state == (wal.HardState{}) }
 
 // SizeBytes implements replica.Log.

@@ -12,27 +12,28 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// stateImage is what a disk has of a state: what was flushed, and the changes since, any first ones of which a flush that
-// was under way may have taken along.
+// stateImage is the content of a fake state: the flushed values, and the changes since the flush. A crash may
+// keep a prefix of those changes, as a flush in progress would.
 type stateImage struct {
 	cells   map[string]*cell
 	applied uint64
 	changes []stateChange
-	bytes   int    // of changes
-	room    []byte // for values, which are never changed
+	bytes   int    // the size of the changes
+	free    []byte // unused space for new values, which are never modified
 }
 
-// cell is a key with its value as it was flushed and as the process sees it; nil: there is none.
+// cell has a key's flushed value and its current value. nil means that the key does not exist.
 type cell struct{ flushed, now []byte }
 
-// stateChange is a put (value), a delete (no value), or the applied index that the changes before it lead to (no cell).
+// stateChange is a put (with a value), a delete (without one), or the applied index that ends an entry's
+// changes (without a cell).
 type stateChange struct {
 	cell    *cell
 	value   []byte
 	applied uint64
 }
 
-// newStateImage is a state that was flushed with those values, which it shares.
+// newStateImage returns a flushed state with the given values. It does not copy them.
 func newStateImage(values map[string][]byte, applied uint64) stateImage {
 	m := stateImage{cells: make(map[string]*cell, len(values)), applied: applied}
 	for k, v := range values {
@@ -41,7 +42,7 @@ func newStateImage(values map[string][]byte, applied uint64) stateImage {
 	return m
 }
 
-// values is what was flushed.
+// values returns the flushed values.
 func (m *stateImage) values() map[string][]byte {
 	values := map[string][]byte{}
 	for k, c := range m.cells {
@@ -52,7 +53,7 @@ func (m *stateImage) values() map[string][]byte {
 	return values
 }
 
-// flush takes the first n changes, the last of which is an applied index.
+// flush makes the first n changes durable. The last of them must be an applied index.
 func (m *stateImage) flush(n int) {
 	for _, c := range m.changes[:n] {
 		if c.cell != nil {
@@ -63,14 +64,14 @@ func (m *stateImage) flush(n int) {
 	m.changes, m.bytes = slices.Delete(m.changes, 0, n), 0
 }
 
-// crash leaves what was flushed, or that with some of the changes, up to one applied index.
+// crash drops the unflushed changes. Sometimes it keeps those of the first few entries.
 func (m *stateImage) crash(rng *rand.Rand) {
 	applied := m.applied
 	if n := len(m.changes); n > 0 && rng.IntN(2) == 0 {
 		applied = m.changes[n-1].applied
 		n = 1 + rng.IntN(n)
 		for m.changes[n-1].applied == 0 {
-			n++ // of one entry all or nothing
+			n++ // an entry's changes are atomic
 		}
 		m.flush(n)
 	}
@@ -80,16 +81,17 @@ func (m *stateImage) crash(rng *rand.Rand) {
 	m.changes, m.bytes = m.changes[:0], 0
 }
 
-// MemState is the twin of kv.State on a Disk; see there for what each method does. Not safe for concurrent use.
+// MemState is a fake of kv.State on a Disk. Its methods behave like those of kv.State. It is not safe for
+// concurrent use.
 type MemState struct {
-	d       *Disk
-	life    int
-	cells   map[string]*cell
-	applied uint64
-	failed  error
+	d           *Disk
+	incarnation int
+	cells       map[string]*cell
+	applied     uint64
+	failed      error
 }
 
-// OpenState opens the state on the disk: what was flushed. Open it once in a life.
+// OpenState opens the fake state with its flushed values. Call it once in each incarnation.
 func (d *Disk) OpenState() *MemState {
 	m := &d.state
 	m.changes, m.bytes = m.changes[:0], 0
@@ -98,7 +100,7 @@ func (d *Disk) OpenState() *MemState {
 			delete(m.cells, k)
 		}
 	}
-	return &MemState{d: d, life: d.life, cells: m.cells, applied: m.applied}
+	return &MemState{d: d, incarnation: d.incarnation, cells: m.cells, applied: m.applied}
 }
 
 // Apply implements replica.State.
@@ -106,7 +108,7 @@ func (s *MemState) Apply(b *kv.Batch, applied uint64) error {
 	if applied <= s.applied {
 		panic(fmt.Sprintf("sim: entry %d applied after entry %d", applied, s.applied))
 	}
-	if s.life != s.d.life {
+	if s.incarnation != s.d.incarnation {
 		s.failed = diskError(statePath, errDead)
 	}
 	if s.failed != nil {
@@ -127,15 +129,16 @@ func (s *MemState) Apply(b *kv.Batch, applied uint64) error {
 	return nil
 }
 
-// note remembers a change for the next flush.
+// note records a change for the next flush.
 func (m *stateImage) note(c stateChange) {
 	if len(m.changes) == cap(m.changes) {
-		m.changes = slices.Grow(m.changes, len(m.changes)+256) // append's own steps are smaller, and copy thrice as much
+		// append grows in smaller steps, and copies three times as much
+		m.changes = slices.Grow(m.changes, len(m.changes)+256)
 	}
 	m.changes = append(m.changes, c)
 }
 
-// change gives a cell its value.
+// change sets a cell's current value.
 func (s *MemState) change(c *cell, value []byte) {
 	c.now = value
 	s.d.state.note(stateChange{cell: c, value: value})
@@ -148,12 +151,12 @@ func (s *MemState) Put(key, value []byte) {
 		c = new(cell)
 		s.cells[string(key)] = c
 	}
-	if len(value) >= len(m.room) {
-		m.room = make([]byte, len(value)+4<<10)
+	if len(value) >= len(m.free) {
+		m.free = make([]byte, len(value)+4<<10)
 	}
-	n := copy(m.room, value)
-	s.change(c, m.room[:n:n])
-	m.room = m.room[n:]
+	n := copy(m.free, value)
+	s.change(c, m.free[:n:n])
+	m.free = m.free[n:]
 	m.bytes += len(key) + n + entryBytes
 }
 
@@ -168,7 +171,8 @@ func (s *MemState) Delete(key []byte) {
 	s.d.state.bytes += len(key) + entryBytes
 }
 
-// DeleteRange implements kv.Changes. In which order doesn't matter: a flush takes all of an entry.
+// DeleteRange implements kv.Changes. The order of the deletions does not matter, because an entry's changes are
+// flushed together.
 func (s *MemState) DeleteRange(start, end []byte) {
 	for k, c := range s.cells {
 		if c.now != nil && k >= string(start) && k < string(end) {
@@ -209,12 +213,12 @@ func (s *MemState) AppliedIndex() uint64 { return s.applied }
 // DurableIndex implements replica.State.
 func (s *MemState) DurableIndex() (uint64, error) { return s.d.state.applied, s.failed }
 
-// Clean implements replica.State. The twin has no value files.
+// Clean implements replica.State. The fake has no value files.
 func (s *MemState) Clean(bool) error { return nil }
 
 // Flush implements replica.State.
 func (s *MemState) Flush() error {
-	if s.life != s.d.life {
+	if s.incarnation != s.d.incarnation {
 		s.failed = diskError(statePath, errDead)
 	}
 	if s.failed == nil && s.d.failing {
@@ -224,7 +228,7 @@ func (s *MemState) Flush() error {
 		return s.failed
 	}
 	if s.d.full {
-		return diskError(statePath, syscall.ENOSPC) // there is time until there is room
+		return diskError(statePath, syscall.ENOSPC) // the flush can be retried once there is free space
 	}
 	s.d.state.flush(len(s.d.state.changes))
 	return nil

@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// mover consumes from a queue, and produces to others, in transactions (W3). Some it rolls back, some it abandons, about some
-// another client is asked.
+// mover consumes from one queue and sends to others, in transactions (W3). It rolls some back and stops waiting
+// for some, and the resolver queries some.
 type mover struct {
 	*goClient
 	from   string
@@ -19,8 +19,8 @@ type mover struct {
 	number int
 	tx     *client.Tx
 	t      *txn
-	open   bool // an end was asked for and not told
-	// prepares: it leaves its commits to the manager.
+	open   bool // a commit or rollback has no answer yet
+	// prepares makes it prepare its transactions, and leave the commits to the manager.
 	prepares bool
 }
 
@@ -38,20 +38,20 @@ func (w *workload) newMover(name, from string, to []string, transactions int) *m
 
 func (x *mover) think() { x.a.soon(0, x.pace, x.next) }
 
-// next does the next thing: begin, add an operation, or end.
+// next begins a transaction, adds an operation to it, or ends it.
 func (x *mover) next() {
 	switch {
 	case x.ended() || x.open:
 		return
-	case x.tx == nil && (x.left == 0 || x.w.winding):
+	case x.tx == nil && (x.left == 0 || x.w.windingDown):
 		return
 	case x.tx == nil:
 		x.begin()
-	case x.tx.Ended() != nil: // it was rolled back meanwhile
+	case x.tx.Ended() != nil: // the transaction was rolled back meanwhile
 		x.end(x.w.chance(50))
-	case len(x.t.sends)+len(x.t.settles) > 0 && (x.w.chance(40) || x.w.winding):
+	case len(x.t.sends)+len(x.t.settles) > 0 && (x.w.chance(40) || x.w.windingDown):
 		x.end(x.w.chance(80))
-	case x.w.winding:
+	case x.w.windingDown:
 		x.end(false)
 	default:
 		x.work()
@@ -70,16 +70,16 @@ func (x *mover) begin() {
 	x.t = x.w.checker.newTx(fmt.Sprintf("%s/%d", x.a.name, x.number))
 	x.t.id, x.t.named = tx.ID(), true
 	if !x.prepares {
-		x.w.curious(x.goClient, x.t)
+		x.w.maybeWatch(x.goClient, x.t)
 	}
 }
 
-// work adds a delivery or a send, or both.
+// work adds a settlement, a send, or both to the transaction.
 func (x *mover) work() {
 	if x.w.chance(70) {
 		if d, arrived := x.k.take(x.r); d != nil {
 			if m := x.w.checker.delivered(x.a.name, x.from, d.Payload); m != nil {
-				x.w.checker.handedOut(x.a, m, x.from, d.Attempt(), arrived)
+				x.w.checker.checkFencing(x.a, m, x.from, d.Attempt(), arrived)
 				x.settle(d, m)
 			}
 		}
@@ -103,12 +103,12 @@ func (x *mover) settle(d *client.Delivery, m *message) {
 		return
 	}
 	x.w.ops++
-	h := &holding{m: m, tx: x.t}
+	h := &consumeAttempt{m: m, tx: x.t}
 	m.settles = append(m.settles, h)
 	x.t.settles = append(x.t.settles, h)
 }
 
-// end commits or rolls back, and perhaps doesn't wait.
+// end commits or rolls back. Sometimes it abandons the wait for the outcome.
 func (x *mover) end(commit bool) {
 	if commit && x.prepares {
 		x.prepare()
@@ -152,13 +152,13 @@ func (x *mover) end(commit bool) {
 		})
 	}
 	if commit && x.w.chance(5) {
-		x.w.askSoon(t)
+		x.w.resolveSoon(t)
 	}
 }
 
 func (x *mover) told(t *txn, op *Operation, outcome client.TxOutcome, reason error) {
 	if outcome == client.TxUnknown {
-		x.w.say("%s: unknown: %v", t.name, reason)
+		x.w.logf("%s: unknown: %v", t.name, reason)
 	}
 	x.w.checker.ended(t, op, outcome, x.a.name)
 	x.tx, x.t, x.open = nil, nil, false

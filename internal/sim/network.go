@@ -2,32 +2,33 @@ package sim
 
 import "time"
 
-// Times of package peer's network, as its code and the kernel have them.
+// The shortest and longest pause before a node redials a peer, as in package peer.
 const (
 	redialFirst = 5 * time.Millisecond
 	redialLast  = 250 * time.Millisecond
 )
 
-// link is what a node sends to a peer: two ordered streams, up or down together. The other direction is the peer's own link.
-// A stream's frames never overtake each other, but where the seed's network isn't TCP.
+// link carries frames from one node to a peer. It has two ordered streams, which are up or down together. The
+// opposite direction is a separate link. Frames of a stream stay in order, unless the run has an unreliable
+// network.
 type link struct {
 	w        *cluster
 	from, to *node
 	up       bool
-	epoch    int // rises with every loss: what was under way is lost with it
+	epoch    int // incremented when the link breaks, which drops the frames in flight
 
-	arrives [2]time.Duration // of the last frame, by stream
-	arrival [2]func()        // arrive, made once
-	blocked bool             // one way of a partition: what is sent waits, as in a TCP that goes on repeating
-	frames  [2][][]byte      // on their way, in order
-	held    [2]int           // frames whose time came while the link was blocked
-	gone    bool             // PeerGone was called since the loss
-	refused bool             // with refused
+	arrives [2]time.Duration // the arrival time of each stream's last frame
+	arrival [2]func()        // arrive, bound once to avoid allocations
+	blocked bool             // partitioned: frames wait, as they do while TCP retransmits
+	frames  [2][][]byte      // frames in flight, in order
+	held    [2]int           // the number of frames that became due while the link was blocked
+	gone    bool             // PeerGone was called since the link broke
+	refused bool             // that call reported a refused connection
 	dialing bool
 	lasting bool // unblock has no effect
 }
 
-// send queues a frame; false: the link is down.
+// send queues a frame. It returns false if the link is down.
 func (l *link) send(urgent bool, frame []byte) bool {
 	if !l.up {
 		return false
@@ -43,7 +44,7 @@ func (l *link) send(urgent bool, frame []byte) bool {
 	return true
 }
 
-// carry lets a frame arrive, or does to it what the seed's network does.
+// carry schedules a frame's arrival. An unreliable network may drop, duplicate, delay or corrupt it.
 func (l *link) carry(s int, frame []byte) {
 	w := l.w
 	delay := w.between(w.knobs.nodeDelay[0], w.knobs.nodeDelay[1])
@@ -69,7 +70,7 @@ func (l *link) carry(s int, frame []byte) {
 	l.move(s, delay)
 }
 
-// stray lets a frame arrive out of its stream's order.
+// stray delivers a frame outside its stream's order.
 func (l *link) stray(s int, frame []byte, delay time.Duration) {
 	l.later(delay, func() {
 		if l.blocked {
@@ -81,7 +82,7 @@ func (l *link) stray(s int, frame []byte, delay time.Duration) {
 	})
 }
 
-// move plans the arrival of one frame of a stream: of the first that is there then.
+// move schedules the arrival of a stream's next frame.
 func (l *link) move(s int, delay time.Duration) {
 	l.arrives[s] = max(l.arrives[s], l.w.now+delay)
 	if l.arrival[s] == nil {
@@ -98,7 +99,7 @@ func (l *link) arrive(s int) {
 	l.deliver(shift(&l.frames[s]))
 }
 
-// shift takes the first of a few pieces away, and keeps the room.
+// shift removes and returns the first element. It reuses the slice's array once that is empty.
 func shift[T any](pieces *[]T) T {
 	all := *pieces
 	if *pieces = all[1:]; len(all) == 1 {
@@ -107,29 +108,29 @@ func shift[T any](pieces *[]T) T {
 	return all[0]
 }
 
-// later plans f, unless the link is lost before.
+// later schedules f, unless the link breaks first.
 func (l *link) later(d time.Duration, f func()) { l.w.plan(d, event{run: f, count: &l.epoch}) }
 
-// deliver gives a frame to the peer's process, once it isn't paused.
+// deliver passes a frame to the peer's process, or queues it while that is frozen.
 func (l *link) deliver(frame []byte) {
-	if epoch := l.epoch; !l.to.runs(l.to.life) {
-		l.to.run(l.to.life, func() {
+	if epoch := l.epoch; !l.to.runs(l.to.incarnation) {
+		l.to.run(l.to.incarnation, func() {
 			if l.epoch == epoch {
 				l.deliver(frame)
 			}
 		})
 		return
 	}
-	l.w.mix(frame)
+	l.w.hash(frame)
 	if err := l.to.step.Receive(uint64(l.from.id), frame); err != nil {
-		l.w.say("n%d breaks the stream from n%d: %v", l.to.id, l.from.id, err)
+		l.w.logf("n%d breaks the stream from n%d: %v", l.to.id, l.from.id, err)
 		l.lose()
 		return
 	}
 	l.to.kick()
 }
 
-// silent: the peer's machine is off. The sender's TCP gives up after a while.
+// silent handles the peer's machine losing power. The sender's TCP times out after a while.
 func (l *link) silent() {
 	epoch := l.epoch
 	l.w.after(l.w.between(time.Second, 10*time.Second), func() {
@@ -139,7 +140,7 @@ func (l *link) silent() {
 	})
 }
 
-// block begins one way of a partition. If it lasts, the sender's TCP gives up.
+// block partitions this direction. If that lasts, the sender's TCP times out.
 func (l *link) block() {
 	if l.blocked {
 		return
@@ -153,7 +154,7 @@ func (l *link) block() {
 	})
 }
 
-// unblock ends it; what waits arrives, late.
+// unblock ends the partition. The waiting frames arrive late.
 func (l *link) unblock() {
 	if !l.blocked || l.lasting {
 		return
@@ -168,7 +169,7 @@ func (l *link) unblock() {
 	}
 }
 
-// lose breaks the link: the sender is told, and dials anew.
+// lose breaks the link. The sender is notified, and redials.
 func (l *link) lose() {
 	if !l.up {
 		return
@@ -182,7 +183,7 @@ func (l *link) lose() {
 	})
 }
 
-// drop forgets what is under way.
+// drop takes the link down and discards the frames in flight.
 func (l *link) drop() {
 	l.up = false
 	l.epoch++
@@ -191,7 +192,7 @@ func (l *link) drop() {
 	l.gone, l.refused, l.dialing = false, false, false
 }
 
-// redial dials soon, whatever pause was planned: the peer has shown that it is there.
+// redial cancels any back-off and dials soon, because the peer has shown that it is up.
 func (l *link) redial() {
 	if l.up || !l.from.up {
 		return
@@ -201,7 +202,7 @@ func (l *link) redial() {
 	l.dial(redialFirst)
 }
 
-// dial tries to get the link up after a while, and again until it is.
+// dial tries to connect after a pause, and keeps trying until the link is up.
 func (l *link) dial(pause time.Duration) {
 	if l.up || l.dialing {
 		return
@@ -217,19 +218,19 @@ func (l *link) dial(pause time.Duration) {
 		cut := l.blocked || back.blocked
 		switch {
 		case l.to.up && !cut && !l.to.paused:
-			if l.stranger() {
+			if l.refusedAsRemoved() {
 				return
 			}
 			l.up = true
-			l.w.say("n%d reaches n%d", l.from.id, l.to.id)
+			l.w.logf("n%d reaches n%d", l.from.id, l.to.id)
 			l.from.step.PeerUp(uint64(l.to.id))
 			l.from.kick()
 			return
-		case !l.to.up && !cut && !l.to.dark && !l.refused:
+		case !l.to.up && !cut && !l.to.poweredOff && !l.refused:
 			l.gone, l.refused = true, true
 			l.from.step.PeerGone(uint64(l.to.id), true)
 			l.from.kick()
-		case (cut || l.to.dark || l.to.paused) && !l.gone:
+		case (cut || l.to.poweredOff || l.to.paused) && !l.gone:
 			l.gone = true
 			l.from.step.PeerGone(uint64(l.to.id), false)
 			l.from.kick()
@@ -238,10 +239,10 @@ func (l *link) dial(pause time.Duration) {
 	})
 }
 
-// link is what from sends to.
+// link returns the link that carries frames from one node to another.
 func (w *cluster) link(from, to *node) *link { return w.links[from.id-1][to.id-1] }
 
-// eachLink calls f for all links that a node has to or from others.
+// eachLink calls f for every link from and to n.
 func (n *node) eachLink(f func(l *link, outgoing bool)) {
 	for _, other := range n.w.nodes {
 		if other != n {

@@ -14,78 +14,80 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// node is one process of the cluster, and its machine: the disk and the clocks stay when the process dies.
+// node is one process of the cluster, together with its machine. The disk and the clocks outlive the process.
 type node struct {
 	w    *cluster
 	id   int
 	disk *Disk
 
-	up     bool
-	dark   bool // the machine is off: nothing is refused, nothing answered
-	paused bool
-	life   int      // of the process; what is planned for another is dropped
-	queue  []func() // while paused
+	up          bool
+	poweredOff  bool // the machine is off, so connections are neither refused nor answered
+	paused      bool
+	incarnation int      // incremented at each start and crash, which cancels the events of the previous process
+	queue       []func() // work that waits for the end of a pause
 
-	step    *replica.Stepper
-	fe      *gateway.Node
-	amqp    protocol.Protocol
-	epoch   command.Epoch
-	started time.Duration // of the process, in the world's time
-	rate    int64         // of the monotonic clock, in millionths: 1,000,000 is right
-	civil   time.Duration // how far the wall clock is off
-	limits  replica.Limits
-	dies    int // steps until the process dies; 0: not planned
+	step       *replica.Stepper
+	gateway    *gateway.Node
+	amqp       protocol.Protocol
+	epoch      command.Epoch
+	started    time.Duration // the simulated time at which the process started
+	rate       int64         // the speed of the monotonic clock; 1,000,000 is exact
+	wallOffset time.Duration // the error of the wall clock
+	limits     replica.Limits
+	dies       int // steps until a planned crash; 0 if there is none
 
-	writes   int    // to clients, until the process dies; 0: not planned
-	flaps    int    // how often the process still dies soon after it got an epoch
-	onEffect func() // once, when the next effect is there and no client has heard of it
+	writes   int    // writes to clients until a planned crash; 0 if there is none
+	flaps    int    // how many more times the process crashes soon after it gets an epoch
+	onEffect func() // called once, after the next effect and before its client learns of it
 
 	conns     map[uint64]*conn
 	order     []*conn
-	backlog   []*socket // taken by its kernel while the process stood still
+	backlog   []*socket // connections that the kernel accepted while the process was frozen
 	lastLocal uint64
 
 	raftPlanned, appendPlanned, applyPlanned bool
 	wake                                     timer
-	steps                                    struct{ raft, append, apply func() } // its methods, made once
-	slow                                     time.Duration                        // of the disk, for now
-	leads                                    bool
-	ill                                      bool // the disk fails, or is about to
-	hung                                     bool // the disk answers nothing
-	powerless                                bool // the next failure of the disk is the end of the machine
+	// its methods, bound once to avoid allocations
+	steps struct{ raft, append, apply func() }
+	// the current extra latency of the disk
+	slow        time.Duration
+	leads       bool
+	diskFailing bool // the disk is failing, or is about to
+	hung        bool // writes to the log block
+	powerless   bool // the next disk error is a power loss
 
 	lasting lasting // its faults in liveness mode
 
-	owed    ledger
-	forgot  bool // its disk has lost what it called durable
-	flipped bool // a bit of its disk
-	held    bool // it stays down until the others have everything
-	gone    bool // it stays down
-	removed bool // it is no member any more
-	drained bool // it lets no client in
+	durable  durableLog
+	lostData bool // its disk has lost data that it reported as durable
+	flipped  bool // its disk was corrupted
+	held     bool // it stays down until the others have all committed entries
+	gone     bool // it stays down permanently
+	removed  bool // it is no longer a member
+	drained  bool // it accepts no clients
 
-	recovering bool // its process takes no part and asks the others
+	recovering bool // it is waiting for a confirmed checkpoint, and does not take part in raft
 
-	checkpoint *checkpoint // that it offers, nil: none
-	fetching   int         // the life that fetches one, 0: none
+	checkpoint *checkpoint // the checkpoint that it offers, or nil
+	fetching   int         // the incarnation that is fetching a checkpoint, or 0
 }
 
-// start begins a life of the process.
+// start starts a new incarnation of the process, unless the node is running or must stay down.
 func (n *node) start() {
 	if n.up || n.held || n.gone || n.recovering {
 		return
 	}
-	n.up, n.dark, n.paused = true, false, false
-	n.life++
+	n.up, n.poweredOff, n.paused = true, false, false
+	n.incarnation++
 	n.started = n.w.now
 	n.queue, n.order, n.conns, n.lastLocal, n.epoch, n.dies, n.writes, n.onEffect = nil, nil, map[uint64]*conn{}, 0, 0, 0, 0, nil
 	n.drained = false
-	life, kick := n.life, n.kick
-	n.wake.run = func() { n.run(life, kick) }
+	incarnation, kick := n.incarnation, n.kick
+	n.wake.run = func() { n.run(incarnation, kick) }
 	n.steps.raft, n.steps.append, n.steps.apply = n.raft, n.append, n.apply
 	n.raftPlanned, n.appendPlanned, n.applyPlanned, n.leads = false, false, false, false
 	if err := n.open(); err != nil {
-		if n.unfit("start", err) || n.leaves(err) {
+		if n.handleDiskError("start", err) || n.leaves(err) {
 			return
 		}
 		n.w.fail("K9", "n%d doesn't start: %v", n.id, err)
@@ -93,22 +95,22 @@ func (n *node) start() {
 		n.up = false
 		return
 	}
-	n.w.say("n%d starts, life %d", n.id, n.life)
-	n.fe = gateway.NewNode(gateway.Config{Dev: true, TxIdle: n.w.knobs.txIdle}, n.step)
+	n.w.logf("n%d starts, life %d", n.id, n.incarnation)
+	n.gateway = gateway.NewNode(gateway.Config{Dev: true, TxIdle: n.w.knobs.txIdle}, n.step)
 	n.amqp = frontend.New(frontend.Config{ContainerID: "node", Version: "sim", IdleTimeout: n.w.knobs.idle})
 	n.eachLink(func(l *link, outgoing bool) {
 		if outgoing {
 			l.dial(0)
 			return
 		}
-		l.lose() // of the former life: its kernel answers with a reset now
+		l.lose() // the kernel resets connections to the previous process
 		l.redial()
 	})
 	n.kick()
 	n.planKeep()
 }
 
-// open opens the disk and makes the step machine over what is there.
+// open opens the disk and creates the replica on it.
 func (n *node) open() (err error) {
 	log, state, err := n.disk.Open()
 	if err != nil {
@@ -121,23 +123,24 @@ func (n *node) open() (err error) {
 		n.w.cutTail(n, left)
 	}
 	n.step, err = replica.NewStepper(replica.StepOptions{
-		Node: command.NodeID(n.id), Voters: n.w.founders, Cluster: [16]byte{1}, History: n.w.renewals, Log: &watchedLog{log, n}, State: state, Mailbox: n,
+		Node: command.NodeID(n.id), Voters: n.w.initialVoters, Cluster: [16]byte{1}, History: n.w.timeline,
+		Log: &watchedLog{log, n}, State: state, Mailbox: n,
 		Send: n.send, Rand: rand.New(rand.NewPCG(n.w.rng.Uint64(), uint64(n.id))),
-		Stream: uint64(n.w.now/time.Microsecond) + 1, Began: n.began(), Limits: n.limits, Logger: slog.New(complaints{n}),
+		Stream: uint64(n.w.now/time.Microsecond) + 1, Began: n.began(), Limits: n.limits, Logger: slog.New(errorLog{n}),
 		Checkpoint: n.makeCheckpoint, Drop: n.dropCheckpoint,
 	})
 	return err
 }
 
-// send is the step machine's way out.
+// send sends one of the replica's frames to a peer.
 func (n *node) send(to uint64, urgent bool, frame []byte) bool {
-	other := n.w.nodeAt(int(to)) // a member that hasn't come yet has no process
+	other := n.w.nodeAt(int(to)) // nil if the member's node has not been created yet
 	return other != nil && n.w.link(n, other).send(urgent, frame)
 }
 
-// run calls f as this life of the process, once it isn't paused.
-func (n *node) run(life int, f func()) {
-	if n.life != life || !n.up {
+// run calls f now, or when the process resumes if it is frozen. It does nothing if that incarnation has ended.
+func (n *node) run(incarnation int, f func()) {
+	if n.incarnation != incarnation || !n.up {
 		return
 	}
 	if n.paused {
@@ -147,33 +150,35 @@ func (n *node) run(life int, f func()) {
 	f()
 }
 
-// runs says that run would call at once.
-func (n *node) runs(life int) bool { return n.life == life && n.up && !n.paused }
+// runs reports whether run would call its function at once.
+func (n *node) runs(incarnation int) bool { return n.incarnation == incarnation && n.up && !n.paused }
 
-// after plans f for this life of the process.
-func (n *node) after(d time.Duration, f func()) { n.w.plan(d, event{run: f, count: &n.life, node: n}) }
+// after schedules f for the current incarnation of the process.
+func (n *node) after(d time.Duration, f func()) {
+	n.w.plan(d, event{run: f, count: &n.incarnation, node: n})
+}
 
-// began is the moment at which the process's monotonic clock stood at 0.
+// began returns the time at which the process's monotonic clock was 0.
 func (n *node) began() time.Time { return began.Add(n.started) }
 
-// mono is the process's monotonic clock.
+// mono reads the process's monotonic clock.
 func (n *node) mono() time.Duration {
 	return time.Duration(int64(n.w.now-n.started) / 1000 * n.rate / 1000)
 }
 
-// clock is the same as a moment.
+// clock returns mono as a time.
 func (n *node) clock() time.Time { return n.began().Add(n.mono()) }
 
-// worldly is when, in the world's time, the process's clock shows d; never before it does.
-func (n *node) worldly(d time.Duration) time.Duration {
+// simulatedTime returns the simulated time at which the monotonic clock shows d, rounded up.
+func (n *node) simulatedTime(d time.Duration) time.Duration {
 	return n.started + time.Duration(int64(d)/n.rate*1_000_000+int64(d)%n.rate*1_000_000/n.rate) + 2*time.Microsecond
 }
 
-func (n *node) moment(t time.Time) time.Duration { return n.worldly(t.Sub(n.began())) }
+func (n *node) moment(t time.Time) time.Duration { return n.simulatedTime(t.Sub(n.began())) }
 
-func (n *node) wall() int64 { return began.Add(n.w.now + n.civil).UnixMilli() }
+func (n *node) wall() int64 { return began.Add(n.w.now + n.wallOffset).UnixMilli() }
 
-// kick plans a raft step.
+// kick schedules a raft step.
 func (n *node) kick() {
 	if n.raftPlanned || !n.up {
 		return
@@ -191,15 +196,15 @@ func (n *node) raft() {
 	n.watch()
 	n.plan()
 	n.fetch()
-	n.wake.set(n.w.kernel, n.worldly(wake))
+	n.wake.set(n.w.kernel, n.simulatedTime(wake))
 }
 
-// watch notes who leads which term (K8).
+// watch records the leader of each term, and checks that there is only one (K8).
 func (n *node) watch() {
 	st := n.step.Status()
 	leads := st.Leader == command.NodeID(n.id) && st.Role == "leader"
 	if leads && !n.leads {
-		n.w.say("n%d leads term %d", n.id, st.Term)
+		n.w.logf("n%d leads term %d", n.id, st.Term)
 		n.w.count("election")
 		if other, ok := n.w.leaders[st.Term]; ok && other != n.id {
 			n.w.fail("K8", "n%d and n%d both lead term %d", other, n.id, st.Term)
@@ -209,7 +214,7 @@ func (n *node) watch() {
 	n.leads = leads
 }
 
-// plan lets the process's other steps follow where there is something for them.
+// plan schedules each step of the replica that has pending work.
 func (n *node) plan() {
 	p := n.step.Pending()
 	if p.Append && !n.appendPlanned {
@@ -288,33 +293,33 @@ func (n *node) planKeep() {
 	})
 }
 
-// broken: a step failed, and the process has to die. Only a fault of the disk may be why.
+// broken crashes the node after a step has failed. Only an injected disk fault may cause that (K14).
 func (n *node) broken(step string, err error) {
-	if n.unfit(step, err) || n.leaves(err) {
+	if n.handleDiskError(step, err) || n.leaves(err) {
 		return
 	}
-	if errors.Is(err, replica.ErrInstalled) { // another node knows what is committed
+	if errors.Is(err, replica.ErrInstalled) { // a peer has supplied the commit index, and the node restarts with it
 		n.w.count("commit index learned")
-		n.w.say("n%d begins anew: %v", n.id, err)
+		n.w.logf("n%d begins anew: %v", n.id, err)
 		n.crash(false)
 		n.restartLater()
 		return
 	}
-	if !n.ill {
+	if !n.diskFailing {
 		n.w.fail("K14", "n%d: %s: %v", n.id, step, err)
 	}
 	n.w.count("fault of a disk")
-	n.w.say("n%d can't go on: %s: %v", n.id, step, err)
+	n.w.logf("n%d can't go on: %s: %v", n.id, step, err)
 	n.crash(n.powerless)
 	n.powerless = false
 	if !n.held && n.w.chance(70) {
 		n.disk.Heal()
-		n.ill = false
+		n.diskFailing = false
 	}
 	n.restartLater()
 }
 
-// dying counts the steps of a planned crash down; true: it has happened.
+// dying counts one step towards a planned crash, and reports whether the node has crashed.
 func (n *node) dying() bool {
 	if n.dies == 0 {
 		return false
@@ -332,23 +337,23 @@ func (n *node) restartLater() {
 	if n.gone || n.recovering {
 		return
 	}
-	life := n.life
+	incarnation := n.incarnation
 	n.w.after(n.w.between(n.w.knobs.restart[0], n.w.knobs.restart[1]), func() {
-		if n.life == life && !n.up {
+		if n.incarnation == incarnation && !n.up {
 			n.start()
 		}
 	})
 }
 
-// crash ends the process, or with power the whole machine: then nobody is told.
+// crash kills the process. If power is set, the whole machine goes off, so peers and clients get no reset.
 func (n *node) crash(power bool) {
 	if !n.up {
 		return
 	}
-	n.w.say("n%d dies%s", n.id, map[bool]string{true: ", with its machine"}[power])
+	n.w.logf("n%d dies%s", n.id, map[bool]string{true: ", with its machine"}[power])
 	n.w.count("crash")
-	n.up, n.paused, n.dark = false, false, power
-	n.life++
+	n.up, n.paused, n.poweredOff = false, false, power
+	n.incarnation++
 	n.queue = nil
 	n.hung = false
 	n.wake.stop()
@@ -384,7 +389,7 @@ func (n *node) crash(power bool) {
 		}
 		l.lose()
 	})
-	forgets := n.forgot || power && n.disk.Unsynced() || n.flipped
+	mayLose := n.lostData || power && n.disk.Unsynced() || n.flipped
 	lies := n.disk.Unsynced()
 	if power {
 		n.disk.Crash()
@@ -392,20 +397,20 @@ func (n *node) crash(power bool) {
 		n.disk.Kill()
 	}
 	if power || !lies {
-		n.w.checkDisk(n, forgets)
+		n.w.checkDisk(n, mayLose)
 	}
 	if power && lies {
 		n.hold()
 	}
-	n.step, n.fe, n.epoch, n.checkpoint = nil, nil, 0, nil
+	n.step, n.gateway, n.epoch, n.checkpoint = nil, nil, 0, nil
 }
 
-// pause stops the process; resume lets it go on with all that came meanwhile.
+// pause freezes the process. Its events wait until resume.
 func (n *node) pause() {
 	if n.up && !n.paused {
 		n.paused = true
 		n.w.count("pause")
-		n.w.say("n%d stands still", n.id)
+		n.w.logf("n%d stands still", n.id)
 	}
 }
 
@@ -413,12 +418,12 @@ func (n *node) resume() {
 	if !n.paused || n.lasting.frozen {
 		return
 	}
-	n.w.say("n%d goes on", n.id)
+	n.w.logf("n%d goes on", n.id)
 	n.paused = false
-	queue, life := n.queue, n.life
+	queue, incarnation := n.queue, n.incarnation
 	n.queue = nil
 	for _, f := range queue {
-		n.run(life, f)
+		n.run(incarnation, f)
 	}
 }
 
@@ -427,7 +432,7 @@ func (n *node) Deliver(local uint64, effects []command.Effect) {
 	if n.w.handed != nil {
 		n.w.handed(n, effects)
 	}
-	n.stood(effects)
+	n.maybeFreeze(effects)
 	if f := n.onEffect; f != nil && effects[0].Kind != command.EffectDeliver {
 		n.onEffect = nil
 		n.after(0, f)
@@ -439,25 +444,25 @@ func (n *node) Deliver(local uint64, effects []command.Effect) {
 	}
 	for _, e := range effects {
 		if e.Kind == command.EffectConnOpened {
-			n.after(0, func() { n.fe.EndOrphan(&e); n.kick() })
+			n.after(0, func() { n.gateway.EndOrphan(&e); n.kick() })
 		}
 	}
 }
 
 // EpochBegun implements replica.Mailbox.
 func (n *node) EpochBegun(epoch command.Epoch) {
-	n.w.say("n%d has epoch %d", n.id, epoch)
+	n.w.logf("n%d has epoch %d", n.id, epoch)
 	n.epoch = epoch
-	n.fe.EpochBegun(epoch)
+	n.gateway.EpochBegun(epoch)
 	n.flapped()
 }
 
 // EpochEnded implements replica.Mailbox.
 func (n *node) EpochEnded(reason string) {
-	n.w.say("n%d lost its epoch: %s", n.id, reason)
+	n.w.logf("n%d lost its epoch: %s", n.id, reason)
 	n.w.count("epoch ended")
 	n.epoch = 0
-	n.fe.EpochEnded()
+	n.gateway.EpochEnded()
 	for _, c := range n.order {
 		c.mail.EpochEnded, c.mail.Reason = true, reason
 		c.wake()

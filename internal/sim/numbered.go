@@ -9,17 +9,16 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// numbered is somebody else's client that sends numbered messages (amqp-extensions.md) and keeps no unsettled map: what
-// has no answer when its connection is lost it sends again on the next, under the same numbers, and each is stored once
-// (C9).
+// numbered is a third-party client that numbers its sends (amqp-extensions.md) and keeps no unsettled map.
+// After a reconnect, it resends the unanswered messages with the same numbers. Each must be stored once (C9).
 type numbered struct {
-	*foreign
+	*amqpClient
 	queue  string
-	nonces [2]msgcodec.UUID // of the client and of the session
-	id     []byte           // of the session; nil: to be opened
+	nonces [2]msgcodec.UUID // the nonces of the client and of the session
+	id     []byte           // the session's ID, or nil before it is opened
 	snd    *engine.Link
-	open   []*numberedSend // without an answer, in order
-	next   int             // of open, to be handed over
+	open   []*numberedSend // unanswered sends, in order
+	next   int             // the index in open of the next one to transfer
 	number uint64
 	left   int
 	quit   bool
@@ -28,15 +27,15 @@ type numbered struct {
 type numberedSend struct {
 	m      *message
 	number uint64
-	d      *engine.Delivery // on the present connection
+	d      *engine.Delivery // its delivery on the current connection
 }
 
 func (w *workload) newNumbered(name, queue string, messages int) *numbered {
-	n := &numbered{foreign: w.newForeign(name), queue: queue, left: messages}
+	n := &numbered{amqpClient: w.newAMQPClient(name), queue: queue, left: messages}
 	for i := range n.nonces {
 		binary.BigEndian.PutUint64(n.nonces[i][:], w.rng.Uint64())
 	}
-	n.foreign.open = func() *amqp.Open {
+	n.amqpClient.open = func() *amqp.Open {
 		o := amqp.NewOpen(name)
 		o.DesiredCapabilities = []msgcodec.Symbol{amqp.CapOncemqClient}
 		o.Properties = msgcodec.Map{{Key: amqp.PropNonce, Value: n.nonces[0]}, {Key: amqp.PropAttempt, Value: n.serial}}
@@ -57,7 +56,7 @@ func (w *workload) newNumbered(name, queue string, messages int) *numbered {
 	return n
 }
 
-// forget drops what hung on the connection; the sends stay.
+// forget drops the state of a lost connection. It keeps the unanswered sends.
 func (n *numbered) forget() {
 	n.snd, n.next = nil, 0
 	for _, x := range n.open {
@@ -79,12 +78,12 @@ func (n *numbered) moved(ev *engine.Event) {
 	}
 }
 
-// begun attaches the link. The session is ours for as long as the world lasts: another one would be a loss.
+// begun attaches the link. A resumed session must have the same ID for the whole run (C6).
 func (n *numbered) begun(ev *engine.Event) {
 	v, _ := ev.Begin.Properties.Lookup(string(amqp.PropSession))
 	id, _ := v.([]byte)
 	if id == nil {
-		return // a refusal: End follows
+		return // the session was refused, and an End follows
 	}
 	if n.id != nil && string(n.id) != string(id) {
 		n.w.fail("C6", "%s resumed session %x and got %x", n.a.name, n.id, id)
@@ -98,7 +97,7 @@ func (n *numbered) begun(ev *engine.Event) {
 
 func (n *numbered) think() {
 	n.a.soon(0, n.pace, func() {
-		if n.left == 0 || n.w.winding || n.gone() {
+		if n.left == 0 || n.w.windingDown || n.gone() {
 			n.left = 0
 			return
 		}
@@ -115,7 +114,7 @@ func (n *numbered) think() {
 	})
 }
 
-// push hands over as much as there is credit for.
+// push transfers as many messages as the credit allows.
 func (n *numbered) push() {
 	for n.snd != nil && n.next < len(n.open) && n.snd.Credit() > 0 {
 		x := n.open[n.next]
@@ -151,7 +150,7 @@ func (n *numbered) disposed(d *engine.Delivery, state amqp.DeliveryState) {
 	}
 }
 
-// leave closes the connection, for good.
+// leave closes the connection permanently.
 func (n *numbered) leave() {
 	n.quit = true
 	n.close()
@@ -159,5 +158,5 @@ func (n *numbered) leave() {
 }
 
 func (n *numbered) gone() bool    { return n.a.dead || n.quit && n.conn == nil }
-func (n *numbered) over() bool    { return n.gone() || n.w.winding && len(n.open) == 0 }
+func (n *numbered) over() bool    { return n.gone() || n.w.windingDown && len(n.open) == 0 }
 func (n *numbered) about() string { return n.a.name + " (numbered) sends" }

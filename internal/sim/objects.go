@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// Kind is what was done to a small object.
+// Kind is the kind of an operation on an [Object].
 type Kind uint8
 
-// The kinds: those of a queue, then those of a transaction.
+// The kinds of operation on a queue, followed by those on a transaction.
 const (
 	Create Kind = 1 + iota
 	Delete
@@ -21,32 +21,33 @@ const (
 	Peek
 )
 
-// String names the kind.
+// String returns the kind's name.
 func (k Kind) String() string {
 	return [...]string{"", "create", "delete", "purge", "read", "send", "commit", "rollback", "decide", "peek"}[k]
 }
 
-// Operation is one call on an object, and what its caller was told.
+// Operation is one call on an object, with the answer that its caller got.
 type Operation struct {
-	// Client is who called.
+	// Client is the caller's name.
 	Client string
-	// Kind is what was called.
+	// Kind is the kind of call.
 	Kind Kind
-	// Call and Return are moments: no two of a world are equal. Return 0: nobody was told how it ended, so that it may have
-	// taken effect at any time after Call, or never.
+	// Call and Return are logical timestamps, unique within a run. Return is 0 if the caller got no answer. The
+	// operation may then have taken effect at any time after Call, or never.
 	Call, Return int64
-	// Incarnation is the queue's that was met, 0: there was none. Existed: Create found it.
+	// Incarnation is that of the queue that the operation found, or 0 if there was none. Existed reports that
+	// Create found the queue.
 	Incarnation uint64
 	Existed     bool
 	// Number is how many messages Read found, or Delete and Purge removed.
 	Number uint64
-	// Answer is a transaction's: committed, rolled-back, open or expired.
+	// Answer is a transaction's outcome: committed, rolled-back, open or expired.
 	Answer string
 
-	void bool // it can't have taken effect and says nothing
+	void bool // it certainly had no effect and returned nothing, so the check ignores it
 }
 
-// String is a line of a history.
+// String formats the operation as one line of a history.
 func (o *Operation) String() string {
 	s := fmt.Sprintf("%6d ", o.Call)
 	if o.Return == 0 {
@@ -68,20 +69,20 @@ func (o *Operation) String() string {
 	return s + fmt.Sprintf("%d, %d messages", o.Incarnation, o.Number)
 }
 
-// AnyIncarnation stands for a queue that was met, or made, by a Send, which isn't told which incarnation it is.
+// AnyIncarnation is the Incarnation of a successful Send, whose caller does not learn the real one.
 const AnyIncarnation = ^uint64(0)
 
-// Object is a small object whose answers have to be linearizable (K7): a queue, or the outcome of a transaction.
+// Object is a queue, or the outcome of a transaction, whose history must be linearizable (K7).
 type Object struct {
-	// Name is a queue's or a transaction's.
+	// Name is the name of the queue or the transaction.
 	Name string
-	// Transaction says which of the two it is.
+	// Transaction is set if the object is a transaction.
 	Transaction bool
 	// Operations are in the order of their calls.
 	Operations []*Operation
 }
 
-// String is the whole history.
+// String formats the whole history.
 func (o *Object) String() string {
 	var b strings.Builder
 	for _, op := range o.Operations {
@@ -91,27 +92,27 @@ func (o *Object) String() string {
 	return o.Name + ":" + b.String()
 }
 
-// stamp is a moment of its own.
-func (w *kernel) stamp() int64 {
+// nextMoment returns a logical timestamp that is greater than all earlier ones.
+func (w *kernel) nextMoment() int64 {
 	w.moments++
 	return w.moments
 }
 
-// invoke notes that an operation on an object begins.
+// invoke records the start of an operation on an object.
 func (w *checker) invoke(o *Object, who string, kind Kind) *Operation {
-	op := &Operation{Client: who, Kind: kind, Call: w.stamp()}
+	op := &Operation{Client: who, Kind: kind, Call: w.nextMoment()}
 	o.Operations = append(o.Operations, op)
 	return op
 }
 
-// told notes that an operation's caller has its answer.
+// told records that an operation's caller has got its answer.
 func (w *checker) told(op *Operation) {
 	if op.Return == 0 && !op.void {
-		op.Return = w.stamp()
+		op.Return = w.nextMoment()
 	}
 }
 
-// object is a queue under the administrators' hands.
+// object returns the history of an administered queue, and creates it on first use.
 func (w *checker) object(queue string) *Object {
 	o := w.queues[queue]
 	if o == nil {
@@ -121,10 +122,11 @@ func (w *checker) object(queue string) *Object {
 	return o
 }
 
-// histories are the objects that K7 is about: queues without consumers, and transactions that somebody asked about.
+// histories returns the objects to check for linearizability: administered queues without consumers, and
+// transactions whose outcome was queried.
 func (w *checker) histories() (all []*Object) {
 	for _, name := range sortedKeys(w.queues) {
-		if !w.mortal[name] {
+		if !w.churned[name] {
 			all = append(all, w.queues[name])
 		}
 	}
@@ -148,7 +150,7 @@ func (w *checker) histories() (all []*Object) {
 	return all
 }
 
-// judge has the histories judged (K7).
+// judge passes each history to Config.Judge (K7).
 func (w *checker) judge() {
 	if w.cfg.Judge == nil {
 		return
@@ -161,7 +163,8 @@ func (w *checker) judge() {
 	}
 }
 
-// removed says that a message that is nowhere now may have expired, or have been taken away by an administrator; or that it was for nobody.
+// removed reports whether a message may be missing without having been consumed. It may have expired, been
+// dropped by a policy, been purged or deleted, or been published to a topic.
 func (w *checker) removed(m *message) bool {
 	if w.mayHaveExpired(m) {
 		w.count("message expired")
@@ -173,7 +176,7 @@ func (w *checker) removed(m *message) bool {
 	if mayDrop := w.rulesOf(m.queue).mayDrop; mayDrop != nil {
 		return mayDrop(m)
 	}
-	if !w.mortal[m.queue] {
+	if !w.churned[m.queue] {
 		return false
 	}
 	for _, op := range w.object(m.queue).Operations {
@@ -187,10 +190,10 @@ func (w *checker) removed(m *message) bool {
 
 func (o *Operation) takesAway() bool { return !o.void && (o.Kind == Delete || o.Kind == Purge) }
 
-// checkRemoved is K2 for deleted queues: what was stored before a deletion began can't be consumed by one who says so after
-// it has ended.
+// checkRemoved checks that a message that was stored before its queue's deletion began is not consumed by a
+// call that starts after the deletion has ended (K2).
 func (w *checker) checkRemoved(m *message) {
-	if !w.mortal[m.queue] || m.sent != done || m.stored == 0 {
+	if !w.churned[m.queue] || m.sent != done || m.stored == 0 {
 		return
 	}
 	for _, op := range w.object(m.queue).Operations {
@@ -198,14 +201,15 @@ func (w *checker) checkRemoved(m *message) {
 			continue
 		}
 		for _, h := range m.settles {
-			if h.took == done && h.call > op.Return {
+			if h.result == done && h.call > op.Return {
 				w.fail("K2", "%s: consumed behind the deletion of its queue (%v)", m.about(), op)
 			}
 		}
 	}
 }
 
-// checkConserved adds a deleted and purged queue up: what was stored was consumed, removed or is left, and nothing was twice (K1, K3).
+// checkConserved balances the counts of a queue that is deleted and purged. Each stored message must have been
+// consumed, removed or drained exactly once (K1, K3).
 func (w *checker) checkConserved(queue string) {
 	var stored, perhapsStored, consumed, perhapsConsumed, removed uint64
 	for _, m := range w.history.list {
@@ -220,8 +224,8 @@ func (w *checker) checkConserved(queue string) {
 		}
 		gone, perhaps := m.drained > 0, false
 		for _, h := range m.settles {
-			gone = gone || h.took == done && !h.back
-			perhaps = perhaps || h.took == pending
+			gone = gone || h.result == done && !h.rejected
+			perhaps = perhaps || h.result == pending
 		}
 		switch {
 		case gone:

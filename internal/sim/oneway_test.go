@@ -69,10 +69,10 @@ func swapNodes(links [][2]int, cut uint32, a, b int) (swapped uint32) {
 
 // run cuts the links under working clients, and returns what is wrong recoveryBound later, and at the end.
 func (p linkPattern) run(seed uint64) []string {
-	w := newWorld(Config{Seed: seed, Nodes: p.nodes, MaxSteps: 300_000})
+	w := newSimulation(Config{Seed: seed, Nodes: p.nodes, MaxSteps: 300_000})
 	w.knobs = quiet()
 	w.knobs.think = 150 * time.Millisecond
-	w.found()
+	w.bootstrap()
 	leader := w.cluster.nodes[p.leader-1]
 	leader.step.Transfer(command.NodeID(p.leader))
 	w.cluster.leader().kick()
@@ -82,14 +82,14 @@ func (p linkPattern) run(seed uint64) []string {
 	}
 	for _, n := range w.cluster.nodes {
 		// A node without clients learns of its isolation later than the others.
-		if w.workload.home = n.id; n.id == p.nodes || w.chance(50) {
+		if w.workload.firstNode = n.id; n.id == p.nodes || w.chance(50) {
 			w.workload.jobs = append(w.workload.jobs,
 				w.workload.newProducer(fmt.Sprintf("p%d", n.id), "a", 10),
 				w.workload.newMover(fmt.Sprintf("t%d", n.id), "a", []string{"b"}, 1000),
-				w.workload.newPlain(fmt.Sprintf("j%d", n.id), "a", "c", 1000))
+				w.workload.newQpidClient(fmt.Sprintf("j%d", n.id), "a", "c", 1000))
 		}
 	}
-	w.workload.home = 0
+	w.workload.firstNode = 0
 	w.cluster.runUntil(w.now+700*time.Millisecond, nil)
 	for i, l := range optionalLinks(p.nodes) {
 		if p.cut>>i&1 == 1 {
@@ -98,14 +98,14 @@ func (p linkPattern) run(seed uint64) []string {
 	}
 	deadline := w.now + recoveryBound
 	w.cluster.runUntil(w.now+workUnderFaults, nil)
-	w.winding = true
+	w.windingDown = true
 	w.cluster.runUntil(deadline, nil)
 	expectServed(w)
 	return w.violations
 }
 
 // expectServed checks that every client has its answers, and is connected to a node that the cluster knows as serving.
-func expectServed(w *world) {
+func expectServed(w *simulation) {
 	for _, j := range w.workload.jobs {
 		if !j.over() {
 			w.fail("K10", "%s and is not done", j.about())
@@ -125,7 +125,7 @@ func expectServed(w *world) {
 }
 
 func TestClientsWorkAgainWhateverLinksFailOneWay(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the worlds are small and many
+	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the runs are small and many
 	five := linkPatterns(5)
 	if !*allPatterns {
 		rand.New(rand.NewPCG(1, 1)).Shuffle(len(five), func(i, j int) { five[i], five[j] = five[j], five[i] })

@@ -84,7 +84,7 @@ func (c *openmqConn) setUp(p *openmq.Packet, then func(*openmq.Packet)) {
 		if statusOf(reply) == openmq.StatusOK {
 			then(reply)
 		} else if reply != nil {
-			c.w.say("%s: %v has status %d", c.a.name, reply.Type, statusOf(reply))
+			c.w.logf("%s: %v has status %d", c.a.name, reply.Type, statusOf(reply))
 			c.hangUp()
 		}
 	}})
@@ -124,7 +124,7 @@ func (c *openmqConn) dialed(serial uint32, err error) {
 
 // resume ends a reconnect.
 func (c *openmqConn) resume() {
-	c.w.say("%s is on n%d", c.a.name, c.at+1)
+	c.w.logf("%s is on n%d", c.a.name, c.at+1)
 	c.recovered = true
 	for len(c.waiting) > 0 {
 		c.submit(shift(&c.waiting))
@@ -140,7 +140,7 @@ func (c *openmqConn) lost(serial uint32, _ error) {
 	if serial != c.serial {
 		return
 	}
-	c.w.say("%s lost n%d", c.a.name, c.at+1)
+	c.w.logf("%s lost n%d", c.a.name, c.at+1)
 	calls := c.calls
 	c.open, c.recovered, c.out, c.calls = false, false, nil, nil
 	c.redial(c.sleep)

@@ -33,7 +33,7 @@ type openmqDelivery struct {
 
 func newOpenMQClient(w *workload, name, in, out string, transactions int) job {
 	c := &openmqConn{dialer: w.newDialer(name), sleep: openmqSleep}
-	if w.chance(70) { // most worlds would end during the real client's first reconnect
+	if w.chance(70) { // most runs would end during the real client's first reconnect
 		c.sleep = w.between(time.Millisecond, 400*time.Millisecond)
 	}
 	s := &openmqSession{c: c, app: newJMSApp(&c.dialer, in, out, transactions)}
@@ -134,8 +134,8 @@ func (s *openmqSession) replenish() {
 	}
 }
 
-// verdictOf is what a reply tells about an operation.
-func verdictOf(reply *openmq.Packet) verdict {
+// resultOf returns the result that a reply reports for its operation.
+func resultOf(reply *openmq.Packet) opResult {
 	switch statusOf(reply) {
 	case 0:
 		return pending
@@ -145,7 +145,7 @@ func verdictOf(reply *openmq.Packet) verdict {
 	return undone
 }
 
-func (s *openmqSession) receive(then func(verdict)) []byte {
+func (s *openmqSession) receive(then func(opResult)) []byte {
 	if s.knowsOfFailover() {
 		then(undone)
 		return nil
@@ -160,11 +160,11 @@ func (s *openmqSession) receive(then func(verdict)) []byte {
 	if s.app.transacted {
 		s.consumed = append(s.consumed, p.Body...)
 	}
-	s.c.call(p, func(reply *openmq.Packet) { then(verdictOf(reply)) })
+	s.c.call(p, func(reply *openmq.Packet) { then(resultOf(reply)) })
 	return d.stored
 }
 
-func (s *openmqSession) send(m *jms.Message, then func(verdict)) {
+func (s *openmqSession) send(m *jms.Message, then func(opResult)) {
 	if s.knowsOfFailover() {
 		then(undone)
 		return
@@ -174,7 +174,7 @@ func (s *openmqSession) send(m *jms.Message, then func(verdict)) {
 		ID:    openmq.NewSystemID(m.Timestamp, [16]byte{}, uint32(s.c.store), uint32(request)),
 		Flags: openmq.FlagReplyWanted, Request: request, Transaction: s.tx, Producer: s.producer,
 	})
-	s.c.submit(openmqCall{request, packet, func(reply *openmq.Packet) { then(verdictOf(reply)) }})
+	s.c.submit(openmqCall{request, packet, func(reply *openmq.Packet) { then(resultOf(reply)) }})
 }
 
 func (s *openmqSession) prefetched() (int, bool) { return len(s.buffer), s.c.recovered }

@@ -32,8 +32,8 @@ func (s *openmqSession) begin(then func()) {
 	})
 }
 
-func (s *openmqSession) finish(commit bool, then func(verdict)) {
-	decided := func(v verdict) { s.begin(func() { then(v) }) }
+func (s *openmqSession) finish(commit bool, then func(opResult)) {
+	decided := func(v opResult) { s.begin(func() { then(v) }) }
 	if !commit || s.knowsOfFailover() {
 		s.rollback(func() { decided(undone) })
 		return
@@ -53,7 +53,7 @@ func (s *openmqSession) finish(commit bool, then func(verdict)) {
 }
 
 // commitStep sends PREPARE or COMMIT. It calls next after a success, and otherwise decided.
-func (s *openmqSession) commitStep(t openmq.Type, decided func(verdict), next func()) {
+func (s *openmqSession) commitStep(t openmq.Type, decided func(opResult), next func()) {
 	var stall time.Duration
 	if s.c.w.chance(10) { // long enough for a failover between two steps
 		stall = time.Second
@@ -78,7 +78,7 @@ func (s *openmqSession) commitStep(t openmq.Type, decided func(verdict), next fu
 }
 
 // verify asks for the outcome after a reconnect. The real client asks only once, so a lost answer leaves it unknown.
-func (s *openmqSession) verify(decided func(verdict)) {
+func (s *openmqSession) verify(decided func(opResult)) {
 	s.c.call(s.withTx(openmq.VerifyTransaction), func(reply *openmq.Packet) {
 		if reply == nil {
 			s.c.w.count("Open MQ: VERIFY is lost")

@@ -10,26 +10,26 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 )
 
-// Times of an operator.
+// An operator's time-outs.
 const (
-	orderTimeout = 2 * time.Second // of a request to one node
-	awaitBound   = 6 * time.Second // of a look at what came of one
+	orderTimeout = 2 * time.Second // for a request to one node
+	awaitBound   = 6 * time.Second // for a change to take effect
 )
 
-// operator changes who the members of the cluster are, and moves leadership and clients about, while everything else goes on: one thing
-// after the other, through any node, and what isn't answered is asked again.
+// operator changes the membership, transfers leadership and drains nodes, while the clients work and faults
+// occur. It takes one step at a time, through a random node, and repeats unanswered requests.
 type operator struct {
 	w     *cluster
-	steps []func() // to come
-	going bool     // one of them is
-	most  int      // nodes that there may be
-	joins int      // tokens made so far
-	// joined and left are who was told to have become a member, or to be going.
+	steps []func() // the remaining steps
+	going bool     // a step is in progress
+	most  int      // the number of nodes that will have been created by the end
+	joins int      // the number of join tokens created so far
+	// joined and left list the nodes whose addition or removal was confirmed.
 	joined, left []command.NodeID
-	turn         int // of the requests: an answer to another is late
+	turn         int // numbers the requests, so that a late answer can be ignored
 }
 
-// startOperator draws what the operator will do. The world's nodes are the founders.
+// startOperator chooses the operator's steps at random, and starts it. Call it before any node has joined.
 func (w *cluster) startOperator() {
 	o := &operator{w: w, most: len(w.nodes)}
 	w.operator = o
@@ -72,17 +72,17 @@ func (w *cluster) startOperator() {
 	o.begin()
 }
 
-// begin begins after a while.
+// begin schedules the first step.
 func (o *operator) begin() {
 	o.going = true
 	o.w.after(o.w.between(0, time.Second), o.next)
 }
 
-// next goes on to the next step, mostly with something else in between.
+// next schedules the next step. Sometimes it first transfers leadership or drains a node.
 func (o *operator) next() {
 	w := o.w
 	o.going = false
-	if w.winding || len(o.steps) == 0 {
+	if w.windingDown || len(o.steps) == 0 {
 		o.steps = nil
 		return
 	}
@@ -95,7 +95,7 @@ func (o *operator) next() {
 	w.after(w.between(0, 500*time.Millisecond), step)
 }
 
-// done ends a step, and waits before the next, mostly until what was asked for has come about.
+// done ends a step. Usually the next step waits until this one has taken effect.
 func (o *operator) done() {
 	w := o.w
 	if w.chance(40) {
@@ -105,7 +105,7 @@ func (o *operator) done() {
 	until := w.now + awaitBound
 	var look func()
 	look = func() {
-		if w.now >= until || w.winding || w.unsettled() == "" {
+		if w.now >= until || w.windingDown || w.unsettled() == "" {
 			o.next()
 			return
 		}
@@ -114,10 +114,10 @@ func (o *operator) done() {
 	look()
 }
 
-// over says that nothing is under way.
+// over reports whether no step is in progress.
 func (o *operator) over() bool { return !o.going }
 
-// ask has any node carry out a command, again until there is an answer.
+// ask submits a command through a random node, and repeats that until it gets an answer.
 func (o *operator) ask(cmd func() command.Command, then func(e command.Effect)) {
 	w := o.w
 	o.turn++
@@ -166,7 +166,8 @@ func (o *operator) ask(cmd func() command.Command, then func(e command.Effect)) 
 	})
 }
 
-// join plans that a new node comes, in the place of the one that old gives, 0 or nil for nobody's.
+// join adds a step in which a new node joins. If old is not nil, the new node replaces the member that old
+// returns.
 func (o *operator) join(old func() command.NodeID) {
 	o.most++
 	o.steps = append(o.steps, func() {
@@ -178,24 +179,24 @@ func (o *operator) join(old func() command.NodeID) {
 	})
 }
 
-// letIn makes a token and lets a node join by it.
+// letIn creates a join token, and lets a node join with it.
 func (o *operator) letIn(replace command.NodeID) {
 	w := o.w
 	o.joins++
 	token := [32]byte{1, byte(o.joins)}
 	if replace == 0 {
-		w.say("the operator lets a node join")
+		w.logf("the operator lets a node join")
 	} else {
-		w.say("the operator lets a node join in the place of n%d", replace)
+		w.logf("the operator lets a node join in the place of n%d", replace)
 	}
 	put := func() command.Command { return &command.TokenPut{Hash: token, Expires: 1 << 50, Replace: replace} }
 	o.ask(put, func(e command.Effect) {
 		switch {
-		// it is there from a request that wasn't answered
+		// The token may already exist from an unanswered request.
 		case e.Refusal == nil || e.Refusal.Condition == command.CondPrecondition:
 			o.admit(token, replace)
 			return
-		// the operator looked at a node that was behind
+		// The operator chose the member to replace from a lagging node's state.
 		case e.Refusal.Condition == command.CondNotFound && w.nodes[replace-1].removed:
 			w.count("token for who was removed")
 		default:
@@ -208,7 +209,7 @@ func (o *operator) letIn(replace command.NodeID) {
 // mostMembers is the documented limit of a cluster's members, not counting those that are leaving.
 const mostMembers = 6
 
-// admit makes a node a member by its token, and starts it.
+// admit adds a member with the token, and starts its node.
 func (o *operator) admit(token [32]byte, replace command.NodeID) {
 	w := o.w
 	add := func() command.Command {
@@ -217,7 +218,7 @@ func (o *operator) admit(token [32]byte, replace command.NodeID) {
 	o.ask(add, func(e command.Effect) {
 		switch {
 		case e.Refusal != nil && w.timeSet && e.Refusal.Condition == command.CondUnauthorized:
-			w.count("token ended by the time that was set") // it came late, from a node that stood still
+			w.count("token ended by the time that was set") // a frozen node submitted the token late
 			o.letIn(replace)
 			return
 		case e.Refusal != nil && e.Refusal.Condition == command.CondLimit && replace == 0 &&
@@ -230,7 +231,7 @@ func (o *operator) admit(token [32]byte, replace command.NodeID) {
 		default:
 			w.count("node joined")
 			n := w.newNode(false)
-			w.say("n%d joins", n.id)
+			w.logf("n%d joins", n.id)
 			o.joined = append(o.joined, command.NodeID(n.id))
 			if replace != 0 {
 				w.count("node replaced")
@@ -238,7 +239,7 @@ func (o *operator) admit(token [32]byte, replace command.NodeID) {
 			}
 			if w.chance(80) {
 				n.start()
-			} else { // the others have a member that isn't there yet
+			} else { // for a while, the cluster has a member that is not running
 				w.after(w.between(0, 2*time.Second), n.start)
 			}
 		}
@@ -246,16 +247,16 @@ func (o *operator) admit(token [32]byte, replace command.NodeID) {
 	})
 }
 
-// grow plans that three nodes become of one.
+// grow adds the steps that grow a single node to three.
 func (o *operator) grow() {
-	o.w.lonely = true
+	o.w.singleVoter = true
 	o.join(nil)
 	o.join(nil)
 }
 
-// shrink plans that one node stays of three.
+// shrink adds a step that removes all members but one.
 func (o *operator) shrink() {
-	o.w.lonely = true
+	o.w.singleVoter = true
 	o.steps = append(o.steps, func() {
 		stays := o.pick(o.w.chance(30))
 		var going []command.NodeID
@@ -268,22 +269,22 @@ func (o *operator) shrink() {
 	})
 }
 
-// replace plans that a new node takes the place of the leader, or of any.
+// replace adds a step that replaces the leader. If any is set, it may replace another member.
 func (o *operator) replace(any bool) {
 	o.join(func() command.NodeID { return o.pick(!any || o.w.chance(40)) })
 }
 
-// lose plans that a node's machine dies for good.
+// lose adds a step that destroys a node's machine permanently.
 func (o *operator) lose() {
 	o.steps = append(o.steps, func() {
 		w := o.w
 		n := w.nodeAt(int(o.pick(w.chance(50))))
-		if n == nil || w.doomed != nil || !w.spare(n) || w.lonely {
+		if n == nil || w.lossy != nil || !w.spare(n) || w.singleVoter {
 			o.done()
 			return
 		}
 		w.count("node lost for good")
-		w.say("n%d's machine burns down", n.id)
+		w.logf("n%d's machine burns down", n.id)
 		w.lost = n
 		n.crash(true)
 		n.gone, n.held = true, false
@@ -291,18 +292,18 @@ func (o *operator) lose() {
 	})
 }
 
-// remove asks for members to go.
+// remove requests the removal of members.
 func (o *operator) remove(ids ...command.NodeID) {
 	w := o.w
-	if len(ids) == 0 || ids[0] == 0 { // nobody is up who could be asked
+	if len(ids) == 0 || ids[0] == 0 { // no node is running, so no member could be chosen
 		o.done()
 		return
 	}
-	w.say("the operator removes %v", ids)
+	w.logf("the operator removes %v", ids)
 	o.ask(func() command.Command { return &command.MemberRemove{Nodes: ids} }, func(e command.Effect) {
-		if e.Refusal != nil { // it depends on who votes at that moment
+		if e.Refusal != nil { // a removal may be refused, depending on the voters at that moment
 			w.count("removal refused")
-			w.say("the removal is refused: %s", e.Refusal.Description)
+			w.logf("the removal is refused: %s", e.Refusal.Description)
 		} else {
 			w.count("members told to go")
 			o.left = append(o.left, ids...)
@@ -311,7 +312,7 @@ func (o *operator) remove(ids ...command.NodeID) {
 	})
 }
 
-// members are those that stay, as the node that knows most has it.
+// members returns the members that are not leaving, according to the most advanced node.
 func (o *operator) members() (ids []command.NodeID) {
 	if m := o.w.machine(); m != nil {
 		for _, x := range m.Members() {
@@ -323,7 +324,8 @@ func (o *operator) members() (ids []command.NodeID) {
 	return ids
 }
 
-// pick is a member that stays: who was lost for good first, then the leader if it is wanted, or any.
+// pick chooses a member: the destroyed node if there is one, else the leader if that is wanted, else a random
+// one. It returns 0 if no node is running.
 func (o *operator) pick(leader bool) command.NodeID {
 	w, ids := o.w, o.members()
 	switch {
@@ -337,7 +339,7 @@ func (o *operator) pick(leader bool) command.NodeID {
 	return ids[w.rng.IntN(len(ids))]
 }
 
-// move moves leadership, or the clients of a node.
+// move transfers leadership, or drains a node.
 func (o *operator) move() {
 	w := o.w
 	to := o.pick(false)
@@ -345,21 +347,21 @@ func (o *operator) move() {
 	case kind == 0 && to != 0:
 		if n := w.nodes[w.rng.IntN(len(w.nodes))]; n.up {
 			w.count("transfer of leadership asked for")
-			w.say("the operator asks n%d for leadership of n%d", n.id, to)
-			n.run(n.life, func() { n.step.Transfer(to); n.kick() })
+			w.logf("the operator asks n%d for leadership of n%d", n.id, to)
+			n.run(n.incarnation, func() { n.step.Transfer(to); n.kick() })
 		}
 	case kind == 1:
 		if n := w.leader(); n.up {
 			w.count("step-down")
-			w.say("the operator has n%d step down", n.id)
-			n.run(n.life, func() { n.step.Transfer(0); n.kick() })
+			w.logf("the operator has n%d step down", n.id)
+			n.run(n.incarnation, func() { n.step.Transfer(0); n.kick() })
 		}
 	case to != 0:
 		w.nodes[to-1].drain(w.between(500*time.Millisecond, 4*time.Second))
 	}
 }
 
-// unkept is what an operator was told and isn't so, "" for nothing.
+// unkept describes a confirmed membership change that the state does not show. It returns "" if there is none.
 func (o *operator) unkept(m *state.Machine) string {
 	for _, id := range o.left {
 		if !m.Removed(id) {
@@ -374,30 +376,31 @@ func (o *operator) unkept(m *state.Machine) string {
 	return ""
 }
 
-// drain ends a node's connections over a second, and lets none in for a while; leadership goes too.
+// drain closes a node's connections within a second, and refuses new ones for a while. The node also gives up
+// leadership.
 func (n *node) drain(lasts time.Duration) {
 	if !n.up || n.drained {
 		return
 	}
 	w := n.w
 	w.count("node drained")
-	w.say("n%d is drained for %v", n.id, lasts)
+	w.logf("n%d is drained for %v", n.id, lasts)
 	n.drained = true
-	n.run(n.life, n.handOver)
+	n.run(n.incarnation, n.handOver)
 	for _, c := range slices.Clone(n.order) {
 		n.after(w.between(0, time.Second), func() {
-			if c.fe == nil {
+			if c.driver == nil {
 				c.lost(command.EndReset)
 			} else if !c.over {
-				c.fe.Stop("this node is drained: connect to another node", n.clock())
+				c.driver.Stop("this node is drained: connect to another node", n.clock())
 				c.turn()
 			}
 		})
 	}
-	w.after(lasts, n.revive)
+	w.after(lasts, n.undrain)
 }
 
-// handOver lets a drained node lead no longer than for a second.
+// handOver makes a drained node give up leadership, and checks again each second.
 func (n *node) handOver() {
 	if !n.drained {
 		return
@@ -409,10 +412,10 @@ func (n *node) handOver() {
 	n.after(time.Second, n.handOver)
 }
 
-// revive lets clients in again.
-func (n *node) revive() {
+// undrain lets the node accept clients again.
+func (n *node) undrain() {
 	if n.drained {
 		n.drained = false
-		n.w.say("n%d is open to clients", n.id)
+		n.w.logf("n%d is open to clients", n.id)
 	}
 }

@@ -7,27 +7,28 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// A part of the world uses only parts above it in this file, and none holds the world itself. Nodes, sockets and
-// clients hold the part that they belong to. Whichever part that is, the code calls it w.
+// Each part of a simulation uses only the parts above it in this file, and none refers to the simulation
+// itself. Nodes, sockets and clients refer to the part that they belong to. The code calls that part w,
+// whichever it is.
 
-// kernel is what all parts of a world share: its settings, random numbers, clock, event queue, transcript and
-// findings. It is the only part that the others embed.
+// kernel is what all parts of a simulation share: its settings, random numbers, clock, event queue, transcript
+// and findings. It is the only part that the others embed.
 type kernel struct {
-	cfg        Config
-	rng        *rand.Rand
-	knobs      knobs
-	trace      trace
-	now        time.Duration
-	seq        uint64
-	queue      events
-	steps      int
-	calm       bool // no further fault
-	winding    bool // clients begin nothing new
-	ops        int
-	moments    int64 // stamps given out
-	coverage   map[string]int
-	violations []string
-	fatal      string
+	cfg         Config
+	rng         *rand.Rand
+	knobs       knobs
+	trace       trace
+	now         time.Duration
+	seq         uint64
+	queue       events
+	steps       int
+	healed      bool // no further faults are injected
+	windingDown bool // clients start no new work
+	ops         int
+	moments     int64 // the last result of nextMoment
+	coverage    map[string]int
+	violations  []string
+	fatal       string
 }
 
 // checker records what clients sent and were told, and checks it against the guarantees.
@@ -35,7 +36,7 @@ type checker struct {
 	*kernel
 
 	queues        map[string]*Object
-	mortal        map[string]bool // queues that are deleted and purged under their clients
+	churned       map[string]bool // queues that are deleted and purged while clients use them
 	ruled         []ruledQueue    // queues with a policy that the checkers must know
 	history       history
 	logTime       time.Duration // see watchTime
@@ -50,33 +51,33 @@ type cluster struct {
 
 	nodes   []*node
 	links   [][]*link
-	cutOff  map[int]bool // nodes that no client reaches
+	cutOff  map[int]bool // nodes that no client can reach
 	sockets int
 	open    []*socket
-	// operator changes the members; nil: they stay.
+	// operator changes the membership. It is nil if the membership is fixed.
 	operator *operator
-	// how long the next node with a hand-out stands still; 0: it does not
-	stands time.Duration
-	// a scenario's hands: it keeps the frame, and may carry it later
+	// how long to freeze the next node that applies a delivery, or 0
+	freezeFor time.Duration
+	// sent lets a scenario intercept frames between nodes. If it returns true, the frame is not delivered.
 	sent      func(l *link, stream int, frame []byte) (kept bool)
-	handed    func(n *node, e []command.Effect) // and its eyes
-	entries   [][]stored                        // all that was ever stored at an index, by any node
-	committed []stored                          // what was applied, of 1 and on
-	// what was applied somewhere when the followers began to rest
-	settled     uint64
-	founders    []command.NodeID
-	renewals    uint16       // forced recoveries so far: only a scenario makes one
-	configs     []configured // that were committed, the founders' first
-	lonely      bool         // there are configurations of one voter
-	timeSet     bool         // an operator was told that civil time is set
-	clocksRight bool         // when that was asked for, and since
-	setting     bool         // civil time, and there is no answer yet
-	doomed      *node        // the one whose disk may lose for good what it called durable
-	lost        *node        // the one that never comes back, and is a member
-	dead        []*node      // in liveness mode: those that never come back
-	faulty      []*node      // in liveness mode: those that run with lasting faults
-	leaders     map[uint64]int
-	digests     map[uint64]uint64
+	handed    func(n *node, e []command.Effect) // lets a scenario observe effects
+	entries   [][]stored                        // every entry that any node has stored, by index
+	committed []stored                          // the applied entries, from index 1
+	// the number of committed entries when the final drain ended
+	settled       uint64
+	initialVoters []command.NodeID
+	timeline      uint16       // the number of forced recoveries, which only a scenario performs
+	configs       []configured // the committed configurations, starting with the initial one
+	singleVoter   bool         // some configuration in this run has only one voter
+	timeSet       bool         // a SetTime command was confirmed
+	clocksRight   bool         // all wall clocks have been right since that command was submitted
+	setting       bool         // a SetTime command has no answer yet
+	lossy         *node        // the one node whose disk may permanently lose durable data
+	lost          *node        // a member that never returns
+	dead          []*node      // in liveness mode, the nodes that never return
+	faulty        []*node      // in liveness mode, the nodes that run with lasting faults
+	leaders       map[uint64]int
+	digests       map[uint64]uint64
 }
 
 // workload creates and holds the clients.
@@ -87,10 +88,10 @@ type workload struct {
 
 	agents      []*agent
 	jobs        []job
-	asker       *asker
-	manager     *manager // nil: nothing is prepared
-	home        int      // where clients begin; 0: anywhere
-	private     []string // queues of one client each
+	resolver    *resolver
+	manager     *manager // nil unless the run prepares transactions
+	firstNode   int      // the node that new clients connect to first, or 0 for a random one
+	private     []string // further queues, each used by only one kind of client
 	replyQueues []string // temporary queues that must be gone at the end
 }
 
@@ -103,14 +104,14 @@ type injector struct {
 	faults int
 }
 
-// newWorld is a world before anything is in it.
-func newWorld(cfg Config) *world {
+// newSimulation returns a simulation without nodes or clients.
+func newSimulation(cfg Config) *simulation {
 	k := &kernel{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x6f6e63656d71)), trace: trace{out: cfg.Trace},
 		coverage: map[string]int{},
 	}
-	w := &world{kernel: k}
-	w.checker = &checker{kernel: k, queues: map[string]*Object{}, mortal: map[string]bool{}}
+	w := &simulation{kernel: k}
+	w.checker = &checker{kernel: k, queues: map[string]*Object{}, churned: map[string]bool{}}
 	w.checker.history = history{w: w.checker, messages: map[string]*message{}}
 	w.cluster = &cluster{
 		kernel: k, checker: w.checker, cutOff: map[int]bool{}, leaders: map[uint64]int{}, digests: map[uint64]uint64{},

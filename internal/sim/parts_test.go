@@ -6,12 +6,13 @@ import (
 	"testing"
 )
 
-// TestPartsUseOnlyLowerParts checks the fields of each part, and that none of its nodes or clients holds the world.
+// TestPartsUseOnlyLowerParts checks the fields of each part, and that none of its nodes or clients refers to
+// the simulation.
 func TestPartsUseOnlyLowerParts(t *testing.T) {
 	t.Parallel()
 	layers := []reflect.Type{
 		reflect.TypeFor[kernel](), reflect.TypeFor[checker](), reflect.TypeFor[cluster](),
-		reflect.TypeFor[workload](), reflect.TypeFor[injector](), reflect.TypeFor[world](),
+		reflect.TypeFor[workload](), reflect.TypeFor[injector](), reflect.TypeFor[simulation](),
 	}
 	for i, part := range layers {
 		for f := range part.Fields() {
@@ -27,7 +28,7 @@ func TestPartsUseOnlyLowerParts(t *testing.T) {
 			}
 			seen[typ] = true
 			switch kind := typ.Kind(); {
-			case typ == reflect.TypeFor[world]() && typ != part:
+			case typ == reflect.TypeFor[simulation]() && typ != part:
 				t.Errorf("%s leads up to %s", path, typ)
 			case kind == reflect.Struct && typ.PkgPath() == part.PkgPath():
 				for f := range typ.Fields() {

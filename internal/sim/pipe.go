@@ -6,43 +6,43 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol"
 )
 
-// socketBytes is what a socket takes while its other side reads nothing.
+// socketBytes is how much a socket buffers while its reader reads nothing.
 const socketBytes = 64 << 10
 
 // socket is a TCP connection between a client and a node.
 type socket struct {
-	user     string                        // who the client has authenticated as; "" is anonymous
+	user     string                        // the authenticated user, or "" for an anonymous client
 	protocol func(*node) protocol.Protocol // as in agent
 
 	w        *cluster
 	id       int
 	name     string // for the transcript
 	node     *node
-	up, down *pipe // to the node, to the client
+	up, down *pipe // to the node, and to the client
 }
 
-// pipe is one direction of a socket: bytes in order, until its end. What is written in one piece may arrive in several.
+// pipe is one direction of a socket. It delivers bytes in order, but may split one write into several reads.
 type pipe struct {
-	w     *cluster
-	got   func(b []byte) // at the reader
-	ended func(reset bool)
-	room  func() // the writer may write again
+	w        *cluster
+	got      func(b []byte) // called with the bytes that reach the reader
+	ended    func(reset bool)
+	writable func() // called when a full pipe can take more
 
-	pieces    [][]byte // written and not arrived, in order
-	held      int      // pieces whose time came while the direction was jammed
-	bytes     int      // written and not arrived
-	full      bool     // the writer was told so
+	pieces    [][]byte // the pieces in flight, in order
+	held      int      // the number of pieces that became due while the pipe was jammed
+	bytes     int      // the number of bytes in flight
+	full      bool     // write has returned false, so writable must be called
 	arrives   time.Duration
-	arrival   func() // arrive, made once
-	jammed    bool   // nothing moves until it is released
-	delayed   bool   // it was jammed
-	lost      bool   // nothing arrives any more, and nobody is told
-	closing   bool   // an end is on its way
+	arrival   func() // arrive, bound once to avoid allocations
+	jammed    bool   // nothing arrives until release
+	delayed   bool   // the pipe has been jammed at some time
+	lost      bool   // nothing arrives any more, and neither end is notified
+	closing   bool   // a close or reset is in flight
 	over      bool
 	resetting bool
 }
 
-// connect makes a socket; the caller sets the pipes' functions.
+// connect creates a socket. The caller must set the callbacks of both pipes.
 func (w *cluster) connect(name string) *socket {
 	w.sockets++
 	s := &socket{w: w, id: w.sockets, name: name, up: &pipe{w: w}, down: &pipe{w: w}}
@@ -50,7 +50,8 @@ func (w *cluster) connect(name string) *socket {
 	return s
 }
 
-// write sends bytes; false: the socket is full now, though it has taken them, and room will be called.
+// write sends b, and always accepts all of it. It returns false if the pipe is now full; writable is then
+// called later.
 func (p *pipe) write(b []byte) bool {
 	if p.over || p.closing || p.lost || len(b) == 0 {
 		return true
@@ -64,7 +65,7 @@ func (p *pipe) write(b []byte) bool {
 	return true
 }
 
-// carry lets bytes arrive, in one or two pieces.
+// carry sends b in one or two pieces.
 func (p *pipe) carry(b []byte) {
 	if len(b) > 1 && p.w.chance(p.w.knobs.split) {
 		at := 1 + p.w.rng.IntN(len(b)-1)
@@ -79,7 +80,7 @@ func (p *pipe) send(b []byte) {
 	p.move()
 }
 
-// move plans the arrival of one piece: of the first that is there then, for bytes never overtake each other.
+// move schedules the arrival of the next piece.
 func (p *pipe) move() {
 	p.arrives = max(p.arrives, p.w.now+p.w.between(p.w.knobs.clientDelay[0], p.w.knobs.clientDelay[1]))
 	if p.arrival == nil {
@@ -98,17 +99,17 @@ func (p *pipe) arrive() {
 	}
 	b := shift(&p.pieces)
 	p.bytes -= len(b)
-	p.w.mix(b)
+	p.w.hash(b)
 	p.got(b)
 	if p.full && p.bytes <= socketBytes {
 		p.full = false
-		if p.room != nil {
-			p.room()
+		if p.writable != nil {
+			p.writable()
 		}
 	}
 }
 
-// end closes the direction behind what was written; reset drops that.
+// end closes the pipe after the bytes in flight. A reset also gets through a jammed pipe.
 func (p *pipe) end(reset bool) {
 	if p.over || p.closing {
 		return
@@ -123,7 +124,7 @@ func (p *pipe) end(reset bool) {
 func (p *pipe) finish() {
 	p.arrives = max(p.arrives, p.w.now+p.w.between(p.w.knobs.clientDelay[0], p.w.knobs.clientDelay[1]))
 	p.w.after(p.arrives-p.w.now, func() {
-		if p.over || p.lost || p.jammed && !p.resetting { // release will do it
+		if p.over || p.lost || p.jammed && !p.resetting { // release calls finish again
 			return
 		}
 		p.over = true
@@ -131,7 +132,7 @@ func (p *pipe) finish() {
 	})
 }
 
-// release lets a jammed direction go on with what has gathered.
+// release ends a jam, and delivers the pieces that have waited.
 func (p *pipe) release() {
 	if !p.jammed {
 		return
@@ -147,7 +148,7 @@ func (p *pipe) release() {
 	}
 }
 
-// cut breaks a socket: both sides are told.
+// cut breaks a socket. Both ends see a reset.
 func (s *socket) cut() {
 	for _, p := range []*pipe{s.up, s.down} {
 		p.jammed, p.pieces, p.held = false, nil, 0
@@ -156,13 +157,14 @@ func (s *socket) cut() {
 	}
 }
 
-// vanish loses everything from now on, without a word.
+// vanish silently drops everything in flight and all later writes.
 func (p *pipe) vanish() { p.lost, p.pieces, p.held = true, nil, 0 }
 
-// dead says that neither direction carries anything any more.
+// dead reports whether both directions are closed or lost.
 func (s *socket) dead() bool {
 	return (s.up.over || s.up.lost) && (s.down.over || s.down.lost)
 }
 
-// late says that what a client gets may have been written long ago: also where its node is gone and it doesn't know.
+// late reports whether the bytes that the client reads may have been written long ago. That includes a client
+// that has not noticed that its node is gone.
 func (s *socket) late() bool { return s.down.jammed || s.down.delayed || s.down.lost }

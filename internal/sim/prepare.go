@@ -8,27 +8,32 @@ import (
 	"github.com/oncemq/oncemq/internal/client"
 )
 
-// manager is a transaction manager (W4): another process than the movers that prepare for it, under the names of their transactions. It learns of them from the
-// movers or, where those have died, from the broker's list, which it checks (K13). Nothing of a transaction may be seen before it has asked for the commit (K2),
-// and all answers about one agree (K5).
+// manager is a transaction manager (W4). It is a separate process from the movers, which prepare their
+// transactions with the transaction's name as the XID. It learns of a branch from its mover or, if that has
+// died, from the broker's list, which it also checks (K13).
+//
+// No message of a transaction may be visible before the manager requests the commit (K2), and all answers about
+// one transaction must agree (K5).
 type manager struct {
 	w        *workload
-	k        *core
+	k        *goMachine
 	branches map[string]*branch
-	open     int // questions without an answer
+	open     int // queries that have no answer yet
 }
 
-// branch is a transaction whose prepare was asked for. Moments are stamps, 0: not yet.
+// branch is a transaction whose prepare was requested.
 type branch struct {
-	t                        *txn
-	prepared, asked, decided int64 // its mover was told; a decision was first asked for; and first answered
-	forced                   bool  // an operator decides as well
-	elections                int   // until it was prepared
+	t *txn
+	// These are the moments at which the prepare was confirmed, a decision was first requested, and a decision
+	// was first confirmed. Each is 0 until then.
+	prepared, asked, decided int64
+	forced                   bool // an operator also decides it
+	elections                int  // the number of elections before it was prepared
 }
 
-// startManager starts one, and two movers that prepare.
+// startManager starts the manager, and two movers that prepare their transactions.
 func (w *workload) startManager(any func() string) {
-	_, k := w.newCore("manager")
+	_, k := w.newGoMachine("manager")
 	w.manager = &manager{w: w, k: k, branches: map[string]*branch{}}
 	for _, name := range []string{"xa0", "xa1"} {
 		x := w.newMover(name, any(), []string{any(), any()}, 12)
@@ -40,7 +45,7 @@ func (w *workload) startManager(any func() string) {
 	}
 }
 
-// prepare ends a mover's transaction by the first phase.
+// prepare runs the first phase of the mover's commit, and passes the branch to the manager.
 func (x *mover) prepare() {
 	w, tx, b := x.w, x.tx, &branch{t: x.t}
 	w.manager.branches[b.t.name] = b
@@ -51,7 +56,7 @@ func (x *mover) prepare() {
 		switch outcome, _ := tx.Result(); outcome {
 		case client.TxPrepared:
 			w.count("prepared")
-			b.prepared, b.elections = w.stamp(), w.coverage["election"]
+			b.prepared, b.elections = w.nextMoment(), w.coverage["election"]
 			w.manager.k.a.soon(0, 2*time.Second, func() { w.manager.decide(b) })
 		case client.TxCommitted:
 			b.t.decide(w.checker, done, x.a.name)
@@ -64,14 +69,14 @@ func (x *mover) prepare() {
 	})
 }
 
-// ask puts a question again and again, until it has an answer.
+// ask repeats a query until it gets an answer.
 func (x *manager) ask(question client.Query, then func(q *client.Query)) {
 	q := question
 	x.open++
 	x.w.ops++
 	x.k.c.Ask(&q)
 	x.k.then(&q.Op, func() {
-		x.w.say("manager: %s %s: %s %v, %v", q.Action, q.XID, q.State, q.Prepared, q.Err())
+		x.w.logf("manager: %s %s: %s %v, %v", q.Action, q.XID, q.State, q.Prepared, q.Err())
 		if q.Err() == nil {
 			x.open--
 			then(&q)
@@ -81,10 +86,11 @@ func (x *manager) ask(question client.Query, then func(q *client.Query)) {
 	})
 }
 
-// draw says what is asked for next of a branch, whatever was before: the first decision that arrives has to stand.
-func (x *manager) draw(b *branch) (action string) {
+// randomDecision chooses commit or rollback for a branch, regardless of earlier choices. The first decision
+// that reaches the log must win.
+func (x *manager) randomDecision(b *branch) (action string) {
 	if b.asked == 0 {
-		b.asked = x.w.stamp()
+		b.asked = x.w.nextMoment()
 	}
 	if x.w.chance(25) {
 		return "rollback"
@@ -96,19 +102,20 @@ func (x *manager) draw(b *branch) (action string) {
 	return "commit"
 }
 
-// decide decides a branch that is known to be prepared, now and then twice, or against an operator (C7).
+// decide commits or rolls back a prepared branch. Sometimes it decides twice, or races an operator's heuristic
+// decision (C7).
 func (x *manager) decide(b *branch) {
 	w := x.w
-	if !w.calm && w.chance(10) {
+	if !w.healed && w.chance(10) {
 		b.forced = true
-		action := command.BranchActions[x.draw(b)]
+		action := command.BranchActions[x.randomDecision(b)]
 		(&operator{w: w.cluster}).ask(func() command.Command {
 			return &command.Branch{Action: action, Principal: command.Anonymous, XID: b.t.name}
 		}, func(e command.Effect) { x.told(b, e.Outcome.String(), e.Reason) })
 	}
-	x.ask(client.Query{Action: x.draw(b), XID: b.t.name}, func(q *client.Query) {
+	x.ask(client.Query{Action: x.randomDecision(b), XID: b.t.name}, func(q *client.Query) {
 		x.told(b, q.State, q.Reason)
-		if !w.calm && w.chance(20) {
+		if !w.healed && w.chance(20) {
 			w.count("prepared: decided again")
 			x.decide(b)
 		}
@@ -131,16 +138,16 @@ func (x *manager) told(b *branch, state, reason string) {
 		}
 	}
 	if b.decided == 0 {
-		b.decided = w.stamp()
+		b.decided = w.nextMoment()
 		if b.prepared != 0 && w.coverage["election"] > b.elections {
 			w.count("prepared across a failover")
 		}
 	}
 }
 
-// recover holds the broker's list against what is known, and decides what is in it.
+// recover checks the broker's list of prepared branches against the known ones, and decides those in the list.
 func (x *manager) recover() {
-	call := x.w.stamp()
+	call := x.w.nextMoment()
 	x.ask(client.Query{Action: "list"}, func(q *client.Query) {
 		for _, xid := range sortedKeys(x.branches) {
 			if b := x.branches[xid]; b.prepared != 0 && b.prepared < call && b.asked == 0 && !slices.Contains(q.Prepared, xid) {
@@ -158,7 +165,9 @@ func (x *manager) recover() {
 	})
 }
 
-// finish leaves nothing prepared. A dead mover's prepare may still be on its way: asking for its outcome ends that (C3), and decides nothing that is prepared [2.5].
+// finish decides all remaining branches. A dead mover's prepare may still be in flight, so it first queries
+// each undecided transaction. That rolls back one that is not prepared yet (C3), and leaves a prepared one
+// alone [2.5].
 func (x *manager) finish() {
 	w := x.w
 	wait := func() {

@@ -8,9 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// job is a client's part of the workload. It ends by itself once the world is winding up.
+// job is one client's part of the workload. It stops by itself once the run winds down.
 type job interface {
-	// over says that nothing that it asked for is open any more.
+	// over reports whether the client has no unanswered requests and nothing left to wait for.
 	over() bool
 	about() string
 }
@@ -18,27 +18,27 @@ type job interface {
 // goClient is a Go client with one session.
 type goClient struct {
 	a    *agent
-	k    *core
+	k    *goMachine
 	w    *workload
 	s    *client.Session
-	gone bool          // the session or the client failed for good
-	left bool          // it was closed in order
-	pace time.Duration // how long it dwells on something, at most
+	gone bool          // the session or the client has failed permanently
+	left bool          // it was closed gracefully
+	pace time.Duration // the longest pause between two operations
 }
 
-// newGoClient starts one; ready is called when its session is open.
+// newGoClient starts a Go client, and calls ready when its session is open.
 func (w *workload) newGoClient(name string, rollback bool, ready func()) *goClient {
-	a, k := w.newCore(name)
+	a, k := w.newGoMachine(name)
 	return w.openSession(a, k, rollback, ready)
 }
 
-func (w *workload) openSession(a *agent, k *core, rollback bool, ready func()) *goClient {
+func (w *workload) openSession(a *agent, k *goMachine, rollback bool, ready func()) *goClient {
 	g := &goClient{a: a, k: k, w: w, pace: w.pace()}
 	k.gone = func(error) { g.gone = true }
 	g.s = k.c.OpenSession(rollback)
 	k.then(&g.s.Opening, func() {
 		if err := g.s.Opening.Err(); err != nil {
-			w.say("%s has no session: %v", a.name, err)
+			w.logf("%s has no session: %v", a.name, err)
 			g.gone = true
 			return
 		}
@@ -47,7 +47,8 @@ func (w *workload) openSession(a *agent, k *core, rollback bool, ready func()) *
 	return g
 }
 
-// pace is a client's own: half of them have done all that they are to do before most faults come, the others go on.
+// pace returns a random think time for a client. Half of the clients finish before most faults occur, and the
+// others are still working then.
 func (w *workload) pace() time.Duration {
 	if w.chance(50) {
 		return w.knobs.think
@@ -55,10 +56,10 @@ func (w *workload) pace() time.Duration {
 	return w.knobs.think * time.Duration(2+w.rng.IntN(10))
 }
 
-// ended says that the client can do nothing more.
+// ended reports whether the client has failed or died.
 func (g *goClient) ended() bool { return g.gone || g.a.dead }
 
-// leave closes the client in order.
+// leave closes the client gracefully.
 func (g *goClient) leave() {
 	if !g.left && !g.ended() {
 		g.left = true
@@ -67,14 +68,14 @@ func (g *goClient) leave() {
 	}
 }
 
-// producer sends plain, numbered messages, several of them under way at a time, in order (K1, K4, K6).
+// producer sends numbered messages outside transactions, in order, with several in flight (K1, K4, K6).
 type producer struct {
 	*goClient
 	queue string
 	snd   *client.Sender
 	n     int
 	open  int
-	left  int // to be sent
+	left  int // messages still to send
 }
 
 func (w *workload) newProducer(name, queue string, messages int) *producer {
@@ -89,7 +90,7 @@ func (w *workload) newProducer(name, queue string, messages int) *producer {
 func (p *producer) think() {
 	w := p.w
 	p.a.soon(0, p.pace, func() {
-		if p.left == 0 || p.w.winding || p.ended() {
+		if p.left == 0 || p.w.windingDown || p.ended() {
 			p.left = 0
 			return
 		}
@@ -117,7 +118,7 @@ func (p *producer) send() {
 			m.sent = done
 			p.w.checker.known(m)
 		case x.Unstored() || errors.As(err, &refused) && !errors.Is(err, client.ErrUnknown):
-			p.w.say("%s: %s is not stored: %v", p.a.name, m.id, err)
+			p.w.logf("%s: %s is not stored: %v", p.a.name, m.id, err)
 			p.w.count("send refused")
 			m.sent = undone
 		default:
@@ -129,22 +130,24 @@ func (p *producer) send() {
 func (p *producer) over() bool    { return p.ended() || p.open == 0 && p.s.Opening.Done() }
 func (p *producer) about() string { return p.a.name + " sends" }
 
-// consumer takes messages and settles each by itself: accepted, and now and then another outcome.
+// consumer settles messages one at a time, outside transactions. It accepts most, and may release, fail or
+// reject some.
 type consumer struct {
 	*goClient
 	queue string
 	r     *client.Receiver
 	open  int
 	left  int
-	last  map[string]int // by producer and priority: the last one that came first to this link (K4)
-	bad   bool           // it gives some back
-	away  bool           // with what it takes next it goes away for longer than its grace period
-	color string         // what it asks for, "" for all
-	stays bool           // it goes on while the world is winding up
+	last  map[string]int // the highest number among first deliveries to this link, by producer and priority (K4)
+	bad   bool           // it releases, fails or rejects some messages
+	away  bool           // after its next delivery, it disappears for longer than its grace period
+	color string         // the color that it selects, or "" for all
+	stays bool           // it keeps consuming while the run winds down
 
 	// handle, if set, is called before a delivery is settled.
 	handle func(d *client.Delivery, m *message)
-	// failed, if set, is told of a confirmed failure that was reported at or after a time of the log.
+	// failed, if set, is called when a failure is confirmed. at is the log's time before the failure was
+	// reported.
 	failed func(m *message, at time.Duration)
 }
 
@@ -159,9 +162,9 @@ func (w *workload) newConsumer(name, queue string, messages int) *consumer {
 	return c
 }
 
-// take looks for a message; there is at most one in the hand.
+// take takes the next delivery, unless one is still being processed.
 func (c *consumer) take() {
-	if c.open > 0 || c.left == 0 || c.goClient.left || c.w.winding && !c.stays || c.r.Err() != nil {
+	if c.open > 0 || c.left == 0 || c.goClient.left || c.w.windingDown && !c.stays || c.r.Err() != nil {
 		return
 	}
 	d, arrived := c.k.take(c.r)
@@ -173,7 +176,7 @@ func (c *consumer) take() {
 		return
 	}
 	c.w.checker.fits(c.a.name, m, c.color)
-	c.w.checker.handedOut(c.a, m, c.queue, d.Attempt(), arrived)
+	c.w.checker.checkFencing(c.a, m, c.queue, d.Attempt(), arrived)
 	c.w.checker.inOrder(c.last, m, d.Attempt(), c.a.name)
 	c.left--
 	c.open++
@@ -183,12 +186,13 @@ func (c *consumer) take() {
 	}
 	breaks := c.k.breaks
 	if arrived > 0 && arrived <= c.k.broke {
-		breaks-- // it may have lain here since the connection before
+		breaks-- // the delivery may have arrived on the previous connection
 	}
 	c.a.soon(0, c.pace, func() { c.settle(d, m, breaks) })
 }
 
-// settle settles, and is told. What was got and settled on one connection, and the answer too, can't have gone elsewhere (C6).
+// settle settles a delivery and records the result. If the connection stayed up from the delivery to the
+// answer, the delivery cannot have been lost to another consumer (C6).
 func (c *consumer) settle(d *client.Delivery, m *message, breaks int) {
 	if c.ended() || c.goClient.left {
 		c.open--
@@ -200,7 +204,7 @@ func (c *consumer) settle(d *client.Delivery, m *message, breaks int) {
 	reported := c.w.checker.logTime
 	c.w.ops++
 	var state amqp.DeliveryState = &amqp.Accepted{}
-	h := &holding{m: m, call: c.w.stamp(), by: c.a.name}
+	h := &consumeAttempt{m: m, call: c.w.nextMoment(), by: c.a.name}
 	back := false
 	if c.bad && c.w.chance(30) {
 		switch c.w.rng.IntN(3) {
@@ -209,7 +213,7 @@ func (c *consumer) settle(d *client.Delivery, m *message, breaks int) {
 		case 1:
 			state, back = &amqp.Modified{DeliveryFailed: true}, true
 		case 2:
-			state, h.back = &amqp.Rejected{}, true
+			state, h.rejected = &amqp.Rejected{}, true
 		}
 	}
 	if !back {
@@ -221,13 +225,13 @@ func (c *consumer) settle(d *client.Delivery, m *message, breaks int) {
 		err := x.Err()
 		switch {
 		case err == nil:
-			h.took = done
+			h.result = done
 			if _, failed := state.(*amqp.Modified); failed && c.failed != nil && breaks == c.k.breaks {
 				c.failed(m, reported)
 			}
 		case errors.Is(err, client.ErrDeliveryLost):
 			c.w.count("delivery lost")
-			h.took = undone
+			h.result = undone
 			if breaks == c.k.breaks {
 				c.w.fail("K6", "%s lost hand-out %d of %s on an unbroken connection", c.a.name, d.Attempt(), m.id)
 			}
@@ -248,7 +252,7 @@ func (c *consumer) holds(queue string) uint64 {
 func (c *consumer) over() bool    { return c.ended() || c.open == 0 && c.s.Opening.Done() }
 func (c *consumer) about() string { return c.a.name + " consumes" }
 
-// inOrder is K4: what comes to a link for the first time at all comes in its producer's order.
+// inOrder checks that first deliveries reach a link in the order in which their producer sent them (K4).
 func (w *checker) inOrder(last map[string]int, m *message, attempt uint32, who string) {
 	key, ok := m.byProducer()
 	if !ok || attempt != 1 || m.seen != 1 {
@@ -260,5 +264,5 @@ func (w *checker) inOrder(last map[string]int, m *message, attempt uint32, who s
 	last[key] = m.n
 }
 
-// thinkLong is how long a client may dwell on something, now and then.
+// thinkLong is the longest that a mover waits before it abandons a commit.
 const thinkLong = 2 * time.Second

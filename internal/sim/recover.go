@@ -12,46 +12,47 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// Wreck makes what is on a disk of twins unreadable, until Restore.
+// Wreck makes a disk with the fake log and state unreadable until Restore.
 func (d *Disk) Wreck() { d.wrecked = true }
 
-// Restore puts a confirmed checkpoint in the place of log and state, as datadir.Dir.Install does on a damaged
+// Restore replaces the log and the state with a confirmed checkpoint, as datadir.Dir.Install does in a corrupt
 // directory.
 func (d *Disk) Restore(values map[string][]byte, term uint64, state wal.HardState) {
 	d.synced, d.unsynced, d.lied, d.wrecked = logImage{base: state.Commit, baseTerm: term, state: state}, nil, false, false
 	d.state = newStateImage(values, state.Commit)
 }
 
-// damage is why a wrecked disk can't be opened.
-func (d *Disk) damage() error {
+// corruption returns the error for opening a wrecked disk, or nil.
+func (d *Disk) corruption() error {
 	if d.wrecked {
 		return fmt.Errorf("%w: %s can't be read", storage.ErrCorrupt, logPath)
 	}
 	return nil
 }
 
-// wreck ends a node, and leaves nothing on its disk that can be read: what it acknowledged, and for whom it voted, only the others know,
-// and some of it perhaps one of them alone.
+// wreck crashes a node and makes its whole disk unreadable. Only the other nodes then know its vote and the
+// entries that it acknowledged, and some entries may be on only one of them.
 func (w *injector) wreck(n *node) {
-	if n.disk.real != nil || !w.cluster.mayDoom(n) {
+	if n.disk.real != nil || !w.cluster.mayLoseData(n) {
 		return
 	}
 	n.crash(w.chance(50))
 	if n.held {
-		return // it lied as well
+		return // the disk has also lied about syncs, and its restart is already scheduled
 	}
-	w.cluster.doomed, n.flipped = n, true
+	w.cluster.lossy, n.flipped = n, true
 	n.disk.Wreck()
-	n.owed = ledger{}
+	n.durable = durableLog{}
 	w.count("disk wrecked")
-	w.say("n%d's disk can't be read any more", n.id)
+	w.logf("n%d's disk can't be read any more", n.id)
 	n.restartLater()
 }
 
-// recovers lets a node whose disk has forgotten something begin anew as one that recovers: it asks the others for a confirmed
-// checkpoint, and takes no part before it has one. It reports false where the disk's kind doesn't allow that.
+// recovers starts the recovery of a node that has lost data. The node asks the others for a confirmed
+// checkpoint, and takes no part in raft until it has one. recovers returns false for a real disk or a single
+// node, which it cannot recover.
 func (n *node) recovers() bool {
-	if n.disk.real != nil || len(n.w.founders) == 1 {
+	if n.disk.real != nil || len(n.w.initialVoters) == 1 {
 		return false
 	}
 	n.crash(false)
@@ -59,17 +60,17 @@ func (n *node) recovers() bool {
 	n.w.seq++
 	var id [16]byte
 	binary.BigEndian.PutUint64(id[:], n.w.seq)
-	n.w.say("n%d recovers", n.id)
+	n.w.logf("n%d recovers", n.id)
 	n.ask(id)
 	return true
 }
 
-// reaches says that a question gets to another node's process, and its answer back.
+// reaches reports whether n can send a request to another running node and get its answer.
 func (n *node) reaches(other *node) bool {
 	return other.up && !other.paused && !n.w.link(n, other).blocked && !n.w.link(other, n).blocked
 }
 
-// ask asks all that can be reached, in a while, and again.
+// ask asks every reachable node for a confirmed checkpoint, and repeats that until one offers it.
 func (n *node) ask(id [16]byte) {
 	n.w.after(n.w.between(5*time.Millisecond, 200*time.Millisecond), func() {
 		if !n.recovering {
@@ -95,7 +96,8 @@ func (n *node) ask(id [16]byte) {
 	})
 }
 
-// takeOver fetches and installs what was confirmed, if it is still there when it has come.
+// takeOver fetches and installs a confirmed checkpoint. If the checkpoint is gone by the end of the transfer,
+// it asks again.
 func (n *node) takeOver(maker *node, c replica.Confirmation, id [16]byte) {
 	n.w.after(n.w.between(5*time.Millisecond, 500*time.Millisecond), func() {
 		if !n.recovering {
@@ -108,16 +110,16 @@ func (n *node) takeOver(maker *node, c replica.Confirmation, id [16]byte) {
 		}
 		o := c.Offer
 		n.disk.Restore(maker.checkpoint.values, o.Term, wal.HardState{Term: c.Term, Vote: c.Leader, Commit: o.Index})
-		n.owed = ledger{entries: slices.Clone(n.w.committed[:o.Index]), term: c.Term}
-		n.recovering, n.forgot, n.flipped, n.w.doomed = false, false, false, nil
+		n.durable = durableLog{entries: slices.Clone(n.w.committed[:o.Index]), term: c.Term}
+		n.recovering, n.lostData, n.flipped, n.w.lossy = false, false, false, nil
 		n.w.count("recovered")
-		n.w.say("n%d has recovered: the checkpoint of n%d up to %d, term %d", n.id, maker.id, o.Index, c.Term)
+		n.w.logf("n%d has recovered: the checkpoint of n%d up to %d, term %d", n.id, maker.id, o.Index, c.Term)
 		n.w.checkHolders(n)
 		n.start()
 	})
 }
 
-// recovered waits until no node recovers any more: once all is healed, each comes back (K10).
+// recovered waits until all recoveries have finished, as they must once the faults have ended (K10).
 func (w *cluster) recovered() {
 	done := func() bool { return !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.recovering }) }
 	w.runUntil(w.now+probeBound, done)

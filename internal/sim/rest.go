@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// restBound is for how long the state may hold what no living client has, once all are healed and have ended what they had
-// begun: the grace period of those that died.
+// restBound is how long deliveries may stay assigned to dead clients after all work has finished. It covers
+// their grace period.
 const restBound = 120 * time.Second
 
-// keeper is a client that can say what it has not settled.
-type keeper interface {
+// deliveryHolder is a client that can count its unsettled deliveries from a queue.
+type deliveryHolder interface {
 	holds(queue string) uint64
 }
 
-// rest is the other half of K10: what the state has handed out is with living clients, and nowhere else. A delivery that
-// neither a client has nor anybody can get is lost for all that it is worth, though it is counted.
-func (w *world) rest() {
-	if w.fatal != "" || len(w.workload.jobs) == 0 { // a scenario's clients say for themselves what they have
+// rest checks that every delivery in flight is with a living client (K10). A delivery that no client has, and
+// that no other client can get, is effectively lost although the queue counts it.
+func (w *simulation) rest() {
+	if w.fatal != "" || len(w.workload.jobs) == 0 { // a scenario checks its clients' deliveries itself
 		return
 	}
 	var stuck string
@@ -36,14 +36,14 @@ func (w *world) rest() {
 }
 
 // stranded describes deliveries that the state has assigned but no living client holds. It is empty if there are none.
-func (w *world) stranded() string {
+func (w *simulation) stranded() string {
 	for _, q := range w.cluster.machine().Queues() {
 		if q.Name != "a" && q.Name != "b" && q.Name != "c" {
 			continue
 		}
 		var held uint64
 		for _, j := range w.workload.jobs {
-			if k, ok := j.(keeper); ok {
+			if k, ok := j.(deliveryHolder); ok {
 				held += k.holds(q.Name)
 			}
 		}
@@ -54,20 +54,21 @@ func (w *world) stranded() string {
 	return ""
 }
 
-// probeBound is for how long a node may not serve a new client, once all are healed.
+// probeBound is how soon every node must serve a new client after the faults have ended.
 const probeBound = 20 * time.Second
 
-// probe opens a session at every node that lives (K10): each serves, and not only the cluster as a whole. A node that has forgotten
-// what it acknowledged is passed over: it has to end as soon as it finds out, and that may be now. So is one that leaves the cluster, be it meanwhile.
-func (w *world) probe() {
+// probe opens a session on every running node, because each node must serve, not only the cluster as a whole
+// (K10). It skips a node that has lost acknowledged data, which must stop as soon as it detects that. It also
+// skips a node that leaves the cluster, even during the probe.
+func (w *simulation) probe() {
 	if w.fatal != "" || len(w.workload.jobs) == 0 {
 		return
 	}
 	w.cluster.recovered()
 	probes := map[*node]*goClient{}
 	for _, n := range w.cluster.nodes {
-		if n.up && !n.forgot {
-			a, k := w.workload.newCoreAt(fmt.Sprintf("probe%d", n.id), []string{address(n.id)})
+		if n.up && !n.lostData {
+			a, k := w.workload.newGoMachineAt(fmt.Sprintf("probe%d", n.id), []string{address(n.id)})
 			probes[n] = w.workload.openSession(a, k, false, func() {})
 		}
 	}

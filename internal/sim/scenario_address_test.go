@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// addressScenarios are those of what an address stores, and who sees it: duplicates, selectors, browsers, topics.
+// addressScenarios cover what an address stores and delivers: duplicates, selectors, browsers and topics.
 func addressScenarios() []scenario {
 	return []scenario{
 		{name: "1.7-duplicate-id", play: duplicateID, breaks: []mutant.Mutant{mutant.DuplicateStored, mutant.DuplicateForgotten}, knobs: flushAll, about: `
@@ -23,7 +23,7 @@ message again, unasked. The link's last message-ids are in the state: it is acce
 		{name: "4.1-selector-after-restart", play: selectorAfterRestart, breaks: []mutant.Mutant{mutant.AnythingFits}, knobs: flushAll, about: `
 A selector is evaluated in Apply, which reads no disk. So what it can see of a message stays in memory, and is loaded at a start, while
 bodies are not: after a loss of power it finds its messages among those that wait, and leaves the others.`},
-		{name: "4.7-browser", play: browserAtHome, about: `
+		{name: "4.7-browser", play: browserOnItsNode, about: `
 A browser is its home's own affair. It sees what was stored through another node, also what a consumer holds, and whatever it says of
 them no message is handed out, settled or counted for it.`},
 		{name: "4.9-stored-once", play: storedOnce, breaks: []mutant.Mutant{mutant.OneForAll}, about: `
@@ -32,32 +32,33 @@ message stays, over the loss of the leader, until the slowest has consumed it.`}
 	}
 }
 
-// flushAll has every change of the state go to the disk at once: a start loads it, and replays little.
+// flushAll flushes every change of the state at once, so that a restart loads the state instead of replaying
+// the log.
 func flushAll(k *knobs) { k.flush = 1 }
 
-// has wants a queue to have that many messages.
+// has checks the number of messages in a queue.
 func (s *stage) has(queue string, want int) {
 	n, _ := s.depth(queue)
-	s.say("messages in %s: %d", queue, n)
+	s.logf("messages in %s: %d", queue, n)
 	s.must(n == want, "%s has %d messages, not %d", queue, n, want)
 }
 
-// storesAs sends a message that the story has made, and waits for the answer.
-func (p *person) storesAs(m *message, properties *msgcodec.Properties, how string) {
-	p.w.say("%s sends %s, %s", p.name, m.id, how)
+// storesAs sends a prepared message, and waits for the answer.
+func (p *scriptedClient) storesAs(m *message, properties *msgcodec.Properties, how string) {
+	p.w.logf("%s sends %s, %s", p.name, m.id, how)
 	p.stage.until(m.id+" is stored", p.hand(p.sender(m.queue), m, m.encode(properties)).x.Done)
 }
 
 func duplicateID(s *stage) {
-	first, m := s.person("producer", s.home), s.checker.newMessage("a")
+	first, m := s.goClient("producer", s.gateway), s.checker.newMessage("a")
 	m.unique = true
-	s.onEffect(s.home, command.EffectSent, func() { first.a.die(false) })
-	s.say("producer sends %s with a duplicate id", m.id)
+	s.onEffect(s.gateway, command.EffectSent, func() { first.a.die(false) })
+	s.logf("producer sends %s with a duplicate id", m.id)
 	first.hand(first.sender("a"), m, m.payload())
 	s.until("producer is dead", first.ended)
 	s.wait(second)
 	s.powerFails()
-	again := s.person("producer", s.third)
+	again := s.goClient("producer", s.third)
 	again.storesAs(m, nil, "with the same duplicate id")
 	s.has("a", 1)
 	for range 2 {
@@ -74,23 +75,23 @@ func jmsResend(s *stage) {
 		s.until("jms is open", func() bool { return g.opened })
 		g.prefix = "qpid-jms:sender:"
 		l := g.producer("a")
-		g.say("sends %s with the message-id ID:1", m.id)
+		g.logf("sends %s with the message-id ID:1", m.id)
 		return g.answer(g.put(l, nil, m.encode(&msgcodec.Properties{MessageID: "ID:1"})))
 	}
-	s.onEffect(s.home, command.EffectSent, func() { s.soon(func() { s.home.crash(false) }) })
-	s.must(send(s.home) == nil, "the first send is answered")
+	s.onEffect(s.gateway, command.EffectSent, func() { s.soon(func() { s.gateway.crash(false) }) })
+	s.must(send(s.gateway) == nil, "the first send is answered")
 	s.has("a", 1)
 	s.wait(2 * second)
 	if _, accepted := send(s.third).(*amqp.Accepted); !accepted {
 		s.stop("the second send isn't accepted")
 	}
 	m.sent = done
-	s.say("jms is told: accepted")
+	s.logf("jms is told: accepted")
 	s.has("a", 1)
 }
 
-// reads attaches the receiver that take and consumes use for an address.
-func (p *person) reads(from client.Source) {
+// reads attaches the receiver that take and consumes then use for the address.
+func (p *scriptedClient) reads(from client.Source) {
 	r := p.s.Receive(from)
 	p.receivers[from.Address] = r
 	p.a.pump()
@@ -98,7 +99,7 @@ func (p *person) reads(from client.Source) {
 }
 
 func selectorAfterRestart(s *stage) {
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	for _, color := range []string{"blue", "red", "green", "red"} {
 		m := s.checker.newMessage("a")
 		m.color = color
@@ -107,8 +108,8 @@ func selectorAfterRestart(s *stage) {
 	p.leave()
 	s.wait(second)
 	s.powerFails()
-	c := s.person("consumer", s.third)
-	s.say("consumer asks for %s", selectorOf("red"))
+	c := s.goClient("consumer", s.third)
+	s.logf("consumer asks for %s", selectorOf("red"))
 	c.reads(client.Source{Address: "a", Selector: selectorOf("red"), Prefetch: 10})
 	for range 2 {
 		s.checker.fits(c.name, c.consumes("a"), "red")
@@ -116,13 +117,13 @@ func selectorAfterRestart(s *stage) {
 	s.has("a", 2)
 }
 
-func browserAtHome(s *stage) {
-	p := s.person("producer", s.third)
+func browserOnItsNode(s *stage) {
+	p := s.goClient("producer", s.third)
 	all := []*message{p.stores("a"), p.stores("a"), p.stores("a")}
-	holder, g := s.generic("consumer", s.third), s.generic("browser", s.home)
+	holder, g := s.generic("consumer", s.third), s.generic("browser", s.gateway)
 	holder.listen("a", 1)
 	s.until("consumer has one", func() bool { return len(holder.got) == 1 })
-	holder.say("holds %s", all[0].id)
+	holder.logf("holds %s", all[0].id)
 	a := *amqp.NewAttach("browse", amqp.RoleReceiver)
 	a.Source = &amqp.Source{Address: msgcodec.Some("a"), DistributionMode: amqp.DistributionCopy, Outcomes: outcomes}
 	a.Target = &amqp.Target{}
@@ -132,7 +133,7 @@ func browserAtHome(s *stage) {
 	s.until("the browser has seen all", func() bool { return g.drained })
 	var saw []*message
 	for _, x := range g.got {
-		g.say("sees %s, and accepts it", x.m.id)
+		g.logf("sees %s, and accepts it", x.m.id)
 		saw = append(saw, x.m)
 		x.d.Dispose(&amqp.Accepted{}, true)
 	}
@@ -140,18 +141,18 @@ func browserAtHome(s *stage) {
 	s.wait(100 * ms)
 	s.must(slices.Equal(saw, all), "the browser saw %d messages, or in another order", len(saw))
 	s.has("a", 3)
-	next := s.rest("next", s.home)
+	next := s.rest("next", s.gateway)
 	s.must(len(next.got) == 2 && next.got[0].first && next.got[1].first, "next doesn't get two as their first acquirer")
 }
 
 func storedOnce(s *stage) {
-	var readers []*person
+	var readers []*scriptedClient
 	for i := range 3 {
-		r := s.person(fmt.Sprint("reader", i+1), s.cluster.nodes[1+i%2])
+		r := s.goClient(fmt.Sprint("reader", i+1), s.cluster.nodes[1+i%2])
 		r.reads(client.Source{Address: topic, Prefetch: 1})
 		readers = append(readers, r)
 	}
-	d := s.person("publisher", s.home).begin()
+	d := s.goClient("publisher", s.gateway).begin()
 	m := d.send(topic)
 	d.commit()
 	d.committed()

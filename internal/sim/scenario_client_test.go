@@ -10,41 +10,44 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// person is a Go client with one session, which does what a story tells it to.
-type person struct {
+// scriptedClient is a Go client with one session, which a scenario controls.
+type scriptedClient struct {
 	*goClient
 	stage     *stage
 	name      string
 	senders   map[string]*client.Sender
 	receivers map[string]*client.Receiver
-	number    int // of transactions
+	number    int // the number of transactions that it has begun
 }
 
-// person starts a Go client that goes to the node first, and waits until its session is open.
-func (s *stage) person(name string, at *node) *person {
-	p := s.stranger(name, at)
+// goClient starts a Go client that connects to the given node first, and waits until its session is open.
+func (s *stage) goClient(name string, at *node) *scriptedClient {
+	p := s.startClient(name, at)
 	s.until(name+" has a session", func() bool { return p.s.ID() != client.SessionID{} })
 	return p
 }
 
-// stranger starts one and doesn't wait.
-func (s *stage) stranger(name string, at *node) *person {
-	p := &person{stage: s, name: name, senders: map[string]*client.Sender{}, receivers: map[string]*client.Receiver{}}
-	s.world.workload.home = at.id
+// startClient starts a Go client without waiting for its session.
+func (s *stage) startClient(name string, at *node) *scriptedClient {
+	p := &scriptedClient{
+		stage: s, name: name, senders: map[string]*client.Sender{},
+		receivers: map[string]*client.Receiver{},
+	}
+	s.simulation.workload.firstNode = at.id
 	p.goClient = s.workload.newGoClient(name, false, func() {})
-	s.people = append(s.people, p)
+	s.clients = append(s.clients, p)
 	return p
 }
 
-// at is the node that the client's socket goes to, nil for none.
-func (p *person) at() *node {
+// at returns the node that the client is connected to, or nil.
+func (p *scriptedClient) at() *node {
 	if p.a.sock == nil {
 		return nil
 	}
 	return p.a.sock.node
 }
 
-func (p *person) sender(queue string) *client.Sender {
+func (p *scriptedClient) sender(queue string) *client.Sender {
 	if p.senders[queue] == nil {
 		p.senders[queue] = p.s.NewSender(queue, "")
 	}
@@ -52,7 +55,7 @@ func (p *person) sender(queue string) *client.Sender {
 }
 
 // listen attaches a receiver; prefetch is how many messages it holds at a time.
-func (p *person) listen(queue string, prefetch int) *client.Receiver {
+func (p *scriptedClient) listen(queue string, prefetch int) *client.Receiver {
 	if p.receivers[queue] == nil {
 		r := p.s.NewReceiver(queue, "", prefetch)
 		p.k.available[r] = func() {}
@@ -62,36 +65,36 @@ func (p *person) listen(queue string, prefetch int) *client.Receiver {
 	return p.receivers[queue]
 }
 
-// sending is a plain send and what its client knows of it.
+// sending is a send outside a transaction.
 type sending struct {
 	m *message
 	x *client.Send
 }
 
-// send sends a message.
-func (p *person) send(queue string) *sending { return p.sendOf(queue, 0) }
+// send sends a message without waiting.
+func (p *scriptedClient) send(queue string) *sending { return p.sendOf(queue, 0) }
 
-// sendOf sends a message that is that large, and more.
-func (p *person) sendOf(queue string, size int) *sending {
+// sendOf sends a message with size bytes of padding.
+func (p *scriptedClient) sendOf(queue string, size int) *sending {
 	m := p.w.checker.newMessage(queue)
-	p.w.say("%s sends %s to queue %s", p.name, m.id, queue)
+	p.w.logf("%s sends %s to queue %s", p.name, m.id, queue)
 	return p.hand(p.sender(queue), m, padded(m, size))
 }
 
-// hand gives a message to a sender, and notes what the client is told of it.
-func (p *person) hand(snd *client.Sender, m *message, payload []byte) *sending {
+// hand sends a message on a link, and records the result when it arrives.
+func (p *scriptedClient) hand(snd *client.Sender, m *message, payload []byte) *sending {
 	m.producer, m.n, m.begun = p.name, len(p.w.checker.history.list), true
 	x := &sending{m: m, x: snd.Send(payload)}
 	p.k.then(&x.x.Op, func() {
 		switch err := x.x.Err(); {
 		case err == nil:
 			m.sent = done
-			p.w.say("%s is told: %s is stored", p.name, m.id)
+			p.w.logf("%s is told: %s is stored", p.name, m.id)
 		case !errors.Is(err, client.ErrUnknown):
 			m.sent = undone
-			p.w.say("%s is told: %s is refused", p.name, m.id)
+			p.w.logf("%s is told: %s is refused", p.name, m.id)
 		default:
-			p.w.say("%s is told: whether %s is stored is unknown", p.name, m.id)
+			p.w.logf("%s is told: whether %s is stored is unknown", p.name, m.id)
 		}
 	})
 	p.a.pump()
@@ -99,13 +102,13 @@ func (p *person) hand(snd *client.Sender, m *message, payload []byte) *sending {
 }
 
 // stores sends a message and waits for the answer.
-func (p *person) stores(queue string) *message {
+func (p *scriptedClient) stores(queue string) *message {
 	x := p.send(queue)
 	p.stage.until(x.m.id+" is stored", x.x.Done)
 	return x.m
 }
 
-// padded is a message on the wire of about that size.
+// padded returns an encoded message with size bytes of padding.
 func padded(m *message, size int) []byte {
 	var b []byte
 	if size > 0 {
@@ -114,7 +117,7 @@ func padded(m *message, size int) []byte {
 	return append(b, m.payload()...)
 }
 
-// taking is a delivery in a client's hands.
+// taking is a delivery that a client has received.
 type taking struct {
 	m    *message
 	d    *client.Delivery
@@ -123,8 +126,8 @@ type taking struct {
 	err  error
 }
 
-// take waits until a message has come, and takes it into the hand.
-func (p *person) take(queue string) *taking {
+// take waits for the next delivery and returns it.
+func (p *scriptedClient) take(queue string) *taking {
 	var t *taking
 	r := p.listen(queue, 1)
 	p.stage.within(100*time.Second, p.name+" gets a message of queue "+queue, func() bool {
@@ -138,73 +141,72 @@ func (p *person) take(queue string) *taking {
 	return t
 }
 
-// got is a message that is there, or nil.
-func (p *person) got(r *client.Receiver, queue string) *taking {
+// got returns a delivery that has already arrived, or nil.
+func (p *scriptedClient) got(r *client.Receiver, queue string) *taking {
 	d := r.Take()
 	if d == nil {
 		return nil
 	}
 	m := p.w.checker.delivered(p.name, queue, d.Payload)
-	p.w.say("%s gets %s, hand-out %d", p.name, m.id, d.Attempt())
+	p.w.logf("%s gets %s, hand-out %d", p.name, m.id, d.Attempt())
 	p.a.pump()
 	return &taking{m: m, d: d}
 }
 
-// accept settles a message by itself, and doesn't wait.
-func (p *person) accept(t *taking) {
-	p.w.say("%s accepts %s", p.name, t.m.id)
-	h := &holding{m: t.m}
+// accept accepts a delivery outside a transaction, without waiting.
+func (p *scriptedClient) accept(t *taking) {
+	p.w.logf("%s accepts %s", p.name, t.m.id)
+	h := &consumeAttempt{m: t.m}
 	t.m.settles = append(t.m.settles, h)
 	t.x = t.d.Settle(&amqp.Accepted{})
 	p.k.then(&t.x.Op, func() {
 		t.told, t.err = true, t.x.Err()
 		switch {
 		case t.err == nil:
-			h.took = done
-			p.w.say("%s is told: %s is consumed", p.name, t.m.id)
+			h.result = done
+			p.w.logf("%s is told: %s is consumed", p.name, t.m.id)
 		case errors.Is(t.err, client.ErrDeliveryLost):
-			h.took = undone
-			p.w.say("%s is told: %s was lost to it", p.name, t.m.id)
+			h.result = undone
+			p.w.logf("%s is told: %s was lost to it", p.name, t.m.id)
 		default:
-			p.w.say("%s is told: %v", p.name, t.err)
+			p.w.logf("%s is told: %v", p.name, t.err)
 		}
 	})
 	p.a.pump()
 }
 
 // consumes takes a message, accepts it and waits for the answer.
-func (p *person) consumes(queue string) *message {
+func (p *scriptedClient) consumes(queue string) *message {
 	t := p.take(queue)
 	p.accept(t)
 	p.stage.until(t.m.id+" is consumed", func() bool { return t.told })
 	return t.m
 }
 
-// deal is a transaction in a client's hands.
-type deal struct {
-	p  *person
+// scriptedTx is a transaction of a scriptedClient.
+type scriptedTx struct {
+	p  *scriptedClient
 	tx *client.Tx
 	t  *txn
 
-	gaveUp bool // nobody waits for the answer to its commit any more
+	gaveUp bool // the client has stopped waiting for the outcome
 }
 
-// begin begins a transaction.
-func (p *person) begin() *deal {
+func (p *scriptedClient) begin() *scriptedTx {
 	tx, err := p.s.Begin()
 	if err != nil {
 		p.stage.stop("%s can't begin: %v", p.name, err)
 	}
 	p.number++
-	d := &deal{p: p, tx: tx, t: p.w.checker.newTx(fmt.Sprintf("%s/%d", p.name, p.number))}
+	d := &scriptedTx{p: p, tx: tx, t: p.w.checker.newTx(fmt.Sprintf("%s/%d", p.name, p.number))}
 	d.t.id, d.t.named = tx.ID(), true
 	return d
 }
 
 // settle accepts a message in the transaction.
-func (d *deal) settle(t *taking) {
-	d.p.w.say("%s accepts %s in transaction %s", d.p.name, t.m.id, d.t.name)
-	h := &holding{m: t.m, tx: d.t}
+func (d *scriptedTx) settle(t *taking) {
+	d.p.w.logf("%s accepts %s in transaction %s", d.p.name, t.m.id, d.t.name)
+	h := &consumeAttempt{m: t.m, tx: d.t}
 	t.m.settles, d.t.settles = append(t.m.settles, h), append(d.t.settles, h)
 	if err := d.tx.Settle(t.d, &amqp.Accepted{}); err != nil {
 		d.p.stage.stop("%s can't enlist %s: %v", d.p.name, t.m.id, err)
@@ -213,9 +215,9 @@ func (d *deal) settle(t *taking) {
 }
 
 // send sends a message in the transaction.
-func (d *deal) send(queue string) *message {
+func (d *scriptedTx) send(queue string) *message {
 	m := d.p.w.checker.newMessage(queue)
-	d.p.w.say("%s sends %s to queue %s in transaction %s", d.p.name, m.id, queue, d.t.name)
+	d.p.w.logf("%s sends %s to queue %s in transaction %s", d.p.name, m.id, queue, d.t.name)
 	m.tx, d.t.sends = d.t, append(d.t.sends, m)
 	if _, err := d.tx.Send(d.p.sender(queue), m.payload()); err != nil {
 		d.p.stage.stop("%s can't send: %v", d.p.name, err)
@@ -224,9 +226,9 @@ func (d *deal) send(queue string) *message {
 	return m
 }
 
-// commit asks for the commit, and doesn't wait.
-func (d *deal) commit() {
-	d.p.w.say("%s asks for the commit of %s", d.p.name, d.t.name)
+// commit requests the commit without waiting.
+func (d *scriptedTx) commit() {
+	d.p.w.logf("%s asks for the commit of %s", d.p.name, d.t.name)
 	d.t.asked = true
 	for _, m := range d.t.sends {
 		m.begun = true
@@ -240,44 +242,44 @@ func (d *deal) commit() {
 	d.p.a.pump()
 }
 
-func (d *deal) told(outcome client.TxOutcome, reason error) {
+func (d *scriptedTx) told(outcome client.TxOutcome, reason error) {
 	because := ""
 	if reason != nil {
 		because = fmt.Sprintf(" (%v)", reason)
 	}
 	switch outcome {
 	case client.TxCommitted:
-		d.p.w.say("%s is told: %s is committed", d.p.name, d.t.name)
+		d.p.w.logf("%s is told: %s is committed", d.p.name, d.t.name)
 		d.t.decide(d.p.w.checker, done, d.p.name)
 	case client.TxRolledBack:
-		d.p.w.say("%s is told: %s is rolled back%s", d.p.name, d.t.name, because)
+		d.p.w.logf("%s is told: %s is rolled back%s", d.p.name, d.t.name, because)
 		d.t.decide(d.p.w.checker, undone, d.p.name)
 	case client.TxUnknown:
-		d.p.w.say("%s is told: whether %s is committed is unknown%s", d.p.name, d.t.name, because)
+		d.p.w.logf("%s is told: whether %s is committed is unknown%s", d.p.name, d.t.name, because)
 	}
 }
 
-// committed waits for the answer, which must be yes.
-func (d *deal) committed() {
+// committed waits for the outcome, which must be "committed".
+func (d *scriptedTx) committed() {
 	d.p.stage.until("the outcome of "+d.t.name+" is known", d.tx.Done)
 	outcome, reason := d.tx.Outcome()
 	d.p.stage.must(outcome == client.TxCommitted, "%s is %v (%v), not committed", d.t.name, outcome, reason)
 }
 
-// rolledBack waits for the answer, which must be no.
-func (d *deal) rolledBack() {
+// rolledBack waits for the outcome, which must be "rolled back".
+func (d *scriptedTx) rolledBack() {
 	d.p.stage.until("the outcome of "+d.t.name+" is known", d.tx.Done)
 	outcome, reason := d.tx.Outcome()
 	d.p.stage.must(outcome == client.TxRolledBack, "%s is %v (%v), not rolled back", d.t.name, outcome, reason)
 }
 
-// ask asks the log for a transaction's outcome, as another process; decide decides an undecided one first.
-func (p *person) ask(id client.TxID, name string, decide bool) string {
+// ask queries the outcome of a transaction. If decide is set, an undecided transaction is rolled back first.
+func (p *scriptedClient) ask(id client.TxID, name string, decide bool) string {
 	q := &client.Query{ID: id, Decide: decide}
 	p.k.c.Ask(q)
 	p.a.pump()
 	p.stage.until(p.name+" has an answer", q.Done)
-	p.w.say("%s asks the log for %s: %s", p.name, name, q.State)
+	p.w.logf("%s asks the log for %s: %s", p.name, name, q.State)
 	if q.Err() != nil {
 		p.stage.stop("%s asks for %s: %v", p.name, name, q.Err())
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// clusterScenarios are those of an operator's week: large jobs, wrong and lost nodes, limits.
+// clusterScenarios cover operations: large jobs, diverged and lost nodes, and limits.
 func clusterScenarios() []scenario {
 	return []scenario{
 		{name: "4.2-purge-is-a-job", play: purgeIsAJob, about: `
@@ -44,7 +44,7 @@ rolled back, and the other commits.`},
 	}
 }
 
-// order has a node carry out an operator's command, and waits for the answer.
+// order submits an operator's command through a node, and waits for the answer.
 func (s *stage) order(n *node, c command.Command) (answer command.Effect) {
 	answered := false
 	err := n.step.Request(c, func(e command.Effect, err error) {
@@ -59,83 +59,83 @@ func (s *stage) order(n *node, c command.Command) (answer command.Effect) {
 	return answer
 }
 
-// publication is an operator's message, which the checkers don't know.
+// publication returns a command that publishes a message, which the checkers do not track.
 func publication(queue string) command.Command {
 	return &command.Publish{Address: queue, Message: msgcodec.AppendData(nil, nil)}
 }
 
 func purgeIsAJob(s *stage) {
 	const many = 25_000
-	s.order(s.home, &command.QueueCreate{Name: "a"})
+	s.order(s.gateway, &command.QueueCreate{Name: "a"})
 	for range many - 1 {
-		_ = s.home.step.Request(publication("a"), func(command.Effect, error) {})
+		_ = s.gateway.step.Request(publication("a"), func(command.Effect, error) {})
 	}
-	s.order(s.home, publication("a"))
+	s.order(s.gateway, publication("a"))
 	s.has("a", many)
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	p.stores("b")
 	p.sender("a")
 	p.a.pump()
 	s.wait(20 * ms)
-	s.say("an operator purges a")
+	s.logf("an operator purges a")
 	purged := uint64(0)
-	_ = s.home.step.Request(&command.QueuePurge{Name: "a"}, func(e command.Effect, _ error) { purged = e.Number })
-	s.home.plan()
+	_ = s.gateway.step.Request(&command.QueuePurge{Name: "a"}, func(e command.Effect, _ error) { purged = e.Number })
+	s.gateway.plan()
 	s.within(second, "the purge is a job", func() bool { return s.leader.step.Machine().Next().Job })
 	x := p.send("a")
 	s.leader.crash(false)
 	s.until("the send is answered", x.x.Done)
-	s.until("the job is done", func() bool { return !s.home.step.Machine().Next().Job && purged > 0 })
-	s.say("the purge has ended: %d messages", purged)
+	s.until("the job is done", func() bool { return !s.gateway.step.Machine().Next().Job && purged > 0 })
+	s.logf("the purge has ended: %d messages", purged)
 	s.must(purged == many, "%d were purged", purged)
 	s.has("a", 1)
 }
 
 func leaderDiffers(s *stage) {
-	s.person("producer", s.home).stores("a")
+	s.goClient("producer", s.gateway).stores("a")
 	wrong := s.leader
 	wrong.crash(false)
-	clock := wrong.disk.state.cells["\x00\x00\x01"] // docs/format/state.md: it ends with the digest
+	clock := wrong.disk.state.cells["\x00\x00\x01"] // this record ends with the digest (docs/format/state.md)
 	clock.flushed = slices.Clone(clock.flushed)
 	clock.flushed[len(clock.flushed)-1] ^= 1
-	s.say("n%d's digest is another than the others' from now on", wrong.id)
-	wrong.flipped, s.cluster.doomed = true, wrong
-	s.each = func() { clear(s.cluster.digests) } // K8 would see it at once; the nodes are to
+	s.logf("n%d's digest is another than the others' from now on", wrong.id)
+	wrong.flipped, s.cluster.lossy = true, wrong
+	s.each = func() { clear(s.cluster.digests) } // the nodes must detect the difference, not the checker
 	wrong.start()
 	s.until("it is back", func() bool { return wrong.epoch > 0 })
-	s.world.cluster.leader().step.Transfer(command.NodeID(wrong.id))
-	s.world.cluster.leader().plan()
+	s.simulation.cluster.leader().step.Transfer(command.NodeID(wrong.id))
+	s.simulation.cluster.leader().plan()
 	s.until("it leads", func() bool { return wrong.leads })
-	s.say("entries go by")
-	s.order(s.home, &command.QueueCreate{Name: "filler"})
+	s.logf("entries go by")
+	s.order(s.gateway, &command.QueueCreate{Name: "filler"})
 	for len(s.cluster.committed) < 4096 {
-		s.order(s.home, publication("filler"))
+		s.order(s.gateway, publication("filler"))
 	}
 	s.until("it has recovered", func() bool { return s.coverage["recovered"] > 0 && wrong.epoch > 0 })
 	s.each = nil
-	s.must(s.home.life == 1 && s.third.life == 1, "another node has ended")
-	s.person("consumer", wrong).consumes("a")
+	s.must(s.gateway.incarnation == 1 && s.third.incarnation == 1, "another node has ended")
+	s.goClient("consumer", wrong).consumes("a")
 }
 
 func emptyDisk(s *stage) {
-	p := s.person("producer", s.leader)
+	p := s.goClient("producer", s.leader)
 	s.cut(s.third)
 	m := p.stores("a")
-	s.injector.wreck(s.home)
+	s.injector.wreck(s.gateway)
 	s.wait(3 * second)
-	s.must(s.home.recovering, "n2 takes part again on the word of n1 alone")
-	s.say("n%d still waits", s.home.id)
+	s.must(s.gateway.recovering, "n2 takes part again on the word of n1 alone")
+	s.logf("n%d still waits", s.gateway.id)
 	s.join(s.third)
-	s.until("n2 serves", func() bool { return s.home.epoch > 0 })
+	s.until("n2 serves", func() bool { return s.gateway.epoch > 0 })
 	s.leader.crash(true)
-	s.must(s.person("consumer", s.home).consumes("a") == m, "the consumer doesn't get %s", m.id)
+	s.must(s.goClient("consumer", s.gateway).consumes("a") == m, "the consumer doesn't get %s", m.id)
 }
 
 func memoryIsFull(s *stage) {
-	p, c := s.person("producer", s.home), s.person("consumer", s.third)
+	p, c := s.goClient("producer", s.gateway), s.goClient("consumer", s.third)
 	p.stores("a")
 	first := c.take("a")
-	s.say("producer sends 200 more at once")
+	s.logf("producer sends 200 more at once")
 	s.on = false
 	var all []*sending
 	for range 200 {
@@ -145,12 +145,12 @@ func memoryIsFull(s *stage) {
 	s.wait(second)
 	s.on = true
 	stored, _ := s.depth("a")
-	s.say("%d are stored, the others refused", stored)
+	s.logf("%d are stored, the others refused", stored)
 	s.must(s.cluster.machine().Room() == command.RoomFull &&
 		all[199].m.sent == undone, "there is room, or the last one isn't refused")
 	c.accept(first)
 	s.until("the settlement passes", func() bool { return first.told })
-	s.say("consumer takes the rest")
+	s.logf("consumer takes the rest")
 	s.on = false
 	for range stored - 1 {
 		c.consumes("a")
@@ -160,16 +160,16 @@ func memoryIsFull(s *stage) {
 }
 
 func leadersDiskIsFull(s *stage) {
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	p.stores("a")
 	s.injector.fillDisk(s.leader, 5*second)
 	m := p.stores("a")
-	s.within(900*ms, "another leads", func() bool { return s.home.leads || s.third.leads })
+	s.within(900*ms, "another leads", func() bool { return s.gateway.leads || s.third.leads })
 	s.wait(6 * second)
-	s.must(s.leader.life == 1 &&
+	s.must(s.leader.incarnation == 1 &&
 		s.leader.step.Status().Applied == uint64(len(s.cluster.committed)), "n1 has ended, or is behind")
-	s.say("n%d has room, and everything", s.leader.id)
-	c := s.person("consumer", s.leader)
+	s.logf("n%d has room, and everything", s.leader.id)
+	c := s.goClient("consumer", s.leader)
 	c.consumes("a")
 	s.must(c.consumes("a") == m, "the consumer doesn't get %s", m.id)
 }
@@ -180,39 +180,40 @@ func twoLostForGood(s *stage) {
 	s.cut(survivor)
 	d.commit()
 	d.committed()
-	for _, p := range s.people {
+	for _, p := range s.clients {
 		p.a.die(true)
 	}
 	for _, n := range s.cluster.nodes {
 		n.crash(true)
 		n.gone = n != survivor
 	}
-	s.say("n1 and n2 burn down; an operator makes n%d a cluster of its own", survivor.id)
-	s.renew(survivor)
+	s.logf("n1 and n2 burn down; an operator makes n%d a cluster of its own", survivor.id)
+	s.forceRecovery(survivor)
 	d.t.decided, d.t.named = pending, false
-	d.t.decide(s.world.checker, undone, "the fire")
+	d.t.decide(s.simulation.checker, undone, "the fire")
 	survivor.start()
 	s.until("it serves", func() bool { return survivor.epoch > 0 })
-	answer := s.person("recovery", survivor).ask(d.t.id, d.t.name, true)
+	answer := s.goClient("recovery", survivor).ask(d.t.id, d.t.name, true)
 	s.must(answer == "expired", "the transaction is %q", answer)
 	s.has("b", 0)
-	s.person("consumer", survivor).consumes("a")
+	s.goClient("consumer", survivor).consumes("a")
 }
 
-// renew makes a node the only founder of the next history, and has the checkers forget what its log lacks.
-func (s *stage) renew(n *node) {
-	last := len(n.owed.entries)
+// forceRecovery makes a node the only voter of a new timeline, and makes the checkers forget the entries that
+// its log lacks.
+func (s *stage) forceRecovery(n *node) {
+	last := len(n.durable.entries)
 	s.cluster.committed, s.cluster.entries = s.cluster.committed[:last], s.cluster.entries[:last]
 	clear(s.cluster.digests)
-	s.cluster.founders = []command.NodeID{command.NodeID(n.id)}
-	s.cluster.configs = []configured{{0, state.Configuration{Voters: s.cluster.founders}}}
-	s.cluster.renewals++
+	s.cluster.initialVoters = []command.NodeID{command.NodeID(n.id)}
+	s.cluster.configs = []configured{{0, state.Configuration{Voters: s.cluster.initialVoters}}}
+	s.cluster.timeline++
 }
 
 func leaderReplaced(s *stage) {
 	d := moving(s)
-	s.world.cluster.operator = &operator{w: s.world.cluster, most: 4, going: true}
-	s.world.cluster.operator.letIn(command.NodeID(s.leader.id))
+	s.simulation.cluster.operator = &operator{w: s.simulation.cluster, most: 4, going: true}
+	s.simulation.cluster.operator.letIn(command.NodeID(s.leader.id))
 	s.until("n1 is gone", func() bool { return s.leader.gone && s.cluster.unsettled() == "" })
 	s.must(len(s.cluster.configs) == 4 && len(s.cluster.configs[1].Learners) == 1 &&
 		s.cluster.configs[2].Joint(), "the configurations were %v", s.cluster.configs)
@@ -221,34 +222,37 @@ func leaderReplaced(s *stage) {
 	}
 	d.commit()
 	d.committed()
-	s.person("consumer", s.cluster.nodes[3]).consumes("b")
+	s.goClient("consumer", s.cluster.nodes[3]).consumes("b")
 }
 
 func hungConsumer(s *stage) {
-	s.order(s.home, &command.PolicyPut{Pattern: "a", Values: []command.PolicyValue{{Setting: command.SettleTimeout, Number: 5000}}})
-	s.say("queue a has a settle-timeout of 5 s")
-	m := s.person("producer", s.home).stores("a")
-	hung := s.generic("hung", s.home)
+	s.order(s.gateway, &command.PolicyPut{
+		Pattern: "a",
+		Values:  []command.PolicyValue{{Setting: command.SettleTimeout, Number: 5000}},
+	})
+	s.logf("queue a has a settle-timeout of 5 s")
+	m := s.goClient("producer", s.gateway).stores("a")
+	hung := s.generic("hung", s.gateway)
 	hung.listen("a", 1)
 	s.until("it has the message", func() bool { return len(hung.got) == 1 })
-	hung.say("gets %s, and says nothing", m.id)
+	hung.logf("gets %s, and says nothing", m.id)
 	since := s.now
 	s.after(2*second, func() { s.leader.crash(false) })
-	s.must(s.person("next", s.third).consumes("a") == m, "the next consumer doesn't get %s", m.id)
+	s.must(s.goClient("next", s.third).consumes("a") == m, "the next consumer doesn't get %s", m.id)
 	s.must(s.now-since > 4900*ms && s.now-since < 7*second, "it came after %v", s.now-since)
 }
 
 func transactionsInMemory(s *stage) {
-	s.home.fe = gateway.NewNode(gateway.Config{Dev: true, TxBytes: 150_000}, s.home.step)
-	s.home.amqp = frontend.New(frontend.Config{ContainerID: "node"})
-	s.home.fe.EpochBegun(s.home.epoch)
-	s.say("n%d has 150 KB for open transactions", s.home.id)
-	var deals []*deal
+	s.gateway.gateway = gateway.NewNode(gateway.Config{Dev: true, TxBytes: 150_000}, s.gateway.step)
+	s.gateway.amqp = frontend.New(frontend.Config{ContainerID: "node"})
+	s.gateway.gateway.EpochBegun(s.gateway.epoch)
+	s.logf("n%d has 150 KB for open transactions", s.gateway.id)
+	var deals []*scriptedTx
 	for _, name := range []string{"first", "second"} {
-		d := s.person(name, s.home).begin()
+		d := s.goClient(name, s.gateway).begin()
 		m := s.checker.newMessage("a")
 		m.tx, d.t.sends = d.t, []*message{m}
-		s.say("%s sends 100 KB in transaction %s", name, d.t.name)
+		s.logf("%s sends 100 KB in transaction %s", name, d.t.name)
 		_, _ = d.tx.Send(d.p.sender("a"), padded(m, 100_000))
 		d.p.a.pump()
 		s.wait(100 * ms)

@@ -12,13 +12,14 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// deliveryScenarios are those of section 3: what was computed, written and seen.
+// deliveryScenarios cover deliveries: which were assigned, which were written, and which a client saw
+// (interleavings 3.x).
 func deliveryScenarios() []scenario {
 	return append([]scenario{
 		{name: "3.1-written-or-not", play: writtenOrNot, breaks: []mutant.Mutant{mutant.ReturnedLast}, about: `
 State has handed 30 messages out to a consumer whose socket took only some of them. The client dies, its home lives: it says what it
 never wrote. Those go back untouched, to their place before what is new; the others count as a failed attempt.`},
-		{name: "3.1-home-lost", play: homeLost, about: `
+		{name: "3.1-home-lost", play: gatewayLost, about: `
 The same, and the home dies with its client. Nobody can say what was written: state counts everything that it had computed, so that
 nothing that may have been seen comes as if it were new.`},
 		{name: "3.2-poison", play: poison, about: `
@@ -34,7 +35,7 @@ period. To tell it "lost" then would make it undo what it has finished: results 
 		{name: "3.4-stuck-consumer", play: stuckConsumer, breaks: []mutant.Mutant{mutant.WithdrawPartly}, about: `
 A consumer gives credit for 1,000 messages and reads nothing; its socket is full. After 2 s its home takes the allowance back, and
 with it what was not written. Messages that state hands out while that is on its way go back as well: others get them.`},
-		{name: "3.5-lagging-home", play: laggingHome, about: `
+		{name: "3.5-lagging-home", play: laggingGateway, about: `
 A home's disk hangs: it applies nothing, while state hands messages out to its consumers. When it is 2 s behind it gives all
 allowances back, so that others get the messages; after 10 s it closes its connections, so that its clients move.`},
 		{name: "3.6-presettled", play: presettled, about: `
@@ -53,13 +54,13 @@ every link there is has said so it doesn't go round for ever: it waits, in its p
 }
 
 func undeliverableHere(s *stage) {
-	s.person("producer", s.third).stores("a")
-	one, two := s.generic("one", s.home), s.generic("two", s.third)
+	s.goClient("producer", s.third).stores("a")
+	one, two := s.generic("one", s.gateway), s.generic("two", s.third)
 	one.listen("a", 5)
 	s.until("one has it", func() bool { return len(one.got) == 1 })
 	two.listen("a", 5)
 	refuse := func(g *generic) {
-		g.say("gets %s, and can't use it here", g.got[0].m.id)
+		g.logf("gets %s, and can't use it here", g.got[0].m.id)
 		g.got[0].d.Dispose(&amqp.Modified{DeliveryFailed: true, UndeliverableHere: true}, true)
 		g.a.pump()
 	}
@@ -71,14 +72,14 @@ func undeliverableHere(s *stage) {
 	s.must(len(one.got) == 1 && len(two.got) == 1, "it came %d times to one, %d times to two", len(one.got), len(two.got))
 	all, inFlight := s.depth("a")
 	s.must(all == 1 && inFlight == 0, "queue a has %d messages, %d of them with consumers", all, inFlight)
-	s.say("it waits")
-	three := s.rest("three", s.home)
+	s.logf("it waits")
+	three := s.rest("three", s.gateway)
 	s.must(len(three.got) == 1, "three got %d messages", len(three.got))
 }
 
 // backlog stores large messages.
 func backlog(s *stage, count int) (all []*message) {
-	p := s.person("producer", s.third)
+	p := s.goClient("producer", s.third)
 	last := (*sending)(nil)
 	s.on = false
 	for range count {
@@ -87,16 +88,16 @@ func backlog(s *stage, count int) (all []*message) {
 	}
 	s.until("all are stored", last.x.Done)
 	s.on = true
-	s.say("producer has stored %s to %s in queue a, of 10 KiB each", all[0].id, all[count-1].id)
+	s.logf("producer has stored %s to %s in queue a, of 10 KiB each", all[0].id, all[count-1].id)
 	return all
 }
 
-// stuck is a generic consumer that takes nothing out of its socket, and what its home has written.
+// stuck returns a generic consumer that has credit but does not read its socket.
 func stuck(s *stage, mode amqp.SenderSettleMode) *generic {
-	g := s.generic("slow", s.home)
+	g := s.generic("slow", s.gateway)
 	g.attach("b", 1, mode)
 	g.a.sock.down.jammed = true
-	g.say("reads nothing any more")
+	g.logf("reads nothing any more")
 	a := *amqp.NewAttach("from a", amqp.RoleReceiver)
 	a.SenderSettleMode = mode
 	a.Source = &amqp.Source{Address: msgcodec.Some("a"), Outcomes: outcomes}
@@ -108,7 +109,7 @@ func stuck(s *stage, mode amqp.SenderSettleMode) *generic {
 	return g
 }
 
-// wrote counts those messages that stand in a consumer's socket.
+// wrote counts how many of the messages are in the consumer's socket.
 func (g *generic) wrote(all []*message) (n int) {
 	bytesThere := bytes.Join(g.a.sock.down.pieces, nil)
 	for _, m := range all {
@@ -119,13 +120,13 @@ func (g *generic) wrote(all []*message) (n int) {
 	return n
 }
 
-// rest has a new generic consumer take what comes within a while.
+// rest starts a generic consumer, and lets it receive for a second.
 func (s *stage) rest(name string, at *node) *generic {
 	g := s.generic(name, at)
 	g.listen("a", 1000)
 	s.wait(second)
 	if n := len(g.got); n > 0 {
-		g.say("gets %d messages, %s to %s", n, g.got[0].m.id, g.got[n-1].m.id)
+		g.logf("gets %d messages, %s to %s", n, g.got[0].m.id, g.got[n-1].m.id)
 	}
 	return g
 }
@@ -134,12 +135,12 @@ func writtenOrNot(s *stage) {
 	all := backlog(s, 30)
 	slow := stuck(s, amqp.SenderSettleMixed)
 	wrote := slow.wrote(all)
-	s.say("n%d has all 30 for slow, and has written %d of them", s.home.id, wrote)
+	s.logf("n%d has all 30 for slow, and has written %d of them", s.gateway.id, wrote)
 	_, inFlight := s.depth("a")
 	s.must(inFlight == 30 && wrote > 0 && wrote < 30, "%d are handed out, %d written", inFlight, wrote)
 	slow.die(false)
 	s.wait(100 * ms)
-	all = append(all, s.people[0].stores("a"))
+	all = append(all, s.clients[0].stores("a"))
 	next := s.rest("next", s.third)
 	s.must(len(next.got) == len(all), "next got %d messages, not %d", len(next.got), len(all))
 	for i, x := range next.got {
@@ -150,34 +151,34 @@ func writtenOrNot(s *stage) {
 		s.must(x.m == all[i], "number %d is %s, not %s", i, x.m.id, all[i].id)
 		s.must(x.count == want && x.first == (want == 0), "%s comes with count %d, first-acquirer %v", x.m.id, x.count, x.first)
 	}
-	next.say("sees count 1 at the first %d and count 0, untouched, at the others", wrote)
+	next.logf("sees count 1 at the first %d and count 0, untouched, at the others", wrote)
 }
 
-func homeLost(s *stage) {
+func gatewayLost(s *stage) {
 	all := backlog(s, 30)
 	slow := stuck(s, amqp.SenderSettleMixed)
-	s.say("n%d has all 30 for slow, and has written %d of them", s.home.id, slow.wrote(all))
-	s.home.crash(false)
+	s.logf("n%d has all 30 for slow, and has written %d of them", s.gateway.id, slow.wrote(all))
+	s.gateway.crash(false)
 	next := s.rest("next", s.third)
 	s.must(len(next.got) == len(all), "next got %d messages, not %d", len(next.got), len(all))
 	for i, x := range next.got {
 		s.must(x.m == all[i] && x.count == 1 && !x.first, "number %d is %s with count %d, first-acquirer %v", i, x.m.id, x.count, x.first)
 	}
-	next.say("sees count 1 at all of them")
+	next.logf("sees count 1 at all of them")
 }
 
 func poison(s *stage) {
-	p := s.person("producer", s.third)
+	p := s.goClient("producer", s.third)
 	for range 5 {
 		p.stores("a")
 	}
 	for i := range 10 {
 		s.on = false
-		g := s.generic("fragile", s.home)
+		g := s.generic("fragile", s.gateway)
 		g.listen("a", 5)
 		s.until("it has all five", func() bool { return len(g.got) == 5 })
 		s.on = true
-		g.say("gets five, and crashes over %s, which comes with count %d", g.got[0].m.id, g.got[0].count)
+		g.logf("gets five, and crashes over %s, which comes with count %d", g.got[0].m.id, g.got[0].count)
 		s.must(g.got[0].m == s.checker.history.list[0] &&
 			int(g.got[0].count) == i, "%s comes with count %d", g.got[0].m.id, g.got[0].count)
 		s.on = false
@@ -187,48 +188,48 @@ func poison(s *stage) {
 	}
 	left, _ := s.depth("a")
 	dead, _ := s.depth("DLQ.a")
-	s.say("queue a has %d messages, its dead-letter queue %d", left, dead)
+	s.logf("queue a has %d messages, its dead-letter queue %d", left, dead)
 	s.must(left == 4 && dead == 1, "queue a has %d messages, its dead-letter queue %d", left, dead)
 	for i, x := range s.rest("next", s.third).got {
 		s.must(x.m == s.checker.history.list[i+1], "number %d is %s", i, x.m.id)
 	}
 }
 
-// away breaks a consumer's connection and makes it stand still for longer than its grace period.
-func away(s *stage, p *person) {
+// away breaks a consumer's connection, and freezes it for longer than its grace period.
+func away(s *stage, p *scriptedClient) {
 	p.a.sock.cut()
-	s.say("%s's connection breaks", p.name)
+	s.logf("%s's connection breaks", p.name)
 	p.a.pause(7 * second)
 }
 
 func absentIsNotAccepted(s *stage) {
-	m := s.person("producer", s.third).stores("a")
-	slow := s.person("slow", s.home)
+	m := s.goClient("producer", s.third).stores("a")
+	slow := s.goClient("slow", s.gateway)
 	t := slow.take("a")
 	away(s, slow)
-	other := s.person("other", s.third).take("a")
+	other := s.goClient("other", s.third).take("a")
 	s.must(other.m == m, "other got %s", other.m.id)
 	s.until("slow goes on", func() bool { return !slow.a.paused })
 	slow.accept(t)
 	s.until("slow is answered", func() bool { return t.told })
 	s.must(errors.Is(t.err, client.ErrDeliveryLost), "Accept of a delivery that is gone says %v", t.err)
 	other.d.Settle(&amqp.Accepted{})
-	h := &holding{m: m, took: done}
+	h := &consumeAttempt{m: m, result: done}
 	m.settles = append(m.settles, h)
-	s.people[2].a.pump()
+	s.clients[2].a.pump()
 	s.wait(100 * ms)
 	all, _ := s.depth("a")
 	s.must(all == 0, "%d messages are left", all)
 }
 
 func acceptAnswerLost(s *stage) {
-	s.person("producer", s.third).stores("a")
-	p := s.person("consumer", s.home)
+	s.goClient("producer", s.third).stores("a")
+	p := s.goClient("consumer", s.gateway)
 	t := p.take("a")
-	s.onEffect(s.home, command.EffectSettled, func() {
-		s.say("n%d applies it", s.home.id)
+	s.onEffect(s.gateway, command.EffectSettled, func() {
+		s.logf("n%d applies it", s.gateway.id)
 		s.soon(func() {
-			s.home.crash(false)
+			s.gateway.crash(false)
 			p.a.pause(70 * second)
 		})
 	})
@@ -241,20 +242,20 @@ func stuckConsumer(s *stage) {
 	all := backlog(s, 30)
 	slow := stuck(s, amqp.SenderSettleMixed)
 	wrote := slow.wrote(all)
-	s.say("n%d has all 30 for slow, and has written %d of them", s.home.id, wrote)
+	s.logf("n%d has all 30 for slow, and has written %d of them", s.gateway.id, wrote)
 	var late *held
-	s.once(s.home, command.KindWithdraw, func(h *held) bool {
-		s.say("n%d takes slow's allowance back; the frame is held up", s.home.id)
+	s.once(s.gateway, command.KindWithdraw, func(h *held) bool {
+		s.logf("n%d takes slow's allowance back; the frame is held up", s.gateway.id)
 		late = h
 		return true
 	})
 	s.until("n2 takes the allowance back", func() bool { return late != nil })
 	for range 3 {
-		all = append(all, s.people[0].stores("a"))
+		all = append(all, s.clients[0].stores("a"))
 	}
 	_, inFlight := s.depth("a")
 	s.must(inFlight == 33, "%d messages are with slow, not 33", inFlight)
-	s.say("state has handed them out to slow as well; the frame arrives")
+	s.logf("state has handed them out to slow as well; the frame arrives")
 	late.carry()
 	s.wait(100 * ms)
 	next := s.rest("next", s.third)
@@ -264,14 +265,14 @@ func stuckConsumer(s *stage) {
 	}
 }
 
-func laggingHome(s *stage) {
-	p := s.person("producer", s.home)
+func laggingGateway(s *stage) {
+	p := s.goClient("producer", s.gateway)
 	p.stores("b")
 	lagging := s.generic("lagging", s.third)
 	lagging.listen("a", 10)
 	s.third.slow = 60 * second
-	s.say("n%d's disk hangs", s.third.id)
-	other := s.generic("other", s.home)
+	s.logf("n%d's disk hangs", s.third.id)
+	other := s.generic("other", s.gateway)
 	other.listen("a", 10)
 	begun := s.now
 	for range 6 {
@@ -279,10 +280,10 @@ func laggingHome(s *stage) {
 	}
 	s.wait(200 * ms)
 	_, inFlight := s.depth("a")
-	other.say("has %d of them, the others are handed out to n%d's client", len(other.got), s.third.id)
+	other.logf("has %d of them, the others are handed out to n%d's client", len(other.got), s.third.id)
 	s.must(inFlight == 6 && len(other.got) == 3, "%d are handed out, other has %d", inFlight, len(other.got))
 	s.until("other has all six", func() bool { return len(other.got) == 6 })
-	other.say("has all six")
+	other.logf("has all six")
 	s.must(s.now-begun < 4*second, "after %v only other had all", s.now-begun)
 	s.must(len(lagging.got) == 0, "lagging got %d", len(lagging.got))
 	s.until("n3 closes its connections", func() bool { return lagging.ended })
@@ -294,12 +295,13 @@ func presettled(s *stage) {
 	all := backlog(s, 30)
 	slow := stuck(s, amqp.SenderSettleSettled)
 	wrote := slow.wrote(all)
-	s.say("n%d has all 30 for slow, and has written %d of them", s.home.id, wrote)
+	s.logf("n%d has all 30 for slow, and has written %d of them", s.gateway.id, wrote)
 	s.must(wrote > 0 && wrote < 30, "%d are written", wrote)
 	slow.die(false)
 	s.wait(100 * ms)
 	for _, m := range all[:wrote] {
-		m.settles = append(m.settles, &holding{m: m, took: done}) // at most once: it was written
+		// a presettled message is consumed once it is written
+		m.settles = append(m.settles, &consumeAttempt{m: m, result: done})
 	}
 	next := s.rest("next", s.third)
 	s.must(len(next.got) == len(all)-wrote, "next got %d messages, not %d", len(next.got), len(all)-wrote)
@@ -309,38 +311,38 @@ func presettled(s *stage) {
 }
 
 func killedConsumer(s *stage) {
-	m := s.person("producer", s.third).stores("a")
-	p := s.person("consumer", s.home)
+	m := s.goClient("producer", s.third).stores("a")
+	p := s.goClient("consumer", s.gateway)
 	p.take("a")
 	p.a.die(false)
 	begun := s.now
-	got := s.person("other", s.third).take("a")
+	got := s.goClient("other", s.third).take("a")
 	s.must(got.m == m, "%s came", got.m.id)
 	took := s.now - begun
 	s.must(took > 4500*ms && took < 6*second, "it came after %v", took)
 }
 
 func restartedConsumer(s *stage) {
-	m := s.person("producer", s.third).stores("a")
-	p := s.person("consumer", s.home)
+	m := s.goClient("producer", s.third).stores("a")
+	p := s.goClient("consumer", s.gateway)
 	p.take("a")
 	p.a.die(false)
 	begun := s.now
-	s.say("consumer is started again")
-	got := s.person("consumer", s.third).take("a")
+	s.logf("consumer is started again")
+	got := s.goClient("consumer", s.third).take("a")
 	s.must(got.m == m && s.now-begun < second, "%s came after %v", got.m.id, s.now-begun)
 }
 
-// leaseScenarios are those of 3.8: who may write when the cluster has gone on without him.
+// leaseScenarios cover what a node may still write after the cluster has given it up [3.8].
 func leaseScenarios() []scenario {
 	return []scenario{
-		{name: "3.8-commit-home-cut-off", play: commitHomeCutOff, about: `
+		{name: "3.8-commit-home-cut-off", play: commitGatewayCutOff, about: `
 A client commits at a home that is cut off from the others. The home can't say anything; the client goes to another node and has the
 answer there. The home gives its connections up after 5 s without a lease.`},
-		{name: "3.8-commit-leader-stands-still", play: commitLeaderStandsStill, about: `
+		{name: "3.8-commit-leader-stands-still", play: commitLeaderFrozen, about: `
 The leader stands still with a commit in its hands; another leads, and the commit is applied there. When the former leader goes on it
 must find out before it says anything: its epoch is over.`},
-		{name: "3.8-cut-off-home", play: cutOffHome, breaks: []mutant.Mutant{mutant.AlwaysLease}, about: `
+		{name: "3.8-cut-off-home", play: cutOffGateway, breaks: []mutant.Mutant{mutant.AlwaysLease}, about: `
 A home has applied a hand-out and is stopped (SIGSTOP) before it has written the message. The cluster takes it for dead, and another
 consumer consumes the message. When it goes on the message is in its hands still. It writes only under its lease, and that is over.`},
 		{
@@ -352,23 +354,23 @@ others elect a leader of their own, and what the former one had in its log is dr
 	}
 }
 
-func commitHomeCutOff(s *stage) {
+func commitGatewayCutOff(s *stage) {
 	d := moving(s)
-	s.person("bystander", s.home).stores("b")
-	s.cut(s.home)
+	s.goClient("bystander", s.gateway).stores("b")
+	s.cut(s.gateway)
 	d.commit()
 	d.committed()
-	s.must(d.p.at() != s.home, "the answer came from a home that is cut off")
-	s.until("n2 gives up", func() bool { return s.home.epoch == 0 })
-	s.until("n2 has closed its connections", func() bool { return len(s.home.order) == 0 })
-	s.join(s.home)
-	s.until("n2 has a new epoch", func() bool { return s.home.epoch > 0 })
+	s.must(d.p.at() != s.gateway, "the answer came from a home that is cut off")
+	s.until("n2 gives up", func() bool { return s.gateway.epoch == 0 })
+	s.until("n2 has closed its connections", func() bool { return len(s.gateway.order) == 0 })
+	s.join(s.gateway)
+	s.until("n2 has a new epoch", func() bool { return s.gateway.epoch > 0 })
 }
 
-func commitLeaderStandsStill(s *stage) {
+func commitLeaderFrozen(s *stage) {
 	d := moving(s)
-	s.once(s.home, command.KindCommit, func(h *held) bool {
-		s.say("n%d sends the commit to n%d, the leader", h.l.from.id, h.l.to.id)
+	s.once(s.gateway, command.KindCommit, func(h *held) bool {
+		s.logf("n%d sends the commit to n%d, the leader", h.l.from.id, h.l.to.id)
 		s.soon(func() { s.cluster.pauseNode(h.l.to, 5*second) })
 		return false
 	})
@@ -380,36 +382,36 @@ func commitLeaderStandsStill(s *stage) {
 	s.until("n1 has a new epoch", func() bool { return s.leader.epoch > epoch })
 }
 
-func cutOffHome(s *stage) {
-	g := s.generic("stopped", s.home)
+func cutOffGateway(s *stage) {
+	g := s.generic("stopped", s.gateway)
 	g.listen("a", 1)
 	s.wait(500 * ms)
-	s.onEffect(s.home, command.EffectDeliver, func() {
-		s.say("n%d applies the hand-out to its client, and has written nothing", s.home.id)
-		s.home.pause()
+	s.onEffect(s.gateway, command.EffectDeliver, func() {
+		s.logf("n%d applies the hand-out to its client, and has written nothing", s.gateway.id)
+		s.gateway.pause()
 	})
-	m := s.person("producer", s.third).stores("a")
-	got := s.person("other", s.third).consumes("a")
+	m := s.goClient("producer", s.third).stores("a")
+	got := s.goClient("other", s.third).consumes("a")
 	s.must(got == m, "%s came", got.id)
 	s.wait(second)
-	s.home.resume()
-	s.until("n2's connections are closed", func() bool { return len(s.home.order) == 0 })
+	s.gateway.resume()
+	s.until("n2's connections are closed", func() bool { return len(s.gateway.order) == 0 })
 	s.wait(second)
 	s.must(len(g.got) == 0, "the client of the stopped home got a message that was consumed")
 }
 
 func cutOffLeader(s *stage) {
-	home := s.home
-	s.home = s.leader // where the clients are
+	follower := s.gateway
+	s.gateway = s.leader // the clients connect to the leader
 	d := moving(s)
-	p := s.person("sender", s.leader)
+	p := s.goClient("sender", s.leader)
 	p.stores("b")
 	s.cut(s.leader)
 	d.commit()
 	x := p.send("b")
 	s.wait(500 * ms)
 	s.must(!d.tx.Done() && !x.x.Done(), "a leader that is cut off has answered")
-	s.until("another leads", func() bool { return home.leads || s.third.leads })
+	s.until("another leads", func() bool { return follower.leads || s.third.leads })
 	d.committed()
 	s.until("the send is answered", x.x.Done)
 	s.must(d.p.at() != s.leader && p.at() != s.leader, "clients are still there")

@@ -10,14 +10,14 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// generic is a client as any AMQP 1.0 library makes one: none of our capabilities, and no connection but those that a story
-// asks for.
+// generic is a client like one of any AMQP 1.0 library. It uses none of our extensions, and never reconnects by
+// itself.
 type generic struct {
 	s    *stage
 	name string
-	sole bool // it wants to be its container-id's only connection
+	sole bool // it asks to be the only connection of its container ID
 	a    *agent
-	// prefix is what the names of its sender links begin with.
+	// prefix starts the names of its sender links.
 	prefix string
 
 	conn    *engine.Conn
@@ -26,18 +26,18 @@ type generic struct {
 	session *engine.Session
 	opened  bool
 	ended   bool
-	fault   *engine.Error // of its end, if any
+	fault   *engine.Error // the error that closed the connection, if any
 	tag     uint64
 
-	queues  map[*engine.Link]string // receivers
-	targets map[*engine.Link]string // and senders
+	queues  map[*engine.Link]string // the queue of each receiver
+	targets map[*engine.Link]string // the queue of each sender
 	got     []received
-	replies [][]byte // what came from a queue for replies
+	replies [][]byte // the payloads from its reply queue
 	drained bool
-	said    map[*engine.Delivery]amqp.DeliveryState // the broker's answers
+	answers map[*engine.Delivery]amqp.DeliveryState // the broker's answers
 }
 
-// received is a message that came.
+// received is a delivery that the client has received.
 type received struct {
 	m     *message
 	d     *engine.Delivery
@@ -45,23 +45,23 @@ type received struct {
 	first bool   // first-acquirer
 }
 
-// generic connects one to a node, and waits until its connection and its session are open.
+// generic connects a generic client to a node, and waits until its connection and session are open.
 func (s *stage) generic(name string, at *node) *generic {
 	g := s.call(name, name, at, false)
 	s.until(name+" is open", func() bool { return g.session != nil && g.opened })
 	return g
 }
 
-// call connects one under a container-id and doesn't wait.
+// call connects a generic client with a container ID, without waiting.
 func (s *stage) call(name, container string, at *node, sole bool, properties ...msgcodec.Pair) *generic {
 	g := &generic{
 		s: s, name: name, at: at, sole: sole, serial: 1, queues: map[*engine.Link]string{}, targets: map[*engine.Link]string{},
-		said: map[*engine.Delivery]amqp.DeliveryState{},
+		answers: map[*engine.Delivery]amqp.DeliveryState{},
 	}
-	g.a = &agent{w: s.world.workload, name: name, m: g}
+	g.a = &agent{w: s.simulation.workload, name: name, m: g}
 	s.workload.agents = append(s.workload.agents, g.a)
 	s.generics = append(s.generics, g)
-	g.say("connects to n%d", at.id)
+	g.logf("connects to n%d", at.id)
 	g.conn = engine.New(engine.Config{IdleTimeout: time.Minute})
 	o := amqp.NewOpen(container)
 	o.Properties = properties
@@ -73,7 +73,7 @@ func (s *stage) call(name, container string, at *node, sole bool, properties ...
 	return g
 }
 
-func (g *generic) say(format string, args ...any) { g.s.say(g.name+" "+format, args...) }
+func (g *generic) logf(format string, args ...any) { g.s.logf(g.name+" "+format, args...) }
 
 func (g *generic) socket() (uint32, string) {
 	if g.ended {
@@ -96,9 +96,9 @@ func (g *generic) end(fault *engine.Error) {
 	}
 	g.ended, g.fault = true, fault
 	if fault != nil {
-		g.say("is closed by its node: %s", fault.AMQP.Condition)
+		g.logf("is closed by its node: %s", fault.AMQP.Condition)
 	} else {
-		g.say("has no connection any more")
+		g.logf("has no connection any more")
 	}
 }
 
@@ -130,7 +130,7 @@ func (g *generic) work() {
 			g.receive(ev.Delivery)
 		case engine.Disposed:
 			for _, d := range ev.Deliveries {
-				g.said[d] = ev.State
+				g.answers[d] = ev.State
 			}
 		case engine.Drained:
 			g.drained = true
@@ -179,7 +179,7 @@ func (g *generic) credit(l *engine.Link, n uint32, drain bool) {
 	g.a.pump()
 }
 
-// die ends the client as a process that is killed, or silently, as a machine without power.
+// die kills the client. If silent is set, its node sees no reset, as after a power loss.
 func (g *generic) die(silent bool) { g.a.die(silent) }
 
 // producer attaches a sender.
@@ -202,7 +202,7 @@ func (g *generic) producer(target string) *engine.Link {
 	return l
 }
 
-// put sends a message and gives its delivery, for whose answer one waits with answer.
+// put sends a message and returns its delivery, which can be passed to answer.
 func (g *generic) put(l *engine.Link, state amqp.DeliveryState, payload []byte) *engine.Delivery {
 	g.tag++
 	d, err := l.Send(engine.Transfer{Tag: binary.BigEndian.AppendUint64(nil, g.tag), State: state, Payload: [][]byte{payload}})
@@ -213,8 +213,8 @@ func (g *generic) put(l *engine.Link, state amqp.DeliveryState, payload []byte) 
 	return d
 }
 
-// answer waits for what the broker says of a delivery.
+// answer waits for the broker's disposition of a delivery. It returns nil if the connection ends first.
 func (g *generic) answer(d *engine.Delivery) amqp.DeliveryState {
-	g.s.until(g.name+" is answered", func() bool { return g.said[d] != nil || g.ended })
-	return g.said[d]
+	g.s.until(g.name+" is answered", func() bool { return g.answers[d] != nil || g.ended })
+	return g.answers[d]
 }

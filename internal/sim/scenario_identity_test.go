@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// identityScenarios are those of section 1: identity, fencing, deduplication.
+// identityScenarios cover identity, fencing and deduplication (interleavings 1.x).
 func identityScenarios() []scenario {
 	return []scenario{
 		{name: "1.1-commit-leader-lost", play: commitLeaderLost, breaks: []mutant.Mutant{mutant.NoRewind, mutant.HalfCommit}, about: `
@@ -24,7 +24,7 @@ A number above last+1 changes nothing: state asks for the one that it expects.`}
 		{name: "1.1-late-records", play: lateRecords, about: `
 A home's command is held up on its way; the home sends it again when nothing comes of it, and it is applied. Then the first copy
 arrives and reaches the log. A number that was applied is a repeat and changes nothing: no second message.`},
-		{name: "1.2a-former-life", play: formerLife, breaks: []mutant.Mutant{mutant.AnyEpoch}, about: `
+		{name: "1.2a-former-life", play: formerIncarnation, breaks: []mutant.Mutant{mutant.AnyEpoch}, about: `
 A home dies and is back before anyone has noticed. The first command of its former life, the opening of a connection, arrives when
 its new life has begun, as number 1. It is of another epoch and changes nothing; else the new life's own number 1 would count as a
 repeat and be lost.`},
@@ -41,7 +41,7 @@ asks for a new epoch. The message is stored once.`},
 		{name: "1.2d-flapping", play: flapping, about: `
 Something is wrong with a home: the cluster takes it for dead three times within 10 s, and each time it comes back. After the third
 it waits 5 s before it asks for a new epoch, so that its clients stay where they are well.`},
-		{name: "1.3-restarted-home", play: restartedHome, breaks: []mutant.Mutant{mutant.ConnOutlivesEpoch}, about: `
+		{name: "1.3-restarted-home", play: restartedGateway, breaks: []mutant.Mutant{mutant.ConnOutlivesEpoch}, about: `
 A home dies and is back before anyone has noticed; a client of its never comes back. NodeUp of the new life ends the connections of
 the former in the same step: what the client held goes to others. (A checkpoint that is installed is the same case; there are none
 yet.)`},
@@ -69,34 +69,35 @@ log too, and a repeat gets its first answer.`},
 	}
 }
 
-// moving is a client at the home with a transaction that takes a message from a and sends two to b.
-func moving(s *stage) *deal {
-	s.person("producer", s.third).stores("a")
-	d := s.person("mover", s.home).begin()
+// moving returns an open transaction of a client on the gateway node. It has accepted a message from queue a,
+// and sent two to queue b.
+func moving(s *stage) *scriptedTx {
+	s.goClient("producer", s.third).stores("a")
+	d := s.goClient("mover", s.gateway).begin()
 	d.settle(d.p.take("a"))
 	d.send("b")
 	d.send("b")
-	s.wait(20 * ms) // the operations are at the home
+	s.wait(20 * ms) // let the operations reach the node
 	return d
 }
 
 func commitLeaderLost(s *stage) {
 	d := moving(s)
-	s.once(s.home, command.KindCommit, func(h *held) bool {
-		s.say("n%d sends the commit to n%d, the leader", h.l.from.id, h.l.to.id)
+	s.once(s.gateway, command.KindCommit, func(h *held) bool {
+		s.logf("n%d sends the commit to n%d, the leader", h.l.from.id, h.l.to.id)
 		s.soon(func() { h.l.to.crash(false) })
 		return false
 	})
 	d.commit()
 	d.committed()
-	s.must(d.p.at() == s.home, "the client has left its home")
+	s.must(d.p.at() == s.gateway, "the client has left its home")
 }
 
 func gapChangesNothing(s *stage) {
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	p.stores("a")
-	s.once(s.home, command.KindSend, func(*held) bool {
-		s.say("the frame with it from n%d to n%d is lost", s.home.id, s.leader.id)
+	s.once(s.gateway, command.KindSend, func(*held) bool {
+		s.logf("the frame with it from n%d to n%d is lost", s.gateway.id, s.leader.id)
 		return true
 	})
 	first := p.send("a")
@@ -111,38 +112,38 @@ func gapChangesNothing(s *stage) {
 	s.must(all == 0, "%d messages are left in queue a", all)
 }
 
-// firstOf is what a consumer at the third node gets next.
+// firstOf consumes the next message, through a consumer on the third node.
 func (s *stage) firstOf(queue string, _ *message) *message {
-	for _, p := range s.people {
+	for _, p := range s.clients {
 		if p.name == "consumer" {
 			return p.consumes(queue)
 		}
 	}
-	return s.person("consumer", s.third).consumes(queue)
+	return s.goClient("consumer", s.third).consumes(queue)
 }
 
 func lateRecords(s *stage) {
-	g := s.generic("jms", s.home)
+	g := s.generic("jms", s.gateway)
 	l := g.producer("a")
 	var late *held
-	s.once(s.home, command.KindSend, func(h *held) bool {
-		s.say("the frame with it from n%d to n%d is held up", s.home.id, s.leader.id)
+	s.once(s.gateway, command.KindSend, func(h *held) bool {
+		s.logf("the frame with it from n%d to n%d is held up", s.gateway.id, s.leader.id)
 		late = h
 		return true
 	})
 	m := s.checker.newMessage("a")
 	m.begun = true
-	g.say("sends %s to queue a", m.id)
+	g.logf("sends %s to queue a", m.id)
 	d := g.put(l, nil, m.payload())
 	g.answer(d)
-	g.say("is told: %s is stored", m.id)
+	g.logf("is told: %s is stored", m.id)
 	m.sent = done
-	s.say("n%d loses its connection to n%d and with it what it knew of that home's stream", s.leader.id, s.home.id)
-	back := s.cluster.link(s.leader, s.home)
+	s.logf("n%d loses its connection to n%d and with it what it knew of that home's stream", s.leader.id, s.gateway.id)
+	back := s.cluster.link(s.leader, s.gateway)
 	back.lose()
 	s.until("it is up again", func() bool { return back.up })
 	s.wait(10 * ms)
-	s.say("n%d gets the frame that was held up", s.leader.id)
+	s.logf("n%d gets the frame that was held up", s.leader.id)
 	before := s.leader.step.Status().Applied
 	late.carry()
 	s.wait(second)
@@ -151,141 +152,141 @@ func lateRecords(s *stage) {
 	s.must(all == 1, "%d messages in queue a, not 1", all)
 }
 
-func formerLife(s *stage) {
+func formerIncarnation(s *stage) {
 	var late *held
-	s.once(s.home, command.KindConnOpen, func(h *held) bool {
-		s.say("n%d sends the opening of its first connection to n%d; the frame is held up", s.home.id, s.leader.id)
+	s.once(s.gateway, command.KindConnOpen, func(h *held) bool {
+		s.logf("n%d sends the opening of its first connection to n%d; the frame is held up", s.gateway.id, s.leader.id)
 		late = h
 		return true
 	})
-	s.stranger("client", s.home)
+	s.startClient("client", s.gateway)
 	s.wait(50 * ms)
-	s.home.crash(false)
-	epoch, _ := s.cluster.machine().Epoch(command.NodeID(s.home.id))
-	s.home.start()
-	s.until("n2 has a new epoch", func() bool { return s.home.epoch > epoch })
-	s.say("the frame arrives")
+	s.gateway.crash(false)
+	epoch, _ := s.cluster.machine().Epoch(command.NodeID(s.gateway.id))
+	s.gateway.start()
+	s.until("n2 has a new epoch", func() bool { return s.gateway.epoch > epoch })
+	s.logf("the frame arrives")
 	late.carry()
 	s.wait(20 * ms)
-	q := s.stranger("another", s.home)
+	q := s.startClient("another", s.gateway)
 	s.within(second, "n2 works for its clients", func() bool { return q.s.ID() != client.SessionID{} })
-	s.must(q.at() == s.home, "the client that came to n2 is elsewhere")
+	s.must(q.at() == s.gateway, "the client that came to n2 is elsewhere")
 	q.stores("a")
 	for _, c := range s.cluster.machine().Connections() {
-		s.must(int(c.Node) != s.home.id || c.ContainerID == q.name, "a connection of n2's former life is open")
+		s.must(int(c.Node) != s.gateway.id || c.ContainerID == q.name, "a connection of n2's former life is open")
 	}
 }
 
 func nodeDownOvertaken(s *stage) {
-	p := s.person("client", s.home)
+	p := s.goClient("client", s.gateway)
 	p.stores("a")
-	epoch := s.home.epoch
+	epoch := s.gateway.epoch
 	var late *held
 	s.onFrame(func(h *held, x *frame) bool {
-		if late != nil || x.note == nil || x.note.Kind != peer.NoteNodeDown || h.l.from != s.home {
+		if late != nil || x.note == nil || x.note.Kind != peer.NoteNodeDown || h.l.from != s.gateway {
 			return false
 		}
-		s.say("n%d says to n%d that it leaves; the frame is held up", s.home.id, s.leader.id)
+		s.logf("n%d says to n%d that it leaves; the frame is held up", s.gateway.id, s.leader.id)
 		late = h
 		return true
 	})
-	s.home.step.Leave()
-	s.home.kick()
+	s.gateway.step.Leave()
+	s.gateway.kick()
 	s.until("n2 has said so", func() bool { return late != nil })
-	s.home.crash(false)
+	s.gateway.crash(false)
 	s.wait(20 * ms)
-	s.home.start()
-	s.until("n2 has a new epoch", func() bool { return s.home.epoch > epoch })
-	present := s.home.epoch
-	q := s.person("another", s.home)
-	s.say("the frame arrives: n%d's epoch %d is to be ended", s.home.id, epoch)
+	s.gateway.start()
+	s.until("n2 has a new epoch", func() bool { return s.gateway.epoch > epoch })
+	present := s.gateway.epoch
+	q := s.goClient("another", s.gateway)
+	s.logf("the frame arrives: n%d's epoch %d is to be ended", s.gateway.id, epoch)
 	late.carry()
 	s.wait(200 * ms)
-	s.must(s.home.epoch == present, "n2's epoch is %d, and was %d", s.home.epoch, present)
-	s.must(q.at() == s.home, "a client of n2's new life was sent away")
+	s.must(s.gateway.epoch == present, "n2's epoch is %d, and was %d", s.gateway.epoch, present)
+	s.must(q.at() == s.gateway, "a client of n2's new life was sent away")
 	q.stores("a")
 }
 
 func nodeUpAgain(s *stage) {
 	var again *held
 	s.onFrame(func(h *held, x *frame) bool {
-		if x.note != nil && x.note.Kind == peer.NoteNodeUp && h.l.from == s.home && again == nil {
+		if x.note != nil && x.note.Kind == peer.NoteNodeUp && h.l.from == s.gateway && again == nil {
 			again = h
-			s.say("n%d asks n%d for its epoch", s.home.id, s.leader.id)
+			s.logf("n%d asks n%d for its epoch", s.gateway.id, s.leader.id)
 		}
 		return false
 	})
-	s.home.crash(false)
-	s.home.start()
-	s.until("n2 has an epoch", func() bool { return s.home.epoch > 0 && again != nil })
-	epoch := s.home.epoch
-	p := s.person("client", s.home)
-	s.say("the same NodeUp arrives at n%d once more", s.leader.id)
+	s.gateway.crash(false)
+	s.gateway.start()
+	s.until("n2 has an epoch", func() bool { return s.gateway.epoch > 0 && again != nil })
+	epoch := s.gateway.epoch
+	p := s.goClient("client", s.gateway)
+	s.logf("the same NodeUp arrives at n%d once more", s.leader.id)
 	again.carry()
 	s.wait(200 * ms)
-	now, _ := s.cluster.machine().Epoch(command.NodeID(s.home.id))
+	now, _ := s.cluster.machine().Epoch(command.NodeID(s.gateway.id))
 	s.must(now == epoch, "n2's epoch is %d, and was %d", now, epoch)
-	s.must(p.at() == s.home, "the client was sent away")
+	s.must(p.at() == s.gateway, "the client was sent away")
 	s.must(len(s.cluster.machine().Connections()) == 1, "%d connections are open", len(s.cluster.machine().Connections()))
 	p.stores("a")
 }
 
 func wronglyDead(s *stage) {
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	p.stores("a")
-	idle := s.generic("jms", s.home)
-	epoch := s.home.epoch
-	s.home.pause()
+	idle := s.generic("jms", s.gateway)
+	epoch := s.gateway.epoch
+	s.gateway.pause()
 	x := p.send("a")
 	s.wait(20 * ms)
 	s.until("n2's epoch is ended", func() bool {
-		now, _ := s.cluster.machine().Epoch(command.NodeID(s.home.id))
+		now, _ := s.cluster.machine().Epoch(command.NodeID(s.gateway.id))
 		return now == 0
 	})
-	s.say("n%d's epoch %d is ended", s.home.id, epoch)
+	s.logf("n%d's epoch %d is ended", s.gateway.id, epoch)
 	s.until("it is stored", x.x.Done)
-	s.must(p.at() != s.home, "the client is still at n2")
-	conns := len(s.home.order)
+	s.must(p.at() != s.gateway, "the client is still at n2")
+	conns := len(s.gateway.order)
 	s.must(conns == 2 && !idle.ended, "n2 has %d connections before it goes on", conns)
-	s.home.resume()
-	s.until("n2 knows", func() bool { return s.home.epoch == 0 })
-	s.until("n2 has a new epoch", func() bool { return s.home.epoch > epoch })
-	s.must(len(s.home.order) == 0, "a connection of n2's former epoch is open in the new one")
+	s.gateway.resume()
+	s.until("n2 knows", func() bool { return s.gateway.epoch == 0 })
+	s.until("n2 has a new epoch", func() bool { return s.gateway.epoch > epoch })
+	s.must(len(s.gateway.order) == 0, "a connection of n2's former epoch is open in the new one")
 	s.must(idle.fault != nil && idle.fault.AMQP.Condition == amqp.ErrCondConnectionForced, "jms is told %v", idle.fault)
 	all, _ := s.depth("a")
 	s.must(all == 2, "%d messages in queue a, not 2", all)
 }
 
 func flapping(s *stage) {
-	s.person("client", s.third).stores("a")
+	s.goClient("client", s.third).stores("a")
 	s.wait(5 * second)
 	for i := 1; i <= 3; i++ {
-		s.home.pause()
+		s.gateway.pause()
 		s.until("n2's epoch is ended", func() bool {
-			now, _ := s.cluster.machine().Epoch(command.NodeID(s.home.id))
+			now, _ := s.cluster.machine().Epoch(command.NodeID(s.gateway.id))
 			return now == 0
 		})
-		s.home.resume()
+		s.gateway.resume()
 		back := s.now
-		s.until("n2 knows", func() bool { return s.home.epoch == 0 })
-		s.until("n2 has a new epoch", func() bool { return s.home.epoch > 0 })
+		s.until("n2 knows", func() bool { return s.gateway.epoch == 0 })
+		s.until("n2 has a new epoch", func() bool { return s.gateway.epoch > 0 })
 		took := s.now - back
 		s.must(i < 3 && took < second || i == 3 && took > 5*second && took < 6*second, "the new epoch number %d came after %v", i, took)
 	}
 }
 
-func restartedHome(s *stage) {
-	s.person("producer", s.third).stores("a")
-	jms := s.generic("jms", s.home)
+func restartedGateway(s *stage) {
+	s.goClient("producer", s.third).stores("a")
+	jms := s.generic("jms", s.gateway)
 	jms.listen("a", 10)
 	s.until("jms has the message", func() bool { return len(jms.got) == 1 })
-	jms.say("gets %s", jms.got[0].m.id)
-	s.home.crash(false)
-	jms.say("doesn't come back")
+	jms.logf("gets %s", jms.got[0].m.id)
+	s.gateway.crash(false)
+	jms.logf("doesn't come back")
 	s.wait(100 * ms)
-	s.home.start()
-	s.until("n2 has an epoch", func() bool { return s.home.epoch > 0 })
-	t := s.person("consumer", s.third).take("a")
+	s.gateway.start()
+	s.until("n2 has an epoch", func() bool { return s.gateway.epoch > 0 })
+	t := s.goClient("consumer", s.third).take("a")
 	s.must(t.m == jms.got[0].m, "%s came, not %s", t.m.id, jms.got[0].m.id)
 	s.must(s.now-s.began < 5*second, "it took %v for the message to come", s.now-s.began)
 }
@@ -294,14 +295,14 @@ func commitJammed(s *stage) {
 	d := moving(s)
 	jam := d.p.a.sock.up
 	jam.jammed = true
-	s.say("what mover sends to n%d is jammed", s.home.id)
+	s.logf("what mover sends to n%d is jammed", s.gateway.id)
 	d.commit()
-	s.until("mover is elsewhere", func() bool { return d.p.at() != nil && d.p.at() != s.home })
+	s.until("mover is elsewhere", func() bool { return d.p.at() != nil && d.p.at() != s.gateway })
 	d.committed()
 	next := d.p.begin()
 	out := next.send("b")
 	s.wait(20 * ms)
-	s.say("the jam clears")
+	s.logf("the jam clears")
 	jam.release()
 	s.wait(second)
 	next.commit()
@@ -315,25 +316,25 @@ func commitJammed(s *stage) {
 
 func lowerAttempt(s *stage) {
 	var late *held
-	s.once(s.home, command.KindConnOpen, func(h *held) bool {
-		s.say("n%d sends the opening of a connection to n%d; the frame is held up", s.home.id, s.leader.id)
+	s.once(s.gateway, command.KindConnOpen, func(h *held) bool {
+		s.logf("n%d sends the opening of a connection to n%d; the frame is held up", s.gateway.id, s.leader.id)
 		late = h
 		return true
 	})
 	hold := s.cluster.sent
-	s.cluster.sent = func(l *link, stream int, b []byte) bool { // and what is sent again as well: the way is slow
+	s.cluster.sent = func(l *link, stream int, b []byte) bool { // also hold back the retransmissions
 		if late != nil && l == late.l && stream == 0 && b[8] == 5 {
 			return true
 		}
 		return hold(l, stream, b)
 	}
-	p := s.stranger("client", s.home)
+	p := s.startClient("client", s.gateway)
 	s.until("the client is at another node", func() bool {
-		return p.at() != nil && p.at() != s.home && p.s.ID() != client.SessionID{}
+		return p.at() != nil && p.at() != s.gateway && p.s.ID() != client.SessionID{}
 	})
 	p.stores("a")
 	at := p.at()
-	s.say("the first opening arrives")
+	s.logf("the first opening arrives")
 	s.cluster.sent = nil
 	late.carry()
 	s.wait(500 * time.Millisecond)
@@ -345,7 +346,7 @@ func lowerAttempt(s *stage) {
 }
 
 func equalContainerIDs(s *stage) {
-	x, y := s.call("pod 1", "pod", s.home, false), s.call("pod 2", "pod", s.third, false)
+	x, y := s.call("pod 1", "pod", s.gateway, false), s.call("pod 2", "pod", s.third, false)
 	s.until("both are open", func() bool { return x.opened && y.opened })
 	s.wait(10 * second)
 	s.must(!x.ended && !y.ended, "pod 1 ended: %v, pod 2 ended: %v", x.ended, y.ended)
@@ -353,7 +354,7 @@ func equalContainerIDs(s *stage) {
 }
 
 func deadHost(s *stage) {
-	old := s.call("jms", "jms", s.home, true)
+	old := s.call("jms", "jms", s.gateway, true)
 	s.until("jms is open", func() bool { return old.opened })
 	old.die(true)
 	begun := s.now
@@ -364,7 +365,7 @@ func deadHost(s *stage) {
 			return now.ended || now.opened && now.fault == nil && len(s.conns("jms")) == 1 && s.conns("jms")[0] == s.third.id
 		})
 		if !now.ended {
-			now.say("is open")
+			now.logf("is open")
 			break
 		}
 		s.must(tries < 10, "refused %d times", tries)
@@ -378,7 +379,7 @@ func deadHost(s *stage) {
 }
 
 func livingOwner(s *stage) {
-	old := s.call("jms", "jms", s.home, true)
+	old := s.call("jms", "jms", s.gateway, true)
 	s.until("jms is open", func() bool { return old.opened })
 	for range 5 {
 		now := s.call("newcomer", "jms", s.third, true)
@@ -389,7 +390,7 @@ func livingOwner(s *stage) {
 	s.must(!old.ended, "the owner's connection was ended")
 }
 
-// conns are the nodes of a container-id's connections, as state has them.
+// conns returns the nodes on which the state shows a connection of the container ID.
 func (s *stage) conns(container string) (nodes []int) {
 	for _, c := range s.cluster.machine().Connections() {
 		if c.ContainerID == container {
@@ -400,23 +401,23 @@ func (s *stage) conns(container string) (nodes []int) {
 }
 
 func refusalRepeated(s *stage) {
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	p.stores("b")
 	snd := p.s.NewSender("", "")
 	p.a.pump()
 	s.until("the anonymous link is attached", snd.Attaching.Done)
 	s.wait(5 * ms)
 	p.a.sock.down.jammed = true
-	s.say("what n%d sends to producer is jammed: no answer arrives", s.home.id)
+	s.logf("what n%d sends to producer is jammed: no answer arrives", s.gateway.id)
 	var all []*sending
 	for _, to := range []string{"b", "$oncemq.nonsense", "b"} {
 		m := s.checker.newMessage("b")
-		s.say("producer sends %s to %s", m.id, to)
+		s.logf("producer sends %s to %s", m.id, to)
 		all = append(all,
 			p.hand(snd, m, append(msgcodec.AppendProperties(nil, &msgcodec.Properties{To: to}), m.payload()...)))
 	}
 	s.wait(20 * ms)
-	s.home.crash(false)
+	s.gateway.crash(false)
 	s.until("all are answered", func() bool { return all[0].x.Done() && all[1].x.Done() && all[2].x.Done() })
 	s.must(all[0].m.sent == done && all[1].m.sent == undone && all[2].m.sent == done,
 		"the answers are %v, %v, %v", all[0].m.sent, all[1].m.sent, all[2].m.sent)

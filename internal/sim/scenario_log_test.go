@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// logScenarios are those of sections 4 to 6: work inside Apply, times, large commands, storage.
+// logScenarios cover work inside Apply, time, large commands and storage (interleavings 4.x to 6.x).
 func logScenarios() []scenario {
 	return append([]scenario{
 		{name: "4.3-many-ends", play: manyEnds, breaks: []mutant.Mutant{mutant.MapOrder}, about: `
@@ -45,36 +45,36 @@ the others again. All messages are stored, in order.`},
 }
 
 func partsEnd(s *stage) {
-	p := s.person("large", s.home)
+	p := s.goClient("large", s.gateway)
 	p.stores("a")
 	parts := 0
 	s.onFrame(func(h *held, x *frame) bool {
-		if h.l.from == s.home && x.has(command.KindPart) {
+		if h.l.from == s.gateway && x.has(command.KindPart) {
 			parts++
-			s.say("n%d sends part %d to n%d", s.home.id, parts, h.l.to.id)
+			s.logf("n%d sends part %d to n%d", s.gateway.id, parts, h.l.to.id)
 			return parts > 1
 		}
 		return false
 	})
 	p.sendOf("a", 700<<10)
 	s.wait(20 * ms)
-	s.say("n%d's state on disk has %d parts", s.leader.id, s.leader.partsOnDisk())
+	s.logf("n%d's state on disk has %d parts", s.leader.id, s.leader.partsOnDisk())
 	s.must(s.leader.partsOnDisk() == 1, "n1's state on disk has %d parts", s.leader.partsOnDisk())
 	p.a.die(false)
-	s.home.crash(false)
-	s.home.start()
-	s.until("n2 has an epoch", func() bool { return s.home.epoch > 0 })
+	s.gateway.crash(false)
+	s.gateway.start()
+	s.until("n2 has an epoch", func() bool { return s.gateway.epoch > 0 })
 	s.wait(20 * ms)
-	s.say("n%d's state on disk has %d parts", s.leader.id, s.leader.partsOnDisk())
+	s.logf("n%d's state on disk has %d parts", s.leader.id, s.leader.partsOnDisk())
 	s.must(s.leader.partsOnDisk() == 0, "n1's state on disk has %d parts", s.leader.partsOnDisk())
 	s.cluster.sent = nil
-	y := s.person("another", s.home).sendOf("a", 700<<10)
+	y := s.goClient("another", s.gateway).sendOf("a", 700<<10)
 	s.until("it is stored", y.x.Done)
 	all, _ := s.depth("a")
 	s.must(all == 2, "%d messages in queue a, not 2", all)
 }
 
-// partsOnDisk counts what is large in a node's state as it is on disk.
+// partsOnDisk counts the large values in a node's flushed state.
 func (n *node) partsOnDisk() (count int) {
 	for _, v := range n.disk.state.values() {
 		if len(v) > 100_000 {
@@ -85,10 +85,10 @@ func (n *node) partsOnDisk() (count int) {
 }
 
 func backpressure(s *stage) {
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	p.stores("a")
-	s.cut(s.home)
-	s.say("producer sends 60 messages of 500 KB")
+	s.cut(s.gateway)
+	s.logf("producer sends 60 messages of 500 KB")
 	s.on = false
 	var all []*sending
 	for range 60 {
@@ -96,14 +96,14 @@ func backpressure(s *stage) {
 	}
 	s.wait(1500 * ms)
 	s.on = true
-	taken := s.home.step.Backlog()
-	s.say("n%d has taken %d KB of them", s.home.id, taken/1000)
+	taken := s.gateway.step.Backlog()
+	s.logf("n%d has taken %d KB of them", s.gateway.id, taken/1000)
 	s.must(taken > 8<<20 && taken < 17<<20+1_000_000, "n2 has %d bytes that aren't applied", taken)
-	s.join(s.home)
+	s.join(s.gateway)
 	s.on = false
 	s.until("all are stored", func() bool { return all[59].x.Done() })
 	s.on = true
-	s.say("all are stored")
+	s.logf("all are stored")
 	c := s.generic("consumer", s.third)
 	c.listen("a", 100)
 	s.until("all have come", func() bool { return len(c.got) == 61 })
@@ -113,32 +113,32 @@ func backpressure(s *stage) {
 }
 
 func manyEnds(s *stage) {
-	p := s.person("producer", s.third)
+	p := s.goClient("producer", s.third)
 	var all []*message
 	s.on = false
 	for range 8 {
-		g := s.generic("consumer", s.home)
+		g := s.generic("consumer", s.gateway)
 		g.listen("a", 1)
 		all = append(all, p.stores("a"))
 		s.until("it has its message", func() bool { return len(g.got) == 1 })
 	}
 	s.on = true
-	s.say("eight consumers at n%d have %s to %s", s.home.id, all[0].id, all[7].id)
-	s.home.crash(true)
+	s.logf("eight consumers at n%d have %s to %s", s.gateway.id, all[0].id, all[7].id)
+	s.gateway.crash(true)
 	next := s.generic("next", s.third)
 	next.listen("a", 10)
 	s.until("next has all", func() bool { return len(next.got) == 8 })
 	for i, x := range next.got {
 		s.must(x.m == all[i], "number %d is %s, not %s", i, x.m.id, all[i].id)
 	}
-	next.say("gets %s to %s in their order", all[0].id, all[7].id)
+	next.logf("gets %s to %s in their order", all[0].id, all[7].id)
 	s.wait(second)
 	s.must(len(s.violations) == 0, "%v", s.violations)
-	s.say("after each entry n%d and n%d had the same digest", s.leader.id, s.third.id)
+	s.logf("after each entry n%d and n%d had the same digest", s.leader.id, s.third.id)
 }
 
-// civilOff is how far the log's civil time is from the true one.
-func (s *stage) civilOff() time.Duration {
+// wallClockError returns how far the cluster's wall-clock time is ahead of the true time.
+func (s *stage) wallClockError() time.Duration {
 	civil, _ := s.cluster.machine().Times()
 	return time.Duration(civil-began.Add(s.now).UnixMilli()) * ms
 }
@@ -147,20 +147,21 @@ func clockJumps(s *stage) {
 	d := moving(s)
 	d.commit()
 	d.committed()
-	p := s.person("producer", s.third)
-	recovery := s.person("recovery", s.third)
-	s.leader.civil = 4 * second
-	s.say("n%d's wall clock jumps four seconds ahead", s.leader.id)
+	p := s.goClient("producer", s.third)
+	recovery := s.goClient("recovery", s.third)
+	s.leader.wallOffset = 4 * second
+	s.logf("n%d's wall clock jumps four seconds ahead", s.leader.id)
 	s.wait(2 * second)
 	p.stores("a")
-	s.must(s.leader.leads && s.civilOff() < 1500*ms, "n1 leads: %v; the log's time is %v ahead", s.leader.leads, s.civilOff())
-	s.say("it leads; the log's time is %v ahead", s.civilOff())
+	s.must(s.leader.leads && s.wallClockError() < 1500*ms, "n1 leads: %v; the log's time is %v ahead", s.leader.leads,
+		s.wallClockError())
+	s.logf("it leads; the log's time is %v ahead", s.wallClockError())
 	d.p.a.die(false)
-	s.leader.civil = 10 * 365 * 24 * time.Hour
-	s.say("n%d's wall clock jumps ten years ahead", s.leader.id)
+	s.leader.wallOffset = 10 * 365 * 24 * time.Hour
+	s.logf("n%d's wall clock jumps ten years ahead", s.leader.id)
 	for range 20 {
 		p.stores("a")
-		off := s.civilOff()
+		off := s.wallClockError()
 		s.must(off < 1500*ms, "the log's time is %v ahead", off)
 		s.on = false
 		s.wait(200 * ms)
@@ -169,22 +170,22 @@ func clockJumps(s *stage) {
 	state := recovery.ask(d.t.id, d.t.name, true)
 	s.must(state == "committed", "the outcome of %s is %q", d.t.name, state)
 	s.must(!s.leader.leads, "n1 leads, with a clock that is ten years off")
-	s.say("n%d's wall clock is set right", s.leader.id)
-	s.leader.civil = 0
+	s.logf("n%d's wall clock is set right", s.leader.id)
+	s.leader.wallOffset = 0
 	s.wait(2 * second)
 	p.stores("a")
-	off := s.civilOff()
+	off := s.wallClockError()
 	s.must(off < 500*ms && off > -500*ms, "the log's time is %v off", off)
 }
 
 func idleCluster(s *stage) {
-	m := s.person("producer", s.third).stores("a")
-	s.person("lost", s.home).take("a")
-	waiting := s.person("waiting", s.third)
+	m := s.goClient("producer", s.third).stores("a")
+	s.goClient("lost", s.gateway).take("a")
+	waiting := s.goClient("waiting", s.third)
 	waiting.listen("a", 1)
-	s.people[0].leave()
+	s.clients[0].leave()
 	s.wait(second)
-	s.people[1].a.die(true)
+	s.clients[1].a.die(true)
 	begun := s.now
 	got := waiting.take("a")
 	s.must(got.m == m, "%s came", got.m.id)
@@ -193,28 +194,28 @@ func idleCluster(s *stage) {
 }
 
 func downtime(s *stage) {
-	s.person("producer", s.third).stores("a")
-	p := s.person("consumer", s.home)
+	s.goClient("producer", s.third).stores("a")
+	p := s.goClient("consumer", s.gateway)
 	t := p.take("a")
-	other := s.person("other", s.third)
+	other := s.goClient("other", s.third)
 	r := other.listen("a", 1)
 	p.a.sock.cut()
 	p.a.paused = true
-	s.say("consumer's connection breaks; its process stands still")
+	s.logf("consumer's connection breaks; its process stands still")
 	s.wait(2 * second)
 	for _, n := range s.cluster.nodes {
 		n.eachLink(func(l *link, _ bool) { l.block() })
 	}
-	s.say("no node reaches any other")
+	s.logf("no node reaches any other")
 	s.on = false
 	s.wait(10 * time.Minute)
 	s.on = true
-	s.say("ten minutes later they reach each other again")
+	s.logf("ten minutes later they reach each other again")
 	for _, n := range s.cluster.nodes {
-		s.injector.mend(n)
+		s.injector.reconnect(n)
 	}
-	s.until("all have an epoch", func() bool { return s.leader.epoch > 0 && s.home.epoch > 0 && s.third.epoch > 0 })
-	s.say("consumer goes on")
+	s.until("all have an epoch", func() bool { return s.leader.epoch > 0 && s.gateway.epoch > 0 && s.third.epoch > 0 })
+	s.logf("consumer goes on")
 	p.a.paused = false
 	queue := p.a.queue
 	p.a.queue = nil
@@ -229,31 +230,31 @@ func downtime(s *stage) {
 }
 
 func drainsAtALaggard(s *stage) {
-	p := s.person("producer", s.third)
+	p := s.goClient("producer", s.third)
 	p.stores("b")
-	g := s.generic("receiver", s.home)
+	g := s.generic("receiver", s.gateway)
 	l := g.listen("a", 0)
-	g.say("asks for what there is (drain)")
+	g.logf("asks for what there is (drain)")
 	g.credit(l, 1, true)
 	s.until("it is answered", func() bool { return g.drained })
-	g.say("is told: nothing")
+	g.logf("is told: nothing")
 	g.drained = false
 	var late []*held
 	s.onFrame(func(h *held, x *frame) bool {
-		if h.l.from == s.leader && h.l.to == s.home && h.stream == 0 && x.raft {
+		if h.l.from == s.leader && h.l.to == s.gateway && h.stream == 0 && x.raft {
 			late = append(late, h)
 			return true
 		}
 		return false
 	})
-	s.say("entries for n%d are held up", s.home.id)
+	s.logf("entries for n%d are held up", s.gateway.id)
 	p.stores("a")
-	g.say("asks for what there is (drain)")
+	g.logf("asks for what there is (drain)")
 	g.credit(l, 1, true)
 	s.wait(300 * ms)
 	s.must(!g.drained, "a home that is behind has said that there is nothing")
 	s.must(len(g.got) == 0, "the message is there already")
-	s.say("the entries arrive at n%d", s.home.id)
+	s.logf("the entries arrive at n%d", s.gateway.id)
 	s.cluster.sent = nil
 	for _, h := range late {
 		h.l.carry(h.stream, h.frame)
@@ -261,19 +262,19 @@ func drainsAtALaggard(s *stage) {
 	s.until("receiver is answered", func() bool { return g.drained || len(g.got) > 0 })
 	s.must(len(g.got) == 1, "it was told that there is nothing")
 	if len(g.got) == 1 {
-		g.say("gets %s", g.got[0].m.id)
+		g.logf("gets %s", g.got[0].m.id)
 	}
 }
 
 func largeInParts(s *stage) {
-	p, q := s.person("large", s.home), s.person("small", s.home)
+	p, q := s.goClient("large", s.gateway), s.goClient("small", s.gateway)
 	p.stores("a")
 	q.stores("a")
 	parts := 0
 	s.onFrame(func(h *held, x *frame) bool {
-		if h.l.from == s.home && x.has(command.KindPart) {
+		if h.l.from == s.gateway && x.has(command.KindPart) {
 			parts++
-			s.say("n%d sends part %d to n%d", s.home.id, parts, h.l.to.id)
+			s.logf("n%d sends part %d to n%d", s.gateway.id, parts, h.l.to.id)
 			if parts == 2 {
 				s.soon(func() { h.l.to.crash(false) })
 			}
@@ -290,13 +291,13 @@ func largeInParts(s *stage) {
 	var order []*message
 	for _, r := range c.got[2:] {
 		order = append(order, r.m)
-		c.say("gets %s of %d bytes", r.m.id, len(r.d.Payload))
+		c.logf("gets %s of %d bytes", r.m.id, len(r.d.Payload))
 	}
 	s.must(order[0] == z.m && order[1] == x.m && order[2] == y.m, "the order is %s, %s, %s", order[0].id, order[1].id, order[2].id)
 	s.must(len(c.got[3].d.Payload) > 2<<20, "it has %d bytes", len(c.got[3].d.Payload))
 }
 
-// storageScenarios are those of section 6.
+// storageScenarios cover power losses and disk errors (interleavings 6.x).
 func storageScenarios() []scenario {
 	flushed := func(k *knobs) { k.flush = 1 }
 	real := func(k *knobs) { k.real = true }
@@ -329,7 +330,7 @@ power the entries are there from which the state goes on.`,
 A sync of the leader's log fails. What it was to write may be gone from the page cache, though a second sync would say that all is
 well. The process ends at the first error and answers nothing that rests on it; another leads, and the client has its answer there.`},
 		{
-			name: "6.3-damage-is-not-the-end", play: damageIsNotTheEnd, knobs: real,
+			name: "6.3-damage-is-not-the-end", play: corruptionIsNotTheEnd, knobs: real,
 			breaks: []mutant.Mutant{mutant.DamageIsEnd}, about: `
 A bit changes in the middle of a log. Behind it stands what shows that it was synced: this is damage, not the torn end of a last
 write. Were the log cut there, the node would forget what it has acknowledged. It doesn't start; the others go on.`,
@@ -338,21 +339,21 @@ write. Were the log cut there, the node would forget what it has acknowledged. I
 }
 
 func failedSync(s *stage) {
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	p.stores("a")
-	life := s.leader.life
-	s.leader.ill, s.leader.disk.tearing = true, true
-	s.say("the next sync of n%d's log fails", s.leader.id)
+	incarnation := s.leader.incarnation
+	s.leader.diskFailing, s.leader.disk.tearing = true, true
+	s.logf("the next sync of n%d's log fails", s.leader.id)
 	p.stores("a")
-	s.must(s.leader.life != life, "n1 goes on after a failed sync")
+	s.must(s.leader.incarnation != incarnation, "n1 goes on after a failed sync")
 	s.until("n1 is back", func() bool { return s.leader.epoch > 0 })
 	s.powerFails()
 	all, _ := s.depth("a")
 	s.must(all == 2, "%d messages in queue a, not 2", all)
 }
 
-func damageIsNotTheEnd(s *stage) {
-	p := s.person("producer", s.home)
+func corruptionIsNotTheEnd(s *stage) {
+	p := s.goClient("producer", s.gateway)
 	s.on = false
 	for range 20 {
 		p.stores("a")
@@ -362,8 +363,8 @@ func damageIsNotTheEnd(s *stage) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	// In the last segment, the bit could fall into the last append, which may be torn.
 	name, at := s.third.disk.real.logFiles.Flip(rng, func(name string) bool { return strings.HasSuffix(name, "08.seg") })
-	s.say("a bit changes on n%d's disk: byte %d of %s", s.third.id, at, name)
-	s.third.flipped, s.cluster.doomed = true, s.third
+	s.logf("a bit changes on n%d's disk: byte %d of %s", s.third.id, at, name)
+	s.third.flipped, s.cluster.lossy = true, s.third
 	s.third.start()
 	s.must(s.third.gone, "n3 starts with a damaged log")
 	p.stores("a")
@@ -373,8 +374,8 @@ func damageIsNotTheEnd(s *stage) {
 
 func commitAllLost(s *stage) {
 	d := moving(s)
-	s.once(s.home, command.KindCommit, func(h *held) bool {
-		s.say("n%d sends the commit to n%d, the leader", h.l.from.id, h.l.to.id)
+	s.once(s.gateway, command.KindCommit, func(h *held) bool {
+		s.logf("n%d sends the commit to n%d, the leader", h.l.from.id, h.l.to.id)
 		for i, n := range s.cluster.nodes {
 			s.after(3*ms, func() { n.crash(true) })
 			s.after(time.Duration(i+1)*second, n.start)
@@ -386,7 +387,7 @@ func commitAllLost(s *stage) {
 }
 
 func powerLossBetweenEntries(s *stage) {
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	var all []*message
 	for range 4 {
 		for range 3 {
@@ -398,7 +399,8 @@ func powerLossBetweenEntries(s *stage) {
 		}
 		s.on = true
 		for _, n := range s.cluster.nodes {
-			s.say("n%d's state is that of entry %d, its log ends at entry %d", n.id, n.disk.state.applied, n.disk.written().last())
+			s.logf("n%d's state is that of entry %d, its log ends at entry %d", n.id, n.disk.state.applied,
+				n.disk.written().last())
 		}
 		s.powerFails()
 		s.until("producer is back", func() bool { return p.at() != nil })
@@ -410,7 +412,7 @@ func powerLossBetweenEntries(s *stage) {
 	for i, x := range c.got {
 		s.must(x.m == all[i], "number %d is %s, not %s", i, x.m.id, all[i].id)
 	}
-	c.say("gets %d messages in their order", len(c.got))
+	c.logf("gets %d messages in their order", len(c.got))
 	s.must(len(s.violations) == 0, "%v", s.violations)
 }
 
@@ -423,10 +425,10 @@ func outcomeSurvives(s *stage) {
 }
 
 func numbersSurvive(s *stage) {
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	p.stores("a")
 	p.a.sock.down.jammed = true
-	s.say("what n%d sends to producer is jammed: no answer arrives", s.home.id)
+	s.logf("what n%d sends to producer is jammed: no answer arrives", s.gateway.id)
 	x := p.send("a")
 	s.wait(100 * ms)
 	s.powerFails()
@@ -436,7 +438,7 @@ func numbersSurvive(s *stage) {
 }
 
 func powerLossAfterTheAnswer(s *stage) {
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	for i := range 3 {
 		p.stores("a")
 		s.powerFails()
@@ -447,22 +449,22 @@ func powerLossAfterTheAnswer(s *stage) {
 }
 
 func voteOnDisk(s *stage) {
-	s.person("producer", s.third).stores("a")
+	s.goClient("producer", s.third).stores("a")
 	s.leader.crash(false)
-	s.until("another leads", func() bool { return s.home.leads || s.third.leads })
-	leads, votes := s.home, s.third
+	s.until("another leads", func() bool { return s.gateway.leads || s.third.leads })
+	leads, votes := s.gateway, s.third
 	if s.third.leads {
-		leads, votes = s.third, s.home
+		leads, votes = s.third, s.gateway
 	}
 	term := leads.step.Status().Term
 	votes.crash(true)
 	state := votes.disk.written().state
-	s.say("on n%d's disk stands: in term %d it has voted for n%d", votes.id, state.Term, state.Vote)
+	s.logf("on n%d's disk stands: in term %d it has voted for n%d", votes.id, state.Term, state.Vote)
 	s.must(state.Term == term && int(state.Vote) == leads.id, "term %d, vote %d; n%d leads term %d", state.Term, state.Vote, leads.id, term)
 }
 
 func logCut(s *stage) {
-	p := s.person("producer", s.home)
+	p := s.goClient("producer", s.gateway)
 	count := 0
 	for range 3 {
 		s.on = false
@@ -472,9 +474,10 @@ func logCut(s *stage) {
 		}
 		s.wait(200 * ms)
 		s.on = true
-		s.say("producer has stored %d messages", count)
+		s.logf("producer has stored %d messages", count)
 		for _, n := range s.cluster.nodes {
-			s.say("n%d's log begins at entry %d, its state on disk is that of entry %d", n.id, n.disk.written().base+1, n.disk.state.applied)
+			s.logf("n%d's log begins at entry %d, its state on disk is that of entry %d", n.id, n.disk.written().base+1,
+				n.disk.state.applied)
 		}
 	}
 	s.powerFails()

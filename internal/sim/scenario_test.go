@@ -18,40 +18,41 @@ import (
 
 var update = flag.Bool("update", false, "write the transcripts of testdata anew")
 
-// scenario is one interleaving of the design, played in a world in which nothing is left to chance. play asserts the rule; the
-// transcript is for people.
+// scenario is one interleaving, scripted in a simulation without randomness. play asserts the rule, and the
+// transcript is for reading.
 type scenario struct {
-	name  string // the interleaving's number and its rule: the transcript's file
-	about string // what goes wrong without the rule, and the rule
-	// breaks are faults of package mutant with each of which the scenario must fail.
+	name  string // the interleaving's number and a short title; also the transcript's file name
+	about string // the rule, and what would go wrong without it
+	// breaks lists mutants. The scenario must fail with each of them.
 	breaks []mutant.Mutant
 	knobs  func(k *knobs)
 	play   func(s *stage)
 }
 
-// scenarios are all of them, as testdata/README.md lists them.
+// scenarios returns all scenarios, which testdata/README.md lists too.
 func scenarios() []scenario {
 	return slices.Concat(identityScenarios(), transactionScenarios(), deliveryScenarios(), addressScenarios(), logScenarios(), snapshotScenarios(), clusterScenarios())
 }
 
-// stage is a scenario's world: three quiet nodes, of which n1 leads, n2 is where clients begin, and n3 stands by.
+// stage is a scenario's simulation. It has three nodes: n1 is the leader, n2 is the gateway node that clients
+// connect to first, and n3 is the third.
 type stage struct {
-	*world
-	leader, home, third *node
+	*simulation
+	leader, gateway, third *node
 
 	script   bytes.Buffer
 	began    time.Duration
-	on       bool // the script is written
+	on       bool // lines are added to the script
 	failures []string
-	people   []*person
+	clients  []*scriptedClient
 	generics []*generic
-	each     func() // behind each event that the story waits for; nil: nothing
+	each     func() // if set, it is called after each event while the scenario waits
 }
 
-// curtain ends a scenario early.
-type curtain struct{}
+// stopScenario is the panic value that ends a scenario early.
+type stopScenario struct{}
 
-// quiet are knobs that draw nothing: all delays are the same.
+// quiet returns knobs with fixed delays.
 func quiet() knobs {
 	ms := time.Millisecond
 	even := [2]time.Duration{ms / 2, ms / 2}
@@ -62,21 +63,21 @@ func quiet() knobs {
 
 func newStage(c *scenario) *stage {
 	s := &stage{}
-	s.world = newWorld(Config{Seed: 1, Nodes: 3, MaxSteps: 600_000, Trace: s})
-	s.world.knobs = quiet()
+	s.simulation = newSimulation(Config{Seed: 1, Nodes: 3, MaxSteps: 600_000, Trace: s})
+	s.simulation.knobs = quiet()
 	if c.knobs != nil {
-		c.knobs(&s.world.knobs)
+		c.knobs(&s.simulation.knobs)
 	}
 	s.after(20*time.Millisecond, func() {
 		s.cluster.nodes[0].step.Campaign()
 		s.cluster.nodes[0].kick()
 	})
-	s.found()
-	s.world.rng = rand.New(rand.NewPCG(1, 2)) // whatever the founding of a world draws
+	s.bootstrap()
+	s.simulation.rng = rand.New(rand.NewPCG(1, 2)) // independent of the random numbers that the bootstrap used
 	for i, n := range s.cluster.nodes {
 		n.disk.rng = rand.New(rand.NewPCG(3, uint64(i)))
 	}
-	s.leader, s.home, s.third = s.cluster.nodes[0], s.cluster.nodes[1], s.cluster.nodes[2]
+	s.leader, s.gateway, s.third = s.cluster.nodes[0], s.cluster.nodes[1], s.cluster.nodes[2]
 	if !s.leader.leads {
 		s.stop("n1 doesn't lead")
 	}
@@ -84,35 +85,35 @@ func newStage(c *scenario) *stage {
 	return s
 }
 
-// noise is what the world says and a story doesn't need.
+// noise matches the transcript lines that a scenario's script leaves out.
 var noise = regexp.MustCompile(`^(n\d reaches n\d|\S+ is closed: <nil>|n\d breaks the stream)`)
 
-var life = regexp.MustCompile(`, life \d+$`)
+var incarnationSuffix = regexp.MustCompile(`, life \d+$`)
 
-// Write takes the world's transcript: its lines become the script's, with the story's own time in seconds.
+// Write copies a line of the transcript to the script, with the time in seconds since the scenario began.
 func (s *stage) Write(line []byte) (int, error) {
 	text := strings.TrimSuffix(string(line[13:]), "\n")
-	text = life.ReplaceAllString(text, "")
+	text = incarnationSuffix.ReplaceAllString(text, "")
 	if s.on && !noise.MatchString(text) {
 		fmt.Fprintf(&s.script, "%8.3f  %s\n", (s.now - s.began).Seconds(), text)
 	}
 	return len(line), nil
 }
 
-// must notes a failure where the rule doesn't hold.
+// must records a failure unless holds is true.
 func (s *stage) must(holds bool, format string, args ...any) {
 	if !holds {
 		s.failures = append(s.failures, fmt.Sprintf(format, args...))
 	}
 }
 
-// stop notes a failure behind which nothing makes sense.
+// stop records a failure and ends the scenario.
 func (s *stage) stop(format string, args ...any) {
 	s.must(false, format, args...)
-	panic(curtain{})
+	panic(stopScenario{})
 }
 
-// until runs the world until something holds.
+// until runs the simulation until holds returns true, for at most 30 s.
 func (s *stage) until(what string, holds func() bool) {
 	s.within(30*time.Second, what, holds)
 }
@@ -136,10 +137,10 @@ func (s *stage) within(limit time.Duration, what string, holds func() bool) {
 	}
 }
 
-// wait lets time pass.
+// wait runs the simulation for d.
 func (s *stage) wait(d time.Duration) { s.cluster.runUntil(s.now+d, nil) }
 
-// depth is a queue's messages, and how many of them are with consumers, as the node that knows most has it.
+// depth returns the number of a queue's messages, and how many are in flight, on the most advanced node.
 func (s *stage) depth(queue string) (all, inFlight int) {
 	for _, q := range s.cluster.machine().Queues() {
 		if q.Name == queue {
@@ -149,21 +150,21 @@ func (s *stage) depth(queue string) (all, inFlight int) {
 	return 0, 0
 }
 
-// cut separates a node from its peers; its clients reach it.
+// cut partitions a node from its peers. Its clients can still reach it.
 func (s *stage) cut(n *node) {
-	s.say("n%d is cut off from the other nodes", n.id)
+	s.logf("n%d is cut off from the other nodes", n.id)
 	n.eachLink(func(l *link, _ bool) { l.block() })
 }
 
-// join ends that.
+// join undoes cut.
 func (s *stage) join(n *node) {
-	s.say("n%d reaches the others again", n.id)
-	s.injector.mend(n)
+	s.logf("n%d reaches the others again", n.id)
+	s.injector.reconnect(n)
 }
 
-// powerFails crashes all machines, and starts them again after a second.
+// powerFails cuts the power of all machines, and restarts them after a second.
 func (s *stage) powerFails() {
-	s.say("all machines lose power")
+	s.logf("all machines lose power")
 	s.on = false
 	for _, n := range s.cluster.nodes {
 		n.crash(true)
@@ -175,12 +176,12 @@ func (s *stage) powerFails() {
 	if s.fatal != "" {
 		s.stop("%s", strings.Join(s.violations, "; "))
 	}
-	s.until("all have an epoch", func() bool { return s.leader.epoch > 0 && s.home.epoch > 0 && s.third.epoch > 0 })
+	s.until("all have an epoch", func() bool { return s.leader.epoch > 0 && s.gateway.epoch > 0 && s.third.epoch > 0 })
 	s.on = true
-	s.say("all are back; n%d leads", s.world.cluster.leader().id)
+	s.logf("all are back; n%d leads", s.simulation.cluster.leader().id)
 }
 
-// end heals everything, lets the clients finish, and has the checkers look.
+// end ends all faults, lets the clients finish, and runs the checkers.
 func (s *stage) end() {
 	s.on = false
 	s.cluster.sent, s.cluster.handed = nil, nil
@@ -190,20 +191,20 @@ func (s *stage) end() {
 	}
 	s.wait(10 * time.Second)
 	s.finish()
-	for _, p := range s.people {
+	for _, p := range s.clients {
 		p.leave()
 	}
-	s.failures = append(s.failures, s.verdict().Violations...)
+	s.failures = append(s.failures, s.finalChecks().Violations...)
 }
 
-// perform plays a scenario. A fault that was built in may make the product panic: that is found as well.
+// perform runs a scenario. With a mutant, a panic of the product counts as a failure.
 func perform(c *scenario) (script []byte, failures []string) {
 	var s *stage
 	defer func() {
 		switch r := recover(); {
 		case s != nil:
 			script, failures = s.script.Bytes(), s.failures
-			if r == nil || r == (curtain{}) {
+			if r == nil || r == (stopScenario{}) {
 				return
 			}
 			fallthrough
@@ -221,7 +222,8 @@ func perform(c *scenario) (script []byte, failures []string) {
 	return s.script.Bytes(), s.failures
 }
 
-// TestScenarios plays the interleavings, and compares their transcripts with those of testdata (go test -update writes them).
+// TestScenarios runs the scenarios, and compares their transcripts with those in testdata. The flag -update
+// rewrites them.
 func TestScenarios(t *testing.T) {
 	if mutant.Enabled && os.Getenv("ONCEMQ_MUTANT") == "" {
 		t.Log("in a binary with faults TestScenariosFind says more")
@@ -268,7 +270,8 @@ func compareScript(t *testing.T, file string, script []byte) {
 	}
 }
 
-// TestScenariosFind sees each scenario fail with the faults that it names: one that can't fail proves nothing.
+// TestScenariosFind checks that each scenario fails with its mutants. A scenario that cannot fail proves
+// nothing.
 func TestScenariosFind(t *testing.T) {
 	if !mutant.Enabled {
 		t.Skip("only with -tags mutants")
@@ -291,8 +294,8 @@ func TestScenariosFind(t *testing.T) {
 	}
 }
 
-// TestScenarioIndex: the table of testdata names every scenario, and every fault that one finds.
-func TestScenarioIndex(t *testing.T) {
+// The table in testdata/README.md names every scenario, with its mutants.
+func TestReadmeListsEveryScenario(t *testing.T) {
 	table, err := os.ReadFile(filepath.Join("testdata", "README.md"))
 	if err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// transactionScenarios are those of section 2: transactions and outcomes.
+// transactionScenarios cover transactions and their outcomes (interleavings 2.x).
 func transactionScenarios() []scenario {
 	return []scenario{
 		{name: "2.1-commit-answer-lost", play: commitAnswerLost, breaks: []mutant.Mutant{mutant.OutcomeLookup}, about: `
@@ -45,21 +45,21 @@ named the transaction by a token; with that it asks on another node and is told:
 
 func commitAnswerLost(s *stage) {
 	d := moving(s)
-	s.onEffect(s.home, command.EffectDecided, func() {
-		s.say("n%d applies the commit", s.home.id)
-		s.soon(func() { s.home.crash(false) })
+	s.onEffect(s.gateway, command.EffectDecided, func() {
+		s.logf("n%d applies the commit", s.gateway.id)
+		s.soon(func() { s.gateway.crash(false) })
 	})
 	d.commit()
 	d.committed()
-	s.must(d.p.at() != s.home, "the client has its answer from the node that died")
+	s.must(d.p.at() != s.gateway, "the client has its answer from the node that died")
 }
 
 func repeatedCommit(s *stage) {
 	d := moving(s)
 	d.p.a.sock.cut()
-	s.say("mover's connection breaks")
+	s.logf("mover's connection breaks")
 	d.p.a.pause(7 * second)
-	m := s.person("consumer", s.third).consumes("a")
+	m := s.goClient("consumer", s.third).consumes("a")
 	s.must(m == d.t.settles[0].m, "%s came, not what mover had", m.id)
 	s.until("mover is back", func() bool { return !d.p.a.paused && d.p.at() != nil })
 	d.commit()
@@ -70,7 +70,7 @@ func repeatedCommit(s *stage) {
 
 func undecidedIsDecided(s *stage) {
 	d := moving(s)
-	recovery := s.person("recovery", s.third)
+	recovery := s.goClient("recovery", s.third)
 	look := recovery.ask(d.t.id, d.t.name, false)
 	s.must(look == "open", "a look at it says %q", look)
 	first := recovery.ask(d.t.id, d.t.name, true)
@@ -79,40 +79,40 @@ func undecidedIsDecided(s *stage) {
 	d.rolledBack()
 	second := recovery.ask(d.t.id, d.t.name, true)
 	s.must(second == first, "the answer was %q and is %q", first, second)
-	s.person("consumer", s.third).consumes("a")
+	s.goClient("consumer", s.third).consumes("a")
 }
 
 func expired(s *stage) {
 	d := moving(s)
 	d.commit()
 	d.committed()
-	recovery := s.person("recovery", s.third)
+	recovery := s.goClient("recovery", s.third)
 	before := recovery.ask(d.t.id, d.t.name, true)
 	s.must(before == "committed", "before the session's end the answer is %q", before)
 	never := d.t.id
 	never[23] += 7
 	unbegun := recovery.ask(never, "the session's number 8, never begun", true)
 	s.must(unbegun == "rolled-back", "a transaction that was never begun is %q", unbegun)
-	s.say("mover closes in order")
+	s.logf("mover closes in order")
 	d.p.leave()
 	s.wait(second)
 	after := recovery.ask(d.t.id, d.t.name, true)
 	s.must(after == "expired", "after the session's end the answer is %q", after)
 }
 
-// unheard commits a transaction whose answer doesn't come.
-func unheard(s *stage) *deal {
+// unheard commits a transaction, and blocks the reply on its way to the client.
+func unheard(s *stage) *scriptedTx {
 	d := moving(s)
 	d.p.a.sock.down.jammed = true
-	s.say("what n%d sends to mover is jammed: no answer arrives", s.home.id)
-	s.onEffect(s.home, command.EffectDecided, func() { s.say("n%d applies the commit", s.home.id) })
+	s.logf("what n%d sends to mover is jammed: no answer arrives", s.gateway.id)
+	s.onEffect(s.gateway, command.EffectDecided, func() { s.logf("n%d applies the commit", s.gateway.id) })
 	d.commit()
 	s.wait(100 * ms)
 	return d
 }
 
-// unanswered is the same, until its caller gives up.
-func unanswered(s *stage) *deal {
+// unanswered is like unheard, but the client then stops waiting.
+func unanswered(s *stage) *scriptedTx {
 	d := unheard(s)
 	outcome, reason := d.tx.Abandon()
 	d.gaveUp = true
@@ -124,24 +124,24 @@ func unanswered(s *stage) *deal {
 func unknownIsKept(s *stage) {
 	d := unanswered(s)
 	d.p.a.sock.down.release()
-	s.say("the jam clears")
+	s.logf("the jam clears")
 	for range 3 {
 		next := d.p.begin()
 		next.send("b")
 		next.commit()
 		next.committed()
 	}
-	s.say("an hour passes")
+	s.logf("an hour passes")
 	s.wait(time.Hour)
-	state := s.person("recovery", s.third).ask(d.t.id, d.t.name, true)
+	state := s.goClient("recovery", s.third).ask(d.t.id, d.t.name, true)
 	s.must(state == "committed", "an hour later it is %q", state)
-	d.t.decide(s.world.checker, done, "the log")
+	d.t.decide(s.simulation.checker, done, "the log")
 }
 
 func rollbackAfterUnknown(s *stage) {
 	d := unanswered(s)
-	s.home.crash(false)
-	s.say("mover rolls %s back, to be safe", d.t.name)
+	s.gateway.crash(false)
+	s.logf("mover rolls %s back, to be safe", d.t.name)
 	d.tx.Rollback()
 	d.p.a.pump()
 	s.until("the rollback is answered", d.tx.Done)
@@ -150,7 +150,7 @@ func rollbackAfterUnknown(s *stage) {
 	s.must(outcome == client.TxCommitted, "Rollback of a committed transaction says %v", outcome)
 }
 
-// asks sends a question to $oncemq.outcome and gives the reply.
+// asks sends a request to $oncemq.outcome and returns the reply.
 func (g *generic) asks(properties msgcodec.Map) (body string, answers msgcodec.Map) {
 	replies := "reply." + g.name
 	before := len(g.replies)
@@ -171,10 +171,10 @@ func (g *generic) asks(properties msgcodec.Map) (body string, answers msgcodec.M
 }
 
 func tokenAsks(s *stage) {
-	g := s.generic("jms", s.home)
+	g := s.generic("jms", s.gateway)
 	token, _ := g.asks(msgcodec.Map{{Key: "token", Value: true}})
 	s.must(len(token) == 32, "the token is %q", token)
-	g.say("has a token")
+	g.logf("has a token")
 	a := *amqp.NewAttach("tx", amqp.RoleSender)
 	a.Source = &amqp.Source{Outcomes: outcomes}
 	a.Coordinator = &amqp.Coordinator{Capabilities: []msgcodec.Symbol{amqp.CapLocalTransactions}}
@@ -186,22 +186,22 @@ func tokenAsks(s *stage) {
 		s.stop("no transaction was declared")
 	}
 	in := &amqp.TransactionalState{TxnID: bytes.Clone(declared.TxnID)}
-	g.say("names its transaction token/1, and sends m0 in it")
+	g.logf("names its transaction token/1, and sends m0 in it")
 	g.answer(g.put(g.producer("$oncemq.tx"), in, msgcodec.AppendAMQPValue(nil, token+"/1")))
 	m := s.checker.newMessage("b")
 	m.begun = true
 	g.answer(g.put(g.producer("b"), in, m.payload()))
-	s.onEffect(s.home, command.EffectDecided, func() {
-		s.say("n%d applies the commit", s.home.id)
-		s.soon(func() { s.home.crash(false) })
+	s.onEffect(s.gateway, command.EffectDecided, func() {
+		s.logf("n%d applies the commit", s.gateway.id)
+		s.soon(func() { s.gateway.crash(false) })
 	})
-	g.say("discharges it")
+	g.logf("discharges it")
 	g.put(co, nil, msgcodec.AppendAMQPValue(nil, &amqp.Discharge{TxnID: in.TxnID}))
 	s.until("its node is gone", func() bool { return g.ended })
 	again := s.generic("jms again", s.third)
 	_, answers := again.asks(msgcodec.Map{{Key: "tx", Value: token + "/1"}})
 	outcome, _ := answers.Lookup("outcome")
-	again.say("asks the log for token/1: %v", outcome)
+	again.logf("asks the log for token/1: %v", outcome)
 	s.must(outcome == "committed", "the outcome by the token is %v", outcome)
 	m.sent = done
 	_, answers = again.asks(msgcodec.Map{{Key: "tx", Value: token + "/2"}})
@@ -214,16 +214,16 @@ func tokenAsks(s *stage) {
 
 func preparedIsNotUndecided(s *stage) {
 	d := moving(s)
-	s.say("mover prepares %s", d.t.name)
+	s.logf("mover prepares %s", d.t.name)
 	d.tx.Prepare("xid")
 	d.p.a.pump()
 	s.until("it is prepared", d.tx.Done)
 	d.p.a.die(false)
 	s.wait(second)
 	s.powerFails()
-	s.say("two minutes pass")
+	s.logf("two minutes pass")
 	s.wait(120 * second)
-	manager := s.person("manager", s.third)
+	manager := s.goClient("manager", s.third)
 	answer := manager.ask(d.t.id, d.t.name, true)
 	s.must(answer == "prepared", "the answer is %q", answer)
 	s.has("b", 0)
@@ -232,10 +232,10 @@ func preparedIsNotUndecided(s *stage) {
 		manager.k.c.Ask(q)
 		manager.a.pump()
 		s.until("it is decided", q.Done)
-		s.say("manager asks for its %s: %s", action, q.State)
+		s.logf("manager asks for its %s: %s", action, q.State)
 		s.must(q.State == "committed", "behind a %s it is %q", action, q.State)
 	}
 	d.t.asked, d.t.sends[0].begun, d.t.sends[1].begun = true, true, true
-	d.t.decide(s.world.checker, done, "the manager")
+	d.t.decide(s.simulation.checker, done, "the manager")
 	s.has("b", 2)
 }

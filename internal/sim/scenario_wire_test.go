@@ -9,33 +9,33 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
-// held is a frame between nodes that a scenario has taken off the wire.
+// held is a frame between nodes that a scenario has intercepted.
 type held struct {
 	l      *link
 	stream int
 	frame  []byte
 }
 
-// carry lets the frame arrive now, whatever became of the stream that brought it: a network that isn't TCP, or a frame that an
-// operating system had in hand.
+// carry delivers the frame, even if its connection has broken since. That can happen to a frame that the
+// operating system has already buffered.
 func (h *held) carry() {
 	n := h.l.to
 	h.l.w.after(h.l.w.knobs.nodeDelay[0], func() {
-		n.run(n.life, func() {
+		n.run(n.incarnation, func() {
 			_ = n.step.Receive(uint64(h.l.from.id), h.frame)
 			n.kick()
 		})
 	})
 }
 
-// frame is what a scenario can know of one.
+// frame is the decoded content of a frame between nodes.
 type frame struct {
-	records []command.Record // of a home
+	records []command.Record // commands that a gateway node forwards
 	note    *peer.Note
-	raft    bool // it is raft's
+	raft    bool // it is a raft message
 }
 
-// has says that a record has a command of that kind.
+// has reports whether the frame contains a command of that kind.
 func (f *frame) has(kind command.Kind) bool {
 	return slices.ContainsFunc(f.records, func(r command.Record) bool {
 		var d command.Decoder
@@ -49,7 +49,7 @@ func (f *frame) has(kind command.Kind) bool {
 	})
 }
 
-// reader takes a frame apart as the peer that it is for would.
+// reader decodes a frame as its receiver would.
 type reader struct{ f frame }
 
 func (r *reader) Raft(uint64, []byte) { r.f.raft = true }
@@ -68,7 +68,7 @@ func (r *reader) PeerLost(uint64)            {}
 func (r *reader) PeerGone(uint64, bool)      {}
 func (r *reader) Removed(uint64)             {}
 
-// onFrame calls f for every frame between nodes; where it is true the frame is kept, and the scenario has it.
+// onFrame calls f for every frame between nodes. If f returns true, the frame is held back.
 func (s *stage) onFrame(f func(h *held, x *frame) bool) {
 	s.cluster.sent = func(l *link, stream int, b []byte) bool {
 		var r reader
@@ -79,7 +79,8 @@ func (s *stage) onFrame(f func(h *held, x *frame) bool) {
 	}
 }
 
-// once calls f for the first frame of records with such a command from a node; true keeps the frame.
+// once calls f for the first frame from a node that contains a command of that kind. If f returns true, the
+// frame is held back.
 func (s *stage) once(from *node, kind command.Kind, f func(h *held) bool) {
 	did := false
 	s.onFrame(func(h *held, x *frame) bool {
@@ -91,8 +92,7 @@ func (s *stage) once(from *node, kind command.Kind, f func(h *held) bool) {
 	})
 }
 
-// onEffect calls f once, when a node has applied an entry and has an effect of that kind for a connection that nobody has
-// heard of.
+// onEffect calls f once, when n has produced an effect of that kind and before its client learns of it.
 func (s *stage) onEffect(n *node, kind command.EffectKind, f func()) {
 	did := false
 	s.cluster.handed = func(at *node, effects []command.Effect) {
@@ -105,7 +105,7 @@ func (s *stage) onEffect(n *node, kind command.EffectKind, f func()) {
 	}
 }
 
-// soon does something as soon as the step that is under way has ended.
+// soon calls f as soon as the current event has ended.
 func (s *stage) soon(f func()) { s.after(0, f) }
 
 const (

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// Shrink leaves out faults, one after the other, and clients from the end, while the world still fails at the same checker. What
-// is left of the planning is in the Config; the Result is that of its world. A world without violations is left as it is.
+// Shrink minimizes a failing simulation. It skips faults one at a time, and then drops clients from the end,
+// for as long as the same checker still fails. It returns the smallest Config and its Result. A run without
+// violations is returned unchanged.
 func Shrink(cfg Config) (Config, *Result) {
 	best := Run(cfg)
 	if len(best.Violations) == 0 {
@@ -43,7 +44,7 @@ func Shrink(cfg Config) (Config, *Result) {
 	return cfg, best
 }
 
-// found says that a checker found something.
+// found reports whether the named checker found a violation.
 func (r *Result) found(checker string) bool {
 	for _, v := range r.Violations {
 		if strings.HasPrefix(v, checker+":") {

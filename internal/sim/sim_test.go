@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// TestRealDisksEnd: a world with real disks leaves no goroutine behind.
-func TestRealDisksEnd(t *testing.T) {
+func TestRealDisksLeaveNoGoroutine(t *testing.T) {
 	Run(Config{Seed: 7})
 	before := runtime.NumGoroutine()
 	for seed := uint64(17); seed < 57; seed += 10 {
@@ -26,7 +25,7 @@ func TestRealDisksEnd(t *testing.T) {
 
 var same = flag.Int("same", 10, "how many seeds TestSameSeedSameBytes runs twice")
 
-// TestSameSeedSameBytes: a seed gives the same transcript and the same bytes on all wires each time.
+// A seed gives the same transcript and the same network traffic each time.
 func TestSameSeedSameBytes(t *testing.T) {
 	seeds := []uint64{17, 27} // with real disks
 	for seed := range uint64(*same) {

@@ -10,13 +10,13 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// checkpoint is a copy of a node's state for one that is too far behind. It is gone with the process that made it.
+// checkpoint is a copy of a node's state for a peer that lags too far. It is lost when its node crashes.
 type checkpoint struct {
 	offer  replica.Offer
 	values map[string][]byte
 }
 
-// Checkpoint flushes the state and copies it, with the applied index that it has then.
+// Checkpoint flushes the state, and returns a copy of it with its applied index.
 func (d *Disk) Checkpoint() (values map[string][]byte, applied uint64, err error) {
 	if d.real != nil {
 		return d.real.checkpoint()
@@ -28,12 +28,12 @@ func (d *Disk) Checkpoint() (values map[string][]byte, applied uint64, err error
 	return d.state.values(), d.state.applied, nil
 }
 
-// Install puts a checkpoint in the place of log and state, as datadir.Dir.Install does: at once, on the disk, with the
-// term and the vote of the log. It reports false where the log has, or had, the checkpoint's entry. Nothing may be
-// open.
+// Install atomically replaces the log and the state with a checkpoint, as datadir.Dir.Install does. It keeps
+// the log's term and vote. It returns false if the log has, or once had, the checkpoint's entry. No handle may
+// be open.
 //
-// A real disk continues as a pair of twins: the store can only install files from one file system, and a real disk
-// has two. The store's crash tests cover its own installation.
+// A real disk continues with the fake log and state: the real code can only install files from one file system,
+// and a real disk has two. The crash tests of package datadir cover the real installation.
 func (d *Disk) Install(values map[string][]byte, index, term uint64) bool {
 	log := d.written()
 	if d.real != nil {
@@ -85,22 +85,22 @@ func (n *node) makeCheckpoint() (replica.Offer, error) {
 	binary.BigEndian.PutUint64(o.ID[:], n.w.seq)
 	n.checkpoint = &checkpoint{o, values}
 	n.w.count("checkpoint")
-	n.w.say("n%d has a checkpoint up to %d", n.id, o.Index)
+	n.w.logf("n%d has a checkpoint up to %d", n.id, o.Index)
 	return o, nil
 }
 
 // dropCheckpoint is a node's StepOptions.Drop.
 func (n *node) dropCheckpoint(replica.Offer) { n.checkpoint = nil }
 
-// fetch fetches the checkpoint that the node needs, if it needs one: in one piece, after a while, if its maker is still there
-// and still has it. Then the process ends, on its own or by a loss of power in the middle of it, and finds the checkpoint
-// installed, or not.
+// fetch fetches a checkpoint if the replica needs one. The transfer succeeds after a random delay if the peer
+// is still running and still offers it. The node then restarts with the checkpoint installed, unless a power
+// loss interrupts it first.
 func (n *node) fetch() {
 	o, ok := n.step.Wanted()
-	if !ok || n.fetching == n.life {
+	if !ok || n.fetching == n.incarnation {
 		return
 	}
-	n.fetching = n.life
+	n.fetching = n.incarnation
 	n.after(n.w.between(5*time.Millisecond, 500*time.Millisecond), func() {
 		n.fetching = 0
 		maker := n.w.nodes[o.Node-1]
@@ -115,9 +115,9 @@ func (n *node) fetch() {
 		case early:
 			n.w.count("crash before a checkpoint was installed")
 		case n.disk.Install(c.values, o.Index, o.Term):
-			n.owed.entries = slices.Clone(n.w.committed[:o.Index]) // the checkpoint stands for them
+			n.durable.entries = slices.Clone(n.w.committed[:o.Index]) // the checkpoint replaces these entries
 			n.w.count("checkpoint installed")
-			n.w.say("n%d installs the checkpoint of n%d up to %d", n.id, maker.id, o.Index)
+			n.w.logf("n%d installs the checkpoint of n%d up to %d", n.id, maker.id, o.Index)
 		default:
 			n.w.count("checkpoint overtaken")
 		}

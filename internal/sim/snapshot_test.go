@@ -6,11 +6,10 @@ import (
 	"testing"
 )
 
-var snapshots = flag.Int("snapshots", 60, "how many seeds TestSnapshots runs")
+var snapshots = flag.Int("snapshots", 60, "how many seeds the checkpoint test runs")
 
-// TestSnapshots: worlds whose logs are so short that whoever is away for a moment needs a checkpoint; what everybody is
-// promised holds all the same.
-func TestSnapshots(t *testing.T) {
+// The logs are so short that a node needs a checkpoint after any brief absence. All guarantees must still hold.
+func TestGuaranteesHoldWhenNodesNeedCheckpoints(t *testing.T) {
 	counts := map[string]int{}
 	for seed := range uint64(*snapshots) {
 		r := Run(Config{Seed: seed, Nodes: 3, Retain: 600, Liveness: seed%3 == 0})

@@ -9,36 +9,36 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// subscriber reads a subscription of a topic. It leaves and comes back, in the same session or as another process through another node; it dies and is
-// started again; and now and then it ends its subscription and makes it anew, which begins with nothing.
-// [checker.checkSubscriptions] adds up what came.
+// subscriber consumes from a subscription of a topic. It detaches and reattaches, moves to another node as a
+// new process, and crashes and restarts. Sometimes it unsubscribes and subscribes again, which must start with
+// an empty subscription. [checker.checkSubscriptions] checks what it received.
 type subscriber struct {
-	*goClient // its present life
+	*goClient // the current incarnation of the process
 	name      string
 	sub       *subscription
 	r         *client.Receiver
-	snd       *client.Sender // it publishes as well: a no-local subscription must not show it that
+	snd       *client.Sender // it also publishes, and a no-local subscription must not deliver those messages
 	session   client.SessionID
 	last      map[string]int
-	open      int    // settlements and transactions without an answer
-	away      bool   // it has no receiver
-	planned   bool   // it comes back by itself
-	number    int    // of its transactions
-	has       seldom // all that was published
+	open      int         // settlements and transactions that have no answer yet
+	away      bool        // it has no receiver
+	planned   bool        // its return is already scheduled
+	number    int         // the number of transactions that it has begun
+	has       cachedCheck // whether it has received all published messages
 }
 
-// awayTime is for how long a reader is away, at most.
+// awayTime is the longest that a subscriber stays detached.
 const awayTime = 2 * time.Second
 
 func (w *workload) newSubscriber(name string, sub *subscription) *subscriber {
 	x := &subscriber{name: name, sub: sub, last: map[string]int{}}
-	x.live(w)
+	x.start(w)
 	x.watch()
 	return x
 }
 
-// live begins a life of the process.
-func (x *subscriber) live(w *workload) {
+// start starts an incarnation of the process.
+func (x *subscriber) start(w *workload) {
 	x.open, x.away, x.planned, x.r, x.snd = 0, true, false, nil, nil
 	var g *goClient
 	g = w.newGoClient(x.name, false, func() {
@@ -49,32 +49,32 @@ func (x *subscriber) live(w *workload) {
 	x.goClient = g
 }
 
-// watch starts the process again where a fault has ended it.
+// watch restarts the process after an injected fault has killed it.
 func (x *subscriber) watch() {
 	x.w.after(time.Second, func() {
 		if x.a.dead && !x.planned {
 			x.forget()
-			x.later(func() { x.live(x.w) })
+			x.later(func() { x.start(x.w) })
 		}
-		if !x.w.winding {
+		if !x.w.windingDown {
 			x.watch()
 		}
 	})
 }
 
-// later does what brings the reader back, unless the world is winding up.
+// later schedules f, which brings the subscriber back, unless the run winds down first.
 func (x *subscriber) later(f func()) {
 	x.planned = true
 	g := x.goClient
 	x.w.after(x.w.between(0, awayTime), func() {
-		if x.goClient == g && !x.w.winding {
+		if x.goClient == g && !x.w.windingDown {
 			x.planned = false
 			f()
 		}
 	})
 }
 
-// attachLater attaches anew in the same session.
+// attachLater schedules a new attach in the same session.
 func (x *subscriber) attachLater() {
 	x.later(func() { x.a.run(func() { x.attach(); x.a.pump() }) })
 }
@@ -82,7 +82,7 @@ func (x *subscriber) attachLater() {
 func (x *subscriber) attach() {
 	w, s := x.w, x.sub
 	if s.asked == 0 {
-		s.asked = w.stamp()
+		s.asked = w.nextMoment()
 	}
 	if s.shared {
 		x.last = map[string]int{}
@@ -95,16 +95,16 @@ func (x *subscriber) attach() {
 		}
 	}
 	x.k.then(&r.Attaching, func() {
-		if r.Attaching.Err() == nil && s.stood == 0 {
-			s.stood = w.stamp()
+		if r.Attaching.Err() == nil && s.confirmed == 0 {
+			s.confirmed = w.nextMoment()
 		}
 	})
 	x.take()
 }
 
-// take looks for a message; there is at most one in the hand.
+// take takes the next delivery, unless one is still being processed.
 func (x *subscriber) take() {
-	if x.open > 0 || x.away || x.left || x.r.Err() != nil || x.w.winding && !x.sub.stays {
+	if x.open > 0 || x.away || x.left || x.r.Err() != nil || x.w.windingDown && !x.sub.stays {
 		return
 	}
 	d, arrived := x.k.take(x.r)
@@ -115,24 +115,24 @@ func (x *subscriber) take() {
 	if m == nil {
 		return
 	}
-	x.w.checker.handedOut(x.a, m, m.queue, d.Attempt(), arrived)
+	x.w.checker.checkFencing(x.a, m, m.queue, d.Attempt(), arrived)
 	x.w.checker.inOrder(x.last, m, d.Attempt(), x.a.name)
 	x.open++
-	x.a.soon(0, x.haste(), func() { x.settle(d, m) })
+	x.a.soon(0, x.thinkTime(), func() { x.settle(d, m) })
 }
 
-// settle settles, by itself or in a transaction; now and then it gives the message back.
+// settle accepts a delivery, in a transaction or outside one. Sometimes it releases the delivery instead.
 func (x *subscriber) settle(d *client.Delivery, m *message) {
 	if x.ended() {
 		return
 	}
 	w, g := x.w, x.goClient
 	w.ops++
-	if !w.winding && w.chance(20) {
+	if !w.windingDown && w.chance(20) {
 		x.transact(d, m)
 		return
 	}
-	h := &holding{m: m}
+	h := &consumeAttempt{m: m}
 	var state amqp.DeliveryState = &amqp.Released{}
 	if w.chance(90) {
 		state = &amqp.Accepted{}
@@ -142,9 +142,9 @@ func (x *subscriber) settle(d *client.Delivery, m *message) {
 	x.k.then(&op.Op, func() {
 		switch err := op.Err(); {
 		case err == nil:
-			h.took = done
+			h.result = done
 		case errors.Is(err, client.ErrDeliveryLost):
-			h.took = undone
+			h.result = undone
 		default:
 			w.count("settlement unknown")
 		}
@@ -164,7 +164,7 @@ func (x *subscriber) transact(d *client.Delivery, m *message) {
 	t := w.checker.newTx(fmt.Sprintf("%s/%d", x.a.name, x.number))
 	t.id, t.named = tx.ID(), true
 	if tx.Settle(d, &amqp.Accepted{}) == nil {
-		h := &holding{m: m, tx: t}
+		h := &consumeAttempt{m: m, tx: t}
 		m.settles = append(m.settles, h)
 		t.settles = append(t.settles, h)
 	}
@@ -196,15 +196,16 @@ func (x *subscriber) transact(d *client.Delivery, m *message) {
 	})
 }
 
-// haste is how long x may think: what a dead reader of the same subscription had comes back a minute behind its end, and is to be read within finishBound.
-func (x *subscriber) haste() time.Duration {
-	if x.w.winding {
+// thinkTime returns the longest pause between two operations. It is shorter while the run winds down: the
+// deliveries of a dead subscriber return only after a minute, and must still be consumed within finishBound.
+func (x *subscriber) thinkTime() time.Duration {
+	if x.w.windingDown {
 		return x.pace / 10
 	}
 	return x.pace
 }
 
-// next goes on: with another message, or away.
+// next continues with the next message, or detaches, moves, crashes or unsubscribes.
 func (x *subscriber) next(g *goClient) {
 	if x.goClient != g {
 		return
@@ -213,8 +214,8 @@ func (x *subscriber) next(g *goClient) {
 	x.open--
 	pick := w.rng.IntN(100)
 	switch {
-	case w.winding || pick >= 20 || x.away:
-		x.a.soon(0, x.haste(), x.take)
+	case w.windingDown || pick >= 20 || x.away:
+		x.a.soon(0, x.thinkTime(), x.take)
 	case pick < 7:
 		w.count("topic: reader detached")
 		x.away = true
@@ -226,40 +227,41 @@ func (x *subscriber) next(g *goClient) {
 		x.away = true
 		x.leave()
 		x.forget()
-		x.later(func() { x.live(w) })
+		x.later(func() { x.start(w) })
 	case pick < 16:
 		w.count("topic: reader died")
 		x.a.die(w.chance(30))
 		x.forget()
-		x.later(func() { x.live(w) })
+		x.later(func() { x.start(w) })
 	default:
 		x.unsubscribe()
 	}
 }
 
-// forget begins another subscription, where the former one ends with its reader.
+// forget records that a non-durable subscription has ended with its receiver.
 func (x *subscriber) forget() {
 	if x.sub.durable {
 		return
 	}
-	x.sub.ending = x.w.stamp()
-	x.anew()
+	x.sub.ending = x.w.nextMoment()
+	x.renew()
 }
 
-// anew has the next attach make a subscription that begins with nothing.
-func (x *subscriber) anew() {
+// renew makes the next attach create a new, empty subscription.
+func (x *subscriber) renew() {
 	s := *x.sub
-	s.asked, s.stood, s.ending, s.over = 0, 0, 0, false
+	s.asked, s.confirmed, s.ending, s.over = 0, 0, 0, false
 	x.sub, x.last = x.w.checker.newSubscription(s), map[string]int{}
 }
 
-// unsubscribe ends a durable subscription that nobody else reads. Where its client is told so, nothing of it is left.
+// unsubscribe deletes an unshared durable subscription. Once that is confirmed, none of its messages may be
+// delivered.
 func (x *subscriber) unsubscribe() {
 	if !x.sub.durable || x.sub.shared {
-		x.a.soon(0, x.haste(), x.take)
+		x.a.soon(0, x.thinkTime(), x.take)
 		return
 	}
-	x.away, x.sub.ending = true, x.w.stamp()
+	x.away, x.sub.ending = true, x.w.nextMoment()
 	x.r.End()
 	x.k.then(&x.r.Closing, func() {
 		if x.r.Closing.Err() != nil { // the session has ended, and the subscription may still exist
@@ -267,12 +269,13 @@ func (x *subscriber) unsubscribe() {
 		}
 		x.w.count("topic: unsubscribed")
 		x.sub.over = true
-		x.anew()
+		x.renew()
 		x.attachLater()
 	})
 }
 
-// over says that nothing is open, and that one who stays has got all that was published to its subscription (K10).
+// over reports whether the subscriber has no unanswered requests. If it keeps consuming while the run winds
+// down, it must also have received every message of its subscription (K10).
 func (x *subscriber) over() bool {
 	switch {
 	case x.ended() || x.left || x.away && x.s.Opening.Done():
@@ -285,7 +288,8 @@ func (x *subscriber) over() bool {
 	return x.has.holds(x.w.now, func() bool { return x.missing() == nil })
 }
 
-// missing is a message that its subscription has still to get, if that stands for certain: a volatile one does as long as its session.
+// missing returns a message that the subscription must still deliver, or nil. It also returns nil if the
+// subscription may have ended, as a non-durable one does with its session.
 func (x *subscriber) missing() *message {
 	if x.r.Err() != nil || !x.sub.durable && x.s.ID() != x.session {
 		return nil
@@ -306,7 +310,7 @@ func (x *subscriber) about() string {
 	return s
 }
 
-// startTopics starts publishers and readers.
+// startTopics starts a topic's publishers and subscribers.
 func (w *workload) startTopics() {
 	p := w.newProducer("tp0", topic, 30+w.rng.IntN(60))
 	p.pace = 4 * w.knobs.think
@@ -315,7 +319,7 @@ func (w *workload) startTopics() {
 	case 0:
 		w.jobs = append(w.jobs, w.newMover("tt0", "a", []string{topic, "b"}, 20))
 	case 1:
-		w.jobs = append(w.jobs, w.newPlain("tj0", "a", topic, 20))
+		w.jobs = append(w.jobs, w.newQpidClient("tj0", "a", topic, 20))
 	}
 	color := func() string {
 		if w.knobs.traits && w.chance(40) {

@@ -9,25 +9,28 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// topic is the workload's.
+// topic is the topic that the workload uses.
 const topic = "topic://news"
 
 func isTopic(address string) bool { return strings.HasPrefix(address, "topic://") }
 
-// subscription is one of a topic's, from its first attach to its end, as its readers saw it. Each has its own copy of a message.
+// subscription records one subscription of a topic, from its first attach to its end, as its subscribers
+// observed it. Each subscription has its own copy of a message.
 type subscription struct {
-	name      string // "" of a volatile one
+	name      string // "" for a non-durable, unshared subscription
 	container string
 	pattern   string // the wildcard address that it subscribes to; "" for [topic]
-	color     string // what it asks for, "" for all
+	color     string // the color that it selects, or "" for all
 	durable   bool
 	shared    bool
 	noLocal   bool
-	stays     bool // its readers go on while the world is winding up, until they have all
+	stays     bool // its subscribers keep consuming while the run winds down, until they have every message
 
-	asked, stood, ending int64 // moments: before it was there, when somebody was told that it is, and before it ended; 0: not yet
-	over                 bool  // somebody was told that it has ended
-	copies               map[*message]*message
+	// These are the moments at which the first attach was requested, an attach was first confirmed, and the
+	// subscription began to end. Each is 0 until then.
+	asked, confirmed, ending int64
+	over                     bool // its deletion was confirmed
+	copies                   map[*message]*message
 }
 
 func (w *checker) newSubscription(s subscription) *subscription {
@@ -36,10 +39,10 @@ func (w *checker) newSubscription(s subscription) *subscription {
 	return &s
 }
 
-// address is what it subscribes to.
+// address returns the topic or pattern that it subscribes to.
 func (s *subscription) address() string { return cmp.Or(s.pattern, topic) }
 
-// source is what its receivers ask for.
+// source returns the source that its receivers attach with.
 func (s *subscription) source(prefetch int) client.Source {
 	from := client.Source{Address: s.address(), Selector: selectorOf(s.color), Prefetch: prefetch}
 	if s.name != "" || s.noLocal {
@@ -55,18 +58,20 @@ func (s *subscription) about() string {
 	return fmt.Sprintf("subscription %s of %s", s.name, s.address())
 }
 
-// wants says that a message is for it by what the two say.
+// wants reports whether a message matches the subscription's address, selector and no-local setting.
 func (s *subscription) wants(m *message) bool {
 	return reaches(m.queue, s.address()) && (s.color == "" || m.color == s.color) &&
 		!(s.noLocal && m.container == s.container)
 }
 
-// due says that a message has to come to it: it was published while the subscription stood.
+// due reports whether the subscription must deliver a message: it matches, and was published while the
+// subscription existed.
 func (s *subscription) due(m *message) bool {
-	return m.sent == done && s.stood > 0 && m.call > s.stood && s.ending == 0 && s.wants(m)
+	return m.sent == done && s.confirmed > 0 && m.call > s.confirmed && s.ending == 0 && s.wants(m)
 }
 
-// published notes that somebody got a message from a subscription, and checks that it may come there (K2). It gives the subscription's copy.
+// published records that a client received a message from a subscription, and checks that the message belongs
+// there (K2). It returns the subscription's copy.
 func (w *checker) published(who string, s *subscription, payload []byte) *message {
 	m := w.delivered(who, s.address(), payload)
 	if m == nil {
@@ -94,7 +99,8 @@ func (w *checker) published(who string, s *subscription, payload []byte) *messag
 	return c
 }
 
-// checkSubscriptions is K1, K2 and K3 of each subscription: what was published while it stood was consumed there once, and nothing else was.
+// checkSubscriptions checks that each subscription delivered the messages that were published while it existed,
+// that each was consumed once, and that no other message was (K1, K2, K3).
 func (w *checker) checkSubscriptions() {
 	for _, s := range w.subscriptions {
 		for _, m := range w.history.list {
@@ -110,7 +116,7 @@ func (w *checker) checkCopy(s *subscription, m, c *message) {
 	if c != nil {
 		there = c.drained
 		for _, h := range c.settles {
-			switch h.took {
+			switch h.result {
 			case done:
 				there++
 			case pending:
@@ -132,7 +138,7 @@ func (w *checker) checkCopy(s *subscription, m, c *message) {
 	}
 }
 
-// drainTopics reads what is left in the subscriptions that still stand.
+// drainTopics consumes the remaining messages of the durable subscriptions that still exist.
 func (w *workload) drainTopics(d *drainer) {
 	for _, s := range w.checker.subscriptions {
 		if !s.durable || s.over || s.asked == 0 {

@@ -7,15 +7,17 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// traits are what a message says of itself that decides when, in which order and to whom it is handed out. In most worlds none has any.
+// traits are the headers and properties that decide when, in which order and to whom a message is delivered. In
+// most runs all messages have the defaults.
 type traits struct {
-	priority uint8 // 4 is the usual one
+	priority uint8 // the default is 4
 	color    string
-	group    string // its group-id, "" for none
-	unique   bool   // its id is its duplicate id
-	// ttl and delay are 0 where there is none. A ttl of longTTL never ends in a world: such a message must not expire.
+	group    string // the group ID, or "" for none
+	unique   bool   // its ID is also its duplicate ID
+	// ttl and delay are 0 if not set. longTTL is longer than any run, so such a message must not expire.
 	ttl, delay time.Duration
-	// before is the log's time when it came up: it was stored at that or later; after when somebody was told that it is stored, 0: nobody yet.
+	// before and after are times of the log that bracket when the message was stored. after is 0 until the send
+	// is confirmed.
 	before, after time.Duration
 }
 
@@ -24,11 +26,11 @@ const (
 	longTTL       = 30 * 24 * time.Hour
 )
 
-// colors are what selectors ask for.
+// colors are the values of the property that selectors test.
 var colors = []string{"red", "blue", "green"}
 
-// dress gives a new message its traits.
-func (w *checker) dress(m *message) {
+// assignTraits gives a new message random traits.
+func (w *checker) assignTraits(m *message) {
 	m.priority = usualPriority
 	if m.queue == lastValue {
 		m.color = colors[w.rng.IntN(len(colors))]
@@ -36,7 +38,7 @@ func (w *checker) dress(m *message) {
 	if m.queue == grouped {
 		m.group = colors[w.rng.IntN(len(colors))]
 	}
-	if !w.knobs.traits || !w.dressed(m.queue) {
+	if !w.knobs.traits || !w.hasTraits(m.queue) {
 		return
 	}
 	m.before = w.logTime
@@ -55,15 +57,16 @@ func (w *checker) dress(m *message) {
 	}
 }
 
-// dressed says that messages of an address have traits: not where the order or number of all is counted.
-func (w *checker) dressed(queue string) bool {
+// hasTraits reports whether messages to an address get random traits. They do not if a checker relies on their
+// exact order or number.
+func (w *checker) hasTraits(queue string) bool {
 	return queue == "a" || queue == "b" || queue == "c" || queue == picked || isTopic(queue)
 }
 
-// payload is the message on the wire.
+// payload returns the encoded message.
 func (m *message) payload() []byte { return m.encode(nil) }
 
-// encode is payload with properties.
+// encode returns the encoded message, with the given properties if they are not nil.
 func (m *message) encode(properties *msgcodec.Properties) (b []byte) {
 	if m.priority != usualPriority || m.ttl > 0 {
 		h := msgcodec.Header{Priority: m.priority}
@@ -91,7 +94,7 @@ func (m *message) encode(properties *msgcodec.Properties) (b []byte) {
 	return msgcodec.AppendData(b, []byte(m.id))
 }
 
-// selectorOf asks for a color; "" for all.
+// selectorOf returns a selector for a color, or "" for all colors.
 func selectorOf(color string) string {
 	if color == "" {
 		return ""
@@ -99,14 +102,14 @@ func selectorOf(color string) string {
 	return "color = '" + color + "'"
 }
 
-// fits is what a selector's consumer has to see, and nothing else (K2).
+// fits checks that a delivered message matches its consumer's selector (K2).
 func (w *checker) fits(who string, m *message, color string) {
 	if color != "" && m.color != color {
 		w.fail("K2", "%s asks for what is %s, and got %s, which is %s", who, color, m.id, m.color)
 	}
 }
 
-// inTime is K2 for delays: nothing comes before its time, by the log's clock.
+// inTime checks that a delayed message is not delivered early, by the log's clock (K2).
 func (w *checker) inTime(who string, m *message) {
 	if m.delay == 0 {
 		return
@@ -117,26 +120,28 @@ func (w *checker) inTime(who string, m *message) {
 	}
 }
 
-// known notes that somebody was told that a message is stored.
+// known records when a message's sender learned that it is stored.
 func (w *checker) known(m *message) {
 	if m.sent == done && m.after == 0 {
-		m.after, m.told = max(w.logTime, 1), w.stamp()
+		m.after, m.told = max(w.logTime, 1), w.nextMoment()
 	}
 }
 
-// mayHaveExpired says that a message's time may be over.
+// mayHaveExpired reports whether a message's TTL may have passed.
 func (w *checker) mayHaveExpired(m *message) bool {
 	return m.ttl > 0 && w.logTime >= m.before+m.ttl
 }
 
-// hasExpired says that it was over at a moment of the log, for certain: then nobody is given the message any more.
+// hasExpired reports whether a message's TTL had certainly passed at a time of the log. It must not be
+// delivered after that.
 func (m *message) hasExpired(at time.Duration) bool {
 	return m.ttl > 0 && m.after > 0 && at > m.after+m.ttl
 }
 
-// byProducer is whose order a message has a place in: that of its producer's with its priority, or of its group. One that was delayed has none.
+// byProducer returns the key of the sequence within which a message must stay in order: its producer, with its
+// priority or its group. ok is false for a message that has no guaranteed order, such as a delayed one.
 func (m *message) byProducer() (key string, ok bool) {
-	if m.producer == "" || m.delay > 0 || m.queue == retried { // others pass a message that is in back-off
+	if m.producer == "" || m.delay > 0 || m.queue == retried { // others overtake a message that is in back-off
 		return "", false
 	}
 	if m.priority == usualPriority {
@@ -145,15 +150,16 @@ func (m *message) byProducer() (key string, ok bool) {
 	return m.producer + string('0'+rune(m.priority)), true
 }
 
-// watchTime keeps the log's time, which never goes back: what a ttl and a delay are measured in.
+// watchTime tracks the log's time, which never goes back. TTLs and delays are measured in it.
 func (w *checker) watchTime(n *node) {
 	if w.knobs.traits || w.knobs.features {
 		w.logTime = max(w.logTime, time.Duration(n.step.Machine().Lasting()-began.UnixMilli())*time.Millisecond)
 	}
 }
 
-// turnTraitKnobs draws what is in three of eight groups of four seeds, and now and then where members change. Others have not heard of it: their worlds are what they were.
-func (w *world) turnTraitKnobs(k *knobs) {
+// turnTraitKnobs enables topics, traits and the other optional workloads. The seed's number selects them, in
+// groups of four seeds, so the runs of all other seeds are unaffected.
+func (w *simulation) turnTraitKnobs(k *knobs) {
 	if w.cfg.Nodes != 0 {
 		return
 	}
@@ -173,16 +179,17 @@ func (w *world) turnTraitKnobs(k *knobs) {
 	default:
 		return
 	}
-	k.clients, k.polls, k.twins = 2, false, false // the others come in their place
+	k.clients, k.polls, k.twins = 2, false, false // the optional clients replace these
 }
 
-// rightTime puts the log's civil time right once all is healed, where messages are delayed: clocks that were wrong have left it ahead, and it would stand for hours.
-func (w *world) rightTime() {
+// rightTime corrects the cluster's wall-clock time after the faults have ended, in runs that delay messages.
+// Wrong clocks may have moved it hours ahead, and it would not advance until the true time caught up.
+func (w *simulation) rightTime() {
 	if !w.knobs.traits && !w.knobs.features {
 		return
 	}
 	for _, n := range w.cluster.nodes {
-		n.civil = 0
+		n.wallOffset = 0
 	}
 	w.cluster.clocksRight, w.cluster.setting = true, true
 	o := &operator{w: w.cluster}

@@ -9,11 +9,12 @@ var vendorClients = []func(w *workload, name, in, out string, transactions int) 
 	newArtemisClient,
 }
 
-// startVendors starts one or two of each, on the queues that the AMQP clients use. room limits the number of clients.
-func (w *workload) startVendors(room int, anyQueue func() string) {
+// startVendors starts one or two of each, on the queues that the AMQP clients use. It starts at most maxClients
+// clients.
+func (w *workload) startVendors(maxClients int, anyQueue func() string) {
 	for kind, start := range vendorClients {
-		for i := range min(room, 1+w.rng.IntN(2)) {
-			room--
+		for i := range min(maxClients, 1+w.rng.IntN(2)) {
+			maxClients--
 			name := fmt.Sprintf("v%d-%d", kind, i)
 			w.jobs = append(w.jobs, start(w, name, anyQueue(), anyQueue(), 10+w.rng.IntN(w.knobs.size)))
 		}

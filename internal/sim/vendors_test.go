@@ -2,7 +2,7 @@ package sim
 
 import "testing"
 
-// Clients of other brokers' protocols get every guarantee, and their worlds repeat byte for byte too.
+// Clients of other brokers' protocols get every guarantee, and their runs repeat byte for byte too.
 func TestVendorClients(t *testing.T) {
 	t.Parallel()
 	seen := map[string]int{}

@@ -1,3 +1,3 @@
-// Package sim runs package internal/sim's worlds from seeds, and its mutants: here, and not there, because the checkers of
-// small objects need a module that nothing but a test needs.
+// Package sim runs the simulator of internal/sim on many seeds, and against mutants. These tests are in the
+// test module because the linearizability checker needs a dependency that the product must not have.
 package sim

@@ -12,15 +12,15 @@ import (
 	"github.com/oncemq/oncemq/internal/sim"
 )
 
-// judgeTime bounds the search for an order of one history: a small one takes microseconds, and one with many operations of
-// unknown outcome could take for ever.
+// judgeTime limits the check of one history. A small one takes microseconds, but one with many unanswered
+// operations could take practically for ever.
 const judgeTime = 2 * time.Second
 
-// undecided counts the histories for which no verdict was found in time.
+// undecided counts the histories whose check timed out.
 var undecided atomic.Int64
 
-// judge is K7: there is an order in which the operations of an object could have been done one by one, each between its call
-// and its return, so that each gets the answer that it got.
+// judge checks that an object's history is linearizable (K7): some sequential order of its operations, each
+// placed between its call and its return, explains all their answers.
 func judge(o *sim.Object) string {
 	model := queueModel
 	if o.Transaction {
@@ -43,12 +43,13 @@ func judge(o *sim.Object) string {
 	return ""
 }
 
-// queueState is a queue: which incarnation there is, 0 for none, the last that was, and how many messages are in it.
+// queueState is the model of a queue: its incarnation (0 if it does not exist), the last known incarnation, and
+// the number of its messages.
 type queueState struct {
 	incarnation, last, messages uint64
 }
 
-// queueModel is a queue that nobody consumes from.
+// queueModel models a queue without consumers.
 var queueModel = porcupine.Model{
 	Init: func() any { return queueState{} },
 	Step: func(state, input, _ any) (bool, any) {
@@ -60,7 +61,8 @@ var queueModel = porcupine.Model{
 	},
 }
 
-// unanswered is what an operation does of which nobody was told. One that was never done can be put behind all others.
+// unanswered applies an operation that got no answer. If it never took effect, the checker can place it after
+// all others.
 func (s queueState) unanswered(op *sim.Operation) queueState {
 	switch {
 	case op.Kind == sim.Create && s.incarnation == 0:
@@ -75,7 +77,7 @@ func (s queueState) unanswered(op *sim.Operation) queueState {
 	return s
 }
 
-// send is a send by the anonymous relay that is accepted: it makes the queue, if there is none.
+// send applies an accepted send through the anonymous relay, which creates the queue if necessary.
 func (s queueState) send() queueState {
 	if s.incarnation == 0 {
 		s.incarnation, s.messages = sim.AnyIncarnation, 0
@@ -84,13 +86,16 @@ func (s queueState) send() queueState {
 	return s
 }
 
-// follows says that an incarnation can be the next. They rise, but that one which a send makes has a place from the top of its entry: any other of that entry may follow.
+// follows reports whether an incarnation can be the next one. Incarnations increase, with one exception: a
+// queue that a send creates is numbered from the top of its log entry's range, so any other incarnation of the
+// same entry may follow it.
 func (s queueState) follows(incarnation uint64) bool {
 	bySend := s.last&command.MaxPlace > command.MaxPlace-1024
 	return incarnation > s.last || bySend && incarnation != s.last && incarnation|command.MaxPlace == s.last|command.MaxPlace
 }
 
-// met takes the incarnation that an operation met.
+// met reports whether an operation can have found that incarnation. It also fills in an incarnation that was
+// unknown.
 func (s queueState) met(incarnation uint64) (queueState, bool) {
 	switch {
 	case s.incarnation == sim.AnyIncarnation && s.follows(incarnation):
@@ -126,10 +131,11 @@ func (s queueState) step(op *sim.Operation) (bool, queueState) {
 	return ok, s
 }
 
-// fate is what may be true of a transaction, one bit for each possibility.
+// fate is a set of the states that a transaction may be in.
 type fate uint8
 
-// The possibilities. doomed: its client was told that it is rolled back, and will not commit it; the log may not know yet.
+// The states of a transaction. doomed means that its client was told of a rollback and will not commit it, but
+// the log may not have recorded that yet.
 const (
 	open fate = 1 << iota
 	doomed
@@ -138,7 +144,8 @@ const (
 	forgotten
 )
 
-// outcomeModel is the outcome of a transaction (C3). The broker may roll an open one back at any time.
+// outcomeModel models the outcome of a transaction (C3). The broker may roll back an open transaction at any
+// time.
 var outcomeModel = porcupine.Model{
 	Init: func() any { return open },
 	Step: func(state, input, _ any) (bool, any) {
@@ -147,7 +154,8 @@ var outcomeModel = porcupine.Model{
 	},
 }
 
-// after is what may be true after an operation; nothing: it can't have had its answer.
+// after returns the possible states after an operation. The set is empty if the operation's answer was
+// impossible.
 func (f fate) after(op *sim.Operation) (then fate) {
 	may := func(from, to fate) {
 		if f&from != 0 {
@@ -167,7 +175,7 @@ func (f fate) after(op *sim.Operation) (then fate) {
 		}
 	case op.Answer == "committed":
 		may(committed, committed)
-		if op.Kind == sim.Commit || op.Kind == sim.Rollback { // a rollback behind a commit tells what became of that
+		if op.Kind == sim.Commit || op.Kind == sim.Rollback { // a rollback after a commit reports the commit's outcome
 			may(open, committed)
 		}
 	case op.Answer == "rolled-back":
@@ -185,8 +193,7 @@ func (f fate) after(op *sim.Operation) (then fate) {
 	return then
 }
 
-// TestJudge: histories as they may be, and as they may not.
-func TestJudge(t *testing.T) {
+func TestJudgeAcceptsOnlyLinearizableHistories(t *testing.T) {
 	type ops = []*sim.Operation
 	queue := func(kind sim.Kind, call, back int64, incarnation, number uint64) *sim.Operation {
 		return &sim.Operation{Client: "x", Kind: kind, Call: call, Return: back, Incarnation: incarnation, Number: number}

@@ -22,16 +22,16 @@ var (
 	only   = flag.String("mutant", "", "the only mutants of TestMutants, with commas")
 )
 
-// TestMutants: every fault that is built in on purpose is found within a budget of seeds, and without any the same seeds are
-// clean. It prints a table of what each took.
+// TestMutants checks that the simulator finds every mutant within a budget of seeds, and that the first seeds
+// pass without a mutant. It prints how many seeds each one took.
 func TestMutants(t *testing.T) {
 	defer mutant.Set("")
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // worlds are small and many
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the runs are small and many
 	began := time.Now()
 	if at, what, found := hunt(*budget / 10); found {
 		t.Fatalf("seed %d fails without any mutant: %s", at, what)
 	}
-	fmt.Printf(row, "mutant", "rule", "seeds", "s", "caught by") // at once, and not only when all have been hunted
+	fmt.Printf(row, "mutant", "rule", "seeds", "s", "caught by") // t.Log would print only at the end
 	worlds, count := *budget/10, 0
 	for _, m := range mutant.All() {
 		if *only != "" && !slices.Contains(strings.Split(*only, ","), string(m)) {
@@ -50,10 +50,10 @@ func TestMutants(t *testing.T) {
 	fmt.Printf("%d mutants, %d worlds, %v\n", count, worlds, time.Since(began).Round(time.Second))
 }
 
-// row is a line of the table.
+// row is the format of a line in the table.
 const row = "%-32v %-6v %5v %6v  %v\n"
 
-// hunt runs seeds from the first on, on two worlds at a time, until one fails; at counts them from 1.
+// hunt runs consecutive seeds, two at a time, until one fails. at is its position, counted from 1.
 func hunt(seeds int) (at int, what string, found bool) {
 	var next, over atomic.Int64
 	var mu sync.Mutex
@@ -82,7 +82,7 @@ func hunt(seeds int) (at int, what string, found bool) {
 	return at, what, found
 }
 
-// fault is the first line of what a seed's world has against it, "" for nothing.
+// fault runs a seed, and returns the first line of its first violation, or "".
 func fault(seed uint64) string {
 	r := sim.Run(configOf(seed))
 	if len(r.Violations) == 0 {

@@ -22,7 +22,7 @@ var (
 	firstSeed = flag.Uint64("seed", 0, "the first seed of TestSeeds; with -seeds 1 its transcript is printed")
 	seeds     = flag.Int("seeds", 0, "how many seeds TestSeeds runs; 0: a few")
 	atMost    = flag.Duration("for", 0, "for how long TestSeeds begins worlds at most; 0: until all seeds have run")
-	// Not -skip: go test takes that for its own, and doesn't pass it on.
+	// The flag is not called -skip, because go test takes that one for itself.
 	skip = flag.String("without", "", "the numbers of faults that are left out, with commas, as a shrunk failure names them")
 	jobs = flag.Int("jobs", 0, "how many clients there are at most, as a shrunk failure names it")
 	five = flag.Bool("five", false, "whether every world has five voters")
@@ -32,12 +32,13 @@ var (
 	vendors = flag.Bool("vendors", false, "whether every world has clients of other brokers' protocols")
 )
 
-// firstFiveSeed is where worlds of five voters begin. The budgets for finding mutants are measured on the seeds below.
+// firstFiveSeed is the first seed that may have five voters. The budgets for finding mutants are measured on
+// the seeds below it.
 const firstFiveSeed = 1000
 
-// configOf is a seed's world; every fourth is in liveness mode. Every seventh has five voters: seven shares no factor
-// with the periods that choose the other kinds of worlds, so each kind also runs on five nodes.
-// For the same reason, every third has clients of other protocols.
+// configOf returns the configuration of a seed. Every fourth runs in liveness mode, every seventh has five
+// voters, and every third has clients of other protocols. Seven and three share no factor with the periods that
+// select the other kinds of run, so all combinations occur.
 func configOf(seed uint64) sim.Config {
 	cfg := sim.Config{Seed: seed, Liveness: *liveness || seed%4 == 0, Jobs: *jobs, Judge: judge}
 	cfg.Five = *five || seed >= firstFiveSeed && seed%7 == 3
@@ -53,14 +54,14 @@ func configOf(seed uint64) sim.Config {
 	return cfg
 }
 
-// tally is what many worlds came to.
+// tally sums the results of many runs.
 type tally struct {
 	mu       sync.Mutex
 	seeds    int
 	ops      int
 	faults   int
 	steps    int
-	time     time.Duration // of the worlds
+	time     time.Duration // simulated time
 	coverage map[string]int
 	failed   []uint64
 }
@@ -87,17 +88,17 @@ func (x *tally) failures() int {
 	return len(x.failed)
 }
 
-// progressEvery is after how many seeds a long run says how far it is.
+// progressEvery is the number of seeds between two progress lines.
 const progressEvery = 2_000
 
-// report is how fast it was, and what a seed is.
+// report describes the speed, and the size of an average run.
 func (x *tally) report(took time.Duration) string {
 	n, s := float64(max(x.seeds, 1)), took.Seconds()
 	return fmt.Sprintf("%d seeds in %v: %.1f seeds/s, %.0f simulated s/s; a seed has %.0f operations, %.1f faults, %.0f events, %.0f s",
 		x.seeds, took.Round(time.Millisecond), n/s, x.time.Seconds()/s, float64(x.ops)/n, float64(x.faults)/n, float64(x.steps)/n, x.time.Seconds()/n)
 }
 
-// TestSeeds runs worlds: few by itself, as many as wished by `make sim SEEDS=n`.
+// TestSeeds runs a few seeds, or as many as `make sim SEEDS=n` asks for.
 func TestSeeds(t *testing.T) {
 	if *seeds == 1 {
 		cfg := configOf(*firstSeed)
@@ -111,7 +112,7 @@ func TestSeeds(t *testing.T) {
 	if count == 0 {
 		count = 40
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(2000)) // worlds are small and many
+	defer debug.SetGCPercent(debug.SetGCPercent(2000)) // the runs are small and many
 	began := time.Now()
 	all := &tally{coverage: map[string]int{}}
 	next := make(chan uint64)
@@ -142,14 +143,13 @@ func TestSeeds(t *testing.T) {
 	explain(t, all)
 }
 
-// found are seeds that have found a fault once, of the product or of a checker.
+// found lists seeds that once exposed a bug in the product or in a checker.
 var found = []uint64{
 	7002477, 60380, 94773, 122597, 132855, 174265, 2519, 15765, 22324, 24566, 25047, 30326, 32756, 35508, 37093, 39157,
 	50839, 53012, 54420, 55239, 57997, 9565, 72055, 82229, 207104, 5876, 1743329276, 1743330320,
 }
 
-// TestSeedsThatFound runs those again.
-func TestSeedsThatFound(t *testing.T) {
+func TestSeedsThatOnceFailedPass(t *testing.T) {
 	for _, seed := range found {
 		cfg := configOf(seed)
 		if seed < 1e9 { // these were found on fewer nodes, with AMQP alone
@@ -161,7 +161,7 @@ func TestSeedsThatFound(t *testing.T) {
 	}
 }
 
-// explain tells how to replay a failure, and what happened in all worlds (K15).
+// explain prints how to replay the first failure, and checks the coverage counters (K15).
 func explain(t *testing.T, all *tally) {
 	if len(all.failed) > 0 {
 		f := shrink(configOf(slices.Min(all.failed)))
@@ -187,7 +187,7 @@ func explain(t *testing.T, all *tally) {
 		wanted = slices.Concat(mustHappen, mustHappenInLongRuns)
 	}
 	for _, k := range wanted {
-		if all.coverage[k] == 0 && !(*five && strings.HasPrefix(k, "ordeal")) { // ordeals need three nodes
+		if all.coverage[k] == 0 && !(*five && strings.HasPrefix(k, "ordeal")) { // recovery drills need three nodes
 			t.Errorf("K15: in %d seeds there was no %q", all.seeds, k)
 		}
 	}
@@ -196,7 +196,7 @@ func explain(t *testing.T, all *tally) {
 // mustHappenInLongRuns is what occurs only once or twice in 1,000 seeds, so that a short run may miss it by chance.
 var mustHappenInLongRuns = []string{"ordeal: wrecked again"}
 
-// mustHappen is what a run of some hundred seeds has to have seen, or it says little.
+// mustHappen lists the situations that a few hundred seeds must reach. Without them, a pass would prove little.
 var mustHappen = []string{
 	"election", "crash", "fault of a disk", "partition", "pause", "clock jump", "epoch ended", "node stream lost", "node frame dropped",
 	"node frame duplicated", "node frame overtaken", "node frame corrupted", "socket cut", "socket jammed", "client failover",

@@ -13,16 +13,16 @@ import (
 	"github.com/oncemq/oncemq/internal/sim"
 )
 
-// failure is a world that failed, made as small as the shrinker can.
+// failure is a failing run, minimized by the shrinker.
 type failure struct {
 	cfg        sim.Config
 	result     *sim.Result
 	what       string
-	command    string // that replays it
+	command    string // the command that replays it
 	transcript []byte
 }
 
-// shrink shrinks a failing world, and runs it once more for its transcript.
+// shrink minimizes a failing run, and runs it once more for its transcript.
 func shrink(cfg sim.Config) *failure {
 	cfg, r := sim.Shrink(cfg)
 	f := &failure{
@@ -36,7 +36,7 @@ func shrink(cfg sim.Config) *failure {
 	return f
 }
 
-// replay is the command that runs a world alone.
+// replay returns the command that repeats a run.
 func replay(cfg sim.Config, r *sim.Result) string {
 	var left []string
 	for i := range r.Planned {
@@ -47,13 +47,13 @@ func replay(cfg sim.Config, r *sim.Result) string {
 	return fmt.Sprintf("make sim SEEDS=1 SEED=%d JOBS=%d SKIP=%s", cfg.Seed, cfg.Jobs, strings.Join(left, ","))
 }
 
-// end is the last lines of the transcript.
+// end returns the last lines of the transcript.
 func (f *failure) end(lines int) string {
 	all := strings.Split(string(f.transcript), "\n")
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
 
-// keep writes the transcript, with the command in front, to a file of the directory.
+// keep writes the command and the transcript to a file in dir.
 func (f *failure) keep(dir string) (path string, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
@@ -64,9 +64,9 @@ func (f *failure) keep(dir string) (path string, err error) {
 	return path, os.WriteFile(path, append([]byte(f.what+"\n"+f.command+"\n\n"), f.transcript...), 0o644)
 }
 
-// TestShrink: a failure that takes a fault to happen (here: what some administrator is never told) is shrunk to a world with fewer
-// faults, which still fails, and so does the world of the command that is printed.
-func TestShrink(t *testing.T) {
+// The test treats an unanswered admin request as a failure, because that needs a fault. The shrunk run must
+// have fewer faults and still fail, and the printed command must reproduce it.
+func TestShrunkFailureHasFewerFaultsAndReplays(t *testing.T) {
 	unanswered := func(o *sim.Object) string {
 		if slices.ContainsFunc(o.Operations, func(op *sim.Operation) bool { return op.Return == 0 && !o.Transaction }) {
 			return "somebody was not told"
@@ -86,7 +86,7 @@ func TestShrink(t *testing.T) {
 		}
 		f := shrink(cfg)
 		if f.result.Faults == 0 && len(f.result.Violations) > 0 {
-			continue // it takes none: a member that was removed took the answer along
+			continue // it needs no fault: the answer was lost with a removed member
 		}
 		shrunk++
 		if f.result.Faults == 0 || f.result.Faults >= before.Faults || len(f.result.Violations) == 0 {
@@ -108,7 +108,8 @@ func TestShrink(t *testing.T) {
 	}
 }
 
-// fromCommand is the world of a printed command, by way of the flags that its make target sets.
+// fromCommand parses a printed command into the flags that its make target sets, and returns their
+// configuration.
 func fromCommand(t *testing.T, command string) sim.Config {
 	parts := regexp.MustCompile(`^make sim SEEDS=1 SEED=(\d+) JOBS=(\d+) SKIP=([\d,]*)$`).FindStringSubmatch(command)
 	if parts == nil {

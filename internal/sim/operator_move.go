@@ -8,30 +8,31 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// meddler is an operator who closes the connections of the other jobs, and moves messages to and fro between two queues, by what any node has shown, however
-// old; what isn't answered is asked again. No state may have more of them than were sent, nor fewer than one before it had (K1, K3).
-type meddler struct {
+// moveOperator is an operator that closes other clients' connections, and moves messages back and forth between
+// two queues. It acts on what any node shows, however stale, and repeats unanswered commands. The two queues
+// together may never have more messages than it has sent, nor fewer than they had at an earlier index (K1, K3).
+type moveOperator struct {
 	operator
 	sent  uint64
-	seen  uint64 // the most that a state had,
-	index uint64 // behind this entry
+	seen  uint64 // the highest total that any node has shown
+	index uint64 // the applied index at which it was shown
 }
 
-var meddled = [2]string{"moved.0", "moved.1"}
+var movedQueues = [2]string{"moved.0", "moved.1"}
 
-func (w *workload) startMeddler() {
-	x := &meddler{operator: operator{w: w.cluster}}
-	x.do(&command.QueueCreate{Name: meddled[0]}, func(command.Effect) {
-		x.do(&command.QueueCreate{Name: meddled[1]}, func(command.Effect) { x.step() })
+func (w *workload) startMoveOperator() {
+	x := &moveOperator{operator: operator{w: w.cluster}}
+	x.do(&command.QueueCreate{Name: movedQueues[0]}, func(command.Effect) {
+		x.do(&command.QueueCreate{Name: movedQueues[1]}, func(command.Effect) { x.step() })
 	})
 }
 
-func (x *meddler) do(c command.Command, then func(command.Effect)) {
+func (x *moveOperator) do(c command.Command, then func(command.Effect)) {
 	x.w.ops++
 	x.ask(func() command.Command { return c }, then)
 }
 
-func (x *meddler) step() {
+func (x *moveOperator) step() {
 	w := x.w
 	next := func(what string) func(command.Effect) {
 		return func(e command.Effect) {
@@ -43,7 +44,7 @@ func (x *meddler) step() {
 	}
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	switch pick := w.rng.IntN(10); {
-	case w.calm:
+	case w.healed:
 	case !n.up || n.epoch == 0:
 		next("")(command.Effect{})
 	case pick == 0 && len(n.step.Machine().Connections()) > 0:
@@ -53,11 +54,11 @@ func (x *meddler) step() {
 		x.sent++
 		m := msgcodec.AppendApplicationProperties(nil,
 			msgcodec.Map{{Key: "_AMQ_DUPL_ID", Value: strconv.FormatUint(x.sent, 10)}})
-		x.do(&command.Publish{Address: meddled[0], Message: m}, next(""))
+		x.do(&command.Publish{Address: movedQueues[0], Message: m}, next(""))
 	default:
 		x.check(n)
-		list, life, _, _, _ := n.step.Machine().Browse(nil, meddled[pick%2], 0, 0, 3, nil)
-		move := &command.Move{From: meddled[pick%2], Life: life, To: meddled[1-pick%2]}
+		list, incarnation, _, _, _ := n.step.Machine().Browse(nil, movedQueues[pick%2], 0, 0, 3, nil)
+		move := &command.Move{From: movedQueues[pick%2], Life: incarnation, To: movedQueues[1-pick%2]}
 		for _, m := range list {
 			move.Positions = append(move.Positions, m.Position)
 		}
@@ -65,9 +66,9 @@ func (x *meddler) step() {
 	}
 }
 
-func (x *meddler) check(n *node) {
-	a, _ := n.step.Machine().Queue(meddled[0])
-	b, _ := n.step.Machine().Queue(meddled[1])
+func (x *moveOperator) check(n *node) {
+	a, _ := n.step.Machine().Queue(movedQueues[0])
+	b, _ := n.step.Machine().Queue(movedQueues[1])
 	switch sum, index := a.Depth+b.Depth, n.step.Status().Applied; {
 	case sum > x.sent:
 		x.w.fail("K3", "n%d has %d of the operator's %d messages", n.id, sum, x.sent)

@@ -8,26 +8,26 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// foreign is what clients that are not ours have in common: an engine.Conn that is made anew, on the next node, whenever its
-// connection is lost.
-type foreign struct {
+// amqpClient is the common part of the simulated third-party AMQP clients. Whenever it loses its connection, it
+// opens a new one to the next node.
+type amqpClient struct {
 	dialer
-	conn   *engine.Conn // nil: not connected
+	conn   *engine.Conn // nil while disconnected
 	tickAt time.Time
 
-	session *engine.Session // the one of the present connection, once it is begun
-	patient bool            // it leaves it to its node to end a connection that comes to nothing
+	session *engine.Session // the session of the current connection, once it has begun
+	patient bool            // it waits for the node to close a connection that never opens
 
-	open  func() *amqp.Open              // what a connection begins with
-	begin func() *amqp.Begin             // and its session
-	event func(ev *engine.Event)         // all that isn't the connection's own
-	reset func()                         // the connection is gone, and all that hung on it
-	spoil func(out []byte) (sent []byte) // what is done to the bytes on their way out; nil: nothing
+	open  func() *amqp.Open              // returns the Open frame of each connection
+	begin func() *amqp.Begin             // returns the Begin frame of its session
+	event func(ev *engine.Event)         // handles all events except those of the connection itself
+	reset func()                         // drops all state of a lost connection
+	spoil func(out []byte) (sent []byte) // corrupts outgoing bytes, if it is not nil
 }
 
-// newForeign starts a client by that name; its functions are to be set before the world goes on.
-func (w *workload) newForeign(name string) *foreign {
-	g := &foreign{dialer: w.newDialer(name)}
+// newAMQPClient starts a client. The caller must set its callbacks before the next event runs.
+func (w *workload) newAMQPClient(name string) *amqpClient {
+	g := &amqpClient{dialer: w.newDialer(name)}
 	g.a.m = g
 	g.open = func() *amqp.Open { return amqp.NewOpen(name) }
 	g.begin = amqp.NewBegin
@@ -35,21 +35,21 @@ func (w *workload) newForeign(name string) *foreign {
 	return g
 }
 
-// sole is the Open of a client that is to have one connection at a time: a new one ends the former.
-func (g *foreign) sole() *amqp.Open {
+// sole returns an Open frame that asks for only one connection for the container ID.
+func (g *amqpClient) sole() *amqp.Open {
 	o := amqp.NewOpen(g.a.name)
 	o.DesiredCapabilities = []msgcodec.Symbol{amqp.CapSoleConnection}
 	return o
 }
 
-// reconnect drops everything and plans the next dial.
-func (g *foreign) reconnect(pause time.Duration) {
+// reconnect drops the connection's state, and schedules the next dial.
+func (g *amqpClient) reconnect(pause time.Duration) {
 	g.reset()
 	g.conn, g.session, g.tickAt = nil, nil, time.Time{}
 	g.redial(pause)
 }
 
-func (g *foreign) dialed(serial uint32, err error) {
+func (g *amqpClient) dialed(serial uint32, err error) {
 	if serial != g.serial {
 		return
 	}
@@ -66,19 +66,19 @@ func (g *foreign) dialed(serial uint32, err error) {
 	})
 }
 
-// hangUp breaks the connection, and makes a new one.
-func (g *foreign) hangUp() {
+// hangUp resets the connection, and opens a new one.
+func (g *amqpClient) hangUp() {
 	g.a.hangUp(false)
 	g.reconnect(0)
 }
 
-func (g *foreign) lost(serial uint32, _ error) {
+func (g *amqpClient) lost(serial uint32, _ error) {
 	if serial == g.serial {
 		g.reconnect(g.w.between(0, 200*time.Millisecond))
 	}
 }
 
-func (g *foreign) input(serial uint32, b []byte) int {
+func (g *amqpClient) input(serial uint32, b []byte) int {
 	if serial != g.serial || g.conn == nil {
 		return len(b)
 	}
@@ -90,7 +90,7 @@ func (g *foreign) input(serial uint32, b []byte) int {
 	return n
 }
 
-func (g *foreign) output(serial uint32) []byte {
+func (g *amqpClient) output(serial uint32) []byte {
 	if serial != g.serial || g.conn == nil {
 		return nil
 	}
@@ -101,22 +101,22 @@ func (g *foreign) output(serial uint32) []byte {
 	return out
 }
 
-func (g *foreign) deadline() time.Time {
+func (g *amqpClient) deadline() time.Time {
 	if g.conn != nil {
 		return g.tickAt
 	}
 	return g.dialer.deadline()
 }
 
-func (g *foreign) tick() {
+func (g *amqpClient) tick() {
 	if g.conn != nil {
 		g.tickAt = g.conn.Tick(g.now())
 		g.work()
 	}
 }
 
-// work takes the engine's events. What a tick finds, such as a silent peer, is an event as well.
-func (g *foreign) work() {
+// work handles the engine's events, including those that a tick produces, such as an idle time-out.
+func (g *amqpClient) work() {
 	for g.conn != nil {
 		ev, ok := g.conn.Next()
 		if !ok {
@@ -129,7 +129,7 @@ func (g *foreign) work() {
 	}
 }
 
-func (g *foreign) happened(ev *engine.Event) {
+func (g *amqpClient) happened(ev *engine.Event) {
 	switch ev.Kind {
 	case engine.Opened:
 		if _, err := g.conn.Begin(*g.begin()); err != nil {
@@ -139,22 +139,22 @@ func (g *foreign) happened(ev *engine.Event) {
 		g.session = ev.Session
 		g.event(ev)
 	case engine.Closed:
-		g.w.say("%s is closed: %v", g.a.name, ev.Err)
+		g.w.logf("%s is closed: %v", g.a.name, ev.Err)
 		g.reconnect(g.w.between(0, 200*time.Millisecond))
 	case engine.SessionEnded:
 		g.event(ev)
-		g.w.say("%s: its session has ended: %v", g.a.name, ev.Err)
+		g.w.logf("%s: its session has ended: %v", g.a.name, ev.Err)
 		g.hangUp()
 	case engine.LinkDetached:
-		g.w.say("%s: a link is detached: %v", g.a.name, ev.Err)
+		g.w.logf("%s: a link is detached: %v", g.a.name, ev.Err)
 		g.hangUp()
 	default:
 		g.event(ev)
 	}
 }
 
-// soon does something a little later, if the connection is still the same.
-func (g *foreign) soon(pause time.Duration, f func()) {
+// soon runs f after a random delay of up to pause, unless the connection has been replaced by then.
+func (g *amqpClient) soon(pause time.Duration, f func()) {
 	serial := g.serial
 	g.a.soon(0, pause, func() {
 		if g.serial == serial && g.conn != nil {
@@ -164,8 +164,8 @@ func (g *foreign) soon(pause time.Duration, f func()) {
 	})
 }
 
-// close ends the connection in order. A node that is gone does not answer: then the socket ends without.
-func (g *foreign) close() {
+// close closes the connection gracefully. If the node does not answer in time, it resets the socket.
+func (g *amqpClient) close() {
 	if g.conn == nil {
 		return
 	}
@@ -178,8 +178,8 @@ func (g *foreign) close() {
 	})
 }
 
-// sender attaches a sender link with a target, or nil and the reason.
-func (g *foreign) sender(name, queue string, capabilities ...msgcodec.Symbol) (*engine.Link, error) {
+// sender attaches a sender link to a queue.
+func (g *amqpClient) sender(name, queue string, capabilities ...msgcodec.Symbol) (*engine.Link, error) {
 	a := *amqp.NewAttach(name, amqp.RoleSender)
 	a.Source = &amqp.Source{Address: msgcodec.Some(g.a.name), Outcomes: outcomes}
 	a.Target = &amqp.Target{Address: msgcodec.Some(queue)}
@@ -191,7 +191,7 @@ func (g *foreign) sender(name, queue string, capabilities ...msgcodec.Symbol) (*
 }
 
 // receiver attaches a receiver link without credit.
-func (g *foreign) receiver(name, queue string) (*engine.Link, error) {
+func (g *amqpClient) receiver(name, queue string) (*engine.Link, error) {
 	a := *amqp.NewAttach(name, amqp.RoleReceiver)
 	a.Source = &amqp.Source{Address: msgcodec.Some(queue), Outcomes: outcomes, DefaultOutcome: &amqp.Modified{
 		DeliveryFailed: true,

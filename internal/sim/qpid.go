@@ -12,13 +12,15 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// plain is a client as Qpid JMS is one: none of our capabilities, one session, local transactions. It waits for declared, sends
-// each message and waits for its answer, settles what it consumes in the transaction and unsettled, and reconnects anew: what
-// a lost connection had in hand is rolled back, or unknown where the discharge was on its way; a message sent by itself it says again, under
-// its message-id, over its link attached anew, until that is answered: it must be stored once (C9). Now and then it stops its
-// consumer, as JMS's Connection.stop does.
-type plain struct {
-	*foreign
+// qpidClient imitates Qpid JMS. It uses none of our extensions, and has one session with local transactions. It
+// waits for the answer to each declare and each send, and acknowledges messages inside the transaction without
+// settling them. Sometimes it stops its consumer, as Connection.stop does in JMS.
+//
+// When it loses its connection, the open transaction counts as rolled back, or as unknown if the discharge was
+// already written. It resends an unanswered non-transacted message with the same message ID on the reattached
+// link. The broker must store that message once (C9).
+type qpidClient struct {
+	*amqpClient
 	in, out   string
 	rcv, snd  *engine.Link
 	co        *engine.Link
@@ -28,26 +30,26 @@ type plain struct {
 	number    int
 	t         *txn
 	txn       []byte
-	control   *engine.Delivery // to the coordinator, not answered
-	discharge bool             // control ends the transaction
+	control   *engine.Delivery // an unanswered request to the coordinator
+	discharge bool             // control is a discharge, not a declare
 	sending   *engine.Delivery
-	sent      *message // by itself
-	again     *message // the same, to be said again
+	sent      *message // the unanswered message, if it was sent outside a transaction
+	again     *message // that message, if it must be resent
 	steps     int
-	starved   bool   // it waits for credit
-	credit    uint32 // of its consumer
-	stopped   bool   // its consumer
+	starved   bool   // it is waiting for credit
+	credit    uint32 // the consumer's credit
+	stopped   bool   // the consumer is stopped
 	leaving   bool
 }
 
-// taken is a delivery that waits for its transaction.
+// taken is a prefetched delivery.
 type taken struct {
 	d *engine.Delivery
 	m *message
 }
 
-func (w *workload) newPlain(name, in, out string, transactions int) *plain {
-	p := &plain{foreign: w.newForeign(name), in: in, out: out, left: transactions, credit: 5}
+func (w *workload) newQpidClient(name, in, out string, transactions int) *qpidClient {
+	p := &qpidClient{amqpClient: w.newAMQPClient(name), in: in, out: out, left: transactions, credit: 5}
 	if w.chance(50) {
 		p.credit = 100
 	}
@@ -60,8 +62,8 @@ func (w *workload) newPlain(name, in, out string, transactions int) *plain {
 	return p
 }
 
-// forget drops what hung on the connection.
-func (p *plain) forget() {
+// forget drops the state of a lost connection.
+func (p *qpidClient) forget() {
 	if p.t != nil {
 		p.abandon()
 	}
@@ -73,8 +75,8 @@ func (p *plain) forget() {
 	p.waiting, p.control, p.sending, p.sent, p.txn, p.stopped = nil, nil, nil, nil, nil, false
 }
 
-// abandon ends a transaction whose connection is gone.
-func (p *plain) abandon() {
+// abandon ends the open transaction after the connection is lost.
+func (p *qpidClient) abandon() {
 	t := p.t
 	p.t = nil
 	if t.asked && p.discharge && p.control != nil && p.control.Written() {
@@ -85,14 +87,14 @@ func (p *plain) abandon() {
 	t.decide(p.w.checker, undone, p.a.name)
 }
 
-func (p *plain) moved(ev *engine.Event) {
+func (p *qpidClient) moved(ev *engine.Event) {
 	switch ev.Kind {
 	case engine.SessionBegun:
 		p.attach()
 	case engine.Received:
 		m := p.w.checker.delivered(p.a.name, p.in, bytes.Clone(ev.Delivery.Payload))
 		if m != nil {
-			p.w.checker.handedOut(p.a, m, p.in, attemptOf(ev.Delivery.Tag()), p.w.now)
+			p.w.checker.checkFencing(p.a, m, p.in, attemptOf(ev.Delivery.Tag()), p.w.now)
 			p.waiting = append(p.waiting, taken{ev.Delivery, m})
 		}
 	case engine.Disposed:
@@ -107,8 +109,8 @@ func (p *plain) moved(ev *engine.Event) {
 	}
 }
 
-// attach attaches the three links.
-func (p *plain) attach() {
+// attach attaches the links to the coordinator, the output queue and the input queue.
+func (p *qpidClient) attach() {
 	co := *amqp.NewAttach("tx", amqp.RoleSender)
 	co.Source = &amqp.Source{Outcomes: outcomes}
 	co.Coordinator = &amqp.Coordinator{Capabilities: []msgcodec.Symbol{amqp.CapLocalTransactions}}
@@ -123,9 +125,9 @@ func (p *plain) attach() {
 	_ = p.rcv.SetCredit(p.credit, false)
 }
 
-// stop takes the consumer's credit away for a while.
-func (p *plain) stop() {
-	if p.stopped || p.w.winding {
+// stop withdraws the consumer's credit for a while.
+func (p *qpidClient) stop() {
+	if p.stopped || p.w.windingDown {
 		return
 	}
 	p.w.count("consumer stopped")
@@ -141,8 +143,8 @@ func (p *plain) stop() {
 	})
 }
 
-// think plans the next step on this connection.
-func (p *plain) think() {
+// think schedules the next step on this connection.
+func (p *qpidClient) think() {
 	p.steps++
 	p.starved = false
 	steps := p.steps
@@ -153,19 +155,19 @@ func (p *plain) think() {
 	})
 }
 
-// next begins a transaction, works in it, or ends it.
-func (p *plain) next() {
+// next begins a transaction, adds an operation to it, or ends it.
+func (p *qpidClient) next() {
 	switch {
 	case p.control != nil || p.sending != nil || p.co == nil || p.co.Credit() == 0 || p.snd.Credit() == 0:
 		p.starved = p.control == nil && p.sending == nil
-		return // answers or credit will bring us back
+		return // an answer or new credit schedules the next step
 	case p.again != nil:
 		p.w.count("plain send said again")
 		p.sent, p.again = p.again, nil
 		p.sending = p.send(p.snd, nil, p.payload(p.sent))
 		return
-	case p.t == nil && p.w.winding:
-		return // what it holds stays with it, until it is to leave
+	case p.t == nil && p.w.windingDown:
+		return // it keeps its prefetched messages until leave
 	case p.t == nil && p.left == 0:
 		p.leave()
 		return
@@ -183,7 +185,7 @@ func (p *plain) next() {
 		p.t = p.w.checker.newTx(fmt.Sprintf("%s/%d", p.a.name, p.number))
 		p.control, p.discharge = p.send(p.co, nil, msgcodec.AppendAMQPValue(nil, &amqp.Declare{})), false
 		return
-	case len(p.t.sends)+len(p.t.settles) > 0 && p.w.chance(40) || p.w.winding:
+	case len(p.t.sends)+len(p.t.settles) > 0 && p.w.chance(40) || p.w.windingDown:
 		p.end(p.w.chance(80))
 		return
 	case p.w.chance(60) && len(p.waiting) > 0:
@@ -199,12 +201,12 @@ func (p *plain) next() {
 	p.think()
 }
 
-// payload is a message with its id.
-func (p *plain) payload(m *message) []byte {
+// payload encodes a message with its message ID.
+func (p *qpidClient) payload(m *message) []byte {
 	return m.encode(&msgcodec.Properties{MessageID: m.id})
 }
 
-func (p *plain) send(l *engine.Link, state amqp.DeliveryState, payload []byte) *engine.Delivery {
+func (p *qpidClient) send(l *engine.Link, state amqp.DeliveryState, payload []byte) *engine.Delivery {
 	p.tag++
 	d, err := l.Send(engine.Transfer{Tag: binary.BigEndian.AppendUint64(nil, p.tag), State: state, Payload: [][]byte{payload}})
 	if err != nil {
@@ -213,14 +215,14 @@ func (p *plain) send(l *engine.Link, state amqp.DeliveryState, payload []byte) *
 	return d
 }
 
-// consume settles the oldest message in the transaction.
-func (p *plain) consume() {
+// consume accepts the oldest prefetched message in the transaction.
+func (p *qpidClient) consume() {
 	x := p.waiting[0]
 	p.waiting = p.waiting[1:]
 	if x.d.Settled {
 		return
 	}
-	h := &holding{m: x.m, tx: p.t}
+	h := &consumeAttempt{m: x.m, tx: p.t}
 	x.m.settles = append(x.m.settles, h)
 	p.t.settles = append(p.t.settles, h)
 	p.w.ops++
@@ -230,7 +232,7 @@ func (p *plain) consume() {
 	}
 }
 
-func (p *plain) end(commit bool) {
+func (p *qpidClient) end(commit bool) {
 	p.t.asked = commit
 	for _, m := range p.t.sends {
 		m.begun = m.begun || commit
@@ -240,8 +242,8 @@ func (p *plain) end(commit bool) {
 		msgcodec.AppendAMQPValue(nil, &amqp.Discharge{TxnID: p.txn, Fail: !commit})), true
 }
 
-// disposed takes the broker's answers.
-func (p *plain) disposed(d *engine.Delivery, state amqp.DeliveryState) {
+// disposed handles the broker's answer to a declare, a discharge or a send.
+func (p *qpidClient) disposed(d *engine.Delivery, state amqp.DeliveryState) {
 	switch {
 	case d == p.control && !p.discharge:
 		p.control = nil
@@ -274,7 +276,7 @@ func (p *plain) disposed(d *engine.Delivery, state amqp.DeliveryState) {
 	p.think()
 }
 
-func (p *plain) decided(state amqp.DeliveryState) {
+func (p *qpidClient) decided(state amqp.DeliveryState) {
 	t := p.t
 	p.t, p.txn = nil, nil
 	_, ok := state.(*amqp.Accepted)
@@ -286,11 +288,11 @@ func (p *plain) decided(state amqp.DeliveryState) {
 	default:
 		t.decide(p.w.checker, undone, p.a.name)
 	}
-	// What waits was handed out before; it stays ours.
+	// The prefetched messages were not part of the transaction, so they stay with this client.
 }
 
-// leave closes the connection, for good.
-func (p *plain) leave() {
+// leave closes the connection permanently.
+func (p *qpidClient) leave() {
 	if !p.leaving {
 		p.leaving = true
 		p.close()
@@ -298,23 +300,23 @@ func (p *plain) leave() {
 	}
 }
 
-// gone says that there is to be no connection any more.
-func (p *plain) gone() bool { return p.a.dead || p.leaving && p.conn == nil }
+// gone reports whether the client needs no further connection.
+func (p *qpidClient) gone() bool { return p.a.dead || p.leaving && p.conn == nil }
 
-func (p *plain) over() bool {
+func (p *qpidClient) over() bool {
 	idle := p.t == nil && p.sent == nil && p.again == nil && p.control == nil && p.sending == nil
-	return p.gone() || p.w.winding && !p.leaving && idle && p.co != nil && p.co.Attached()
+	return p.gone() || p.w.windingDown && !p.leaving && idle && p.co != nil && p.co.Attached()
 }
 
-// holds counts what it has not settled of a queue, as far as the broker knows.
-func (p *plain) holds(queue string) uint64 {
+// holds returns the number of its deliveries from a queue that the broker considers unsettled.
+func (p *qpidClient) holds(queue string) uint64 {
 	if queue != p.in || p.rcv == nil || p.a.dead {
 		return 0
 	}
 	return uint64(p.rcv.Unsettled())
 }
 
-func (p *plain) about() string {
+func (p *qpidClient) about() string {
 	s := p.a.name + " (plain)"
 	if p.conn == nil {
 		return s + " has no connection"

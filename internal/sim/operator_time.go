@@ -6,10 +6,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// civilSlack is how far the cluster's civil time may be ahead of the world's once it was set, while all clocks are right.
-const civilSlack = time.Second
+// wallClockSlack is how far the cluster's wall-clock time may be ahead of the true time, after it was set and
+// while all clocks are right.
+const wallClockSlack = time.Second
 
-// extras adds, here and there, what an operator does beside changing the members.
+// extras inserts setTime and finalize among the operator's steps, at random.
 func (o *operator) extras() {
 	for _, step := range []func(){o.setTime, o.finalize} {
 		if o.w.chance(40) {
@@ -19,16 +20,17 @@ func (o *operator) extras() {
 	}
 }
 
-// setTime puts a clock that was wrong right: those of the machines first, then the cluster's civil time, which goes back only so [4.5]. Once
-// it is answered no leader brings the former time back, whatever it knew.
+// setTime lets the leader's clock run ahead, and then corrects it. It fixes the machines' clocks first, and
+// then sets the cluster's wall-clock time, which is the only way for that time to go back [4.5]. Once that is
+// confirmed, no leader may restore the old time.
 func (o *operator) setTime() {
 	w := o.w
 	wrong := w.leader()
-	wrong.civil = time.Duration(1+w.rng.IntN(20)) * 15 * time.Minute
-	w.say("n%d's wall clock is off by %v, and nobody sees it for a while", wrong.id, wrong.civil)
+	wrong.wallOffset = time.Duration(1+w.rng.IntN(20)) * 15 * time.Minute
+	w.logf("n%d's wall clock is off by %v, and nobody sees it for a while", wrong.id, wrong.wallOffset)
 	w.after(w.between(200*time.Millisecond, time.Second), func() {
 		for _, n := range w.nodes {
-			n.civil = 0
+			n.wallOffset = 0
 		}
 		w.clocksRight = true
 		set := func() command.Command {
@@ -39,15 +41,16 @@ func (o *operator) setTime() {
 				w.fail("K6", "civil time can't be set: %s", e.Refusal.Description)
 			}
 			w.count("civil time set")
-			w.say("civil time is set, and was %v ahead", time.UnixMilli(e.Civil).Sub(began.Add(w.now)).Round(time.Second))
+			w.logf("civil time is set, and was %v ahead", time.UnixMilli(e.Civil).Sub(began.Add(w.now)).Round(time.Second))
 			w.timeSet = true
 			o.done()
 		})
 	})
 }
 
-// checkCivil compares the cluster's civil time with the world's, if it was set when all clocks were right (K6).
-func (w *cluster) checkCivil() {
+// checkWallClock checks that the cluster's wall-clock time has not jumped ahead again since it was set, if all
+// clocks stayed right (K6).
+func (w *cluster) checkWallClock() {
 	if !w.timeSet || !w.clocksRight || w.fatal != "" {
 		return
 	}
@@ -55,12 +58,12 @@ func (w *cluster) checkCivil() {
 	if m == nil {
 		return
 	}
-	if ahead := time.UnixMilli(m.Stamp().Civil).Sub(began.Add(w.now)); ahead > civilSlack {
+	if ahead := time.UnixMilli(m.Stamp().Civil).Sub(began.Add(w.now)); ahead > wallClockSlack {
 		w.fail("K6", "civil time was set, and is %v ahead again", ahead)
 	}
 }
 
-// finalize asks for the next feature level, which no binary of a world knows: the cluster has to refuse [7.1].
+// finalize requests the next feature level. No node supports it, so the cluster must refuse [7.1].
 func (o *operator) finalize() {
 	w := o.w
 	m := w.machine()
@@ -75,7 +78,7 @@ func (o *operator) finalize() {
 			w.fail("K6", "the cluster went up to level %d, which nobody knows", level+1)
 		} else {
 			w.count("finalize refused")
-			w.say("level %d is refused: %s", level+1, e.Refusal.Description)
+			w.logf("level %d is refused: %s", level+1, e.Refusal.Description)
 		}
 		o.done()
 	})

@@ -11,49 +11,52 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 )
 
-// Config is one world.
+// Config describes one simulation.
 type Config struct {
-	// Seed decides everything.
+	// Seed determines every random choice.
 	Seed uint64
 	// Liveness heals only a majority. The other nodes stay dead, frozen, partly cut off or with bad disks, and all
 	// clients must still finish within a bound (K10). Without it, all nodes are healed.
 	Liveness bool
-	// Nodes is 1 or 3 (default 3, and now and then 1 by the seed).
+	// Nodes is the number of nodes, 1 or 3. If it is 0, the seed chooses, usually 3.
 	Nodes int
-	// Five makes it a world with five voters, of which two fail at once. Nodes must be 0.
+	// Five gives the cluster five voters, of which two fail at once. Nodes must be 0.
 	Five bool
 	// Vendors adds clients that speak the protocols of other brokers.
 	Vendors bool
-	// Skip drops the faults with these numbers, in the order of their planning: the shrinker's.
+	// Skip leaves out the faults with these numbers, counted in the order of planning. The shrinker sets it.
 	Skip map[int]bool
-	// Jobs, if not 0, bounds the clients: the shrinker's.
+	// Jobs limits the number of clients, unless it is 0. The shrinker sets it.
 	Jobs int
-	// Retain, if not 0, is how many bytes of the log are kept for a node that is behind: few, so that it needs a checkpoint.
+	// Retain, unless it is 0, is how many bytes of log are kept for a lagging node. A small value forces
+	// checkpoints.
 	Retain int64
-	// MaxSteps bounds the events (default 3 million).
+	// MaxSteps limits the number of events. The default is 300,000.
 	MaxSteps int
-	// Judge says what is wrong with an object's history, "" for nothing (K7); nil: nobody does.
+	// Judge checks an object's history for linearizability (K7), and returns the problem or "". If Judge is
+	// nil, that check is skipped.
 	Judge func(*Object) string
-	// Trace takes the transcript; nil: only its hash is kept.
+	// Trace receives the transcript. If it is nil, only the hash is kept.
 	Trace io.Writer
 }
 
-// Result is how a world ended.
+// Result is the outcome of a simulation.
 type Result struct {
-	// Violations are what the checkers found, empty for a good world.
+	// Violations lists what the checkers found. It is empty if the run passed.
 	Violations []string
-	// Sum is a hash over the transcript and all bytes on all wires.
+	// Sum is a hash of the transcript and of all network traffic.
 	Sum uint64
-	// Coverage counts what happened (K15).
+	// Coverage counts the situations that occurred, by name (K15).
 	Coverage map[string]int
-	// Planned is how many faults were drawn, Faults how many of them were not left out, Clients how many clients there were, Ops how many operations clients asked for, Steps how many events there were.
+	// Planned is the number of faults that were chosen, and Faults the number that were not skipped. Clients,
+	// Ops and Steps count the clients, their operations and the events.
 	Planned, Faults, Clients, Ops, Steps int
-	// Time is how long the world lasted, in its own time.
+	// Time is the simulated duration of the run.
 	Time time.Duration
 }
 
-// world is one run. It takes its parts through the phases: start, faults, healing, drain and verdict.
-type world struct {
+// simulation is one run. It takes its parts through the phases: start, faults, healing, drain and final checks.
+type simulation struct {
 	*kernel
 	checker  *checker
 	cluster  *cluster
@@ -61,16 +64,17 @@ type world struct {
 	injector *injector
 }
 
-// Run is one world from its beginning to its verdict. A panic, of the product or of the world, is a violation.
+// Run runs one simulation to its end. A panic in the product or in the simulator is reported as a violation.
 func Run(cfg Config) (r *Result) {
 	if cfg.MaxSteps == 0 {
 		cfg.MaxSteps = 300_000
 	}
-	w := newWorld(cfg)
+	w := newSimulation(cfg)
 	defer func() {
 		if p := recover(); p != nil {
 			w.fail("K14", "panic: %v", p)
-			w.violations[len(w.violations)-1] += "\n" + string(debug.Stack()) // addresses differ: not in the transcript
+			// kept out of the transcript, because its addresses vary
+			w.violations[len(w.violations)-1] += "\n" + string(debug.Stack())
 			r = w.result()
 		}
 	}()
@@ -78,52 +82,52 @@ func Run(cfg Config) (r *Result) {
 	if cfg.Retain > 0 {
 		w.knobs.limits.RetainBytes, w.knobs.limits.LogFlushBytes, w.knobs.limits.KeepEvery = cfg.Retain, cfg.Retain, 50*time.Millisecond
 	}
-	w.say("seed %d, liveness %v, knobs %+v", cfg.Seed, cfg.Liveness, w.knobs)
-	w.found()
+	w.logf("seed %d, liveness %v, knobs %+v", cfg.Seed, cfg.Liveness, w.knobs)
+	w.bootstrap()
 	w.startJobs()
 	w.injector.planFaults()
-	w.injector.planOrdeal()
+	w.injector.planDrill()
 	w.injector.planDoubleFaults()
 	w.cluster.runUntil(w.knobs.length, nil)
 	w.heal()
 	w.workOn()
 	w.finish()
-	return w.verdict()
+	return w.finalChecks()
 }
 
-// verdict drains the queues and calls the checkers.
-func (w *world) verdict() *Result {
+// finalChecks drains the queues and runs the checkers.
+func (w *simulation) finalChecks() *Result {
 	w.drain()
 	w.check()
 	w.close()
 	w.checker.judge()
-	w.say("end: %d operations, %d faults, %d violations", w.ops, w.injector.faults, len(w.violations))
+	w.logf("end: %d operations, %d faults, %d violations", w.ops, w.injector.faults, len(w.violations))
 	return w.result()
 }
 
-// result is what there is to be said of the world up to now.
-func (w *world) result() *Result {
+// result returns the result of the run so far.
+func (w *simulation) result() *Result {
 	return &Result{
 		Violations: w.violations, Sum: w.trace.sum, Coverage: w.coverage, Planned: w.knobs.faults, Faults: w.injector.faults,
 		Clients: len(w.workload.jobs), Ops: w.ops, Steps: w.steps, Time: w.now,
 	}
 }
 
-// close ends what goes on in real disks, and lets all that they hold count for the world's sum.
-func (w *world) close() {
+// close stops the background work of real disks, and adds their contents to the run's hash.
+func (w *simulation) close() {
 	for _, n := range w.cluster.nodes {
 		n.disk.Kill()
 		if n.disk.real != nil {
-			n.disk.real.each(w.mix)
+			n.disk.real.each(w.hash)
 		}
 	}
 }
 
-// found makes the nodes and starts them.
-func (w *world) found() {
+// bootstrap creates and starts the initial nodes, and waits until each has an epoch.
+func (w *simulation) bootstrap() {
 	count := w.cfg.Nodes
 	if w.cfg.Five {
-		count = w.fiveFounders()
+		count = w.initialSize()
 	} else if count == 0 {
 		count = 3
 		if w.chance(5) {
@@ -131,9 +135,9 @@ func (w *world) found() {
 		}
 	}
 	for range count {
-		w.cluster.founders = append(w.cluster.founders, command.NodeID(w.cluster.newNode(count == 1).id))
+		w.cluster.initialVoters = append(w.cluster.initialVoters, command.NodeID(w.cluster.newNode(count == 1).id))
 	}
-	w.cluster.configs = []configured{{0, state.Configuration{Voters: w.cluster.founders}}}
+	w.cluster.configs = []configured{{0, state.Configuration{Voters: w.cluster.initialVoters}}}
 	for _, n := range w.cluster.nodes {
 		n.start()
 	}
@@ -156,7 +160,7 @@ func (w *world) found() {
 }
 
 // startJobs starts the clients.
-func (w *world) startJobs() {
+func (w *simulation) startJobs() {
 	queues := []string{"a", "b", "c"}
 	any := func() string { return queues[w.rng.IntN(len(queues))] }
 	kinds := w.knobs.clients
@@ -178,58 +182,58 @@ func (w *world) startJobs() {
 			}
 			w.workload.jobs = append(w.workload.jobs, c)
 		default:
-			w.workload.jobs = append(w.workload.jobs, w.workload.newPlain(fmt.Sprintf("j%d", i), any(), any(), size))
+			w.workload.jobs = append(w.workload.jobs, w.workload.newQpidClient(fmt.Sprintf("j%d", i), any(), any(), size))
 		}
 	}
-	room := 100
+	maxClients := 100
 	if w.cfg.Jobs > 0 {
-		room = w.cfg.Jobs - len(w.workload.jobs)
+		maxClients = w.cfg.Jobs - len(w.workload.jobs)
 	}
-	w.workload.startAdmins(room)
+	w.workload.startAdmins(maxClients)
 	if w.cfg.Jobs > 0 {
-		room = w.cfg.Jobs - len(w.workload.jobs)
+		maxClients = w.cfg.Jobs - len(w.workload.jobs)
 	}
-	w.workload.startStrangers(room, any)
+	w.workload.startOptionalClients(maxClients, any)
 	if w.cfg.Jobs > 0 {
-		room = w.cfg.Jobs - len(w.workload.jobs)
+		maxClients = w.cfg.Jobs - len(w.workload.jobs)
 	}
 	if w.cfg.Vendors {
-		w.workload.startVendors(room, any)
+		w.workload.startVendors(maxClients, any)
 	}
 }
 
-// knobs are a seed's own settings: half of the seeds turn some of them far from where they usually stand.
+// knobs are the settings that a seed chooses. Many seeds set a few of them far from their usual values.
 type knobs struct {
-	length                 time.Duration // of the workload
+	length                 time.Duration // the duration of the phase with faults
 	clients, size          int
 	think                  time.Duration
 	clientDelay, nodeDelay [2]time.Duration
 	disk, apply, restart   [2]time.Duration
-	wakeup                 time.Duration // how late a process may look at what came
+	wakeup                 time.Duration // the longest delay before a process handles its input
 	split                  int           // percent of writes that arrive in two pieces
-	drift                  int           // of monotonic clocks, millionths
+	drift                  int           // the largest error of a monotonic clock, in parts per million
 	faults                 int
-	wild                   bool // the network between nodes isn't TCP
+	wild                   bool // the network between nodes drops, duplicates, reorders and corrupts frames
 	drop, duplicate        int  // percent
 	reorder, corrupt       int  // percent, per mille
 	idle, txIdle           time.Duration
 	limits                 replica.Limits
 	flush                  int  // bytes of state changes that stay in memory
-	real                   bool // disks are the product's own, instead of the twins
-	members                bool // an operator changes the members
-	ordeal                 bool // a node recovers under hard conditions
-	admins, churn          bool // queues are administered: by themselves, and under clients
-	polls, twins, numbers  bool // there are such clients
+	real                   bool // disks use the real log and state instead of the fakes
+	members                bool // an operator changes the membership
+	ordeal                 bool // the run has a recovery drill
+	admins, churn          bool // administrators change queues of their own, and a queue that clients use
+	polls, twins, numbers  bool // the run has a draining poller, two holding pollers, a numbered client
 	hostile                bool
-	topics                 bool // there is a topic, with publishers and readers
-	traits                 bool // messages have priorities, selectors look at them, some expire or are delayed
+	topics                 bool // there is a topic, with publishers and subscribers
+	traits                 bool // messages have priorities and colors, and some expire or are delayed
 	ordered                bool // there is a queue with groups, or an exclusive one
-	repeats                bool // there is a queue whose messages have duplicate ids
+	repeats                bool // there is a queue whose messages have duplicate IDs
 	prepares               bool // there is a transaction manager
-	features               bool // policies, pause, wildcards, temporary queues and grants are played
+	features               bool // the run tests policies, pausing, wildcards, temporary queues and grants
 }
 
-func (w *world) turnKnobs() knobs {
+func (w *simulation) turnKnobs() knobs {
 	ms := time.Millisecond
 	k := knobs{
 		length: w.between(6*time.Second, 12*time.Second), clients: 3 + w.rng.IntN(4), size: 20, think: 60 * ms,
@@ -275,5 +279,5 @@ func (w *world) turnKnobs() knobs {
 	return k
 }
 
-// wild says that the network between nodes does what TCP doesn't.
-func (w *kernel) wild() bool { return w.knobs.wild && !w.calm }
+// wild reports whether the network between nodes is unreliable now.
+func (w *kernel) wild() bool { return w.knobs.wild && !w.healed }

@@ -7,69 +7,69 @@ import (
 	"github.com/oncemq/oncemq/internal/client"
 )
 
-// asker is a client that asks for the outcomes of others' transactions (C3).
-type asker struct {
+// resolver is a client that queries the outcomes of other clients' transactions (C3).
+type resolver struct {
 	a    *agent
-	k    *core
+	k    *goMachine
 	open int
 }
 
-// theAsker is the world's.
-func (w *workload) theAsker() *asker {
-	if w.asker == nil {
-		a, k := w.newCore("asker")
-		w.asker = &asker{a: a, k: k}
+// sharedResolver returns the simulation's one resolver, and starts it on first use.
+func (w *workload) sharedResolver() *resolver {
+	if w.resolver == nil {
+		a, k := w.newGoMachine("asker")
+		w.resolver = &resolver{a: a, k: k}
 	}
-	return w.asker
+	return w.resolver
 }
 
-// askSoon has somebody else ask for a transaction that is about to be decided: the answer and what its own client is told
-// must be the same.
-func (w *workload) askSoon(t *txn) {
-	x := w.theAsker()
+// resolveSoon makes the resolver query a transaction that is about to be decided. The resolver and the
+// transaction's own client must get the same outcome.
+func (w *workload) resolveSoon(t *txn) {
+	x := w.sharedResolver()
 	x.a.soon(0, 200*time.Millisecond, func() { w.ask(x.k, t, true, nil) })
 }
 
-// curious has a transaction that has begun asked about, several times: by others and by its own client, as a mere look or so
-// that it is decided, before and after its end.
-func (w *workload) curious(own *goClient, t *txn) {
+// maybeWatch queries one in ten new transactions several times, before and after they end. A query comes from
+// the resolver or from the transaction's own client, and either only reads the outcome or forces a decision.
+func (w *workload) maybeWatch(own *goClient, t *txn) {
 	if !w.chance(10) {
 		return
 	}
 	w.count("transaction watched")
 	for range 1 + w.rng.IntN(4) {
-		k := w.theAsker().k
+		k := w.sharedResolver().k
 		if w.chance(30) {
 			k = own.k
 		}
 		decide := w.chance(25)
 		k.a.soon(0, 10*w.knobs.think, func() {
-			if !w.winding && (k != own.k || !own.left && !own.ended()) {
+			if !w.windingDown && (k != own.k || !own.left && !own.ended()) {
 				w.ask(k, t, decide, nil)
 			}
 		})
 	}
 }
 
-// ask asks, and calls then.
-func (w *workload) ask(k *core, t *txn, decide bool, then func()) {
+// ask queries the outcome of t, records the answer, and then calls then if it is not nil.
+func (w *workload) ask(k *goMachine, t *txn, decide bool, then func()) {
 	q := &client.Query{ID: t.id, Decide: decide}
 	kind := Peek
 	if decide {
 		kind = Decide
 	}
-	others := w.asker != nil && w.asker.k == k
+	others := w.resolver != nil && w.resolver.k == k
 	if others {
-		w.asker.open++
+		w.resolver.open++
 	}
 	op := w.checker.invoke(&t.object, k.a.name, kind)
 	w.count("outcome asked")
 	k.c.Ask(q)
 	k.then(&q.Op, func() {
 		if others {
-			w.asker.open--
+			w.resolver.open--
 		}
-		w.say("%s is %q by the log, as %s is told, %v", t.name, q.State, k.a.name, q.Err())
+		w.logf("%s is %q by the log, as %s is told, %v", t.name, q.State, k.a.name, q.Err())
 		if q.Err() != nil {
 			op.void = !decide
 		} else {
@@ -83,7 +83,7 @@ func (w *workload) ask(k *core, t *txn, decide bool, then func()) {
 	})
 }
 
-// answered takes an answer.
+// answered checks and records the answer to an outcome query.
 func (w *checker) answered(t *txn, q *client.Query) {
 	if !q.Decide {
 		w.count("peek")
@@ -103,7 +103,7 @@ func (w *checker) answered(t *txn, q *client.Query) {
 	}
 }
 
-// ended takes a transaction's end as its own client is told.
+// ended records the outcome that a transaction's own client was given.
 func (w *checker) ended(t *txn, op *Operation, outcome client.TxOutcome, who string) {
 	switch outcome {
 	case client.TxCommitted:

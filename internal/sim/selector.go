@@ -2,17 +2,18 @@ package sim
 
 import "time"
 
-// picked is a queue of which consumers take with selectors alone; what is green is for nobody and stays.
+// picked is a queue whose consumers all have selectors. None selects green messages, so those stay.
 const picked = "s"
 
-// picker is a consumer with a selector that goes on until nothing is left that fits it (K10): a message that it isn't given although it waits is as good as lost.
-type picker struct {
+// selectorConsumer is a consumer with a selector that must receive every matching message (K10). A matching
+// message that is never delivered is effectively lost.
+type selectorConsumer struct {
 	*consumer
-	has seldom // all that fits
+	has cachedCheck // whether it has received all matching messages
 }
 
-// startPickers starts a producer and two or three consumers with selectors.
-func (w *workload) startPickers() {
+// startSelectorConsumers starts a producer, and two or three consumers with selectors.
+func (w *workload) startSelectorConsumers() {
 	w.private = append(w.private, picked)
 	p := w.newProducer("sp", picked, 60)
 	p.pace = 4 * w.knobs.think
@@ -20,11 +21,11 @@ func (w *workload) startPickers() {
 	for i, color := range []string{"red", "blue", "red"}[:2+w.rng.IntN(2)] {
 		c := w.newConsumer("s"+string('0'+rune(i)), picked, 1_000)
 		c.color, c.stays = color, true
-		w.jobs = append(w.jobs, &picker{consumer: c})
+		w.jobs = append(w.jobs, &selectorConsumer{consumer: c})
 	}
 }
 
-func (x *picker) over() bool {
+func (x *selectorConsumer) over() bool {
 	switch {
 	case x.ended():
 		return true
@@ -34,21 +35,21 @@ func (x *picker) over() bool {
 	return x.has.holds(x.w.now, func() bool { return x.missing() == nil })
 }
 
-// seldom is the answer to a question that costs much: it is asked every 50 ms at most.
-type seldom struct {
+// cachedCheck caches the result of an expensive check for 50 ms of simulated time.
+type cachedCheck struct {
 	again  time.Duration
 	answer bool
 }
 
-func (s *seldom) holds(now time.Duration, ask func() bool) bool {
+func (s *cachedCheck) holds(now time.Duration, ask func() bool) bool {
 	if now >= s.again {
 		s.again, s.answer = now+50*time.Millisecond, ask()
 	}
 	return s.answer
 }
 
-// missing is a message that fits and that nobody has taken.
-func (x *picker) missing() *message {
+// missing returns a matching message that no consumer has settled, or nil.
+func (x *selectorConsumer) missing() *message {
 	for _, m := range x.w.checker.history.list {
 		if m.queue == picked && m.color == x.color && m.sent == done && !m.settledByAny() && !x.w.checker.mayHaveExpired(m) {
 			return m
@@ -57,7 +58,7 @@ func (x *picker) missing() *message {
 	return nil
 }
 
-func (x *picker) about() string {
+func (x *selectorConsumer) about() string {
 	s := x.consumer.about() + " what is " + x.color
 	if m := x.missing(); m != nil {
 		s += ", has not got " + m.about()
@@ -65,10 +66,10 @@ func (x *picker) about() string {
 	return s
 }
 
-// settledByAny says that somebody has consumed a message, or may have.
+// settledByAny reports whether any client has consumed the message, or may have.
 func (m *message) settledByAny() bool {
 	for _, h := range m.settles {
-		if h.took != undone {
+		if h.result != undone {
 			return true
 		}
 	}
