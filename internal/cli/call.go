@@ -190,13 +190,15 @@ func (c *call) showList(name, columns string, query url.Values) (shown, total in
 	return len(rows), total, c.table(key, rows, columns)
 }
 
+// listHelp ends the help text of every list command.
+const listHelp = "REGEXP filters on the first column. --where and --sort take the field names that -o json shows."
+
 // listing is a verb ls that turns its flags into a query, and has display get and print the rows.
 func listing(
 	about, columns string, where []string, display func(*call, url.Values) (shown, total int, err error),
 ) *cobra.Command {
 	var more []string
-	c := watched(remote("ls [REGEXP]", about+
-		"\nREGEXP filters on the first column. --where and --sort take the field names that -o json shows.",
+	c := watched(remote("ls [REGEXP]", about+"\n"+listHelp,
 		func(c *call) error {
 			query := url.Values{"where": slices.Concat(where, more), "sort": {c.text("sort")}}
 			for _, re := range c.args {

@@ -2,16 +2,10 @@ package cli
 
 import (
 	"flag"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/oncemq/oncemq/internal/config"
 )
@@ -112,88 +106,4 @@ func settingsTable(*testing.T) string {
 		table.row(inCode(s.Name), byDefault, reloads, prose(usage))
 	}
 	return table.String()
-}
-
-// commandSections has an index of the top-level commands, then a section for every command.
-func commandSections(*testing.T) string {
-	index, sections := newTable("Command", "Purpose"), &strings.Builder{}
-	for _, c := range rootCommand(io.Discard).Commands() {
-		index.row(fmt.Sprintf("[`%s`](#oncemq-%[1]s)", c.Name()), prose(c.Short))
-		writeCommand(sections, c, "##")
-	}
-	return index.String() + sections.String()
-}
-
-func writeCommand(w io.Writer, c *cobra.Command, heading string) {
-	if c.Hidden {
-		return
-	}
-	fmt.Fprintf(w, "\n%s %s\n\n", heading, c.CommandPath())
-	if c.Long == "" || c.Name() == "completion" || c.Parent().Name() == "completion" { // cobra's own text
-		fmt.Fprintf(w, "%s.\n", prose(c.Short))
-	} else {
-		writeDescription(w, c.Long)
-	}
-	if c.Use != c.Name() {
-		fmt.Fprintf(w, "\nUsage: `%s %s`\n", c.Parent().CommandPath(), c.Use)
-	}
-	if len(c.Aliases) > 0 {
-		fmt.Fprintf(w, "\nAlias: `%s`\n", strings.Join(c.Aliases, "`, `"))
-	}
-	writeFlags(w, c)
-	var examples []string
-	for line := range strings.SplitSeq(c.Example, "\n") {
-		ofVerb := func(verb *cobra.Command) bool { return strings.Contains(verb.Example, line) }
-		if line != "" && !slices.ContainsFunc(c.Commands(), ofVerb) {
-			examples = append(examples, strings.TrimSpace(line))
-		}
-	}
-	if len(examples) > 0 {
-		fmt.Fprintf(w, "\n```text\n%s\n```\n", strings.Join(examples, "\n"))
-	}
-	for _, verb := range c.Commands() {
-		writeCommand(w, verb, "###")
-	}
-}
-
-// writeDescription keeps indented paragraphs of a help text as they are.
-func writeDescription(w io.Writer, long string) {
-	var paragraphs []string
-	for p := range strings.SplitSeq(long, "\n\n") {
-		if strings.Contains("\n"+p, "\n  ") {
-			paragraphs = append(paragraphs, "```text\n"+p+"\n```")
-		} else {
-			paragraphs = append(paragraphs, prose(p))
-		}
-	}
-	fmt.Fprintln(w, strings.Join(paragraphs, "\n\n"))
-}
-
-// writeFlags leaves out the flags that the page's introduction or the settings reference describe.
-func writeFlags(w io.Writer, c *cobra.Command) {
-	common := func(f *pflag.Flag) bool {
-		isSetting := func(s config.Setting) bool { return s.Name == f.Name && s.Usage == f.Usage }
-		isTarget := func(x [2]string) bool { return x == [2]string{f.Name, f.Usage} }
-		return f.Name == "output" || f.Name == "context" ||
-			slices.ContainsFunc(config.Settings(), isSetting) || slices.ContainsFunc(targetFlags, isTarget)
-	}
-	table, rows := newTable("Flag", "Default", "Description"), 0
-	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || common(f) {
-			return
-		}
-		value, usage := pflag.UnquoteUsage(f)
-		name, byDefault := strings.TrimSpace("--"+f.Name+" "+value), f.DefValue
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		if slices.Contains([]string{"false", "0", "0s", "[]"}, byDefault) {
-			byDefault = ""
-		}
-		table.row(inCode(name), inCode(byDefault), prose(usage))
-		rows++
-	})
-	if rows > 0 {
-		fmt.Fprint(w, "\n", table.String())
-	}
 }

@@ -68,18 +68,19 @@ func TestTodaysReadCommandsWorkWithReleasedNodes(t *testing.T) {
 	}
 }
 
+// commandHeading matches a heading of the command reference: the words of a command, and then its arguments.
+var commandHeading = regexp.MustCompile("(?m)^###? `([a-z][\\w-]*(?: [a-z][\\w-]*)*)(.*)`$")
+
 // allCommands returns the words and the required arguments of each command in the reference, which is generated from
 // the command tree.
 func allCommands(t *testing.T) (all [][]string) {
 	reference := string(readFile(t, filepath.Join(today.tree(t), "docs", "reference", "commands.md")))
-	for _, heading := range regexp.MustCompile(`(?m)^###? oncemq (.+)$`).FindAllStringSubmatch(reference, -1) {
-		name := heading[1]
-		if notReads.MatchString(name) || strings.Contains(reference, "# oncemq "+name+" ") {
+	for _, heading := range commandHeading.FindAllStringSubmatch(reference, -1) {
+		name, usage := heading[1], heading[2]
+		if notReads.MatchString(name) || regexp.MustCompile("# `"+name+" [a-z]").MatchString(reference) {
 			continue // the latter only groups other commands
 		}
 		command := strings.Fields(name)
-		_, usage, _ := strings.Cut(reference, "Usage: `oncemq "+name+" ")
-		usage, _, _ = strings.Cut(usage, "`")
 		for word := range strings.FieldsSeq(usage) {
 			if strings.HasPrefix(word, "[") || strings.HasPrefix(word, "-") {
 				break

@@ -1,0 +1,141 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/oncemq/oncemq/internal/config"
+)
+
+// commandPage writes the generated part of docs/reference/commands.md. It describes each flag and prints each
+// paragraph once, where --help repeats them for every command.
+type commandPage struct {
+	strings.Builder
+	// shared has, by flag name, the description that the most commands use, if several do.
+	shared map[string]string
+	// described maps each paragraph of help text to the first command that has it.
+	described map[string]*cobra.Command
+}
+
+// commandSections returns an index, the table of shared flags, and a section for every command.
+func commandSections(*testing.T) string {
+	root := rootCommand(io.Discard)
+	p := &commandPage{shared: sharedFlags(root), described: map[string]*cobra.Command{}}
+	p.WriteString("## Shared flags\n\nA command that lists one of these flags by name alone has it with this meaning.\n\n")
+	for _, name := range slices.Sorted(maps.Keys(p.shared)) {
+		fmt.Fprintf(p, "- %s\n", p.shared[name])
+	}
+	p.WriteString("\n## Index\n\n")
+	for _, group := range append(root.Groups(), &cobra.Group{Title: "Other:"}) {
+		var links []string
+		for _, c := range root.Commands() {
+			if c.GroupID == group.ID {
+				anchor := regexp.MustCompile(`[^a-z -]`).ReplaceAllString(strings.ToLower(c.Use), "")
+				links = append(links, fmt.Sprintf("[`%s`](#%s)", c.Name(), strings.ReplaceAll(anchor, " ", "-")))
+			}
+		}
+		fmt.Fprintf(p, "- %s %s\n", group.Title, strings.Join(links, ", "))
+	}
+	for _, c := range root.Commands() {
+		p.writeCommand(c, "##")
+	}
+	return p.String()
+}
+
+func sharedFlags(root *cobra.Command) map[string]string {
+	uses, shared := map[string]int{}, map[string]string{}
+	for pending := []*cobra.Command{root}; len(pending) > 0; pending = append(pending[1:], pending[0].Commands()...) {
+		for _, f := range ownFlags(pending[0]) {
+			text := describeFlag(f)
+			if uses[text]++; uses[text] > max(1, uses[shared[f.Name]]) {
+				shared[f.Name] = text
+			}
+		}
+	}
+	return shared
+}
+
+// ownFlags leaves out the flags that the page's introduction or the settings reference describe.
+func ownFlags(c *cobra.Command) (own []*pflag.Flag) {
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		isSetting := func(s config.Setting) bool { return s.Name == f.Name && s.Usage == f.Usage }
+		if !f.Hidden && f.Name != "output" && f.Name != "context" && !slices.ContainsFunc(config.Settings(), isSetting) &&
+			!slices.Contains(targetFlags, [2]string{f.Name, f.Usage}) {
+			own = append(own, f)
+		}
+	})
+	return own
+}
+
+func describeFlag(f *pflag.Flag) string {
+	value, usage := pflag.UnquoteUsage(f)
+	name := strings.TrimSpace("--" + f.Name + " " + value)
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	if slices.Contains([]string{"", "false", "0", "0s", "[]"}, f.DefValue) {
+		return inCode(name) + ": " + prose(usage)
+	}
+	return fmt.Sprintf("%s: %s (default: %s)", inCode(name), prose(usage), inCode(f.DefValue))
+}
+
+func (p *commandPage) writeCommand(c *cobra.Command, heading string) {
+	if c.Hidden {
+		return
+	}
+	fmt.Fprintf(p, "\n%s `%s`\n", heading, strings.TrimPrefix(c.Parent().CommandPath()+" "+c.Use, "oncemq "))
+	p.writeDescription(c)
+	var facts, shared, own []string
+	for _, f := range ownFlags(c) {
+		if text := describeFlag(f); text == p.shared[f.Name] {
+			shared = append(shared, inCode("--"+f.Name))
+		} else {
+			own = append(own, "- "+text+"\n")
+		}
+	}
+	if len(c.Aliases) > 0 {
+		facts = append(facts, "Alias: `"+strings.Join(c.Aliases, "`, `")+"`.")
+	}
+	if len(shared) > 0 {
+		facts = append(facts, "Flags: "+strings.Join(shared, ", ")+".")
+	}
+	if len(facts) > 0 {
+		fmt.Fprintf(p, "\n%s\n", strings.Join(facts, " "))
+	}
+	if len(own) > 0 {
+		fmt.Fprint(p, "\n", strings.Join(own, ""))
+	}
+	for _, verb := range c.Commands() {
+		p.writeCommand(verb, "###")
+	}
+}
+
+// writeDescription keeps indented paragraphs as they are, and refers back to paragraphs that were already printed.
+func (p *commandPage) writeDescription(c *cobra.Command) {
+	text := cmp.Or(c.Long, c.Short+".")
+	if c.Name() == "completion" || c.Parent().Name() == "completion" { // cobra's own text is long
+		text = c.Short + "."
+	}
+	text = strings.TrimSpace(strings.TrimSuffix(text, listHelp)) // the page's introduction has it
+	for i, paragraph := range strings.Split(text, "\n\n") {
+		switch first := p.described[paragraph]; {
+		case i > 0 && first == c.Parent():
+		case i > 0 && first != nil:
+			fmt.Fprintf(p, "\nSee also `%s`.\n", strings.TrimPrefix(first.CommandPath(), "oncemq "))
+		case strings.Contains("\n"+paragraph, "\n  "):
+			fmt.Fprintf(p, "\n```text\n%s\n```\n", paragraph)
+		default:
+			fmt.Fprintf(p, "\n%s\n", prose(paragraph))
+		}
+		p.described[paragraph] = cmp.Or(p.described[paragraph], c)
+	}
+}
