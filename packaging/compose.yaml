@@ -9,7 +9,8 @@ x-node: &node
   stop_grace_period: 1m
 
 x-settings: &settings
-  ONCEMQ_FOUNDER: ${FOUNDER:-}
+  ONCEMQ_BOOTSTRAP: ${BOOTSTRAP:-}
+  ONCEMQ_FOUNDER: ${FOUNDER:-} # the old name
   ONCEMQ_LISTEN_TLS: 0.0.0.0:5671
   ONCEMQ_ADMIN_TLS: 0.0.0.0:8162
   ONCEMQ_PEER_LISTEN: 0.0.0.0:5673

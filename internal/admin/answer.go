@@ -41,7 +41,7 @@ func writeAs(w http.ResponseWriter, code int, media string, body []byte) {
 
 // encode is JSON of what this package answers with, none of which can fail.
 func encode(v any) []byte {
-	body, _ := json.Marshal(v)
+	body, _ := json.Marshal(WithPlainKeys(v))
 	return body
 }
 

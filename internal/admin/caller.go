@@ -167,8 +167,8 @@ func (a *api) also(w http.ResponseWriter, r *http.Request, right command.Right, 
 
 func (a *api) deny(w http.ResponseWriter, r *http.Request, right command.Right, address string) {
 	user, address := callerOf(r).name, fmt.Sprintf("%.300s", address)
-	a.Logger.Warn("permission denied", "event", "audit.denied", "user", user, "right", right.String(), "address",
-		address, "peer", r.RemoteAddr)
+	a.Logger.Warn("permission denied", "event", "audit.denied", "user", user, "permission", right.String(),
+		"right", right.String(), "address", address, "peer", r.RemoteAddr)
 	if address != anyAddress {
 		address = strconv.Quote(address)
 	}

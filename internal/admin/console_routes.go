@@ -14,9 +14,9 @@ func consoleOperations() []operation {
 
 		op("GET /api/v1/overview", "Sum up the cluster's health as this node sees it; works without a quorum",
 			viewer, showOverview, nil, Overview{}, ""),
-		op("GET /api/v1/history", "Get the cluster's rates and totals for up to an hour",
+		op("GET /api/v1/samples", "Get the cluster's rates and totals for up to an hour",
 			viewer, showHistory, nil, History{}, "last"),
-		op("GET /api/v1/queues/{name}/history", "Get an address's rates and depth for up to an hour",
+		op("GET /api/v1/queues/{name}/samples", "Get an address's rates and depth for up to an hour",
 			view, showHistory, nil, History{}, "last"),
 		op("GET /api/v1/queue-rates", "List queues and topics with their current message rates",
 			viewEach, listQueueRates, nil, listOf{"queues", QueueRate{}}, ""),
@@ -24,9 +24,9 @@ func consoleOperations() []operation {
 			viewer, (*api).listClusterActivity, nil, clusterList{"events", NodeEvent{}}, ""),
 
 		op("GET /api/v1/queues/{name}/previews", "Browse a page of messages, each summarized as text",
-			browse, listPreviews, nil, Previews{}, "life after selector page-size"),
+			browse, listPreviews, nil, Previews{}, "incarnation after selector page-size"),
 		op("GET /api/v1/queues/{name}/previews/{id}", "Read the message at position id, with a part of its body",
-			browse, showMessage, nil, MessageDetail{}, "life body-offset body-length"),
+			browse, showMessage, nil, MessageDetail{}, "incarnation body-offset body-length"),
 		op("POST /api/v1/queues/{name}/retry",
 			"Move dead letters back to where they came from; also needs view and browse, and view and send there",
 			named(command.RightConsume), running(retryDeadLetters), Retry{}, Retried{}, ""),

@@ -100,6 +100,9 @@ type sliceQuery struct {
 func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool) {
 	var err error
 	for key, number := range map[string]*uint64{"life": &q.life, "after": &q.after} {
+		if plain := plainKeys[key]; plain != "" && r.FormValue(plain) != "" {
+			key = plain
+		}
 		text := cmp.Or(r.FormValue(key), "0")
 		if *number, err = strconv.ParseUint(text, 10, 64); err != nil {
 			writeError(w, http.StatusBadRequest, fmt.Errorf("%s %q: want a number from an earlier response", key, text))
@@ -167,7 +170,7 @@ func (a *api) browse(w http.ResponseWriter, r *http.Request) {
 		}
 		x.Encoded = nil
 	}
-	if err := out.Encode(&slice); err != nil {
+	if err := out.Encode(WithPlainKeys(&slice)); err != nil {
 		panic(http.ErrAbortHandler)
 	}
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -20,6 +21,8 @@ type Move struct {
 	// Subscription names a subscription of the topic To by its ID, which is exact even if several share a name.
 	Subscription string `json:"subscription,omitempty"`
 	Keep         bool   `json:"keep,omitempty"`
+	// PlainKey receives the incarnation under its documented key. The Client leaves it 0: released nodes refuse it.
+	PlainKey uint64 `json:"incarnation,omitempty"`
 }
 
 // Moved is the result of a Move.
@@ -47,8 +50,8 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c := command.Move{
-		From: r.PathValue("name"), Life: command.Incarnation(body.Life), To: to, Keep: body.Keep,
-		User: callerOf(r).withQuotas(),
+		From: r.PathValue("name"), Life: command.Incarnation(cmp.Or(body.PlainKey, body.Life)), To: to,
+		Keep: body.Keep, User: callerOf(r).withQuotas(),
 	}
 	batches := [][]uint64{body.Positions}
 	if qualified || body.Subscription != "" {

@@ -12,7 +12,6 @@ type object = map[string]any
 var parameterDocs = map[string]string{
 	"kind":     "queue or topic; the request is refused if the address exists and is of the other kind",
 	"id":       "a duplicate ID to look up",
-	"life":     "the queue's incarnation from an earlier response; 404 if the queue has been recreated since",
 	"after":    "the next value from the previous response",
 	"selector": "only messages that match this JMS selector",
 	"bodies":   "false returns only positions and overlays, without the messages",
@@ -29,6 +28,7 @@ var parameterDocs = map[string]string{
 	"fields":   "comma-separated fields to return for each item",
 	"offset":   "the next value from the previous page",
 
+	"incarnation": "the value from an earlier response; 404 if the queue has been recreated since",
 	"search":      "only items that have this text, in any case, in one of their text fields",
 	"last":        "the period to return, such as 5m (default 1h)",
 	"page-size":   "messages per page, 1 to 256 (default 25)",
@@ -63,8 +63,9 @@ func openAPI() object {
 		"openapi": "3.0.3", "paths": paths, "security": []object{{"token": []string{}}},
 		"info": object{
 			"title": "OncemQ admin API", "version": "1", "license": object{"name": "Apache-2.0"},
-			"description": "x-right is the permission that an operation requires, and x-right-to is what it must " +
-				"apply to. A client certificate can replace the API token. See docs/reference/admin-api.md.",
+			"description": "x-permission is the permission that an operation requires, and x-permission-on is what it " +
+				"must apply to. A client certificate can replace the API token. See docs/reference/admin-api.md. " +
+				"Deprecated names keep working; docs/reference/old-names.md lists them.",
 		},
 		"components": object{"schemas": known, "securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}}},
 	}
@@ -97,9 +98,13 @@ func (s schemas) operation(op *operation) object {
 		parameters = append(parameters, object{"name": m[1], "in": "path", "required": true, "schema": text})
 	}
 	for name := range strings.FieldsSeq(query) {
-		parameters = append(parameters, object{"name": name, "in": "query", "description": parameterDocs[name], "schema": text})
+		parameters = append(parameters,
+			object{"name": name, "in": "query", "description": parameterDocs[name], "schema": text})
+		if name == plainKeys["life"] {
+			parameters = append(parameters, object{"name": "life", "in": "query", "deprecated": true, "schema": text})
+		}
 	}
-	o := object{"summary": op.summary, "parameters": parameters, "x-right": op.need.right.String(), "x-right-to": op.need.to, "responses": object{
+	o := object{"summary": op.summary, "parameters": parameters, "responses": object{
 		"2XX": object{"description": "success", "content": answer},
 		"default": object{
 			"description": "failure; after a 503, a change may have taken effect",
@@ -107,6 +112,11 @@ func (s schemas) operation(op *operation) object {
 		},
 	}}
 	o["operationId"] = operationIDs[op.route]
+	o["x-permission"], o["x-permission-on"] = op.need.right.String(), op.need.to
+	o["x-right"], o["x-right-to"] = o["x-permission"], o["x-permission-on"] // their old names
+	if op.replacedBy != "" {
+		o["summary"], o["deprecated"] = "Old name of "+op.replacedBy, true
+	}
 	if op.in != nil {
 		o["requestBody"] = object{"content": content(jsonType, s.of(reflect.TypeOf(op.in)))}
 	}

@@ -18,6 +18,8 @@ type operation struct {
 	in, out any
 	// query names its parameters, which parameterDocs explains.
 	query string
+	// replacedBy is the documented route if this is an old one, and is otherwise empty.
+	replacedBy string
 }
 
 // need is the right that an operation needs, and to what: the value of a part of its path, or one of the three below.
@@ -58,13 +60,13 @@ func named(right command.Right) need { return need{right, "name"} }
 func op(
 	route, summary string, n need, handle func(*api, http.ResponseWriter, *http.Request), in, out any, query string,
 ) operation {
-	return operation{route, summary, n, handle, in, out, query}
+	return operation{route, summary, n, handle, in, out, query, ""}
 }
 
 func operations() []operation {
-	return slices.Concat(
+	return withOldRoutes(slices.Concat(
 		addressOperations(), statusOperations(), userOperations(), clusterOperations(), diagnosisOperations(),
-		consoleOperations())
+		consoleOperations()))
 }
 
 func addressOperations() []operation {
@@ -87,8 +89,8 @@ func addressOperations() []operation {
 		op("DELETE /api/v1/queues/{name}/duplicates", "Clear an address's duplicate IDs",
 			manage, (*api).clearDuplicates, nil, Done{}, ""),
 		op("GET /api/v1/queues/{name}/messages",
-			"Browse a batch of messages: one line each, then a line that says where to continue",
-			named(command.RightBrowse), (*api).browse, nil, stream(linesType), "life after selector bodies"),
+			"Browse a batch of messages: one line each, then a line with the position at which to continue",
+			named(command.RightBrowse), (*api).browse, nil, stream(linesType), "incarnation after selector bodies"),
 		op("POST /api/v1/queues/{name}/messages", "Send a message of up to 512 KiB",
 			named(command.RightSend), (*api).send, Send{}, Done{}, ""),
 		op("POST /api/v1/queues/{name}/move", "Move, copy or remove waiting messages; also needs send on the destination",
@@ -162,7 +164,8 @@ func userOperations() []operation {
 		op("PUT /api/v1/users/{name}/access",
 			"Replace a user's roles, grants and limits; connections that lose a permission are closed",
 			manager, (*api).putAccess, Access{}, Done{}, ""),
-		op("GET /api/v1/users/{name}/rights", "Show a user's permissions on an address, and the grants that give them",
+		op("GET /api/v1/users/{name}/permissions",
+			"Show a user's permissions on an address, and the grants that give them",
 			viewer, (*api).testRights, nil, listOf{"grants", Granted{}}, "address"),
 		op("POST /api/v1/users/{name}/tokens/{id}", "Create an API token, replacing one of the same name",
 			manager, (*api).makeAPIToken, lifetimeBody{}, Token{}, ""),
@@ -210,7 +213,7 @@ func clusterOperations() []operation {
 			viewer, (*api).quorum, nil, Quorum{}, ""),
 		op("POST /api/v1/node/drain", "Drain this node: move its clients and leadership away",
 			manager, (*api).drain, overBody{}, NodeService{}, ""),
-		op("POST /api/v1/node/revive", "Undrain this node", manager, (*api).revive, nil, NodeService{}, ""),
+		op("POST /api/v1/node/undrain", "Undrain this node", manager, (*api).revive, nil, NodeService{}, ""),
 		op("POST /api/v1/node/rebalance", "Close this node's connections in excess of the cluster's average",
 			manager, (*api).rebalance, overBody{}, Rebalanced{}, ""),
 		op("GET /api/v1/node/config", "List the current settings and their sources",

@@ -54,7 +54,11 @@ func writePageWith[T any](w http.ResponseWriter, r *http.Request, key, first str
 // project is the items at these indexes, with the fields that names has, between commas; without names, with all.
 func project(items reflect.Value, order []int, names string) (any, error) {
 	if names == "" {
-		return showAll(order, func(at *int) any { return items.Index(*at).Addr().Interface() }), nil
+		shown := showAll(order, func(at *int) any { return items.Index(*at).Addr().Interface() })
+		if hasOldKeys(items.Type()) {
+			shown = showAll(shown, func(item *any) any { return WithPlainKeys(*item) })
+		}
+		return shown, nil
 	}
 	// By hand, and not by a struct made for the choice: types are never freed.
 	chosen, paths := slices.Compact(slices.Sorted(strings.SplitSeq(names, ","))), [][]int{}
@@ -86,6 +90,7 @@ func field(items reflect.Value, name string) (reflect.StructField, error) {
 	fields := fieldsOf(items.Type().Elem())
 	f, ok := fields[name]
 	if !ok {
+		maps.DeleteFunc(fields, func(name string, _ reflect.StructField) bool { return plainKeys[name] != "" })
 		return f, fmt.Errorf("there is no field %.100q; the fields are %s",
 			name, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
 	}
@@ -198,7 +203,7 @@ func fieldsOf(t reflect.Type) map[string]reflect.StructField {
 	fields := map[string]reflect.StructField{}
 	for _, f := range reflect.VisibleFields(t) {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
-			fields[name] = f
+			fields[name], fields[cmp.Or(plainKeys[name], name)] = f, f
 		}
 	}
 	return fields

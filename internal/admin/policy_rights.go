@@ -32,7 +32,8 @@ func (a *api) mayChangePolicy(w http.ResponseWriter, r *http.Request, name strin
 		a.deny(w, r, no.right, no.address)
 	default:
 		a.Logger.Warn("a policy would exceed its author's permissions", "event", "audit.denied",
-			"user", who.name, "right", no.right.String(), "address", no.address, "peer", r.RemoteAddr)
+			"user", who.name, "permission", no.right.String(), "right", no.right.String(), "address", no.address,
+			"peer", r.RemoteAddr)
 		writeError(w, http.StatusForbidden,
 			fmt.Errorf("user %s needs the %s permission on %q for this change: %s", who.name, no.right, no.address, no.why))
 	}

@@ -31,6 +31,8 @@ type Setting struct {
 	Value   string `json:"value"`
 	Origin  string `json:"origin"`
 	Reloads bool   `json:"reloads"`
+	// ReplacedBy is set if Name is an old name. The setting is then also listed under this, its documented name.
+	ReplacedBy string `json:"replaced_by,omitempty"`
 }
 
 // Reloaded names the settings that have changed, and those that will with a restart.

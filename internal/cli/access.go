@@ -84,7 +84,8 @@ func listGrants(c *call, address, right string) error {
 		return fmt.Errorf("%w: there is no permission %q; the permissions are %s",
 			config.ErrUsage, right, command.AllRights)
 	}
-	rows, _, err := admin.List[object](c.Context(), c.api, admin.Path("users", c.args[0], "rights"), "grants",
+	// Released nodes know only the old names of the route and the field.
+	rows, _, err := admin.List[admin.Granted](c.Context(), c.api, admin.Path("users", c.args[0], "rights"), "grants",
 		url.Values{"address": {address}, "where": {"rights~" + right}})
 	switch {
 	case err != nil:
@@ -92,7 +93,7 @@ func listGrants(c *call, address, right string) error {
 	case len(rows) == 0 && address != "":
 		return cmp.Or(c.say(object{"grants": rows}, "denied: %s has no matching grant", c.args[0]), errCheck)
 	}
-	return c.table("grants", rows, "pattern rights of")
+	return c.table("grants", rows, "pattern permissions of")
 }
 
 func roleCommand() *cobra.Command {

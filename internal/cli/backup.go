@@ -75,7 +75,7 @@ func restoreCommand() *cobra.Command {
 exist. For three or five nodes, restore the same backup for each node with the same --peers,
 then start them all.
 
-The result is a new cluster with a new timeline ("history"). Transactions that were open or in
+The result is a new cluster with a new timeline. Transactions that were open or in
 doubt at the time of the backup, or began later, report Expired. Messages that consumers held
 unsettled are redelivered. Do not let the old and the new cluster serve the same clients.`,
 		Args: oneFile(false),
@@ -187,10 +187,11 @@ func printBackup(c *cobra.Command, what, file string, i *backup.Info) error {
 		c.PrintErrf("warning: the backup is complete, but was not checked for data that was corrupt on the node: %v; "+
 			"run \"oncemq backup verify\" on it\n", i.Unchecked)
 	}
-	m := &i.Manifest
+	m, created := &i.Manifest, i.Made.UTC().Format(time.RFC3339Nano)
 	return say(c, object{
-		"file": file, "id": fmt.Sprintf("%x", i.ID), "made": i.Made.UTC().Format(time.RFC3339Nano), "bytes": i.Bytes, "cluster": fmt.Sprintf("%x", m.Cluster),
-		"history": m.History, "node": m.Node, "entry": m.Index, "files": len(m.Files),
-	}, "%s: %s; %d bytes, created %s by node %d of cluster %x, history %d, up to entry %d",
+		"file": file, "id": fmt.Sprintf("%x", i.ID), "created": created, "bytes": i.Bytes, "files": len(m.Files),
+		"cluster": fmt.Sprintf("%x", m.Cluster), "timeline": m.History, "node": m.Node, "entry": m.Index,
+		"made": created, "history": m.History, // old names
+	}, "%s: %s; %d bytes, created %s by node %d of cluster %x, timeline %d, up to entry %d",
 		file, what, i.Bytes, i.Made.Local().Format(time.DateTime), m.Node, m.Cluster, m.History, m.Index)
 }

@@ -74,8 +74,10 @@ func quietLogger(c *cobra.Command) *slog.Logger {
 }
 
 func showFounded(c *cobra.Command, made *node.Founded, data string) error {
+	fingerprint := hex.EncodeToString(made.Authority[:])
 	shown := map[string]any{
-		"cluster": hex.EncodeToString(made.Cluster[:]), "node": made.Node, "authority": hex.EncodeToString(made.Authority[:]),
+		"cluster": hex.EncodeToString(made.Cluster[:]), "node": made.Node, "ca_fingerprint": fingerprint,
+		"authority": fingerprint, // the old name
 	}
 	if made.User != "" {
 		shown["user"], shown["password"] = made.User, string(made.Password)

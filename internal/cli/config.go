@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/config"
@@ -33,16 +32,15 @@ func configFile(c *cobra.Command) string {
 // settable gives a command --set, and a flag for each setting.
 func settable(c *cobra.Command, shown bool) *cobra.Command {
 	c.Flags().StringArray("set", nil, "a setting as `NAME=VALUE`; may be repeated")
-	c.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(config.Canonical(name))
-	})
 	for _, s := range config.Settings() {
-		if s.Traits&config.Switch != 0 {
-			c.Flags().Bool(s.Name, false, s.Usage)
-		} else {
-			c.Flags().String(s.Name, s.Default, s.Usage)
+		for _, name := range s.Names() {
+			if s.Traits&config.Switch != 0 {
+				c.Flags().Bool(name, false, s.Usage)
+			} else {
+				c.Flags().String(name, s.Default, s.Usage)
+			}
+			c.Flag(name).Hidden = !shown || s.Traits&config.Hidden != 0 || name != s.Name
 		}
-		c.Flag(s.Name).Hidden = !shown || s.Traits&config.Hidden != 0
 	}
 	return c
 }
@@ -51,8 +49,10 @@ func sourcesOf(c *cobra.Command) config.Sources {
 	s := config.Sources{File: configFile(c), Env: os.LookupEnv, Flags: map[string]string{}}
 	s.Set, _ = c.Flags().GetStringArray("set") // none where there is no such flag
 	for _, x := range config.Settings() {
-		if c.Flags().Changed(x.Name) {
-			s.Flags[x.Name] = flagOf(c, x.Name)
+		for _, name := range x.Names() {
+			if c.Flags().Changed(name) {
+				s.Flags[x.Name] = flagOf(c, name)
+			}
 		}
 	}
 	return s
@@ -107,7 +107,7 @@ func configCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.table("settings", running, "name value origin reloads")
+			return c.settingsTable(running, "name value origin reloads")
 		}),
 		remote("diff", "Compare the settings file with a running node's settings", diffConfig),
 		remote("reload", "Reload a running node's settings, like SIGHUP\nIf any setting is invalid, nothing changes.",
@@ -136,7 +136,16 @@ func showConfig(c *call) error {
 	if c.is("origin") {
 		columns = "name value origin reloads"
 	}
-	return c.table("settings", slices.DeleteFunc(node.ShowSettings(values), func(s admin.Setting) bool { return s.Origin == config.FromDefault && !c.is("effective") }), columns)
+	omitted := func(s admin.Setting) bool { return s.Origin == config.FromDefault && !c.is("effective") }
+	return c.settingsTable(slices.DeleteFunc(node.ShowSettings(values), omitted), columns)
+}
+
+// settingsTable prints settings. Only JSON and YAML, which programs read, keep the rows with old names.
+func (c *call) settingsTable(all []admin.Setting, columns string) error {
+	if format := c.text("output"); format != "json" && format != "yaml" {
+		all = slices.DeleteFunc(all, func(s admin.Setting) bool { return s.ReplacedBy != "" })
+	}
+	return c.table("settings", all, columns)
 }
 
 func checkConfig(c *call) error {
@@ -166,7 +175,7 @@ func diffConfig(c *call) error {
 	var rows []object
 	for _, s := range running {
 		overridden := strings.HasPrefix(s.Origin, "--") || strings.HasPrefix(s.Origin, "$")
-		if v := file.Of(s.Name); v != nil && !v.Matches(s.Value) && !overridden {
+		if v := file.Of(s.Name); v != nil && !v.Matches(s.Value) && !overridden && s.ReplacedBy == "" {
 			rows = append(rows, object{"name": s.Name, "running": s.Value, "file": v.Text, "reloads": s.Reloads})
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // errDamaged is the end of an fsck that found damage, which is printed by then.
-var errDamaged = errors.New("oncemq: the data directory is damaged")
+var errDamaged = errors.New("oncemq: the data directory is corrupt")
 
 func fsckCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -25,7 +25,7 @@ The command verifies every log append, every table block, the table lists, the i
 body, and cross-checks the results. For each corruption it prints the location, what is lost,
 and what you can safely do.
 
-Exit status: 0 healthy, 1 corrupt or could not be checked, 2 wrong usage.`,
+Exit status: 0 intact, 1 corrupt or could not be checked, 2 wrong usage.`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return fmt.Errorf("%w: %s takes one DIR", config.ErrUsage, c.CommandPath())

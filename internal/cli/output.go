@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oncemq/oncemq/internal/admin"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input/yamldoc"
@@ -31,7 +32,8 @@ func formatted(c *cobra.Command) *cobra.Command {
 	format := c.Flags().StringP("output", "o", "table", "output `FORMAT`: "+strings.Join(formats, ", "))
 	asJSON := c.Flags().Bool("json", false, "-o json")
 	c.Flag("json").Hidden = true
-	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)) // the flag is there
+	// the flag is there
+	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
 	c.PreRunE = func(*cobra.Command, []string) error {
 		if *asJSON {
 			*format = "json"
@@ -48,9 +50,9 @@ func formatted(c *cobra.Command) *cobra.Command {
 func show(c *cobra.Command, v any, text func(io.Writer) error) error {
 	switch out := c.OutOrStdout(); flagOf(c, "output") {
 	case "json":
-		return json.NewEncoder(out).Encode(v)
+		return json.NewEncoder(out).Encode(admin.WithPlainKeys(v))
 	case "yaml":
-		return writeYAML(out, v)
+		return writeYAML(out, admin.WithPlainKeys(v))
 	default:
 		return text(out)
 	}
@@ -79,7 +81,7 @@ func loosely[T any](v any) (x T) {
 	if x, ok := v.(T); ok {
 		return x
 	}
-	text, _ := json.Marshal(v) // it came as such
+	text, _ := json.Marshal(admin.WithPlainKeys(v)) // it came as such
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	_ = d.Decode(&x)

@@ -180,7 +180,7 @@ func TestImport(t *testing.T) {
 	t.Run("fills a queue and says where to resume", func(t *testing.T) {
 		o := operator{t, n.admin}
 		o.all("policy set small max-messages=7")
-		wantText(t, "import", o.run(exitFailed, "msg import small "+file), "no room for line 8", "resume with --after 7")
+		wantText(t, "import", o.run(exitFailed, "msg import small "+file), "no capacity for line 8", "resume with --after 7")
 		o.wantCount("small", "7")
 		o.all("policy rm small", "msg import small "+file+" --after 7")
 		o.wantCount("small", "25")

@@ -26,7 +26,7 @@ keeps everything in this node's log. Anything that only the lost nodes had accep
 there is no way to list it. The command prints what may be lost, and changes nothing without
 --yes.
 
-The new cluster has a new timeline ("history"): nodes of the old cluster cannot rejoin, and its
+The new cluster has a new timeline: nodes of the old cluster cannot rejoin, and its
 transactions report Expired. If the command is interrupted, run it again.
 
 Exit status: 0 done, 1 failed, 2 wrong usage or no --yes.`,

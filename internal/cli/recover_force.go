@@ -31,7 +31,9 @@ func forceNewCluster(c *cobra.Command, data string, yes bool) error {
 	if err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
-	_, err = fmt.Fprintf(c.OutOrStdout(), "\nNode %d is the only node of cluster %x, history %d. Start it without --peers: oncemq serve --data %s\n", f.Node, f.Cluster, f.History, data)
+	_, err = fmt.Fprintf(c.OutOrStdout(),
+		"\nNode %d is the only node of cluster %x, timeline %d. Start it without --peers: oncemq serve --data %s\n",
+		f.Node, f.Cluster, f.History, data)
 	if err == nil && f.Uncertified != "" {
 		_, err = fmt.Fprint(c.OutOrStdout(), "It needs a new peer certificate first. "+signing(data, f.Uncertified))
 	}

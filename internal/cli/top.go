@@ -16,7 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 )
 
-const topColumns = "name in/s out/s again/s depth in_flight consumers oldest_s | unsettled_s bytes"
+const topColumns = "name in/s out/s redelivered/s depth in_flight consumers oldest_s | unsettled_s bytes"
 
 // busy is a queue with its rates, in messages a second.
 type busy struct {

@@ -64,7 +64,7 @@ func showTx(c *call) error {
 	if outcome.State != command.TxExpired.String() {
 		return c.details(outcome, "id state reason decided-at xid")
 	}
-	outcome.Why = cmp.Or(outcome.Why, "This node runs an older version, which does not say.")
+	outcome.Why = cmp.Or(outcome.Why, "This node runs an older version, which does not report the reason.")
 	outcome.Retention = cmp.Or(outcome.Retention, admin.OutcomeRetention)
 	return c.details(outcome, "id state why retention")
 }

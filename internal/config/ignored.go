@@ -51,7 +51,7 @@ func (s *Serve) ignoredForPeers(dir Directory) []ignoring {
 		{"peer-hints", alone, single},
 		{"retain-log", alone, single},
 		{"snapshot-rate", alone, single},
-		{"founder", s.Name == "", "it is compared with the setting name, which is not set"},
+		{"bootstrap", s.Name == "", "it is compared with the setting name, which is not set"},
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.PeerHints)) {
 		own := id == dir.Node
@@ -80,7 +80,7 @@ func (s *Serve) ignoredForClients() []ignoring {
 const defaultTxTimeout = 15 * time.Minute
 
 func (s *Serve) ignoredTimes() []ignoring {
-	const zero = "0 stands for the default, and does not turn it off"
+	const zero = "0 means the default, and does not turn it off"
 	total := cmp.Or(s.TxTimeout, defaultTxTimeout)
 	return []ignoring{
 		{"idle-timeout", s.IdleTimeout == 0, zero},

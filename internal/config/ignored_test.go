@@ -38,7 +38,7 @@ func TestSettingsWithoutEffectAreReported(t *testing.T) {
 		{peers + "peer-hints=2=mq2:5673", plain, "peers fixes the address of node 2"},
 		{"retain-log=1GiB", single, "single node"},
 		{"snapshot-rate=1MiB", single, "single node"},
-		{"bootstrap=mq1 join-token-file=j", secure, "founder has no effect"},
+		{"bootstrap=mq1 join-token-file=j", secure, "bootstrap has no effect"},
 		{"bootstrap=mq1 join-token-file=j name=mq2", secure, ""},
 		{tls + "listen=off advertise=mq1:5672", single, "listen is off"},
 		{"advertise-tls=mq1:5671", single, "listen-tls is not set"},

@@ -60,7 +60,7 @@ const (
 )
 
 // InsecureFlag is the flag for ServeFlags.Insecure. Its name is meant to be seen.
-const InsecureFlag = "insecure-plaintext-for-everybody"
+const InsecureFlag = "insecure-plaintext"
 
 // Off as the value of --listen means that there is no plaintext listener.
 const Off = "off"
@@ -151,7 +151,7 @@ func (f ServeFlags) Parse() (Serve, error) {
 		fault("scrub-every", f.ScrubEvery.String(), "out of range", "1s to "+maxScrubEvery.String())
 	}
 	if f.Founder != "" && f.JoinTokenFile == "" {
-		fault("founder", f.Founder, "the other nodes would each start their own cluster",
+		fault("bootstrap", f.Founder, "the other nodes would each start their own cluster",
 			"use it with --join-token-file")
 	}
 	faults = slices.Concat(faults, s.Sizes.parse(f.SizeFlags), s.Watch.parse(f.WatchFlags), s.parsePeers(f.Peers), s.Advertised.parse(f.AdvertiseFlags), s.checkTLS(), s.parseWS(f.WSOrigins))

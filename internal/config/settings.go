@@ -1,6 +1,9 @@
 package config
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Trait says how a Setting behaves; several may be set.
 type Trait uint8
@@ -29,16 +32,19 @@ type Setting struct {
 	Usage string
 }
 
-// aliases maps the name of a setting to a second name, which every source accepts in its place.
-var aliases = map[string]string{"founder": "bootstrap"}
+// oldNames maps the name of a setting to its name in earlier releases, which every source accepts in its place.
+var oldNames = map[string]string{"bootstrap": "founder", InsecureFlag: "insecure-plaintext-for-everybody"}
 
-// Alias returns the setting's second name, or "" if it has none.
-func (s Setting) Alias() string { return aliases[s.Name] }
+// OldName returns the setting's name in earlier releases, or "" if it has not been renamed.
+func (s Setting) OldName() string { return oldNames[s.Name] }
 
-// Canonical returns the name of the setting that has the given alias. Any other name is returned unchanged.
-func Canonical(name string) string {
-	for setting, alias := range aliases {
-		if alias == name {
+// Names returns the setting's name, and then its old name if it has one.
+func (s Setting) Names() []string { return strings.Fields(s.Name + " " + s.OldName()) }
+
+// canonical returns the name of the setting that has the given old name. Any other name is returned unchanged.
+func canonical(name string) string {
+	for setting, old := range oldNames {
+		if old == name {
 			return setting
 		}
 	}
@@ -166,8 +172,8 @@ func (f *ServeFlags) operationSettings() []Setting {
 		},
 		{"prepared-timeout", "", Reloads, &f.PreparedTimeout, "`TIME` after which the leader rolls back a prepared " +
 			"transaction, as a heuristic outcome, 1s or more; the current leader's value applies (default: never)"},
-		{"founder", "", 0, &f.Founder, "`NAME` of the node that bootstraps a new cluster if its directory is empty; " +
-			"only for the first start of containers (alias: --bootstrap)"},
+		{"bootstrap", "", 0, &f.Founder, "`NAME` of the node that bootstraps a new cluster if its directory is empty; " +
+			"only for the first start of containers"},
 		{
 			"join-token-file", "", Path, &f.JoinTokenFile,
 			"`FILE` with the join token for a node with an empty directory; the node waits until the file exists",

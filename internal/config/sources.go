@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -49,7 +50,7 @@ type Values []Value
 
 // Of is the value of a setting; nil where there is none of that name.
 func (vs Values) Of(name string) *Value {
-	if at := slices.IndexFunc(vs, func(v Value) bool { return v.Name == name }); at >= 0 {
+	if at := slices.IndexFunc(vs, func(v Value) bool { return v.Name == canonical(name) }); at >= 0 {
 		return &vs[at]
 	}
 	return nil
@@ -66,7 +67,7 @@ func (vs Values) Warnings() (all []string) {
 }
 
 func (vs Values) set(name, text, origin string, inFile bool) error {
-	if v := vs.Of(Canonical(name)); v != nil {
+	if v := vs.Of(name); v != nil {
 		if !strings.HasPrefix(origin, "$") {
 			v.shadowed = ""
 		} else if v.inFile && text != v.written {
@@ -103,8 +104,10 @@ func (s Sources) LoadContext(ctx context.Context) (Values, error) {
 		faults = vs.readFile(ctx, s.File)
 	}
 	for i := 0; s.Env != nil && i < len(vs); i++ {
-		for _, name := range []string{cmp.Or(vs[i].Alias(), vs[i].Name), vs[i].Name} {
-			if text, ok := s.Env(EnvName(name)); ok {
+		for _, name := range vs[i].Names() {
+			// The old name wins, unless it is empty: a Compose file that passes on both sets both.
+			text, ok := s.Env(EnvName(name))
+			if ok && (text != "" || !strings.HasPrefix(vs[i].Origin, "$")) {
 				faults = append(faults, vs.set(name, text, "$"+EnvName(name), false))
 			}
 		}
@@ -253,8 +256,10 @@ func Schema() map[string]any {
 			p["default"] = x.Default
 		}
 		properties[x.Name] = p
-		if alias := x.Alias(); alias != "" {
-			properties[alias] = p
+		if old := x.OldName(); old != "" {
+			p = maps.Clone(p)
+			p["description"], p["deprecated"] = "old name of "+x.Name, true
+			properties[old] = p
 		}
 	}
 	return map[string]any{

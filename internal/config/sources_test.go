@@ -32,7 +32,8 @@ func TestLaterSourcesWin(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
-		"founder": "f f.yaml:4", "data": "e $ONCEMQ_DATA", "audit-log": "s --set", "name": "g --name", "dev": "false default", "log-level": "warn,raft=debug f.yaml:5",
+		"bootstrap": "f f.yaml:4", "data": "e $ONCEMQ_DATA", "audit-log": "s --set", "name": "g --name",
+		"dev": "false default", "log-level": "warn,raft=debug f.yaml:5",
 	} {
 		if v := vs.Of(name); v.Text+" "+v.Origin != want {
 			t.Errorf("%s is %s from %s; want %s", name, v.Text, v.Origin, want)

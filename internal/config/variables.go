@@ -26,9 +26,7 @@ var (
 func UnknownVariables(environ []string) (all []string) {
 	var known []string
 	for _, s := range Settings() {
-		if known = append(known, s.Name); s.Alias() != "" {
-			known = append(known, s.Alias())
-		}
+		known = append(known, s.Names()...)
 	}
 	known = append(known, commandFlags...)
 	for _, pair := range slices.Sorted(slices.Values(environ)) {

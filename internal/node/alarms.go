@@ -59,7 +59,7 @@ func alarms(r replica.RoomStatus, lag time.Duration, scrub replica.ScrubStatus) 
 		say("this node is %s behind the cluster", lag.Round(time.Millisecond))
 	}
 	if scrub.Damage != "" {
-		say("this node's data is damaged: %s; in a cluster it repairs itself once the other nodes can do without "+
+		say("this node's data is corrupt: %s; in a cluster it repairs itself once the other nodes can do without "+
 			"it; a single node needs a backup (oncemq fsck shows what is lost)", scrub.Damage)
 	}
 	return list

@@ -39,7 +39,7 @@ func TestAlarms(t *testing.T) {
 	}
 	if got := alarms(replica.RoomStatus{}, 0,
 		replica.ScrubStatus{Damage: "a table"}); len(got) != 1 || !strings.Contains(got[0],
-		"this node's data is damaged: a table") {
+		"this node's data is corrupt: a table") {
 		t.Errorf("%q", got)
 	}
 }

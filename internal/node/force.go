@@ -111,7 +111,7 @@ func (f *Forced) certify(pki certs.Directory) error {
 func ForecastText(dir string, f *offline.Forecast) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	say("%s is the directory of node %d of cluster %x, history %d, bootstrapped with the nodes %v.",
+	say("%s is the directory of node %d of cluster %x, timeline %d, bootstrapped with the nodes %v.",
 		dir, f.Node, f.Cluster, f.History, f.Voters)
 	say("")
 	say("A new cluster of this node alone would begin with everything up to entry %d (term %d):", f.Last, f.Term)
@@ -127,14 +127,14 @@ func ForecastText(dir string, f *offline.Forecast) string {
 	say("  If several nodes survive, use only the one whose last entry has the highest term, " +
 		"and then the highest index.")
 	if f.LogLast > f.Last {
-		say("- The log is damaged: it continues up to entry %d, but an earlier part can't be read, "+
+		say("- The log is corrupt: it continues up to entry %d, but an earlier part can't be read, "+
 			"so everything after that part is lost.", f.LogLast)
 	}
 	if f.TailLost {
-		say("- The log is damaged: its end had been synced but can't be read, so it is lost.")
+		say("- The log is corrupt: its end had been synced but can't be read, so it is lost.")
 	}
 	for i := range f.Damage {
-		say("- damaged: %s: %s", f.Damage[i].Path, f.Damage[i].What)
+		say("- Corrupt: %s: %s", f.Damage[i].Path, f.Damage[i].What)
 	}
 	say("- The %d sessions end. Asking for the outcome of their transactions returns Expired.", f.Sessions)
 	say("- The other nodes of the old cluster can't come back: they are refused. Empty their directories, and let them join the new one.")

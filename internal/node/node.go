@@ -171,8 +171,8 @@ func (n *Node) listen(clients int) error {
 		Gateway: gateway.Config{
 			Decided: n.opts.process.metrics.Decided,
 			Denied: func(user string, right command.Right, address string) {
-				n.opts.Logger.Warn("permission denied", "event", "audit.denied", "user", user, "right", right.String(),
-					"address", address)
+				n.opts.Logger.Warn("permission denied", "event", "audit.denied", "user", user,
+					"permission", right.String(), "right", right.String(), "address", address)
 			},
 			TxBytes: PlanMemory(cfg.Sizes).Transactions,
 			TxIdle:  cfg.TxIdleTimeout,

@@ -41,7 +41,7 @@ func (i *importer) store(ctx context.Context, messages []numbered) error {
 		case refusal != "" && len(part) > 1:
 			size = len(part) / 2
 		case refusal != "":
-			return fmt.Errorf("no room for line %d: %s; this run imported %d messages",
+			return fmt.Errorf("no capacity for line %d: %s; this run imported %d messages",
 				first, refusal, i.done.Messages)
 		case errors.Is(err, ErrUnknown):
 			return fmt.Errorf(`lines %d to %d: %w; look the transaction up with "oncemq tx show", then resume with `+

@@ -107,7 +107,7 @@ func (s *securitySettings) readPermissions(x *rule) {
 			if slices.Contains(first, role) && slices.Contains(last, role) {
 				s.rights[x][role] |= right
 			} else if !s.names.isForManagement(x) {
-				s.r.note(Changed, x.e, "the role %q does not get %s, which stands for both %s", role, right,
+				s.r.note(Changed, x.e, "the role %q does not get %s, which covers both %s", role, right,
 					strings.Join(kinds, " and "))
 			}
 		}

@@ -115,7 +115,7 @@ func (o *openMQ) readConfiguration(file string) {
 	}
 	if o.access == nil && o.unrestricted == nil {
 		o.r.note(Manual, &element{name: "accesscontrol.properties", file: file, line: 1},
-			"it was not given, so nobody has permissions")
+			"it was not given, so no user has permissions")
 	}
 	const prefix = "imq.autocreate."
 	o.created, o.autoCreate = map[string][]policy{}, map[string]bool{}

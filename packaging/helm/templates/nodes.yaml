@@ -50,7 +50,7 @@ spec:
             - {name: ONCEMQ_TLS_KEY, value: /tls/tls.key}
             - {name: ONCEMQ_JOIN_TOKEN_FILE, value: "/join/$(ONCEMQ_NAME)"}
             {{- if or .Values.bootstrap .Values.found }}
-            - {name: ONCEMQ_FOUNDER, value: {{ .Release.Name }}-0}
+            - {name: ONCEMQ_BOOTSTRAP, value: {{ .Release.Name }}-0}
             {{- end }}
           ports: [{name: amqps, containerPort: 5671}, {name: peer, containerPort: 5673}, {name: admin, containerPort: 8162}]
           startupProbe: {httpGet: {path: /startupz, port: admin, scheme: HTTPS}, periodSeconds: 2, failureThreshold: 900}

@@ -3,7 +3,7 @@
 import { change, get, hasSession, keepCsrf, signals } from "./api.js";
 
 /** @type {API.Identity} */
-export let me = { user: "", dev: false, cluster_rights: [], rights: [], any_rights: [], csrf: "" };
+export let me = { user: "", dev: false, cluster_permissions: [], permissions: [], any_permissions: [], csrf: "" };
 
 /** Asks the node who we are. Returns whether a session has just ended. */
 export async function identify() {
@@ -41,7 +41,7 @@ export async function logOut() {
  * @returns {Promise<string[]>}
  */
 export async function rightsOn(address) {
-  return (await get(["session"], { address })).rights;
+  return (await get(["session"], { address })).permissions;
 }
 
 /**
@@ -50,6 +50,6 @@ export async function rightsOn(address) {
  * @param {string[]} [rights] those on the address; by default those on the cluster
  */
 export function lacks(right, rights) {
-  if ((rights ?? me.cluster_rights).includes(right)) return "";
+  if ((rights ?? me.cluster_permissions).includes(right)) return "";
   return `You need the ${right} permission${rights ? "" : " on $cluster"} for this.`;
 }

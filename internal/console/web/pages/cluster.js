@@ -94,7 +94,7 @@ async function members() {
   const [o, service, found] =
     await Promise.all([overview(), get(["node"]), unless(get(["cluster", "resources"]), 503)]);
   const all = found ?? { resources: [], unreachable: [] };
-  const { room, ...s } = o.status;
+  const { capacity, ...s } = o.status;
   return [
     healthSentence(o),
     h("div", { class: "nodes" }, o.nodes.map((n) => member(n, o.status, service.drained, all))),
@@ -105,7 +105,7 @@ async function members() {
         ["Certificates expire", s.certificates?.map((c) => h("div", {}, `${moment(c.expires)} (for ${c.for})`))],
       ]))),
       card("Capacity", padded(
-        usage("Memory for the cluster's state", room.memory_used_bytes, room.memory_budget_bytes),
+        usage("Memory for the cluster's state", capacity.memory_used_bytes, capacity.memory_budget_bytes),
         s.alarms.map((alarm) => notice("warning", sentence(alarm)))))),
   ];
 }
@@ -120,6 +120,7 @@ function settings() {
   ];
   return list({
     label: "settings", path: ["node", "config"], key: "settings", columns: settingColumns, words: "config running",
+    implicit: ["replaced_by="],
     none: ["No settings", "This node was configured by a program."],
   });
 }

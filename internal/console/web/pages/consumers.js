@@ -68,7 +68,7 @@ function askChange(s, verb) {
 function subscriptionActions(s) {
   /** @type {(verb: Parameters<typeof askChange>[1], right: string, kind?: "danger") => HTMLElement} */
   const action = (verb, right, kind) =>
-    button(verb, () => askChange(s, verb), { small: true, kind, lacks: lacks(right, me.any_rights) });
+    button(verb, () => askChange(s, verb), { small: true, kind, lacks: lacks(right, me.any_permissions) });
   return [action(s.paused ? "Resume" : "Pause", "manage"), action("Purge", "manage", "danger"),
     action("Delete", "delete", "danger")];
 }

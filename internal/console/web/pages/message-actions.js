@@ -8,13 +8,13 @@ import { ask } from "../ui/dialog.js";
 import { button } from "../ui/parts.js";
 import { toast } from "../ui/toast.js";
 
-/** @typedef {{queue: string, life: string, messages: API.MessageSummary[]}} Selection life is the queue's */
+/** @typedef {{queue: string, incarnation: string, messages: API.MessageSummary[]}} Selection */
 
 /**
  * @param {Selection} selection
  * @param {"Move" | "Copy" | "Remove"} verb
  */
-function askMove({ queue, life, messages }, verb) {
+function askMove({ queue, incarnation, messages }, verb) {
   const [word, done] = { Move: ["move", "moved"], Copy: ["copy", "copied"], Remove: ["rm", "removed"] }[verb];
   const what = messages.length === 1 ? "the message" : count(messages.length, "message");
   const position = messages.map((m) => m.position).join(",");
@@ -24,10 +24,10 @@ function askMove({ queue, life, messages }, verb) {
     loss: verb === "Remove" && `This deletes ${what} from ${queue} for good.`,
     fields: verb === "Remove" ? [] : [{ name: "to", label: "To queue", required: true, value: source }],
     command: ({ to }) =>
-      command(`msg ${word}`, verb === "Remove" ? [queue] : [queue, to || "TO"], { position, incarnation: life }),
+      command(`msg ${word}`, verb === "Remove" ? [queue] : [queue, to || "TO"], { position, incarnation }),
     run: async ({ to }) => {
       // These numbers have 64 bits, which JavaScript's numbers cannot hold.
-      const json = `{"life":${life},"positions":[${position}],"to":${JSON.stringify(to ?? "")},` +
+      const json = `{"incarnation":${incarnation},"positions":[${position}],"to":${JSON.stringify(to ?? "")},` +
         `"keep":${verb === "Copy"}}`;
       /** @type {API.Moved} */
       const result = await change("POST", ["queues", queue, "move"], { json });

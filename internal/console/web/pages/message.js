@@ -22,7 +22,7 @@ const asFacts = (entries) => facts(entries.map(([key, value]) => [key, mono(valu
  * @param {string} position
  */
 async function load(queue, position) {
-  const query = { life: param("life"), "body-offset": param("offset") };
+  const query = { incarnation: param("incarnation") || param("life"), "body-offset": param("offset") };
   /** @type {[API.MessageDetail, string[]]} */
   const [detail, rights] = await Promise.all([get(["queues", queue, "previews", position], query), rightsOn(queue)]);
   const m = detail.message;
@@ -32,7 +32,7 @@ async function load(queue, position) {
     heading(`Message ${position}`, {
       up: [["Queues and topics", href(["queues"])], [queue, href(["queues", queue, "messages"])]],
       badges: messageBadges(m),
-      actions: messageActions({ queue, life: detail.life, messages: [m] }, { lacks: missing }),
+      actions: messageActions({ queue, incarnation: detail.incarnation, messages: [m] }, { lacks: missing }),
     }),
     columns(
       card("Headers", padded(asFacts(Object.entries({

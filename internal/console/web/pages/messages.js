@@ -24,14 +24,14 @@ export function messageBadges(m) {
  * @param {API.Previews} page
  * @param {string} missing why the user may not use the buttons
  */
-function selectable(queue, { life, messages }, missing) {
+function selectable(queue, { incarnation, messages }, missing) {
   const free = messages.filter((m) => !m.held);
   /** @param {API.MessageSummary[]} chosen */
   const bar = (chosen) => [
     h("label", { class: "row" }, h("input", {
       type: "checkbox", disabled: free.length === 0, checked: chosen.length > 0 && chosen.length === free.length,
     }), chosen.length > 0 ? `${number(chosen.length)} selected` : "Select all"),
-    h("div", { class: "row" }, messageActions({ queue, life, messages: chosen },
+    h("div", { class: "row" }, messageActions({ queue, incarnation, messages: chosen },
       { small: true, lacks: missing || (chosen.length > 0 ? "" : "Select messages first.") })),
   ];
   /** @param {MouseEvent} event */
@@ -42,20 +42,20 @@ function selectable(queue, { life, messages }, missing) {
     patch(within.children[0], bar(free.filter((_, i) => boxes[i].checked)));
   };
   return h("div", { class: "selectable", onclick }, h("div", { class: "selection" }, bar([])),
-    table("Messages", columnsOf(life), messages));
+    table("Messages", columnsOf(incarnation), messages));
 }
 
 /**
- * @param {string} life
+ * @param {string} incarnation
  * @returns {import("../ui/table.js").Column<API.MessageSummary>[]}
  */
-function columnsOf(life) {
+function columnsOf(incarnation) {
   return [
     {
       title: "Message ID",
       cell: (m) => [
         h("input", { type: "checkbox", disabled: m.held, "aria-label": `Select position ${m.position}` }),
-        name(m.id || `position ${m.position}`, href(["queues", m.queue, "messages", m.position], { life })),
+        name(m.id || `position ${m.position}`, href(["queues", m.queue, "messages", m.position], { incarnation })),
         messageBadges(m)],
     },
     { title: "Arrived", cell: (m) => muted(moment(m.arrived) || "unknown") },

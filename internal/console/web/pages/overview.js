@@ -70,7 +70,7 @@ export function overviewPage() {
   return [
     heading("Overview"),
     region(() => overview().then((o) => [healthSentence(o), totals(o)])),
-    ...historyCharts(["history"], [rateChart, depthChart, transactionChart, deadLetterChart]),
+    ...historyCharts(["samples"], [rateChart, depthChart, transactionChart, deadLetterChart]),
     card("Largest backlogs", region(deepest), h("a", { href: href(["queues"], { sort: "-depth" }) }, "All queues")),
   ];
 }

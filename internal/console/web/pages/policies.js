@@ -114,7 +114,7 @@ async function askDelete(pattern) {
  */
 function action(label, open, options) {
   return button(label, () => settingTexts().then(open).catch((error) => toast(messageOf(error), "critical")),
-    { ...options, lacks: lacks("manage", me.any_rights) });
+    { ...options, lacks: lacks("manage", me.any_permissions) });
 }
 
 /**

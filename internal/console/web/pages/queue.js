@@ -86,6 +86,6 @@ export function queuePage(address, tab = "", position = "") {
   const view = new Map([["messages", messageBrowser], ["consumers", consumerList], ["subscriptions", subscriptionList]])
     .get(tab);
   const below = h("div", { class: "region" }, view ? view(address) : [
-    region(() => diagnosis(address)), historyCharts(["queues", address, "history"], [rateChart, depthChart])]);
+    region(() => diagnosis(address)), historyCharts(["queues", address, "samples"], [rateChart, depthChart])]);
   return [region(() => top(address, view ? tab : "", below)), below];
 }

@@ -52,7 +52,7 @@ function askCreate() {
 export function queuesPage() {
   return [
     heading("Queues and topics", {
-      actions: button("Create", askCreate, { kind: "primary", lacks: lacks("create", me.any_rights) }),
+      actions: button("Create", askCreate, { kind: "primary", lacks: lacks("create", me.any_permissions) }),
     }),
     list({
       label: "queues", path: ["queue-rates"], key: "queues", columns, sort: "name",

@@ -45,7 +45,7 @@ export function sendPage() {
   return [
     heading("Send a message", { about: "It is confirmed once a majority of the nodes has it on disk." }),
     h("section", { class: "card narrow" }, padded(form({
-      label: "Send", lacks: lacks("send", me.any_rights), after: result,
+      label: "Send", lacks: lacks("send", me.any_permissions), after: result,
       fields: [
         { name: "to", label: "Queue or topic", required: true, value: param("to"), placeholder: "orders" },
         { name: "body", label: "Body", rows: 6, hint: "Text of up to 512 KiB." },

@@ -22,7 +22,7 @@ function grantsCard(u, grants) {
   return card("Permissions", grants.length === 0 ? empty("No permissions", "Give it a role or a grant.", "lock")
     : table("Permissions", [
       { title: "Pattern", cell: (g) => h("strong", {}, name(g.pattern)) },
-      { title: "Permissions", cell: (g) => g.rights.map((right) => badge(right)) },
+      { title: "Permissions", cell: (g) => g.permissions.map((permission) => badge(permission)) },
       { title: "From", cell: (g) => muted(name(g.of)) },
       {
         title: "",
@@ -57,7 +57,7 @@ function limitsCard(u) {
 async function load(user) {
   /** @type {[{users: API.User[]}, {grants: API.Granted[]}]} */
   const [{ users: [u] }, { grants }] =
-    await Promise.all([get(["users"], { where: `name=${user}` }), get(["users", user, "rights"])]);
+    await Promise.all([get(["users"], { where: `name=${user}` }), get(["users", user, "permissions"])]);
   if (!u) throw new ApiError(404, `there is no user ${user}`);
   return [
     heading(u.name, {

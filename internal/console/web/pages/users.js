@@ -41,8 +41,8 @@ async function answer() {
   const [user, address, permission] = ["user", "address", "permission"].map(param);
   if (!user || !address) return undefined;
   /** @type {{grants: API.Granted[]}} */
-  const { grants } = await get(["users", user, "rights"], { address });
-  const giving = (grants ?? []).filter((g) => g.rights.includes(permission));
+  const { grants } = await get(["users", user, "permissions"], { address });
+  const giving = (grants ?? []).filter((g) => g.permissions.includes(permission));
   if (giving.length === 0) {
     return padded(notice("critical", h("strong", {}, "No."), ` No grant gives ${user} ${permission} on ${address}.`));
   }

@@ -22,6 +22,7 @@ import { terminal } from "./terminal.js";
  * @property {[title: string, hint: string]} none what to show if the list is empty
  * @property {string} [words] of the command that shows the same
  * @property {string[]} [where] conditions that always apply
+ * @property {string[]} [implicit] conditions that the equivalent command applies by itself
  * @property {Record<string, string[]>} [filters] further conditions to choose from, by their label
  * @property {string} [sort]
  * @property {() => Promise<unknown>} [prepare] loads what the columns need
@@ -75,7 +76,10 @@ async function load(spec) {
   const sort = param("sort") || (spec.sort ?? "");
   const filter = new Map(Object.entries(spec.filters ?? {})).get(param("show")) ?? [];
   const where = [...spec.where ?? [], ...filter];
-  const query = { where, sort, search: param("search"), limit: pageSize, offset: (page - 1) * pageSize };
+  const query = {
+    where: [...where, ...spec.implicit ?? []], sort, search: param("search"),
+    limit: pageSize, offset: (page - 1) * pageSize,
+  };
   const [answer] = await Promise.all([get(spec.path, query), spec.prepare?.()]);
   /** @type {T[]} */
   const rows = answer[spec.key] ?? [];
