@@ -12,7 +12,7 @@ import (
 )
 
 func TestDuplicateRequests(t *testing.T) {
-	all := `"ids":1,"oldest":"2026-01-02T03:04:05Z","newest":"2026-01-02T03:04:05Z","most":20000,"retention-ms":86400000,"on-duplicate":"skip"`
+	all := `"ids":1,"oldest":"2026-01-02T03:04:05Z","newest":"2026-01-02T03:04:05Z","max_ids":20000,"most":20000,"retention-ms":86400000,"on-duplicate":"skip"`
 	for _, tc := range []struct {
 		name, method, path string
 		node               fakeNode
