@@ -13,6 +13,8 @@ var figures = map[string]func(run) float64{
 	"p50":       func(x run) float64 { return float64(x.P50) / 1000 },
 	"p99":       func(x run) float64 { return float64(x.P99) / 1000 },
 	"gap":       func(x run) float64 { return float64(x.Max) / 1000 },
+	"max":       func(x run) float64 { return float64(x.Max) / 1000 },
+	"MiB":       func(x run) float64 { return x.MiB },
 	"worst gap": func(x run) float64 { return float64(x.Max) / 1000 },
 	"CPU":       func(x run) float64 { return x.CPU },
 	"client":    func(x run) float64 { return x.Client },

@@ -115,5 +115,5 @@ func main() {
 		r.publish()
 	}
 	check(os.RemoveAll(scratch))
-	fmt.Print(r.targets())
+	fmt.Print(r.details(), r.targets())
 }

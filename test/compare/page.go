@@ -18,9 +18,6 @@ var pageTemplate string
 // about any other, so after a new measurement, check them and change this.
 const explainedCommit = "2f4c25d6"
 
-// pageWidth is the column at which the page's prose wraps.
-const pageWidth = 100
-
 // page gives page.md.tmpl its tables.
 type page struct{ *results }
 
@@ -28,19 +25,25 @@ type page struct{ *results }
 func (r *results) page() string {
 	var text strings.Builder
 	check(template.Must(template.New("page").Parse(pageTemplate)).Execute(&text, page{r}))
-	return wrapMeasured(text.String())
+	return text.String()
 }
 
-// wrapMeasured wraps the lines that say when and where a part was measured, whose length the template cannot know.
-func wrapMeasured(text string) string {
-	lines := strings.Split(text, "\n")
-	for i, line := range lines {
-		if strings.HasPrefix(line, "Measured: ") && len(line) > pageWidth {
-			at := strings.LastIndex(line[:pageWidth], " ")
-			lines[i] = line[:at] + "\n" + line[at+1:]
+// Measured lists when and where the parts were measured. Parts with the same description share an item.
+func (p page) Measured() (text string) {
+	var descriptions []string
+	names := map[string][]string{}
+	for part := range strings.SplitSeq(allParts, ",") {
+		if description := p.About[part]; description != "" {
+			if names[description] == nil {
+				descriptions = append(descriptions, description)
+			}
+			names[description] = append(names[description], "`"+part+"`")
 		}
 	}
-	return strings.Join(lines, "\n")
+	for _, description := range descriptions {
+		text += fmt.Sprintf("- %s:\n  %s\n", strings.Join(names[description], ", "), description)
+	}
+	return text
 }
 
 // Explained reports whether the template's explanations apply to a part of the results.
@@ -50,40 +53,42 @@ func (p page) Explained(part string) bool {
 
 func (p page) Rounds() int { return len(p.Runs[works[0].id][ours]) }
 
-// shown are the figures that say something of a kind of work.
+// shown has the figures that the page shows for each kind of workload.
 var shown = map[string]string{
-	"W1": "rate p50 p99 CPU client idle", "W2": "rate CPU client idle",
-	"W3": "rate p50 p99 CPU client idle", "W4": "rate CPU client idle",
-	"W5": "rate p50 p99 CPU client idle", "W6": "rate p50 p99 CPU client idle", "W8": "gap", "W8tx": "gap",
-	"S2": "rate CPU client idle", "S3": "rate p50 p99 CPU client idle", "S5": "rate p50 p99 CPU client idle",
+	"W1": "p50 p99", "W2": "rate", "W3": "rate", "W4": "rate", "W5": "rate", "W6": "p50 p99",
+	"W8": "gap", "W8tx": "gap", "S2": "rate", "S3": "rate", "S5": "rate",
 }
 
-// Workloads has a section for each workload: the figures of every broker, then the ratios that the summary omits.
+// Workloads returns a section for each workload, with a row for each broker.
 func (p page) Workloads() (text string) {
 	for _, w := range allWorks() {
 		if len(p.Runs[w.id]) == 0 {
 			continue
 		}
-		text += fmt.Sprintf("\n### %s\n\n%s\n", capitalized(w.name), w.about) + p.table(w) + p.otherRatios(w)
+		names := strings.Fields(shown[w.kind()])
+		text += fmt.Sprintf("\n### %s\n\n%s\n", capitalized(w.name), w.about)
+		text += heading(slices.Concat([]string{"broker"}, names, []string{"OncemQ's ratio"})...)
+		for _, name := range w.on {
+			if runs := p.Runs[w.id][name]; len(runs) > 0 {
+				text += row(append(cells(name, runs, names), p.ratioCell(w, name))...)
+			}
+		}
 	}
 	return text
 }
 
 func capitalized(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
-func (p page) table(w work) string {
-	names := strings.Fields(shown[w.kind()])
-	text := heading(slices.Concat([]string{"broker", "durability"}, names, []string{"errors"})...)
-	for _, name := range w.on {
-		if runs := p.Runs[w.id][name]; len(runs) > 0 {
-			cells := []string{name, durability[name]}
-			for _, figure := range names {
-				cells = append(cells, spread(values(runs, figure)))
-			}
-			text += row(append(cells, fmt.Sprint(failed(runs)))...)
-		}
+// cells returns a row's label, followed by the named figures of its runs. The label reports failed operations.
+func cells(label string, runs []run, names []string) []string {
+	if n := failed(runs); n > 0 {
+		label += fmt.Sprintf(" (**%d operations failed**)", n)
 	}
-	return text
+	all := []string{label}
+	for _, figure := range names {
+		all = append(all, spread(values(runs, figure)))
+	}
+	return all
 }
 
 // named replaces the workload's ID, with which the name of a stored run starts, by the workload's name.
@@ -96,27 +101,43 @@ func named(runs []run) []run {
 	return runs
 }
 
-func (p page) WorkloadProfiles() string { return profiles(named(p.Profiles)) }
-func (p page) CurveProfiles() string    { return profiles(p.ends(curves...)) }
-func (p page) BacklogProfiles() string  { return profiles(p.ends(backlogCurve)) }
-func (p page) Placement() string        { return singles("workload", named(p.Curves["nodes"])) }
-func (p page) OverloadTable() string    { return singles("client", p.Overload) }
+func (p page) Placement() string     { return singles("workload", named(p.Curves["nodes"]), "rate", "p50") }
+func (p page) OverloadTable() string { return singles("client", p.Overload, "rate", "p50", "p99") }
 
-func singles(first string, runs []run) string {
-	text := heading(first, "rate", "p50", "p99", "max", "CPU", "MiB", "errors")
+// singles returns a table with a row for each run. first is the heading of the runs' names.
+func singles(first string, runs []run, names ...string) string {
+	text := heading(append([]string{first}, names...)...)
 	for _, x := range runs {
-		text += row(x.Name, short(x.PerS), short(figures["p50"](x)), short(figures["p99"](x)), short(figures["gap"](x)), short(x.CPU), short(x.MiB), fmt.Sprint(x.Errors))
+		text += row(cells(x.Name, []run{x}, names)...)
 	}
 	return text
 }
 
+// details returns the tables that the page leaves out: every figure of the workloads and curves, and the profiles.
+func (r *results) details() (text string) {
+	names := []string{"rate", "p50", "p99", "max", "CPU", "client", "idle", "MiB"}
+	for _, w := range allWorks() {
+		text += heading(append([]string{w.name}, names...)...)
+		for _, name := range w.on {
+			if runs := r.Runs[w.id][name]; len(runs) > 0 {
+				text += row(cells(name, runs, names)...)
+			}
+		}
+	}
+	for _, c := range allCurves() {
+		text += singles(c.x, r.Curves[c.name], names...)
+	}
+	text += singles("placement", named(r.Curves["nodes"]), names...) + singles("overload", r.Overload, names...)
+	return text + profiles(append(named(r.Profiles), r.ends(allCurves()...)...))
+}
+
 func allCurves() []curve { return slices.Concat(curves, []curve{loadCurve, backlogCurve}) }
 
-// Curve is the picture and the table of the curve with that name.
+// Curve returns the picture of the curve with that name.
 func (p page) Curve(name string) string {
 	all := allCurves()
 	c := all[slices.IndexFunc(all, func(c curve) bool { return c.name == name })]
-	return fmt.Sprintf("\n![%s](%s/%s.svg)\n", c.title, filepath.Base(*out), c.name) + singles(c.x, p.Curves[name])
+	return fmt.Sprintf("\n![%s](%s/%s.svg)\n", c.title, filepath.Base(*out), c.name)
 }
 
 // plot draws a curve as SVG.

@@ -85,3 +85,21 @@ func TestPageOfAPartialMeasurement(t *testing.T) {
 		t.Errorf("a page of the overload part alone:\n%s", page)
 	}
 }
+
+func TestEachBrokerIsComparedWithTheSameKindOfClient(t *testing.T) {
+	p := page{&results{Runs: map[string]map[string][]run{"W2": {
+		ours: runs(40), oursJMS: runs(5), rabbit: runs(10), pair: runs(10), pairCore: runs(10),
+	}}}}
+	for name, want := range map[string]string{rabbit: "4.00 ahead", pair: "0.50 **behind**", ours: "", pairCore: ""} {
+		if got := p.ratioCell(workNamed("W2"), name); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestProfilesArePrintedButNotOnThePage(t *testing.T) {
+	const column = "| collector |"
+	if r := storedResults(t); !strings.Contains(r.details(), column) || strings.Contains(r.page(), column) {
+		t.Errorf("%q must be in the command's output, and only there", column)
+	}
+}

@@ -102,7 +102,8 @@ func profiles(runs []run) string {
 	for _, s := range shown {
 		names = append(names, s.name)
 	}
-	text := heading(names...)
+	text := "\nCPU profiles. The columns after idle are percentages of all nodes' CPU; system calls overlap the others.\n" +
+		heading(names...)
 	for _, x := range runs {
 		cells := []string{x.Name, short(x.PerS), short(x.CPU), short(x.Client), fmt.Sprint(x.Idle)}
 		for _, s := range shown {

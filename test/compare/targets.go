@@ -91,7 +91,7 @@ func (r *results) pairs() string {
 	for _, w := range allWorks() {
 		for _, name := range []string{ours, oursJMS, oursCore, oursOpenMQ} {
 			now, then := r.Runs[w.id][name], r.Runs[w.id][former+name]
-			for figure := range strings.FieldsSeq(shown[w.kind()]) {
+			for figure := range strings.FieldsSeq(shown[w.kind()] + " CPU client") {
 				if len(then) > 0 {
 					text += row(w.name+" "+figure, name, spread(values(now, figure)), spread(ratios(now, then, figure)))
 				}

@@ -27,15 +27,6 @@ const (
 	former = "former " // before one of ours: the binary of -before
 )
 
-var durability = map[string]string{
-	ours: "3 nodes, synced on 2", oursJMS: "3 nodes, synced on 2", ownLog: "3 nodes, synced on 2",
-	pair: "2 nodes, libaio, datasync; no quorum",
-	lone: "1 node, libaio, datasync", rabbit: "3 nodes, quorum queue", stream: "3 nodes, R3, sync_interval always",
-	rabbitJMS: "3 nodes, quorum queue", oursCore: "3 nodes, synced on 2", oursOpenMQ: "3 nodes, synced on 2",
-	pairCore: "2 nodes, libaio, datasync; no quorum", openMQ: "1 node, file store, synced",
-	kafkaLazy: "3 nodes, acks=all, **not synced**", kafkaSynced: "3 nodes, acks=all, flush per message",
-}
-
 // work is what is measured, and on whom. Each session has a connection of its own.
 type work struct {
 	id          string // the key in results.json, and the command for Compare.java

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"slices"
+	"strings"
+)
+
+// counterpart returns the row of OncemQ that uses the same kind of client as another broker's row.
+func counterpart(name string) string {
+	if _, client, ok := strings.Cut(name, ", "); ok {
+		return ours + ", " + client
+	}
+	return ours
+}
+
+// standing says how OncemQ did. It is behind if its median is worse, and ahead only if it won every round.
+func standing(we, they []run, figure string) string {
+	all := ratios(we, they, figure)
+	behind, ahead := median(all) > 1, slices.Max(all) < 1
+	if figure == "rate" {
+		behind, ahead = median(all) < 1, slices.Min(all) > 1
+	}
+	switch {
+	case failed(we)+failed(they) > 0:
+		return "**void**: operations failed"
+	case behind:
+		return "**behind**"
+	case ahead:
+		return "ahead"
+	}
+	return "level"
+}
+
+// ratioCell compares OncemQ with the broker of a row, in each figure that the page shows. It is empty for OncemQ's own
+// rows, and for a row whose counterpart was not measured.
+func (p page) ratioCell(w work, name string) string {
+	we, they := p.Runs[w.id][counterpart(name)], p.Runs[w.id][name]
+	if name == counterpart(name) || len(we) == 0 {
+		return ""
+	}
+	var all []string
+	for figure := range strings.FieldsSeq(shown[w.kind()]) {
+		text := spread(ratios(we, they, figure))
+		if name != ownLog {
+			text += " " + standing(we, they, figure)
+		}
+		all = append(all, text)
+	}
+	return strings.Join(all, "; ")
+}
