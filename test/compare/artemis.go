@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// artemis is one node as `artemis create` makes it, or a primary and its backup, between which a lock in a directory decides. The active one stands first.
+// artemis is either one node as `artemis create` configures it, or a primary and its backup. A file lock
+// decides which of the two is active, and the active node comes first.
 type artemis []*artemisNode
 
 type artemisNode struct {
@@ -41,7 +42,7 @@ func startArtemis(nodes int) (a artemis) {
 
 func (n *artemisNode) start(backup bool) {
 	if n.pid = spawn(n.dir, n.dir+"/bin/artemis", "run"); !backup {
-		listens(n.port)
+		awaitPort(n.port)
 	}
 	until(func() error {
 		if log := read(n.dir + "/out"); !strings.Contains(log, "Using AIO Journal") || backup && !strings.Contains(log, "AMQ221024") {
@@ -71,6 +72,6 @@ func (a artemis) pids() (pids []int) {
 	return pids
 }
 
-func (a artemis) doom() (int, func()) {
+func (a artemis) prepareKill() (int, func()) {
 	return a[0].pid, func() { slices.Reverse(a); a[1].start(true) }
 }

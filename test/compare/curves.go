@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
-// curve is one work of ours, on a new cluster, while one thing changes.
+// curve is one OncemQ workload, measured on a new cluster for each value in at of one parameter.
 type curve struct {
 	name, title, x string
 	at             []int
@@ -66,15 +66,16 @@ var (
 	backlogCurve = curve{name: "backlog", title: "Pipelined sends of 100 bytes to a deep queue", x: "millions waiting, at least", at: []int{0, 1, 3, 10}}
 )
 
-// trace runs a curve; before, which may be nil, isn't measured.
-func (r *results) trace(o *cluster, c curve, before func(x int)) {
+// measureCurve runs each point of a curve, and then stops the cluster. If before is not nil, it prepares each
+// point and is not measured.
+func (r *results) measureCurve(o *cluster, c curve, before func(x int)) {
 	defer o.stop()
 	r.Curves[c.name] = nil
 	for _, x := range c.at {
 		if before != nil {
 			before(x)
 		}
-		point := on(o, fmt.Sprint(x), func(t *trial) bench.Result {
+		point := runTrial(o, fmt.Sprint(x), func(t *trial) bench.Result {
 			t.profile(fmt.Sprint(c.name, " ", x))
 			return c.run(t, x)
 		})
@@ -85,20 +86,20 @@ func (r *results) trace(o *cluster, c curve, before func(x int)) {
 
 func (r *results) curves() {
 	for _, c := range curves {
-		r.trace(startOurs(3), c, nil)
+		r.measureCurve(startOurs(3), c, nil)
 	}
 	o, c := startOurs(3), loadCurve
-	highest := on(o, "highest", (*trial).send).PerS
+	highest := runTrial(o, "highest", (*trial).send).PerS
 	c.run = func(t *trial, x int) bench.Result { t.Rate = int(highest) * x / 100; return t.send() }
-	r.trace(o, c, nil)
+	r.measureCurve(o, c, nil)
 
 	r.Curves["nodes"] = nil
 	for i, where := range []string{"one node", "leader of three", "follower"} {
 		o := startOurs(min(1+2*i, 3))
-		for _, w := range works[:3] {
-			r.Curves["nodes"] = append(r.Curves["nodes"], on(o, w.id+", "+where, func(t *trial) bench.Result {
+		for _, w := range workloads[:3] {
+			r.Curves["nodes"] = append(r.Curves["nodes"], runTrial(o, w.id+", "+where, func(t *trial) bench.Result {
 				if t.urls, t.URLs = t.urls[i/2:], t.urls[i/2]; w.id == "W2" {
-					return t.send() // which has latencies
+					return t.send() // unlike t.do, send reports latencies
 				}
 				return t.do(w, ours)
 			}))
@@ -108,31 +109,32 @@ func (r *results) curves() {
 }
 
 func (r *results) backlog() {
-	o, c, there := startOurs(3), backlogCurve, 0
+	o, c, waiting := startOurs(3), backlogCurve, 0
 	c.run = func(t *trial, _ int) bench.Result {
 		deep := *t
 		deep.Queue, deep.Size = "deep", 100
 		res := deep.send()
-		there += int(res.Total)
+		waiting += int(res.Total)
 		return res
 	}
-	r.trace(o, c, func(millions int) {
-		if lack := millions*1e6 - there; lack > 0 {
-			check(bench.Fill(ctx, bench.Config{URLs: o.create("")[0], Queue: "deep", Size: 100, Outstanding: 4096}, lack))
-			there += lack
+	r.measureCurve(o, c, func(millions int) {
+		if missing := millions*1e6 - waiting; missing > 0 {
+			check(bench.Fill(ctx, bench.Config{URLs: o.create("")[0], Queue: "deep", Size: 100, Outstanding: 4096}, missing))
+			waiting += missing
 		}
 	})
 }
 
-// overload has a bystander commit 50 times a second: alone, beside the highest rate, beside an offer of ten times that, and right behind it. The two loads
-// have a new cluster each, as a queue's depth costs something too.
+// overload measures a bystander that commits 50 times a second: alone, during sends at the highest rate, during
+// an offer of ten times that rate, and right afterwards. Each of the two loads gets a new cluster, because a
+// queue's depth has a cost of its own.
 func (r *results) overload() {
 	r.Overload = nil
 	offer := 0
 	for _, name := range []string{"highest rate", "tenfold offer"} {
 		o := startOurs(3)
 		var seen []run
-		load := on(o, "sends, "+name, func(t *trial) bench.Result {
+		load := runTrial(o, "sends, "+name, func(t *trial) bench.Result {
 			t.Duration *= 3
 			bystand := func(when string, over time.Duration) {
 				res := must(bench.Tx(t.ctx, bench.Config{URLs: t.urls[0], Queue: "bystander", Size: size, Connections: 1, Sessions: 32, Rate: 50, Duration: over}))
@@ -142,7 +144,7 @@ func (r *results) overload() {
 			if t.Rate = offer; offer == 0 {
 				bystand("alone", *duration)
 			} else {
-				t.Outstanding = 16 * 10_000 // nothing but credit holds them back
+				t.Outstanding = 16 * 10_000 // only credit limits the senders
 				defer bystand("just after the overload", *duration)
 			}
 			var beside sync.WaitGroup

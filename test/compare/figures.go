@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// figures are what can be said of a run.
+// figures maps the name of each figure to the function that reads it from a run. Times are in ms.
 var figures = map[string]func(run) float64{
 	"rate":      func(x run) float64 { return x.PerS },
 	"p50":       func(x run) float64 { return float64(x.P50) / 1000 },
@@ -43,7 +43,7 @@ func short(v float64) string {
 	return fmt.Sprintf("%.0f", v)
 }
 
-// spread is the median with the least and the most.
+// spread formats the median, followed by the range if there are several values.
 func spread(all []float64) string {
 	if len(all) == 1 || slices.Max(all) == 0 {
 		return short(all[0])
@@ -64,7 +64,7 @@ func failed(runs []run) (n int) {
 	return n
 }
 
-// ratios are ours by theirs, round by round.
+// ratios divides OncemQ's figure by the other broker's, round by round.
 func ratios(we, they []run, figure string) []float64 {
 	all, theirs := values(we, figure), values(they, figure)
 	if figure == "worst gap" {

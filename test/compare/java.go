@@ -25,7 +25,7 @@ func javaClient(name string) string {
 	return map[string]string{"JMS": qpidJars, "Artemis client": artemisJars, "Open MQ client": openMQJars}[client]
 }
 
-// jms makes the run in a JVM.
+// jms runs a kind of workload in a JVM, with the JMS client whose class path is library.
 func (t *trial) jms(library, kind string) bench.Result {
 	url, queue, millis, number := t.urls[0], t.Queue, t.Duration.Milliseconds(), t.drained()
 	_, address, _ := strings.Cut(url, "://")
@@ -47,14 +47,14 @@ func (t *trial) jms(library, kind string) bench.Result {
 	case "W5":
 		number /= 2
 	case "W8tx":
-		pid, revive := t.broker.(mortal).doom()
-		defer revive()
+		pid, restart := t.broker.(killable).prepareKill()
+		defer restart()
 		url, number = "failover:("+t.URLs+")?failover.useReconnectBackOff=false", pid
 	}
 	return java(library, t.span, kind, url, queue, t.Sessions, millis, number)
 }
 
-// jvm is a process of Compare.java.
+// jvm is a running process of Compare.java.
 type jvm struct {
 	in  io.Writer
 	out *json.Decoder
@@ -63,7 +63,7 @@ type jvm struct {
 
 var (
 	jvms = map[string]jvm{} // by class path
-	// javaPID is that of the JVM that was used last, or 0.
+	// javaPID is the process ID of the JVM that was used last, or 0 if there is none.
 	javaPID atomic.Int64
 )
 
@@ -80,7 +80,8 @@ func jvmOf(library string) jvm {
 	return jvms[library]
 }
 
-// java has Compare.java make a run, which tells s of its measured part if it has one.
+// java sends one command to Compare.java and returns its result. If the command has a measured part, java marks
+// the beginning and end of that part in s.
 func java(library string, s *span, words ...any) bench.Result {
 	in, out := jvmOf(library).in, jvmOf(library).out
 	must(fmt.Fprintln(in, words...))

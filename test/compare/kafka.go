@@ -54,13 +54,14 @@ func startKafka() *kafkaNodes {
 	return k
 }
 
-// kafka is the nodes with one choice of durability. A queue is a topic with one partition, which keeps one order as the
-// other brokers' queues do.
+// kafka is the Kafka cluster with one durability setting. A queue is a topic with one partition, so that it
+// keeps one order as the other brokers' queues do.
 type kafka struct {
 	*kafkaNodes
-	flush  bool // after each message, also of the logs of offsets and transactions
+	flush  bool // sync each message, also in the logs of offsets and transactions
 	topics []string
-	// records is the consumer of the present queue. A group has only one for each partition, so all clients share it.
+	// records is the consumer of the current queue. A group has only one consumer for each partition, so all
+	// clients share it.
 	records *kafkaRecords
 }
 
@@ -101,7 +102,7 @@ func kafkaOptions(topic string, more ...kgo.Opt) []kgo.Opt {
 		// By default, a transaction that begins before the previous one is cleaned up waits 250 ms.
 		kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }),
 		kgo.ConcurrentTransactionsBackoff(5*time.Millisecond),
-		kgo.MetadataMinAge(50*time.Millisecond)) // or a new topic can stall its first send for 5 s
+		kgo.MetadataMinAge(50*time.Millisecond)) // otherwise a new topic can stall its first send for 5 s
 }
 
 func consuming(topic string) []kgo.Opt {
@@ -130,7 +131,7 @@ func (k *kafka) circulate(t *trial) bench.Result {
 		s := must(kgo.NewGroupTransactSession(append(consuming(topic), kgo.TransactionalID(rand.Text()))...))
 		sessions = append(sessions, s)
 		move := func(ctx context.Context) error { return kafkaMove(ctx, s) }
-		return move, move(t.ctx) // joins the group before the clock runs
+		return move, move(t.ctx) // joins the group before the measurement starts
 	}))
 }
 
@@ -147,7 +148,7 @@ func kafkaMove(ctx context.Context, s *kgo.GroupTransactSession) error {
 	return nil
 }
 
-// kafkaRecords hands out a topic's records one at a time. Its client commits the offsets in the background.
+// kafkaRecords delivers a topic's records one at a time. Its client commits the offsets in the background.
 type kafkaRecords struct {
 	topic   string
 	mu      sync.Mutex
@@ -175,7 +176,7 @@ func (r *kafkaRecords) next(ctx context.Context) ([]byte, error) {
 
 type kafkaClient struct {
 	topic    string
-	producer *kgo.Client // made at its first use, which decides whether it has transactions
+	producer *kgo.Client // created on first use, which decides whether it is transactional
 	records  *kafkaRecords
 }
 

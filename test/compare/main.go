@@ -1,8 +1,10 @@
-// Compare measures OncemQ beside ActiveMQ Artemis, Open MQ, RabbitMQ, Kafka and NATS JetStream, then its own storage,
-// curves and an overload, and writes docs/reference/benchmarks.md.
+// Compare measures OncemQ against ActiveMQ Artemis, Open MQ, RabbitMQ, Kafka and NATS JetStream. It then
+// measures OncemQ's storage, scaling and overload behaviour, writes docs/reference/benchmarks.md, and prints
+// the details.
 //
-// `make compare` installs the peers and runs it from the project's root, in a network and a process namespace of its own: ports are fixed, and all that it
-// starts ends with it. Any error ends it; the parts that were done by then are in results.json, and stay there until they are run again.
+// `make compare` installs the other brokers and runs this program from the project's root. The program gets its
+// own network and process namespaces, so it can use fixed ports, and every process that it starts ends with it.
+// Any error stops the program. Finished parts stay in results.json until they are measured again.
 package main
 
 import (
@@ -21,44 +23,45 @@ import (
 const allParts = "peers,failover,clients,steady,storage,overload,curves,backlog"
 
 var (
-	peers     = flag.String("peers", "", "directory of install.sh; empty: OncemQ alone")
+	peers     = flag.String("peers", "", "directory that install.sh filled; if empty, measure only OncemQ")
 	out       = flag.String("out", "docs/reference/benchmarks", "directory for plots and results; the page is DIR.md")
-	parts     = flag.String("parts", allParts, "what to measure; none: only rewrite the page")
-	patience  = flag.Duration("patience", 5*time.Second, "longest wait for an idle machine before a run")
-	steadyFor = flag.Duration("steady", time.Minute, "of each steady run")
+	parts     = flag.String("parts", allParts, "parts to measure, or none to only rewrite the page")
+	idleWait  = flag.Duration("idle-wait", 5*time.Second, "longest wait for an idle machine before a run")
+	steadyFor = flag.Duration("steady", time.Minute, "duration of each steady run")
 	deepest   = flag.Int("deepest", 10_000_000, "messages in the deep queue of the part storage")
-	rounds    = flag.Int("rounds", 5, "runs of each work on each broker")
-	warm      = flag.Int("warm", 3, "rounds before those that aren't counted, for all that has a JVM")
+	rounds    = flag.Int("rounds", 5, "runs of each workload on each broker")
+	warm      = flag.Int("warm", 3, "uncounted warm-up rounds for brokers and clients that have a JVM")
 	only      = flag.String("only", "", "only the runs that match this regexp, such as \"single send, OncemQ$\"; no page")
 	before    = flag.String("before", "", "with -only: another binary of OncemQ, which takes turns with bin/oncemq")
-	profiling = flag.Bool("profile", true, "run each work of ours once more, with a profile of the nodes")
-	duration  = flag.Duration("duration", 2*time.Second, "of each run")
+	profiling = flag.Bool("profile", true, "run each OncemQ workload once more, with a CPU profile")
+	duration  = flag.Duration("duration", 2*time.Second, "duration of each run")
 
 	ctx     = context.Background()
-	scratch string // for data and logs
+	scratch string // directory for the brokers' data and logs
 )
 
-// results is all that was measured.
+// results holds every measurement. It is stored as results.json.
 type results struct {
-	// About says of each part when, where and how.
+	// About maps each part to the date, commit and machine of its measurement.
 	About map[string]string
-	// Runs has one for each round, by work and broker.
+	// Runs has one run for each round, by workload ID and broker.
 	Runs map[string]map[string][]run
-	// Profiles has one run of each work of ours.
+	// Profiles has one profiled run for each OncemQ workload and client.
 	Profiles []run
-	// IdleMiB is what the largest of three new nodes has resident, IdleOwnMiB that without the pages of its binary.
+	// IdleMiB is the resident memory of the largest of three new nodes. IdleOwnMiB excludes the binary's pages.
 	IdleMiB, IdleOwnMiB float64
 	Curves              map[string][]run
 	Overload            []run
 	Storage             *storage `json:",omitempty"`
 }
 
-// run is a Result with who had the cores, the largest node's resident MiB, and its place on a curve.
+// run is a Result with its CPU usage, the largest node's peak resident MiB, and its X value if it is on a
+// curve.
 type run struct {
 	bench.Result
 	usage
 	MiB, X float64 `json:",omitempty"`
-	// Shares are the percentages of all nodes' CPU by stage, nil without a profile.
+	// Shares maps each stage to its percentage of all nodes' CPU. It is nil if the run was not profiled.
 	Shares map[string]float64 `json:",omitempty"`
 }
 
@@ -73,7 +76,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// parts returns what measures each part, by its name.
+// parts maps each part's name to the function that measures it.
 func (r *results) parts() map[string]func() {
 	return map[string]func(){
 		"peers": r.compare, "clients": r.compareClients, "steady": r.compareSteady, "storage": r.measureStorage,
@@ -84,7 +87,7 @@ func (r *results) parts() map[string]func() {
 func main() {
 	flag.Parse()
 	if os.Getpid() != 1 && (*parts != "none" || *only != "") || *rounds < 1 || *before != "" && *only == "" {
-		fmt.Fprintln(os.Stderr, "run it by make compare, with one round at least; -before needs -only")
+		fmt.Fprintln(os.Stderr, "run this with make compare and at least one round; -before needs -only")
 		os.Exit(2)
 	}
 	r, file := results{About: map[string]string{}, Curves: map[string][]run{}}, filepath.Join(*out, "results.json")
@@ -92,7 +95,7 @@ func main() {
 	if text, err := os.ReadFile(file); err == nil && *only == "" {
 		check(json.Unmarshal(text, &r))
 	}
-	scratch = must(os.MkdirTemp("/var/tmp", "oncemq-compare-")) // /tmp may be memory
+	scratch = must(os.MkdirTemp("/var/tmp", "oncemq-compare-")) // /tmp may be a tmpfs
 	if *only != "" {
 		for _, part := range []string{"peers", "failover", "clients", "steady"} {
 			if strings.Contains(*parts, part) {
@@ -100,7 +103,7 @@ func main() {
 			}
 		}
 		check(os.RemoveAll(scratch))
-		fmt.Print(r.pairs())
+		fmt.Print(r.compareBuilds())
 		return
 	}
 	for name := range strings.SplitSeq(*parts, ",") {

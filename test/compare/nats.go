@@ -14,7 +14,8 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
-// natsCluster is three nodes, each named after its port. A queue is a stream with work-queue retention and one durable consumer.
+// natsCluster is three NATS nodes, each named after its port. A queue is a stream with work-queue retention and
+// one durable consumer.
 type natsCluster struct {
 	nodes []int
 	js    jetstream.JetStream
@@ -27,7 +28,7 @@ func startNATS() *natsCluster {
 		write(dir+"/conf", fmt.Sprintf(`server_name: "%d", port: %[1]d, jetstream {store_dir: %q, sync_interval: always}
 			cluster {name: c, listen: "127.0.0.1:%d", routes: ["nats://127.0.0.1:6310", "nats://127.0.0.1:6311", "nats://127.0.0.1:6312"]}`, port, dir, port+10))
 		c.nodes = append(c.nodes, spawn(dir, *peers+"/nats-server", "-c", "conf"))
-		listens(port)
+		awaitPort(port)
 	}
 	c.js = must(jetstream.New(must(nats.Connect("127.0.0.1:6300"))))
 	return c
@@ -83,7 +84,7 @@ func (c *natsClient) send(_ context.Context, body []byte) (bench.Op, error) {
 	}, err
 }
 
-// commit is an atomic batch publish (ADR-50), whose first and last messages are answered.
+// commit publishes an atomic batch (NATS ADR-50). The server answers only its first and last messages.
 func (c *natsClient) commit(ctx context.Context, body []byte) (err error) {
 	id := rand.Text()
 	for i := 1; i <= batch && err == nil; i++ {

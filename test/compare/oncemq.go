@@ -15,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
 
-// cluster is ours, with the default settings.
+// cluster is an OncemQ cluster with the default settings.
 type cluster struct {
 	*localcluster.Cluster
 	dir string
@@ -31,7 +31,7 @@ func startBinary(binary string, nodes int) *cluster {
 }
 
 func (c *cluster) stop() {
-	if failure := recover(); failure != nil { // its logs are wanted
+	if failure := recover(); failure != nil { // keep the logs after a failure
 		panic(failure)
 	}
 	check(c.Close())
@@ -56,7 +56,7 @@ func (c *cluster) pids() (pids []int) {
 	return pids
 }
 
-func (c *cluster) doom() (int, func()) {
+func (c *cluster) prepareKill() (int, func()) {
 	n := c.leader()
 	n.ExpectEnd()
 	return n.PID(), func() {

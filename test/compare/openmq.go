@@ -30,7 +30,7 @@ func startOpenMQ() openMQBroker {
 		}
 		return nil
 	})
-	// The script stays, as the parent of the JVM.
+	// The start script keeps running as the parent of the JVM, so the broker is its child.
 	return openMQBroker(number(read(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid))))
 }
 

@@ -14,11 +14,11 @@ import (
 //go:embed page.md.tmpl
 var pageTemplate string
 
-// explainedCommit is the measurement that the explanations in page.md.tmpl describe. They are left out of a page
-// about any other, so after a new measurement, check them and change this.
+// explainedCommit identifies the measurement that the explanations in page.md.tmpl describe. The page leaves
+// them out for any other. After a new measurement, check the explanations and update this constant.
 const explainedCommit = "2f4c25d6"
 
-// page gives page.md.tmpl its tables.
+// page provides the methods that page.md.tmpl calls.
 type page struct{ *results }
 
 // page renders the results as Markdown.
@@ -51,7 +51,7 @@ func (p page) Explained(part string) bool {
 	return strings.Contains(p.About[part], "commit "+explainedCommit)
 }
 
-func (p page) Rounds() int { return len(p.Runs[works[0].id][ours]) }
+func (p page) Rounds() int { return len(p.Runs[workloads[0].id][ours]) }
 
 // shown has the figures that the page shows for each kind of workload.
 var shown = map[string]string{
@@ -61,7 +61,7 @@ var shown = map[string]string{
 
 // Workloads returns a section for each workload, with a row for each broker.
 func (p page) Workloads() (text string) {
-	for _, w := range allWorks() {
+	for _, w := range allWorkloads() {
 		if len(p.Runs[w.id]) == 0 {
 			continue
 		}
@@ -91,12 +91,13 @@ func cells(label string, runs []run, names []string) []string {
 	return all
 }
 
-// named replaces the workload's ID, with which the name of a stored run starts, by the workload's name.
+// named returns the runs with readable names. A stored run's name starts with its workload's ID, which named
+// replaces with the workload's name.
 func named(runs []run) []run {
 	runs = slices.Clone(runs)
 	for i, x := range runs {
 		id, rest, _ := strings.Cut(x.Name, ", ")
-		runs[i].Name = workNamed(id).name + " (" + rest + ")"
+		runs[i].Name = workloadByID(id).name + " (" + rest + ")"
 	}
 	return runs
 }
@@ -116,7 +117,7 @@ func singles(first string, runs []run, names ...string) string {
 // details returns the tables that the page leaves out: every figure of the workloads and curves, and the profiles.
 func (r *results) details() (text string) {
 	names := []string{"rate", "p50", "p99", "max", "CPU", "client", "idle", "MiB"}
-	for _, w := range allWorks() {
+	for _, w := range allWorkloads() {
 		text += heading(append([]string{w.name}, names...)...)
 		for _, name := range w.on {
 			if runs := r.Runs[w.id][name]; len(runs) > 0 {
@@ -128,7 +129,7 @@ func (r *results) details() (text string) {
 		text += singles(c.x, r.Curves[c.name], names...)
 	}
 	text += singles("placement", named(r.Curves["nodes"]), names...) + singles("overload", r.Overload, names...)
-	return text + profiles(append(named(r.Profiles), r.ends(allCurves()...)...))
+	return text + profiles(append(named(r.Profiles), r.endpoints(allCurves()...)...))
 }
 
 func allCurves() []curve { return slices.Concat(curves, []curve{loadCurve, backlogCurve}) }
@@ -157,8 +158,8 @@ func (c curve) plot(runs []run) string {
 	return p.SVG()
 }
 
-// ends are the first and the last point of each curve.
-func (r *results) ends(curves ...curve) (ends []run) {
+// endpoints returns the first and the last point of each curve.
+func (r *results) endpoints(curves ...curve) (ends []run) {
 	for _, c := range curves {
 		for i, x := range r.Curves[c.name] {
 			if x.Name = c.name + " " + x.Name; i == 0 || i == len(c.at)-1 {

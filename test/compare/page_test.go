@@ -16,7 +16,7 @@ func runs(all ...int64) (runs []run) {
 	return runs
 }
 
-func TestVerdicts(t *testing.T) {
+func TestTargetsAreMetOrMissedByTheMedianRatio(t *testing.T) {
 	we, they := runs(20, 30, 40), runs(10, 10, 80)
 	for want, x := range map[string]target{
 		"2.00 (0.50–3.00) | ≥ 2 | met |":  {work: "W1", figure: "rate", ratio: 2},
@@ -45,7 +45,7 @@ func TestSummaryClaimsALeadOnlyIfEveryRoundHadIt(t *testing.T) {
 		{"gap", "level", runs(10, 80, 80)},
 		{"gap", "**behind**", runs(10, 10, 80)},
 	} {
-		if got := standing(runs(20, 30, 40), c.they, c.figure); got != c.want {
+		if got := rank(runs(20, 30, 40), c.they, c.figure); got != c.want {
 			t.Errorf("%s of 20, 30, 40 against %v: %s, want %s", c.figure, values(c.they, "rate"), got, c.want)
 		}
 	}
@@ -91,7 +91,7 @@ func TestEachBrokerIsComparedWithTheSameKindOfClient(t *testing.T) {
 		ours: runs(40), oursJMS: runs(5), rabbit: runs(10), pair: runs(10), pairCore: runs(10),
 	}}}}
 	for name, want := range map[string]string{rabbit: "4.00 ahead", pair: "0.50 **behind**", ours: "", pairCore: ""} {
-		if got := p.ratioCell(workNamed("W2"), name); got != want {
+		if got := p.ratioCell(workloadByID("W2"), name); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}

@@ -22,7 +22,7 @@ func write(file, text string) {
 	check(os.WriteFile(file, []byte(text), 0o644))
 }
 
-// output runs a program to its end.
+// output runs a program to completion and returns its output.
 func output(args ...string) string {
 	text, err := exec.Command(args[0], args[1:]...).CombinedOutput()
 	if err != nil {
@@ -31,7 +31,7 @@ func output(args ...string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// spawn starts a program that writes to dir/out, and gives its pid.
+// spawn starts a program in dir, with its output in dir/out, and returns its pid.
 func spawn(dir string, args ...string) int {
 	log := must(os.Create(dir + "/out"))
 	defer log.Close()
@@ -42,7 +42,7 @@ func spawn(dir string, args ...string) int {
 	return cmd.Process.Pid
 }
 
-// until tries for three minutes.
+// until repeats try until it succeeds, and panics if that takes more than three minutes.
 func until(try func() error) {
 	for end := time.Now().Add(3 * time.Minute); ; <-time.After(200 * time.Millisecond) {
 		if err := try(); err == nil || time.Now().After(end) {
@@ -52,7 +52,7 @@ func until(try func() error) {
 	}
 }
 
-func listens(port int) {
+func awaitPort(port int) {
 	until(func() error {
 		c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err != nil {
@@ -62,8 +62,8 @@ func listens(port int) {
 	})
 }
 
-// gone returns an error while a process runs.
-func gone(pid int) error {
+// exited returns an error as long as the process is running.
+func exited(pid int) error {
 	if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil && !strings.Contains(string(stat), ") Z") {
 		return fmt.Errorf("process %d still runs", pid)
 	}
@@ -72,7 +72,7 @@ func gone(pid int) error {
 
 func number(text string) float64 { return must(strconv.ParseFloat(strings.TrimSpace(text), 64)) }
 
-// cpu is the µs that processes have used (proc(5): ticks of 10 ms).
+// cpu returns the µs of CPU that the processes have used. proc(5) counts in ticks of 10 ms.
 func cpu(pids []int) (sum float64) {
 	for _, pid := range pids {
 		_, stat, _ := strings.Cut(read(fmt.Sprintf("/proc/%d/stat", pid)), ") ")
@@ -82,10 +82,10 @@ func cpu(pids []int) (sum float64) {
 	return sum
 }
 
-// resident is the most MiB that one of the processes has ever had.
+// resident returns the highest peak resident memory among the processes, in MiB.
 func resident(pids []int) float64 { return memory(pids, "VmHWM:") }
 
-// memory is the highest figure of a field of the processes' status (proc(5)), in MiB.
+// memory returns the highest value of a field of /proc/PID/status among the processes, in MiB.
 func memory(pids []int, field string) (most float64) {
 	for _, pid := range pids {
 		_, rest, _ := strings.Cut(read(fmt.Sprintf("/proc/%d/status", pid)), field)
@@ -94,12 +94,13 @@ func memory(pids []int, field string) (most float64) {
 	return most
 }
 
-// calm lets the previous run finish its work: it waits until the machine is 90 % idle, or for -patience at most.
-func calm() {
+// awaitIdle lets the previous run finish its background work. It waits until the machine is 90% idle, but no
+// longer than -idle-wait.
+func awaitIdle() {
 	const look = 300 * time.Millisecond
 	unix.Sync()
-	idle := func() float64 { return number(strings.Fields(read("/proc/stat"))[4]) / 100 } // not while it waits for a disk
-	for range *patience / look {
+	idle := func() float64 { return number(strings.Fields(read("/proc/stat"))[4]) / 100 } // excludes iowait
+	for range *idleWait / look {
 		before := idle()
 		if <-time.After(look); idle()-before >= 0.9*look.Seconds()*float64(runtime.NumCPU()) {
 			return

@@ -13,13 +13,13 @@ import (
 	"github.com/google/pprof/profile"
 )
 
-// stage is what a node spends CPU on: the samples that have a function of the pattern on their stack.
+// stage is one use of a node's CPU. A sample belongs to it if a function on its stack matches the pattern.
 type stage struct {
 	name    string
 	pattern *regexp.Regexp
 }
 
-// stages are tried in this order; a sample belongs to the first that it fits.
+// stages are tried in this order, and a sample counts only for the first that matches.
 var stages = []stage{
 	{"collector", regexp.MustCompile(`^runtime\.(gcBgMarkWorker|gcAssistAlloc|bgsweep|bgscavenge)$`)},
 	{"reads", regexp.MustCompile(`/kv\.\(\*State\)\.Get`)},
@@ -33,7 +33,7 @@ var stages = []stage{
 	{"other", regexp.MustCompile(``)},
 }
 
-// systemCalls are part of the stages.
+// systemCalls overlaps the stages: its samples also count for one of them.
 var systemCalls = stage{"system calls", regexp.MustCompile(`[sS]yscall6$|^runtime\.(futex|usleep|write1|madvise|sysMmap)$`)}
 
 func (s stage) has(sample *profile.Sample) bool {
@@ -42,7 +42,7 @@ func (s stage) has(sample *profile.Sample) bool {
 	})
 }
 
-// shares gives the percentage of all samples by stage.
+// shares returns each stage's percentage of all samples.
 func shares(p *profile.Profile) map[string]float64 {
 	sums, all := map[string]float64{}, 0.0
 	for _, sample := range p.Sample {
@@ -61,7 +61,7 @@ func shares(p *profile.Profile) map[string]float64 {
 	return sums
 }
 
-// profile has all nodes take a CPU profile of about d, whole seconds, from now on. wait gives them as one.
+// profile starts a CPU profile of d, rounded to whole seconds, on every node. wait returns the merged profile.
 func (c *cluster) profile(d time.Duration) (wait func() *profile.Profile) {
 	profiles := make([]*profile.Profile, len(c.Nodes()))
 	var wg sync.WaitGroup
@@ -79,30 +79,30 @@ func (c *cluster) profile(d time.Duration) (wait func() *profile.Profile) {
 	}
 }
 
-// keep writes a profile where `go tool pprof` can look closer, and gives its shares.
-func keep(p *profile.Profile, name string) map[string]float64 {
+// saveProfile writes a profile to .cache/profiles for `go tool pprof`, and returns its shares.
+func saveProfile(p *profile.Profile, name string) map[string]float64 {
 	var b bytes.Buffer
 	check(p.Write(&b))
 	write(".cache/profiles/"+regexp.MustCompile(`\W+`).ReplaceAllString(name, "-")+".pprof", b.String())
 	return shares(p)
 }
 
-// profile has the measured part of the trial profiled, under a name.
+// profile arranges for the measured part of the trial to be profiled, and saved under name.
 func (t *trial) profile(name string) {
 	t.span.begun = func() {
 		wait := t.broker.(*cluster).profile(t.Duration)
-		t.shares = func() map[string]float64 { return keep(wait(), name) }
+		t.shares = func() map[string]float64 { return saveProfile(wait(), name) }
 	}
 }
 
-// profiles is the table of runs that were profiled.
+// profiles returns a table of profiled runs, with each stage's share of the CPU.
 func profiles(runs []run) string {
 	shown := append(slices.Clone(stages), systemCalls)
 	names := []string{"", "rate", "CPU", "client", "idle"}
 	for _, s := range shown {
 		names = append(names, s.name)
 	}
-	text := "\nCPU profiles. The columns after idle are percentages of all nodes' CPU; system calls overlap the others.\n" +
+	text := "\nProfiles: the columns after idle are % of all nodes' CPU. System calls overlap the others.\n" +
 		heading(names...)
 	for _, x := range runs {
 		cells := []string{x.Name, short(x.PerS), short(x.CPU), short(x.Client), fmt.Sprint(x.Idle)}

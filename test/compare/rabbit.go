@@ -13,12 +13,13 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
-// rabbits are the pids of three nodes. A quorum queue is led by the node at which it was declared: the first.
+// rabbits holds the pids of three RabbitMQ nodes. Queues are declared on the first node, which therefore leads
+// them.
 type rabbits []int
 
 func rabbitDir(i int) string { return fmt.Sprint(scratch, "/rabbit", i) }
 
-// rabbitLine is a command line of one of node i's programs.
+// rabbitLine returns the command line that runs one of RabbitMQ's programs for node i.
 func rabbitLine(i int, program string, args ...string) []string {
 	dir := rabbitDir(i)
 	return append([]string{
@@ -45,7 +46,7 @@ func startRabbit() rabbits {
 
 func (r rabbits) start(i int) {
 	spawn(rabbitDir(i), rabbitLine(i, "rabbitmq-server")...)
-	listens(6200 + i)
+	awaitPort(6200 + i)
 	r[i] = int(number(read(rabbitDir(i) + "/pid")))
 }
 
@@ -71,8 +72,8 @@ func (r rabbits) remove(queue string) {
 	r.manage(func(c *amqp.Channel) error { _, err := c.QueueDelete(queue, false, false, false); return err })
 }
 
-func (r rabbits) pids() []int         { return r }
-func (r rabbits) doom() (int, func()) { return r[0], func() { r.start(0) } }
+func (r rabbits) pids() []int                { return r }
+func (r rabbits) prepareKill() (int, func()) { return r[0], func() { r.start(0) } }
 
 type rabbitClient struct {
 	*amqp.Channel

@@ -13,8 +13,8 @@ func counterpart(name string) string {
 	return ours
 }
 
-// standing says how OncemQ did. It is behind if its median is worse, and ahead only if it won every round.
-func standing(we, they []run, figure string) string {
+// rank reports how OncemQ compares. It is behind if its median is worse, and ahead only if it won every round.
+func rank(we, they []run, figure string) string {
 	all := ratios(we, they, figure)
 	behind, ahead := median(all) > 1, slices.Max(all) < 1
 	if figure == "rate" {
@@ -33,7 +33,7 @@ func standing(we, they []run, figure string) string {
 
 // ratioCell compares OncemQ with the broker of a row, in each figure that the page shows. It is empty for OncemQ's own
 // rows, and for a row whose counterpart was not measured.
-func (p page) ratioCell(w work, name string) string {
+func (p page) ratioCell(w workload, name string) string {
 	we, they := p.Runs[w.id][counterpart(name)], p.Runs[w.id][name]
 	if name == counterpart(name) || len(we) == 0 {
 		return ""
@@ -42,7 +42,7 @@ func (p page) ratioCell(w work, name string) string {
 	for figure := range strings.FieldsSeq(shown[w.kind()]) {
 		text := spread(ratios(we, they, figure))
 		if name != ownLog {
-			text += " " + standing(we, they, figure)
+			text += " " + rank(we, they, figure)
 		}
 		all = append(all, text)
 	}

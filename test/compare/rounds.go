@@ -13,18 +13,18 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
-// vendors are the rows that use a client of Artemis or Open MQ. They are a part of their own.
+// vendors are the rows that use the client of Artemis or Open MQ. The part "clients" measures them.
 var vendors = []string{oursCore, pairCore, oursOpenMQ, openMQ}
 
 // compare measures the workloads, with Go clients and Qpid JMS.
 func (r *results) compare() {
-	o, brokers := r.start("peers", works, false)
+	o, brokers := r.start("peers", workloads, false)
 	defer stopAll(o, brokers)
 	r.IdleMiB, r.IdleOwnMiB = resident(o.pids()), memory(o.pids(), "RssAnon:")
 	for round := -*warm; round < *rounds; round++ {
-		r.round(round, works, brokers)
+		r.round(round, workloads, brokers)
 	}
-	r.profileWorks(o, ours, oursJMS)
+	r.profileWorkloads(o, ours, oursJMS)
 }
 
 // compareFailovers measures how soon each broker serves again after its leader is killed.
@@ -38,12 +38,12 @@ func (r *results) compareFailovers() {
 
 // compareClients measures the workloads with the clients of Artemis and Open MQ.
 func (r *results) compareClients() {
-	o, brokers := r.start("clients", works, true)
+	o, brokers := r.start("clients", workloads, true)
 	defer stopAll(o, brokers)
 	for round := -*warm; round < *rounds; round++ {
-		r.round(round, works, brokers)
+		r.round(round, workloads, brokers)
 	}
-	r.profileWorks(o, oursCore, oursOpenMQ)
+	r.profileWorkloads(o, oursCore, oursOpenMQ)
 }
 
 // compareSteady measures the steady workloads. The JVMs first get a short run that is not counted.
@@ -57,8 +57,9 @@ func (r *results) compareSteady() {
 	r.round(0, steady, brokers)
 }
 
-// start starts the brokers that a part needs, by the name of their rows, and forgets the part's earlier runs.
-func (r *results) start(part string, works []work, vendorClients bool) (*cluster, map[string]broker) {
+// start starts the brokers that a part needs, and returns them by row name. It discards the part's earlier
+// runs.
+func (r *results) start(part string, works []workload, vendorClients bool) (*cluster, map[string]broker) {
 	o := startOurs(3)
 	starters := peerStarters()
 	for _, name := range []string{ours, oursJMS, ownLog, oursCore, oursOpenMQ} {
@@ -88,7 +89,8 @@ func (r *results) start(part string, works []work, vendorClients bool) (*cluster
 	return o, brokers
 }
 
-// peerStarters returns, by row, what starts the other brokers. Rows of one broker share it.
+// peerStarters maps each row of another broker to the function that starts it. Rows of one broker share a
+// process.
 func peerStarters() map[string]func() broker {
 	if *peers == "" {
 		return map[string]func() broker{}
@@ -98,15 +100,16 @@ func peerStarters() map[string]func() broker {
 	kafkas := sync.OnceValue(startKafka)
 	return map[string]func() broker{
 		pair: pairs, pairCore: pairs, rabbit: rabbits, rabbitJMS: rabbits,
-		lone:        sync.OnceValue(func() broker { return startArtemis(1) }),
-		stream:      sync.OnceValue(func() broker { return startNATS() }),
-		openMQ:      sync.OnceValue(func() broker { return startOpenMQ() }),
-		kafkaLazy:   func() broker { return &kafka{kafkaNodes: kafkas()} },
-		kafkaSynced: func() broker { return &kafka{kafkaNodes: kafkas(), flush: true} },
+		singleArtemis: sync.OnceValue(func() broker { return startArtemis(1) }),
+		stream:        sync.OnceValue(func() broker { return startNATS() }),
+		openMQ:        sync.OnceValue(func() broker { return startOpenMQ() }),
+		kafkaLazy:     func() broker { return &kafka{kafkaNodes: kafkas()} },
+		kafkaSynced:   func() broker { return &kafka{kafkaNodes: kafkas(), flush: true} },
 	}
 }
 
-// stopAll stops the brokers and deletes their data. After a failure it leaves everything, for the logs.
+// stopAll stops the brokers and deletes their data. After a failure it leaves everything, so that the logs
+// remain.
 func stopAll(o *cluster, brokers map[string]broker) {
 	if failure := recover(); failure != nil {
 		panic(failure)
@@ -115,8 +118,8 @@ func stopAll(o *cluster, brokers map[string]broker) {
 	for _, b := range brokers {
 		for _, pid := range b.pids() {
 			if b != broker(o) {
-				_ = syscall.Kill(pid, syscall.SIGKILL) // two rows may share it
-				until(func() error { return gone(pid) })
+				_ = syscall.Kill(pid, syscall.SIGKILL) // another row may have killed it already
+				until(func() error { return exited(pid) })
 			}
 		}
 	}
@@ -127,8 +130,9 @@ func stopAll(o *cluster, brokers map[string]broker) {
 	}
 }
 
-// round runs each work on each broker, every other time in reverse. Those below 0 warm up.
-func (r *results) round(round int, works []work, brokers map[string]broker) {
+// round runs each workload on each broker, and reverses the brokers' order in odd rounds. Negative rounds only
+// warm up the JVMs.
+func (r *results) round(round int, works []workload, brokers map[string]broker) {
 	for _, w := range works {
 		names := append(slices.Clone(w.on), former+ours, former+oursJMS, former+oursCore, former+oursOpenMQ)
 		if round%2 != 0 {
@@ -141,7 +145,7 @@ func (r *results) round(round int, works []work, brokers map[string]broker) {
 				continue
 			}
 			title := fmt.Sprintf("round %d, %s, %s", round+1, w.id, name)
-			x := on(brokers[name], title, func(t *trial) bench.Result { return t.do(w, name) })
+			x := runTrial(brokers[name], title, func(t *trial) bench.Result { return t.do(w, name) })
 			if round >= 0 {
 				r.Runs[w.id][name] = append(r.Runs[w.id][name], x)
 			}
@@ -149,16 +153,17 @@ func (r *results) round(round int, works []work, brokers map[string]broker) {
 	}
 }
 
-// profileWorks runs each work of ours once more, for twice as long, with a profile.
-func (r *results) profileWorks(o *cluster, names ...string) {
+// profileWorkloads runs each workload once more for the named OncemQ rows, for twice as long and with a
+// profile.
+func (r *results) profileWorkloads(o *cluster, names ...string) {
 	r.Profiles = slices.DeleteFunc(r.Profiles, func(x run) bool {
 		_, name, _ := strings.Cut(x.Name, ", ")
 		return slices.Contains(names, name)
 	})
-	for _, w := range works {
+	for _, w := range workloads {
 		for _, name := range names {
 			if *profiling && w.wants(name) {
-				r.Profiles = append(r.Profiles, on(o, w.id+", "+name, func(t *trial) bench.Result {
+				r.Profiles = append(r.Profiles, runTrial(o, w.id+", "+name, func(t *trial) bench.Result {
 					t.Duration *= 2
 					t.profile(w.id + " " + name)
 					return t.do(w, name)

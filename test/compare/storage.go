@@ -16,17 +16,20 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
-// storage is what storing messages costs three nodes.
+// storage holds the costs of storing messages on three nodes.
 type storage struct {
-	// Written is the bytes that reach the device for each byte of body and each node, over a fill and a drain.
+	// Written is the number of bytes that each node writes to the device per byte of body, over a fill and a
+	// drain.
 	Written float64
-	// DrainedMiB is the largest node's resident memory 30 s after that drain, and DeepMiB with Deep messages waiting.
+	// DrainedMiB is the largest node's resident memory 30 s after that drain. DeepMiB is the same figure while
+	// Deep messages are waiting.
 	DrainedMiB, DeepMiB float64
 	Deep                int
-	// Large has, for each round, the bytes a second of 1 MiB messages divided by those of a plain synced writer, of
-	// which three share the disk. DeepRate has the rate of sends to the deep queue divided by that to an empty one.
+	// Large and DeepRate have one ratio for each round. Large divides the rate of 1 MiB messages by that of one
+	// of three plain synced writers. DeepRate divides the send rate to the deep queue by that to an empty one.
 	Large, DeepRate []float64
-	// Growing, Purged and Expiring are another queue's p99.9 in ms while that happens to a backlog.
+	// Growing, Purged and Expiring are another queue's p99.9 in ms while a backlog grows, is purged and
+	// expires.
 	Growing, Purged, Expiring float64
 	// DiskStall is the longest wait in ms of three plain synced writers that write about as fast as that backlog grows.
 	DiskStall float64
@@ -44,7 +47,7 @@ func (r *results) measureStorage() {
 		part(o)
 		o.stop()
 	}
-	calm()
+	awaitIdle()
 	r.Storage.DiskStall = float64(plainWrites(bench.Config{Duration: 10 * *duration, Rate: 600}, 200<<10).Max) / 1000
 }
 
@@ -65,7 +68,7 @@ func (s *storage) fillAndDrain(o *cluster) {
 	stop := t.keepDrained()
 	o.awaitEmpty(t.Queue)
 	stop()
-	t.hangUp()
+	t.closeClients()
 	<-time.After(30 * time.Second)
 	s.Written, s.DrainedMiB = (deviceWrites()-from)/3/float64(count*size), memory(o.pids(), "VmRSS:")
 }
@@ -82,16 +85,16 @@ func (c *cluster) awaitEmpty(queue string) {
 
 func (s *storage) largeMessages(o *cluster) {
 	for range *rounds {
-		sent := on(o, "1 MiB", func(t *trial) bench.Result {
+		sent := runTrial(o, "1 MiB", func(t *trial) bench.Result {
 			t.Size, t.Outstanding, t.Duration = 1<<20, 16, 3*t.Duration // long enough for a rate in whole messages
 			return t.send()
 		})
-		calm()
+		awaitIdle()
 		s.Large = append(s.Large, sent.PerS/(plainWrites(bench.Config{Duration: *duration}, 1<<20).PerS/3))
 	}
 }
 
-// plainWrites measures three writers that each append pieces of some bytes to a file, with a sync after each.
+// plainWrites measures three writers that each append pieces of the given size to a file, and sync after each.
 func plainWrites(c bench.Config, bytes int) bench.Result {
 	body := bench.Body(bytes)
 	var files []*os.File
@@ -115,11 +118,11 @@ func (s *storage) backlog(o *cluster) {
 	call := func(method string, body any, path ...string) {
 		check(admin.Call(ctx, o.leader().Admin, method, admin.Path(path...), body, nil))
 	}
-	s.Growing = beside(url, func() { fill("deep", s.Deep) })
-	calm()
+	s.Growing = probeDuring(url, func() { fill("deep", s.Deep) })
+	awaitIdle()
 	s.DeepMiB = memory(o.pids(), "VmRSS:")
 	rate := func(queue string) float64 {
-		return on(o, "sends to "+queue, func(t *trial) bench.Result {
+		return runTrial(o, "sends to "+queue, func(t *trial) bench.Result {
 			if t.Size = deepSize; queue == "deep" {
 				deep := *t // the trial's own queue is deleted afterwards
 				deep.Queue = queue
@@ -138,17 +141,18 @@ func (s *storage) backlog(o *cluster) {
 		}
 		s.DeepRate = append(s.DeepRate, rates["deep"]/rates["empty"])
 	}
-	s.Purged = beside(url, func() { call(http.MethodPost, nil, "queues", "deep", "purge"); o.awaitEmpty("deep") })
+	s.Purged = probeDuring(url, func() { call(http.MethodPost, nil, "queues", "deep", "purge"); o.awaitEmpty("deep") })
 	fill("expiring", s.Deep/10)
-	s.Expiring = beside(url, func() {
+	s.Expiring = probeDuring(url, func() {
 		output("bin/oncemq", "--admin", o.leader().Admin, "policy", "set", "expiring", "max-ttl=1s", "--yes")
 		o.awaitEmpty("expiring")
 	})
 }
 
-// beside returns the p99.9 in ms of small sends to another queue, over the time that work takes and 10 s at least.
-func beside(url string, work func()) float64 {
-	calm()
+// probeDuring returns the p99.9 in ms of small sends to another queue. It measures until work returns, and for
+// at least 10 s.
+func probeDuring(url string, work func()) float64 {
+	awaitIdle()
 	var wg sync.WaitGroup
 	wg.Go(func() { <-time.After(10 * time.Second) })
 	probe := must(bench.ProbeDuring(ctx, url, "probe", func() { work(); wg.Wait() }))
@@ -180,7 +184,7 @@ func (s *storage) rows() []storageRow {
 	}
 }
 
-// Table shows the figures on the page.
+// Table returns the storage figures as a table for the page.
 func (s *storage) Table() string {
 	text := heading("figure", "value")
 	for _, x := range s.rows() {
@@ -200,7 +204,7 @@ func (s *storage) targets() (text string) {
 		if x.atLeast {
 			sign, met = "≥", median(x.values) >= x.target
 		}
-		text += row(x.name, ours, "", spread(x.values), fmt.Sprint(sign, " ", x.target), verdicts[met])
+		text += row(x.name, ours, "", spread(x.values), fmt.Sprint(sign, " ", x.target), targetLabels[met])
 	}
 	return text
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// target is a goal for the ratio of our figure to theirs: a minimum for a rate, a maximum for the others.
-// Targets are printed for contributors after a run; the page does not show them.
+// target is a goal for the ratio of OncemQ's figure to another broker's: a minimum for a rate, and otherwise a
+// maximum. The command prints the targets for contributors; the page does not show them.
 type target struct {
 	work, figure, we, they string
 	ratio                  float64
@@ -26,8 +26,8 @@ var targets = slices.Concat([]target{
 	{"W3", "rate", oursCore, pairCore, 1},
 	{"W3", "rate", oursOpenMQ, openMQ, 2},
 	{"W4", "rate", ours, stream, 3},
-	{"W4", "rate", ours, lone, 1},
-	{"W4", "rate", oursJMS, lone, 1.2},
+	{"W4", "rate", ours, singleArtemis, 1},
+	{"W4", "rate", oursJMS, singleArtemis, 1.2},
 	{"W4", "rate", oursCore, pairCore, 1},
 	{"W5/1", "rate", ours, pair, 1.4},
 	{"W5/16", "rate", ours, pair, 2},
@@ -43,7 +43,8 @@ var targets = slices.Concat([]target{
 	{"W8tx", "worst gap", oursJMS, pair, .25},
 }, aheadOf(ours, rabbit), aheadOf(oursJMS, rabbitJMS), aheadOf(ours, kafkaSynced))
 
-// aheadOf returns the targets of being ahead in each main workload. Those that a broker does not run are not judged.
+// aheadOf returns targets for being ahead of a broker in each main workload. A target is not judged if the
+// broker does not run its workload.
 func aheadOf(we, they string) []target {
 	all := []target{{"W1", "p50", we, they, 1}}
 	for _, id := range []string{"W2", "W3", "W4", "W5/16"} {
@@ -52,27 +53,28 @@ func aheadOf(we, they string) []target {
 	return all
 }
 
-var verdicts = map[bool]string{true: "met", false: "**missed**"}
+var targetLabels = map[bool]string{true: "met", false: "**missed**"}
 
-// judge holds the median of the rounds' ratios against a target.
+// judge compares the median of the rounds' ratios with the target, and returns a table row.
 func (t target) judge(we, they []run) string {
 	ratios := ratios(we, they, t.figure)
 	sign, better := "≤", -1.0
 	if t.figure == "rate" {
 		sign, better = "≥", 1
 	}
-	verdict := verdicts[better*(median(ratios)-t.ratio) >= 0]
+	verdict := targetLabels[better*(median(ratios)-t.ratio) >= 0]
 	if better*(median(ratios)-1) < 0 && t.they != ownLog {
 		verdict += "; **we lose**"
 	}
 	if failed(we)+failed(they) > 0 {
 		verdict = "**void**: operations failed"
 	}
-	return row(workNamed(t.work).name+" "+t.figure, t.we, t.they, spread(ratios), fmt.Sprint(sign, " ", t.ratio), verdict)
+	goal := fmt.Sprint(sign, " ", t.ratio)
+	return row(workloadByID(t.work).name+" "+t.figure, t.we, t.they, spread(ratios), goal, verdict)
 }
 
 func (r *results) targets() string {
-	text := heading("work", "of", "against", "ratio", "target", "")
+	text := heading("workload", "of", "against", "ratio", "target", "")
 	for _, t := range targets {
 		if we, they := r.Runs[t.work][t.we], r.Runs[t.work][t.they]; len(we) > 0 && len(they) > 0 {
 			text += t.judge(we, they)
@@ -80,15 +82,16 @@ func (r *results) targets() string {
 	}
 	if r.IdleMiB > 0 {
 		memory := fmt.Sprintf("%.1f MiB; %.1f without the binary's pages", r.IdleMiB, r.IdleOwnMiB)
-		text += row("idle memory", "a node", "", memory, "≤ 30", verdicts[r.IdleMiB <= 30])
+		text += row("idle memory", "a node", "", memory, "≤ 30", targetLabels[r.IdleMiB <= 30])
 	}
 	return text + r.Storage.targets()
 }
 
-// pairs are the figures of bin/oncemq by those of the binary of -before, and the targets that were run.
-func (r *results) pairs() string {
-	text := heading("work", "of", "now", "by before")
-	for _, w := range allWorks() {
+// compareBuilds returns the ratios of bin/oncemq's figures to those of the -before binary, followed by the
+// targets and profiles of the workloads that ran.
+func (r *results) compareBuilds() string {
+	text := heading("workload", "of", "now", "divided by before")
+	for _, w := range allWorkloads() {
 		for _, name := range []string{ours, oursJMS, oursCore, oursOpenMQ} {
 			now, then := r.Runs[w.id][name], r.Runs[w.id][former+name]
 			for figure := range strings.FieldsSeq(shown[w.kind()] + " CPU client") {

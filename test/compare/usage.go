@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// usage is who had the cores while a run was measured.
+// usage is the CPU usage during the measured part of a run.
 type usage struct {
-	// CPU is the µs that all nodes took for an operation, Client those of its clients.
+	// CPU is the µs of CPU per operation in all nodes together, and Client is the same for the clients.
 	CPU, Client float64 `json:",omitempty"`
-	// Idle is the percentage of the machine that nobody used.
+	// Idle is the percentage of the machine's CPU that was unused.
 	Idle float64 `json:",omitempty"`
 }
 
-// reading is the µs that were used, or not, up to a moment.
+// reading holds the cumulative µs of CPU of the nodes, of the clients and of idle time at one moment.
 type reading struct {
 	at                  time.Time
 	nodes, client, idle float64
 }
 
-// idle is the µs in which a core had nothing to do but wait, for a disk perhaps (proc(5)).
+// idle returns the µs that the cores have spent idle or waiting for I/O, according to proc(5).
 func idle() float64 {
 	f := strings.Fields(read("/proc/stat"))
 	return 1e4 * (number(f[4]) + number(f[5]))
@@ -37,16 +37,17 @@ func readCores(nodes []int) reading {
 	return reading{time.Now(), cpu(nodes), cpu(clients), idle()}
 }
 
-// span is the measured part of a run: filling a queue isn't consuming, and opening 2,000 connections isn't sending. It is safe for concurrent use.
+// span is the measured part of a run. It excludes preparation, such as filling a queue or opening connections.
+// It is safe for concurrent use.
 type span struct {
 	broker broker
-	begun  func() // is called at each beginning; may be nil
+	begun  func() // called whenever the span begins; may be nil
 
 	mu       sync.Mutex
 	from, to reading
 }
 
-// begin lets the span begin anew.
+// begin starts the span, or restarts it.
 func (s *span) begin() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,7 +57,7 @@ func (s *span) begin() {
 	}
 }
 
-// end ends the span, unless it has ended.
+// end ends the span, unless it has already ended.
 func (s *span) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +66,7 @@ func (s *span) end() {
 	}
 }
 
-// between is the usage from one reading to a later one, at so many operations a second.
+// between returns the usage from one reading to a later one, for a run of perS operations a second.
 func between(from, to reading, perS float64) usage {
 	seconds := to.at.Sub(from.at).Seconds()
 	if perS == 0 || seconds <= 0 {

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// The brokers, by the client that is used.
+// The names of the rows. Each is a broker and, unless it is the broker's Go client, the client that is used.
 const (
-	ours    = "OncemQ"
-	oursJMS = "OncemQ, JMS"
-	ownLog  = "bench raw"
-	pair    = "Artemis pair, JMS"
-	lone    = "one Artemis, JMS"
-	rabbit  = "RabbitMQ"
-	stream  = "JetStream"
+	ours          = "OncemQ"
+	oursJMS       = "OncemQ, JMS"
+	ownLog        = "bench raw"
+	pair          = "Artemis pair, JMS"
+	singleArtemis = "one Artemis, JMS"
+	rabbit        = "RabbitMQ"
+	stream        = "JetStream"
 
 	rabbitJMS   = "RabbitMQ, JMS"
 	kafkaLazy   = "Kafka"
@@ -24,26 +24,26 @@ const (
 	oursOpenMQ  = "OncemQ, Open MQ client"
 	openMQ      = "Open MQ, Open MQ client"
 
-	former = "former " // before one of ours: the binary of -before
+	former = "former " // prefix for an OncemQ row that runs the -before binary
 )
 
-// work is what is measured, and on whom. Each session has a connection of its own.
-type work struct {
+// workload is one thing to measure, and the rows to measure it on. Each session has its own connection.
+type workload struct {
 	id          string // the key in results.json, and the command for Compare.java
-	name, about string // for people
+	name, about string // shown on the page
 	sessions    int
 	on          []string
 }
 
-func (w work) kind() string { return strings.Split(w.id, "/")[0] }
+func (w workload) kind() string { return strings.Split(w.id, "/")[0] }
 
-// wants says that the work is run on that broker.
-func (w work) wants(name string) bool {
+// wants reports whether the workload runs on the named row, taking -only into account.
+func (w workload) wants(name string) bool {
 	return slices.Contains(w.on, name) &&
 		(must(regexp.MatchString(*only, w.name+", "+name)) || must(regexp.MatchString(*only, w.id+", "+name)))
 }
 
-var works = []work{
+var workloads = []workload{
 	{
 		"W1", "single send", "One sender waits for each confirmation before it sends the next message.",
 		1,
@@ -62,7 +62,7 @@ var works = []work{
 	{
 		"W4", "draining a queue", "Sixteen consumers empty a queue that was filled beforehand.",
 		16,
-		[]string{kafkaSynced, stream, ours, rabbit, rabbitJMS, lone, oursJMS, oursCore, pairCore},
+		[]string{kafkaSynced, stream, ours, rabbit, rabbitJMS, singleArtemis, oursJMS, oursCore, pairCore},
 	},
 	{
 		"W5/1", "transfer, 1 session", "One session receives a message, sends one, and commits both.",
@@ -81,8 +81,8 @@ var works = []work{
 	},
 }
 
-// kills are a part of their own, because they leave a JVM cold.
-var kills = []work{
+// kills are the failover workloads. They are a separate part, because a restarted JVM is cold.
+var kills = []workload{
 	{
 		"W8", "failover of sends", "The time from `kill -9` of the leader to the next confirmed send.",
 		1,
@@ -95,8 +95,8 @@ var kills = []work{
 	},
 }
 
-// steady works run once, for a minute, so that each broker also has to clean up.
-var steady = []work{
+// steady lists the workloads that run once, for a minute, so that each broker also has to clean up.
+var steady = []workload{
 	{
 		"S2", "pipelined sends, steady", "Sixteen senders keep 64 messages in flight each, and four consumers receive.",
 		16,
@@ -114,10 +114,10 @@ var steady = []work{
 	},
 }
 
-func allWorks() []work { return slices.Concat(works, steady, kills) }
+func allWorkloads() []workload { return slices.Concat(workloads, steady, kills) }
 
-// workNamed returns the workload with an ID.
-func workNamed(id string) work {
-	all := allWorks()
-	return all[slices.IndexFunc(all, func(w work) bool { return w.id == id })]
+// workloadByID returns the workload with the given ID.
+func workloadByID(id string) workload {
+	all := allWorkloads()
+	return all[slices.IndexFunc(all, func(w workload) bool { return w.id == id })]
 }

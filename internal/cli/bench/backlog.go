@@ -23,29 +23,33 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// BacklogConfig says how deep a backlog to build, on a lone node that the benchmark starts.
+// BacklogConfig describes the backlog that RunBacklog builds on a single node, which it starts itself.
 type BacklogConfig struct {
-	Config // Connections, Outstanding, Size, and Duration, that of one round of the comparison of rates
-	// Messages is how many lie in all queues together, Queues in how many.
+	// Only Connections, Outstanding, Size and Duration are used. Duration is the length of one round of the
+	// part "rates".
+	Config
+	// Messages is the total number of messages, which are spread over Queues queues.
 	Messages, Queues int
-	// Settle is how long a probe goes on at least around a purge or a deletion: what these leave to be done later shows in it.
+	// Settle is the shortest time for which a purge, deletion, search or expiry is probed, so that the probe
+	// also covers the node's deferred work.
 	Settle time.Duration
-	// Parts are those of AllParts to run, in the order of that.
+	// Parts selects from AllParts. They always run in the order of AllParts.
 	Parts []string
-	// Rounds is how often the rate into the deep queues is held against that into an empty one.
+	// Rounds is how often the send rate to a deep queue is compared with the rate to an empty one.
 	Rounds int
 	// NodeFlags are added to the node's command line.
 	NodeFlags []string
-	// Binary is the program, Dir an empty directory for the node.
+	// Binary is the oncemq executable, and Dir is an empty directory for the node.
 	Binary, Dir string
-	// Progress takes one line a phase.
+	// Progress receives a line for each step.
 	Progress io.Writer
 }
 
-// AllParts are what a run can have, in its order. Each has a growth before it, or goes on behind the one before.
+// AllParts lists the parts of a backlog run in order. The first five share one backlog, and each of the last
+// two builds its own.
 var AllParts = []string{"restarts", "backup", "rates", "selector", "purge", "deletion", "expiry"}
 
-// Validate says which value is wrong, why, and what is allowed.
+// Validate returns an ErrConfig that names the first invalid value and its allowed range.
 func (c BacklogConfig) Validate() error {
 	for _, p := range c.Parts {
 		if !slices.Contains(AllParts, p) {
@@ -66,20 +70,20 @@ func (c BacklogConfig) Validate() error {
 	return c.Config.Validate()
 }
 
-// backlog is one run.
+// backlog is the state of one RunBacklog call.
 type backlog struct {
 	BacklogConfig
 	cluster *localcluster.Cluster
 	node    *localcluster.Node
 	queues  []string
-	waiting int           // messages in queues
-	grown   time.Duration // what the last growth took
-	expires time.Time     // of what is sent now
+	waiting int           // messages in the queues
+	grown   time.Duration // duration of the last fill
+	expires time.Time     // expiry time for new messages; zero for none
 	res     Backlog
 }
 
-// RunBacklog fills a node's queues and measures what the backlog costs: memory, restarts, the rate of sends, and how long others
-// wait while it grows, is purged, grows again and is deleted.
+// RunBacklog fills a node's queues and measures what the backlog costs: memory, restart times, the send rate,
+// and another queue's latency while the backlog grows and is removed.
 func RunBacklog(ctx context.Context, c BacklogConfig) (res Backlog, err error) {
 	b := &backlog{BacklogConfig: c}
 	b.res.Messages, b.res.Queues, b.res.Size = c.Messages, c.Queues, c.Size
@@ -112,7 +116,7 @@ func (b *backlog) run(ctx context.Context) error {
 		return err
 	}
 	b.res.Idle = idle
-	for _, part := range []func(context.Context) error{b.first, b.deletion, b.expiry} {
+	for _, part := range []func(context.Context) error{b.firstBacklog, b.deletion, b.expiry} {
 		if err := part(ctx); err != nil {
 			return err
 		}
@@ -127,7 +131,7 @@ func (b *backlog) waitReady(ctx context.Context) error {
 	return b.cluster.WaitReady(ctx)
 }
 
-// phase runs one part with a probe beside it.
+// phase calls run while a probe measures another queue's latency, and records the result as a Phase.
 func (b *backlog) phase(ctx context.Context, name string, run func() error) error {
 	before, err := usage(ctx, b.node.Admin, true)
 	if err != nil {
@@ -160,23 +164,23 @@ func (b *backlog) phase(ctx context.Context, name string, run func() error) erro
 		return err
 	}
 	b.res.Phases = append(b.res.Phases, p)
-	b.say("%s: %s", name, p)
+	b.logf("%s: %s", name, p)
 	return nil
 }
 
-func (b *backlog) say(format string, args ...any) { fmt.Fprintf(b.Progress, format+"\n", args...) }
+func (b *backlog) logf(format string, args ...any) { fmt.Fprintf(b.Progress, format+"\n", args...) }
 
-// memory notes what the node holds now, before and after a collection.
+// memory records the node's memory usage before and after a garbage collection.
 func (b *backlog) memory(ctx context.Context) (err error) {
 	if b.res.Garbage, err = usage(ctx, b.node.Admin, false); err != nil {
 		return err
 	}
 	b.res.Full, err = usage(ctx, b.node.Admin, true)
-	b.say("%s", b.res.Full.State)
+	b.logf("%s", b.res.Full.State)
 	return err
 }
 
-// checkDepth holds the depth of the queues against what was sent.
+// checkDepth returns an error if the queues do not hold exactly the messages that were sent.
 func (b *backlog) checkDepth(ctx context.Context) error {
 	n, err := b.depth(ctx)
 	if err == nil && n != b.waiting {
@@ -185,7 +189,7 @@ func (b *backlog) checkDepth(ctx context.Context) error {
 	return err
 }
 
-// depth is how many messages the queues hold together.
+// depth returns the number of messages in all queues.
 func (b *backlog) depth(ctx context.Context) (int, error) {
 	var depth atomic.Int64
 	err := b.eachName(func(name string) error {
@@ -196,10 +200,10 @@ func (b *backlog) depth(ctx context.Context) (int, error) {
 	return int(depth.Load()), err
 }
 
-// eachQueue makes one request to the admin port for each queue.
-func (b *backlog) eachQueue(ctx context.Context, method, behind string) error {
+// eachQueue sends one admin request for each queue, to the queue's path followed by suffix.
+func (b *backlog) eachQueue(ctx context.Context, method, suffix string) error {
 	return b.eachName(func(name string) error {
-		return admin.Call(ctx, b.node.Admin, method, "/api/v1/queues/"+url.PathEscape(name)+behind, nil, nil)
+		return admin.Call(ctx, b.node.Admin, method, "/api/v1/queues/"+url.PathEscape(name)+suffix, nil, nil)
 	})
 }
 
@@ -227,13 +231,13 @@ func (b *backlog) eachName(fn func(name string) error) error {
 
 func (b *backlog) create(ctx context.Context) error { return b.eachQueue(ctx, http.MethodPut, "") }
 
-// remove purges or deletes all queues and waits until the jobs are done.
-func (b *backlog) remove(ctx context.Context, method, behind string) error {
+// remove purges or deletes all queues, and waits until the node's background jobs have finished.
+func (b *backlog) remove(ctx context.Context, method, suffix string) error {
 	begin := time.Now()
-	if err := b.eachQueue(ctx, method, behind); err != nil {
+	if err := b.eachQueue(ctx, method, suffix); err != nil {
 		return err
 	}
-	b.say("  asked for after %v", time.Since(begin).Round(time.Millisecond))
+	b.logf("  asked for after %v", time.Since(begin).Round(time.Millisecond))
 	for jobs := 1; jobs > 0; {
 		u, err := usage(ctx, b.node.Admin, false)
 		if err != nil {
@@ -243,13 +247,13 @@ func (b *backlog) remove(ctx context.Context, method, behind string) error {
 			time.Sleep(20 * time.Millisecond)
 		}
 	}
-	b.say("  done after %v", time.Since(begin).Round(time.Millisecond))
+	b.logf("  done after %v", time.Since(begin).Round(time.Millisecond))
 	b.waiting = 0
 	time.Sleep(max(0, b.Settle-time.Since(begin)))
 	return ctx.Err()
 }
 
-// fill sends until total messages wait.
+// fill sends messages until the queues hold total of them.
 func (b *backlog) fill(ctx context.Context, total int) error {
 	n := total - b.waiting
 	cs, err := dial(ctx, b.cluster.URLs(0), nil, b.Connections)
@@ -262,27 +266,27 @@ func (b *backlog) fill(ctx context.Context, total int) error {
 	if len(b.queues) > 1 {
 		c.Queue = "" // the anonymous relay
 	}
-	lanes, err := openLanes(ctx, cs, c)
+	pipelines, err := openPipelines(ctx, cs, c)
 	if err != nil {
 		return err
 	}
 	begin := time.Now()
 	var wg sync.WaitGroup
-	for i, l := range lanes {
+	for i, l := range pipelines {
 		l.properties, l.expires = map[string]any{"price": int64(i % 10), "region": "EU"}, b.expires
 		if len(b.queues) > 1 {
-			for at := i; at < len(b.queues); at += len(lanes) {
+			for at := i; at < len(b.queues); at += len(pipelines) {
 				l.addresses = append(l.addresses, b.queues[at])
 			}
 		}
-		count := n / len(lanes)
-		if i < n%len(lanes) {
+		count := n / len(pipelines)
+		if i < n%len(pipelines) {
 			count++
 		}
 		wg.Go(func() { l.run(ctx, endless(), count) })
 	}
 	wg.Wait()
-	for _, l := range lanes {
+	for _, l := range pipelines {
 		if l.failed != nil {
 			return fmt.Errorf("filling: %w", l.failed)
 		}
@@ -291,7 +295,8 @@ func (b *backlog) fill(ctx context.Context, total int) error {
 	return b.checkDepth(ctx)
 }
 
-// rates holds sends into the deep queue against sends into an empty one, by turns.
+// rates alternates between sends to the deep queue and sends to an empty one, and records the ratio of their
+// rates.
 func (b *backlog) rates(ctx context.Context) error {
 	var deep, empty []Result
 	var used []string
@@ -308,16 +313,16 @@ func (b *backlog) rates(ctx context.Context) error {
 				return err
 			}
 			*one.to = append(*one.to, r)
-			b.say("round %d: %s: %.0f/s p99 %d us", i+1, c.Queue, r.PerS, r.P99)
+			b.logf("round %d: %s: %.0f/s p99 %d us", i+1, c.Queue, r.PerS, r.P99)
 		}
 		used = append(used, c.Queue)
 	}
 	b.res.Deep, b.res.Empty = median("send, deep", deep), median("send, empty", empty)
 	b.res.Ratio = medianRatio(deep, empty, func(r Result) float64 { return r.PerS })
-	return forget(ctx, []string{b.node.Admin}, used...)
+	return deleteQueues(ctx, []string{b.node.Admin}, used...)
 }
 
-// restarts restarts the node after a kill and after an orderly stop.
+// restarts measures two restarts of the node: after a kill, and after an orderly stop.
 func (b *backlog) restarts(ctx context.Context) error {
 	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
 		r := Restart{Messages: b.waiting, After: signal.String()}
@@ -345,12 +350,12 @@ func (b *backlog) restarts(ctx context.Context) error {
 		}
 		r.CPU = u.CPU
 		b.res.Restarts = append(b.res.Restarts, r)
-		b.say("restart with %d: %+v", b.waiting, r)
+		b.logf("restart with %d: %+v", b.waiting, r)
 	}
 	return nil
 }
 
-// firstDelivery receives one message and gives it back.
+// firstDelivery receives one message and releases it.
 func (b *backlog) firstDelivery(ctx context.Context) error {
 	cs, err := dial(ctx, b.cluster.URLs(0), nil, 1)
 	if err != nil {
@@ -374,7 +379,7 @@ func (b *backlog) firstDelivery(ctx context.Context) error {
 	return d.Release(ctx)
 }
 
-// diskUsed is the size of all files under dir in bytes. Files may come and go meanwhile.
+// diskUsed returns the size of all files under dir in bytes. It tolerates files that disappear meanwhile.
 func diskUsed(dir string) (total int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		switch {
@@ -393,7 +398,7 @@ func diskUsed(dir string) (total int64, err error) {
 	return total, err
 }
 
-// sortedRestarts are the restarts by depth, for the report.
+// sortedRestarts returns the restarts in order of backlog depth.
 func sortedRestarts(all []Restart) []Restart {
 	return slices.SortedStableFunc(slices.Values(all), func(a, b Restart) int { return a.Messages - b.Messages })
 }

@@ -18,7 +18,7 @@ func (b *backlog) wants(parts ...string) bool {
 	return slices.ContainsFunc(parts, func(p string) bool { return slices.Contains(b.Parts, p) })
 }
 
-// grow fills the queues, and notes what that costs where it is the first time.
+// grow fills the queues. The first time, it also records the node's memory usage.
 func (b *backlog) grow(ctx context.Context, name string) error {
 	err := b.phase(ctx, name, func() error { return b.fill(ctx, b.Messages) })
 	if err == nil && b.res.Full.HeapLive == 0 {
@@ -27,16 +27,16 @@ func (b *backlog) grow(ctx context.Context, name string) error {
 	return err
 }
 
-// anew creates the queues and fills them.
-func (b *backlog) anew(ctx context.Context, name string) error {
+// createAndGrow creates the queues and fills them.
+func (b *backlog) createAndGrow(ctx context.Context, name string) error {
 	if err := b.create(ctx); err != nil {
 		return err
 	}
 	return b.grow(ctx, name)
 }
 
-// first measures what a backlog does while it lies there, and its purge.
-func (b *backlog) first(ctx context.Context) error {
+// firstBacklog builds a backlog, runs the selected parts that need one, and purges it.
+func (b *backlog) firstBacklog(ctx context.Context) error {
 	if !b.wants("restarts", "backup", "rates", "selector", "purge") {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (b *backlog) first(ctx context.Context) error {
 	return nil
 }
 
-// backup times the command that an operator runs, with its defaults, to a file on the node's own disk.
+// backup times `oncemq backup create` with its default flags, writing to a file on the node's own disk.
 func (b *backlog) backup(ctx context.Context) error {
 	file, begin := filepath.Join(b.Dir, "backup"), time.Now()
 	if out, err := exec.CommandContext(ctx, b.Binary, "backup", "create", file, "--admin", b.node.Admin).CombinedOutput(); err != nil {
@@ -80,31 +80,31 @@ func (b *backlog) backup(ctx context.Context) error {
 		return err
 	}
 	b.res.BackupBytesPerS = float64(info.Size()) / took.Seconds()
-	b.say("backup: %d MB in %v", info.Size()/1e6, took.Round(time.Millisecond))
+	b.logf("backup: %d MB in %v", info.Size()/1e6, took.Round(time.Millisecond))
 	return os.Remove(file)
 }
 
-// deletion lets the backlog grow and deletes its queues.
+// deletion builds a backlog and measures the deletion of its queues.
 func (b *backlog) deletion(ctx context.Context) error {
 	if !b.wants("deletion") {
 		return nil
 	}
-	if err := b.anew(ctx, "growth again"); err != nil {
+	if err := b.createAndGrow(ctx, "growth again"); err != nil {
 		return err
 	}
 	return b.phase(ctx, "deletion", func() error { return b.remove(ctx, http.MethodDelete, "") })
 }
 
-// expiry lets a backlog grow of which all expires at one moment.
+// expiry builds a backlog whose messages all expire at the same moment, and measures their expiry.
 func (b *backlog) expiry(ctx context.Context) error {
 	if !b.wants("expiry") {
 		return nil
 	}
-	if b.grown == 0 { // no growth was measured yet
+	if b.grown == 0 { // no fill has been timed yet, so estimate one
 		b.grown = time.Duration(b.Messages) * 50 * time.Microsecond
 	}
 	b.expires = time.Now().Add(10*time.Second + b.grown*3/2)
-	if err := b.anew(ctx, "growth of what expires"); err != nil {
+	if err := b.createAndGrow(ctx, "growth before expiry"); err != nil {
 		return err
 	}
 	if time.Until(b.expires) < 0 {
@@ -121,13 +121,14 @@ func (b *backlog) expiry(ctx context.Context) error {
 				return err
 			}
 		}
-		b.say("  done %v after the expiry time", time.Since(b.expires).Round(time.Millisecond))
+		b.logf("  done %v after the expiry time", time.Since(b.expires).Round(time.Millisecond))
 		time.Sleep(max(0, time.Until(b.expires.Add(b.Settle))))
 		return ctx.Err()
 	})
 }
 
-// search looks through each queue with a selector that fits nothing in it, and through the first for its last message.
+// search scans each queue with a selector that matches nothing. It then checks that the same selector finds a
+// new message at the end of the first queue.
 func (b *backlog) search(ctx context.Context) error {
 	cs, err := dial(ctx, b.cluster.URLs(0), nil, 1)
 	if err != nil {
@@ -146,7 +147,7 @@ func (b *backlog) search(ctx context.Context) error {
 			return fmt.Errorf("searching %s: got %v, %w; want no message", queue, d, err)
 		}
 	}
-	b.say("  searched after %v", time.Since(begin).Round(time.Microsecond))
+	b.logf("  searched after %v", time.Since(begin).Round(time.Microsecond))
 	if err := b.findLast(ctx, s); err != nil {
 		return err
 	}
@@ -154,7 +155,7 @@ func (b *backlog) search(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// find takes what costs more than all that fill sends.
+// find consumes a message with a price above 10, which none of fill's messages has.
 func find(ctx context.Context, s *oncemq.Session, queue string) (*oncemq.Delivery, error) {
 	r, err := s.NewReceiver(ctx, queue, &oncemq.ReceiverOptions{Selector: "price > 10 AND region = 'EU'"})
 	if err != nil {

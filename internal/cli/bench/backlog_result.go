@@ -7,51 +7,53 @@ import (
 	"text/tabwriter"
 )
 
-// Backlog is the outcome of RunBacklog. Sizes are bytes.
+// Backlog is the result of RunBacklog. Sizes are in bytes.
 type Backlog struct {
 	Messages int `json:"messages"`
 	Queues   int `json:"queues"`
 	Size     int `json:"size"`
-	// SyncUS is d (MeasureSync), DiskBytesPerS the rate of plain writes (MeasureWrite), both before the node ran.
+	// SyncUS is the disk's sync time (fsys.MeasureSync), and DiskBytesPerS its rate of plain writes
+	// (fsys.MeasureWrite). Both are measured before the node starts.
 	SyncUS        int64   `json:"sync_us"`
 	DiskBytesPerS float64 `json:"disk_bytes_per_s"`
 
-	Idle    Usage `json:"idle"`    // at the beginning
-	Garbage Usage `json:"garbage"` // at the end of the growth, as it happened to be
-	Full    Usage `json:"full"`    // then, after a collection
-	After   Usage `json:"after"`   // when all was deleted
+	Idle    Usage `json:"idle"`    // before the first message
+	Garbage Usage `json:"garbage"` // with the full backlog, before a collection
+	Full    Usage `json:"full"`    // with the full backlog, after a collection
+	After   Usage `json:"after"`   // after the backlog was removed
 
 	Phases   []Phase   `json:"phases"`
 	Restarts []Restart `json:"restarts"`
 	Deep     Result    `json:"deep"`
 	Empty    Result    `json:"empty"`
-	Ratio    float64   `json:"ratio"` // the median of Deep to Empty, round by round
-	// BackupBytesPerS is the size of a backup of a tenth of the messages by the time until it was on the disk and verified; 0: none was made.
+	Ratio    float64   `json:"ratio"` // median over the rounds of the deep rate divided by the empty rate
+	// BackupBytesPerS is the size of a backup divided by the time to write and verify it, with a tenth of the
+	// messages waiting. It is 0 if no backup was made.
 	BackupBytesPerS float64 `json:"backup_bytes_per_s"`
 }
 
-// Phase is one part of a run.
+// Phase is the measurement of one step of a backlog run, such as the growth or the purge.
 type Phase struct {
 	Name     string  `json:"name"`
-	Messages int     `json:"messages"` // that came or went
+	Messages int     `json:"messages"` // added or removed
 	Seconds  float64 `json:"seconds"`
-	CPU      float64 `json:"cpu_s"`    // the node's
-	GCCPU    float64 `json:"gc_cpu_s"` // of it, for collections (Usage)
+	CPU      float64 `json:"cpu_s"`    // used by the node
+	GCCPU    float64 `json:"gc_cpu_s"` // the part of CPU spent on garbage collection
 	Bench    float64 `json:"bench_cpu_s"`
-	Others   float64 `json:"others"` // share of the machine's processors that neither the node nor the benchmark used
+	Others   float64 `json:"others"` // share of the machine's CPU that other processes used
 	Peak     int64   `json:"resident"`
 	Disk     int64   `json:"disk"`
 	Probe    Probe   `json:"probe"`
 }
 
-// String is one line.
+// String formats the phase as one line.
 func (p Phase) String() string {
 	return fmt.Sprintf("%d in %.1f s (%.0f/s), CPU %.1f s (%.2f us a message, GC %.1f %%), others %.0f %%, resident %d MB, disk %d MB; probe p50 %.1f ms p99.9 %.1f ms max %.1f ms (%d sends, %d errors)",
 		p.Messages, p.Seconds, float64(p.Messages)/p.Seconds, p.CPU, p.CPU*1e6/float64(max(p.Messages, 1)), p.gcShare(), 100*p.Others, p.Peak>>20, p.Disk>>20,
 		float64(p.Probe.P50)/1000, float64(p.Probe.P999)/1000, float64(p.Probe.Max)/1000, p.Probe.Sends, p.Probe.Errors)
 }
 
-// gcShare is the collections' part of the node's processor time in percent.
+// gcShare returns the percentage of the node's CPU time that went to garbage collection.
 func (p Phase) gcShare() float64 {
 	if p.CPU <= 0 {
 		return 0
@@ -59,36 +61,37 @@ func (p Phase) gcShare() float64 {
 	return 100 * p.GCCPU / p.CPU
 }
 
-// Restart is one restart of the node.
+// Restart is the measurement of one restart of the node.
 type Restart struct {
 	Messages int    `json:"messages"`
-	After    string `json:"after"` // the signal that ended it
-	// StopS is how long it took to end; ReadyS and DeliveryS are seconds from the start of the process until it was ready and
-	// until a client that then connected had its first message.
+	After    string `json:"after"` // the signal that stopped the node
+	// StopS is the time in seconds that the node took to exit. ReadyS and DeliveryS count from the start of the
+	// new process: until it was ready, and until a new client had its first message.
 	StopS     float64 `json:"stop_s"`
 	ReadyS    float64 `json:"ready_s"`
 	DeliveryS float64 `json:"delivery_s"`
-	CPU       float64 `json:"cpu_s"` // of the new process until then
+	CPU       float64 `json:"cpu_s"` // used by the new process up to the first delivery
 }
 
-// BytesPerMessage is what a message costs: live heap, and resident memory with all garbage, both beyond the idle node's.
+// BytesPerMessage returns the memory that one waiting message adds to an idle node: in the live heap, and in
+// resident memory including garbage.
 func (r Backlog) BytesPerMessage() (live, resident float64) {
 	n := float64(r.Messages)
 	return float64(r.Full.HeapLive-r.Idle.HeapLive) / n, float64(r.Garbage.Resident-r.Idle.Resident) / n
 }
 
-// target is one line of the verdict.
+// target is a measured figure and the bound that it should meet.
 type target struct {
 	what  string
 	got   float64
 	unit  string
 	bound float64
-	least bool // the bound is the least allowed, else the most
+	least bool // the bound is a minimum, not a maximum
 }
 
 func (t target) ok() bool { return t.least && t.got >= t.bound || !t.least && t.got <= t.bound }
 
-// targets are what the figures are held to.
+// targets returns each figure of the run with its bound.
 func (r Backlog) targets() (all []target) {
 	add := func(what string, got float64, unit string, bound float64) {
 		all = append(all, target{what: what, got: got, unit: unit, bound: bound})
@@ -109,7 +112,7 @@ func (r Backlog) targets() (all []target) {
 			bound: 0.8, least: true,
 		})
 	}
-	if r.BackupBytesPerS > 0 { // 100 MB/s, or half of what a slower disk writes
+	if r.BackupBytesPerS > 0 { // 100 MB/s, or half the write rate of a slower disk
 		all = append(all, target{what: "backup", got: r.BackupBytesPerS / 1e6, unit: "MB/s", bound: min(100, math.Ceil(r.DiskBytesPerS/2e6)), least: true})
 	}
 	for _, p := range r.Phases {
@@ -123,7 +126,7 @@ func (r Backlog) targets() (all []target) {
 	return all
 }
 
-// Missed is how many targets were missed.
+// Missed returns the number of missed targets.
 func (r Backlog) Missed() (n int) {
 	for _, t := range r.targets() {
 		if !t.ok() {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// TestUsage: the handler's numbers are those of this process, and the caller's two fields are in it.
+// The handler reports this process's figures, together with the two fields that its caller provides.
 func TestUsage(t *testing.T) {
 	ballast := make([]byte, 64<<20)
 	for i := 0; i < len(ballast); i += 4096 {
@@ -38,13 +38,14 @@ func TestUsageError(t *testing.T) {
 	h := UsageHandler(func(context.Context) (int, error) { return 0, errors.New("no majority") }, func() string { return "" })
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
-	var said struct{ Error string }
-	if err := json.Unmarshal(w.Body.Bytes(), &said); err != nil || w.Code != http.StatusServiceUnavailable || said.Error != "no majority" {
+	var reply struct{ Error string }
+	err := json.Unmarshal(w.Body.Bytes(), &reply)
+	if err != nil || w.Code != http.StatusServiceUnavailable || reply.Error != "no majority" {
 		t.Fatalf("%d %q, %v", w.Code, w.Body, err)
 	}
 }
 
-// TestBacklogTargets: each target is met just so, then missed.
+// Each target is first met exactly, and then missed by 1%.
 func TestBacklogTargets(t *testing.T) {
 	make := func(over float64) Backlog {
 		n := func(bound float64) int64 { return int64(bound * over) }
@@ -58,7 +59,8 @@ func TestBacklogTargets(t *testing.T) {
 			},
 			Phases: []Phase{
 				{Name: "growth", Messages: 1, CPU: 100, GCCPU: 10 * over, Probe: Probe{P999: n(50_000), Max: n(1_000_000), Errors: int(over)}},
-				{Name: "purge", CPU: 100, GCCPU: 90, Probe: Probe{Errors: int(over)}}, // what little it does may be collections
+				// has no GC target, because it moves no messages
+				{Name: "purge", CPU: 100, GCCPU: 90, Probe: Probe{Errors: int(over)}},
 			},
 		}
 	}
@@ -68,7 +70,7 @@ func TestBacklogTargets(t *testing.T) {
 		t.Errorf("missed: %+v; want none", slices.DeleteFunc(good.targets(), target.ok))
 	}
 	bad := make(1.01)
-	// The purge's two times are zero.
+	// The purge's two latencies are zero, so those targets are still met.
 	if all := bad.targets(); bad.Missed() != len(all)-2 {
 		t.Errorf("met: %+v; want the purge's times alone", slices.DeleteFunc(all, func(l target) bool { return !l.ok() }))
 	}

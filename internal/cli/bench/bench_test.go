@@ -12,8 +12,7 @@ import (
 	"time"
 )
 
-// TestMeasureCountsWhatFallsIntoTheWindow: 4 goroutines of 10 ms operations over a
-// second are 400 operations, each 10 ms long, whatever the warm-up does.
+// Four goroutines with operations of 10 ms complete 400 in a second. The warm-up must not add to that.
 func TestMeasureCountsWhatFallsIntoTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		res, err := Config{Duration: time.Second}.Measure(t.Context(), "x", 4, func(int) (Op, error) {
@@ -81,17 +80,18 @@ func TestRawHandler(t *testing.T) {
 	}
 }
 
-// TestJudge: each target is met just so, then missed.
-func TestJudge(t *testing.T) {
+// Each target is first met exactly, and then narrowly missed.
+func TestComparisonTargets(t *testing.T) {
 	good := map[string][]Result{
-		raw1:      {{P50: 900}, {P50: 450}, {P50: 5000}},
-		raw16:     {{PerS: 6000}, {PerS: 3000}, {PerS: 60_000}},
-		raw256:    {{PerS: 32000}},
-		send256:   {{PerS: 12800}},
-		moveHome:  {{PerS: 3600}, {PerS: 1800}, {PerS: 60_000}}, // paired, so that a slow round changes nothing
-		moveAbout: {{PerS: 1}, {PerS: 1}, {PerS: 1}},
-		sendHome:  {{P50: 1620}, {P50: 810}, {P50: 1}},
-		sendAbout: {{P50: 2070}},
+		raw1:    {{P50: 900}, {P50: 450}, {P50: 5000}},
+		raw16:   {{PerS: 6000}, {PerS: 3000}, {PerS: 60_000}},
+		raw256:  {{PerS: 32000}},
+		send256: {{PerS: 12800}},
+		// compared round by round, so a slow round changes nothing
+		transferAtLeader:   {{PerS: 3600}, {PerS: 1800}, {PerS: 60_000}},
+		transferAtFollower: {{PerS: 1}, {PerS: 1}, {PerS: 1}},
+		sendAtLeader:       {{P50: 1620}, {P50: 810}, {P50: 1}},
+		sendAtFollower:     {{P50: 2070}},
 	}
 	cmp := judge([]int64{300, 200, 100}, good)
 	for _, l := range cmp.Lines {
@@ -103,14 +103,14 @@ func TestJudge(t *testing.T) {
 		t.Errorf("missed %d, errors %d, want none", cmp.Missed(), cmp.Errors())
 	}
 	bad := map[string][]Result{
-		raw1:      {{P50: 901, Errors: 2}, {P50: 901, Errors: 1}},
-		raw16:     {{PerS: 5999}},
-		raw256:    {{PerS: 31999}},
-		send256:   {{PerS: 12700}},
-		moveHome:  {{PerS: 3590}},
-		moveAbout: {{PerS: 3590}},
-		sendHome:  {{P50: 1630}},
-		sendAbout: {{P50: 2080}},
+		raw1:               {{P50: 901, Errors: 2}, {P50: 901, Errors: 1}},
+		raw16:              {{PerS: 5999}},
+		raw256:             {{PerS: 31999}},
+		send256:            {{PerS: 12700}},
+		transferAtLeader:   {{PerS: 3590}},
+		transferAtFollower: {{PerS: 3590}},
+		sendAtLeader:       {{P50: 1630}},
+		sendAtFollower:     {{P50: 2080}},
 	}
 	cmp = judge([]int64{200}, bad)
 	for _, l := range cmp.Lines {

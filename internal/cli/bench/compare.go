@@ -13,59 +13,59 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// row is one line of the comparison.
+// row is one benchmark of the comparison.
 type row struct {
 	name string
 	run  func(ctx context.Context, c Config) (Result, error)
 	set  func(c *Config)
-	// at is where clients connect: "leader", "follower", or "" for all nodes.
+	// at selects the nodes that clients connect to: "leader", "follower", or "" for all.
 	at string
 }
 
-// The rows, in the order in which each round runs them.
+// The names of the rows.
 const (
-	raw1      = "raw, 1 writer"
-	raw16     = "raw, 16 writers"
-	raw256    = "raw, 256 writers"
-	send256   = "send, 256 outstanding, 4 connections"
-	moveHome  = "transfer, 16 sessions, 4 connections, at the leader"
-	moveAbout = "transfer, 16 sessions, 4 connections, at a follower"
-	sendHome  = "send, waiting for each, at the leader"
-	sendAbout = "send, waiting for each, at a follower"
+	raw1               = "raw, 1 writer"
+	raw16              = "raw, 16 writers"
+	raw256             = "raw, 256 writers"
+	send256            = "send, 256 outstanding, 4 connections"
+	transferAtLeader   = "transfer, 16 sessions, 4 connections, at the leader"
+	transferAtFollower = "transfer, 16 sessions, 4 connections, at a follower"
+	sendAtLeader       = "send, waiting for each, at the leader"
+	sendAtFollower     = "send, waiting for each, at a follower"
 )
 
 var rows = []row{
 	{name: raw1, run: Raw, set: func(c *Config) { c.Outstanding = 1 }},
-	{name: sendHome, run: Send, set: func(c *Config) { c.Outstanding, c.Connections = 1, 1 }, at: "leader"},
-	{name: sendAbout, run: Send, set: func(c *Config) { c.Outstanding, c.Connections = 1, 1 }, at: "follower"},
+	{name: sendAtLeader, run: Send, set: func(c *Config) { c.Outstanding, c.Connections = 1, 1 }, at: "leader"},
+	{name: sendAtFollower, run: Send, set: func(c *Config) { c.Outstanding, c.Connections = 1, 1 }, at: "follower"},
 	{name: raw16, run: Raw, set: func(c *Config) { c.Outstanding = 16 }},
-	{name: moveHome, run: Transfer, set: func(c *Config) { c.Sessions, c.Connections = 16, 4 }, at: "leader"},
-	{name: moveAbout, run: Transfer, set: func(c *Config) { c.Sessions, c.Connections = 16, 4 }, at: "follower"},
+	{name: transferAtLeader, run: Transfer, set: func(c *Config) { c.Sessions, c.Connections = 16, 4 }, at: "leader"},
+	{name: transferAtFollower, run: Transfer, set: func(c *Config) { c.Sessions, c.Connections = 16, 4 }, at: "follower"},
 	{name: raw256, run: Raw, set: func(c *Config) { c.Outstanding = 256 }},
 	{name: send256, run: Send, set: func(c *Config) { c.Outstanding, c.Connections = 256, 4 }},
 }
 
-// Line is one row of a comparison: medians over the rounds.
+// Line is the result of one row of a comparison, with the medians over the rounds.
 type Line struct {
 	Result
-	// Target is what the row is held to, in words, and Reached what it reached of it in
-	// the same unit; empty where the row has no target.
+	// Target describes the row's goal, and is empty if it has none. Reached is the measured value in the same
+	// unit.
 	Target  string `json:"target"`
 	Reached string `json:"reached"`
 	OK      bool   `json:"ok"`
 }
 
-// Comparison is the outcome of Compare.
+// Comparison is the result of Compare.
 type Comparison struct {
-	// SyncUS is d: the median of a 4 KB overwrite and fdatasync by one writer.
+	// SyncUS is the median time for one writer to overwrite 4 KB and call fdatasync. The targets call it d.
 	SyncUS int64  `json:"sync_us"`
 	Rounds int    `json:"rounds"`
 	Lines  []Line `json:"lines"`
 }
 
-// Compare runs all rows, interleaved, rounds times against cluster, and judges the
-// medians. d is measured in dir, before each round, while the cluster idles.
-// Progress goes to out.
+// Compare runs all rows against cluster, in the given number of rounds, and compares the medians with their
+// targets. Before each round it measures the disk's sync time in dir, while the cluster is idle. It writes its
+// progress to out.
 func Compare(ctx context.Context, cluster *localcluster.Cluster, dir string, c Config, rounds int, out io.Writer) (Comparison, error) {
 	results := map[string][]Result{}
 	var syncs []int64
@@ -88,7 +88,7 @@ func Compare(ctx context.Context, cluster *localcluster.Cluster, dir string, c C
 	return judge(syncs, results), nil
 }
 
-// measure runs one row.
+// measure runs the row once, and deletes its queues.
 func (r row) measure(ctx context.Context, cluster *localcluster.Cluster, c Config) (Result, error) {
 	leader, err := cluster.Leader(ctx)
 	if err != nil {
@@ -108,12 +108,12 @@ func (r row) measure(ctx context.Context, cluster *localcluster.Cluster, c Confi
 	if err != nil {
 		return Result{}, err
 	}
-	err = forget(ctx, c.Admin, c.Queue, c.Queue+".to")
+	err = deleteQueues(ctx, c.Admin, c.Queue, c.Queue+".to")
 	time.Sleep(settle)
 	return res, err
 }
 
-// judge holds medians against the targets.
+// judge compares each row's medians with its target.
 func judge(syncs []int64, results map[string][]Result) Comparison {
 	slices.Sort(syncs)
 	cmp := Comparison{SyncUS: syncs[len(syncs)/2], Rounds: len(syncs)}
@@ -137,14 +137,15 @@ func judge(syncs []int64, results map[string][]Result) Comparison {
 	line(raw16, fmt.Sprintf(">= min(1.2/d, 6000) = %.0f/s", min(1.2e6/d, 6000)), med[raw16].PerS, min(1.2e6/d, 6000), false, "/s")
 	line(raw256, ">= 32000/s where d <= 0.4 ms", med[raw256].PerS, 32000, false, "/s")
 	line(send256, ">= 0.4 of raw with 256 writers", pairs(send256, raw256, rate), 0.4, false, "")
-	line(moveHome, ">= 0.6 of raw with 16 writers", pairs(moveHome, raw16, rate), 0.6, false, "")
-	line(moveAbout, "", pairs(moveAbout, raw16, rate), 0, false, " of raw with 16 writers")
-	line(sendHome, "p50 <= 1.8 of raw with 1 writer", pairs(sendHome, raw1, wait), 1.8, true, "")
-	line(sendAbout, "p50 <= 2.3 of raw with 1 writer", pairs(sendAbout, raw1, wait), 2.3, true, "")
+	line(transferAtLeader, ">= 0.6 of raw with 16 writers", pairs(transferAtLeader, raw16, rate), 0.6, false, "")
+	line(transferAtFollower, "", pairs(transferAtFollower, raw16, rate), 0, false, " of raw with 16 writers")
+	line(sendAtLeader, "p50 <= 1.8 of raw with 1 writer", pairs(sendAtLeader, raw1, wait), 1.8, true, "")
+	line(sendAtFollower, "p50 <= 2.3 of raw with 1 writer", pairs(sendAtFollower, raw1, wait), 2.3, true, "")
 	return cmp
 }
 
-// medianRatio is the median, over the rounds, of a's number to b's: what drifts on the machine is in both.
+// medianRatio returns the median over the rounds of a's figure divided by b's. Dividing within a round cancels
+// out changes in the machine's speed.
 func medianRatio(a, b []Result, of func(Result) float64) float64 {
 	var all []float64
 	for i := range min(len(a), len(b)) {
@@ -159,7 +160,7 @@ func medianRatio(a, b []Result, of func(Result) float64) float64 {
 	return all[len(all)/2]
 }
 
-// median takes the median of each number by itself; errors are summed.
+// median returns the median of each figure separately, and the sum of the errors.
 func median(name string, rs []Result) Result {
 	res := Result{Name: name}
 	if len(rs) == 0 {
@@ -178,7 +179,7 @@ func median(name string, rs []Result) Result {
 	return res
 }
 
-// Missed is how many targets were missed.
+// Missed returns the number of missed targets.
 func (c Comparison) Missed() (n int) {
 	for _, l := range c.Lines {
 		if !l.OK {
@@ -188,7 +189,7 @@ func (c Comparison) Missed() (n int) {
 	return n
 }
 
-// Errors is how many operations failed in all.
+// Errors returns the total number of failed operations.
 func (c Comparison) Errors() (n int) {
 	for _, l := range c.Lines {
 		n += l.Errors

@@ -13,44 +13,44 @@ import (
 // ErrConfig is wrapped by Validate's errors.
 var ErrConfig = errors.New("oncemq: wrong bench setting")
 
-// Config says what to measure, and against which cluster.
+// Config describes a benchmark and the cluster that it runs against.
 type Config struct {
 	// URLs is the address list for clients.
 	URLs string
-	// Admin are the nodes' admin ports, host:port; raw needs the leader's.
+	// Admin has the nodes' admin addresses as host:port. Raw needs the leader's among them.
 	Admin []string
-	// Login says as whom clients connect; nil: as nobody.
+	// Login has the clients' credentials and TLS settings. If it is nil, they connect anonymously.
 	Login *oncemq.Config
-	// Queue is the queue to use; transfer moves to the queue of that name with ".to".
+	// Queue is the queue to use. Transfer moves its messages to the queue with the suffix ".to".
 	Queue string
 	// Connections is how many connections share the load.
 	Connections int
-	// Sessions is how many sessions over all connections work at once (recv, tx, transfer).
+	// Sessions is the total number of sessions that work at once in Recv, Tx and Transfer.
 	Sessions int
-	// Outstanding is how many sends over all connections are under way (send), or how
-	// many writers there are (raw).
+	// Outstanding is the total number of sends in flight for Send, and the number of writers for Raw.
 	Outstanding int
-	// Subscribers is how many subscriptions of a topic there are (fanout).
+	// Subscribers is the number of subscriptions for FanOut.
 	Subscribers int
 	// Size is the size of a message's body, or of a raw command's payload, in bytes.
 	Size int
-	// Batch is how many sends a transaction has (tx), Spread how many queues get the sends in turn, by the anonymous relay (send). 0 is 1.
+	// Batch is the number of sends in each transaction of Tx. Spread is the number of queues that Send uses in
+	// turn, through the anonymous relay. For both, 0 means 1.
 	Batch, Spread int
-	// Rate is how many operations a second are due, over all connections; 0: each as soon as there is room for it.
+	// Rate is the total number of operations to start per second. If it is 0, they run as fast as possible.
 	Rate int
-	// Watch is given the run's Meter as the warm-up begins; it may be nil.
+	// Watch, if not nil, is called with the run's Meter when the warm-up begins.
 	Watch func(*Meter)
-	// Duration is how long is measured, after a warm-up of half a second.
+	// Duration is the measured time, which follows a warm-up of half a second.
 	Duration time.Duration
 }
 
-// bounded is a flag's value, and what it may be.
+// bounded is a flag's value with its allowed range.
 type bounded struct {
 	flag            string
 	value, low, max int
 }
 
-// within returns an error for the first value that is out of its bounds.
+// within returns an error for the first value that is out of its range.
 func within(values ...bounded) error {
 	for _, v := range values {
 		if v.value < v.low || v.value > v.max {
@@ -60,7 +60,7 @@ func within(values ...bounded) error {
 	return nil
 }
 
-// Validate says which value is wrong, why, and what is allowed.
+// Validate returns an ErrConfig that names the first invalid value and its allowed range.
 func (c Config) Validate() error {
 	err := within(
 		bounded{"connections", c.Connections, 1, 10_000},
@@ -87,7 +87,7 @@ func Body(size int) []byte {
 	return body
 }
 
-// callTimeout bounds one call: longer than any failover.
+// callTimeout limits one call. It is longer than any failover.
 const callTimeout = 30 * time.Second
 
 // clients are the connections of one run.
@@ -112,6 +112,6 @@ func (cs clients) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	for _, c := range cs {
-		c.Close(ctx) // a connection that doesn't end properly changes no measurement
+		c.Close(ctx) // a failure to close does not affect the measurement
 	}
 }

@@ -1,11 +1,10 @@
-// Package bench measures a running cluster: how fast it takes and gives messages, and
-// what raw replication on the same machine can do, so that the two can be compared.
+// Package bench measures how fast a running cluster accepts and delivers messages. For comparison, it also
+// measures raw replication on the same machine.
 //
-// Invariants: every run reports what it measured and nothing else (a warm-up is left
-// out, errors are counted, never retried silently); all runs of one comparison happen
-// in the same minute on the same machine, interleaved.
+// A run reports only what it measured: the warm-up is left out, and errors are counted instead of being retried
+// silently. The runs of one comparison are interleaved on the same machine.
 //
-// Package cli calls it, and gives Routes to a node's admin API for --dev. Clients go
-// through package oncemq, as any program would. It must not know how a node works,
-// but for the encoding of the one command that the raw run repeats.
+// Package cli calls the benchmarks, and adds Routes to the admin API of a --dev node. Clients go through
+// package oncemq, as any program would. This package knows nothing of a node's internals, except the encoding
+// of the one command that the raw benchmark repeats.
 package bench

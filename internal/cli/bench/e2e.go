@@ -13,15 +13,15 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// EndToEnd measures from when a message is due until a consumer on another connection has it, at c.Rate or 1,000 a second. Other messages
-// in the queue stay there.
+// EndToEnd measures the time from a message's scheduled send until a consumer on another connection receives
+// it. It sends at c.Rate, or 1,000 a second, and leaves other messages in the queue alone.
 func EndToEnd(ctx context.Context, c Config) (Result, error) {
 	cs, err := dial(ctx, c.URLs, c.Login, 2)
 	if err != nil {
 		return Result{}, err
 	}
 	defer cs.close()
-	lanes, err := openLanes(ctx, cs[:1], c)
+	pipelines, err := openPipelines(ctx, cs[:1], c)
 	if err != nil {
 		return Result{}, err
 	}
@@ -41,7 +41,7 @@ func EndToEnd(ctx context.Context, c Config) (Result, error) {
 		refused <- n
 	}()
 	res, err := c.Across(ctx, func(ctx context.Context, body []byte) error {
-		r, err := lanes[0].sender.SendAsync(ctx, &oncemq.Message{Data: body, Properties: map[string]any{"bench": run}})
+		r, err := pipelines[0].sender.SendAsync(ctx, &oncemq.Message{Data: body, Properties: map[string]any{"bench": run}})
 		if err == nil {
 			receipts <- r
 		}
@@ -52,7 +52,8 @@ func EndToEnd(ctx context.Context, c Config) (Result, error) {
 	return res, cmp.Or(err, stop())
 }
 
-// Consume opens a consumer, for one goroutine, that accepts in the background what receive has given. stop waits for that, and gives its first error.
+// Consume opens a consumer for use by one goroutine. The messages that receive has returned are accepted in the
+// background. stop waits for those acknowledgements, and returns their first error.
 func Consume(ctx context.Context, c *oncemq.Client, queue string, opts *oncemq.ReceiverOptions) (receive func(context.Context) ([]byte, error), stop func() error, err error) {
 	session, err := c.OpenSession(ctx, nil)
 	if err != nil {
@@ -67,7 +68,8 @@ func Consume(ctx context.Context, c *oncemq.Client, queue string, opts *oncemq.R
 	return s.receive, func() error { close(s.last); return <-accepted }, nil
 }
 
-// Across is EndToEnd by any client. send owns the body, of 16 bytes at least, and needn't wait for an answer. What else receive gives isn't counted.
+// Across measures like EndToEnd, but with any broker's client. send owns the body, which has at least 16 bytes,
+// and need not wait for a confirmation. Messages from other runs that receive returns are ignored.
 func (c Config) Across(ctx context.Context, send func(context.Context, []byte) error, receive func(context.Context) ([]byte, error)) (Result, error) {
 	c.Rate = cmp.Or(c.Rate, 1000)
 	run, body, m := []byte(rand.Text()[:8]), Body(max(c.Size, 16)), c.meter()
@@ -80,7 +82,7 @@ func (c Config) Across(ctx context.Context, send func(context.Context, []byte) e
 		for more := true; more && sendErr == nil; {
 			var due time.Time
 			if due, more = m.next(bound); !more {
-				due = m.end // marks the last
+				due = m.end // this time marks the last message
 			}
 			binary.BigEndian.PutUint64(body[8:], uint64(due.Sub(m.end)))
 			if sendErr = send(bound, bytes.Clone(body)); sendErr != nil {

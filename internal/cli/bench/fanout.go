@@ -12,27 +12,29 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// fanWindow is how many messages the publisher may be ahead of what all subscribers together have had.
+// fanWindow is the number of messages by which the publisher may be ahead of the average subscriber.
 const fanWindow = 256
 
-// fan is what the publisher and its subscribers share.
+// fan is the state that the publisher and its subscribers share.
 type fan struct {
 	*Meter
-	// published are the times at which the last fanWindow messages and more were sent, in ns since begin, by their numbers: a subscriber gets all in their order.
+	// published is a ring of send times in ns since begin, indexed by message number. A subscriber receives all
+	// messages in order, so it knows each one's number.
 	published [4 * fanWindow]atomic.Int64
 	received  atomic.Int64  // by all subscribers
-	moved     chan struct{} // capacity 1: received has grown by a good part of the window
+	moved     chan struct{} // capacity 1; signals that the subscribers have advanced by an eighth of the window
 }
 
-// subscriber is one of them.
+// subscriber is a receiver whose messages are accepted in the background.
 type subscriber struct {
 	receiver *oncemq.Receiver
-	last     chan *oncemq.Delivery // capacity 1: the latest that nobody has accepted yet
+	last     chan *oncemq.Delivery // capacity 1; the newest delivery that is not yet accepted
 	failed   error
 }
 
-// FanOut measures deliveries of one publisher's messages to Subscribers volatile subscriptions of a topic, each accepted, over Connections connections: from the call
-// that sends to the return of Receive.
+// FanOut measures the delivery of one publisher's messages to c.Subscribers non-durable subscriptions of a
+// topic, over c.Connections connections. The latency runs from the send call until Receive returns, and every
+// message is accepted.
 func FanOut(ctx context.Context, c Config) (Result, error) {
 	if err := within(bounded{"subscribers", c.Subscribers, 1, 10_000}); err != nil {
 		return Result{}, err
@@ -46,7 +48,7 @@ func FanOut(ctx context.Context, c Config) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	lanes, err := openLanes(ctx, cs[:1], c)
+	pipelines, err := openPipelines(ctx, cs[:1], c)
 	if err != nil {
 		return Result{}, err
 	}
@@ -62,7 +64,7 @@ func FanOut(ctx context.Context, c Config) (Result, error) {
 			}
 		})
 	}
-	err = f.publish(ctx, lanes[0], len(subs))
+	err = f.publish(ctx, pipelines[0], len(subs))
 	cancel()
 	wg.Wait()
 	for _, s := range subs {
@@ -93,8 +95,8 @@ func (c Config) subscribe(ctx context.Context, cs clients) ([]*subscriber, error
 	return subs, nil
 }
 
-// publish sends until the end, not further ahead of the subscribers than the window.
-func (f *fan) publish(ctx context.Context, l *lane, subscribers int) error {
+// publish sends until the run ends, and stays at most fanWindow messages ahead of the subscribers.
+func (f *fan) publish(ctx context.Context, l *pipeline, subscribers int) error {
 	receipts := make(chan *oncemq.Receipt, fanWindow)
 	answered := make(chan error, 1)
 	go func() {
@@ -149,7 +151,7 @@ func (s *subscriber) run(ctx context.Context, f *fan, subscribers int) {
 	}
 }
 
-// receive gives the next body, and leaves its delivery to accept.
+// receive returns the next body, and passes its delivery to the accept goroutine.
 func (s *subscriber) receive(ctx context.Context) ([]byte, error) {
 	d, err := s.receiver.Receive(ctx)
 	if err != nil {
@@ -163,7 +165,8 @@ func (s *subscriber) receive(ctx context.Context) ([]byte, error) {
 	return d.Message.Data, nil
 }
 
-// accept accepts all that was received, as much at a time as has come meanwhile, until last is closed.
+// accept acknowledges the received messages until s.last is closed, with one call for all that arrived since
+// the previous one. It returns the first error.
 func (s *subscriber) accept(ctx context.Context) (first error) {
 	for d := range s.last {
 		if err := s.receiver.AcceptThrough(ctx, d); ctx.Err() == nil {

@@ -6,13 +6,14 @@ import (
 	"sync/atomic"
 )
 
-// A histogram has 2^precision buckets for each doubling, as Tene's HdrHistogram does: an error below 1 %, for values of up to valueBits (19 hours in µs).
+// A histogram has 2^precision buckets for each power of two, as Tene's HdrHistogram does. Its error is below 1%
+// for values of up to valueBits bits, which is 19 hours in µs.
 const (
 	precision = 7
 	valueBits = 36
 )
 
-// histogram counts values that aren't negative. The zero value is ready, and safe for concurrent use.
+// histogram counts non-negative values. The zero value is ready to use, and it is safe for concurrent use.
 type histogram struct {
 	buckets    [(valueBits - precision + 1) << precision]atomic.Int64
 	count, max atomic.Int64
@@ -28,7 +29,7 @@ func (h *histogram) add(v int64) {
 	}
 }
 
-// quantile is a value that a share q of all, 0 to 1, doesn't exceed. It errs upwards.
+// quantile returns the q-quantile, for q from 0 to 1. It rounds up to the end of a bucket.
 func (h *histogram) quantile(q float64) int64 {
 	left := int64(math.Ceil(q * float64(h.count.Load())))
 	for i := range h.buckets {

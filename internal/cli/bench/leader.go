@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// findLeader asks the admin ports which of them is the leader's.
+// findLeader returns the admin address of the leader among admins.
 func findLeader(ctx context.Context, admins []string) (string, error) {
 	var errs []error
 	for _, addr := range admins {
@@ -31,7 +31,7 @@ func findLeader(ctx context.Context, admins []string) (string, error) {
 		ErrConfig, admins, errors.Join(errs...))
 }
 
-// postRaw runs the raw benchmark at the leader.
+// postRaw asks the leader to run the raw benchmark.
 func postRaw(ctx context.Context, leader string, c Config) (res Result, err error) {
 	query := url.Values{
 		"writers":  {fmt.Sprint(c.Outstanding)},
@@ -45,8 +45,8 @@ func postRaw(ctx context.Context, leader string, c Config) (res Result, err erro
 	return res, err
 }
 
-// forget deletes the queues that a run used, so that the next one begins with none.
-func forget(ctx context.Context, admins []string, queues ...string) error {
+// deleteQueues deletes the queues that a run used, so that the next run starts without them.
+func deleteQueues(ctx context.Context, admins []string, queues ...string) error {
 	var err error
 	for _, queue := range queues {
 		for _, addr := range admins {

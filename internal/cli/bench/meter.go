@@ -12,14 +12,14 @@ import (
 const (
 	// warmUp is left out of every measurement.
 	warmUp = 500 * time.Millisecond
-	// timeSlices is into how many parts a run's time is cut.
+	// timeSlices is the number of intervals for which a run reports its rate.
 	timeSlices = 40
 )
 
 // Result is one measured run. Latencies are in µs.
 type Result struct {
 	Name string `json:"name"`
-	// Settings are those of the run, for people.
+	// Settings describes the run's settings for a human reader.
 	Settings string  `json:"settings,omitempty"`
 	PerS     float64 `json:"per_s"`
 	// Offered is Config.Rate.
@@ -29,14 +29,15 @@ type Result struct {
 	P999    int64 `json:"p999_us,omitempty"`
 	Max     int64 `json:"max_us,omitempty"`
 	Errors  int   `json:"errors"`
-	// Total counts all operations that succeeded, also those of the warm-up.
+	// Total counts all successful operations, including those of the warm-up.
 	Total int64 `json:"total,omitempty"`
-	// Rates has operations a second (Y) by the second (X), Tail the ms (Y) that one in X operations exceeds.
+	// Rates has the operations per second (Y) at each time in seconds (X). Tail has the latency in ms (Y) that
+	// one in X operations exceeds.
 	Rates []Point `json:"rates,omitempty"`
 	Tail  []Point `json:"tail,omitempty"`
 }
 
-// Meter paces the operations of a run and counts them, in memory that doesn't grow. It is safe for concurrent use.
+// Meter paces the operations of a run and counts them, in constant memory. It is safe for concurrent use.
 type Meter struct {
 	begin, end             time.Time
 	rate                   int
@@ -45,7 +46,7 @@ type Meter struct {
 	slices                 [timeSlices]atomic.Int64
 }
 
-// meter begins the warm-up.
+// meter returns a new Meter, whose warm-up starts now.
 func (c Config) meter() *Meter {
 	m := &Meter{begin: time.Now().Add(warmUp), rate: c.Rate}
 	if m.end = m.begin.Add(c.Duration); c.Watch != nil {
@@ -54,11 +55,12 @@ func (c Config) meter() *Meter {
 	return m
 }
 
-// endless is a Meter for what isn't measured.
+// endless returns a Meter for work that is not measured, and should not be cut short.
 func endless() *Meter { return Config{Duration: 24 * time.Hour}.meter() }
 
-// next waits until an operation is due, and says since when it is; false: the run is over. With a rate the schedule doesn't wait for the cluster, so a stall counts
-// for each operation that it holds up, not only for the one that met it (coordinated omission).
+// next waits until the next operation is due, and returns its scheduled time. ok is false once the run is over.
+// With a fixed rate, the schedule does not wait for the cluster. A stall then counts for every operation that
+// it delays, which avoids coordinated omission.
 func (m *Meter) next(ctx context.Context) (due time.Time, ok bool) {
 	now := time.Now()
 	if due = now; m.rate > 0 {
@@ -70,20 +72,22 @@ func (m *Meter) next(ctx context.Context) (due time.Time, ok bool) {
 	if m.rate > 0 && m.rate <= idleRate {
 		wait(ctx, due.Add(-timerLate))
 		if rest := time.Until(due); rest > 0 && ctx.Err() == nil {
-			doze(rest)
+			preciseSleep(rest)
 		}
 	}
 	wait(ctx, due)
 	return due, ctx.Err() == nil
 }
 
-// In a process that has nothing else to do, as up to idleRate operations a second, Go's timers ring up to timerLate late. That would count as the cluster's.
+// Go's timers fire up to timerLate late in a mostly idle process, which this one is up to idleRate operations a
+// second. next sleeps through that last part precisely, so that the delay does not count as the cluster's
+// latency.
 const (
 	idleRate  = 5000
 	timerLate = 1200 * time.Microsecond
 )
 
-// wait waits for a moment, or for the end of ctx.
+// wait returns at the given time, or earlier if ctx ends.
 func wait(ctx context.Context, until time.Time) {
 	if rest := time.Until(until); rest > 0 {
 		select {
@@ -93,7 +97,8 @@ func wait(ctx context.Context, until time.Time) {
 	}
 }
 
-// done notes the answer to an operation. One behind the end doesn't count for the rate, but its latency does: it may be the worst.
+// done records the result of an operation that was scheduled for due. An answer after the end of the run does
+// not count for the rate. Its latency still counts, because it may be the worst.
 func (m *Meter) done(due time.Time, err error) {
 	if err == nil {
 		m.total.Add(1)
@@ -110,13 +115,13 @@ func (m *Meter) done(due time.Time, err error) {
 	}
 }
 
-// Begin is when the warm-up ends.
+// Begin returns the time at which the warm-up ends.
 func (m *Meter) Begin() time.Time { return m.begin }
 
-// Elapsed is how long has been measured so far.
+// Elapsed returns the measured time so far.
 func (m *Meter) Elapsed() time.Duration { return min(max(time.Since(m.begin), 0), m.end.Sub(m.begin)) }
 
-// Result is what has been measured so far.
+// Result returns the figures measured so far.
 func (m *Meter) Result(name string) Result {
 	h := &m.took
 	r := Result{Name: name, Offered: m.rate, P50: h.quantile(.5), P99: h.quantile(.99), P999: h.quantile(.999), Max: h.max.Load(), Errors: int(m.errors.Load()), Total: m.total.Load()}
@@ -132,16 +137,18 @@ func (m *Meter) Result(name string) Result {
 	return r
 }
 
-// finish is the Result once the time is over: at a low rate the last answer comes before that.
+// finish waits for the end of the run and returns its Result. At a low rate, the last answer arrives before the
+// end.
 func (m *Meter) finish(ctx context.Context, name string) (Result, error) {
 	wait(ctx, m.end)
 	return m.Result(name), ctx.Err()
 }
 
-// Op does one operation and returns when it is answered.
+// Op performs one operation, and returns when the broker has answered.
 type Op func(ctx context.Context) error
 
-// Measure runs n goroutines for c.Duration after a warm-up, each repeating the operation that open gave it: all together at c.Rate, or as fast as they can.
+// Measure runs n goroutines for c.Duration after a warm-up. Each repeats the operation that open returned for
+// it. Together they keep to c.Rate, or run as fast as they can if that is 0.
 func (c Config) Measure(ctx context.Context, name string, n int, open func(i int) (Op, error)) (Result, error) {
 	ops := make([]Op, n)
 	for i := range ops {
@@ -159,11 +166,11 @@ func (c Config) Measure(ctx context.Context, name string, n int, open func(i int
 	return m.finish(ctx, name)
 }
 
-// repeat runs op until the end. After an error it waits a moment, so that a dead cluster doesn't make it spin.
+// repeat runs op until the run ends. It pauses after an error, so that a dead cluster does not make it spin.
 func (m *Meter) repeat(ctx context.Context, op Op) {
 	for due, ok := m.next(ctx); ok; due, ok = m.next(ctx) {
 		err := op(ctx)
-		if errors.Is(ctx.Err(), context.Canceled) { // no fault of the cluster's
+		if errors.Is(ctx.Err(), context.Canceled) { // a cancellation is not the cluster's error
 			return
 		}
 		if m.done(due, err); err != nil {

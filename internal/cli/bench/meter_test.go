@@ -21,7 +21,7 @@ func TestHistogramErrsUpwardsByLessThanAPercent(t *testing.T) {
 	}
 }
 
-// A stall of a tenth of the run holds up a tenth of the operations, though only one meets it.
+// A stall for a tenth of the run delays a tenth of the operations, although only one is in flight during it.
 func TestNoCoordinatedOmission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0
@@ -39,10 +39,10 @@ func TestNoCoordinatedOmission(t *testing.T) {
 	})
 }
 
-func TestAcross(t *testing.T) {
+func TestEndToEndIgnoresOtherRunsMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		queue := make(chan []byte, 10)
-		queue <- make([]byte, 100) // another run's
+		queue <- make([]byte, 100) // a message from another run
 		r, err := Config{Duration: time.Second, Rate: 100}.Across(t.Context(),
 			func(_ context.Context, b []byte) error { queue <- b; return nil },
 			func(context.Context) ([]byte, error) { b := <-queue; <-time.After(3 * time.Millisecond); return b, nil })

@@ -7,29 +7,30 @@ import (
 	"strings"
 )
 
-// Point is one of a Series.
+// Point is one point of a Series.
 type Point struct {
 	X float64 `json:"x"`
 	Y float64 `json:"y"`
 }
 
-// Series is a line, with its points from left to right. No number is negative.
+// Series is a line, with its points from left to right. No coordinate is negative.
 type Series struct {
 	Name   string
 	Points []Point
 }
 
-// Plot is lines over two named axes, which begin at 0 unless they are logarithmic.
+// Plot is a line chart with two named axes, which begin at 0 unless they are logarithmic.
 type Plot struct {
 	Title, X, Y string
 	LogX, LogY  bool
 	Series      []Series
 }
 
-// colours can be told apart by the colour-blind (Okabe and Ito).
+// colours are from the palette of Okabe and Ito, which colour-blind readers can tell apart.
 var colours = []string{"#0072b2", "#d55e00", "#009e73", "#cc79a7"}
 
-// axis gives round marks that span the values, and the place of a value from 0 to 1.
+// axis returns round tick marks that span the values, and a function that maps a value to a position from 0 to
+// 1.
 func axis(values []float64, log bool) (marks []float64, place func(float64) float64) {
 	low, high := math.Inf(1), 0.0
 	for _, v := range values {
@@ -70,7 +71,7 @@ func markText(v float64) string {
 	return fmt.Sprintf("%.3g", v)
 }
 
-// SVG is a picture that needs no other file.
+// SVG renders the plot as a self-contained image.
 func (p Plot) SVG() string {
 	const left, top, width, height = 64.0, 56.0, 550.0, 220.0
 	var xs, ys []float64

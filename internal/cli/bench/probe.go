@@ -9,11 +9,12 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// probeEvery is the distance of a probe's sends: small enough for a 99.9th percentile of ten seconds.
+// probeEvery is the interval between a probe's sends. Ten seconds then give enough samples for a 99.9th
+// percentile.
 const probeEvery = 4 * time.Millisecond
 
-// Probe is what small sends to a queue of their own saw while something else went on. They leave by the clock, whether the former
-// are answered or not, and their time counts from the moment at which they should have left.
+// Probe is the latency of small sends to a separate queue while the node does other work. The sends follow a
+// fixed schedule without waiting for answers, and each latency counts from the scheduled time.
 type Probe struct {
 	Sends  int   `json:"sends"`
 	P50    int64 `json:"p50_us"`
@@ -22,7 +23,7 @@ type Probe struct {
 	Errors int   `json:"errors"`
 }
 
-// prober sends until it is stopped.
+// prober sends a probe's messages until it is stopped.
 type prober struct {
 	client *oncemq.Client
 	sender *oncemq.Sender
@@ -32,7 +33,7 @@ type prober struct {
 	errors atomic.Int64
 }
 
-// ProbeDuring probes queue until work returns.
+// ProbeDuring measures small sends to queue until work returns.
 func ProbeDuring(ctx context.Context, urls, queue string, work func()) (Probe, error) {
 	p, err := startProbe(ctx, urls, queue)
 	if err != nil {
@@ -42,35 +43,36 @@ func ProbeDuring(ctx context.Context, urls, queue string, work func()) (Probe, e
 	return p.end()
 }
 
-// startProbe begins to probe queue.
+// startProbe starts sending to queue in the background.
 func startProbe(ctx context.Context, urls, queue string) (*prober, error) {
 	cs, err := dial(ctx, urls, nil, 1)
 	if err != nil {
 		return nil, err
 	}
-	lanes, err := openLanes(ctx, cs, Config{Queue: queue, Outstanding: 1, Connections: 1})
+	pipelines, err := openPipelines(ctx, cs, Config{Queue: queue, Outstanding: 1, Connections: 1})
 	if err != nil {
 		cs.close()
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(ctx)
-	p := &prober{client: cs[0], sender: lanes[0].sender, stop: stop, done: make(chan struct{})}
-	flights := make(chan flight, 1<<14) // a minute of silence; then the sends wait, and their time counts
+	p := &prober{client: cs[0], sender: pipelines[0].sender, stop: stop, done: make(chan struct{})}
+	// covers a minute without answers; later sends wait, and that counts as latency
+	pending := make(chan pendingSend, 1<<14)
 	answered := make(chan struct{})
 	go func() {
 		defer close(answered)
-		p.answers(flights)
+		p.answers(pending)
 	}()
 	go func() {
 		defer close(p.done)
-		p.send(ctx, flights)
-		close(flights)
+		p.send(ctx, pending)
+		close(pending)
 		<-answered
 	}()
 	return p, nil
 }
 
-func (p *prober) send(ctx context.Context, flights chan<- flight) {
+func (p *prober) send(ctx context.Context, pending chan<- pendingSend) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for due := time.Now(); ; due = due.Add(probeEvery) {
@@ -85,12 +87,12 @@ func (p *prober) send(ctx context.Context, flights chan<- flight) {
 			p.errors.Add(1)
 			return
 		}
-		flights <- flight{receipt, due}
+		pending <- pendingSend{receipt, due}
 	}
 }
 
-func (p *prober) answers(flights <-chan flight) {
-	for f := range flights {
+func (p *prober) answers(pending <-chan pendingSend) {
+	for f := range pending {
 		ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 		err := f.receipt.Wait(ctx)
 		cancel()
@@ -102,7 +104,7 @@ func (p *prober) answers(flights <-chan flight) {
 	}
 }
 
-// end stops probing and says what was seen.
+// end stops the probe and returns its figures.
 func (p *prober) end() (Probe, error) {
 	p.stop()
 	<-p.done

@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// RawPattern is where the admin port of a node with --dev mounts RawHandler.
+// RawPattern is the route of RawHandler on the admin port of a --dev node.
 const RawPattern = "POST /api/v1/bench/raw"
 
 // RawWriter proposes one record body and waits until it is applied at this node.
@@ -20,7 +20,7 @@ type RawWriter interface {
 	Write(ctx context.Context, body []byte) error
 }
 
-// writerFunc is a function as a RawWriter.
+// writerFunc adapts a function to RawWriter.
 type writerFunc func(context.Context, []byte) error
 
 func (f writerFunc) Write(ctx context.Context, body []byte) error { return f(ctx, body) }
@@ -35,11 +35,10 @@ func Routes(
 	}
 }
 
-// RawHandler runs the raw benchmark inside the node: `writers` goroutines, each of
-// which proposes one command of `size` bytes, waits until it is applied, and repeats,
-// for `duration`. Commands go the way of production's through packing, replication,
-// fsync, decoding and apply; they name a connection that doesn't exist, so they
-// change nothing and leave nothing behind.
+// RawHandler runs the raw benchmark inside the node. For `duration`, each of `writers` goroutines proposes a
+// command of `size` bytes, waits until it is applied, and repeats. The commands take the production path
+// through packing, replication, fsync, decoding and apply. They name a connection that does not exist, so they
+// change nothing in the state.
 func RawHandler(writer func() RawWriter) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

@@ -11,7 +11,8 @@ import (
 	"text/tabwriter"
 )
 
-// table is the figures of runs with a heading; of two, also the second's by the first's.
+// table returns a heading and a row of figures for each run, and notes for the reader. For exactly two runs, it
+// adds a row with the ratios of the second to the first.
 func table(runs []Result) (rows [][]string, notes []string) {
 	figures := func(r Result) []float64 {
 		return []float64{r.PerS, float64(r.P50), float64(r.P99), float64(r.P999), float64(r.Max), float64(r.Errors)}
@@ -58,11 +59,11 @@ const (
 	reportHead = `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>oncemq bench</title>
 <style>body{font:15px sans-serif;max-width:680px;margin:2em auto;padding:0 1em}table{border-collapse:collapse;width:100%}tr:first-child{font-weight:bold}
 td{padding:.3em;border-bottom:1px solid #ddd}td+td{text-align:right}svg{max-width:100%;margin-top:1em}</style><h1>oncemq bench</h1><table>`
-	// reportData stands before the JSON of a report's one run.
+	// reportData precedes the JSON that a report of a single run embeds.
 	reportData = `<script type="application/json">`
 )
 
-// Report is a page of HTML with the table and plots of runs. It needs no other file.
+// Report returns a self-contained HTML page with the table and plots of runs.
 func Report(runs ...Result) []byte {
 	b := bytes.NewBufferString(reportHead)
 	rows, notes := table(runs)
@@ -84,7 +85,7 @@ func Report(runs ...Result) []byte {
 	}
 	b.WriteString(rates.SVG() + tail.SVG())
 	if len(runs) == 1 {
-		data, _ := json.Marshal(runs[0]) // its numbers are finite; it escapes <
+		data, _ := json.Marshal(runs[0]) // cannot fail, because all numbers are finite; Marshal escapes "<"
 		fmt.Fprintf(b, "%s%s</script>\n", reportData, data)
 	}
 	return b.Bytes()

@@ -10,8 +10,8 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// Send measures plain sends: from the call to the answer that it is on the disks of a
-// majority, Outstanding of them under way over Connections.
+// Send measures sends outside transactions, from the call until the broker confirms that a majority has the
+// message on disk. It keeps c.Outstanding sends in flight over c.Connections connections.
 func Send(ctx context.Context, c Config) (Result, error) {
 	cs, err := dial(ctx, c.URLs, c.Login, min(c.Connections, c.Outstanding))
 	if err != nil {
@@ -25,17 +25,17 @@ func Send(ctx context.Context, c Config) (Result, error) {
 		}
 		c.Queue = ""
 	}
-	lanes, err := openLanes(ctx, cs, c)
+	pipelines, err := openPipelines(ctx, cs, c)
 	if err != nil {
 		return Result{}, err
 	}
-	for _, l := range lanes {
+	for _, l := range pipelines {
 		l.addresses = addresses
 	}
-	lanes[0].run(ctx, endless(), len(addresses)) // makes the queues
+	pipelines[0].run(ctx, endless(), len(addresses)) // creates the queues
 	m := c.meter()
 	var wg sync.WaitGroup
-	for _, l := range lanes {
+	for _, l := range pipelines {
 		wg.Go(func() { l.run(ctx, m, -1) })
 	}
 	wg.Wait()
@@ -50,16 +50,16 @@ func Fill(ctx context.Context, c Config, n int) error {
 		return err
 	}
 	defer cs.close()
-	lanes, err := openLanes(ctx, cs, c)
+	pipelines, err := openPipelines(ctx, cs, c)
 	if err != nil {
 		return err
 	}
 	var wg sync.WaitGroup
-	for _, l := range lanes {
-		wg.Go(func() { l.run(ctx, endless(), n/len(lanes)+1) })
+	for _, l := range pipelines {
+		wg.Go(func() { l.run(ctx, endless(), n/len(pipelines)+1) })
 	}
 	wg.Wait()
-	for _, l := range lanes {
+	for _, l := range pipelines {
 		if l.failed != nil {
 			return fmt.Errorf("filling %s: %w", c.Queue, l.failed)
 		}
@@ -68,28 +68,28 @@ func Fill(ctx context.Context, c Config, n int) error {
 	return ctx.Err()
 }
 
-// lane is one sender with a window of sends under way.
-type lane struct {
+// pipeline is one sender with a window of sends in flight.
+type pipeline struct {
 	sender *oncemq.Sender
 	window int
 	body   []byte
-	// addresses get the messages in turn where the sender is an anonymous one; nil: it isn't.
+	// addresses get the messages in turn. It is nil unless the sender uses the anonymous relay.
 	addresses []string
-	// properties and expires are the messages'; nil and the zero time: none.
+	// properties and expires are set on every message, unless they are zero.
 	properties map[string]any
 	expires    time.Time
 	failed     error // the first error
 }
 
-// flight is one send under way.
-type flight struct {
+// pendingSend is a send that awaits its confirmation.
+type pendingSend struct {
 	receipt *oncemq.Receipt
 	since   time.Time
 }
 
-// openLanes opens one sender on each connection.
-func openLanes(ctx context.Context, cs clients, c Config) ([]*lane, error) {
-	var lanes []*lane
+// openPipelines opens one sender on each connection.
+func openPipelines(ctx context.Context, cs clients, c Config) ([]*pipeline, error) {
+	var pipelines []*pipeline
 	for _, client := range cs {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
@@ -101,13 +101,13 @@ func openLanes(ctx context.Context, cs clients, c Config) ([]*lane, error) {
 		if err != nil {
 			return nil, fmt.Errorf("attaching to %s: %w", c.Queue, err)
 		}
-		lanes = append(lanes, &lane{sender: sender, window: max(1, c.Outstanding/len(cs)), body: Body(c.Size)})
+		pipelines = append(pipelines, &pipeline{sender: sender, window: max(1, c.Outstanding/len(cs)), body: Body(c.Size)})
 	}
-	return lanes, nil
+	return pipelines, nil
 }
 
-// message is the lane's nth.
-func (l *lane) message(n int) *oncemq.Message {
+// message returns the pipeline's nth message.
+func (l *pipeline) message(n int) *oncemq.Message {
 	m := oncemq.NewMessage(l.body)
 	m.Properties, m.ExpiresAt = l.properties, l.expires
 	if l.addresses != nil {
@@ -116,9 +116,9 @@ func (l *lane) message(n int) *oncemq.Message {
 	return m
 }
 
-// run sends until the meter's end, or count messages where that isn't negative.
-func (l *lane) run(ctx context.Context, m *Meter, count int) {
-	if count < 0 { // one deadline for all costs less than the client's own for each
+// run sends count messages, or sends until the run ends if count is negative.
+func (l *pipeline) run(ctx context.Context, m *Meter, count int) {
+	if count < 0 { // one shared deadline is cheaper than the client's default deadline for each send
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, m.end.Add(callTimeout))
 		defer cancel()
@@ -127,11 +127,11 @@ func (l *lane) run(ctx context.Context, m *Meter, count int) {
 		m.repeat(ctx, func(ctx context.Context) error { n++; return l.sender.Send(ctx, l.message(n)) })
 		return
 	}
-	places, flights := make(chan struct{}, l.window), make(chan flight, l.window)
+	places, pending := make(chan struct{}, l.window), make(chan pendingSend, l.window)
 	var refused error
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for f := range flights {
+		for f := range pending {
 			err := f.receipt.Wait(ctx)
 			m.done(f.since, err)
 			refused = cmp.Or(refused, err)
@@ -149,9 +149,9 @@ func (l *lane) run(ctx context.Context, m *Meter, count int) {
 			m.errors.Add(1)
 			break
 		}
-		flights <- flight{receipt, due}
+		pending <- pendingSend{receipt, due}
 	}
-	close(flights)
+	close(pending)
 	wg.Wait()
 	l.failed = cmp.Or(l.failed, refused)
 }

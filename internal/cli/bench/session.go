@@ -11,7 +11,8 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// A queue is filled for fillRate messages a second, or fillBytes, before a run that takes them out. One that is faster than that ends early.
+// Before a run that consumes messages, the queue is filled with at most fillRate messages, or fillBytes, for
+// each second of the run. A faster run empties the queue and ends early.
 const (
 	fillRate  = 20_000
 	fillBytes = 200 << 20
@@ -19,7 +20,8 @@ const (
 
 var errEmptied = errors.New("the queue is empty")
 
-// onFilled is onSessions for an operation that is given the next message of a queue that was filled before.
+// onFilled fills the queue and then measures like onSessions. Each call of the operation gets the queue's next
+// message.
 func (c Config) onFilled(ctx context.Context, name string, open func(context.Context, *oncemq.Session) (func(context.Context, *oncemq.Delivery) error, error)) (Result, error) {
 	const prefetched = 100 // by each session
 	rate := cmp.Or(c.Rate, min(fillRate, 5000*c.Sessions, fillBytes/max(1, c.Size)))
@@ -53,14 +55,15 @@ func (c Config) onFilled(ctx context.Context, name string, open func(context.Con
 	return res, cmp.Or(context.Cause(ctx), err)
 }
 
-// Recv measures receive and accept, each waiting for its answer, on Sessions.
+// Recv measures receiving and accepting a message on each of c.Sessions sessions. Each accept waits for its
+// answer.
 func Recv(ctx context.Context, c Config) (Result, error) {
 	return c.onFilled(ctx, "recv", func(context.Context, *oncemq.Session) (func(context.Context, *oncemq.Delivery) error, error) {
 		return func(ctx context.Context, d *oncemq.Delivery) error { return d.Accept(ctx) }, nil
 	})
 }
 
-// Tx measures transactions of Batch sends each, on Sessions.
+// Tx measures transactions of c.Batch sends on each of c.Sessions sessions.
 func Tx(ctx context.Context, c Config) (Result, error) {
 	body := Body(c.Size)
 	return c.onSessions(ctx, fmt.Sprintf("tx %d", c.Sessions), func(ctx context.Context, s *oncemq.Session) (Op, error) {
@@ -79,7 +82,7 @@ func Tx(ctx context.Context, c Config) (Result, error) {
 	})
 }
 
-// Transfer measures transactions that receive one message and send one, on Sessions.
+// Transfer measures transactions that receive one message and send one, on each of c.Sessions sessions.
 func Transfer(ctx context.Context, c Config) (Result, error) {
 	return c.onFilled(ctx, "transfer", func(ctx context.Context, s *oncemq.Session) (func(context.Context, *oncemq.Delivery) error, error) {
 		sender, err := s.NewSender(ctx, c.Queue+".to", nil)
@@ -91,7 +94,7 @@ func Transfer(ctx context.Context, c Config) (Result, error) {
 	})
 }
 
-// onSessions measures an operation on Sessions sessions over Connections connections.
+// onSessions measures an operation on c.Sessions sessions, spread over c.Connections connections.
 func (c Config) onSessions(ctx context.Context, name string, open func(ctx context.Context, s *oncemq.Session) (Op, error)) (Result, error) {
 	cs, err := dial(ctx, c.URLs, c.Login, min(c.Connections, c.Sessions))
 	if err != nil {
@@ -117,7 +120,7 @@ func (c Config) onSessions(ctx context.Context, name string, open func(ctx conte
 	})
 }
 
-// Raw measures raw replication: it asks the leader's admin port to run it inside.
+// Raw measures replication alone, without clients. The leader runs the benchmark in its own process.
 func Raw(ctx context.Context, c Config) (Result, error) {
 	leader, err := findLeader(ctx, c.Admin)
 	if err != nil {
@@ -126,6 +129,6 @@ func Raw(ctx context.Context, c Config) (Result, error) {
 	return postRaw(ctx, leader, c)
 }
 
-// settle is a moment in which a cluster ends what was done to it before: closed
-// connections, a queue that was filled or deleted.
+// settle is a pause in which the cluster finishes earlier work, such as closing connections or deleting a
+// queue.
 const settle = 500 * time.Millisecond

@@ -14,30 +14,33 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// UsagePattern is where the admin port of a node with --dev mounts UsageHandler.
+// UsagePattern is the route of UsageHandler on the admin port of a --dev node.
 const UsagePattern = "GET /api/v1/bench/usage"
 
-// Usage is what a node's process uses.
+// Usage is the resource usage of a node's process. Memory is in bytes.
 type Usage struct {
-	// HeapLive are the bytes that the last collection found in use; Heap adds what has become garbage or was allocated since.
+	// HeapLive is the heap that the last collection found in use. Heap also includes later allocations and
+	// garbage.
 	HeapLive int64 `json:"heap_live"`
 	Heap     int64 `json:"heap"`
-	// Runtime is all memory that the Go runtime holds, what it has given back left out.
+	// Runtime is the memory that the Go runtime holds, without what it has returned to the system.
 	Runtime int64 `json:"runtime"`
-	// Resident is the process' anonymous resident memory, what Pebble has outside of the heap included; 0 where /proc has no word of it.
+	// Resident is the process's anonymous resident memory, including Pebble's memory outside the Go heap. It is
+	// 0 if /proc does not report it.
 	Resident int64 `json:"resident"`
-	// CPU are the seconds of processor time that the process has used; 0 where there is no /proc. GCCPU are those of collections,
-	// by the runtime's own estimate, which takes time for which another process had the processor for its own.
+	// CPU is the process's CPU time in seconds, or 0 without /proc. GCCPU is the runtime's estimate of the part
+	// spent on garbage collection. That estimate also includes time in which another process had the CPU.
 	CPU   float64 `json:"cpu_s"`
 	GCCPU float64 `json:"gc_cpu_s"`
-	// Jobs counts what is larger than an entry and not yet done: purges, deletions, returns of ended links.
+	// Jobs is the number of unfinished background jobs: purges, deletions, and returns of ended links'
+	// deliveries.
 	Jobs int `json:"jobs"`
 	// State is the store's own report, for a human reader.
 	State string `json:"state"`
 }
 
-// UsageHandler answers with the Usage of the process. jobs and state fill in those two fields. "?gc=1" collects garbage first: the
-// runtime brings its numbers up to date only then.
+// UsageHandler answers with the Usage of the process, and calls jobs and state for those two fields. With
+// "?gc=1" it collects garbage first, because the runtime updates its figures only then.
 func UsageHandler(jobs func(context.Context) (int, error), state func() string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -56,7 +59,7 @@ func UsageHandler(jobs func(context.Context) (int, error), state func() string) 
 	})
 }
 
-// ownUsage is what the runtime and the kernel say of this process.
+// ownUsage reads this process's usage from the Go runtime and the kernel.
 func ownUsage() Usage {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"},
@@ -79,7 +82,7 @@ func ownUsage() Usage {
 // ticksPerSecond is the unit of /proc's times, the same on every Linux that Go runs on (USER_HZ).
 const ticksPerSecond = 100
 
-// processCPU is the processor time of this process in seconds, 0 where there is no /proc.
+// processCPU returns this process's CPU time in seconds, or 0 without /proc.
 func processCPU() float64 {
 	text, _ := os.ReadFile("/proc/self/stat")
 	// The name, in parentheses, may hold anything; the times are fields 14 and 15.
@@ -90,13 +93,13 @@ func processCPU() float64 {
 	return float64(number(fields[11])+number(fields[12])) / ticksPerSecond
 }
 
-// machineCPU is the processor time that the whole machine has used in seconds, 0 where there is no /proc.
+// machineCPU returns the whole machine's CPU time in seconds, or 0 without /proc.
 func machineCPU() float64 {
 	text, _ := os.ReadFile("/proc/stat")
 	line, _, _ := strings.Cut(string(text), "\n")
 	var ticks int64
 	for i, f := range strings.Fields(line) {
-		if i == 0 || i == 4 || i == 5 || i > 8 { // the name; idle and waiting for a disk; guests, counted as user already
+		if i == 0 || i == 4 || i == 5 || i > 8 { // skip the label, idle, iowait, and guest time, which user time includes
 			continue
 		}
 		ticks += number(f)
@@ -104,7 +107,7 @@ func machineCPU() float64 {
 	return float64(ticks) / ticksPerSecond
 }
 
-// residentAnonymous is RssAnon of this process in bytes, 0 where there is no /proc.
+// residentAnonymous returns this process's RssAnon in bytes, or 0 without /proc.
 func residentAnonymous() int64 {
 	text, _ := os.ReadFile("/proc/self/status")
 	_, rest, _ := strings.Cut(string(text), "RssAnon:")
@@ -112,13 +115,13 @@ func residentAnonymous() int64 {
 	return number(strings.TrimSpace(strings.TrimSuffix(line, "kB"))) << 10
 }
 
-// number reads a number of /proc's; 0 for what isn't one.
+// number parses a decimal number from /proc, and returns 0 if text is not one.
 func number(text string) int64 {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return n
 }
 
-// usage asks a node for its Usage, after a collection.
+// usage asks a node for its Usage. If gc is set, the node collects garbage first.
 func usage(ctx context.Context, addr string, gc bool) (u Usage, err error) {
 	query := ""
 	if gc {

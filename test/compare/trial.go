@@ -22,16 +22,17 @@ const (
 
 // broker is a running cluster.
 type broker interface {
-	// create makes a queue, and gives the URLs of the nodes, its leader's first.
+	// create creates a queue and returns the nodes' URLs, with the queue's leader first.
 	create(queue string) []string
 	remove(queue string)
 	pids() []int
 }
 
-// mortal is a broker whose leader can be killed.
-type mortal interface {
-	// doom gives the pid of the leader of the last queue; revive starts it again, and waits until it has its copy.
-	doom() (pid int, revive func())
+// killable is a broker whose leader can be killed.
+type killable interface {
+	// prepareKill returns the pid of the last queue's leader. After the kill, restart starts that node again
+	// and waits for it.
+	prepareKill() (pid int, restart func())
 }
 
 // dialer is a broker with a Go client.
@@ -44,18 +45,18 @@ type mover interface {
 	move(ctx context.Context) error
 }
 
-// client is one connection, for one goroutine and one of the three uses.
+// client is one connection. One goroutine uses it, either to send, to commit or to receive.
 type client interface {
-	// send gives what waits until the message is confirmed.
+	// send starts a send, and returns a function that waits for its confirmation.
 	send(ctx context.Context, body []byte) (bench.Op, error)
-	// commit sends a batch as one.
+	// commit sends a batch of messages in one transaction.
 	commit(ctx context.Context, body []byte) error
-	// receive acknowledges without waiting.
+	// receive returns the next body, and acknowledges it without waiting.
 	receive(ctx context.Context) ([]byte, error)
 	close()
 }
 
-// trial is a run on a new queue.
+// trial is one run on a new queue.
 type trial struct {
 	bench.Config
 	ctx     context.Context
@@ -63,21 +64,22 @@ type trial struct {
 	urls    []string
 	clients []client
 	span    *span
-	shares  func() map[string]float64 // waits for the profile; nil: there is none
+	shares  func() map[string]float64 // waits for the profile; nil if the run is not profiled
 }
 
 var trials int
 
-func on(b broker, name string, do func(*trial) bench.Result) run {
+// runTrial measures do on a new queue of b, once the machine is idle, and deletes the queue afterwards.
+func runTrial(b broker, name string, do func(*trial) bench.Result) run {
 	trials++
 	bound, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	t := &trial{ctx: bound, broker: b, Config: bench.Config{Queue: fmt.Sprint("q", trials), Size: size, Duration: *duration, Connections: 16, Sessions: 16, Outstanding: 16 * window}}
 	t.urls = b.create(t.Queue)
 	t.URLs = strings.Join(t.urls, ",")
-	calm()
+	awaitIdle()
 	t.span = &span{broker: b}
-	t.span.begin() // all of it, unless the work says better
+	t.span.begin() // covers the whole run, unless the workload narrows it
 	var over []*time.Timer
 	t.Watch = func(m *bench.Meter) {
 		from := time.Until(m.Begin())
@@ -91,7 +93,7 @@ func on(b broker, name string, do func(*trial) bench.Result) run {
 	if x.usage = between(t.span.from, t.span.to, x.PerS); t.shares != nil {
 		x.Shares = t.shares()
 	}
-	t.hangUp()
+	t.closeClients()
 	x.Name, x.MiB, x.PerS, x.Rates, x.Tail = name, math.Round(resident(b.pids())), math.Round(x.PerS), nil, nil
 	b.remove(t.Queue)
 	fmt.Fprintf(os.Stderr, "%s %s: %.0f/s, p50 %d, p99 %d, max %d, CPU %.0f us, client %.0f us, idle %.0f %%, %d errors\n",
@@ -104,14 +106,14 @@ func (t *trial) dial() client {
 	return t.clients[len(t.clients)-1]
 }
 
-func (t *trial) hangUp() {
+func (t *trial) closeClients() {
 	for _, c := range t.clients {
 		c.close()
 	}
 	t.clients = nil
 }
 
-func (t *trial) do(w work, name string) bench.Result {
+func (t *trial) do(w workload, name string) bench.Result {
 	t.Sessions, t.Connections = w.sessions, w.sessions
 	if library := javaClient(name); library != "" {
 		return t.jms(library, w.kind())
@@ -142,31 +144,33 @@ func (t *trial) do(w work, name string) bench.Result {
 	return must(t.Measure(t.ctx, "", w.sessions, func(int) (bench.Op, error) { return t.op(w.kind()), nil }))
 }
 
-// op is the operation of a kind of work, on a new connection. Once its window is full, each call has waited for one answer.
+// op returns the operation of a kind of workload, on a new connection. For pipelined sends, each call waits for
+// one confirmation once the window is full.
 func (t *trial) op(kind string) bench.Op {
 	c, body := t.dial(), bench.Body(size)
 	if kind == "W3" || kind == "W8tx" {
 		return func(ctx context.Context) error { return c.commit(ctx, body) }
 	}
-	flying := make(chan bench.Op, window)
+	inFlight := make(chan bench.Op, window)
 	return func(ctx context.Context) error {
 		wait, err := c.send(ctx, body)
 		if err != nil {
 			return err
 		}
-		if flying <- wait; kind == "W2" && len(flying) < window {
+		if inFlight <- wait; kind == "W2" && len(inFlight) < window {
 			return nil
 		}
-		return (<-flying)(ctx)
+		return (<-inFlight)(ctx)
 	}
 }
 
-// drained is how many messages W4 takes. A queue has more by what all consumers may prefetch.
+// drained returns the number of messages that the draining workload consumes. The queue is filled with more, to
+// cover the consumers' prefetch.
 func (t *trial) drained() int { return int(20_000 * t.Duration.Seconds()) }
 
 func (t *trial) drain() bench.Result {
 	repeat := func(count int, open func() bench.Op, begin, end func()) (seconds float64) {
-		defer t.hangUp()
+		defer t.closeClients()
 		var ops []bench.Op
 		for range t.Sessions {
 			ops = append(ops, open())
@@ -205,7 +209,7 @@ func (t *trial) circulate() bench.Result {
 	return must(t.Measure(t.ctx, "", t.Sessions, func(int) (bench.Op, error) { return t.dial().(mover).move, nil }))
 }
 
-// keepDrained starts four consumers, and returns what stops them.
+// keepDrained starts four consumers, and returns a function that stops them.
 func (t *trial) keepDrained() (stop func()) {
 	running, cancel := context.WithCancel(t.ctx)
 	var wg sync.WaitGroup
@@ -222,13 +226,14 @@ func (t *trial) keepDrained() (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-// gap is the longest time between two answers from the kill on. A client that gives up, or has no answer within 1 s, is replaced.
+// gap kills the leader and measures the longest time between two confirmations from then on. Another broker's
+// client is replaced if it fails or gets no answer within 1 s.
 func (t *trial) gap(op bench.Op) (r bench.Result) {
 	for range 200 {
 		check(op(t.ctx))
 	}
-	pid, revive := t.broker.(mortal).doom()
-	defer revive()
+	pid, restart := t.broker.(killable).prepareKill()
+	defer restart()
 	last := time.Now()
 	check(syscall.Kill(pid, syscall.SIGKILL))
 	t.urls = t.urls[1:]
