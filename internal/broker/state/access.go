@@ -176,7 +176,10 @@ func (ac *accessControl) usersOf(s command.Subject) []string {
 // grant gives a subject that has no access one, and returns its revision.
 func (ac *accessControl) grant(s command.Subject, what command.Access) uint64 {
 	a := &access{
-		object{marked: true}, AccessInfo{what, s, command.IndexPlace(ac.entry.index, min(ac.entry.place, command.MaxPlace))},
+		object{marked: true}, AccessInfo{
+			what, s,
+			command.IndexPlace(ac.entry.index, min(ac.entry.position, command.MaxPlace)),
+		},
 	}
 	ac.accessOf(s.Role)[s.Name] = a
 	ac.dirty.access = append(ac.dirty.access, a)

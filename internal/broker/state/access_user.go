@@ -66,7 +66,7 @@ func validUser(name string) bool {
 	return true
 }
 
-func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) verdict {
+func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) checkResult {
 	u := ac.users[c.Name]
 	switch {
 	case c.Rule == command.UserChange && u == nil:
@@ -83,7 +83,7 @@ func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) verdict {
 	case u == nil && len(ac.users) >= maxUsers:
 		return p.refuse(refusal(command.CondLimit, "there are %d users, which is the limit", maxUsers))
 	}
-	return act
+	return proceed
 }
 
 func (ac *accessControl) changeUserPut(c *command.UserPut) {
@@ -98,14 +98,14 @@ func (ac *accessControl) changeUserPut(c *command.UserPut) {
 	}
 	u.keys, u.changed = c.Keys, ac.cluster.civil.now
 	ac.markUser(u)
-	ac.entry.tellAsker(nil, command.EffectUser).Request = c.Request
+	ac.entry.emitReply(nil, command.EffectUser).Request = c.Request
 }
 
-func (ac *accessControl) checkUserDelete(c *command.UserDelete, p *plan) verdict {
+func (ac *accessControl) checkUserDelete(c *command.UserDelete, p *plan) checkResult {
 	if ac.users[c.Name] == nil {
 		return p.refuse(refusal(command.CondNotFound, "there is no user %.300q", c.Name))
 	}
-	return act
+	return proceed
 }
 
 // mayOpen says whether connections of principal are let in: its home has checked the

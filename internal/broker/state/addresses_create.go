@@ -10,11 +10,11 @@ import (
 // an entry above those of its commands are for these; one entry makes few. At level 1 the place
 // of one that was deleted within the entry is given again.
 func (ad *addressTable) madeIncarnation() command.Incarnation {
-	for place := command.MaxPlace - ad.entry.made; place >= 0; place-- {
+	for place := command.MaxPlace - ad.entry.autoIDs; place >= 0; place-- {
 		inc := command.Incarnation(command.IndexPlace(ad.entry.index, place))
 		if ad.byInc[inc] == nil {
 			if ad.cluster.level.number >= levelAccess {
-				ad.entry.made = command.MaxPlace - place + 1
+				ad.entry.autoIDs = command.MaxPlace - place + 1
 			}
 			return inc
 		}
@@ -22,7 +22,7 @@ func (ad *addressTable) madeIncarnation() command.Incarnation {
 	panic("state: an entry makes too many queues")
 }
 
-func (ad *addressTable) checkQueueCreate(c *command.QueueCreate, p *plan) verdict {
+func (ad *addressTable) checkQueueCreate(c *command.QueueCreate, p *plan) checkResult {
 	if no := ad.refuseWildcard(c.Name); no != nil {
 		return p.refuse(no)
 	}
@@ -30,7 +30,7 @@ func (ad *addressTable) checkQueueCreate(c *command.QueueCreate, p *plan) verdic
 		if is := p.address.routing(); c.Routing != command.AnyRouting && c.Routing != is {
 			return p.refuse(refusal(command.CondNotAllowed, "%q is a %s, not a %s", c.Name, is, c.Routing))
 		}
-		return act
+		return proceed
 	}
 	if c.Routing == command.Multicast && isDead(c.Name) {
 		return p.refuse(refusal(command.CondNotAllowed,
@@ -44,20 +44,20 @@ func (ad *addressTable) checkQueueCreate(c *command.QueueCreate, p *plan) verdic
 	if p.conn != nil && !ad.policies.rulesFor(c.Name).autoCreate {
 		return p.refuse(refusal(command.CondNotFound, "there is no queue %q, and its policy disables auto-create", c.Name))
 	}
-	if ad.entry.place > lastPlace {
+	if ad.entry.position > maxIDPosition {
 		return p.refuse(refusal(command.CondLimit, "too many commands in one entry; try again"))
 	}
 	if no := ad.addressOverQuota(ad.access.creatorOf(c, p), c.Name, c.Routing); no != nil {
 		return p.refuse(no)
 	}
-	return act
+	return proceed
 }
 
 func (ad *addressTable) changeQueueCreate(c *command.QueueCreate, p *plan) {
 	existed := p.address != nil
 	a := p.address
 	if !existed {
-		inc := command.Incarnation(command.IndexPlace(ad.entry.index, ad.entry.place))
+		inc := command.Incarnation(command.IndexPlace(ad.entry.index, ad.entry.position))
 		if p.conn != nil { // a client of the anonymous relay, or a browser
 			a = ad.addByUse(inc, c.Name, c.Routing, unused, p.conn.account)
 		} else {
@@ -65,16 +65,16 @@ func (ad *addressTable) changeQueueCreate(c *command.QueueCreate, p *plan) {
 			ad.access.noteCreator(a, ad.access.creatorOf(c, p))
 		}
 	}
-	e := ad.entry.tellAsker(p.conn, command.EffectQueue)
+	e := ad.entry.emitReply(p.conn, command.EffectQueue)
 	e.Request, e.Existed, e.Incarnation = c.Request, existed, a.inc
 }
 
 // checkQueue is for delete and purge.
-func (ad *addressTable) checkQueue(name string, p *plan) verdict {
+func (ad *addressTable) checkQueue(name string, p *plan) checkResult {
 	if p.address = ad.byName[name]; p.address == nil {
 		return p.refuse(refusal(command.CondNotFound, "there is no queue %.300q", name))
 	}
-	return act
+	return proceed
 }
 
 // work puts s among those with a job.

@@ -89,7 +89,7 @@ func (ad *addressTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal
 func (ad *addressTable) newSubscription(
 	a *address, key subscriptionKey, is command.Subscription, f *filter,
 ) *subscription {
-	s := &subscription{id: command.IndexPlace(ad.entry.index, ad.entry.place), address: a}
+	s := &subscription{id: command.IndexPlace(ad.entry.index, ad.entry.position), address: a}
 	s.key, s.is, s.filter = key, is, f
 	for _, next := range a.lanes {
 		s.lanes = append(s.lanes, lane{cursor: next})

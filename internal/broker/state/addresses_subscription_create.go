@@ -48,7 +48,7 @@ func (ad *addressTable) checkSubscriptionCreate(c *command.SubscriptionCreate, p
 	case p.address.living >= maxSubscriptions:
 		return refusal(command.CondLimit, "topic %q has %d subscriptions, which is the limit; delete some",
 			c.Topic, maxSubscriptions)
-	case ad.entry.place > lastPlace:
+	case ad.entry.position > maxIDPosition:
 		return refusal(command.CondLimit, "too many commands in one entry; try again")
 	}
 	return ad.queuesOverQuota(ad.access.accounts.find(c.User), 1)

@@ -7,61 +7,63 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// lastPlace is the highest place in an entry whose command may open something that
-// gets its identity from it; those above are for queues that no command asked for.
-const lastPlace = command.MaxPlace - 1024
+// maxIDPosition is the last position in an entry at which a command may create an object, whose ID is derived
+// from that position. Higher positions are reserved for the IDs of auto-created addresses.
+const maxIDPosition = command.MaxPlace - 1024
 
-// verdict is a check's result.
-type verdict uint8
+// checkResult is the result of checking a command.
+type checkResult uint8
 
 const (
-	ignore verdict = iota // nothing happens: an ended connection, nothing to do
-	refuse                // plan.refusal is the answer; nothing changes
-	act                   // the change comes, and can't fail
+	ignore  checkResult = iota // nothing to do, for example because the connection has ended
+	refuse                     // answer with plan.refusal and change nothing
+	proceed                    // run the change step, which cannot fail
 )
 
-// plan carries what a check has found to the change.
+// plan carries the findings of a command's check step to its change step.
 type plan struct {
 	conn   *conn
 	link   *link
-	filter *filter // of a link that opens
-	// subscription is what it reads, replace one that goes for it.
+	filter *filter // selector of the link or subscription being opened
+	// subscription is the one that the command acts on. replace is an existing one that must be deleted first.
 	subscription, replace *subscription
 	sender                *sender
 	address               *address
 	session               *session
-	clash                 *conn // whose container-id a newcomer wants
+	conflict              *conn // already has the container ID or client ID that is wanted
 	branch                *branch
-	branches              *ownBranches
-	standing              standing
+	branches              *userBranches
+	status                txStatus
 	outcome               outcomeRecord
-	reason                string      // why a transaction can't commit
-	anybodys              bool        // the transaction may be another user's (C3)
-	repeat                bool        // a send's number has an outcome
-	resent                bool        // a send's id is one that was stored
-	sum                   idSum       // of that id, where there is an attachment
-	attachment            *attachment // of a link with a resend window
-	id                    checkedID   // the duplicate id of a send
-	ids                   []checkedID // those of a transaction's sends
+	reason                string      // why a transaction cannot commit
+	anyUser               bool        // the requester may ask about other users' transactions (C3)
+	repeat                bool        // the send's number already has an outcome
+	resent                bool        // the send's message-id is in its link's resend window
+	idHash                idSum       // hash of that message-id, if attachment is set
+	attachment            *attachment // set if the link has a resend window
+	id                    checkedID   // duplicate ID of a single send
+	ids                   []checkedID // duplicate IDs of a transaction's sends
 	refusal               *command.Refusal
 	cause                 *command.CommitRefusal // explains reason
 }
 
-// rollBack notes the refusal of a transaction's send, or with -1 of its sends together, and returns reason.
+// rollBack records which of a transaction's sends was refused and why, and returns reason. send is -1 if the
+// sends were refused as a whole.
 func (p *plan) rollBack(reason string, send int, no *command.Refusal) string {
 	p.cause = &command.CommitRefusal{Send: send, Refusal: no}
 	return reason
 }
 
-func (p *plan) refuse(r *command.Refusal) verdict {
+func (p *plan) refuse(r *command.Refusal) checkResult {
 	p.refusal = r
 	return refuse
 }
 
-// Apply applies the entry at index: changes go to out, effects are appended to
-// effects and returned. The entry's bytes may be kept in effects' payloads until the
-// effects are dropped. Indexes rise. An error means that the node must stop; the
-// machine is unusable then. A panic means the same (a broken invariant).
+// Apply applies the log entry at index, which must be higher than all earlier ones. It writes the changed keys
+// to out, and returns effects with the entry's effects appended. Their payloads may alias entry.
+//
+// After an error the machine is unusable and the node must stop. The same applies to a panic, which means that
+// an invariant is broken.
 func (m *Machine) Apply(
 	index uint64, entry []byte, out Changes, effects []command.Effect,
 ) (_ []command.Effect, err error) {
@@ -75,7 +77,7 @@ func (m *Machine) Apply(
 	}
 	m.beginEntry(index, out, effects)
 	m.cluster.advance(h)
-	m.runTimers(m.share(m.entry.leastSteps/2, len(entry)/entryBytesPerStep))
+	m.runTimers(m.share(m.entry.minSteps/2, len(entry)/entryBytesPerStep))
 	for len(records) > 0 {
 		if m.entry.record, records, err = command.DecodeRecord(records); err != nil {
 			return m.entry.effects, fmt.Errorf("entry %d: %w", index, err)
@@ -88,39 +90,42 @@ func (m *Machine) Apply(
 	return m.endEntry(), nil
 }
 
-// beginEntry readies the machine for an entry.
+// beginEntry resets the per-entry scratch state.
 func (m *Machine) beginEntry(index uint64, out Changes, effects []command.Effect) {
-	m.entry.index, m.entry.place, m.entry.steps, m.entry.ticked, m.entry.looks = index, -1, 0, false, m.entry.leastSteps
-	m.entry.effects, m.entry.applied, m.writer.out = effects, m.entry.applied[:0], out
-	m.entry.branchSteps, m.entry.made, m.entry.busy = 0, 0, m.Jobs() > 0
+	m.entry.index, m.entry.position, m.entry.steps, m.entry.ticked, m.entry.scanBudget = index, -1, 0, false,
+		m.entry.minSteps
+	m.entry.effects, m.entry.nodeEffects, m.writer.out = effects, m.entry.nodeEffects[:0], out
+	m.entry.branchSteps, m.entry.autoIDs, m.entry.jobsPending = 0, 0, m.Jobs() > 0
 }
 
-// From level 3 on, an entry's share of jobs and timers follows its own size. A step of a sweep or an expiry takes
-// microseconds, so with a fixed share a few hundred small entries a second would saturate the apply goroutine.
+// From feature level 3 on, the background work that an entry does is proportional to its own size. One step of
+// a sweep or an expiry takes microseconds, so with a fixed share a few hundred small entries a second would
+// saturate the apply goroutine.
 const (
-	leastShare        = 64
+	minShare          = 64
 	tickShare         = 2_000
 	entryBytesPerStep = 64
 )
 
-// share returns how many steps of background work the entry does: wanted, within limits.
-func (m *Machine) share(most, wanted int) int {
+// share returns how many steps of background work the entry does: wanted, clamped between minShare and limit.
+func (m *Machine) share(limit, wanted int) int {
 	if !m.cluster.since(command.Level3) {
-		return most
+		return limit
 	}
-	return min(most, max(wanted, leastShare))
+	return min(limit, max(wanted, minShare))
 }
 
-// endEntry does what ends an entry: jobs, hand-outs, and the keys and values.
+// endEntry runs jobs, dispatches messages and writes the changed keys. It returns the entry's effects.
 func (m *Machine) endEntry() []command.Effect {
-	budget := max(m.entry.maxSteps-m.entry.steps, m.entry.leastSteps)
+	budget := max(m.entry.maxSteps-m.entry.steps, m.entry.minSteps)
 	jobs, wanted := budget, tickShare
 	if !m.entry.ticked {
-		// Entries that bring something are many at once, and each would wait for a share of the job done behind each of
-		// the others. Of ticks there is one at a time, and another as soon as that is applied.
-		jobs, wanted = m.entry.leastSteps, m.entry.steps
+		// Many client entries are in flight at once, and each would wait for the background work of all those
+		// before it. They therefore do little of it. Ticks do the most, because only one is in flight at a time
+		// and the next follows as soon as it is applied.
+		jobs, wanted = m.entry.minSteps, m.entry.steps
 	}
-	if m.entry.busy { // otherwise a small job ends in the entry that starts it
+	if m.entry.jobsPending { // otherwise a small job can finish in the entry that starts it
 		jobs = m.share(jobs, wanted)
 	}
 	budget -= m.runJobs(jobs * 4 / 5)
@@ -130,12 +135,13 @@ func (m *Machine) endEntry() []command.Effect {
 	m.flush()
 	m.members.reckonRoom()
 	m.addresses.freeSenders()
-	effects := append(m.entry.effects, m.entry.applied...)
+	effects := append(m.entry.effects, m.entry.nodeEffects...)
 	m.entry.effects, m.writer.out, m.entry.record = nil, nil, command.Record{}
 	return effects
 }
 
-// applyRecord checks a record's epoch and number [1.1, 1.2] and applies its commands.
+// applyRecord applies the commands of the current record, unless it is stale or out of sequence. Records with
+// node 0 come from the leader itself and are not numbered.
 func (m *Machine) applyRecord() error {
 	if m.entry.record.Node != 0 && !m.inSequence() {
 		return nil
@@ -148,15 +154,16 @@ func (m *Machine) applyRecord() error {
 			}
 			continue
 		}
-		if m.execute(c); m.entry.fault != nil {
-			return m.entry.fault
+		if m.execute(c); m.entry.fatal != nil {
+			return m.entry.fatal
 		}
 	}
 	return m.decoder.Err()
 }
 
-// inSequence says whether the record is its node's next one, and notes what the node
-// is to be told.
+// inSequence reports whether the current record is the next one in its node's current epoch. This check applies
+// each record exactly once and in order, however often it is proposed [1.1, 1.2]. inSequence also emits the
+// effect that confirms the record, or that asks for a missing one.
 func (m *Machine) inSequence() bool {
 	n := m.members.nodes[m.entry.record.Node]
 	former := n != nil && n.epoch != m.entry.record.Epoch
@@ -168,22 +175,22 @@ func (m *Machine) inSequence() bool {
 	}
 	switch {
 	case m.entry.record.Number > n.last+1:
-		m.entry.tellNode(n, command.EffectExpected, n.last+1)
+		m.entry.emitToNode(n, command.EffectExpected, n.last+1)
 		return false
 	case m.entry.record.Number <= n.last:
 		return false
 	}
 	n.last++
 	m.members.markNode(n)
-	m.entry.tellNode(n, command.EffectApplied, n.last)
+	m.entry.emitToNode(n, command.EffectApplied, n.last)
 	return true
 }
 
-// execute checks a command and carries it out.
+// execute runs the check step of a command, and then refuses it or runs its change step.
 func (m *Machine) execute(c command.Command) {
-	m.entry.place++
+	m.entry.position++
 	m.entry.steps++
-	if m.entry.fault = m.cluster.checkLevel(c); m.entry.fault != nil {
+	if m.entry.fatal = m.cluster.checkLevel(c); m.entry.fatal != nil {
 		return
 	}
 	m.plan = plan{}
@@ -191,17 +198,18 @@ func (m *Machine) execute(c command.Command) {
 	switch m.guardedCheck(c, p) {
 	case refuse:
 		m.refuse(c, p)
-	case act:
+	case proceed:
 		m.change(c, p)
 	case ignore:
 	}
 }
 
-// guardedCheck makes a panic of a check a refusal, equal on all nodes [4.4].
-func (m *Machine) guardedCheck(c command.Command, p *plan) (v verdict) {
+// guardedCheck turns a panic in the check step into a refusal. Checks are deterministic and change nothing, so
+// every node refuses alike and the cluster keeps running [4.4].
+func (m *Machine) guardedCheck(c command.Command, p *plan) (v checkResult) {
 	defer func() {
 		if r := recover(); r != nil {
-			if _, local := r.(pageFault); local { // the other nodes do not refuse
+			if _, local := r.(pageFault); local { // a local read error, which the other nodes do not have
 				panic(r)
 			}
 			v = p.refuse(&command.Refusal{
@@ -213,18 +221,18 @@ func (m *Machine) guardedCheck(c command.Command, p *plan) (v verdict) {
 	return m.check(c, p)
 }
 
-// runJobs goes on with what is larger than an entry [4.2] for at most budget steps:
-// sessions of an earlier history, links that have ended, deletions and purges, then sweeps. It returns the steps taken.
+// runJobs continues the work that spans several entries for at most budget steps, and returns the steps taken.
+// It removes retired sessions, returns the deliveries of ended links, deletes and purges, and then sweeps.
 func (m *Machine) runJobs(budget int) int {
 	before := m.entry.steps
-	m.sessions.forgetFormer(before + budget)
+	m.sessions.forgetRetired(before + budget)
 	m.jobs.runUntil(before + budget)
 	return m.entry.steps - before
 }
 
-// applyPart joins a part to those before it; the last makes them a run of commands.
-// What doesn't fit is dropped: the home sends parts in order, one large command at a
-// time.
+// applyPart appends one part of a large command to the earlier ones, and executes the result after the last
+// part. A part that is out of order is dropped, because a node sends one large command at a time and its parts
+// in order.
 func (m *Machine) applyPart(c *command.Part) error {
 	body, complete := m.members.joinPart(c)
 	if !complete {
@@ -233,16 +241,16 @@ func (m *Machine) applyPart(c *command.Part) error {
 	m.inner.Reset(body)
 	for c := m.inner.Next(); c != nil; c = m.inner.Next() {
 		if _, nested := c.(*command.Part); !nested {
-			if m.execute(c); m.entry.fault != nil {
-				return m.entry.fault
+			if m.execute(c); m.entry.fatal != nil {
+				return m.entry.fatal
 			}
 		}
 	}
 	return m.inner.Err()
 }
 
-// runTimers does what is due, earliest first, for as many steps [4.2, 4.5]. Every entry does a little; a Tick, of which
-// there is one at a time, does the most, so that a million messages that expire at one moment hold nobody up.
+// runTimers handles the timers that are due, earliest first, for at most the given number of steps. Every entry
+// handles a few and a Tick handles more, so a million messages that expire at once do not stall clients [4.5].
 func (m *Machine) runTimers(steps int) {
 	limit := m.entry.steps + steps
 	m.sessions.expireSessions(limit)

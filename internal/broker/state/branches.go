@@ -5,7 +5,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// branchTable lists prepared transactions and remembers their decisions. transactions prepares and decides them.
+// branchTable holds prepared transactions and remembers how they were decided. The transactions component
+// prepares and decides them.
 type branchTable struct {
 	writer  *writer
 	entry   *entry
@@ -13,9 +14,9 @@ type branchTable struct {
 	totals  *totals
 	access  *accessControl
 
-	of       map[string]*ownBranches // by principal
+	byUser   map[string]*userBranches // by principal
 	byTx     map[command.TxID]*branch
-	told     timers[*branch]
+	retained timers[*branch]
 	reserved reservations
 
 	dirty dirtyBranches
@@ -26,51 +27,55 @@ type dirtyBranches struct {
 	branches []*branch
 }
 
-// Bounds of one principal: transactions that are prepared, or were decided by an operator without the owner's knowing;
-// and decided ones, which are remembered so that a second decision gets the first one's answer (C15).
+// Limits for each user. maxPrepared counts prepared transactions, and those that an operator decided without
+// the owner knowing yet. maxDecided counts decided transactions, which are remembered so that a repeated
+// decision gets the same answer (C15).
 const (
 	maxPrepared = 10_000
 	maxDecided  = 20_000
 )
 
-// branch is a transaction that was prepared: in XA's word, this broker's branch of a global one.
+// branch is a transaction that was prepared. The name comes from XA, where it is this broker's branch of a
+// global transaction.
 type branch struct {
 	object
-	id      uint64 // entry index and place of its Prepare
+	id      uint64 // log position of its Prepare
 	owner   clientKey
 	xid     string
-	tx      command.TxID // zero where it has no other name
+	tx      command.TxID // zero if the xid is its only ID
 	outcome command.TxOutcome
-	// heuristic: an operator has decided it (C7).
+	// heuristic is true if an operator decided the transaction in place of its owner (C7).
 	heuristic         bool
-	prepared, decided int64 // civil time
-	// retainUntil is when it is forgotten; 0 until its owner has been told of its decision.
+	prepared, decided int64 // wall-clock time, in ms
+	// retainUntil is the steady time at which the branch is forgotten. It is 0 until the owner has been told
+	// the decision.
 	retainUntil int64
 	timer       [2]int
 
-	sends   []command.TxSend // by Address and Routing; nil once it is decided, like settles
-	settles []keptSettle
+	sends   []command.TxSend // like settles, nil once the branch is decided
+	settles []preparedSettle
 }
 
-// keptSettle is what is to become of a delivery that a keeper holds.
-type keptSettle struct {
-	keeper uint64
-	ref    command.DeliveryRef
+// preparedSettle is a settlement that waits for its branch's decision. A holding link has the delivery until
+// then.
+type preparedSettle struct {
+	link uint64
+	ref  command.DeliveryRef
 	command.Disposition
 }
 
-// ownBranches are those of one principal.
-type ownBranches struct {
-	byXID   map[string]*branch
-	waiting map[string]*branch // for a decision, or for its owner to hear of it; the others are told
-	told    timers[*branch]
+// userBranches holds the branches of one user.
+type userBranches struct {
+	byXID    map[string]*branch
+	waiting  map[string]*branch // undecided, or decided without the owner knowing; the rest are in retained
+	retained timers[*branch]
 }
 
 func (b *branch) moment(int) int64          { return b.retainUntil }
 func (b *branch) before(other *branch) bool { return b.id < other.id }
 func (b *branch) place(which int) *int      { return &b.timer[which] }
 
-// bytes is what it costs in memory.
+// bytes returns the branch's memory cost.
 func (b *branch) bytes() uint64 {
 	n := branchCost + len(b.xid) + len(b.owner.container) + (len(b.sends)+len(b.settles))*operationCost
 	for i := range b.sends {
@@ -82,8 +87,8 @@ func (b *branch) bytes() uint64 {
 	return uint64(n)
 }
 
-// work is about the steps that deciding it takes: one for an operation, and for each KiB.
-func (b *branch) work() int { return len(b.sends) + len(b.settles) + int(b.bytes()>>10) }
+// steps estimates the work of deciding the branch: one step for each operation and for each KiB.
+func (b *branch) steps() int { return len(b.sends) + len(b.settles) + int(b.bytes()>>10) }
 
 func (b *branch) reason() string {
 	switch {
@@ -95,14 +100,14 @@ func (b *branch) reason() string {
 	return ""
 }
 
-// describe says in an effect where it stands.
+// describe copies the branch's identity and outcome into an effect.
 func (b *branch) describe(e *command.Effect) {
 	e.Tx, e.Outcome, e.Reason, e.Civil, e.Detail = b.tx, b.outcome, b.reason(), b.decided, b.xid
 }
 
-// list returns the xids of those that are prepared and, if asked, of heuristic outcomes that wait for the owner. They
-// are in ascending order.
-func (o *ownBranches) list(heuristic bool) (xids []string) {
+// list returns the xids of the prepared branches in ascending order. If heuristic is true, it includes the
+// heuristic outcomes that the owner has not been told yet.
+func (o *userBranches) list(heuristic bool) (xids []string) {
 	for _, xid := range sortedKeys(o.waiting) {
 		if heuristic || o.waiting[xid].outcome == command.TxPrepared {
 			xids = append(xids, xid)
@@ -111,66 +116,71 @@ func (o *ownBranches) list(heuristic bool) (xids []string) {
 	return xids
 }
 
-// addBranch puts a new or loaded one into the tables.
+// addBranch registers a new or loaded branch and reserves capacity for its sends.
 func (bt *branchTable) addBranch(b *branch) {
-	of := bt.of[b.owner.principal]
-	if of == nil {
-		of = &ownBranches{byXID: make(map[string]*branch), waiting: make(map[string]*branch), told: timers[*branch]{which: 1}}
-		bt.of[b.owner.principal] = of
+	user := bt.byUser[b.owner.principal]
+	if user == nil {
+		user = &userBranches{
+			byXID: make(map[string]*branch), waiting: make(map[string]*branch),
+			retained: timers[*branch]{which: 1},
+		}
+		bt.byUser[b.owner.principal] = user
 	}
-	of.byXID[b.xid] = b
+	user.byXID[b.xid] = b
 	if !b.tx.IsZero() {
 		bt.byTx[b.tx] = b
 	}
 	bt.totals.kept += b.bytes()
 	bt.reserved.add(b.sends)
 	bt.access.accounts.of(b.owner.principal).reserve(b.sends)
-	bt.orderBranch(b)
+	bt.reindex(b)
 }
 
-func (bt *branchTable) orderBranch(b *branch) {
-	bt.told.update(b, b.gone)
-	of := bt.of[b.owner.principal]
-	of.told.update(b, b.gone)
+// reindex updates the timers and the waiting set after a change to b's retention.
+func (bt *branchTable) reindex(b *branch) {
+	bt.retained.update(b, b.gone)
+	user := bt.byUser[b.owner.principal]
+	user.retained.update(b, b.gone)
 	if b.retainUntil == 0 && !b.gone {
-		of.waiting[b.xid] = b
+		user.waiting[b.xid] = b
 	} else {
-		delete(of.waiting, b.xid)
+		delete(user.waiting, b.xid)
 	}
 }
 
-// toldOwner begins the retention of a decided one. It doesn't end it: the answer may be lost on its way.
-func (bt *branchTable) toldOwner(b *branch) {
+// markOwnerNotified starts the retention period of a decided branch. The branch cannot be forgotten right away,
+// because the answer may be lost on its way to the owner.
+func (bt *branchTable) markOwnerNotified(b *branch) {
 	if b.retainUntil != 0 {
 		return
 	}
-	if told := bt.of[b.owner.principal].told.heap; len(told) >= maxDecided {
-		bt.forgetBranch(told[0])
+	if retained := bt.byUser[b.owner.principal].retained.heap; len(retained) >= maxDecided {
+		bt.forgetBranch(retained[0])
 	}
 	bt.retain(b, retention)
 }
 
-// retain keeps a decided one for ms from now.
+// retain keeps a decided branch for ms milliseconds from now.
 func (bt *branchTable) retain(b *branch, ms int64) {
 	b.retainUntil = bt.cluster.civil.kept() + ms
-	bt.orderBranch(b)
+	bt.reindex(b)
 	bt.markBranch(b)
 }
 
-// confirm ends the longer retention of command.PrepareUnconfirmed.
+// confirm shortens the doubled retention of command.PrepareUnconfirmed to the normal period.
 func (bt *branchTable) confirm(b *branch) {
 	if b.retainUntil > bt.cluster.civil.kept()+retention {
 		bt.retain(b, retention)
 	}
 }
 
-// forgetBranch takes a decided one out of the tables.
+// forgetBranch removes a decided branch.
 func (bt *branchTable) forgetBranch(b *branch) {
 	b.gone = true
-	bt.orderBranch(b)
-	of := bt.of[b.owner.principal]
-	if delete(of.byXID, b.xid); len(of.byXID) == 0 {
-		delete(bt.of, b.owner.principal)
+	bt.reindex(b)
+	user := bt.byUser[b.owner.principal]
+	if delete(user.byXID, b.xid); len(user.byXID) == 0 {
+		delete(bt.byUser, b.owner.principal)
 	}
 	delete(bt.byTx, b.tx)
 	bt.totals.kept -= b.bytes()
@@ -178,10 +188,10 @@ func (bt *branchTable) forgetBranch(b *branch) {
 	bt.entry.steps++
 }
 
-// forgetBranches forgets those whose retention is over, until entry.steps reaches limit.
+// forgetBranches removes the branches whose retention has ended, until entry.steps reaches limit.
 func (bt *branchTable) forgetBranches(limit int) {
-	for bt.told.next() <= bt.cluster.civil.kept() && bt.entry.steps < limit {
-		bt.forgetBranch(bt.told.heap[0])
+	for bt.retained.next() <= bt.cluster.civil.kept() && bt.entry.steps < limit {
+		bt.forgetBranch(bt.retained.heap[0])
 	}
 }
 
@@ -194,7 +204,7 @@ func (bt *branchTable) markBranch(b *branch) {
 func (bt *branchTable) flushBranches() {
 	for _, b := range bt.dirty.branches {
 		bt.writer.write(&b.object, appendIDKey(bt.writer.keyBuf[:0], bt.writer.group, keyBranch, b.id), b.encode)
-		if cap(bt.writer.valueBuf) > command.MaxPlain { // it had all messages of a transaction
+		if cap(bt.writer.valueBuf) > command.MaxPlain { // don't keep a buffer that held a whole transaction
 			bt.writer.valueBuf = nil
 		}
 	}
@@ -208,7 +218,7 @@ func (b *branch) encode(dst []byte) []byte {
 	dst = putUint(dst, uint64(len(b.settles)))
 	for i := range b.settles {
 		s := &b.settles[i]
-		dst = putUint(putUint(putUint(dst, s.keeper), s.ref.Message), uint64(s.ref.Attempt))
+		dst = putUint(putUint(putUint(dst, s.link), s.ref.Message), uint64(s.ref.Attempt))
 		dst = putBools(append(dst, byte(s.Outcome)), s.Failed, s.UndeliverableHere)
 		dst = putString(putString(dst, s.Reason), s.Annotations)
 	}
@@ -226,7 +236,7 @@ func (m *loader) branch(k, v *fields) {
 	b.outcome, b.heuristic = command.TxOutcome(v.byte()), v.byte()&1 != 0
 	b.prepared, b.decided, b.retainUntil = v.int(), v.int(), v.int()
 	for range min(v.uint(), command.MaxTxOperations) {
-		s := keptSettle{keeper: v.uint(), ref: command.DeliveryRef{Message: v.uint(), Attempt: uint32(v.uint())}}
+		s := preparedSettle{link: v.uint(), ref: command.DeliveryRef{Message: v.uint(), Attempt: uint32(v.uint())}}
 		s.Outcome = command.Disposed(v.byte())
 		flags := v.byte()
 		s.Failed, s.UndeliverableHere, s.Reason, s.Annotations = flags&1 != 0, flags&2 != 0, v.string(), []byte(v.string())
@@ -240,26 +250,26 @@ func (m *loader) branch(k, v *fields) {
 	m.branches.addBranch(b)
 }
 
-// BranchInfo is what admin shows of a transaction that was prepared.
+// BranchInfo describes a prepared transaction for the admin API.
 type BranchInfo struct {
 	Principal, ContainerID, XID string
-	// Tx is zero for a transaction of a generic client that wasn't named.
+	// Tx is zero if the transaction has no ID other than its xid.
 	Tx      command.TxID
 	Outcome command.TxOutcome
-	// Prepared and Decided are civil time in ms; Decided is 0 while Outcome is TxPrepared.
+	// Prepared and Decided are wall-clock times in ms. Decided is 0 while Outcome is TxPrepared.
 	Prepared, Decided int64
-	// Sends and Holds count by address what it will store, and the deliveries that it has settled; empty once it is
-	// decided. They are the caller's.
+	// Sends and Holds count, by address, the messages that the transaction will store and the deliveries that
+	// it will settle. Both are empty once it is decided. The caller owns the maps.
 	Sends, Holds map[string]int
 }
 
-// Branches lists, by principal and xid, what waits for somebody: transactions that are prepared, and those of whose
-// heuristic outcome the owner wasn't told (C7).
+// Branches lists the prepared transactions and the heuristic outcomes that their owners have not been told yet
+// (C7). The list is sorted by principal and xid.
 func (m *Machine) Branches() (all []BranchInfo) {
-	for _, principal := range sortedKeys(m.branches.of) {
-		of := m.branches.of[principal]
-		for _, xid := range sortedKeys(of.waiting) {
-			all = append(all, m.branchInfo(of.waiting[xid]))
+	for _, principal := range sortedKeys(m.branches.byUser) {
+		user := m.branches.byUser[principal]
+		for _, xid := range sortedKeys(user.waiting) {
+			all = append(all, m.branchInfo(user.waiting[xid]))
 		}
 	}
 	return all
@@ -274,14 +284,15 @@ func (m *Machine) branchInfo(b *branch) BranchInfo {
 		info.Sends[b.sends[i].Address]++
 	}
 	for i := range b.settles {
-		if l := m.links.byID[b.settles[i].keeper]; l != nil {
+		if l := m.links.byID[b.settles[i].link]; l != nil {
 			info.Holds[l.sub.address.name]++
 		}
 	}
 	return info
 }
 
-// reservedAt returns what prepared transactions will send to a. Before level 3 nothing was reserved.
+// reservedAt returns the capacity that prepared transactions have reserved in a. Below feature level 3 they
+// reserve none.
 func (bt *branchTable) reservedAt(a *address) reservation {
 	if len(bt.reserved) == 0 || !bt.cluster.uniformAdmission() {
 		return reservation{}
@@ -289,9 +300,10 @@ func (bt *branchTable) reservedAt(a *address) reservation {
 	return bt.reserved[a.name]
 }
 
-// affords says whether this entry can do so many steps more for a command of a few bytes, of which it may have
-// thousands [4.2]. The first always can.
-func (bt *branchTable) affords(steps int) bool {
+// reserveSteps charges steps to the current entry, and reports whether its budget allowed that. A command of a
+// few bytes can decide a large branch, and one entry can hold thousands of such commands. The first call in an
+// entry always succeeds, so every branch can be decided eventually.
+func (bt *branchTable) reserveSteps(steps int) bool {
 	if bt.entry.branchSteps > 0 && bt.entry.branchSteps+steps > bt.entry.maxSteps {
 		return false
 	}

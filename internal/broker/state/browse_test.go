@@ -86,7 +86,7 @@ func TestBrowsePurged(t *testing.T) {
 	for range 200 {
 		p.send("q", "x", "y")
 	}
-	b.m.entry.maxSteps, b.m.entry.leastSteps = 20, 10
+	b.m.entry.maxSteps, b.m.entry.minSteps = 20, 10
 	p.do(1, &command.QueuePurge{Request: 1, Name: "q"})
 	p.send("q", "z")
 	if got := b.browseAll("q", 10); got != "z" {

@@ -265,8 +265,8 @@ func (b *bundle) run(apply func(*Machine, Changes) ([]command.Effect, error)) []
 		if twin, err = LoadPaged(testGroup, b.disk.next(testGroup), Paging{before, 1 + b.index%3*1000}); err != nil {
 			b.Fatalf("entry %d: load: %v", b.index, err)
 		}
-		twin.entry.maxSteps, twin.entry.leastSteps, twin.senders.maxLost, twin.backlog.maxGroups = b.m.entry.maxSteps,
-			b.m.entry.leastSteps, b.m.senders.maxLost, b.m.backlog.maxGroups
+		twin.entry.maxSteps, twin.entry.minSteps, twin.senders.maxLost, twin.backlog.maxGroups = b.m.entry.maxSteps,
+			b.m.entry.minSteps, b.m.senders.maxLost, b.m.backlog.maxGroups
 		twin.duplicates.most = b.m.duplicates.most
 		b.same("the loaded machine", b.m.dump(), twin.dump())
 		b.trim(twin)

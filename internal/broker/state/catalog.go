@@ -17,7 +17,7 @@ type catalog struct {
 	jobs      *jobs
 }
 
-func (cg *catalog) check(c command.CatalogCommand, p *plan) verdict {
+func (cg *catalog) check(c command.CatalogCommand, p *plan) checkResult {
 	switch c := c.(type) {
 	case *command.ClientIDClaim:
 		p.refusal = cg.clients.checkClaim(c, p)
@@ -33,7 +33,7 @@ func (cg *catalog) check(c command.CatalogCommand, p *plan) verdict {
 	if p.refusal != nil {
 		return refuse
 	}
-	return act
+	return proceed
 }
 
 func (cg *catalog) change(c command.CatalogCommand, p *plan) {
@@ -57,25 +57,25 @@ func (cg *catalog) change(c command.CatalogCommand, p *plan) {
 	case *command.SubscriptionQuery:
 		e.Detail = cg.describeSubscription(c.SubscriptionName, p.conn)
 	}
-	cg.entry.answer(p.conn, command.EffectCatalog, c.From().Request, &e)
+	cg.entry.reply(p.conn, command.EffectCatalog, c.From().Request, &e)
 }
 
 // refuse answers a refused command. A connection that has a wanted client ID is probed, because it may be dead.
 func (cg *catalog) refuse(c command.CatalogCommand, p *plan) {
-	cg.entry.answer(p.conn, command.EffectCatalog, c.From().Request, &command.Effect{Refusal: p.refusal})
-	if p.clash != nil {
-		cg.entry.tell(p.clash, command.EffectProbe)
+	cg.entry.reply(p.conn, command.EffectCatalog, c.From().Request, &command.Effect{Refusal: p.refusal})
+	if p.conflict != nil {
+		cg.entry.emit(p.conflict, command.EffectProbe)
 	}
 }
 
 // incarnation is that of an address which the current command creates.
 func (cg *catalog) incarnation() command.Incarnation {
-	return command.Incarnation(command.IndexPlace(cg.entry.index, cg.entry.place))
+	return command.Incarnation(command.IndexPlace(cg.entry.index, cg.entry.position))
 }
 
 // checkPlace refuses to create something if the entry has no identity left for it.
 func (cg *catalog) checkPlace() *command.Refusal {
-	if cg.entry.place > lastPlace {
+	if cg.entry.position > maxIDPosition {
 		return refusal(command.CondLimit, "too many commands in one entry; try again")
 	}
 	return nil

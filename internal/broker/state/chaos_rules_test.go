@@ -27,7 +27,7 @@ func TestChaosOfQueueRules(t *testing.T) {
 				c.bytes[i] = byte(r.Uint32())
 			}
 			if c.chance(50) {
-				c.m.entry.maxSteps, c.m.entry.leastSteps = 6, 4
+				c.m.entry.maxSteps, c.m.entry.minSteps = 6, 4
 			}
 			p := c.connect(1, "p")
 			for len(c.bytes) > 0 {

@@ -117,7 +117,7 @@ func (c *chaos) session(p *peer) (id command.SessionID) {
 func (c *chaos) waiting(p *peer) command.SessionID {
 	if x := c.m.clients.conns[p.id]; x != nil && c.chance(80) {
 		for _, id := range c.sessions {
-			if s := c.m.sessions.byID[id]; s != nil && s.client == x.client && s.process == x.nonce && s.conn == nil &&
+			if s := c.m.sessions.byID[id]; s != nil && s.client == x.client && s.processNonce == x.nonce && s.conn == nil &&
 				c.chance(50) {
 				return id
 			}
@@ -649,7 +649,7 @@ func (c *chaos) finishUp() {
 	c.tick(0)
 	c.tick(2*retention + 1)
 	c.tick(2*retention + 1)
-	if c.m.Sessions() != 0 || len(c.m.clients.byKey) != 0 || len(c.m.sessions.ofUser) != 0 ||
+	if c.m.Sessions() != 0 || len(c.m.clients.byKey) != 0 || len(c.m.sessions.countByUser) != 0 ||
 		len(c.m.links.byID) != 0 || len(c.m.senders.streams) != 0 || len(c.m.dispatcher.results) != 0 ||
 		len(c.m.senders.windows) != 0 || len(c.m.senders.lostOf) != 0 {
 		c.Fatalf("something is left:\n%s", c.m.dump())
@@ -689,7 +689,7 @@ func runChaos(t testing.TB, data []byte) { runTaped(t, data, nil) }
 func runTaped(t testing.TB, data []byte, tape *tape) {
 	c := &chaos{bundle: newTapedBundle(t, tape), bytes: data}
 	if c.chance(50) { // little work an entry: jobs are the rule
-		c.m.entry.maxSteps, c.m.entry.leastSteps, c.m.backlog.maxGroups = 6, 4, 2
+		c.m.entry.maxSteps, c.m.entry.minSteps, c.m.backlog.maxGroups = 6, 4, 2
 		tape.add(tapeFewSteps, 0, nil)
 	}
 	c.crowd = c.chance(40)

@@ -194,7 +194,7 @@ func (ct *clientTable) flushConns() {
 func (ct *clientTable) notifyDeleted(a *address) {
 	why := fmt.Sprintf("the %s %q was deleted", a.routing(), a.name)
 	for _, id := range sortedKeys(ct.conns) {
-		e := ct.entry.tell(ct.conns[id], command.EffectAddressDeleted)
+		e := ct.entry.emit(ct.conns[id], command.EffectAddressDeleted)
 		e.Incarnation, e.Reason = a.inc, why
 	}
 }

@@ -38,13 +38,13 @@ func (ct *clientTable) checkClaim(c *command.ClientIDClaim, p *plan) *command.Re
 		return nil
 	}
 	id := clientKey{p.conn.client.key.principal, c.ID}
-	p.clash = ct.rival(p.conn, id, c.Shared)
-	if cl := ct.byKey[id]; p.clash == nil && cl != nil {
+	p.conflict = ct.rival(p.conn, id, c.Shared)
+	if cl := ct.byKey[id]; p.conflict == nil && cl != nil {
 		if at := slices.IndexFunc(cl.conns, func(x *conn) bool { return x.sole && x != p.conn }); at >= 0 {
-			p.clash = cl.conns[at]
+			p.conflict = cl.conns[at]
 		}
 	}
-	if p.clash != nil {
+	if p.conflict != nil {
 		return refusal(command.CondLocked, "client ID %+.300q is in use by another connection", c.ID)
 	}
 	return nil

@@ -76,7 +76,7 @@ func (m *Machine) Stamp() command.EntryHeader {
 	return command.EntryHeader{Civil: m.cluster.civil.now, Running: m.cluster.running, Sets: m.cluster.civil.sets}
 }
 
-func (cl *clusterState) checkSetTime(c *command.SetTime, p *plan) verdict {
+func (cl *clusterState) checkSetTime(c *command.SetTime, p *plan) checkResult {
 	switch {
 	case c.Civil <= 0 || c.Civil >= command.MaxCivil:
 		return p.refuse(refusal(command.CondNotAllowed,
@@ -84,7 +84,7 @@ func (cl *clusterState) checkSetTime(c *command.SetTime, p *plan) verdict {
 	case len(c.By) > command.MaxBy:
 		return p.refuse(refusal(command.CondNotAllowed, "the name has %d bytes; the limit is %d", len(c.By), command.MaxBy))
 	}
-	return act
+	return proceed
 }
 
 func (cl *clusterState) flushTimeSet() {

@@ -9,8 +9,8 @@ import (
 // The bound of an entry's work [4.2], and what is always left for jobs and hand-outs
 // behind an entry full of commands.
 const (
-	maxSteps   = 10_000
-	leastSteps = 1_000
+	maxSteps = 10_000
+	minSteps = 1_000
 )
 
 // handOutAll ends an entry: subscriptions that may have something to hand out do, in order
@@ -34,7 +34,7 @@ func (dp *dispatcher) handOutAll(budget int) {
 			budget -= used
 		}
 		s.touched = false
-		if (budget <= 0 || dp.entry.looks == 0) && dp.canHandOut(s) {
+		if (budget <= 0 || dp.entry.scanBudget == 0) && dp.canHandOut(s) {
 			if dp.handTurn == 0 {
 				dp.handTurn = s.id
 				if used > 0 { // it had its turn
@@ -194,8 +194,8 @@ func (dp *dispatcher) serve(s *subscription, budget int) (used int) {
 func (dp *dispatcher) choose(s *subscription, l *link, over *int, budget int) (seq uint64, ok bool, steps int) {
 	if l.filter != nil {
 		// Looking through ten million is for ticks, as jobs are: each entry in between would wait for a share of it.
-		seq, ok, steps = dp.backlog.nextMatch(s, l, min(budget, dp.entry.looks))
-		dp.entry.looks -= min(dp.entry.looks, steps)
+		seq, ok, steps = dp.backlog.nextMatch(s, l, min(budget, dp.entry.scanBudget))
+		dp.entry.scanBudget -= min(dp.entry.scanBudget, steps)
 		return seq, ok, steps
 	}
 	skipped, done := dp.backlog.skipTaken(s, budget)
@@ -247,7 +247,7 @@ func (dp *dispatcher) deliver(l *link, di uint32) {
 	l.told++
 	d.told = l.told
 	p := dp.store.messages.at(d.message)
-	e := dp.entry.tell(l.conn, command.EffectDeliver)
+	e := dp.entry.emit(l.conn, command.EffectDeliver)
 	e.Link = l.number
 	e.Ref = command.DeliveryRef{Message: p.seq, Attempt: d.attempt}
 	e.Count = d.count

@@ -45,7 +45,7 @@ func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 	}
 	if c.Request != 0 {
 		owed := len(c.Refs) == 0 && l != nil && dp.fence(l)
-		e := dp.entry.tell(p.conn, command.EffectSettled)
+		e := dp.entry.emit(p.conn, command.EffectSettled)
 		e.Link, e.Request, e.Refs, e.Owed = c.Link, c.Request, lost, owed
 	}
 }
@@ -55,7 +55,7 @@ func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 // what an allowance brings [4.6]. It is owed more where that is too much for the entry, or a job returns messages.
 func (dp *dispatcher) fence(l *link) (owed bool) {
 	s := l.sub
-	dp.entry.steps += dp.handOut(s, max(dp.entry.maxSteps-dp.entry.steps, dp.entry.leastSteps/10))
+	dp.entry.steps += dp.handOut(s, max(dp.entry.maxSteps-dp.entry.steps, dp.entry.minSteps/10))
 	return l.messages > 0 && l.bytes > 0 && (s.returning > 0 || dp.canHandOut(s))
 }
 

@@ -48,7 +48,7 @@ func (m *Machine) verifyGroups(s *subscription) error {
 				}
 				continue
 			}
-			if count[id]++; !slices.Contains(held[id], l) && l.id&keeperBit == 0 { // a prepared one stays its owner's
+			if count[id]++; !slices.Contains(held[id], l) && l.id&holdingLinkBit == 0 { // a prepared one stays its owner's
 				held[id] = append(held[id], l)
 			}
 		}

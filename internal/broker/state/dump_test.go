@@ -147,14 +147,14 @@ func (m *Machine) dumpSessions(p func(string, ...any)) {
 	}
 	slices.Sort(clients)
 	p("%s", strings.Join(clients, "\n"))
-	for _, user := range sortedKeys(m.sessions.ofUser) {
-		p("user %s sessions %d", user, m.sessions.ofUser[user])
+	for _, user := range sortedKeys(m.sessions.countByUser) {
+		p("user %s sessions %d", user, m.sessions.countByUser[user])
 	}
 	all := make([]*session, 0)
 	for _, s := range m.sessions.byID {
 		all = append(all, s)
 	}
-	for _, s := range m.sessions.former {
+	for _, s := range m.sessions.retired {
 		if !s.gone {
 			all = append(all, s)
 		}
@@ -165,10 +165,11 @@ func (m *Machine) dumpSessions(p func(string, ...any)) {
 		if s.conn != nil {
 			conn = fmt.Sprintf("%x", s.conn.id)
 		}
-		p("session %s former %v %s conn %s rollback %v token %v ended %v grace %d retain %d through %d unknown %v last %d", s.id, s.former, s.principal,
-			conn, s.rollback, s.token, s.ended, s.graceUntil, s.retainUntil, s.through, s.unknown, s.last)
+		p("session %s former %v %s conn %s rollback %v token %v ended %v grace %d retain %d through %d unknown %v last %d",
+			s.id, s.retired, s.principal,
+			conn, s.rollBackOnLoss, s.token, s.ended, s.graceUntil, s.retainUntil, s.knownThrough, s.unknown, s.last)
 		for _, r := range s.outcomes {
-			p("  outcome %d %v %q %d", r.number, r.outcome, s.reasonOf(r), r.civil)
+			p("  outcome %d %v %q %d", r.number, r.outcome, s.reasonOf(r), r.decidedAt)
 		}
 		for _, name := range sortedKeys(s.links) {
 			p("  link %q %x", name, s.links[name].id)
@@ -411,7 +412,7 @@ func (m *Machine) verify() error {
 		if living := !l.ended && l.ending == 0; living != slices.Contains(l.sub.links, l) {
 			return fmt.Errorf("link %x: living is %v", id, living)
 		}
-		if l.conn == nil && l.ending == 0 && l.id&keeperBit == 0 && (l.session == nil || l.session.links[l.name] != l) {
+		if l.conn == nil && l.ending == 0 && l.id&holdingLinkBit == 0 && (l.session == nil || l.session.links[l.name] != l) {
 			return fmt.Errorf("link %x: nobody can reach it", id)
 		}
 	}
@@ -450,7 +451,7 @@ func (m *Machine) verifyKept() error {
 	for _, r := range m.dispatcher.results {
 		kept += resultCost * uint64(len(r.states))
 	}
-	for _, s := range slices.Concat(sortedSessions(m.sessions.byID), m.sessions.former) {
+	for _, s := range slices.Concat(sortedSessions(m.sessions.byID), m.sessions.retired) {
 		for i := range s.outcomes {
 			kept += s.outcomeBytes(&s.outcomes[i])
 		}

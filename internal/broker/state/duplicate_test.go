@@ -36,7 +36,8 @@ func TestDuplicateIsStoredOnce(t *testing.T) {
 	p := b.connect(2, "b")
 	p.sendOnce("q", "1", "2", "3", "3")
 	p.sendOnce("r", "1")
-	p.send("q", string(unique("_HQ_DUPL_ID", "1", "m", 1)), string(identified("1", []byte("m")))) // the latter has a message-id
+	// the latter has a message-id
+	p.send("q", string(unique("_HQ_DUPL_ID", "1", "m", 1)), string(identified("1", []byte("m"))))
 	b.wantDepth("q", 4, 0)
 	b.wantDepth("r", 1, 0)
 	b.wantDuplicates(4)
@@ -308,7 +309,7 @@ func TestDuplicateOfWhatHasGone(t *testing.T) {
 // Who clears an address, or deletes it, begins anew. The work is a job.
 func TestDuplicatesAreCleared(t *testing.T) {
 	b := newBundle(t)
-	b.m.entry.maxSteps, b.m.entry.leastSteps = 20, 10
+	b.m.entry.maxSteps, b.m.entry.minSteps = 20, 10
 	p := b.connect(1, "c")
 	b.do(1, &command.QueueCreate{Name: "q"})
 	fill := func() {

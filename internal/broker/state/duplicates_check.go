@@ -152,17 +152,17 @@ func sumDuplicate(address string, isText bool, id []byte) idSum {
 	return idSum(all[:16])
 }
 
-func (dt *duplicateTable) checkDuplicatesClear(c *command.DuplicatesClear, p *plan) verdict {
+func (dt *duplicateTable) checkDuplicatesClear(c *command.DuplicatesClear, p *plan) checkResult {
 	if dt.addresses.byName[c.Address] == nil && dt.of[c.Address] == nil {
 		return p.refuse(refusal(command.CondNotFound,
 			"there is no address %+.300q, and no duplicate ids are stored under that name", c.Address))
 	}
-	return act
+	return proceed
 }
 
 func (dt *duplicateTable) changeDuplicatesClear(c *command.DuplicatesClear) {
 	n := dt.clearDuplicates(c.Address)
-	e := dt.entry.tellAsker(nil, command.EffectQueue)
+	e := dt.entry.emitReply(nil, command.EffectQueue)
 	e.Request, e.Number = c.Request, n
 }
 

@@ -41,14 +41,14 @@ func (c *conn) encode(dst []byte) []byte {
 }
 
 func (s *session) encode(dst []byte) []byte {
-	dst = putBools(dst, s.rollback, s.token, s.ended)
+	dst = putBools(dst, s.rollBackOnLoss, s.token, s.ended)
 	dst = putString(dst, s.principal)
 	if s.token {
 		return dst
 	}
 	dst = putString(dst, s.client.key.container)
-	dst = append(dst, s.process[:]...)
-	dst = append(dst, s.open[:]...)
+	dst = append(dst, s.processNonce[:]...)
+	dst = append(dst, s.openNonce[:]...)
 	var conn uint64
 	if s.conn != nil {
 		conn = uint64(s.conn.id)
@@ -60,7 +60,7 @@ func (s *session) encode(dst []byte) []byte {
 func (s *session) encodeProgress(dst []byte) []byte {
 	dst = putInt(dst, s.retainUntil)
 	dst = putUint(dst, s.last)
-	dst = putUint(dst, s.through)
+	dst = putUint(dst, s.knownThrough)
 	dst = putUint(dst, uint64(len(s.unknown)))
 	var before uint64
 	for _, n := range s.unknown {

@@ -28,7 +28,7 @@ func (ep *endpoints) openable(
 	p *plan, number uint32, id command.SessionID, name, address string, create bool, routing command.Routing,
 ) *command.Refusal {
 	switch {
-	case ep.entry.place > lastPlace:
+	case ep.entry.position > maxIDPosition:
 		return refusal(command.CondLimit, "too many commands in one entry; attach again")
 	case p.conn.links[number] != nil || p.conn.senders[number] != nil || p.conn.attached[number] != nil || number == 0:
 		return refusal(command.CondIllegalState, "link number %d is in use on this connection", number)
@@ -62,7 +62,7 @@ func (ep *endpoints) replaceLink(old *link) {
 		if old.presettled {
 			rule = ruleHomeLost // its home had no say in it: what it may have written is counted (C13)
 		}
-		ep.entry.stolen(old.conn, old.number)
+		ep.entry.emitStolen(old.conn, old.number)
 		ep.jobs.endMaker(old.conn, old.number)
 		if old.gone {
 			return
@@ -175,12 +175,12 @@ func (ep *endpoints) splitEnlisted(l *link, refs []command.DeliveryRef) {
 	var stub *link
 	for _, ref := range refs {
 		di := ep.store.held(l, ref)
-		if di == 0 || ep.entry.place > lastPlace {
+		if di == 0 || ep.entry.position > maxIDPosition {
 			continue
 		}
 		if stub == nil {
 			stub = &link{
-				id: command.IndexPlace(ep.entry.index, ep.entry.place), sub: l.sub, number: l.number,
+				id: command.IndexPlace(ep.entry.index, ep.entry.position), sub: l.sub, number: l.number,
 				session: l.session, name: l.name, presettled: l.presettled, ended: true,
 			}
 		}
@@ -249,6 +249,6 @@ func (ep *endpoints) changeWithdraw(c *command.Withdraw, p *plan) {
 			ep.dispatcher.giveUnreceived(l, c.Received)
 		}
 	}
-	e := ep.entry.tell(p.conn, command.EffectWithdrawn)
+	e := ep.entry.emit(p.conn, command.EffectWithdrawn)
 	e.Link, e.Request = c.Link, c.Request
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) verdict {
+func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 	dynamic := c.Dynamic != command.DynamicNone
 	if c.Address == "" && c.Subscription.Name == "" && !dynamic {
 		return p.refuse(refusal(command.CondInvalid, "a consumer needs an address"))
@@ -54,11 +54,11 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) verdict {
 	if no != nil {
 		return p.refuse(no)
 	}
-	return act
+	return proceed
 }
 
 func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
-	id := command.IndexPlace(ep.entry.index, ep.entry.place)
+	id := command.IndexPlace(ep.entry.index, ep.entry.position)
 	a := p.address
 	switch {
 	case c.Dynamic != command.DynamicNone:
@@ -76,7 +76,7 @@ func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
 		}
 	}
 	ep.links.markLink(l)
-	e := ep.entry.tell(p.conn, command.EffectLinkOpened)
+	e := ep.entry.emit(p.conn, command.EffectLinkOpened)
 	e.Link, e.Request = c.Link, c.Request
 	detail := &command.LinkOpened{Incarnation: a.inc, Address: a.name, Resumed: ep.resume(l, c), Routing: a.routing()}
 	detail.SettleTimeout = ep.policies.rulesOf(a).settleTimeout
@@ -129,7 +129,7 @@ func (ep *endpoints) resumed(a *address, c *command.LinkOpen, p *plan) *link {
 	}
 	if c.Resume && !c.Presettled && !old.presettled && same {
 		if old.conn != nil && !old.ended {
-			ep.entry.stolen(old.conn, old.number)
+			ep.entry.emitStolen(old.conn, old.number)
 		}
 		ep.adopt(old, p.conn, c.Link)
 		return old
@@ -188,7 +188,7 @@ func (ep *endpoints) takeOver(l *link) {
 		if l.presettled {
 			rule = ruleHomeLost
 		}
-		ep.entry.stolen(l.conn, l.number)
+		ep.entry.emitStolen(l.conn, l.number)
 	} else if l.lost != 0 {
 		rule = l.lost
 	}

@@ -2,7 +2,7 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) verdict {
+func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) checkResult {
 	dynamic := c.Dynamic != command.DynamicNone
 	if dynamic {
 		if no := ep.addresses.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); no != nil {
@@ -30,11 +30,11 @@ func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) verdict {
 			return p.refuse(no)
 		}
 	}
-	return act
+	return proceed
 }
 
 func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
-	id := command.IndexPlace(ep.entry.index, ep.entry.place)
+	id := command.IndexPlace(ep.entry.index, ep.entry.position)
 	a := p.address
 	switch {
 	case c.Dynamic != command.DynamicNone:
@@ -57,7 +57,7 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 		}
 		for _, number := range sortedKeys(p.conn.senders) {
 			if old := p.conn.senders[number]; old.stream == st {
-				ep.entry.stolen(p.conn, number)
+				ep.entry.emitStolen(p.conn, number)
 				ep.jobs.endMaker(p.conn, number)
 				ep.senders.dropSender(p.conn, old)
 			}
@@ -78,7 +78,7 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 		}
 		ep.senders.markSender(s)
 	}
-	e := ep.entry.tell(p.conn, command.EffectSenderOpened)
+	e := ep.entry.emit(p.conn, command.EffectSenderOpened)
 	e.Link, e.Request = c.Link, c.Request
 	e.Detail = detail
 }

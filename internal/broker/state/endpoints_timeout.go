@@ -15,7 +15,7 @@ func (ep *endpoints) endHung(limit int) {
 	for ; ep.links.unsettled.next() <= ep.cluster.running && ep.entry.steps < limit; ep.entry.steps++ {
 		l := ep.links.unsettled.heap[0]
 		if ms := ep.policies.settleTimeout(l); ms != 0 {
-			e := ep.entry.tell(l.conn, command.EffectLinkEnded)
+			e := ep.entry.emit(l.conn, command.EffectLinkEnded)
 			e.Link = l.number
 			e.Refusal = refusal(command.CondDetached, "a delivery from %+.300q wasn't settled within its settle-timeout of "+
 				"%d ms; the link's messages return to the queue: attach again", l.sub.address.name, ms)

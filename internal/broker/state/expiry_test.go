@@ -62,7 +62,7 @@ func TestExpiry(t *testing.T) {
 func TestExpiryManyAtOnce(t *testing.T) {
 	b := newBundle(t)
 	b.single = true
-	b.m.entry.maxSteps, b.m.entry.leastSteps = 40, 20
+	b.m.entry.maxSteps, b.m.entry.minSteps = 40, 20
 	p := b.connect(1, "p")
 	b.do(1, &command.QueueCreate{Name: "q"})
 	b.do(1, &command.QueueCreate{Name: "other"})
@@ -71,7 +71,7 @@ func TestExpiryManyAtOnce(t *testing.T) {
 	}
 	b.civil += 1000 // and the next entries come at once, with others' work and a consumer
 	p.send("other", "small work")
-	if gone := 201 - b.m.store.messages.live(); gone == 0 || gone > b.m.entry.leastSteps/2 { // [4.2]: a Tick does the most
+	if gone := 201 - b.m.store.messages.live(); gone == 0 || gone > b.m.entry.minSteps/2 { // [4.2]: a Tick does the most
 		t.Fatalf("%d expired in an entry that others wait for", gone)
 	}
 	p.receiver(1, "q", 100)

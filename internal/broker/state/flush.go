@@ -2,8 +2,8 @@ package state
 
 import "encoding/binary"
 
-// flush writes the entry's changes: deletions first, then what is there now, then the
-// clock with the digest of all before it.
+// flush writes the entry's changes: first the deletions, then the new values, then the clock record with the
+// digest. The digest depends on this order, so the order must never change.
 func (m *Machine) flush() {
 	m.writer.hash.ResetWithSeed(m.writer.digest)
 	m.writer.flushDeletions()
@@ -33,8 +33,8 @@ func (m *Machine) flush() {
 	m.flushClock()
 }
 
-// flushClock ends an entry: the two times, the counters and the digest, which covers
-// all of this but itself.
+// flushClock writes the last record of every entry: the two clocks, the counters and the digest. The digest
+// covers all of the entry's changes except its own bytes.
 func (m *Machine) flushClock() {
 	v := putInt(m.writer.valueBuf[:0], m.cluster.civil.now)
 	v = putInt(v, m.cluster.running)

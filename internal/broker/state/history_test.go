@@ -83,7 +83,7 @@ func TestNewHistory(t *testing.T) {
 // true at once, and another history may begin meanwhile.
 func TestNewHistoryInSteps(t *testing.T) {
 	b := newBundle(t)
-	b.m.entry.maxSteps, b.m.entry.leastSteps = 40, 10
+	b.m.entry.maxSteps, b.m.entry.minSteps = 40, 10
 	p := b.connectGo(1, "app", 1, 1)
 	var ids []command.SessionID
 	for n := range 100 {
@@ -91,7 +91,7 @@ func TestNewHistoryInSteps(t *testing.T) {
 		wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(ids[n], 1)}), command.TxCommitted, "")
 	}
 	b.newHistory()
-	if left := len(b.m.sessions.former); left < 20 {
+	if left := len(b.m.sessions.retired); left < 20 {
 		t.Fatalf("%d of 100 sessions are left after four entries of 40 steps", left)
 	}
 	p = b.connectGo(1, "app", 1, 2)
@@ -106,13 +106,13 @@ func TestNewHistoryInSteps(t *testing.T) {
 	}
 	p = b.connectGo(1, "app", 1, 3)
 	wantOutcome(t, p.outcome(command.NewTxID(last, 1), true), command.TxExpired, "")
-	for i := 0; len(b.m.sessions.former) > 0; i++ {
+	for i := 0; len(b.m.sessions.retired) > 0; i++ {
 		if i > 100 {
 			t.Fatal("the work has no end")
 		}
-		before := len(b.m.sessions.former)
+		before := len(b.m.sessions.retired)
 		b.system(&command.Tick{})
-		if n := before - len(b.m.sessions.former); n > 40 {
+		if n := before - len(b.m.sessions.retired); n > 40 {
 			t.Fatalf("%d sessions were forgotten in one entry", n)
 		}
 	}
@@ -122,7 +122,7 @@ func TestNewHistoryInSteps(t *testing.T) {
 			left++
 		}
 	}
-	if left != 0 || len(b.m.sessions.ofUser) != 0 {
-		t.Errorf("%d keys of sessions are left; users with sessions: %v", left, fmt.Sprint(b.m.sessions.ofUser))
+	if left != 0 || len(b.m.sessions.countByUser) != 0 {
+		t.Errorf("%d keys of sessions are left; users with sessions: %v", left, fmt.Sprint(b.m.sessions.countByUser))
 	}
 }

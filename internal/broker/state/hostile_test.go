@@ -70,7 +70,7 @@ func TestTablesOfOneClientAreBounded(t *testing.T) {
 func TestSessionsOfOneUserAreBounded(t *testing.T) {
 	b := newBundle(t)
 	b.single = true
-	b.m.sessions.maxOfUser = 5
+	b.m.sessions.maxPerUser = 5
 	for k := range byte(3) { // processes that crash and leave a session each
 		p := b.connectGo(1, "app", k+1, 1)
 		p.session(command.SessionOpen{Nonce: [16]byte{1}})

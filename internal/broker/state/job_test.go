@@ -71,7 +71,7 @@ func TestRangesSpareWhatStays(t *testing.T) {
 			b.wantStored()
 			b.wantDepth("DLQ.q", 4, 0)
 			b.single = false
-			b.m.entry.maxSteps, b.m.entry.leastSteps = 2000, 50
+			b.m.entry.maxSteps, b.m.entry.minSteps = 2000, 50
 			switch end {
 			case "delete":
 				p.do(1, &command.QueueDelete{Conn: p.id, Name: "q"})
@@ -143,7 +143,7 @@ func TestJobsDeleteRanges(t *testing.T) {
 // doesn't move one heap into the other, which would be work without a bound.
 func TestPurgeWhileAnotherGoesOn(t *testing.T) {
 	b := newBundle(t)
-	b.m.entry.maxSteps, b.m.entry.leastSteps = 2000, 50
+	b.m.entry.maxSteps, b.m.entry.minSteps = 2000, 50
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 400)
 	purge := func(n int) (returned seqHeap) {
@@ -204,12 +204,12 @@ func TestTicksDoTheJobs(t *testing.T) {
 	before := b.m.store.messages.live()
 	dropped := func() int { n := before - b.m.store.messages.live(); before -= n; return n }
 	b.do(1, &command.QueuePurge{Name: "q"})
-	if n := dropped(); n < 500 || n > leastSteps {
+	if n := dropped(); n < 500 || n > minSteps {
 		t.Fatalf("the entry of the purge drops %d", n)
 	}
 	p.send("other", "x")
 	before++
-	if n := dropped(); n == 0 || n > leastShare {
+	if n := dropped(); n == 0 || n > minShare {
 		t.Fatalf("a send's entry drops %d", n)
 	}
 	b.system(&command.Tick{})

@@ -12,7 +12,7 @@ func (jb *jobs) changeQueueDelete(c *command.QueueDelete, p *plan) {
 	a := p.address
 	removed := a.info().Depth
 	jb.deleteAddress(a)
-	e := jb.entry.tellAsker(p.conn, command.EffectQueue)
+	e := jb.entry.emitReply(p.conn, command.EffectQueue)
 	e.Request, e.Incarnation, e.Number = c.Request, a.inc, removed
 }
 
@@ -51,7 +51,7 @@ func (jb *jobs) removeAddress(a *address, told func(c *conn, link uint32) bool) 
 	a.all = nil // at once: each out of its midst costs too much where they are many
 	for _, l := range all {
 		if l.conn != nil && !l.ended && told(l.conn, l.number) {
-			jb.entry.tellDeleted(l.conn, l.number, a)
+			jb.entry.emitDeleted(l.conn, l.number, a)
 		}
 		jb.links.unlinkConn(l)
 		if of := l.session; of != nil && of.links[l.name] == l {
@@ -88,7 +88,7 @@ func (jb *jobs) changeQueuePurge(c *command.QueuePurge, p *plan) {
 			removed += jb.purge(s)
 		}
 	}
-	e := jb.entry.tellAsker(p.conn, command.EffectQueue)
+	e := jb.entry.emitReply(p.conn, command.EffectQueue)
 	e.Request, e.Incarnation, e.Number = c.Request, a.inc, removed
 }
 

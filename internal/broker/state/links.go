@@ -225,11 +225,11 @@ func (lt *linkTable) lives(link uint64) bool {
 	return l != nil && !l.ended && l.ending == 0
 }
 
-// keeperOf finds or makes the link that holds what prepared transactions have of s. It goes with the last of that.
-func (lt *linkTable) keeperOf(s *subscription) *link {
-	l := lt.byID[s.id|keeperBit]
+// holdingLink finds or makes the link that holds what prepared transactions have of s. It goes with the last of that.
+func (lt *linkTable) holdingLink(s *subscription) *link {
+	l := lt.byID[s.id|holdingLinkBit]
 	if l == nil {
-		l = &link{id: s.id | keeperBit, sub: s, ended: true}
+		l = &link{id: s.id | holdingLinkBit, sub: s, ended: true}
 		lt.addLink(l)
 		lt.markLink(l)
 	}

@@ -206,14 +206,14 @@ func (m *loader) conn(k, v *fields) {
 func (m *loader) session(k, v *fields) error {
 	s := &session{object: object{stored: true}, id: k.session()}
 	if s.id.History() != m.cluster.history {
-		m.sessions.former = append(m.sessions.former, s) // ids rise
+		m.sessions.retired = append(m.sessions.retired, s) // ids rise
 	}
 	flags := v.byte()
-	s.rollback, s.token, s.ended = flags&1 != 0, flags&2 != 0, flags&4 != 0
+	s.rollBackOnLoss, s.token, s.ended = flags&1 != 0, flags&2 != 0, flags&4 != 0
 	s.principal = v.string()
 	if !s.token {
 		s.client = m.clients.client(clientKey{s.principal, v.string()})
-		s.process, s.open = v.id16(), v.id16()
+		s.processNonce, s.openNonce = v.id16(), v.id16()
 		if id := command.ConnID(v.uint()); id != 0 {
 			if s.conn = m.clients.conns[id]; s.conn == nil {
 				return missing("the connection")
@@ -237,7 +237,7 @@ func (m *loader) ofSession(kind byte, k, v *fields) error {
 	if kind == keyProgress {
 		s.progress.stored = true
 		m.sessions.setRetain(s, v.int())
-		s.last, s.through = v.uint(), v.uint()
+		s.last, s.knownThrough = v.uint(), v.uint()
 		var n uint64
 		for range min(v.uint(), command.MaxUnknown) {
 			n += v.uint()
@@ -246,7 +246,7 @@ func (m *loader) ofSession(kind byte, k, v *fields) error {
 		return nil
 	}
 	r := outcomeRecord{
-		number: k.be64(), outcome: command.TxOutcome(v.byte()), reason: v.byte(), civil: v.int(), stored: true,
+		number: k.be64(), outcome: command.TxOutcome(v.byte()), reason: v.byte(), decidedAt: v.int(), stored: true,
 	}
 	switch {
 	case r.reason == reasonOther:
@@ -403,7 +403,7 @@ func (m *loader) link(kind byte, k, v *fields) error {
 
 // complete rebuilds what is derived, once all keys are there.
 func (m *loader) complete() {
-	m.sessions.leaveTables()
+	m.sessions.unlistRetired()
 	for _, w := range m.duplicates.windows[1:] {
 		m.duplicates.orderDuplicates(w)
 	}

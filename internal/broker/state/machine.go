@@ -50,9 +50,9 @@ type Machine struct {
 func (m *Machine) Next() Due {
 	return Due{
 		Running: min(m.sessions.grace.next(), m.links.unsettled.next(), m.addresses.absences.due.next()),
-		Civil: min(m.cluster.civil.due(min(m.sessions.retain.next(), m.senders.lost.next(), m.branches.told.next(),
+		Civil: min(m.cluster.civil.due(min(m.sessions.retain.next(), m.senders.lost.next(), m.branches.retained.next(),
 			m.duplicates.due.next())), m.store.nextExpiry()),
-		Job: len(m.sessions.former) > 0 || m.Jobs() > 0 || len(m.addresses.touched) > 0 || m.duplicates.crowded(),
+		Job: len(m.sessions.retired) > 0 || m.Jobs() > 0 || len(m.addresses.touched) > 0 || m.duplicates.crowded(),
 	}
 }
 

@@ -250,9 +250,9 @@ func (mb *membership) joined(c *command.MemberAdd) *member {
 	return nil
 }
 
-func (mb *membership) checkMemberAdd(c *command.MemberAdd, p *plan) verdict {
+func (mb *membership) checkMemberAdd(c *command.MemberAdd, p *plan) checkResult {
 	if mb.joined(c) != nil {
-		return act
+		return proceed
 	}
 	t := mb.tokens[string(c.Token[:])]
 	staying := 0
@@ -283,7 +283,7 @@ func (mb *membership) checkMemberAdd(c *command.MemberAdd, p *plan) verdict {
 		return p.refuse(refusal(command.CondLimit, "the cluster has %d members, which is the limit; remove one first",
 			len(mb.byID)))
 	}
-	return act
+	return proceed
 }
 
 func (mb *membership) changeMemberAdd(c *command.MemberAdd) {
@@ -302,13 +302,13 @@ func (mb *membership) changeMemberAdd(c *command.MemberAdd) {
 		}
 		mb.spendToken(t)
 	}
-	e := mb.entry.tellAsker(nil, command.EffectMember)
+	e := mb.entry.emitReply(nil, command.EffectMember)
 	e.Request, e.Number, e.Existed = c.Request, uint64(x.id), existed
 }
 
 // checkMemberRemove refuses to leave two voters, unless another member can take the third vote [8.8]. Four may stay:
 // the leader then makes one of them a learner.
-func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) verdict {
+func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) checkResult {
 	goes := make(map[command.NodeID]bool, len(c.Nodes))
 	for _, id := range c.Nodes {
 		if mb.byID[id] == nil && id > mb.lastNode {
@@ -337,7 +337,7 @@ func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) verdic
 			`two voters would be left, and the cluster would stop if either failed; `+
 				`add a replacement first ("oncemq cluster token --replace"), or remove two nodes`))
 	}
-	return act
+	return proceed
 }
 
 func (mb *membership) changeMemberRemove(c *command.MemberRemove) {
@@ -353,7 +353,7 @@ func (mb *membership) changeMemberRemove(c *command.MemberRemove) {
 		x.leaving = true
 		mb.markMember(x)
 	}
-	mb.entry.tellAsker(nil, command.EffectMember).Request = c.Request
+	mb.entry.emitReply(nil, command.EffectMember).Request = c.Request
 }
 
 func (mb *membership) markMember(x *member) {

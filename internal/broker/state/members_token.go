@@ -47,14 +47,14 @@ func (mb *membership) usableTokens() []TokenInfo {
 	return all
 }
 
-func (mb *membership) checkTokenPut(c *command.TokenPut, p *plan) verdict {
+func (mb *membership) checkTokenPut(c *command.TokenPut, p *plan) checkResult {
 	t := mb.tokens[string(c.Hash[:])]
 	switch {
 	case c.Expires <= mb.cluster.civil.now:
 		return p.refuse(refusal(command.CondNotAllowed,
 			"the token would already have expired by the cluster's clock; give it a later expiry"))
 	case t != nil && t.expires == c.Expires && t.replace == c.Replace:
-		return act // repeated
+		return proceed // repeated
 	case t != nil || mb.joinedWith(c.Hash):
 		return p.refuse(refusal(command.CondPrecondition, "this token already exists; create another one"))
 	case c.Replace != 0 && mb.byID[c.Replace] == nil:
@@ -64,7 +64,7 @@ func (mb *membership) checkTokenPut(c *command.TokenPut, p *plan) verdict {
 		return p.refuse(refusal(command.CondLimit,
 			"there are %d unused join tokens, which is the limit; use one, or wait for one to expire", maxTokens))
 	}
-	return act
+	return proceed
 }
 
 // joinedWith says that a member has joined with the token of that hash.
@@ -89,7 +89,7 @@ func (mb *membership) changeTokenPut(c *command.TokenPut) {
 		mb.tokens[string(t.hash[:])] = t
 		mb.markToken(t)
 	}
-	e := mb.entry.tellAsker(nil, command.EffectMember)
+	e := mb.entry.emitReply(nil, command.EffectMember)
 	e.Request, e.Existed = c.Request, existed
 }
 

@@ -20,7 +20,7 @@ func New(group uint16) *Machine {
 // addBasics creates the parts that every other one may use.
 func (m *Machine) addBasics(group uint16) {
 	m.writer = &writer{group: group, hash: xxhash.New()}
-	m.entry = &entry{maxSteps: maxSteps, leastSteps: leastSteps}
+	m.entry = &entry{maxSteps: maxSteps, minSteps: minSteps}
 	m.cluster = &clusterState{
 		writer: m.writer,
 		level:  level{number: command.Level},
@@ -46,7 +46,7 @@ func (m *Machine) addTables() {
 	}
 	m.branches = &branchTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access,
-		reserved: reservations{}, of: make(map[string]*ownBranches), byTx: make(map[command.TxID]*branch),
+		reserved: reservations{}, byUser: make(map[string]*userBranches), byTx: make(map[command.TxID]*branch),
 	}
 	m.addresses = &addressTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
@@ -118,9 +118,9 @@ func (m *Machine) addControl() {
 	m.sessions = &sessionTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, clients: m.clients,
 		branches: m.branches, addresses: m.addresses, dispatcher: m.dispatcher, senders: m.senders, jobs: m.jobs,
-		endpoints: m.endpoints,
-		maxOfUser: maxUserSessions, retain: timers[*session]{which: 1}, byID: make(map[command.SessionID]*session),
-		ofUser: make(map[string]int),
+		endpoints:  m.endpoints,
+		maxPerUser: maxUserSessions, retain: timers[*session]{which: 1}, byID: make(map[command.SessionID]*session),
+		countByUser: make(map[string]int),
 	}
 	m.transactions = &transactions{
 		entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, branches: m.branches,

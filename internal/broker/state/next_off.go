@@ -10,5 +10,5 @@ type nextState struct{}
 func (m *Machine) appendNext(v []byte) []byte { return v }
 func (m *loader) loadNext(*fields)            {}
 
-func (m *Machine) checkNext(command.Command) verdict { return ignore }
-func (m *Machine) changeNext(command.Command)        {}
+func (m *Machine) checkNext(command.Command) checkResult { return ignore }
+func (m *Machine) changeNext(command.Command)            {}

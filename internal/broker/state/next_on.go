@@ -27,9 +27,9 @@ func (m *loader) loadNext(v *fields) {
 // Censuses counts the commands of the next level.
 func (m *Machine) Censuses() uint64 { return m.next.censuses }
 
-func (m *Machine) checkNext(c command.Command) verdict {
+func (m *Machine) checkNext(c command.Command) checkResult {
 	if _, ok := c.(*command.Census); ok {
-		return act
+		return proceed
 	}
 	return ignore
 }

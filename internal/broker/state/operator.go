@@ -110,10 +110,10 @@ func (op *operator) changePublish(c *command.Publish, p *plan) {
 	}
 }
 
-func (op *operator) checkFinalize(c *command.Finalize, p *plan) verdict {
+func (op *operator) checkFinalize(c *command.Finalize, p *plan) checkResult {
 	switch {
 	case c.Level == op.cluster.level.number:
-		return act // said again
+		return proceed // said again
 	case c.Level != op.cluster.level.number+1:
 		return p.refuse(refusal(command.CondPrecondition,
 			"the cluster is at feature level %d: it can be raised to %d, not to %d", op.cluster.level.number,
@@ -134,7 +134,7 @@ func (op *operator) checkFinalize(c *command.Finalize, p *plan) verdict {
 				x.ID, x.Name, x.Level))
 		}
 	}
-	return act
+	return proceed
 }
 
 // changeFinalize raises the level. A binary that doesn't know the new one stops here,
@@ -143,7 +143,7 @@ func (op *operator) changeFinalize(c *command.Finalize) {
 	repeat := c.Level == op.cluster.level.number
 	if !repeat {
 		if err := command.CheckLevel(c.Level, c.Version); err != nil {
-			op.entry.fault = stored(err)
+			op.entry.fatal = stored(err)
 			return
 		}
 		op.cluster.setLevel(c.Level, c.Version)
@@ -155,7 +155,7 @@ func (op *operator) changeFinalize(c *command.Finalize) {
 			op.jobs.sweepAll()
 		}
 	}
-	e := op.entry.tellAsker(nil, command.EffectCluster)
+	e := op.entry.emitReply(nil, command.EffectCluster)
 	e.Request, e.Existed = c.Request, repeat
 }
 
@@ -164,7 +164,7 @@ func (op *operator) changeSetTime(c *command.SetTime) {
 	for _, hash := range sortedKeys(op.members.tokens) {
 		op.members.spendToken(op.members.tokens[hash]) // whose end was said in the former time
 	}
-	e := op.entry.tellAsker(nil, command.EffectCluster)
+	e := op.entry.emitReply(nil, command.EffectCluster)
 	e.Request, e.Civil = c.Request, from
 	for _, id := range op.members.liveNodes() {
 		op.entry.effects = append(op.entry.effects, command.Effect{

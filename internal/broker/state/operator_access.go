@@ -39,12 +39,12 @@ func (op *operator) changeAccessPut(c *command.AccessPut) {
 	for _, id := range sortedKeys(op.clients.conns) {
 		x := op.clients.conns[id]
 		if permit, concerned := permits[x.client.key.principal]; permit != nil {
-			op.entry.tell(x, command.EffectPermit).Detail = permit
+			op.entry.emit(x, command.EffectPermit).Detail = permit
 		} else if concerned {
-			op.sessions.oust(x, refusal(command.CondForced, "this user has lost a permission: connect again"))
+			op.sessions.forceClose(x, refusal(command.CondForced, "this user has lost a permission: connect again"))
 		}
 	}
-	op.entry.answer(nil, command.EffectUser, c.Request, &e)
+	op.entry.reply(nil, command.EffectUser, c.Request, &e)
 }
 
 // changeUserDelete takes the user away and ends its connections in the same step, as if
@@ -54,8 +54,8 @@ func (op *operator) changeUserDelete(c *command.UserDelete) {
 	op.access.deleteUser(u)
 	for _, id := range sortedKeys(op.clients.conns) {
 		if x := op.clients.conns[id]; x.client.key.principal == u.name {
-			op.sessions.oust(x, refusal(command.CondUnauthorized, "user %q was deleted", u.name))
+			op.sessions.forceClose(x, refusal(command.CondUnauthorized, "user %q was deleted", u.name))
 		}
 	}
-	op.entry.tellAsker(nil, command.EffectUser).Request = c.Request
+	op.entry.emitReply(nil, command.EffectUser).Request = c.Request
 }

@@ -65,7 +65,7 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 		}
 	}
 	op.addresses.touch(a.queue)
-	op.entry.answer(nil, command.EffectQueue, c.Request, &e)
+	op.entry.reply(nil, command.EffectQueue, c.Request, &e)
 	if len(done.numbers) > 0 {
 		done.answer = len(op.entry.effects) - 1
 		op.moves = append(op.moves, done)

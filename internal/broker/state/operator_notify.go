@@ -24,7 +24,7 @@ func (op *operator) notifyPolicies() {
 		}
 	}
 	for _, id := range sortedKeys(op.clients.conns) {
-		op.entry.tell(op.clients.conns[id], command.EffectPolicies).Detail = now
+		op.entry.emit(op.clients.conns[id], command.EffectPolicies).Detail = now
 	}
 }
 

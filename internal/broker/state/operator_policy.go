@@ -5,14 +5,14 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 func (op *operator) changePolicyPut(c *command.PolicyPut) {
 	found := op.policies.putPolicy(c)
 	op.newRules()
-	e := op.entry.tellAsker(nil, command.EffectPolicy)
+	e := op.entry.emitReply(nil, command.EffectPolicy)
 	e.Request, e.Existed = c.Request, found
 }
 
 func (op *operator) changePolicyDelete(c *command.PolicyDelete) {
 	op.policies.deletePolicy(c)
 	op.newRules()
-	op.entry.tellAsker(nil, command.EffectPolicy).Request = c.Request
+	op.entry.emitReply(nil, command.EffectPolicy).Request = c.Request
 }
 
 // newRules makes all addresses look up their rules again, and those with something to hand out, or too much of it, look

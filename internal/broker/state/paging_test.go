@@ -26,7 +26,7 @@ func (b *bundle) restartPagingTwin() {
 	if err != nil {
 		b.Fatal(err)
 	}
-	m.entry.maxSteps, m.entry.leastSteps = b.m.entry.maxSteps, b.m.entry.leastSteps
+	m.entry.maxSteps, m.entry.minSteps = b.m.entry.maxSteps, b.m.entry.minSteps
 	b.single, b.paging = true, &pagingTwin{m, d}
 }
 
@@ -134,7 +134,7 @@ func TestPagingChangesNothingInDeepBacklogs(t *testing.T) {
 	t.Parallel()
 	for seed := *chaosFrom; seed < *chaosFrom+max(*chaosSeeds/10, 1); seed++ {
 		b := newBundleAt(t, command.Level2+uint32(min(seed%4, 1)))
-		b.tape, b.m.entry.maxSteps, b.m.entry.leastSteps = nil, 150+seed%7*100, 100
+		b.tape, b.m.entry.maxSteps, b.m.entry.minSteps = nil, 150+seed%7*100, 100
 		b.restartPagingTwin()
 		l := &deepLoad{b.connect(1, "c"), rand.New(rand.NewPCG(uint64(seed), 5)), map[uint32][]command.DeliveryRef{}}
 		if seed%2 == 1 {

@@ -160,14 +160,14 @@ func CheckPolicy(text string, values []command.PolicyValue) *command.Refusal {
 	return no
 }
 
-func (pt *policyTable) checkPolicyPut(c *command.PolicyPut, p *plan) verdict {
+func (pt *policyTable) checkPolicyPut(c *command.PolicyPut, p *plan) checkResult {
 	if no := cmp.Or(CheckPolicy(c.Pattern, c.Values), pt.checkTargets(c.Values)); no != nil {
 		return p.refuse(no)
 	}
 	if _, found := pt.findPolicy(c.Pattern); !found && len(pt.list) >= maxPolicies {
 		return p.refuse(refusal(command.CondLimit, "there are %d policies, which is the limit", maxPolicies))
 	}
-	return act
+	return proceed
 }
 
 func checkPattern(text string) *command.Refusal {
@@ -208,11 +208,11 @@ func checkValue(v *command.PolicyValue) *command.Refusal {
 	return nil
 }
 
-func (pt *policyTable) checkPolicyDelete(c *command.PolicyDelete, p *plan) verdict {
+func (pt *policyTable) checkPolicyDelete(c *command.PolicyDelete, p *plan) checkResult {
 	if _, found := pt.findPolicy(c.Pattern); !found {
 		return p.refuse(refusal(command.CondNotFound, "there is no policy for %+.300q", c.Pattern))
 	}
-	return act
+	return proceed
 }
 
 // PolicyInfo is a policy as admin shows it.

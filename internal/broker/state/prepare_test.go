@@ -9,13 +9,13 @@ import (
 )
 
 func (m *Machine) dumpBranches(p func(string, ...any)) {
-	p("branches by tx %d, due %d", len(m.branches.byTx), m.branches.told.next())
-	for _, principal := range sortedKeys(m.branches.of) {
-		of := m.branches.of[principal]
+	p("branches by tx %d, due %d", len(m.branches.byTx), m.branches.retained.next())
+	for _, principal := range sortedKeys(m.branches.byUser) {
+		of := m.branches.byUser[principal]
 		for _, xid := range sortedKeys(of.byXID) {
 			b := *of.byXID[xid]
 			b.timer = [2]int{}
-			p("branch %v of %d told", b, len(of.told.heap))
+			p("branch %v of %d told", b, len(of.retained.heap))
 		}
 	}
 }
@@ -23,19 +23,19 @@ func (m *Machine) dumpBranches(p func(string, ...any)) {
 // verifyBranches: keepers hold what branches have settled, and nothing else. It counts their bytes anew.
 func (m *Machine) verifyBranches() (bytes uint64, err error) {
 	held := map[uint64]uint32{}
-	for _, of := range m.branches.of {
+	for _, of := range m.branches.byUser {
 		for _, b := range of.byXID {
 			bytes += b.bytes()
 			for _, s := range b.settles {
-				if l := m.links.byID[s.keeper]; l != nil && m.store.held(l, s.ref) == 0 {
+				if l := m.links.byID[s.link]; l != nil && m.store.held(l, s.ref) == 0 {
 					return 0, fmt.Errorf("branch %q has lost %+v", b.xid, s.ref)
 				}
-				held[s.keeper]++
+				held[s.link]++
 			}
 		}
 	}
 	for id, l := range m.links.byID {
-		if id&keeperBit != 0 && (l.held == 0 || l.held != held[id]) {
+		if id&holdingLinkBit != 0 && (l.held == 0 || l.held != held[id]) {
 			return 0, fmt.Errorf("keeper %x holds %d, branches have %d there", id, l.held, held[id])
 		}
 	}

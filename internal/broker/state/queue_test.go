@@ -448,7 +448,7 @@ func TestLargeWorkIsAJob(t *testing.T) {
 func TestDelayedAsQueueGoes(t *testing.T) {
 	for _, routing := range []command.Routing{command.Anycast, command.Multicast} {
 		b := newBundle(t)
-		b.m.entry.maxSteps, b.m.entry.leastSteps = 6, 4
+		b.m.entry.maxSteps, b.m.entry.minSteps = 6, 4
 		p := b.connect(1, "c")
 		p.attach(&command.LinkOpen{Link: 1, Name: "r", Address: "q", Create: true, Routing: routing}, 0)
 		var cs []command.Command

@@ -65,7 +65,7 @@ func scenarioTape(t testing.TB) *tape {
 // limitsOf lists the limits that tests lower, in the order in which tapeLimits stores them.
 func limitsOf(m *Machine) []*int {
 	return []*int{
-		&m.entry.maxSteps, &m.entry.leastSteps, &m.backlog.maxGroups, &m.senders.maxLost, &m.sessions.maxOfUser,
+		&m.entry.maxSteps, &m.entry.minSteps, &m.backlog.maxGroups, &m.senders.maxLost, &m.sessions.maxPerUser,
 		&m.duplicates.most,
 	}
 }

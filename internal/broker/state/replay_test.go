@@ -33,7 +33,7 @@ type tape struct {
 
 const (
 	tapeBegin         = 1 + iota // a new machine
-	tapeFewSteps                 // maxSteps 6, leastSteps 4, maxGroups 2 from here on
+	tapeFewSteps                 // maxSteps 6, minSteps 4, maxGroups 2 from here on
 	tapeEntry                    // Apply
 	tapeConfiguration            // Configure
 	tapeSkip                     // Skip
@@ -156,7 +156,7 @@ func (p *player) prepare(what byte, body []byte) bool {
 		p.disk.quiet = true
 		p.m.store.pager.Paging = Paging{p.disk, 1} // the recording machine kept all messages in memory
 	case tapeFewSteps:
-		p.m.entry.maxSteps, p.m.entry.leastSteps, p.m.backlog.maxGroups = 6, 4, 2
+		p.m.entry.maxSteps, p.m.entry.minSteps, p.m.backlog.maxGroups = 6, 4, 2
 	case tapeName:
 		p.name = string(body)
 	case tapeLimits:

@@ -247,7 +247,7 @@ func (sn *senderTable) dropTemporary(a *address, told func(c *conn, link uint32)
 	a.temporary = nil
 	for _, x := range t.senders {
 		if told(x.conn, x.number) {
-			sn.entry.tellDeleted(x.conn, x.number, a)
+			sn.entry.emitDeleted(x.conn, x.number, a)
 		}
 		x.address = nil
 		if x.stream == nil {

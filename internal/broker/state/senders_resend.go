@@ -94,8 +94,8 @@ func (sn *senderTable) resent(c *command.Send, p *plan) bool {
 		return false
 	}
 	sum := sha256.Sum256(id)
-	p.attachment, p.sum = a, idSum(sum[:])
-	return a.window.has(p.sum, a.id) && !mutant.On(mutant.ResendStored)
+	p.attachment, p.idHash = a, idSum(sum[:])
+	return a.window.has(p.idHash, a.id) && !mutant.On(mutant.ResendStored)
 }
 
 // remember notes the id of a message that is stored in the same step.
@@ -109,7 +109,7 @@ func (sn *senderTable) remember(p *plan) {
 		w.ids = append(w.ids, storedID{})
 		sn.totals.kept += storedIDCost
 	}
-	w.ids[at] = storedID{sum: p.sum, over: p.attachment.id}
+	w.ids[at] = storedID{sum: p.idHash, over: p.attachment.id}
 	w.next++
 	w.fresh |= 1 << at
 	if !w.listed {
@@ -121,7 +121,7 @@ func (sn *senderTable) remember(p *plan) {
 // attachWindow attaches a link to its window, which is made where there is none, and says whether it has ids of earlier
 // attachments.
 func (sn *senderTable) attachWindow(c *conn, number uint32, name, address string) bool {
-	id := command.IndexPlace(sn.entry.index, sn.entry.place)
+	id := command.IndexPlace(sn.entry.index, sn.entry.position)
 	key := windowKey{name, address}
 	w := c.client.windows[key]
 	if w == nil {

@@ -10,22 +10,22 @@ const maxMessage = 64 << 20
 
 // checkSend never refuses the command as such where its refusal has to be kept with
 // its number [1.6]: the plan carries it into the change.
-func (sn *senderTable) checkSend(c *command.Send, p *plan) verdict {
+func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 	if c.Number != 0 {
 		if p.sender == nil || p.sender.stream == nil {
 			return p.refuse(refusal(command.CondIllegalState, "a numbered send on link %d, which isn't a numbered link", c.Link))
 		}
 		if c.Number <= p.sender.stream.last && !mutant.On(mutant.NumberRepeats) {
 			p.repeat = true
-			return act
+			return proceed
 		}
 	}
 	if p.resent = sn.resent(c, p); p.resent {
-		return act
+		return proceed
 	}
 	if sn.addresses.drops(c.Target, c.Address, c.Create) {
 		p.id = droppedSend
-		return act
+		return proceed
 	}
 	if p.address, p.refusal = sn.addresses.target(c.Target, c.Address, c.Routing, c.Create,
 		len(c.Message)); p.refusal == nil {
@@ -33,7 +33,7 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) verdict {
 			if p.id.refused {
 				p.refusal = refusal(command.CondPrecondition, "a message with this duplicate id was stored there before")
 			}
-			return act // it is counted
+			return proceed // it is counted
 		}
 		if p.refusal = sn.totals.noRoom(); p.refusal == nil || isAnswer(c, p) {
 			p.refusal = sn.admission.overflow(p.address, c.Address, c.Routing, c.Message, true)
@@ -45,7 +45,7 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) verdict {
 	if p.refusal != nil && c.Number == 0 {
 		return refuse
 	}
-	return act
+	return proceed
 }
 
 // answerBytes is what may wait in a connection's temporary queue before a cluster without room refuses answers too.
@@ -91,7 +91,7 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 		st.last = c.Number
 		sn.markStream(st)
 	}
-	e := sn.entry.tell(p.conn, command.EffectSent)
+	e := sn.entry.emit(p.conn, command.EffectSent)
 	e.Link, e.Request, e.Number = c.Link, c.Request, c.Number
 	e.Refusal = no
 	sn.policies.describeTarget(e, c, p.address)

@@ -9,8 +9,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// sessionTable holds sessions and transaction tokens with their outcomes. It also opens and ends connections, because
-// that is when sessions change hands.
+// sessionTable holds sessions and transaction tokens, with their transaction outcomes. It also opens and ends
+// connections, because that is when sessions move from one connection to another.
 type sessionTable struct {
 	writer     *writer
 	entry      *entry
@@ -25,13 +25,14 @@ type sessionTable struct {
 	jobs       *jobs
 	endpoints  *endpoints
 
-	byID      map[command.SessionID]*session
-	ofUser    map[string]int // the number of sessions, by principal
-	maxOfUser int            // sessions and tokens of one user
-	grace     timers[*session]
-	retain    timers[*session]
-	// former are the sessions of earlier timelines that are still to be forgotten, by id. byID does not have them.
-	former []*session
+	byID        map[command.SessionID]*session
+	countByUser map[string]int // the number of sessions, by principal
+	maxPerUser  int            // limit on the sessions and tokens of one user
+	grace       timers[*session]
+	retain      timers[*session]
+	// retired lists, by ID, the sessions of earlier timelines that a job still has to remove. They are not in
+	// byID.
+	retired []*session
 
 	dirty dirtySessions
 }
@@ -40,50 +41,51 @@ type sessionTable struct {
 type dirtySessions struct {
 	sessions []*session
 	progress []*session
-	outcomes []outcomeAt
+	outcomes []outcomeRef
 }
 
-// session is what gives transactions and numbered sends their identity (C1, C9): of a
-// client that can resume, or a token of amqp-extensions.md.
+// session gives transactions and numbered sends an identity that survives a failover (C1, C9). It is either the
+// session of a client that can resume, or a transaction token (amqp-extensions.md).
 type session struct {
 	object
-	progress  object // the second record: through, unknown, last, retainUntil
-	id        command.SessionID
-	principal string
-	client    *client // nil for tokens
-	process   [16]byte
-	open      [16]byte
-	rollback  bool
-	token     bool
-	// ended: takes no new number and no commit; kept for its outcomes alone [1.6].
-	ended  bool
-	former bool // of an earlier history: nothing finds it any more
-	conn   *conn
-	// graceUntil is when reserved deliveries go back, in running time; 0: none.
+	progress       object // the record of knownThrough, unknown, last and retainUntil
+	id             command.SessionID
+	principal      string
+	client         *client // nil for tokens
+	processNonce   [16]byte
+	openNonce      [16]byte
+	rollBackOnLoss bool
+	token          bool
+	// ended is true once the session accepts no more sends or commits. It is then kept only for its outcomes.
+	ended   bool
+	retired bool // belongs to an earlier timeline, so lookups no longer find it
+	conn    *conn
+	// graceUntil is the cluster uptime at which the deliveries reserved for the client return to their queues,
+	// or 0 if no grace period is running.
 	graceUntil int64
-	// retainUntil is when the session is forgotten (a token: ended, then forgotten), in
-	// civil time; 0 while it is open.
+	// retainUntil is the steady time at which the session is forgotten, or 0 while it is on a connection. A
+	// token that has outcomes first ends at that time, and is forgotten one retention period later.
 	retainUntil int64
-	timer       [2]int // places in the timers' heaps, from 1
+	timer       [2]int // indexes in sessionTable.grace and sessionTable.retain
 
-	links   map[string]*link // of sessions that resume, by name
+	links   map[string]*link // resumable consumer links, by name
 	streams map[string]*stream
 	results map[string]*results
 
-	through  uint64   // outcomes up to this are known to the client …
-	unknown  []uint64 // … but for these
-	last     uint64   // highest decided number
-	outcomes []outcomeRecord
-	reasons  map[uint64]string // of outcomes whose reason has no code
+	knownThrough uint64   // the client knows all outcomes up to this number,
+	unknown      []uint64 // except for these
+	last         uint64   // highest decided transaction number
+	outcomes     []outcomeRecord
+	reasons      map[uint64]string // rollback reasons that have no code, by transaction number
 }
 
-func (ss *sessionTable) checkSessionOpen(c *command.SessionOpen, p *plan) verdict {
+func (ss *sessionTable) checkSessionOpen(c *command.SessionOpen, p *plan) checkResult {
 	if p.conn.nonce == noNonce {
 		return p.refuse(refusal(command.CondNotAllowed, "a client without a nonce can't have resumable sessions"))
 	}
 	if !c.Session.IsZero() {
 		s := ss.byID[c.Session]
-		if s == nil || s.token || s.ended || s.client != p.conn.client || s.process != p.conn.nonce {
+		if s == nil || s.token || s.ended || s.client != p.conn.client || s.processNonce != p.conn.nonce {
 			return p.refuse(refusal(command.CondNotFound, "session %s is gone; open a new one", c.Session))
 		}
 		p.session = s
@@ -94,12 +96,12 @@ func (ss *sessionTable) checkSessionOpen(c *command.SessionOpen, p *plan) verdic
 		p.session = s
 	} else if len(p.conn.sessions) >= maxSessions {
 		return p.refuse(refusal(command.CondLimit, "%d sessions are open on this connection; end some", maxSessions))
-	} else if no := ss.sessionAllowed(p.conn); no != nil {
+	} else if no := ss.checkSessionLimit(p.conn); no != nil {
 		return p.refuse(no)
-	} else if ss.entry.place > lastPlace || !ss.cluster.founded {
+	} else if ss.entry.position > maxIDPosition || !ss.cluster.founded {
 		return p.refuse(refusal(command.CondLimit, "no session can be opened in this entry; try again"))
 	}
-	return act
+	return proceed
 }
 
 func (ss *sessionTable) changeSessionOpen(c *command.SessionOpen, p *plan) {
@@ -107,31 +109,31 @@ func (ss *sessionTable) changeSessionOpen(c *command.SessionOpen, p *plan) {
 	resumed := s != nil
 	if s == nil {
 		s = &session{
-			id: command.NewSessionID(ss.cluster.history, ss.writer.group, ss.entry.index, ss.entry.place,
+			id: command.NewSessionID(ss.cluster.history, ss.writer.group, ss.entry.index, ss.entry.position,
 				[4]byte(c.Nonce[:4])),
 			principal: p.conn.client.key.principal, client: p.conn.client,
-			process: p.conn.nonce, open: c.Nonce, rollback: c.Rollback,
+			processNonce: p.conn.nonce, openNonce: c.Nonce, rollBackOnLoss: c.Rollback,
 		}
 		ss.addSession(s)
 	}
 	if s.conn != p.conn {
 		ss.attachSession(s, p.conn)
 	}
-	e := ss.entry.tell(p.conn, command.EffectSessionOpened)
+	e := ss.entry.emit(p.conn, command.EffectSessionOpened)
 	e.Request = c.Request
 	e.Detail = &command.SessionOpened{Session: s.id, Resumed: resumed, LastNumber: s.last, LastOutcome: s.lastOutcome()}
 }
 
-// addSession puts a new or loaded session into the tables.
+// addSession registers a new or loaded session.
 func (ss *sessionTable) addSession(s *session) {
 	s.links, s.streams, s.results = make(map[string]*link), make(map[string]*stream), make(map[string]*results)
 	ss.byID[s.id] = s
-	ss.ofUser[s.principal]++
+	ss.countByUser[s.principal]++
 	if s.client != nil {
 		if s.client.sessions == nil {
 			s.client.sessions = make(map[clientNonce]*session)
 		}
-		s.client.sessions[clientNonce{s.process, s.open}] = s
+		s.client.sessions[clientNonce{s.processNonce, s.openNonce}] = s
 	}
 	ss.markSession(s)
 	ss.markProgress(s)
@@ -139,10 +141,10 @@ func (ss *sessionTable) addSession(s *session) {
 
 func compareSessions(a, b *session) int { return bytes.Compare(a.id[:], b.id[:]) }
 
-// attachSession puts a session on a connection: retention stops, and links that wait
-// for their client have the full grace once more to be attached again.
+// attachSession puts a session on a connection. That stops its retention timer, and gives its detached links a
+// full grace period to be attached again.
 func (ss *sessionTable) attachSession(s *session, c *conn) {
-	if s.conn != nil { // a client process has one live connection, so this is none
+	if s.conn != nil { // a client process has at most one live connection
 		panic("state: a session is open on two connections")
 	}
 	s.conn = c
@@ -163,7 +165,8 @@ func (ss *sessionTable) leaveConn(s *session) {
 	ss.markSession(s)
 }
 
-// setGrace sets when reserved deliveries go back.
+// setGrace sets the uptime at which the session's reserved deliveries return to their queues. Zero cancels the
+// timer.
 func (ss *sessionTable) setGrace(s *session, until int64) {
 	if s.graceUntil == until {
 		return
@@ -182,7 +185,7 @@ func (ss *sessionTable) setGrace(s *session, until int64) {
 	ss.markSession(s)
 }
 
-// setRetain sets when the session is forgotten.
+// setRetain sets the steady time at which the session is forgotten. Zero cancels the timer.
 func (ss *sessionTable) setRetain(s *session, until int64) {
 	if s.retainUntil == until {
 		return
@@ -192,7 +195,8 @@ func (ss *sessionTable) setRetain(s *session, until int64) {
 	ss.markProgress(s)
 }
 
-// loseSession is what the end of its connection means for a session (C6).
+// loseSession handles the end of a session's connection. A clean close ends the session. After any other cause
+// the client may resume it, and its deliveries stay reserved for a grace period (C6).
 func (ss *sessionTable) loseSession(s *session, cause endCause) {
 	ss.leaveConn(s)
 	if cause == endClosed {
@@ -205,8 +209,8 @@ func (ss *sessionTable) loseSession(s *session, cause endCause) {
 	ss.setRetain(s, ss.cluster.civil.kept()+retention)
 }
 
-// endGrace gives back what is reserved for links that wait for their client. The
-// session can still resume, without them.
+// endGrace ends the session's detached links, which returns their deliveries. The session can still be resumed
+// without them.
 func (ss *sessionTable) endGrace(s *session) {
 	ss.setGrace(s, 0)
 	for _, name := range sortedKeys(s.links) {
@@ -220,7 +224,8 @@ func (ss *sessionTable) changeSessionEnd(c *command.SessionEnd, p *plan) {
 	s := p.session
 	ss.acknowledge(s, &c.Known)
 	for _, number := range sortedKeys(s.conn.links) {
-		if l := s.conn.links[number]; l != nil && l.session == s { // nil: it went with the temporary queue of one before
+		if l := s.conn.links[number]; l != nil && l.session == s {
+			// nil if it ended with an earlier link's temporary queue
 			if ss.jobs.endMaker(s.conn, number); !l.gone {
 				ss.endpoints.endLink(l, ruleClosed)
 			}
@@ -237,9 +242,9 @@ func (ss *sessionTable) changeSessionEnd(c *command.SessionEnd, p *plan) {
 	ss.finishSession(s)
 }
 
-// finishSession ends a session for good: it stays for 24 h with its outcomes, and nothing at
-// all stays where a clean close acknowledged everything (C2). That there are no outcomes is no reason to
-// forget it: a transaction that never came here may be one that somebody will ask for, and didn't happen.
+// finishSession ends a session permanently. The session is kept for 24 hours with its outcomes, unless the
+// client acknowledged everything when it closed (C2). It is kept even if it has no outcomes: a client may still
+// ask about a commit that never reached the log, and can then be told that it was rolled back.
 func (ss *sessionTable) finishSession(s *session) {
 	for _, name := range sortedKeys(s.links) {
 		ss.endpoints.endLink(s.links[name], ruleClosed)
@@ -253,15 +258,15 @@ func (ss *sessionTable) finishSession(s *session) {
 	ss.setGrace(s, 0)
 	s.ended = true
 	ss.markSession(s)
-	if s.through == math.MaxUint64 {
+	if s.knownThrough == math.MaxUint64 {
 		ss.forgetSession(s)
 		return
 	}
 	ss.setRetain(s, ss.cluster.civil.kept()+retention)
 }
 
-// forgetSession takes a session out of the tables: from now on its transactions are
-// Expired (C5).
+// forgetSession removes a session. From then on, queries about its transactions are answered with TxExpired
+// (C5).
 func (ss *sessionTable) forgetSession(s *session) {
 	for _, name := range sortedKeys(s.links) {
 		ss.endpoints.endLink(s.links[name], s.links[name].lost)
@@ -281,55 +286,54 @@ func (ss *sessionTable) forgetSession(s *session) {
 	ss.markSession(s)
 	ss.markProgress(s)
 	delete(ss.byID, s.id)
-	if ss.ofUser[s.principal]--; ss.ofUser[s.principal] == 0 {
-		delete(ss.ofUser, s.principal)
+	if ss.countByUser[s.principal]--; ss.countByUser[s.principal] == 0 {
+		delete(ss.countByUser, s.principal)
 	}
-	if cl := s.client; cl != nil && !s.former {
-		delete(cl.sessions, clientNonce{s.process, s.open})
+	if cl := s.client; cl != nil && !s.retired {
+		delete(cl.sessions, clientNonce{s.processNonce, s.openNonce})
 		ss.clients.releaseClient(cl)
 	}
 }
 
-func (ss *sessionTable) checkTokenOpen(p *plan) verdict {
-	if no := ss.sessionAllowed(p.conn); no != nil {
+func (ss *sessionTable) checkTokenOpen(p *plan) checkResult {
+	if no := ss.checkSessionLimit(p.conn); no != nil {
 		return p.refuse(no)
 	}
-	if ss.entry.place > lastPlace || !ss.cluster.founded {
+	if ss.entry.position > maxIDPosition || !ss.cluster.founded {
 		return p.refuse(refusal(command.CondLimit, "no token can be opened in this entry; try again"))
 	}
-	return act
+	return proceed
 }
 
 func (ss *sessionTable) changeTokenOpen(c *command.TokenOpen, p *plan) {
 	s := &session{
-		id:        command.NewSessionID(ss.cluster.history, ss.writer.group, ss.entry.index, ss.entry.place, c.Nonce),
+		id:        command.NewSessionID(ss.cluster.history, ss.writer.group, ss.entry.index, ss.entry.position, c.Nonce),
 		principal: p.conn.client.key.principal, token: true,
 	}
 	ss.addSession(s)
 	ss.setRetain(s, ss.cluster.civil.kept()+retention)
-	e := ss.entry.tell(p.conn, command.EffectTokenOpened)
+	e := ss.entry.emit(p.conn, command.EffectTokenOpened)
 	e.Request = c.Request
 	e.Tx = command.NewTxID(s.id, 0)
 }
 
-// Bounds: sessions open on one connection, and sessions and tokens of one user, lost and
-// ended ones that are kept for a day included.
+// Limits on the open sessions of one connection, and on the sessions and tokens of one user. The second
+// includes disconnected and ended sessions, which are retained for a day.
 const (
 	maxSessions     = 2048
 	maxUserSessions = 1_000_000
 )
 
-// sessionAllowed says that the connection's user may have one more session or token, or
-// why not.
-func (ss *sessionTable) sessionAllowed(c *conn) *command.Refusal {
-	if ss.ofUser[c.client.key.principal] < ss.maxOfUser {
+// checkSessionLimit refuses a new session or token if the connection's user has too many.
+func (ss *sessionTable) checkSessionLimit(c *conn) *command.Refusal {
+	if ss.countByUser[c.client.key.principal] < ss.maxPerUser {
 		return nil
 	}
 	return refusal(command.CondLimit, "this user has %d sessions and transaction tokens, which is the limit; "+
-		"those of disconnected clients expire after a day", ss.maxOfUser)
+		"those of disconnected clients expire after a day", ss.maxPerUser)
 }
 
-// expireSessions ends grace periods and retentions that are over, until the entry has taken limit steps.
+// expireSessions handles the grace and retention periods that have run out, until entry.steps reaches limit.
 func (ss *sessionTable) expireSessions(limit int) {
 	for ss.grace.next() <= ss.cluster.running && ss.entry.steps < limit && !mutant.On(mutant.GraceForever) {
 		ss.entry.steps++
@@ -339,7 +343,7 @@ func (ss *sessionTable) expireSessions(limit int) {
 		ss.entry.steps++
 		s := ss.retain.heap[0]
 		if s.token && !s.ended && len(s.outcomes) > 0 {
-			s.ended = true // unused for 24 h; its outcomes stay as long again (C2)
+			s.ended = true // unused for 24 hours; its outcomes stay for another 24 (C2)
 			ss.markSession(s)
 			ss.setRetain(s, s.retainUntil+retention)
 			continue
@@ -378,7 +382,7 @@ func (ss *sessionTable) flushSessions() {
 		}
 		r := &o.session.outcomes[at]
 		ss.writer.valueBuf = append(ss.writer.valueBuf[:0], byte(r.outcome), r.reason)
-		ss.writer.valueBuf = putInt(ss.writer.valueBuf, r.civil)
+		ss.writer.valueBuf = putInt(ss.writer.valueBuf, r.decidedAt)
 		if r.reason == reasonOther {
 			ss.writer.valueBuf = putString(ss.writer.valueBuf, o.session.reasons[r.number])
 		}

@@ -7,9 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// checkConnOpen [1.4, 1.5].
-func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) verdict {
-	if ss.entry.place > lastPlace {
+// checkConnOpen checks that the user may open another connection, and that the new one does not conflict with
+// an existing connection under the same container ID.
+func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) checkResult {
+	if ss.entry.position > maxIDPosition {
 		return p.refuse(refusal(command.CondLimit, "too many commands in one entry; open the connection again"))
 	}
 	if len(c.Principal) > 1024 || len(c.ContainerID) > maxClientID {
@@ -27,13 +28,13 @@ func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) verdict {
 	}
 	key := clientKey{c.Principal, c.ContainerID}
 	if c.SoleConnection {
-		if p.clash = ss.clients.rival(nil, key, false); p.clash != nil {
+		if p.conflict = ss.clients.rival(nil, key, false); p.conflict != nil {
 			return p.refuse(containerInUse(c))
 		}
 	}
 	cl := ss.clients.byKey[key]
 	if cl == nil {
-		return act
+		return proceed
 	}
 	for _, old := range cl.conns {
 		same := c.Nonce != noNonce && old.nonce == c.Nonce
@@ -43,18 +44,18 @@ func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) verdict {
 				"connection attempt %d of this client is older than its attempt %d, which is connected",
 				c.Attempt, old.attempt))
 		case !same && c.SoleConnection && old.sole:
-			p.clash = old
+			p.conflict = old
 			return p.refuse(containerInUse(c))
 		}
 	}
-	return act
+	return proceed
 }
 
 func containerInUse(c *command.ConnOpen) *command.Refusal {
 	return refusal(command.CondInvalid, "container-id %.300q is in use by another connection", c.ContainerID)
 }
 
-// knows reports whether the state has anything of the client that opens a connection.
+// knows reports whether the state has any record of the client that is opening a connection.
 func (ss *sessionTable) knows(c *command.ConnOpen) bool {
 	key := clientKey{c.Principal, c.ContainerID}
 	return ss.clients.byKey[key] != nil || ss.addresses.absences.byKey[processKey{key, c.Nonce}] != nil
@@ -77,28 +78,28 @@ func (ss *sessionTable) changeConnOpen(c *command.ConnOpen) {
 		ss.supersede(cl, c.Nonce)
 	}
 	n := &conn{
-		id: command.ConnID(command.IndexPlace(ss.entry.index, ss.entry.place)), node: ss.entry.record.Node,
+		id: command.ConnID(command.IndexPlace(ss.entry.index, ss.entry.position)), node: ss.entry.record.Node,
 		epoch: ss.entry.record.Epoch, local: c.Local,
 		client: cl, nonce: c.Nonce, attempt: c.Attempt, sole: c.SoleConnection, protocol: c.Protocol,
 	}
 	ss.clients.addConn(n)
 	ss.clients.markConn(n)
 	ss.addresses.returnTemporaries(n)
-	e := ss.entry.tell(n, command.EffectConnOpened)
+	e := ss.entry.emit(n, command.EffectConnOpened)
 	e.Detail = &command.ConnOpened{Conn: n.id, Permit: ss.access.permit(c.Principal), Known: known}
 }
 
-// supersede ends the former connection of the same client process, without a report
-// of its home (C8: all that was computed for it counts), and the grace of the
-// client's former processes (C6).
+// supersede cleans up after a client that opens a new connection. It closes the earlier connection of the same
+// process, which the nonce identifies. It also ends the grace periods of the client's other processes, because
+// a new process means that they will not resume (C6).
 func (ss *sessionTable) supersede(cl *client, nonce [16]byte) {
 	for _, old := range slices.Clone(cl.conns) {
 		if old.nonce == nonce && !mutant.On(mutant.FormerConnLives) {
-			ss.oust(old, refusal(command.CondForced, "the client has opened a newer connection"))
+			ss.forceClose(old, refusal(command.CondForced, "the client has opened a newer connection"))
 		}
 	}
 	for _, s := range slices.Clone(cl.grace) {
-		if s.process != nonce && s.conn == nil {
+		if s.processNonce != nonce && s.conn == nil {
 			ss.endGrace(s)
 		}
 	}
@@ -116,7 +117,7 @@ func (ss *sessionTable) changeConnEnd(c *command.ConnEnd, p *plan) {
 	case command.EndClosed:
 		cause = endClosed
 		ss.senders.endAttachments(p.conn, true)
-	case command.EndFailed: // the client may come again, and say again what it sent
+	case command.EndFailed: // keep the resend windows, because the client may reconnect and resend
 		cause = endClosed
 	case command.EndReset:
 		cause = endReset
@@ -127,15 +128,16 @@ func (ss *sessionTable) changeConnEnd(c *command.ConnEnd, p *plan) {
 	ss.endConn(p.conn, cause)
 }
 
-// endConn ends a connection: links of sessions that can resume wait for them, the
-// others end; sessions stay without a connection.
+// endConn ends a connection. Links that can be resumed are detached and wait for their session, and all other
+// links end. Sessions outlive the connection unless the client closed it.
 func (ss *sessionTable) endConn(c *conn, cause endCause) {
 	ss.entry.steps++
 	ss.jobs.endTemporaries(c, cause)
 	ss.addresses.endHolds(c)
 	for _, number := range sortedKeys(c.links) {
 		l := c.links[number]
-		if l.session != nil && !l.session.rollback && !l.presettled && cause != endClosed && l.session.links[l.name] == l {
+		if l.session != nil && !l.session.rollBackOnLoss && !l.presettled && cause != endClosed &&
+			l.session.links[l.name] == l {
 			ss.endpoints.detachLink(l, cause.rule())
 		} else {
 			ss.endpoints.endLink(l, cause.rule())
@@ -151,8 +153,9 @@ func (ss *sessionTable) endConn(c *conn, cause endCause) {
 	ss.clients.removeConn(c)
 }
 
-// oust ends a connection as if its home were lost: nobody reports what it had written (C8).
-func (ss *sessionTable) oust(c *conn, why *command.Refusal) {
-	ss.entry.tell(c, command.EffectConnEnded).Refusal = why
+// forceClose ends a connection as if its gateway node had been lost. No report says which deliveries were
+// written to the socket, so all of them count as possibly delivered (C8).
+func (ss *sessionTable) forceClose(c *conn, why *command.Refusal) {
+	ss.entry.emit(c, command.EffectConnEnded).Refusal = why
 	ss.endConn(c, endHomeLost)
 }

@@ -8,16 +8,18 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// outcomeRecord is a decided transaction of a session. No pointers [5.1].
+// outcomeRecord is the outcome of one of a session's transactions. It has no pointers, so the garbage collector
+// need not scan it.
 type outcomeRecord struct {
-	number  uint64
-	civil   int64 // when it was decided
-	outcome command.TxOutcome
-	reason  uint8 // place in reasonCodes + 1; 0: none; reasonOther: in session.reasons
-	stored  bool
+	number    uint64
+	decidedAt int64 // wall-clock time of the decision, in ms
+	outcome   command.TxOutcome
+	reason    uint8 // index in reasonCodes + 1, 0 for none, or reasonOther
+	stored    bool
 }
 
-// reasonCodes are stored: only append.
+// reasonCodes lists the rollback reasons that are stored as one byte. The indexes are on disk, so only append
+// to it.
 var reasonCodes = []string{
 	command.ReasonClient, command.ReasonIncomplete, command.ReasonTimeout, command.ReasonTooLarge,
 	command.ReasonDeliveryLost,
@@ -25,64 +27,66 @@ var reasonCodes = []string{
 	command.ReasonDuplicate, command.ReasonXIDInUse, command.ReasonHeuristic,
 }
 
-// reasonCode is a reason's place in reasonCodes + 1, 0 where it has none.
+// reasonCode returns a reason's index in reasonCodes + 1, or 0 if it is not listed.
 func reasonCode(reason string) uint8 { return uint8(slices.Index(reasonCodes, reason) + 1) }
 
+// reasonOther is the code of a reason whose text is in session.reasons.
 const reasonOther = 255
 
-// maxOutcomes bounds a session's records: 1,000 unknown ones and as many above "known
-// through" (C2).
+// maxOutcomes limits a session's outcome records: 1,000 that the client lists as unknown, and 1,000 above
+// session.knownThrough (C2).
 const maxOutcomes = 2 * command.MaxUnknown
 
-// standing is what state knows of a transaction before it is asked to do anything
-// (C5).
-type standing uint8
+// txStatus is what the state knows about a transaction ID before a command acts on it.
+type txStatus uint8
 
 const (
-	undecided  standing = 1 + iota
-	decided             // plan.outcome is its record
-	expired             // forgotten, or never of this history
-	overEnded           // undecided, of a session that has ended: it can't happen any more
-	noStanding          // plan.refusal says why
+	txUndecided    txStatus = 1 + iota
+	txDecided               // plan.outcome is its record
+	txExpired               // its record was dropped, or its session is unknown
+	txSessionEnded          // undecided, but its session has ended, so it can never commit
+	txRefused               // the lookup was refused; see plan.refusal
 )
 
-// stand finds out. tagged transactions only.
-func (ss *sessionTable) stand(tx command.TxID, p *plan) standing {
+// statusOf looks up a transaction ID, and stores its session and outcome record in p. A missing record means
+// "undecided" only if the session is known and the client has not acknowledged that number. Otherwise the
+// record may have been dropped, and the status is txExpired (C5).
+func (ss *sessionTable) statusOf(tx command.TxID, p *plan) txStatus {
 	id := tx.Session()
 	s := ss.byID[id]
 	if s == nil || id.History() != ss.cluster.history || id.Group() != ss.writer.group {
-		return expired
+		return txExpired
 	}
-	if p.conn != nil && !p.anybodys && s.principal != p.conn.client.key.principal {
+	if p.conn != nil && !p.anyUser && s.principal != p.conn.client.key.principal {
 		p.refusal = refusal(command.CondUnauthorized, "session %s belongs to another user", id)
-		return noStanding
+		return txRefused
 	}
 	n := tx.Number()
 	if n == 0 {
 		p.refusal = refusal(command.CondInvalid, "transactions are numbered from 1")
-		return noStanding
+		return txRefused
 	}
 	p.session = s
 	if at, found := s.findOutcome(n); found && !mutant.On(mutant.OutcomeLookup) {
 		p.outcome = s.outcomes[at]
-		return decided
+		return txDecided
 	}
-	if n <= s.through {
+	if n <= s.knownThrough {
 		if _, kept := slices.BinarySearch(s.unknown, n); !kept {
-			return expired
+			return txExpired
 		}
 	}
 	if s.ended {
-		return overEnded
+		return txSessionEnded
 	}
-	return undecided
+	return txUndecided
 }
 
 func (s *session) findOutcome(n uint64) (int, bool) {
 	return slices.BinarySearchFunc(s.outcomes, n, func(r outcomeRecord, n uint64) int { return compare(r.number, n) })
 }
 
-// lastOutcome is the outcome of the session's highest decided transaction.
+// lastOutcome returns the outcome of the session's highest decided transaction.
 func (s *session) lastOutcome() command.TxOutcome {
 	if at, found := s.findOutcome(s.last); found {
 		return s.outcomes[at].outcome
@@ -93,8 +97,9 @@ func (s *session) lastOutcome() command.TxOutcome {
 	return command.TxExpired
 }
 
-// txAsked is the transaction that an Outcome is about. An unknown nonce gives an ID that no session has.
-func txAsked(c *command.Outcome, from *conn) command.TxID {
+// queriedTx returns the transaction that an Outcome command asks about. If the command names the session by an
+// unknown nonce, the result belongs to no session.
+func queriedTx(c *command.Outcome, from *conn) command.TxID {
 	if !c.ByNonce || from == nil {
 		return c.Tx
 	}
@@ -115,16 +120,16 @@ func (s *session) reasonOf(r outcomeRecord) string {
 	return reasonCodes[r.reason-1]
 }
 
-// decide records an outcome. There is none yet.
+// decide records the outcome of transaction n, which must not have one yet.
 func (ss *sessionTable) decide(s *session, n uint64, outcome command.TxOutcome, reason string) outcomeRecord {
-	r := outcomeRecord{number: n, civil: ss.cluster.civil.now, outcome: outcome}
+	r := outcomeRecord{number: n, decidedAt: ss.cluster.civil.now, outcome: outcome}
 	if reason != "" {
 		if r.reason = reasonCode(reason); r.reason == 0 {
 			r.reason = reasonOther
 			if s.reasons == nil {
 				s.reasons = make(map[uint64]string)
 			}
-			s.reasons[n] = cut(reason, 1024)
+			s.reasons[n] = truncate(reason, 1024)
 		}
 	}
 	at, found := s.findOutcome(n)
@@ -142,13 +147,13 @@ func (ss *sessionTable) decide(s *session, n uint64, outcome command.TxOutcome, 
 		s.last = n
 		ss.markProgress(s)
 	}
-	ss.dirty.outcomes = append(ss.dirty.outcomes, outcomeAt{s, n})
+	ss.dirty.outcomes = append(ss.dirty.outcomes, outcomeRef{s, n})
 	ss.entry.steps++
 	return r
 }
 
-// cut is at most limit bytes of s, whole runes.
-func cut(s string, limit int) string {
+// truncate shortens s to at most limit bytes without splitting a rune.
+func truncate(s string, limit int) string {
 	if len(s) <= limit {
 		return s
 	}
@@ -158,10 +163,10 @@ func cut(s string, limit int) string {
 	return s[:limit]
 }
 
-// acknowledge forgets what the client knows (C2). "Through" never goes back, and what
-// was once forgotten doesn't become unknown again.
+// acknowledge drops the outcomes that the client reports it knows (C2). Acknowledgements only move forward:
+// knownThrough never falls, and an acknowledged number cannot become unknown again.
 func (ss *sessionTable) acknowledge(s *session, k *command.Known) {
-	if k.Through < s.through || k.Through == 0 {
+	if k.Through < s.knownThrough || k.Through == 0 {
 		return
 	}
 	unknown := ss.entry.scratch[:0]
@@ -169,7 +174,7 @@ func (ss *sessionTable) acknowledge(s *session, k *command.Known) {
 		if n > k.Through || len(unknown) > 0 && n <= unknown[len(unknown)-1] || n == 0 {
 			continue
 		}
-		if n <= s.through {
+		if n <= s.knownThrough {
 			if _, kept := slices.BinarySearch(s.unknown, n); !kept {
 				continue
 			}
@@ -177,24 +182,24 @@ func (ss *sessionTable) acknowledge(s *session, k *command.Known) {
 		unknown = append(unknown, n)
 	}
 	ss.entry.scratch = unknown
-	if len(unknown) > command.MaxUnknown { // the oldest are given up
+	if len(unknown) > command.MaxUnknown { // give up the oldest
 		unknown = unknown[len(unknown)-command.MaxUnknown:]
 	}
-	if k.Through == s.through && slices.Equal(unknown, s.unknown) {
+	if k.Through == s.knownThrough && slices.Equal(unknown, s.unknown) {
 		return
 	}
-	s.through = k.Through
+	s.knownThrough = k.Through
 	s.unknown = append(s.unknown[:0], unknown...)
 	ss.markProgress(s)
 	ss.prune(s)
 }
 
-// prune drops the records that are acknowledged.
+// prune drops the outcome records that have been acknowledged.
 func (ss *sessionTable) prune(s *session) {
 	keep := s.outcomes[:0]
 	for i := range s.outcomes {
 		r := &s.outcomes[i]
-		if r.number <= s.through {
+		if r.number <= s.knownThrough {
 			if _, kept := slices.BinarySearch(s.unknown, r.number); !kept {
 				ss.deleteOutcome(s, r)
 				continue
@@ -214,25 +219,25 @@ func (ss *sessionTable) deleteOutcome(s *session, r *outcomeRecord) {
 	ss.entry.steps++
 }
 
-// full says that s has all the outcomes that it may keep, and that k acknowledges none.
+// full reports whether s has reached maxOutcomes and k acknowledges none of them.
 func (s *session) full(k *command.Known) bool {
 	if len(s.outcomes) < maxOutcomes {
 		return false
 	}
-	return k.Through < s.through || !slices.ContainsFunc(s.outcomes, func(r outcomeRecord) bool {
+	return k.Through < s.knownThrough || !slices.ContainsFunc(s.outcomes, func(r outcomeRecord) bool {
 		return r.number <= k.Through && !slices.Contains(k.Unknown, r.number)
 	})
 }
 
-// keepNewest drops what a token has above its 1,000 newest outcomes (C2).
+// keepNewest drops all but the 1,000 newest outcomes of a token (C2).
 func (ss *sessionTable) keepNewest(s *session) {
 	if n := len(s.outcomes) - command.MaxUnknown; n > 0 {
 		ss.acknowledge(s, &command.Known{Through: s.outcomes[n-1].number})
 	}
 }
 
-// useToken is what naming a transaction by a token's number does: n−1,000 and below
-// are acknowledged, and the token lives 24 h more (C2).
+// useToken notes that a transaction used number n of a token. That acknowledges the numbers up to n-1,000 and
+// keeps the token alive for another 24 hours (C2).
 func (ss *sessionTable) useToken(s *session, n uint64) {
 	ss.setRetain(s, ss.cluster.civil.kept()+retention)
 	if n > command.MaxUnknown {
@@ -241,36 +246,38 @@ func (ss *sessionTable) useToken(s *session, n uint64) {
 	ss.keepNewest(s)
 }
 
-func (ss *sessionTable) checkOutcome(c *command.Outcome, p *plan) verdict {
-	p.anybodys = p.conn == nil || ss.access.manages(p.conn)
-	tx := txAsked(c, p.conn)
-	if b := ss.branches.byTx[tx]; b != nil && (p.anybodys || b.owner.principal == p.conn.client.key.principal) {
-		p.branch = b // it has outlived its session, perhaps, and isn't undecided [2.5]
-		return act
+func (ss *sessionTable) checkOutcome(c *command.Outcome, p *plan) checkResult {
+	p.anyUser = p.conn == nil || ss.access.manages(p.conn)
+	tx := queriedTx(c, p.conn)
+	if b := ss.branches.byTx[tx]; b != nil && (p.anyUser || b.owner.principal == p.conn.client.key.principal) {
+		p.branch = b // a branch knows the outcome even if its session is gone
+		return proceed
 	}
-	p.standing = ss.stand(tx, p)
-	if p.standing == noStanding {
+	p.status = ss.statusOf(tx, p)
+	if p.status == txRefused {
 		return refuse
 	}
-	if p.standing == undecided && c.Decide && !p.session.token && len(p.session.outcomes) >= maxOutcomes {
+	if p.status == txUndecided && c.Decide && !p.session.token && len(p.session.outcomes) >= maxOutcomes {
 		return p.refuse(refusal(command.CondLimit, "session %s has %d unacknowledged outcomes", p.session.id, maxOutcomes))
 	}
-	return act
+	return proceed
 }
 
+// changeOutcome answers a query for a transaction's outcome. With c.Decide, an undecided transaction is first
+// recorded as rolled back, so that a commit that arrives late cannot contradict the answer (C3).
 func (ss *sessionTable) changeOutcome(c *command.Outcome, p *plan) {
-	e := command.Effect{Tx: txAsked(c, p.conn)}
+	e := command.Effect{Tx: queriedTx(c, p.conn)}
 	if p.branch != nil {
 		p.branch.describe(&e)
 	}
-	switch p.standing {
-	case decided:
-		e.Outcome, e.Reason, e.Civil = p.outcome.outcome, p.session.reasonOf(p.outcome), p.outcome.civil
-	case expired:
+	switch p.status {
+	case txDecided:
+		e.Outcome, e.Reason, e.Civil = p.outcome.outcome, p.session.reasonOf(p.outcome), p.outcome.decidedAt
+	case txExpired:
 		e.Outcome = command.TxExpired
-	case overEnded:
+	case txSessionEnded:
 		e.Outcome, e.Reason = command.TxRolledBack, command.ReasonSessionEnded
-	case undecided:
+	case txUndecided:
 		if !c.Decide {
 			e.Outcome = command.TxOpen
 			break
@@ -280,26 +287,27 @@ func (ss *sessionTable) changeOutcome(c *command.Outcome, p *plan) {
 			ss.keepNewest(p.session)
 		}
 		ss.totals.counters.RolledBack++
-		e.Outcome, e.Reason, e.Civil = r.outcome, command.ReasonResolved, r.civil
-	case noStanding:
+		e.Outcome, e.Reason, e.Civil = r.outcome, command.ReasonResolved, r.decidedAt
+	case txRefused:
 	}
-	ss.entry.answer(p.conn, command.EffectOutcome, c.Request, &e)
+	ss.entry.reply(p.conn, command.EffectOutcome, c.Request, &e)
 }
 
-type outcomeAt struct {
+type outcomeRef struct {
 	session *session
 	number  uint64
 }
 
-// decideAnew replaces "prepared" in the session's record, which may outlive the branch.
-func (ss *sessionTable) decideAnew(b *branch) {
+// updateFromBranch replaces the outcome TxPrepared in the session's record with the branch's decision, because
+// the record may outlive the branch.
+func (ss *sessionTable) updateFromBranch(b *branch) {
 	s := ss.byID[b.tx.Session()]
 	if s == nil {
 		return
 	}
 	if at, found := s.findOutcome(b.tx.Number()); found {
 		r := &s.outcomes[at]
-		r.outcome, r.reason, r.civil = b.outcome, reasonCode(b.reason()), b.decided
-		ss.dirty.outcomes = append(ss.dirty.outcomes, outcomeAt{s, r.number})
+		r.outcome, r.reason, r.decidedAt = b.outcome, reasonCode(b.reason()), b.decided
+		ss.dirty.outcomes = append(ss.dirty.outcomes, outcomeRef{s, r.number})
 	}
 }

@@ -277,7 +277,7 @@ func TestPreparedSendToAQueueThatBecameATopicIsKept(t *testing.T) {
 func TestPurgeFreesTheRoomOfDelayedMessages(t *testing.T) {
 	for _, topic := range []bool{false, true} {
 		b := newBundle(t)
-		b.m.entry.maxSteps, b.m.entry.leastSteps = 6, 4
+		b.m.entry.maxSteps, b.m.entry.minSteps = 6, 4
 		b.policy("q", number(command.MaxMessages, 10), text(command.ExpiryAddress, "expired"))
 		p := b.connect(1, "p")
 		if topic {

@@ -5,12 +5,13 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// annotationLastError is where a consumer leaves the error of a failed attempt, by a modified outcome.
+// annotationLastError is the annotation in which a consumer reports why an attempt failed, using the modified
+// outcome.
 const annotationLastError = "x-opt-oncemq-last-error"
 
-// giveByCause is how a delivery goes back from a commit that was rolled back for reason. It counts as a failure only if
-// the message can be the cause. cause may be nil.
-func giveByCause(reason string, cause *command.CommitRefusal) give {
+// returnModeFor decides how a delivery is counted after its commit was rolled back for reason. It counts as a
+// failure only if the message itself could be the cause. cause may be nil.
+func returnModeFor(reason string, cause *command.CommitRefusal) give {
 	g := giveFailed
 	g.why = "the transaction was rolled back: " + reason
 	if cause != nil {
@@ -32,7 +33,8 @@ func giveByCause(reason string, cause *command.CommitRefusal) give {
 	return giveCounted
 }
 
-// lastError is the description for a message that has reached its redelivery limit, or "" if none is known.
+// lastError returns the description for a message that has reached its redelivery limit, or "" if none is
+// known.
 func (st *messageStore) lastError(s *subscription, mi uint32, g give) string {
 	if g.why != "" || !st.cluster.since(command.Level3) {
 		return g.why

@@ -47,8 +47,8 @@ func (st *messageStore) story(s *subscription, mi uint32, reason, said string) [
 	var m msgcodec.MapBuilder
 	m.List(annotationDeath, append(deaths, st.death(s, &d, reason, said, hops)...), n+1)
 	if msgcodec.Encoded(before).Lookup(annotationOriginalAddress) == nil {
-		m.Text(annotationOriginalAddress, cut(s.address.name, maxStoryName))
-		m.Text(annotationOriginalQueue, cut(s.fullName(), maxStoryName))
+		m.Text(annotationOriginalAddress, truncate(s.address.name, maxStoryName))
+		m.Text(annotationOriginalQueue, truncate(s.fullName(), maxStoryName))
 		m.Long(annotationOriginalID, int64(st.messages.at(mi).seq))
 	}
 	if reason == reasonExpired {
@@ -64,7 +64,7 @@ const maxStoryName = 1024
 func (st *messageStore) death(s *subscription, d *delivery, reason, said string, hops uint32) []byte {
 	var m msgcodec.MapBuilder
 	m.Symbol("reason", reason)
-	m.Text("queue", cut(s.fullName(), maxStoryName))
+	m.Text("queue", truncate(s.fullName(), maxStoryName))
 	m.Uint("count", d.count)
 	m.Uint("failures", d.failures)
 	m.Timestamp("time", st.cluster.civil.now)
@@ -72,7 +72,7 @@ func (st *messageStore) death(s *subscription, d *delivery, reason, said string,
 		m.Ulong("node", uint64(node))
 	}
 	if said != "" {
-		m.Text("description", cut(said, maxSaid))
+		m.Text("description", truncate(said, maxSaid))
 	}
 	if hops != 0 {
 		m.Uint("hops", hops)

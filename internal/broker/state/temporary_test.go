@@ -253,7 +253,8 @@ func TestTemporaryLifetimes(t *testing.T) {
 				there(name, true)
 				p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true})
 				b.wantEnded()
-				if until == command.UntilUnlinkedAndEmpty && kind == command.DynamicQueue { // a topic's messages go with the last subscription
+				// a topic's messages go with the last subscription
+				if until == command.UntilUnlinkedAndEmpty && kind == command.DynamicQueue {
 					there(name, true)
 					p.attach(&command.LinkOpen{Link: 4, Name: "r", Address: name}, 5)
 					p.settle(4, command.Accepted, b.refs()...)

@@ -73,7 +73,7 @@ func TestTopicMessageGoesWithTheLast(t *testing.T) {
 // A subscription that was unsubscribed ends with the last message that somebody still holds, also where that one becomes a dead letter.
 func TestLastOfASubscriptionIsRejected(t *testing.T) {
 	b := newBundle(t)
-	b.m.entry.maxSteps, b.m.entry.leastSteps = 6, 4 // the rest is a job
+	b.m.entry.maxSteps, b.m.entry.minSteps = 6, 4 // the rest is a job
 	p := b.connect(1, "p")
 	shared := func(s *command.Subscription) { s.Shared = true }
 	p.subscribed(1, "t", "n", shared)

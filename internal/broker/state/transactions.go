@@ -6,6 +6,13 @@ import (
 )
 
 // transactions checks, commits, prepares and rolls back transactions. It has no data of its own.
+//
+// A single command carries all of a transaction's sends and settlements, so one log entry decides it. A
+// transaction that has an ID also gets an outcome record in its session, written by that same entry. Repeating
+// the command returns the recorded outcome and changes nothing (C1, C2).
+//
+// An ID comes either from a resumable session or from a transaction token. The commands call the second kind
+// "named". Other AMQP clients send a zero ID, and their outcomes are not recorded.
 type transactions struct {
 	entry      *entry
 	cluster    *clusterState
@@ -22,42 +29,44 @@ type transactions struct {
 	sessions   *sessionTable
 }
 
-// checkCommit looks first for the outcome record, then at the number of operations,
-// then at the operations [2.1]. What it finds stands in the plan: the standing, and
-// the reason why an undecided transaction can't commit.
-func (tr *transactions) checkCommit(c *command.Commit, p *plan) verdict {
-	p.standing = undecided
+// checkCommit looks for an earlier outcome and, if there is none, checks the operations. It records the
+// transaction's status in p, and any reason why it cannot commit. Such a reason does not refuse the command,
+// because changeCommit still has to record the rollback.
+func (tr *transactions) checkCommit(c *command.Commit, p *plan) checkResult {
+	p.status = txUndecided
 	if !c.Tx.IsZero() {
-		if v := tr.checkTagged(c.Tx, c.Named, &c.Known, p); v != act {
+		if v := tr.checkIdentified(c.Tx, c.Named, &c.Known, p); v != proceed {
 			return v
 		}
 	}
-	if p.standing == undecided {
+	if p.status == txUndecided {
 		p.reason = tr.checkOperations(c, p)
 	}
-	return act
+	return proceed
 }
 
-// checkTagged finds a tagged transaction's standing and who may decide it.
-func (tr *transactions) checkTagged(tx command.TxID, named bool, known *command.Known, p *plan) verdict {
-	p.standing = tr.sessions.stand(tx, p)
+// checkIdentified looks up the status of a transaction that has an ID, and checks that the connection may
+// decide it.
+func (tr *transactions) checkIdentified(tx command.TxID, named bool, known *command.Known, p *plan) checkResult {
+	p.status = tr.sessions.statusOf(tx, p)
 	s := p.session
 	switch {
-	case p.standing == noStanding:
+	case p.status == txRefused:
 		return refuse
-	case p.standing == expired && s == nil:
+	case p.status == txExpired && s == nil:
 	case named != s.token:
 		return p.refuse(refusal(command.CondNotAllowed,
 			"session %s: name a token's transactions through $oncemq.tx, and declare a session's", s.id))
-	case !named && s.conn != p.conn && p.standing == undecided:
+	case !named && s.conn != p.conn && p.status == txUndecided:
 		return p.refuse(refusal(command.CondNotAllowed, "session %s isn't open on this connection; resume it first", s.id))
-	case p.standing == undecided && !s.token && s.full(known):
+	case p.status == txUndecided && !s.token && s.full(known):
 		return p.refuse(refusal(command.CondLimit, "session %s has %d unacknowledged outcomes", s.id, maxOutcomes))
 	}
-	return act
+	return proceed
 }
 
-// checkOperations is why the transaction can't commit, "" where it can.
+// checkOperations returns the reason why the transaction cannot commit, or "" if it can. It covers everything
+// that could go wrong, because applyOperations cannot fail halfway.
 func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	if c.Operations >= 0 && c.Operations != int64(c.Counted) && !mutant.On(mutant.OperationCount) {
 		return command.ReasonIncomplete
@@ -107,7 +116,8 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	return ""
 }
 
-// allHeld says that each settlement names another delivery that its link holds.
+// allHeld reports whether each settlement refers to a distinct delivery that its link still holds. It marks
+// deliveries to find repeats, and clears the marks before it returns.
 func (tr *transactions) allHeld(c *conn, settles []command.TxSettle) bool {
 	n := 0
 	for ; n < len(settles); n++ {
@@ -124,11 +134,12 @@ func (tr *transactions) allHeld(c *conn, settles []command.TxSettle) bool {
 	return n == len(settles)
 }
 
-// changeCommit decides: all or nothing. With an xid it prepares what could commit.
+// changeCommit decides a transaction atomically: it applies all operations or none, and records the outcome. If
+// xid is not empty, a transaction that could commit is prepared instead.
 func (tr *transactions) changeCommit(c *command.Commit, xid string, p *plan) {
-	outcome, reason := p.verdictOf(c.Named)
+	outcome, reason := p.existingOutcome(c.Named)
 	s := p.session
-	if p.standing == undecided {
+	if p.status == txUndecided {
 		outcome, reason = command.TxCommitted, p.reason
 		if reason != "" {
 			outcome = command.TxRolledBack
@@ -144,45 +155,46 @@ func (tr *transactions) changeCommit(c *command.Commit, xid string, p *plan) {
 		}
 	}
 	if s != nil {
-		tr.noteUse(s, c.Named, c.Tx.Number(), &c.Known)
+		tr.acknowledgeOutcomes(s, c.Named, c.Tx.Number(), &c.Known)
 	}
 	switch {
-	case outcome == command.TxPrepared && p.standing == undecided:
+	case outcome == command.TxPrepared && p.status == txUndecided:
 		tr.prepare(c, xid, p)
 	case outcome != command.TxCommitted:
-		tr.giveSettled(p.conn, c.Settles, reason, p.cause, p.firstTime(c.Named))
-	case p.standing == undecided:
-		tr.carryOut(c, p)
+		tr.rollBackSettles(p.conn, c.Settles, reason, p.cause, p.firstTime(c.Named))
+	case p.status == txUndecided:
+		tr.applyOperations(c, p)
 	}
-	tr.tellDecided(p.conn, c.Request, c.Tx, outcome, reason)
+	tr.emitDecided(p.conn, c.Request, c.Tx, outcome, reason)
 	if p.cause != nil {
 		tr.entry.effects[len(tr.entry.effects)-1].Detail = p.cause
 	}
 }
 
-// verdictOf is the answer for a transaction that isn't undecided. A named one is
-// never given the first result: it is other work (amqp-extensions.md).
-func (p *plan) verdictOf(named bool) (command.TxOutcome, string) {
-	switch p.standing {
-	case decided:
+// existingOutcome returns the answer for a transaction whose status is not txUndecided. A token's transaction
+// never gets the earlier outcome: a second commit under the same number carries different work, so it is rolled
+// back (amqp-extensions.md).
+func (p *plan) existingOutcome(named bool) (command.TxOutcome, string) {
+	switch p.status {
+	case txDecided:
 		if named {
 			return command.TxRolledBack, command.ReasonReused
 		}
 		return p.outcome.outcome, p.session.reasonOf(p.outcome)
-	case expired:
+	case txExpired:
 		if named && p.session != nil {
 			return command.TxRolledBack, command.ReasonReused
 		}
 		return command.TxExpired, ""
-	case overEnded:
+	case txSessionEnded:
 		return command.TxRolledBack, command.ReasonSessionEnded
-	case undecided, noStanding:
+	case txUndecided, txRefused:
 	}
 	return 0, ""
 }
 
-// carryOut applies the operations of a transaction that commits.
-func (tr *transactions) carryOut(c *command.Commit, p *plan) {
+// applyOperations applies the settlements and sends of a transaction that commits.
+func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 	for i := range c.Settles {
 		s := &c.Settles[i]
 		l := tr.clients.linkOf(p.conn, s)
@@ -206,17 +218,19 @@ func (tr *transactions) carryOut(c *command.Commit, p *plan) {
 	}
 }
 
-// giveSettled returns what a rolled-back transaction had settled: where the receiver
-// has settled it or its link has ended, to its place; else it stays with the link, its
-// attempt counted (AMQP 4.4.2, C8), unless this is a repeat. A rollback for want of room isn't the message's failure:
-// on full disks consumers try again and again, and what they try is no poison (C13, [8.5]).
-func (tr *transactions) giveSettled(
+// rollBackSettles undoes the settlements of a rolled-back transaction. A delivery returns to its queue if the
+// receiver has already settled it or its link has ended. Otherwise it stays with the link, and the failed
+// attempt is counted unless this rollback is a repeat (AMQP 4.4.2, C8).
+//
+// A rollback for lack of capacity does not count towards the redelivery limit. Consumers retry constantly while
+// the disks are full, and that must not turn good messages into dead letters (C13).
+func (tr *transactions) rollBackSettles(
 	c *conn, settles []command.TxSettle, reason string, cause *command.CommitRefusal, first bool,
 ) {
 	for i := range settles {
 		s, g := &settles[i], giveFailed
 		if s.ByCause {
-			g = giveByCause(reason, cause)
+			g = returnModeFor(reason, cause)
 		} else if reason == command.ReasonLimit {
 			g = giveCounted
 		}
@@ -234,12 +248,13 @@ func (tr *transactions) giveSettled(
 	}
 }
 
-// firstTime says that the decision doesn't repeat one that was made before (C2). What
-// comes under a token's number that was used is other work.
-func (p *plan) firstTime(named bool) bool { return p.standing == undecided || named }
+// firstTime reports whether the command is a new decision and not the repeat of an earlier one. Reusing a
+// token's number counts as new, because the command carries different work.
+func (p *plan) firstTime(named bool) bool { return p.status == txUndecided || named }
 
-// noteUse takes the client's acknowledgements, or a token's by use.
-func (tr *transactions) noteUse(s *session, named bool, number uint64, known *command.Known) {
+// acknowledgeOutcomes drops the outcome records that the client no longer needs. A session's client lists them
+// in known. A token acknowledges old outcomes implicitly, by using a higher number.
+func (tr *transactions) acknowledgeOutcomes(s *session, named bool, number uint64, known *command.Known) {
 	switch {
 	case s.ended:
 	case named:
@@ -249,27 +264,27 @@ func (tr *transactions) noteUse(s *session, named bool, number uint64, known *co
 	}
 }
 
-func (tr *transactions) tellDecided(
+func (tr *transactions) emitDecided(
 	c *conn, request uint64, tx command.TxID, outcome command.TxOutcome, reason string,
 ) {
-	e := tr.entry.tell(c, command.EffectDecided)
+	e := tr.entry.emit(c, command.EffectDecided)
 	e.Request, e.Tx, e.Outcome, e.Reason, e.Civil = request, tx, outcome, reason, tr.cluster.civil.now
 }
 
-func (tr *transactions) checkRollback(c *command.Rollback, p *plan) verdict {
-	p.standing = undecided
+func (tr *transactions) checkRollback(c *command.Rollback, p *plan) checkResult {
+	p.status = txUndecided
 	if c.Tx.IsZero() {
-		return act
+		return proceed
 	}
-	return tr.checkTagged(c.Tx, c.Named, &c.Known, p)
+	return tr.checkIdentified(c.Tx, c.Named, &c.Known, p)
 }
 
-// changeRollback records the rollback, unless there is a record: then that is the
-// answer (C10).
+// changeRollback rolls an undecided transaction back and records that. If the transaction already has an
+// outcome, that outcome is the answer, so a committed transaction is never reported as rolled back (C10).
 func (tr *transactions) changeRollback(c *command.Rollback, p *plan) {
-	outcome, reason := p.verdictOf(c.Named)
+	outcome, reason := p.existingOutcome(c.Named)
 	s := p.session
-	if p.standing == undecided {
+	if p.status == txUndecided {
 		outcome, reason = command.TxRolledBack, c.Reason
 		if reason == "" {
 			reason = command.ReasonClient
@@ -280,12 +295,12 @@ func (tr *transactions) changeRollback(c *command.Rollback, p *plan) {
 		}
 	}
 	if s != nil {
-		tr.noteUse(s, c.Named, c.Tx.Number(), &c.Known)
+		tr.acknowledgeOutcomes(s, c.Named, c.Tx.Number(), &c.Known)
 	}
 	if outcome != command.TxCommitted {
-		tr.giveSettled(p.conn, c.Settles, reason, p.cause, p.firstTime(c.Named))
+		tr.rollBackSettles(p.conn, c.Settles, reason, p.cause, p.firstTime(c.Named))
 	}
 	if c.Request != 0 {
-		tr.tellDecided(p.conn, c.Request, c.Tx, outcome, cut(reason, 1024))
+		tr.emitDecided(p.conn, c.Request, c.Tx, outcome, truncate(reason, 1024))
 	}
 }

@@ -10,37 +10,41 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Two phases (C15). Prepare makes all the checks of a commit and promises that the commit will succeed: so nothing that
-// a prepared transaction needs may hang on its client, its session, or on what becomes of an address meanwhile. Its
-// deliveries move to their subscription's keeper, a link that belongs to nobody, and its messages wait in the branch,
-// under the names of their addresses.
+// Two-phase commit. Prepare runs all the checks of a commit and then promises that the commit will succeed
+// (C15). A prepared transaction therefore must not depend on its client, its session or the fate of any
+// address. Its deliveries move to an ownerless holding link on their subscription. Its messages wait in a
+// branch record, which refers to their addresses by name.
 
-// keeperBit marks the id of a keeper, which is its subscription's otherwise. No entry's index comes up to it.
-const keeperBit = 1 << 63
+// holdingLinkBit turns a subscription's ID into the ID of its holding link. Other link IDs are derived from log
+// indexes, which never reach this bit.
+const holdingLinkBit = 1 << 63
 
-func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) verdict {
-	if v := tr.checkCommit(&c.Commit, p); v != act || p.standing != undecided || p.reason != "" {
+// checkPrepare runs the checks of a commit, and then those of the xid. It sets p.branch if the user already has
+// a branch with that xid.
+func (tr *transactions) checkPrepare(c *command.Prepare, p *plan) checkResult {
+	if v := tr.checkCommit(&c.Commit, p); v != proceed || p.status != txUndecided || p.reason != "" {
 		return v
 	}
 	if p.reason = tr.checkJoined(c, p); p.reason != "" {
-		return act
+		return proceed
 	}
-	of := tr.branches.of[p.conn.client.key.principal]
-	if of != nil {
-		p.branch = of.byXID[c.XID]
+	user := tr.branches.byUser[p.conn.client.key.principal]
+	if user != nil {
+		p.branch = user.byXID[c.XID]
 	}
 	switch {
 	case c.XID == "" || len(c.XID) > command.MaxXID:
 		p.reason = command.ReasonRefused
 	case p.branch != nil && (c.Mode == 0 || p.branch.retainUntil == 0):
 		p.reason = command.ReasonXIDInUse
-	case tr.entry.place > lastPlace, of != nil && len(of.waiting) >= maxPrepared && !c.Mode.Commits():
+	case tr.entry.position > maxIDPosition, user != nil && len(user.waiting) >= maxPrepared && !c.Mode.Commits():
 		p.reason = command.ReasonLimit
 	}
-	return act
+	return proceed
 }
 
-// checkJoined returns why the users of the other connections may no longer make their sends, or "" if they may.
+// checkJoined checks the sends that other connections contributed to the transaction. It returns a rollback
+// reason if one of their users has lost the permission to send, and "" otherwise.
 func (tr *transactions) checkJoined(c *command.Prepare, p *plan) string {
 	end := len(c.Sends)
 	for _, joined := range slices.Backward(c.Joined) {
@@ -64,7 +68,7 @@ func (tr *transactions) checkJoined(c *command.Prepare, p *plan) string {
 
 // changePrepare prepares a transaction, or commits it in one phase and records that under its xid.
 func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
-	succeeds := p.standing == undecided && p.reason == ""
+	succeeds := p.status == txUndecided && p.reason == ""
 	if succeeds && p.branch != nil {
 		tr.branches.forgetBranch(p.branch)
 	}
@@ -77,30 +81,30 @@ func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
 	}
 	now := tr.cluster.civil.now
 	b := &branch{
-		id: command.IndexPlace(tr.entry.index, tr.entry.place), owner: p.conn.client.key, xid: c.XID,
+		id: command.IndexPlace(tr.entry.index, tr.entry.position), owner: p.conn.client.key, xid: c.XID,
 		outcome: command.TxCommitted, prepared: now, decided: now,
 	}
 	tr.branches.addBranch(b)
-	if tr.branches.toldOwner(b); c.Mode == command.PrepareUnconfirmed {
+	if tr.branches.markOwnerNotified(b); c.Mode == command.PrepareUnconfirmed {
 		tr.branches.retain(b, 2*retention)
 	}
 }
 
-// prepare keeps the operations of a transaction that could commit now.
+// prepare moves the operations of a transaction that passed its checks into a new branch.
 func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	b := &branch{
-		id: command.IndexPlace(tr.entry.index, tr.entry.place), owner: p.conn.identity, xid: xid, tx: c.Tx,
+		id: command.IndexPlace(tr.entry.index, tr.entry.position), owner: p.conn.identity, xid: xid, tx: c.Tx,
 		outcome: command.TxPrepared, prepared: tr.cluster.civil.now,
 	}
 	for i := range c.Settles {
 		s := &c.Settles[i]
 		l := tr.clients.linkOf(p.conn, s)
-		keeper := tr.links.keeperOf(l.sub)
-		tr.dispatcher.handOver(l, keeper, tr.store.held(l, s.Ref))
+		holder := tr.links.holdingLink(l.sub)
+		tr.dispatcher.handOver(l, holder, tr.store.held(l, s.Ref))
 		tr.links.emptied(l)
-		kept := keptSettle{keeper.id, s.Ref, s.Disposition}
-		kept.Annotations = bytes.Clone(s.Annotations)
-		b.settles = append(b.settles, kept)
+		settle := preparedSettle{holder.id, s.Ref, s.Disposition}
+		settle.Annotations = bytes.Clone(s.Annotations)
+		b.settles = append(b.settles, settle)
 	}
 	for i, s := range c.Sends {
 		if tr.entry.steps++; p.ids[i].known {
@@ -121,48 +125,50 @@ func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	}
 }
 
-func (tr *transactions) checkBranch(c *command.Branch, p *plan) verdict {
+func (tr *transactions) checkBranch(c *command.Branch, p *plan) checkResult {
 	principal := c.Principal
 	if p.conn != nil {
 		principal = p.conn.client.key.principal
 	}
-	if p.branches = tr.branches.of[principal]; p.branches != nil {
+	if p.branches = tr.branches.byUser[principal]; p.branches != nil {
 		p.branch = p.branches.byXID[c.XID]
 	}
 	if c.Action == command.BranchForget && p.branch != nil && p.branch.outcome == command.TxPrepared {
 		return p.refuse(refusal(command.CondPrecondition, "the transaction is undecided: commit it, or roll it back"))
 	}
-	return act
+	return proceed
 }
 
-// changeBranch answers with what the transaction has become, which is its first decision; of an xid that isn't known
-// nobody can say (C5).
+// changeBranch lists, queries, decides or forgets prepared transactions. The first decision is final, and a
+// repeat gets the same answer. An unknown xid is answered with TxExpired, because a missing record proves
+// nothing (C5).
 func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 	b := p.branch
 	e := command.Effect{Outcome: command.TxExpired}
 	switch {
 	case c.Action == command.BranchList:
 		if p.branches != nil {
-			if e.Owed = !tr.branches.affords(len(p.branches.waiting)); !e.Owed {
+			if e.Owed = !tr.branches.reserveSteps(len(p.branches.waiting)); !e.Owed {
 				e.Detail = p.branches.list(c.XA)
 			}
 		}
 	case b == nil, c.Action == command.BranchAsk:
 	case c.Action == command.BranchForget && p.conn == nil && b.heuristic && strings.HasPrefix(b.xid, command.XAPrefix) &&
 		tr.cluster.since(command.Level4):
-		// It leaves the lists. The record stays for an owner that is only late, and is among the last to be evicted.
-		tr.branches.toldOwner(b)
+		// Take the branch off the operator's lists, but keep its record for an owner that is merely late. The
+		// doubled retention makes it one of the last to be evicted.
+		tr.branches.markOwnerNotified(b)
 		tr.branches.retain(b, 2*retention)
 	case c.Action == command.BranchForget:
 		tr.branches.forgetBranch(b)
-	case b.outcome == command.TxPrepared && !tr.branches.affords(b.work()):
+	case b.outcome == command.TxPrepared && !tr.branches.reserveSteps(b.steps()):
 		e.Owed = true
 	default:
 		if b.outcome == command.TxPrepared || mutant.On(mutant.SecondDecision) {
 			tr.decideBranch(b, c.Action, p.conn == nil)
 		}
 		if p.conn != nil && (!c.XA || !b.heuristic) {
-			tr.branches.toldOwner(b)
+			tr.branches.markOwnerNotified(b)
 		}
 		if c.XA && c.Action == command.BranchCommit {
 			tr.branches.confirm(b)
@@ -171,19 +177,19 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 	if b != nil && c.Action != command.BranchList {
 		b.describe(&e)
 	}
-	tr.entry.answer(p.conn, command.EffectBranch, c.Request, &e)
+	tr.entry.reply(p.conn, command.EffectBranch, c.Request, &e)
 }
 
-// decideBranch carries a prepared transaction out, or undoes it. Nothing is refused any more.
+// decideBranch commits or rolls back a prepared transaction. It cannot fail, and applies no limits.
 func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heuristic bool) {
 	commit := action == command.BranchCommit
 	tr.releaseSends(b)
 	for i := range b.settles {
 		s := &b.settles[i]
-		l := tr.links.byID[s.keeper]
+		l := tr.links.byID[s.link]
 		tr.entry.steps++
 		switch di := tr.store.held(l, s.ref); {
-		case di == 0: // it went with its queue
+		case di == 0: // its queue was deleted
 		case commit:
 			tr.dispatcher.settle(l, di, &s.Disposition)
 		case action == command.BranchRelease:
@@ -204,10 +210,10 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 	tr.totals.kept += b.bytes()
 	tr.totals.count(b.outcome)
 	tr.branches.markBranch(b)
-	tr.sessions.decideAnew(b)
+	tr.sessions.updateFromBranch(b)
 }
 
-// releaseSends gives up the room that a branch has reserved. An auto-delete address may go now.
+// releaseSends frees the capacity that a branch reserved. That may allow an auto-delete address to be deleted.
 func (tr *transactions) releaseSends(b *branch) {
 	tr.branches.reserved.remove(b.sends)
 	tr.access.accounts.of(b.owner.principal).release(b.sends)
@@ -218,9 +224,10 @@ func (tr *transactions) releaseSends(b *branch) {
 	}
 }
 
-// storePrepared stores a message of a transaction that commits. An address that has gone since is made again, for
-// nothing is dropped (C13); but for a temporary one, which takes along all that was meant for it. Who has stored the
-// same duplicate id meanwhile was first.
+// storePrepared stores one message of a prepared transaction that commits. If the address was deleted after the
+// prepare, it is created again so that the message is not lost (C13). The exception is a temporary address,
+// whose messages disappear with it. The message is skipped if another one with its duplicate ID was stored in
+// the meantime.
 func (tr *transactions) storePrepared(s *command.TxSend, from *clientKey) {
 	sender := tr.access.accounts.of(from.principal)
 	if tr.addresses.byName[s.Address] == nil && command.IsTemporary(s.Address) {
@@ -240,8 +247,8 @@ func (tr *transactions) storePrepared(s *command.TxSend, from *clientKey) {
 	}
 }
 
-// storeStranded makes a dead letter of a prepared message whose queue has been replaced by a topic, which might drop it
-// or give it to the wrong readers.
+// storeStranded dead-letters a prepared message whose queue has been replaced by a topic. The topic might drop
+// the message or deliver it to the wrong consumers.
 func (tr *transactions) storeStranded(topic *address, message []byte, payer *account) {
 	in := arrival{payer: payer}
 	in.read(message, &tr.cluster.civil)

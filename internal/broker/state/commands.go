@@ -2,8 +2,9 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// check finds what a command is about and whether it may happen. It reads only.
-func (m *Machine) check(c command.Command, p *plan) verdict {
+// check runs the check step of a command: it looks up the objects involved and decides whether the command may
+// proceed. It only reads the state, and leaves its findings in p.
+func (m *Machine) check(c command.Command, p *plan) checkResult {
 	if m.entry.record.Node == 0 {
 		return m.checkSystem(c)
 	}
@@ -13,27 +14,27 @@ func (m *Machine) check(c command.Command, p *plan) verdict {
 	case *command.ConnEnd:
 		return m.onConn(c.Conn, p)
 	case *command.SessionOpen:
-		return m.onConn(c.Conn, p).then(func() verdict { return m.sessions.checkSessionOpen(c, p) })
+		return m.onConn(c.Conn, p).then(func() checkResult { return m.sessions.checkSessionOpen(c, p) })
 	case *command.SessionEnd:
-		return m.onConn(c.Conn, p).then(func() verdict { return m.onSession(c.Session, p) })
+		return m.onConn(c.Conn, p).then(func() checkResult { return m.onSession(c.Session, p) })
 	case *command.TokenOpen:
-		return m.onConn(c.Conn, p).then(func() verdict { return m.sessions.checkTokenOpen(p) })
+		return m.onConn(c.Conn, p).then(func() checkResult { return m.sessions.checkTokenOpen(p) })
 	case *command.Outcome:
-		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.sessions.checkOutcome(c, p) })
+		return m.onConnOrNode(c.Conn, p).then(func() checkResult { return m.sessions.checkOutcome(c, p) })
 	case *command.Commit:
-		return m.onConn(c.Conn, p).then(func() verdict { return m.transactions.checkCommit(c, p) })
+		return m.onConn(c.Conn, p).then(func() checkResult { return m.transactions.checkCommit(c, p) })
 	case *command.Prepare:
-		return m.onConn(c.Conn, p).then(func() verdict { return m.transactions.checkPrepare(c, p) })
+		return m.onConn(c.Conn, p).then(func() checkResult { return m.transactions.checkPrepare(c, p) })
 	case *command.Branch:
-		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.transactions.checkBranch(c, p) })
+		return m.onConnOrNode(c.Conn, p).then(func() checkResult { return m.transactions.checkBranch(c, p) })
 	case *command.Rollback:
-		return m.onConn(c.Conn, p).then(func() verdict { return m.transactions.checkRollback(c, p) })
+		return m.onConn(c.Conn, p).then(func() checkResult { return m.transactions.checkRollback(c, p) })
 	case *command.QueueCreate:
-		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.addresses.checkQueueCreate(c, p) })
+		return m.onConnOrNode(c.Conn, p).then(func() checkResult { return m.addresses.checkQueueCreate(c, p) })
 	case *command.QueueDelete:
-		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.addresses.checkQueue(c.Name, p) })
+		return m.onConnOrNode(c.Conn, p).then(func() checkResult { return m.addresses.checkQueue(c.Name, p) })
 	case *command.QueuePurge:
-		return m.onConnOrNode(c.Conn, p).then(func() verdict { return m.addresses.checkQueue(c.Name, p) })
+		return m.onConnOrNode(c.Conn, p).then(func() checkResult { return m.addresses.checkQueue(c.Name, p) })
 	case *command.UserPut:
 		return m.access.checkUserPut(c, p)
 	case *command.UserDelete:
@@ -58,15 +59,15 @@ func (m *Machine) check(c command.Command, p *plan) verdict {
 	return m.checkLinks(c, p)
 }
 
-// checkLinks is check for the commands of links.
-func (m *Machine) checkLinks(c command.Command, p *plan) verdict {
+// checkLinks continues check for the commands of links.
+func (m *Machine) checkLinks(c command.Command, p *plan) checkResult {
 	switch c := c.(type) {
 	case *command.LinkOpen:
 		p.session = m.sessions.byID[c.Session]
-		return m.onConn(c.Conn, p).then(func() verdict { return m.endpoints.checkLinkOpen(c, p) })
+		return m.onConn(c.Conn, p).then(func() checkResult { return m.endpoints.checkLinkOpen(c, p) })
 	case *command.SenderOpen:
 		p.session = m.sessions.byID[c.Session]
-		return m.onConn(c.Conn, p).then(func() verdict { return m.endpoints.checkSenderOpen(c, p) })
+		return m.onConn(c.Conn, p).then(func() checkResult { return m.endpoints.checkSenderOpen(c, p) })
 	case *command.LinkEnd:
 		return m.onLink(c.Conn, c.Link, p)
 	case *command.Allow:
@@ -74,110 +75,110 @@ func (m *Machine) checkLinks(c command.Command, p *plan) verdict {
 	case *command.Forget:
 		return m.onLink(c.Conn, c.Link, p)
 	case *command.Withdraw:
-		if v := m.onConn(c.Conn, p); v != act {
+		if v := m.onConn(c.Conn, p); v != proceed {
 			return v
 		}
 		p.link = p.conn.links[c.Link]
-		return act
+		return proceed
 	case *command.Settle:
-		if v := m.onConn(c.Conn, p); v != act {
+		if v := m.onConn(c.Conn, p); v != proceed {
 			return v
 		}
 		p.link = p.conn.links[c.Link]
-		return act
+		return proceed
 	case *command.Send:
-		if v := m.onConn(c.Conn, p); v != act {
+		if v := m.onConn(c.Conn, p); v != proceed {
 			return v
 		}
 		p.sender = p.conn.senders[c.Link]
 		return m.senders.checkSend(c, p)
 	case *command.SendForget:
-		return m.onSender(c.Conn, c.Link, p).then(func() verdict { return numbered(p) })
+		return m.onSender(c.Conn, c.Link, p).then(func() checkResult { return numbered(p) })
 	case *command.SenderEnd:
 		return m.onSenderEnd(c, p)
 	case command.CatalogCommand:
-		return m.onConn(c.From().Conn, p).then(func() verdict { return m.catalog.check(c, p) })
+		return m.onConn(c.From().Conn, p).then(func() checkResult { return m.catalog.check(c, p) })
 	}
 	return m.checkOperation(c, p)
 }
 
-// then goes on where a check has found nothing in its way.
-func (v verdict) then(next func() verdict) verdict {
-	if v != act {
+// then runs the next check if all checks so far have passed.
+func (v checkResult) then(next func() checkResult) checkResult {
+	if v != proceed {
 		return v
 	}
 	return next()
 }
 
-// onConn finds the living connection of a command; what an ended one asks for doesn't
-// happen [1.4].
-func (m *Machine) onConn(id command.ConnID, p *plan) verdict {
+// onConn looks up a command's connection. The command is ignored if the connection has ended or belongs to
+// another node or epoch, so a late frame from an old connection never changes anything (C12).
+func (m *Machine) onConn(id command.ConnID, p *plan) checkResult {
 	c := m.clients.conns[id]
 	if c == nil || c.node != m.entry.record.Node || c.epoch != m.entry.record.Epoch {
 		return ignore
 	}
 	p.conn = c
-	return act
+	return proceed
 }
 
-// onConnOrNode is onConn for commands that the node itself may give, with connection
-// 0.
-func (m *Machine) onConnOrNode(id command.ConnID, p *plan) verdict {
+// onConnOrNode is like onConn, but also accepts connection 0, which means that the node itself issued the
+// command.
+func (m *Machine) onConnOrNode(id command.ConnID, p *plan) checkResult {
 	if id == 0 {
-		return act
+		return proceed
 	}
 	return m.onConn(id, p)
 }
 
-func (m *Machine) onLink(id command.ConnID, number uint32, p *plan) verdict {
-	if v := m.onConn(id, p); v != act {
+func (m *Machine) onLink(id command.ConnID, number uint32, p *plan) checkResult {
+	if v := m.onConn(id, p); v != proceed {
 		return v
 	}
 	if p.link = p.conn.links[number]; p.link == nil {
 		return ignore
 	}
-	return act
+	return proceed
 }
 
-func (m *Machine) onSender(id command.ConnID, number uint32, p *plan) verdict {
-	if v := m.onConn(id, p); v != act {
+func (m *Machine) onSender(id command.ConnID, number uint32, p *plan) checkResult {
+	if v := m.onConn(id, p); v != proceed {
 		return v
 	}
 	if p.sender = p.conn.senders[number]; p.sender == nil {
 		return ignore
 	}
-	return act
+	return proceed
 }
 
-// numbered passes over what only a link with numbers can ask for.
-func numbered(p *plan) verdict {
+// numbered ignores the command unless its sender link is numbered.
+func numbered(p *plan) checkResult {
 	if p.sender.stream == nil {
 		return ignore
 	}
-	return act
+	return proceed
 }
 
-// onSenderEnd finds what is kept for a sender link; for most nothing is.
-func (m *Machine) onSenderEnd(c *command.SenderEnd, p *plan) verdict {
-	if v := m.onConn(c.Conn, p); v != act {
+// onSenderEnd looks up the records of a sender link. Most sender links have none.
+func (m *Machine) onSenderEnd(c *command.SenderEnd, p *plan) checkResult {
+	if v := m.onConn(c.Conn, p); v != proceed {
 		return v
 	}
 	p.sender, p.attachment = p.conn.senders[c.Link], p.conn.attached[c.Link]
 	if p.sender == nil && p.attachment == nil {
 		return ignore
 	}
-	return act
+	return proceed
 }
 
-func (m *Machine) onSession(id command.SessionID, p *plan) verdict {
+func (m *Machine) onSession(id command.SessionID, p *plan) checkResult {
 	if s := m.sessions.byID[id]; s != nil && s.conn == p.conn {
 		p.session = s
-		return act
+		return proceed
 	}
 	return ignore
 }
 
-// change carries out a command that its check has let through.
+// change runs the change step of a command that passed its check.
 func (m *Machine) change(c command.Command, p *plan) {
 	switch c := c.(type) {
 	case *command.ConnOpen:
@@ -231,7 +232,7 @@ func (m *Machine) change(c command.Command, p *plan) {
 	}
 }
 
-// changeLinks is change for the commands of links, and those that are left.
+// changeLinks continues change for the commands of links.
 func (m *Machine) changeLinks(c command.Command, p *plan) {
 	switch c := c.(type) {
 	case *command.LinkOpen:
@@ -269,34 +270,34 @@ func (m *Machine) refuse(c command.Command, p *plan) {
 		m.refuseConn(c, p)
 		return
 	case *command.SessionOpen:
-		e = m.entry.tell(p.conn, command.EffectSessionOpened)
+		e = m.entry.emit(p.conn, command.EffectSessionOpened)
 		e.Request = c.Request
 	case *command.LinkOpen:
-		e = m.entry.tell(p.conn, command.EffectLinkOpened)
+		e = m.entry.emit(p.conn, command.EffectLinkOpened)
 		e.Request, e.Link = c.Request, c.Link
 	case *command.SenderOpen:
-		e = m.entry.tell(p.conn, command.EffectSenderOpened)
+		e = m.entry.emit(p.conn, command.EffectSenderOpened)
 		e.Request, e.Link, e.Detail = c.Request, c.Link, m.addresses.missingAddress(c)
 	case *command.Send:
-		e = m.entry.tell(p.conn, command.EffectSent)
+		e = m.entry.emit(p.conn, command.EffectSent)
 		e.Request, e.Link, e.Number = c.Request, c.Link, c.Number
 	case *command.Settle:
-		e = m.entry.tell(p.conn, command.EffectSettled)
+		e = m.entry.emit(p.conn, command.EffectSettled)
 		e.Request, e.Link, e.Refs = c.Request, c.Link, append(e.Refs, c.Refs...)
 	case *command.Withdraw:
-		e = m.entry.tell(p.conn, command.EffectWithdrawn)
+		e = m.entry.emit(p.conn, command.EffectWithdrawn)
 		e.Request, e.Link = c.Request, c.Link
 	case *command.Commit:
-		e = m.entry.tell(p.conn, command.EffectDecided)
+		e = m.entry.emit(p.conn, command.EffectDecided)
 		e.Request, e.Tx = c.Request, c.Tx
 	case *command.Rollback:
-		e = m.entry.tell(p.conn, command.EffectDecided)
+		e = m.entry.emit(p.conn, command.EffectDecided)
 		e.Request, e.Tx = c.Request, c.Tx
 	case *command.Outcome:
-		e = m.entry.tellAsker(p.conn, command.EffectOutcome)
+		e = m.entry.emitReply(p.conn, command.EffectOutcome)
 		e.Request, e.Tx = c.Request, c.Tx
 	case *command.TokenOpen:
-		e = m.entry.tell(p.conn, command.EffectTokenOpened)
+		e = m.entry.emit(p.conn, command.EffectTokenOpened)
 		e.Request = c.Request
 	case *command.Prepare:
 		m.refuse(&c.Commit, p)
@@ -307,37 +308,37 @@ func (m *Machine) refuse(c command.Command, p *plan) {
 	default:
 		request, kind := command.RequestOf(c)
 		if request == nil {
-			return // commands without an answer
+			return // the command has no reply
 		}
-		e = m.entry.tellAsker(p.conn, kind)
+		e = m.entry.emitReply(p.conn, kind)
 		e.Request = *request
 	}
 	e.Refusal = p.refusal
 }
 
-// refuseConn answers a newcomer; the home of the one it clashes with is told to look
-// whether that lives [1.5].
+// refuseConn refuses a new connection. If it conflicts with an existing one, that connection's node is asked to
+// probe it, because its client may be dead.
 func (m *Machine) refuseConn(c *command.ConnOpen, p *plan) {
 	m.entry.effects = append(m.entry.effects, command.Effect{
 		Kind: command.EffectConnOpened, Node: m.entry.record.Node, Epoch: m.entry.record.Epoch,
 		Local: c.Local, Refusal: p.refusal,
 	})
-	if p.clash != nil {
-		m.entry.tell(p.clash, command.EffectProbe)
+	if p.conflict != nil {
+		m.entry.emit(p.conflict, command.EffectProbe)
 	}
 }
 
-// checkSystem is for commands of the leader's own records.
-func (m *Machine) checkSystem(c command.Command) verdict {
+// checkSystem is the check step for the commands in the leader's own records.
+func (m *Machine) checkSystem(c command.Command) checkResult {
 	switch c := c.(type) {
 	case *command.NodeUp:
-		// A repeat of an epoch that has ended does nothing: the node asks anew, with another
-		// nonce [1.2]. Who isn't a member, or leaves, has no life here.
+		// Only a current member can start an epoch. A repeated NodeUp must not revive an epoch that has ended:
+		// the node has to ask again with a new nonce.
 		if n := m.members.nodes[c.Node]; m.members.byID[c.Node] == nil || m.members.outside(m.members.byID[c.Node]) ||
 			n != nil && n.nonce == c.Nonce && n.epoch == 0 {
 			return ignore
 		}
-		if c.Level < m.cluster.level.number { // a binary that can't go on from here [7.1]
+		if c.Level < m.cluster.level.number { // its binary is too old for this feature level
 			return ignore
 		}
 	case *command.NodeDown:
@@ -364,7 +365,7 @@ func (m *Machine) checkSystem(c command.Command) verdict {
 	default:
 		return m.checkNext(c)
 	}
-	return act
+	return proceed
 }
 
 func (m *Machine) changeSystem(c command.Command) {
@@ -380,15 +381,15 @@ func (m *Machine) changeSystem(c command.Command) {
 		})
 	case *command.ClusterInit:
 		if !m.cluster.founded {
-			if m.entry.fault = m.cluster.found(c); m.entry.fault != nil {
+			if m.entry.fatal = m.cluster.found(c); m.entry.fatal != nil {
 				return
 			}
 		}
 		m.members.begin(c)
 	case *command.Tick:
 		m.entry.ticked = true
-		m.entry.looks = m.entry.maxSteps / 2
-		m.runTimers(m.entry.leastSteps)
+		m.entry.scanBudget = m.entry.maxSteps / 2
+		m.runTimers(m.entry.minSteps)
 	case *command.Digest:
 		m.members.noteDigest(c)
 	case *command.NodeRoom:
@@ -402,8 +403,8 @@ func (m *Machine) changeSystem(c command.Command) {
 	}
 }
 
-// checkOperation is check for the commands of command/operate.go, and AccessPut.
-func (m *Machine) checkOperation(c command.Command, p *plan) verdict {
+// checkOperation continues check for the operator commands of command/operate.go and for AccessPut.
+func (m *Machine) checkOperation(c command.Command, p *plan) checkResult {
 	switch c := c.(type) {
 	case *command.AccessPut:
 		p.refusal = m.access.checkAccessPut(c)
@@ -433,10 +434,10 @@ func (m *Machine) checkOperation(c command.Command, p *plan) verdict {
 	if p.refusal != nil {
 		return refuse
 	}
-	return act
+	return proceed
 }
 
-// changeOperation is change for them, and for the system's.
+// changeOperation continues change for operator commands, and then for system commands.
 func (m *Machine) changeOperation(c command.Command, p *plan) {
 	var e command.Effect
 	switch c := c.(type) {
@@ -444,7 +445,7 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 		m.operator.changeAccessPut(c)
 		return
 	case *command.ConnClose:
-		m.sessions.oust(m.clients.conns[c.Target], refusal(command.CondForced, "an operator has closed the connection"))
+		m.sessions.forceClose(m.clients.conns[c.Target], refusal(command.CondForced, "an operator has closed the connection"))
 	case *command.SubscriptionChange:
 		e.Number = m.operator.changeSubscription(m.addresses.subscriptionByID[c.ID], c.Action)
 	case *command.SubscriptionCreate:
@@ -466,5 +467,5 @@ func (m *Machine) changeOperation(c command.Command, p *plan) {
 		return
 	}
 	request, kind := command.RequestOf(c)
-	m.entry.answer(nil, kind, *request, &e)
+	m.entry.reply(nil, kind, *request, &e)
 }
