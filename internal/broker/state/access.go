@@ -13,9 +13,9 @@ type accessControl struct {
 	cluster *clusterState
 
 	users          map[string]*user
-	roles, granted map[string]*access // of roles, and of users
-	guarded        bool               // a UserPut was applied once: connections need a user
-	userSeed       [32]byte           // of that UserPut
+	roles, granted map[string]*access // by role name, and by user name
+	requireUser    bool               // a user has been created, so connections need one
+	userSeed       [32]byte           // from the first UserPut
 	accounts       accounts
 
 	dirty dirtyAccess
@@ -29,28 +29,29 @@ type dirtyAccess struct {
 	sendClocks []*account
 }
 
-// levelAccess is the feature level that brought grants, events and the operators' commands. Below it every user is a
-// client of all addresses.
+// levelAccess is the feature level that introduced grants, events and operator commands. Below it, every user
+// is a client of all addresses.
 const levelAccess = 2
 
-// maxRoles bounds the roles of a cluster.
+// maxRoles limits the number of roles in a cluster.
 const maxRoles = 1000
 
-// access is what a user or a role was granted.
+// access is the stored record of everything granted to one user or role.
 type access struct {
-	object
+	persistence
 	AccessInfo
 }
 
-// AccessInfo is that, as admin shows it. Its slices are shared, and not to be changed.
+// AccessInfo describes the grants, roles, tokens and limits of a user or role. Its slices are shared, and must
+// not be modified.
 type AccessInfo struct {
 	command.Access
 	Subject command.Subject
-	// Revision is another one behind each change; 0: nothing was ever granted, or the role is built in.
+	// Revision changes with every update. It is 0 if nothing was ever granted, or if the role is built in.
 	Revision uint64
 }
 
-// accessOf is the table of roles, or that of users.
+// accessOf returns the table of roles if role is true, and otherwise the table of users.
 func (ac *accessControl) accessOf(role bool) map[string]*access {
 	if role {
 		return ac.roles
@@ -58,7 +59,7 @@ func (ac *accessControl) accessOf(role bool) map[string]*access {
 	return ac.granted
 }
 
-// Access is what a subject was granted; ok is false where there is no such user or role.
+// Access returns what a user or role has been granted. ok is false if it does not exist.
 func (m *Machine) Access(s command.Subject) (info AccessInfo, ok bool) {
 	return m.access.subjectInfo(s)
 }
@@ -79,12 +80,13 @@ func (ac *accessControl) subjectInfo(s command.Subject) (info AccessInfo, ok boo
 	return info, ok
 }
 
-// Roles are the names of all roles, the built-in ones first.
+// Roles returns the names of all roles, the built-in ones first.
 func (m *Machine) Roles() []string {
 	return append(sortedKeys(command.BuiltinRoles), sortedKeys(m.access.roles)...)
 }
 
-// Permit is all that a user may do; nil where there is no such user.
+// Permit returns a user's effective permissions, including those of its roles, or nil if the user does not
+// exist.
 func (m *Machine) Permit(user string) *command.Permit {
 	return m.access.permit(user)
 }
@@ -103,7 +105,8 @@ func (ac *accessControl) permit(user string) *command.Permit {
 	return p
 }
 
-// manages says that a connection may ask for the outcomes of other users (C3).
+// manages reports whether a connection's user may manage the cluster, which lets it ask for the outcomes of
+// other users' transactions (C3).
 func (ac *accessControl) manages(c *conn) bool {
 	return ac.permit(c.client.key.principal).Allows(command.RightManage, command.ClusterAddress)
 }
@@ -139,7 +142,7 @@ func (ac *accessControl) checkAccessPut(c *command.AccessPut) *command.Refusal {
 	return CheckAccess(&c.Access)
 }
 
-// CheckAccess refuses what no subject can be granted, in whatever state.
+// CheckAccess returns a refusal if a is invalid regardless of the state, and otherwise nil.
 func CheckAccess(a *command.Access) *command.Refusal {
 	if len(a.Grants) > command.MaxGrants || len(a.Roles) > command.MaxRoles || len(a.Tokens) > command.MaxTokens {
 		return refusal(command.CondInvalid, "at most %d grants, %d roles and %d tokens are possible", command.MaxGrants,
@@ -150,8 +153,8 @@ func CheckAccess(a *command.Access) *command.Refusal {
 			return refusal(command.CondInvalid, "the grant for %+.300q must include at least one of %s",
 				g.Pattern, command.AllRights)
 		}
-		if no := checkPattern(g.Pattern); no != nil {
-			return no
+		if refused := checkPattern(g.Pattern); refused != nil {
+			return refused
 		}
 	}
 	for _, t := range a.Tokens {
@@ -163,7 +166,7 @@ func CheckAccess(a *command.Access) *command.Refusal {
 	return nil
 }
 
-// usersOf are those whom a subject's access concerns, by name.
+// usersOf returns the sorted names of the users that a change to s affects.
 func (ac *accessControl) usersOf(s command.Subject) []string {
 	if !s.Role {
 		return []string{s.Name}
@@ -173,10 +176,10 @@ func (ac *accessControl) usersOf(s command.Subject) []string {
 	})
 }
 
-// grant gives a subject that has no access one, and returns its revision.
+// grant stores the access record of a subject that has none, and returns its revision.
 func (ac *accessControl) grant(s command.Subject, what command.Access) uint64 {
 	a := &access{
-		object{marked: true}, AccessInfo{
+		persistence{marked: true}, AccessInfo{
 			what, s,
 			command.IndexPlace(ac.entry.index, min(ac.entry.position, command.MaxPlace)),
 		},
@@ -186,7 +189,7 @@ func (ac *accessControl) grant(s command.Subject, what command.Access) uint64 {
 	return a.Revision
 }
 
-// dropAccess takes a subject's access away, and says whether it had any.
+// dropAccess deletes a subject's access record, and reports whether it had one.
 func (ac *accessControl) dropAccess(s command.Subject) bool {
 	a := ac.accessOf(s.Role)[s.Name]
 	if a == nil {
@@ -199,8 +202,9 @@ func (ac *accessControl) dropAccess(s command.Subject) bool {
 	return true
 }
 
-// keepRights is the step to levelAccess: the users of before go on with what they could do.
-func (ac *accessControl) keepRights() {
+// grantClientRole runs on the upgrade to levelAccess. It gives every existing user the client role, so that
+// none loses a permission.
+func (ac *accessControl) grantClientRole() {
 	for _, name := range sortedKeys(ac.users) {
 		ac.grant(command.Subject{Name: name}, command.Access{Roles: []string{command.RoleClient}})
 	}
@@ -210,19 +214,19 @@ func (ac *accessControl) flushAccess() {
 	for _, a := range ac.dirty.access {
 		key := append(putBools(appendKey(ac.writer.keyBuf[:0], ac.writer.group, keyAccess), a.Subject.Role),
 			a.Subject.Name...)
-		ac.writer.write(&a.object, key, func(dst []byte) []byte {
+		ac.writer.write(&a.persistence, key, func(dst []byte) []byte {
 			return command.AppendAccess(putUint(dst, a.Revision), &a.Access)
 		})
 	}
-	ac.dirty.access = emptied(ac.dirty.access)
+	ac.dirty.access = resetList(ac.dirty.access)
 }
 
 func (m *loader) accessRecord(k, v *fields) (err error) {
-	a := &access{object: object{stored: true}}
+	a := &access{persistence: persistence{stored: true}}
 	a.Subject.Role = k.byte() != 0
 	a.Subject.Name, a.Revision = string(k.take(len(k.b))), v.uint()
 	if a.Access, err = command.DecodeAccess(v.b); err != nil {
-		return stored(err)
+		return stateError(err)
 	}
 	m.access.accessOf(a.Subject.Role)[a.Subject.Name] = a
 	if q := a.Limits.Quotas; q != (command.Quotas{}) {

@@ -2,13 +2,14 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// An account adds up what one user takes from the cluster. The sums are not stored: each address and subscription names
-// its creator, and each message that counts names its sender, so Load adds them up again.
+// Quota accounting. An account adds up the resources that one user consumes. The sums are not stored: each
+// address and subscription records its creator, and each counted message its sender, so Load can recompute
+// them.
 //
-// A message counts only if its sender had a quota of stored bytes at the time. That keeps the bookkeeping off the path
-// of everybody else's messages.
+// A message is counted only if its sender had a stored-bytes quota when it was sent. Other users' messages pay
+// nothing for this bookkeeping.
 
-// account belongs to a name, and so outlives the deletion of its user.
+// account is the usage of one user name. It outlives the deletion of the user.
 type account struct {
 	name   string
 	slot   uint32
@@ -22,17 +23,18 @@ type account struct {
 	recent        sendCounter
 }
 
-// accounts has those of all users.
+// accounts holds the accounts of all users.
 type accounts struct {
 	byName map[string]*account
 	bySlot []*account
-	// payers has the slot of the account for each message that counts. It holds no pointers, like the slabs.
+	// payers maps the slab index of each counted message to the slot of its account. It holds no pointers, so
+	// the garbage collector need not scan it.
 	payers map[uint32]uint32
 }
 
 func newAccounts() accounts {
 	as := accounts{byName: make(map[string]*account), payers: make(map[uint32]uint32)}
-	as.of("") // of the broker and its operator, which have no quotas
+	as.of("") // the account of the broker and its operator, which has no quotas
 	return as
 }
 
@@ -57,7 +59,7 @@ func (as *accounts) find(user string) *account {
 // limited reports whether a quota can make the state refuse the user's sends.
 func (x *account) limited() bool { return x.quotas.Queues != 0 || x.quotas.StoredBytes != 0 }
 
-// payer returns x if the messages that its user sends now are to be counted, and nil otherwise.
+// payer returns x if its user's new messages must be counted, and nil otherwise.
 func (x *account) payer() *account {
 	if x.quotas.StoredBytes == 0 {
 		return nil
@@ -65,14 +67,14 @@ func (x *account) payer() *account {
 	return x
 }
 
-// charge counts a message of a against x.
+// charge counts the message mi of address a against x.
 func (as *accounts) charge(x *account, a *address, mi, size uint32) {
 	as.payers[mi] = x.slot
 	x.bytes += uint64(size)
 	a.charged++
 }
 
-// refund undoes charge, if the message counts at all.
+// refund undoes charge. It does nothing for a message that is not counted.
 func (as *accounts) refund(a *address, mi, size uint32) {
 	if x := as.payerOf(mi); x != nil {
 		delete(as.payers, mi)
@@ -81,7 +83,7 @@ func (as *accounts) refund(a *address, mi, size uint32) {
 	}
 }
 
-// detach forgets who pays for a message that is paged out. The message still counts.
+// detach drops the payers entry of a message that is being paged out. Its bytes still count.
 func (as *accounts) detach(mi uint32) { delete(as.payers, mi) }
 
 // attach undoes detach.
@@ -98,7 +100,7 @@ func (as *accounts) payerOf(mi uint32) *account {
 	return nil
 }
 
-// reserve counts the sends of a prepared transaction, because its commit cannot be refused.
+// reserve counts the sends of a prepared transaction in advance, because its commit cannot be refused.
 func (x *account) reserve(sends []command.TxSend) {
 	x.preparedTo.add(sends)
 	for i := range sends {
@@ -126,26 +128,27 @@ func (as *accounts) forgetQueues(a *address) {
 		a.creator = nil
 	}
 	for _, s := range a.subs {
-		if !s.dying {
+		if !s.deleting {
 			as.of(s.key.principal).queues--
 		}
 	}
 }
 
-// attributes reports whether the state records x as the creator of what it creates. It does so with or without a
-// quota, so that one that is set later finds the right count.
-func (ac *accessControl) attributes(x *account) bool {
+// recordsCreator reports whether new addresses and subscriptions are recorded as x's. That does not depend on x
+// having a quota, so that a quota that is set later starts from the right count.
+func (ac *accessControl) recordsCreator(x *account) bool {
 	return ac.cluster.since(command.Level3) && ac.users[x.name] != nil
 }
 
-// noteCreator counts a new address against the user that has created it.
+// noteCreator counts a new address against the user that created it.
 func (ac *accessControl) noteCreator(a *address, x *account) {
-	if ac.attributes(x) && countsAsQueue(a.name, a.routing()) {
+	if ac.recordsCreator(x) && countsAsQueue(a.name, a.routing()) {
 		a.setCreator(x)
 	}
 }
 
-// countsAsQueue is false for the topics that exist only for the sake of their subscriptions, which count themselves.
+// countsAsQueue reports whether an address counts against the quota of queues. Wildcard and event topics do
+// not: they exist only for their subscriptions, which are counted instead.
 func countsAsQueue(name string, routing command.Routing) bool {
 	return routing != command.Multicast || !command.IsWildcard(name) && !isEvents(name)
 }
@@ -161,7 +164,7 @@ func (ac *accessControl) creatorOf(c *command.QueueCreate, p *plan) *account {
 	return ac.accounts.of(c.User)
 }
 
-// reviewQuotas brings a user's account up to date after a change of its access.
+// reviewQuotas copies a user's quotas to its account after a change to its access record.
 func (ac *accessControl) reviewQuotas(user string) {
 	var now command.Quotas
 	if a := ac.granted[user]; a != nil {
@@ -177,15 +180,15 @@ func (ac *accessControl) reviewQuotas(user string) {
 	x.quotas = now
 }
 
-// Usage is how much of its limits a user has used.
+// Usage is a user's consumption of the resources that have limits.
 type Usage struct {
 	Connections, Queues int
-	// StoredBytes includes prepared sends. It and SendRate, the messages in the last full second, are only measured
-	// while the user has that quota.
+	// StoredBytes includes prepared sends. SendRate is the number of messages sent in the last full second.
+	// Each is measured only while the user has that quota.
 	StoredBytes, SendRate uint64
 }
 
-// Usage returns a user's usage at the civil time now, in ms.
+// Usage returns a user's usage. now is the current wall-clock time in ms.
 func (m *Machine) Usage(user string, now int64) Usage {
 	u := Usage{Connections: int(m.clients.connsOf[user])}
 	if x := m.access.accounts.byName[user]; x != nil {

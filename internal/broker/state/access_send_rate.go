@@ -2,39 +2,42 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// The quota "send-rate" refuses nothing: each gateway node slows the user's senders down by withholding credit. A node
-// sees only its own clients, so the state adds up the sends of all nodes and tells them how far ahead the user is.
+// The send-rate quota never refuses a message. Instead, each gateway node slows the user's senders down by
+// withholding credit. A node sees only its own clients, so the state adds up the sends from all nodes and tells
+// each how far the user is ahead of its rate.
 
 const (
 	nanosPerMilli  = 1_000_000
 	nanosPerSecond = 1000 * nanosPerMilli
 )
 
-// sendClock is the stored schedule of a user with a send rate. Times are uptime in ns.
+// sendClock is the stored schedule of a user with a send rate. Times are cluster uptime in ns.
 type sendClock struct {
-	object
-	// due is when the user would have sent all its messages at exactly its rate.
+	persistence
+	// due is when the user would have finished its sends so far, had it sent at exactly its rate.
 	due int64
-	// node passed on the last send; it is 0 for the admin API. Until sharedUntil, other nodes are taken to send too.
+	// node forwarded the last send; it is 0 for the admin API. Until sharedUntil, the user is assumed to be
+	// sending through several nodes.
 	node        command.NodeID
 	sharedUntil int64
 }
 
 // meterSends counts n messages of a user that has a send rate. c is nil if they came through the admin API.
 func (ac *accessControl) meterSends(x *account, c *conn, n int) {
-	k, now := &x.clock, ac.cluster.running*nanosPerMilli
+	k, now := &x.clock, ac.cluster.uptime*nanosPerMilli
 	cost := int64(n) * nanosPerSecond / int64(x.quotas.SendRate)
 	var node command.NodeID
 	if c != nil {
 		node = c.node
 	}
 	switched := node == 0 || node != k.node && k.due != 0
-	// The messages of a transaction were paced as they arrived, so their time may lie in the past.
+	// A transaction's messages were already paced as they arrived, so the time that they cost may lie in the
+	// past.
 	k.due, k.node, k.gone = max(k.due, now-cost)+cost, node, false
 	if switched {
 		k.sharedUntil = k.due + 2*max(cost, nanosPerSecond)
 	}
-	if now > k.sharedUntil { // a single node paces more exactly than the log can tell
+	if now > k.sharedUntil { // a single node paces its clients more precisely than the log can
 		k.due = min(k.due, now)
 	}
 	ac.markSendClock(x)
@@ -44,13 +47,13 @@ func (ac *accessControl) meterSends(x *account, c *conn, n int) {
 	}
 }
 
-// SendsAhead returns by how many ns a user is ahead of its send rate at the civil time now, in ms.
+// SendsAhead returns by how many ns a user is ahead of its send rate. now is the current wall-clock time in ms.
 func (m *Machine) SendsAhead(user string, now int64) int64 {
-	uptime := m.cluster.running + max(0, now-m.cluster.civil.now) // the log's own time stands still while nothing happens
+	uptime := m.cluster.uptime + max(0, now-m.cluster.wall.now) // the log's clocks advance only with entries
 	return max(0, m.access.accounts.find(user).clock.due-uptime*nanosPerMilli)
 }
 
-// resetSendClock forgets what a user has sent at its former rate.
+// resetSendClock discards the schedule that a user built up at its previous rate.
 func (ac *accessControl) resetSendClock(x *account) {
 	k := &x.clock
 	k.due, k.node, k.sharedUntil, k.gone = 0, 0, 0, true
@@ -69,15 +72,15 @@ func (k *sendClock) encode(dst []byte) []byte {
 
 func (ac *accessControl) flushSendClocks() {
 	for _, x := range ac.dirty.sendClocks {
-		ac.writer.write(&x.clock.object,
+		ac.writer.write(&x.clock.persistence,
 			append(appendKey(ac.writer.keyBuf[:0], ac.writer.group, keySendClock), x.name...), x.clock.encode)
 	}
-	ac.dirty.sendClocks = emptied(ac.dirty.sendClocks)
+	ac.dirty.sendClocks = resetList(ac.dirty.sendClocks)
 }
 
 func (m *loader) sendClock(k, v *fields) {
 	x := m.access.accounts.of(string(k.take(len(k.b))))
-	x.clock = sendClock{object{stored: true}, v.int(), command.NodeID(v.uint()), v.int()}
+	x.clock = sendClock{persistence{stored: true}, v.int(), command.NodeID(v.uint()), v.int()}
 }
 
 // sendCounter counts messages by the second, for display only. It is not stored.

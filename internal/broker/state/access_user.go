@@ -6,31 +6,31 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// maxUsers bounds the users of a cluster: all are kept in memory.
+// maxUsers limits the number of users, because all of them are kept in memory.
 const maxUsers = 10_000
 
-// leastIterations is the fewest rounds that keys may have been made with (RFC 7677).
-const leastIterations = 4096
+// minIterations is the lowest SCRAM iteration count that is accepted (RFC 7677).
+const minIterations = 4096
 
-// user is who may connect.
+// user is a name that may connect, with its credentials.
 type user struct {
-	object
+	persistence
 	name    string
 	keys    command.ScramKeys
-	changed int64 // civil time, ms
+	changed int64 // wall-clock time, in ms
 }
 
-// UserInfo is a user as the home checks it and admin shows it.
+// UserInfo describes a user, for authentication and for the admin API.
 type UserInfo struct {
 	Name string
 	Keys command.ScramKeys
-	// Changed is the civil time in ms of the last UserPut.
+	// Changed is the wall-clock time of the last UserPut, in ms.
 	Changed int64
 }
 
 func (u *user) info() UserInfo { return UserInfo{Name: u.name, Keys: u.keys, Changed: u.changed} }
 
-// User is the user of that name.
+// User returns the user with that name.
 func (m *Machine) User(name string) (UserInfo, bool) {
 	u := m.access.users[name]
 	if u == nil {
@@ -39,7 +39,7 @@ func (m *Machine) User(name string) (UserInfo, bool) {
 	return u.info(), true
 }
 
-// Users lists all users by name.
+// Users returns all users, sorted by name.
 func (m *Machine) Users() []UserInfo {
 	all := make([]UserInfo, 0, len(m.access.users))
 	for _, name := range sortedKeys(m.access.users) {
@@ -48,12 +48,12 @@ func (m *Machine) Users() []UserInfo {
 	return all
 }
 
-// UserSeed is what the salts of unknown users are derived from: random, alike on all
-// nodes, and told to nobody. Before the first user it is made of zeros.
+// UserSeed returns the secret from which the fake salts of unknown users are derived. It is random and equal on
+// all nodes, and must not be disclosed. It is zero until the first user is created.
 func (m *Machine) UserSeed() [32]byte { return m.access.userSeed }
 
-// validUser says whether a user may have that name. The home has prepared it; here only
-// what would do harm is refused.
+// validUser reports whether name is a valid user name. The node that proposed the command has already
+// normalized it, so only harmful names are rejected here.
 func validUser(name string) bool {
 	if name == "" || len(name) > command.MaxUserName || name == command.Anonymous || !utf8.ValidString(name) {
 		return false
@@ -77,9 +77,9 @@ func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) checkResult {
 		return p.refuse(refusal(command.CondNotAllowed,
 			"%.300q can't be the name of a user: 1 to %d bytes of UTF-8 without control characters, not %s", c.Name,
 			command.MaxUserName, command.Anonymous))
-	case !c.Keys.None() && c.Keys.Iterations < leastIterations:
+	case !c.Keys.None() && c.Keys.Iterations < minIterations:
 		return p.refuse(refusal(command.CondNotAllowed, "keys of %d iterations: at least %d are needed", c.Keys.Iterations,
-			leastIterations))
+			minIterations))
 	case u == nil && len(ac.users) >= maxUsers:
 		return p.refuse(refusal(command.CondLimit, "there are %d users, which is the limit", maxUsers))
 	}
@@ -87,8 +87,8 @@ func (ac *accessControl) checkUserPut(c *command.UserPut, p *plan) checkResult {
 }
 
 func (ac *accessControl) changeUserPut(c *command.UserPut) {
-	if !ac.guarded {
-		ac.guarded, ac.userSeed = true, c.Seed
+	if !ac.requireUser {
+		ac.requireUser, ac.userSeed = true, c.Seed
 		ac.dirty.seed = true
 	}
 	u := ac.users[c.Name]
@@ -96,7 +96,7 @@ func (ac *accessControl) changeUserPut(c *command.UserPut) {
 		u = &user{name: c.Name}
 		ac.users[c.Name] = u
 	}
-	u.keys, u.changed = c.Keys, ac.cluster.civil.now
+	u.keys, u.changed = c.Keys, ac.cluster.wall.now
 	ac.markUser(u)
 	ac.entry.emitReply(nil, command.EffectUser).Request = c.Request
 }
@@ -108,11 +108,11 @@ func (ac *accessControl) checkUserDelete(c *command.UserDelete, p *plan) checkRe
 	return proceed
 }
 
-// mayOpen says whether connections of principal are let in: its home has checked the
-// password, but the user may have been deleted meanwhile. Where no user was ever made
-// there is only ANONYMOUS, which --dev alone lets in.
+// mayOpen reports whether principal may open a connection. The gateway node has checked the password, but the
+// user may have been deleted since. A cluster that never had a user sees only ANONYMOUS, which nodes admit only
+// with --dev.
 func (ac *accessControl) mayOpen(principal string) bool {
-	return !ac.guarded || principal == command.Anonymous || ac.users[principal] != nil
+	return !ac.requireUser || principal == command.Anonymous || ac.users[principal] != nil
 }
 
 func (ac *accessControl) markUser(u *user) {
@@ -133,23 +133,24 @@ func (ac *accessControl) flushUsers() {
 		ac.writer.insert(ac.writer.keyBuf, ac.userSeed[:])
 	}
 	for _, u := range d.users {
-		ac.writer.write(&u.object, append(appendKey(ac.writer.keyBuf[:0], ac.writer.group, keyUser), u.name...), u.encode)
+		ac.writer.write(&u.persistence, append(appendKey(ac.writer.keyBuf[:0], ac.writer.group, keyUser), u.name...),
+			u.encode)
 	}
-	d.users = emptied(d.users)
+	d.users = resetList(d.users)
 }
 
 func (m *loader) user(k, v *fields) error {
-	u := &user{object: object{stored: true}, name: string(k.take(len(k.b))), changed: v.int()}
+	u := &user{persistence: persistence{stored: true}, name: string(k.take(len(k.b))), changed: v.int()}
 	keys, err := command.DecodeScramKeys(v.b)
 	if err != nil {
-		return stored(err)
+		return stateError(err)
 	}
 	u.keys = keys
 	m.access.users[u.name] = u
 	return nil
 }
 
-// deleteUser forgets a user with its permissions and quotas. The caller ends its connections.
+// deleteUser deletes a user with its permissions and quotas. The caller ends its connections.
 func (ac *accessControl) deleteUser(u *user) {
 	delete(ac.users, u.name)
 	ac.dropAccess(command.Subject{Name: u.name})

@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// addressTable holds the addresses and their subscriptions, and the lists of those that need attention at the end of
-// an entry. It knows nothing of the messages in them. jobs deletes and purges them.
+// addressTable holds the addresses and their subscriptions, and lists those that need attention at the end of
+// an entry. The messages themselves are in messageStore. Deleting and purging are done by the jobs component.
 type addressTable struct {
 	writer   *writer
 	entry    *entry
@@ -19,92 +19,94 @@ type addressTable struct {
 	access   *accessControl
 	branches *branchTable
 
-	bySlot      []*address // slot 0 is none, free slots are nil
+	bySlot      []*address // slot 0 is unused, and free slots are nil
 	freeAddress []uint32
 	byName      map[string]*address
 	byInc       map[command.Incarnation]*address
 	wildcards   wildcards
-	absences    absences
+	absent      absentOwners
 
-	subscriptions    []*subscription // of topics, by slot like bySlot
+	subscriptions    []*subscription // of topics; indexed by slot, like bySlot
 	freeSubscription []uint32
 	subscriptionByID map[uint64]*subscription
 	named            map[subscriptionKey]*subscription
 
-	holding  []*address      // full ones, whose senders get no credit
-	holdTurn uint64          // counts changes of holding
-	working  []*subscription // deletions and purges in progress, by id
-	touched  []*subscription // those that may have something to deliver
-	lapsing  []*address      // temporary and wildcard addresses that may have to be deleted
+	throttled   []*address      // full addresses, whose senders get no credit
+	throttleGen uint64          // incremented whenever throttled changes
+	cleanups    []*subscription // deletions and purges in progress, by ID
+	toDispatch  []*subscription // subscriptions that may have something to deliver
+	candidates  []*address      // temporary and wildcard addresses that may now be unused
 
 	dirty dirtyAddresses
 }
 
 // dirtyAddresses lists what the current entry has changed in addressTable, for flush to write.
 type dirtyAddresses struct {
-	pauses        []*pause
-	addresses     []*address
-	places        []*address
-	subscriptions []*subscription
-	positions     []*subscription
+	pauses           []*pause
+	addresses        []*address
+	addressPositions []*address
+	subscriptions    []*subscription
+	positions        []*subscription
 }
 
-// An address is a sequence of messages [4.9]. A message is stored once, under its number in the sequence; numbers are
-// never used twice within an incarnation. Who reads the address has a subscription, and a queue is an address with one.
+// An address is a queue or a topic: a sequence of messages. Each message is stored once, under its sequence
+// number. Numbers are never reused within an incarnation, which lasts from the creation of the address to its
+// deletion. Consumers read an address through a subscription, and a queue is simply an address with exactly
+// one.
 type address struct {
-	object
-	slot  uint32
-	inc   command.Incarnation
-	name  string
-	place object // the second record: lanes and the queue's position
-	// lanes are the numbers of the next message of each lane in use, in the order in which they are handed out. The
-	// usual lane is always there.
-	lanes []uint64
-	depth uint64 // messages, those of an unfinished purge included
-	bytes uint64
-	// dying: deleted; a job takes the messages away. Nobody can reach it any more.
-	dying bool
-	dead  bool // its name makes it a dead-letter queue
-	topic bool
-	// wildcard: a topic whose name has wildcards, to which others feed what they get.
-	wildcard bool
-	fed      []*address // where it is fed to, as of wildcards.generation fedAt
-	fedAt    uint64
-	// lapsing: stands in addressTable.lapsing.
-	lapsing bool
-	// queue is a queue's only subscription; a topic's has no links and hands out nothing: it is there for what concerns
-	// the address as a whole.
+	persistence
+	slot     uint32
+	inc      command.Incarnation
+	name     string
+	position persistence // the record of nextSeq and of the queue's cursors
+	// nextSeq holds the next sequence number of each priority in use, highest priority first. The default
+	// priority is always present.
+	nextSeq []uint64
+	depth   uint64 // number of messages, including purged ones that a job has yet to drop
+	bytes   uint64
+	// deleting is true once the address has been deleted. It is then unreachable, and a job removes its
+	// messages.
+	deleting bool
+	isDLQ    bool // the name starts with DeadLetterPrefix
+	topic    bool
+	// wildcard is true for a topic whose name is a pattern. It receives copies from the topics that match.
+	wildcard      bool
+	wildcardCache []*address // cached wildcard addresses that match this topic; valid while wildcardGen is current
+	wildcardGen   uint64
+	// candidate is true while the address is in addressTable.candidates.
+	candidate bool
+	// queue is a queue's only subscription. A topic has one too, without links or deliveries, which tracks the
+	// jobs on the address as a whole.
 	queue *subscription
 	topicAddress
-	rules rules  // of the policies of ruled: policyTable.rulesOf
-	ruled uint64 // policyTable.ruling then, 0: never
-	sweep *sweep // nil if none is under way
-	// holding: it stands in addressTable.holding.
-	holding bool
-	all     []*link // of all its subscriptions, those that have ended and still hold something too, by id
-	// temporary is set for a temporary queue or topic that isn't dying.
+	rules    rules  // cached; read it through policyTable.rulesOf
+	rulesGen uint64 // policyTable.generation when rules was cached, or 0
+	sweep    *sweep // nil if none is running
+	// throttled is true while the address is in addressTable.throttled.
+	throttled bool
+	allLinks  []*link // links of all its subscriptions, by ID, including ended ones that still hold deliveries
+	// temporary is set for a temporary or auto-delete address, until it is deleted.
 	temporary *temporary
-	creator   *account // whose quota of queues it counts against, or nil
+	creator   *account // the account whose quota of queues it counts against, or nil
 	charged   int      // how many of its messages count against a quota of stored bytes
-	pause     *pause   // nil: it hands out
+	pause     *pause   // nil unless delivery is paused
 	traffic   Traffic
-	// head and tail remember the chunks found last.
+	// head and tail cache the chunks that were last read and last appended to.
 	head, tail chunkMark
 }
 
 type chunkMark struct {
-	no    uint64
-	index uint32
+	number uint64
+	index  uint32
 }
 
-// DeadLetterPrefix begins the names of dead-letter queues.
+// DeadLetterPrefix starts the name of every default dead-letter queue.
 const DeadLetterPrefix = command.DeadLetterPrefix
 
 const maxName = command.MaxName
 
-// validName says whether a queue may have that name: 1–255 bytes of UTF-8 without
-// control characters or ::, not reserved. A dead-letter queue's name may be longer by its
-// prefix.
+// validName reports whether name is a valid address name: 1 to 255 bytes of UTF-8, without control characters
+// or "::", and not reserved. A dead-letter queue's name may be longer by the length of its prefix.
 func validName(name string) bool {
 	limit := command.NameLimit(name)
 	if name == "" || len(name) > limit || name[0] == '$' || command.IsTemporary(name) || !utf8.ValidString(name) ||
@@ -119,7 +121,7 @@ func validName(name string) bool {
 	return true
 }
 
-// routing is what the address is.
+// routing returns Multicast for a topic and Anycast for a queue.
 func (a *address) routing() command.Routing {
 	if a.topic {
 		return command.Multicast
@@ -127,15 +129,18 @@ func (a *address) routing() command.Routing {
 	return command.Anycast
 }
 
-// isDead says that a name is a dead-letter queue's.
-func isDead(name string) bool {
+// isDeadLetterName reports whether name has the form of a default dead-letter queue's name.
+func isDeadLetterName(name string) bool {
 	return len(name) > len(DeadLetterPrefix) && name[:len(DeadLetterPrefix)] == DeadLetterPrefix
 }
 
 func (a *address) info() QueueInfo {
 	s := a.queue
 	if a.topic {
-		q := QueueInfo{Name: a.name, Incarnation: a.inc, Topic: true, Depth: a.depth, Bytes: a.bytes, Subscriptions: a.living}
+		q := QueueInfo{
+			Name: a.name, Incarnation: a.inc, Topic: true, Depth: a.depth, Bytes: a.bytes,
+			Subscriptions: a.liveSubs,
+		}
 		for _, s := range a.subs {
 			q.InFlight += s.inFlight
 			q.Delayed += s.delayed
@@ -150,22 +155,22 @@ func (a *address) info() QueueInfo {
 	}
 }
 
-// addAddress makes the address of a new incarnation, with its queue. The name is free.
+// addAddress creates an address. No other address may have that name.
 func (ad *addressTable) addAddress(inc command.Incarnation, name string, routing command.Routing) *address {
-	a := &address{inc: inc, name: name, topic: routing == command.Multicast, lanes: []uint64{1}}
-	a.queue = &subscription{id: uint64(inc), address: a, lanes: []lane{{cursor: 1}}}
-	ad.placeAddress(a)
+	a := &address{inc: inc, name: name, topic: routing == command.Multicast, nextSeq: []uint64{1}}
+	a.queue = &subscription{id: uint64(inc), address: a, priorities: []priorityState{{cursor: 1}}}
+	ad.registerAddress(a)
 	ad.byName[name] = a
-	ad.policies.rulesOf(a) // see changeRules
-	ad.holdSenders(a)      // prepared sends may have filled it already
+	ad.policies.rulesOf(a) // jobs.changeRules relies on the cache being filled
+	ad.throttleIfFull(a)   // prepared sends may already fill it
 	ad.markAddress(a)
-	ad.markPlace(a)
+	ad.markAddressPosition(a)
 	return a
 }
 
-// placeAddress gives a a slot.
-func (ad *addressTable) placeAddress(a *address) {
-	a.dead = isDead(a.name)
+// registerAddress assigns a slot to a new or loaded address, and indexes it by incarnation.
+func (ad *addressTable) registerAddress(a *address) {
+	a.isDLQ = isDeadLetterName(a.name)
 	if n := len(ad.freeAddress); n > 0 {
 		a.slot = ad.freeAddress[n-1]
 		ad.freeAddress = ad.freeAddress[:n-1]
@@ -175,7 +180,7 @@ func (ad *addressTable) placeAddress(a *address) {
 		ad.bySlot = append(ad.bySlot, a)
 	}
 	ad.byInc[a.inc] = a
-	if a.wildcard = a.topic && command.IsWildcard(a.name); a.wildcard && !a.dying {
+	if a.wildcard = a.topic && command.IsWildcard(a.name); a.wildcard && !a.deleting {
 		ad.wildcards.add(a)
 	}
 }
@@ -189,7 +194,7 @@ func (ad *addressTable) unlist(a *address) {
 	ad.markAddress(a)
 }
 
-// forgetAddress forgets a deleted queue whose messages are gone.
+// forgetAddress removes a deleted address once its messages are gone.
 func (ad *addressTable) forgetAddress(a *address) {
 	if a.depth != 0 {
 		panic("state: a deleted queue still has messages")
@@ -202,5 +207,5 @@ func (ad *addressTable) forgetAddress(a *address) {
 		ad.forgetSubscription(s)
 	}
 	ad.markAddress(a)
-	ad.markPlace(a)
+	ad.markAddressPosition(a)
 }

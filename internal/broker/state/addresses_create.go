@@ -6,10 +6,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// madeIncarnation is the incarnation of a queue that no command asked for. Places of
-// an entry above those of its commands are for these; one entry makes few. At level 1 the place
-// of one that was deleted within the entry is given again.
-func (ad *addressTable) madeIncarnation() command.Incarnation {
+// autoIncarnation returns the incarnation for an address that is created as a side effect, such as a
+// dead-letter queue. It uses the entry's highest positions, counting down, which commands never use for IDs. At
+// feature level 1, the position of an address that was deleted within the same entry is reused.
+func (ad *addressTable) autoIncarnation() command.Incarnation {
 	for place := command.MaxPlace - ad.entry.autoIDs; place >= 0; place-- {
 		inc := command.Incarnation(command.IndexPlace(ad.entry.index, place))
 		if ad.byInc[inc] == nil {
@@ -23,8 +23,8 @@ func (ad *addressTable) madeIncarnation() command.Incarnation {
 }
 
 func (ad *addressTable) checkQueueCreate(c *command.QueueCreate, p *plan) checkResult {
-	if no := ad.refuseWildcard(c.Name); no != nil {
-		return p.refuse(no)
+	if refused := ad.refuseWildcard(c.Name); refused != nil {
+		return p.refuse(refused)
 	}
 	if p.address = ad.byName[c.Name]; p.address != nil {
 		if is := p.address.routing(); c.Routing != command.AnyRouting && c.Routing != is {
@@ -32,7 +32,7 @@ func (ad *addressTable) checkQueueCreate(c *command.QueueCreate, p *plan) checkR
 		}
 		return proceed
 	}
-	if c.Routing == command.Multicast && isDead(c.Name) {
+	if c.Routing == command.Multicast && isDeadLetterName(c.Name) {
 		return p.refuse(refusal(command.CondNotAllowed,
 			"%.300q can't be the name of a topic: it is reserved for a dead-letter queue", c.Name))
 	}
@@ -47,8 +47,8 @@ func (ad *addressTable) checkQueueCreate(c *command.QueueCreate, p *plan) checkR
 	if ad.entry.position > maxIDPosition {
 		return p.refuse(refusal(command.CondLimit, "too many commands in one entry; try again"))
 	}
-	if no := ad.addressOverQuota(ad.access.creatorOf(c, p), c.Name, c.Routing); no != nil {
-		return p.refuse(no)
+	if refused := ad.addressOverQuota(ad.access.creatorOf(c, p), c.Name, c.Routing); refused != nil {
+		return p.refuse(refused)
 	}
 	return proceed
 }
@@ -58,8 +58,8 @@ func (ad *addressTable) changeQueueCreate(c *command.QueueCreate, p *plan) {
 	a := p.address
 	if !existed {
 		inc := command.Incarnation(command.IndexPlace(ad.entry.index, ad.entry.position))
-		if p.conn != nil { // a client of the anonymous relay, or a browser
-			a = ad.addByUse(inc, c.Name, c.Routing, unused, p.conn.account)
+		if p.conn != nil { // created for a client of the anonymous relay, or for a browser
+			a = ad.autoCreate(inc, c.Name, c.Routing, neverUsed, p.conn.account)
 		} else {
 			a = ad.addAddress(inc, c.Name, c.Routing)
 			ad.access.noteCreator(a, ad.access.creatorOf(c, p))
@@ -69,7 +69,7 @@ func (ad *addressTable) changeQueueCreate(c *command.QueueCreate, p *plan) {
 	e.Request, e.Existed, e.Incarnation = c.Request, existed, a.inc
 }
 
-// checkQueue is for delete and purge.
+// checkQueue looks up the address that a command deletes, purges or pauses.
 func (ad *addressTable) checkQueue(name string, p *plan) checkResult {
 	if p.address = ad.byName[name]; p.address == nil {
 		return p.refuse(refusal(command.CondNotFound, "there is no queue %.300q", name))
@@ -77,14 +77,14 @@ func (ad *addressTable) checkQueue(name string, p *plan) checkResult {
 	return proceed
 }
 
-// work puts s among those with a job.
-func (ad *addressTable) work(s *subscription) {
-	if at, found := ad.jobOf(s); !found {
-		ad.working = slices.Insert(ad.working, at, s)
+// startCleanup queues a job that deletes or purges s.
+func (ad *addressTable) startCleanup(s *subscription) {
+	if at, found := ad.cleanupIndex(s); !found {
+		ad.cleanups = slices.Insert(ad.cleanups, at, s)
 	}
 }
 
-// jobOf is the place of s among those with a job, and whether it is there.
-func (ad *addressTable) jobOf(s *subscription) (at int, found bool) {
-	return slices.BinarySearchFunc(ad.working, s.id, func(x *subscription, id uint64) int { return compare(x.id, id) })
+// cleanupIndex returns the index of s in ad.cleanups, or where it would be inserted, and whether it is there.
+func (ad *addressTable) cleanupIndex(s *subscription) (at int, found bool) {
+	return slices.BinarySearchFunc(ad.cleanups, s.id, func(x *subscription, id uint64) int { return compare(x.id, id) })
 }

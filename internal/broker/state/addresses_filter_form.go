@@ -2,8 +2,9 @@ package state
 
 import "bytes"
 
-// A selector with NOT IN or NOT LIKE has one form up to feature level 2 and another, typed one from level 3. Attaching
-// with a different selector replaces a durable subscription and drops its messages, so the two must count as one.
+// typed reports whether the selector is in the typed form. A selector with NOT IN or NOT LIKE is encoded in one
+// form up to feature level 2, and in a typed form from level 3. Attaching with a different selector replaces a
+// durable subscription and drops its messages, so the two forms must compare as equal.
 
 func (f *filter) typed() bool { return f != nil && f.selector.Typed() }
 
@@ -15,7 +16,8 @@ func (f *filter) same(other *filter) bool {
 	return bytes.Equal(f.selector.AppendUntyped(nil), other.selector.AppendUntyped(nil))
 }
 
-// upgradeFilter gives a subscription the typed form of its selector, when a consumer attaches with that.
+// upgradeFilter switches a subscription to the typed form of its selector when a consumer attaches with that
+// form.
 func (ad *addressTable) upgradeFilter(s *subscription, wanted *filter) {
 	if wanted.typed() && !s.filter.typed() && s.filter.same(wanted) {
 		s.filter.encoded, s.filter.selector = wanted.encoded, wanted.selector

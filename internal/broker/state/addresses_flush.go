@@ -6,9 +6,9 @@ func (ad *addressTable) markAddress(a *address) {
 	}
 }
 
-func (ad *addressTable) markPlace(a *address) {
-	if a.place.mark() {
-		ad.dirty.places = append(ad.dirty.places, a)
+func (ad *addressTable) markAddressPosition(a *address) {
+	if a.position.mark() {
+		ad.dirty.addressPositions = append(ad.dirty.addressPositions, a)
 	}
 }
 
@@ -18,11 +18,12 @@ func (ad *addressTable) markSubscription(s *subscription) {
 	}
 }
 
-// markPosition is for what moves in a subscription: a queue's stands in its address's place.
+// markPosition notes that a subscription's cursors have changed. Those of a queue are stored in its address's
+// position record.
 func (ad *addressTable) markPosition(s *subscription) {
 	switch {
 	case s.slot == 0:
-		ad.markPlace(s.address)
+		ad.markAddressPosition(s.address)
 	case s.position.mark():
 		ad.dirty.positions = append(ad.dirty.positions, s)
 	}
@@ -31,19 +32,20 @@ func (ad *addressTable) markPosition(s *subscription) {
 func (ad *addressTable) flushAddresses() {
 	d := &ad.dirty
 	for _, a := range d.addresses {
-		ad.writer.write(&a.object, appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keyQueue, uint64(a.inc)), a.encode)
+		ad.writer.write(&a.persistence, appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keyQueue, uint64(a.inc)), a.encode)
 	}
-	for _, a := range d.places {
-		a.place.gone = a.gone
-		ad.writer.write(&a.place, appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keyPlace, uint64(a.inc)), a.encodePlace)
+	for _, a := range d.addressPositions {
+		a.position.gone = a.gone
+		ad.writer.write(&a.position, appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keyPlace, uint64(a.inc)),
+			a.encodePosition)
 	}
 	for _, s := range d.subscriptions {
-		ad.writer.write(&s.object, appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keySubscription, s.id), s.encode)
+		ad.writer.write(&s.persistence, appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keySubscription, s.id), s.encode)
 	}
 	for _, s := range d.positions {
 		s.position.gone = s.gone
 		ad.writer.write(&s.position, appendIDKey(ad.writer.keyBuf[:0], ad.writer.group, keyPosition, s.id), s.encodePosition)
 	}
-	d.addresses, d.places = emptied(d.addresses), emptied(d.places)
-	d.subscriptions, d.positions = emptied(d.subscriptions), emptied(d.positions)
+	d.addresses, d.addressPositions = resetList(d.addresses), resetList(d.addressPositions)
+	d.subscriptions, d.positions = resetList(d.subscriptions), resetList(d.positions)
 }

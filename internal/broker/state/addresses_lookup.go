@@ -2,8 +2,8 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// usableTarget reports whether a policy's dead-letter or expiry address names a queue that exists or can be created.
-// Before level 3 that included names that no client can attach to.
+// usableTarget reports whether a policy's dead-letter or expiry address names a queue that exists or can be
+// created. Below feature level 3, that includes names to which no client can attach.
 func (ad *addressTable) usableTarget(name string) bool {
 	if to := ad.byName[name]; name == "" || to != nil && to.topic {
 		return false
@@ -19,31 +19,33 @@ func (ad *addressTable) deadLetters(a *address) string {
 	return a.defaultDeadLetters()
 }
 
-// keepsDead reports whether a is its own dead-letter queue, so that its messages cannot become dead letters.
-func (ad *addressTable) keepsDead(a *address) bool { return ad.deadLetters(a) == a.name }
+// isOwnDLQ reports whether a is its own dead-letter queue, so that its messages cannot be dead-lettered.
+func (ad *addressTable) isOwnDLQ(a *address) bool { return ad.deadLetters(a) == a.name }
 
 // queueNamed returns the queue with that name, which it creates if necessary.
 func (ad *addressTable) queueNamed(name string) *address {
 	if a := ad.byName[name]; a != nil {
 		return a
 	}
-	return ad.addAddress(ad.madeIncarnation(), name, command.Anycast)
+	return ad.addAddress(ad.autoIncarnation(), name, command.Anycast)
 }
 
-// notAs refuses an address that isn't what it is taken for.
-func (ad *addressTable) notAs(a *address, routing command.Routing) *command.Refusal {
+// checkRouting refuses a queue where the client expects a topic, and the reverse.
+func (ad *addressTable) checkRouting(a *address, routing command.Routing) *command.Refusal {
 	if is := a.routing(); routing != command.AnyRouting && routing != is {
 		return ad.cluster.storedRefusal(command.CondNotAllowed, textWrongKind, a.name, is, routing)
 	}
 	return nil
 }
 
-// usable says why an address that isn't there can't be made by using it, by a link or a message; nil where it can.
-// Names stand in ASCII alone: refusals are kept with the numbers of sends, and what else is printable depends on the
-// toolchain [4.3].
-func (ad *addressTable) usable(name string, routing command.Routing, create bool) *command.Refusal {
+// checkAutoCreate returns why an address that does not exist cannot be created by attaching or sending to it,
+// or nil if it can.
+//
+// The texts quote names in ASCII (%+q). Refusals of numbered sends are stored, and the set of printable
+// non-ASCII characters differs between Go versions.
+func (ad *addressTable) checkAutoCreate(name string, routing command.Routing, create bool) *command.Refusal {
 	switch {
-	case routing == command.Multicast && isDead(name):
+	case routing == command.Multicast && isDeadLetterName(name):
 		return ad.cluster.storedRefusal(command.CondNotAllowed, textDeadLetterTopic, name)
 	case command.IsTemporary(name):
 		return ad.cluster.storedRefusal(command.CondNotFound, textNoTemporary, name)
@@ -58,43 +60,46 @@ func (ad *addressTable) usable(name string, routing command.Routing, create bool
 	return nil
 }
 
-// missingAddress is the detail of a refused SenderOpen: nil unless the address is absent and was not to be created.
+// missingAddress returns the detail for a refused SenderOpen. It is nil unless the address does not exist and
+// the client did not ask to create it.
 func (ad *addressTable) missingAddress(c *command.SenderOpen) any {
 	if c.Create || c.Address == "" || ad.byName[c.Address] != nil || command.IsWildcard(c.Address) {
 		return nil
 	}
-	return &command.AddressMissing{Uncreatable: ad.usable(c.Address, c.Routing, true)}
+	return &command.AddressMissing{Uncreatable: ad.checkAutoCreate(c.Address, c.Routing, true)}
 }
 
-// drops reports whether a message is dropped, because its temporary address is gone and its sender allows that.
-func (ad *addressTable) drops(inc command.Incarnation, name string, allowed bool) bool {
+// dropsSend reports whether a message is dropped without an error, because its temporary address is gone and
+// its sender allows that.
+func (ad *addressTable) dropsSend(inc command.Incarnation, name string, allowed bool) bool {
 	return allowed && inc == 0 && command.IsTemporary(name) && ad.byName[name] == nil && ad.cluster.since(command.Level4)
 }
 
-// target finds where a message goes, or says why it doesn't. Neither: the send makes its address.
-func (ad *addressTable) target(
+// resolveTarget returns the address of a send, or the reason why it is refused. If both results are nil, the
+// send will create the address.
+func (ad *addressTable) resolveTarget(
 	inc command.Incarnation, name string, routing command.Routing, create bool, size int,
 ) (*address, *command.Refusal) {
 	if size > maxMessage {
 		return nil, refusal(command.CondTooLarge, "a message of %d bytes; the limit is %d", size, maxMessage)
 	}
 	if inc != 0 {
-		if a := ad.byInc[inc]; a != nil && !a.dying && !a.wildcard {
+		if a := ad.byInc[inc]; a != nil && !a.deleting && !a.wildcard {
 			return a, nil
 		}
 		return nil, refusal(command.CondDeleted, "the queue that the link was attached to was deleted; attach again")
 	}
-	if no := ad.refuseWildcard(name); no != nil {
-		return nil, no
+	if refused := ad.refuseWildcard(name); refused != nil {
+		return nil, refused
 	}
 	if a := ad.byName[name]; a != nil {
-		return a, ad.notAs(a, routing)
+		return a, ad.checkRouting(a, routing)
 	}
-	return nil, ad.usable(name, routing, create)
+	return nil, ad.checkAutoCreate(name, routing, create)
 }
 
-// relayed is where a message goes whose target was found, or will be made now.
-func (ad *addressTable) relayed(
+// findOrCreate returns the address of a send that resolveTarget has accepted, and creates it if necessary.
+func (ad *addressTable) findOrCreate(
 	inc command.Incarnation, name string, routing command.Routing, sender *account,
 ) *address {
 	if inc != 0 {
@@ -103,5 +108,5 @@ func (ad *addressTable) relayed(
 	if a := ad.byName[name]; a != nil {
 		return a
 	}
-	return ad.addByUse(ad.madeIncarnation(), name, routing, unused, sender)
+	return ad.autoCreate(ad.autoIncarnation(), name, routing, neverUsed, sender)
 }

@@ -7,26 +7,27 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// pause is the key that says of an address, or one of its subscriptions, that it hands nothing out.
+// pause is the record that stops delivery from an address, or from one of its subscriptions.
 type pause struct {
-	object
+	persistence
 	inc          command.Incarnation
-	subscription uint64 // 0: all
+	subscription uint64 // 0 for the whole address
 }
 
 func (ad *addressTable) setPaused(a *address, paused bool) {
 	if a.pause != nil && !paused {
-		ad.touchAll(a)
+		ad.requestDispatchAll(a)
 	}
-	a.pause = ad.pauseOf(a.pause, a.inc, 0, paused)
+	a.pause = ad.updatePause(a.pause, a.inc, 0, paused)
 }
 
 func (ad *addressTable) pauseSubscription(s *subscription, paused bool) {
-	s.pause = ad.pauseOf(s.pause, s.address.inc, s.id, paused)
+	s.pause = ad.updatePause(s.pause, s.address.inc, s.id, paused)
 }
 
-// pauseOf is what takes the place of x; nil is no pause.
-func (ad *addressTable) pauseOf(x *pause, inc command.Incarnation, subscription uint64, paused bool) (next *pause) {
+// updatePause creates or deletes a pause record as needed, and returns the record that replaces x. A nil record
+// means "not paused".
+func (ad *addressTable) updatePause(x *pause, inc command.Incarnation, subscription uint64, paused bool) (next *pause) {
 	switch {
 	case paused == (x != nil):
 		return x
@@ -48,13 +49,13 @@ func (ad *addressTable) flushPauses() {
 		if x.subscription != 0 {
 			key = binary.BigEndian.AppendUint64(key, x.subscription)
 		}
-		ad.writer.write(&x.object, key, func(dst []byte) []byte { return append(dst, 1) })
+		ad.writer.write(&x.persistence, key, func(dst []byte) []byte { return append(dst, 1) })
 	}
-	ad.dirty.pauses = emptied(ad.dirty.pauses)
+	ad.dirty.pauses = resetList(ad.dirty.pauses)
 }
 
-// wildcardsOf are the addresses with wildcards that get what a topic of that name does. Events go to those alone that
-// ask for events: # needs another right.
+// wildcardsOf returns the wildcard addresses that match the topic with that name. Events go only to patterns
+// that name the event prefix, because reading them needs a permission that subscribing to # does not.
 func (ad *addressTable) wildcardsOf(name string) []*address {
 	all := ad.wildcards.matching(name)
 	if !isEvents(name) {

@@ -2,7 +2,8 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// queuesOf counts what a user has created, and the addresses that its prepared transactions will create.
+// queuesOf counts the addresses and subscriptions that a user has created, and the addresses that its prepared
+// transactions will create.
 func (ad *addressTable) queuesOf(x *account) int {
 	n := x.queues
 	for _, name := range sortedKeys(x.preparedTo) {
@@ -32,14 +33,14 @@ func (ad *addressTable) addressOverQuota(x *account, name string, routing comman
 	return ad.queuesOverQuota(x, x.newQueues(name, routing))
 }
 
-// consumerOverQuota checks the address and the subscription that a consumer creates.
+// consumerOverQuota checks that a user may create the address and subscription that a new consumer needs.
 func (ad *addressTable) consumerOverQuota(c *command.LinkOpen, p *plan) *command.Refusal {
 	x, n := p.conn.account, 0
 	topic := c.Routing == command.Multicast
 	switch {
 	case c.Dynamic == command.DynamicTopic:
 		n, topic = 1, true
-	case c.Dynamic != command.DynamicNone: // checkDynamic has done it
+	case c.Dynamic != command.DynamicNone: // checkDynamic has already checked the quota
 		return nil
 	case p.address == nil:
 		n = x.newQueues(c.Address, c.Routing)

@@ -6,7 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// keyOf is the identity of a subscription of a connection's.
+// keyOf returns the key under which connection c finds the subscription s.
 func keyOf(c *conn, s *command.Subscription) subscriptionKey {
 	key := subscriptionKey{principal: c.client.key.principal, name: s.Name, durable: s.Durable}
 	if !s.Global {
@@ -15,22 +15,24 @@ func keyOf(c *conn, s *command.Subscription) subscriptionKey {
 	return key
 }
 
-// wanted is what a consumer asks for, without what means nothing.
-func wanted(s command.Subscription) command.Subscription {
+// effectiveOptions returns the options that a consumer asked for, without those that apply only to named
+// subscriptions if it is unnamed.
+func effectiveOptions(s command.Subscription) command.Subscription {
 	if !s.Named() {
 		return command.Subscription{NoLocal: s.NoLocal}
 	}
 	return s
 }
 
-// maxSubscriptions bounds the subscriptions of a topic.
+// maxSubscriptions limits the number of subscriptions of one topic.
 const maxSubscriptions = 100_000
 
-// checkSubscribe finds which subscription a consumer of a topic reads: an identity's, or none yet. It may have to be
-// replaced (replace).
+// checkSubscribe decides which subscription a new consumer of a topic reads. It sets p.subscription if a
+// matching one exists, p.replace if one with that name has other settings and must be replaced, and neither if
+// a new one is needed.
 func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Refusal {
 	is := &c.Subscription
-	if p.address != nil && p.address.living >= maxSubscriptions {
+	if p.address != nil && p.address.liveSubs >= maxSubscriptions {
 		return refusal(command.CondLimit, "topic %q has %d subscriptions, which is the limit; delete some",
 			c.Address, maxSubscriptions)
 	}
@@ -49,9 +51,9 @@ func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Re
 	if s == nil {
 		return nil
 	}
-	if s.address == p.address && s.is == *is && s.filter.same(p.filter) {
+	if s.address == p.address && s.options == *is && s.filter.same(p.filter) {
 		if c.NoTakeOver && !is.Shared && s.attached() > 0 {
-			return alreadyRead(s)
+			return refuseSecondConsumer(s)
 		}
 		p.subscription = s
 		return nil
@@ -61,8 +63,9 @@ func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Re
 			"subscription %q is in use with another topic, selector, no-local or sharing: close its consumers first",
 			s.fullName())
 	}
-	// Jakarta Messaging 3.1, 8.3.4: no reason to begin anew, which would cost it its messages
-	if s.is.Shared != is.Shared {
+	// Replacing the subscription would drop its messages. Jakarta Messaging 3.1, section 8.3.4, does not allow
+	// that merely because the sharing differs.
+	if s.options.Shared != is.Shared {
 		return refusal(command.CondNotAllowed, "subscription %q exists, and a shared and an unshared one can't have the "+
 			"same name: use another name, or unsubscribe first", s.fullName())
 	}
@@ -70,7 +73,8 @@ func (ad *addressTable) checkSubscribe(c *command.LinkOpen, p *plan) *command.Re
 	return nil
 }
 
-// checkFind finds the subscription that a consumer without an address means: JMS ends a durable subscription so.
+// checkFind finds the durable subscription for a consumer that gives no address. JMS clients attach like this
+// in order to unsubscribe.
 func (ad *addressTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal {
 	is := c.Subscription
 	is.Durable = true
@@ -85,14 +89,14 @@ func (ad *addressTable) checkFind(c *command.LinkOpen, p *plan) *command.Refusal
 	return nil
 }
 
-// newSubscription adds a subscription that gets what is published from now on.
+// newSubscription creates a subscription that receives the messages published from now on.
 func (ad *addressTable) newSubscription(
 	a *address, key subscriptionKey, is command.Subscription, f *filter,
 ) *subscription {
 	s := &subscription{id: command.IndexPlace(ad.entry.index, ad.entry.position), address: a}
-	s.key, s.is, s.filter = key, is, f
-	for _, next := range a.lanes {
-		s.lanes = append(s.lanes, lane{cursor: next})
+	s.key, s.options, s.filter = key, is, f
+	for _, next := range a.nextSeq {
+		s.priorities = append(s.priorities, priorityState{cursor: next})
 	}
 	ad.addSubscription(s)
 	ad.markSubscription(s)
@@ -100,7 +104,7 @@ func (ad *addressTable) newSubscription(
 	return s
 }
 
-// addSubscription gives a topic's subscription a slot and its places.
+// addSubscription registers a new or loaded subscription of a topic.
 func (ad *addressTable) addSubscription(s *subscription) {
 	if n := len(ad.freeSubscription); n > 0 {
 		s.slot = ad.freeSubscription[n-1]
@@ -112,80 +116,81 @@ func (ad *addressTable) addSubscription(s *subscription) {
 	}
 	ad.subscriptionByID[s.id] = s
 	a := s.address
-	a.subs = append(a.subs, s) // ids rise
-	s.goneBytes = a.publishedBytes
-	if s.is.NoLocal {
+	a.subs = append(a.subs, s) // stays sorted, because IDs rise
+	s.releasedBytes = a.publishedBytes
+	if s.options.NoLocal {
 		a.noLocal = append(a.noLocal, s)
 	}
-	if s.over() {
+	if s.unreachable() {
 		return
 	}
-	a.living++
+	a.liveSubs++
 	ad.access.accounts.of(s.key.principal).queues++
-	if s.is.Named() && !s.ending {
+	if s.options.Named() && !s.ending {
 		ad.named[s.key] = s
 	}
 }
 
-// endSubscription frees a subscription's identity; it goes with its last link.
+// endSubscription frees a subscription's name at once. The subscription itself is deleted with its last link.
 func (ad *addressTable) endSubscription(s *subscription) {
 	if ad.named[s.key] == s {
 		delete(ad.named, s.key)
 	}
-	ad.unhold(s)
+	ad.unpin(s)
 	if !s.ending {
 		s.ending = true
 		ad.markSubscription(s)
 	}
-	ad.release(s)
+	ad.deleteIfUnused(s)
 }
 
-// release ends a topic's subscription that isn't to outlive its last link.
-func (ad *addressTable) release(s *subscription) {
-	if s.slot == 0 || s.refs > 0 || s.over() || s.is.Durable && !s.ending || s.holder != nil {
+// deleteIfUnused deletes a topic's subscription that has no links and nothing else to keep it alive. If
+// messages are still pending for it, a job releases them first.
+func (ad *addressTable) deleteIfUnused(s *subscription) {
+	if s.slot == 0 || s.refs > 0 || s.unreachable() || s.options.Durable && !s.ending || s.pinnedBy != nil {
 		return
 	}
 	if ad.named[s.key] == s {
 		delete(ad.named, s.key)
 	}
 	a := s.address
-	a.living--
+	a.liveSubs--
 	ad.access.accounts.of(s.key.principal).queues--
-	s.left = s.fresh() + s.deliveries
-	s.dying, s.turn = true, 0
+	s.remaining = s.unread() + s.deliveries
+	s.deleting, s.lastLink = true, 0
 	ad.pauseSubscription(s, false)
 	ad.dropGroups(s)
 	ad.entry.steps++
-	if s.left == 0 {
+	if s.remaining == 0 {
 		ad.forgetSubscription(s)
 		return
 	}
-	s.returned, s.picky, s.doomed, s.count, s.delayed = nil, nil, nil, 0, 0
-	for i, next := range a.lanes {
-		s.lanes[i] = lane{cursor: s.lanes[i].cursor, from: firstOf(next), to: next}
+	s.returned, s.restricted, s.purgedReturns, s.numReturned, s.delayed = nil, nil, nil, 0, 0
+	for i, next := range a.nextSeq {
+		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: firstOf(next), purgeTo: next}
 	}
 	ad.markSubscription(s)
 	ad.markPosition(s)
-	ad.work(s)
+	ad.startCleanup(s)
 }
 
-// forgetSubscription forgets a topic's subscription for which nothing is pending.
+// forgetSubscription removes a topic's subscription that has no pending messages.
 func (ad *addressTable) forgetSubscription(s *subscription) {
 	a := s.address
 	same := func(x *subscription) bool { return x == s }
 	a.subs = slices.DeleteFunc(a.subs, same)
 	a.noLocal = slices.DeleteFunc(a.noLocal, same)
-	ad.working = slices.DeleteFunc(ad.working, same)
+	ad.cleanups = slices.DeleteFunc(ad.cleanups, same)
 	s.gone = true
 	ad.subscriptions[s.slot] = nil
 	ad.freeSubscription = append(ad.freeSubscription, s.slot)
 	delete(ad.subscriptionByID, s.id)
-	ad.lapse(a)
+	ad.considerDeletion(a)
 	ad.markSubscription(s)
 	ad.markPosition(s)
 }
 
-// subscription reads a topic's subscription, or where it stands.
+// subscription loads a topic's subscription or its position record.
 func (m *loader) subscription(kind byte, k, v *fields) error {
 	id := k.be64()
 	if kind == keyPosition {
@@ -197,22 +202,22 @@ func (m *loader) subscription(kind byte, k, v *fields) error {
 		m.position(s, v)
 		return nil
 	}
-	s := &subscription{object: object{stored: true}, id: id}
+	s := &subscription{persistence: persistence{stored: true}, id: id}
 	if s.address = m.addresses.byInc[command.Incarnation(v.uint())]; s.address == nil {
 		return missing("the topic")
 	}
 	flags := v.byte()
-	s.dying, s.ending = flags&1 != 0, flags&2 != 0
-	s.is = command.Subscription{
+	s.deleting, s.ending = flags&1 != 0, flags&2 != 0
+	s.options = command.Subscription{
 		Durable: flags&4 != 0, Shared: flags&8 != 0, Global: flags&16 != 0, NoLocal: flags&32 != 0, Name: v.string(),
 	}
-	s.key = subscriptionKey{principal: v.string(), container: v.string(), name: s.is.Name, durable: s.is.Durable}
+	s.key = subscriptionKey{principal: v.string(), container: v.string(), name: s.options.Name, durable: s.options.Durable}
 	if flags&64 != 0 {
 		c := m.clients.conns[command.ConnID(v.uint())]
 		if c == nil {
 			return missing("the connection")
 		}
-		s.holdBy(c, v.byte()&1 != 0)
+		s.pin(c, v.byte()&1 != 0)
 	}
 	var text string
 	if flags&128 != 0 {
@@ -220,7 +225,7 @@ func (m *loader) subscription(kind byte, k, v *fields) error {
 	}
 	var err error
 	if s.filter, err = newFilter(v.b); err != nil {
-		return stored(err)
+		return stateError(err)
 	}
 	if v.b = nil; s.filter != nil {
 		s.filter.text = text

@@ -2,66 +2,69 @@ package state
 
 import "slices"
 
-// A subscription is a cursor and the set of what was handed out: each
-// message below the cursor of its lane has a delivery, held by a link or given back, or is gone.
-// Exception: those of an unfinished purge have none. From the cursor on messages wait that have no delivery; the others
-// there were taken from among them, by links with selectors.
+// A subscription is one reader's view of an address: a cursor for each priority, and a set of deliveries.
+//
+// A message before the cursor either has a delivery, which a link holds or has returned, or is gone. The
+// exception is a purged message that a job has yet to drop. A message at or after the cursor is waiting unless
+// it has a delivery, for example because a link with a selector took it out of order.
 type subscription struct {
-	object           // a topic's; a queue's is its address's
-	position  object // the second record: turn and lanes
-	topicPart        // zero of a queue's
-	pause     *pause // its own, beside its address's; nil: none
-	id        uint64 // a queue's is its address's incarnation
-	address   *address
-	lanes     []lane // of each of the address's
-	// returned are the numbers of messages given back; they go out before the cursor,
-	// in their place (C11). Where links have selectors it has old entries besides: count says how many are true.
-	returned seqHeap
-	count    int
-	// picky are those given back that some link must not get [3.9], by their order.
-	picky []pickyMessage
-	// doomed are those given back before a purge, whose job is under way: a heap of each purge, the oldest first.
-	doomed    []doomedHeap
-	purgeGen  uint32  // rises with each purge; older given-back ones are doomed
-	links     []*link // not ended, attached or in grace, by id
-	ready     []*link // of those, the ones with an allowance, by id
-	filtered  []*link // of links, the ones with a selector, by id
-	groups    *groups // nil before the first message of a group
-	turn      uint64  // id of the link that got the last message
-	delayed   uint64  // not those from before a purge
-	inFlight  uint64
-	heldBytes uint64 // of the messages in flight
-	idle      idleHeap
-	returning int // links whose return job is under way: nothing is handed out (C11)
-	// touched: stands in addressTable.touched.
-	touched bool
+	persistence                   // used for a topic; a queue is stored with its address
+	position          persistence // the record of lastLink and priorities
+	topicSubscription             // zero for a queue
+	pause             *pause      // nil unless this subscription itself is paused
+	id                uint64      // for a queue, the incarnation of its address
+	address           *address
+	priorities        []priorityState // parallel to address.nextSeq
+	// returned holds the numbers of the messages that links have returned. They are delivered again in their
+	// original order, ahead of the cursor (C11). Removal is lazy, so the heap may have stale entries;
+	// numReturned counts the valid ones.
+	returned    seqHeap
+	numReturned int
+	// restricted holds, in delivery order, the returned messages that some link has marked undeliverable-here.
+	restricted []restrictedMessage
+	// purgedReturns holds the returned messages that a purge job has yet to drop: one heap for each purge,
+	// oldest first.
+	purgedReturns []purgedHeap
+	purgeGen      uint32  // incremented by each purge; a delivery returned in an earlier generation is purged
+	links         []*link // live links, whether attached or in their grace period, by ID
+	ready         []*link // live links that have credit, by ID
+	filtered      []*link // live links that have a selector, by ID
+	groups        *groups // nil until the first grouped message
+	lastLink      uint64  // ID of the link that got the last message, for round-robin
+	delayed       uint64  // delayed messages, not counting purged ones
+	inFlight      uint64
+	heldBytes     uint64 // of the messages in flight
+	idle          idleHeap
+	returning     int // links whose deliveries a job is returning; dispatch waits for them to keep the order (C11)
+	// needsDispatch is true while the subscription is in addressTable.toDispatch.
+	needsDispatch bool
 }
 
-// doomedHeap is what a purge found given back: a purge takes the heap as it is, however much there is to do of the one
-// before [4.2].
-type doomedHeap struct {
-	gen     uint32 // the subscription's purgeGen before it
+// purgedHeap holds the messages that were in subscription.returned at the time of a purge. Each purge takes
+// over the heap as it is, which costs constant time even if the previous purge has not finished.
+type purgedHeap struct {
+	gen     uint32 // the subscription's purgeGen before the purge
 	numbers seqHeap
 }
 
-// pickyMessage is a message that waits and that some link must not get: a copy of its
-// delivery's exclusions, so that passing over it looks nothing up.
-type pickyMessage struct {
-	seq  uint64
-	wish exclusions
+// restrictedMessage is a waiting message that some links must not receive. It carries a copy of its delivery's
+// exclusions, so that skipping it needs no lookup.
+type restrictedMessage struct {
+	seq      uint64
+	excluded exclusions
 }
 
-func (p pickyMessage) compare(seq uint64) int { return byOrder(p.seq, seq) }
+func (p restrictedMessage) compare(seq uint64) int { return byOrder(p.seq, seq) }
 
-// waiting counts the messages that nobody holds, without those of a purge.
+// waiting counts the messages that are ready for delivery, which excludes held, delayed and purged ones.
 func (s *subscription) waiting() uint64 {
-	n := s.fresh()
-	for i := range s.lanes {
-		if ln := &s.lanes[i]; s.slot != 0 && ln.cursor < ln.to {
-			n -= min(n, ln.to-ln.cursor)
+	n := s.unread()
+	for i := range s.priorities {
+		if pr := &s.priorities[i]; s.slot != 0 && pr.cursor < pr.purgeTo {
+			n -= min(n, pr.purgeTo-pr.cursor)
 		}
 	}
-	return n + uint64(s.count+len(s.picky))
+	return n + uint64(s.numReturned+len(s.restricted))
 }
 
 // attached counts the links that are on a connection.
@@ -74,30 +77,30 @@ func (s *subscription) attached() (n int) {
 	return n
 }
 
-// over says that nobody can reach the subscription any more.
-func (s *subscription) over() bool { return s.dying || s.address.dying }
+// unreachable reports whether the subscription or its address has been deleted.
+func (s *subscription) unreachable() bool { return s.deleting || s.address.deleting }
 
-// touch makes the end of the entry look whether s has something to hand out.
-func (ad *addressTable) touch(s *subscription) {
-	if !s.touched && !s.over() {
-		s.touched = true
-		ad.touched = append(ad.touched, s)
+// requestDispatch makes the end of the entry check whether s has something to deliver.
+func (ad *addressTable) requestDispatch(s *subscription) {
+	if !s.needsDispatch && !s.unreachable() {
+		s.needsDispatch = true
+		ad.toDispatch = append(ad.toDispatch, s)
 	}
 }
 
-// touchAll is touch for each subscription of an address.
-func (ad *addressTable) touchAll(a *address) {
+// requestDispatchAll calls requestDispatch for each subscription of a.
+func (ad *addressTable) requestDispatchAll(a *address) {
 	if !a.topic {
-		ad.touch(a.queue)
+		ad.requestDispatch(a.queue)
 	}
 	for _, s := range a.subs {
-		ad.touch(s)
+		ad.requestDispatch(s)
 	}
 }
 
-// swapTouched replaces the list of subscriptions that may have something to deliver, and returns the old list.
-func (ad *addressTable) swapTouched(list []*subscription) (old []*subscription) {
-	old, ad.touched = ad.touched, list
+// swapToDispatch replaces ad.toDispatch with list, and returns the old list.
+func (ad *addressTable) swapToDispatch(list []*subscription) (old []*subscription) {
+	old, ad.toDispatch = ad.toDispatch, list
 	return old
 }
 
@@ -108,22 +111,22 @@ func (ad *addressTable) unname(s *subscription) {
 	}
 }
 
-// endWork takes s off the list of subscriptions with a job.
-func (ad *addressTable) endWork(s *subscription) {
-	ad.working = slices.DeleteFunc(ad.working, func(x *subscription) bool { return x == s })
+// endCleanup removes s from ad.cleanups.
+func (ad *addressTable) endCleanup(s *subscription) {
+	ad.cleanups = slices.DeleteFunc(ad.cleanups, func(x *subscription) bool { return x == s })
 }
 
-// cancelWork is endWork for all subscriptions of an address.
-func (ad *addressTable) cancelWork(a *address) {
-	ad.working = slices.DeleteFunc(ad.working, func(x *subscription) bool { return x.address == a })
+// cancelCleanups removes all subscriptions of a from ad.cleanups.
+func (ad *addressTable) cancelCleanups(a *address) {
+	ad.cleanups = slices.DeleteFunc(ad.cleanups, func(x *subscription) bool { return x.address == a })
 }
 
-// dropGroups forgets all groups of a subscription that is over.
+// dropGroups forgets all message groups of a deleted subscription.
 func (ad *addressTable) dropGroups(s *subscription) {
 	if s.groups == nil {
 		return
 	}
-	if n := len(s.groups.known.heap); n > 0 {
+	if n := len(s.groups.byAge.heap); n > 0 {
 		ad.totals.groupsKnown -= n
 		ad.writer.deleteUnder(keyGroup, s.id)
 	}

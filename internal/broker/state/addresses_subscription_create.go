@@ -6,10 +6,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// maxSubscriptionName bounds the name of a subscription, and the container ID that an operator gives one, in bytes.
+// maxSubscriptionName limits the name of a subscription, and the container ID that an operator gives it, in
+// bytes.
 const maxSubscriptionName = 4096
 
-// createdAs returns the identity and the options of the subscription that c asks for.
+// createdAs returns the key and the options of the subscription that c asks for.
 func createdAs(c *command.SubscriptionCreate) (subscriptionKey, command.Subscription) {
 	return subscriptionKey{principal: c.User, container: c.Container, name: c.Name, durable: true},
 		command.Subscription{Durable: true, Shared: c.Shared, Global: c.Container == "", Name: c.Name}
@@ -38,14 +39,14 @@ func (ad *addressTable) checkSubscriptionCreate(c *command.SubscriptionCreate, p
 	}
 	key, is := createdAs(c)
 	switch s := ad.named[key]; {
-	case s != nil && s.address == p.address && s.is == is && s.filter.same(p.filter):
+	case s != nil && s.address == p.address && s.options == is && s.filter.same(p.filter):
 		p.subscription = s
 		return nil
 	case s != nil:
 		return refusal(command.CondPrecondition,
 			"subscription %q of topic %q exists with another topic, selector or sharing: "+
 				"use another name, or delete it first", s.fullName(), s.address.name)
-	case p.address.living >= maxSubscriptions:
+	case p.address.liveSubs >= maxSubscriptions:
 		return refusal(command.CondLimit, "topic %q has %d subscriptions, which is the limit; delete some",
 			c.Topic, maxSubscriptions)
 	case ad.entry.position > maxIDPosition:

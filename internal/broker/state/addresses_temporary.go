@@ -10,24 +10,27 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// maxTemporary bounds the temporary nodes of one connection: they all go in the entry that ends it [4.2].
+// maxTemporary limits the temporary addresses of one connection, because the entry that ends it deletes them
+// all.
 const maxTemporary = 1024
 
-// temporary is what a temporary queue or topic has besides. Only the connection that owns it may consume from it,
-// anybody may send to it. It goes, with all its messages, when its lifetime is over, or with its connection. A dying
-// one has none of this any more. An address that goes by a policy (command.AutoDelete) has this too, but no owner.
+// temporary is the extra state of a temporary queue or topic. Any client may send to such an address, but only
+// the connection that owns it may consume from it. It is deleted with all its messages when its lifetime or its
+// connection ends.
+//
+// An address that a policy auto-deletes has this state too, but no owner.
 type temporary struct {
-	owner  *conn    // nil: nobody's, or its owner is absent
-	absent *absence // set while a named one waits for its client
-	maker  uint32   // number of the link that made it, 0: that is gone
-	until  command.Lifetime
-	// senders are those attached to it, by connection and number: they are told when it goes.
+	owner       *conn        // nil for an auto-delete address, and while the owner is absent
+	absent      *absentOwner // set while a named temporary address waits for its client
+	creatorLink uint32       // number of the link that created it, or 0 if that link has ended
+	lifetime    command.Lifetime
+	// senders are the attached sender links, by connection and link number. They are notified of the deletion.
 	senders []*sender
 }
 
-// temporaryName is the name of a new temporary node of that kind: its incarnation, and what those who don't have the
-// cluster's seed can't guess. It derives from the log alone, and tells the histories of a restored cluster apart, whose
-// incarnations may be equal.
+// temporaryName returns the name of a new temporary address: its incarnation, and a hash that cannot be guessed
+// without the cluster's seed. The name depends only on the log. The hash includes the timeline, because
+// incarnations can repeat after a restore.
 func (ad *addressTable) temporaryName(kind command.Dynamic, inc command.Incarnation) string {
 	prefix := command.TemporaryQueuePrefix
 	if kind == command.DynamicTopic {
@@ -35,13 +38,13 @@ func (ad *addressTable) temporaryName(kind command.Dynamic, inc command.Incarnat
 	}
 	b := append([]byte(prefix), ad.access.userSeed[:]...)
 	b = append(b, ad.cluster.id[:]...)
-	b = binary.BigEndian.AppendUint16(b, ad.cluster.history)
+	b = binary.BigEndian.AppendUint16(b, ad.cluster.timeline)
 	b = binary.BigEndian.AppendUint64(b, uint64(inc))
 	sum := sha256.Sum256(b)
 	return fmt.Sprintf("%s%016x-%x", prefix, uint64(inc), sum[:8])
 }
 
-// checkDynamic checks the making of a temporary node.
+// checkDynamic checks a request to create a temporary address, which AMQP calls a dynamic node.
 func (ad *addressTable) checkDynamic(
 	kind command.Dynamic, until command.Lifetime, address string, c *conn,
 ) *command.Refusal {
@@ -61,7 +64,7 @@ func (ad *addressTable) checkDynamic(
 	return ad.queuesOverQuota(c.account, 1)
 }
 
-// checkOwner refuses consumers of other connections.
+// checkOwner refuses access to a temporary address that c does not own.
 func checkOwner(a *address, c *conn) *command.Refusal {
 	if a != nil && a.owned() && (a.temporary.owner != c || c == nil) {
 		return refusal(command.CondLocked, "%s belongs to another connection, and only that one may receive from it", a.name)
@@ -69,35 +72,37 @@ func checkOwner(a *address, c *conn) *command.Refusal {
 	return nil
 }
 
-// owned says that an address is a connection's temporary node.
+// owned reports whether a is a temporary address with an owner, as opposed to an ordinary or auto-delete
+// address.
 func (a *address) owned() bool {
 	return a.temporary != nil && (a.temporary.owner != nil || a.temporary.absent != nil)
 }
 
 // autoDeletes reports whether an address was created under auto-delete and has been used.
 func (a *address) autoDeletes() bool {
-	return a.temporary != nil && !a.owned() && a.temporary.maker != unused
+	return a.temporary != nil && !a.owned() && a.temporary.creatorLink != neverUsed
 }
 
-// The maker of an address that is nobody's: unused says that it has had neither a link nor a message yet, and stays
-// until then.
-const unused = 1
+// neverUsed is the value of temporary.creatorLink for an auto-delete address that has had neither a link nor a
+// message yet. Such an address is not deleted, although it is empty.
+const neverUsed = 1
 
-// addByUse makes an address of a name because a client uses it: by a link (maker 0), or without one (unused).
-func (ad *addressTable) addByUse(
-	inc command.Incarnation, name string, routing command.Routing, maker uint32, user *account,
+// autoCreate creates an address because a client uses its name. creatorLink is 0 if a link is attaching to it,
+// and otherwise neverUsed.
+func (ad *addressTable) autoCreate(
+	inc command.Incarnation, name string, routing command.Routing, creatorLink uint32, user *account,
 ) *address {
 	a := ad.addAddress(inc, name, routing)
 	ad.access.noteCreator(a, user)
 	if !a.wildcard && ad.policies.rulesOf(a).autoDelete {
-		a.temporary = &temporary{until: command.UntilUnlinkedAndEmpty, maker: maker}
+		a.temporary = &temporary{lifetime: command.UntilUnlinkedAndEmpty, creatorLink: creatorLink}
 	}
 	return a
 }
 
-// addTemporary makes a temporary queue or topic.
+// addTemporary creates a temporary queue or topic with a generated name.
 func (ad *addressTable) addTemporary(
-	inc command.Incarnation, c *conn, maker uint32, kind command.Dynamic, until command.Lifetime,
+	inc command.Incarnation, c *conn, creatorLink uint32, kind command.Dynamic, until command.Lifetime,
 ) *address {
 	routing := command.Anycast
 	if kind == command.DynamicTopic {
@@ -107,28 +112,29 @@ func (ad *addressTable) addTemporary(
 	if !c.freeReplies(kind) {
 		ad.access.noteCreator(a, c.account)
 	}
-	a.own(c, maker, until)
+	a.own(c, creatorLink, until)
 	return a
 }
 
-// addNamedTemporary makes a temporary queue or topic that no link has made, so it lasts as long as its connection.
+// addNamedTemporary creates a temporary queue or topic that the client has named. No link created it, so it
+// lasts as long as its connection.
 func (ad *addressTable) addNamedTemporary(inc command.Incarnation, name string, c *conn) {
 	a := ad.addAddress(inc, name, command.TemporaryRouting(name))
 	ad.access.noteCreator(a, c.account)
 	a.own(c, 0, command.UntilClosed)
 }
 
-// own makes a a temporary node of c.
-func (a *address) own(c *conn, maker uint32, until command.Lifetime) {
-	a.temporary = &temporary{owner: c, maker: maker, until: until}
-	c.temporary = append(c.temporary, a) // incarnations rise
+// own makes c the owner of the temporary address a.
+func (a *address) own(c *conn, creatorLink uint32, until command.Lifetime) {
+	a.temporary = &temporary{owner: c, creatorLink: creatorLink, lifetime: until}
+	c.temporary = append(c.temporary, a) // stays sorted, because incarnations rise
 }
 
 func compareSenders(a, b *sender) int {
 	return cmp.Or(cmp.Compare(a.conn.id, b.conn.id), cmp.Compare(a.number, b.number))
 }
 
-// joinTemporary notes that x sends to a, which is temporary.
+// joinTemporary attaches the sender x to the temporary address a.
 func (x *sender) joinTemporary(a *address) {
 	x.address = a
 	t := a.temporary
@@ -142,66 +148,68 @@ func (ad *addressTable) leaveTemporary(x *sender) {
 		return
 	}
 	t := x.address.temporary
-	ad.lapse(x.address)
+	ad.considerDeletion(x.address)
 	if at, found := slices.BinarySearchFunc(t.senders, x, compareSenders); found {
 		t.senders = slices.Delete(t.senders, at, at+1)
 	}
 	x.address = nil
 }
 
-// lapse has the end of the entry look whether a's time is over: a link, a subscription or its last message has gone.
-func (ad *addressTable) lapse(a *address) {
+// considerDeletion is called when a loses a link, a subscription or its last message. It makes the end of the
+// entry check whether a should be deleted.
+func (ad *addressTable) considerDeletion(a *address) {
 	t := a.temporary
-	if t != nil && t.owner == nil && t.maker == unused {
-		t.maker = 0
+	if t != nil && t.owner == nil && t.creatorLink == neverUsed {
+		t.creatorLink = 0
 		ad.markAddress(a)
 	}
-	if !a.lapsing && (a.wildcard || t != nil && t.until != command.UntilClosed) {
-		a.lapsing = true
-		ad.lapsing = append(ad.lapsing, a)
+	if !a.candidate && (a.wildcard || t != nil && t.lifetime != command.UntilClosed) {
+		a.candidate = true
+		ad.candidates = append(ad.candidates, a)
 	}
 }
 
-// over says that the lifetime of a temporary node is, though its connection lives.
-func (t *temporary) over(a *address) bool {
-	unlinked, empty := len(a.all)+len(t.senders) == 0, a.depth == 0
-	switch t.until {
+// lifetimeEnded reports whether a temporary address meets the deletion condition of its lifetime policy.
+func (t *temporary) lifetimeEnded(a *address) bool {
+	unlinked, empty := len(a.allLinks)+len(t.senders) == 0, a.depth == 0
+	switch t.lifetime {
 	case command.UntilUnlinked:
 		return unlinked
 	case command.UntilEmpty:
-		return t.maker == 0 && empty
+		return t.creatorLink == 0 && empty
 	case command.UntilUnlinkedAndEmpty:
 		return unlinked && empty
-	case command.UntilClosed: // endMaker
+	case command.UntilClosed: // jobs.endCreatorLink handles it
 	}
 	return false
 }
 
-// lapsed says that an address has to go: a temporary one whose lifetime is over, or one with wildcards that has no
-// subscription. One that is nobody's stays while it has a durable subscription, or the policy no longer wants it gone.
-func (ad *addressTable) lapsed(a *address) bool {
+// shouldDelete reports whether a must be deleted: a temporary address whose lifetime has ended, or a wildcard
+// address without subscriptions. An auto-delete address stays while it has subscriptions or prepared sends, or
+// if its policy no longer asks for auto-delete.
+func (ad *addressTable) shouldDelete(a *address) bool {
 	t := a.temporary
 	switch {
-	case a.dying:
+	case a.deleting:
 		return false
 	case a.wildcard:
 		return len(a.subs) == 0
 	}
-	if t == nil || !t.over(a) {
+	if t == nil || !t.lifetimeEnded(a) {
 		return false
 	}
-	return t.owner != nil || t.maker != unused && a.living == 0 && ad.policies.rulesOf(a).autoDelete &&
+	return t.owner != nil || t.creatorLink != neverUsed && a.liveSubs == 0 && ad.policies.rulesOf(a).autoDelete &&
 		ad.branches.reservedAt(a).messages == 0
 }
 
-// checkMaker refuses to attach a link in the place of the one that made the node that it is to be attached to, which
-// would go with that.
-func checkMaker(p *plan, name string, sender bool) *command.Refusal {
+// checkCreatorLink refuses a link that would replace the link that created its temporary address. Ending the
+// old link would delete the address to which the new one attaches.
+func checkCreatorLink(p *plan, name string, sender bool) *command.Refusal {
 	if p.address == nil || p.address.temporary == nil || p.address.temporary.owner != p.conn || p.session == nil {
 		return nil
 	}
-	maker := p.address.temporary.maker
-	l, x := p.conn.links[maker], p.conn.senders[maker]
+	creatorLink := p.address.temporary.creatorLink
+	l, x := p.conn.links[creatorLink], p.conn.senders[creatorLink]
 	if !sender && l != nil && p.session.links[name] == l ||
 		sender && x != nil && x.stream != nil && p.session.streams[name] == x.stream {
 		return refusal(command.CondIllegalState,
@@ -211,11 +219,12 @@ func checkMaker(p *plan, name string, sender bool) *command.Refusal {
 	return nil
 }
 
-// clearLapsing empties the list that lapse fills, and takes deleted subscriptions out of touched.
-func (ad *addressTable) clearLapsing() {
-	ad.lapsing = emptied(ad.lapsing)
-	ad.touched = slices.DeleteFunc(ad.touched, func(s *subscription) bool {
-		s.touched = !s.over()
-		return !s.touched
+// clearCandidates empties the list that considerDeletion fills, and removes deleted subscriptions from
+// ad.toDispatch.
+func (ad *addressTable) clearCandidates() {
+	ad.candidates = resetList(ad.candidates)
+	ad.toDispatch = slices.DeleteFunc(ad.toDispatch, func(s *subscription) bool {
+		s.needsDispatch = !s.unreachable()
+		return !s.needsDispatch
 	})
 }

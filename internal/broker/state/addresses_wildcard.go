@@ -10,28 +10,30 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
 
-// Who subscribes to a name with wildcards reads an address of that name, a topic that nobody sends to: what is sent to
-// any other topic that matches is fed to it in the same step. So its subscriptions are like any others, and those of
-// one name share their messages. The body of such a message is stored once, wherever it was first, as those of dead
-// letters are. The address is made by its first subscription and goes with its last.
+// A subscription to a pattern belongs to a wildcard address: a topic that is named after the pattern, and to
+// which clients cannot send. Each message sent to a matching topic is also added to the wildcard address, in
+// the same entry. Wildcard subscriptions therefore work like any others, and those with the same pattern share
+// their messages. The body is stored only once, under the first address that receives it.
+//
+// A wildcard address is created with its first subscription and deleted with its last.
 
 const (
-	// maxWildcards bounds the addresses with wildcards: a new one is compared with all others.
+	// maxWildcards limits the number of wildcard addresses, because a new one is compared with all others.
 	maxWildcards = 10_000
-	// maxOverlap bounds how many others have a topic in common with a new one. A message is fed to each that matches,
-	// in one step: so they are one more at most [4.9].
+	// maxOverlap limits how many existing patterns a new one may overlap. That bounds the work of a send, which
+	// adds its message to every matching wildcard address at once.
 	maxOverlap = 100
 )
 
-// wildcards finds the addresses with wildcards that a topic's name matches. It is derived: nothing of it is stored.
+// wildcards finds the wildcard addresses that match a topic's name. It is rebuilt on load, and not stored.
 type wildcards struct {
 	index pattern.Index[*address]
 	all   []*address // by incarnation
-	// generation changes with all, so that topics know whether what they remember holds.
+	// generation rises whenever all changes, which invalidates the matches that topics have cached.
 	generation uint64
 }
 
-// add makes an address one of those that are fed.
+// add registers a wildcard address.
 func (w *wildcards) add(a *address) {
 	w.index.Put(a.name, a)
 	at, _ := slices.BinarySearchFunc(w.all, a, compareAddresses)
@@ -57,7 +59,7 @@ func (w *wildcards) matching(name string) []*address {
 	return found
 }
 
-// checkWildcard checks a consumer's address that has wildcards.
+// checkWildcard checks that the wildcard address that a consumer asks for exists or can be created.
 func (ad *addressTable) checkWildcard(c *command.LinkOpen) *command.Refusal {
 	switch {
 	case !command.IsWildcard(c.Address) || ad.byName[c.Address] != nil:
@@ -88,7 +90,7 @@ func (ad *addressTable) checkWildcard(c *command.LinkOpen) *command.Refusal {
 	return nil
 }
 
-// refuseWildcard refuses what is for one address alone.
+// refuseWildcard refuses a pattern where a single address is required.
 func (ad *addressTable) refuseWildcard(name string) *command.Refusal {
 	if command.IsWildcard(name) {
 		return ad.cluster.storedRefusal(command.CondNotAllowed, textWildcard, name)
@@ -96,25 +98,26 @@ func (ad *addressTable) refuseWildcard(name string) *command.Refusal {
 	return nil
 }
 
-// feeds are the addresses that get what a topic does.
-func (ad *addressTable) feeds(a *address) []*address {
+// wildcardTargets returns the wildcard addresses that also receive the messages sent to a.
+func (ad *addressTable) wildcardTargets(a *address) []*address {
 	w := &ad.wildcards
 	if len(w.all) == 0 || !a.topic || a.wildcard || a.owned() {
 		return nil
 	}
-	if a.fedAt != w.generation { // no steps: a restart has forgotten it
-		a.fed, a.fedAt = ad.wildcardsOf(a.name), w.generation
+	// costs no steps, because a restarted node has an empty cache and must count the same
+	if a.wildcardGen != w.generation {
+		a.wildcardCache, a.wildcardGen = ad.wildcardsOf(a.name), w.generation
 	}
-	return a.fed
+	return a.wildcardCache
 }
 
-// takers are the addresses that store what is sent to a.
-func (ad *addressTable) takers(a *address) iter.Seq[*address] {
+// destinations yields a, and then the wildcard addresses that also receive its messages.
+func (ad *addressTable) destinations(a *address) iter.Seq[*address] {
 	return func(yield func(*address) bool) {
 		if !yield(a) {
 			return
 		}
-		for _, to := range ad.feeds(a) {
+		for _, to := range ad.wildcardTargets(a) {
 			if !yield(to) {
 				return
 			}
@@ -122,9 +125,9 @@ func (ad *addressTable) takers(a *address) iter.Seq[*address] {
 	}
 }
 
-// wanted says whether a message from there would stay at a, or at an address that a is fed to.
+// wanted reports whether a or one of its wildcard targets would keep a message from that client.
 func (ad *addressTable) wanted(a *address, from *clientKey) bool {
-	for to := range ad.takers(a) {
+	for to := range ad.destinations(a) {
 		if to.wants(from) {
 			return true
 		}

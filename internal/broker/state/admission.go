@@ -5,8 +5,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// admission checks limits and quotas and puts messages into addresses. That includes dead letters and expired or
-// evicted messages that are forwarded. It has no data of its own.
+// admission checks limits and quotas, and adds messages to addresses. That includes dead letters, and expired
+// or evicted messages that are forwarded. It has no data of its own.
 type admission struct {
 	entry     *entry
 	cluster   *clusterState
@@ -20,34 +20,36 @@ type admission struct {
 }
 
 // Every message enters an address through admit, whether a client sent it or it comes from another address.
-// docs/messaging/message-states.md gives the rules. Limits are the one rule that is applied earlier
-// (admission_capacity.go, admission_quota.go), because a change cannot fail.
+// docs/messaging/message-states.md gives the rules. Only limits and quotas are applied earlier, in the check
+// step (admission_capacity.go, admission_quota.go), because admit runs in the change step and cannot fail.
 
-// arrival is a message on its way into an address.
-type arrival struct {
+// incoming is a message on its way into an address.
+type incoming struct {
 	head     msgcodec.Head
 	rawHead  []byte
 	size     uint32 // of the whole message, in bytes
 	priority uint8
-	group    uint32 // its groupCode
+	group    uint32 // see groupCodeOf
 	// payload is the whole message if it came with this entry, and nil otherwise.
 	payload []byte
-	// body is where its body is stored. If it is zero, admit stores the body and sets it.
-	body origin
-	// history is the overlay of a message that comes from another address, and nil for one that was sent.
-	history []byte
-	// expires and due are the moments that the message itself asks for, or 0.
+	// body is the location of its stored body. If it is zero, admit stores the body and sets it.
+	body bodyLocation
+	// overlay holds the annotations of a message that comes from another address, including its past deaths. It
+	// is nil for a message that a client sent.
+	overlay []byte
+	// expires and due are the expiry and delivery times that the message itself asks for, or 0. See
+	// wallClock.after for their encoding.
 	expires, due int64
 	from         *clientKey // nil if no client sent it
 	// payer is the user whose quota of stored bytes the message counts against, or nil.
 	payer *account
-	// only is the one subscription of a topic that gets the message. It is nil if all do.
+	// only is the single subscription of a topic that gets the message, or nil if all do.
 	only *subscription
 }
 
-// read fills in the arrival of a message that a client or an operator has sent. It works in place because it is on the
-// path of every send, where copying the struct shows in profiles.
-func (in *arrival) read(payload []byte, now *civilTime) {
+// read fills in the fields for a message that a client or an operator has sent. It works in place because it
+// runs for every send, and copying the struct shows in profiles.
+func (in *incoming) read(payload []byte, now *wallClock) {
 	in.head, in.size, in.payload = msgcodec.SplitHead(payload), uint32(len(payload)), payload
 	in.rawHead, in.priority, in.group = payload[:in.head.Size], in.head.Priority(), groupCodeOf(&in.head)
 	in.expires = expiryOf(&in.head, now)
@@ -56,23 +58,23 @@ func (in *arrival) read(payload []byte, now *civilTime) {
 	}
 }
 
-// storeSend admits a sent message to a and to the wildcard addresses that a feeds. It reports whether any of them keeps
-// the message: a topic keeps nothing that no subscription wants.
+// storeSend admits a sent message to a and to a's wildcard targets. It reports whether any of them keeps the
+// message, which a topic does only if a subscription wants it.
 func (am *admission) storeSend(a *address, payload []byte, from *clientKey, payer *account) (stays bool) {
-	fed := am.addresses.feeds(a)
-	if a.topic && a.living == 0 {
+	fed := am.addresses.wildcardTargets(a)
+	if a.topic && a.liveSubs == 0 {
 		am.entry.steps++
 		if len(fed) == 0 {
 			return false
 		}
 	}
-	in := arrival{from: from, payer: payer}
-	in.read(payload, &am.cluster.civil)
-	if !a.topic || a.living > 0 {
+	in := incoming{from: from, payer: payer}
+	in.read(payload, &am.cluster.wall)
+	if !a.topic || a.liveSubs > 0 {
 		stays = am.admit(a, &in)
 	}
 	for _, to := range fed {
-		if to.living > 0 && am.admit(to, &in) {
+		if to.liveSubs > 0 && am.admit(to, &in) {
 			stays = true
 		}
 	}
@@ -81,12 +83,12 @@ func (am *admission) storeSend(a *address, payload []byte, from *clientKey, paye
 
 // admit appends a message to a and applies a's TTL, delay and last-value rules. It returns false if a is a topic and
 // no subscription wants the message.
-func (am *admission) admit(a *address, in *arrival) (stays bool) {
+func (am *admission) admit(a *address, in *incoming) (stays bool) {
 	mi := am.appendMessage(a, in)
 	if !a.topic {
-		am.addresses.touch(a.queue)
+		am.addresses.requestDispatch(a.queue)
 	}
-	if in.history != nil && !am.cluster.uniformAdmission() {
+	if in.overlay != nil && !am.cluster.uniformAdmission() {
 		return true
 	}
 	am.store.startLifetime(a, mi, in)
@@ -99,39 +101,40 @@ func (am *admission) admit(a *address, in *arrival) (stays bool) {
 		am.backlog.admitValue(a, mi, &in.head)
 	}
 	if len(am.policies.list) > 0 {
-		am.addresses.holdSenders(a)
+		am.addresses.throttleIfFull(a)
 	}
 	return stays
 }
 
-// appendMessage gives a message the next number of its priority in a, and returns its index.
-func (am *admission) appendMessage(a *address, in *arrival) uint32 {
-	at := am.backlog.laneOf(a, in.priority)
-	mi := am.store.putMessage(a, a.lanes[at], in.size)
+// appendMessage stores a message under the next sequence number of its priority, and returns its slab index.
+func (am *admission) appendMessage(a *address, in *incoming) uint32 {
+	at := am.backlog.ensurePriority(a, in.priority)
+	mi := am.store.putMessage(a, a.nextSeq[at], in.size)
 	if in.body.inc == 0 {
-		in.body = origin{a.inc, a.lanes[at], a.topic}
+		in.body = bodyLocation{a.inc, a.nextSeq[at], a.topic}
 	} else {
 		am.store.messages.at(mi).size |= flagMoved
-		am.store.keepOrigin(mi, in.body)
+		am.store.setBodyRef(mi, in.body)
 	}
-	if in.history != nil {
+	if in.overlay != nil {
 		am.store.messages.at(mi).size |= flagOverlay
-		am.store.keepOverlay(am.store.overlays, mi, in.history)
+		am.store.keepOverlay(am.store.overlays, mi, in.overlay)
 	}
 	am.store.keepHead(mi, in.rawHead, in.group)
 	if in.payer != nil {
 		am.access.accounts.charge(in.payer, a, mi, in.size)
 	}
-	a.lanes[at]++
-	am.addresses.markPlace(a)
+	a.nextSeq[at]++
+	am.addresses.markAddressPosition(a)
 	am.store.markCreated(mi, in.payload)
 	am.entry.steps++
 	return mi
 }
 
-// movable reports whether an operator can take a queue's message. Nobody can know of one that this entry has brought.
+// movable reports whether an operator may move or delete a queue's message. A message that the current entry
+// created is excluded, because the operator cannot have seen it.
 func (am *admission) movable(s *subscription, mi uint32) bool {
 	p := am.store.messages.at(mi)
-	return p.fresh() == 0 && !am.store.inHand(mi) && !am.store.purged(s, p.seq, mi) &&
+	return p.created() == 0 && !am.store.isHeld(mi) && !am.store.purged(s, p.seq, mi) &&
 		(p.size&flagDelayed == 0 || am.cluster.coversAllStates())
 }

@@ -7,27 +7,30 @@ type demand struct {
 	address         *address
 	messages, bytes int64
 	largest         uint32 // size of the largest message
-	// values has the size of the last message that the command sends for each last-value key. It is nil for a
-	// command with one message.
-	values map[valueSum]uint32
+	// values holds, for each last-value key, the size of the command's latest message with that key. It is nil
+	// for a command with one message.
+	values map[valueHash]uint32
 }
 
-// plannedAddress stands for an address that a command is about to create, so that its limits can be checked.
+// plannedAddress returns a placeholder for an address that a command will create, so that its limits can be
+// checked.
 func plannedAddress(name string, routing command.Routing) *address {
-	return &address{name: name, topic: routing == command.Multicast, dead: isDead(name), queue: &subscription{}}
+	return &address{name: name, topic: routing == command.Multicast, isDLQ: isDeadLetterName(name), queue: &subscription{}}
 }
 
-// addDemand adds one message. One that replaces a last value adds only the difference.
-func (am *admission) addDemand(d *demand, in *arrival) {
+// addDemand adds one message to d. A message that replaces an older one with the same last-value key adds only
+// the difference in size.
+func (am *admission) addDemand(d *demand, in *incoming) {
 	d.messages++
 	d.bytes += int64(in.size)
 	d.largest = max(d.largest, in.size)
-	sum, keyed := am.policies.valueOf(d.address, &in.head)
+	sum, keyed := am.policies.lastValueOf(d.address, &in.head)
 	if !keyed {
 		return
 	}
-	if !am.cluster.uniformAdmission() { // it saved a message, even if it was delayed, but no bytes
-		if old := am.store.newest[valueKey{d.address.slot, sum}]; old != 0 && !am.store.inHand(old) {
+	if !am.cluster.uniformAdmission() {
+		// the replaced message was subtracted even for a delayed send, but its bytes were not
+		if old := am.store.newest[valueKey{d.address.slot, sum}]; old != 0 && !am.store.isHeld(old) {
 			d.messages--
 		}
 		return
@@ -36,7 +39,7 @@ func (am *admission) addDemand(d *demand, in *arrival) {
 		return
 	}
 	replaced, again := d.values[sum]
-	if old := am.backlog.valueHolder(d.address, sum); !again && old != 0 && !am.store.inHand(old) {
+	if old := am.backlog.newestWith(d.address, sum); !again && old != 0 && !am.store.isHeld(old) {
 		replaced, again = am.store.messages.at(old).size&sizeMask, true
 	}
 	if again {
@@ -54,12 +57,13 @@ func (am *admission) refusing(a *address) bool {
 		return false
 	}
 	r := am.policies.rulesOf(a)
-	messages, bytes := am.addresses.taken(a)
+	messages, bytes := am.addresses.usage(a)
 	return r.maxMessages != 0 && messages >= r.maxMessages || r.maxBytes != 0 && bytes >= r.maxBytes
 }
 
-// overflows returns why an address cannot take a demand, or nil if it can.
-func (am *admission) overflows(d *demand, credited bool) *command.Refusal {
+// checkDemand returns why an address has no capacity for d, or nil if it has. credited is as for
+// policyTable.refuses.
+func (am *admission) checkDemand(d *demand, credited bool) *command.Refusal {
 	a := d.address
 	r := am.policies.rulesOf(a)
 	if r.maxBytes != 0 && uint64(d.largest) > r.maxBytes {
@@ -70,7 +74,7 @@ func (am *admission) overflows(d *demand, credited bool) *command.Refusal {
 		return nil
 	}
 	const full = "the %s %+.300q is full: it has %d %s and takes %d; send again when some are consumed"
-	switch messages, bytes := am.addresses.taken(a); {
+	switch messages, bytes := am.addresses.usage(a); {
 	case r.maxMessages != 0 && d.messages > 0 && messages+uint64(d.messages) > r.maxMessages:
 		return refusal(command.CondLimit, full, a.routing(), a.name, messages, "messages", r.maxMessages)
 	case r.maxBytes != 0 && d.bytes > 0 && bytes+uint64(d.bytes) > r.maxBytes:
@@ -79,20 +83,20 @@ func (am *admission) overflows(d *demand, credited bool) *command.Refusal {
 	return nil
 }
 
-// lacksRoom returns why a queue cannot take a message that comes from another address, or nil if it can.
-func (am *admission) lacksRoom(a *address, in *arrival) *command.Refusal {
+// checkForward returns why a queue has no capacity for a message from another address, or nil if it has.
+func (am *admission) checkForward(a *address, in *incoming) *command.Refusal {
 	if !am.policies.limited(a) {
 		return nil
 	}
 	d := demand{address: a}
 	am.addDemand(&d, in)
-	return am.overflows(&d, false)
+	return am.checkDemand(&d, false)
 }
 
-// overflow returns why a sent message does not fit into a or into a wildcard address that a feeds, or nil if it does.
-// a is nil if the message creates the address with that name. Before level 3 such a message passed every limit.
-// credited is as for [policyTable.refuses].
-func (am *admission) overflow(
+// checkSendLimits returns why a sent message does not fit into a or one of its wildcard targets, or nil if it
+// does. a is nil if the send will create the address with that name; below feature level 3 such a send passes
+// every limit. credited is as for policyTable.refuses.
+func (am *admission) checkSendLimits(
 	a *address, name string, routing command.Routing, message []byte, credited bool,
 ) *command.Refusal {
 	if len(am.policies.list) == 0 || a == nil && !am.cluster.uniformAdmission() {
@@ -101,21 +105,21 @@ func (am *admission) overflow(
 	if a == nil {
 		a = plannedAddress(name, routing)
 	}
-	for to := range am.addresses.takers(a) {
+	for to := range am.addresses.destinations(a) {
 		if !am.policies.limited(to) {
 			continue
 		}
-		d, in := demand{address: to}, arrival{}
-		in.read(message, &am.cluster.civil)
+		d, in := demand{address: to}, incoming{}
+		in.read(message, &am.cluster.wall)
 		am.addDemand(&d, &in)
-		if no := am.overflows(&d, credited); no != nil {
-			return no
+		if refused := am.checkDemand(&d, credited); refused != nil {
+			return refused
 		}
 	}
 	return nil
 }
 
-// demands are those of one transaction, in the order in which it first sends to each address.
+// demands holds the demands of one transaction, in the order in which it first sends to each address.
 type demands struct {
 	all     []*demand
 	of      map[*address]*demand
@@ -128,13 +132,13 @@ func (ds *demands) at(a *address) *demand {
 		if ds.of == nil {
 			ds.of = make(map[*address]*demand)
 		}
-		d = &demand{address: a, values: make(map[valueSum]uint32)}
+		d = &demand{address: a, values: make(map[valueHash]uint32)}
 		ds.all, ds.of[a] = append(ds.all, d), d
 	}
 	return d
 }
 
-// plan returns the stand-in for the address that a send creates.
+// plan returns the placeholder for the address that a send will create.
 func (ds *demands) plan(s *command.TxSend) *address {
 	if ds.planned == nil {
 		ds.planned = make(map[string]*address)
@@ -145,9 +149,10 @@ func (ds *demands) plan(s *command.TxSend) *address {
 	return ds.planned[s.Address]
 }
 
-// commitOverflow returns why an address cannot take what a transaction sends, duplicates aside, or nil if all can. What
-// the transaction accepts from a queue makes room there: otherwise nobody could move messages within a full queue.
-func (am *admission) commitOverflow(c *command.Commit, p *plan) *command.Refusal {
+// checkCommitLimits returns why some address has no capacity for a transaction's sends, or nil if all have.
+// Duplicates are not counted. Messages that the transaction consumes from a queue are subtracted, or a consumer
+// could not requeue messages in a full queue.
+func (am *admission) checkCommitLimits(c *command.Commit, p *plan) *command.Refusal {
 	if len(am.policies.list) == 0 {
 		return nil
 	}
@@ -161,10 +166,10 @@ func (am *admission) commitOverflow(c *command.Commit, p *plan) *command.Refusal
 		if a == nil {
 			a = ds.plan(s)
 		}
-		for to := range am.addresses.takers(a) {
+		for to := range am.addresses.destinations(a) {
 			if am.policies.limited(to) {
-				var in arrival
-				in.read(s.Message, &am.cluster.civil)
+				var in incoming
+				in.read(s.Message, &am.cluster.wall)
 				am.addDemand(ds.at(to), &in)
 			}
 		}
@@ -178,17 +183,17 @@ func (am *admission) commitOverflow(c *command.Commit, p *plan) *command.Refusal
 		}
 	}
 	for _, d := range ds.all {
-		if no := am.overflows(d, true); no != nil {
-			return no
+		if refused := am.checkDemand(d, true); refused != nil {
+			return refused
 		}
 	}
 	return nil
 }
 
-// reservation is what prepared transactions will send to one address.
+// reservation is the total that prepared transactions will send to one address.
 type reservation struct{ messages, bytes uint64 }
 
-// reservations has them by address name. They are derived from the branches.
+// reservations maps address names to reservations. It is rebuilt from the branches on load.
 type reservations map[string]reservation
 
 func (rs reservations) add(sends []command.TxSend) {

@@ -2,11 +2,11 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// The checks of the quotas "queues" and "stored-bytes". Each returns why a command is refused, or nil. A command that
-// adds nothing passes even if the user is over its quota. The wording is stored with numbered sends, so it is part of
-// feature level 3.
+// This file checks the quotas "queues" and "stored-bytes". Each check returns a refusal or nil. A command that
+// adds nothing passes even if the user is over its quota. Refusals of numbered sends are stored, so their
+// wording is part of feature level 3.
 
-// newQueues is 1 if creating an address adds to the user's count, and 0 otherwise.
+// newQueues returns 1 if creating that address adds to the user's count, and 0 otherwise.
 func (x *account) newQueues(name string, routing command.Routing) int {
 	if _, counted := x.preparedTo[name]; counted || !countsAsQueue(name, routing) {
 		return 0
@@ -14,11 +14,11 @@ func (x *account) newQueues(name string, routing command.Routing) int {
 	return 1
 }
 
-// maxFreeReplies is how many queues for the broker's replies a connection may have outside its user's quota. Several
-// of its sessions may ask at once.
+// maxFreeReplies is how many queues for the broker's own replies a connection may have outside its user's
+// quota. It needs more than one, because several of its sessions may wait for a reply at once.
 const maxFreeReplies = 16
 
-// freeReplies reports whether a new temporary address of that kind stays outside the user's quota.
+// freeReplies reports whether a new temporary address of that kind is exempt from the user's quota.
 func (c *conn) freeReplies(kind command.Dynamic) bool {
 	if kind != command.DynamicReplies {
 		return false
@@ -39,10 +39,10 @@ func replacesSubscription(c *command.LinkOpen, p *plan) bool {
 		return false
 	}
 	old := p.session.links[c.Name]
-	return old != nil && old.sub.slot != 0 && !old.sub.is.Named()
+	return old != nil && old.sub.slot != 0 && !old.sub.options.Named()
 }
 
-// bytesOverQuota checks that a user may store so many more bytes.
+// bytesOverQuota checks that a user may store more additional bytes.
 func (x *account) bytesOverQuota(more int64) *command.Refusal {
 	have := x.bytes + x.preparedBytes
 	if x.quotas.StoredBytes == 0 || more <= 0 || have+uint64(more) <= x.quotas.StoredBytes {
@@ -66,18 +66,18 @@ func (s *spending) send(am *admission, a *address, message []byte) {
 	if s.account.payer() == nil {
 		return
 	}
-	for to := range am.addresses.takers(a) {
-		if to.topic && to.living == 0 {
+	for to := range am.addresses.destinations(a) {
+		if to.topic && to.liveSubs == 0 {
 			continue
 		}
 		s.bytes += int64(len(message))
 		if am.policies.rulesOf(to).lastValue == "" {
 			continue
 		}
-		var in arrival
-		in.read(message, &am.cluster.civil)
-		if sum, keyed := am.policies.valueOf(to, &in.head); keyed && in.due == 0 {
-			if old := am.backlog.valueHolder(to, sum); old != 0 && !am.store.inHand(old) {
+		var in incoming
+		in.read(message, &am.cluster.wall)
+		if sum, keyed := am.policies.lastValueOf(to, &in.head); keyed && in.due == 0 {
+			if old := am.backlog.newestWith(to, sum); old != 0 && !am.store.isHeld(old) {
 				s.free(am, old)
 			}
 		}
@@ -96,7 +96,7 @@ func (s *spending) free(am *admission, mi uint32) {
 	s.bytes -= int64(am.store.messages.at(mi).size & sizeMask)
 }
 
-// sendOverQuota checks one message. a is nil if the message creates the address with that name.
+// sendOverQuota checks one send. a is nil if the send will create the address with that name.
 func (am *admission) sendOverQuota(
 	x *account, a *address, name string, routing command.Routing, message []byte,
 ) *command.Refusal {
@@ -104,8 +104,8 @@ func (am *admission) sendOverQuota(
 		return nil
 	}
 	if a == nil {
-		if no := am.addresses.addressOverQuota(x, name, routing); no != nil {
-			return no
+		if refused := am.addresses.addressOverQuota(x, name, routing); refused != nil {
+			return refused
 		}
 		a = plannedAddress(name, routing)
 	}
@@ -114,8 +114,8 @@ func (am *admission) sendOverQuota(
 	return x.bytesOverQuota(s.bytes)
 }
 
-// commitOverQuota checks a transaction, duplicates aside. The user's own messages that it consumes make room:
-// otherwise a user at its quota could not process them.
+// commitOverQuota checks a transaction, not counting duplicates. The user's own messages that it consumes are
+// subtracted, or a user at its quota could not process them.
 func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusal {
 	x := p.conn.account
 	s, queues := spending{account: x}, 0
@@ -134,8 +134,8 @@ func (am *admission) commitOverQuota(c *command.Commit, p *plan) *command.Refusa
 		}
 		s.send(am, a, send.Message)
 	}
-	if no := am.addresses.queuesOverQuota(x, queues); no != nil {
-		return no
+	if refused := am.addresses.queuesOverQuota(x, queues); refused != nil {
+		return refused
 	}
 	for i := range c.Settles {
 		settle := &c.Settles[i]

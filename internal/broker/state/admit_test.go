@@ -105,8 +105,8 @@ func TestLimitsApplyToTheSendThatCreatesTheAddress(t *testing.T) {
 	p.attach(wildcard(1, "t.*"), 0)
 	for i, topic := range []string{"t.a", "t.b"} {
 		b.do(1, &command.Send{Conn: p.id, Address: topic, Routing: command.Multicast, Create: true, Message: create.Message})
-		if no := b.one(command.EffectSent).Refusal; (no != nil) != (i == 1) {
-			t.Errorf("%s: %+v", topic, no)
+		if refused := b.one(command.EffectSent).Refusal; (refused != nil) != (i == 1) {
+			t.Errorf("%s: %+v", topic, refused)
 		}
 	}
 }
@@ -147,7 +147,7 @@ func (b *bundle) rests() (messages uint64) {
 func TestLoopsOfAutomaticMovesComeToRest(t *testing.T) {
 	for _, names := range [][]string{{"a", "b"}, {"a", "DLQ.a"}, {"DLQ.a", "DLQ.b"}, strings.Fields("a b c d e f g")} {
 		for _, evicts := range []bool{false, true} {
-			if evicts && isDead(names[0]) {
+			if evicts && isDeadLetterName(names[0]) {
 				continue
 			}
 			t.Run(fmt.Sprint(names, evicts), func(t *testing.T) {
@@ -295,17 +295,17 @@ func TestSetTimeLeavesADelayedMessagesTimerAlone(t *testing.T) {
 	properties := section(sectionProperties, append([]byte{0xc0, byte(len(expiry) + 1), 9}, expiry...)...)
 	b.connect(1, "p").send("q", delayed(hour, string(properties)+plainNote("m")))
 	b.civil += 3 * hour / 2
-	b.entryAt(b.m.cluster.civil.now, &command.SetTime{Civil: b.civil})
+	b.entryAt(b.m.cluster.wall.now, &command.SetTime{Civil: b.civil})
 	b.tick(hour)
 	b.wantDepth("q", 0, 0)
 }
 
 // entryAt applies a command at a civil time other than the bundle's.
-func (b *bundle) entryAt(civil int64, c command.Command) {
+func (b *bundle) entryAt(wall int64, c command.Command) {
 	b.Helper()
-	civil, b.civil = b.civil, civil
+	wall, b.civil = b.civil, wall
 	b.do(1, c)
-	b.civil = civil
+	b.civil = wall
 }
 
 func TestImportStoresDuplicatesFromLevel3On(t *testing.T) {

@@ -39,7 +39,7 @@ type plan struct {
 	anyUser               bool        // the requester may ask about other users' transactions (C3)
 	repeat                bool        // the send's number already has an outcome
 	resent                bool        // the send's message-id is in its link's resend window
-	idHash                idSum       // hash of that message-id, if attachment is set
+	idHash                idHash      // hash of that message-id, if attachment is set
 	attachment            *attachment // set if the link has a resend window
 	id                    checkedID   // duplicate ID of a single send
 	ids                   []checkedID // duplicate IDs of a transaction's sends
@@ -49,8 +49,8 @@ type plan struct {
 
 // rollBack records which of a transaction's sends was refused and why, and returns reason. send is -1 if the
 // sends were refused as a whole.
-func (p *plan) rollBack(reason string, send int, no *command.Refusal) string {
-	p.cause = &command.CommitRefusal{Send: send, Refusal: no}
+func (p *plan) rollBack(reason string, send int, refused *command.Refusal) string {
+	p.cause = &command.CommitRefusal{Send: send, Refusal: refused}
 	return reason
 }
 
@@ -129,12 +129,12 @@ func (m *Machine) endEntry() []command.Effect {
 		jobs = m.share(jobs, wanted)
 	}
 	budget -= m.runJobs(jobs * 4 / 5)
-	m.dispatcher.handOutAll(budget)
+	m.dispatcher.dispatchAll(budget)
 	m.operator.countDisplaced()
-	m.jobs.endLapsed()
+	m.jobs.deleteUnused()
 	m.flush()
-	m.members.reckonRoom()
-	m.addresses.freeSenders()
+	m.members.updateCapacity()
+	m.addresses.unthrottle()
 	effects := append(m.entry.effects, m.entry.nodeEffects...)
 	m.entry.effects, m.writer.out, m.entry.record = nil, nil, command.Record{}
 	return effects

@@ -18,7 +18,7 @@ type backlog struct {
 	links     *linkTable
 	store     *messageStore
 
-	maxGroups int        // that a subscription remembers
+	maxGroups int        // limit on the groups that one subscription remembers
 	published []*address // topics that got messages in this entry
 
 	dirty dirtyBacklog
@@ -26,7 +26,7 @@ type backlog struct {
 
 // dirtyBacklog lists what the current entry has changed in backlog, for flush to write.
 type dirtyBacklog struct {
-	groups []groupAt
+	groups []groupRef
 }
 
 // has reports whether a message belongs to s, in any state.
@@ -39,60 +39,60 @@ func (bl *backlog) has(s *subscription, mi uint32) bool {
 		d := bl.store.deliveries.at(di)
 		return d.flags&deliverySkipped == 0 && (d.link != 0 || d.gen == s.purgeGen)
 	}
-	ln := s.lane(seq)
-	return seq >= max(ln.cursor, ln.to) && bl.store.selects(s, mi)
+	pr := s.priority(seq)
+	return seq >= max(pr.cursor, pr.purgeTo) && bl.store.selects(s, mi)
 }
 
-// isPicky says that some living link must not get the delivery. The wishes of links that
-// have ended since it was handed out are forgotten.
-func (bl *backlog) isPicky(s *subscription, di uint32) bool {
+// isRestricted reports whether some live link has marked the delivery undeliverable-here. It first drops the
+// exclusions of links that have ended.
+func (bl *backlog) isRestricted(s *subscription, di uint32) bool {
 	e, ok := bl.store.excluded[di]
 	if !ok {
 		return false
 	}
-	if prune(s, &e) {
+	if pruneExclusions(s, &e) {
 		bl.store.keepExclusions(di, e)
 	}
 	return e.n > 0
 }
 
-// putBack makes a message wait again in its place.
-func (bl *backlog) putBack(s *subscription, di uint32) {
+// reinsert makes a returned message wait again at its original position.
+func (bl *backlog) reinsert(s *subscription, di uint32) {
 	d := bl.store.deliveries.at(di)
 	d.gen = s.purgeGen
 	seq := bl.store.messages.at(d.message).seq
-	wish, ok := bl.store.excluded[di]
-	if ok && len(s.picky) >= maxPicky { // in a dead-letter queue the wish is forgotten
+	excluded, ok := bl.store.excluded[di]
+	if ok && len(s.restricted) >= maxRestricted { // the list is full, which only a dead-letter queue allows
 		bl.store.dropExclusions(di)
 		ok = false
 	}
 	if ok {
-		at, _ := slices.BinarySearchFunc(s.picky, seq, pickyMessage.compare)
-		s.picky = slices.Insert(s.picky, at, pickyMessage{seq, wish})
+		at, _ := slices.BinarySearchFunc(s.restricted, seq, restrictedMessage.compare)
+		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, excluded})
 		if s.idle.all {
 			bl.noteIdle(s, seq)
 		}
 	} else {
-		bl.putReturned(s, seq)
+		bl.pushReturned(s, seq)
 	}
 	bl.store.rearm(d.message)
 	bl.offer(s, seq, d.message)
-	bl.addresses.touch(s)
+	bl.addresses.requestDispatch(s)
 }
 
-// exclude keeps a held delivery from l from now on. false: it can't be noted, since
-// eight others that live are.
+// exclude records that l must not get a held delivery again. It returns false if maxExcluded other live links
+// are already excluded.
 func (bl *backlog) exclude(l *link, di uint32) bool {
 	e := bl.store.excluded[di]
 	if l.ended || e.has(l.id) {
 		return true
 	}
-	prune(l.sub, &e)
+	pruneExclusions(l.sub, &e)
 	if e.n == maxExcluded {
-		if !bl.addresses.keepsDead(l.sub.address) {
+		if !bl.addresses.isOwnDLQ(l.sub.address) {
 			return false
 		}
-		copy(e.link[:], e.link[1:]) // a dead-letter queue forgets the oldest
+		copy(e.link[:], e.link[1:]) // a dead-letter queue drops the oldest exclusion instead
 		e.n--
 	}
 	e.link[e.n] = l.id
@@ -101,30 +101,30 @@ func (bl *backlog) exclude(l *link, di uint32) bool {
 	return true
 }
 
-// forgetExclusions clears what the picky messages of s know of a link that ended.
+// forgetExclusions drops the exclusions of ended links from the restricted messages of s.
 func (bl *backlog) forgetExclusions(s *subscription) {
-	keep := s.picky[:0]
-	for _, p := range s.picky {
-		if prune(s, &p.wish) {
-			bl.store.keepExclusions(bl.store.deliveryOf(s, bl.store.find(s.address, p.seq)), p.wish)
+	keep := s.restricted[:0]
+	for _, p := range s.restricted {
+		if pruneExclusions(s, &p.excluded) {
+			bl.store.keepExclusions(bl.store.deliveryOf(s, bl.store.find(s.address, p.seq)), p.excluded)
 		}
-		if p.wish.n > 0 {
+		if p.excluded.n > 0 {
 			keep = append(keep, p)
 		} else {
-			bl.putReturned(s, p.seq)
+			bl.pushReturned(s, p.seq)
 		}
 	}
-	bl.entry.steps += len(s.picky) / passedPerStep // less than touching a message
-	s.picky = keep
-	bl.addresses.touch(s)
+	bl.entry.steps += len(s.restricted) / passedPerStep // cheaper than touching a message
+	s.restricted = keep
+	bl.addresses.requestDispatch(s)
 }
 
-// unwait takes a message out of those that wait in s: what was given back there loses its delivery, and the cursor may
-// pass over it.
-func (bl *backlog) unwait(s *subscription, mi uint32) {
+// detachWaiting takes a message that no link holds out of the backlog of s. It drops the message's delivery, if
+// there is one, and otherwise accounts for it at the cursor.
+func (bl *backlog) detachWaiting(s *subscription, mi uint32) {
 	di, seq := bl.store.deliveryOf(s, mi), bl.store.messages.at(mi).seq
 	if di == 0 {
-		if seq >= s.lane(seq).cursor {
+		if seq >= s.priority(seq).cursor {
 			bl.take(s, seq, mi)
 			bl.addresses.markPosition(s)
 		}
@@ -136,51 +136,52 @@ func (bl *backlog) unwait(s *subscription, mi uint32) {
 	bl.store.dropDelivery(s, di)
 }
 
-// pass marks a message that others have still as one that isn't for s any more, where its cursor is still to come to
-// it: it would take it for one that waits.
-func (bl *backlog) pass(s *subscription, mi uint32) {
-	if seq := bl.store.messages.at(mi).seq; !s.dying && seq >= s.lane(seq).cursor && bl.store.deliveryOf(s, mi) == 0 {
-		bl.mark(s, mi)
+// markIfAhead adds a skip marker for a message that s is done with but other subscriptions still need. Without
+// the marker, the cursor of s would later reach the message and deliver it.
+func (bl *backlog) markIfAhead(s *subscription, mi uint32) {
+	if seq := bl.store.messages.at(mi).seq; !s.deleting && seq >= s.priority(seq).cursor &&
+		bl.store.deliveryOf(s, mi) == 0 {
+		bl.addSkipMarker(s, mi)
 	}
 }
 
-// nextFor is the number of the message that l, which has no selector, would get next: the lowest that waits
-// and doesn't exclude it. passed counts those that do. The cursor of the first lane that has one stands on one that
-// waits.
+// nextFor returns the number of the next message for l, which has no selector: the first waiting message that
+// does not exclude l. passed counts the messages that did exclude it. The caller must have called skipTaken, so
+// that the first cursor with unread messages points at one.
 func (bl *backlog) nextFor(s *subscription, l *link) (seq uint64, ok bool, passed int) {
-	seq, ok = bl.top(s)
-	for at := range s.lanes {
-		if s.freshIn(at) > 0 {
-			if cursor := s.lanes[at].cursor; !ok || order(cursor) < order(seq) || mutant.On(mutant.ReturnedLast) {
+	seq, ok = bl.firstReturned(s)
+	for at := range s.priorities {
+		if s.unreadIn(at) > 0 {
+			if cursor := s.priorities[at].cursor; !ok || order(cursor) < order(seq) || mutant.On(mutant.ReturnedLast) {
 				seq, ok = cursor, true
 			}
 			break
 		}
 	}
-	return s.pickyFor(l, seq, ok)
+	return s.withRestricted(l, seq, ok)
 }
 
-// take takes a message out of those that wait.
+// take removes a waiting message from the cursor's range or from the returned messages, wherever it is.
 func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 	if bl.store.deliveryOf(s, mi) == 0 {
-		switch ln := s.lane(seq); {
-		case seq == ln.cursor:
-			ln.cursor++
-		case seq > ln.cursor:
-			ln.taken++
+		switch pr := s.priority(seq); {
+		case seq == pr.cursor:
+			pr.cursor++
+		case seq > pr.cursor:
+			pr.taken++
 		default:
 			panic("state: a message is handed out that doesn't wait")
 		}
 		return
 	}
-	if at, found := slices.BinarySearchFunc(s.picky, seq, pickyMessage.compare); found {
-		s.picky = slices.Delete(s.picky, at, at+1)
+	if at, found := slices.BinarySearchFunc(s.restricted, seq, restrictedMessage.compare); found {
+		s.restricted = slices.Delete(s.restricted, at, at+1)
 		return
 	}
 	if top, ok := s.returned.top(); ok && top == seq {
 		s.returned.pop()
 	}
-	if s.count--; s.count < 0 {
+	if s.numReturned--; s.numReturned < 0 {
 		panic("state: a message is handed out that doesn't wait")
 	}
 }

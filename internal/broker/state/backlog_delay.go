@@ -2,15 +2,15 @@ package state
 
 import msgcodec "github.com/oncemq/oncemq/internal/message"
 
-// Annotations that delay a message (conformance.md row 53): the moment in ms since 1970 at which it may be handed out,
-// or for how many ms it may not.
+// Annotations that delay a message: until a time in ms since 1970, or for a number of ms.
 const (
 	annotationDeliveryTime  = "x-opt-delivery-time"
 	annotationDeliveryDelay = "x-opt-delivery-delay"
 )
 
-// dueAt is the moment when a message that comes now may be handed out, 0: at once.
-func dueAt(head *msgcodec.Head, t *civilTime) int64 {
+// dueAt returns when a message that arrives now may be delivered, or 0 if it may be delivered at once. See
+// wallClock.after for the encoding.
+func dueAt(head *msgcodec.Head, t *wallClock) int64 {
 	if head.MessageAnnotations == nil {
 		return 0
 	}
@@ -22,7 +22,7 @@ func dueAt(head *msgcodec.Head, t *civilTime) int64 {
 			due = max(0, ms)
 		case annotationDeliveryDelay:
 			if ms > 0 && ms < 1<<50 {
-				due = t.in(ms)
+				due = t.after(ms)
 			}
 		}
 	}
@@ -32,8 +32,9 @@ func dueAt(head *msgcodec.Head, t *civilTime) int64 {
 	return due
 }
 
-// delay keeps a message that was just stored from all subscriptions until at. Each gets a delivery of it that nobody
-// holds: its cursor passes over the message, which waits among the returned ones once it is due.
+// delay hides a newly stored message from all subscriptions until the time at. Each subscription gets a
+// delivery without a link, so that its cursor skips the message. Once the message is due, it waits among the
+// returned ones.
 func (bl *backlog) delay(a *address, mi uint32, at int64) {
 	bl.store.setDue(mi, at)
 	if !a.topic {
@@ -43,7 +44,7 @@ func (bl *backlog) delay(a *address, mi uint32, at int64) {
 	seq := bl.store.messages.at(mi).seq
 	for _, s := range a.subs {
 		switch {
-		case s.dying || seq < s.lane(seq).cursor || bl.store.deliveryOf(s, mi) != 0:
+		case s.deleting || seq < s.priority(seq).cursor || bl.store.deliveryOf(s, mi) != 0:
 		case !bl.cluster.coversAllStates() || bl.store.selects(s, mi):
 			bl.delayFor(s, mi)
 		default:
@@ -56,10 +57,10 @@ func (bl *backlog) delay(a *address, mi uint32, at int64) {
 
 func (bl *backlog) delayFor(s *subscription, mi uint32) {
 	seq := bl.store.messages.at(mi).seq
-	if ln := s.lane(seq); ln.cursor == seq {
-		ln.cursor++
+	if pr := s.priority(seq); pr.cursor == seq {
+		pr.cursor++
 	} else {
-		ln.taken++
+		pr.taken++
 	}
 	di := bl.store.newDelivery(s, mi)
 	d := bl.store.deliveries.at(di)

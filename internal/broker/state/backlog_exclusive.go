@@ -2,12 +2,13 @@ package state
 
 import "slices"
 
-// sole is the place among the ready links of the one that gets all: who got the last message, and when that has ended,
-// of the others the one that attached first. It is -1 where that one has no allowance, or another still holds
-// something: that comes back first, or never (C11).
-func (s *subscription) sole() int {
+// activeLink returns the index in s.ready of the one link that receives from an exclusive subscription. That is
+// the link that got the last message or, if it has ended, the oldest live link. The result is -1 if that link
+// has no credit, or if another link still holds deliveries, which must be settled or returned first to keep the
+// order (C11).
+func (s *subscription) activeLink() int {
 	byID := func(l *link, id uint64) int { return compare(l.id, id) }
-	at, lives := slices.BinarySearchFunc(s.links, s.turn, byID)
+	at, lives := slices.BinarySearchFunc(s.links, s.lastLink, byID)
 	if !lives {
 		at = 0
 	}
@@ -20,15 +21,15 @@ func (s *subscription) sole() int {
 	return -1
 }
 
-// releaseStandbyGroups frees up to budget groups of standby links for the active link, and returns how many. Links that
-// stand by hold nothing, so the order within each group is safe.
+// releaseStandbyGroups frees up to budget groups that standby links own, so that the active link can take them,
+// and returns how many it freed. Standby links hold no deliveries, so the order within each group is safe.
 func (bl *backlog) releaseStandbyGroups(s *subscription, budget int) (used int) {
-	at := s.sole()
+	at := s.activeLink()
 	if at < 0 || !bl.cluster.standbyHasGroups(s, s.ready[at]) {
 		return 0
 	}
-	for _, id := range sortedKeys(s.groups.of) {
-		if g := s.groups.of[id]; used < budget && g.link != s.ready[at].id && bl.links.lives(g.link) {
+	for _, id := range sortedKeys(s.groups.byID) {
+		if g := s.groups.byID[id]; used < budget && g.owner != s.ready[at].id && bl.links.isLive(g.owner) {
 			bl.forgetGroup(s, g)
 			used++
 		}

@@ -8,18 +8,20 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// filter is a link's selector, and how far it has looked in each lane: what waits below scan doesn't fit, but for
-// matched.
+// filter is the selector of a link or a subscription. For a link it also records how far the selector has
+// scanned, so that no message is evaluated twice.
 type filter struct {
 	encoded  []byte
 	selector *selector.Selector
-	text     string // of a named subscription's, as a client has written it, or empty
-	scan     []uint64
-	// matched are messages below scan that came back and fit, and old entries besides.
+	text     string   // the selector as the client wrote it; kept only for named subscriptions
+	scan     []uint64 // for each priority, the next number to examine
+	// matched holds the returned messages before scan that match. All other waiting messages before scan are
+	// known not to match. The heap may have stale entries.
 	matched seqHeap
 }
 
-// newFilter is nil for an empty one. Errors are of what this version can't read: its home would have to be a newer one.
+// newFilter decodes a selector, and returns nil for an empty one. An error means that this version cannot read
+// the encoding, which only a newer gateway node could have produced.
 func newFilter(encoded []byte) (*filter, error) {
 	if len(encoded) == 0 {
 		return nil, nil
@@ -31,23 +33,24 @@ func newFilter(encoded []byte) (*filter, error) {
 	return &filter{encoded: bytes.Clone(encoded), selector: s}, nil
 }
 
-// begin makes the filter look from the beginning.
-func (f *filter) begin(a *address) {
+// resetScan makes the filter scan from the start of each priority.
+func (f *filter) resetScan(a *address) {
 	f.scan, f.matched = f.scan[:0], nil
-	for _, next := range a.lanes {
+	for _, next := range a.nextSeq {
 		f.scan = append(f.scan, firstOf(next))
 	}
 }
 
-// lookFrom makes the filter look again at a lane from a number on. What it had found there it will find anew: a loaded
-// machine knows of no more.
-func (f *filter) lookFrom(at int, from uint64) {
+// rescanFrom moves the scan position of one priority back to from. It drops the matches after that position,
+// because a restarted node would not have them either, and the scan finds them again.
+func (f *filter) rescanFrom(at int, from uint64) {
 	f.scan[at] = from
-	f.matched = slices.DeleteFunc(f.matched, func(seq uint64) bool { return compareLanes(seq, from) == 0 && seq >= from })
-	slices.SortFunc(f.matched, byOrder) // which makes it a heap
+	f.matched = slices.DeleteFunc(f.matched,
+		func(seq uint64) bool { return comparePriorities(seq, from) == 0 && seq >= from })
+	slices.SortFunc(f.matched, byOrder) // a sorted slice is a heap
 }
 
-// bytes are the encoded filter, nil of none.
+// bytes returns the encoded selector, or nil if f is nil.
 func (f *filter) bytes() []byte {
 	if f == nil {
 		return nil
@@ -55,19 +58,19 @@ func (f *filter) bytes() []byte {
 	return f.encoded
 }
 
-// written is the filter's text, empty if there is no filter.
-func (f *filter) written() string {
+// sourceText returns the selector's text, or "" if f is nil.
+func (f *filter) sourceText() string {
 	if f == nil {
 		return ""
 	}
 	return f.text
 }
 
-// headPerStep is how many bytes of a head a selector reads as one step.
+// headPerStep is how many bytes of a message's head a selector reads in one step.
 const headPerStep = 4096
 
-// fits says that a message that waits may go to l.
-func (bl *backlog) fits(s *subscription, l *link, mi uint32) bool {
+// eligible reports whether a waiting message may go to l, which has a selector.
+func (bl *backlog) eligible(s *subscription, l *link, mi uint32) bool {
 	if s.slot != 0 && !bl.has(s, mi) {
 		return false
 	}
@@ -79,52 +82,53 @@ func (bl *backlog) fits(s *subscription, l *link, mi uint32) bool {
 		}
 		count, outside = bl.store.deliveries.at(di).count, e.n > 0
 	}
-	return (outside || bl.isFor(s, l, mi)) && bl.store.matches(l.filter.selector, mi, count)
+	return (outside || bl.groupAllows(s, l, mi)) && bl.store.matches(l.filter.selector, mi, count)
 }
 
-// matched is the lowest message below l's scan that waits and fits.
-func (bl *backlog) matched(s *subscription, l *link) (seq uint64, ok bool) {
+// firstMatched returns the first message before l's scan position that is still waiting and that l may receive.
+func (bl *backlog) firstMatched(s *subscription, l *link) (seq uint64, ok bool) {
 	f := l.filter
 	for {
 		if seq, ok = f.matched.top(); !ok {
 			return 0, false
 		}
-		if di := bl.store.givenBack(s, seq, s.purgeGen); di != 0 {
-			if e := bl.store.excluded[di]; !e.has(l.id) && (e.n > 0 || bl.isFor(s, l, bl.store.deliveries.at(di).message)) {
+		if di := bl.store.returnedDelivery(s, seq, s.purgeGen); di != 0 {
+			if e := bl.store.excluded[di]; !e.has(l.id) &&
+				(e.n > 0 || bl.groupAllows(s, l, bl.store.deliveries.at(di).message)) {
 				return seq, true
 			}
 		}
-		f.matched.pop() // an old entry
+		f.matched.pop() // stale entry
 	}
 }
 
-// nextMatch is the message that l gets next: the lowest that waits and fits. It looks at about budget messages at most,
-// each a step, and goes on behind them the next time.
+// nextMatch returns the first waiting message that matches l's selector. It examines about budget messages at
+// most, at one step each, and the next call continues where it stopped.
 func (bl *backlog) nextMatch(s *subscription, l *link, budget int) (seq uint64, ok bool, steps int) {
-	seq, ok = bl.matched(s, l)
+	seq, ok = bl.firstMatched(s, l)
 	for at := range l.filter.scan {
 		if ok && order(l.filter.scan[at]) >= order(seq) {
 			break
 		}
 		var done bool
-		if done, steps = bl.scanLane(s, l, at, &seq, &ok, steps, budget); !done {
+		if done, steps = bl.scanPriority(s, l, at, &seq, &ok, steps, budget); !done {
 			return 0, false, steps
 		}
 	}
 	return seq, ok, steps
 }
 
-// scanLane is nextMatch for one lane: seq and ok become the message found there if that comes first. It isn't done if
-// the budget is used up.
-func (bl *backlog) scanLane(
+// scanPriority does the work of nextMatch for one priority. If it finds a match that comes before *seq, it sets
+// *seq and *ok. done is false if the budget ran out.
+func (bl *backlog) scanPriority(
 	s *subscription, l *link, at int, seq *uint64, ok *bool, steps, budget int,
 ) (done bool, used int) {
 	a, scan := s.address, &l.filter.scan[at]
 	for before := *scan; ; steps++ {
 		if *scan != before {
-			bl.links.markAllowance(l)
+			bl.links.markCredit(l)
 		}
-		if *scan >= a.lanes[at] || *ok && order(*scan) >= order(*seq) {
+		if *scan >= a.nextSeq[at] || *ok && order(*scan) >= order(*seq) {
 			return true, steps
 		}
 		if steps >= budget {
@@ -132,9 +136,9 @@ func (bl *backlog) scanLane(
 		}
 		n := uint64(1)
 		bl.entry.headBuf = bl.entry.headBuf[:0]
-		if no := *scan >> chunkBits; !bl.store.hasChunk(a, no) {
-			n = min((no+1)<<chunkBits, a.lanes[at]) - *scan
-		} else if mi := bl.store.find(a, *scan); mi != 0 && bl.store.waits(s, *scan, mi) && bl.fits(s, l, mi) {
+		if chunkNo := *scan >> chunkBits; !bl.store.hasChunk(a, chunkNo) {
+			n = min((chunkNo+1)<<chunkBits, a.nextSeq[at]) - *scan
+		} else if mi := bl.store.find(a, *scan); mi != 0 && bl.store.isWaiting(s, *scan, mi) && bl.eligible(s, l, mi) {
 			*seq, *ok = *scan, true
 			return true, steps
 		} else {
@@ -144,24 +148,24 @@ func (bl *backlog) scanLane(
 	}
 }
 
-// looksFurther says that l's selector hasn't looked at all that is there.
-func (l *link) looksFurther() bool {
+// hasUnscanned reports whether there are messages that l's selector has not examined yet.
+func (l *link) hasUnscanned() bool {
 	for at, scan := range l.filter.scan {
-		if scan < l.sub.address.lanes[at] {
+		if scan < l.sub.address.nextSeq[at] {
 			return true
 		}
 	}
 	return false
 }
 
-// offer lets links whose selectors have looked further know of a message that came back.
+// offer evaluates a returned message for the links whose selectors have already scanned past it.
 func (bl *backlog) offer(s *subscription, seq uint64, mi uint32) {
 	for _, l := range s.filtered {
-		if l.filter.scan[s.address.laneAt(seq)] <= seq || mutant.On(mutant.BackUnseen) {
+		if l.filter.scan[s.address.priorityIndex(seq)] <= seq || mutant.On(mutant.BackUnseen) {
 			continue
 		}
 		bl.entry.headBuf = bl.entry.headBuf[:0]
-		fits := bl.fits(s, l, mi)
+		fits := bl.eligible(s, l, mi)
 		bl.entry.steps += 1 + len(bl.entry.headBuf)/headPerStep
 		if fits {
 			l.filter.matched.push(seq)
@@ -169,85 +173,87 @@ func (bl *backlog) offer(s *subscription, seq uint64, mi uint32) {
 	}
 }
 
-// top is the lowest message given back. Old entries, of what links with selectors have taken from among the others, go.
-func (bl *backlog) top(s *subscription) (seq uint64, ok bool) {
+// firstReturned returns the first returned message of s. It drops the stale entries at the top of the heap,
+// which are left when a message is taken out of order.
+func (bl *backlog) firstReturned(s *subscription) (seq uint64, ok bool) {
 	for {
-		if seq, ok = s.returned.top(); !ok || len(s.returned) == s.count || bl.returns(s, seq) {
+		if seq, ok = s.returned.top(); !ok || len(s.returned) == s.numReturned || bl.isReturned(s, seq) {
 			return seq, ok
 		}
 		s.returned.pop()
 	}
 }
 
-// returns says that an entry of returned is true.
-func (bl *backlog) returns(s *subscription, seq uint64) bool {
-	di := bl.store.givenBack(s, seq, s.purgeGen)
+// isReturned reports whether an entry of s.returned is still valid.
+func (bl *backlog) isReturned(s *subscription, seq uint64) bool {
+	di := bl.store.returnedDelivery(s, seq, s.purgeGen)
 	return di != 0 && bl.store.excluded[di].n == 0
 }
 
-// putReturned makes a message one of those given back.
-func (bl *backlog) putReturned(s *subscription, seq uint64) {
+// pushReturned adds a message to s.returned, and compacts the heap once most of its entries are stale.
+func (bl *backlog) pushReturned(s *subscription, seq uint64) {
 	s.returned.push(seq)
-	s.count++
+	s.numReturned++
 	if s.idle.all {
 		bl.noteIdle(s, seq)
 	}
-	bl.shelveReturned(s, seq)
-	if len(s.returned) <= 2*s.count+64 {
+	bl.indexReturned(s, seq)
+	if len(s.returned) <= 2*s.numReturned+64 {
 		return
 	}
-	s.returned = slices.DeleteFunc(s.returned, func(seq uint64) bool { return !bl.returns(s, seq) })
-	slices.SortFunc(s.returned, byOrder) // which makes it a heap
+	s.returned = slices.DeleteFunc(s.returned, func(seq uint64) bool { return !bl.isReturned(s, seq) })
+	slices.SortFunc(s.returned, byOrder) // a sorted slice is a heap
 	s.returned = slices.Compact(s.returned)
 }
 
-// skipTaken brings the cursors to messages that wait, or behind all, as far as the first lane with one. It passes over
-// as many as budget allows, and says how many, and whether it is there.
+// skipTaken advances the cursors past messages that were taken out of order, until one cursor points at a
+// waiting message or all are at the end. It returns how many numbers it skipped. done is false if the budget
+// ran out first.
 func (bl *backlog) skipTaken(s *subscription, budget int) (skipped int, done bool) {
-	for at := range s.lanes {
-		n, done := bl.skipLane(s, at, budget*passedPerStep-skipped)
+	for at := range s.priorities {
+		n, done := bl.skipTakenIn(s, at, budget*passedPerStep-skipped)
 		if skipped += n; !done {
 			return skipped, false
 		}
-		if s.lanes[at].cursor < s.address.lanes[at] {
+		if s.priorities[at].cursor < s.address.nextSeq[at] {
 			break
 		}
 	}
 	return skipped, true
 }
 
-// skipLane is skipTaken for one lane; most is how many it may pass over.
-func (bl *backlog) skipLane(s *subscription, at, most int) (skipped int, done bool) {
-	a, ln := s.address, &s.lanes[at]
-	for ; ln.taken > 0 && ln.cursor < a.lanes[at]; skipped++ {
-		if skipped >= most {
+// skipTakenIn does the work of skipTaken for one priority, and skips at most limit numbers.
+func (bl *backlog) skipTakenIn(s *subscription, at, limit int) (skipped int, done bool) {
+	a, pr := s.address, &s.priorities[at]
+	for ; pr.taken > 0 && pr.cursor < a.nextSeq[at]; skipped++ {
+		if skipped >= limit {
 			return skipped, false
 		}
-		mi := bl.store.find(a, ln.cursor)
+		mi := bl.store.find(a, pr.cursor)
 		if mi != 0 && bl.store.deliveryOf(s, mi) == 0 {
 			break
 		}
-		bl.passed(s, mi)
-		ln.cursor++
-		ln.taken--
+		bl.dropSkipMarker(s, mi)
+		pr.cursor++
+		pr.taken--
 		bl.addresses.markPosition(s)
 	}
 	return skipped, true
 }
 
-// scanned finds again what has come back below where links with selectors have looked.
-func (m *loader) scanned(s *subscription) {
+// rebuildMatches rebuilds filter.matched for the links of s that have a selector.
+func (m *loader) rebuildMatches(s *subscription) {
 	for _, l := range s.filtered {
-		back := func(seq uint64) {
-			if seq < l.filter.scan[s.address.laneAt(seq)] && m.backlog.fits(s, l, m.store.find(s.address, seq)) {
+		add := func(seq uint64) {
+			if seq < l.filter.scan[s.address.priorityIndex(seq)] && m.backlog.eligible(s, l, m.store.find(s.address, seq)) {
 				l.filter.matched.push(seq)
 			}
 		}
 		for _, seq := range s.returned {
-			back(seq)
+			add(seq)
 		}
-		for i := range s.picky {
-			back(s.picky[i].seq)
+		for i := range s.restricted {
+			add(s.restricted[i].seq)
 		}
 	}
 }

@@ -1,27 +1,28 @@
 package state
 
-// redelivery is for how long a message stays away behind a failed attempt. Times are ms.
+// redelivery holds the back-off settings, which delay a message after a failed attempt. Times are in ms.
 type redelivery struct {
-	delay      uint64 // behind the first, 0: not at all
-	multiplier uint64 // hundredths, by which it grows with each further one
-	most       uint64 // 0: no bound but maxAway
+	delay      uint64 // after the first failure; 0 disables back-off
+	multiplier uint64 // growth factor for each further failure, in hundredths
+	maxDelay   uint64 // upper limit; 0 means maxBackoff
 	jitter     uint64 // percent
 }
 
-// maxAway bounds every delay, in ms.
-const maxAway = 366 * 24 * 3_600_000
+// maxBackoff limits every back-off, in ms.
+const maxBackoff = 366 * 24 * 3_600_000
 
-// after is the delay behind so many failures. The jitter comes from the seed: all nodes must find the same [4.3].
+// after returns the back-off in ms after that many failures. The jitter is derived from seed, because all nodes
+// must compute the same result.
 func (r *redelivery) after(failures uint32, seed uint64) int64 {
-	most := uint64(maxAway)
-	if r.most != 0 {
-		most = min(most, r.most)
+	limit := uint64(maxBackoff)
+	if r.maxDelay != 0 {
+		limit = min(limit, r.maxDelay)
 	}
 	ms := r.delay
-	for ; failures > 1 && r.multiplier > 100 && ms > 0 && ms < most; failures-- {
+	for ; failures > 1 && r.multiplier > 100 && ms > 0 && ms < limit; failures-- {
 		ms = max(ms*r.multiplier/100, ms+1)
 	}
-	ms = min(ms, most)
+	ms = min(ms, limit)
 	if r.jitter > 0 {
 		seed ^= seed >> 33 // the finalizer of MurmurHash3
 		seed *= 0xff51afd7ed558ccd
@@ -31,8 +32,8 @@ func (r *redelivery) after(failures uint32, seed uint64) int64 {
 	return int64(ms)
 }
 
-// away is for how many ms a message that has failed doesn't come back, 0: it does at once.
-func (bl *backlog) away(s *subscription, d *delivery) int64 {
+// backoffDelay returns how many ms a failed delivery must wait before it is delivered again, or 0.
+func (bl *backlog) backoffDelay(s *subscription, d *delivery) int64 {
 	r := &bl.policies.rulesOf(s.address).redelivery
 	if r.delay == 0 || d.failures == 0 {
 		return 0
@@ -40,38 +41,40 @@ func (bl *backlog) away(s *subscription, d *delivery) int64 {
 	return r.after(d.failures, bl.store.messages.at(d.message).seq<<8+uint64(d.failures))
 }
 
-// putAside starts a back-off of ms for a returned message. It is delayed, and then waits in its old position.
-func (bl *backlog) putAside(s *subscription, di uint32, ms int64) {
+// startBackoff delays a returned message for ms milliseconds. After that it waits at its original position.
+func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 	d := bl.store.deliveries.at(di)
 	d.flags |= deliveryDelayed
 	d.gen = s.purgeGen
 	s.delayed++
 	bl.noteIdle(s, bl.store.messages.at(d.message).seq)
-	at := bl.cluster.civil.in(ms)
+	at := bl.cluster.wall.after(ms)
 	if bl.cluster.coversAllStates() {
 		bl.store.backOffUntil(s, di, at)
-		bl.addresses.touch(s) // it counts against a ring's limit again
+		bl.addresses.requestDispatch(s) // it counts against a ring's limit again
 		return
 	}
-	// Before level 3 all subscriptions shared the message's timer, and waited for the longest back-off.
-	if due := bl.store.due(d.message); due != 0 && bl.cluster.civil.sooner(at, due) {
+	// Below feature level 3, all subscriptions share the message's timer and wait for the longest back-off.
+	if due := bl.store.due(d.message); due != 0 && bl.cluster.wall.sooner(at, due) {
 		at = due
 	}
 	bl.store.setDue(d.message, at)
 	bl.store.markMessage(s.address, d.message)
 }
 
-// shortenBackoff ends a back-off earlier if the present rules, counted from the moment since, say so.
+// shortenBackoff ends a back-off earlier if the current rules, counted from the time since, give an earlier
+// end.
 func (bl *backlog) shortenBackoff(s *subscription, di uint32, since int64) {
 	d := bl.store.deliveries.at(di)
 	until := bl.store.lifetimeOf(d.message).due
 	if t := bl.store.backoffs[di]; t != 0 {
 		until = bl.store.timers.at(t).at
 	}
-	if at := since - bl.away(s, d); bl.cluster.civil.sooner(at, until) { // relative moments are negative
+	if at := since - bl.backoffDelay(s, d); bl.cluster.wall.sooner(at, until) {
+		// steady times are negated, so this adds the delay
 		bl.store.backOffUntil(s, di, at)
 	}
 }
 
-// storedBackoff is the bit of a delivery record's flags that says that the end of its back-off follows.
+// storedBackoff is set in the flags of a delivery record if the end of its back-off follows them.
 const storedBackoff = 1 << 3

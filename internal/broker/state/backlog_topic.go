@@ -8,43 +8,49 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// A topic's message is stored once, whatever the number of subscriptions [4.9], and counts for how many of them it is
-// still there: for those whose cursor hasn't come to it, and for those that have a delivery of it. The count is in
-// message.delivery; it isn't stored, since it follows from the rest.
+// A topic stores each message once, however many subscriptions it has. The message has a reference count: the
+// number of subscriptions whose cursor has not reached it, or that have a delivery of it. The count is kept in
+// message.delivery. It is not stored, because Load can recompute it.
+//
+// A subscription that must not get a message ahead of its cursor has a skip marker for it, which is a delivery
+// with the flag deliverySkipped. Skip markers do not count as references.
 
-// topicAddress is what an address knows as a topic.
+// topicAddress holds the fields of an address that only a topic uses.
 type topicAddress struct {
-	subs   []*subscription // by id, dying ones too
-	living int             // how many aren't dying
-	// noLocal are those of subs that don't want what their own container sends, by id, dying ones too.
-	noLocal   []*subscription
-	published bool // stands in backlog.published
-	marks     int  // deliveries that say that a message isn't for their subscription
-	// publishedBytes grows with every message, so that publishing need not visit the subscriptions. See bytes.
+	subs     []*subscription // by ID, including those being deleted
+	liveSubs int             // how many of subs are not being deleted
+	// noLocal lists those of subs that ignore messages from their own container, by ID.
+	noLocal     []*subscription
+	published   bool // is in backlog.published
+	skipMarkers int  // skip markers in all its subscriptions
+	// publishedBytes grows with every message, so that publishing need not visit the subscriptions. See
+	// subscription.bytes.
 	publishedBytes uint64
 }
 
-// topicPart is what a subscription of a topic has beside a queue's.
-type topicPart struct {
-	slot uint32 // in addressTable.subscriptions, 0 of a queue's
-	is   command.Subscription
-	key  subscriptionKey
-	// filter is its selector, nil: none. What doesn't fit goes when the cursor comes to it, and that doesn't wait for a
+// topicSubscription holds the fields of a subscription that only a topic's subscription uses.
+type topicSubscription struct {
+	slot    uint32 // index in addressTable.subscriptions; 0 means that this is a queue
+	options command.Subscription
+	key     subscriptionKey
+	// filter is the subscription's selector, or nil. It is applied as messages arrive, without waiting for a
 	// consumer.
 	filter *filter
-	// holder is the connection that keeps it alive without consumers, or nil.
-	holder *conn
-	refs   int // links, those that have ended and hold something too
-	// ending: its identity is free for another, and it goes with its last link.
+	// pinnedBy is the connection that keeps the subscription alive while it has no consumers, or nil.
+	pinnedBy *conn
+	refs     int // number of links, including ended ones that still hold deliveries
+	// ending is true once its name has been freed. It is deleted with its last link.
 	ending bool
-	// lasting: its holder keeps it until the connection ends. Otherwise the first consumer ends the hold.
-	lasting bool
-	// dying: a job takes it out of what is pending. left says for how many messages, markers included.
-	dying      bool
-	left       uint64
-	deliveries uint64 // markers too
-	// goneBytes is the part of its topic's publishedBytes that it does not have. Both may wrap around.
-	goneBytes uint64
+	// pinUntilClose keeps the pin until the connection ends. Otherwise the first consumer removes it.
+	pinUntilClose bool
+	// deleting is true while a job releases the subscription's messages. remaining counts the messages and skip
+	// markers that the job has yet to visit.
+	deleting   bool
+	remaining  uint64
+	deliveries uint64 // including skip markers
+	// releasedBytes is the part of the topic's publishedBytes that this subscription does not have. Both may
+	// wrap around.
+	releasedBytes uint64
 }
 
 // bytes returns the size of a subscription's messages in all states, purged ones included until they are dropped.
@@ -52,30 +58,32 @@ func (s *subscription) bytes() uint64 {
 	if s.slot == 0 {
 		return s.address.bytes
 	}
-	return s.address.publishedBytes - s.goneBytes
+	return s.address.publishedBytes - s.releasedBytes
 }
 
-// subscriptionKey is a named subscription's identity.
+// subscriptionKey identifies a named subscription.
 type subscriptionKey struct {
 	principal, container, name string
 	durable                    bool
 }
 
-// deliveryKey names a delivery by its subscription's slot and its message's index.
+// deliveryKey identifies a delivery by its subscription's slot and its message's slab index.
 type deliveryKey struct{ subscription, message uint32 }
 
-// fullName is how people are told of a subscription: the queue's name, or the topic's and its own.
+// fullName returns the name shown to users: topic::subscription, or just the address if the subscription has no
+// name.
 func (s *subscription) fullName() string {
-	if s.is.Name == "" {
+	if s.options.Name == "" {
 		return s.address.name
 	}
-	return s.address.name + "::" + s.is.Name
+	return s.address.name + "::" + s.options.Name
 }
 
-// publish makes a message pending for all subscriptions: one step. It says whether it is for any.
-func (bl *backlog) publish(a *address, mi uint32, in *arrival) bool {
-	left := a.living
-	bl.store.messages.at(mi).delivery = uint32(a.living)
+// publish makes a new message pending for all subscriptions of a topic, without visiting them. It reports
+// whether any subscription wants the message.
+func (bl *backlog) publish(a *address, mi uint32, in *incoming) bool {
+	left := a.liveSubs
+	bl.store.messages.at(mi).delivery = uint32(a.liveSubs)
 	a.publishedBytes += uint64(bl.store.messages.at(mi).size & sizeMask)
 	if !a.published {
 		a.published = true
@@ -83,7 +91,7 @@ func (bl *backlog) publish(a *address, mi uint32, in *arrival) bool {
 	}
 	if in.only != nil {
 		for _, s := range a.subs {
-			if s != in.only && !s.dying {
+			if s != in.only && !s.deleting {
 				bl.skip(s, mi)
 			}
 		}
@@ -100,14 +108,14 @@ func (bl *backlog) publish(a *address, mi uint32, in *arrival) bool {
 	return left > 0
 }
 
-// ignores says that a subscription without local messages isn't for what from sends.
+// ignores reports whether s, a no-local subscription, ignores messages from that client.
 func (s *subscription) ignores(from *clientKey) bool {
-	return !s.dying && s.key.principal == from.principal && s.key.container == from.container
+	return !s.deleting && s.key.principal == from.principal && s.key.container == from.container
 }
 
-// wants says whether a message from there would stay at a, as publish will.
+// wants reports whether a would keep a message from that client. It predicts the result of publish.
 func (a *address) wants(from *clientKey) bool {
-	left := a.living
+	left := a.liveSubs
 	for _, s := range a.noLocal {
 		if s.ignores(from) {
 			left--
@@ -116,45 +124,46 @@ func (a *address) wants(from *clientKey) bool {
 	return !a.topic || left > 0
 }
 
-// touchPublished touches the subscriptions that can do something with what their topics got.
-func (bl *backlog) touchPublished() {
+// dispatchPublished requests dispatch for the subscriptions that must react to this entry's messages: those
+// with a ready link, a selector or a limit that evicts.
+func (bl *backlog) dispatchPublished() {
 	for _, a := range bl.published {
 		a.published = false
-		bounded := bl.policies.displaces(a)
+		bounded := bl.policies.evicts(a)
 		for _, s := range a.subs {
 			if bounded || s.filter != nil || len(s.ready) > 0 {
-				bl.addresses.touch(s)
+				bl.addresses.requestDispatch(s)
 			}
 		}
 	}
-	bl.published = emptied(bl.published)
+	bl.published = resetList(bl.published)
 }
 
-// skip makes a message, which was just published, one that isn't for s. Behind the cursor a delivery that nobody has
-// marks it.
+// skip excludes a newly published message from s. If the cursor is not at the message, it leaves a skip marker.
 func (bl *backlog) skip(s *subscription, mi uint32) {
 	seq := bl.store.messages.at(mi).seq
 	bl.entry.steps++
 	bl.addresses.markPosition(s)
-	if ln := s.lane(seq); ln.cursor == seq {
-		ln.cursor++
+	if pr := s.priority(seq); pr.cursor == seq {
+		pr.cursor++
 	} else {
-		bl.mark(s, mi)
-		ln.taken++
+		bl.addSkipMarker(s, mi)
+		pr.taken++
 	}
-	bl.finish(s, mi)
+	bl.unref(s, mi)
 }
 
-// mark makes the delivery that says that a message behind its cursor isn't for s.
-func (bl *backlog) mark(s *subscription, mi uint32) {
+// addSkipMarker tells the cursor of s to pass over a message.
+func (bl *backlog) addSkipMarker(s *subscription, mi uint32) {
 	di := bl.store.newDelivery(s, mi)
 	bl.store.deliveries.at(di).flags |= deliverySkipped
 	bl.store.markDelivery(di)
-	s.address.marks++
+	s.address.skipMarkers++
 }
 
-// passed forgets a mark that s's cursor passes over; mi is 0 where no message is any more.
-func (bl *backlog) passed(s *subscription, mi uint32) {
+// dropSkipMarker removes the skip marker, if any, of a message that the cursor has passed. mi is 0 if the
+// message is gone.
+func (bl *backlog) dropSkipMarker(s *subscription, mi uint32) {
 	if s.slot == 0 || mi == 0 {
 		return
 	}
@@ -163,25 +172,26 @@ func (bl *backlog) passed(s *subscription, mi uint32) {
 	}
 }
 
-// finish takes a message out of s for good: a queue's goes, a topic's when nobody else has it pending.
-func (bl *backlog) finish(s *subscription, mi uint32) {
+// unref ends the reference from s to a message. A queue's message is dropped at once, and a topic's message
+// when no other subscription refers to it.
+func (bl *backlog) unref(s *subscription, mi uint32) {
 	a := s.address
 	if s.slot == 0 {
 		bl.store.drop(a, mi)
 		return
 	}
 	p := bl.store.messages.at(mi)
-	s.goneBytes += uint64(p.size & sizeMask)
+	s.releasedBytes += uint64(p.size & sizeMask)
 	if p.delivery--; p.delivery > 0 && !mutant.On(mutant.OneForAll) {
-		bl.pass(s, mi)
+		bl.markIfAhead(s, mi)
 		return
 	}
-	for at := 0; a.marks > 0 && at < len(a.subs); at++ {
+	for at := 0; a.skipMarkers > 0 && at < len(a.subs); at++ {
 		other := a.subs[at]
-		if di := bl.store.deliveryOf(other, mi); di != 0 { // a mark
+		if di := bl.store.deliveryOf(other, mi); di != 0 { // only skip markers are left
 			bl.store.dropDelivery(other, di)
-			if other.dying {
-				other.left--
+			if other.deleting {
+				other.remaining--
 				bl.addresses.markPosition(other)
 			}
 		}
@@ -189,73 +199,76 @@ func (bl *backlog) finish(s *subscription, mi uint32) {
 	bl.store.drop(a, mi)
 }
 
-// discarding says that the cursor is still to pass over what a purge has taken.
+// discarding reports whether a cursor of a topic's subscription has yet to pass purged messages.
 func (s *subscription) discarding() bool {
-	return s.slot != 0 && slices.ContainsFunc(s.lanes, func(ln lane) bool { return ln.cursor < ln.to })
+	return s.slot != 0 && slices.ContainsFunc(s.priorities, func(pr priorityState) bool { return pr.cursor < pr.purgeTo })
 }
 
-// sifts says that the cursor moves without a consumer.
-func (s *subscription) sifts() bool { return s.filter != nil && s.fresh() > 0 || s.discarding() }
+// needsAdvance reports whether the cursors must advance even without a consumer.
+func (s *subscription) needsAdvance() bool {
+	return s.filter != nil && s.unread() > 0 || s.discarding()
+}
 
-// sift moves the cursors of a subscription over what was purged, and with a selector to the end: what fits waits from
-// then on among what came back. It takes about budget steps at most.
-func (bl *backlog) sift(s *subscription, budget int) (used int) {
-	for at := range s.lanes {
-		ln := &s.lanes[at]
-		for ln.cursor < s.address.lanes[at] && (s.filter != nil || ln.cursor < ln.to) {
+// advanceCursors moves a subscription's cursors past its purged messages and, if it has a selector, on to the
+// end. Each matching message gets a delivery and waits among the returned ones. It takes about budget steps at
+// most.
+func (bl *backlog) advanceCursors(s *subscription, budget int) (used int) {
+	for at := range s.priorities {
+		pr := &s.priorities[at]
+		for pr.cursor < s.address.nextSeq[at] && (s.filter != nil || pr.cursor < pr.purgeTo) {
 			if used >= budget {
 				return used
 			}
-			used += bl.siftOne(s, ln)
+			used += bl.advanceOne(s, pr)
 		}
-		if ln.cursor >= ln.to {
-			ln.to = 0
+		if pr.cursor >= pr.purgeTo {
+			pr.purgeTo = 0
 		}
 	}
 	return used
 }
 
-// siftOne moves a cursor by one.
-func (bl *backlog) siftOne(s *subscription, ln *lane) (used int) {
-	seq := ln.cursor
-	ln.cursor++
+// advanceOne moves a cursor forward by one number.
+func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
+	seq := pr.cursor
+	pr.cursor++
 	bl.addresses.markPosition(s)
 	bl.entry.headBuf = bl.entry.headBuf[:0]
 	mi := bl.store.find(s.address, seq)
 	switch {
 	case mi == 0 || bl.store.deliveryOf(s, mi) != 0:
-		bl.passed(s, mi)
-		ln.taken--
-	case seq >= ln.to && bl.store.matches(s.filter.selector, mi, 0):
+		bl.dropSkipMarker(s, mi)
+		pr.taken--
+	case seq >= pr.purgeTo && bl.store.matches(s.filter.selector, mi, 0):
 		di := bl.store.newDelivery(s, mi)
 		bl.store.deliveries.at(di).gen = s.purgeGen
 		bl.store.markDelivery(di)
-		bl.putReturned(s, seq)
+		bl.pushReturned(s, seq)
 	default:
-		bl.finish(s, mi)
+		bl.unref(s, mi)
 	}
 	return 1 + len(bl.entry.headBuf)/headPerStep
 }
 
-// cleanFor takes a message out of a subscription that dies, where it is pending there.
-func (bl *backlog) cleanFor(s *subscription, ln *lane, mi uint32) {
+// releaseForDeleted drops the reference or skip marker, if any, that a deleted subscription has for a message.
+func (bl *backlog) releaseForDeleted(s *subscription, pr *priorityState, mi uint32) {
 	bl.entry.steps++
 	seq := bl.store.messages.at(mi).seq
 	switch di := bl.store.deliveryOf(s, mi); {
 	case di != 0:
 		mark := bl.store.deliveries.at(di).flags&deliverySkipped != 0
 		bl.store.dropDelivery(s, di)
-		s.left--
+		s.remaining--
 		if !mark {
-			bl.finish(s, mi)
+			bl.unref(s, mi)
 		}
-	case seq >= ln.cursor:
-		s.left--
-		bl.finish(s, mi)
+	case seq >= pr.cursor:
+		s.remaining--
+		bl.unref(s, mi)
 	}
 }
 
-// dropDeliveries forgets what subscriptions of a deleted topic know of a message.
+// dropDeliveries drops all deliveries of a message of a deleted topic.
 func (bl *backlog) dropDeliveries(a *address, mi uint32) {
 	for _, s := range a.subs {
 		if di := bl.store.deliveryOf(s, mi); di != 0 {
@@ -266,32 +279,32 @@ func (bl *backlog) dropDeliveries(a *address, mi uint32) {
 	bl.store.messages.at(mi).delivery = 0
 }
 
-// countPending counts again for how many subscriptions each message of a topic is there.
+// countPending recomputes the reference counts of a topic's messages from the cursors.
 func (m *loader) countPending(a *address) {
 	type event struct {
 		seq uint64
 		by  int
 		s   *subscription
 	}
-	for at, next := range a.lanes {
+	for at, next := range a.nextSeq {
 		var events []event
 		for _, s := range a.subs {
-			ln, to := &s.lanes[at], next
-			if s.dying {
-				to = ln.to
+			pr, to := &s.priorities[at], next
+			if s.deleting {
+				to = pr.purgeTo
 			}
-			if ln.cursor < to {
-				events = append(events, event{ln.cursor, 1, s}, event{to, -1, s})
+			if pr.cursor < to {
+				events = append(events, event{pr.cursor, 1, s}, event{to, -1, s})
 			}
 		}
 		slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.seq, b.seq) })
 		count, bytes := 0, uint64(0)
 		for i, e := range events {
-			// A subscription has the bytes between its two events.
+			// Credit each subscription with the bytes between its two events.
 			if count += e.by; e.by > 0 {
-				e.s.goneBytes += bytes
+				e.s.releasedBytes += bytes
 			} else {
-				e.s.goneBytes -= bytes
+				e.s.releasedBytes -= bytes
 			}
 			if count > 0 && i+1 < len(events) {
 				bytes += m.pendingBetween(a, e.seq, events[i+1].seq, uint32(count))
@@ -300,36 +313,37 @@ func (m *loader) countPending(a *address) {
 	}
 }
 
-// countDelivery puts right what countPending will count for a message that has a delivery.
+// countDelivery corrects the reference count that countPending will compute, for a message that has a delivery.
 func (m *loader) countDelivery(s *subscription, d *delivery) {
-	if s.slot == 0 || s.address.dying {
+	if s.slot == 0 || s.address.deleting {
 		return
 	}
 	p := m.store.messages.at(d.message)
-	ln := s.lane(p.seq)
-	covered := p.seq >= ln.cursor && (!s.dying || p.seq < ln.to)
+	pr := s.priority(p.seq)
+	covered := p.seq >= pr.cursor && (!s.deleting || p.seq < pr.purgeTo)
 	switch mark := d.flags&deliverySkipped != 0; {
 	case mark && covered:
 		p.delivery--
-		s.goneBytes += uint64(p.size & sizeMask)
+		s.releasedBytes += uint64(p.size & sizeMask)
 	case !mark && !covered:
 		p.delivery++
-		s.goneBytes -= uint64(p.size & sizeMask)
+		s.releasedBytes -= uint64(p.size & sizeMask)
 	}
 }
 
-// pendingBetween counts messages of a lane as pending for so many subscriptions, and returns their size.
+// pendingBetween adds count to the reference counts of the messages from from to before to, and returns their
+// total size.
 func (m *loader) pendingBetween(a *address, from, to uint64, count uint32) (bytes uint64) {
 	for seq := from; seq < to; {
-		no := seq >> chunkBits
-		end := (no + 1) << chunkBits
-		if summary := m.store.pager.of(a, no); summary != nil && seq == no<<chunkBits && end <= to {
+		chunkNo := seq >> chunkBits
+		end := (chunkNo + 1) << chunkBits
+		if summary := m.store.pager.of(a, chunkNo); summary != nil && seq == chunkNo<<chunkBits && end <= to {
 			summary.pending += count
 			bytes += summary.bytes
 			seq = end
 			continue
 		}
-		if !m.store.hasChunk(a, no) {
+		if !m.store.hasChunk(a, chunkNo) {
 			seq = end
 			continue
 		}

@@ -9,16 +9,17 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// maxWrong bounds the faults that CheckBodies describes; more are counted.
+// maxWrong limits how many faults CheckBodies describes. Further ones are only counted.
 const maxWrong = 20
 
-// BodyReport is what CheckBodies found.
+// BodyReport is the result of CheckBodies.
 type BodyReport struct {
-	// Bodies is how many there are, Bytes their lengths together.
+	// Bodies is the number of stored bodies, and Bytes their total size.
 	Bodies, Bytes uint64
-	// Orphans is how many belong to no message: they take room and harm nothing.
+	// Orphans counts the bodies that belong to no message. They waste space but are harmless.
 	Orphans uint64
-	// Wrong are messages without their body, or with one of another length, in words: at most 20 of Faults.
+	// Wrong describes the first 20 faults, such as a message whose body is missing or has the wrong length.
+	// Faults counts all of them.
 	Wrong  []string
 	Faults uint64
 }
@@ -29,21 +30,24 @@ func (r *BodyReport) wrong(format string, args ...any) {
 	}
 }
 
-// Cursor yields the keys and values of a range in ascending order; both are borrowed until the following call.
+// Cursor yields the keys and values of a range in ascending order. Both are valid only until the next call.
 type Cursor func() (key, value []byte, ok bool)
 
-// KeyReader reads what a state consists of: for tools.
+// KeyReader gives offline tools access to the keys of a stored state.
 type KeyReader interface {
-	// Range is a cursor over from <= key < to; close ends it. What can't be read ends the cursor, and close says why.
+	// Range returns a cursor over from <= key < to, and a function that closes it. A read error stops the
+	// cursor, and end returns that error.
 	Range(from, to []byte) (next Cursor, end func() error)
-	// Get appends a key's value to dst; ok is false where there is no such key.
+	// Get appends a key's value to dst. ok is false if there is no such key.
 	Get(key, dst []byte) (value []byte, ok bool, err error)
 }
 
-// CheckBodies sees that every message of a state has its body, of the length that it says, and counts the bodies that
-// belong to none. Load reads none of them. It walks over messages, dead letters and bodies side by side, in the order
-// of their keys, and keeps only the places that dead letters name. The state isn't changed meanwhile. An error is of
-// reading.
+// CheckBodies verifies that every stored message has a body of the recorded length, and counts the bodies that
+// belong to no message. Load cannot do this, because it never reads bodies. The state must not change during
+// the check. A non-nil error is a read error; faults are in the report.
+//
+// It merges the key ranges of messages, body references and bodies, and needs memory only for the bodies that
+// dead letters and copies refer to.
 func CheckBodies(group uint16, from KeyReader) (r BodyReport, err error) {
 	w := bodyWalk{group: group, from: from, out: &r}
 	bodyFrom, bodyTo := BodyRange(group)
@@ -60,90 +64,91 @@ func CheckBodies(group uint16, from KeyReader) (r BodyReport, err error) {
 	return r, err
 }
 
-// side is one of the cursors that are walked side by side. Its place is a key without group and kind: incarnation and
-// number.
-type side struct {
-	next  Cursor
-	begun bool
-	ok    bool
-	place []byte
-	value []byte
+// mergeCursor is one of the cursors that CheckBodies advances in step. Its location is the current key without
+// group and kind, which leaves the incarnation and the sequence number.
+type mergeCursor struct {
+	next     Cursor
+	started  bool
+	ok       bool
+	location []byte
+	value    []byte
 }
 
-func (s *side) step() {
+func (s *mergeCursor) step() {
 	var key []byte
 	key, s.value, s.ok = s.next()
-	s.begun, s.place = true, key[min(len(key), keyHead):]
+	s.started, s.location = true, key[min(len(key), keyHead):]
 }
 
-// keyHead is the length of group and kind.
+// keyHead is the length of a key's group and kind.
 const keyHead = 3
 
-// places are a set of places that is only compared and counted.
-type places struct{ count, sum uint64 }
+// locationSet is a fingerprint of a set of locations, good only for counting and for comparing with another.
+type locationSet struct{ count, sum uint64 }
 
-func (p *places) add(place []byte) {
+func (p *locationSet) add(location []byte) {
 	p.count++
-	p.sum += xxhash.Sum64(place) // in whatever order
+	p.sum += xxhash.Sum64(location) // independent of the order
 }
 
-// bodyWalk is a check under way.
+// bodyWalk is the state of one CheckBodies call.
 type bodyWalk struct {
 	group         uint16
 	from          KeyReader
 	out           *BodyReport
-	moved, bodies side
-	spare         places // bodies that are no message's of that place
-	claimed       places // those that dead letters name, and no message of that place
+	moved, bodies mergeCursor
+	unmatched     locationSet // bodies that have no message at their own location
+	claimed       locationSet // referenced bodies that have no message at their own location
 	claims        map[string]struct{}
-	copies        bool // messages share a body that was no topic's: an operator has copied, unless a body is left over
+	copies        bool // an operator's copies share a body, so a surplus body is a fault and not an orphan
 	buf, key      []byte
 }
 
 func (w *bodyWalk) run(messages Cursor) error {
 	for key, value, ok := messages(); ok; key, value, ok = messages() {
-		place := key[min(len(key), keyHead):]
+		location := key[min(len(key), keyHead):]
 		f := fields{b: value}
 		size := uint64(f.messageRecord().size & sizeMask)
-		size -= min(size, uint64(len(f.b))) // of the body
-		for !w.moved.begun || w.moved.ok && bytes.Compare(w.moved.place, place) < 0 {
+		size -= min(size, uint64(len(f.b))) // leaves the size of the body
+		for !w.moved.started || w.moved.ok && bytes.Compare(w.moved.location, location) < 0 {
 			w.moved.step()
 		}
-		if w.moved.ok && bytes.Equal(w.moved.place, place) {
-			if err := w.deadLetter(place, size); err != nil {
+		if w.moved.ok && bytes.Equal(w.moved.location, location) {
+			if err := w.checkReference(location, size); err != nil {
 				return err
 			}
 			continue
 		}
-		w.pass(place)
+		w.skipTo(location)
 		switch {
-		case !w.bodies.ok || !bytes.Equal(w.bodies.place, place):
-			w.out.wrong("%s has no body", placeText(place))
+		case !w.bodies.ok || !bytes.Equal(w.bodies.location, location):
+			w.out.wrong("%s has no body", describeLocation(location))
 		default:
-			w.length(place, size, uint64(len(w.bodies.value)))
+			w.checkLength(location, size, uint64(len(w.bodies.value)))
 			w.count()
 			w.bodies.step()
 		}
 	}
-	w.pass(nil)
+	w.skipTo(nil)
 	switch {
-	case w.spare == w.claimed:
-	case w.spare.count > w.claimed.count && !w.copies:
-		w.out.Orphans = w.spare.count - w.claimed.count
+	case w.unmatched == w.claimed:
+	case w.unmatched.count > w.claimed.count && !w.copies:
+		w.out.Orphans = w.unmatched.count - w.claimed.count
 	default:
 		w.out.wrong("dead letters refer to %d bodies, but %d bodies belong to no other message",
-			w.claimed.count, w.spare.count)
+			w.claimed.count, w.unmatched.count)
 	}
 	return nil
 }
 
-// pass goes on to the body of a place, or behind all; what is passed over has no message at its place.
-func (w *bodyWalk) pass(place []byte) {
-	if !w.bodies.begun {
+// skipTo advances to the body at location, or to the end if that is nil. The bodies that it skips have no
+// message at their own location.
+func (w *bodyWalk) skipTo(location []byte) {
+	if !w.bodies.started {
 		w.bodies.step()
 	}
-	for w.bodies.ok && (place == nil || bytes.Compare(w.bodies.place, place) < 0) {
-		w.spare.add(w.bodies.place)
+	for w.bodies.ok && (location == nil || bytes.Compare(w.bodies.location, location) < 0) {
+		w.unmatched.add(w.bodies.location)
 		w.count()
 		w.bodies.step()
 	}
@@ -154,57 +159,57 @@ func (w *bodyWalk) count() {
 	w.out.Bytes += uint64(len(w.bodies.value))
 }
 
-// deadLetter looks for the body of one, where it was first.
-func (w *bodyWalk) deadLetter(place []byte, size uint64) (err error) {
-	if len(w.moved.value) != len(place)+1 {
+// checkReference checks a message whose body is stored at another location, such as a dead letter.
+func (w *bodyWalk) checkReference(location []byte, size uint64) (err error) {
+	if len(w.moved.value) != len(location)+1 {
 		w.out.wrong("%s has a body reference of %d bytes instead of %d",
-			placeText(place), len(w.moved.value), len(place)+1)
+			describeLocation(location), len(w.moved.value), len(location)+1)
 		return nil
 	}
-	at := w.moved.value[:len(place)]
+	at := w.moved.value[:len(location)]
 	w.key = append(appendKey(w.key[:0], w.group, keyBody), at...)
 	var ok bool
 	if w.buf, ok, err = w.from.Get(w.key, w.buf[:0]); err != nil {
 		return err
 	}
 	if !ok {
-		w.out.wrong("%s has no body: it should be that of %s", placeText(place), placeText(at))
+		w.out.wrong("%s has no body: it should be that of %s", describeLocation(location), describeLocation(at))
 		return nil
 	}
-	w.length(place, size, uint64(len(w.buf)))
+	w.checkLength(location, size, uint64(len(w.buf)))
 	before := w.claimed
 	err = w.claim(at)
-	w.copies = w.copies || w.claimed == before && w.moved.value[len(place)]&1 == 0
+	w.copies = w.copies || w.claimed == before && w.moved.value[len(location)]&1 == 0
 	return err
 }
 
-// claim notes a body that dead letters name: those of a topic's subscriptions share it, and so do copies, also with the
-// message while that is there.
-func (w *bodyWalk) claim(place []byte) error {
-	if _, again := w.claims[string(place)]; again {
+// claim records a reference to a body. Several messages may refer to one body: dead letters from a topic's
+// subscriptions, or an operator's copies. The original message may still exist too.
+func (w *bodyWalk) claim(location []byte) error {
+	if _, again := w.claims[string(location)]; again {
 		return nil
 	}
 	if w.claims == nil {
 		w.claims = make(map[string]struct{})
 	}
-	w.claims[string(place)] = struct{}{}
-	w.key = append(appendKey(w.key[:0], w.group, keyMessage), place...)
-	_, stands, err := w.from.Get(w.key, nil)
-	if err == nil && !stands {
-		w.claimed.add(place)
+	w.claims[string(location)] = struct{}{}
+	w.key = append(appendKey(w.key[:0], w.group, keyMessage), location...)
+	_, exists, err := w.from.Get(w.key, nil)
+	if err == nil && !exists {
+		w.claimed.add(location)
 	}
 	return err
 }
 
-func (w *bodyWalk) length(place []byte, want, got uint64) {
+func (w *bodyWalk) checkLength(location []byte, want, got uint64) {
 	if got != want {
-		w.out.wrong("%s has a body of %d bytes, and should have %d", placeText(place), got, want)
+		w.out.wrong("%s has a body of %d bytes, and should have %d", describeLocation(location), got, want)
 	}
 }
 
-// placeText names a message.
-func placeText(place []byte) string {
-	f := fields{b: place}
+// describeLocation describes a message for a fault report.
+func describeLocation(location []byte) string {
+	f := fields{b: location}
 	inc, number := command.Incarnation(f.be64()), f.be64()
 	return fmt.Sprintf("message %d of the queue with the incarnation %d", number, inc)
 }

@@ -38,7 +38,7 @@ const (
 // branch is a transaction that was prepared. The name comes from XA, where it is this broker's branch of a
 // global transaction.
 type branch struct {
-	object
+	persistence
 	id      uint64 // log position of its Prepare
 	owner   clientKey
 	xid     string
@@ -130,7 +130,7 @@ func (bt *branchTable) addBranch(b *branch) {
 	if !b.tx.IsZero() {
 		bt.byTx[b.tx] = b
 	}
-	bt.totals.kept += b.bytes()
+	bt.totals.recordBytes += b.bytes()
 	bt.reserved.add(b.sends)
 	bt.access.accounts.of(b.owner.principal).reserve(b.sends)
 	bt.reindex(b)
@@ -162,14 +162,14 @@ func (bt *branchTable) markOwnerNotified(b *branch) {
 
 // retain keeps a decided branch for ms milliseconds from now.
 func (bt *branchTable) retain(b *branch, ms int64) {
-	b.retainUntil = bt.cluster.civil.kept() + ms
+	b.retainUntil = bt.cluster.wall.steady() + ms
 	bt.reindex(b)
 	bt.markBranch(b)
 }
 
 // confirm shortens the doubled retention of command.PrepareUnconfirmed to the normal period.
 func (bt *branchTable) confirm(b *branch) {
-	if b.retainUntil > bt.cluster.civil.kept()+retention {
+	if b.retainUntil > bt.cluster.wall.steady()+retention {
 		bt.retain(b, retention)
 	}
 }
@@ -183,14 +183,14 @@ func (bt *branchTable) forgetBranch(b *branch) {
 		delete(bt.byUser, b.owner.principal)
 	}
 	delete(bt.byTx, b.tx)
-	bt.totals.kept -= b.bytes()
+	bt.totals.recordBytes -= b.bytes()
 	bt.markBranch(b)
 	bt.entry.steps++
 }
 
 // forgetBranches removes the branches whose retention has ended, until entry.steps reaches limit.
 func (bt *branchTable) forgetBranches(limit int) {
-	for bt.retained.next() <= bt.cluster.civil.kept() && bt.entry.steps < limit {
+	for bt.retained.next() <= bt.cluster.wall.steady() && bt.entry.steps < limit {
 		bt.forgetBranch(bt.retained.heap[0])
 	}
 }
@@ -203,12 +203,12 @@ func (bt *branchTable) markBranch(b *branch) {
 
 func (bt *branchTable) flushBranches() {
 	for _, b := range bt.dirty.branches {
-		bt.writer.write(&b.object, appendIDKey(bt.writer.keyBuf[:0], bt.writer.group, keyBranch, b.id), b.encode)
+		bt.writer.write(&b.persistence, appendIDKey(bt.writer.keyBuf[:0], bt.writer.group, keyBranch, b.id), b.encode)
 		if cap(bt.writer.valueBuf) > command.MaxPlain { // don't keep a buffer that held a whole transaction
 			bt.writer.valueBuf = nil
 		}
 	}
-	bt.dirty.branches = emptied(bt.dirty.branches)
+	bt.dirty.branches = resetList(bt.dirty.branches)
 }
 
 func (b *branch) encode(dst []byte) []byte {
@@ -231,7 +231,10 @@ func (b *branch) encode(dst []byte) []byte {
 }
 
 func (m *loader) branch(k, v *fields) {
-	b := &branch{object: object{stored: true}, id: k.be64(), owner: clientKey{v.string(), v.string()}, xid: v.string()}
+	b := &branch{
+		persistence: persistence{stored: true}, id: k.be64(), owner: clientKey{v.string(), v.string()},
+		xid: v.string(),
+	}
 	copy(b.tx[:], v.take(len(b.tx)))
 	b.outcome, b.heuristic = command.TxOutcome(v.byte()), v.byte()&1 != 0
 	b.prepared, b.decided, b.retainUntil = v.int(), v.int(), v.int()

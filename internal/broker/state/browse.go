@@ -10,31 +10,32 @@ import (
 )
 
 const (
-	// browseSteps bounds the places of a queue that one Browse looks at: most of them may be empty.
+	// browseSteps limits the sequence numbers that one call examines, since most of them may be unused.
 	browseSteps = 4096
-	// matchSteps is what a selector costs for each message besides.
+	// matchSteps is the extra cost of evaluating a selector on one message.
 	matchSteps = 3
 )
 
-// Browser is a browser's question that is ready to be put to a Machine: its selector is decoded.
+// Browser is a queue browser's request with its selector decoded, ready for Machine.Slice.
 type Browser struct {
 	command.Browse
-	fits *selector.Selector // nil: all
+	match *selector.Selector // nil matches all messages
 }
 
-// NewBrowser makes a question ready. An error is of a selector that this version can't read.
+// NewBrowser decodes a request's selector. It returns an error if this version cannot read the encoding.
 func NewBrowser(q command.Browse) (*Browser, error) {
 	b := &Browser{Browse: q}
 	if len(q.Filter) == 0 {
 		return b, nil
 	}
 	var err error
-	b.fits, err = selector.Decode(q.Filter)
+	b.match, err = selector.Decode(q.Filter)
 	return b, err
 }
 
-// Slice answers a browser. It has a place in each lane, so that it sees also what comes with a higher priority than
-// what it has seen. steps is what the answer has cost, 1 up.
+// Slice returns the next messages for a queue browser. The browser has a position in each priority, so it also
+// sees messages that arrive with a higher priority than those it has passed. steps is the cost of the call, and
+// at least 1.
 func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	s = command.BrowseSlice{Link: b.Link, Turn: b.Turn, Next: b.After}
 	a := m.addresses.byName[b.Queue]
@@ -44,19 +45,19 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	if s.Refusal = checkOwner(a, m.clients.conns[b.Conn]); s.Refusal != nil {
 		return s, 1
 	}
-	l := look{a: a, s: a.queue, most: min(b.Most, command.MaxBrowsed), fits: b.fits}
+	l := browseScan{a: a, s: a.queue, limit: min(b.Most, command.MaxBrowsed), match: b.match}
 	if b.Reads.Existing {
-		if l.s, s.Refusal = m.addresses.existing(a, &b.Reads, b.Life, m.clients.conns[b.Conn]); s.Refusal != nil ||
+		if l.s, s.Refusal = m.addresses.findExisting(a, &b.Reads, b.Life, m.clients.conns[b.Conn]); s.Refusal != nil ||
 			b.Life != 0 && l.s.id != b.Life {
 			return s, 1
 		}
 		s.Life = l.s.id
 	}
 	s.Incarnation = a.inc
-	for at := 0; at < len(a.lanes) && !s.More; at++ {
-		place := &s.Next[a.lanes[at]>>laneBits]
-		seq := m.look(&l, max(*place+1, firstOf(a.lanes[at])), a.lanes[at])
-		*place, s.More = seq-1, seq < a.lanes[at]
+	for at := 0; at < len(a.nextSeq) && !s.More; at++ {
+		place := &s.Next[a.nextSeq[at]>>counterBits]
+		seq := m.scanRange(&l, max(*place+1, firstOf(a.nextSeq[at])), a.nextSeq[at])
+		*place, s.More = seq-1, seq < a.nextSeq[at]
 	}
 	for i := range l.list {
 		l.list[i].Overlay = bytes.Clone(l.list[i].Overlay)
@@ -65,56 +66,58 @@ func (m *Machine) Slice(b *Browser) (s command.BrowseSlice, steps int) {
 	return s, l.steps + 1
 }
 
-// Browse appends to dst messages of a queue, held ones and those that are still to be delivered included, behind the
-// position after (0: from the beginning), in the order in which they are handed out, until it has most of them or has
-// looked at so many places that the others have waited long enough: it is one slice [4.7]. next is what the following
-// call passes as after; more says that there may be more. ok is false where there is no queue of that name, or it isn't
-// inc (0: any). With fits they are those alone that it selects. Overlays are borrowed.
+// Browse appends a queue's messages to dst in delivery order, including held and delayed ones. It starts after
+// the position after, or at the beginning if that is 0. It stops at limit messages, or after a fixed amount of
+// work, because no entry can be applied while it runs. If match is not nil, only matching messages are listed.
+// The overlays in the result must not be modified or kept.
+//
+// next is the value of after for the next call, and more is true if there may be further messages. ok is false
+// if the queue does not exist, or if inc is not 0 and is not its incarnation.
 func (m *Machine) Browse(
-	dst []command.Browsed, name string, inc command.Incarnation, after uint64, most int, fits *selector.Selector,
+	dst []command.Browsed, name string, inc command.Incarnation, after uint64, limit int, match *selector.Selector,
 ) (list []command.Browsed, of command.Incarnation, next uint64, more, ok bool) {
 	a := m.addresses.byName[name]
 	if a == nil || inc != 0 && a.inc != inc {
 		return dst, 0, after, false, false
 	}
 	next = after
-	l := look{a: a, s: a.queue, list: dst, most: most, delayed: true, fits: fits}
-	for at := a.laneFrom(after); at < len(a.lanes); at++ {
-		from := firstOf(a.lanes[at])
-		if after != 0 && after>>laneBits == from>>laneBits {
+	l := browseScan{a: a, s: a.queue, list: dst, limit: limit, delayed: true, match: match}
+	for at := a.resumeIndex(after); at < len(a.nextSeq); at++ {
+		from := firstOf(a.nextSeq[at])
+		if after != 0 && after>>counterBits == from>>counterBits {
 			from = after + 1
 		}
-		seq := m.look(&l, from, a.lanes[at])
+		seq := m.scanRange(&l, from, a.nextSeq[at])
 		if seq > from {
 			next = seq - 1
 		}
-		if seq < a.lanes[at] {
+		if seq < a.nextSeq[at] {
 			return l.list, a.inc, next, true, true
 		}
 	}
 	return l.list, a.inc, next, false, true
 }
 
-// look is one look at a queue: what it may still find and what it has.
-type look struct {
+// browseScan holds the parameters and the results of one call of Slice or Browse.
+type browseScan struct {
 	a     *address
 	s     *subscription
-	fits  *selector.Selector // nil: all
+	match *selector.Selector // nil matches all messages
 	list  []command.Browsed
-	most  int
+	limit int
 	steps int
-	// delayed: it sees messages whose time hasn't come, too.
+	// delayed includes messages that are not due yet.
 	delayed bool
 }
 
-// look goes on from a number to before another of the same lane, and gives the first that it has not looked at. If
-// messages can't be paged in it makes no progress, and Trim reports the error.
-func (m *Machine) look(l *look, seq, to uint64) (next uint64) {
+// scanRange examines the numbers from seq to before to, which have the same priority, and returns the first one
+// that it has not examined. If messages cannot be paged in, it makes no progress, and Trim reports the error.
+func (m *Machine) scanRange(l *browseScan, seq, to uint64) (next uint64) {
 	if next = seq; m.store.pager.failed != nil {
 		return next
 	}
 	defer catchPageFault(&m.store.pager.failed)
-	for ; seq < to && l.most > 0 && l.steps < browseSteps; l.steps++ {
+	for ; seq < to && l.limit > 0 && l.steps < browseSteps; l.steps++ {
 		if !m.store.hasChunk(l.a, seq>>chunkBits) {
 			seq = min((seq>>chunkBits+1)<<chunkBits, to)
 			continue
@@ -124,7 +127,7 @@ func (m *Machine) look(l *look, seq, to uint64) (next uint64) {
 				l.steps += matchSteps
 			}
 			if m.backlog.has(l.s, mi) {
-				m.show(l, seq, mi)
+				m.collect(l, seq, mi)
 			}
 		}
 		seq++
@@ -132,17 +135,17 @@ func (m *Machine) look(l *look, seq, to uint64) (next uint64) {
 	return seq
 }
 
-// show adds a message to what a look has found, if it fits and has not expired.
-func (m *Machine) show(l *look, seq uint64, mi uint32) {
+// collect adds a message to the scan's results if it matches and has not expired.
+func (m *Machine) collect(l *browseScan, seq uint64, mi uint32) {
 	x := m.browsed(l.s, seq, mi)
 	if x.Delayed && !l.delayed {
 		return
 	}
 	if !x.Held && m.store.expired(mi) {
-		return // its going is a matter of work
+		return // its timer will remove it
 	}
-	if l.fits != nil {
-		fits := m.store.matches(l.fits, mi, x.Count)
+	if l.match != nil {
+		fits := m.store.matches(l.match, mi, x.Count)
 		l.steps += matchSteps + len(m.entry.headBuf)/headPerStep
 		if !fits {
 			return
@@ -150,14 +153,15 @@ func (m *Machine) show(l *look, seq uint64, mi uint32) {
 	}
 	if l.delayed {
 		x.Overlay = m.withImportedDeaths(x.Overlay, mi)
-		x.Arrived = m.cluster.arrived(m.store.messages.at(mi).birth)
+		x.Arrived = m.cluster.arrived(m.store.messages.at(mi).arrival)
 	}
 	l.list = append(l.list, x)
-	l.most--
+	l.limit--
 }
 
-// withImportedDeaths adds to an overlay without deaths those that a message was sent with. An imported dead letter has
-// them there, and operators retry it like any other.
+// withImportedDeaths returns the overlay with the deaths from the message's own annotations added, unless it
+// already has deaths. An imported dead letter carries them there, and operators must be able to retry it like
+// any other.
 func (m *Machine) withImportedDeaths(overlay []byte, mi uint32) []byte {
 	m.entry.headBuf = m.store.head(m.entry.headBuf[:0], mi)
 	head := msgcodec.SplitHead(m.entry.headBuf)
@@ -170,19 +174,19 @@ func (m *Machine) withImportedDeaths(overlay []byte, mi uint32) []byte {
 	return msgcodec.MergeOverlay(overlay, history.Bytes())
 }
 
-// laneFrom is the index of the lane in which a browser goes on that has come to a position, whoever made that up; 0 for
-// one that begins.
-func (a *address) laneFrom(position uint64) int {
+// resumeIndex returns the index of the priority in which a scan continues after position. position may be any
+// number, and 0 means the beginning.
+func (a *address) resumeIndex(position uint64) int {
 	if position == 0 {
 		return 0
 	}
-	at, _ := slices.BinarySearchFunc(a.lanes, position, compareLanes)
+	at, _ := slices.BinarySearchFunc(a.nextSeq, position, comparePriorities)
 	return at
 }
 
 func (m *Machine) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
 	b := command.Browsed{
-		Position: seq, Overlay: m.store.overlayOf(s, mi), Expires: m.cluster.civil.when(m.store.expiresAt(mi)),
+		Position: seq, Overlay: m.store.overlayOf(s, mi), Expires: m.cluster.wall.toWall(m.store.expiresAt(mi)),
 	}
 	if di := m.store.deliveryOf(s, mi); di != 0 {
 		d := m.store.deliveries.at(di)

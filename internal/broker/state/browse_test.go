@@ -229,7 +229,7 @@ func TestBrowseExpired(t *testing.T) {
 		return len(list)
 	}
 	before := seen()
-	b.m.cluster.civil.now += 1000 // no entry has come that could drop it
+	b.m.cluster.wall.now += 1000 // no entry has come that could drop it
 	if after := seen(); before != 3 || after != 2 {
 		t.Errorf("%d messages, and %d when two have expired of which one is held", before, after)
 	}

@@ -175,7 +175,7 @@ func (b *bundle) received(c command.Command) {
 		case *n == noneReceived:
 			*n = 0
 		case *n == 0 && c != nil && c.links[number] != nil:
-			*n = c.links[number].told
+			*n = c.links[number].announced
 		}
 	}
 	switch c := c.(type) {
@@ -232,7 +232,7 @@ func (b *bundle) do(n command.NodeID, cs ...command.Command) []command.Effect {
 // entry applies records as one entry.
 func (b *bundle) entry(records ...command.Record) []command.Effect {
 	b.Helper()
-	e := command.AppendEntry(nil, command.EntryHeader{Civil: b.civil, Running: b.running, Sets: b.m.cluster.civil.sets})
+	e := command.AppendEntry(nil, command.EntryHeader{Civil: b.civil, Running: b.running, Sets: b.m.cluster.wall.sets})
 	for _, r := range records {
 		e = command.AppendRecord(e, r)
 	}
@@ -267,7 +267,7 @@ func (b *bundle) run(apply func(*Machine, Changes) ([]command.Effect, error)) []
 		}
 		twin.entry.maxSteps, twin.entry.minSteps, twin.senders.maxLost, twin.backlog.maxGroups = b.m.entry.maxSteps,
 			b.m.entry.minSteps, b.m.senders.maxLost, b.m.backlog.maxGroups
-		twin.duplicates.most = b.m.duplicates.most
+		twin.duplicates.maxWindows = b.m.duplicates.maxWindows
 		b.same("the loaded machine", b.m.dump(), twin.dump())
 		b.trim(twin)
 	}

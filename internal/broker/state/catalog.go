@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// catalog carries out a client's requests about names: its client ID, addresses and subscriptions. It has no data of
-// its own.
+// catalog handles a client's requests to claim a client ID, and to create, delete or describe addresses and
+// subscriptions. It has no data of its own.
 type catalog struct {
 	entry     *entry
 	access    *accessControl
@@ -60,7 +60,8 @@ func (cg *catalog) change(c command.CatalogCommand, p *plan) {
 	cg.entry.reply(p.conn, command.EffectCatalog, c.From().Request, &e)
 }
 
-// refuse answers a refused command. A connection that has a wanted client ID is probed, because it may be dead.
+// refuse answers a refused command. If another connection has the wanted client ID, that connection is probed,
+// because its client may be dead.
 func (cg *catalog) refuse(c command.CatalogCommand, p *plan) {
 	cg.entry.reply(p.conn, command.EffectCatalog, c.From().Request, &command.Effect{Refusal: p.refusal})
 	if p.conflict != nil {
@@ -68,13 +69,13 @@ func (cg *catalog) refuse(c command.CatalogCommand, p *plan) {
 	}
 }
 
-// incarnation is that of an address which the current command creates.
+// incarnation returns the incarnation for an address that the current command creates.
 func (cg *catalog) incarnation() command.Incarnation {
 	return command.Incarnation(command.IndexPlace(cg.entry.index, cg.entry.position))
 }
 
-// checkPlace refuses to create something if the entry has no identity left for it.
-func (cg *catalog) checkPlace() *command.Refusal {
+// checkPosition refuses to create an object if the entry has too many commands to give it an ID.
+func (cg *catalog) checkPosition() *command.Refusal {
 	if cg.entry.position > maxIDPosition {
 		return refusal(command.CondLimit, "too many commands in one entry; try again")
 	}
@@ -89,7 +90,7 @@ func (cg *catalog) checkTemporaryCreate(c *command.TemporaryCreate, p *plan) *co
 	if p.address = cg.addresses.byName[c.Address]; p.address != nil {
 		return checkOwner(p.address, p.conn)
 	}
-	return cmp.Or(cg.checkPlace(), cg.addresses.checkDynamic(command.DynamicQueue, command.UntilClosed, "", p.conn))
+	return cmp.Or(cg.checkPosition(), cg.addresses.checkDynamic(command.DynamicQueue, command.UntilClosed, "", p.conn))
 }
 
 func (cg *catalog) checkAddressDelete(c *command.AddressDelete, p *plan) *command.Refusal {
@@ -97,8 +98,8 @@ func (cg *catalog) checkAddressDelete(c *command.AddressDelete, p *plan) *comman
 	if a == nil {
 		return refusal(command.CondNotFound, "there is no %s %+.300q", c.Routing, c.Address)
 	}
-	if no := cmp.Or(cg.addresses.refuseWildcard(a.name), cg.addresses.notAs(a, c.Routing)); no != nil {
-		return no
+	if refused := cmp.Or(cg.addresses.refuseWildcard(a.name), cg.addresses.checkRouting(a, c.Routing)); refused != nil {
+		return refused
 	}
 	if checkOwner(a, p.conn) != nil {
 		return refusal(command.CondLocked, "%s belongs to another connection, and only that one may delete it", a.name)
@@ -111,14 +112,14 @@ func (cg *catalog) checkAddressDelete(c *command.AddressDelete, p *plan) *comman
 }
 
 func (cg *catalog) deleteAddress(a *address) {
-	if a.owned() { // the state knows its senders, so only they need to hear of it
+	if a.owned() { // its senders are tracked, so there is no need to notify every connection
 		cg.jobs.removeAddress(a, func(*conn, uint32) bool { return true })
 		return
 	}
 	cg.jobs.deleteAddress(a)
 }
 
-// maxExamined limits the subscriptions of a topic that a query looks at for those of its user.
+// maxExamined limits how many of a topic's subscriptions a query examines to find those of its user.
 const maxExamined = 4096
 
 func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
@@ -130,10 +131,10 @@ func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
 		cg.entry.steps += len(a.subs) / 64
 	}
 	if a == queue && queue != nil && topic != nil && topic.inc < queue.inc {
-		a = topic // a newcomer must not take the name of another's address
+		a = topic // the older one wins, so that a new address cannot take over a name
 	}
 	if a == nil || a.name != name && (command.IsTemporary(name) || !cg.answersToName(a)) {
-		return &command.AddressInfo{Creatable: cg.addresses.usable(name, command.AnyRouting, true) == nil}
+		return &command.AddressInfo{Creatable: cg.addresses.checkAutoCreate(name, command.AnyRouting, true) == nil}
 	}
 	q := a.info()
 	info := &command.AddressInfo{
@@ -141,7 +142,7 @@ func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
 		Own: a.owned() && a.temporary.owner == c,
 	}
 	for _, s := range a.subs[:min(len(a.subs), maxExamined)] {
-		if s.is.Named() && !s.ending && !s.dying && s.key.principal == c.client.key.principal &&
+		if s.options.Named() && !s.ending && !s.deleting && s.key.principal == c.client.key.principal &&
 			len(info.Subscriptions) < command.MaxListedSubscriptions {
 			info.Subscriptions = append(info.Subscriptions,
 				command.SubscriptionName{ClientID: s.key.container, Name: s.key.name, Durable: s.key.durable})
@@ -150,8 +151,9 @@ func (cg *catalog) describeAddress(name string, c *conn) *command.AddressInfo {
 	return info
 }
 
-// answersToName reports whether the bare name of a temporary address leads to it. That ends when its owner loses the
-// permissions that the name needs, although the address outlives the connection that this closes.
+// answersToName reports whether a temporary address can be found by the name that its client gave it. That ends
+// when the owner loses the permissions for the name. Losing them closes the owner's connection, but the address
+// outlives it for a grace period.
 func (cg *catalog) answersToName(a *address) bool {
 	if !a.owned() {
 		return true

@@ -6,7 +6,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// keyNamed is the identity of the subscription that a connection means by a name. It is always its own user's.
+// keyNamed returns the key of the subscription that connection c refers to as n. The key always has c's own
+// user.
 func keyNamed(n command.SubscriptionName, c *conn) subscriptionKey {
 	return subscriptionKey{principal: c.client.key.principal, container: n.ClientID, name: n.Name, durable: n.Durable}
 }
@@ -32,11 +33,11 @@ func (cg *catalog) checkDeclare(c *command.SubscriptionDeclare, p *plan) *comman
 	case c.Durable && c.Temporary:
 		return refusal(command.CondInvalid, "a subscription can't be both durable and temporary")
 	}
-	if no := cg.checkTopic(c, p); no != nil {
-		return no
+	if refused := cg.checkTopic(c, p); refused != nil {
+		return refused
 	}
 	if s := cg.addresses.named[keyNamed(c.SubscriptionName, p.conn)]; s != nil {
-		if s.address != p.address || s.is != declared(c) || !s.filter.same(p.filter) {
+		if s.address != p.address || s.options != declared(c) || !s.filter.same(p.filter) {
 			return refusal(command.CondPrecondition, "subscription %q exists with another topic, selector, no-local or "+
 				"sharing: use another name, or delete it first", s.fullName())
 		}
@@ -47,15 +48,15 @@ func (cg *catalog) checkDeclare(c *command.SubscriptionDeclare, p *plan) *comman
 	switch {
 	case p.address == nil:
 		needed += p.conn.account.newQueues(c.Topic, command.Multicast)
-	case p.address.living >= maxSubscriptions:
+	case p.address.liveSubs >= maxSubscriptions:
 		return refusal(command.CondLimit, "topic %q has %d subscriptions, which is the limit; delete some",
 			c.Topic, maxSubscriptions)
 	}
-	if !c.Durable && len(p.conn.held) >= maxHeld {
+	if !c.Durable && len(p.conn.pinned) >= maxPinned {
 		return refusal(command.CondLimit, "this connection has %d temporary subscriptions, which is the limit; "+
-			"delete some", maxHeld)
+			"delete some", maxPinned)
 	}
-	return cmp.Or(cg.checkPlace(), cg.addresses.queuesOverQuota(p.conn.account, needed))
+	return cmp.Or(cg.checkPosition(), cg.addresses.queuesOverQuota(p.conn.account, needed))
 }
 
 // checkTopic finds the topic of a new subscription, or checks that it can be created.
@@ -63,10 +64,10 @@ func (cg *catalog) checkTopic(c *command.SubscriptionDeclare, p *plan) *command.
 	a := cg.addresses.byName[c.Topic]
 	if p.address = a; a == nil {
 		return cmp.Or(cg.addresses.checkWildcard(&command.LinkOpen{Address: c.Topic, Routing: command.Multicast}),
-			cg.addresses.usable(c.Topic, command.Multicast, c.Create))
+			cg.addresses.checkAutoCreate(c.Topic, command.Multicast, c.Create))
 	}
-	if no := cmp.Or(cg.addresses.notAs(a, command.Multicast), checkOwner(a, p.conn)); no != nil {
-		return no
+	if refused := cmp.Or(cg.addresses.checkRouting(a, command.Multicast), checkOwner(a, p.conn)); refused != nil {
+		return refused
 	}
 	if c.Durable && a.owned() {
 		return refusal(command.CondNotAllowed, "%s is a temporary topic, so it can't have durable subscriptions", a.name)
@@ -77,12 +78,12 @@ func (cg *catalog) checkTopic(c *command.SubscriptionDeclare, p *plan) *command.
 func (cg *catalog) declare(c *command.SubscriptionDeclare, p *plan) {
 	s, a := p.subscription, p.address
 	if a == nil {
-		a = cg.addresses.addByUse(cg.incarnation(), c.Topic, command.Multicast, 0, p.conn.account)
+		a = cg.addresses.autoCreate(cg.incarnation(), c.Topic, command.Multicast, 0, p.conn.account)
 	}
 	if s == nil {
 		s = cg.addresses.newSubscription(a, keyNamed(c.SubscriptionName, p.conn), declared(c), p.filter)
 		if !c.Durable {
-			s.holdBy(p.conn, c.Temporary)
+			s.pin(p.conn, c.Temporary)
 		}
 	}
 	cg.addresses.upgradeFilter(s, p.filter)
@@ -106,8 +107,8 @@ func (cg *catalog) describeSubscription(name command.SubscriptionName, c *conn) 
 		return &command.SubscriptionInfo{}
 	}
 	return &command.SubscriptionInfo{
-		Exists: true, ID: s.id, Topic: s.address.name, Shared: s.is.Shared, Temporary: s.lasting,
-		NoLocal: s.is.NoLocal, Filter: s.filter.bytes(), FilterText: s.filter.written(), Consumers: s.attached(),
+		Exists: true, ID: s.id, Topic: s.address.name, Shared: s.options.Shared, Temporary: s.pinUntilClose,
+		NoLocal: s.options.NoLocal, Filter: s.filter.bytes(), FilterText: s.filter.sourceText(), Consumers: s.attached(),
 		Messages: s.waiting() + s.inFlight + s.delayed,
 	}
 }

@@ -253,7 +253,7 @@ func (c *chaos) command(p *peer) command.Command {
 		}
 		if s := c.m.sessions.byID[o.Session]; s != nil && s.links[o.Name] != nil && c.chance(80) {
 			sub := s.links[o.Name].sub
-			o.Address, o.Routing, o.Subscription = sub.address.name, command.AnyRouting, sub.is
+			o.Address, o.Routing, o.Subscription = sub.address.name, command.AnyRouting, sub.options
 			if c.chance(70) {
 				if o.Filter = s.links[o.Name].filter.bytes(); sub.address.topic {
 					o.Filter = sub.filter.bytes()
@@ -424,7 +424,7 @@ func (c *chaos) step() {
 	case k < 36:
 		var cs []command.Command
 		for _, name := range []string{"alice", "bob"} {
-			if !c.m.access.guarded { // from now on connections need a user
+			if !c.m.access.requireUser { // from now on connections need a user
 				cs = append(cs, &command.UserPut{Rule: command.UserNew, Name: name})
 			}
 		}
@@ -534,7 +534,7 @@ func (c *chaos) clusterCommand() {
 	default:
 		to := c.civil + int64(c.n(200)-150)*3_600_000
 		c.do(command.NodeID(1+c.n(3)), &command.SetTime{Request: 1, Civil: to, By: "chaos"})
-		if c.m.cluster.civil.now == to { // not through a node that is down
+		if c.m.cluster.wall.now == to { // not through a node that is down
 			c.civil = to
 		}
 	}
@@ -579,7 +579,10 @@ func (c *chaos) browses() {
 	}
 	s := a.subs[c.n(len(a.subs))]
 	ids := sortedKeys(c.m.clients.conns)
-	x, err := NewBrowser(command.Browse{Conn: ids[c.n(len(ids))], Queue: "t", Most: command.MaxBrowsed, Reads: command.Subscription{Existing: true, Name: s.is.Name, Durable: s.is.Durable}})
+	x, err := NewBrowser(command.Browse{
+		Conn: ids[c.n(len(ids))], Queue: "t", Most: command.MaxBrowsed,
+		Reads: command.Subscription{Existing: true, Name: s.options.Name, Durable: s.options.Durable},
+	})
 	if err != nil {
 		c.Fatal(err)
 	}
@@ -588,7 +591,7 @@ func (c *chaos) browses() {
 		return
 	}
 	got, want := uint64(len(slice.Messages)), s.waiting()+s.inFlight
-	if got > want || got < want && s.filter == nil && c.m.store.nextExpiry() > c.m.cluster.civil.now {
+	if got > want || got < want && s.filter == nil && c.m.store.nextExpiry() > c.m.cluster.wall.now {
 		c.Fatalf("subscription %x shows %d messages, %d wait and %d are held", s.id, got, s.waiting(), s.inFlight)
 	}
 }
@@ -675,10 +678,10 @@ func (c *chaos) finishUp() {
 		}
 	}
 	if c.m.store.messages.live()+c.m.store.deliveries.live()+c.m.store.chunks.live()+
-		len(c.m.store.overlays)+len(c.m.store.remarks)+len(c.m.store.moved)+len(c.m.store.excluded) != 0 {
+		len(c.m.store.overlays)+len(c.m.store.subOverlays)+len(c.m.store.moved)+len(c.m.store.excluded) != 0 {
 		c.Fatal("memory is left")
 	}
-	if d := c.m.duplicates; d.ids.live()+len(d.newest)+len(d.of)+len(d.due.heap)+len(d.idle.heap)+
+	if d := c.m.duplicates; d.ids.live()+len(d.newest)+len(d.byName)+len(d.due.heap)+len(d.idle.heap)+
 		len(d.windows)-1-len(d.free) != 0 {
 		c.Fatalf("duplicate ids are left: %+v", *d)
 	}

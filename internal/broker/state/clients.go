@@ -27,25 +27,26 @@ type dirtyClients struct {
 	conns []*conn
 }
 
-// clientKey names a client: what outlives a connection belongs to it [1.5].
+// clientKey identifies a client across its connections: a user and a container ID.
 type clientKey struct{ principal, container string }
 
-// client is what a client has here. It is derived: nothing of it is stored.
+// client collects the connections, sessions and resend windows of one clientKey. It is rebuilt on load, and not
+// stored.
 type client struct {
 	key      clientKey
-	conns    []*conn // live, by id
+	conns    []*conn // by ID
 	sessions map[clientNonce]*session
 	windows  map[windowKey]*window
-	grace    []*session // without a connection, deliveries reserved; by id
+	grace    []*session // sessions whose grace period is running, by ID
 }
 
-// clientNonce is a session's key within its client: nonce of the client process, and
-// of the opening.
+// clientNonce identifies a session within its client: the nonce of the client process, and that of the request
+// that opened the session.
 type clientNonce struct{ process, open [16]byte }
 
-// conn is a live connection [1.4].
+// conn is an open client connection.
 type conn struct {
-	object
+	persistence
 	id       command.ConnID
 	node     command.NodeID
 	epoch    command.Epoch
@@ -56,17 +57,18 @@ type conn struct {
 	attempt  uint32
 	sole     bool
 	protocol command.Protocol
-	// identity is what subscriptions and no-local know it by: its client's key, or a claimed client ID in its place.
+	// identity is the key that subscriptions and no-local filtering use. It is the client's key, with the
+	// container ID replaced if the connection has claimed a client ID.
 	identity clientKey
 	claim    claim
 	links    map[uint32]*link
 	senders  map[uint32]*sender
-	attached map[uint32]*attachment // of links with resend windows
-	sessions []*session             // open on it, by id
-	// temporary are its temporary queues, by incarnation.
+	attached map[uint32]*attachment // sender links that have a resend window, by link number
+	sessions []*session             // by ID
+	// temporary lists the temporary addresses that it owns, by incarnation.
 	temporary []*address
-	// held are the subscriptions that it keeps alive, by id.
-	held []*subscription
+	// pinned lists the subscriptions that it keeps alive, by ID.
+	pinned []*subscription
 }
 
 func refusal(condition, format string, args ...any) *command.Refusal {
@@ -75,7 +77,7 @@ func refusal(condition, format string, args ...any) *command.Refusal {
 
 var noNonce [16]byte
 
-// client finds or makes a client.
+// client returns the client with that key, and creates it if necessary.
 func (ct *clientTable) client(k clientKey) *client {
 	cl := ct.byKey[k]
 	if cl == nil {
@@ -85,7 +87,7 @@ func (ct *clientTable) client(k clientKey) *client {
 	return cl
 }
 
-// releaseClient forgets a client that has nothing here.
+// releaseClient removes a client that has no connections, sessions or resend windows left.
 func (ct *clientTable) releaseClient(cl *client) {
 	if len(cl.conns) == 0 && len(cl.sessions) == 0 && len(cl.windows) == 0 {
 		delete(ct.byKey, cl.key)
@@ -98,23 +100,24 @@ func (ct *clientTable) addConn(c *conn) {
 	c.identity = c.client.key
 	ct.conns[c.id] = c
 	ct.connsOf[c.client.key.principal]++
-	ct.byKey[c.client.key] = c.client          // supersede may have released it
-	c.client.conns = append(c.client.conns, c) // ids rise
+	ct.byKey[c.client.key] = c.client          // sessionTable.supersede may have released it
+	c.client.conns = append(c.client.conns, c) // stays sorted, because IDs rise
 }
 
-// endCause says how a connection ended, as state sees it.
+// endCause is the way in which a connection ended. It determines the grace period, and how the connection's
+// deliveries are counted.
 type endCause uint8
 
 const (
-	endClosed   endCause = 1 + iota // the client closed it
-	endReset                        // the client's side broke it: grace 5 s
-	endLost                         // silence: grace 60 s
-	endForced                       // its home's decision: grace 60 s
-	endHomeLost                     // its home, or any report of it, is lost
+	endClosed   endCause = 1 + iota // the client closed it; no grace period
+	endReset                        // the client's side reset it; graceReset
+	endLost                         // it fell silent; graceLost
+	endForced                       // its gateway node closed it; graceLost
+	endNodeLost                     // its gateway node was lost, or did not report what it had written; graceLost
 )
 
-// Grace periods in ms of running time (C6), and the retention of outcomes and results
-// in ms of civil time (C2).
+// Durations in ms. The grace periods, in cluster uptime, are how long a disconnected client's deliveries stay
+// reserved (C6). retention, in steady time, is how long outcomes and settlement results are kept (C2).
 const (
 	graceLost  = 60_000
 	graceReset = 5_000
@@ -125,8 +128,8 @@ func (c endCause) rule() endRule {
 	switch c {
 	case endClosed:
 		return ruleClosed
-	case endHomeLost:
-		return ruleHomeLost
+	case endNodeLost:
+		return ruleNodeLost
 	case endForced:
 		return ruleForced
 	default:
@@ -159,8 +162,8 @@ func (ct *clientTable) removeConn(c *conn) {
 	ct.markConn(c)
 }
 
-// tooManyConns refuses a connection above its user's limit. One that takes the place of its client's former one is none
-// more.
+// tooManyConns refuses a connection that would exceed its user's limit. A connection that replaces an earlier
+// one of the same process does not add to the count.
 func (ct *clientTable) tooManyConns(c *command.ConnOpen) *command.Refusal {
 	a := ct.access.granted[c.Principal]
 	if a == nil || a.Limits.Connections == 0 || ct.connsOf[c.Principal] < a.Limits.Connections {
@@ -185,9 +188,9 @@ func (ct *clientTable) markConn(c *conn) {
 func (ct *clientTable) flushConns() {
 	d := &ct.dirty
 	for _, c := range d.conns {
-		ct.writer.write(&c.object, appendIDKey(ct.writer.keyBuf[:0], ct.writer.group, keyConn, uint64(c.id)), c.encode)
+		ct.writer.write(&c.persistence, appendIDKey(ct.writer.keyBuf[:0], ct.writer.group, keyConn, uint64(c.id)), c.encode)
 	}
-	d.conns = emptied(d.conns)
+	d.conns = resetList(d.conns)
 }
 
 // notifyDeleted tells all connections that an operator deleted a.
@@ -199,8 +202,8 @@ func (ct *clientTable) notifyDeleted(a *address) {
 	}
 }
 
-// linkOf returns the link of a settlement in a transaction that c decides, or nil. A link of another user's connection
-// is never found.
+// linkOf returns the link of a settlement in a transaction that c decides, or nil. The link may be on another
+// connection. Below feature level 4, that connection must belong to the same user.
 func (ct *clientTable) linkOf(c *conn, s *command.TxSettle) *link {
 	if s.Conn == 0 {
 		return c.links[s.Link]

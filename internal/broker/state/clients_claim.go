@@ -10,7 +10,7 @@ import (
 // maxClientID limits a container ID or client ID, in bytes.
 const maxClientID = 4096
 
-// claim says whether a connection has claimed the client ID of its identity, and how.
+// claim records whether and how a connection has claimed a client ID.
 type claim uint8
 
 const (
@@ -19,8 +19,9 @@ const (
 	claimShared
 )
 
-// rival returns a connection other than c whose claim conflicts with this use of a client ID, or nil. c may be nil.
-func (ct *clientTable) rival(c *conn, id clientKey, shared bool) *conn {
+// conflictingClaim returns a connection other than c whose claim conflicts with this use of a client ID, or
+// nil. c may be nil.
+func (ct *clientTable) conflictingClaim(c *conn, id clientKey, shared bool) *conn {
 	all := ct.claims[id]
 	at := slices.IndexFunc(all, func(other *conn) bool { return other != c })
 	if at < 0 || shared && all[at].claim == claimShared { // all claims of an ID are shared if one is
@@ -29,7 +30,7 @@ func (ct *clientTable) rival(c *conn, id clientKey, shared bool) *conn {
 	return all[at]
 }
 
-// checkClaim sets p.clash to the connection that has the ID.
+// checkClaim refuses a client ID that is in use, and sets p.conflict to the connection that has it.
 func (ct *clientTable) checkClaim(c *command.ClientIDClaim, p *plan) *command.Refusal {
 	if len(c.ID) > maxClientID {
 		return refusal(command.CondInvalid, "a client ID has at most 4,096 bytes, not %d", len(c.ID))
@@ -38,7 +39,7 @@ func (ct *clientTable) checkClaim(c *command.ClientIDClaim, p *plan) *command.Re
 		return nil
 	}
 	id := clientKey{p.conn.client.key.principal, c.ID}
-	p.conflict = ct.rival(p.conn, id, c.Shared)
+	p.conflict = ct.conflictingClaim(p.conn, id, c.Shared)
 	if cl := ct.byKey[id]; p.conflict == nil && cl != nil {
 		if at := slices.IndexFunc(cl.conns, func(x *conn) bool { return x.sole && x != p.conn }); at >= 0 {
 			p.conflict = cl.conns[at]

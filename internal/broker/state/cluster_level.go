@@ -6,25 +6,26 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// level is the feature level at which the state is [7.1]: all behaviour that has ever
-// changed hangs on it. Before ClusterInit it is the binary's, and nothing hangs on it.
+// level is the cluster's feature level. Every change in what an entry does is tied to a level, so that nodes
+// with different binaries compute the same state. Before ClusterInit it is the binary's own level, and has no
+// effect.
 type level struct {
 	number  uint32
-	version string // of the binary that raised it, for people
+	version string // version of the binary that raised it, for display
 	dirty   bool
 }
 
-// Level is the state's feature level, and the version of the binary that raised it.
+// Level returns the feature level, and the version of the binary that raised it.
 func (m *Machine) Level() (level uint32, version string) {
 	return m.cluster.level.number, m.cluster.level.version
 }
 
-// since reports whether the state has reached a feature level. Every change of what an entry does asks it, and keeps
-// the former behaviour for the levels below.
+// since reports whether the cluster has reached a feature level. Code that changes what an entry does must
+// check it, and keep the old behaviour for lower levels.
 func (cl *clusterState) since(level uint32) bool { return cl.level.number >= level }
 
-// checkLevel refuses to go on with a command that came with a later level than the
-// state's. An older binary doesn't know the command and stops: so must this one.
+// checkLevel returns a fatal error for a command from a higher feature level than the cluster's. An older
+// binary would stop at the unknown command, so this one must stop too, or the replicas would diverge.
 func (cl *clusterState) checkLevel(c command.Command) error {
 	if of := command.LevelOf(c); of > cl.level.number {
 		return fmt.Errorf(
@@ -34,10 +35,10 @@ func (cl *clusterState) checkLevel(c command.Command) error {
 	return nil
 }
 
-// found takes the level at which a cluster begins.
-func (cl *clusterState) found(c *command.ClusterInit) error {
+// bootstrap sets the feature level of a new cluster.
+func (cl *clusterState) bootstrap(c *command.ClusterInit) error {
 	if err := command.CheckLevel(c.Level, c.Version); err != nil {
-		return stored(err)
+		return stateError(err)
 	}
 	cl.setLevel(c.Level, c.Version)
 	return nil
@@ -47,8 +48,8 @@ func (cl *clusterState) setLevel(number uint32, version string) {
 	cl.level = level{number: number, version: version, dirty: true}
 }
 
-// flushLevel writes the level's key, which comes before all others, so that a start
-// meets it before anything that it couldn't read. Its encoding never changes.
+// flushLevel writes the level record. Its key sorts first and its encoding never changes, so an older binary
+// reads it before any record that it would not understand.
 func (cl *clusterState) flushLevel() {
 	if !cl.level.dirty {
 		return
@@ -62,10 +63,10 @@ func (cl *clusterState) flushLevel() {
 func (m *loader) loadLevel(v *fields) error {
 	m.cluster.level = level{number: uint32(v.uint()), version: v.string()}
 	if v.err != nil {
-		return nil // the caller says so
+		return nil // the caller reports it
 	}
 	if err := command.CheckLevel(m.cluster.level.number, m.cluster.level.version); err != nil {
-		return stored(err)
+		return stateError(err)
 	}
 	return nil
 }

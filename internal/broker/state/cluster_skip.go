@@ -9,16 +9,15 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Skipped is an entry that was passed over [4.4]. Sum is the xxHash64 of its bytes.
+// Skipped identifies a log entry that was skipped instead of applied. Sum is the xxHash64 of its bytes.
 type Skipped struct{ Index, Sum uint64 }
 
-// Skips lists the entries that were passed over, in the order of their indexes.
+// Skips returns the skipped entries in order of index.
 func (m *Machine) Skips() []Skipped { return append([]Skipped(nil), m.cluster.skips...) }
 
-// Skip passes over the entry at index: none of its commands is carried out, of its stamp
-// the times count, and that it was skipped is recorded, and so goes into the digest. No
-// timer, job or hand-out runs either: whatever made Apply panic may be in them. For the
-// rest it is Apply.
+// Skip is like Apply, but for an entry that makes Apply panic. It advances the clocks and records the skip,
+// which thereby enters the digest. It runs none of the entry's commands, and no timers, jobs or dispatch
+// either, because the panic may have come from those.
 func (m *Machine) Skip(index uint64, entry []byte, out Changes) error {
 	h, _, err := command.DecodeEntry(entry)
 	if err != nil {

@@ -2,78 +2,83 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// civilTime is the log's civil time [4.5]. It never goes back but by SetTime.
-type civilTime struct {
+// wallClock is the wall-clock time according to the log. The leader puts its time in each entry, and the clock
+// moves backwards only by SetTime.
+//
+// It also provides steady time, which advances with the wall clock but does not jump when that is set.
+type wallClock struct {
 	now int64 // ms since 1970
-	// sets counts the SetTimes. A stamp by a leader that hadn't applied the last of them
-	// doesn't count: it would bring the former time back.
+	// sets counts the SetTime commands. An entry's time is ignored if the leader had not yet applied the latest
+	// SetTime, because it would bring the old time back.
 	sets uint64
-	// shift is what all SetTimes together have taken away: now + shift never jumps by
-	// them. Retention is measured in that, so that what is kept for a day is kept for a
-	// day, however civil time is set meanwhile.
+	// shift is the total that SetTime commands have subtracted, so now + shift is the steady time. Retention
+	// periods use it, so that a record kept for a day lasts a day however the clock is set in the meantime.
 	shift int64
 
 	last  TimeSet
-	dirty bool // last
+	dirty bool // last must be written
 }
 
-// TimeSet is what is kept of the last SetTime, for people.
+// TimeSet describes the last SetTime command, for display.
 type TimeSet struct {
-	// Index is the entry's, 0: there was none. From and To are civil times in ms.
+	// Index is that of its entry, or 0 if the time was never set. From and To are wall-clock times in ms.
 	Index    uint64
 	From, To int64
-	Node     command.NodeID // that it was asked of
+	Node     command.NodeID // the node that received the request
 	By       string
 }
 
-// stamp takes an entry's civil time.
-func (t *civilTime) stamp(h command.EntryHeader) {
+// advance moves the clock forward to an entry's time.
+func (t *wallClock) advance(h command.EntryHeader) {
 	if h.Sets == t.sets {
 		t.now = max(t.now, h.Civil)
 	}
 }
 
-// kept is the time that retention is measured in.
-func (t *civilTime) kept() int64 { return t.now + t.shift }
+// steady returns the steady time in ms.
+func (t *wallClock) steady() int64 { return t.now + t.shift }
 
-// due is the civil time at which a moment of kept comes.
-func (t *civilTime) due(kept int64) int64 {
-	if kept == Never {
+// fromSteady converts a steady time to wall-clock time.
+func (t *wallClock) fromSteady(steady int64) int64 {
+	if steady == Never {
 		return Never
 	}
-	return kept - t.shift
+	return steady - t.shift
 }
 
-// in is the moment of a message that comes so many ms from now: the negative of one of kept, since SetTime must neither
-// stretch nor shorten what counts from a message's coming. One that its sender named is in civil time, which people set
-// right.
-func (t *civilTime) in(ms int64) int64 { return -(t.kept() + ms) }
+// after returns the message time that is ms milliseconds from now.
+//
+// A message time, such as an expiry or a delivery time, has one of two forms. A positive value is a wall-clock
+// time that the sender named, which should follow corrections of the clock. A negative value is a negated
+// steady time, used for durations such as a TTL, which SetTime must neither lengthen nor shorten. Zero means
+// none.
+func (t *wallClock) after(ms int64) int64 { return -(t.steady() + ms) }
 
-// when is the civil time of a message's moment, unless SetTime moves it.
-func (t *civilTime) when(moment int64) int64 {
-	if moment < 0 {
-		return t.due(-moment)
+// toWall converts a message time to wall-clock time. A later SetTime may change the result.
+func (t *wallClock) toWall(at int64) int64 {
+	if at < 0 {
+		return t.fromSteady(-at)
 	}
-	return moment
+	return at
 }
 
-// sooner says that of two moments of messages a comes before b.
-func (t *civilTime) sooner(a, b int64) bool { return t.when(a) < t.when(b) }
+// sooner reports whether the message time a comes before b.
+func (t *wallClock) sooner(a, b int64) bool { return t.toWall(a) < t.toWall(b) }
 
-// reached says that a message's moment has come.
-func (t *civilTime) reached(moment int64) bool { return t.when(moment) <= t.now }
+// reached reports whether a message time has passed.
+func (t *wallClock) reached(at int64) bool { return t.toWall(at) <= t.now }
 
-// Lasting is the time that retention, a ttl and a delay are measured in, in ms: civil time without the jumps of
-// SetTime.
-func (m *Machine) Lasting() int64 { return m.cluster.civil.kept() }
+// SteadyTime returns the time in ms in which retention, TTLs and delays are measured: wall-clock time without
+// the jumps of SetTime.
+func (m *Machine) Lasting() int64 { return m.cluster.wall.steady() }
 
-// TimeSet is the last SetTime.
-func (m *Machine) TimeSet() TimeSet { return m.cluster.civil.last }
+// TimeSet describes the last SetTime command.
+func (m *Machine) TimeSet() TimeSet { return m.cluster.wall.last }
 
-// Stamp is what the next leader's stamps begin from: times that are not lower, and the
-// number of SetTimes.
+// Clocks returns the header from which the next leader must continue: the lowest times that it may put in an
+// entry, and the number of SetTime commands so far.
 func (m *Machine) Stamp() command.EntryHeader {
-	return command.EntryHeader{Civil: m.cluster.civil.now, Running: m.cluster.running, Sets: m.cluster.civil.sets}
+	return command.EntryHeader{Civil: m.cluster.wall.now, Running: m.cluster.uptime, Sets: m.cluster.wall.sets}
 }
 
 func (cl *clusterState) checkSetTime(c *command.SetTime, p *plan) checkResult {
@@ -88,7 +93,7 @@ func (cl *clusterState) checkSetTime(c *command.SetTime, p *plan) checkResult {
 }
 
 func (cl *clusterState) flushTimeSet() {
-	t := &cl.civil
+	t := &cl.wall
 	if !t.dirty {
 		return
 	}
@@ -101,20 +106,21 @@ func (cl *clusterState) flushTimeSet() {
 }
 
 func (m *loader) timeSet(v *fields) {
-	m.cluster.civil.last = TimeSet{
+	m.cluster.wall.last = TimeSet{
 		Index: v.uint(), From: v.int(), To: v.int(), Node: command.NodeID(v.uint()), By: v.string(),
 	}
 }
 
 // advance moves both clocks to the times of an entry.
 func (cl *clusterState) advance(h command.EntryHeader) {
-	cl.civil.stamp(h)
-	cl.running = max(cl.running, h.Running)
+	cl.wall.advance(h)
+	cl.uptime = max(cl.uptime, h.Running)
 }
 
-// setTime sets the wall-clock time, as node has asked in the entry at index, and returns the time before.
+// setTime sets the wall clock, and returns the previous time. index and node record where the request came
+// from.
 func (cl *clusterState) setTime(c *command.SetTime, index uint64, node command.NodeID) int64 {
-	t := &cl.civil
+	t := &cl.wall
 	from := t.now
 	t.shift += from - c.Civil
 	t.now = c.Civil

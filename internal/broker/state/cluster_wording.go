@@ -2,11 +2,11 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// The refusal of a numbered send is stored with its description, so that a resend gets the same answer. Its wording is
-// therefore part of the state digest, and can change only with a feature level. That applies to every refusal that
-// checkSend can return, including those that are not listed here.
+// The refusal of a numbered send is stored with its description, so that a resend gets the same answer. Its
+// wording is therefore part of the state digest, and can change only with a feature level. That applies to
+// every refusal that checkSend can produce, including those that are not listed here.
 
-// storedWording is the description of such a refusal below command.Level3, and from that level on.
+// storedWording holds the two descriptions of such a refusal: below feature level 3, and from level 3 on.
 type storedWording struct{ belowLevel3, fromLevel3 string }
 
 var (
@@ -49,7 +49,7 @@ var (
 	}
 )
 
-// storedRefusal returns a refusal in the wording of the state's level.
+// storedRefusal returns a refusal in the wording of the current feature level.
 func (cl *clusterState) storedRefusal(condition string, text storedWording, args ...any) *command.Refusal {
 	if cl.since(command.Level3) {
 		return refusal(condition, text.fromLevel3, args...)

@@ -334,7 +334,7 @@ func (m *Machine) checkSystem(c command.Command) checkResult {
 	case *command.NodeUp:
 		// Only a current member can start an epoch. A repeated NodeUp must not revive an epoch that has ended:
 		// the node has to ask again with a new nonce.
-		if n := m.members.nodes[c.Node]; m.members.byID[c.Node] == nil || m.members.outside(m.members.byID[c.Node]) ||
+		if n := m.members.nodes[c.Node]; m.members.byID[c.Node] == nil || m.members.hasLeft(m.members.byID[c.Node]) ||
 			n != nil && n.nonce == c.Nonce && n.epoch == 0 {
 			return ignore
 		}
@@ -346,7 +346,7 @@ func (m *Machine) checkSystem(c command.Command) checkResult {
 			return ignore
 		}
 	case *command.ClusterInit:
-		if m.cluster.founded && c.History <= m.cluster.history {
+		if m.cluster.bootstrapped && c.History <= m.cluster.timeline {
 			return ignore
 		}
 	case *command.Digest:
@@ -358,7 +358,7 @@ func (m *Machine) checkSystem(c command.Command) checkResult {
 			return ignore
 		}
 	case *command.MemberGone:
-		if !m.members.outside(m.members.byID[c.Node]) {
+		if !m.members.hasLeft(m.members.byID[c.Node]) {
 			return ignore
 		}
 	case *command.Tick:
@@ -375,17 +375,17 @@ func (m *Machine) changeSystem(c command.Command) {
 	case *command.NodeDown:
 		n := m.members.nodes[c.Node]
 		m.members.endEpoch(n)
-		m.members.judgeAgain()
+		m.members.recompareDigests()
 		m.entry.effects = append(m.entry.effects, command.Effect{
 			Kind: command.EffectNodeDown, Node: n.id, Epoch: c.Epoch, Number: uint64(c.Epoch),
 		})
 	case *command.ClusterInit:
-		if !m.cluster.founded {
-			if m.entry.fatal = m.cluster.found(c); m.entry.fatal != nil {
+		if !m.cluster.bootstrapped {
+			if m.entry.fatal = m.cluster.bootstrap(c); m.entry.fatal != nil {
 				return
 			}
 		}
-		m.members.begin(c)
+		m.members.startTimeline(c)
 	case *command.Tick:
 		m.entry.ticked = true
 		m.entry.scanBudget = m.entry.maxSteps / 2
@@ -413,7 +413,7 @@ func (m *Machine) checkOperation(c command.Command, p *plan) checkResult {
 			p.refusal = refusal(command.CondNotFound, "there is no such connection; it may have closed")
 		}
 	case *command.SubscriptionChange:
-		if s := m.addresses.subscriptionByID[c.ID]; s == nil || s.over() || s.address.name != c.Topic {
+		if s := m.addresses.subscriptionByID[c.ID]; s == nil || s.unreachable() || s.address.name != c.Topic {
 			p.refusal = refusal(command.CondNotFound, "topic %+.300q has no such subscription", c.Topic)
 		} else if c.Action > command.SubscriptionResume {
 			p.refusal = refusal(command.CondInvalid, "there is no action %d for a subscription", c.Action)

@@ -27,8 +27,8 @@ func TestDelay(t *testing.T) {
 	put("2", 500, 0)
 	put("3", 1000, 900) // expires before it arrives
 	put("4", 0, 0)
-	p.send("q", string(late(section(0x77, text8("5")...), annotationDeliveryTime, b.m.cluster.civil.now+1000)))
-	p.send("q", string(late(section(0x77, text8("6")...), annotationDeliveryTime, b.m.cluster.civil.now))) // which is over
+	p.send("q", string(late(section(0x77, text8("5")...), annotationDeliveryTime, b.m.cluster.wall.now+1000)))
+	p.send("q", string(late(section(0x77, text8("6")...), annotationDeliveryTime, b.m.cluster.wall.now))) // which is over
 	if q, _ := b.m.Queue("q"); q.Depth != 7 || q.Delayed != 4 {
 		t.Fatalf("%+v", q)
 	}
@@ -52,8 +52,8 @@ func TestDelay(t *testing.T) {
 		}
 	}
 	want("1", "4")
-	if due := b.m.Next().Civil; due != b.m.cluster.civil.now+500 {
-		t.Errorf("the next entry is wanted in %d ms", due-b.m.cluster.civil.now)
+	if due := b.m.Next().Civil; due != b.m.cluster.wall.now+500 {
+		t.Errorf("the next entry is wanted in %d ms", due-b.m.cluster.wall.now)
 	}
 	b.tick(500)
 	p.allow(1, 1)

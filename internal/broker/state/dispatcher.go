@@ -19,10 +19,10 @@ type dispatcher struct {
 	backlog   *backlog
 	admission *admission
 
-	// handTurn is the id of the subscription at which dispatch ran out of steps in the last entry, or 0. The next
-	// entry begins there.
-	handTurn uint64
-	results  map[uint64]*results // settlements that are kept for links that may resume
+	// resumeAt is the ID of the subscription at which dispatch ran out of steps in the last entry, or 0. The
+	// next entry starts there, so that no subscription starves.
+	resumeAt uint64
+	results  map[uint64]*results // settlement results that are kept for links that may resume
 
 	dirty dirtyDispatcher
 }
@@ -30,47 +30,47 @@ type dispatcher struct {
 // dirtyDispatcher lists what the current entry has changed in dispatcher, for flush to write.
 type dirtyDispatcher struct {
 	results []*results
-	kept    []resultAt
+	kept    []resultRef
 }
 
-// deliveryKept are the flags that are stored.
-const deliveryKept = deliverySeen | deliverySkipped | deliveryDelayed | deliveryGrouped
+// storedFlags are the delivery flags that are written to disk.
+const storedFlags = deliverySeen | deliverySkipped | deliveryDelayed | deliveryGrouped
 
-// redeliveryLimit is the number of failures that makes a message a dead letter (C13) where no policy says another one.
+// redeliveryLimit is the default number of failures after which a message is dead-lettered (C13).
 const redeliveryLimit = 10
 
-// give says how a delivery goes back (C8, C13).
-type give struct {
-	count   bool // delivery-count rises
-	failure bool // the redelivery limit counts it
-	seen    bool // first-acquirer is cleared
-	// why describes the failure, in case it is the last that the limit allows.
+// returnMode specifies how a delivery is counted when it returns to its queue (C8, C13).
+type returnMode struct {
+	count   bool // increment its delivery-count
+	failure bool // count it towards the redelivery limit
+	seen    bool // clear first-acquirer
+	// why describes the failure. It goes into the dead letter if this failure reaches the redelivery limit.
 	why string
 }
 
 var (
-	giveUntouched = give{}
-	giveSeen      = give{seen: true}
-	giveCounted   = give{count: true, seen: true}
-	giveFailed    = give{count: true, failure: true, seen: true}
+	returnUnchanged = returnMode{}
+	returnSeen      = returnMode{seen: true}
+	returnCounted   = returnMode{count: true, seen: true}
+	returnFailed    = returnMode{count: true, failure: true, seen: true}
 )
 
-// hold makes l the holder of a message and returns its delivery.
-func (dp *dispatcher) hold(l *link, mi uint32) uint32 {
+// assign makes l the holder of a message, and returns the slab index of the delivery.
+func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 	di := dp.store.deliveryOf(l.sub, mi)
 	if di == 0 {
 		di = dp.store.newDelivery(l.sub, mi)
-		if l.sub.address.dead && dp.store.messages.at(mi).size&flagMoved != 0 {
+		if l.sub.address.isDLQ && dp.store.messages.at(mi).size&flagMoved != 0 {
 			dp.store.deliveries.at(di).flags |= deliverySeen
 		}
 	}
 	d := dp.store.deliveries.at(di)
 	d.attempt++
-	l.handed++
-	d.order = l.handed
+	l.dispatched++
+	d.order = l.dispatched
 	if dp.store.chain(l, di); l.first == di {
-		l.since = dp.cluster.second()
-		dp.links.awaitSettlement(l)
+		l.oldestSince = dp.cluster.second()
+		dp.links.resetSettleTimer(l)
 	}
 	l.sub.inFlight++
 	l.sub.heldBytes += uint64(dp.store.messages.at(mi).size & sizeMask)
@@ -78,74 +78,77 @@ func (dp *dispatcher) hold(l *link, mi uint32) uint32 {
 	return di
 }
 
-// letGo takes a delivery out of its link's hands.
-func (dp *dispatcher) letGo(l *link, di uint32) {
+// unassign takes a delivery away from the link that holds it.
+func (dp *dispatcher) unassign(l *link, di uint32) {
 	dp.store.unchain(l, di)
 	l.sub.inFlight--
 	l.sub.heldBytes -= uint64(dp.store.messages.at(dp.store.deliveries.at(di).message).size & sizeMask)
-	dp.backlog.part(l.sub, di)
+	dp.backlog.leaveGroup(l.sub, di)
 	if dp.policies.exclusive(l.sub) {
-		dp.addresses.touch(l.sub) // another may have waited for this one
+		dp.addresses.requestDispatch(l.sub) // the next active link may have been waiting for this delivery
 	}
 }
 
-// consume removes a held message for good.
+// consume removes a held message from its subscription permanently.
 func (dp *dispatcher) consume(l *link, di uint32) {
 	mi := dp.store.deliveries.at(di).message
-	dp.letGo(l, di)
+	dp.unassign(l, di)
 	dp.store.dropDelivery(l.sub, di)
-	dp.backlog.finish(l.sub, mi)
+	dp.backlog.unref(l.sub, mi)
 	dp.totals.traffic.Consumed++
 	l.sub.address.traffic.Consumed++
-	dp.links.emptied(l)
+	dp.links.dropIfDrained(l)
 }
 
-// giveBack returns a held message to its own place, or makes it a dead letter.
-func (dp *dispatcher) giveBack(l *link, di uint32, g give) {
+// returnDelivery takes a delivery back from its link. The message normally waits again at its original
+// position, possibly after a back-off. It leaves the subscription instead if it is outdated, has reached the
+// redelivery limit or has expired.
+func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	s := l.sub
-	dp.letGo(l, di)
+	dp.unassign(l, di)
 	dp.entry.steps++
 	d := dp.store.deliveries.at(di)
-	dp.charge(d, g)
+	dp.countAttempt(d, mode)
 	dp.store.markDelivery(di)
-	dp.links.emptied(l)
-	if s.over() {
+	dp.links.dropIfDrained(l)
+	if s.unreachable() {
 		return
 	}
-	most := dp.policies.rulesOf(s.address).maxFailures
+	limit := dp.policies.rulesOf(s.address).maxFailures
 	switch {
 	case dp.store.messages.at(d.message).size&flagOutdated != 0:
 		dp.totals.counters.Displaced++
 		mi := d.message
 		dp.store.dropDelivery(s, di)
-		dp.backlog.finish(s, mi)
-	case most != 0 && uint64(d.failures) >= most && !dp.addresses.keepsDead(s.address):
-		dp.admission.deadLetter(s, di, reasonLimit, dp.store.lastError(s, d.message, g))
+		dp.backlog.unref(s, mi)
+	case limit != 0 && uint64(d.failures) >= limit && !dp.addresses.isOwnDLQ(s.address):
+		dp.admission.deadLetter(s, di, reasonLimit, dp.store.lastError(s, d.message, mode))
 	case dp.store.expired(d.message):
 		dp.admission.expireFor(s, d.message)
 		mi := d.message
 		dp.store.dropDelivery(s, di)
-		dp.backlog.finish(s, mi)
+		dp.backlog.unref(s, mi)
 	default:
-		if ms := dp.backlog.away(s, d); g.failure && ms > 0 {
-			dp.backlog.putAside(s, di, ms)
+		if ms := dp.backlog.backoffDelay(s, d); mode.failure && ms > 0 {
+			dp.backlog.startBackoff(s, di, ms)
 			return
 		}
-		dp.comeBack(s, di)
+		dp.requeue(s, di)
 	}
 }
 
-// comeBack makes a message that nobody holds wait again, or a dead letter where too many exclude links.
-func (dp *dispatcher) comeBack(s *subscription, di uint32) {
-	if dp.backlog.isPicky(s, di) && len(s.picky) >= maxPicky && !dp.addresses.keepsDead(s.address) {
+// requeue makes a message that no link holds wait again. If it excludes a link and too many others already do,
+// it is dead-lettered instead.
+func (dp *dispatcher) requeue(s *subscription, di uint32) {
+	if dp.backlog.isRestricted(s, di) && len(s.restricted) >= maxRestricted && !dp.addresses.isOwnDLQ(s.address) {
 		dp.admission.deadLetter(s, di, reasonUndeliverable, "")
 		return
 	}
-	dp.backlog.putBack(s, di)
+	dp.backlog.reinsert(s, di)
 }
 
-// prune drops the links from e that have ended, and says whether there were any.
-func prune(s *subscription, e *exclusions) bool {
+// pruneExclusions drops the links that have ended from e, and reports whether there were any.
+func pruneExclusions(s *subscription, e *exclusions) bool {
 	before := e.n
 	e.n = 0
 	for _, id := range e.link[:before] {
@@ -159,27 +162,27 @@ func prune(s *subscription, e *exclusions) bool {
 	return e.n < before
 }
 
-// charge raises a delivery's numbers.
-func (dp *dispatcher) charge(d *delivery, g give) {
-	if g.count {
+// countAttempt updates a delivery's counters and flags as mode specifies.
+func (dp *dispatcher) countAttempt(d *delivery, mode returnMode) {
+	if mode.count {
 		d.count++
 	}
-	if g.failure {
+	if mode.failure {
 		d.failures++
 	}
-	if g.seen {
+	if mode.seen {
 		d.flags |= deliverySeen
 	}
 }
 
-// maxExcluded is how many links may be excluded for a message, maxPicky how many
-// messages of a subscription may exclude links [3.9].
+// Limits on undeliverable-here. maxExcluded is how many links one message may exclude, and maxRestricted is how
+// many messages of a subscription may exclude links.
 const (
-	maxExcluded = 8
-	maxPicky    = 1000
+	maxExcluded   = 8
+	maxRestricted = 1000
 )
 
-// exclusions are the links that must not get a delivery again.
+// exclusions lists the links that have marked a delivery undeliverable-here, and must not get it again.
 type exclusions struct {
 	n    uint32
 	link [maxExcluded]uint64
@@ -187,66 +190,69 @@ type exclusions struct {
 
 func (e *exclusions) has(id uint64) bool { return slices.Contains(e.link[:e.n], id) }
 
-// giveUnwritten returns, untouched, what a home has not written (C8).
-func (dp *dispatcher) giveUnwritten(l *link, refs []command.DeliveryRef) {
+// returnUnwritten returns the deliveries that the gateway node never wrote to the socket. The client cannot
+// have seen them, so they are not counted (C8).
+func (dp *dispatcher) returnUnwritten(l *link, refs []command.DeliveryRef) {
 	for _, ref := range refs {
 		if di := dp.store.held(l, ref); di != 0 {
-			dp.giveBack(l, di, giveUntouched)
+			dp.returnDelivery(l, di, returnUnchanged)
 		}
 	}
 }
 
-// giveUnreceived returns, untouched, what was handed out while its home was ending the
-// link or the connection: those behind the first received ones (C8).
-func (dp *dispatcher) giveUnreceived(l *link, received uint64) {
+// returnUnreceived returns the deliveries that were dispatched while the gateway node was already ending the
+// link or connection. received is how many deliveries that node had been told of. The later ones never reached
+// it, so they are not counted (C8).
+func (dp *dispatcher) returnUnreceived(l *link, received uint64) {
 	for di := l.last; di != 0; {
 		d := dp.store.deliveries.at(di)
 		before := d.prev
 		switch {
-		case d.told > received:
-			dp.giveBack(l, di, giveUntouched)
-		case d.told != 0:
-			return // they rise
+		case d.announced > received:
+			dp.returnDelivery(l, di, returnUnchanged)
+		case d.announced != 0:
+			return // all earlier deliveries were received too
 		}
 		di = before
 	}
 }
 
-// giveAll returns what an ended link holds, oldest first, until entry.steps reaches limit.
-func (dp *dispatcher) giveAll(l *link, limit int) {
+// returnAll returns the deliveries of an ended link, oldest first, until entry.steps reaches limit. Those of a
+// pre-settled link are consumed instead, because they may have been sent.
+func (dp *dispatcher) returnAll(l *link, limit int) {
 	for l.first != 0 && dp.entry.steps < limit {
 		di := l.first
 		if l.presettled {
-			if l.ending == ruleHomeLost {
+			if l.returnRule == ruleNodeLost {
 				dp.totals.counters.LostPresettled++
 			}
 			dp.consume(l, di)
 			continue
 		}
-		g := giveSeen
-		switch l.ending {
+		mode := returnSeen
+		switch l.returnRule {
 		case ruleConnLost:
-			g = giveCounted
-			if !l.charged {
-				g = giveFailed
-				l.charged = true
+			mode = returnCounted
+			if !l.failureCounted {
+				mode = returnFailed
+				l.failureCounted = true
 				dp.links.markLink(l)
 			}
-		case ruleHomeLost, ruleForced:
-			g = giveCounted
+		case ruleNodeLost, ruleForced:
+			mode = returnCounted
 		case ruleClosed:
 		}
-		dp.giveBack(l, di, g)
+		dp.returnDelivery(l, di, mode)
 	}
 }
 
-// handOver moves a delivery to another link of its subscription, which keeps it for a transaction.
-func (dp *dispatcher) handOver(from, to *link, di uint32) {
+// transfer moves a delivery to another link of the same subscription, which keeps it for a transaction.
+func (dp *dispatcher) transfer(from, to *link, di uint32) {
 	dp.store.unchain(from, di)
 	dp.store.chain(to, di)
-	to.handed++
-	dp.store.deliveries.at(di).order = to.handed
+	to.dispatched++
+	dp.store.deliveries.at(di).order = to.dispatched
 	dp.store.markDelivery(di)
-	dp.links.markAllowance(to)
+	dp.links.markCredit(to)
 	dp.entry.steps++
 }

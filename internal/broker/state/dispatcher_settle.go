@@ -8,11 +8,11 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// results are what became of a resumable link's deliveries, kept until the receiver
-// has settled them [3.3] and, if it doesn't come, as long as its session.
+// results records how the deliveries of a resumable link were settled, so that a client that resumes can be
+// told. A result is kept until the client has settled its own side, or else as long as the session.
 type results struct {
-	object
-	id      uint64 // of the link that settled first
+	persistence
+	id      uint64 // ID of the link that stored the first result
 	session *session
 	name    string
 	states  map[resultKey]command.UnsettledState
@@ -24,8 +24,8 @@ type resultKey struct {
 	attempt uint32
 }
 
-// maxResults bounds the kept results of a link; a client keeps at most 10,000
-// deliveries unsettled (amqp-extensions.md). What is beyond isn't kept.
+// maxResults limits the results kept for one link, and further ones are not stored. A client keeps at most
+// 10,000 deliveries unsettled (amqp-extensions.md), so it stays far below.
 const maxResults = 100_000
 
 func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
@@ -44,28 +44,29 @@ func (dp *dispatcher) changeSettle(c *command.Settle, p *plan) {
 		}
 	}
 	if c.Request != 0 {
-		owed := len(c.Refs) == 0 && l != nil && dp.fence(l)
+		owed := len(c.Refs) == 0 && l != nil && dp.dispatchNow(l)
 		e := dp.entry.emit(p.conn, command.EffectSettled)
 		e.Link, e.Request, e.Refs, e.Owed = c.Link, c.Request, lost, owed
 	}
 }
 
-// fence hands out now what would be at the end of the entry, so that the answer that
-// follows comes behind it: a home that asks for nothing but an answer wants to know
-// what an allowance brings [4.6]. It is owed more where that is too much for the entry, or a job returns messages.
-func (dp *dispatcher) fence(l *link) (owed bool) {
+// dispatchNow dispatches for l's subscription at once, instead of at the end of the entry, so that the
+// deliveries precede the reply to the current command. A gateway node sends an empty Settle to learn whether
+// its credit yields any messages. owed is true if more may follow, because the entry's budget ran out or a job
+// is returning messages.
+func (dp *dispatcher) dispatchNow(l *link) (owed bool) {
 	s := l.sub
-	dp.entry.steps += dp.handOut(s, max(dp.entry.maxSteps-dp.entry.steps, dp.entry.minSteps/10))
-	return l.messages > 0 && l.bytes > 0 && (s.returning > 0 || dp.canHandOut(s))
+	dp.entry.steps += dp.dispatch(s, max(dp.entry.maxSteps-dp.entry.steps, dp.entry.minSteps/10))
+	return l.credit > 0 && l.byteCredit > 0 && (s.returning > 0 || dp.canDispatch(s))
 }
 
-// settle applies an outcome to a held delivery.
+// settle applies a disposition to a held delivery.
 func (dp *dispatcher) settle(l *link, di uint32, d *command.Disposition) {
 	switch d.Outcome {
 	case command.Accepted:
 		dp.consume(l, di)
 	case command.Released:
-		dp.giveBack(l, di, giveSeen) // it was on a wire; no attempt has failed (C8)
+		dp.returnDelivery(l, di, returnSeen) // the client has seen it, but no attempt has failed (C8)
 	case command.Rejected:
 		dp.reject(l, di, d.Reason)
 	case command.Modified:
@@ -75,40 +76,40 @@ func (dp *dispatcher) settle(l *link, di uint32, d *command.Disposition) {
 	}
 }
 
-// reject makes a delivery a dead letter. In a dead-letter queue it goes back to its
-// place instead, and not to this link again (C13). said is what the receiver said.
-func (dp *dispatcher) reject(l *link, di uint32, said string) {
+// reject dead-letters a delivery, with the receiver's description of the error. In a queue that is its own
+// dead-letter queue, the message returns to its position instead, and this link does not get it again (C13).
+func (dp *dispatcher) reject(l *link, di uint32, description string) {
 	s := l.sub
-	if dp.addresses.keepsDead(s.address) {
+	if dp.addresses.isOwnDLQ(s.address) {
 		dp.backlog.exclude(l, di)
-		dp.giveBack(l, di, giveFailed)
+		dp.returnDelivery(l, di, returnFailed)
 		return
 	}
-	dp.letGo(l, di)
-	dp.charge(dp.store.deliveries.at(di), giveFailed)
-	dp.admission.deadLetter(s, di, reasonRejected, said)
-	dp.links.emptied(l) // behind it: the subscription may end with the link
+	dp.unassign(l, di)
+	dp.countAttempt(dp.store.deliveries.at(di), returnFailed)
+	dp.admission.deadLetter(s, di, reasonRejected, description)
+	dp.links.dropIfDrained(l) // last, because the subscription may be deleted with the link
 }
 
 func (dp *dispatcher) modify(l *link, di uint32, d *command.Disposition) {
-	g := giveSeen
+	mode := returnSeen
 	if d.Failed {
-		g = giveFailed
+		mode = returnFailed
 	}
 	if len(d.Annotations) > 0 && len(d.Annotations) <= msgcodec.MaxOverlay {
 		dp.store.annotate(l.sub, di, d.Annotations)
 	}
-	if d.UndeliverableHere && !dp.backlog.exclude(l, di) { // nine living links have said so
-		dp.letGo(l, di)
-		dp.charge(dp.store.deliveries.at(di), g)
+	if d.UndeliverableHere && !dp.backlog.exclude(l, di) { // too many live links have refused it
+		dp.unassign(l, di)
+		dp.countAttempt(dp.store.deliveries.at(di), mode)
 		dp.admission.deadLetter(l.sub, di, reasonUndeliverable, "")
-		dp.links.emptied(l) // behind it: the subscription may end with the link
+		dp.links.dropIfDrained(l) // last, because the subscription may be deleted with the link
 		return
 	}
-	dp.giveBack(l, di, g)
+	dp.returnDelivery(l, di, mode)
 }
 
-// keepResult keeps what became of a delivery for the client's unsettled map.
+// keepResult records how a delivery was settled, to answer the client's unsettled map when it resumes.
 func (dp *dispatcher) keepResult(l *link, ref command.DeliveryRef, outcome command.Disposed) {
 	s := l.session
 	if s == nil {
@@ -127,10 +128,10 @@ func (dp *dispatcher) keepResult(l *link, ref command.DeliveryRef, outcome comma
 	key := resultKey{l.sub.address.inc, ref.Message, ref.Attempt}
 	_, again := r.states[key]
 	if !again {
-		dp.totals.kept += resultCost
+		dp.totals.recordBytes += resultCost
 	}
 	r.states[key] = resultOf(outcome)
-	dp.dirty.kept = append(dp.dirty.kept, resultAt{results: r, key: key, stored: again})
+	dp.dirty.kept = append(dp.dirty.kept, resultRef{results: r, key: key, stored: again})
 }
 
 func resultOf(outcome command.Disposed) command.UnsettledState {
@@ -140,7 +141,7 @@ func resultOf(outcome command.Disposed) command.UnsettledState {
 	return command.WasReturned
 }
 
-// sameResult says that this outcome was applied to the delivery before.
+// sameResult reports whether the delivery has already been settled with this result.
 func (dp *dispatcher) sameResult(l *link, ref command.DeliveryRef, outcome command.Disposed) bool {
 	if l == nil || l.session == nil {
 		return false
@@ -149,7 +150,7 @@ func (dp *dispatcher) sameResult(l *link, ref command.DeliveryRef, outcome comma
 	return r != nil && r.states[resultKey{l.sub.address.inc, ref.Message, ref.Attempt}] == resultOf(outcome)
 }
 
-// sortedResults is sortedKeys for results.
+// sortedResults returns the keys of a result map in ascending order.
 func sortedResults(in map[resultKey]command.UnsettledState) []resultKey {
 	keys := make([]resultKey, 0, len(in))
 	for k := range in {
@@ -171,25 +172,25 @@ func (dp *dispatcher) changeForget(c *command.Forget, p *plan) {
 		key := resultKey{l.sub.address.inc, ref.Message, ref.Attempt}
 		if _, ok := r.states[key]; ok {
 			delete(r.states, key)
-			dp.totals.kept -= resultCost
-			dp.dirty.kept = append(dp.dirty.kept, resultAt{results: r, key: key, stored: true})
+			dp.totals.recordBytes -= resultCost
+			dp.dirty.kept = append(dp.dirty.kept, resultRef{results: r, key: key, stored: true})
 			dp.entry.steps++
 		}
 	}
 }
 
-// manyKeys is from where on a range is deleted instead of its keys: each range costs
-// every later read of the store something, until it is compacted away.
+// manyKeys is the number of keys from which a range deletion is used instead of single deletions. Each range
+// slows down all later reads of the store until it is compacted away.
 const manyKeys = 1000
 
-// dropResults forgets a link's results.
+// dropResults deletes all results of a link.
 func (dp *dispatcher) dropResults(r *results) {
 	delete(r.session.results, r.name)
 	delete(dp.results, r.id)
-	dp.totals.kept -= resultCost * uint64(len(r.states))
+	dp.totals.recordBytes -= resultCost * uint64(len(r.states))
 	if len(r.states) < manyKeys {
 		for _, k := range sortedResults(r.states) {
-			dp.writer.deletions.gone = appendResultKey(dp.writer.deletions.gone, dp.writer.group, r.id, k)
+			dp.writer.deletions.keys = appendResultKey(dp.writer.deletions.keys, dp.writer.group, r.id, k)
 			dp.writer.deleteKey()
 			dp.entry.steps++
 		}
@@ -201,10 +202,10 @@ func (dp *dispatcher) dropResults(r *results) {
 	dp.entry.steps++
 }
 
-type resultAt struct {
+type resultRef struct {
 	results *results
 	key     resultKey
-	// stored is false for a new result. If that is forgotten soon, as nearly all are, it never reaches the disk.
+	// stored is false for a new result. Nearly all of those are forgotten soon, and then never reach the disk.
 	stored bool
 }
 
@@ -217,18 +218,18 @@ func (dp *dispatcher) markResults(r *results) {
 func (dp *dispatcher) flushResults() {
 	d := &dp.dirty
 	for _, r := range d.results {
-		dp.writer.write(&r.object, appendIDKey(dp.writer.keyBuf[:0], dp.writer.group, keyResults, r.id), r.encode)
+		dp.writer.write(&r.persistence, appendIDKey(dp.writer.keyBuf[:0], dp.writer.group, keyResults, r.id), r.encode)
 	}
 	for _, k := range d.kept {
 		state, ok := k.results.states[k.key]
 		dp.writer.keyBuf = appendResultKey(dp.writer.keyBuf[:0], dp.writer.group, k.results.id, k.key)
 		switch {
-		case !ok: // also where the whole list went behind it in this entry: the end of the list deleted what was in it then
+		case !ok: // even if the list was dropped later in this entry, which deleted only the results left in it
 			dp.writer.del(dp.writer.keyBuf)
 		case !k.results.gone:
 			dp.writer.valueBuf = append(dp.writer.valueBuf[:0], byte(state))
 			dp.writer.save(k.stored, dp.writer.keyBuf, dp.writer.valueBuf)
 		}
 	}
-	d.results, d.kept = emptied(d.results), emptied(d.kept)
+	d.results, d.kept = resetList(d.results), resetList(d.kept)
 }

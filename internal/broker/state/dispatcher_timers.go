@@ -1,38 +1,39 @@
 package state
 
-// arrive makes a message whose time has come wait.
-func (dp *dispatcher) arrive(mi uint32) {
+// endDelay makes a delayed message available in all its subscriptions, because it is now due.
+func (dp *dispatcher) endDelay(mi uint32) {
 	p := dp.store.messages.at(mi)
 	a := dp.addresses.bySlot[p.address]
-	if a.dying {
+	if a.deleting {
 		return
 	}
 	dp.store.setDue(mi, 0)
 	dp.store.markMessage(a, mi)
 	if !a.topic {
-		dp.land(a.queue, mi)
+		dp.makeAvailable(a.queue, mi)
 		return
 	}
 	for left, at := p.delivery, 0; left > 0 && at < len(a.subs); at++ {
 		s := a.subs[at]
 		di := dp.store.deliveryOf(s, mi)
-		if di == 0 || s.dying || dp.store.deliveries.at(di).flags&deliveryDelayed == 0 || dp.store.backoffs[di] != 0 {
+		if di == 0 || s.deleting || dp.store.deliveries.at(di).flags&deliveryDelayed == 0 || dp.store.backoffs[di] != 0 {
 			continue
 		}
-		if !dp.land(s, mi) {
+		if !dp.makeAvailable(s, mi) {
 			left--
 		}
 	}
 }
 
-// land makes it wait in s; false: it isn't for s, since it was purged meanwhile or doesn't fit the selector.
-func (dp *dispatcher) land(s *subscription, mi uint32) bool {
+// makeAvailable ends the delay or back-off of a message in s. It returns false if the message left s instead,
+// for example because it was purged in the meantime or does not match the selector.
+func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	di := dp.store.deliveryOf(s, mi)
 	d := dp.store.deliveries.at(di)
 	dp.entry.steps++
 	if d.gen != s.purgeGen || !dp.store.selects(s, mi) {
 		dp.store.dropDelivery(s, di)
-		dp.backlog.finish(s, mi)
+		dp.backlog.unref(s, mi)
 		return false
 	}
 	if s.delayed--; s.delayed == 0 && !s.idle.all {
@@ -41,11 +42,12 @@ func (dp *dispatcher) land(s *subscription, mi uint32) bool {
 	d.flags &^= deliveryDelayed
 	dp.store.forgetBackoff(di)
 	dp.store.markDelivery(di)
-	dp.comeBack(s, di)
+	dp.requeue(s, di)
 	if d.flags&deliveryGone != 0 {
 		return false
 	}
-	// From level 3 on, a message keeps its key through a back-off, and one that is only due to expire takes none.
+	// From feature level 3 on, a message keeps its last-value key during a back-off, and a message that has
+	// already expired does not take one.
 	if s.slot == 0 && (!dp.cluster.coversAllStates() || d.attempt == 0 && !dp.store.expired(mi)) {
 		if sum, ok := dp.store.storedValue(s.address, mi); ok {
 			dp.backlog.takeValue(s.address, mi, sum)
@@ -54,8 +56,9 @@ func (dp *dispatcher) land(s *subscription, mi uint32) bool {
 	return true
 }
 
-// runExpiries brings what is due, and expires what has to, until the entry has done limit steps. What links hold is
-// passed over, and costs nothing: a machine that was loaded may have more of it.
+// runExpiries handles the message timers that are due, until entry.steps reaches limit. The timer of a held
+// message is only removed from its heap. That must cost no steps, because a restarted node has such timers in
+// the heap again.
 func (dp *dispatcher) runExpiries(limit int) {
 	for dp.entry.steps < limit {
 		h := &dp.store.expiries[0]
@@ -71,11 +74,11 @@ func (dp *dispatcher) runExpiries(limit int) {
 		case t.page != 0:
 			dp.store.pager.wake(dp.store, t)
 		case t.delivery != 0:
-			if s := dp.store.subscriptionOf(dp.store.deliveries.at(t.delivery)); !s.over() {
-				dp.land(s, t.message)
+			if s := dp.store.subscriptionOf(dp.store.deliveries.at(t.delivery)); !s.unreachable() {
+				dp.makeAvailable(s, t.message)
 			}
 		case dp.store.messages.at(t.message).size&flagDelayed != 0:
-			dp.arrive(t.message)
+			dp.endDelay(t.message)
 		default:
 			dp.admission.expire(t.message)
 		}

@@ -1,40 +1,62 @@
-// Package state is the deterministic machine at the heart of the broker:
-// addresses, subscriptions, links, sessions, transactions and their outcomes. It
-// takes the entries of one group's log and answers with effects (what connections
-// and nodes are to be told) and changes (keys and values for the disk).
+// Package state is the broker's replicated state machine: addresses, subscriptions, links, sessions, transactions
+// and their outcomes. Every node applies the same Raft log to its own [Machine]. Each entry yields changes, which
+// are keys and values for the disk, and effects, which are notifications for connections and nodes.
 //
-// Invariants:
-//   - Equal entries at equal indexes give equal effects and changes on every node
-//     [4.3]: no clock, no randomness, no map order. Digest is the running proof.
-//   - Load of the keys that Apply has written gives exactly the machine that wrote
-//     them; both go on alike. Nothing that decides lives in memory alone.
-//   - A command is checked (reads only, may refuse) and then changed (can't fail)
-//     [4.4]. A panic in the check is a refusal; a panic in the change stops the node.
-//   - An entry costs at most about 10,000 steps (messages touched); what is larger
-//     stands as a job and goes on in later entries [4.2].
-//   - A message is in exactly one place: waiting in a queue, held by one link, or
-//     gone because it was consumed (C13).
+// Package replica calls it on the apply goroutine, where the admin API's reads run too. It knows nothing of wire
+// protocols, Raft, Pebble or the network. docs/format/state.md specifies every key and value.
 //
-// What scales with messages, deliveries and outcomes lives in pointer-free slabs
-// addressed by uint32 [5.1]. Waiting messages are paged out (store_pager.go), so the
-// slab index of a message without a delivery or a last value is valid for one entry only.
+// # Where to start
 //
-// Caller: replica, on its apply goroutine; admin reads there too. The package must
-// not know AMQP frames, raft, Pebble or the network. docs/format/state.md draws
-// every key and value.
+// Read apply.go, which applies one entry from start to end. commands.go routes each command to its check step and
+// its change step, and transactions.go shows both for a commit. sessions_outcome.go explains how a client learns
+// the outcome after a failover. A message enters an address in admission.go and leaves it in dispatcher.go.
 //
-// # Parts
+// # Invariants
 //
-// Machine applies entries (apply.go), dispatches commands (dispatch.go), orders the writes (flush.go) and has the
-// exported API. Its data is in parts. The methods of the part x are in x.go and x_*.go, and its struct is at the top
-// of x.go. From the bottom up:
+//   - Equal entries at equal indexes give equal changes and effects on every node. Nothing reads a clock, uses
+//     randomness or depends on map order. Nodes compare their [Machine.Digest] to verify this.
+//   - [Load] rebuilds from the stored keys a machine that behaves exactly like the one that wrote them.
+//   - A command runs in two steps. The check step only reads, and may refuse. The change step cannot fail. A panic
+//     in the check step becomes a refusal, and a panic in the change step stops the node.
+//   - An entry does about 10,000 steps of work at most. Anything larger becomes a job.
+//   - A message is in exactly one place: waiting in a queue, held by one link, or consumed (C13).
+//   - A change to what an entry does needs a new feature level, and lower levels keep their behaviour.
+//
+// Codes such as C13 and [4.4] refer to docs/internals/rules.md.
+//
+// # Terms
+//
+//   - A node proposes its commands in numbered records, and a log entry holds several records. A command's log
+//     position is its entry's index and its position in that entry. It is the ID of whatever the command creates.
+//   - A connection's gateway node is the node that accepted it. An epoch is one period in which a node takes part
+//     in the cluster, and a node's connections end with its epoch.
+//   - An address is a queue or a topic. Its incarnation identifies it from creation to deletion.
+//   - A delivery is the state of one message in one subscription. A link holds it until it is settled or returned.
+//   - A step is the unit of work, roughly the cost of touching one message. Step counts decide where an entry
+//     stops, so they must be equal on all nodes, including one that has just restarted.
+//   - A job is work that continues over several entries. While there is one, the leader proposes ticks.
+//   - A timeline is the period between two restores or forced recoveries.
+//   - Each entry carries the wall-clock time and the cluster's uptime, which pauses while the cluster is down.
+//     Steady time is wall-clock time without the jumps of an operator who sets the clock.
+//
+// # Memory
+//
+// Messages, deliveries and timers can number in the millions, so they live in slabs without pointers and are
+// addressed by index. The variables mi and di are the slab indexes of a message and a delivery, and 0 means none.
+// Waiting messages are paged out between entries (store_pager.go), so a message's index is valid for only one entry
+// unless the message has a delivery or a last value.
+//
+// # Components
+//
+// The data of a Machine is in its components. The struct of component x is at the top of x.go, and its methods are
+// in x.go and x_*.go. From the bottom up, they are:
 //
 //	writer        the changes for the disk, and their digest
-//	entry         scratch of the current entry: position, steps, effects
+//	entry         scratch state of the current entry: position, steps, effects
 //	cluster       identity, feature level, clocks, skipped entries
-//	totals        counters, memory sums and free capacity
+//	totals        counters, memory costs and free capacity
 //
-//	policies      policies, and the rules of an address
+//	policies      policies, and the resulting rules of each address
 //	access        users, roles, permissions and quota accounts
 //	clients       open connections and their clients
 //	branches      prepared transactions
@@ -43,26 +65,28 @@
 //	store         the records of messages and deliveries, and their timers
 //
 //	backlog       the order of waiting messages: priorities, selectors, groups, delays, last values
-//	duplicates    duplicate ids
-//	admission     limits, quotas, and the way into an address, also for dead letters
-//	dispatcher    delivery, settlement and return of messages
+//	duplicates    duplicate IDs
+//	admission     limits, quotas, and adding messages to addresses, including dead letters
+//	dispatcher    delivering, settling and returning messages
 //	senders       sends, numbered streams and resend windows
-//	jobs          deletions, purges, returns and sweeps, which may take several entries
+//	jobs          deletions, purges, returns and sweeps
 //
 //	endpoints     opening, resuming and ending links
 //	catalog       a client's requests about client IDs, addresses and subscriptions
 //	sessions      sessions, tokens and outcomes; opening and ending connections
 //	transactions  commit, prepare and rollback
-//	members       members, epochs, join tokens and Raft's configuration
-//	operator      administrative commands that reach across parts
+//	members       members, epochs, join tokens and the Raft configuration
+//	operator      administrative commands that affect several components
 //	meter         the memory in use
 //
-// parts_test.go enforces these rules:
-//   - A part uses only parts that come before it in this list, and has a field for each. It never holds the Machine,
-//     and does not reach one part through another. The only upward call goes from totals to meter, by an interface.
-//   - A part may read the fields of the parts that it uses. It assigns only its own, and those of writer, entry and
-//     totals. Load alone fills the fields of all parts.
+// components_test.go enforces these rules:
+//   - A component uses only components that come before it in this list, and has a field for each. It never holds
+//     the Machine, and does not reach one component through another. The only upward call goes from totals to
+//     meter, through an interface.
+//   - A component may read the fields of those that it uses. It assigns only its own, and those of writer, entry
+//     and totals. Only Load fills the fields of all components.
 //
-// The rules cover the parts' fields, not the objects in them: a part that is handed an address, a link or a message
-// may change it, and then calls the owner's mark method so that the change is written.
+// The rules cover the components' fields, not the objects in them. A component that is passed an address, a link or
+// a message may change it. It then calls the owner's mark method, such as markLink, which adds the object to a dirty
+// list. At the end of the entry, flush.go writes everything in those lists.
 package state

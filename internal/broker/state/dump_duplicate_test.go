@@ -15,12 +15,13 @@ func (m *Machine) sortedDuplicates() []*duplicateWindow {
 
 func (m *Machine) dumpDuplicates(p func(string, ...any)) {
 	d := m.duplicates
-	p("duplicates made %d due %d idle %d crowded %v", d.made, d.due.next(), d.idle.next(), m.duplicates.crowded())
+	p("duplicates made %d due %d idle %d crowded %v", d.lastID, d.due.next(), d.idle.next(), m.duplicates.overBudget())
 	for _, w := range m.sortedDuplicates() {
-		p("duplicates %d %q dying %v most %d for %d from %d since %d used %d named %v", w.id, w.name, w.dying, w.most, w.retention, w.from, w.since, w.used, d.of[w.name] == w)
+		p("duplicates %d %q dying %v most %d for %d from %d since %d used %d named %v", w.id, w.name, w.deleting, w.maxIDs,
+			w.retention, w.from, w.oldestAt, w.newestAt, d.byName[w.name] == w)
 		for i := w.first; i != 0; i = d.ids.at(i).next {
 			x := d.ids.at(i)
-			p("  %x at %d newest %v", x.sum, x.at, !w.dying && d.newest[x.sum] == i)
+			p("  %x at %d newest %v", x.hash, x.at, !w.deleting && d.newest[x.hash] == i)
 		}
 	}
 }
@@ -31,31 +32,33 @@ func (m *Machine) verifyDuplicates() error {
 	total, dying := 0, 0
 	for _, w := range m.sortedDuplicates() {
 		n, last := uint64(0), uint32(0)
-		at := w.since
+		at := w.oldestAt
 		for i := w.first; i != 0; i = d.ids.at(i).next {
 			x := d.ids.at(i)
 			if x.window != w.slot || x.at < at {
 				return fmt.Errorf("duplicate ids of %q: %+v is out of place", w.name, *x)
 			}
-			if newest := d.newest[x.sum]; !w.dying && (newest == 0 || d.ids.at(newest).window != w.slot) {
+			if newest := d.newest[x.hash]; !w.deleting && (newest == 0 || d.ids.at(newest).window != w.slot) {
 				return fmt.Errorf("duplicate ids of %q: nobody finds %+v", w.name, *x)
 			}
 			last, at = i, x.at
 			n++
 		}
 		total += int(n)
-		if w.dying {
+		if w.deleting {
 			dying++
 		}
-		if n == 0 || n != w.count() || last != w.last || at != w.used || w.keyed != w.next || w.fresh != 0 || w.listed || w.marked || w.gone {
+		if n == 0 || n != w.count() || last != w.last || at != w.newestAt || w.writtenTo != w.next ||
+			w.firstUnwritten != 0 || w.listed || w.marked || w.gone {
 			return fmt.Errorf("duplicate ids: %d in %+v", n, *w)
 		}
-		if w.timer[0] == 0 || (w.timer[1] == 0) != w.dying || (d.of[w.name] == w) == w.dying {
+		if w.timer[0] == 0 || (w.timer[1] == 0) != w.deleting || (d.byName[w.name] == w) == w.deleting {
 			return fmt.Errorf("duplicate ids: nobody finds %+v", *w)
 		}
 	}
-	if total != d.ids.live() || len(d.newest) > total || len(d.of)+dying != len(m.sortedDuplicates()) {
-		return fmt.Errorf("%d duplicate ids, %d in the slab, %d found by sum; %d addresses", total, d.ids.live(), len(d.newest), len(d.of))
+	if total != d.ids.live() || len(d.newest) > total || len(d.byName)+dying != len(m.sortedDuplicates()) {
+		return fmt.Errorf("%d duplicate ids, %d in the slab, %d found by sum; %d addresses", total, d.ids.live(),
+			len(d.newest), len(d.byName))
 	}
 	return nil
 }

@@ -12,13 +12,13 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 		return
 	}
 	var scan []uint64
-	for i := range s.lanes {
-		scan = append(scan, max(gs.scan[i], s.lanes[i].cursor))
+	for i := range s.priorities {
+		scan = append(scan, max(gs.scan[i], s.priorities[i].cursor))
 	}
-	p("    groups last %d scan %x", gs.last, scan)
-	for _, id := range sortedKeys(gs.of) {
-		if g := gs.of[id]; g.link != 0 {
-			p("    group %x link %x since %d closed %v held %d", id, g.link, g.since, g.closed, g.held)
+	p("    groups last %d scan %x", gs.lastAssignment, scan)
+	for _, id := range sortedKeys(gs.byID) {
+		if g := gs.byID[id]; g.owner != 0 {
+			p("    group %x link %x since %d closed %v held %d", id, g.owner, g.assignment, g.closed, g.held)
 		}
 	}
 	for _, l := range s.links {
@@ -55,28 +55,29 @@ func (m *Machine) verifyGroups(s *subscription) error {
 	}
 	for id, links := range held {
 		for _, l := range links {
-			if len(links) > 1 && m.links.lives(l.id) {
+			if len(links) > 1 && m.links.isLive(l.id) {
 				return fmt.Errorf("%d links hold messages of group %x, and %x lives", len(links), id, l.id)
 			}
-			if m.links.lives(l.id) && gs.of[id].link != l.id {
-				return fmt.Errorf("link %x holds messages of group %x, which %x has", l.id, id, gs.of[id].link)
+			if m.links.isLive(l.id) && gs.byID[id].owner != l.id {
+				return fmt.Errorf("link %x holds messages of group %x, which %x has", l.id, id, gs.byID[id].owner)
 			}
 		}
 	}
 	known := 0
-	for id, g := range gs.of {
-		if g.id != id || g.held != count[id] || g.link == 0 && (g.held > 0 || g.first == 0) || g.marked || g.stored != (g.link != 0) {
+	for id, g := range gs.byID {
+		if g.id != id || g.held != count[id] || g.owner == 0 && (g.held > 0 || g.first == 0) || g.marked ||
+			g.stored != (g.owner != 0) {
 			return fmt.Errorf("group %x: %+v, %d are held", id, *g, count[id])
 		}
-		if g.in != nil && g.in.heap[g.places[0]-1] != g || g.in == nil && g.first != 0 && g.held == 0 {
+		if g.listedIn != nil && g.listedIn.heap[g.places[0]-1] != g || g.listedIn == nil && g.first != 0 && g.held == 0 {
 			return fmt.Errorf("group %x isn't in its place: %+v", id, *g)
 		}
-		if g.link != 0 {
+		if g.owner != 0 {
 			known++
 		}
 	}
-	if known != len(gs.known.heap) {
-		return fmt.Errorf("%d groups have a key, it says %d", known, len(gs.known.heap))
+	if known != len(gs.byAge.heap) {
+		return fmt.Errorf("%d groups have a key, it says %d", known, len(gs.byAge.heap))
 	}
 	return m.verifyShelves(s)
 }
@@ -84,15 +85,15 @@ func (m *Machine) verifyGroups(s *subscription) error {
 func (m *Machine) verifyShelves(s *subscription) error {
 	gs := s.groups
 	for seq := range numbers(s.address) {
-		at := s.address.laneAt(seq)
-		mi := m.backlog.idle(s, seq)
-		if mi == 0 || m.store.deliveryOf(s, mi) == 0 && (seq >= gs.scan[at] || seq < s.lanes[at].to) {
+		at := s.address.priorityIndex(seq)
+		mi := m.backlog.findWaiting(s, seq)
+		if mi == 0 || m.store.deliveryOf(s, mi) == 0 && (seq >= gs.scan[at] || seq < s.priorities[at].purgeTo) {
 			continue
 		}
-		if slices.Contains(gs.loose.numbers, seq) {
+		if slices.Contains(gs.unowned.numbers, seq) {
 			continue
 		}
-		g := gs.of[m.store.groupCode(mi)>>1]
+		g := gs.byID[m.store.groupCode(mi)>>1]
 		if g == nil || !slices.Contains(g.waiting.numbers, seq) || order(g.first) > order(seq) {
 			return fmt.Errorf("message %x (group %x) waits and lies on no shelf", seq, m.store.groupCode(mi)>>1)
 		}
@@ -106,7 +107,7 @@ func (m *Machine) verifyGroupsKnown() error {
 	for _, a := range m.addresses.byInc {
 		for _, s := range append([]*subscription{a.queue}, a.subs...) {
 			if s.groups != nil {
-				n += len(s.groups.known.heap)
+				n += len(s.groups.byAge.heap)
 			}
 		}
 	}

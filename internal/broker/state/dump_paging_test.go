@@ -20,17 +20,18 @@ func (m *Machine) pageAllIn() {
 
 // verifyHolds counts the holds on bodies again. Nothing may be paged out.
 func (m *Machine) verifyHolds() error {
-	holders := make(map[origin]uint32)
+	holders := make(map[bodyLocation]uint32)
 	for _, from := range m.store.moved {
 		holders[from]++
 	}
-	held, others := make(map[bodyChunk]uint64), make(map[origin]uint32)
+	held, others := make(map[bodyChunk]uint64), make(map[bodyLocation]uint32)
 	for from, n := range holders {
 		if held[bodyChunk{from.inc, from.seq / chunkSize}] |= 1 << (from.seq % chunkSize); n > 1 {
 			others[from] = n - 1
 		}
 	}
-	if h := m.store.holds; !maps.Equal(held, h.held) || !maps.Equal(others, h.others) || h.bodies != len(holders) {
+	if h := m.store.bodyRefs; !maps.Equal(held, h.referenced) || !maps.Equal(others, h.others) ||
+		h.bodies != len(holders) {
 		return fmt.Errorf("dead letters by their bodies: %v, counted %+v", holders, h)
 	}
 	return nil
@@ -40,7 +41,7 @@ func (m *Machine) verifyHolds() error {
 func (m *Machine) verifyCache() error {
 	st := m.store
 	pins := make(map[uint32]uint32)
-	for mi := range st.valueSums {
+	for mi := range st.valueHashes {
 		pins[st.messages.at(mi).chunk]++
 	}
 	for key := range st.deliveryAt {

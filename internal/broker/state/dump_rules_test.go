@@ -6,7 +6,7 @@ import "fmt"
 func (m *Machine) verifyQueueRules() error {
 	for _, inc := range sortedKeys(m.addresses.byInc) {
 		a := m.addresses.byInc[inc]
-		if a.dying || a.sweep != nil || !m.cluster.coversAllStates() {
+		if a.deleting || a.sweep != nil || !m.cluster.coversAllStates() {
 			continue
 		}
 		subs := a.subs
@@ -27,7 +27,7 @@ func (m *Machine) verifyQueueRules() error {
 
 // verifyStates checks a subscription's delayed and held messages.
 func (m *Machine) verifyStates(s *subscription) error {
-	if s.dying {
+	if s.deleting {
 		return nil
 	}
 	var held, bytes uint64
@@ -37,7 +37,7 @@ func (m *Machine) verifyStates(s *subscription) error {
 			continue
 		}
 		di := m.store.deliveryOf(s, mi)
-		fresh := di == 0 && (s.slot == 0 || seq >= s.lane(seq).cursor)
+		fresh := di == 0 && (s.slot == 0 || seq >= s.priority(seq).cursor)
 		if fresh || di != 0 && m.store.deliveries.at(di).flags&deliverySkipped == 0 {
 			bytes += uint64(m.store.messages.at(mi).size & sizeMask)
 		}
@@ -57,7 +57,7 @@ func (m *Machine) verifyStates(s *subscription) error {
 	if held != s.heldBytes || bytes != s.bytes() {
 		return fmt.Errorf("%d of %d bytes are held, it says %d of %d", held, bytes, s.heldBytes, s.bytes())
 	}
-	if m.backlog.overfull(s) && !s.touched {
+	if m.backlog.overLimit(s) && !s.needsDispatch {
 		return fmt.Errorf("it is over its limit and nothing will evict")
 	}
 	return nil
@@ -70,7 +70,7 @@ func (m *Machine) verifyStored(a *address) error {
 		if mi == 0 {
 			continue
 		}
-		if m.store.expiresAt(mi) == 0 && m.policies.limitsLife(a, m.store.overlays[mi]) {
+		if m.store.expiresAt(mi) == 0 && m.policies.ttlApplies(a, m.store.overlays[mi]) {
 			return fmt.Errorf("message %x never expires", seq)
 		}
 		if a.topic || m.store.purged(a.queue, seq, mi) || m.store.scheduled(a.queue, mi) || m.store.expired(mi) {
@@ -78,7 +78,7 @@ func (m *Machine) verifyStored(a *address) error {
 		}
 		sum, keyed := m.store.storedValue(a, mi)
 		outdated := m.store.messages.at(mi).size&flagOutdated != 0
-		if keyed && !outdated && m.store.newest[valueKey{a.slot, sum}] != mi || outdated && !m.store.inHand(mi) {
+		if keyed && !outdated && m.store.newest[valueKey{a.slot, sum}] != mi || outdated && !m.store.isHeld(mi) {
 			return fmt.Errorf("message %x is not the last of its value", seq)
 		}
 	}

@@ -16,9 +16,9 @@ import (
 func (m *Machine) dump() string {
 	var b strings.Builder
 	p := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	p("clock %+v %d turn %d %+v digest %x", m.cluster.civil, m.cluster.running, m.dispatcher.handTurn,
+	p("clock %+v %d turn %d %+v digest %x", m.cluster.wall, m.cluster.uptime, m.dispatcher.resumeAt,
 		m.totals.counters, m.writer.digest)
-	p("cluster %x %d %v last node %d", m.cluster.id, m.cluster.history, m.cluster.founded, m.members.lastNode)
+	p("cluster %x %d %v last node %d", m.cluster.id, m.cluster.timeline, m.cluster.bootstrapped, m.members.lastNode)
 	p("configuration %+v", m.members.configuration)
 	for _, id := range sortedKeys(m.members.byID) {
 		x := m.members.byID[id]
@@ -37,8 +37,8 @@ func (m *Machine) dump() string {
 	p("room %+v, %d chunks of weight %d may be paged", m.RoomInfo(), m.store.cache.count+m.store.pager.pages.live(),
 		m.store.cache.weight+m.store.pager.weight)
 	m.pageAllIn()
-	p("room %+v kept %d parts %d", m.RoomInfo(), m.totals.kept, m.totals.partBytes)
-	p("seed %x %v", m.access.userSeed, m.access.guarded)
+	p("room %+v kept %d parts %d", m.RoomInfo(), m.totals.recordBytes, m.totals.partBytes)
+	p("seed %x %v", m.access.userSeed, m.access.requireUser)
 	for _, name := range sortedKeys(m.access.users) {
 		u := m.access.users[name]
 		p("user %q %x changed %d", u.name, command.AppendScramKeys(nil, &u.keys), u.changed)
@@ -60,13 +60,13 @@ func (m *Machine) dump() string {
 		}
 	}
 	for _, x := range m.policies.list {
-		p("policy %q %v changed %d", x.text, x.values, x.changed)
+		p("policy %q %v changed %d", x.pattern, x.values, x.changed)
 	}
 	for _, id := range sortedKeys(m.clients.conns) {
 		c := m.clients.conns[id]
 		p("conn %x node %d %d local %d %v nonce %x attempt %d sole %v", id, c.node, c.epoch, c.local, c.client.key, c.nonce, c.attempt, c.sole)
 		p("  protocol %v identity %v claim %d of %d", c.protocol, c.identity, c.claim, len(m.clients.claims[c.identity]))
-		for _, s := range c.held {
+		for _, s := range c.pinned {
 			p("  holds %x", s.id)
 		}
 		for _, n := range sortedKeys(c.links) {
@@ -100,17 +100,17 @@ func (m *Machine) dump() string {
 	m.dumpSessions(p)
 	m.dumpQueues(p)
 	p("grace %d retain %d", m.sessions.grace.next(), m.sessions.retain.next())
-	for _, l := range m.links.ending {
+	for _, l := range m.links.returning {
 		p("ending %x", l.id)
 	}
-	for _, s := range m.addresses.working {
+	for _, s := range m.addresses.cleanups {
 		p("working %x", s.id)
 	}
 	for _, w := range m.jobs.sweeps {
 		p("sweep %x since %d ends %x left %d", w.address.inc, w.since, w.ends, w.left)
 	}
 	p("reserved %v", m.branches.reserved)
-	touched := slices.Clone(m.addresses.touched)
+	touched := slices.Clone(m.addresses.toDispatch)
 	slices.SortFunc(touched, func(a, b *subscription) int { return compare(a.id, b.id) })
 	for _, s := range touched {
 		p("touched %x", s.id)
@@ -196,7 +196,7 @@ func (m *Machine) dumpSessions(p func(string, ...any)) {
 // numbers are all that an address has given, lane by lane.
 func numbers(a *address) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
-		for _, next := range a.lanes {
+		for _, next := range a.nextSeq {
 			for seq := firstOf(next); seq < next; seq++ {
 				if !yield(seq) {
 					return
@@ -214,10 +214,10 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			if t.owner != nil {
 				owner = t.owner.id
 			}
-			p("temporary of %x by %d until %d", owner, t.maker, t.until)
+			p("temporary of %x by %d until %d", owner, t.creatorLink, t.lifetime)
 			if x := t.absent; x != nil {
 				p("  waits for %v until %d with %d, next %d", x.key, x.until, len(x.addresses),
-					m.addresses.absences.due.next())
+					m.addresses.absent.due.next())
 			}
 			for _, x := range t.senders {
 				p("  from %x %d", x.conn.id, x.number)
@@ -228,13 +228,14 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			continue
 		}
 		s := q.queue
-		p("queue %x %q next %x depth %d bytes %d dying %v dead %v named %v", inc, q.name, q.lanes, q.depth, q.bytes,
-			q.dying, q.dead, m.addresses.byName[q.name] == q)
-		p("  lanes %x turn %x gen %d inflight %d delayed %d returning %d", s.lanes, s.turn, s.purgeGen, s.inFlight, s.delayed, s.returning)
-		if q.dying {
+		p("queue %x %q next %x depth %d bytes %d dying %v dead %v named %v", inc, q.name, q.nextSeq, q.depth, q.bytes,
+			q.deleting, q.isDLQ, m.addresses.byName[q.name] == q)
+		p("  lanes %x turn %x gen %d inflight %d delayed %d returning %d", s.priorities, s.lastLink, s.purgeGen,
+			s.inFlight, s.delayed, s.returning)
+		if q.deleting {
 			s = &subscription{}
 		}
-		p("  returned %v picky %v doomed %v", m.trueReturned(s), s.picky, m.doomedNumbers(s))
+		p("  returned %v picky %v doomed %v", m.trueReturned(s), s.restricted, m.doomedNumbers(s))
 		for _, l := range s.links {
 			p("  living %x", l.id)
 		}
@@ -242,7 +243,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			p("  ready %x", l.id)
 		}
 		m.dumpGroups(p, s)
-		if q.dying {
+		if q.deleting {
 			continue
 		}
 		for seq := range numbers(q) {
@@ -261,7 +262,8 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			session = l.session.id.String()
 		}
 		p("link %x sub %x conn %s number %d session %s name %q presettled %v ended %v lost %d ending %d charged %v allow %d %d handed %d told %d held %d by %d %v",
-			id, l.sub.id, conn, l.number, session, l.name, l.presettled, l.ended, l.lost, l.ending, l.charged, l.messages, l.bytes, l.handed, l.told, l.held, l.settleBy, l.timer != 0)
+			id, l.sub.id, conn, l.number, session, l.name, l.presettled, l.ended, l.graceRule, l.returnRule, l.failureCounted,
+			l.credit, l.byteCredit, l.dispatched, l.announced, l.held, l.settleBy, l.timer != 0)
 		if l.shares {
 			p("  shares")
 		}
@@ -276,7 +278,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 
 func (m *Machine) dumpMessage(p func(string, ...any), mi uint32) {
 	c := m.store.messages.at(mi)
-	if at := m.store.messages.at(mi).birth; at.stored() {
+	if at := m.store.messages.at(mi).arrival; at.stored() {
 		p("  arrived %d", at.second())
 	}
 	p("  message %d expires %d due %d size %d flags %x overlay %x moved %v", c.seq, m.store.expiresAt(mi),
@@ -284,7 +286,7 @@ func (m *Machine) dumpMessage(p func(string, ...any), mi uint32) {
 	if l, ok := m.store.lifetimes[mi]; ok {
 		p("    lifetime %+v", l)
 	}
-	if sum, ok := m.store.valueSums[mi]; ok {
+	if sum, ok := m.store.valueHashes[mi]; ok {
 		p("    value %x", sum)
 		if m.store.newest[valueKey{c.address, sum}] != mi {
 			p("    which is another's")
@@ -301,8 +303,9 @@ func (m *Machine) dumpDelivery(p func(string, ...any), di uint32) {
 	if d.link != 0 {
 		link = m.links.bySlot[d.link].id
 	}
-	p("    delivery link %x order %d told %d attempt %d count %d failures %d gen %d flags %d excluded %v remark %x", link, d.order, d.told, d.attempt, d.count,
-		d.failures, d.gen, d.flags&deliveryKept, m.store.excluded[di], m.store.remarks[di])
+	p("    delivery link %x order %d told %d attempt %d count %d failures %d gen %d flags %d excluded %v remark %x",
+		link, d.order, d.announced, d.attempt, d.count,
+		d.failures, d.gen, d.flags&storedFlags, m.store.excluded[di], m.store.subOverlays[di])
 	if t := m.store.backoffs[di]; t != 0 {
 		p("    back-off until %d", m.store.timers.at(t).at)
 	}
@@ -317,19 +320,19 @@ func sorted(h seqHeap) []uint64 {
 // trueReturned are those of returned that are no old entries, ascending.
 func (m *Machine) trueReturned(s *subscription) []uint64 {
 	return slices.Compact(slices.DeleteFunc(sorted(s.returned),
-		func(seq uint64) bool { return !m.backlog.returns(s, seq) }))
+		func(seq uint64) bool { return !m.backlog.isReturned(s, seq) }))
 }
 
 func (m *Machine) trueMatched(l *link) []uint64 {
 	return slices.Compact(slices.DeleteFunc(sorted(l.filter.matched), func(seq uint64) bool {
 		mi := m.store.find(l.sub.address, seq)
-		return mi == 0 || m.store.deliveryOf(l.sub, mi) == 0 || !m.store.waits(l.sub, seq, mi) ||
-			!m.backlog.fits(l.sub, l, mi)
+		return mi == 0 || m.store.deliveryOf(l.sub, mi) == 0 || !m.store.isWaiting(l.sub, seq, mi) ||
+			!m.backlog.eligible(l.sub, l, mi)
 	}))
 }
 
 func (m *Machine) doomedNumbers(s *subscription) (all [][]uint64) {
-	for _, x := range s.doomed {
+	for _, x := range s.purgedReturns {
 		numbers := slices.Compact(slices.DeleteFunc(sorted(x.numbers), func(seq uint64) bool {
 			mi := m.store.find(s.address, seq)
 			if mi == 0 || m.store.deliveryOf(s, mi) == 0 {
@@ -353,7 +356,7 @@ func (m *Machine) verify() error {
 		if m.addresses.bySlot[q.slot] != q {
 			return fmt.Errorf("queue %x isn't in its slot", inc)
 		}
-		if q.lapsing || m.addresses.lapsed(q) || q.dying && q.temporary != nil {
+		if q.candidate || m.addresses.shouldDelete(q) || q.deleting && q.temporary != nil {
 			return fmt.Errorf("the time of %x %q is over", inc, q.name)
 		}
 		if err := m.verifyFeeds(q); err != nil {
@@ -409,10 +412,11 @@ func (m *Machine) verify() error {
 		if l.ready() != slices.Contains(l.sub.ready, l) {
 			return fmt.Errorf("link %x: ready is %v", id, l.ready())
 		}
-		if living := !l.ended && l.ending == 0; living != slices.Contains(l.sub.links, l) {
+		if living := !l.ended && l.returnRule == 0; living != slices.Contains(l.sub.links, l) {
 			return fmt.Errorf("link %x: living is %v", id, living)
 		}
-		if l.conn == nil && l.ending == 0 && l.id&holdingLinkBit == 0 && (l.session == nil || l.session.links[l.name] != l) {
+		if l.conn == nil && l.returnRule == 0 && l.id&holdingLinkBit == 0 &&
+			(l.session == nil || l.session.links[l.name] != l) {
 			return fmt.Errorf("link %x: nobody can reach it", id)
 		}
 	}
@@ -445,7 +449,7 @@ func (m *Machine) verifyKept() error {
 		return err
 	}
 	for _, overlay := range slices.Concat(slices.Collect(maps.Values(m.store.overlays)),
-		slices.Collect(maps.Values(m.store.remarks))) {
+		slices.Collect(maps.Values(m.store.subOverlays))) {
 		kept += overlayCost + uint64(len(overlay))
 	}
 	for _, r := range m.dispatcher.results {
@@ -465,8 +469,8 @@ func (m *Machine) verifyKept() error {
 	for _, n := range m.members.nodes {
 		parts += uint64(len(n.parts.data))
 	}
-	if kept != m.totals.kept || parts != m.totals.partBytes {
-		return fmt.Errorf("%d bytes are kept, %d counted; %d of parts, %d counted", kept, m.totals.kept, parts,
+	if kept != m.totals.recordBytes || parts != m.totals.partBytes {
+		return fmt.Errorf("%d bytes are kept, %d counted; %d of parts, %d counted", kept, m.totals.recordBytes, parts,
 			m.totals.partBytes)
 	}
 	return nil
@@ -477,7 +481,8 @@ func (m *Machine) verifyWindow(w *window) error {
 	if lost != (w.until != 0) || lost != (w.timer[0] != 0) || lost != (w.timer[1] != 0) || lost && len(w.ids) == 0 {
 		return fmt.Errorf("%d attachments, %d ids, until %d, places %v", len(w.attached), len(w.ids), w.until, w.timer)
 	}
-	if m.clients.byKey[w.client.key] != w.client || w.client.windows[w.key] != w || w.gone || w.fresh != 0 || w.listed {
+	if m.clients.byKey[w.client.key] != w.client || w.client.windows[w.key] != w || w.gone || w.unwritten != 0 ||
+		w.listed {
 		return fmt.Errorf("nobody finds it: %+v", *w)
 	}
 	for _, a := range w.attached {
@@ -499,13 +504,13 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 	for _, seq := range back {
 		places[seq]++
 	}
-	if len(back) != s.count && !q.dying {
-		return 0, fmt.Errorf("%d came back, it says %d", len(back), s.count)
+	if len(back) != s.numReturned && !q.deleting {
+		return 0, fmt.Errorf("%d came back, it says %d", len(back), s.numReturned)
 	}
-	for _, x := range s.picky {
+	for _, x := range s.restricted {
 		places[x.seq]++
-		if e := m.store.excluded[m.store.messages.at(m.store.find(q, x.seq)).delivery]; e != x.wish || e.n == 0 {
-			return 0, fmt.Errorf("message %d excludes %v, its place says %v", x.seq, e, x.wish)
+		if e := m.store.excluded[m.store.messages.at(m.store.find(q, x.seq)).delivery]; e != x.excluded || e.n == 0 {
+			return 0, fmt.Errorf("message %d excludes %v, its place says %v", x.seq, e, x.excluded)
 		}
 	}
 	for _, x := range m.doomedNumbers(s) {
@@ -516,17 +521,17 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 			places[seq]++
 		}
 	}
-	taken := make([]uint64, len(q.lanes))
+	taken := make([]uint64, len(q.nextSeq))
 	var inFlight, bytes, held, delayed uint64
 	for seq := range numbers(q) {
-		at := q.laneAt(seq)
-		ln := &s.lanes[at]
+		at := q.priorityIndex(seq)
+		pr := &s.priorities[at]
 		mi := m.store.find(q, seq)
 		if mi == 0 {
 			if places[seq] != 0 {
 				return 0, fmt.Errorf("message %d waits and isn't there", seq)
 			}
-			if seq >= ln.cursor {
+			if seq >= pr.cursor {
 				taken[at]++
 			}
 			continue
@@ -534,15 +539,15 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 		total++
 		p := m.store.messages.at(mi)
 		bytes += uint64(p.size & sizeMask)
-		if p.fresh() != 0 || p.seq != seq || p.address != q.slot {
+		if p.created() != 0 || p.seq != seq || p.address != q.slot {
 			return 0, fmt.Errorf("message %d: %+v", seq, *p)
 		}
-		if q.dying {
+		if q.deleting {
 			continue
 		}
 		if p.delivery == 0 {
-			inPurge := seq >= ln.from && seq < ln.to
-			if seq < ln.cursor && !inPurge {
+			inPurge := seq >= pr.purgeFrom && seq < pr.purgeTo
+			if seq < pr.cursor && !inPurge {
 				return 0, fmt.Errorf("message %d before the cursor is in no place", seq)
 			}
 			continue
@@ -551,7 +556,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 		if d.message != mi || d.flags&(deliveryGone|deliveryDirty|deliveryMarked) != 0 {
 			return 0, fmt.Errorf("message %d: delivery %+v", seq, *d)
 		}
-		if seq >= ln.cursor {
+		if seq >= pr.cursor {
 			taken[at]++
 		}
 		if d.link != 0 {
@@ -571,12 +576,13 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 	if uint64(total) != q.depth || bytes != q.bytes {
 		return 0, fmt.Errorf("%d messages of %d bytes, depth says %d of %d", total, bytes, q.depth, q.bytes)
 	}
-	if q.dying {
+	if q.deleting {
 		return total, nil
 	}
 	for at, n := range taken {
-		if n != s.lanes[at].taken {
-			return 0, fmt.Errorf("lane %d: %d numbers behind the cursor don't wait there, it says %d", at, n, s.lanes[at].taken)
+		if n != s.priorities[at].taken {
+			return 0, fmt.Errorf("lane %d: %d numbers behind the cursor don't wait there, it says %d", at, n,
+				s.priorities[at].taken)
 		}
 	}
 	if err := m.verifyGroups(s); err != nil {

@@ -6,20 +6,22 @@ import (
 )
 
 func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
-	p("topic %x %q lanes %x depth %d bytes %d dying %v named %v living %d", a.inc, a.name, a.lanes, a.depth, a.bytes,
-		a.dying, m.addresses.byName[a.name] == a, a.living)
-	if a.dying {
+	p("topic %x %q lanes %x depth %d bytes %d dying %v named %v living %d", a.inc, a.name, a.nextSeq, a.depth, a.bytes,
+		a.deleting, m.addresses.byName[a.name] == a, a.liveSubs)
+	if a.deleting {
 		return
 	}
 	for _, s := range a.subs {
-		p("  sub %x %+v key %+v selector %x dying %v left %d ending %v refs %d", s.id, s.is, s.key, s.filter.bytes(), s.dying, s.left, s.ending, s.refs)
-		p("    text %q held %v lasting %v", s.filter.written(), s.holder != nil, s.lasting)
-		p("    lanes %x turn %x gen %d inflight %d returning %d deliveries %d", s.lanes, s.turn, s.purgeGen, s.inFlight, s.returning, s.deliveries)
-		if s.dying {
+		p("  sub %x %+v key %+v selector %x dying %v left %d ending %v refs %d", s.id, s.options, s.key, s.filter.bytes(),
+			s.deleting, s.remaining, s.ending, s.refs)
+		p("    text %q held %v lasting %v", s.filter.sourceText(), s.pinnedBy != nil, s.pinUntilClose)
+		p("    lanes %x turn %x gen %d inflight %d returning %d deliveries %d", s.priorities, s.lastLink, s.purgeGen,
+			s.inFlight, s.returning, s.deliveries)
+		if s.deleting {
 			continue
 		}
 		p("    bytes %d, held %d", s.bytes(), s.heldBytes)
-		p("    returned %v picky %v doomed %v named %v", m.trueReturned(s), s.picky, m.doomedNumbers(s),
+		p("    returned %v picky %v doomed %v named %v", m.trueReturned(s), s.restricted, m.doomedNumbers(s),
 			m.addresses.named[s.key] == s)
 		for _, l := range s.links {
 			p("    living %x", l.id)
@@ -37,7 +39,7 @@ func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
 		m.dumpMessage(p, mi)
 		p("   pending %d", m.store.messages.at(mi).delivery)
 		for _, s := range a.subs {
-			if di := m.store.deliveryOf(s, mi); di != 0 && !s.dying {
+			if di := m.store.deliveryOf(s, mi); di != 0 && !s.deleting {
 				p("   of %x", s.id)
 				m.dumpDelivery(p, di)
 			}
@@ -53,16 +55,16 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 		if m.addresses.subscriptions[s.slot] != s || m.addresses.subscriptionByID[s.id] != s || s.gone {
 			return 0, fmt.Errorf("subscription %x isn't in its slot", s.id)
 		}
-		if s.touched != slices.Contains(m.addresses.touched, s) {
-			return 0, fmt.Errorf("subscription %x: touched is %v", s.id, s.touched)
+		if s.needsDispatch != slices.Contains(m.addresses.toDispatch, s) {
+			return 0, fmt.Errorf("subscription %x: touched is %v", s.id, s.needsDispatch)
 		}
-		if a.dying {
+		if a.deleting {
 			continue
 		}
 		if err := m.verifySubscription(s, pending); err != nil {
 			return 0, fmt.Errorf("subscription %x: %w", s.id, err)
 		}
-		if !s.dying {
+		if !s.deleting {
 			living++
 		}
 	}
@@ -78,15 +80,16 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 		total++
 		p := m.store.messages.at(mi)
 		bytes += uint64(p.size & sizeMask)
-		if p.fresh() != 0 || p.seq != seq || p.address != a.slot {
+		if p.created() != 0 || p.seq != seq || p.address != a.slot {
 			return 0, fmt.Errorf("message %x: %+v", seq, *p)
 		}
-		if !a.dying && (p.delivery != pending[seq] || p.delivery == 0) {
+		if !a.deleting && (p.delivery != pending[seq] || p.delivery == 0) {
 			return 0, fmt.Errorf("message %x is pending for %d, it says %d", seq, pending[seq], p.delivery)
 		}
 	}
-	if uint64(total) != a.depth || bytes != a.bytes || !a.dying && living != a.living {
-		return 0, fmt.Errorf("%d messages of %d bytes for %d, it says %d of %d for %d", total, bytes, living, a.depth, a.bytes, a.living)
+	if uint64(total) != a.depth || bytes != a.bytes || !a.deleting && living != a.liveSubs {
+		return 0, fmt.Errorf("%d messages of %d bytes for %d, it says %d of %d for %d", total, bytes, living, a.depth,
+			a.bytes, a.liveSubs)
 	}
 	return total, nil
 }
@@ -108,18 +111,19 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			held++
 		}
 	}
-	if refs != s.refs || !s.dying && held != s.inFlight ||
-		refs == 0 && (!s.is.Durable && s.holder == nil || s.ending) && !s.dying {
-		return fmt.Errorf("%d links hold %d, it says %d and %d; %+v ending %v dying %v", refs, held, s.refs, s.inFlight, s.is, s.ending, s.dying)
+	if refs != s.refs || !s.deleting && held != s.inFlight ||
+		refs == 0 && (!s.options.Durable && s.pinnedBy == nil || s.ending) && !s.deleting {
+		return fmt.Errorf("%d links hold %d, it says %d and %d; %+v ending %v dying %v", refs, held, s.refs, s.inFlight,
+			s.options, s.ending, s.deleting)
 	}
 	back := m.trueReturned(s)
-	if len(back) != s.count {
-		return fmt.Errorf("%d came back, it says %d", len(back), s.count)
+	if len(back) != s.numReturned {
+		return fmt.Errorf("%d came back, it says %d", len(back), s.numReturned)
 	}
 	for _, seq := range back {
 		places[seq]++
 	}
-	for _, x := range s.picky {
+	for _, x := range s.restricted {
 		places[x.seq]++
 	}
 	for _, x := range m.doomedNumbers(s) {
@@ -131,11 +135,11 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 		return err
 	}
 	deliveries, left, delayed := uint64(0), uint64(0), uint64(0)
-	taken := make([]uint64, len(s.lanes))
+	taken := make([]uint64, len(s.priorities))
 	for seq := range numbers(s.address) {
-		at := s.address.laneAt(seq)
-		ln := &s.lanes[at]
-		behind := seq >= ln.cursor && (!s.dying || seq < ln.to)
+		at := s.address.priorityIndex(seq)
+		pr := &s.priorities[at]
+		behind := seq >= pr.cursor && (!s.deleting || seq < pr.purgeTo)
 		di := uint32(0)
 		mi := m.store.find(s.address, seq)
 		if mi != 0 {
@@ -160,7 +164,7 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			if behind {
 				taken[at]++
 			}
-			if !s.dying && m.store.deliveries.at(di).gen == s.purgeGen {
+			if !s.deleting && m.store.deliveries.at(di).gen == s.purgeGen {
 				delayed++
 			}
 			if places[seq] != 0 {
@@ -173,7 +177,7 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			if behind { // it was delayed
 				taken[at]++
 			}
-			if !s.dying && places[seq] != 1 {
+			if !s.deleting && places[seq] != 1 {
 				return fmt.Errorf("message %x is in %d places", seq, places[seq])
 			}
 		case behind:
@@ -184,19 +188,20 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			}
 		}
 	}
-	if !s.dying && delayed != s.delayed {
+	if !s.deleting && delayed != s.delayed {
 		return fmt.Errorf("%d are delayed, it says %d", delayed, s.delayed)
 	}
-	if deliveries != s.deliveries || s.dying && left != s.left {
-		return fmt.Errorf("%d deliveries, %d are left; it says %d and %d", deliveries, left, s.deliveries, s.left)
+	if deliveries != s.deliveries || s.deleting && left != s.remaining {
+		return fmt.Errorf("%d deliveries, %d are left; it says %d and %d", deliveries, left, s.deliveries, s.remaining)
 	}
 	for at, n := range taken {
-		if !s.dying && n != s.lanes[at].taken {
-			return fmt.Errorf("lane %d: %d numbers behind the cursor don't wait there, it says %d", at, n, s.lanes[at].taken)
+		if !s.deleting && n != s.priorities[at].taken {
+			return fmt.Errorf("lane %d: %d numbers behind the cursor don't wait there, it says %d", at, n,
+				s.priorities[at].taken)
 		}
 	}
-	if s.filter != nil && !s.dying && !s.touched && s.fresh() > 0 {
-		return fmt.Errorf("nobody sifts the %d that wait", s.fresh())
+	if s.filter != nil && !s.deleting && !s.needsDispatch && s.unread() > 0 {
+		return fmt.Errorf("nobody sifts the %d that wait", s.unread())
 	}
 	return nil
 }
@@ -213,7 +218,7 @@ func (m *Machine) verifyExpiries() error {
 			if x.delivery != 0 {
 				owner = m.store.backoffs[x.delivery]
 			}
-			if int(x.place) != i+1 || owner != t || i > 0 && h.less(m.store, i, (i-1)/2) || (x.at < 0) != (which == 1) {
+			if int(x.heapIndex) != i+1 || owner != t || i > 0 && h.less(m.store, i, (i-1)/2) || (x.at < 0) != (which == 1) {
 				return fmt.Errorf("timer %d at place %d of heap %d: %+v", t, i, which, *x)
 			}
 		}
@@ -221,13 +226,13 @@ func (m *Machine) verifyExpiries() error {
 	for _, a := range m.addresses.byInc {
 		for seq := range numbers(a) {
 			mi := m.store.find(a, seq)
-			if mi == 0 || a.dying || m.store.messages.at(mi).timer == 0 ||
-				m.store.timers.at(m.store.messages.at(mi).timer).place != 0 {
+			if mi == 0 || a.deleting || m.store.messages.at(mi).timer == 0 ||
+				m.store.timers.at(m.store.messages.at(mi).timer).heapIndex != 0 {
 				continue
 			}
 			held := false
 			for _, s := range append([]*subscription{a.queue}, a.subs...) {
-				if di := m.store.deliveryOf(s, mi); di != 0 && (m.store.deliveries.at(di).link != 0 || s.dying) || s.dying {
+				if di := m.store.deliveryOf(s, mi); di != 0 && (m.store.deliveries.at(di).link != 0 || s.deleting) || s.deleting {
 					held = true
 				}
 			}

@@ -93,8 +93,8 @@ func TestDuplicateIsRefused(t *testing.T) {
 			t.Fatal(got)
 		}
 	}
-	if no := p.refused("q", string(once("1"))); no.Condition != command.CondPrecondition {
-		t.Fatalf("%+v", *no)
+	if refused := p.refused("q", string(once("1"))); refused.Condition != command.CondPrecondition {
+		t.Fatalf("%+v", *refused)
 	}
 	b.wantDuplicates(2)
 	sends := []command.TxSend{send("out", "x"), {Address: "q", Message: once("2")}, {Address: "q", Message: once("1")}}
@@ -139,8 +139,8 @@ func TestDuplicateNeedsNoRoom(t *testing.T) {
 	for range 2 {
 		p.sendOnce("q", "1")
 		wantOutcome(t, p.commit(again), command.TxCommitted, "")
-		if no := p.refused("q", string(once("2"))); no.Condition != command.CondLimit {
-			t.Fatalf("%+v", *no)
+		if refused := p.refused("q", string(once("2"))); refused.Condition != command.CondLimit {
+			t.Fatalf("%+v", *refused)
 		}
 		b.disks(command.RoomFull, command.RoomFull)
 	}
@@ -193,13 +193,13 @@ func TestResentBeforeDuplicate(t *testing.T) {
 		return j.one(command.EffectSent).Refusal
 	}
 	j := b.attachJMS(1, "app", "q")
-	if no := say(j); no != nil {
-		t.Fatalf("%+v", *no)
+	if refused := say(j); refused != nil {
+		t.Fatalf("%+v", *refused)
 	}
 	j.end(command.EndReset)
 	j = b.attachJMS(2, "app", "q")
-	if no := say(j); no != nil {
-		t.Fatalf("%+v", *no)
+	if refused := say(j); refused != nil {
+		t.Fatalf("%+v", *refused)
 	}
 	b.wantDepth("q", 1, 0)
 	b.wantResent(1)
@@ -258,7 +258,7 @@ func TestDuplicatesOfManyAddresses(t *testing.T) {
 	}
 	b.tick(1)
 	p.sendOnce("a", "5")
-	b.m.duplicates.most = 2
+	b.m.duplicates.maxWindows = 2
 	b.tick(1)
 	known := func(want ...int) {
 		t.Helper()
@@ -272,7 +272,7 @@ func TestDuplicatesOfManyAddresses(t *testing.T) {
 		}
 	}
 	known(6, 0, 5)
-	b.m.duplicates.most = 100
+	b.m.duplicates.maxWindows = 100
 	b.system(&command.NodeRoom{
 		Node: 1, Memory: (b.m.duplicates.duplicateBytes()-3*duplicateCost)*100/duplicateShare + 100,
 	})

@@ -10,32 +10,32 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Duplicate ids (C9, the second kind). An application gives a message an id in its application properties. The address
-// that stores the message remembers the id in the same step, and stores no other one with it while it does
-// (duplicates.go). Addresses are told apart by name, so that one that went because it was empty, and is made again,
-// still knows what it has had.
+// Duplicate IDs (C9). An application can give a message an ID in its application properties. The address that
+// stores the message remembers the ID in the same entry (duplicates.go), and stores no other message with that
+// ID until it forgets it. IDs are kept by address name, so they survive when an auto-delete address is deleted
+// and created again.
 //
-// The other two kinds are looked at first: what is said again under its number, or by Qpid JMS under its message-id,
-// gets its first outcome, also where the policy refuses duplicates. Whether there is room is looked at last: a
-// duplicate needs none.
+// Resends are detected before this check. A repeat of a numbered send, or a resend by Qpid JMS, gets its
+// original result even if the policy refuses duplicates. Capacity is checked after it, because a duplicate
+// needs none.
 
-// checkedID is what a check has found about a message's duplicate id.
+// checkedID is the result of checking a message's duplicate ID.
 type checkedID struct {
-	sum   idSum
-	there bool // it has one, and its address remembers such
-	known bool // and it is a duplicate
-	// refused: the policy wants duplicates refused.
+	hash    idHash
+	present bool // the message has an ID, and its address remembers IDs
+	known   bool // the ID is already remembered, so the message is not stored
+	// refused is true if the policy refuses duplicates instead of skipping them.
 	refused bool
-	// restored: it comes from an import, and is stored even if it is a duplicate.
+	// restored is true if the message comes from an import, and is stored even if it is a duplicate.
 	restored bool
-	// dropped: the message is left out like a duplicate, but because its temporary address is gone.
+	// dropped is true if the message is skipped like a duplicate, but because its temporary address is gone.
 	dropped bool
 }
 
-// droppedSend is the checkedID of a message that addressTable.drops leaves out.
+// droppedSend is the checkedID of a message for which addressTable.dropsSend is true.
 var droppedSend = checkedID{known: true, dropped: true}
 
-// countSkipped counts a message that is left out, so that none disappears without a trace.
+// countSkipped counts a message that is not stored, so that none disappears without a trace.
 func (id checkedID) countSkipped(c *Counters) {
 	if id.dropped {
 		c.Displaced++
@@ -44,8 +44,8 @@ func (id checkedID) countSkipped(c *Counters) {
 	}
 }
 
-// checkID looks for a message's duplicate id among those that its address remembers; a is nil where the message would
-// make it, by that name.
+// checkID looks up a message's duplicate ID among those that its address remembers. a is nil if the send will
+// create the address with that name.
 func (dt *duplicateTable) checkID(a *address, name string, message []byte) (id checkedID) {
 	head := msgcodec.SplitHead(message)
 	value := duplicateValue(head.ApplicationProperties)
@@ -65,60 +65,63 @@ func (dt *duplicateTable) checkID(a *address, name string, message []byte) (id c
 	if !isText {
 		text = value
 	}
-	id.there, id.refused, id.sum = true, r.onDuplicate == command.DuplicateReject, sumDuplicate(name, isText, text)
-	id.known = dt.remembers(id.sum, &r) && !mutant.On(mutant.DuplicateStored)
+	id.present, id.refused, id.hash = true, r.onDuplicate == command.DuplicateReject, hashDuplicateID(name, isText, text)
+	id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
 	if !isText && !id.known && dt.cluster.since(command.Level3) {
-		// A number is one ID in every width. The check above finds those that were remembered before level 3.
-		id.sum = sumDuplicate(name, false, value.AppendCanonical(nil))
-		id.known = dt.remembers(id.sum, &r) && !mutant.On(mutant.DuplicateStored)
+		// An integer is the same ID in every encoded width. The lookup above finds IDs that were stored below
+		// feature level 3.
+		id.hash = hashDuplicateID(name, false, value.AppendCanonical(nil))
+		id.known = dt.remembers(id.hash, &r) && !mutant.On(mutant.DuplicateStored)
 	}
 	id.restored = dt.cluster.uniformAdmission() &&
 		msgcodec.SectionValue(head.DeliveryAnnotations).Lookup(command.RestoreAnnotation) != nil
-	return id.excused()
+	return id.exemptRestored()
 }
 
-// excused returns id, or no id at all for a restored duplicate: that is stored, and its id is remembered already.
-func (id checkedID) excused() checkedID {
+// exemptRestored returns id, unless it is a duplicate from an import. Such a message is treated as having no
+// ID: it must be stored, and its ID is already remembered.
+func (id checkedID) exemptRestored() checkedID {
 	if id.restored && id.known {
 		return checkedID{}
 	}
 	return id
 }
 
-// checkIDs is checkID for what a transaction sends: of two of its messages with one id the second is the duplicate. The
-// result is valid until the next call.
+// checkIDs calls checkID for each send of a transaction. If two of them have the same ID, the second is a
+// duplicate. The result is valid until the next call.
 func (dt *duplicateTable) checkIDs(c *command.Commit, from *clientKey) []checkedID {
 	ids := dt.checked[:0]
-	var stored map[idSum]bool
+	var stored map[idHash]bool
 	for i := range c.Sends {
 		s := &c.Sends[i]
-		if dt.addresses.drops(s.Target, s.Address, s.Create) {
+		if dt.addresses.dropsSend(s.Target, s.Address, s.Create) {
 			ids = append(ids, droppedSend)
 			continue
 		}
 		a := dt.addresses.targetOf(s)
 		id := dt.checkID(a, s.Address, s.Message)
-		if id.there && !id.known && len(c.Sends) > 1 && (a == nil || dt.addresses.wanted(a, from)) {
+		if id.present && !id.known && len(c.Sends) > 1 && (a == nil || dt.addresses.wanted(a, from)) {
 			if stored == nil {
-				stored = make(map[idSum]bool)
+				stored = make(map[idHash]bool)
 			}
-			id.known = stored[id.sum]
-			stored[id.sum] = true
+			id.known = stored[id.hash]
+			stored[id.hash] = true
 		}
-		ids = append(ids, id.excused())
+		ids = append(ids, id.exemptRestored())
 	}
 	dt.checked = ids
 	return ids
 }
 
-// The properties that name a duplicate id, those of Artemis and of HornetQ, and what both have in common.
+// The application properties that carry a duplicate ID in Artemis and in HornetQ, and their common suffix.
 var (
 	propDuplicate       = []byte("_AMQ_DUPL_ID")
 	propDuplicateHornet = []byte("_HQ_DUPL_ID")
 	propDuplicateEnd    = []byte("_DUPL_ID")
 )
 
-// duplicateValue is the encoded duplicate id among a message's application properties, nil where there is none.
+// duplicateValue returns the encoded duplicate ID from a message's application properties, or nil if there is
+// none.
 func duplicateValue(application []byte) (value msgcodec.Encoded) {
 	if !bytes.Contains(application, propDuplicateEnd) {
 		return nil
@@ -135,8 +138,8 @@ func duplicateValue(application []byte) (value msgcodec.Encoded) {
 	return value
 }
 
-// notEmpty is an encoded value, nil for null and an empty text: who leaves the property empty doesn't mean that all
-// such messages are one.
+// notEmpty returns value, or nil if it is null or an empty string. A sender that leaves the property empty does
+// not mean that all such messages are duplicates.
 func notEmpty(value msgcodec.Encoded) msgcodec.Encoded {
 	if text, ok := value.Text(); value.IsNull() || ok && len(text) == 0 {
 		return nil
@@ -144,16 +147,17 @@ func notEmpty(value msgcodec.Encoded) msgcodec.Encoded {
 	return value
 }
 
-// sumDuplicate stands for an id at an address: for a text, however it was encoded, or for another value as it was.
-func sumDuplicate(address string, isText bool, id []byte) idSum {
+// hashDuplicateID hashes an ID together with its address. id is the content of a string, symbol or binary if
+// isText is true, and otherwise an encoded value.
+func hashDuplicateID(address string, isText bool, id []byte) idHash {
 	b := binary.BigEndian.AppendUint16(make([]byte, 0, 128), uint16(len(address)))
 	b = putBools(append(b, address...), isText)
 	all := sha256.Sum256(append(b, id...))
-	return idSum(all[:16])
+	return idHash(all[:16])
 }
 
 func (dt *duplicateTable) checkDuplicatesClear(c *command.DuplicatesClear, p *plan) checkResult {
-	if dt.addresses.byName[c.Address] == nil && dt.of[c.Address] == nil {
+	if dt.addresses.byName[c.Address] == nil && dt.byName[c.Address] == nil {
 		return p.refuse(refusal(command.CondNotFound,
 			"there is no address %+.300q, and no duplicate ids are stored under that name", c.Address))
 	}
@@ -166,23 +170,24 @@ func (dt *duplicateTable) changeDuplicatesClear(c *command.DuplicatesClear) {
 	e.Request, e.Number = c.Request, n
 }
 
-// DuplicatesInfo is what admin shows of the duplicate ids of an address.
+// DuplicatesInfo describes the duplicate IDs of an address for the admin API.
 type DuplicatesInfo struct {
-	// IDs are remembered; those whose time was over in the last minute may be among them. The first and the last of
-	// them came at Oldest and Newest, civil time in ms; 0 where there are none.
+	// IDs is the number of remembered IDs, which may include some that expired within the last minute. Oldest
+	// and Newest are the wall-clock times in ms at which the first and the last were stored, or 0 if there are
+	// none.
 	IDs            uint64
 	Oldest, Newest int64
-	// Most is how many are remembered, Retention for how many ms, and Refuses says that a duplicate is refused: by the
-	// policies.
+	// These come from the policies. Most limits the number of IDs, and Retention their age in ms. Refuses is
+	// true if a duplicate is refused instead of skipped.
 	Most      uint64
 	Retention int64
 	Refuses   bool
 }
 
-// Duplicates tells of the duplicate ids of an address; ok is false where there is no such address and none are
-// remembered.
+// Duplicates describes the duplicate IDs of an address. ok is false if the address does not exist and no IDs
+// are remembered under its name.
 func (m *Machine) Duplicates(address string) (info DuplicatesInfo, ok bool) {
-	w := m.duplicates.of[address]
+	w := m.duplicates.byName[address]
 	if w == nil && m.addresses.byName[address] == nil {
 		return info, false
 	}
@@ -191,13 +196,14 @@ func (m *Machine) Duplicates(address string) (info DuplicatesInfo, ok bool) {
 		Most: r.duplicates, Retention: int64(r.duplicateRetention), Refuses: r.onDuplicate == command.DuplicateReject,
 	}
 	if w != nil {
-		info.IDs, info.Oldest, info.Newest = w.count(), m.cluster.civil.due(w.since), m.cluster.civil.due(w.used)
+		info.IDs, info.Oldest, info.Newest = w.count(), m.cluster.wall.fromSteady(w.oldestAt),
+			m.cluster.wall.fromSteady(w.newestAt)
 	}
 	return info, true
 }
 
-// IsDuplicate says whether a message with that text as its duplicate id would be a duplicate at an address now.
+// IsDuplicate reports whether the address would currently treat a message with that string ID as a duplicate.
 func (m *Machine) IsDuplicate(address, id string) bool {
 	r := m.policies.rulesFor(address)
-	return r.duplicates > 0 && m.duplicates.remembers(sumDuplicate(address, true, []byte(id)), &r)
+	return r.duplicates > 0 && m.duplicates.remembers(hashDuplicateID(address, true, []byte(id)), &r)
 }

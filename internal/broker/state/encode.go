@@ -6,8 +6,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// The values of stored records; load.go reads them back. docs/format/state.md draws
-// them.
+// This file encodes the values of stored records, and load.go decodes them. docs/format/state.md specifies the
+// format.
 
 func (n *node) encode(dst []byte) []byte {
 	dst = putUint(dst, uint64(n.epoch))
@@ -92,7 +92,7 @@ func (r *results) encode(dst []byte) []byte {
 }
 
 func (a *address) encode(dst []byte) []byte {
-	dst = putString(putBools(dst, a.dying, a.topic, a.temporary != nil, a.creator != nil), a.name)
+	dst = putString(putBools(dst, a.deleting, a.topic, a.temporary != nil, a.creator != nil), a.name)
 	if a.creator != nil {
 		dst = putString(dst, a.creator.name)
 	}
@@ -101,7 +101,7 @@ func (a *address) encode(dst []byte) []byte {
 		if t.owner != nil {
 			owner = uint64(t.owner.id)
 		}
-		dst = append(putUint(putUint(dst, owner), uint64(t.maker)), byte(t.until))
+		dst = append(putUint(putUint(dst, owner), uint64(t.creatorLink)), byte(t.lifetime))
 		if t.absent != nil {
 			dst = t.absent.encode(dst)
 		}
@@ -109,33 +109,33 @@ func (a *address) encode(dst []byte) []byte {
 	return dst
 }
 
-func (a *address) encodePlace(dst []byte) []byte {
+func (a *address) encodePosition(dst []byte) []byte {
 	s := a.queue
-	dst = putUint(dst, uint64(len(a.lanes)))
-	for _, next := range a.lanes {
-		dst = putUint(append(dst, byte(next>>laneBits)), next&laneMask)
+	dst = putUint(dst, uint64(len(a.nextSeq)))
+	for _, next := range a.nextSeq {
+		dst = putUint(append(dst, byte(next>>counterBits)), next&counterMask)
 	}
 	return s.encodePosition(dst)
 }
 
 func (s *subscription) encodePosition(dst []byte) []byte {
-	if s.dying {
-		dst = putUint(dst, s.left)
+	if s.deleting {
+		dst = putUint(dst, s.remaining)
 	} else {
-		dst = putUint(dst, s.turn)
+		dst = putUint(dst, s.lastLink)
 	}
 	dst = putUint(dst, uint64(s.purgeGen))
-	for i := range s.lanes {
-		ln := &s.lanes[i]
-		for _, n := range [...]uint64{ln.cursor, ln.from, ln.to} {
-			dst = putUint(dst, n&laneMask)
+	for i := range s.priorities {
+		pr := &s.priorities[i]
+		for _, n := range [...]uint64{pr.cursor, pr.purgeFrom, pr.purgeTo} {
+			dst = putUint(dst, n&counterMask)
 		}
-		dst = putUint(dst, ln.taken)
+		dst = putUint(dst, pr.taken)
 	}
 	if gs := s.groups; gs != nil {
-		dst = putUint(dst, gs.last)
-		for i := range s.lanes {
-			dst = putUint(dst, max(gs.scan[i], s.lanes[i].cursor)&laneMask)
+		dst = putUint(dst, gs.lastAssignment)
+		for i := range s.priorities {
+			dst = putUint(dst, max(gs.scan[i], s.priorities[i].cursor)&counterMask)
 		}
 	}
 	return dst
@@ -143,16 +143,16 @@ func (s *subscription) encodePosition(dst []byte) []byte {
 
 func (s *subscription) encode(dst []byte) []byte {
 	dst = putUint(dst, uint64(s.address.inc))
-	dst = putBools(dst, s.dying, s.ending, s.is.Durable, s.is.Shared, s.is.Global, s.is.NoLocal,
-		s.holder != nil, s.filter.written() != "")
-	dst = putString(dst, s.is.Name)
+	dst = putBools(dst, s.deleting, s.ending, s.options.Durable, s.options.Shared, s.options.Global, s.options.NoLocal,
+		s.pinnedBy != nil, s.filter.sourceText() != "")
+	dst = putString(dst, s.options.Name)
 	dst = putString(dst, s.key.principal)
 	dst = putString(dst, s.key.container)
-	if s.holder != nil {
-		dst = putBools(putUint(dst, uint64(s.holder.id)), s.lasting)
+	if s.pinnedBy != nil {
+		dst = putBools(putUint(dst, uint64(s.pinnedBy.id)), s.pinUntilClose)
 	}
-	if s.filter.written() != "" {
-		dst = putString(dst, s.filter.written())
+	if s.filter.sourceText() != "" {
+		dst = putString(dst, s.filter.sourceText())
 	}
 	return append(dst, s.filter.bytes()...)
 }
@@ -171,8 +171,8 @@ func (l *link) encode(dst []byte) []byte {
 	dst = putUint(dst, conn)
 	dst = putUint(dst, uint64(l.number))
 	named := l.session != nil && l.session.links[l.name] == l
-	dst = putBools(dst, l.presettled, l.ended, l.charged, l.session != nil, named, l.filter != nil, l.shares)
-	dst = append(dst, byte(l.lost), byte(l.ending))
+	dst = putBools(dst, l.presettled, l.ended, l.failureCounted, l.session != nil, named, l.filter != nil, l.shares)
+	dst = append(dst, byte(l.graceRule), byte(l.returnRule))
 	if l.session != nil {
 		dst = append(dst, l.session.id[:]...)
 	}
@@ -183,15 +183,15 @@ func (l *link) encode(dst []byte) []byte {
 	return dst
 }
 
-func (l *link) encodeAllowance(dst []byte) []byte {
-	dst = putUint(dst, uint64(l.messages))
-	dst = putUint(dst, l.bytes)
-	dst = putUint(dst, l.handed)
-	dst = putUint(dst, l.told)
+func (l *link) encodeCredit(dst []byte) []byte {
+	dst = putUint(dst, uint64(l.credit))
+	dst = putUint(dst, l.byteCredit)
+	dst = putUint(dst, l.dispatched)
+	dst = putUint(dst, l.announced)
 	dst = putInt(dst, l.settleBy)
 	if l.filter != nil {
 		for _, scan := range l.filter.scan {
-			dst = putUint(dst, scan&laneMask)
+			dst = putUint(dst, scan&counterMask)
 		}
 	}
 	return dst

@@ -22,9 +22,9 @@ type endpoints struct {
 	jobs       *jobs
 }
 
-// openable checks what consumers and senders have in common and finds the queue,
-// which is nil where the command will make it. p.session is the session with that id, if there is one.
-func (ep *endpoints) openable(
+// checkAttach runs the checks that consumer and sender links share. It sets p.address, which stays nil if the
+// command will create the address. p.session must be the session with that id, if it exists.
+func (ep *endpoints) checkAttach(
 	p *plan, number uint32, id command.SessionID, name, address string, create bool, routing command.Routing,
 ) *command.Refusal {
 	switch {
@@ -43,27 +43,27 @@ func (ep *endpoints) openable(
 	}
 	p.address = ep.addresses.byName[address]
 	if p.address != nil {
-		return ep.addresses.notAs(p.address, routing)
+		return ep.addresses.checkRouting(p.address, routing)
 	}
-	return ep.addresses.usable(address, routing, create)
+	return ep.addresses.checkAutoCreate(address, routing, create)
 }
 
-// replaceLink ends a session's link whose name a new one takes. One that has ended
-// and still holds what is enlisted in transactions stays for those.
+// replaceLink ends a session's link because a new link takes its name. If the old link has already ended and
+// holds deliveries only for open transactions, it just loses the name.
 func (ep *endpoints) replaceLink(old *link) {
 	if old.ended && old.conn != nil {
 		delete(old.session.links, old.name)
 		ep.links.markLink(old)
 		return
 	}
-	rule := old.lost
+	rule := old.graceRule
 	if old.conn != nil {
 		rule = ruleClosed
 		if old.presettled {
-			rule = ruleHomeLost // its home had no say in it: what it may have written is counted (C13)
+			rule = ruleNodeLost // its gateway node has not reported what it wrote, so count the messages as lost (C13)
 		}
 		ep.entry.emitStolen(old.conn, old.number)
-		ep.jobs.endMaker(old.conn, old.number)
+		ep.jobs.endCreatorLink(old.conn, old.number)
 		if old.gone {
 			return
 		}
@@ -71,8 +71,8 @@ func (ep *endpoints) replaceLink(old *link) {
 	ep.endLink(old, rule)
 }
 
-// resume answers each entry of a client's unsettled map [3.3] and marks what it has
-// seen.
+// resume returns the state of each delivery in a resuming client's unsettled map: still held, accepted,
+// returned or lost. It marks the held ones for sendUnseen.
 func (ep *endpoints) resume(l *link, c *command.LinkOpen) []command.Resumed {
 	if len(c.Unsettled) == 0 {
 		return nil
@@ -87,7 +87,7 @@ func (ep *endpoints) resume(l *link, c *command.LinkOpen) []command.Resumed {
 			r.State = command.StillHeld
 			d := ep.store.deliveries.at(di)
 			d.flags |= deliverySeen | deliveryMarked
-			d.told = 0
+			d.announced = 0
 			ep.store.markDelivery(di)
 		} else if l.session != nil {
 			if kept := l.session.results[l.name]; kept != nil {
@@ -102,15 +102,15 @@ func (ep *endpoints) resume(l *link, c *command.LinkOpen) []command.Resumed {
 	return all
 }
 
-// sendUnseen sends what the link holds and resume has not marked: the client has
-// proven that it never saw them (amqp-extensions.md).
+// sendUnseen sends the link's deliveries again, except for those that resume has marked. The client's unsettled
+// map proves that it never received them (amqp-extensions.md).
 func (ep *endpoints) sendUnseen(l *link) {
 	for di := l.first; di != 0; di = ep.store.deliveries.at(di).next {
 		if d := ep.store.deliveries.at(di); d.flags&deliveryMarked != 0 {
 			d.flags &^= deliveryMarked
 			continue
 		}
-		ep.dispatcher.deliver(l, di)
+		ep.dispatcher.announce(l, di)
 		ep.store.markDelivery(di)
 		ep.entry.steps++
 	}
@@ -118,17 +118,18 @@ func (ep *endpoints) sendUnseen(l *link) {
 
 func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 	l := p.link
-	if ep.jobs.endMaker(p.conn, c.Link); l.gone {
+	if ep.jobs.endCreatorLink(p.conn, c.Link); l.gone {
 		return
 	}
-	ep.dispatcher.giveUnwritten(l, c.Unwritten)
-	ep.dispatcher.giveUnreceived(l, c.Received)
-	if l.gone { // it had ended before and holds nothing any more
+	ep.dispatcher.returnUnwritten(l, c.Unwritten)
+	ep.dispatcher.returnUnreceived(l, c.Received)
+	if l.gone { // it had already ended, and has just returned its last delivery
 		return
 	}
-	if !c.Closed && !l.presettled { // on a pre-settled link all the rest was written: gone (C13)
+	if !c.Closed && !l.presettled {
+		// a pre-settled link cannot resume: its other deliveries were written, and are consumed (C13)
 		ep.stopLink(l)
-		ep.links.emptied(l)
+		ep.links.dropIfDrained(l)
 		return
 	}
 	if s := l.session; s != nil && s.links[l.name] == l {
@@ -137,16 +138,16 @@ func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 		}
 	}
 	ep.splitEnlisted(l, c.Enlisted)
-	if sub := l.sub; c.Terminus && sub.slot != 0 && sub.is.Durable &&
+	if sub := l.sub; c.Terminus && sub.slot != 0 && sub.options.Durable &&
 		!slices.ContainsFunc(sub.links, func(x *link) bool { return x != l }) {
-		ep.addresses.endSubscription(sub) // AMQP 2.6.4: what is closed is gone
+		ep.addresses.endSubscription(sub) // closing the link deletes its terminus (AMQP 2.6.4)
 	}
 	ep.endLink(l, ruleClosed)
 }
 
-// stopLink takes a link out of all hand-outs; what it holds stays.
+// stopLink stops dispatch to a link, which keeps the deliveries that it holds.
 func (ep *endpoints) stopLink(l *link) {
-	ep.links.setAllowance(l, 0, 0)
+	ep.links.setCredit(l, 0, 0)
 	if !l.ended {
 		l.ended = true
 		ep.links.markLink(l)
@@ -154,23 +155,23 @@ func (ep *endpoints) stopLink(l *link) {
 	}
 }
 
-// leaveSubscription takes a link off its subscription's living ones.
+// leaveSubscription removes a link from its subscription's live links.
 func (ep *endpoints) leaveSubscription(l *link) {
 	if l.filter != nil {
 		removeLink(&l.sub.filtered, l)
 		l.filter.scan, l.filter.matched = nil, nil
 	}
-	if removeLink(&l.sub.links, l) && !l.sub.address.dying && len(l.sub.picky) > 0 {
+	if removeLink(&l.sub.links, l) && !l.sub.address.deleting && len(l.sub.restricted) > 0 {
 		ep.backlog.forgetExclusions(l.sub)
 	}
-	ep.backlog.leaveGroups(l) // behind what has come back to them just now
+	ep.backlog.releaseGroups(l) // after forgetExclusions, which may have returned messages to their groups
 	if ep.policies.exclusive(l.sub) {
-		ep.addresses.touch(l.sub) // for who takes over
+		ep.addresses.requestDispatch(l.sub) // a standby link takes over
 	}
 }
 
-// splitEnlisted moves deliveries that are enlisted in open transactions to an ended
-// link of the same number, which keeps them until those are decided.
+// splitEnlisted moves the deliveries that are enlisted in open transactions to a new, already ended link with
+// the same number. That link keeps them until the transactions are decided.
 func (ep *endpoints) splitEnlisted(l *link, refs []command.DeliveryRef) {
 	var stub *link
 	for _, ref := range refs {
@@ -187,7 +188,7 @@ func (ep *endpoints) splitEnlisted(l *link, refs []command.DeliveryRef) {
 		if stub.slot == 0 {
 			ep.links.addLink(stub)
 		}
-		ep.dispatcher.handOver(l, stub, di)
+		ep.dispatcher.transfer(l, stub, di)
 	}
 	if stub == nil {
 		return
@@ -202,19 +203,19 @@ func (ep *endpoints) splitEnlisted(l *link, refs []command.DeliveryRef) {
 	ep.links.markLink(stub)
 }
 
-// detachLink makes a link wait for its session; rule is how its deliveries go back if
-// that doesn't come.
+// detachLink takes a link off its connection to wait for its session to resume. rule is how its deliveries are
+// counted if the grace period ends first.
 func (ep *endpoints) detachLink(l *link, rule endRule) {
-	ep.links.setAllowance(l, 0, 0)
+	ep.links.setCredit(l, 0, 0)
 	ep.links.unlinkConn(l)
-	l.lost = rule
+	l.graceRule = rule
 	ep.links.markLink(l)
 	ep.entry.steps++
 }
 
-// endLink ends a link for good; a job gives back what it holds.
+// endLink ends a link permanently. A job returns its deliveries, and counts them according to rule.
 func (ep *endpoints) endLink(l *link, rule endRule) {
-	ep.links.setAllowance(l, 0, 0)
+	ep.links.setCredit(l, 0, 0)
 	ep.leaveSubscription(l)
 	ep.links.unlinkConn(l)
 	if s := l.session; s != nil && s.links[l.name] == l {
@@ -227,7 +228,7 @@ func (ep *endpoints) endLink(l *link, rule endRule) {
 		ep.links.dropLink(l)
 		return
 	}
-	l.ending = rule
+	l.returnRule = rule
 	l.sub.returning++
 	ep.links.startReturn(l)
 }
@@ -237,16 +238,16 @@ func (ep *endpoints) changeAllow(c *command.Allow, p *plan) {
 	if l.ended {
 		return
 	}
-	ep.links.setAllowance(l, min(l.messages+min(c.Messages, maxAllowMessages), maxAllowMessages),
-		min(l.bytes+min(c.Bytes, maxAllowBytes), maxAllowBytes))
+	ep.links.setCredit(l, min(l.credit+min(c.Messages, maxCredit), maxCredit),
+		min(l.byteCredit+min(c.Bytes, maxByteCredit), maxByteCredit))
 }
 
 func (ep *endpoints) changeWithdraw(c *command.Withdraw, p *plan) {
 	if l := p.link; l != nil {
-		ep.links.setAllowance(l, 0, 0)
-		ep.dispatcher.giveUnwritten(l, c.Unwritten)
+		ep.links.setCredit(l, 0, 0)
+		ep.dispatcher.returnUnwritten(l, c.Unwritten)
 		if !mutant.On(mutant.WithdrawPartly) {
-			ep.dispatcher.giveUnreceived(l, c.Received)
+			ep.dispatcher.returnUnreceived(l, c.Received)
 		}
 	}
 	e := ep.entry.emit(p.conn, command.EffectWithdrawn)

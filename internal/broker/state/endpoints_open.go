@@ -13,23 +13,23 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 		return p.refuse(refusal(command.CondInvalid, "a consumer needs an address"))
 	}
 	if dynamic {
-		if no := ep.addresses.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); no != nil {
-			return p.refuse(no)
+		if refused := ep.addresses.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); refused != nil {
+			return p.refuse(refused)
 		}
 		if c.Subscription.Named() {
 			return p.refuse(refusal(command.CondNotImplemented, "a dynamic node whose first subscription is durable or "+
 				"shared isn't supported: create it, then subscribe"))
 		}
 	}
-	if no := ep.addresses.checkWildcard(c); no != nil {
-		return p.refuse(no)
+	if refused := ep.addresses.checkWildcard(c); refused != nil {
+		return p.refuse(refused)
 	}
-	if no := ep.openable(p, c.Link, c.Session, c.Name, c.Address, c.Create && c.Address != "" &&
-		!dynamic, c.Routing); no != nil {
-		return p.refuse(no)
+	if refused := ep.checkAttach(p, c.Link, c.Session, c.Name, c.Address, c.Create && c.Address != "" &&
+		!dynamic, c.Routing); refused != nil {
+		return p.refuse(refused)
 	}
-	if no := cmp.Or(checkOwner(p.address, p.conn), checkMaker(p, c.Name, false)); no != nil {
-		return p.refuse(no)
+	if refused := cmp.Or(checkOwner(p.address, p.conn), checkCreatorLink(p, c.Name, false)); refused != nil {
+		return p.refuse(refused)
 	}
 	var err error
 	if p.filter, err = newFilter(c.Filter); err != nil {
@@ -38,21 +38,21 @@ func (ep *endpoints) checkLinkOpen(c *command.LinkOpen, p *plan) checkResult {
 	if p.filter.typed() && !ep.cluster.since(command.Level3) {
 		return p.refuse(refusal(command.CondInvalid, "the selector's form needs feature level 3"))
 	}
-	var no *command.Refusal
+	var refused *command.Refusal
 	switch {
 	case dynamic:
 	case c.Address == "":
-		no = ep.addresses.checkFind(c, p)
+		refused = ep.addresses.checkFind(c, p)
 	case c.Subscription.Existing:
-		no = ep.addresses.checkQualified(c, p)
+		refused = ep.addresses.checkQualified(c, p)
 	case p.address == nil && c.Routing == command.Multicast || p.address != nil && p.address.topic:
-		no = ep.addresses.checkSubscribe(c, p)
+		refused = ep.addresses.checkSubscribe(c, p)
 	}
-	if no == nil && p.conn.account.quotas.Queues != 0 {
-		no = ep.addresses.consumerOverQuota(c, p)
+	if refused == nil && p.conn.account.quotas.Queues != 0 {
+		refused = ep.addresses.consumerOverQuota(c, p)
 	}
-	if no != nil {
-		return p.refuse(no)
+	if refused != nil {
+		return p.refuse(refused)
 	}
 	return proceed
 }
@@ -64,9 +64,9 @@ func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
 	case c.Dynamic != command.DynamicNone:
 		a = ep.addresses.addTemporary(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
 	case a == nil:
-		a = ep.addresses.addByUse(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
+		a = ep.addresses.autoCreate(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
 	}
-	l := ep.resumed(a, c, p)
+	l := ep.resumeLink(a, c, p)
 	if l == nil {
 		l = ep.openLink(id, a, c, p)
 	}
@@ -81,13 +81,13 @@ func (ep *endpoints) changeLinkOpen(c *command.LinkOpen, p *plan) {
 	detail := &command.LinkOpened{Incarnation: a.inc, Address: a.name, Resumed: ep.resume(l, c), Routing: a.routing()}
 	detail.SettleTimeout = ep.policies.rulesOf(a).settleTimeout
 	if a.topic {
-		detail.Subscription, detail.Filter = l.sub.is, l.sub.filter.bytes()
+		detail.Subscription, detail.Filter = l.sub.options, l.sub.filter.bytes()
 	}
 	e.Detail = detail
-	ep.sendUnseen(l) // a new link holds nothing
+	ep.sendUnseen(l) // does nothing for a new link
 }
 
-// openLink makes a link.
+// openLink creates a consumer link.
 func (ep *endpoints) openLink(id uint64, a *address, c *command.LinkOpen, p *plan) *link {
 	l := &link{
 		id: id, sub: a.queue, conn: p.conn, number: c.Link, session: p.session, name: c.Name, presettled: c.Presettled,
@@ -101,8 +101,8 @@ func (ep *endpoints) openLink(id uint64, a *address, c *command.LinkOpen, p *pla
 	if l.filter == nil {
 		ep.addresses.noteFilterText(l.sub, c.FilterText)
 	}
-	if !l.sub.lasting {
-		ep.addresses.unhold(l.sub) // from now on its consumers keep it
+	if !l.sub.pinUntilClose {
+		ep.addresses.unpin(l.sub) // from now on its consumers keep it alive
 	}
 	if l.session != nil {
 		l.session.links[l.name] = l
@@ -110,8 +110,9 @@ func (ep *endpoints) openLink(id uint64, a *address, c *command.LinkOpen, p *pla
 	return l
 }
 
-// resumed is the session's link of that name, attached anew. One that isn't what the client resumes ends.
-func (ep *endpoints) resumed(a *address, c *command.LinkOpen, p *plan) *link {
+// resumeLink reattaches the session's link with the requested name, and returns it. It returns nil if there is
+// no such link. If the link exists but does not match the request, it ends that link and returns nil.
+func (ep *endpoints) resumeLink(a *address, c *command.LinkOpen, p *plan) *link {
 	if p.session == nil {
 		return nil
 	}
@@ -121,7 +122,7 @@ func (ep *endpoints) resumed(a *address, c *command.LinkOpen, p *plan) *link {
 	}
 	same := old.sub == a.queue && old.filter.same(p.filter)
 	if a.topic {
-		same = old.sub.address == a && !old.sub.over() && old.sub.is == wanted(c.Subscription) &&
+		same = old.sub.address == a && !old.sub.unreachable() && old.sub.options == effectiveOptions(c.Subscription) &&
 			old.sub.filter.same(p.filter)
 		if c.Subscription.Existing {
 			same = old.sub == p.subscription && old.filter.same(ep.addresses.ownFilter(c, old.sub, p.filter))
@@ -131,10 +132,10 @@ func (ep *endpoints) resumed(a *address, c *command.LinkOpen, p *plan) *link {
 		if old.conn != nil && !old.ended {
 			ep.entry.emitStolen(old.conn, old.number)
 		}
-		ep.adopt(old, p.conn, c.Link)
+		ep.reattach(old, p.conn, c.Link)
 		return old
 	}
-	if s := p.subscription; s != nil { // which the newcomer wants
+	if s := p.subscription; s != nil { // the new link needs it, so it must survive the end of the old one
 		s.refs++
 		defer func() { s.refs-- }()
 	}
@@ -142,29 +143,30 @@ func (ep *endpoints) resumed(a *address, c *command.LinkOpen, p *plan) *link {
 	return nil
 }
 
-// adopt attaches a session's link to a connection anew, with what it holds.
-func (ep *endpoints) adopt(l *link, c *conn, number uint32) {
+// reattach puts a session's link on a connection again, with the deliveries that it holds.
+func (ep *endpoints) reattach(l *link, c *conn, number uint32) {
 	ep.links.unlinkConn(l)
-	ep.links.setAllowance(l, 0, 0)
+	ep.links.setCredit(l, 0, 0)
 	if l.ended {
 		l.ended = false
 		ep.links.joinSubscription(l)
 		ep.backlog.resumeGroups(l)
 	}
-	l.conn, l.number, l.lost, l.told = c, number, 0, 0
+	l.conn, l.number, l.graceRule, l.announced = c, number, 0, 0
 	c.links[number] = l
-	ep.links.awaitSettlement(l)
-	ep.links.markAllowance(l)
+	ep.links.resetSettleTimer(l)
+	ep.links.markCredit(l)
 }
 
-// subscribe is the subscription that the plan of a LinkOpen found, or a new one.
+// subscribe returns the subscription for a new consumer of a topic: the one that the check step found, or a new
+// one.
 func (ep *endpoints) subscribe(a *address, c *command.LinkOpen, p *plan) *subscription {
 	if p.replace != nil {
 		ep.addresses.endSubscription(p.replace)
 	}
 	if s := p.subscription; s != nil {
 		ep.addresses.upgradeFilter(s, p.filter)
-		if !s.is.Shared && !ep.addresses.shares(c) {
+		if !s.options.Shared && !ep.addresses.shares(c) {
 			for _, l := range slices.Clone(s.links) {
 				ep.takeOver(l)
 			}
@@ -172,25 +174,25 @@ func (ep *endpoints) subscribe(a *address, c *command.LinkOpen, p *plan) *subscr
 		return s
 	}
 	var key subscriptionKey
-	is := wanted(c.Subscription)
+	is := effectiveOptions(c.Subscription)
 	if is.Named() || is.NoLocal {
 		key = keyOf(p.conn, &is)
-	} else if ep.access.attributes(p.conn.account) {
+	} else if ep.access.recordsCreator(p.conn.account) {
 		key.principal = p.conn.account.name
 	}
 	return ep.addresses.newSubscription(a, key, is, p.filter)
 }
 
-// takeOver ends an unshared subscription's link for a newcomer.
+// takeOver ends the link of an unshared subscription because a new consumer replaces it.
 func (ep *endpoints) takeOver(l *link) {
 	rule := ruleClosed
 	if l.conn != nil {
 		if l.presettled {
-			rule = ruleHomeLost
+			rule = ruleNodeLost
 		}
 		ep.entry.emitStolen(l.conn, l.number)
-	} else if l.lost != 0 {
-		rule = l.lost
+	} else if l.graceRule != 0 {
+		rule = l.graceRule
 	}
 	ep.endLink(l, rule)
 }

@@ -5,19 +5,19 @@ import "github.com/oncemq/oncemq/internal/broker/command"
 func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) checkResult {
 	dynamic := c.Dynamic != command.DynamicNone
 	if dynamic {
-		if no := ep.addresses.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); no != nil {
-			return p.refuse(no)
+		if refused := ep.addresses.checkDynamic(c.Dynamic, c.Lifetime, c.Address, p.conn); refused != nil {
+			return p.refuse(refused)
 		}
 	}
-	if no := ep.addresses.refuseWildcard(c.Address); no != nil {
-		return p.refuse(no)
+	if refused := ep.addresses.refuseWildcard(c.Address); refused != nil {
+		return p.refuse(refused)
 	}
-	if no := ep.openable(p, c.Link, c.Session, c.Name, c.Address, c.Create && c.Address != "" &&
-		!dynamic, c.Routing); no != nil {
-		return p.refuse(no)
+	if refused := ep.checkAttach(p, c.Link, c.Session, c.Name, c.Address, c.Create && c.Address != "" &&
+		!dynamic, c.Routing); refused != nil {
+		return p.refuse(refused)
 	}
-	if no := checkMaker(p, c.Name, true); no != nil {
-		return p.refuse(no)
+	if refused := checkCreatorLink(p, c.Name, true); refused != nil {
+		return p.refuse(refused)
 	}
 	if c.Numbered && p.session == nil {
 		return p.refuse(refusal(command.CondNotAllowed, "a numbered link needs a resumable session"))
@@ -26,8 +26,8 @@ func (ep *endpoints) checkSenderOpen(c *command.SenderOpen, p *plan) checkResult
 		return p.refuse(refusal(command.CondLimit, "session %s has %d numbered links; close some", p.session.id, maxStreams))
 	}
 	if p.address == nil && c.Address != "" {
-		if no := ep.addresses.addressOverQuota(p.conn.account, c.Address, c.Routing); no != nil {
-			return p.refuse(no)
+		if refused := ep.addresses.addressOverQuota(p.conn.account, c.Address, c.Routing); refused != nil {
+			return p.refuse(refused)
 		}
 	}
 	return proceed
@@ -40,7 +40,7 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 	case c.Dynamic != command.DynamicNone:
 		a = ep.addresses.addTemporary(command.Incarnation(id), p.conn, c.Link, c.Dynamic, c.Lifetime)
 	case a == nil && c.Address != "":
-		a = ep.addresses.addByUse(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
+		a = ep.addresses.autoCreate(command.Incarnation(id), c.Address, c.Routing, 0, p.conn.account)
 	}
 	detail := &command.SenderOpened{}
 	if a != nil {
@@ -58,7 +58,7 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 		for _, number := range sortedKeys(p.conn.senders) {
 			if old := p.conn.senders[number]; old.stream == st {
 				ep.entry.emitStolen(p.conn, number)
-				ep.jobs.endMaker(p.conn, number)
+				ep.jobs.endCreatorLink(p.conn, number)
 				ep.senders.dropSender(p.conn, old)
 			}
 		}
@@ -83,8 +83,8 @@ func (ep *endpoints) changeSenderOpen(c *command.SenderOpen, p *plan) {
 	e.Detail = detail
 }
 
-// changeSenderEnd forgets what is kept for a sender link, if it doesn't come back, and the temporary queue that it has
-// made.
+// changeSenderEnd drops the records of a sender link, and notifies any temporary address that the link created.
+// The resend window is kept unless the link was closed.
 func (ep *endpoints) changeSenderEnd(c *command.SenderEnd, p *plan) {
 	if p.attachment != nil {
 		ep.senders.endAttachment(p.attachment, c.Closed)
@@ -93,9 +93,9 @@ func (ep *endpoints) changeSenderEnd(c *command.SenderEnd, p *plan) {
 	if x == nil {
 		return
 	}
-	ep.jobs.endMaker(x.conn, x.number)
+	ep.jobs.endCreatorLink(x.conn, x.number)
 	switch {
-	case x.gone: // with the queue that it had made
+	case x.gone: // removed with the temporary address that it created
 	case x.stream != nil:
 		ep.senders.dropStream(x.stream)
 	default:

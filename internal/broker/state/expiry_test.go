@@ -21,7 +21,7 @@ func TestExpiry(t *testing.T) {
 	}
 	b.do(1, &command.QueueCreate{Name: "q"})
 	absolute := append([]byte{0xc0, 18, 9, 0x40, 0x40, 0x40, 0x40, 0x40, 0x40, 0x40, 0x40, 0x83},
-		binary.BigEndian.AppendUint64(nil, uint64(b.m.cluster.civil.now+1500))...)
+		binary.BigEndian.AppendUint64(nil, uint64(b.m.cluster.wall.now+1500))...)
 	for i, ttl := range []uint32{2000, 1000, 0, 1000, 1000} {
 		put(ttl, fmt.Sprint(i))
 	}
@@ -34,8 +34,8 @@ func TestExpiry(t *testing.T) {
 	refs := b.refs()
 	b.tick(999)
 	b.wantDepth("q", 6, 2)
-	if due := b.m.Next().Civil; due != b.m.cluster.civil.now+1 {
-		t.Errorf("the next entry is wanted in %d ms", due-b.m.cluster.civil.now)
+	if due := b.m.Next().Civil; due != b.m.cluster.wall.now+1 {
+		t.Errorf("the next entry is wanted in %d ms", due-b.m.cluster.wall.now)
 	}
 	b.tick(1) // 3 and 4
 	b.wantDepth("q", 4, 2)
@@ -122,8 +122,8 @@ func TestExpiryOfATopic(t *testing.T) {
 		t.Errorf("who was behind got %q", got)
 	}
 	b.tick(9000)
-	if a := b.m.addresses.byName["t"]; a.marks != 0 {
-		t.Errorf("%d marks are left", a.marks)
+	if a := b.m.addresses.byName["t"]; a.skipMarkers != 0 {
+		t.Errorf("%d marks are left", a.skipMarkers)
 	}
 }
 

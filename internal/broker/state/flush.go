@@ -36,17 +36,17 @@ func (m *Machine) flush() {
 // flushClock writes the last record of every entry: the two clocks, the counters and the digest. The digest
 // covers all of the entry's changes except its own bytes.
 func (m *Machine) flushClock() {
-	v := putInt(m.writer.valueBuf[:0], m.cluster.civil.now)
-	v = putInt(v, m.cluster.running)
-	v = putUint(v, m.dispatcher.handTurn)
+	v := putInt(m.writer.valueBuf[:0], m.cluster.wall.now)
+	v = putInt(v, m.cluster.uptime)
+	v = putUint(v, m.dispatcher.resumeAt)
 	c := &m.totals.counters
 	for _, n := range [...]uint64{
 		c.LostPresettled, c.DeadLettered, c.Committed, c.RolledBack, c.Expired, c.Resent,
-		c.ExpiredMessages, c.Displaced, c.Duplicates, c.ForgottenIDs, m.duplicates.made,
+		c.ExpiredMessages, c.Displaced, c.Duplicates, c.ForgottenIDs, m.duplicates.lastID,
 	} {
 		v = putUint(v, n)
 	}
-	v = putInt(putUint(v, m.cluster.civil.sets), m.cluster.civil.shift)
+	v = putInt(putUint(v, m.cluster.wall.sets), m.cluster.wall.shift)
 	v = m.appendNext(v)
 	m.writer.keyBuf = appendKey(m.writer.keyBuf[:0], m.writer.group, keyClock)
 	m.writer.sum(opPut, m.writer.keyBuf, v)

@@ -26,7 +26,7 @@ func (b *bundle) wantStored() {
 			want[string(appendMessageKey(nil, testGroup, keyMessage, q.inc, seq))] = true
 			from, ok := b.m.store.moved[mi]
 			if !ok {
-				from = origin{inc: q.inc, seq: seq}
+				from = bodyLocation{inc: q.inc, seq: seq}
 			}
 			want[string(appendMessageKey(nil, testGroup, keyBody, from.inc, from.seq))] = true
 		}
@@ -105,7 +105,7 @@ func TestRangesSpareWhatStays(t *testing.T) {
 			b.do(1, &command.QueueDelete{Name: "q"})
 			b.tick(0)
 			b.wantStored()
-			if b.m.store.messages.live() != 0 || len(b.m.store.holds.held) != 0 {
+			if b.m.store.messages.live() != 0 || len(b.m.store.bodyRefs.referenced) != 0 {
 				t.Fatal("something is left")
 			}
 		})
@@ -166,7 +166,8 @@ func TestPurgeWhileAnotherGoesOn(t *testing.T) {
 	purge(400)
 	second := purge(30)
 	q := b.m.addresses.byName["q"]
-	if d := q.queue.doomed; len(d) != 2 || len(d[0].numbers) == 0 || len(d[1].numbers) != 30 || &d[1].numbers[0] != &second[0] {
+	if d := q.queue.purgedReturns; len(d) != 2 || len(d[0].numbers) == 0 || len(d[1].numbers) != 30 ||
+		&d[1].numbers[0] != &second[0] {
 		t.Fatalf("the heap of the second purge was not taken as it is: %v", b.m.doomedNumbers(q.queue))
 	}
 	loaded, err := Load(testGroup, b.disk.next(testGroup))
@@ -175,14 +176,14 @@ func TestPurgeWhileAnotherGoesOn(t *testing.T) {
 	}
 	b.same("the loaded machine", b.m.dump(), loaded.dump())
 	b.tick(0)
-	if len(q.queue.doomed) != 0 || b.m.store.messages.live() != 0 || b.m.store.deliveries.live() != 0 {
+	if len(q.queue.purgedReturns) != 0 || b.m.store.messages.live() != 0 || b.m.store.deliveries.live() != 0 {
 		t.Fatalf("%d messages are left", b.m.store.messages.live())
 	}
 	b.wantStored()
 	// Behind the highest number of purges the oldest is still the first.
 	b.single = true // the twin comes from the disk, which doesn't know yet
 	q.queue.purgeGen = 1<<32 - 1
-	b.m.addresses.markPlace(q)
+	b.m.addresses.markAddressPosition(q)
 	b.tick(0)
 	b.single = false
 	purge(300)

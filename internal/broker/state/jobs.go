@@ -2,8 +2,8 @@ package state
 
 import "slices"
 
-// jobs starts and continues the work that may take several entries: deleting and purging addresses, giving back the
-// deliveries of ended links, and sweeping a backlog after a policy change.
+// jobs starts and continues the work that may take several entries: deleting and purging addresses, returning
+// the deliveries of ended links, and sweeping a backlog after a policy change.
 type jobs struct {
 	writer     *writer
 	entry      *entry
@@ -29,197 +29,200 @@ type dirtyJobs struct {
 	sweeps []*sweep
 }
 
-// runUntil goes on with returns, then deletions and purges, then sweeps, until the entry has taken limit steps.
+// runUntil continues returns, then deletions and purges, and then sweeps, until entry.steps reaches limit.
 func (jb *jobs) runUntil(limit int) {
-	for len(jb.links.ending) > 0 && jb.entry.steps < limit {
-		l := jb.links.ending[0]
-		jb.dispatcher.giveAll(l, limit)
+	for len(jb.links.returning) > 0 && jb.entry.steps < limit {
+		l := jb.links.returning[0]
+		jb.dispatcher.returnAll(l, limit)
 		if l.held > 0 {
 			break
 		}
 		jb.links.endFirstReturn()
 		l.sub.returning--
-		jb.addresses.touch(l.sub)
+		jb.addresses.requestDispatch(l.sub)
 		jb.links.dropLink(l)
 	}
-	for len(jb.addresses.working) > 0 && jb.entry.steps < limit {
-		s := jb.addresses.working[0]
+	for len(jb.addresses.cleanups) > 0 && jb.entry.steps < limit {
+		s := jb.addresses.cleanups[0]
 		if !jb.clean(s, limit) {
 			break
 		}
-		jb.addresses.endWork(s)
-		if jb.cluster.coversAllStates() && jb.policies.displaces(s.address) {
-			jb.addresses.touch(s) // eviction by bytes has waited for the purge
+		jb.addresses.endCleanup(s)
+		if jb.cluster.coversAllStates() && jb.policies.evicts(s.address) {
+			jb.addresses.requestDispatch(s) // eviction by size was waiting for the purge
 		}
 	}
 	if len(jb.sweeps) > 0 {
 		jb.runSweeps(limit)
-		jb.dispatcher.runExpiries(limit) // or the end of the entry would evict what a shorter TTL has just expired
+		// or the end of the entry would evict messages that a shorter TTL has just expired
+		jb.dispatcher.runExpiries(limit)
 	}
 }
 
-// clean goes on with a purge or a deletion and reports whether it is done.
+// clean continues the purge or deletion of s, and reports whether it is finished.
 func (jb *jobs) clean(s *subscription, limit int) bool {
 	a := s.address
-	for !s.over() && len(s.doomed) > 0 {
-		di, ok := jb.doomed(s, &s.doomed[0])
+	for !s.unreachable() && len(s.purgedReturns) > 0 {
+		di, ok := jb.nextPurged(s, &s.purgedReturns[0])
 		if !ok {
-			s.doomed = slices.Delete(s.doomed, 0, 1)
+			s.purgedReturns = slices.Delete(s.purgedReturns, 0, 1)
 			continue
 		}
 		if jb.entry.steps >= limit {
 			return false
 		}
-		s.doomed[0].numbers.pop()
+		s.purgedReturns[0].numbers.pop()
 		mi := jb.store.deliveries.at(di).message
 		jb.store.dropDelivery(s, di)
-		jb.backlog.finish(s, mi)
+		jb.backlog.unref(s, mi)
 	}
-	if s.slot != 0 && !s.dying {
-		return true // the rest is its cursor's
+	if s.slot != 0 && !s.deleting {
+		return true // backlog.advanceCursors drops the rest of a topic's purge
 	}
 	done := jb.cleanRange(s, limit)
 	jb.addresses.markPosition(s)
 	if !done {
 		return false
 	}
-	for i := range s.lanes {
-		s.lanes[i].from, s.lanes[i].to = 0, 0
+	for i := range s.priorities {
+		s.priorities[i].purgeFrom, s.priorities[i].purgeTo = 0, 0
 	}
 	switch {
-	case a.dying:
+	case a.deleting:
 		jb.addresses.forgetAddress(a)
-	case s.dying:
+	case s.deleting:
 		jb.addresses.forgetSubscription(s)
 	}
 	return true
 }
 
-// doomed is the delivery of the first message of what a purge found given back; false: none is left. Old entries, which
-// links with selectors had taken, go: they aren't steps, since a restart doesn't have them.
-func (jb *jobs) doomed(s *subscription, heap *doomedHeap) (di uint32, ok bool) {
+// nextPurged returns the delivery of the first message in a purged heap; ok is false if the heap is empty.
+// Dropping stale entries costs no steps, because a restarted node does not have them.
+func (jb *jobs) nextPurged(s *subscription, heap *purgedHeap) (di uint32, ok bool) {
 	for {
 		seq, ok := heap.numbers.top()
 		if !ok {
 			return 0, false
 		}
-		if di = jb.store.givenBack(s, seq, heap.gen); di != 0 {
+		if di = jb.store.returnedDelivery(s, seq, heap.gen); di != 0 {
 			return di, true
 		}
 		heap.numbers.pop()
 	}
 }
 
-// cleanRange goes on with the ranges of numbers that are purged, from their old ends, or those of a deleted queue, from
-// their new ends: there the messages are, behind however many are gone. It reports whether nothing is left.
+// cleanRange drops the messages in the purge ranges of s, and reports whether none is left. A purge works from
+// old to new. A deletion covers all numbers ever used, so it works from new to old, where the remaining
+// messages are.
 func (jb *jobs) cleanRange(s *subscription, limit int) bool {
-	for at := range s.lanes {
-		if !jb.cleanLane(s, &s.lanes[at], limit) {
+	for at := range s.priorities {
+		if !jb.cleanPriority(s, &s.priorities[at], limit) {
 			return false
 		}
 	}
 	return true
 }
 
-// cleanLane is cleanRange for one lane.
-func (jb *jobs) cleanLane(s *subscription, ln *lane, limit int) bool {
+// cleanPriority does the work of cleanRange for one priority.
+func (jb *jobs) cleanPriority(s *subscription, pr *priorityState, limit int) bool {
 	a := s.address
 	r := run{address: a}
 	defer jb.writer.endRun(&r)
 	for {
 		switch {
-		case a.dying && a.depth == 0, s.dying && s.left == 0, ln.from >= ln.to:
+		case a.deleting && a.depth == 0, s.deleting && s.remaining == 0, pr.purgeFrom >= pr.purgeTo:
 			return true
 		case jb.entry.steps >= limit:
 			return false
 		}
-		seq := ln.from
-		if s.over() {
-			seq = ln.to - 1
+		seq := pr.purgeFrom
+		if s.unreachable() {
+			seq = pr.purgeTo - 1
 		}
 		n := uint64(1)
 		switch mi := jb.store.find(a, seq); {
 		case mi == 0:
-			n = jb.passEmpty(s, ln, &r, seq)
+			n = jb.skipEmpty(s, pr, &r, seq)
 		case s.slot != 0:
-			jb.backlog.cleanFor(s, ln, mi)
+			jb.backlog.releaseForDeleted(s, pr, mi)
 		default:
 			jb.cleanMessage(s, &r, mi)
 		}
-		if s.over() {
-			ln.to -= n
+		if s.unreachable() {
+			pr.purgeTo -= n
 		} else {
-			ln.from += n
+			pr.purgeFrom += n
 		}
 	}
 }
 
-// passEmpty is how many numbers from seq on, in the direction of the job, have no message and are passed over as one
-// step: an empty chunk costs one look, and so do its neighbours.
-func (jb *jobs) passEmpty(s *subscription, ln *lane, r *run, seq uint64) uint64 {
+// skipEmpty takes one step to skip unused numbers from seq on, in the job's direction, and returns how many it
+// skipped. It skips up to chunkSize empty chunks at a time.
+func (jb *jobs) skipEmpty(s *subscription, pr *priorityState, r *run, seq uint64) uint64 {
 	jb.entry.steps++
 	a := r.address
-	n, no := uint64(1), seq>>chunkBits
+	n, chunkNo := uint64(1), seq>>chunkBits
 	for range chunkSize {
-		if no<<chunkBits >= ln.to || (no+1)<<chunkBits <= ln.from || jb.store.hasChunk(a, no) {
+		if chunkNo<<chunkBits >= pr.purgeTo || (chunkNo+1)<<chunkBits <= pr.purgeFrom || jb.store.hasChunk(a, chunkNo) {
 			break
 		}
-		if jb.store.holds.inChunk(a, no) {
+		if jb.store.bodyRefs.inChunk(a, chunkNo) {
 			jb.writer.endRun(r)
 		}
-		if s.over() {
-			n = seq + 1 - max(no<<chunkBits, ln.from)
-			if no<<chunkBits <= ln.from {
+		if s.unreachable() {
+			n = seq + 1 - max(chunkNo<<chunkBits, pr.purgeFrom)
+			if chunkNo<<chunkBits <= pr.purgeFrom {
 				break
 			}
-			no--
+			chunkNo--
 		} else {
-			n = min((no+1)<<chunkBits, ln.to) - seq
-			no++
+			n = min((chunkNo+1)<<chunkBits, pr.purgeTo) - seq
+			chunkNo++
 		}
 	}
 	return n
 }
 
-// cleanMessage drops a message whose number the job has come to.
+// cleanMessage drops a message that a purge or deletion has reached.
 func (jb *jobs) cleanMessage(s *subscription, r *run, mi uint32) {
 	a := s.address
 	p := jb.store.messages.at(mi)
 	if a.topic {
 		jb.backlog.dropDeliveries(a, mi)
 	} else if di := jb.store.deliveryOf(s, mi); di != 0 {
-		// somebody has it, or it came back since
-		if d := jb.store.deliveries.at(di); !a.dying && (d.flags&deliveryDelayed == 0 || d.gen == s.purgeGen) {
+		// A purge spares a message that a link holds, or that was returned after the purge.
+		if d := jb.store.deliveries.at(di); !a.deleting && (d.flags&deliveryDelayed == 0 || d.gen == s.purgeGen) {
 			jb.entry.steps++
 			jb.writer.endRun(r)
 			return
 		}
 		jb.store.dropDelivery(s, di)
 	}
-	if jb.store.holds.inChunk(a, p.seq>>chunkBits) { // among its neighbours' bodies is one that has to stay
+	if jb.store.bodyRefs.inChunk(a, p.seq>>chunkBits) {
+		// a body nearby is still referenced, so no range may be deleted here
 		jb.writer.endRun(r)
 		jb.store.drop(a, mi)
 		return
 	}
-	if p.fresh() == 0 {
+	if p.created() == 0 {
 		r.extend(p.seq)
 	}
 	jb.store.dropExtras(a, mi)
 	jb.store.forgetMessage(a, mi)
 }
 
-// leastRun is how many messages in a row a range has to delete to be worth it: looking for ranges costs those who read
-// later.
-const leastRun = 16
+// minRun is the number of consecutive messages from which a range deletion is worthwhile. Ranges slow down
+// later reads.
+const minRun = 16
 
-// run is a row of messages that a job has dropped one behind the other, whose keys can go as ranges: between them is no
-// other message, and no body that belongs to a dead letter elsewhere.
+// run is a series of messages that a job has dropped, and whose keys can be deleted as a range. No remaining
+// message lies between them, and no body that a dead letter refers to.
 type run struct {
 	address  *address
-	low      uint64 // number of the first
-	high     uint64 // behind the last
+	low      uint64 // lowest sequence number
+	high     uint64 // highest sequence number + 1
 	messages int
-	first    [leastRun]uint64 // numbers
+	first    [minRun]uint64 // sequence numbers of the first messages, in case the run stays short
 }
 
 func (r *run) extend(seq uint64) {
@@ -227,7 +230,7 @@ func (r *run) extend(seq uint64) {
 		r.low, r.high = seq, seq
 	}
 	r.low, r.high = min(r.low, seq), max(r.high, seq+1)
-	if r.messages < leastRun {
+	if r.messages < minRun {
 		r.first[r.messages] = seq
 	}
 	r.messages++

@@ -6,8 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// changeQueueDelete makes the queue unreachable at once; a job takes its messages away
-// [4.2].
+// changeQueueDelete makes an address unreachable at once. A job then removes its messages.
 func (jb *jobs) changeQueueDelete(c *command.QueueDelete, p *plan) {
 	a := p.address
 	removed := a.info().Depth
@@ -20,37 +19,37 @@ func (jb *jobs) changeQueueDelete(c *command.QueueDelete, p *plan) {
 func (jb *jobs) deleteAddress(a *address) {
 	jb.removeAddress(a, func(*conn, uint32) bool { return true })
 	jb.clients.notifyDeleted(a)
-	jb.duplicates.clearDuplicates(a.name) // who makes it anew begins anew
+	jb.duplicates.clearDuplicates(a.name) // a new address with this name starts without IDs
 }
 
-// removeAddress deletes a queue with its links, of which those hear of it that told says. No transaction or link can
-// reach it any more.
-func (jb *jobs) removeAddress(a *address, told func(c *conn, link uint32) bool) {
+// removeAddress deletes an address and ends its links, after which no link or transaction can reach it. The
+// links for which notify returns true are told.
+func (jb *jobs) removeAddress(a *address, notify func(c *conn, link uint32) bool) {
 	s := a.queue
-	if a.owned() { // its name never comes again
+	if a.owned() { // its name will not be used again
 		jb.duplicates.clearDuplicates(a.name)
 	}
-	a.dying = true
+	a.deleting = true
 	jb.access.accounts.forgetQueues(a)
 	jb.addresses.setPaused(a, false)
 	jb.endSweep(a)
 	jb.addresses.unlist(a)
-	jb.senders.dropTemporary(a, told)
-	a.living = 0
-	jb.addresses.cancelWork(a)
+	jb.senders.dropTemporary(a, notify)
+	a.liveSubs = 0
+	jb.addresses.cancelCleanups(a)
 	jb.addresses.dropGroups(s)
 	for _, sub := range a.subs {
 		jb.addresses.dropGroups(sub)
 		jb.addresses.pauseSubscription(sub, false)
 		jb.addresses.unname(sub)
-		jb.addresses.unhold(sub)
+		jb.addresses.unpin(sub)
 		sub.links, sub.ready, sub.returning, sub.inFlight = nil, nil, 0, 0
-		sub.returned, sub.picky, sub.doomed, sub.count, sub.delayed = nil, nil, nil, 0, 0
+		sub.returned, sub.restricted, sub.purgedReturns, sub.numReturned, sub.delayed = nil, nil, nil, 0, 0
 	}
-	all := a.all
-	a.all = nil // at once: each out of its midst costs too much where they are many
+	all := a.allLinks
+	a.allLinks = nil // removing the links one by one would take quadratic time
 	for _, l := range all {
-		if l.conn != nil && !l.ended && told(l.conn, l.number) {
+		if l.conn != nil && !l.ended && notify(l.conn, l.number) {
 			jb.entry.emitDeleted(l.conn, l.number, a)
 		}
 		jb.links.unlinkConn(l)
@@ -63,20 +62,20 @@ func (jb *jobs) removeAddress(a *address, told func(c *conn, link uint32) bool) 
 		jb.entry.steps++
 	}
 	s.links, s.ready, s.filtered, s.returning, s.inFlight = nil, nil, nil, 0, 0
-	s.returned, s.picky, s.doomed, s.count, s.delayed = nil, nil, nil, 0, 0
-	for i, next := range a.lanes {
-		s.lanes[i] = lane{cursor: s.lanes[i].cursor, from: firstOf(next), to: next}
+	s.returned, s.restricted, s.purgedReturns, s.numReturned, s.delayed = nil, nil, nil, 0, 0
+	for i, next := range a.nextSeq {
+		s.priorities[i] = priorityState{cursor: s.priorities[i].cursor, purgeFrom: firstOf(next), purgeTo: next}
 	}
-	jb.addresses.markPlace(a)
-	if a.depth == 0 && len(a.subs) == 0 { // no reason to wait behind the jobs of others
+	jb.addresses.markAddressPosition(a)
+	if a.depth == 0 && len(a.subs) == 0 { // nothing to clean up, so don't queue a job
 		jb.addresses.forgetAddress(a)
 		return
 	}
-	jb.addresses.work(s)
+	jb.addresses.startCleanup(s)
 }
 
-// changeQueuePurge takes all waiting messages out of reach at once; a job drops them
-// [4.2]. What comes, or comes back, later isn't touched.
+// changeQueuePurge makes all waiting messages unreachable at once. A job then drops them. Messages that arrive
+// or are returned later are not affected.
 func (jb *jobs) changeQueuePurge(c *command.QueuePurge, p *plan) {
 	a := p.address
 	removed := uint64(0)
@@ -84,7 +83,7 @@ func (jb *jobs) changeQueuePurge(c *command.QueuePurge, p *plan) {
 		removed = jb.purge(a.queue)
 	}
 	for _, s := range a.subs {
-		if !s.dying {
+		if !s.deleting {
 			removed += jb.purge(s)
 		}
 	}
@@ -92,81 +91,83 @@ func (jb *jobs) changeQueuePurge(c *command.QueuePurge, p *plan) {
 	e.Request, e.Incarnation, e.Number = c.Request, a.inc, removed
 }
 
-// purge takes all that waits in s out of reach, and says how many.
+// purge makes the waiting and delayed messages of s unreachable, and returns their number.
 func (jb *jobs) purge(s *subscription) uint64 {
 	a := s.address
 	removed := s.waiting() + s.delayed
 	if s.delayed > 0 {
-		jb.startSweep(a) // before level 3 they stayed until they were due
+		jb.startSweep(a) // below feature level 3 they stay until they are due
 	}
 	s.delayed, s.idle = 0, idleHeap{}
-	for _, p := range s.picky {
+	for _, p := range s.restricted {
 		jb.store.dropExclusions(jb.store.deliveryOf(s, jb.store.find(a, p.seq)))
 		s.returned.push(p.seq)
-		s.count++
+		s.numReturned++
 	}
-	s.picky = nil
-	if s.count > 0 {
-		s.doomed = append(s.doomed, doomedHeap{s.purgeGen, s.returned})
+	s.restricted = nil
+	if s.numReturned > 0 {
+		s.purgedReturns = append(s.purgedReturns, purgedHeap{s.purgeGen, s.returned})
 	}
-	s.returned, s.count = nil, 0
+	s.returned, s.numReturned = nil, 0
 	for _, l := range s.filtered {
 		l.filter.matched = nil
 	}
 	s.purgeGen++
-	jb.backlog.clearShelves(s)
-	for i, next := range a.lanes {
-		ln := &s.lanes[i]
-		if s.slot != 0 { // other subscriptions have the messages too: the cursor itself passes over them
-			ln.to = next
+	jb.backlog.clearGroupIndex(s)
+	for i, next := range a.nextSeq {
+		pr := &s.priorities[i]
+		if s.slot != 0 { // other subscriptions share these messages, so the cursor must release each one
+			pr.purgeTo = next
 			continue
 		}
-		if ln.from >= ln.to {
-			ln.from = ln.cursor
+		if pr.purgeFrom >= pr.purgeTo {
+			pr.purgeFrom = pr.cursor
 		}
-		ln.cursor, ln.to, ln.taken = next, next, 0
+		pr.cursor, pr.purgeTo, pr.taken = next, next, 0
 	}
 	jb.addresses.markPosition(s)
 	if s.slot != 0 {
-		jb.addresses.touch(s)
+		jb.addresses.requestDispatch(s)
 	}
-	if s.purging() || len(s.doomed) > 0 {
-		jb.addresses.work(s)
+	if s.purging() || len(s.purgedReturns) > 0 {
+		jb.addresses.startCleanup(s)
 	}
 	return removed
 }
 
-// endMaker is for a link that is detached, or whose name another one takes: if it has made a temporary node, that goes
-// with it, or stays as long as it is in use.
-func (jb *jobs) endMaker(c *conn, number uint32) {
+// endCreatorLink is called when a link is detached or replaced. If the link created a temporary address, that
+// address is deleted, either now or once its lifetime policy allows.
+func (jb *jobs) endCreatorLink(c *conn, number uint32) {
 	for _, a := range slices.Clone(c.temporary) {
 		switch t := a.temporary; {
-		case t.maker != number:
-		case t.until == command.UntilClosed:
+		case t.creatorLink != number:
+		case t.lifetime == command.UntilClosed:
 			jb.removeAddress(a, func(other *conn, of uint32) bool { return other != c || of != number })
 		default:
-			t.maker = 0
+			t.creatorLink = 0
 			jb.addresses.markAddress(a)
-			jb.addresses.lapse(a)
+			jb.addresses.considerDeletion(a)
 		}
 	}
 }
 
-// endLapsed deletes the addresses whose time is over. Whoever is attached to one hears of it.
-func (jb *jobs) endLapsed() {
-	if len(jb.addresses.lapsing) == 0 {
+// deleteUnused deletes the temporary and wildcard addresses that are no longer needed, and notifies their
+// links.
+func (jb *jobs) deleteUnused() {
+	if len(jb.addresses.candidates) == 0 {
 		return
 	}
-	for _, a := range jb.addresses.lapsing {
-		if a.lapsing = false; jb.addresses.lapsed(a) {
+	for _, a := range jb.addresses.candidates {
+		if a.candidate = false; jb.addresses.shouldDelete(a) {
 			jb.removeAddress(a, func(*conn, uint32) bool { return true })
 		}
 	}
-	jb.addresses.clearLapsing()
+	jb.addresses.clearCandidates()
 }
 
-// endTemporaries deletes the temporary nodes of a connection that ends. It comes before the end of the links: what they
-// hold goes with them, and nothing waits for a session to resume. Those that the client has named may wait for it.
+// endTemporaries deletes the temporary addresses of a connection that ends, except for named ones that may wait
+// for the client. It runs before the connection's links end, so that their deliveries are deleted too and not
+// reserved for a resume.
 func (jb *jobs) endTemporaries(c *conn, cause endCause) {
 	for _, a := range slices.Clone(c.temporary) {
 		if !jb.addresses.awaitOwner(a, cause) {
@@ -175,9 +176,10 @@ func (jb *jobs) endTemporaries(c *conn, cause endCause) {
 	}
 }
 
-// endAbandoned deletes the temporary addresses whose owner has not come back, until the entry has taken limit steps.
+// endAbandoned deletes the temporary addresses whose owner has not reconnected in time, until entry.steps
+// reaches limit.
 func (jb *jobs) endAbandoned(limit int) {
-	for due := &jb.addresses.absences.due; due.next() <= jb.cluster.running && jb.entry.steps < limit; {
+	for due := &jb.addresses.absent.due; due.next() <= jb.cluster.uptime && jb.entry.steps < limit; {
 		jb.entry.steps++
 		jb.removeAddress(due.heap[0].addresses[0], func(*conn, uint32) bool { return true })
 	}

@@ -2,43 +2,44 @@ package state
 
 import "slices"
 
-// sweep is a job that visits every message of an address and brings it in line with the present rules: it computes
-// expiry and back-off again, applies the last-value key, and drops delayed messages that were purged. A visit that has
-// nothing to do changes nothing, so a sweep can start over at any time.
+// sweep is a job that visits every message of an address and applies the current rules to it. It recomputes
+// expiry and back-off, applies the last-value key, and drops delayed messages that were purged. A visit is
+// idempotent, so a sweep can start over at any time.
 type sweep struct {
-	object
+	persistence
 	address *address
-	since   int64 // the moment at which it started
-	// ends has, for each priority that is left, the number after the next message to visit. A sweep goes from new to
-	// old, because the old end of a busy queue is a long run of unused numbers.
+	since   int64 // when it started, as a message time (see wallClock.after)
+	// ends holds, for each remaining priority, the number after the next message to visit. A sweep runs from
+	// new to old, because the old end of a busy queue is a long run of unused numbers.
 	ends []uint64
 	left uint64 // at most this many messages are still to be visited
 }
 
-// storedRules are the rules that leave a trace in stored messages.
+// storedRules are the rules that affect how messages are stored.
 type storedRules struct {
-	defaultTTL, maxTTL uint64
-	expired, lastValue string
-	redelivery         redelivery
+	defaultTTL, maxTTL       uint64
+	expiryAddress, lastValue string
+	redelivery               redelivery
 }
 
 func (r *rules) stored() storedRules {
-	return storedRules{r.defaultTTL, r.maxTTL, r.expired, r.lastValue, r.redelivery}
+	return storedRules{r.defaultTTL, r.maxTTL, r.expiryAddress, r.lastValue, r.redelivery}
 }
 
-// changeRules makes every address look up its rules again, and sweeps those whose stored messages are affected. The
-// cached rules of an address are always the previous ones: they are filled when it is created or loaded, and here.
+// changeRules makes every address look up its rules again, and sweeps those whose stored messages are affected.
+// It relies on each address having the previous rules in its cache, which is why the cache is filled when an
+// address is created or loaded.
 func (jb *jobs) changeRules() {
 	jb.policies.invalidateRules()
 	for _, inc := range sortedKeys(jb.addresses.byInc) {
 		a := jb.addresses.byInc[inc]
-		if before := a.rules.stored(); !a.dying && jb.policies.rulesOf(a).stored() != before {
+		if before := a.rules.stored(); !a.deleting && jb.policies.rulesOf(a).stored() != before {
 			jb.startSweep(a)
 		}
 	}
 }
 
-// sweepAll brings what earlier levels have stored under the rules of level 3.
+// sweepAll applies the rules of feature level 3 to the messages that lower levels have stored.
 func (jb *jobs) sweepAll() {
 	for _, inc := range sortedKeys(jb.addresses.byInc) {
 		jb.startSweep(jb.addresses.byInc[inc])
@@ -47,23 +48,23 @@ func (jb *jobs) sweepAll() {
 
 // startSweep starts a's sweep, or starts it over.
 func (jb *jobs) startSweep(a *address) {
-	if a.dying || a.depth == 0 || !jb.cluster.coversAllStates() {
+	if a.deleting || a.depth == 0 || !jb.cluster.coversAllStates() {
 		return
 	}
 	if a.sweep == nil {
 		jb.addSweep(&sweep{address: a})
 	}
 	w := a.sweep
-	w.since, w.ends, w.left = jb.cluster.civil.in(0), slices.Clone(a.lanes), a.depth
+	w.since, w.ends, w.left = jb.cluster.wall.after(0), slices.Clone(a.nextSeq), a.depth
 	jb.markSweep(w)
 }
 
 func (jb *jobs) addSweep(w *sweep) {
 	w.address.sweep = w
-	jb.sweeps = slices.Insert(jb.sweeps, jb.sweepPlace(w), w)
+	jb.sweeps = slices.Insert(jb.sweeps, jb.sweepIndex(w), w)
 }
 
-func (jb *jobs) sweepPlace(w *sweep) int {
+func (jb *jobs) sweepIndex(w *sweep) int {
 	at, _ := slices.BinarySearchFunc(jb.sweeps, w, func(x, y *sweep) int { return compareAddresses(x.address, y.address) })
 	return at
 }
@@ -74,12 +75,12 @@ func (jb *jobs) endSweep(a *address) {
 	if w == nil {
 		return
 	}
-	at := jb.sweepPlace(w)
+	at := jb.sweepIndex(w)
 	jb.sweeps = slices.Delete(jb.sweeps, at, at+1)
 	a.sweep, w.gone = nil, true
 	jb.markSweep(w)
-	if jb.policies.displaces(a) {
-		jb.addresses.touchAll(a) // eviction has waited for the sweep
+	if jb.policies.evicts(a) {
+		jb.addresses.requestDispatchAll(a) // eviction was waiting for the sweep
 	}
 }
 
@@ -108,8 +109,8 @@ func (w *sweep) next(st *messageStore) uint32 {
 			return 0
 		}
 		*end--
-		if no := *end >> chunkBits; !st.hasChunk(w.address, no) {
-			*end = max(no<<chunkBits, first)
+		if chunkNo := *end >> chunkBits; !st.hasChunk(w.address, chunkNo) {
+			*end = max(chunkNo<<chunkBits, first)
 		} else if mi := st.find(w.address, *end); mi != 0 {
 			return mi
 		}
@@ -117,10 +118,10 @@ func (w *sweep) next(st *messageStore) uint32 {
 	return 0
 }
 
-// subscriptionsPerStep is for how many subscriptions a sweep looks at a message in one step.
+// subscriptionsPerStep is how many subscriptions a sweep checks for one message in one step.
 const subscriptionsPerStep = 8
 
-// review is a sweep's visit to one message.
+// review applies the current rules to one message.
 func (jb *jobs) review(a *address, mi uint32, since int64) {
 	seq := jb.store.messages.at(mi).seq
 	jb.store.reviewLifetime(a, mi, since)
@@ -132,13 +133,14 @@ func (jb *jobs) review(a *address, mi uint32, since int64) {
 	}
 	jb.entry.steps += len(a.subs) / subscriptionsPerStep
 	for _, s := range a.subs {
-		if !s.dying && !jb.reviewDelivery(s, mi, since) && jb.store.find(a, seq) == 0 {
+		if !s.deleting && !jb.reviewDelivery(s, mi, since) && jb.store.find(a, seq) == 0 {
 			return
 		}
 	}
 }
 
-// reviewDelivery looks at a message that is delayed or in back-off in s. It returns false if it has removed it from s.
+// reviewDelivery applies the current rules to a message that is delayed or in back-off in s. It returns false
+// if it removed the message from s.
 func (jb *jobs) reviewDelivery(s *subscription, mi uint32, since int64) bool {
 	di := jb.store.deliveryOf(s, mi)
 	if di == 0 || jb.store.deliveries.at(di).flags&deliveryDelayed == 0 {
@@ -147,7 +149,7 @@ func (jb *jobs) reviewDelivery(s *subscription, mi uint32, since int64) bool {
 	jb.entry.steps++
 	if jb.store.deliveries.at(di).gen != s.purgeGen || !jb.store.selects(s, mi) {
 		jb.store.dropDelivery(s, di)
-		jb.backlog.finish(s, mi)
+		jb.backlog.unref(s, mi)
 		return false
 	}
 	if !jb.store.scheduled(s, mi) {
@@ -164,10 +166,10 @@ func (jb *jobs) markSweep(w *sweep) {
 
 func (jb *jobs) flushSweeps() {
 	for _, w := range jb.dirty.sweeps {
-		jb.writer.write(&w.object, appendIDKey(jb.writer.keyBuf[:0], jb.writer.group, keySweep, uint64(w.address.inc)),
+		jb.writer.write(&w.persistence, appendIDKey(jb.writer.keyBuf[:0], jb.writer.group, keySweep, uint64(w.address.inc)),
 			w.encode)
 	}
-	jb.dirty.sweeps = emptied(jb.dirty.sweeps)
+	jb.dirty.sweeps = resetList(jb.dirty.sweeps)
 }
 
 func (w *sweep) encode(dst []byte) []byte {
@@ -179,7 +181,7 @@ func (w *sweep) encode(dst []byte) []byte {
 }
 
 func (m *loader) sweep(k, v *fields) error {
-	w := &sweep{object: object{stored: true}, address: m.of(k), since: v.int(), left: v.uint()}
+	w := &sweep{persistence: persistence{stored: true}, address: m.addressOf(k), since: v.int(), left: v.uint()}
 	if w.address == nil {
 		return missing("the queue")
 	}

@@ -6,8 +6,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Kinds of keys: the third byte, behind the group. Load meets them in this order, so
-// what others refer to comes first. Stored: never renumber (docs/format/state.md).
+// The kinds of keys. The kind is a key's third byte, after the group, and the comments give the rest. Load
+// reads the kinds in this order, so a record refers only to lower kinds. The values are on disk and must never
+// change (docs/format/state.md).
 const (
 	keyLevel         = 0x00
 	keyClock         = 0x01
@@ -34,7 +35,7 @@ const (
 	keyResults       = 0x17 // results(8)
 	keyResult        = 0x18 // results(8) incarnation(8) message(8) attempt(4)
 	keyWindow        = 0x19 // window(8)
-	keyStoredID      = 0x1a // window(8) place(1)
+	keyStoredID      = 0x1a // window(8) slot(1)
 	keyDuplicates    = 0x1b // window(8)
 	keyDuplicateID   = 0x1c // window(8) number(8)
 	keyBranch        = 0x1d // branch(8)
@@ -45,13 +46,13 @@ const (
 	keyLink          = 0x24 // link(8)
 	keyAllowance     = 0x25 // link(8)
 	keyGroup         = 0x26 // subscription(8) group(4)
-	keyPause         = 0x27 // incarnation(8), perhaps subscription(8)
+	keyPause         = 0x27 // incarnation(8), optionally subscription(8)
 	keySweep         = 0x28 // incarnation(8)
 	keyMessage       = 0x30 // incarnation(8) message(8)
 	keyOverlay       = 0x31 // incarnation(8) message(8)
 	keyMoved         = 0x32 // incarnation(8) message(8)
 	keyDelivery      = 0x33 // incarnation(8) subscription(8) message(8)
-	keyNewest        = 0x34 // incarnation(8) sum(16)
+	keyNewest        = 0x34 // incarnation(8) hash(16)
 	keyBody          = 0x80 // incarnation(8) message(8)
 	keyBodyBehind    = 0x81
 )
@@ -66,16 +67,17 @@ func appendMessageKey(dst []byte, group uint16, kind byte, inc command.Incarnati
 	return binary.BigEndian.AppendUint64(dst, message)
 }
 
-// MessageKey appends the key under which Apply puts the bytes of a message from its body on. Readers use ReadMessage,
-// which knows where the sections before it are, and where dead letters are.
+// MessageKey appends the key of a message's body to dst. To read a message, use ReadMessage, which also finds
+// its head and follows a dead letter's reference to its body.
 func MessageKey(dst []byte, group uint16, inc command.Incarnation, message uint64) []byte {
 	return appendMessageKey(dst, group, keyBody, inc, message)
 }
 
-// ReadMessage appends the bytes of a message to dst, all sections as they came. get appends a key's value to
-// dst; ok is false where there is no such key. A dead letter's body stays where the
-// message was first stored, so this may take two reads more than two. ok is false when the
-// message is gone. Safe for concurrent use if get is: a home calls it outside Apply.
+// ReadMessage appends a whole message to dst, exactly as it was received. ok is false if the message is gone.
+// get must append a key's value to dst, and return false if there is no such key.
+//
+// It takes two reads, or four for a message whose body is stored at another location, such as a dead letter. It
+// is safe for concurrent use if get is; gateway nodes call it outside Apply.
 func ReadMessage(dst []byte, group uint16, inc command.Incarnation, message uint64,
 	get func(key, dst []byte) (value []byte, ok bool, err error),
 ) (body []byte, ok bool, err error) {
@@ -100,7 +102,7 @@ func ReadMessage(dst []byte, group uint16, inc command.Incarnation, message uint
 	return get(MessageKey(key[:0], group, inc, message), dst)
 }
 
-// readHead appends the head that stands behind the size in a message's record.
+// readHead appends the head from a message's record to dst.
 func readHead(
 	key, dst []byte, get func(key, dst []byte) (value []byte, ok bool, err error),
 ) (head []byte, ok bool, err error) {
@@ -116,13 +118,13 @@ func readHead(
 	return append(dst[:before], f.b...), true, nil
 }
 
-// BodyRange is the range of keys that Load doesn't need: bodies.
+// BodyRange returns the range of the keys of message bodies, which Load does not need.
 func BodyRange(group uint16) (from, to []byte) {
 	return appendKey(nil, group, keyBody), appendKey(nil, group, keyBodyBehind)
 }
 
-// BulkPrefixes returns, in ascending order, what the keys begin with whose values are copied from entries: the parts of
-// large commands, and bodies.
+// BulkPrefixes returns, in ascending order, the prefixes of the keys whose values are copied from log entries:
+// the parts of large commands, and message bodies.
 func BulkPrefixes(group uint16) [][]byte {
 	return [][]byte{appendKey(nil, group, keyPart), appendKey(nil, group, keyBody)}
 }
@@ -137,13 +139,13 @@ func NumberedKeys(group uint16, fn func(prefix []byte, keyBytes int)) {
 	fn(appendKey(nil, group, keyDuplicateID), keyHead+8+8)
 }
 
-// ClockRange is the range of the two keys that Load needs for a machine that knows its level, its Digest and its Times,
-// and nothing else.
+// ClockRange returns the range of the level and clock keys. Loading only these gives a machine on which Level,
+// Digest and Times work.
 func ClockRange(group uint16) (from, to []byte) {
 	return appendKey(nil, group, keyLevel), appendKey(nil, group, keyClock+1)
 }
 
-// after is the smallest key behind all that begin with prefix.
+// after returns the smallest key that is greater than all keys with that prefix.
 func after(prefix []byte) []byte {
 	to := append([]byte(nil), prefix...)
 	for i := len(to) - 1; i >= 0; i-- {

@@ -9,79 +9,82 @@ type linkTable struct {
 	policies  *policyTable
 	addresses *addressTable
 
-	bySlot    []*link // slot 0 is none, free slots are nil
+	bySlot    []*link // slot 0 is unused, and free slots are nil
 	freeLink  []uint32
 	byID      map[uint64]*link
-	unsettled timers[*link] // settlement time-outs, by cluster uptime
-	ending    []*link       // ended links whose deliveries a job gives back, by id
+	unsettled timers[*link] // settle-timeouts, by cluster uptime
+	returning []*link       // ended links whose deliveries a job is returning, by ID
 
 	dirty dirtyLinks
 }
 
 // dirtyLinks lists what the current entry has changed in linkTable, for flush to write.
 type dirtyLinks struct {
-	links      []*link
-	allowances []*link
+	links   []*link
+	credits []*link
 }
 
-// link is a consumer. It lives on a connection, waits detached for its session to
-// resume, or has ended and still holds deliveries: for a job to give back, or enlisted
-// in open transactions. A keeper (transactions_prepare.go) is one that has ended from its beginning.
+// link is a consumer link. It is in one of three states: attached to a connection, detached and waiting for its
+// session to resume, or ended. An ended link exists for as long as it holds deliveries, which either a job is
+// returning or an open transaction has enlisted. A holding link, which keeps the deliveries of prepared
+// transactions, is ended from the start.
 type link struct {
-	object
-	allow   object // the second record: messages, bytes, handed
-	id      uint64 // entry index and place of its opening
-	slot    uint32
-	sub     *subscription
-	conn    *conn // nil: detached, or ending
-	number  uint32
-	session *session // nil for links of generic clients
-	name    string
-	// presettled: what was written is gone (C13).
+	persistence
+	creditRecord persistence // the record of the credit and the delivery counters
+	id           uint64      // log position of the command that opened it
+	slot         uint32
+	sub          *subscription
+	conn         *conn // nil while detached, or while a job returns its deliveries
+	number       uint32
+	session      *session // nil if the client cannot resume
+	name         string
+	// presettled means at-most-once delivery: a message is consumed once it has been written to the socket
+	// (C13).
 	presettled bool
-	// ended: detached by LinkEnd; it gets nothing more.
+	// ended is true if the link gets no more messages, but keeps the deliveries that it holds.
 	ended bool
-	// lost is how its deliveries go back when the session's grace is over.
-	lost endRule
-	// ending is how a job gives its deliveries back; 0 while none does.
-	ending endRule
-	// charged: the oldest delivery of a lost connection has its failure.
-	charged bool
-	// shares: it named its subscription by ID, and admits others that do so, even if the subscription is unshared.
+	// graceRule is how a detached link's deliveries are counted if its grace period ends.
+	graceRule endRule
+	// returnRule is how the job that returns its deliveries counts them. It is 0 unless such a job is running.
+	returnRule endRule
+	// failureCounted is true once that job has counted a failure for the oldest delivery of a lost connection.
+	failureCounted bool
+	// shares is true if the link referred to its subscription by ID. Several such links may read even an
+	// unshared subscription.
 	shares bool
 
-	filter *filter // its selector, nil: none
+	filter *filter // its selector, or nil
 
-	messages uint32 // allowance [3.4]
-	bytes    uint64
-	handed   uint64 // hand-outs ever
-	told     uint64 // deliveries that its home was told of since LinkOpened
+	credit     uint32 // how many more messages may be dispatched to it
+	byteCredit uint64
+	dispatched uint64 // number of deliveries ever dispatched to it
+	announced  uint64 // number of deliveries announced to its gateway node since it was attached
 
-	first, last uint32 // its deliveries, oldest hand-out first
+	first, last uint32 // ends of its list of deliveries, oldest first
 	held        uint32
-	since       uint32 // the clusterState.second at which first became that; 0: before Load
-	settleBy    int64  // running time until which the first has to be settled; 0: none
-	timer       int    // place in linkTable.unsettled
+	oldestSince uint32 // clusterState.second when first became the oldest; 0 if that was before Load
+	settleBy    int64  // uptime by which first must be settled, or 0
+	timer       int    // index in linkTable.unsettled
 
-	groups      timers[*group] // those that it has, and of which something is on their shelf
-	groupsOwned int            // all that it has
+	groups      timers[*group] // the groups that it owns and that have waiting messages
+	groupsOwned int            // number of all groups that it owns
 }
 
-// endRule says how the deliveries of a link that ends go back (C8, C13).
+// endRule specifies how the deliveries of an ended link are counted when they return to the queue (C8, C13).
 type endRule uint8
 
 const (
-	ruleClosed   endRule = 1 + iota // first-acquirer is cleared, the count left
-	ruleConnLost                    // counted; the oldest is a failure
-	ruleHomeLost                    // counted; none is a failure
-	ruleForced                      // as ruleHomeLost, by a home that lives and knows what it wrote
+	ruleClosed   endRule = 1 + iota // clear first-acquirer, and leave the delivery-count
+	ruleConnLost                    // raise the delivery-count, and count a failure for the oldest
+	ruleNodeLost                    // raise the delivery-count, and count no failure
+	ruleForced                      // like ruleNodeLost, but the gateway node is alive and has reported what it wrote
 )
 
 func (l *link) ready() bool {
-	return l.messages > 0 && l.bytes > 0 && l.conn != nil && !l.ended && l.ending == 0
+	return l.credit > 0 && l.byteCredit > 0 && l.conn != nil && !l.ended && l.returnRule == 0
 }
 
-// addLink gives a link a slot and its place at its subscription.
+// addLink registers a new or loaded link with its subscription and its connection.
 func (lt *linkTable) addLink(l *link) {
 	if n := len(lt.freeLink); n > 0 {
 		l.slot = lt.freeLink[n-1]
@@ -93,8 +96,8 @@ func (lt *linkTable) addLink(l *link) {
 	}
 	lt.byID[l.id] = l
 	l.sub.refs++
-	insertLink(&l.sub.address.all, l)
-	if !l.ended && l.ending == 0 {
+	insertLink(&l.sub.address.allLinks, l)
+	if !l.ended && l.returnRule == 0 {
 		lt.joinSubscription(l)
 	}
 	if l.conn != nil {
@@ -102,12 +105,12 @@ func (lt *linkTable) addLink(l *link) {
 	}
 }
 
-// joinSubscription makes a link one of its subscription's living ones.
+// joinSubscription adds a link to its subscription's live links.
 func (lt *linkTable) joinSubscription(l *link) {
 	insertLink(&l.sub.links, l)
 	if l.filter != nil {
 		insertLink(&l.sub.filtered, l)
-		l.filter.begin(l.sub.address)
+		l.filter.resetScan(l.sub.address)
 	}
 }
 
@@ -134,7 +137,7 @@ func (lt *linkTable) unlinkConn(l *link) {
 	l.conn = nil
 }
 
-// dropLink forgets a link that holds nothing.
+// dropLink removes a link that holds no deliveries. That may delete its subscription or its temporary address.
 func (lt *linkTable) dropLink(l *link) {
 	if l.gone {
 		return
@@ -144,18 +147,18 @@ func (lt *linkTable) dropLink(l *link) {
 	lt.bySlot[l.slot] = nil
 	lt.freeLink = append(lt.freeLink, l.slot)
 	delete(lt.byID, l.id)
-	removeLink(&l.sub.address.all, l)
-	lt.addresses.lapse(l.sub.address)
+	removeLink(&l.sub.address.allLinks, l)
+	lt.addresses.considerDeletion(l.sub.address)
 	lt.markLink(l)
-	lt.markAllowance(l)
+	lt.markCredit(l)
 	l.sub.refs--
-	lt.addresses.release(l.sub)
+	lt.addresses.deleteIfUnused(l.sub)
 }
 
-// emptied forgets a link that had ended and now holds nothing. (An ending one is its
-// job's business.)
-func (lt *linkTable) emptied(l *link) {
-	if !l.ended || l.held != 0 || l.ending != 0 {
+// dropIfDrained removes an ended link once it holds no deliveries. It leaves a link with a return job to that
+// job.
+func (lt *linkTable) dropIfDrained(l *link) {
+	if !l.ended || l.held != 0 || l.returnRule != 0 {
 		return
 	}
 	lt.unlinkConn(l)
@@ -165,35 +168,35 @@ func (lt *linkTable) emptied(l *link) {
 	lt.dropLink(l)
 }
 
-// setAllowance sets what may be handed out to a link.
-func (lt *linkTable) setAllowance(l *link, messages uint32, bytes uint64) {
-	if l.messages == messages && l.bytes == bytes {
+// setCredit sets how many messages and bytes may be dispatched to a link.
+func (lt *linkTable) setCredit(l *link, messages uint32, bytes uint64) {
+	if l.credit == messages && l.byteCredit == bytes {
 		return
 	}
-	l.messages, l.bytes = messages, bytes
-	lt.markAllowance(l)
+	l.credit, l.byteCredit = messages, bytes
+	lt.markCredit(l)
 	if l.ready() {
 		insertLink(&l.sub.ready, l)
-		lt.addresses.touch(l.sub)
+		lt.addresses.requestDispatch(l.sub)
 	} else {
 		removeLink(&l.sub.ready, l)
 	}
 }
 
-// Bounds of an allowance: more than a home ever grants.
+// Upper limits on a link's credit. They are higher than any gateway node grants.
 const (
-	maxAllowMessages = 1 << 20
-	maxAllowBytes    = 1 << 32
+	maxCredit     = 1 << 20
+	maxByteCredit = 1 << 32
 )
 
-// startReturn lists an ended link whose deliveries a job has to give back.
-func (lt *linkTable) startReturn(l *link) { insertLink(&lt.ending, l) }
+// startReturn queues a job that returns the deliveries of an ended link.
+func (lt *linkTable) startReturn(l *link) { insertLink(&lt.returning, l) }
 
-// endFirstReturn takes the first link off that list.
-func (lt *linkTable) endFirstReturn() { lt.ending = slices.Delete(lt.ending, 0, 1) }
+// endFirstReturn removes the first return job from the queue.
+func (lt *linkTable) endFirstReturn() { lt.returning = slices.Delete(lt.returning, 0, 1) }
 
-// cancelReturn takes l off that list, if it is there.
-func (lt *linkTable) cancelReturn(l *link) { removeLink(&lt.ending, l) }
+// cancelReturn removes l's return job, if it has one.
+func (lt *linkTable) cancelReturn(l *link) { removeLink(&lt.returning, l) }
 
 func (lt *linkTable) markLink(l *link) {
 	if l.mark() {
@@ -201,31 +204,33 @@ func (lt *linkTable) markLink(l *link) {
 	}
 }
 
-func (lt *linkTable) markAllowance(l *link) {
-	if l.allow.mark() {
-		lt.dirty.allowances = append(lt.dirty.allowances, l)
+func (lt *linkTable) markCredit(l *link) {
+	if l.creditRecord.mark() {
+		lt.dirty.credits = append(lt.dirty.credits, l)
 	}
 }
 
 func (lt *linkTable) flushLinks() {
 	d := &lt.dirty
 	for _, l := range d.links {
-		lt.writer.write(&l.object, appendIDKey(lt.writer.keyBuf[:0], lt.writer.group, keyLink, l.id), l.encode)
+		lt.writer.write(&l.persistence, appendIDKey(lt.writer.keyBuf[:0], lt.writer.group, keyLink, l.id), l.encode)
 	}
-	for _, l := range d.allowances {
-		l.allow.gone = l.gone
-		lt.writer.write(&l.allow, appendIDKey(lt.writer.keyBuf[:0], lt.writer.group, keyAllowance, l.id), l.encodeAllowance)
+	for _, l := range d.credits {
+		l.creditRecord.gone = l.gone
+		lt.writer.write(&l.creditRecord, appendIDKey(lt.writer.keyBuf[:0], lt.writer.group, keyAllowance, l.id),
+			l.encodeCredit)
 	}
-	d.links, d.allowances = emptied(d.links), emptied(d.allowances)
+	d.links, d.credits = resetList(d.links), resetList(d.credits)
 }
 
-// lives says that a link can still get something.
-func (lt *linkTable) lives(link uint64) bool {
+// isLive reports whether the link with that ID exists and can still receive messages.
+func (lt *linkTable) isLive(link uint64) bool {
 	l := lt.byID[link]
-	return l != nil && !l.ended && l.ending == 0
+	return l != nil && !l.ended && l.returnRule == 0
 }
 
-// holdingLink finds or makes the link that holds what prepared transactions have of s. It goes with the last of that.
+// holdingLink returns the link that holds the deliveries of s for prepared transactions, and creates it if
+// necessary. It is removed with its last delivery.
 func (lt *linkTable) holdingLink(s *subscription) *link {
 	l := lt.byID[s.id|holdingLinkBit]
 	if l == nil {
@@ -236,15 +241,15 @@ func (lt *linkTable) holdingLink(s *subscription) *link {
 	return l
 }
 
-// awaitSettlement begins a link's time anew.
-func (lt *linkTable) awaitSettlement(l *link) {
+// resetSettleTimer restarts a link's settle-timeout, or stops it if none applies.
+func (lt *linkTable) resetSettleTimer(l *link) {
 	by := lt.policies.settleTimeout(l)
 	if by != 0 {
-		by += lt.cluster.running
+		by += lt.cluster.uptime
 	}
 	if by != l.settleBy {
 		l.settleBy = by
 		lt.unsettled.update(l, false)
-		lt.markAllowance(l)
+		lt.markCredit(l)
 	}
 }

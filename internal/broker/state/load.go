@@ -8,31 +8,30 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// loader builds a machine from its keys, which come in an order in which what others
-// refer to is there.
+// loader builds a machine from its stored records. Keys are sorted so that a record refers only to records that
+// have already been loaded.
 type loader struct {
 	*Machine
-	address  *address                          // of the last message or delivery key
-	awaiting map[command.Incarnation][]*sender // senders of temporary queues whose key is still to come
-	chunk    chunkKey                          // of the last message
+	address  *address                          // of the previous message or delivery key
+	awaiting map[command.Incarnation][]*sender // senders whose temporary address has not been loaded yet
+	chunk    chunkKey                          // of the previous message
 }
 
-// Load rebuilds a machine from its keys, which keys yields in ascending order (all
-// keys with the group's prefix; bodies may be left out: they are never read here,
-// see BodyRange). Key and value are borrowed until the next are yielded. Errors wrap
-// ErrState. The machine keeps all messages in memory.
-func Load(group uint16, keys iter.Seq2[[]byte, []byte]) (*Machine, error) {
-	return LoadPaged(group, keys, Paging{})
+// Load rebuilds a machine from its stored records. records must yield all keys with the group's prefix in
+// ascending order, but may leave out BodyRange. Load does not keep the slices. The machine holds all messages
+// in memory. Errors wrap ErrState.
+func Load(group uint16, records iter.Seq2[[]byte, []byte]) (*Machine, error) {
+	return LoadPaged(group, records, Paging{})
 }
 
-// LoadPaged is Load for a machine that pages messages out, which it already does while it loads. Errors may also wrap
-// ErrPageIn.
-func LoadPaged(group uint16, keys iter.Seq2[[]byte, []byte], paging Paging) (_ *Machine, err error) {
+// LoadPaged is like Load for a machine that pages messages out, which it already does while loading. Errors may
+// also wrap ErrPageIn.
+func LoadPaged(group uint16, records iter.Seq2[[]byte, []byte], paging Paging) (_ *Machine, err error) {
 	defer catchPageFault(&err)
 	ld := &loader{Machine: New(group), awaiting: make(map[command.Incarnation][]*sender)}
 	ld.store.pager.Paging = paging
 	var k, v fields
-	for key, value := range keys {
+	for key, value := range records {
 		if len(key) < 3 || uint16(key[0])<<8|uint16(key[1]) != group {
 			return nil, fmt.Errorf("%w: key %x isn't of group %d", ErrState, key, group)
 		}
@@ -52,8 +51,8 @@ func LoadPaged(group uint16, keys iter.Seq2[[]byte, []byte], paging Paging) (_ *
 	return ld.Machine, ld.Trim()
 }
 
-// stored is an error of another package about a record.
-func stored(err error) error { return fmt.Errorf("%w: %w", ErrState, err) }
+// stateError wraps another package's error about a record in ErrState.
+func stateError(err error) error { return fmt.Errorf("%w: %w", ErrState, err) }
 
 func missing(what string) error {
 	return fmt.Errorf("%w: %s that it refers to isn't there", ErrState, what)
@@ -66,8 +65,8 @@ func (m *loader) record(kind byte, k, v *fields) error {
 	case keyClock:
 		m.clock(v)
 	case keyCluster:
-		m.cluster.id, m.cluster.founded = v.id16(), true
-		m.cluster.history, m.members.lastNode = uint16(v.uint()), command.NodeID(v.uint())
+		m.cluster.id, m.cluster.bootstrapped = v.id16(), true
+		m.cluster.timeline, m.members.lastNode = uint16(v.uint()), command.NodeID(v.uint())
 	case keyNode:
 		m.node(k, v)
 	case keyPart:
@@ -84,7 +83,7 @@ func (m *loader) record(kind byte, k, v *fields) error {
 		m.cluster.skips = append(m.cluster.skips, Skipped{Index: k.be64(), Sum: v.be64()})
 	case keySeed:
 		copy(m.access.userSeed[:], v.take(len(m.access.userSeed)))
-		m.access.guarded = true
+		m.access.requireUser = true
 	case keyUser:
 		return m.user(k, v)
 	case keyPolicy:
@@ -98,7 +97,7 @@ func (m *loader) record(kind byte, k, v *fields) error {
 	case keySession:
 		return m.session(k, v)
 	case keyProgress, keyOutcome:
-		return m.ofSession(kind, k, v)
+		return m.sessionRecord(kind, k, v)
 	case keyStream, keyRefusal, keySender, keyWindow, keyStoredID:
 		return m.sender(kind, k, v)
 	case keyDuplicates, keyDuplicateID:
@@ -108,13 +107,13 @@ func (m *loader) record(kind byte, k, v *fields) error {
 	case keyResults, keyResult:
 		return m.result(kind, k, v)
 	default:
-		return m.ofAddress(kind, k, v)
+		return m.addressRecord(kind, k, v)
 	}
 	return nil
 }
 
-// ofAddress reads a record of an address and of what is there.
-func (m *loader) ofAddress(kind byte, k, v *fields) error {
+// addressRecord loads the record of an address, or of something that belongs to one.
+func (m *loader) addressRecord(kind byte, k, v *fields) error {
 	switch kind {
 	case keyQueue, keyPlace:
 		return m.queueRecord(kind, k, v)
@@ -142,7 +141,7 @@ func (m *loader) ofAddress(kind byte, k, v *fields) error {
 
 func (m *loader) node(k, v *fields) {
 	n := &node{
-		object: object{stored: true}, id: command.NodeID(k.be64()), epoch: command.Epoch(v.uint()), last: v.uint(),
+		persistence: persistence{stored: true}, id: command.NodeID(k.be64()), epoch: command.Epoch(v.uint()), last: v.uint(),
 		nonce: v.id16(), level: uint32(v.uint()),
 	}
 	for range min(v.uint(), keptReports) {
@@ -153,15 +152,15 @@ func (m *loader) node(k, v *fields) {
 }
 
 func (m *loader) clock(v *fields) {
-	m.cluster.civil.now, m.cluster.running, m.dispatcher.handTurn = v.int(), v.int(), v.uint()
+	m.cluster.wall.now, m.cluster.uptime, m.dispatcher.resumeAt = v.int(), v.int(), v.uint()
 	c := &m.totals.counters
 	for _, n := range [...]*uint64{
 		&c.LostPresettled, &c.DeadLettered, &c.Committed, &c.RolledBack, &c.Expired,
-		&c.Resent, &c.ExpiredMessages, &c.Displaced, &c.Duplicates, &c.ForgottenIDs, &m.duplicates.made,
+		&c.Resent, &c.ExpiredMessages, &c.Displaced, &c.Duplicates, &c.ForgottenIDs, &m.duplicates.lastID,
 	} {
 		*n = v.uint()
 	}
-	m.cluster.civil.sets, m.cluster.civil.shift = v.uint(), v.int()
+	m.cluster.wall.sets, m.cluster.wall.shift = v.uint(), v.int()
 	m.loadNext(v)
 	m.writer.digest = v.be64()
 }
@@ -185,7 +184,7 @@ func (m *loader) part(k, v *fields) error {
 
 func (m *loader) conn(k, v *fields) {
 	c := &conn{
-		object: object{stored: true}, id: command.ConnID(k.be64()), node: command.NodeID(v.uint()),
+		persistence: persistence{stored: true}, id: command.ConnID(k.be64()), node: command.NodeID(v.uint()),
 		epoch: command.Epoch(v.uint()), local: v.uint(),
 	}
 	c.client = m.clients.client(clientKey{v.string(), v.string()})
@@ -204,9 +203,9 @@ func (m *loader) conn(k, v *fields) {
 }
 
 func (m *loader) session(k, v *fields) error {
-	s := &session{object: object{stored: true}, id: k.session()}
-	if s.id.History() != m.cluster.history {
-		m.sessions.retired = append(m.sessions.retired, s) // ids rise
+	s := &session{persistence: persistence{stored: true}, id: k.session()}
+	if s.id.History() != m.cluster.timeline {
+		m.sessions.retired = append(m.sessions.retired, s) // stays sorted, because sessions are loaded in order of ID
 	}
 	flags := v.byte()
 	s.rollBackOnLoss, s.token, s.ended = flags&1 != 0, flags&2 != 0, flags&4 != 0
@@ -218,7 +217,7 @@ func (m *loader) session(k, v *fields) error {
 			if s.conn = m.clients.conns[id]; s.conn == nil {
 				return missing("the connection")
 			}
-			s.conn.sessions = append(s.conn.sessions, s) // ids rise
+			s.conn.sessions = append(s.conn.sessions, s) // likewise sorted
 		}
 		until := v.int()
 		m.sessions.addSession(s)
@@ -229,7 +228,7 @@ func (m *loader) session(k, v *fields) error {
 	return nil
 }
 
-func (m *loader) ofSession(kind byte, k, v *fields) error {
+func (m *loader) sessionRecord(kind byte, k, v *fields) error {
 	s := m.sessions.byID[k.session()]
 	if s == nil {
 		return missing("the session")
@@ -258,7 +257,7 @@ func (m *loader) ofSession(kind byte, k, v *fields) error {
 		return fmt.Errorf("%w: reason code %d: written by a newer version", ErrState, r.reason)
 	}
 	s.outcomes = append(s.outcomes, r)
-	m.totals.kept += s.outcomeBytes(&r)
+	m.totals.recordBytes += s.outcomeBytes(&r)
 	return nil
 }
 
@@ -270,7 +269,7 @@ func (m *loader) result(kind byte, k, v *fields) error {
 			return missing("the session")
 		}
 		r := &results{
-			object: object{stored: true}, id: id, session: s, name: v.string(),
+			persistence: persistence{stored: true}, id: id, session: s, name: v.string(),
 			states: make(map[resultKey]command.UnsettledState),
 		}
 		s.results[r.name], m.dispatcher.results[id] = r, r
@@ -281,7 +280,7 @@ func (m *loader) result(kind byte, k, v *fields) error {
 		return missing("the link's list of results")
 	}
 	r.states[resultKey{command.Incarnation(k.be64()), k.be64(), k.be32()}] = command.UnsettledState(v.byte())
-	m.totals.kept += resultCost
+	m.totals.recordBytes += resultCost
 	return nil
 }
 
@@ -290,12 +289,12 @@ func (m *loader) queueRecord(kind byte, k, v *fields) error {
 	if kind == keyQueue {
 		flags := v.byte()
 		a := &address{
-			object: object{stored: true}, inc: inc, dying: flags&1 != 0, topic: flags&2 != 0, name: v.string(),
-			lanes: []uint64{1},
+			persistence: persistence{stored: true}, inc: inc, deleting: flags&1 != 0, topic: flags&2 != 0, name: v.string(),
+			nextSeq: []uint64{1},
 		}
-		a.queue = &subscription{id: uint64(inc), address: a, lanes: []lane{{cursor: 1}}}
-		m.addresses.placeAddress(a)
-		if !a.dying {
+		a.queue = &subscription{id: uint64(inc), address: a, priorities: []priorityState{{cursor: 1}}}
+		m.addresses.registerAddress(a)
+		if !a.deleting {
 			m.addresses.byName[a.name] = a
 		}
 		if flags&8 != 0 {
@@ -310,35 +309,36 @@ func (m *loader) queueRecord(kind byte, k, v *fields) error {
 	if a == nil {
 		return missing("the queue")
 	}
-	a.place.stored = true
-	a.lanes = nil
-	for range min(v.uint(), 1<<(64-laneBits)) {
-		a.lanes = append(a.lanes, uint64(v.byte())<<laneBits|v.uint())
+	a.position.stored = true
+	a.nextSeq = nil
+	for range min(v.uint(), 1<<(64-counterBits)) {
+		a.nextSeq = append(a.nextSeq, uint64(v.byte())<<counterBits|v.uint())
 	}
 	m.position(a.queue, v)
 	return nil
 }
 
-// position reads where a subscription stands.
+// position loads a subscription's cursors.
 func (m *loader) position(s *subscription, v *fields) {
-	if s.dying {
-		s.left = v.uint()
+	if s.deleting {
+		s.remaining = v.uint()
 	} else {
-		s.turn = v.uint()
+		s.lastLink = v.uint()
 	}
 	s.purgeGen = uint32(v.uint())
-	s.lanes = nil
-	for _, next := range s.address.lanes {
+	s.priorities = nil
+	for _, next := range s.address.nextSeq {
 		number := func() uint64 {
 			if n := v.uint(); n != 0 {
-				return n | next&^laneMask
+				return n | next&^counterMask
 			}
 			return 0
 		}
-		s.lanes = append(s.lanes, lane{cursor: number(), from: number(), to: number(), taken: v.uint()})
+		s.priorities = append(s.priorities,
+			priorityState{cursor: number(), purgeFrom: number(), purgeTo: number(), taken: v.uint()})
 	}
 	if len(v.b) > 0 {
-		m.groupsBegun(s, v)
+		m.groupScan(s, v)
 	}
 }
 
@@ -349,8 +349,8 @@ func (m *loader) link(kind byte, k, v *fields) error {
 		if l == nil {
 			return missing("the link")
 		}
-		l.allow.stored = true
-		l.messages, l.bytes, l.handed, l.told = uint32(v.uint()), v.uint(), v.uint(), v.uint()
+		l.creditRecord.stored = true
+		l.credit, l.byteCredit, l.dispatched, l.announced = uint32(v.uint()), v.uint(), v.uint(), v.uint()
 		l.settleBy = v.int()
 		m.links.unsettled.update(l, false)
 		if l.filter != nil {
@@ -364,7 +364,7 @@ func (m *loader) link(kind byte, k, v *fields) error {
 	if a == nil {
 		return missing("the queue")
 	}
-	l := &link{object: object{stored: true}, id: id, sub: a.queue}
+	l := &link{persistence: persistence{stored: true}, id: id, sub: a.queue}
 	if id := v.uint(); id != 0 {
 		if l.sub = m.addresses.subscriptionByID[id]; l.sub == nil {
 			return missing("the subscription")
@@ -373,9 +373,9 @@ func (m *loader) link(kind byte, k, v *fields) error {
 	conn := command.ConnID(v.uint())
 	l.number = uint32(v.uint())
 	flags := v.byte()
-	l.presettled, l.ended, l.charged = flags&1 != 0, flags&2 != 0, flags&4 != 0
+	l.presettled, l.ended, l.failureCounted = flags&1 != 0, flags&2 != 0, flags&4 != 0
 	l.shares = flags&64 != 0
-	l.lost, l.ending = endRule(v.byte()), endRule(v.byte())
+	l.graceRule, l.returnRule = endRule(v.byte()), endRule(v.byte())
 	if conn != 0 {
 		if l.conn = m.clients.conns[conn]; l.conn == nil {
 			return missing("the connection")
@@ -390,7 +390,7 @@ func (m *loader) link(kind byte, k, v *fields) error {
 	if flags&32 != 0 {
 		var err error
 		if l.filter, err = newFilter(v.b); err != nil {
-			return stored(err)
+			return stateError(err)
 		}
 		v.b = nil
 	}
@@ -401,11 +401,11 @@ func (m *loader) link(kind byte, k, v *fields) error {
 	return nil
 }
 
-// complete rebuilds what is derived, once all keys are there.
+// complete rebuilds the state that is not stored, after all records have been loaded.
 func (m *loader) complete() {
 	m.sessions.unlistRetired()
 	for _, w := range m.duplicates.windows[1:] {
-		m.duplicates.orderDuplicates(w)
+		m.duplicates.reindex(w)
 	}
 	for _, l := range m.links.bySlot {
 		if l == nil {
@@ -415,51 +415,51 @@ func (m *loader) complete() {
 		if l.ready() {
 			insertLink(&l.sub.ready, l)
 		}
-		if l.ending != 0 {
+		if l.returnRule != 0 {
 			l.sub.returning++
-			insertLink(&m.links.ending, l)
+			insertLink(&m.links.returning, l)
 		}
 	}
 	for _, a := range m.addresses.bySlot {
 		if a == nil {
 			continue
 		}
-		m.addresses.holdSenders(a)
-		m.began(a.queue)
+		m.addresses.throttleIfFull(a)
+		m.rebuildSubscription(a.queue)
 		if a.topic {
 			m.countPending(a)
 		}
 	}
 	for _, s := range m.addresses.subscriptions {
 		if s != nil {
-			m.began(s)
+			m.rebuildSubscription(s)
 		}
 	}
-	left := m.addresses.touched[:0]
-	for _, s := range m.addresses.touched {
-		if s.touched = m.dispatcher.canHandOut(s); s.touched {
+	left := m.addresses.toDispatch[:0]
+	for _, s := range m.addresses.toDispatch {
+		if s.needsDispatch = m.dispatcher.canDispatch(s); s.needsDispatch {
 			left = append(left, s)
 		}
 	}
-	m.addresses.touched = left
-	m.forgetMarks()
-	m.members.reckonRoom()
+	m.addresses.toDispatch = left
+	m.clearDirty()
+	m.members.updateCapacity()
 }
 
-// began finds what a subscription was about.
-func (m *loader) began(s *subscription) {
-	m.shelved(s)
-	m.scanned(s)
-	m.addresses.touch(s)
-	if s.slot != 0 && s.address.dying {
-		return // its topic's job
+// rebuildSubscription rebuilds a subscription's indexes, and queues its dispatch and any unfinished job.
+func (m *loader) rebuildSubscription(s *subscription) {
+	m.rebuildGroupIndex(s)
+	m.rebuildMatches(s)
+	m.addresses.requestDispatch(s)
+	if s.slot != 0 && s.address.deleting {
+		return // the topic's deletion job covers it
 	}
-	if s.over() || s.purging() || len(s.doomed) > 0 {
-		m.addresses.work(s)
+	if s.unreachable() || s.purging() || len(s.purgedReturns) > 0 {
+		m.addresses.startCleanup(s)
 	}
 }
 
-// sortDeliveries brings a link's list into the order of hand-out.
+// sortDeliveries restores the order in which a link's deliveries were dispatched.
 func (m *loader) sortDeliveries(l *link) {
 	list := make([]uint32, 0, l.held)
 	for di := l.first; di != 0; di = m.store.deliveries.at(di).next {
@@ -474,8 +474,8 @@ func (m *loader) sortDeliveries(l *link) {
 	}
 }
 
-// forgetMarks undoes what loading has marked as to be written.
-func (m *loader) forgetMarks() {
+// clearDirty discards the pending writes that loading has caused, since all of that is already on disk.
+func (m *loader) clearDirty() {
 	for _, s := range m.sessions.dirty.sessions {
 		s.marked = false
 	}

@@ -2,16 +2,16 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// groupsBegun reads how far a subscription with groups has looked.
-func (m *loader) groupsBegun(s *subscription, v *fields) {
+// groupScan loads the scan position of a subscription that has message groups.
+func (m *loader) groupScan(s *subscription, v *fields) {
 	gs := newGroups()
-	s.groups, gs.last = gs, v.uint()
-	for _, next := range s.address.lanes {
-		gs.scan = append(gs.scan, v.uint()|next&^laneMask)
+	s.groups, gs.lastAssignment = gs, v.uint()
+	for _, next := range s.address.nextSeq {
+		gs.scan = append(gs.scan, v.uint()|next&^counterMask)
 	}
 }
 
-// groupRecord reads who has a group.
+// groupRecord loads the owner of a message group.
 func (m *loader) groupRecord(k, v *fields) error {
 	id := k.be64()
 	s := m.addresses.subscriptionByID[id]
@@ -21,21 +21,21 @@ func (m *loader) groupRecord(k, v *fields) error {
 	if s == nil || s.groups == nil {
 		return missing("the subscription")
 	}
-	g := &group{id: k.be32(), stored: true, link: v.uint(), since: v.uint()}
+	g := &group{id: k.be32(), stored: true, owner: v.uint(), assignment: v.uint()}
 	g.closed = v.byte()&1 != 0
-	s.groups.of[g.id] = g
-	s.groups.known.update(g, false)
+	s.groups.byID[g.id] = g
+	s.groups.byAge.update(g, false)
 	m.totals.groupsKnown++
-	if l := m.links.byID[g.link]; l != nil {
+	if l := m.links.byID[g.owner]; l != nil {
 		l.groupsOwned++
 	}
 	return nil
 }
 
-// heldOf counts a delivery that a link holds in its message's group.
-func (m *loader) heldOf(s *subscription, mi uint32) error {
+// countHeld counts a held delivery in its message's group.
+func (m *loader) countHeld(s *subscription, mi uint32) error {
 	if s.groups != nil {
-		if g := s.groups.of[m.store.groupCode(mi)>>1]; g != nil {
+		if g := s.groups.byID[m.store.groupCode(mi)>>1]; g != nil {
 			g.held++
 			return nil
 		}
@@ -43,20 +43,20 @@ func (m *loader) heldOf(s *subscription, mi uint32) error {
 	return missing("the group")
 }
 
-// shelved lays on their shelves what came back, and what waits where the subscription has looked.
-func (m *loader) shelved(s *subscription) {
+// rebuildGroupIndex indexes the returned messages, and the waiting messages before the scan position.
+func (m *loader) rebuildGroupIndex(s *subscription) {
 	gs := s.groups
 	if gs == nil {
 		return
 	}
 	for _, seq := range s.returned {
-		m.backlog.sortIn(s, seq, m.store.groupCode(m.store.find(s.address, seq)))
+		m.backlog.indexMessage(s, seq, m.store.groupCode(m.store.find(s.address, seq)))
 	}
-	for at := range s.lanes {
-		for seq := s.lanes[at].cursor; seq < gs.scan[at]; seq++ {
+	for at := range s.priorities {
+		for seq := s.priorities[at].cursor; seq < gs.scan[at]; seq++ {
 			m.trimBefore(s.address, seq)
-			if mi := m.backlog.idle(s, seq); mi != 0 && m.store.deliveryOf(s, mi) == 0 {
-				m.backlog.sortIn(s, seq, m.store.groupCode(mi))
+			if mi := m.backlog.findWaiting(s, seq); mi != 0 && m.store.deliveryOf(s, mi) == 0 {
+				m.backlog.indexMessage(s, seq, m.store.groupCode(mi))
 			}
 		}
 	}

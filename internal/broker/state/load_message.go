@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// of is the address of a message's key.
-func (m *loader) of(k *fields) *address {
+// addressOf reads an incarnation from a key and returns that address, or nil.
+func (m *loader) addressOf(k *fields) *address {
 	inc := command.Incarnation(k.be64())
 	if m.address == nil || m.address.inc != inc {
 		m.address = m.addresses.byInc[inc]
@@ -17,7 +17,7 @@ func (m *loader) of(k *fields) *address {
 }
 
 func (m *loader) message(kind byte, k, v *fields) error {
-	a := m.of(k)
+	a := m.addressOf(k)
 	if a == nil {
 		return missing("the queue")
 	}
@@ -26,7 +26,7 @@ func (m *loader) message(kind byte, k, v *fields) error {
 	if kind == keyMessage {
 		r := v.messageRecord()
 		mi := m.store.putMessage(a, seq, r.size)
-		m.store.messages.at(mi).birth = r.birth.or(m.cluster.second())
+		m.store.messages.at(mi).arrival = r.arrival.or(m.cluster.second())
 		if m.store.restore(mi, &r, v.b); r.payer != "" {
 			m.access.accounts.charge(m.access.accounts.of(r.payer), a, mi, r.size&sizeMask)
 		}
@@ -42,7 +42,7 @@ func (m *loader) message(kind byte, k, v *fields) error {
 		m.store.restoreOverlay(mi, v.b)
 	} else {
 		m.store.messages.at(mi).size |= flagMoved
-		m.store.keepOrigin(mi, v.origin())
+		m.store.setBodyRef(mi, v.origin())
 	}
 	m.store.weigh(mi)
 	return nil
@@ -57,7 +57,7 @@ func (m *loader) trimBefore(a *address, seq uint64) {
 }
 
 func (m *loader) delivery(k, v *fields) error {
-	a := m.of(k)
+	a := m.addressOf(k)
 	if a == nil {
 		return missing("the queue")
 	}
@@ -75,21 +75,21 @@ func (m *loader) delivery(k, v *fields) error {
 	d := m.store.deliveries.at(di)
 	id := v.uint()
 	link := m.links.byID[id]
-	if id != 0 && link == nil && !s.over() {
+	if id != 0 && link == nil && !s.unreachable() {
 		return missing("the link")
 	}
-	d.order, d.told, d.attempt, d.count, d.failures = v.uint(), v.uint(), uint32(v.uint()), uint32(v.uint()),
+	d.order, d.announced, d.attempt, d.count, d.failures = v.uint(), v.uint(), uint32(v.uint()), uint32(v.uint()),
 		uint32(v.uint())
 	d.gen = uint32(v.uint())
 	flags := v.byte()
-	if d.flags = flags&deliveryKept | deliveryStored; flags&storedBackoff != 0 {
-		m.store.backoffs[di] = m.store.addTimer(expiry{at: v.int(), message: mi, delivery: di})
+	if d.flags = flags&storedFlags | deliveryStored; flags&storedBackoff != 0 {
+		m.store.backoffs[di] = m.store.addTimer(messageTimer{at: v.int(), message: mi, delivery: di})
 	}
 	m.countDelivery(s, d)
 	if d.flags&deliverySkipped != 0 {
-		s.address.marks++
+		s.address.skipMarkers++
 	}
-	if d.flags&deliveryDelayed != 0 && d.gen == s.purgeGen && !s.over() {
+	if d.flags&deliveryDelayed != 0 && d.gen == s.purgeGen && !s.unreachable() {
 		s.delayed++
 		m.backlog.noteIdle(s, m.store.messages.at(mi).seq)
 	}
@@ -102,16 +102,16 @@ func (m *loader) delivery(k, v *fields) error {
 		m.store.excluded[di] = e
 	}
 	if len(v.b) > 0 {
-		m.store.keepOverlay(m.store.remarks, di, slices.Clone(v.b))
+		m.store.keepOverlay(m.store.subOverlays, di, slices.Clone(v.b))
 	}
 	return m.placeDelivery(s, di, link)
 }
 
-// placeDelivery puts a loaded delivery where it was: with its link, or among the returned ones.
+// placeDelivery adds a loaded delivery to its link, or to the returned messages.
 func (m *loader) placeDelivery(s *subscription, di uint32, link *link) error {
 	d := m.store.deliveries.at(di)
 	switch {
-	case s.over():
+	case s.unreachable():
 	case d.flags&deliverySkipped != 0:
 	case d.flags&deliveryDelayed != 0:
 	case link != nil:
@@ -119,33 +119,33 @@ func (m *loader) placeDelivery(s *subscription, di uint32, link *link) error {
 		s.inFlight++
 		s.heldBytes += uint64(m.store.messages.at(d.message).size & sizeMask)
 		if d.flags&deliveryGrouped != 0 {
-			return m.heldOf(s, d.message)
+			return m.countHeld(s, d.message)
 		}
 	default:
-		m.gaveBack(s, di)
+		m.restoreReturned(s, di)
 	}
 	return nil
 }
 
-// gaveBack puts a given-back delivery where it was.
-func (m *loader) gaveBack(s *subscription, di uint32) {
+// restoreReturned adds a loaded delivery to the purged, restricted or returned messages of s.
+func (m *loader) restoreReturned(s *subscription, di uint32) {
 	d := m.store.deliveries.at(di)
 	seq := m.store.messages.at(d.message).seq
 	if d.gen != s.purgeGen {
-		at, found := slices.BinarySearchFunc(s.doomed, d.gen, func(x doomedHeap, gen uint32) int {
-			return cmp.Compare(x.gen-s.purgeGen, gen-s.purgeGen) // the oldest first, also behind the highest number
+		at, found := slices.BinarySearchFunc(s.purgedReturns, d.gen, func(x purgedHeap, gen uint32) int {
+			return cmp.Compare(x.gen-s.purgeGen, gen-s.purgeGen) // oldest first, even if the generation has wrapped around
 		})
 		if !found {
-			s.doomed = slices.Insert(s.doomed, at, doomedHeap{gen: d.gen})
+			s.purgedReturns = slices.Insert(s.purgedReturns, at, purgedHeap{gen: d.gen})
 		}
-		s.doomed[at].numbers.push(seq)
+		s.purgedReturns[at].numbers.push(seq)
 		return
 	}
-	if wish, ok := m.store.excluded[di]; ok {
-		at, _ := slices.BinarySearchFunc(s.picky, seq, pickyMessage.compare)
-		s.picky = slices.Insert(s.picky, at, pickyMessage{seq, wish})
+	if excluded, ok := m.store.excluded[di]; ok {
+		at, _ := slices.BinarySearchFunc(s.restricted, seq, restrictedMessage.compare)
+		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, excluded})
 		return
 	}
 	s.returned.push(seq)
-	s.count++
+	s.numReturned++
 }

@@ -3,7 +3,7 @@ package state
 import "github.com/oncemq/oncemq/internal/broker/command"
 
 func (m *loader) senderLink(id command.ConnID, k, v *fields) error {
-	s := &sender{object: object{stored: true}, conn: m.clients.conns[id], number: k.be32()}
+	s := &sender{persistence: persistence{stored: true}, conn: m.clients.conns[id], number: k.be32()}
 	stream, inc := v.uint(), command.Incarnation(v.uint())
 	if stream != 0 {
 		s.stream = m.senders.streams[stream]
@@ -19,13 +19,13 @@ func (m *loader) senderLink(id command.ConnID, k, v *fields) error {
 }
 
 func (m *loader) temporary(a *address, v *fields) error {
-	id, maker, until := command.ConnID(v.uint()), uint32(v.uint()), command.Lifetime(v.byte())
+	id, creatorLink, until := command.ConnID(v.uint()), uint32(v.uint()), command.Lifetime(v.byte())
 	if owner := m.clients.conns[id]; owner != nil {
-		a.own(owner, maker, until)
+		a.own(owner, creatorLink, until)
 	} else if id == 0 {
-		a.temporary = &temporary{maker: maker, until: until}
+		a.temporary = &temporary{creatorLink: creatorLink, lifetime: until}
 		if command.IsNamedTemporary(a.name) {
-			m.addresses.absences.add(a, processKey{clientKey{v.string(), v.string()}, v.id16()}, v.int())
+			m.addresses.absent.add(a, processKey{clientKey{v.string(), v.string()}, v.id16()}, v.int())
 		}
 	} else {
 		return missing("the connection")

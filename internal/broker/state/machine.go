@@ -7,10 +7,10 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Machine is the replicated state of one group. It isn't safe for concurrent use: one goroutine owns it.
+// Machine is the replicated state of one Raft group. It is not safe for concurrent use.
 //
-// Its data is in its parts, which the package documentation describes. A part may use only parts that are listed
-// before it here.
+// Its data is in its components, which the package documentation describes. A component may use only those that
+// are listed before it here.
 type Machine struct {
 	writer  *writer
 	entry   *entry
@@ -41,43 +41,45 @@ type Machine struct {
 	meter        *memoryMeter
 
 	next    nextState
-	plan    plan            // from check to change
-	decoder command.Decoder // of records
-	inner   command.Decoder // of commands that came in parts
+	plan    plan            // passed from a command's check step to its change step
+	decoder command.Decoder // for the commands of a record
+	inner   command.Decoder // for commands that arrived in parts
 }
 
-// Next is when the machine wants the next entry.
+// Next returns when the machine needs its next entry, even if no command arrives.
 func (m *Machine) Next() Due {
 	return Due{
-		Running: min(m.sessions.grace.next(), m.links.unsettled.next(), m.addresses.absences.due.next()),
-		Civil: min(m.cluster.civil.due(min(m.sessions.retain.next(), m.senders.lost.next(), m.branches.retained.next(),
+		Running: min(m.sessions.grace.next(), m.links.unsettled.next(), m.addresses.absent.due.next()),
+		Civil: min(m.cluster.wall.fromSteady(min(m.sessions.retain.next(), m.senders.lost.next(), m.branches.retained.next(),
 			m.duplicates.due.next())), m.store.nextExpiry()),
-		Job: len(m.sessions.retired) > 0 || m.Jobs() > 0 || len(m.addresses.touched) > 0 || m.duplicates.crowded(),
+		Job: len(m.sessions.retired) > 0 || m.Jobs() > 0 || len(m.addresses.toDispatch) > 0 || m.duplicates.overBudget(),
 	}
 }
 
-// Owes says that messages which wait may still go to links with an allowance, in later entries.
-func (m *Machine) Owes() bool { return len(m.addresses.touched) > 0 || len(m.links.ending) > 0 }
+// DispatchPending reports whether later entries may still deliver messages that are already waiting to links
+// that already have credit.
+func (m *Machine) Owes() bool { return len(m.addresses.toDispatch) > 0 || len(m.links.returning) > 0 }
 
-// Jobs counts what goes on in later entries [4.2]: returns of ended links, purges, deletions and sweeps.
+// Jobs counts the work that continues in later entries: returns from ended links, purges, deletions and sweeps.
 func (m *Machine) Jobs() int {
-	return len(m.links.ending) + len(m.addresses.working) + len(m.jobs.sweeps)
+	return len(m.links.returning) + len(m.addresses.cleanups) + len(m.jobs.sweeps)
 }
 
-// Digest is the running hash over all changes up to the last entry applied [7.2].
+// Digest returns the running hash of all changes up to the last applied entry. It is equal on all nodes at the
+// same index.
 func (m *Machine) Digest() uint64 { return m.writer.digest }
 
-// Cluster is the cluster's identity and history; ok is false before ClusterInit.
-func (m *Machine) Cluster() (id [16]byte, history uint16, ok bool) {
-	return m.cluster.id, m.cluster.history, m.cluster.founded
+// Cluster returns the cluster's ID and timeline. ok is false before ClusterInit.
+func (m *Machine) Cluster() (id [16]byte, timeline uint16, ok bool) {
+	return m.cluster.id, m.cluster.timeline, m.cluster.bootstrapped
 }
 
-// Times are the stamps of the last entry, in ms: civil since 1970, running since the
-// cluster began. The next leader's stamps must not be lower.
-func (m *Machine) Times() (civil, running int64) { return m.cluster.civil.now, m.cluster.running }
+// Times returns the two clocks as of the last entry, in ms: wall-clock time since 1970, and cluster uptime. The
+// next leader must not put lower times in its entries.
+func (m *Machine) Times() (wall, uptime int64) { return m.cluster.wall.now, m.cluster.uptime }
 
-// Epoch is the node's present epoch and the number that its next record must have.
-// Zero epoch: the node has none now.
+// Epoch returns a node's current epoch, and the number that its next record must have. Both are 0 if the node
+// has no epoch.
 func (m *Machine) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
 	n := m.members.nodes[id]
 	if n == nil || n.epoch == 0 {
@@ -86,12 +88,12 @@ func (m *Machine) Epoch(id command.NodeID) (epoch command.Epoch, next uint64) {
 	return n.epoch, n.last + 1
 }
 
-// Nodes lists the nodes that have an epoch now, ascending.
+// Nodes returns the nodes that currently have an epoch, in ascending order.
 func (m *Machine) Nodes() []command.NodeID {
 	return m.members.liveNodes()
 }
 
-// Queue is the queue of that name.
+// Queue describes the queue or topic with that name.
 func (m *Machine) Queue(name string) (QueueInfo, bool) {
 	a := m.addresses.byName[name]
 	if a == nil {
@@ -100,7 +102,7 @@ func (m *Machine) Queue(name string) (QueueInfo, bool) {
 	return a.info(), true
 }
 
-// Queues lists all queues by name.
+// Queues describes all queues and topics, sorted by name.
 func (m *Machine) Queues() []QueueInfo {
 	all := make([]QueueInfo, 0, len(m.addresses.byName))
 	for _, name := range sortedKeys(m.addresses.byName) {
@@ -109,7 +111,7 @@ func (m *Machine) Queues() []QueueInfo {
 	return all
 }
 
-// Connections lists the live connections by id.
+// Connections describes the open connections, sorted by ID.
 func (m *Machine) Connections() []ConnInfo {
 	all := make([]ConnInfo, 0, len(m.clients.conns))
 	for _, id := range sortedKeys(m.clients.conns) {
@@ -118,18 +120,19 @@ func (m *Machine) Connections() []ConnInfo {
 	return all
 }
 
-// Sessions counts sessions and tokens, ended ones that are still retained included.
+// Sessions counts the sessions and transaction tokens, including ended ones that are still retained.
 func (m *Machine) Sessions() int { return len(m.sessions.byID) }
 
-// Counters are the machine's sums.
+// Counters returns the cluster-wide counters.
 func (m *Machine) Counters() Counters { return m.totals.counters }
 
-// ordered is what keys of the machine's maps are made of.
+// ordered lists the key types that sortedKeys accepts.
 type ordered interface {
 	~uint16 | ~uint32 | ~uint64 | ~string
 }
 
-// sortedKeys is the one way in which this package walks over a map [4.3].
+// sortedKeys returns a map's keys in ascending order. This package never ranges over a map directly, because
+// the random order would make replicas diverge.
 func sortedKeys[K ordered, V any](in map[K]V) []K {
 	keys := make([]K, 0, len(in))
 	for k := range in {

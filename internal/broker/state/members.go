@@ -19,12 +19,13 @@ type membership struct {
 	sessions *sessionTable
 
 	byID          map[command.NodeID]*member
-	lastNode      command.NodeID // the highest id ever given
+	lastNode      command.NodeID // the highest node ID ever assigned
 	nodes         map[command.NodeID]*node
-	nodeIDs       []command.NodeID // the keys of nodes, ascending: every entry looks at them
+	nodeIDs       []command.NodeID // sorted keys of nodes, cached because every entry needs them
 	tokens        map[string]*joinToken
 	configuration Configuration // as of the last entry
-	// revision counts changes of members and configuration in memory, so that a reader sees whether there were any.
+	// revision counts the changes to members and configuration, so that readers can detect them. It is not
+	// stored.
 	revision uint64
 
 	dirty dirtyMembers
@@ -32,7 +33,7 @@ type membership struct {
 
 // dirtyMembers lists what the current entry has changed in membership, for flush to write.
 type dirtyMembers struct {
-	cluster       bool // the key with the cluster's identity and lastNode
+	cluster       bool // the record of the cluster's identity and lastNode
 	configuration bool
 	members       []*member
 	tokens        []*joinToken
@@ -41,13 +42,13 @@ type dirtyMembers struct {
 }
 
 const (
-	// maxMembers bounds the members of a cluster, those that are leaving included.
+	// maxMembers limits the members of a cluster, including those that are leaving.
 	maxMembers = 9
-	// maxStaying bounds the members that are not leaving. The rest of maxMembers is kept for replacements.
+	// maxStaying limits the members that are not leaving. The rest of maxMembers is reserved for replacements.
 	maxStaying = 6
 )
 
-// MaxVoters is the largest number of voters that a cluster grows to at a feature level.
+// MaxVoters returns the largest number of voters that a cluster grows to at a feature level.
 func MaxVoters(level uint32) int {
 	if level >= command.Level3 {
 		return 5
@@ -55,49 +56,50 @@ func MaxVoters(level uint32) int {
 	return 3
 }
 
-// VotersAmong is how many of that many members vote: the largest odd number up to limit. An even number of voters
-// would need a larger majority without surviving more failures.
+// VotersAmong returns how many of that many members vote: the largest odd number up to limit. An even number of
+// voters would need a larger majority without surviving more failures.
 func VotersAmong(members, limit int) int { return (max(min(members, limit), 1) - 1) | 1 }
 
-// member is a node that belongs to the cluster, from MemberAdd (or ClusterInit) until raft's configuration is
-// without it.
+// member is a node that belongs to the cluster, from MemberAdd or ClusterInit until it has left the Raft
+// configuration.
 type member struct {
-	object
+	persistence
 	id        command.NodeID
-	leaving   bool // the leader is to take it out of raft's configuration
+	leaving   bool // the leader must remove it from the Raft configuration
 	added     int64
 	name      string
 	addresses command.Addresses
-	key       [32]byte // SHA-256 of its public key; zeros where it came without one
-	token     [32]byte // that it joined with; zeros for a founder
+	key       [32]byte // SHA-256 of its public key; zero if it joined without one
+	token     [32]byte // hash of its join token; zero for a bootstrap node
 }
 
-// MemberInfo is a member as the other nodes and admin see it.
+// MemberInfo describes a member to other nodes and to the admin API.
 type MemberInfo struct {
 	ID   command.NodeID
 	Name string
-	// Addresses are those of the node's last life.
+	// Addresses are those that the node announced most recently.
 	Addresses command.Addresses
-	// Leaving says that it is to be taken out of the cluster, and will be as soon as that is safe [8.8].
+	// Leaving is true if the member will be removed from the cluster as soon as that is safe.
 	Leaving bool
-	// Role is what it is in raft's configuration now.
+	// Role is its current role in the Raft configuration.
 	Role Role
-	// Level is the feature level of its last life, 0 where it had none.
+	// Level is the highest feature level that its binary knew when it last started, or 0 if it has never been
+	// up.
 	Level uint32
-	// Up says that it has an epoch.
+	// Up is true if it currently has an epoch.
 	Up bool
-	// Added is the civil time in ms at which it became a member.
+	// Added is the wall-clock time at which it became a member, in ms.
 	Added int64
-	// Key is the SHA-256 of the public key that it joined with, zeros for none.
+	// Key is the SHA-256 of the public key that it joined with, or zero.
 	Key [32]byte
 }
 
-// Members lists all members by id.
+// Members returns all members, sorted by ID.
 func (m *Machine) Members() []MemberInfo {
 	return m.members.memberInfos()
 }
 
-// memberInfos lists all members by id.
+// memberInfos implements Machine.Members.
 func (mb *membership) memberInfos() []MemberInfo {
 	all := make([]MemberInfo, 0, len(mb.byID))
 	for _, id := range sortedKeys(mb.byID) {
@@ -106,7 +108,7 @@ func (mb *membership) memberInfos() []MemberInfo {
 	return all
 }
 
-// Member is the member of that id.
+// Member returns the member with that ID.
 func (m *Machine) Member(id command.NodeID) (MemberInfo, bool) {
 	x := m.members.byID[id]
 	if x == nil {
@@ -126,21 +128,21 @@ func (mb *membership) memberInfo(x *member) MemberInfo {
 	return info
 }
 
-// MembersRevision is another number whenever a member or the configuration has changed since; never 0. It isn't the
-// same on two nodes.
+// MembersRevision returns a number that changes whenever a member or the Raft configuration does. It is never
+// 0, and cannot be compared between nodes.
 func (m *Machine) MembersRevision() uint64 { return m.members.revision }
 
-// LastNode is the highest node id ever given; the next one is above it [8.2].
+// LastNode returns the highest node ID ever assigned. IDs are never reused.
 func (m *Machine) LastNode() command.NodeID { return m.members.lastNode }
 
-// Removed says that a node was a member and never will be again.
+// Removed reports whether id belongs to a former member, which can never return.
 func (m *Machine) Removed(id command.NodeID) bool {
-	return m.cluster.founded && id <= m.members.lastNode && m.members.byID[id] == nil
+	return m.cluster.bootstrapped && id <= m.members.lastNode && m.members.byID[id] == nil
 }
 
-// foundMembers makes the voters of a new history the only members; those that were members before keep what is known of
-// them. Tokens of before are worth nothing.
-func (mb *membership) foundMembers(voters []command.NodeID) {
+// resetMembers makes the voters of a new timeline the only members. Those that were already members keep their
+// names, addresses and keys. All join tokens are deleted.
+func (mb *membership) resetMembers(voters []command.NodeID) {
 	for _, id := range sortedKeys(mb.byID) {
 		x := mb.byID[id]
 		if !slices.Contains(voters, id) {
@@ -164,20 +166,20 @@ func (mb *membership) foundMembers(voters []command.NodeID) {
 func defaultName(id command.NodeID) string { return fmt.Sprintf("node-%d", id) }
 
 func (mb *membership) addMember(x *member) {
-	x.added = mb.cluster.civil.now
+	x.added = mb.cluster.wall.now
 	mb.byID[x.id] = x
 	mb.lastNode = max(mb.lastNode, x.id)
 	mb.dirty.cluster = true
 	mb.markMember(x)
 }
 
-// outside says that a member is to leave and that raft's configuration is without it.
-func (mb *membership) outside(x *member) bool {
+// hasLeft reports whether x is leaving and is no longer in the Raft configuration.
+func (mb *membership) hasLeft(x *member) bool {
 	return x != nil && x.leaving && mb.configuration.Role(x.id) == RoleNone
 }
 
-// silence ends a member's epoch, and its connections with it.
-func (mb *membership) silence(x *member) {
+// markDown ends a member's epoch, and with it its connections.
+func (mb *membership) markDown(x *member) {
 	if n := mb.nodes[x.id]; n != nil && n.epoch != 0 {
 		epoch := n.epoch
 		mb.endEpoch(n)
@@ -187,9 +189,9 @@ func (mb *membership) silence(x *member) {
 	}
 }
 
-// dropMember forgets a member that raft's configuration is without: its epoch and its connections end with it.
+// dropMember removes a member that is not in the Raft configuration, and ends its epoch and its connections.
 func (mb *membership) dropMember(x *member) {
-	mb.silence(x)
+	mb.markDown(x)
 	if n := mb.nodes[x.id]; n != nil {
 		mb.setNode(n.id, nil)
 		n.gone = true
@@ -200,8 +202,9 @@ func (mb *membership) dropMember(x *member) {
 	mb.markMember(x)
 }
 
-// announced takes what a member says of itself. A name that another one has isn't taken: people tell nodes by it.
-func (mb *membership) announced(x *member, a *command.Announcement) {
+// applyAnnouncement stores the name and addresses that a member has announced. It ignores a name that another
+// member has, because operators identify nodes by name.
+func (mb *membership) applyAnnouncement(x *member, a *command.Announcement) {
 	name := x.name
 	if a.Name != "" && validMemberName(a.Name) && !mb.nameTaken(a.Name, x) {
 		name = a.Name
@@ -217,7 +220,7 @@ func (mb *membership) announced(x *member, a *command.Announcement) {
 	mb.markMember(x)
 }
 
-// nameTaken says whether a member other than x that isn't leaving has that name.
+// nameTaken reports whether a member that is not leaving, other than x, has that name.
 func (mb *membership) nameTaken(name string, x *member) bool {
 	for _, id := range sortedKeys(mb.byID) {
 		if o := mb.byID[id]; o != x && o.name == name && !o.leaving {
@@ -227,7 +230,7 @@ func (mb *membership) nameTaken(name string, x *member) bool {
 	return false
 }
 
-// validMemberName says whether a member may have that name: it stands in commands, logs and file names.
+// validMemberName reports whether name is safe to use in command lines, logs and file names.
 func validMemberName(name string) bool {
 	if len(name) > command.MaxMemberName || !utf8.ValidString(name) {
 		return false
@@ -240,7 +243,7 @@ func validMemberName(name string) bool {
 	return true
 }
 
-// joined is the member that has joined with that token and key before, or nil.
+// joined returns the member that has already joined with the same token and key, or nil.
 func (mb *membership) joined(c *command.MemberAdd) *member {
 	for _, id := range sortedKeys(mb.byID) {
 		if x := mb.byID[id]; x.token == c.Token && x.key == c.Key && x.key != [32]byte{} {
@@ -262,12 +265,12 @@ func (mb *membership) checkMemberAdd(c *command.MemberAdd, p *plan) checkResult 
 		}
 	}
 	switch {
-	case !mb.cluster.founded || c.Key == [32]byte{}:
+	case !mb.cluster.bootstrapped || c.Key == [32]byte{}:
 		return p.refuse(refusal(command.CondNotAllowed, "a joining node needs a key"))
 	case t == nil || t.used:
 		return p.refuse(refusal(command.CondUnauthorized,
 			`this token is unknown or was used; create another with "oncemq cluster token"`))
-	case t.expires <= mb.cluster.civil.now:
+	case t.expires <= mb.cluster.wall.now:
 		return p.refuse(refusal(command.CondUnauthorized,
 			`this token has expired; create another with "oncemq cluster token"`))
 	case !validMemberName(c.Name):
@@ -306,19 +309,19 @@ func (mb *membership) changeMemberAdd(c *command.MemberAdd) {
 	e.Request, e.Number, e.Existed = c.Request, uint64(x.id), existed
 }
 
-// checkMemberRemove refuses to leave two voters, unless another member can take the third vote [8.8]. Four may stay:
-// the leader then makes one of them a learner.
+// checkMemberRemove refuses to leave exactly two voters, unless another member can become the third. Four may
+// remain, because the leader then makes one of them a learner.
 func (mb *membership) checkMemberRemove(c *command.MemberRemove, p *plan) checkResult {
-	goes := make(map[command.NodeID]bool, len(c.Nodes))
+	removed := make(map[command.NodeID]bool, len(c.Nodes))
 	for _, id := range c.Nodes {
 		if mb.byID[id] == nil && id > mb.lastNode {
 			return p.refuse(refusal(command.CondNotFound, "node %d is not a member of this cluster", id))
 		}
-		goes[id] = true
+		removed[id] = true
 	}
 	staying, voters := 0, 0
 	for _, id := range sortedKeys(mb.byID) {
-		if mb.byID[id].leaving || goes[id] {
+		if mb.byID[id].leaving || removed[id] {
 			continue
 		}
 		staying++
@@ -347,7 +350,7 @@ func (mb *membership) changeMemberRemove(c *command.MemberRemove) {
 			continue
 		}
 		if mb.configuration.Role(id) == RoleNone {
-			mb.dropMember(x) // raft has never heard of it
+			mb.dropMember(x) // Raft does not know it, so there is nothing to wait for
 			continue
 		}
 		x.leaving = true
@@ -380,22 +383,23 @@ func (mb *membership) flushMembers() {
 	}
 	d.configuration = false
 	for _, x := range d.members {
-		mb.writer.write(&x.object, appendIDKey(mb.writer.keyBuf[:0], mb.writer.group, keyMember, uint64(x.id)), x.encode)
+		mb.writer.write(&x.persistence, appendIDKey(mb.writer.keyBuf[:0], mb.writer.group, keyMember, uint64(x.id)), x.encode)
 	}
 	for _, t := range d.tokens {
-		mb.writer.write(&t.object, append(appendKey(mb.writer.keyBuf[:0], mb.writer.group, keyToken), t.hash[:]...), t.encode)
+		mb.writer.write(&t.persistence, append(appendKey(mb.writer.keyBuf[:0], mb.writer.group, keyToken), t.hash[:]...),
+			t.encode)
 	}
-	d.members, d.tokens = emptied(d.members), emptied(d.tokens)
+	d.members, d.tokens = resetList(d.members), resetList(d.tokens)
 }
 
 func (m *loader) member(k, v *fields) error {
 	x := &member{
-		object: object{stored: true}, id: command.NodeID(k.be64()), leaving: v.byte()&1 != 0, added: v.int(),
+		persistence: persistence{stored: true}, id: command.NodeID(k.be64()), leaving: v.byte()&1 != 0, added: v.int(),
 		name: v.string(),
 	}
 	var err error
 	if x.addresses, v.b, err = command.DecodeAddresses(v.b); err != nil {
-		return stored(err)
+		return stateError(err)
 	}
 	copy(x.key[:], v.take(len(x.key)))
 	copy(x.token[:], v.take(len(x.token)))

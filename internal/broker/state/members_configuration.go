@@ -7,42 +7,43 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Configuration is who replicates the log as of an entry: raft's configuration. It is part of the state, so that it is
-// on disk in the batch of the entry that made it. All lists ascend and are never changed in place.
+// Configuration is the Raft configuration as of one entry. It is part of the state so that it reaches the disk
+// atomically with the entry that changed it. All lists are in ascending order, and are never modified in place.
 type Configuration struct {
-	// Voters are those whose majority commits.
+	// Voters are the nodes whose majority commits an entry.
 	Voters []command.NodeID
-	// Outgoing are the voters of before while a joint change is under way, whose majority is needed too; else empty.
+	// Outgoing are the previous voters during a joint change, whose majority is needed too. It is empty
+	// otherwise.
 	Outgoing []command.NodeID
-	// Learners get the log and don't vote.
+	// Learners receive the log but do not vote.
 	Learners []command.NodeID
 	// LearnersNext are outgoing voters that become learners when the joint change ends.
 	LearnersNext []command.NodeID
-	// AutoLeave says that raft ends the joint change by itself.
+	// AutoLeave is true if Raft ends the joint change automatically.
 	AutoLeave bool
 }
 
-// Role is what a node is in a configuration.
+// Role is a node's role in a Raft configuration.
 type Role uint8
 
 // The roles.
 const (
-	// RoleNone: it isn't in the configuration.
+	// RoleNone means that the node is not in the configuration.
 	RoleNone Role = iota
-	// RoleLearner: it gets the log and doesn't vote.
+	// RoleLearner means that the node receives the log but does not vote.
 	RoleLearner
-	// RoleVoter: it votes.
+	// RoleVoter means that the node votes.
 	RoleVoter
-	// RoleOutgoing: it votes until the joint change ends.
+	// RoleOutgoing means that the node votes until the joint change ends.
 	RoleOutgoing
 )
 
-// String is the role's name as operators read it.
+// String returns the name that operators see.
 func (r Role) String() string {
 	return [...]string{"none", "learner", "voter", "outgoing voter"}[min(r, RoleOutgoing)]
 }
 
-// Role is what a node is in the configuration.
+// Role returns a node's role in the configuration.
 func (c *Configuration) Role(id command.NodeID) Role {
 	switch {
 	case slices.Contains(c.Voters, id):
@@ -55,17 +56,17 @@ func (c *Configuration) Role(id command.NodeID) Role {
 	return RoleNone
 }
 
-// Joint says that a joint change is under way.
+// Joint reports whether a joint change is in progress.
 func (c *Configuration) Joint() bool { return len(c.Outgoing) > 0 }
 
-// Nodes are all nodes of the configuration, ascending, in a new slice.
+// Nodes returns all nodes of the configuration in a new, sorted slice.
 func (c *Configuration) Nodes() []command.NodeID {
 	all := slices.Concat(c.Voters, c.Outgoing, c.Learners)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// AppendConfiguration adds the encoding of c to dst, as it stands under its key in the state.
+// AppendConfiguration appends the stored encoding of c to dst.
 func AppendConfiguration(dst []byte, c *Configuration) []byte {
 	dst = putBools(dst, c.AutoLeave)
 	for _, list := range c.lists() {
@@ -104,19 +105,19 @@ func (f *fields) configuration(c *Configuration) {
 	}
 }
 
-// ConfigurationKey is the key that Configure and ClusterInit write: what a tool that makes a state for other nodes
-// replaces.
+// ConfigurationKey returns the key of the stored configuration. A tool that prepares a state for a different
+// set of nodes replaces its value.
 func ConfigurationKey(group uint16) []byte { return appendKey(nil, group, keyConfiguration) }
 
-// Configuration is raft's configuration as of the last entry; ok is false before ClusterInit, when the founding voters
-// are.
+// Configuration returns the Raft configuration as of the last entry. ok is false before ClusterInit, when the
+// bootstrap voters form the configuration.
 func (m *Machine) Configuration() (c Configuration, ok bool) {
-	return m.members.configuration, m.cluster.founded
+	return m.members.configuration, m.cluster.bootstrapped
 }
 
-// Configure applies the entry at index, which changes raft's configuration to c, as Apply does: in the log's order,
-// with changes and effects. Who is to leave and isn't in c any more serves nobody from then on; a member it is until
-// MemberGone. c is the machine's.
+// Configure is like Apply for an entry that changes the Raft configuration to c. It takes ownership of c. A
+// leaving member that is not in c loses its epoch and its connections at once, but remains a member until
+// MemberGone.
 func (m *Machine) Configure(
 	index uint64, c Configuration, out Changes, effects []command.Effect,
 ) (_ []command.Effect, err error) {
@@ -124,7 +125,7 @@ func (m *Machine) Configure(
 		return effects, err
 	}
 	defer catchPageFault(&err)
-	if !m.cluster.founded {
+	if !m.cluster.bootstrapped {
 		return effects, fmt.Errorf("%w: entry %d changes the configuration of a cluster that isn't bootstrapped",
 			ErrState, index)
 	}
@@ -132,7 +133,7 @@ func (m *Machine) Configure(
 	m.members.setConfiguration(c)
 	for _, id := range sortedKeys(m.members.byID) {
 		if x := m.members.byID[id]; x.leaving && c.Role(id) == RoleNone {
-			m.members.silence(x)
+			m.members.markDown(x)
 		}
 	}
 	return m.endEntry(), nil

@@ -2,14 +2,14 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// keptReports is how many digests of a node are kept: nodes that are some entries apart
-// report the same index at different times.
+// keptReports is how many digests are kept for each node. Several are needed, because nodes that lag report the
+// same index later than the others.
 const keptReports = 4
 
-// report is a node's digest after an entry [7.2].
+// report is the state digest that a node computed at a log index.
 type report struct{ index, sum uint64 }
 
-// noteDigest keeps a node's digest and compares.
+// noteDigest stores a node's digest, and compares it with those of the other nodes.
 func (mb *membership) noteDigest(c *command.Digest) {
 	n := mb.nodes[c.Node]
 	if n.reportAt(c.Index) == nil {
@@ -21,7 +21,7 @@ func (mb *membership) noteDigest(c *command.Digest) {
 	}
 	n.reportAt(c.Index).sum = c.Sum
 	mb.markNode(n)
-	mb.judge(c.Index)
+	mb.compareDigests(c.Index)
 }
 
 func (n *node) reportAt(index uint64) *report {
@@ -33,7 +33,7 @@ func (n *node) reportAt(index uint64) *report {
 	return nil
 }
 
-// Reported are the indexes of a node's last digests, 0 for none, in no order.
+// Reported returns the log indexes of a node's recent digests, in no particular order. Unused elements are 0.
 func (m *Machine) Reported(id command.NodeID) (indexes [keptReports]uint64) {
 	if n := m.members.nodes[id]; n != nil {
 		for i, r := range n.reports {
@@ -43,12 +43,12 @@ func (m *Machine) Reported(id command.NodeID) (indexes [keptReports]uint64) {
 	return indexes
 }
 
-// judge compares the nodes' digests at one index [7.2]. Those that differ from two or more
-// that agree, and are more than any others, are told. Where no two agree, or as many on one as
-// on another, nobody is right: all are told, once no living node is left that could decide it.
-func (mb *membership) judge(index uint64) {
-	groups := make(map[uint64]int) // how many have reported a digest
-	waiting := 0                   // living nodes that have not reported
+// compareDigests compares the digests that nodes have reported for one index, to detect replicas that have
+// diverged. If at least two nodes agree and outnumber every other group, the nodes that differ from them are
+// told. Without such a group, all nodes are told, but only once every live node has reported.
+func (mb *membership) compareDigests(index uint64) {
+	groups := make(map[uint64]int) // how many nodes reported each digest
+	waiting := 0                   // live nodes that have not reported
 	ids := sortedKeys(mb.nodes)
 	for _, id := range ids {
 		n := mb.nodes[id]
@@ -61,38 +61,39 @@ func (mb *membership) judge(index uint64) {
 	if len(groups) < 2 {
 		return
 	}
-	var right uint64
+	var majority uint64
 	most, second := 0, 0
 	for _, sum := range sortedKeys(groups) {
 		switch n := groups[sum]; {
 		case n > most:
-			right, most, second = sum, n, most
+			majority, most, second = sum, n, most
 		case n > second:
 			second = n
 		}
 	}
-	judged := most >= 2 && most > second
+	decided := most >= 2 && most > second
 	// Among five nodes, the first two that agree can still be outvoted by those that have not reported.
-	open := !judged || mb.cluster.since(command.Level3) && most <= second+waiting
+	open := !decided || mb.cluster.since(command.Level3) && most <= second+waiting
 	if open && waiting > 0 {
 		return
 	}
 	for _, id := range ids {
 		n := mb.nodes[id]
 		r := n.reportAt(index)
-		if r == nil || judged && r.sum == right {
+		if r == nil || decided && r.sum == majority {
 			continue
 		}
 		e := command.Effect{Kind: command.EffectDigestDiffers, Node: n.id, Epoch: n.epoch, Number: index}
-		if judged {
+		if decided {
 			e.Count = uint32(most)
 		}
 		mb.entry.effects = append(mb.entry.effects, e)
 	}
 }
 
-// judgeAgain compares once more what a node that is gone may have been waited for.
-func (mb *membership) judgeAgain() {
+// recompareDigests repeats the latest comparison after a node has gone down, because it may have been waiting
+// for that node's report.
+func (mb *membership) recompareDigests() {
 	var newest uint64
 	for _, id := range sortedKeys(mb.nodes) {
 		for _, r := range mb.nodes[id].reports {
@@ -100,6 +101,6 @@ func (mb *membership) judgeAgain() {
 		}
 	}
 	if newest != 0 {
-		mb.judge(newest)
+		mb.compareDigests(newest)
 	}
 }

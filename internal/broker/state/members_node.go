@@ -7,23 +7,24 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// node is a member that has spoken at least once.
+// node is the runtime state of a member that has sent at least one NodeUp.
 type node struct {
-	object
+	persistence
 	id    command.NodeID
-	epoch command.Epoch // 0: none now
-	last  uint64        // number of its last record applied, in this epoch
+	epoch command.Epoch // 0 while the node is down
+	last  uint64        // number of its last applied record in this epoch
 	nonce [16]byte      // of its last NodeUp
-	level uint32        // the highest that its binary knows [7.1]
-	// reports are its last digests, in the order in which they came.
+	level uint32        // the highest feature level that its binary knows
+	// reports holds its recent digests, oldest first.
 	reports []report
-	disk    command.Room // as it said last
-	memory  uint64       // bytes of state that it has memory for, 0: it didn't say
+	disk    command.Room // its last report of free disk space
+	memory  uint64       // its memory budget in bytes of state, or 0 if it has not reported one
 
 	parts parts
 }
 
-// nodeUp begins a node's epoch [1.2]. A repeated nonce gets the same one.
+// nodeUp starts a new epoch for a node, and ends its previous one. A repeat with the same nonce gets the same
+// epoch again.
 func (mb *membership) nodeUp(c *command.NodeUp) {
 	n := mb.nodes[c.Node]
 	if n == nil {
@@ -36,21 +37,21 @@ func (mb *membership) nodeUp(c *command.NodeUp) {
 	}
 	n.level = c.Level
 	mb.markNode(n)
-	mb.announced(mb.byID[c.Node], &c.Announcement)
+	mb.applyAnnouncement(mb.byID[c.Node], &c.Announcement)
 	mb.entry.effects = append(mb.entry.effects, command.Effect{
 		Kind: command.EffectNodeUp, Node: n.id, Epoch: n.epoch, Number: uint64(n.epoch), Detail: n.nonce,
 	})
 }
 
-// endEpoch ends a node's epoch with all its connections: nobody reports what they had
-// written (C8). Parts end with it [5.2].
+// endEpoch ends a node's epoch, all its connections and its incomplete large command. The node can no longer
+// report what it wrote to its clients, so all their deliveries count as possibly delivered (C8).
 func (mb *membership) endEpoch(n *node) {
 	if n.epoch == 0 {
 		return
 	}
 	for _, id := range sortedKeys(mb.clients.conns) {
 		if c := mb.clients.conns[id]; c.node == n.id && !mutant.On(mutant.ConnOutlivesEpoch) {
-			mb.sessions.endConn(c, endHomeLost)
+			mb.sessions.endConn(c, endNodeLost)
 		}
 	}
 	mb.dropParts(n)
@@ -58,7 +59,7 @@ func (mb *membership) endEpoch(n *node) {
 	mb.markNode(n)
 }
 
-// setNode adds a node, or with nil removes one.
+// setNode adds a node, or removes it if n is nil.
 func (mb *membership) setNode(id command.NodeID, n *node) {
 	if mb.nodes[id] = n; n == nil {
 		delete(mb.nodes, id)
@@ -76,13 +77,13 @@ func (mb *membership) flushNodes() {
 	d := &mb.dirty
 	if d.cluster {
 		d.cluster = false
-		mb.writer.valueBuf = putUint(append(mb.writer.valueBuf[:0], mb.cluster.id[:]...), uint64(mb.cluster.history))
+		mb.writer.valueBuf = putUint(append(mb.writer.valueBuf[:0], mb.cluster.id[:]...), uint64(mb.cluster.timeline))
 		mb.writer.valueBuf = putUint(mb.writer.valueBuf, uint64(mb.lastNode))
 		mb.writer.keyBuf = appendKey(mb.writer.keyBuf[:0], mb.writer.group, keyCluster)
 		mb.writer.put(mb.writer.keyBuf, mb.writer.valueBuf)
 	}
 	for _, n := range d.nodes {
-		mb.writer.write(&n.object, appendIDKey(mb.writer.keyBuf[:0], mb.writer.group, keyNode, uint64(n.id)), n.encode)
+		mb.writer.write(&n.persistence, appendIDKey(mb.writer.keyBuf[:0], mb.writer.group, keyNode, uint64(n.id)), n.encode)
 	}
 	for _, n := range d.parts {
 		p := &n.parts
@@ -95,12 +96,12 @@ func (mb *membership) flushNodes() {
 			p.flushed = uint64(len(p.data))
 		}
 	}
-	d.nodes, d.parts = emptied(d.nodes), emptied(d.parts)
+	d.nodes, d.parts = resetList(d.nodes), resetList(d.parts)
 }
 
-// begin gives the cluster its identity, or another one with a higher history.
-func (mb *membership) begin(c *command.ClusterInit) {
-	if mb.cluster.founded {
+// startTimeline applies ClusterInit, which either gives a new cluster its identity or starts a higher timeline.
+func (mb *membership) startTimeline(c *command.ClusterInit) {
+	if mb.cluster.bootstrapped {
 		for _, id := range sortedKeys(mb.nodes) {
 			n := mb.nodes[id]
 			mb.endEpoch(n)
@@ -111,20 +112,20 @@ func (mb *membership) begin(c *command.ClusterInit) {
 	}
 	mb.cluster.setIdentity(c)
 	mb.dirty.cluster = true
-	mb.foundMembers(c.Voters)
+	mb.resetMembers(c.Voters)
 	mb.sessions.retireSessions()
 }
 
-// liveNodes lists the nodes that have an epoch, ascending.
+// liveNodes returns the nodes that have an epoch, in ascending order.
 func (mb *membership) liveNodes() []command.NodeID {
 	return slices.DeleteFunc(slices.Clone(mb.nodeIDs), func(id command.NodeID) bool { return mb.nodes[id].epoch == 0 })
 }
 
-// reckonRoom puts together what the nodes have said. The disks of a majority of the voters take every entry: one that
-// is down counts among those that can't, since the entry needs the others then. The budget is the smallest one, of a
-// node that is down as well: it has to hold the state when it comes back.
-func (mb *membership) reckonRoom() {
-	r := room{}
+// updateCapacity combines the nodes' reports into the cluster's capacity. Every entry must reach the disks of a
+// majority of the voters, so the disk status is that of the best majority of live voters. The memory budget is
+// the smallest of all nodes, including those that are down, because they must hold the state when they return.
+func (mb *membership) updateCapacity() {
+	r := capacity{}
 	worst := command.RoomOK
 	for _, id := range mb.nodeIDs {
 		n := mb.nodes[id]
@@ -135,15 +136,17 @@ func (mb *membership) reckonRoom() {
 			worst = max(worst, n.disk)
 		}
 	}
-	// The best level that a majority has; without any trouble said nothing is wrong.
+	// Find the best status that a majority has. It is never worse than the worst report, so nodes that are
+	// merely down do not make the disks count as full.
 	for r.disk < worst && !(mb.majorityHas(r.disk, mb.configuration.Voters) &&
 		mb.majorityHas(r.disk, mb.configuration.Outgoing)) {
 		r.disk++
 	}
-	mb.totals.room = r
+	mb.totals.capacity = r
 }
 
-// majorityHas says that most of some voters live and have that room or better; of none it is true.
+// majorityHas reports whether a majority of voters are up and have that disk status or a better one. It is true
+// for an empty list.
 func (mb *membership) majorityHas(level command.Room, voters []command.NodeID) bool {
 	fit := 0
 	for _, id := range voters {

@@ -6,39 +6,41 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Piece says that the Length bytes at offset At of a large command are those at Offset in the log entry Index, Term.
+// Piece locates part of a large command in the log: the Length bytes at offset At of the command are at Offset
+// in the entry with that Index and Term.
 type Piece = struct {
 	At, Length  int
 	Index, Term uint64
 	Offset      int
 }
 
-// Joiner is a [Changes] that can leave values in the log although they came in several entries. What it is told has no
-// effect on the keys, the values or the digest.
+// Joiner is a [Changes] that can refer to a value in the log instead of copying it, even if the value arrived
+// in several entries. Calls of its methods have no effect on keys, values or the digest.
 type Joiner interface {
-	// Origin returns the place of a subslice of the current entry, if that is known.
+	// Origin returns the location in the log of a subslice of the current entry, if that is known.
 	Origin(part []byte) (piece Piece, ok bool)
-	// Joined says that values of the current entry may be subslices of whole, which contains copies of the pieces.
-	// Neither argument is changed afterwards.
+	// Joined announces that values of the current entry may be subslices of whole, which contains copies of the
+	// pieces. Neither argument is modified afterwards.
 	Joined(whole []byte, pieces []Piece)
 }
 
-// parts is a node's large command under way [5.2]: one at a time. The pieces stand in
-// memory and, for a restart, under keys of their own until the last one came.
+// parts collects a command that is too large for one entry and arrives in parts. A node has at most one such
+// command in flight. Until the last part arrives, the earlier ones are kept in memory, and under keys of their
+// own in case of a restart.
 type parts struct {
 	command uint64
 	data    []byte
-	// flushed is how much of data has keys, whose offsets are stored.
+	// flushed is how many bytes of data have been written. stored lists the offsets of their keys.
 	flushed uint64
 	stored  []uint64
 	dirty   bool
-	// origins are the places in the log of the pieces of data that came since the last restart.
+	// origins locates in the log the pieces of data that have arrived since the last restart.
 	origins []Piece
-	// previous is the length of the node's last large command. The next one is often as long.
+	// previous is the length of the node's previous large command, as an estimate for the next.
 	previous int
 }
 
-// maxPartsGuess is the most memory that is reserved for a large command before its parts have come.
+// maxPartsGuess limits the memory that is allocated for a large command before its parts have arrived.
 const maxPartsGuess = 4 << 20
 
 // add appends a part to the command.
@@ -62,24 +64,25 @@ func (p *parts) announce(out Changes) {
 	}
 }
 
-// maxParts bounds a large command: a transaction's 64 MiB, and what else it says.
+// maxParts limits the size of a large command in bytes: a transaction's 64 MiB of messages, and its other
+// fields.
 const maxParts = command.MaxTxBytes + 8<<20
 
-// dropParts forgets a node's large command under way, and its keys.
+// dropParts discards a node's incomplete large command and deletes its keys.
 func (mb *membership) dropParts(n *node) {
 	for _, offset := range n.parts.stored {
-		mb.writer.deletions.gone = appendPartKey(mb.writer.deletions.gone, mb.writer.group, n.id, n.parts.command, offset)
+		mb.writer.deletions.keys = appendPartKey(mb.writer.deletions.keys, mb.writer.group, n.id, n.parts.command, offset)
 		mb.writer.deleteKey()
 	}
 	mb.totals.partBytes -= uint64(len(n.parts.data))
 	n.parts = parts{dirty: n.parts.dirty, previous: n.parts.previous}
 }
 
-// joinPart appends a part to its node's large command, and returns the whole after the last part.
+// joinPart appends a part to its node's large command, and returns the whole command after the last part.
 func (mb *membership) joinPart(c *command.Part) (body []byte, complete bool) {
 	n := mb.nodes[mb.entry.record.Node]
 	if n == nil {
-		return nil, false // a leader's own record has no parts
+		return nil, false // the leader's own records have no parts
 	}
 	mb.entry.steps++
 	if c.Offset == 0 || c.Command != n.parts.command {

@@ -8,39 +8,40 @@ import (
 )
 
 const (
-	// maxTokens bounds the tokens that nobody has used yet.
+	// maxTokens limits the number of unused join tokens.
 	maxTokens = 100
-	// maxUsedTokens bounds those that are kept so that they stay used.
+	// maxUsedTokens limits the used join tokens that are remembered to prevent their reuse.
 	maxUsedTokens = 1000
 )
 
-// joinToken lets one node join. Used, it is kept up to its end: a TokenPut that is repeated, because its answer was
-// lost, must not let a second node in. Behind its end no TokenPut brings it back.
+// joinToken lets one node join the cluster. A used token is kept until it expires. Otherwise a TokenPut that is
+// repeated after a lost reply could recreate it and admit a second node. Once it has expired, TokenPut refuses
+// it anyway.
 type joinToken struct {
-	object
+	persistence
 	hash    [32]byte
 	expires int64
 	replace command.NodeID
-	used    bool // nobody can join with it any more
+	used    bool // no node can join with it any more
 }
 
-// TokenInfo is a token that nobody has used yet.
+// TokenInfo describes an unused join token.
 type TokenInfo struct {
 	Hash    [32]byte
-	Expires int64 // civil time, ms
+	Expires int64 // wall-clock time, in ms
 	Replace command.NodeID
 }
 
-// Tokens lists the tokens that can still be used, by hash.
+// Tokens returns the join tokens that can still be used, sorted by hash.
 func (m *Machine) Tokens() []TokenInfo {
 	return m.members.usableTokens()
 }
 
-// usableTokens lists the join tokens that can still be used, by hash.
+// usableTokens implements Machine.Tokens.
 func (mb *membership) usableTokens() []TokenInfo {
 	all := make([]TokenInfo, 0, len(mb.tokens))
 	for _, hash := range sortedKeys(mb.tokens) {
-		if t := mb.tokens[hash]; !t.used && t.expires > mb.cluster.civil.now {
+		if t := mb.tokens[hash]; !t.used && t.expires > mb.cluster.wall.now {
 			all = append(all, TokenInfo{Hash: t.hash, Expires: t.expires, Replace: t.replace})
 		}
 	}
@@ -50,11 +51,11 @@ func (mb *membership) usableTokens() []TokenInfo {
 func (mb *membership) checkTokenPut(c *command.TokenPut, p *plan) checkResult {
 	t := mb.tokens[string(c.Hash[:])]
 	switch {
-	case c.Expires <= mb.cluster.civil.now:
+	case c.Expires <= mb.cluster.wall.now:
 		return p.refuse(refusal(command.CondNotAllowed,
 			"the token would already have expired by the cluster's clock; give it a later expiry"))
 	case t != nil && t.expires == c.Expires && t.replace == c.Replace:
-		return proceed // repeated
+		return proceed // a repeat of the same command
 	case t != nil || mb.joinedWith(c.Hash):
 		return p.refuse(refusal(command.CondPrecondition, "this token already exists; create another one"))
 	case c.Replace != 0 && mb.byID[c.Replace] == nil:
@@ -67,7 +68,7 @@ func (mb *membership) checkTokenPut(c *command.TokenPut, p *plan) checkResult {
 	return proceed
 }
 
-// joinedWith says that a member has joined with the token of that hash.
+// joinedWith reports whether a member has joined with the token of that hash.
 func (mb *membership) joinedWith(hash [32]byte) bool {
 	for _, id := range sortedKeys(mb.byID) {
 		if mb.byID[id].token == hash && hash != [32]byte{} {
@@ -81,7 +82,7 @@ func (mb *membership) changeTokenPut(c *command.TokenPut) {
 	existed := mb.tokens[string(c.Hash[:])] != nil
 	if !existed {
 		for _, hash := range sortedKeys(mb.tokens) {
-			if t := mb.tokens[hash]; t.expires <= mb.cluster.civil.now {
+			if t := mb.tokens[hash]; t.expires <= mb.cluster.wall.now {
 				mb.dropToken(t)
 			}
 		}
@@ -93,7 +94,7 @@ func (mb *membership) changeTokenPut(c *command.TokenPut) {
 	e.Request, e.Existed = c.Request, existed
 }
 
-// spendToken lets nobody join with t any more. Of very many used tokens the one that ends first is forgotten.
+// spendToken marks t as used. If there are too many used tokens, it forgets the one that expires first.
 func (mb *membership) spendToken(t *joinToken) {
 	t.used = true
 	mb.markToken(t)
@@ -126,7 +127,7 @@ func (t *joinToken) encode(dst []byte) []byte {
 
 func (m *loader) token(k, v *fields) {
 	t := &joinToken{
-		object: object{stored: true}, expires: v.int(), replace: command.NodeID(v.uint()), used: v.byte()&1 != 0,
+		persistence: persistence{stored: true}, expires: v.int(), replace: command.NodeID(v.uint()), used: v.byte()&1 != 0,
 	}
 	copy(t.hash[:], k.take(len(t.hash)))
 	m.members.tokens[string(t.hash[:])] = t

@@ -17,23 +17,23 @@ type memoryMeter struct {
 	sessions   *sessionTable
 }
 
-// memoryUsed is the count against the budget. What is counted here one by one is the same behind an entry and after
-// Load, whatever is paged out.
+// memoryUsed returns the bytes that count against the memory budget. Sends are refused based on it, so it must
+// be the same on every node, after a restart, and whichever messages are paged out.
 func (mm *memoryMeter) memoryUsed() uint64 {
-	n := mm.totals.kept
+	n := mm.totals.recordBytes
 	n += uint64(mm.store.messages.live())*messageCost + uint64(mm.store.chunks.live())*chunkCost +
 		uint64(mm.store.deliveries.live())*deliveryCost + uint64(mm.store.cells.live())*cellCost
 	n += uint64(mm.store.timers.live()-mm.store.pager.timers)*expiryCost + uint64(mm.totals.groupsKnown)*groupCost
 	n += uint64(len(mm.store.lifetimes))*lifetimeCost + uint64(len(mm.store.backoffs))*backoffCost
 	n += uint64(len(mm.access.accounts.payers)) * payerCost
-	n += uint64(len(mm.store.moved))*movedCost + mm.store.holds.cost(mm.cluster)
+	n += uint64(len(mm.store.moved))*movedCost + mm.store.bodyRefs.cost(mm.cluster)
 	n += uint64(len(mm.addresses.subscriptionByID))*subscriptionCost + uint64(len(mm.store.deliveryAt))*topicDeliveryCost
 	n += uint64(len(mm.addresses.byInc))*mm.cluster.queueCost() + uint64(len(mm.links.byID))*linkCost
 	n += uint64(len(mm.clients.conns))*connCost + uint64(len(mm.sessions.byID))*sessionCost +
 		uint64(len(mm.senders.streams))*streamCost
 	n += uint64(len(mm.senders.windows)) * windowCost
 	n += uint64(len(mm.access.users))*userCost + uint64(len(mm.policies.list))*policyCost +
-		uint64(len(mm.store.valueSums))*valueCost
+		uint64(len(mm.store.valueHashes))*valueCost
 	if n += mm.store.pager.weight; mm.cluster.since(command.Level3) {
 		n -= mm.store.pagingSaves()
 	}

@@ -241,7 +241,7 @@ func (g *rig) step() {
 	switch {
 	case k < 35:
 		g.sent++
-		x := &modelMessage{body: fmt.Sprint(g.sent), priority: usualPriority}
+		x := &modelMessage{body: fmt.Sprint(g.sent), priority: defaultPriority}
 		if g.colours > 0 {
 			x.colour = 1 + g.r.IntN(g.colours)
 			x.body = string(coloured(x.body, x.colour))

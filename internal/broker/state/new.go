@@ -6,7 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// New is the machine before the first entry.
+// New returns an empty machine for a Raft group, ready for its first entry.
 func New(group uint16) *Machine {
 	m := &Machine{}
 	m.addBasics(group)
@@ -17,7 +17,7 @@ func New(group uint16) *Machine {
 	return m
 }
 
-// addBasics creates the parts that every other one may use.
+// addBasics creates the components that all others may use.
 func (m *Machine) addBasics(group uint16) {
 	m.writer = &writer{group: group, hash: xxhash.New()}
 	m.entry = &entry{maxSteps: maxSteps, minSteps: minSteps}
@@ -28,11 +28,11 @@ func (m *Machine) addBasics(group uint16) {
 	m.totals = &totals{cluster: m.cluster}
 }
 
-// addTables creates the parts that hold the objects.
+// addTables creates the components that hold the objects.
 func (m *Machine) addTables() {
 	m.policies = &policyTable{
 		writer: m.writer, cluster: m.cluster,
-		ruling: 1,
+		generation: 1,
 	}
 	m.access = &accessControl{
 		writer: m.writer, entry: m.entry, cluster: m.cluster,
@@ -53,7 +53,7 @@ func (m *Machine) addTables() {
 		access: m.access, branches: m.branches,
 		bySlot: make([]*address, 1), subscriptions: make([]*subscription, 1), byName: make(map[string]*address),
 		byInc: make(map[command.Incarnation]*address), subscriptionByID: make(map[uint64]*subscription),
-		named: make(map[subscriptionKey]*subscription), absences: absences{byKey: make(map[processKey]*absence)},
+		named: make(map[subscriptionKey]*subscription), absent: absentOwners{byKey: make(map[processKey]*absentOwner)},
 	}
 	m.links = &linkTable{
 		writer: m.writer, cluster: m.cluster, policies: m.policies, addresses: m.addresses,
@@ -63,15 +63,15 @@ func (m *Machine) addTables() {
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		access: m.access, addresses: m.addresses, links: m.links,
 		chunkAt: make(map[chunkKey]uint32), overlays: make(map[uint32][]byte),
-		deliveryAt: make(map[deliveryKey]uint32), remarks: make(map[uint32][]byte),
+		deliveryAt: make(map[deliveryKey]uint32), subOverlays: make(map[uint32][]byte),
 		excluded: make(map[uint32]exclusions), lifetimes: make(map[uint32]lifetime),
-		backoffs: make(map[uint32]uint32), newest: make(map[valueKey]uint32), valueSums: make(map[uint32]valueSum),
-		moved: make(map[uint32]origin),
-		holds: bodyHolds{held: make(map[bodyChunk]uint64), others: make(map[origin]uint32)},
+		backoffs: make(map[uint32]uint32), newest: make(map[valueKey]uint32), valueHashes: make(map[uint32]valueHash),
+		moved:    make(map[uint32]bodyLocation),
+		bodyRefs: bodyRefs{referenced: make(map[bodyChunk]uint64), others: make(map[bodyLocation]uint32)},
 	}
 }
 
-// addMessaging creates the parts that move messages.
+// addMessaging creates the components that move messages.
 func (m *Machine) addMessaging() {
 	m.backlog = &backlog{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
@@ -81,8 +81,8 @@ func (m *Machine) addMessaging() {
 	m.duplicates = &duplicateTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		addresses: m.addresses,
-		windows:   make([]*duplicateWindow, 1), idle: timers[*duplicateWindow]{which: 1}, most: maxDuplicateWindows,
-		newest: make(map[idSum]uint32), of: make(map[string]*duplicateWindow),
+		windows:   make([]*duplicateWindow, 1), idle: timers[*duplicateWindow]{which: 1}, maxWindows: maxDuplicateWindows,
+		newest: make(map[idHash]uint32), byName: make(map[string]*duplicateWindow),
 	}
 	m.admission = &admission{
 		entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, access: m.access,
@@ -107,7 +107,7 @@ func (m *Machine) addMessaging() {
 	}
 }
 
-// addControl creates the parts that carry out the commands of clients, nodes and operators.
+// addControl creates the components that execute the commands of clients, nodes and operators.
 func (m *Machine) addControl() {
 	m.endpoints = &endpoints{
 		entry: m.entry, cluster: m.cluster, policies: m.policies, access: m.access, addresses: m.addresses,

@@ -4,7 +4,7 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// nextState is what the next feature level keeps besides: the tests' only (next_on.go).
+// nextState is empty in normal builds. Upgrade tests use the version in next_on.go.
 type nextState struct{}
 
 func (m *Machine) appendNext(v []byte) []byte { return v }

@@ -4,10 +4,9 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// nextState is what the next feature level keeps besides, for tests of upgrades: how many
-// entries and how many of its own commands there were. So every entry's changes differ
-// from the former level's, and a node that goes by its binary instead of the state's level
-// is found out.
+// nextState is the state of an artificial next feature level, for upgrade tests. It counts entries and that
+// level's own command, and is stored in the clock record. Every entry's changes therefore differ from the
+// previous level's, which exposes a node that follows its binary's level instead of the cluster's.
 type nextState struct{ entries, censuses uint64 }
 
 func (m *Machine) appendNext(v []byte) []byte {
@@ -24,7 +23,7 @@ func (m *loader) loadNext(v *fields) {
 	}
 }
 
-// Censuses counts the commands of the next level.
+// Censuses returns how many commands of the next level have been applied.
 func (m *Machine) Censuses() uint64 { return m.next.censuses }
 
 func (m *Machine) checkNext(c command.Command) checkResult {

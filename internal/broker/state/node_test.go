@@ -80,10 +80,10 @@ func TestTimesNeverGoBack(t *testing.T) {
 	b := newBundle(t)
 	b.civil, b.running = b.civil+1000, b.running+1000
 	b.system(&command.Tick{})
-	civil, running := b.m.Times()
+	wall, uptime := b.m.Times()
 	b.civil, b.running = 5, 5
 	b.system(&command.Tick{})
-	if c, r := b.m.Times(); c != civil || r != running {
+	if c, r := b.m.Times(); c != wall || r != uptime {
 		t.Fatalf("%d %d", c, r)
 	}
 }

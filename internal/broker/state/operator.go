@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// operator carries out the administrative commands that reach across several parts, such as a policy change that
-// sweeps addresses or a change of permissions that ends connections.
+// operator executes the administrative commands that affect several components, such as a policy change that
+// sweeps addresses, or a change of permissions that ends connections.
 type operator struct {
 	entry      *entry
 	cluster    *clusterState
@@ -38,7 +38,7 @@ func (op *operator) changeSubscription(s *subscription, action command.Subscript
 		removed = op.jobs.purge(s)
 	case command.SubscriptionPause, command.SubscriptionResume:
 		op.addresses.pauseSubscription(s, action == command.SubscriptionPause)
-		op.addresses.touch(s)
+		op.addresses.requestDispatch(s)
 	}
 	return removed
 }
@@ -46,51 +46,54 @@ func (op *operator) changeSubscription(s *subscription, action command.Subscript
 func (s *subscription) paused() bool { return s.pause != nil || s.address.pause != nil }
 
 func (m *loader) pause(k *fields) error {
-	a := m.of(k)
+	a := m.addressOf(k)
 	if a == nil {
 		return missing("the queue")
 	}
 	if len(k.b) == 0 {
-		a.pause = &pause{object{stored: true}, a.inc, 0}
+		a.pause = &pause{persistence{stored: true}, a.inc, 0}
 		return nil
 	}
 	s := m.addresses.subscriptionByID[k.be64()]
 	if s == nil || s.address != a {
 		return missing("the subscription")
 	}
-	s.pause = &pause{object{stored: true}, a.inc, s.id}
+	s.pause = &pause{persistence{stored: true}, a.inc, s.id}
 	return nil
 }
 
-// isEvents says that a name is that of a topic on which nodes tell what happens, or of several.
+// isEvents reports whether name is a topic on which nodes publish events, or a pattern of such topics.
 func isEvents(name string) bool {
 	return strings.HasPrefix(name, command.EventsPrefix) && validName(name[1:])
 }
 
-// Heard says that somebody subscribes to a topic, there or not.
+// HasSubscribers reports whether a message sent to that topic would reach a subscription. The topic need not
+// exist, since a wildcard may match it.
 func (m *Machine) Heard(topic string) bool {
-	heard := func(a *address) bool { return a != nil && a.living > 0 }
+	heard := func(a *address) bool { return a != nil && a.liveSubs > 0 }
 	return heard(m.addresses.byName[topic]) ||
 		len(m.addresses.wildcards.all) > 0 && slices.ContainsFunc(m.addresses.wildcardsOf(topic), heard)
 }
 
-func (op *operator) checkPublish(c *command.Publish, p *plan) (no *command.Refusal) {
+func (op *operator) checkPublish(c *command.Publish, p *plan) (refused *command.Refusal) {
 	routing := command.AnyRouting
 	if isEvents(c.Address) {
 		routing = command.Multicast
 	}
-	if p.address, no = op.addresses.target(0, c.Address, routing, false, len(c.Message)); no != nil {
-		return no
+	if p.address, refused = op.addresses.resolveTarget(0, c.Address, routing, false, len(c.Message)); refused != nil {
+		return refused
 	}
 	if p.id = op.duplicates.checkID(p.address, c.Address, c.Message); p.id.known {
 		return nil
 	}
-	if no = op.totals.noRoom(); no != nil {
-		return no
+	if refused = op.totals.checkCapacity(); refused != nil {
+		return refused
 	}
-	// An operator's send needs no credit, so when-full=hold cannot stop it. Before level 3 it passed that limit.
-	if no = op.admission.overflow(p.address, c.Address, routing, c.Message, !op.cluster.uniformAdmission()); no != nil {
-		return no
+	// An operator's send uses no credit, so when-full=hold must refuse it. Below feature level 3 it passes that
+	// limit.
+	if refused = op.admission.checkSendLimits(p.address, c.Address, routing, c.Message,
+		!op.cluster.uniformAdmission()); refused != nil {
+		return refused
 	}
 	return op.admission.sendOverQuota(op.access.accounts.find(c.User), p.address, c.Address, routing, c.Message)
 }
@@ -101,7 +104,7 @@ func (op *operator) changePublish(c *command.Publish, p *plan) {
 		return
 	}
 	sender := op.access.accounts.find(c.User)
-	if a := op.addresses.relayed(0, c.Address, command.Multicast, sender); op.admission.storeSend(a, c.Message, nil,
+	if a := op.addresses.findOrCreate(0, c.Address, command.Multicast, sender); op.admission.storeSend(a, c.Message, nil,
 		sender.payer()) {
 		op.duplicates.rememberID(a, p.id)
 	}
@@ -113,7 +116,7 @@ func (op *operator) changePublish(c *command.Publish, p *plan) {
 func (op *operator) checkFinalize(c *command.Finalize, p *plan) checkResult {
 	switch {
 	case c.Level == op.cluster.level.number:
-		return proceed // said again
+		return proceed // a repeat
 	case c.Level != op.cluster.level.number+1:
 		return p.refuse(refusal(command.CondPrecondition,
 			"the cluster is at feature level %d: it can be raised to %d, not to %d", op.cluster.level.number,
@@ -137,21 +140,21 @@ func (op *operator) checkFinalize(c *command.Finalize, p *plan) checkResult {
 	return proceed
 }
 
-// changeFinalize raises the level. A binary that doesn't know the new one stops here,
-// before it has changed anything.
+// changeFinalize raises the feature level. A binary that does not know the new level stops here, before it has
+// changed anything.
 func (op *operator) changeFinalize(c *command.Finalize) {
 	repeat := c.Level == op.cluster.level.number
 	if !repeat {
 		if err := command.CheckLevel(c.Level, c.Version); err != nil {
-			op.entry.fatal = stored(err)
+			op.entry.fatal = stateError(err)
 			return
 		}
 		op.cluster.setLevel(c.Level, c.Version)
 		if c.Level == levelAccess {
-			op.access.keepRights()
+			op.access.grantClientRole()
 		}
 		if c.Level == command.Level3 {
-			op.newRules() // policies apply to other addresses from here on
+			op.applyPolicies() // this level matches policies to addresses differently
 			op.jobs.sweepAll()
 		}
 	}
@@ -162,14 +165,14 @@ func (op *operator) changeFinalize(c *command.Finalize) {
 func (op *operator) changeSetTime(c *command.SetTime) {
 	from := op.cluster.setTime(c, op.entry.index, op.entry.record.Node)
 	for _, hash := range sortedKeys(op.members.tokens) {
-		op.members.spendToken(op.members.tokens[hash]) // whose end was said in the former time
+		op.members.spendToken(op.members.tokens[hash]) // its expiry was given by the old clock
 	}
 	e := op.entry.emitReply(nil, command.EffectCluster)
 	e.Request, e.Civil = c.Request, from
 	for _, id := range op.members.liveNodes() {
 		op.entry.effects = append(op.entry.effects, command.Effect{
 			Kind: command.EffectTimeSet, Node: id, Epoch: op.members.nodes[id].epoch, Civil: c.Civil,
-			Number: op.cluster.civil.sets, Reason: c.By,
+			Number: op.cluster.wall.sets, Reason: c.By,
 		})
 	}
 }

@@ -6,8 +6,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// changeAccessPut ends connections that lose a right here, rather than have their homes find out: so nothing is done
-// with a right behind the entry that took it [8.13].
+// changeAccessPut stores a user's or role's access. It closes the connections that lose a permission in this
+// same entry, instead of leaving that to their gateway nodes, so no later entry can use the lost permission.
+// Other affected connections are sent their new permissions.
 func (op *operator) changeAccessPut(c *command.AccessPut) {
 	permits := make(map[string]*command.Permit)
 	for _, user := range op.access.usersOf(c.Subject) {
@@ -24,7 +25,7 @@ func (op *operator) changeAccessPut(c *command.AccessPut) {
 	}
 	used := command.ClientRights
 	if op.cluster.since(command.Level4) {
-		used |= command.RightDelete // the core protocol can delete a queue
+		used |= command.RightDelete // Artemis's core protocol can delete a queue
 	}
 	for _, user := range sortedKeys(permits) {
 		now := op.access.permit(user)
@@ -47,8 +48,7 @@ func (op *operator) changeAccessPut(c *command.AccessPut) {
 	op.entry.reply(nil, command.EffectUser, c.Request, &e)
 }
 
-// changeUserDelete takes the user away and ends its connections in the same step, as if
-// their home were lost: nobody reports what they had written (C8).
+// changeUserDelete deletes a user, and closes its connections in the same entry.
 func (op *operator) changeUserDelete(c *command.UserDelete) {
 	u := op.access.users[c.Name]
 	op.access.deleteUser(u)

@@ -14,7 +14,7 @@ func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
 		return refusal(command.CondInvalid,
 			"a move takes at most %d messages at a time, and needs a different destination queue", command.MaxMoved)
 	case c.Subscription != 0:
-		if s := p.subscription; s == nil || s.over() || s.ending || s.address != to {
+		if s := p.subscription; s == nil || s.unreachable() || s.ending || s.address != to {
 			return refusal(command.CondNotFound, "topic %+.300q has no such subscription; it may have been deleted", c.To)
 		}
 	case c.To != "" && (to == nil || to.topic):
@@ -23,21 +23,21 @@ func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
 	if !c.Keep {
 		return nil
 	}
-	if no := op.totals.noRoom(); no != nil {
-		return no
+	if refused := op.totals.checkCapacity(); refused != nil {
+		return refused
 	}
 	return op.admission.copyOverQuota(c, p.address)
 }
 
-// move is what a Move has brought to its destination in this entry.
+// move records the messages that a Move added to its destination in this entry.
 type move struct {
-	answer  int // index in entry.effects
+	reply   int // index of its reply in entry.effects
 	to      *address
 	numbers []uint64
 }
 
-// changeMove moves, copies or removes messages. It does not look at duplicate ids, which would swallow a message that
-// returns to its queue.
+// changeMove moves, copies or removes messages. It ignores duplicate IDs, which would otherwise swallow a
+// message that is moved back to its original queue.
 func (op *operator) changeMove(c *command.Move, p *plan) {
 	a, only, done := p.address, p.subscription, move{to: op.addresses.byName[c.To]}
 	var e command.Effect
@@ -52,50 +52,50 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 			if in.only = only; c.Keep {
 				in.payer = op.access.accounts.find(c.User).payer()
 			}
-			if e.Owed = op.cluster.uniformAdmission() && op.admission.lacksRoom(to, &in) != nil; e.Owed {
+			if e.Owed = op.cluster.uniformAdmission() && op.admission.checkForward(to, &in) != nil; e.Owed {
 				break // later messages must not overtake it
 			}
-			at := op.backlog.laneOf(to, in.priority)
-			done.numbers = append(done.numbers, to.lanes[at])
+			at := op.backlog.ensurePriority(to, in.priority)
+			done.numbers = append(done.numbers, to.nextSeq[at])
 			op.admission.admit(to, &in)
-			op.addresses.holdSenders(to)
+			op.addresses.throttleIfFull(to)
 		}
 		if e.Number++; !c.Keep && !mutant.On(mutant.MovedStays) {
-			op.backlog.leave(a.queue, mi)
+			op.backlog.removeWaiting(a.queue, mi)
 		}
 	}
-	op.addresses.touch(a.queue)
+	op.addresses.requestDispatch(a.queue)
 	op.entry.reply(nil, command.EffectQueue, c.Request, &e)
 	if len(done.numbers) > 0 {
-		done.answer = len(op.entry.effects) - 1
+		done.reply = len(op.entry.effects) - 1
 		op.moves = append(op.moves, done)
 	}
 }
 
-// countDisplaced corrects the answers to this entry's moves for the messages that their destination has not kept. It
+// countDisplaced corrects the replies to this entry's moves for messages that the destination did not keep. It
 // runs at the end of the entry, because that is when a ring evicts.
 func (op *operator) countDisplaced() {
 	for _, done := range op.moves {
-		e := &op.entry.effects[done.answer]
+		e := &op.entry.effects[done.reply]
 		for _, seq := range done.numbers {
-			if !done.to.dying && op.store.find(done.to, seq) == 0 {
+			if !done.to.deleting && op.store.find(done.to, seq) == 0 {
 				e.Number--
 				e.Count++
 			}
 		}
 	}
-	op.moves = emptied(op.moves)
+	op.moves = resetList(op.moves)
 }
 
-// MoveTargets returns the subscriptions of a topic that messages can be moved to, by ID: those with the given ID, or if
-// that is 0 those with the given name. total counts all of the topic's subscriptions.
+// MoveTargets returns the IDs of the subscriptions of a topic to which messages can be moved: the one with the
+// given ID or, if id is 0, those with the given name. total counts all of the topic's subscriptions.
 func (m *Machine) MoveTargets(topic, name string, id uint64) (ids []uint64, total int) {
 	a := m.addresses.byName[topic]
 	if a == nil {
 		return nil, 0
 	}
 	for _, s := range a.subs {
-		if !s.dying && !s.ending && (s.id == id || id == 0 && s.is.Name == name) {
+		if !s.deleting && !s.ending && (s.id == id || id == 0 && s.options.Name == name) {
 			ids = append(ids, s.id)
 		}
 	}

@@ -6,17 +6,17 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// The state does not track ordinary sender links, so news for senders goes to every connection, which knows its own.
-// These effects change no state and count no steps, so they are the same at every feature level.
+// The state does not track ordinary sender links, so news for senders goes to every connection, which knows its
+// own links. These effects change no state and cost no steps, so they are the same at every feature level.
 
-// notifyPolicies tells all connections that a policy changed, and which addresses now hold their senders.
+// notifyPolicies tells all connections that a policy has changed, and which addresses now have when-full=hold.
 func (op *operator) notifyPolicies() {
 	if len(op.clients.conns) == 0 {
 		return
 	}
 	now := &command.Policies{Holds: op.policies.anyHold(), Windows: map[command.Incarnation]command.HoldWindow{}}
 	for _, a := range op.addresses.bySlot {
-		if !now.Holds || a == nil || a.dying {
+		if !now.Holds || a == nil || a.deleting {
 			continue
 		}
 		if w := op.policies.rulesOf(a).holdWindow(); w != (command.HoldWindow{}) {
@@ -28,7 +28,8 @@ func (op *operator) notifyPolicies() {
 	}
 }
 
-// holdWindow is a fifth of the limits, the share that is free when held senders are let go.
+// holdWindow returns a fifth of each limit, which is the capacity that is free when throttled senders are
+// released.
 func (r *rules) holdWindow() command.HoldWindow {
 	if r.whenFull != command.FullHold {
 		return command.HoldWindow{}

@@ -75,7 +75,7 @@ func (l *deepLoad) burst() {
 		m := coloured("m", l.r.IntN(8))
 		switch kind {
 		case 0:
-			m = brief(m, usualPriority, uint32(1+l.r.IntN(3)*20_000))
+			m = brief(m, defaultPriority, uint32(1+l.r.IntN(3)*20_000))
 		case 1:
 			m = brief(m, uint8(l.r.IntN(3)), uint32(1+l.r.IntN(50_000)))
 		case 2:

@@ -19,8 +19,8 @@ type policyTable struct {
 	writer  *writer
 	cluster *clusterState
 
-	list   []*policy // by pattern, the least specific first
-	ruling uint64    // counts changes of list in memory, from 1
+	list       []*policy // ordered by pattern, least specific first
+	generation uint64    // incremented when list changes, to invalidate cached rules; not stored
 
 	dirty dirtyPolicies
 }
@@ -30,43 +30,43 @@ type dirtyPolicies struct {
 	policies []*policy
 }
 
-// maxPolicies bounds the policies of a cluster: each address that is used looks at all, once.
+// maxPolicies limits the number of policies, because computing an address's rules examines all of them.
 const maxPolicies = 1000
 
-// policy is what was said of the addresses that match a pattern (command.PolicyPut).
+// policy holds the settings for the addresses that match a pattern (command.PolicyPut).
 type policy struct {
-	object
-	text    string
-	values  []command.PolicyValue // by setting
-	changed int64                 // civil time, ms
+	persistence
+	pattern string
+	values  []command.PolicyValue // sorted by setting
+	changed int64                 // wall-clock time, in ms
 }
 
-// rules are what holds for an address: what all policies say that match it, the more specific one last, over the
-// defaults.
+// rules are the effective settings of one address: the defaults, overridden by each matching policy from the
+// least to the most specific.
 type rules struct {
-	maxMessages, maxBytes uint64
-	whenFull              uint64
-	maxFailures           uint64
-	redelivery            redelivery
-	deadLetters, expired  string // queues; "": the default one, none
-	defaultTTL, maxTTL    uint64 // ms
-	exclusive             bool
-	lastValue             string
-	autoCreate            bool
-	autoDelete            bool
-	duplicates            uint64
-	duplicateRetention    uint64 // ms
-	onDuplicate           uint64
-	settleTimeout         uint64 // ms
+	maxMessages, maxBytes      uint64
+	whenFull                   uint64
+	maxFailures                uint64
+	redelivery                 redelivery
+	deadLetters, expiryAddress string // queue names; empty means the default dead-letter queue, and no expiry queue
+	defaultTTL, maxTTL         uint64 // ms
+	exclusive                  bool
+	lastValue                  string
+	autoCreate                 bool
+	autoDelete                 bool
+	duplicates                 uint64
+	duplicateRetention         uint64 // ms
+	onDuplicate                uint64
+	settleTimeout              uint64 // ms
 }
 
-// defaultRules hold where no policy says anything (limits.md).
+// defaultRules apply unless a policy overrides them (limits.md).
 var defaultRules = rules{
 	maxFailures: redeliveryLimit, redelivery: redelivery{multiplier: 100}, autoCreate: true,
 	duplicates: 20_000, duplicateRetention: 24 * 3_600_000,
 }
 
-// set takes a policy's value.
+// set applies one setting of a policy.
 func (r *rules) set(v *command.PolicyValue) {
 	n := v.Number
 	switch v.Setting {
@@ -83,13 +83,13 @@ func (r *rules) set(v *command.PolicyValue) {
 	case command.RedeliveryMultiplier:
 		r.redelivery.multiplier = n
 	case command.MaxRedeliveryDelay:
-		r.redelivery.most = n
+		r.redelivery.maxDelay = n
 	case command.RedeliveryJitter:
 		r.redelivery.jitter = n
 	case command.DeadLetterAddress:
 		r.deadLetters = v.Text
 	case command.ExpiryAddress:
-		r.expired = v.Text
+		r.expiryAddress = v.Text
 	case command.DefaultTTL:
 		r.defaultTTL = n
 	case command.MaxTTL:
@@ -117,7 +117,7 @@ func (r *rules) set(v *command.PolicyValue) {
 
 // applies reports whether a policy applies to the address with that name, at the state's feature level.
 func (pt *policyTable) applies(p *policy, name string) bool {
-	return command.PolicyApplies(pt.cluster.level.number, p.text, name)
+	return command.PolicyApplies(pt.cluster.level.number, p.pattern, name)
 }
 
 // rulesFor returns the rules for an address with that name, whether it exists or not.
@@ -137,32 +137,33 @@ func (pt *policyTable) rulesFor(name string) rules {
 	return r
 }
 
-// rulesOf are an address's rules. They are looked up anew when policies have changed; that counts no steps, since a
-// machine that was loaded does it at another time.
+// rulesOf returns an address's rules, and refreshes its cache if the policies have changed. That must cost no
+// steps, because a restarted node refreshes at a different time.
 func (pt *policyTable) rulesOf(a *address) *rules {
-	if a.ruled != pt.ruling {
-		a.ruled, a.rules = pt.ruling, pt.rulesFor(a.name)
+	if a.rulesGen != pt.generation {
+		a.rulesGen, a.rules = pt.generation, pt.rulesFor(a.name)
 	}
 	return &a.rules
 }
 
-// findPolicy is a pattern's place among the policies, and whether it has one there.
+// findPolicy returns the index of a pattern's policy in pt.list, or where it would be inserted, and whether it
+// exists.
 func (pt *policyTable) findPolicy(text string) (at int, found bool) {
-	return slices.BinarySearchFunc(pt.list, text, func(p *policy, q string) int { return pattern.Compare(p.text, q) })
+	return slices.BinarySearchFunc(pt.list, text, func(p *policy, q string) int { return pattern.Compare(p.pattern, q) })
 }
 
-// CheckPolicy refuses what can't be a policy, in whatever state.
+// CheckPolicy returns a refusal if the policy is invalid regardless of the state, and otherwise nil.
 func CheckPolicy(text string, values []command.PolicyValue) *command.Refusal {
-	no := checkPattern(text)
-	for i := 0; no == nil && i < len(values); i++ {
-		no = checkValue(&values[i])
+	refused := checkPattern(text)
+	for i := 0; refused == nil && i < len(values); i++ {
+		refused = checkValue(&values[i])
 	}
-	return no
+	return refused
 }
 
 func (pt *policyTable) checkPolicyPut(c *command.PolicyPut, p *plan) checkResult {
-	if no := cmp.Or(CheckPolicy(c.Pattern, c.Values), pt.checkTargets(c.Values)); no != nil {
-		return p.refuse(no)
+	if refused := cmp.Or(CheckPolicy(c.Pattern, c.Values), pt.checkTargets(c.Values)); refused != nil {
+		return p.refuse(refused)
 	}
 	if _, found := pt.findPolicy(c.Pattern); !found && len(pt.list) >= maxPolicies {
 		return p.refuse(refusal(command.CondLimit, "there are %d policies, which is the limit", maxPolicies))
@@ -215,31 +216,31 @@ func (pt *policyTable) checkPolicyDelete(c *command.PolicyDelete, p *plan) check
 	return proceed
 }
 
-// PolicyInfo is a policy as admin shows it.
+// PolicyInfo describes a policy for the admin API.
 type PolicyInfo struct {
 	Pattern string
-	Values  []command.PolicyValue // by setting; shared, not to be changed
-	// Changed is the civil time in ms of the last PolicyPut.
+	Values  []command.PolicyValue // sorted by setting; shared, and must not be modified
+	// Changed is the wall-clock time of the last PolicyPut, in ms.
 	Changed int64
 }
 
-// Policies lists all policies, the least specific first.
+// Policies returns all policies, least specific first.
 func (m *Machine) Policies() []PolicyInfo {
 	all := make([]PolicyInfo, 0, len(m.policies.list))
 	for _, p := range m.policies.list {
-		all = append(all, PolicyInfo{p.text, p.values, p.changed})
+		all = append(all, PolicyInfo{p.pattern, p.values, p.changed})
 	}
 	return all
 }
 
-// Origin is a setting that holds for an address, and whose policy said so.
+// Origin is a setting that applies to an address, with the pattern of the policy that it comes from.
 type Origin struct {
 	command.PolicyValue
 	Pattern string
 }
 
-// PolicyOf is what policies say of an address of that name, there or not, by setting. Where they say nothing the
-// defaults hold.
+// PolicyOf returns the settings that policies give to the address with that name, sorted by setting. The
+// address need not exist. Settings that are not listed have their defaults.
 func (m *Machine) PolicyOf(name string) []Origin {
 	var all []Origin
 	for _, p := range m.policies.list {
@@ -253,7 +254,7 @@ func (m *Machine) PolicyOf(name string) []Origin {
 			if !found {
 				all = slices.Insert(all, at, Origin{})
 			}
-			all[at] = Origin{v, p.text}
+			all[at] = Origin{v, p.pattern}
 		}
 	}
 	return all
@@ -272,31 +273,32 @@ func (p *policy) encode(dst []byte) []byte {
 func (pt *policyTable) flushPolicies() {
 	d := &pt.dirty
 	for _, p := range d.policies {
-		pt.writer.write(&p.object, append(appendKey(pt.writer.keyBuf[:0], pt.writer.group, keyPolicy), p.text...), p.encode)
+		pt.writer.write(&p.persistence, append(appendKey(pt.writer.keyBuf[:0], pt.writer.group, keyPolicy), p.pattern...),
+			p.encode)
 	}
-	d.policies = emptied(d.policies)
+	d.policies = resetList(d.policies)
 }
 
 func (m *loader) policy(k, v *fields) error {
-	p := &policy{object: object{stored: true}, text: string(k.take(len(k.b))), changed: v.int()}
+	p := &policy{persistence: persistence{stored: true}, pattern: string(k.take(len(k.b))), changed: v.int()}
 	var err error
 	if p.values, err = command.DecodePolicyValues(v.b); err != nil {
-		return stored(err)
+		return stateError(err)
 	}
 	v.b = nil
-	at, _ := m.policies.findPolicy(p.text)
+	at, _ := m.policies.findPolicy(p.pattern)
 	m.policies.list = slices.Insert(m.policies.list, at, p)
 	return nil
 }
 
-// putPolicy stores a policy, and reports whether it has replaced one.
+// putPolicy stores a policy, and reports whether it replaced one.
 func (pt *policyTable) putPolicy(c *command.PolicyPut) bool {
 	at, found := pt.findPolicy(c.Pattern)
 	if !found {
-		pt.list = slices.Insert(pt.list, at, &policy{text: c.Pattern})
+		pt.list = slices.Insert(pt.list, at, &policy{pattern: c.Pattern})
 	}
 	x := pt.list[at]
-	x.values, x.changed = slices.Clone(c.Values), pt.cluster.civil.now
+	x.values, x.changed = slices.Clone(c.Values), pt.cluster.wall.now
 	pt.markPolicy(x)
 	return found
 }
@@ -311,16 +313,16 @@ func (pt *policyTable) deletePolicy(c *command.PolicyDelete) {
 }
 
 // invalidateRules makes rulesOf look up the rules of each address again.
-func (pt *policyTable) invalidateRules() { pt.ruling++ }
+func (pt *policyTable) invalidateRules() { pt.generation++ }
 
-// limited reports whether a message that is sent to a has to pass a limit there.
+// limited reports whether a message that is sent to a must be checked against a limit.
 func (pt *policyTable) limited(a *address) bool {
 	r := pt.rulesOf(a)
-	return (r.maxMessages != 0 || r.maxBytes != 0) && (!a.topic || a.living > 0 || !pt.cluster.uniformAdmission())
+	return (r.maxMessages != 0 || r.maxBytes != 0) && (!a.topic || a.liveSubs > 0 || !pt.cluster.uniformAdmission())
 }
 
-// refuses reports whether a full address turns messages away. credited says that they come from a sender that can be
-// stopped by withholding credit instead.
+// refuses reports whether a refuses messages when it is full. credited is true if they come from a sender that
+// can be throttled by withholding credit instead.
 func (pt *policyTable) refuses(a *address, credited bool) bool {
 	switch pt.rulesOf(a).whenFull {
 	case command.FullRefuse:
@@ -328,19 +330,20 @@ func (pt *policyTable) refuses(a *address, credited bool) bool {
 	case command.FullHold:
 		return a.wildcard || !credited
 	}
-	return pt.cluster.uniformAdmission() && !pt.displaces(a)
+	return pt.cluster.uniformAdmission() && !pt.evicts(a)
 }
 
-// displaces reports whether an address makes room by evicting. A queue that keeps its dead letters creates no more.
-func (pt *policyTable) displaces(a *address) bool {
+// evicts reports whether a evicts old messages when it is full. A dead-letter queue does not evict by
+// dead-lettering.
+func (pt *policyTable) evicts(a *address) bool {
 	if len(pt.list) == 0 {
 		return false
 	}
 	r := pt.rulesOf(a)
-	return r.whenFull == command.FullRing || r.whenFull == command.FullDeadLetter && !a.dead && r.deadLetters != a.name
+	return r.whenFull == command.FullRing || r.whenFull == command.FullDeadLetter && !a.isDLQ && r.deadLetters != a.name
 }
 
-// exclusive says that one link gets all of s while it lives (command.Exclusive). The others stand by.
+// exclusive reports whether one link gets all messages of s while the others stand by (command.Exclusive).
 func (pt *policyTable) exclusive(s *subscription) bool {
 	return len(pt.list) > 0 && pt.rulesOf(s.address).exclusive && !mutant.On(mutant.ExclusiveIgnored)
 }
@@ -357,8 +360,9 @@ func (pt *policyTable) checkTargets(values []command.PolicyValue) *command.Refus
 	return nil
 }
 
-// valueOf is what stands for a message's value; ok is false where it has none, or no policy asks for it.
-func (pt *policyTable) valueOf(a *address, head *msgcodec.Head) (sum valueSum, ok bool) {
+// lastValueOf returns the hash of a message's last value. ok is false if the message has none, or if a is not a
+// last-value queue.
+func (pt *policyTable) lastValueOf(a *address, head *msgcodec.Head) (sum valueHash, ok bool) {
 	if len(pt.list) == 0 || a.topic {
 		return sum, false
 	}
@@ -367,14 +371,14 @@ func (pt *policyTable) valueOf(a *address, head *msgcodec.Head) (sum valueSum, o
 		return sum, false
 	}
 	if value := head.Property(name); value != nil {
-		return pt.sumValue(name, value)
+		return pt.hashValue(name, value)
 	}
 	return sum, false
 }
 
-// sumValue returns what stands for an encoded value of the named property. From level 3 on, null is no value, and
-// equal values give the same sum however a client has encoded them.
-func (pt *policyTable) sumValue(name string, value msgcodec.Encoded) (sum valueSum, ok bool) {
+// hashValue hashes an encoded value of the named property. From feature level 3 on, null counts as no value,
+// and equal values have the same hash however the client encoded them.
+func (pt *policyTable) hashValue(name string, value msgcodec.Encoded) (sum valueHash, ok bool) {
 	b := binary.BigEndian.AppendUint16(make([]byte, 0, 128), uint16(len(name)))
 	b = append(b, name...)
 	switch {
@@ -386,12 +390,13 @@ func (pt *policyTable) sumValue(name string, value msgcodec.Encoded) (sum valueS
 		b = value.AppendCanonical(b)
 	}
 	all := sha256.Sum256(b)
-	return valueSum(all[:16]), true
+	return valueHash(all[:16]), true
 }
 
-// limitsLife reports whether a's TTL policy applies to a message with that history. It does not if a is the last
-// place for the message: there expiry would drop what was put aside to be kept, or would repeat for ever.
-func (pt *policyTable) limitsLife(a *address, history []byte) bool {
+// ttlApplies reports whether a's TTL policy applies to a message with that overlay. It does not if a is the
+// message's last resort: its own expiry address, or the queue that the message has just left. Expiring there
+// would drop a message that was set aside to be kept, or would repeat for ever.
+func (pt *policyTable) ttlApplies(a *address, overlay []byte) bool {
 	if len(pt.list) == 0 {
 		return false
 	}
@@ -399,14 +404,14 @@ func (pt *policyTable) limitsLife(a *address, history []byte) bool {
 	if r.defaultTTL == 0 && r.maxTTL == 0 {
 		return false
 	}
-	if r.expired == "" || history == nil {
+	if r.expiryAddress == "" || overlay == nil {
 		return true
 	}
-	all := parseDeaths(history)
-	return len(all) == 0 || r.expired != a.name && all[len(all)-1].queue != a.name
+	all := parseDeaths(overlay)
+	return len(all) == 0 || r.expiryAddress != a.name && all[len(all)-1].queue != a.name
 }
 
-// anyHold reports whether some policy says when-full=hold.
+// anyHold reports whether some policy sets when-full=hold.
 func (pt *policyTable) anyHold() bool {
 	for _, p := range pt.list {
 		for i := range p.values {
@@ -418,7 +423,8 @@ func (pt *policyTable) anyHold() bool {
 	return false
 }
 
-// describeTarget adds to the answer to a relayed send where the message went, if that address holds its senders.
+// describeTarget adds the destination to the reply for a send over the anonymous relay, if that address has
+// when-full=hold.
 func (pt *policyTable) describeTarget(e *command.Effect, c *command.Send, a *address) {
 	if len(pt.list) == 0 || c.Target != 0 || a == nil {
 		return
@@ -428,7 +434,7 @@ func (pt *policyTable) describeTarget(e *command.Effect, c *command.Send, a *add
 	}
 }
 
-// settleTimeout is the link's in ms; 0 where it has none, or nothing is expected of it now.
+// settleTimeout returns a link's settle-timeout in ms, or 0 if it has none or has nothing to settle.
 func (pt *policyTable) settleTimeout(l *link) int64 {
 	if len(pt.list) == 0 || l.first == 0 || l.conn == nil || l.ended || l.presettled {
 		return 0

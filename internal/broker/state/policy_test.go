@@ -56,8 +56,8 @@ func TestPoliciesArePutTogether(t *testing.T) {
 	p := b.connect(1, "p")
 	b.do(1, &command.QueueCreate{Name: "orders.eu"})
 	p.send("orders.eu", "a")
-	if no := p.refused("orders.eu", "b"); no.Condition != command.CondLimit {
-		t.Errorf("%+v", no)
+	if refused := p.refused("orders.eu", "b"); refused.Condition != command.CondLimit {
+		t.Errorf("%+v", refused)
 	}
 	b.do(1, &command.PolicyDelete{Pattern: "orders.eu"})
 	p.send("orders.eu", "b")
@@ -104,11 +104,11 @@ func TestFullQueueRefuses(t *testing.T) {
 	b.wantDepth("q", 2, 0)
 	b.do(1, &command.QueueCreate{Name: "r"})
 	p.send("r", "12345")
-	if no := p.refused("r", "123456"); no.Condition != command.CondLimit {
-		t.Errorf("%+v", no)
+	if refused := p.refused("r", "123456"); refused.Condition != command.CondLimit {
+		t.Errorf("%+v", refused)
 	}
-	if no := p.refused("r", "12345678901"); no.Condition != command.CondTooLarge {
-		t.Errorf("%+v", no)
+	if refused := p.refused("r", "12345678901"); refused.Condition != command.CondTooLarge {
+		t.Errorf("%+v", refused)
 	}
 	p.send("r", "12345")
 }
@@ -218,7 +218,7 @@ func TestRedeliveryJitter(t *testing.T) {
 		t.Errorf("from %d to %d", least, most)
 	}
 	r = redelivery{delay: 1, multiplier: 100_00, jitter: 100}
-	if ms := r.after(1<<31, 1); ms < 0 || ms > 2*maxAway {
+	if ms := r.after(1<<31, 1); ms < 0 || ms > 2*maxBackoff {
 		t.Errorf("%d", ms)
 	}
 }
@@ -283,7 +283,7 @@ func TestLastValue(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	p.settle(1, command.Accepted, b.refs()...)
-	if len(b.m.store.newest)+len(b.m.store.valueSums) != 0 {
+	if len(b.m.store.newest)+len(b.m.store.valueHashes) != 0 {
 		t.Error("something is left")
 	}
 }

@@ -65,11 +65,11 @@ func TestQualifiedNames(t *testing.T) {
 		{stranger, "t", existing("p.own"), command.CondNotFound},
 		{p, "t", existing(strings.Repeat(".", 4000) + "own"), command.CondNotFound},
 	} {
-		s, no := b.m.addresses.qualified(b.m.addresses.byName[x.address], &x.want, b.m.clients.conns[x.of.id])
+		s, refused := b.m.addresses.findByName(b.m.addresses.byName[x.address], &x.want, b.m.clients.conns[x.of.id])
 		got := ""
 		switch {
-		case no != nil:
-			got = no.Condition
+		case refused != nil:
+			got = refused.Condition
 		case s.slot == 0:
 			got = s.address.name
 		default:

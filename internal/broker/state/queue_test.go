@@ -282,8 +282,8 @@ func TestManyUndeliverable(t *testing.T) {
 		p.do(1, &command.Settle{Conn: p.id, Link: 1, Disposition: command.Disposition{Outcome: command.Modified, UndeliverableHere: true}, Refs: b.refs()})
 		b.wantDelivered()
 	}
-	b.wantDepth("q", maxPicky, 0)
-	b.wantDepth("DLQ.q", 1500-maxPicky, 0)
+	b.wantDepth("q", maxRestricted, 0)
+	b.wantDepth("DLQ.q", 1500-maxRestricted, 0)
 }
 
 // [4.2] What a deletion costs is what the queue holds, not what it ever held.
@@ -297,8 +297,8 @@ func TestDeleteAfterLongLife(t *testing.T) {
 	for di := q.queue.links[0].first; di != 0; di = q.queue.links[0].first {
 		b.m.dispatcher.consume(q.queue.links[0], di)
 	}
-	q.lanes[0], q.queue.lanes[0].cursor = 1<<40, 1<<40 // after a trillion messages
-	b.m.addresses.markPlace(q)
+	q.nextSeq[0], q.queue.priorities[0].cursor = 1<<40, 1<<40 // after a trillion messages
+	b.m.addresses.markAddressPosition(q)
 	p.send("q", "c", "d")
 	p.do(1, &command.QueueDelete{Conn: p.id, Name: "q"})
 	for i := 0; b.m.Next().Job; i++ {

@@ -66,7 +66,7 @@ func scenarioTape(t testing.TB) *tape {
 func limitsOf(m *Machine) []*int {
 	return []*int{
 		&m.entry.maxSteps, &m.entry.minSteps, &m.backlog.maxGroups, &m.senders.maxLost, &m.sessions.maxPerUser,
-		&m.duplicates.most,
+		&m.duplicates.maxWindows,
 	}
 }
 

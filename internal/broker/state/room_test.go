@@ -11,8 +11,8 @@ import (
 func (p *peer) trySend(queue, body string) string {
 	p.Helper()
 	p.do(p.node, &command.Send{Conn: p.id, Link: 99, Request: p.next(), Address: queue, Message: []byte(body)})
-	if no := p.one(command.EffectSent).Refusal; no != nil {
-		return no.Condition
+	if refused := p.one(command.EffectSent).Refusal; refused != nil {
+		return refused.Condition
 	}
 	return ""
 }
@@ -181,9 +181,9 @@ func TestAnswersNeedNoRoom(t *testing.T) {
 	replies := p.attach(&command.LinkOpen{Link: 1, Name: "r", Dynamic: command.DynamicQueue}, 0).Address
 	b.system(&command.NodeRoom{Node: 1, Memory: 1})
 	for i, from := range []*peer{other, p, p} {
-		b.do(1, &command.Send{Conn: from.id, Link: 9, Request: 1, Address: replies, Message: make([]byte, answerBytes)})
-		if no := b.one(command.EffectSent).Refusal; (no == nil) != (i == 1) {
-			t.Errorf("send %d: %+v", i, no)
+		b.do(1, &command.Send{Conn: from.id, Link: 9, Request: 1, Address: replies, Message: make([]byte, replyBytes)})
+		if refused := b.one(command.EffectSent).Refusal; (refused == nil) != (i == 1) {
+			t.Errorf("send %d: %+v", i, refused)
 		}
 	}
 }

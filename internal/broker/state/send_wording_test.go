@@ -14,16 +14,16 @@ func sendRefusals(level uint32) string {
 	m := New(1)
 	m.cluster.level.number = level
 	var all strings.Builder
-	add := func(_ *address, no *command.Refusal) { fmt.Fprintln(&all, no.Description) }
-	add(m.addresses.target(0, "q", command.AnyRouting, true, maxMessage+1))
-	add(m.addresses.target(7, "q", command.AnyRouting, true, 1))
-	add(m.addresses.target(0, "q", command.AnyRouting, false, 1))
-	add(m.addresses.target(0, "DLQ.q", command.Multicast, true, 1))
+	add := func(_ *address, refused *command.Refusal) { fmt.Fprintln(&all, refused.Description) }
+	add(m.addresses.resolveTarget(0, "q", command.AnyRouting, true, maxMessage+1))
+	add(m.addresses.resolveTarget(7, "q", command.AnyRouting, true, 1))
+	add(m.addresses.resolveTarget(0, "q", command.AnyRouting, false, 1))
+	add(m.addresses.resolveTarget(0, "DLQ.q", command.Multicast, true, 1))
 	for _, name := range []string{"q.#", "a::b", command.TemporaryQueuePrefix + "1"} {
-		add(m.addresses.target(0, name, command.AnyRouting, true, 1))
+		add(m.addresses.resolveTarget(0, name, command.AnyRouting, true, 1))
 	}
-	m.totals.room.disk = command.RoomFull
-	add(nil, m.totals.noRoom())
+	m.totals.capacity.disk = command.RoomFull
+	add(nil, m.totals.checkCapacity())
 	return all.String()
 }
 

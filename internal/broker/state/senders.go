@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// senderTable carries out sends outside transactions, and holds what makes a repeated send harmless: the streams of
-// numbered links and the resend windows.
+// senderTable executes sends outside transactions. It also holds the records that make a resend harmless: the
+// streams of numbered links, and the resend windows.
 type senderTable struct {
 	writer     *writer
 	entry      *entry
@@ -23,9 +23,9 @@ type senderTable struct {
 
 	streams map[uint64]*stream
 	windows map[uint64]*window
-	lost    timers[*window]             // windows that nobody has attached, by wall-clock time
-	lostOf  map[string]*timers[*window] // the same by principal
-	maxLost int                         // lost windows of one user
+	lost    timers[*window]             // windows without an attached link, ordered by when they are forgotten
+	lostOf  map[string]*timers[*window] // the same, by principal
+	maxLost int                         // limit on the lost windows of one user
 
 	dirty dirtySenders
 }
@@ -33,21 +33,22 @@ type senderTable struct {
 // dirtySenders lists what the current entry has changed in senderTable, for flush to write.
 type dirtySenders struct {
 	streams  []*stream
-	refusals []refusalAt
+	refusals []refusalRef
 	senders  []*sender
 	windows  []*window
-	ids      []*window // with ids to be written
+	ids      []*window // windows with IDs that must be written
 }
 
-// stream is the numbers of one (session, sender link name): the transport's duplicate
-// suppression (C9, [1.6]). It outlives links and connections.
+// stream remembers the send numbers of one sender link of a session. A client that resends after a failover
+// gets the original result for each number, and no message is stored twice (C9). A stream outlives its links
+// and connections.
 type stream struct {
-	object
-	id      uint64 // entry index and place of its first opening
+	persistence
+	id      uint64 // log position of the command that created it
 	session *session
 	name    string
 	last    uint64
-	refused []refusedSend // outcomes other than accepted, by number
+	refused []refusedSend // by number; all other numbers up to last were accepted
 }
 
 type refusedSend struct {
@@ -56,28 +57,29 @@ type refusedSend struct {
 	stored  bool
 }
 
-// maxRefused bounds the kept refusals of a stream; a client holds no more sends
-// unsettled (amqp-extensions.md).
+// maxRefused limits the refusals that a stream keeps. A client never has more sends unsettled
+// (amqp-extensions.md).
 const maxRefused = 10_000
 
-// maxStreams bounds the numbered links of a session, attached or not.
+// maxStreams limits the numbered links of a session, whether they are attached or not.
 const maxStreams = 4096
 
-// sender is a link of a connection that state knows: it is numbered, or attached to a temporary queue, or both. Of
-// others nothing is kept.
+// sender is a sender link that is numbered, or attached to a temporary address, or both. Other sender links
+// have no such record.
 type sender struct {
-	object
+	persistence
 	conn    *conn
 	number  uint32
-	stream  *stream  // nil: not numbered
-	address *address // the temporary queue that it is attached to, nil: none
+	stream  *stream  // nil if the link is not numbered
+	address *address // the temporary address that it is attached to, or nil
 }
 
 func (s *stream) find(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(s.refused, number, func(r refusedSend, n uint64) int { return compare(r.number, n) })
 }
 
-// outcome is a number's first outcome, if it has one.
+// outcome returns the original result of send number n. It is neither stored nor refused if that send has not
+// arrived.
 func (s *stream) outcome(n uint64) command.SendOutcome {
 	o := command.SendOutcome{Number: n}
 	if at, found := s.find(n); found {
@@ -95,7 +97,7 @@ func (sn *senderTable) dropSender(c *conn, s *sender) {
 	sn.markSender(s)
 }
 
-// dropStream forgets a link's numbers.
+// dropStream deletes a stream, with its refusals and any sender link that uses it.
 func (sn *senderTable) dropStream(st *stream) {
 	if c := st.session.conn; c != nil {
 		for _, number := range sortedKeys(c.senders) {
@@ -113,15 +115,15 @@ func (sn *senderTable) dropStream(st *stream) {
 		}
 	} else {
 		sn.writer.deleteUnder(keyRefusal, st.id)
-		sn.totals.kept -= refusalCost * uint64(len(st.refused))
+		sn.totals.recordBytes -= refusalCost * uint64(len(st.refused))
 	}
 	st.gone = true
 	sn.markStream(st)
 	sn.entry.steps++
 }
 
-// refuseSend keeps a refusal until the client has settled it.
-func (sn *senderTable) refuseSend(st *stream, number uint64, no *command.Refusal) {
+// refuseSend records the refusal of a numbered send until the client has settled it.
+func (sn *senderTable) refuseSend(st *stream, number uint64, refused *command.Refusal) {
 	if len(st.refused) >= maxRefused {
 		sn.forgetRefusal(st, 0)
 	}
@@ -129,9 +131,9 @@ func (sn *senderTable) refuseSend(st *stream, number uint64, no *command.Refusal
 	if found {
 		return
 	}
-	st.refused = slices.Insert(st.refused, at, refusedSend{number: number, refusal: no})
-	sn.totals.kept += refusalCost
-	sn.dirty.refusals = append(sn.dirty.refusals, refusalAt{st, number})
+	st.refused = slices.Insert(st.refused, at, refusedSend{number: number, refusal: refused})
+	sn.totals.recordBytes += refusalCost
+	sn.dirty.refusals = append(sn.dirty.refusals, refusalRef{st, number})
 }
 
 func (sn *senderTable) forgetRefusal(st *stream, at int) {
@@ -139,7 +141,7 @@ func (sn *senderTable) forgetRefusal(st *stream, at int) {
 		sn.writer.deleteNumbered(keyRefusal, st.id, st.refused[at].number)
 	}
 	st.refused = slices.Delete(st.refused, at, at+1)
-	sn.totals.kept -= refusalCost
+	sn.totals.recordBytes -= refusalCost
 }
 
 func (sn *senderTable) changeSendForget(c *command.SendForget, p *plan) {
@@ -152,7 +154,7 @@ func (sn *senderTable) changeSendForget(c *command.SendForget, p *plan) {
 	}
 }
 
-// sender is for what is kept of sender links.
+// sender loads a record that belongs to a sender link.
 func (m *loader) sender(kind byte, k, v *fields) error {
 	if kind == keyWindow || kind == keyStoredID {
 		return m.window(kind, k, v)
@@ -167,7 +169,7 @@ func (m *loader) stream(kind byte, k, v *fields) error {
 		if s == nil {
 			return missing("the session")
 		}
-		st := &stream{object: object{stored: true}, id: id, session: s, last: v.uint(), name: v.string()}
+		st := &stream{persistence: persistence{stored: true}, id: id, session: s, last: v.uint(), name: v.string()}
 		s.streams[st.name], m.senders.streams[id] = st, st
 	case keyRefusal:
 		st := m.senders.streams[id]
@@ -178,7 +180,7 @@ func (m *loader) stream(kind byte, k, v *fields) error {
 			number: k.be64(), refusal: &command.Refusal{Condition: v.string(), Description: v.string()}, stored: true,
 		}
 		st.refused = append(st.refused, r)
-		m.totals.kept += refusalCost
+		m.totals.recordBytes += refusalCost
 	case keySender:
 		return m.senderLink(command.ConnID(id), k, v)
 	}
@@ -194,7 +196,7 @@ func (sn *senderTable) addStream(id uint64, s *session, name string) *stream {
 	return st
 }
 
-type refusalAt struct {
+type refusalRef struct {
 	stream *stream
 	number uint64
 }
@@ -218,7 +220,7 @@ func (sn *senderTable) flushStreams() {
 			s.marked = false
 			continue
 		}
-		sn.writer.write(&s.object, appendIDKey(sn.writer.keyBuf[:0], sn.writer.group, keyStream, s.id), s.encode)
+		sn.writer.write(&s.persistence, appendIDKey(sn.writer.keyBuf[:0], sn.writer.group, keyStream, s.id), s.encode)
 	}
 	for _, r := range d.refusals {
 		at, found := r.stream.find(r.number)
@@ -232,13 +234,14 @@ func (sn *senderTable) flushStreams() {
 		sn.writer.put(sn.writer.keyBuf, sn.writer.valueBuf)
 	}
 	for _, s := range d.senders {
-		sn.writer.write(&s.object, appendSenderKey(sn.writer.keyBuf[:0], sn.writer.group, s.conn.id, s.number), s.encode)
+		sn.writer.write(&s.persistence, appendSenderKey(sn.writer.keyBuf[:0], sn.writer.group, s.conn.id, s.number), s.encode)
 	}
-	d.streams, d.refusals, d.senders = emptied(d.streams), emptied(d.refusals), emptied(d.senders)
+	d.streams, d.refusals, d.senders = resetList(d.streams), resetList(d.refusals), resetList(d.senders)
 }
 
-// dropTemporary takes what makes a temporary off it, and tells its senders where told says so.
-func (sn *senderTable) dropTemporary(a *address, told func(c *conn, link uint32) bool) {
+// dropTemporary detaches a deleted temporary address from its owner and its senders. The senders for which
+// notify returns true are told.
+func (sn *senderTable) dropTemporary(a *address, notify func(c *conn, link uint32) bool) {
 	t := a.temporary
 	if t == nil {
 		return
@@ -246,7 +249,7 @@ func (sn *senderTable) dropTemporary(a *address, told func(c *conn, link uint32)
 	sn.addresses.disown(a)
 	a.temporary = nil
 	for _, x := range t.senders {
-		if told(x.conn, x.number) {
+		if notify(x.conn, x.number) {
 			sn.entry.emitDeleted(x.conn, x.number, a)
 		}
 		x.address = nil

@@ -9,53 +9,54 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// window is the resend window of one sender link (C9, the third kind): the message-ids that were stored over it last.
-// Qpid JMS says a send again by itself, under its message-id, over a link that it has attached anew behind a lost
-// connection; what the window has from before that attachment is accepted and not stored a second time. It belongs to
-// (principal, container-id, link name, address), is made by the link's first attachment, and lives while there is one;
-// behind the loss of the last one for a day. A link that is closed, alone or with its session or connection, is never
-// attached again: its window goes.
+// window is the resend window of one sender link: the message-ids that were most recently stored over it (C9).
+// After a lost connection, Qpid JMS attaches the link again and resends its unanswered messages. A message
+// whose ID is in the window from an earlier attachment is accepted, but not stored again.
+//
+// A window is identified by principal, container ID, link name and address. It is created with the first
+// attachment, and kept for a day after the last one is lost. It is deleted at once if the client closes the
+// link, its session or its connection, because such a link never returns.
 type window struct {
-	object
-	id     uint64 // entry index and place of its first attachment
+	persistence
+	id     uint64 // log position of its first attachment
 	client *client
 	key    windowKey
-	// attached are the living attachments, by id: one, but for clients that hold several connections under one
-	// container-id.
+	// attached lists the current attachments by ID. There is only one, unless a client has several connections
+	// with the same container ID.
 	attached []*attachment
-	// until is when it is forgotten, in civil time; 0 while it is attached.
+	// until is the steady time at which the window is forgotten, or 0 while it is attached.
 	until int64
-	timer [2]int // places in senderTable.lost and in its user's, from 1
+	timer [2]int // indexes in senderTable.lost and senderTable.lostOf
 	ids   []storedID
-	next  uint64 // how many ids it ever had: the next one's place is next % windowSize
-	// fresh are the places to be written, onDisk those that have a key, as bits.
-	fresh, onDisk uint64
-	listed        bool // in dirty.ids
+	next  uint64 // number of IDs ever stored; ids is a ring buffer, and the next slot is next % windowSize
+	// unwritten and onDisk have a bit for each slot that must be written, and that has a key.
+	unwritten, onDisk uint64
+	listed            bool // is in dirty.ids
 }
 
-// windowKey is a window's within its client.
+// windowKey identifies a window within its client.
 type windowKey struct{ link, address string }
 
 // attachment is one attachment of a window's link to a connection.
 type attachment struct {
 	window *window
 	conn   *conn
-	number uint32 // of the link on it
-	id     uint64 // entry index and place
+	number uint32 // of the link on conn
+	id     uint64 // log position of the attach
 }
 
-// storedID is the message-id of a message that was stored.
+// storedID is the message-id of a stored message.
 type storedID struct {
-	sum  idSum
-	over uint64 // the attachment that it came over
+	hash       idHash
+	attachment uint64 // ID of the attachment on which it arrived
 }
 
-// idSum stands for a message-id, exactly as it was encoded: two that differ have no sum in common that anybody could
+// idHash is the first 16 bytes of the SHA-256 of a message-id or a duplicate ID. Collisions are infeasible to
 // find.
-type idSum [16]byte
+type idHash [16]byte
 
-// Bounds: the ids of a window, and the windows of lost connections of one user; of more the one that was lost first
-// goes.
+// windowSize is the number of IDs in a window. maxUserLost limits one user's windows that have lost their
+// connection; above it, the one that was lost first is deleted.
 const (
 	windowSize  = 64
 	maxUserLost = 10_000
@@ -65,25 +66,25 @@ func (w *window) moment(int) int64          { return w.until }
 func (w *window) before(other *window) bool { return w.id < other.id }
 func (w *window) place(which int) *int      { return &w.timer[which] }
 
-// has says whether the window knows an id from other attachments than the named one: within an attachment a client says
-// nothing again, and what it sends twice it means twice.
-func (w *window) has(sum idSum, over uint64) bool {
+// has reports whether the window has an ID from any attachment other than the given one. A client never resends
+// within one attachment, so a repeated ID there is deliberate.
+func (w *window) has(sum idHash, attachment uint64) bool {
 	for i := range w.ids {
-		if w.ids[i].over != over && w.ids[i].sum == sum {
+		if w.ids[i].attachment != attachment && w.ids[i].hash == sum {
 			return true
 		}
 	}
 	return false
 }
 
-// messageID is a message's message-id as it is encoded, nil where it has none.
+// messageID returns a message's encoded message-id, or nil if it has none.
 func messageID(message []byte) []byte {
 	head := msgcodec.SplitHead(message)
 	return head.MessageID()
 }
 
-// resent says whether a send repeats one that was stored over an earlier attachment of its link. If not, the plan knows
-// what is to be remembered once it is stored.
+// resent reports whether a send repeats one that was stored over an earlier attachment of its link. It leaves
+// the ID in p for remember.
 func (sn *senderTable) resent(c *command.Send, p *plan) bool {
 	a := p.conn.attached[c.Link]
 	if a == nil || c.Number != 0 {
@@ -94,32 +95,33 @@ func (sn *senderTable) resent(c *command.Send, p *plan) bool {
 		return false
 	}
 	sum := sha256.Sum256(id)
-	p.attachment, p.idHash = a, idSum(sum[:])
+	p.attachment, p.idHash = a, idHash(sum[:])
 	return a.window.has(p.idHash, a.id) && !mutant.On(mutant.ResendStored)
 }
 
-// remember notes the id of a message that is stored in the same step.
+// remember adds a message's ID to its link's window. It is called together with storing the message.
 func (sn *senderTable) remember(p *plan) {
-	if p.attachment == nil || p.address.topic && p.address.living == 0 { // nobody subscribes, and nothing is stored
+	if p.attachment == nil || p.address.topic && p.address.liveSubs == 0 {
+		// a topic without subscriptions stores nothing
 		return
 	}
 	w := p.attachment.window
 	at := w.next % windowSize
 	if at == uint64(len(w.ids)) {
 		w.ids = append(w.ids, storedID{})
-		sn.totals.kept += storedIDCost
+		sn.totals.recordBytes += storedIDCost
 	}
-	w.ids[at] = storedID{sum: p.idHash, over: p.attachment.id}
+	w.ids[at] = storedID{hash: p.idHash, attachment: p.attachment.id}
 	w.next++
-	w.fresh |= 1 << at
+	w.unwritten |= 1 << at
 	if !w.listed {
 		w.listed = true
 		sn.dirty.ids = append(sn.dirty.ids, w)
 	}
 }
 
-// attachWindow attaches a link to its window, which is made where there is none, and says whether it has ids of earlier
-// attachments.
+// attachWindow attaches a link to its window, which it creates if necessary. It reports whether the window has
+// IDs from earlier attachments.
 func (sn *senderTable) attachWindow(c *conn, number uint32, name, address string) bool {
 	id := command.IndexPlace(sn.entry.index, sn.entry.position)
 	key := windowKey{name, address}
@@ -129,7 +131,7 @@ func (sn *senderTable) attachWindow(c *conn, number uint32, name, address string
 		sn.addWindow(w)
 	}
 	for _, a := range slices.Clone(w.attached) {
-		if a.conn == c { // a link of the same name on the same connection takes its place
+		if a.conn == c { // the new link replaces one with the same name on the same connection
 			sn.detachWindow(a)
 		}
 	}
@@ -140,7 +142,7 @@ func (sn *senderTable) attachWindow(c *conn, number uint32, name, address string
 	return len(w.ids) > 0
 }
 
-// addWindow puts a new or loaded window into the tables.
+// addWindow registers a new or loaded window.
 func (sn *senderTable) addWindow(w *window) {
 	if w.client.windows == nil {
 		w.client.windows = make(map[windowKey]*window)
@@ -149,16 +151,16 @@ func (sn *senderTable) addWindow(w *window) {
 	sn.windows[w.id] = w
 }
 
-// attach adds the newest attachment.
+// attach adds an attachment, which must be the newest.
 func (w *window) attach(a *attachment) {
 	if a.conn.attached == nil {
 		a.conn.attached = make(map[uint32]*attachment)
 	}
 	a.conn.attached[a.number] = a
-	w.attached = append(w.attached, a) // ids rise
+	w.attached = append(w.attached, a) // stays sorted, because IDs rise
 }
 
-// detachWindow ends an attachment, and nothing else.
+// detachWindow removes an attachment, and leaves the fate of its window to the caller.
 func (sn *senderTable) detachWindow(a *attachment) {
 	w := a.window
 	delete(a.conn.attached, a.number)
@@ -167,8 +169,8 @@ func (sn *senderTable) detachWindow(a *attachment) {
 	sn.entry.steps++
 }
 
-// endAttachment ends an attachment. Where the link is closed, and nobody else has it, its window goes; else it waits
-// for the next attachment.
+// endAttachment removes an attachment. If it was the last one, the window is deleted if the link was closed or
+// the window is empty. Otherwise the window waits for the next attachment.
 func (sn *senderTable) endAttachment(a *attachment, closed bool) {
 	w := a.window
 	sn.detachWindow(a)
@@ -177,32 +179,33 @@ func (sn *senderTable) endAttachment(a *attachment, closed bool) {
 	case closed || len(w.ids) == 0:
 		sn.dropWindow(w)
 	default:
-		sn.setLost(w, sn.cluster.civil.kept()+retention)
+		sn.setLost(w, sn.cluster.wall.steady()+retention)
 	}
 }
 
-// endAttachments ends those of a connection.
+// endAttachments calls endAttachment for each attachment of a connection.
 func (sn *senderTable) endAttachments(c *conn, closed bool) {
 	for _, number := range sortedKeys(c.attached) {
 		sn.endAttachment(c.attached[number], closed)
 	}
 }
 
-// setLost sets when a window is forgotten, within its user's bound; 0: it is attached.
+// setLost sets when a window is forgotten; 0 means that it is attached. It also enforces the user's limit on
+// lost windows.
 func (sn *senderTable) setLost(w *window, until int64) {
 	if w.until == until {
 		return
 	}
 	w.until = until
-	sn.orderLost(w)
+	sn.reindexLost(w)
 	sn.markWindow(w)
 	if of := sn.lostOf[w.client.key.principal]; of != nil && len(of.heap) > sn.maxLost {
 		sn.dropWindow(of.heap[0])
 	}
 }
 
-// orderLost puts a window where its moment belongs, among all and among its user's.
-func (sn *senderTable) orderLost(w *window) {
+// reindexLost updates a window's position in the global and the per-user heap of lost windows.
+func (sn *senderTable) reindexLost(w *window) {
 	sn.lost.update(w, w.gone)
 	user := w.client.key.principal
 	of := sn.lostOf[user]
@@ -215,17 +218,17 @@ func (sn *senderTable) orderLost(w *window) {
 	}
 }
 
-// dropWindow forgets a window that is not attached.
+// dropWindow deletes a window that has no attachments.
 func (sn *senderTable) dropWindow(w *window) {
 	w.gone = true
-	sn.orderLost(w)
+	sn.reindexLost(w)
 	delete(w.client.windows, w.key)
 	delete(sn.windows, w.id)
 	sn.clients.releaseClient(w.client)
-	sn.totals.kept -= storedIDCost * uint64(len(w.ids))
+	sn.totals.recordBytes -= storedIDCost * uint64(len(w.ids))
 	for at := range w.ids {
 		if w.onDisk&(1<<at) != 0 {
-			sn.writer.deletions.gone = appendStoredIDKey(sn.writer.deletions.gone, sn.writer.group, w.id, at)
+			sn.writer.deletions.keys = appendStoredIDKey(sn.writer.deletions.keys, sn.writer.group, w.id, at)
 			sn.writer.deleteKey()
 			sn.entry.steps++
 		}
@@ -234,9 +237,9 @@ func (sn *senderTable) dropWindow(w *window) {
 	sn.entry.steps++
 }
 
-// forgetLost forgets the windows whose time is over, earliest first, until the entry has done limit steps [4.2].
+// forgetLost deletes the windows whose retention has ended, earliest first, until entry.steps reaches limit.
 func (sn *senderTable) forgetLost(limit int) {
-	for sn.lost.next() <= sn.cluster.civil.kept() && sn.entry.steps < limit {
+	for sn.lost.next() <= sn.cluster.wall.steady() && sn.entry.steps < limit {
 		sn.dropWindow(sn.lost.heap[0])
 	}
 }
@@ -264,30 +267,30 @@ func (w *window) encode(dst []byte) []byte {
 	return dst
 }
 
-// flushWindows writes the windows, and of their ids those that are new.
+// flushWindows writes the changed windows and the new IDs.
 func (sn *senderTable) flushWindows() {
 	d := &sn.dirty
 	for _, w := range d.windows {
-		sn.writer.write(&w.object, appendIDKey(sn.writer.keyBuf[:0], sn.writer.group, keyWindow, w.id), w.encode)
+		sn.writer.write(&w.persistence, appendIDKey(sn.writer.keyBuf[:0], sn.writer.group, keyWindow, w.id), w.encode)
 	}
 	for _, w := range d.ids {
 		w.listed = false
 		for at := 0; at < len(w.ids) && !w.gone; at++ {
 			bit := uint64(1) << at
-			if w.fresh&bit == 0 {
+			if w.unwritten&bit == 0 {
 				continue
 			}
-			// The number of the id is what its place says, and the rounds that came before.
+			// The ID's number is the highest one below w.next that maps to this slot.
 			number := w.next - 1 - (w.next-1-uint64(at))%windowSize
-			sn.writer.valueBuf = append(putUint(sn.writer.valueBuf[:0], number), w.ids[at].sum[:]...)
-			sn.writer.valueBuf = putUint(sn.writer.valueBuf, w.ids[at].over)
+			sn.writer.valueBuf = append(putUint(sn.writer.valueBuf[:0], number), w.ids[at].hash[:]...)
+			sn.writer.valueBuf = putUint(sn.writer.valueBuf, w.ids[at].attachment)
 			sn.writer.keyBuf = appendStoredIDKey(sn.writer.keyBuf[:0], sn.writer.group, w.id, at)
 			sn.writer.save(w.onDisk&bit != 0, sn.writer.keyBuf, sn.writer.valueBuf)
 		}
-		w.onDisk |= w.fresh
-		w.fresh = 0
+		w.onDisk |= w.unwritten
+		w.unwritten = 0
 	}
-	d.windows, d.ids = emptied(d.windows), emptied(d.ids)
+	d.windows, d.ids = resetList(d.windows), resetList(d.ids)
 }
 
 func (m *loader) window(kind byte, k, v *fields) error {
@@ -302,12 +305,12 @@ func (m *loader) window(kind byte, k, v *fields) error {
 			return missing("the id before the one")
 		}
 		w.next = max(w.next, v.uint()+1)
-		w.ids = append(w.ids, storedID{sum: v.id16(), over: v.uint()})
+		w.ids = append(w.ids, storedID{hash: v.id16(), attachment: v.uint()})
 		w.onDisk |= 1 << at
-		m.totals.kept += storedIDCost
+		m.totals.recordBytes += storedIDCost
 		return nil
 	}
-	w := &window{object: object{stored: true}, id: id}
+	w := &window{persistence: persistence{stored: true}, id: id}
 	w.client = m.clients.client(clientKey{v.string(), v.string()})
 	w.key = windowKey{v.string(), v.string()}
 	w.until = v.int()
@@ -319,6 +322,6 @@ func (m *loader) window(kind byte, k, v *fields) error {
 		w.attach(a)
 	}
 	m.senders.addWindow(w)
-	m.senders.orderLost(w)
+	m.senders.reindexLost(w)
 	return nil
 }

@@ -5,11 +5,11 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// maxMessage is the largest message in bytes (limits.md).
+// maxMessage is the size limit of a message, in bytes (limits.md).
 const maxMessage = 64 << 20
 
-// checkSend never refuses the command as such where its refusal has to be kept with
-// its number [1.6]: the plan carries it into the change.
+// checkSend checks a send outside a transaction. The refusal of a numbered send must be stored with its number,
+// so in that case it leaves the refusal in p and lets the change step run.
 func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 	if c.Number != 0 {
 		if p.sender == nil || p.sender.stream == nil {
@@ -23,20 +23,20 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 	if p.resent = sn.resent(c, p); p.resent {
 		return proceed
 	}
-	if sn.addresses.drops(c.Target, c.Address, c.Create) {
+	if sn.addresses.dropsSend(c.Target, c.Address, c.Create) {
 		p.id = droppedSend
 		return proceed
 	}
-	if p.address, p.refusal = sn.addresses.target(c.Target, c.Address, c.Routing, c.Create,
+	if p.address, p.refusal = sn.addresses.resolveTarget(c.Target, c.Address, c.Routing, c.Create,
 		len(c.Message)); p.refusal == nil {
 		if p.id = sn.duplicates.checkID(p.address, c.Address, c.Message); p.id.known {
 			if p.id.refused {
 				p.refusal = refusal(command.CondPrecondition, "a message with this duplicate id was stored there before")
 			}
-			return proceed // it is counted
+			return proceed // changeSend counts the duplicate
 		}
-		if p.refusal = sn.totals.noRoom(); p.refusal == nil || isAnswer(c, p) {
-			p.refusal = sn.admission.overflow(p.address, c.Address, c.Routing, c.Message, true)
+		if p.refusal = sn.totals.checkCapacity(); p.refusal == nil || looksLikeReply(c, p) {
+			p.refusal = sn.admission.checkSendLimits(p.address, c.Address, c.Routing, c.Message, true)
 		}
 		if p.refusal == nil && p.conn.account.limited() && !isBrokersReply(c, p) {
 			p.refusal = sn.admission.sendOverQuota(p.conn.account, p.address, c.Address, c.Routing, c.Message)
@@ -48,33 +48,35 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 	return proceed
 }
 
-// answerBytes is what may wait in a connection's temporary queue before a cluster without room refuses answers too.
-const answerBytes = 256 << 10
+// replyBytes is how many bytes a connection's temporary queue may hold before a full cluster refuses replies
+// too.
+const replyBytes = 256 << 10
 
-// isAnswer says that a send looks like a home's answer to a question for an outcome or a token: relayed to a temporary
-// queue of the asker's own. Those need no room, or who has to ask before committing could never drain a full cluster
-// [8.5].
-func isAnswer(c *command.Send, p *plan) bool {
+// looksLikeReply reports whether a send could be the gateway node's reply to a request for an outcome or a
+// token: an unnumbered, relayed send to the connection's own temporary queue. Such sends are accepted even if
+// the cluster is full. Otherwise a client that needs a reply before it can commit could never drain a full
+// cluster.
+func looksLikeReply(c *command.Send, p *plan) bool {
 	a := p.address
-	return c.Target == 0 && c.Number == 0 && a != nil && a.owned() && a.temporary.owner == p.conn && a.bytes < answerBytes
+	return c.Target == 0 && c.Number == 0 && a != nil && a.owned() && a.temporary.owner == p.conn && a.bytes < replyBytes
 }
 
-// isBrokersReply reports whether a send is certainly such an answer: a client's send comes over a link, and no link has
-// the number 0. Quotas do not apply to it.
-func isBrokersReply(c *command.Send, p *plan) bool { return c.Link == 0 && isAnswer(c, p) }
+// isBrokersReply reports whether a send is certainly such a reply, and so exempt from quotas. A client's own
+// sends come over a link, and no link has the number 0.
+func isBrokersReply(c *command.Send, p *plan) bool { return c.Link == 0 && looksLikeReply(c, p) }
 
 func (sn *senderTable) changeSend(c *command.Send, p *plan) {
-	no := p.refusal
+	refused := p.refusal
 	switch {
 	case p.repeat:
-		no = p.sender.stream.outcome(c.Number).Refusal
+		refused = p.sender.stream.outcome(c.Number).Refusal
 	case p.resent:
 		sn.totals.counters.Resent++
 	case p.id.known:
 		p.id.countSkipped(&sn.totals.counters)
-	case no == nil:
+	case refused == nil:
 		sender := p.conn.account
-		p.address = sn.addresses.relayed(c.Target, c.Address, c.Routing, sender)
+		p.address = sn.addresses.findOrCreate(c.Target, c.Address, c.Routing, sender)
 		if sn.admission.storeSend(p.address, c.Message, &p.conn.identity, sender.payer()) {
 			sn.duplicates.rememberID(p.address, p.id)
 		}
@@ -85,14 +87,14 @@ func (sn *senderTable) changeSend(c *command.Send, p *plan) {
 	}
 	if c.Number != 0 && !p.repeat {
 		st := p.sender.stream
-		if no != nil {
-			sn.refuseSend(st, c.Number, no)
+		if refused != nil {
+			sn.refuseSend(st, c.Number, refused)
 		}
 		st.last = c.Number
 		sn.markStream(st)
 	}
 	e := sn.entry.emit(p.conn, command.EffectSent)
 	e.Link, e.Request, e.Number = c.Link, c.Request, c.Number
-	e.Refusal = no
+	e.Refusal = refused
 	sn.policies.describeTarget(e, c, p.address)
 }

@@ -47,8 +47,8 @@ type dirtySessions struct {
 // session gives transactions and numbered sends an identity that survives a failover (C1, C9). It is either the
 // session of a client that can resume, or a transaction token (amqp-extensions.md).
 type session struct {
-	object
-	progress       object // the record of knownThrough, unknown, last and retainUntil
+	persistence
+	progress       persistence // the record of knownThrough, unknown, last and retainUntil
 	id             command.SessionID
 	principal      string
 	client         *client // nil for tokens
@@ -96,9 +96,9 @@ func (ss *sessionTable) checkSessionOpen(c *command.SessionOpen, p *plan) checkR
 		p.session = s
 	} else if len(p.conn.sessions) >= maxSessions {
 		return p.refuse(refusal(command.CondLimit, "%d sessions are open on this connection; end some", maxSessions))
-	} else if no := ss.checkSessionLimit(p.conn); no != nil {
-		return p.refuse(no)
-	} else if ss.entry.position > maxIDPosition || !ss.cluster.founded {
+	} else if refused := ss.checkSessionLimit(p.conn); refused != nil {
+		return p.refuse(refused)
+	} else if ss.entry.position > maxIDPosition || !ss.cluster.bootstrapped {
 		return p.refuse(refusal(command.CondLimit, "no session can be opened in this entry; try again"))
 	}
 	return proceed
@@ -109,7 +109,7 @@ func (ss *sessionTable) changeSessionOpen(c *command.SessionOpen, p *plan) {
 	resumed := s != nil
 	if s == nil {
 		s = &session{
-			id: command.NewSessionID(ss.cluster.history, ss.writer.group, ss.entry.index, ss.entry.position,
+			id: command.NewSessionID(ss.cluster.timeline, ss.writer.group, ss.entry.index, ss.entry.position,
 				[4]byte(c.Nonce[:4])),
 			principal: p.conn.client.key.principal, client: p.conn.client,
 			processNonce: p.conn.nonce, openNonce: c.Nonce, rollBackOnLoss: c.Rollback,
@@ -151,7 +151,7 @@ func (ss *sessionTable) attachSession(s *session, c *conn) {
 	at, _ := slices.BinarySearchFunc(c.sessions, s, compareSessions)
 	c.sessions = slices.Insert(c.sessions, at, s)
 	if len(s.links) > 0 {
-		ss.setGrace(s, ss.cluster.running+graceLost)
+		ss.setGrace(s, ss.cluster.uptime+graceLost)
 	}
 	ss.setRetain(s, 0)
 	ss.markSession(s)
@@ -204,9 +204,9 @@ func (ss *sessionTable) loseSession(s *session, cause endCause) {
 		return
 	}
 	if len(s.links) > 0 {
-		ss.setGrace(s, ss.cluster.running+cause.grace())
+		ss.setGrace(s, ss.cluster.uptime+cause.grace())
 	}
-	ss.setRetain(s, ss.cluster.civil.kept()+retention)
+	ss.setRetain(s, ss.cluster.wall.steady()+retention)
 }
 
 // endGrace ends the session's detached links, which returns their deliveries. The session can still be resumed
@@ -215,7 +215,7 @@ func (ss *sessionTable) endGrace(s *session) {
 	ss.setGrace(s, 0)
 	for _, name := range sortedKeys(s.links) {
 		if l := s.links[name]; l.conn == nil {
-			ss.endpoints.endLink(l, l.lost)
+			ss.endpoints.endLink(l, l.graceRule)
 		}
 	}
 }
@@ -226,14 +226,14 @@ func (ss *sessionTable) changeSessionEnd(c *command.SessionEnd, p *plan) {
 	for _, number := range sortedKeys(s.conn.links) {
 		if l := s.conn.links[number]; l != nil && l.session == s {
 			// nil if it ended with an earlier link's temporary queue
-			if ss.jobs.endMaker(s.conn, number); !l.gone {
+			if ss.jobs.endCreatorLink(s.conn, number); !l.gone {
 				ss.endpoints.endLink(l, ruleClosed)
 			}
 		}
 	}
 	for _, number := range sortedKeys(s.conn.senders) {
 		if x := s.conn.senders[number]; x != nil && x.stream != nil && x.stream.session == s {
-			if ss.jobs.endMaker(s.conn, number); !x.gone {
+			if ss.jobs.endCreatorLink(s.conn, number); !x.gone {
 				ss.senders.dropSender(s.conn, x)
 			}
 		}
@@ -262,14 +262,14 @@ func (ss *sessionTable) finishSession(s *session) {
 		ss.forgetSession(s)
 		return
 	}
-	ss.setRetain(s, ss.cluster.civil.kept()+retention)
+	ss.setRetain(s, ss.cluster.wall.steady()+retention)
 }
 
 // forgetSession removes a session. From then on, queries about its transactions are answered with TxExpired
 // (C5).
 func (ss *sessionTable) forgetSession(s *session) {
 	for _, name := range sortedKeys(s.links) {
-		ss.endpoints.endLink(s.links[name], s.links[name].lost)
+		ss.endpoints.endLink(s.links[name], s.links[name].graceRule)
 	}
 	for _, name := range sortedKeys(s.streams) {
 		ss.senders.dropStream(s.streams[name])
@@ -296,10 +296,10 @@ func (ss *sessionTable) forgetSession(s *session) {
 }
 
 func (ss *sessionTable) checkTokenOpen(p *plan) checkResult {
-	if no := ss.checkSessionLimit(p.conn); no != nil {
-		return p.refuse(no)
+	if refused := ss.checkSessionLimit(p.conn); refused != nil {
+		return p.refuse(refused)
 	}
-	if ss.entry.position > maxIDPosition || !ss.cluster.founded {
+	if ss.entry.position > maxIDPosition || !ss.cluster.bootstrapped {
 		return p.refuse(refusal(command.CondLimit, "no token can be opened in this entry; try again"))
 	}
 	return proceed
@@ -307,11 +307,11 @@ func (ss *sessionTable) checkTokenOpen(p *plan) checkResult {
 
 func (ss *sessionTable) changeTokenOpen(c *command.TokenOpen, p *plan) {
 	s := &session{
-		id:        command.NewSessionID(ss.cluster.history, ss.writer.group, ss.entry.index, ss.entry.position, c.Nonce),
+		id:        command.NewSessionID(ss.cluster.timeline, ss.writer.group, ss.entry.index, ss.entry.position, c.Nonce),
 		principal: p.conn.client.key.principal, token: true,
 	}
 	ss.addSession(s)
-	ss.setRetain(s, ss.cluster.civil.kept()+retention)
+	ss.setRetain(s, ss.cluster.wall.steady()+retention)
 	e := ss.entry.emit(p.conn, command.EffectTokenOpened)
 	e.Request = c.Request
 	e.Tx = command.NewTxID(s.id, 0)
@@ -335,11 +335,11 @@ func (ss *sessionTable) checkSessionLimit(c *conn) *command.Refusal {
 
 // expireSessions handles the grace and retention periods that have run out, until entry.steps reaches limit.
 func (ss *sessionTable) expireSessions(limit int) {
-	for ss.grace.next() <= ss.cluster.running && ss.entry.steps < limit && !mutant.On(mutant.GraceForever) {
+	for ss.grace.next() <= ss.cluster.uptime && ss.entry.steps < limit && !mutant.On(mutant.GraceForever) {
 		ss.entry.steps++
 		ss.endGrace(ss.grace.heap[0])
 	}
-	for ss.retain.next() <= ss.cluster.civil.kept() && ss.entry.steps < limit {
+	for ss.retain.next() <= ss.cluster.wall.steady() && ss.entry.steps < limit {
 		ss.entry.steps++
 		s := ss.retain.heap[0]
 		if s.token && !s.ended && len(s.outcomes) > 0 {
@@ -368,7 +368,8 @@ func (ss *sessionTable) markProgress(s *session) {
 func (ss *sessionTable) flushSessions() {
 	d := &ss.dirty
 	for _, s := range d.sessions {
-		ss.writer.write(&s.object, append(appendKey(ss.writer.keyBuf[:0], ss.writer.group, keySession), s.id[:]...), s.encode)
+		ss.writer.write(&s.persistence, append(appendKey(ss.writer.keyBuf[:0], ss.writer.group, keySession), s.id[:]...),
+			s.encode)
 	}
 	for _, s := range d.progress {
 		s.progress.gone = s.gone
@@ -390,5 +391,5 @@ func (ss *sessionTable) flushSessions() {
 		ss.writer.save(r.stored, ss.writer.keyBuf, ss.writer.valueBuf)
 		r.stored = true
 	}
-	d.sessions, d.progress, d.outcomes = emptied(d.sessions), emptied(d.progress), emptied(d.outcomes)
+	d.sessions, d.progress, d.outcomes = resetList(d.sessions), resetList(d.progress), resetList(d.outcomes)
 }

@@ -20,15 +20,15 @@ func (ss *sessionTable) checkConnOpen(c *command.ConnOpen, p *plan) checkResult 
 	if !ss.access.mayOpen(c.Principal) {
 		return p.refuse(refusal(command.CondUnauthorized, "user %.300q no longer exists", c.Principal))
 	}
-	if no := ss.clients.tooManyConns(c); no != nil {
-		return p.refuse(no)
+	if refused := ss.clients.tooManyConns(c); refused != nil {
+		return p.refuse(refused)
 	}
-	if no := ss.checkExpected(c); no != nil {
-		return p.refuse(no)
+	if refused := ss.checkExpected(c); refused != nil {
+		return p.refuse(refused)
 	}
 	key := clientKey{c.Principal, c.ContainerID}
 	if c.SoleConnection {
-		if p.conflict = ss.clients.rival(nil, key, false); p.conflict != nil {
+		if p.conflict = ss.clients.conflictingClaim(nil, key, false); p.conflict != nil {
 			return p.refuse(containerInUse(c))
 		}
 	}
@@ -58,7 +58,7 @@ func containerInUse(c *command.ConnOpen) *command.Refusal {
 // knows reports whether the state has any record of the client that is opening a connection.
 func (ss *sessionTable) knows(c *command.ConnOpen) bool {
 	key := clientKey{c.Principal, c.ContainerID}
-	return ss.clients.byKey[key] != nil || ss.addresses.absences.byKey[processKey{key, c.Nonce}] != nil
+	return ss.clients.byKey[key] != nil || ss.addresses.absent.byKey[processKey{key, c.Nonce}] != nil
 }
 
 func (ss *sessionTable) checkExpected(c *command.ConnOpen) *command.Refusal {
@@ -108,8 +108,8 @@ func (ss *sessionTable) supersede(cl *client, nonce [16]byte) {
 func (ss *sessionTable) changeConnEnd(c *command.ConnEnd, p *plan) {
 	for i := range c.Links {
 		if l := p.conn.links[c.Links[i].Link]; l != nil {
-			ss.dispatcher.giveUnwritten(l, c.Links[i].Unwritten)
-			ss.dispatcher.giveUnreceived(l, c.Links[i].Received)
+			ss.dispatcher.returnUnwritten(l, c.Links[i].Unwritten)
+			ss.dispatcher.returnUnreceived(l, c.Links[i].Received)
 		}
 	}
 	cause := endLost
@@ -133,7 +133,7 @@ func (ss *sessionTable) changeConnEnd(c *command.ConnEnd, p *plan) {
 func (ss *sessionTable) endConn(c *conn, cause endCause) {
 	ss.entry.steps++
 	ss.jobs.endTemporaries(c, cause)
-	ss.addresses.endHolds(c)
+	ss.addresses.unpinAll(c)
 	for _, number := range sortedKeys(c.links) {
 		l := c.links[number]
 		if l.session != nil && !l.session.rollBackOnLoss && !l.presettled && cause != endClosed &&
@@ -157,5 +157,5 @@ func (ss *sessionTable) endConn(c *conn, cause endCause) {
 // written to the socket, so all of them count as possibly delivered (C8).
 func (ss *sessionTable) forceClose(c *conn, why *command.Refusal) {
 	ss.entry.emit(c, command.EffectConnEnded).Refusal = why
-	ss.endConn(c, endHomeLost)
+	ss.endConn(c, endNodeLost)
 }

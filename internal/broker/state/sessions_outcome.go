@@ -54,7 +54,7 @@ const (
 func (ss *sessionTable) statusOf(tx command.TxID, p *plan) txStatus {
 	id := tx.Session()
 	s := ss.byID[id]
-	if s == nil || id.History() != ss.cluster.history || id.Group() != ss.writer.group {
+	if s == nil || id.History() != ss.cluster.timeline || id.Group() != ss.writer.group {
 		return txExpired
 	}
 	if p.conn != nil && !p.anyUser && s.principal != p.conn.client.key.principal {
@@ -122,7 +122,7 @@ func (s *session) reasonOf(r outcomeRecord) string {
 
 // decide records the outcome of transaction n, which must not have one yet.
 func (ss *sessionTable) decide(s *session, n uint64, outcome command.TxOutcome, reason string) outcomeRecord {
-	r := outcomeRecord{number: n, decidedAt: ss.cluster.civil.now, outcome: outcome}
+	r := outcomeRecord{number: n, decidedAt: ss.cluster.wall.now, outcome: outcome}
 	if reason != "" {
 		if r.reason = reasonCode(reason); r.reason == 0 {
 			r.reason = reasonOther
@@ -142,7 +142,7 @@ func (ss *sessionTable) decide(s *session, n uint64, outcome command.TxOutcome, 
 		return r
 	}
 	s.outcomes = slices.Insert(s.outcomes, at, r)
-	ss.totals.kept += s.outcomeBytes(&r)
+	ss.totals.recordBytes += s.outcomeBytes(&r)
 	if n > s.last {
 		s.last = n
 		ss.markProgress(s)
@@ -214,7 +214,7 @@ func (ss *sessionTable) deleteOutcome(s *session, r *outcomeRecord) {
 	if r.stored {
 		ss.writer.deleteOutcomeKey(s.id, r.number)
 	}
-	ss.totals.kept -= s.outcomeBytes(r)
+	ss.totals.recordBytes -= s.outcomeBytes(r)
 	delete(s.reasons, r.number)
 	ss.entry.steps++
 }
@@ -239,7 +239,7 @@ func (ss *sessionTable) keepNewest(s *session) {
 // useToken notes that a transaction used number n of a token. That acknowledges the numbers up to n-1,000 and
 // keeps the token alive for another 24 hours (C2).
 func (ss *sessionTable) useToken(s *session, n uint64) {
-	ss.setRetain(s, ss.cluster.civil.kept()+retention)
+	ss.setRetain(s, ss.cluster.wall.steady()+retention)
 	if n > command.MaxUnknown {
 		ss.acknowledge(s, &command.Known{Through: n - command.MaxUnknown})
 	}

@@ -21,7 +21,7 @@ const (
 	slabSize = 1 << slabBits
 )
 
-// block is a piece of a slab. What isn't taken is zero.
+// block is a fixed-size array of values. Unused ones are zero.
 type block[T any] struct {
 	values [slabSize]T
 	taken  [slabSize / 64]uint64

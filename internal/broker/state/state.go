@@ -7,56 +7,55 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// ErrState is wrapped by errors about stored keys or entries that this machine
-// can't go on with: damage, or something written by a newer version. The node must
-// stop.
+// ErrState is wrapped by errors about stored records or log entries that the machine cannot process, because
+// they are corrupt or come from a newer version. The node must stop.
 var ErrState = errors.New("oncemq: the replicated state can't go on")
 
-// Changes takes what an entry changes on disk. Keys and values are borrowed for the
-// call. All keys begin with the group's id (2 bytes, big-endian).
+// Changes receives the changes that an entry makes on disk. Keys and values are valid only during the call.
+// Every key starts with the group's ID, as two big-endian bytes.
 type Changes interface {
 	Put(key, value []byte)
-	Insert(key, value []byte) // a put of a key that is not there
+	Insert(key, value []byte) // like Put, for a key that does not exist yet
 	Delete(key []byte)
 	DeleteRange(from, to []byte) // from <= key < to
 }
 
-// Never is a moment that doesn't come.
+// Never is a time that is never reached.
 const Never = math.MaxInt64
 
-// Due says when the machine wants an entry although no command comes: the leader
-// proposes a command.Tick then [4.5].
+// Due specifies when the machine needs an entry even if no command arrives. The leader then proposes a
+// command.Tick.
 type Due struct {
-	// Running and Civil are the next due moments in ms of the two times of the log, or
-	// Never.
+	// These are the next deadlines in ms of cluster uptime and of wall-clock time, or Never.
 	Running, Civil int64
-	// Job is true while unfinished work waits for the next entry [4.2]: tick at once.
+	// Job is true while unfinished work waits for the next entry, so that a tick is due at once.
 	Job bool
 }
 
-// Now reports whether a tick is due at these times.
-func (d Due) Now(civil, running int64) bool {
-	return d.Job || d.Running <= running || d.Civil <= civil
+// Now reports whether a tick is due at that wall-clock time and uptime.
+func (d Due) Now(wall, uptime int64) bool {
+	return d.Job || d.Running <= uptime || d.Civil <= wall
 }
 
-// QueueInfo is what admin shows of a queue.
+// QueueInfo describes a queue or topic for the admin API.
 type QueueInfo struct {
 	Name        string
 	Incarnation command.Incarnation
-	// Depth counts all messages in the queue, InFlight those of them that a link holds.
+	// Depth counts all messages in the queue, and InFlight those that a link holds.
 	Depth, InFlight uint64
-	// Delayed counts those of them that are still to arrive (x-opt-delivery-time).
+	// Delayed counts the messages that are not due yet.
 	Delayed uint64
 	// Bytes is the size of all messages in the queue, as stored.
 	Bytes uint64
 	// Links counts the consumers that are attached.
 	Links int
-	// Topic: a topic, with so many Subscriptions. InFlight counts a message for each subscription that has handed it out.
+	// Topic is true for a topic, and Subscriptions is then its number of subscriptions. A topic's InFlight
+	// counts a message once for each subscription that has delivered it.
 	Topic         bool
 	Subscriptions int
 }
 
-// ConnInfo is what admin shows of a connection.
+// ConnInfo describes a connection for the admin API.
 type ConnInfo struct {
 	Conn                   command.ConnID
 	Node                   command.NodeID
@@ -66,29 +65,30 @@ type ConnInfo struct {
 	Protocol               command.Protocol
 }
 
-// Counters are sums since the cluster began, equal on all nodes.
+// Counters are totals since the cluster was created. They are equal on all nodes.
 type Counters struct {
-	// LostPresettled counts messages that a lost home may have written on pre-settled
-	// links and that are not sent again (C13).
+	// LostPresettled counts messages on pre-settled links whose gateway node was lost. They may or may not have
+	// reached the client, and are not sent again (C13).
 	LostPresettled uint64
 	// DeadLettered counts messages moved to a dead-letter queue.
 	DeadLettered uint64
-	// Committed and RolledBack count decided transactions, untagged ones included.
+	// Committed and RolledBack count decided transactions, including those without an ID.
 	Committed, RolledBack uint64
 	// Expired counts sessions and tokens forgotten after their retention.
 	Expired uint64
-	// Resent counts sends that repeated one stored over an earlier attachment of their link: accepted, and not stored
-	// again (C9).
+	// Resent counts sends that repeated one from an earlier attachment of their link, and were accepted without
+	// being stored again (C9).
 	Resent uint64
-	// Duplicates counts messages that weren't stored, since their address remembered their duplicate id: accepted, or
-	// refused where the policy says so (C9).
+	// Duplicates counts messages that were not stored because their address remembered their duplicate ID.
+	// Depending on the policy, they were accepted or refused (C9).
 	Duplicates uint64
-	// ForgottenIDs counts duplicate ids forgotten before their time, since there were too many of all addresses
-	// together [8.15].
+	// ForgottenIDs counts duplicate IDs that were forgotten early, because all addresses together had too many.
 	ForgottenIDs uint64
-	// ExpiredMessages counts messages whose time had come before they were consumed; a topic's for each subscription.
+	// ExpiredMessages counts messages that expired before they were consumed. A topic's message counts once for
+	// each subscription.
 	ExpiredMessages uint64
-	// Displaced counts messages that went for newer ones: out of a full ring, or with the same last value.
-	// From feature level 4 it also counts late replies, which were dropped because their temporary address was gone.
+	// Displaced counts messages that were dropped in favour of newer ones: evicted from a full ring, or
+	// replaced by one with the same last value. From feature level 4 it also counts late replies that were
+	// dropped because their temporary address was gone.
 	Displaced uint64
 }

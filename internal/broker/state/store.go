@@ -6,8 +6,9 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// messageStore holds what memory knows of each message and each delivery. Both are addressed by their slab index.
-// It finds, creates and drops these records. backlog, admission and dispatcher decide when.
+// messageStore holds the in-memory records of messages and deliveries. Both are addressed by their slab index,
+// which the code calls mi and di. The store finds, creates and drops the records; backlog, admission and
+// dispatcher decide when.
 type messageStore struct {
 	writer    *writer
 	entry     *entry
@@ -21,24 +22,24 @@ type messageStore struct {
 	messages slab[message]
 	chunks   slab[chunk]
 	chunkAt  map[chunkKey]uint32
-	cells    slab[cell]        // of heads
-	overlays map[uint32][]byte // by message; only of those that have one
+	cells    slab[cell]        // message heads
+	overlays map[uint32][]byte // by message; annotations that are merged over the message's own on delivery
 
-	deliveries slab[delivery]
-	deliveryAt map[deliveryKey]uint32 // of topics
-	remarks    map[uint32][]byte      // by delivery; each subscription's own overlay of a topic's message
-	excluded   map[uint32]exclusions  // by delivery; undeliverable-here
+	deliveries  slab[delivery]
+	deliveryAt  map[deliveryKey]uint32 // deliveries of topics
+	subOverlays map[uint32][]byte      // by delivery; a subscription's own overlay for a topic's message
+	excluded    map[uint32]exclusions  // by delivery; the links that marked it undeliverable-here
 
-	timers    slab[expiry]
-	expiries  [2]expiryHeap       // at a wall-clock time, and counted from a message's arrival
-	lifetimes map[uint32]lifetime // by message; only if its timer does not tell all
-	backoffs  map[uint32]uint32   // timers, by delivery of a topic
+	timers    slab[messageTimer]
+	expiries  [2]expiryHeap       // timers in wall-clock time, and in steady time
+	lifetimes map[uint32]lifetime // by message; only if its timer is not enough to recompute its expiry
+	backoffs  map[uint32]uint32   // timers, by delivery; only for topics
 
-	newest    map[valueKey]uint32 // messages that are the newest with their last value
-	valueSums map[uint32]valueSum // of those, by message
+	newest      map[valueKey]uint32  // the newest message for each last value
+	valueHashes map[uint32]valueHash // the inverse of newest
 
-	moved map[uint32]origin // by message; dead letters and copies for wildcard addresses
-	holds bodyHolds
+	moved    map[uint32]bodyLocation // by message; the body's location for dead letters and wildcard copies
+	bodyRefs bodyRefs
 
 	cache chunkCache
 	pager pager
@@ -49,44 +50,44 @@ type messageStore struct {
 // dirtyStore lists what the current entry has changed in messageStore, for flush to write.
 type dirtyStore struct {
 	created    []createdMessage
-	overlays   []messageAt
-	arrived    []messageAt
-	values     []valueAt
+	overlays   []messageRef
+	changed    []messageRef
+	values     []valueRef
 	deliveries []uint32
-	freed      []uint32 // deliveries to be released
+	freed      []uint32 // deliveries whose slab index flush releases
 }
 
-// message is what memory knows of a message; its bytes are on disk alone. No
-// pointers [5.1].
+// message is the in-memory record of a message. Its body is only on disk. It has no pointers, so the garbage
+// collector need not scan it.
 type message struct {
 	seq      uint64
 	address  uint32 // slot
-	size     uint32 // bytes, and flags in the upper bits
-	delivery uint32 // of the queue's subscription; with several: the first of a list
-	birth    birth
-	head     uint32 // first cell, 0: it has none; and headGrouped
-	timer    uint32 // in messageStore.timers, 0: it never expires
+	size     uint32 // in bytes, with flags in the upper bits
+	delivery uint32 // in a queue, its delivery or 0; in a topic, its reference count
+	arrival  arrivalTime
+	head     uint32 // first cell of its head or 0, combined with headGrouped
+	timer    uint32 // index in messageStore.timers, or 0 if it neither expires nor is delayed
 	chunk    uint32 // slab index
-	weight   uint32 // see messageStore.weigh; 0 while this entry created it
+	weight   uint32 // see messageStore.weigh; 0 during the entry that creates it
 }
 
 const (
 	sizeMask    = 1<<28 - 1
-	flagOverlay = 1 << 31 // an overlay is in messageStore.overlays
-	// its body is another message's, whose place is in messageStore.moved: a dead letter's, or that of one that was fed
+	flagOverlay = 1 << 31 // it has an entry in messageStore.overlays
+	// flagMoved is set if the body is stored under another message's key, which is in messageStore.moved.
 	flagMoved   = 1 << 30
-	flagDelayed = 1 << 29 // it is still to arrive
+	flagDelayed = 1 << 29 // it is not due yet
 
-	flagOutdated = 1 << 28 // a newer one with its last value was sent: it goes when its link gives it back
+	flagOutdated = 1 << 28 // a newer message has the same last value, so drop this one if it is returned
 )
 
-// chunk is a piece of an address's sequence: the messages whose number, but for the
-// lowest bits, is the same. It goes when it is empty.
+// chunk indexes chunkSize consecutive sequence numbers of an address. It is the unit of paging, and is freed
+// when it has no messages.
 type chunk struct {
 	used    uint32
 	message [chunkSize]uint32
 
-	pins         uint32 // deliveries and last values of its messages
+	pins         uint32 // deliveries and last values that refer to its messages
 	older, newer uint32 // its neighbours in chunkCache
 	weight       uint64 // chunkCost and the weights of its messages
 }
@@ -98,10 +99,10 @@ const (
 
 type chunkKey struct {
 	address uint32
-	no      uint64
+	number  uint64
 }
 
-// find is the slab index of a message of a, or 0. It pages the message in if necessary.
+// find returns the slab index of a's message seq, or 0 if there is none. It pages the message in if necessary.
 func (st *messageStore) find(a *address, seq uint64) uint32 {
 	c := st.chunk(a, seq>>chunkBits)
 	if c == 0 {
@@ -113,7 +114,8 @@ func (st *messageStore) find(a *address, seq uint64) uint32 {
 	return st.chunks.at(c).message[seq&(chunkSize-1)]
 }
 
-// resident is like find, but returns 0 for a message that is paged out. A message with a delivery never is.
+// resident is like find, but returns 0 for a message that is paged out. A message with a delivery is never
+// paged out.
 func (st *messageStore) resident(a *address, seq uint64) uint32 {
 	if c := st.chunk(a, seq>>chunkBits); c != 0 {
 		return st.chunks.at(c).message[seq&(chunkSize-1)]
@@ -121,52 +123,52 @@ func (st *messageStore) resident(a *address, seq uint64) uint32 {
 	return 0
 }
 
-// pagedOut reports whether a has a message with that number on disk only.
+// pagedOut reports whether a's message seq exists, but only on disk.
 func (st *messageStore) pagedOut(a *address, seq uint64) bool {
 	summary := st.pager.of(a, seq>>chunkBits)
 	return summary != nil && summary.present>>(seq&(chunkSize-1))&1 != 0
 }
 
 // hasChunk reports whether a chunk of a has messages, resident or not.
-func (st *messageStore) hasChunk(a *address, no uint64) bool {
-	return st.chunk(a, no) != 0 || st.pager.of(a, no) != nil
+func (st *messageStore) hasChunk(a *address, chunkNo uint64) bool {
+	return st.chunk(a, chunkNo) != 0 || st.pager.of(a, chunkNo) != nil
 }
 
-// chunk is the slab index of a chunk of a, or 0 if it is empty or paged out.
-func (st *messageStore) chunk(a *address, no uint64) uint32 {
-	if a.tail.index != 0 && a.tail.no == no {
+// chunk returns the slab index of a chunk of a, or 0 if it is empty or paged out.
+func (st *messageStore) chunk(a *address, chunkNo uint64) uint32 {
+	if a.tail.index != 0 && a.tail.number == chunkNo {
 		return a.tail.index
 	}
-	if a.head.index != 0 && a.head.no == no {
+	if a.head.index != 0 && a.head.number == chunkNo {
 		return a.head.index
 	}
-	c := st.chunkAt[chunkKey{a.slot, no}]
+	c := st.chunkAt[chunkKey{a.slot, chunkNo}]
 	if c != 0 {
-		a.head = chunkMark{no, c}
+		a.head = chunkMark{chunkNo, c}
 		st.cache.touch(&st.chunks, c)
 	}
 	return c
 }
 
-func (st *messageStore) newChunk(a *address, no uint64) uint32 {
+func (st *messageStore) newChunk(a *address, chunkNo uint64) uint32 {
 	c := st.chunks.alloc()
 	st.chunks.at(c).weight = chunkCost
-	st.chunkAt[chunkKey{a.slot, no}] = c
+	st.chunkAt[chunkKey{a.slot, chunkNo}] = c
 	st.cache.add(&st.chunks, c)
 	return c
 }
 
 // putMessage adds a message to its address's sequence.
 func (st *messageStore) putMessage(a *address, seq uint64, size uint32) uint32 {
-	no := seq >> chunkBits
-	c := st.chunk(a, no)
+	chunkNo := seq >> chunkBits
+	c := st.chunk(a, chunkNo)
 	if c == 0 {
-		if summary := st.pager.of(a, no); summary != nil {
+		if summary := st.pager.of(a, chunkNo); summary != nil {
 			c = st.pager.pageIn(st, summary)
 		} else {
-			c = st.newChunk(a, no)
+			c = st.newChunk(a, chunkNo)
 		}
-		a.tail = chunkMark{no, c}
+		a.tail = chunkMark{chunkNo, c}
 	}
 	a.depth++
 	a.bytes += uint64(size & sizeMask)
@@ -183,7 +185,7 @@ func (st *messageStore) placeMessage(a *address, c uint32, seq uint64, size uint
 	return i
 }
 
-// restore gives a message the timer and the head of its stored record.
+// restore sets a message's timer and head from its stored record.
 func (st *messageStore) restore(mi uint32, r *messageRecord, head []byte) {
 	if st.setTimer(mi, r.expires, r.due); r.lifetime != (lifetime{}) {
 		st.lifetimes[mi] = r.lifetime
@@ -197,13 +199,13 @@ func (st *messageStore) restoreOverlay(mi uint32, overlay []byte) {
 	st.keepOverlay(st.overlays, mi, bytes.Clone(overlay))
 }
 
-// drop takes a message out of a: consumed, purged, deleted or moved. Its body stays where a dead letter has it. Its
-// delivery is gone already.
+// drop deletes a message that was consumed, purged or moved. It must have no deliveries. Its body stays on disk
+// if another message, such as a dead letter, refers to it.
 func (st *messageStore) drop(a *address, i uint32) {
 	p := st.messages.at(i)
-	if p.fresh() == 0 {
+	if p.created() == 0 {
 		st.writer.deleteMessageKey(keyMessage, a.inc, p.seq)
-		if p.size&flagMoved == 0 && !st.holds.has(origin{a.inc, p.seq, a.topic}) {
+		if p.size&flagMoved == 0 && !st.bodyRefs.has(bodyLocation{a.inc, p.seq, a.topic}) {
 			st.writer.deleteMessageKey(keyBody, a.inc, p.seq)
 		}
 	}
@@ -211,41 +213,42 @@ func (st *messageStore) drop(a *address, i uint32) {
 	st.forgetMessage(a, i)
 }
 
-// dropExtras deletes what a message has on disk beside what every message has, and its overlay and origin.
+// dropExtras deletes a message's optional records: its overlay and its body reference. The referenced body is
+// deleted too if nothing else needs it.
 func (st *messageStore) dropExtras(a *address, i uint32) {
 	p := st.messages.at(i)
-	if p.fresh() != 0 {
-		c := &st.dirty.created[p.fresh()-1]
+	if p.created() != 0 {
+		c := &st.dirty.created[p.created()-1]
 		if c.gone = true; p.size&flagMoved == 0 {
-			c.body = origin{a.inc, p.seq, a.topic}
+			c.body = bodyLocation{a.inc, p.seq, a.topic}
 		}
 	}
 	if p.size&flagMoved != 0 {
 		from := st.moved[i]
-		if p.fresh() == 0 {
+		if p.created() == 0 {
 			st.writer.deleteMessageKey(keyMoved, a.inc, p.seq)
 		}
-		st.forgetOrigin(i)
-		if !st.holds.has(from) && !st.stands(from) {
+		st.dropBodyRef(i)
+		if !st.bodyRefs.has(from) && !st.existsAt(from) {
 			st.writer.deleteMessageKey(keyBody, from.inc, from.seq)
 		}
 	}
 	if p.size&flagOverlay != 0 {
-		if p.fresh() == 0 {
+		if p.created() == 0 {
 			st.writer.deleteMessageKey(keyOverlay, a.inc, p.seq)
 		}
 		st.forgetOverlay(st.overlays, i)
 	}
 }
 
-// forgetMessage takes a message out of memory.
+// forgetMessage removes a message from memory.
 func (st *messageStore) forgetMessage(a *address, i uint32) {
 	p := st.messages.at(i)
 	if p.delivery != 0 {
 		panic("state: a message with a delivery can't be dropped")
 	}
 	st.entry.steps++
-	no, c := p.seq>>chunkBits, p.chunk
+	chunkNo, c := p.seq>>chunkBits, p.chunk
 	st.cache.setWeight(&st.chunks, p, 0)
 	k := st.chunks.at(c)
 	k.message[p.seq&(chunkSize-1)] = 0
@@ -258,16 +261,16 @@ func (st *messageStore) forgetMessage(a *address, i uint32) {
 	a.depth--
 	a.bytes -= uint64(p.size & sizeMask)
 	if a.depth == 0 {
-		st.addresses.lapse(a)
+		st.addresses.considerDeletion(a)
 	}
 	if k.used--; k.used == 0 {
-		st.freeChunk(a, no, c)
+		st.freeChunk(a, chunkNo, c)
 	}
 	st.messages.release(i)
 }
 
-func (st *messageStore) freeChunk(a *address, no uint64, c uint32) {
-	delete(st.chunkAt, chunkKey{a.slot, no})
+func (st *messageStore) freeChunk(a *address, chunkNo uint64, c uint32) {
+	delete(st.chunkAt, chunkKey{a.slot, chunkNo})
 	st.cache.remove(&st.chunks, c)
 	st.chunks.release(c)
 	if a.head.index == c {
@@ -278,41 +281,42 @@ func (st *messageStore) freeChunk(a *address, no uint64, c uint32) {
 	}
 }
 
-// keepOverlay sets one of messageStore.overlays, or remarks, and counts it.
-func (st *messageStore) keepOverlay(of map[uint32][]byte, i uint32, overlay []byte) {
-	st.forgetOverlay(of, i)
-	of[i] = overlay
-	st.totals.kept += overlayCost + uint64(len(overlay))
+// keepOverlay stores an overlay in table, which is st.overlays or st.subOverlays, and counts its memory.
+func (st *messageStore) keepOverlay(table map[uint32][]byte, i uint32, overlay []byte) {
+	st.forgetOverlay(table, i)
+	table[i] = overlay
+	st.totals.recordBytes += overlayCost + uint64(len(overlay))
 }
 
-// forgetOverlay undoes keepOverlay, if there is one.
-func (st *messageStore) forgetOverlay(of map[uint32][]byte, i uint32) {
-	if overlay, ok := of[i]; ok {
-		st.totals.kept -= overlayCost + uint64(len(overlay))
-		delete(of, i)
+// forgetOverlay undoes keepOverlay, if there is an overlay.
+func (st *messageStore) forgetOverlay(table map[uint32][]byte, i uint32) {
+	if overlay, ok := table[i]; ok {
+		st.totals.recordBytes -= overlayCost + uint64(len(overlay))
+		delete(table, i)
 	}
 }
 
-// annotate merges annotations into those of a message, as the subscription of a delivery sees it.
+// annotate merges a consumer's annotations into a message's overlay. In a topic, only the delivery's own
+// subscription sees them.
 func (st *messageStore) annotate(s *subscription, di uint32, annotations []byte) {
 	mi := st.deliveries.at(di).message
 	overlay := bytes.Clone(msgcodec.MergeOverlay(st.overlayOf(s, mi), annotations))
 	switch p := st.messages.at(mi); {
 	case overlay == nil:
 	case s.slot != 0:
-		st.keepOverlay(st.remarks, di, overlay)
+		st.keepOverlay(st.subOverlays, di, overlay)
 		st.markDelivery(di)
 	default:
 		p.size |= flagOverlay
 		st.keepOverlay(st.overlays, mi, overlay)
-		st.dirty.overlays = append(st.dirty.overlays, messageAt{s.address, p.seq})
+		st.dirty.overlays = append(st.dirty.overlays, messageRef{s.address, p.seq})
 	}
 }
 
-// overlayOf is what is merged over a message's annotations for who reads s, nil where there is nothing.
+// overlayOf returns the annotations that are merged over a message's own for the consumers of s, or nil.
 func (st *messageStore) overlayOf(s *subscription, mi uint32) []byte {
 	if s.slot != 0 {
-		if own := st.remarks[st.deliveryOf(s, mi)]; own != nil {
+		if own := st.subOverlays[st.deliveryOf(s, mi)]; own != nil {
 			return own
 		}
 	}

@@ -1,36 +1,37 @@
 package state
 
-// birth says when a message entered its address. Within that entry it is birthFresh and the message's place in
-// dirty.created + 1. Afterwards it is a clusterState.second in birthSeconds, perhaps with birthStored. The two share a
-// field because the memory that a message counts for is fixed by the feature level.
-type birth uint32
+// arrivalTime records when a message entered its address: a clusterState.second in the bits arrivalSeconds,
+// possibly with arrivalStored. During the entry that creates the message, it holds arrivalNew and the message's
+// index in dirty.created + 1 instead. The two uses share a field because the feature level fixes a message's
+// memory cost.
+type arrivalTime uint32
 
 const (
-	birthFresh birth = 1 << 31
-	// birthStored means that the message's record has the second, which is so from feature level 4 on. Otherwise the
-	// second is this node's estimate, no earlier than its start, and must never be written.
-	birthStored  birth = 1 << 30
-	birthSeconds       = birthStored - 1
+	arrivalNew arrivalTime = 1 << 31
+	// arrivalStored is set if the time is in the message's record, as it is from feature level 4 on. Otherwise
+	// the time is this node's estimate, no earlier than its start, and must never be written.
+	arrivalStored  arrivalTime = 1 << 30
+	arrivalSeconds             = arrivalStored - 1
 )
 
-// arrivalRun is how many neighbours share one arrival time while their chunk is paged out.
+// arrivalRun is how many consecutive messages share one arrival time while their chunk is paged out.
 const arrivalRun = 8
 
-// fresh is the message's place in dirty.created + 1 if the current entry created it, and otherwise 0.
-func (p *message) fresh() uint32 {
-	if p.birth&birthFresh == 0 {
+// created returns the message's index in dirty.created + 1 if the current entry created it, and otherwise 0.
+func (p *message) created() uint32 {
+	if p.arrival&arrivalNew == 0 {
 		return 0
 	}
-	return uint32(p.birth &^ birthFresh)
+	return uint32(p.arrival &^ arrivalNew)
 }
 
-func (b birth) stored() bool   { return b&birthStored != 0 }
-func (b birth) second() uint32 { return uint32(b & birthSeconds) }
+func (b arrivalTime) stored() bool   { return b&arrivalStored != 0 }
+func (b arrivalTime) second() uint32 { return uint32(b & arrivalSeconds) }
 
-// or returns b if it is stored, and otherwise an estimate of that second.
-func (b birth) or(second uint32) birth {
+// or returns b if it is stored, and otherwise the given second as an estimate.
+func (b arrivalTime) or(second uint32) arrivalTime {
 	if b.stored() {
 		return b
 	}
-	return birth(second) & birthSeconds
+	return arrivalTime(second) & arrivalSeconds
 }

@@ -1,7 +1,7 @@
 package state
 
-// chunkCache lists the resident chunks that may be paged out, least recently used first. A chunk is in the list unless
-// it is pinned, which it is while a delivery or a last value refers to one of its messages by slab index.
+// chunkCache is an LRU list of the resident chunks that may be paged out. A pinned chunk is not in the list. A
+// chunk is pinned while a delivery or a last value refers to one of its messages by slab index.
 type chunkCache struct {
 	oldest, newest uint32
 	count          int
@@ -60,7 +60,7 @@ func (cc *chunkCache) unpin(chunks *slab[chunk], c uint32) {
 	}
 }
 
-// setWeight changes what a message adds to the weight of its chunk.
+// setWeight changes how much a message adds to the weight of its chunk.
 func (cc *chunkCache) setWeight(chunks *slab[chunk], p *message, weight uint32) {
 	k, change := chunks.at(p.chunk), uint64(weight)-uint64(p.weight) // wraps around if the weight falls
 	p.weight = weight
@@ -69,8 +69,8 @@ func (cc *chunkCache) setWeight(chunks *slab[chunk], p *message, weight uint32) 
 	}
 }
 
-// weigh brings a message's weight up to date. It must be called whenever the message's keys are written or read. The
-// weight is exactly what memoryUsed stops counting when the message is paged out.
+// weigh recomputes a message's weight, which is exactly the memory cost that paging it out removes from
+// memoryUsed. It must be called whenever the message's records are written or read.
 func (st *messageStore) weigh(mi uint32) {
 	p := st.messages.at(mi)
 	weight := uint32(messageCost)
@@ -96,27 +96,28 @@ func (st *messageStore) weigh(mi uint32) {
 	st.cache.touch(&st.chunks, p.chunk)
 }
 
-// The size of the cache of chunks, in bytes of weight. It is part of feature level 3, because memoryUsed counts it.
+// The size of the chunk cache, in bytes of weight. It is part of feature level 3, because memoryUsed counts it.
 const (
 	baseCache      = 8 << 20
-	cachePerReader = 16 << 10 // for each address and subscription: about the chunks at its two ends
-	leastCache     = 4 << 20
+	cachePerReader = 16 << 10 // for each address and subscription; roughly the chunks at its two ends
+	minCache       = 4 << 20
 )
 
-// cacheSize returns how much the chunks that may be paged out weigh at most before some are.
+// cacheSize returns the total weight of unpinned chunks above which some are paged out.
 func (st *messageStore) cacheSize() uint64 {
 	size := baseCache + cachePerReader*uint64(len(st.addresses.byInc)+len(st.addresses.subscriptionByID))
-	if budget := st.totals.room.budget; budget != 0 {
-		size = max(min(size, budget/4), leastCache)
+	if budget := st.totals.capacity.budget; budget != 0 {
+		size = max(min(size, budget/4), minCache)
 	}
 	return size
 }
 
-// pagingSaves returns by how much paging lowers the memory in use: the chunks that are not pinned cost a summary each,
-// and the cache. The result does not depend on which of them are resident.
+// pagingSaves returns by how much paging lowers the memory in use. With paging, the unpinned chunks cost only
+// one summary each, plus the cache. The result does not depend on which chunks are resident, so it is equal on
+// all nodes.
 func (st *messageStore) pagingSaves() uint64 {
 	weight := st.cache.weight + st.pager.weight
-	if weight <= leastCache {
+	if weight <= minCache {
 		return 0
 	}
 	return weight - min(weight, st.cacheSize()+pageCost*uint64(st.cache.count+st.pager.pages.live()))

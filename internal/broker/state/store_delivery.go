@@ -5,12 +5,12 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// purged says that a message is one of those that a purge has taken and not dropped yet.
+// purged reports whether a message has been purged from s, and is only waiting for the job to drop it.
 func (st *messageStore) purged(s *subscription, seq uint64, mi uint32) bool {
 	di := st.deliveryOf(s, mi)
 	if di == 0 {
-		ln := s.lane(seq)
-		return seq >= ln.from && seq < ln.to
+		pr := s.priority(seq)
+		return seq >= pr.purgeFrom && seq < pr.purgeTo
 	}
 	d := st.deliveries.at(di)
 	return d.link == 0 && d.gen != s.purgeGen
@@ -27,38 +27,39 @@ func (st *messageStore) scheduled(s *subscription, mi uint32) bool {
 	return di != 0 && st.deliveries.at(di).flags&deliveryDelayed != 0 && st.deliveries.at(di).attempt == 0
 }
 
-// delivery is what a subscription knows of a message that it has handed out at least
-// once: held by a link, or given back. No pointers [5.1].
+// delivery is the state of one message in one subscription. It normally exists from the message's first
+// dispatch, while a link holds it and after it is returned. Delayed messages and skip markers have one too. It
+// has no pointers, so the garbage collector need not scan it.
 type delivery struct {
 	message uint32 // slab index
-	// subscription is its slot, 0: the queue's only one.
+	// subscription is the slot of a topic's subscription, or 0 for a queue.
 	subscription uint32
-	link         uint32 // slot of the link that holds it, 0 when it was given back
-	// prev and next are its neighbours in its link's list, oldest hand-out first.
+	link         uint32 // slot of the link that holds it, or 0
+	// prev and next are its neighbours in its link's list, which is in order of dispatch.
 	prev, next uint32
-	order      uint64 // of the hand-out within its link
-	// told is its place among what the link's home was told since LinkOpened, from 1; 0:
-	// the client has named it as seen.
-	told     uint64
-	attempt  uint32 // 1 and up; the fencing number
-	count    uint32 // failed attempts: AMQP delivery-count (C8)
-	failures uint32 // what the redelivery limit counts (C13)
-	gen      uint32 // the subscription's purgeGen when it was given back
-	flags    uint8
+	order      uint64 // link.dispatched when it was assigned to its link
+	// announced is the value of link.announced when the gateway node was told of this delivery. It is 0 if a
+	// resuming client has reported that it already has the delivery.
+	announced uint64
+	attempt   uint32 // incremented by each dispatch; fences settlements of earlier attempts
+	count     uint32 // AMQP's delivery-count (C8)
+	failures  uint32 // failures that count towards the redelivery limit (C13)
+	gen       uint32 // the subscription's purgeGen when it was returned
+	flags     uint8
 }
 
 const (
-	deliverySeen    = 1 << iota // may have been on a wire: first-acquirer is false (C8)
-	deliverySkipped             // not for this subscription, whose cursor will pass over it: nobody has it
-	deliveryDelayed             // nobody has it, and it is still to arrive
-	deliveryDirty               // stands in dirty.deliveries
+	deliverySeen    = 1 << iota // a client may have seen it, so first-acquirer is false (C8)
+	deliverySkipped             // a skip marker: the subscription's cursor must pass over the message
+	deliveryDelayed             // delayed or in back-off; no link holds it
+	deliveryDirty               // is in dirty.deliveries
 	deliveryStored              // has a key on disk
-	deliveryMarked              // scratch within one command: named already
-	deliveryGone                // removed in this entry; its index is released by flush
-	deliveryGrouped             // held, and counts in its message's group
+	deliveryMarked              // temporary mark, used within one command
+	deliveryGone                // removed in this entry; flush releases its slab index
+	deliveryGrouped             // held by a link, and counted in group.held
 )
 
-// chain appends a delivery to its new link's list.
+// chain appends a delivery to a link's list.
 func (st *messageStore) chain(l *link, di uint32) {
 	d := st.deliveries.at(di)
 	d.link, d.prev, d.next = l.slot, l.last, 0
@@ -77,8 +78,8 @@ func (st *messageStore) unchain(l *link, di uint32) {
 		st.deliveries.at(d.prev).next = d.next
 	} else {
 		l.first = d.next
-		l.since = st.cluster.second()
-		st.links.awaitSettlement(l)
+		l.oldestSince = st.cluster.second()
+		st.links.resetSettleTimer(l)
 	}
 	if d.next != 0 {
 		st.deliveries.at(d.next).prev = d.prev
@@ -89,8 +90,9 @@ func (st *messageStore) unchain(l *link, di uint32) {
 	l.held--
 }
 
-// held is the delivery that ref names, if l holds it with that attempt; else 0. Nobody
-// can know a delivery whose message this very entry brought: such a name is a guess.
+// held returns the delivery that ref names if l holds it with that attempt number, and otherwise 0. This is
+// what makes a late settlement harmless. A message that the current entry created is never found, because no
+// client can have seen it yet.
 func (st *messageStore) held(l *link, ref command.DeliveryRef) uint32 {
 	if l == nil {
 		return 0
@@ -100,7 +102,7 @@ func (st *messageStore) held(l *link, ref command.DeliveryRef) uint32 {
 		return 0
 	}
 	di := st.deliveryOf(l.sub, mi)
-	if di == 0 || st.messages.at(mi).fresh() != 0 {
+	if di == 0 || st.messages.at(mi).created() != 0 {
 		return 0
 	}
 	if d := st.deliveries.at(di); d.link != l.slot || d.attempt != ref.Attempt {
@@ -109,21 +111,21 @@ func (st *messageStore) held(l *link, ref command.DeliveryRef) uint32 {
 		}
 		st.unchain(st.links.bySlot[d.link], di)
 		st.chain(l, di)
-		d.told = 0
+		d.announced = 0
 	}
 	return di
 }
 
-// dropDelivery forgets a delivery that nobody holds.
+// dropDelivery deletes a delivery that no link holds.
 func (st *messageStore) dropDelivery(s *subscription, di uint32) {
 	d := st.deliveries.at(di)
 	p := st.messages.at(d.message)
 	s.deliveries--
 	st.cache.unpin(&st.chunks, p.chunk)
 	if d.flags&deliverySkipped != 0 {
-		s.address.marks--
+		s.address.skipMarkers--
 	}
-	if d.flags&deliveryDelayed != 0 && d.gen == s.purgeGen && !s.over() {
+	if d.flags&deliveryDelayed != 0 && d.gen == s.purgeGen && !s.unreachable() {
 		s.delayed--
 	}
 	if s.slot != 0 {
@@ -133,7 +135,7 @@ func (st *messageStore) dropDelivery(s *subscription, di uint32) {
 		p.delivery = 0
 	}
 	delete(st.excluded, di)
-	st.forgetOverlay(st.remarks, di)
+	st.forgetOverlay(st.subOverlays, di)
 	if d.flags&deliveryStored != 0 {
 		st.writer.deleteDeliveryKey(s, p.seq)
 	}
@@ -154,19 +156,19 @@ func (st *messageStore) keepExclusions(di uint32, e exclusions) {
 // dropExclusions forgets a delivery's exclusions without marking it to be written.
 func (st *messageStore) dropExclusions(di uint32) { delete(st.excluded, di) }
 
-// waits says that a message of the address waits in s.
-func (st *messageStore) waits(s *subscription, seq uint64, mi uint32) bool {
+// isWaiting reports whether a message is ready for delivery in s.
+func (st *messageStore) isWaiting(s *subscription, seq uint64, mi uint32) bool {
 	di := st.deliveryOf(s, mi)
 	if di == 0 {
-		return seq >= s.lane(seq).cursor
+		return seq >= s.priority(seq).cursor
 	}
 	d := st.deliveries.at(di)
 	return d.link == 0 && d.gen == s.purgeGen && d.flags&(deliveryDelayed|deliverySkipped) == 0
 }
 
-// givenBack is the delivery of a message that was given back when the purge generation was gen, and that nobody has
-// taken since; else 0.
-func (st *messageStore) givenBack(s *subscription, seq uint64, gen uint32) uint32 {
+// returnedDelivery returns the delivery of a message that was returned in purge generation gen and has not been
+// dispatched since, and otherwise 0.
+func (st *messageStore) returnedDelivery(s *subscription, seq uint64, gen uint32) uint32 {
 	mi := st.resident(s.address, seq)
 	if mi == 0 {
 		return 0
@@ -192,7 +194,7 @@ func (st *messageStore) backOffUntil(s *subscription, di uint32, at int64) {
 		return
 	}
 	st.forgetBackoff(di)
-	st.backoffs[di] = st.addTimer(expiry{at: at, message: mi, delivery: di})
+	st.backoffs[di] = st.addTimer(messageTimer{at: at, message: mi, delivery: di})
 	st.markDelivery(di)
 }
 
@@ -204,7 +206,7 @@ func (st *messageStore) forgetBackoff(di uint32) {
 	}
 }
 
-// subscriptionOf is the one whose delivery it is.
+// subscriptionOf returns the subscription of a delivery.
 func (st *messageStore) subscriptionOf(d *delivery) *subscription {
 	if d.subscription != 0 {
 		return st.addresses.subscriptions[d.subscription]
@@ -212,18 +214,18 @@ func (st *messageStore) subscriptionOf(d *delivery) *subscription {
 	return st.addresses.bySlot[st.messages.at(d.message).address].queue
 }
 
-// deliveryOf is the subscription's delivery of a message, or 0.
+// deliveryOf returns the subscription's delivery of a message, or 0.
 func (st *messageStore) deliveryOf(s *subscription, mi uint32) uint32 {
 	switch {
 	case s.slot != 0:
 		return st.deliveryAt[deliveryKey{s.slot, mi}]
 	case s.address.topic:
-		return 0 // of a topic a message counts there for how many it is
+		return 0 // in a topic, message.delivery is a reference count
 	}
 	return st.messages.at(mi).delivery
 }
 
-// newDelivery makes the subscription's delivery of a message, which has none.
+// newDelivery creates the subscription's delivery of a message, which must not have one yet.
 func (st *messageStore) newDelivery(s *subscription, mi uint32) uint32 {
 	di := st.deliveries.alloc()
 	d := st.deliveries.at(di)

@@ -6,30 +6,33 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// expiry is when a message expires, or before that is due. It stands in a heap by that moment while it isn't in a
-// link's hands. No pointers [5.1].
-type expiry struct {
-	at      int64 // a moment (civilTime.in)
-	expires int64 // another, 0: never
-	message uint32
-	place   uint32 // in its heap of messageStore.expiries + 1, 0: not there
-	// delivery is set if this is not the message's timer, but ends one subscription's back-off (messageStore.backoffs).
+// messageTimer is the timer that expires a message or, before that, ends its delay. It leaves its heap if it
+// fires while a link holds the message, and rearm puts it back. It has no pointers, so the garbage collector
+// need not scan it.
+type messageTimer struct {
+	at        int64 // when it fires, as a message time (see wallClock.after)
+	expires   int64 // when the message expires, or 0 for never
+	message   uint32
+	heapIndex uint32 // index in its heap + 1, or 0 if it is in none
+	// delivery is set if this timer ends one subscription's back-off (messageStore.backoffs), and is not the
+	// message's own.
 	delivery uint32
-	// page is set instead of message if this is the earliest expiry in a chunk that is paged out.
+	// page is set instead of message if this timer represents the earliest expiry in a chunk that is paged out.
 	page uint32
 }
 
-// expiryOf is the moment when a message that comes now expires, 0: never. A ttl counts from its coming, so that the
-// clock of who sent it doesn't matter; without one the absolute time of the properties holds (AMQP 1.0 3.2.1, 3.2.4).
-func expiryOf(head *msgcodec.Head, t *civilTime) int64 {
+// expiryOf returns when a message that arrives now expires, or 0 for never. A TTL counts from the arrival, so
+// the sender's clock does not matter. Without a TTL, the absolute expiry time in the properties applies (AMQP
+// 1.0 sections 3.2.1 and 3.2.4).
+func expiryOf(head *msgcodec.Head, t *wallClock) int64 {
 	if ttl := head.TTL(); ttl > 0 {
-		return t.in(int64(ttl))
+		return t.after(int64(ttl))
 	}
 	return head.ExpiryTime()
 }
 
-// setTimer gives a message without a timer the moments at which it expires and is due, 0 where there is none. A
-// message that is due later is delayed.
+// setTimer starts the timer of a message that has none. expires and due are message times, or 0. A message with
+// a due time is flagged as delayed.
 func (st *messageStore) setTimer(mi uint32, expires, due int64) {
 	p := st.messages.at(mi)
 	p.size &^= flagDelayed
@@ -37,12 +40,12 @@ func (st *messageStore) setTimer(mi uint32, expires, due int64) {
 		p.size |= flagDelayed
 	}
 	if at := cmp.Or(due, expires); at != 0 {
-		p.timer = st.addTimer(expiry{at: at, expires: expires, message: mi})
+		p.timer = st.addTimer(messageTimer{at: at, expires: expires, message: mi})
 	}
 }
 
 // addTimer starts a timer and returns its index.
-func (st *messageStore) addTimer(t expiry) uint32 {
+func (st *messageStore) addTimer(t messageTimer) uint32 {
 	i := st.timers.alloc()
 	*st.timers.at(i) = t
 	st.heapOf(t.at).push(st, i)
@@ -55,20 +58,21 @@ func (st *messageStore) removeTimer(i uint32) {
 	st.timers.release(i)
 }
 
-// heapOf is the heap of a moment: each of the two times has its own, since SetTime moves one against the other.
-func (st *messageStore) heapOf(moment int64) *expiryHeap { return &st.expiries[heapFor(moment)] }
+// heapOf returns the heap for a message time. Wall-clock and steady times have separate heaps, because SetTime
+// shifts one against the other.
+func (st *messageStore) heapOf(at int64) *expiryHeap { return &st.expiries[heapFor(at)] }
 
-func heapFor(moment int64) int {
-	if moment < 0 {
+func heapFor(at int64) int {
+	if at < 0 {
 		return 1
 	}
 	return 0
 }
 
-// earlier compares two moments of the same heap.
+// earlier compares two message times from the same heap.
 func earlier(a, b int64) bool { return max(a, -a) < max(b, -b) }
 
-// forgetTimer is for a message that goes, and before another setTimer.
+// forgetTimer removes a message's timer and lifetime, if it has them.
 func (st *messageStore) forgetTimer(p *message) {
 	if p.timer != 0 {
 		delete(st.lifetimes, st.timers.at(p.timer).message)
@@ -77,7 +81,7 @@ func (st *messageStore) forgetTimer(p *message) {
 	}
 }
 
-// expiresAt is when a message expires, 0: never.
+// expiresAt returns when a message expires, or 0 for never.
 func (st *messageStore) expiresAt(mi uint32) int64 {
 	if t := st.messages.at(mi).timer; t != 0 {
 		return st.timers.at(t).expires
@@ -85,7 +89,7 @@ func (st *messageStore) expiresAt(mi uint32) int64 {
 	return 0
 }
 
-// due is when a message that is delayed arrives, 0 of any other.
+// due returns when a delayed message becomes available, or 0 if it is not delayed.
 func (st *messageStore) due(mi uint32) int64 {
 	if p := st.messages.at(mi); p.size&flagDelayed != 0 {
 		return st.timers.at(p.timer).at
@@ -93,31 +97,32 @@ func (st *messageStore) due(mi uint32) int64 {
 	return 0
 }
 
-// expired says that a message's moment has come.
+// expired reports whether a message's expiry time has passed.
 func (st *messageStore) expired(mi uint32) bool {
 	at := st.expiresAt(mi)
-	return at != 0 && st.cluster.civil.reached(at)
+	return at != 0 && st.cluster.wall.reached(at)
 }
 
-// nextExpiry is when the next one is due, in civil time.
+// nextExpiry returns the wall-clock time at which the next timer fires, or Never.
 func (st *messageStore) nextExpiry() int64 {
 	next := int64(Never)
 	for _, h := range st.expiries {
 		if len(h) > 0 {
-			next = min(next, st.cluster.civil.when(st.timers.at(h[0]).at))
+			next = min(next, st.cluster.wall.toWall(st.timers.at(h[0]).at))
 		}
 	}
 	return next
 }
 
-// rearm puts a message that waits again among those that will expire.
+// rearm puts the timer of a returned message back in its heap, if it fired while the message was held.
 func (st *messageStore) rearm(mi uint32) {
-	if t := st.messages.at(mi).timer; t != 0 && st.timers.at(t).place == 0 {
+	if t := st.messages.at(mi).timer; t != 0 && st.timers.at(t).heapIndex == 0 {
 		st.heapOf(st.timers.at(t).at).push(st, t)
 	}
 }
 
-// expiryHeap has timers by their moments; what is equal goes by address and number, so the order is total.
+// expiryHeap is a min-heap of timer indexes. Ties are broken by address, sequence number and subscription, so
+// the order is the same on all nodes.
 type expiryHeap []uint32
 
 func (h expiryHeap) less(st *messageStore, i, j int) bool {
@@ -136,51 +141,51 @@ func (h expiryHeap) less(st *messageStore, i, j int) bool {
 	return a.subscription(st) < b.subscription(st)
 }
 
-// position returns the address's slot and the number of a timer's message. A page has the first number of its chunk,
-// so that its timer comes no later than those it stands for.
-func (t *expiry) position(st *messageStore) (slot uint32, seq uint64) {
+// position returns the address slot and the sequence number of a timer's message. A page's timer uses the first
+// number of its chunk, so that it fires no later than the timers that it represents.
+func (t *messageTimer) position(st *messageStore) (slot uint32, seq uint64) {
 	if t.page != 0 {
 		summary := st.pager.pages.at(t.page)
-		return summary.address, summary.no << chunkBits
+		return summary.address, summary.number << chunkBits
 	}
 	p := st.messages.at(t.message)
 	return p.address, p.seq
 }
 
 // subscription returns the id of the subscription whose back-off the timer ends, or 0 for a message's own timer.
-func (t *expiry) subscription(st *messageStore) uint64 {
+func (t *messageTimer) subscription(st *messageStore) uint64 {
 	if t.delivery == 0 {
 		return 0
 	}
 	return st.subscriptionOf(st.deliveries.at(t.delivery)).id
 }
 
-// reached says that the moment of the first has come.
+// reached reports whether the first timer is due.
 func (h expiryHeap) reached(st *messageStore) bool {
-	return len(h) > 0 && st.cluster.civil.reached(st.timers.at(h[0]).at)
+	return len(h) > 0 && st.cluster.wall.reached(st.timers.at(h[0]).at)
 }
 
 func (h expiryHeap) swap(st *messageStore, i, j int) {
 	h[i], h[j] = h[j], h[i]
-	st.timers.at(h[i]).place, st.timers.at(h[j]).place = uint32(i+1), uint32(j+1)
+	st.timers.at(h[i]).heapIndex, st.timers.at(h[j]).heapIndex = uint32(i+1), uint32(j+1)
 }
 
 func (h *expiryHeap) push(st *messageStore, t uint32) {
 	*h = append(*h, t)
-	st.timers.at(t).place = uint32(len(*h))
+	st.timers.at(t).heapIndex = uint32(len(*h))
 	h.fix(st, len(*h)-1)
 }
 
-// remove takes a timer out, if it is there.
+// remove takes a timer out of the heap, if it is there.
 func (h *expiryHeap) remove(st *messageStore, t uint32) {
-	place := st.timers.at(t).place
+	place := st.timers.at(t).heapIndex
 	if place == 0 {
 		return
 	}
 	i, last := int(place-1), len(*h)-1
 	h.swap(st, i, last)
 	*h = (*h)[:last]
-	st.timers.at(t).place = 0
+	st.timers.at(t).heapIndex = 0
 	if i < last {
 		h.fix(st, i)
 	}
@@ -207,11 +212,12 @@ func (h expiryHeap) fix(st *messageStore, i int) {
 	}
 }
 
-// remainingTTL is the time in ms until a message expires, at least 1; it is 0 if the message never expires.
+// remainingTTL returns the time in ms until a message expires, but at least 1. It returns 0 if the message
+// never expires.
 func (st *messageStore) remainingTTL(mi uint32) uint64 {
 	at := st.expiresAt(mi)
 	if at == 0 {
 		return 0
 	}
-	return uint64(max(1, st.cluster.civil.when(at)-st.cluster.civil.now))
+	return uint64(max(1, st.cluster.wall.toWall(at)-st.cluster.wall.now))
 }

@@ -6,28 +6,28 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-type messageAt struct {
+type messageRef struct {
 	address *address
 	seq     uint64
 }
 
 type createdMessage struct {
-	index   uint32 // slab index
-	gone    bool   // dropped in the same entry
-	payload []byte // nil for a dead letter
-	body    origin // of one that is gone: its body stays if others have it, too
+	index   uint32       // slab index
+	gone    bool         // dropped in the same entry
+	payload []byte       // nil if its body is already stored, as for most dead letters
+	body    bodyLocation // set if it is gone; the body is still written if another message refers to it
 }
 
 func (st *messageStore) markCreated(index uint32, payload []byte) {
 	st.totals.traffic.Stored++
 	st.addresses.bySlot[st.messages.at(index).address].traffic.Stored++
 	st.dirty.created = append(st.dirty.created, createdMessage{index: index, payload: payload})
-	st.messages.at(index).birth = birthFresh | birth(len(st.dirty.created))
+	st.messages.at(index).arrival = arrivalNew | arrivalTime(len(st.dirty.created))
 }
 
 // markMessage notes that a message's record has changed.
 func (st *messageStore) markMessage(a *address, mi uint32) {
-	st.dirty.arrived = append(st.dirty.arrived, messageAt{a, st.messages.at(mi).seq})
+	st.dirty.changed = append(st.dirty.changed, messageRef{a, st.messages.at(mi).seq})
 }
 
 func (st *messageStore) markDelivery(di uint32) {
@@ -46,22 +46,22 @@ func (st *messageStore) encodeDelivery(dst []byte, di uint32) []byte {
 	}
 	dst = putUint(dst, link)
 	dst = putUint(dst, d.order)
-	dst = putUint(dst, d.told)
+	dst = putUint(dst, d.announced)
 	dst = putUint(dst, uint64(d.attempt))
 	dst = putUint(dst, uint64(d.count))
 	dst = putUint(dst, uint64(d.failures))
 	dst = putUint(dst, uint64(d.gen))
 	if t := st.backoffs[di]; t != 0 {
-		dst = putInt(append(dst, d.flags&deliveryKept|storedBackoff), st.timers.at(t).at)
+		dst = putInt(append(dst, d.flags&storedFlags|storedBackoff), st.timers.at(t).at)
 	} else {
-		dst = append(dst, d.flags&deliveryKept)
+		dst = append(dst, d.flags&storedFlags)
 	}
 	e := st.excluded[di]
 	dst = putUint(dst, uint64(e.n))
 	for _, id := range e.link[:e.n] {
 		dst = putUint(dst, id)
 	}
-	return append(dst, st.remarks[di]...)
+	return append(dst, st.subOverlays[di]...)
 }
 
 func (st *messageStore) flushMessages() {
@@ -70,12 +70,12 @@ func (st *messageStore) flushMessages() {
 		switch c := &d.created[i]; {
 		case !c.gone:
 			st.flushMessage(c)
-		case st.holds.has(c.body):
+		case st.bodyRefs.has(c.body):
 			st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyBody, c.body.inc, c.body.seq)
 			st.writer.insert(st.writer.keyBuf, c.payload[msgcodec.SplitHead(c.payload).Size:])
 		}
 	}
-	for _, at := range d.arrived {
+	for _, at := range d.changed {
 		if mi := st.find(at.address, at.seq); mi != 0 && !at.address.gone {
 			st.weigh(mi)
 			st.encodeMessage(mi)
@@ -83,7 +83,7 @@ func (st *messageStore) flushMessages() {
 			st.writer.put(st.writer.keyBuf, st.writer.valueBuf)
 		}
 	}
-	d.arrived = emptied(d.arrived)
+	d.changed = resetList(d.changed)
 	for _, at := range d.overlays {
 		if mi := st.find(at.address, at.seq); mi != 0 && !at.address.gone {
 			st.weigh(mi)
@@ -98,8 +98,8 @@ func (st *messageStore) flushMessages() {
 		}
 		p := st.messages.at(v.message)
 		s := st.subscriptionOf(v)
-		if s.address.dying { // its links are gone, and all that matters is that it is there: it is counted
-			if v.flags&deliveryStored != 0 && !st.cluster.coversAllStates() { // from level 3 on its back-off is counted too
+		if s.address.deleting { // its links are gone, but the record must exist because its memory is counted
+			if v.flags&deliveryStored != 0 && !st.cluster.coversAllStates() { // from level 3 on, its back-off is counted too
 				continue
 			}
 			v.link = 0
@@ -112,13 +112,13 @@ func (st *messageStore) flushMessages() {
 	for _, di := range d.freed {
 		st.deliveries.release(di)
 	}
-	d.created, d.overlays = emptied(d.created), emptied(d.overlays)
+	d.created, d.overlays = resetList(d.created), resetList(d.overlays)
 	d.deliveries, d.freed = d.deliveries[:0], d.freed[:0]
 }
 
 func (st *messageStore) flushMessage(c *createdMessage) {
 	p := st.messages.at(c.index)
-	p.birth = st.cluster.birthNow()
+	p.arrival = st.cluster.arrivalNow()
 	st.weigh(c.index)
 	inc := st.addresses.bySlot[p.address].inc
 	head := st.encodeMessage(c.index)
@@ -127,7 +127,7 @@ func (st *messageStore) flushMessage(c *createdMessage) {
 	if p.size&flagMoved == 0 {
 		st.writer.keyBuf = appendMessageKey(st.writer.keyBuf[:0], st.writer.group, keyBody, inc, p.seq)
 		st.writer.insert(st.writer.keyBuf, c.payload[head:])
-		if p.size&flagOverlay != 0 { // it left its queue in the entry that brought it
+		if p.size&flagOverlay != 0 { // it was moved in the same entry that stored it
 			st.writer.putOverlay(inc, p.seq, st.overlays[c.index])
 		}
 		return
@@ -142,10 +142,10 @@ func (st *messageStore) flushMessage(c *createdMessage) {
 	}
 }
 
-// encodeMessage puts a message's record into valueBuf, and returns its head's length.
+// encodeMessage encodes a message's record into the writer's valueBuf, and returns the length of its head.
 func (st *messageStore) encodeMessage(mi uint32) (head int) {
 	p := st.messages.at(mi)
-	r := messageRecord{size: p.size & (sizeMask | flagOutdated), group: st.groupCode(mi), birth: p.birth}
+	r := messageRecord{size: p.size & (sizeMask | flagOutdated), group: st.groupCode(mi), arrival: p.arrival}
 	if p.timer != 0 {
 		r.expires, r.due, r.lifetime = st.expiresAt(mi), st.due(mi), st.lifetimes[mi]
 	}

@@ -8,18 +8,21 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// What decides about a message stands in its head: the sections before its body (AMQP 1.0 3.2). The head is paged in
-// and out with its record, and only what follows it is read from the disk by those who hand it on [4.1].
+// A message's head consists of the sections before its body (AMQP 1.0 section 3.2). Every decision about a
+// message depends only on its head, so the head is kept in memory and paged with the message's record. The body
+// is read from disk only by the gateway node that delivers it.
 
-// cell is a piece of a head in memory: heads are chains of them, so that they have no pointers and leave no gaps [5.1].
+// cell is a fixed-size piece of a head. Heads are stored as chains of cells, which need no pointers and do not
+// fragment memory.
 type cell struct {
-	next uint32 // 0: the last
+	next uint32 // 0 in the last cell
 	data [cellBytes]byte
 }
 
 const cellBytes = 28
 
-// keepHead stores a message's head. Before it goes its length, and before that the message's groupCode, if it has one.
+// keepHead stores a message's head. The cells hold its group code, if it has one, then its length, and then its
+// bytes.
 func (st *messageStore) keepHead(mi uint32, head []byte, group uint32) {
 	if len(head) == 0 {
 		return
@@ -43,8 +46,8 @@ func (st *messageStore) keepHead(mi uint32, head []byte, group uint32) {
 }
 
 const (
-	headGrouped = 1 << 31 // of message.head: a groupCode stands before the head
-	groupBytes  = 4       // that it takes
+	headGrouped = 1 << 31 // set in message.head if the first cell starts with a group code
+	groupBytes  = 4       // size of that group code
 )
 
 // head appends a message's head to dst.
@@ -69,7 +72,7 @@ func (st *messageStore) head(dst []byte, mi uint32) []byte {
 	}
 }
 
-// forgetHead lets a message's head go.
+// forgetHead frees the cells of a message's head.
 func (st *messageStore) forgetHead(p *message) {
 	for i := p.head &^ headGrouped; i != 0; {
 		next := st.cells.at(i).next
@@ -79,7 +82,7 @@ func (st *messageStore) forgetHead(p *message) {
 	p.head = 0
 }
 
-// matches says whether a message fits a selector; count is its delivery-count.
+// matches reports whether a message matches a selector. count is its delivery-count.
 func (st *messageStore) matches(f *selector.Selector, mi, count uint32) bool {
 	st.entry.headBuf = st.head(st.entry.headBuf[:0], mi)
 	s := msgcodec.SplitHead(st.entry.headBuf)
@@ -90,7 +93,7 @@ func (st *messageStore) matches(f *selector.Selector, mi, count uint32) bool {
 	})
 }
 
-// groupCode is a message's.
+// groupCode returns a message's group code, or 0 if it has no group.
 func (st *messageStore) groupCode(mi uint32) uint32 {
 	p := st.messages.at(mi)
 	if p.head&headGrouped == 0 {

@@ -2,22 +2,23 @@ package state
 
 import "encoding/binary"
 
-// lifetime is what a message's timer is computed from. It is kept, from level 3 on, only where the timer alone does
-// not tell it, so that a policy change can compute the expiry again. All three are moments (civilTime.in), or 0.
+// lifetime holds the inputs from which a message's timer is computed, so that a policy change can compute it
+// again. It is kept from feature level 3 on, and only if the timer does not already contain them. All three are
+// message times (see wallClock.after), or 0.
 type lifetime struct {
 	own   int64 // the expiry that the message asked for
-	since int64 // from when the TTL policy counts
+	since int64 // when the TTL policy started to count
 	due   int64 // when its delay ends, even if it expires before that
 }
 
 // expiry returns when a message with this lifetime expires under r, or 0 if it never does.
-func (l lifetime) expiry(r *rules, t *civilTime) int64 {
+func (l lifetime) expiry(r *rules, t *wallClock) int64 {
 	at := l.own
 	if l.since == 0 {
 		return at
 	}
 	if at == 0 && r.defaultTTL > 0 {
-		at = l.since - int64(r.defaultTTL) // relative moments are negative
+		at = l.since - int64(r.defaultTTL) // steady times are negated, so this adds the TTL
 	}
 	if latest := l.since - int64(r.maxTTL); r.maxTTL > 0 && (at == 0 || t.sooner(latest, at)) {
 		at = latest
@@ -34,43 +35,44 @@ func (st *messageStore) lifetimeOf(mi uint32) lifetime {
 }
 
 // startLifetime sets the expiry of a message that a has just admitted.
-func (st *messageStore) startLifetime(a *address, mi uint32, in *arrival) {
+func (st *messageStore) startLifetime(a *address, mi uint32, in *incoming) {
 	l := lifetime{own: in.expires}
-	if st.policies.limitsLife(a, in.history) {
-		l.since = st.cluster.civil.in(0)
-		st.schedule(mi, l, l.expiry(st.policies.rulesOf(a), &st.cluster.civil))
+	if st.policies.ttlApplies(a, in.overlay) {
+		l.since = st.cluster.wall.after(0)
+		st.schedule(mi, l, l.expiry(st.policies.rulesOf(a), &st.cluster.wall))
 	} else if l.own != 0 {
 		st.schedule(mi, l, l.own)
 	}
 }
 
-// reviewLifetime computes a stored message's expiry again after a policy change at the moment since.
+// reviewLifetime recomputes a stored message's expiry after a policy change at the time since.
 func (st *messageStore) reviewLifetime(a *address, mi uint32, since int64) {
 	before := st.lifetimeOf(mi)
 	l := before
-	if !st.policies.limitsLife(a, st.overlays[mi]) {
+	if !st.policies.ttlApplies(a, st.overlays[mi]) {
 		l.since = 0
 	} else if l.since == 0 {
 		l.since = since
 	}
-	if expires := l.expiry(st.policies.rulesOf(a), &st.cluster.civil); l != before || expires != st.expiresAt(mi) {
+	if expires := l.expiry(st.policies.rulesOf(a), &st.cluster.wall); l != before || expires != st.expiresAt(mi) {
 		st.schedule(mi, l, expires)
 		st.markMessage(a, mi)
 	}
 }
 
-// setDue delays a message until a moment, or ends its delay if that is 0.
+// setDue delays a message until a message time, or ends its delay if due is 0.
 func (st *messageStore) setDue(mi uint32, due int64) {
 	l := st.lifetimeOf(mi)
 	l.due = due
 	st.schedule(mi, l, st.expiresAt(mi))
 }
 
-// schedule replaces a message's timer. A delayed message that expires first becomes due when it expires.
+// schedule replaces a message's timer. If a delayed message expires before it is due, the timer ends the delay
+// at the expiry time.
 func (st *messageStore) schedule(mi uint32, l lifetime, expires int64) {
 	st.forgetTimer(st.messages.at(mi))
 	due := l.due
-	if due != 0 && expires != 0 && st.cluster.civil.sooner(expires, due) {
+	if due != 0 && expires != 0 && st.cluster.wall.sooner(expires, due) {
 		due = expires
 	}
 	st.setTimer(mi, expires, due)
@@ -79,13 +81,13 @@ func (st *messageStore) schedule(mi uint32, l lifetime, expires int64) {
 	}
 }
 
-// storedLifetime is the bit of a message record's size that says that a lifetime follows its group.
+// storedLifetime is set in a message record's size if the record has a lifetime.
 const storedLifetime = 1 << 29
 
-// storedPayer is the bit of a message record's size that says that a user's name precedes its head.
+// storedPayer is set in a message record's size if the record has a user name.
 const storedPayer = 1 << 30
 
-// storedArrival is the bit of a message record's size that says that its arrival time follows its group.
+// storedArrival is set in a message record's size if the record has an arrival time.
 const storedArrival = 1 << 31
 
 // messageRecord is the part of a message's record that comes before its head.
@@ -93,9 +95,9 @@ type messageRecord struct {
 	size         uint32 // with flagOutdated
 	expires, due int64
 	group        uint32
-	birth        birth    // written only with birthStored
-	lifetime     lifetime // zero if none is kept
-	payer        string   // the user whose quota it counts against, or empty
+	arrival      arrivalTime // written only if it has arrivalStored
+	lifetime     lifetime    // zero if none is kept
+	payer        string      // the user whose quota it counts against, or empty
 }
 
 func (r *messageRecord) append(dst []byte) []byte {
@@ -106,12 +108,12 @@ func (r *messageRecord) append(dst []byte) []byte {
 	if r.payer != "" {
 		size |= storedPayer
 	}
-	if r.birth.stored() {
+	if r.arrival.stored() {
 		size |= storedArrival
 	}
 	dst = putUint(putInt(putInt(putUint(dst, size), r.expires), r.due), uint64(r.group))
-	if r.birth.stored() {
-		dst = binary.BigEndian.AppendUint32(dst, r.birth.second())
+	if r.arrival.stored() {
+		dst = binary.BigEndian.AppendUint32(dst, r.arrival.second())
 	}
 	if size&storedLifetime != 0 {
 		dst = putInt(putInt(putInt(dst, r.lifetime.own), r.lifetime.since), r.lifetime.due)
@@ -122,12 +124,12 @@ func (r *messageRecord) append(dst []byte) []byte {
 	return dst
 }
 
-// messageRecord reads up to the message's head.
+// readMessageRecord reads a message's record up to its head.
 func (f *fields) messageRecord() messageRecord {
 	r := messageRecord{size: uint32(f.uint()), expires: f.int(), due: f.int(), group: uint32(f.uint())}
 	if r.size&storedArrival != 0 {
 		r.size &^= storedArrival
-		r.birth = birth(f.be32())&birthSeconds | birthStored
+		r.arrival = arrivalTime(f.be32())&arrivalSeconds | arrivalStored
 	}
 	if r.size&storedLifetime != 0 {
 		r.size &^= storedLifetime

@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// ErrPageIn is wrapped by errors about messages that were paged out and can't be read back as they were. The stored
-// state is corrupt then, and the machine is unusable.
+// ErrPageIn is wrapped by errors about paged-out messages that cannot be read back unchanged. The stored state
+// is then corrupt, and the machine is unusable.
 var ErrPageIn = errors.New("reading waiting messages back from disk")
 
 // Source reads the keys that a machine has written.
@@ -21,44 +21,47 @@ type Source interface {
 // Paging lets a machine drop the records of waiting messages from memory and read them again when it needs them. It
 // changes no effect, step count or digest, so every node may page differently.
 type Paging struct {
-	// Source has the machine's keys. If it is nil, all messages stay in memory.
+	// Source reads the machine's stored keys. If it is nil, all messages stay in memory.
 	Source Source
-	// CacheBytes, if not 0, replaces the size of the cache that the memory budget assumes. It is for tests.
+	// CacheBytes, if not 0, overrides the cache size that the memory budget assumes. It is for tests.
 	CacheBytes uint64
 }
 
 // pager keeps a summary of each chunk that is paged out.
 //
-// Chunks are paged out only between entries, when Source has all changes, and a chunk is paged in before anything in it
-// changes. Source is therefore up to date for every page, even while later changes have not reached it.
+// Chunks are paged out only between entries, when Source has all changes, and a chunk is paged in before
+// anything in it changes. Source is therefore up to date for every paged-out chunk, even while it lacks later
+// changes to other keys.
 type pager struct {
 	Paging
 	pages  slab[page]
 	pageAt map[chunkKey]uint32
 	weight uint64 // of all pages
-	timers int    // that stand in for pages
-	failed error  // of a read outside an entry
+	timers int    // number of timers that represent pages
+	failed error  // error of a page-in outside Apply
 
 	key, value []byte // scratch
 }
 
-// page is the summary of a chunk that is paged out. No pointers.
+// page is the summary of a chunk that is paged out. It has no pointers, so the garbage collector need not scan
+// it.
 type page struct {
-	no      uint64
+	number  uint64
 	address uint32 // slot
-	pending uint32 // message.delivery, which is the same for all of its messages
-	// These have a bit for each place in the chunk: it has a message, that has an overlay, that has an origin.
+	pending uint32 // message.delivery, which is the same for all its messages
+	// These have one bit for each sequence number in the chunk: whether the message exists, has an overlay, and
+	// has a body reference.
 	present, overlays, moved uint64
 	bytes, weight            uint64
-	timers                   [2]uint32 // the earliest expiry in each of messageStore.expiries, or 0
-	// arrived has, for each run of places, the second at which the first of its messages arrived.
+	timers                   [2]uint32 // timer for its earliest expiry in each heap of messageStore.expiries, or 0
+	// arrived holds, for each arrivalRun numbers, the second at which the first of those messages arrived.
 	arrived [chunkSize / arrivalRun]uint32
 }
 
-// pageFault is what a failed page-in panics with, because the lookups that cause it can't fail.
+// pageFault is the panic value of a failed page-in. The lookups that page in have no error result.
 type pageFault struct{ err error }
 
-// catchPageFault is deferred. It turns a pageFault into an error and lets other panics go on.
+// catchPageFault must be deferred. It turns a pageFault into an error, and lets other panics continue.
 func catchPageFault(err *error) {
 	switch r := recover().(type) {
 	case nil:
@@ -69,14 +72,14 @@ func catchPageFault(err *error) {
 	}
 }
 
-// Trim pages messages out until the cache has its size. Call it only when the Source has all changes of all applied
-// entries. An error wraps ErrPageIn: it is that of an earlier Slice or Browse.
+// Trim pages messages out until the cache is within its size. Call it only when Source has the changes of all
+// applied entries. An error wraps ErrPageIn, and comes from an earlier call of Slice or Browse.
 func (m *Machine) Trim() error {
 	m.store.pager.trim(m.store)
 	return m.store.pager.failed
 }
 
-// NeedsTrim reports whether the cache is so far over its size that Trim should come before the next entry.
+// NeedsTrim reports whether the cache is so far over its size that Trim should be called before the next entry.
 func (m *Machine) NeedsTrim() bool {
 	pg := &m.store.pager
 	return pg.Source != nil && m.store.cache.weight/2 > pg.limit(m.store)
@@ -89,10 +92,12 @@ func (pg *pager) limit(st *messageStore) uint64 {
 	return st.cacheSize()
 }
 
-// maxPassedOver is after how many chunks that have to stay a trim gives up. The next one goes on after them.
+// maxPassedOver is the number of chunks that cannot be paged out after which trim gives up. The next call
+// continues after them.
 const maxPassedOver = 16
 
-// trim invalidates the slab indexes of all messages that are not pinned.
+// trim pages out the least recently used chunks. It invalidates the slab indexes of all messages that are not
+// pinned.
 func (pg *pager) trim(st *messageStore) {
 	if pg.Source == nil || pg.failed != nil {
 		return
@@ -108,8 +113,9 @@ func (pg *pager) trim(st *messageStore) {
 	}
 }
 
-// summarize returns the page for a chunk that is not pinned. It fails for a chunk of a topic in which a subscription's
-// cursor stands, and for a delayed message, whose timer does more than expire it.
+// summarize returns the page for an unpinned chunk. It fails if the messages have different reference counts,
+// as they do around the cursor of a topic's subscription. It also fails if a message is delayed, because a
+// page's timer can only expire messages.
 func summarize(st *messageStore, k *chunk) (summary page, ok bool) {
 	summary = page{weight: k.weight}
 	for place, mi := range &k.message {
@@ -120,9 +126,9 @@ func summarize(st *messageStore, k *chunk) (summary page, ok bool) {
 		if p.size&flagDelayed != 0 || summary.present != 0 && p.delivery != summary.pending {
 			return summary, false
 		}
-		summary.no, summary.address, summary.pending = p.seq>>chunkBits, p.address, p.delivery
+		summary.number, summary.address, summary.pending = p.seq>>chunkBits, p.address, p.delivery
 		if summary.present>>(place/arrivalRun*arrivalRun) == 0 {
-			summary.arrived[place/arrivalRun] = p.birth.second()
+			summary.arrived[place/arrivalRun] = p.arrival.second()
 		}
 		summary.present |= 1 << place
 		summary.bytes += uint64(p.size & sizeMask)
@@ -136,7 +142,8 @@ func summarize(st *messageStore, k *chunk) (summary page, ok bool) {
 	return summary, true
 }
 
-// pageOut replaces a chunk with its summary. The sums of its address and its payers, and the holds on bodies, stay.
+// pageOut replaces a chunk with its summary. The totals of its address and of its quota accounts, and its body
+// references, stay as they are.
 func (pg *pager) pageOut(st *messageStore, c uint32, summary *page) {
 	var earliest [2]int64
 	for _, mi := range &st.chunks.at(c).message {
@@ -145,7 +152,7 @@ func (pg *pager) pageOut(st *messageStore, c uint32, summary *page) {
 		}
 		p := st.messages.at(mi)
 		if p.timer != 0 {
-			if t := st.timers.at(p.timer); t.place != 0 {
+			if t := st.timers.at(p.timer); t.heapIndex != 0 {
 				if first := &earliest[heapFor(t.at)]; *first == 0 || earlier(t.at, *first) {
 					*first = t.at
 				}
@@ -160,25 +167,25 @@ func (pg *pager) pageOut(st *messageStore, c uint32, summary *page) {
 		st.access.accounts.detach(mi)
 		st.messages.release(mi)
 	}
-	st.freeChunk(st.addresses.bySlot[summary.address], summary.no, c)
+	st.freeChunk(st.addresses.bySlot[summary.address], summary.number, c)
 	i := pg.pages.alloc()
 	*pg.pages.at(i) = *summary
 	if pg.pageAt == nil {
 		pg.pageAt = make(map[chunkKey]uint32)
 	}
-	pg.pageAt[chunkKey{summary.address, summary.no}] = i
+	pg.pageAt[chunkKey{summary.address, summary.number}] = i
 	pg.weight += summary.weight
 	for which, at := range earliest {
 		if at != 0 && !mutant.On(mutant.PagedNeverExpires) {
-			pg.pages.at(i).timers[which] = st.addTimer(expiry{at: at, page: i})
+			pg.pages.at(i).timers[which] = st.addTimer(messageTimer{at: at, page: i})
 			pg.timers++
 		}
 	}
 }
 
 // of returns the summary of a chunk of a, or nil if the chunk is resident or empty.
-func (pg *pager) of(a *address, no uint64) *page {
-	if i := pg.pageAt[chunkKey{a.slot, no}]; i != 0 {
+func (pg *pager) of(a *address, chunkNo uint64) *page {
+	if i := pg.pageAt[chunkKey{a.slot, chunkNo}]; i != 0 {
 		return pg.pages.at(i)
 	}
 	return nil
@@ -193,10 +200,10 @@ func (pg *pager) forget(st *messageStore, summary *page) {
 		}
 	}
 	pg.weight -= summary.weight
-	key := chunkKey{summary.address, summary.no}
+	key := chunkKey{summary.address, summary.number}
 	pg.pages.release(pg.pageAt[key])
 	if delete(pg.pageAt, key); len(pg.pageAt) == 0 {
-		pg.pageAt = nil // a map never shrinks
+		pg.pageAt = nil // free the map, which never shrinks
 	}
 }
 
@@ -204,16 +211,16 @@ func (pg *pager) forget(st *messageStore, summary *page) {
 func (pg *pager) pageIn(st *messageStore, of *page) uint32 {
 	summary, a := *of, st.addresses.bySlot[of.address]
 	pg.forget(st, of)
-	c := st.newChunk(a, summary.no)
+	c := st.newChunk(a, summary.number)
 	k := st.chunks.at(c)
 	var bytes uint64
 	for rest := summary.present; rest != 0; rest &= rest - 1 {
 		place := bits.TrailingZeros64(rest)
-		seq := summary.no<<chunkBits | uint64(place)
+		seq := summary.number<<chunkBits | uint64(place)
 		v := pg.read(st, keyMessage, a, seq)
 		r := v.messageRecord()
 		mi := st.placeMessage(a, c, seq, r.size)
-		st.messages.at(mi).birth = r.birth.or(summary.arrived[place/arrivalRun])
+		st.messages.at(mi).arrival = r.arrival.or(summary.arrived[place/arrivalRun])
 		st.messages.at(mi).delivery = summary.pending
 		if st.restore(mi, &r, v.b); r.payer != "" {
 			st.access.accounts.attach(mi, r.payer)
@@ -234,7 +241,7 @@ func (pg *pager) pageIn(st *messageStore, of *page) uint32 {
 	}
 	if bytes != summary.bytes || k.weight != summary.weight {
 		panic(pageFault{fmt.Errorf("%w: the messages of %q from number %d on have changed", ErrPageIn, a.name,
-			summary.no<<chunkBits)})
+			summary.number<<chunkBits)})
 	}
 	return c
 }
@@ -253,17 +260,17 @@ func (pg *pager) read(st *messageStore, kind byte, a *address, seq uint64) field
 	return fields{b: value}
 }
 
-// wake handles the timer of a page, which has left its heap: it pages the chunk in, so that the timers of its messages
-// take over. It does not if only a deletion still has the messages. Their expiry would do nothing and cost no steps,
-// so one entry could read any number of pages.
-func (pg *pager) wake(st *messageStore, t *expiry) {
+// wake handles a page's timer by paging the chunk in, so that the timers of its messages take over. It does not
+// page in messages that are only waiting to be deleted. Their expiry would do nothing and cost no steps, so one
+// entry could read any number of pages.
+func (pg *pager) wake(st *messageStore, t *messageTimer) {
 	summary := pg.pages.at(t.page)
-	a, last := st.addresses.bySlot[summary.address], summary.no<<chunkBits|(chunkSize-1)
+	a, last := st.addresses.bySlot[summary.address], summary.number<<chunkBits|(chunkSize-1)
 	wanted := !a.topic
 	for _, s := range a.subs {
-		wanted = wanted || !s.dying && s.lane(last).cursor <= last
+		wanted = wanted || !s.deleting && s.priority(last).cursor <= last
 	}
-	if wanted && !a.dying {
+	if wanted && !a.deleting {
 		pg.pageIn(st, summary)
 	}
 }

@@ -200,7 +200,7 @@ func TestTemporaryNames(t *testing.T) {
 	seen := make(map[string]bool)
 	m := New(testGroup)
 	for history := range uint16(3) {
-		m.cluster.history = history
+		m.cluster.timeline = history
 		for inc := range command.Incarnation(100) {
 			name := m.addresses.temporaryName(command.DynamicQueue, inc)
 			if seen[name] || !command.IsTemporary(name) || validName(name) || len(name) != len(command.TemporaryQueuePrefix)+33 {

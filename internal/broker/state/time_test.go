@@ -27,8 +27,8 @@ func TestSetTime(t *testing.T) {
 	}
 	late := command.AppendEntry(nil, command.EntryHeader{Civil: b.civil + 5, Running: b.running})
 	b.apply(late) // stamped before its leader knew
-	if civil, _ := b.m.Times(); civil != right {
-		t.Fatalf("civil time is %d again, want %d", civil, right)
+	if wall, _ := b.m.Times(); wall != right {
+		t.Fatalf("civil time is %d again, want %d", wall, right)
 	}
 	if due := b.m.Next().Civil; due != right+day {
 		t.Fatalf("due at %d, want %d: a day from now", due, right+day)
@@ -42,10 +42,10 @@ func TestSetTime(t *testing.T) {
 	if b.m.Sessions() != 0 {
 		t.Fatal("kept for ever")
 	}
-	for _, civil := range []int64{0, -1, command.MaxCivil} {
-		b.do(1, &command.SetTime{Civil: civil})
+	for _, wall := range []int64{0, -1, command.MaxCivil} {
+		b.do(1, &command.SetTime{Civil: wall})
 		if e := b.one(command.EffectCluster); e.Refusal == nil {
-			t.Errorf("%d: %+v", civil, e)
+			t.Errorf("%d: %+v", wall, e)
 		}
 	}
 }

@@ -27,14 +27,14 @@ func TestNoLocalBehindTheCursor(t *testing.T) {
 	open(2, false)
 	p.send("t", "own", "own again")
 	q.send("t", "b")
-	if info, _ := b.m.Queue("t"); info.Depth != 4 || b.m.addresses.byName["t"].marks != 2 {
-		t.Errorf("%+v, %d marks", info, b.m.addresses.byName["t"].marks)
+	if info, _ := b.m.Queue("t"); info.Depth != 4 || b.m.addresses.byName["t"].skipMarkers != 2 {
+		t.Errorf("%+v, %d marks", info, b.m.addresses.byName["t"].skipMarkers)
 	}
 	p.allow(1, 9)
 	b.wantDelivered("a/0", "b/0")
 	p.allow(2, 9)
 	b.wantDelivered("own/0", "own again/0", "b/0")
-	if n := b.m.addresses.byName["t"].marks; n != 0 {
+	if n := b.m.addresses.byName["t"].skipMarkers; n != 0 {
 		t.Errorf("%d marks are left", n)
 	}
 }

@@ -2,23 +2,25 @@ package state
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// totals holds the sums that all parts add to, and decides whether there is capacity for another send.
+// totals holds the sums that all components add to, and decides whether there is capacity for another send.
 type totals struct {
 	cluster *clusterState
 
 	counters Counters
 	traffic  Traffic
-	// kept is the memory cost of overlays, results, outcomes, branches and refusals.
-	kept        uint64
-	partBytes   uint64 // of large commands that are still incomplete
-	groupsKnown int    // groups with a key, of all subscriptions
-	room        room   // as of the last entry's end
-	// meter is the only reference from a part to a higher one: the memory in use depends on nearly all tables.
+	// recordBytes is the memory cost of overlays, results, outcomes, branches, refusals and the IDs in resend
+	// windows.
+	recordBytes uint64
+	partBytes   uint64   // of large commands that are still incomplete
+	groupsKnown int      // stored message groups of all subscriptions
+	capacity    capacity // as of the end of the last entry
+	// meter is the only reference from a component to a higher one. The memory in use depends on nearly all
+	// tables.
 	meter interface{ memoryUsed() uint64 }
 }
 
-// What things cost in memory, in bytes, as the count against the nodes' budgets has it [8.5]: about what they take, and
-// part of the behaviour of the feature level, since refusals hang on it [7.1].
+// The memory cost of each kind of object in bytes, as counted against the budget. The values approximate real
+// memory use. They decide which sends are refused, so changing one needs a new feature level.
 const (
 	messageCost  = 56
 	chunkCost    = 336
@@ -26,9 +28,9 @@ const (
 	cellCost     = 40
 	deliveryCost = 96
 	movedCost    = 72
-	overlayCost  = 80 // and its bytes
+	overlayCost  = 80 // plus its bytes
 	resultCost   = 96
-	outcomeCost  = 64 // and the bytes of a reason that has no code
+	outcomeCost  = 64 // plus the text of a reason that has no code
 	refusalCost  = 256
 	queueCost    = 1152
 	linkCost     = 768
@@ -36,12 +38,12 @@ const (
 	groupCost    = 256
 	lifetimeCost = 48
 	payerCost    = 32 // of a message that counts against a quota
-	backoffCost  = 16 // beside its timer
+	backoffCost  = 16 // in addition to its timer
 
 	subscriptionCost  = 1024
-	topicDeliveryCost = 48 // beside a delivery's
-	holderCost        = 64 // of a dead letter
-	valueCost         = 96 // of a message that is the newest of its last value
+	topicDeliveryCost = 48 // in addition to deliveryCost
+	bodyRefCost       = 64 // see bodyRefs.cost
+	valueCost         = 96 // of a message that is the newest with its last value
 	policyCost        = 1024
 	connCost          = 1024
 	sessionCost       = 1024
@@ -50,30 +52,30 @@ const (
 	storedIDCost      = 32
 
 	duplicateWindowCost = 512
-	duplicateCost       = 144 // covers a hash map that has grown early, which depends on its random seed
+	duplicateCost       = 144 // allows for a hash map that grows early, which depends on its random seed
 	oldDuplicateCost    = 128 // below feature level 3
-	branchCost          = 512 // and its xid and container-id
-	operationCost       = 96  // of a branch, and its bytes
+	branchCost          = 512 // plus its xid and container ID
+	operationCost       = 96  // of a branch's operation, plus its bytes
 	userCost            = 1024
 )
 
-// room is what the nodes have said of their room, put together.
-type room struct {
+// capacity combines the nodes' reports of disk space and memory.
+type capacity struct {
 	disk   command.Room
-	budget uint64 // bytes of state that every node has memory for; 0: nobody says
+	budget uint64 // bytes of state that every node has memory for, or 0 if none has reported
 }
 
-// lowShare is the part of the budget, in percent, from which memory is low.
+// lowShare is the percentage of the budget from which memory counts as low.
 const lowShare = 80
 
-// Room is how much room the cluster has, by disks and by memory: the worse of the two.
+// Capacity returns the status of the cluster's disk space or memory, whichever is worse.
 func (m *Machine) Room() command.Room {
-	return max(m.totals.room.disk, m.totals.memoryRoom())
+	return max(m.totals.capacity.disk, m.totals.memoryStatus())
 }
 
-// memoryRoom is the room in memory.
-func (tt *totals) memoryRoom() command.Room {
-	switch used, budget := tt.meter.memoryUsed(), tt.room.budget; {
+// memoryStatus compares the memory in use with the budget.
+func (tt *totals) memoryStatus() command.Room {
+	switch used, budget := tt.meter.memoryUsed(), tt.capacity.budget; {
 	case budget == 0 || used < budget/100*lowShare:
 		return command.RoomOK
 	case used < budget:
@@ -82,26 +84,27 @@ func (tt *totals) memoryRoom() command.Room {
 	return command.RoomFull
 }
 
-// noRoom is why a send is refused for want of room, nil where it isn't.
-func (tt *totals) noRoom() *command.Refusal {
+// checkCapacity refuses a send if the cluster's disks or memory are full.
+func (tt *totals) checkCapacity() *command.Refusal {
 	switch {
-	case tt.room.disk == command.RoomFull:
+	case tt.capacity.disk == command.RoomFull:
 		return tt.cluster.storedRefusal(command.CondLimit, textDisksFull)
-	case tt.memoryRoom() == command.RoomFull:
+	case tt.memoryStatus() == command.RoomFull:
 		return tt.cluster.storedRefusal(command.CondLimit, textMemoryFull)
 	}
 	return nil
 }
 
-// RoomInfo is what admin shows of the room.
+// CapacityInfo describes the cluster's capacity for the admin API.
 type RoomInfo struct {
-	// Room is the cluster's, Disk its disks' alone, Memory its memory's alone.
+	// Disk and Memory are the status of each resource, and the first field is the worse of the two.
 	Room, Disk, Memory command.Room
-	// Used and Budget are bytes of state: counted, and what the smallest node has memory for (0: not known).
+	// Used and Budget are in bytes of state. Budget is that of the smallest node, or 0 if it is not known.
 	Used, Budget uint64
 }
 
-// NodeRoom is what a node has said of its own room; ok is false for one that has never spoken.
+// NodeCapacity returns a node's last report of its disk space and memory. ok is false if the node has never
+// been up.
 func (m *Machine) NodeRoom(id command.NodeID) (r command.NodeRoom, ok bool) {
 	n := m.members.nodes[id]
 	if n == nil {
@@ -110,15 +113,15 @@ func (m *Machine) NodeRoom(id command.NodeID) (r command.NodeRoom, ok bool) {
 	return command.NodeRoom{Node: id, Disk: n.disk, Memory: n.memory}, true
 }
 
-// RoomInfo is the room in detail.
+// CapacityInfo returns the cluster's capacity in detail.
 func (m *Machine) RoomInfo() RoomInfo {
 	return RoomInfo{
-		Room: m.Room(), Disk: m.totals.room.disk, Memory: m.totals.memoryRoom(), Used: m.meter.memoryUsed(),
-		Budget: m.totals.room.budget,
+		Room: m.Room(), Disk: m.totals.capacity.disk, Memory: m.totals.memoryStatus(), Used: m.meter.memoryUsed(),
+		Budget: m.totals.capacity.budget,
 	}
 }
 
-// outcomeBytes is what a session's outcome costs.
+// outcomeBytes returns the memory cost of one of a session's outcomes.
 func (s *session) outcomeBytes(r *outcomeRecord) uint64 {
 	return outcomeCost + uint64(len(s.reasons[r.number]))
 }

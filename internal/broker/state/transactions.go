@@ -86,9 +86,10 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	}
 	for i := range c.Sends {
 		s := &c.Sends[i]
-		if _, no := tr.addresses.target(s.Target, s.Address, s.Routing, s.Create, len(s.Message)); no != nil &&
-			!tr.addresses.drops(s.Target, s.Address, s.Create) {
-			return p.rollBack(command.ReasonRefused, i, no)
+		if _, refused := tr.addresses.resolveTarget(s.Target, s.Address, s.Routing, s.Create,
+			len(s.Message)); refused != nil &&
+			!tr.addresses.dropsSend(s.Target, s.Address, s.Create) {
+			return p.rollBack(command.ReasonRefused, i, refused)
 		}
 	}
 	p.ids = tr.duplicates.checkIDs(c, &p.conn.identity)
@@ -103,15 +104,15 @@ func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	if !stores {
 		return ""
 	}
-	no := tr.totals.noRoom()
-	if no == nil {
-		no = tr.admission.commitOverflow(c, p)
+	refused := tr.totals.checkCapacity()
+	if refused == nil {
+		refused = tr.admission.checkCommitLimits(c, p)
 	}
-	if no == nil && p.conn.account.limited() {
-		no = tr.admission.commitOverQuota(c, p)
+	if refused == nil && p.conn.account.limited() {
+		refused = tr.admission.commitOverQuota(c, p)
 	}
-	if no != nil {
-		return p.rollBack(command.ReasonLimit, -1, no)
+	if refused != nil {
+		return p.rollBack(command.ReasonLimit, -1, refused)
 	}
 	return ""
 }
@@ -211,7 +212,7 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 			continue
 		}
 		s, sender := &c.Sends[i], p.conn.account
-		a := tr.addresses.relayed(s.Target, s.Address, s.Routing, sender)
+		a := tr.addresses.findOrCreate(s.Target, s.Address, s.Routing, sender)
 		if tr.admission.storeSend(a, s.Message, &p.conn.identity, sender.payer()) {
 			tr.duplicates.rememberID(a, p.ids[i])
 		}
@@ -228,11 +229,11 @@ func (tr *transactions) rollBackSettles(
 	c *conn, settles []command.TxSettle, reason string, cause *command.CommitRefusal, first bool,
 ) {
 	for i := range settles {
-		s, g := &settles[i], giveFailed
+		s, mode := &settles[i], returnFailed
 		if s.ByCause {
-			g = returnModeFor(reason, cause)
+			mode = returnModeFor(reason, cause)
 		} else if reason == command.ReasonLimit {
-			g = giveCounted
+			mode = returnCounted
 		}
 		l := tr.clients.linkOf(c, s)
 		di := tr.store.held(l, s.Ref)
@@ -240,9 +241,9 @@ func (tr *transactions) rollBackSettles(
 		switch {
 		case di == 0, mutant.On(mutant.RollbackKeeps):
 		case s.Settled || l.ended:
-			tr.dispatcher.giveBack(l, di, g)
+			tr.dispatcher.returnDelivery(l, di, mode)
 		case first:
-			tr.dispatcher.charge(tr.store.deliveries.at(di), g)
+			tr.dispatcher.countAttempt(tr.store.deliveries.at(di), mode)
 			tr.store.markDelivery(di)
 		}
 	}
@@ -268,7 +269,7 @@ func (tr *transactions) emitDecided(
 	c *conn, request uint64, tx command.TxID, outcome command.TxOutcome, reason string,
 ) {
 	e := tr.entry.emit(c, command.EffectDecided)
-	e.Request, e.Tx, e.Outcome, e.Reason, e.Civil = request, tx, outcome, reason, tr.cluster.civil.now
+	e.Request, e.Tx, e.Outcome, e.Reason, e.Civil = request, tx, outcome, reason, tr.cluster.wall.now
 }
 
 func (tr *transactions) checkRollback(c *command.Rollback, p *plan) checkResult {

@@ -79,7 +79,7 @@ func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
 	if tr.changeCommit(&c.Commit, "", p); !succeeds {
 		return
 	}
-	now := tr.cluster.civil.now
+	now := tr.cluster.wall.now
 	b := &branch{
 		id: command.IndexPlace(tr.entry.index, tr.entry.position), owner: p.conn.client.key, xid: c.XID,
 		outcome: command.TxCommitted, prepared: now, decided: now,
@@ -94,14 +94,14 @@ func (tr *transactions) changePrepare(c *command.Prepare, p *plan) {
 func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	b := &branch{
 		id: command.IndexPlace(tr.entry.index, tr.entry.position), owner: p.conn.identity, xid: xid, tx: c.Tx,
-		outcome: command.TxPrepared, prepared: tr.cluster.civil.now,
+		outcome: command.TxPrepared, prepared: tr.cluster.wall.now,
 	}
 	for i := range c.Settles {
 		s := &c.Settles[i]
 		l := tr.clients.linkOf(p.conn, s)
 		holder := tr.links.holdingLink(l.sub)
-		tr.dispatcher.handOver(l, holder, tr.store.held(l, s.Ref))
-		tr.links.emptied(l)
+		tr.dispatcher.transfer(l, holder, tr.store.held(l, s.Ref))
+		tr.links.dropIfDrained(l)
 		settle := preparedSettle{holder.id, s.Ref, s.Disposition}
 		settle.Annotations = bytes.Clone(s.Annotations)
 		b.settles = append(b.settles, settle)
@@ -120,7 +120,7 @@ func (tr *transactions) prepare(c *command.Commit, xid string, p *plan) {
 	tr.branches.markBranch(b)
 	for i := range b.sends {
 		if a := tr.addresses.byName[b.sends[i].Address]; a != nil {
-			tr.addresses.holdSenders(a)
+			tr.addresses.throttleIfFull(a)
 		}
 	}
 }
@@ -193,9 +193,9 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 		case commit:
 			tr.dispatcher.settle(l, di, &s.Disposition)
 		case action == command.BranchRelease:
-			tr.dispatcher.giveBack(l, di, giveSeen)
+			tr.dispatcher.returnDelivery(l, di, returnSeen)
 		default:
-			tr.dispatcher.giveBack(l, di, giveFailed)
+			tr.dispatcher.returnDelivery(l, di, returnFailed)
 		}
 	}
 	b.outcome = command.TxRolledBack
@@ -205,9 +205,9 @@ func (tr *transactions) decideBranch(b *branch, action command.BranchAction, heu
 			tr.storePrepared(&b.sends[i], &b.owner)
 		}
 	}
-	tr.totals.kept -= b.bytes()
-	b.sends, b.settles, b.heuristic, b.decided = nil, nil, heuristic, tr.cluster.civil.now
-	tr.totals.kept += b.bytes()
+	tr.totals.recordBytes -= b.bytes()
+	b.sends, b.settles, b.heuristic, b.decided = nil, nil, heuristic, tr.cluster.wall.now
+	tr.totals.recordBytes += b.bytes()
 	tr.totals.count(b.outcome)
 	tr.branches.markBranch(b)
 	tr.sessions.updateFromBranch(b)
@@ -219,7 +219,7 @@ func (tr *transactions) releaseSends(b *branch) {
 	tr.access.accounts.of(b.owner.principal).release(b.sends)
 	for i := range b.sends {
 		if a := tr.addresses.byName[b.sends[i].Address]; a != nil && tr.cluster.uniformAdmission() && a.autoDeletes() {
-			tr.addresses.lapse(a)
+			tr.addresses.considerDeletion(a)
 		}
 	}
 }
@@ -241,7 +241,7 @@ func (tr *transactions) storePrepared(s *command.TxSend, from *clientKey) {
 	id := tr.duplicates.checkID(tr.addresses.byName[s.Address], s.Address, s.Message)
 	if id.known {
 		tr.totals.counters.Duplicates++
-	} else if a := tr.addresses.relayed(0, s.Address, s.Routing, sender); tr.admission.storeSend(a, s.Message, from,
+	} else if a := tr.addresses.findOrCreate(0, s.Address, s.Routing, sender); tr.admission.storeSend(a, s.Message, from,
 		sender.payer()) {
 		tr.duplicates.rememberID(a, id)
 	}
@@ -250,12 +250,12 @@ func (tr *transactions) storePrepared(s *command.TxSend, from *clientKey) {
 // storeStranded dead-letters a prepared message whose queue has been replaced by a topic. The topic might drop
 // the message or deliver it to the wrong consumers.
 func (tr *transactions) storeStranded(topic *address, message []byte, payer *account) {
-	in := arrival{payer: payer}
-	in.read(message, &tr.cluster.civil)
+	in := incoming{payer: payer}
+	in.read(message, &tr.cluster.wall)
 	in.expires = 0
 	var history msgcodec.MapBuilder
 	history.List(annotationDeath, tr.store.death(topic.queue, &delivery{}, reasonChanged, "", 0), 1)
-	in.history = history.Bytes()
+	in.overlay = history.Bytes()
 	tr.totals.counters.DeadLettered++
 	tr.admission.admit(tr.addresses.queueNamed(topic.defaultDeadLetters()), &in)
 }

@@ -6,13 +6,13 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// What this file keeps is for those who watch. It is neither stored nor the same on all nodes, and no decision may look
-// at it.
+// This file serves monitoring. Its traffic counters and ages are not stored and may differ between nodes, so
+// applying an entry must never depend on them.
 
 // Traffic counts messages since this machine was loaded.
 type Traffic struct {
-	// Stored came to an address, Delivered were handed out, Redelivered of them not for the first time, Consumed were
-	// settled for good.
+	// Stored counts messages that entered an address, and Consumed those that were accepted. Delivered counts
+	// all deliveries, and Redelivered those that were not the first.
 	Stored, Delivered, Redelivered, Consumed uint64
 }
 
@@ -22,18 +22,18 @@ func (t *Traffic) deliver(first bool) {
 	}
 }
 
-// Traffic is that of all addresses, deleted ones included.
+// Traffic returns the total for all addresses, including deleted ones.
 func (m *Machine) Traffic() Traffic { return m.totals.traffic }
 
-// Ages are in seconds, 0 where there is no such message. Unsettled counts from the loading of the machine at most, and
-// so does Waiting for a message that was stored below feature level 4.
+// Ages are in seconds, and 0 if there is no such message. Unsettled counts from the last restart at the
+// earliest, and so does Waiting for a message that was stored below feature level 4.
 type Ages struct {
-	// Waiting is that of the oldest among the messages that are next, Unsettled for how long a delivery has been the
-	// oldest of its link [8.9].
+	// Waiting is the age of the oldest message that is next in line. Unsettled is the longest time for which a
+	// delivery has been the oldest one of its link.
 	Waiting, Unsettled uint64
 }
 
-// ages raises x to those of a subscription.
+// ages raises the values in x to those of a subscription, if they are higher.
 func (m *Machine) ages(x *Ages, s *subscription, now int64) {
 	look := func(seq uint64) {
 		if summary := m.store.pager.of(s.address, seq>>chunkBits); summary != nil {
@@ -44,18 +44,18 @@ func (m *Machine) ages(x *Ages, s *subscription, now int64) {
 			k := m.store.chunks.at(c)
 			for i := seq & (chunkSize - 1); i < chunkSize; i++ {
 				if k.message[i] != 0 {
-					x.Waiting = max(x.Waiting, m.cluster.age(m.store.messages.at(k.message[i]).birth.second(), now))
+					x.Waiting = max(x.Waiting, m.cluster.age(m.store.messages.at(k.message[i]).arrival.second(), now))
 					return
 				}
 			}
 		}
 	}
-	if seq, ok := s.returned.top(); ok && s.count > 0 {
+	if seq, ok := s.returned.top(); ok && s.numReturned > 0 {
 		look(seq)
 	}
-	for at := range s.lanes {
-		if s.freshIn(at) > 0 {
-			look(s.lanes[at].cursor)
+	for at := range s.priorities {
+		if s.unreadIn(at) > 0 {
+			look(s.priorities[at].cursor)
 		}
 	}
 	for _, l := range s.links {
@@ -63,32 +63,32 @@ func (m *Machine) ages(x *Ages, s *subscription, now int64) {
 	}
 }
 
-// Watched is a queue or a topic with what goes on there.
+// Watched describes a queue or topic and its activity.
 type Watched struct {
 	QueueInfo
 	Traffic
 	Ages
-	// Full: its senders get no credit. Temporary: it goes with a connection.
+	// Full is true while its senders are throttled. Temporary is true if it belongs to a connection.
 	Paused, Full, Temporary bool
-	// Refusing means that it has reached a limit, and refuses sends instead of holding them back.
+	// Refusing is true if it has reached a limit and refuses sends instead of throttling them.
 	Refusing bool
 }
 
 func (m *Machine) watch(a *address, now int64) Watched {
-	w := Watched{QueueInfo: a.info(), Traffic: a.traffic, Paused: a.pause != nil, Full: a.holding, Temporary: a.owned()}
+	w := Watched{QueueInfo: a.info(), Traffic: a.traffic, Paused: a.pause != nil, Full: a.throttled, Temporary: a.owned()}
 	w.Refusing = m.admission.refusing(a)
 	if !a.topic {
 		m.ages(&w.Ages, a.queue, now)
 	}
 	for _, s := range a.subs {
-		if !s.dying {
+		if !s.deleting {
 			m.ages(&w.Ages, s, now)
 		}
 	}
 	return w
 }
 
-// Watch is the address of that name at the civil time now, in ms.
+// Watch describes the address with that name. now is the current wall-clock time in ms.
 func (m *Machine) Watch(name string, now int64) (w Watched, ok bool) {
 	if a := m.addresses.byName[name]; a != nil {
 		return m.watch(a, now), true
@@ -96,39 +96,40 @@ func (m *Machine) Watch(name string, now int64) (w Watched, ok bool) {
 	return w, false
 }
 
-// WatchAll is Watch of every address, in no order: entries wait meanwhile, so sorting is the caller's.
+// WatchAll is like Watch for all addresses. It leaves sorting to the caller, because no entry can be applied
+// while it runs.
 func (m *Machine) WatchAll(now int64) []Watched {
 	all := make([]Watched, 0, len(m.addresses.byName))
 	for _, a := range m.addresses.bySlot {
-		if a != nil && !a.dying {
+		if a != nil && !a.deleting {
 			all = append(all, m.watch(a, now))
 		}
 	}
 	return all
 }
 
-// SubscriptionInfo is what admin shows of a topic's subscription.
+// SubscriptionInfo describes a topic's subscription for the admin API.
 type SubscriptionInfo struct {
 	command.Subscription
 	Ages
 	ID                            uint64
 	Topic, Principal, ContainerID string
-	// Depth counts its messages, InFlight those of them that links hold, Links the consumers that are attached.
+	// Depth counts its messages, InFlight those that links hold, and Links the attached consumers.
 	Depth, InFlight uint64
 	Links           int
-	// Paused: by itself, or with its topic.
+	// Paused is true if the subscription or its topic is paused.
 	Paused   bool
 	Selector SelectorInfo
 }
 
-// Subscriptions lists those of all topics, in no order; now is as for Watch.
+// Subscriptions describes the subscriptions of all topics, in no particular order. now is as for Watch.
 func (m *Machine) Subscriptions(now int64) (all []SubscriptionInfo) {
 	for _, s := range m.addresses.subscriptions {
-		if s == nil || s.over() {
+		if s == nil || s.unreachable() {
 			continue
 		}
 		x := SubscriptionInfo{
-			Subscription: s.is, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
+			Subscription: s.options, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
 			Depth: s.waiting() + s.inFlight + s.delayed, InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
 			Selector: s.filter.info(),
 		}
@@ -138,9 +139,10 @@ func (m *Machine) Subscriptions(now int64) (all []SubscriptionInfo) {
 	return all
 }
 
-// SelectorInfo is a selector, or zero for none.
+// SelectorInfo describes a selector. The zero value means that there is none.
 type SelectorInfo struct {
-	// Form is its parsed form, which nobody may change. Text is what a client wrote, if that was kept.
+	// Form is the parsed selector, and must not be modified. Text is the selector as the client wrote it, if
+	// that was kept.
 	Form []byte
 	Text string
 }
@@ -152,27 +154,28 @@ func (f *filter) info() SelectorInfo {
 	return SelectorInfo{Form: f.encoded, Text: f.text}
 }
 
-// LinkInfo is what admin shows of a consumer.
+// LinkInfo describes a consumer for the admin API.
 type LinkInfo struct {
 	Name, Address string
-	// Conn is zero while it waits for its client to come back.
+	// Conn is zero while the link waits for its client to reconnect.
 	Conn ConnInfo
-	// Selector is its own, and SubscriptionSelector that of the subscription that it reads.
+	// Selector is the link's own, and SubscriptionSelector that of its subscription.
 	Selector, SubscriptionSelector SelectorInfo
-	// Allowance and Held count messages; Unsettled is as in Ages.
+	// These are the link's replicated credit and its deliveries in flight, in messages. Unsettled is as in
+	// Ages.
 	Allowance, Held uint32
 	Unsettled       uint64
 }
 
-// Links lists the consumers that haven't ended, in no order; now is as for Watch.
+// Links describes the consumers that have not ended, in no particular order. now is as for Watch.
 func (m *Machine) Links(now int64) (all []LinkInfo) {
 	for _, l := range m.links.bySlot {
-		if l == nil || l.ended || l.ending != 0 {
+		if l == nil || l.ended || l.returnRule != 0 {
 			continue
 		}
 		x := LinkInfo{
 			Name: l.name, Address: l.sub.address.name, Selector: l.filter.info(), SubscriptionSelector: l.sub.filter.info(),
-			Allowance: l.messages, Held: l.held, Unsettled: m.cluster.unsettledFor(l, now),
+			Allowance: l.credit, Held: l.held, Unsettled: m.cluster.unsettledFor(l, now),
 		}
 		if l.conn != nil {
 			x.Conn = l.conn.info()
@@ -189,25 +192,26 @@ func (c *conn) info() ConnInfo {
 	}
 }
 
-// NoRecord says why the state has no outcome for a transaction.
+// NoRecord is the reason why the state has no outcome for a transaction.
 type NoRecord uint8
 
 // The reasons for the outcome command.TxExpired.
 const (
 	// NoSession means that the session never existed, closed with all outcomes acknowledged, or ended too long ago.
 	NoSession NoRecord = iota
-	// OtherTimeline means that the session is of another timeline than the cluster's.
+	// OtherTimeline means that the session belongs to a different timeline than the cluster's.
 	OtherTimeline
 	// Acknowledged means that the session is known, and its client has acknowledged the outcome.
 	Acknowledged
-	// TokenMovedOn means that the session is a transaction token, which has been used for too many later transactions.
+	// TokenMovedOn means that the session is a transaction token that has since been used for too many other
+	// transactions.
 	TokenMovedOn
 )
 
 // WhyNoRecord explains the outcome command.TxExpired of a transaction.
 func (m *Machine) WhyNoRecord(tx command.TxID) NoRecord {
 	switch s := m.sessions.byID[tx.Session()]; {
-	case tx.Session().History() != m.cluster.history:
+	case tx.Session().History() != m.cluster.timeline:
 		return OtherTimeline
 	case s == nil:
 		return NoSession

@@ -32,11 +32,12 @@ func (m *Machine) verifyFeeds(a *address) error {
 	var want []*address
 	for _, inc := range sortedKeys(m.addresses.byInc) {
 		w := m.addresses.byInc[inc]
-		if w.wildcard && !w.dying && a.topic && !a.wildcard && !a.owned() && (a.name[0] == '$') == (w.name[0] == '$') && wildcardExpression(w.name).MatchString("."+a.name) {
+		if w.wildcard && !w.deleting && a.topic && !a.wildcard && !a.owned() && (a.name[0] == '$') == (w.name[0] == '$') &&
+			wildcardExpression(w.name).MatchString("."+a.name) {
 			want = append(want, w)
 		}
 	}
-	if got := m.addresses.feeds(a); !slices.Equal(got, want) {
+	if got := m.addresses.wildcardTargets(a); !slices.Equal(got, want) {
 		return fmt.Errorf("%q is fed to %d addresses, %d match", a.name, len(got), len(want))
 	}
 	return nil

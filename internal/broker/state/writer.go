@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// writer passes an entry's changes to the disk and keeps the digest of them. Every part may use its buffers and note
-// deletions in it.
+// writer passes an entry's changes to the disk and keeps their digest. Every component may use its buffers and
+// queue deletions in it.
 type writer struct {
 	group    uint16         // the prefix of all keys
 	out      Changes        // of this entry
@@ -23,21 +23,22 @@ type writer struct {
 
 // deletions lists the keys that the current entry deletes. flush deletes them before it writes anything.
 type deletions struct {
-	// gone holds the keys to be deleted, one after the other, and goneEnds their ends.
-	gone     []byte
-	goneEnds []int
-	ranges   []keyRange
+	// keys holds the keys to delete, concatenated, and ends holds the offset at which each one ends.
+	keys   []byte
+	ends   []int
+	ranges []keyRange
 }
 
-// object is the book-keeping of a thing with a key of its own.
-type object struct {
-	marked bool // stands in a list of dirty
+// persistence is the bookkeeping of an object that is stored under its own key.
+type persistence struct {
+	marked bool // is in a dirty list
 	stored bool // has a key on disk
-	gone   bool // forgotten: the key has to go
+	gone   bool // removed, so its key must be deleted
 }
 
-// mark says whether the object must be put into its list.
-func (o *object) mark() bool {
+// mark flags the object as changed. It returns true the first time in an entry, when the caller must add the
+// object to a dirty list.
+func (o *persistence) mark() bool {
 	if o.marked {
 		return false
 	}
@@ -45,41 +46,41 @@ func (o *object) mark() bool {
 	return true
 }
 
-// deleteKey notes that the key built from the end of the last one on has to go.
+// deleteKey queues the deletion of the key that the caller has just appended to wr.deletions.keys.
 func (wr *writer) deleteKey() {
-	wr.deletions.goneEnds = append(wr.deletions.goneEnds, len(wr.deletions.gone))
+	wr.deletions.ends = append(wr.deletions.ends, len(wr.deletions.keys))
 }
 
 func (wr *writer) deleteMessageKey(kind byte, inc command.Incarnation, seq uint64) {
-	wr.deletions.gone = appendMessageKey(wr.deletions.gone, wr.group, kind, inc, seq)
+	wr.deletions.keys = appendMessageKey(wr.deletions.keys, wr.group, kind, inc, seq)
 	wr.deleteKey()
 }
 
 func (wr *writer) deleteDeliveryKey(s *subscription, seq uint64) {
-	wr.deletions.gone = appendDeliveryKey(wr.deletions.gone, wr.group, s, seq)
+	wr.deletions.keys = appendDeliveryKey(wr.deletions.keys, wr.group, s, seq)
 	wr.deleteKey()
 }
 
 func (wr *writer) deleteNumbered(kind byte, id, number uint64) {
-	wr.deletions.gone = appendNumberedKey(wr.deletions.gone, wr.group, kind, id, number)
+	wr.deletions.keys = appendNumberedKey(wr.deletions.keys, wr.group, kind, id, number)
 	wr.deleteKey()
 }
 
 func (wr *writer) deleteOutcomeKey(id command.SessionID, number uint64) {
-	wr.deletions.gone = appendOutcomeKey(wr.deletions.gone, wr.group, id, number)
+	wr.deletions.keys = appendOutcomeKey(wr.deletions.keys, wr.group, id, number)
 	wr.deleteKey()
 }
 
-// deleteUnder notes that all keys of a kind that begin with id have to go.
+// deleteUnder queues the deletion of all keys of a kind that start with id.
 func (wr *writer) deleteUnder(kind byte, id uint64) {
 	from := appendIDKey(nil, wr.group, kind, id)
 	wr.deleteRange(from, after(from))
 }
 
-// keyRange are the keys from <= key < to.
+// keyRange is the range from <= key < to.
 type keyRange struct{ from, to []byte }
 
-// deleteRange notes that all keys of a range have to go; the slices are kept. Puts of the same entry come later.
+// deleteRange queues the deletion of a range, and keeps the slices. The entry's writes are applied after it.
 func (wr *writer) deleteRange(from, to []byte) {
 	wr.deletions.ranges = append(wr.deletions.ranges, keyRange{from, to})
 }
@@ -101,7 +102,7 @@ func appendPartKey(dst []byte, group uint16, id command.NodeID, number, offset u
 	return binary.BigEndian.AppendUint64(appendNumberedKey(dst, group, keyPart, uint64(id), number), offset)
 }
 
-// appendDeliveryKey: subscription 0 is a queue's only one.
+// appendDeliveryKey appends the key of a delivery. A queue's subscription has the ID 0 there.
 func appendDeliveryKey(dst []byte, group uint16, s *subscription, seq uint64) []byte {
 	dst = appendIDKey(dst, group, keyDelivery, uint64(s.address.inc))
 	id := s.id
@@ -121,26 +122,27 @@ func appendResultKey(dst []byte, group uint16, id uint64, k resultKey) []byte {
 	return binary.BigEndian.AppendUint32(dst, k.attempt)
 }
 
-// The operations of changes, as the digest sees them.
+// The kinds of change, as they are hashed into the digest.
 const (
 	opPut = 1 + iota
 	opDelete
 	opDeleteRange
 )
 
-// put passes a change on and into the digest. The value is in valueBuf.
+// put writes a key and adds the change to the digest.
 func (wr *writer) put(key, value []byte) {
 	wr.sum(opPut, key, value)
 	wr.out.Put(key, value)
 }
 
-// insert is put for a key that is not there: what is deleted before long may then never be stored.
+// insert is like put for a key that does not exist yet. If the key is deleted soon, the store may then never
+// write it.
 func (wr *writer) insert(key, value []byte) {
 	wr.sum(opPut, key, value)
 	wr.out.Insert(key, value)
 }
 
-// save is put for a key that is there, insert for one that is not.
+// save calls put if the key is already stored, and otherwise insert.
 func (wr *writer) save(stored bool, key, value []byte) {
 	if stored {
 		wr.put(key, value)
@@ -164,8 +166,8 @@ func (wr *writer) sum(op byte, key, value []byte) {
 	_, _ = wr.hash.Write(value)
 }
 
-// write writes an object: its deletion if it is gone, else its value.
-func (wr *writer) write(o *object, key []byte, value func(dst []byte) []byte) {
+// write flushes one object: it deletes the key if the object is gone, and otherwise stores its value.
+func (wr *writer) write(o *persistence, key []byte, value func(dst []byte) []byte) {
 	o.marked = false
 	wr.keyBuf = key
 	switch {
@@ -182,21 +184,21 @@ func (wr *writer) write(o *object, key []byte, value func(dst []byte) []byte) {
 func (wr *writer) flushDeletions() {
 	d := &wr.deletions
 	at := 0
-	for _, end := range d.goneEnds {
-		wr.del(d.gone[at:end])
+	for _, end := range d.ends {
+		wr.del(d.keys[at:end])
 		at = end
 	}
-	d.gone, d.goneEnds = d.gone[:0], d.goneEnds[:0]
+	d.keys, d.ends = d.keys[:0], d.ends[:0]
 	for _, r := range d.ranges {
 		wr.sum(opDeleteRange, r.from, r.to)
 		wr.out.DeleteRange(r.from, r.to)
 	}
-	d.ranges = emptied(d.ranges)
+	d.ranges = resetList(d.ranges)
 }
 
-// emptied is the list for the next entry; a list grown by a rare large entry is
-// dropped, and what stays keeps no pointers.
-func emptied[T any](list []T) []T {
+// resetList empties a dirty list for the next entry. It frees a list that a rare large entry has grown, and
+// otherwise clears it so that it keeps no objects alive.
+func resetList[T any](list []T) []T {
 	if cap(list) > 4096 {
 		return nil
 	}
@@ -210,14 +212,14 @@ func (wr *writer) putOverlay(inc command.Incarnation, seq uint64, overlay []byte
 }
 
 func (wr *writer) deleteGroupKey(s *subscription, id uint32) {
-	wr.deletions.gone = appendGroupKey(wr.deletions.gone, wr.group, s.id, id)
+	wr.deletions.keys = appendGroupKey(wr.deletions.keys, wr.group, s.id, id)
 	wr.deleteKey()
 }
 
-// endRun deletes the keys of a run, and begins another.
+// endRun queues the deletion of a run's keys, and resets the run.
 func (wr *writer) endRun(r *run) {
 	inc := r.address.inc
-	if r.messages < leastRun {
+	if r.messages < minRun {
 		for _, seq := range r.first[:r.messages] {
 			wr.deleteMessageKey(keyMessage, inc, seq)
 			wr.deleteMessageKey(keyBody, inc, seq)

@@ -102,7 +102,7 @@ func (n *Node) Message(dst []byte, inc command.Incarnation, position uint64) ([]
 	return dst, err
 }
 
-// Bodies counts the message bodies that are stored.
+// Bodies counts the stored message bodies.
 func (n *Node) Bodies() (count int) {
 	from, to := state.BodyRange(0)
 	for key := range n.keys {

@@ -11,33 +11,33 @@ const annotationLastError = "x-opt-oncemq-last-error"
 
 // returnModeFor decides how a delivery is counted after its commit was rolled back for reason. It counts as a
 // failure only if the message itself could be the cause. cause may be nil.
-func returnModeFor(reason string, cause *command.CommitRefusal) give {
-	g := giveFailed
-	g.why = "the transaction was rolled back: " + reason
+func returnModeFor(reason string, cause *command.CommitRefusal) returnMode {
+	mode := returnFailed
+	mode.why = "the transaction was rolled back: " + reason
 	if cause != nil {
-		g.why += ": " + cause.Refusal.Description
+		mode.why += ": " + cause.Refusal.Description
 	}
 	switch reason {
 	case command.ReasonTimeout, command.ReasonTooLarge, command.ReasonDuplicate, command.ReasonXIDInUse:
-		return g
+		return mode
 	case command.ReasonRefused:
 		if cause == nil {
-			return g
+			return mode
 		}
 		switch cause.Refusal.Condition {
 		case command.CondNotFound, command.CondDeleted, command.CondUnauthorized, command.CondLimit, command.CondLocked:
 		default:
-			return g
+			return mode
 		}
 	}
-	return giveCounted
+	return returnCounted
 }
 
 // lastError returns the description for a message that has reached its redelivery limit, or "" if none is
 // known.
-func (st *messageStore) lastError(s *subscription, mi uint32, g give) string {
-	if g.why != "" || !st.cluster.since(command.Level3) {
-		return g.why
+func (st *messageStore) lastError(s *subscription, mi uint32, mode returnMode) string {
+	if mode.why != "" || !st.cluster.since(command.Level3) {
+		return mode.why
 	}
 	return string(msgcodec.Encoded(st.overlayOf(s, mi)).Lookup(annotationLastError).Name())
 }

@@ -6,11 +6,12 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// graceTemporaryReset is how long, in ms of uptime, named temporary addresses wait after the client's side has broken
-// the connection. It is longer than graceReset, because Open MQ's client needs 6 to 15 s to reconnect.
+// graceTemporaryReset is how long, in ms of uptime, named temporary addresses wait for a client that has reset
+// its connection. It is longer than graceReset, because Open MQ's client needs 6 to 15 s to reconnect.
 const graceTemporaryReset = 20_000
 
-// temporaryGrace is how long the named temporary addresses of a connection wait for their client.
+// temporaryGrace returns how long, in ms, a connection's named temporary addresses wait for their client to
+// reconnect.
 func (c endCause) temporaryGrace() int64 {
 	if c == endReset {
 		return graceTemporaryReset
@@ -18,7 +19,7 @@ func (c endCause) temporaryGrace() int64 {
 	return c.grace()
 }
 
-// processKey names one instance of a client across its connections.
+// processKey identifies one client process across its connections.
 type processKey struct {
 	client clientKey
 	nonce  [16]byte
@@ -26,41 +27,41 @@ type processKey struct {
 
 func (c *conn) process() processKey { return processKey{c.client.key, c.nonce} }
 
-// absence is a client process that has lost its connection, with the named temporary addresses that wait for it. It is
-// stored in the records of those addresses.
-type absence struct {
+// absentOwner is a client process that has lost its connection, with the named temporary addresses that wait
+// for it. It is stored in the records of those addresses.
+type absentOwner struct {
 	key       processKey
 	until     int64      // uptime at which the addresses are deleted
 	addresses []*address // by incarnation, never empty
 	timer     int
 }
 
-func (x *absence) moment(int) int64 { return x.until }
-func (x *absence) place(int) *int   { return &x.timer }
+func (x *absentOwner) moment(int) int64 { return x.until }
+func (x *absentOwner) place(int) *int   { return &x.timer }
 
-func (x *absence) before(other *absence) bool {
+func (x *absentOwner) before(other *absentOwner) bool {
 	if a, b := x.key.client, other.key.client; a != b {
 		return a.principal < b.principal || a.principal == b.principal && a.container < b.container
 	}
 	return slices.Compare(x.key.nonce[:], other.key.nonce[:]) < 0
 }
 
-func (x *absence) encode(dst []byte) []byte {
+func (x *absentOwner) encode(dst []byte) []byte {
 	dst = putString(putString(dst, x.key.client.principal), x.key.client.container)
 	return putInt(append(dst, x.key.nonce[:]...), x.until)
 }
 
-// absences lists the absent owners of temporary addresses.
-type absences struct {
-	byKey map[processKey]*absence
-	due   timers[*absence]
+// absentOwners lists the disconnected owners of temporary addresses.
+type absentOwners struct {
+	byKey map[processKey]*absentOwner
+	due   timers[*absentOwner]
 }
 
 // add makes a temporary address wait for a process. Addresses must be added in the order of their incarnations.
-func (t *absences) add(a *address, key processKey, until int64) {
+func (t *absentOwners) add(a *address, key processKey, until int64) {
 	x := t.byKey[key]
 	if x == nil {
-		x = &absence{key: key, until: until}
+		x = &absentOwner{key: key, until: until}
 		t.byKey[key] = x
 		t.due.update(x, false)
 	}
@@ -69,7 +70,7 @@ func (t *absences) add(a *address, key processKey, until int64) {
 }
 
 // remove undoes add, if the address is waiting.
-func (t *absences) remove(a *address) {
+func (t *absentOwners) remove(a *address) {
 	x := a.temporary.absent
 	if x == nil {
 		return
@@ -82,32 +83,32 @@ func (t *absences) remove(a *address) {
 	}
 }
 
-// disown takes a temporary address from its connection or absent owner.
+// disown detaches a temporary address from its connection or absent owner.
 func (ad *addressTable) disown(a *address) {
-	ad.absences.remove(a)
+	ad.absent.remove(a)
 	if t := a.temporary; t.owner != nil {
 		t.owner.temporary = slices.DeleteFunc(t.owner.temporary, func(x *address) bool { return x == a })
 		t.owner = nil
 	}
 }
 
-// awaitOwner makes a temporary address of a connection that is ending wait for the client's next one. It returns false
-// if the address cannot wait.
+// awaitOwner keeps a temporary address of an ending connection for the client's next connection. It returns
+// false if the address must be deleted instead.
 func (ad *addressTable) awaitOwner(a *address, cause endCause) bool {
 	c, grace := a.temporary.owner, cause.temporaryGrace()
 	if grace == 0 || c.nonce == noNonce || !command.IsNamedTemporary(a.name) {
 		return false
 	}
 	ad.disown(a)
-	ad.absences.add(a, c.process(), ad.cluster.running+grace)
+	ad.absent.add(a, c.process(), ad.cluster.uptime+grace)
 	ad.markAddress(a)
 	ad.entry.steps++
 	return true
 }
 
-// returnTemporaries gives a new connection the temporary addresses that have waited for its client.
+// returnTemporaries gives a new connection the temporary addresses that were waiting for its client.
 func (ad *addressTable) returnTemporaries(c *conn) {
-	x := ad.absences.byKey[c.process()]
+	x := ad.absent.byKey[c.process()]
 	if x == nil {
 		return
 	}

@@ -7,8 +7,8 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// Annotations that tell a message's story. Those that Artemis has too have its names, and tell of the first queue that
-// the message left.
+// The annotations that record why a message left its queue. Each departure is called a death. The x-opt-ORIG
+// names are those of Artemis, and describe the first queue that the message left.
 const (
 	annotationDeath           = command.DeathAnnotation
 	annotationOriginalAddress = "x-opt-ORIG-ADDRESS"
@@ -28,12 +28,12 @@ const (
 	reasonChanged       = "address-changed"
 )
 
-// maxDeaths is how many deaths a message tells of: the last ones.
+// maxDeaths is how many deaths a message records. Older ones are dropped.
 const maxDeaths = 4
 
-// story is the overlay of a message that leaves s: what it had before, and its death, in a list of all of them, the
-// last one last.
-func (st *messageStore) story(s *subscription, mi uint32, reason, said string) []byte {
+// withDeath returns the overlay for a message that leaves s: its current overlay, with a new death appended to
+// the list.
+func (st *messageStore) withDeath(s *subscription, mi uint32, reason, description string) []byte {
 	before := st.overlayOf(s, mi)
 	var d delivery
 	if di := st.deliveryOf(s, mi); di != 0 {
@@ -45,50 +45,51 @@ func (st *messageStore) story(s *subscription, mi uint32, reason, said string) [
 		hops = min(lastHops(before), maxHops) + 1
 	}
 	var m msgcodec.MapBuilder
-	m.List(annotationDeath, append(deaths, st.death(s, &d, reason, said, hops)...), n+1)
+	m.List(annotationDeath, append(deaths, st.death(s, &d, reason, description, hops)...), n+1)
 	if msgcodec.Encoded(before).Lookup(annotationOriginalAddress) == nil {
-		m.Text(annotationOriginalAddress, truncate(s.address.name, maxStoryName))
-		m.Text(annotationOriginalQueue, truncate(s.fullName(), maxStoryName))
+		m.Text(annotationOriginalAddress, truncate(s.address.name, maxDeathName))
+		m.Text(annotationOriginalQueue, truncate(s.fullName(), maxDeathName))
 		m.Long(annotationOriginalID, int64(st.messages.at(mi).seq))
 	}
 	if reason == reasonExpired {
-		m.Long(annotationActualExpiry, st.cluster.civil.now)
+		m.Long(annotationActualExpiry, st.cluster.wall.now)
 	}
 	return msgcodec.MergeOverlay(before, m.Bytes())
 }
 
-// maxStoryName is how much of the name of an address or queue an overlay records, in bytes.
-const maxStoryName = 1024
+// maxDeathName limits the length of the address and queue names in an overlay, in bytes.
+const maxDeathName = 1024
 
-// death returns one death as an encoded map. hops is its place in a run of automatic moves, or 0 if it is not one.
-func (st *messageStore) death(s *subscription, d *delivery, reason, said string, hops uint32) []byte {
+// death returns one death as an encoded map. hops is its position in a run of automatic moves, or 0 if the move
+// is not automatic.
+func (st *messageStore) death(s *subscription, d *delivery, reason, description string, hops uint32) []byte {
 	var m msgcodec.MapBuilder
 	m.Symbol("reason", reason)
-	m.Text("queue", truncate(s.fullName(), maxStoryName))
+	m.Text("queue", truncate(s.fullName(), maxDeathName))
 	m.Uint("count", d.count)
 	m.Uint("failures", d.failures)
-	m.Timestamp("time", st.cluster.civil.now)
+	m.Timestamp("time", st.cluster.wall.now)
 	if node := st.entry.record.Node; node != 0 {
 		m.Ulong("node", uint64(node))
 	}
-	if said != "" {
-		m.Text("description", truncate(said, maxSaid))
+	if description != "" {
+		m.Text("description", truncate(description, maxDescription))
 	}
 	if hops != 0 {
 		m.Uint("hops", hops)
 	}
-	if s.slot != 0 && st.cluster.since(command.Level3) { // several subscriptions of a topic can have one name, or none
+	if s.slot != 0 && st.cluster.since(command.Level3) { // subscription names are not unique, and may be empty
 		m.Ulong("subscription", s.id)
 	}
 	return m.Bytes()
 }
 
-// maxSaid is how much of a receiver's description is kept, in bytes: four of them leave room for the rest in an
-// overlay.
-const maxSaid = 256
+// maxDescription limits a receiver's error description, in bytes, so that maxDeaths of them fit into an overlay
+// with the other annotations.
+const maxDescription = 256
 
-// deaths are the encoded deaths that an overlay tells of, and their number, without the first where one more would be
-// too many.
+// deaths returns the encoded deaths of an overlay and their number. It drops the oldest as needed, so that one
+// more can be added.
 func (st *messageStore) deaths(overlay msgcodec.Encoded) (list []byte, n int) {
 	items, n := overlay.Lookup(annotationDeath).List32()
 	for ; n >= maxDeaths; n-- {
@@ -102,14 +103,14 @@ func (st *messageStore) deaths(overlay msgcodec.Encoded) (list []byte, n int) {
 // maxHops ends a run of automatic moves whose loop is too long to show in the recorded deaths.
 const maxHops = 32
 
-// pastDeath is what the rules read from a recorded death.
+// pastDeath holds the fields of a recorded death that affect routing.
 type pastDeath struct {
 	queue string
 	hops  uint32
 }
 
-// parseDeaths returns the deaths that an overlay records, the latest last. Consumers can overwrite the annotation, so
-// it may be malformed.
+// parseDeaths returns the deaths that an overlay records, oldest first. Consumers can overwrite the annotation,
+// so it may be malformed.
 func parseDeaths(overlay msgcodec.Encoded) (all []pastDeath) {
 	items, _ := overlay.Lookup(annotationDeath).List32()
 	for death := items.NextEncoded(); death != nil && len(all) < maxDeaths; death = items.NextEncoded() {
@@ -118,7 +119,7 @@ func parseDeaths(overlay msgcodec.Encoded) (all []pastDeath) {
 	return all
 }
 
-// lastHops returns the length of the run of automatic moves that a message's history ends with.
+// lastHops returns how many of a message's latest moves in a row were automatic.
 func lastHops(overlay []byte) uint32 {
 	if all := parseDeaths(overlay); len(all) > 0 {
 		return all[len(all)-1].hops
@@ -126,7 +127,8 @@ func lastHops(overlay []byte) uint32 {
 	return 0
 }
 
-// loops reports whether the move that a message's history ends with would continue a loop by entering the named queue.
+// loops reports whether a message's latest move would continue a loop of automatic moves by entering the named
+// queue.
 func loops(overlay []byte, name string) bool {
 	for _, d := range slices.Backward(parseDeaths(overlay)) {
 		if d.hops == 0 {
@@ -139,8 +141,8 @@ func loops(overlay []byte, name string) bool {
 	return false
 }
 
-// formerPosition reports whether a message has left the named queue before. seq is the number that it had there if
-// that was its first queue, and 0 otherwise.
+// formerPosition reports whether a message has left the named queue before. seq is the number that it had there
+// if that was its first queue, and 0 otherwise.
 func formerPosition(overlay msgcodec.Encoded, name string) (seq uint64, left bool) {
 	seq, ok := overlay.Lookup(annotationOriginalID).Bits64()
 	if ok && string(overlay.Lookup(annotationOriginalQueue).Name()) == name {

@@ -1,0 +1,70 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// shouldThrottle reports whether a has when-full=hold and is filled to at least the given number of fifths of a
+// limit.
+func (ad *addressTable) shouldThrottle(a *address, fifths uint64) bool {
+	r := ad.policies.rulesOf(a)
+	if a.deleting || a.wildcard || r.whenFull != command.FullHold {
+		return false
+	}
+	messages, bytes := ad.usage(a)
+	return r.maxMessages != 0 && messages >= (r.maxMessages*fifths+4)/5 ||
+		r.maxBytes != 0 && bytes >= (r.maxBytes*fifths+4)/5
+}
+
+// throttleIfFull withholds credit from a's senders if it has reached a limit with when-full=hold. No replicated
+// state depends on this, so it does no harm that a restarted node may release them a little earlier.
+func (ad *addressTable) throttleIfFull(a *address) {
+	if !a.throttled && ad.shouldThrottle(a, 5) {
+		a.throttled = true
+		ad.throttled = append(ad.throttled, a)
+		ad.throttleGen++
+	}
+}
+
+// unthrottle releases the senders of the addresses that have fallen below four fifths of their limits.
+func (ad *addressTable) unthrottle() {
+	ad.throttled = slices.DeleteFunc(ad.throttled, func(a *address) bool {
+		if a.throttled = ad.shouldThrottle(a, 4); !a.throttled {
+			ad.throttleGen++
+		}
+		return !a.throttled
+	})
+}
+
+// ThrottleGeneration returns a number that rises whenever the result of Throttled changes.
+func (m *Machine) HoldTurn() uint64 { return m.addresses.throttleGen }
+
+// Throttled returns the addresses whose senders currently get no credit, in ascending order.
+func (m *Machine) Holding() (all []command.Incarnation) {
+	for _, a := range m.addresses.throttled {
+		all = append(all, a.inc)
+	}
+	slices.Sort(all)
+	return all
+}
+
+// targetOf returns the address of a transaction's send, or nil if it does not exist.
+func (ad *addressTable) targetOf(s *command.TxSend) *address {
+	if s.Target != 0 {
+		return ad.byInc[s.Target]
+	}
+	return ad.byName[s.Address]
+}
+
+// usage returns the messages and bytes that count against a's limits, including prepared sends. Purged bytes
+// count until the purge job has dropped them.
+func (ad *addressTable) usage(a *address) (messages, bytes uint64) {
+	messages, bytes = a.depth, a.bytes
+	if s := a.queue; !a.topic {
+		messages = s.waiting() + s.inFlight + s.delayed
+	}
+	r := ad.branches.reservedAt(a)
+	return messages + r.messages, bytes + r.bytes
+}

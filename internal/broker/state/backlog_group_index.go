@@ -1,0 +1,215 @@
+package state
+
+import "slices"
+
+// pushWaiting pushes a waiting message onto a heap of the group index. Removal is lazy: stale entries are
+// dropped once the heap grows past x.compactAt.
+func (bl *backlog) pushWaiting(s *subscription, x *waitHeap, seq uint64) {
+	x.numbers.push(seq)
+	if len(x.numbers) <= x.compactAt {
+		return
+	}
+	x.numbers = slices.DeleteFunc(x.numbers, func(seq uint64) bool {
+		if bl.store.pagedOut(s.address, seq) { // it has no delivery, so the cursor decides; don't page in the whole heap
+			return seq < s.priority(seq).cursor
+		}
+		return bl.findWaiting(s, seq) == 0
+	})
+	slices.SortFunc(x.numbers, byOrder) // a sorted slice is a heap
+	x.numbers = slices.Compact(x.numbers)
+	x.compactAt = 2*len(x.numbers) + 64
+}
+
+// top returns the first message in the heap that is still waiting, or zeros if there is none. It drops the
+// stale entries before it.
+func (x *waitHeap) top(bl *backlog, s *subscription) (seq uint64, mi uint32) {
+	for {
+		seq, ok := x.numbers.top()
+		if !ok {
+			return 0, 0
+		}
+		if mi = bl.findWaiting(s, seq); mi != 0 {
+			return seq, mi
+		}
+		x.numbers.pop()
+	}
+}
+
+// findWaiting returns the slab index of a message that is waiting in s and excludes no link, and otherwise 0.
+func (bl *backlog) findWaiting(s *subscription, seq uint64) uint32 {
+	mi := bl.store.find(s.address, seq)
+	if mi == 0 || !bl.store.isWaiting(s, seq, mi) {
+		return 0
+	}
+	if di := bl.store.deliveryOf(s, mi); di != 0 &&
+		(bl.store.deliveries.at(di).flags&deliverySkipped != 0 || bl.store.excluded[di].n > 0) {
+		return 0
+	}
+	return mi
+}
+
+// indexReturned adds a returned message to the group index, if s needs one.
+func (bl *backlog) indexReturned(s *subscription, seq uint64) {
+	code := bl.store.groupCode(bl.store.find(s.address, seq))
+	switch {
+	case s.groups != nil:
+		bl.indexMessage(s, seq, code)
+	case code != 0 && s.grouping():
+		bl.initGroups(s) // this indexes all returned messages, including seq
+	}
+}
+
+// indexMessage puts a message in its group's heap if the group has a live owner or deliveries in flight, and
+// otherwise in the heap of unowned messages.
+func (bl *backlog) indexMessage(s *subscription, seq uint64, code uint32) {
+	if g := s.groups.byID[code>>1]; code != 0 && g != nil && (g.held > 0 || bl.links.isLive(g.owner)) {
+		bl.pushToGroup(s, g, seq)
+	} else {
+		bl.pushWaiting(s, &s.groups.unowned, seq)
+	}
+}
+
+// pushToGroup puts a message in its group's heap.
+func (bl *backlog) pushToGroup(s *subscription, g *group, seq uint64) {
+	bl.pushWaiting(s, &g.waiting, seq)
+	if g.first == 0 || order(seq) < order(g.first) {
+		g.first = seq
+	}
+	bl.enqueueGroup(s, g)
+}
+
+// enqueueGroup puts g in its owner's heap, or in the heap of orphaned groups if it has no live owner. A group
+// without waiting messages is in neither, and is deleted if it has no owner and nothing in flight.
+func (bl *backlog) enqueueGroup(s *subscription, g *group) {
+	to := &s.groups.orphaned
+	if l := bl.links.byID[g.owner]; l != nil && bl.links.isLive(l.id) {
+		to = &l.groups
+	}
+	if g.listedIn != nil && g.listedIn != to {
+		g.listedIn.update(g, true)
+	}
+	if g.listedIn = to; g.first != 0 {
+		to.update(g, false)
+		return
+	}
+	to.update(g, true)
+	if g.listedIn = nil; g.owner == 0 && g.held == 0 {
+		delete(s.groups.byID, g.id)
+	}
+}
+
+// firstUnowned returns the first message in the unowned heap that l may receive, or 0. Messages whose group has
+// since got another owner move to that group's heap.
+func (bl *backlog) firstUnowned(s *subscription, l *link) uint64 {
+	gs := s.groups
+	for {
+		seq, mi := gs.unowned.top(bl, s)
+		if mi == 0 || bl.groupAllows(s, l, mi) {
+			return seq
+		}
+		gs.unowned.numbers.pop()
+		bl.pushToGroup(s, gs.byID[bl.store.groupCode(mi)>>1], seq)
+	}
+}
+
+// firstInGroups returns the first message that l may receive from the groups in a heap, or 0.
+func (bl *backlog) firstInGroups(s *subscription, l *link, in *timers[*group]) uint64 {
+	for len(in.heap) > 0 {
+		g := in.heap[0]
+		switch seq, _ := g.waiting.top(bl, s); {
+		case seq != g.first:
+			g.first = seq
+			bl.enqueueGroup(s, g)
+		case bl.mayReceive(l, g):
+			return seq
+		case bl.links.isLive(g.owner): // its owner has been attached again
+			bl.enqueueGroup(s, g)
+		default: // leaveGroup enqueues it again once nothing of it is in flight
+			in.update(g, true)
+			g.listedIn = nil
+		}
+	}
+	return 0
+}
+
+// firstIndexed returns the first message in the group index that l may receive, or 0.
+func (bl *backlog) firstIndexed(s *subscription, l *link) uint64 {
+	seq := bl.firstUnowned(s, l)
+	for _, in := range [...]*timers[*group]{&l.groups, &s.groups.orphaned} {
+		if other := bl.firstInGroups(s, l, in); other != 0 && (seq == 0 || order(other) < order(seq)) {
+			seq = other
+		}
+	}
+	return seq
+}
+
+// indexCost is the cost of indexing one message, in units of 1/passedPerStep of a step.
+const indexCost = 16
+
+// nextGrouped returns the next message for l, which has no selector, in a subscription with groups. seq is 0 if
+// there is none. It indexes further messages as needed, and returns what that cost in the units of indexCost.
+// done is false if the budget ran out first.
+func (bl *backlog) nextGrouped(s *subscription, l *link, budget int) (seq uint64, cost int, done bool) {
+	for {
+		seq = bl.firstIndexed(s, l)
+		at := bl.firstUnindexed(s, seq)
+		if at < 0 {
+			return seq, cost, true
+		}
+		if cost >= budget*passedPerStep {
+			return 0, cost, false
+		}
+		cost += indexCost
+		bl.indexNext(s, at)
+	}
+}
+
+// firstUnindexed returns the index of the first priority with unindexed messages that would be delivered before
+// seq, or -1. If seq is 0, any unindexed message counts.
+func (bl *backlog) firstUnindexed(s *subscription, seq uint64) int {
+	for at, next := range s.address.nextSeq {
+		scan := &s.groups.scan[at]
+		*scan = max(*scan, s.priorities[at].cursor)
+		if *scan < next && (seq == 0 || order(*scan) < order(seq)) {
+			return at
+		}
+	}
+	return -1
+}
+
+// indexNext indexes the next message of one priority, or skips a chunk that has no messages.
+func (bl *backlog) indexNext(s *subscription, at int) {
+	a, scan := s.address, &s.groups.scan[at]
+	bl.addresses.markPosition(s)
+	seq := *scan
+	if chunkNo := seq >> chunkBits; !bl.store.hasChunk(a, chunkNo) {
+		*scan = min((chunkNo+1)<<chunkBits, a.nextSeq[at])
+		return
+	}
+	*scan++
+	if mi := bl.findWaiting(s, seq); mi != 0 && bl.store.deliveryOf(s, mi) == 0 { // returned messages are already indexed
+		bl.indexMessage(s, seq, bl.store.groupCode(mi))
+	}
+}
+
+// clearGroupIndex empties the group index after a purge. Groups keep their owners.
+func (bl *backlog) clearGroupIndex(s *subscription) {
+	gs := s.groups
+	if gs == nil {
+		return
+	}
+	for _, g := range gs.orphaned.heap {
+		if g.owner == 0 {
+			delete(gs.byID, g.id)
+		}
+	}
+	gs.unowned, gs.orphaned.heap = waitHeap{}, nil
+	for _, l := range s.links {
+		l.groups.heap = nil
+	}
+	for _, g := range gs.byAge.heap {
+		g.waiting, g.first, g.listedIn, g.places[0] = waitHeap{}, 0, nil, 0
+	}
+	copy(gs.scan, s.address.nextSeq)
+	bl.entry.steps += len(gs.byAge.heap) / passedPerStep
+}

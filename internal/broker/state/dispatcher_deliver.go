@@ -1,0 +1,269 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
+)
+
+// maxSteps limits the work of one entry. minSteps is the budget that jobs and dispatch still get after an entry
+// full of commands.
+const (
+	maxSteps = 10_000
+	minSteps = 1_000
+)
+
+// dispatchAll runs at the end of an entry, and serves the subscriptions that may have something to deliver. It
+// visits them in order of ID, starting where the previous entry ran out of steps. Work beyond the budget is
+// left for the next entry.
+func (dp *dispatcher) dispatchAll(budget int) {
+	dp.backlog.dispatchPublished()
+	all := dp.addresses.swapToDispatch(nil) // dead-letter queues may be added to the new list meanwhile
+	slices.SortFunc(all, func(a, b *subscription) int { return compare(a.id, b.id) })
+	first := 0
+	for first < len(all) && all[first].id < dp.resumeAt {
+		first++
+	}
+	dp.resumeAt = 0
+	left := all[:0]
+	order := append(append(make([]*subscription, 0, len(all)), all[first:]...), all[:first]...)
+	for _, s := range order {
+		used := 0
+		if budget > 0 {
+			used = dp.dispatch(s, budget)
+			budget -= used
+		}
+		s.needsDispatch = false
+		if (budget <= 0 || dp.entry.scanBudget == 0) && dp.canDispatch(s) {
+			if dp.resumeAt == 0 {
+				dp.resumeAt = s.id
+				if used > 0 { // it has had its turn
+					dp.resumeAt++
+				}
+			}
+			s.needsDispatch = true
+			left = append(left, s)
+		}
+	}
+	clear(all[len(left):])
+	for _, s := range dp.addresses.toDispatch {
+		if s.needsDispatch = dp.canDispatch(s); s.needsDispatch {
+			left = append(left, s)
+		}
+	}
+	dp.addresses.swapToDispatch(left)
+}
+
+func compare[T command.Incarnation | uint64](a, b T) int {
+	switch {
+	case a < b:
+		return -1
+	case a > b:
+		return 1
+	}
+	return 0
+}
+
+// canDispatch reports whether dispatch may have work to do for s: a message for a ready link, messages that a
+// selector has not examined yet, or messages to evict.
+func (dp *dispatcher) canDispatch(s *subscription) bool {
+	if s.unreachable() {
+		return false
+	}
+	if s.needsAdvance() || dp.backlog.overLimit(s) {
+		return true
+	}
+	if s.returning > 0 || s.paused() {
+		return false
+	}
+	ready := s.ready
+	if dp.policies.exclusive(s) {
+		at := s.activeLink()
+		if at < 0 {
+			return false
+		}
+		if ready = ready[at : at+1]; dp.cluster.standbyHasGroups(s, ready[0]) {
+			return true
+		}
+	}
+	for _, l := range ready {
+		switch {
+		case l.filter != nil:
+			if _, ok := dp.backlog.firstMatched(s, l); ok || l.hasUnscanned() && s.waiting() > 0 {
+				return true
+			}
+		case s.groups != nil:
+			if _, ok, _ := s.withRestricted(l, 0, false); ok || dp.backlog.firstIndexed(s, l) != 0 ||
+				dp.backlog.firstUnindexed(s, 0) >= 0 {
+				return true
+			}
+		case s.numReturned > 0 || s.unread() > 0:
+			return true
+		case slices.ContainsFunc(s.restricted, func(p restrictedMessage) bool { return !p.excluded.has(l.id) }):
+			return true
+		case len(s.restricted) == 0:
+			return false
+		}
+	}
+	return false
+}
+
+// withRestricted returns the next message for l. seq and ok describe the next unrestricted message; an earlier
+// restricted message that does not exclude l takes its place. passed counts the restricted messages that were
+// skipped.
+func (s *subscription) withRestricted(l *link, seq uint64, ok bool) (next uint64, found bool, passed int) {
+	for i := range s.restricted {
+		p := &s.restricted[i]
+		if ok && order(p.seq) > order(seq) {
+			break
+		}
+		if !p.excluded.has(l.id) {
+			return p.seq, true, passed
+		}
+		passed++
+	}
+	return seq, ok, passed
+}
+
+// passedPerStep is how many skipped messages count as one step. A message excludes at most maxExcluded links,
+// so at most that many links are tried in vain before each delivery.
+const passedPerStep = 64
+
+// dispatch delivers the waiting messages of s to its links, and then evicts any that are over its limit. It
+// returns the steps taken, which are about budget at most.
+func (dp *dispatcher) dispatch(s *subscription, budget int) (used int) {
+	if s.unreachable() {
+		return 0
+	}
+	if s.needsAdvance() {
+		if used = dp.backlog.advanceCursors(s, budget); s.needsAdvance() {
+			return used
+		}
+	}
+	if s.returning == 0 && !s.paused() && len(s.ready) > 0 {
+		used += dp.dispatchToLinks(s, budget-used)
+	}
+	return used + dp.admission.evict(s, budget-used)
+}
+
+// dispatchToLinks delivers messages to the links that have credit, in round-robin order.
+func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
+	exclusive := dp.policies.exclusive(s)
+	if exclusive {
+		used = dp.backlog.releaseStandbyGroups(s, budget)
+	}
+	at, _ := slices.BinarySearchFunc(s.ready, s.lastLink+1, func(l *link, id uint64) int { return compare(l.id, id) })
+	for tried, carry := 0, 0; used < budget && len(s.ready) > 0 && tried < len(s.ready); {
+		switch {
+		case exclusive:
+			if at = s.activeLink(); at < 0 {
+				return used
+			}
+		case at >= len(s.ready):
+			at = 0
+		}
+		l := s.ready[at]
+		seq, ok, steps := dp.choose(s, l, &carry, budget-used)
+		used += steps
+		if !ok {
+			if exclusive || l.filter == nil && len(s.restricted) == 0 && s.groups == nil {
+				break
+			}
+			at++
+			tried++
+			continue
+		}
+		tried = 0
+		used++
+		if mi := dp.store.find(s.address, seq); mi != 0 && dp.store.expired(mi) {
+			dp.admission.expire(mi)
+			continue
+		}
+		dp.dispatchTo(s, l, seq)
+		s.lastLink = l.id
+		dp.addresses.markPosition(s)
+		if l.credit == 0 || l.byteCredit == 0 {
+			s.ready = slices.Delete(s.ready, at, at+1)
+		} else {
+			at++
+		}
+	}
+	return used
+}
+
+// choose finds the next message for l, and returns the steps taken. ok is false if there is none, or if the
+// budget ran out first. carry accumulates the fractions of a step between calls.
+func (dp *dispatcher) choose(s *subscription, l *link, carry *int, budget int) (seq uint64, ok bool, steps int) {
+	if l.filter != nil {
+		// Long selector scans are left to ticks, as jobs are. Otherwise every client entry would wait for a
+		// share of the scan.
+		seq, ok, steps = dp.backlog.nextMatch(s, l, min(budget, dp.entry.scanBudget))
+		dp.entry.scanBudget -= min(dp.entry.scanBudget, steps)
+		return seq, ok, steps
+	}
+	skipped, done := dp.backlog.skipTaken(s, budget)
+	passed := 0
+	switch {
+	case !done:
+	case s.groups != nil:
+		var cost int
+		if seq, cost, done = dp.backlog.nextGrouped(s, l, budget); done {
+			seq, ok, passed = s.withRestricted(l, seq, seq != 0)
+		}
+		passed += cost
+	default:
+		seq, ok, passed = dp.backlog.nextFor(s, l)
+	}
+	for *carry += passed + skipped; *carry >= passedPerStep; *carry -= passedPerStep {
+		steps++
+	}
+	if !done {
+		steps = max(steps, budget)
+	}
+	return seq, ok, steps
+}
+
+// dispatchTo delivers the message seq to l, and uses up its credit.
+func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
+	mi := dp.store.find(s.address, seq)
+	if mi == 0 {
+		panic("state: a waiting message isn't there")
+	}
+	code := dp.store.groupCode(mi)
+	if code != 0 && (!s.grouping() && !l.shares || dp.store.excluded[dp.store.deliveryOf(s, mi)].n > 0) {
+		code = 0 // groups don't apply here, or the message has left its group
+	}
+	dp.backlog.take(s, seq, mi)
+	di := dp.assign(l, mi)
+	if code != 0 {
+		dp.backlog.joinGroup(s, l, di, code)
+	}
+	l.credit--
+	l.byteCredit -= min(l.byteCredit, uint64(dp.store.messages.at(mi).size&sizeMask))
+	dp.links.markCredit(l)
+	dp.announce(l, di)
+}
+
+// announce emits the effect that makes l's gateway node send a delivery to the client.
+func (dp *dispatcher) announce(l *link, di uint32) {
+	d := dp.store.deliveries.at(di)
+	l.announced++
+	d.announced = l.announced
+	p := dp.store.messages.at(d.message)
+	e := dp.entry.emit(l.conn, command.EffectDeliver)
+	e.Link = l.number
+	e.Ref = command.DeliveryRef{Message: p.seq, Attempt: d.attempt}
+	e.Count = d.count
+	e.FirstAcquirer = d.flags&deliverySeen == 0
+	dp.totals.traffic.deliver(e.FirstAcquirer)
+	l.sub.address.traffic.deliver(e.FirstAcquirer)
+	e.Incarnation = l.sub.address.inc
+	e.Size = p.size & sizeMask
+	e.Number = dp.store.remainingTTL(d.message)
+	if p.size&flagOverlay != 0 || len(dp.store.subOverlays) > 0 {
+		e.Overlay = dp.store.overlayOf(l.sub, d.message)
+	}
+	if p.created() != 0 {
+		e.Payload = dp.store.dirty.created[p.created()-1].payload
+	}
+}

@@ -1,0 +1,97 @@
+package state
+
+import "github.com/oncemq/oncemq/internal/broker/command"
+
+// bodyRefs counts, for each body, the messages at other locations that refer to it. It stays in memory while
+// those messages are paged out, so it is compact: a body with a single reference takes one bit.
+type bodyRefs struct {
+	referenced map[bodyChunk]uint64    // a bit for each body that is referenced
+	others     map[bodyLocation]uint32 // references beyond the first
+	bodies     int                     // number of bits set in referenced
+}
+
+func (o bodyLocation) bit() (bodyChunk, uint64) {
+	return bodyChunk{o.inc, o.seq >> chunkBits}, 1 << (o.seq & (chunkSize - 1))
+}
+
+// has reports whether a body is referenced.
+func (h *bodyRefs) has(body bodyLocation) bool {
+	at, bit := body.bit()
+	return h.referenced[at]&bit != 0
+}
+
+// inChunk reports whether any body of a chunk is referenced.
+func (h *bodyRefs) inChunk(a *address, chunkNo uint64) bool {
+	return h.referenced[bodyChunk{a.inc, chunkNo}] != 0
+}
+
+func (h *bodyRefs) add(body bodyLocation) {
+	if at, bit := body.bit(); h.referenced[at]&bit == 0 {
+		h.referenced[at] |= bit
+		h.bodies++
+	} else {
+		h.others[body]++
+	}
+}
+
+func (h *bodyRefs) remove(body bodyLocation) {
+	switch n := h.others[body]; n {
+	case 0:
+		h.bodies--
+		at, bit := body.bit()
+		if h.referenced[at] &^= bit; h.referenced[at] == 0 {
+			delete(h.referenced, at)
+		}
+	case 1:
+		delete(h.others, body)
+	default:
+		h.others[body] = n - 1
+	}
+}
+
+// cost returns the memory cost of the references. Below feature level 3, each body is counted separately.
+func (h *bodyRefs) cost(cl *clusterState) uint64 {
+	if cl.since(command.Level3) {
+		return uint64(len(h.referenced)+len(h.others)) * bodyRefCost
+	}
+	return uint64(h.bodies) * bodyRefCost
+}
+
+// setBodyRef records that a message's body is stored at another location.
+func (st *messageStore) setBodyRef(i uint32, from bodyLocation) {
+	st.moved[i] = from
+	st.bodyRefs.add(from)
+}
+
+// existsAt reports whether the message that originally had a body still exists. A topic's message can, even
+// after one of its subscriptions has dead-lettered it.
+func (st *messageStore) existsAt(at bodyLocation) bool {
+	a := st.addresses.byInc[at.inc]
+	return a != nil && (st.resident(a, at.seq) != 0 || st.pagedOut(a, at.seq))
+}
+
+// dropBodyRef undoes setBodyRef.
+func (st *messageStore) dropBodyRef(i uint32) {
+	st.bodyRefs.remove(st.moved[i])
+	delete(st.moved, i)
+}
+
+// bodyChunk identifies the bodies of one chunk of an address, which may already have been deleted.
+type bodyChunk struct {
+	inc    command.Incarnation
+	number uint64
+}
+
+// bodyLocation identifies a stored body by the message under whose key it was first stored. Dead letters and
+// wildcard copies refer to it instead of storing the body again.
+type bodyLocation struct {
+	inc command.Incarnation
+	seq uint64
+	// shared is true if the body came from a topic, so that other messages may refer to it too.
+	shared bool
+}
+
+// readBodyLocation decodes the value of a body reference.
+func (f *fields) origin() bodyLocation {
+	return bodyLocation{command.Incarnation(f.be64()), f.be64(), f.byte()&1 != 0}
+}
