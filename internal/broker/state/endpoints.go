@@ -126,8 +126,11 @@ func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 	if l.gone { // it had already ended, and has just returned its last delivery
 		return
 	}
+	if ep.cluster.since(command.Level4) && l.endsSharedSubscription(c.Closed) {
+		ep.addresses.endSubscription(l.sub)
+	}
+	// A link that is only detached may resume, unless it is pre-settled: then its other deliveries are consumed (C13).
 	if !c.Closed && !l.presettled {
-		// a pre-settled link cannot resume: its other deliveries were written, and are consumed (C13)
 		ep.stopLink(l)
 		ep.links.dropIfDrained(l)
 		return
@@ -143,6 +146,13 @@ func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 		ep.addresses.endSubscription(sub) // closing the link deletes its terminus (AMQP 2.6.4)
 	}
 	ep.endLink(l, ruleClosed)
+}
+
+// endsSharedSubscription reports whether l is the last consumer of a shared subscription that is not durable, and its
+// client will not resume it. The name must then be free at once, even if deliveries still wait for a transaction.
+func (l *link) endsSharedSubscription(closed bool) bool {
+	s, final := l.sub, closed || l.session == nil || l.session.rollBackOnLoss
+	return final && s.options.Named() && !s.options.Durable && s.pinnedBy == nil && len(s.links) == 1 && s.links[0] == l
 }
 
 // stopLink stops dispatch to a link, which keeps the deliveries that it holds.
