@@ -8,16 +8,18 @@ import (
 	"strings"
 )
 
-// AdvertiseFlags are what a node tells others of itself, as text.
+// AdvertiseFlags is the unparsed form of Advertised.
 type AdvertiseFlags struct {
 	Name, Advertise, AdvertiseTLS, AdvertisePeer string
 }
 
-// Advertised is what a node tells others of itself [8.12]; empty: what it listens on.
+// Advertised is the name and the addresses that a node publishes to clients and peers [8.12]. An empty address
+// means the listener's own.
 type Advertised struct {
-	// Name is what people call the node, at most 64 bytes.
+	// Name is the node's display name, of at most 64 bytes.
 	Name string
-	// AMQP, AMQPS and Peer are host:port at which clients and other nodes reach it; the host may be a name.
+	// AMQP, AMQPS and Peer are the host:port at which clients and other nodes reach the node. The host may be a
+	// DNS name.
 	AMQP, AMQPS, Peer string
 }
 
@@ -40,7 +42,7 @@ func (a *Advertised) parse(f AdvertiseFlags) (faults []error) {
 	return faults
 }
 
-// NodeName checks a node's name; empty is none.
+// NodeName validates a node's name, which may be empty.
 func NodeName(flag, name string) error {
 	if len(name) > maxName || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune("/,=", r) }) {
 		return Fault(flag, name, "not a valid node name", fmt.Sprintf(
@@ -49,7 +51,7 @@ func NodeName(flag, name string) error {
 	return nil
 }
 
-// Reachable checks that addr is host:port at which others can connect; the host may be a name.
+// Reachable checks that addr is a host:port to which other machines can connect. The host may be a DNS name.
 func Reachable(flag, addr string) error {
 	const allowed = "a host name or IP address and a port, such as mq1.example.org:5671"
 	host, port, err := net.SplitHostPort(addr)
@@ -66,7 +68,8 @@ func Reachable(flag, addr string) error {
 	return nil
 }
 
-// ReachableAt is the address at which others reach a listener: what is advertised, or what is listened on where that is one address.
+// ReachableAt returns the address at which others reach a listener. That is the advertised address if there is
+// one. Otherwise it is the listen address, which must then name one interface.
 func ReachableAt(listenFlag, listen, advertiseFlag, advertise string) (string, error) {
 	if advertise != "" {
 		return advertise, Reachable(advertiseFlag, advertise)
@@ -77,5 +80,5 @@ func ReachableAt(listenFlag, listen, advertiseFlag, advertise string) (string, e
 	return listen, nil
 }
 
-// PeerListen checks an address for a listener for other nodes with TLS.
+// PeerListen validates the address of a peer listener with TLS.
 func PeerListen(flag, addr string) error { return address(flag, addr) }

@@ -1,9 +1,8 @@
-// Package config turns what an operator wrote (a file, the environment, flags) into
-// one validated struct, or into an error that says which value is wrong, why, and
-// what is allowed.
+// Package config reads a node's settings from a file, the environment and flags, and turns them into one
+// validated struct. Its errors state which value is wrong, why, and what is allowed.
 //
-// Invariant: a Serve that Parse returned needs no further check by anybody.
+// A Serve that Parse returned needs no further validation, except against the data directory.
 //
-// Package cli calls it. It knows names and limits only: it reads no file but that one, opens no
-// socket, and must not know what the values are used for beyond that.
+// Package cli calls this package. It knows only the names and limits of settings. It opens no socket, and reads
+// no file except the settings file.
 package config

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// Directory is what a data directory adds to the settings.
+// Directory holds the facts about a data directory that decide whether a setting has an effect.
 type Directory struct {
-	// Certificates means that it has certificates for other nodes, or is about to get them.
+	// Certificates reports that the directory has peer certificates, or is about to get them.
 	Certificates bool
 	// Node is this node's ID, or 0 if that is not known yet.
 	Node uint64
-	// Others means that it names other nodes.
+	// Others reports that the directory lists other nodes.
 	Others bool
 }
 
@@ -33,18 +33,18 @@ func (vs Values) Ignored(s *Serve, dir Directory) (all []string) {
 	return all
 }
 
-// ignoring says why a setting has no effect, if applies is true.
-type ignoring struct {
+// ignoreRule explains why a setting has no effect, if applies is true.
+type ignoreRule struct {
 	setting string
 	applies bool
 	why     string
 }
 
-func (s *Serve) ignoredForPeers(dir Directory) []ignoring {
+func (s *Serve) ignoredForPeers(dir Directory) []ignoreRule {
 	const single = `this is a single node; "oncemq cluster init" prepares it for a cluster`
 	alone := !dir.Certificates && !dir.Others && len(s.Peers) < 2
 	elsewhere := !alone && !dir.Certificates && len(s.Peers) > 0 && s.Peers[s.Node] != s.PeerListen
-	all := []ignoring{
+	all := []ignoreRule{
 		{"peer-listen", alone, single},
 		{"peer-listen", elsewhere, fmt.Sprintf("the node listens on %s, its entry in peers", s.Peers[s.Node])},
 		{"advertise-peer", !dir.Certificates, `it needs the certificates that "oncemq cluster init" or "join" creates`},
@@ -56,18 +56,18 @@ func (s *Serve) ignoredForPeers(dir Directory) []ignoring {
 	for _, id := range slices.Sorted(maps.Keys(s.PeerHints)) {
 		own := id == dir.Node
 		all = append(all,
-			ignoring{"peer-hints", !alone && own, fmt.Sprintf("node %d is this node; use advertise-peer", id)},
-			ignoring{"peer-hints", !own && s.Peers[id] != "", fmt.Sprintf("peers fixes the address of node %d", id)})
+			ignoreRule{"peer-hints", !alone && own, fmt.Sprintf("node %d is this node; use advertise-peer", id)},
+			ignoreRule{"peer-hints", !own && s.Peers[id] != "", fmt.Sprintf("peers fixes the address of node %d", id)})
 	}
 	return all
 }
 
-func (s *Serve) ignoredForClients() []ignoring {
+func (s *Serve) ignoredForClients() []ignoreRule {
 	plain := []string{s.Listen, s.ListenWS, s.ListenCore, s.ListenOpenMQ}
 	exposed := slices.ContainsFunc(plain, func(a string) bool { return a != "" && Loopback("", a) != nil })
 	const unserved = ", so clients would be sent to an address that this node does not serve"
 	refused := s.OpenMQLogin == "basic" && s.Serves("openmq") && !s.Plain && !s.Dev
-	return []ignoring{
+	return []ignoreRule{
 		{"advertise", cmp.Or(s.Listen, s.ListenCore, s.ListenOpenMQ) == "", "listen is off" + unserved},
 		{"advertise-tls", s.ListenTLS == "", "listen-tls is not set" + unserved},
 		{InsecureFlag, s.Insecure && !exposed, "no listener without TLS has an address that other machines can reach"},
@@ -79,10 +79,10 @@ func (s *Serve) ignoredForClients() []ignoring {
 // defaultTxTimeout is what the gateway uses if Timeouts.TxTimeout is 0.
 const defaultTxTimeout = 15 * time.Minute
 
-func (s *Serve) ignoredTimes() []ignoring {
+func (s *Serve) ignoredTimes() []ignoreRule {
 	const zero = "0 means the default, and does not turn it off"
 	total := cmp.Or(s.TxTimeout, defaultTxTimeout)
-	return []ignoring{
+	return []ignoreRule{
 		{"idle-timeout", s.IdleTimeout == 0, zero},
 		{"tx-idle-timeout", s.TxIdleTimeout == 0, zero},
 		{"tx-timeout", s.TxTimeout == 0, zero},

@@ -15,7 +15,7 @@ var dataMarkers = []string{
 	"STAMP", "STAMP.damaged", "VOTERS", "MEMBERS", "RESTORE", "JOINING", "FOUNDING", "pki/node.key",
 }
 
-// places has the two places that a path may stand for.
+// places holds the two possible interpretations of a path.
 type places struct {
 	// meant has ~ expanded, and is relative to the settings file if it comes from there.
 	meant string
@@ -23,8 +23,8 @@ type places struct {
 	literal string
 }
 
-// resolvePaths replaces each path by the place to use. That is the place meant, unless a node that an earlier release
-// started has its files at the literal one.
+// resolvePaths replaces each path with the place to use. That is places.meant, unless a node that an earlier
+// release started has its files at places.literal.
 func (s Sources) resolvePaths(vs Values) (faults []error) {
 	base := s.directory()
 	literalData := false

@@ -22,7 +22,7 @@ type Protocols struct {
 	OpenMQLogin string
 }
 
-// protocolNames are the values of the setting "protocols".
+// protocolNames are the allowed values of the setting "protocols".
 var protocolNames = []string{"amqp", "openmq", "core"}
 
 // Serves reports whether the protocol of that name is switched on.

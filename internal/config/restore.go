@@ -9,8 +9,9 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// ParseNodes reads which nodes a restored cluster is to have, and which of them this is: list has ids, each perhaps with an address as
-// in --peers of a node, and is empty for a lone node. The ids come back ascending. The error wraps ErrUsage.
+// ParseNodes parses the ID of a restored node and the list of its new cluster's nodes. Each item of list is an
+// ID, or ID=ADDR as in --peers; an empty list means a single node. The IDs are returned in ascending order. The
+// error wraps ErrUsage.
 func ParseNodes(node, list string) (self uint64, all []uint64, err error) {
 	self, err = input.Number(input.Unpadded(node))
 	if err != nil || self == 0 || self > maxNode {

@@ -14,22 +14,22 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// ErrUsage is wrapped by every error of this package: what the operator wrote can't
-// be used. Commands answer it with exit status 2.
+// ErrUsage is wrapped by every error of this package. It means that the operator's input is invalid, and makes
+// a command exit with status 2.
 var ErrUsage = errors.New("oncemq: wrong usage")
 
-// ServeFlags is what `oncemq serve` was given, as text.
+// ServeFlags is the unparsed form of Serve.
 type ServeFlags struct {
-	Node       string // empty: the data directory's, or 1
+	Node       string // defaults to the data directory's ID, or 1
 	Data       string
 	Listen     string
-	PeerListen string // empty: this node's address in Peers, or DefaultPeerListen
-	Peers      string // empty: the members that the data directory knows, or a lone node
-	PeerHints  string // empty: none
+	PeerListen string // defaults to this node's address in Peers, or DefaultPeerListen
+	Peers      string // defaults to the members in the data directory, or a single node
+	PeerHints  string
 	Admin      string
 	Safety     string
 	Dev        bool
-	ScrubEvery time.Duration // 0: the replica's default
+	ScrubEvery time.Duration // 0 selects the replica's default
 	SizeFlags
 	AdvertiseFlags
 	WatchFlags
@@ -38,9 +38,9 @@ type ServeFlags struct {
 
 	AdminTLS, Founder, JoinTokenFile string
 
-	ListenTLS   string // empty: no listener with TLS
-	ListenWS    string // empty: no listener for WebSocket
-	ListenWSS   string // empty: none for WebSocket with TLS
+	ListenTLS   string
+	ListenWS    string
+	ListenWSS   string
 	WSOrigins   string
 	TLSCert     string
 	TLSKey      string
@@ -49,9 +49,9 @@ type ServeFlags struct {
 	Insecure    bool
 }
 
-// The defaults of `oncemq serve`.
+// These are the defaults of `oncemq serve`.
 const (
-	DefaultNode       = "1" // where the data directory says nothing else
+	DefaultNode       = "1" // unless the data directory has another ID
 	DefaultData       = "oncemq-data"
 	DefaultListen     = "127.0.0.1:5672"
 	DefaultPeerListen = "127.0.0.1:5673"
@@ -59,7 +59,7 @@ const (
 	DefaultSafety     = "on"
 )
 
-// InsecureFlag is the flag for ServeFlags.Insecure. Its name is meant to be seen.
+// InsecureFlag is the flag for ServeFlags.Insecure. Its name is a deliberate warning.
 const InsecureFlag = "insecure-plaintext"
 
 // Off as the value of --listen means that there is no plaintext listener.
@@ -67,54 +67,58 @@ const Off = "off"
 
 // Serve is the validated configuration of a node.
 type Serve struct {
-	// Node is this node's raft id, 1 and up, a key of Peers; 0: the data directory's, or 1.
+	// Node is this node's Raft ID, and a key of Peers. 0 means the ID in the data directory, or 1 in a new
+	// directory.
 	Node uint64
 	Advertised
 	// Data is the data directory.
 	Data string
-	// Listen, PeerListen and Admin are loopback host:port addresses; port 0 means any. Listen is empty where there is no plaintext
-	// listener for clients. PeerListen may be elsewhere where Peers is empty: whether there are certificates for it, only the data directory
-	// knows.
+	// Listen, PeerListen and Admin are loopback host:port addresses, where port 0 means any. Listen is empty if
+	// there is no plaintext client listener. If Peers is empty, PeerListen may be any address: that needs peer
+	// certificates, which package node checks in the data directory.
 	Listen, PeerListen, Admin string
-	// ListenTLS is the host:port for clients with TLS, empty for none; with it go TLSCert and TLSKey, and perhaps TLSClientCA: PEM files.
+	// ListenTLS is the host:port for clients with TLS, or empty. The others are PEM files. A TLS listener
+	// requires TLSCert and TLSKey; TLSClientCA is optional.
 	ListenTLS, TLSCert, TLSKey, TLSClientCA string
-	// ListenWS and ListenWSS are the host:port for clients over WebSocket, in plaintext, for which the same holds as for Listen, and
-	// with TLS, as for ListenTLS; empty for none. WSOrigins are the hosts whose web pages may connect.
+	// ListenWS and ListenWSS are the host:port for WebSocket clients without and with TLS, or empty. They
+	// follow the same rules as Listen and ListenTLS. WSOrigins are the hosts whose web pages may connect.
 	ListenWS, ListenWSS string
 	WSOrigins           []string
 	// Plain allows SASL PLAIN, over TLS and from this machine.
 	Plain bool
-	// Insecure allows a Listen and a ListenWS that others can reach, in plaintext. Never with Dev.
+	// Insecure allows plaintext client listeners on addresses that other machines can reach. It excludes Dev.
 	Insecure bool
-	// Peers are the peer addresses of all nodes, this one included: 1, 3 or 5; empty: the members that the data
-	// directory knows, or a lone node.
+	// Peers has the peer addresses of all 1, 3 or 5 nodes, including this one. If it is empty, the node uses
+	// the members in its data directory, or runs as a single node.
 	Peers map[uint64]string
-	// PeerHints are the addresses to try, by node id, if a node is not at its known address. Nil: none.
+	// PeerHints has the addresses to try, by node ID, if a node is not at its known address. It may be nil.
 	PeerHints map[uint64]string
-	// Dev allows what is fit for a developer's machine only: anonymous clients and
-	// profiling. All addresses are loopback ones then.
+	// Dev allows anonymous clients and profiling. It requires all addresses to be loopback addresses.
 	Dev bool
-	// SafetyOff answers before replication and fsync; it exists for the demo.
+	// SafetyOff acknowledges operations before they are replicated and synced. It exists for the demo.
 	SafetyOff bool
-	// ScrubEvery is how often all of log and state is read on trial; 0: the replica's default.
+	// ScrubEvery is the period in which the whole log and state are read to detect corruption. 0 selects the
+	// replica's default.
 	ScrubEvery time.Duration
 	Sizes
 	Watch
 	Protocols
 	Timeouts
-	// AdminTLS is the host:port of the admin API with TLS, empty for none.
+	// AdminTLS is the host:port of the admin API with TLS, or empty.
 	AdminTLS string
-	// JoinTokenFile, where it isn't empty, has a node with an empty directory join a cluster, or make one if its name is Founder.
+	// If JoinTokenFile is set, a node with an empty directory joins a cluster with the token in that file. The
+	// node whose name equals Bootstrap creates the cluster instead.
 	Founder, JoinTokenFile string
 }
 
-// maxScrubEvery is the longest time between two trials: what is damaged for longer may be so on every node.
+// maxScrubEvery is the longest scrub period. Corruption that stays undetected for longer could reach every
+// replica.
 const maxScrubEvery = 90 * 24 * time.Hour
 
-// maxNode is the highest node id: it fits the 16 bits that log records give it.
+// maxNode is the highest node ID, because log records store the ID in 16 bits.
 const maxNode = 1<<16 - 1
 
-// Parse validates f. Its error joins all faults found, one a line, and wraps ErrUsage.
+// Parse validates f. Its error wraps ErrUsage, and lists every fault on a line of its own.
 func (f ServeFlags) Parse() (Serve, error) {
 	s := Serve{
 		Data: f.Data, Listen: f.Listen, PeerListen: f.PeerListen, Admin: f.Admin, Dev: f.Dev,
@@ -189,7 +193,7 @@ func (s *Serve) checkAddresses(listenOff bool) (faults []error) {
 	return faults
 }
 
-// checkTLS checks the listener with TLS and what goes with it.
+// checkTLS validates the TLS listeners and their certificate files, and requires at least one client listener.
 func (s *Serve) checkTLS() (faults []error) {
 	if cmp.Or(s.Listen, s.ListenWS, s.ListenTLS, s.ListenWSS) == "" {
 		faults = append(faults, Fault("listen", Off, "clients would have no listener", "use it with --listen-tls"))
@@ -223,8 +227,8 @@ func (s *Serve) checkTLS() (faults []error) {
 	return faults
 }
 
-// parsePeers reads "1=host:port,2=host:port,3=host:port", and finds PeerListen in it
-// where none was given.
+// parsePeers parses "1=host:port,2=host:port,3=host:port". If PeerListen is not set, it takes this node's
+// entry.
 func (s *Serve) parsePeers(list string) (faults []error) {
 	const allowed = "1=ADDR,2=ADDR,3=ADDR: one, three or five nodes, including this one"
 	s.Peers = map[uint64]string{}
@@ -273,7 +277,7 @@ func (s *Serve) parsePeers(list string) (faults []error) {
 	return nil
 }
 
-// clashes finds two listeners on one address.
+// clashes reports listeners that have the same address.
 func (s *Serve) clashes() (faults []error) {
 	seen := map[string]string{}
 	for _, a := range []struct{ flag, value string }{
@@ -299,12 +303,12 @@ func (s *Serve) clashes() (faults []error) {
 	return faults
 }
 
-// Fault is the error for one wrong flag value. It wraps ErrUsage.
+// Fault returns the error for one invalid flag value. It wraps ErrUsage.
 func Fault(flag, value, why, allowed string) error {
 	return &fault{flag, "--" + flag, fmt.Sprintf("%.300q: %s; allowed: %s", value, why, allowed)}
 }
 
-// fault is about the value of flag, which stands at place.
+// fault is an error about the value of flag. place is where the value was given.
 type fault struct{ flag, place, text string }
 
 func (f *fault) Error() string { return fmt.Sprintf("%v: %s %s", ErrUsage, f.place, f.text) }

@@ -11,7 +11,7 @@ func defaults() ServeFlags {
 	return ServeFlags{Node: "1", Data: DefaultData, Listen: DefaultListen, Admin: DefaultAdmin, Safety: DefaultSafety, Dev: true}
 }
 
-func TestServeDefaultsAreALoneNode(t *testing.T) {
+func TestServeDefaultsToASingleNode(t *testing.T) {
 	s, err := defaults().Parse()
 	if err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func TestServeOverWebSocket(t *testing.T) {
 	}
 }
 
-// TestServeFaults: each fault names the flag, quotes the value, says why and what is allowed.
+// Each fault names the flag, quotes the value, and states the reason and what is allowed.
 func TestServeFaults(t *testing.T) {
 	three := "1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003"
 	for _, tc := range []struct {
@@ -131,7 +131,7 @@ func TestServeFaults(t *testing.T) {
 			}
 			for _, want := range append(tc.wants, "allowed:") {
 				if !strings.Contains(err.Error(), want) {
-					t.Errorf("%v\ndoesn't say %s", err, want)
+					t.Errorf("%v\nlacks %s", err, want)
 				}
 			}
 		})
@@ -147,8 +147,9 @@ func TestServeReportsAllFaultsAtOnce(t *testing.T) {
 	}
 }
 
-// TestServeWithMembers: where the members stand in the directory, nodes may listen elsewhere than on loopback, and say where they are reached.
-func TestServeWithMembers(t *testing.T) {
+// If the members are stored in the data directory, a node may listen for peers beyond loopback, and may
+// advertise its addresses.
+func TestStoredMembersAllowPeersBeyondLoopback(t *testing.T) {
 	f := defaults()
 	f.Node, f.Dev, f.PeerListen = "", false, "0.0.0.0:7000"
 	f.AdvertiseFlags = AdvertiseFlags{Name: "mq-1", Advertise: "mq1.example.org:5672", AdvertiseTLS: "[::1]:5671", AdvertisePeer: "10.0.0.1:7000"}

@@ -5,28 +5,29 @@ import (
 	"strings"
 )
 
-// Trait says how a Setting behaves; several may be set.
+// Trait is a set of flags that describe a Setting.
 type Trait uint8
 
-// The traits.
+// These are the traits.
 const (
-	// Switch: it is true or false.
+	// Switch marks a setting that is true or false.
 	Switch Trait = 1 << iota
-	// Reloads: it changes without a restart.
+	// Reloads marks a setting that can change without a restart.
 	Reloads
-	// Hidden: it is for tests.
+	// Hidden marks a setting for tests, which help and the reference omit.
 	Hidden
-	// Path: it names a file or a directory.
+	// Path marks a setting that names a file or a directory.
 	Path
-	// Numeric: it is a number or a size.
+	// Numeric marks a setting that is a number or a size.
 	Numeric
 )
 
-// Setting is one of a node's. It has one name as a flag, a key of the file and of --set, and, in capitals behind ONCEMQ_, in the environment.
+// Setting describes one setting of a node. It has the same name as a flag, as a key of the file and in --set.
+// EnvName gives its environment variable.
 type Setting struct {
 	Name, Default string
 	Traits        Trait
-	// field is a *string, *bool or *time.Duration of a ServeFlags.
+	// field is a *string, *bool or *time.Duration that points into a ServeFlags.
 	field any
 	// Usage is a line of help, with the name of the value in backquotes.
 	Usage string
@@ -51,7 +52,7 @@ func canonical(name string) string {
 	return name
 }
 
-// Settings lists all of a node's, in a new slice. None is a secret: those are in files.
+// Settings returns all settings in a new slice. No setting is a secret, because secrets are read from files.
 func Settings() []Setting { return new(ServeFlags).settings() }
 
 func (f *ServeFlags) settings() []Setting {

@@ -8,31 +8,32 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// SizeFlags are the flags of `oncemq serve` that are numbers of bytes, as text such as 2GiB; empty: the default.
+// SizeFlags is the unparsed form of Sizes, with values such as 2GiB. An empty value selects the default.
 type SizeFlags struct {
 	RetainLog, SnapshotRate, LogSegment, FlushLog, DiskReserve, ScrubRate string
-	// Memory may be a part of the machine's, such as 50%.
+	// Memory may also be a percentage of the machine's memory, such as 50%.
 	Memory string
 }
 
-// Sizes are numbers of bytes; 0: the replica's default.
+// Sizes holds the settings that are numbers of bytes. 0 selects the default.
 type Sizes struct {
-	// RetainLog is how much of the log is kept for a node that is behind.
+	// RetainLog is how much of the log is kept for a lagging node.
 	RetainLog int64
-	// SnapshotRate is how many bytes a second go to nodes that fetch a snapshot.
+	// SnapshotRate is how many bytes per second are sent to nodes that fetch a snapshot.
 	SnapshotRate int64
-	// LogSegment is the size of a segment of the log, FlushLog that of the log above which the state is flushed: for tests.
+	// LogSegment is the size of a log segment, and FlushLog the amount of log after which the state is flushed.
+	// Both are for tests.
 	LogSegment, FlushLog int64
-	// ScrubRate is how many bytes a second of log and state are read on trial, at least.
+	// ScrubRate is the minimum number of bytes per second that the scrub reads.
 	ScrubRate int64
-	// DiskReserve is how much room on the disk is set aside for what frees room.
+	// DiskReserve is the disk space that is set aside for operations that free space.
 	DiskReserve int64
-	// Memory is how much memory the node may use; where it is 0, MemoryPercent is how much of the machine's, 0 for the default.
+	// Memory is the node's memory limit. If it is 0, MemoryPercent gives the limit as a percentage of the
+	// machine's memory.
 	Memory        int64
 	MemoryPercent int
 }
 
-// parse reads the flags.
 func (s *Sizes) parse(f SizeFlags) (faults []error) {
 	for _, size := range []struct {
 		flag, text      string

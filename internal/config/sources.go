@@ -14,23 +14,23 @@ import (
 	"github.com/oncemq/oncemq/internal/input/yamldoc"
 )
 
-// Sources are where settings come from; each wins over those before it.
+// Sources lists where settings come from. Each field, from File to Flags, overrides those before it.
 type Sources struct {
-	// File is the path of a YAML file; empty for none.
+	// File is the path of a YAML file, or empty.
 	File string
-	// Env looks a variable up; nil for no environment.
+	// Env looks up an environment variable. It may be nil.
 	Env func(string) (string, bool)
-	// Set are name=value, Flags values by name.
+	// Set has NAME=VALUE pairs, and Flags has values by name.
 	Set   []string
 	Flags map[string]string
 	// Started has the values that a running node started with, so that a reload does not move its files.
 	Started Values
 }
 
-// FromDefault is the Origin of a value that nobody has given.
+// FromDefault is the Origin of a value that no source has set.
 const FromDefault = "default"
 
-// Value is a setting's, as text, and where it comes from.
+// Value is the text of one setting, with its origin.
 type Value struct {
 	Setting
 	// Text is the value without the spaces and quotes around it; a path is resolved.
@@ -45,10 +45,10 @@ type Value struct {
 	shadowed string
 }
 
-// Values has one for each of Settings, in their order.
+// Values has one Value for each of Settings, in the same order.
 type Values []Value
 
-// Of is the value of a setting; nil where there is none of that name.
+// Of returns the value of a setting by its name or its old name, or nil if there is no such setting.
 func (vs Values) Of(name string) *Value {
 	if at := slices.IndexFunc(vs, func(v Value) bool { return v.Name == canonical(name) }); at >= 0 {
 		return &vs[at]
@@ -84,7 +84,7 @@ func (vs Values) set(name, text, origin string, inFile bool) error {
 		cmp.Or(DidYouMean(name, names), `; "oncemq config show --effective" lists them`))
 }
 
-// EnvName is the variable of the environment that stands for a flag.
+// EnvName returns the environment variable that corresponds to a flag.
 func EnvName(flag string) string {
 	return "ONCEMQ_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
@@ -92,8 +92,8 @@ func EnvName(flag string) string {
 // Load is LoadContext without a context.
 func (s Sources) Load() (Values, error) { return s.LoadContext(context.Background()) }
 
-// LoadContext reads the sources as they are now. It returns a value for each setting, also with an error. The error
-// joins all faults found, and wraps ErrUsage.
+// LoadContext reads the sources as they are now. It returns a value for each setting, even with an error. The
+// error joins all faults, and wraps ErrUsage.
 func (s Sources) LoadContext(ctx context.Context) (Values, error) {
 	var vs Values
 	for _, x := range Settings() {
@@ -105,7 +105,8 @@ func (s Sources) LoadContext(ctx context.Context) (Values, error) {
 	}
 	for i := 0; s.Env != nil && i < len(vs); i++ {
 		for _, name := range vs[i].Names() {
-			// The old name wins, unless it is empty: a Compose file that passes on both sets both.
+			// The old name wins unless its value is empty, as it is when a Compose file passes on both
+			// variables.
 			text, ok := s.Env(EnvName(name))
 			if ok && (text != "" || !strings.HasPrefix(vs[i].Origin, "$")) {
 				faults = append(faults, vs.set(name, text, "$"+EnvName(name), false))
@@ -148,7 +149,7 @@ func (v *Value) fault(why error) error {
 	return fmt.Errorf("%w: %s %.200q: %w", ErrUsage, v.place(), v.Text, why)
 }
 
-// place names the setting and where its value stands.
+// place names the setting and the source of its value.
 func (v *Value) place() string {
 	if v.Origin == "--"+v.Name {
 		return v.Origin
@@ -156,7 +157,7 @@ func (v *Value) place() string {
 	return v.Origin + ": " + v.Name
 }
 
-// ReadYAML decodes the one document of a text, if it has any, and refuses keys that into doesn't have.
+// ReadYAML decodes a text with at most one YAML document. It refuses keys that into lacks.
 func ReadYAML(text []byte, into any) error {
 	doc, err := yamldoc.Parse(text)
 	if err != nil {
@@ -204,7 +205,8 @@ func textOf(e yamldoc.Entry) (string, bool) {
 		if !ok {
 			return "", false
 		}
-		// To YAML, a lone ~ means no value. The data directory needs one, so there it is the home directory.
+		// In YAML, ~ alone means null. The data directory needs a value, so for that setting it means the home
+		// directory.
 		if !item.IsEmpty() || e.Key == "data" && text == "~" {
 			texts = append(texts, text)
 		}
@@ -212,7 +214,7 @@ func textOf(e yamldoc.Entry) (string, bool) {
 	return strings.Join(texts, ","), true
 }
 
-// Parse validates them, as ServeFlags.Parse does; a fault names where its value stands.
+// Parse validates the values like ServeFlags.Parse. Each fault also names the source of its value.
 func (vs Values) Parse() (Serve, error) {
 	var f ServeFlags
 	var faults []error
@@ -245,7 +247,7 @@ func (vs Values) Parse() (Serve, error) {
 	return s, errors.Join(faults...)
 }
 
-// Schema is the JSON Schema of the file.
+// Schema returns the JSON Schema of the settings file.
 func Schema() map[string]any {
 	properties := map[string]any{}
 	for _, x := range Settings() {

@@ -41,8 +41,8 @@ func TestLaterSourcesWin(t *testing.T) {
 	}
 }
 
-func TestFaultsOfFiles(t *testing.T) {
-	for text, says := range map[string]string{
+func TestFileErrorsNameTheLineAndTheMistake(t *testing.T) {
+	for text, want := range map[string]string{
 		"lisen: x":                `f.yaml:1: there is no setting "lisen"; did you mean "listen"?`,
 		"Log_Level: x":            `did you mean "log-level"?`,
 		"colour: red":             "lists them",
@@ -57,8 +57,8 @@ func TestFaultsOfFiles(t *testing.T) {
 		"admin-tls: 0.0.0.0:1":    "tls-cert",
 		"founder: a":              "join-token-file",
 	} {
-		if _, err := load(t, text, Sources{}); !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), says) {
-			t.Errorf("%q: %v; want %s", text, err, says)
+		if _, err := load(t, text, Sources{}); !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v; want %s", text, err, want)
 		}
 	}
 	if _, err := load(t, "# nothing\n", Sources{}); err != nil {

@@ -2,7 +2,7 @@ package config
 
 import "time"
 
-// Timeouts limit how long clients may hold resources without using them. Zero stands for the default.
+// Timeouts limit how long clients may hold resources without using them. Zero selects the default.
 type Timeouts struct {
 	// IdleTimeout is how long a client may send nothing, not even a heartbeat, or read nothing.
 	IdleTimeout time.Duration

@@ -11,25 +11,26 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// WatchFlags say how a node is watched, as text; empty: the default.
+// WatchFlags is the unparsed form of Watch. An empty value selects the default.
 type WatchFlags struct {
 	LogFormat, LogLevel, AuditLog, MetricsQueues string
 	PreparedTimeout                              time.Duration
 }
 
-// Watch is the same, validated.
+// Watch holds the settings for logs, metrics and the supervision of prepared transactions.
 type Watch struct {
-	// LogFormat is text, json or auto; AuditLog a file, or empty.
+	// LogFormat is text, json or auto. AuditLog is a file's path, or empty.
 	LogFormat, AuditLog string
-	// LogLevels are by component; "" stands for all others.
+	// LogLevels has the minimum level by component. The key "" applies to all other components.
 	LogLevels map[string]slog.Level
-	// MetricsQueues is how many queues have series of their own.
+	// MetricsQueues is the number of queues that get their own metric series.
 	MetricsQueues int
-	// PreparedTimeout is 0 for none (C15).
+	// PreparedTimeout is the time after which the leader rolls back a prepared transaction. 0 means never
+	// (C15).
 	PreparedTimeout time.Duration
 }
 
-// Components are the first words of the codes of events.
+// Components are the first words of event codes, such as raft in raft.leader.
 var Components = []string{"audit", "clock", "cluster", "config", "connection", "disk", "message", "node", "queue", "raft", "snapshot", "tls", "transaction"}
 
 func (w *Watch) parse(f WatchFlags) (faults []error) {

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// parseWS checks the listener for WebSocket without TLS (checkTLS has the other), and reads "app.example.org,*.example.org:8443".
+// parseWS validates the plaintext WebSocket listener, and parses origins such as
+// "app.example.org,*.example.org:8443". checkTLS validates the WebSocket listener with TLS.
 func (s *Serve) parseWS(origins string) (faults []error) {
 	if s.ListenWS != "" {
 		check := Loopback

@@ -19,21 +19,21 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// draining is set once the node has begun to stop.
-type draining struct{ on atomic.Bool }
+// stopFlag is set once the node has begun to shut down.
+type stopFlag struct{ on atomic.Bool }
 
-func (d *draining) set() { d.on.Store(true) }
+func (d *stopFlag) set() { d.on.Store(true) }
 
-// errStopping is /readyz's answer of a node that stops.
+// errStopping is the reason that /readyz gives during a shutdown.
 var errStopping = errors.New("oncemq: the node is stopping")
 
-// errDrained is /readyz's answer of a node that was drained.
+// errDrained is the reason that /readyz gives on a drained node.
 var errDrained = errors.New(`oncemq: the node is drained; "oncemq cluster undrain" opens it to clients again`)
 
-// adminNode is the replica as package admin wants it.
+// adminNode adapts the replica to admin.Node.
 type adminNode struct {
 	*replica.Replica
-	stop    *draining
+	stop    *stopFlag
 	service *service
 
 	certificates func() []admin.Certificate
@@ -46,24 +46,25 @@ type adminNode struct {
 
 // Status implements admin.Node.
 func (a *adminNode) Status() admin.Status {
-	st, room, scrub := a.Replica.Status(), a.RoomStatus(), a.ScrubStatus()
+	st, capacity, scrub := a.Replica.Status(), a.RoomStatus(), a.ScrubStatus()
 	safety := "on"
 	if st.SafetyOff {
 		safety = "off"
 	}
-	all := append([]string{}, alarms(room, st.Lag, scrub)...)
+	all := append([]string{}, alarms(capacity, st.Lag, scrub)...)
 	if o := a.overreach.Load(); o != nil {
 		all = append(all, overreachAlarm(o))
 	}
 	return admin.Status{
 		Node: uint64(st.Node), Leader: uint64(st.Leader), Role: st.Role, Term: st.Term, AppliedIndex: st.Applied,
 		PID: a.pid, Version: a.version, Safety: safety, Recovering: st.Recovering, Certificates: a.certificates(),
-		LagMillis: st.Lag.Milliseconds(), Room: showRoom(room), Alarms: all,
+		LagMillis: st.Lag.Milliseconds(), Room: showCapacity(capacity), Alarms: all,
 		Scrub: admin.Scrub{Passes: scrub.Passes, Bytes: scrub.Bytes, Damage: scrub.Damage},
 	}
 }
 
-// Ready implements admin.Node. Little room is no reason: consumers have to come and make some.
+// Ready implements admin.Node. Low disk space or memory does not make the node unready, because consumers must
+// be able to connect and free some.
 func (a *adminNode) Ready() map[string]error {
 	checks := map[string]error{"replica": a.Replica.Ready(), "service": nil, "disk": nil}
 	if a.stop.on.Load() {
@@ -77,7 +78,8 @@ func (a *adminNode) Ready() map[string]error {
 	return checks
 }
 
-// ownToken reads the node's token for its admin API, or makes it. A full disk must not keep a node from starting, so it may have none.
+// ownToken returns the node's own admin API token, and creates the token file if there is none. It returns ""
+// with --dev, and also if the file cannot be written, because a full disk must not keep the node from starting.
 func (n *Node) ownToken() auth.Password {
 	if n.opts.Config.Dev {
 		return ""
@@ -95,15 +97,15 @@ func (n *Node) ownToken() auth.Password {
 
 // resources implements admin.Config.Resources.
 func (n *Node) resources() admin.Resources {
-	room := showRoom(n.replica.RoomStatus())
+	capacity := showCapacity(n.replica.RoomStatus())
 	return admin.Resources{
 		Node: uint64(n.replica.Status().Node), Version: n.opts.Version,
 		MemoryUsed: residentMemory(), MemoryLimit: uint64(PlanMemory(n.opts.Config.Sizes).Total),
-		Disk: room.Disk, DiskFree: room.DiskFree, DiskTotal: room.DiskTotal,
+		Disk: capacity.Disk, DiskFree: capacity.DiskFree, DiskTotal: capacity.DiskTotal,
 	}
 }
 
-// activity answers another node that makes a list for the whole cluster.
+// activity returns this node's part of a cluster-wide list, for the peer that assembles the list.
 func (n *Node) activity(ctx context.Context, list string) ([]byte, error) {
 	switch list {
 	case admin.ResourcesList:
@@ -135,7 +137,8 @@ func (n *Node) listenAdmin(connections int) (err error) {
 	cfg := &n.opts.Config
 	n.view = &adminNode{Replica: n.replica, stop: &n.stop, version: n.opts.Version, pid: os.Getpid(), service: n.service, certificates: n.certificates}
 	n.admin, err = admin.Listen(admin.Config{
-		Addr: cfg.Admin, AddrTLS: cfg.AdminTLS, TLS: n.secure(), Token: n.ownToken(), MaxConnections: connections, Dev: cfg.Dev, Logger: n.opts.Logger,
+		Addr: cfg.Admin, AddrTLS: cfg.AdminTLS, TLS: n.tlsConfig(), Token: n.ownToken(), MaxConnections: connections,
+		Dev: cfg.Dev, Logger: n.opts.Logger,
 		Node: n.view, Users: n.users, Members: &members{node: n}, Leadership: &leadership{node: n}, Service: n.service,
 		Backups: backups{n.replica}, Process: n.opts.process, Metrics: n.scrape, Activity: n.server.Activity,
 		PeerActivity: n.replica.AskActivity, Resources: n.resources,

@@ -10,11 +10,12 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 )
 
-// lagAlarm is from which lag on a node isn't ready [3.5].
+// lagAlarm is the apply lag above which a node raises an alarm. It matches the lag at which the replica reports
+// that it is not ready [3.5].
 const lagAlarm = 2 * time.Second
 
-// showRoom is the room as admin shows it.
-func showRoom(r replica.RoomStatus) admin.Room {
+// showCapacity converts the replica's disk and memory status to its form in the admin API.
+func showCapacity(r replica.RoomStatus) admin.Room {
 	return admin.Room{
 		Cluster: r.Cluster.Room.String(), Disks: r.Cluster.Disk.String(), Memory: r.Cluster.Memory.String(),
 		MemoryUsed: r.Cluster.Used, MemoryBudget: r.Cluster.Budget,
@@ -23,29 +24,29 @@ func showRoom(r replica.RoomStatus) admin.Room {
 	}
 }
 
-// alarms are what an operator has to see to.
+// alarms returns a sentence for each condition that needs an operator's attention.
 func alarms(r replica.RoomStatus, lag time.Duration, scrub replica.ScrubStatus) (list []string) {
-	say := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
+	add := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
 	const effect = "; senders get no credit"
 	const refused = "; sends are refused until messages are consumed, purged or deleted, or capacity is added"
 	switch {
 	case r.Waiting:
-		say("this node's disk is full, and it has stopped writing: free some space or enlarge the disk")
+		add("this node's disk is full, and it has stopped writing: free some space or enlarge the disk")
 	case r.Disk == command.RoomFull:
-		say("this node's disk is nearly full (%d bytes free, after releasing the reserve of %d): "+
+		add("this node's disk is nearly full (%d bytes free, after releasing the reserve of %d): "+
 			"free some space or enlarge the disk", r.Free, r.Reserve)
 	case r.Disk == command.RoomLow:
-		say("this node's disk is low on space (%d bytes free)", r.Free)
+		add("this node's disk is low on space (%d bytes free)", r.Free)
 	}
 	switch r.Cluster.Disk {
 	case command.RoomFull:
-		say("a majority of the nodes are out of disk space" + refused)
+		add("a majority of the nodes are out of disk space" + refused)
 	case command.RoomLow:
-		say("a majority of the nodes are low on disk space" + effect)
+		add("a majority of the nodes are low on disk space" + effect)
 	case command.RoomOK:
 	}
 	used := func(what string) {
-		say("the cluster's state uses %d bytes of memory, of the %d that the smallest node allows%s",
+		add("the cluster's state uses %d bytes of memory, of the %d that the smallest node allows%s",
 			r.Cluster.Used, r.Cluster.Budget, what)
 	}
 	switch r.Cluster.Memory {
@@ -56,10 +57,10 @@ func alarms(r replica.RoomStatus, lag time.Duration, scrub replica.ScrubStatus) 
 	case command.RoomOK:
 	}
 	if lag > lagAlarm {
-		say("this node is %s behind the cluster", lag.Round(time.Millisecond))
+		add("this node is %s behind the cluster", lag.Round(time.Millisecond))
 	}
 	if scrub.Damage != "" {
-		say("this node's data is corrupt: %s; in a cluster it repairs itself once the other nodes can do without "+
+		add("this node's data is corrupt: %s; in a cluster it repairs itself once the other nodes can do without "+
 			"it; a single node needs a backup (oncemq fsck shows what is lost)", scrub.Damage)
 	}
 	return list

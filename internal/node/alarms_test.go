@@ -10,8 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 )
 
-// Each trouble has its alarm, and no trouble has none.
-func TestAlarms(t *testing.T) {
+func TestEachProblemRaisesItsOwnAlarm(t *testing.T) {
 	for _, tt := range []struct {
 		room replica.RoomStatus
 		lag  time.Duration

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// backups is the replica as package admin wants it for backups.
+// backups adapts the replica to admin.Backups.
 type backups struct{ replica *replica.Replica }
 
 // Backup implements admin.Backups.
@@ -20,19 +20,19 @@ func (b backups) Backup(ctx context.Context, stale bool) (admin.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &cut{c, time.Now()}, nil
+	return &pendingBackup{c, time.Now()}, nil
 }
 
-// cut is a checkpoint that is to be written.
-type cut struct {
+// pendingBackup is a checkpoint that has yet to be written as a backup.
+type pendingBackup struct {
 	checkpoint *datadir.Checkpoint
 	made       time.Time
 }
 
 // WriteTo implements admin.Backup.
-func (c *cut) WriteTo(ctx context.Context, w io.Writer, rate int64) error {
+func (c *pendingBackup) WriteTo(ctx context.Context, w io.Writer, rate int64) error {
 	return backup.Write(ctx, w, &c.checkpoint.Manifest, c.checkpoint, c.made, rate)
 }
 
 // Close implements admin.Backup.
-func (c *cut) Close() error { return c.checkpoint.Remove() }
+func (c *pendingBackup) Close() error { return c.checkpoint.Remove() }

@@ -23,7 +23,7 @@ import (
 
 const alicePassword = "correct horse battery staple"
 
-// serveAll opens nodes that know each other; their directories are in dir, by id.
+// serveAll starts a cluster. Each node's directory is dir/ID.
 func serveAll(t *testing.T, dir string, ids ...uint64) (nodes []*running, urls string) {
 	t.Helper()
 	addrs, err := localcluster.FreeAddrs(len(ids))
@@ -45,7 +45,7 @@ func serveAll(t *testing.T, dir string, ids ...uint64) (nodes []*running, urls s
 	return nodes, strings.Join(all, ",")
 }
 
-// backupOf is a whole backup that a node's admin API makes.
+// backupOf downloads and verifies a backup through the node's admin API.
 func (r *running) backupOf(t *testing.T) []byte {
 	t.Helper()
 	stream, err := r.api().OpenBackup(t.Context(), 0, false)
@@ -60,7 +60,7 @@ func (r *running) backupOf(t *testing.T) []byte {
 	return b.Bytes()
 }
 
-// restoreAll restores a backup for nodes of one cluster.
+// restoreAll restores a backup for each node of a new cluster.
 func restoreAll(t *testing.T, b []byte, dir string, ids ...uint64) {
 	t.Helper()
 	for _, id := range ids {
@@ -71,7 +71,7 @@ func restoreAll(t *testing.T, b []byte, dir string, ids ...uint64) {
 	}
 }
 
-// alice is a client with a session.
+// alice connects as the user alice and opens a session.
 func alice(t *testing.T, urls string) (*oncemq.Client, *oncemq.Session) {
 	t.Helper()
 	cfg := login("alice", alicePassword)
@@ -105,7 +105,8 @@ func sendTexts(t *testing.T, s *oncemq.Session, queue string, texts ...string) {
 	}
 }
 
-// wantTexts takes what a queue has and wants exactly these messages, of which the first redelivered ones may have been seen.
+// wantTexts consumes the given messages from a queue, in order. The first redelivered of them must be marked as
+// redelivered, and the rest must not.
 func wantTexts(t *testing.T, s *oncemq.Session, queue string, redelivered int, want ...string) {
 	t.Helper()
 	in, err := s.NewReceiver(t.Context(), queue, nil)
@@ -118,7 +119,7 @@ func wantTexts(t *testing.T, s *oncemq.Session, queue string, redelivered int, w
 		d, err := in.Receive(ctx)
 		cancel()
 		if err != nil {
-			t.Fatalf("behind %q: %v", got, err)
+			t.Fatalf("after %q: %v", got, err)
 		}
 		if d.Redelivered() != (len(got) < redelivered) {
 			t.Errorf("%s: redelivered %v", fmt.Sprint(d.Message.Value), d.Redelivered())
@@ -136,8 +137,9 @@ func wantTexts(t *testing.T, s *oncemq.Session, queue string, redelivered int, w
 	}
 }
 
-// TestBackupMovesHouse: three nodes, under load of a kind, are backed up, restored as one node of another name, and that as three again. Messages
-// and users are there, what consumers had comes again, later things are not there, and transactions of the old history are Expired.
+// A busy three-node cluster is backed up and restored as a single node with another ID, which is in turn
+// restored as three nodes. Messages and users survive, and unsettled messages are redelivered. Changes after
+// the backup are absent, and transactions of the old timeline report Expired.
 func TestBackupMovesHouse(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	old, urls := serveAll(t, filepath.Join(dir, "old"), 1, 2, 3)
@@ -149,7 +151,7 @@ func TestBackupMovesHouse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // held, and not settled; credit holds the others
+	for range 2 { // two are received and left unsettled; the other two are prefetched
 		if _, err := in.Receive(ctx); err != nil {
 			t.Fatal(err)
 		}
@@ -173,7 +175,7 @@ func TestBackupMovesHouse(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := old[2].backupOf(t)
-	if err := open.Commit(ctx); err != nil { // behind the cut
+	if err := open.Commit(ctx); err != nil { // commits after the backup
 		t.Fatal(err)
 	}
 	sendTexts(t, s, "orders", "later")
@@ -183,16 +185,17 @@ func TestBackupMovesHouse(t *testing.T) {
 
 	restoreAll(t, first, filepath.Join(dir, "alone"), 9)
 	alone, urls := serveAll(t, filepath.Join(dir, "alone"), 9)
-	if _, err := use(t, urls, login("alice", "guess")); !errors.Is(err, oncemq.ErrCredentials) {
+	if _, err := sendAndReceive(t, urls, login("alice", "guess")); !errors.Is(err, oncemq.ErrCredentials) {
 		t.Errorf("a wrong password: %v", err)
 	}
 	c, s := alice(t, urls)
 	for _, tx := range []*oncemq.Tx{committed, open} {
 		if _, err := c.Outcome(ctx, tx.ID()); !errors.Is(err, oncemq.ErrExpired) {
-			t.Errorf("a transaction of the old history: %v", err)
+			t.Errorf("a transaction of the old timeline: %v", err)
 		}
 	}
-	// All four had been handed out: the home that knew what it had written is lost (C8).
+	// All four had been dispatched to the consumer. Only its node knew which of them it had written to the
+	// socket, so all count as redelivered (C8).
 	wantTexts(t, s, "orders", 4, "a", "b", "c", "d")
 	wantTexts(t, s, "done", 0, "x")
 	sendTexts(t, s, "orders", "e", "f")
@@ -207,8 +210,8 @@ func TestBackupMovesHouse(t *testing.T) {
 	wantTexts(t, s, "orders", 0, "g")
 }
 
-// TestRestoredApart: a directory that is restored once more, while the others have gone on, never takes its old place; nor do nodes of
-// different backups make one cluster.
+// A directory that is restored again after the other nodes have moved on cannot take its old place. Nor can a
+// node from a different backup join them.
 func TestRestoredApart(t *testing.T) {
 	dir := t.TempDir()
 	source, _ := serveAll(t, filepath.Join(dir, "source"), 1)
@@ -250,6 +253,6 @@ func TestRestoredApart(t *testing.T) {
 	n.stopAndCheck(t)
 	wantApart(restore(first, 3, "again"))
 	wantApart(restore(second, 3, "other"))
-	n = open(t, three) // the right one is taken
+	n = open(t, three) // the original directory is still accepted
 	n.waitReady(t)
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// tap counts the frames and bytes of a connection, both ways together.
+// tap counts the frames and bytes of a connection in both directions.
 type tap struct {
 	net.Conn
-	in, out       []byte // a frame that isn't whole
+	in, out       []byte // the incomplete frame in each direction
 	frames, bytes atomic.Int64
 }
 
@@ -50,7 +50,9 @@ func (c *tap) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// What an operation on 1 KB costs the Go client and a lone node together. One at a time is the dearest: nothing is shared. Allocations have 15 % to spare, for what the node does by the clock.
+// This test limits the allocations, frames and bytes that an operation on a 1 KB message costs the Go client
+// and a single node together. Operations run one at a time, which is the worst case because nothing is batched.
+// The allocation budgets have a margin of 15% for the node's timers.
 func TestBudget(t *testing.T) {
 	const times = 1000
 	n := open(t, config.Serve{Node: 1, Data: t.TempDir(), PeerListen: "127.0.0.1:0", Peers: map[uint64]string{1: "127.0.0.1:0"}})

@@ -10,17 +10,19 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// CertifyOptions are a certificate that others have signed for a node.
+// CertifyOptions name a peer certificate that an external CA has signed.
 type CertifyOptions struct {
 	// Data is the node's directory. The node may be running.
 	Data string
-	// Cert and Key are PEM files; Key is empty where the certificate is for the key that the node has.
+	// Cert and Key are PEM files. Key is empty if the certificate is for the key that the node already has.
 	Cert, Key string
 }
 
-// Certify checks a certificate for other nodes, and puts it into the node's directory; a running node takes it within seconds. It says whose
-// it is and when it ends. Errors: config.ErrUsage where the directory is no node's of a cluster; certs.ErrFiles, certs.ErrIdentity
-// where the certificate isn't this node's, and nothing was changed.
+// Certify validates a peer certificate and installs it in the node's directory. A running node picks it up
+// within seconds. Certify returns the certificate's identity and expiry time.
+//
+// The error wraps config.ErrUsage if the directory does not belong to a cluster member. It wraps certs.ErrFiles
+// or certs.ErrIdentity if the certificate is not this node's; nothing has changed in that case.
 func Certify(opts CertifyOptions) (id certs.Identity, expires time.Time, err error) {
 	owner, err := stored.Whose(opts.Data)
 	if err != nil {

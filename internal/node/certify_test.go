@@ -15,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 )
 
-// certifyWith signs a node's request and puts the certificate in.
+// certifyWith signs a node's request and installs the certificate.
 func certifyWith(t *testing.T, ca *certstest.Authority, data string) certs.Identity {
 	t.Helper()
 	id, expires, err := Certify(CertifyOptions{Data: data, Cert: ca.Sign("node", filepath.Join(data, pkiName, "node.csr"))})
@@ -25,8 +25,8 @@ func certifyWith(t *testing.T, ca *certstest.Authority, data string) certs.Ident
 	return id
 }
 
-// TestOwnCA: a cluster whose certificates its operator makes: the first node and one that joins, which asks with no certificate and
-// stays out until it has one.
+// With an external CA, neither the first node nor a joining node gets a certificate by itself. Each starts once
+// the operator has installed one.
 func TestOwnCA(t *testing.T) {
 	ca := certstest.New(t)
 	data := filepath.Join(t.TempDir(), "n1")
@@ -40,7 +40,7 @@ func TestOwnCA(t *testing.T) {
 			t.Fatalf("%s: %v", file, err)
 		}
 		if _, err := os.Stat(data); !errors.Is(err, fs.ErrNotExist) {
-			t.Fatalf("%s: something was made: %v", file, err)
+			t.Fatalf("%s: the directory was created: %v", file, err)
 		}
 	}
 	if err := init(ca.File); err != nil || made.Uncertified != (certs.Identity{Cluster: made.Cluster, Node: 1}).String() || made.Password == "" {
@@ -55,28 +55,28 @@ func TestOwnCA(t *testing.T) {
 		t.Fatalf("it starts without a certificate: %v, %v", n, err)
 	}
 	certifyWith(t, ca, data)
-	f := &first{made: made, peer: addrs[0], running: openAs(t, cfg)}
+	f := &firstNode{made: made, peer: addrs[0], running: openAs(t, cfg)}
 	f.waitReady(t)
 
 	token := f.token(t)
 	if token.Authority != made.Authority {
-		t.Errorf("the token is of authority %x, the cluster's is %x", token.Authority, made.Authority)
+		t.Errorf("the token is of CA %x, the cluster's is %x", token.Authority, made.Authority)
 	}
 	second := filepath.Join(t.TempDir(), "n2")
 	join := func(file string) (Joined, error) {
 		return Join(t.Context(), JoinOptions{Token: token, Data: second, Peer: addrs[1], OwnCA: file, Logger: quiet})
 	}
 	if _, err := join(certstest.New(t).File); !errors.Is(err, config.ErrUsage) || !strings.Contains(err.Error(), "--own-ca") {
-		t.Fatalf("authorities without the token's: %v", err)
+		t.Fatalf("a CA file without the token's CA: %v", err)
 	}
 	joined, err := join(ca.File)
 	if err != nil || joined.Node != 2 || !joined.Unsigned {
 		t.Fatalf("%+v, %v", joined, err)
 	}
 	if _, err := os.Stat(filepath.Join(second, pkiName, "ca.key")); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a key of an authority: %v", err)
+		t.Errorf("the node has a CA key: %v", err)
 	}
-	// The first node's request, signed, isn't the second's.
+	// A certificate for the first node's request must not be accepted by the second node.
 	wrong := ca.Sign("wrong", filepath.Join(data, pkiName, "node.csr"))
 	if _, _, err := Certify(CertifyOptions{Data: second, Cert: wrong}); !errors.Is(err, certs.ErrFiles) {
 		t.Errorf("another node's certificate: %v", err)

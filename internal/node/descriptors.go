@@ -1,21 +1,20 @@
 package node
 
-// The shares of the open files and sockets that the process may have: half is for
-// clients, an eighth for the admin port. The rest stays for the log, the state and the
-// peers, which must not fail for want of one: a failed write ends the node.
+// Clients may use half of the process's file descriptors, and admin connections an eighth. The rest is reserved
+// for the log, the state store and the peers, because a write that fails for lack of a descriptor would stop
+// the node.
 const (
 	clientShare = 2
 	adminShare  = 8
 )
 
-// The bounds where descriptors are plenty.
+// These limits apply however many descriptors there are.
 const (
 	maxClients = 10_000
 	maxAdmins  = 256
 )
 
-// connections is how many clients and how many callers of the admin port may be
-// connected at a time.
-func connections(descriptors int) (clients, admins int) {
+// connectionLimits returns the maximum numbers of concurrent client connections and admin connections.
+func connectionLimits(descriptors int) (clients, admins int) {
 	return max(1, min(maxClients, descriptors/clientShare)), max(1, min(maxAdmins, descriptors/adminShare))
 }

@@ -2,5 +2,5 @@
 
 package node
 
-// descriptors is how many files and sockets the process may have open: enough.
+// descriptors returns a large number, because this platform reports no limit on open files.
 func descriptors() int { return 1 << 20 }

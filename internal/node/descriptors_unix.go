@@ -4,8 +4,8 @@ package node
 
 import "syscall"
 
-// descriptors is how many files and sockets the process may have open; Go has raised
-// the soft limit to the hard one at its start.
+// descriptors returns how many files and sockets the process may have open. The Go runtime has already raised
+// the soft limit to the hard limit.
 func descriptors() int {
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
@@ -14,5 +14,5 @@ func descriptors() int {
 	return int(min(l.Cur, unlimited))
 }
 
-// unlimited stands for any large number.
+// unlimited replaces a limit that is unknown or larger.
 const unlimited = 1 << 20

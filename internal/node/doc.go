@@ -1,11 +1,11 @@
-// Package node assembles one node from a validated configuration: the replica, the
-// AMQP listener and the admin listener, started and stopped in the right order.
+// Package node assembles one node from a validated configuration. It starts and stops the replica, the client
+// listeners and the admin listener in the right order. It also sets up data directories: see Init, Join and
+// Force.
 //
-// Invariants: clients are accepted only once the replica has an epoch; on the way
-// down the answers of discharges in flight go out first, then clients are moved on,
-// then leadership, then the disk is flushed. When Run returns, nothing that it
-// started is left.
+// Clients are accepted only once the replica has an epoch. A shutdown first answers the commits and rollbacks
+// in flight, then redirects the clients, then transfers leadership, and finally flushes to disk. When Run
+// returns, every goroutine that it started has ended.
 //
-// Package cli calls it, and tests that want a whole node in process. It decides
-// nothing about messages: it imports the AMQP and storage packages only to wire them up.
+// Package cli uses this package, as do tests that need a whole node in their process. It makes no decisions
+// about messages: it imports the protocol and storage packages only to connect them.
 package node

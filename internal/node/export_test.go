@@ -17,8 +17,9 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// TestExportAndImport: what is exported and imported into another queue is what it was, byte for byte, more than a transaction of
-// it; the first queue keeps it, what a consumer has among it; and an import that broke off goes on.
+// Exported messages that are imported into another queue are unchanged, byte for byte, across several
+// transactions. The export includes held and delayed messages, and leaves the source queue as it was. An
+// interrupted import can be resumed.
 func TestExportAndImport(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	nodes, urls := serveAll(t, filepath.Join(dir, "n"), 1)
@@ -26,7 +27,7 @@ func TestExportAndImport(t *testing.T) {
 	nodes[0].want(t, http.StatusOK, http.MethodPut, "/api/v1/users/alice/access", `{"roles":["client"]}`)
 	api := nodes[0].api()
 	c, s := alice(t, urls)
-	const count = 2500 // and one that is still to be delivered; each 500th is left out
+	const count = 2500 // every 500th is skipped, and one delayed message is added
 	sender, err := s.NewSender(ctx, "from", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +107,7 @@ func TestExportAndImport(t *testing.T) {
 	if _, err := export.Export(ctx, api, admin.Browse{Queue: "to"}, &again); err != nil {
 		t.Fatal(err)
 	}
-	a, b := bare(t, lines.Bytes()), bare(t, again.Bytes())
+	a, b := withoutLocations(t, lines.Bytes()), withoutLocations(t, again.Bytes())
 	if len(a) != count-4 || !slices.Equal(a, b) {
 		t.Errorf("%d messages were exported, %d are there, or they differ", len(a), len(b))
 	}
@@ -119,8 +120,8 @@ func TestExportAndImport(t *testing.T) {
 	}
 }
 
-// bare are lines without what says where their messages were.
-func bare(t *testing.T, lines []byte) (all []string) {
+// withoutLocations returns the lines without the keys that depend on the queue in which a message was stored.
+func withoutLocations(t *testing.T, lines []byte) (all []string) {
 	t.Helper()
 	for d := json.NewDecoder(bytes.NewReader(lines)); d.More(); {
 		var m map[string]any

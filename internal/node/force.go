@@ -16,36 +16,37 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// forcingName is the file that says that a directory is being made that of a new cluster: which one, so that a second call
-// goes on where a first was broken off.
-const forcingName = "FORCING"
+// forceMarker is the file that marks an unfinished forced recovery. It holds the new cluster ID, the new
+// timeline and the node ID, so that a second call can resume an interrupted one.
+const forceMarker = "FORCING"
 
-// ForceOptions are what a forced recovery is asked to do.
+// ForceOptions are the arguments of Force.
 type ForceOptions struct {
-	// Data is the directory of the survivor, whose node isn't running.
+	// Data is the directory of the surviving node, which must not be running.
 	Data string
-	// Confirm is shown what would be kept and lost before anything is changed, and ends it all with an error. It isn't called
-	// where an earlier call was confirmed and broken off.
+	// Confirm is told what would be kept and lost, before anything changes. If it returns an error, Force
+	// stops. It is not called when Force resumes a recovery that was already confirmed.
 	Confirm func(f *offline.Forecast) error
 }
 
-// Forced is what a forced recovery made.
+// Forced describes the cluster that Force created.
 type Forced struct {
 	Node    uint64
 	Cluster [16]byte
 	History uint16
-	// Uncertified: the node shows certificates that others sign, and needs a new one, for this identity.
+	// Uncertified is set if an external CA signs the peer certificates. It is the identity for which the node
+	// needs a new certificate.
 	Uncertified string
 }
 
-// Force makes the directory of a survivor that of the only node of a new cluster, with a new history [8.7]. A crash at any point is
-// gone on from by a second call. Until then the node doesn't start.
+// Force turns a surviving node into the only member of a new cluster, with a new timeline [8.7]. After a crash
+// at any point, a second call resumes the work, and the node refuses to start until then.
 func Force(opts ForceOptions) (f Forced, err error) {
-	marker := filepath.Join(opts.Data, forcingName)
+	marker := filepath.Join(opts.Data, forceMarker)
 	text, err := os.ReadFile(marker)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		if text, err = forcing(opts, marker); err != nil {
+		if text, err = beginForce(opts, marker); err != nil {
 			return f, err
 		}
 	case err != nil:
@@ -75,8 +76,9 @@ func Force(opts ForceOptions) (f Forced, err error) {
 	return f, certs.SyncDir(opts.Data)
 }
 
-// forcing asks, and writes down what is going to be done.
-func forcing(opts ForceOptions, marker string) (text []byte, err error) {
+// beginForce asks for confirmation, chooses the new cluster's ID, and writes the marker file. It returns the
+// file's content.
+func beginForce(opts ForceOptions, marker string) (text []byte, err error) {
 	forecast, err := offline.Foresee(nil, opts.Data)
 	if err != nil {
 		return nil, err
@@ -90,7 +92,8 @@ func forcing(opts ForceOptions, marker string) (text []byte, err error) {
 	return text, certs.WriteFile(marker, text)
 }
 
-// certify gives the node a certificate of the new cluster, where it has the key of the former one's authority.
+// certify issues the node a certificate for the new cluster if it has the old CA's key. Otherwise it writes a
+// signing request.
 func (f *Forced) certify(pki certs.Directory) error {
 	if !pki.Exists() {
 		return nil
@@ -107,36 +110,37 @@ func (f *Forced) certify(pki certs.Directory) error {
 	return pki.Found(id, time.Now())
 }
 
-// ForecastText says what would be kept and what may be lost, for people.
+// ForecastText tells the operator what a forced recovery would keep and what it may lose.
 func ForecastText(dir string, f *offline.Forecast) string {
 	var b strings.Builder
-	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	say("%s is the directory of node %d of cluster %x, timeline %d, bootstrapped with the nodes %v.",
+	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	line("%s is the directory of node %d of cluster %x, timeline %d, bootstrapped with the nodes %v.",
 		dir, f.Node, f.Cluster, f.History, f.Voters)
-	say("")
-	say("A new cluster of this node alone would begin with everything up to entry %d (term %d):", f.Last, f.Term)
-	say("%d queues, %d messages, %d users, as of the last state on disk.", f.Queues, f.Messages, f.Users)
-	say("")
-	say("What may be lost:")
+	line("")
+	line("A new cluster of this node alone would begin with everything up to entry %d (term %d):", f.Last, f.Term)
+	line("%d queues, %d messages, %d users, as of the last state on disk.", f.Queues, f.Messages, f.Users)
+	line("")
+	line("What may be lost:")
 	if f.Commit < f.Last {
-		say("- The last entry that this node knows to be committed is %d. It also has entries up to %d, "+
+		line("- The last entry that this node knows to be committed is %d. It also has entries up to %d, "+
 			"which may never have been acknowledged but will now take effect.", f.Commit, f.Last)
 	}
-	say("- The other nodes may have committed and acknowledged entries above %d. This node doesn't have them, "+
+	line("- The other nodes may have committed and acknowledged entries above %d. This node doesn't have them, "+
 		"so they are lost.", f.Last)
-	say("  If several nodes survive, use only the one whose last entry has the highest term, " +
+	line("  If several nodes survive, use only the one whose last entry has the highest term, " +
 		"and then the highest index.")
 	if f.LogLast > f.Last {
-		say("- The log is corrupt: it continues up to entry %d, but an earlier part can't be read, "+
+		line("- The log is corrupt: it continues up to entry %d, but an earlier part can't be read, "+
 			"so everything after that part is lost.", f.LogLast)
 	}
 	if f.TailLost {
-		say("- The log is corrupt: its end had been synced but can't be read, so it is lost.")
+		line("- The log is corrupt: its end had been synced but can't be read, so it is lost.")
 	}
 	for i := range f.Damage {
-		say("- Corrupt: %s: %s", f.Damage[i].Path, f.Damage[i].What)
+		line("- Corrupt: %s: %s", f.Damage[i].Path, f.Damage[i].What)
 	}
-	say("- The %d sessions end. Asking for the outcome of their transactions returns Expired.", f.Sessions)
-	say("- The other nodes of the old cluster can't come back: they are refused. Empty their directories, and let them join the new one.")
+	line("- The %d sessions end. Asking for the outcome of their transactions returns Expired.", f.Sessions)
+	line("- The other nodes of the old cluster cannot rejoin: they are refused. " +
+		"Empty their directories, and let them join the new one.")
 	return b.String()
 }

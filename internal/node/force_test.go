@@ -18,8 +18,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// leftAlone is the directory of a node of a cluster with certificates, which was stopped, with a queue in it.
-func leftAlone(t *testing.T) (data string, was stored.Owner) {
+// survivor returns the directory of a stopped node that has peer certificates and one queue.
+func survivor(t *testing.T) (data string, was stored.Owner) {
 	t.Helper()
 	f := startFirst(t)
 	if err := f.api().Call(t.Context(), http.MethodPut, "/api/v1/queues/kept", nil, nil); err != nil {
@@ -34,7 +34,7 @@ func leftAlone(t *testing.T) (data string, was stored.Owner) {
 	return data, was
 }
 
-// copyOf is a copy of a directory, so that one test needs one cluster.
+// copyOf copies a directory, so that several cases can share one cluster's set-up.
 func copyOf(t *testing.T, data string) string {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), "copy")
@@ -46,12 +46,13 @@ func copyOf(t *testing.T, data string) string {
 
 func agree(*offline.Forecast) error { return nil }
 
-// wantAlone starts the node of a forced recovery and sees that it has what it had, in a new history of another cluster.
-func wantAlone(t *testing.T, data string, f Forced, was stored.Owner) {
+// wantRecovered starts a node after a forced recovery. The node must have kept its queue, and must have a new
+// cluster ID and timeline.
+func wantRecovered(t *testing.T, data string, f Forced, was stored.Owner) {
 	t.Helper()
 	now, err := stored.Whose(data)
 	if err != nil || now.Cluster != f.Cluster || now.Cluster == was.Cluster || now.History != was.History+1 || f.History != now.History || f.Node != uint64(was.Node) {
-		t.Fatalf("%+v became %+v, said was %+v; %v", was, now, f, err)
+		t.Fatalf("%+v became %+v, Force reported %+v; %v", was, now, f, err)
 	}
 	addrs, err := localcluster.FreeAddrs(1)
 	if err != nil {
@@ -62,16 +63,16 @@ func wantAlone(t *testing.T, data string, f Forced, was stored.Owner) {
 	if err := n.api().Call(t.Context(), http.MethodGet, "/api/v1/queues/kept", nil, nil); err != nil {
 		t.Error(err)
 	}
-	if n.links.id != (certs.Identity{Cluster: f.Cluster, Node: f.Node}) || n.links.peers == nil {
-		t.Errorf("it shows itself as %s", n.links.id)
+	if n.peerTLS.id != (certs.Identity{Cluster: f.Cluster, Node: f.Node}) || n.peerTLS.peers == nil {
+		t.Errorf("its certificate is for %s", n.peerTLS.id)
 	}
 	n.stopAndCheck(t)
 }
 
-// TestForce [8.7]: nothing happens before it is confirmed; then the node is that of another cluster, with a certificate of it; and a
-// second call says that there is nothing left to go on with by making yet another cluster.
-func TestForce(t *testing.T) {
-	data, was := leftAlone(t)
+// Force changes nothing until it is confirmed. It then makes the node the only member of a new cluster, with a
+// certificate for that cluster. It refuses an empty directory [8.7].
+func TestForceCreatesANewClusterOnlyAfterConfirmation(t *testing.T) {
+	data, was := survivor(t)
 	errNo := errors.New("not today")
 	asked := 0
 	_, err := Force(ForceOptions{Data: data, Confirm: func(f *offline.Forecast) error {
@@ -86,23 +87,23 @@ func TestForce(t *testing.T) {
 	if now, e := stored.Whose(data); !errors.Is(err, errNo) || asked != 1 || e != nil || now != was {
 		t.Fatalf("not confirmed: %v, asked %d times, %+v, %v", err, asked, now, e)
 	}
-	if there, err := exists(filepath.Join(data, forcingName)); err != nil || there {
-		t.Fatalf("not confirmed, and begun: %v", err)
+	if there, err := exists(filepath.Join(data, forceMarker)); err != nil || there {
+		t.Fatalf("the marker was written without confirmation: %v", err)
 	}
 	f, err := Force(ForceOptions{Data: data, Confirm: agree})
 	if err != nil || f.Uncertified != "" {
 		t.Fatalf("%+v, %v", f, err)
 	}
-	wantAlone(t, data, f, was)
+	wantRecovered(t, data, f, was)
 	if _, err := Force(ForceOptions{Data: t.TempDir(), Confirm: agree}); !errors.Is(err, datadir.ErrNothing) {
 		t.Errorf("an empty directory: %v", err)
 	}
 }
 
-// TestForceGoesOn: broken off behind any of its steps, a second call asks nobody and ends with the same cluster, and until then the node
-// doesn't start.
-func TestForceGoesOn(t *testing.T) {
-	data, was := leftAlone(t)
+// After an interruption at any step, the node refuses to start. A second call needs no confirmation, and
+// creates the cluster that the first had chosen.
+func TestInterruptedForceIsResumed(t *testing.T) {
+	data, was := survivor(t)
 	text := []byte(fmt.Sprintf("%032x %d %d\n", 0xabc, was.History+1, was.Node))
 	cluster := [16]byte{14: 0xa, 15: 0xbc}
 	for name, broken := range map[string]func(data string) error{
@@ -112,12 +113,12 @@ func TestForceGoesOn(t *testing.T) {
 		},
 		"certified": func(data string) error {
 			_, err := Force(ForceOptions{Data: data, Confirm: agree})
-			return errors.Join(err, certs.WriteFile(filepath.Join(data, forcingName), text))
+			return errors.Join(err, certs.WriteFile(filepath.Join(data, forceMarker), text))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			data := copyOf(t, data)
-			if err := errors.Join(certs.WriteFile(filepath.Join(data, forcingName), text), broken(data)); err != nil {
+			if err := errors.Join(certs.WriteFile(filepath.Join(data, forceMarker), text), broken(data)); err != nil {
 				t.Fatal(err)
 			}
 			if _, _, err := resolve(&config.Serve{Data: data, PeerListen: config.DefaultPeerListen}); !errors.Is(err, ErrHalfMade) || !strings.Contains(err.Error(), "--force-new-cluster") {
@@ -130,28 +131,28 @@ func TestForceGoesOn(t *testing.T) {
 			if err != nil || f.Cluster != cluster {
 				t.Fatalf("%+v, %v", f, err)
 			}
-			if there, err := exists(filepath.Join(data, forcingName)); err != nil || there {
-				t.Errorf("%s is still there, %v", forcingName, err)
+			if there, err := exists(filepath.Join(data, forceMarker)); err != nil || there {
+				t.Errorf("%s is still there, %v", forceMarker, err)
 			}
-			wantAlone(t, data, f, was)
+			wantRecovered(t, data, f, was)
 		})
 	}
 	for _, bad := range []string{"", "abc 1 1\n", "abcd 1 1\n", strings.Repeat("z", 32) + " 1 1\n", strings.Repeat("0", 32) + " one 1\n"} {
 		data := copyOf(t, data)
-		if err := certs.WriteFile(filepath.Join(data, forcingName), []byte(bad)); err != nil {
+		if err := certs.WriteFile(filepath.Join(data, forceMarker), []byte(bad)); err != nil {
 			t.Fatal(err)
 		}
 		_, err := Force(ForceOptions{Data: data, Confirm: agree})
 		if now, e := stored.Whose(data); !errors.Is(err, storage.ErrCorrupt) ||
-			!strings.Contains(err.Error(), forcingName) || e != nil || now != was {
+			!strings.Contains(err.Error(), forceMarker) || e != nil || now != was {
 			t.Errorf("%q: %v, %+v, %v", bad, err, now, e)
 		}
 	}
 }
 
-// TestForceUncertified: where others sign, the node says for which name it needs a certificate, and makes the request.
-func TestForceUncertified(t *testing.T) {
-	data, _ := leftAlone(t)
+// With an external CA, Force reports the identity that needs a certificate, and writes the signing request.
+func TestForceWithAnExternalCAWritesASigningRequest(t *testing.T) {
+	data, _ := survivor(t)
 	if err := os.Remove(filepath.Join(data, pkiName, "ca.key")); err != nil {
 		t.Fatal(err)
 	}

@@ -12,35 +12,41 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// Names in a data directory.
+// These are entries of a data directory.
 const (
-	pkiName      = "pki"      // certificates and keys for other nodes
-	joiningName  = "JOINING"  // of a node that joins and has no stamp yet
-	foundingName = "FOUNDING" // of a cluster whose first user nobody has seen the password of yet
+	pkiName    = "pki"      // peer certificates and keys
+	joinMarker = "JOINING"  // marks an unfinished Join
+	initMarker = "FOUNDING" // marks an unfinished Init, whose password may not have been shown
 )
 
-// ErrHalfMade refuses a data directory that was begun by "cluster init" or "cluster join", and not brought to its end.
+// ErrIncomplete refuses a data directory in which "cluster init", "cluster join" or a forced recovery was
+// interrupted.
 var ErrHalfMade = errors.New("oncemq: the data directory isn't complete")
 
-// resolve completes a configuration with what the data directory says of the node: its id, and whether other nodes are spoken to
-// with TLS. It refuses a directory that is half made.
+// resolve completes cfg from the data directory: it fills in the node ID, and makes a node without peers or
+// certificates a single node. secure reports whether peer connections use TLS. It refuses an incomplete
+// directory.
 func resolve(cfg *config.Serve) (pki certs.Directory, secure bool, err error) {
 	owner, err := stored.WhoseToStart(cfg.Data)
 	if err != nil {
 		return "", false, err
 	}
-	for _, half := range []struct{ name, command string }{{joiningName, "cluster join"}, {foundingName, "cluster init"}, {forcingName, "recover --force-new-cluster"}} {
-		if half.name == joiningName && owner.Node != 0 {
-			continue // the join was done but for its last step
+	for _, marker := range []struct{ name, command string }{
+		{joinMarker, "cluster join"},
+		{initMarker, "cluster init"},
+		{forceMarker, "recover --force-new-cluster"},
+	} {
+		if marker.name == joinMarker && owner.Node != 0 {
+			continue // the join finished, except for removing its marker
 		}
-		found, err := exists(filepath.Join(cfg.Data, half.name))
+		found, err := exists(filepath.Join(cfg.Data, marker.name))
 		if err != nil {
 			return "", false, err
 		}
 		if found {
 			return "", false, fmt.Errorf(
 				`%w: "oncemq %s" was started in %s and did not finish; run it again with the same --data`, ErrHalfMade,
-				half.command, cfg.Data)
+				marker.command, cfg.Data)
 		}
 	}
 	if cfg.Node == 0 {
@@ -63,7 +69,7 @@ func resolve(cfg *config.Serve) (pki certs.Directory, secure bool, err error) {
 	return pki, secure, nil
 }
 
-// exists says whether there is a file.
+// exists reports whether a file exists.
 func exists(path string) (bool, error) {
 	_, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {

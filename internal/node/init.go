@@ -21,41 +21,46 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// InitOptions are what a cluster is made from.
+// InitOptions are the arguments of Init.
 type InitOptions struct {
-	// Data is the first node's directory: empty, or that of a lone node, which keeps what it has.
+	// Data is the first node's directory. It is empty, or belongs to a single node, which keeps its data.
 	Data string
-	// User is the first user's name, who gets a password; a lone node that has users keeps them instead.
+	// User is the name of the first user, who gets a generated password. It is ignored if the directory already
+	// has users.
 	User string
-	// OwnCA is a PEM file of authorities that sign the nodes' certificates; empty: the cluster gets one of its own.
+	// OwnCA is a PEM file with the external CAs that sign peer certificates. If it is empty, Init creates a CA.
 	OwnCA string
-	// Show tells people what was made, once: Init counts it as done only when Show has returned nil.
+	// Show reports the result to the operator. Init counts as finished only after Show has returned nil.
 	Show   func(Founded) error
 	Logger *slog.Logger
 }
 
-// Founded is what Init made.
+// Bootstrapped describes the cluster that Init created.
 type Founded struct {
 	Node    uint64
 	Cluster [16]byte
-	// User is the first user and Password the generated one, which is nowhere else; User is empty where there were users before.
+	// User is the first user, and Password its generated password, which is not stored anywhere. Both are empty
+	// if the directory already had users.
 	User     string
 	Password auth.Password
-	// Authority is the fingerprint of the cluster's own, or of the first of InitOptions.OwnCA.
+	// Authority is the fingerprint of the cluster's own CA, or of the first CA in InitOptions.OwnCA.
 	Authority [32]byte
-	// Uncertified: the node needs a certificate for this identity, which others sign, before it can start.
+	// Uncertified is set if an external CA signs the peer certificates. It is the identity for which the node
+	// needs a certificate before it can start.
 	Uncertified string
 }
 
-// readyTimeout bounds the start of the first node, requestTimeout what is asked of it.
+// readyTimeout limits the start of the first node, and requestTimeout the creation of the first user.
 const (
 	readyTimeout   = time.Minute
 	requestTimeout = 30 * time.Second
 )
 
-// Init makes a cluster of one node: its id, its authority and certificate, its first user. A crash at any point is gone on from by a
-// second call; the user gets a new password then, since nobody may have seen the former one. Errors: config.ErrUsage where the
-// directory belongs to a cluster of several nodes, or Init was here.
+// Init creates a cluster of one node, with a cluster ID, a CA, a peer certificate and a first user.
+//
+// After a crash at any point, a second call resumes the work. It generates a new password, because the operator
+// may not have seen the first. The error wraps config.ErrUsage if the directory already has peer certificates,
+// or is joining another cluster.
 func Init(ctx context.Context, opts InitOptions) error {
 	name, err := auth.Name(opts.User)
 	if err != nil {
@@ -73,12 +78,12 @@ func Init(ctx context.Context, opts InitOptions) error {
 		return err
 	}
 	pki := certs.Directory(filepath.Join(opts.Data, pkiName))
-	marker, err := founding(opts.Data, pki, owner)
+	marker, err := beginInit(opts.Data, pki, owner)
 	if err != nil {
 		return err
 	}
 	f := Founded{Node: max(uint64(owner.Node), 1), User: opts.User}
-	if err := f.alone(ctx, &opts, marker); err != nil {
+	if err := f.bootstrap(ctx, &opts, marker); err != nil {
 		return err
 	}
 	if owner, err = stored.Whose(opts.Data); err != nil {
@@ -97,7 +102,8 @@ func Init(ctx context.Context, opts InitOptions) error {
 	return certs.SyncDir(opts.Data)
 }
 
-// certify makes the first node's certificate and its authority; where others sign, a request for one.
+// certify creates the cluster's CA and the first node's certificate. With an external CA, it writes a signing
+// request instead.
 func (f *Founded) certify(pki certs.Directory, own *certs.Authorities) error {
 	id := certs.Identity{Cluster: f.Cluster, Node: f.Node}
 	if own != nil {
@@ -114,14 +120,15 @@ func (f *Founded) certify(pki certs.Directory, own *certs.Authorities) error {
 	return err
 }
 
-// founding writes the file that tells a directory whose cluster is being made, or refuses the directory.
-func founding(data string, pki certs.Directory, owner stored.Owner) (marker string, err error) {
-	marker = filepath.Join(data, foundingName)
-	again, err := exists(marker)
-	if err != nil || again {
+// beginInit writes the marker of an unfinished Init, unless an earlier call has done so. It refuses a directory
+// that belongs to a cluster or is joining one.
+func beginInit(data string, pki certs.Directory, owner stored.Owner) (marker string, err error) {
+	marker = filepath.Join(data, initMarker)
+	resumed, err := exists(marker)
+	if err != nil || resumed {
 		return marker, err
 	}
-	joins, err := exists(filepath.Join(data, joiningName))
+	joins, err := exists(filepath.Join(data, joinMarker))
 	switch {
 	case err != nil:
 		return "", err
@@ -137,20 +144,21 @@ func founding(data string, pki certs.Directory, owner stored.Owner) (marker stri
 	}
 	kind := "new\n"
 	if owner.Cluster != [16]byte{} || owner.History > 0 {
-		kind = "grown\n" // from a lone node or a backup, which may have users
+		kind = "grown\n" // an existing single node or a restored backup, which may have users
 	}
 	return marker, certs.WriteFile(marker, []byte(kind))
 }
 
-// alone runs the first node for itself, without clients, founds the cluster in it, and puts the user in.
-func (f *Founded) alone(ctx context.Context, opts *InitOptions, marker string) error {
+// bootstrap runs the first node without listeners for just long enough to start the cluster's log and create
+// the first user.
+func (f *Founded) bootstrap(ctx context.Context, opts *InitOptions, marker string) error {
 	kind, err := os.ReadFile(marker)
 	if err != nil {
 		return err
 	}
 	r, err := replica.Open(replica.Options{
 		Node: command.NodeID(f.Node), Peers: map[command.NodeID]string{command.NodeID(f.Node): config.DefaultPeerListen},
-		Dir: opts.Data, Mailbox: nobody{}, Logger: opts.Logger,
+		Dir: opts.Data, Mailbox: noClients{}, Logger: opts.Logger,
 	})
 	if err != nil {
 		return err
@@ -159,7 +167,8 @@ func (f *Founded) alone(ctx context.Context, opts *InitOptions, marker string) e
 	go func() { ended <- r.Run(context.WithoutCancel(ctx)) }()
 	err = awaitReady(ctx, r, ended)
 	if err == nil {
-		err = f.putUser(ctx, &users{replica: r, logger: opts.Logger, making: make(chan struct{}, 1)}, strings.HasPrefix(string(kind), "grown"))
+		err = f.putUser(ctx, &users{replica: r, logger: opts.Logger, deriving: make(chan struct{}, 1)},
+			strings.HasPrefix(string(kind), "grown"))
 	}
 	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
@@ -167,7 +176,7 @@ func (f *Founded) alone(ctx context.Context, opts *InitOptions, marker string) e
 	return errors.Join(err, <-ended)
 }
 
-// awaitReady waits until the node may be asked.
+// awaitReady waits until the replica can take requests.
 func awaitReady(ctx context.Context, r *replica.Replica, ended chan error) error {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -178,7 +187,7 @@ func awaitReady(ctx context.Context, r *replica.Replica, ended chan error) error
 		case <-ctx.Done():
 			return ctx.Err()
 		case err := <-ended:
-			ended <- nil // for the one who waits for the end
+			ended <- nil // the caller also waits on ended
 			return err
 		case <-late:
 			return fmt.Errorf("the node isn't ready within %s: %w", readyTimeout, r.Ready())
@@ -187,7 +196,8 @@ func awaitReady(ctx context.Context, r *replica.Replica, ended chan error) error
 	return nil
 }
 
-// putUser makes the first user, or gives it a new password where an attempt of before may have made it. A lone node's users stay.
+// putUser creates the first user, or gives it a new password if an interrupted Init created it. If the
+// directory had data before (grown) and has users, putUser leaves them alone.
 func (f *Founded) putUser(ctx context.Context, u *users, grown bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -205,7 +215,7 @@ func (f *Founded) putUser(ctx context.Context, u *users, grown bool) error {
 		f.User = ""
 		return nil
 	}
-	f.Password = auth.Password(generated())
+	f.Password = auth.Password(generatePassword())
 	eff, err := u.PutUser(ctx, rule, f.User, admin.Secret{Password: &f.Password})
 	if err == nil && eff.Refusal == nil { // the only refusal is that of feature level 1, at which users need no grants
 		_, err = u.replica.Request(ctx, &command.AccessPut{
@@ -218,21 +228,21 @@ func (f *Founded) putUser(ctx context.Context, u *users, grown bool) error {
 	return err
 }
 
-// generated is a password of 120 random bits, in letters and digits that are not mistaken for each other.
-func generated() string {
+// generatePassword returns 120 random bits in base32, whose alphabet avoids characters that look alike.
+func generatePassword() string {
 	var b [15]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return strings.ToLower(base32.StdEncoding.EncodeToString(b[:]))
 }
 
-// nobody is the mailbox of a node without clients.
-type nobody struct{}
+// noClients is the mailbox of a node without clients.
+type noClients struct{}
 
 // Deliver implements replica.Mailbox.
-func (nobody) Deliver(uint64, []command.Effect) {}
+func (noClients) Deliver(uint64, []command.Effect) {}
 
 // EpochBegun implements replica.Mailbox.
-func (nobody) EpochBegun(command.Epoch) {}
+func (noClients) EpochBegun(command.Epoch) {}
 
 // EpochEnded implements replica.Mailbox.
-func (nobody) EpochEnded(string) {}
+func (noClients) EpochEnded(string) {}

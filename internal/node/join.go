@@ -21,15 +21,18 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// doorman lets nodes into the cluster: it implements peer.Joiner.
-type doorman struct {
+// joinHandler admits new nodes to the cluster. It implements peer.Joiner.
+type joinHandler struct {
 	replica *replica.Replica
-	links   *links
+	peerTLS *peerTLS
 	logger  *slog.Logger
 }
 
-// Join implements peer.Joiner. What a stranger sends without a token that the cluster knows puts nothing into the log.
-func (d *doorman) Join(ctx context.Context, st tls.ConnectionState, request peer.JoinRequest) (peer.JoinAnswer, error) {
+// Join implements peer.Joiner. A request without a valid join token appends nothing to the log, so an
+// unauthenticated peer cannot fill it.
+func (d *joinHandler) Join(ctx context.Context, st tls.ConnectionState, request peer.JoinRequest) (peer.JoinAnswer,
+	error,
+) {
 	add, err := memberAdd(st, request)
 	if err != nil {
 		return peer.JoinAnswer{}, err
@@ -58,10 +61,10 @@ func (d *doorman) Join(ctx context.Context, st tls.ConnectionState, request peer
 	return d.welcome(ctx, eff.Number, st)
 }
 
-// memberAdd checks a request.
+// memberAdd validates a request and returns the command that adds the node.
 func memberAdd(st tls.ConnectionState, request peer.JoinRequest) (*command.MemberAdd, error) {
 	if len(request.Secret) != 32 {
-		return nil, fmt.Errorf("a secret of %d bytes", len(request.Secret))
+		return nil, fmt.Errorf("the join token's secret has %d bytes, not 32", len(request.Secret))
 	}
 	if err := errors.Join(config.NodeName("name", request.Name), config.Reachable("peer-listen", request.Peer)); err != nil {
 		return nil, err
@@ -72,8 +75,9 @@ func memberAdd(st tls.ConnectionState, request peer.JoinRequest) (*command.Membe
 	}, nil
 }
 
-// known says whether the cluster knows the token, or has let this very key in, behind a read barrier (C16).
-func (d *doorman) known(ctx context.Context, add *command.MemberAdd) (bool, error) {
+// known reports whether the cluster has the join token, or has already admitted this key, as it has if the
+// request is a retry. It uses a read barrier, so that a lagging node never refuses a valid token (C16).
+func (d *joinHandler) known(ctx context.Context, add *command.MemberAdd) (bool, error) {
 	found := make(chan bool, 1)
 	err := d.replica.Read(ctx, func(m *state.Machine) {
 		ok := false
@@ -91,9 +95,9 @@ func (d *doorman) known(ctx context.Context, add *command.MemberAdd) (bool, erro
 	return <-found, nil
 }
 
-// welcome is the answer to a node that is a member now.
-func (d *doorman) welcome(ctx context.Context, node uint64, st tls.ConnectionState) (a peer.JoinAnswer, err error) {
-	stamp, err := d.replica.Stamp()
+// welcome builds the response to a node that has just been admitted.
+func (d *joinHandler) welcome(ctx context.Context, node uint64, st tls.ConnectionState) (a peer.JoinAnswer, err error) {
+	identity, err := d.replica.Stamp()
 	if err != nil {
 		return a, fmt.Errorf("%w: %w", peer.ErrLater, err)
 	}
@@ -108,15 +112,19 @@ func (d *doorman) welcome(ctx context.Context, node uint64, st tls.ConnectionSta
 	if err != nil {
 		return a, fmt.Errorf("%w: %w", peer.ErrLater, err)
 	}
-	a = peer.JoinAnswer{Node: node, Cluster: stamp.Cluster[:], History: stamp.History, Voters: stamp.Voters, Members: <-found}
-	authority, err := d.links.pki.Authority()
+	a = peer.JoinAnswer{
+		Node: node, Cluster: identity.Cluster[:], History: identity.History, Voters: identity.Voters,
+		Members: <-found,
+	}
+	authority, err := d.peerTLS.pki.Authority()
 	if errors.Is(err, certs.ErrNoAuthority) {
-		a.Authority = d.links.peers.Authority()
+		a.Authority = d.peerTLS.peers.Authority()
 		return a, nil
 	}
 	if err == nil {
 		a.Authority, a.Key = authority.Certificate(), authority.Key()
-		a.Certificate, err = authority.Sign(st.PeerCertificates[0].PublicKey, certs.Identity{Cluster: stamp.Cluster, Node: node}, time.Now())
+		a.Certificate, err = authority.Sign(st.PeerCertificates[0].PublicKey,
+			certs.Identity{Cluster: identity.Cluster, Node: node}, time.Now())
 	}
 	if err != nil {
 		d.logger.Error("cannot issue a certificate for a joining node", "event", "cluster.joining", "node", node,
@@ -126,33 +134,35 @@ func (d *doorman) welcome(ctx context.Context, node uint64, st tls.ConnectionSta
 	return a, nil
 }
 
-// JoinOptions are what a node needs to join a cluster.
+// JoinOptions are the arguments of Join.
 type JoinOptions struct {
 	Token certs.Token
 	// Data is the new node's directory.
 	Data string
-	// OwnCA is a PEM file of authorities that the node trusts beside the token's, which is among them; empty: the token's alone.
+	// OwnCA is a PEM file with the CAs that the node trusts, which must include the token's. If it is empty,
+	// the node trusts only the token's CA.
 	OwnCA string
-	// Name is what people call it, perhaps empty; Peer the host:port at which other nodes reach it.
+	// Name is the optional display name. Peer is the host:port at which other nodes reach the node.
 	Name, Peer string
-	// Logger takes what stands in the way, while it is tried again.
+	// Logger gets the errors of attempts that are retried.
 	Logger *slog.Logger
 }
 
-// Joined is what became of a node.
+// Joined describes the member that Join created.
 type Joined struct {
 	Node    uint64
 	Cluster [16]byte
-	// Unsigned: the cluster's certificates come from somebody else, and this node's is still missing.
+	// Unsigned reports that an external CA signs the peer certificates, and that this node still needs one.
 	Unsigned bool
 }
 
 const joinPause = 500 * time.Millisecond
 
-// Join makes an empty directory that of a new member of the token's cluster. It may be repeated with the same token and directory after
-// a crash at any point, on either side, and gives the same node. It tries until ctx ends, or the cluster refuses.
+// Join sets up an empty directory as a new member of the token's cluster. It retries until ctx ends or the
+// cluster refuses. After a crash at any point, on either side, a call with the same token and directory yields
+// the same node ID.
 func Join(ctx context.Context, opts JoinOptions) (Joined, error) {
-	own, err := opts.own()
+	own, err := opts.readOwnCA()
 	if err != nil {
 		return Joined{}, err
 	}
@@ -161,7 +171,7 @@ func Join(ctx context.Context, opts JoinOptions) (Joined, error) {
 		return Joined{}, err
 	}
 	defer directory.Close()
-	begun, err := joining(opts.Data, opts.Token)
+	begun, err := beginJoin(opts.Data, opts.Token)
 	if err != nil {
 		return Joined{}, err
 	}
@@ -174,7 +184,7 @@ func Join(ctx context.Context, opts JoinOptions) (Joined, error) {
 	if err != nil {
 		return Joined{}, err
 	}
-	answer, err := askAll(ctx, opts, secure)
+	answer, err := requestJoin(ctx, opts, secure)
 	if err != nil {
 		return Joined{}, err
 	}
@@ -205,8 +215,8 @@ func Join(ctx context.Context, opts JoinOptions) (Joined, error) {
 	return j, begun.end()
 }
 
-// own are the authorities of OwnCA, nil for none.
-func (o *JoinOptions) own() (*certs.Authorities, error) {
+// readOwnCA returns the CAs in OwnCA, or nil if it is not set.
+func (o *JoinOptions) readOwnCA() (*certs.Authorities, error) {
 	if o.OwnCA == "" {
 		return nil, nil
 	}
@@ -220,12 +230,13 @@ func (o *JoinOptions) own() (*certs.Authorities, error) {
 	return a, nil
 }
 
-// attempt is the file that tells a directory that joins from an empty one.
-type attempt string
+// joinAttempt is the path of the marker file that distinguishes a joining directory from an empty one.
+type joinAttempt string
 
-// joining writes that file, or refuses a directory that is somebody's.
-func joining(data string, token certs.Token) (attempt, error) {
-	a := attempt(filepath.Join(data, joiningName))
+// beginJoin writes the marker, which holds the token's hash. It refuses a directory that already belongs to a
+// node, unless that node was created by an interrupted Join with the same token.
+func beginJoin(data string, token certs.Token) (joinAttempt, error) {
+	a := joinAttempt(filepath.Join(data, joinMarker))
 	hash := token.Hash()
 	text := hex.EncodeToString(hash[:]) + "\n"
 	owner, err := stored.Whose(data)
@@ -243,8 +254,9 @@ func joining(data string, token certs.Token) (attempt, error) {
 	return a, certs.WriteFile(string(a), []byte(text))
 }
 
-// check refuses an answer that doesn't fit the token or the key.
-func (a attempt) check(answer *peer.JoinAnswer, token certs.Token, id certs.Identity) error {
+// check refuses a response whose CA is not the token's, or whose certificate does not match the node's key and
+// identity.
+func (a joinAttempt) check(answer *peer.JoinAnswer, token certs.Token, id certs.Identity) error {
 	if certs.Fingerprint(answer.Authority) != token.Authority {
 		return fmt.Errorf("%w: the CA in the response isn't the one in the join token", peer.ErrRefused)
 	}
@@ -255,16 +267,16 @@ func (a attempt) check(answer *peer.JoinAnswer, token certs.Token, id certs.Iden
 	return pki.Fits(answer.Authority, answer.Key, answer.Certificate, id)
 }
 
-// end removes the file: the directory is whole.
-func (a attempt) end() error {
+// end removes the marker, which completes the directory.
+func (a joinAttempt) end() error {
 	if err := os.Remove(string(a)); err != nil {
 		return err
 	}
 	return certs.SyncDir(filepath.Dir(string(a)))
 }
 
-// askAll asks the token's members in turn.
-func askAll(ctx context.Context, opts JoinOptions, secure *tls.Config) (peer.JoinAnswer, error) {
+// requestJoin tries the token's addresses in turn, until a member admits or refuses the node or ctx ends.
+func requestJoin(ctx context.Context, opts JoinOptions, secure *tls.Config) (peer.JoinAnswer, error) {
 	request := peer.JoinRequest{Secret: opts.Token.Secret[:], Name: opts.Name, Peer: opts.Peer}
 	for {
 		var faults []error
@@ -276,7 +288,7 @@ func askAll(ctx context.Context, opts JoinOptions, secure *tls.Config) (peer.Joi
 			case errors.Is(err, peer.ErrRefused) && !errors.Is(err, certs.ErrIdentity):
 				return answer, fmt.Errorf("node at %s: %w", address, err)
 			}
-			// Another one may know better, also where this address is another cluster's by now.
+			// Another member may be able to answer, even if this address now belongs to a different cluster.
 			faults = append(faults, fmt.Errorf("node at %s: %w", address, err))
 		}
 		opts.Logger.Warn("no node of the cluster could answer; trying again", "event", "cluster.joining", "error", strings.ReplaceAll(errors.Join(faults...).Error(), "\n", "; "))

@@ -27,8 +27,8 @@ import (
 
 var quiet = slog.New(slog.DiscardHandler)
 
-// found makes a cluster in an empty directory.
-func found(t *testing.T, data string) (made Founded) {
+// initCluster runs Init in a directory.
+func initCluster(t *testing.T, data string) (made Founded) {
 	t.Helper()
 	err := Init(t.Context(), InitOptions{Data: data, User: "admin", Logger: quiet, Show: func(f Founded) error { made = f; return nil }})
 	if err != nil {
@@ -37,18 +37,18 @@ func found(t *testing.T, data string) (made Founded) {
 	return made
 }
 
-// first is the running first node of a cluster.
-type first struct {
+// firstNode is the running first node of a cluster.
+type firstNode struct {
 	*running
 	made Founded
-	peer string // its address for nodes
+	peer string // its peer address
 }
 
-// startFirst makes a cluster and starts its first node.
-func startFirst(t *testing.T) *first {
+// startFirst creates a cluster and starts its first node.
+func startFirst(t *testing.T) *firstNode {
 	t.Helper()
 	data := filepath.Join(t.TempDir(), "n1")
-	f := &first{made: found(t, data)}
+	f := &firstNode{made: initCluster(t, data)}
 	addrs, err := localcluster.FreeAddrs(1)
 	if err != nil {
 		t.Fatal(err)
@@ -59,8 +59,8 @@ func startFirst(t *testing.T) *first {
 	return f
 }
 
-// token asks the admin API for a token.
-func (f *first) token(t *testing.T) certs.Token {
+// token creates a join token through the admin API.
+func (f *firstNode) token(t *testing.T) certs.Token {
 	t.Helper()
 	var made admin.JoinToken
 	if err := f.api().Call(t.Context(), http.MethodPost, "/api/v1/cluster/tokens", nil, &made); err != nil {
@@ -74,7 +74,7 @@ func (f *first) token(t *testing.T) certs.Token {
 }
 
 // cluster asks the admin API for the members.
-func (f *first) cluster(t *testing.T) (c admin.Cluster) {
+func (f *firstNode) cluster(t *testing.T) (c admin.Cluster) {
 	t.Helper()
 	if err := f.api().Call(t.Context(), http.MethodGet, "/api/v1/cluster", nil, &c); err != nil {
 		t.Fatal(err)
@@ -89,12 +89,13 @@ func joinIn(t *testing.T, data string, token certs.Token) (Joined, error) {
 	return Join(ctx, JoinOptions{Token: token, Data: data, Name: "", Peer: "127.0.0.1:7999", Logger: quiet})
 }
 
-// TestJoin: a node gets an id, a directory and a certificate; the token is used up by it, also for a replay with another key.
-func TestJoin(t *testing.T) {
+// A joining node gets an ID, a directory and a certificate. The join uses up the token, so a replay with
+// another key is refused.
+func TestJoinCreatesAMemberAndUsesUpTheToken(t *testing.T) {
 	f := startFirst(t)
 	token := f.token(t)
 	if token.Authority != f.made.Authority || !slices.Equal(token.Addresses, []string{f.peer}) {
-		t.Errorf("token of authority %x at %v", token.Authority, token.Addresses)
+		t.Errorf("token of CA %x at %v", token.Authority, token.Addresses)
 	}
 	data := filepath.Join(t.TempDir(), "n2")
 	joined, err := joinIn(t, data, token)
@@ -119,14 +120,14 @@ func TestJoin(t *testing.T) {
 		t.Errorf("a used token: %v", err)
 	}
 	if _, err := joinIn(t, data, f.token(t)); !errors.Is(err, config.ErrUsage) || !strings.Contains(err.Error(), "node 2") {
-		t.Errorf("a directory that is somebody's: %v", err)
+		t.Errorf("a member's directory: %v", err)
 	}
 	if err := Init(t.Context(), InitOptions{Data: data, User: "admin", Logger: quiet}); !errors.Is(err, config.ErrUsage) {
 		t.Errorf("init of a member's directory: %v", err)
 	}
 }
 
-// TestHostileJoin: whoever has no token of this cluster gets nothing, and puts nothing into the log.
+// A peer without a valid token is refused, and appends nothing to the log.
 func TestHostileJoin(t *testing.T) {
 	f := startFirst(t)
 	before := f.replica.Status().Applied
@@ -155,10 +156,10 @@ func TestHostileJoin(t *testing.T) {
 			}
 		}
 	}
-	if after := f.replica.Status().Applied; after > before+3 { // what the node does by itself
-		t.Errorf("strangers made entries: %d to %d", before, after)
+	if after := f.replica.Status().Applied; after > before+3 { // the node appends a few entries by itself
+		t.Errorf("refused requests appended entries: %d to %d", before, after)
 	}
-	// Another cluster at the token's address: nothing is sent to it, and the secret stays one.
+	// If a different cluster is at the token's address, the TLS handshake fails before the secret is sent.
 	wrong := f.token(t)
 	wrong.Authority = [32]byte{1}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -184,11 +185,14 @@ func TestHostileJoin(t *testing.T) {
 	}
 }
 
-// steps are the files of a join, in the order in which they are made.
-var steps = []string{joiningName, "pki/node.key", "pki/ca.key", "pki/node.crt", "pki/ca.crt", "VOTERS", "MEMBERS", "STAMP"}
+// steps are the files that a join creates, in order.
+var steps = []string{
+	joinMarker, "pki/node.key", "pki/ca.key", "pki/node.crt", "pki/ca.crt", "VOTERS", "MEMBERS",
+	"STAMP",
+}
 
-// TestJoinAfterACrash: between any two steps on the new node's side, and after the cluster's step on its side, the same command makes
-// the same node.
+// The new node may crash between any two steps, or lose the cluster's response. Repeating the command yields
+// the same node ID.
 func TestJoinAfterACrash(t *testing.T) {
 	f := startFirst(t)
 	token := f.token(t)
@@ -198,10 +202,11 @@ func TestJoinAfterACrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	hash := token.Hash()
-	if err := certs.WriteFile(filepath.Join(whole, joiningName), []byte(hex.EncodeToString(hash[:])+"\n")); err != nil {
+	if err := certs.WriteFile(filepath.Join(whole, joinMarker), []byte(hex.EncodeToString(hash[:])+"\n")); err != nil {
 		t.Fatal(err)
 	}
-	// Without its key (steps 0 and 1) nothing was sent: the token is another one, and unused.
+	// The loop skips steps 0 and 1. Before its key exists the node has sent nothing, so the token would still
+	// be unused.
 	for done := 2; done <= len(steps); done++ {
 		data := filepath.Join(t.TempDir(), "n")
 		for _, name := range steps[:done] {
@@ -219,7 +224,7 @@ func TestJoinAfterACrash(t *testing.T) {
 			t.Errorf("after %s: %v", steps[done-1], err)
 		}
 	}
-	// The cluster has made the member, and its answer was lost.
+	// The cluster has added the member, but its response was lost.
 	lost := f.token(t)
 	data := filepath.Join(t.TempDir(), "lost")
 	key, err := certs.Directory(filepath.Join(data, pkiName)).Key()
@@ -247,9 +252,9 @@ func copyFile(t *testing.T, from, to string) {
 	}
 }
 
-// TestInitAfterACrash: whatever was made before, the next attempt ends with one user whose password was shown.
+// However far an interrupted Init got, the next attempt ends with one user, whose password was shown.
 func TestInitAfterACrash(t *testing.T) {
-	errLost := errors.New("nobody has seen it")
+	errLost := errors.New("the password was not shown")
 	for missing, names := range map[string][]string{
 		"not shown": nil, "no ca.crt": {"pki/ca.crt"}, "no pki": {"pki"}, "no data": {"pki", "STAMP", "log", "state", "VOTERS"},
 	} {
@@ -268,7 +273,7 @@ func TestInitAfterACrash(t *testing.T) {
 			if _, _, err := resolve(&config.Serve{Data: data, PeerListen: config.DefaultPeerListen}); !errors.Is(err, ErrHalfMade) || !strings.Contains(err.Error(), "cluster init") {
 				t.Errorf("the node would start: %v", err)
 			}
-			made := found(t, data)
+			made := initCluster(t, data)
 			if made.Password == lost.Password || made.User != "admin" {
 				t.Errorf("user %q, the same password: %v", made.User, made.Password == lost.Password)
 			}
@@ -290,8 +295,7 @@ func TestInitAfterACrash(t *testing.T) {
 	}
 }
 
-// TestInitOfALoneNode: it keeps its data and its users.
-func TestInitOfALoneNode(t *testing.T) {
+func TestInitKeepsTheDataAndUsersOfASingleNode(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "n1")
 	cfg := config.Serve{Data: data, PeerListen: config.DefaultPeerListen}
 	r := openAs(t, cfg)
@@ -308,7 +312,7 @@ func TestInitOfALoneNode(t *testing.T) {
 		t.Errorf("a token of a node without certificates: %v", err)
 	}
 	r.stopAndCheck(t)
-	if made := found(t, data); made.User != "" || made.Password != "" {
+	if made := initCluster(t, data); made.User != "" || made.Password != "" {
 		t.Errorf("a user %q was made beside those that were there", made.User)
 	}
 	r = openAs(t, config.Serve{Data: data, PeerListen: "127.0.0.1:0", Advertised: config.Advertised{Peer: "127.0.0.1:7000"}})
@@ -322,8 +326,8 @@ func TestInitOfALoneNode(t *testing.T) {
 	}
 }
 
-// TestNoSecretIsKept: neither a token nor the first password stands in any file of the first node, and nothing in pki can be read
-// by others.
+// No file of the first node contains a join token or the first password, and only the owner can read the files
+// in pki.
 func TestNoSecretIsKept(t *testing.T) {
 	f := startFirst(t)
 	token := f.token(t)
@@ -351,14 +355,15 @@ func TestNoSecretIsKept(t *testing.T) {
 	}
 }
 
-// TestPeersNeedCertificates: a node without them listens for others on loopback alone, and says what makes them.
+// A node without peer certificates listens for peers only on loopback, and its error names the command that
+// creates them.
 func TestPeersNeedCertificates(t *testing.T) {
 	_, err := Open(Options{Config: config.Serve{Data: t.TempDir(), Listen: "127.0.0.1:0", Admin: "127.0.0.1:0", PeerListen: "0.0.0.0:7000"}, Logger: quiet})
 	if !errors.Is(err, config.ErrUsage) || !strings.Contains(err.Error(), "cluster init") {
 		t.Error(err)
 	}
 	data := filepath.Join(t.TempDir(), "n1")
-	found(t, data)
+	initCluster(t, data)
 	_, err = Open(Options{Config: config.Serve{Data: data, Listen: "127.0.0.1:0", Admin: "127.0.0.1:0", PeerListen: "0.0.0.0:0"}, Logger: quiet})
 	if !errors.Is(err, config.ErrUsage) || !strings.Contains(err.Error(), "--advertise-peer") {
 		t.Error(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 )
 
-// leadership is who leads the cluster: it implements admin.Leadership.
+// leadership implements admin.Leadership.
 type leadership struct{ node *Node }
 
 // Transfer implements admin.Leadership.
@@ -33,7 +33,7 @@ func (l *leadership) Quorum(context.Context) (admin.Quorum, error) {
 	return admin.Quorum{MayStop: st.MayStop, Why: st.Stop}, nil
 }
 
-// handOver moves leadership away from this node where it has it, as far as that is possible now.
+// handOver makes one attempt to move leadership to another node, if this node is the leader.
 func (n *Node) handOver(ctx context.Context) {
 	if st := n.replica.Status(); st.Leader != st.Node || st.Alone {
 		return

@@ -12,17 +12,17 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// members is the cluster's membership: it implements admin.Members.
+// members implements admin.Members.
 type members struct{ node *Node }
 
 // Cluster implements admin.Members.
 func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 	r := m.node.replica
-	stamp, err := r.Stamp()
+	identity, err := r.Stamp()
 	if err != nil {
 		return admin.Cluster{}, err
 	}
-	c := admin.Cluster{ID: hex.EncodeToString(stamp.Cluster[:]), History: stamp.History, Node: stamp.Node}
+	c := admin.Cluster{ID: hex.EncodeToString(identity.Cluster[:]), History: identity.History, Node: identity.Node}
 	found := make(chan admin.Cluster, 1)
 	err = admin.ReadState(ctx, r, func(m *state.Machine) {
 		counts := countsOf(m)
@@ -31,7 +31,7 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 			x.Role = settledRole(&config, x.ID)
 			c.Members = append(c.Members, member(&x, counts[i].connections))
 		}
-		versions(m, &c)
+		addVersions(m, &c)
 		for _, t := range m.Tokens() {
 			c.Tokens = append(c.Tokens, admin.OpenToken{Expires: time.UnixMilli(t.Expires).UTC(), Replace: uint64(t.Replace)})
 		}
@@ -45,8 +45,8 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 	return c, nil
 }
 
-// versions fills in what the state says of levels, skipped entries and civil time.
-func versions(m *state.Machine, c *admin.Cluster) {
+// addVersions fills in the feature levels, the skipped entries and the last "cluster set-time".
+func addVersions(m *state.Machine, c *admin.Cluster) {
 	c.Level, c.LevelBy = m.Level()
 	c.Supported = command.Level
 	for _, x := range m.Members() {
@@ -74,7 +74,7 @@ func member(x *state.MemberInfo, connections int) admin.Member {
 // Token implements admin.Members.
 func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uint64) (admin.JoinToken, command.Effect, error) {
 	n := m.node
-	if n.links.peers == nil {
+	if n.peerTLS.peers == nil {
 		return admin.JoinToken{}, command.Effect{}, admin.ErrNoJoining
 	}
 	addresses, err := m.addresses(ctx)
@@ -82,7 +82,7 @@ func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uin
 		return admin.JoinToken{}, command.Effect{}, err
 	}
 	expires := time.Now().Add(lifetime)
-	t := certs.NewToken(certs.Fingerprint(n.links.peers.Authority()), addresses)
+	t := certs.NewToken(certs.Fingerprint(n.peerTLS.peers.Authority()), addresses)
 	eff, err := n.replica.Request(ctx, &command.TokenPut{Hash: t.Hash(), Expires: expires.UnixMilli(), Replace: command.NodeID(replace)})
 	if err != nil || eff.Refusal != nil {
 		return admin.JoinToken{}, eff, err
@@ -91,7 +91,7 @@ func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uin
 	return admin.JoinToken{Token: t.Text(), Expires: expires.UTC().Truncate(time.Second)}, eff, nil
 }
 
-// addresses are where members listen for nodes, this one's first.
+// addresses returns the members' peer addresses, this node's first.
 func (m *members) addresses(ctx context.Context) ([]string, error) {
 	found := make(chan []string, 1)
 	err := m.node.replica.Read(ctx, func(x *state.Machine) {
@@ -106,7 +106,7 @@ func (m *members) addresses(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	own := m.node.links.address
+	own := m.node.peerTLS.address
 	all := append([]string{own}, slices.DeleteFunc(<-found, func(a string) bool { return a == own })...)
 	return all[:min(len(all), certs.MaxTokenAddresses)], nil
 }
@@ -136,7 +136,7 @@ func settledRole(c *state.Configuration, id command.NodeID) state.Role {
 	return role
 }
 
-// roleOf is a role in words.
+// roleOf returns the name of a role in the admin API.
 func roleOf(r state.Role) string {
 	switch r {
 	case state.RoleVoter, state.RoleOutgoing:

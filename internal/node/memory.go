@@ -11,25 +11,29 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// unknownMemory is what a machine is taken to have that doesn't say.
+// unknownMemory is assumed if the machine's memory size is unknown.
 const unknownMemory = 4 << 30
 
-// leastMemory is the least that a node is run with.
-const leastMemory = 64 << 20
+// minMemory is the lower bound for a limit that is derived from the machine's memory.
+const minMemory = 64 << 20
 
-// Memory is what a node does with the memory that it may use, in bytes.
+// Memory divides a node's memory limit among its uses. All values are bytes.
 type Memory struct {
-	// Total is all of it. Heap is what Go's collector is told: a part is left for what it doesn't count.
+	// Total is the node's limit. Heap is the limit given to Go's garbage collector; the difference is for
+	// memory that the collector does not count.
 	Total, Heap int64
-	// State is for the replicated state, as state counts it: half, so that the collector finds as much garbage as state.
+	// State is for the replicated state, as package state counts it. It is half of Total, which leaves about as
+	// much for garbage between collections.
 	State int64
-	// Cache is for blocks of the store, MemTable for a table of it in memory, of which there may be a few.
+	// Cache is the size of the store's block cache. MemTable is the size of one memtable, of which there may be
+	// a few.
 	Cache, MemTable int64
-	// Transactions is for those that clients have open here.
+	// Transactions is for the open transactions of this node's clients.
 	Transactions int64
 }
 
-// PlanMemory divides what --memory says: half of the machine's, or of what a control group leaves of it, where it says nothing.
+// PlanMemory divides the --memory limit. The default limit is half of the machine's memory, or half of the
+// cgroup's limit if that is lower.
 func PlanMemory(s config.Sizes) Memory {
 	total := s.Memory
 	if total == 0 {
@@ -41,7 +45,7 @@ func PlanMemory(s config.Sizes) Memory {
 		if percent == 0 {
 			percent = defaultMemoryPercent
 		}
-		total = max(machine/100*int64(percent), leastMemory)
+		total = max(machine/100*int64(percent), minMemory)
 	}
 	return Memory{
 		Total: total, Heap: total / 10 * 9, State: total / 2,
@@ -66,11 +70,13 @@ func residentMemory() uint64 {
 // defaultMemoryPercent is the default of --memory.
 const defaultMemoryPercent = 50
 
-// PaceCollector has Go's collector, for the rest of the process's life, run by what is live: seldom while that is little, and with a deep
-// backlog before the garbage is a multiple of it. Such a heap is pointer-free [5.1], and cheap to collect.
+// PaceCollector adjusts the garbage collector to the size of the live heap, for as long as the process runs. A
+// small heap is collected rarely. With a deep backlog, collection starts before the garbage is a multiple of
+// the heap. That is cheap, because the backlog contains no pointers [5.1].
 func PaceCollector() { pace(0) }
 
-// pace is called behind each collection. Setting the percentage stops the world, so it does only where that changes.
+// pace runs after each collection. It sets the percentage only if it has changed, because setting it stops the
+// world.
 func pace(before int) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)
@@ -78,11 +84,13 @@ func pace(before int) {
 	if percent != before {
 		debug.SetGCPercent(percent)
 	}
-	// What nobody refers to is found by the next collection. It has a pointer, so that it shares its block with nothing that lives.
+	// The next collection finds this unreachable object and calls pace again. The object contains a pointer so
+	// that the allocator does not batch it with live objects, which would keep it alive.
 	runtime.AddCleanup(new(*byte), pace, percent)
 }
 
-// garbagePercent is how much garbage may gather, in percent of so many live bytes: three times as much up to 384 MiB, and half as much at least.
+// garbagePercent returns the GOGC value for a live heap of the given size. It allows 384 MiB of garbage, but no
+// more than 300% and no less than 50% of the live heap.
 func garbagePercent(live uint64) int { return int(min(max(100*(384<<20)/max(live, 1), 50), 300)) }
 
 // ReturnIdleMemory gives free memory back to the operating system whenever the process falls idle after work. The

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// machineMemory is how much memory the machine has, or what the control groups of this process leave of it; 0: not known.
+// machineMemory returns the machine's memory size, or the lowest limit of the process's cgroups if that is
+// lower. It returns 0 if neither is known.
 func machineMemory() int64 {
 	info, _ := os.ReadFile("/proc/meminfo")
 	groups, _ := os.ReadFile("/proc/self/cgroup")
@@ -22,7 +23,8 @@ func machineMemory() int64 {
 	})
 }
 
-// memoryOf reads the contents of /proc/meminfo and /proc/self/cgroup; read gives a file's text, empty where there is none.
+// memoryOf does the work of machineMemory. info and groups are the contents of /proc/meminfo and
+// /proc/self/cgroup. read returns a file's text, or "" if the file does not exist.
 func memoryOf(info, groups []byte, read func(name string) string) (total int64) {
 	for lines := bufio.NewScanner(bytes.NewReader(info)); lines.Scan(); {
 		if f := strings.Fields(lines.Text()); len(f) >= 2 && f[0] == "MemTotal:" {
@@ -32,7 +34,7 @@ func memoryOf(info, groups []byte, read func(name string) string) (total int64) 
 		}
 	}
 	for lines := bufio.NewScanner(bytes.NewReader(groups)); lines.Scan(); {
-		// hierarchy, controllers, path: 0::/a for version 2
+		// A line is hierarchy:controllers:path. In cgroup v2 it has no controllers, as in 0::/a.
 		f := strings.SplitN(lines.Text(), ":", 3)
 		if len(f) != 3 {
 			continue

@@ -6,7 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// What the machine has counts, or the tightest of the control groups that the process is in, of both versions.
+// The result is the lowest of the machine's memory and the limits of the process's cgroups, in v1 and v2.
 func TestMemoryOf(t *testing.T) {
 	info := []byte("MemTotal:       16384 kB\nMemFree:         1000 kB\n")
 	files := map[string]string{
@@ -32,7 +32,7 @@ func TestMemoryOf(t *testing.T) {
 	}
 }
 
-// --memory in bytes or as a part of the machine's, and half of it by default.
+// --memory is a number of bytes or a percentage of the machine's memory, and defaults to 50%.
 func TestPlanMemory(t *testing.T) {
 	if m := PlanMemory(config.Sizes{Memory: 1 << 30}); m.Total != 1<<30 || m.State != 512<<20 || m.Heap >= m.Total || m.MemTable != 16<<20 || m.Cache != 8<<20 {
 		t.Errorf("%+v", m)

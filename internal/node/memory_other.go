@@ -2,5 +2,5 @@
 
 package node
 
-// machineMemory is how much memory the machine has: nobody says.
+// machineMemory returns 0, because the memory size is unknown on this platform.
 func machineMemory() int64 { return 0 }

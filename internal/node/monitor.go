@@ -25,9 +25,9 @@ func (m monitor) Connected() (nodes []uint64) {
 	return nodes
 }
 
-// recordHistory takes samples for the console's charts until ctx ends. It takes none while the replica is not ready,
-// because replaying the log would look like a burst of traffic.
-func (n *Node) recordHistory(ctx context.Context) {
+// recordSamples takes samples for the console's charts until ctx ends. It takes none while the replica is not
+// ready, because replaying the log would look like a burst of traffic.
+func (n *Node) recordSamples(ctx context.Context) {
 	tick := time.NewTicker(history.Step)
 	defer tick.Stop()
 	for {

@@ -23,36 +23,39 @@ import (
 	"github.com/oncemq/oncemq/internal/server"
 )
 
-// stopTimeout bounds each stage of a graceful stop, the flush excepted.
+// stopTimeout limits each stage of a graceful shutdown, except for the final flush.
 const stopTimeout = 5 * time.Second
 
-// ErrKilled as the cause of the end of its context has a node end without a word to the others and without a flush, like a process that is killed.
+// ErrKilled, as the cause of the cancellation of a node's context, simulates a crash: the node stops without
+// notifying its peers and without a flush.
 var ErrKilled = errors.New("oncemq: killed")
 
 // Options are what a node needs besides its configuration.
 type Options struct {
 	Config config.Serve
-	// Version is what /status and the AMQP properties show.
+	// Version is reported in the status and in the AMQP connection properties.
 	Version string
-	// Ready is written one line to when the node has a leader and its epoch.
+	// Ready receives one line when the node has a leader and an epoch.
 	Ready io.Writer
-	// Logger takes the node's log.
+	// Logger receives the node's log.
 	Logger *slog.Logger
-	// Fatal has to end the process: the node met what only a restart can heal.
+	// Fatal must end the process. It is called after an error from which only a restart can recover.
 	Fatal func(error)
-	// Values are what Config was made of, Sources where they came from; without them nothing can be reloaded. Reload asks for that, and may be nil.
+	// Values are the settings from which Config was parsed, and Sources is where they were read. Without them
+	// the node cannot reload. Each signal on Reload, which may be nil, triggers a reload.
 	Values  config.Values
 	Sources config.Sources
 	Reload  <-chan os.Signal
-	// NotifySocket is systemd's, or empty.
+	// NotifySocket is the path of systemd's notification socket, or empty.
 	NotifySocket string
-	// StrictLogin makes a --dev node refuse names that are no user's, as other nodes do. Anonymous clients still get in.
+	// StrictLogin makes a --dev node refuse unknown user names, as other nodes do. Anonymous clients can still
+	// connect.
 	StrictLogin bool
 	// DevRoutes adds the routes that the benchmarks use. It may be nil.
 	DevRoutes DevRoutes
 
 	process   *process
-	announced bool // Ready was written to, by an earlier life
+	announced bool // the ready line was printed before Serve reopened the node
 }
 
 // Node is one assembled node.
@@ -62,36 +65,39 @@ type Node struct {
 	replica *replica.Replica
 	users   *users
 	admin   *admin.Server
-	links   *links
+	peerTLS *peerTLS
 	view    *adminNode
 	service *service
-	stop    draining
+	stop    stopFlag
 
-	announced atomic.Bool // Ready was written to
+	announced atomic.Bool // the ready line has been printed
 }
 
 // Open binds the listeners and opens the data directory. It starts nothing.
 func Open(opts Options) (*Node, error) {
-	if err := opts.begin(); err != nil {
+	if err := opts.startProcess(); err != nil {
 		return nil, err
 	}
 	pki, secure, err := resolve(&opts.Config)
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{opts: opts, users: &users{logger: opts.Logger, making: make(chan struct{}, 1)}, links: &links{logger: opts.Logger}}
+	n := &Node{
+		opts: opts, users: &users{logger: opts.Logger, deriving: make(chan struct{}, 1)},
+		peerTLS: &peerTLS{logger: opts.Logger},
+	}
 	n.service = &service{node: n}
-	clients, admins := connections(descriptors())
+	clients, admins := connectionLimits(descriptors())
 	if err := n.listen(clients); err != nil {
 		return nil, err
 	}
 	if secure {
-		if n.links, err = openLinks(&opts.Config, pki, opts.Logger); err != nil {
+		if n.peerTLS, err = openPeerTLS(&opts.Config, pki, opts.Logger); err != nil {
 			return nil, errors.Join(err, n.server.Close())
 		}
 	}
 	if err := n.openReplica(); err != nil {
-		return nil, errors.Join(err, n.server.Close(), n.links.close())
+		return nil, errors.Join(err, n.server.Close(), n.peerTLS.close())
 	}
 	if err := n.listenAdmin(admins); err != nil {
 		return nil, errors.Join(err, n.server.Close(), n.replica.Close())
@@ -106,7 +112,7 @@ func (n *Node) openReplica() (err error) {
 	for id, addr := range cfg.Peers {
 		peers[command.NodeID(id)] = addr
 	}
-	door := &doorman{links: n.links, logger: n.opts.Logger}
+	joiner := &joinHandler{peerTLS: n.peerTLS, logger: n.opts.Logger}
 	n.replica, err = replica.Open(replica.Options{
 		Node:      command.NodeID(cfg.Node),
 		Peers:     peers,
@@ -123,27 +129,27 @@ func (n *Node) openReplica() (err error) {
 		Fatal:     n.opts.Fatal,
 		Version:   n.opts.Version,
 		Logger:    n.opts.Logger,
-		Listener:  n.links.listener, Security: n.links.security(), Joiner: door,
+		Listener:  n.peerTLS.listener, Security: n.peerTLS.security(), Joiner: joiner,
 	})
-	door.replica, n.users.replica = n.replica, n.replica
+	joiner.replica, n.users.replica = n.replica, n.replica
 	return err
 }
 
-// addresses are where others reach this node: what the operator says, else where it listens.
+// addresses returns the addresses that this node advertises. They default to those on which it listens.
 func (n *Node) addresses() command.Addresses {
 	cfg := &n.opts.Config
-	a := command.Addresses{Peer: n.links.address, AMQP: cfg.AMQP, AMQPS: cfg.AMQPS, Admin: cfg.Admin}
+	a := command.Addresses{Peer: n.peerTLS.address, AMQP: cfg.AMQP, AMQPS: cfg.AMQPS, Admin: cfg.Admin}
 	if a.AMQP == "" && cfg.Listen != "" {
-		a.AMQP = bound(n.server.Addr())
+		a.AMQP = boundAddress(n.server.Addr())
 	}
 	if a.AMQPS == "" && cfg.ListenTLS != "" {
-		a.AMQPS = bound(n.server.AddrTLS())
+		a.AMQPS = boundAddress(n.server.AddrTLS())
 	}
 	return a
 }
 
-// bound is a listener's address, empty where it is all of the machine's.
-func bound(addr net.Addr) string {
+// boundAddress returns a listener's address, or "" if it listens on all interfaces.
+func boundAddress(addr net.Addr) string {
 	if tcp, ok := addr.(*net.TCPAddr); ok && tcp.IP.IsUnspecified() {
 		return ""
 	}
@@ -161,7 +167,7 @@ func (n *Node) listen(clients int) error {
 	var err error
 	n.server, err = server.New(server.Config{
 		Listen:    cfg.Listen,
-		ListenTLS: cfg.ListenTLS, TLS: n.secure(),
+		ListenTLS: cfg.ListenTLS, TLS: n.tlsConfig(),
 		ListenWS: cfg.ListenWS, ListenWSS: cfg.ListenWSS, Origins: cfg.WSOrigins,
 		ListenOpenMQ: cfg.ListenOpenMQ, ListenCore: cfg.ListenCore, Advertise: cfg.AMQP, AdvertiseTLS: cfg.AMQPS,
 		MaxConnections: clients,
@@ -179,24 +185,24 @@ func (n *Node) listen(clients int) error {
 			TxTotal: cfg.TxTimeout,
 		},
 		Logger: n.opts.Logger,
-		// An idle node keeps up no lease and costs nothing.
+		// A node without clients does not renew its lease, so an idle cluster writes nothing for it.
 		OnBusy: func(busy bool) { n.replica.WantLease(busy) },
 	})
 	return err
 }
 
-// secure is the configuration of the listeners with TLS; nil where there is none.
-func (n *Node) secure() *tls.Config {
+// tlsConfig returns the configuration of the client and admin TLS listeners, or nil if there are none.
+func (n *Node) tlsConfig() *tls.Config {
 	if l := n.opts.process.tls; l != nil {
 		return l.Config()
 	}
 	return nil
 }
 
-// certificates are those that the node shows now.
+// certificates describes the certificates that the node currently presents.
 func (n *Node) certificates() (all []admin.Certificate) {
-	if n.links.peers != nil {
-		all = append(all, admin.Certificate{For: "nodes", Expires: n.links.peers.Expires().UTC()})
+	if n.peerTLS.peers != nil {
+		all = append(all, admin.Certificate{For: "nodes", Expires: n.peerTLS.peers.Expires().UTC()})
 	}
 	if l := n.opts.process.tls; l != nil {
 		all = append(all, admin.Certificate{For: "clients", Expires: l.Expires().UTC()})
@@ -204,15 +210,15 @@ func (n *Node) certificates() (all []admin.Certificate) {
 	return all
 }
 
-// jobs counts what state has under way that is larger than an entry.
+// jobs counts the state machine's unfinished background jobs, which are operations too large for one entry.
 func (n *Node) jobs(ctx context.Context) (int, error) {
 	return admin.Ask(ctx, n.replica.Read, (*state.Machine).Jobs)
 }
 
-// Run lives until ctx ends, then stops in order and returns nil. Any other end is an
-// error.
+// Run serves until ctx ends, then shuts down gracefully and returns nil. If a part of the node fails, Run shuts
+// down the rest and returns the error.
 func (n *Node) Run(ctx context.Context) error {
-	// Each part outlives ctx until its turn to stop has come.
+	// The parts must stop in order, so none of them is cancelled by ctx directly.
 	base := context.WithoutCancel(ctx)
 	serverCtx, stopServer := context.WithCancel(base)
 	defer stopServer()
@@ -234,11 +240,11 @@ func (n *Node) Run(ctx context.Context) error {
 	start(theReplica, "replica", func() error { return n.replica.Run(base) })
 	start(theAdmin, "admin listener", func() error { return n.admin.Run(adminCtx) })
 
-	var tending sync.WaitGroup
-	tendCtx, stopTending := context.WithCancel(base)
-	defer stopTending()
-	for _, tend := range []func(context.Context){n.links.tend, n.watch, n.recordHistory, n.supervised} {
-		tending.Go(func() { tend(tendCtx) })
+	var background sync.WaitGroup
+	backgroundCtx, stopBackground := context.WithCancel(base)
+	defer stopBackground()
+	for _, task := range []func(context.Context){n.peerTLS.keepRenewed, n.watch, n.recordSamples, n.supervise} {
+		background.Go(func() { task(backgroundCtx) })
 	}
 
 	err := n.announce(ctx, failed)
@@ -255,8 +261,8 @@ func (n *Node) Run(ctx context.Context) error {
 		err = errors.Join(err, n.replica.Close())
 	}
 	n.stop.set()
-	stopTending()
-	tending.Wait()
+	stopBackground()
+	background.Wait()
 	n.service.end()
 	stopServer()
 	<-parts[theServer]
@@ -269,8 +275,7 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
-// announce waits until the node is ready and says so. nil means ready, or that ctx
-// has ended.
+// announce waits until the node is ready, and prints the ready line. It also returns nil if ctx ends first.
 func (n *Node) announce(ctx context.Context, failed <-chan error) error {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -306,18 +311,19 @@ func (n *Node) announce(ctx context.Context, failed <-chan error) error {
 	return err
 }
 
-// ready says whether the node can serve, or never will, which err says then.
+// ready reports whether the wait for readiness is over. If the node can never serve, it sets *err and returns
+// true.
 func (n *Node) ready(ctx context.Context, err *error) bool {
 	if n.replica.Ready() != nil {
 		return false
 	}
 	if n.opts.Config.Dev {
-		return true // loopback only, and everybody is let in
+		return true // loopback only, and no user is needed
 	}
 	e := n.users.check(ctx, n.server.Exposed())
 	if errors.Is(e, ErrNoUser) {
 		*err = e
 		return true
 	}
-	return e == nil // else there is no majority now
+	return e == nil // any other error means that there is no quorum yet
 }

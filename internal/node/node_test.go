@@ -27,22 +27,22 @@ type running struct {
 	*Node
 	stop  context.CancelFunc
 	ended chan error
-	lines *line
+	lines *readyLine
 }
 
-// line takes the ready line.
-type line struct {
+// readyLine receives the ready line.
+type readyLine struct {
 	mu   sync.Mutex
 	text string
 	full chan struct{}
 }
 
-func (l *line) Write(b []byte) (int, error) {
+func (l *readyLine) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.text += string(b)
 	if strings.HasSuffix(l.text, "\n") {
-		close(l.full) // a second line panics: there must be one
+		close(l.full) // panics on a second line, because there must be only one
 	}
 	return len(b), nil
 }
@@ -57,7 +57,7 @@ func open(t *testing.T, cfg config.Serve) *running {
 func openAs(t *testing.T, cfg config.Serve) *running {
 	t.Helper()
 	cfg.Listen, cfg.Admin = "127.0.0.1:0", "127.0.0.1:0"
-	r := &running{lines: &line{full: make(chan struct{})}, ended: make(chan error, 1)}
+	r := &running{lines: &readyLine{full: make(chan struct{})}, ended: make(chan error, 1)}
 	n, err := Open(Options{
 		Config: cfg, Version: "test", Ready: r.lines, Logger: slog.New(slog.DiscardHandler),
 		Fatal: func(err error) { t.Errorf("node %d: fatal: %v", cfg.Node, err) },
@@ -80,7 +80,7 @@ func (r *running) end() {
 	}
 }
 
-// stopAndCheck stops the node in order.
+// stopAndCheck shuts the node down gracefully and expects no error.
 func (r *running) stopAndCheck(t *testing.T) {
 	t.Helper()
 	r.stop()
@@ -111,7 +111,7 @@ func (r *running) status(t *testing.T) (st admin.Status) {
 	return st
 }
 
-func TestLoneNode(t *testing.T) {
+func TestSingleNodeServesTheAdminAPI(t *testing.T) {
 	cfg := config.Serve{Node: 1, Data: t.TempDir(), PeerListen: "127.0.0.1:0", Peers: map[uint64]string{1: "127.0.0.1:0"}}
 	r := open(t, cfg)
 	r.waitReady(t)
@@ -148,7 +148,7 @@ func TestLoneNode(t *testing.T) {
 	r.stopAndCheck(t)
 }
 
-func TestOpenSaysWhatIsInTheWay(t *testing.T) {
+func TestOpenNamesTheAddressThatIsInUse(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -170,7 +170,7 @@ func TestOpenSaysWhatIsInTheWay(t *testing.T) {
 	}
 }
 
-// peerAddrs finds addresses for three nodes.
+// peerAddrs returns free peer addresses for three nodes.
 func peerAddrs(t *testing.T) map[uint64]string {
 	t.Helper()
 	addrs, err := localcluster.FreeAddrs(3)
@@ -180,8 +180,8 @@ func peerAddrs(t *testing.T) map[uint64]string {
 	return map[uint64]string{1: addrs[0], 2: addrs[1], 3: addrs[2]}
 }
 
-// TestGracefulStopOfTheLeader: a client that commits all the time sees no error and no
-// unknown when the leader, its home, is stopped in order; and all three stop in order.
+// A client commits continuously while the leader, to which it is connected, shuts down gracefully. It must see
+// no error and no unknown outcome.
 func TestGracefulStopOfTheLeader(t *testing.T) {
 	peers := peerAddrs(t)
 	var nodes []*running
@@ -236,7 +236,7 @@ func TestGracefulStopOfTheLeader(t *testing.T) {
 	}
 }
 
-// api is the node's admin API, with its own token.
+// api returns a client for the node's admin API, with the node's own token.
 func (n *Node) api() admin.Client {
 	return admin.Client{Addr: n.admin.Addr().String(), Token: n.ownToken()}
 }

@@ -49,7 +49,7 @@ func TestBlockedReloadDoesNotHoldUpShutdown(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() {
-		(&Node{opts: Options{Reload: reload, process: p}}).supervised(ctx)
+		(&Node{opts: Options{Reload: reload, process: p}}).supervise(ctx)
 		close(ended)
 	}()
 	reload <- syscall.SIGHUP

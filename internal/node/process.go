@@ -17,7 +17,8 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// process is what outlasts the lives of a node: its log, its metrics, and what a reload changes.
+// process holds the state that survives when Serve reopens a node: the event log, the metrics and the
+// reloadable settings.
 type process struct {
 	log      *events.Log
 	logger   *slog.Logger
@@ -25,15 +26,15 @@ type process struct {
 	history  history.Recorder
 	sources  config.Sources
 	watch    atomic.Pointer[config.Watch]
-	tls      *certs.Listener // nil: no listener with TLS
-	backedUp atomic.Int64    // s since 1970
+	tls      *certs.Listener // nil if no listener has TLS
+	backedUp atomic.Int64    // Unix time of the last backup, in seconds
 
-	mu     sync.Mutex // of a reload
+	mu     sync.Mutex // serializes reloads, and guards values
 	values config.Values
 }
 
-// begin makes the process, unless an earlier life has.
-func (o *Options) begin() (err error) {
+// startProcess creates o.process, unless it already exists.
+func (o *Options) startProcess() (err error) {
 	if o.process != nil {
 		return nil
 	}
@@ -53,7 +54,8 @@ func CheckFiles(cfg *config.Serve, logger *slog.Logger) (*certs.Listener, error)
 	return certs.NewListener(certs.Files{Cert: cfg.TLSCert, Key: cfg.TLSKey, ClientCA: cfg.TLSClientCA}, logger)
 }
 
-// configure takes over all that may change while the node runs, but for the certificates, which it gives. With an error nothing has changed.
+// configure applies the reloadable settings, except for the certificates, which it loads and returns. On error
+// nothing has changed.
 func (p *process) configure(cfg *config.Serve) (*certs.Listener, error) {
 	tls, err := CheckFiles(cfg, p.logger)
 	if err == nil {
@@ -72,7 +74,7 @@ func (p *process) Settings() []admin.Setting {
 	return ShowSettings(p.values)
 }
 
-// ShowSettings are values as the admin API has them.
+// ShowSettings converts values to their form in the admin API. A renamed setting is listed under both names.
 func ShowSettings(values config.Values) (all []admin.Setting) {
 	for _, v := range values {
 		if v.Traits&config.Hidden == 0 || v.Origin != config.FromDefault {
@@ -124,7 +126,7 @@ func (p *process) reload() (done admin.Reloaded, err error) {
 	if ignored := IgnoredSettings(values, &cfg, true); len(ignored) > 0 {
 		p.logger.Warn("a setting has no effect", "event", "config.ignored", "detail", strings.Join(ignored, "\n"))
 	}
-	both := tls != nil && p.tls != nil // TLS as such comes and goes with a restart
+	both := tls != nil && p.tls != nil // turning TLS on or off needs a restart
 	if both {
 		p.tls.Adopt(tls)
 	}

@@ -15,14 +15,14 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// wire is how a client of these tests connects; its sockets can be broken.
-type wire struct {
+// breakableDialer connects the clients of these tests, and can break their sockets.
+type breakableDialer struct {
 	mu     sync.Mutex
 	socket net.Conn
 	events chan oncemq.Event
 }
 
-func (w *wire) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+func (w *breakableDialer) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	c, err := (&net.Dialer{}).DialContext(ctx, network, addr)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -30,8 +30,8 @@ func (w *wire) dial(ctx context.Context, network, addr string) (net.Conn, error)
 	return c, err
 }
 
-// cut breaks the connection and waits until there is another.
-func (w *wire) cut(t *testing.T) {
+// cut breaks the connection and waits until the client has reconnected.
+func (w *breakableDialer) cut(t *testing.T) {
 	t.Helper()
 	w.mu.Lock()
 	w.socket.Close()
@@ -39,8 +39,8 @@ func (w *wire) cut(t *testing.T) {
 	w.await(t, func(e oncemq.Event) bool { c, ok := e.(oncemq.Connected); return ok && c.Failover })
 }
 
-// await takes events until one fits.
-func (w *wire) await(t *testing.T, fits func(oncemq.Event) bool) oncemq.Event {
+// await discards events until one matches.
+func (w *breakableDialer) await(t *testing.T, fits func(oncemq.Event) bool) oncemq.Event {
 	t.Helper()
 	for {
 		select {
@@ -49,19 +49,19 @@ func (w *wire) await(t *testing.T, fits func(oncemq.Event) bool) oncemq.Event {
 				return e
 			}
 		case <-time.After(20 * time.Second):
-			t.Fatal("an event that never comes")
+			t.Fatal("the expected event did not occur")
 		}
 	}
 }
 
-// loneNode is a node of this process, for developers, and a way to dial it.
-func loneNode(t *testing.T) (dial func(id string) (*oncemq.Client, *oncemq.Session, *wire)) {
+// singleNode starts a --dev node in this process, and returns a function that connects a client to it.
+func singleNode(t *testing.T) (dial func(id string) (*oncemq.Client, *oncemq.Session, *breakableDialer)) {
 	t.Helper()
 	n := open(t, config.Serve{Node: 1, Data: t.TempDir(), PeerListen: "127.0.0.1:0", Peers: map[uint64]string{1: "127.0.0.1:0"}})
 	n.waitReady(t)
-	return func(id string) (*oncemq.Client, *oncemq.Session, *wire) {
+	return func(id string) (*oncemq.Client, *oncemq.Session, *breakableDialer) {
 		t.Helper()
-		w := &wire{events: make(chan oncemq.Event, 1000)}
+		w := &breakableDialer{events: make(chan oncemq.Event, 1000)}
 		c, err := oncemq.Dial(t.Context(), "amqp://"+n.server.Addr().String(), &oncemq.Config{
 			ClientID: id, DialContext: w.dial, OnEvent: func(e oncemq.Event) { w.events <- e },
 		})
@@ -104,8 +104,9 @@ func texts(names ...string) (all []*oncemq.Message) {
 	return all
 }
 
-// rest is what a receiver gets until there is nothing more; each is accepted where accept says so.
-func rest(t *testing.T, r *oncemq.Receiver, accept bool) string {
+// receiveAll receives until no message is available, and returns the bodies. It accepts each message if accept
+// is true.
+func receiveAll(t *testing.T, r *oncemq.Receiver, accept bool) string {
 	t.Helper()
 	var all []string
 	for {
@@ -125,14 +126,14 @@ func rest(t *testing.T, r *oncemq.Receiver, accept bool) string {
 	}
 }
 
-// ReceiveNoWait finds each message that was accepted before, also over a connection that has just broken.
+// ReceiveNoWait finds every message that was stored before the call, even if the connection has just broken.
 func TestReceiveNoWait(t *testing.T) {
-	dial := loneNode(t)
+	dial := singleNode(t)
 	_, s, w := dial("reader")
 	_, other, _ := dial("writer")
 	for _, prefetch := range []int{0, 1} {
 		in := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "orders", &oncemq.ReceiverOptions{Prefetch: prefetch}))
-		if got := rest(t, in, true); got != "" {
+		if got := receiveAll(t, in, true); got != "" {
 			t.Fatalf("an empty queue has %q", got)
 		}
 		for i := range 20 {
@@ -140,7 +141,7 @@ func TestReceiveNoWait(t *testing.T) {
 			if i%7 == 3 {
 				w.cut(t)
 			}
-			if got := rest(t, in, true); got != fmt.Sprint(i) {
+			if got := receiveAll(t, in, true); got != fmt.Sprint(i) {
 				t.Fatalf("prefetch %d: %q was sent, and there is %q", prefetch, fmt.Sprint(i), got)
 			}
 		}
@@ -150,9 +151,10 @@ func TestReceiveNoWait(t *testing.T) {
 	}
 }
 
-// A browser sees the whole queue in its order, by its selector, with what another holds; it takes nothing, goes on over a broken connection, and waits at the end.
+// A browser sees the queue in order, filtered by its selector, including messages that other consumers hold. It
+// consumes nothing, resumes after a broken connection, and waits for new messages at the end.
 func TestBrowser(t *testing.T) {
-	dial := loneNode(t)
+	dial := singleNode(t)
 	_, s, w := dial("browser")
 	_, other, _ := dial("other")
 	low, high := oncemq.NewText("low"), oncemq.NewText("high")
@@ -170,7 +172,7 @@ func TestBrowser(t *testing.T) {
 		t.Errorf("first comes %v", d.Message.Value)
 	}
 	w.cut(t)
-	if got := rest(t, look, false); got != "1 2 3 low" {
+	if got := receiveAll(t, look, false); got != "1 2 3 low" {
 		t.Errorf("then %q", got)
 	}
 	sent := make(chan error, 1)
@@ -180,11 +182,11 @@ func TestBrowser(t *testing.T) {
 		t.Errorf("what comes later: %v", d.Message.Value)
 	}
 	some := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "q", &oncemq.ReceiverOptions{Browse: true, Selector: "JMSPriority <> 4"}))
-	if got := rest(t, some, false); got != "high low" {
+	if got := receiveAll(t, some, false); got != "high low" {
 		t.Errorf("selected: %q", got)
 	}
 	in := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "q", nil))
-	if got := rest(t, in, true); got != "1 2 3 4 low" {
+	if got := receiveAll(t, in, true); got != "1 2 3 4 low" {
 		t.Errorf("after all that looking there is %q", got)
 	}
 	var no *oncemq.Error
@@ -196,15 +198,16 @@ func TestBrowser(t *testing.T) {
 	}
 }
 
-// A temporary queue gets another name with each connection; the application hears of it, and the receiver goes on.
+// A temporary queue gets a new name after each reconnection. The application is notified, and the receiver
+// keeps working.
 func TestTemporaryReceiver(t *testing.T) {
-	dial := loneNode(t)
+	dial := singleNode(t)
 	_, s, w := dial("owner")
 	_, other, _ := dial("other")
 	in := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "", &oncemq.ReceiverOptions{Temporary: true}))
 	first := in.Address()
 	sendAll(t, other, first, texts("1")...)
-	if got := rest(t, in, true); got != "1" {
+	if got := receiveAll(t, in, true); got != "1" {
 		t.Fatalf("%q", got)
 	}
 	var no *oncemq.Error
@@ -217,7 +220,7 @@ func TestTemporaryReceiver(t *testing.T) {
 		t.Fatalf("%+v, and the address is %s", e, in.Address())
 	}
 	sendAll(t, other, e.Address, texts("2")...)
-	if got := rest(t, in, true); got != "2" {
+	if got := receiveAll(t, in, true); got != "2" {
 		t.Fatalf("then %q", got)
 	}
 	if _, err := other.NewSender(t.Context(), first, nil); !errors.As(err, &no) || no.Condition != "amqp:not-found" {
@@ -231,9 +234,9 @@ func TestTemporaryReceiver(t *testing.T) {
 	}
 }
 
-// What a message says of itself holds: its priority, its time and its end, and the rest comes as it was sent.
+// A message's delivery time and expiry take effect, and its other fields arrive unchanged.
 func TestMessageFields(t *testing.T) {
-	_, s, _ := loneNode(t)("app")
+	_, s, _ := singleNode(t)("app")
 	now := time.Now().Truncate(time.Millisecond)
 	m := oncemq.NewText("1")
 	m.CorrelationID, m.ReplyTo, m.GroupID, m.GroupSequence = "c", "r", "g", 7
@@ -245,7 +248,7 @@ func TestMessageFields(t *testing.T) {
 	got := must[*oncemq.Delivery](t)(in.Receive(t.Context())).Message
 	if got.Value != "1" || got.CorrelationID != "c" || got.ReplyTo != "r" || got.GroupID != "g" ||
 		got.GroupSequence != 7 ||
-		got.TTL > time.Hour || got.TTL < time.Hour-time.Since(now)-time.Second || // what remains of it
+		got.TTL > time.Hour || got.TTL < time.Hour-time.Since(now)-time.Second || // the remaining TTL
 		!got.ExpiresAt.Equal(m.ExpiresAt) || !got.DeliveryTime.Equal(m.DeliveryTime) || len(got.Annotations) != 0 {
 		t.Errorf("%+v", got)
 	}
@@ -253,14 +256,15 @@ func TestMessageFields(t *testing.T) {
 	if after := time.Since(now); got.Value != "soon" || after < soon.DeliveryDelay || got.DeliveryDelay != 0 {
 		t.Errorf("after %v: %+v", after, got)
 	}
-	if got := rest(t, in, false); got != "" {
+	if got := receiveAll(t, in, false); got != "" {
 		t.Errorf("then %q", got)
 	}
 }
 
-// Modify keeps a message from its receiver and annotates it, at once or when a transaction commits [3.9]; Release gives it back.
+// Modify annotates a message and keeps it from the same receiver, either at once or when the transaction
+// commits [3.9]. Release returns the message without counting a failure.
 func TestModify(t *testing.T) {
-	_, s, _ := loneNode(t)("app")
+	_, s, _ := singleNode(t)("app")
 	one := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "q", &oncemq.ReceiverOptions{Prefetch: 1}))
 	two := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "q", &oncemq.ReceiverOptions{Prefetch: 1}))
 	for _, transacted := range []bool{false, true} {
@@ -276,7 +280,7 @@ func TestModify(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := rest(t, one, false); got != "" {
+		if got := receiveAll(t, one, false); got != "" {
 			t.Errorf("transacted %v: it comes again: %q", transacted, got)
 		}
 		d = must[*oncemq.Delivery](t)(two.Receive(t.Context()))
@@ -305,9 +309,10 @@ func TestModify(t *testing.T) {
 	}
 }
 
-// Subscriptions by the Go client: durable and shared ones, left while messages are on their way, lose nothing and give it to the others at once; ended, they are gone.
+// Closing a receiver of a durable or shared subscription while messages are in flight loses nothing: the next
+// receiver gets them at once. Unsubscribe deletes the subscription.
 func TestSubscriptionsOfTheGoClient(t *testing.T) {
-	dial := loneNode(t)
+	dial := singleNode(t)
 	_, s, _ := dial("app")
 	_, other, _ := dial("other")
 	subscribe := func(s *oncemq.Session, x oncemq.Subscription) *oncemq.Receiver {
@@ -347,7 +352,7 @@ func TestSubscriptionsOfTheGoClient(t *testing.T) {
 		}
 		in := subscribe(s, x)
 		if err := s.Unsubscribe(t.Context(), &x); !errors.As(err, &no) || no.Condition != "amqp:resource-locked" {
-			t.Errorf("%s: somebody reads it: %v", x.Name, err)
+			t.Errorf("%s: it has a consumer: %v", x.Name, err)
 		}
 		sendAll(t, other, "topic://news", texts("kept")...)
 		if d := must[*oncemq.Delivery](t)(in.Receive(t.Context())); d.Message.Value != "kept" {
@@ -356,16 +361,17 @@ func TestSubscriptionsOfTheGoClient(t *testing.T) {
 		if err := errors.Join(in.Close(t.Context()), s.Unsubscribe(t.Context(), &x)); err != nil {
 			t.Error(err)
 		}
-		if got := rest(t, subscribe(s, x), true); got != "" {
+		if got := receiveAll(t, subscribe(s, x), true); got != "" {
 			t.Errorf("%s: ended, it has %q", x.Name, got)
 		}
 	}
 }
 
-// Plain and shared subscriptions: what comes while they are there, but for the client's own where it doesn't want that; a shared one's receivers get each message together once, those of
-// another ClientID too where it is global.
+// A non-durable subscription gets the messages that are sent while it exists, except the client's own with
+// NoLocal. The receivers of a shared subscription together get each message once; with Global, that includes
+// receivers with another client ID.
 func TestVolatileSubscriptionsOfTheGoClient(t *testing.T) {
-	dial := loneNode(t)
+	dial := singleNode(t)
 	_, s, w := dial("app")
 	_, other, _ := dial("other")
 	subscribe := func(s *oncemq.Session, x *oncemq.Subscription, selector string) *oncemq.Receiver {
@@ -389,7 +395,7 @@ func TestVolatileSubscriptionsOfTheGoClient(t *testing.T) {
 	for want, list := range receivers {
 		var got []string
 		for _, r := range list {
-			got = append(got, strings.Fields(rest(t, r, true))...)
+			got = append(got, strings.Fields(receiveAll(t, r, true))...)
 		}
 		slices.Sort(got)
 		if !strings.HasPrefix(want+" ", strings.Join(got, " ")+" ") || len(got) < 2 {
@@ -398,7 +404,7 @@ func TestVolatileSubscriptionsOfTheGoClient(t *testing.T) {
 	}
 	w.cut(t)
 	sendAll(t, other, "topic://news", texts("5")...)
-	if got := rest(t, receivers["1 2 3 4"][0], true); got != "5" {
+	if got := receiveAll(t, receivers["1 2 3 4"][0], true); got != "5" {
 		t.Errorf("after a failover: %q", got)
 	}
 }

@@ -12,12 +12,13 @@ import (
 	"github.com/oncemq/oncemq"
 )
 
-// Requests from many goroutines, with the connections of both sides breaking: each ends with its own reply, or is unknown; none is worked on twice but where a transaction of the
-// replying side was rolled back, and what is done in that is done once.
+// Many goroutines send requests while the connections of both sides break. Each request gets its own reply or
+// ends as unknown. A request is handled again only after the responder's transaction was rolled back, so its
+// effects occur once.
 func TestRequestAndReply(t *testing.T) {
-	dial := loneNode(t)
-	asker, _, askers := dial("asker")
-	service, s, services := dial("service")
+	dial := singleNode(t)
+	requester, _, requesterDialer := dial("asker")
+	service, s, serviceDialer := dial("service")
 	ctx, stop := context.WithCancel(t.Context())
 	served := make(chan error, 1)
 	go func() {
@@ -30,7 +31,7 @@ func TestRequestAndReply(t *testing.T) {
 			return &oncemq.Message{Value: 2 * n}, tx.Send(ctx, done, &oncemq.Message{Value: n})
 		})
 	}()
-	q := must[*oncemq.Requester](t)(asker.NewRequester(t.Context(), "double"))
+	q := must[*oncemq.Requester](t)(requester.NewRequester(t.Context(), "double"))
 	var answered, unknown atomic.Int64
 	var wg sync.WaitGroup
 	for worker := range int64(8) {
@@ -50,8 +51,8 @@ func TestRequestAndReply(t *testing.T) {
 		})
 	}
 	for range 3 {
-		askers.cut(t)
-		services.cut(t)
+		requesterDialer.cut(t)
+		serviceDialer.cut(t)
 	}
 	wg.Wait()
 	if answered.Load() < 200 {
@@ -86,25 +87,26 @@ func TestRequestAndReply(t *testing.T) {
 	}
 }
 
-// A request expires with its context, later by the time of its way. One whose asker has gone is taken all the same, and not for ever.
+// A request expires shortly after its context ends. A request whose requester has gone is still handled, and
+// only once.
 func TestRequestWithoutReply(t *testing.T) {
-	dial := loneNode(t)
+	dial := singleNode(t)
 	c, s, _ := dial("asker")
 	service, _, _ := dial("service")
 	q := must[*oncemq.Requester](t)(c.NewRequester(t.Context(), "nobody"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if _, err := q.Request(ctx, oncemq.NewText("1")); !errors.Is(err, oncemq.ErrOutcomeUnknown) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("nobody answers: %v", err)
+		t.Fatalf("without a responder: %v", err)
 	}
 	for end := time.Now().Add(20 * time.Second); ; {
 		look := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "nobody", &oncemq.ReceiverOptions{Browse: true}))
-		got := rest(t, look, false)
+		got := receiveAll(t, look, false)
 		if got == "" {
 			break
 		}
 		if err := look.Close(t.Context()); err != nil || time.Now().After(end) {
-			t.Fatalf("%q waits for somebody who works for nobody (%v)", got, err)
+			t.Fatalf("%q did not expire (%v)", got, err)
 		}
 	}
 	orphan, lonely, last := oncemq.NewText("orphan"), oncemq.NewText("lonely"), oncemq.NewText("last")
@@ -125,7 +127,7 @@ func TestRequestWithoutReply(t *testing.T) {
 		t.Errorf("%v, %v", taken, err)
 	}
 	left := must[*oncemq.Receiver](t)(s.NewReceiver(t.Context(), "service", nil))
-	if got := rest(t, left, false); got != "last" {
+	if got := receiveAll(t, left, false); got != "last" {
 		t.Errorf("%q is left", got)
 	}
 }

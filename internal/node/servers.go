@@ -13,12 +13,14 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 )
 
-// servers are the other members as clients reach them, with TLS or without: a client is told of them when it connects.
+// servers returns the other members' client addresses, with or without TLS. A client gets this list when it
+// connects.
 func (n *Node) servers(secure bool) []frontend.Server {
 	return serversOf(n.replica.Members(), command.NodeID(n.opts.Config.Node), secure)
 }
 
-// serversOf leaves out who goes, and a loopback address of another machine's: a client would find the node that it comes from there.
+// serversOf omits members that are leaving. It also omits loopback addresses of members on other machines,
+// because a client that dialed one would not reach that member.
 func serversOf(members []state.MemberInfo, self command.NodeID, secure bool) (all []frontend.Server) {
 	for i := range members {
 		x := &members[i]
@@ -69,7 +71,7 @@ func topologyOf(members []state.MemberInfo, status replica.Status, s protocol.So
 	return t
 }
 
-// loopback says whether an address is this machine's alone.
+// loopback reports whether an address is reachable only from its own machine.
 func loopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)

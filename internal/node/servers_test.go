@@ -9,8 +9,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 )
 
-// TestServers: of which nodes a client is told, by how it came.
-func TestServers(t *testing.T) {
+// A client is told only of nodes that it can reach in the way that it connected, with or without TLS.
+func TestClientsAreToldOnlyOfReachableNodes(t *testing.T) {
 	members := []state.MemberInfo{
 		{ID: 1, Addresses: command.Addresses{Peer: "10.0.0.1:7000", AMQP: "10.0.0.1:5672", AMQPS: "10.0.0.1:5671"}},
 		{ID: 2, Addresses: command.Addresses{Peer: "10.0.0.2:7000", AMQP: "127.0.0.1:5672", AMQPS: "mq2.example.org:5671"}},

@@ -10,20 +10,19 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// service is the node's service to clients, as an operator sees it: it implements admin.Service.
+// service drains, undrains and rebalances the node's clients. It implements admin.Service.
 type service struct {
 	node *Node
 
 	mu     sync.Mutex
-	cancel func()         // of what goes on now; nil: nothing; guarded by mu
-	ended  bool           // nothing new is begun; guarded by mu
-	going  sync.WaitGroup // what goes on
+	cancel func()         // cancels the current background task, or is nil; guarded by mu
+	ended  bool           // no new task may start; guarded by mu
+	tasks  sync.WaitGroup // counts the running tasks
 }
 
-// handOverEvery is how often a drained node looks whether it leads.
+// handOverEvery is how often a drained node checks whether it has become the leader.
 const handOverEvery = time.Second
 
-// drained says whether the node was drained.
 func (s *service) drained() bool { return s.node.server.Drained() }
 
 // Service implements admin.Service.
@@ -34,7 +33,7 @@ func (s *service) Service() admin.NodeService {
 	}
 }
 
-// begin runs fn in the background, in the place of what went on before.
+// begin cancels the current background task and starts fn as the new one.
 func (s *service) begin(fn func(ctx context.Context)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,10 +45,10 @@ func (s *service) begin(fn func(ctx context.Context)) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
-	s.going.Go(func() { defer cancel(); fn(ctx) })
+	s.tasks.Go(func() { defer cancel(); fn(ctx) })
 }
 
-// end ends what goes on, and waits for it.
+// end cancels the background task, waits for it, and prevents new ones.
 func (s *service) end() {
 	s.mu.Lock()
 	s.ended = true
@@ -57,11 +56,11 @@ func (s *service) end() {
 		s.cancel()
 	}
 	s.mu.Unlock()
-	s.going.Wait()
+	s.tasks.Wait()
 }
 
-// Drain implements admin.Service. Leadership goes first: clients then find a leader at once. As long as the node is drained it
-// hands leadership over whenever it gets it.
+// Drain implements admin.Service. It moves leadership before the clients, so that they find a leader as soon as
+// they reconnect. While the node is drained, it gives up leadership whenever it wins an election.
 func (s *service) Drain(over time.Duration) admin.NodeService {
 	if !s.drained() {
 		s.node.opts.Logger.Info("the node is drained", "event", "node.service", "node", s.node.opts.Config.Node, "over", over)
@@ -96,7 +95,8 @@ func (s *service) Revive() admin.NodeService {
 	return s.Service()
 }
 
-// Rebalance implements admin.Service. The counts are the replicated ones, so every node reckons with the same.
+// Rebalance implements admin.Service. It uses the replicated connection counts, so all nodes compute the same
+// average.
 func (s *service) Rebalance(ctx context.Context, over time.Duration) (admin.Rebalanced, error) {
 	counts, err := s.node.connections(ctx)
 	if err != nil {
@@ -122,19 +122,19 @@ func (s *service) Rebalance(ctx context.Context, over time.Duration) (admin.Reba
 	return r, nil
 }
 
-// nodeCount is how many clients a node has.
+// nodeCount is the number of clients that one member has.
 type nodeCount struct {
 	node        command.NodeID
 	up          bool
 	connections int
 }
 
-// connections counts the clients of each member, behind a read barrier.
+// connections counts the clients of each member, after a read barrier.
 func (n *Node) connections(ctx context.Context) ([]nodeCount, error) {
 	return admin.Ask(ctx, n.replica.Read, countsOf)
 }
 
-// countsOf is by id.
+// countsOf counts the clients of each member, in the order of m.Members.
 func countsOf(m *state.Machine) []nodeCount {
 	var all []nodeCount
 	at := map[command.NodeID]int{}

@@ -8,21 +8,22 @@ import (
 	"time"
 )
 
-// notify tells systemd, where it asks for that (sd_notify(3)).
+// notify sends a state to systemd, if it has given the node a socket. See sd_notify(3).
 func (n *Node) notify(text string) {
 	if n.opts.NotifySocket == "" {
 		return
 	}
 	if c, err := net.Dial("unixgram", n.opts.NotifySocket); err == nil {
 		_ = c.SetDeadline(time.Now().Add(time.Second))
-		_, _ = c.Write([]byte(text)) // its watchdog finds out
+		_, _ = c.Write([]byte(text)) // if the write fails, systemd's timeout or watchdog acts
 		c.Close()
 	}
 }
 
-// supervised reloads when it is asked to, and feeds the watchdog while the node lives, until ctx ends. It is "ready" without a majority: the first of three to
-// be started would else be given up.
-func (n *Node) supervised(ctx context.Context) {
+// supervise handles reload signals, and feeds systemd's watchdog while the replica is live, until ctx ends. It
+// reports READY without waiting for a quorum, because systemd would otherwise give up on the first of three
+// nodes to start.
+func (n *Node) supervise(ctx context.Context) {
 	n.notify("READY=1")
 	var feed <-chan time.Time
 	if micros, _ := strconv.ParseInt(os.Getenv("WATCHDOG_USEC"), 10, 48); micros > 0 {
@@ -35,7 +36,7 @@ func (n *Node) supervised(ctx context.Context) {
 			// A file may be a pipe that blocks, which must neither starve the watchdog nor hold up a shutdown.
 			asked = nil
 			go func() {
-				_, _ = n.opts.process.Reload() // it logs
+				_, _ = n.opts.process.Reload() // Reload logs its error
 				reloaded <- struct{}{}
 			}()
 		case <-reloaded:

@@ -14,20 +14,20 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
-// ErrNoUser refuses to serve others than this machine while nobody could log in.
+// ErrNoUser refuses to start a node that other machines can reach while there is no user who could log in.
 var ErrNoUser = errors.New("oncemq: there is no user")
 
-// users is the replicated users as packages server and admin want them.
+// users adapts the replicated users to server.Users and admin.Users.
 type users struct {
 	replica *replica.Replica
 	logger  *slog.Logger
-	// making holds a value while keys are made: the rounds of PBKDF2 take a core.
-	making chan struct{}
+	// deriving is a semaphore that allows one key derivation at a time, because PBKDF2 occupies a core.
+	deriving chan struct{}
 }
 
 // FindUser implements server.Users.
 func (u *users) FindUser(ctx context.Context, name string) (auth.User, error) {
-	// fn may still run after ctx has ended, so it writes to a channel.
+	// The function may still run after ctx has ended, so it returns its result through a channel.
 	found := make(chan auth.User, 1)
 	err := u.replica.Read(ctx, func(m *state.Machine) {
 		info, ok := m.User(name)
@@ -51,12 +51,13 @@ func (u *users) AnyUser(ctx context.Context) (bool, error) {
 	return len(all) > 0, err
 }
 
-// all lists the users behind a barrier.
+// all lists the users, after a read barrier.
 func (u *users) all(ctx context.Context) ([]state.UserInfo, error) {
 	return admin.Ask(ctx, u.replica.Read, (*state.Machine).Users)
 }
 
-// PutUser implements admin.Users: this is where a password ends and keys begin.
+// PutUser implements admin.Users. It derives keys from the password, so that the password itself never enters
+// the log.
 func (u *users) PutUser(
 	ctx context.Context, rule command.UserRule, name string, s admin.Secret,
 ) (command.Effect, error) {
@@ -90,11 +91,11 @@ func (u *users) newKeys(ctx context.Context, name string, s admin.Secret) (comma
 	var salt [16]byte
 	_, _ = rand.Read(salt[:]) // never fails
 	select {
-	case u.making <- struct{}{}:
+	case u.deriving <- struct{}{}:
 	case <-ctx.Done():
 		return command.ScramKeys{}, ctx.Err()
 	}
-	defer func() { <-u.making }()
+	defer func() { <-u.deriving }()
 	keys, err := auth.NewKeys(*s.Password, salt, auth.Iterations)
 	if err == nil && s.Digest != nil && *s.Digest {
 		keys.Digest = auth.DigestKey(name, *s.Password)
@@ -102,12 +103,12 @@ func (u *users) newKeys(ctx context.Context, name string, s admin.Secret) (comma
 	return keys, err
 }
 
-// request proposes a change and logs it, done or not.
+// request proposes a change, and writes an audit event if the change took effect or may have.
 func (u *users) request(ctx context.Context, what, name string, c command.Command) (command.Effect, error) {
 	e, err := u.replica.Request(ctx, c)
 	switch {
 	case err != nil:
-		u.logger.Warn("perhaps "+what, "event", "audit.user", "user", name, "error", err)
+		u.logger.Warn("the outcome is unknown; perhaps "+what, "event", "audit.user", "user", name, "error", err)
 	case e.Refusal == nil:
 		u.logger.Info(what, "event", "audit.user", "user", name)
 	}
@@ -123,17 +124,17 @@ func (u *users) DeleteUser(ctx context.Context, name string) (command.Effect, er
 	return u.request(ctx, "a user was deleted", prepared, &command.UserDelete{Name: prepared})
 }
 
-// check refuses a listener that others can reach while there is no user.
+// check returns ErrNoUser if a listener is exposed to other machines and there is no user.
 func (u *users) check(ctx context.Context, exposed bool) error {
 	all, err := u.all(ctx)
 	switch {
 	case err != nil || len(all) > 0:
 		return err
 	case exposed:
-		return fmt.Errorf(`%w, so nobody could log in on a listener that other machines can reach: `+
+		return fmt.Errorf(`%w, so no client could log in on a listener that other machines can reach: `+
 			`start with only --listen 127.0.0.1:5672, run "oncemq user add NAME", and restart`, ErrNoUser)
 	}
-	u.logger.Warn(`there is no user yet, so nobody can log in; create one with "oncemq user add NAME"`, "event",
+	u.logger.Warn(`there is no user yet, so no client can log in; create one with "oncemq user add NAME"`, "event",
 		"config.no-user")
 	return nil
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 )
 
-// ask makes a request of the admin API and gives status and body.
-func (r *running) ask(t *testing.T, method, path, body string) (int, string) {
+// request calls the admin API and returns the status and the body.
+func (r *running) request(t *testing.T, method, path, body string) (int, string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+r.admin.Addr().String()+path, strings.NewReader(body))
 	if err != nil {
@@ -42,13 +42,13 @@ func (r *running) ask(t *testing.T, method, path, body string) (int, string) {
 
 func (r *running) want(t *testing.T, code int, method, path, body string) {
 	t.Helper()
-	if got, text := r.ask(t, method, path, body); got != code {
+	if got, text := r.request(t, method, path, body); got != code {
 		t.Fatalf("%s %s: %d %s, want %d", method, path, got, text, code)
 	}
 }
 
-// use connects, sends and receives a message.
-func use(t *testing.T, urls string, cfg oncemq.Config) (*oncemq.Client, error) {
+// sendAndReceive connects, sends one message and receives it.
+func sendAndReceive(t *testing.T, urls string, cfg oncemq.Config) (*oncemq.Client, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -84,8 +84,8 @@ func login(user, password string) oncemq.Config {
 	return oncemq.Config{Credentials: oncemq.Credentials{User: user, Password: password}}
 }
 
-// TestUsers from their making to their deletion, through all ways of logging in.
-func TestUsers(t *testing.T) {
+// This test follows users from creation to deletion, through every way of logging in.
+func TestEveryLoginMethodFollowsTheUsersLifecycle(t *testing.T) {
 	const password = "correct horse battery staple"
 	ca := certstest.New(t)
 	cfg := config.Serve{
@@ -101,7 +101,7 @@ func TestUsers(t *testing.T) {
 	plaintext, secure := "amqp://"+r.server.Addr().String(), "amqps://"+r.server.AddrTLS().String()
 	refused := func(what, urls string, c oncemq.Config) {
 		t.Helper()
-		if _, err := use(t, urls, c); !errors.Is(err, oncemq.ErrCredentials) {
+		if _, err := sendAndReceive(t, urls, c); !errors.Is(err, oncemq.ErrCredentials) {
 			t.Errorf("%s: %v, want it refused", what, err)
 		}
 	}
@@ -115,7 +115,8 @@ func TestUsers(t *testing.T) {
 	r.want(t, 400, "PUT", "/api/v1/users/ANONYMOUS", `{"password":"p"}`)
 	r.want(t, 400, "PUT", "/api/v1/users/bob", `{"password":""}`)
 	r.want(t, 404, "PUT", "/api/v1/users/bob/password", `{"password":"p"}`)
-	if _, text := r.ask(t, "GET", "/api/v1/users", ""); !strings.Contains(text, `"alice","password":true`) || !strings.Contains(text, `"app.example.org","password":false`) {
+	if _, text := r.request(t, "GET", "/api/v1/users", ""); !strings.Contains(text, `"alice","password":true`) ||
+		!strings.Contains(text, `"app.example.org","password":false`) {
 		t.Errorf("users %s", text)
 	}
 
@@ -136,7 +137,7 @@ func TestUsers(t *testing.T) {
 		{"PLAIN again", secure, plain},
 		{"certificate", secure, certificate},
 	} {
-		c, err := use(t, tc.urls, tc.c)
+		c, err := sendAndReceive(t, tc.urls, tc.c)
 		if err != nil {
 			t.Fatalf("%s: %v", tc.what, err)
 		}
@@ -151,13 +152,13 @@ func TestUsers(t *testing.T) {
 	defer cancel()
 	other := certstest.New(t)
 	if _, err := oncemq.Dial(ctx, secure, &oncemq.Config{CAFile: other.File, Credentials: withTLS.Credentials}); err == nil || errors.Is(err, oncemq.ErrCredentials) {
-		t.Errorf("a node of another authority: %v", err)
+		t.Errorf("a node of another CA: %v", err)
 	}
 
 	r.want(t, 200, "PUT", "/api/v1/users/alice/password", `{"password":"changed"}`)
 	refused("the former password", plaintext, login("alice", password))
 	plain.Credentials.Password = "changed"
-	if _, err := use(t, secure, plain); err != nil {
+	if _, err := sendAndReceive(t, secure, plain); err != nil {
 		t.Errorf("the new password: %v", err)
 	}
 	r.want(t, 200, "DELETE", "/api/v1/users/alice", "")
@@ -167,14 +168,14 @@ func TestUsers(t *testing.T) {
 		_, err = s.NewSender(t.Context(), "orders", nil)
 	}
 	if err == nil {
-		t.Error("a deleted user's connection goes on")
+		t.Error("a deleted user's connection still works")
 	}
 	r.stopAndCheck(t)
-	notStored(t, cfg.Data, password)
+	wantNotStored(t, cfg.Data, password)
 }
 
-// notStored looks for a password in all files of a node.
-func notStored(t *testing.T, dir, password string) {
+// wantNotStored fails if any file of a node contains the password.
+func wantNotStored(t *testing.T, dir, password string) {
 	t.Helper()
 	files := 0
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -192,7 +193,7 @@ func notStored(t *testing.T, dir, password string) {
 	}
 }
 
-// TestUserIsKnownEverywhere: made at one node, logged in at another at once [8.1].
+// A user that was created on one node can log in on another at once [8.1].
 func TestUserIsKnownEverywhere(t *testing.T) {
 	peers := peerAddrs(t)
 	var nodes []*running
@@ -206,11 +207,12 @@ func TestUserIsKnownEverywhere(t *testing.T) {
 		name := fmt.Sprintf("u%d", i)
 		nodes[i%3].want(t, 201, "PUT", "/api/v1/users/"+name, `{"password":"p"}`)
 		nodes[i%3].want(t, 200, "PUT", "/api/v1/users/"+name+"/access", `{"roles":["client"]}`)
-		if _, err := use(t, "amqp://"+nodes[(i+1)%3].server.Addr().String(), login(name, "p")); err != nil {
+		if _, err := sendAndReceive(t, "amqp://"+nodes[(i+1)%3].server.Addr().String(), login(name, "p")); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	// Alone, a node says no to nobody (C16): neither to who is wrong nor to who it doesn't know.
+	// Without a quorum a node rejects no login, neither for a wrong password nor for an unknown user, because
+	// its data may be stale (C16).
 	nodes[1].end()
 	nodes[2].end()
 	for _, c := range []oncemq.Config{login("u0", "wrong"), login("nobody", "p")} {
@@ -222,8 +224,7 @@ func TestUserIsKnownEverywhere(t *testing.T) {
 	}
 }
 
-// TestExposedWithoutUsers: a listener that others can reach needs a user.
-func TestExposedWithoutUsers(t *testing.T) {
+func TestExposedListenerNeedsAUser(t *testing.T) {
 	ca := certstest.New(t)
 	cfg := config.Serve{Node: 1, Data: t.TempDir(), PeerListen: "127.0.0.1:0", Peers: map[uint64]string{1: "127.0.0.1:0"}, ListenTLS: "0.0.0.0:0"}
 	cfg.TLSCert, cfg.TLSKey = ca.Issue("server", "127.0.0.1")
@@ -235,7 +236,7 @@ func TestExposedWithoutUsers(t *testing.T) {
 			t.Errorf("%v; ready line %q", err, r.lines.text)
 		}
 	case <-time.After(20 * time.Second):
-		t.Fatal("it runs")
+		t.Fatal("the node started without a user")
 	}
 	local := cfg
 	local.ListenTLS = ""
@@ -252,7 +253,7 @@ func TestExposedWithoutUsers(t *testing.T) {
 	if port == "" {
 		_, port, _ = strings.Cut(r.server.AddrTLS().String(), ":")
 	}
-	if _, err := use(t, "amqps://127.0.0.1:"+port, c); err != nil {
+	if _, err := sendAndReceive(t, "amqps://127.0.0.1:"+port, c); err != nil {
 		t.Error(err)
 	}
 }

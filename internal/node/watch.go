@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// watchEvery is how often the leader looks for what the state can't tell of itself.
+	// watchEvery is how often the leader polls the state for conditions that produce no event by themselves.
 	watchEvery = 2 * time.Second
-	// eventTTL, in ms, keeps a subscription that nobody reads from growing for ever.
+	// eventTTL is the TTL of published events, in milliseconds. It limits the growth of an unread subscription.
 	eventTTL = 24 * 60 * 60 * 1000
 )
 
@@ -27,13 +27,14 @@ func (n *Node) leads() bool {
 	return st.Leader == st.Node
 }
 
-// scrape answers /metrics. Where the state doesn't answer soon, the node's own series go without it: they are needed most then.
+// scrape serves /metrics. If the state machine does not respond soon, scrape returns the node's own series
+// alone, because that is when they are needed most.
 func (n *Node) scrape(w http.ResponseWriter, r *http.Request, only *regexp.Regexp) {
 	p := n.opts.process
 	var own *metrics.Node
-	most := admin.MaxPage
+	maxQueues := admin.MaxPage
 	if only == nil {
-		most, own = p.watch.Load().MetricsQueues, &metrics.Node{
+		maxQueues, own = p.watch.Load().MetricsQueues, &metrics.Node{
 			Status: n.view.Status(), Replica: n.replica.Status(), Server: n.server.Stats(), Ready: n.view.Ready(), Events: p.log.Counts(),
 			Insecure: n.opts.Config.Insecure, BackedUp: p.backedUp.Load(),
 		}
@@ -43,23 +44,23 @@ func (n *Node) scrape(w http.ResponseWriter, r *http.Request, only *regexp.Regex
 		ctx, cancel := context.WithTimeout(r.Context(), watchEvery)
 		defer cancel()
 		if replicated, _ = admin.Ask(ctx, n.replica.Look, metrics.Look); replicated != nil {
-			replicated.Choose(only, most)
+			replicated.Choose(only, maxQueues)
 		}
 	}
 	p.metrics.Serve(w, r, own, replicated)
 }
 
-// watch publishes events, and makes those of the state, until ctx ends.
+// watch publishes events and polls the state, until ctx ends.
 func (n *Node) watch(ctx context.Context) {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
-	var last *sight
+	var last *observation
 	for {
 		select {
 		case e := <-n.opts.process.log.Stream():
 			n.publish(ctx, &e)
 		case <-tick.C:
-			last = n.look(ctx, last)
+			last = n.poll(ctx, last)
 			n.watchPolicies(ctx)
 		case <-ctx.Done():
 			return
@@ -80,35 +81,39 @@ func (n *Node) watchPolicies(ctx context.Context) {
 	}
 }
 
-// publish puts an event into the log if somebody listens, at most once.
+// publish sends an event to its topic, at most once. It does nothing if the topic has no subscriber or the
+// cluster is low on disk or memory.
 func (n *Node) publish(ctx context.Context, e *events.Event) {
 	topic := command.EventsPrefix + e.Code
 	if heard, _ := admin.Ask(ctx, n.replica.Look, func(m *state.Machine) bool { return m.Heard(topic) && m.Room() == command.RoomOK }); !heard {
 		return
 	}
-	body, _ := json.Marshal(e) // of strings
+	body, _ := json.Marshal(e) // an event consists of strings and numbers
 	m := message.AppendHeader(nil, &message.Header{Priority: message.DefaultPriority, TTL: message.Some(uint32(eventTTL))})
 	m = message.AppendProperties(m, &message.Properties{To: topic, Subject: e.Code})
 	m = message.AppendApplicationProperties(m, message.Map{
 		{Key: "event", Value: e.Code}, {Key: "level", Value: e.Level}, {Key: "node", Value: int64(n.opts.Config.Node)},
 	})
-	// to log its failure would make another
+	// A failure is not logged, because that would create another event to publish.
 	_, _ = n.replica.Request(ctx, &command.Publish{Address: topic, Message: message.AppendAMQPValue(m, string(body))})
 }
 
-// sight is what the leader saw when it looked.
-type sight struct {
+// observation is what the leader found in one poll of the state.
+type observation struct {
 	at       time.Time
 	dead     uint64
 	branches []state.BranchInfo
 }
 
-// look tells of what is new since the last one, which may be nil, and ends prepared transactions whose time is over.
-func (n *Node) look(ctx context.Context, last *sight) *sight {
+// poll logs new dead letters and newly overdue prepared transactions since last, which may be nil. It also
+// rolls back prepared transactions that have exceeded prepared-timeout. It returns nil on a follower.
+func (n *Node) poll(ctx context.Context, last *observation) *observation {
 	if !n.leads() {
 		return nil
 	}
-	now, _ := admin.Ask(ctx, n.replica.Look, func(m *state.Machine) *sight { return &sight{time.Now(), m.Counters().DeadLettered, m.Branches()} })
+	now, _ := admin.Ask(ctx, n.replica.Look, func(m *state.Machine) *observation {
+		return &observation{time.Now(), m.Counters().DeadLettered, m.Branches()}
+	})
 	if now == nil || last == nil {
 		return now
 	}

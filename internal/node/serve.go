@@ -9,14 +9,17 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// Serve runs a node until ctx ends, and then returns nil. A node that was too far behind and has fetched a newer state ends by
-// itself, and so does one that has found its directory damaged or has recovered; it is opened again at once at the same addresses: its
-// clients were moved on, as by a restart, and only the first life is announced. Any other end is an error.
+// Serve runs a node until ctx ends, and then returns nil.
+//
+// A node also stops by itself after it has fetched a snapshot, found corruption in its directory, or repaired
+// that corruption. Serve then reopens it at once on the same addresses. Clients fail over as they do in a
+// restart, and the ready line is printed only once. Serve returns any other failure as an error.
 func Serve(ctx context.Context, opts Options) error {
-	// A certificate, a key or the audit log may be a pipe that blocks. The work has a copy, since it may be abandoned.
+	// A certificate, a key or the audit log may be a pipe that blocks. The goroutine works on a copy of opts,
+	// because Await may abandon it.
 	starting := opts
 	opts, err := input.Await(ctx, func() (Options, error) {
-		err := starting.begin()
+		err := starting.startProcess()
 		return starting, err
 	})
 	if err != nil {
@@ -26,7 +29,7 @@ func Serve(ctx context.Context, opts Options) error {
 		return err
 	}
 	defer opts.process.log.Configure(nil, "") // closes the audit log
-	if err := enter(ctx, &opts); ctx.Err() != nil {
+	if err := initOrJoin(ctx, &opts); ctx.Err() != nil {
 		return nil
 	} else if err != nil {
 		return err
@@ -52,7 +55,7 @@ func Serve(ctx context.Context, opts Options) error {
 	}
 }
 
-// limits are the replica's; what isn't set is its default.
+// limits returns the replica's limits. A zero field selects the replica's default.
 func limits(cfg *config.Serve) replica.Limits {
 	s := cfg.Sizes
 	m := PlanMemory(s)

@@ -13,29 +13,31 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// renewEvery is how often a node looks whether its certificate is to be renewed; soonDays is when it warns of one that it can't renew.
+// renewEvery is how often a node checks whether its certificate needs renewal. soonDays is how many days before
+// expiry it warns about a certificate that it cannot renew.
 const (
 	renewEvery = 12 * time.Hour
 	soonDays   = 30
 )
 
-// links is what a node speaks to other nodes with: nothing where it is a lone one or its list of peers is on loopback.
-type links struct {
+// peerTLS holds the certificates and the listener for TLS connections between nodes. Only logger is set if the
+// node has no peer certificates, as on a single node or with a fixed list of peers on loopback.
+type peerTLS struct {
 	pki      certs.Directory
 	id       certs.Identity
-	peers    *certs.Peers // nil: plaintext
+	peers    *certs.Peers // nil without TLS
 	listener net.Listener
-	address  string // at which other nodes reach it
+	address  string // the address at which other nodes reach this one
 	logger   *slog.Logger
 }
 
-// openLinks reads the certificates and binds the listener.
-func openLinks(cfg *config.Serve, pki certs.Directory, logger *slog.Logger) (*links, error) {
+// openPeerTLS reads the certificates and binds the listener.
+func openPeerTLS(cfg *config.Serve, pki certs.Directory, logger *slog.Logger) (*peerTLS, error) {
 	owner, err := stored.WhoseToStart(cfg.Data)
 	if err != nil {
 		return nil, err
 	}
-	l := &links{pki: pki, id: certs.Identity{Cluster: owner.Cluster, Node: cfg.Node}, logger: logger}
+	l := &peerTLS{pki: pki, id: certs.Identity{Cluster: owner.Cluster, Node: cfg.Node}, logger: logger}
 	if l.address, err = config.ReachableAt("peer-listen", cfg.PeerListen, "advertise-peer", cfg.Advertised.Peer); err != nil {
 		return nil, err
 	}
@@ -49,16 +51,16 @@ func openLinks(cfg *config.Serve, pki certs.Directory, logger *slog.Logger) (*li
 	return l, nil
 }
 
-// security is for package replica, whose nil means plaintext.
-func (l *links) security() peer.Security {
+// security returns the certificates for package replica, or a nil interface for plaintext.
+func (l *peerTLS) security() peer.Security {
 	if l.peers == nil {
 		return nil
 	}
 	return l.peers
 }
 
-// tend renews the certificate in time until ctx ends.
-func (l *links) tend(ctx context.Context) {
+// keepRenewed renews the certificate before it expires, until ctx ends.
+func (l *peerTLS) keepRenewed(ctx context.Context) {
 	if l.peers == nil {
 		return
 	}
@@ -74,8 +76,8 @@ func (l *links) tend(ctx context.Context) {
 	}
 }
 
-// renew makes a new certificate where it is time; package certs takes it into use by itself.
-func (l *links) renew() {
+// renew writes a new certificate if one is due. Package certs notices the new file by itself.
+func (l *peerTLS) renew() {
 	renewed, expires, err := l.pki.Renew(l.id, time.Now())
 	switch {
 	case err != nil:
@@ -88,8 +90,8 @@ func (l *links) renew() {
 	}
 }
 
-// close frees the listener of a node that was not opened.
-func (l *links) close() error {
+// close releases the listener after Open has failed.
+func (l *peerTLS) close() error {
 	if l.listener == nil {
 		return nil
 	}

@@ -13,22 +13,25 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// FirstUser is the name of the user that a new cluster has, unless it is given another.
+// FirstUser is the default name of a new cluster's first user.
 const FirstUser = "admin"
 
-// enter does what "cluster init" or "cluster join" would, where the settings ask for it and the directory is no member's yet: a container has no shell to do it first.
-func enter(ctx context.Context, opts *Options) error {
+// initOrJoin does the work of "cluster init" or "cluster join" if the settings ask for it and the directory
+// does not belong to a member yet. Containers need this, because they have no shell in which to run those
+// commands first.
+func initOrJoin(ctx context.Context, opts *Options) error {
 	cfg := &opts.Config
 	if cfg.JoinTokenFile == "" {
 		return nil
 	}
 	owner, err := stored.WhoseToStart(cfg.Data)
-	begun, err2 := exists(filepath.Join(cfg.Data, foundingName))
+	begun, err2 := exists(filepath.Join(cfg.Data, initMarker))
 	if err = errors.Join(err, err2); err != nil || owner.Node != 0 && !begun {
 		return err
 	}
 	if cfg.Founder != "" && cfg.Founder == cfg.Name {
-		// Nobody sees the password, which would stand in a log: "oncemq user passwd" gives the user one.
+		// The password is discarded, because it would end up in the container's log. The operator sets one with
+		// "oncemq user passwd".
 		return Init(ctx, InitOptions{Data: cfg.Data, User: FirstUser, Logger: opts.Logger, Show: func(Founded) error { return nil }})
 	}
 	peer, err := config.ReachableAt("peer-listen", cfg.PeerListen, "advertise-peer", cfg.Peer)
@@ -45,7 +48,7 @@ func enter(ctx context.Context, opts *Options) error {
 }
 
 func awaitToken(ctx context.Context, file string) (token certs.Token, err error) {
-	for again := time.Tick(200 * time.Millisecond); ; {
+	for tick := time.Tick(200 * time.Millisecond); ; {
 		text, err := input.FromFile(ctx, file, input.Token)
 		if err == nil {
 			return certs.ParseToken(text)
@@ -54,7 +57,7 @@ func awaitToken(ctx context.Context, file string) (token certs.Token, err error)
 			return token, err
 		}
 		select {
-		case <-again:
+		case <-tick:
 		case <-ctx.Done():
 			return token, ctx.Err()
 		}

@@ -17,35 +17,35 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// said takes a node's log.
-type said struct {
+// logBuffer collects a node's log.
+type logBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder
 }
 
-func (s *said) Write(b []byte) (int, error) {
+func (s *logBuffer) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.Write(b)
 }
 
-func (s *said) has(text string) bool {
+func (s *logBuffer) has(text string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return strings.Contains(s.text.String(), text)
 }
 
-// TestServeBeginsAnew: a node that missed more than the logs keep is opened again in the same process, where it was, and is
-// announced once.
-func TestServeBeginsAnew(t *testing.T) {
+// A node that has missed more than the other logs retain fetches a snapshot. Serve then reopens it in the same
+// process and on the same addresses, and prints the ready line only once.
+func TestServeReopensAfterFetchingASnapshot(t *testing.T) {
 	addrs, err := localcluster.FreeAddrs(9)
 	if err != nil {
 		t.Fatal(err)
 	}
 	peers := map[uint64]string{1: addrs[0], 2: addrs[1], 3: addrs[2]}
 	dir := t.TempDir()
-	serve := func(id uint64, log *said) (ready *line, stop func()) {
-		ready = &line{full: make(chan struct{})}
+	serve := func(id uint64, log *logBuffer) (ready *readyLine, stop func()) {
+		ready = &readyLine{full: make(chan struct{})}
 		cfg := config.Serve{
 			Node: id, Data: filepath.Join(dir, fmt.Sprint(id)), Peers: peers, PeerListen: peers[id], Dev: true,
 			Listen: addrs[2+id], Admin: addrs[5+id],
@@ -68,7 +68,7 @@ func TestServeBeginsAnew(t *testing.T) {
 		t.Cleanup(stop)
 		return ready, stop
 	}
-	wait := func(ready *line) {
+	wait := func(ready *readyLine) {
 		t.Helper()
 		select {
 		case <-ready.full:
@@ -76,10 +76,10 @@ func TestServeBeginsAnew(t *testing.T) {
 			t.Fatal("not ready within 30 s")
 		}
 	}
-	var log said
-	one, _ := serve(1, new(said))
-	two, _ := serve(2, new(said))
-	three, stop := serve(3, new(said))
+	var log logBuffer
+	one, _ := serve(1, new(logBuffer))
+	two, _ := serve(2, new(logBuffer))
+	three, stop := serve(3, new(logBuffer))
 	wait(one)
 	wait(two)
 	wait(three)
@@ -91,7 +91,7 @@ func TestServeBeginsAnew(t *testing.T) {
 			t.Fatal("the logs are not cut")
 		}
 	}
-	for range 2 { // the second time it needs none: it has it
+	for range 2 { // the second start needs no snapshot
 		three, stop = serve(3, &log)
 		wait(three)
 		stop()
@@ -109,7 +109,7 @@ func TestServeBeginsAnew(t *testing.T) {
 	send(t, "amqp://"+addrs[5], 1)
 }
 
-// segments are the numbers of a node's log segments, ascending.
+// segments returns the numbers of a node's log segments in ascending order.
 func segments(t *testing.T, dir string, node int) (numbers []uint64) {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, fmt.Sprint(node), "log", "*.seg"))
@@ -134,7 +134,7 @@ func highest(t *testing.T, dir string, node int) uint64 {
 	return numbers[len(numbers)-1]
 }
 
-// send sends some messages of 4 KiB.
+// send sends n messages of 4 KiB.
 func send(t *testing.T, urls string, n int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
