@@ -10,7 +10,7 @@ import (
 func (r *rig) asked(id TxID) {
 	r.t.Helper()
 	q := &Query{ID: id}
-	r.core.Ask(q)
+	r.client.Ask(q)
 	r.run()
 	if !q.Done() || q.Err() != nil || q.State != "committed" {
 		r.t.Fatalf("asked: %v, %q, %v", q.Done(), q.State, q.Err())
@@ -29,11 +29,11 @@ func TestAskerBeginsAnew(t *testing.T) {
 			x.run()
 			id := x.tx.id
 			x.asked(id)
-			a := x.core.outcomes.requester
+			a := x.client.outcomeQueries.requester
 			q := &Query{ID: id}
 			if underWay {
 				x.conn.dropQuestions = true
-				x.core.Ask(q)
+				x.client.Ask(q)
 				x.run()
 				x.conn.dropQuestions = false
 				if q.Done() {
@@ -61,7 +61,7 @@ func TestAskerBeginsAnew(t *testing.T) {
 				t.Fatalf("%s: under way: %v, %q, %v", which, q.Done(), q.State, q.Err())
 			}
 			x.asked(id)
-			if n := len(x.core.sessions); n != 2 && !underWay { // else the former one waits for the lost question's answer
+			if n := len(x.client.sessions); n != 2 && !underWay { // else the former one waits for the lost question's answer
 				t.Errorf("%s: %d sessions, want the application's and the asker's", which, n)
 			}
 		}
@@ -73,7 +73,7 @@ func TestAskerGivesUp(t *testing.T) {
 	x := newTransfer(t, false)
 	x.c.detachQuestions = true
 	q := &Query{ID: x.s.txID(1)}
-	x.core.Ask(q)
+	x.client.Ask(q)
 	x.run()
 	if !q.Done() || q.Err() == nil {
 		t.Fatalf("asked: %v, %v", q.Done(), q.Err())

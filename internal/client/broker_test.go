@@ -181,7 +181,7 @@ func (c *cluster) connect() *brokerConn {
 }
 
 // lost: the socket is gone.
-func (b *brokerConn) lost() {
+func (b *brokerConn) onDisconnect() {
 	if b.over {
 		return
 	}

@@ -6,26 +6,41 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Commit asks for the commit. Op tells the outcome. Called again it only waits.
+// Commit starts the commit. The transaction's Op ends when the outcome is known or cannot be learned. The
+// caller must then call Result, or Abandon if it stops waiting earlier.
+//
+// A repeated call never commits anything new. It waits for the first commit, or queries the outcome again if
+// that was unknown.
 func (tx *Tx) Commit() {
-	tx.waiting++
-	tx.asked = true
+	tx.waiters++
+	tx.commitRequested = true
 	if tx.state != txOpen {
-		tx.undo = false
-		tx.askAgain()
+		tx.rollbackRequested = false
+		tx.retryQuery()
 		return
 	}
-	if tx.spoilt != nil {
-		tx.rollback(tx.spoilt)
+	if tx.opErr != nil {
+		tx.startRollback(tx.opErr)
 		return
 	}
 	tx.state = txCommitting
 	tx.session.pump()
 }
 
-// withdrawDischarge takes back a commit that can't have been on a wire: true.
+// Prepare is like Commit, but the broker keeps the transaction undecided under xid until a Query decides it
+// (C15). The outcome is TxPrepared, or the final outcome if the transaction has been decided in the meantime.
+// xid must be 1 to 256 bytes long.
+func (tx *Tx) Prepare(xid string) {
+	if tx.state == txOpen {
+		tx.xid = xid
+	}
+	tx.Commit()
+}
+
+// withdrawDischarge cancels the pending commit, and reports whether it succeeded. It fails if the commit may
+// already have been written to a socket.
 func (tx *Tx) withdrawDischarge() bool {
-	if tx.told {
+	if tx.commitSent {
 		return false
 	}
 	if tx.discharge != nil && !tx.discharge.Abort() {
@@ -35,15 +50,16 @@ func (tx *Tx) withdrawDischarge() bool {
 	return true
 }
 
-// Abandon is called when a caller of Commit or Rollback no longer waits. It gives the outcome as known now: a commit that was not on a
-// wire is taken back, and rolled back for certain; afterwards it is unknown, and the core goes on to learn it.
+// Abandon is called instead of Result when a caller of Commit or Rollback stops waiting. It returns the outcome
+// as far as it is known. A commit that has not been written yet is withdrawn, so its outcome is TxRolledBack.
+// After the commit was written, the outcome is TxUnknown, and the client keeps trying to learn it.
 func (tx *Tx) Abandon() (TxOutcome, error) {
-	tx.waiting--
+	tx.waiters--
 	if tx.state == txCommitting && tx.withdrawDischarge() {
-		tx.rollback(nil)
+		tx.startRollback(nil)
 	}
 	if tx.state == txRollingBack {
-		tx.release()
+		tx.finishEarly()
 	}
 	if tx.outcome != TxUnknown {
 		tx.Seen()
@@ -51,36 +67,41 @@ func (tx *Tx) Abandon() (TxOutcome, error) {
 	return tx.outcome, tx.reason
 }
 
-// Result is for a caller of Commit or Rollback whose wait has ended with Op: how the transaction ended, and why not committed.
+// Result is called by a caller of Commit or Rollback once the transaction's Op has ended. It returns the
+// outcome and, if the transaction was not committed, the reason.
 func (tx *Tx) Result() (TxOutcome, error) {
-	tx.waiting--
+	tx.waiters--
 	if tx.outcome != TxUnknown {
 		tx.Seen()
 	}
 	return tx.outcome, tx.reason
 }
 
-// Seen says that a caller has the definite result: it may be acknowledged (C2).
+// MarkReported records that a caller has received the definite outcome. The session may then acknowledge the
+// outcome, which lets the broker forget it (C2).
 func (tx *Tx) Seen() {
-	if !tx.seen {
-		tx.seen = true
-		if tx.ofPresent() {
-			tx.session.known.seen(tx.number)
+	if !tx.reported {
+		tx.reported = true
+		if tx.inCurrentSession() {
+			tx.session.acks.markReported(tx.number)
 		}
 	}
 }
 
-// ofPresent says that the session still has the identity that the transaction was begun under.
-func (tx *Tx) ofPresent() bool { return SessionID(tx.id[:16]) == tx.session.id }
+// inCurrentSession reports whether the session still has the ID under which the transaction began. An expired
+// session is reopened with a new ID.
+func (tx *Tx) inCurrentSession() bool { return SessionID(tx.id[:16]) == tx.session.id }
 
-// decide ends the transaction with what is true for ever.
+// decide ends the transaction with the given outcome. It drops the transaction's sends, disposes of its
+// deliveries and ends its Op. TxCommitted and TxRolledBack are final. After TxUnknown, retryQuery can try
+// again.
 func (tx *Tx) decide(outcome TxOutcome, reason error) {
 	if tx.state == txDecided {
 		return
 	}
 	s := tx.session
 	tx.state = txDecided
-	if !tx.done { // else a rollback that its caller knows already
+	if !tx.done { // otherwise finishEarly has already reported a rollback
 		tx.outcome = outcome
 		switch {
 		case outcome == TxCommitted, outcome == TxPrepared:
@@ -102,24 +123,25 @@ func (tx *Tx) decide(outcome TxOutcome, reason error) {
 			d.drop()
 		}
 	}
-	tx.enlisted, tx.disposed = nil, 0
-	tx.delist()
+	tx.enlisted, tx.settlesSent = nil, 0
+	tx.removeFromSession()
 	switch {
-	case tx.seen:
-	case outcome == TxUnknown || tx.waiting == 0 && tx.ever:
-		// Nobody has its result: its record must stay, or whoever asks later is told "expired" [2.3].
-		if tx.ofPresent() && !errors.Is(reason, ErrExpired) {
-			s.known.add(tx.number)
+	case tx.reported:
+	case outcome == TxUnknown || tx.waiters == 0 && tx.everDeclared:
+		// No caller has received a definite outcome. The broker must keep its record, or a later query would be
+		// answered with "expired" [2.3].
+		if tx.inCurrentSession() && !errors.Is(reason, ErrExpired) {
+			s.acks.add(tx.number)
 		}
 	default:
-		tx.seen = true
+		tx.reported = true
 	}
 	s.dirty = true
-	s.core.finish(&tx.Op, nil)
+	s.client.finish(&tx.Op, nil)
 }
 
-// delist takes the transaction off its session's list.
-func (tx *Tx) delist() {
+// removeFromSession removes the transaction from its session's list of undecided transactions.
+func (tx *Tx) removeFromSession() {
 	s := tx.session
 	for i, other := range s.txs {
 		if other == tx {
@@ -129,8 +151,8 @@ func (tx *Tx) delist() {
 	}
 }
 
-// RolledBack says that the transaction is known to be rolled back, without a wait: also where that is still to be told to the broker. Then it
-// counts as seen.
+// RolledBack reports, without waiting, whether the transaction is known to be rolled back, and why. That
+// includes a rollback that the broker has not confirmed yet. A completed rollback is marked as reported.
 func (tx *Tx) RolledBack() (reason error, ok bool) {
 	switch {
 	case tx.state == txRollingBack:

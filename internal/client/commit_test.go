@@ -68,7 +68,7 @@ func TestCommitIsOneRoundTrip(t *testing.T) {
 	x := newTransfer(t, false)
 	x.work()
 	x.tx.Commit()
-	x.toC = append(x.toC, x.conn.input(x.core.TakeOutput(x.serial, nil, x.now), x.now)...)
+	x.toC = append(x.toC, x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now)...)
 	if len(x.c.decided) != 2 {
 		t.Fatalf("decided %d transactions with one write, want 2", len(x.c.decided))
 	}
@@ -164,9 +164,9 @@ func TestC10CommitUnknownThenResolved(t *testing.T) {
 			x.work()
 			x.tx.Commit()
 			if applied {
-				x.conn.input(x.core.TakeOutput(x.serial, nil, x.now), x.now)
+				x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now)
 			} else {
-				x.core.TakeOutput(x.serial, nil, x.now) // handed to the socket, never arrived
+				x.client.TakeOutput(x.serial, nil, x.now) // handed to the socket, never arrived
 			}
 			x.refuse = 1000
 			x.cut()
@@ -196,7 +196,7 @@ func TestCommitAgainAfterUnknown(t *testing.T) {
 	x := newTransfer(t, false)
 	x.work()
 	x.tx.Commit()
-	x.core.TakeOutput(x.serial, nil, x.now)
+	x.client.TakeOutput(x.serial, nil, x.now)
 	x.refuse = 1000
 	x.cut()
 	x.run()
@@ -236,7 +236,7 @@ func TestUnknownFollowedBy2000Commits(t *testing.T) {
 	x := newTransfer(t, false)
 	x.work()
 	x.tx.Commit()
-	x.conn.input(x.core.TakeOutput(x.serial, nil, x.now), x.now)
+	x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now)
 	x.refuse = 1000
 	x.cut()
 	x.run()
@@ -258,12 +258,12 @@ func TestUnknownFollowedBy2000Commits(t *testing.T) {
 		t.Fatalf("kept %d outcomes, unknown %v", len(x.c.outcomes), s.unknown)
 	}
 	q := &Query{ID: x.tx.id, Decide: true}
-	x.core.Ask(q)
+	x.client.Ask(q)
 	x.run()
 	if !q.Done() || q.Err() != nil || q.State != "committed" || q.DecidedAt != time.UnixMilli(1000) {
 		t.Fatalf("asked: %+v", q)
 	}
-	if x.s.known.open() != 0 {
+	if x.s.acks.count() != 0 {
 		t.Error("its asker knows it now")
 	}
 	x.tx.Commit()
@@ -294,7 +294,7 @@ func TestBeginRefusedWith1000Unknown(t *testing.T) {
 		}
 	}
 	if _, err := s.Begin(); !errors.Is(err, ErrTooManyUnknown) {
-		t.Fatalf("Begin: %v (unknown %d)", err, s.unknown())
+		t.Fatalf("Begin: %v (unknown %d)", err, s.countUnknown())
 	}
 }
 
@@ -327,7 +327,7 @@ func TestCommitOfExpiredSession(t *testing.T) {
 		old := x.s.ID()
 		x.work()
 		x.tx.Commit()
-		out := x.core.TakeOutput(x.serial, nil, x.now)
+		out := x.client.TakeOutput(x.serial, nil, x.now)
 		if applied {
 			x.conn.input(out, x.now)
 		}
@@ -424,7 +424,7 @@ func TestCallAfterUnknownAsksAnew(t *testing.T) {
 		if o, err := x.tx.Result(); !x.tx.Done() || o != TxCommitted || err != nil {
 			t.Fatalf("rollback %v: %v, %v", rollback, o, err)
 		}
-		if x.s.known.open() != 0 {
+		if x.s.acks.count() != 0 {
 			t.Error("still unseen")
 		}
 	}
@@ -435,7 +435,7 @@ func TestCommitOfFailedSession(t *testing.T) {
 	x := newTransfer(t, false)
 	x.work()
 	x.tx.Commit()
-	x.conn.input(x.core.TakeOutput(x.serial, nil, x.now), x.now)
+	x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now)
 	x.c.resumeError = &amqp.Error{Condition: amqp.ErrCondNotAllowed, Description: "no more"}
 	x.cut()
 	x.run()

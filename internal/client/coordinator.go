@@ -9,29 +9,32 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// coordinator is a session's control link. It isn't resumed: transactions live with the session (T7).
+// coordinator is a session's link to the broker's transaction coordinator, on which it declares and discharges
+// transactions. After a failover the link is attached from scratch, not resumed. No transaction is lost by
+// that, because OncemQ ties transactions to the session and not, as standard AMQP does, to this link (T7).
 type coordinator struct {
 	session  *Session
 	link     *engine.Link
 	refusals int
-	tag      uint64
+	lastTag  uint64
 }
 
-// control is what hangs on a delivery to the coordinator.
-type control struct {
+// controlMessage records the purpose of a message to the coordinator, so that the reply can be routed. It is
+// the Data of the engine's delivery.
+type controlMessage struct {
 	tx        *Tx
 	discharge bool
 	fail      bool
-	alive     bool // a keep-alive
+	keepAlive bool // a declare that only restarts the idle timeout
 }
 
-func (k *coordinator) present() *engine.Link { return k.link }
-func (k *coordinator) owner() *Session       { return k.session }
+func (k *coordinator) currentLink() *engine.Link { return k.link }
+func (k *coordinator) owner() *Session           { return k.session }
 
-func (k *coordinator) attachNow() {
+func (k *coordinator) attach() {
 	a := *amqp.NewAttach(k.session.linkName("c", ""), amqp.RoleSender)
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
-	a.Source = &amqp.Source{Address: message.Some(k.session.core.cfg.ContainerID), Outcomes: outcomes}
+	a.Source = &amqp.Source{Address: message.Some(k.session.client.cfg.ContainerID), Outcomes: outcomes}
 	a.Coordinator = &amqp.Coordinator{Capabilities: []message.Symbol{amqp.CapLocalTransactions, amqp.CapOncemqTx}}
 	a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqTx}
 	l, err := k.session.on.Attach(a)
@@ -42,19 +45,20 @@ func (k *coordinator) attachNow() {
 		k.failAll(err)
 		return
 	}
-	l.Data = terminus(k)
+	l.Data = linkHandler(k)
 	k.link = l
 }
 
-func (k *coordinator) attached(ev *engine.Event) {
+func (k *coordinator) onAttach(ev *engine.Event) {
 	if !ev.Refused {
 		k.refusals = 0
 	}
 }
 
-// detached: the broker gave the control link up. Open transactions are rolled back (T10, T14); for those whose
-// discharge was on the wire the next link gets the answer.
-func (k *coordinator) detached(ev *engine.Event) {
+// onDetach handles the broker's detach of the coordinator link, and attaches a new link unless the broker keeps
+// refusing. Transactions whose commit has not been sent are rolled back (T10, T14). The others learn their
+// outcome over the new link.
+func (k *coordinator) onDetach(ev *engine.Event) {
 	_ = ev.Link.Detach(true, nil)
 	k.link = nil
 	err := errors.New("oncemq: the node detached the coordinator")
@@ -68,32 +72,35 @@ func (k *coordinator) detached(ev *engine.Event) {
 	}
 	for _, tx := range append([]*Tx(nil), k.session.txs...) {
 		if tx.discharge != nil && tx.discharge.Written() && tx.state == txCommitting {
-			tx.told = true
+			tx.commitSent = true
 		}
-		tx.declare, tx.discharge, tx.declared, tx.resumed = nil, nil, false, true
-		if tx.state == txOpen || tx.state == txCommitting && !tx.told {
-			tx.rollback(err)
+		tx.declare, tx.discharge, tx.declared, tx.interrupted = nil, nil, false, true
+		if tx.state == txOpen || tx.state == txCommitting && !tx.commitSent {
+			tx.startRollback(err)
 		}
-		tx.resetOperations()
+		tx.skipReplay()
 	}
-	k.attachNow()
+	k.attach()
 }
 
-// resetOperations is for a commit that was on the wire of a control link that is gone.
-func (tx *Tx) resetOperations() {
+// skipReplay makes a transaction whose commit was sent on a detached coordinator link repeat only its declare
+// and discharge.
+func (tx *Tx) skipReplay() {
 	if tx.state != txCommitting {
 		return
 	}
-	// Its operations can't be told again: the settlements were told as settled. If the broker didn't keep the transaction it counts
-	// too few operations and rolls back. Either way its answer is the truth.
-	tx.disposed = len(tx.enlisted)
+	// The operations cannot be replayed, because the deliveries are already settled on this connection. That is
+	// safe: if the broker no longer has the operations, the count in the discharge does not match and it rolls
+	// back. Either way its reply is the true outcome.
+	tx.settlesSent = len(tx.enlisted)
 	tx.dropSends()
 }
 
-// failAll ends all transactions: there is no coordinator to be had.
+// failAll ends all of the session's transactions, because no coordinator link can be attached. A transaction
+// whose commit may have been sent ends as unknown, and any other as rolled back.
 func (k *coordinator) failAll(err error) {
 	for _, tx := range append([]*Tx(nil), k.session.txs...) {
-		if tx.told {
+		if tx.commitSent {
 			tx.decide(TxUnknown, err)
 		} else {
 			tx.decide(TxRolledBack, err)
@@ -102,20 +109,20 @@ func (k *coordinator) failAll(err error) {
 	k.session.coordinator = nil
 }
 
-func (k *coordinator) lost() { k.link = nil }
+func (k *coordinator) onDisconnect() { k.link = nil }
 
-// attaching says that the broker's Attach or Detach is due; nil: there is no control link.
-func (k *coordinator) attaching() bool {
+// awaitsReply reports whether the link is waiting for the broker's Attach or Detach. k may be nil.
+func (k *coordinator) awaitsReply() bool {
 	return k != nil && k.link != nil && !k.link.Attached() && !k.link.Detached()
 }
 
-// send hands a control message over; nil: not now.
-func (k *coordinator) send(payload []byte, c *control) *engine.Delivery {
+// send passes a control message to the engine. It returns nil if the link is not attached or has no credit.
+func (k *coordinator) send(payload []byte, c *controlMessage) *engine.Delivery {
 	if k.link == nil || !k.link.Attached() || k.link.Credit() == 0 {
 		return nil
 	}
-	k.tag++
-	d, err := k.link.Send(engine.Transfer{Tag: numberTag(k.tag), Payload: [][]byte{payload}})
+	k.lastTag++
+	d, err := k.link.Send(engine.Transfer{Tag: numberTag(k.lastTag), Payload: [][]byte{payload}})
 	if err != nil {
 		return nil
 	}
@@ -123,32 +130,36 @@ func (k *coordinator) send(payload []byte, c *control) *engine.Delivery {
 	return d
 }
 
-// sendDeclare declares tx; the txn-id is known beforehand, so that operations may follow at once (amqp-extensions.md).
+// sendDeclare sends the declare of tx, and reports whether it could. The client computes the transaction's ID
+// itself, so operations can follow without waiting for the reply (amqp-extensions.md).
 func (k *coordinator) sendDeclare(tx *Tx) bool {
 	if k == nil || k.link == nil || k.link.Credit() == 0 {
 		return false
 	}
 	s := k.session
-	m := s.known.annotate(message.Map{{Key: amqp.AnnotationNumber, Value: tx.number}}, s.txs, s.number)
+	m := s.acks.annotate(message.Map{{Key: amqp.AnnotationNumber, Value: tx.number}}, s.txs, s.number)
 	payload := message.AppendMessageAnnotations(make([]byte, 0, 128), m)
 	payload = message.AppendAMQPValue(payload, &amqp.Declare{})
-	tx.declare = k.send(payload, &control{tx: tx})
+	tx.declare = k.send(payload, &controlMessage{tx: tx})
 	if tx.declare == nil {
 		return false
 	}
-	tx.ever = true
-	// A settlement is a frame at once, a transfer waits in its session's queue: without this it would overtake the declare.
-	s.core.conn.Flush()
+	tx.everDeclared = true
+	// The engine encodes a disposition at once, but queues a transfer. Without this flush, the transaction's
+	// settlements would overtake the declare.
+	s.client.conn.Flush()
 	return true
 }
 
-// sendDischarge discharges tx, saying how many operations it has (C2).
+// sendDischarge sends the commit or prepare of tx, or its rollback if fail is set. The message states the
+// number of operations, so that the broker never commits only some of them (C2). If the link cannot send yet,
+// tx.discharge stays nil and the next pump tries again.
 func (k *coordinator) sendDischarge(tx *Tx, fail bool) {
 	if k == nil || k.link == nil || k.link.Credit() == 0 {
 		return
 	}
 	s := k.session
-	m := s.known.annotate(message.Map{{Key: amqp.AnnotationOperations, Value: tx.operations}}, s.txs, s.number)
+	m := s.acks.annotate(message.Map{{Key: amqp.AnnotationOperations, Value: tx.operations}}, s.txs, s.number)
 	m = tx.annotateRollback(m, fail)
 	payload := message.AppendMessageAnnotations(make([]byte, 0, 128), m)
 	if tx.xid != "" && !fail {
@@ -156,10 +167,10 @@ func (k *coordinator) sendDischarge(tx *Tx, fail bool) {
 	} else {
 		payload = message.AppendAMQPValue(payload, &amqp.Discharge{TxnID: tx.id[:], Fail: fail})
 	}
-	tx.discharge = k.send(payload, &control{tx: tx, discharge: true, fail: fail})
+	tx.discharge = k.send(payload, &controlMessage{tx: tx, discharge: true, fail: fail})
 }
 
-func (k *coordinator) moved(ev *engine.Event) {
+func (k *coordinator) onEvent(ev *engine.Event) {
 	if ev.Kind != engine.Disposed {
 		if ev.Kind == engine.Credit && ev.Drain {
 			ev.Link.Drained()
@@ -167,32 +178,34 @@ func (k *coordinator) moved(ev *engine.Event) {
 		return
 	}
 	for _, d := range ev.Deliveries {
-		c, ok := d.Data.(*control)
+		c, ok := d.Data.(*controlMessage)
 		if !ok || !amqp.IsOutcome(d.State) {
 			continue
 		}
 		if !d.Settled {
 			d.Dispose(nil, true)
 		}
-		k.session.core.progress = true
+		k.session.client.progress = true
 		switch {
-		case c.alive:
-			c.tx.keptAlive(d.State)
+		case c.keepAlive:
+			c.tx.onKeepAliveReply(d.State)
 		case c.discharge && c.tx.discharge == d:
-			c.tx.discharged(d.State, c.fail)
+			c.tx.onDischargeReply(d.State, c.fail)
 		case !c.discharge && c.tx.declare == d:
-			c.tx.declaredBy(d.State)
+			c.tx.onDeclareReply(d.State)
 		}
 	}
 }
 
-// declaredBy: the answer to the declare. "Decided" tells the outcome of an earlier discharge; any other refusal before a commit was
-// on a wire means that there is no transaction.
-func (tx *Tx) declaredBy(state amqp.DeliveryState) {
+// onDeclareReply handles the broker's reply to the declare. After a failover the declare doubles as an outcome
+// query: the broker accepts it if the transaction is undecided, and otherwise rejects it with the recorded
+// outcome. Any other rejection means a rollback, unless a commit may have been sent. In that case the client
+// has to query the outcome.
+func (tx *Tx) onDeclareReply(state amqp.DeliveryState) {
 	if _, ok := state.(*amqp.Declared); ok {
 		tx.declare, tx.declared = nil, true
-		if tx.told && tx.state == txCommitting {
-			tx.undecided()
+		if tx.commitSent && tx.state == txCommitting {
+			tx.onCommitNotApplied()
 		}
 		return
 	}
@@ -200,32 +213,34 @@ func (tx *Tx) declaredBy(state amqp.DeliveryState) {
 	if r, ok := state.(*amqp.Rejected); ok {
 		e = r.Error
 	}
-	if outcome, reason, ok := decided(e); ok {
+	if outcome, reason, ok := parseDecided(e); ok {
 		tx.decide(outcome, reason)
 		return
 	}
-	if tx.told {
+	if tx.commitSent {
 		tx.resolve()
 		return
 	}
 	tx.decide(TxRolledBack, refusal(e))
 }
 
-// undecided: a commit was on a wire, and the broker says that it was not applied; the connection that carried it is fenced, so that it never will
-// be [1.4]. It is committed anew only if its caller still waits for that.
-func (tx *Tx) undecided() {
+// onCommitNotApplied handles the news that a commit sent earlier has not been applied. It never will be,
+// because the broker has fenced the connection that carried it [1.4]. The transaction can therefore still go
+// either way. It is committed again only if a caller is still waiting for the commit, and is otherwise rolled
+// back.
+func (tx *Tx) onCommitNotApplied() {
 	switch {
-	case tx.session.Rollback: // S1: nothing is replayed
-		tx.told = false
-		tx.rollback(errFailover)
-	case tx.undo || tx.waiting == 0:
-		tx.told = false
-		tx.rollback(nil)
+	case tx.session.Rollback: // such a session never replays a transaction (S1)
+		tx.commitSent = false
+		tx.startRollback(errFailover)
+	case tx.rollbackRequested || tx.waiters == 0:
+		tx.commitSent = false
+		tx.startRollback(nil)
 	}
 }
 
-// discharged: the answer to the discharge.
-func (tx *Tx) discharged(state amqp.DeliveryState, fail bool) {
+// onDischargeReply handles the broker's reply to the discharge. fail is set if the discharge was a rollback.
+func (tx *Tx) onDischargeReply(state amqp.DeliveryState, fail bool) {
 	switch st := state.(type) {
 	case *amqp.Accepted:
 		switch {
@@ -237,16 +252,18 @@ func (tx *Tx) discharged(state amqp.DeliveryState, fail bool) {
 			tx.decide(TxCommitted, nil)
 		}
 	case *amqp.Rejected:
-		tx.refused(st.Error, fail)
+		tx.onDischargeRejected(st.Error, fail)
 	default:
-		tx.told = true
+		tx.commitSent = true
 		tx.resolve()
 	}
 }
 
-// refused: the discharge was rejected: rolled back, or decided before, or the broker couldn't say.
-func (tx *Tx) refused(e *amqp.Error, fail bool) {
-	if outcome, reason, ok := decided(e); ok {
+// onDischargeRejected handles a rejected discharge. The error either carries an earlier outcome, or reports
+// that the broker has rolled the transaction back. Any other error leaves a commit in doubt, so the client
+// queries the outcome.
+func (tx *Tx) onDischargeRejected(e *amqp.Error, fail bool) {
+	if outcome, reason, ok := parseDecided(e); ok {
 		tx.decide(outcome, reason)
 		return
 	}
@@ -257,14 +274,14 @@ func (tx *Tx) refused(e *amqp.Error, fail bool) {
 	if e != nil {
 		switch e.Condition {
 		case amqp.ErrCondTransactionRollback, amqp.ErrCondTransactionTimeout:
-			reason := tx.spoilt
+			reason := tx.opErr
 			if text, _ := e.Info.Lookup(string(amqp.InfoReason)); reason == nil {
 				s, _ := text.(string)
 				if s == "" {
 					s = e.Description
 				}
-				reason = explained(s, e)
-				if tx.lostOne() {
+				reason = rollbackReason(s, e)
+				if tx.hasLostDelivery() {
 					reason = ErrDeliveryLost
 				}
 			}
@@ -272,12 +289,13 @@ func (tx *Tx) refused(e *amqp.Error, fail bool) {
 			return
 		}
 	}
-	tx.told = true
+	tx.commitSent = true
 	tx.resolve()
 }
 
-// explained is a rollback's reason as an error. If the broker gave a cause, it has the broker's description too.
-func explained(reason string, e *amqp.Error) error {
+// rollbackReason converts the broker's reason for a rollback to an error. If e names a cause, the error also
+// has e's description.
+func rollbackReason(reason string, e *amqp.Error) error {
 	v, ok := e.Info.Lookup(string(amqp.InfoCause))
 	if !ok {
 		return reasonError(reason)
@@ -287,8 +305,9 @@ func explained(reason string, e *amqp.Error) error {
 	return &RollbackError{Reason: reason, Cause: cause, err: errors.New("oncemq: " + text)}
 }
 
-// decided reads "transaction number already decided" (amqp-extensions.md).
-func decided(e *amqp.Error) (TxOutcome, error, bool) {
+// parseDecided extracts the outcome and the rollback reason from an oncemq:transaction:decided error
+// (amqp-extensions.md). It returns false for any other error.
+func parseDecided(e *amqp.Error) (TxOutcome, error, bool) {
 	if e == nil || e.Condition != amqp.ErrCondTransactionDecided {
 		return 0, nil, false
 	}

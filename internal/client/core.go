@@ -26,7 +26,9 @@ type Core struct {
 	// failures counts dials and connections in a row that brought nothing, takeovers the silent ones: both make the client wait.
 	failures, takeovers int
 	openedAt            time.Time
-	progress            bool // this connection brought an answer: whatever ends it but the node's own refusal, the next dial is the first of its round
+	// this connection brought an answer: whatever ends it but the node's own refusal, the next dial is the
+	// first of its round
+	progress bool
 
 	sasl     *engine.SASLClient // nil once it is done
 	saslSays bool               // it may have output
@@ -39,15 +41,15 @@ type Core struct {
 	slept            bool // a Tick came too late, and nothing came since
 	engineTick       time.Time
 
-	txLimits  TxLimits
-	sessions  []*Session
-	outcomes  asker
-	prepared  asker
-	closing   bool
-	closeErr  error
-	events    []Event
-	nextEvent int
-	lastErr   error
+	txLimits        TxLimits
+	sessions        []*Session
+	outcomeQueries  queryQueue
+	preparedQueries queryQueue
+	closing         bool
+	closeErr        error
+	events          []Event
+	nextEvent       int
+	lastErr         error
 }
 
 // New is a client that wants its first connection.

@@ -46,7 +46,7 @@ func (snd *Sender) suspend(why *amqp.Error) {
 		switch {
 		case !x.listed: // it ended with its transaction
 		case x.tx != nil:
-			x.tx.spoil(err)
+			x.tx.abort(err)
 			snd.end(x, err)
 		case x.written:
 			snd.end(x, fmt.Errorf("%w: %w", ErrUnknown, err))

@@ -15,11 +15,11 @@ func (r *Receiver) Drain() *Op {
 	op := &Op{}
 	switch {
 	case r.err != nil:
-		r.session.core.finish(op, r.err)
+		r.session.client.finish(op, r.err)
 	case r.closing:
-		r.session.core.finish(op, ErrClosed)
+		r.session.client.finish(op, ErrClosed)
 	case r.head < len(r.waiting):
-		r.session.core.finish(op, nil)
+		r.session.client.finish(op, nil)
 	default:
 		r.drain.asked = append(r.drain.asked, op)
 		r.startDrain()
@@ -76,7 +76,7 @@ func (r *Receiver) drained() {
 		r.wanted = false // with a prefetch of 1 nothing is asked for behind the answer
 	}
 	for _, op := range under {
-		r.session.core.finish(op, ErrNoMessage)
+		r.session.client.finish(op, ErrNoMessage)
 	}
 }
 
@@ -92,7 +92,7 @@ func (r *Receiver) answerDrains(err error) {
 	d.asked, d.under = nil, nil
 	for _, list := range [][]*Op{under, asked} {
 		for _, op := range list {
-			r.session.core.finish(op, err)
+			r.session.client.finish(op, err)
 		}
 	}
 }

@@ -15,7 +15,7 @@ func (s *Session) fail(err error) {
 	if s.err == nil {
 		s.err = err
 	}
-	c := s.core
+	c := s.client
 	for _, snd := range s.senders {
 		snd.expire(err)
 		snd.fail(err)
@@ -38,14 +38,14 @@ func (s *Session) fail(err error) {
 func (s *Session) Close() {
 	if s.closing || s.over {
 		if s.over {
-			s.core.finish(&s.Closing, nil)
+			s.client.finish(&s.Closing, nil)
 		}
 		return
 	}
 	s.closing = true
 	for _, tx := range append([]*Tx(nil), s.txs...) {
 		if tx.state == txOpen {
-			tx.rollback(ErrClosed)
+			tx.startRollback(ErrClosed)
 		}
 	}
 	for _, snd := range s.senders {
@@ -58,7 +58,7 @@ func (s *Session) Close() {
 		s.finishClosing() // no node is to open it only to close it again
 	}
 	s.pump()
-	s.core.dropEnded()
+	s.client.dropEnded()
 }
 
 // endWhenQuiet ends a closing session that waits for no answer any more.
@@ -80,7 +80,7 @@ func (s *Session) endNow() {
 		return
 	}
 	var e *amqp.Error
-	if s.known.open() > 0 || len(s.txs) > 0 {
+	if s.acks.count() > 0 || len(s.txs) > 0 {
 		e = &amqp.Error{Condition: amqp.ErrCondOutcomesUnknown, Description: "the client holds outcomes that no caller has seen"}
 	}
 	_ = s.on.End(e)

@@ -12,17 +12,17 @@ func FuzzCore(f *testing.F) {
 	for stage := range byte(4) {
 		f.Add(stage, []byte{0, 0, 0, 8, 2, 0, 0, 0}, []byte("AMQP\x00\x01\x00\x00"))
 		x := fuzzed(f, stage)
-		in := x.conn.input(x.core.TakeOutput(x.serial, nil, x.now), x.now)
+		in := x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now)
 		f.Add(stage, in, in)
 		f.Add(stage, in[:len(in)/2], in[len(in)/2:])
 	}
 	f.Fuzz(func(t *testing.T, stage byte, a, b []byte) {
 		x := fuzzed(t, stage)
 		for _, p := range [][]byte{a, b} {
-			serial, _ := x.core.Socket()
-			x.core.TakeOutput(serial, nil, x.now)
+			serial, _ := x.client.Socket()
+			x.client.TakeOutput(serial, nil, x.now)
 			for len(p) > 0 {
-				n, wanted := x.core.Input(serial, p, x.now)
+				n, wanted := x.client.Input(serial, p, x.now)
 				if n < 0 || n > len(p) {
 					t.Fatalf("consumed %d of %d", n, len(p))
 				}
@@ -31,19 +31,19 @@ func FuzzCore(f *testing.F) {
 					break
 				}
 			}
-			for ev, ok := x.core.Next(); ok; ev, ok = x.core.Next() {
+			for ev, ok := x.client.Next(); ok; ev, ok = x.client.Next() {
 				_ = ev
 			}
-			for _, s := range x.core.sessions {
+			for _, s := range x.client.sessions {
 				_, _ = s.Begin()
 			}
 			x.now = x.now.Add(time.Second)
-			x.core.Tick(x.now)
+			x.client.Tick(x.now)
 		}
-		x.core.Lost(x.core.serial, errCut, x.now)
-		x.core.Close(x.now)
-		x.core.Abort()
-		if !x.core.Over() {
+		x.client.Lost(x.client.serial, errCut, x.now)
+		x.client.Close(x.now)
+		x.client.Abort()
+		if !x.client.Over() {
 			t.Fatal("not over after Abort")
 		}
 	})
@@ -63,14 +63,14 @@ func fuzzed(t testing.TB, stage byte) *transfer {
 	}
 	x.conn.mute = true
 	x.out.Send(data("plain"))
-	x.core.Ask(&Query{ID: x.s.txID(1)})
+	x.client.Ask(&Query{ID: x.s.txID(1)})
 	x.run()
 	x.work()
 	if d := x.in.Take(); d != nil {
 		d.Settle(&amqp.Accepted{})
 	}
 	x.tx.Commit()
-	x.core.TakeOutput(x.serial, nil, x.now)
+	x.client.TakeOutput(x.serial, nil, x.now)
 	if stage == 3 {
 		x.cut()
 		for range 3 {

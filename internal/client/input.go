@@ -126,12 +126,12 @@ func (c *Core) dispatch(ev engine.Event, now time.Time) {
 	}
 }
 
-// terminus is what hangs on an engine link: a Sender, a Receiver or a coordinator.
-type terminus interface {
-	attached(ev *engine.Event)
-	detached(ev *engine.Event)
-	moved(ev *engine.Event) // everything else
-	present() *engine.Link
+// linkHandler is what hangs on an engine link: a Sender, a Receiver or a coordinator.
+type linkHandler interface {
+	onAttach(ev *engine.Event)
+	onDetach(ev *engine.Event)
+	onEvent(ev *engine.Event) // everything else
+	currentLink() *engine.Link
 	owner() *Session
 }
 
@@ -139,8 +139,8 @@ func (c *Core) dispatchLink(ev engine.Event) {
 	if ev.Link == nil {
 		return
 	}
-	t, ok := ev.Link.Data.(terminus)
-	if !ok || t.present() != ev.Link {
+	t, ok := ev.Link.Data.(linkHandler)
+	if !ok || t.currentLink() != ev.Link {
 		switch ev.Kind {
 		case engine.LinkAttached: // no broker attaches links
 			if !ev.Link.Local() {
@@ -155,11 +155,11 @@ func (c *Core) dispatchLink(ev engine.Event) {
 	t.owner().dirty = true
 	switch ev.Kind {
 	case engine.LinkAttached:
-		t.attached(&ev)
+		t.onAttach(&ev)
 	case engine.LinkDetached:
-		t.detached(&ev)
+		t.onDetach(&ev)
 	default:
-		t.moved(&ev)
+		t.onEvent(&ev)
 	}
 }
 

@@ -54,11 +54,12 @@ type Receiver struct {
 	head        int
 	requester   *Requester // whose replies it gets, or nil
 	drain       drain
-	stopped     bool                 // it closes, and the broker was told that nothing more is to come, once what it holds is resumed
-	leaving     bool                 // Detach waits until nothing is on its way here any more
-	awaited     int                  // resumed transfers that are still to come on this connection
-	byTag       map[string]*Delivery // those, while resuming
-	again       []*Settlement        // outcomes to be told anew
+	// it closes, and the broker was told that nothing more is to come, once what it holds is resumed
+	stopped bool
+	leaving bool                 // Detach waits until nothing is on its way here any more
+	awaited int                  // resumed transfers that are still to come on this connection
+	byTag   map[string]*Delivery // those, while resuming
+	again   []*Settlement        // outcomes to be told anew
 }
 
 // NewReceiver is Receive without a selector.
@@ -85,15 +86,15 @@ func (s *Session) Receive(from Source) *Receiver {
 		r.browser = &browser{}
 	}
 	if r.err = s.err; r.err == nil && r.finds {
-		r.err = s.core.reading(r.name)
+		r.err = s.client.reading(r.name)
 	}
 	if r.err != nil {
-		s.core.finish(&r.Attaching, r.err)
+		s.client.finish(&r.Attaching, r.err)
 		return r
 	}
 	s.receivers = append(s.receivers, r)
 	if s.up {
-		r.attachNow()
+		r.attach()
 	}
 	return r
 }
@@ -110,11 +111,11 @@ func (r *Receiver) Held() int { return r.count }
 // SessionOf is the receiver's session.
 func (r *Receiver) SessionOf() *Session { return r.session }
 
-func (r *Receiver) present() *engine.Link { return r.link }
-func (r *Receiver) owner() *Session       { return r.session }
+func (r *Receiver) currentLink() *engine.Link { return r.link }
+func (r *Receiver) owner() *Session           { return r.session }
 
-// attachNow attaches the link, naming every delivery that we hold (AMQP 2.6.13).
-func (r *Receiver) attachNow() {
+// attach attaches the link, naming every delivery that we hold (AMQP 2.6.13).
+func (r *Receiver) attach() {
 	a := *amqp.NewAttach(r.name, amqp.RoleReceiver)
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
@@ -127,7 +128,7 @@ func (r *Receiver) attachNow() {
 	if a.Source = r.source(); r.finds {
 		a.Source, a.DesiredCapabilities = nil, r.subscription.capabilities()
 	}
-	a.Target = &amqp.Target{Address: message.Some(r.session.core.cfg.ContainerID)}
+	a.Target = &amqp.Target{Address: message.Some(r.session.client.cfg.ContainerID)}
 	r.byTag, r.awaited = nil, 0
 	if r.Attaching.done && r.resumes() && !r.finds {
 		a.Unsettled = make([]amqp.Unsettled, 0, r.count)
@@ -150,7 +151,7 @@ func (r *Receiver) attachNow() {
 		r.fail(err)
 		return
 	}
-	l.Data = terminus(r)
+	l.Data = linkHandler(r)
 	r.link = l
 	credit := len(r.byTag) // the transfers that resume what we hold take credit as well
 	if !r.closing {
@@ -181,7 +182,7 @@ func (r *Receiver) topUp() {
 }
 
 // attached: for each delivery that we named: still ours (its transfer follows), applied before, or lost [3.3].
-func (r *Receiver) attached(ev *engine.Event) {
+func (r *Receiver) onAttach(ev *engine.Event) {
 	if ev.Refused || r.finds && ev.Attach.Source == nil {
 		return // Detach follows with the reason
 	}
@@ -220,14 +221,14 @@ func (r *Receiver) attached(ev *engine.Event) {
 			r.byTag = nil
 		}
 	}
-	r.session.core.finish(&r.Attaching, nil)
+	r.session.client.finish(&r.Attaching, nil)
 }
 
-func (r *Receiver) detached(ev *engine.Event) {
+func (r *Receiver) onDetach(ev *engine.Event) {
 	_ = ev.Link.Detach(true, nil)
 	r.link = nil
 	if r.closing {
-		r.session.core.finish(&r.Closing, r.refusedEnd(ev))
+		r.session.client.finish(&r.Closing, r.refusedEnd(ev))
 		r.fail(ErrClosed)
 		return
 	}
@@ -238,7 +239,7 @@ func (r *Receiver) detached(ev *engine.Event) {
 	r.fail(fmt.Errorf("receiver from %s: %w", r.address, err))
 }
 
-func (r *Receiver) moved(ev *engine.Event) {
+func (r *Receiver) onEvent(ev *engine.Event) {
 	switch ev.Kind {
 	case engine.Received:
 		r.received(ev.Delivery)
@@ -273,7 +274,7 @@ func (r *Receiver) received(ed *engine.Delivery) {
 	if r.browser != nil && !r.browser.fresh(ed) {
 		return
 	}
-	d := &Delivery{receiver: r, on: ed, tag: ed.Tag(), Payload: ed.Payload, Arrived: r.session.core.lastIn, held: true}
+	d := &Delivery{receiver: r, on: ed, tag: ed.Tag(), Payload: ed.Payload, Arrived: r.session.client.lastIn, held: true}
 	if !ed.Owned {
 		d.Payload = append(make([]byte, 0, len(ed.Payload)), ed.Payload...)
 	}
@@ -294,7 +295,7 @@ func (r *Receiver) received(ed *engine.Delivery) {
 		d.state = dFree
 	}
 	r.answerDrains(nil)
-	r.session.core.available(r)
+	r.session.client.available(r)
 }
 
 // Take gives the next delivery, nil if there is none now.
@@ -343,8 +344,8 @@ func (r *Receiver) pump() {
 // stays says that the link is only detached at its end, as what it reads is to stay.
 func (r *Receiver) stays() bool { return r.subscription != nil && r.subscription.Durable && !r.ends }
 
-// attaching says that the broker's Attach, Detach, resumed transfers or answer to a drain are due.
-func (r *Receiver) attaching() bool {
+// awaitsReply says that the broker's Attach, Detach, resumed transfers or answer to a drain are due.
+func (r *Receiver) awaitsReply() bool {
 	return r.awaited > 0 || r.drain.granted > 0 || r.leaving || r.shedding ||
 		r.link != nil && !r.link.Attached() && !r.link.Detached()
 }
@@ -377,12 +378,12 @@ var errUnanswered = errors.New("oncemq: the connection was lost before the answe
 // lost: the connection is gone. Under OnFailover Rollback everything returns to the queue (S1), but for what an outcome was on its way
 // for: that may have been applied, and the next connection won't tell. A temporary queue is gone with all that it had. Else all stays ours until the
 // next attach says otherwise.
-func (r *Receiver) lost() {
+func (r *Receiver) onDisconnect() {
 	r.link, r.byTag, r.awaited, r.again, r.leaving = nil, nil, 0, r.again[:0], false
 	r.stopped, r.shedding = false, false
 	r.drain.again()
 	if r.requester != nil {
-		r.requester.lost()
+		r.requester.onDisconnect()
 	}
 	if !r.resumes() {
 		r.expire(errUnanswered)
@@ -413,7 +414,7 @@ func (r *Receiver) fail(err error) {
 	}
 	r.expire(err)
 	r.link = nil
-	c := r.session.core
+	c := r.session.client
 	c.finish(&r.Attaching, err)
 	c.finish(&r.Closing, r.unconfirmedEnd(err))
 	r.answerDrains(r.err)
@@ -439,7 +440,7 @@ func (r *Receiver) stop() {
 func (r *Receiver) Close() {
 	if r.err != nil || r.closing {
 		if r.err != nil {
-			r.session.core.finish(&r.Closing, nil)
+			r.session.client.finish(&r.Closing, nil)
 		}
 		return
 	}
@@ -465,7 +466,7 @@ func (r *Receiver) Close() {
 		d = next
 	}
 	if r.enlisting() {
-		r.session.core.finish(&r.Closing, nil)
+		r.session.client.finish(&r.Closing, nil)
 	}
 	r.session.pump()
 }

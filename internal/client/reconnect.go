@@ -97,7 +97,7 @@ func (c *Core) broken(err error, now time.Time) {
 	}
 	c.conn, c.sasl, c.due, c.progress = nil, nil, false, false
 	for _, s := range c.sessions {
-		s.lost()
+		s.onDisconnect()
 	}
 	c.dropEnded()
 	if c.closing {
@@ -134,8 +134,9 @@ const doubtBackoff = 250 * time.Millisecond
 
 // inDoubt says that a caller waits for the outcome of a commit that may have been on a wire, or has asked for one.
 func (c *Core) inDoubt() bool {
-	return len(c.outcomes.open)+len(c.prepared.open) > 0 || slices.ContainsFunc(c.sessions, func(s *Session) bool {
-		return slices.ContainsFunc(s.txs, func(tx *Tx) bool { return tx.told && tx.waiting > 0 })
+	queries := len(c.outcomeQueries.pending) + len(c.preparedQueries.pending)
+	return queries > 0 || slices.ContainsFunc(c.sessions, func(s *Session) bool {
+		return slices.ContainsFunc(s.txs, func(tx *Tx) bool { return tx.commitSent && tx.waiters > 0 })
 	})
 }
 
@@ -231,11 +232,11 @@ func (c *Core) over(err error) {
 		err = ErrClosed
 	}
 	for _, s := range c.sessions {
-		s.lost()
+		s.onDisconnect()
 		s.fail(err)
 	}
 	c.sessions = nil
-	c.outcomes.fail(err)
-	c.prepared.fail(err)
+	c.outcomeQueries.fail(err)
+	c.preparedQueries.fail(err)
 	c.emit(Event{Kind: Closed, Err: c.closeErr})
 }

@@ -58,9 +58,9 @@ func TestReconnectBackoff(t *testing.T) {
 	for range 60 {
 		for r.move() {
 		}
-		at := r.core.Deadline()
+		at := r.client.Deadline()
 		r.now = at
-		r.core.Tick(at)
+		r.client.Tick(at)
 	}
 	var delays []time.Duration
 	for _, ev := range r.events {
@@ -82,7 +82,7 @@ func TestTakeOverOfSilentNode(t *testing.T) {
 	x := newTransfer(t, false)
 	x.work()
 	x.tx.Commit()
-	x.conn.input(x.core.TakeOutput(x.serial, nil, x.now), x.now) // applied, never answered
+	x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now) // applied, never answered
 	x.silent = true
 	start := x.now
 	conns := x.conns
@@ -91,8 +91,8 @@ func TestTakeOverOfSilentNode(t *testing.T) {
 		if x.conns > conns {
 			break
 		}
-		x.now = x.core.Deadline()
-		x.core.Tick(x.now)
+		x.now = x.client.Deadline()
+		x.client.Tick(x.now)
 	}
 	if d := x.now.Sub(start); d < 2*time.Second || d > 2100*time.Millisecond {
 		t.Errorf("given up after %v, want 2 s", d)
@@ -198,8 +198,8 @@ func TestClosedByTheNode(t *testing.T) {
 		r.run()
 		_ = r.conn.e.Close(&amqp.Error{Condition: condition})
 		r.run()
-		if r.core.Over() != final || !x.Done() {
-			t.Fatalf("%s: over %v, done %v", condition, r.core.Over(), x.Done())
+		if r.client.Over() != final || !x.Done() {
+			t.Fatalf("%s: over %v, done %v", condition, r.client.Over(), x.Done())
 		}
 		if final && !errors.Is(x.Err(), ErrUnknown) || !final && x.Err() != nil {
 			t.Errorf("%s: %v", condition, x.Err())
@@ -219,10 +219,10 @@ func TestClose(t *testing.T) {
 	x := out.Send(data("1"))
 	r.run()
 	tx := r.begin(s)
-	r.core.Close(r.now)
+	r.client.Close(r.now)
 	r.run()
-	if !r.core.Over() || r.core.Err() != nil || !errors.Is(x.Err(), ErrUnknown) || !errors.Is(x.Err(), ErrClosed) {
-		t.Fatal(r.core.Over(), r.core.Err(), x.Err())
+	if !r.client.Over() || r.client.Err() != nil || !errors.Is(x.Err(), ErrUnknown) || !errors.Is(x.Err(), ErrClosed) {
+		t.Fatal(r.client.Over(), r.client.Err(), x.Err())
 	}
 	if _, ok := tx.RolledBack(); !ok {
 		t.Error("an open transaction isn't rolled back")
@@ -230,10 +230,10 @@ func TestClose(t *testing.T) {
 	if !r.c.sessions[s.id].ended {
 		t.Error("the broker wasn't told")
 	}
-	if serial, _ := r.core.Socket(); serial != 0 {
+	if serial, _ := r.client.Socket(); serial != 0 {
 		t.Error("it wants a socket")
 	}
-	if y := r.core.OpenSession(false); !y.Opening.Done() || !errors.Is(y.Opening.Err(), ErrClosed) {
+	if y := r.client.OpenSession(false); !y.Opening.Done() || !errors.Is(y.Opening.Err(), ErrClosed) {
 		t.Error("a session of a closed client")
 	}
 }
@@ -268,13 +268,13 @@ func TestAddressesLearned(t *testing.T) {
 		message.Map{{Key: amqp.InfoPort, Value: uint16(4)}},
 		"nonsense",
 	}}}
-	r.core.learnAddresses(o)
-	if !slices.Equal(r.core.addrs, []string{"a:1", "b:2", "c:3", "d:4"}) {
-		t.Error(r.core.addrs)
+	r.client.learnAddresses(o)
+	if !slices.Equal(r.client.addrs, []string{"a:1", "b:2", "c:3", "d:4"}) {
+		t.Error(r.client.addrs)
 	}
-	r.core.cfg.IgnoreServerList, r.core.addrs = true, r.core.addrs[:3]
-	if r.core.learnAddresses(o); len(r.core.addrs) != 3 {
-		t.Error("against its will it has learned", r.core.addrs)
+	r.client.cfg.IgnoreServerList, r.client.addrs = true, r.client.addrs[:3]
+	if r.client.learnAddresses(o); len(r.client.addrs) != 3 {
+		t.Error("against its will it has learned", r.client.addrs)
 	}
 }
 
@@ -287,22 +287,22 @@ func TestNoTakeOverDuringLongUpload(t *testing.T) {
 	out.Send(data(string(make([]byte, 4<<20))))
 	r.silent = true
 	conns, pieces := r.conns, 0
-	for r.core.HasOutput() {
-		b := r.core.TakeOutput(r.serial, nil, r.now)
+	for r.client.HasOutput() {
+		b := r.client.TakeOutput(r.serial, nil, r.now)
 		if len(b) == 0 {
 			break
 		}
 		pieces++
 		r.toC = append(r.toC, r.conn.input(b, r.now)...)
 		r.now = r.now.Add(1900 * time.Millisecond)
-		r.core.Tick(r.now)
+		r.client.Tick(r.now)
 	}
-	if r.conns != conns || r.core.Addr() == "" || pieces < 4 {
+	if r.conns != conns || r.client.Addr() == "" || pieces < 4 {
 		t.Fatalf("left after %d pieces", pieces)
 	}
 	r.now = r.now.Add(200 * time.Millisecond) // all is written for 2.1 s
-	r.core.Tick(r.now)
-	if r.core.Addr() != "" {
+	r.client.Tick(r.now)
+	if r.client.Addr() != "" {
 		t.Error("a node that has everything and says nothing isn't left")
 	}
 }
@@ -315,13 +315,13 @@ func TestGivenUpSessionsDontPileUp(t *testing.T) {
 	r.cut()
 	r.run()
 	for range 2000 {
-		s := r.core.OpenSession(false)
+		s := r.client.OpenSession(false)
 		s.Close()
 		if !s.Closing.Done() {
 			t.Fatal("Close waits for a node")
 		}
 	}
-	if n := len(r.core.sessions); n != 0 {
+	if n := len(r.client.sessions); n != 0 {
 		t.Errorf("%d sessions are kept", n)
 	}
 }
@@ -351,7 +351,7 @@ func TestAnswerResetsBackoff(t *testing.T) {
 					}
 				}
 			}
-			if attempt != 3 || r.core.Addr() == "" {
+			if attempt != 3 || r.client.Addr() == "" {
 				t.Fatalf("%d dials", attempt)
 			}
 		}
@@ -366,7 +366,7 @@ func TestEndedSessionsBackOff(t *testing.T) {
 		conns := r.conns
 		end := r.now.Add(20 * time.Second)
 		for r.now.Before(end) {
-			if r.conn != nil && r.core.Addr() != "" {
+			if r.conn != nil && r.client.Addr() != "" {
 				if closed {
 					_ = r.conn.e.Close(&amqp.Error{Condition: amqp.ErrCondInternalError, Description: "no"})
 				} else {
@@ -389,7 +389,7 @@ func TestSessionLimit(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
 	r.c.sessionLimit = true
-	other := r.core.OpenSession(false)
+	other := r.client.OpenSession(false)
 	r.run()
 	var no *amqp.Error
 	if !errors.As(other.Opening.Err(), &no) || no.Condition != amqp.ErrCondResourceLimitExceeded || r.conns != 1 {
@@ -411,16 +411,16 @@ func TestNoTakeOverAfterOversleeping(t *testing.T) {
 		r.silent = true
 		r.run()
 		r.now = r.now.Add(10 * time.Second)
-		r.core.Tick(r.now)
-		if r.core.Addr() == "" {
+		r.client.Tick(r.now)
+		if r.client.Addr() == "" {
 			t.Fatal("left although it was the client that slept")
 		}
 		r.silent = !answered
 		r.now = r.now.Add(400 * time.Millisecond)
 		r.run()
 		r.now = r.now.Add(200 * time.Millisecond)
-		r.core.Tick(r.now)
-		if left := r.core.Addr() == ""; left == answered || x.Done() != answered {
+		r.client.Tick(r.now)
+		if left := r.client.Addr() == ""; left == answered || x.Done() != answered {
 			t.Errorf("answered %v: left %v, done %v", answered, left, x.Done())
 		}
 	}
@@ -431,17 +431,17 @@ func TestNoTakeOverAfterOversleeping(t *testing.T) {
 func TestClosingNeedsNoEngineTick(t *testing.T) {
 	r := newRig(t)
 	r.session(false)
-	r.now = r.core.Deadline().Add(-time.Second)
+	r.now = r.client.Deadline().Add(-time.Second)
 	r.silent = true
-	r.core.Close(r.now)
+	r.client.Close(r.now)
 	r.move()
-	for !r.core.Over() {
-		at := r.core.Deadline()
+	for !r.client.Over() {
+		at := r.client.Deadline()
 		if !at.After(r.now) {
 			t.Fatalf("Deadline %v is not after %v", at, r.now)
 		}
 		r.now = at
-		r.core.Tick(r.now)
+		r.client.Tick(r.now)
 	}
 }
 
@@ -488,7 +488,7 @@ func TestReconnectClosedBehindBegin(t *testing.T) {
 	}
 	// The same with a session that is opened only then, whose links wait for it.
 	r.c.closeBehind = true
-	other := r.core.OpenSession(false)
+	other := r.client.OpenSession(false)
 	late := other.NewSender("q", "")
 	r.advance(time.Second)
 	if !late.Attaching.Done() || late.Err() != nil || other.Err() != nil {
@@ -502,16 +502,16 @@ func TestCommitInDoubtKeepsDialling(t *testing.T) {
 	x := newTransfer(t, false)
 	x.work()
 	x.tx.Commit()
-	x.conn.input(x.core.TakeOutput(x.serial, nil, x.now), x.now) // applied, never answered
+	x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now) // applied, never answered
 	x.refuse = 1000
 	x.cut()
 	longest := func() (d time.Duration) {
 		for range 40 {
 			for x.move() {
 			}
-			at := x.core.Deadline()
+			at := x.client.Deadline()
 			d, x.now = max(d, at.Sub(x.now)), at
-			x.core.Tick(at)
+			x.client.Tick(at)
 		}
 		return d
 	}

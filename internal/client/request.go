@@ -22,7 +22,7 @@ type Requester struct {
 	// Opening ends when requests can be sent.
 	Opening Op
 
-	core    *Core
+	client  *Core
 	session *Session
 	out     *Sender
 	replies *Receiver
@@ -50,7 +50,7 @@ type Request struct {
 
 // NewRequester begins to make one that sends to address.
 func (c *Core) NewRequester(address string) *Requester {
-	q := &Requester{core: c}
+	q := &Requester{client: c}
 	s := c.OpenSession(false)
 	q.session, q.name = s, hex.EncodeToString(s.nonce[:])+"-"
 	s.Opening.whenDone(func() {
@@ -80,7 +80,7 @@ func (q *Requester) attached() {
 		}
 	}
 	if q.replies.Attaching.done && q.out.Attaching.done {
-		q.core.finish(&q.Opening, nil)
+		q.client.finish(&q.Opening, nil)
 	}
 }
 
@@ -90,7 +90,7 @@ func (q *Requester) fail(err error) {
 		return
 	}
 	q.err = err
-	q.core.finish(&q.Opening, err)
+	q.client.finish(&q.Opening, err)
 	open := q.open
 	q.open = nil
 	for _, x := range open {
@@ -116,7 +116,7 @@ func (q *Requester) Request(payload []byte) *Request {
 		err = q.err
 	}
 	if err != nil {
-		q.core.finish(&x.Op, err)
+		q.client.finish(&x.Op, err)
 		return x
 	}
 	x.tail = s.Rest[len(s.MessageAnnotations)+len(s.Properties):]
@@ -156,7 +156,7 @@ func (x *Request) sent() {
 }
 
 // lost: the connection is gone, and the temporary queue. What is stored gets no reply any more; of what was not answered the next connection tells.
-func (q *Requester) lost() {
+func (q *Requester) onDisconnect() {
 	q.life++
 	for _, x := range slices.Clone(q.open) {
 		if x.send.done {
@@ -220,7 +220,7 @@ func (x *Request) end(err error) {
 	if at, found := x.of.find(x.number); found {
 		x.of.open = slices.Delete(x.of.open, at, at+1)
 	}
-	x.of.core.finish(&x.Op, err)
+	x.of.client.finish(&x.Op, err)
 }
 
 // doubt is an error for a request without a reply: unknown, unless it was never sent.

@@ -36,7 +36,7 @@ func (r *rig) service() (answered, inVain *int) {
 
 func (r *rig) requester() *Requester {
 	r.t.Helper()
-	q := r.core.NewRequester("service")
+	q := r.client.NewRequester("service")
 	r.run()
 	if !q.Opening.Done() || q.Opening.Err() != nil {
 		r.t.Fatal(q.Opening.Done(), q.Opening.Err())
@@ -160,7 +160,7 @@ func TestRequestWaitsForItsReplyTo(t *testing.T) {
 func TestRequestRefused(t *testing.T) {
 	r := newRig(t)
 	var no *amqp.Error
-	if q := r.core.NewRequester("forbidden"); true {
+	if q := r.client.NewRequester("forbidden"); true {
 		r.run()
 		if !errors.As(q.Opening.Err(), &no) || no.Condition != amqp.ErrCondUnauthorizedAccess {
 			t.Errorf("%v", q.Opening.Err())

@@ -7,63 +7,71 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// lost: the connection is gone, and with it what its node had collected.
-func (tx *Tx) lost() {
+// onDisconnect handles the loss of the connection. The node had collected the transaction's operations only in
+// memory, so they are lost too. By default the transaction is declared again and replayed on the next
+// connection.
+func (tx *Tx) onDisconnect() {
 	if tx.discharge != nil && tx.discharge.Written() && tx.state == txCommitting {
-		tx.told = true
+		tx.commitSent = true
 	}
 	tx.declare, tx.discharge, tx.declared = nil, nil, false
-	tx.resumed, tx.disposed = true, 0
+	tx.interrupted, tx.settlesSent = true, 0
 	switch {
-	case tx.state == txRollingBack, tx.told && mutant.On(mutant.UnknownRolledBack):
+	case tx.state == txRollingBack, tx.commitSent && mutant.On(mutant.UnknownRolledBack):
 		tx.decide(TxRolledBack, tx.reason)
-	case tx.session.Rollback && !tx.told:
-		tx.decide(TxRolledBack, errFailover) // S1
+	case tx.session.Rollback && !tx.commitSent:
+		tx.decide(TxRolledBack, errFailover) // its commit was not sent, so it cannot have committed (S1)
 	case tx.session.Rollback:
-		tx.dropSends() // nothing is replayed; its outcome is asked for
+		tx.dropSends() // replay nothing; the next declare only asks for the outcome
 	}
 }
 
-// errFailover is the reason of a transaction under OnFailover Rollback whose connection was lost.
+// errFailover is the rollback reason when a session with RollbackOnFailover loses its connection.
 var errFailover error = &RollbackError{
 	err: errors.New("oncemq: the connection was lost, and the session's OnFailover is Rollback"),
 }
 
-// expire: the session is gone. Without a commit on a wire it is rolled back; else only $oncemq.outcome knows (C5).
+// expire handles the end of the transaction's session. If no commit was sent, the transaction is rolled back.
+// Otherwise the client queries the outcome, because it must not guess (C5).
 func (tx *Tx) expire(cause error) {
-	tx.delist()
+	tx.removeFromSession()
 	switch {
-	case tx.state == txAsking:
-	case !tx.told:
+	case tx.state == txResolving:
+	case !tx.commitSent:
 		tx.decide(TxRolledBack, cause)
-	default: // also where only this session failed: another one can ask. A client that is closed can't, and says so
+	default:
+		// Queries have a session of their own, so they work even if this one failed. If the client is closed,
+		// the query fails and the outcome is unknown.
 		tx.resolve()
 	}
 }
 
-// resolve asks for the outcome of a transaction that this session can't learn by itself.
+// resolve stops all work on a transaction whose outcome the coordinator link cannot report, and queries the
+// outcome instead.
 func (tx *Tx) resolve() {
-	tx.state = txAsking
+	tx.state = txResolving
 	tx.discharge, tx.declare = nil, nil
 	tx.dropSends()
 	for _, d := range tx.enlisted {
 		d.drop()
 	}
-	tx.enlisted, tx.disposed = nil, 0
-	tx.ask()
+	tx.enlisted, tx.settlesSent = nil, 0
+	tx.queryOutcome()
 }
 
-// askAgain: the outcome could not be learned before, so that a further call asks anew (C10). What expired stays so.
-func (tx *Tx) askAgain() {
+// retryQuery queries the outcome again if the transaction ended as unknown, so that a second Commit or Rollback
+// gets the real outcome (C10). It does nothing if the broker's record has expired, because that is final.
+func (tx *Tx) retryQuery() {
 	if tx.state != txDecided || tx.outcome != TxUnknown || errors.Is(tx.reason, ErrExpired) {
 		return
 	}
-	tx.Op, tx.state, tx.reason = Op{}, txAsking, nil
-	tx.ask()
+	tx.Op, tx.state, tx.reason = Op{}, txResolving, nil
+	tx.queryOutcome()
 }
 
-// ask resolves the transaction through $oncemq.outcome.
-func (tx *Tx) ask() {
+// queryOutcome asks $oncemq.outcome for the outcome, and ends the transaction with the answer. The broker first
+// rolls back a transaction that is still undecided, so that a late commit cannot contradict the answer.
+func (tx *Tx) queryOutcome() {
 	q := &Query{ID: tx.id, Decide: true}
 	q.then = func() {
 		switch {
@@ -81,10 +89,10 @@ func (tx *Tx) ask() {
 			tx.decide(TxUnknown, fmt.Errorf("%w: outcome %q", ErrBadReply, q.State))
 		}
 	}
-	tx.session.core.Ask(q)
+	tx.session.client.Ask(q)
 }
 
-// reasonError is a broker's reason for a rollback as an error, nil if it gave none.
+// reasonError converts the broker's reason for a rollback to an error. It returns nil if reason is empty.
 func reasonError(reason string) error {
 	if reason == "" {
 		return nil

@@ -11,10 +11,10 @@ import (
 
 // rig runs a Core against a cluster in one goroutine, with a socket that can be cut after any byte, or fall silent.
 type rig struct {
-	t    testing.TB
-	core *Core
-	c    *cluster
-	now  time.Time
+	t      testing.TB
+	client *Core
+	c      *cluster
+	now    time.Time
 
 	serial uint32
 	conn   *brokerConn
@@ -32,7 +32,8 @@ type rig struct {
 
 func newRig(t testing.TB) *rig {
 	r := &rig{t: t, c: newCluster(t), now: time.Unix(1000, 0), cutSent: -1, cutGot: -1}
-	r.core = New(Config{Addrs: []string{"a:1", "b:2", "c:3"}, ContainerID: "test", Nonce: [16]byte{1, 2, 3}, Seed: 7}, r.now)
+	cfg := Config{Addrs: []string{"a:1", "b:2", "c:3"}, ContainerID: "test", Nonce: [16]byte{1, 2, 3}, Seed: 7}
+	r.client = New(cfg, r.now)
 	return r
 }
 
@@ -46,12 +47,12 @@ func (r *rig) run() {
 		if r.move() {
 			continue
 		}
-		at := r.core.Deadline()
+		at := r.client.Deadline()
 		if at.IsZero() || at.Sub(r.now) > 100*time.Millisecond {
 			return
 		}
 		r.now = at
-		r.core.Tick(r.now)
+		r.client.Tick(r.now)
 	}
 }
 
@@ -61,12 +62,12 @@ func (r *rig) advance(d time.Duration) {
 	end := r.now.Add(d)
 	for {
 		r.run()
-		at := r.core.Deadline()
+		at := r.client.Deadline()
 		if at.IsZero() || at.After(end) {
 			break
 		}
 		r.now = at
-		r.core.Tick(r.now)
+		r.client.Tick(r.now)
 	}
 	if r.now.Before(end) {
 		r.now = end
@@ -77,11 +78,11 @@ func (r *rig) advance(d time.Duration) {
 // move carries one piece; false: nothing to do.
 func (r *rig) move() bool {
 	moved := false
-	for ev, ok := r.core.Next(); ok; ev, ok = r.core.Next() {
+	for ev, ok := r.client.Next(); ok; ev, ok = r.client.Next() {
 		r.events = append(r.events, ev)
 		moved = true
 	}
-	if serial, _ := r.core.Socket(); serial != r.serial {
+	if serial, _ := r.client.Socket(); serial != r.serial {
 		r.drop()
 		r.serial = serial
 		if serial == 0 {
@@ -89,18 +90,18 @@ func (r *rig) move() bool {
 		}
 		if r.refuse > 0 {
 			r.refuse--
-			r.core.Dialed(serial, errors.New("connection refused"), r.now)
+			r.client.Dialed(serial, errors.New("connection refused"), r.now)
 			return true
 		}
 		r.conns++
 		r.conn = r.c.connect()
-		r.core.Dialed(serial, nil, r.now)
+		r.client.Dialed(serial, nil, r.now)
 		return true
 	}
 	if r.conn == nil {
 		return moved
 	}
-	if out := r.core.TakeOutput(r.serial, nil, r.now); len(out) > 0 {
+	if out := r.client.TakeOutput(r.serial, nil, r.now); len(out) > 0 {
 		r.toB = append(r.toB, out...)
 	}
 	if len(r.toB) > 0 {
@@ -130,7 +131,7 @@ func (r *rig) move() bool {
 		if r.cutGot >= 0 && r.got+len(p) >= r.cutGot {
 			p, cut = p[:r.cutGot-r.got], true
 		}
-		n, wanted := r.core.Input(r.serial, slices.Clone(p), r.now)
+		n, wanted := r.client.Input(r.serial, slices.Clone(p), r.now)
 		r.got += n
 		r.toC = r.toC[n:]
 		if cut {
@@ -149,12 +150,12 @@ func (r *rig) move() bool {
 // cut breaks the socket.
 func (r *rig) cut() {
 	r.drop()
-	r.core.Lost(r.serial, errCut, r.now)
+	r.client.Lost(r.serial, errCut, r.now)
 }
 
 func (r *rig) drop() {
 	if r.conn != nil {
-		r.conn.lost()
+		r.conn.onDisconnect()
 	}
 	r.conn, r.toB, r.toC = nil, nil, nil
 }
@@ -162,7 +163,7 @@ func (r *rig) drop() {
 // session, sender, receiver open what a test needs.
 func (r *rig) session(rollback bool) *Session {
 	r.t.Helper()
-	s := r.core.OpenSession(rollback)
+	s := r.client.OpenSession(rollback)
 	r.run()
 	if !s.Opening.Done() || s.Opening.Err() != nil {
 		r.t.Fatalf("session: %v %v", s.Opening.Done(), s.Opening.Err())

@@ -1,48 +1,50 @@
 package client
 
-// spoil: an operation failed here, so that the transaction can't commit.
-func (tx *Tx) spoil(err error) {
-	if tx.spoilt == nil {
-		tx.spoilt = err
+// abort rolls the transaction back because one of its operations has failed in the client.
+func (tx *Tx) abort(err error) {
+	if tx.opErr == nil {
+		tx.opErr = err
 	}
 	if tx.state == txCommitting && !tx.withdrawDischarge() {
-		return // the broker decides: it knows how many operations there are
+		return // Too late to withdraw the commit. The broker rolls it back if an operation is missing.
 	}
 	if tx.state == txOpen || tx.state == txCommitting {
-		tx.rollback(err)
+		tx.startRollback(err)
 	}
 }
 
-// Rollback ends the transaction without effect, unless a commit may have been on a wire: then it waits for that outcome (C10).
+// Rollback starts the rollback. If a commit may already have been sent, it waits for the outcome of that commit
+// instead, which may be TxCommitted (C10). As after Commit, the caller must call Result or Abandon.
 func (tx *Tx) Rollback() {
-	tx.waiting++
-	tx.undo = true
-	tx.askAgain()
+	tx.waiters++
+	tx.rollbackRequested = true
+	tx.retryQuery()
 	if tx.state == txOpen || tx.state == txCommitting && tx.withdrawDischarge() {
-		tx.rollback(nil)
+		tx.startRollback(nil)
 	}
 }
 
-// rollback decides for the caller, which is true at once since no commit was on a wire; the broker is told in the background, and Op
-// ends with its answer or the loss of the connection.
-func (tx *Tx) rollback(reason error) {
+// startRollback rolls back a transaction for which no commit is in flight, so the outcome is already certain.
+// The Op still ends only when the broker has confirmed the rollback or the connection is lost.
+func (tx *Tx) startRollback(reason error) {
 	tx.state, tx.reason = txRollingBack, reason
 	tx.dropSends()
 	if tx.declare == nil && !tx.declared {
-		// This connection's node has nothing of it, and what an earlier one collected is gone with that.
+		// The current node has never heard of the transaction, and an earlier node dropped its operations when
+		// the connection ended.
 		tx.decide(TxRolledBack, reason)
 		return
 	}
 	tx.session.pump()
 }
 
-// release lets the caller of a rollback go on before the broker has answered.
-func (tx *Tx) release() {
+// finishEarly reports the rollback to the caller without waiting for the broker's confirmation.
+func (tx *Tx) finishEarly() {
 	tx.outcome = TxRolledBack
-	tx.session.core.finish(&tx.Op, nil)
+	tx.session.client.finish(&tx.Op, nil)
 }
 
-// dropSends takes the transaction's sends off their links' lists.
+// dropSends ends the transaction's sends and removes them from their senders, so that they are not replayed.
 func (tx *Tx) dropSends() {
 	if tx.operations == 0 {
 		return
@@ -53,7 +55,7 @@ func (tx *Tx) dropSends() {
 			if x.tx == tx {
 				x.Op.done, x.Op.err = true, ErrTxDone
 				if !x.queued {
-					tx.session.core.queued(x)
+					tx.session.client.queued(x)
 				}
 				snd.unlist(x)
 			}

@@ -43,7 +43,7 @@ func (snd *Sender) outcome(x *Send, state amqp.DeliveryState) {
 	default:
 		return
 	}
-	snd.session.core.progress = true
+	snd.session.client.progress = true
 	snd.end(x, err)
 }
 
@@ -67,7 +67,7 @@ func (snd *Sender) Send(payload []byte) *Send {
 func (snd *Sender) put(x *Send) {
 	if err := snd.refusing(); err != nil {
 		x.sender = snd
-		snd.session.core.finish(&x.Op, err)
+		snd.session.client.finish(&x.Op, err)
 		return
 	}
 	x.prev, x.listed = snd.last, true
@@ -98,7 +98,7 @@ func (snd *Sender) hand(x *Send) bool {
 	binary.BigEndian.PutUint64(tag[:], x.number)
 	t := engine.Transfer{Tag: tag[:], Payload: x.payload[:]}
 	if x.tx != nil {
-		t.State = &x.tx.work
+		t.State = &x.tx.transferState
 	}
 	d, err := snd.link.Send(t)
 	switch {
@@ -122,11 +122,11 @@ func (snd *Sender) hand(x *Send) bool {
 	if x.tx == nil {
 		snd.handed++
 	} else {
-		x.tx.unhanded--
+		x.tx.unsent--
 	}
 	if !x.queued {
 		x.queued = true
-		snd.session.core.queued(x)
+		snd.session.client.queued(x)
 	}
 	return true
 }
@@ -144,7 +144,7 @@ func (snd *Sender) tooLarge(x *Send) {
 		err = fmt.Errorf("%w: %w", ErrUnknown, err)
 	case tx != nil && x.queued:
 		snd.end(x, err)
-		tx.spoil(err)
+		tx.abort(err)
 		return
 	case tx != nil:
 		tx.operations--
@@ -155,7 +155,7 @@ func (snd *Sender) tooLarge(x *Send) {
 // end finishes a send and takes it off the list.
 func (snd *Sender) end(x *Send, err error) {
 	snd.unlist(x)
-	snd.session.core.finish(&x.Op, err)
+	snd.session.client.finish(&x.Op, err)
 }
 
 func (snd *Sender) unlist(x *Send) {
@@ -167,7 +167,7 @@ func (snd *Sender) unlist(x *Send) {
 		snd.handed--
 	}
 	if x.on == nil && x.tx != nil {
-		x.tx.unhanded--
+		x.tx.unsent--
 	}
 	if snd.next == x {
 		snd.next = x.succ

@@ -27,7 +27,7 @@ func TestSend(t *testing.T) {
 		}
 	}
 	r.stored("q", "0", "1", "2", "3", "4")
-	if out.first != nil || out.handed > 0 || r.core.answerDue() {
+	if out.first != nil || out.handed > 0 || r.client.answerDue() {
 		t.Error("something is left")
 	}
 }
@@ -87,7 +87,7 @@ func TestSendWithdrawn(t *testing.T) {
 		t.Fatal("an unwritten send can be taken back")
 	}
 	x = out.Send(data("2"))
-	r.core.TakeOutput(r.serial, nil, r.now) // into the void
+	r.client.TakeOutput(r.serial, nil, r.now) // into the void
 	if x.Withdraw(cause) {
 		t.Fatal("a written send can't be taken back")
 	}
@@ -250,7 +250,7 @@ func TestSendsOfExpiredSession(t *testing.T) {
 	s := r.session(false)
 	out := r.sender(s, "q")
 	x := out.Send(data("1"))
-	r.core.TakeOutput(r.serial, nil, r.now)
+	r.client.TakeOutput(r.serial, nil, r.now)
 	y := out.Send(data("2")) // never taken
 	r.c.refuseResume = true
 	r.cut()
@@ -300,7 +300,7 @@ func TestSenderAndSessionClose(t *testing.T) {
 	y := b.Send(data("2"))
 	s.Close()
 	r.run()
-	if !y.Done() || y.Err() != nil || !s.Closing.Done() || len(r.core.sessions) != 0 {
+	if !y.Done() || y.Err() != nil || !s.Closing.Done() || len(r.client.sessions) != 0 {
 		t.Fatal(y.Err(), s.Closing.Done())
 	}
 	if bs := r.c.sessions[s.id]; !bs.ended || !bs.clean {
@@ -336,7 +336,7 @@ func TestSessionCloseResolves(t *testing.T) {
 	s := r.session(false)
 	out := r.sender(s, "q")
 	x := out.Send(data("1"))
-	r.core.TakeOutput(r.serial, nil, r.now)
+	r.client.TakeOutput(r.serial, nil, r.now)
 	r.cut()
 	s.Close()
 	r.run()

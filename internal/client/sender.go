@@ -42,12 +42,12 @@ func (s *Session) NewSender(address, name string) *Sender {
 	snd := &Sender{session: s, name: name, address: address}
 	if s.err != nil {
 		snd.err = s.err
-		s.core.finish(&snd.Attaching, s.err)
+		s.client.finish(&snd.Attaching, s.err)
 		return snd
 	}
 	s.senders = append(s.senders, snd)
 	if s.up {
-		snd.attachNow()
+		snd.attach()
 	}
 	return snd
 }
@@ -58,15 +58,15 @@ func (snd *Sender) Address() string { return snd.address }
 // Err is why the sender failed for good, or nil.
 func (snd *Sender) Err() error { return snd.err }
 
-func (snd *Sender) present() *engine.Link { return snd.link }
+func (snd *Sender) currentLink() *engine.Link { return snd.link }
 
 func (snd *Sender) owner() *Session { return snd.session }
 
-// attachNow attaches the link on the present connection, naming the plain sends that may have been stored [1.6].
-func (snd *Sender) attachNow() {
+// attach attaches the link on the present connection, naming the plain sends that may have been stored [1.6].
+func (snd *Sender) attach() {
 	a := *amqp.NewAttach(snd.name, amqp.RoleSender)
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
-	a.Source = &amqp.Source{Address: message.Some(snd.session.core.cfg.ContainerID), Outcomes: outcomes}
+	a.Source = &amqp.Source{Address: message.Some(snd.session.client.cfg.ContainerID), Outcomes: outcomes}
 	a.Target = &amqp.Target{Address: message.Some(snd.address)}
 	a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqNumbered}
 	if snd.Attaching.done {
@@ -86,7 +86,7 @@ func (snd *Sender) attachNow() {
 		snd.fail(err)
 		return
 	}
-	l.Data = terminus(snd)
+	l.Data = linkHandler(snd)
 	snd.link, snd.dormant = l, false
 }
 
@@ -94,7 +94,7 @@ func (snd *Sender) attachNow() {
 var outcomes = []message.Symbol{amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified}
 
 // attached: the reply's unsettled map holds the outcome of every tag that the broker knows; the others are sent again.
-func (snd *Sender) attached(ev *engine.Event) {
+func (snd *Sender) onAttach(ev *engine.Event) {
 	if ev.Refused {
 		return // Detach follows with the reason
 	}
@@ -113,11 +113,11 @@ func (snd *Sender) attached(ev *engine.Event) {
 			}
 		}
 	}
-	snd.session.core.finish(&snd.Attaching, nil)
+	snd.session.client.finish(&snd.Attaching, nil)
 }
 
 // detached: by our wish, or the broker won't serve the address any more.
-func (snd *Sender) detached(ev *engine.Event) {
+func (snd *Sender) onDetach(ev *engine.Event) {
 	_ = ev.Link.Detach(true, nil)
 	snd.link = nil
 	if snd.outlives(ev.Err) {
@@ -139,7 +139,7 @@ func (snd *Sender) detached(ev *engine.Event) {
 	snd.fail(fmt.Errorf("sender to %s: %w", snd.address, err))
 }
 
-func (snd *Sender) moved(ev *engine.Event) {
+func (snd *Sender) onEvent(ev *engine.Event) {
 	switch ev.Kind {
 	case engine.Disposed:
 		for _, d := range ev.Deliveries {
@@ -150,7 +150,7 @@ func (snd *Sender) moved(ev *engine.Event) {
 			if x.tx == nil {
 				snd.outcome(x, d.State)
 			} else {
-				x.tx.answered(d.State)
+				x.tx.onSendReply(d.State)
 			}
 			if !d.Settled && (x.done || x.tx != nil) {
 				d.Dispose(nil, true)
@@ -178,14 +178,14 @@ func (snd *Sender) refusing() error {
 // pump hands over, in order, as long as there is credit and the next one's transaction is declared.
 func (snd *Sender) pump() {
 	if snd.closing && !snd.Closing.done && snd.onlyTransacted() {
-		snd.session.core.finish(&snd.Closing, nil) // the caller may be the one who must end those transactions
+		snd.session.client.finish(&snd.Closing, nil) // the caller may be the one who must end those transactions
 	}
 	if snd.dormant && snd.next != nil {
-		snd.attachNow()
+		snd.attach()
 	}
 	for snd.next != nil && snd.link != nil && snd.link.Attached() {
 		x := snd.next
-		if x.tx != nil && !x.tx.ready() || x.request != nil && !x.request.of.ready() {
+		if x.tx != nil && !x.tx.canSendOperations() || x.request != nil && !x.request.of.ready() {
 			return
 		}
 		if snd.link.Credit() == 0 || !snd.hand(x) {
@@ -214,13 +214,13 @@ func (snd *Sender) onlyTransacted() bool {
 // Usable reports whether the sender takes further sends.
 func (snd *Sender) Usable() bool { return snd.err == nil && !snd.closing }
 
-// attaching says that the broker's Attach or Detach is due.
-func (snd *Sender) attaching() bool {
+// awaitsReply says that the broker's Attach or Detach is due.
+func (snd *Sender) awaitsReply() bool {
 	return snd.link != nil && !snd.link.Attached() && !snd.link.Detached()
 }
 
 // lost: the connection is gone; all is to be handed over again.
-func (snd *Sender) lost() {
+func (snd *Sender) onDisconnect() {
 	snd.link = nil
 	for x := snd.first; x != nil; x = x.succ {
 		if x.on == nil {
@@ -229,7 +229,7 @@ func (snd *Sender) lost() {
 		x.written = x.written || x.on.Written()
 		x.on = nil
 		if x.tx != nil {
-			x.tx.unhanded++
+			x.tx.unsent++
 		}
 	}
 	snd.next, snd.handed = snd.first, 0
@@ -263,11 +263,11 @@ func (snd *Sender) fail(err error) {
 	for snd.first != nil {
 		x := snd.first
 		if x.tx != nil {
-			x.tx.spoil(err)
+			x.tx.abort(err)
 		}
 		snd.end(x, err)
 	}
-	c := snd.session.core
+	c := snd.session.client
 	c.finish(&snd.Attaching, err)
 	c.finish(&snd.Closing, nil)
 	list := snd.session.senders
@@ -283,7 +283,7 @@ func (snd *Sender) fail(err error) {
 func (snd *Sender) Close() {
 	if snd.err != nil || snd.closing {
 		if snd.err != nil {
-			snd.session.core.finish(&snd.Closing, nil)
+			snd.session.client.finish(&snd.Closing, nil)
 		}
 		return
 	}

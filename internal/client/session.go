@@ -24,12 +24,12 @@ type Session struct {
 	// Rollback is OnFailover Rollback: nothing is replayed (S1).
 	Rollback bool
 
-	core  *Core
-	id    SessionID // zero until opened
-	nonce [16]byte
-	on    *engine.Session // on the present connection
-	up    bool            // begun on it: links may be attached
-	dirty bool            // pump has something to look at
+	client *Core
+	id     SessionID // zero until opened
+	nonce  [16]byte
+	on     *engine.Session // on the present connection
+	up     bool            // begun on it: links may be attached
+	dirty  bool            // pump has something to look at
 
 	refusals int
 	err      error // failed for good
@@ -46,13 +46,13 @@ type Session struct {
 	// txs are undecided, by rising number. number is the last one taken.
 	txs    []*Tx
 	number uint64
-	known  known
+	acks   outcomeAcks
 	settle settlements
 }
 
 // OpenSession begins to open a session; Opening tells how it ended.
 func (c *Core) OpenSession(rollback bool) *Session {
-	s := &Session{core: c, Rollback: rollback, nonce: c.uuid()}
+	s := &Session{client: c, Rollback: rollback, nonce: c.uuid()}
 	if c.phase == phaseOver || c.closing {
 		s.err = c.overErr()
 		c.finish(&s.Opening, s.err)
@@ -92,7 +92,7 @@ func (s *Session) begin() {
 		{Key: amqp.PropNonce, Value: message.UUID(s.nonce)},
 		{Key: amqp.PropRollback, Value: s.Rollback},
 	}
-	es, err := s.core.conn.Begin(b)
+	es, err := s.client.conn.Begin(b)
 	if ending(err) {
 		return
 	}
@@ -118,7 +118,7 @@ func (s *Session) begun(b *amqp.Begin) {
 	v, _ := b.Properties.Lookup(string(amqp.PropSession))
 	raw, _ := v.([]byte)
 	if len(raw) != len(s.id) {
-		if s.core.conn.Remote() == nil || !slices.Contains(s.core.conn.Remote().OfferedCapabilities, amqp.CapOncemqClient) {
+		if open := s.client.conn.Remote(); open == nil || !slices.Contains(open.OfferedCapabilities, amqp.CapOncemqClient) {
 			s.fail(ErrNotOncemq)
 		}
 		return // a refusal: End follows
@@ -133,26 +133,26 @@ func (s *Session) begun(b *amqp.Begin) {
 		v, _ := b.Properties.Lookup(string(amqp.PropLastNumber))
 		last, _ := v.(uint64)
 		s.number = max(s.number, last)
-		s.known.through = s.number
+		s.acks.through = s.number
 	}
 	s.up, s.refusals = true, 0
-	s.core.progress = true
-	s.core.finish(&s.Opening, nil)
+	s.client.progress = true
+	s.client.finish(&s.Opening, nil)
 	if s.reopening != nil {
-		s.core.finish(s.reopening, nil)
+		s.client.finish(s.reopening, nil)
 	}
 	for _, r := range s.receivers {
 		if r.link == nil { // else it was made by who waited for Opening
-			r.attachNow()
+			r.attach()
 		}
 	}
 	for _, snd := range s.senders {
 		if snd.link == nil && !snd.dormant {
-			snd.attachNow()
+			snd.attach()
 		}
 	}
 	if s.coordinator != nil && s.coordinator.link == nil {
-		s.coordinator.attachNow()
+		s.coordinator.attach()
 	}
 }
 
@@ -161,7 +161,7 @@ func (s *Session) begun(b *amqp.Begin) {
 func (s *Session) ended(e *engine.Error, now time.Time) {
 	_ = s.on.End(nil)
 	wasUp := s.up
-	s.lost()
+	s.onDisconnect()
 	if s.closing {
 		s.finishClosing()
 		return
@@ -171,8 +171,8 @@ func (s *Session) ended(e *engine.Error, now time.Time) {
 		err = &e.AMQP
 	}
 	if wasUp {
-		s.core.progress = false // what it answered before is no reason to run into the same End at full speed
-		s.core.broken(fmt.Errorf("session ended: %w", err), now)
+		s.client.progress = false // what it answered before is no reason to run into the same End at full speed
+		s.client.broken(fmt.Errorf("session ended: %w", err), now)
 		return
 	}
 	s.refusals++
@@ -182,7 +182,8 @@ func (s *Session) ended(e *engine.Error, now time.Time) {
 	case err.Condition == amqp.ErrCondNotFound: // the only one that says that it is gone
 		s.expire()
 		s.begin()
-	case err.Condition == amqp.ErrCondResourceLimitExceeded: // not this node's fault, and no reason to take the others' connection away
+	// not this node's fault, and no reason to take the others' connection away
+	case err.Condition == amqp.ErrCondResourceLimitExceeded:
 		if s.refusals == maxRefusals {
 			s.fail(refusal(err))
 			return
@@ -190,25 +191,25 @@ func (s *Session) ended(e *engine.Error, now time.Time) {
 		s.begin()
 	default:
 		s.refusals = 0
-		s.core.broken(fmt.Errorf("session refused: %w", err), now)
+		s.client.broken(fmt.Errorf("session refused: %w", err), now)
 	}
 }
 
 // lost: the connection is gone. What is not finished waits for the next.
-func (s *Session) lost() {
+func (s *Session) onDisconnect() {
 	s.on, s.up, s.ending = nil, false, false
 	for _, snd := range s.senders {
-		snd.lost()
+		snd.onDisconnect()
 	}
 	if s.coordinator != nil {
-		s.coordinator.lost()
+		s.coordinator.onDisconnect()
 	}
 	// The receivers before the transactions, so that a transaction which ends here knows that its deliveries stand in no table any more.
 	for _, r := range s.receivers {
-		r.lost()
+		r.onDisconnect()
 	}
 	for _, tx := range append([]*Tx(nil), s.txs...) {
-		tx.lost()
+		tx.onDisconnect()
 	}
 }
 
@@ -223,8 +224,8 @@ func (s *Session) expire() {
 	for _, r := range s.receivers {
 		r.expire(ErrExpired)
 	}
-	s.id, s.nonce = SessionID{}, s.core.uuid()
-	s.number, s.known = 0, known{}
+	s.id, s.nonce = SessionID{}, s.client.uuid()
+	s.number, s.acks = 0, outcomeAcks{}
 }
 
 // owed says that something which the present connection has been given waits for its answer.
@@ -247,16 +248,16 @@ func (s *Session) answerDue() bool {
 	if s.on == nil {
 		return false
 	}
-	if !s.up || s.ending || s.owed() || s.coordinator.attaching() {
+	if !s.up || s.ending || s.owed() || s.coordinator.awaitsReply() {
 		return true
 	}
 	for _, snd := range s.senders {
-		if snd.attaching() {
+		if snd.awaitsReply() {
 			return true
 		}
 	}
 	for _, r := range s.receivers {
-		if r.attaching() {
+		if r.awaitsReply() {
 			return true
 		}
 	}
@@ -270,7 +271,7 @@ func (s *Session) pump() {
 		return
 	}
 	for i := 0; i < len(s.txs); i++ {
-		s.txs[i].start()
+		s.txs[i].pumpDeclare()
 	}
 	for _, r := range s.receivers {
 		r.pump()
@@ -280,7 +281,7 @@ func (s *Session) pump() {
 	}
 	for i := 0; i < len(s.txs); {
 		tx := s.txs[i]
-		tx.end()
+		tx.pumpDischarge()
 		if i < len(s.txs) && s.txs[i] == tx {
 			i++
 		}
@@ -299,7 +300,7 @@ func (s *Session) Reopened() *Op {
 	if s.reopening == nil || s.reopening.done {
 		s.reopening = &Op{}
 		if s.over || s.id != (SessionID{}) {
-			s.core.finish(s.reopening, s.err)
+			s.client.finish(s.reopening, s.err)
 		}
 	}
 	return s.reopening

@@ -61,7 +61,7 @@ func (d *Delivery) Unsettled() bool { return d.state == dTaken }
 
 // Settle begins to settle d with an outcome. A repeat gives the same Settlement; another outcome is refused, or its caller would be told of success.
 func (d *Delivery) Settle(state amqp.DeliveryState) *Settlement {
-	c := d.receiver.session.core
+	c := d.receiver.session.client
 	if d.settling != nil && sameOutcome(state, d.settling.state) {
 		return d.settling
 	}
@@ -107,8 +107,8 @@ func (x *Settlement) end(err error) {
 	}
 	s := x.delivery.receiver.session
 	s.settle.open--
-	s.core.progress = s.core.progress || err == nil
-	s.core.finish(&x.Op, err)
+	s.client.progress = s.client.progress || err == nil
+	s.client.finish(&x.Op, err)
 }
 
 // disposed: the broker said something about a delivery of ours.
@@ -242,7 +242,7 @@ func (d *Delivery) unlist() {
 
 // Settle enlists the outcome of d in the transaction. It takes effect at commit.
 func (tx *Tx) Settle(d *Delivery, state amqp.DeliveryState) error {
-	if err := tx.usable(); err != nil {
+	if err := tx.checkOpen(); err != nil {
 		return err
 	}
 	if d.receiver.session != tx.session {
@@ -258,18 +258,18 @@ func (tx *Tx) Settle(d *Delivery, state amqp.DeliveryState) error {
 	return nil
 }
 
-// settle tells the transaction's settlements to the present connection, in order; it stops at one whose transfer is not resumed yet. A lost one
+// sendSettlements tells the transaction's settlements to the present connection, in order; it stops at one whose transfer is not resumed yet. A lost one
 // is left out: the broker then counts too few operations and rolls back (C2).
-func (tx *Tx) settle() {
-	for tx.disposed < len(tx.enlisted) {
-		d := tx.enlisted[tx.disposed]
+func (tx *Tx) sendSettlements() {
+	for tx.settlesSent < len(tx.enlisted) {
+		d := tx.enlisted[tx.settlesSent]
 		if d.held {
 			if d.on == nil {
 				return
 			}
 			d.on.Dispose(&amqp.TransactionalState{TxnID: tx.id[:], Outcome: d.outcome}, true)
 		}
-		tx.disposed++
+		tx.settlesSent++
 	}
 }
 

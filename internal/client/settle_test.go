@@ -200,7 +200,7 @@ func TestRollbackThenCut(t *testing.T) {
 		x.run()
 		x.tx.Rollback()
 		if written {
-			x.core.TakeOutput(x.serial, nil, x.now)
+			x.client.TakeOutput(x.serial, nil, x.now)
 		}
 		x.cut()
 		x.run()

@@ -44,3 +44,23 @@ func (r *Receiver) source() *amqp.Source {
 	}
 	return s
 }
+
+// askTemporary asks for a queue that the broker makes and names, and that goes with the link or its connection.
+func askTemporary(s *amqp.Source) {
+	s.Dynamic, s.ExpiryPolicy = true, amqp.ExpiryLinkDetach
+	s.DynamicNodeProperties = message.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnClose}}
+	s.Capabilities = []message.Symbol{amqp.CapTemporaryQueue}
+}
+
+// named takes the name of the queue that was made; false: there is none.
+func (r *Receiver) named(source *amqp.Source) bool {
+	if source == nil || source.Address.V == "" {
+		return false
+	}
+	former := r.address
+	r.address = source.Address.V
+	if former != "" {
+		r.session.client.emit(Event{Kind: Renamed, Receiver: r, Addr: r.address, Former: former})
+	}
+	return true
+}

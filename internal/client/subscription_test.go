@@ -20,7 +20,7 @@ func TestUnsubscribeFailsIfTheClientClosesBeforeTheBrokerAnswers(t *testing.T) {
 	s, x := durableReceiver(r)
 	r.cut()
 	x.End()
-	s.core.Close(r.now)
+	s.client.Close(r.now)
 	r.run()
 	if !x.Closing.Done() || !errors.Is(x.Closing.Err(), ErrUnknown) {
 		t.Errorf("done %v with %v, want an unknown outcome", x.Closing.Done(), x.Closing.Err())

@@ -9,23 +9,25 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// TxID is session ‖ number (8 bytes, big-endian): the AMQP txn-id (C1, amqp-extensions.md).
+// TxID identifies a transaction, and is its AMQP txn-id. It consists of the session's ID and the transaction's
+// number, in 8 bytes, big-endian (C1, amqp-extensions.md).
 type TxID [24]byte
 
-// String is "token/n" as in amqp-extensions.md.
+// String returns the session's ID in hex, a slash, and the transaction's number.
 func (id TxID) String() string {
 	return hex.EncodeToString(id[:16]) + "/" + strconv.FormatUint(binary.BigEndian.Uint64(id[16:]), 10)
 }
 
-// TxOutcome answers "did it happen?".
+// TxOutcome tells whether a transaction took effect.
 type TxOutcome uint8
 
-// The outcomes.
+// The outcomes of a transaction.
 const (
 	TxUnknown TxOutcome = iota
 	TxCommitted
 	TxRolledBack
-	// TxPrepared ends a transaction of Prepare for its session, though it is still to be decided.
+	// TxPrepared is the outcome of a successful Prepare. The session is done with the transaction, although the
+	// broker has yet to commit it or roll it back.
 	TxPrepared
 )
 
@@ -33,108 +35,117 @@ type txState uint8
 
 const (
 	txOpen        txState = iota
-	txCommitting          // a discharge that commits is asked for
-	txRollingBack         // it will never commit: decided for its caller, to be told to the broker
-	txAsking              // its session is gone: $oncemq.outcome is asked
+	txCommitting          // Commit or Prepare was called
+	txRollingBack         // certain to roll back; the broker has not confirmed it yet
+	txResolving           // in doubt; a query to $oncemq.outcome is in flight
 	txDecided
 )
 
-// Tx is a transaction. It is undecided exactly while it stands in its session's txs.
+// Tx is a transaction. It keeps its operations until it has an outcome, so that it can replay them after a
+// failover. The package comment describes the steps of a commit.
 type Tx struct {
-	// Op ends when the outcome is known; Outcome and Reason then hold.
+	// Op ends when the outcome is known or cannot be learned. Result then returns it.
 	Op
-	// OnRollback, if not nil, says what a rollback does with the transaction's deliveries. reason is nil if the caller
-	// asked for it. With OnRollback, a commit that the broker rolls back counts as a failure only by its cause.
+	// OnRollback, if not nil, decides what a rollback does with the transaction's deliveries. reason is nil if
+	// the caller asked for the rollback. If OnRollback is set and the broker rolls back a commit, the broker
+	// counts a failed attempt only for causes that a message can be blamed for.
 	OnRollback func(reason error, deliveries int) amqp.Failure
 	// Next, if not nil, is a receiver with a prefetch of 1 whose next message is requested together with the commit.
 	Next *Receiver
 
-	session *Session
-	id      TxID
-	number  uint64
-	state   txState
-	xid     string                  // of Prepare
-	work    amqp.TransactionalState // what binds transfers to it
+	session       *Session
+	id            TxID
+	number        uint64
+	state         txState
+	xid           string                  // set by Prepare
+	transferState amqp.TransactionalState // the delivery state that marks a transfer as part of this transaction
 
-	// declare and discharge are under way on the present connection. declared: the broker said so. resumed: a connection was lost since
-	// it began, so that nothing is replayed before the answer to the declare.
-	declare, discharge *engine.Delivery
-	declared, resumed  bool
-	ever               bool // declared on any connection
+	// declare and discharge are the control messages that await a reply on the current connection. declared is
+	// set once the broker has accepted the declare on this connection. interrupted is set once the transaction
+	// has lost a connection or coordinator link. From then on, operations wait for the reply to the declare,
+	// because the transaction may already be decided.
+	declare, discharge    *engine.Delivery
+	declared, interrupted bool
+	everDeclared          bool // a declare was sent on some connection
 
-	// told: a discharge that commits may have been on a wire. Invariant: without it the transaction can't be committed.
-	told bool
+	// commitSent is set when a commit may have reached the broker and its reply is lost or inconclusive. While
+	// it is false and no discharge is in flight, the transaction cannot have been committed, so the client may
+	// report a rollback without asking the broker.
+	commitSent bool
 
-	enlisted   []*Delivery // settled in it, in order
-	disposed   int         // how many of them were told to the present connection
-	unhanded   int         // sends that the present connection hasn't got
-	operations uint32
+	enlisted    []*Delivery // the deliveries settled in the transaction, in order
+	settlesSent int         // how many of enlisted have been sent on the current connection
+	unsent      int         // sends not yet passed to the current connection
+	operations  uint32
 
-	outcome TxOutcome
-	reason  error // why not committed
-	spoilt  error // an operation failed: it can't commit
-	seen    bool  // a caller has the definite result
-	waiting int   // callers of Commit or Rollback that wait
-	asked   bool  // Commit was called
-	undo    bool  // Rollback was called: not to be committed if it turns out undecided
+	outcome           TxOutcome
+	reason            error // why the transaction was not committed
+	opErr             error // the first failure of an operation, which rules out a commit
+	reported          bool  // a caller has received the definite outcome
+	waiters           int   // callers that are waiting in Commit or Rollback
+	commitRequested   bool  // Commit was called
+	rollbackRequested bool  // Rollback was called last, so do not repeat a lost commit
 }
 
-// Begin begins a transaction. Its session must be open (Opening done without error).
+// Begin starts a transaction, without sending its declare yet. It returns ErrExpired while the session has no
+// ID; the caller can then wait for Reopened.
 func (s *Session) Begin() (*Tx, error) {
 	switch {
 	case s.err != nil:
 		return nil, s.err
 	case s.id == SessionID{}:
-		return nil, ErrExpired // between two lives of the session
-	case s.unknown() >= maxUnknown:
+		return nil, ErrExpired // the session is being opened or reopened
+	case s.countUnknown() >= maxUnknown:
 		return nil, ErrTooManyUnknown
 	}
 	s.number++
 	tx := &Tx{session: s, number: s.number}
 	copy(tx.id[:], s.id[:])
 	binary.BigEndian.PutUint64(tx.id[16:], tx.number)
-	tx.work.TxnID = tx.id[:]
+	tx.transferState.TxnID = tx.id[:]
 	s.txs = append(s.txs, tx)
 	if s.coordinator == nil {
 		s.coordinator = &coordinator{session: s}
 		if s.up {
-			s.coordinator.attachNow()
+			s.coordinator.attach()
 		}
 	}
 	return tx, nil
 }
 
-// unknown counts transactions whose result no caller has and none waits for.
-func (s *Session) unknown() int {
-	n := s.known.open()
+// countUnknown counts the transactions whose outcome no caller has received or is waiting for.
+func (s *Session) countUnknown() int {
+	n := s.acks.count()
 	for _, tx := range s.txs {
-		if (tx.state == txCommitting || tx.state == txAsking) && tx.waiting == 0 {
+		if (tx.state == txCommitting || tx.state == txResolving) && tx.waiters == 0 {
 			n++
 		}
 	}
 	return n
 }
 
-// ID is the transaction's identity.
+// ID returns the transaction's ID.
 func (tx *Tx) ID() TxID { return tx.id }
 
-// Outcome is how it ended and why; TxUnknown while it is undecided.
+// Outcome returns the outcome and the reason for it, without marking it as reported. It returns TxUnknown while
+// the transaction is undecided.
 func (tx *Tx) Outcome() (TxOutcome, error) { return tx.outcome, tx.reason }
 
-// usable says why nothing can be added to the transaction, or nil.
-func (tx *Tx) usable() error {
+// checkOpen returns ErrTxDone if no more operations can be added.
+func (tx *Tx) checkOpen() error {
 	if tx.state != txOpen {
 		return ErrTxDone
 	}
 	return nil
 }
 
-// Ended is nil while operations may be added; ErrTxDone after Commit or Rollback, or when it was rolled back meanwhile (see Outcome).
-func (tx *Tx) Ended() error { return tx.usable() }
+// CheckOpen returns nil while operations can be added. It returns ErrTxDone after Commit or Rollback, and if
+// the transaction was rolled back for another reason (see Outcome).
+func (tx *Tx) Ended() error { return tx.checkOpen() }
 
-// Send queues a message in the transaction.
+// Send queues a message in the transaction. The client keeps payload until the transaction ends.
 func (tx *Tx) Send(snd *Sender, payload []byte) (*Send, error) {
-	if err := tx.usable(); err != nil {
+	if err := tx.checkOpen(); err != nil {
 		return nil, err
 	}
 	if snd.session != tx.session {
@@ -145,13 +156,14 @@ func (tx *Tx) Send(snd *Sender, payload []byte) (*Send, error) {
 	}
 	x := &Send{sender: snd, tx: tx}
 	x.payload[0] = payload
-	tx.unhanded++
+	tx.unsent++
 	tx.operations++
 	snd.put(x)
 	return x, nil
 }
 
-// WithdrawSend takes back a transacted send that was never handed over: true; it is no part of the transaction then.
+// WithdrawSend removes a send from the transaction and ends it with cause. It returns false, and does nothing,
+// if the send was ever passed to a connection or the transaction is no longer open.
 func (tx *Tx) WithdrawSend(x *Send, cause error) bool {
 	if x.queued || !x.listed || tx.state != txOpen {
 		return false
@@ -161,20 +173,21 @@ func (tx *Tx) WithdrawSend(x *Send, cause error) bool {
 	return true
 }
 
-// ready says that operations may be handed over: the declare is on its way before them, or, after a failover, answered.
-func (tx *Tx) ready() bool {
+// canSendOperations reports whether operations may be passed to the engine. Normally they may follow as soon as
+// the declare is encoded. After a failover they must wait for the reply to it.
+func (tx *Tx) canSendOperations() bool {
 	if tx.state != txOpen && tx.state != txCommitting {
 		return false
 	}
-	return tx.declared || tx.declare != nil && !tx.resumed && tx.declare.Sent()
+	return tx.declared || tx.declare != nil && !tx.interrupted && tx.declare.Sent()
 }
 
-// start declares the transaction if that is due, and tells its settlements.
-func (tx *Tx) start() {
+// pumpDeclare sends the declare if it is due, and then the transaction's settlements.
+func (tx *Tx) pumpDeclare() {
 	switch tx.state {
 	case txOpen:
 		if tx.operations == 0 {
-			return // the declare goes with the first operation or the discharge
+			return // the declare waits for the first operation or the discharge
 		}
 	case txCommitting, txRollingBack:
 	default:
@@ -183,23 +196,24 @@ func (tx *Tx) start() {
 	if tx.declare == nil && !tx.declared && !tx.session.coordinator.sendDeclare(tx) {
 		return
 	}
-	if tx.ready() {
-		tx.settle()
+	if tx.canSendOperations() {
+		tx.sendSettlements()
 	}
 }
 
-// end discharges the transaction if that is due and everything before it was handed over.
-func (tx *Tx) end() {
+// pumpDischarge sends the discharge if it is due. A commit waits until all operations have been passed to the
+// engine.
+func (tx *Tx) pumpDischarge() {
 	if tx.discharge != nil {
 		return
 	}
 	switch tx.state {
 	case txCommitting:
-		if !tx.ready() || tx.disposed < len(tx.enlisted) || tx.unhanded > 0 {
+		if !tx.canSendOperations() || tx.settlesSent < len(tx.enlisted) || tx.unsent > 0 {
 			return
 		}
 	case txRollingBack:
-		if !tx.declared && (tx.declare == nil || tx.resumed || !tx.declare.Sent()) {
+		if !tx.declared && (tx.declare == nil || tx.interrupted || !tx.declare.Sent()) {
 			return
 		}
 	default:
@@ -207,22 +221,24 @@ func (tx *Tx) end() {
 	}
 	tx.session.coordinator.sendDischarge(tx, tx.state == txRollingBack)
 	if tx.discharge != nil && tx.state == txCommitting {
-		tx.askForNext()
+		tx.requestNext()
 	}
 }
 
-// answered: the broker said what becomes of a transacted send. A refusal shows at Commit; the broker refuses the commit by itself.
-func (tx *Tx) answered(state amqp.DeliveryState) {
+// onSendReply handles the broker's reply to one of the transaction's sends. It only remembers a refusal, for
+// Commit to report. The broker would refuse to commit the transaction anyway.
+func (tx *Tx) onSendReply(state amqp.DeliveryState) {
 	if ts, ok := state.(*amqp.TransactionalState); ok {
 		state = ts.Outcome
 	}
-	if r, ok := state.(*amqp.Rejected); ok && tx.spoilt == nil {
-		tx.spoilt = refusedInTx(r.Error)
+	if r, ok := state.(*amqp.Rejected); ok && tx.opErr == nil {
+		tx.opErr = refusedInTx(r.Error)
 	}
 }
 
-// lostOne says that a delivery settled in the transaction was lost: the broker then counts too few operations.
-func (tx *Tx) lostOne() bool {
+// hasLostDelivery reports whether a delivery settled in the transaction was lost. That explains a rollback,
+// because the broker then finds an operation missing.
+func (tx *Tx) hasLostDelivery() bool {
 	for _, d := range tx.enlisted {
 		if d.state == dLost {
 			return true

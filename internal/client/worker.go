@@ -73,23 +73,23 @@ func millisIn(properties message.Map, key message.Symbol) (d time.Duration, ok b
 // Doomed reports that once the answer has arrived.
 func (tx *Tx) KeepAlive() {
 	k := tx.session.coordinator
-	if k == nil || tx.state != txOpen || !tx.declared || tx.session.core.txLimits.Idle == 0 {
+	if k == nil || tx.state != txOpen || !tx.declared || tx.session.client.txLimits.Idle == 0 {
 		return
 	}
 	notes := message.Map{{Key: amqp.AnnotationNumber, Value: tx.number}, {Key: amqp.AnnotationKeepAlive, Value: true}}
 	payload := message.AppendAMQPValue(message.AppendMessageAnnotations(nil, notes), &amqp.Declare{})
-	k.send(payload, &control{tx: tx, alive: true})
+	k.send(payload, &controlMessage{tx: tx, keepAlive: true})
 }
 
-// keptAlive takes the answer to a keep-alive.
-func (tx *Tx) keptAlive(state amqp.DeliveryState) {
+// onKeepAliveReply takes the answer to a keep-alive.
+func (tx *Tx) onKeepAliveReply(state amqp.DeliveryState) {
 	r, ok := state.(*amqp.Rejected)
-	if !ok || r.Error == nil || tx.state != txOpen || tx.spoilt != nil {
+	if !ok || r.Error == nil || tx.state != txOpen || tx.opErr != nil {
 		return
 	}
 	if v, ok := r.Error.Info.Lookup(string(amqp.InfoReason)); ok {
 		reason, _ := v.(string)
-		tx.spoilt = explained(reason, r.Error)
+		tx.opErr = rollbackReason(reason, r.Error)
 	}
 }
 
@@ -97,7 +97,7 @@ func (tx *Tx) keptAlive(state amqp.DeliveryState) {
 func (tx *Tx) Open() bool { return tx.state == txOpen }
 
 // Ending reports whether its caller has asked for a commit or a rollback.
-func (tx *Tx) Ending() bool { return tx.asked || tx.undo }
+func (tx *Tx) Ending() bool { return tx.commitRequested || tx.rollbackRequested }
 
 // Doomed returns why a transaction that its caller has not ended can no longer commit, or nil.
 func (tx *Tx) Doomed() error {
@@ -105,7 +105,7 @@ func (tx *Tx) Doomed() error {
 	case tx.Ending():
 		return nil
 	case tx.state == txOpen:
-		return tx.spoilt
+		return tx.opErr
 	}
 	return cmp.Or(tx.reason, ErrTxDone)
 }
@@ -113,7 +113,7 @@ func (tx *Tx) Doomed() error {
 // Spoil rolls an open transaction back for a reason that the next Commit reports.
 func (tx *Tx) Spoil(reason error) {
 	if tx.state == txOpen {
-		tx.spoil(reason)
+		tx.abort(reason)
 	}
 }
 
@@ -143,14 +143,14 @@ func (tx *Tx) annotateRollback(notes message.Map, fail bool) message.Map {
 	return notes
 }
 
-// askForNext requests the next message of tx.Next right behind the commit. The broker then logs both together, and a
+// requestNext requests the next message of tx.Next right behind the commit. The broker then logs both together, and a
 // message that a failed commit returns is still the next one.
-func (tx *Tx) askForNext() {
+func (tx *Tx) requestNext() {
 	r := tx.Next
 	if tx.Next = nil; r == nil || r.prefetch != 1 || r.head < len(r.waiting) {
 		return
 	}
-	tx.session.core.conn.Flush()
+	tx.session.client.conn.Flush()
 	r.wanted = true
 	r.topUp()
 }
