@@ -13,8 +13,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// cluster is what a cluster's replicated state would hold, as far as the client can tell, written for these tests. It survives
-// connections; what only a home knows hangs on brokerConn and dies with it.
+// cluster is a fake of the cluster's replicated state, as far as a client can observe it. It outlives
+// connections. State that only the connection's node has is in brokerConn, and is lost with it.
 type cluster struct {
 	missing string // an address that senders cannot attach to
 
@@ -26,23 +26,23 @@ type cluster struct {
 	ids      uint64
 	attempts map[message.UUID]uint32
 
-	refuseResume bool        // sessions are gone
-	resumeError  *amqp.Error // why the next resume is refused
-	outcomeError *amqp.Error // the answer to every question
+	refuseResume bool        // the next resume finds that its session has expired
+	resumeError  *amqp.Error // the error with which the next resume is refused
+	outcomeError *amqp.Error // if set, the answer to every query
 	sendRefusal  func(body string) *amqp.Error
 	credit       uint32
-	// maxMessageSize is what senders are told.
+	// maxMessageSize is the limit that the broker announces to senders.
 	maxMessageSize uint64
-	decided        []TxID // in order of deciding
+	decided        []TxID // in the order of their decisions
 
-	detachQuestions bool // each question ends its link
-	sessionLimit    bool // no further session
-	filters         bool // filters are honoured
+	detachQueries   bool // answer every query by detaching its link
+	sessionLimit    bool // refuse new sessions
+	filters         bool // honour filters
 	selectors       []string
-	closeBehind     bool // the next answer to Begin has a Close behind it
-	receiversLate   bool // their attaches are answered when the test wants
+	closeAfterBegin bool // follow the next Begin with a Close
+	receiversLate   bool // hold back the attaches of receivers in brokerConn.late
 	onStored        func(payload []byte)
-	storedAt        int // a test's: over which connection
+	storedAt        int // the connection over which the last request was stored
 }
 
 type bSession struct {
@@ -51,7 +51,7 @@ type bSession struct {
 	rollback bool
 	known    uint64
 	unknown  []uint64
-	numbers  map[string]map[uint64]*amqp.Error // by link, plain sends seen; nil error: accepted
+	numbers  map[string]map[uint64]*amqp.Error // the outcomes of plain sends by link and number; nil means accepted
 	held     map[string]map[string]*bMessage   // by link and tag
 	order    map[string][]string
 	results  map[string]map[string]amqp.DeliveryState
@@ -61,14 +61,14 @@ type bSession struct {
 
 type bQueue struct {
 	ready []*bMessage
-	all   []string // bodies ever stored, in order
+	all   []string // the bodies of all messages ever stored, in order
 	dead  []string
 }
 
 type bMessage struct {
 	id      uint64
 	body    string
-	payload []byte // in place of the body
+	payload []byte // if set, it is sent instead of body
 	attempt uint32
 	count   uint32
 	seen    bool
@@ -89,7 +89,7 @@ func (c *cluster) queue(name string) *bQueue {
 	return c.queues[name]
 }
 
-// put stores a message from outside.
+// put stores messages as if another client had sent them.
 func (c *cluster) put(queue string, bodies ...string) {
 	q := c.queue(queue)
 	for _, b := range bodies {
@@ -99,8 +99,8 @@ func (c *cluster) put(queue string, bodies ...string) {
 	}
 }
 
-// back returns a message to its place.
-func (q *bQueue) back(m *bMessage, failed bool) {
+// requeue returns a message to its original position.
+func (q *bQueue) requeue(m *bMessage, failed bool) {
 	if failed {
 		m.count++
 	}
@@ -108,18 +108,18 @@ func (q *bQueue) back(m *bMessage, failed bool) {
 	q.ready = slices.Insert(q.ready, i, m)
 }
 
-// expire ends the grace of all that s holds.
+// expire ends the session's grace period, which returns all messages that it holds.
 func (s *bSession) expire() {
 	for link, tags := range s.held {
 		for tag, m := range tags {
-			m.queue.back(m, true)
+			m.queue.requeue(m, true)
 			delete(tags, tag)
 		}
 		s.order[link] = nil
 	}
 }
 
-// brokerConn is one connection at its home.
+// brokerConn is the broker's side of one connection.
 type brokerConn struct {
 	c       *cluster
 	sasl    *engine.SASLServer
@@ -127,18 +127,18 @@ type brokerConn struct {
 	in      []byte
 	txs     map[TxID]*bTx
 	senders []*bSender
-	answers []func() // held back while mute
+	answers []func() // replies that are held back while mute is set
 	mute    bool
 	over    bool
 	nonce   message.UUID
 
-	refuseDischarge *amqp.Error // what the next discharge is answered, although it is applied
-	dropQuestions   bool        // questions are never answered
+	refuseDischarge *amqp.Error // the reply to the next discharge, which is applied nevertheless
+	dropQueries     bool        // never answer queries
 	producers       []*engine.Link
 	late            []func()
 }
 
-// unmute ends the silence.
+// unmute sends the replies that were held back.
 func (b *brokerConn) unmute() {
 	b.mute = false
 	for _, f := range b.answers {
@@ -161,17 +161,17 @@ type bSettle struct {
 	state     amqp.DeliveryState
 }
 
-// bSender is our end of a client's receiver.
+// bSender is the broker's end of a client's receiver.
 type bSender struct {
 	s      *bSession
 	l      *engine.Link
 	q      *bQueue
 	name   string
-	resume []string // tags whose transfers are to go on
+	resume []string // the tags of the deliveries to resume
 
-	address         string // of a temporary queue
+	address         string // set for a temporary queue
 	copies, settled bool
-	behind          uint64 // the last message that was copied
+	lastBrowsed     uint64 // the ID of the last message browsed
 	drain           bool
 }
 
@@ -180,7 +180,7 @@ func (c *cluster) connect() *brokerConn {
 	return b
 }
 
-// lost: the socket is gone.
+// onDisconnect handles the loss of the socket.
 func (b *brokerConn) onDisconnect() {
 	if b.over {
 		return
@@ -199,7 +199,7 @@ func (b *brokerConn) onDisconnect() {
 	})
 }
 
-// input takes the client's bytes and gives the answer's.
+// input processes the client's bytes and returns the broker's.
 func (b *brokerConn) input(p []byte, now time.Time) []byte {
 	b.in = append(b.in, p...)
 	if _, _, done := b.sasl.Done(); !done {
@@ -230,7 +230,7 @@ func (b *brokerConn) input(p []byte, now time.Time) []byte {
 	return append([]byte(nil), b.e.TakeOutput(nil, now)...)
 }
 
-// answer does f now, or when the test ends the silence.
+// answer calls f now or, if the connection is mute, at unmute.
 func (b *brokerConn) answer(f func()) {
 	if b.mute {
 		b.answers = append(b.answers, f)
@@ -281,7 +281,7 @@ func (b *brokerConn) opened(o *amqp.Open) {
 	}
 	b.c.attempts[nonce], b.nonce = attempt, nonce
 	if !slices.Contains(o.DesiredCapabilities, amqp.CapOncemqClient) {
-		b.c.t.Fatal("broker: the client doesn't say that it is ours")
+		b.c.t.Fatal("broker: the client does not ask for the OncemQ extensions")
 	}
 	_ = b.e.Open(amqp.Open{ContainerID: "broker", OfferedCapabilities: []message.Symbol{amqp.CapOncemqClient}})
 }
@@ -294,10 +294,10 @@ func (b *brokerConn) begun(ev engine.Event) {
 	var s *bSession
 	if resume {
 		s = b.c.sessions[SessionID(id)]
-		if no := b.c.resumeError; no != nil {
+		if refusal := b.c.resumeError; refusal != nil {
 			b.c.resumeError = nil
 			_ = ev.Session.Begin(amqp.Begin{})
-			_ = ev.Session.End(no)
+			_ = ev.Session.End(refusal)
 			return
 		}
 		if s == nil || b.c.refuseResume {
@@ -326,8 +326,8 @@ func (b *brokerConn) begun(ev engine.Event) {
 	_ = ev.Session.Begin(amqp.Begin{OfferedCapabilities: []message.Symbol{amqp.CapOncemqSession}, Properties: message.Map{
 		{Key: amqp.PropSession, Value: s.id[:]}, {Key: amqp.PropResumed, Value: resume}, {Key: amqp.PropLastNumber, Value: s.last},
 	}})
-	if b.c.closeBehind {
-		b.c.closeBehind = false
+	if b.c.closeAfterBegin {
+		b.c.closeAfterBegin = false
 		_ = b.e.Close(&amqp.Error{Condition: amqp.ErrCondConnectionForced, Description: "go elsewhere"})
 	}
 }
@@ -354,8 +354,8 @@ func (b *brokerConn) attached(ev engine.Event) {
 		}
 		reply.Unsettled = []amqp.Unsettled{}
 		for _, u := range ev.Attach.Unsettled {
-			if no, ok := s.numbers[ev.Attach.Name][binary.BigEndian.Uint64(u.Tag)]; ok {
-				reply.Unsettled = append(reply.Unsettled, amqp.Unsettled{Tag: u.Tag, State: outcomeState(no)})
+			if refusal, ok := s.numbers[ev.Attach.Name][binary.BigEndian.Uint64(u.Tag)]; ok {
+				reply.Unsettled = append(reply.Unsettled, amqp.Unsettled{Tag: u.Tag, State: outcomeState(refusal)})
 			}
 		}
 		b.producers = append(b.producers, ev.Link)
@@ -369,9 +369,9 @@ func (b *brokerConn) attached(ev engine.Event) {
 	}
 }
 
-func outcomeState(no *amqp.Error) amqp.DeliveryState {
-	if no != nil {
-		return &amqp.Rejected{Error: no}
+func outcomeState(refusal *amqp.Error) amqp.DeliveryState {
+	if refusal != nil {
+		return &amqp.Rejected{Error: refusal}
 	}
 	return &amqp.Accepted{}
 }
@@ -417,9 +417,9 @@ func (b *brokerConn) attachReceiver(s *bSession, ev engine.Event, reply amqp.Att
 	b.senders = append(b.senders, x)
 	x.resume = still
 	for _, tag := range slices.Clone(s.order[name]) {
-		if m := s.held[name][tag]; m != nil && !mapped[tag] { // never seen
+		if m := s.held[name][tag]; m != nil && !mapped[tag] { // the client never received it
 			delete(s.held[name], tag)
-			m.queue.back(m, false)
+			m.queue.requeue(m, false)
 		}
 	}
 }
@@ -433,8 +433,8 @@ func (b *brokerConn) detached(ev engine.Event) {
 					enlisted = enlisted || st.link == x.name && st.tag == tag
 				}
 			}
-			if !enlisted && ev.Closed { // else it may still be settled
-				m.queue.back(m, false)
+			if !enlisted && ev.Closed { // a link that is only detached keeps its deliveries
+				m.queue.requeue(m, false)
 				delete(x.s.held[x.name], tag)
 			}
 		}
@@ -443,7 +443,7 @@ func (b *brokerConn) detached(ev engine.Event) {
 	_ = ev.Link.Detach(true, nil)
 }
 
-// deliver hands out what there is.
+// deliver sends the available messages to the receivers that have credit.
 func (b *brokerConn) deliver() {
 	for _, x := range b.senders {
 		for len(x.resume) > 0 && x.l.Credit() > 0 {
@@ -482,13 +482,13 @@ func (b *brokerConn) deliver() {
 	}
 }
 
-// browse hands out copies of what is ready.
+// browse sends copies of the ready messages.
 func (b *brokerConn) browse(x *bSender) {
 	for _, m := range x.q.ready {
-		if m.id <= x.behind || x.l.Credit() == 0 {
+		if m.id <= x.lastBrowsed || x.l.Credit() == 0 {
 			continue
 		}
-		x.behind = m.id
+		x.lastBrowsed = m.id
 		tag := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, 1), m.id)
 		if _, err := x.l.Send(engine.Transfer{Tag: tag, Payload: [][]byte{data(m.body)}}); err != nil {
 			b.c.t.Fatalf("broker: a copy: %v", err)
@@ -521,11 +521,11 @@ func (b *brokerConn) received(d *engine.Delivery) {
 	address := remote.Target.Address.V
 	if address == addressOutcome {
 		switch {
-		case b.c.detachQuestions:
+		case b.c.detachQueries:
 			_ = d.Link.Detach(true, &amqp.Error{Condition: amqp.ErrCondInternalError, Description: "not here"})
-		case b.dropQuestions:
+		case b.dropQueries:
 		default:
-			b.asked(d)
+			b.answerQuery(d)
 		}
 		return
 	}
@@ -537,8 +537,8 @@ func (b *brokerConn) received(d *engine.Delivery) {
 		}
 		var outcome amqp.DeliveryState = &amqp.Accepted{}
 		if b.c.sendRefusal != nil {
-			if no := b.c.sendRefusal(body); no != nil {
-				outcome, tx.failed = &amqp.Rejected{Error: no}, true
+			if refusal := b.c.sendRefusal(body); refusal != nil {
+				outcome, tx.failed = &amqp.Rejected{Error: refusal}, true
 			}
 		}
 		tx.sends = append(tx.sends, bSend{address, body})
@@ -547,7 +547,7 @@ func (b *brokerConn) received(d *engine.Delivery) {
 	}
 	seen := s.numbers[d.Link.Name()]
 	n := binary.BigEndian.Uint64(d.Tag())
-	no, repeat := seen[n]
+	refusal, repeat := seen[n]
 	if !repeat {
 		for other := range seen {
 			if other > n {
@@ -555,17 +555,17 @@ func (b *brokerConn) received(d *engine.Delivery) {
 			}
 		}
 		if b.c.sendRefusal != nil {
-			no = b.c.sendRefusal(body)
+			refusal = b.c.sendRefusal(body)
 		}
-		seen[n] = no
-		if no == nil {
+		seen[n] = refusal
+		if refusal == nil {
 			b.c.put(address, body)
 			if b.c.onStored != nil {
 				b.c.onStored(d.Payload)
 			}
 		}
 	}
-	b.answer(func() { d.Dispose(outcomeState(no), false) })
+	b.answer(func() { d.Dispose(outcomeState(refusal), false) })
 }
 
 func (b *brokerConn) control(s *bSession, d *engine.Delivery) {
@@ -595,8 +595,8 @@ func (b *brokerConn) control(s *bSession, d *engine.Delivery) {
 	case *amqp.Discharge:
 		ops, _ := ann.Lookup("x-opt-oncemq-operations")
 		state := b.discharge(TxID(x.TxnID), x.Fail, ops.(uint32))
-		if no := b.refuseDischarge; no != nil {
-			b.refuseDischarge, state = nil, &amqp.Rejected{Error: no}
+		if refusal := b.refuseDischarge; refusal != nil {
+			b.refuseDischarge, state = nil, &amqp.Rejected{Error: refusal}
 		}
 		b.answer(func() { d.Dispose(state, true) })
 	default:
@@ -621,11 +621,11 @@ func decidedState(outcome string) amqp.DeliveryState {
 	}}
 }
 
-// acknowledge drops the outcomes that the client knows (C2).
+// acknowledge drops the outcomes that the client has acknowledged (C2).
 func (b *brokerConn) acknowledge(s *bSession, ann message.Map) {
 	k, ok := ann.Lookup("x-opt-oncemq-known")
 	if !ok {
-		b.c.t.Fatal("broker: a control message without known")
+		b.c.t.Fatal("broker: a control message acknowledges no outcomes")
 	}
 	if k.(uint64) < s.known {
 		b.c.t.Fatalf("broker: known falls from %d to %d", s.known, k)
@@ -646,7 +646,8 @@ func (b *brokerConn) acknowledge(s *bSession, ann message.Map) {
 	}
 }
 
-// discharge decides by the record, then the count, then the operations [2.1].
+// discharge decides a transaction. Like the real broker, it first looks for a recorded outcome, then checks the
+// number of operations, and then the operations themselves [2.1].
 func (b *brokerConn) discharge(id TxID, fail bool, operations uint32) amqp.DeliveryState {
 	s := b.c.sessions[SessionID(id[:16])]
 	if o, ok := b.c.outcomes[id]; ok {
@@ -674,7 +675,7 @@ func (b *brokerConn) discharge(id TxID, fail bool, operations uint32) amqp.Deliv
 		for _, st := range tx.settles {
 			if m := s.held[st.link][st.tag]; m != nil {
 				delete(s.held[st.link], st.tag)
-				m.queue.back(m, true)
+				m.queue.requeue(m, true)
 			}
 		}
 		if fail {
@@ -699,7 +700,7 @@ func rolledBack(reason string) amqp.DeliveryState {
 	}}
 }
 
-// disposed: the client settles something.
+// disposed handles the client's disposition of a delivery.
 func (b *brokerConn) disposed(d *engine.Delivery, said amqp.DeliveryState) {
 	x, ok := d.Link.Data.(*bSender)
 	if !ok {
@@ -717,7 +718,7 @@ func (b *brokerConn) disposed(d *engine.Delivery, said amqp.DeliveryState) {
 		return
 	}
 	if said == nil {
-		delete(x.s.results[x.name], tag) // the third step
+		delete(x.s.results[x.name], tag) // the client has settled, which is the third step
 		return
 	}
 	state := amqp.CloneState(d.State)
@@ -735,9 +736,9 @@ func (b *brokerConn) disposed(d *engine.Delivery, said amqp.DeliveryState) {
 	case *amqp.Rejected:
 		m.queue.dead = append(m.queue.dead, m.body)
 	case *amqp.Released:
-		m.queue.back(m, false)
+		m.queue.requeue(m, false)
 	case *amqp.Modified:
-		m.queue.back(m, st.DeliveryFailed)
+		m.queue.requeue(m, st.DeliveryFailed)
 	}
 	if !d.Settled {
 		x.s.results[x.name][tag] = kept
@@ -745,8 +746,8 @@ func (b *brokerConn) disposed(d *engine.Delivery, said amqp.DeliveryState) {
 	}
 }
 
-// asked answers $oncemq.outcome.
-func (b *brokerConn) asked(d *engine.Delivery) {
+// answerQuery answers a request to $oncemq.outcome.
+func (b *brokerConn) answerQuery(d *engine.Delivery) {
 	sec, _ := message.ParseSections(d.Payload, message.Limits{})
 	p, _ := message.DecodeProperties(sec.Properties, message.Limits{})
 	app, err := message.DecodeApplicationProperties(sec.ApplicationProperties, message.Limits{})
@@ -775,10 +776,10 @@ func (b *brokerConn) asked(d *engine.Delivery) {
 		{Key: "reason", Value: "as recorded"},
 		{Key: "decided-at", Value: message.Timestamp(1000)},
 	})
-	if no := b.c.outcomeError; no != nil {
+	if refusal := b.c.outcomeError; refusal != nil {
 		reply = message.AppendProperties(nil, &message.Properties{CorrelationID: p.MessageID})
 		reply = message.AppendApplicationProperties(reply,
-			message.Map{{Key: "error", Value: string(no.Condition)}, {Key: "description", Value: no.Description}})
+			message.Map{{Key: "error", Value: string(refusal.Condition)}, {Key: "description", Value: refusal.Description}})
 	}
 	if q := b.c.queues[p.ReplyTo]; q != nil {
 		b.c.ids++

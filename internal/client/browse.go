@@ -7,22 +7,24 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// browser is how far a receiver has come that reads a queue without taking anything. The broker knows nothing of it beyond the connection, so that the next
-// one begins at the front again: what was seen is passed over here.
+// browser tracks the position of a receiver that reads a queue without consuming from it. The broker forgets
+// the position when the connection ends, and starts again at the head of the queue. The client therefore skips
+// the messages that it has already seen.
 type browser struct {
-	queue uint64 // its incarnation: one that was deleted and made anew has other messages
-	// seen is the highest number that came, by priority: numbers of one priority rise (amqp-extensions.md, a copy's
-	// delivery-tag).
+	queue uint64 // the queue's incarnation, which changes if the queue is recreated
+	// seen is the highest message number received for each priority. Numbers rise within a priority
+	// (amqp-extensions.md).
 	seen map[uint8]uint64
 }
 
-// copyTag is the length of a copy's delivery-tag: incarnation ‖ message.
-const copyTag = 16
+// browseTagLen is the length of a browsed message's delivery-tag: the queue's incarnation and the message's
+// number.
+const browseTagLen = 16
 
-// fresh says whether a copy is to be shown, and notes it.
-func (b *browser) fresh(ed *engine.Delivery) bool {
+// advance moves the position to ed. It returns false if the browser has already seen that message.
+func (b *browser) advance(ed *engine.Delivery) bool {
 	tag := ed.Tag()
-	if len(tag) != copyTag {
+	if len(tag) != browseTagLen {
 		return true
 	}
 	queue, number := binary.BigEndian.Uint64(tag), binary.BigEndian.Uint64(tag[8:])

@@ -118,9 +118,9 @@ func (tx *Tx) decide(outcome TxOutcome, reason error) {
 	for _, d := range tx.enlisted {
 		if outcome == TxRolledBack {
 			d.failure = failure
-			d.giveBack()
+			d.returnToQueue()
 		} else {
-			d.drop()
+			d.markDone()
 		}
 	}
 	tx.enlisted, tx.settlesSent = nil, 0

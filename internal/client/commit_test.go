@@ -11,8 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// transfer is the story of most tests here: receive one, send one, commit.
-type transfer struct {
+// txRig sets up the scenario of most tests here: receive one message, send one, and commit.
+type txRig struct {
 	*rig
 	s   *Session
 	in  *Receiver
@@ -21,12 +21,12 @@ type transfer struct {
 	tx  *Tx
 }
 
-func newTransfer(t testing.TB, rollback bool) *transfer {
+func newTxRig(t testing.TB, rollback bool) *txRig {
 	r := newRig(t)
 	r.c.put("in", "m1", "m2")
 	s := r.session(rollback)
-	x := &transfer{rig: r, s: s, in: r.receiver(s, "in"), out: r.sender(s, "out")}
-	warm := r.begin(s) // so that the coordinator is attached
+	x := &txRig{rig: r, s: s, in: r.receiver(s, "in"), out: r.sender(s, "out")}
+	warm := r.begin(s) // attaches the coordinator link
 	warm.Commit()
 	r.run()
 	if o, _ := warm.Result(); o != TxCommitted {
@@ -36,8 +36,8 @@ func newTransfer(t testing.TB, rollback bool) *transfer {
 	return x
 }
 
-// work does the operations, without giving them time to be written.
-func (x *transfer) work() {
+// work begins a transaction and adds its operations, but does not let the client write them.
+func (x *txRig) work() {
 	x.t.Helper()
 	x.tx = x.begin(x.s)
 	x.must(x.tx.Settle(x.d, &amqp.Accepted{}))
@@ -46,7 +46,7 @@ func (x *transfer) work() {
 }
 
 func TestCommit(t *testing.T) {
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	got := x.got
 	x.work()
 	x.tx.Commit()
@@ -63,9 +63,9 @@ func TestCommit(t *testing.T) {
 	}
 }
 
-// One round trip: everything up to the discharge is in the first bytes written (client brief: pipelined declare).
+// The declare, the operations and the discharge all go out in one write.
 func TestCommitIsOneRoundTrip(t *testing.T) {
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	x.work()
 	x.tx.Commit()
 	x.toC = append(x.toC, x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now)...)
@@ -78,12 +78,13 @@ func TestCommitIsOneRoundTrip(t *testing.T) {
 	}
 }
 
-// The connection is cut after every byte, in both directions, from before the first operation to after the answer, on a session that
-// resumes and on one that rolls back. The client must tell what the broker holds (C2, C4, C6; "the lost reply").
+// The connection is cut after each byte in either direction, from before the first operation to after the
+// reply. The outcome that the client reports must match the broker's state, whether the session resumes or
+// rolls back (C2, C4, C6).
 func TestC4CommitCutAtEveryByte(t *testing.T) {
 	for _, rollback := range []bool{false, true} {
 		t.Run(fmt.Sprintf("rollback=%v", rollback), func(t *testing.T) {
-			probe := newTransfer(t, rollback)
+			probe := newTxRig(t, rollback)
 			sent, got := probe.sent, probe.got
 			probe.work()
 			probe.tx.Commit()
@@ -104,7 +105,7 @@ func TestC4CommitCutAtEveryByte(t *testing.T) {
 
 func cutOnce(t *testing.T, rollback bool, cutSent, cutGot int) TxOutcome {
 	t.Helper()
-	x := newTransfer(t, rollback)
+	x := newTxRig(t, rollback)
 	x.cutSent, x.cutGot = cutSent, cutGot
 	x.work()
 	x.tx.Commit()
@@ -119,20 +120,20 @@ func cutOnce(t *testing.T, rollback bool, cutSent, cutGot int) TxOutcome {
 	}
 	committed := slices.Contains(x.c.queue("out").all, "r1")
 	if committed != (outcome == TxCommitted) {
-		t.Fatalf("%s: the client says %v (%v), the broker stored %q", where, outcome, reason, x.c.queue("out").all)
+		t.Fatalf("%s: the client reports %v (%v), the broker stored %q", where, outcome, reason, x.c.queue("out").all)
 	}
 	if committed {
 		x.stored("out", "r1")
 	} else {
 		d := x.take(x.in, 1)[0]
 		if b := x.body(d); b != "m1" {
-			t.Fatalf("%s: after the rollback comes %q", where, b)
+			t.Fatalf("%s: got %q after the rollback", where, b)
 		}
 		if h := header(t, d); h.DeliveryCount == 0 || h.FirstAcquirer {
 			t.Fatalf("%s: redelivered as %+v", where, h)
 		}
 	}
-	// The session is usable at once (S3, C10).
+	// The session is usable again at once (S3, C10).
 	tx := x.begin(x.s)
 	_, err := tx.Send(x.out, data("next"))
 	x.must(err)
@@ -156,17 +157,18 @@ func header(t testing.TB, d *Delivery) message.Header {
 	return h
 }
 
-// A caller gives up while the discharge is on the wire and no node answers: Unknown, never RolledBack; later calls learn the truth (C10).
+// If the caller gives up after the commit was written and no node answers, the outcome is unknown, never rolled
+// back. A later Rollback learns the real outcome (C10).
 func TestC10CommitUnknownThenResolved(t *testing.T) {
 	for _, applied := range []bool{true, false} {
 		t.Run(fmt.Sprintf("applied=%v", applied), func(t *testing.T) {
-			x := newTransfer(t, false)
+			x := newTxRig(t, false)
 			x.work()
 			x.tx.Commit()
 			if applied {
 				x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now)
 			} else {
-				x.client.TakeOutput(x.serial, nil, x.now) // handed to the socket, never arrived
+				x.client.TakeOutput(x.serial, nil, x.now) // written, but never arrives
 			}
 			x.refuse = 1000
 			x.cut()
@@ -191,9 +193,9 @@ func TestC10CommitUnknownThenResolved(t *testing.T) {
 	}
 }
 
-// A second Commit after Unknown commits what the first did not, from the operations that the client kept.
+// If the first commit was lost and ended as unknown, a second Commit replays the operations and commits them.
 func TestCommitAgainAfterUnknown(t *testing.T) {
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	x.work()
 	x.tx.Commit()
 	x.client.TakeOutput(x.serial, nil, x.now)
@@ -212,28 +214,29 @@ func TestCommitAgainAfterUnknown(t *testing.T) {
 	x.stored("out", "r1")
 }
 
-// Before the discharge is handed to a socket a failure is a rollback for certain.
-func TestCommitGivenUpUnwritten(t *testing.T) {
-	x := newTransfer(t, false)
+// A commit that is abandoned before it is written is certain to be rolled back.
+func TestCommitAbandonedBeforeItIsWrittenRollsBack(t *testing.T) {
+	x := newTxRig(t, false)
 	x.work()
 	x.run()
-	x.tx.Commit() // queued, not taken
+	x.tx.Commit() // queued, but not written
 	if o, _ := x.tx.Abandon(); o != TxRolledBack {
 		t.Fatalf("outcome %v", o)
 	}
 	x.run()
 	x.stored("out")
 	if d := x.take(x.in, 2); x.body(d[0]) != "m2" || x.body(d[1]) != "m1" {
-		t.Errorf("then comes %q, %q", x.body(d[0]), x.body(d[1]))
+		t.Errorf("next received %q, %q", x.body(d[0]), x.body(d[1]))
 	}
 	if err := x.tx.Ended(); !errors.Is(err, ErrTxDone) {
 		t.Error(err)
 	}
 }
 
-// The deadlines of the contract: 2,000 commits after one Unknown leave its outcome kept, and nothing else (C2, [2.3]).
+// After one unknown outcome and 2,000 more commits, the broker still has that outcome and has forgotten the
+// others (C2, [2.3]).
 func TestUnknownFollowedBy2000Commits(t *testing.T) {
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	x.work()
 	x.tx.Commit()
 	x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now)
@@ -261,24 +264,24 @@ func TestUnknownFollowedBy2000Commits(t *testing.T) {
 	x.client.Ask(q)
 	x.run()
 	if !q.Done() || q.Err() != nil || q.State != "committed" || q.DecidedAt != time.UnixMilli(1000) {
-		t.Fatalf("asked: %+v", q)
+		t.Fatalf("query: %+v", q)
 	}
 	if x.s.acks.count() != 0 {
-		t.Error("its asker knows it now")
+		t.Error("the outcome is still unreported after a query returned it")
 	}
 	x.tx.Commit()
 	if o, _ := x.tx.Result(); o != TxCommitted {
-		t.Fatal("the client knows it by now")
+		t.Fatal("Commit does not return the resolved outcome")
 	}
 	tx := x.begin(x.s)
 	tx.Commit()
 	x.run()
 	if len(x.c.sessions[x.s.id].unknown) != 0 {
-		t.Error("still named as unknown after its caller knows it")
+		t.Error("the outcome is still listed as unknown after it was reported")
 	}
 }
 
-// A session may hold 1,000 unknown outcomes, then Begin is refused (C2).
+// A session with 1,000 unknown outcomes refuses to begin another transaction (C2).
 func TestBeginRefusedWith1000Unknown(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
@@ -298,9 +301,9 @@ func TestBeginRefusedWith1000Unknown(t *testing.T) {
 	}
 }
 
-// A refused send shows at commit, with its reason, and nothing of the transaction is stored.
+// A refused send makes the commit roll back, and nothing is stored.
 func TestCommitAfterRefusedSend(t *testing.T) {
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	x.c.sendRefusal = func(string) *amqp.Error {
 		return &amqp.Error{Condition: amqp.ErrCondResourceLimitExceeded, Description: "full"}
 	}
@@ -320,10 +323,11 @@ func TestCommitAfterRefusedSend(t *testing.T) {
 	x.stored("out")
 }
 
-// A commit whose session is gone when the client comes back is asked for; the session goes on under a new identity (C3, C5).
+// If the session has expired when the client reconnects, the client queries the outcome of its commit. The
+// session continues with a new ID (C3, C5).
 func TestCommitOfExpiredSession(t *testing.T) {
 	for _, applied := range []bool{true, false} {
-		x := newTransfer(t, false)
+		x := newTxRig(t, false)
 		old := x.s.ID()
 		x.work()
 		x.tx.Commit()
@@ -355,9 +359,9 @@ func TestCommitOfExpiredSession(t *testing.T) {
 	}
 }
 
-// An open transaction without a commit on the wire is rolled back, for certain, when its session is gone.
+// When a session expires, a transaction whose commit was not sent is certain to be rolled back.
 func TestOpenTransactionOfExpiredSession(t *testing.T) {
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	x.work()
 	x.run()
 	x.c.refuseResume = true
@@ -371,10 +375,10 @@ func TestOpenTransactionOfExpiredSession(t *testing.T) {
 	}
 }
 
-// unknowable leaves x.tx with a commit that was applied and an outcome that can't be learned, on a session that goes on: the control link is lost
-// with the answer, and so is every later one.
-func unknowable(t *testing.T) *transfer {
-	x := newTransfer(t, false)
+// committedButUnknown returns a rig whose transaction has committed but ended as unknown: the broker answers
+// both the discharge and every query with an error. The session is still usable.
+func committedButUnknown(t *testing.T) *txRig {
+	x := newTxRig(t, false)
 	x.c.outcomeError = &amqp.Error{Condition: amqp.ErrCondInternalError, Description: "not now"}
 	x.work()
 	x.conn.refuseDischarge = &amqp.Error{Condition: amqp.ErrCondInternalError, Description: "who knows"}
@@ -386,9 +390,10 @@ func unknowable(t *testing.T) *transfer {
 	return x
 }
 
-// What ended unknown on a session that goes on is not acknowledged by its next commands: whoever asks later must get the outcome (C2, [2.3]).
+// Later transactions of the session do not acknowledge an unknown outcome, so it can still be queried (C2,
+// [2.3]).
 func TestUnknownIsNotAcknowledged(t *testing.T) {
-	x := unknowable(t)
+	x := committedButUnknown(t)
 	for range 3 {
 		tx := x.begin(x.s)
 		tx.Commit()
@@ -403,14 +408,14 @@ func TestUnknownIsNotAcknowledged(t *testing.T) {
 	x.s.Close()
 	x.run()
 	if x.c.sessions[x.s.id].clean {
-		t.Error("a clean close acknowledges it")
+		t.Error("the session ended cleanly, which acknowledges the unknown outcome")
 	}
 }
 
-// A call after Unknown asks anew (C10), and what it learns may then be acknowledged.
+// A Commit or Rollback after an unknown outcome queries it again (C10). The answer may then be acknowledged.
 func TestCallAfterUnknownAsksAnew(t *testing.T) {
 	for _, rollback := range []bool{false, true} {
-		x := unknowable(t)
+		x := committedButUnknown(t)
 		x.c.outcomeError = nil
 		if rollback {
 			x.tx.Rollback()
@@ -418,21 +423,22 @@ func TestCallAfterUnknownAsksAnew(t *testing.T) {
 			x.tx.Commit()
 		}
 		if x.tx.Done() {
-			t.Fatal("it doesn't ask")
+			t.Fatal("the call did not query the outcome again")
 		}
 		x.run()
 		if o, err := x.tx.Result(); !x.tx.Done() || o != TxCommitted || err != nil {
 			t.Fatalf("rollback %v: %v, %v", rollback, o, err)
 		}
 		if x.s.acks.count() != 0 {
-			t.Error("still unseen")
+			t.Error("the outcome is still unreported")
 		}
 	}
 }
 
-// A session that fails for another reason than being gone can't answer for its commit; the client asks over another one (C4, S6).
+// If a resume is refused for a reason other than expiry, the client queries the outcome over another session
+// (C4, S6).
 func TestCommitOfFailedSession(t *testing.T) {
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	x.work()
 	x.tx.Commit()
 	x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now)

@@ -6,27 +6,31 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// Config is who the client is and how it moves. The driver has filled in the defaults where not said otherwise.
+// Config holds the client's identity and its failover settings. A zero duration selects the default.
 type Config struct {
-	// Addrs are tried in order, host:port.
+	// Addrs are the nodes' addresses, as host:port. They are tried in order.
 	Addrs []string
-	// ContainerID, Nonce: who this process is. Random numbers are drawn from Seed alone.
+	// ContainerID is the AMQP container ID. Nonce tells this process from others that use the same ID. Seed and
+	// Nonce are the client's only sources of randomness.
 	ContainerID string
 	Nonce       [16]byte
 	Seed        uint64
-	// Mechanisms makes the SASL mechanisms of one connection, the most wanted first; nil: ANONYMOUS.
+	// Mechanisms returns the SASL mechanisms for one connection, in order of preference. If it is nil, the
+	// client uses ANONYMOUS.
 	Mechanisms func() []engine.SASLMechanism
-	// Hostname goes into Open, if not empty.
+	// Hostname, if not empty, is sent in the Open frame.
 	Hostname string
-	// IdleTimeout is how long a node may be silent although nothing is due.
+	// IdleTimeout is how long a node may be silent while no reply is due.
 	IdleTimeout time.Duration
-	// Silence is how long while an answer is due.
+	// Silence is how long a node may be silent while a reply is due.
 	Silence time.Duration
-	// MinBackoff and MaxBackoff bound the waits between rounds of dials; MaxElapsed, if not 0, is after how long without a connection the client gives up.
+	// MinBackoff and MaxBackoff limit the wait between dials. MaxElapsed is how long the client may be without
+	// a connection before it gives up; zero means that it never does.
 	MinBackoff, MaxBackoff, MaxElapsed time.Duration
-	// IgnoreServerList: only Addrs are tried, not what nodes name beside them.
+	// IgnoreServerList restricts the client to Addrs. By default it also tries the addresses that nodes
+	// advertise.
 	IgnoreServerList bool
-	// Version goes into Open.
+	// Version, if not empty, is sent in the Open frame.
 	Version string
 }
 

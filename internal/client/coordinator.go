@@ -34,11 +34,11 @@ func (k *coordinator) owner() *Session           { return k.session }
 func (k *coordinator) attach() {
 	a := *amqp.NewAttach(k.session.linkName("c", ""), amqp.RoleSender)
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
-	a.Source = &amqp.Source{Address: message.Some(k.session.client.cfg.ContainerID), Outcomes: outcomes}
+	a.Source = &amqp.Source{Address: message.Some(k.session.client.cfg.ContainerID), Outcomes: supportedOutcomes}
 	a.Coordinator = &amqp.Coordinator{Capabilities: []message.Symbol{amqp.CapLocalTransactions, amqp.CapOncemqTx}}
 	a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqTx}
-	l, err := k.session.on.Attach(a)
-	if ending(err) {
+	l, err := k.session.amqpSession.Attach(a)
+	if isEndedError(err) {
 		return
 	}
 	if err != nil {
@@ -137,7 +137,7 @@ func (k *coordinator) sendDeclare(tx *Tx) bool {
 		return false
 	}
 	s := k.session
-	m := s.acks.annotate(message.Map{{Key: amqp.AnnotationNumber, Value: tx.number}}, s.txs, s.number)
+	m := s.acks.annotate(message.Map{{Key: amqp.AnnotationNumber, Value: tx.number}}, s.txs, s.lastNumber)
 	payload := message.AppendMessageAnnotations(make([]byte, 0, 128), m)
 	payload = message.AppendAMQPValue(payload, &amqp.Declare{})
 	tx.declare = k.send(payload, &controlMessage{tx: tx})
@@ -159,7 +159,7 @@ func (k *coordinator) sendDischarge(tx *Tx, fail bool) {
 		return
 	}
 	s := k.session
-	m := s.acks.annotate(message.Map{{Key: amqp.AnnotationOperations, Value: tx.operations}}, s.txs, s.number)
+	m := s.acks.annotate(message.Map{{Key: amqp.AnnotationOperations, Value: tx.operations}}, s.txs, s.lastNumber)
 	m = tx.annotateRollback(m, fail)
 	payload := message.AppendMessageAnnotations(make([]byte, 0, 128), m)
 	if tx.xid != "" && !fail {
@@ -185,7 +185,7 @@ func (k *coordinator) onEvent(ev *engine.Event) {
 		if !d.Settled {
 			d.Dispose(nil, true)
 		}
-		k.session.client.progress = true
+		k.session.client.gotReply = true
 		switch {
 		case c.keepAlive:
 			c.tx.onKeepAliveReply(d.State)
@@ -221,7 +221,7 @@ func (tx *Tx) onDeclareReply(state amqp.DeliveryState) {
 		tx.resolve()
 		return
 	}
-	tx.decide(TxRolledBack, refusal(e))
+	tx.decide(TxRolledBack, refusalError(e))
 }
 
 // onCommitNotApplied handles the news that a commit sent earlier has not been applied. It never will be,

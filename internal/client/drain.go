@@ -1,16 +1,19 @@
 package client
 
-// drain answers the question whether there is a message now [4.6]. The broker says that there is none only when it has handed out all that was stored before it
-// was asked, wherever.
+// drain finds out whether a message is available right now, with AMQP's drain flag. The broker completes a
+// drain only after it has delivered every available message that was stored before the request, through any
+// node [4.6].
 type drain struct {
-	asked []*Op // wait for a drain that begins after their question
-	under []*Op // have the one under way
-	// granted is the credit of the one under way, 0 for none; came counts what has come since.
-	granted, came int
+	queued []*Op // requests that wait for the next drain; one that started earlier could miss a message
+	active []*Op // requests that the drain in flight will answer
+	// granted is the credit of the drain in flight, or 0 if there is none. received counts the transfers since
+	// it started.
+	granted, received int
 }
 
-// Drain asks for a message that is there now. It is to be called when Take has given nil; Op ends without an error when it is worth to call Take again,
-// with ErrNoMessage when there was none that this receiver is handed out, or with why the receiver is over. A loss of the connection repeats the question.
+// Drain asks whether a message is available now. Call it after Take has returned nil. The Op ends with nil if
+// Take should be called again, with ErrNoMessage if the broker has no message for this receiver, or with the
+// receiver's error. The request is repeated after a failover.
 func (r *Receiver) Drain() *Op {
 	op := &Op{}
 	switch {
@@ -18,18 +21,18 @@ func (r *Receiver) Drain() *Op {
 		r.session.client.finish(op, r.err)
 	case r.closing:
 		r.session.client.finish(op, ErrClosed)
-	case r.head < len(r.waiting):
+	case r.head < len(r.buffer):
 		r.session.client.finish(op, nil)
 	default:
-		r.drain.asked = append(r.drain.asked, op)
+		r.drain.queued = append(r.drain.queued, op)
 		r.startDrain()
 	}
 	return op
 }
 
-// Undrain takes a question back whose caller no longer waits.
+// CancelDrain withdraws a request whose caller has stopped waiting.
 func (r *Receiver) Undrain(op *Op) {
-	r.drain.asked, r.drain.under = without(r.drain.asked, op), without(r.drain.under, op)
+	r.drain.queued, r.drain.active = without(r.drain.queued, op), without(r.drain.active, op)
 }
 
 func without(list []*Op, op *Op) []*Op {
@@ -41,56 +44,58 @@ func without(list []*Op, op *Op) []*Op {
 	return list
 }
 
-// startDrain begins a drain if somebody wants one and none is under way.
+// startDrain starts a drain if a request is waiting and none is in flight.
 func (r *Receiver) startDrain() {
 	d := &r.drain
-	if len(d.asked) == 0 || d.granted > 0 || r.closing || r.awaited > 0 || r.link == nil || !r.link.Attached() {
+	if len(d.queued) == 0 || d.granted > 0 || r.closing || r.resumesPending > 0 || r.link == nil || !r.link.Attached() {
 		return
 	}
-	credit := min(r.prefetch-(len(r.waiting)-r.head), maxHeld-r.count)
+	credit := min(r.prefetch-(len(r.buffer)-r.head), maxHeld-r.heldCount)
 	if credit <= 0 {
-		r.answerDrains(ErrHeld)
+		r.finishDrains(ErrHeld)
 		return
 	}
-	d.under, d.asked = append(d.under, d.asked...), nil
-	d.granted, d.came = credit, 0
+	d.active, d.queued = append(d.active, d.queued...), nil
+	d.granted, d.received = credit, 0
 	_ = r.link.SetCredit(uint32(credit), true)
 }
 
-// drained: the broker has used the credit up or given it back.
-func (r *Receiver) drained() {
+// onDrained handles the end of a drain: the broker has used up the credit or returned the rest.
+func (r *Receiver) onDrained() {
 	d := &r.drain
-	r.leaving, r.shedding = false, false
+	r.drainingToDetach, r.shedding = false, false
 	if d.granted == 0 {
 		return
 	}
-	all := d.came >= d.granted // used up, so that there may be more: also where all that came was passed over
+	// The credit ran out, so there may be more messages. That matters if a browser has skipped all that
+	// arrived.
+	exhausted := d.received >= d.granted
 	d.granted = 0
-	under := d.under
-	d.under = nil
-	if all {
-		d.asked = append(under, d.asked...)
-		return // the pump, which follows, goes on
+	active := d.active
+	d.active = nil
+	if exhausted {
+		d.queued = append(active, d.queued...)
+		return // the next pump starts another drain
 	}
-	if len(under) > 0 && len(d.asked) == 0 {
-		r.wanted = false // with a prefetch of 1 nothing is asked for behind the answer
+	if len(active) > 0 && len(d.queued) == 0 {
+		r.callerWaiting = false // with a prefetch of 1, grant no more credit until the next Take
 	}
-	for _, op := range under {
+	for _, op := range active {
 		r.session.client.finish(op, ErrNoMessage)
 	}
 }
 
-// again: the connection is lost, and with it the answer.
-func (d *drain) again() {
-	d.asked, d.under, d.granted = append(d.under, d.asked...), nil, 0
+// requeue abandons the drain in flight, and makes its requests wait for the next one.
+func (d *drain) requeue() {
+	d.queued, d.active, d.granted = append(d.active, d.queued...), nil, 0
 }
 
-// answerDrains ends all questions: there is a message, or the receiver is over.
-func (r *Receiver) answerDrains(err error) {
+// finishDrains ends all requests with err, which is nil if a message has arrived.
+func (r *Receiver) finishDrains(err error) {
 	d := &r.drain
-	asked, under := d.asked, d.under
-	d.asked, d.under = nil, nil
-	for _, list := range [][]*Op{under, asked} {
+	queued, active := d.queued, d.active
+	d.queued, d.active = nil, nil
+	for _, list := range [][]*Op{active, queued} {
 		for _, op := range list {
 			r.session.client.finish(op, err)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// now is what a caller of Drain does: the next message, or nil where there is none.
+// next returns the next message as ReceiveNoWait does, or ErrNoMessage.
 func (r *rig) next(x *Receiver) (d *Delivery, err error) {
 	r.t.Helper()
 	for {
@@ -36,11 +36,11 @@ func TestDrain(t *testing.T) {
 				t.Fatalf("round %d: an empty queue gives %v, %v", round, d, err)
 			}
 			if prefetch == 1 {
-				r.c.put("q", "for nobody yet")
+				r.c.put("q", "not requested yet")
 				r.conn.deliver()
 				r.run()
-				r.waiting("q", "for nobody yet")
-				if d, err := r.next(x); err != nil || r.body(d) != "for nobody yet" {
+				r.waiting("q", "not requested yet")
+				if d, err := r.next(x); err != nil || r.body(d) != "not requested yet" {
 					t.Fatal(err)
 				}
 			}
@@ -59,9 +59,10 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// A message that was there before the question is never denied, wherever the connection breaks; and one that wasn't isn't waited for.
+// Wherever the connection breaks, a drain finds a message that was stored before it, and does not wait if there
+// is none.
 func TestDrainCutAtEveryByte(t *testing.T) {
-	story := func(cutSent, cutGot int) (sent, got int) {
+	scenario := func(cutSent, cutGot int) (sent, got int) {
 		r := newRig(t)
 		s := r.session(false)
 		x := r.receiver(s, "q")
@@ -78,21 +79,22 @@ func TestDrainCutAtEveryByte(t *testing.T) {
 			t.Fatalf("cut after %d, %d: %v", cutSent, cutGot, err)
 		}
 		if d, err := r.next(x); !errors.Is(err, ErrNoMessage) {
-			t.Fatalf("cut after %d, %d: then comes %v, %v", cutSent, cutGot, d, err)
+			t.Fatalf("cut after %d, %d: next received %v, %v", cutSent, cutGot, d, err)
 		}
 		return r.sent - sent, r.got - got
 	}
-	sent, got := story(-1, -1)
+	sent, got := scenario(-1, -1)
 	for n := 0; n <= sent; n++ {
-		story(n, -1)
+		scenario(n, -1)
 	}
 	for n := 0; n <= got; n++ {
-		story(-1, n)
+		scenario(-1, n)
 	}
 }
 
-// A question whose drain is under way for an earlier one has a drain of its own: what was stored between the two is seen.
-func TestDrainBehindAnother(t *testing.T) {
+// A request does not share a drain that is already in flight, so it sees a message that was stored after that
+// drain started.
+func TestDrainDoesNotShareAnEarlierDrain(t *testing.T) {
 	r := newRig(t)
 	x := r.receiver(r.session(false), "q")
 	r.conn.mute = true
@@ -103,7 +105,7 @@ func TestDrainBehindAnother(t *testing.T) {
 	r.conn.unmute()
 	for _, b := range r.conn.senders {
 		b.drain = false
-		b.l.Drained() // the answer to the first, and behind it comes a message
+		b.l.Drained() // answers the first drain; a message is stored after it
 	}
 	r.c.put("q", "1")
 	r.advance(time.Second)
@@ -115,7 +117,7 @@ func TestDrainBehindAnother(t *testing.T) {
 	}
 }
 
-// A drain that a node doesn't answer is one of the things for which a silent node is left.
+// The client fails over if a node does not answer a drain.
 func TestDrainOfASilentNode(t *testing.T) {
 	r := newRig(t)
 	x := r.receiver(r.session(false), "q")
@@ -123,7 +125,7 @@ func TestDrainOfASilentNode(t *testing.T) {
 	op := x.Drain()
 	r.run()
 	if op.Done() {
-		t.Fatal("answered by nobody")
+		t.Fatal("the drain ended although the node is silent")
 	}
 	serial := r.serial
 	r.advance(2500 * time.Millisecond)
@@ -137,11 +139,11 @@ func TestDrainOfASilentNode(t *testing.T) {
 	}
 }
 
-// Who holds all that a link may have is told so, and not that there is nothing.
-func TestDrainWithoutRoom(t *testing.T) {
+// A receiver that holds the maximum number of deliveries gets ErrHeld, not ErrNoMessage.
+func TestDrainReportsTooManyHeldDeliveries(t *testing.T) {
 	r := newRig(t)
 	x := r.receiver(r.session(false), "q")
-	x.count = maxHeld
+	x.heldCount = maxHeld
 	op := x.Drain()
 	r.run()
 	if !errors.Is(op.Err(), ErrHeld) {

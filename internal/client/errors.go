@@ -2,7 +2,8 @@ package client
 
 import "errors"
 
-// What operations end with, besides *amqp.Error. The root package exports them under the same names.
+// The errors with which operations end, besides *amqp.Error. The root package exports and documents most of
+// them.
 var (
 	ErrExpired        = errors.New("oncemq: expired: the broker no longer keeps this session or outcome")
 	ErrDeliveryLost   = errors.New("oncemq: delivery lost: its message went back to the queue")

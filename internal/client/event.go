@@ -2,34 +2,37 @@ package client
 
 import "time"
 
-// EventKind says which fields of an Event hold.
+// EventKind is the type of an Event. It determines which of the event's fields are set.
 type EventKind uint8
 
-// The kinds.
+// The kinds of event.
 const (
-	// Finished: Op has ended.
+	// Finished reports that Op has ended.
 	Finished EventKind = iota + 1
-	// Queued: Op, which is a Send's, was handed to the connection or ended before: SendAsync returns.
+	// Queued reports that the send with this Op no longer waits for credit: it was passed to the engine, or its
+	// transaction has ended.
 	Queued
-	// Available: Receiver has a delivery to take, or has failed.
+	// Available reports that Receiver has a delivery to take, or has failed.
 	Available
-	// Renamed: Receiver has another temporary queue, Addr, since its connection and with it the former one, Former, were lost.
+	// TemporaryQueueRecreated reports that Receiver has a new temporary queue, Addr. The old one, Former, was
+	// deleted with the lost connection.
 	Renamed
-	// Connected: Addr is connected; Failover unless it is the first connection.
+	// Connected reports a new connection to Addr. Failover is set for all but the first.
 	Connected
-	// Disconnected: Addr was lost for Err.
+	// Disconnected reports that the connection to Addr was lost because of Err.
 	Disconnected
-	// Reconnecting: dial number Attempt since the loss follows after Delay.
+	// Reconnecting reports that the client will dial after Delay. Attempt counts the dials since the connection
+	// was lost.
 	Reconnecting
-	// ReconnectFailed: a dial or its handshake failed for Err.
+	// ReconnectFailed reports that a dial or its handshake failed with Err.
 	ReconnectFailed
-	// AddressesChanged: Addrs is the list from now on.
+	// AddressesChanged reports the new list of addresses, Addrs.
 	AddressesChanged
-	// Closed: the client is over, for Err or by Close.
+	// Closed reports that the client has shut down. Err is nil after Close.
 	Closed
 )
 
-// Event is something that the driver passes on. Which fields hold says Kind.
+// Event is a notification for the driver.
 type Event struct {
 	Kind     EventKind
 	Failover bool
@@ -43,7 +46,7 @@ type Event struct {
 	Err      error
 }
 
-// Next is the next event in order, false if there is none.
+// Next returns the oldest pending event, or false if there is none.
 func (c *Core) Next() (Event, bool) {
 	if c.nextEvent == len(c.events) {
 		return Event{}, false
@@ -59,17 +62,17 @@ func (c *Core) Next() (Event, bool) {
 
 func (c *Core) emit(ev Event) { c.events = append(c.events, ev) }
 
-// available tells whose receiver it is that there is something to take.
-func (c *Core) available(r *Receiver) {
+// notifyAvailable tells the receiver's owner that Take has a delivery, or that the receiver has failed.
+func (c *Core) notifyAvailable(r *Receiver) {
 	if r.requester != nil {
-		r.requester.take()
+		r.requester.takeReplies()
 		return
 	}
 	c.emit(Event{Kind: Available, Receiver: r})
 }
 
-// queued tells the driver that a send was handed over or is done with.
-func (c *Core) queued(x *Send) {
+// notifyQueued emits the event Queued, unless the send is one of the client's own.
+func (c *Core) notifyQueued(x *Send) {
 	if x.then == nil {
 		c.emit(Event{Kind: Queued, Op: &x.Op})
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// FuzzCore: whatever a broker sends, in whatever state of the client, it doesn't panic, and consumes or waits.
-func FuzzCore(f *testing.F) {
+// FuzzClient checks that no input from the broker makes the client panic, in any of several states.
+func FuzzClient(f *testing.F) {
 	for stage := range byte(4) {
 		f.Add(stage, []byte{0, 0, 0, 8, 2, 0, 0, 0}, []byte("AMQP\x00\x01\x00\x00"))
 		x := fuzzed(f, stage)
@@ -44,20 +44,21 @@ func FuzzCore(f *testing.F) {
 		x.client.Close(x.now)
 		x.client.Abort()
 		if !x.client.Over() {
-			t.Fatal("not over after Abort")
+			t.Fatal("not closed after Abort")
 		}
 	})
 }
 
-// fuzzed is a client in one of four states: nothing read, everything idle, much under way, and much to resume.
-func fuzzed(t testing.TB, stage byte) *transfer {
+// fuzzed returns a client in one of four states: just connected, idle, with many operations in flight, or about
+// to resume them.
+func fuzzed(t testing.TB, stage byte) *txRig {
 	stage %= 4
 	if stage == 0 {
-		x := &transfer{rig: newRig(t)}
+		x := &txRig{rig: newRig(t)}
 		x.move()
 		return x
 	}
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	if stage == 1 {
 		return x
 	}

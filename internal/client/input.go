@@ -6,18 +6,19 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// Input takes bytes that came over the socket of serial and says how many it consumed; the rest is to be handed in again with
-// more behind it. false: that socket isn't wanted any more.
+// Input processes bytes received on the socket with the given serial, and returns how many it consumed. The
+// driver passes the rest again once more bytes have arrived. If wanted is false, the driver should close the
+// socket.
 func (c *Core) Input(serial uint32, b []byte, now time.Time) (consumed int, wanted bool) {
-	if !c.has(serial) {
+	if !c.isCurrent(serial) {
 		return len(b), false
 	}
 	if len(b) > 0 {
-		c.lastIn, c.slept = now, false
+		c.lastInput, c.stallExcused = now, false
 	}
 	if c.sasl != nil {
 		n, err := c.sasl.Input(b)
-		consumed, c.saslSays = n, true
+		consumed, c.saslHasOutput = n, true
 		if err != nil {
 			c.saslFailed(err, now)
 			return len(b), false
@@ -27,66 +28,68 @@ func (c *Core) Input(serial uint32, b []byte, now time.Time) (consumed int, want
 		}
 		c.sasl = nil
 		if err := c.sendOpen(); err != nil {
-			c.broken(err, now)
+			c.dropConnection(err, now)
 			return len(b), false
 		}
 	}
 	n, err := c.conn.Input(b[consumed:], now)
 	consumed += n
-	c.handle(now)
-	if !c.has(serial) {
+	c.processEvents(now)
+	if !c.isCurrent(serial) {
 		return consumed, false
 	}
 	if err != nil {
-		c.broken(err, now)
+		c.dropConnection(err, now)
 		return consumed, false
 	}
 	c.engineTick = c.conn.Tick(now)
-	if c.due && c.phase != phaseClosing {
-		c.due = c.answerDue()
+	if c.replyDue && c.phase != phaseClosing {
+		c.replyDue = c.awaitsReply()
 	}
 	return consumed, true
 }
 
-// has says that serial is the present socket and can carry bytes.
-func (c *Core) has(serial uint32) bool {
+// isCurrent reports whether serial identifies the current socket, and that socket is connected.
+func (c *Core) isCurrent(serial uint32) bool {
 	return serial == c.serial && c.conn != nil && (c.phase == phaseOpening || c.phase == phaseOpen || c.phase == phaseClosing)
 }
 
-// TakeOutput hands over bytes to be written to the socket of serial, empty if there are none. spare is the next buffer. The
-// result may be given back as spare when it is written.
+// TakeOutput returns the bytes to write to the socket with the given serial, if there are any. It keeps spare
+// as its next output buffer. Once the result has been written, it may be passed as spare.
 func (c *Core) TakeOutput(serial uint32, spare []byte, now time.Time) []byte {
-	if !c.has(serial) {
+	if !c.isCurrent(serial) {
 		return nil
 	}
 	if c.sasl != nil {
-		c.saslSays = false
+		c.saslHasOutput = false
 		return c.sasl.TakeOutput(spare)
 	}
 	out := c.conn.TakeOutput(spare, now)
 	if len(out) > 0 {
 		switch {
 		case c.phase != phaseOpen:
-		case !c.due:
-			c.due, c.dueSince = c.answerDue(), now
-		case c.bulk:
-			c.dueSince = now // the last piece was written: the node reads, and can't answer what it hasn't got yet
+		case !c.replyDue:
+			c.replyDue, c.dueSince = c.awaitsReply(), now
+		case c.moreOutput:
+			// The node has taken the previous part of a long upload, so it is alive. It cannot reply before it
+			// has the rest.
+			c.dueSince = now
 		}
-		c.bulk = c.conn.Backlog() > 0
+		c.moreOutput = c.conn.Backlog() > 0
 	}
 	return out
 }
 
-// HasOutput says that TakeOutput would give bytes.
+// HasOutput reports whether TakeOutput has bytes to return.
 func (c *Core) HasOutput() bool {
 	if c.sasl != nil {
-		return c.saslSays
+		return c.saslHasOutput
 	}
 	return c.conn != nil && c.conn.HasOutput()
 }
 
-// handle works the engine's events off and moves on what they let.
-func (c *Core) handle(now time.Time) {
+// processEvents handles the engine's pending events, and then pumps the sessions that they affected.
+func (c *Core) processEvents(now time.Time) {
 	for c.conn != nil {
 		ev, ok := c.conn.Next()
 		if !ok {
@@ -100,37 +103,38 @@ func (c *Core) handle(now time.Time) {
 				s.pump()
 			}
 		}
-		c.dropEnded()
+		c.removeClosedSessions()
 	}
 }
 
 func (c *Core) dispatch(ev engine.Event, now time.Time) {
 	switch ev.Kind {
 	case engine.Opened:
-		c.opened(ev.Open, now)
+		c.onOpen(ev.Open, now)
 	case engine.Closed:
-		c.closed(ev.Err, now)
+		c.onClose(ev.Err, now)
 	case engine.SessionBegun:
-		if s, ok := ev.Session.Data.(*Session); ok && s.on == ev.Session {
-			s.begun(ev.Begin)
+		if s, ok := ev.Session.Data.(*Session); ok && s.amqpSession == ev.Session {
+			s.onBegin(ev.Begin)
 			s.dirty = true
 		} else {
-			_ = ev.Session.End(nil) // no broker begins a session
+			_ = ev.Session.End(nil) // only the client may begin a session
 		}
 	case engine.SessionEnded:
-		if s, ok := ev.Session.Data.(*Session); ok && s.on == ev.Session {
-			s.ended(ev.Err, now)
+		if s, ok := ev.Session.Data.(*Session); ok && s.amqpSession == ev.Session {
+			s.onEnd(ev.Err, now)
 		}
 	default:
 		c.dispatchLink(ev)
 	}
 }
 
-// linkHandler is what hangs on an engine link: a Sender, a Receiver or a coordinator.
+// linkHandler handles the events of an engine link, and is that link's Data. It is a Sender, a Receiver or a
+// coordinator.
 type linkHandler interface {
 	onAttach(ev *engine.Event)
 	onDetach(ev *engine.Event)
-	onEvent(ev *engine.Event) // everything else
+	onEvent(ev *engine.Event) // any other event of the link
 	currentLink() *engine.Link
 	owner() *Session
 }
@@ -142,13 +146,13 @@ func (c *Core) dispatchLink(ev engine.Event) {
 	t, ok := ev.Link.Data.(linkHandler)
 	if !ok || t.currentLink() != ev.Link {
 		switch ev.Kind {
-		case engine.LinkAttached: // no broker attaches links
+		case engine.LinkAttached: // only the client may attach a link
 			if !ev.Link.Local() {
 				_ = ev.Link.Detach(true, nil)
 			}
 		case engine.LinkDetached:
 			_ = ev.Link.Detach(true, nil)
-		default: // late, for a link that is given up
+		default: // a late event of an abandoned link
 		}
 		return
 	}
@@ -163,13 +167,14 @@ func (c *Core) dispatchLink(ev engine.Event) {
 	}
 }
 
-// answerDue says whether the node owes us anything: silence then means that it is gone (C4).
-func (c *Core) answerDue() bool {
+// awaitsReply reports whether the node owes the client a reply. If so, a short silence is reason enough to fail
+// over (C4).
+func (c *Core) awaitsReply() bool {
 	if c.phase != phaseOpen {
 		return c.phase == phaseOpening || c.phase == phaseClosing
 	}
 	for _, s := range c.sessions {
-		if s.answerDue() {
+		if s.awaitsReply() {
 			return true
 		}
 	}

@@ -1,29 +1,29 @@
 package client
 
-// Op is something that was asked for and ends once. It is embedded in what stands for the operation.
+// Op is an asynchronous operation, which ends exactly once. Its end is reported by the event Finished.
 type Op struct {
-	// Data is the driver's, such as the channel to close.
+	// Data is for the driver's use, for example to hold a channel to close.
 	Data any
 
 	done bool
 	err  error
-	then func() // the core's own continuation, in place of the event Finished
+	then func() // if set, called instead of emitting Finished
 }
 
-// Done says that the operation has ended; Err is how.
+// Done reports whether the operation has ended.
 func (o *Op) Done() bool { return o.done }
 
-// Err is nil until Done, and for success.
+// Err returns the error with which the operation ended, or nil.
 func (o *Op) Err() error { return o.err }
 
-// whenDone makes f the continuation, and calls it if the operation has ended already.
+// whenDone arranges for f to be called when the operation ends, or calls it now if it already has.
 func (o *Op) whenDone(f func()) {
 	if o.then = f; o.done {
 		f()
 	}
 }
 
-// finish ends an operation, once.
+// finish ends o with err, unless it has already ended.
 func (c *Core) finish(o *Op, err error) {
 	if o.done {
 		return

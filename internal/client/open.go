@@ -12,8 +12,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// sendOpen opens the connection once SASL is through. The capability asks the broker to know us as its own client: attempts fence, sessions
-// resume, silence is filled [1.4].
+// sendOpen sends the Open frame after the SASL exchange. The capability turns on OncemQ's extensions: the
+// broker fences this client's earlier connections [1.4], lets it resume sessions, and sends heartbeats while a
+// reply is due.
 func (c *Core) sendOpen() error {
 	o := *amqp.NewOpen(c.cfg.ContainerID)
 	o.Hostname = c.cfg.Hostname
@@ -30,17 +31,18 @@ func (c *Core) sendOpen() error {
 	return c.conn.Open(o)
 }
 
-// opened: the peer's Open is there. One that announces a failed establishment is followed by its Close, which says why.
-func (c *Core) opened(o *amqp.Open, now time.Time) {
+// onOpen handles the node's Open frame. If the frame announces that the connection is refused, a Close with the
+// reason follows.
+func (c *Core) onOpen(o *amqp.Open, now time.Time) {
 	if _, failed := o.Properties.Lookup(string(amqp.PropConnectionEstablishmentFail)); failed {
 		return
 	}
 	c.phase, c.openedAt = phaseOpen, now
-	c.emit(Event{Kind: Connected, Addr: c.addrs[c.at], Failover: c.ever})
-	c.ever = true
+	c.emit(Event{Kind: Connected, Addr: c.addrs[c.addrIndex], Failover: c.everConnected})
+	c.everConnected = true
 	c.learnAddresses(o)
-	c.txLimits.Idle, _ = millisIn(o.Properties, amqp.PropTxIdleTimeout)
-	c.txLimits.Total, _ = millisIn(o.Properties, amqp.PropTxTimeout)
+	c.txLimits.Idle, _ = durationProperty(o.Properties, amqp.PropTxIdleTimeout)
+	c.txLimits.Total, _ = durationProperty(o.Properties, amqp.PropTxTimeout)
 	if c.closing {
 		c.sendClose(now)
 		return
@@ -50,7 +52,7 @@ func (c *Core) opened(o *amqp.Open, now time.Time) {
 	}
 }
 
-// learnAddresses adds nodes that the broker names and we don't know.
+// learnAddresses adds the addresses that the node advertises to the client's list.
 func (c *Core) learnAddresses(o *amqp.Open) {
 	if c.cfg.IgnoreServerList {
 		return
@@ -98,49 +100,51 @@ func portOf(v any) (int, bool) {
 	return int(n), n > 0 && n < 1<<16
 }
 
-// closed: the connection is over by the peer's will or a fault.
-func (c *Core) closed(e *engine.Error, now time.Time) {
+// onClose handles the end of the AMQP connection, through the node's Close frame or a protocol error.
+func (c *Core) onClose(e *engine.Error, now time.Time) {
 	if c.phase == phaseClosing {
-		c.over(nil)
+		c.shutDown(nil)
 		return
 	}
 	err := errors.New("closed by the node")
 	if e != nil {
 		err = e
-		if e.Remote && final(e.AMQP.Condition) {
+		if e.Remote && isPermanent(e.AMQP.Condition) {
 			c.fail(&e.AMQP)
 			return
 		}
 		if e.AMQP.Condition != amqp.ErrCondConnectionForced {
-			c.progress = false // another node may answer alike: back off
+			c.gotReply = false // the next node may fail in the same way, so back off
 		}
 	}
-	c.broken(err, now)
+	c.dropConnection(err, now)
 }
 
-// final says that another node would refuse the connection alike (C16: a "no" is given only after a read barrier).
-func final(condition message.Symbol) bool {
+// isPermanent reports whether every node would refuse with the same condition. A node checks that its state is
+// current before it refuses, so a lagging node cannot cause such an error (C16).
+func isPermanent(condition message.Symbol) bool {
 	return condition == amqp.ErrCondUnauthorizedAccess || condition == amqp.ErrCondInvalidField || condition == amqp.ErrCondNotAllowed
 }
 
-// saslFailed decides about a "no" of the SASL layer: only sys-temp, and what is no answer at all, is worth another node.
+// saslFailed handles a failed login. A definite refusal shuts the client down. After a temporary failure or a
+// malformed reply, it tries another node.
 func (c *Core) saslFailed(err error, now time.Time) {
-	var no *engine.SASLError
-	if errors.As(err, &no) && no.Code != amqp.SASLCodeSysTemp || errors.Is(err, engine.ErrMechanism) {
+	var refusal *engine.SASLError
+	if errors.As(err, &refusal) && refusal.Code != amqp.SASLCodeSysTemp || errors.Is(err, engine.ErrMechanism) {
 		c.fail(err)
 		return
 	}
-	c.broken(err, now)
+	c.dropConnection(err, now)
 }
 
-// Close begins to end the client: sessions are ended, then the connection. Over says when it is done.
+// Close starts to close the sessions and then the connection. The event Closed reports the end.
 func (c *Core) Close(now time.Time) {
-	if c.closing || c.phase == phaseOver {
+	if c.closing || c.phase == phaseClosed {
 		return
 	}
 	c.closing = true
 	if c.phase != phaseOpen {
-		c.over(nil)
+		c.shutDown(nil)
 		return
 	}
 	c.sendClose(now)
@@ -148,17 +152,17 @@ func (c *Core) Close(now time.Time) {
 
 func (c *Core) sendClose(now time.Time) {
 	for _, s := range c.sessions {
-		s.endNow()
+		s.sendEnd()
 	}
 	c.phase = phaseClosing
-	c.due, c.dueSince = true, now
+	c.replyDue, c.dueSince = true, now
 	if c.conn.Close(nil) != nil {
-		c.over(nil)
+		c.shutDown(nil)
 	}
 }
 
-// Abort ends the client at once, without the exchange.
+// Abort shuts the client down at once, without the closing handshake.
 func (c *Core) Abort() {
 	c.closing = true
-	c.over(nil)
+	c.shutDown(nil)
 }

@@ -53,8 +53,8 @@ type queryQueue struct {
 
 // StartQuery starts q. The client keeps q until its Op ends or CancelQuery is called.
 func (c *Core) Ask(q *Query) {
-	if c.phase == phaseOver || c.closing {
-		c.finish(&q.Op, c.overErr())
+	if c.phase == phaseClosed || c.closing {
+		c.finish(&q.Op, c.closedErr())
 		return
 	}
 	a := c.queueFor(q)
@@ -126,8 +126,8 @@ func (a *queryQueue) send(q *Query) {
 		case x.err == nil:
 			a.restarts = 0
 			a.finish(q, q.read(x.Reply))
-		case a.client.phase == phaseOver || a.client.closing:
-			a.fail(a.client.overErr())
+		case a.client.phase == phaseClosed || a.client.closing:
+			a.fail(a.client.closedErr())
 		case a.needsRequester() && a.restarts >= maxRefusals:
 			a.fail(x.err)
 		case a.needsRequester():
@@ -142,8 +142,8 @@ func (a *queryQueue) send(q *Query) {
 }
 
 func isRefusal(err error) bool {
-	var no *amqp.Error
-	return errors.As(err, &no) && !errors.Is(err, ErrUnknown)
+	var refusal *amqp.Error
+	return errors.As(err, &refusal) && !errors.Is(err, ErrUnknown)
 }
 
 // finish ends a query. If the answer is a definite outcome of one of this client's transactions, the caller is

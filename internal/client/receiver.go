@@ -11,8 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// DefaultPrefetch is how many deliveries may wait here; maxHeld bounds what a link holds unsettled
-// (amqp-extensions.md).
+// DefaultPrefetch is how many deliveries a receiver buffers by default. maxHeld is the broker's limit on a
+// link's unsettled deliveries (amqp-extensions.md).
 const (
 	DefaultPrefetch = 100
 	maxHeld         = 10_000
@@ -21,53 +21,55 @@ const (
 // maxDelivery is the broker's largest message, plus space for the header and annotations that it adds on delivery.
 const maxDelivery = 65 << 20
 
-// Receiver is one receiver link by its name, over all connections.
+// Receiver receives messages from one address. After a failover it reattaches its link under the same name, and
+// resumes the deliveries that it holds.
 type Receiver struct {
-	// Attaching ends when the broker has attached the link first, Closing when it is detached.
+	// Attaching ends when the broker first attaches the link. Closing ends when the link is detached.
 	Attaching, Closing Op
-	// Data is the driver's.
+	// Data is for the driver's use.
 	Data any
 
 	session       *Session
 	name, address string
 	selector      string
-	subscription  *Subscription // nil: none, or the link's own
-	ends          bool          // the subscription ends with the link
-	finds         bool          // it is only looked for
-	browser       *browser      // nil: it consumes
-	temporary     bool          // its queue is made with each attachment, which names it
-	settled       bool          // what comes is settled already
+	subscription  *Subscription // nil for a queue, and for a topic that is read only while attached
+	unsubscribing bool          // Unsubscribe was called
+	lookupOnly    bool          // the link only locates a durable subscription, and gets no messages
+	browser       *browser      // nil unless the receiver browses
+	temporary     bool          // the broker creates a new queue at each attach
+	presettled    bool          // messages arrive already settled
 	prefetch      int
 	link          *engine.Link
 	err           error
 	closing       bool
-	shedding      bool // what arrives is released, until the broker has answered Shed's drain
+	shedding      bool // release what arrives until the broker has answered the drain of Shed
 	settleTimeout time.Duration
 	knowsTimeout  bool
 
-	// held are the deliveries that the broker holds for us, in order; waiting those that Take hasn't given out.
-	first, last *Delivery
-	count       int
-	places      uint64 // ever held, which numbers them
-	wanted      bool   // Take had nothing to give
-	waiting     []*Delivery
-	head        int
-	requester   *Requester // whose replies it gets, or nil
-	drain       drain
-	// it closes, and the broker was told that nothing more is to come, once what it holds is resumed
-	stopped bool
-	leaving bool                 // Detach waits until nothing is on its way here any more
-	awaited int                  // resumed transfers that are still to come on this connection
-	byTag   map[string]*Delivery // those, while resuming
-	again   []*Settlement        // outcomes to be told anew
+	// first and last are the ends of the list of held deliveries, in order of arrival. A delivery is held while
+	// the broker reserves its message for this receiver.
+	first, last   *Delivery
+	heldCount     int
+	lastSeq       uint64 // the seq of the newest delivery
+	callerWaiting bool   // the last Take found no delivery
+	buffer        []*Delivery
+	head          int
+	requester     *Requester // set if the receiver gets a Requester's replies
+	drain         drain
+	// stopCredit was called on this connection
+	creditStopped    bool
+	drainingToDetach bool                 // the detach waits for the answer to the drain of stopCredit
+	resumesPending   int                  // resuming transfers that the broker has yet to send on this connection
+	resuming         map[string]*Delivery // the held deliveries by tag, while they are being resumed
+	toResend         []*Settlement        // settlements to send again at the next pump
 }
 
-// NewReceiver is Receive without a selector.
+// NewReceiver is shorthand for Receive with only an address, a link name and a prefetch.
 func (s *Session) NewReceiver(address, name string, prefetch int) *Receiver {
 	return s.Receive(Source{Address: address, Name: name, Prefetch: prefetch})
 }
 
-// Receive begins to attach a receiver.
+// Receive creates a receiver and starts to attach it.
 func (s *Session) Receive(from Source) *Receiver {
 	if from.Name == "" {
 		from.Name = s.linkName("r", from.Address)
@@ -80,13 +82,14 @@ func (s *Session) Receive(from Source) *Receiver {
 	}
 	r := &Receiver{
 		session: s, name: from.Name, address: from.Address, selector: from.Selector, subscription: from.Subscription,
-		finds: from.Find, temporary: from.Temporary, settled: from.Settled || from.Browse, prefetch: min(from.Prefetch, maxHeld),
+		lookupOnly: from.Find, temporary: from.Temporary, presettled: from.Settled ||
+			from.Browse, prefetch: min(from.Prefetch, maxHeld),
 	}
 	if from.Browse {
 		r.browser = &browser{}
 	}
-	if r.err = s.err; r.err == nil && r.finds {
-		r.err = s.client.reading(r.name)
+	if r.err = s.err; r.err == nil && r.lookupOnly {
+		r.err = s.client.checkNotReading(r.name)
 	}
 	if r.err != nil {
 		s.client.finish(&r.Attaching, r.err)
@@ -99,51 +102,52 @@ func (s *Session) Receive(from Source) *Receiver {
 	return r
 }
 
-// Address is where it receives from. That of a temporary queue changes with the connection: see Renamed.
+// Address returns the receiver's address. A temporary queue gets a new one with each connection.
 func (r *Receiver) Address() string { return r.address }
 
-// Err is why the receiver failed for good, or nil.
+// Err returns the error with which the receiver has failed permanently, or nil.
 func (r *Receiver) Err() error { return r.err }
 
-// Held is how many deliveries the broker holds for us, as far as we know: handed out, and not settled.
-func (r *Receiver) Held() int { return r.count }
+// Held returns the number of deliveries that the receiver has received and that are not yet settled.
+func (r *Receiver) Held() int { return r.heldCount }
 
-// SessionOf is the receiver's session.
+// Session returns the receiver's session.
 func (r *Receiver) SessionOf() *Session { return r.session }
 
 func (r *Receiver) currentLink() *engine.Link { return r.link }
 func (r *Receiver) owner() *Session           { return r.session }
 
-// attach attaches the link, naming every delivery that we hold (AMQP 2.6.13).
+// attach attaches the link on the current connection. To resume the held deliveries, it lists them in the
+// unsettled map (AMQP 2.6.13).
 func (r *Receiver) attach() {
 	a := *amqp.NewAttach(r.name, amqp.RoleReceiver)
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
-	if r.settled {
+	if r.presettled {
 		a.SenderSettleMode, a.ReceiverSettleMode = amqp.SenderSettleSettled, amqp.ReceiverSettleFirst
 	}
-	if r.closing && r.unsubscribes() && !r.busy() {
-		r.finds = true // nothing else is left to do than to end it
+	if r.closing && r.mustUnsubscribe() && !r.hasPendingWork() {
+		r.lookupOnly = true // all that remains is to delete the subscription
 	}
-	if a.Source = r.source(); r.finds {
+	if a.Source = r.source(); r.lookupOnly {
 		a.Source, a.DesiredCapabilities = nil, r.subscription.capabilities()
 	}
 	a.Target = &amqp.Target{Address: message.Some(r.session.client.cfg.ContainerID)}
-	r.byTag, r.awaited = nil, 0
-	if r.Attaching.done && r.resumes() && !r.finds {
-		a.Unsettled = make([]amqp.Unsettled, 0, r.count)
-		r.byTag = make(map[string]*Delivery, r.count)
+	r.resuming, r.resumesPending = nil, 0
+	if r.Attaching.done && r.canResume() && !r.lookupOnly {
+		a.Unsettled = make([]amqp.Unsettled, 0, r.heldCount)
+		r.resuming = make(map[string]*Delivery, r.heldCount)
 		for d := r.first; d != nil; d = d.next {
 			u := amqp.Unsettled{Tag: d.tag}
 			if d.settling != nil {
 				u.State = d.settling.state
 			}
 			a.Unsettled = append(a.Unsettled, u)
-			r.byTag[string(d.tag)] = d
+			r.resuming[string(d.tag)] = d
 		}
 	}
-	l, err := r.session.on.Attach(a)
-	if ending(err) {
+	l, err := r.session.amqpSession.Attach(a)
+	if isEndedError(err) {
 		return
 	}
 	if err != nil {
@@ -153,53 +157,56 @@ func (r *Receiver) attach() {
 	}
 	l.Data = linkHandler(r)
 	r.link = l
-	credit := len(r.byTag) // the transfers that resume what we hold take credit as well
+	credit := len(r.resuming) // each resuming transfer uses one credit
 	if !r.closing {
-		credit += r.room()
+		credit += r.wantedCredit()
 	}
 	_ = l.SetCredit(uint32(credit), false)
 }
 
-// resumes says that what the link holds stays ours over a loss of the connection.
-func (r *Receiver) resumes() bool { return !r.session.Rollback && !r.temporary && !r.settled }
+// canResume reports whether the receiver keeps its held deliveries across a failover.
+func (r *Receiver) canResume() bool { return !r.session.Rollback && !r.temporary && !r.presettled }
 
-// room is how many further deliveries may come. With a prefetch of 1 none is asked for but when a taker waits.
-func (r *Receiver) room() int {
-	if r.finds || r.prefetch == 1 && !r.wanted {
+// wantedCredit returns how many more deliveries the receiver can take. With a prefetch of 1, it asks for a
+// delivery only while a caller is waiting for one.
+func (r *Receiver) wantedCredit() int {
+	if r.lookupOnly || r.prefetch == 1 && !r.callerWaiting {
 		return 0
 	}
-	return max(0, min(r.prefetch-(len(r.waiting)-r.head), maxHeld-r.count))
+	return max(0, min(r.prefetch-(len(r.buffer)-r.head), maxHeld-r.heldCount))
 }
 
-// topUp opens the window again at half.
+// topUp grants more credit once at least half of the prefetch is free.
 func (r *Receiver) topUp() {
-	if r.link == nil || r.closing || r.shedding || r.awaited > 0 || r.drain.granted > 0 || !r.link.Attached() {
+	if r.link == nil || r.closing || r.shedding || r.resumesPending > 0 || r.drain.granted > 0 || !r.link.Attached() {
 		return
 	}
-	if have, want := int(r.link.Credit()), r.room(); have < want && (want-have)*2 >= r.prefetch {
+	if have, want := int(r.link.Credit()), r.wantedCredit(); have < want && (want-have)*2 >= r.prefetch {
 		_ = r.link.SetCredit(uint32(want), false)
 	}
 }
 
-// attached: for each delivery that we named: still ours (its transfer follows), applied before, or lost [3.3].
+// onAttach handles the broker's Attach. On a resume, the broker's unsettled map gives the fate of each held
+// delivery. An entry with an outcome means that our settlement was applied. An entry without one means that the
+// delivery is still ours, and a transfer will resume it. A missing entry means that it is lost [3.3].
 func (r *Receiver) onAttach(ev *engine.Event) {
-	if ev.Refused || r.finds && ev.Attach.Source == nil {
-		return // Detach follows with the reason
+	if ev.Refused || r.lookupOnly && ev.Attach.Source == nil {
+		return // a Detach with the reason follows
 	}
-	if ignored := r.ignored(ev.Attach.Source); ignored != "" && !r.closing {
+	if ignored := r.ignoredOption(ev.Attach.Source); ignored != "" && !r.closing {
 		_ = ev.Link.Detach(true, nil)
 		r.fail(fmt.Errorf(
 			"oncemq: the broker ignores the %s of the receiver of %q: it would deliver the wrong messages",
 			ignored, r.address))
 		return
 	}
-	if r.temporary && !r.named(ev.Attach.Source) {
+	if r.temporary && !r.adoptAddress(ev.Attach.Source) {
 		_ = ev.Link.Detach(true, nil)
 		r.fail(errors.New("oncemq: the broker created a temporary queue without a name"))
 		return
 	}
-	r.settleTimeout, r.knowsTimeout = millisIn(ev.Attach.Properties, amqp.PropSettleTimeout)
-	if r.byTag != nil {
+	r.settleTimeout, r.knowsTimeout = durationProperty(ev.Attach.Properties, amqp.PropSettleTimeout)
+	if r.resuming != nil {
 		reply := make(map[string]amqp.DeliveryState, len(ev.Attach.Unsettled))
 		for _, u := range ev.Attach.Unsettled {
 			reply[string(u.Tag)] = u.State
@@ -209,16 +216,16 @@ func (r *Receiver) onAttach(ev *engine.Event) {
 			state, ok := reply[string(d.tag)]
 			switch {
 			case !ok:
-				d.lose()
+				d.markLost()
 			case amqp.IsOutcome(state):
-				d.applied(state)
+				d.onApplied(state)
 			default:
-				r.awaited++
+				r.resumesPending++
 			}
 			d = next
 		}
-		if r.awaited == 0 {
-			r.byTag = nil
+		if r.resumesPending == 0 {
+			r.resuming = nil
 		}
 	}
 	r.session.client.finish(&r.Attaching, nil)
@@ -228,7 +235,7 @@ func (r *Receiver) onDetach(ev *engine.Event) {
 	_ = ev.Link.Detach(true, nil)
 	r.link = nil
 	if r.closing {
-		r.session.client.finish(&r.Closing, r.refusedEnd(ev))
+		r.session.client.finish(&r.Closing, r.unsubscribeResult(ev))
 		r.fail(ErrClosed)
 		return
 	}
@@ -242,39 +249,42 @@ func (r *Receiver) onDetach(ev *engine.Event) {
 func (r *Receiver) onEvent(ev *engine.Event) {
 	switch ev.Kind {
 	case engine.Received:
-		r.received(ev.Delivery)
+		r.onTransfer(ev.Delivery)
 	case engine.Disposed:
 		for _, ed := range ev.Deliveries {
-			if d, ok := ed.Data.(*Delivery); ok && d.on == ed {
-				d.disposed(ed)
+			if d, ok := ed.Data.(*Delivery); ok && d.transfer == ed {
+				d.onDisposition(ed)
 			}
 		}
 	case engine.Drained:
-		r.drained()
-	default: // what the sender has available changes nothing
+		r.onDrained()
+	default: // other events do not concern a receiver
 	}
 }
 
-func (r *Receiver) received(ed *engine.Delivery) {
-	if d := r.byTag[string(ed.Tag())]; d != nil && d.on == nil && d.held {
-		d.on = ed
+func (r *Receiver) onTransfer(ed *engine.Delivery) {
+	if d := r.resuming[string(ed.Tag())]; d != nil && d.transfer == nil && d.held {
+		d.transfer = ed
 		ed.Data = d
-		r.awaited--
-		if r.awaited == 0 {
-			r.byTag = nil
+		r.resumesPending--
+		if r.resumesPending == 0 {
+			r.resuming = nil
 		}
-		d.resumed()
+		d.onResumed()
 		return
 	}
-	r.drain.came++
+	r.drain.received++
 	if ed.Resume || r.closing || r.shedding || r.err != nil {
 		ed.Dispose(&amqp.Released{}, true)
 		return
 	}
-	if r.browser != nil && !r.browser.fresh(ed) {
+	if r.browser != nil && !r.browser.advance(ed) {
 		return
 	}
-	d := &Delivery{receiver: r, on: ed, tag: ed.Tag(), Payload: ed.Payload, Arrived: r.session.client.lastIn, held: true}
+	d := &Delivery{
+		receiver: r, transfer: ed, tag: ed.Tag(), Payload: ed.Payload, Arrived: r.session.client.lastInput,
+		held: true,
+	}
 	if !ed.Owned {
 		d.Payload = append(make([]byte, 0, len(ed.Payload)), ed.Payload...)
 	}
@@ -286,54 +296,54 @@ func (r *Receiver) received(ed *engine.Delivery) {
 		r.last.next = d
 	}
 	r.last = d
-	r.count++
-	r.places++
-	d.place = r.places
-	r.waiting = append(r.waiting, d)
+	r.heldCount++
+	r.lastSeq++
+	d.seq = r.lastSeq
+	r.buffer = append(r.buffer, d)
 	if ed.Settled {
-		d.unlist()
-		d.state = dFree
+		d.unlink()
+		d.state = deliveryPresettled
 	}
-	r.answerDrains(nil)
-	r.session.client.available(r)
+	r.finishDrains(nil)
+	r.session.client.notifyAvailable(r)
 }
 
-// Take gives the next delivery, nil if there is none now.
+// Take returns the next buffered delivery, or nil if there is none.
 func (r *Receiver) Take() *Delivery {
-	for r.head < len(r.waiting) {
-		d := r.waiting[r.head]
-		r.waiting[r.head] = nil
+	for r.head < len(r.buffer) {
+		d := r.buffer[r.head]
+		r.buffer[r.head] = nil
 		r.head++
-		if r.head == len(r.waiting) {
-			r.waiting, r.head = r.waiting[:0], 0
+		if r.head == len(r.buffer) {
+			r.buffer, r.head = r.buffer[:0], 0
 		}
 		switch d.state {
-		case dWaiting:
-			d.state = dTaken
-		case dFree:
+		case deliveryBuffered:
+			d.state = deliveryTaken
+		case deliveryPresettled:
 		default:
 			continue
 		}
-		r.wanted = false
+		r.callerWaiting = false
 		r.topUp()
 		return d
 	}
-	r.wanted = true
+	r.callerWaiting = true
 	r.topUp()
 	return nil
 }
 
 func (r *Receiver) pump() {
-	for _, x := range r.again {
-		x.tell()
+	for _, x := range r.toResend {
+		x.send()
 	}
-	r.again = r.again[:0]
-	if r.closing && r.link != nil && r.byTag == nil {
-		if !r.stopped {
-			r.stop()
+	r.toResend = r.toResend[:0]
+	if r.closing && r.link != nil && r.resuming == nil {
+		if !r.creditStopped {
+			r.stopCredit()
 		}
-		if !r.leaving && !r.busy() {
-			_ = r.link.Detach(!r.stays(), nil)
+		if !r.drainingToDetach && !r.hasPendingWork() {
+			_ = r.link.Detach(!r.keepsSubscription(), nil)
 			return
 		}
 	}
@@ -341,69 +351,47 @@ func (r *Receiver) pump() {
 	r.topUp()
 }
 
-// stays says that the link is only detached at its end, as what it reads is to stay.
-func (r *Receiver) stays() bool { return r.subscription != nil && r.subscription.Durable && !r.ends }
-
-// awaitsReply says that the broker's Attach, Detach, resumed transfers or answer to a drain are due.
+// awaitsReply reports whether the receiver is waiting for the broker's Attach or Detach, for resuming
+// transfers, or for the end of a drain.
 func (r *Receiver) awaitsReply() bool {
-	return r.awaited > 0 || r.drain.granted > 0 || r.leaving || r.shedding ||
+	return r.resumesPending > 0 || r.drain.granted > 0 || r.drainingToDetach || r.shedding ||
 		r.link != nil && !r.link.Attached() && !r.link.Detached()
 }
 
-// busy says that something of the link's is still to be learned: it isn't detached before.
-func (r *Receiver) busy() bool {
-	for d := r.first; d != nil; d = d.next {
-		if d.state == dSettling {
-			return true
-		}
-	}
-	return r.enlisting()
-}
-
-// enlisting says that an open transaction has deliveries of this link: a detached one couldn't tell them anew.
-func (r *Receiver) enlisting() bool {
-	for _, tx := range r.session.txs {
-		for _, d := range tx.enlisted {
-			if d.receiver == r {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// errUnanswered is the cause where an outcome was on its way to a connection that is gone, and isn't asked for again.
+// errUnanswered is why a settlement's outcome is unknown if the connection is lost and the receiver cannot
+// resume.
 var errUnanswered = errors.New("oncemq: the connection was lost before the answer")
 
-// lost: the connection is gone. Under OnFailover Rollback everything returns to the queue (S1), but for what an outcome was on its way
-// for: that may have been applied, and the next connection won't tell. A temporary queue is gone with all that it had. Else all stays ours until the
-// next attach says otherwise.
+// onDisconnect handles the loss of the connection. Normally the receiver keeps its deliveries until the next
+// attach reveals their fate. It loses them at once if its queue was temporary, or if its session has
+// RollbackOnFailover (S1).
 func (r *Receiver) onDisconnect() {
-	r.link, r.byTag, r.awaited, r.again, r.leaving = nil, nil, 0, r.again[:0], false
-	r.stopped, r.shedding = false, false
-	r.drain.again()
+	r.link, r.resuming, r.resumesPending, r.toResend, r.drainingToDetach = nil, nil, 0, r.toResend[:0], false
+	r.creditStopped, r.shedding = false, false
+	r.drain.requeue()
 	if r.requester != nil {
 		r.requester.onDisconnect()
 	}
-	if !r.resumes() {
+	if !r.canResume() {
 		r.expire(errUnanswered)
 	}
 	for d := r.first; d != nil; d = d.next {
-		d.on = nil
+		d.transfer = nil
 	}
-	if r.closing && !r.busy() && !r.unsubscribes() {
+	if r.closing && !r.hasPendingWork() && !r.mustUnsubscribe() {
 		r.fail(ErrClosed)
 	}
 }
 
-// expire: nothing that we hold is ours any more. An outcome under way may have been applied or not; nobody will say.
+// expire gives up all held deliveries. A settlement in flight ends with ErrUnknown, because it may have been
+// applied and the broker can no longer tell us.
 func (r *Receiver) expire(cause error) {
 	for d := r.first; d != nil; {
 		next := d.next
 		if d.settling != nil && !d.settling.done {
-			d.settling.end(fmt.Errorf("%w: %w", ErrUnknown, cause))
+			d.settling.finish(fmt.Errorf("%w: %w", ErrUnknown, cause))
 		}
-		d.lose()
+		d.markLost()
 		d = next
 	}
 }
@@ -416,9 +404,9 @@ func (r *Receiver) fail(err error) {
 	r.link = nil
 	c := r.session.client
 	c.finish(&r.Attaching, err)
-	c.finish(&r.Closing, r.unconfirmedEnd(err))
-	r.answerDrains(r.err)
-	c.available(r)
+	c.finish(&r.Closing, r.unconfirmedUnsubscribe(err))
+	r.finishDrains(r.err)
+	c.notifyAvailable(r)
 	list := r.session.receivers
 	for i, other := range list {
 		if other == r {
@@ -428,50 +416,8 @@ func (r *Receiver) fail(err error) {
 	}
 }
 
-// stop has nothing more come. What is on its way to a link that is only detached would stay with it until the session ends: the broker's answer to a drain
-// comes behind it.
-func (r *Receiver) stop() {
-	r.stopped, r.leaving = true, r.stays()
-	r.drain.again()
-	_ = r.link.SetCredit(0, r.leaving)
-}
-
-// Close begins to detach the receiver: what it holds returns to its place; what open transactions have taken stays until they end.
-func (r *Receiver) Close() {
-	if r.err != nil || r.closing {
-		if r.err != nil {
-			r.session.client.finish(&r.Closing, nil)
-		}
-		return
-	}
-	r.closing = true
-	r.waiting, r.head = nil, 0
-	r.answerDrains(ErrClosed)
-	if r.link == nil {
-		if !r.busy() && !r.unsubscribes() {
-			r.fail(ErrClosed)
-		}
-		return
-	}
-	if r.byTag == nil {
-		r.stop()
-	}
-	for d := r.first; d != nil; {
-		next := d.next
-		// What this connection is still to resume goes back as that comes: only detached, the link would keep it until the session ends.
-		if d.on != nil && (d.state == dWaiting || d.state == dTaken) {
-			d.on.Dispose(&amqp.Released{}, true)
-			d.lose()
-		}
-		d = next
-	}
-	if r.enlisting() {
-		r.session.client.finish(&r.Closing, nil)
-	}
-	r.session.pump()
-}
-
-// attemptOf reads the attempt from a delivery-tag of ours (amqp-extensions.md): incarnation ‖ message ‖ attempt.
+// attemptOf returns the attempt number from a delivery-tag, which consists of the queue's incarnation, the
+// message's number and the attempt (amqp-extensions.md).
 func attemptOf(tag []byte) uint32 {
 	if len(tag) != 20 {
 		return 0

@@ -9,25 +9,25 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// phase is where the connection stands.
+// phase is the state of the client's connection.
 type phase uint8
 
 const (
-	phaseWaiting phase = iota // until retryAt
+	phaseWaiting phase = iota // backing off until retryAt
 	phaseDialing
-	phaseOpening // socket there, SASL and Open under way
+	phaseOpening // connected; SASL or the exchange of Open frames is in progress
 	phaseOpen
-	phaseClosing // our Close is sent
-	phaseOver
+	phaseClosing // the client has sent its Close
+	phaseClosed
 )
 
-// Socket says which socket should exist: its serial and address. 0: none. The driver dials a serial that it
-// doesn't know, once, and closes any other socket.
+// Socket returns the serial and address of the socket that the client wants, or serial 0 if it wants none. The
+// driver dials each new serial once, and closes any other socket.
 func (c *Core) Socket() (serial uint32, addr string) {
-	if c.phase == phaseWaiting || c.phase == phaseOver {
+	if c.phase == phaseWaiting || c.phase == phaseClosed {
 		return 0, ""
 	}
-	return c.serial, c.addrs[c.at]
+	return c.serial, c.addrs[c.addrIndex]
 }
 
 func (c *Core) dial() {
@@ -36,13 +36,13 @@ func (c *Core) dial() {
 	c.phase = phaseDialing
 }
 
-// Dialed tells how the dial of serial ended.
+// Dialed reports the result of the dial with the given serial.
 func (c *Core) Dialed(serial uint32, err error, now time.Time) {
 	if serial != c.serial || c.phase != phaseDialing {
 		return
 	}
 	if err != nil {
-		c.broken(fmt.Errorf("dial %s: %w", c.addrs[c.at], err), now)
+		c.dropConnection(fmt.Errorf("dial %s: %w", c.addrs[c.addrIndex], err), now)
 		return
 	}
 	c.phase = phaseOpening
@@ -51,70 +51,73 @@ func (c *Core) Dialed(serial uint32, err error, now time.Time) {
 		mechanisms = c.cfg.Mechanisms()
 	}
 	c.sasl = engine.NewSASLClient(engine.SASLClientConfig{Hostname: c.cfg.Hostname, Mechanisms: mechanisms})
-	c.saslSays = true
+	c.saslHasOutput = true
 	c.conn = engine.New(engine.Config{
 		IdleTimeout: c.cfg.IdleTimeout, ChannelMax: 1023, HandleMax: 1023, MaxMessageSize: maxDelivery,
 	})
-	c.due, c.dueSince, c.lastIn, c.bulk, c.slept, c.progress = true, now, now, false, false, false
+	c.replyDue, c.dueSince, c.lastInput, c.moreOutput, c.stallExcused, c.gotReply = true, now, now, false, false, false
 	c.engineTick = time.Time{}
 }
 
-// Lost tells that the socket of serial broke.
+// Lost reports that the socket with the given serial has broken.
 func (c *Core) Lost(serial uint32, err error, now time.Time) {
 	if serial != c.serial {
 		return
 	}
 	switch c.phase {
 	case phaseOpening, phaseOpen:
-		c.broken(fmt.Errorf("connection to %s: %w", c.addrs[c.at], err), now)
+		c.dropConnection(fmt.Errorf("connection to %s: %w", c.addrs[c.addrIndex], err), now)
 	case phaseClosing:
-		c.over(nil)
-	default: // not the present socket's
+		c.shutDown(nil)
+	default: // the socket has already been given up
 	}
 }
 
-// broken gives the present dial or connection up and decides about the next.
-func (c *Core) broken(err error, now time.Time) {
+// dropConnection gives up the current dial or connection, and schedules a dial to the next address. It shuts
+// the client down instead if it is closing or has been disconnected for MaxElapsed.
+func (c *Core) dropConnection(err error, now time.Time) {
 	was := c.phase
 	c.lastErr = err
 	if was == phaseOpen {
-		c.emit(Event{Kind: Disconnected, Addr: c.addrs[c.at], Err: err})
+		c.emit(Event{Kind: Disconnected, Addr: c.addrs[c.addrIndex], Err: err})
 		c.lostAt, c.dials = now, 0
 	} else {
 		c.emit(Event{Kind: ReconnectFailed, Err: err})
 	}
 	switch {
-	case c.progress && was == phaseOpen, was == phaseOpen && now.Sub(c.openedAt) >= time.Second && !errors.Is(err, ErrSilent):
+	case c.gotReply && was == phaseOpen, was == phaseOpen && now.Sub(c.openedAt) >= time.Second &&
+		!errors.Is(err, ErrSilent):
 		c.failures = 0
 	default:
 		c.failures++
 	}
-	if c.progress {
-		c.takeovers = 0
+	if c.gotReply {
+		c.silentNodes = 0
 	}
 	if errors.Is(err, ErrSilent) {
-		c.takeovers++
+		c.silentNodes++
 	}
-	c.conn, c.sasl, c.due, c.progress = nil, nil, false, false
+	c.conn, c.sasl, c.replyDue, c.gotReply = nil, nil, false, false
 	for _, s := range c.sessions {
 		s.onDisconnect()
 	}
-	c.dropEnded()
+	c.removeClosedSessions()
 	if c.closing {
-		c.over(nil)
+		c.shutDown(nil)
 		return
 	}
 	if c.cfg.MaxElapsed > 0 && now.Sub(c.lostAt) >= c.cfg.MaxElapsed {
 		c.fail(err)
 		return
 	}
-	c.at = (c.at + 1) % len(c.addrs)
-	c.retry(c.delay(), now)
+	c.addrIndex = (c.addrIndex + 1) % len(c.addrs)
+	c.scheduleDial(c.backoff(), now)
 }
 
-// delay is how long to wait before the next dial: nothing until every address was tried, and nothing after the first two silent nodes.
-func (c *Core) delay() time.Duration {
-	rounds := max(c.failures/len(c.addrs), c.takeovers-1)
+// backoff returns how long to wait before the next dial. There is no wait until every address has failed or a
+// second node has been silent. The wait then doubles with each round of addresses or each silent node.
+func (c *Core) backoff() time.Duration {
+	rounds := max(c.failures/len(c.addrs), c.silentNodes-1)
 	if rounds <= 0 {
 		return 0
 	}
@@ -123,16 +126,18 @@ func (c *Core) delay() time.Duration {
 		d = min(d, c.cfg.MinBackoff<<(rounds-1))
 	}
 	if !errors.Is(c.lastErr, ErrSilent) && c.inDoubt() {
-		d = min(d, max(doubtBackoff, c.cfg.MinBackoff))
+		d = min(d, max(inDoubtBackoff, c.cfg.MinBackoff))
 	}
 	return d/2 + time.Duration(c.rng.Int64N(int64(d/2)+1))
 }
 
-// doubtBackoff bounds the wait between dials while a commit is in doubt: a cluster that is back before the caller's deadline has to be found
-// before it (S6). That deadline bounds the dials too. Nodes that were silent may be overloaded, and are spared.
-const doubtBackoff = 250 * time.Millisecond
+// inDoubtBackoff limits the wait between dials while a commit is in doubt. If the cluster comes back before the
+// caller's deadline, the client must find it in time (S6). The deadline also limits how long the fast dials go
+// on. The limit does not apply after a silent node, which may be overloaded.
+const inDoubtBackoff = 250 * time.Millisecond
 
-// inDoubt says that a caller waits for the outcome of a commit that may have been on a wire, or has asked for one.
+// inDoubt reports whether a query is pending, or a caller is waiting for the outcome of a commit that may have
+// been sent.
 func (c *Core) inDoubt() bool {
 	queries := len(c.outcomeQueries.pending) + len(c.preparedQueries.pending)
 	return queries > 0 || slices.ContainsFunc(c.sessions, func(s *Session) bool {
@@ -140,7 +145,7 @@ func (c *Core) inDoubt() bool {
 	})
 }
 
-func (c *Core) retry(delay time.Duration, now time.Time) {
+func (c *Core) scheduleDial(delay time.Duration, now time.Time) {
 	c.emit(Event{Kind: Reconnecting, Attempt: c.dials + 1, Delay: delay})
 	if delay == 0 {
 		c.dial()
@@ -149,49 +154,53 @@ func (c *Core) retry(delay time.Duration, now time.Time) {
 	c.phase, c.retryAt = phaseWaiting, now.Add(delay)
 }
 
-// Deadline is when to call Tick; the zero time: never. It changes with every other call.
+// Deadline returns when Tick must be called next, or the zero time if there is no need. Any other call may
+// change it.
 func (c *Core) Deadline() time.Time {
 	switch c.phase {
 	case phaseWaiting:
 		return c.retryAt
 	case phaseOpening, phaseOpen:
 		at := c.engineTick
-		if c.due {
-			if silent := c.silentAt(); at.IsZero() || silent.Before(at) {
+		if c.replyDue {
+			if silent := c.silenceDeadline(); at.IsZero() || silent.Before(at) {
 				at = silent
 			}
 		}
 		return at
 	case phaseClosing:
-		return c.silentAt() // the engine's timers mean nothing behind Close: Tick doesn't serve them
+		return c.silenceDeadline() // Tick ignores the engine's timers after Close
 	default:
 		return time.Time{}
 	}
 }
 
-// silentAt is when the node has been silent for too long.
-func (c *Core) silentAt() time.Time {
-	since := c.lastIn
+// silenceDeadline returns the time at which a node that owes a reply has been silent for too long.
+func (c *Core) silenceDeadline() time.Time {
+	since := c.lastInput
 	if c.dueSince.After(since) {
 		since = c.dueSince
 	}
 	return since.Add(c.cfg.Silence)
 }
 
-// oversleep is how late a Tick may come and still prove that it was the node that was silent, and how long the node's bytes then have to be read.
-const oversleep = 500 * time.Millisecond
+// stallThreshold is how late a Tick must be for the client to suspect that its own process was stalled. It is
+// also the extra time that the client then gets to read the socket.
+const stallThreshold = 500 * time.Millisecond
 
-// overslept: it was this process that stood still, and what the node said meanwhile perhaps waits in the socket. It is believed once per connection
-// and sign of life.
-func (c *Core) overslept(now time.Time) bool {
-	if c.slept || now.Sub(c.silentAt()) < oversleep {
+// excuseStall extends the silence deadline if Tick came so late that this process must have been stalled, and
+// reports whether it did. The node's reply may then be waiting unread in the socket. The deadline is extended
+// only once until more input arrives.
+func (c *Core) excuseStall(now time.Time) bool {
+	if c.stallExcused || now.Sub(c.silenceDeadline()) < stallThreshold {
 		return false
 	}
-	c.slept, c.dueSince = true, now.Add(oversleep-c.cfg.Silence)
+	c.stallExcused, c.dueSince = true, now.Add(stallThreshold-c.cfg.Silence)
 	return true
 }
 
-// Tick does what is due at now: the next dial, heartbeats, and the move away from a silent node (C4).
+// Tick does the work that is due at now: it starts the next dial, sends heartbeats, and abandons a silent node
+// (C4).
 func (c *Core) Tick(now time.Time) {
 	switch c.phase {
 	case phaseWaiting:
@@ -199,35 +208,36 @@ func (c *Core) Tick(now time.Time) {
 			c.dial()
 		}
 	case phaseOpening, phaseOpen:
-		c.due = c.answerDue()
-		if c.due && !now.Before(c.silentAt()) && !c.overslept(now) {
-			c.broken(fmt.Errorf("connection to %s: %w", c.addrs[c.at], ErrSilent), now)
+		c.replyDue = c.awaitsReply()
+		if c.replyDue && !now.Before(c.silenceDeadline()) && !c.excuseStall(now) {
+			c.dropConnection(fmt.Errorf("connection to %s: %w", c.addrs[c.addrIndex], ErrSilent), now)
 			return
 		}
 		if c.sasl == nil {
 			c.engineTick = c.conn.Tick(now)
-			c.handle(now)
+			c.processEvents(now)
 		}
 	case phaseClosing:
-		if !now.Before(c.silentAt()) {
-			c.over(nil)
+		if !now.Before(c.silenceDeadline()) {
+			c.shutDown(nil)
 		}
-	default: // dialling and over: the driver has the next word
+	default: // no timer runs while dialling or after shutdown
 	}
 }
 
-// fail closes the client for an answer that no other node would give differently.
+// fail shuts the client down because of an error that retrying cannot fix.
 func (c *Core) fail(err error) {
 	c.closeErr = err
-	c.over(err)
+	c.shutDown(err)
 }
 
-// over ends everything.
-func (c *Core) over(err error) {
-	if c.phase == phaseOver {
+// shutDown ends the connection, all sessions and all queries, and emits Closed. err is nil for a requested
+// close.
+func (c *Core) shutDown(err error) {
+	if c.phase == phaseClosed {
 		return
 	}
-	c.phase, c.conn, c.sasl, c.due = phaseOver, nil, nil, false
+	c.phase, c.conn, c.sasl, c.replyDue = phaseClosed, nil, nil, false
 	if err == nil {
 		err = ErrClosed
 	}

@@ -32,7 +32,7 @@ func (r *rig) kinds() (list []string) {
 	return list
 }
 
-// A lost connection goes to the next address at once; events tell it in order.
+// After a lost connection the client dials the next address at once, and reports each step as an event.
 func TestReconnectAtOnce(t *testing.T) {
 	r := newRig(t)
 	r.session(false)
@@ -49,7 +49,7 @@ func TestReconnectAtOnce(t *testing.T) {
 	}
 }
 
-// Whole rounds of refused dials wait from 20 ms to 5 s, jittered.
+// Once every address has refused, the wait between dials grows from 20 ms to 5 s, with jitter.
 func TestReconnectBackoff(t *testing.T) {
 	r := newRig(t)
 	r.session(false)
@@ -77,12 +77,13 @@ func TestReconnectBackoff(t *testing.T) {
 	}
 }
 
-// A node that says nothing for 2 s while an answer is due is given up; another takes over with a higher attempt, and nothing is unknown.
-func TestTakeOverOfSilentNode(t *testing.T) {
-	x := newTransfer(t, false)
+// The client abandons a node that is silent for 2 s while a reply is due, and learns the commit's outcome from
+// the next node.
+func TestFailoverFromASilentNode(t *testing.T) {
+	x := newTxRig(t, false)
 	x.work()
 	x.tx.Commit()
-	x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now) // applied, never answered
+	x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now) // applied, but never answered
 	x.silent = true
 	start := x.now
 	conns := x.conns
@@ -105,13 +106,13 @@ func TestTakeOverOfSilentNode(t *testing.T) {
 	x.stored("out", "r1")
 }
 
-// Silence means nothing while nothing is due; and a byte now and then (the pings) keeps a slow node.
-func TestNoTakeOverWithoutNeed(t *testing.T) {
+// The client stays with a node that is quiet while no reply is due, and with a slow node that sends heartbeats.
+func TestNoFailoverFromAnIdleOrSlowNode(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
 	in := r.receiver(s, "in")
 	if in.Take() != nil {
-		t.Fatal("the queue is empty")
+		t.Fatal("got a delivery from an empty queue")
 	}
 	for range 30 {
 		r.conn.e.Heartbeat()
@@ -140,8 +141,8 @@ func TestNoTakeOverWithoutNeed(t *testing.T) {
 	}
 }
 
-// Two silent nodes in a row, then waits up to 5 s.
-func TestTakeOversBackOff(t *testing.T) {
+// The client leaves the first silent node at once, and backs off from the second on.
+func TestSilentNodesCauseBackoff(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
 	out := r.sender(s, "q")
@@ -162,7 +163,7 @@ func TestTakeOversBackOff(t *testing.T) {
 	r.stored("q", "1")
 }
 
-// A "no" to the connection that every node would give ends the client; a transient one goes on.
+// Wrong credentials shut the client down, but a temporary login failure does not.
 func TestRefusedConnection(t *testing.T) {
 	for code, final := range map[amqp.SASLCode]bool{amqp.SASLCodeAuth: true, amqp.SASLCodeSysTemp: false} {
 		now := time.Unix(1000, 0)
@@ -178,14 +179,15 @@ func TestRefusedConnection(t *testing.T) {
 		}
 		srv.Outcome(code, nil)
 		c.Input(serial, srv.TakeOutput(nil), now)
-		var no *engine.SASLError
-		if c.Over() != final || !errors.As(c.Err(), &no) {
+		var refusal *engine.SASLError
+		if c.Over() != final || !errors.As(c.Err(), &refusal) {
 			t.Errorf("code %d: over %v, %v", code, c.Over(), c.Err())
 		}
 	}
 }
 
-// A forced close moves the client, an unauthorized one ends it with all that is under way.
+// A forced close makes the client fail over. A close for lack of permission shuts it down, with all operations
+// in flight.
 func TestClosedByTheNode(t *testing.T) {
 	for condition, final := range map[message.Symbol]bool{
 		amqp.ErrCondConnectionForced: false, amqp.ErrCondUnauthorizedAccess: true,
@@ -210,7 +212,7 @@ func TestClosedByTheNode(t *testing.T) {
 	}
 }
 
-// Close ends everything in order; what may have been stored is unknown.
+// Close rolls back open transactions and ends the sessions. A send that may have been stored ends as unknown.
 func TestClose(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
@@ -231,14 +233,14 @@ func TestClose(t *testing.T) {
 		t.Error("the broker wasn't told")
 	}
 	if serial, _ := r.client.Socket(); serial != 0 {
-		t.Error("it wants a socket")
+		t.Error("the closed client still wants a socket")
 	}
 	if y := r.client.OpenSession(false); !y.Opening.Done() || !errors.Is(y.Opening.Err(), ErrClosed) {
-		t.Error("a session of a closed client")
+		t.Error("a closed client opened a session")
 	}
 }
 
-// MaxElapsed ends a client that finds no node.
+// A client that reaches no node for MaxElapsed shuts down.
 func TestMaxElapsed(t *testing.T) {
 	now := time.Unix(1000, 0)
 	c := New(Config{Addrs: []string{"a:1"}, MaxElapsed: time.Minute}, now)
@@ -258,7 +260,7 @@ func TestMaxElapsed(t *testing.T) {
 	}
 }
 
-// The nodes that the broker names are learned.
+// The client adds the addresses that a node advertises, unless IgnoreServerList is set.
 func TestAddressesLearned(t *testing.T) {
 	r := newRig(t)
 	o := amqp.NewOpen("x")
@@ -274,13 +276,13 @@ func TestAddressesLearned(t *testing.T) {
 	}
 	r.client.cfg.IgnoreServerList, r.client.addrs = true, r.client.addrs[:3]
 	if r.client.learnAddresses(o); len(r.client.addrs) != 3 {
-		t.Error("against its will it has learned", r.client.addrs)
+		t.Error("IgnoreServerList did not stop it from learning", r.client.addrs)
 	}
 }
 
-// A large message takes longer than the silence rule, and the node, which reads, says nothing before it has all: it isn't left. One that takes nothing
-// more is.
-func TestNoTakeOverDuringLongUpload(t *testing.T) {
+// A node cannot reply during an upload that takes longer than the silence limit. The client stays with it for
+// as long as it keeps reading.
+func TestNoFailoverDuringALongUpload(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
 	out := r.sender(s, "q")
@@ -300,15 +302,15 @@ func TestNoTakeOverDuringLongUpload(t *testing.T) {
 	if r.conns != conns || r.client.Addr() == "" || pieces < 4 {
 		t.Fatalf("left after %d pieces", pieces)
 	}
-	r.now = r.now.Add(200 * time.Millisecond) // all is written for 2.1 s
+	r.now = r.now.Add(200 * time.Millisecond) // 2.1 s after the last write
 	r.client.Tick(r.now)
 	if r.client.Addr() != "" {
-		t.Error("a node that has everything and says nothing isn't left")
+		t.Error("no failover from a node that is silent after the upload")
 	}
 }
 
-// What was given up before any node had opened it must not pile up until one does.
-func TestGivenUpSessionsDontPileUp(t *testing.T) {
+// Sessions that are closed before any node has opened them do not accumulate while the client is disconnected.
+func TestSessionsClosedWhileDisconnectedAreDropped(t *testing.T) {
 	r := newRig(t)
 	r.run()
 	r.refuse = 1000
@@ -326,8 +328,8 @@ func TestGivenUpSessionsDontPileUp(t *testing.T) {
 	}
 }
 
-// A connection that answered anything, be it a session's resumption, starts the back-off and its round anew, however soon it is lost: kills in a row
-// cost no waiting.
+// Any reply, even to the resume of a session, resets the backoff. A series of node crashes therefore causes no
+// waiting.
 func TestAnswerResetsBackoff(t *testing.T) {
 	for _, work := range []bool{true, false} {
 		r := newRig(t)
@@ -340,7 +342,7 @@ func TestAnswerResetsBackoff(t *testing.T) {
 				r.must(x.Err())
 			}
 			r.events = nil
-			r.refuse = 2 // of three addresses
+			r.refuse = 2 // two of the three addresses
 			r.cut()
 			r.run()
 			attempt := 0
@@ -358,7 +360,7 @@ func TestAnswerResetsBackoff(t *testing.T) {
 	}
 }
 
-// Nodes that resume the session and end it each time are not called at full speed.
+// The client backs off from nodes that resume its session and then end it.
 func TestEndedSessionsBackOff(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		r := newRig(t)
@@ -384,15 +386,16 @@ func TestEndedSessionsBackOff(t *testing.T) {
 	}
 }
 
-// A node that refuses a further session for a limit is left to the others: only that session fails, with the reason.
+// If a new session exceeds a limit, only that session fails. The connection and the other sessions continue.
 func TestSessionLimit(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
 	r.c.sessionLimit = true
 	other := r.client.OpenSession(false)
 	r.run()
-	var no *amqp.Error
-	if !errors.As(other.Opening.Err(), &no) || no.Condition != amqp.ErrCondResourceLimitExceeded || r.conns != 1 {
+	var refusal *amqp.Error
+	if !errors.As(other.Opening.Err(), &refusal) || refusal.Condition != amqp.ErrCondResourceLimitExceeded ||
+		r.conns != 1 {
 		t.Fatalf("%v %v, %d connections", other.Opening.Done(), other.Opening.Err(), r.conns)
 	}
 	x := r.sender(s, "q").Send(data("1"))
@@ -400,9 +403,9 @@ func TestSessionLimit(t *testing.T) {
 	r.must(x.Err())
 }
 
-// A process that stood still for longer than the silence rule finds its Tick before the node's bytes: they are read first. One look later silence is
-// silence.
-func TestNoTakeOverAfterOversleeping(t *testing.T) {
+// A process that was stalled for longer than the silence limit may call Tick before it reads the node's reply.
+// The client then gives the node a little more time, but only once.
+func TestNoFailoverAfterTheClientStalls(t *testing.T) {
 	for _, answered := range []bool{true, false} {
 		r := newRig(t)
 		s := r.session(false)
@@ -413,7 +416,7 @@ func TestNoTakeOverAfterOversleeping(t *testing.T) {
 		r.now = r.now.Add(10 * time.Second)
 		r.client.Tick(r.now)
 		if r.client.Addr() == "" {
-			t.Fatal("left although it was the client that slept")
+			t.Fatal("failed over although the client itself had stalled")
 		}
 		r.silent = !answered
 		r.now = r.now.Add(400 * time.Millisecond)
@@ -426,8 +429,8 @@ func TestNoTakeOverAfterOversleeping(t *testing.T) {
 	}
 }
 
-// While a Close waits for its answer the engine's next tick may pass: nobody serves it, so that Deadline must not name it, or the driver
-// goes round and round until the node is given up.
+// Tick ignores the engine's timers while the client is closing. Deadline must ignore them too, or the driver
+// would spin until the node is given up.
 func TestClosingNeedsNoEngineTick(t *testing.T) {
 	r := newRig(t)
 	r.session(false)
@@ -445,7 +448,7 @@ func TestClosingNeedsNoEngineTick(t *testing.T) {
 	}
 }
 
-// C4: a node that doesn't answer the first transaction's control link is silent as well: nothing else may be under way.
+// The client also fails over if the only missing reply is the Attach of the coordinator link (C4).
 func TestSilenceAtTheCoordinator(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
@@ -466,8 +469,9 @@ func TestSilenceAtTheCoordinator(t *testing.T) {
 	}
 }
 
-// The answer to Begin and a Close in one read: what was to be attached then is attached on the next connection, and nothing has failed.
-func TestReconnectClosedBehindBegin(t *testing.T) {
+// If the broker's Begin and a Close arrive in one read, the links are attached on the next connection, and none
+// of them fails.
+func TestCloseDirectlyAfterBeginFailsNoLink(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
 	snd, rcv := r.sender(s, "q"), r.receiver(s, "q")
@@ -475,10 +479,10 @@ func TestReconnectClosedBehindBegin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.c.closeBehind = true
+	r.c.closeAfterBegin = true
 	r.cut()
 	r.advance(time.Second)
-	if r.c.closeBehind || r.conns < 3 || snd.Err() != nil || rcv.Err() != nil || s.Err() != nil {
+	if r.c.closeAfterBegin || r.conns < 3 || snd.Err() != nil || rcv.Err() != nil || s.Err() != nil {
 		t.Fatalf("%d connections; sender %v, receiver %v, session %v", r.conns, snd.Err(), rcv.Err(), s.Err())
 	}
 	tx.Commit()
@@ -486,8 +490,8 @@ func TestReconnectClosedBehindBegin(t *testing.T) {
 	if o, err := tx.Result(); o != TxCommitted || err != nil {
 		t.Errorf("commit: %v, %v", o, err)
 	}
-	// The same with a session that is opened only then, whose links wait for it.
-	r.c.closeBehind = true
+	// The same holds for a new session whose links are waiting for it to open.
+	r.c.closeAfterBegin = true
 	other := r.client.OpenSession(false)
 	late := other.NewSender("q", "")
 	r.advance(time.Second)
@@ -496,13 +500,13 @@ func TestReconnectClosedBehindBegin(t *testing.T) {
 	}
 }
 
-// S6: a commit is unknown only where no node could be reached in time. So a client doesn't sleep through seconds in which the cluster is
-// back while its caller waits for one; it backs off as ever once that has given up.
+// An outcome may be unknown only if no node was reachable in time (S6). The client therefore keeps its backoff
+// short while a caller waits for a commit, and backs off as usual once the caller gives up.
 func TestCommitInDoubtKeepsDialling(t *testing.T) {
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	x.work()
 	x.tx.Commit()
-	x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now) // applied, never answered
+	x.conn.input(x.client.TakeOutput(x.serial, nil, x.now), x.now) // applied, but never answered
 	x.refuse = 1000
 	x.cut()
 	longest := func() (d time.Duration) {
@@ -520,6 +524,6 @@ func TestCommitInDoubtKeepsDialling(t *testing.T) {
 	}
 	x.tx.Abandon()
 	if d := longest(); d < 2500*time.Millisecond {
-		t.Errorf("with nobody waiting the client waits %v at most", d)
+		t.Errorf("with no caller waiting the client waits %v at most", d)
 	}
 }

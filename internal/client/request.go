@@ -11,48 +11,51 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// errReplyLost is why a request has no reply although its connection was lost and another is there: its temporary queue went with the former.
+// errReplyLost is why a stored request can get no reply: its temporary reply queue was deleted with the
+// connection.
 var errReplyLost = errors.New("oncemq: the connection was lost before the reply arrived")
 
-// Requester sends requests to one address and finds their replies, over a session and a temporary queue of its own.
+// Requester sends requests to one address and matches the replies to them. It has its own session, and a
+// temporary queue for the replies.
 //
-// Invariant: a request is stored at most once, under the reply-to of the connection that it was stored over. One that was not stored when its connection was lost is
-// sent over the next, with the reply-to of that.
+// A request is stored at most once. The reply queue changes with each connection. A request that was not stored
+// when its connection was lost is sent again, with the new queue as its reply-to.
 type Requester struct {
 	// Opening ends when requests can be sent.
 	Opening Op
 
-	client  *Core
-	session *Session
-	out     *Sender
-	replies *Receiver
-	name    string     // begins the ids of its messages
-	open    []*Request // without an answer, by rising number
-	made    uint64
-	life    uint64 // counts lost connections: a reply-to holds for one
-	err     error
+	client     *Core
+	session    *Session
+	out        *Sender
+	replies    *Receiver
+	idPrefix   string     // the prefix of its message IDs
+	pending    []*Request // unanswered requests, in ascending order of number
+	lastNumber uint64
+	epoch      uint64 // counts lost connections; each epoch has its own reply queue
+	err        error
 }
 
 // Request is one request of a Requester.
 type Request struct {
-	// Op ends with the reply, or an error: ErrUnknown where the request may have been answered, and nobody will say.
+	// Op ends when the reply arrives, or with an error. ErrUnknown means that the request may have been
+	// processed, but no reply will come.
 	Op
-	// Reply is the answer's sections; the application's for ever.
+	// Reply is the encoded reply. The caller owns it.
 	Reply []byte
 
-	of          *Requester
+	requester   *Requester
 	number      uint64
-	front, tail []byte // of the message, around its properties
+	front, tail []byte // the encoded sections before and after the properties
 	properties  message.Properties
 	send        *Send
-	life        uint64 // whose reply-to it was sent with
+	epoch       uint64 // the requester's epoch when the request was last sent
 }
 
-// NewRequester begins to make one that sends to address.
+// NewRequester creates a requester for address and starts to open it.
 func (c *Core) NewRequester(address string) *Requester {
 	q := &Requester{client: c}
 	s := c.OpenSession(false)
-	q.session, q.name = s, hex.EncodeToString(s.nonce[:])+"-"
+	q.session, q.idPrefix = s, hex.EncodeToString(s.nonce[:])+"-"
 	s.Opening.whenDone(func() {
 		if s.Opening.err != nil {
 			q.fail(s.Opening.err)
@@ -62,14 +65,14 @@ func (c *Core) NewRequester(address string) *Requester {
 		q.out = s.NewSender(address, "")
 		q.replies = s.Receive(Source{Temporary: true, Settled: true, Prefetch: maxHeld})
 		q.replies.requester = q
-		q.replies.Attaching.then, q.out.Attaching.then = q.attached, q.attached
-		q.attached()
+		q.replies.Attaching.then, q.out.Attaching.then = q.onLinkAttached, q.onLinkAttached
+		q.onLinkAttached()
 	})
 	return q
 }
 
-// attached: one of the links is there, or refused.
-func (q *Requester) attached() {
+// onLinkAttached is called when the attach of either link has succeeded or failed.
+func (q *Requester) onLinkAttached() {
 	if q.out == nil {
 		return
 	}
@@ -84,30 +87,31 @@ func (q *Requester) attached() {
 	}
 }
 
-// fail ends the requester, and all that waits for a reply.
+// fail ends the requester and all pending requests.
 func (q *Requester) fail(err error) {
 	if q.err != nil {
 		return
 	}
 	q.err = err
 	q.client.finish(&q.Opening, err)
-	open := q.open
-	q.open = nil
-	for _, x := range open {
-		x.end(x.doubt(err))
+	pending := q.pending
+	q.pending = nil
+	for _, x := range pending {
+		x.finish(x.unknownIfSent(err))
 	}
 	q.session.Close()
 }
 
-// Close ends the requester. Closing of its session tells when that is done.
+// Close closes the requester. The returned Op ends when its session is closed.
 func (q *Requester) Close() *Op {
 	q.fail(ErrClosed)
 	return &q.session.Closing
 }
 
-// Request sends a message, whose message-id, correlation-id and reply-to are made here. It keeps payload.
+// Request sends the encoded message payload, and keeps the slice. It replaces the message's message-id,
+// correlation-id and reply-to.
 func (q *Requester) Request(payload []byte) *Request {
-	x := &Request{of: q}
+	x := &Request{requester: q}
 	s, err := message.ParseSections(payload, message.Limits{})
 	if err == nil {
 		x.properties, err = message.DecodeProperties(s.Properties, message.Limits{})
@@ -121,56 +125,57 @@ func (q *Requester) Request(payload []byte) *Request {
 	}
 	x.tail = s.Rest[len(s.MessageAnnotations)+len(s.Properties):]
 	x.front = payload[:len(payload)-len(x.tail)-len(s.Properties)]
-	q.made++
-	x.number = q.made
-	q.open = append(q.open, x)
+	q.lastNumber++
+	x.number = q.lastNumber
+	q.pending = append(q.pending, x)
 	x.send = &Send{sender: q.out, request: x}
-	x.send.then = x.sent
-	q.out.put(x.send)
+	x.send.then = x.onSent
+	q.out.enqueue(x.send)
 	return x
 }
 
-// ready says that a reply would find its way.
+// ready reports whether the reply queue exists on the current connection.
 func (q *Requester) ready() bool { return q.replies.link != nil && q.replies.link.Attached() }
 
-// message is the request as it is sent now.
-func (x *Request) message() []byte {
-	q := x.of
-	x.life = q.life
-	id := q.name + strconv.FormatUint(x.number, 10)
+// encode returns the request's message, with the current reply queue as its reply-to.
+func (x *Request) encode() []byte {
+	q := x.requester
+	x.epoch = q.epoch
+	id := q.idPrefix + strconv.FormatUint(x.number, 10)
 	x.properties.MessageID, x.properties.CorrelationID, x.properties.ReplyTo = id, id, q.replies.address
 	b := make([]byte, 0, len(x.front)+len(x.tail)+256)
 	return append(message.AppendProperties(append(b, x.front...), &x.properties), x.tail...)
 }
 
-// sent: the request is stored, or never will be.
-func (x *Request) sent() {
+// onSent handles the result of sending the request: either the broker has stored it, or the send has failed.
+func (x *Request) onSent() {
 	x.front, x.tail = nil, nil
 	switch {
 	case x.done:
 	case x.send.err != nil:
-		x.end(x.send.err)
-	case x.life != x.of.life:
-		x.end(fmt.Errorf("%w: %w", ErrUnknown, errReplyLost))
+		x.finish(x.send.err)
+	case x.epoch != x.requester.epoch:
+		x.finish(fmt.Errorf("%w: %w", ErrUnknown, errReplyLost))
 	}
 }
 
-// lost: the connection is gone, and the temporary queue. What is stored gets no reply any more; of what was not answered the next connection tells.
+// onDisconnect handles the loss of the connection, and with it the reply queue. A request that was stored can
+// no longer get its reply. For the others, the next connection shows whether they were stored.
 func (q *Requester) onDisconnect() {
-	q.life++
-	for _, x := range slices.Clone(q.open) {
+	q.epoch++
+	for _, x := range slices.Clone(q.pending) {
 		if x.send.done {
-			x.end(fmt.Errorf("%w: %w", ErrUnknown, errReplyLost))
+			x.finish(fmt.Errorf("%w: %w", ErrUnknown, errReplyLost))
 		}
 	}
 }
 
-// take reads the replies that have come. The core calls it for the requester's receiver instead of telling the driver.
-func (q *Requester) take() {
+// takeReplies matches the buffered replies to their requests. It is called instead of emitting Available.
+func (q *Requester) takeReplies() {
 	for d := q.replies.Take(); d != nil; d = q.replies.Take() {
-		if x := q.asked(d.Payload); x != nil {
+		if x := q.match(d.Payload); x != nil {
 			x.Reply = d.Payload
-			x.end(nil)
+			x.finish(nil)
 		}
 	}
 	if q.replies.err != nil {
@@ -178,8 +183,8 @@ func (q *Requester) take() {
 	}
 }
 
-// asked is the request that a message answers, nil where nobody waits for it any more.
-func (q *Requester) asked(reply []byte) *Request {
+// match returns the pending request that reply answers, or nil.
+func (q *Requester) match(reply []byte) *Request {
 	s, err := message.ParseSections(reply, message.Limits{})
 	if err != nil {
 		return nil
@@ -189,19 +194,19 @@ func (q *Requester) asked(reply []byte) *Request {
 		return nil
 	}
 	id, _ := p.CorrelationID.(string)
-	text, ours := strings.CutPrefix(id, q.name)
+	text, ours := strings.CutPrefix(id, q.idPrefix)
 	number, err := strconv.ParseUint(text, 10, 64)
 	if !ours || err != nil {
 		return nil
 	}
 	if at, found := q.find(number); found {
-		return q.open[at]
+		return q.pending[at]
 	}
 	return nil
 }
 
 func (q *Requester) find(number uint64) (int, bool) {
-	return slices.BinarySearchFunc(q.open, number, func(x *Request, n uint64) int {
+	return slices.BinarySearchFunc(q.pending, number, func(x *Request, n uint64) int {
 		switch {
 		case x.number < n:
 			return -1
@@ -212,30 +217,32 @@ func (q *Requester) find(number uint64) (int, bool) {
 	})
 }
 
-// end finishes a request.
-func (x *Request) end(err error) {
+// finish ends the request with err.
+func (x *Request) finish(err error) {
 	if x.done {
 		return
 	}
-	if at, found := x.of.find(x.number); found {
-		x.of.open = slices.Delete(x.of.open, at, at+1)
+	if at, found := x.requester.find(x.number); found {
+		x.requester.pending = slices.Delete(x.requester.pending, at, at+1)
 	}
-	x.of.client.finish(&x.Op, err)
+	x.requester.client.finish(&x.Op, err)
 }
 
-// doubt is an error for a request without a reply: unknown, unless it was never sent.
-func (x *Request) doubt(err error) error {
+// unknownIfSent returns the error for a request that is given up without a reply. It withdraws the request if
+// it can, and wraps err in ErrUnknown if the request may have been stored.
+func (x *Request) unknownIfSent(err error) error {
 	if errors.Is(err, ErrUnknown) || x.send.Withdraw(err) || x.send.done && x.send.err != nil {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }
 
-// Abandon is called when the caller no longer waits, for cause. It gives what the request ended with: cause alone says that it was never sent.
+// Abandon is called when the caller stops waiting because of cause. It returns the request's final error. If
+// that is cause itself, the request was never stored.
 func (x *Request) Abandon(cause error) error {
 	if !x.done {
-		x.then = func() {} // nobody is to be told
-		x.end(x.doubt(cause))
+		x.then = func() {} // suppress the event Finished
+		x.finish(x.unknownIfSent(cause))
 	}
 	return x.err
 }

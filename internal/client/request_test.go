@@ -10,9 +10,10 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// service answers each request that is stored, by its reply-to, with its body; it says how often that was no queue any more.
-func (r *rig) service() (answered, inVain *int) {
-	answered, inVain = new(int), new(int)
+// service makes the broker answer each stored request with its body. It counts the replies, and the requests
+// whose reply queue no longer existed.
+func (r *rig) service() (answered, undeliverable *int) {
+	answered, undeliverable = new(int), new(int)
 	r.c.onStored = func(payload []byte) {
 		s, err := message.ParseSections(payload, message.Limits{})
 		r.must(err)
@@ -20,7 +21,7 @@ func (r *rig) service() (answered, inVain *int) {
 		r.must(err)
 		q := r.c.queues[p.ReplyTo]
 		if q == nil {
-			*inVain++
+			*undeliverable++
 			return
 		}
 		*answered++
@@ -31,7 +32,7 @@ func (r *rig) service() (answered, inVain *int) {
 			id: r.c.ids, queue: q, payload: message.AppendData(reply, []byte("re: "+bodyOf(r.t, payload))),
 		})
 	}
-	return answered, inVain
+	return answered, undeliverable
 }
 
 func (r *rig) requester() *Requester {
@@ -61,8 +62,8 @@ func TestRequest(t *testing.T) {
 			t.Fatalf("%d: %v %v", i, x.Done(), x.Err())
 		}
 	}
-	if *answered != 5 || len(q.open) != 0 {
-		t.Errorf("%d answered, %d open", *answered, len(q.open))
+	if *answered != 5 || len(q.pending) != 0 {
+		t.Errorf("%d answered, %d open", *answered, len(q.pending))
 	}
 	r.c.onStored = nil
 	late := q.Request(data("nobody answers"))
@@ -72,7 +73,7 @@ func TestRequest(t *testing.T) {
 	}
 	r.c.credit = 0
 	if x := q.Request([]byte{1, 2}); x.Err() == nil {
-		t.Error("no message")
+		t.Error("a malformed request was accepted")
 	}
 	left := q.Request(data("6"))
 	closing := q.Close()
@@ -82,13 +83,13 @@ func TestRequest(t *testing.T) {
 	}
 }
 
-// Wherever the connection breaks, a request is stored at most once and ends: with its reply, or unknown. One that was not stored yet has its reply all the same, over the
-// next connection.
+// Wherever the connection breaks, a request is stored at most once, and ends with its reply or as unknown. A
+// request that was not yet stored gets its reply over the next connection.
 func TestRequestCutAtEveryByte(t *testing.T) {
 	replies, unknown := 0, 0
-	story := func(cutSent, cutGot int) (sent, got int) {
+	scenario := func(cutSent, cutGot int) (sent, got int) {
 		r := newRig(t)
-		answered, inVain := r.service()
+		answered, undeliverable := r.service()
 		q := r.requester()
 		sent, got = r.sent, r.got
 		if cutSent >= 0 {
@@ -110,8 +111,8 @@ func TestRequestCutAtEveryByte(t *testing.T) {
 		default:
 			t.Fatalf("%s: %v", where, x.Err())
 		}
-		if *answered != 1 || *inVain != 0 {
-			t.Fatalf("%s: stored %d times, %d of them with a reply-to that is gone", where, *answered, *inVain)
+		if *answered != 1 || *undeliverable != 0 {
+			t.Fatalf("%s: stored %d times, %d of them with a reply-to that is gone", where, *answered, *undeliverable)
 		}
 		sent, got = r.sent-sent, r.got-got
 		r.cutSent, r.cutGot = -1, -1
@@ -122,29 +123,29 @@ func TestRequestCutAtEveryByte(t *testing.T) {
 		}
 		return sent, got
 	}
-	sent, got := story(-1, -1)
+	sent, got := scenario(-1, -1)
 	for n := 0; n <= sent; n++ {
-		story(n, -1)
+		scenario(n, -1)
 	}
 	for n := 0; n <= got; n++ {
-		story(-1, n)
+		scenario(-1, n)
 	}
 	if unknown == 0 || replies < sent {
 		t.Errorf("%d replies, %d unknown", replies, unknown)
 	}
 }
 
-// The reply queue of a new connection comes later than the credit for requests: they wait for its name.
+// After a failover, a request waits for the name of the new reply queue even if its sender already has credit.
 func TestRequestWaitsForItsReplyTo(t *testing.T) {
 	r := newRig(t)
-	_, inVain := r.service()
+	_, undeliverable := r.service()
 	q := r.requester()
 	r.c.receiversLate = true
 	r.cut()
 	x := q.Request(data("1"))
 	r.run()
 	if len(r.c.queue("service").all) != 0 || x.Done() {
-		t.Fatalf("sent without a reply-to: %d, %v", *inVain, x.Err())
+		t.Fatalf("sent without a reply-to: %d, %v", *undeliverable, x.Err())
 	}
 	r.c.receiversLate = false
 	for _, attach := range r.conn.late {
@@ -156,13 +157,13 @@ func TestRequestWaitsForItsReplyTo(t *testing.T) {
 	}
 }
 
-// A request that its broker refuses, or whose address it does.
+// The broker may refuse a requester's address, or a single request.
 func TestRequestRefused(t *testing.T) {
 	r := newRig(t)
-	var no *amqp.Error
+	var refusal *amqp.Error
 	if q := r.client.NewRequester("forbidden"); true {
 		r.run()
-		if !errors.As(q.Opening.Err(), &no) || no.Condition != amqp.ErrCondUnauthorizedAccess {
+		if !errors.As(q.Opening.Err(), &refusal) || refusal.Condition != amqp.ErrCondUnauthorizedAccess {
 			t.Errorf("%v", q.Opening.Err())
 		}
 	}
@@ -170,7 +171,7 @@ func TestRequestRefused(t *testing.T) {
 	r.c.sendRefusal = func(string) *amqp.Error { return &amqp.Error{Condition: amqp.ErrCondResourceLimitExceeded} }
 	x := q.Request(data("1"))
 	r.run()
-	if !errors.As(x.Err(), &no) || errors.Is(x.Err(), ErrUnknown) {
+	if !errors.As(x.Err(), &refusal) || errors.Is(x.Err(), ErrUnknown) {
 		t.Errorf("%v", x.Err())
 	}
 }

@@ -53,7 +53,7 @@ func (tx *Tx) resolve() {
 	tx.discharge, tx.declare = nil, nil
 	tx.dropSends()
 	for _, d := range tx.enlisted {
-		d.drop()
+		d.markDone()
 	}
 	tx.enlisted, tx.settlesSent = nil, 0
 	tx.queryOutcome()

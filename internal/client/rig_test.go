@@ -9,7 +9,8 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// rig runs a Core against a cluster in one goroutine, with a socket that can be cut after any byte, or fall silent.
+// rig runs a Client against a fake cluster in one goroutine. Its socket can be cut after any byte, or fall
+// silent.
 type rig struct {
 	t      testing.TB
 	client *Core
@@ -18,14 +19,14 @@ type rig struct {
 
 	serial uint32
 	conn   *brokerConn
-	toB    []byte // on the wire to the broker
-	toC    []byte // to the client, not consumed
-	refuse int    // how many dials are refused
+	toB    []byte // bytes in flight to the broker
+	toC    []byte // bytes that the client has not consumed yet
+	refuse int    // how many more dials to refuse
 
-	sent, got int // bytes carried over all connections, to the broker and to the client
-	// cutSent, cutGot: the socket breaks when so many bytes were carried; -1: never.
+	sent, got int // the bytes that the client has sent and received, over all connections
+	// The socket breaks when sent reaches cutSent, or got reaches cutGot. -1 disables the cut.
 	cutSent, cutGot int
-	silent          bool // nothing comes back
+	silent          bool // deliver nothing to the client
 	events          []Event
 	conns           int
 }
@@ -37,7 +38,7 @@ func newRig(t testing.TB) *rig {
 	return r
 }
 
-// run goes on until nothing moves and no timer is due within the next 100 ms.
+// run runs the client and the broker until both are idle and no timer is due within 100 ms.
 func (r *rig) run() {
 	r.t.Helper()
 	for turns := 0; ; turns++ {
@@ -56,7 +57,7 @@ func (r *rig) run() {
 	}
 }
 
-// advance lets time pass.
+// advance runs the client and the broker while d passes.
 func (r *rig) advance(d time.Duration) {
 	r.t.Helper()
 	end := r.now.Add(d)
@@ -75,7 +76,7 @@ func (r *rig) advance(d time.Duration) {
 	r.run()
 }
 
-// move carries one piece; false: nothing to do.
+// move makes one step: a dial, or one exchange of bytes. It returns false if there was nothing to do.
 func (r *rig) move() bool {
 	moved := false
 	for ev, ok := r.client.Next(); ok; ev, ok = r.client.Next() {
@@ -160,7 +161,7 @@ func (r *rig) drop() {
 	r.conn, r.toB, r.toC = nil, nil, nil
 }
 
-// session, sender, receiver open what a test needs.
+// session opens a session and waits until it is open. sender and receiver do the same for links.
 func (r *rig) session(rollback bool) *Session {
 	r.t.Helper()
 	s := r.client.OpenSession(rollback)
@@ -234,7 +235,7 @@ func (r *rig) stored(queue string, want ...string) {
 	}
 }
 
-// waiting is what stands ready in a queue.
+// waiting checks the bodies of the messages that are ready in a queue.
 func (r *rig) waiting(queue string, want ...string) {
 	r.t.Helper()
 	var got []string

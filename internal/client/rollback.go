@@ -51,15 +51,15 @@ func (tx *Tx) dropSends() {
 	}
 	for _, snd := range tx.session.senders {
 		for x := snd.first; x != nil; {
-			succ := x.succ
+			next := x.next
 			if x.tx == tx {
 				x.Op.done, x.Op.err = true, ErrTxDone
-				if !x.queued {
-					tx.session.client.queued(x)
+				if !x.transmitted {
+					tx.session.client.notifyQueued(x)
 				}
-				snd.unlist(x)
+				snd.unlink(x)
 			}
-			x = succ
+			x = next
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A selector is in the source, and a broker that doesn't take it is not taken for one that does.
+// The selector is sent with every attach. The receiver fails if the broker ignores it.
 func TestSelector(t *testing.T) {
 	for _, honoured := range []bool{true, false} {
 		r := newRig(t)
@@ -23,7 +23,7 @@ func TestSelector(t *testing.T) {
 		if !honoured {
 			r.advance(0)
 			if d := x.Take(); d != nil {
-				t.Errorf("%v was handed out", d)
+				t.Errorf("%v was delivered", d)
 			}
 			continue
 		}

@@ -9,63 +9,64 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// errReleased is the outcome of a plain send that the broker gave back: it is not stored.
+// errReleased is the result of a plain send that the broker returned without storing it.
 var errReleased = errors.New("oncemq: the broker released the message without storing it: send it again")
 
 // Send is one message of a Sender.
 type Send struct {
-	// Op ends with the outcome of a plain send; a transacted one ends with its transaction, without an event.
+	// Op ends with the outcome of a plain send. A transacted send normally ends with its transaction, without
+	// the event Finished.
 	Op
 
-	sender     *Sender
-	tx         *Tx
-	request    *Request // makes the payload each time that it is handed over; nil: it stands
-	payload    [1][]byte
-	number     uint64 // 0 until taken
-	on         *engine.Delivery
-	written    bool // may have been on a wire
-	queued     bool // was handed over once
-	listed     bool
-	prev, succ *Send
+	sender      *Sender
+	tx          *Tx
+	request     *Request // if set, it encodes the payload again for each transmission
+	payload     [1][]byte
+	number      uint64 // the delivery-tag, by which the broker recognises a resend; 0 until assigned
+	transfer    *engine.Delivery
+	written     bool // it was written on an earlier link, so the broker may have stored it
+	transmitted bool // it has been passed to the engine at least once
+	listed      bool
+	prev, next  *Send
 }
 
 func numberTag(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
-// outcome finishes a plain send, if state is an outcome.
-func (snd *Sender) outcome(x *Send, state amqp.DeliveryState) {
+// onOutcome finishes a plain send if state is an outcome, and otherwise does nothing.
+func (snd *Sender) onOutcome(x *Send, state amqp.DeliveryState) {
 	var err error
 	switch st := state.(type) {
 	case *amqp.Accepted:
 	case *amqp.Rejected:
-		err = refusal(st.Error)
+		err = refusalError(st.Error)
 	case *amqp.Released, *amqp.Modified:
 		err = errReleased
 	default:
 		return
 	}
-	snd.session.client.progress = true
-	snd.end(x, err)
+	snd.session.client.gotReply = true
+	snd.finish(x, err)
 }
 
-// refusal is a broker's reason as an error that shares nothing with its frame.
-func refusal(e *amqp.Error) error {
+// refusalError copies the broker's error, so that the result does not keep the frame's memory. e may be nil.
+func refusalError(e *amqp.Error) error {
 	if e == nil {
 		return &amqp.Error{Condition: amqp.ErrCondInternalError, Description: "rejected without a reason"}
 	}
 	return &amqp.Error{Condition: e.Condition, Description: e.Description}
 }
 
-// Send queues a plain message. It is the core's until it is finished or withdrawn.
+// Send queues a plain send. The client keeps payload until the send ends or is withdrawn.
 func (snd *Sender) Send(payload []byte) *Send {
 	x := &Send{sender: snd}
 	x.payload[0] = payload
-	snd.put(x)
+	snd.enqueue(x)
 	return x
 }
 
-// put appends x and hands it over if that is possible now.
-func (snd *Sender) put(x *Send) {
-	if err := snd.refusing(); err != nil {
+// enqueue appends x to the sender's list, and transmits it at once if it can.
+func (snd *Sender) enqueue(x *Send) {
+	if err := snd.checkUsable(); err != nil {
 		x.sender = snd
 		snd.session.client.finish(&x.Op, err)
 		return
@@ -74,25 +75,26 @@ func (snd *Sender) put(x *Send) {
 	if snd.last == nil {
 		snd.first = x
 	} else {
-		snd.last.succ = x
+		snd.last.next = x
 	}
 	snd.last = x
-	if snd.next == nil {
-		snd.next = x
+	if snd.nextToSend == nil {
+		snd.nextToSend = x
 	}
-	if snd.next == x {
+	if snd.nextToSend == x {
 		snd.session.pump()
 	}
 }
 
-// hand gives x to the engine; false: not now.
-func (snd *Sender) hand(x *Send) bool {
+// transmit passes x to the engine, and assigns its number if it has none. It returns false if the engine cannot
+// take x now.
+func (snd *Sender) transmit(x *Send) bool {
 	if x.request != nil {
-		x.payload[0] = x.request.message()
+		x.payload[0] = x.request.encode()
 	}
 	fresh := x.number == 0
 	if fresh {
-		x.number = snd.number + 1
+		x.number = snd.lastNumber + 1
 	}
 	var tag [8]byte
 	binary.BigEndian.PutUint64(tag[:], x.number)
@@ -107,7 +109,7 @@ func (snd *Sender) hand(x *Send) bool {
 		if fresh {
 			x.number = 0
 		}
-		snd.tooLarge(x)
+		snd.failTooLarge(x)
 		return true
 	default:
 		if fresh {
@@ -115,25 +117,26 @@ func (snd *Sender) hand(x *Send) bool {
 		}
 		return false
 	}
-	snd.number = max(snd.number, x.number)
+	snd.lastNumber = max(snd.lastNumber, x.number)
 	d.Data = x
-	x.on = d
-	snd.next = x.succ
+	x.transfer = d
+	snd.nextToSend = x.next
 	if x.tx == nil {
-		snd.handed++
+		snd.inFlight++
 	} else {
 		x.tx.unsent--
 	}
-	if !x.queued {
-		x.queued = true
-		snd.session.client.queued(x)
+	if !x.transmitted {
+		x.transmitted = true
+		snd.session.client.notifyQueued(x)
 	}
 	return true
 }
 
-// tooLarge ends a send that exceeds the link's max-message-size. In a transaction it is no part of it, unless the caller was told that it is,
-// which takes a node with a lower limit than the last one's.
-func (snd *Sender) tooLarge(x *Send) {
+// failTooLarge ends a send that exceeds the link's max-message-size. A transaction normally goes on without the
+// send. It is rolled back if the caller already believes that the send is part of it, which happens when it is
+// replayed to a node with a lower limit.
+func (snd *Sender) failTooLarge(x *Send) {
 	var err error = &amqp.Error{
 		Condition:   amqp.ErrCondMessageSizeExceeded,
 		Description: fmt.Sprintf("a message of %d bytes to %s: the node takes at most %d", len(x.payload[0]), snd.address, snd.link.Remote().MaxMessageSize),
@@ -142,84 +145,85 @@ func (snd *Sender) tooLarge(x *Send) {
 	switch {
 	case tx == nil && x.written:
 		err = fmt.Errorf("%w: %w", ErrUnknown, err)
-	case tx != nil && x.queued:
-		snd.end(x, err)
+	case tx != nil && x.transmitted:
+		snd.finish(x, err)
 		tx.abort(err)
 		return
 	case tx != nil:
 		tx.operations--
 	}
-	snd.end(x, err)
+	snd.finish(x, err)
 }
 
-// end finishes a send and takes it off the list.
-func (snd *Sender) end(x *Send, err error) {
-	snd.unlist(x)
+// finish removes x from the sender's list and ends it with err.
+func (snd *Sender) finish(x *Send, err error) {
+	snd.unlink(x)
 	snd.session.client.finish(&x.Op, err)
 }
 
-func (snd *Sender) unlist(x *Send) {
+func (snd *Sender) unlink(x *Send) {
 	if !x.listed {
 		return
 	}
 	x.listed = false
-	if x.on != nil && x.tx == nil {
-		snd.handed--
+	if x.transfer != nil && x.tx == nil {
+		snd.inFlight--
 	}
-	if x.on == nil && x.tx != nil {
+	if x.transfer == nil && x.tx != nil {
 		x.tx.unsent--
 	}
-	if snd.next == x {
-		snd.next = x.succ
+	if snd.nextToSend == x {
+		snd.nextToSend = x.next
 	}
 	if x.prev == nil {
-		snd.first = x.succ
+		snd.first = x.next
 	} else {
-		x.prev.succ = x.succ
+		x.prev.next = x.next
 	}
-	if x.succ == nil {
+	if x.next == nil {
 		snd.last = x.prev
 	} else {
-		x.succ.prev = x.prev
+		x.next.prev = x.prev
 	}
-	x.prev, x.succ, x.payload[0] = nil, nil, nil
+	x.prev, x.next, x.payload[0] = nil, nil, nil
 }
 
-// dropWaiting ends what was never handed over: known not to be sent.
-func (snd *Sender) dropWaiting(err error) {
+// failUnsent ends the sends that the broker cannot have received.
+func (snd *Sender) failUnsent(err error) {
 	for x := snd.first; x != nil; {
-		succ := x.succ
-		if x.on == nil && !x.written {
-			snd.end(x, err)
+		next := x.next
+		if x.transfer == nil && !x.written {
+			snd.finish(x, err)
 		}
-		x = succ
+		x = next
 	}
 }
 
-// Withdraw takes back a send whose caller no longer waits, if nothing of it can have been stored: true. Then it has ended with cause. False: its
-// outcome is open, or already there; the core goes on.
+// Withdraw cancels a send whose caller has stopped waiting, and ends it with cause. It returns false, and does
+// nothing, if the send has already ended or the broker may store it.
 func (x *Send) Withdraw(cause error) bool {
 	if x.done || x.written || !x.listed {
 		return false
 	}
-	if x.on != nil {
-		if x.on.Sent() {
+	if x.transfer != nil {
+		if x.transfer.Sent() {
 			return false
 		}
-		x.on.Abort() // before its last frame is made it can't be stored
+		x.transfer.Abort() // the broker discards a transfer without its last frame
 	}
-	x.sender.end(x, cause)
+	x.sender.finish(x, cause)
 	return true
 }
 
-// Unstored says that an ended plain send is known not to be stored and was never refused: Resend sends it anew.
+// CanResend reports whether a plain send has failed in a way that makes it safe and useful to send it again: it
+// is certainly not stored, and the broker has not refused it.
 func (x *Send) Unstored() bool {
-	var no *amqp.Error
-	return x.done && x.err != nil && !errors.Is(x.err, ErrUnknown) && !errors.As(x.err, &no)
+	var refusal *amqp.Error
+	return x.done && x.err != nil && !errors.Is(x.err, ErrUnknown) && !errors.As(x.err, &refusal)
 }
 
-// Queued says that it was handed over once, or has ended.
-func (x *Send) Queued() bool { return x.queued || x.done }
+// Queued reports whether the send has ever been passed to the engine, or has ended.
+func (x *Send) Queued() bool { return x.transmitted || x.done }
 
-// HandedOver says that it was handed to a connection once.
-func (x *Send) HandedOver() bool { return x.queued }
+// Transmitted reports whether the send has ever been passed to the engine.
+func (x *Send) HandedOver() bool { return x.transmitted }

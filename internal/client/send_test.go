@@ -27,15 +27,15 @@ func TestSend(t *testing.T) {
 		}
 	}
 	r.stored("q", "0", "1", "2", "3", "4")
-	if out.first != nil || out.handed > 0 || r.client.answerDue() {
-		t.Error("something is left")
+	if out.first != nil || out.inFlight > 0 || r.client.awaitsReply() {
+		t.Error("the sender still has unfinished sends")
 	}
 }
 
-// Sends 1–5 are pipelined, 3 is refused, and the connection is cut after every byte in either direction: each is stored once, in order,
-// and 3 keeps its refusal ([1.6], C9, C11).
+// Five sends are pipelined, the third is refused, and the connection is cut after each byte in either
+// direction. The others are stored once and in order, and the third stays refused ([1.6], C9, C11).
 func TestC9SendsCutAtEveryByte(t *testing.T) {
-	story := func(t *testing.T, cutSent, cutGot int) *rig {
+	scenario := func(t *testing.T, cutSent, cutGot int) *rig {
 		r := newRig(t)
 		r.c.sendRefusal = func(body string) *amqp.Error {
 			if body == "3" {
@@ -59,24 +59,24 @@ func TestC9SendsCutAtEveryByte(t *testing.T) {
 		r.advance(3 * time.Second)
 		r.sent, r.got = r.sent-sent, r.got-got
 		for i, x := range sends {
-			var no *amqp.Error
-			if refused := errors.As(x.Err(), &no); !x.Done() || refused != (i == 2) || !refused && x.Err() != nil {
+			var refusal *amqp.Error
+			if refused := errors.As(x.Err(), &refusal); !x.Done() || refused != (i == 2) || !refused && x.Err() != nil {
 				t.Fatalf("cut after %d, %d: send %d: done %v, %v", cutSent, cutGot, i+1, x.Done(), x.Err())
 			}
 		}
 		r.stored("q", "1", "2", "4", "5")
 		return r
 	}
-	probe := story(t, -1, -1)
+	probe := scenario(t, -1, -1)
 	for n := 0; n <= probe.sent; n++ {
-		story(t, n, -1)
+		scenario(t, n, -1)
 	}
 	for n := 0; n <= probe.got; n++ {
-		story(t, -1, n)
+		scenario(t, -1, n)
 	}
 }
 
-// A send taken back before its first byte was handed over is not stored; afterwards it can't be taken back, and goes on.
+// A send can be withdrawn until it is written, and is then not stored. After that it continues.
 func TestSendWithdrawn(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
@@ -84,12 +84,12 @@ func TestSendWithdrawn(t *testing.T) {
 	cause := errors.New("given up")
 	x := out.Send(data("1"))
 	if !x.Withdraw(cause) || !errors.Is(x.Err(), cause) || !x.Unstored() {
-		t.Fatal("an unwritten send can be taken back")
+		t.Fatal("could not withdraw an unwritten send")
 	}
 	x = out.Send(data("2"))
-	r.client.TakeOutput(r.serial, nil, r.now) // into the void
+	r.client.TakeOutput(r.serial, nil, r.now) // written, but never arrives
 	if x.Withdraw(cause) {
-		t.Fatal("a written send can't be taken back")
+		t.Fatal("withdrew a written send")
 	}
 	r.cut()
 	r.run()
@@ -102,30 +102,30 @@ func TestSendWithdrawn(t *testing.T) {
 	x = out.Send(data("3"))
 	r.run()
 	if !x.Withdraw(cause) || !x.Unstored() {
-		t.Fatal("without a connection nothing is written")
+		t.Fatal("could not withdraw a send without a connection")
 	}
 	r.refuse = 0
 	r.advance(10 * time.Second)
 	r.stored("q", "2")
 }
 
-// Without credit sends wait, and those of a transaction behind them too; order holds over both (C11).
+// Sends wait for credit, keep their order, and can be withdrawn while they wait (C11).
 func TestSendWaitsForCredit(t *testing.T) {
 	r := newRig(t)
 	r.c.credit = 2
 	s := r.session(false)
 	out := r.sender(s, "q")
-	r.c.credit = 0 // no further credit
+	r.c.credit = 0 // grant no more credit
 	var sends []*Send
 	for i := range 4 {
 		sends = append(sends, out.Send(data(strconv.Itoa(i))))
 	}
 	r.run()
 	if !sends[1].Done() || sends[2].Done() || sends[2].Queued() {
-		t.Fatal("two have credit")
+		t.Fatal("want exactly two sends to have credit")
 	}
 	if !sends[2].Withdraw(errCut) {
-		t.Fatal("it was never handed over")
+		t.Fatal("could not withdraw a send that was never transmitted")
 	}
 	r.c.credit = 100
 	r.conn.e.Sessions(func(es *engine.Session) {
@@ -133,13 +133,13 @@ func TestSendWaitsForCredit(t *testing.T) {
 	})
 	r.run()
 	if !sends[3].Done() {
-		t.Fatal("credit came")
+		t.Fatal("the send did not finish after credit arrived")
 	}
 	r.stored("q", "0", "1", "3")
 }
 
-// Plain sends during an open transaction of one session, on the same link and on another, go their own way: stored at once, whatever becomes of the
-// transaction (issue: tests before code).
+// A plain send is stored at once, even if its link also has sends in an open transaction, and whatever becomes
+// of that transaction.
 func TestPlainSendInOpenTransaction(t *testing.T) {
 	for _, commit := range []bool{true, false} {
 		r := newRig(t)
@@ -155,7 +155,7 @@ func TestPlainSendInOpenTransaction(t *testing.T) {
 			r.must(err)
 			if i == 1 {
 				r.run()
-				r.cut() // replay must not double the plain ones
+				r.cut() // the replay must not duplicate the plain sends
 			}
 		}
 		r.run()
@@ -181,7 +181,7 @@ func TestPlainSendInOpenTransaction(t *testing.T) {
 	}
 }
 
-// A replay keeps the order of each link, also when credit is scarce (C6, C11).
+// A replay keeps the order of each link, even when credit is scarce (C6, C11).
 func TestReplayOrder(t *testing.T) {
 	r := newRig(t)
 	r.c.put("in", "m0", "m1", "m2")
@@ -216,7 +216,8 @@ func TestReplayOrder(t *testing.T) {
 	}
 }
 
-// A transacted send taken back for want of credit is no part of the transaction: its count holds.
+// A transacted send that is withdrawn while it waits for credit does not count as an operation, so the commit
+// succeeds.
 func TestTxSendWithdrawn(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
@@ -231,10 +232,10 @@ func TestTxSendWithdrawn(t *testing.T) {
 	x, err := tx.Send(a, data("2"))
 	r.must(err)
 	if x.Queued() {
-		t.Fatal("there was credit for one")
+		t.Fatal("two sends were transmitted with credit for one")
 	}
 	if !tx.WithdrawSend(x, errCut) {
-		t.Fatal("it was never handed over")
+		t.Fatal("could not withdraw a send that was never transmitted")
 	}
 	tx.Commit()
 	r.run()
@@ -244,14 +245,15 @@ func TestTxSendWithdrawn(t *testing.T) {
 	r.stored("a", "1")
 }
 
-// A session that is gone leaves plain sends on the wire unknown, and sends the others in the new one (C9).
+// When a session expires, a plain send that was written ends as unknown. The others are sent in the new session
+// (C9).
 func TestSendsOfExpiredSession(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
 	out := r.sender(s, "q")
 	x := out.Send(data("1"))
 	r.client.TakeOutput(r.serial, nil, r.now)
-	y := out.Send(data("2")) // never taken
+	y := out.Send(data("2")) // never written
 	r.c.refuseResume = true
 	r.cut()
 	r.run()
@@ -264,15 +266,16 @@ func TestSendsOfExpiredSession(t *testing.T) {
 	r.stored("q", "2")
 }
 
-// An attach that the broker refuses ends its sender alone, with the condition.
+// A refused attach fails only that sender, with the broker's condition.
 func TestSenderRefused(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
 	x := s.NewSender("forbidden", "")
 	good := s.NewSender("q", "")
 	r.run()
-	var no *amqp.Error
-	if !x.Attaching.Done() || !errors.As(x.Attaching.Err(), &no) || no.Condition != amqp.ErrCondUnauthorizedAccess {
+	var refusal *amqp.Error
+	if !x.Attaching.Done() || !errors.As(x.Attaching.Err(), &refusal) ||
+		refusal.Condition != amqp.ErrCondUnauthorizedAccess {
 		t.Fatalf("%v", x.Attaching.Err())
 	}
 	if good.Attaching.Err() != nil || !good.Attaching.Done() {
@@ -282,11 +285,11 @@ func TestSenderRefused(t *testing.T) {
 		t.Fatal("a refused sender sends")
 	}
 	if slices.Contains(s.senders, x) {
-		t.Error("it is still attached anew")
+		t.Error("the session still lists the refused sender")
 	}
 }
 
-// Close waits for what is on the way.
+// Closing a sender or a session waits for the sends in flight.
 func TestSenderAndSessionClose(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
@@ -311,8 +314,8 @@ func TestSenderAndSessionClose(t *testing.T) {
 	}
 }
 
-// What waits for credit is not owed by the node: its silence is no reason to leave it.
-func TestNoTakeOverWhileWaitingForCredit(t *testing.T) {
+// The client does not fail over from a node that is silent only because it withholds credit.
+func TestNoFailoverWhileWaitingForCredit(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
 	r.begin(s).Commit()
@@ -330,7 +333,7 @@ func TestNoTakeOverWhileWaitingForCredit(t *testing.T) {
 	}
 }
 
-// A session that is closed while its connection is gone resolves what was on the wire before it ends.
+// A session that is closed while disconnected resolves its sends in flight before it ends.
 func TestSessionCloseResolves(t *testing.T) {
 	r := newRig(t)
 	s := r.session(false)
@@ -346,9 +349,9 @@ func TestSessionCloseResolves(t *testing.T) {
 	r.stored("q", "1")
 }
 
-// A message that exceeds the link's limit is no part of its transaction, which commits with the rest (C2: the count); plain, it is refused by itself.
+// A message that exceeds the link's limit is refused. Its transaction commits without it (C2).
 func TestTooLarge(t *testing.T) {
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	x.c.maxMessageSize = 100
 	out := x.sender(x.s, "out")
 	tx := x.begin(x.s)
@@ -357,12 +360,12 @@ func TestTooLarge(t *testing.T) {
 	big, err := tx.Send(out, data(string(make([]byte, 200))))
 	x.must(err)
 	x.run()
-	var no *amqp.Error
-	if !big.Done() || !errors.As(big.Err(), &no) || no.Condition != amqp.ErrCondMessageSizeExceeded {
+	var refusal *amqp.Error
+	if !big.Done() || !errors.As(big.Err(), &refusal) || refusal.Condition != amqp.ErrCondMessageSizeExceeded {
 		t.Fatal(big.Done(), big.Err())
 	}
 	plain := out.Send(data(string(make([]byte, 200))))
-	if !errors.As(plain.Err(), &no) || plain.Unstored() {
+	if !errors.As(plain.Err(), &refusal) || plain.Unstored() {
 		t.Fatal(plain.Done(), plain.Err())
 	}
 	tx.Commit()
@@ -373,9 +376,10 @@ func TestTooLarge(t *testing.T) {
 	x.stored("out", "small")
 }
 
-// Replayed to a node with a lower limit, a transaction whose message is too large now is rolled back, not committed without it.
+// If a replayed message exceeds the next node's limit, the transaction is rolled back rather than committed
+// without it.
 func TestTooLargeOnReplay(t *testing.T) {
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	x.work()
 	x.run()
 	x.c.maxMessageSize = 3

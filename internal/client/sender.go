@@ -11,30 +11,35 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// ErrUnknown is a send that may have been stored, on a session that ends; its cause is joined.
+// ErrUnknown means that an operation may have taken effect, and that the client cannot find out. It is wrapped
+// together with its cause.
 var ErrUnknown = errors.New("oncemq: outcome unknown")
 
-// Sender is one sender link by its name, over all connections.
+// Sender sends messages to one address, in order. After a failover it reattaches its link under the same name,
+// and resends the messages that the broker has not stored.
 type Sender struct {
-	// Attaching ends when the broker has attached the link first, Closing when it is detached.
+	// Attaching ends when the broker first attaches the link. Closing ends when the link is detached.
 	Attaching, Closing Op
 
 	session       *Session
 	name, address string
 	link          *engine.Link
-	err           error // failed for good
+	err           error // set once the sender has failed permanently
 	closing       bool
-	// dormant: its address was deleted. The next send attaches it again; doing so at once would recreate the address.
+	// dormant is set while the sender's address is deleted. Only the next send attaches the link again, because
+	// an attach recreates the address.
 	dormant bool
 
-	// number is the last one taken; numbers rise per link and may have gaps (amqp-extensions.md, sends).
-	number uint64
-	// first … last are the sends that are not finished, in order. Those before next are handed to the present connection.
-	first, last, next *Send
-	handed            int // of them, how many plain ones wait for an outcome
+	// lastNumber is the highest number assigned to a send. Numbers rise per link, and may have gaps
+	// (amqp-extensions.md).
+	lastNumber uint64
+	// first and last are the ends of the list of unfinished sends. The sends before nextToSend have been passed
+	// to the current connection.
+	first, last, nextToSend *Send
+	inFlight                int // plain sends that await their outcome on the current connection
 }
 
-// NewSender begins to attach a sender; name is made if empty.
+// NewSender creates a sender and starts to attach it. If name is empty, a link name is generated.
 func (s *Session) NewSender(address, name string) *Sender {
 	if name == "" {
 		name = s.linkName("s", address)
@@ -52,33 +57,34 @@ func (s *Session) NewSender(address, name string) *Sender {
 	return snd
 }
 
-// Address is where it sends to.
+// Address returns the address that the sender sends to.
 func (snd *Sender) Address() string { return snd.address }
 
-// Err is why the sender failed for good, or nil.
+// Err returns the error with which the sender has failed permanently, or nil.
 func (snd *Sender) Err() error { return snd.err }
 
 func (snd *Sender) currentLink() *engine.Link { return snd.link }
 
 func (snd *Sender) owner() *Session { return snd.session }
 
-// attach attaches the link on the present connection, naming the plain sends that may have been stored [1.6].
+// attach attaches the link on the current connection. The unsettled map lists the plain sends that may have
+// been stored, so that the broker reports their outcomes [1.6].
 func (snd *Sender) attach() {
 	a := *amqp.NewAttach(snd.name, amqp.RoleSender)
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
-	a.Source = &amqp.Source{Address: message.Some(snd.session.client.cfg.ContainerID), Outcomes: outcomes}
+	a.Source = &amqp.Source{Address: message.Some(snd.session.client.cfg.ContainerID), Outcomes: supportedOutcomes}
 	a.Target = &amqp.Target{Address: message.Some(snd.address)}
 	a.DesiredCapabilities = []message.Symbol{amqp.CapOncemqNumbered}
 	if snd.Attaching.done {
 		a.Unsettled = []amqp.Unsettled{}
-		for x := snd.first; x != nil; x = x.succ {
+		for x := snd.first; x != nil; x = x.next {
 			if x.tx == nil && x.written {
 				a.Unsettled = append(a.Unsettled, amqp.Unsettled{Tag: numberTag(x.number)})
 			}
 		}
 	}
-	l, err := snd.session.on.Attach(a)
-	if ending(err) {
+	l, err := snd.session.amqpSession.Attach(a)
+	if isEndedError(err) {
 		return
 	}
 	if err != nil {
@@ -90,15 +96,19 @@ func (snd *Sender) attach() {
 	snd.link, snd.dormant = l, false
 }
 
-// outcomes are those that we understand.
-var outcomes = []message.Symbol{amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified}
+// supportedOutcomes are the delivery outcomes that the client understands.
+var supportedOutcomes = []message.Symbol{
+	amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased,
+	amqp.OutcomeModified,
+}
 
-// attached: the reply's unsettled map holds the outcome of every tag that the broker knows; the others are sent again.
+// onAttach handles the broker's Attach. Its unsettled map has the outcomes of the listed sends that the broker
+// has decided. The next pump sends the others again.
 func (snd *Sender) onAttach(ev *engine.Event) {
 	if ev.Refused {
-		return // Detach follows with the reason
+		return // a Detach with the reason follows
 	}
-	for x := snd.first; x != nil && mutant.On(mutant.ClientRepeats); x = x.succ {
+	for x := snd.first; x != nil && mutant.On(mutant.ClientRepeats); x = x.next {
 		x.number = 0
 	}
 	for _, u := range ev.Attach.Unsettled {
@@ -106,9 +116,9 @@ func (snd *Sender) onAttach(ev *engine.Event) {
 			continue
 		}
 		n := binary.BigEndian.Uint64(u.Tag)
-		for x := snd.first; x != nil; x = x.succ {
+		for x := snd.first; x != nil; x = x.next {
 			if x.number == n && x.tx == nil && x.written {
-				snd.outcome(x, u.State)
+				snd.onOutcome(x, u.State)
 				break
 			}
 		}
@@ -116,11 +126,11 @@ func (snd *Sender) onAttach(ev *engine.Event) {
 	snd.session.client.finish(&snd.Attaching, nil)
 }
 
-// detached: by our wish, or the broker won't serve the address any more.
+// onDetach handles the broker's Detach, which either confirms a Close or takes the link away.
 func (snd *Sender) onDetach(ev *engine.Event) {
 	_ = ev.Link.Detach(true, nil)
 	snd.link = nil
-	if snd.outlives(ev.Err) {
+	if snd.survivesDetach(ev.Err) {
 		snd.suspend(&ev.Err.AMQP)
 		return
 	}
@@ -132,8 +142,8 @@ func (snd *Sender) onDetach(ev *engine.Event) {
 	if ev.Err != nil {
 		err = &ev.Err.AMQP
 	}
-	for x := snd.first; x != nil; x = x.succ {
-		x.written = x.written || x.on != nil && x.on.Written()
+	for x := snd.first; x != nil; x = x.next {
+		x.written = x.written || x.transfer != nil && x.transfer.Written()
 	}
 	snd.expire(err)
 	snd.fail(fmt.Errorf("sender to %s: %w", snd.address, err))
@@ -144,11 +154,11 @@ func (snd *Sender) onEvent(ev *engine.Event) {
 	case engine.Disposed:
 		for _, d := range ev.Deliveries {
 			x, ok := d.Data.(*Send)
-			if !ok || x.on != d {
+			if !ok || x.transfer != d {
 				continue
 			}
 			if x.tx == nil {
-				snd.outcome(x, d.State)
+				snd.onOutcome(x, d.State)
 			} else {
 				x.tx.onSendReply(d.State)
 			}
@@ -164,8 +174,8 @@ func (snd *Sender) onEvent(ev *engine.Event) {
 	}
 }
 
-// refusing says why nothing more can be sent.
-func (snd *Sender) refusing() error {
+// checkUsable returns why the sender takes no more sends, or nil.
+func (snd *Sender) checkUsable() error {
 	switch {
 	case snd.err != nil:
 		return snd.err
@@ -175,20 +185,22 @@ func (snd *Sender) refusing() error {
 	return snd.session.err
 }
 
-// pump hands over, in order, as long as there is credit and the next one's transaction is declared.
+// pump transmits the waiting sends in order. It stops when the credit runs out, or at a send whose transaction
+// or reply queue is not ready. It also detaches a closing sender once all sends have ended.
 func (snd *Sender) pump() {
 	if snd.closing && !snd.Closing.done && snd.onlyTransacted() {
-		snd.session.client.finish(&snd.Closing, nil) // the caller may be the one who must end those transactions
+		// do not wait for the transactions: the caller may be the one to end them
+		snd.session.client.finish(&snd.Closing, nil)
 	}
-	if snd.dormant && snd.next != nil {
+	if snd.dormant && snd.nextToSend != nil {
 		snd.attach()
 	}
-	for snd.next != nil && snd.link != nil && snd.link.Attached() {
-		x := snd.next
-		if x.tx != nil && !x.tx.canSendOperations() || x.request != nil && !x.request.of.ready() {
+	for snd.nextToSend != nil && snd.link != nil && snd.link.Attached() {
+		x := snd.nextToSend
+		if x.tx != nil && !x.tx.canSendOperations() || x.request != nil && !x.request.requester.ready() {
 			return
 		}
-		if snd.link.Credit() == 0 || !snd.hand(x) {
+		if snd.link.Credit() == 0 || !snd.transmit(x) {
 			return
 		}
 	}
@@ -203,7 +215,7 @@ func (snd *Sender) pump() {
 
 // onlyTransacted reports whether there are unfinished sends, and all of them belong to transactions.
 func (snd *Sender) onlyTransacted() bool {
-	for x := snd.first; x != nil; x = x.succ {
+	for x := snd.first; x != nil; x = x.next {
 		if x.tx == nil {
 			return false
 		}
@@ -211,50 +223,53 @@ func (snd *Sender) onlyTransacted() bool {
 	return snd.first != nil
 }
 
-// Usable reports whether the sender takes further sends.
+// Usable reports whether the sender takes more sends.
 func (snd *Sender) Usable() bool { return snd.err == nil && !snd.closing }
 
-// awaitsReply says that the broker's Attach or Detach is due.
+// awaitsReply reports whether the sender is waiting for the broker's Attach or Detach.
 func (snd *Sender) awaitsReply() bool {
 	return snd.link != nil && !snd.link.Attached() && !snd.link.Detached()
 }
 
-// lost: the connection is gone; all is to be handed over again.
+// onDisconnect handles the loss of the connection. It notes which sends were written, and queues all unfinished
+// sends for the next connection.
 func (snd *Sender) onDisconnect() {
 	snd.link = nil
-	for x := snd.first; x != nil; x = x.succ {
-		if x.on == nil {
-			break // those behind were not handed over either
+	for x := snd.first; x != nil; x = x.next {
+		if x.transfer == nil {
+			break // the later ones were not transmitted either
 		}
-		x.written = x.written || x.on.Written()
-		x.on = nil
+		x.written = x.written || x.transfer.Written()
+		x.transfer = nil
 		if x.tx != nil {
 			x.tx.unsent++
 		}
 	}
-	snd.next, snd.handed = snd.first, 0
+	snd.nextToSend, snd.inFlight = snd.first, 0
 	if snd.closing && snd.first == nil {
 		snd.fail(ErrClosed)
 	}
 }
 
-// expire: the session is gone. Plain sends that may have been stored are unknown, the others begin anew.
+// expire handles the loss of the broker's record of this link. A plain send that may have been stored ends with
+// ErrUnknown, because the broker would no longer recognise a resend. The others can still be sent, with new
+// numbers.
 func (snd *Sender) expire(cause error) {
 	for x := snd.first; x != nil; {
-		succ := x.succ
+		next := x.next
 		switch {
-		case x.tx != nil: // ends with its transaction
+		case x.tx != nil: // it ends with its transaction
 		case x.written:
-			snd.end(x, fmt.Errorf("%w: %w", ErrUnknown, cause))
+			snd.finish(x, fmt.Errorf("%w: %w", ErrUnknown, cause))
 		default:
 			x.number = 0
 		}
-		x = succ
+		x = next
 	}
-	snd.next = snd.first
+	snd.nextToSend = snd.first
 }
 
-// fail ends the sender for good.
+// fail ends the sender permanently, and aborts the transactions that have unfinished sends on it.
 func (snd *Sender) fail(err error) {
 	if snd.err == nil {
 		snd.err = err
@@ -265,7 +280,7 @@ func (snd *Sender) fail(err error) {
 		if x.tx != nil {
 			x.tx.abort(err)
 		}
-		snd.end(x, err)
+		snd.finish(x, err)
 	}
 	c := snd.session.client
 	c.finish(&snd.Attaching, err)
@@ -279,7 +294,7 @@ func (snd *Sender) fail(err error) {
 	}
 }
 
-// Close begins to detach the sender once its sends are answered.
+// Close starts to close the sender. The link is detached once all sends have ended.
 func (snd *Sender) Close() {
 	if snd.err != nil || snd.closing {
 		if snd.err != nil {
@@ -294,8 +309,8 @@ func (snd *Sender) Close() {
 	}
 }
 
-// Sender is the link that it was sent on.
+// Sender returns the sender of x.
 func (x *Send) Sender() *Sender { return x.sender }
 
-// SessionOf is the sender's session.
+// Session returns the sender's session.
 func (snd *Sender) SessionOf() *Session { return snd.session }

@@ -11,74 +11,79 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// SessionID is the identity that the log gave a session (C1).
+// SessionID identifies a session. The broker derives it from the log entry that opens the session, so it is
+// never reused (C1).
 type SessionID [16]byte
 
-// maxRefusals is how often in a row a session may be refused before it fails.
+// maxRefusals limits how many times in a row the client retries after the broker refuses a session or a link of
+// its own.
 const maxRefusals = 3
 
-// Session is one session: it has a life on the present connection, if it is up, and an identity that survives it.
+// Session groups senders, receivers and transactions. The broker keeps a replicated record of it, so the client
+// can resume it on any node by presenting its ID.
 type Session struct {
-	// Opening ends when the session is open first, Closing when it is closed.
+	// Opening ends when the session is first open. Closing ends when it is closed.
 	Opening, Closing Op
-	// Rollback is OnFailover Rollback: nothing is replayed (S1).
+	// RollbackOnFailover makes a failover roll back open transactions and return held deliveries, instead of
+	// resuming them (S1).
 	Rollback bool
 
-	client *Core
-	id     SessionID // zero until opened
-	nonce  [16]byte
-	on     *engine.Session // on the present connection
-	up     bool            // begun on it: links may be attached
-	dirty  bool            // pump has something to look at
+	client      *Core
+	id          SessionID // zero until the session is open, and again while it is being reopened
+	nonce       [16]byte
+	amqpSession *engine.Session // its AMQP session on the current connection, or nil
+	up          bool            // the broker has answered the Begin, so links may be attached
+	dirty       bool            // an event has arrived since the last pump
 
 	refusals int
-	err      error // failed for good
+	err      error // set once the session has failed or is closing
 	closing  bool
-	ending   bool // End is sent on the present connection
-	over     bool
+	endSent  bool // End has been sent on the current connection
+	closed   bool
 
 	senders     []*Sender
 	receivers   []*Receiver
 	coordinator *coordinator
-	links       int // names made
+	linkCount   int // how many link names have been generated
 	reopening   *Op
 
-	// txs are undecided, by rising number. number is the last one taken.
-	txs    []*Tx
-	number uint64
-	acks   outcomeAcks
-	settle settlements
+	// txs are the undecided transactions, in ascending order of number. lastNumber is the highest number
+	// assigned.
+	txs         []*Tx
+	lastNumber  uint64
+	acks        outcomeAcks
+	settlements settlements
 }
 
-// OpenSession begins to open a session; Opening tells how it ended.
+// OpenSession creates a session and starts to open it. rollback sets RollbackOnFailover.
 func (c *Core) OpenSession(rollback bool) *Session {
 	s := &Session{client: c, Rollback: rollback, nonce: c.uuid()}
-	if c.phase == phaseOver || c.closing {
-		s.err = c.overErr()
+	if c.phase == phaseClosed || c.closing {
+		s.err = c.closedErr()
 		c.finish(&s.Opening, s.err)
 		return s
 	}
 	c.sessions = append(c.sessions, s)
-	if c.live() {
+	if c.isOpen() {
 		s.begin()
 	}
 	return s
 }
 
-func (c *Core) overErr() error {
+func (c *Core) closedErr() error {
 	if c.closeErr != nil {
 		return fmt.Errorf("%w: %w", ErrClosed, c.closeErr)
 	}
 	return ErrClosed
 }
 
-// ID is the session's identity, zero until Opening is done.
+// ID returns the session's ID, which is zero while the session is being opened.
 func (s *Session) ID() SessionID { return s.id }
 
-// Err is why the session failed for good, or nil.
+// Err returns why the session takes no more work, or nil.
 func (s *Session) Err() error { return s.err }
 
-// begin opens or resumes the session on the present connection.
+// begin sends the Begin frame that opens or resumes the session on the current connection.
 func (s *Session) begin() {
 	b := *amqp.NewBegin()
 	b.HandleMax = 0
@@ -93,7 +98,7 @@ func (s *Session) begin() {
 		{Key: amqp.PropRollback, Value: s.Rollback},
 	}
 	es, err := s.client.conn.Begin(b)
-	if ending(err) {
+	if isEndedError(err) {
 		return
 	}
 	if err != nil {
@@ -101,18 +106,20 @@ func (s *Session) begin() {
 		return
 	}
 	es.Data = s
-	s.on = es
+	s.amqpSession = es
 }
 
-// ending says that an operation met a connection or session that has just ended: what comes with the bytes in hand tells why, and what was to be
-// done is done on the next one. (The answer to Begin and a Close may come in one read.)
-func ending(err error) bool {
+// isEndedError reports whether an engine call failed because the connection or session has just ended. That
+// happens when, for example, a Begin and a Close arrive in one read. The caller can ignore the error: a pending
+// event reports the end, and the work is repeated on the next connection.
+func isEndedError(err error) bool {
 	return errors.Is(err, engine.ErrEnded) || errors.Is(err, engine.ErrClosed)
 }
 
-// begun: the broker's Begin is there. It is the identity's proof that the session goes on.
-func (s *Session) begun(b *amqp.Begin) {
-	if b == nil || s.over {
+// onBegin handles the broker's Begin, which carries the session's ID, and attaches the session's links. An ID
+// other than the one that the client asked to resume means that the old session has expired.
+func (s *Session) onBegin(b *amqp.Begin) {
+	if b == nil || s.closed {
 		return
 	}
 	v, _ := b.Properties.Lookup(string(amqp.PropSession))
@@ -121,7 +128,7 @@ func (s *Session) begun(b *amqp.Begin) {
 		if open := s.client.conn.Remote(); open == nil || !slices.Contains(open.OfferedCapabilities, amqp.CapOncemqClient) {
 			s.fail(ErrNotOncemq)
 		}
-		return // a refusal: End follows
+		return // the session is refused, and an End with the reason follows
 	}
 	id := SessionID(raw)
 	if s.id != (SessionID{}) && s.id != id {
@@ -132,17 +139,17 @@ func (s *Session) begun(b *amqp.Begin) {
 	if fresh {
 		v, _ := b.Properties.Lookup(string(amqp.PropLastNumber))
 		last, _ := v.(uint64)
-		s.number = max(s.number, last)
-		s.acks.through = s.number
+		s.lastNumber = max(s.lastNumber, last)
+		s.acks.through = s.lastNumber
 	}
 	s.up, s.refusals = true, 0
-	s.client.progress = true
+	s.client.gotReply = true
 	s.client.finish(&s.Opening, nil)
 	if s.reopening != nil {
 		s.client.finish(s.reopening, nil)
 	}
 	for _, r := range s.receivers {
-		if r.link == nil { // else it was made by who waited for Opening
+		if r.link == nil { // a continuation of Opening may have attached it already
 			r.attach()
 		}
 	}
@@ -156,10 +163,10 @@ func (s *Session) begun(b *amqp.Begin) {
 	}
 }
 
-// ended: the broker ended the session. While it is being resumed this says that the session is gone; otherwise something
-// went wrong that only a new connection heals.
-func (s *Session) ended(e *engine.Error, now time.Time) {
-	_ = s.on.End(nil)
+// onEnd handles the broker's End. If the session was not yet up, the End is a refusal to open or resume it.
+// Otherwise, unless the client asked for it, the node has a problem and the client fails over.
+func (s *Session) onEnd(e *engine.Error, now time.Time) {
+	_ = s.amqpSession.End(nil)
 	wasUp := s.up
 	s.onDisconnect()
 	if s.closing {
@@ -171,40 +178,41 @@ func (s *Session) ended(e *engine.Error, now time.Time) {
 		err = &e.AMQP
 	}
 	if wasUp {
-		s.client.progress = false // what it answered before is no reason to run into the same End at full speed
-		s.client.broken(fmt.Errorf("session ended: %w", err), now)
+		s.client.gotReply = false // back off, because the next node may end the session too
+		s.client.dropConnection(fmt.Errorf("session ended: %w", err), now)
 		return
 	}
 	s.refusals++
 	switch {
-	case s.refusals > maxRefusals, final(err.Condition):
-		s.fail(refusal(err))
-	case err.Condition == amqp.ErrCondNotFound: // the only one that says that it is gone
+	case s.refusals > maxRefusals, isPermanent(err.Condition):
+		s.fail(refusalError(err))
+	case err.Condition == amqp.ErrCondNotFound: // only this condition means that the session has expired
 		s.expire()
 		s.begin()
-	// not this node's fault, and no reason to take the others' connection away
+	// another node would refuse too, and failing over would disturb the other sessions
 	case err.Condition == amqp.ErrCondResourceLimitExceeded:
 		if s.refusals == maxRefusals {
-			s.fail(refusal(err))
+			s.fail(refusalError(err))
 			return
 		}
 		s.begin()
 	default:
 		s.refusals = 0
-		s.client.broken(fmt.Errorf("session refused: %w", err), now)
+		s.client.dropConnection(fmt.Errorf("session refused: %w", err), now)
 	}
 }
 
-// lost: the connection is gone. What is not finished waits for the next.
+// onDisconnect handles the loss of the connection. Unfinished work waits for the next one.
 func (s *Session) onDisconnect() {
-	s.on, s.up, s.ending = nil, false, false
+	s.amqpSession, s.up, s.endSent = nil, false, false
 	for _, snd := range s.senders {
 		snd.onDisconnect()
 	}
 	if s.coordinator != nil {
 		s.coordinator.onDisconnect()
 	}
-	// The receivers before the transactions, so that a transaction which ends here knows that its deliveries stand in no table any more.
+	// Receivers go first, so that a transaction that ends below does not try to settle its deliveries on the
+	// lost connection.
 	for _, r := range s.receivers {
 		r.onDisconnect()
 	}
@@ -213,7 +221,9 @@ func (s *Session) onDisconnect() {
 	}
 }
 
-// expire: the broker no longer knows the session. What it may have done is unknown, or asked for; what it can't have done goes on in a new one.
+// expire handles the news that the broker no longer knows the session, and prepares to reopen it with a new ID.
+// Commits that may have been applied are resolved by queries, and plain sends that may have been stored end as
+// unknown. Open transactions are rolled back. The remaining sends continue in the new session.
 func (s *Session) expire() {
 	for _, snd := range s.senders {
 		snd.expire(ErrExpired)
@@ -225,30 +235,31 @@ func (s *Session) expire() {
 		r.expire(ErrExpired)
 	}
 	s.id, s.nonce = SessionID{}, s.client.uuid()
-	s.number, s.acks = 0, outcomeAcks{}
+	s.lastNumber, s.acks = 0, outcomeAcks{}
 }
 
-// owed says that something which the present connection has been given waits for its answer.
-func (s *Session) owed() bool {
+// hasUnanswered reports whether a declare, discharge, plain send or settlement awaits the broker's reply.
+func (s *Session) hasUnanswered() bool {
 	for _, tx := range s.txs {
 		if tx.declare != nil || tx.discharge != nil {
 			return true
 		}
 	}
 	for _, snd := range s.senders {
-		if snd.handed > 0 {
+		if snd.inFlight > 0 {
 			return true
 		}
 	}
-	return s.settle.open > 0
+	return s.settlements.pending > 0
 }
 
-// answerDue says whether the node owes this session anything. What waits here for credit is not owed: nodes are silent about that.
-func (s *Session) answerDue() bool {
-	if s.on == nil {
+// awaitsReply reports whether the node owes this session a reply. A send that is waiting for credit does not
+// count, because a node may withhold credit in silence.
+func (s *Session) awaitsReply() bool {
+	if s.amqpSession == nil {
 		return false
 	}
-	if !s.up || s.ending || s.owed() || s.coordinator.awaitsReply() {
+	if !s.up || s.endSent || s.hasUnanswered() || s.coordinator.awaitsReply() {
 		return true
 	}
 	for _, snd := range s.senders {
@@ -264,7 +275,8 @@ func (s *Session) answerDue() bool {
 	return false
 }
 
-// pump hands over what can be: declares, settlements, sends, discharges, in this order.
+// pump passes to the engine whatever can be sent now: declares, settlements, sends and discharges, in that
+// order.
 func (s *Session) pump() {
 	s.dirty = false
 	if !s.up {
@@ -286,20 +298,20 @@ func (s *Session) pump() {
 			i++
 		}
 	}
-	s.endWhenQuiet()
+	s.endIfIdle()
 }
 
-// linkName makes a name that is unique in the client and stays over failovers.
+// linkName generates a link name that is unique within the client. The link keeps it across failovers.
 func (s *Session) linkName(kind, address string) string {
-	s.links++
-	return fmt.Sprintf("%s:%x:%d:%s", kind, s.nonce[:8], s.links, address)
+	s.linkCount++
+	return fmt.Sprintf("%s:%x:%d:%s", kind, s.nonce[:8], s.linkCount, address)
 }
 
-// Reopened is an operation that ends when the session has an identity again, or has failed.
+// Reopened returns an Op that ends when the session has an ID again, or has failed.
 func (s *Session) Reopened() *Op {
 	if s.reopening == nil || s.reopening.done {
 		s.reopening = &Op{}
-		if s.over || s.id != (SessionID{}) {
+		if s.closed || s.id != (SessionID{}) {
 			s.client.finish(s.reopening, s.err)
 		}
 	}

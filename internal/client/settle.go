@@ -10,80 +10,84 @@ import (
 type deliveryState uint8
 
 const (
-	dWaiting   deliveryState = iota // Take hasn't given it out
-	dTaken                          // the application has it
-	dSettling                       // an outcome is under way
-	dEnlisted                       // settled in an open transaction
-	dReturning                      // to be given back once its transfer was resumed
-	dDone                           // settled
-	dFree                           // it came settled
-	dLost
+	deliveryBuffered   deliveryState = iota // not yet returned by Take
+	deliveryTaken                           // the application has it
+	deliverySettling                        // a settlement is in flight
+	deliveryEnlisted                        // settled in an undecided transaction
+	deliveryReturning                       // rolled back; goes back to its queue once it has been resumed
+	deliveryDone                            // settled
+	deliveryPresettled                      // it arrived already settled
+	deliveryLost
 )
 
-// Delivery is one delivery of a Receiver.
+// Delivery is a message that a Receiver has received.
 type Delivery struct {
-	// Payload is the message's sections as they came; the application's for ever.
+	// Payload is the encoded message. The application owns it.
 	Payload []byte
-	// Arrived is when it came in.
+	// Arrived is when the delivery was received.
 	Arrived time.Time
 
 	receiver   *Receiver
-	on         *engine.Delivery // on the present connection; nil while it is not resumed
+	transfer   *engine.Delivery // on the current connection; nil until the delivery has been resumed
 	tag        []byte
 	state      deliveryState
-	held       bool // stands in the receiver's list
-	place      uint64
+	held       bool // it is in the receiver's list of held deliveries
+	seq        uint64
 	settling   *Settlement
 	tx         *Tx
-	outcome    amqp.DeliveryState // in tx
-	failure    amqp.Failure       // how it goes back after a rollback
+	outcome    amqp.DeliveryState // the outcome that tx applies if it commits
+	failure    amqp.Failure       // how it returns to its queue after a rollback
 	prev, next *Delivery
 }
 
-// Settlement is one outcome on its way: we say it, the broker says it once it is applied, we settle [3.3].
+// Settlement is the settling of one delivery outside a transaction. It takes three steps: the client sends the
+// outcome, the broker repeats it once it is applied, and the client settles. The broker remembers the result
+// until the third step, so that a resume can report it [3.3].
 type Settlement struct {
 	Op
 	delivery *Delivery
 	state    amqp.DeliveryState
 }
 
-// settlements counts those without an answer.
-type settlements struct{ open int }
+// settlements counts a session's settlements that await the broker's reply.
+type settlements struct{ pending int }
 
-// Attempt is the number of this hand-out, 0 if the broker's tag doesn't say.
+// Attempt returns how many times the message has been delivered, including this time. It returns 0 if the
+// delivery-tag does not include that.
 func (d *Delivery) Attempt() uint32 { return attemptOf(d.tag) }
 
-// Receiver is the link that it came over.
+// Receiver returns the receiver of d.
 func (d *Delivery) Receiver() *Receiver { return d.receiver }
 
-// Unsettled says that it can still be settled.
-func (d *Delivery) Unsettled() bool { return d.state == dTaken }
+// Unsettled reports whether d has been taken and can still be settled.
+func (d *Delivery) Unsettled() bool { return d.state == deliveryTaken }
 
-// Settle begins to settle d with an outcome. A repeat gives the same Settlement; another outcome is refused, or its caller would be told of success.
+// Settle starts to settle d with an outcome. Repeating the call with the same kind of outcome returns the same
+// Settlement. A different outcome fails, because it would not be the one that is applied.
 func (d *Delivery) Settle(state amqp.DeliveryState) *Settlement {
 	c := d.receiver.session.client
 	if d.settling != nil && sameOutcome(state, d.settling.state) {
 		return d.settling
 	}
 	x := &Settlement{delivery: d, state: state}
-	if err := d.refusing(); err != nil {
+	if err := d.checkSettleable(); err != nil {
 		c.finish(&x.Op, err)
 		return x
 	}
-	d.state, d.settling = dSettling, x
-	d.receiver.session.settle.open++
-	x.tell()
+	d.state, d.settling = deliverySettling, x
+	d.receiver.session.settlements.pending++
+	x.send()
 	return x
 }
 
-// refusing says why d can't be settled, or nil.
-func (d *Delivery) refusing() error {
+// checkSettleable returns why d cannot be settled, or nil.
+func (d *Delivery) checkSettleable() error {
 	switch d.state {
-	case dTaken, dWaiting:
+	case deliveryTaken, deliveryBuffered:
 		return nil
-	case dLost, dReturning:
+	case deliveryLost, deliveryReturning:
 		return ErrDeliveryLost
-	case dFree:
+	case deliveryPresettled:
 		if d.receiver.browser != nil {
 			return ErrBrowsed
 		}
@@ -93,63 +97,66 @@ func (d *Delivery) refusing() error {
 	}
 }
 
-// tell says the outcome on the present connection, if the delivery is there.
-func (x *Settlement) tell() {
-	if d := x.delivery; !x.done && d.on != nil {
-		d.on.Dispose(x.state, false)
+// send sends the outcome, unless the delivery has not been resumed on the current connection yet.
+func (x *Settlement) send() {
+	if d := x.delivery; !x.done && d.transfer != nil {
+		d.transfer.Dispose(x.state, false)
 	}
 }
 
-// end finishes a settlement; its delivery is then done, or lost.
-func (x *Settlement) end(err error) {
+// finish ends the settlement with err.
+func (x *Settlement) finish(err error) {
 	if x.done {
 		return
 	}
 	s := x.delivery.receiver.session
-	s.settle.open--
-	s.client.progress = s.client.progress || err == nil
+	s.settlements.pending--
+	s.client.gotReply = s.client.gotReply || err == nil
 	s.client.finish(&x.Op, err)
 }
 
-// disposed: the broker said something about a delivery of ours.
-func (d *Delivery) disposed(ed *engine.Delivery) {
+// onDisposition handles the broker's disposition of d, which either confirms our settlement or takes the
+// delivery away.
+func (d *Delivery) onDisposition(ed *engine.Delivery) {
 	switch {
-	case d.settling != nil && !saysLost(ed.State) && sameOutcome(ed.State, d.settling.state):
+	case d.settling != nil && !isDeliveryLost(ed.State) && sameOutcome(ed.State, d.settling.state):
 		if !ed.Settled {
 			ed.Dispose(nil, true)
 		}
-		d.applied(ed.State)
+		d.onApplied(ed.State)
 	case d.settling != nil && (ed.Settled || amqp.IsOutcome(ed.State)):
 		if !ed.Settled {
 			ed.Dispose(nil, true)
 		}
-		d.lose()
-	case ed.Settled && d.state != dEnlisted:
-		d.lose()
+		d.markLost()
+	case ed.Settled && d.state != deliveryEnlisted:
+		d.markLost()
 	}
 }
 
-// saysLost: the broker's answer to an outcome for a delivery that isn't ours any more.
-func saysLost(state amqp.DeliveryState) bool {
+// isDeliveryLost reports whether state is the broker's reply to the settlement of a delivery that we no longer
+// hold.
+func isDeliveryLost(state amqp.DeliveryState) bool {
 	r, ok := state.(*amqp.Rejected)
 	return ok && r.Error != nil && r.Error.Condition == amqp.ErrCondDeliveryLost
 }
 
-// applied: the broker says that state was applied to d, before or after the connection was lost. In an unsettled map it says released
-// for every outcome but accepted.
-func (d *Delivery) applied(state amqp.DeliveryState) {
+// onApplied handles the broker's report that state was applied to d. The settlement succeeds if that is the
+// outcome that we sent; otherwise d is lost. On a resume, the broker reports every outcome other than accepted
+// as released.
+func (d *Delivery) onApplied(state amqp.DeliveryState) {
 	x := d.settling
-	_, back := state.(*amqp.Released)
-	if x == nil || !sameOutcome(state, x.state) && (!back || sameOutcome(x.state, &amqp.Accepted{})) {
-		d.lose()
+	_, released := state.(*amqp.Released)
+	if x == nil || !sameOutcome(state, x.state) && (!released || sameOutcome(x.state, &amqp.Accepted{})) {
+		d.markLost()
 		return
 	}
-	d.unlist()
-	d.state = dDone
-	x.end(nil)
+	d.unlink()
+	d.state = deliveryDone
+	x.finish(nil)
 }
 
-// sameOutcome compares outcomes by kind.
+// sameOutcome reports whether a and b are the same kind of outcome.
 func sameOutcome(a, b amqp.DeliveryState) bool {
 	return outcomeKind(a) == outcomeKind(b)
 }
@@ -168,59 +175,62 @@ func outcomeKind(s amqp.DeliveryState) int {
 	return 0
 }
 
-// resumed: the transfer that goes on with d on the new connection is there.
-func (d *Delivery) resumed() {
+// onResumed handles the transfer that resumes d on a new connection, and catches up on what happened to d in
+// the meantime.
+func (d *Delivery) onResumed() {
 	switch d.state {
-	case dSettling:
-		d.receiver.again = append(d.receiver.again, d.settling)
-	case dReturning:
-		d.giveBack()
-	case dLost, dDone:
-		d.on.Dispose(&amqp.Released{}, true)
-	case dWaiting, dTaken:
-		if d.receiver.closing { // which began without a connection
-			d.on.Dispose(&amqp.Released{}, true)
-			d.lose()
+	case deliverySettling:
+		d.receiver.toResend = append(d.receiver.toResend, d.settling)
+	case deliveryReturning:
+		d.returnToQueue()
+	case deliveryLost, deliveryDone:
+		d.transfer.Dispose(&amqp.Released{}, true)
+	case deliveryBuffered, deliveryTaken:
+		if d.receiver.closing { // Close could not release d before it was resumed
+			d.transfer.Dispose(&amqp.Released{}, true)
+			d.markLost()
 		}
-	default: // told with its transaction
+	default: // its transaction sends the settlement
 	}
 }
 
-// lose: the message is no longer ours. In an open transaction that shows when it is committed.
-func (d *Delivery) lose() {
-	d.unlist()
+// markLost records that the receiver no longer holds d. If d is enlisted in a transaction, the commit will
+// fail.
+func (d *Delivery) markLost() {
+	d.unlink()
 	if x := d.settling; x != nil {
-		x.end(ErrDeliveryLost)
+		x.finish(ErrDeliveryLost)
 	}
-	d.on = nil
-	if d.state != dDone {
-		d.state = dLost
+	d.transfer = nil
+	if d.state != deliveryDone {
+		d.state = deliveryLost
 	}
 }
 
-// drop lets go of d: a decided transaction consumed it.
-func (d *Delivery) drop() {
-	d.unlist()
+// markDone lets go of d after its transaction has ended without a known rollback.
+func (d *Delivery) markDone() {
+	d.unlink()
 	d.tx = nil
-	d.state = dDone
+	d.state = deliveryDone
 }
 
-// giveBack returns d after a rollback, by default as a failed attempt (C8), unless the broker has done so because it
-// was told of the settlement; without a connection that waits for the next.
-func (d *Delivery) giveBack() {
+// returnToQueue returns d to its queue after a rollback, by default as a failed attempt (C8). If the
+// transaction's settlement has reached the broker, the broker has already returned d. Without a connection, d
+// is returned once it has been resumed.
+func (d *Delivery) returnToQueue() {
 	d.tx = nil
 	switch {
 	case !d.held:
-	case d.on == nil && d.receiver.err == nil && !d.receiver.session.over:
-		d.state = dReturning
+	case d.transfer == nil && d.receiver.err == nil && !d.receiver.session.closed:
+		d.state = deliveryReturning
 		return
-	case d.on != nil && !d.on.Settled:
-		d.on.Dispose(d.failure.Outcome(), true)
+	case d.transfer != nil && !d.transfer.Settled:
+		d.transfer.Dispose(d.failure.Outcome(), true)
 	}
-	d.lose()
+	d.markLost()
 }
 
-func (d *Delivery) unlist() {
+func (d *Delivery) unlink() {
 	if !d.held {
 		return
 	}
@@ -237,10 +247,10 @@ func (d *Delivery) unlist() {
 		d.next.prev = d.prev
 	}
 	d.prev, d.next = nil, nil
-	r.count--
+	r.heldCount--
 }
 
-// Settle enlists the outcome of d in the transaction. It takes effect at commit.
+// Settle enlists d in the transaction, with an outcome that takes effect at the commit.
 func (tx *Tx) Settle(d *Delivery, state amqp.DeliveryState) error {
 	if err := tx.checkOpen(); err != nil {
 		return err
@@ -248,36 +258,37 @@ func (tx *Tx) Settle(d *Delivery, state amqp.DeliveryState) error {
 	if d.receiver.session != tx.session {
 		return ErrForeign
 	}
-	if err := d.refusing(); err != nil {
+	if err := d.checkSettleable(); err != nil {
 		return err
 	}
-	d.state, d.tx, d.outcome = dEnlisted, tx, state
+	d.state, d.tx, d.outcome = deliveryEnlisted, tx, state
 	tx.enlisted = append(tx.enlisted, d)
 	tx.operations++
 	tx.session.pump()
 	return nil
 }
 
-// sendSettlements tells the transaction's settlements to the present connection, in order; it stops at one whose transfer is not resumed yet. A lost one
-// is left out: the broker then counts too few operations and rolls back (C2).
+// sendSettlements sends the transaction's settlements on the current connection, in order. It stops at a
+// delivery that has not been resumed yet. It skips a lost delivery, so the broker will find an operation
+// missing and roll back (C2).
 func (tx *Tx) sendSettlements() {
 	for tx.settlesSent < len(tx.enlisted) {
 		d := tx.enlisted[tx.settlesSent]
 		if d.held {
-			if d.on == nil {
+			if d.transfer == nil {
 				return
 			}
-			d.on.Dispose(&amqp.TransactionalState{TxnID: tx.id[:], Outcome: d.outcome}, true)
+			d.transfer.Dispose(&amqp.TransactionalState{TxnID: tx.id[:], Outcome: d.outcome}, true)
 		}
 		tx.settlesSent++
 	}
 }
 
-// Through gives the deliveries up to and with d that were taken and are not settled, in order.
+// UnsettledThrough returns the taken, unsettled deliveries that arrived before d, in order, followed by d.
 func (d *Delivery) Through() []*Delivery {
 	var list []*Delivery
-	for x := d.receiver.first; x != nil && x.place < d.place; x = x.next {
-		if x.state == dTaken {
+	for x := d.receiver.first; x != nil && x.seq < d.seq; x = x.next {
+		if x.state == deliveryTaken {
 			list = append(list, x)
 		}
 	}

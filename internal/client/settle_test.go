@@ -34,7 +34,7 @@ func TestSettle(t *testing.T) {
 				t.Fatal(x.Done(), x.Err())
 			}
 			if y := d.Settle(c.state); y != x {
-				t.Error("a repeat is another settlement")
+				t.Error("a repeated Settle returned a new settlement")
 			}
 			if len(r.c.sessions[s.id].results[in.name]) != 0 {
 				t.Error("the third step is missing: the broker keeps the result")
@@ -42,7 +42,7 @@ func TestSettle(t *testing.T) {
 			for _, want := range c.then {
 				d := r.take(in, 1)[0]
 				if got := r.body(d); got != want {
-					t.Errorf("then comes %q, want %q", got, want)
+					t.Errorf("next received %q, want %q", got, want)
 				}
 				if want == "m1" {
 					if h := header(t, d); h.DeliveryCount != c.count || h.FirstAcquirer || d.Attempt() != 2 {
@@ -57,9 +57,9 @@ func TestSettle(t *testing.T) {
 	}
 }
 
-// Accept, cut after every byte in both directions: nil, and the message is gone once ([3.3], C6).
+// An accept and a release each take effect exactly once, wherever the connection is cut ([3.3], C6).
 func TestAcceptCutAtEveryByte(t *testing.T) {
-	story := func(cutSent, cutGot int) (sent, got int) {
+	scenario := func(cutSent, cutGot int) (sent, got int) {
 		r := newRig(t)
 		r.c.put("in", "m1", "m2", "m3")
 		s := r.session(false)
@@ -83,20 +83,21 @@ func TestAcceptCutAtEveryByte(t *testing.T) {
 			bodies[r.body(d)]++
 		}
 		if len(bodies) != 2 || bodies["m2"] != 1 || bodies["m3"] != 1 {
-			t.Fatalf("%s: then come %v", where, bodies)
+			t.Fatalf("%s: next received %v", where, bodies)
 		}
 		return r.sent - sent, r.got - got
 	}
-	sent, got := story(-1, -1)
+	sent, got := scenario(-1, -1)
 	for n := 0; n <= sent; n++ {
-		story(n, -1)
+		scenario(n, -1)
 	}
 	for n := 0; n <= got; n++ {
-		story(-1, n)
+		scenario(-1, n)
 	}
 }
 
-// After the grace the message is elsewhere: Accept says so, before and after the resume, and what was prefetched comes anew (C6).
+// After the grace period, an accept fails with ErrDeliveryLost, whether it started before or after the resume.
+// All messages are delivered again, including the prefetched one (C6).
 func TestDeliveryLost(t *testing.T) {
 	r := newRig(t)
 	r.c.put("in", "m1", "m2", "m3")
@@ -116,12 +117,12 @@ func TestDeliveryLost(t *testing.T) {
 	}
 	for i, d := range r.take(in, 3) {
 		if got := r.body(d); got != fmt.Sprint("m", i+1) || d.Attempt() != 2 {
-			t.Errorf("then comes %q, attempt %d", got, d.Attempt())
+			t.Errorf("next received %q, attempt %d", got, d.Attempt())
 		}
 	}
 }
 
-// A late acceptance of a delivery that state gave to another attempt is answered "lost".
+// Accepting a delivery that the broker has taken back fails with ErrDeliveryLost.
 func TestAcceptOfLostDelivery(t *testing.T) {
 	r := newRig(t)
 	r.c.put("in", "m1")
@@ -136,9 +137,9 @@ func TestAcceptOfLostDelivery(t *testing.T) {
 	}
 }
 
-// A delivery lost before the commit makes the whole transaction roll back (C2: the count).
+// A delivery that is lost before the commit makes the whole transaction roll back (C2).
 func TestCommitWithLostDelivery(t *testing.T) {
-	x := newTransfer(t, false)
+	x := newTxRig(t, false)
 	x.work()
 	x.run()
 	x.refuse = 1000
@@ -155,11 +156,11 @@ func TestCommitWithLostDelivery(t *testing.T) {
 	x.stored("out")
 }
 
-// OnFailover Rollback: the open transaction is rolled back, what it consumed comes again, redelivered; the session is usable at once; the
-// application's own rollback succeeds (S1, S2, S3).
+// With RollbackOnFailover, a failover rolls back the open transaction and its messages are redelivered. The
+// application's own rollback then succeeds, and the session is usable at once (S1, S2, S3).
 func TestOnFailoverRollback(t *testing.T) {
 	for _, own := range []bool{false, true} {
-		x := newTransfer(t, true)
+		x := newTxRig(t, true)
 		x.work()
 		x.run()
 		x.cut()
@@ -180,7 +181,7 @@ func TestOnFailoverRollback(t *testing.T) {
 		x.stored("out")
 		x.d = x.take(x.in, 1)[0]
 		if h := header(t, x.d); x.body(x.d) != "m1" || h.DeliveryCount != 1 {
-			t.Fatalf("S1: then comes %q with %+v", x.body(x.d), h)
+			t.Fatalf("S1: next received %q with %+v", x.body(x.d), h)
 		}
 		x.work()
 		x.tx.Commit()
@@ -192,10 +193,10 @@ func TestOnFailoverRollback(t *testing.T) {
 	}
 }
 
-// A rollback on the way while the connection is lost: what was enlisted comes back as a failed attempt (C8).
+// If the connection is lost during a rollback, the enlisted deliveries still come back as failed attempts (C8).
 func TestRollbackThenCut(t *testing.T) {
 	for _, written := range []bool{false, true} {
-		x := newTransfer(t, false)
+		x := newTxRig(t, false)
 		x.work()
 		x.run()
 		x.tx.Rollback()
@@ -216,10 +217,11 @@ func TestRollbackThenCut(t *testing.T) {
 	}
 }
 
-// A receiver closed between Accept and Commit keeps what the transaction has taken, over a failover as well; the rest returns.
+// A receiver that is closed between Accept and Commit leaves that delivery in the transaction, even across a
+// failover. Its other deliveries return to the queue.
 func TestReceiverClosedBeforeCommit(t *testing.T) {
 	for _, cut := range []bool{false, true} {
-		x := newTransfer(t, false)
+		x := newTxRig(t, false)
 		x.work()
 		x.in.Close()
 		x.run()
@@ -243,7 +245,8 @@ func TestReceiverClosedBeforeCommit(t *testing.T) {
 	}
 }
 
-// Credit is topped up at half and never beyond the prefetch; with a prefetch of 1 only a waiting taker has credit.
+// Credit is topped up when half of the prefetch is free, and never exceeds it. With a prefetch of 1, there is
+// credit only while a caller waits.
 func TestPrefetch(t *testing.T) {
 	r := newRig(t)
 	for i := range 50 {
@@ -277,8 +280,8 @@ func TestPrefetch(t *testing.T) {
 	}
 }
 
-// Another outcome after the first is refused: its caller must not be told of success.
-func TestSettleOtherwise(t *testing.T) {
+// A second, different outcome is refused, because its caller must not be told that it succeeded.
+func TestSettlingWithAnotherOutcomeIsRefused(t *testing.T) {
 	r := newRig(t)
 	r.c.put("in", "m1", "m2")
 	s := r.session(false)
@@ -303,8 +306,8 @@ func TestSettleOtherwise(t *testing.T) {
 	}
 }
 
-// Through takes what came before, also where its own delivery is settled by itself.
-func TestThroughSettled(t *testing.T) {
+// UnsettledThrough returns the earlier deliveries even if d itself is already settled.
+func TestUnsettledThroughASettledDelivery(t *testing.T) {
 	r := newRig(t)
 	r.c.put("in", "m1", "m2", "m3", "m4")
 	in := r.receiver(r.session(false), "in")
@@ -316,8 +319,8 @@ func TestThroughSettled(t *testing.T) {
 	}
 }
 
-// A receiver that is closed while an outcome is under way learns it first, over a lost connection as well; where its link ends without the answer that
-// is unknown, not lost.
+// A closing receiver waits for the result of a settlement in flight, even across a failover. If the broker
+// detaches the link without answering, the result is unknown, not lost.
 func TestReceiverClosedWhileSettling(t *testing.T) {
 	for _, how := range []string{"close", "close, cut", "detached"} {
 		r := newRig(t)
@@ -329,7 +332,7 @@ func TestReceiverClosedWhileSettling(t *testing.T) {
 		x := d.Settle(&amqp.Accepted{})
 		r.run()
 		if x.Done() {
-			t.Fatal("not mute")
+			t.Fatal("the settlement ended although the broker is mute")
 		}
 		var want error
 		switch how {
@@ -357,11 +360,11 @@ func TestReceiverClosedWhileSettling(t *testing.T) {
 	}
 }
 
-// The same under OnFailover Rollback, where nobody says what became of it on the lost connection: nil only where the message is
-// gone, "lost" only where it comes again, else unknown (S5).
+// With RollbackOnFailover, the next connection does not report what became of an accept. The result may be nil
+// only if the message is consumed, and ErrDeliveryLost only if it comes again. Otherwise it is unknown (S5).
 func TestAcceptCutAtEveryByteWithRollback(t *testing.T) {
 	unknown := 0
-	story := func(cutSent, cutGot int) (sent, got int) {
+	scenario := func(cutSent, cutGot int) (sent, got int) {
 		r := newRig(t)
 		r.c.put("in", "m1", "m2")
 		in := r.receiver(r.session(true), "in")
@@ -389,12 +392,12 @@ func TestAcceptCutAtEveryByteWithRollback(t *testing.T) {
 		}
 		return sent, got
 	}
-	sent, got := story(-1, -1)
+	sent, got := scenario(-1, -1)
 	for n := range sent {
-		story(n, -1)
+		scenario(n, -1)
 	}
 	for n := range got {
-		story(-1, n)
+		scenario(-1, n)
 	}
 	if unknown == 0 {
 		t.Error("nothing was ever unknown")

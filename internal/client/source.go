@@ -5,55 +5,61 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Source is what a receiver asks for.
+// Source describes what a receiver reads.
 type Source struct {
 	Address  string
-	Selector string // which messages; empty: all
-	Name     string // of the link; empty: a made one
-	Prefetch int    // 0: the default
-	// Subscription is what it reads of a topic, nil: what comes while it is attached.
+	Selector string // a JMS message selector; empty selects all messages
+	Name     string // the link's name; generated if empty
+	Prefetch int    // 0 selects DefaultPrefetch
+	// Subscription is the subscription to read if Address is a topic. If it is nil, the receiver gets the
+	// messages that are published while it is attached.
 	Subscription *Subscription
-	// Find only looks whether there is such a durable subscription: nothing comes. End ends it.
+	// LookupOnly attaches to an existing durable subscription without receiving from it, so that Unsubscribe
+	// can delete it.
 	Find bool
-	// Browse: it gets copies, and takes nothing.
+	// Browse reads copies of the messages without consuming them.
 	Browse bool
-	// Temporary has the broker make a queue that goes with the connection; Address is empty, and Receiver.Address has the present one.
+	// Temporary makes the broker create a queue that is deleted with the connection. Address must be empty;
+	// Receiver.Address returns the queue's current name.
 	Temporary bool
-	// Settled: what is handed out is consumed, whatever becomes of it: nothing can be settled, and what has come here survives a connection.
+	// Settled makes the broker consume each message as it delivers it. The deliveries cannot be settled, and
+	// those in the buffer survive the loss of the connection.
 	Settled bool
 }
 
-// source is the terminus that is asked for.
+// source returns the AMQP source for the receiver's Attach.
 func (r *Receiver) source() *amqp.Source {
-	s := &amqp.Source{Outcomes: outcomes, DefaultOutcome: &amqp.Modified{DeliveryFailed: true}}
+	s := &amqp.Source{Outcomes: supportedOutcomes, DefaultOutcome: &amqp.Modified{DeliveryFailed: true}}
 	if r.selector != "" {
 		s.Filter = message.Map{
 			{Key: amqp.FilterSelector, Value: &message.Described{Descriptor: amqp.FilterSelector, Value: r.selector}},
 		}
 	}
 	if r.subscription != nil {
-		r.subscription.ask(s)
+		r.subscription.applyTo(s)
 	}
 	if r.browser != nil {
 		s.DistributionMode = amqp.DistributionCopy
 	}
 	if r.temporary {
-		askTemporary(s)
+		requestTemporary(s)
 	} else {
 		s.Address = message.Some(r.address)
 	}
 	return s
 }
 
-// askTemporary asks for a queue that the broker makes and names, and that goes with the link or its connection.
-func askTemporary(s *amqp.Source) {
+// requestTemporary makes s ask for a queue that the broker creates and names, and deletes with the link or its
+// connection.
+func requestTemporary(s *amqp.Source) {
 	s.Dynamic, s.ExpiryPolicy = true, amqp.ExpiryLinkDetach
 	s.DynamicNodeProperties = message.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnClose}}
 	s.Capabilities = []message.Symbol{amqp.CapTemporaryQueue}
 }
 
-// named takes the name of the queue that was made; false: there is none.
-func (r *Receiver) named(source *amqp.Source) bool {
+// adoptAddress takes the name of the new temporary queue from the broker's source. It returns false if there is
+// no name.
+func (r *Receiver) adoptAddress(source *amqp.Source) bool {
 	if source == nil || source.Address.V == "" {
 		return false
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// A browser sees each message once, also where its connection breaks in the middle, and takes none.
+// A browser sees each message once and consumes none, wherever its connection breaks.
 func TestBrowse(t *testing.T) {
-	story := func(cutGot int) (got int) {
+	scenario := func(cutGot int) (got int) {
 		r := newRig(t)
 		r.c.put("q", "1", "2", "3", "4", "5")
 		s := r.session(false)
@@ -46,13 +46,14 @@ func TestBrowse(t *testing.T) {
 		r.waiting("q", "1", "2", "3", "4", "5", "6")
 		return r.got - got
 	}
-	for n, all := 0, story(-1); n <= all; n++ {
-		story(n)
+	for n, all := 0, scenario(-1); n <= all; n++ {
+		scenario(n)
 	}
 }
 
-// A temporary queue has another name on each connection, and the driver hears of it. What it had is gone, but for what came settled and is here.
-func TestTemporary(t *testing.T) {
+// A temporary queue gets a new name on each connection, which is reported as an event. Its messages are lost,
+// except for buffered ones that arrived settled.
+func TestTemporaryQueueIsRecreatedAfterFailover(t *testing.T) {
 	for _, settled := range []bool{false, true} {
 		r := newRig(t)
 		s := r.session(false)
@@ -64,7 +65,7 @@ func TestTemporary(t *testing.T) {
 		r.run()
 		taken := x.Take()
 		if taken == nil || r.body(taken) != "1" {
-			t.Fatal("nothing comes")
+			t.Fatal("no message was delivered")
 		}
 		accept := taken.Settle(&amqp.Accepted{})
 		r.cut()
@@ -78,9 +79,9 @@ func TestTemporary(t *testing.T) {
 		rest := x.Take()
 		switch {
 		case settled && (rest == nil || r.body(rest) != "2" || !errors.Is(accept.Err(), ErrSettled)):
-			t.Errorf("what had come settled is gone, %v", accept.Err())
+			t.Errorf("the buffered pre-settled delivery is gone, %v", accept.Err())
 		case !settled && (rest != nil || !errors.Is(accept.Err(), ErrUnknown)):
-			t.Errorf("what went with its queue is still here, %v", accept.Err())
+			t.Errorf("a delivery of the deleted queue is still buffered, %v", accept.Err())
 		}
 		r.c.put(x.Address(), "3")
 		if d, err := r.next(x); err != nil || r.body(d) != "3" {
@@ -89,8 +90,9 @@ func TestTemporary(t *testing.T) {
 	}
 }
 
-// Who leaves a durable subscription has nothing on its way to it left behind: it would stay there until the session ends, and nobody would get it.
-func TestLeavesNothingBehind(t *testing.T) {
+// A receiver that leaves a durable subscription releases the deliveries in flight. Otherwise they would stay
+// reserved for its link until the session ends.
+func TestClosedSubscriberReleasesDeliveriesInFlight(t *testing.T) {
 	for _, shared := range []bool{false, true} {
 		r := newRig(t)
 		s := r.session(false)
@@ -103,7 +105,7 @@ func TestLeavesNothingBehind(t *testing.T) {
 		}
 		r.c.put("topic", want...)
 		r.conn.deliver()
-		r.toC = append(r.toC, r.conn.e.TakeOutput(nil, r.now)...) // they are on the wire when the receiver closes
+		r.toC = append(r.toC, r.conn.e.TakeOutput(nil, r.now)...) // they are in flight when the receiver closes
 		x.Close()
 		r.run()
 		if !x.Closing.Done() {
@@ -113,13 +115,13 @@ func TestLeavesNothingBehind(t *testing.T) {
 		y := s.Receive(from)
 		r.run()
 		if got := r.take(y, 10); r.body(got[0]) != "0" {
-			t.Errorf("then comes %q", r.body(got[0]))
+			t.Errorf("next received %q", r.body(got[0]))
 		}
 	}
 }
 
-// The same wherever the connection was lost before, and the next one is still to go on with what the receiver holds.
-func TestLeavesNothingBehindWhileResuming(t *testing.T) {
+// The receiver also releases all of its deliveries if it is closed at any point during a resume.
+func TestSubscriberClosedDuringResumeReleasesItsDeliveries(t *testing.T) {
 	for moves := range 40 {
 		r := newRig(t)
 		r.c.put("topic", "1", "2", "3", "4")
@@ -131,7 +133,7 @@ func TestLeavesNothingBehindWhileResuming(t *testing.T) {
 			r.move()
 		}
 		if x.link == nil {
-			continue // what a link had that is never attached again returns by a rule of the broker's
+			continue // the real broker returns the deliveries of a link that is not reattached, but this fake does not
 		}
 		x.Close()
 		r.run()

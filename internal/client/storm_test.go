@@ -9,8 +9,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// storm is two workers that move messages in transactions and one plain producer, while connections are cut, refused and silenced at
-// random bytes. Checked at the end against what the broker holds: every message moved once, every outcome true (C1, C4, C9).
+// storm runs two workers that move messages in transactions, and one plain sender, while connections are cut,
+// refused and silenced at random. At the end, every message must have moved once, and every reported outcome
+// must match the broker's state (C1, C4, C9).
 type storm struct {
 	*rig
 	rng     *rand.Rand
@@ -21,19 +22,19 @@ type storm struct {
 }
 
 type worker struct {
-	name   string
-	s      *Session
-	in     *Receiver
-	out    *Sender
-	d      *Delivery
-	tx     *Tx
-	ending bool
-	body   string
-	told   map[string]TxOutcome // by receipt, what the caller was told
-	n      int
+	name     string
+	s        *Session
+	in       *Receiver
+	out      *Sender
+	d        *Delivery
+	tx       *Tx
+	ending   bool
+	body     string
+	outcomes map[string]TxOutcome // the outcome that the caller got, by the body that the transaction sent
+	n        int
 }
 
-func TestStorm(t *testing.T) {
+func TestRandomFaultsNeverLoseOrDuplicateAMessage(t *testing.T) {
 	seeds := uint64(100)
 	if testing.Short() {
 		seeds = 20
@@ -60,7 +61,8 @@ func runStorm(t *testing.T, seed uint64, outcomes map[TxOutcome]int) (conns int)
 		s := x.session(false)
 		in := s.NewReceiver("in", "", 3)
 		x.run()
-		x.workers = append(x.workers, &worker{name: fmt.Sprint(i), s: s, in: in, out: x.sender(s, "out"), told: map[string]TxOutcome{}})
+		x.workers = append(x.workers,
+			&worker{name: fmt.Sprint(i), s: s, in: in, out: x.sender(s, "out"), outcomes: map[string]TxOutcome{}})
 	}
 	x.plain = x.sender(x.workers[0].s, "plain")
 	for range 400 {
@@ -92,14 +94,14 @@ func runStorm(t *testing.T, seed uint64, outcomes map[TxOutcome]int) (conns int)
 	}
 	x.check(seed)
 	for _, w := range x.workers {
-		for _, o := range w.told {
+		for _, o := range w.outcomes {
 			outcomes[o]++
 		}
 	}
 	return x.conns
 }
 
-// disturb arms the next trouble.
+// disturb sets up or lifts a random fault.
 func (x *storm) disturb() {
 	switch x.rng.IntN(12) {
 	case 0:
@@ -115,7 +117,7 @@ func (x *storm) disturb() {
 	}
 }
 
-// step lets a worker do its next thing.
+// step makes a worker take its next step.
 func (x *storm) step(w *worker) {
 	switch {
 	case w.tx == nil:
@@ -150,7 +152,7 @@ func (x *storm) step(w *worker) {
 
 func (w *worker) end(o TxOutcome, _ error) {
 	if w.body != "" {
-		w.told[w.body] = o
+		w.outcomes[w.body] = o
 	}
 	w.tx, w.d = nil, nil
 }
@@ -177,7 +179,7 @@ func (x *storm) check(seed uint64) {
 		if w.tx != nil {
 			t.Errorf("seed %d: a transaction never ends", seed)
 		}
-		for body, o := range w.told {
+		for body, o := range w.outcomes {
 			if o == TxCommitted != stored[body] && o != TxUnknown {
 				t.Errorf("seed %d: %s: told %v, stored %v", seed, body, o, stored[body])
 			}

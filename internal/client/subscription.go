@@ -8,29 +8,31 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// Subscription is what a receiver reads of a topic (conformance.md rows 73 to 79).
+// Subscription describes a subscription to a topic (conformance.md rows 73 to 79).
 type Subscription struct {
-	// Name is that of a durable or shared one, unique in the client's container or, where it is Global, among all of the user's.
+	// Name identifies a durable or shared subscription. It is unique per container ID or, if Global is set, per
+	// user.
 	Name string
-	// Durable: it stays when its receivers go. Shared: its receivers get each message together once.
+	// A Durable subscription outlives its receivers. A Shared one divides its messages among several receivers.
 	Durable, Shared, Global bool
-	// NoLocal: what connections of the container send isn't for it.
+	// NoLocal excludes the messages sent by connections with the same container ID.
 	NoLocal bool
 }
 
-// linkName is the link's: it is how a subscription is named; a shared one's links have more behind a bar.
-func (x *Subscription) linkName(made string) string {
+// linkName returns the name for a link to the subscription, because the broker finds a subscription by the
+// link's name. The links of a shared subscription need distinct names, so they append "|" and unique.
+func (x *Subscription) linkName(unique string) string {
 	switch {
 	case x.Shared:
-		return x.Name + "|" + made
+		return x.Name + "|" + unique
 	case x.Durable:
 		return x.Name
 	}
-	return made
+	return unique
 }
 
-// ask makes the source say it.
-func (x *Subscription) ask(source *amqp.Source) {
+// applyTo makes source ask for the subscription.
+func (x *Subscription) applyTo(source *amqp.Source) {
 	source.DistributionMode = amqp.DistributionCopy
 	source.Capabilities = append([]message.Symbol{amqp.CapTopic}, x.capabilities()...)
 	if x.Durable {
@@ -43,7 +45,7 @@ func (x *Subscription) ask(source *amqp.Source) {
 	}
 }
 
-// capabilities say whose it is, besides the link's name.
+// capabilities returns the capabilities that, together with the link's name, identify the subscription.
 func (x *Subscription) capabilities() (list []message.Symbol) {
 	if x.Shared {
 		list = append(list, amqp.CapShared)
@@ -54,8 +56,9 @@ func (x *Subscription) capabilities() (list []message.Symbol) {
 	return list
 }
 
-// reading refuses to look for a subscription that a receiver of this client reads by a link of that name: the broker would give its link to who looks.
-func (c *Core) reading(name string) error {
+// checkNotReading returns an error if one of the client's receivers has the link name. A lookup under the same
+// name would make the broker take the link away from that receiver.
+func (c *Core) checkNotReading(name string) error {
 	for _, s := range c.sessions {
 		for _, r := range s.receivers {
 			if r.name == name {
@@ -66,8 +69,9 @@ func (c *Core) reading(name string) error {
 	return nil
 }
 
-// ignored is what the broker's answer leaves out of what was asked for and decides which messages come.
-func (r *Receiver) ignored(source *amqp.Source) string {
+// ignoredOption returns the name of an option that the receiver asked for and the broker's source lacks, or "".
+// It checks only the options that determine which messages arrive.
+func (r *Receiver) ignoredOption(source *amqp.Source) string {
 	honoured := 0
 	if source != nil {
 		honoured = len(source.Filter)
@@ -88,26 +92,29 @@ func (r *Receiver) ignored(source *amqp.Source) string {
 	return ""
 }
 
-// End closes the receiver, and its durable subscription with it, if no other reads that. Where the connection is lost meanwhile, the next one looks for the
-// subscription, and ends it: else it would stay, and gather messages, though its end was told.
+// Unsubscribe closes the receiver and deletes its durable subscription, unless another receiver is reading it.
+// If the connection is lost first, the client looks the subscription up on the next connection and deletes it
+// there. Otherwise it would keep collecting messages.
 func (r *Receiver) End() {
-	r.ends = true
+	r.unsubscribing = true
 	r.Close()
 }
 
-// unconfirmedEnd returns the result of Closing for a receiver that stops without the broker's Detach: an error if a
-// durable subscription was to be deleted, because it may still exist and collect messages.
-func (r *Receiver) unconfirmedEnd(cause error) error {
-	if !r.ends || r.subscription == nil || !r.subscription.Durable {
+// unconfirmedUnsubscribe returns the result of Closing for a receiver that stops without the broker's Detach.
+// That is an error if a durable subscription was to be deleted, because it may still exist and collect
+// messages.
+func (r *Receiver) unconfirmedUnsubscribe(cause error) error {
+	if !r.unsubscribing || r.subscription == nil || !r.subscription.Durable {
 		return nil
 	}
 	return fmt.Errorf("%w: subscription %q may still exist: %w", ErrUnknown, r.subscription.Name, cause)
 }
 
-// refusedEnd returns the result of Closing for a receiver that the broker has detached: an error if the broker
-// refused to delete a durable subscription. One that is gone already counts as deleted.
-func (r *Receiver) refusedEnd(detach *engine.Event) error {
-	if !r.ends || r.subscription == nil || !r.subscription.Durable || detach.Err == nil {
+// unsubscribeResult returns the result of Closing for a receiver that the broker has detached. That is an error
+// if the broker refused to delete a durable subscription. A subscription that was already gone counts as
+// deleted.
+func (r *Receiver) unsubscribeResult(detach *engine.Event) error {
+	if !r.unsubscribing || r.subscription == nil || !r.subscription.Durable || detach.Err == nil {
 		return nil
 	}
 	if c := detach.Err.AMQP.Condition; c == amqp.ErrCondNotFound || c == amqp.ErrCondResourceDeleted {
@@ -116,7 +123,8 @@ func (r *Receiver) refusedEnd(detach *engine.Event) error {
 	return fmt.Errorf("subscription %q was not deleted: %w", r.subscription.Name, &detach.Err.AMQP)
 }
 
-// unsubscribes says that a durable subscription is to end with the receiver: only the broker's Detach says that it has.
-func (r *Receiver) unsubscribes() bool {
-	return r.ends && r.subscription != nil && r.subscription.Durable && r.session.err == nil
+// mustUnsubscribe reports whether the receiver has to delete a durable subscription. It must then wait for the
+// broker's Detach, which is the only confirmation.
+func (r *Receiver) mustUnsubscribe() bool {
+	return r.unsubscribing && r.subscription != nil && r.subscription.Durable && r.session.err == nil
 }

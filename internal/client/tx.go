@@ -98,8 +98,8 @@ func (s *Session) Begin() (*Tx, error) {
 	case s.countUnknown() >= maxUnknown:
 		return nil, ErrTooManyUnknown
 	}
-	s.number++
-	tx := &Tx{session: s, number: s.number}
+	s.lastNumber++
+	tx := &Tx{session: s, number: s.lastNumber}
 	copy(tx.id[:], s.id[:])
 	binary.BigEndian.PutUint64(tx.id[16:], tx.number)
 	tx.transferState.TxnID = tx.id[:]
@@ -151,25 +151,25 @@ func (tx *Tx) Send(snd *Sender, payload []byte) (*Send, error) {
 	if snd.session != tx.session {
 		return nil, ErrForeign
 	}
-	if err := snd.refusing(); err != nil {
+	if err := snd.checkUsable(); err != nil {
 		return nil, err
 	}
 	x := &Send{sender: snd, tx: tx}
 	x.payload[0] = payload
 	tx.unsent++
 	tx.operations++
-	snd.put(x)
+	snd.enqueue(x)
 	return x, nil
 }
 
 // WithdrawSend removes a send from the transaction and ends it with cause. It returns false, and does nothing,
 // if the send was ever passed to a connection or the transaction is no longer open.
 func (tx *Tx) WithdrawSend(x *Send, cause error) bool {
-	if x.queued || !x.listed || tx.state != txOpen {
+	if x.transmitted || !x.listed || tx.state != txOpen {
 		return false
 	}
 	tx.operations--
-	x.sender.end(x, cause)
+	x.sender.finish(x, cause)
 	return true
 }
 
@@ -240,7 +240,7 @@ func (tx *Tx) onSendReply(state amqp.DeliveryState) {
 // because the broker then finds an operation missing.
 func (tx *Tx) hasLostDelivery() bool {
 	for _, d := range tx.enlisted {
-		if d.state == dLost {
+		if d.state == deliveryLost {
 			return true
 		}
 	}

@@ -26,7 +26,7 @@ func (e *RollbackError) Error() string { return e.err.Error() }
 // Unwrap returns the refusal or the description.
 func (e *RollbackError) Unwrap() error { return e.err }
 
-// The reasons that Blameless tells apart.
+// The broker's rollback reasons that need special handling.
 const (
 	reasonTooLarge = "too large"
 	reasonRefused  = "an operation was refused"
@@ -43,27 +43,27 @@ func (e *RollbackError) Blameless() bool {
 	return true
 }
 
-// refusedInTx is the error for a refused send of a transaction. The condition alone would not tell a transaction that
-// is too large from a node that is short of memory.
+// refusedInTx returns the error for a refused send in a transaction. It looks at the description too, because a
+// transaction that is too large and a node that is short of memory have the same condition.
 func refusedInTx(e *amqp.Error) error {
 	switch {
 	case e == nil:
 	case e.Condition == amqp.ErrCondTransactionRollback:
-		return &RollbackError{Reason: e.Description, err: refusal(e)}
+		return &RollbackError{Reason: e.Description, err: refusalError(e)}
 	case e.Condition == amqp.ErrCondResourceLimitExceeded && strings.HasSuffix(e.Description, ": "+reasonTooLarge):
-		return &RollbackError{Reason: reasonTooLarge, err: refusal(e)}
+		return &RollbackError{Reason: reasonTooLarge, err: refusalError(e)}
 	}
-	return refusal(e)
+	return refusalError(e)
 }
 
 // TxLimits are a node's transaction time-outs. They are zero if the node does not state them.
 type TxLimits struct{ Idle, Total time.Duration }
 
-// TxLimits returns the limits of the node that the client is connected to, or was last.
+// TxLimits returns the limits of the node that the client is, or was last, connected to.
 func (c *Core) TxLimits() TxLimits { return c.txLimits }
 
-// millisIn reads a property that is a number of milliseconds.
-func millisIn(properties message.Map, key message.Symbol) (d time.Duration, ok bool) {
+// durationProperty reads a property that is a number of milliseconds.
+func durationProperty(properties message.Map, key message.Symbol) (d time.Duration, ok bool) {
 	v, _ := properties.Lookup(string(key))
 	ms, ok := v.(uint64)
 	return time.Duration(min(ms, 1<<42)) * time.Millisecond, ok
@@ -81,7 +81,7 @@ func (tx *Tx) KeepAlive() {
 	k.send(payload, &controlMessage{tx: tx, keepAlive: true})
 }
 
-// onKeepAliveReply takes the answer to a keep-alive.
+// onKeepAliveReply handles the broker's reply to a keep-alive.
 func (tx *Tx) onKeepAliveReply(state amqp.DeliveryState) {
 	r, ok := state.(*amqp.Rejected)
 	if !ok || r.Error == nil || tx.state != txOpen || tx.opErr != nil {
@@ -96,10 +96,11 @@ func (tx *Tx) onKeepAliveReply(state amqp.DeliveryState) {
 // Open reports whether operations can still be added.
 func (tx *Tx) Open() bool { return tx.state == txOpen }
 
-// Ending reports whether its caller has asked for a commit or a rollback.
+// EndRequested reports whether Commit or Rollback has been called.
 func (tx *Tx) Ending() bool { return tx.commitRequested || tx.rollbackRequested }
 
-// Doomed returns why a transaction that its caller has not ended can no longer commit, or nil.
+// Doomed returns why the transaction can no longer commit. It returns nil if it still can, or if Commit or
+// Rollback has been called.
 func (tx *Tx) Doomed() error {
 	switch {
 	case tx.Ending():
@@ -110,14 +111,14 @@ func (tx *Tx) Doomed() error {
 	return cmp.Or(tx.reason, ErrTxDone)
 }
 
-// Spoil rolls an open transaction back for a reason that the next Commit reports.
+// Abort rolls back an open transaction. The next Commit reports reason.
 func (tx *Tx) Spoil(reason error) {
 	if tx.state == txOpen {
 		tx.abort(reason)
 	}
 }
 
-// failure is what a rollback is to do with the enlisted deliveries.
+// failure returns what a rollback does with the enlisted deliveries.
 func (tx *Tx) failure() amqp.Failure {
 	if tx.OnRollback == nil {
 		return amqp.Failure{}
@@ -125,7 +126,8 @@ func (tx *Tx) failure() amqp.Failure {
 	return tx.OnRollback(tx.reason, len(tx.enlisted))
 }
 
-// annotateRollback adds to a discharge's annotations what the broker is to do with the deliveries if it rolls back.
+// annotateRollback adds the annotations to a discharge that tell the broker what to do with the deliveries if
+// it rolls back.
 func (tx *Tx) annotateRollback(notes message.Map, fail bool) message.Map {
 	if tx.OnRollback == nil || len(tx.enlisted) == 0 {
 		return notes
@@ -143,22 +145,22 @@ func (tx *Tx) annotateRollback(notes message.Map, fail bool) message.Map {
 	return notes
 }
 
-// requestNext requests the next message of tx.Next right behind the commit. The broker then logs both together, and a
-// message that a failed commit returns is still the next one.
+// requestNext grants credit for the next message of tx.Next directly after the commit. The broker then logs
+// both together, and a message that a failed commit returns is still the next one.
 func (tx *Tx) requestNext() {
 	r := tx.Next
-	if tx.Next = nil; r == nil || r.prefetch != 1 || r.head < len(r.waiting) {
+	if tx.Next = nil; r == nil || r.prefetch != 1 || r.head < len(r.buffer) {
 		return
 	}
 	tx.session.client.conn.Flush()
-	r.wanted = true
+	r.callerWaiting = true
 	r.topUp()
 }
 
 // Starved returns the address of a sender whose next message waits for credit.
 func (s *Session) Starved() (address string, ok bool) {
 	for _, snd := range s.senders {
-		if snd.next != nil && snd.link != nil && snd.link.Attached() && snd.link.Credit() == 0 {
+		if snd.nextToSend != nil && snd.link != nil && snd.link.Attached() && snd.link.Credit() == 0 {
 			return snd.address, true
 		}
 	}
@@ -171,14 +173,14 @@ func (r *Receiver) Shed() {
 	if r.prefetch == 1 || r.closing || r.err != nil {
 		return
 	}
-	for _, d := range r.waiting[r.head:] {
-		if d.state == dWaiting {
+	for _, d := range r.buffer[r.head:] {
+		if d.state == deliveryBuffered {
 			d.Settle(&amqp.Released{})
 		}
 	}
-	r.waiting, r.head, r.prefetch, r.wanted = nil, 0, 1, false
-	if r.link != nil && r.link.Attached() && r.byTag == nil && r.drain.granted == 0 {
-		r.shedding = true // the answer to the drain comes after all deliveries that are on their way
+	r.buffer, r.head, r.prefetch, r.callerWaiting = nil, 0, 1, false
+	if r.link != nil && r.link.Attached() && r.resuming == nil && r.drain.granted == 0 {
+		r.shedding = true // the answer to the drain arrives after all deliveries in flight
 		_ = r.link.SetCredit(0, true)
 	}
 }
@@ -195,7 +197,7 @@ func (r *Receiver) SettleTimeout() (d time.Duration, known bool) {
 // Lost returns why the receiver no longer holds a delivery that was not settled, or nil.
 func (d *Delivery) Lost() error {
 	switch {
-	case d.state != dLost:
+	case d.state != deliveryLost:
 		return nil
 	case d.receiver.err != nil:
 		return lostError{d.receiver.err}
@@ -203,13 +205,13 @@ func (d *Delivery) Lost() error {
 	return ErrDeliveryLost
 }
 
-// lostError is ErrDeliveryLost with the end of the receiver that caused it.
+// lostError is ErrDeliveryLost, with the receiver's error as the cause.
 type lostError struct{ cause error }
 
 func (e lostError) Error() string        { return ErrDeliveryLost.Error() + ": " + e.cause.Error() }
 func (e lostError) Is(target error) bool { return errors.Is(ErrDeliveryLost, target) }
 
-// MessageKey identifies the delivery's message in its queue, over all attempts.
+// MessageKey returns a key that identifies the message in its queue, and is the same for every delivery of it.
 func (d *Delivery) MessageKey() (key [16]byte) {
 	copy(key[:], d.tag)
 	return key

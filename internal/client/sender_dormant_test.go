@@ -50,8 +50,8 @@ func TestSenderOutlivesAnAddressThatIsStillMissing(t *testing.T) {
 	r.c.missing = "out"
 	x := out.Send(data("1"))
 	r.run()
-	no, refused := errors.AsType[*amqp.Error](x.Err())
-	if !refused || no.Condition != amqp.ErrCondNotFound || errors.Is(x.Err(), ErrUnknown) {
+	refusal, refused := errors.AsType[*amqp.Error](x.Err())
+	if !refused || refusal.Condition != amqp.ErrCondNotFound || errors.Is(x.Err(), ErrUnknown) {
 		t.Fatalf("got %v, want a definite not-found", x.Err())
 	}
 	r.c.missing = ""

@@ -10,13 +10,14 @@ import (
 
 var errGone = amqp.Error{Condition: amqp.ErrCondResourceDeleted, Description: "gone"}
 
-// T11, T12: the node ends a link that a transaction works on, before, while and after the client says the work. A commit that is reported has all of it.
+// The node detaches a link that a transaction uses, at various moments. A transaction that is reported as
+// committed must have taken effect in full, and one that is rolled back not at all (T11, T12).
 func TestLinkEndsInTransaction(t *testing.T) {
 	const (
-		before  = iota // the client knows it when it says the work
-		while          // Detach and work cross
-		after          // the node has the work
-		waiting        // the commit waits for its answer
+		before  = iota // the client sees the Detach before it adds the operation
+		while          // the Detach and the operation cross
+		after          // the node already has the operation
+		waiting        // the commit is waiting for its reply
 		moments
 	)
 	for moment := range moments {
@@ -54,7 +55,7 @@ func TestLinkEndsInTransaction(t *testing.T) {
 				if (err == nil) == receiver { // a sender attaches again
 					t.Errorf("receiver %v: work on a link that is known to be gone: %v", receiver, err)
 				}
-				tx.Commit() // it was told whether the work is part of it
+				tx.Commit() // the caller knows whether the operation is part of the transaction
 				r.advance(time.Second)
 				if o, why := tx.Outcome(); o != TxCommitted {
 					t.Errorf("receiver %v: %v, %v", receiver, o, why)

@@ -1,0 +1,79 @@
+package client
+
+import "github.com/oncemq/oncemq/internal/protocol/amqp"
+
+// Close starts to detach the receiver. Its unsettled deliveries return to their positions in the queue.
+// Deliveries that were settled in an open transaction stay in that transaction.
+func (r *Receiver) Close() {
+	if r.err != nil || r.closing {
+		if r.err != nil {
+			r.session.client.finish(&r.Closing, nil)
+		}
+		return
+	}
+	r.closing = true
+	r.buffer, r.head = nil, 0
+	r.finishDrains(ErrClosed)
+	if r.link == nil {
+		if !r.hasPendingWork() && !r.mustUnsubscribe() {
+			r.fail(ErrClosed)
+		}
+		return
+	}
+	if r.resuming == nil {
+		r.stopCredit()
+	}
+	for d := r.first; d != nil; {
+		next := d.next
+		// Skip deliveries that have not been resumed yet; onResumed releases them. If nothing did, a detached
+		// link would keep them until the session ends.
+		if d.transfer != nil && (d.state == deliveryBuffered || d.state == deliveryTaken) {
+			d.transfer.Dispose(&amqp.Released{}, true)
+			d.markLost()
+		}
+		d = next
+	}
+	if r.hasEnlisted() {
+		r.session.client.finish(&r.Closing, nil)
+	}
+	r.session.pump()
+}
+
+// stopCredit stops the flow of messages to a closing receiver. If the link will only be detached, it also
+// requests a drain, whose answer arrives after all deliveries in flight. The receiver must release those first,
+// or they would stay reserved for the detached link until the session ends.
+func (r *Receiver) stopCredit() {
+	r.creditStopped, r.drainingToDetach = true, r.keepsSubscription()
+	r.drain.requeue()
+	_ = r.link.SetCredit(0, r.drainingToDetach)
+}
+
+// keepsSubscription reports whether the receiver's durable subscription must outlive it. In that case its link
+// is detached but not closed.
+func (r *Receiver) keepsSubscription() bool {
+	return r.subscription != nil && r.subscription.Durable && !r.unsubscribing
+}
+
+// hasPendingWork reports whether a settlement or a transaction still needs the link, so that it must not be
+// detached yet.
+func (r *Receiver) hasPendingWork() bool {
+	for d := r.first; d != nil; d = d.next {
+		if d.state == deliverySettling {
+			return true
+		}
+	}
+	return r.hasEnlisted()
+}
+
+// hasEnlisted reports whether an undecided transaction has settled deliveries of this receiver. Replaying it
+// after a failover would need the link.
+func (r *Receiver) hasEnlisted() bool {
+	for _, tx := range r.session.txs {
+		for _, d := range tx.enlisted {
+			if d.receiver == r {
+				return true
+			}
+		}
+	}
+	return false
+}

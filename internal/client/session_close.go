@@ -1,0 +1,102 @@
+package client
+
+import (
+	"slices"
+
+	"github.com/oncemq/oncemq/internal/protocol/amqp"
+)
+
+// fail ends the session permanently, with all its links and transactions.
+func (s *Session) fail(err error) {
+	if s.closed {
+		return
+	}
+	s.closed, s.up = true, false
+	if s.err == nil {
+		s.err = err
+	}
+	c := s.client
+	for _, snd := range s.senders {
+		snd.expire(err)
+		snd.fail(err)
+	}
+	for _, tx := range append([]*Tx(nil), s.txs...) {
+		tx.expire(err)
+	}
+	for _, r := range s.receivers {
+		r.expire(err)
+		r.fail(err)
+	}
+	c.finish(&s.Opening, err)
+	if s.reopening != nil {
+		c.finish(s.reopening, err)
+	}
+	c.finish(&s.Closing, nil)
+}
+
+// Close starts to close the session. It rolls back open transactions and fails the sends that were never
+// transmitted. The session ends once the broker has answered everything in flight.
+func (s *Session) Close() {
+	if s.closing || s.closed {
+		if s.closed {
+			s.client.finish(&s.Closing, nil)
+		}
+		return
+	}
+	s.closing = true
+	for _, tx := range append([]*Tx(nil), s.txs...) {
+		if tx.state == txOpen {
+			tx.startRollback(ErrClosed)
+		}
+	}
+	for _, snd := range s.senders {
+		snd.failUnsent(ErrClosed)
+	}
+	if s.err == nil {
+		s.err = ErrClosed
+	}
+	if s.amqpSession == nil && s.id == (SessionID{}) {
+		s.finishClosing() // it was never opened, so the broker has nothing to close
+	}
+	s.pump()
+	s.client.removeClosedSessions()
+}
+
+// endIfIdle ends a closing session once it has no unfinished work.
+func (s *Session) endIfIdle() {
+	if !s.closing || !s.up || len(s.txs) > 0 || s.hasUnanswered() {
+		return
+	}
+	for _, snd := range s.senders {
+		if snd.first != nil {
+			return
+		}
+	}
+	s.sendEnd()
+}
+
+// sendEnd sends the End frame. A clean End lets the broker forget all of the session's outcomes, so if any is
+// unreported, the End carries an error that asks the broker to keep them (C2).
+func (s *Session) sendEnd() {
+	if s.amqpSession == nil || s.amqpSession.Ended() {
+		return
+	}
+	var e *amqp.Error
+	if s.acks.count() > 0 || len(s.txs) > 0 {
+		e = &amqp.Error{Condition: amqp.ErrCondOutcomesUnknown, Description: "the client holds outcomes that no caller has seen"}
+	}
+	_ = s.amqpSession.End(e)
+	s.endSent = true
+}
+
+func (s *Session) finishClosing() {
+	s.fail(ErrClosed)
+}
+
+// removeClosedSessions forgets the sessions that have ended.
+func (c *Core) removeClosedSessions() {
+	over := func(s *Session) bool { return s.closed }
+	if slices.ContainsFunc(c.sessions, over) {
+		c.sessions = slices.DeleteFunc(slices.Clone(c.sessions), over) // a caller may be ranging over the old slice
+	}
+}
