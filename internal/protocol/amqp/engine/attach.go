@@ -5,11 +5,11 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Attach begins to attach a link: Role, Name, termini, settle modes, Unsettled and the like are the caller's; Handle,
-// InitialDeliveryCount and, for a receiver where it is zero, MaxMessageSize are filled in. The event LinkAttached tells the
-// peer's answer. A receiver may SetCredit at once.
+// Attach starts to attach a link. The caller sets the role, name, termini, settle modes and unsettled map. The
+// engine fills in Handle, InitialDeliveryCount and, for a receiver that leaves it zero, MaxMessageSize. The
+// event LinkAttached reports the peer's answer. A receiver may call SetCredit at once.
 func (s *Session) Attach(a amqp.Attach) (*Link, error) {
-	if s.over() {
+	if s.endStarted() {
 		return nil, ErrEnded
 	}
 	if !s.beginOut {
@@ -37,7 +37,7 @@ func (s *Session) Attach(a amqp.Attach) (*Link, error) {
 	return l, nil
 }
 
-// newLink puts a link on the lowest handle that is free, nil if none is.
+// newLink creates a link on the lowest free handle. It returns nil if there is none.
 func (s *Session) newLink(name string, role amqp.Role) *Link {
 	handle := len(s.handles)
 	for i, l := range s.handles {
@@ -63,11 +63,11 @@ func (s *Session) newLink(name string, role amqp.Role) *Link {
 	return l
 }
 
-// Accept answers the peer's Attach; Name, Role, Handle, InitialDeliveryCount are filled in. The peer's settle modes and termini
-// are not echoed by themselves: a holds them as they are to be.
+// Accept answers the peer's Attach with a. The engine fills in Name, Role, Handle and InitialDeliveryCount. It
+// does not echo the peer's settle modes and termini, so the caller must set them.
 func (l *Link) Accept(a amqp.Attach) error {
 	switch {
-	case l.session.over():
+	case l.session.endStarted():
 		return ErrEnded
 	case !l.session.beginOut:
 		return ErrNotBegun
@@ -81,11 +81,12 @@ func (l *Link) Accept(a amqp.Attach) error {
 	return l.sendAttach(&a)
 }
 
-// Refuse answers the peer's Attach with a null terminus and at once Detach(closed, e), the only form that clients
-// understand (2.6.3; checklist 25). Where an answer was given before, only the Detach is sent.
+// Refuse rejects the peer's Attach. It sends an Attach with a null terminus and then a closing Detach with e,
+// which is the only form that all clients understand (2.6.3; checklist 25). If the Attach was already answered,
+// it sends only the Detach.
 func (l *Link) Refuse(e amqp.Error) error { return l.Detach(true, &e) }
 
-// sendRefusal is an Attach whose own terminus is null; the peer's is echoed.
+// sendRefusal sends an Attach that echoes the peer's terminus and leaves ours null.
 func (l *Link) sendRefusal() {
 	a := amqp.NewAttach(l.name, l.role)
 	if p := l.attachIn; l.role == amqp.RoleSender {
@@ -93,7 +94,7 @@ func (l *Link) sendRefusal() {
 	} else {
 		a.Source = p.Source
 	}
-	if l.sendAttach(a) != nil { // a source with a huge filter, say
+	if l.sendAttach(a) != nil { // the echo does not fit, for example because of a huge filter
 		a.Source, a.Target = nil, nil
 		_ = l.sendAttach(a)
 	}
@@ -111,17 +112,18 @@ func (l *Link) sendAttach(a *amqp.Attach) error {
 		}
 		l.maxReceive = a.MaxMessageSize
 		l.hasTerminus = a.Source != nil
-		l.second = a.ReceiverSettleMode == amqp.ReceiverSettleSecond
+		l.settleSecond = a.ReceiverSettleMode == amqp.ReceiverSettleSecond
 	}
-	if !l.session.conn.appendWhole(l.session.channel, a) {
+	if !l.session.conn.appendIfFits(l.session.channel, a) {
 		return ErrFrameTooLarge
 	}
 	l.attachOut = true
 	return nil
 }
 
-// peerAttach takes the peer's Attach: the answer to one of ours, or a link of its own. A name that is attached already makes
-// another Link: to detach the older as stolen is the user's decision (checklist 35).
+// peerAttach handles the peer's Attach, which either answers ours or starts a new link. If a link of that name
+// is already attached, the engine creates a second Link. The caller decides whether to detach the older one as
+// stolen (checklist 35).
 func (s *Session) peerAttach(p *amqp.Attach) {
 	if p.Handle > s.conn.cfg.HandleMax {
 		s.conn.fail(amqp.ErrCondFramingError, "a handle above handle-max")
@@ -147,13 +149,13 @@ func (s *Session) peerAttach(p *amqp.Attach) {
 	refused := l.local && l.hasTerminus
 	if l.role == amqp.RoleSender {
 		l.maxSend = p.MaxMessageSize
-		l.second = p.ReceiverSettleMode == amqp.ReceiverSettleSecond
+		l.settleSecond = p.ReceiverSettleMode == amqp.ReceiverSettleSecond
 		refused = refused && p.Target == nil && p.Coordinator == nil
 	} else {
 		l.deliveryCount = p.InitialDeliveryCount.Or(0)
 		refused = refused && p.Source == nil
 	}
-	if l.detachOut { // detached before it was answered: the peer's Detach follows
+	if l.detachOut { // we detached before the answer came; the peer's Detach follows
 		return
 	}
 	ev := s.conn.emit(LinkAttached)

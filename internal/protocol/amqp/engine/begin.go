@@ -5,13 +5,14 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// outgoingWindow is what we announce: we never hold back a transfer for a window of our own.
+// outgoingWindow is the outgoing window that we announce. It is the maximum, because we never limit our own
+// transfers by it.
 const outgoingWindow = 1<<31 - 1
 
-// Begin begins a session. NextOutgoingID, the windows and HandleMax are filled in from the Config where they are zero. The event
-// SessionBegun tells the peer's answer; Attach may be called before it.
+// Begin starts a session. If NextOutgoingID, the windows or HandleMax are zero, they are filled in from the
+// Config. The event SessionBegun reports the peer's answer. Attach may be called before that.
 func (c *Conn) Begin(b amqp.Begin) (*Session, error) {
-	if c.ended() {
+	if c.closeStarted() {
 		return nil, ErrClosed
 	}
 	if !c.openOut {
@@ -33,7 +34,7 @@ func (c *Conn) Begin(b amqp.Begin) (*Session, error) {
 	return s, nil
 }
 
-// newSession puts a session on a free channel of ours.
+// newSession creates a session on a free local channel.
 func (c *Conn) newSession(channel uint16) *Session {
 	s := &Session{conn: c, channel: channel, peerHandleMax: amqp.DefaultHandleMax}
 	s.initialID = c.cfg.NextOutgoingID
@@ -48,10 +49,10 @@ func (c *Conn) newSession(channel uint16) *Session {
 	return s
 }
 
-// Begin answers the peer's Begin; RemoteChannel, NextOutgoingID, and where they are zero the windows and HandleMax are filled in.
-// What the peer sent behind its Begin has become events meanwhile.
+// Begin answers the peer's Begin. It fills in RemoteChannel, and any of NextOutgoingID, the windows and
+// HandleMax that are zero. Frames that followed the peer's Begin may already have produced events.
 func (s *Session) Begin(b amqp.Begin) error {
-	if s.over() {
+	if s.endStarted() {
 		return ErrEnded
 	}
 	if s.beginOut {
@@ -83,7 +84,7 @@ func (s *Session) sendBegin(b *amqp.Begin) {
 	s.conn.append(s.channel, b)
 }
 
-// peerBegin takes the peer's Begin: the answer to one of ours, or a session of its own.
+// peerBegin handles the peer's Begin, which either answers ours or starts a new session.
 func (c *Conn) peerBegin(channel uint16, p *amqp.Begin) {
 	if channel > c.cfg.ChannelMax {
 		c.fail(amqp.ErrCondFramingError, "a channel above channel-max")
@@ -104,7 +105,7 @@ func (c *Conn) peerBegin(channel uint16, p *amqp.Begin) {
 			c.fail(amqp.ErrCondInvalidField, "remote-channel answers no begin")
 			return
 		}
-	} else if s = c.peersOwn(); s == nil {
+	} else if s = c.newRemoteSession(); s == nil {
 		return
 	}
 	s.peerChannel, s.beginIn = channel, p
@@ -115,7 +116,7 @@ func (c *Conn) peerBegin(channel uint16, p *amqp.Begin) {
 	s.nextIncomingID = p.NextOutgoingID
 	s.peerHandleMax = p.HandleMax
 	s.peerWindow = p.IncomingWindow
-	if s.endOut { // ended before it was answered: its End follows
+	if s.endOut { // we ended the session before the answer came; the peer's End follows
 		return
 	}
 	ev := c.emit(SessionBegun)
@@ -123,9 +124,10 @@ func (c *Conn) peerBegin(channel uint16, p *amqp.Begin) {
 	s.wake()
 }
 
-// peersOwn makes the session for a Begin that answers none of ours. Our channel is the lowest free one; there are as
-// many as the peer has, so that only a peer that doesn't wait for our End can exhaust them.
-func (c *Conn) peersOwn() *Session {
+// newRemoteSession creates the session for a Begin that the peer initiated, on our lowest free channel. We
+// allow more channels than the peer may use, so they run out only if the peer reuses its channels without
+// waiting for our End.
+func (c *Conn) newRemoteSession() *Session {
 	for i, s := range c.byLocal {
 		if s == nil {
 			return c.newSession(uint16(i))

@@ -5,14 +5,14 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Close sends Close (before it Open with amqp:connection-establishment-failed, if none was sent), e may be nil. Nothing is
-// sent afterwards and waiting transfers are dropped unwritten. It begins a close, which the event Closed ends, or answers
-// the peer's; where nothing is due it does nothing.
+// Close sends a Close frame, either to start closing or to answer the peer's Close. e may be nil. If no Open
+// was sent yet, an Open with amqp:connection-establishment-failed goes first. Queued transfers are dropped, and
+// nothing is sent afterwards. The event Closed reports the peer's answer. Calling Close again does nothing.
 func (c *Conn) Close(e *amqp.Error) error {
 	if c.closeOut {
 		return nil
 	}
-	if !c.headerOut { // nothing can be said yet
+	if !c.headerOut { // no frame may precede the protocol header
 		c.closeOut, c.closeIn = true, true
 		return nil
 	}
@@ -27,17 +27,17 @@ func (c *Conn) sendClose(e *amqp.Error) {
 		o.Properties = message.Map{{Key: amqp.PropConnectionEstablishmentFail, Value: true}}
 		c.sendOpen(o)
 	}
-	c.appendFault(0, e, func(e *amqp.Error) amqp.Performative { return &amqp.Close{Error: e} })
+	c.appendWithError(0, e, func(e *amqp.Error) amqp.Performative { return &amqp.Close{Error: e} })
 	c.closeOut = true
 }
 
-// peerClose takes the peer's Close. Everything is over with it, but for our answer.
+// peerClose handles the peer's Close. Only our answer may still be sent.
 func (c *Conn) peerClose(p *amqp.Close) {
 	c.closeIn = true
-	c.over(remoteError(ScopeConnection, p.Error))
+	c.terminate(remoteError(ScopeConnection, p.Error))
 }
 
-// remoteError is the Error of what a peer said, nil for nil.
+// remoteError wraps an error that the peer sent. It returns nil if e is nil.
 func remoteError(scope Scope, e *amqp.Error) *Error {
 	if e == nil {
 		return nil
@@ -45,7 +45,7 @@ func remoteError(scope Scope, e *amqp.Error) *Error {
 	return &Error{Scope: scope, Remote: true, AMQP: *e}
 }
 
-// dropWaiting lets go of every delivery that is not sent yet.
+// dropWaiting drops every delivery that has not been fully sent.
 func (c *Conn) dropWaiting() {
 	for _, s := range c.byLocal {
 		if s != nil {

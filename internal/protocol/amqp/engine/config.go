@@ -6,57 +6,61 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Config is what one end of a connection is and permits. A zero field stands for its default.
+// Config holds the role and the limits of one end of a connection. A zero field selects its default.
 type Config struct {
-	// Server: this end answers the protocol header, holds input behind the peer's Open and sends no header by itself.
+	// Server makes this end wait for the peer's protocol header, and pause input after the peer's Open until it
+	// has sent its own.
 	Server bool
 
-	// ContainerID stands in an Open whose own is empty, in particular in that of a refusal.
+	// ContainerID is used in an Open that has none, in particular the one that precedes a refusal.
 	ContainerID string
 
-	// MaxFrameSize is the largest frame in bytes that we take and make (default 1 MiB, at least 512). MaxOpenSize bounds
-	// the frames before the peer's Open is there (default 4 KiB for a server, 64 KiB for a client).
+	// MaxFrameSize is the largest frame that we accept or send, in bytes (default 1 MiB, at least 512).
+	// MaxOpenSize is the limit for incoming frames up to the peer's Open (default 4 KiB for a server, 64 KiB
+	// for a client).
 	MaxFrameSize uint32
 	MaxOpenSize  uint32
 
-	// ChannelMax and HandleMax are the highest channel and handle number of the peer's that we take (default 255 each).
+	// ChannelMax and HandleMax are the highest channel and handle that the peer may use (default 255 each).
 	ChannelMax uint16
 	HandleMax  uint32
 
-	// IdleTimeout is how long the peer may be silent before the connection is closed; half of it is announced (2.4.5).
-	// Zero: the peer may be silent for ever.
+	// IdleTimeout is how long the peer may be silent before the connection is closed. Half of it is announced
+	// to the peer (2.4.5). Zero means no limit.
 	IdleTimeout time.Duration
 
-	// MaxMessageSize bounds an incoming delivery's payload in bytes on links that announce no max-message-size of their own
-	// (default 64 MiB). MaxPartialBytes bounds what all unfinished incoming deliveries of the connection hold together
-	// (default twice MaxMessageSize).
+	// MaxMessageSize limits the payload of an incoming delivery, in bytes, on links that set no
+	// max-message-size of their own (default 64 MiB). MaxPartialBytes limits the total size of the connection's
+	// incomplete incoming deliveries (default twice MaxMessageSize).
 	MaxMessageSize  uint64
 	MaxPartialBytes uint64
 
-	// MaxUnsettled bounds the unsettled deliveries of one link and direction (default 10,000): Link.Send refuses a further
-	// one, an incoming one beyond it detaches the link with amqp:resource-limit-exceeded.
+	// MaxUnsettled limits the unsettled deliveries of one link (default 10,000). At the limit, Link.Send fails,
+	// and an incoming delivery detaches the link with amqp:resource-limit-exceeded.
 	MaxUnsettled int
 
-	// IncomingWindow is a session's incoming window in transfer frames (default 2,048); it is opened anew at half.
+	// IncomingWindow is a session's incoming window, in transfer frames (default 2,048). It is reopened when
+	// half of it is used.
 	IncomingWindow uint32
 
-	// OutputLimit is the backlog in bytes from which transfers wait (default 256 KiB). Other frames never wait.
+	// OutputLimit is the size of the output buffer, in bytes, at which the engine stops encoding transfers
+	// (default 256 KiB). Other frames never wait.
 	OutputLimit int
 
-	// MaxBacklog is the size in bytes of frames made and not taken from which a server's Conn takes no input (default 1 MiB): a
-	// peer that asks and doesn't read costs no more. See Conn.Held.
+	// MaxBacklog is the size of the output buffer, in bytes, at which a server stops consuming input (default 1
+	// MiB). It limits the cost of a peer that sends requests but does not read. See Conn.InputPaused.
 	MaxBacklog int
 
-	// NextOutgoingID is a session's first transfer-id and delivery-id, InitialDeliveryCount a sender link's first
-	// delivery-count: not zero only in tests of the wrap-around.
+	// NextOutgoingID is a session's first transfer-id and delivery-id. InitialDeliveryCount is a sender link's
+	// first delivery-count. Only tests of the wrap-around set them.
 	NextOutgoingID       uint32
 	InitialDeliveryCount uint32
 }
 
-// minIdleTimeout is the least idle-time-out of a peer that we can serve; a smaller one is refused (2.4.5).
+// minIdleTimeout is the shortest idle-time-out that we accept from a peer (2.4.5).
 const minIdleTimeout = 20 * time.Millisecond
 
-// withDefaults is c with every zero field replaced.
+// withDefaults returns c with the defaults filled in.
 func (c Config) withDefaults() Config {
 	def := func(v *uint32, d uint32) {
 		if *v == 0 {

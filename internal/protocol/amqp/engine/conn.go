@@ -7,75 +7,78 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Conn is one end of a connection. One goroutine owns it with all its sessions, links and deliveries.
+// Conn is one end of an AMQP connection. It and its sessions, links and deliveries are not safe for concurrent
+// use.
 type Conn struct {
-	// Data is the user's, untouched by the engine.
+	// Data is for the caller's use.
 	Data any
 
 	cfg Config
 	dec amqp.Decoder
 
-	// headerIn, openIn, closeIn: what the peer sent; headerOut, openOut, closeOut: what we have queued. told: the event Closed is out.
-	// ours is our max-frame-size that holds for the peer: MaxOpenSize until its Open is there.
+	// The fields ending in In record what the peer has sent, and those ending in Out what we have queued.
+	// closedEmitted is set once the event Closed has been emitted.
 	headerIn, headerOut bool
 	openIn              *amqp.Open
 	openOut             bool
 	closeIn, closeOut   bool
-	told                bool
+	closedEmitted       bool
 	err                 *Error
 
-	// maxOut is the largest frame that we may make: 512 until the peer's Open, then the lesser of its size and ours.
+	// maxOut is the largest frame that we may send: 512 bytes until the peer's Open, and then the smaller of
+	// its limit and ours.
 	maxOut         uint32
 	peerChannelMax uint16
 
 	events []Event
 	next   int
-	runs   []*Delivery // what Event.Deliveries are cut from
+	runs   []*Delivery // backing array of Event.Deliveries
 
-	// sessions by our channel and by the peer's. Invariant: a session is in byPeer exactly while its Begin has come and its
-	// End has not; in byLocal until End went both ways.
+	// byLocal and byPeer hold the sessions by our channel and by the peer's. A session is in byPeer from the
+	// peer's Begin to the peer's End. It stays in byLocal until both ends have sent End.
 	byLocal, byPeer []*Session
 
-	out       []byte // frames made, not taken
-	lazy      int    // so much of out was made lazily, and nothing is in front of it
-	taken     uint64
-	waiting   int        // payload bytes of deliveries that wait or are sent in part
-	sendable  []*Session // those with waiting deliveries that aren't known to be blocked, served in turn
-	turn      int
-	reopening []*Session // whose incoming window is to be opened anew
-	free      *outgoing  // recycled
-	pending   pendingDisposition
-	frame     frameScratch
+	out          []byte // encoded frames that TakeOutput has not returned yet
+	lazyBytes    int    // length of the prefix of out that has only lazy dispositions
+	taken        uint64
+	pendingBytes int        // payload bytes that are queued but not yet encoded
+	sendable     []*Session // sessions that may be able to send a transfer, served round-robin
+	turn         int
+	reopening    []*Session // sessions whose incoming window must be reopened
+	free         *outgoing  // free list
+	pending      pendingDisposition
+	frame        frameScratch
 
-	partialBytes    uint64 // what all partial incoming deliveries hold
+	partialBytes    uint64 // total size of the incomplete incoming deliveries
 	lastIn, lastOut time.Time
 	peerIdle        time.Duration
 }
 
-// frameScratch holds the performatives of the hot path, so that making a frame allocates nothing.
+// frameScratch holds reusable performatives, so that encoding a frame on the hot path does not allocate.
 type frameScratch struct {
 	transfer    amqp.Transfer
 	flow        amqp.Flow
 	disposition amqp.Disposition
 }
 
-// New is the end of a connection that nothing was exchanged on yet. A client's protocol header is queued at once.
+// New returns one end of a new connection. A client's protocol header is queued at once.
 func New(cfg Config) *Conn {
 	c := &Conn{cfg: cfg.withDefaults(), maxOut: amqp.MinMaxFrameSize, peerChannelMax: amqp.DefaultChannelMax}
 	c.setLimit(c.cfg.MaxOpenSize)
 	if !c.cfg.Server {
-		c.header()
+		c.queueHeader()
 	}
 	return c
 }
 
-// Input takes bytes that came from the peer and says how many it consumed: whole frames only. The rest is to be handed in
-// again with more behind it; a buffer of Config.MaxFrameSize bytes always suffices. If nothing was consumed although a
-// frame is whole, the connection is held (see Held). Slices in the events of this call alias b until the next call, before
-// which all events are to be taken.
+// Input processes bytes from the peer, and returns how many it consumed. It consumes only whole frames. The
+// caller passes the rest again once more has arrived; a buffer of Config.MaxFrameSize bytes is always enough. A
+// server may also leave whole frames unconsumed (see InputPaused). Slices in the resulting events alias b, so
+// the caller must take all events before the next call.
 //
-// An error (*Error of ScopeConnection) means that the peer broke the protocol: the event Closed is queued, and so is the
-// Close frame: write what TakeOutput gives, then close the socket. Afterwards Input consumes and ignores everything.
+// An error is an *Error with ScopeConnection, and means that the peer has violated the protocol. The event
+// Closed and a Close frame are then queued. The caller should write the output and close the socket. Any later
+// input is discarded.
 func (c *Conn) Input(b []byte, now time.Time) (consumed int, err error) {
 	if len(b) > 0 {
 		c.lastIn = now
@@ -86,7 +89,7 @@ func (c *Conn) Input(b []byte, now time.Time) (consumed int, err error) {
 		c.runs = nil
 	}
 	if !c.headerIn {
-		n, ok := c.takeHeader(b)
+		n, ok := c.readHeader(b)
 		if !ok {
 			return c.result(n, len(b))
 		}
@@ -96,7 +99,7 @@ func (c *Conn) Input(b []byte, now time.Time) (consumed int, err error) {
 		if c.closeIn || c.err != nil {
 			return len(b), nil
 		}
-		n := c.takeFrame(b[consumed:])
+		n := c.readFrame(b[consumed:])
 		consumed += n
 		if n == 0 || c.err != nil {
 			break
@@ -105,7 +108,7 @@ func (c *Conn) Input(b []byte, now time.Time) (consumed int, err error) {
 	return c.result(consumed, len(b))
 }
 
-// result is what Input answers: on an error all is consumed.
+// result returns the results of Input. After an error, all input counts as consumed.
 func (c *Conn) result(consumed, all int) (int, error) {
 	if c.err != nil {
 		return all, c.err
@@ -113,9 +116,9 @@ func (c *Conn) result(consumed, all int) (int, error) {
 	return consumed, nil
 }
 
-// Held says that Input consumes nothing for now, though whole frames may be there (server only): the peer's Open has come
-// and ours is not sent, or Config.MaxBacklog bytes wait to be taken. Whoever got less consumed than given looks at it, and hands
-// the rest in again once it is false.
+// InputPaused reports whether a server's Input currently consumes nothing. That is the case between the peer's
+// Open and ours, and while Config.MaxBacklog bytes of output are waiting. The caller must pass the unconsumed
+// bytes again once it returns false.
 func (c *Conn) Held() bool {
 	if !c.cfg.Server || c.err != nil {
 		return false
@@ -123,7 +126,7 @@ func (c *Conn) Held() bool {
 	return c.openIn != nil && !c.openOut || len(c.out) >= c.cfg.MaxBacklog
 }
 
-// Next is the next event in order, false if there is none.
+// Next returns the oldest pending event, or false if there is none.
 func (c *Conn) Next() (Event, bool) {
 	if c.next == len(c.events) {
 		return Event{}, false
@@ -140,24 +143,24 @@ func (c *Conn) Next() (Event, bool) {
 	return ev, true
 }
 
-// maxIdleEvents bounds what a burst of events leaves allocated.
+// maxIdleEvents limits the capacity that the event buffers keep after a burst.
 const maxIdleEvents = 1024
 
-// emit queues an empty event of a kind and gives its place to fill in.
+// emit queues an event of the given kind, and returns it for the caller to fill in.
 func (c *Conn) emit(kind EventKind) *Event {
 	c.events = append(c.events, Event{Kind: kind})
 	return &c.events[len(c.events)-1]
 }
 
-// dispatch handles one frame. Frames are ignored on channels that no session of the peer's is on: what comes late for an
-// ended session must not hurt the others (checklist 16).
+// dispatch handles one frame. It ignores frames on channels that have no session, so that a late frame for an
+// ended session does not harm the others (checklist 16).
 func (c *Conn) dispatch(channel uint16, body amqp.Performative, payload []byte) {
 	if c.openIn == nil {
 		if p, ok := body.(*amqp.Open); ok {
 			c.peerOpen(channel, p)
 			return
 		}
-		if p, ok := body.(*amqp.Close); ok { // before Open, as some do on a refused SASL layer
+		if p, ok := body.(*amqp.Close); ok { // some peers send Close without Open after a failed SASL exchange
 			c.peerClose(p)
 			return
 		}
@@ -190,7 +193,7 @@ func (c *Conn) dispatch(channel uint16, body amqp.Performative, payload []byte) 
 		return
 	}
 	if s.endOut {
-		s.late(body)
+		s.peerFrameAfterEnd(body)
 		return
 	}
 	switch p := body.(type) {
@@ -209,7 +212,7 @@ func (c *Conn) dispatch(channel uint16, body amqp.Performative, payload []byte) 
 	}
 }
 
-// peerSession is the session that the peer began on its channel and has not ended, or nil.
+// peerSession returns the session on the peer's channel, or nil.
 func (c *Conn) peerSession(channel uint16) *Session {
 	if int(channel) < len(c.byPeer) {
 		return c.byPeer[channel]
@@ -217,7 +220,7 @@ func (c *Conn) peerSession(channel uint16) *Session {
 	return nil
 }
 
-// fail ends the connection for a fault of the peer's.
+// fail closes the connection because the peer has violated the protocol.
 func (c *Conn) fail(condition message.Symbol, what string) { c.failFor(condition, what, nil) }
 
 func (c *Conn) failFor(condition message.Symbol, what string, cause error) {
@@ -229,28 +232,29 @@ func (c *Conn) failFor(condition message.Symbol, what string, cause error) {
 		c.sendClose(&c.err.AMQP)
 	}
 	c.closeOut = true
-	c.over(c.err)
+	c.terminate(c.err)
 }
 
-// over drops what still waits and tells the user, once, that the connection has ended.
-func (c *Conn) over(err *Error) {
+// terminate drops the queued deliveries and emits the event Closed, at most once.
+func (c *Conn) terminate(err *Error) {
 	c.dropWaiting()
-	if !c.told {
-		c.told = true
+	if !c.closedEmitted {
+		c.closedEmitted = true
 		c.emit(Closed).Err = err
 	}
 }
 
-// ended says that nothing can be begun or sent any more.
-func (c *Conn) ended() bool { return c.closeOut || c.closeIn }
+// closeStarted reports whether either end has sent Close, so that nothing more can be sent.
+func (c *Conn) closeStarted() bool { return c.closeOut || c.closeIn }
 
-// Done says that Close went both ways or the protocol was broken: close the socket once the output is written.
+// Done reports whether both ends have sent Close or the connection has failed. The caller should then write the
+// remaining output and close the socket.
 func (c *Conn) Done() bool { return c.err != nil || c.closeIn && c.closeOut }
 
-// Remote is the peer's Open, nil until it has come.
+// Remote returns the peer's Open, or nil if it has not arrived.
 func (c *Conn) Remote() *amqp.Open { return c.openIn }
 
-// Sessions calls f for each session that isn't ended both ways, in order of our channels.
+// Sessions calls f for each session, in the order of our channels, until both ends have ended it.
 func (c *Conn) Sessions(f func(*Session)) {
 	for _, s := range c.byLocal {
 		if s != nil {

@@ -5,15 +5,16 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// maxLingering bounds a session's links that are detached without closed and have unsettled deliveries.
+// maxLingering limits how many of a session's links may be detached, but not closed, while they have unsettled
+// deliveries.
 const maxLingering = 1024
 
-// Detach detaches the link or answers the peer's Detach; e may be nil, an error goes with closed. An Attach that was not
-// answered yet is refused first. Waiting transfers are dropped unwritten. With closed the link's unsettled deliveries
-// are forgotten: late dispositions mean nothing. Where nothing is due it does nothing.
+// Detach detaches the link, or answers the peer's Detach. e may be nil; an error implies closed. If the peer's
+// Attach is still unanswered, it is refused first. Queued transfers are dropped. Closing the link also forgets
+// its unsettled deliveries, so that later dispositions are ignored. Calling Detach again does nothing.
 func (l *Link) Detach(closed bool, e *amqp.Error) error {
 	s := l.session
-	if s.over() {
+	if s.endStarted() {
 		return ErrEnded
 	}
 	if !s.beginOut {
@@ -35,14 +36,14 @@ func (l *Link) sendDetach(closed bool, e *amqp.Error) {
 	if !l.attachOut {
 		l.sendRefusal()
 	}
-	s.conn.appendFault(s.channel, e, func(e *amqp.Error) amqp.Performative {
+	s.conn.appendWithError(s.channel, e, func(e *amqp.Error) amqp.Performative {
 		return &amqp.Detach{Handle: l.handle, Closed: closed, Error: e}
 	})
 	l.detachOut = true
-	l.down(closed)
+	l.teardown(closed)
 }
 
-// peerDetach takes the peer's Detach. Its handle is free at once, ours when both Detaches are out.
+// peerDetach handles the peer's Detach. The peer's handle is free at once, and ours once we have detached too.
 func (s *Session) peerDetach(p *amqp.Detach) {
 	l := s.byPeer[p.Handle]
 	if l == nil {
@@ -52,15 +53,15 @@ func (s *Session) peerDetach(p *amqp.Detach) {
 	delete(s.byPeer, p.Handle)
 	l.detachIn = true
 	closed := p.Closed || p.Error != nil
-	left := l.left(closed)
-	l.down(closed)
-	l.tell(remoteError(ScopeLink, p.Error), closed, left)
+	left := l.toBeForgotten(closed)
+	l.teardown(closed)
+	l.emitDetached(remoteError(ScopeLink, p.Error), closed, left)
 }
 
-// down is what either Detach does to the link.
-func (l *Link) down(closed bool) {
+// teardown updates the link after either end has sent Detach.
+func (l *Link) teardown(closed bool) {
 	l.dropWaiting()
-	l.losePartial()
+	l.abandonPartial()
 	l.drain, l.drainDone, l.credit = false, false, 0
 	s := l.session
 	if l.detachIn && l.detachOut {
@@ -69,20 +70,20 @@ func (l *Link) down(closed bool) {
 	}
 	l.closed = l.closed || closed
 	if l.detachIn {
-		l.heard()
+		l.clearForgotten()
 	}
 	if l.closed {
-		l.remember()
+		l.rememberForgotten()
 		l.Forget()
 	}
-	s.tidy(l)
-	if s.lingering > maxLingering && !s.over() {
+	s.removeIfUnused(l)
+	if s.lingering > maxLingering && !s.endStarted() {
 		s.fail(amqp.ErrCondResourceLimitExceeded, "too many detached links with unsettled deliveries")
 	}
 }
 
-// tidy drops a link that is detached both ways and holds nothing any more from the session's list.
-func (s *Session) tidy(l *Link) {
+// removeIfUnused removes l from the session once both ends have detached it and it has no unsettled deliveries.
+func (s *Session) removeIfUnused(l *Link) {
 	if !l.detachIn || !l.detachOut || l.unsettled > 0 {
 		return
 	}
@@ -95,7 +96,7 @@ func (s *Session) tidy(l *Link) {
 	}
 }
 
-// dropPartial lets go of what came of an unfinished delivery.
+// dropPartial discards the incomplete incoming delivery, if there is one.
 func (l *Link) dropPartial() {
 	l.session.conn.partialBytes -= uint64(len(l.buf))
 	l.partial, l.buf = nil, nil

@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// pendingDisposition is a disposition that waits for the next one, to be joined with it. Any other frame sends it off first, so that
-// order on the wire is the order of calls. None is pending while s is nil.
+// pendingDisposition is a disposition that is held back so that the next one can be merged into it. Any other
+// frame flushes it first, which keeps the frames in the order of the calls. s is nil if none is pending.
 type pendingDisposition struct {
 	s           *Session
 	role        amqp.Role
@@ -18,19 +18,20 @@ type pendingDisposition struct {
 	state       amqp.DeliveryState
 }
 
-// Dispose tells the peer state (nil: none) and whether the delivery is settled for us, for received deliveries and sent ones alike.
-// Adjacent ones of equal state become one frame. state is kept: don't change it. Nothing is sent, and false returned, if
-// the delivery was settled before, isn't Started yet, its link was closed or its session ended.
+// Dispose sends a disposition for an incoming or outgoing delivery. state may be nil; the engine keeps it, so
+// the caller must not modify it. Dispositions of adjacent deliveries with equal states are merged into one
+// frame. Dispose sends nothing and returns false if the delivery is already settled or not yet Started, its
+// link is closed, or its session has ended.
 func (d *Delivery) Dispose(state amqp.DeliveryState, settled bool) bool {
-	return d.tell(state, settled, false)
+	return d.dispose(state, settled, false)
 }
 
-// DisposeLazily is Dispose for what nobody waits for at the other end: see Conn.Lazy.
+// DisposeLazily is Dispose for a disposition that the peer is not waiting for. See Conn.OnlyLazyOutput.
 func (d *Delivery) DisposeLazily(state amqp.DeliveryState, settled bool) bool {
-	return d.tell(state, settled, true)
+	return d.dispose(state, settled, true)
 }
 
-func (d *Delivery) tell(state amqp.DeliveryState, settled, lazy bool) bool {
+func (d *Delivery) dispose(state amqp.DeliveryState, settled, lazy bool) bool {
 	l := d.Link
 	s := l.session
 	if !d.listed || !s.ready() {
@@ -46,7 +47,8 @@ func (d *Delivery) tell(state amqp.DeliveryState, settled, lazy bool) bool {
 	return true
 }
 
-// DisposeThrough disposes of all the link's unsettled deliveries up to and with d (JMS CLIENT_ACKNOWLEDGE) and says how many.
+// DisposeThrough calls Dispose for the link's unsettled deliveries up to and including d, like
+// CLIENT_ACKNOWLEDGE in JMS. It returns how many it disposed of.
 func (d *Delivery) DisposeThrough(state amqp.DeliveryState, settled bool) (n int) {
 	d.Link.EachUnsettled(func(x *Delivery) bool {
 		if int32(x.ID-d.ID) > 0 {
@@ -60,19 +62,19 @@ func (d *Delivery) DisposeThrough(state amqp.DeliveryState, settled bool) (n int
 	return n
 }
 
-// dispose joins a disposition to the pending one or makes it the pending one.
+// dispose merges a disposition into the pending one, or else flushes that and takes its place.
 func (c *Conn) dispose(s *Session, role amqp.Role, id uint32, state amqp.DeliveryState, settled, lazy bool) {
 	p := &c.pending
 	if p.s == s && p.role == role && p.settled == settled && id == p.last+1 && sameState(p.state, state) {
 		p.last, p.lazy = id, p.lazy && lazy
 		return
 	}
-	c.flush()
+	c.flushDisposition()
 	*p = pendingDisposition{s: s, role: role, first: id, last: id, settled: settled, lazy: lazy, state: state}
 }
 
-// flush makes a frame of the pending disposition.
-func (c *Conn) flush() {
+// flushDisposition encodes the pending disposition.
+func (c *Conn) flushDisposition() {
 	p := &c.pending
 	if p.s == nil {
 		return
@@ -85,29 +87,29 @@ func (c *Conn) flush() {
 	start := len(c.out)
 	c.out = amqp.AppendDisposition(c.out, p.s.channel, f)
 	if len(c.out)-start > int(c.maxOut) {
-		f.State = cutState(p.state)
+		f.State = truncateState(p.state)
 		c.out = amqp.AppendDisposition(c.out[:start], p.s.channel, f)
 	}
-	if p.lazy && start == c.lazy {
-		c.lazy = len(c.out)
+	if p.lazy && start == c.lazyBytes {
+		c.lazyBytes = len(c.out)
 	}
 	*p = pendingDisposition{}
 }
 
-// cutState is a state whose error, if it has one, fits into the smallest frame.
-func cutState(state amqp.DeliveryState) amqp.DeliveryState {
+// truncateState returns state without the parts that may not fit into the smallest frame.
+func truncateState(state amqp.DeliveryState) amqp.DeliveryState {
 	switch x := state.(type) {
 	case *amqp.Rejected:
-		return &amqp.Rejected{Error: cutError(x.Error)}
+		return &amqp.Rejected{Error: truncateError(x.Error)}
 	case *amqp.Modified:
 		return &amqp.Modified{DeliveryFailed: x.DeliveryFailed, UndeliverableHere: x.UndeliverableHere}
 	case *amqp.TransactionalState:
-		return &amqp.TransactionalState{TxnID: x.TxnID, Outcome: cutState(x.Outcome)}
+		return &amqp.TransactionalState{TxnID: x.TxnID, Outcome: truncateState(x.Outcome)}
 	}
 	return state
 }
 
-// sameState says that two states are surely equal, as far as it is cheap to tell.
+// sameState reports whether a and b are equal. It returns false for states that are expensive to compare.
 func sameState(a, b amqp.DeliveryState) bool {
 	switch x := a.(type) {
 	case nil:
@@ -125,20 +127,21 @@ func sameState(a, b amqp.DeliveryState) bool {
 	return false
 }
 
-// peerDisposition takes a Disposition. A narrow range is looked up id by id, a wide one is held against the links' unsettled
-// deliveries, so that its width costs nothing. What isn't unsettled is ignored (checklist 65, 69).
+// peerDisposition handles the peer's Disposition. It looks up a narrow range ID by ID. For a wide range it
+// scans the unsettled deliveries instead, so that the peer cannot make it loop over billions of IDs. IDs that
+// are not unsettled are ignored (checklist 65, 69).
 func (s *Session) peerDisposition(p *amqp.Disposition) {
 	last := p.Last.Or(p.First)
 	if int32(last-p.First) < 0 {
 		s.fail(amqp.ErrCondInvalidField, "a disposition whose last is below its first")
 		return
 	}
-	s.settledLate(p)
+	s.checkLateDisposition(p)
 	table, role := s.sent, amqp.RoleSender
 	if p.Role == amqp.RoleSender {
 		table, role = s.received, amqp.RoleReceiver
 	}
-	r := run{s: s, from: len(s.conn.runs), state: p.State, settled: p.Settled}
+	r := disposedRun{s: s, from: len(s.conn.runs), state: p.State, settled: p.Settled}
 	if uint64(last-p.First) < uint64(len(table)) {
 		for i, n := uint32(0), last-p.First; i <= n; i++ {
 			if d := table[p.First+i]; d != nil {
@@ -161,24 +164,25 @@ func (s *Session) peerDisposition(p *amqp.Disposition) {
 			d = next
 		}
 		r.end()
-		if i < len(s.links) && s.links[i] != l { // it was detached and this settled its last
+		if i < len(s.links) && s.links[i] != l { // settling its last delivery has removed the detached link
 			i--
 		}
 	}
 }
 
-// run gathers neighbouring deliveries of one link that a disposition changes, for one event.
-type run struct {
+// disposedRun collects consecutive deliveries of one link that a disposition changes, so that they share one
+// event.
+type disposedRun struct {
 	s       *Session
-	from    int // in Conn.runs
+	from    int // where the run starts in Conn.runs
 	state   amqp.DeliveryState
 	cloned  bool
 	settled bool
 }
 
-func (r *run) add(d *Delivery) {
+func (r *disposedRun) add(d *Delivery) {
 	if !r.settled && (r.state == nil || sameState(d.State, r.state)) {
-		return // nothing new
+		return // the disposition changes nothing
 	}
 	c := r.s.conn
 	if n := len(c.runs); n > r.from && c.runs[n-1].Link != d.Link {
@@ -196,8 +200,8 @@ func (r *run) add(d *Delivery) {
 	c.runs = append(c.runs, d)
 }
 
-// end makes the event.
-func (r *run) end() {
+// end emits the event for the deliveries collected so far.
+func (r *disposedRun) end() {
 	c := r.s.conn
 	n := len(c.runs)
 	if n == r.from {

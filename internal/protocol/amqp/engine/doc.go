@@ -1,40 +1,42 @@
-// Package engine is the AMQP 1.0 protocol between two peers as a pure step machine: bytes and calls go in, events and
-// bytes come out. The broker's frontend and the Go client's core drive the same code, each from its own end.
+// Package engine implements the AMQP 1.0 connection, session and link protocol as a state machine: bytes and
+// calls go in, and events and bytes come out. The broker's frontend and the Go client use the same code, each
+// for its own end.
 //
-// It does no I/O, reads no clock (the time is handed in), starts no goroutine and takes no lock: one goroutine owns a
-// [Conn] and everything that hangs on it. It doesn't know what a queue, a transaction or a message is; it moves
-// deliveries and says truthfully what became of them.
+// The engine does no I/O, reads no clock, starts no goroutine and takes no lock. One goroutine owns a [Conn]
+// with all its sessions, links and deliveries. The engine knows nothing about queues or the contents of
+// messages. Numbers such as 2.6.13 in its comments are sections of the AMQP 1.0 specification.
 //
-// # How it is driven
+// # Driving a connection
 //
-//	n, err := conn.Input(buf, now)            // what came from the socket; keep buf[n:] for the next call
+//	n, err := conn.Input(buf, now)             // pass in received bytes, and keep buf[n:]
 //	for ev, ok := conn.Next(); ok; ev, ok = conn.Next() { … }
-//	spare = write(conn.TakeOutput(spare, now)) // until it is empty
-//	deadline := conn.Tick(now)                // heartbeats and idle time-outs; call again at deadline
+//	spare = write(conn.TakeOutput(spare, now)) // repeat until it returns nothing
+//	deadline := conn.Tick(now)                 // call again at deadline
 //
-// Input reports what arrived as events, in order, before it returns an error. Operations (Begin, Attach, Send, Dispose, …)
-// only queue bytes or deliveries; TakeOutput hands them over.
+// Input turns frames into events, in order, including those that precede an error. Operations such as Begin,
+// Attach, Send and Dispose only queue output, which TakeOutput returns.
 //
 // # Rules
 //
-//   - What the peer began, its user answers: an Event SessionBegun or LinkAttached of the peer's making waits for
-//     Session.Begin, Link.Accept or Link.Refuse; LinkDetached, SessionEnded and Closed of the peer's making wait for
-//     Link.Detach, Session.End and Conn.Close. The engine answers by itself only what breaks the protocol, an echo, a
-//     heartbeat, and the session window.
-//   - SessionEnded ends the session's links, Closed ends all sessions; there is no further event for those beneath.
-//   - A server's Conn stops consuming input behind the peer's Open until its own Open is sent, and while
-//     Config.MaxBacklog bytes wait to be taken ([Conn.Held]): the frames behind stay in the caller's buffer, to be handed in
-//     again once Held is false.
-//   - Transfers wait in order in their session's queue and become bytes only in TakeOutput (or Flush), as the peer's window, the
-//     link's credit and Config.OutputLimit permit. Until its first frame is made a delivery can be withdrawn without a
-//     trace; from when that frame is taken, [Delivery.Written] is true and it may be on the wire.
-//   - An unsettled delivery stays in its session's table until either side settled it, its link was detached with
-//     closed, or its session ended. Detach without closed keeps it: dispositions still take effect.
-//   - Input never panics and never loops over what a peer merely claims. Each error names what it kills ([Error]).
+//   - The caller answers whatever the peer initiates. It answers SessionBegun with Session.Begin, LinkAttached
+//     with Link.Accept or Link.Refuse, LinkDetached with Link.Detach, SessionEnded with Session.End, and Closed
+//     with Conn.Close. The engine itself only handles protocol violations, echo requests, heartbeats and the
+//     session window.
+//   - SessionEnded implies the end of the session's links, and Closed the end of all sessions. There are no
+//     separate events for those.
+//   - A server stops consuming input after the peer's Open until it has sent its own, and while
+//     Config.MaxBacklog bytes of output are waiting. See [Conn.InputPaused].
+//   - Outgoing deliveries wait in their session's queue. TakeOutput and Flush encode them, as far as the peer's
+//     window, the link's credit and Config.OutputLimit allow. A delivery can be withdrawn unnoticed until its
+//     first frame is encoded. Once TakeOutput has returned that frame, [Delivery.Written] is true.
+//   - An unsettled delivery stays in its session's table until either end settles it, its link is closed, or
+//     its session ends. It survives a detach that does not close the link, so dispositions still apply to it.
+//   - Input never panics, and never loops over a count or range just because the peer claims it. Each [Error]
+//     states whether it ends a link, a session or the connection.
 //
 // # Ownership
 //
-// Slices in events alias Input's buffer unless a field says otherwise and live until the next Input; who keeps one
-// copies it. The exceptions: decoded performatives (Open, Begin, Attach) and a Delivery's Tag belong to the receiver for
-// ever. Slices passed to operations are copied before the call returns, but for a payload's pieces (see Link.Send).
+// Unless a field is documented otherwise, slices in events alias Input's buffer and are valid until the next
+// Input. The caller may keep the performatives Open, Begin and Attach, and a Delivery's Tag. Slices passed to
+// operations are copied, except for the pieces of a payload (see [Transfer]).
 package engine

@@ -5,11 +5,11 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// End ends the session, or answers the peer's End; e may be nil. Where the Begin was not answered yet, it is. Waiting
-// transfers are dropped unwritten, the links are over, late frames of the peer are ignored. Where nothing is due it
-// does nothing.
+// End ends the session, or answers the peer's End. e may be nil. If the peer's Begin is still unanswered, it is
+// answered first. Queued transfers are dropped, the session's links end, and later frames from the peer are
+// ignored. Calling End again does nothing.
 func (s *Session) End(e *amqp.Error) error {
-	if s.conn.ended() {
+	if s.conn.closeStarted() {
 		return ErrClosed
 	}
 	if !s.endOut {
@@ -23,23 +23,23 @@ func (s *Session) sendEnd(e *amqp.Error) {
 		b := amqp.Begin{RemoteChannel: message.Some(s.peerChannel)}
 		s.sendBegin(&b)
 	}
-	s.conn.appendFault(s.channel, e, func(e *amqp.Error) amqp.Performative { return &amqp.End{Error: e} })
+	s.conn.appendWithError(s.channel, e, func(e *amqp.Error) amqp.Performative { return &amqp.End{Error: e} })
 	s.endOut = true
-	s.retire()
+	s.teardown()
 	s.release()
 }
 
-// peerEnd takes the peer's End: the answer to ours, or the end of everything on the session but for our answer. The
-// peer's channel is free at once, ours when both Ends are out.
+// peerEnd handles the peer's End, which either answers ours or ends the session. The peer's channel is free at
+// once, and ours once we have sent End too.
 func (s *Session) peerEnd(p *amqp.End) {
 	s.endIn = true
 	s.conn.byPeer[s.peerChannel] = nil
-	s.retire()
-	s.tell(remoteError(ScopeSession, p.Error))
+	s.teardown()
+	s.emitEnded(remoteError(ScopeSession, p.Error))
 	s.release()
 }
 
-// release frees our channel once End went both ways.
+// release frees our channel once both ends have sent End.
 func (s *Session) release() {
 	if s.endIn && s.endOut {
 		s.conn.byLocal[s.channel] = nil

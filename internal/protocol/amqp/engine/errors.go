@@ -7,7 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Errors of operations: the caller asked for what the protocol's state doesn't permit. Nothing was queued.
+// An operation that is not allowed in the current state returns one of these errors, and queues nothing.
+// ErrHeader and ErrIdle are instead wrapped by an [Error].
 var (
 	ErrClosed        = errors.New("oncemq: the connection is closed or closing: open a new one")
 	ErrNotOpen       = errors.New("oncemq: the connection is not open yet: send Open first")
@@ -28,17 +29,17 @@ var (
 	ErrIdle          = errors.New("oncemq: the peer was silent longer than the idle time-out")
 )
 
-// Scope is what an Error kills.
+// Scope is what an Error ends.
 type Scope uint8
 
-// The scopes, from the smallest.
+// The scopes, from narrowest to widest.
 const (
 	ScopeLink Scope = iota
 	ScopeSession
 	ScopeConnection
 )
 
-// String is "link", "session" or "connection".
+// String returns "link", "session" or "connection".
 func (s Scope) String() string {
 	switch s {
 	case ScopeLink:
@@ -50,19 +51,20 @@ func (s Scope) String() string {
 	return "connection"
 }
 
-// Error is a protocol error: it ended a link, a session or the connection, by the peer's will or by ours.
+// Error is a protocol error that has ended a link, a session or the connection.
 type Error struct {
-	// Scope is what ended.
+	// Scope is what has ended.
 	Scope Scope
-	// Remote: the peer said so; otherwise this engine found the peer at fault and has queued the frame that says it.
+	// Remote is set if the peer sent the error. Otherwise the engine detected it, and has queued the frame that
+	// reports it.
 	Remote bool
-	// AMQP is the condition, description and info as on the wire. A peer's Detach, End or Close without an error makes no Error.
+	// AMQP is the error as it appears on the wire.
 	AMQP amqp.Error
 
 	cause error
 }
 
-// Error names the scope, who raised it, the condition and the description.
+// Error returns the scope, the end that raised the error, the condition and the description.
 func (e *Error) Error() string {
 	who := "local"
 	if e.Remote {
@@ -71,8 +73,8 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("oncemq: %s error (%s): %s: %q", e.Scope, who, e.AMQP.Condition, e.AMQP.Description)
 }
 
-// Unwrap is ErrIdle for the connection error of an idle time-out, ErrHeader for a wrong protocol header, else nil.
+// Unwrap returns ErrIdle after an idle time-out, ErrHeader after a wrong protocol header, and otherwise nil.
 func (e *Error) Unwrap() error { return e.cause }
 
-// idleDescription is what Close says on an idle time-out, in the words that Qpid JMS uses.
+// idleDescription is the description in the Close after an idle time-out. Qpid JMS uses the same text.
 const idleDescription = "local-idle-timeout expired"

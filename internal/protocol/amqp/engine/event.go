@@ -5,85 +5,89 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// EventKind says which fields of an Event hold.
+// EventKind is the type of an Event. It determines which of the event's fields are set.
 type EventKind uint8
 
-// The kinds of events.
+// The kinds of event.
 const (
-	// Opened: the peer's Open is there, in Open. A server answers with Conn.Open.
+	// Opened reports the peer's Open. A server answers with Conn.Open.
 	Opened EventKind = iota + 1
-	// Closed: the connection is over, all sessions and links with it. Err says why; nil: the peer closed without an error.
-	// After a peer's Close the user answers with Conn.Close; after our own Close this is the peer's answer.
+	// Closed reports the end of the connection, with all its sessions and links. Err is nil if the peer closed
+	// it without an error. If the peer closed first, the caller answers with Conn.Close.
 	Closed
-	// SessionBegun: the peer's Begin is there, in Begin. Peer-made sessions (Session.Local false) wait for Session.Begin.
+	// SessionBegun reports the peer's Begin. If the peer initiated the session (Session.Local is false), the
+	// caller answers with Session.Begin.
 	SessionBegun
-	// SessionEnded: the session and its links are over. Err as in Closed. If the peer ended first the user answers with
-	// Session.End; Session.Ended says whether an answer is still due.
+	// SessionEnded reports the end of a session and its links. Err is as for Closed. If the peer ended it first
+	// (Session.Ended is false), the caller answers with Session.End.
 	SessionEnded
-	// LinkAttached: the peer's Attach is there, in Attach (coordinator target and unsettled map included). Links of the
-	// peer's making (Link.Local false) wait for Link.Accept or Link.Refuse. Refused: the peer's terminus is null although
-	// ours is not, so that its Detach will follow with the reason.
+	// LinkAttached reports the peer's Attach. If the peer initiated the link (Link.Local is false), the caller
+	// answers with Link.Accept or Link.Refuse. Refused is set if the peer answered our terminus with null; its
+	// Detach with the reason follows.
 	LinkAttached
-	// LinkDetached: the peer's Detach is there, or this engine detached the link for a protocol error (Err not Remote; the
-	// Detach is queued and the link over). Closed is the peer's closed flag. If the peer detached first the user answers
-	// with Link.Detach; Link.Detached says whether an answer is still due.
+	// LinkDetached reports the peer's Detach, or that the engine has detached the link because of a protocol
+	// error. Closed is set if the link is closed rather than only detached. If the peer detached first
+	// (Link.Detached is false), the caller answers with Link.Detach.
 	LinkDetached
-	// Received: a complete incoming delivery, in Delivery.
+	// Received reports a complete incoming Delivery.
 	Received
-	// Aborted: the peer aborted a partial delivery on Link, which used up one credit. A delivery aborted while being
-	// resumed is in Delivery, else that is nil.
+	// Aborted reports that the peer has aborted a delivery on Link, which still uses one credit. Delivery is
+	// set only if the aborted transfer was resuming it.
 	Aborted
-	// Disposed: the peer's disposition changed Deliveries, all of one Link: their State and Settled. Deliveries of a link
-	// that we send on are our sends, else what we received. Settled ones have left the unsettled table. Repeats of what
-	// was known, unknown ids and deliveries of closed links make no event.
+	// Disposed reports that the peer's disposition has changed the State or Settled of Deliveries, which all
+	// belong to Link. Settled deliveries have left the unsettled table. A disposition that changes nothing, or
+	// names unknown deliveries or those of closed links, causes no event.
 	Disposed
-	// Credit: the receiver sent a Flow for the sender Link; Link.Credit says how many sends are permitted now. Drain: the
-	// receiver waits for Link.Drained. Echo: the receiver asked for a Flow, which the engine has answered (a drain's answer
-	// serves as well). Properties are the Flow's.
+	// Credit reports a Flow for our sender Link; Link.Credit returns the new credit. If Drain is set, the
+	// receiver waits for Link.Drained. If Echo is set, the receiver asked for our Flow; the engine has sent it,
+	// or leaves it to the answer to the drain.
 	Credit
-	// Drained: the drain that was asked for by Link.SetCredit is over; the link's credit is 0.
+	// Drained reports the end of the drain that Link.SetCredit requested. The link's credit is 0.
 	Drained
-	// SenderFlow: the sender sent a Flow for the receiver Link that is no Drained; Available is what it says to have.
+	// SenderFlow reports any other Flow for our receiver Link. Available is the number of messages that the
+	// sender has.
 	SenderFlow
-	// Stray: the peer has done something in a transaction, by a transfer or a disposition with a transactional-state, in State, that has no effect: the link, or
-	// the session, had been ended here, which the peer didn't know; or a delivery in it was in part there and will not be complete. The transaction must not
-	// commit. Link may be nil.
+	// Stray reports that part of a transaction's work was discarded, so the transaction must not commit. Either
+	// the peer sent a transfer or disposition before it learned that we had ended the link or session, or a
+	// delivery will never be completed. State is the transactional state of that work. Link may be nil.
 	Stray
-	// WindowOpened: the peer takes more transfers on Session than before, and it had taken few; Session.Window says how many.
+	// WindowOpened reports that the peer's incoming window for Session was small and has grown; see
+	// Session.Window.
 	WindowOpened
 )
 
-// Event is something that the peer did. Which fields hold says Kind; the others are zero.
+// Event reports something that the peer did. Kind determines which fields are set.
 type Event struct {
-	// Kind says which event it is.
 	Kind EventKind
-	// Session and Link are what it happened to (nil above their level).
+	// Session and Link are the objects that the event concerns, if any.
 	Session *Session
 	Link    *Link
 
-	// Delivery of Received and Aborted.
+	// Delivery is set for Received and Aborted.
 	Delivery *Delivery
-	// Deliveries of Disposed, in order of their ids; the slice lives until the next Input, the Deliveries for ever. Of LinkDetached
-	// with closed: what was unsettled on the link and is forgotten now; that slice is the receiver's.
+	// Deliveries, for Disposed, are the changed deliveries in the order of their IDs. The slice is valid until
+	// the next Input, but the caller may keep its elements. For LinkDetached with Closed, they are the
+	// unsettled deliveries that the link has forgotten, and the caller owns the slice.
 	Deliveries []*Delivery
-	// State (nil: none given) and Settled of Disposed; State of Stray, which is its receiver's.
+	// State and Settled are the values in the disposition, for Disposed; State may be nil. State is also set
+	// for Stray. The caller may keep it.
 	State   amqp.DeliveryState
 	Settled bool
 
-	// Err of Closed, SessionEnded and LinkDetached.
+	// Err is set for Closed, SessionEnded and LinkDetached if there was an error.
 	Err *Error
-	// Closed of LinkDetached.
+	// Closed belongs to LinkDetached.
 	Closed bool
-	// Refused of LinkAttached.
+	// Refused belongs to LinkAttached.
 	Refused bool
 
-	// Drain and Echo of Credit; Available of SenderFlow; Properties of Credit and SenderFlow.
+	// Drain, Echo, Available and Properties come from the peer's Flow.
 	Drain      bool
 	Echo       bool
 	Available  uint32
 	Properties message.Map
 
-	// Open, Begin and Attach are the peer's performatives; they belong to the event's receiver.
+	// Open, Begin and Attach are the peer's performatives. The caller owns them.
 	Open   *amqp.Open
 	Begin  *amqp.Begin
 	Attach *amqp.Attach

@@ -5,48 +5,49 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// lowWindow is where a window begins to be worth the event WindowOpened.
+// lowWindow is the size below which a growing window causes the event WindowOpened.
 const lowWindow = 1024
 
-// maxCredit bounds what we grant, so that RFC 1982 comparisons of delivery-counts hold.
+// maxCredit limits the credit that we grant, so that delivery-counts can still be compared as serial numbers
+// (RFC 1982).
 const maxCredit = 1<<31 - 1
 
-// SetCredit grants the sender n deliveries from now on, those under way included, in place of what was granted before, and
-// sends the Flow (to top up: Credit() + k). With drain the sender is to use the credit up or give it back: the event Drained follows. Without it a drain under way is called off.
-// Receivers only.
+// SetCredit sets a receiver's credit to n, and sends a Flow. n replaces the earlier credit and includes
+// deliveries in flight; to add k, pass Credit() + k. With drain, the sender must use up the credit or return
+// it, which the event Drained reports. Without drain, any drain in progress is cancelled.
 func (l *Link) SetCredit(n uint32, drain bool) error {
 	switch {
 	case l.role != amqp.RoleReceiver:
 		return ErrRole
-	case l.session.over():
+	case l.session.endStarted():
 		return ErrEnded
 	case !l.attachOut:
 		return ErrNotAttached
-	case l.gone():
+	case l.detachStarted():
 		return ErrDetached
 	}
 	l.revoked = n == 0 && (l.revoked || l.credit > 0)
 	l.credit = min(n, maxCredit)
-	l.allow = max(l.allow, l.credit)
-	l.drain, l.drainFrom = drain, l.credit
+	l.tolerated = max(l.tolerated, l.credit)
+	l.drain, l.drainCredit = drain, l.credit
 	l.sendFlow(drain)
 	return nil
 }
 
-// Draining says that the receiver asked for a drain and Drained is due.
+// Draining reports whether the receiver has requested a drain that has not been answered yet.
 func (l *Link) Draining() bool { return l.role == amqp.RoleSender && l.drain }
 
-// Drained ends the drain that the receiver asked for: once the sends that wait are sent, the remaining credit is given
-// back with Flow(drain). Where no drain is pending (any more) it does nothing. Senders only.
+// Drained completes the drain that the receiver requested from this sender. Once the queued deliveries are
+// sent, a Flow returns the remaining credit. It does nothing if no drain is pending.
 func (l *Link) Drained() {
-	if l.role != amqp.RoleSender || !l.drain || l.gone() || !l.attachOut {
+	if l.role != amqp.RoleSender || !l.drain || l.detachStarted() || !l.attachOut {
 		return
 	}
 	l.drainDone = true
 	l.finishDrain()
 }
 
-// finishDrain answers a drain, unless sends still wait that have the credit to go.
+// finishDrain answers a completed drain, unless queued deliveries still have credit to be sent.
 func (l *Link) finishDrain() {
 	if !l.drainDone || l.sending != nil || l.waiting > 0 && l.credit > 0 {
 		return
@@ -57,7 +58,7 @@ func (l *Link) finishDrain() {
 	l.drain, l.drainDone = false, false
 }
 
-// sendFlow tells the state of the link and of its session.
+// sendFlow sends a Flow with the state of the link and its session.
 func (l *Link) sendFlow(drain bool) {
 	f := l.session.flow()
 	f.Handle = message.Some(l.handle)
@@ -69,7 +70,7 @@ func (l *Link) sendFlow(drain bool) {
 	l.session.conn.append(l.session.channel, f)
 }
 
-// flow is the session's part of a Flow, in the connection's scratch frame.
+// flow returns the connection's scratch Flow, filled with the session's fields.
 func (s *Session) flow() *amqp.Flow {
 	f := &s.conn.frame.flow
 	*f = amqp.Flow{IncomingWindow: s.window, NextOutgoingID: s.nextOutgoingID, OutgoingWindow: outgoingWindow}
@@ -79,7 +80,7 @@ func (s *Session) flow() *amqp.Flow {
 	return f
 }
 
-// peerFlow takes a Flow: the session's window, then the link's credit.
+// peerFlow handles the peer's Flow. It updates the session's window, and then the link's credit.
 func (s *Session) peerFlow(p *amqp.Flow) {
 	inFlight := s.nextOutgoingID - p.NextIncomingID.Or(s.initialID)
 	if int32(inFlight) < 0 {
@@ -114,12 +115,12 @@ func (s *Session) peerFlow(p *amqp.Flow) {
 	s.wake()
 }
 
-// receiverFlow is a receiver's grant: credit = its delivery-count + link-credit − ours (2.6.7), where our count may be ahead by
-// what is in flight.
+// receiverFlow handles a Flow from the receiver. Our credit is its link-credit minus the deliveries that it has
+// not seen yet (2.6.7).
 func (l *Link) receiverFlow(p *amqp.Flow) {
 	if p.LinkCredit.Set {
 		inFlight := l.deliveryCount - p.DeliveryCount.Or(l.initialCount)
-		if int32(inFlight) < 0 { // a count from the future: as good as ours
+		if int32(inFlight) < 0 { // its delivery-count is ahead of ours; treat it as equal
 			inFlight = 0
 		}
 		l.credit = p.LinkCredit.V - min(p.LinkCredit.V, inFlight)
@@ -127,24 +128,24 @@ func (l *Link) receiverFlow(p *amqp.Flow) {
 	l.drain, l.drainDone = p.Drain, false
 	l.unpark()
 	if p.Echo && !p.Drain && l.attachOut && l.session.ready() {
-		l.sendFlow(false) // a drain's answer serves as well; drain is never said before it is over: go-amqp takes it for the end
+		l.sendFlow(false) // never set drain before the drain is complete: go-amqp takes that as its end
 	}
 	ev := l.session.conn.emit(Credit)
 	ev.Session, ev.Link, ev.Drain, ev.Echo = l.session, l, p.Drain, p.Echo
 	ev.Properties = message.CloneMap(p.Properties)
 }
 
-// senderFlow is a sender's report; an advanced delivery-count gives credit back.
+// senderFlow handles a Flow from the sender, which returns credit by advancing its delivery-count.
 func (l *Link) senderFlow(p *amqp.Flow) {
 	if p.DeliveryCount.Set {
 		if given := p.DeliveryCount.V - l.deliveryCount; int32(given) > 0 {
 			l.deliveryCount += given
 			l.credit -= min(l.credit, given)
-			l.allow -= min(l.allow, given)
+			l.tolerated -= min(l.tolerated, given)
 		}
 	}
 	kind := SenderFlow
-	if l.drain && l.credit == 0 && (p.Drain || l.drainFrom > 0) {
+	if l.drain && l.credit == 0 && (p.Drain || l.drainCredit > 0) {
 		l.drain = false
 		kind = Drained
 	}

@@ -8,20 +8,20 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// header queues our protocol header.
-func (c *Conn) header() {
+// queueHeader queues our protocol header, once.
+func (c *Conn) queueHeader() {
 	if !c.headerOut {
 		c.headerOut = true
 		c.out = amqp.AppendProtoHeader(c.out, amqp.ProtoAMQP)
 	}
 }
 
-// setLimit bounds the frames that are taken from now on.
+// setLimit sets the maximum size of incoming frames.
 func (c *Conn) setLimit(maxFrame uint32) { c.dec.Limits.MaxFrameSize = maxFrame }
 
-// takeHeader takes the peer's protocol header; ok says that it is there and ours. Any other gets our header back, and the
-// socket is to be closed (2.2; checklist 2).
-func (c *Conn) takeHeader(b []byte) (consumed int, ok bool) {
+// readHeader reads the peer's protocol header. ok is true if it is complete and supported. Any other header is
+// answered with ours, and fails the connection (2.2; checklist 2).
+func (c *Conn) readHeader(b []byte) (consumed int, ok bool) {
 	if c.err != nil || c.closeIn {
 		return len(b), false
 	}
@@ -30,25 +30,26 @@ func (c *Conn) takeHeader(b []byte) (consumed int, ok bool) {
 		return 0, false
 	}
 	if err != nil || !h.Supported() || h.ID != amqp.ProtoAMQP {
-		c.header()
+		c.queueHeader()
 		c.err = &Error{
 			Scope: ScopeConnection, cause: ErrHeader,
 			AMQP: amqp.Error{Condition: amqp.ErrCondFramingError, Description: "the protocol header is not AMQP 1.0.0"},
 		}
 		c.closeOut = true
-		c.over(c.err)
+		c.terminate(c.err)
 		return len(b), false
 	}
 	c.headerIn = true
-	c.header()
+	c.queueHeader()
 	return amqp.ProtoHeaderSize, true
 }
 
-// takeFrame takes the frame that b begins with, 0 if it isn't whole.
-func (c *Conn) takeFrame(b []byte) (consumed int) {
+// readFrame handles the frame at the start of b, and returns its size. It returns 0 if the frame is incomplete
+// or invalid.
+func (c *Conn) readFrame(b []byte) (consumed int) {
 	size, err := amqp.FrameSize(b, c.dec.Limits)
 	if err == nil && len(b) >= size && !isHot(b[:size]) {
-		b = append([]byte(nil), b[:size]...) // its performative belongs to the event's receiver
+		b = append([]byte(nil), b[:size]...) // decode a copy, because the caller may keep the performative
 	}
 	var f amqp.Frame
 	if err == nil {
@@ -68,7 +69,7 @@ func (c *Conn) takeFrame(b []byte) (consumed int) {
 	return size
 }
 
-// undecodable ends the connection, unless only bytes are missing.
+// undecodable fails the connection, unless err only means that more bytes are needed.
 func (c *Conn) undecodable(err error) {
 	var bad *message.DecodeError
 	if errors.As(err, &bad) {
@@ -76,21 +77,22 @@ func (c *Conn) undecodable(err error) {
 	}
 }
 
-// isHot says that a frame is surely a flow, transfer or disposition: those are decoded in place.
+// isHot reports whether frame is a Flow, Transfer or Disposition in the usual encoding. These are decoded
+// without a copy.
 func isHot(frame []byte) bool {
 	at := int(frame[4]) * 4
 	return at+2 < len(frame) && frame[at] == 0 && frame[at+1] == 0x53 && frame[at+2] >= 0x13 && frame[at+2] <= 0x15
 }
 
-// append makes a frame at once, behind a disposition that waits to be joined.
+// append encodes a frame into the output, after any pending disposition.
 func (c *Conn) append(channel uint16, p amqp.Performative) {
-	c.flush()
+	c.flushDisposition()
 	c.out = amqp.AppendFrame(c.out, channel, p, nil)
 }
 
-// appendWhole is append for a frame that may be larger than the peer takes: then nothing is made, and false.
-func (c *Conn) appendWhole(channel uint16, p amqp.Performative) bool {
-	c.flush()
+// appendIfFits is like append, but adds nothing and returns false if the frame exceeds the peer's limit.
+func (c *Conn) appendIfFits(channel uint16, p amqp.Performative) bool {
+	c.flushDisposition()
 	start := len(c.out)
 	c.out = amqp.AppendFrame(c.out, channel, p, nil)
 	if c.openIn != nil && len(c.out)-start > int(c.maxOut) {
@@ -100,19 +102,19 @@ func (c *Conn) appendWhole(channel uint16, p amqp.Performative) bool {
 	return true
 }
 
-// maxDescription is what an error's description is cut to where its frame would be too large.
+// maxDescription is the length to which an error's description is cut if its frame is too large.
 const maxDescription = 128
 
-// appendFault makes a frame that may carry an error. An error that doesn't fit into the peer's frame loses its info and most of
-// its description, never its condition.
-func (c *Conn) appendFault(channel uint16, e *amqp.Error, with func(*amqp.Error) amqp.Performative) {
-	if c.appendWhole(channel, with(e)) {
+// appendWithError encodes a frame that may carry an error. If the frame is too large for the peer, the error
+// loses its info and most of its description, but keeps its condition.
+func (c *Conn) appendWithError(channel uint16, e *amqp.Error, with func(*amqp.Error) amqp.Performative) {
+	if c.appendIfFits(channel, with(e)) {
 		return
 	}
-	c.append(channel, with(cutError(e)))
+	c.append(channel, with(truncateError(e)))
 }
 
-func cutError(e *amqp.Error) *amqp.Error {
+func truncateError(e *amqp.Error) *amqp.Error {
 	if e == nil {
 		return nil
 	}

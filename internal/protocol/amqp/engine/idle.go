@@ -6,9 +6,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Tick does what is due at now (an empty frame at half of the peer's idle-time-out; Close and the event Closed with ErrIdle
-// after Config.IdleTimeout of silence) and says when to call it again; the zero time means never. Call it also after
-// Opened, which brings the peer's idle-time-out.
+// Tick does the work that is due at now, and returns when to call it again; the zero time means never. It sends
+// a heartbeat at half of the peer's idle-time-out, and fails the connection with ErrIdle after
+// Config.IdleTimeout of silence. Call it after the event Opened too, because the peer's Open sets its time-out.
 func (c *Conn) Tick(now time.Time) (next time.Time) {
 	if c.openIn == nil || !c.openOut || c.closeOut {
 		return time.Time{}
@@ -24,7 +24,7 @@ func (c *Conn) Tick(now time.Time) (next time.Time) {
 		beat := c.lastOut.Add(c.peerIdle / 2)
 		if !now.Before(beat) {
 			c.Heartbeat()
-			c.lastOut = now // should the writer be slow: one empty frame an interval, not one a call
+			c.lastOut = now // queue one heartbeat per interval, even if the output is not taken
 			beat = now.Add(c.peerIdle / 2)
 		}
 		if next.IsZero() || beat.Before(next) {
@@ -34,10 +34,11 @@ func (c *Conn) Tick(now time.Time) (next time.Time) {
 	return next
 }
 
-// Excuse restarts the idle time-out. Call it while not reading the socket: the silence is not the peer's then.
+// ResetIdleTimer restarts the idle time-out. Call it while not reading the socket, because the peer is not to
+// blame for that silence.
 func (c *Conn) Excuse(now time.Time) { c.lastIn = now }
 
-// Heartbeat queues an empty frame, if the connection is open and nothing else is to be written.
+// Heartbeat queues an empty frame if the connection is open and has no other output.
 func (c *Conn) Heartbeat() {
 	if c.openOut && !c.closeOut && len(c.out) == 0 && c.pending.s == nil {
 		c.out = amqp.AppendFrame(c.out, 0, nil, nil)

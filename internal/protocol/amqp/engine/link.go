@@ -5,9 +5,10 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Link is one attachment of a link: a further Attach of the same name, after Detach or to steal it, makes another Link.
+// Link is one attachment of an AMQP link. Another Attach with the same name, whether after a Detach or to steal
+// the link, creates a new Link.
 type Link struct {
-	// Data is the user's, untouched by the engine.
+	// Data is for the caller's use.
 	Data any
 
 	session            *Session
@@ -16,78 +17,80 @@ type Link struct {
 	local              bool
 	handle, peerHandle uint32
 
-	// attachIn, detachIn: what the peer sent; attachOut, detachOut: what we have queued. closed: one of the Detaches said so.
-	// told: the event LinkDetached is out.
-	attachIn            *amqp.Attach
-	attachOut           bool
-	detachIn, detachOut bool
-	closed, told        bool
-	hasTerminus         bool // our Attach named the terminus that the peer's is to echo
-	mode                amqp.SenderSettleMode
-	second              bool
+	// The fields ending in In record what the peer has sent, and those ending in Out what we have queued.
+	// closed is set if either Detach closed the link. detachEmitted is set once the event LinkDetached has been
+	// emitted.
+	attachIn              *amqp.Attach
+	attachOut             bool
+	detachIn, detachOut   bool
+	closed, detachEmitted bool
+	hasTerminus           bool // our Attach had a terminus that the peer must echo to accept the link
+	mode                  amqp.SenderSettleMode
+	settleSecond          bool
 
-	// deliveryCount is the sender's (2.6.7): at the receiver what it knows of it. credit is what is left of what the receiver
-	// granted; a sender's waiting deliveries have not used it yet.
+	// deliveryCount is the sender's delivery-count or, at a receiver, the last known value of it (2.6.7).
+	// credit is what remains of the receiver's grant. A queued delivery uses its credit only when it starts.
 	deliveryCount, credit uint32
-	drain                 bool // asked for and not answered
+	drain                 bool // a drain has been requested and not answered
 
-	// Of a sender: waiting and parked deliveries are not started; the parked ones lost their credit.
+	// These fields are for senders. waiting counts the deliveries that have not started. parked holds those of
+	// them whose credit the receiver has withdrawn.
 	initialCount uint32
 	maxSend      uint64
 	waiting      int
 	parked       []*Delivery
-	sending      *Delivery // started, not sent
-	drainDone    bool      // Drained was called, but sends still wait
+	sending      *Delivery // the delivery that has started but is not fully sent
+	drainDone    bool      // Drained was called, but queued deliveries must go first
 
-	// Of a receiver: allow is how many deliveries the peer may still send without fault, at least credit (a grant that was
-	// taken back may have been used up already).
-	allow      uint32
-	revoked    bool // its credit was taken back, and no delivery has arrived since
-	drainFrom  uint32
-	maxReceive uint64
-	partial    *Delivery
-	buf        []byte // the partial delivery's payload so far
-	tags       map[tagKey]struct{}
-	lastState  amqp.DeliveryState
+	// These fields are for receivers. tolerated is how many more deliveries we accept from the peer. It can
+	// exceed credit, because the peer may have used credit before it learned that we withdrew it.
+	tolerated   uint32
+	revoked     bool // the credit was withdrawn, and no delivery has arrived since
+	drainCredit uint32
+	maxReceive  uint64
+	partial     *Delivery
+	buf         []byte // the payload of partial so far
+	tags        map[tagKey]struct{}
+	lastState   amqp.DeliveryState
 
-	first, last *Delivery // unsettled, in order of their ids
+	first, last *Delivery // the unsettled deliveries, in the order of their IDs
 	unsettled   int
-	forgotten   []uint32 // ids of those that went with our Detach, until the peer's comes
+	forgotten   []uint32 // IDs of the deliveries that our Detach dropped, kept until the peer's Detach
 }
 
-// tagKey is a delivery-tag as a map key that needs no allocation.
+// tagKey is a delivery-tag in a form that can be a map key without allocating.
 type tagKey struct {
 	n uint8
 	b [maxTag]byte
 }
 
-// Session is the link's session.
+// Session returns the link's session.
 func (l *Link) Session() *Session { return l.session }
 
-// Name is the link's name.
+// Name returns the link's name.
 func (l *Link) Name() string { return l.name }
 
-// Role is our role.
+// Role returns the role of our end.
 func (l *Link) Role() amqp.Role { return l.role }
 
-// Local says that this end attached first.
+// Local reports whether this end attached first.
 func (l *Link) Local() bool { return l.local }
 
-// Attached says that Attach went both ways and Detach neither.
+// Attached reports whether both ends have sent Attach and neither has sent Detach.
 func (l *Link) Attached() bool {
-	return l.attachIn != nil && l.attachOut && !l.detachIn && !l.detachOut && !l.session.over()
+	return l.attachIn != nil && l.attachOut && !l.detachIn && !l.detachOut && !l.session.endStarted()
 }
 
-// Detached says that Detach went both ways, or the session is over: nothing more is due.
-func (l *Link) Detached() bool { return l.detachIn && l.detachOut || l.session.over() }
+// Detached reports whether both ends have sent Detach, or the session has ended.
+func (l *Link) Detached() bool { return l.detachIn && l.detachOut || l.session.endStarted() }
 
-// Remote is the peer's Attach, nil until it has come.
+// Remote returns the peer's Attach, or nil if it has not arrived.
 func (l *Link) Remote() *amqp.Attach { return l.attachIn }
 
-// Credit is, for a sender, how many sends are permitted now (those that wait are taken off); for a receiver, how much
-// of what was granted the peer has not used; 0 once the link is detached or its session over.
+// Credit returns, for a sender, how many more deliveries Send accepts now. For a receiver, it returns the
+// granted credit that the peer has not used. It is 0 once the link is detached or its session has ended.
 func (l *Link) Credit() uint32 {
-	if l.gone() {
+	if l.detachStarted() {
 		return 0
 	}
 	if l.role == amqp.RoleSender {
@@ -96,11 +99,11 @@ func (l *Link) Credit() uint32 {
 	return l.credit
 }
 
-// Unsettled is how many unsettled deliveries the link has in the session's table.
+// Unsettled returns the number of the link's unsettled deliveries.
 func (l *Link) Unsettled() int { return l.unsettled }
 
-// EachUnsettled calls f for the link's unsettled deliveries in order of their ids until it gives false. f may settle
-// the delivery that it is given.
+// EachUnsettled calls f for the link's unsettled deliveries in the order of their IDs, until f returns false. f
+// may settle the delivery that it is given.
 func (l *Link) EachUnsettled(f func(*Delivery) bool) {
 	for d := l.first; d != nil; {
 		next := d.next
@@ -111,17 +114,17 @@ func (l *Link) EachUnsettled(f func(*Delivery) bool) {
 	}
 }
 
-// Forget drops the link's unsettled deliveries from the session's table without a word to the peer: late dispositions mean
-// nothing. For a link that was detached without closed and will not be asked for again.
+// Forget drops the link's unsettled deliveries without telling the peer, so that later dispositions are
+// ignored. It is for a link that was detached but not closed, and that will not be resumed.
 func (l *Link) Forget() {
 	for l.first != nil {
 		l.unlist(l.first)
 	}
-	l.session.tidy(l)
+	l.session.removeIfUnused(l)
 }
 
-// Partial says that a delivery has begun to arrive on the link and is not complete, and in which state its frames so far were
-// sent: a coordinator must not discharge a transaction that it belongs to (4.4.3; checklist 97).
+// Partial reports whether a delivery has arrived only in part, and returns its state so far. A coordinator must
+// not discharge a transaction that has such a delivery (4.4.3; checklist 97).
 func (l *Link) Partial() (state amqp.DeliveryState, ok bool) {
 	if l.partial == nil {
 		return nil, false
@@ -129,10 +132,11 @@ func (l *Link) Partial() (state amqp.DeliveryState, ok bool) {
 	return l.partial.State, true
 }
 
-// gone says that nothing can be sent on the link any more.
-func (l *Link) gone() bool { return l.detachIn || l.detachOut || l.session.over() }
+// detachStarted reports whether either end has sent Detach or ended the session, so that nothing more can be
+// sent on the link.
+func (l *Link) detachStarted() bool { return l.detachIn || l.detachOut || l.session.endStarted() }
 
-// table is where the session keeps the link's unsettled deliveries.
+// table returns the session's table of unsettled deliveries for the link's direction.
 func (l *Link) table() map[uint32]*Delivery {
 	s := l.session
 	t := &s.received
@@ -145,7 +149,7 @@ func (l *Link) table() map[uint32]*Delivery {
 	return *t
 }
 
-// list puts an unsettled delivery, the link's newest, into the session's table.
+// list adds d, the link's newest delivery, to the unsettled ones.
 func (l *Link) list(d *Delivery) {
 	l.table()[d.ID] = d
 	d.listed = true
@@ -159,7 +163,7 @@ func (l *Link) list(d *Delivery) {
 	l.unsettled++
 }
 
-// unlist takes it out again.
+// unlist removes d from the unsettled deliveries.
 func (l *Link) unlist(d *Delivery) {
 	delete(l.table(), d.ID)
 	if l.role == amqp.RoleReceiver {
@@ -180,25 +184,26 @@ func (l *Link) unlist(d *Delivery) {
 	l.unsettled--
 }
 
-// settle marks a listed delivery settled and forgets it.
+// settle marks an unsettled delivery as settled, and forgets it.
 func (l *Link) settle(d *Delivery) {
 	d.Settled = true
 	l.unlist(d)
 	if l.unsettled == 0 && l.detachIn && l.detachOut {
-		l.session.tidy(l)
+		l.session.removeIfUnused(l)
 	}
 }
 
-// fail detaches the link for a fault of the peer's.
+// fail closes the link because the peer has violated the protocol.
 func (l *Link) fail(condition message.Symbol, what string) {
 	err := &Error{Scope: ScopeLink, AMQP: amqp.Error{Condition: condition, Description: what}}
-	left := l.left(true)
+	left := l.toBeForgotten(true)
 	l.sendDetach(true, &err.AMQP)
-	l.tell(err, true, left)
+	l.emitDetached(err, true, left)
 }
 
-// left is the unsettled deliveries that a Detach with closed is about to forget.
-func (l *Link) left(closed bool) (ds []*Delivery) {
+// toBeForgotten returns the unsettled deliveries that a Detach is about to drop, which it does only if closed
+// is set.
+func (l *Link) toBeForgotten(closed bool) (ds []*Delivery) {
 	if closed && l.unsettled > 0 {
 		ds = make([]*Delivery, 0, l.unsettled)
 		for d := l.first; d != nil; d = d.next {
@@ -208,12 +213,12 @@ func (l *Link) left(closed bool) (ds []*Delivery) {
 	return ds
 }
 
-// tell makes the event LinkDetached, once.
-func (l *Link) tell(err *Error, closed bool, left []*Delivery) {
-	if l.told {
+// emitDetached emits the event LinkDetached, at most once.
+func (l *Link) emitDetached(err *Error, closed bool, left []*Delivery) {
+	if l.detachEmitted {
 		return
 	}
-	l.told = true
+	l.detachEmitted = true
 	ev := l.session.conn.emit(LinkDetached)
 	ev.Session, ev.Link, ev.Err, ev.Closed, ev.Deliveries = l.session, l, err, closed, left
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Open sends our Open; it answers the peer's or precedes it. MaxFrameSize, ChannelMax, IdleTimeout and an empty ContainerID are filled in
-// from the Config. What Held kept back may be handed to Input now.
+// Open sends our Open, either before the peer's or in answer to it. MaxFrameSize, ChannelMax, IdleTimeout and
+// an empty ContainerID are filled in from the Config. A server's Input continues afterwards; see InputPaused.
 func (c *Conn) Open(o amqp.Open) error {
 	if c.closeOut {
 		return ErrClosed
@@ -32,7 +32,7 @@ func (c *Conn) sendOpen(o *amqp.Open) {
 	c.append(0, o)
 }
 
-// peerOpen takes the peer's Open. Before ours is sent a refusal needs an Open of its own, which fail makes.
+// peerOpen handles the peer's Open. If it is invalid, fail sends our Open before the Close, as AMQP requires.
 func (c *Conn) peerOpen(channel uint16, o *amqp.Open) {
 	c.openIn = o
 	if channel != 0 {

@@ -2,62 +2,67 @@ package engine
 
 import "time"
 
-// TakeOutput hands over the bytes to be written now and takes spare, if it has capacity, as its next buffer: the
-// result is the caller's and may be given back as spare once it is written. It makes frames of waiting transfers until
-// Config.OutputLimit. An empty result means that there is nothing to write. The deliveries whose first frame is in the
-// result are Written from now on.
+// TakeOutput returns the bytes to write now, if there are any. It first encodes queued transfers, up to
+// Config.OutputLimit. The deliveries whose first frame is in the result count as Written. The engine keeps
+// spare as its next buffer. The caller owns the result, and may pass it as spare once it is written.
 func (c *Conn) TakeOutput(spare []byte, now time.Time) []byte {
-	if len(c.out) == 0 && cap(spare) > cap(c.out) { // or a burst of transfers would grow a second buffer
+	if len(c.out) == 0 && cap(spare) > cap(c.out) {
+		// use the larger buffer, or a burst of transfers would grow a second one
 		c.out, spare = spare[:0], c.out
 	}
-	c.reopen()
+	c.reopenWindows()
 	c.Flush()
 	b := c.out
 	if len(b) == 0 {
 		return nil
 	}
 	c.taken += uint64(len(b))
-	c.out, c.lazy = spare[:0], 0
+	c.out, c.lazyBytes = spare[:0], 0
 	c.lastOut = now
 	return b
 }
 
-// Flush makes frames of waiting transfers now, as far as window, credit and Config.OutputLimit permit, which TakeOutput does
-// otherwise: a frame asked for afterwards, such as a disposition, stands behind each delivery that is Sent then.
+// Flush encodes queued transfers now instead of in TakeOutput, as far as windows, credit and Config.OutputLimit
+// allow. A later frame, such as a disposition, then follows every delivery that is Sent by now.
 func (c *Conn) Flush() {
-	c.flush()
+	c.flushDisposition()
 	c.pump()
 }
 
-// HasOutput says that TakeOutput may give bytes; false means that it gives none.
+// HasOutput reports whether TakeOutput may return any bytes.
 func (c *Conn) HasOutput() bool {
 	return len(c.out) > 0 || c.pending.s != nil || len(c.sendable) > 0 || len(c.reopening) > 0
 }
 
-// Lazy says that TakeOutput has only what DisposeLazily asked for, which may as well go with the next that comes.
+// OnlyLazyOutput reports whether all pending output comes from DisposeLazily, so that it can wait for the next
+// write.
 func (c *Conn) Lazy() bool {
-	return c.lazy == len(c.out) && (c.pending.s == nil || c.pending.lazy) && len(c.sendable) == 0 && len(c.reopening) == 0
+	return c.lazyBytes == len(c.out) && (c.pending.s == nil || c.pending.lazy) && len(c.sendable) == 0 &&
+		len(c.reopening) == 0
 }
 
-// Backlog is how many bytes wait: frames made and not taken, and the payload of deliveries that are not frames yet.
-func (c *Conn) Backlog() int { return len(c.out) + c.waiting }
+// Backlog returns the number of bytes waiting to be sent: encoded frames, and the payloads of queued
+// deliveries.
+func (c *Conn) Backlog() int { return len(c.out) + c.pendingBytes }
 
-// Pressing is the part of Backlog that may be written now: without what waits for windows and credit of the peer's.
+// WritableBacklog returns the part of Backlog that is not known to be blocked by the peer's windows or credit.
 func (c *Conn) Pressing() int {
 	n := len(c.out)
 	for _, s := range c.sendable {
-		n += s.held
+		n += s.pendingBytes
 	}
 	return n
 }
 
-// Taken is how many bytes TakeOutput has handed over in all; Delivery.End is a position in the same count.
+// Taken returns the total number of bytes that TakeOutput has returned. Delivery.End is a position in the same
+// stream.
 func (c *Conn) Taken() uint64 { return c.taken }
 
-// position is where the next frame will begin in the count of Taken.
+// position returns the position in the output stream at which the next frame will start.
 func (c *Conn) position() uint64 { return c.taken + uint64(len(c.out)) }
 
-// pump makes frames of waiting deliveries, one delivery of each session in turn, as far as they may go.
+// pump encodes queued deliveries, one from each session in turn, until the output buffer is full or all
+// sessions are blocked.
 func (c *Conn) pump() {
 	for len(c.sendable) > 0 && len(c.out) < c.cfg.OutputLimit {
 		c.turn %= len(c.sendable)
@@ -71,9 +76,9 @@ func (c *Conn) pump() {
 	}
 }
 
-// wake lets pump look at the session again.
+// wake adds the session to the connection's sendable sessions if it has deliveries and window.
 func (s *Session) wake() {
-	if !s.inSendable && s.peerWindow > 0 && s.queue.len() > 0 && !s.over() {
+	if !s.inSendable && s.peerWindow > 0 && s.queue.len() > 0 && !s.endStarted() {
 		s.inSendable = true
 		s.conn.sendable = append(s.conn.sendable, s)
 	}

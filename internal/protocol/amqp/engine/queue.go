@@ -1,7 +1,7 @@
 package engine
 
-// queue holds a session's deliveries that are to be sent, in order. Dropped ones stay until they come to the front, or
-// are half of it.
+// queue holds a session's outgoing deliveries in order. Dropped deliveries are removed lazily: when they reach
+// the front, or when they make up half of the queue.
 type queue struct {
 	items   []*Delivery
 	head    int
@@ -19,7 +19,7 @@ func (q *queue) push(d *Delivery) {
 	q.items = append(q.items, d)
 }
 
-// front is the first that isn't dropped, nil if there is none.
+// front returns the first delivery that has not been dropped, or nil.
 func (q *queue) front() *Delivery {
 	for q.head < len(q.items) {
 		if d := q.items[q.head]; d.stage != stageDropped {
@@ -30,7 +30,7 @@ func (q *queue) front() *Delivery {
 	return nil
 }
 
-// pop removes the first.
+// pop removes the first delivery.
 func (q *queue) pop() {
 	q.items[q.head] = nil
 	q.head++
@@ -39,7 +39,7 @@ func (q *queue) pop() {
 	}
 }
 
-// sweep removes the dropped ones, once there were many.
+// sweep counts one dropped delivery, and removes all of them once there are many.
 func (q *queue) sweep() {
 	q.dropped++
 	if q.dropped < 64 || q.dropped < q.len()/2 {

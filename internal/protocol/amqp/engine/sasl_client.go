@@ -10,64 +10,66 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// SASLMechanism is one way to say who the client is, for one exchange.
+// SASLMechanism is the client's side of one authentication exchange.
 type SASLMechanism interface {
-	// Name is the registered name.
+	// Name returns the mechanism's registered name.
 	Name() string
-	// Start gives the initial response, Answer the response to a challenge.
+	// Start returns the initial response, and Answer the response to a challenge.
 	Start() ([]byte, error)
 	Answer(challenge []byte) ([]byte, error)
-	// Verify takes what came with the outcome "ok"; an error means that the server has not proved who it is.
+	// Verify checks the additional data of a successful outcome. An error means that the server has not proved
+	// its identity.
 	Verify(additional []byte) error
 }
 
-// single is a mechanism of one message.
-type single struct {
+// oneStepMechanism is a mechanism in which the client sends a single message.
+type oneStepMechanism struct {
 	name     message.Symbol
 	response []byte
 }
 
-// Anonymous says no name.
-func Anonymous() SASLMechanism { return &single{name: "ANONYMOUS", response: []byte{}} }
+// Anonymous returns the ANONYMOUS mechanism.
+func Anonymous() SASLMechanism { return &oneStepMechanism{name: "ANONYMOUS", response: []byte{}} }
 
-// Plain says name and password in clear (RFC 4616): for TLS only.
+// Plain returns the PLAIN mechanism (RFC 4616). It sends the password unencrypted, so use it only over TLS.
 func Plain(user, password string) SASLMechanism {
-	return &single{name: "PLAIN", response: []byte("\x00" + user + "\x00" + password)}
+	return &oneStepMechanism{name: "PLAIN", response: []byte("\x00" + user + "\x00" + password)}
 }
 
-// External leaves it to the TLS layer's certificate who the client is (RFC 4422 appendix A); user, which may be empty, chooses
-// among the names in it.
+// External returns the EXTERNAL mechanism (RFC 4422, appendix A), which relies on the client's TLS certificate.
+// user may be empty; otherwise it selects one of the names in the certificate.
 func External(user string) SASLMechanism {
-	return &single{name: "EXTERNAL", response: append([]byte{}, user...)}
+	return &oneStepMechanism{name: "EXTERNAL", response: append([]byte{}, user...)}
 }
 
 // Name implements SASLMechanism.
-func (m *single) Name() string { return string(m.name) }
+func (m *oneStepMechanism) Name() string { return string(m.name) }
 
 // Start implements SASLMechanism.
-func (m *single) Start() ([]byte, error) { return m.response, nil }
+func (m *oneStepMechanism) Start() ([]byte, error) { return m.response, nil }
 
-// Answer implements SASLMechanism: a server that didn't see the initial response asks with an empty challenge.
-func (m *single) Answer(challenge []byte) ([]byte, error) {
+// Answer implements SASLMechanism. A server that ignored the initial response asks for it with an empty
+// challenge.
+func (m *oneStepMechanism) Answer(challenge []byte) ([]byte, error) {
 	if len(challenge) > 0 {
 		return nil, saslFault(&message.DecodeError{Condition: amqp.ErrCondFramingError, What: "a challenge of " + m.Name()})
 	}
 	return m.response, nil
 }
 
-// Verify implements SASLMechanism: such a server proves nothing.
-func (*single) Verify([]byte) error { return nil }
+// Verify implements SASLMechanism. These mechanisms do not authenticate the server.
+func (*oneStepMechanism) Verify([]byte) error { return nil }
 
-// ErrMechanism is how a client's SASL layer fails if nothing that it can speak is offered.
+// ErrMechanism means that the server offers none of the client's mechanisms.
 var ErrMechanism = errors.New("oncemq: the server offers no SASL mechanism that this client supports")
 
-// SASLError is a server's no. Only SASLCodeSysTemp is worth another try, elsewhere (C16).
+// SASLError is the server's refusal of a login. Only SASLCodeSysTemp is worth retrying on another node (C16).
 type SASLError struct {
-	// Code is the outcome's.
+	// Code is the code in the sasl-outcome.
 	Code amqp.SASLCode
 }
 
-// Error names the code.
+// Error describes the code.
 func (e *SASLError) Error() string {
 	if e.Code == amqp.SASLCodeAuth {
 		return "oncemq: the server refused the user, its password or its certificate (SASL code 1)"
@@ -75,31 +77,34 @@ func (e *SASLError) Error() string {
 	return fmt.Sprintf("oncemq: the server refused the SASL exchange with code %d", e.Code)
 }
 
-// maxServerFrame bounds what a client takes from a server in the SASL layer: lists of mechanisms may pass 512 bytes.
+// maxServerFrame is the largest SASL frame that a client accepts. AMQP's limit is 512 bytes, but a list of
+// mechanisms can be longer.
 const maxServerFrame = 4096
 
-// maxChallenges bounds what a server may ask: SCRAM has one, or two with servers that prove themselves ahead of the outcome.
+// maxChallenges limits the server's challenges. SCRAM needs one, or two if the server sends its proof before
+// the outcome.
 const maxChallenges = 3
 
-// SASLClient is the client's side of the SASL layer as a step machine.
+// SASLClient is the client's side of the SASL layer, as a state machine.
 type SASLClient struct {
-	cfg    SASLClientConfig
-	out    []byte
-	header bool // the server's is there
-	chosen SASLMechanism
-	asked  int // challenges answered
-	done   bool
+	cfg        SASLClientConfig
+	out        []byte
+	header     bool // the server's protocol header has arrived
+	chosen     SASLMechanism
+	challenges int
+	done       bool
 }
 
-// SASLClientConfig says who the client is.
+// SASLClientConfig configures a SASLClient.
 type SASLClientConfig struct {
-	// Hostname goes into sasl-init.
+	// Hostname is sent in the sasl-init.
 	Hostname string
-	// Mechanisms are tried in this order: the first that the server offers is used, and no other if it fails. None: ANONYMOUS.
+	// Mechanisms are in order of preference. The client uses the first one that the server offers, and tries no
+	// other if that fails. The default is ANONYMOUS.
 	Mechanisms []SASLMechanism
 }
 
-// NewSASLClient queues the SASL header.
+// NewSASLClient returns a client that has queued its protocol header.
 func NewSASLClient(cfg SASLClientConfig) *SASLClient {
 	if len(cfg.Mechanisms) == 0 {
 		cfg.Mechanisms = []SASLMechanism{Anonymous()}
@@ -107,11 +112,12 @@ func NewSASLClient(cfg SASLClientConfig) *SASLClient {
 	return &SASLClient{cfg: cfg, out: amqp.AppendProtoHeader(nil, amqp.ProtoSASL)}
 }
 
-// Input takes bytes from the server and consumes nothing behind the outcome. A *SASLError means that it said no,
-// ErrMechanism that it offers none of ours; an *Error that it broke the protocol; others are the mechanism's.
+// Input processes bytes from the server, and consumes nothing after the outcome. It returns a *SASLError if the
+// server refuses the login, ErrMechanism if it offers none of our mechanisms, and an *Error if it violates the
+// protocol. Other errors come from the mechanism.
 func (s *SASLClient) Input(b []byte) (consumed int, err error) {
 	for !s.done {
-		n, err := s.take(b[consumed:])
+		n, err := s.read(b[consumed:])
 		if err != nil {
 			return len(b), err
 		}
@@ -123,7 +129,7 @@ func (s *SASLClient) Input(b []byte) (consumed int, err error) {
 	return consumed, nil
 }
 
-func (s *SASLClient) take(b []byte) (int, error) {
+func (s *SASLClient) read(b []byte) (int, error) {
 	if !s.header {
 		h, err := amqp.ParseProtoHeader(b)
 		if errors.Is(err, amqp.ErrShort) {
@@ -152,7 +158,7 @@ func (s *SASLClient) take(b []byte) (int, error) {
 			return n, s.choose(p.Mechanisms)
 		}
 	case *amqp.SASLChallenge:
-		if s.asked++; s.chosen != nil && s.asked <= maxChallenges {
+		if s.challenges++; s.chosen != nil && s.challenges <= maxChallenges {
 			return n, s.answer(p.Challenge)
 		}
 	case *amqp.SASLOutcome:
@@ -172,10 +178,11 @@ func (s *SASLClient) take(b []byte) (int, error) {
 	})
 }
 
-// choose answers the offer. A user's name is never given up for ANONYMOUS, nor a mechanism for a weaker one that wasn't asked for.
+// choose picks a mechanism from the server's offer and sends the sasl-init. It never falls back to a mechanism
+// that is not configured, such as ANONYMOUS.
 func (s *SASLClient) choose(offered []message.Symbol) error {
-	// An OncemQ port that is not for this client says so in its offer. Another address of the list may be right.
-	// An anonymous client goes on, because the Close that follows explains more.
+	// An OncemQ port that is not meant for this client reports that in its offer. Another address in the list
+	// may be right. An anonymous client continues, because the Close that follows explains more.
 	for _, name := range offered {
 		if kind, ok := strings.CutPrefix(string(name), "WRONG-PORT-"); ok && s.cfg.Mechanisms[0].Name() != "ANONYMOUS" {
 			return fmt.Errorf("oncemq: wrong port or URL scheme: the server describes this port as %q",
@@ -198,7 +205,7 @@ func (s *SASLClient) choose(offered []message.Symbol) error {
 	return fmt.Errorf("%w: it offers %q", ErrMechanism, offered)
 }
 
-// answer takes a challenge.
+// answer responds to a challenge.
 func (s *SASLClient) answer(challenge []byte) error {
 	response, err := s.chosen.Answer(challenge)
 	if err != nil {
@@ -208,12 +215,12 @@ func (s *SASLClient) answer(challenge []byte) error {
 	return nil
 }
 
-// TakeOutput is Conn.TakeOutput for this layer.
+// TakeOutput is like Conn.TakeOutput, for the SASL layer.
 func (s *SASLClient) TakeOutput(spare []byte) []byte {
 	b := s.out
 	s.out = spare[:0]
 	return b
 }
 
-// Done says that the server answered OK: the Conn takes the bytes that follow.
+// Done reports whether the login has succeeded. All further bytes belong to the Conn.
 func (s *SASLClient) Done() bool { return s.done }

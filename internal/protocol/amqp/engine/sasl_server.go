@@ -8,11 +8,12 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// SASLServer is the server's side of the SASL layer as a step machine: it stands before the Conn on the same bytes. It knows
-// no mechanism: what the client says comes as SASLStep, the user answers with Challenge or Outcome, now or later (a "no"
-// needs a read barrier, C16).
+// SASLServer is the server's side of the SASL layer, as a state machine. It reads the connection's bytes before
+// the Conn does. It implements no mechanism: Next returns each message of the client, and the caller answers
+// with Challenge or Outcome. The answer may come later, since a refusal needs a read barrier (C16).
 type SASLServer struct {
-	// AllowSkip lets a peer begin with the AMQP header, without SASL: skipped then, and nothing consumed. It is set before the first Input.
+	// AllowSkip lets a client skip SASL by starting with the AMQP header, which is then left for the Conn. Set
+	// it before the first Input.
 	AllowSkip bool
 
 	mechanisms []message.Symbol
@@ -23,46 +24,49 @@ type SASLServer struct {
 	code       amqp.SASLCode
 }
 
-// SASLStep is what a client said.
+// SASLStep is one message from the client.
 type SASLStep struct {
-	// Init: this is the sasl-init, with Mechanism (one of those offered) and Hostname; else a sasl-response.
+	// Init is set for the sasl-init, which has a Hostname and one of the offered mechanisms. Otherwise the step
+	// is a sasl-response.
 	Init      bool
 	Mechanism message.Symbol
 	Hostname  string
-	// Response is the initial-response or response; it belongs to the receiver. HasResponse tells an absent one from an empty.
+	// Response is the initial-response or response, and the caller owns it. HasResponse distinguishes an empty
+	// one from none.
 	Response    []byte
 	HasResponse bool
 }
 
-// saslState is what a SASLServer waits for.
+// saslState is what a SASLServer is waiting for.
 type saslState uint8
 
 const (
 	saslHeader saslState = iota
 	saslInit
-	saslStep     // the user is to take step
-	saslAnswer   // the user is to answer it
-	saslResponse // the client is to answer a challenge
+	saslStep     // the caller's call of Next
+	saslAnswer   // the caller's answer
+	saslResponse // the client's response to a challenge
 	saslDone
 	saslSkipped
 	saslBroken
 )
 
-// NewSASLServer offers mechanisms, in this order.
+// NewSASLServer returns a server that offers the mechanisms in the given order.
 func NewSASLServer(mechanisms ...message.Symbol) *SASLServer {
 	return &SASLServer{mechanisms: mechanisms, limits: amqp.FrameLimits{MaxFrameSize: amqp.MinMaxFrameSize}}
 }
 
-// Input takes bytes from the client, as Conn.Input does, with frames of at most 512 bytes. It consumes nothing while an answer of
-// the user's is due, nor after the outcome. After an error, write the output and close the socket.
+// Input processes bytes from the client as Conn.Input does, with frames of at most 512 bytes. It consumes
+// nothing while a step is unanswered, or after the outcome. After an error, write the output and close the
+// socket.
 func (s *SASLServer) Input(b []byte) (consumed int, err error) {
 	for err == nil {
 		n := 0
 		switch s.state {
 		case saslHeader:
-			n, err = s.takeHeader(b[consumed:])
+			n, err = s.readHeader(b[consumed:])
 		case saslInit, saslResponse:
-			n, err = s.takeFrame(b[consumed:])
+			n, err = s.readFrame(b[consumed:])
 		default:
 			return consumed, nil
 		}
@@ -78,7 +82,7 @@ func (s *SASLServer) Input(b []byte) (consumed int, err error) {
 	return consumed, nil
 }
 
-func (s *SASLServer) takeHeader(b []byte) (int, error) {
+func (s *SASLServer) readHeader(b []byte) (int, error) {
 	h, err := amqp.ParseProtoHeader(b)
 	switch {
 	case errors.Is(err, amqp.ErrShort):
@@ -99,7 +103,7 @@ func (s *SASLServer) takeHeader(b []byte) (int, error) {
 	return amqp.ProtoHeaderSize, nil
 }
 
-func (s *SASLServer) takeFrame(b []byte) (int, error) {
+func (s *SASLServer) readFrame(b []byte) (int, error) {
 	f, n, err := amqp.DecodeFrame(b, s.limits)
 	if errors.Is(err, amqp.ErrShort) {
 		return 0, nil
@@ -125,7 +129,7 @@ func (s *SASLServer) takeFrame(b []byte) (int, error) {
 	})
 }
 
-// saslFault is the connection error for bytes that the layer can't take.
+// saslFault returns the connection error for invalid input to the SASL layer.
 func saslFault(err error) *Error {
 	e := &Error{Scope: ScopeConnection, AMQP: amqp.Error{Condition: amqp.ErrCondDecodeError}}
 	var bad *message.DecodeError
@@ -135,7 +139,7 @@ func saslFault(err error) *Error {
 	return e
 }
 
-// init takes the client's choice; what was not offered is refused at once.
+// init handles the sasl-init. It refuses a mechanism that was not offered.
 func (s *SASLServer) init(p *amqp.SASLInit) {
 	s.state = saslAnswer
 	for _, m := range s.mechanisms {
@@ -151,7 +155,7 @@ func (s *SASLServer) init(p *amqp.SASLInit) {
 	s.Outcome(amqp.SASLCodeAuth, nil)
 }
 
-// Next is the step that waits for an answer, once.
+// Next returns the client's pending step, once.
 func (s *SASLServer) Next() (SASLStep, bool) {
 	if s.state != saslStep {
 		return SASLStep{}, false
@@ -170,7 +174,8 @@ func (s *SASLServer) Challenge(challenge []byte) {
 	}
 }
 
-// Outcome answers a step with the outcome; additional data (may be nil) goes with it. Nothing is sent after any code but OK.
+// Outcome ends the exchange with a sasl-outcome. additional may be nil. Nothing may be sent after a code other
+// than OK.
 func (s *SASLServer) Outcome(code amqp.SASLCode, additional []byte) {
 	if s.state == saslAnswer {
 		s.out = amqp.AppendFrame(s.out, 0, &amqp.SASLOutcome{Code: code, AdditionalData: additional}, nil)
@@ -178,22 +183,23 @@ func (s *SASLServer) Outcome(code amqp.SASLCode, additional []byte) {
 	}
 }
 
-// TakeOutput is Conn.TakeOutput for this layer.
+// TakeOutput is like Conn.TakeOutput, for the SASL layer.
 func (s *SASLServer) TakeOutput(spare []byte) []byte {
 	b := s.out
 	s.out = spare[:0]
 	return b
 }
 
-// Done says that the layer is over, with which code; after OK or skipped the Conn takes the bytes that follow.
+// Done reports whether the exchange has ended or was skipped, and returns the outcome's code. After a success
+// or a skip, all further bytes belong to the Conn.
 func (s *SASLServer) Done() (code amqp.SASLCode, skipped, done bool) {
 	return s.code, s.state == saslSkipped, s.state == saslSkipped || s.state == saslDone
 }
 
-// ErrPlain refuses a malformed PLAIN response.
+// ErrPlain is the error for a malformed PLAIN response.
 var ErrPlain = errors.New("oncemq: a PLAIN response must have three NUL-separated parts, with a name and a password")
 
-// ParsePlain takes a PLAIN response apart (RFC 4616): three parts, split by NUL, with a name and a password.
+// ParsePlain splits a PLAIN response (RFC 4616) into its three parts. The user and password must not be empty.
 func ParsePlain(response []byte) (authzid, user, password string, err error) {
 	parts := bytes.Split(response, []byte{0})
 	if len(parts) != 3 || len(parts[1]) == 0 || len(parts[2]) == 0 {

@@ -7,46 +7,51 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Transfer is what Link.Send sends.
+// Transfer describes a delivery for Link.Send.
 type Transfer struct {
-	// Tag is the delivery-tag, at most 32 bytes; it is copied.
+	// Tag is the delivery-tag, of at most 32 bytes. It is copied.
 	Tag []byte
 	// Format is the message-format.
 	Format uint32
-	// Settled sends it settled; a link in mode settled or unsettled overrules it.
+	// Settled sends the delivery already settled. It applies only to links in the settle mode mixed.
 	Settled bool
-	// State goes with the transfer (transactional-state, or an outcome when resuming). It is kept: don't change it.
+	// State is sent with the transfer: a transactional-state, or an outcome when resuming. The engine keeps it,
+	// so do not modify it.
 	State amqp.DeliveryState
-	// Payload in pieces, which need not be joined. The outer slice is copied, the pieces are borrowed until Delivery.Sent,
-	// or until it is withdrawn or its link, session or connection has ended.
+	// Payload is the encoded message, in any number of pieces. The outer slice is copied. The pieces are
+	// borrowed until the delivery is Sent or withdrawn, or its link, session or connection ends.
 	Payload [][]byte
-	// Resume resumes a delivery that both unsettled maps have (2.6.13); the payload is usually empty.
+	// Resume resumes a delivery that is in both ends' unsettled maps (2.6.13). The payload is then usually
+	// empty.
 	Resume bool
 	// Batchable tells the receiver that it may delay its disposition.
 	Batchable bool
 }
 
-// outgoing is what a delivery needs only until it is sent; it is recycled.
+// outgoing holds what a delivery needs only until it is sent. It is recycled.
 type outgoing struct {
-	few       [4][]byte
-	pieces    [][]byte // what is left to send, the first one perhaps in part
-	left      int      // bytes in pieces
+	inline    [4][]byte
+	pieces    [][]byte // the payload that is still to be sent
+	left      int      // total length of pieces
 	batchable bool
 	next      *outgoing
 }
 
-// maxStateSize bounds what a transfer's own fields may take, so that a frame of 512 bytes has room for payload.
+// maxStateSize limits the size of a transfer's state, so that a frame of 512 bytes still has space for payload.
 const maxStateSize = 256
 
-// Send queues a delivery on a sender link, in order with all sends of the session, and uses up one credit. Without credit it is
-// refused (ErrNoCredit), never queued. TakeOutput turns it into frames. Where the receiver takes credit back while a send still
-// waits, that send waits for credit, and sends on other links pass it.
+// Send queues a delivery on a sender link, and uses one credit. It returns ErrNoCredit if there is none. The
+// session's deliveries are sent in order, with one exception: if the receiver withdraws the credit of a queued
+// delivery, that delivery waits and those of other links overtake it.
 func (l *Link) Send(t Transfer) (*Delivery, error) {
-	if err := l.maySend(&t); err != nil {
+	if err := l.checkSend(&t); err != nil {
 		return nil, err
 	}
 	s := l.session
-	d := &Delivery{Link: l, Format: t.Format, LocalState: t.State, Resume: t.Resume, Second: l.second, stage: stageWaiting}
+	d := &Delivery{
+		Link: l, Format: t.Format, LocalState: t.State, Resume: t.Resume, Second: l.settleSecond,
+		stage: stageWaiting,
+	}
 	d.setTag(t.Tag)
 	switch l.mode {
 	case amqp.SenderSettleSettled:
@@ -59,7 +64,7 @@ func (l *Link) Send(t Transfer) (*Delivery, error) {
 		return nil, ErrUnsettledFull
 	}
 	o := s.conn.newOutgoing()
-	o.pieces = append(o.few[:0], t.Payload...)
+	o.pieces = append(o.inline[:0], t.Payload...)
 	o.batchable = t.Batchable
 	for _, p := range t.Payload {
 		o.left += len(p)
@@ -69,27 +74,27 @@ func (l *Link) Send(t Transfer) (*Delivery, error) {
 		return nil, ErrTooLarge
 	}
 	d.out = o
-	s.hold(o.left)
+	s.addPending(o.left)
 	l.waiting++
 	s.queue.push(d)
 	s.wake()
 	return d, nil
 }
 
-// hold counts payload bytes that come to wait, or wait no more.
-func (s *Session) hold(n int) {
-	s.held += n
-	s.conn.waiting += n
+// addPending adds n, which may be negative, to the counts of queued payload bytes.
+func (s *Session) addPending(n int) {
+	s.pendingBytes += n
+	s.conn.pendingBytes += n
 }
 
-func (l *Link) maySend(t *Transfer) error {
+func (l *Link) checkSend(t *Transfer) error {
 	s := l.session
 	switch {
 	case l.role != amqp.RoleSender:
 		return ErrRole
-	case s.conn.ended():
+	case s.conn.closeStarted():
 		return ErrClosed
-	case s.over():
+	case s.endStarted():
 		return ErrEnded
 	case l.detachIn || l.detachOut:
 		return ErrDetached
@@ -106,7 +111,7 @@ func (l *Link) maySend(t *Transfer) error {
 	return nil
 }
 
-// stateSize is how large a state is on the wire, but for a frame's few bytes around it.
+// stateSize returns the encoded size of a transfer frame that has only state.
 func stateSize(state amqp.DeliveryState) int {
 	return len(amqp.AppendTransfer(nil, 0, &amqp.Transfer{State: state}, nil))
 }
@@ -126,7 +131,8 @@ func (c *Conn) recycle(o *outgoing) {
 	c.free = o
 }
 
-// sendNext makes the frames of the first delivery that may go; false if none may.
+// sendNext encodes frames of the first delivery that has credit. It returns false if the session is blocked or
+// has nothing to send.
 func (s *Session) sendNext() bool {
 	d := s.queue.front()
 	for d != nil && d.stage == stageWaiting && d.Link.credit == 0 {
@@ -137,7 +143,7 @@ func (s *Session) sendNext() bool {
 		return false
 	}
 	c, l := s.conn, d.Link
-	for s.peerWindow > 0 && !s.over() {
+	for s.peerWindow > 0 && !s.endStarted() {
 		s.sendFrame(d)
 		if d.stage == stageSent || d.stage == stageDropped {
 			s.queue.pop()
@@ -152,10 +158,10 @@ func (s *Session) sendNext() bool {
 	return false
 }
 
-// sendFrame makes one frame of d.
+// sendFrame encodes the next frame of d.
 func (s *Session) sendFrame(d *Delivery) {
 	c, l, o := s.conn, d.Link, d.out
-	c.flush()
+	c.flushDisposition()
 	t := &c.frame.transfer
 	*t = amqp.Transfer{Handle: l.handle}
 	if d.stage == stageWaiting {
@@ -171,18 +177,20 @@ func (s *Session) sendFrame(d *Delivery) {
 		}
 	} else {
 		if _, tx := d.LocalState.(*amqp.TransactionalState); tx {
-			t.State = d.LocalState // each frame is part of the transaction (4.4.2)
+			t.State = d.LocalState // every frame must name the transaction (4.4.2)
 		}
-		if d.Settled { // meanwhile, perhaps by a disposition that the peer couldn't apply to what it had of the delivery
+		if d.Settled {
+			// it may have been settled since, by a disposition that the peer could not apply to an incomplete
+			// delivery
 			t.Settled = message.Some(true)
 		}
 	}
 	t.Aborted = d.stage == stageAborting
 	s.peerWindow--
 	s.nextOutgoingID++
-	s.hold(-o.left)
+	s.addPending(-o.left)
 	c.out = o.appendTo(c.out, s.channel, t, c.maxOut)
-	s.hold(o.left)
+	s.addPending(o.left)
 	d.end = c.position()
 	if o.left > 0 {
 		return
@@ -196,7 +204,8 @@ func (s *Session) sendFrame(d *Delivery) {
 	d.stage = stageSent
 }
 
-// begin gives a waiting delivery its number, its credit and its place in the table.
+// begin starts a queued delivery: it assigns the delivery-id, uses one credit, and lists the delivery as
+// unsettled.
 func (l *Link) begin(d *Delivery) {
 	s := l.session
 	d.ID = s.nextDeliveryID
@@ -212,7 +221,7 @@ func (l *Link) begin(d *Delivery) {
 	}
 }
 
-// appendTo makes a frame of as much payload as fits, and takes it off.
+// appendTo encodes a frame with as much of the payload as fits, and removes that part from o.
 func (o *outgoing) appendTo(dst []byte, channel uint16, t *amqp.Transfer, maxFrame uint32) []byte {
 	if len(o.pieces) == 1 {
 		var rest []byte
@@ -227,12 +236,12 @@ func (o *outgoing) appendTo(dst []byte, channel uint16, t *amqp.Transfer, maxFra
 		t.More = true
 		dst = amqp.AppendTransfer(dst[:start], channel, t, nil)
 	}
-	room := int(maxFrame) - (len(dst) - start)
-	for room > 0 && o.left > 0 {
+	space := int(maxFrame) - (len(dst) - start)
+	for space > 0 && o.left > 0 {
 		p := o.pieces[0]
-		n := min(room, len(p))
+		n := min(space, len(p))
 		dst = append(dst, p[:n]...)
-		room -= n
+		space -= n
 		o.left -= n
 		if n == len(p) {
 			o.pieces = o.pieces[1:]
@@ -245,8 +254,8 @@ func (o *outgoing) appendTo(dst []byte, channel uint16, t *amqp.Transfer, maxFra
 	return dst
 }
 
-// park moves the link's waiting deliveries, whose credit was taken back, out of the queue, so that others pass them. Invariant:
-// what the queue holds of a link is older than what is parked of it.
+// park takes the link's deliveries out of the session's queue after their credit was withdrawn, so that other
+// links can overtake them. A link's queued deliveries are always older than its parked ones.
 func (l *Link) park() {
 	q := &l.session.queue
 	kept := q.items[:0]
@@ -265,7 +274,7 @@ func (l *Link) park() {
 	l.parked = append(moved, l.parked...)
 }
 
-// unpark puts as many of them back into the queue as there is credit for.
+// unpark moves as many parked deliveries back into the queue as there is credit for.
 func (l *Link) unpark() {
 	if len(l.parked) == 0 {
 		return
@@ -280,7 +289,7 @@ func (l *Link) unpark() {
 	l.session.wake()
 }
 
-// dropWaiting drops the link's deliveries that are not sent.
+// dropWaiting drops the link's deliveries that have not been fully sent.
 func (l *Link) dropWaiting() {
 	for _, d := range l.session.queue.items[l.session.queue.head:] {
 		if d.Link == l && d.out != nil {
@@ -295,7 +304,7 @@ func (l *Link) dropWaiting() {
 	l.parked, l.waiting, l.sending = nil, 0, nil
 }
 
-// dropWaiting drops the session's deliveries that are not sent.
+// dropWaiting drops the session's deliveries that have not been fully sent.
 func (s *Session) dropWaiting() {
 	for _, l := range s.links {
 		l.dropWaiting()

@@ -5,74 +5,75 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Session is one end of a session of a Conn.
+// Session is one end of an AMQP session.
 type Session struct {
-	// Data is the user's, untouched by the engine.
+	// Data is for the caller's use.
 	Data any
 
 	conn                 *Conn
 	local                bool
 	channel, peerChannel uint16
 
-	// beginIn, endIn: what the peer sent; beginOut, endOut: what we have queued. told: the event SessionEnded is out.
-	beginIn        *amqp.Begin
-	beginOut       bool
-	endIn, endOut  bool
-	told           bool
-	peerHandleMax  uint32
-	handles        []*Link          // by our handle; nil where free
-	byPeer         map[uint32]*Link // by the peer's handle: from its Attach to its Detach
-	attaching      map[linkName]*Link
-	links          []*Link // all that are attached or have unsettled deliveries, in order of attaching
-	lingering      int     // how many of links are detached both ways
-	initialID      uint32  // our first transfer-id
-	nextOutgoingID uint32
-	nextDeliveryID uint32
-	peerWindow     uint32 // how many transfers the peer takes now
-	window         uint32 // how many transfers we take now, of windowMax
-	reopening      bool   // stands in conn.reopening
-	windowMax      uint32
-	nextIncomingID uint32
-	lastDeliveryID uint32 // the peer's newest, if anyDelivery
-	anyDelivery    bool
-	sent, received map[uint32]*Delivery // unsettled, by delivery-id
-	queue          queue
-	forgetful      int  // how many links have forgotten deliveries
-	held           int  // payload bytes of deliveries that wait or are sent in part
-	inSendable     bool // stands in conn.sendable
+	// The fields ending in In record what the peer has sent, and those ending in Out what we have queued.
+	// endEmitted is set once the event SessionEnded has been emitted.
+	beginIn            *amqp.Begin
+	beginOut           bool
+	endIn, endOut      bool
+	endEmitted         bool
+	peerHandleMax      uint32
+	handles            []*Link          // by our handle; nil for a free handle
+	byPeer             map[uint32]*Link // by the peer's handle, from its Attach to its Detach
+	attaching          map[linkName]*Link
+	links              []*Link // the links that are attached or have unsettled deliveries, oldest first
+	lingering          int     // how many of links both ends have detached
+	initialID          uint32  // our first transfer-id
+	nextOutgoingID     uint32
+	nextDeliveryID     uint32
+	peerWindow         uint32 // how many more transfer frames the peer accepts
+	window             uint32 // how many more transfer frames we accept, out of windowMax
+	reopening          bool   // the session is in conn.reopening
+	windowMax          uint32
+	nextIncomingID     uint32
+	lastDeliveryID     uint32 // the peer's latest delivery-id; valid if anyDelivery is set
+	anyDelivery        bool
+	sent, received     map[uint32]*Delivery // the unsettled deliveries, by delivery-id
+	queue              queue
+	linksWithForgotten int  // how many links have a non-empty forgotten list
+	pendingBytes       int  // payload bytes that are queued but not yet encoded
+	inSendable         bool // the session is in conn.sendable
 }
 
-// linkName is what a pending Attach is found by: our role and the name.
+// linkName is the key of an Attach that awaits its answer: the link's name and our role.
 type linkName struct {
 	name string
 	role amqp.Role
 }
 
-// Conn is the session's connection.
+// Conn returns the session's connection.
 func (s *Session) Conn() *Conn { return s.conn }
 
-// Local says that this end began the session.
+// Local reports whether this end began the session.
 func (s *Session) Local() bool { return s.local }
 
-// Channel is our channel number.
+// Channel returns our channel number.
 func (s *Session) Channel() uint16 { return s.channel }
 
-// Window is how many transfers the peer takes now, beyond one for each delivery that waits.
+// Window returns how many more transfer frames the peer accepts, after reserving one for each queued delivery.
 func (s *Session) Window() uint32 { return s.peerWindow - min(s.peerWindow, uint32(s.queue.len())) }
 
-// Active says that Begin went both ways and End neither.
+// Active reports whether both ends have sent Begin and neither has sent End.
 func (s *Session) Active() bool {
-	return s.beginIn != nil && s.beginOut && !s.endIn && !s.endOut && !s.conn.ended()
+	return s.beginIn != nil && s.beginOut && !s.endIn && !s.endOut && !s.conn.closeStarted()
 }
 
-// Ended says that End went both ways, or the connection is over: nothing more is due.
-func (s *Session) Ended() bool { return s.endIn && s.endOut || s.conn.ended() }
+// Ended reports whether both ends have sent End, or the connection is closing.
+func (s *Session) Ended() bool { return s.endIn && s.endOut || s.conn.closeStarted() }
 
-// Remote is the peer's Begin, nil until it has come.
+// Remote returns the peer's Begin, or nil if it has not arrived.
 func (s *Session) Remote() *amqp.Begin { return s.beginIn }
 
-// Links calls f for each link that wasn't detached both ways, in order of attaching; after the session's end for those that
-// it took with it. f may detach it.
+// Links calls f for each link, oldest first, except those that both ends have detached. After the session has
+// ended, that includes the links that ended with it. f may detach the link.
 func (s *Session) Links(f func(*Link)) {
 	for _, l := range append([]*Link(nil), s.links...) {
 		if !l.detachIn || !l.detachOut {
@@ -81,35 +82,35 @@ func (s *Session) Links(f func(*Link)) {
 	}
 }
 
-// over says that nothing can be sent on the session any more.
-func (s *Session) over() bool { return s.endOut || s.endIn || s.conn.ended() }
+// endStarted reports whether either end has sent End or Close, so that nothing more can be sent on the session.
+func (s *Session) endStarted() bool { return s.endOut || s.endIn || s.conn.closeStarted() }
 
-// ready says that frames of the session can be made: our Begin is out and no End.
-func (s *Session) ready() bool { return s.beginOut && !s.over() }
+// ready reports whether frames may be sent on the session.
+func (s *Session) ready() bool { return s.beginOut && !s.endStarted() }
 
-// fail ends the session for a fault of the peer's.
+// fail ends the session because the peer has violated the protocol.
 func (s *Session) fail(condition message.Symbol, what string) {
 	err := &Error{Scope: ScopeSession, AMQP: amqp.Error{Condition: condition, Description: what}}
 	s.sendEnd(&err.AMQP)
-	s.tell(err)
+	s.emitEnded(err)
 }
 
-// tell makes the event SessionEnded, once.
-func (s *Session) tell(err *Error) {
-	if s.told {
+// emitEnded emits the event SessionEnded, at most once.
+func (s *Session) emitEnded(err *Error) {
+	if s.endEmitted {
 		return
 	}
-	s.told = true
+	s.endEmitted = true
 	ev := s.conn.emit(SessionEnded)
 	ev.Session, ev.Err = s, err
 }
 
-// retire lets go of what a session needs only while frames go to and fro. The links stay for their user, who may ask them
-// what is unsettled.
-func (s *Session) retire() {
+// teardown frees the state that the session needs only to exchange frames. It keeps the links, so that the
+// caller can still ask them for their unsettled deliveries.
+func (s *Session) teardown() {
 	s.dropWaiting()
 	for _, l := range s.links {
-		l.losePartial()
+		l.abandonPartial()
 	}
 	s.sent, s.received, s.byPeer, s.attaching, s.handles = nil, nil, nil, nil, nil
 }

@@ -324,7 +324,7 @@ func TestWindowTold(t *testing.T) {
 	if ev, ok := p.c.Next(); ok {
 		t.Fatalf("event %v", ev.Kind)
 	}
-	if p.c.Backlog() != 0 || s.held != 0 {
-		t.Fatalf("%d bytes held", s.held)
+	if p.c.Backlog() != 0 || s.pendingBytes != 0 {
+		t.Fatalf("%d bytes held", s.pendingBytes)
 	}
 }

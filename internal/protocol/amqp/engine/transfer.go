@@ -2,7 +2,7 @@ package engine
 
 import "github.com/oncemq/oncemq/internal/protocol/amqp"
 
-// peerTransfer takes a Transfer: the session's window, then the link's delivery.
+// peerTransfer handles the peer's Transfer. It updates the session's window, and passes the frame to its link.
 func (s *Session) peerTransfer(p *amqp.Transfer, payload []byte) {
 	if s.window == 0 {
 		s.fail(amqp.ErrCondWindowViolation, "a transfer beyond the incoming window")
@@ -19,7 +19,7 @@ func (s *Session) peerTransfer(p *amqp.Transfer, payload []byte) {
 		l.peerTransfer(p, payload)
 	}
 	if l.detachOut {
-		s.stray(l, p.State)
+		s.emitStray(l, p.State)
 	}
 	if s.window <= s.windowMax/2 && !s.reopening {
 		s.reopening = true
@@ -27,9 +27,9 @@ func (s *Session) peerTransfer(p *amqp.Transfer, payload []byte) {
 	}
 }
 
-// reopen opens the incoming windows that were half used up. It is done when output is taken and not before, so that a peer
-// can't pass a window that it was never told of, and stops when we can't write.
-func (c *Conn) reopen() {
+// reopenWindows reopens the incoming windows that are half used. It runs only when the output is taken. A peer
+// therefore cannot use a window that was never announced, and has to stop while we cannot write.
+func (c *Conn) reopenWindows() {
 	for _, s := range c.reopening {
 		s.reopening = false
 		if s.ready() {
@@ -40,7 +40,7 @@ func (c *Conn) reopen() {
 	c.reopening = c.reopening[:0]
 }
 
-// peerTransfer takes a transfer on an attached link.
+// peerTransfer handles a Transfer on an attached link.
 func (l *Link) peerTransfer(p *amqp.Transfer, payload []byte) {
 	if l.role != amqp.RoleReceiver {
 		l.fail(amqp.ErrCondNotAllowed, "a transfer from a receiver")
@@ -73,16 +73,16 @@ func (l *Link) peerTransfer(p *amqp.Transfer, payload []byte) {
 	}
 	if p.More {
 		l.partial = d
-		l.gather(payload)
+		l.appendPartial(payload)
 		return
 	}
 	d.Payload = payload
 	if l.partial != nil {
-		l.gather(payload)
+		l.appendPartial(payload)
 		d.Payload, d.Owned = l.buf, true
 		l.dropPartial()
 	}
-	if !l.detachOut { // gather may have refused
+	if !l.detachOut { // appendPartial may have failed the link
 		l.complete(d)
 	}
 }
@@ -91,15 +91,16 @@ func (l *Link) peerTransfer(p *amqp.Transfer, payload []byte) {
 // The sender's credit is then negative. Qpid Proton C keeps it unsigned, and sends everything that it has queued.
 const crossedDeliveries = 10_000
 
-// receive begins a delivery; nil if it was refused.
+// receive checks the first frame of a delivery, and returns the new Delivery. If the frame is invalid, it fails
+// the link or session and returns nil.
 func (l *Link) receive(p *amqp.Transfer) *Delivery {
 	s := l.session
-	d := &Delivery{Link: l, ID: p.DeliveryID.V, Format: p.MessageFormat.V, Resume: p.Resume, Second: l.second}
+	d := &Delivery{Link: l, ID: p.DeliveryID.V, Format: p.MessageFormat.V, Resume: p.Resume, Second: l.settleSecond}
 	if p.ReceiverSettleMode.Set {
 		d.Second = p.ReceiverSettleMode.V == amqp.ReceiverSettleSecond
 	}
 	switch {
-	case l.allow == 0:
+	case l.tolerated == 0:
 		l.fail(amqp.ErrCondTransferLimitExceeded, "a delivery beyond the link's credit")
 		return nil
 	case !p.DeliveryID.Set:
@@ -111,7 +112,7 @@ func (l *Link) receive(p *amqp.Transfer) *Delivery {
 	case p.DeliveryTag == nil && !p.Settled.V:
 		l.fail(amqp.ErrCondInvalidField, "an unsettled delivery without delivery-tag")
 		return nil
-	case d.Second && !l.second:
+	case d.Second && !l.settleSecond:
 		l.fail(amqp.ErrCondInvalidField, "a delivery that is to be settled second, on a link that settles first")
 		return nil
 	case !d.setTag(p.DeliveryTag):
@@ -119,16 +120,16 @@ func (l *Link) receive(p *amqp.Transfer) *Delivery {
 		return nil
 	}
 	s.lastDeliveryID, s.anyDelivery = d.ID, true
-	l.allow--
+	l.tolerated--
 	if l.revoked && s.conn.cfg.Server {
-		l.revoked, l.allow = false, max(l.allow, crossedDeliveries)
+		l.revoked, l.tolerated = false, max(l.tolerated, crossedDeliveries)
 	}
 	l.credit -= min(l.credit, 1)
 	l.deliveryCount++
 	return d
 }
 
-// continues checks a further frame against the delivery that it belongs to.
+// continues checks that a later frame of d is consistent with the first, and fails the link if not.
 func (l *Link) continues(d *Delivery, p *amqp.Transfer) bool {
 	switch {
 	case p.DeliveryID.Set && p.DeliveryID.V != d.ID:
@@ -143,8 +144,8 @@ func (l *Link) continues(d *Delivery, p *amqp.Transfer) bool {
 	return false
 }
 
-// gather keeps a part of a delivery's payload.
-func (l *Link) gather(payload []byte) {
+// appendPartial buffers part of a delivery's payload.
+func (l *Link) appendPartial(payload []byte) {
 	c := l.session.conn
 	if c.partialBytes+uint64(len(payload)) > c.cfg.MaxPartialBytes {
 		l.fail(amqp.ErrCondResourceLimitExceeded, "too many bytes in unfinished deliveries")
@@ -154,7 +155,7 @@ func (l *Link) gather(payload []byte) {
 	c.partialBytes += uint64(len(payload))
 }
 
-// aborted forgets a delivery that the peer took back.
+// aborted discards a delivery that the peer has aborted.
 func (l *Link) aborted(d *Delivery) {
 	l.dropPartial()
 	ev := l.session.conn.emit(Aborted)
@@ -162,19 +163,19 @@ func (l *Link) aborted(d *Delivery) {
 	if d.Resume {
 		ev.Delivery = d
 	}
-	l.usedUp()
+	l.endDrainIfExhausted()
 }
 
-// complete hands a whole delivery to the user.
+// complete emits the event Received for a complete delivery.
 func (l *Link) complete(d *Delivery) {
 	if !d.Settled {
 		if _, taken := l.tags[d.tag]; taken {
-			l.session.stray(l, d.State)
+			l.session.emitStray(l, d.State)
 			l.fail(amqp.ErrCondNotAllowed, "a delivery-tag of a delivery that is not settled yet")
 			return
 		}
 		if l.unsettled >= l.session.conn.cfg.MaxUnsettled {
-			l.session.stray(l, d.State)
+			l.session.emitStray(l, d.State)
 			l.fail(amqp.ErrCondResourceLimitExceeded, "too many unsettled deliveries")
 			return
 		}
@@ -186,12 +187,12 @@ func (l *Link) complete(d *Delivery) {
 	}
 	ev := l.session.conn.emit(Received)
 	ev.Session, ev.Link, ev.Delivery = l.session, l, d
-	l.usedUp()
+	l.endDrainIfExhausted()
 }
 
-// usedUp ends a drain whose credit the sender has used up: some senders say nothing more then.
-func (l *Link) usedUp() {
-	if l.drain && l.credit == 0 && l.drainFrom > 0 {
+// endDrainIfExhausted ends a drain whose credit the sender has used up. Some senders send no Flow in that case.
+func (l *Link) endDrainIfExhausted() {
+	if l.drain && l.credit == 0 && l.drainCredit > 0 {
 		l.drain = false
 		ev := l.session.conn.emit(Drained)
 		ev.Session, ev.Link = l.session, l
