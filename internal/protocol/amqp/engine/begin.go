@@ -102,7 +102,7 @@ func (c *Conn) peerBegin(channel uint16, p *amqp.Begin) {
 			s = c.byLocal[p.RemoteChannel.V]
 		}
 		if s == nil || !s.local || s.beginIn != nil {
-			c.fail(amqp.ErrCondInvalidField, "remote-channel answers no begin")
+			c.fail(amqp.ErrCondInvalidField, "remote-channel matches no pending begin")
 			return
 		}
 	} else if s = c.newRemoteSession(); s == nil {
@@ -134,7 +134,7 @@ func (c *Conn) newRemoteSession() *Session {
 		}
 	}
 	if len(c.byLocal) > int(c.peerChannelMax) || len(c.byLocal) > 2*int(c.cfg.ChannelMax)+1 {
-		c.fail(amqp.ErrCondResourceLimitExceeded, "too many sessions that wait for their end")
+		c.fail(amqp.ErrCondResourceLimitExceeded, "too many sessions are waiting to be ended")
 		return nil
 	}
 	return c.newSession(uint16(len(c.byLocal)))

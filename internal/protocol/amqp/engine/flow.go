@@ -84,7 +84,7 @@ func (s *Session) flow() *amqp.Flow {
 func (s *Session) peerFlow(p *amqp.Flow) {
 	inFlight := s.nextOutgoingID - p.NextIncomingID.Or(s.initialID)
 	if int32(inFlight) < 0 {
-		s.fail(amqp.ErrCondInvalidField, "next-incoming-id is above what was sent")
+		s.fail(amqp.ErrCondInvalidField, "next-incoming-id is ahead of the transfers sent")
 		return
 	}
 	before := s.Window()

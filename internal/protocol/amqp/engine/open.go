@@ -45,7 +45,7 @@ func (c *Conn) peerOpen(channel uint16, o *amqp.Open) {
 	}
 	if idle := time.Duration(o.IdleTimeout.V) * time.Millisecond; o.IdleTimeout.Set && idle > 0 {
 		if idle < minIdleTimeout {
-			c.fail(amqp.ErrCondInvalidField, "idle-time-out is below 20 ms, which can't be served")
+			c.fail(amqp.ErrCondInvalidField, "idle-time-out is below the minimum of 20 ms")
 			return
 		}
 		c.peerIdle = idle

@@ -113,7 +113,7 @@ func (l *Link) receive(p *amqp.Transfer) *Delivery {
 		l.fail(amqp.ErrCondInvalidField, "an unsettled delivery without delivery-tag")
 		return nil
 	case d.Second && !l.settleSecond:
-		l.fail(amqp.ErrCondInvalidField, "a delivery that is to be settled second, on a link that settles first")
+		l.fail(amqp.ErrCondInvalidField, "rcv-settle-mode second on a link whose mode is first")
 		return nil
 	case !d.setTag(p.DeliveryTag):
 		l.fail(amqp.ErrCondInvalidField, "a delivery-tag of more than 32 bytes")
@@ -133,11 +133,11 @@ func (l *Link) receive(p *amqp.Transfer) *Delivery {
 func (l *Link) continues(d *Delivery, p *amqp.Transfer) bool {
 	switch {
 	case p.DeliveryID.Set && p.DeliveryID.V != d.ID:
-		l.fail(amqp.ErrCondInvalidField, "a further transfer with another delivery-id, before the delivery was complete")
+		l.fail(amqp.ErrCondInvalidField, "the delivery-id changed before the delivery was complete")
 	case p.DeliveryTag != nil && string(p.DeliveryTag) != string(d.Tag()):
-		l.fail(amqp.ErrCondInvalidField, "a further transfer with another delivery-tag")
+		l.fail(amqp.ErrCondInvalidField, "the delivery-tag changed within a delivery")
 	case p.MessageFormat.Set && p.MessageFormat.V != d.Format:
-		l.fail(amqp.ErrCondInvalidField, "a further transfer with another message-format")
+		l.fail(amqp.ErrCondInvalidField, "the message-format changed within a delivery")
 	default:
 		return true
 	}
@@ -171,7 +171,7 @@ func (l *Link) complete(d *Delivery) {
 	if !d.Settled {
 		if _, taken := l.tags[d.tag]; taken {
 			l.session.emitStray(l, d.State)
-			l.fail(amqp.ErrCondNotAllowed, "a delivery-tag of a delivery that is not settled yet")
+			l.fail(amqp.ErrCondNotAllowed, "the delivery-tag is in use by an unsettled delivery")
 			return
 		}
 		if l.unsettled >= l.session.conn.cfg.MaxUnsettled {
