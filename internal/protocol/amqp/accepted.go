@@ -1,6 +1,6 @@
 package amqp
 
-// Accepted is the outcome of a delivery that was taken over (3.4.2), and of a discharge that committed.
+// Accepted is the outcome of a delivery that the receiver has processed (3.4.2), and of a successful discharge.
 type Accepted struct{}
 
 func (*Accepted) deliveryState() {}

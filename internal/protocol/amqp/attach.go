@@ -2,43 +2,47 @@ package amqp
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// Attach attaches a link to a session (2.7.3). NewAttach gives one with the specification's defaults.
+// Attach attaches a link to a session (2.7.3). NewAttach returns one with the specification's defaults.
 type Attach struct {
-	// Name of the link, unique between two containers for each direction. Handle is its number in the session.
+	// Name identifies the link between two containers, for each direction. Handle is its number in the session.
 	Name   string
 	Handle uint32
 	// Role is the role of the peer that sends this frame.
 	Role Role
-	// SenderSettleMode (mixed is the default) and ReceiverSettleMode (first is the default) are what is asked or granted.
+	// SenderSettleMode (default mixed) and ReceiverSettleMode (default first) are the requested or granted
+	// modes.
 	SenderSettleMode   SenderSettleMode
 	ReceiverSettleMode ReceiverSettleMode
-	// Source is nil where there is none: an answer without it refuses, an attach without it asks about the link.
+	// Source may be nil. In an answer that refuses the link. In a request it asks for the source of an existing
+	// link.
 	Source *Source
-	// Target and Coordinator are the two kinds of target; at most one is not nil (Coordinator wins).
+	// Target and Coordinator are the two kinds of target. If both are set, only Coordinator is encoded.
 	Target      *Target
 	Coordinator *Coordinator
-	// Unsettled is what the sender of this frame holds of unsettled deliveries, for link recovery (2.6.13). Nil is null,
-	// which says that nothing was kept; empty says that a link's state was kept and nothing is unsettled.
+	// Unsettled lists the unsettled deliveries that the frame's sender holds, for resuming the link (2.6.13).
+	// Nil means that it has kept no state. Empty means that it has, and that nothing is unsettled.
 	Unsettled []Unsettled
-	// IncompleteUnsettled says that Unsettled doesn't hold everything.
+	// IncompleteUnsettled means that Unsettled omits some deliveries.
 	IncompleteUnsettled bool
-	// InitialDeliveryCount is mandatory from a sender, some of whom leave it out where it is 0, and ignored from a receiver.
+	// InitialDeliveryCount is mandatory for a sender, although some leave it out if it is 0. A receiver's is
+	// ignored.
 	InitialDeliveryCount message.Opt[uint32]
-	// MaxMessageSize is in bytes; 0 is no limit.
+	// MaxMessageSize is in bytes; 0 means no limit.
 	MaxMessageSize uint64
 	// OfferedCapabilities and DesiredCapabilities are extensions.
 	OfferedCapabilities, DesiredCapabilities []message.Symbol
-	// Properties of the link.
+	// Properties are the link's properties.
 	Properties message.Map
 }
 
-// Unsettled is one entry of an unsettled map. Tag aliases the decoded bytes; State is nil where the delivery has none.
+// Unsettled is one entry of an unsettled map. Tag aliases the decoded bytes. State is nil if the delivery has
+// none.
 type Unsettled struct {
 	Tag   []byte
 	State DeliveryState
 }
 
-// NewAttach is an Attach with the defaults of the specification.
+// NewAttach returns an Attach with the specification's defaults.
 func NewAttach(name string, role Role) *Attach {
 	return &Attach{Name: name, Role: role, SenderSettleMode: SenderSettleMixed}
 }

@@ -2,9 +2,9 @@ package amqp
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// Begin starts a session on a channel (2.7.2). NewBegin gives one with the specification's defaults.
+// Begin starts a session on a channel (2.7.2). NewBegin returns one with the specification's defaults.
 type Begin struct {
-	// RemoteChannel is set in an answer: the channel of the Begin that it answers.
+	// RemoteChannel is set in an answer, to the channel of the Begin that it answers.
 	RemoteChannel message.Opt[uint16]
 	// NextOutgoingID is the transfer-id of the next transfer. The windows count transfers.
 	NextOutgoingID, IncomingWindow, OutgoingWindow uint32
@@ -12,11 +12,11 @@ type Begin struct {
 	HandleMax uint32
 	// OfferedCapabilities and DesiredCapabilities are extensions, such as CapOncemqSession.
 	OfferedCapabilities, DesiredCapabilities []message.Symbol
-	// Properties of the session, such as PropSession.
+	// Properties are the session's properties, such as PropSession.
 	Properties message.Map
 }
 
-// NewBegin is a Begin with the default HandleMax.
+// NewBegin returns a Begin with the default HandleMax.
 func NewBegin() *Begin { return &Begin{HandleMax: DefaultHandleMax} }
 
 func (*Begin) frameType() uint8 { return FrameAMQP }

@@ -2,7 +2,7 @@ package amqp
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// Error conditions for everything (2.8.15).
+// General error conditions (2.8.15).
 const (
 	// ErrCondInternalError means that the broker failed unexpectedly. Check the node's log, and report it as a bug.
 	ErrCondInternalError message.Symbol = "amqp:internal-error"
@@ -82,7 +82,7 @@ const (
 	ErrCondStolen message.Symbol = "amqp:link:stolen"
 )
 
-// Error conditions of transactions (4.5.8); the last is ours: the transaction of that number is already decided.
+// Error conditions of transactions (4.5.8). The last one is OncemQ's own.
 const (
 	// ErrCondTransactionUnknownID means that the transaction was never declared or has already ended. Declare a new
 	// one.
@@ -132,12 +132,13 @@ const (
 	CapGlobal          message.Symbol = "global"
 )
 
-// Our own capabilities: resumable sessions (Begin), named transactions (coordinator), numbered sends (Attach).
+// OncemQ's capabilities for resumable sessions (in Begin), numbered transactions (of the coordinator) and
+// numbered sends (in Attach).
 const (
 	CapOncemqSession  message.Symbol = "oncemq:session-1"
 	CapOncemqTx       message.Symbol = "oncemq:tx-1"
 	CapOncemqNumbered message.Symbol = "oncemq:numbered-1"
-	// CapOncemqClient is asked for in Open: a client that can resume and is told that we live while an answer is due.
+	// CapOncemqClient, in Open, marks a client that can resume and that wants heartbeats while a reply is due.
 	CapOncemqClient message.Symbol = "oncemq:client-1"
 )
 
@@ -147,7 +148,8 @@ const (
 	PropNonce      message.Symbol = "oncemq:nonce"
 	PropResumed    message.Symbol = "oncemq:resumed"
 	PropLastNumber message.Symbol = "oncemq:last-number"
-	// PropRollback asks for OnFailover Rollback. PropAttempt stands in Open.Properties, beside PropNonce.
+	// PropRollback asks for open transactions to be rolled back on failover. PropAttempt goes in
+	// Open.Properties, with PropNonce.
 	PropRollback message.Symbol = "oncemq:rollback"
 	PropAttempt  message.Symbol = "oncemq:attempt"
 )
@@ -160,7 +162,7 @@ const (
 	AnnotationOperations message.Symbol = "x-opt-oncemq-operations"
 )
 
-// Keys of Open.Properties and of error infos.
+// Keys of Open.Properties and of Error.Info.
 const (
 	PropProduct                     message.Symbol = "product"
 	PropVersion                     message.Symbol = "version"
@@ -185,7 +187,7 @@ const (
 	InfoDeliveryTag                 message.Symbol = "delivery-tag"
 )
 
-// Filters: the numeric and the symbolic descriptors that clients use for the same thing.
+// The descriptors of filters. Clients use both the numeric and the symbolic form.
 const (
 	FilterSelectorCode uint64         = 0x0000468C00000004
 	FilterNoLocalCode  uint64         = 0x0000468C00000003

@@ -4,7 +4,8 @@ import "github.com/oncemq/oncemq/internal/message"
 
 // Coordinator is the target of a link on which transactions are declared and discharged (4.5.1).
 type Coordinator struct {
-	// Capabilities asked for, or in an answer those that are real, such as CapLocalTransactions.
+	// Capabilities are the requested or, in an answer, the supported capabilities, such as
+	// CapLocalTransactions.
 	Capabilities []message.Symbol
 }
 

@@ -2,7 +2,7 @@ package amqp
 
 // Declare is the body of a message to the coordinator that begins a transaction (4.5.2).
 type Declare struct {
-	// GlobalID is nil, or the global transaction that it belongs to, which nobody supports.
+	// GlobalID is nil, or the global transaction to join. OncemQ does not support that.
 	GlobalID any
 }
 
@@ -21,7 +21,7 @@ func (x *Declare) decode(r *reader) {
 
 // Declared is the outcome of a Declare (4.5.5).
 type Declared struct {
-	// TxnID names the transaction; at most 32 bytes; mandatory. It aliases the decoded bytes.
+	// TxnID identifies the transaction in at most 32 bytes. It is mandatory, and aliases the decoded bytes.
 	TxnID []byte
 }
 

@@ -2,7 +2,7 @@ package amqp
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// The numeric descriptors of the specification; domain 0 throughout.
+// The numeric descriptors of the specification, all in domain 0.
 const (
 	codeOpen                      = 0x10
 	codeBegin                     = 0x11
@@ -36,13 +36,13 @@ const (
 	codeSASLResponse              = 0x43
 	codeSASLOutcome               = 0x44
 
-	// codePrepare stands for symPrepare, which has no number of its own; it can't come from the wire.
+	// codePrepare represents symPrepare, which has no numeric form. It cannot come from the wire.
 	codePrepare = message.FirstPrivateDescriptor
 )
 
 const symPrepare message.Symbol = "oncemq:prepare:list"
 
-// codeOfSymbol maps symbolic descriptors, whole and never by prefix, to the numeric ones. Read only.
+// codeOfSymbol maps symbolic descriptors to numeric ones. Only exact matches count. It must not be modified.
 var codeOfSymbol = message.Descriptors{
 	"amqp:open:list":                           codeOpen,
 	"amqp:begin:list":                          codeBegin,

@@ -2,10 +2,10 @@ package amqp
 
 // Detach detaches a link from its session (2.7.7).
 type Detach struct {
-	// Handle is the link. Closed ends it for good; without it the link may be resumed.
+	// Handle identifies the link. Closed ends it permanently; otherwise it may be resumed.
 	Handle uint32
 	Closed bool
-	// Error is why, nil if nothing is wrong.
+	// Error is the reason, or nil for a normal detach.
 	Error *Error
 }
 
@@ -16,7 +16,7 @@ func (x *Detach) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeDetach)
 	w.Uint(x.Handle)
 	w.BoolOr(x.Closed, false)
-	w.fault(x.Error)
+	w.errorField(x.Error)
 	return w.Close()
 }
 
@@ -24,6 +24,6 @@ func (x *Detach) decode(r *reader) {
 	l := r.OpenList("detach", 3)
 	x.Handle = r.NeedUint(&l, "handle")
 	x.Closed = r.BoolOr(&l, "closed", false)
-	x.Error = r.fault(&l)
+	x.Error = r.errorField(&l)
 	r.CloseList(&l)
 }

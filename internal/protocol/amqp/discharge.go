@@ -2,7 +2,7 @@ package amqp
 
 // Discharge is the body of a message to the coordinator that ends a transaction (4.5.3).
 type Discharge struct {
-	// TxnID names the transaction; mandatory. It aliases the decoded bytes.
+	// TxnID identifies the transaction. It is mandatory, and aliases the decoded bytes.
 	TxnID []byte
 	// Fail asks for a rollback.
 	Fail bool
@@ -12,7 +12,7 @@ type Discharge struct {
 func (x *Discharge) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeDischarge)
 	w.NeedBin(x.TxnID)
-	// The specification gives fail no default, so that it is always written.
+	// The specification has no default for fail, so it is always written.
 	w.Bool(x.Fail)
 	return w.Close()
 }

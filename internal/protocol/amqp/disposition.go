@@ -2,19 +2,19 @@ package amqp
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// Disposition tells the state of a range of deliveries (2.7.6).
+// Disposition reports the state of a range of deliveries (2.7.6).
 type Disposition struct {
-	// Role is the role of the peer that sends this frame: its deliveries are those of the links where it has that role.
+	// Role is the role of the frame's sender. The range refers to the links on which it has that role.
 	Role Role
-	// First and Last are delivery-ids, both inclusive; an unset Last is First. The range may wrap or be absurd: the
-	// engine checks it against what is unsettled.
+	// First and Last are an inclusive range of delivery-ids. Last defaults to First. The range may wrap around,
+	// and is not validated here.
 	First uint32
 	Last  message.Opt[uint32]
-	// Settled says that the sender of this frame forgets the deliveries.
+	// Settled means that the frame's sender has forgotten the deliveries.
 	Settled bool
-	// State is nil where none is told.
+	// State may be nil.
 	State DeliveryState
-	// Batchable says that the answer may wait.
+	// Batchable means that the peer may delay its answer.
 	Batchable bool
 }
 

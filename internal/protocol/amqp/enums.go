@@ -2,7 +2,7 @@ package amqp
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// Role is the end of a link that sends a frame: the receiver is true on the wire (2.8.1).
+// Role is an end of a link. On the wire, the receiver is true (2.8.1).
 type Role bool
 
 // The two roles.
@@ -11,7 +11,7 @@ const (
 	RoleReceiver Role = true
 )
 
-// String is "sender" or "receiver".
+// String returns "sender" or "receiver".
 func (r Role) String() string {
 	if r == RoleReceiver {
 		return "receiver"
@@ -39,7 +39,7 @@ const (
 	ReceiverSettleSecond ReceiverSettleMode = 1
 )
 
-// TerminusDurability says what of a terminus outlives its link (3.5.5); none is the default.
+// TerminusDurability determines how much of a terminus outlives its link (3.5.5). The default is none.
 type TerminusDurability uint32
 
 // The terminus durabilities.
@@ -74,7 +74,7 @@ const (
 // SASLCode is the result in a SASLOutcome (5.3.3.6).
 type SASLCode uint8
 
-// The SASL codes. Qpid JMS stops its reconnection on every one but OK and SysTemp.
+// The SASL codes. Qpid JMS stops reconnecting after any code but OK and SysTemp.
 const (
 	SASLCodeOK      SASLCode = 0
 	SASLCodeAuth    SASLCode = 1

@@ -6,17 +6,17 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// Error is the error of a close, end, detach or rejected (2.8.14). It is a Go error too.
+// Error is the error in a Close, End, Detach or Rejected (2.8.14). It is also a Go error.
 type Error struct {
-	// Condition is one of the ErrCond constants or another symbol; mandatory.
+	// Condition is one of the ErrCond constants or another symbol. It is mandatory.
 	Condition message.Symbol
-	// Description is for people.
+	// Description is a text for people.
 	Description string
-	// Info is for programs, such as InfoInvalidField.
+	// Info holds details for programs, such as InfoInvalidField.
 	Info message.Map
 }
 
-// Error gives the condition and the description.
+// Error returns the condition and the description.
 func (x *Error) Error() string {
 	if x.Description == "" {
 		return string(x.Condition)

@@ -4,16 +4,16 @@ import "github.com/oncemq/oncemq/internal/message"
 
 // Flow updates the windows of a session and, with Handle set, the credit of a link (2.7.4).
 type Flow struct {
-	// NextIncomingID is unset as long as the peer's Begin has not been seen.
+	// NextIncomingID is unset until the peer's Begin has arrived.
 	NextIncomingID message.Opt[uint32]
 	// IncomingWindow and OutgoingWindow count transfers; NextOutgoingID is the id of the next transfer.
 	IncomingWindow, NextOutgoingID, OutgoingWindow uint32
-	// Handle is the link, unset in a flow of the session alone. DeliveryCount, LinkCredit and Available (counts of
-	// deliveries) belong to the link.
+	// Handle identifies the link, and is unset if the Flow is only about the session. DeliveryCount, LinkCredit
+	// and Available belong to the link, and count deliveries.
 	Handle, DeliveryCount, LinkCredit, Available message.Opt[uint32]
-	// Drain asks the sender to use up or give back its credit; Echo asks for a flow in return.
+	// Drain asks the sender to use up or return its credit. Echo asks for a Flow in reply.
 	Drain, Echo bool
-	// Properties of the link's state, such as txn-id.
+	// Properties are further link state, such as txn-id.
 	Properties message.Map
 }
 

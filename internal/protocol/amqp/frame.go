@@ -8,26 +8,26 @@ const (
 	FrameSASL uint8 = 1
 )
 
-// Performative is the body of a frame: *Open, *Begin, *Attach, *Flow, *Transfer, *Disposition, *Detach, *End, *Close, or on
-// the SASL layer *SASLMechanisms, *SASLInit, *SASLChallenge, *SASLResponse, *SASLOutcome. Always pointers.
+// Performative is the body of a frame: *Open, *Begin, *Attach, *Flow, *Transfer, *Disposition, *Detach, *End or
+// *Close, or in the SASL layer *SASLMechanisms, *SASLInit, *SASLChallenge, *SASLResponse or *SASLOutcome.
 type Performative interface {
 	message.Composite
 	frameType() uint8
 }
 
-// Frame is one frame without its header's lengths.
+// Frame is a decoded frame.
 type Frame struct {
 	// Type is FrameAMQP or FrameSASL.
 	Type uint8
-	// Channel is the number of the session's channel; of no meaning in SASL frames.
+	// Channel is the session's channel. SASL frames ignore it.
 	Channel uint16
-	// Body is nil in an empty frame, which only says that the peer is alive.
+	// Body is nil in an empty frame, which is a heartbeat.
 	Body Performative
-	// Payload is what follows a transfer; it aliases the decoded bytes. Nil behind all others.
+	// Payload is the data that follows a transfer, and nil for other frames. It aliases the decoded bytes.
 	Payload []byte
 }
 
-// NameOf is the name of a performative in the specification, such as "transfer", for logs and errors; "empty" for nil.
+// NameOf returns a performative's name in the specification, such as "transfer", or "empty" for nil.
 func NameOf(p Performative) string {
 	switch p.(type) {
 	case nil:

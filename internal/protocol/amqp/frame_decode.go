@@ -7,11 +7,12 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// ErrShort says that src doesn't yet hold a whole frame or protocol header: read more and decode again.
+// ErrShort means that the input does not yet hold a whole frame or protocol header. Read more and decode again.
 var ErrShort = errors.New("oncemq: more bytes are needed for a whole frame")
 
-// FrameSize is the size of the frame that src begins with. It is ErrShort before the size is there; a size that is too
-// large or impossible is refused as soon as it is seen, so that nobody waits or allocates for it.
+// FrameSize returns the size of the frame at the start of src, or ErrShort if the size field is incomplete. It
+// refuses an invalid or excessive size at once, so that the caller neither waits nor allocates for such a
+// frame.
 func FrameSize(src []byte, lim FrameLimits) (int, error) {
 	if len(src) < 4 {
 		return 0, ErrShort
@@ -19,9 +20,9 @@ func FrameSize(src []byte, lim FrameLimits) (int, error) {
 	size := binary.BigEndian.Uint32(src)
 	switch {
 	case size < frameHeader:
-		return 0, framingError(0, "a frame that is smaller than its header")
+		return 0, framingError(0, "the frame is smaller than its header")
 	case size > lim.maxFrameSize():
-		return 0, framingError(0, "a frame that is larger than the limit")
+		return 0, framingError(0, "the frame exceeds the maximum frame size")
 	}
 	return int(size), nil
 }
@@ -30,18 +31,20 @@ func framingError(offset int, what string) error {
 	return &message.DecodeError{Condition: ErrCondFramingError, Offset: offset, What: what}
 }
 
-// DecodeFrame decodes the frame that src begins with and says how many bytes it took. The error is ErrShort as long as src
-// doesn't hold all of it, else a *DecodeError. Byte slices in the frame alias src; everything else is new.
+// DecodeFrame decodes the frame at the start of src, and returns it with its size. The error is ErrShort if the
+// frame is incomplete, and otherwise a *message.DecodeError. Byte slices in the frame alias src; everything
+// else is newly allocated.
 func DecodeFrame(src []byte, lim FrameLimits) (Frame, int, error) {
 	d := Decoder{Limits: lim}
 	return d.Decode(src)
 }
 
-// Decoder decodes frames and reuses the structs of the hot path: the *Transfer, *Disposition and *Flow of a frame, and the
-// *TransactionalState in it, are overwritten by the next Decode. All else in a frame is new, and byte slices alias src. It
-// is for one goroutine; the zero Decoder is ready, with the default limits.
+// Decoder decodes frames without allocating on the hot path. The next Decode overwrites a frame's *Transfer,
+// *Disposition or *Flow, and the *TransactionalState in it. Byte slices alias the input, and everything else is
+// newly allocated. The zero Decoder is ready to use, with the default limits. It is not safe for concurrent
+// use.
 type Decoder struct {
-	// Limits bounds each frame; it may be changed between two frames, as when Open has been exchanged.
+	// Limits applies to each frame. It may be changed between frames, for example after the Open.
 	Limits FrameLimits
 
 	r           reader
@@ -51,7 +54,7 @@ type Decoder struct {
 	tx          TransactionalState
 }
 
-// Decode is DecodeFrame, but for what is reused.
+// Decode is like DecodeFrame, but reuses the Decoder's structs.
 func (d *Decoder) Decode(src []byte) (Frame, int, error) {
 	if mangling {
 		d.mangle()
@@ -67,9 +70,9 @@ func (d *Decoder) Decode(src []byte) (Frame, int, error) {
 	body := int(src[4]) * 4
 	switch {
 	case body < frameHeader || body > size:
-		return Frame{}, 0, framingError(4, "a data offset outside of the frame")
+		return Frame{}, 0, framingError(4, "the data offset is outside the frame")
 	case f.Type != FrameAMQP && f.Type != FrameSASL:
-		return Frame{}, 0, framingError(5, "a frame type that is not defined")
+		return Frame{}, 0, framingError(5, "unknown frame type")
 	case len(src) < size:
 		return Frame{}, 0, ErrShort
 	}
@@ -80,32 +83,33 @@ func (d *Decoder) Decode(src []byte) (Frame, int, error) {
 	return f, size, nil
 }
 
-// body decodes what stands behind the frame's header.
+// body decodes the rest of the frame after its header.
 func (d *Decoder) body(f *Frame) error {
 	r := &d.r
 	if len(r.Rest()) == 0 && f.Type == FrameAMQP {
 		return nil
 	}
-	code := r.NeedDescriptor(codeOfSymbol, "a frame's body that has no descriptor")
+	code := r.NeedDescriptor(codeOfSymbol, "the frame's body has no descriptor")
 	if r.Failed() {
 		return r.Err()
 	}
 	f.Body = d.performative(code)
 	switch {
 	case f.Body == nil:
-		r.Fail("a frame's body that is not a performative")
+		r.Fail("the frame's body is not a performative")
 	case f.Body.frameType() != f.Type:
-		r.Fail("a performative in a frame of the other type")
+		r.Fail("the performative does not match the frame type")
 	case len(r.Rest()) == 0:
 	case code == codeTransfer:
 		f.Payload = r.Rest()
 	default:
-		r.Fail("bytes behind a performative that has no payload")
+		r.Fail("unexpected bytes after a performative that has no payload")
 	}
 	return r.Err()
 }
 
-// performative reads the fields of the performative whose descriptor was code; nil if it is none.
+// performative decodes the performative with the descriptor code. It returns nil if there is no such
+// performative.
 func (d *Decoder) performative(code uint64) Performative {
 	r := &d.r
 	switch code {
@@ -176,7 +180,7 @@ func saslPerformative(r *reader, code uint64) Performative {
 
 var mangled = []byte("mangled")
 
-// mangle makes what was handed out last unusable.
+// mangle overwrites the reused structs, to expose a caller that has kept one.
 func (d *Decoder) mangle() {
 	const bad = 0xdbdbdbdb
 	d.transfer = Transfer{Handle: bad, DeliveryID: message.Some(uint32(bad)), DeliveryTag: mangled}

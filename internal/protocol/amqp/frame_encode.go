@@ -2,14 +2,14 @@ package amqp
 
 import "encoding/binary"
 
-// frameHeader is the size of a frame's header as we write it: no extended header (2.3).
+// frameHeader is the size of a frame header without an extended header, which we never write (2.3).
 const frameHeader = 8
 
-// EmptyFrameSize is the size of the frame that only says that the peer is alive.
+// EmptyFrameSize is the size of a heartbeat frame.
 const EmptyFrameSize = frameHeader
 
-// AppendFrame appends a frame with p as its body; nil makes an empty one. The payload is for transfers. Whether the frame is
-// within the peer's max-frame-size is for the caller to see (AppendTransferPart sees to it).
+// AppendFrame appends a frame with the body p, or an empty frame if p is nil. Only a transfer may have a
+// payload. The caller must check the frame against the peer's max-frame-size, or use AppendTransferPart.
 func AppendFrame(dst []byte, channel uint16, p Performative, payload []byte) []byte {
 	start := len(dst)
 	if p == nil {
@@ -38,21 +38,21 @@ func AppendFlow(dst []byte, channel uint16, x *Flow) []byte {
 	return closeFrame(x.AppendAMQP(openFrame(dst, FrameAMQP, channel)), start)
 }
 
-// AppendTransferPart appends a transfer frame of at most maxFrame bytes with as much of payload as fits, and returns what
-// doesn't. If something is left, More is written as true whatever x says, and the caller goes on with a continuation: the
-// same handle, the rest of the payload; rest is empty when all is written. A maxFrame below MinMaxFrameSize counts as that,
-// so that there is always progress.
+// AppendTransferPart appends a transfer frame of at most maxFrame bytes, with as much of payload as fits, and
+// returns the rest. If there is a rest, the frame has More set regardless of x, and the caller must send the
+// rest in further transfers on the same handle. maxFrame is raised to at least MinMaxFrameSize, so that there
+// is always progress.
 func AppendTransferPart(dst []byte, channel uint16, x *Transfer, payload []byte, maxFrame uint32) (out, rest []byte) {
 	start := len(dst)
-	room := int(max(maxFrame, MinMaxFrameSize))
+	limit := int(max(maxFrame, MinMaxFrameSize))
 	dst = x.AppendAMQP(openFrame(dst, FrameAMQP, channel))
-	if len(dst)-start+len(payload) <= room || len(payload) == 0 {
+	if len(dst)-start+len(payload) <= limit || len(payload) == 0 {
 		return closeFrame(append(dst, payload...), start), nil
 	}
 	part := *x
 	part.More = true
 	dst = part.AppendAMQP(openFrame(dst[:start], FrameAMQP, channel))
-	n := min(max(room-(len(dst)-start), 0), len(payload))
+	n := min(max(limit-(len(dst)-start), 0), len(payload))
 	return closeFrame(append(dst, payload[:n]...), start), payload[n:]
 }
 

@@ -20,46 +20,55 @@ type hostile struct {
 
 // hostileFrames are refused from what stands here, without waiting for the rest of the frame.
 var hostileFrames = []hostile{
-	{"size 0", "00 00 00 00", "a frame that is smaller than its header"},
-	{"size 7", "00 00 00 07 02 00 00", "a frame that is smaller than its header"},
-	{"size one above the limit", "00 10 00 01", "a frame that is larger than the limit"},
-	{"size 2^31", "80 00 00 00", "a frame that is larger than the limit"},
-	{"size 2^32-1", "ff ff ff ff", "a frame that is larger than the limit"},
-	{"data offset 0", "00 00 00 08 00 00 00 00", "a data offset outside of the frame"},
-	{"data offset 1", "00 00 00 08 01 00 00 00", "a data offset outside of the frame"},
-	{"data offset behind the end", "00 00 00 08 03 00 00 00", "a data offset outside of the frame"},
-	{"data offset 255", "00 00 03 fb ff 00 00 00", "a data offset outside of the frame"},
-	{"type 2", "00 00 00 08 02 02 00 00", "a frame type that is not defined"},
-	{"type 255", "00 00 00 08 02 ff 00 00", "a frame type that is not defined"},
+	{"size 0", "00 00 00 00", "the frame is smaller than its header"},
+	{"size 7", "00 00 00 07 02 00 00", "the frame is smaller than its header"},
+	{"size one above the limit", "00 10 00 01", "the frame exceeds the maximum frame size"},
+	{"size 2^31", "80 00 00 00", "the frame exceeds the maximum frame size"},
+	{"size 2^32-1", "ff ff ff ff", "the frame exceeds the maximum frame size"},
+	{"data offset 0", "00 00 00 08 00 00 00 00", "the data offset is outside the frame"},
+	{"data offset 1", "00 00 00 08 01 00 00 00", "the data offset is outside the frame"},
+	{"data offset behind the end", "00 00 00 08 03 00 00 00", "the data offset is outside the frame"},
+	{"data offset 255", "00 00 03 fb ff 00 00 00", "the data offset is outside the frame"},
+	{"type 2", "00 00 00 08 02 02 00 00", "unknown frame type"},
+	{"type 255", "00 00 00 08 02 ff 00 00", "unknown frame type"},
 }
 
 // hostileWhole are whole frames with a good header.
 var hostileWhole = []hostile{
 	{"empty SASL frame", "00 00 00 08 02 01 00 00", "bytes are missing"},
-	{"body without descriptor", "00 00 00 09 02 00 00 00 45", "a frame's body that has no descriptor"},
-	{"SASL in an AMQP frame", "00 00 00 10 02 00 00 00 00 53 44 c0 03 01 50 00", "a performative in a frame of the other type"},
-	{"AMQP in a SASL frame", "00 00 00 0c 02 01 00 00 00 53 18 45", "a performative in a frame of the other type"},
-	{"bytes behind a close", "00 00 00 0d 02 00 00 00 00 53 18 45 00", "bytes behind a performative that has no payload"},
+	{"body without descriptor", "00 00 00 09 02 00 00 00 45", "the frame's body has no descriptor"},
+	{
+		"SASL in an AMQP frame", "00 00 00 10 02 00 00 00 00 53 44 c0 03 01 50 00",
+		"the performative does not match the frame type",
+	},
+	{"AMQP in a SASL frame", "00 00 00 0c 02 01 00 00 00 53 18 45", "the performative does not match the frame type"},
+	{
+		"bytes behind a close", "00 00 00 0d 02 00 00 00 00 53 18 45 00",
+		"unexpected bytes after a performative that has no payload",
+	},
 	{"descriptor without fields", "00 00 00 0b 02 00 00 00 00 53 18", "bytes are missing"},
 }
 
 // hostileBodies stand in a frame behind a good header.
 var hostileBodies = []hostile{
-	{"unknown descriptor", "00 53 19 45", "a frame's body that is not a performative"},
+	{"unknown descriptor", "00 53 19 45", "the frame's body is not a performative"},
 	{"descriptor null", "00 40 45", "a descriptor that is neither ulong nor symbol"},
 	{"descriptor that is described", "00 00 53 10 53 10 45", "a descriptor that is neither ulong nor symbol"},
 	{"descriptor of another type", "00 52 10 45", "a descriptor that is neither ulong nor symbol"},
-	{"descriptor of another domain", "00 80 00 00 00 01 00 00 00 18 45", "a frame's body that is not a performative"},
-	{"descriptor with the highest bit", "00 80 80 00 00 00 00 00 00 00 45", "a frame's body that is not a performative"},
-	{"descriptor that is the highest ulong", "00 80 ff ff ff ff ff ff ff ff 45", "a frame's body that is not a performative"},
-	{"prefix of a symbolic descriptor", "00 a3 09 'amqp:clos 45", "a frame's body that is not a performative"},
-	{"symbolic descriptor without its end", "00 a3 0a 'amqp:close 45", "a frame's body that is not a performative"},
-	{"symbolic descriptor with more at the end", "00 a3 10 'amqp:close:listx 45", "a frame's body that is not a performative"},
-	{"empty symbolic descriptor", "00 a3 00 45", "a frame's body that is not a performative"},
-	{"a section", "00 53 77 40", "a frame's body that is not a performative"},
-	{"a source", "00 53 28 45", "a frame's body that is not a performative"},
-	{"accepted", "00 53 24 45", "a frame's body that is not a performative"},
-	{"prepare", "00 a3 13 'oncemq:prepare:list c0 07 02 a0 01 't a0 01 'x", "a frame's body that is not a performative"},
+	{"descriptor of another domain", "00 80 00 00 00 01 00 00 00 18 45", "the frame's body is not a performative"},
+	{"descriptor with the highest bit", "00 80 80 00 00 00 00 00 00 00 45", "the frame's body is not a performative"},
+	{"descriptor that is the highest ulong", "00 80 ff ff ff ff ff ff ff ff 45", "the frame's body is not a performative"},
+	{"prefix of a symbolic descriptor", "00 a3 09 'amqp:clos 45", "the frame's body is not a performative"},
+	{"symbolic descriptor without its end", "00 a3 0a 'amqp:close 45", "the frame's body is not a performative"},
+	{
+		"symbolic descriptor with more at the end", "00 a3 10 'amqp:close:listx 45",
+		"the frame's body is not a performative",
+	},
+	{"empty symbolic descriptor", "00 a3 00 45", "the frame's body is not a performative"},
+	{"a section", "00 53 77 40", "the frame's body is not a performative"},
+	{"a source", "00 53 28 45", "the frame's body is not a performative"},
+	{"accepted", "00 53 24 45", "the frame's body is not a performative"},
+	{"prepare", "00 a3 13 'oncemq:prepare:list c0 07 02 a0 01 't a0 01 'x", "the frame's body is not a performative"},
 	{"fields in a map", "00 53 18 c1 01 00", "close is not a list"},
 	{"fields null", "00 53 18 40", "close is not a list"},
 	{"list0 where a field is mandatory", "00 53 10 45", "open.container-id is mandatory"},
@@ -332,7 +341,7 @@ func TestHostileFrames(t *testing.T) {
 	}
 	small := FrameLimits{MaxFrameSize: MinMaxFrameSize}
 	big := AppendFrame(nil, 0, &SASLInit{Mechanism: "PLAIN", InitialResponse: make([]byte, 1<<20)}, nil)
-	checkHostile(t, "initial-response of 1 MB", ErrCondFramingError, "larger than the limit", func() error {
+	checkHostile(t, "initial-response of 1 MB", ErrCondFramingError, "exceeds the maximum frame size", func() error {
 		_, _, err := DecodeFrame(big[:4], small)
 		return err
 	})

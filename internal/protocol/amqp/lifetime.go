@@ -2,8 +2,9 @@ package amqp
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// LifetimePolicy says when a dynamic node goes (3.5.10 to 3.5.13). It is its descriptor's code and can be written as a value
-// in DynamicNodeProperties; on decode it stays a *Described there, and LifetimePolicyOf finds it.
+// LifetimePolicy determines when a dynamic node is deleted (3.5.10 to 3.5.13). Its value is its numeric
+// descriptor. It can be encoded as a value in DynamicNodeProperties. It is decoded as a *message.Described,
+// which LifetimePolicyOf reads.
 type LifetimePolicy uint64
 
 // The lifetime policies.
@@ -18,8 +19,8 @@ const (
 // AppendAMQP implements [message.Composite].
 func (x LifetimePolicy) AppendAMQP(dst []byte) []byte { return append(dst, 0x00, 0x53, byte(x), 0x45) }
 
-// LifetimePolicyOf finds the policy in dynamic node properties, be its descriptor numeric or symbolic. The bool is false if
-// there is none or it is not one of the four.
+// LifetimePolicyOf returns the policy in dynamic node properties, whether its descriptor is numeric or
+// symbolic. It returns false if the policy is missing or unknown.
 func LifetimePolicyOf(m message.Map) (LifetimePolicy, bool) {
 	v, _ := m.Lookup(string(PropLifetimePolicy))
 	d, ok := v.(*message.Described)

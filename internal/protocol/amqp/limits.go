@@ -9,9 +9,9 @@ const MinMaxFrameSize = 512
 // DefaultMaxFrameSize applies if FrameLimits.MaxFrameSize is zero.
 const DefaultMaxFrameSize = 1 << 20
 
-// FrameLimits is the budget for decoding one frame. A zero field stands for its default.
+// FrameLimits is the budget for decoding one frame. A zero field selects its default.
 type FrameLimits struct {
-	// MaxFrameSize is the largest frame in bytes that is accepted, its header included.
+	// MaxFrameSize is the size of the largest acceptable frame in bytes, including its header.
 	MaxFrameSize uint32
 	// Values limits the values in the performative.
 	Values message.Limits

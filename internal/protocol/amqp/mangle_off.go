@@ -4,6 +4,6 @@ package amqp
 
 const mangling = false
 
-// Mangle does nothing; with the build tag "invariants" it overwrites b. Whoever reuses a buffer that frames were decoded
-// from calls it first, so that an alias that outlived its time shows.
+// Mangle does nothing. With the build tag "invariants", it overwrites b. Call it before reusing a buffer that
+// frames were decoded from, to expose slices that still alias it.
 func Mangle(_ []byte) {}

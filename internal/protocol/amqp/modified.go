@@ -4,7 +4,7 @@ import "github.com/oncemq/oncemq/internal/message"
 
 // Modified is the outcome of a delivery that was not processed and is changed for its next attempt (3.4.5).
 type Modified struct {
-	// DeliveryFailed counts this attempt as failed; UndeliverableHere keeps the message from this link.
+	// DeliveryFailed counts this attempt as failed. UndeliverableHere prevents redelivery on this link.
 	DeliveryFailed, UndeliverableHere bool
 	// MessageAnnotations are merged into the message's; nil if absent.
 	MessageAnnotations message.Map

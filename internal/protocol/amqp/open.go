@@ -2,21 +2,22 @@ package amqp
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// Open negotiates the connection (2.7.1). NewOpen gives one with the specification's defaults.
+// Open negotiates the connection (2.7.1). NewOpen returns one with the specification's defaults.
 type Open struct {
-	// ContainerID names the peer; mandatory, may be empty. Hostname is the name that the client dialled; empty is absent.
+	// ContainerID names the frame's sender; it is mandatory, but may be empty. Hostname is the name that the
+	// client dialled, or empty.
 	ContainerID, Hostname string
-	// MaxFrameSize is the largest frame in bytes that the sender takes; 4294967295 is the default.
+	// MaxFrameSize is the largest frame that the sender accepts, in bytes. The default is 4294967295.
 	MaxFrameSize uint32
 	// ChannelMax is the highest channel number; 65535 is the default.
 	ChannelMax uint16
-	// IdleTimeout is in milliseconds: the sender closes if it hears nothing for so long.
+	// IdleTimeout is how long the sender tolerates silence before it closes the connection, in milliseconds.
 	IdleTimeout message.Opt[uint32]
 	// OutgoingLocales and IncomingLocales are in order of preference.
 	OutgoingLocales, IncomingLocales []message.Symbol
 	// OfferedCapabilities and DesiredCapabilities are extensions.
 	OfferedCapabilities, DesiredCapabilities []message.Symbol
-	// Properties tells about the peer, such as PropProduct.
+	// Properties describe the sender, for example with PropProduct.
 	Properties message.Map
 }
 
@@ -27,7 +28,7 @@ const (
 	DefaultHandleMax        uint32 = 4294967295
 )
 
-// NewOpen is an Open with the defaults of the specification.
+// NewOpen returns an Open with the specification's defaults.
 func NewOpen(containerID string) *Open {
 	return &Open{ContainerID: containerID, MaxFrameSize: DefaultOpenMaxFrameSize, ChannelMax: DefaultChannelMax}
 }

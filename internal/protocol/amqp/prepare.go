@@ -2,10 +2,11 @@ package amqp
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// Prepare is the body of a message to the coordinator that prepares a transaction for two-phase commit. It is our
-// extension, with the symbolic descriptor oncemq:prepare:list only (contract C15).
+// Prepare is the body of a message to the coordinator that prepares a transaction for two-phase commit (C15).
+// It is an OncemQ extension, and has only the symbolic descriptor oncemq:prepare:list.
 type Prepare struct {
-	// TxnID names the transaction, XID the global one; both mandatory. They alias the decoded bytes.
+	// TxnID identifies the transaction, and XID is the name to prepare it under. Both are mandatory, and alias
+	// the decoded bytes.
 	TxnID, XID []byte
 }
 

@@ -15,20 +15,21 @@ const (
 // ProtoHeaderSize is the size of a protocol header in bytes.
 const ProtoHeaderSize = 8
 
-// ProtoHeader is what a connection and each of its layers begins with. Whether ID and version will do is for the caller to
-// say, who answers an unsupported one with a header of its own (2.2).
+// ProtoHeader starts a connection and each of its layers. The caller decides whether it supports the ID and
+// version, and answers an unsupported header with one of its own (2.2).
 type ProtoHeader struct {
 	ID                     ProtoID
 	Major, Minor, Revision uint8
 }
 
-// Supported says whether h is AMQP or SASL in version 1.0.0.
+// Supported reports whether h is AMQP or SASL in version 1.0.0.
 func (h ProtoHeader) Supported() bool {
 	return (h.ID == ProtoAMQP || h.ID == ProtoSASL) && h.Major == 1 && h.Minor == 0 && h.Revision == 0
 }
 
-// ParseProtoHeader reads the header that src begins with. The error is ErrShort if src is too short and so far right, a
-// *DecodeError with ErrCondFramingError as soon as it isn't AMQP's.
+// ParseProtoHeader reads the header at the start of src. It returns a *message.DecodeError with
+// ErrCondFramingError as soon as a byte differs from "AMQP", and otherwise ErrShort if the header is
+// incomplete.
 func ParseProtoHeader(src []byte) (ProtoHeader, error) {
 	const magic = "AMQP"
 	for i := 0; i < len(magic) && i < len(src); i++ {

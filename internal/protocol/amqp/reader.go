@@ -5,12 +5,12 @@ import "github.com/oncemq/oncemq/internal/message"
 // reader extends message.Reader with the fields whose types belong to the protocol.
 type reader struct {
 	message.Reader
-	// tx, if not nil, is filled for the first transactional-state instead of a new one.
+	// tx, if not nil, is reused for the first transactional-state, which saves an allocation.
 	tx *TransactionalState
 }
 
-// fault is a field of type error.
-func (r *reader) fault(l *message.ListReader) *Error {
+// errorField reads a field of type error.
+func (r *reader) errorField(l *message.ListReader) *Error {
 	code, ok := r.Described(l, "error", codeOfSymbol)
 	if !ok {
 		return nil
@@ -58,7 +58,7 @@ func (r *reader) targetField(l *message.ListReader) (*Target, *Coordinator) {
 	return nil, nil
 }
 
-// expiry is the expiry policy, a choice with the default session-end.
+// expiry reads an expiry policy. The default is session-end.
 func (r *reader) expiry(l *message.ListReader) message.Symbol {
 	o := r.OptSym(l, "expiry-policy")
 	switch o.V {
@@ -71,7 +71,7 @@ func (r *reader) expiry(l *message.ListReader) message.Symbol {
 	return ExpirySessionEnd
 }
 
-// state is a delivery state; nil if absent.
+// state reads a delivery state, and returns nil if it is absent.
 func (r *reader) state(l *message.ListReader, field string) DeliveryState {
 	code, ok := r.Described(l, field, codeOfSymbol)
 	if !ok {
@@ -84,7 +84,7 @@ func (r *reader) state(l *message.ListReader, field string) DeliveryState {
 	return s
 }
 
-// outcome is a delivery state that is terminal; nil if absent.
+// outcome reads a terminal delivery state, and returns nil if it is absent.
 func (r *reader) outcome(l *message.ListReader, field string) DeliveryState {
 	code, ok := r.Described(l, field, codeOfSymbol)
 	if !ok {
@@ -101,7 +101,7 @@ func (r *reader) outcome(l *message.ListReader, field string) DeliveryState {
 	return s
 }
 
-// stateOf reads the fields of the delivery state whose descriptor was code; nil if it is none.
+// stateOf decodes the delivery state with the descriptor code. It returns nil if there is no such state.
 func (r *reader) stateOf(code uint64) DeliveryState {
 	r.Charge(0, 48)
 	switch code {
@@ -143,7 +143,7 @@ func (r *reader) stateOf(code uint64) DeliveryState {
 // unsettledBytes is the estimated memory of one key or value of an unsettled map.
 const unsettledBytes = 20
 
-// unsettled is the unsettled map of an attach: delivery-tags to delivery states. Nil if absent.
+// unsettled reads the unsettled map of an Attach, and returns nil if it is absent.
 func (r *reader) unsettled(l *message.ListReader, field string) []Unsettled {
 	entries, ok := r.OpenMap(l, field, unsettledBytes)
 	if !ok {

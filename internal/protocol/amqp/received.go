@@ -1,8 +1,8 @@
 package amqp
 
-// Received says how much of a delivery has come (3.4.1), for its resumption.
+// Received reports how much of a delivery has arrived, so that it can be resumed (3.4.1).
 type Received struct {
-	// SectionNumber and SectionOffset (bytes) name the first byte that has not come. Both are mandatory.
+	// SectionNumber and SectionOffset identify the first byte that has not arrived. Both are mandatory.
 	SectionNumber uint32
 	SectionOffset uint64
 }

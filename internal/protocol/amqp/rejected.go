@@ -2,7 +2,7 @@ package amqp
 
 // Rejected is the outcome of a delivery that is invalid (3.4.3), and of a declare or discharge that failed.
 type Rejected struct {
-	// Error is why; nil if the peer doesn't say.
+	// Error is the reason. It may be nil.
 	Error *Error
 }
 
@@ -11,12 +11,12 @@ func (*Rejected) deliveryState() {}
 // AppendAMQP implements [message.Composite].
 func (x *Rejected) AppendAMQP(dst []byte) []byte {
 	w := openList(dst, codeRejected)
-	w.fault(x.Error)
+	w.errorField(x.Error)
 	return w.Close()
 }
 
 func (x *Rejected) decode(r *reader) {
 	l := r.OpenList("rejected", 1)
-	x.Error = r.fault(&l)
+	x.Error = r.errorField(&l)
 	r.CloseList(&l)
 }

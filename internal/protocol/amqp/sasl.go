@@ -4,7 +4,7 @@ import "github.com/oncemq/oncemq/internal/message"
 
 // SASLMechanisms offers mechanisms to the client (5.3.3.1).
 type SASLMechanisms struct {
-	// Mechanisms in order of preference; mandatory.
+	// Mechanisms are in order of preference. The field is mandatory.
 	Mechanisms []message.Symbol
 }
 
@@ -29,7 +29,7 @@ type SASLInit struct {
 	Mechanism message.Symbol
 	// InitialResponse is nil if absent, which differs from empty for some mechanisms. It aliases the decoded bytes.
 	InitialResponse []byte
-	// Hostname is the name that the client dialled; empty is absent.
+	// Hostname is the name that the client dialled, or empty.
 	Hostname string
 }
 
@@ -98,7 +98,7 @@ func (x *SASLResponse) decode(r *reader) {
 type SASLOutcome struct {
 	// Code is the result.
 	Code SASLCode
-	// AdditionalData is nil if absent: for SCRAM the server's signature. It aliases the decoded bytes.
+	// AdditionalData is nil if absent. For SCRAM it is the server's signature. It aliases the decoded bytes.
 	AdditionalData []byte
 }
 

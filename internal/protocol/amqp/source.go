@@ -4,21 +4,22 @@ import "github.com/oncemq/oncemq/internal/message"
 
 // Source is the end of a link that messages come from (3.5.3).
 type Source struct {
-	// Address of the node; unset for a dynamic one or where there is none.
+	// Address is the node's address. It is unset in a request for a dynamic node.
 	Address message.Opt[string]
-	// Durable says what outlives the link. ExpiryPolicy says what starts the expiry timer; empty is the default,
-	// session-end, which stands here after a decode. Timeout is in seconds from then.
+	// Durable determines what outlives the link. ExpiryPolicy determines when the expiry timer starts, and
+	// Timeout is its length in seconds. An empty policy means session-end, which decoding fills in.
 	Durable      TerminusDurability
 	ExpiryPolicy message.Symbol
 	Timeout      uint32
-	// Dynamic asks for a node to be made, DynamicNodeProperties says how (see LifetimePolicyOf).
+	// Dynamic asks the peer to create a node. DynamicNodeProperties describe it; see LifetimePolicyOf.
 	Dynamic               bool
 	DynamicNodeProperties message.Map
 	// DistributionMode is DistributionMove, DistributionCopy or empty.
 	DistributionMode message.Symbol
-	// Filter is the filter set: keys are names that the client chose, values usually *Described.
+	// Filter is the filter set. The client chooses its keys, and its values are usually *message.Described.
 	Filter message.Map
-	// DefaultOutcome is for deliveries that are settled without a state; Outcomes are those that may be used.
+	// DefaultOutcome applies to deliveries that are settled without an outcome. Outcomes lists the ones that
+	// may be used.
 	DefaultOutcome DeliveryState
 	Outcomes       []message.Symbol
 	// Capabilities are extensions, such as CapQueue.

@@ -2,14 +2,14 @@ package amqp
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// DeliveryState is the state of a delivery at one end: *Received, the outcomes *Accepted, *Rejected, *Released, *Modified
-// and *Declared, or *TransactionalState. Always pointers; those without fields cost no allocation.
+// DeliveryState is the state of a delivery at one end: *Received, *TransactionalState, or one of the outcomes
+// *Accepted, *Rejected, *Released, *Modified and *Declared. The states without fields need no allocation.
 type DeliveryState interface {
 	message.Composite
 	deliveryState()
 }
 
-// IsOutcome says whether a state is terminal: one of accepted, rejected, released, modified, declared.
+// IsOutcome reports whether s is a terminal state: accepted, rejected, released, modified or declared.
 func IsOutcome(s DeliveryState) bool {
 	switch s.(type) {
 	case *Accepted, *Rejected, *Released, *Modified, *Declared:
@@ -18,8 +18,8 @@ func IsOutcome(s DeliveryState) bool {
 	return false
 }
 
-// CloneState is a copy of s that shares no byte slice with it, for callers that keep a state beyond the frame that it came
-// in. Strings, symbols and maps are shared, but for binary values in them, which are copied too.
+// CloneState returns a copy of s that shares no byte slice with it, for callers that keep a state longer than
+// its frame.
 func CloneState(s DeliveryState) DeliveryState {
 	switch x := s.(type) {
 	case *Rejected:

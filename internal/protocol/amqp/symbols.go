@@ -2,7 +2,7 @@ package amqp
 
 import "github.com/oncemq/oncemq/internal/message"
 
-// knownSymbols saves an allocation for the symbols that clients send all the time. Read only.
+// knownSymbols lets the decoder return the most common symbols without allocating. It must not be modified.
 var knownSymbols = message.NewSymbolSet(
 	OutcomeAccepted, OutcomeRejected, OutcomeReleased, OutcomeModified,
 	ExpiryLinkDetach, ExpirySessionEnd, ExpiryConnectionClose, ExpiryNever, DistributionMove, DistributionCopy,

@@ -4,13 +4,13 @@ import "github.com/oncemq/oncemq/internal/message"
 
 // Target is the end of a link that messages go to (3.5.4).
 type Target struct {
-	// Address of the node; unset for a dynamic one and for the anonymous relay.
+	// Address is the node's address. It is unset in a request for a dynamic node, and for the anonymous relay.
 	Address message.Opt[string]
-	// Durable, ExpiryPolicy and Timeout as in Source.
+	// Durable, ExpiryPolicy and Timeout are as in Source.
 	Durable      TerminusDurability
 	ExpiryPolicy message.Symbol
 	Timeout      uint32
-	// Dynamic asks for a node to be made, DynamicNodeProperties says how (see LifetimePolicyOf).
+	// Dynamic asks the peer to create a node. DynamicNodeProperties describe it; see LifetimePolicyOf.
 	Dynamic               bool
 	DynamicNodeProperties message.Map
 	// Capabilities are extensions, such as CapQueue.

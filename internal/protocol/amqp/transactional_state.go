@@ -2,9 +2,9 @@ package amqp
 
 // TransactionalState binds a transfer or an outcome to a transaction (4.5.6).
 type TransactionalState struct {
-	// TxnID names the transaction; mandatory. It aliases the decoded bytes.
+	// TxnID identifies the transaction. It is mandatory, and aliases the decoded bytes.
 	TxnID []byte
-	// Outcome is what takes effect on commit; nil in transfers.
+	// Outcome takes effect at the commit. It is nil in transfers.
 	Outcome DeliveryState
 }
 

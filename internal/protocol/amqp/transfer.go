@@ -4,24 +4,25 @@ import "github.com/oncemq/oncemq/internal/message"
 
 // Transfer carries a message or a part of one; the payload follows it in its frame (2.7.5).
 type Transfer struct {
-	// Handle is the link.
+	// Handle identifies the link.
 	Handle uint32
-	// DeliveryID is mandatory in the first transfer of a delivery, and so is DeliveryTag (at most 32 bytes, which the
-	// engine checks). A nil tag is absent, an empty one is a tag without bytes. It aliases the decoded bytes.
+	// DeliveryID and DeliveryTag are mandatory in the first transfer of a delivery. A nil tag is absent, which
+	// differs from an empty one. The tag aliases the decoded bytes. The engine checks that it has at most 32
+	// bytes.
 	DeliveryID  message.Opt[uint32]
 	DeliveryTag []byte
-	// MessageFormat is 0 for the messages of this specification.
+	// MessageFormat is 0 for standard AMQP messages.
 	MessageFormat message.Opt[uint32]
-	// Settled, unset in a continuation, stays as it was.
+	// Settled keeps its earlier value if it is unset in a later transfer of the delivery.
 	Settled message.Opt[bool]
-	// More says that the delivery goes on in another transfer.
+	// More means that the delivery continues in another transfer.
 	More bool
 	// ReceiverSettleMode overrides the link's for this delivery.
 	ReceiverSettleMode message.Opt[ReceiverSettleMode]
 	// State is the sender's state of the delivery, in particular *TransactionalState.
 	State DeliveryState
-	// Resume marks a delivery that is resumed on a recovered link; Aborted drops what came of it; Batchable says that
-	// the answer may wait.
+	// Resume marks a delivery that is resumed on a reattached link. Aborted discards the delivery. Batchable
+	// means that the peer may delay its answer.
 	Resume, Aborted, Batchable bool
 }
 

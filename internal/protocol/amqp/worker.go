@@ -22,7 +22,7 @@ const (
 // CondRejected is the condition with which an application rejects a message.
 const CondRejected message.Symbol = "oncemq:rejected"
 
-// FailureAction says what becomes of a message whose processing failed.
+// FailureAction determines what becomes of a message whose processing failed.
 type FailureAction string
 
 // The actions. Any other value is treated as FailureCount.
@@ -33,7 +33,8 @@ const (
 	FailureRelease FailureAction = "release"
 	// FailureReject dead-letters the message.
 	FailureReject FailureAction = "reject"
-	// FailureByCause is for a commit: if the broker rolls it back, that counts only if the message can be the cause.
+	// FailureByCause is for a commit. If the broker rolls it back, a failure is counted only if the message can
+	// be the cause.
 	FailureByCause FailureAction = "by-cause"
 )
 

@@ -7,7 +7,7 @@ type listWriter struct{ message.ListWriter }
 
 func openList(dst []byte, code byte) listWriter { return listWriter{message.NewListWriter(dst, code)} }
 
-func (w *listWriter) fault(e *Error) {
+func (w *listWriter) errorField(e *Error) {
 	if e == nil {
 		w.Null()
 		return
@@ -23,7 +23,7 @@ func (w *listWriter) state(s DeliveryState) {
 	w.Put(appendState(w.Buffer(), s))
 }
 
-// appendState is s.AppendAMQP by direct calls, so that what s points to need not move to the heap.
+// appendState is s.AppendAMQP with static calls for the common states, so that they do not escape to the heap.
 func appendState(dst []byte, s DeliveryState) []byte {
 	switch x := s.(type) {
 	case *Accepted:

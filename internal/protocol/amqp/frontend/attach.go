@@ -21,7 +21,8 @@ type linkKey struct {
 type linkHandler interface {
 	// abort ends the link in the gateway after the broker has detached it.
 	abort()
-	// detached handles the client's Detach, or with a local err the engine's. If wait is set, the handler answers later.
+	// detached handles the client's Detach or, if err is not Remote, the engine's own. If it returns true, the
+	// handler answers the Detach later.
 	detached(closed bool, err *engine.Error) (wait bool)
 }
 
@@ -55,8 +56,8 @@ func (l *link) accept(reply amqp.Attach) {
 	}
 }
 
-// takesRejected reports whether a sending client understands the outcome rejected. A source that lists no outcomes, as
-// python-proton's, understands all.
+// takesRejected reports whether a sending client understands the outcome rejected. A source that lists no
+// outcomes, like python-proton's, understands all of them.
 func (l *link) takesRejected() bool {
 	source := l.eng.Remote().Source
 	return source == nil || len(source.Outcomes) == 0 || symbolIn(source.Outcomes, amqp.OutcomeRejected)
@@ -64,7 +65,7 @@ func (l *link) takesRejected() bool {
 
 func (s *session) onAttach(l *engine.Link) {
 	switch {
-	case s.over:
+	case s.ended:
 	case s.opening:
 		s.deferred = append(s.deferred, l)
 	default:
@@ -82,8 +83,8 @@ func (s *session) attach(l *engine.Link) {
 	base, err := link{c, s, l}, amqpError(c.gw.CheckLinks(len(c.names)))
 	switch {
 	case err != nil:
-	case a.IncompleteUnsettled: // what it omits would be taken for settled
-		err = notImplemented("an unsettled map that is incomplete")
+	case a.IncompleteUnsettled: // the deliveries that it omits would be treated as settled
+		err = notImplemented("an incomplete unsettled map")
 	case a.Coordinator != nil && l.Role() == amqp.RoleReceiver:
 		err = attachCoordinator(base, a)
 	case l.Role() == amqp.RoleReceiver:
@@ -123,8 +124,8 @@ func (c *conn) detach(l *engine.Link, err amqp.Error) {
 
 func symbolIn(list []message.Symbol, s message.Symbol) bool { return slices.Contains(list, s) }
 
-// checkCapabilities refuses the capabilities of a terminus that say that it is no queue, or another one than its
-// address says.
+// checkCapabilities refuses a terminus whose capabilities describe a temporary queue or topic, but whose
+// address does not.
 func checkCapabilities(list []message.Symbol, address string) *amqp.Error {
 	for _, s := range list {
 		switch s {
@@ -143,13 +144,13 @@ func checkCapabilities(list []message.Symbol, address string) *amqp.Error {
 	return nil
 }
 
-// offered echoes the capabilities of a terminus that are real.
-func offered(list []message.Symbol) (real []message.Symbol) {
+// supportedCapabilities returns those capabilities of a terminus that the broker supports.
+func supportedCapabilities(list []message.Symbol) (supported []message.Symbol) {
 	for _, s := range list {
 		switch s {
 		case amqp.CapQueue, amqp.CapTopic, amqp.CapTemporaryQueue, amqp.CapTemporaryTopic, amqp.CapShared, amqp.CapGlobal:
-			real = append(real, s)
+			supported = append(supported, s)
 		}
 	}
-	return real
+	return supported
 }

@@ -8,30 +8,31 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// onDischarge ends a transaction: by a commit, by a rollback if fail is set, or by a prepare if there is an xid.
-func (k *coordinator) onDischarge(d *engine.Delivery, discharge *amqp.Discharge, xid string, notes message.Map) {
+// onDischarge ends a transaction. It rolls back if the discharge has Fail set, prepares if xid is not empty,
+// and otherwise commits. Finished sends the answer.
+func (k *coordinator) onDischarge(d *engine.Delivery, discharge *amqp.Discharge, xid string, annotations message.Map) {
 	if len(discharge.TxnID) != len(command.TxID{}) {
 		k.reject(d, refuse(amqp.ErrCondTransactionUnknownID, "the txn-id was not issued by this broker"))
 		return
 	}
 	id := command.TxID(discharge.TxnID)
 	t := k.c.gw.Tx(id)
-	if t == nil && k.tagged { // after a failover, a client may repeat a discharge without its declare
+	if t == nil && k.numbered { // after a failover, a client may repeat a discharge without its declare
 		t = k.s.gw.Reopen(id, (&transaction{numbered: true}).setID(id))
 	}
 	if t == nil || t.Deciding() {
 		k.reject(d, refuse(amqp.ErrCondTransactionUnknownID, "there is no such transaction, or it was discharged before"))
 		return
 	}
-	if known, ok := knownOf(notes); ok {
+	if known, ok := knownOf(annotations); ok {
 		t.Acknowledge(known)
 	}
-	v, _ := notes.Lookup(string(amqp.AnnotationOperations))
+	v, _ := annotations.Lookup(string(amqp.AnnotationOperations))
 	if n, ok := unsigned(v); ok {
 		t.Expect(int64(min(n, 1<<31)))
 	}
 	x := transactionOf(t)
-	x.coordinator, x.onRollback, x.undrained = k, failureOf(notes), k.s.undrained(discharge.Fail)
+	x.coordinator, x.onRollback, x.undrained = k, failureOf(annotations), k.s.undrained(discharge.Fail)
 	if r := t.Finish(gateway.Decision{
 		Rollback: discharge.Fail, XID: xid, ByCause: x.onRollback.Action == amqp.FailureByCause, Receipt: d,
 	}); r != nil {
@@ -39,7 +40,7 @@ func (k *coordinator) onDischarge(d *engine.Delivery, discharge *amqp.Discharge,
 	}
 }
 
-// Finished answers a discharge, or refuses a declare, in the words that the client's product understands.
+// Finished answers a discharge, or rejects a declare, once the gateway has the result.
 func (x *transaction) Finished(receipt any, result gateway.Result) {
 	d, k := receipt.(*engine.Delivery), x.coordinator
 	x.dropStale()

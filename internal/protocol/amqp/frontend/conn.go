@@ -13,18 +13,20 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
-// Server is another node's client listener, for failover-server-list (conformance.md row 10).
+// Server is the address of another node's client listener, for the failover-server-list (conformance.md row
+// 10).
 type Server struct {
 	Host string
 	Port uint16
 }
 
-// Config holds a node's AMQP settings. A zero field stands for its default.
+// Config holds a node's AMQP settings. A zero field selects its default.
 type Config struct {
-	// ContainerID names this node in Open (default oncemq). Version goes into Open's properties.
+	// ContainerID names this node in its Open (default oncemq). Version is sent in the Open's properties.
 	ContainerID string
 	Version     string
-	// Servers returns the other nodes as a client reaches them with or without TLS. It may be nil, and must be quick.
+	// Servers returns the addresses at which a client can reach the other nodes, with or without TLS. It may be
+	// nil, and must not block.
 	Servers func(secure bool) []Server
 	// IdleTimeout is how long a client may be silent (default 40 s). Half of it is announced [1.5].
 	IdleTimeout time.Duration
@@ -62,16 +64,17 @@ type conn struct {
 	cfg *Config
 	gw  *gateway.Conn
 	eng *engine.Conn
-	// ours is set if the client has OncemQ's capability: it resumes, and wants heartbeats while it waits.
-	ours   bool
-	quirks quirks
-	names  map[linkKey]*engine.Link
+	// resumable is set if the client asked for OncemQ's extensions. Such a client resumes its sessions after a
+	// failover, and gets heartbeats while it waits for a reply.
+	resumable bool
+	quirks    quirks
+	names     map[linkKey]*engine.Link
 	// deliveries is scratch space for one disposition.
 	deliveries []*gateway.Delivery
 }
 
 func (c *conn) Input(b []byte, now time.Time) int {
-	consumed, _ := c.eng.Input(b, now) // its error is also the event Closed
+	consumed, _ := c.eng.Input(b, now) // the event Closed reports the error too
 	c.events()
 	return consumed
 }
@@ -128,7 +131,7 @@ func (c *conn) event(ev *engine.Event) {
 	case engine.Stray:
 		c.onStray(ev.State)
 	case engine.Drained, engine.SenderFlow:
-		// The broker never drains, and what senders have available changes nothing.
+		// The broker never requests a drain, and ignores how many messages a sender has available.
 	}
 }
 
@@ -146,7 +149,7 @@ func onLinkEvent(l linkHandler, ev *engine.Event) {
 	}
 }
 
-// onClosed ends the connection because the client closed it, was silent, or broke the protocol.
+// onClosed ends the connection because the client closed it, was silent for too long, or violated the protocol.
 func (c *conn) onClosed(err *engine.Error) {
 	switch {
 	case err == nil:
@@ -162,8 +165,8 @@ func (c *conn) onClosed(err *engine.Error) {
 	}
 }
 
-// Closed queues Close. Only a client that is known to follow a redirect gets one: others would take it for a final
-// error, whereas amqp:connection:forced makes them connect again.
+// Closed queues a Close frame. Only a client that is known to follow a redirect gets one. Others would treat it
+// as a final error, whereas amqp:connection:forced makes them reconnect.
 func (c *conn) Closed(r *gateway.Refusal, moved bool) {
 	err := amqpError(r)
 	if moved && c.quirks.followsRedirect {

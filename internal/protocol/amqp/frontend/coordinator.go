@@ -11,24 +11,28 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// controlCredit is what a coordinator link has at most: Qpid JMS pipelines two, others more.
+// controlCredit is the credit of a coordinator link. Qpid JMS pipelines two control messages, and other clients
+// more.
 const controlCredit = 200
 
-// coordinator is a client's control link (AMQP 4.2).
+// coordinator is a client's control link, on which it declares and discharges transactions (AMQP 4.2).
 type coordinator struct {
 	link
-	// tagged: the link has oncemq:tx-1, and its transactions live with their session instead of with the link.
-	tagged bool
-	over   bool
+	// numbered is set if the link has the capability oncemq:tx-1. The client may then number its transactions,
+	// which makes them belong to the session instead of the link.
+	numbered bool
+	ended    bool
 }
 
-// attachCoordinator answers at once: there is nothing to ask the log. Capabilities are those that are real (T1).
+// attachCoordinator answers the Attach at once, because a control link has no replicated state. The answer
+// lists only the capabilities that the broker really has (T1).
 func attachCoordinator(base link, a *amqp.Attach) *amqp.Error {
 	k, l := &coordinator{link: base}, base.eng
 	caps := []message.Symbol{amqp.CapLocalTransactions, amqp.CapMultiTxnsPerSession, amqp.CapMultiSessionsPerTxn}
-	asks := symbolIn(a.Coordinator.Capabilities, amqp.CapOncemqTx) || symbolIn(a.DesiredCapabilities, amqp.CapOncemqTx)
-	if asks && k.s.gw.Resumable() {
-		k.tagged = true
+	requested := symbolIn(a.Coordinator.Capabilities, amqp.CapOncemqTx) ||
+		symbolIn(a.DesiredCapabilities, amqp.CapOncemqTx)
+	if requested && k.s.gw.Resumable() {
+		k.numbered = true
 		caps = append(caps, amqp.CapOncemqTx)
 	}
 	l.Data = k
@@ -37,7 +41,7 @@ func attachCoordinator(base link, a *amqp.Attach) *amqp.Error {
 		SenderSettleMode: a.SenderSettleMode, ReceiverSettleMode: a.ReceiverSettleMode,
 		Source: a.Source, Coordinator: &amqp.Coordinator{Capabilities: caps},
 	}
-	if k.tagged {
+	if k.numbered {
 		reply.OfferedCapabilities = []message.Symbol{amqp.CapOncemqTx}
 	}
 	if reply.Source == nil {
@@ -50,9 +54,10 @@ func attachCoordinator(base link, a *amqp.Attach) *amqp.Error {
 	return nil
 }
 
-// onControl takes a declare or a discharge (T2: unsettled, one amqp-value; other sections are ignored).
+// onControl handles a declare, discharge or prepare. It must be unsettled and have one amqp-value as its body
+// (T2).
 func (k *coordinator) onControl(d *engine.Delivery) {
-	if k.over {
+	if k.ended {
 		return
 	}
 	if k.eng.Credit() <= controlCredit/2 {
@@ -76,30 +81,31 @@ func (k *coordinator) onControl(d *engine.Delivery) {
 		k.reject(d, refuse(amqp.ErrCondDecodeError, fault.Error()))
 		return
 	}
-	notes, fault := message.DecodeMessageAnnotations(sections.MessageAnnotations, message.Limits{})
+	annotations, fault := message.DecodeMessageAnnotations(sections.MessageAnnotations, message.Limits{})
 	if fault != nil {
 		k.reject(d, refuse(amqp.ErrCondDecodeError, fault.Error()))
 		return
 	}
-	if err := checkCounts(notes); err != nil {
+	if err := checkCounts(annotations); err != nil {
 		k.reject(d, err)
 		return
 	}
 	switch x := value.(type) {
 	case *amqp.Declare:
-		k.onDeclare(d, x, notes)
+		k.onDeclare(d, x, annotations)
 	case *amqp.Discharge:
-		k.onDischarge(d, x, "", notes)
+		k.onDischarge(d, x, "", annotations)
 	case *amqp.Prepare:
-		k.onPrepare(d, x, notes)
+		k.onPrepare(d, x, annotations)
 	default:
 		k.reject(d, refuse(amqp.ErrCondInvalidField, "a coordinator accepts only declare, discharge and prepare"))
 	}
 }
 
-// reject is the transaction error of T4: rejected where the link's source knows that, else Detach with the error.
+// reject fails a control message. It uses the outcome rejected if the client understands that, and otherwise
+// detaches the link with the error (T4).
 func (k *coordinator) reject(d *engine.Delivery, err *amqp.Error) {
-	if k.over {
+	if k.ended {
 		return
 	}
 	if !k.takesRejected() {
@@ -111,7 +117,7 @@ func (k *coordinator) reject(d *engine.Delivery, err *amqp.Error) {
 
 // abort rolls back the link's transactions, except for the numbered ones, which belong to their session (T7).
 func (k *coordinator) abort() {
-	k.over = true
+	k.ended = true
 	k.c.gw.Abandon(func(t *gateway.Tx) bool { return transactionOf(t).coordinator == k && !t.Numbered() })
 }
 
@@ -120,10 +126,10 @@ func (k *coordinator) detached(bool, *engine.Error) (wait bool) {
 	return false
 }
 
-// checkCounts refuses a control message whose annotations should be numbers and are not. Ignoring one would drop the
-// check of the operation count, or let the broker forget an outcome that the client still needs.
-func checkCounts(notes message.Map) *amqp.Error {
-	for _, p := range notes {
+// checkCounts refuses a control message whose annotations should be numbers but are not. Ignoring one would
+// skip the check of the operation count, or let the broker forget an outcome that the client still needs.
+func checkCounts(annotations message.Map) *amqp.Error {
+	for _, p := range annotations {
 		key, _ := stringOf(p.Key)
 		ok := true
 		switch message.Symbol(key) {
@@ -139,7 +145,7 @@ func checkCounts(notes message.Map) *amqp.Error {
 	return nil
 }
 
-// itemsOf reads an array, a list or a single value.
+// itemsOf returns the elements of an array or list. It treats any other value as a list of one.
 func itemsOf(v any) []any {
 	switch x := v.(type) {
 	case message.Array:
@@ -154,23 +160,25 @@ func itemsOf(v any) []any {
 	return []any{v}
 }
 
-// knownOf reads which outcomes the client knows (C2): x-opt-oncemq-known and -unknown.
-func knownOf(notes message.Map) (known command.Known, ok bool) {
-	v, ok := notes.Lookup(string(amqp.AnnotationKnown))
+// knownOf reads the client's acknowledgement of outcomes from the annotations x-opt-oncemq-known and
+// x-opt-oncemq-unknown (C2).
+func knownOf(annotations message.Map) (known command.Known, ok bool) {
+	v, ok := annotations.Lookup(string(amqp.AnnotationKnown))
 	if !ok {
 		return known, false
 	}
 	known.Through, _ = unsigned(v)
-	v, _ = notes.Lookup(string(amqp.AnnotationUnknown))
+	v, _ = annotations.Lookup(string(amqp.AnnotationUnknown))
 	for _, it := range itemsOf(v) {
-		if n, fine := unsigned(it); fine {
+		if n, valid := unsigned(it); valid {
 			known.Unknown = append(known.Unknown, n)
 		}
 	}
 	slices.Sort(known.Unknown)
 	known.Unknown = slices.Compact(known.Unknown)
 	if len(known.Unknown) > command.MaxUnknown {
-		// What can't be named mustn't be taken for known: then nothing above the last that can.
+		// A command cannot hold so many exceptions. Those that are cut off must not count as acknowledged, so
+		// Through has to stay below them.
 		known.Through = min(known.Through, known.Unknown[command.MaxUnknown]-1)
 		known.Unknown = known.Unknown[:command.MaxUnknown]
 	}

@@ -12,11 +12,12 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// A delivery-tag is incarnation ‖ message ‖ attempt, big-endian (amqp-extensions.md). That of a browser's copy lacks
-// the attempt, so it is never taken for a delivery's.
+// A delivery-tag consists of the queue's incarnation, the message's number and the attempt, all big-endian
+// (amqp-extensions.md). The tag of a browsed message has no attempt, so it cannot be mistaken for that of a
+// delivery.
 const (
-	tagSize     = 20
-	copyTagSize = 16
+	tagSize       = 20
+	browseTagSize = 16
 )
 
 func appendTag(dst []byte, inc command.Incarnation, ref command.DeliveryRef) []byte {
@@ -42,13 +43,13 @@ func (k *receiver) Deliver(d *gateway.Delivery, message []byte) (gateway.Transfe
 	e := d.Envelope()
 	t := engine.Transfer{Tag: appendTag(tag[:0], e.Incarnation, e.Ref), Settled: k.presettled, Resume: e.Resumed}
 	if k.browses {
-		t.Tag, t.Settled = t.Tag[:copyTagSize], true // if the link's mode allows it
+		t.Tag, t.Settled = t.Tag[:browseTagSize], true // if the link's mode allows it
 	}
 	if tx := k.gw.Acquiring(); tx != nil {
 		t.State = &transactionOf(tx).acquisition
 	}
 	if !e.Resumed {
-		t.Payload = appendPieces(pieces[:0], d.Scratch[:0], &e, message, k.c.gw.Now(), k.c.ours)
+		t.Payload = appendPieces(pieces[:0], d.Scratch[:0], &e, message, k.c.gw.Now(), k.c.resumable)
 	}
 	transfer, err := k.eng.Send(t)
 	if errors.Is(err, engine.ErrTooLarge) {
@@ -60,30 +61,31 @@ func (k *receiver) Deliver(d *gateway.Delivery, message []byte) (gateway.Transfe
 	return transfer, nil
 }
 
-// appendPieces appends the pieces of a delivery: a new header, which is encoded into scratch, and then the stored bytes
-// after the header and the delivery annotations. The bare message is not re-encoded, except for the expiry time of one
-// that has left its first queue. With tellExpiry, a message that expires gets a delivery annotation that says when.
+// appendPieces appends the pieces of a delivery's payload: a new header, which it encodes into scratch, and the
+// stored sections that follow the header and the delivery annotations. The bare message is not re-encoded,
+// except to remove the expiry time of one that has left its first queue. If withExpiry is set, a message that
+// expires gets a delivery annotation with the time that it has left.
 func appendPieces(
-	pieces [][]byte, scratch []byte, e *gateway.Envelope, payload []byte, now time.Time, tellExpiry bool,
+	pieces [][]byte, scratch []byte, e *gateway.Envelope, payload []byte, now time.Time, withExpiry bool,
 ) [][]byte {
-	header, rest := cut(payload)
+	header, rest := splitHeader(payload)
 	h := message.NewHeader()
 	if stored, err := message.DecodeHeader(header); err == nil {
 		h = stored
 	}
 	h.FirstAcquirer, h.DeliveryCount = e.First, e.Count
 	if h.TTL.V != 0 && e.Expires != 0 {
-		// AMQP 3.2.1 wants the remainder. It stays above 0, which clients read as "never expires".
+		// AMQP 3.2.1 requires the remaining TTL. It must stay above 0, which clients read as "never expires".
 		h.TTL.V = uint32(min(max(1, e.Expires-now.UnixMilli()), int64(h.TTL.V)))
 	}
 	var merged []byte
 	if len(e.Overlay) > 0 {
-		if annotations, behind, ok := overlay(&h, rest, e.Overlay); ok {
-			merged, rest = annotations, behind
+		if annotations, tail, ok := applyOverlay(&h, rest, e.Overlay); ok {
+			merged, rest = annotations, tail
 		}
 	}
 	head := message.AppendHeader(scratch, &h)
-	if tellExpiry && e.Expires != 0 {
+	if withExpiry && e.Expires != 0 {
 		left := uint64(max(0, e.Expires-now.UnixMilli()))
 		head = message.AppendDeliveryAnnotations(head, message.Map{{Key: amqp.AnnotationExpiresIn, Value: left}})
 	}
@@ -93,15 +95,15 @@ func appendPieces(
 	return append(pieces, head, rest)
 }
 
-// The codes of the sections that a broker writes anew, as nearly everybody writes them.
+// The numeric descriptors of the sections that the broker replaces on delivery.
 const (
 	sectionHeader              = 0x70
 	sectionDeliveryAnnotations = 0x71
 )
 
-// cut splits a stored message, which was checked when it came, into its header section and what follows the header and
-// the delivery annotations.
-func cut(payload []byte) (header, rest []byte) {
+// splitHeader returns the header section of a stored message, and the sections after the header and the
+// delivery annotations. The message was validated when it arrived.
+func splitHeader(payload []byte) (header, rest []byte) {
 	rest = payload
 	for len(rest) > 3 && rest[0] == 0 && rest[1] == 0x53 &&
 		(rest[2] == sectionHeader || rest[2] == sectionDeliveryAnnotations) {
@@ -117,22 +119,23 @@ func cut(payload []byte) (header, rest []byte) {
 	if len(rest) > 3 && rest[0] == 0 && rest[1] == 0x53 && rest[2] > sectionDeliveryAnnotations {
 		return header, rest
 	}
-	s, err := message.ParseSections(payload, message.Limits{}) // other descriptors than the usual ones
+	s, err := message.ParseSections(payload, message.Limits{}) // slow path, for descriptors in an unusual encoding
 	if err != nil {
 		return header, rest
 	}
 	return s.Header, s.Rest
 }
 
-// overlay merges annotations over the stored ones (modified's, a dead letter's story). A message that has left its
-// first queue loses the expiry that it was sent with: clients such as Qpid JMS would discard it.
-func overlay(h *message.Header, rest, encoded []byte) (merged, behind []byte, ok bool) {
+// applyOverlay merges the encoded annotations into the message's own. They come from the outcome modified, or
+// record why a dead letter died. It returns the rewritten sections and the unchanged tail. A message that has
+// left its first queue loses its original expiry, because clients such as Qpid JMS would discard it.
+func applyOverlay(h *message.Header, rest, encoded []byte) (merged, tail []byte, ok bool) {
 	s, err := message.ParseSections(rest, message.Limits{})
 	if err != nil {
 		return nil, nil, false
 	}
 	v, _, err := message.DecodeValue(encoded, message.Limits{})
-	over, isMap := v.(message.Map)
+	extra, isMap := v.(message.Map)
 	if err != nil || !isMap {
 		return nil, nil, false
 	}
@@ -141,7 +144,7 @@ func overlay(h *message.Header, rest, encoded []byte) (merged, behind []byte, ok
 		return nil, nil, false
 	}
 	all := append(message.Map(nil), stored...)
-	for _, p := range over {
+	for _, p := range extra {
 		replaced := false
 		for i := range all {
 			if sameKey(all[i].Key, p.Key) {
@@ -153,15 +156,15 @@ func overlay(h *message.Header, rest, encoded []byte) (merged, behind []byte, ok
 			all = append(all, p)
 		}
 	}
-	merged, behind = message.AppendMessageAnnotations(nil, all), rest[len(s.MessageAnnotations):]
-	if _, moved := over.Lookup(command.DeathAnnotation); moved {
+	merged, tail = message.AppendMessageAnnotations(nil, all), rest[len(s.MessageAnnotations):]
+	if _, moved := extra.Lookup(command.DeathAnnotation); moved {
 		h.TTL = message.Opt[uint32]{}
-		merged, behind = append(merged, message.WithoutExpiryTime(s.Properties)...), behind[len(s.Properties):]
+		merged, tail = append(merged, message.WithoutExpiryTime(s.Properties)...), tail[len(s.Properties):]
 	}
-	return merged, behind, true
+	return merged, tail, true
 }
 
-// sameKey compares keys of annotations, which are symbols or numbers; others may not even be comparable.
+// sameKey compares annotation keys. It avoids ==, which would panic on a key whose type is not comparable.
 func sameKey(a, b any) bool {
 	switch x := a.(type) {
 	case message.Symbol:

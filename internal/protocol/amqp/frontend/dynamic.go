@@ -17,7 +17,7 @@ func (c *conn) temporaryOf(
 	case address != "":
 		return t, refuse(amqp.ErrCondInvalidField, "a dynamic terminus must not have an address: the broker chooses it")
 	case durable != amqp.DurabilityNone:
-		return t, notImplemented("a dynamic node that is durable")
+		return t, notImplemented("a durable dynamic node")
 	case topic && (symbolIn(capabilities, amqp.CapTemporaryQueue) || symbolIn(capabilities, amqp.CapQueue)):
 		return t, refuse(amqp.ErrCondInvalidField,
 			"a dynamic node must be a queue or a topic, but its capabilities ask for both")
@@ -39,7 +39,7 @@ func (c *conn) temporaryOf(
 	return t, amqpError(c.gw.CheckTemporary(t))
 }
 
-// nodeProperties describe a dynamic node in the answer to its Attach.
+// nodeProperties returns the properties that describe a dynamic node in the answer to its Attach.
 func nodeProperties(t gateway.Temporary) message.Map {
 	return message.Map{{Key: amqp.PropLifetimePolicy, Value: amqp.DeleteOnClose + amqp.LifetimePolicy(t.Lifetime)}}
 }

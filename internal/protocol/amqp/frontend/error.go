@@ -13,7 +13,8 @@ func refuse(condition message.Symbol, description string) *amqp.Error {
 	return &amqp.Error{Condition: condition, Description: description}
 }
 
-// notImplemented refuses a feature instead of half honouring it.
+// notImplemented returns the error for an unsupported feature. The broker refuses a feature rather than honour
+// part of it.
 func notImplemented(what string) *amqp.Error {
 	return refuse(amqp.ErrCondNotImplemented, what+" is not supported yet")
 }
@@ -30,7 +31,8 @@ func refusalOf(err *amqp.Error) *gateway.Refusal {
 	return &gateway.Refusal{Condition: string(err.Condition), Description: err.Description}
 }
 
-// rolledBack is the error of a failed commit.
+// rolledBack returns the error for a commit that was rolled back, with the condition that this client
+// understands.
 func (c *conn) rolledBack(why gateway.Cause) *amqp.Error {
 	err := &amqp.Error{
 		Condition: c.quirks.rollback(), Description: "the transaction is rolled back: " + why.Reason,
@@ -52,7 +54,7 @@ func (c *conn) rolledBack(why gateway.Cause) *amqp.Error {
 	return err
 }
 
-// alreadyDecided is the error for a transaction that has an outcome from before.
+// alreadyDecided returns the error for a transaction that already has an outcome.
 func alreadyDecided(outcome command.TxOutcome, reason string) *amqp.Error {
 	return &amqp.Error{
 		Condition: amqp.ErrCondTransactionDecided, Description: "the transaction is decided already: " + outcome.String(),

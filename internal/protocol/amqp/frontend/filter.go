@@ -8,13 +8,14 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// filters are what is known of a source's filter set, where descriptors say what is which: the keys are the client's to
-// choose. Filters that aren't known are left out of the answer, which tells the client so (AMQP 1.0 3.5.8).
+// filters holds the supported filters of a source. They are recognised by their descriptors, because the client
+// chooses the keys. Other filters are left out of the answer, which tells the client that they do not apply
+// (AMQP 1.0 3.5.8).
 type filters struct {
-	selector message.Map // with one pair, or none
-	parsed   []byte      // its form in the log, nil where there is none or it fits every message
-	text     string      // the selector as the client has written it
-	noLocal  message.Map // with one pair, or none
+	selector message.Map // the selector's entry in the filter set, or nil
+	parsed   []byte      // the selector as the log stores it; nil if there is none or it matches every message
+	text     string      // the selector as the client wrote it
+	noLocal  message.Map // the no-local entry in the filter set, or nil
 }
 
 // filterOf reads a source's filter set.
@@ -37,8 +38,9 @@ func (c *conn) filterOf(set message.Map) (f filters, refused *amqp.Error) {
 	return f, nil
 }
 
-// filterKind returns a filter's descriptor by name, and its value. Bare text under a key that clients use for selectors
-// is a selector: ignoring it would deliver messages that the client did not ask for.
+// filterKind returns the symbolic descriptor and the value of a filter. A value without a descriptor counts as
+// a selector if its key is one that clients use for selectors. Ignoring it would deliver messages that the
+// client did not ask for.
 func filterKind(p message.Pair) (kind message.Symbol, value any) {
 	d, ok := p.Value.(*message.Described)
 	if !ok {
@@ -58,9 +60,9 @@ func filterKind(p message.Pair) (kind message.Symbol, value any) {
 	return message.Symbol(name), d.Value
 }
 
-// honoured are the filters that the answer echoes: no-local means something for topics alone.
-func (f *filters) honoured(is command.Routing) message.Map {
-	if is != command.Multicast {
+// honoured returns the filters to echo in the answer. No-local applies only to topics.
+func (f *filters) honoured(routing command.Routing) message.Map {
+	if routing != command.Multicast {
 		return f.selector
 	}
 	return slices.Concat(f.selector, f.noLocal)

@@ -8,8 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// The state reads a message's head in its usual encoding only, and takes anything else for absent. A message in another
-// valid encoding is therefore rewritten here, before it enters the log.
+// The state machine reads the sections before a message's body only in their usual encoding, and treats any
+// other encoding as absent. A message in another valid encoding is therefore rewritten here, before it enters
+// the log.
 
 // The annotations that delay a message, and the longest delay in ms that the state accepts.
 const (
@@ -20,7 +21,8 @@ const (
 
 var delayPrefix = []byte("x-opt-delivery-")
 
-// normalize rewrites d.Payload and s if the state would misread the message, or refuses a delay that is no number.
+// normalize rewrites d.Payload and s if the state machine would misread the message. It refuses a delay that is
+// not a number.
 func normalize(d *engine.Delivery, s *message.Sections) *amqp.Error {
 	head := [...][]byte{s.Header, s.DeliveryAnnotations, s.MessageAnnotations, s.Properties, s.ApplicationProperties}
 	size, changed := 0, false
@@ -54,27 +56,27 @@ func normalize(d *engine.Delivery, s *message.Sections) *amqp.Error {
 
 // normalizeDelay returns the message annotations with their delay as a long, or nil if the state can read them as is.
 func normalizeDelay(section []byte) ([]byte, *amqp.Error) {
-	notes, err := message.DecodeMessageAnnotations(section, message.Limits{})
+	annotations, err := message.DecodeMessageAnnotations(section, message.Limits{})
 	if err != nil {
 		return nil, refuse(amqp.ErrCondDecodeError, err.Error())
 	}
 	changed := false
-	for i := range notes {
-		key, _ := stringOf(notes[i].Key)
-		if key != annotationDeliveryTime && key != annotationDeliveryDelay || notes[i].Value == nil {
+	for i := range annotations {
+		key, _ := stringOf(annotations[i].Key)
+		if key != annotationDeliveryTime && key != annotationDeliveryDelay || annotations[i].Value == nil {
 			continue
 		}
-		ms, ok := integerOf(notes[i].Value)
+		ms, ok := integerOf(annotations[i].Value)
 		if !ok || key == annotationDeliveryDelay && ms > maxDeliveryDelay {
 			return nil, refuse(amqp.ErrCondInvalidField, "the annotation "+key+" must be a number of milliseconds")
 		}
-		switch notes[i].Value.(type) {
+		switch annotations[i].Value.(type) {
 		case int16, uint16, float32, float64, string:
-			notes[i].Value, changed = ms, true
+			annotations[i].Value, changed = ms, true
 		}
 	}
 	if !changed {
 		return nil, nil
 	}
-	return message.AppendMessageAnnotations(nil, notes), nil
+	return message.AppendMessageAnnotations(nil, annotations), nil
 }

@@ -8,27 +8,28 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// offers are the capabilities that Open offers to everybody. Each is real: a client that finds one here doesn't look
-// for another way.
+// offers are the capabilities that the broker offers to every client. Each must really work, because a client
+// that sees one does not look for an alternative.
 var offers = []message.Symbol{
-	amqp.CapAnonymousRelay,  // send.go: a message goes where its "to" says
-	amqp.CapDelayedDelivery, // the state: x-opt-delivery-time
-	amqp.CapSharedSubs,      // topic.go
+	amqp.CapAnonymousRelay,  // a message is routed by its "to" field; see send.go
+	amqp.CapDelayedDelivery, // the state machine honours x-opt-delivery-time
+	amqp.CapSharedSubs,      // see topic.go
 }
 
-// The values of the sole-connection policies that the broker has (AMQP Enforcing Connection Uniqueness 1.0).
+// The sole-connection policies that the broker implements (AMQP Enforcing Connection Uniqueness 1.0).
 const (
 	refuseConnection uint32 = 0
 	weakDetection    uint32 = 1
 )
 
-// soleProperties tell a client what sole-connection-for-container means here: a second connection is refused, but only
-// if it asks for the capability too.
+// soleProperties tell a client what sole-connection-for-container means here: a second connection is refused,
+// but only if it also asks for the capability.
 var soleProperties = message.Map{
 	{Key: amqp.PropSoleDetection, Value: weakDetection}, {Key: amqp.PropSoleEnforcement, Value: refuseConnection},
 }
 
-// onOpen proposes the connection; the answer waits until that is applied [1.4].
+// onOpen proposes the connection to the log. The answer waits until that is applied, which also ends the
+// client's previous connection [1.4].
 func (c *conn) onOpen(o *amqp.Open) {
 	c.quirks = quirksOf(o.Properties)
 	hello := gateway.Hello{ClientID: o.ContainerID, Sole: symbolIn(o.DesiredCapabilities, amqp.CapSoleConnection)}
@@ -38,7 +39,7 @@ func (c *conn) onOpen(o *amqp.Open) {
 		attempt, _ := o.Properties.Lookup(string(amqp.PropAttempt))
 		n, _ := unsigned(attempt)
 		hello.Nonce, hello.Attempt, hello.Heartbeats = id, uint32(n), true
-		c.ours = true
+		c.resumable = true
 	}
 	c.gw.Open(hello)
 }
@@ -47,7 +48,7 @@ func (c *conn) onOpen(o *amqp.Open) {
 func (c *conn) Opened() {
 	o := amqp.NewOpen(c.cfg.ContainerID)
 	o.OfferedCapabilities = slices.Clone(offers)
-	if c.ours {
+	if c.resumable {
 		o.OfferedCapabilities = append(o.OfferedCapabilities, amqp.CapOncemqClient)
 	}
 	o.Properties = message.Map{{Key: amqp.PropProduct, Value: "OncemQ"}, {Key: amqp.PropVersion, Value: c.cfg.Version}}
@@ -55,20 +56,20 @@ func (c *conn) Opened() {
 		o.OfferedCapabilities = append(o.OfferedCapabilities, amqp.CapSoleConnection)
 		o.Properties = append(o.Properties, soleProperties...)
 	}
-	if c.ours {
+	if c.resumable {
 		o.Properties = append(o.Properties, c.txLimits()...)
 	}
 	if list := c.servers(); len(list) > 0 {
 		o.Properties = append(o.Properties, message.Pair{Key: amqp.PropFailoverServerList, Value: list})
 	}
 	if err := c.eng.Open(*o); err != nil {
-		c.gw.Force("the answer to open can't be sent")
+		c.gw.Force("the broker could not send its open frame")
 	}
 }
 
-// servers is the failover-server-list: all other nodes (conformance.md row 10). It names no scheme, so a client keeps
-// to the one it came with; that is why over WebSocket there is none: members tell each other no addresses of such
-// listeners.
+// servers returns the failover-server-list, which has all other nodes (conformance.md row 10). It names no
+// scheme, so a client keeps the one that it connected with. The list is empty for a WebSocket client, because
+// nodes do not know the addresses of each other's WebSocket listeners.
 func (c *conn) servers() (list message.List) {
 	for _, s := range c.others() {
 		list = append(list, message.Map{
@@ -78,7 +79,7 @@ func (c *conn) servers() (list message.List) {
 	return list
 }
 
-// others are the other nodes as this client reaches them; none where nobody knows.
+// others returns the addresses at which this client can reach the other nodes, if they are known.
 func (c *conn) others() []Server {
 	if c.cfg.Servers == nil || c.gw.Peer().Web {
 		return nil
@@ -86,16 +87,17 @@ func (c *conn) others() []Server {
 	return c.cfg.Servers(c.gw.Peer().Secure)
 }
 
-// Refused answers in the form that Qpid JMS understands: Open{connection-establishment-failed}, then Close.
+// Refused answers in the form that Qpid JMS understands: an Open with connection-establishment-failed, and then
+// a Close.
 func (c *conn) Refused(r *gateway.Refusal) {
 	err := amqpError(r)
-	if !c.ours && err.Condition != amqp.ErrCondConnectionForced {
-		c.gw.LogRefusal(r.Description) // Qpid's failover transport retries in silence
+	if !c.resumable && err.Condition != amqp.ErrCondConnectionForced {
+		c.gw.LogRefusal(r.Description) // Qpid's failover transport retries without reporting the error
 	}
 	if err.Condition == amqp.ErrCondInvalidField {
 		err.Info = message.Map{{Key: amqp.InfoInvalidField, Value: amqp.InfoContainerID}}
-		asked, _ := c.eng.Remote().Properties.Lookup(string(amqp.PropSoleEnforcement))
-		if policy, _ := unsigned(asked); policy != uint64(refuseConnection) {
+		requested, _ := c.eng.Remote().Properties.Lookup(string(amqp.PropSoleEnforcement))
+		if policy, _ := unsigned(requested); policy != uint64(refuseConnection) {
 			err.Description += "; the sole-connection-enforcement-policy close-existing is not supported"
 		}
 	}

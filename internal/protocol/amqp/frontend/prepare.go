@@ -8,19 +8,21 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// onPrepare is a discharge that commits later, when somebody asks $oncemq.prepared for it (C15).
-func (k *coordinator) onPrepare(d *engine.Delivery, x *amqp.Prepare, notes message.Map) {
+// onPrepare handles a prepare. That is a discharge which leaves the decision to a later request to
+// $oncemq.prepared (C15).
+func (k *coordinator) onPrepare(d *engine.Delivery, x *amqp.Prepare, annotations message.Map) {
 	xid, _ := stringOf(x.XID)
 	if r := gateway.CheckXID(xid); r != nil {
 		k.reject(d, amqpError(r))
 		return
 	}
-	k.onDischarge(d, &amqp.Discharge{TxnID: x.TxnID}, xid, notes)
+	k.onDischarge(d, &amqp.Discharge{TxnID: x.TxnID}, xid, annotations)
 }
 
-// askBranch takes a request on $oncemq.prepared. Its xid is a binary or, because JMS has no such properties, a string.
-func (q *question) askBranch(asked message.Map) {
-	v, _ := asked.Lookup("action")
+// handlePrepared handles a request to $oncemq.prepared. The xid is a binary or, because JMS has no binary
+// properties, a string.
+func (q *query) handlePrepared(properties message.Map) {
+	v, _ := properties.Lookup("action")
 	name, _ := stringOf(v)
 	action := command.BranchActions[name]
 	if action == 0 {
@@ -28,10 +30,10 @@ func (q *question) askBranch(asked message.Map) {
 			"action must be one of the strings commit, rollback, list and forget"))
 		return
 	}
-	if release, _ := asked.Lookup("release"); release == true && action == command.BranchRollback {
+	if release, _ := properties.Lookup("release"); release == true && action == command.BranchRollback {
 		action = command.BranchRelease
 	}
-	v, _ = asked.Lookup("xid")
+	v, _ = properties.Lookup("xid")
 	xid, _ := stringOf(v)
 	q.from.c.gw.AskBranch(action, xid, func(a gateway.Answer) {
 		if a.Refusal != nil || action != command.BranchList {

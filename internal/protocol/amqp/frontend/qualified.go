@@ -7,8 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// cutQualified splits a name of the form address::queue (state/addresses_qualified.go); queue is empty where
-// it is a plain address.
+// cutQualified splits a name of the form address::queue. queue is empty if the name is a plain address.
 func cutQualified(name string) (address, queue string, refused *amqp.Error) {
 	address, queue, found := strings.Cut(name, "::")
 	if found && (address == "" || queue == "" || len(queue) > 4096) {
@@ -18,8 +17,9 @@ func cutQualified(name string) (address, queue string, refused *amqp.Error) {
 	return address, queue, nil
 }
 
-// sendTo is the address that a sender means: queue::queue is that queue. To a subscription alone nobody sends.
-func sendTo(name string, routing command.Routing) (string, command.Routing, *amqp.Error) {
+// resolveTarget returns the address that a sender's name refers to. queue::queue is that queue. Sending to a
+// single subscription of a topic is not supported.
+func resolveTarget(name string, routing command.Routing) (string, command.Routing, *amqp.Error) {
 	address, queue, refused := cutQualified(name)
 	switch {
 	case refused != nil, queue == "":
@@ -30,8 +30,9 @@ func sendTo(name string, routing command.Routing) (string, command.Routing, *amq
 	return address, command.Anycast, nil
 }
 
-// existing is the subscription that a source means by its name; what the source says of it besides narrows the choice.
-func existing(queue string, source *amqp.Source) command.Subscription {
+// existingSubscription describes the subscription that a source names as address::queue. The source's
+// durability and capabilities narrow the search.
+func existingSubscription(queue string, source *amqp.Source) command.Subscription {
 	return command.Subscription{
 		Name: queue, Existing: true, Durable: source.Durable != amqp.DurabilityNone && source.ExpiryPolicy == amqp.ExpiryNever,
 		Shared: symbolIn(source.Capabilities, amqp.CapShared), Global: symbolIn(source.Capabilities, amqp.CapGlobal),

@@ -10,16 +10,17 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// question is a request on $oncemq.outcome or $oncemq.prepared. It is accepted once its reply is stored.
-type question struct {
+// query is a request to $oncemq.outcome or $oncemq.prepared. The request is accepted once its reply is stored.
+type query struct {
 	from        *sender
 	delivery    *engine.Delivery // nil if it was sent settled
 	replyTo     gateway.Destination
 	correlation any
 }
 
-// onQuestion takes a request for an outcome or a transaction token (C3, C4), or about prepared transactions (C15).
-func (p *sender) onQuestion(d *engine.Delivery, address string, s *message.Sections, props *message.Properties) {
+// onQuery handles a request for an outcome or a transaction token (C3, C4), or about prepared transactions
+// (C15).
+func (p *sender) onQuery(d *engine.Delivery, address string, s *message.Sections, props *message.Properties) {
 	name, _ := command.CutPrefix(props.ReplyTo)
 	if name == "" {
 		p.gw.Decline(d, refusalOf(refuse(amqp.ErrCondInvalidField, "a request must have a reply-to")))
@@ -30,24 +31,24 @@ func (p *sender) onQuestion(d *engine.Delivery, address string, s *message.Secti
 		p.gw.Decline(d, r)
 		return
 	}
-	q := &question{from: p, replyTo: replyTo, correlation: message.CloneValue(props.MessageID)}
+	q := &query{from: p, replyTo: replyTo, correlation: message.CloneValue(props.MessageID)}
 	if !d.Settled {
 		q.delivery = d
 	}
-	switch asked, err := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{}); {
+	switch appProps, err := message.DecodeApplicationProperties(s.ApplicationProperties, message.Limits{}); {
 	case err != nil:
 		q.replyError(refuse(amqp.ErrCondDecodeError, err.Error()))
 	case address == gateway.AddressPrepared:
-		q.askBranch(asked)
+		q.handlePrepared(appProps)
 	default:
-		q.askOutcome(asked)
+		q.handleOutcome(appProps)
 	}
 }
 
-// askOutcome takes a request on $oncemq.outcome.
-func (q *question) askOutcome(asked message.Map) {
-	token, badToken := flagOf(asked, "token", false)
-	decide, badDecide := flagOf(asked, "decide", true)
+// handleOutcome handles a request to $oncemq.outcome.
+func (q *query) handleOutcome(properties message.Map) {
+	token, badToken := flagOf(properties, "token", false)
+	decide, badDecide := flagOf(properties, "decide", true)
 	if err := cmp.Or(badToken, badDecide); err != nil {
 		q.replyError(err)
 		return
@@ -56,7 +57,7 @@ func (q *question) askOutcome(asked message.Map) {
 		q.from.c.gw.NewToken(q.replyToken)
 		return
 	}
-	v, _ := asked.Lookup("tx")
+	v, _ := properties.Lookup("tx")
 	id, ok := txIDOf(v)
 	if !ok {
 		q.replyError(refuse(amqp.ErrCondInvalidField,
@@ -66,7 +67,7 @@ func (q *question) askOutcome(asked message.Map) {
 	q.from.c.gw.AskOutcome(id, decide, q.replyOutcome)
 }
 
-// txIDOf reads a transaction's ID: its 24 bytes, or the text token/n, which is longer.
+// txIDOf reads a transaction's ID, either as 24 bytes or as the text token/n, which is always longer.
 func txIDOf(v any) (id command.TxID, ok bool) {
 	if b, ok := v.([]byte); ok && len(b) == len(id) {
 		return command.TxID(b), true
@@ -76,7 +77,7 @@ func txIDOf(v any) (id command.TxID, ok bool) {
 	return id, err == nil
 }
 
-func (q *question) replyOutcome(a gateway.Answer) {
+func (q *query) replyOutcome(a gateway.Answer) {
 	if a.Refusal != nil {
 		q.replyError(amqpError(a.Refusal))
 		return
@@ -91,7 +92,7 @@ func (q *question) replyOutcome(a gateway.Answer) {
 	q.reply(m, nil)
 }
 
-func (q *question) replyToken(a gateway.Answer) {
+func (q *query) replyToken(a gateway.Answer) {
 	if a.Refusal != nil {
 		q.replyError(amqpError(a.Refusal))
 		return
@@ -99,12 +100,12 @@ func (q *question) replyToken(a gateway.Answer) {
 	q.reply(nil, a.Token.String())
 }
 
-func (q *question) replyError(err *amqp.Error) {
+func (q *query) replyError(err *amqp.Error) {
 	q.reply(message.Map{{Key: "error", Value: string(err.Condition)}, {Key: "description", Value: err.Description}}, nil)
 }
 
-// reply sends the answer to the client's queue. Only a token and a list have a body.
-func (q *question) reply(properties message.Map, body any) {
+// reply sends the answer to the request's reply-to address. Only a token and a list of xids have a body.
+func (q *query) reply(properties message.Map, body any) {
 	m := message.AppendProperties(nil, &message.Properties{To: q.replyTo.Name(), CorrelationID: q.correlation})
 	if len(properties) > 0 {
 		m = message.AppendApplicationProperties(m, properties)
@@ -115,8 +116,8 @@ func (q *question) reply(properties message.Map, body any) {
 	q.from.c.gw.Reply(q.replyTo, m, q.onReplied)
 }
 
-// onReplied answers the request itself.
-func (q *question) onReplied(r *gateway.Refusal) {
+// onReplied accepts or rejects the request itself, depending on whether its reply was stored.
+func (q *query) onReplied(r *gateway.Refusal) {
 	switch {
 	case q.delivery == nil:
 	case r != nil:

@@ -7,38 +7,40 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// quirks are what a client product needs otherwise than the specification says. They are told apart in quirksOf and
-// nowhere else.
+// quirks are the ways in which a client product departs from the specification. Only quirksOf knows which
+// product has which.
 type quirks struct {
-	// invertedRollback: a discharge rejected with amqp:transaction:rollback is taken for "in doubt", with any other condition
-	// for rolled back (Qpid JMS since QPIDJMS-467, amqp-extensions.md).
+	// invertedRollback is set if the client treats a discharge that is rejected with amqp:transaction:rollback
+	// as in doubt, and any other rejection as a rollback. Qpid JMS has done so since QPIDJMS-467
+	// (amqp-extensions.md).
 	invertedRollback bool
-	// followsRedirect: after Close(amqp:connection:redirect) it connects to the named node, and to the others where
-	// that fails (amqp-extensions.md). Most clients take it for the end: rhea, for one, connects again after
-	// amqp:connection:forced alone.
+	// followsRedirect is set if, after a Close with amqp:connection:redirect, the client connects to the named
+	// node and falls back to the others (amqp-extensions.md). Most clients treat a redirect as final. rhea, for
+	// example, reconnects only after amqp:connection:forced.
 	followsRedirect bool
-	// resends: behind a lost connection it attaches its sender links anew under their names, which begin so, and says a send that has no answer
-	// again, under the same message-id, which it gives to no other message (amqp-extensions.md). Empty: it doesn't.
-	resends string
+	// resendPrefix starts the names of the sender links that the client reattaches after a failover. It then
+	// resends the unanswered messages with their original message-ids, which are unique (amqp-extensions.md).
+	// It is empty if the client does not do that.
+	resendPrefix string
 }
 
-// quirksOf finds a client's quirks by the product in its Open.
+// quirksOf looks up a client's quirks by the product in its Open.
 func quirksOf(properties message.Map) quirks {
 	v, _ := properties.Lookup(string(amqp.PropProduct))
 	product, _ := stringOf(v)
 	switch product {
 	case "QpidJMS":
-		return quirks{invertedRollback: true, followsRedirect: true, resends: "qpid-jms:sender:"}
+		return quirks{invertedRollback: true, followsRedirect: true, resendPrefix: "qpid-jms:sender:"}
 	}
 	return quirks{}
 }
 
-// resendsOver says whether the client says sends again over a sender link of that name, once it has attached that anew (C9).
+// resendsOver reports whether the client resends messages on the named sender link after a failover (C9).
 func (q quirks) resendsOver(link string) bool {
-	return q.resends != "" && strings.HasPrefix(link, q.resends)
+	return q.resendPrefix != "" && strings.HasPrefix(link, q.resendPrefix)
 }
 
-// rollback is the condition that says "rolled back" to the client.
+// rollback returns the error condition that the client understands as "rolled back".
 func (q quirks) rollback() message.Symbol {
 	if q.invertedRollback {
 		return amqp.ErrCondRolledBack

@@ -38,7 +38,8 @@ func TestOutcomes(t *testing.T) {
 		{"rejected", &amqp.Rejected{Error: &amqp.Error{Condition: "x:y", Description: "why"}}, "0/0", "1/0", 0, false, false},
 		{"modified failed", modified, "1/0", "none", 1, false, true},
 		{"modified here", &amqp.Modified{UndeliverableHere: true}, "1/0", "none", 0, false, true}, // for another link
-		{"default", nil, "1/0", "none", 0, true, true},                                            // released, where the source names none
+		// released, where the source names none
+		{"default", nil, "1/0", "none", 0, true, true},
 	} {
 		for _, settled := range []bool{true, false} {
 			if tc.state == nil && !settled {
@@ -69,9 +70,9 @@ func TestOutcomes(t *testing.T) {
 				}
 				if tc.state == modified {
 					sec, _ := message.ParseSections(g.d.Payload, message.Limits{})
-					notes, err := message.DecodeMessageAnnotations(sec.MessageAnnotations, message.Limits{})
-					if v, _ := notes.Lookup("x-opt-a"); v != "b" || err != nil {
-						t.Fatalf("annotations %v %v", notes, err)
+					annotations, err := message.DecodeMessageAnnotations(sec.MessageAnnotations, message.Limits{})
+					if v, _ := annotations.Lookup("x-opt-a"); v != "b" || err != nil {
+						t.Fatalf("annotations %v %v", annotations, err)
 					}
 				}
 			})

@@ -8,29 +8,29 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// propTxnID is the key in a Flow's properties by which a controller has messages acquired in a transaction (4.4.3).
+// propTxnID is the key in a Flow's properties by which a client acquires messages within a transaction (4.4.3).
 const propTxnID = "txn-id"
 
-// outcomes are those that every source of the broker knows.
+// outcomes are the outcomes that every source of the broker supports.
 var outcomes = []message.Symbol{amqp.OutcomeAccepted, amqp.OutcomeRejected, amqp.OutcomeReleased, amqp.OutcomeModified}
 
 // receiver is a client's receiving link. It implements gateway.ConsumerPort.
 type receiver struct {
 	link
 	gw *gateway.Consumer
-	// byDefault is the outcome of a delivery that is settled without one.
+	// byDefault is the outcome of a delivery that the client settles without one.
 	byDefault  amqp.DeliveryState
 	filters    filters
 	temporary  gateway.Temporary
 	presettled bool
 	browses    bool
-	visits     bool // it names a subscription, as in address::queue
+	qualified  bool // the address names a subscription, as in address::queue
 	stale      staleWatch
 }
 
 func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 	if a.Source == nil {
-		return attachFinder(base, a)
+		return attachLookup(base, a)
 	}
 	c := base.c
 	o, err := c.consumerOptions(a.Source)
@@ -42,10 +42,10 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 		return err
 	}
 	o.Name, o.Filter, o.FilterText = a.Name, k.filters.parsed, k.filters.text
-	o.Subscription = subscription(a.Name, a.Source, k.filters.noLocal != nil)
+	o.Subscription = subscriptionOf(a.Name, a.Source, k.filters.noLocal != nil)
 	if o.Source.Queue != "" {
-		k.visits, k.filters.noLocal = true, nil
-		o.Subscription = existing(o.Source.Queue, a.Source)
+		k.qualified, k.filters.noLocal = true, nil
+		o.Subscription = existingSubscription(o.Source.Queue, a.Source)
 	}
 	if k.browses = o.Source.Browse; !k.browses {
 		k.presettled = a.SenderSettleMode == amqp.SenderSettleSettled
@@ -58,14 +58,14 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 	return k.added(base.s.gw.AddConsumer(o, k))
 }
 
-// attachFinder handles an Attach without a source, which asks for the subscription of that name. Closing the link then
-// deletes the subscription (conformance.md rows 73 to 79).
-func attachFinder(base link, a *amqp.Attach) *amqp.Error {
+// attachLookup handles an Attach without a source, which looks up the durable subscription that has the link's
+// name. Closing the link then deletes the subscription (conformance.md rows 73 to 79).
+func attachLookup(base link, a *amqp.Attach) *amqp.Error {
 	if len(a.Unsettled) > 0 {
 		return refuse(amqp.ErrCondInvalidField, "a link without a source can't resume deliveries")
 	}
 	k := &receiver{link: base, byDefault: &amqp.Released{}}
-	return k.added(base.s.gw.FindSubscription(a.Name, find(a), k))
+	return k.added(base.s.gw.FindSubscription(a.Name, lookupSubscription(a), k))
 }
 
 func (k *receiver) added(consumer *gateway.Consumer, r *gateway.Refusal) *amqp.Error {
@@ -91,7 +91,7 @@ func (c *conn) consumerOptions(a *amqp.Source) (o gateway.ConsumerOptions, err *
 		return o, refuse(amqp.ErrCondNotAllowed, "this reserved address stores no messages, so it can't be received from")
 	}
 	from := gateway.Source{Browse: a.DistributionMode == amqp.DistributionCopy}
-	if from.Address, from.Routing, err = place(a.Address.V, a.Capabilities); err == nil {
+	if from.Address, from.Routing, err = parseAddress(a.Address.V, a.Capabilities); err == nil {
 		from.Address, from.Queue, err = cutQualified(from.Address)
 	}
 	if err != nil {
@@ -119,7 +119,7 @@ func (s *session) unsettledOf(a *amqp.Attach) (list []command.Unsettled, err *am
 
 // Opened answers the Attach.
 func (k *receiver) Opened(detail *command.LinkOpened) {
-	in, source := k.eng.Remote(), found(detail)
+	in, source := k.eng.Remote(), subscriptionSource(detail)
 	if in.Source != nil {
 		source = k.grantedSource(detail.Routing, detail.Subscription)
 	}
@@ -137,7 +137,7 @@ func (k *receiver) Opened(detail *command.LinkOpened) {
 	if in.Unsettled != nil && k.s.gw.Resumable() && !k.browses {
 		reply.Unsettled = resumedStates(detail)
 	}
-	if k.c.ours {
+	if k.c.resumable {
 		reply.Properties = message.Map{{Key: amqp.PropSettleTimeout, Value: detail.SettleTimeout}}
 	}
 	if reply.Target == nil {
@@ -146,8 +146,8 @@ func (k *receiver) Opened(detail *command.LinkOpened) {
 	k.accept(reply)
 }
 
-// resumedStates is the unsettled map of the answer. Each delivery that both sides have continues with a transfer
-// without payload, which gives it a delivery-id in this session (amqp-extensions.md).
+// resumedStates returns the unsettled map for the answer to a resume. Each delivery that both ends still hold
+// continues with a transfer without payload, which gives it a delivery-id in this session (amqp-extensions.md).
 func resumedStates(detail *command.LinkOpened) []amqp.Unsettled {
 	list := []amqp.Unsettled{}
 	for i := range detail.Resumed {
@@ -179,7 +179,8 @@ func (k *receiver) onEvent(ev *engine.Event) {
 	}
 }
 
-// onFlow handles a change of credit. A txn-id in its properties starts acquisition, and a null one ends it.
+// onFlow handles a change of credit. A txn-id in the Flow's properties starts transactional acquisition, and a
+// null one ends it.
 func (k *receiver) onFlow(ev *engine.Event) {
 	if txnID, named := ev.Properties.Lookup(propTxnID); named {
 		id, _ := txnID.([]byte)
@@ -194,7 +195,7 @@ func (k *receiver) onFlow(ev *engine.Event) {
 		}
 	}
 	k.stale.prefetches = k.stale.prefetches || k.Credit() > 1
-	if ev.Drain && k.c.ours {
+	if ev.Drain && k.c.resumable {
 		k.gw.WithdrawUnwanted() // OncemQ's client drains without credit before it releases its prefetched messages
 	}
 	k.gw.Flow(ev.Drain)
@@ -202,8 +203,8 @@ func (k *receiver) onFlow(ev *engine.Event) {
 
 func (k *receiver) abort() { k.gw.Abort() }
 
-// detached ends the consumer. Without closed, its deliveries can still be settled (conformance.md row 69). Closing
-// without an error ends a durable subscription (AMQP 2.6.4).
+// detached ends the consumer. If the link is not closed, its deliveries can still be settled (conformance.md
+// row 69). Closing it without an error deletes a durable subscription (AMQP 2.6.4).
 func (k *receiver) detached(closed bool, err *engine.Error) (wait bool) {
 	switch {
 	case !closed:

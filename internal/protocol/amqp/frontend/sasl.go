@@ -20,11 +20,11 @@ var errNotOffered = errors.New("the client asked for a mechanism that is not off
 // handshake is the SASL layer of one connection. It implements protocol.Handshake.
 type handshake struct {
 	*Protocol
-	login     protocol.Login
-	layer     *engine.SASLServer
-	mechanism message.Symbol
-	asked     bool // for an initial response that did not come
-	err       error
+	login      protocol.Login
+	layer      *engine.SASLServer
+	mechanism  message.Symbol
+	challenged bool // an empty challenge has asked for the missing initial response
+	err        error
 }
 
 // Handshake implements protocol.Protocol. If anonymous clients are admitted, they may skip SASL.
@@ -88,8 +88,8 @@ func (h *handshake) answer(ctx context.Context, step engine.SASLStep) {
 	if step.Init {
 		h.mechanism = step.Mechanism
 	}
-	if !step.HasResponse && !h.asked && h.mechanism != mechanismAnonymous {
-		h.asked = true
+	if !step.HasResponse && !h.challenged && h.mechanism != mechanismAnonymous {
+		h.challenged = true
 		h.layer.Challenge([]byte{})
 		return
 	}
@@ -109,7 +109,7 @@ func (h *handshake) answer(ctx context.Context, step engine.SASLStep) {
 // check passes the client's response to the chosen mechanism.
 func (h *handshake) check(ctx context.Context, response []byte) (answer []byte, done bool, err error) {
 	switch h.mechanism {
-	case mechanismAnonymous: // its response is only a trace for people (RFC 4505)
+	case mechanismAnonymous: // its response is only informational (RFC 4505)
 		return nil, true, h.login.Anonymous()
 	case auth.ScramSHA256, auth.ScramSHA512, auth.ScramSHA256Plus, auth.ScramSHA512Plus:
 		return h.login.Scram(ctx, string(h.mechanism), response)
@@ -118,7 +118,8 @@ func (h *handshake) check(ctx context.Context, response []byte) (answer []byte, 
 	case auth.External:
 		return nil, true, h.login.Certificate(ctx, string(response))
 	}
-	return nil, true, fmt.Errorf("%w: %w", auth.ErrDenied, errNotOffered) // the layer lets none through
+	// unreachable: the SASL layer refuses a mechanism that was not offered
+	return nil, true, fmt.Errorf("%w: %w", auth.ErrDenied, errNotOffered)
 }
 
 func (h *handshake) checkPlain(ctx context.Context, response []byte) error {

@@ -10,17 +10,18 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// accepted is the outcome of most answers.
+// accepted is shared by all answers with that outcome.
 var accepted = &amqp.Accepted{}
 
-// onTransfer takes a message that the client has sent.
+// onTransfer handles a message from the client.
 func (p *sender) onTransfer(d *engine.Delivery) {
 	if p.gw.Done() {
 		p.c.onStray(d.State)
 		return
 	}
 	oversize := p.gw.Admit(len(d.Payload))
-	// The unsettled map tells a sender what became of its messages, so it has nothing to resume (amqp-extensions.md).
+	// A sender never needs to resume a transfer, because the unsettled map tells it what became of its messages
+	// (amqp-extensions.md).
 	if d.Resume {
 		p.c.onStray(d.State)
 		p.fail(notImplemented("resuming a delivery"))
@@ -42,7 +43,7 @@ func (p *sender) onTransfer(d *engine.Delivery) {
 	p.send(d, m, &sections, err)
 }
 
-// send handles a message outside a transaction. err is what was already found wrong with it.
+// send handles a message outside a transaction. err is any error that has already been found in the message.
 func (p *sender) send(d *engine.Delivery, m gateway.Message, s *message.Sections, err *amqp.Error) {
 	to, props := p.gw.Address(), message.Properties{}
 	if err == nil && (to == "" || gateway.TakesQuestions(to)) {
@@ -59,7 +60,7 @@ func (p *sender) send(d *engine.Delivery, m gateway.Message, s *message.Sections
 		err = refuse(amqp.ErrCondNotAllowed, "outcome requests must be sent on a link without "+
 			string(amqp.CapOncemqNumbered))
 	case gateway.TakesQuestions(to):
-		p.onQuestion(d, to, s, &props)
+		p.onQuery(d, to, s, &props)
 		return
 	}
 	if p.numbered {
@@ -80,8 +81,9 @@ func (p *sender) send(d *engine.Delivery, m gateway.Message, s *message.Sections
 // sendInTx handles a message in the transaction t, which is nil if its txn-id is unknown.
 func (p *sender) sendInTx(t *gateway.Tx, m gateway.Message, s *message.Sections, err *amqp.Error) {
 	if t == nil || t.Deciding() {
-		// The link ends, because the two sides disagree about what is going on. OncemQ's client gets an answer to each
-		// message instead: it may have sent them after a declare that is being refused.
+		// The two ends disagree about the transaction's state, so the link is closed. A resumable client gets a
+		// rejection for each message instead, because it may have pipelined them after a declare that is being
+		// refused.
 		if p.s.gw.Resumable() {
 			p.gw.Decline(m.Receipt, gateway.UnknownTx())
 		} else {
@@ -128,11 +130,12 @@ func (p *sender) Accepted(receipt any, t *gateway.Tx) {
 	}
 }
 
-// Rejected rejects one delivery. If the client cannot hear that, because the delivery is settled or its source does not
-// list rejected, the link is detached with the error.
+// Rejected rejects one delivery. If the client would not notice that, because the delivery is settled or its
+// source does not list rejected, the link is detached with the error instead.
 func (p *sender) Rejected(receipt any, t *gateway.Tx, r *gateway.Refusal) {
 	d, err := receipt.(*engine.Delivery), amqpError(r)
-	if p.gw.Address() == "" { // the anonymous relay's specification wants the delivery named (2.2.2 there)
+	if p.gw.Address() == "" {
+		// the anonymous relay's specification requires the delivery-tag in the error (section 2.2.2)
 		err.Info = message.Map{{Key: amqp.InfoDeliveryTag, Value: bytes.Clone(d.Tag())}}
 	}
 	switch {
@@ -147,7 +150,7 @@ func (p *sender) Rejected(receipt any, t *gateway.Tx, r *gateway.Refusal) {
 	}
 }
 
-// parse checks the structure of a message, so that no poison reaches a consumer.
+// parse checks the structure of a message, so that a malformed one never reaches a consumer.
 func parse(d *engine.Delivery) (message.Sections, *amqp.Error) {
 	if d.Format != 0 {
 		return message.Sections{}, notImplemented("a message-format other than 0")
@@ -170,8 +173,8 @@ func properties(s *message.Sections) (message.Properties, *amqp.Error) {
 	return props, nil
 }
 
-// relay returns the destination of a message on the anonymous relay. A prefix of the address, or a JMS annotation, says
-// whether it is a queue or a topic.
+// relay returns the destination of a message on the anonymous relay. A prefix of the address, or a JMS
+// annotation, determines whether it is a queue or a topic.
 func (c *conn) relay(address string, s *message.Sections) (to gateway.Destination, err *amqp.Error) {
 	name, routing := command.CutPrefix(address)
 	if name == "" {
@@ -179,7 +182,7 @@ func (c *conn) relay(address string, s *message.Sections) (to gateway.Destinatio
 			"a message on the anonymous relay must have its address in properties.to")
 	}
 	reserved := gateway.IsReserved(name)
-	if name, routing, err = sendTo(name, routing); err != nil {
+	if name, routing, err = resolveTarget(name, routing); err != nil {
 		return to, err
 	}
 	to, refusal := c.gw.Route(name, routing)
@@ -189,8 +192,8 @@ func (c *conn) relay(address string, s *message.Sections) (to gateway.Destinatio
 	return to, err
 }
 
-// jmsRouting is what JMS says of a message's destination (conformance.md row 55): a queue, a topic, or one of those
-// that are temporary.
+// jmsRouting reads from the annotation x-opt-jms-dest whether the message's destination is a queue or a topic
+// (conformance.md row 55).
 func jmsRouting(s *message.Sections) (command.Routing, *amqp.Error) {
 	annotations, err := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
 	if err != nil {

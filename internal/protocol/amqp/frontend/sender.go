@@ -36,7 +36,7 @@ func attachSender(base link, a *amqp.Attach) *amqp.Error {
 	for i := range a.Unsettled {
 		n, ok := sendNumber(a.Unsettled[i].Tag)
 		if !ok {
-			return refuse(amqp.ErrCondInvalidField, "a tag of a numbered link is not a number of 8 bytes")
+			return refuse(amqp.ErrCondInvalidField, "a delivery-tag on a numbered link must be an 8-byte number")
 		}
 		o.Unanswered = append(o.Unanswered, n)
 	}
@@ -57,11 +57,11 @@ func (c *conn) producerOptions(t *amqp.Target) (o gateway.ProducerOptions, err *
 	if err = checkCapabilities(t.Capabilities, t.Address.V); err != nil {
 		return o, err
 	}
-	name, routing, err := place(t.Address.V, t.Capabilities)
+	name, routing, err := parseAddress(t.Address.V, t.Capabilities)
 	if err == nil {
-		name, routing, err = sendTo(name, routing)
+		name, routing, err = resolveTarget(name, routing)
 	}
-	if err != nil || t.Address.V == "" { // on the anonymous relay, each message is checked
+	if err != nil || t.Address.V == "" { // on the anonymous relay, each message's address is checked instead
 		return o, err
 	}
 	_, refusal := c.gw.Route(name, routing)
@@ -87,7 +87,8 @@ func (p *sender) Opened(detail *command.SenderOpened) {
 	p.accept(reply)
 }
 
-// sendOutcomes is the unsettled map of the answer, which says what became of each number (amqp-extensions.md).
+// sendOutcomes returns the unsettled map for the answer to a resume, with the outcome of each decided send
+// (amqp-extensions.md).
 func sendOutcomes(held []command.SendOutcome) []amqp.Unsettled {
 	list := []amqp.Unsettled{}
 	for _, h := range held {
@@ -134,7 +135,7 @@ func (p *sender) onEvent(ev *engine.Event) {
 	}
 }
 
-// forgetRefusals lets the state drop the refusals that the client has settled.
+// forgetRefusals lets the state machine drop its record of the refused sends that the client has settled.
 func (p *sender) forgetRefusals(deliveries []*engine.Delivery) {
 	var numbers []uint64
 	for _, d := range deliveries {

@@ -15,27 +15,29 @@ type session struct {
 	c   *conn
 	eng *engine.Session
 	gw  *gateway.Session
-	// While the session is opening in the state, its attaches wait in deferred.
+	// opening is set while the session is being opened through the log. Its attaches wait in deferred until
+	// then.
 	opening  bool
 	deferred []*engine.Link
-	over     bool
-	// firstTx is set for a transacted session of Qpid JMS that has not discharged yet (stale.go).
+	ended    bool
+	// firstTx is set for a transacted session of Qpid JMS until its first discharge; see stale.go.
 	firstTx bool
 }
 
-// onBegin answers an ordinary session at once. A resumable one (amqp-extensions.md) is opened in the state first.
+// onBegin answers an ordinary session at once. A resumable one is first opened through the log
+// (amqp-extensions.md).
 func (c *conn) onBegin(eng *engine.Session, b *amqp.Begin) {
 	s := &session{c: c, eng: eng}
 	s.gw, eng.Data = c.gw.NewSession(s), s
 	nonce, _ := b.Properties.Lookup(string(amqp.PropNonce))
 	id, ok := nonce.(message.UUID)
-	if !c.ours || !ok || !symbolIn(b.DesiredCapabilities, amqp.CapOncemqSession) {
+	if !c.resumable || !ok || !symbolIn(b.DesiredCapabilities, amqp.CapOncemqSession) {
 		_ = eng.Begin(amqp.Begin{})
 		return
 	}
 	options, err := sessionOptions(id, b.Properties)
 	if err != nil {
-		s.over = true
+		s.ended = true
 		_ = eng.End(err)
 		return
 	}
@@ -48,7 +50,7 @@ func sessionOptions(nonce message.UUID, properties message.Map) (o gateway.Sessi
 	if v, _ := properties.Lookup(string(amqp.PropSession)); v != nil {
 		old, ok := v.([]byte)
 		if !ok || len(old) != len(o.ID) {
-			return o, refuse(amqp.ErrCondInvalidField, "oncemq:session is not a binary of 16 bytes")
+			return o, refuse(amqp.ErrCondInvalidField, "oncemq:session must be a binary of 16 bytes")
 		}
 		copy(o.ID[:], old)
 	}
@@ -77,7 +79,7 @@ func (s *session) Opened(detail *command.SessionOpened) {
 }
 
 func (s *session) Refused(r *gateway.Refusal) {
-	s.opening, s.over = false, true
+	s.opening, s.ended = false, true
 	_ = s.eng.End(amqpError(r))
 }
 
@@ -86,7 +88,7 @@ func (s *session) Channel() uint16 { return s.eng.Channel() }
 func (c *conn) onEnd(eng *engine.Session, err *engine.Error) {
 	maps.DeleteFunc(c.names, func(_ linkKey, l *engine.Link) bool { return l.Session() == eng })
 	if s, ok := eng.Data.(*session); ok {
-		s.over = true
+		s.ended = true
 		s.gw.End(gateway.SessionEnding{
 			Aborted:      err != nil && !err.Remote,
 			KeepOutcomes: err != nil && err.AMQP.Condition == amqp.ErrCondOutcomesUnknown,

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 )
 
-// onDisposition takes the client's outcome for a run of deliveries.
+// onDisposition handles the client's disposition of some deliveries.
 func (k *receiver) onDisposition(ev *engine.Event) {
 	if k.gw.Aborted() {
 		k.c.onStray(ev.State)
@@ -20,26 +20,26 @@ func (k *receiver) onDisposition(ev *engine.Event) {
 	switch {
 	case k.gw.Done() || k.presettled:
 	case k.browses:
-		k.passOver(ev)
+		k.settleBrowsed(ev)
 	case partly && !ev.Settled:
 	case partly:
 		k.settle(ev.Deliveries, k.byDefault, true)
 	case ev.State != nil:
 		k.settle(ev.Deliveries, ev.State, ev.Settled)
-	default: // without a state, each delivery keeps the one that the client gave it before
+	default: // the disposition has no state, so each delivery keeps the one that the client gave it before
 		for ds := ev.Deliveries; len(ds) > 0; {
 			n := 1
 			for n < len(ds) && sameState(ds[n].State, ds[0].State) {
 				n++
 			}
-			k.settle(ds[:n], k.meant(ds[0].State), ev.Settled)
+			k.settle(ds[:n], k.effectiveOutcome(ds[0].State), ev.Settled)
 			ds = ds[n:]
 		}
 	}
 }
 
-// passOver settles a browser's copies, whatever the client says about them.
-func (k *receiver) passOver(ev *engine.Event) {
+// settleBrowsed settles a browser's deliveries, and ignores their outcomes.
+func (k *receiver) settleBrowsed(ev *engine.Event) {
 	if !ev.Settled {
 		for _, d := range ev.Deliveries {
 			d.Dispose(ev.State, true)
@@ -48,9 +48,10 @@ func (k *receiver) passOver(ev *engine.Event) {
 	_ = k.gw.Settle(nil, command.Disposition{}, true)
 }
 
-// meant returns the outcome that an earlier state stands for. That is the link's default if the state is no outcome
-// (conformance.md row 70), or belongs to a transaction that is over (T16).
-func (k *receiver) meant(state amqp.DeliveryState) amqp.DeliveryState {
+// effectiveOutcome returns the outcome for a delivery that is settled in its earlier state. That is the link's
+// default if the state is not an outcome (conformance.md row 70), or belongs to a transaction that has ended
+// (T16).
+func (k *receiver) effectiveOutcome(state amqp.DeliveryState) amqp.DeliveryState {
 	switch x := state.(type) {
 	case nil, *amqp.Received:
 		return k.byDefault
@@ -98,7 +99,7 @@ func (k *receiver) settle(transfers []*engine.Delivery, state amqp.DeliveryState
 func (k *receiver) settleInTx(deliveries []*gateway.Delivery, x *amqp.TransactionalState, settled bool) *amqp.Error {
 	t := k.c.txOf(x.TxnID)
 	if t == nil && k.s.gw.Resumable() {
-		// The client sent this after a declare that is being refused, and learns of it from that refusal.
+		// The client pipelined this after a declare that is being refused. That refusal tells it what happened.
 		for i := 0; settled && i < len(deliveries); i++ {
 			deliveries[i].Return()
 		}
@@ -110,7 +111,7 @@ func (k *receiver) settleInTx(deliveries []*gateway.Delivery, x *amqp.Transactio
 	chosen := x.Outcome
 	if chosen == nil {
 		if !settled {
-			return nil // bound to the transaction, without an outcome yet
+			return nil // the delivery is tied to the transaction, but has no outcome yet
 		}
 		chosen = k.byDefault
 	}
@@ -145,7 +146,7 @@ func (k *receiver) Resolved(d *gateway.Delivery, how gateway.Resolution) {
 	}
 }
 
-// dispositionOf converts an outcome to the form in which it travels in commands.
+// dispositionOf converts an outcome to the form that commands use.
 func dispositionOf(state amqp.DeliveryState) (d command.Disposition, err *amqp.Error) {
 	switch x := state.(type) {
 	case *amqp.Accepted:
@@ -161,8 +162,8 @@ func dispositionOf(state amqp.DeliveryState) (d command.Disposition, err *amqp.E
 		}
 	case *amqp.Modified:
 		d = command.Disposition{Outcome: command.Modified, Failed: x.DeliveryFailed, UndeliverableHere: x.UndeliverableHere}
-		// Only the broker sets the death annotation: "oncemq dlq retry" sends a message where it says, with an
-		// operator's permissions.
+		// Only the broker may set the death annotation, because "oncemq dlq retry" sends a message to the
+		// address in it, with an operator's permissions.
 		isDeath := func(p message.Pair) bool {
 			return p.Key == message.Symbol(command.DeathAnnotation) || p.Key == command.DeathAnnotation
 		}

@@ -10,22 +10,23 @@ import "github.com/oncemq/oncemq/internal/protocol/amqp"
 // leaves a consumer with credit, which rollback() always drains first. The stale copies are dropped only if the
 // connection or the consumer ends, so the broker ends one of them before it answers.
 
-// qpidCoordinator begins the name of the coordinator link of Qpid JMS.
+// qpidCoordinator starts the name of Qpid JMS's coordinator links.
 const qpidCoordinator = "qpid-jms:coordinator:"
 
 const staleReason = "after a failover, plain Qpid JMS would deliver this consumer's prefetched messages twice: " +
 	"use OncemqConnectionFactory or jms.prefetchPolicy.all=0"
 
-// staleWatch is what the defence knows about one consumer.
+// staleWatch is what this defence records about one consumer.
 type staleWatch struct {
-	// prefetches: it has had credit for several messages.
+	// prefetches is set once the consumer has had credit for several messages.
 	prefetches bool
-	// enlisted: it has settled a delivery in a transaction.
+	// enlisted is set once the consumer has settled a delivery in a transaction.
 	enlisted bool
 }
 
-// usableCredit is the link credit that may be used now. A consumer that seems to have failed over keeps one credit
-// until its session's first discharge, because a full prefetch would look like a drained link.
+// usableCredit returns the link credit that may be used now. For a consumer that seems to have failed over, one
+// credit stays unused until its session's first discharge, because a full prefetch would look like a drained
+// link.
 func (k *receiver) usableCredit() uint32 {
 	credit := k.Credit()
 	if credit > 0 && k.s.firstTx && k.stale.prefetches && k.gw.Redelivered() && !k.gw.Draining() {
@@ -34,14 +35,14 @@ func (k *receiver) usableCredit() uint32 {
 	return credit
 }
 
-// undrained ends the watch at a session's first discharge. For a rollback, it returns the consumers in the transaction
-// that still have credit.
+// undrained ends the watch at a session's first discharge. For a rollback, it returns the transaction's
+// consumers that still have credit.
 func (s *session) undrained(rollback bool) (found []*receiver) {
 	if !s.firstTx {
 		return nil
 	}
 	s.firstTx = false
-	s.gw.WindowOpened() // the credit that was kept back is free
+	s.gw.WindowOpened() // the unused credit is available again
 	for _, consumer := range s.gw.Consumers() {
 		if k := consumer.Port().(*receiver); rollback && k.stale.enlisted && k.Credit() > 0 {
 			found = append(found, k)
@@ -52,8 +53,9 @@ func (s *session) undrained(rollback bool) (found []*receiver) {
 
 // dropStale makes the client drop its stale copies. Call it before answering the discharge.
 //
-// Closing the connection is the better way, because the client reconnects by itself. But that would interrupt other
-// sessions' transactions, whose commits would close it again, without end. In that case only the consumer is closed.
+// Closing the connection is better, because the client then reconnects by itself. But that would interrupt
+// other sessions' transactions, whose commits would close the connection again, endlessly. If there are any,
+// only the consumer is closed.
 func (x *transaction) dropStale() {
 	if len(x.undrained) == 0 {
 		return

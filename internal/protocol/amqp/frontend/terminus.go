@@ -11,11 +11,12 @@ import (
 // The answer to an attach describes the terminus that the broker really has (AMQP 2.6.3), which may be less than the
 // client asked for. Only a durable subscription outlives its link, and no terminus has a timeout.
 
-// grantedSource is a receiver's source as it exists. sub is its subscription if the address is a topic.
-func (k *receiver) grantedSource(is command.Routing, sub command.Subscription) amqp.Source {
+// grantedSource returns the source for the answer to a receiver's Attach. sub is its subscription if the
+// address is a topic.
+func (k *receiver) grantedSource(routing command.Routing, sub command.Subscription) amqp.Source {
 	source := *k.eng.Remote().Source
-	source.Filter, source.DynamicNodeProperties, source.Timeout = k.filters.honoured(is), nil, 0
-	source.Capabilities = slices.DeleteFunc(offered(source.Capabilities), func(s message.Symbol) bool {
+	source.Filter, source.DynamicNodeProperties, source.Timeout = k.filters.honoured(routing), nil, 0
+	source.Capabilities = slices.DeleteFunc(supportedCapabilities(source.Capabilities), func(s message.Symbol) bool {
 		return s == amqp.CapShared && !sub.Shared || s == amqp.CapGlobal && !sub.Global
 	})
 	if sub.Durable {
@@ -25,7 +26,7 @@ func (k *receiver) grantedSource(is command.Routing, sub command.Subscription) a
 	}
 	switch {
 	case source.DistributionMode == "":
-	case k.browses, is == command.Multicast && !k.visits:
+	case k.browses, routing == command.Multicast && !k.qualified:
 		source.DistributionMode = amqp.DistributionCopy
 	default:
 		source.DistributionMode = amqp.DistributionMove
@@ -36,12 +37,12 @@ func (k *receiver) grantedSource(is command.Routing, sub command.Subscription) a
 	return source
 }
 
-// grantedTarget is a sender's target as it exists.
-func grantedTarget(asked *amqp.Target) *amqp.Target {
-	capabilities := slices.DeleteFunc(offered(asked.Capabilities), func(s message.Symbol) bool {
+// grantedTarget returns the target for the answer to a sender's Attach.
+func grantedTarget(requested *amqp.Target) *amqp.Target {
+	capabilities := slices.DeleteFunc(supportedCapabilities(requested.Capabilities), func(s message.Symbol) bool {
 		return s == amqp.CapShared || s == amqp.CapGlobal
 	})
-	return &amqp.Target{Address: asked.Address, ExpiryPolicy: amqp.ExpiryLinkDetach, Capabilities: capabilities}
+	return &amqp.Target{Address: requested.Address, ExpiryPolicy: amqp.ExpiryLinkDetach, Capabilities: capabilities}
 }
 
 // checkDistribution refuses an unknown distribution-mode: a misspelt "copy" must not consume the queue.
@@ -52,11 +53,11 @@ func checkDistribution(mode message.Symbol) *amqp.Error {
 	return refuse(amqp.ErrCondNotImplemented, "the distribution-mode "+string(mode)+" is not supported: use move or copy")
 }
 
-// defaultOutcome is the outcome of a delivery that is settled without one: the one asked for, if it applies to
-// messages, else released.
-func defaultOutcome(asked amqp.DeliveryState) amqp.DeliveryState {
-	if _, err := dispositionOf(asked); err != nil {
+// defaultOutcome returns the outcome for deliveries that are settled without one. That is the requested outcome
+// if it is valid for a message, and otherwise released.
+func defaultOutcome(requested amqp.DeliveryState) amqp.DeliveryState {
+	if _, err := dispositionOf(requested); err != nil {
 		return &amqp.Released{}
 	}
-	return asked
+	return requested
 }

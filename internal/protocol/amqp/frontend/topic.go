@@ -8,31 +8,35 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// place is what a terminus says of where it is: by the prefix of its address, and by a capability, which is how JMS clients say it.
-func place(address string, capabilities []message.Symbol) (name string, routing command.Routing, refused *amqp.Error) {
+// parseAddress returns a terminus's address without its prefix, and whether it asks for a queue or a topic. The
+// client can state that with the prefix or, as JMS clients do, with a capability.
+func parseAddress(address string, capabilities []message.Symbol) (name string, routing command.Routing,
+	refused *amqp.Error,
+) {
 	name, routing = command.CutPrefix(address)
 	for _, s := range capabilities {
-		said := command.AnyRouting
+		requested := command.AnyRouting
 		switch s {
 		case amqp.CapQueue, amqp.CapTemporaryQueue:
-			said = command.Anycast
+			requested = command.Anycast
 		case amqp.CapTopic, amqp.CapTemporaryTopic:
-			said = command.Multicast
+			requested = command.Multicast
 		}
-		if said != command.AnyRouting && routing != command.AnyRouting && said != routing {
-			return "", 0, refuse(amqp.ErrCondInvalidField, "the address or another capability says "+routing.String()+", the capability "+string(s)+" something else")
+		if requested != command.AnyRouting && routing != command.AnyRouting && requested != routing {
+			return "", 0, refuse(amqp.ErrCondInvalidField, "the capability "+string(s)+
+				" conflicts with the address or another capability, which specifies "+routing.String())
 		}
-		if said != command.AnyRouting {
-			routing = said
+		if requested != command.AnyRouting {
+			routing = requested
 		}
 	}
 	return name, routing, nil
 }
 
-// subscription is which one a receiver asks for, should its address be a topic (conformance.md rows 73 to 79): a
-// durable one by a terminus that never expires, under its link's name; of a shared one's links each has its own behind
-// a bar.
-func subscription(name string, source *amqp.Source, noLocal bool) command.Subscription {
+// subscriptionOf returns the subscription that a receiver asks for, in case its address is a topic
+// (conformance.md rows 73 to 79). A durable terminus that never expires asks for a durable subscription. The
+// subscription has the link's name or, if it is shared, the part of it before "|".
+func subscriptionOf(name string, source *amqp.Source, noLocal bool) command.Subscription {
 	s := command.Subscription{
 		Durable: source.Durable != amqp.DurabilityNone && source.ExpiryPolicy == amqp.ExpiryNever,
 		Shared:  symbolIn(source.Capabilities, amqp.CapShared),
@@ -49,8 +53,9 @@ func subscription(name string, source *amqp.Source, noLocal bool) command.Subscr
 	return s
 }
 
-// find is the subscription that an attach without a source asks about: JMS ends it so. Its capabilities are the link's.
-func find(a *amqp.Attach) command.Subscription {
+// lookupSubscription returns the subscription that an Attach without a source asks about, which is how JMS
+// clients unsubscribe. Without a source, the capabilities are on the link.
+func lookupSubscription(a *amqp.Attach) command.Subscription {
 	s := command.Subscription{Durable: true, Name: a.Name}
 	s.Shared, s.Global = symbolIn(a.DesiredCapabilities, amqp.CapShared), symbolIn(a.DesiredCapabilities, amqp.CapGlobal)
 	if s.Shared {
@@ -59,8 +64,8 @@ func find(a *amqp.Attach) command.Subscription {
 	return s
 }
 
-// found is the source of a subscription that was asked about.
-func found(d *command.LinkOpened) amqp.Source {
+// subscriptionSource returns the source that describes a subscription to a client that has looked it up.
+func subscriptionSource(d *command.LinkOpened) amqp.Source {
 	source := amqp.Source{
 		Address: message.Some(d.Address), Durable: amqp.DurabilityUnsettledState, ExpiryPolicy: amqp.ExpiryNever,
 		DistributionMode: amqp.DistributionCopy,

@@ -11,17 +11,18 @@ import (
 // transaction is the AMQP side of a gateway.Tx. It implements gateway.TxPort, with the *engine.Delivery of a declare or
 // a discharge as each receipt.
 type transaction struct {
-	coordinator *coordinator // the control link that used it last
+	coordinator *coordinator // the control link that last used the transaction
 	id          command.TxID // the txn-id
 	numbered    bool
-	// accepted answers its sends. acquisition goes with the deliveries that it acquires.
+	// accepted is the state that answers the transaction's sends. acquisition is sent with the deliveries that
+	// it acquires.
 	accepted, acquisition amqp.TransactionalState
-	onRollback            amqp.Failure // from its discharge
-	// undrained are the receivers that its rollback leaves with stale messages (stale.go).
+	onRollback            amqp.Failure // read from the discharge's annotations
+	// undrained are the receivers that the rollback leaves with stale messages; see stale.go.
 	undrained []*receiver
 }
 
-// setID completes a new transaction.
+// setID sets the ID of a new transaction, and the states that contain it.
 func (x *transaction) setID(id command.TxID) *transaction {
 	x.id = id
 	x.accepted = amqp.TransactionalState{TxnID: x.id[:], Outcome: accepted}
@@ -39,7 +40,8 @@ func (c *conn) txOf(id []byte) *gateway.Tx {
 	return c.gw.Tx(command.TxID(id))
 }
 
-// onStray takes the state of a transfer or disposition that came on a link which had already ended.
+// onStray handles the state of a transfer or disposition that was discarded, for example because its link had
+// ended. If the state names a transaction, that transaction can no longer commit.
 func (c *conn) onStray(state amqp.DeliveryState) {
 	if x, ok := state.(*amqp.TransactionalState); ok {
 		if t := c.txOf(x.TxnID); t != nil {
@@ -48,13 +50,13 @@ func (c *conn) onStray(state amqp.DeliveryState) {
 	}
 }
 
-func (k *coordinator) onDeclare(d *engine.Delivery, declare *amqp.Declare, notes message.Map) {
+func (k *coordinator) onDeclare(d *engine.Delivery, declare *amqp.Declare, annotations message.Map) {
 	if declare.GlobalID != nil {
 		k.reject(d, notImplemented("a global-id"))
 		return
 	}
-	if v, ok := notes.Lookup(string(amqp.AnnotationNumber)); ok && k.tagged {
-		k.declareNumbered(d, v, notes)
+	if v, ok := annotations.Lookup(string(amqp.AnnotationNumber)); ok && k.numbered {
+		k.declareNumbered(d, v, annotations)
 		return
 	}
 	x := &transaction{coordinator: k}
@@ -67,7 +69,7 @@ func (k *coordinator) onDeclare(d *engine.Delivery, declare *amqp.Declare, notes
 }
 
 // declareNumbered handles a declare with x-opt-oncemq-number (amqp-extensions.md).
-func (k *coordinator) declareNumbered(d *engine.Delivery, annotation any, notes message.Map) {
+func (k *coordinator) declareNumbered(d *engine.Delivery, annotation any, annotations message.Map) {
 	number, ok := unsigned(annotation)
 	if !ok || number == 0 {
 		k.reject(d, refuse(amqp.ErrCondInvalidField, "x-opt-oncemq-number must be a number, 1 or higher"))
@@ -75,16 +77,16 @@ func (k *coordinator) declareNumbered(d *engine.Delivery, annotation any, notes 
 	}
 	id := command.NewTxID(k.s.gw.ID(), number)
 	t := k.c.gw.Tx(id)
-	if _, ok := notes.Lookup(string(amqp.AnnotationKeepAlive)); ok {
+	if _, ok := annotations.Lookup(string(amqp.AnnotationKeepAlive)); ok {
 		k.keepAlive(d, t)
 		return
 	}
 	if t != nil {
-		if _, dead := t.RolledBack(); !dead { // declared twice on one connection, it is the same transaction
+		if _, dead := t.RolledBack(); !dead { // a second declare on one connection refers to the same transaction
 			transactionOf(t).coordinator = k
 		}
 	}
-	known, _ := knownOf(notes)
+	known, _ := knownOf(annotations)
 	x := &transaction{coordinator: k, numbered: true}
 	if _, r := k.s.gw.BeginNumbered(number, known, x.setID(id), d); r != nil {
 		k.reject(d, amqpError(r))
@@ -96,9 +98,9 @@ func (x *transaction) Begun(receipt any) {
 	receipt.(*engine.Delivery).DisposeLazily(&amqp.Declared{TxnID: x.id[:]}, true)
 }
 
-// Broken ends the control link, and with it its transactions without a number (T10, T14).
+// Broken closes the control link, which rolls back its unnumbered transactions (T10, T14).
 func (x *transaction) Broken(why string) {
-	if !x.coordinator.over {
+	if !x.coordinator.ended {
 		x.coordinator.fail(refuse(amqp.ErrCondTransactionRollback, why))
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// nameTx takes the send of "token/n" or "token/n/operations" to $oncemq.tx: it names its transaction (C4), and nothing
-// is stored. Whether n was used before is seen when the transaction is decided.
+// nameTx handles a send of "token/n" or "token/n/operations" to $oncemq.tx. The message names its transaction
+// and is not stored (C4). Whether n was used before is checked only when the transaction is decided.
 func nameTx(t *gateway.Tx, s *message.Sections) *amqp.Error {
 	text, ok := textOf(s)
 	if !ok {
@@ -21,7 +21,8 @@ func nameTx(t *gateway.Tx, s *message.Sections) *amqp.Error {
 	return amqpError(t.Name(name, operations))
 }
 
-// textOf is the body's text: an amqp-value string, symbol or binary, or data of one piece.
+// textOf returns the body as text. The body must be an amqp-value with a string, symbol or binary, or a single
+// data section.
 func textOf(s *message.Sections) (string, bool) {
 	switch s.BodyKind {
 	case message.BodyValue:

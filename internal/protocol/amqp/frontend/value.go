@@ -8,9 +8,9 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// Clients choose AMQP types by their language: JavaScript has doubles, JMS properties are often strings, and a Python
-// string may become a symbol or a binary. These readers accept any type that holds the value without doubt. Their
-// callers refuse the rest, instead of taking it for absent.
+// A client's language determines which AMQP types it sends: JavaScript has doubles, JMS properties are often
+// strings, and a Python string may become a symbol or a binary. These readers accept any type that holds the
+// value unambiguously. Their callers refuse other types instead of treating them as absent.
 
 // integerOf reads a whole number: any integer type that fits, a timestamp, a float, or a decimal string. A float is
 // rounded.

@@ -9,16 +9,17 @@ import (
 )
 
 // failureOf reads from a discharge's annotations what a rollback is to do with the transaction's deliveries.
-func failureOf(notes message.Map) amqp.Failure {
-	v, _ := notes.Lookup(string(amqp.AnnotationOnRollback))
+func failureOf(annotations message.Map) amqp.Failure {
+	v, _ := annotations.Lookup(string(amqp.AnnotationOnRollback))
 	action, _ := stringOf(v)
-	v, _ = notes.Lookup(string(amqp.AnnotationLastError))
+	v, _ = annotations.Lookup(string(amqp.AnnotationLastError))
 	text, _ := stringOf(v)
 	return amqp.Failure{Action: amqp.FailureAction(action), Text: text}
 }
 
-// OnRollback returns the outcome that the discharge asked for. If the broker rolls a numbered transaction back by
-// itself, the outcome carries the explanation, for a dead letter.
+// OnRollback returns the outcome that the discharge requested for the transaction's deliveries. If the broker
+// rolls a numbered transaction back by itself, the outcome carries the explanation, in case the message becomes
+// a dead letter.
 func (x *transaction) OnRollback(cause gateway.Cause, stage gateway.RollbackStage) (command.Disposition, bool) {
 	if stage == gateway.BeforeFinish && x.numbered &&
 		(cause.Reason == command.ReasonTimeout || cause.Reason == command.ReasonTooLarge) {
@@ -49,7 +50,7 @@ func explain(cause gateway.Cause) string {
 	return text
 }
 
-// blameless reports whether a transaction cannot commit for a reason that its messages did not cause.
+// blameless reports whether the transaction's messages cannot have caused its rollback.
 func blameless(cause gateway.Cause) bool {
 	if cause.Reason == command.ReasonRefused {
 		return cause.Refusal != nil && amqp.Environmental(message.Symbol(cause.Refusal.Condition))
@@ -57,7 +58,8 @@ func blameless(cause gateway.Cause) bool {
 	return cause.Reason != command.ReasonTimeout && cause.Reason != command.ReasonTooLarge
 }
 
-// keepAlive restarts the idle time-out of an open transaction. For a rolled-back one, it answers with the reason.
+// keepAlive restarts the idle time-out of an open transaction. If the transaction has been rolled back, it
+// answers with the reason.
 func (k *coordinator) keepAlive(d *engine.Delivery, t *gateway.Tx) {
 	if t == nil {
 		k.reject(d, amqpError(gateway.UnknownTx()))
@@ -71,7 +73,7 @@ func (k *coordinator) keepAlive(d *engine.Delivery, t *gateway.Tx) {
 	transactionOf(t).Begun(d)
 }
 
-// txLimits are the properties that tell a resumable client the transaction time-outs.
+// txLimits returns the properties that tell a resumable client the transaction time-outs.
 func (c *conn) txLimits() message.Map {
 	idle, total := c.gw.TxTimeouts()
 	return message.Map{
