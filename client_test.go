@@ -203,8 +203,8 @@ func TestInvalidNames(t *testing.T) {
 		_, err4 := s.NewReceiver(t.Context(), "q", &ReceiverOptions{Name: bad})
 		_, err5 := Dial(t.Context(), "amqp://a", &Config{ClientID: bad})
 		for i, err := range []error{err1, err2, err3, err4, err5} {
-			var no *Error
-			if !errors.As(err, &no) || no.Condition != "amqp:invalid-field" {
+			var refusal *Error
+			if !errors.As(err, &refusal) || refusal.Condition != "amqp:invalid-field" {
 				t.Errorf("%d: %v", i+1, err)
 			}
 		}
@@ -237,8 +237,8 @@ func TestInTxGoexit(t *testing.T) {
 
 // A refusal keeps what it was found in.
 func TestErrorUnwraps(t *testing.T) {
-	no := &amqp.Error{Condition: amqp.ErrCondUnauthorizedAccess, Description: "not you"}
-	err := public(fmt.Errorf("%w: %w", ErrClosed, no))
+	refusal := &amqp.Error{Condition: amqp.ErrCondUnauthorizedAccess, Description: "not you"}
+	err := publicError(fmt.Errorf("%w: %w", ErrClosed, refusal))
 	var e *Error
 	if !errors.Is(err, ErrClosed) || !errors.As(err, &e) || e.Condition != "amqp:unauthorized-access" {
 		t.Fatalf("%v", err)
@@ -265,7 +265,7 @@ func TestSendAfterUnknownCommit(t *testing.T) {
 			<-time.After(time.Second)
 			synctest.Wait()
 		}
-		if o, _ := tx.core.Outcome(); o != client.TxCommitted {
+		if o, _ := tx.inner.Outcome(); o != client.TxCommitted {
 			t.Fatalf("the client found out: %v", o)
 		}
 		if err := tx.Commit(t.Context()); err != nil {
@@ -362,14 +362,15 @@ func TestSendAsync(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var no *Error
-		if err := r.Wait(t.Context()); !errors.As(err, &no) || no.Condition != string(amqp.ErrCondResourceLimitExceeded) {
+		var refusal *Error
+		if err := r.Wait(t.Context()); !errors.As(err, &refusal) ||
+			refusal.Condition != string(amqp.ErrCondResourceLimitExceeded) {
 			t.Fatalf("refused: %v", err)
 		}
-		if err := s.Resend(t.Context(), r); !errors.As(err, &no) {
+		if err := s.Resend(t.Context(), r); !errors.As(err, &refusal) {
 			t.Errorf("a resend has the first outcome: %v", err)
 		}
-		if OutcomeOf(err) != Committed || errors.Is(no, ErrOutcomeUnknown) {
+		if OutcomeOf(err) != Committed || errors.Is(refusal, ErrOutcomeUnknown) {
 			t.Error("a refusal is not unknown")
 		}
 	})
@@ -378,8 +379,9 @@ func TestSendAsync(t *testing.T) {
 func TestRefusedAttach(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
 		s, out, _ := opened(t, c, nil)
-		var no *Error
-		if _, err := s.NewSender(t.Context(), "forbidden", nil); !errors.As(err, &no) || no.Description != "not you" {
+		var refusal *Error
+		if _, err := s.NewSender(t.Context(), "forbidden", nil); !errors.As(err, &refusal) ||
+			refusal.Description != "not you" {
 			t.Fatalf("%v", err)
 		}
 		if err := out.Send(t.Context(), NewText("still alive")); err != nil {
@@ -524,8 +526,8 @@ func TestDialFails(t *testing.T) {
 			t.Errorf("a wrong password: %v after %v", err, time.Since(start))
 		}
 		n.refuse = amqp.ErrCondUnauthorizedAccess
-		var no *Error
-		if _, err := Dial(t.Context(), "a", &Config{DialContext: n.dial}); !errors.As(err, &no) {
+		var refusal *Error
+		if _, err := Dial(t.Context(), "a", &Config{DialContext: n.dial}); !errors.As(err, &refusal) {
 			t.Errorf("not authorized: %v", err)
 		}
 		n.refuse = ""
@@ -642,7 +644,8 @@ func overSockets(t *testing.T, l net.Listener, url string, accept func(net.Conn)
 			n.mu.Unlock()
 		}
 	})
-	c, err := Dial(t.Context(), url, &Config{Failover: Failover{Silence: time.Minute}}) // unlike a real one this node gives no sign of life while a message arrives
+	// unlike a real one this node gives no sign of life while a message arrives
+	c, err := Dial(t.Context(), url, &Config{Failover: Failover{Silence: time.Minute}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -170,10 +170,10 @@ func (p *pool) watchConnection(ctx context.Context) {
 		}
 		var cause error
 		p.c.d.do(func() {
-			if down++; p.c.d.core.Addr() != "" {
+			if down++; p.c.d.machine.Addr() != "" {
 				down = 0
 			}
-			cause = cmp.Or(public(p.c.d.core.Err()), errors.New("no node answers"))
+			cause = cmp.Or(publicError(p.c.d.machine.Err()), errors.New("no node answers"))
 		})
 		if down%again == first {
 			p.report(nil, RetryLater(fmt.Errorf("oncemq: no connection to a node with a majority: %w", cause)))

@@ -9,11 +9,11 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// job is one message in a handler's hands.
+// job is one message that a handler is processing.
 //
-// Its delivery joins the transaction only with the commit. Until then the handler can choose another outcome, a handler
-// that sends nothing starts no transaction time-out, and a rollback leaves the worker free to return the message as the
-// error demands.
+// Its delivery joins the transaction only at the commit. Until then the handler can choose another outcome, a
+// handler that sends nothing starts no transaction time-out, and after a rollback the worker can still return
+// the message in the way that the error calls for.
 type job struct {
 	tx *Tx
 	d  *Delivery
@@ -22,7 +22,7 @@ type job struct {
 	chosen   amqp.DeliveryState // the outcome that the handler chose, or nil
 	cause    error              // what the handler passed to Delivery.Fail
 	enlisted bool               // the delivery is part of the transaction, and shares its fate
-	result   error              // of the latest Commit or Prepare
+	result   error              // the result of the latest Commit or Prepare
 
 	firstRetry bool // this is the first time that the message must be retried later
 }
@@ -38,10 +38,10 @@ func (j *job) choose(state amqp.DeliveryState) error {
 	if j.chosen != nil || j.enlisted {
 		return ErrSettled
 	}
-	if err := j.d.core.Lost(); err != nil {
+	if err := j.d.inner.Lost(); err != nil {
 		return err
 	}
-	if !j.d.core.Unsettled() {
+	if !j.d.inner.Unsettled() {
 		return ErrSettled
 	}
 	j.chosen = state
@@ -50,7 +50,7 @@ func (j *job) choose(state amqp.DeliveryState) error {
 
 // fail is Delivery.Fail inside a handler, which has the same effect as returning cause.
 func (j *job) fail(cause error) (err error) {
-	cause = j.tx.s.blame(cause)
+	cause = j.tx.s.excuse(cause)
 	j.tx.s.d.do(func() {
 		if err = j.choose(failureOf(cause).Outcome()); err == nil {
 			j.cause = cause
@@ -73,7 +73,7 @@ func (j *job) returns() (back bool) {
 // enlist adds the delivery to a transaction that is about to be committed. If that commit is bound to fail, the
 // delivery stays out. Called with mu held.
 func (j *job) enlist() {
-	tx := j.tx.core
+	tx := j.tx.inner
 	if j.enlisted || !tx.Open() || tx.Doomed() != nil {
 		return
 	}
@@ -81,38 +81,38 @@ func (j *job) enlist() {
 	if state == nil {
 		state = &amqp.Accepted{}
 	}
-	if err := tx.Settle(j.d.core, state); err != nil {
-		tx.Spoil(cmp.Or(j.d.core.Lost(), err))
+	if err := tx.Settle(j.d.inner, state); err != nil {
+		tx.Spoil(cmp.Or(j.d.inner.Lost(), err))
 		return
 	}
 	j.enlisted = true
 }
 
-// commitPatience is how long one call of Commit may wait. It is longer than the broker reserves deliveries, so that
-// finished work is not rolled back while it could still be committed.
-const commitPatience = 2 * time.Minute
+// commitTimeout is how long one call of Commit may wait. It is longer than the broker reserves deliveries, so
+// that finished work is not rolled back while it could still be committed.
+const commitTimeout = 2 * time.Minute
 
 var errHandlerRolledBack = errors.New("oncemq: the handler rolled its transaction back")
 
-// commit commits the job if its handler succeeded, and returns the job's error. With more, it asks for the worker's
-// next message too.
+// commit commits the job if its handler succeeded, and returns the job's error. If more is set, it also
+// requests the worker's next message.
 func (j *job) commit(ctx context.Context, result error, more bool) error {
 	tx := j.tx
 	tx.s.d.do(func() {
 		result = cmp.Or(result, j.cause)
 		switch {
-		case tx.asked:
+		case tx.commitCalled:
 		case tx.ended:
 			result = cmp.Or(result, tx.cause, errHandlerRolledBack)
 		case more && result == nil:
-			tx.core.Next = j.d.r.core
+			tx.inner.Next = j.d.r.inner
 		}
 	})
-	if !tx.asked && result != nil {
+	if !tx.commitCalled && result != nil {
 		return result
 	}
 	for !tx.ended {
-		limited, cancel := context.WithTimeout(ctx, commitPatience)
+		limited, cancel := context.WithTimeout(ctx, commitTimeout)
 		err := tx.commit(limited, tx.xid)
 		cancel()
 		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
@@ -125,7 +125,7 @@ func (j *job) commit(ctx context.Context, result error, more bool) error {
 	return cmp.Or(result, j.result)
 }
 
-// outcome is how the delivery goes back after err, if it is not part of the transaction.
+// outcome returns how the delivery goes back after err, if it is not part of the transaction.
 func (j *job) outcome(err error) amqp.DeliveryState {
 	if _, accepted := j.chosen.(*amqp.Accepted); j.chosen != nil && !accepted && !IsRetryLater(err) {
 		return j.chosen
@@ -139,10 +139,10 @@ func (j *job) retriesLater(err error) (later bool) {
 	return later
 }
 
-// giveBack rolls back a job that failed with err, and returns its message. Neither step can fail in a way that needs
-// more than the report of err: a delivery that is not settled goes back when the receiver closes.
+// giveBack rolls back a job that failed with err, and returns its message to the queue. It ignores errors,
+// because a delivery that stays unsettled goes back when the receiver closes.
 func (j *job) giveBack(ctx context.Context, err error) {
-	if !j.tx.asked {
+	if !j.tx.commitCalled {
 		_ = j.tx.Rollback(ctx)
 	}
 	var state amqp.DeliveryState
@@ -152,6 +152,6 @@ func (j *job) giveBack(ctx context.Context, err error) {
 		}
 	})
 	if state != nil {
-		_ = settle(ctx, j.tx.s.d, j.d.core, state)
+		_ = settle(ctx, j.tx.s.d, j.d.inner, state)
 	}
 }

@@ -8,12 +8,13 @@ import (
 	"time"
 )
 
-// retries times the next attempts of messages whose errors were not their fault.
+// retries schedules the next attempts of messages whose errors were not their fault.
 //
-// Such a message goes back to the head of its queue at once. The worker that gets it next holds it until it is due.
-// If workers paused instead, each in turn would take the same message and pause, and none would reach the others.
+// Such a message goes back to the head of its queue at once. The worker that gets it next holds it until it is
+// due. If workers paused instead, each in turn would take the same message and pause, and none would reach the
+// others.
 type retries struct {
-	limit time.Duration // of one pause
+	limit time.Duration // the longest pause
 
 	mu      sync.Mutex
 	pending map[[16]byte]retry
@@ -26,11 +27,11 @@ type retry struct {
 
 const (
 	minBackoff = 100 * time.Millisecond
-	// maxRetries is the number of entries at which those of messages that went to other consumers are dropped.
+	// maxRetries is the size at which pending is purged of messages that must have gone to other consumers.
 	maxRetries = 4096
 )
 
-// backoff is the pause after so many attempts in a row, with jitter.
+// backoff returns the pause after the given number of consecutive attempts, with jitter.
 func (r *retries) backoff(attempts int) time.Duration {
 	d := min(minBackoff<<min(attempts-1, 30), r.limit)
 	return d - rand.N(d/4+1)
@@ -46,7 +47,7 @@ func (r *retries) schedule(d *Delivery) (first bool) {
 	} else if len(r.pending) >= maxRetries {
 		maps.DeleteFunc(r.pending, func(_ [16]byte, x retry) bool { return now.Sub(x.due) > r.limit })
 	}
-	key := d.core.MessageKey()
+	key := d.inner.MessageKey()
 	attempts := r.pending[key].attempts + 1
 	r.pending[key] = retry{due: now.Add(r.backoff(attempts)), attempts: attempts}
 	return attempts == 1
@@ -56,7 +57,7 @@ func (r *retries) schedule(d *Delivery) (first bool) {
 func (r *retries) remaining(d *Delivery) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if x, ok := r.pending[d.core.MessageKey()]; ok {
+	if x, ok := r.pending[d.inner.MessageKey()]; ok {
 		return time.Until(x.due)
 	}
 	return 0
@@ -65,7 +66,7 @@ func (r *retries) remaining(d *Delivery) time.Duration {
 func (r *retries) forget(d *Delivery) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.pending, d.core.MessageKey())
+	delete(r.pending, d.inner.MessageKey())
 }
 
 // pause waits for d, or until ctx ends.

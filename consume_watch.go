@@ -21,7 +21,8 @@ type PanicError struct {
 func (e *PanicError) Error() string { return fmt.Sprintf("oncemq: the handler panicked: %v", e.Value) }
 
 const (
-	// slowHandler is how often a running handler is checked, and so when its worker gives up its prefetched messages.
+	// slowHandler is how often a running handler is checked. At the first check, its worker releases its
+	// prefetched messages.
 	slowHandler = 250 * time.Millisecond
 	// starvedAfter is how long a handler may wait for credit before that is reported.
 	starvedAfter = time.Second
@@ -36,7 +37,7 @@ var (
 	errGoexit   = errors.New("oncemq: the handler called runtime.Goexit")
 )
 
-// watch looks after a running handler.
+// watch monitors a running handler.
 type watch struct {
 	w      *worker
 	j      *job
@@ -47,9 +48,9 @@ type watch struct {
 	interval time.Duration
 	// settleTimeout is the queue's, or 0 if it has none.
 	settleTimeout time.Duration
-	// starved is for how long the handler has been waiting for credit.
-	starved            time.Duration
-	toldStarved, taken bool
+	// starved is how long the handler has been waiting for credit.
+	starved                  time.Duration
+	starvedReported, revoked bool
 }
 
 // supervise runs the job's handler and returns its error. Meanwhile it keeps the transaction alive, and ends the
@@ -57,11 +58,11 @@ type watch struct {
 func (w *worker) supervise(ctx context.Context, j *job) error {
 	x := &watch{w: w, j: j, began: time.Now(), interval: slowHandler}
 	w.c.d.do(func() {
-		limits := w.c.d.core.TxLimits()
+		limits := w.c.d.machine.TxLimits()
 		if x.limit = cmp.Or(w.opts.HandlerTimeout, limits.Total); limits.Idle > 0 {
 			x.interval = min(x.interval, limits.Idle/4, limits.Total/4)
 		}
-		if x.settleTimeout, _ = w.receiver.core.SettleTimeout(); x.settleTimeout > 0 {
+		if x.settleTimeout, _ = w.receiver.inner.SettleTimeout(); x.settleTimeout > 0 {
 			x.interval = min(x.interval, x.settleTimeout/8)
 		}
 	})
@@ -84,7 +85,7 @@ func (w *worker) supervise(ctx context.Context, j *job) error {
 			return x.explain(ctx, handling, err)
 		case <-shutdown:
 			shutdown, graceOver = nil, time.After(w.opts.ShutdownGrace)
-			w.c.d.do(w.receiver.core.Shed)
+			w.c.d.do(w.receiver.inner.Shed)
 		case <-graceOver:
 			cancel(errShutdown)
 		case <-w.receiver.notify:
@@ -120,8 +121,8 @@ func (x *watch) timeout() error {
 func (x *watch) checkDoomed() {
 	var cause error
 	x.w.c.d.do(func() {
-		if tx := x.j.tx.core; !tx.Ending() {
-			cause = cmp.Or(x.j.d.core.Lost(), public(tx.Doomed()))
+		if tx := x.j.tx.inner; !tx.Ending() {
+			cause = cmp.Or(x.j.d.inner.Lost(), publicError(tx.Doomed()))
 		}
 	})
 	if cause != nil {
@@ -129,15 +130,16 @@ func (x *watch) checkDoomed() {
 	}
 }
 
-// keepAlive stops the idle time-out, lets other workers have the prefetched messages, and reports a wait for credit.
-// It ends such a wait before the queue's settle-timeout, which would count a failure.
+// keepAlive restarts the transaction's idle time-out, lets other workers have the prefetched messages, and
+// reports a wait for credit. It ends such a wait before the queue's settle-timeout, which would count a
+// failure.
 func (x *watch) keepAlive(handling context.Context) {
 	var address string
 	var starved bool
 	x.w.c.d.do(func() {
-		x.j.tx.core.KeepAlive()
-		x.w.receiver.core.Shed()
-		address, starved = x.w.session.core.Starved()
+		x.j.tx.inner.KeepAlive()
+		x.w.receiver.inner.Shed()
+		address, starved = x.w.session.inner.Starved()
 	})
 	if handling.Err() != nil {
 		return // explain needs to know what the handler was doing when its context ended
@@ -151,8 +153,8 @@ func (x *watch) keepAlive(handling context.Context) {
 			"oncemq: cannot send to %q before the settle-timeout: the address or the broker is full", address)))
 		return
 	}
-	if x.starved >= starvedAfter && !x.toldStarved {
-		x.toldStarved = true
+	if x.starved >= starvedAfter && !x.starvedReported {
+		x.starvedReported = true
 		x.w.report(x.j.d, RetryLater(fmt.Errorf(
 			"oncemq: the handler is still running, and waits to send to %q: the address or the broker is full", address)))
 	}
@@ -162,23 +164,23 @@ func (x *watch) keepAlive(handling context.Context) {
 // otherwise hold it for ever.
 func (x *watch) checkLimit() {
 	elapsed := time.Since(x.began)
-	if x.limit == 0 || x.taken || elapsed+x.interval < x.limit {
+	if x.limit == 0 || x.revoked || elapsed+x.interval < x.limit {
 		return
 	}
 	if x.w.opts.HandlerTimeout == 0 {
-		x.cancel(x.timeout()) // slightly early, so that the handler hears of it before the broker rolls back
+		x.cancel(x.timeout()) // slightly early, so that the handler notices before the broker rolls back
 	}
 	if elapsed < x.limit+overdueAfter {
 		return
 	}
 	err := fmt.Errorf("%w; it is still running, and its message goes back to the queue", x.timeout())
 	x.w.c.d.do(func() {
-		if x.taken = !x.j.tx.core.Ending(); x.taken {
-			x.j.tx.core.Spoil(err)
-			x.j.d.core.Settle(failureOf(err).Outcome())
+		if x.revoked = !x.j.tx.inner.Ending(); x.revoked {
+			x.j.tx.inner.Spoil(err)
+			x.j.d.inner.Settle(failureOf(err).Outcome())
 		}
 	})
-	if x.taken {
+	if x.revoked {
 		x.w.report(x.j.d, err)
 	}
 }
@@ -196,8 +198,8 @@ func (x *watch) explain(ctx, handling context.Context, err error) error {
 		if !errors.Is(cause, context.DeadlineExceeded) {
 			return withCause(err, cause) // such as a transaction that is too large
 		}
-		if blamed := x.w.session.blame(err); IsRetryLater(blamed) {
-			return blamed
+		if excused := x.w.session.excuse(err); IsRetryLater(excused) {
+			return excused
 		}
 		if x.starved > x.interval || x.w.c.Addr() == "" {
 			return RetryLater(withCause(err, cause))
@@ -208,7 +210,7 @@ func (x *watch) explain(ctx, handling context.Context, err error) error {
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) || timedOut && x.w.c.Addr() == "" {
 		return RetryLater(err)
 	}
-	return x.w.session.blame(err)
+	return x.w.session.excuse(err)
 }
 
 func withCause(err, cause error) error {

@@ -16,9 +16,10 @@ type worker struct {
 	session  *Session
 	receiver *Receiver
 
-	// setbacks counts failed receivers since the last message; blocked counts messages in a row that must be retried.
-	setbacks, blocked int
-	parked            atomic.Int32 // messages that an unordered pool holds until they are due
+	// receiverFailures counts failed receivers since the last message. blocked counts consecutive messages that
+	// must be retried later.
+	receiverFailures, blocked int
+	parked                    atomic.Int32 // messages that an unordered pool holds until they are due
 	// leaveBy is when a worker that is shutting down stops waiting for the broker. It is zero until a handler sets it.
 	leaveBy time.Time
 }
@@ -44,24 +45,24 @@ func (w *worker) run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil
 		case attached && errors.Is(err, ErrClosed) && w.c.Addr() != "":
-			continue // a handler may have closed its session; if the client is closed, attach says so
-		case w.hopeless(err):
+			continue // a handler may have closed its session; if the client is closed, attach reports that
+		case w.isPermanent(err):
 			return err
 		}
 		w.report(nil, RetryLater(err))
-		w.setbacks++
-		pause(ctx, w.retries.backoff(w.setbacks))
+		w.receiverFailures++
+		pause(ctx, w.retries.backoff(w.receiverFailures))
 	}
 }
 
-// attach opens a new receiver, and a new session unless the present one still works.
+// attach opens a new receiver, and a new session unless the current one still works.
 func (w *worker) attach(ctx context.Context) (err error) {
 	usable := false
 	w.c.d.do(func() {
 		if w.receiver != nil {
-			w.receiver.core.Close()
+			w.receiver.inner.Close()
 		}
-		usable = w.session != nil && w.session.core.Err() == nil
+		usable = w.session != nil && w.session.inner.Err() == nil
 	})
 	if !usable {
 		if w.session, err = w.c.OpenSession(ctx, nil); err != nil {
@@ -76,11 +77,11 @@ func (w *worker) attach(ctx context.Context) (err error) {
 	return nil
 }
 
-// hopeless reports whether a new session or receiver would fail with err again. Until the first receiver has attached,
-// a refusal is more likely a mistake in the program than a passing condition.
-func (w *worker) hopeless(err error) bool {
+// isPermanent reports whether a new session or receiver would fail with err again. Until the first receiver has
+// attached, a refusal is more likely a mistake in the program than a passing condition.
+func (w *worker) isPermanent(err error) bool {
 	closed := false
-	w.c.d.do(func() { closed = w.c.d.core.Over() })
+	w.c.d.do(func() { closed = w.c.d.machine.Over() })
 	refusal, refused := errors.AsType[*Error](err)
 	switch {
 	case closed, errors.Is(err, ErrClosed):
@@ -99,7 +100,7 @@ func (w *worker) next(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.setbacks = 0
+	w.receiverFailures = 0
 	if wait := w.retries.remaining(d); wait > 0 {
 		w.hold(ctx, d, wait)
 		return nil
@@ -116,7 +117,7 @@ func (w *worker) next(ctx context.Context) error {
 		w.retries.forget(d)
 		w.blocked = 0
 		if quick && w.opts.Prefetch > 1 {
-			w.c.d.do(func() { w.receiver.core.SetPrefetch(w.opts.Prefetch) })
+			w.c.d.do(func() { w.receiver.inner.SetPrefetch(w.opts.Prefetch) })
 		}
 		return nil
 	}
@@ -129,12 +130,12 @@ func (w *worker) next(ctx context.Context) error {
 
 // finish commits or rolls back a job whose handler returned result, and returns the error to report.
 func (w *worker) finish(ctx context.Context, j *job, result error) error {
-	patient, cancel := outlive(ctx, finishTimeout)
+	graceCtx, cancel := outlive(ctx, finishTimeout)
 	defer cancel()
 	began := time.Now()
-	err := j.commit(patient, result, ctx.Err() == nil)
+	err := j.commit(graceCtx, result, ctx.Err() == nil)
 	if err != nil {
-		w.c.d.do(w.receiver.core.Shed) // so that buffered messages do not overtake this one
+		w.c.d.do(w.receiver.inner.Shed) // so that buffered messages do not overtake this one
 		if j.retriesLater(err) {
 			if j.firstRetry = w.retries.schedule(j.d); j.firstRetry {
 				w.blocked++
@@ -143,7 +144,7 @@ func (w *worker) finish(ctx context.Context, j *job, result error) error {
 			w.retries.forget(j.d)
 			w.blocked = 0
 		}
-		j.giveBack(patient, err)
+		j.giveBack(graceCtx, err)
 	}
 	if ctx.Err() != nil {
 		w.leaveBy = began.Add(finishTimeout)
@@ -155,14 +156,14 @@ func (w *worker) finish(ctx context.Context, j *job, result error) error {
 // settle-timeout, which would count a failure.
 func (w *worker) hold(ctx context.Context, d *Delivery, wait time.Duration) {
 	w.c.d.do(func() {
-		w.receiver.core.Shed()
-		if limit, known := w.receiver.core.SettleTimeout(); !known {
+		w.receiver.inner.Shed()
+		if limit, known := w.receiver.inner.SettleTimeout(); !known {
 			wait = min(wait, time.Second)
 		} else if limit > 0 {
 			wait = min(wait, limit/4)
 		}
 	})
-	release := func() { w.c.d.do(func() { d.core.Settle(&amqp.Released{}) }) }
+	release := func() { w.c.d.do(func() { d.inner.Settle(&amqp.Released{}) }) }
 	if w.unordered && w.parked.Load() < maxParked {
 		w.parked.Add(1)
 		time.AfterFunc(wait, func() { release(); w.parked.Add(-1) })

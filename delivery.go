@@ -17,7 +17,7 @@ type Delivery struct {
 	Message *Message
 
 	r             *Receiver
-	core          *client.Delivery
+	inner         *client.Delivery
 	count         uint32
 	firstAcquirer bool
 	lastError     string
@@ -35,7 +35,7 @@ type Modification struct {
 	Annotations map[string]any
 }
 
-// state is m as an outcome.
+// state converts m to an AMQP outcome.
 func (m *Modification) state() (*amqp.Modified, error) {
 	annotations, err := toMap(m.Annotations, true)
 	if err != nil {
@@ -54,25 +54,25 @@ func newDelivery(r *Receiver, x *client.Delivery) (d *Delivery, expired bool, er
 	if err != nil {
 		return nil, false, err
 	}
-	d = &Delivery{r: r, core: x, Message: m, count: e.DeliveryCount, firstAcquirer: e.FirstAcquirer}
+	d = &Delivery{r: r, inner: x, Message: m, count: e.DeliveryCount, firstAcquirer: e.FirstAcquirer}
 	if text, ok := m.Annotations[string(amqp.AnnotationLastError)].(string); ok {
 		d.lastError = text
 		m.dropAnnotation(string(amqp.AnnotationLastError))
 	}
-	life := e.expiresIn
+	remaining := e.expiresIn
 	switch { // an older broker states only the remaining TTL
-	case life.Set:
+	case remaining.Set:
 	case m.TTL > 0:
-		life = message.Some(m.TTL)
+		remaining = message.Some(m.TTL)
 	case m.ExpiresAt.After(x.Arrived): // otherwise the clocks disagree, and the broker would deliver it again
-		life = message.Some(m.ExpiresAt.Sub(x.Arrived))
+		remaining = message.Some(m.ExpiresAt.Sub(x.Arrived))
 	}
-	return d, life.Set && time.Since(x.Arrived) >= life.V, nil
+	return d, remaining.Set && time.Since(x.Arrived) >= remaining.V, nil
 }
 
-// settle tells an outcome and waits until it is applied.
+// settle settles x with an outcome, and waits until that is applied.
 func settle(ctx context.Context, d *driver, x *client.Delivery, state amqp.DeliveryState) error {
-	return d.begin(ctx, func() *client.Op { return &x.Settle(state).Op })
+	return d.await(ctx, func() *client.Op { return &x.Settle(state).Op })
 }
 
 func (d *Delivery) settle(ctx context.Context, state amqp.DeliveryState) (err error) {
@@ -83,9 +83,9 @@ func (d *Delivery) settle(ctx context.Context, state amqp.DeliveryState) (err er
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	return settle(ctx, d.r.s.d, d.core, state)
+	return settle(ctx, d.r.s.d, d.inner, state)
 }
 
 // Accept consumes the message. It returns nil once a majority of the nodes have that on disk. Otherwise it returns:
@@ -109,7 +109,7 @@ func rejected(reason string) *amqp.Rejected {
 	return &amqp.Rejected{Error: &amqp.Error{Condition: amqp.CondRejected, Description: reason}}
 }
 
-// maxModification bounds what Modify may add to a message.
+// maxModification limits the size of the annotations that Modify may add to a message.
 const maxModification = 4 << 10
 
 // Modify returns the message to its queue with the changes in m. It returns the same errors as Accept.
@@ -138,4 +138,4 @@ func (d *Delivery) FirstAcquirer() bool { return d.firstAcquirer }
 
 // Attempt returns the number of this delivery of the message, starting at 1. Use it as a fencing token: an external
 // system can reject work on the message that carries a lower number than one it has already seen.
-func (d *Delivery) Attempt() uint32 { return d.core.Attempt() }
+func (d *Delivery) Attempt() uint32 { return d.inner.Attempt() }

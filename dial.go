@@ -37,7 +37,7 @@ func Dial(ctx context.Context, urls string, cfg *Config) (*Client, error) {
 	if err := c.complete(); err != nil {
 		return nil, err
 	}
-	dialTLS, err := c.security(how.secure)
+	dialTLS, err := c.tlsSource(how.secure)
 	if err != nil {
 		return nil, err
 	}
@@ -54,26 +54,26 @@ func Dial(ctx context.Context, urls string, cfg *Config) (*Client, error) {
 	cl := newClient(c, addrs, how.web, dialTLS, mechanisms)
 	if err := cl.d.wait(ctx, cl.d.up); err != nil {
 		cl.d.mu.Lock()
-		if last := cl.d.core.Err(); last != nil {
-			err = fmt.Errorf("dial %s: %w (last: %w)", strings.Join(addrs, ","), err, public(last))
+		if last := cl.d.machine.Err(); last != nil {
+			err = fmt.Errorf("dial %s: %w (last: %w)", strings.Join(addrs, ","), err, publicError(last))
 		}
-		cl.d.core.Abort()
-		cl.d.after()
+		cl.d.machine.Abort()
+		cl.d.dispatch()
 		cl.d.mu.Unlock()
 		cl.d.join(ctx)
 		return nil, err
 	}
 	cl.d.mu.Lock()
-	over, err := cl.d.core.Over(), cl.d.core.Err()
+	closed, err := cl.d.machine.Over(), cl.d.machine.Err()
 	cl.d.mu.Unlock()
-	if over {
+	if closed {
 		cl.d.join(ctx)
-		return nil, fmt.Errorf("dial %s: %w", strings.Join(addrs, ","), public(err))
+		return nil, fmt.Errorf("dial %s: %w", strings.Join(addrs, ","), publicError(err))
 	}
 	return cl, nil
 }
 
-// complete validates the configuration and fills in what has no default elsewhere.
+// complete validates the configuration, and fills in the defaults that package client does not.
 func (c *Config) complete() error {
 	f := &c.Failover
 	for name, v := range map[string]time.Duration{
@@ -99,7 +99,7 @@ func (c *Config) complete() error {
 	if c.ClientID == "" {
 		var b [8]byte
 		_, _ = rand.Read(b[:]) // never fails
-		c.ClientID, c.made = "oncemq-"+hex.EncodeToString(b[:]), true
+		c.ClientID, c.generatedID = "oncemq-"+hex.EncodeToString(b[:]), true
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func newClient(c Config, addrs []string, web bool, dialTLS func() (*tls.Config, 
 	var seed [24]byte
 	_, _ = rand.Read(seed[:]) // never fails
 	d := &driver{cfg: c, web: web, tls: dialTLS, wake: make(chan struct{}, 1), done: make(chan struct{}), notify: make(chan struct{}, 1), up: newWaiter()}
-	d.core = client.New(client.Config{
+	d.machine = client.New(client.Config{
 		Addrs: addrs, ContainerID: c.ClientID, Nonce: [16]byte(seed[:16]), Seed: binary.BigEndian.Uint64(seed[16:]),
 		Mechanisms:  func() []engine.SASLMechanism { return mechanisms(d.binding) },
 		IdleTimeout: c.IdleTimeout, Silence: c.Failover.Silence, IgnoreServerList: c.Failover.IgnoreServerList,

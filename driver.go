@@ -14,32 +14,33 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 
-// driver runs a client.Core: one goroutine that dials and keeps the time, one reader and one writer per socket, one for events.
-// Whoever calls the core holds mu and calls after before it lets go of it.
+// driver connects the state machine of package client to the network. It runs one goroutine for dials and
+// timers, a reader and a writer for the socket, and one goroutine that delivers events. Any code that calls the
+// state machine must hold mu, and must call dispatch before it unlocks.
 type driver struct {
 	cfg    Config
 	web    bool                        // over WebSocket
-	tls    func() (*tls.Config, error) // of the next dial; nil: plaintext
-	wake   chan struct{}               // to run, capacity 1
+	tls    func() (*tls.Config, error) // returns the TLS configuration for a dial; nil for plaintext
+	wake   chan struct{}               // wakes run; capacity 1
 	done   chan struct{}               // closed when run has ended
 	wg     sync.WaitGroup
-	notify chan struct{} // to the event goroutine, capacity 1
+	notify chan struct{} // wakes the event goroutine; capacity 1
 
-	mu     sync.Mutex // guards everything below, and the core with all that hangs on it
-	core   *client.Core
-	sock   *socket
-	serial uint32 // of sock
-	// binding is what the TLS layer of the last dial exports, for SCRAM.
+	mu      sync.Mutex // guards the fields below, and every object of package client
+	machine *client.Core
+	sock    *socket
+	serial  uint32 // the serial of sock
+	// binding is the TLS channel binding of the latest connection, for SCRAM.
 	binding []byte
-	armed   time.Time // what run's timer is set to
+	armed   time.Time // the deadline that run's timer is set to
 	queue   []Event
-	up      *waiter // done at the first connection, or when the core is over
-	first   bool    // up is done
+	up      *waiter // finished at the first connection, or when the client shuts down
+	upDone  bool    // up has been finished
 
-	losses lossLog // used only by the goroutine that passes on events
+	losses lossLog // used only by the event goroutine
 }
 
-// socket is one dial and what comes of it.
+// socket is one dial and the resulting connection.
 type socket struct {
 	serial uint32
 	cancel context.CancelFunc
@@ -47,19 +48,20 @@ type socket struct {
 	kick   chan struct{}
 }
 
-// waiter is what waits for an operation's end.
+// waiter lets a goroutine wait for the end of an operation.
 type waiter struct{ ch chan struct{} }
 
 func newWaiter() *waiter { return &waiter{ch: make(chan struct{})} }
 
 func (w *waiter) finished() { close(w.ch) }
 
-// completion is an Op's Data.
+// completion is the type of an Op's Data. The driver calls it when the Op ends.
 type completion interface{ finished() }
 
-// after passes on what the core has to tell. Called with mu held.
-func (d *driver) after() {
-	for ev, ok := d.core.Next(); ok; ev, ok = d.core.Next() {
+// dispatch handles the state machine's pending events, and wakes the goroutines that have new work. Called with
+// mu held.
+func (d *driver) dispatch() {
+	for ev, ok := d.machine.Next(); ok; ev, ok = d.machine.Next() {
 		switch ev.Kind {
 		case client.Finished:
 			if w, ok := ev.Op.Data.(completion); ok {
@@ -67,21 +69,22 @@ func (d *driver) after() {
 			}
 		case client.Queued:
 			if r, ok := ev.Op.Data.(*Receipt); ok {
-				r.handed()
+				r.markQueued()
 			}
 		case client.Available:
 			if r, ok := ev.Receiver.Data.(*Receiver); ok {
 				r.available()
 			}
 		default:
-			d.tell(ev)
+			d.queueEvent(ev)
 		}
 	}
-	if d.sock != nil && d.sock.conn != nil && d.core.HasOutput() {
+	if d.sock != nil && d.sock.conn != nil && d.machine.HasOutput() {
 		poke(d.sock.kick)
 	}
-	serial, _ := d.core.Socket()
-	if at := d.core.Deadline(); serial != d.serial || d.core.Over() || !at.IsZero() && (d.armed.IsZero() || at.Before(d.armed)) {
+	serial, _ := d.machine.Socket()
+	if at := d.machine.Deadline(); serial != d.serial || d.machine.Over() ||
+		!at.IsZero() && (d.armed.IsZero() || at.Before(d.armed)) {
 		poke(d.wake)
 	}
 }
@@ -93,7 +96,7 @@ func poke(ch chan struct{}) {
 	}
 }
 
-// run dials what the core wants and calls it when its time has come, until it is over.
+// run opens the sockets that the state machine asks for and calls its Tick, until the client shuts down.
 func (d *driver) run() {
 	defer d.wg.Done()
 	defer close(d.done)
@@ -102,19 +105,19 @@ func (d *driver) run() {
 	for {
 		d.mu.Lock()
 		now := time.Now()
-		if at := d.core.Deadline(); !at.IsZero() && !now.Before(at) {
-			d.core.Tick(now)
-			d.after()
+		if at := d.machine.Deadline(); !at.IsZero() && !now.Before(at) {
+			d.machine.Tick(now)
+			d.dispatch()
 		}
-		d.follow()
-		over := d.core.Over()
-		d.armed = d.core.Deadline()
+		d.syncSocket()
+		closed := d.machine.Over()
+		d.armed = d.machine.Deadline()
 		wait := time.Hour
 		if !d.armed.IsZero() {
 			wait = max(time.Until(d.armed), 0)
 		}
 		d.mu.Unlock()
-		if over {
+		if closed {
 			return
 		}
 		timer.Reset(wait)
@@ -125,9 +128,10 @@ func (d *driver) run() {
 	}
 }
 
-// follow makes the socket the one that the core wants. Called with mu held.
-func (d *driver) follow() {
-	serial, addr := d.core.Socket()
+// syncSocket closes the current socket and dials a new one if the state machine asks for that. Called with mu
+// held.
+func (d *driver) syncSocket() {
+	serial, addr := d.machine.Socket()
 	if serial == d.serial {
 		return
 	}
@@ -148,7 +152,8 @@ func (d *driver) follow() {
 	go d.connect(ctx, d.sock, addr)
 }
 
-// hangUp closes a socket at once: the Close of a TLS connection would first write to a peer that perhaps reads nothing, and wait for that.
+// hangUp closes a socket at once. Closing a TLS connection normally writes to the peer first, which blocks if
+// the peer is not reading.
 func hangUp(c net.Conn) {
 	if w, ok := c.(*websocket.Conn); ok {
 		c = w.Conn
@@ -159,7 +164,7 @@ func hangUp(c net.Conn) {
 	_ = c.Close()
 }
 
-// connect dials and then reads until the socket breaks or isn't wanted any more.
+// connect dials, and then reads until the socket breaks or is no longer wanted.
 func (d *driver) connect(ctx context.Context, s *socket, addr string) {
 	defer d.wg.Done()
 	defer s.cancel()
@@ -176,14 +181,14 @@ func (d *driver) connect(ctx context.Context, s *socket, addr string) {
 	if err == nil {
 		d.binding = binding(conn)
 	}
-	d.core.Dialed(s.serial, err, time.Now())
+	d.machine.Dialed(s.serial, err, time.Now())
 	if err == nil {
 		s.conn = conn
 		d.wg.Add(1)
 		go d.write(ctx, s)
 		poke(s.kick)
 	}
-	d.after()
+	d.dispatch()
 	d.mu.Unlock()
 	if err == nil {
 		d.read(s)
@@ -191,7 +196,7 @@ func (d *driver) connect(ctx context.Context, s *socket, addr string) {
 	}
 }
 
-// binding is what the TLS layer of a connection exports, nil without one.
+// binding returns the TLS channel binding of conn, or nil if it has no TLS.
 func binding(conn net.Conn) []byte {
 	if w, ok := conn.(*websocket.Conn); ok {
 		conn = w.Conn
@@ -202,7 +207,7 @@ func binding(conn net.Conn) []byte {
 	return nil
 }
 
-// dial opens the socket, with TLS and over WebSocket where the address list says so.
+// dial opens the socket, with TLS and WebSocket as the URL's scheme requires.
 func (d *driver) dial(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.Failover.ConnectTimeout)
 	defer cancel()
@@ -213,7 +218,7 @@ func (d *driver) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return dialWeb(ctx, conn, addr)
 }
 
-// dialWeb makes the WebSocket handshake; a nil *websocket.Conn must not become a net.Conn.
+// dialWeb performs the WebSocket handshake. On error it returns a nil interface, not a nil *websocket.Conn.
 func dialWeb(ctx context.Context, conn net.Conn, addr string) (net.Conn, error) {
 	w, err := websocket.Connect(ctx, conn, addr, "/")
 	if err != nil {
@@ -243,7 +248,7 @@ func (d *driver) dialSocket(ctx context.Context, addr string) (net.Conn, error) 
 	return secure, nil
 }
 
-// readBuffer is the size that a connection's input begins with; it grows to a whole frame where need be.
+// readBuffer is the initial size of a connection's input buffer. It grows to hold a whole frame.
 const readBuffer = 64 << 10
 
 func (d *driver) read(s *socket) {
@@ -259,14 +264,14 @@ func (d *driver) read(s *socket) {
 		wanted := true
 		if n > 0 {
 			var used int
-			used, wanted = d.core.Input(s.serial, buf[:have], time.Now())
+			used, wanted = d.machine.Input(s.serial, buf[:have], time.Now())
 			have = copy(buf, buf[used:have])
 		}
 		if err != nil && wanted {
-			d.core.Lost(s.serial, err, time.Now())
+			d.machine.Lost(s.serial, err, time.Now())
 			wanted = false
 		}
-		d.after()
+		d.dispatch()
 		d.mu.Unlock()
 		if !wanted {
 			return
@@ -274,7 +279,7 @@ func (d *driver) read(s *socket) {
 	}
 }
 
-// write writes whatever has gathered, in one call, until the socket isn't wanted any more.
+// write writes the pending output in batches, until the socket is no longer wanted.
 func (d *driver) write(ctx context.Context, s *socket) {
 	defer d.wg.Done()
 	var buf []byte
@@ -285,18 +290,18 @@ func (d *driver) write(ctx context.Context, s *socket) {
 		case <-s.kick:
 		}
 		for {
-			runtime.Gosched() // who was woken with this goroutine may have something to write as well: one call for all
+			runtime.Gosched() // let other goroutines add their output to this write
 			d.mu.Lock()
-			buf = d.core.TakeOutput(s.serial, buf[:0], time.Now())
-			d.after()
+			buf = d.machine.TakeOutput(s.serial, buf[:0], time.Now())
+			d.dispatch()
 			d.mu.Unlock()
 			if len(buf) == 0 {
 				break
 			}
 			if _, err := s.conn.Write(buf); err != nil {
 				d.mu.Lock()
-				d.core.Lost(s.serial, err, time.Now())
-				d.after()
+				d.machine.Lost(s.serial, err, time.Now())
+				d.dispatch()
 				d.mu.Unlock()
 				return
 			}
@@ -304,7 +309,7 @@ func (d *driver) write(ctx context.Context, s *socket) {
 	}
 }
 
-// wait waits for w or the context.
+// wait waits until w is finished or ctx ends.
 func (d *driver) wait(ctx context.Context, w *waiter) error {
 	select {
 	case <-w.ch:
@@ -322,8 +327,8 @@ func (d *driver) wait(ctx context.Context, w *waiter) error {
 // cleanupTimeout is how long a call may go on cleaning up after its context has ended.
 const cleanupTimeout = 250 * time.Millisecond
 
-// join waits for the goroutines of a client that is over. It gives up soon after ctx ends, because they may be stuck in
-// the application's OnEvent, Logger or DialContext.
+// join waits for the goroutines of a client that has shut down. It gives up soon after ctx ends, because they
+// may be stuck in the application's OnEvent, Logger or DialContext.
 func (d *driver) join(ctx context.Context) {
 	ctx, cancel := outlive(ctx, cleanupTimeout)
 	defer cancel()
@@ -334,10 +339,10 @@ func (d *driver) join(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// callTimeout bounds calls whose context has no deadline (limits.md).
+// callTimeout limits calls whose context has no deadline (limits.md).
 const callTimeout = 30 * time.Second
 
-func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+func withCallTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}

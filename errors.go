@@ -53,7 +53,7 @@ type Error struct {
 	// Description explains what went wrong and what to do about it.
 	Description string
 
-	cause error // what it was found in, or nil
+	cause error // the error that contained the refusal, or nil
 }
 
 // Error returns the condition and the description.
@@ -121,19 +121,19 @@ func (e *SendError) Unwrap() error { return e.Err }
 // Is reports whether target is ErrOutcomeUnknown.
 func (e *SendError) Is(target error) bool { return target == ErrOutcomeUnknown }
 
-// public is an error of the core's as the application sees it.
-func public(err error) error {
+// publicError converts an error of package client to the types that this package documents.
+func publicError(err error) error {
 	if err == nil {
-		return nil // what follows allocates
+		return nil // a fast path, because errors.As allocates
 	}
 	var refused *engine.SASLError
 	if errors.As(err, &refused) && refused.Code == amqp.SASLCodeAuth && !errors.Is(err, ErrCredentials) {
 		return fmt.Errorf("%w: %w", ErrCredentials, err)
 	}
 	var known *Error
-	var no *amqp.Error
-	if errors.As(err, &no) && !errors.As(err, &known) {
-		return &Error{Condition: string(no.Condition), Description: no.Description, cause: err}
+	var refusal *amqp.Error
+	if errors.As(err, &refusal) && !errors.As(err, &known) {
+		return &Error{Condition: string(refusal.Condition), Description: refusal.Description, cause: err}
 	}
 	return err
 }

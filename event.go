@@ -82,29 +82,30 @@ func (Blocked) event()                 {}
 func (Unblocked) event()               {}
 func (Closed) event()                  {}
 
-// tell queues an event of the core's. Called with mu held.
-func (d *driver) tell(ev client.Event) {
+// queueEvent converts a connection event of the state machine, and queues it for the application. Called with
+// mu held.
+func (d *driver) queueEvent(ev client.Event) {
 	var e Event
 	switch ev.Kind {
 	case client.Connected:
 		e = Connected{Addr: ev.Addr, Failover: ev.Failover}
-		d.isUp()
+		d.markUp()
 	case client.Disconnected:
-		e = Disconnected{Addr: ev.Addr, Err: public(ev.Err)}
+		e = Disconnected{Addr: ev.Addr, Err: publicError(ev.Err)}
 	case client.Reconnecting:
 		e = Reconnecting{Attempt: ev.Attempt, Delay: ev.Delay}
 	case client.ReconnectFailed:
-		e = ReconnectFailed{Err: public(ev.Err)}
+		e = ReconnectFailed{Err: publicError(ev.Err)}
 	case client.AddressesChanged:
 		e = AddressesChanged{Addrs: ev.Addrs}
 	case client.Renamed:
-		if ev.Receiver.Data == nil { // a Requester's: nobody else knows its address
+		if ev.Receiver.Data == nil { // it belongs to a Requester, whose reply queue the application never sees
 			return
 		}
 		e = TemporaryQueueRecreated{Former: ev.Former, Address: ev.Addr}
 	case client.Closed:
-		e = Closed{Err: public(ev.Err)}
-		d.isUp()
+		e = Closed{Err: publicError(ev.Err)}
+		d.markUp()
 	default:
 		return
 	}
@@ -112,15 +113,15 @@ func (d *driver) tell(ev client.Event) {
 	poke(d.notify)
 }
 
-// isUp lets Dial return.
-func (d *driver) isUp() {
-	if !d.first {
-		d.first = true
+// markUp lets Dial return.
+func (d *driver) markUp() {
+	if !d.upDone {
+		d.upDone = true
 		d.up.finished()
 	}
 }
 
-// events hands events to the application and the logger, until Closed.
+// events passes events to the logger and the application, up to and including Closed.
 func (d *driver) events() {
 	defer d.wg.Done()
 	for range d.notify {
@@ -166,7 +167,8 @@ func (d *driver) log(e Event) {
 // lossLog keeps an outage from flooding the log, such as when a proxy accepts every connection and then cuts it.
 type lossLog struct{ lost, warned time.Time }
 
-// level returns the log level for a lost connection. It warns of the first after a quiet time, and then once a minute.
+// level returns the log level for a lost connection. It warns of the first loss after a quiet period, and then
+// once a minute.
 func (l *lossLog) level(now time.Time) slog.Level {
 	const quiet = 10 * time.Second // longer than the default pause between dials
 	repeated := now.Sub(l.lost) < quiet && now.Sub(l.warned) < time.Minute

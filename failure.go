@@ -83,7 +83,7 @@ func (d *Delivery) Fail(ctx context.Context, cause error) error {
 	if d.job != nil {
 		return d.job.fail(cause)
 	}
-	return d.settle(ctx, failureOf(d.r.s.blame(cause)).Outcome())
+	return d.settle(ctx, failureOf(d.r.s.excuse(cause)).Outcome())
 }
 
 // Fail rolls the transaction back because of cause, and treats the deliveries settled in it as [Delivery.Fail] would.
@@ -93,7 +93,7 @@ func (tx *Tx) Fail(ctx context.Context, cause error) error {
 	if cause == nil {
 		return errNoCause
 	}
-	cause = tx.s.blame(cause)
+	cause = tx.s.excuse(cause)
 	tx.s.d.do(func() {
 		if !tx.ended {
 			tx.cause = cause
@@ -104,8 +104,8 @@ func (tx *Tx) Fail(ctx context.Context, cause error) error {
 
 var errNoCause = errors.New("oncemq: Fail needs the error that the processing ended with, not nil")
 
-// onRollback tells the core what a rollback does with the transaction's deliveries. reason is the core's own, if it has
-// one. Called with mu held.
+// onRollback tells the state machine what a rollback does with the transaction's deliveries. reason is the
+// state machine's own reason for the rollback, or nil. Called with mu held.
 func (tx *Tx) onRollback(reason error, deliveries int) amqp.Failure {
 	if tx.cause != nil {
 		reason = tx.cause
@@ -119,7 +119,7 @@ func (tx *Tx) onRollback(reason error, deliveries int) amqp.Failure {
 	return f
 }
 
-// failureOf is what becomes of a message whose processing ended with err.
+// failureOf returns what becomes of a message whose processing ended with err.
 func failureOf(err error) amqp.Failure {
 	switch {
 	case IsRetryLater(err):
@@ -133,7 +133,8 @@ func failureOf(err error) amqp.Failure {
 // maxSummary is how many bytes of an error's text a dead letter has space for.
 const maxSummary = 232
 
-// summary is err's text as valid UTF-8. A long text loses its middle, because the root cause is usually at the end.
+// summary returns err's text as valid UTF-8. A long text loses its middle, because the root cause is usually at
+// the end.
 func summary(err error) string {
 	const gap = " ... "
 	text := strings.ToValidUTF8(err.Error(), "?")
@@ -144,28 +145,29 @@ func summary(err error) string {
 	return strings.ToValidUTF8(text[:half]+gap+text[len(text)-half:], "")
 }
 
-// obstacle is a failed call of a session that was not the fault of any message.
-type obstacle struct {
-	text    string // of the error that the call returned
+// blamelessError records a failed call on a session that was not the fault of any message.
+type blamelessError struct {
+	text    string // the text of the error that the call returned
 	address string // set if the call ran out of time waiting for the broker
 }
 
-// note remembers err if it is an obstacle, and returns it. The call must have started with a live context.
+// note remembers err if no message is to blame for it, and returns it. The call's context must not have ended
+// before the call started.
 func (s *Session) note(address string, err error) error {
 	switch {
 	case err == nil:
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		s.obstacle.Store(&obstacle{text: err.Error(), address: fmt.Sprintf("%q", address)})
+		s.lastBlameless.Store(&blamelessError{text: err.Error(), address: fmt.Sprintf("%q", address)})
 	case IsRetryLater(err):
-		s.obstacle.Store(&obstacle{text: err.Error()})
+		s.lastBlameless.Store(&blamelessError{text: err.Error()})
 	}
 	return err
 }
 
-// blame marks err with RetryLater if it repeats the session's latest obstacle. That covers a bare time-out, which says
-// nothing about its cause, and an application that formats errors with %v.
-func (s *Session) blame(err error) error {
-	o := s.obstacle.Load()
+// excuse marks err with RetryLater if it contains the text of the session's latest blameless error. That covers
+// a bare time-out, which reveals nothing about its cause, and an application that formats errors with %v.
+func (s *Session) excuse(err error) error {
+	o := s.lastBlameless.Load()
 	if o == nil || IsRetryLater(err) || errors.Is(err, ErrRejected) || !strings.Contains(err.Error(), o.text) {
 		return err
 	}
@@ -175,7 +177,7 @@ func (s *Session) blame(err error) error {
 	return RetryLater(err)
 }
 
-// excuseShutdown marks err with RetryLater if it only says that ctx was cancelled.
+// excuseShutdown marks err with RetryLater if it only reports that ctx was cancelled.
 func excuseShutdown(ctx context.Context, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) && errors.Is(err, context.Canceled) && !errors.Is(err, ErrRejected) {
 		return RetryLater(err)

@@ -56,7 +56,7 @@ type Message struct {
 	Properties  map[string]any
 	Annotations map[string]any
 
-	encoded []byte // of ParseMessage
+	encoded []byte // set by ParseMessage
 }
 
 // Symbol is an AMQP symbol: an ASCII string used as a name.
@@ -77,7 +77,7 @@ func ParseMessage(encoded []byte) (*Message, error) {
 	}
 	m := new(Message)
 	if _, err := m.decode(encoded); err != nil {
-		m = new(Message) // what has no field here, such as several bodies
+		m = new(Message) // the message has content that no field can hold, such as several bodies
 	}
 	m.encoded = encoded
 	return m, nil

@@ -23,10 +23,10 @@ const (
 	annotationDeliveryDelay = "x-opt-delivery-delay"
 )
 
-// maxTTL is the longest that a header can say.
+// maxTTL is the longest TTL that fits into the header.
 const maxTTL = math.MaxUint32 * time.Millisecond
 
-// check finds what can't be meant, or said.
+// check returns an error if a field is out of range or contradicts another.
 func (m *Message) check() error {
 	switch {
 	case m.Priority > 9:
@@ -47,16 +47,16 @@ func (m *Message) check() error {
 	return cmp.Or(checkTime(m.ExpiresAt), checkTime(m.CreatedAt), checkTime(m.DeliveryTime))
 }
 
-// millis is a positive duration in milliseconds, rounded up.
+// millis converts a positive duration to milliseconds, rounding up.
 func millis(d time.Duration) int64 { return int64((d-1)/time.Millisecond) + 1 }
 
-// encode is m in its sections.
+// encode returns the encoded sections of m.
 func (m *Message) encode() ([]byte, error) {
 	if m == nil {
 		return nil, errors.New("oncemq: the message is nil")
 	}
 	if m.encoded != nil {
-		return bytes.Clone(m.encoded), nil // whoever sends it owns it
+		return bytes.Clone(m.encoded), nil // the send takes ownership of the result
 	}
 	if err := m.check(); err != nil {
 		return nil, err
@@ -101,7 +101,8 @@ func (m *Message) encode() ([]byte, error) {
 	return m.appendBody(b)
 }
 
-// annotations are the message's, with those that fields stand for: these count where both are there.
+// annotations returns the message annotations to send. DeliveryTime and DeliveryDelay override their entries in
+// m.Annotations.
 func (m *Message) annotations() (message.Map, error) {
 	list, err := toMap(m.Annotations, true)
 	if err != nil {
@@ -122,7 +123,7 @@ func (m *Message) annotations() (message.Map, error) {
 	return append(list, message.Pair{Key: key, Value: ms}), nil
 }
 
-// readDelay takes the annotations out that fields stand for.
+// readDelay moves the delivery time from m.Annotations to its field, and drops the delivery delay.
 func (m *Message) readDelay() {
 	var at time.Time
 	switch x := m.Annotations[annotationDeliveryTime].(type) {
@@ -145,7 +146,8 @@ func (m *Message) dropAnnotation(key string) {
 	}
 }
 
-// appendBody appends the body; a message without any is given an empty data section, which every client understands.
+// appendBody appends the body. A message without one gets an empty data section, which every client
+// understands.
 func (m *Message) appendBody(b []byte) ([]byte, error) {
 	switch {
 	case m.Value != nil:
@@ -165,7 +167,7 @@ func (m *Message) appendBody(b []byte) ([]byte, error) {
 	return message.AppendData(b, m.Data), nil
 }
 
-// properties are those of AMQP 3.2.4, nil if there are none.
+// properties returns the standard properties (AMQP 3.2.4), or nil if none is set.
 func (m *Message) properties() (*message.Properties, error) {
 	if m.ID == nil && m.CorrelationID == nil && m.UserID == nil && m.To == "" && m.Subject == "" && m.ReplyTo == "" &&
 		m.ContentType == "" && m.ContentEncoding == "" && m.GroupID == "" && m.GroupSequence == 0 && m.ReplyToGroupID == "" &&
@@ -206,7 +208,7 @@ func (m *Message) properties() (*message.Properties, error) {
 	return &p, nil
 }
 
-// toID is a message-id: a string, ulong, uuid or binary.
+// toID converts v to a message-id, which is a string, ulong, uuid or binary.
 func toID(v any) (any, error) {
 	switch x := v.(type) {
 	case nil, uint64, []byte:
@@ -219,10 +221,10 @@ func toID(v any) (any, error) {
 	return nil, fmt.Errorf("oncemq: unsupported type %T: want string, uint64, UUID or []byte", v)
 }
 
-// envelope is what a received message says about its delivery.
+// envelope holds the parts of a received message that describe its delivery.
 type envelope struct {
 	message.Header
-	expiresIn message.Opt[time.Duration] // from its arrival
+	expiresIn message.Opt[time.Duration] // counted from its arrival
 }
 
 func readEnvelope(s *message.Sections) (e envelope, err error) {
@@ -237,10 +239,10 @@ func readEnvelope(s *message.Sections) (e envelope, err error) {
 	return e, err
 }
 
-// limitsFor is a budget with which any message that Send can encode in size bytes is decoded. Only the elements of an
-// array can take less than a byte each, and Send writes none.
+// limitsFor returns decoding limits that allow any message of size bytes that Send can encode. Only the
+// elements of an array can take less than a byte each, and Send writes no arrays.
 func limitsFor(size int) message.Limits {
-	const perByte = 128 // more than any decoded value takes for each of its bytes
+	const perByte = 128 // more memory than any decoded value needs per encoded byte
 	return message.Limits{
 		MaxElements: message.DefaultMaxElements + size,
 		MaxBytes:    int(min(message.DefaultMaxBytes+perByte*int64(size), math.MaxInt)),
@@ -260,7 +262,7 @@ func (m *Message) decode(payload []byte) (envelope, error) {
 	}
 	m.Transient = !h.Durable
 	if h.Priority != message.DefaultPriority || h.ExplicitDefault {
-		m.Priority, m.HasPriority = min(h.Priority, 9), true // above 9 all are one to a queue
+		m.Priority, m.HasPriority = min(h.Priority, 9), true // a queue treats higher priorities as 9
 	}
 	m.TTL = time.Duration(h.TTL.V) * time.Millisecond
 	if err := m.readProperties(s.Properties); err != nil {
@@ -271,7 +273,8 @@ func (m *Message) decode(payload []byte) (envelope, error) {
 		return h, err
 	}
 	m.Annotations = fromMap(annotations)
-	// Keys are symbols (AMQP 3.2.10). What a foreign sender wrote as another string can't be sent on, and is left out.
+	// Keys must be symbols (AMQP 3.2.10). Drop any other string that a foreign client used, because it could
+	// not be forwarded.
 	maps.DeleteFunc(m.Annotations, func(key string, _ any) bool { return checkSymbol(key) != nil })
 	m.readDelay()
 	props, err := message.DecodeApplicationProperties(s.ApplicationProperties, lim)
@@ -306,7 +309,7 @@ func (m *Message) readProperties(section []byte) error {
 	return nil
 }
 
-// readBody joins several sections of data, or of sequences, to one.
+// readBody decodes the body. It joins several data or sequence sections into one.
 func (m *Message) readBody(s *message.Sections, lim message.Limits) error {
 	switch s.BodyKind {
 	case message.BodyData:

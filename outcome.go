@@ -139,7 +139,7 @@ type TxStatus struct {
 // Outcome returns ErrExpired if the broker no longer has a record of the transaction. After any other error the outcome
 // is still unknown and the call can be repeated.
 func (c *Client) Outcome(ctx context.Context, id TxID) (Outcome, error) {
-	st, err := c.d.ask(ctx, &client.Query{ID: client.TxID(id), Decide: true})
+	st, err := c.d.query(ctx, &client.Query{ID: client.TxID(id), Decide: true})
 	if err != nil {
 		return Unknown, err
 	}
@@ -150,7 +150,7 @@ func (c *Client) Outcome(ctx context.Context, id TxID) (Outcome, error) {
 	return outcome, nil
 }
 
-// outcome is the status as an outcome, or why it is none.
+// outcome converts the status to an Outcome, or returns why the transaction has none.
 func (st *TxStatus) outcome() (Outcome, error) {
 	switch st.State {
 	case TxCommitted:
@@ -168,18 +168,18 @@ func (st *TxStatus) outcome() (Outcome, error) {
 
 // Peek returns the current status of transaction id without deciding it.
 func (c *Client) Peek(ctx context.Context, id TxID) (TxStatus, error) {
-	return c.d.ask(ctx, &client.Query{ID: client.TxID(id)})
+	return c.d.query(ctx, &client.Query{ID: client.TxID(id)})
 }
 
-// ask waits for the answer to q, which is the caller's again afterwards.
-func (d *driver) ask(ctx context.Context, q *client.Query) (TxStatus, error) {
+// query sends q and waits for the answer. The state machine no longer uses q when query returns.
+func (d *driver) query(ctx context.Context, q *client.Query) (TxStatus, error) {
 	if err := ctx.Err(); err != nil {
 		return TxStatus{}, err
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	if err := d.begin(ctx, func() *client.Op { d.core.Ask(q); return &q.Op }); err != nil {
-		d.do(func() { d.core.Forget(q) })
+	if err := d.await(ctx, func() *client.Op { d.machine.Ask(q); return &q.Op }); err != nil {
+		d.do(func() { d.machine.Forget(q) })
 		return TxStatus{}, err
 	}
 	st := TxStatus{Reason: q.Reason, DecidedAt: q.DecidedAt, XID: XID(q.XID), Heuristic: q.Reason == reasonHeuristic}

@@ -13,7 +13,7 @@ import (
 // reused for another transaction.
 type XID string
 
-// maxXID is the broker's bound, in bytes.
+// maxXID is the broker's limit on the length of an XID, in bytes.
 const maxXID = 256
 
 func (x XID) check() error {
@@ -28,7 +28,7 @@ func (x XID) check() error {
 var ErrHeuristic = errors.New("oncemq: heuristic outcome: an operator decided the transaction the other way; " +
 	"reconcile the other systems in it manually")
 
-// reasonHeuristic is the broker's word for that.
+// reasonHeuristic is the reason that the broker reports for an operator's decision.
 const reasonHeuristic = "heuristic"
 
 // PreparedError reports that a transaction has no outcome yet because it is prepared. Decide it with CommitPrepared or
@@ -75,19 +75,19 @@ func (c *Client) RollbackPrepared(ctx context.Context, xid XID) error {
 // ReleasePrepared is RollbackPrepared for a cause that is not the fault of the messages, such as a database outage: the
 // rollback does not count towards their redelivery limit. Below feature level 3 it does count.
 func (c *Client) ReleasePrepared(ctx context.Context, xid XID) error {
-	return c.d.decideBy(ctx, &client.Query{Action: "rollback", XID: string(xid), Release: true}, RolledBack)
+	return c.d.runDecision(ctx, &client.Query{Action: "rollback", XID: string(xid), Release: true}, RolledBack)
 }
 
 func (d *driver) decide(ctx context.Context, xid XID, action string, want Outcome) error {
-	return d.decideBy(ctx, &client.Query{Action: action, XID: string(xid)}, want)
+	return d.runDecision(ctx, &client.Query{Action: action, XID: string(xid)}, want)
 }
 
-func (d *driver) decideBy(ctx context.Context, q *client.Query, want Outcome) error {
+func (d *driver) runDecision(ctx context.Context, q *client.Query, want Outcome) error {
 	xid := XID(q.XID)
 	if err := xid.check(); err != nil {
 		return err
 	}
-	st, err := d.ask(ctx, q)
+	st, err := d.query(ctx, q)
 	outcome := Unknown
 	if err == nil {
 		outcome, err = st.outcome()
@@ -106,7 +106,7 @@ func (d *driver) decideBy(ctx context.Context, q *client.Query, want Outcome) er
 func (c *Client) ListPrepared(ctx context.Context) iter.Seq2[XID, error] {
 	return func(yield func(XID, error) bool) {
 		q := &client.Query{Action: "list"}
-		if _, err := c.d.ask(ctx, q); err != nil {
+		if _, err := c.d.query(ctx, q); err != nil {
 			yield("", err)
 			return
 		}

@@ -35,7 +35,7 @@ type ReceiverOptions struct {
 	Temporary bool
 }
 
-// check finds what can't be meant.
+// check returns an error if an option is out of range or contradicts another.
 func (o *ReceiverOptions) check(address string) error {
 	switch {
 	case o.Prefetch < 0 || o.Prefetch > 10_000:
@@ -59,10 +59,10 @@ func (o *ReceiverOptions) check(address string) error {
 // Receiver receives messages from one address.
 type Receiver struct {
 	s      *Session
-	core   *client.Receiver
+	inner  *client.Receiver
 	notify chan struct{} // capacity 1
 
-	durable bool // its subscription is
+	durable bool // it reads a durable subscription
 }
 
 // NewReceiver attaches a receiver to address. If the address does not exist, the broker creates a queue, or a topic if
@@ -71,7 +71,7 @@ func (s *Session) NewReceiver(ctx context.Context, address string, opts *Receive
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	var o ReceiverOptions
 	if opts != nil {
@@ -86,13 +86,13 @@ func (s *Session) NewReceiver(ctx context.Context, address string, opts *Receive
 		r.durable = x.Durable
 		from.Subscription = &client.Subscription{Name: x.Name, Durable: x.Durable, Shared: x.Shared, Global: x.Global, NoLocal: x.NoLocal}
 	}
-	err := s.d.begin(ctx, func() *client.Op {
-		r.core = s.core.Receive(from)
-		r.core.Data = r
-		return &r.core.Attaching
+	err := s.d.await(ctx, func() *client.Op {
+		r.inner = s.inner.Receive(from)
+		r.inner.Data = r
+		return &r.inner.Attaching
 	})
 	if err != nil {
-		s.d.do(r.core.Close)
+		s.d.do(r.inner.Close)
 		return nil, err
 	}
 	return r, nil
@@ -102,7 +102,7 @@ func (s *Session) NewReceiver(ctx context.Context, address string, opts *Receive
 func (r *Receiver) Address() string {
 	r.s.d.mu.Lock()
 	defer r.s.d.mu.Unlock()
-	return r.core.Address()
+	return r.inner.Address()
 }
 
 func (r *Receiver) available() { poke(r.notify) }
@@ -125,7 +125,8 @@ func (r *Receiver) Receive(ctx context.Context) (*Delivery, error) {
 	}
 }
 
-// take gives the next delivery that is here, or why none will come any more; neither: there is none now.
+// take returns the next buffered delivery, or the error that has ended the receiver. It returns nil, nil if
+// there is no delivery yet.
 func (r *Receiver) take(ctx context.Context) (*Delivery, error) {
 	d := r.s.d
 	for {
@@ -133,12 +134,12 @@ func (r *Receiver) take(ctx context.Context) (*Delivery, error) {
 			return nil, err
 		}
 		d.mu.Lock()
-		x := r.core.Take()
-		err := r.core.Err()
-		d.after()
+		x := r.inner.Take()
+		err := r.inner.Err()
+		d.dispatch()
 		d.mu.Unlock()
 		if x == nil {
-			return nil, public(err)
+			return nil, publicError(err)
 		}
 		del, expired, err := newDelivery(r, x)
 		switch {
@@ -148,9 +149,9 @@ func (r *Receiver) take(ctx context.Context) (*Delivery, error) {
 				x.Settle(&amqp.Rejected{Error: &amqp.Error{Condition: amqp.ErrCondDecodeError, Description: err.Error()}})
 			})
 		case expired:
-			d.do(func() { x.Settle(&amqp.Released{}) }) // the broker then expires it, by its policy
+			d.do(func() { x.Settle(&amqp.Released{}) }) // the broker then expires it according to its policy
 		default:
-			r.s.obstacle.Store(nil)
+			r.s.lastBlameless.Store(nil)
 			return del, nil
 		}
 	}
@@ -161,7 +162,7 @@ func (r *Receiver) take(ctx context.Context) (*Delivery, error) {
 // waits for the reply, across failovers, until ctx ends (30 s if ctx has no deadline). It returns ErrHeld if the
 // receiver holds too many unsettled deliveries to get another.
 func (r *Receiver) ReceiveNoWait(ctx context.Context) (*Delivery, error) {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	d := r.s.d
 	for {
@@ -169,12 +170,12 @@ func (r *Receiver) ReceiveNoWait(ctx context.Context) (*Delivery, error) {
 			return del, err
 		}
 		var op *client.Op
-		err := d.begin(ctx, func() *client.Op {
-			op = r.core.Drain()
+		err := d.await(ctx, func() *client.Op {
+			op = r.inner.Drain()
 			return op
 		})
 		if err != nil {
-			d.do(func() { r.core.Undrain(op) })
+			d.do(func() { r.inner.Undrain(op) })
 			return nil, err
 		}
 	}
@@ -189,11 +190,11 @@ func (r *Receiver) AcceptThrough(ctx context.Context, d *Delivery) error {
 	if d.r != r {
 		return ErrForeign
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	var list []*client.Delivery
 	r.s.d.do(func() {
-		list = d.core.Through()
+		list = d.inner.Through()
 		for _, x := range list {
 			x.Settle(&amqp.Accepted{})
 		}
@@ -218,25 +219,25 @@ func (r *Receiver) Unsubscribe(ctx context.Context) error {
 		return errors.New("oncemq: Unsubscribe on a receiver without a durable subscription: use Close")
 	}
 	var err error
-	r.s.d.do(func() { err = r.core.Err() })
+	r.s.d.do(func() { err = r.inner.Err() })
 	if err != nil {
-		return public(err)
+		return publicError(err)
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	return r.s.d.begin(ctx, func() *client.Op {
-		r.core.End()
-		return &r.core.Closing
+	return r.s.d.await(ctx, func() *client.Op {
+		r.inner.End()
+		return &r.inner.Closing
 	})
 }
 
 // Close detaches the receiver and returns its unsettled deliveries to their original positions in the queue. Deliveries
 // settled in an open transaction stay in that transaction. A durable subscription is kept.
 func (r *Receiver) Close(ctx context.Context) error {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	return r.s.d.begin(ctx, func() *client.Op {
-		r.core.Close()
-		return &r.core.Closing
+	return r.s.d.await(ctx, func() *client.Op {
+		r.inner.Close()
+		return &r.inner.Closing
 	})
 }

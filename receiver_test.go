@@ -88,11 +88,11 @@ func TestReceiveNoWaitContext(t *testing.T) {
 // A Requester that can't be, or is over, says so; what waits for a reply ends with the client.
 func TestRequesterMisused(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, n *node, c *Client) {
-		var no *Error
+		var refusal *Error
 		if _, err := c.NewRequester(t.Context(), ""); err == nil {
 			t.Error("requests to nowhere")
 		}
-		if _, err := c.NewRequester(t.Context(), "forbidden"); !errors.As(err, &no) {
+		if _, err := c.NewRequester(t.Context(), "forbidden"); !errors.As(err, &refusal) {
 			t.Errorf("%v", err)
 		}
 		q, err := c.NewRequester(t.Context(), "requests")
@@ -123,7 +123,7 @@ func TestRequesterMisused(t *testing.T) {
 			t.Errorf("the client is closed: %v", err)
 		}
 	})
-	if _, err := replied(&Message{}, &Message{encoded: []byte{1}}); err == nil {
+	if _, err := asReply(&Message{}, &Message{encoded: []byte{1}}); err == nil {
 		t.Error("a reply whose CorrelationID can't be set")
 	}
 }

@@ -16,8 +16,8 @@ import (
 // [Reply] implements the responder. Any other program can respond too: it sends the reply to the request's ReplyTo,
 // with the request's ID or CorrelationID as the reply's CorrelationID.
 type Requester struct {
-	d    *driver
-	core *client.Requester
+	d     *driver
+	inner *client.Requester
 }
 
 // NewRequester returns a Requester for address. If the address does not exist, the broker creates a queue. It returns
@@ -32,15 +32,15 @@ func (c *Client) NewRequester(ctx context.Context, address string) (*Requester, 
 	if err := checkName("address", address); err != nil {
 		return nil, err
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	q := &Requester{d: c.d}
-	err := c.d.begin(ctx, func() *client.Op {
-		q.core = c.d.core.NewRequester(address)
-		return &q.core.Opening
+	err := c.d.await(ctx, func() *client.Op {
+		q.inner = c.d.machine.NewRequester(address)
+		return &q.inner.Opening
 	})
 	if err != nil {
-		c.d.do(func() { q.core.Close() })
+		c.d.do(func() { q.inner.Close() })
 		return nil, err
 	}
 	return q, nil
@@ -59,7 +59,7 @@ func (q *Requester) Request(ctx context.Context, m *Message) (*Message, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	if m != nil && m.encoded == nil && m.TTL == 0 && m.ExpiresAt.IsZero() {
 		until, _ := ctx.Deadline()
@@ -72,15 +72,15 @@ func (q *Requester) Request(ctx context.Context, m *Message) (*Message, error) {
 		return nil, err
 	}
 	var x *client.Request
-	err = q.d.begin(ctx, func() *client.Op {
-		x = q.core.Request(payload)
+	err = q.d.await(ctx, func() *client.Op {
+		x = q.inner.Request(payload)
 		return &x.Op
 	})
 	if ctx.Err() != nil {
 		q.d.do(func() { err = x.Abandon(ctx.Err()) })
 	}
 	if err != nil {
-		return nil, public(err)
+		return nil, publicError(err)
 	}
 	reply := new(Message)
 	if _, err := reply.decode(x.Reply); err != nil {
@@ -92,9 +92,9 @@ func (q *Requester) Request(ctx context.Context, m *Message) (*Message, error) {
 // Close closes the Requester. Requests waiting for a reply fail with ErrOutcomeUnknown; requests not yet sent fail with
 // ErrClosed.
 func (q *Requester) Close(ctx context.Context) error {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	return q.d.begin(ctx, q.core.Close)
+	return q.d.await(ctx, q.inner.Close)
 }
 
 // maxReplyTo is how many senders to reply-to addresses a worker of Reply keeps.
@@ -133,7 +133,7 @@ func ReplyWith(ctx context.Context, c *Client, address string, opts *ConsumeOpti
 		if err != nil || out == nil || request.job.returns() {
 			return err
 		}
-		if m, err = replied(request.Message, m); err != nil {
+		if m, err = asReply(request.Message, m); err != nil {
 			return err
 		}
 		return tx.Send(ctx, out, m)
@@ -141,8 +141,8 @@ func ReplyWith(ctx context.Context, c *Client, address string, opts *ConsumeOpti
 	return p.run(ctx, opts)
 }
 
-// replied is m as the reply to a request.
-func replied(request, m *Message) (*Message, error) {
+// asReply returns a copy of m with the correlation ID that makes it the reply to request.
+func asReply(request, m *Message) (*Message, error) {
 	if m == nil {
 		m = &Message{}
 	}
@@ -157,22 +157,24 @@ func replied(request, m *Message) (*Message, error) {
 	return &r, nil
 }
 
-// replyTo is a sender to where a request wants its reply; nil: there is no such place, or none any more. It is asked for before anything is done for the request: a
-// transaction that sends to an address which is gone would be rolled back, and the request come again and again.
+// replyTo returns a sender to a request's reply address, or nil if the address is empty or no longer exists. It
+// is called before the request is handled. A transaction that sent to a missing address would be rolled back,
+// and the request would come back again and again.
 func (s *Session) replyTo(ctx context.Context, address string) (*Sender, error) {
 	if address == "" {
 		return nil, nil
 	}
 	if _, known := s.replies[address]; !known && len(s.replies) >= maxReplyTo {
 		for other, out := range s.replies {
-			s.d.do(out.core.Close) // its answer is nobody's concern
+			s.d.do(out.inner.Close) // no need to wait for the detach
 			delete(s.replies, other)
 			break
 		}
 	}
-	out, err := s.kept(ctx, &s.replies, address)
-	var no *Error
-	if errors.As(err, &no) && (no.Condition == string(amqp.ErrCondNotFound) || no.Condition == string(amqp.ErrCondResourceDeleted)) {
+	out, err := s.cachedSender(ctx, &s.replies, address)
+	var refusal *Error
+	if errors.As(err, &refusal) && (refusal.Condition == string(amqp.ErrCondNotFound) ||
+		refusal.Condition == string(amqp.ErrCondResourceDeleted)) {
 		delete(s.replies, address)
 		return nil, nil
 	}

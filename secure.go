@@ -12,8 +12,8 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// security gives what makes the TLS configuration of each dial; nil for plaintext.
-func (c *Config) security(secure bool) (func() (*tls.Config, error), error) {
+// tlsSource returns a function that creates the TLS configuration for each dial, or nil for plaintext.
+func (c *Config) tlsSource(secure bool) (func() (*tls.Config, error), error) {
 	files := c.CAFile != "" || c.CertFile != "" || c.KeyFile != ""
 	switch {
 	case !secure && files:
@@ -29,7 +29,7 @@ func (c *Config) security(secure bool) (func() (*tls.Config, error), error) {
 	}
 	read := func() (*tls.Config, error) { return certs.Client(c.CAFile, c.CertFile, c.KeyFile) }
 	if _, err := read(); err != nil {
-		return nil, err // at once, not at every dial
+		return nil, err // fail now rather than at every dial
 	}
 	return read, nil
 }
@@ -42,30 +42,30 @@ func onThisMachine(addrs []string) bool {
 	})
 }
 
-// mechanisms gives what makes the SASL mechanisms of each connection; binding is what its TLS layer exports, nil without one.
-// local says that all addresses are on this machine.
+// mechanisms returns a function that creates the SASL mechanisms for each connection, given its TLS channel
+// binding or nil. local is set if all addresses are on this machine.
 func (c *Config) mechanisms(secure, local bool) (func(binding []byte) []engine.SASLMechanism, error) {
-	who := c.Credentials
+	creds := c.Credentials
 	certified := secure && (c.CertFile != "" || c.TLS != nil && (len(c.TLS.Certificates) > 0 || c.TLS.GetClientCertificate != nil))
 	always := func(m func() engine.SASLMechanism) func([]byte) []engine.SASLMechanism {
 		return func([]byte) []engine.SASLMechanism { return []engine.SASLMechanism{m()} }
 	}
 	switch {
-	case who.User == "" && (who.Password != "" || who.Plain):
+	case creds.User == "" && (creds.Password != "" || creds.Plain):
 		return nil, errors.New("oncemq: Config.Credentials has no User")
-	case who.Password == "" && certified:
-		return always(func() engine.SASLMechanism { return engine.External(who.User) }), nil
-	case who.User == "":
+	case creds.Password == "" && certified:
+		return always(func() engine.SASLMechanism { return engine.External(creds.User) }), nil
+	case creds.User == "":
 		return always(engine.Anonymous), nil
-	case who.Plain && !secure:
+	case creds.Plain && !secure:
 		return nil, fmt.Errorf("oncemq: Config.Credentials.Plain would send the password of %q unencrypted: "+
-			"use amqps:// or wss:// addresses", who.User)
-	case who.Plain:
-		return always(func() engine.SASLMechanism { return engine.Plain(who.User, who.Password) }), nil
+			"use amqps:// or wss:// addresses", creds.User)
+	case creds.Plain:
+		return always(func() engine.SASLMechanism { return engine.Plain(creds.User, creds.Password) }), nil
 	}
-	var keys []*auth.Scram // kept, so that a reconnect doesn't pay the rounds again
+	var keys []*auth.Scram // shared by all connections, so that a reconnect does not derive the keys again
 	for _, mechanism := range []string{auth.ScramSHA256, auth.ScramSHA512} {
-		k, err := auth.NewScram(mechanism, who.User, auth.Password(who.Password))
+		k, err := auth.NewScram(mechanism, creds.User, auth.Password(creds.Password))
 		if err != nil {
 			return nil, err
 		}
@@ -81,7 +81,7 @@ func (c *Config) mechanisms(secure, local bool) (func(binding []byte) []engine.S
 			all = append(all, k.Begin(binding))
 		}
 		if local {
-			all = append(all, engine.Anonymous()) // a --dev node without users offers no SCRAM, and lets everybody in
+			all = append(all, engine.Anonymous()) // a --dev node without users offers no SCRAM, and admits every client
 		}
 		return all
 	}, nil

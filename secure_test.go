@@ -89,7 +89,7 @@ func TestSecurity(t *testing.T) {
 		{"TLS 1.2 wished", Config{TLS: &tls.Config{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS12}}, true, true},
 		{"system's", Config{}, true, true},
 	} {
-		dial, err := tc.c.security(tc.secure)
+		dial, err := tc.c.tlsSource(tc.secure)
 		if (err == nil) != tc.ok {
 			t.Errorf("%s: %v", tc.name, err)
 		}

@@ -15,8 +15,8 @@ type SenderOptions struct {
 
 // Sender sends messages to one address. They arrive in the order sent, also across failovers.
 type Sender struct {
-	s    *Session
-	core *client.Sender
+	s     *Session
+	inner *client.Sender
 }
 
 // NewSender attaches a sender to address. If the address does not exist, the broker creates a queue. An empty address
@@ -25,7 +25,7 @@ func (s *Session) NewSender(ctx context.Context, address string, opts *SenderOpt
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	var name string
 	if opts != nil {
@@ -35,12 +35,12 @@ func (s *Session) NewSender(ctx context.Context, address string, opts *SenderOpt
 		return nil, err
 	}
 	snd := &Sender{s: s}
-	err := s.d.begin(ctx, func() *client.Op {
-		snd.core = s.core.NewSender(address, name)
-		return &snd.core.Attaching
+	err := s.d.await(ctx, func() *client.Op {
+		snd.inner = s.inner.NewSender(address, name)
+		return &snd.inner.Attaching
 	})
 	if err != nil {
-		s.d.do(snd.core.Close)
+		s.d.do(snd.inner.Close)
 		return nil, s.note(address, err)
 	}
 	return snd, nil
@@ -49,14 +49,14 @@ func (s *Session) NewSender(ctx context.Context, address string, opts *SenderOpt
 // Sender returns the session's cached sender for address, and attaches one on first use. All callers share it, so
 // closing it closes it for all of them.
 func (s *Session) Sender(ctx context.Context, address string) (*Sender, error) {
-	return s.kept(ctx, &s.senders, address)
+	return s.cachedSender(ctx, &s.senders, address)
 }
 
-// kept is the sender to address among those that are kept, or a new one.
-func (s *Session) kept(ctx context.Context, senders *map[string]*Sender, address string) (*Sender, error) {
+// cachedSender returns the usable sender for address in senders, or attaches and adds a new one.
+func (s *Session) cachedSender(ctx context.Context, senders *map[string]*Sender, address string) (*Sender, error) {
 	if snd := (*senders)[address]; snd != nil {
 		s.d.mu.Lock()
-		usable := snd.core.Usable()
+		usable := snd.inner.Usable()
 		s.d.mu.Unlock()
 		if usable {
 			return snd, nil
@@ -74,7 +74,7 @@ func (s *Session) kept(ctx context.Context, senders *map[string]*Sender, address
 }
 
 // Address returns the sender's address.
-func (s *Sender) Address() string { return s.core.Address() }
+func (s *Sender) Address() string { return s.inner.Address() }
 
 // Send sends m outside any transaction and returns nil once a majority of the nodes have it on disk. It returns an
 // *Error if the broker refuses the message. m must not be modified during the call.
@@ -82,7 +82,7 @@ func (s *Sender) Address() string { return s.core.Address() }
 // If ctx ends before any of the message was written, the message is not sent and Send returns ctx's error. If ctx ends
 // later, Send returns a *SendError and the client keeps trying; see Session.Resend.
 func (s *Sender) Send(ctx context.Context, m *Message) error {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	r, err := s.SendAsync(ctx, m)
 	if err != nil {
@@ -106,19 +106,19 @@ func (s *Sender) SendAsync(ctx context.Context, m *Message) (*Receipt, error) {
 	d.mu.Lock()
 	r.start()
 	var queued chan struct{}
-	if !r.x.Queued() {
+	if !r.send.Queued() {
 		queued = make(chan struct{})
 		r.queued = queued
 	}
-	refused := r.x.Done() && r.x.Err() != nil
-	d.after()
+	refused := r.send.Done() && r.send.Err() != nil
+	d.dispatch()
 	d.mu.Unlock()
 	if queued != nil {
 		if err := r.waitQueued(ctx, queued); err != nil {
 			return nil, s.s.note(s.Address(), err)
 		}
 		d.mu.Lock()
-		refused = !r.x.HandedOver() && r.x.Err() != nil
+		refused = !r.send.HandedOver() && r.send.Err() != nil
 		d.mu.Unlock()
 	}
 	if refused {
@@ -127,9 +127,9 @@ func (s *Sender) SendAsync(ctx context.Context, m *Message) (*Receipt, error) {
 	return r, nil
 }
 
-// waitQueued waits until the send is handed over; when ctx ends first it is taken back.
+// waitQueued waits until the send has credit. If ctx ends first, it withdraws the send.
 func (r *Receipt) waitQueued(ctx context.Context, queued chan struct{}) error {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	select {
 	case <-queued:
@@ -138,8 +138,8 @@ func (r *Receipt) waitQueued(ctx context.Context, queued chan struct{}) error {
 	}
 	d := r.s.s.d
 	d.mu.Lock()
-	withdrawn := r.x.Withdraw(ctx.Err())
-	d.after()
+	withdrawn := r.send.Withdraw(ctx.Err())
+	d.dispatch()
 	d.mu.Unlock()
 	if withdrawn {
 		return ctx.Err()
@@ -150,11 +150,11 @@ func (r *Receipt) waitQueued(ctx context.Context, queued chan struct{}) error {
 // Close waits until the sends in flight are answered or ctx ends, and detaches the sender. Close does not wait for
 // sends in an open transaction: they stay part of it, and the sender detaches when it ends.
 func (s *Sender) Close(ctx context.Context) error {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	return s.s.d.begin(ctx, func() *client.Op {
-		s.core.Close()
-		return &s.core.Closing
+	return s.s.d.await(ctx, func() *client.Op {
+		s.inner.Close()
+		return &s.inner.Closing
 	})
 }
 
@@ -164,23 +164,23 @@ type Receipt struct {
 	payload []byte // kept for Resend
 
 	// Guarded by the driver's mu; done and queued are closed with it held.
-	x      *client.Send
+	send   *client.Send
 	done   chan struct{}
 	queued chan struct{} // nil unless SendAsync waits
 }
 
-// start hands the message to the core. Called with mu held.
+// start passes the message to the state machine. Called with mu held.
 func (r *Receipt) start() {
 	r.done = make(chan struct{})
-	r.x = r.s.core.Send(r.payload)
-	if r.x.Done() {
+	r.send = r.s.inner.Send(r.payload)
+	if r.send.Done() {
 		close(r.done)
 		return
 	}
-	r.x.Data = r
+	r.send.Data = r
 }
 
-func (r *Receipt) handed() {
+func (r *Receipt) markQueued() {
 	if r.queued != nil {
 		close(r.queued)
 		r.queued = nil
@@ -188,7 +188,7 @@ func (r *Receipt) handed() {
 }
 
 func (r *Receipt) finished() {
-	r.handed()
+	r.markQueued()
 	close(r.done)
 }
 
@@ -197,16 +197,17 @@ func (r *Receipt) finished() {
 // from any goroutine.
 func (r *Receipt) Wait(ctx context.Context) error {
 	select {
-	case <-r.Done(): // no timer where none is needed
+	case <-r.Done(): // avoid creating a timer
 		return r.outcome()
 	default:
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	return r.wait(ctx, false)
 }
 
-// wait is Wait; withdraw takes the send back when ctx ends and nothing of it was written.
+// wait implements Wait. If withdraw is set and ctx ends before any of the message was written, it cancels the
+// send.
 func (r *Receipt) wait(ctx context.Context, withdraw bool) error {
 	select {
 	case <-r.Done():
@@ -215,12 +216,12 @@ func (r *Receipt) wait(ctx context.Context, withdraw bool) error {
 	}
 	d := r.s.s.d
 	d.mu.Lock()
-	if withdraw && r.x.Withdraw(ctx.Err()) {
-		d.after()
+	if withdraw && r.send.Withdraw(ctx.Err()) {
+		d.dispatch()
 		d.mu.Unlock()
 		return ctx.Err()
 	}
-	done := r.x.Done()
+	done := r.send.Done()
 	d.mu.Unlock()
 	if done {
 		return r.outcome()
@@ -228,16 +229,16 @@ func (r *Receipt) wait(ctx context.Context, withdraw bool) error {
 	return &SendError{Receipt: r, Err: ctx.Err()}
 }
 
-// outcome is how the send ended.
+// outcome returns the result of a send that has ended.
 func (r *Receipt) outcome() error {
 	d := r.s.s.d
 	d.mu.Lock()
-	err := r.x.Err()
+	err := r.send.Err()
 	d.mu.Unlock()
 	if errors.Is(err, ErrOutcomeUnknown) {
-		return &SendError{Receipt: r, Err: public(err)}
+		return &SendError{Receipt: r, Err: publicError(err)}
 	}
-	return public(err)
+	return publicError(err)
 }
 
 // Done returns a channel that is closed when the send has finished, after which Wait returns immediately.

@@ -33,12 +33,12 @@ type SessionOptions struct {
 // Session is an ordered sequence of operations on the broker. Use it from one goroutine at a time. It survives
 // failovers.
 type Session struct {
-	d    *driver
-	core *client.Session
+	d     *driver
+	inner *client.Session
 
-	senders, replies map[string]*Sender // of Session.Sender, and of Reply
-	// obstacle is the latest one since a message was last received, or nil.
-	obstacle atomic.Pointer[obstacle]
+	senders, replies map[string]*Sender // caches for Session.Sender and for Reply
+	// lastBlameless is the latest blameless error since a message was last received, or nil.
+	lastBlameless atomic.Pointer[blamelessError]
 }
 
 // OpenSession opens a session and waits until the cluster has recorded it in its log.
@@ -46,23 +46,24 @@ func (c *Client) OpenSession(ctx context.Context, opts *SessionOptions) (*Sessio
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	d := c.d
 	s := &Session{d: d}
 	rollback := opts != nil && opts.OnFailover == Rollback
-	err := d.begin(ctx, func() *client.Op {
-		s.core = d.core.OpenSession(rollback)
-		return &s.core.Opening
+	err := d.await(ctx, func() *client.Op {
+		s.inner = d.machine.OpenSession(rollback)
+		return &s.inner.Opening
 	})
 	if err != nil {
-		d.do(s.core.Close)
+		d.do(s.inner.Close)
 		return nil, err
 	}
 	return s, nil
 }
 
-// checkName refuses a name that the wire would alter, so that the broker's answer would be for another.
+// checkName refuses a name that is not UTF-8. The encoder would alter it, so the broker would see a different
+// name.
 func checkName(what, s string) error {
 	if !utf8.ValidString(s) {
 		return &Error{Condition: string(amqp.ErrCondInvalidField), Description: fmt.Sprintf("%s %.80q is not UTF-8", what, s)}
@@ -70,16 +71,16 @@ func checkName(what, s string) error {
 	return nil
 }
 
-// do calls f with the core.
+// do calls f with mu held, so that f may use the state machine.
 func (d *driver) do(f func()) {
 	d.mu.Lock()
 	f()
-	d.after()
+	d.dispatch()
 	d.mu.Unlock()
 }
 
-// begin calls f with the core and waits for the operation that it gives.
-func (d *driver) begin(ctx context.Context, f func() *client.Op) error {
+// await calls f with mu held, and waits for the operation that f returns.
+func (d *driver) await(ctx context.Context, f func() *client.Op) error {
 	d.mu.Lock()
 	op := f()
 	w, ok := op.Data.(*waiter)
@@ -91,12 +92,12 @@ func (d *driver) begin(ctx context.Context, f func() *client.Op) error {
 			op.Data = w
 		}
 	}
-	d.after()
+	d.dispatch()
 	d.mu.Unlock()
 	if err := d.wait(ctx, w); err != nil {
 		return err
 	}
-	return public(op.Err())
+	return publicError(op.Err())
 }
 
 // Begin starts a transaction. A session may have several open at once. Begin sends nothing, and blocks only while an
@@ -108,16 +109,16 @@ func (s *Session) Begin(ctx context.Context) (*Tx, error) {
 	}
 	for {
 		s.d.mu.Lock()
-		tx, err := s.core.Begin()
+		tx, err := s.inner.Begin()
 		s.d.mu.Unlock()
 		if err == nil {
 			return newTx(s, tx), nil
 		}
 		if !errors.Is(err, client.ErrExpired) {
-			return nil, public(err)
+			return nil, publicError(err)
 		}
-		limited, cancel := bounded(ctx)
-		err = s.d.begin(limited, s.core.Reopened)
+		limited, cancel := withCallTimeout(ctx)
+		err = s.d.await(limited, s.inner.Reopened)
 		cancel()
 		if err != nil {
 			return nil, err
@@ -160,13 +161,13 @@ func (s *Session) Resend(ctx context.Context, r *Receipt) error {
 	if r.s.s != s {
 		return ErrForeign
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	s.d.mu.Lock()
-	if r.x.Unstored() {
+	if r.send.Unstored() {
 		r.start()
 	}
-	s.d.after()
+	s.d.dispatch()
 	s.d.mu.Unlock()
 	return r.Wait(ctx)
 }
@@ -175,10 +176,10 @@ func (s *Session) Resend(ctx context.Context, r *Receipt) error {
 // deliveries to their queues. It waits for the replies to sends in flight. If ctx ends first, closing continues in the
 // background.
 func (s *Session) Close(ctx context.Context) error {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
-	return s.d.begin(ctx, func() *client.Op {
-		s.core.Close()
-		return &s.core.Closing
+	return s.d.await(ctx, func() *client.Op {
+		s.inner.Close()
+		return &s.inner.Closing
 	})
 }

@@ -30,7 +30,7 @@ type Subscription struct {
 	NoLocal bool
 }
 
-// check finds what can't be meant.
+// check returns an error if a field is invalid or contradicts another.
 func (x *Subscription) check() error {
 	switch {
 	case x == nil:
@@ -48,9 +48,9 @@ func (x *Subscription) check() error {
 	return checkName("subscription name", x.Name)
 }
 
-// check is Subscription.check, and finds a durable one that would be nobody's as soon as this client is gone.
+// check validates x. It also refuses a durable subscription that could not be found again after a restart.
 func (s *Session) check(x *Subscription) error {
-	if x != nil && x.Durable && !x.Global && s.d.cfg.made {
+	if x != nil && x.Durable && !x.Global && s.d.cfg.generatedID {
 		return errors.New("oncemq: a durable subscription needs Config.ClientID: a generated ID changes on restart, " +
 			"so the subscription could not be found again")
 	}
@@ -71,16 +71,16 @@ func (s *Session) Unsubscribe(ctx context.Context, x *Subscription) error {
 	if err := s.check(x); err != nil {
 		return err
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	if err := s.unsubscribe(ctx, x); err != nil {
 		return err
 	}
-	// One that others read is still there.
+	// The first call succeeds without effect if the subscription has other receivers. Look again to find out.
 	err := s.unsubscribe(ctx, x)
-	var no *Error
+	var refusal *Error
 	switch {
-	case errors.As(err, &no) && no.Condition == string(amqp.ErrCondNotFound):
+	case errors.As(err, &refusal) && refusal.Condition == string(amqp.ErrCondNotFound):
 		return nil
 	case err == nil:
 		return &Error{Condition: string(amqp.ErrCondResourceLocked), Description: fmt.Sprintf("the subscription %q has receivers: close them first", x.Name)}
@@ -88,18 +88,22 @@ func (s *Session) Unsubscribe(ctx context.Context, x *Subscription) error {
 	return err
 }
 
-// unsubscribe attaches a link that only finds the subscription, and closes it, which ends that if it has no other.
+// unsubscribe attaches a link that only looks the subscription up, and closes it. That deletes the subscription
+// unless it has other receivers.
 func (s *Session) unsubscribe(ctx context.Context, x *Subscription) error {
 	var r *client.Receiver
-	err := s.d.begin(ctx, func() *client.Op {
-		r = s.core.Receive(client.Source{Find: true, Subscription: &client.Subscription{Name: x.Name, Durable: true, Shared: x.Shared, Global: x.Global}})
+	err := s.d.await(ctx, func() *client.Op {
+		r = s.inner.Receive(client.Source{
+			Find:         true,
+			Subscription: &client.Subscription{Name: x.Name, Durable: true, Shared: x.Shared, Global: x.Global},
+		})
 		return &r.Attaching
 	})
 	if err != nil {
 		s.d.do(r.Close)
 		return err
 	}
-	return s.d.begin(ctx, func() *client.Op {
+	return s.d.await(ctx, func() *client.Op {
 		r.End()
 		return &r.Closing
 	})

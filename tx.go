@@ -12,25 +12,25 @@ import (
 // Tx is a transaction: its sends and settlements, on any number of queues, take effect atomically. Use it from one
 // goroutine at a time.
 type Tx struct {
-	s     *Session
-	core  *client.Tx
-	ended bool // Commit or Rollback gave a definite result
-	asked bool // Commit was called, or Prepare with xid
-	xid   XID
-	job   *job  // set in a handler of Consume
-	cause error // why it is being rolled back, if the core does not know; guarded by the driver's mu
+	s            *Session
+	inner        *client.Tx
+	ended        bool // Commit or Rollback has returned a definite outcome
+	commitCalled bool // Commit was called or, if xid is set, Prepare
+	xid          XID
+	job          *job  // set in a handler of Consume
+	cause        error // the application's reason for the rollback; guarded by the driver's mu
 }
 
-func newTx(s *Session, core *client.Tx) *Tx {
-	tx := &Tx{s: s, core: core}
+func newTx(s *Session, inner *client.Tx) *Tx {
+	tx := &Tx{s: s, inner: inner}
 	s.d.mu.Lock()
-	core.OnRollback = tx.onRollback
+	inner.OnRollback = tx.onRollback
 	s.d.mu.Unlock()
 	return tx
 }
 
 // ID returns the transaction's unique ID. Store it before Commit to be able to ask for the outcome after a crash.
-func (tx *Tx) ID() TxID { return TxID(tx.core.ID()) }
+func (tx *Tx) ID() TxID { return TxID(tx.inner.ID()) }
 
 // Session returns the transaction's session.
 func (tx *Tx) Session() *Session { return tx.s }
@@ -54,32 +54,32 @@ func (tx *Tx) send(ctx context.Context, to *Sender, payload []byte) error {
 	d := tx.s.d
 	r := &Receipt{s: to}
 	d.mu.Lock()
-	x, err := tx.core.Send(to.core, payload)
+	x, err := tx.inner.Send(to.inner, payload)
 	if err != nil {
-		err = tx.why(err)
+		err = tx.explain(err)
 		d.mu.Unlock()
 		return err
 	}
-	r.x = x
+	r.send = x
 	if x.Queued() {
 		if x.Done() {
-			err = public(x.Err())
+			err = publicError(x.Err())
 		}
-		d.after()
+		d.dispatch()
 		d.mu.Unlock()
 		return err
 	}
 	queued := make(chan struct{})
 	r.queued, r.done = queued, make(chan struct{})
 	x.Data = r
-	d.after()
+	d.dispatch()
 	d.mu.Unlock()
 	return tx.waitQueued(ctx, x, queued)
 }
 
-// waitQueued waits for credit; when ctx ends first the send is taken back.
+// waitQueued waits until the send has credit. If ctx ends first, it withdraws the send.
 func (tx *Tx) waitQueued(ctx context.Context, x *client.Send, queued chan struct{}) error {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	d := tx.s.d
 	select {
@@ -87,33 +87,34 @@ func (tx *Tx) waitQueued(ctx context.Context, x *client.Send, queued chan struct
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if x.Done() {
-			return tx.why(x.Err())
+			return tx.explain(x.Err())
 		}
 		return nil
 	case <-ctx.Done():
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if tx.core.WithdrawSend(x, ctx.Err()) {
-		d.after()
+	if tx.inner.WithdrawSend(x, ctx.Err()) {
+		d.dispatch()
 		return ctx.Err()
 	}
 	if x.Done() {
-		return tx.why(x.Err())
+		return tx.explain(x.Err())
 	}
 	return nil
 }
 
-// why makes ErrTxDone of the core a *TxError where the application hasn't ended the transaction itself. Called with mu held.
-func (tx *Tx) why(err error) error {
+// explain converts ErrTxDone to a *TxError if the transaction was rolled back without the application asking
+// for it. Called with mu held.
+func (tx *Tx) explain(err error) error {
 	if !errors.Is(err, client.ErrTxDone) || tx.ended {
-		return public(err)
+		return publicError(err)
 	}
-	reason, ok := tx.core.RolledBack()
-	if !ok { // committing, or committed: Commit says which
+	reason, ok := tx.inner.RolledBack()
+	if !ok { // it is committing or committed, which Commit reports
 		return err
 	}
-	return &TxError{ID: tx.ID(), Outcome: RolledBack, Err: public(reason)}
+	return &TxError{ID: tx.ID(), Outcome: RolledBack, Err: publicError(reason)}
 }
 
 // Accept consumes d when the transaction commits. It never blocks. It returns ErrTxDone or ErrRolledBack as Send does,
@@ -145,16 +146,16 @@ func (tx *Tx) settle(d *Delivery, state amqp.DeliveryState) error {
 		if d.job != tx.job {
 			return ErrSettled
 		}
-		if err := tx.core.Ended(); err != nil {
-			return tx.why(err)
+		if err := tx.inner.Ended(); err != nil {
+			return tx.explain(err)
 		}
 		return d.job.choose(state)
 	}
-	err := tx.core.Settle(d.core, state)
+	err := tx.inner.Settle(d.inner, state)
 	if err != nil {
-		return tx.why(err)
+		return tx.explain(err)
 	}
-	dr.after()
+	dr.dispatch()
 	return nil
 }
 
@@ -167,33 +168,33 @@ func (tx *Tx) settle(d *Delivery, state amqp.DeliveryState) error {
 // Once the outcome is known, further calls return ErrTxDone.
 func (tx *Tx) Commit(ctx context.Context) error { return tx.commit(ctx, "") }
 
-// commit is Commit or, with an xid, Prepare.
+// commit implements Commit and, if xid is not empty, Prepare.
 func (tx *Tx) commit(ctx context.Context, xid XID) error {
-	if tx.asked && xid != tx.xid { // the answer would be to the other question
+	if tx.commitCalled && xid != tx.xid { // the outcome would be that of the earlier, different request
 		return ErrTxDone
 	}
-	tx.asked, tx.xid = true, xid
-	over := ctx.Err() // the reason too, where the rollback is answered before end looks at ctx
+	tx.commitCalled, tx.xid = true, xid
+	ctxErr := ctx.Err() // also the reason to report if the rollback completes before end looks at ctx
 	outcome, reason, err := tx.end(ctx, func() {
-		if over != nil {
-			tx.cause = cmp.Or(tx.cause, excuseShutdown(ctx, over))
-			tx.core.Rollback() // takes back what was on no wire
+		if ctxErr != nil {
+			tx.cause = cmp.Or(tx.cause, excuseShutdown(ctx, ctxErr))
+			tx.inner.Rollback() // withdraws a commit that has not been written yet
 			return
 		}
 		if tx.job != nil {
 			tx.job.enlist()
 		}
 		if xid != "" {
-			tx.core.Prepare(string(xid))
+			tx.inner.Prepare(string(xid))
 		} else {
-			tx.core.Commit()
+			tx.inner.Commit()
 		}
 	})
 	if err != nil {
 		return err
 	}
 	if outcome != client.TxCommitted && outcome != client.TxPrepared {
-		err = &TxError{ID: tx.ID(), Outcome: outcomeOf[outcome], Err: cmp.Or(reason, over)}
+		err = &TxError{ID: tx.ID(), Outcome: outcomeOf[outcome], Err: cmp.Or(reason, ctxErr)}
 	}
 	if tx.job != nil {
 		tx.job.result = err
@@ -207,13 +208,13 @@ func (tx *Tx) commit(ctx context.Context, xid XID) error {
 // After a Commit with an Unknown outcome, Rollback first resolves the outcome. It returns nil only if the transaction
 // is rolled back, and otherwise a *TxError with Outcome Committed or Unknown.
 func (tx *Tx) Rollback(ctx context.Context) error {
-	outcome, reason, err := tx.end(ctx, tx.core.Rollback)
+	outcome, reason, err := tx.end(ctx, tx.inner.Rollback)
 	switch {
 	case err != nil:
 		return err
 	case outcome == client.TxRolledBack:
 		return nil
-	case outcome == client.TxPrepared: // by a Prepare that ended Unknown
+	case outcome == client.TxPrepared: // an earlier Prepare ended as Unknown, but had succeeded
 		err := tx.s.d.decide(ctx, tx.xid, "rollback", RolledBack)
 		tx.ended = !errors.Is(err, ErrOutcomeUnknown)
 		return err
@@ -221,9 +222,11 @@ func (tx *Tx) Rollback(ctx context.Context) error {
 	return &TxError{ID: tx.ID(), Outcome: outcomeOf[outcome], Err: reason}
 }
 
-// end begins an end and waits for the outcome; when ctx ends first it gives what is known.
-func (tx *Tx) end(ctx context.Context, begin func()) (client.TxOutcome, error, error) {
-	ctx, cancel := bounded(ctx)
+// end calls start to begin a commit or rollback, and waits for the outcome. If ctx ends first, it returns the
+// outcome as far as it is known. The results are the outcome, the reason for it, and ErrTxDone if the
+// transaction had already ended.
+func (tx *Tx) end(ctx context.Context, start func()) (client.TxOutcome, error, error) {
+	ctx, cancel := withCallTimeout(ctx)
 	defer cancel()
 	d := tx.s.d
 	d.mu.Lock()
@@ -231,38 +234,38 @@ func (tx *Tx) end(ctx context.Context, begin func()) (client.TxOutcome, error, e
 		d.mu.Unlock()
 		return client.TxUnknown, nil, ErrTxDone
 	}
-	begin()
-	w, ok := tx.core.Data.(*waiter)
+	start()
+	w, ok := tx.inner.Data.(*waiter)
 	if !ok {
 		w = newWaiter()
-		if tx.core.Done() {
+		if tx.inner.Done() {
 			w.finished()
 		} else {
-			tx.core.Data = w
+			tx.inner.Data = w
 		}
 	}
-	d.after()
+	d.dispatch()
 	d.mu.Unlock()
-	late := d.wait(ctx, w)
+	ctxErr := d.wait(ctx, w)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var outcome client.TxOutcome
 	var reason error
-	if late == nil {
-		outcome, reason = tx.core.Result()
+	if ctxErr == nil {
+		outcome, reason = tx.inner.Result()
 	} else {
-		if tx.asked && tx.cause == nil {
-			tx.cause = RetryLater(late) // the broker was too slow, not the application
+		if tx.commitCalled && tx.cause == nil {
+			tx.cause = RetryLater(ctxErr) // the broker was too slow, not the application
 		}
-		outcome, reason = tx.core.Abandon()
+		outcome, reason = tx.inner.Abandon()
 		if reason == nil {
-			reason = late
+			reason = ctxErr
 		}
-		d.after()
+		d.dispatch()
 	}
 	tx.ended = outcome != client.TxUnknown
-	return outcome, public(reason), nil
+	return outcome, publicError(reason), nil
 }
 
-// outcomeOf translates the core's outcomes.
+// outcomeOf converts the outcomes of package client.
 var outcomeOf = [...]Outcome{client.TxUnknown: Unknown, client.TxCommitted: Committed, client.TxRolledBack: RolledBack}

@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// transport is what a URL's scheme says of how to connect.
+// transport is the way of connecting that a URL's scheme selects.
 type transport struct {
-	port   string // the default
+	port   string // the default port
 	secure bool   // with TLS
 	web    bool   // over WebSocket
 }
@@ -86,8 +86,8 @@ func splitURLs(urls string) (list []string) {
 	return append(list, urls[start:])
 }
 
-// cutUserinfo splits what follows a scheme into the credentials and the hosts. A comma before the "@" belongs to the
-// credentials, because net/url does not escape it.
+// cutUserinfo splits the part after the scheme into the credentials and the hosts. A comma before the "@"
+// belongs to the credentials, because net/url does not escape it.
 func cutUserinfo(s string) (userinfo, hosts string, err error) {
 	userinfo, hosts, found := strings.Cut(s, "@")
 	if !found {

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 )
 
-// toValue is v in the codec's types.
+// toValue converts v to the types of package message.
 func toValue(v any, depth int) (any, error) {
 	if depth >= message.MaxDepth-2 {
 		return nil, fmt.Errorf("oncemq: the value is nested more than %d levels deep", message.MaxDepth-2)
@@ -40,14 +40,15 @@ func toValue(v any, depth int) (any, error) {
 		}
 		return list, nil
 	case map[string]any:
-		return sorted(x, false, depth)
+		return toSortedMap(x, false, depth)
 	case map[any]any:
-		return unsorted(x, depth)
+		return toUnsortedMap(x, depth)
 	}
 	return nil, fmt.Errorf("oncemq: cannot send a value of type %T: see Message for the supported types", v)
 }
 
-// checkText refuses what the wire can't carry as it is: it would arrive altered, and two ids could become one.
+// checkText refuses a string that is not UTF-8. It would arrive altered, so two different IDs could become
+// equal.
 func checkText(s string) error {
 	if !utf8.ValidString(s) {
 		return fmt.Errorf("oncemq: %.80q is not UTF-8: send it as []byte", s)
@@ -73,13 +74,13 @@ func checkSymbol(s string) error {
 	return nil
 }
 
-// toMap is a map with keys of strings or, in annotations, of symbols.
+// toMap converts m to an AMQP map. Its keys are symbols, as annotations require, or else strings.
 func toMap(m map[string]any, symbols bool) (message.Map, error) {
-	return sorted(m, symbols, 0)
+	return toSortedMap(m, symbols, 0)
 }
 
-// sorted keeps an order, so that equal messages have equal bytes.
-func sorted(m map[string]any, symbols bool, depth int) (message.Map, error) {
+// toSortedMap converts m with its keys in order, so that equal messages have equal encodings.
+func toSortedMap(m map[string]any, symbols bool, depth int) (message.Map, error) {
 	keys := make([]string, 0, len(m))
 	for k := range m {
 		keys = append(keys, k)
@@ -107,7 +108,7 @@ func sorted(m map[string]any, symbols bool, depth int) (message.Map, error) {
 	return out, nil
 }
 
-func unsorted(m map[any]any, depth int) (message.Map, error) {
+func toUnsortedMap(m map[any]any, depth int) (message.Map, error) {
 	out := make(message.Map, 0, len(m))
 	seen := make(map[any]bool, len(m))
 	for k, v := range m {
@@ -128,8 +129,8 @@ func unsorted(m map[any]any, depth int) (message.Map, error) {
 	return out, nil
 }
 
-// fromValue is a decoded value in the types of this package: those that Message names, and for what they can't hold the nearest: a described value
-// is its value, an array a []any, a char a string, a decimal its bytes.
+// fromValue converts a decoded value to the types that Message documents. Other types become the nearest one: a
+// described value becomes its value, an array a []any, a char a string, and a decimal its bytes.
 func fromValue(v any) any {
 	switch x := v.(type) {
 	case message.Symbol:
@@ -178,7 +179,7 @@ func fromList(list []any) []any {
 	return out
 }
 
-// fromMap takes the entries whose keys are strings or symbols; nil if there are none.
+// fromMap converts the entries whose keys are strings or symbols. It returns nil for an empty map.
 func fromMap(m message.Map) map[string]any {
 	if len(m) == 0 {
 		return nil
@@ -195,7 +196,7 @@ func fromMap(m message.Map) map[string]any {
 	return out
 }
 
-// hashable says that k can be a map's key.
+// hashable reports whether k can be a key of a Go map.
 func hashable(k any) bool {
 	switch k.(type) {
 	case []byte, []any, map[string]any, map[any]any:
