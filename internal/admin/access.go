@@ -17,15 +17,15 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
-// Access is what a user was granted, or a role, which has grants alone.
+// Access holds the roles, grants and limits of a user. A role has only grants.
 type Access struct {
 	Roles []string `json:"roles,omitempty"`
-	// Grants are the names of rights by the pattern of their addresses.
+	// Grants maps an address pattern to the names of permissions.
 	Grants map[string][]string `json:"grants,omitempty"`
 	Limits Limits              `json:"limits,omitzero"`
 }
 
-// Limits are command.Limits.
+// Limits is the JSON form of command.Limits.
 type Limits struct {
 	Connections  uint32 `json:"connections,omitempty"`
 	Links        uint32 `json:"links,omitempty"`
@@ -47,21 +47,21 @@ func (l Limits) parse() command.Limits {
 	}
 }
 
-// Role is one of the list of roles.
+// Role is an item in the list of roles.
 type Role struct {
 	Name    string `json:"name"`
 	Builtin bool   `json:"builtin"`
 	Access
 }
 
-// Granted are rights that somebody has to an address: by which pattern, of which user or role.
+// Granted is one grant that applies to a user: its permissions, its pattern, and the user or role that has it.
 type Granted struct {
 	Rights  []string `json:"rights"`
 	Pattern string   `json:"pattern"`
 	Of      string   `json:"of"`
 }
 
-// Token is one for this API. Its secret, Token, is told once, when it is made.
+// Token describes an API token. The secret, Token, is returned only when the token is created.
 type Token struct {
 	Name    string    `json:"name"`
 	Token   string    `json:"token,omitempty"`
@@ -72,7 +72,7 @@ type lifetimeBody struct {
 	Lifetime string `json:"lifetime"`
 }
 
-// ShowAccess is the inverse of Access.Parse; it shares the roles.
+// ShowAccess is the inverse of Access.Parse. The result shares a.Roles.
 func ShowAccess(a *command.Access) Access {
 	shown := Access{Roles: a.Roles, Grants: map[string][]string{}, Limits: showLimits(a.Limits)}
 	for _, g := range a.Grants {
@@ -81,7 +81,7 @@ func ShowAccess(a *command.Access) Access {
 	return shown
 }
 
-// Parse is a as the state keeps it, sorted. The error says what can't be granted.
+// Parse validates a and converts it to the sorted form that the state stores.
 func (a Access) Parse() (command.Access, error) {
 	x := command.Access{Roles: slices.Compact(slices.Sorted(slices.Values(a.Roles))), Limits: a.Limits.parse()}
 	for _, pattern := range slices.Sorted(maps.Keys(a.Grants)) {
@@ -104,8 +104,8 @@ func (a Access) Parse() (command.Access, error) {
 	return x, nil
 }
 
-// subjectOf is the user or role of the path, and the error for when there is none.
-func subjectOf(r *http.Request) (s command.Subject, none error) {
+// subjectOf returns the user or role in the request's path, and the error to report if it does not exist.
+func subjectOf(r *http.Request) (s command.Subject, notFound error) {
 	s = command.Subject{Role: strings.HasPrefix(r.URL.Path, "/api/v1/roles/"), Name: r.PathValue("name")}
 	if prepared, err := auth.Name(s.Name); err == nil && !s.Role {
 		s.Name = prepared
@@ -114,28 +114,32 @@ func subjectOf(r *http.Request) (s command.Subject, none error) {
 }
 
 func (a *api) readAccess(w http.ResponseWriter, r *http.Request) {
-	s, none := subjectOf(r)
-	if x, ok := find(a, w, r, none, func(m *state.Machine) (state.AccessInfo, bool) { return m.Access(s) }); ok {
+	s, notFound := subjectOf(r)
+	if x, ok := find(a, w, r, notFound, func(m *state.Machine) (state.AccessInfo, bool) { return m.Access(s) }); ok {
 		writeTagged(w, r, ShowAccess(&x.Access))
 	}
 }
 
-// editAccess reads what the path's subject has, has edit change that, and proposes it in the place of just what was read. It answers all but success.
-func (a *api) editAccess(w http.ResponseWriter, r *http.Request, edit func(*command.AccessPut) (none error)) (existed, ok bool) {
+// editAccess reads the access of the path's user or role, lets edit change it, and proposes the result. The
+// proposal names the revision that was read, and editAccess starts over if another change came first. An error
+// from edit becomes a 404. On failure it writes the response.
+func (a *api) editAccess(w http.ResponseWriter, r *http.Request,
+	edit func(*command.AccessPut) (notFound error),
+) (existed, ok bool) {
 	s, _ := subjectOf(r)
 	for {
-		old, ok := read(a, w, r, both(func(m *state.Machine) (state.AccessInfo, bool) { return m.Access(s) }))
-		if !ok || !matches(w, r, ShowAccess(&old.value.Access), old.there) {
+		old, ok := read(a, w, r, asOptional(func(m *state.Machine) (state.AccessInfo, bool) { return m.Access(s) }))
+		if !ok || !checkPreconditions(w, r, ShowAccess(&old.value.Access), old.exists) {
 			return false, false
 		}
 		put := &command.AccessPut{Subject: s, Revision: old.value.Revision, Access: old.value.Access}
-		if none := edit(put); none != nil {
-			writeError(w, http.StatusNotFound, none)
+		if notFound := edit(put); notFound != nil {
+			writeError(w, http.StatusNotFound, notFound)
 			return false, false
 		}
 		e, err := a.Node.Request(r.Context(), put)
 		if err != nil || e.Refusal == nil || e.Refusal.Condition != command.CondPrecondition {
-			return old.there, answered(w, e, err, safeAgain)
+			return old.exists, succeeded(w, e, err, adviseRetry)
 		}
 	}
 }
@@ -161,7 +165,7 @@ func (a *api) putAccess(w http.ResponseWriter, r *http.Request) {
 		s, _ := subjectOf(r)
 		a.Logger.Info("permissions changed", "event", "audit.granted", "user", callerOf(r).name, "of", s.String(),
 			"access", string(encode(ShowAccess(&want))))
-		writeJSON(w, made(existed), Done{Name: s.Name, Existed: existed})
+		writeJSON(w, putStatus(existed), Done{Name: s.Name, Existed: existed})
 	}
 }
 
@@ -171,7 +175,7 @@ func (a *api) deleteRole(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// rolesOf is what each of the roles grants.
+// rolesOf returns the grants of each of the named roles.
 func rolesOf(m *state.Machine, names []string) (all []state.AccessInfo) {
 	for _, name := range names {
 		x, _ := m.Access(command.Subject{Role: true, Name: name})
@@ -181,14 +185,18 @@ func rolesOf(m *state.Machine, names []string) (all []state.AccessInfo) {
 }
 
 func (a *api) listRoles(w http.ResponseWriter, r *http.Request) {
-	listSeen(a, w, r, "roles", "", func(m *state.Machine, _ int64) []state.AccessInfo { return rolesOf(m, m.Roles()) }, func(x *state.AccessInfo) (Role, string) {
+	listVisible(a, w, r, "roles", "", func(m *state.Machine,
+		_ int64,
+	) []state.AccessInfo {
+		return rolesOf(m, m.Roles())
+	}, func(x *state.AccessInfo) (Role, string) {
 		return Role{x.Subject.Name, x.Revision == 0, ShowAccess(&x.Access)}, toCluster
 	})
 }
 
-func (a *api) testRights(w http.ResponseWriter, r *http.Request) {
-	s, none := subjectOf(r)
-	subjects, ok := find(a, w, r, none, func(m *state.Machine) ([]state.AccessInfo, bool) {
+func (a *api) listGrants(w http.ResponseWriter, r *http.Request) {
+	s, notFound := subjectOf(r)
+	subjects, ok := find(a, w, r, notFound, func(m *state.Machine) ([]state.AccessInfo, bool) {
 		own, ok := m.Access(s)
 		return append(rolesOf(m, own.Roles), own), ok
 	})
@@ -206,20 +214,20 @@ func (a *api) testRights(w http.ResponseWriter, r *http.Request) {
 	writePage(w, r, "grants", "pattern", all)
 }
 
-// without is tokens but for that of a name, in a new slice.
-func without(tokens []command.APIToken, name string) []command.APIToken {
+// withoutToken returns a copy of tokens without the token of the given name.
+func withoutToken(tokens []command.APIToken, name string) []command.APIToken {
 	return slices.DeleteFunc(slices.Clone(tokens), func(t command.APIToken) bool { return t.Name == name })
 }
 
-// moment is a civil time in ms, where 0 is none.
-func moment(ms int64) time.Time {
+// timeOf converts a wall-clock time in Unix milliseconds. It maps 0 to the zero time.
+func timeOf(ms int64) time.Time {
 	if ms == 0 {
 		return time.Time{}
 	}
 	return time.UnixMilli(ms).UTC()
 }
 
-func (a *api) makeAPIToken(w http.ResponseWriter, r *http.Request) {
+func (a *api) createAPIToken(w http.ResponseWriter, r *http.Request) {
 	var want lifetimeBody
 	err := bodyOf(r, &want)
 	lifetime, err2 := time.ParseDuration(cmp.Or(want.Lifetime, "0"))
@@ -235,10 +243,10 @@ func (a *api) makeAPIToken(w http.ResponseWriter, r *http.Request) {
 		t.Expires = time.Now().Add(lifetime).UnixMilli()
 	}
 	if _, ok := a.editAccess(w, r, func(c *command.AccessPut) error {
-		c.Access.Tokens = append(without(c.Access.Tokens, t.Name), t)
+		c.Access.Tokens = append(withoutToken(c.Access.Tokens, t.Name), t)
 		return nil
 	}); ok {
-		writeJSON(w, http.StatusCreated, Token{t.Name, text, moment(t.Expires)})
+		writeJSON(w, http.StatusCreated, Token{t.Name, text, timeOf(t.Expires)})
 	}
 }
 
@@ -246,7 +254,7 @@ func (a *api) deleteAPIToken(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("id")
 	if _, ok := a.editAccess(w, r, func(c *command.AccessPut) error {
 		before := len(c.Access.Tokens)
-		if c.Access.Tokens = without(c.Access.Tokens, name); len(c.Access.Tokens) == before {
+		if c.Access.Tokens = withoutToken(c.Access.Tokens, name); len(c.Access.Tokens) == before {
 			return fmt.Errorf("%.300s has no API token with that name; see oncemq token ls", c.Subject)
 		}
 		return nil

@@ -24,11 +24,12 @@ import (
 type Unreachable struct {
 	Node uint64 `json:"node"`
 	Name string `json:"name"`
-	// Error says why it could not be asked.
+	// Error is the reason why the member could not be asked.
 	Error string `json:"error"`
 }
 
-// activityTimeout limits the wait for one member, so that a silent one leaves time to answer.
+// activityTimeout limits the wait for one member, so that the request can still be answered if a member is
+// silent.
 const activityTimeout = 3 * time.Second
 
 // connectionsList is the name under which one node asks another for its sockets.
@@ -58,7 +59,7 @@ func showEvents(node uint64, all []events.Event) activity {
 	return activity{Events: showAll(all, func(e *events.Event) NodeEvent { return NodeEvent{node, *e} })}
 }
 
-// EncodeEvents returns what a node answers to another node's [Config.PeerActivity] for [EventsList].
+// EncodeEvents returns a node's response to another node's [Config.PeerActivity] for [EventsList].
 func EncodeEvents(node uint64, all []events.Event) []byte { return encode(showEvents(node, all)) }
 
 // showActivity converts the list with the given key: connections, sessions, links or transactions.
@@ -70,7 +71,7 @@ func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
 	case connectionsList:
 		x.Connections = map[string]Socket{}
 		for _, c := range all.Connections {
-			x.Connections[showID(c.Conn)] = Socket{c.Address, moment(c.Since.UnixMilli()), c.BytesIn, c.BytesOut}
+			x.Connections[showID(c.Conn)] = Socket{c.Address, timeOf(c.Since.UnixMilli()), c.BytesIn, c.BytesOut}
 		}
 	case "sessions":
 		x.Sessions = showAll(all.Sessions, func(s *gateway.SessionInfo) Session {
@@ -94,12 +95,12 @@ func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
 	return x
 }
 
-// EncodeActivity returns what a node answers to another node's [Config.PeerActivity].
+// EncodeActivity returns a node's response to another node's [Config.PeerActivity].
 func EncodeActivity(node uint64, all gateway.Activity, key string) []byte {
 	return encode(showActivity(node, all, key))
 }
 
-// write answers with a page of one list. more has further keys of the answer, and may be nil.
+// write responds with a page of one list. more has additional keys for the response, and may be nil.
 func (x *activity) write(w http.ResponseWriter, r *http.Request, key string, more object) {
 	switch key {
 	case "sessions":
@@ -162,15 +163,15 @@ func (a *api) askMembers(
 	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
 	defer cancel()
 	parts, errs := make([]activity, len(members)), make([]error, len(members))
-	var asking sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, m := range members {
-		asking.Go(func() {
+		requests.Go(func() {
 			if parts[i], errs[i] = a.activityOf(ctx, uint64(m.ID), key); errs[i] != nil && ctx.Err() != nil {
 				errs[i] = errors.New("no answer within " + activityTimeout.String())
 			}
 		})
 	}
-	asking.Wait()
+	requests.Wait()
 	missing = []Unreachable{}
 	for i, x := range parts {
 		if errs[i] != nil {

@@ -19,15 +19,15 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// fakeNode is a Node whose answers a test sets.
+// fakeNode is a Node whose responses the test sets.
 type fakeNode struct {
 	status  Status
 	live    error
 	ready   error
-	entries []command.Command // what its state has applied
+	entries []command.Command // the commands that its state has applied
 	err     error
 	effect  command.Effect
-	request command.Command // the last one
+	request command.Command // the last command proposed
 	hang    bool
 }
 
@@ -57,7 +57,8 @@ func (n *fakeNode) Look(_ context.Context, fn func(*state.Machine)) error {
 	e := command.AppendEntry(nil, command.EntryHeader{Civil: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC).UnixMilli()})
 	e = command.AppendRecord(e, command.Record{Body: command.Append(found, &command.NodeUp{Node: 1, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}})})
 	m := state.New(0)
-	_, err := m.Apply(1, command.AppendRecord(e, command.Record{Node: 1, Epoch: 1, Number: 1, Body: body}), nowhere{}, nil)
+	_, err := m.Apply(1, command.AppendRecord(e, command.Record{Node: 1, Epoch: 1, Number: 1, Body: body}),
+		discardWriter{}, nil)
 	fn(m)
 	return err
 }
@@ -66,12 +67,12 @@ func (*fakeNode) Message([]byte, command.Incarnation, uint64) ([]byte, error) {
 	return nil, command.ErrNoMessage
 }
 
-type nowhere struct{}
+type discardWriter struct{}
 
-func (nowhere) Put(_, _ []byte)         {}
-func (nowhere) Insert(_, _ []byte)      {}
-func (nowhere) Delete([]byte)           {}
-func (nowhere) DeleteRange(_, _ []byte) {}
+func (discardWriter) Put(_, _ []byte)         {}
+func (discardWriter) Insert(_, _ []byte)      {}
+func (discardWriter) Delete([]byte)           {}
+func (discardWriter) DeleteRange(_, _ []byte) {}
 
 func do(t *testing.T, n *fakeNode, method, path string, set func(*http.Request)) (int, map[string]any) {
 	t.Helper()
@@ -108,63 +109,93 @@ func TestStatusHasExactlyTheDocumentedFields(t *testing.T) {
 	}
 }
 
-func TestRequests(t *testing.T) {
+func TestRoutesReturnTheRightStatusAndProposeTheRightCommand(t *testing.T) {
 	notFound := command.Effect{Refusal: &command.Refusal{Condition: "amqp:not-found", Description: "no such queue"}}
 	long := strings.Repeat("n", 256)
 	for _, tc := range []struct {
 		name, method, path string
 		node               fakeNode
 		code               int
-		says               string // in the error
-		asks               command.Command
+		detail             string // a part of the error text
+		proposes           command.Command
 	}{
 		{name: "live", method: "GET", path: "/livez", code: 200},
-		{name: "not live", method: "GET", path: "/livez", node: fakeNode{live: errors.New("disk stuck")}, code: 503, says: "disk stuck"},
+		{
+			name: "not live", method: "GET", path: "/livez", node: fakeNode{live: errors.New("disk stuck")}, code: 503,
+			detail: "disk stuck",
+		},
 		{name: "ready", method: "GET", path: "/readyz", code: 200},
 		{name: "head", method: "HEAD", path: "/readyz", code: 200},
-		{name: "not ready", method: "GET", path: "/readyz", node: fakeNode{ready: errors.New("no leader")}, code: 503, says: "no leader"},
+		{
+			name: "not ready", method: "GET", path: "/readyz", node: fakeNode{ready: errors.New("no leader")}, code: 503,
+			detail: "no leader",
+		},
 		{name: "excluded", method: "GET", path: "/readyz?exclude=replica", node: fakeNode{ready: errors.New("no leader")}, code: 200},
-		{name: "no leader", method: "GET", path: "/readyz/leader", code: 503, says: "isn't the leader"},
-		{name: "starting", method: "GET", path: "/startupz", node: fakeNode{status: Status{Role: "starting"}}, code: 503, says: "starting"},
-		{name: "a name of dots", method: "PUT", path: Path("queues", ".."), code: 201, asks: &command.QueueCreate{Name: ".."}},
-		{name: "create", method: "PUT", path: "/api/v1/queues/orders", code: 201, asks: &command.QueueCreate{Name: "orders"}},
+		{name: "no leader", method: "GET", path: "/readyz/leader", code: 503, detail: "isn't the leader"},
+		{
+			name: "starting", method: "GET", path: "/startupz", node: fakeNode{status: Status{Role: "starting"}}, code: 503,
+			detail: "starting",
+		},
+		{
+			name: "a name of dots", method: "PUT", path: Path("queues", ".."), code: 201,
+			proposes: &command.QueueCreate{Name: ".."},
+		},
+		{
+			name: "create", method: "PUT", path: "/api/v1/queues/orders", code: 201,
+			proposes: &command.QueueCreate{Name: "orders"},
+		},
 		{name: "create again", method: "PUT", path: "/api/v1/queues/orders", node: fakeNode{effect: command.Effect{Existed: true}}, code: 200},
-		{name: "slash in the name", method: "PUT", path: "/api/v1/queues/a%2Fb", code: 201, asks: &command.QueueCreate{Name: "a/b"}},
-		{name: "delete", method: "DELETE", path: "/api/v1/queues/orders", code: 200, asks: &command.QueueDelete{Name: "orders"}},
-		{name: "delete unknown", method: "DELETE", path: "/api/v1/queues/x", node: fakeNode{effect: notFound}, code: 404, says: "no such queue"},
-		{name: "purge", method: "POST", path: "/api/v1/queues/orders/purge", node: fakeNode{effect: command.Effect{Number: 7}}, code: 200, asks: &command.QueuePurge{Name: "orders"}},
-		{name: "purge by GET", method: "GET", path: "/api/v1/queues/orders/purge", code: 405, says: "allowed: POST"},
-		{name: "read unknown", method: "GET", path: "/api/v1/queues/x", code: 404, says: "see oncemq queue ls"},
-		{name: "read without quorum", method: "GET", path: "/api/v1/queues/x", node: fakeNode{err: errors.New("no quorum")}, code: 503, says: "no quorum"},
+		{
+			name: "slash in the name", method: "PUT", path: "/api/v1/queues/a%2Fb", code: 201,
+			proposes: &command.QueueCreate{Name: "a/b"},
+		},
+		{
+			name: "delete", method: "DELETE", path: "/api/v1/queues/orders", code: 200,
+			proposes: &command.QueueDelete{Name: "orders"},
+		},
+		{
+			name: "delete unknown", method: "DELETE", path: "/api/v1/queues/x", node: fakeNode{effect: notFound}, code: 404,
+			detail: "no such queue",
+		},
+		{
+			name: "purge", method: "POST", path: "/api/v1/queues/orders/purge",
+			node: fakeNode{effect: command.Effect{Number: 7}}, code: 200, proposes: &command.QueuePurge{Name: "orders"},
+		},
+		{name: "purge by GET", method: "GET", path: "/api/v1/queues/orders/purge", code: 405, detail: "allowed: POST"},
+		{name: "read unknown", method: "GET", path: "/api/v1/queues/x", code: 404, detail: "see oncemq queue ls"},
+		{
+			name: "read without quorum", method: "GET", path: "/api/v1/queues/x",
+			node: fakeNode{err: errors.New("no quorum")}, code: 503, detail: "no quorum",
+		},
 		{
 			name: "request that hangs", method: "PUT", path: "/api/v1/queues/x", node: fakeNode{hang: true}, code: 503,
-			says: "safe to retry",
+			detail: "safe to retry",
 		},
 		{
 			name: "reserved name", method: "PUT", path: "/api/v1/queues/$events.mine", code: 400,
-			says: "reserved for the broker",
+			detail: "reserved for the broker",
 		},
-		{name: "long name", method: "PUT", path: "/api/v1/queues/" + long, code: 400, says: "256 bytes"},
-		{name: "control character", method: "PUT", path: "/api/v1/queues/a%0Ab", code: 400, says: "control"},
-		{name: "not UTF-8", method: "PUT", path: "/api/v1/queues/a%ff", code: 400, says: "UTF-8"},
-		{name: "unknown path", method: "GET", path: "/api/v2/status", code: 404, says: "no such path"},
-		{name: "wrong method", method: "POST", path: "/api/v1/queues/orders", code: 405, says: "DELETE, GET, PUT"},
-		{name: "no profiles without dev", method: "GET", path: "/debug/pprof/", code: 404, says: "no such path"},
+		{name: "long name", method: "PUT", path: "/api/v1/queues/" + long, code: 400, detail: "256 bytes"},
+		{name: "control character", method: "PUT", path: "/api/v1/queues/a%0Ab", code: 400, detail: "control"},
+		{name: "not UTF-8", method: "PUT", path: "/api/v1/queues/a%ff", code: 400, detail: "UTF-8"},
+		{name: "unknown path", method: "GET", path: "/api/v2/status", code: 404, detail: "no such path"},
+		{name: "wrong method", method: "POST", path: "/api/v1/queues/orders", code: 405, detail: "DELETE, GET, PUT"},
+		{name: "no profiles without dev", method: "GET", path: "/debug/pprof/", code: 404, detail: "no such path"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			code, body := do(t, &tc.node, tc.method, tc.path, nil)
 			if code != tc.code {
 				t.Fatalf("status %d, want %d (%v)", code, tc.code, body)
 			}
-			says, _ := body["detail"].(string)
-			if (tc.says != "") != (says != "") || !strings.Contains(says, tc.says) {
-				t.Errorf("error %q, want one that says %q", says, tc.says)
+			detail, _ := body["detail"].(string)
+			if (tc.detail != "") != (detail != "") || !strings.Contains(detail, tc.detail) {
+				t.Errorf("error %q, want one that contains %q", detail, tc.detail)
 			}
 			if tc.code >= 400 && tc.code < 404 && tc.node.request != nil {
 				t.Errorf("%T was proposed for a request that is refused", tc.node.request)
 			}
-			if tc.asks != nil && string(command.Append(nil, tc.asks)) != string(command.Append(nil, tc.node.request)) {
-				t.Errorf("proposed %+v, want %+v", tc.node.request, tc.asks)
+			if tc.proposes != nil && string(command.Append(nil, tc.proposes)) != string(command.Append(nil, tc.node.request)) {
+				t.Errorf("proposed %+v, want %+v", tc.node.request, tc.proposes)
 			}
 		})
 	}
@@ -177,8 +208,8 @@ func TestReadQueue(t *testing.T) {
 	}
 }
 
-// TestPagesOfOthersAreRefused: a browser must not be a way in (name re-binding, cross-site posts).
-func TestPagesOfOthersAreRefused(t *testing.T) {
+// A web page must not reach the API through a browser, by DNS rebinding or a cross-site request.
+func TestRebindingAndCrossSiteRequestsAreRefused(t *testing.T) {
 	n := &fakeNode{}
 	if code, _ := do(t, n, "GET", "/api/v1/status", func(r *http.Request) { r.Host = "evil.example:8161" }); code != 403 {
 		t.Errorf("foreign host: %d, want 403", code)

@@ -22,17 +22,18 @@ type api struct {
 	Config
 	// routes serves all operations. Diagnoses read through it.
 	routes http.Handler
-	// backingUp is held while a backup is made: one at a time, since each reads the whole disk. ruling is held while a policy changes.
-	backingUp, ruling sync.Mutex
+	// backupMu allows one backup at a time, because each reads the whole state from disk. policyMu serializes
+	// this node's conditional policy changes.
+	backupMu, policyMu sync.Mutex
 
 	sessions  sessionStore
 	passwords passwordChecker
 }
 
-// maxBody bounds a request's body, in bytes.
+// maxBody is the size limit of a request's body, in bytes.
 const maxBody = 1 << 20
 
-// mount gives each path its operations; other methods get 405.
+// mount registers every operation. A method that a path does not support gets 405.
 func (a *api) mount(mux *http.ServeMux) {
 	paths := map[string]map[string]*operation{}
 	for _, op := range operations() {
@@ -56,7 +57,7 @@ func (a *api) mount(mux *http.ServeMux) {
 	}
 }
 
-// serve is the one way to every operation.
+// serve runs an operation. Every request passes through it, so it authorizes, audits and limits them all.
 func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 	path := r.URL.Path
 	// Browsers remove the path segments . and .., even if they are escaped, so such a name comes as a parameter.
@@ -68,15 +69,19 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-	if op.need.right&^command.RightView != 0 {
-		seen := &audited{w, http.StatusOK}
-		w = seen
-		defer func() { // without the query: a selector tells of messages
+	if op.need.permission&^command.RightView != 0 {
+		recorder := &statusRecorder{w, http.StatusOK}
+		w = recorder
+		defer func() { // The query is not logged, because a selector may reveal message contents.
 			a.Logger.Info("admin API request", "event", "audit.request", "user", callerOf(r).name, "peer", r.RemoteAddr,
-				"method", r.Method, "path", path, "status", seen.status)
+				"method", r.Method, "path", path, "status", recorder.status)
 		}()
-		if _, lasts := op.out.(stream); lasts {
-			unlimited(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { op.handle(a, w, r) })).ServeHTTP(w, r)
+		if _, streams := op.out.(stream); streams {
+			withoutDeadlines(http.HandlerFunc(func(w http.ResponseWriter,
+				r *http.Request,
+			) {
+				op.handle(a, w, r)
+			})).ServeHTTP(w, r)
 			return
 		}
 	}
@@ -85,7 +90,8 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 	op.handle(a, w, r.WithContext(ctx))
 }
 
-// Ask is what fn finds in the state, by Node.Read or Node.Look. fn may still run when ctx has ended, so it is to write to nothing of the caller's.
+// Ask runs fn on the state through by, which is Node.Read or Node.Look, and returns its result. fn may still be
+// running after ctx has ended, so it must not write to the caller's variables.
 func Ask[T any](ctx context.Context, by func(context.Context, func(*state.Machine)) error, fn func(*state.Machine) T) (v T, err error) {
 	found := make(chan T, 1)
 	if err := by(ctx, func(m *state.Machine) { found <- fn(m) }); err != nil {
@@ -94,7 +100,7 @@ func Ask[T any](ctx context.Context, by func(context.Context, func(*state.Machin
 	return <-found, nil
 }
 
-// read is Ask by [ReadState]. It answers all but success.
+// read is Ask through [ReadState]. On failure it writes the response.
 func read[T any](a *api, w http.ResponseWriter, r *http.Request, fn func(*state.Machine) T) (T, bool) {
 	by := func(ctx context.Context, fn func(*state.Machine)) error { return ReadState(ctx, a.Node, fn) }
 	v, err := Ask(r.Context(), by, fn)
@@ -104,41 +110,44 @@ func read[T any](a *api, w http.ResponseWriter, r *http.Request, fn func(*state.
 	return v, err == nil
 }
 
-type perhaps[T any] struct {
-	value T
-	there bool
+type optional[T any] struct {
+	value  T
+	exists bool
 }
 
-func both[T any](fn func(*state.Machine) (T, bool)) func(*state.Machine) perhaps[T] {
-	return func(m *state.Machine) (p perhaps[T]) {
-		p.value, p.there = fn(m)
+func asOptional[T any](fn func(*state.Machine) (T, bool)) func(*state.Machine) optional[T] {
+	return func(m *state.Machine) (p optional[T]) {
+		p.value, p.exists = fn(m)
 		return p
 	}
 }
 
-// find is read for what may not be there: that is answered with none.
-func find[T any](a *api, w http.ResponseWriter, r *http.Request, none error, fn func(*state.Machine) (T, bool)) (T, bool) {
-	p, ok := read(a, w, r, both(fn))
-	if ok && !p.there {
-		writeError(w, http.StatusNotFound, none)
+// find is read for an object that may not exist. If it does not, find responds with 404 and notFound.
+func find[T any](a *api, w http.ResponseWriter, r *http.Request, notFound error,
+	fn func(*state.Machine) (T, bool),
+) (T, bool) {
+	p, ok := read(a, w, r, asOptional(fn))
+	if ok && !p.exists {
+		writeError(w, http.StatusNotFound, notFound)
 	}
-	return p.value, p.there
+	return p.value, p.exists
 }
 
-// What to do where it isn't known whether a command was applied.
+// These sentences advise a client that cannot know whether its command was applied.
 const (
-	safeAgain = "it is safe to retry, here or on another node"
-	lookFirst = "it may have taken effect: check before you retry, here or on another node"
+	adviseRetry = "it is safe to retry, here or on another node"
+	adviseCheck = "it may have taken effect: check before you retry, here or on another node"
 )
 
-// change proposes a command that may be repeated, and answers all but success.
+// change proposes an idempotent command. On failure it writes the response.
 func (a *api) change(w http.ResponseWriter, r *http.Request, c command.Command) (command.Effect, bool) {
 	e, err := a.Node.Request(r.Context(), c)
-	return e, answered(w, e, err, safeAgain)
+	return e, succeeded(w, e, err, adviseRetry)
 }
 
-// answered says that a command was done, or answers why not.
-func answered(w http.ResponseWriter, e command.Effect, err error, advice string) bool {
+// succeeded reports whether a command was applied. If it was not, or may not have been, succeeded writes the
+// error response.
+func succeeded(w http.ResponseWriter, e command.Effect, err error, advice string) bool {
 	switch {
 	case errors.Is(err, auth.ErrName), errors.Is(err, auth.ErrPassword):
 		writeError(w, http.StatusBadRequest, err)
@@ -154,7 +163,7 @@ func answered(w http.ResponseWriter, e command.Effect, err error, advice string)
 	return false
 }
 
-// refusalStatus maps an AMQP error condition to HTTP.
+// refusalStatus maps an AMQP error condition to an HTTP status.
 func refusalStatus(r *command.Refusal) int {
 	switch r.Condition {
 	case command.CondNotFound:
@@ -173,7 +182,7 @@ func refusalStatus(r *command.Refusal) int {
 	return http.StatusBadRequest
 }
 
-// CheckName says why no queue can be made of that name, so that a typing error never becomes an entry of the log.
+// CheckName validates the name of a new queue, so that an invalid name is refused before it reaches the log.
 func CheckName(name string) error {
 	why := ""
 	switch {

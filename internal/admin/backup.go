@@ -10,24 +10,25 @@ import (
 	"time"
 )
 
-// Backups makes backups of the node's state. Its methods are safe for concurrent use.
+// Backups takes backups of the node's state. Its methods are safe for concurrent use.
 type Backups interface {
-	// Backup takes a consistent cut of the state. Unless stale is set it holds all that was acknowledged before the call, anywhere.
+	// Backup takes a consistent snapshot of the state. Unless stale is set, the snapshot contains everything
+	// that any node had acknowledged before the call.
 	Backup(ctx context.Context, stale bool) (Backup, error)
 }
 
-// Backup is one cut, which takes room on the node's disk until it is closed.
+// Backup is a snapshot, which occupies disk space on the node until it is closed.
 type Backup interface {
-	// WriteTo writes the stream at no more than rate bytes a second, 0: without a limit.
+	// WriteTo writes the backup at no more than rate bytes per second. A rate of 0 means no limit.
 	WriteTo(ctx context.Context, w io.Writer, rate int64) error
 	Close() error
 }
 
 const (
-	// backupTimeout bounds the taking of a cut: a barrier, and flushing what is in memory.
+	// backupTimeout limits the time to take a snapshot, which needs a read barrier and a flush.
 	backupTimeout = 2 * time.Minute
-	// backupPatience is how long who gets a backup may take nothing of it.
-	backupPatience = time.Minute
+	// streamWriteTimeout is how long the client of a streamed response may read nothing.
+	streamWriteTimeout = time.Minute
 )
 
 func (a *api) backup(w http.ResponseWriter, r *http.Request) {
@@ -40,44 +41,45 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) {
 			fmt.Errorf("rate %q: want bytes per second, or 0 for no limit", r.FormValue("rate")))
 		return
 	}
-	if !a.backingUp.TryLock() {
+	if !a.backupMu.TryLock() {
 		writeError(w, http.StatusConflict, errors.New(
 			"a backup of this node is already running; wait for it, or use another node"))
 		return
 	}
-	defer a.backingUp.Unlock()
+	defer a.backupMu.Unlock()
 	ctx, cancel := context.WithTimeout(r.Context(), backupTimeout)
 	defer cancel()
-	cut, err := a.Backups.Backup(ctx, r.FormValue("stale") == "true")
+	snapshot, err := a.Backups.Backup(ctx, r.FormValue("stale") == "true")
 	if err != nil {
 		writeError(w, http.StatusServiceUnavailable, fmt.Errorf(
 			"cannot back up this node: %w; retry, here or on another node", err))
 		return
 	}
-	defer cut.Close()
+	defer snapshot.Close()
 	w.Header().Set("Content-Type", "application/octet-stream")
-	out := &patient{w: w, control: http.NewResponseController(w)}
-	if err := cut.WriteTo(r.Context(), out, rate); err != nil {
-		panic(http.ErrAbortHandler) // too late for an error: whoever reads sees that it breaks off
+	out := &deadlineWriter{w: w, control: http.NewResponseController(w)}
+	if err := snapshot.WriteTo(r.Context(), out, rate); err != nil {
+		panic(http.ErrAbortHandler) // the status has been sent, so only a broken stream can signal the error
 	}
 	a.Process.BackedUp()
 }
 
-// patient gives each write its time.
-type patient struct {
+// deadlineWriter sets a new deadline for each write, so that a long stream fails only if it stalls.
+type deadlineWriter struct {
 	w       io.Writer
 	control *http.ResponseController
 }
 
 // Write implements io.Writer.
-func (p *patient) Write(b []byte) (int, error) {
-	if err := p.control.SetWriteDeadline(time.Now().Add(backupPatience)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+func (p *deadlineWriter) Write(b []byte) (int, error) {
+	if err := p.control.SetWriteDeadline(time.Now().Add(streamWriteTimeout)); err != nil &&
+		!errors.Is(err, http.ErrNotSupported) {
 		return 0, err
 	}
 	return p.w.Write(b)
 }
 
-// OpenBackup has the node make a backup, and returns its stream, which the caller closes.
+// OpenBackup asks the node for a backup and returns its stream, which the caller must close.
 func (c Client) OpenBackup(ctx context.Context, rate int64, stale bool) (io.ReadCloser, error) {
 	if c.Timeout != 0 {
 		c.Timeout += backupTimeout

@@ -19,8 +19,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 )
 
-// broker is a real state machine behind the real admin API and AMQP frontend, all in the test's goroutine. The user
-// "team" reaches it through those two; the test itself applies commands directly.
+// broker connects a real state machine to the real admin API and AMQP frontend, all in the test's goroutine.
+// The user "team" reaches it through those two; the test itself applies commands directly.
 type broker struct {
 	*statetest.Node
 	t     testing.TB
@@ -33,7 +33,7 @@ type broker struct {
 	client   *engine.Conn
 	session  *engine.Session
 	up, down []byte   // not yet read by the server, and by the client
-	pending  []func() // what the frontend has asked of its log
+	pending  []func() // the frontend's pending requests to its log
 	received []*engine.Delivery
 }
 

@@ -21,7 +21,7 @@ import (
 	"github.com/oncemq/oncemq/internal/security/certs"
 )
 
-// caller is who has made a request; the zero one is nobody.
+// caller is the authenticated sender of a request. The zero value means unauthenticated.
 type caller struct {
 	name   string
 	permit *command.Permit
@@ -35,15 +35,16 @@ func callerOf(r *http.Request) caller {
 }
 
 const (
-	// TokenFile is the file of a data directory that has the node's own token. Who can read it could read all data anyway.
+	// TokenFile is the file in a data directory that holds the node's own token. Anyone who can read it can
+	// also read all of the node's data.
 	TokenFile = "admin.token"
-	// tokenPrefix begins every token, so that scanners of secrets can know one.
+	// tokenPrefix starts every token, so that secret scanners can recognize one.
 	tokenPrefix = "omq_"
-	// operator is what the audit log calls who comes with a node's own token.
+	// operator is the audit log's name for a caller that uses the node's own token.
 	operator = "(operator)"
 )
 
-// NewToken is a token of 128 random bits for a user, or, without a name, for a node itself.
+// NewToken returns a token with 128 random bits for a user, or for the node itself if user is empty.
 func NewToken(user string) string {
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(user)) + "." + rand.Text()
 }
@@ -51,7 +52,8 @@ func NewToken(user string) string {
 // IsNodeToken reports whether token is a node's own, which no other node accepts.
 func IsNodeToken(token auth.Password) bool { return strings.HasPrefix(string(token), tokenPrefix+".") }
 
-// identify is the user whose token this is or, without one, whom the names of a certificate stand for.
+// identify returns the user that a token belongs to. Without a token, it returns the user that one of a client
+// certificate's names refers to.
 func identify(m *state.Machine, token string, names []string) caller {
 	if token == "" {
 		u, _ := auth.CertificateUser("", names, func(name string) (auth.User, error) {
@@ -61,7 +63,7 @@ func identify(m *state.Machine, token string, names []string) caller {
 		return caller{u.Name, m.Permit(u.Name)}
 	}
 	encoded, _, _ := strings.Cut(strings.TrimPrefix(token, tokenPrefix), ".")
-	name, _ := base64.RawURLEncoding.DecodeString(encoded) // whatever comes of it, the hash decides
+	name, _ := base64.RawURLEncoding.DecodeString(encoded) // an invalid name fails the hash check below
 	access, _ := m.Access(command.Subject{Name: string(name)})
 	sum := sha256.Sum256([]byte(token))
 	if !slices.ContainsFunc(access.Tokens, func(t command.APIToken) bool {
@@ -78,7 +80,9 @@ func (a *api) authenticate(r *http.Request, n need) (caller, error) {
 	_, c.token, _ = strings.Cut(r.Header.Get("Authorization"), " ")
 	if c.token == "" && r.Header.Get(CSRFHeader) != "" {
 		s := a.sessions.find(r, time.Now())
-		if s == nil { // also with --dev, or a user whose session has ended would gain every permission
+		if s == nil {
+			// This applies with --dev too. Otherwise a user whose session has ended would gain every
+			// permission.
 			return caller{}, nil
 		}
 		c = s.credentials
@@ -88,21 +92,23 @@ func (a *api) authenticate(r *http.Request, n need) (caller, error) {
 	return a.resolve(r, c, n)
 }
 
-// resolve finds the caller that credentials identify. This replica's copy of the users is enough to view, so that a
-// node without a majority can be watched. A refusal (C16) and all other permissions need a read barrier.
+// resolve finds the caller that credentials identify. For the view permission this replica's copy of the users
+// is enough, so that a node without a quorum can still be monitored. Refusals (C16) and all other permissions
+// need a read barrier.
 func (a *api) resolve(r *http.Request, c credentials, n need) (caller, error) {
 	switch all := command.BuiltinRoles[command.RoleAdmin]; {
 	case c.user != "":
 	case r.TLS == nil && c.token != "" && subtle.ConstantTimeCompare([]byte(c.token), []byte(a.Token)) == 1:
 		return caller{operator, all}, nil
-	case a.Dev && (c.token == "" || IsNodeToken(auth.Password(c.token))): // the command line may have another node's
+	case a.Dev && (c.token == "" || IsNodeToken(auth.Password(c.token))):
+		// The command line may have found another node's token.
 		return caller{command.Anonymous, all}, nil
 	case c.token == "" && len(c.names) == 0:
 		return caller{}, nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), a.RequestTimeout)
 	defer cancel()
-	if n.right == command.RightView || n == public {
+	if n.permission == command.RightView || n == public {
 		who, err := Ask(ctx, a.Node.Look, c.identify)
 		if err == nil && who.name != "" && (n == public || n.metBy(who, r)) {
 			return who, nil
@@ -111,7 +117,7 @@ func (a *api) resolve(r *http.Request, c credentials, n need) (caller, error) {
 	return Ask(ctx, a.Node.Read, c.identify)
 }
 
-// anyAddress stands for the address of a request that names none, such as a list.
+// anyAddress replaces the address in errors about a request that names none, such as a list.
 const anyAddress = "any address"
 
 func (n need) address(r *http.Request) string {
@@ -123,15 +129,17 @@ func (n need) address(r *http.Request) string {
 
 func (n need) metBy(c caller, r *http.Request) bool {
 	if n.to == toEach {
-		return c.permit.Has(n.right)
+		return c.permit.Has(n.permission)
 	}
-	return c.permit.Allows(n.right, n.address(r))
+	return c.permit.Allows(n.permission, n.address(r))
 }
 
-var errNobody = errors.New("the request has no valid token or client certificate: on the node's machine, use " +
-	TokenFile + " from its data directory, or create an API token with oncemq token add")
+var errUnauthenticated = errors.New("the request has no valid token or client certificate: " +
+	"on the node's machine, use " + TokenFile + " from its data directory, " +
+	"or create an API token with oncemq token add")
 
-// admit is the request with its caller, or nil where that was told why not.
+// admit authenticates and authorizes a request, and returns it with the caller in its context. On failure it
+// writes the response and returns nil.
 func (a *api) admit(w http.ResponseWriter, r *http.Request, n need) *http.Request {
 	if n == public {
 		return r
@@ -146,18 +154,19 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request, n need) *http.Reques
 		a.Logger.Warn("admin API request failed authentication", "event", "audit.refused", "peer", r.RemoteAddr, "path",
 			r.Pattern)
 		w.Header().Set("WWW-Authenticate", "Bearer")
-		writeError(w, http.StatusUnauthorized, errNobody)
+		writeError(w, http.StatusUnauthorized, errUnauthenticated)
 	case n.metBy(c, r):
-		keepConn(r.Context())
+		markAuthenticated(r.Context())
 		return r
 	default:
-		a.deny(w, r, n.right, n.address(r))
+		a.deny(w, r, n.permission, n.address(r))
 	}
 	return nil
 }
 
-// also checks a further right, to an address that the body names.
-func (a *api) also(w http.ResponseWriter, r *http.Request, right command.Right, address string) bool {
+// require checks an additional permission, such as one on an address in the body. On failure it writes the
+// response.
+func (a *api) require(w http.ResponseWriter, r *http.Request, right command.Right, address string) bool {
 	ok := callerOf(r).permit.Allows(right, address)
 	if !ok {
 		a.deny(w, r, right, address)
@@ -176,18 +185,18 @@ func (a *api) deny(w http.ResponseWriter, r *http.Request, right command.Right, 
 		"user %s lacks the %s permission on %s: an operator can give it with oncemq grant set", user, right, address))
 }
 
-// sees says whether an item of a list is for the caller's eyes.
-func (c caller) sees(address string) bool { return c.permit.Allows(command.RightView, address) }
+// canView reports whether the caller may see list items that belong to an address.
+func (c caller) canView(address string) bool { return c.permit.Allows(command.RightView, address) }
 
-// audited notes the status of an answer.
-type audited struct {
+// statusRecorder records the status of a response for the audit log.
+type statusRecorder struct {
 	http.ResponseWriter
 	status int
 }
 
-func (w *audited) WriteHeader(code int) {
+func (w *statusRecorder) WriteHeader(code int) {
 	w.status = code
 	w.ResponseWriter.WriteHeader(code)
 }
 
-func (w *audited) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *statusRecorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }

@@ -17,30 +17,30 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
-// maxAnswer bounds what is read of an answer.
-const maxAnswer = 32 << 20
+// maxResponse is the size limit of a JSON response, in bytes.
+const maxResponse = 32 << 20
 
-// StatusError is an answer of the admin API that isn't success.
+// StatusError is an error response of the admin API.
 type StatusError struct {
 	// Code is the HTTP status.
 	Code int
-	// Text is what the node said, or the status in words.
+	// Text is the node's explanation, or the status text if it gave none.
 	Text string
 }
 
-// Error is what the node said.
+// Error returns Text.
 func (e *StatusError) Error() string { return e.Text }
 
-// StatusOf is the HTTP status that err tells of; 0 where it isn't a node's answer.
+// StatusOf returns the HTTP status in err, or 0 if err is not a node's response.
 func StatusOf(err error) int {
-	if said, ok := errors.AsType[*StatusError](err); ok {
-		return said.Code
+	if body, ok := errors.AsType[*StatusError](err); ok {
+		return body.Code
 	}
 	return 0
 }
 
-// Client asks the admin API of one node, or of several with Failover. It is safe for concurrent use. Answers other
-// than success are a *StatusError, and failures of the connection wrap a *url.Error.
+// Client calls the admin API of one node, or of several with Failover. It is safe for concurrent use. An error
+// response becomes a *StatusError, and a connection failure wraps a *url.Error.
 type Client struct {
 	// Addr is host:port; TLS is nil for plaintext.
 	Addr  string
@@ -53,14 +53,14 @@ type Client struct {
 	// Waiting, if not nil, is called whenever the client begins to wait for a node. The function that it returns is
 	// called when that wait is over.
 	Waiting func(who string) (end func())
-	// Header goes with each request.
+	// Header is added to each request.
 	Header http.Header
 
 	// transport, if not nil, replaces the network.
 	transport http.RoundTripper
 }
 
-// Path is that of the API with these parts, which it escapes.
+// Path escapes the parts and joins them to a path of the API.
 func Path(parts ...string) string {
 	path := "/api/v1"
 	for _, part := range parts {
@@ -72,7 +72,7 @@ func Path(parts ...string) string {
 	return path
 }
 
-// Open makes a request, with body as JSON where it isn't nil. The caller closes the answer's body.
+// Open sends a request, with body as JSON unless it is nil. The caller must close the response's body.
 func (c Client) Open(ctx context.Context, method, path string, body any) (resp *http.Response, err error) {
 	err = c.onAnyNode(ctx, method, path, func(node Client) (err error) {
 		resp, err = node.open(ctx, method, path, body)
@@ -81,7 +81,8 @@ func (c Client) Open(ctx context.Context, method, path string, body any) (resp *
 	return resp, err
 }
 
-// Call is Open for an answer of JSON, which it decodes into answer where that isn't nil; numbers of no known type become json.Number.
+// Call sends a request like Open, and decodes the JSON response into answer unless that is nil. Numbers in
+// untyped values become json.Number.
 func (c Client) Call(ctx context.Context, method, path string, body, answer any) error {
 	_, err := c.call(ctx, method, path, body, answer)
 	return err
@@ -101,7 +102,7 @@ func (c Client) callOnce(ctx context.Context, method, path string, body, answer 
 		return "", err
 	}
 	defer resp.Body.Close()
-	bounded := http.MaxBytesReader(nil, resp.Body, maxAnswer)
+	bounded := http.MaxBytesReader(nil, resp.Body, maxResponse)
 	d := json.NewDecoder(bounded)
 	if d.UseNumber(); answer != nil {
 		err = d.Decode(answer)
@@ -109,23 +110,25 @@ func (c Client) callOnce(ctx context.Context, method, path string, body, answer 
 		_, err = io.Copy(io.Discard, bounded)
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		err = fmt.Errorf("admin API at %s: the response has more than %d bytes", c.Addr, maxAnswer)
+		err = fmt.Errorf("admin API at %s: the response has more than %d bytes", c.Addr, maxResponse)
 	}
 	return resp.Header.Get("ETag"), err
 }
 
-// Call is Client.Call for a node that asks for no token.
+// Call is Client.Call for a node that requires no token.
 func Call(ctx context.Context, addr, method, path string, body, answer any) error {
 	return Client{Addr: addr}.Call(ctx, method, path, body, answer)
 }
 
-// OnlyNew is c for PUTs that are to fail, with 412, where there is something.
+// OnlyNew returns a client whose PUTs fail with 412 if the object exists.
 func (c Client) OnlyNew() Client {
 	c.Header = http.Header{"If-None-Match": {"*"}}
 	return c
 }
 
-// Edit reads what is at a path into now, which stays as it is where there is nothing, and puts what edit makes of it in its place, unless somebody was faster (412).
+// Edit does a read-modify-write. It reads the object at path into now, which stays unchanged if there is no
+// such object. It then stores the body that edit returns. It fails with 412 if the object has changed in
+// between.
 func (c Client) Edit(ctx context.Context, path string, now any, edit func() (body any, err error)) error {
 	tag, err := c.call(ctx, http.MethodGet, path, nil, now)
 	if c.Header = (http.Header{"If-Match": {tag}}); StatusOf(err) == http.StatusNotFound {
@@ -140,13 +143,14 @@ func (c Client) Edit(ctx context.Context, path string, now any, edit func() (bod
 	return c.Call(ctx, http.MethodPut, path, body, nil)
 }
 
-// List gets the items that stand under key at a path, page by page; where query has a limit, one page. total is how many there are.
+// List returns the items under key at path, and their total number. It reads all pages, or only one if query
+// has a limit.
 func List[T any](
 	ctx context.Context, c Source, path, key string, query url.Values,
 ) (all []T, total int, err error) {
 	q := url.Values{"limit": {strconv.Itoa(MaxPage)}}
 	maps.Copy(q, query)
-	// A struct with the key in its tag has the answer decoded in one go.
+	// A struct type with the key in its tag lets the response be decoded in one pass.
 	form := reflect.StructOf([]reflect.StructField{
 		{Name: "Items", Type: reflect.TypeFor[[]T](), Tag: reflect.StructTag("json:" + strconv.Quote(key))},
 		{Name: "Total", Type: reflect.TypeFor[int]()},

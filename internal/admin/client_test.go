@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// TestCall: what a caller gets of each answer, and that ctx bounds a node that says nothing.
-func TestCall(t *testing.T) {
+// Call decodes a success, turns an error response into a StatusError, limits the response's size, and stops
+// waiting when ctx ends.
+func TestCallDecodesResponsesAndHonoursItsContext(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/ok", func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Content-Type") != "application/json" {
@@ -23,7 +24,7 @@ func TestCall(t *testing.T) {
 		writeError(w, http.StatusConflict, errors.New("because"))
 	})
 	mux.HandleFunc("/html", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "<html>", http.StatusBadGateway) })
-	mux.HandleFunc("/long", func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, maxAnswer+1)) })
+	mux.HandleFunc("/long", func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, maxResponse+1)) })
 	mux.HandleFunc("/hung", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	s := httptest.NewServer(mux)
 	defer s.Close()
@@ -33,8 +34,8 @@ func TestCall(t *testing.T) {
 		t.Errorf("%+v, %v", q, err)
 	}
 	for path, want := range map[string]StatusError{"/no": {409, "because"}, "/html": {502, "502 Bad Gateway"}} {
-		said := (*StatusError)(nil)
-		if err := Call(t.Context(), addr, http.MethodGet, path, nil, nil); !errors.As(err, &said) || *said != want {
+		body := (*StatusError)(nil)
+		if err := Call(t.Context(), addr, http.MethodGet, path, nil, nil); !errors.As(err, &body) || *body != want {
 			t.Errorf("%s: %v, want %v", path, err, want)
 		}
 	}

@@ -11,65 +11,66 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// Members is the cluster's membership as the API needs it. All methods are safe for concurrent use. A refusal is in
-// the effect; errors are about getting an answer at all.
+// Members manages the cluster's membership. All methods are safe for concurrent use. A refusal is returned in
+// the effect; an error means that there was no result.
 type Members interface {
-	// Cluster is what the replicated state says of the members, behind a read barrier.
+	// Cluster describes the members according to the replicated state, after a read barrier.
 	Cluster(ctx context.Context) (Cluster, error)
-	// Token makes a one-time token that lives for a time, with which a node joins; replace, where it isn't 0, leaves once
-	// that has caught up. ErrNoJoining: no node can join this one.
+	// Token creates a join token that is valid once, within lifetime. If replace is not 0, that member is
+	// removed once the new node has caught up. The error is ErrNoJoining if this node has no peer certificates.
 	Token(ctx context.Context, lifetime time.Duration, replace uint64) (JoinToken, command.Effect, error)
-	// Remove says that members are to leave, all in one step.
+	// Remove starts the removal of members, all in one configuration change.
 	Remove(ctx context.Context, nodes []uint64) (command.Effect, error)
 }
 
-// Leadership is who leads the cluster. All methods are safe for concurrent use.
+// Leadership controls which node leads the cluster. All methods are safe for concurrent use.
 type Leadership interface {
-	// Transfer moves leadership to a node, 0: to the one that is best for it, and waits until it is there. ErrNotMoved: it is still
-	// where it was.
+	// Transfer moves leadership to a node, or to the best candidate if to is 0, and waits until it has moved.
+	// The error wraps ErrNotMoved if it has not.
 	Transfer(ctx context.Context, to uint64) error
-	// Quorum says whether this node may stop without the cluster losing its majority.
+	// Quorum reports whether this node can stop without the cluster losing its quorum.
 	Quorum(ctx context.Context) (Quorum, error)
 }
 
-// Service is the node's service to clients. All methods are safe for concurrent use.
+// Service controls whether the node serves clients. All methods are safe for concurrent use.
 type Service interface {
-	// Service says how it stands.
+	// Service returns the current status.
 	Service() NodeService
-	// Drain begins to move leadership and clients to other nodes, evenly over a time; the node isn't ready and lets nobody in until
-	// Revive, or a restart.
+	// Drain starts to move leadership and clients to other nodes, and spreads the disconnections over the given
+	// period. The node is not ready and refuses clients until Undrain or a restart.
 	Drain(over time.Duration) NodeService
-	// Revive opens the node to clients again.
+	// Undrain lets the node accept clients again.
 	Revive() NodeService
-	// Rebalance begins to close this node's connections above the average of the nodes that are up.
+	// Rebalance starts to close this node's connections in excess of the average across running nodes.
 	Rebalance(ctx context.Context, over time.Duration) (Rebalanced, error)
 }
 
-// The errors of Members and Leadership.
+// These are errors of Members and Leadership.
 var (
-	// ErrNoJoining: this node has no certificates for other nodes, so none can join it.
+	// ErrNoJoining means that this node has no peer certificates, so no node can join it.
 	ErrNoJoining = errors.New(
 		`oncemq: this cluster was not created with "oncemq cluster init", so its nodes have no peer certificates`)
-	// ErrNotMoved: leadership is still where it was.
+	// ErrNotMoved means that the leader has not changed.
 	ErrNotMoved = errors.New("oncemq: leadership has not moved")
 )
 
-// Cluster is the answer of GET /api/v1/cluster.
+// Cluster is the response to GET /api/v1/cluster.
 type Cluster struct {
 	ID      string   `json:"cluster"`
 	History uint16   `json:"history"`
-	Node    uint64   `json:"node"`   // that answered
-	Leader  uint64   `json:"leader"` // 0: none known
+	Node    uint64   `json:"node"`   // the node that responded
+	Leader  uint64   `json:"leader"` // 0 if unknown
 	Members []Member `json:"members"`
-	// Level is the feature level at which the state is, LevelBy the version that raised it, Supported the highest level that every
-	// member's binary knows: where it is above Level, finalize may raise that.
+	// Level is the cluster's feature level, and LevelBy the version that raised it. Supported is the highest
+	// level that every member's binary supports; finalize can raise Level to it.
 	Level     uint32 `json:"level"`
 	LevelBy   string `json:"level_by"`
 	Supported uint32 `json:"supported"`
-	// Skipped are the indexes of entries that were passed over; TimeSet is the last setting of civil time, absent where there was none.
+	// Skipped lists the indexes of entries that "recover skip" discarded. TimeSet describes the last "cluster
+	// set-time", if there was one.
 	Skipped []uint64 `json:"skipped,omitempty"`
 	TimeSet *TimeSet `json:"time_set,omitempty"`
-	// Tokens are those that nobody has used yet.
+	// Tokens lists the unused join tokens.
 	Tokens []OpenToken `json:"tokens"`
 }
 
@@ -77,17 +78,17 @@ type Cluster struct {
 type Member struct {
 	Node uint64 `json:"node"`
 	Name string `json:"name"`
-	// Role is voter, learner (it catches up), or joining (not in raft's configuration yet).
+	// Role is voter, learner, or joining for a member that is not yet in the Raft configuration.
 	Role string `json:"role"`
-	// Leaving says that it goes as soon as that is safe.
+	// Leaving reports that the member will be removed as soon as that is safe.
 	Leaving bool `json:"leaving"`
-	// Up says that it takes part now.
+	// Up reports that the member currently takes part in the cluster.
 	Up bool `json:"up"`
-	// Connections counts the clients that are connected there.
+	// Connections counts the member's clients.
 	Connections uint64 `json:"connections"`
-	// Level is the feature level that its binary knows.
+	// Level is the highest feature level that the member's binary supports.
 	Level uint32 `json:"level"`
-	// Peer, AMQP, AMQPS and Admin are its addresses as others reach them, empty where there is none.
+	// Peer, AMQP, AMQPS and Admin are the member's advertised addresses. Any of them may be empty.
 	Peer  string    `json:"peer"`
 	AMQP  string    `json:"amqp"`
 	AMQPS string    `json:"amqps"`
@@ -95,27 +96,27 @@ type Member struct {
 	Added time.Time `json:"added"`
 }
 
-// OpenToken is a token that can still be used; its secret is nowhere.
+// OpenToken describes an unused join token. The cluster does not store its secret.
 type OpenToken struct {
 	Expires time.Time `json:"expires"`
-	Replace uint64    `json:"replace"` // 0: nobody
+	Replace uint64    `json:"replace"` // the member to replace, or 0
 }
 
-// JoinToken is the answer of POST /api/v1/cluster/tokens. Token is a secret.
+// JoinToken is the response to POST /api/v1/cluster/tokens. Token is a secret.
 type JoinToken struct {
 	Token   string    `json:"token"`
 	Expires time.Time `json:"expires"`
 }
 
-// Quorum is the answer of GET /api/v1/node/quorum.
+// Quorum is the response to GET /api/v1/node/quorum.
 type Quorum struct {
-	// MayStop says that the cluster keeps its majority without this node.
+	// MayStop reports that the cluster keeps its quorum without this node.
 	MayStop bool `json:"may_stop"`
-	// Why says it in words.
+	// Why explains MayStop in a sentence.
 	Why string `json:"why"`
 }
 
-// NodeService is the answer of /api/v1/node, drain and revive.
+// NodeService is the response to /api/v1/node, /node/drain and /node/undrain.
 type NodeService struct {
 	Node        uint64 `json:"node"`
 	Drained     bool   `json:"drained"`
@@ -123,9 +124,10 @@ type NodeService struct {
 	Connections int    `json:"connections"`
 }
 
-// Rebalanced is the answer of POST /api/v1/node/rebalance.
+// Rebalanced is the response to POST /api/v1/node/rebalance.
 type Rebalanced struct {
-	// Connections are this node's, Average those of each node that is up, rounded up, Closing how many are being closed.
+	// Connections counts this node's clients, and Average is the mean across running nodes, rounded up. Closing
+	// is how many connections are being closed.
 	Connections int `json:"connections"`
 	Average     int `json:"average"`
 	Closing     int `json:"closing"`
@@ -135,7 +137,7 @@ func (a *api) showService(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, http.StatusOK, a.Service.Service())
 }
 
-func (a *api) revive(w http.ResponseWriter, _ *http.Request) {
+func (a *api) undrain(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, http.StatusOK, a.Service.Revive())
 }
 
@@ -152,12 +154,12 @@ func (a *api) showCluster(w http.ResponseWriter, r *http.Request) {
 }
 
 const (
-	// defaultLifetime and maxLifetime are of a token.
+	// defaultLifetime and maxLifetime apply to join tokens.
 	defaultLifetime = 24 * time.Hour
 	maxLifetime     = 30 * 24 * time.Hour
 )
 
-func (a *api) makeToken(w http.ResponseWriter, r *http.Request) {
+func (a *api) createJoinToken(w http.ResponseWriter, r *http.Request) {
 	var want joinBody
 	lifetime := defaultLifetime
 	err := bodyOf(r, &want)
@@ -169,7 +171,7 @@ func (a *api) makeToken(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	token, eff, err := a.Members.Token(r.Context(), lifetime, want.Replace)
-	if answered(w, eff, err, lookFirst) {
+	if succeeded(w, eff, err, adviseCheck) {
 		writeJSON(w, http.StatusCreated, token)
 	}
 }
@@ -181,7 +183,7 @@ func (a *api) removeMembers(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	eff, err := a.Members.Remove(r.Context(), want.Nodes)
-	if answered(w, eff, err, lookFirst) {
+	if succeeded(w, eff, err, adviseCheck) {
 		writeJSON(w, http.StatusOK, map[string]any{"leaving": want.Nodes})
 	}
 }
@@ -192,12 +194,12 @@ func (a *api) transfer(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, errors.New(`want {"to": NODE}`))
 		return
 	}
-	a.move(w, r, want.To)
+	a.moveLeadership(w, r, want.To)
 }
 
-func (a *api) stepDown(w http.ResponseWriter, r *http.Request) { a.move(w, r, 0) }
+func (a *api) stepDown(w http.ResponseWriter, r *http.Request) { a.moveLeadership(w, r, 0) }
 
-func (a *api) move(w http.ResponseWriter, r *http.Request, to uint64) {
+func (a *api) moveLeadership(w http.ResponseWriter, r *http.Request, to uint64) {
 	switch err := a.Leadership.Transfer(r.Context(), to); {
 	case errors.Is(err, ErrNotMoved):
 		writeError(w, http.StatusConflict, err)
@@ -218,12 +220,12 @@ func (a *api) quorum(w http.ResponseWriter, r *http.Request) {
 }
 
 const (
-	// defaultOver is over how long connections are closed, maxOver the longest.
+	// defaultOver and maxOver apply to the period over which drain and rebalance close connections.
 	defaultOver = 10 * time.Second
 	maxOver     = time.Hour
 )
 
-// overOf reads {"over": "10s"}.
+// overOf reads a body such as {"over": "10s"}.
 func overOf(r *http.Request) (time.Duration, error) {
 	var want overBody
 	over := defaultOver
@@ -260,7 +262,7 @@ func (a *api) rebalance(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, got)
 }
 
-// bodyOf reads a request's JSON object into a struct, none of whose fields is needed; no body is an empty object.
+// bodyOf decodes a request's JSON body into a struct. An empty body leaves the struct unchanged.
 func bodyOf(r *http.Request, into any) error {
 	text, err := input.Read(r.Body, maxBody)
 	if err != nil || len(text) == 0 {

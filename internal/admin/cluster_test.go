@@ -15,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// fakeCluster is Members, Leadership and Service in one; it keeps what it was asked.
+// fakeCluster implements Members, Leadership and Service, and records the last call.
 type fakeCluster struct {
 	asked  string
 	effect command.Effect
@@ -79,7 +79,7 @@ func (f *fakeCluster) do(t *testing.T, method, path, body string) (int, map[stri
 	return w.Code, answer
 }
 
-// TestClusterRequests: what each request asks for, and what it answers.
+// Each route calls the right method and returns its result.
 func TestClusterRequests(t *testing.T) {
 	for _, tc := range []struct {
 		method, path, body string
@@ -109,7 +109,7 @@ func TestClusterRequests(t *testing.T) {
 	}
 }
 
-// TestClusterRefusals: nothing is asked for by a body that isn't understood, and a refusal is told as what it is.
+// An invalid body causes no call, and each kind of refusal gets its own status.
 func TestClusterRefusals(t *testing.T) {
 	for _, tc := range []struct{ path, body string }{
 		{"/api/v1/cluster/tokens", `{"lifetime": "1s"}`},
@@ -136,7 +136,7 @@ func TestClusterRefusals(t *testing.T) {
 		f          fakeCluster
 		path, body string
 		code       int
-		says       string
+		detail     string
 	}{
 		{fakeCluster{effect: refused}, "/api/v1/cluster/remove", `{"nodes": [1]}`, 403, "two voters"},
 		{fakeCluster{err: ErrNoJoining}, "/api/v1/cluster/tokens", "", 409, "cluster init"},
@@ -144,7 +144,8 @@ func TestClusterRefusals(t *testing.T) {
 		{fakeCluster{err: ErrNotMoved}, "/api/v1/cluster/step-down", "", 409, "has not moved"},
 		{fakeCluster{err: errors.New("no majority")}, "/api/v1/node/rebalance", "", 503, "retry"},
 	} {
-		if code, answer := tc.f.do(t, "POST", tc.path, tc.body); code != tc.code || !strings.Contains(answer["detail"].(string), tc.says) {
+		if code, answer := tc.f.do(t, "POST", tc.path, tc.body); code != tc.code ||
+			!strings.Contains(answer["detail"].(string), tc.detail) {
 			t.Errorf("%s: %d, %v", tc.path, code, answer)
 		}
 	}

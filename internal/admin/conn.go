@@ -10,12 +10,12 @@ import (
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
-// Connection is a client's, at any node.
+// Connection describes a client connection on any node.
 type Connection struct {
 	ID   string `json:"id"`
 	Node uint64 `json:"node"`
 	User string `json:"user"`
-	// Client is its container-id, or the client ID that it has set.
+	// Client is the connection's container ID, or the client ID that it has set.
 	Client    string `json:"client"`
 	Consumers int    `json:"consumers"`
 	// Protocol is amqp, openmq or core.
@@ -23,7 +23,8 @@ type Connection struct {
 	Socket
 }
 
-// Socket is what only a connection's own node knows. It is zero if that node does not answer, or runs an older version.
+// Socket holds the details that only the connection's node knows. It is zero if that node does not respond, or
+// runs an older version.
 type Socket struct {
 	// Address is the client's host and port, and Since when it connected.
 	Address string    `json:"address"`
@@ -33,7 +34,8 @@ type Socket struct {
 	BytesOut uint64 `json:"bytes_out"`
 }
 
-// Consumer is a link that is handed messages. Connection is "0" while it waits for its client to come back.
+// Consumer describes a link that receives messages. Connection is "0" while the link waits for its client to
+// reconnect.
 type Consumer struct {
 	Address    string `json:"address"`
 	Link       string `json:"link"`
@@ -41,9 +43,10 @@ type Consumer struct {
 	User       string `json:"user"`
 	Client     string `json:"client"`
 	Selector   bool   `json:"selector"`
-	// SelectorText is equivalent to its selector, together with that of its subscription.
+	// SelectorText is equivalent to the link's selector combined with that of its subscription.
 	SelectorText string `json:"selector_text"`
-	// Credit is how many more messages it takes now, Held how many it hasn't settled, Unsettled for how many seconds the oldest has been that.
+	// Credit is how many more messages the consumer will take, and Held how many it has not settled. Unsettled
+	// is the age of the oldest unsettled delivery, in seconds.
 	Credit    uint32 `json:"credit"`
 	Held      uint32 `json:"held"`
 	Unsettled uint64 `json:"unsettled_s"`
@@ -58,7 +61,7 @@ func (a *api) listConnections(w http.ResponseWriter, r *http.Request) {
 	for i := range found {
 		nodes[found[i].Node] = true
 	}
-	// Without the members the list only lacks the sockets, which is no reason to refuse it.
+	// If the members cannot be asked, the list only lacks the socket details, so the error is ignored.
 	parts, _, _ := a.askMembers(r.Context(), connectionsList, func(m *state.MemberInfo) bool { return nodes[m.ID] })
 	sockets := map[string]Socket{}
 	for _, x := range parts {
@@ -77,7 +80,7 @@ func (a *api) closeConnection(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *api) listConsumers(w http.ResponseWriter, r *http.Request) {
-	listSeen(a, w, r, "consumers", "address", (*state.Machine).Links, func(l *state.LinkInfo) (Consumer, string) {
+	listVisible(a, w, r, "consumers", "address", (*state.Machine).Links, func(l *state.LinkInfo) (Consumer, string) {
 		text := selectorText(l.Selector)
 		if shared := selectorText(l.SubscriptionSelector); text == "" {
 			text = shared
@@ -92,26 +95,26 @@ func (a *api) listConsumers(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// selectorText returns a selector for people, or "" if there is none.
+// selectorText returns a selector as text, or "" if there is none.
 func selectorText(s state.SelectorInfo) string {
 	if s.Text != "" || len(s.Form) == 0 {
 		return s.Text
 	}
-	text, _ := selector.Text(s.Form) // the state has decoded it
+	text, _ := selector.Text(s.Form) // the state has validated it
 	return text
 }
 
-// Owner is gateway.Owner; Session is the channel.
+// Owner is the JSON form of gateway.Owner. Session is the channel number.
 type Owner struct {
 	Connection string `json:"connection"`
 	User       string `json:"user"`
 	Client     string `json:"client"`
 	Session    uint16 `json:"session"`
-	// Node is the one that the client is connected to.
+	// Node is the node that the client is connected to.
 	Node uint64 `json:"node"`
 }
 
-// Session is gateway.SessionInfo.
+// Session is the JSON form of gateway.SessionInfo.
 type Session struct {
 	Owner
 	Links        int  `json:"links"`
@@ -119,7 +122,7 @@ type Session struct {
 	Resumes      bool `json:"resumes"`
 }
 
-// Link is gateway.LinkInfo. Address is empty of the anonymous relay.
+// Link is the JSON form of gateway.LinkInfo. Address is empty for the anonymous relay.
 type Link struct {
 	Owner
 	Name      string `json:"name"`
@@ -130,7 +133,7 @@ type Link struct {
 	Blocked   bool   `json:"blocked"`
 }
 
-// OpenTransaction is gateway.TxInfo, with its times in seconds.
+// OpenTransaction is the JSON form of gateway.TxInfo, with times in seconds.
 type OpenTransaction struct {
 	Owner
 	ID     string         `json:"id"`

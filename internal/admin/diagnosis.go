@@ -21,7 +21,7 @@ type Diagnoses interface {
 	DeadLetters(ctx context.Context, from Source, queue, selector string, limit uint64, scan Scan) (DeadLetters, error)
 	// Trace finds the messages with an ID in the queues whose names match the regular expression in.
 	Trace(ctx context.Context, from Source, id, in string, scan Scan) (Trace, error)
-	// UserRemoval says what deleting a user would leave behind.
+	// UserRemoval reports what deleting a user would leave in the cluster.
 	UserRemoval(ctx context.Context, from Source, user string) (UserRemoval, error)
 	// Check runs a health check. An error of the Source becomes part of the result.
 	Check(ctx context.Context, from Source, check Check) Finding
@@ -35,7 +35,7 @@ type Scan struct {
 	Until time.Time
 }
 
-// Explanation says why the messages of a queue or topic are waiting.
+// Explanation tells why the messages of a queue or topic are waiting.
 type Explanation struct {
 	Name      string `json:"name"`
 	Depth     uint64 `json:"depth"`
@@ -47,15 +47,17 @@ type Explanation struct {
 	Settings []Origin `json:"settings"`
 }
 
-// UserRemoval is what to know before deleting a user.
+// UserRemoval holds the facts that an operator should know before deleting a user.
 type UserRemoval struct {
-	// Subscriptions are the user's durable ones that the caller may view. Transactions are its prepared ones, and
-	// heuristic outcomes. Both stay, and a new user of the same name inherits them.
+	// Subscriptions lists the user's durable subscriptions that the caller may view. Transactions lists its
+	// prepared transactions and heuristic outcomes. Both survive the deletion, and a new user of the same name
+	// inherits them.
 	Subscriptions []Subscription `json:"subscriptions"`
 	Transactions  []Transaction  `json:"transactions"`
-	// LastAdministrator means that it may manage the cluster, and no other user with a password or API token may.
+	// LastAdministrator reports that the user may manage the cluster, and that no other user with a password or
+	// API token may.
 	LastAdministrator bool `json:"last_administrator"`
-	// Warnings say all that in sentences for people. There are none if the removal leaves nothing behind.
+	// Warnings states these facts as sentences. It is empty if the deletion has no such consequences.
 	Warnings []string `json:"warnings"`
 }
 
@@ -85,7 +87,7 @@ type DeadLetters struct {
 	Next string `json:"next,omitempty"`
 }
 
-// MessageSummary is a stored message in short, as text.
+// MessageSummary is a short description of a stored message, as text.
 type MessageSummary struct {
 	Queue    string `json:"queue"`
 	Position string `json:"position"`
@@ -123,7 +125,7 @@ type SkippedQueue struct {
 	Error string `json:"error"`
 }
 
-// The default thresholds of a Check.
+// These are the default thresholds of a Check.
 const (
 	DefaultCertDays = 14
 	DefaultMinFree  = 10
@@ -144,7 +146,7 @@ type Check struct {
 	MinConsumers uint64
 }
 
-// The statuses of a Finding.
+// These are the statuses of a Finding.
 const (
 	CheckOK       = "OK"
 	CheckCritical = "CRITICAL"

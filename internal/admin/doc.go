@@ -1,12 +1,16 @@
-// Package admin is the node's HTTP interface for operators and programs, and its client.
+// Package admin is a node's HTTP API for operators and programs, and the client for that API. It reads the
+// replicated state and proposes commands, but knows nothing about Raft or storage.
 //
-// The web console (package console) is served beside it, and logs in with a session (session.go).
+// One table (operations.go) lists every operation with the permission that it needs. The routes, the access
+// checks, the audit log and the OpenAPI document (docs/openapi.json) are all derived from it, so none of them
+// can miss an operation. docs/reference/admin-api.md describes the conventions of the API. The web console
+// (package console) is served on the same listener, and logs in with a session (session.go).
 //
-// One table (operations.go) has every operation with the right that it needs. Routes, access checks, the audit log and the OpenAPI description
-// (docs/openapi.json) are made of it, so none of them can lack one. docs/reference/admin-api.md says what all have in
-// common.
-//
-// Invariants: without TLS it listens on loopback only, and refuses requests whose Host isn't loopback (a web page that re-binds its name); it refuses
-// those from another site; but for the probes nothing is answered to who doesn't say who they are, unless Config.Dev is set; every request ends within
-// a time limit. Neither a password nor a token is logged or repeated. It reads the state, and knows nothing of raft and storage.
+// The server keeps these invariants:
+//   - Without TLS it listens only on loopback. It refuses a Host header that is not loopback, which defeats DNS
+//     rebinding.
+//   - It refuses requests that a browser sends on behalf of another site.
+//   - Every operation except the probes and the login requires authentication, unless Config.Dev is set.
+//   - Every request has a time limit, except that a stream may last for as long as its client keeps reading.
+//   - Passwords and tokens are never logged or echoed.
 package admin

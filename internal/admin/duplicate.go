@@ -9,32 +9,34 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// DuplicateIDs is the answer of GET /api/v1/queues/NAME/duplicates.
+// DuplicateIDs is the response to GET /api/v1/queues/NAME/duplicates.
 type DuplicateIDs struct {
 	Address string `json:"address"`
-	// IDs are remembered now; the first and the last of them came at Oldest and Newest.
+	// IDs is the number of remembered IDs. Oldest and Newest are the times at which the first and the last of
+	// them were stored.
 	IDs    uint64     `json:"ids"`
 	Oldest *time.Time `json:"oldest,omitempty"`
 	Newest *time.Time `json:"newest,omitempty"`
-	// Most ids are remembered, for RetentionMS ms, and OnDuplicate ("skip", "reject") is what becomes of a duplicate: all by the policies.
+	// These come from the address's policies. It remembers up to MaxIDs IDs, each for RetentionMS milliseconds.
+	// OnDuplicate is "skip" or "reject".
 	Most        uint64 `json:"most"`
 	RetentionMS int64  `json:"retention-ms"`
 	OnDuplicate string `json:"on-duplicate"`
-	// Known says whether the id that was asked about is remembered.
+	// Known reports whether the ID in the request is remembered.
 	Known *bool `json:"known,omitempty"`
 }
 
 func (a *api) showDuplicates(w http.ResponseWriter, r *http.Request) {
 	name, id := r.PathValue("name"), r.FormValue("id")
-	none := fmt.Errorf("there is no address %.300q, and no duplicate ids are stored under that name", name)
-	if d, ok := find(a, w, r, none, func(m *state.Machine) (DuplicateIDs, bool) {
+	notFound := fmt.Errorf("there is no address %.300q, and no duplicate ids are stored under that name", name)
+	if d, ok := find(a, w, r, notFound, func(m *state.Machine) (DuplicateIDs, bool) {
 		info, ok := m.Duplicates(name)
 		x := DuplicateIDs{Address: name, IDs: info.IDs, Most: info.Most, RetentionMS: info.Retention, OnDuplicate: "skip"}
 		if info.Refuses {
 			x.OnDuplicate = "reject"
 		}
 		if info.IDs > 0 {
-			x.Oldest, x.Newest = new(moment(info.Oldest)), new(moment(info.Newest))
+			x.Oldest, x.Newest = new(timeOf(info.Oldest)), new(timeOf(info.Newest))
 		}
 		if id != "" {
 			x.Known = new(m.IsDuplicate(name, id))

@@ -12,20 +12,27 @@ import (
 )
 
 func TestDuplicateRequests(t *testing.T) {
-	all := `"ids":1,"oldest":"2026-01-02T03:04:05Z","newest":"2026-01-02T03:04:05Z","max_ids":20000,"most":20000,"retention-ms":86400000,"on-duplicate":"skip"`
+	all := `"ids":1,"oldest":"2026-01-02T03:04:05Z","newest":"2026-01-02T03:04:05Z",` +
+		`"max_ids":20000,"most":20000,"retention-ms":86400000,"on-duplicate":"skip"`
 	for _, tc := range []struct {
 		name, method, path string
 		node               fakeNode
 		code               int
-		says               string
-		asks               command.Command
+		detail             string
+		proposes           command.Command
 	}{
-		{name: "show", method: "GET", path: "a%2Fb/duplicates", code: 200, says: `{"address":"a/b",` + all + "}"},
-		{name: "known", method: "GET", path: "a%2Fb/duplicates?id=1", code: 200, says: all + `,"known":true}`},
-		{name: "unknown", method: "GET", path: "a%2Fb/duplicates?id=2", code: 200, says: all + `,"known":false}`},
-		{name: "no address", method: "GET", path: "b/duplicates", code: 404, says: "no duplicate ids"},
-		{name: "no quorum", method: "GET", path: "a/duplicates", node: fakeNode{err: errors.New("no quorum")}, code: 503, says: "another node"},
-		{name: "clear", method: "DELETE", path: "a/duplicates", node: fakeNode{effect: command.Effect{Number: 7}}, code: 200, says: `"removed":7`, asks: &command.DuplicatesClear{Address: "a"}},
+		{name: "show", method: "GET", path: "a%2Fb/duplicates", code: 200, detail: `{"address":"a/b",` + all + "}"},
+		{name: "known", method: "GET", path: "a%2Fb/duplicates?id=1", code: 200, detail: all + `,"known":true}`},
+		{name: "unknown", method: "GET", path: "a%2Fb/duplicates?id=2", code: 200, detail: all + `,"known":false}`},
+		{name: "no address", method: "GET", path: "b/duplicates", code: 404, detail: "no duplicate ids"},
+		{
+			name: "no quorum", method: "GET", path: "a/duplicates", node: fakeNode{err: errors.New("no quorum")}, code: 503,
+			detail: "another node",
+		},
+		{
+			name: "clear", method: "DELETE", path: "a/duplicates", node: fakeNode{effect: command.Effect{Number: 7}},
+			code: 200, detail: `"removed":7`, proposes: &command.DuplicatesClear{Address: "a"},
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			message := message.AppendApplicationProperties(nil, message.Map{{Key: "_AMQ_DUPL_ID", Value: "1"}})
@@ -33,11 +40,11 @@ func TestDuplicateRequests(t *testing.T) {
 			w := httptest.NewRecorder()
 			r := httptest.NewRequest(tc.method, "http://127.0.0.1:8161/api/v1/queues/"+tc.path, nil)
 			Handler(Config{Dev: true, Node: &tc.node}).ServeHTTP(w, r)
-			if w.Code != tc.code || !strings.Contains(w.Body.String(), tc.says) {
-				t.Errorf("%d %s; want %d and %q", w.Code, w.Body, tc.code, tc.says)
+			if w.Code != tc.code || !strings.Contains(w.Body.String(), tc.detail) {
+				t.Errorf("%d %s; want %d and %q", w.Code, w.Body, tc.code, tc.detail)
 			}
-			if tc.asks != nil && !reflect.DeepEqual(tc.node.request, tc.asks) {
-				t.Errorf("asked %+v, want %+v", tc.node.request, tc.asks)
+			if tc.proposes != nil && !reflect.DeepEqual(tc.node.request, tc.proposes) {
+				t.Errorf("asked %+v, want %+v", tc.node.request, tc.proposes)
 			}
 		})
 	}

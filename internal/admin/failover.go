@@ -76,20 +76,20 @@ func (c Client) Current() string {
 	if c.Failover == nil {
 		return c.Addr
 	}
-	if node := c.Failover.recall(); node != nil {
+	if node := c.Failover.currentNode(); node != nil {
 		return node.Addr
 	}
 	return ""
 }
 
-// at returns c for one node alone.
+// at returns a client that uses only the given node.
 func (c Client) at(node *Endpoint) Client {
 	c.Addr, c.TLS, c.Token, c.Failover = node.Addr, node.TLS, node.Token, nil
 	return c
 }
 
-// changesOneNode reports whether a request changes the node that receives it, rather than the cluster. Another node is
-// no substitute then.
+// changesOneNode reports whether a request changes the node that receives it, rather than the cluster. Such a
+// request must not fail over.
 func changesOneNode(method, path string) bool {
 	return method != http.MethodGet && (strings.HasPrefix(path, Path("node")+"/") || path == Path("reload"))
 }
@@ -112,7 +112,7 @@ func (c Client) onAnyNode(ctx context.Context, method, path string, try func(Cli
 	}
 	failed := make([]error, len(f.Nodes))
 	for last := error(nil); ; {
-		// After a 503, a node that is not ready either would only take as long to say the same.
+		// After a 503, only a ready node is worth trying: another unready one would be just as slow to fail.
 		i, err := f.pick(ctx, c, failed, StatusOf(last) != 0)
 		if err != nil && StatusOf(last) != 0 && ctx.Err() == nil {
 			return last
@@ -125,7 +125,7 @@ func (c Client) onAnyNode(ctx context.Context, method, path string, try func(Cli
 		if !broken && !unavailable || ctx.Err() != nil {
 			return last
 		}
-		f.remember(nil)
+		f.setCurrent(nil)
 		if errors.Is(last, ErrMayHaveApplied) || unavailable && !c.repeatable(method) {
 			return last
 		}
@@ -135,13 +135,13 @@ func (c Client) onAnyNode(ctx context.Context, method, path string, try func(Cli
 	}
 }
 
-func (f *Failover) remember(node *Endpoint) {
+func (f *Failover) setCurrent(node *Endpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.current = node
 }
 
-func (f *Failover) recall() *Endpoint {
+func (f *Failover) currentNode() *Endpoint {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.current
@@ -149,7 +149,7 @@ func (f *Failover) recall() *Endpoint {
 
 // pick returns the index of the node to use, among those that have not failed.
 func (f *Failover) pick(ctx context.Context, c Client, failed []error, onlyReady bool) (int, error) {
-	current := f.recall()
+	current := f.currentNode()
 	var candidates []int
 	for i := range f.Nodes {
 		if failed[i] != nil {
@@ -170,7 +170,7 @@ func (f *Failover) pick(ctx context.Context, c Client, failed []error, onlyReady
 	if best < 0 || onlyReady && reasons[best] != nil {
 		return 0, UnreachableError(reasons)
 	}
-	f.remember(&f.Nodes[best])
+	f.setCurrent(&f.Nodes[best])
 	if why := listed(reasons[:best]); why != "" && f.Moved != nil {
 		f.Moved(f.Nodes[best].Addr, errors.New(why))
 	}

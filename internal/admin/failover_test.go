@@ -119,7 +119,8 @@ func TestBrowseContinuesOnAnotherNodeWithoutRepeats(t *testing.T) {
 	for _, rest := range []map[string]string{{"0": `{"position":1}`}, {"1": `{"position":2}{"life":7}`}} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			text := rest[r.FormValue("after")]
-			w.Header().Set("Content-Length", fmt.Sprint(len(text)+strings.Count(text, ":1}"))) // the first breaks off
+			// the first response is cut short
+			w.Header().Set("Content-Length", fmt.Sprint(len(text)+strings.Count(text, ":1}")))
 			_, _ = io.WriteString(w, text)
 		}))
 		defer s.Close()

@@ -22,7 +22,7 @@ var (
 	isolationSeeds = flag.Uint64("isolation.seeds", 200, "number of its seeds for each feature level")
 )
 
-// What the owner, a user with all rights, keeps in the broker.
+// These addresses belong to the owner, a user with all permissions.
 var (
 	ownedQueues    = []string{"orders", "hr.pay", "sales.in", "sales.eu.in"}
 	ownedTopics    = []string{"sales", "sales.eu", "sales.hr.pay", "hr.news", "$events.queue.changed"}
@@ -50,9 +50,9 @@ var (
 
 // No sequence of operations lets a user read, remove or redirect a message of an address outside their grants.
 //
-// An owner fills queues, subscriptions, dead-letter queues and a temporary queue. A user with random grants then tries
-// random operations through the admin API and AMQP. Each message names the address that it was sent to, and the
-// grants are judged against that address by regular expressions, not by the code under test.
+// An owner fills queues, subscriptions, dead-letter queues and a temporary queue. A user with random grants
+// then tries random operations through the admin API and AMQP. Each message names the address that it was sent
+// to, and the grants are checked against that address by regular expressions, not by the code under test.
 func TestUsersStayWithinTheirGrants(t *testing.T) {
 	for _, level := range []uint32{command.Level2, command.Level3} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestUsersStayWithinTheirGrants(t *testing.T) {
 			for seed := *isolationSeed; seed < *isolationSeed+*isolationSeeds; seed++ {
 				x := newIsolation(t, level, seed, done)
 				if fault := x.run(); fault != "" {
-					t.Fatalf("-isolation.seed=%d -isolation.seeds=1: %s\n%s", seed, fault, strings.Join(x.history, "\n"))
+					t.Fatalf("-isolation.seed=%d -isolation.seeds=1: %s\n%s", seed, fault, strings.Join(x.steps, "\n"))
 				}
 			}
 			t.Log(done)
@@ -86,17 +86,17 @@ type isolation struct {
 	links   uint32
 	temp    string
 	planted []*plant
-	history []string
+	steps   []string
 	done    map[string]int // operations that were permitted, by kind
 }
 
 // plant is a message of the owner's.
 type plant struct {
-	body    []byte
-	origin  string   // the address that it was sent to
-	dead    bool     // it was rejected before the user began
-	homes   []string // where it must stay
-	refused bool
+	body      []byte
+	origin    string   // the address that it was sent to
+	dead      bool     // it was rejected before the user began
+	locations []string // the addresses in which it must stay
+	refused   bool
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -107,20 +107,20 @@ func newIsolation(t *testing.T, level uint32, seed uint64, done map[string]int) 
 		g := command.Grant{Pattern: pick(x.r, grantPatterns...), Rights: pick(x.r, command.AllRights, command.AllRights,
 			command.RightManage, command.ClientRights, command.Right(1+x.r.IntN(int(command.AllRights))))}
 		x.grants = append(x.grants, g)
-		x.history = append(x.history, fmt.Sprintf("grant %s=%s", g.Pattern, g.Rights))
+		x.steps = append(x.steps, fmt.Sprintf("grant %s=%s", g.Pattern, g.Rights))
 	}
 	x.broker = newBroker(t, level, x.grants...)
 	x.must(&command.UserPut{Rule: command.UserNew, Name: "owner"})
 	opened := x.must(&command.ConnOpen{Local: teamLocal + 1, Principal: "owner", ContainerID: "app"})
 	x.owner = opened[0].Detail.(*command.ConnOpened).Conn
-	x.furnish()
+	x.populate()
 	x.connect("app")
 	return x
 }
 
-// furnish creates the owner's addresses, a dead letter for each queue and subscription, and some policies that do
-// nothing by themselves.
-func (x *isolation) furnish() {
+// populate creates the owner's addresses, a dead letter for each queue and subscription, and some policies that
+// do nothing by themselves.
+func (x *isolation) populate() {
 	for _, name := range sinks {
 		x.must(&command.QueueCreate{Name: name})
 	}
@@ -147,13 +147,13 @@ func (x *isolation) furnish() {
 	}
 	x.temp = x.attachOwner(&command.LinkOpen{Dynamic: command.DynamicQueue})
 	x.plantEverywhere()
-	x.locate(func(p *plant, places []string) { p.homes = places })
+	x.locate(func(p *plant, places []string) { p.locations = places })
 	for range x.r.IntN(3) {
 		setting := pick(x.r, command.ExpiryAddress, command.DeadLetterAddress)
 		value := command.PolicyValue{Setting: setting, Text: pick(x.r, sinks...)}
 		put := &command.PolicyPut{Pattern: pick(x.r, "#", "sales.#", "hr.*", "DLQ.#"), Values: []command.PolicyValue{value}}
 		x.must(put)
-		x.history = append(x.history, fmt.Sprintf("owner: policy %s %v", put.Pattern, ShowSettings(put.Values)))
+		x.steps = append(x.steps, fmt.Sprintf("owner: policy %s %v", put.Pattern, ShowSettings(put.Values)))
 	}
 }
 
@@ -168,7 +168,7 @@ func (x *isolation) plant(address string, dead bool) []command.Effect {
 	p := &plant{body: fmt.Appendf(nil, "<%d for %s>", len(x.planted), address), origin: address, dead: dead}
 	for _, earlier := range x.planted {
 		if earlier.origin == address && !earlier.dead {
-			p.homes = earlier.homes
+			p.locations = earlier.locations
 		}
 	}
 	x.planted = append(x.planted, p)
@@ -221,14 +221,15 @@ func (x *isolation) run() (fault string) {
 	}
 	x.locate(func(p *plant, places []string) {
 		read := bytes.Contains(x.seen, p.body)
-		removed := slices.ContainsFunc(p.homes, func(home string) bool { return !slices.Contains(places, home) })
+		removed := slices.ContainsFunc(p.locations, func(location string) bool { return !slices.Contains(places, location) })
 		x.count("read a message", read)
 		x.count("removed a message", removed)
 		switch {
 		case read && (p.origin == x.temp || !x.granted(p, command.RightConsume|command.RightBrowse)):
 			fault = fmt.Sprintf("the user has read %s", p.body)
-		case !slices.Equal(places, p.homes) && !x.granted(p, command.RightConsume|command.RightManage|command.RightDelete):
-			fault = fmt.Sprintf("%s is in %q, want %q (refused: %v)", p.body, places, p.homes, p.refused)
+		case !slices.Equal(places, p.locations) &&
+			!x.granted(p, command.RightConsume|command.RightManage|command.RightDelete):
+			fault = fmt.Sprintf("%s is in %q, want %q (refused: %v)", p.body, places, p.locations, p.refused)
 		}
 	})
 	return fault
@@ -240,7 +241,7 @@ func (x *isolation) count(what string, happened bool) {
 	}
 }
 
-// granted reports whether a grant gives one of the rights over a message, as the manual describes grants.
+// granted reports whether a grant gives one of the permissions over a message, as the manual describes grants.
 func (x *isolation) granted(p *plant, rights command.Right) bool {
 	origin, _, _ := strings.Cut(p.origin, ":")
 	return slices.ContainsFunc(x.grants, func(g command.Grant) bool {
@@ -260,7 +261,7 @@ var grantExpressions = func() map[string]*regexp.Regexp {
 	return all
 }()
 
-// address picks an existing address, more often one that the user has some right to.
+// address picks an existing address, preferring those on which the user has some permission.
 func (x *isolation) address() string {
 	all, permit := x.Machine.Queues(), x.Machine.Permit("team")
 	name := pick(x.r, all...).Name
@@ -290,8 +291,8 @@ func (x *isolation) act() {
 	case 7:
 		x.try("delete", http.MethodDelete, Path("queues", name), nil)
 	case 8, 9: // these name one address, and may give the incarnation of another
-		list, life, _, _, _ := x.Machine.Browse(nil, pick(x.r, name, x.address()), 0, 0, 1000, nil)
-		move := Move{Life: uint64(life), To: pick(x.r, "", x.address(), pick(x.r, sinks...)), Keep: x.r.IntN(3) == 0}
+		list, incarnation, _, _, _ := x.Machine.Browse(nil, pick(x.r, name, x.address()), 0, 0, 1000, nil)
+		move := Move{Life: uint64(incarnation), To: pick(x.r, "", x.address(), pick(x.r, sinks...)), Keep: x.r.IntN(3) == 0}
 		for _, m := range list {
 			move.Positions = append(move.Positions, m.Position)
 		}
@@ -312,7 +313,7 @@ func (x *isolation) act() {
 func (x *isolation) try(what, method, path string, body any) {
 	if status, _ := x.request(method, path, body); status < 300 {
 		x.count(what, true)
-		x.history = append(x.history, fmt.Sprintf("%s %s %+v", method, path, body))
+		x.steps = append(x.steps, fmt.Sprintf("%s %s %+v", method, path, body))
 	}
 }
 
@@ -345,7 +346,7 @@ func (x *isolation) attachAs(name string, source *amqp.Source) {
 	x.pump()
 	if link.Remote().Source != nil && link.SetCredit(100, false) == nil {
 		x.count("attach", true)
-		x.history = append(x.history, fmt.Sprintf("attach %q to %s", name, link.Remote().Source.Address.V))
+		x.steps = append(x.steps, fmt.Sprintf("attach %q to %s", name, link.Remote().Source.Address.V))
 		x.pump()
 	}
 	for _, d := range x.received {

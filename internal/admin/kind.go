@@ -39,8 +39,8 @@ func (a *api) findAddress(w http.ResponseWriter, r *http.Request) (q Queue, ok b
 		return q, false
 	}
 	noun := map[bool]string{false: KindQueue, true: KindTopic}[kind == KindTopic]
-	none := noAddress(noun, name, "see oncemq "+noun+" ls")
-	found, ok := find(a, w, r, none, func(m *state.Machine) (state.Watched, bool) {
+	notFound := noAddress(noun, name, "see oncemq "+noun+" ls")
+	found, ok := find(a, w, r, notFound, func(m *state.Machine) (state.Watched, bool) {
 		return m.Watch(name, time.Now().UnixMilli())
 	})
 	if q = showQueue(&found); ok && kind != "" && q.Kind != kind {
@@ -50,9 +50,10 @@ func (a *api) findAddress(w http.ResponseWriter, r *http.Request) (q Queue, ok b
 	return q, ok
 }
 
-// ofKind checks the parameter kind before a change, if the request has it, and answers all but success. An address
-// keeps its kind for life, so only deleting and recreating it during the request could get past the check.
-func (a *api) ofKind(w http.ResponseWriter, r *http.Request) bool {
+// checkKind checks the request's kind parameter, if it has one, before a change. On failure it writes the
+// response. An address never changes its kind, so only deleting and recreating it during the request could
+// defeat the check.
+func (a *api) checkKind(w http.ResponseWriter, r *http.Request) bool {
 	if r.URL.Query().Get("kind") == "" {
 		return true
 	}

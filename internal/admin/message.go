@@ -21,11 +21,12 @@ import (
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
-// Slice is some of a queue's messages, in its order.
+// Slice is a batch of a queue's messages, in queue order.
 type Slice struct {
-	// Life tells a queue from another one of its name that was there before or will be.
+	// Incarnation distinguishes the queue from earlier and later queues with the same name.
 	Life uint64 `json:"life"`
-	// Next is where the next slice begins: what it is given as after. More says that there may be more.
+	// Next is the value of the parameter after for the following slice. More reports that more messages may
+	// follow.
 	Next uint64 `json:"next" format:"uint64"`
 	More bool   `json:"more"`
 
@@ -35,39 +36,41 @@ type Slice struct {
 // Message is one message of a Slice.
 type Message struct {
 	Position uint64 `json:"position" format:"uint64"`
-	// Count is its delivery-count; Held: a consumer has it.
+	// Count is the delivery count. Held reports that a consumer holds the message.
 	Count uint32 `json:"count,omitempty"`
 	Held  bool   `json:"held,omitempty"`
-	// Delayed: it is delayed or in back-off.
+	// Delayed reports that the message is waiting for its delivery time or a redelivery delay.
 	Delayed bool `json:"delayed,omitempty"`
-	// Arrived is when it entered the queue, to the second. It is absent if it was stored below feature level 4.
+	// Arrived is when the message entered the queue, to the second. It is absent for a message that was stored
+	// below feature level 4.
 	Arrived time.Time `json:"arrived,omitzero"`
-	// Overlay are annotations that came later than the message, an encoded AMQP map; Encoded is the message.
+	// Overlay is an encoded AMQP map of the annotations that were added after the message was stored. Encoded
+	// is the message itself.
 	Overlay []byte `json:"overlay,omitempty"`
 	Encoded []byte `json:"encoded"`
 }
 
-// Send is a message to be stored: all its sections, as on the wire.
+// Send is a message to store. Encoded has all of its AMQP sections, as on the wire.
 type Send struct {
 	Encoded []byte `json:"encoded"`
 	// Text replaces Encoded, for callers that cannot encode AMQP.
 	Text *TextMessage `json:"text,omitempty"`
 }
 
-// maxSend bounds a Send, in bytes.
+// maxSend is the size limit of a Send, in bytes.
 const maxSend = 512 << 10
 
 func (a *api) send(w http.ResponseWriter, r *http.Request) {
 	var body Send
-	name, most := r.PathValue("name"), min(maxSend, int(cmp.Or(callerOf(r).permit.Limits.MessageBytes, maxSend)))
+	name, limit := r.PathValue("name"), min(maxSend, int(cmp.Or(callerOf(r).permit.Limits.MessageBytes, maxSend)))
 	err := cmp.Or(CheckName(name), bodyOf(r, &body))
 	if err == nil && body.Text != nil && len(body.Encoded) > 0 {
 		err = errors.New("give either encoded or text, not both")
 	} else if err == nil && body.Text != nil {
 		body.Encoded, err = a.Codec.Compose(body.Text)
 	}
-	if n := len(body.Encoded); err == nil && (n == 0 || n > most) {
-		err = fmt.Errorf("the message is %d bytes; this operation accepts 1 to %d", n, most)
+	if n := len(body.Encoded); err == nil && (n == 0 || n > limit) {
+		err = fmt.Errorf("the message is %d bytes; this operation accepts 1 to %d", n, limit)
 	}
 	if err == nil {
 		_, err = message.ParseSections(body.Encoded, message.Limits{})
@@ -80,26 +83,28 @@ func (a *api) send(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	publish := &command.Publish{Address: name, Message: body.Encoded, User: callerOf(r).withQuotas()}
-	if e, err := a.Node.Request(r.Context(), publish); answered(w, e, err, lookFirst) {
-		writeJSON(w, made(e.Existed), Done{Name: name, Existed: e.Existed})
+	if e, err := a.Node.Request(r.Context(), publish); succeeded(w, e, err, adviseCheck) {
+		writeJSON(w, putStatus(e.Existed), Done{Name: name, Existed: e.Existed})
 	}
 }
 
-// mayOpen keeps what waits at a temporary address from all but those who could take a backup: over AMQP only its own connection reads it.
+// mayOpen protects the messages of a temporary address, which over AMQP only its own connection can read. Here
+// it requires manage on the cluster, because such a user could read them from a backup anyway. On failure it
+// writes the response.
 func (a *api) mayOpen(w http.ResponseWriter, r *http.Request) bool {
-	return !command.IsTemporary(r.PathValue("name")) || a.also(w, r, command.RightManage, toCluster)
+	return !command.IsTemporary(r.PathValue("name")) || a.require(w, r, command.RightManage, toCluster)
 }
 
-// sliceQuery selects a slice of a queue. fits is nil for all messages.
+// sliceQuery selects a slice of a queue. filter is nil to select all messages.
 type sliceQuery struct {
-	life, after uint64
-	fits        *selector.Selector
+	incarnation, after uint64
+	filter             *selector.Selector
 }
 
-// sliceQueryOf reads a request's parameters, and answers all but success.
+// sliceQueryOf parses a request's parameters. On failure it writes the response.
 func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool) {
 	var err error
-	for key, number := range map[string]*uint64{"life": &q.life, "after": &q.after} {
+	for key, number := range map[string]*uint64{"life": &q.incarnation, "after": &q.after} {
 		if plain := plainKeys[key]; plain != "" && r.FormValue(plain) != "" {
 			key = plain
 		}
@@ -110,7 +115,7 @@ func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool
 		}
 	}
 	if text := r.FormValue("selector"); strings.TrimSpace(text) != "" {
-		if q.fits, err = selector.Parse(text); err != nil {
+		if q.filter, err = selector.Parse(text); err != nil {
 			writeError(w, http.StatusBadRequest, err)
 			return q, false
 		}
@@ -118,27 +123,28 @@ func sliceQueryOf(w http.ResponseWriter, r *http.Request) (q sliceQuery, ok bool
 	return q, true
 }
 
-// read returns the slice without the messages' bytes [4.7].
+// read returns the slice without the message bodies, which are not in memory [4.7].
 func (q sliceQuery) read(m *state.Machine, queue string) (Slice, bool) {
-	list, of, next, more, ok := m.Browse(nil, queue, command.Incarnation(q.life), q.after, command.MaxMoved, q.fits)
+	list, of, next, more, ok := m.Browse(nil, queue, command.Incarnation(q.incarnation), q.after, command.MaxMoved,
+		q.filter)
 	s := Slice{Life: uint64(of), Next: next, More: more}
 	for _, x := range list {
 		s.Messages = append(s.Messages, Message{
 			Position: x.Position, Count: x.Count, Held: x.Held, Delayed: x.Delayed, Overlay: slices.Clone(x.Overlay),
-			Arrived: moment(x.Arrived),
+			Arrived: timeOf(x.Arrived),
 		})
 	}
 	return s, ok
 }
 
-// readSlice reads a slice of the path's queue, and answers all but success.
+// readSlice reads a slice of the path's queue. On failure it writes the response.
 func (a *api) readSlice(w http.ResponseWriter, r *http.Request, q sliceQuery) (Slice, bool) {
 	name := r.PathValue("name")
 	return find(a, w, r, noAddress(KindQueue, name, "it may have been deleted"),
 		func(m *state.Machine) (Slice, bool) { return q.read(m, name) })
 }
 
-// browse writes a JSON object for each message of a slice, and at last the Slice.
+// browse writes one line of JSON for each message of a slice, and then one for the Slice.
 func (a *api) browse(w http.ResponseWriter, r *http.Request) {
 	if !a.mayOpen(w, r) {
 		return
@@ -152,7 +158,7 @@ func (a *api) browse(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", linesType)
-	out := json.NewEncoder(&patient{w: w, control: http.NewResponseController(w)})
+	out := json.NewEncoder(&deadlineWriter{w: w, control: http.NewResponseController(w)})
 	for i := range slice.Messages {
 		x := &slice.Messages[i]
 		var err error
@@ -166,7 +172,7 @@ func (a *api) browse(w http.ResponseWriter, r *http.Request) {
 			err = out.Encode(x)
 		}
 		if err != nil {
-			panic(http.ErrAbortHandler) // the answer has no end then
+			panic(http.ErrAbortHandler) // the client notices that the last line is missing
 		}
 		x.Encoded = nil
 	}
@@ -175,10 +181,10 @@ func (a *api) browse(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Browse says which slice of a queue's messages is wanted.
+// Browse selects a slice of a queue's messages.
 type Browse struct {
 	Queue, Selector string
-	// Life is 0 or that of an earlier slice, After a position.
+	// Incarnation is 0 or that of an earlier slice. The slice starts after the position After.
 	Life, After uint64
 	// NoBodies leaves Message.Encoded out.
 	NoBodies bool
@@ -192,11 +198,11 @@ func Before(position uint64) uint64 {
 	return position - 1
 }
 
-// Browse asks for one slice, and calls fn for each message. With a Failover, a slice that breaks off continues on
-// another node. Errors: *StatusError, fn's, and those of a connection that breaks; the caller may then ask again, after
-// the last position that fn was given.
+// Browse requests one slice and calls fn for each message. With a Failover, an interrupted slice continues on
+// another node. The error is a *StatusError, fn's error, or a connection error. After a connection error the
+// caller may browse again from the last position that fn saw.
 func (c Client) Browse(ctx context.Context, b Browse, fn func(*Message) error) (slice Slice, err error) {
-	var stopped error // fn may make requests too, whose failure is no reason to repeat this one
+	var stopped error // fn's error, which must not cause a failover even if fn made a request
 	err = c.onAnyNode(ctx, http.MethodGet, Path("queues"), func(node Client) (err error) {
 		slice, err = node.browseOnce(ctx, b, func(m *Message) error {
 			stopped, b.After = fn(m), m.Position

@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// Move is command.Move.
+// Move is the JSON form of command.Move.
 type Move struct {
 	Life      uint64   `json:"life"`
 	Positions []uint64 `json:"positions" format:"uint64"`
@@ -21,18 +21,20 @@ type Move struct {
 	// Subscription names a subscription of the topic To by its ID, which is exact even if several share a name.
 	Subscription string `json:"subscription,omitempty"`
 	Keep         bool   `json:"keep,omitempty"`
-	// PlainKey receives the incarnation under its documented key. The Client leaves it 0: released nodes refuse it.
+	// PlainKey receives the incarnation under its documented key. The Client leaves it 0, because released
+	// nodes refuse that key.
 	PlainKey uint64 `json:"incarnation,omitempty"`
 }
 
 // Moved is the result of a Move.
 type Moved struct {
-	// Messages counts those that the destination has kept, or without a destination those that were removed.
+	// Messages counts the messages that the destination stored or, without a destination, those that were
+	// removed.
 	Messages uint64 `json:"messages"`
-	// Displaced counts those that were taken too, but that the destination dropped at once, because it has a newer last
-	// value or evicts when it is full.
+	// Displaced counts further messages that left the source but that the destination dropped at once, because
+	// it has a newer last value or evicts when it is full.
 	Displaced uint64 `json:"displaced,omitempty"`
-	// Full: the destination had no room for the rest.
+	// Full reports that the destination had no capacity for the remaining messages.
 	Full bool `json:"full,omitempty"`
 }
 
@@ -46,7 +48,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	to, name, qualified := strings.Cut(body.To, "::")
-	if !a.mayOpen(w, r) || body.To != "" && !a.also(w, r, command.RightSend, to) {
+	if !a.mayOpen(w, r) || body.To != "" && !a.require(w, r, command.RightSend, to) {
 		return
 	}
 	c := command.Move{
@@ -67,7 +69,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) {
 	for _, c.Positions = range batches {
 		batch := c
 		e, err := a.Node.Request(r.Context(), &batch)
-		if !answered(w, e, err, lookFirst) {
+		if !succeeded(w, e, err, adviseCheck) {
 			return
 		}
 		if done = (Moved{done.Messages + e.Number, done.Displaced + uint64(e.Count), e.Owed}); done.Full {
@@ -83,7 +85,8 @@ type moveTargets struct {
 	total int
 }
 
-// moveTarget finds the one subscription that has an ID or, without an ID, a name. It answers all but success.
+// moveTarget finds the one subscription that has the ID or, if id is empty, the name. On failure it writes the
+// response.
 func (a *api) moveTarget(w http.ResponseWriter, r *http.Request, topic, name, id string) (moveTargets, bool) {
 	number, err := strconv.ParseUint(id, 16, 64)
 	if id != "" && (err != nil || number == 0) {
@@ -91,8 +94,8 @@ func (a *api) moveTarget(w http.ResponseWriter, r *http.Request, topic, name, id
 			fmt.Errorf("subscription %.60q: want an ID from the list of subscriptions", id))
 		return moveTargets{}, false
 	}
-	none := fmt.Errorf("topic %.300q has no subscription %.300q; see oncemq sub ls", topic, name+id)
-	found, ok := find(a, w, r, none, func(m *state.Machine) (x moveTargets, ok bool) {
+	notFound := fmt.Errorf("topic %.300q has no subscription %.300q; see oncemq sub ls", topic, name+id)
+	found, ok := find(a, w, r, notFound, func(m *state.Machine) (x moveTargets, ok bool) {
 		x.ids, x.total = m.MoveTargets(topic, name, number)
 		return x, len(x.ids) > 0
 	})

@@ -71,7 +71,8 @@ func openAPI() object {
 	}
 }
 
-// schemas are those of the exported structs that were met, by name.
+// schemas collects the schema of each struct by the name of its Go type. Those names are public, because
+// generated clients use them, so the types of request and response bodies must not be renamed.
 type schemas object
 
 var pathPart = regexp.MustCompile(`\{(\w+)\}`)
@@ -112,7 +113,7 @@ func (s schemas) operation(op *operation) object {
 		},
 	}}
 	o["operationId"] = operationIDs[op.route]
-	o["x-permission"], o["x-permission-on"] = op.need.right.String(), op.need.to
+	o["x-permission"], o["x-permission-on"] = op.need.permission.String(), op.need.to
 	o["x-right"], o["x-right-to"] = o["x-permission"], o["x-permission-on"] // their old names
 	if op.replacedBy != "" {
 		o["summary"], o["deprecated"] = "Old name of "+op.replacedBy, true

@@ -17,7 +17,7 @@ func (s schemas) stream(media stream) object {
 	return schema
 }
 
-// page is the schema of a list's answer, which has the given properties too.
+// page returns the schema of a list response, with the given additional properties.
 func (s schemas) page(list listOf, properties object) object {
 	count := s.of(reflect.TypeFor[int]())
 	properties[list.key] = s.of(reflect.SliceOf(reflect.TypeOf(list.item)))
@@ -25,7 +25,7 @@ func (s schemas) page(list listOf, properties object) object {
 	return object{"type": "object", "required": []string{list.key, "total"}, "properties": properties}
 }
 
-// of is the schema of what encoding/json makes of a type.
+// of returns the schema of a type's JSON encoding.
 func (s schemas) of(t reflect.Type) object {
 	switch t {
 	case reflect.TypeFor[time.Time]():

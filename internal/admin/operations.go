@@ -10,33 +10,36 @@ import (
 
 // operation is one method of one path.
 type operation struct {
-	// route is a pattern of net/http, with its method.
+	// route is a net/http pattern, including the method.
 	route, summary string
 	need           need
 	handle         func(*api, http.ResponseWriter, *http.Request)
-	// in and out are of the types of the bodies: nil, a value for JSON, a listOf or a stream.
+	// in and out give the types of the request and response bodies. Each is nil, a value of the JSON type, a
+	// listOf or a stream.
 	in, out any
-	// query names its parameters, which parameterDocs explains.
+	// query lists the query parameters, separated by spaces. parameterDocs describes them.
 	query string
 	// replacedBy is the documented route if this is an old one, and is otherwise empty.
 	replacedBy string
 }
 
-// need is the right that an operation needs, and to what: the value of a part of its path, or one of the three below.
+// need is the permission that an operation requires. to is the name of the path wildcard that holds the
+// address, or one of the three constants below.
 type need struct {
-	right command.Right
-	to    string
+	permission command.Right
+	to         string
 }
 
 const (
 	toCluster = command.ClusterAddress
-	// toEach: of a list the caller sees those to whose address it has the right.
+	// toEach marks a list, of which the caller sees only the items on whose address it has the permission.
 	toEach = "each"
-	// toNothing: everybody is answered.
+	// toNothing marks an operation that needs no authentication.
 	toNothing = "nothing"
 )
 
-// listOf stands for a page of items under a key; stream for a body of that media type, which takes as long as it does.
+// These types describe responses. listOf is a page of items under a key. stream is a body of that media type,
+// which may take any time to send.
 type (
 	listOf struct {
 		key  string
@@ -145,7 +148,7 @@ func statusOperations() []operation {
 			"owner (action: commit, rollback, forget)",
 			manager, (*api).decideTransaction, nil, Outcome{}, "user xid"),
 		op("GET /api/v1/outcomes/{id}", "Show the state of transaction token/n without deciding it",
-			viewer, (*api).peek, nil, Outcome{}, ""),
+			viewer, (*api).showOutcome, nil, Outcome{}, ""),
 	}
 }
 
@@ -166,9 +169,9 @@ func userOperations() []operation {
 			manager, (*api).putAccess, Access{}, Done{}, ""),
 		op("GET /api/v1/users/{name}/permissions",
 			"Show a user's permissions on an address, and the grants that give them",
-			viewer, (*api).testRights, nil, listOf{"grants", Granted{}}, "address"),
+			viewer, (*api).listGrants, nil, listOf{"grants", Granted{}}, "address"),
 		op("POST /api/v1/users/{name}/tokens/{id}", "Create an API token, replacing one of the same name",
-			manager, (*api).makeAPIToken, lifetimeBody{}, Token{}, ""),
+			manager, (*api).createAPIToken, lifetimeBody{}, Token{}, ""),
 		op("DELETE /api/v1/users/{name}/tokens/{id}", "Revoke an API token", manager, (*api).deleteAPIToken, nil, Done{}, ""),
 		op("GET /api/v1/roles", "List roles", viewer, (*api).listRoles, nil, listOf{"roles", Role{}}, ""),
 		op("GET /api/v1/roles/{name}", "Read a role's grants", viewer, (*api).readAccess, nil, Access{}, ""),
@@ -191,7 +194,8 @@ func clusterOperations() []operation {
 			viewer, (*api).listClusterActivity, nil, clusterList{"transactions", OpenTransaction{}}, ""),
 		op("GET /api/v1/cluster/resources", "List each node's memory and disk",
 			viewer, (*api).listResources, nil, clusterList{ResourcesList, Resources{}}, ""),
-		op("POST /api/v1/cluster/tokens", "Create a join token", manager, (*api).makeToken, joinBody{}, JoinToken{}, ""),
+		op("POST /api/v1/cluster/tokens", "Create a join token", manager, (*api).createJoinToken, joinBody{}, JoinToken{},
+			""),
 		op("POST /api/v1/cluster/remove", "Remove members",
 			manager, (*api).removeMembers, removeBody{}, map[string][]uint64{}, ""),
 		op("POST /api/v1/cluster/finalize", "Raise the feature level", manager, (*api).finalize, nil, Finalized{}, ""),
@@ -213,7 +217,7 @@ func clusterOperations() []operation {
 			viewer, (*api).quorum, nil, Quorum{}, ""),
 		op("POST /api/v1/node/drain", "Drain this node: move its clients and leadership away",
 			manager, (*api).drain, overBody{}, NodeService{}, ""),
-		op("POST /api/v1/node/undrain", "Undrain this node", manager, (*api).revive, nil, NodeService{}, ""),
+		op("POST /api/v1/node/undrain", "Undrain this node", manager, (*api).undrain, nil, NodeService{}, ""),
 		op("POST /api/v1/node/rebalance", "Close this node's connections in excess of the cluster's average",
 			manager, (*api).rebalance, overBody{}, Rebalanced{}, ""),
 		op("GET /api/v1/node/config", "List the current settings and their sources",

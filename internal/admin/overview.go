@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// The values of Overview.Health.
+// These are the values of Overview.Health.
 const (
 	HealthOK       = "ok"
 	HealthWarning  = "warning"
@@ -21,7 +21,7 @@ const (
 
 // Overview is the cluster as one node sees it.
 type Overview struct {
-	// Health is HealthOK, HealthWarning or HealthCritical, and Summary says why in one sentence.
+	// Health is HealthOK, HealthWarning or HealthCritical. Summary gives the reason in one sentence.
 	Health  string `json:"health"`
 	Summary string `json:"summary"`
 	// Current reports that the node follows a leader and keeps up. Otherwise its answers may be out of date.
@@ -93,17 +93,19 @@ func showOverview(a *api, w http.ResponseWriter, r *http.Request) {
 	connected := a.Monitor.Connected()
 	for _, m := range cluster.Members {
 		reached := m.Node == o.Status.Node || slices.Contains(connected, m.Node)
-		// Up changes through the log, so it means nothing without a leader. With safety off, only the leader is up.
+		// Up changes through the log, so it is unreliable without a leader. With safety off, only the leader is
+		// marked as up.
 		up := m.Up || !o.Current || o.Status.Safety == "off"
 		o.Nodes = append(o.Nodes, NodeHealth{m, reached && up})
 		o.Totals.Connections += m.Connections
 	}
-	o.Health, o.Summary = o.judge(cmp.Or(notReady, err))
+	o.Health, o.Summary = o.assess(cmp.Or(notReady, err))
 	writeJSON(w, http.StatusOK, o)
 }
 
-// judge returns the health and the sentence about the worst problem. notReady is why this node cannot serve, or nil.
-func (o *Overview) judge(notReady error) (health, summary string) {
+// assess returns the health and a sentence about the worst problem. notReady is why this node cannot serve, or
+// nil.
+func (o *Overview) assess(notReady error) (health, summary string) {
 	var down []string
 	voters, serving := 0, 0
 	for _, n := range o.Nodes {

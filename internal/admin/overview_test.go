@@ -16,9 +16,9 @@ func TestTheSummaryNamesTheWorstProblem(t *testing.T) {
 	all, lagging := nodes(true, true, true), errors.New("oncemq: it lags")
 	alarm := Status{Leader: 1, Alarms: []string{"the disk is full"}}
 	for _, tc := range []struct {
-		o            Overview
-		notReady     error
-		health, says string
+		o              Overview
+		notReady       error
+		health, detail string
 	}{
 		{Overview{Nodes: all}, nil, HealthOK, "All 3 nodes are up"},
 		{Overview{Nodes: nodes(true)}, nil, HealthOK, "single node"},
@@ -29,8 +29,8 @@ func TestTheSummaryNamesTheWorstProblem(t *testing.T) {
 		{Overview{Nodes: all, Status: alarm}, lagging, HealthCritical, "clients: it lags."},
 		{Overview{Nodes: nodes(true, false, false)}, nil, HealthCritical, "only 1 of 3"},
 	} {
-		if health, summary := tc.o.judge(tc.notReady); health != tc.health || !strings.Contains(summary, tc.says) {
-			t.Errorf("%s: %q, want %s: %q", health, summary, tc.health, tc.says)
+		if health, summary := tc.o.assess(tc.notReady); health != tc.health || !strings.Contains(summary, tc.detail) {
+			t.Errorf("%s: %q, want %s: %q", health, summary, tc.health, tc.detail)
 		}
 	}
 }

@@ -16,17 +16,18 @@ import (
 	"time"
 )
 
-// MaxPage is the most items that a page of a list can have.
+// MaxPage is the maximum number of items in a page of a list.
 const MaxPage = 10_000
 
-// writePage answers with those of all that the request's where, sort, limit, offset and fields ask for. Items that are equal by sort stand in the order of the field
-// first, or as they came where that is empty. It owns all.
-func writePage[T any](w http.ResponseWriter, r *http.Request, key, first string, all []T) {
-	writePageWith(w, r, key, first, all, nil)
+// writePage responds with a page of all, under key, according to the request's where, search, sort, limit,
+// offset and fields. Items that sort equally are ordered by the field tiebreak, or keep their order if tiebreak
+// is empty. It takes ownership of all.
+func writePage[T any](w http.ResponseWriter, r *http.Request, key, tiebreak string, all []T) {
+	writePageWith(w, r, key, tiebreak, all, nil)
 }
 
-// writePageWith is writePage with more keys in the answer.
-func writePageWith[T any](w http.ResponseWriter, r *http.Request, key, first string, all []T, more object) {
+// writePageWith is writePage with additional keys in the response.
+func writePageWith[T any](w http.ResponseWriter, r *http.Request, key, tiebreak string, all []T, more object) {
 	query := r.URL.Query()
 	limit, err := strconv.Atoi(cmp.Or(query.Get("limit"), "1000"))
 	offset, err2 := strconv.Atoi(cmp.Or(query.Get("offset"), "0"))
@@ -34,7 +35,7 @@ func writePageWith[T any](w http.ResponseWriter, r *http.Request, key, first str
 		writeError(w, http.StatusBadRequest, fmt.Errorf("limit must be 1 to %d, and offset 0 or more", MaxPage))
 		return
 	}
-	order, err := arrange(reflect.ValueOf(all), query, first)
+	order, err := arrange(reflect.ValueOf(all), query, tiebreak)
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err)
 		return
@@ -51,7 +52,8 @@ func writePageWith[T any](w http.ResponseWriter, r *http.Request, key, first str
 	writeTagged(w, r, answer)
 }
 
-// project is the items at these indexes, with the fields that names has, between commas; without names, with all.
+// project returns the items at the given indexes, with only the fields in the comma-separated list names. If
+// names is empty, they keep all fields.
 func project(items reflect.Value, order []int, names string) (any, error) {
 	if names == "" {
 		shown := showAll(order, func(at *int) any { return items.Index(*at).Addr().Interface() })
@@ -60,7 +62,7 @@ func project(items reflect.Value, order []int, names string) (any, error) {
 		}
 		return shown, nil
 	}
-	// By hand, and not by a struct made for the choice: types are never freed.
+	// The JSON is built by hand, because a struct type for each choice of fields would never be freed.
 	chosen, paths := slices.Compact(slices.Sorted(strings.SplitSeq(names, ","))), [][]int{}
 	for _, name := range chosen {
 		f, err := field(items, name)
@@ -85,7 +87,7 @@ func project(items reflect.Value, order []int, names string) (any, error) {
 	return json.RawMessage(append(bytes.TrimSuffix(b, []byte{','}), ']')), nil
 }
 
-// field is that of the items with a name in JSON.
+// field returns the items' field with the given JSON name.
 func field(items reflect.Value, name string) (reflect.StructField, error) {
 	fields := fieldsOf(items.Type().Elem())
 	f, ok := fields[name]
@@ -97,8 +99,8 @@ func field(items reflect.Value, name string) (reflect.StructField, error) {
 	return f, nil
 }
 
-// arrange gives the indexes of the items that are wanted, in their order.
-func arrange(items reflect.Value, query url.Values, first string) ([]int, error) {
+// arrange filters and sorts the items, and returns their indexes.
+func arrange(items reflect.Value, query url.Values, tiebreak string) ([]int, error) {
 	order := make([]int, items.Len())
 	for i := range order {
 		order[i] = i
@@ -119,7 +121,7 @@ func arrange(items reflect.Value, query url.Values, first string) ([]int, error)
 	if err != nil {
 		return nil, fmt.Errorf("sort: %w", err)
 	}
-	then, _, err := column(items, first)
+	then, _, err := column(items, tiebreak)
 	slices.SortFunc(order, func(i, j int) int {
 		switch c := by[i].compare(by[j]); {
 		case c == 0:
@@ -133,7 +135,7 @@ func arrange(items reflect.Value, query url.Values, first string) ([]int, error)
 	return order, err
 }
 
-// cell is a field's value as it is compared.
+// cell is a field's value in a form that can be compared.
 type cell struct {
 	number float64
 	text   string
@@ -143,7 +145,7 @@ func (c cell) compare(d cell) int {
 	return cmp.Or(cmp.Compare(c.number, d.number), strings.Compare(c.text, d.text))
 }
 
-// column is a field of all items; without a name all are equal.
+// column returns one field of all items. If name is empty, all cells are equal.
 func column(items reflect.Value, name string) (cells []cell, numeric bool, err error) {
 	cells = make([]cell, items.Len())
 	if name == "" {
@@ -175,7 +177,7 @@ func column(items reflect.Value, name string) (cells []cell, numeric bool, err e
 
 var conditionForm = regexp.MustCompile(`^ *([\w-]+) *(!=|[=<>~])(.*)$`)
 
-// condition is a test of the item at an index.
+// condition parses a where parameter into a predicate on an item's index.
 func condition(items reflect.Value, where string) (func(int) bool, error) {
 	m := conditionForm.FindStringSubmatch(where)
 	if m == nil {
@@ -198,7 +200,8 @@ func condition(items reflect.Value, where string) (func(int) bool, error) {
 	return func(i int) bool { return (cells[i].compare(want) == sign) != (m[2] == "!=") }, err
 }
 
-// fieldsOf are a struct's fields by their names in JSON.
+// fieldsOf returns a struct's fields by their JSON names. A field with an old key also appears under its plain
+// key.
 func fieldsOf(t reflect.Type) map[string]reflect.StructField {
 	fields := map[string]reflect.StructField{}
 	for _, f := range reflect.VisibleFields(t) {

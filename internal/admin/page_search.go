@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// search returns a test of whether the item at an index has the text, in any case, in a field of text, or in a list or
-// map of texts.
+// search returns a predicate that reports whether the item at an index contains text, ignoring case. It looks
+// in fields that are strings, lists of strings or maps.
 func search(items reflect.Value, text string) func(int) bool {
 	text = strings.ToLower(strings.TrimSpace(text))
 	var paths [][]int

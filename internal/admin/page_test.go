@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestPages(t *testing.T) {
+func TestListsAreFilteredSortedAndPaged(t *testing.T) {
 	type item struct {
 		Name string `json:"n"`
 		Size uint64 `json:"s"`
@@ -40,9 +40,9 @@ func TestPages(t *testing.T) {
 	}
 }
 
-var rewrite = flag.Bool("rewrite", false, "write docs/openapi.json anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate docs/openapi.json")
 
-// TestOpenAPIIsCommitted: so a change of the API, or of a right that it needs, shows in a review.
+// The document is committed so that any change to the API or its permissions appears in code review.
 func TestOpenAPIIsCommitted(t *testing.T) {
 	const file = "../../docs/openapi.json"
 	now, err := json.MarshalIndent(openAPI(), "", " ")

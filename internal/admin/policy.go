@@ -15,24 +15,24 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// Settings are what a policy says: names of command.Settings, and values as JSON has them.
+// Settings holds a policy's values in their JSON form, by the names in command.Settings.
 type Settings map[string]any
 
-// Policy is one of the answer of GET /api/v1/policies.
+// Policy is an item of GET /api/v1/policies.
 type Policy struct {
 	Pattern  string    `json:"pattern"`
 	Settings Settings  `json:"settings"`
 	Changed  time.Time `json:"changed,omitzero"`
 }
 
-// Origin is a setting that holds for an address, and the pattern of the policy that says so.
+// Origin is a setting that applies to an address, with the pattern of the policy that sets it.
 type Origin struct {
 	Setting string `json:"setting"`
 	Value   any    `json:"value"`
 	Pattern string `json:"pattern"`
 }
 
-// ErrSetting is wrapped by errors about a setting that nobody can use; they say what is possible.
+// ErrSetting is wrapped by errors about an invalid policy setting. They state what is allowed.
 var ErrSetting = errors.New("oncemq: bad setting")
 
 // ShowSettings is the inverse of ParseSettings.
@@ -44,7 +44,7 @@ func ShowSettings(values []command.PolicyValue) Settings {
 	return s
 }
 
-// ShowSetting is a setting's value as JSON has it.
+// ShowSetting returns a setting's value in its JSON form.
 func ShowSetting(v *command.PolicyValue) any {
 	info := v.Setting.Info()
 	switch info.Kind {
@@ -63,7 +63,8 @@ func ShowSetting(v *command.PolicyValue) any {
 	return v.Number
 }
 
-// ParseSettings reads what a policy is to say, sorted by setting. Values are as JSON has them, with json.Number for numbers. Errors wrap ErrSetting.
+// ParseSettings converts a policy's values from their JSON form, in which numbers are json.Number, and sorts
+// them by setting. Errors wrap ErrSetting.
 func ParseSettings(s Settings) ([]command.PolicyValue, error) {
 	values := make([]command.PolicyValue, 0, len(s))
 	for i := range command.Settings {
@@ -105,7 +106,7 @@ func settingNames() string {
 	return strings.Join(names, ", ")
 }
 
-// parseSetting reads one value.
+// parseSetting converts one value from its JSON form.
 func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error) {
 	x := command.PolicyValue{Setting: info.Setting}
 	text, isText := v.(string)
@@ -154,11 +155,12 @@ func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error)
 }
 
 func showPolicy(p *state.PolicyInfo) (shown Policy, pattern string) {
-	return Policy{p.Pattern, ShowSettings(p.Values), moment(p.Changed)}, p.Pattern
+	return Policy{p.Pattern, ShowSettings(p.Values), timeOf(p.Changed)}, p.Pattern
 }
 
 func (a *api) listPolicies(w http.ResponseWriter, r *http.Request) {
-	listSeen(a, w, r, "policies", "", func(m *state.Machine, _ int64) []state.PolicyInfo { return m.Policies() }, showPolicy)
+	listVisible(a, w, r, "policies", "", func(m *state.Machine, _ int64) []state.PolicyInfo { return m.Policies() },
+		showPolicy)
 }
 
 func policyNamed(pattern string) func(*state.Machine) (Policy, bool) {
@@ -179,7 +181,7 @@ func (a *api) readPolicy(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// ParsePolicy is ParseSettings with all that the state would refuse of a policy, whatever it has.
+// ParsePolicy is ParseSettings, plus all of the state machine's checks that do not depend on the current state.
 func ParsePolicy(pattern string, s Settings) ([]command.PolicyValue, error) {
 	values, err := ParseSettings(s)
 	if no := state.CheckPolicy(pattern, values); no != nil {
@@ -192,9 +194,10 @@ func ParsePolicy(pattern string, s Settings) ([]command.PolicyValue, error) {
 
 func (a *api) policyOf(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
-	listSeen(a, w, r, "settings", "", func(m *state.Machine, _ int64) []state.Origin { return m.PolicyOf(name) }, func(x *state.Origin) (Origin, string) {
-		return Origin{x.Setting.Info().Name, ShowSetting(&x.PolicyValue), x.Pattern}, name
-	})
+	listVisible(a, w, r, "settings", "", func(m *state.Machine, _ int64) []state.Origin { return m.PolicyOf(name) },
+		func(x *state.Origin) (Origin, string) {
+			return Origin{x.Setting.Info().Name, ShowSetting(&x.PolicyValue), x.Pattern}, name
+		})
 }
 
 func (a *api) putPolicy(w http.ResponseWriter, r *http.Request) {
@@ -218,7 +221,7 @@ func (a *api) putPolicy(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if e, ok := a.changePolicy(w, r, &command.PolicyPut{Pattern: pattern, Values: values}); ok {
-		writeJSON(w, made(e.Existed), Policy{Pattern: pattern, Settings: ShowSettings(values)})
+		writeJSON(w, putStatus(e.Existed), Policy{Pattern: pattern, Settings: ShowSettings(values)})
 	}
 }
 
@@ -231,19 +234,21 @@ func (a *api) deletePolicy(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// changePolicy is change under the request's conditions. The state doesn't know of them: a change through another node in the same moment can come between.
+// changePolicy is change with the request's If-Match and If-None-Match conditions. The state machine does not
+// check those, so a simultaneous change through another node can still be overwritten.
 func (a *api) changePolicy(w http.ResponseWriter, r *http.Request, c command.Command) (command.Effect, bool) {
 	if conditional(r) {
-		a.ruling.Lock()
-		defer a.ruling.Unlock()
-		if old, ok := read(a, w, r, both(policyNamed(r.PathValue("name")))); !ok || !matches(w, r, old.value, old.there) {
+		a.policyMu.Lock()
+		defer a.policyMu.Unlock()
+		if old, ok := read(a, w, r, asOptional(policyNamed(r.PathValue("name")))); !ok ||
+			!checkPreconditions(w, r, old.value, old.exists) {
 			return command.Effect{}, false
 		}
 	}
 	return a.change(w, r, c)
 }
 
-// SettingDocs are the names of all settings, each with a line that says what it does.
+// SettingDocs returns the name and a one-line description of each policy setting.
 func SettingDocs() (all [][2]string) {
 	for i := range command.Settings {
 		all = append(all, [2]string{command.Settings[i].Name, command.Settings[i].Doc})

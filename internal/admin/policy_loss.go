@@ -18,7 +18,8 @@ func AtRisk(q *Queue, before, after []Policy) uint64 {
 	lowered := func(name string) bool {
 		return now.number(name) != 0 && (was.number(name) == 0 || now.number(name) < was.number(name))
 	}
-	// ringLimit is the limit of that name if the change makes a ring of the address, or a smaller one; otherwise 0.
+	// ringLimit returns the named limit if the change turns the address into a ring or shrinks its ring, and
+	// otherwise 0.
 	ringLimit := func(name string) uint64 {
 		if now.text("when-full") == "ring" && (was.text("when-full") != "ring" || lowered(name)) {
 			return now.number(name)

@@ -83,7 +83,7 @@ func previewPolicy(a *api, w http.ResponseWriter, r *http.Request) {
 	after := slices.DeleteFunc(slices.Clone(before), func(p Policy) bool { return p.Pattern == pattern })
 	after = append(after, Policy{Pattern: pattern, Settings: settings})
 	queues := slices.DeleteFunc(showAll(now.queues, showQueue), func(q Queue) bool {
-		return q.Depth == 0 || !callerOf(r).sees(q.Name)
+		return q.Depth == 0 || !callerOf(r).canView(q.Name)
 	})
 	writeJSON(w, http.StatusOK, PolicyPreview{settings, RiskOf(queues, before, after)})
 }

@@ -26,38 +26,64 @@ func TestPolicyRequests(t *testing.T) {
 		name, method, path, body string
 		node                     fakeNode
 		code                     int
-		says                     string
-		asks                     command.Command
+		detail                   string
+		proposes                 command.Command
 	}{
 		{
-			name: "put", method: "PUT", path: "/api/v1/policies/a.%23", code: 201, asks: put, says: `"redelivery-multiplier":1.5`,
-			body: `{"exclusive":true,"max-messages":5,"when-full":"ring","redelivery-multiplier":1.5,"dead-letter-address":"dead"}`,
+			name: "put", method: "PUT", path: "/api/v1/policies/a.%23", code: 201, proposes: put,
+			detail: `"redelivery-multiplier":1.5`,
+			body: `{"exclusive":true,"max-messages":5,"when-full":"ring","redelivery-multiplier":1.5,` +
+				`"dead-letter-address":"dead"}`,
 		},
 		{name: "put again", method: "PUT", path: "/api/v1/policies/a", body: `{"max-bytes":1}`, node: fakeNode{effect: command.Effect{Existed: true}}, code: 200},
-		{name: "delete", method: "DELETE", path: "/api/v1/policies/a.%23", code: 200, asks: &command.PolicyDelete{Pattern: "a.#"}},
-		{name: "delete of none", method: "DELETE", path: "/api/v1/policies/a", node: fakeNode{effect: refused}, code: 404, says: "said so"},
+		{
+			name: "delete", method: "DELETE", path: "/api/v1/policies/a.%23", code: 200,
+			proposes: &command.PolicyDelete{Pattern: "a.#"},
+		},
+		{
+			name: "delete of none", method: "DELETE", path: "/api/v1/policies/a", node: fakeNode{effect: refused}, code: 404,
+			detail: "said so",
+		},
 		{
 			name: "no quorum", method: "DELETE", path: "/api/v1/policies/a", node: fakeNode{err: errors.New("no quorum")},
-			code: 503, says: "safe to retry",
+			code: 503, detail: "safe to retry",
 		},
-		{name: "no body", method: "PUT", path: "/api/v1/policies/a", code: 400, says: "an object of settings"},
-		{name: "null", method: "PUT", path: "/api/v1/policies/a", body: `null`, code: 400, says: "an object of settings"},
-		{name: "unknown", method: "PUT", path: "/api/v1/policies/a", body: `{"max-mesages":5}`, code: 400, says: "max-messages"},
-		{name: "negative", method: "PUT", path: "/api/v1/policies/a", body: `{"max-messages":-5}`, code: 400, says: "whole number"},
-		{name: "a text for a number", method: "PUT", path: "/api/v1/policies/a", body: `{"max-messages":"5"}`, code: 400, says: "whole number"},
-		{name: "too many places", method: "PUT", path: "/api/v1/policies/a", body: `{"redelivery-multiplier":1.555}`, code: 400, says: "two decimal places"},
-		{name: "no choice", method: "PUT", path: "/api/v1/policies/a", body: `{"when-full":"drop"}`, code: 400, says: "refuse, hold, dead-letter, ring"},
-		{name: "no flag", method: "PUT", path: "/api/v1/policies/a", body: `{"exclusive":1}`, code: 400, says: "true or false"},
+		{name: "no body", method: "PUT", path: "/api/v1/policies/a", code: 400, detail: "an object of settings"},
+		{name: "null", method: "PUT", path: "/api/v1/policies/a", body: `null`, code: 400, detail: "an object of settings"},
+		{
+			name: "unknown", method: "PUT", path: "/api/v1/policies/a", body: `{"max-mesages":5}`, code: 400,
+			detail: "max-messages",
+		},
+		{
+			name: "negative", method: "PUT", path: "/api/v1/policies/a", body: `{"max-messages":-5}`, code: 400,
+			detail: "whole number",
+		},
+		{
+			name: "a text for a number", method: "PUT", path: "/api/v1/policies/a", body: `{"max-messages":"5"}`, code: 400,
+			detail: "whole number",
+		},
+		{
+			name: "too many places", method: "PUT", path: "/api/v1/policies/a", body: `{"redelivery-multiplier":1.555}`,
+			code: 400, detail: "two decimal places",
+		},
+		{
+			name: "no choice", method: "PUT", path: "/api/v1/policies/a", body: `{"when-full":"drop"}`, code: 400,
+			detail: "refuse, hold, dead-letter, ring",
+		},
+		{
+			name: "no flag", method: "PUT", path: "/api/v1/policies/a", body: `{"exclusive":1}`, code: 400,
+			detail: "true or false",
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			w := httptest.NewRecorder()
 			r := httptest.NewRequest(tc.method, "http://127.0.0.1:8161"+tc.path, strings.NewReader(tc.body))
 			Handler(Config{Dev: true, Node: &tc.node}).ServeHTTP(w, r)
-			if w.Code != tc.code || !strings.Contains(w.Body.String(), tc.says) {
-				t.Errorf("%d %s; want %d and %q", w.Code, w.Body, tc.code, tc.says)
+			if w.Code != tc.code || !strings.Contains(w.Body.String(), tc.detail) {
+				t.Errorf("%d %s; want %d and %q", w.Code, w.Body, tc.code, tc.detail)
 			}
-			if tc.asks != nil && !reflect.DeepEqual(tc.node.request, tc.asks) {
-				t.Errorf("asked %+v, want %+v", tc.node.request, tc.asks)
+			if tc.proposes != nil && !reflect.DeepEqual(tc.node.request, tc.proposes) {
+				t.Errorf("asked %+v, want %+v", tc.node.request, tc.proposes)
 			}
 		})
 	}
@@ -77,7 +103,7 @@ func TestListPolicies(t *testing.T) {
 	}
 }
 
-// TestSettingsRoundTrip: what is shown of any setting is read as the same; the command line's form too.
+// Every setting survives a round trip through its JSON form and through the command line's form.
 func TestSettingsRoundTrip(t *testing.T) {
 	var values []command.PolicyValue
 	for _, info := range command.Settings {
@@ -96,7 +122,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 	for name, v := range shown {
 		args = append(args, fmt.Sprintf("%s=%v", name, v))
 	}
-	said, err := ParseAssignments(args)
+	body, err := ParseAssignments(args)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +132,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 	if err := d.Decode(&read); err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range []Settings{read, said} {
+	for _, s := range []Settings{read, body} {
 		if got, err := ParseSettings(s); err != nil || !reflect.DeepEqual(got, values) {
 			t.Errorf("%v: %+v %v", s, got, err)
 		}

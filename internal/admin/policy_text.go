@@ -103,23 +103,23 @@ func readFactor(text string) (json.Number, error) {
 
 func readNumber(info *command.SettingInfo, text string) (_ json.Number, err error) {
 	var n uint64
-	most := strconv.FormatUint(info.Max, 10)
+	limit := strconv.FormatUint(info.Max, 10)
 	switch {
 	case slices.Contains(timeSettings, info.Setting):
 		n, err = input.Milliseconds(text)
-		most = fmt.Sprintf("%dd, which is %s milliseconds", info.Max/(24*3_600_000), most)
+		limit = fmt.Sprintf("%dd, which is %s milliseconds", info.Max/(24*3_600_000), limit)
 	case info.Setting == command.MaxBytes:
 		var size int64
 		size, err = input.Size(text)
-		n, most = uint64(size), input.FormatSize(int64(info.Max))
+		n, limit = uint64(size), input.FormatSize(int64(info.Max))
 	case info.Setting == command.RedeliveryJitter:
 		n, err = input.Number(strings.TrimSuffix(input.Clean(text), "%"))
-		most += "%"
+		limit += "%"
 	default:
 		n, err = input.Number(text)
 	}
 	if n > info.Max {
-		err = fmt.Errorf("too large; write at most %s", most)
+		err = fmt.Errorf("too large; write at most %s", limit)
 	}
 	return json.Number(strconv.FormatUint(n, 10)), err
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// Outcome is where a transaction stands: open, prepared, committed, rolled-back or expired.
+// Outcome is the status of a transaction: open, prepared, committed, rolled-back or expired.
 type Outcome struct {
 	ID        string    `json:"id,omitempty"`
 	XID       string    `json:"xid,omitempty"`
@@ -19,13 +19,13 @@ type Outcome struct {
 	State     string    `json:"state"`
 	Reason    string    `json:"reason,omitempty"`
 	DecidedAt time.Time `json:"decided-at,omitzero"`
-	// Why and Retention are sentences for people. Why says why there is no record, if State is open or expired.
-	// Retention says how long records are kept, if State is expired.
+	// Why and Retention are sentences for people. Why explains the lack of a record, if State is open or
+	// expired. Retention explains how long records are kept, if State is expired.
 	Why       string `json:"why,omitempty"`
 	Retention string `json:"retention,omitempty"`
 }
 
-// OutcomeRetention says how long the outcome of a transaction is kept.
+// OutcomeRetention explains how long the outcome of a transaction is kept.
 const OutcomeRetention = "An outcome is kept until its client confirms that it has learned it, and at most 24 hours " +
 	"after its session has ended. A transaction token keeps its newest 1,000 outcomes until 24 hours after its last use."
 
@@ -44,30 +44,33 @@ var whyNoRecord = map[state.NoRecord]string{
 	state.TokenMovedOn: "Its transaction token has been used for a transaction whose number is at least 1,000 higher.",
 }
 
-// Transaction is one of "transactions" in the answer of GET /api/v1/transactions.
+// Transaction is an item of GET /api/v1/transactions.
 type Transaction struct {
-	// XID is as ShowXID writes it; ID is "token/n", empty where it has none.
+	// XID is formatted by ShowXID. ID is "token/n", or empty if the transaction has no ID.
 	XID string `json:"xid"`
 	ID  string `json:"id,omitempty"`
-	// User and Client (its container-id) have prepared it.
+	// User and Client, a container ID, identify the client that prepared the transaction.
 	User   string `json:"user"`
 	Client string `json:"client"`
-	// State is prepared or, by an operator, committed or rolled-back.
+	// State is prepared, or committed or rolled-back after a heuristic decision.
 	State      string    `json:"state"`
 	PreparedAt time.Time `json:"prepared-at"`
 	DecidedAt  time.Time `json:"decided-at,omitzero"`
-	// Age is the seconds since it was prepared. Heuristic: an operator has decided it.
+	// Age is the time since the prepare, in seconds. Heuristic reports that an operator or prepared-timeout has
+	// decided the transaction.
 	Age       int64 `json:"age_s"`
 	Heuristic bool  `json:"heuristic"`
-	// Sends and Holds count by address the messages that it will store, and those that it keeps from other consumers.
+	// Sends counts, by address, the messages that the transaction will store. Holds counts those that it has
+	// consumed and keeps locked.
 	Sends map[string]int `json:"sends"`
 	Holds map[string]int `json:"holds"`
 }
 
-// hexPrefix begins an xid that isn't shown as it is.
+// hexPrefix starts an XID that is shown in hexadecimal.
 const hexPrefix = "hex:"
 
-// ShowXID is an xid for people: itself where it is printable ASCII without spaces, else "hex:" and its bytes.
+// ShowXID formats an XID for display. Printable ASCII without spaces is returned unchanged, and anything else
+// as "hex:" followed by its bytes.
 func ShowXID(xid string) string {
 	if strings.HasPrefix(xid, hexPrefix) || strings.ContainsFunc(xid, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return hexPrefix + hex.EncodeToString([]byte(xid))
@@ -75,7 +78,7 @@ func ShowXID(xid string) string {
 	return xid
 }
 
-// parseXID reads what ShowXID wrote.
+// parseXID is the inverse of ShowXID.
 func parseXID(shown string) (xid string, ok bool) {
 	xid, isHex := strings.CutPrefix(shown, hexPrefix)
 	if isHex {
@@ -89,19 +92,21 @@ func parseXID(shown string) (xid string, ok bool) {
 }
 
 func (a *api) listTransactions(w http.ResponseWriter, r *http.Request) {
-	listSeen(a, w, r, "transactions", "", func(m *state.Machine, _ int64) []state.BranchInfo { return m.Branches() }, func(b *state.BranchInfo) (Transaction, string) {
-		x := Transaction{
-			XID: ShowXID(b.XID), User: b.Principal, Client: b.ContainerID, State: b.Outcome.String(), PreparedAt: moment(b.Prepared), DecidedAt: moment(b.Decided),
-			Age: max(0, time.Now().UnixMilli()-b.Prepared) / 1000, Heuristic: b.Decided != 0, Sends: b.Sends, Holds: b.Holds,
-		}
-		if !b.Tx.IsZero() {
-			x.ID = b.Tx.String()
-		}
-		return x, toCluster
-	})
+	listVisible(a, w, r, "transactions", "", func(m *state.Machine, _ int64) []state.BranchInfo { return m.Branches() },
+		func(b *state.BranchInfo) (Transaction, string) {
+			x := Transaction{
+				XID: ShowXID(b.XID), User: b.Principal, Client: b.ContainerID, State: b.Outcome.String(),
+				PreparedAt: timeOf(b.Prepared), DecidedAt: timeOf(b.Decided),
+				Age: max(0, time.Now().UnixMilli()-b.Prepared) / 1000, Heuristic: b.Decided != 0, Sends: b.Sends, Holds: b.Holds,
+			}
+			if !b.Tx.IsZero() {
+				x.ID = b.Tx.String()
+			}
+			return x, toCluster
+		})
 }
 
-func (a *api) peek(w http.ResponseWriter, r *http.Request) {
+func (a *api) showOutcome(w http.ResponseWriter, r *http.Request) {
 	id, _, err := command.ParseTokenTx(r.PathValue("id"))
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err)
@@ -113,7 +118,7 @@ func (a *api) peek(w http.ResponseWriter, r *http.Request) {
 	}
 	xid, _ := e.Detail.(string)
 	o := Outcome{
-		ID: id.String(), XID: ShowXID(xid), State: e.Outcome.String(), Reason: e.Reason, DecidedAt: moment(e.Civil),
+		ID: id.String(), XID: ShowXID(xid), State: e.Outcome.String(), Reason: e.Reason, DecidedAt: timeOf(e.Civil),
 	}
 	if e.Outcome == command.TxOpen {
 		o.Why = WhyOpen
@@ -128,7 +133,8 @@ func (a *api) peek(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, o)
 }
 
-// decideTransaction is POST /api/v1/transactions/commit, /rollback and /forget, with the parameters user and xid.
+// decideTransaction serves POST /api/v1/transactions/commit, /rollback and /forget, with the parameters user
+// and xid.
 func (a *api) decideTransaction(w http.ResponseWriter, r *http.Request) {
 	user, shown := r.URL.Query().Get("user"), r.URL.Query().Get("xid")
 	fail := func(status int, why string) {

@@ -34,7 +34,8 @@ type TextMessage struct {
 	Delay string `json:"delay,omitempty"`
 }
 
-// Previews is a page of a queue's messages. Life and Next are decimal text, because they need all 64 bits.
+// Previews is a page of a queue's messages. Incarnation and Next are decimal strings, because they need all 64
+// bits.
 type Previews struct {
 	Messages []MessageSummary `json:"messages"`
 	Life     string           `json:"life"`
@@ -99,7 +100,7 @@ func listPreviews(a *api, w http.ResponseWriter, r *http.Request) {
 				return
 			}
 		}
-		if q.life, q.after, page.Next = s.Life, s.Next, strconv.FormatUint(s.Next, 10); !s.More {
+		if q.incarnation, q.after, page.Next = s.Life, s.Next, strconv.FormatUint(s.Next, 10); !s.More {
 			page.Next = ""
 			break
 		}
@@ -125,7 +126,8 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 	}
 	name := r.PathValue("name")
 	gone := fmt.Errorf("queue %.300q has no message at position %d: it was consumed, moved or has expired", name, position)
-	found, ok := find(a, w, r, gone, func(m *state.Machine) (Slice, bool) { return messageAt(m, name, q.life, position) })
+	found, ok := find(a, w, r, gone,
+		func(m *state.Machine) (Slice, bool) { return messageAt(m, name, q.incarnation, position) })
 	if !ok {
 		return
 	}
@@ -145,8 +147,8 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) {
 }
 
 // messageAt returns a slice whose only message is at the position.
-func messageAt(m *state.Machine, queue string, life, position uint64) (Slice, bool) {
-	s, _ := sliceQuery{life: life, after: Before(position)}.read(m, queue)
+func messageAt(m *state.Machine, queue string, incarnation, position uint64) (Slice, bool) {
+	s, _ := sliceQuery{incarnation: incarnation, after: Before(position)}.read(m, queue)
 	s.Messages = slices.DeleteFunc(s.Messages, func(x Message) bool { return x.Position != position })
 	return s, len(s.Messages) == 1
 }

@@ -13,19 +13,19 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/events"
 )
 
-// Process is the node as a program that runs. All methods are safe for concurrent use.
+// Process gives access to the node's settings and events. All methods are safe for concurrent use.
 type Process interface {
-	// Settings are those in force, in a new slice.
+	// Settings returns the current settings, in a new slice.
 	Settings() []Setting
-	// Reload reads them again. With an error nothing has changed.
+	// Reload rereads the settings. On error nothing has changed.
 	Reload() (Reloaded, error)
-	// BackedUp is told that a whole backup has left the node.
+	// BackedUp records that the node has sent a complete backup.
 	BackedUp()
-	// Events are the last ones, the oldest first, in a new slice.
+	// Events returns the recent events, oldest first, in a new slice.
 	Events() []events.Event
 }
 
-// Setting is one of a node's, with where its value comes from, and whether a reload can change it.
+// Setting is one of a node's settings, with the source of its value and whether a reload can change it.
 type Setting struct {
 	Name    string `json:"name"`
 	Value   string `json:"value"`
@@ -35,13 +35,14 @@ type Setting struct {
 	ReplacedBy string `json:"replaced_by,omitempty"`
 }
 
-// Reloaded names the settings that have changed, and those that will with a restart.
+// Reloaded names the settings that a reload has changed, and those that need a restart.
 type Reloaded struct {
 	Changed []string `json:"changed"`
 	Restart []string `json:"restart"`
 }
 
-// Health is the answer of a probe that passes; a Problem names the checks of one that doesn't.
+// Health is the response of a probe that passes. A probe that fails returns a Problem that names the failed
+// checks.
 type Health struct {
 	Status string   `json:"status"`
 	Checks []string `json:"checks"`
@@ -122,8 +123,8 @@ func (a *api) listEvents(w http.ResponseWriter, r *http.Request) {
 	writePage(w, r, "events", "", a.Process.Events())
 }
 
-// goroutines writes stacks without the values of arguments.
+// goroutines writes the stack traces without argument values, which might reveal secrets.
 func (a *api) goroutines(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	pprof.Lookup("goroutine").WriteTo(w, 1) // an error here is the client's broken connection
+	pprof.Lookup("goroutine").WriteTo(w, 1) // an error means that the client has gone
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// The kinds of a Queue.
+// These are the kinds of a Queue.
 const (
 	KindQueue = "queue"
 	KindTopic = "topic"
@@ -20,7 +20,8 @@ const (
 type Queue struct {
 	Name string `json:"name"`
 	Kind string `json:"kind"`
-	// Depth counts the stored messages; InFlight of them are in a consumer's hands or a prepared transaction's, Delayed wait for their time.
+	// Depth counts all stored messages. InFlight counts those that a consumer or a prepared transaction holds,
+	// and Delayed those that wait for their delivery time.
 	Depth         uint64 `json:"depth"`
 	InFlight      uint64 `json:"in_flight"`
 	Delayed       uint64 `json:"delayed"`
@@ -28,19 +29,19 @@ type Queue struct {
 	Consumers     int    `json:"consumers"`
 	Subscriptions int    `json:"subscriptions"`
 	Ages
-	// Stored, Delivered, Redelivered and Consumed count messages since the node that answers has started.
+	// Stored, Delivered, Redelivered and Consumed count messages since the responding node started.
 	Stored      uint64 `json:"stored"`
 	Delivered   uint64 `json:"delivered"`
 	Redelivered uint64 `json:"redelivered"`
 	Consumed    uint64 `json:"consumed"`
-	// Paused: it hands nothing out. Full: it refuses messages, or its senders get no credit.
-	// Temporary: it goes with a connection.
+	// A Paused address delivers nothing. A Full address refuses messages, or gives its senders no credit. A
+	// Temporary address is deleted when its connection closes.
 	Paused    bool `json:"paused"`
 	Full      bool `json:"full"`
 	Temporary bool `json:"temporary"`
 }
 
-// Ages are state.Ages.
+// Ages is the JSON form of state.Ages.
 type Ages struct {
 	Waiting   uint64 `json:"oldest_s"`
 	Unsettled uint64 `json:"unsettled_s"`
@@ -57,23 +58,27 @@ func showQueue(q *state.Watched) Queue {
 	}
 }
 
-// listSeen answers with a page of what the state has, as far as the caller may see it; show gives an item and its address.
-func listSeen[S, T any](a *api, w http.ResponseWriter, r *http.Request, key, first string, of func(*state.Machine, int64) []S, show func(*S) (T, string)) {
+// listVisible responds with a page of the items that of reads from the state, limited to those that the caller
+// may view. show converts an item, and returns the address whose permission applies to it.
+func listVisible[S, T any](a *api, w http.ResponseWriter, r *http.Request, key, tiebreak string,
+	of func(*state.Machine, int64) []S, show func(*S) (T, string),
+) {
 	found, ok := read(a, w, r, func(m *state.Machine) []S { return of(m, time.Now().UnixMilli()) })
 	if !ok {
 		return
 	}
 	all, who := make([]T, 0, len(found)), callerOf(r)
 	for i := range found {
-		if item, address := show(&found[i]); who.sees(address) {
+		if item, address := show(&found[i]); who.canView(address) {
 			all = append(all, item)
 		}
 	}
-	writePage(w, r, key, first, all)
+	writePage(w, r, key, tiebreak, all)
 }
 
 func (a *api) listQueues(w http.ResponseWriter, r *http.Request) {
-	listSeen(a, w, r, "queues", "name", (*state.Machine).WatchAll, func(q *state.Watched) (Queue, string) { return showQueue(q), q.Name })
+	listVisible(a, w, r, "queues", "name", (*state.Machine).WatchAll,
+		func(q *state.Watched) (Queue, string) { return showQueue(q), q.Name })
 }
 
 func (a *api) readQueue(w http.ResponseWriter, r *http.Request) {
@@ -93,23 +98,23 @@ func (a *api) createQueue(w http.ResponseWriter, r *http.Request) {
 		return
 	} else if e, ok := a.change(w, r, &command.QueueCreate{Name: name, Routing: routing, User: user}); ok {
 		if !e.Existed {
-			a.tell(name, "made")
+			a.logQueueChange(name, "made")
 		}
-		writeJSON(w, made(e.Existed), Done{Name: name, Existed: e.Existed})
+		writeJSON(w, putStatus(e.Existed), Done{Name: name, Existed: e.Existed})
 	}
 }
 
-func (a *api) tell(queue, what string) {
+func (a *api) logQueueChange(queue, what string) {
 	a.Logger.Info("an operator changed a queue", "event", "queue.changed", "queue", queue, "change", what)
 }
 
-// changeQueue proposes a command about the path's queue, and answers.
+// changeQueue proposes a command about the path's queue, logs the change, and writes the response.
 func (a *api) changeQueue(w http.ResponseWriter, r *http.Request, what string, c command.Command) {
-	if !a.ofKind(w, r) {
+	if !a.checkKind(w, r) {
 		return
 	}
 	if e, ok := a.change(w, r, c); ok {
-		a.tell(r.PathValue("name"), what)
+		a.logQueueChange(r.PathValue("name"), what)
 		writeJSON(w, http.StatusOK, Done{Name: r.PathValue("name"), Existed: true, Removed: e.Number})
 	}
 }
@@ -130,7 +135,8 @@ func (a *api) pauseQueue(w http.ResponseWriter, r *http.Request) {
 	a.changeQueue(w, r, what, &command.QueuePause{Name: r.PathValue("name"), Paused: r.Method == http.MethodPut})
 }
 
-// Subscription is one of a topic. Name and Client are empty of one that lives as long as its consumer.
+// Subscription describes a subscription of a topic. Name and Client are empty if it exists only while its
+// consumer is attached.
 type Subscription struct {
 	ID        string `json:"id"`
 	Topic     string `json:"topic"`
@@ -143,27 +149,28 @@ type Subscription struct {
 	InFlight  uint64 `json:"in_flight"`
 	Consumers int    `json:"consumers"`
 	Paused    bool   `json:"paused"`
-	// SelectorText is equivalent to its selector, or empty.
+	// SelectorText is equivalent to the subscription's selector, or empty.
 	SelectorText string `json:"selector_text"`
 	Ages
 }
 
-// showID is an id as text: JSON's numbers don't hold 64 bits everywhere.
+// showID formats an ID in hexadecimal, because not every JSON parser keeps 64-bit numbers exact.
 func showID[T ~uint64](id T) string { return strconv.FormatUint(uint64(id), 16) }
 
-// pathID reads what showID wrote; what it didn't is nobody's.
+// pathID parses the ID in the request's path. An invalid ID becomes a value that matches no object.
 func pathID(r *http.Request) uint64 {
 	id, _ := strconv.ParseUint(r.PathValue("id"), 16, 64)
 	return id
 }
 
 func (a *api) listSubscriptions(w http.ResponseWriter, r *http.Request) {
-	listSeen(a, w, r, "subscriptions", "topic", (*state.Machine).Subscriptions, func(s *state.SubscriptionInfo) (Subscription, string) {
-		return Subscription{
-			showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links,
-			s.Paused, selectorText(s.Selector), Ages(s.Ages),
-		}, s.Topic
-	})
+	listVisible(a, w, r, "subscriptions", "topic", (*state.Machine).Subscriptions,
+		func(s *state.SubscriptionInfo) (Subscription, string) {
+			return Subscription{
+				showID(s.ID), s.Topic, s.Name, s.Principal, s.ContainerID, s.Durable, s.Shared, s.Depth, s.InFlight, s.Links,
+				s.Paused, selectorText(s.Selector), Ages(s.Ages),
+			}, s.Topic
+		})
 }
 
 func changeSubscription(action command.SubscriptionAction, done string) func(*api, http.ResponseWriter, *http.Request) {

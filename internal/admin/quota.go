@@ -39,8 +39,8 @@ func (c caller) withQuotas() string {
 	return c.name
 }
 
-// creator returns the user that a new address counts against. That is nobody for the node's own token, and below
-// feature level 3. It answers all but success.
+// creator returns the user whose quota a new address counts against. It returns "" for the node's own token,
+// and below feature level 3. On failure it writes the response.
 func (a *api) creator(w http.ResponseWriter, r *http.Request) (user string, ok bool) {
 	c := callerOf(r)
 	if c.permit == command.BuiltinRoles[command.RoleAdmin] { // a user's permit is always its own copy

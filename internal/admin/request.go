@@ -59,14 +59,14 @@ func (c Client) open(ctx context.Context, method, path string, body any) (*http.
 // reasonOf reads why a request failed from its response, or returns "".
 func reasonOf(resp *http.Response) string {
 	plain := strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain")
-	if plain && resp.StatusCode == http.StatusBadRequest { // how a node's other ports refuse HTTP
+	if plain && resp.StatusCode == http.StatusBadRequest { // a node's other ports refuse HTTP in this form
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 200))
 		line, _, _ := strings.Cut(string(text), "\n")
 		return strings.TrimSuffix(resp.Status+": "+strings.TrimSpace(line), ": ")
 	}
-	var said struct{ Detail, Error string } // the second is how v0.1.0 says it
-	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&said)
-	return cmp.Or(said.Detail, said.Error)
+	var body struct{ Detail, Error string } // v0.1.0 uses the key "error"
+	_ = json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&body)
+	return cmp.Or(body.Detail, body.Error)
 }
 
 func (c Client) newRequest(ctx context.Context, method, path string, body any) (*http.Request, error) {

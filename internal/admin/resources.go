@@ -22,13 +22,13 @@ type Resources struct {
 	DiskTotal uint64 `json:"disk_total_bytes"`
 }
 
-// EncodeResources returns what a node answers to another node's [Config.PeerActivity] for [ResourcesList].
+// EncodeResources returns a node's response to another node's [Config.PeerActivity] for [ResourcesList].
 func EncodeResources(own Resources) []byte { return encode(activity{Resources: []Resources{own}}) }
 
 // listResources does not ask members that are known to be down, because a frozen one would delay every answer.
 func (a *api) listResources(w http.ResponseWriter, r *http.Request) {
 	own, down := a.Node.Status(), []Unreachable{}
-	known := own.Leader != 0 && own.Safety != "off" // otherwise the log does not say who is up
+	known := own.Leader != 0 && own.Safety != "off" // otherwise Up is unreliable
 	parts, missing, err := a.askMembers(r.Context(), ResourcesList, func(m *state.MemberInfo) bool {
 		ask := m.Up || !known || uint64(m.ID) == own.Node
 		if !ask {

@@ -20,16 +20,16 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/sniff"
 )
 
-// Config is what a Server is made from.
+// Config configures a Server.
 type Config struct {
 	// Addr is the loopback host:port to listen on; port 0 means any.
 	Addr string
-	// AddrTLS is a host:port for a second listener, with TLS and anywhere; empty for none.
+	// AddrTLS is the host:port of an optional second listener, which uses TLS and may be on any interface.
 	AddrTLS string
 	TLS     *tls.Config
-	// Token is the node's own, which may do everything, at Addr alone; empty for none.
+	// Token is the node's own token, or empty. It has every permission, but is accepted only on Addr.
 	Token auth.Password
-	// Node and the others are the parts of the node that the API speaks for.
+	// These are the parts of the node that the API exposes.
 	Node       Node
 	Users      Users
 	Backups    Backups
@@ -41,39 +41,39 @@ type Config struct {
 	Monitor    Monitor
 	Codec      Codec
 	Tasks      Tasks
-	// Console serves the web console's files under /console/; nil for none.
+	// Console, if not nil, serves the web console's files under /console/.
 	Console http.Handler
-	// Activity is what this node's clients have open.
+	// Activity lists the sessions, links and transactions of this node's clients.
 	Activity func(context.Context) (gateway.Activity, error)
 	// Resources measures this node's memory and disk.
 	Resources func() Resources
 	// PeerActivity asks another member for one of its lists, as [EncodeActivity] encodes them.
 	PeerActivity func(ctx context.Context, node uint64, list string) ([]byte, error)
-	// Metrics answers a scrape: of the queues alone that only matches, where it isn't nil.
+	// Metrics serves a scrape. If only is not nil, it serves just the series of the queues that match.
 	Metrics func(w http.ResponseWriter, r *http.Request, only *regexp.Regexp)
-	// Dev lets everybody do everything, and adds /debug/pprof and Routes.
+	// Dev gives unauthenticated callers every permission, and mounts /debug/pprof and Routes.
 	Dev bool
-	// Routes are further handlers by net/http pattern, mounted only with Dev. They
-	// may run as long as RequestTimeout doesn't bind them: they set their own limits.
+	// Routes are additional handlers by net/http pattern, mounted only with Dev. RequestTimeout does not apply
+	// to them, so they must set their own limits.
 	Routes map[string]http.Handler
-	// Logger takes what the HTTP server complains about, and the audit events; nil discards it.
+	// Logger receives the HTTP server's errors and the audit events. If it is nil, they are discarded.
 	Logger *slog.Logger
-	// RequestTimeout bounds each request of the API; 0 means 10 s.
+	// RequestTimeout limits each request. 0 means 10 s.
 	RequestTimeout time.Duration
-	// MaxConnections bounds the callers that are connected at a time; strangers are hung up
-	// on first. 0 means 256.
+	// MaxConnections limits the connections of each listener. Unauthenticated connections are closed first. 0
+	// means 256.
 	MaxConnections int
 }
 
 // Server is the admin listener of one node.
 type Server struct {
 	cfg       Config
-	listeners []net.Listener // the second has TLS
+	listeners []net.Listener // the second, if any, uses TLS
 	http      *http.Server
 }
 
-// Listen binds the address and returns a server that answers once Run is called.
-// It refuses an address that isn't loopback.
+// Listen binds the addresses and returns a server that starts to respond when Run is called. It refuses an Addr
+// that is not loopback.
 func Listen(cfg Config) (*Server, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -93,9 +93,9 @@ func Listen(cfg Config) (*Server, error) {
 		return nil, fmt.Errorf("admin listener %s: not a loopback address, so tokens would be sent unencrypted: "+
 			"use admin-tls for remote access", cfg.Addr)
 	}
-	// Each has its own bound, so that strangers can't keep the operator out.
+	// Each listener has its own limit, so that remote clients cannot lock out the local operator.
 	plain := guarded{l, &sniff.Port{Role: sniff.Admin, Logger: cfg.Logger}}
-	listeners := []net.Listener{&bounded{Listener: plain, most: cfg.MaxConnections}}
+	listeners := []net.Listener{&limitedListener{Listener: plain, limit: cfg.MaxConnections}}
 	if cfg.AddrTLS != "" {
 		open, err := net.Listen("tcp", cfg.AddrTLS)
 		if err != nil {
@@ -103,7 +103,7 @@ func Listen(cfg Config) (*Server, error) {
 			return nil, fmt.Errorf("admin listener %s: %w", cfg.AddrTLS, err)
 		}
 		port := &sniff.Port{Role: sniff.Admin, Secure: true, Logger: cfg.Logger}
-		sockets := &bounded{Listener: guarded{open, port}, most: cfg.MaxConnections}
+		sockets := &limitedListener{Listener: guarded{open, port}, limit: cfg.MaxConnections}
 		listeners = append(listeners, secureListener{sockets, cfg.TLS, port})
 	}
 	return &Server{cfg: cfg, listeners: listeners, http: &http.Server{
@@ -118,14 +118,14 @@ func Listen(cfg Config) (*Server, error) {
 	}}, nil
 }
 
-// Addr is the bound address, with the port that the system chose.
+// Addr returns the bound address, with the port that the system chose.
 func (s *Server) Addr() net.Addr { return s.listeners[0].Addr() }
 
-// AddrTLS is that of the listener with TLS, where there is one.
+// AddrTLS returns the address of the TLS listener, or Addr if there is none.
 func (s *Server) AddrTLS() net.Addr { return s.listeners[len(s.listeners)-1].Addr() }
 
-// Run answers requests until ctx ends, then gives those under way a second. It
-// returns nil after that, and the listener's error otherwise.
+// Run serves requests until ctx ends, gives those in flight one second to finish, and returns nil. If a
+// listener fails first, it returns that error.
 func (s *Server) Run(ctx context.Context) error {
 	failed := make(chan error, len(s.listeners))
 	var serving sync.WaitGroup
@@ -147,7 +147,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return nil
 }
 
-// Handler is the API without a listener.
+// Handler returns the API without a listener.
 func Handler(cfg Config) http.Handler {
 	if cfg.RequestTimeout == 0 {
 		cfg.RequestTimeout = 10 * time.Second
@@ -162,7 +162,7 @@ func Handler(cfg Config) http.Handler {
 	if cfg.Dev {
 		mountProfiles(mux)
 		for pattern, h := range cfg.Routes {
-			mux.Handle(pattern, unlimited(h))
+			mux.Handle(pattern, withoutDeadlines(h))
 		}
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
@@ -171,17 +171,17 @@ func Handler(cfg Config) http.Handler {
 	return Guard(mux)
 }
 
-// mountProfiles mounts net/http/pprof at its usual place.
+// mountProfiles mounts net/http/pprof at its usual paths.
 func mountProfiles(mux *http.ServeMux) {
-	mux.Handle("GET /debug/pprof/", unlimited(http.HandlerFunc(pprof.Index)))
+	mux.Handle("GET /debug/pprof/", withoutDeadlines(http.HandlerFunc(pprof.Index)))
 	mux.Handle("GET /debug/pprof/cmdline", http.HandlerFunc(pprof.Cmdline))
-	mux.Handle("GET /debug/pprof/profile", unlimited(http.HandlerFunc(pprof.Profile)))
+	mux.Handle("GET /debug/pprof/profile", withoutDeadlines(http.HandlerFunc(pprof.Profile)))
 	mux.Handle("GET /debug/pprof/symbol", http.HandlerFunc(pprof.Symbol))
-	mux.Handle("GET /debug/pprof/trace", unlimited(http.HandlerFunc(pprof.Trace)))
+	mux.Handle("GET /debug/pprof/trace", withoutDeadlines(http.HandlerFunc(pprof.Trace)))
 }
 
-// unlimited lifts the server's time limits for handlers that bound themselves.
-func unlimited(h http.Handler) http.Handler {
+// withoutDeadlines lifts the server's time limits for a handler that sets its own.
+func withoutDeadlines(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		rc := http.NewResponseController(w)
 		if err := errors.Join(rc.SetWriteDeadline(time.Time{}), rc.SetReadDeadline(time.Time{})); err != nil && !errors.Is(err, http.ErrNotSupported) {

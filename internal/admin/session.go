@@ -25,13 +25,13 @@ type Login struct {
 	Token    string `json:"token,omitempty"`
 }
 
-// Identity says who the caller is. User is empty if it has not logged in.
+// Identity describes the caller. User is empty if the caller has not logged in.
 type Identity struct {
 	User string `json:"user"`
-	// Dev reports that the node lets everybody in.
+	// Dev reports that the node requires no authentication.
 	Dev bool `json:"dev"`
-	// ClusterRights are the caller's permissions on $cluster, Rights those on the address that the request names, and
-	// AnyRights those that it has on at least one address.
+	// ClusterPermissions are the caller's permissions on $cluster, Permissions those on the address that the
+	// request names, and AnyPermissions those that it has on at least one address.
 	ClusterRights []string `json:"cluster_rights"`
 	Rights        []string `json:"rights"`
 	AnyRights     []string `json:"any_rights"`
@@ -178,7 +178,7 @@ func (a *api) showIdentity(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *api) identityOf(who caller, address string) Identity {
-	rights := func(has func(command.Right) bool) []string {
+	permissions := func(has func(command.Right) bool) []string {
 		names := []string{}
 		for right := command.RightSend; right <= command.RightView; right <<= 1 {
 			if has(right) {
@@ -188,8 +188,8 @@ func (a *api) identityOf(who caller, address string) Identity {
 		return names
 	}
 	return Identity{
-		User: who.name, Dev: a.Dev, AnyRights: rights(who.permit.Has),
-		ClusterRights: rights(func(x command.Right) bool { return who.permit.Allows(x, toCluster) }),
-		Rights:        rights(func(x command.Right) bool { return address != "" && who.permit.Allows(x, address) }),
+		User: who.name, Dev: a.Dev, AnyRights: permissions(who.permit.Has),
+		ClusterRights: permissions(func(x command.Right) bool { return who.permit.Allows(x, toCluster) }),
+		Rights:        permissions(func(x command.Right) bool { return address != "" && who.permit.Allows(x, address) }),
 	}
 }

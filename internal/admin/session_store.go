@@ -52,7 +52,7 @@ type loginSession struct {
 // sessionStore has this node's login sessions, in memory. The zero value is ready, and safe for concurrent use.
 type sessionStore struct {
 	mu sync.Mutex
-	// byHash is keyed by the cookie's hash, so that the time of a lookup says nothing about a cookie.
+	// byHash is keyed by the cookie's hash, so that the duration of a lookup reveals nothing about a cookie.
 	byHash map[[sha256.Size]byte]*loginSession
 }
 

@@ -53,22 +53,23 @@ func (a *api) createSubscription(w http.ResponseWriter, r *http.Request) {
 	}
 	if e, ok := a.change(w, r, c); ok {
 		if !e.Existed {
-			a.tell(c.Topic, "subscription created")
+			a.logQueueChange(c.Topic, "subscription created")
 		}
-		writeJSON(w, made(e.Existed), CreatedSubscription{c.Topic, c.Name, c.User, e.Existed})
+		writeJSON(w, putStatus(e.Existed), CreatedSubscription{c.Topic, c.Name, c.User, e.Existed})
 	}
 }
 
-// subscriber returns the owner of a new subscription, given the one that the request names. It answers all but success.
+// subscriber returns the owner of a new subscription, given the owner that the request names. On failure it
+// writes the response.
 func (a *api) subscriber(w http.ResponseWriter, r *http.Request, named string) (user string, ok bool) {
 	who := callerOf(r)
 	switch {
 	case named != "":
-		return named, named == who.name || a.also(w, r, command.RightManage, toCluster)
+		return named, named == who.name || a.require(w, r, command.RightManage, toCluster)
 	case who.name != operator:
 		return who.name, true
 	}
-	// The node's own token stands for no user, so the owner must be beyond doubt.
+	// The node's own token belongs to no user, so the owner can be omitted only if it is unambiguous.
 	users, ok := read(a, w, r, (*state.Machine).Users)
 	switch {
 	case !ok:

@@ -73,7 +73,7 @@ type PlannedChange struct {
 	// Was and To are the definition before and after, as YAML.
 	Was string `json:"was"`
 	To  string `json:"to"`
-	// InUse says what would be lost with an address that is removed.
+	// InUse describes what would be lost by removing an address.
 	InUse string `json:"in_use"`
 }
 

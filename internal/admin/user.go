@@ -13,14 +13,13 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
-// Users is the users of the cluster as the API needs them. All methods are safe for
-// concurrent use.
+// Users manages the cluster's users. All methods are safe for concurrent use.
 type Users interface {
-	// PutUser makes a user or changes its password, as rule says. A refusal is in the effect; errors that wrap
-	// auth.ErrName or auth.ErrPassword are the caller's fault; others are about getting
-	// an answer at all.
+	// PutUser creates a user or changes its password, according to rule. A refusal is returned in the effect.
+	// An error that wraps auth.ErrName or auth.ErrPassword means invalid input; any other means that there was
+	// no result.
 	PutUser(ctx context.Context, rule command.UserRule, name string, s Secret) (command.Effect, error)
-	// DeleteUser deletes a user and ends its connections.
+	// DeleteUser deletes a user and closes its connections.
 	DeleteUser(ctx context.Context, name string) (command.Effect, error)
 }
 
@@ -32,14 +31,14 @@ type Secret struct {
 	Digest *bool
 }
 
-// User is one of the answer of GET /api/v1/users.
+// User is an item of GET /api/v1/users.
 type User struct {
 	Name string `json:"name"`
-	// Password is false where the user can only come with a certificate.
+	// Password is false if the user can authenticate only with a certificate or an API token.
 	Password bool `json:"password"`
 	// Digest is true if the user may use Open MQ's digest login.
 	Digest bool `json:"openmq_digest,omitempty"`
-	// Changed is when the user was made or last changed.
+	// Changed is when the user was created or last changed.
 	Changed time.Time `json:"changed"`
 	Access
 	Tokens []Token `json:"tokens,omitempty"`
@@ -55,11 +54,11 @@ func (a *api) listUsers(w http.ResponseWriter, r *http.Request) {
 	if all, ok := read(a, w, r, func(m *state.Machine) (all []User) {
 		for _, info := range m.Users() {
 			x, _ := m.Access(command.Subject{Name: info.Name})
-			u := User{Name: info.Name, Password: !info.Keys.None(), Changed: moment(info.Changed), Access: ShowAccess(&x.Access)}
+			u := User{Name: info.Name, Password: !info.Keys.None(), Changed: timeOf(info.Changed), Access: ShowAccess(&x.Access)}
 			u.Digest = info.Keys.HasDigest()
 			u.Usage = showUsage(m.Usage(info.Name, time.Now().UnixMilli()), x.Limits.Quotas)
 			for _, t := range x.Tokens {
-				u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: moment(t.Expires)})
+				u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: timeOf(t.Expires)})
 			}
 			all = append(all, u)
 		}
@@ -91,30 +90,30 @@ func (a *api) setPassword(w http.ResponseWriter, r *http.Request, rule command.U
 		rule = command.UserChange
 		e, err = a.Users.PutUser(r.Context(), rule, name, secret)
 	}
-	if answered(w, e, err, lookFirst) {
-		writeJSON(w, made(rule == command.UserChange), Done{Name: name, Existed: rule == command.UserChange})
+	if succeeded(w, e, err, adviseCheck) {
+		writeJSON(w, putStatus(rule == command.UserChange), Done{Name: name, Existed: rule == command.UserChange})
 	}
 }
 
 func (a *api) deleteUser(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
-	if e, err := a.Users.DeleteUser(r.Context(), name); answered(w, e, err, safeAgain) {
+	if e, err := a.Users.DeleteUser(r.Context(), name); succeeded(w, e, err, adviseRetry) {
 		writeJSON(w, http.StatusOK, Done{Name: name, Existed: true})
 	}
 }
 
-// errBody never repeats what was sent: it has a password.
+// errBody never quotes the request, because that contains a password.
 var errBody = errors.New(`the body must be {"password": "..."} with Content-Type application/json; {"password": ` +
 	`null} means that the user has no password; with a password, "openmq_digest" may be true or false`)
 
-// secretOf reads a request's body.
+// secretOf parses the body of a request that sets a password.
 func secretOf(r *http.Request) (s Secret, err error) {
 	const longest = 4 << 10
 	text, err := io.ReadAll(io.LimitReader(r.Body, longest+1))
 	if err != nil || len(text) > longest || r.Header.Get("Content-Type") != "application/json" {
 		return s, errBody
 	}
-	// By a map, as a misspelt field must not be taken for null.
+	// A map tells a missing or misspelt key from an explicit null, which means "no password".
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(text, &fields) != nil {
 		return s, errBody

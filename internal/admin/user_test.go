@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
-// fakeUsers is a Users whose answers a test sets.
+// fakeUsers is a Users whose responses the test sets.
 type fakeUsers struct {
 	effect command.Effect
 	err    error
@@ -46,35 +46,69 @@ func TestUserRequests(t *testing.T) {
 		name, method, path, body string
 		users                    fakeUsers
 		code                     int
-		says, asks               string
+		detail, proposes         string
 	}{
-		{name: "add", method: "PUT", path: "/api/v1/users/alice", body: body, code: 201, asks: "put 1 alice hunter2"},
-		{name: "add without a password", method: "PUT", path: "/api/v1/users/app", body: `{"password":null}`, code: 201, asks: "put 1 app none"},
-		{name: "an empty password is one", method: "PUT", path: "/api/v1/users/app", body: `{"password":""}`, code: 201, asks: "put 1 app "},
-		{name: "add again", method: "PUT", path: "/api/v1/users/alice", body: body, users: fakeUsers{effect: refused("amqp:precondition-failed")}, code: 412, says: "said so"},
-		{name: "change", method: "PUT", path: "/api/v1/users/alice/password", body: body, code: 200, asks: "put 2 alice hunter2"},
-		{name: "change of nobody", method: "PUT", path: "/api/v1/users/bob/password", body: body, users: fakeUsers{effect: refused("amqp:not-found")}, code: 404, says: "said so"},
-		{name: "delete", method: "DELETE", path: "/api/v1/users/a%2Fb", code: 200, asks: "delete a/b"},
-		{name: "a bad name", method: "PUT", path: "/api/v1/users/x", body: body, users: fakeUsers{err: fmt.Errorf("%w: bad", auth.ErrName)}, code: 400, says: "bad"},
-		{name: "a bad password", method: "PUT", path: "/api/v1/users/x", body: body, users: fakeUsers{err: fmt.Errorf("%w: bad", auth.ErrPassword)}, code: 400, says: "bad"},
-		{name: "no quorum", method: "PUT", path: "/api/v1/users/x", body: body, users: fakeUsers{err: errors.New("no quorum")}, code: 503, says: "may have taken effect"},
-		{name: "list without quorum", method: "GET", path: "/api/v1/users", users: fakeUsers{err: errors.New("no quorum")}, code: 503, says: "no quorum"},
+		{name: "add", method: "PUT", path: "/api/v1/users/alice", body: body, code: 201, proposes: "put 1 alice hunter2"},
+		{
+			name: "add without a password", method: "PUT", path: "/api/v1/users/app", body: `{"password":null}`, code: 201,
+			proposes: "put 1 app none",
+		},
+		{
+			name: "an empty password is one", method: "PUT", path: "/api/v1/users/app", body: `{"password":""}`, code: 201,
+			proposes: "put 1 app ",
+		},
+		{
+			name: "add again", method: "PUT", path: "/api/v1/users/alice", body: body,
+			users: fakeUsers{effect: refused("amqp:precondition-failed")}, code: 412, detail: "said so",
+		},
+		{
+			name: "change", method: "PUT", path: "/api/v1/users/alice/password", body: body, code: 200,
+			proposes: "put 2 alice hunter2",
+		},
+		{
+			name: "change of nobody", method: "PUT", path: "/api/v1/users/bob/password", body: body,
+			users: fakeUsers{effect: refused("amqp:not-found")}, code: 404, detail: "said so",
+		},
+		{name: "delete", method: "DELETE", path: "/api/v1/users/a%2Fb", code: 200, proposes: "delete a/b"},
+		{
+			name: "a bad name", method: "PUT", path: "/api/v1/users/x", body: body,
+			users: fakeUsers{err: fmt.Errorf("%w: bad", auth.ErrName)}, code: 400, detail: "bad",
+		},
+		{
+			name: "a bad password", method: "PUT", path: "/api/v1/users/x", body: body,
+			users: fakeUsers{err: fmt.Errorf("%w: bad", auth.ErrPassword)}, code: 400, detail: "bad",
+		},
+		{
+			name: "no quorum", method: "PUT", path: "/api/v1/users/x", body: body,
+			users: fakeUsers{err: errors.New("no quorum")}, code: 503, detail: "may have taken effect",
+		},
+		{
+			name: "list without quorum", method: "GET", path: "/api/v1/users", users: fakeUsers{err: errors.New("no quorum")},
+			code: 503, detail: "no quorum",
+		},
 		{
 			name: "digest", method: "PUT", path: "/api/v1/users/x", body: `{"password":"p","openmq_digest":true}`,
-			code: 201, asks: "put 1 x p digest true",
+			code: 201, proposes: "put 1 x p digest true",
 		},
 		{
 			name: "digest without a password", method: "PUT", path: "/api/v1/users/x",
-			body: `{"password":null,"openmq_digest":true}`, code: 400, says: "password",
+			body: `{"password":null,"openmq_digest":true}`, code: 400, detail: "password",
 		},
-		{name: "no body", method: "PUT", path: "/api/v1/users/x", code: 400, says: "password"},
-		{name: "no field", method: "PUT", path: "/api/v1/users/x", body: `{}`, code: 400, says: "password"},
-		{name: "a misspelt field", method: "PUT", path: "/api/v1/users/x", body: `{"passwort":"hunter2"}`, code: 400, says: "password"},
-		{name: "another field", method: "PUT", path: "/api/v1/users/x", body: `{"password":"hunter2","admin":"true"}`, code: 400, says: "password"},
-		{name: "not JSON", method: "PUT", path: "/api/v1/users/x", body: `hunter2`, code: 400, says: "password"},
-		{name: "a number", method: "PUT", path: "/api/v1/users/x", body: `{"password":12345}`, code: 400, says: "password"},
-		{name: "too much", method: "PUT", path: "/api/v1/users/x", body: `{"password":"` + strings.Repeat("p", 5000) + `"}`, code: 400, says: "password"},
-		{name: "GET of one", method: "GET", path: "/api/v1/users/x", code: 405, says: "DELETE, PUT"},
+		{name: "no body", method: "PUT", path: "/api/v1/users/x", code: 400, detail: "password"},
+		{name: "no field", method: "PUT", path: "/api/v1/users/x", body: `{}`, code: 400, detail: "password"},
+		{
+			name: "a misspelt field", method: "PUT", path: "/api/v1/users/x", body: `{"passwort":"hunter2"}`, code: 400,
+			detail: "password",
+		},
+		{
+			name: "another field", method: "PUT", path: "/api/v1/users/x", body: `{"password":"hunter2","admin":"true"}`,
+			code: 400, detail: "password",
+		},
+		{name: "not JSON", method: "PUT", path: "/api/v1/users/x", body: `hunter2`, code: 400, detail: "password"},
+		{name: "a number", method: "PUT", path: "/api/v1/users/x", body: `{"password":12345}`, code: 400, detail: "password"},
+		{name: "too much", method: "PUT", path: "/api/v1/users/x", body: `{"password":"` + strings.Repeat("p", 5000) +
+			`"}`, code: 400, detail: "password"},
+		{name: "GET of one", method: "GET", path: "/api/v1/users/x", code: 405, detail: "DELETE, PUT"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := httptest.NewRequest(tc.method, "http://127.0.0.1:8161"+tc.path, strings.NewReader(tc.body))
@@ -82,20 +116,21 @@ func TestUserRequests(t *testing.T) {
 			r.Header.Set("If-None-Match", "*")
 			w := httptest.NewRecorder()
 			Handler(Config{Dev: true, Node: &fakeNode{err: tc.users.err}, Users: &tc.users}).ServeHTTP(w, r)
-			if w.Code != tc.code || !strings.Contains(w.Body.String(), tc.says) {
-				t.Errorf("%d %s; want %d and %q", w.Code, w.Body, tc.code, tc.says)
+			if w.Code != tc.code || !strings.Contains(w.Body.String(), tc.detail) {
+				t.Errorf("%d %s; want %d and %q", w.Code, w.Body, tc.code, tc.detail)
 			}
 			if strings.Contains(w.Body.String(), "hunter2") {
 				t.Errorf("the answer has the password: %s", w.Body)
 			}
-			if tc.asks != "" && tc.users.asked != tc.asks || tc.code == 400 && tc.says == "password" && tc.users.asked != "" {
-				t.Errorf("asked %q, want %q", tc.users.asked, tc.asks)
+			if tc.proposes != "" && tc.users.asked != tc.proposes || tc.code == 400 && tc.detail == "password" &&
+				tc.users.asked != "" {
+				t.Errorf("asked %q, want %q", tc.users.asked, tc.proposes)
 			}
 		})
 	}
 }
 
-// TestFormsAreRefused: what a page can send without asking the browser first.
+// These are the content types that a web page can send without a CORS preflight.
 func TestFormsAreRefused(t *testing.T) {
 	for _, kind := range []string{"", "text/plain", "application/x-www-form-urlencoded"} {
 		r := httptest.NewRequest(http.MethodPut, "http://127.0.0.1:8161/api/v1/users/x", strings.NewReader(`{"password":"p"}`))
@@ -124,7 +159,7 @@ func TestListUsers(t *testing.T) {
 	}
 }
 
-// FuzzPassword: whatever the body, no answer repeats a part of it but in the name's place.
+// secretOf accepts only valid JSON, and its error is always errBody, which quotes nothing from the request.
 func FuzzPassword(f *testing.F) {
 	f.Add(`{"password":"secret-word"}`)
 	f.Add(`{"password":null}`)

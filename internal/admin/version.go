@@ -9,23 +9,24 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// TimeSet says that civil time was set.
+// TimeSet records a change of the cluster's wall-clock time by an operator.
 type TimeSet struct {
 	Entry uint64    `json:"entry"`
 	From  time.Time `json:"from"`
 	To    time.Time `json:"to"`
-	Node  uint64    `json:"node"` // that was asked
+	Node  uint64    `json:"node"` // the node that received the request
 	By    string    `json:"by"`
 }
 
-// Finalized is the answer of POST /api/v1/cluster/finalize.
+// Finalized is the response to POST /api/v1/cluster/finalize.
 type Finalized struct {
-	// Was and Level are the cluster's feature levels before and behind it: alike where there was nothing to raise.
+	// Was and Level are the cluster's feature levels before and after the request. They are equal if there was
+	// nothing to raise.
 	Was   uint32 `json:"was"`
 	Level uint32 `json:"level"`
 }
 
-// finalize raises the cluster's feature level to the highest one that every member knows.
+// finalize raises the cluster's feature level to the highest that every member supports.
 func (a *api) finalize(w http.ResponseWriter, r *http.Request) {
 	c, err := a.Members.Cluster(r.Context())
 	if err != nil {
@@ -34,12 +35,13 @@ func (a *api) finalize(w http.ResponseWriter, r *http.Request) {
 	}
 	version := a.Node.Status().Version
 	version = version[:min(len(version), command.MaxVersion)]
-	// Where no higher level is known to all, one step is proposed anyway: its refusal names the member that is behind.
+	// If some member supports no higher level, one step is proposed anyway, because its refusal names that
+	// member.
 	target := min(max(c.Supported, c.Level+1), command.Level)
 	done := Finalized{Was: c.Level, Level: c.Level}
 	for done.Level < target { // an entry raises the level by one, so that each level's migration runs
 		eff, err := a.Node.Request(r.Context(), &command.Finalize{Level: done.Level + 1, Version: version})
-		if !answered(w, eff, err, lookFirst) {
+		if !succeeded(w, eff, err, adviseCheck) {
 			return
 		}
 		done.Level++
@@ -47,7 +49,7 @@ func (a *api) finalize(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, done)
 }
 
-// setTime sets civil time [4.5].
+// setTime sets the cluster's wall-clock time [4.5].
 func (a *api) setTime(w http.ResponseWriter, r *http.Request) {
 	var want timeBody
 	to := time.Now()
@@ -60,14 +62,15 @@ func (a *api) setTime(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	eff, err := a.Node.Request(r.Context(), &command.SetTime{Civil: to.UnixMilli(), By: want.By})
-	if answered(w, eff, err, lookFirst) {
+	if succeeded(w, eff, err, adviseCheck) {
 		writeJSON(w, http.StatusOK, TimeSet{
 			From: time.UnixMilli(eff.Civil).UTC(), To: to.UTC().Truncate(time.Millisecond), Node: a.Node.Status().Node, By: want.By,
 		})
 	}
 }
 
-// WhoAmI is the name of the user who runs this process, for By; empty where the system doesn't say.
+// WhoAmI returns the name of the operating-system user who runs this process, for TimeSet.By, or "" if it is
+// unknown.
 func WhoAmI() string {
 	u, err := user.Current()
 	if err != nil {

@@ -48,7 +48,8 @@ type secureConn struct {
 	tls *tls.Conn
 }
 
-// ConnectionState takes the handshake. Package http calls it before the first read, and fills Request.TLS from it.
+// ConnectionState performs the handshake. Package http calls it before the first read, and fills Request.TLS
+// from it.
 func (c *secureConn) ConnectionState() tls.ConnectionState {
 	_ = c.SetDeadline(time.Now().Add(headerTimeout))
 	_ = c.tls.Handshake() // the first read returns its error

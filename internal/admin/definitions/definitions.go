@@ -1,6 +1,6 @@
-// Package definitions reads and writes what a cluster is to have (queues, topics, policies, roles, users) as one
-// file, and finds the requests to the admin API that make a cluster agree with it. The file has no secret:
-// passwords and tokens are neither read nor changed.
+// Package definitions describes a cluster's queues, topics, policies, roles and users in one file, and computes
+// the admin API requests that make a cluster match that file. The file contains no secrets: passwords and
+// tokens are neither read nor changed.
 package definitions
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// File is the definitions; maps are by name, or by pattern.
+// File is the content of a definitions file. Its maps are keyed by name, or by pattern for policies.
 type File struct {
 	Queues   []string                  `json:"queues,omitempty"`
 	Topics   []string                  `json:"topics,omitempty"`
@@ -33,8 +33,8 @@ func (f *File) Empty() bool {
 	return len(f.Queues)+len(f.Topics)+len(f.Policies)+len(f.Roles)+len(f.Users) == 0
 }
 
-// Export is what a cluster has, without what the broker makes by itself: temporary addresses, those with
-// wildcards, of events, and DLQ.….
+// Export reads a cluster's definitions. It omits the addresses that the broker creates by itself: temporary
+// addresses, wildcard addresses, event topics and default dead-letter queues.
 func Export(ctx context.Context, api admin.Client) (*File, error) {
 	queues, _, err := admin.List[admin.Queue](ctx, api, admin.Path("queues"), "queues",
 		url.Values{"fields": {"name,kind,temporary,depth,consumers,subscriptions"}})

@@ -9,7 +9,7 @@ import (
 )
 
 func TestFaultsOfFiles(t *testing.T) {
-	for text, says := range map[string]string{
+	for text, want := range map[string]string{
 		"queus: [a]":                            `line 1: there is no key "queus" here; did you mean "queues"?`,
 		"users: {a: {password: x}}":             `no key "password"`,
 		"queues: [a]\ntopics: [a]":              "twice",
@@ -22,8 +22,8 @@ func TestFaultsOfFiles(t *testing.T) {
 		"users: {a: {limits: {links: -1}}}":     "line 1",
 		"users: {ANONYMOUS: {roles: [client]}}": "reserved for unauthenticated clients",
 	} {
-		if _, err := Parse([]byte(text)); !strings.Contains(fmt.Sprint(err), says) {
-			t.Errorf("%s: %v; want %s", text, err, says)
+		if _, err := Parse([]byte(text)); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v; want %s", text, err, want)
 		}
 	}
 }
@@ -68,7 +68,7 @@ func TestPrefixesAreRefused(t *testing.T) {
 		"queues:\n- queue://a", "policies:\n  queue://a: {}", "users: {u: {grants: {\n  /topic/a: [send]}}}",
 	} {
 		_, err := Parse([]byte(text))
-		if said := fmt.Sprint(err); !strings.Contains(said, "line 2") || !strings.Contains(said, `write "a"`) {
+		if message := fmt.Sprint(err); !strings.Contains(message, "line 2") || !strings.Contains(message, `write "a"`) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -12,14 +12,14 @@ import (
 	"github.com/oncemq/oncemq/internal/admin"
 )
 
-// The actions of a Change.
+// These are the actions of a Change.
 const (
 	Add    = "add"
 	Update = "update"
 	Remove = "remove"
 )
 
-// Change is one difference.
+// Change is one difference between a cluster and a file.
 type Change struct {
 	Action string `json:"action"`
 	// Kind is queue, topic, policy, role or user.
@@ -27,7 +27,7 @@ type Change struct {
 	Name string `json:"name"`
 	Was  any    `json:"was,omitempty"`
 	To   any    `json:"to,omitempty"`
-	// InUse says what would be lost with an address that is removed; empty for nothing.
+	// InUse describes what would be lost by removing an address, or is empty.
 	InUse string `json:"in_use,omitempty"`
 }
 
@@ -113,8 +113,8 @@ func compare[T any](kind string, have, want map[string]T) (put, removed []Change
 	return put, removed
 }
 
-// Apply makes the change. A new user has no password. It is no error if somebody else has made the change meanwhile,
-// such as a second run with the same file.
+// Apply makes the change. A new user has no password. It is not an error if the change has been made in the
+// meantime, for example by a second run with the same file.
 func (c *Change) Apply(ctx context.Context, api admin.Client) error {
 	list, ok := map[string]string{"policy": "policies", "role": "roles", "user": "users"}[c.Kind]
 	path := admin.Path(list, c.Name)

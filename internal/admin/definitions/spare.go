@@ -48,8 +48,8 @@ func newCreators(want *File) *creators {
 	return c
 }
 
-// reason says why an address is kept, or returns "" if it is not. Automatic creation counts only if the file asks for
-// it: it is the default, so otherwise nothing could be pruned.
+// reason returns why an address is kept, or "" if it is not. Automatic creation counts only if the file asks
+// for it: it is the default, so otherwise nothing could be pruned.
 func (c *creators) reason(q *admin.Queue) string {
 	if reason := c.targets[q.Name]; reason != "" && q.Kind == admin.KindQueue {
 		return reason
@@ -79,7 +79,8 @@ func (f *File) administers(user string) bool {
 // file adds does not count, because it has no password yet.
 func keepAdministrator(have, want *File) (*File, []Kept) {
 	admins := slices.DeleteFunc(slices.Sorted(maps.Keys(have.Users)), func(u string) bool { return !have.administers(u) })
-	// A user with neither password nor token may have a certificate, but that is certain only if all are so.
+	// A user with neither password nor token may have a certificate. Such users count only if no administrator
+	// has a password or token.
 	if sure := slices.DeleteFunc(slices.Clone(admins), func(u string) bool { return !have.hasSecret[u] }); len(sure) > 0 {
 		admins = sure
 	}

@@ -32,7 +32,7 @@ const maxGroups = 100
 type grouper struct {
 	index map[admin.Death]int
 	all   []admin.DeadLetterGroup
-	// last and lastCause spare a flood of equal descriptions the regular expressions.
+	// last and lastCause cache one result, so that a flood of equal descriptions skips the regular expressions.
 	last, lastCause string
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// The limits of a description. A sender chooses the values, and a browser has to show them.
+// These limit a description, because a sender chooses the values and a browser has to show them.
 const (
 	maxValueRunes = 2000
 	maxValues     = 200
@@ -98,7 +98,7 @@ func bodyOf(m *oncemq.Message) (kind string, body []byte) {
 		return "binary", v
 	}
 	text, err := json.Marshal(value)
-	if err != nil { // JSON has no NaN, and no keys but strings
+	if err != nil { // JSON has no NaN, and only string keys
 		text = fmt.Append(nil, value)
 	}
 	return "value", text

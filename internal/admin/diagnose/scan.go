@@ -16,11 +16,11 @@ import (
 
 // cursor is the place at which a scan continues.
 type cursor struct {
-	queue       string
-	life, after uint64
+	queue              string
+	incarnation, after uint64
 }
 
-func (c cursor) String() string { return fmt.Sprintf("%d.%d.%x", c.life, c.after, c.queue) }
+func (c cursor) String() string { return fmt.Sprintf("%d.%d.%x", c.incarnation, c.after, c.queue) }
 
 // scanner reads queues in batches until its time is up.
 type scanner struct {
@@ -35,7 +35,7 @@ func newScanner(from admin.Source, scan admin.Scan) (*scanner, error) {
 	if scan.After == "" {
 		return s, nil
 	}
-	_, err := fmt.Sscanf(scan.After, "%d.%d.%x", &s.resume.life, &s.resume.after, &s.resume.queue)
+	_, err := fmt.Sscanf(scan.After, "%d.%d.%x", &s.resume.incarnation, &s.resume.after, &s.resume.queue)
 	if err != nil || s.resume.String() != scan.After {
 		return nil, badCursor(scan.After)
 	}
@@ -52,11 +52,11 @@ func badCursor(text string) error {
 // errEnough ends a scan early.
 var errEnough = errors.New("enough messages")
 
-// read calls each for the messages that b selects, until each returns false. If time runs out first, next says where
-// to continue.
+// read calls each for the messages that b selects, until each returns false. If time runs out first, next is
+// the cursor at which to continue.
 func (s *scanner) read(ctx context.Context, b admin.Browse, each func(*admin.Message) bool) (next string, err error) {
 	if b.Queue == s.resume.queue {
-		b.Life, b.After = s.resume.life, s.resume.after
+		b.Life, b.After = s.resume.incarnation, s.resume.after
 	}
 	for {
 		if s.started && !s.until.IsZero() && time.Now().After(s.until) {

@@ -50,8 +50,8 @@ func listIfKnown[T any](ctx context.Context, from admin.Source, name string, whe
 	return all, err
 }
 
-// lastAdministrator reports whether user is an administrator, and no other one has a password or an API token. If so,
-// it returns the others: they may have certificates, but may also be users that nobody can log in as.
+// lastAdministrator reports whether user is an administrator, and no other administrator has a password or an
+// API token. If so, it returns the others, which may have certificates or may be unable to log in at all.
 func lastAdministrator(user *admin.User, users []admin.User, roles []admin.Role) (last bool, others []string) {
 	allows := func(a admin.Access) bool {
 		parsed, _ := a.Parse() // the cluster has checked it

@@ -38,7 +38,7 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 func reasonsOf(q *admin.Queue, consumers []admin.Consumer) []string {
 	const slow = 10 // seconds
 	reasons := []string{}
-	say := func(is bool, format string, args ...any) {
+	add := func(is bool, format string, args ...any) {
 		if is {
 			reasons = append(reasons, fmt.Sprintf(format, args...))
 		}
@@ -49,23 +49,23 @@ func reasonsOf(q *admin.Queue, consumers []admin.Consumer) []string {
 			unfiltered += uint64(k.Credit)
 		}
 		away := k.Connection == "0"
-		say(away && k.Held > 0, "%d are reserved for a disconnected client, for up to 60 s", k.Held)
-		say(!away && k.Unsettled >= slow,
+		add(away && k.Held > 0, "%d are reserved for a disconnected client, for up to 60 s", k.Held)
+		add(!away && k.Unsettled >= slow,
 			"client %q has left a delivery unsettled for %d s, and holds %d: oncemq conn close %s",
 			k.Client, k.Unsettled, k.Held, k.Connection)
 	}
 	waits, topic := q.Depth > q.InFlight+q.Delayed && !q.Paused, q.Kind == admin.KindTopic
-	say(q.Paused, "it is paused: oncemq %s resume %s", q.Kind, q.Name)
-	say(q.Full, "it is full, so sends are refused or held back")
-	say(q.Delayed > 0, "%d are waiting for their delivery time or a redelivery delay", q.Delayed)
-	say(q.InFlight > held, "%d belong to transactions that are prepared or undecided: oncemq tx ls", q.InFlight-held)
-	say(topic && q.Subscriptions == 0, "it has no direct subscriptions, so it stores nothing")
-	say(topic && waits, "a message is kept until every subscription has consumed it: oncemq sub ls")
-	say(waits && q.Consumers == 0, "no consumer is attached")
-	say(waits && q.Consumers > 0 && credit == 0, "its consumers have no credit: they are busy, or too few")
-	say(waits && !topic && credit > 0 && unfiltered == 0,
+	add(q.Paused, "it is paused: oncemq %s resume %s", q.Kind, q.Name)
+	add(q.Full, "it is full, so sends are refused or held back")
+	add(q.Delayed > 0, "%d are waiting for their delivery time or a redelivery delay", q.Delayed)
+	add(q.InFlight > held, "%d belong to transactions that are prepared or undecided: oncemq tx ls", q.InFlight-held)
+	add(topic && q.Subscriptions == 0, "it has no direct subscriptions, so it stores nothing")
+	add(topic && waits, "a message is kept until every subscription has consumed it: oncemq sub ls")
+	add(waits && q.Consumers == 0, "no consumer is attached")
+	add(waits && q.Consumers > 0 && credit == 0, "its consumers have no credit: they are busy, or too few")
+	add(waits && !topic && credit > 0 && unfiltered == 0,
 		"the consumers with credit have selectors that match no waiting message")
-	say(waits && !topic && unfiltered > 0,
+	add(waits && !topic && unfiltered > 0,
 		"the waiting messages are assigned to a busy consumer: their group's, or the exclusive one")
 	return reasons
 }

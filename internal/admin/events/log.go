@@ -1,7 +1,9 @@
-// Package events is a node's log. Each record has a stable code as its attribute "event", such as raft.role, whose
-// first word is its component; docs/reference/events.md
-// says of each what it means. A record goes to standard error, to the last ones that the admin API shows, to whoever publishes them on $events.#, and, where its
-// component is audit, to the audit log. Repeats are bounded, but for those that tell of changes.
+// Package events is a node's log. Each record has a stable code, such as raft.role, in its attribute "event".
+// The code's first word is its component. docs/reference/events.md explains each code.
+//
+// A record goes to standard error, to the list of recent events that the admin API shows, and to the stream
+// that the node publishes on $events.#. Records of the component audit also go to the audit log. Each code is
+// rate-limited, except for the audit records of changes.
 package events
 
 import (
@@ -29,21 +31,22 @@ type Event struct {
 	Attributes map[string]string `json:"attributes"`
 }
 
-// Levels are the least that are written, by component; "" stands for all others.
+// Levels has the minimum level to write, by component. The key "" applies to all other components.
 type Levels map[string]slog.Level
 
 const (
-	// kept is how many events are remembered, and may wait to be published.
+	// kept is the capacity of the list of recent events, and of the stream.
 	kept = 1000
-	// burst is how many records of one code pass within each window.
+	// burst is how many records of one code are allowed in each window.
 	burst  = 100
 	window = 10 * time.Second
 )
 
-// unbounded are the codes that only somebody with a right can cause, and of which none may be missing.
-var unbounded = []string{"audit.request", "audit.granted", "audit.heuristic"}
+// unlimitedCodes are exempt from the rate limit. Only authorized users can cause them, and the audit trail must
+// have them all.
+var unlimitedCodes = []string{"audit.request", "audit.granted", "audit.heuristic"}
 
-// Log takes the records of one node. It is safe for concurrent use, and starts no goroutine.
+// Log receives the records of one node. It is safe for concurrent use, and starts no goroutine.
 type Log struct {
 	out    slog.Handler
 	stream chan Event
@@ -62,7 +65,7 @@ type repeat struct {
 	passed, omitted int
 }
 
-// Handler writes records of all levels to w, as JSON or as text.
+// Handler returns a handler that writes records of all levels to w, as JSON or as text.
 func Handler(w io.Writer, asJSON bool) slog.Handler {
 	opts := &slog.HandlerOptions{Level: slog.LevelDebug}
 	if asJSON {
@@ -71,15 +74,16 @@ func Handler(w io.Writer, asJSON bool) slog.Handler {
 	return slog.NewTextHandler(w, opts)
 }
 
-// New is a log that writes to out from level info on.
+// New returns a log that writes records of level info and above to out.
 func New(out slog.Handler) *Log {
 	return &Log{out: out, stream: make(chan Event, kept), repeats: map[string]*repeat{}, counts: map[string]uint64{}}
 }
 
-// Logger gives records to l.
+// Logger returns a logger that writes to l.
 func (l *Log) Logger() *slog.Logger { return slog.New(handler{log: l}) }
 
-// Configure sets the levels, which it keeps, and opens the audit log anew, for after its rotation; an empty name closes it. With an error nothing has changed.
+// Configure sets the levels, and keeps the map. It reopens the audit log, so that the file can be rotated; an
+// empty name closes it. On error nothing has changed.
 func (l *Log) Configure(levels Levels, auditFile string) (err error) {
 	var audit *os.File
 	if auditFile != "" {
@@ -96,25 +100,26 @@ func (l *Log) Configure(levels Levels, auditFile string) (err error) {
 	return nil
 }
 
-// Recent are the last events that were written, the oldest first, in a new slice.
+// Recent returns the last events that were written, oldest first, in a new slice.
 func (l *Log) Recent() []Event {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.recent)
 }
 
-// Counts is how many there were of each code, whether written or not, in a new map.
+// Counts returns the number of records by code, including those that were not written, in a new map.
 func (l *Log) Counts() map[string]uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return maps.Clone(l.counts)
 }
 
-// Stream has the events of all levels, for one reader; those that find no room are dropped.
+// Stream returns a channel of the events of all levels, for one reader. Events are dropped while it is full.
 func (l *Log) Stream() <-chan Event { return l.stream }
 
-// passes bounds repeats; omitted is how many didn't since the last one that did.
-func (l *Log) passes(code string, now time.Time) (ok bool, omitted int) {
+// allow applies the rate limit. omitted is the number of records of this code that were dropped since the last
+// one that was allowed.
+func (l *Log) allow(code string, now time.Time) (ok bool, omitted int) {
 	r := l.repeats[code]
 	if r == nil {
 		r = &repeat{}
@@ -123,7 +128,7 @@ func (l *Log) passes(code string, now time.Time) (ok bool, omitted int) {
 	if now.Sub(r.since) >= window {
 		r.since, r.passed = now, 0
 	}
-	if r.passed++; r.passed > burst && !slices.Contains(unbounded, code) {
+	if r.passed++; r.passed > burst && !slices.Contains(unlimitedCodes, code) {
 		r.omitted++
 		return false, 0
 	}
@@ -131,18 +136,19 @@ func (l *Log) passes(code string, now time.Time) (ok bool, omitted int) {
 	return true, omitted
 }
 
-// take does all with a record but to write it, which may block: it says whether that is wanted, and to which audit log.
-func (l *Log) take(r *slog.Record, e Event) (write bool, audit *os.File) {
+// record does everything for a record except writing it, which may block and so must happen outside the lock.
+// It returns whether to write the record, and the audit log if the record belongs there.
+func (l *Log) record(r *slog.Record, e Event) (write bool, audit *os.File) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	component, _, _ := strings.Cut(e.Code, ".")
-	least, ok := l.levels[component]
+	minLevel, ok := l.levels[component]
 	if !ok {
-		least = l.levels[""]
+		minLevel = l.levels[""]
 	}
-	write = r.Level >= least
+	write = r.Level >= minLevel
 	l.counts[e.Code]++
-	ok, omitted := l.passes(e.Code, r.Time)
+	ok, omitted := l.allow(e.Code, r.Time)
 	if !ok {
 		return false, nil
 	}
@@ -164,7 +170,7 @@ func (l *Log) take(r *slog.Record, e Event) (write bool, audit *os.File) {
 	return write, audit
 }
 
-// handler is a Log with attributes. Groups aren't used here.
+// handler adapts a Log to slog.Handler. It ignores groups, which OncemQ does not use.
 type handler struct {
 	log   *Log
 	attrs []slog.Attr
@@ -183,7 +189,7 @@ func (h handler) Handle(ctx context.Context, in slog.Record) error {
 	add := func(a slog.Attr) bool {
 		text := a.Value.Resolve().String()
 		if a.Value.Kind() == slog.KindDuration {
-			a.Value = slog.StringValue(text) // not nanoseconds
+			a.Value = slog.StringValue(text) // instead of nanoseconds
 		}
 		if r.AddAttrs(a); a.Key == "event" {
 			e.Code = text
@@ -197,10 +203,10 @@ func (h handler) Handle(ctx context.Context, in slog.Record) error {
 	}
 	in.Attrs(add)
 	e.Code = cmp.Or(e.Code, "node.other")
-	write, audit := h.log.take(&r, e)
+	write, audit := h.log.record(&r, e)
 	if audit != nil {
 		if err := Handler(audit, true).Handle(ctx, r); err != nil {
-			r.Add("audit-log", err) // it stands in the other log at least
+			r.Add("audit-log", err) // the record then reaches at least the node's log
 			write = true
 		}
 	}

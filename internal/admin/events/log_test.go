@@ -43,7 +43,7 @@ func TestRepeatsAreBoundedButChangesAreNot(t *testing.T) {
 	})
 }
 
-// TestEveryEventHasACodeAndAPage, and every page an event.
+// Every logging call has an event code, every code has a section in events.md, and every section has a call.
 func TestEveryEventHasACodeAndAPage(t *testing.T) {
 	logs, code := regexp.MustCompile(`^[\w.]*([lL]ogger|log|l\.l)(\.With\(.*\))?\.(Debug|Info|Warn|Error|Log)\(`),
 		regexp.MustCompile(`"event",\s+"([\w.-]+)"`)

@@ -23,7 +23,7 @@ const (
 	kept = time.Hour
 )
 
-// The names of the series. Those of rates are recorded as counters. clusterSeries begins with addressSeries.
+// These are the names of the series. Rates are recorded as counters. clusterSeries begins with addressSeries.
 var (
 	addressSeries = []string{"stored_per_s", "consumed_per_s", "redelivered_per_s", "depth", "in_flight", "consumers"}
 	clusterSeries = append(slices.Clone(addressSeries), "committed_per_s", "rolled_back_per_s", "dead_lettered_per_s")

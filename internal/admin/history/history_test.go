@@ -9,9 +9,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-func queue(name string, life command.Incarnation, stored, depth uint64) state.Watched {
+func queue(name string, incarnation command.Incarnation, stored, depth uint64) state.Watched {
 	return state.Watched{
-		QueueInfo: state.QueueInfo{Name: name, Incarnation: life, Depth: depth}, Traffic: state.Traffic{Stored: stored},
+		QueueInfo: state.QueueInfo{Name: name, Incarnation: incarnation, Depth: depth},
+		Traffic:   state.Traffic{Stored: stored},
 	}
 }
 
@@ -29,7 +30,8 @@ func record(n int, each func(i int) []state.Watched) *Recorder {
 }
 
 func TestRatesAndDepthsAreThoseOfEachSample(t *testing.T) {
-	stored, depth := []uint64{100, 150, 150, 160, 5}, []uint64{7, 57, 57, 0, 5} // at last, the counters restart
+	// the counters restart at the last sample
+	stored, depth := []uint64{100, 150, 150, 160, 5}, []uint64{7, 57, 57, 0, 5}
 	r := record(5, func(i int) []state.Watched {
 		return []state.Watched{queue("a", 1, stored[i], depth[i]), queue("b", 2, 0, 1)}
 	})

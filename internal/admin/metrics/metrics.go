@@ -1,7 +1,8 @@
-// Package metrics makes a node's series for Prometheus (docs/reference/metrics.md).
+// Package metrics produces a node's Prometheus metrics (docs/reference/metrics.md).
 //
-// But for four histograms nothing is counted for it on the way of messages: a scrape reads what the node knows anyway. The number of series is bounded,
-// and those of the replicated state come from the leader alone, so that a sum over the nodes is right.
+// Only four histograms and one counter are updated on the message path. Everything else is read at scrape time
+// from state that the node keeps anyway. The number of series is bounded. Only the leader reports the series of
+// the replicated state, so a sum over all nodes is correct.
 package metrics
 
 import (
@@ -23,20 +24,20 @@ import (
 
 const prefix = "oncemq_"
 
-// Metrics is what lasts between scrapes. It is safe for concurrent use.
+// Metrics holds the collectors that persist between scrapes. It is safe for concurrent use.
 type Metrics struct {
-	began                            time.Time
-	lasting                          *prometheus.Registry
+	started                          time.Time
+	registry                         *prometheus.Registry
 	sync, group, duration, discharge prometheus.Histogram
 	bytes                            prometheus.Counter
 }
 
-// New has counted nothing yet.
+// New returns Metrics with all counts at zero.
 func New() *Metrics {
-	m := &Metrics{began: time.Now(), lasting: prometheus.NewRegistry()}
+	m := &Metrics{started: time.Now(), registry: prometheus.NewRegistry()}
 	histogram := func(name, help string, from, factor float64, count int) prometheus.Histogram {
 		h := prometheus.NewHistogram(prometheus.HistogramOpts{Name: prefix + name, Help: help, Buckets: prometheus.ExponentialBuckets(from, factor, count)})
-		m.lasting.MustRegister(h)
+		m.registry.MustRegister(h)
 		return h
 	}
 	m.sync = histogram("wal_fsync_seconds", "Time to append to the log, including the fsync.", 0.000125, 2, 16)
@@ -45,43 +46,47 @@ func New() *Metrics {
 	m.discharge = histogram("raft_commit_latency_seconds",
 		"Time from the arrival of a commit or rollback request until this node has applied it.", 0.00025, 2, 16)
 	m.bytes = prometheus.NewCounter(prometheus.CounterOpts{Name: prefix + "wal_bytes_total", Help: "Bytes of entries appended to the log."})
-	m.lasting.MustRegister(m.bytes, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.registry.MustRegister(m.bytes, collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
 
-// Synced is for replica.Options.
+// Synced records one synced append to the log. It implements replica.Options.Synced.
 func (m *Metrics) Synced(took time.Duration, entries, bytes int) {
 	m.sync.Observe(took.Seconds())
 	m.group.Observe(float64(entries))
 	m.bytes.Add(float64(bytes))
 }
 
-// Decided is for gateway.Config.
+// Decided records the duration of one transaction and of its commit or rollback. It implements
+// gateway.Config.Decided.
 func (m *Metrics) Decided(total, discharge time.Duration) {
 	m.duration.Observe(total.Seconds())
 	m.discharge.Observe(discharge.Seconds())
 }
 
-// Node is a node at the moment of a scrape.
+// Node is a node's status at the time of a scrape.
 type Node struct {
 	Status  admin.Status
 	Replica replica.Status
 	Server  server.Stats
-	// Ready are the checks of /readyz, Events the counts by code.
+	// Ready has the results of the /readyz checks, and Events the number of events by code.
 	Ready  map[string]error
 	Events map[string]uint64
-	// Insecure: others can reach a listener without TLS. BackedUp is when a backup was last taken of this process, in s since 1970; 0: never.
+	// Insecure reports that other machines can reach a listener without TLS. BackedUp is the Unix time of this
+	// process's last backup in seconds, or 0.
 	Insecure bool
 	BackedUp int64
 }
 
-// Serve answers a scrape. Without n it has the series of queues alone; s is nil where the node doesn't lead.
+// Serve responds to a scrape. If n is nil, it writes only the per-queue series. s is nil unless the node is the
+// leader.
 func (m *Metrics) Serve(w http.ResponseWriter, r *http.Request, n *Node, s *State) {
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 	if n != nil {
 		now := prometheus.NewRegistry()
 		now.MustRegister(collector(func(out series) {
-			out.put("uptime_seconds", "Time since the node started.", time.Since(m.began).Seconds())
+			out.put("uptime_seconds", "Time since the node started.", time.Since(m.started).Seconds())
 			n.collect(out)
 			n.collectClients(out)
 			if s != nil {
@@ -89,15 +94,16 @@ func (m *Metrics) Serve(w http.ResponseWriter, r *http.Request, n *Node, s *Stat
 			}
 		}))
 		r = r.Clone(r.Context())
-		r.Header = http.Header{} // plain text, for more follows
-		promhttp.HandlerFor(prometheus.Gatherers{m.lasting, now}, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}).ServeHTTP(w, r)
+		r.Header = http.Header{} // forces uncompressed text, to which the queue series can be appended
+		promhttp.HandlerFor(prometheus.Gatherers{m.registry, now},
+			promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}).ServeHTTP(w, r)
 	}
 	if s != nil {
 		s.writeQueues(w)
 	}
 }
 
-// collector is a prometheus.Collector that describes nothing beforehand.
+// collector is an unchecked prometheus.Collector: it describes no metrics in advance.
 type collector func(series)
 
 func (collector) Describe(chan<- *prometheus.Desc)       {}
@@ -105,7 +111,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) { c(out) }
 
 type series chan<- prometheus.Metric
 
-// put adds one, with names and values of labels by turns. What ends in _total is a counter.
+// put emits one sample. labels alternates names and values. A name that ends in _total is a counter, and any
+// other a gauge.
 func (s series) put(name, help string, value float64, labels ...string) {
 	kind, named := prometheus.GaugeValue, prometheus.Labels{}
 	if strings.HasSuffix(name, "_total") {
@@ -117,14 +124,14 @@ func (s series) put(name, help string, value float64, labels ...string) {
 	s <- prometheus.MustNewConstMetric(prometheus.NewDesc(prefix+name, help, nil, named), kind, value)
 }
 
-// by adds one for each value of a label.
+// by emits one sample for each value of a label.
 func (s series) by(name, help, label string, values map[string]uint64) {
 	for of, n := range values {
 		s.put(name, help, float64(n), label, of)
 	}
 }
 
-func one(is bool) float64 {
+func zeroOrOne(is bool) float64 {
 	if is {
 		return 1
 	}
@@ -132,44 +139,45 @@ func one(is bool) float64 {
 }
 
 func (n *Node) collect(s series) {
-	r, room := &n.Replica, &n.Status.Room
+	r, capacity := &n.Replica, &n.Status.Room
 	s.put("up", "Always 1.", 1)
 	s.put("build_info", "Always 1; the labels give the broker and Go versions.", 1, "version", n.Status.Version,
 		"goversion", runtime.Version())
 	s.put("node_info", "Always 1; the labels give the node and cluster IDs.", 1, "node",
 		strconv.FormatUint(n.Status.Node, 10), "cluster", hex.EncodeToString(r.Cluster[:]))
 	for check, err := range n.Ready {
-		s.put("ready", "1 if the /readyz check passes.", one(err == nil), "check", check)
+		s.put("ready", "1 if the /readyz check passes.", zeroOrOne(err == nil), "check", check)
 	}
 	s.put("alarms", "Number of active alarms in the node's status.", float64(len(n.Status.Alarms)))
 	s.put("insecure", "1 if a listener without TLS is reachable from other machines, or safety is off.",
-		one(n.Insecure || r.SafetyOff))
+		zeroOrOne(n.Insecure || r.SafetyOff))
 	s.by("events_total", "Events by code.", "event", n.Events)
 	s.put("raft_term", "Current Raft term.", float64(r.Term))
 	s.put("raft_commit_index", "Index of the last entry known to be committed.", float64(r.Commit))
 	s.put("raft_applied_index", "Index of the last entry applied.", float64(r.Applied))
-	s.put("raft_is_leader", "1 if this node is the leader.", one(r.Leader == r.Node))
-	s.put("raft_has_leader", "1 if this node knows a leader.", one(r.Leader != 0))
+	s.put("raft_is_leader", "1 if this node is the leader.", zeroOrOne(r.Leader == r.Node))
+	s.put("raft_has_leader", "1 if this node knows a leader.", zeroOrOne(r.Leader != 0))
 	s.put("raft_leader_changes_total", "Leader changes seen by this node.", float64(n.Events["raft.leader"]))
 	s.put("raft_apply_lag_seconds", "Time since the oldest unapplied entry was committed.", r.Lag.Seconds())
 	for _, p := range r.Peers {
 		peer := strconv.FormatUint(uint64(p.Node), 10)
-		if s.put("raft_peer_up", "1 if the peer is connected.", one(p.Connected), "peer", peer); r.Leader == r.Node {
+		if s.put("raft_peer_up", "1 if the peer is connected.", zeroOrOne(p.Connected), "peer", peer); r.Leader == r.Node {
 			s.put("raft_follower_lag_entries",
 				"Committed entries that the peer lacks; may overstate by about 0.1 s of entries. Leader only.",
 				float64(r.Commit-min(r.Commit, p.Match)), "peer", peer)
 		}
 	}
-	s.put("disk_free_bytes", "Free space on the data directory's disk.", float64(room.DiskFree))
-	s.put("disk_size_bytes", "Size of the data directory's disk.", float64(room.DiskTotal))
+	s.put("disk_free_bytes", "Free space on the data directory's disk.", float64(capacity.DiskFree))
+	s.put("disk_size_bytes", "Size of the data directory's disk.", float64(capacity.DiskTotal))
 	s.put("disk_reclaimable_bytes", "Space that consumed, purged and expired messages still take in the state's files.",
-		float64(room.DiskReclaimable))
+		float64(capacity.DiskReclaimable))
 	s.put("disk_limit_bytes", "Space reserved so that queues can be drained when the disk is full.",
-		float64(room.DiskReserve))
+		float64(capacity.DiskReserve))
 	s.by("store_bytes", "Size of the log on disk, and accounted size of the state in memory.", "kind",
-		map[string]uint64{"log": uint64(r.LogBytes), "memory": room.MemoryUsed})
-	s.put("memory_limit_bytes", "Memory that the state may use, set by the smallest node.", float64(room.MemoryBudget))
-	s.put("senders_blocked", "1 while senders get no credit because disk or memory is low.", one(room.Cluster != "ok"))
+		map[string]uint64{"log": uint64(r.LogBytes), "memory": capacity.MemoryUsed})
+	s.put("memory_limit_bytes", "Memory that the state may use, set by the smallest node.", float64(capacity.MemoryBudget))
+	s.put("senders_blocked", "1 while senders get no credit because disk or memory is low.",
+		zeroOrOne(capacity.Cluster != "ok"))
 	for _, c := range n.Status.Certificates {
 		s.put("cert_expiry_timestamp_seconds", "Expiry time of the listener's certificate.", float64(c.Expires.Unix()),
 			"listener", c.For)

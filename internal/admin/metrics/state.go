@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// State is the replicated state at the moment of a scrape.
+// State is a copy of the replicated state's figures at the time of a scrape.
 type State struct {
 	counters state.Counters
 	traffic  state.Traffic
@@ -24,7 +24,7 @@ type State struct {
 	quotas   []quota
 }
 
-// Look copies what is needed out of a machine.
+// Look copies the figures out of a state machine.
 func Look(m *state.Machine) *State {
 	now := time.Now().UnixMilli()
 	return &State{
@@ -33,18 +33,19 @@ func Look(m *state.Machine) *State {
 	}
 }
 
-// Choose says which queues get series of their own: of those that only matches (nil: all) the deepest, up to most. Temporary ones never do: each has a new name.
-func (x *State) Choose(only *regexp.Regexp, most int) {
+// Choose selects the queues that get their own series: the deepest ones, up to limit, among those that match
+// only, which may be nil. Temporary queues are never selected, because each has a new name.
+func (x *State) Choose(only *regexp.Regexp, limit int) {
 	for i := range x.all {
 		if q := &x.all[i]; !q.Temporary && (only == nil || only.MatchString(q.Name)) {
 			x.chosen = append(x.chosen, q)
 		}
 	}
-	if len(x.chosen) > most {
+	if len(x.chosen) > limit {
 		slices.SortFunc(x.chosen, func(a, b *state.Watched) int {
 			return cmp.Or(cmp.Compare(b.Depth, a.Depth), cmp.Compare(a.Incarnation, b.Incarnation))
 		})
-		x.chosen = x.chosen[:most]
+		x.chosen = x.chosen[:limit]
 	}
 }
 
@@ -87,8 +88,8 @@ func (x *State) collect(s series) {
 	}
 }
 
-// ofQueues are the series of a queue; those without help go on with the family before them.
-var ofQueues = []struct {
+// queueSeries lists the series of a queue. An entry without help continues the family of the entry before it.
+var queueSeries = []struct {
 	name, help, label string
 	value             func(*state.Watched) uint64
 }{
@@ -117,10 +118,11 @@ var ofQueues = []struct {
 
 var escaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// writeQueues writes the text form itself: the library would make, hash and sort an object for each of thousands of series, in each scrape.
+// writeQueues writes the text format by hand. The Prometheus library would allocate, hash and sort an object
+// for each of thousands of series in every scrape.
 func (x *State) writeQueues(to io.Writer) {
 	w := bufio.NewWriterSize(to, 64<<10)
-	for _, f := range ofQueues {
+	for _, f := range queueSeries {
 		name, kind := prefix+"queue_"+f.name, "gauge"
 		if strings.HasSuffix(name, "_total") {
 			kind = "counter"
@@ -135,5 +137,5 @@ func (x *State) writeQueues(to io.Writer) {
 			w.Write(append(strconv.AppendUint(w.AvailableBuffer(), f.value(q), 10), '\n'))
 		}
 	}
-	w.Flush() // an error here is the scraper's broken connection
+	w.Flush() // an error means that the scraper has gone
 }

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// TestBoundedConnections: who comes when there is no room is hung up on, and let in
-// when another has gone.
-func TestBoundedConnections(t *testing.T) {
+// At the connection limit, the busiest host's oldest unauthenticated connection is closed. If all others are
+// authenticated, the new connection is closed.
+func TestConnectionLimitDisplacesUnauthenticatedClients(t *testing.T) {
 	s, err := Listen(Config{Addr: "127.0.0.1:0", Node: &fakeNode{}, MaxConnections: 3, Token: "own"})
 	if err != nil {
 		t.Fatal(err)

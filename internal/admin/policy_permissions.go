@@ -14,7 +14,8 @@ import (
 // A policy acts on messages, so it must not give its author what the author's grants withhold. The state does not
 // know who wrote a policy: these checks run before the command is proposed.
 
-// mayChangePolicy checks that the caller may give a policy these values (none, to delete it), and answers if not.
+// mayChangePolicy checks that the caller may give a policy these values, or delete it if values is nil. On
+// failure it writes the response.
 func (a *api) mayChangePolicy(w http.ResponseWriter, r *http.Request, name string, values []command.PolicyValue) bool {
 	who := callerOf(r)
 	if who.permit.Allows(command.RightManage, toCluster) { // such a user can grant itself anything
@@ -29,28 +30,29 @@ func (a *api) mayChangePolicy(w http.ResponseWriter, r *http.Request, name strin
 	case no == nil:
 		return true
 	case no.why == "":
-		a.deny(w, r, no.right, no.address)
+		a.deny(w, r, no.permission, no.address)
 	default:
 		a.Logger.Warn("a policy would exceed its author's permissions", "event", "audit.denied",
-			"user", who.name, "permission", no.right.String(), "right", no.right.String(), "address", no.address,
+			"user", who.name, "permission", no.permission.String(), "right", no.permission.String(), "address", no.address,
 			"peer", r.RemoteAddr)
 		writeError(w, http.StatusForbidden,
-			fmt.Errorf("user %s needs the %s permission on %q for this change: %s", who.name, no.right, no.address, no.why))
+			fmt.Errorf("user %s needs the %s permission on %q for this change: %s", who.name, no.permission, no.address, no.why))
 	}
 	return false
 }
 
-// policyChange is a proposed change of one policy, with the state that it would meet.
+// policyChange is a proposed change of one policy, with the state to which it would apply.
 type policyChange struct {
 	level    uint32
 	pattern  string
 	old, new []command.PolicyValue
-	policies []state.PolicyInfo // all, after the change
+	policies []state.PolicyInfo // all policies after the change
 }
 
-// missingRight is why a change is refused. why is empty if the right and the address explain it.
-type missingRight struct {
-	right        command.Right
+// missingPermission is the reason for refusing a change. why is empty if the permission and the address explain
+// it.
+type missingPermission struct {
+	permission   command.Right
 	address, why string
 }
 
@@ -67,8 +69,8 @@ func newPolicyChange(m *state.Machine, name string, values []command.PolicyValue
 	return c
 }
 
-// check returns the first right that the author lacks, or nil.
-func (c *policyChange) check(author *command.Permit) *missingRight {
+// check returns the first permission that the author lacks, or nil.
+func (c *policyChange) check(author *command.Permit) *missingPermission {
 	if no := c.checkSource(author, c.pattern); no != nil {
 		return no
 	}
@@ -114,31 +116,31 @@ func actsOnMessages(values []command.PolicyValue) bool {
 }
 
 // checkSource checks the change for the addresses of one pattern.
-func (c *policyChange) checkSource(author *command.Permit, source string) *missingRight {
+func (c *policyChange) checkSource(author *command.Permit, source string) *missingPermission {
 	if !author.Allows(command.RightManage, source) {
-		return &missingRight{right: command.RightManage, address: source}
+		return &missingPermission{permission: command.RightManage, address: source}
 	}
 	for _, to := range destinations(c.new, command.DeadLetterAddress, command.ExpiryAddress) {
 		if !author.Allows(command.RightSend, to) {
-			return &missingRight{right: command.RightSend, address: to}
+			return &missingPermission{permission: command.RightSend, address: to}
 		}
 		if !author.Allows(command.RightConsume, source) {
-			return &missingRight{right: command.RightConsume, address: source}
+			return &missingPermission{permission: command.RightConsume, address: source}
 		}
 	}
 	if !mayRead(author, source) {
 		failures := c.changes(command.MaxFailures, command.SettleTimeout, command.DeadLetterAddress)
 		if to := c.readable(author, c.outflow(source, source, failures)); to != "" {
-			return &missingRight{
+			return &missingPermission{
 				command.RightConsume, source,
 				fmt.Sprintf("it could move messages from there to %q, which this user can read", to),
 			}
 		}
 	}
-	if reachesTemporary(source) { // only their own connection reads them, whatever the grants say
+	if reachesTemporary(source) { // Only their own connection may read them, regardless of grants.
 		to := c.readable(author, c.outflow(source, "temp-queue", false), c.outflow(source, "temp-topic", false))
 		if to != "" {
-			return &missingRight{
+			return &missingPermission{
 				command.RightManage, toCluster,
 				fmt.Sprintf("it could move messages from other users' temporary queues to %q, which this user can read", to),
 			}
@@ -173,7 +175,7 @@ func (c *policyChange) outflow(source, origin string, failures bool) (to []strin
 	values := c.valuesWithin(source)
 	if c.changes(command.DefaultTTL, command.MaxTTL, command.ExpiryAddress) {
 		if to = destinations(values, command.ExpiryAddress); len(to) > 0 {
-			to = append(to, command.DeadLetterPrefix+origin) // it takes what the expiry queue cannot
+			to = append(to, command.DeadLetterPrefix+origin) // it gets the messages that the expiry queue cannot take
 		}
 	}
 	overflows := slices.Contains(values, command.PolicyValue{Setting: command.WhenFull, Number: command.FullDeadLetter})

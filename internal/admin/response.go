@@ -20,26 +20,26 @@ const (
 type Problem struct {
 	Title  string `json:"title"`
 	Status int    `json:"status"`
-	// Detail says what happened, to what, and what to do next.
+	// Detail explains what happened and what to do next.
 	Detail string `json:"detail"`
 }
 
-// Done is the answer to a change.
+// Done is the response to a change.
 type Done struct {
 	Name string `json:"name"`
-	// Existed: what was to be made was there; of a message, its duplicate id was.
+	// Existed reports that the object already existed. For a sent message, it reports a duplicate.
 	Existed bool `json:"existed"`
-	// Removed counts the messages, or duplicate ids, that went.
+	// Removed counts the messages or duplicate IDs that were removed.
 	Removed uint64 `json:"removed"`
 }
 
 func writeAs(w http.ResponseWriter, code int, media string, body []byte) {
 	w.Header().Set("Content-Type", media)
 	w.WriteHeader(code)
-	w.Write(append(body, '\n')) // an error here is the client's broken connection
+	w.Write(append(body, '\n')) // an error means that the client has gone
 }
 
-// encode is JSON of what this package answers with, none of which can fail.
+// encode returns the JSON of a response, with plain and old keys. This package's types always encode.
 func encode(v any) []byte {
 	body, _ := json.Marshal(WithPlainKeys(v))
 	return body
@@ -51,8 +51,8 @@ func writeError(w http.ResponseWriter, code int, err error) {
 	writeAs(w, code, problemType, encode(Problem{http.StatusText(code), code, err.Error()}))
 }
 
-// made is the status of a PUT.
-func made(existed bool) int {
+// putStatus returns the status of a successful PUT.
+func putStatus(existed bool) int {
 	if existed {
 		return http.StatusOK
 	}
@@ -61,7 +61,7 @@ func made(existed bool) int {
 
 func tagOf(body []byte) string { return fmt.Sprintf(`"%016x"`, xxhash.Sum64(body)) }
 
-// writeTagged answers a GET with an ETag, and without the body where the caller has it.
+// writeTagged responds to a GET with an ETag. It omits the body if the client already has that version.
 func writeTagged(w http.ResponseWriter, r *http.Request, v any) {
 	body := encode(v)
 	tag := tagOf(body)
@@ -72,15 +72,16 @@ func writeTagged(w http.ResponseWriter, r *http.Request, v any) {
 	writeAs(w, http.StatusOK, jsonType, body)
 }
 
-// conditional says that a change is wanted only of what the caller has seen, or only where there is nothing.
+// conditional reports whether a request has an If-Match or If-None-Match header.
 func conditional(r *http.Request) bool {
 	return r.Header.Get("If-Match") != "" || r.Header.Get("If-None-Match") != ""
 }
 
-// matches checks those conditions against what a GET would answer now, and answers 412 where they fail.
-func matches(w http.ResponseWriter, r *http.Request, now any, there bool) bool {
+// checkPreconditions compares those headers with the ETag of the current value. If they fail, it responds with
+// 412 and returns false.
+func checkPreconditions(w http.ResponseWriter, r *http.Request, now any, exists bool) bool {
 	names := func(header string) bool {
-		return there && (r.Header.Get(header) == "*" || strings.Contains(r.Header.Get(header), tagOf(encode(now))))
+		return exists && (r.Header.Get(header) == "*" || strings.Contains(r.Header.Get(header), tagOf(encode(now))))
 	}
 	if r.Header.Get("If-Match") != "" && !names("If-Match") || names("If-None-Match") {
 		writeError(w, http.StatusPreconditionFailed, errors.New(

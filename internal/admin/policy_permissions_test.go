@@ -16,7 +16,7 @@ func TestPolicyChangesStayWithinTheAuthorsRights(t *testing.T) {
 		name           string
 		grants         []command.Grant
 		stored         map[string]string
-		pattern, set   string // no settings: delete it
+		pattern, set   string // an empty set deletes the policy
 		level2, level3 string // part of the refusal
 	}{
 		{"* also matches the word #", []command.Grant{all("sales.*")}, nil, "sales.*", "max-ttl=1", finalize, ok},

@@ -10,7 +10,8 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// Monitor is what a node observes beside the replicated state. All methods are safe for concurrent use.
+// Monitor provides a node's own observations, which are not part of the replicated state. All methods are safe
+// for concurrent use.
 type Monitor interface {
 	// Connected lists the other nodes to which this one has a connection.
 	Connected() []uint64
@@ -21,7 +22,8 @@ type Monitor interface {
 	Rates(address string) (stored, consumed float64)
 }
 
-// History is a series of samples, the oldest first. A node takes none while it has no leader.
+// History is a series of samples for charts, the oldest first. A node takes none while it has no leader. The
+// type's name is part of the OpenAPI document.
 type History struct {
 	// Now is the node's clock, and Times are those of the samples, in milliseconds since 1970.
 	Now   int64   `json:"now_ms"`
@@ -39,7 +41,7 @@ type QueueRate struct {
 	ConsumedRate float64 `json:"consumed_per_s"`
 }
 
-func showHistory(a *api, w http.ResponseWriter, r *http.Request) {
+func showSamples(a *api, w http.ResponseWriter, r *http.Request) {
 	last := time.Hour
 	err := parameter(r.URL.Query(), "last", input.Duration, &last)
 	if err != nil || last <= 0 || last > time.Hour {
@@ -56,7 +58,7 @@ func showHistory(a *api, w http.ResponseWriter, r *http.Request) {
 }
 
 func listQueueRates(a *api, w http.ResponseWriter, r *http.Request) {
-	listSeen(a, w, r, "queues", "name", (*state.Machine).WatchAll, func(q *state.Watched) (QueueRate, string) {
+	listVisible(a, w, r, "queues", "name", (*state.Machine).WatchAll, func(q *state.Watched) (QueueRate, string) {
 		stored, consumed := a.Monitor.Rates(q.Name)
 		return QueueRate{showQueue(q), stored, consumed}, q.Name
 	})
