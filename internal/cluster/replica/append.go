@@ -13,28 +13,29 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// appendJob is one thing for the append goroutine: a MsgStorageAppend, or a cut.
+// appendJob is one unit of work for the append step. Exactly one of its fields is set.
 type appendJob struct {
 	message *pb.Message
 	cut     uint64
-	raise   *learned // see learnCommit; the node begins anew behind it
+	raise   *learned // a commit index to persist before the replica reopens; see learnCommit
 }
 
-// appender is the append step: it writes what has gathered in as few appends, each with one
-// sync, as can be.
+// appender is the append step. It writes the queued entries and hard state to the log in as few appends as
+// possible, because each append costs one fsync.
 type appender struct {
 	log     Log
-	entries []wal.Entry  // reused
-	fault   func() error // for tests: what a write fails with
+	entries []wal.Entry  // reused between steps
+	fault   func() error // lets tests make a write fail
 	synced  func(took time.Duration, entries, bytes int)
-	// rest are the jobs that wait for room on the disk; the first unit of them were one append, which has to be made again as it
-	// was: what the disk may have of it lies where it goes.
+	// blocked holds the jobs that are waiting for disk space. Its first retryJobs jobs formed the append that
+	// failed. They must be retried as exactly the same append, because some of its bytes may already be on
+	// disk.
 	rest []appendJob
 	unit int
 }
 
-// step writes the jobs, in order, and returns the messages to be delivered now that they
-// are on disk. ErrFull: the rest is kept, and the next step goes on with it.
+// step writes the jobs in order, and returns the Raft responses that may be sent now that the data is durable.
+// If it returns storage.ErrFull, it keeps the unwritten jobs and the next step retries them.
 func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 	unit := 0
 	if len(a.rest) > 0 {
@@ -45,7 +46,7 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 	}
 	var batch wal.Append
 	batch.Entries = a.entries[:0]
-	from, done := 0, 0 // the first job of the batch; the responses that may go
+	from, done := 0, 0 // the batch's first job, and the number of responses whose data is durable
 	flush := func(to int) error {
 		if len(batch.Entries) > 0 || batch.State != (wal.HardState{}) {
 			if err := a.write(batch); err != nil {
@@ -71,14 +72,16 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 			}
 			continue
 		}
-		// A new leader replaces what is not even written yet; and what found no room is written as it was.
+		// Write the batch so far if it is complete as the retry of a failed append, or if this job's entries do
+		// not continue it. The latter happens when a new leader overwrites entries that are still queued.
 		if n := len(batch.Entries); i == unit && i > 0 || n > 0 && len(m.GetEntries()) > 0 && m.GetEntries()[0].GetIndex() != batch.Entries[n-1].Index+1 {
 			if err := flush(i); err != nil {
 				return responses[:done], err
 			}
 		}
 		if m.GetSnapshot() != nil {
-			// core.snapshot never lets raft come to that: a checkpoint is installed by the next start.
+			// consensus.onSnapshot never lets Raft restore a snapshot. Checkpoints are installed by the next
+			// Open.
 			return nil, fmt.Errorf("raft restored the snapshot of entry %d, which this node doesn't have; report this as a bug", m.GetSnapshot().GetMetadata().GetIndex())
 		}
 		for _, e := range m.GetEntries() {
@@ -96,9 +99,13 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 	return responses[:done], err
 }
 
-// raise writes a commit index that another node knows, behind what err tells of, and ends the replica. No response goes: what was asked is asked again.
-// Raft has gone on since it was learned, so term and vote are the log's of now, and the entry is looked at again. Without room
-// the replica ends all the same, and learns it anew: the jobs behind this one aren't done.
+// raiseCommit persists a commit index that another node reported, and returns the error that makes the replica
+// reopen. err is the result of writing the jobs before this one. Their responses are dropped, because Raft will
+// repeat its requests.
+//
+// Raft has kept running since the index was learned, so raiseCommit takes the term and vote from the log as it
+// is now, and checks the entry's term again. If the disk is full, the replica still has to reopen, because the
+// jobs after this one are discarded. It then learns the index again.
 func (a *appender) raise(err error, l learned) ([]*pb.Message, error) {
 	if err != nil {
 		return nil, err
@@ -113,7 +120,7 @@ func (a *appender) raise(err error, l learned) ([]*pb.Message, error) {
 	return nil, raised(l.index)
 }
 
-// write makes one append.
+// write performs one append, and reports its duration to onSync.
 func (a *appender) write(batch wal.Append) error {
 	if a.fault != nil {
 		if err := a.fault(); err != nil {
@@ -134,7 +141,8 @@ func (a *appender) write(batch wal.Append) error {
 	return err
 }
 
-// behindRest puts new jobs behind those that wait for room, but for cuts, which are done now: they may make some.
+// queueWhileFull adds new appends to those that are waiting for disk space, and returns all of them.
+// Truncations run at once, because they can free space.
 func (a *appender) behindRest(jobs []appendJob) ([]appendJob, error) {
 	for _, job := range jobs {
 		if job.message != nil {

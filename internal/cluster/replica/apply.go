@@ -14,14 +14,13 @@ import (
 )
 
 const (
-	// groupBytes is about how much log one batch of changes covers.
+	// groupBytes is roughly how many bytes of entries are applied with one write batch.
 	groupBytes = 1 << 20
 	// digestEvery is how often, in entries, the nodes compare their digests [7.2].
 	digestEvery = 4096
 )
 
-// machine is what the apply step needs of *state.Machine; an interface so that the tests
-// of this package can count instead.
+// machine is the part of *state.Machine that the apply step uses. Tests replace it with a simple counter.
 type machine interface {
 	Apply(index uint64, entry []byte, out state.Changes, effects []command.Effect) ([]command.Effect, error)
 	Trim() error
@@ -44,13 +43,14 @@ type machine interface {
 	LastNode() command.NodeID
 }
 
-// applyJob is one thing for the apply goroutine; jobs are done in order.
+// applyJob is one unit of work for the apply step, which runs its jobs in order. The comments name the kind of
+// job that uses each field.
 type applyJob struct {
 	kind    jobKind
-	index   uint64      // jobBarrier: 0 means that it failed
+	index   uint64      // jobBarrier; 0 if the barrier failed
 	message *pb.Message // jobCommitted
 	entries []*pb.Entry // jobEarly
-	waiters []waiter    // jobBarrier
+	waiters []waiter    // jobBarrier, jobStaleRead
 	reason  string      // jobEndEpoch
 	browse  *browsing   // jobBrowse
 }
@@ -58,16 +58,16 @@ type applyJob struct {
 type jobKind uint8
 
 const (
-	jobCommitted jobKind = 1 + iota // committed entries
-	jobEarly                        // entries to be applied before they are committed (safety off)
-	jobBarrier                      // a read barrier was answered, or failed
-	jobEndEpoch                     // give the clients up
-	jobBrowse                       // a browser's question
-	jobLook                         // somebody wants the machine as it is
+	jobCommitted jobKind = 1 + iota // apply committed entries
+	jobEarly                        // apply entries before they are committed (only with safety off)
+	jobBarrier                      // a read barrier was answered or timed out
+	jobEndEpoch                     // end this node's epoch locally, which closes its clients
+	jobBrowse                       // read messages for a queue browser
+	jobLook                         // read the state machine without a barrier
 )
 
-// applier is the apply step: committed entries through the machine, the changes to the
-// store in one batch a group, then the effects to whom they are for.
+// applier is the apply step. It applies committed entries to the state machine in groups, hands each group's
+// changes to the store as one batch, and then delivers the effects.
 type applier struct {
 	node     command.NodeID
 	machine  machine
@@ -76,51 +76,54 @@ type applier struct {
 	home     *home
 	mailbox  Mailbox
 	requests *requests
-	history  uint16 // of the directory's stamp
+	history  uint16 // from the data directory's identity file
 	logger   *slog.Logger
-	// raised keeps the state's feature level in the node's directory, before any change made at it can get there; nil: nothing does.
+	// saveLevel records the state's feature level in the data directory. It is called before any change made at
+	// that level can reach the disk. It may be nil.
 	raised func(level uint32, version string) error
-	// publish shows connections what they read beside the effects, before they get those; it may be nil.
+	// publish updates the values that connections read directly. It is called before they get their effects,
+	// and may be nil.
 	publish func()
-	skips   Skips // entries to be passed over [4.4]
+	skips   Skips // entries that the operator has asked to skip [4.4]
 
-	level    uint32 // the machine's
-	applied  uint64 // the machine's
+	level    uint32 // the state machine's feature level
+	applied  uint64 // the state machine's applied index
 	epoch    command.Epoch
 	early    earlyEntries
-	barriers []applyJob // answered, their index not yet applied here
+	barriers []applyJob // answered barriers whose index is not applied yet
 	browsers browsers
-	// ownNumber is the number up to which this node's records are applied; 0: no news.
+	// appliedRecord is the number of this node's last applied record, until the proposal queue has been told.
+	// It is 0 otherwise.
 	ownNumber uint64
 
-	gathered      []*pb.Entry // to be applied with the next batch
+	gathered      []*pb.Entry // the entries of the next group
 	gatheredBytes int
-	taken         uint64 // index of the last entry gathered or applied
+	taken         uint64 // the index of the last entry that was gathered or applied
 
-	revision   uint64 // of the machine's members
+	revision   uint64 // the revision of the member list in membership
 	membership *membership
-	epochs     []nodeEpoch        // as reported last, and never changed
-	rooms      []command.NodeRoom // the same
+	epochs     []nodeEpoch        // last reported; shared with the Raft step, so never modified
+	rooms      []command.NodeRoom // last reported; shared in the same way
 
-	effects []command.Effect // reused
+	effects []command.Effect // reused between batches
 	sorter  sorter
 	out     applied
 }
 
-// applied is what the apply step wants done. It is reused by the next step.
+// applyOutput is what an apply step reports to the Raft step. The next step reuses its slices.
 type applied struct {
-	responses []*pb.Message // to raft
+	responses []*pb.Message // for Raft
 	progress  progress
-	moved     bool   // progress is news
-	expected  uint64 // state expects this number, 0: nothing
+	moved     bool   // progress has been updated
+	expected  uint64 // the record number that the state expects after a gap, or 0
 	digests   []digest
 	changes   []confChange
-	browsers  bool // some have not been answered for want of time: another step is due
+	browsers  bool // browse requests are left over, so another step must run
 }
 
 type digest struct{ index, sum uint64 }
 
-// step does the jobs.
+// step runs the jobs in order, and leaves its results in a.out.
 func (a *applier) step(jobs []applyJob) error {
 	clear(a.out.responses)
 	a.out = applied{responses: a.out.responses[:0], digests: a.out.digests[:0], changes: a.out.changes[:0]}
@@ -164,10 +167,10 @@ func (a *applier) step(jobs []applyJob) error {
 	}
 	a.passBarriers()
 	a.out.browsers = a.browsers.pass(a.machine, a.applied)
-	return a.machine.Trim() // browsers page messages in too
+	return a.machine.Trim() // browsing pages messages in too
 }
 
-// gather adds an entry to the group that is applied next.
+// gather adds an entry to the next group, and applies the group once it is large enough.
 func (a *applier) gather(e *pb.Entry) error {
 	a.gathered, a.taken = append(a.gathered, e), e.GetIndex()
 	if a.gatheredBytes += len(e.Data); a.gatheredBytes < groupBytes {
@@ -176,7 +179,7 @@ func (a *applier) gather(e *pb.Entry) error {
 	return a.group()
 }
 
-// group applies what was gathered, usually with one batch of changes.
+// applyGroup applies the gathered entries, usually with one write batch.
 func (a *applier) group() error {
 	for done := 0; done < len(a.gathered); {
 		n, err := a.applyBatch(a.gathered[done:])
@@ -190,8 +193,9 @@ func (a *applier) group() error {
 	return nil
 }
 
-// applyBatch applies the first n entries with one batch of changes. It stops early if the machine needs to page out,
-// because a run of small entries can page in a whole backlog.
+// applyBatch applies a prefix of entries with one write batch, and returns the length of that prefix. It stops
+// early if the state machine needs to page messages out, because a few small entries can page in a whole
+// backlog.
 func (a *applier) applyBatch(entries []*pb.Entry) (n int, err error) {
 	effects := a.effects[:0]
 	for ; n < len(entries) && (n == 0 || !a.machine.NeedsTrim()); n++ {
@@ -211,7 +215,7 @@ func (a *applier) applyBatch(entries []*pb.Entry) (n int, err error) {
 	return n, a.commit(effects)
 }
 
-// commit gives the batch to the store, and then the effects to whom they are for.
+// storeAndDeliver hands the batch to the store, and then delivers the effects.
 func (a *applier) commit(effects []command.Effect) error {
 	if err := a.differs(effects); err != nil {
 		return err
@@ -235,7 +239,7 @@ func (a *applier) commit(effects []command.Effect) error {
 	return a.machine.Trim()
 }
 
-// report tells raft's goroutine what is applied.
+// reportProgress fills in the progress report for the Raft step.
 func (a *applier) report() {
 	p := &a.out.progress
 	ended := p.ended
@@ -256,9 +260,10 @@ func (a *applier) report() {
 	a.out.moved = true
 }
 
-// reportNodes makes the lists of epochs and rooms anew where they have changed, which is seldom: raft's goroutine may be reading the former.
+// reportNodes updates the lists of epochs and capacities. A list that has changed is replaced with a new slice,
+// because the Raft step may still be reading the old one. Changes are rare.
 func (a *applier) reportNodes() {
-	epochs, rooms := make([]nodeEpoch, 0, 8), make([]command.NodeRoom, 0, 8) // on the stack
+	epochs, rooms := make([]nodeEpoch, 0, 8), make([]command.NodeRoom, 0, 8) // these stay on the stack
 	for _, node := range a.machine.Nodes() {
 		if epoch, _ := a.machine.Epoch(node); epoch != 0 {
 			epochs = append(epochs, nodeEpoch{node, epoch})
@@ -275,8 +280,8 @@ func (a *applier) reportNodes() {
 	}
 }
 
-// deliver hands the effects on, in order: those of the node itself are done here, those of
-// its connections go to the mailbox, one call for each connection.
+// deliver passes on this node's effects in order, and drops those for other nodes. It handles effects for the
+// node itself here. Effects for its connections go to the mailbox, in one call per connection.
 func (a *applier) deliver(effects []command.Effect) {
 	for i := range effects {
 		e := &effects[i]
@@ -293,7 +298,7 @@ func (a *applier) deliver(effects []command.Effect) {
 	}
 	a.handOver()
 	if a.epoch != 0 {
-		// Whatever ended the epoch, the machine knows.
+		// The state is the authority on the epoch, which can end without an EffectNodeDown.
 		if epoch, _ := a.machine.Epoch(a.node); epoch != a.epoch {
 			a.out.progress.ended = true
 			a.endEpoch("the cluster considered this node dead; connect again")
@@ -301,20 +306,20 @@ func (a *applier) deliver(effects []command.Effect) {
 	}
 }
 
-// handOver gives the mailbox what was collected for it, and then the home the number up to
-// which its records are applied: who waits for that finds the effects delivered.
+// flushEffects gives the collected effects to the mailbox, and only then tells the proposal queue which records
+// are applied. A caller that waits for its record therefore finds the effects already delivered.
 func (a *applier) handOver() {
 	last := a.sorter.deliver(a.mailbox)
 	if a.ownNumber != 0 {
 		a.home.applied(a.epoch, a.ownNumber)
 		a.ownNumber = 0
 	}
-	if last != nil { // after the home, so that the connection sees the lower backlog
+	if last != nil { // this comes last, so that the connection sees the reduced backlog
 		last.Finish()
 	}
 }
 
-// own carries out an effect for the node itself.
+// handleNodeEffect carries out an effect that is addressed to the node rather than to one of its connections.
 func (a *applier) own(e *command.Effect) {
 	switch e.Kind {
 	case command.EffectApplied:
@@ -339,12 +344,12 @@ func (a *applier) own(e *command.Effect) {
 	case command.EffectTimeSet:
 		a.logger.Warn("the cluster's time was set", "event", "clock.set", "to", time.UnixMilli(e.Civil).UTC(), "by",
 			e.Reason, "times so far", e.Number)
-	default: // the others are for connections, or were looked at before
+	default: // the other kinds are for connections, or checkDigest has handled them
 	}
 }
 
-// beginEpoch starts this node's epoch, if it is the one asked for: entries that are
-// replayed bring those of former lives.
+// beginEpoch starts an epoch of this node if the nonce is that of its pending request. After a restart,
+// replayed entries also contain the NodeUp commands of earlier epochs, and those must be ignored.
 func (a *applier) beginEpoch(epoch command.Epoch, nonce [16]byte) {
 	have, want, _ := a.home.life()
 	if nonce != want || have == epoch {
@@ -355,20 +360,21 @@ func (a *applier) beginEpoch(epoch command.Epoch, nonce [16]byte) {
 	a.mailbox.EpochBegun(epoch)
 }
 
-// endEpoch ends this node's epoch as far as its clients are concerned.
+// endEpoch ends this node's epoch locally. It delivers the remaining effects, fails all pending proposals and
+// requests, and tells the mailbox to close the clients.
 func (a *applier) endEpoch(reason string) {
 	if a.epoch == 0 {
 		return
 	}
 	a.handOver()
 	a.epoch = 0
-	a.browsers = browsers{} // their connections end
+	a.browsers = browsers{} // their connections are closing
 	a.home.end()
 	a.requests.endAll()
 	a.mailbox.EpochEnded(reason)
 }
 
-// passBarriers answers the waiters of barriers whose index is applied.
+// releaseBarriers answers the waiters of every barrier that has failed or whose index is applied.
 func (a *applier) passBarriers() {
 	a.barriers = slices.DeleteFunc(a.barriers, func(b applyJob) bool {
 		if b.index > a.applied {
@@ -381,11 +387,11 @@ func (a *applier) passBarriers() {
 	})
 }
 
-// sorter collects effects by connection, keeping the order of each.
+// effectSorter groups effects by connection, and preserves their order within each connection.
 type sorter struct {
 	places map[uint64]int
 	locals []uint64
-	lists  [][]command.Effect // reused
+	lists  [][]command.Effect // reused between batches
 }
 
 func (s *sorter) add(e *command.Effect) {
@@ -404,7 +410,8 @@ func (s *sorter) add(e *command.Effect) {
 	s.lists[at] = append(s.lists[at], *e)
 }
 
-// deliver empties the sorter. The caller must finish the result, unless it is nil.
+// deliver gives all collected effects to the mailbox. If the result is not nil, the caller must call its Finish
+// method to complete the delivery to the last connection.
 func (s *sorter) deliver(mailbox Mailbox) (last interface{ Finish() }) {
 	eager, _ := mailbox.(EagerMailbox)
 	for i, local := range s.locals {

@@ -8,32 +8,36 @@ import (
 )
 
 const (
-	// barrierRetry is when a read barrier without an answer is sent again: raft drops it
-	// while there is no leader.
+	// barrierRetry is how long a node waits for the answer to a read barrier before it sends another. Raft
+	// drops the request while there is no leader.
 	barrierRetry = 100 * time.Millisecond
-	// barrierTimeout is when a waiter is told "no majority".
+	// barrierTimeout is how long a caller waits before it is told that no majority is reachable.
 	barrierTimeout = 5 * time.Second
-	// leaseLength counts from the sending of a barrier that succeeded [3.8].
+	// leaseLength is how long a node may write deliveries, counted from when it sent a barrier that succeeded
+	// [3.8].
 	leaseLength = time.Second
-	// leaseRenew is how often the lease is renewed while it is wanted.
+	// leaseRenew is how often the lease is renewed while the node needs one.
 	leaseRenew = 300 * time.Millisecond
 )
 
-// barriers are the read barriers of this node: one in flight for all waiters, none of which
-// is served by a barrier sent before it came.
+// barriers tracks this node's read barriers (Raft's ReadIndex requests) and the delivery lease that they renew.
+// Waiters share a barrier, but a waiter is never served by a barrier that was sent before it arrived.
 type barriers struct {
-	seq     uint64        // begins at random, so that an answer to a former life can't fit
-	waiters []waiter      // not covered by a barrier that was sent
-	sent    []sentBarrier // without an answer, oldest first
-	// newLeader is set if a leader has become known since the last barrier was sent, which it has then not got.
+	// the last barrier's ID; starts at random, so that answers from before a restart cannot match
+	seq     uint64
+	waiters []waiter      // waiting for the next barrier to be sent
+	sent    []sentBarrier // unanswered barriers, oldest first
+	// newLeader is set if a leader has become known since the last barrier was sent. That leader has not seen
+	// the barrier, so another is sent at once.
 	newLeader bool
 
-	wanted      bool          // a lease is
-	wantedSince time.Duration // or since the last one that was had
-	first       bool          // none has been granted since it became wanted
-	lease       time.Duration // until then; 0: none
-	// after is the index from which on the lease counts. Behind a gap the node may have lost its epoch, and what it had
-	// handed out is with others: it must have applied that before it writes anything more.
+	wanted      bool          // the node needs a lease
+	wantedSince time.Duration // when the need began, or when the lease was last renewed
+	first       bool          // no lease has been granted since the need began
+	lease       time.Duration // when the lease expires, or 0 if there has been none
+	// leaseIndex is the index that must be applied before the lease may be used. While the lease had lapsed,
+	// the cluster may have ended this node's epoch and given its messages to other consumers. The node must
+	// apply the log far enough to find that out before it writes another delivery.
 	after uint64
 }
 
@@ -48,7 +52,8 @@ type sentBarrier struct {
 	waiters []waiter
 }
 
-// Owes is for a Barrier's done, which the apply step calls.
+// Owes reports whether later entries may still deliver waiting messages to links that have replicated credit.
+// Call it only from the callback of Barrier, which runs in the apply step.
 func (s *steps) Owes() bool { return s.machine.Owes() }
 
 func (b *barriers) wait(now time.Duration, done func(bool)) {
@@ -62,7 +67,7 @@ func (b *barriers) want(now time.Duration, wanted bool) {
 	b.wanted = wanted
 }
 
-// lastSent is when the last barrier was sent that has no answer yet.
+// lastSent returns when the newest unanswered barrier was sent. open is false if there is none.
 func (b *barriers) lastSent() (at time.Duration, open bool) {
 	if len(b.sent) == 0 {
 		return 0, false
@@ -70,7 +75,7 @@ func (b *barriers) lastSent() (at time.Duration, open bool) {
 	return b.sent[len(b.sent)-1].at, true
 }
 
-// due reports that a barrier is to be sent now.
+// due reports whether a barrier should be sent now.
 func (b *barriers) due(now time.Duration) bool {
 	if at, open := b.lastSent(); open {
 		return b.newLeader || now >= at+barrierRetry
@@ -78,7 +83,7 @@ func (b *barriers) due(now time.Duration) bool {
 	return len(b.waiters) > 0 || b.wanted && now >= b.lease-leaseLength+leaseRenew
 }
 
-// wake is when due will be true, 0 for never.
+// wake returns when the next retry or lease renewal is due, or 0 if none is.
 func (b *barriers) wake() time.Duration {
 	if at, open := b.lastSent(); open {
 		return at + barrierRetry
@@ -89,7 +94,7 @@ func (b *barriers) wake() time.Duration {
 	return 0
 }
 
-// barrierTimer sends a barrier where one is due, and gives up on old ones.
+// barrierTimer fails the waiters that have timed out, and sends a barrier if one is due.
 func (c *core) barrierTimer() {
 	b := &c.barriers
 	b.expire(c)
@@ -108,14 +113,18 @@ func (c *core) barrierTimer() {
 	c.node.ReadIndex(ctx[:])
 }
 
-// unsettled says that this node votes alone, and its commit index may be older than what it has answered: a start knows it from
-// the last write of the log, which is behind. Raft waits for an entry of the leader's own term before it answers a
-// barrier, but not where the leader is alone. A node that doesn't lead yet may do so for raft already, within this step.
+// commitIndexStale reports whether this node is the only voter and must not answer a read barrier yet.
+//
+// After a restart, the commit index comes from the last write to the log, so it can be lower than entries that
+// the node has already acknowledged to clients. Raft normally holds a barrier until an entry of the leader's
+// own term is committed, but it skips that check for a single voter. The result is also true while c.role is
+// not yet leader, because Raft may have made the node leader earlier in the same step.
 func (c *core) unsettled() bool {
 	return c.alone() && (!c.leads() || c.own == 0 || c.commit < c.own)
 }
 
-// expire answers waiters that have waited too long with false.
+// expire fails the waiters that have waited longer than barrierTimeout, and forgets old barriers that can serve
+// neither a waiter nor the lease.
 func (b *barriers) expire(c *core) {
 	keep := func(ws []waiter) []waiter {
 		n := 0
@@ -136,12 +145,12 @@ func (b *barriers) expire(c *core) {
 	}
 }
 
-// barrierAnswered takes raft's answer: everything committed when barrier seq was asked lies
-// at or below index. It answers the earlier ones too.
+// barrierAnswered handles Raft's answer to barrier seq: every entry that was committed when it was sent is at
+// or below index. The answer also serves the waiters of all earlier barriers.
 func (c *core) barrierAnswered(seq, index uint64) {
 	b := &c.barriers
 	c.heardMajority(seq)
-	c.lag.known = max(c.lag.known, index) // heartbeats alone never show entries that this node has not received
+	c.lag.known = max(c.lag.known, index) // heartbeats never reveal entries that this node has not received
 	for len(b.sent) > 0 && b.sent[0].seq <= seq {
 		s := b.sent[0]
 		b.sent = b.sent[1:]
@@ -159,7 +168,7 @@ func (c *core) barrierAnswered(seq, index uint64) {
 	c.barrierTimer()
 }
 
-// granted is until when deliveries may be written, by a replica that has applied so much; 0: not at all.
+// usableLease returns when the lease expires, or 0 if the applied index is too low to use it.
 func (b *barriers) granted(applied uint64) time.Duration {
 	if applied < b.after {
 		return 0
@@ -167,7 +176,7 @@ func (b *barriers) granted(applied uint64) time.Duration {
 	return b.lease
 }
 
-// leaseless is for how long a wanted lease has been missing.
+// timeWithoutLease returns how long the node has needed a lease without having one.
 func (b *barriers) leaseless(now time.Duration) time.Duration {
 	if !b.wanted || now < b.lease {
 		return 0

@@ -7,37 +7,38 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// clockSlackMillis is how far civil time may run ahead of the median of the voters' clocks
+// clockSlackMillis is how far the log's wall-clock time may run ahead of the median of the voters' clocks
 // [4.5].
 const clockSlackMillis = 1000
 
-// clockOff is how far a leader's clock may be from the median before it gives up leadership;
-// clockOffEvery is how often it then tries.
+// A leader whose clock is maxClockSkew or more from the median transfers leadership. It tries again every
+// skewRetryEvery.
 const (
 	clockOff      = 5 * time.Second
 	clockOffEvery = 10 * time.Second
 )
 
-// logClock stamps entries with the two times of the log. Neither goes back, but for civil time by a SetTime.
+// logClock computes the two timestamps that the leader puts in each entry: wall-clock time and cluster uptime.
+// Neither ever goes back, except that an operator's SetTime command can set the wall-clock time back.
 type logClock struct {
-	civil, running int64 // the highest stamps seen in the log, ms
-	// sets counts the SetTimes that civil takes account of: what was stamped without one
-	// doesn't count behind it.
+	civil, running int64 // the highest timestamps seen in the log, in milliseconds
+	// sets is the number of SetTime commands that wall reflects. Wall-clock times from entries that reflect
+	// fewer are ignored.
 	sets uint64
 
-	runningAt time.Duration // monotonic moment at which running was running
+	runningAt time.Duration // the monotonic time at which the uptime had that value
 	others    map[uint64]clockSample
 	voters    int
-	voter     map[uint64]bool // another one
+	voter     map[uint64]bool // true for each voter other than this node
 }
 
-// clockSample is another voter's clock, and when it came.
+// clockSample is another voter's wall-clock time, and the monotonic time at which it arrived.
 type clockSample struct {
 	civil int64
 	at    time.Duration
 }
 
-// seen notes the stamps of an entry in the log, by whomever.
+// observe advances the clock to the timestamps of an entry, whichever leader wrote it.
 func (l *logClock) seen(h command.EntryHeader) {
 	switch {
 	case h.Sets > l.sets:
@@ -48,17 +49,17 @@ func (l *logClock) seen(h command.EntryHeader) {
 	l.running = max(l.running, h.Running)
 }
 
-// elected starts this node's time as leader: running time stood until now.
+// elected resumes the uptime when this node becomes leader. Time without a leader does not count.
 func (l *logClock) elected(now time.Duration) { l.runningAt = now }
 
-// sample notes another voter's clock.
+// sample records another voter's wall-clock time.
 func (l *logClock) sample(node uint64, civil int64, now time.Duration) {
 	if l.voter[node] {
 		l.others[node] = clockSample{civil, now}
 	}
 }
 
-// setVoters changes whose clocks count.
+// setVoters sets the nodes whose clocks count towards the median.
 func (l *logClock) setVoters(voters []uint64, self uint64) {
 	l.voters, l.voter = len(voters), map[uint64]bool{}
 	for _, id := range voters {
@@ -71,19 +72,19 @@ func (l *logClock) setVoters(voters []uint64, self uint64) {
 	}
 }
 
-// median is the lower median of the voters' clocks, own included; ok is false while too few
-// of them are known to tell a wrong one.
+// median returns the lower median of the voters' clocks, including this node's, which is own. ok is false while
+// the clocks of no majority are known, because a wrong clock could not be recognised.
 func (l *logClock) median(now time.Duration, own int64) (median int64, ok bool) {
-	clocks := append(make([]int64, 0, 8), own) // on the stack
+	clocks := append(make([]int64, 0, 8), own) // stays on the stack
 	for _, s := range l.others {
 		clocks = append(clocks, s.civil+(now-s.at).Milliseconds())
 	}
 	slices.Sort(clocks)
-	// The lower one of two: a single wrong clock must not win by being alone.
+	// With an even count take the lower value, so that one clock that runs ahead cannot decide the result.
 	return clocks[(len(clocks)-1)/2], len(clocks) > l.voters/2
 }
 
-// off is how far the own clock is from the median, 0 where that isn't known.
+// skew returns how far this node's clock is from the median, or 0 if the median is not known.
 func (l *logClock) off(now time.Duration, own int64) time.Duration {
 	median, ok := l.median(now, own)
 	if !ok {
@@ -92,9 +93,8 @@ func (l *logClock) off(now time.Duration, own int64) time.Duration {
 	return time.Duration(max(own-median, median-own)) * time.Millisecond
 }
 
-// times are the two times of the log as a leader would stamp them now: civil time is
-// max(last, min(own clock, median of the voters' clocks + 1 s)), running time goes on by
-// the monotonic clock.
+// times returns the timestamps that the leader would give an entry now. The wall-clock time is max(last,
+// min(own clock, median of the voters' clocks + 1 s)). The uptime advances with the monotonic clock.
 func (l *logClock) times(now time.Duration, own int64) (civil, running int64) {
 	civil = own
 	if median, ok := l.median(now, own); ok {
@@ -103,7 +103,7 @@ func (l *logClock) times(now time.Duration, own int64) (civil, running int64) {
 	return max(l.civil, civil), l.running + (now - l.runningAt).Milliseconds()
 }
 
-// stamp is the header of the next entry.
+// nextHeader advances the clock and returns the header for the next entry.
 func (l *logClock) stamp(now time.Duration, own int64) command.EntryHeader {
 	civil, running := l.times(now, own)
 	l.runningAt += time.Duration(running-l.running) * time.Millisecond
@@ -111,8 +111,8 @@ func (l *logClock) stamp(now time.Duration, own int64) command.EntryHeader {
 	return command.EntryHeader{Civil: civil, Running: running, Sets: l.sets}
 }
 
-// right reports that another voter's clock, as far as it is known, is near the median: a leader whose own isn't need not hand
-// over to one that would do the same.
+// nearMedian reports whether another voter's clock is known to be close to the median. A leader with a wrong
+// clock transfers only to such a node, because any other would transfer again.
 func (l *logClock) right(node uint64, now time.Duration, own int64) bool {
 	median, known := l.median(now, own)
 	s, sampled := l.others[node]
@@ -120,7 +120,7 @@ func (l *logClock) right(node uint64, now time.Duration, own int64) bool {
 	return known && sampled && max(off, -off) < clockOff.Milliseconds()
 }
 
-// checkClock makes a leader with a wrong clock give up leadership, to one with a right one [4.5].
+// checkClock makes a leader with a wrong clock transfer leadership to a node with a correct one [4.5].
 func (c *core) checkClock() {
 	off := c.clock.off(c.now, c.civil)
 	if off < clockOff || c.now < c.clockAlarm+clockOffEvery && c.clockAlarm != 0 {

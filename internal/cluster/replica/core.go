@@ -17,51 +17,54 @@ import (
 const (
 	electionTicks  = 5
 	heartbeatTicks = 1
-	// clockEvery is how often a follower tells the leader its clock.
+	// clockEvery is how often a follower sends its wall-clock time to the leader.
 	clockEvery = time.Second
-	// markRunningMillis is how much running time may pass unwritten while something is due in it. What a leader has not
-	// written is lost with its leadership: were it the whole wait, leaders that change would have nothing ever end [4.5].
+	// markRunningMillis is how much cluster uptime may pass without an entry while an uptime timer is pending.
+	// Uptime that a leader has not written to the log is lost with its leadership. Without this limit, frequent
+	// elections could keep a timer from ever firing [4.5].
 	markRunningMillis = 1000
-	// tickPause is how long a tick for what time brings waits at most behind the one before, which took as long.
+	// tickPause limits the pause between two Tick commands for expired timers. Below this limit, the pause is
+	// as long as the previous Tick took to be applied.
 	tickPause = 20 * time.Millisecond
 )
 
-// core is the raft step: events in, output out. It does no I/O but for raft's reads of the
-// log, reads no clock, and belongs to one goroutine.
+// consensus is the Raft step. It wraps raft.RawNode and makes all of the node's replication decisions: it takes
+// events and the current time, and leaves the resulting work in out. It does no I/O except to read the log,
+// reads no clock, and is used by one goroutine at a time.
 type core struct {
 	self         uint64
 	stamp        peer.Stamp
-	others       []uint64            // the other nodes of the configuration, ascending
-	config       state.Configuration // raft's
+	others       []uint64            // the other nodes in the configuration, ascending
+	config       state.Configuration // the configuration that Raft is using
 	storage      *raftStorage
-	announcement command.Announcement // of this node
+	announcement command.Announcement // what this node reports about itself in NodeUp
 	limits       Limits
-	version      string // of the binary, for people
+	version      string // the binary's version, for messages
 	safety       bool   // false with --safety off
 	logger       *slog.Logger
 	rng          *rand.Rand
 	node         *raft.RawNode
-	stored       func() uint64                      // the log's last index
-	termAt       func(index uint64) (uint64, error) // of an entry in the log
+	stored       func() uint64                      // the last index on disk
+	termAt       func(index uint64) (uint64, error) // the term of an entry on disk
 	home         *home
 
-	// now is a monotonic moment, civil the wall clock in ms, both as of the present step.
+	// now is the monotonic time of the current step, and wall is its wall-clock time in milliseconds.
 	now   time.Duration
 	civil int64
-	tick  time.Duration // when raft's next tick is due
+	tick  time.Duration // when Raft's next tick is due
 
 	role     raft.StateType
 	lead     uint64
 	term     uint64
-	vote     ballot // as raft wanted it written last
+	vote     ballot // the term and vote that Raft last asked to persist
 	commit   uint64
-	last     uint64   // the highest index that raft wanted appended, or that the log had at the start
-	own      uint64   // the first entry of this leader's own term, 0 where it isn't appended yet
-	progress progress // what this replica has applied
+	last     uint64   // the last index that Raft has asked to append; at first, the log's last index
+	own      uint64   // the index of this leader's first entry in its term, or 0 until it is appended
+	progress progress // the apply step's latest report
 
 	clock      logClock
-	clockAt    time.Duration // when the leader was told this node's clock
-	clockAlarm time.Duration // when this node's clock was complained about last
+	clockAt    time.Duration // when this node last sent its wall-clock time to the leader
+	clockAlarm time.Duration // when this node last found its clock to be wrong
 	packer     *packer
 	sender     sender
 	barriers   barriers
@@ -72,37 +75,37 @@ type core struct {
 	digests    digests
 	stall      stallWatch
 	rooms      rooms
-	cutIndex   uint64 // told or known to be on every node's disk
+	cutIndex   uint64 // the highest index known to be on every node's disk
 	cutTick    time.Duration
-	askings    map[uint64]*asking // of nodes that recover
-	tickIndex  uint64             // applied index at which a Tick was last proposed
-	tickEntry  uint64             // index of its entry, as far as that can be told
-	tickAt     time.Duration      // when it was proposed; 0: its entry is applied
-	tickAfter  time.Duration      // the next one waits so long if nothing but time is due
+	askings    map[uint64]*asking // from recovering nodes, by node ID
+	tickIndex  uint64             // the applied index when the last Tick command was proposed
+	tickEntry  uint64             // the expected index of that Tick's entry
+	tickAt     time.Duration      // when that Tick was proposed, or 0 once it is applied
+	tickAfter  time.Duration      // the earliest time for the next Tick, unless a job needs it
 
-	planAt, changeAt time.Duration // when to look at the members again, and when a change may be proposed
-	planMark         uint64        // what was committed when they were looked at last
+	planAt, changeAt time.Duration // when reconcile next runs, and when it may next propose a change
+	planMark         uint64        // the commit index when reconcile last ran
 	termBegan        time.Duration // when this node entered its current term
-	leaderless       time.Duration // since when no leader is known
-	outside          bool          // this node was removed, or raft's configuration is without it and it is to leave
-	transferUntil    time.Duration // leadership is being handed over
-	again            bool          // something changed that the timers must see at once
+	leaderless       time.Duration // when lead last changed
+	outside          bool          // this node has applied its own removal from the cluster
+	transferUntil    time.Duration // when the current leadership transfer times out
+	again            bool          // another step must run at once, so that the timers see a change
 	out              output
 
-	dropEntry func(entry []byte) bool // for tests: an entry that gets lost [1.1]
+	dropEntry func(entry []byte) bool // lets tests drop an entry on the leader [1.1]
 
-	toldLead uint64 // the last leader that the log was told of
+	toldLead uint64 // the last leader that was named in a log message
 }
 
-// ballot is a term, and whom this node has voted for in it.
+// ballot is a term and this node's vote in it.
 type ballot struct{ term, vote uint64 }
 
-// event is one input of the core.
+// event is one input to the Raft step. The comments name the kinds of event that use each field.
 type event struct {
 	kind     eventKind
-	refused  bool // evGone
+	refused  bool // evPeerGone: the dial was refused; evLease: no lease is needed
 	from     uint64
-	term     uint64 // evRecords
+	term     uint64 // evRecords; for evExpected, the record number
 	stream   uint64 // evRecords
 	data     []byte // evRecords
 	message  *pb.Message
@@ -110,47 +113,47 @@ type event struct {
 	note     peer.Note
 	progress progress
 	done     func(bool)   // evBarrier
-	room     command.Room // evRoom
-	ask      func()       // evAsk
-	changes  []confChange // evStored: applied, before messages
+	room     command.Room // evDiskSpace
+	ask      func()       // evCall
+	changes  []confChange // evStored; these are handled before messages
 }
 
 type eventKind uint8
 
 const (
-	evMessage  eventKind = 1 + iota // a raft message from a peer
-	evStored                        // responses of the append and apply goroutines
-	evRecords                       // a home's records
-	evNote                          // a peer's note
-	evUp                            // streams to a peer are up
-	evLost                          // … are lost
-	evGone                          // … and a dial failed
-	evProgress                      // this replica applied something
-	evExpected                      // state expects another number than was sent
-	evBarrier                       // a read barrier is wanted
-	evLease                         // the wish for a lease changed: refused = not wanted
+	evMessage  eventKind = 1 + iota // a Raft message from a peer
+	evStored                        // responses from the append or apply step
+	evRecords                       // records that a peer has forwarded to the leader
+	evNote                          // a note from a peer
+	evUp                            // both streams to a peer are open
+	evLost                          // a stream to a peer has broken
+	evGone                          // redialling the peer has failed
+	evProgress                      // this replica has applied entries
+	evExpected                      // the state has found a gap in this node's record numbers
+	evBarrier                       // a caller needs a read barrier
+	evLease                         // the node has started or stopped needing a lease
 	evUnreachable
-	evTransfer // hand leadership over, to from or, where that is 0, to any
-	evRemoved  // a peer knows that this node was removed
-	evLeave    // end this node's own epoch: note
-	evDigest   // this replica's digest: note
-	evRoom     // this node's disk has that room now
-	evAsk      // another node that recovers asks
+	evTransfer // transfer leadership to the node in from, or to any voter if that is 0
+	evRemoved  // a peer reports that this node was removed
+	evLeave    // ask the leader to end this node's epoch, with the request in note
+	evDigest   // a new digest of this replica, in note
+	evRoom     // the free-space level of this node's disk has changed
+	evAsk      // run call inside the step, to answer a recovering node
 )
 
-// progress is what the apply goroutine tells after each group of entries.
+// progress is the apply step's report to the Raft step after each group of entries.
 type progress struct {
 	index uint64
 	due   state.Due
-	stamp command.EntryHeader // what the next leader's stamps begin from
+	stamp command.EntryHeader // the last applied timestamps, from which the next leader continues
 	level uint32              // the state's feature level
-	// reported are the entries after which the state has this node's digest.
+	// digestIndexes are the log indexes for which the state has recorded this node's digest.
 	reported [4]uint64
-	founded  bool // ClusterInit is applied, of the stamp's history
+	founded  bool // the ClusterInit of the data directory's timeline is applied
 	epochs   []nodeEpoch
-	rooms    []command.NodeRoom // what state knows of the nodes' room
-	ended    bool               // this node's epoch was ended by NodeDown
-	members  *membership        // nil where the machine doesn't say
+	rooms    []command.NodeRoom // the nodes' capacities, as the state has recorded them
+	ended    bool               // the cluster has ended this node's epoch
+	members  *membership        // nil until the cluster is bootstrapped
 }
 
 type nodeEpoch struct {
@@ -158,26 +161,26 @@ type nodeEpoch struct {
 	epoch command.Epoch
 }
 
-// output is what a step wants done. Slices are reused by the next step.
+// output is the work that a Raft step leaves for its caller. The next step reuses its slices.
 type output struct {
 	appends []*pb.Message // MsgStorageAppend, in order
-	awaited bool          // one of them is more than a commit index, which is written with the next
-	applies []applyJob    // in order
-	sends   []*pb.Message // to peers
+	awaited bool          // appends holds more than a new commit index, which could wait for the next write
+	applies []applyJob
+	sends   []*pb.Message // Raft messages for peers
 	records []outRecords
 	notes   []outNote
-	cut     uint64      // what every node has on disk, where it has risen
-	lost    error       // the node can't go on
-	fetch   *Offer      // a checkpoint that this node has to fetch
-	members *membership // where they have changed
-	raise   *learned    // a commit index to be written, and the end of the replica
+	cut     uint64      // the new index that every node has on disk, or 0 if it has not risen
+	lost    error       // why the node cannot continue
+	fetch   *Offer      // a checkpoint that this node must fetch
+	members *membership // the new member list, if it has changed
+	raise   *learned    // a commit index to persist before the replica reopens
 }
 
 type outRecords struct {
 	to      uint64
 	records peer.Records
 	epoch   command.Epoch
-	first   uint64 // number of the first record, for untake
+	first   uint64 // the first record's number, for markUnsent
 }
 
 type outNote struct {
@@ -193,17 +196,18 @@ func (o *output) reset() {
 	*o = output{appends: o.appends[:0], applies: o.applies[:0], sends: o.sends[:0], records: o.records[:0], notes: o.notes[:0]}
 }
 
-// transferring reports that leadership is being handed over: nothing is proposed.
+// transferring reports whether a leadership transfer is in progress. Nothing is proposed during one.
 func (c *core) transferring() bool { return c.now < c.transferUntil }
 
-// leads reports that this node is the leader.
 func (c *core) leads() bool { return c.role == raft.StateLeader }
 
-// step takes events and the time, and leaves in c.out what is to be done. wake is the
-// moment by which it wants to be called again.
+// step handles events and due timers, and leaves the resulting work in c.out. It returns the time by which it
+// must be called again.
 //
-// Until ready has run, raft may be ahead of role, lead, term and commit. So events and timers may only ask raft, which refuses a proposal
-// of a leader that is over, or tell what stays true. What they write (appender.raise) or answer alone (unsettled) must not hang on those.
+// c.role, c.lead, c.term and c.commit are updated only by ready, so they can be out of date while events and
+// timers are handled. A handler may still pass requests to Raft, which refuses the proposals of a deposed
+// leader, and it may send facts that stay true. It must not rely on these fields for anything that it persists
+// (see appender.raiseCommit) or answers without Raft (see commitIndexStale).
 func (c *core) step(now time.Duration, civil int64, events []event) (wake time.Duration) {
 	c.out.reset()
 	c.again = false
@@ -221,15 +225,15 @@ func (c *core) step(now time.Duration, civil int64, events []event) (wake time.D
 	c.pack()
 	for c.node.HasReady() {
 		c.ready()
-		c.sendRecords() // a new leader wants them
-		c.pack()        // what a commit has made room for
+		c.sendRecords() // a new leader needs them again
+		c.pack()        // a commit may have opened the window
 	}
 	c.out.sends = c.notices.due(c.out.sends, now, ticks || c.transferring())
 	return c.wake()
 }
 
-// woke handles a pause of the whole process: what others said meanwhile is still unread, so
-// nobody's silence counts.
+// afterPause handles a pause of the whole process. Messages that peers sent during the pause are still unread,
+// so it must not count as their silence.
 func (c *core) woke(slept time.Duration) {
 	if slept > silence {
 		c.logger.Warn("the process was stalled", "event", "node.stalled", "for", slept)
@@ -237,7 +241,7 @@ func (c *core) woke(slept time.Duration) {
 	c.epochs.forgive(c.now)
 	c.stall.reset(c.now)
 	if c.leads() {
-		// Running time stands as well: whoever has a grace period could not use it [4.5].
+		// Cluster uptime stops too, because clients could not use their grace periods during the pause [4.5].
 		c.clock.runningAt += slept - c.limits.Tick
 	}
 }
@@ -259,7 +263,7 @@ func (c *core) handle(e *event) {
 		c.tellCommit(e.message)
 		c.notices.heard(e.message, c.now)
 		c.lag.committed(e.message.GetCommit(), e.message.GetType(), c.now)
-		// Errors: raft doesn't want the message, and says so by an answer where one is due.
+		// An error means that Raft rejects the message. Raft itself sends any reply that is due.
 		_ = c.node.Step(e.message)
 	case evStored:
 		if c.reconfigure(e.changes); c.out.lost != nil {
@@ -299,10 +303,10 @@ func (c *core) handle(e *event) {
 	}
 }
 
-// timers does what is due by time.
+// timers runs everything that is triggered by time.
 func (c *core) timers() {
 	if c.now >= c.tick {
-		// A missed tick is dropped: after a pause elections must not come from one jump.
+		// Missed ticks are dropped, so that one long pause cannot trigger an election.
 		c.node.Tick()
 		c.tick = max(c.tick+c.limits.Tick, c.now+c.limits.Tick/2)
 		if c.leads() && !c.alone() {
@@ -319,7 +323,7 @@ func (c *core) timers() {
 	c.lag.sample(c.now, c.progress.index)
 }
 
-// tellLeader gives the leader a note of this node's own.
+// notifyLeader sends a note to the leader, which may be this node. The note is dropped if no leader is known.
 func (c *core) tellLeader(n peer.Note) {
 	if c.leads() {
 		c.note(&event{from: c.self, note: n})
@@ -328,7 +332,8 @@ func (c *core) tellLeader(n peer.Note) {
 	}
 }
 
-// leaderTimers does what only a leader does by time: due work and the log's cut.
+// leaderTimers proposes a Tick command when the state has work due, and runs the leader's periodic
+// housekeeping.
 func (c *core) leaderTimers() {
 	if !c.leads() {
 		return
@@ -336,10 +341,12 @@ func (c *core) leaderTimers() {
 	if c.tickIndex != c.progress.index && len(c.packer.system) == 0 && (c.progress.index >= c.tickEntry || c.packer.idle()) {
 		civil, running := c.clock.times(c.now, c.civil)
 		due := c.progress.due
-		// A million messages may expire at one moment: half the time is for others.
+		// A million messages may expire at once. Waiting for tickAfter leaves half of the time to other
+		// commands.
 		if (due.Job || c.now >= c.tickAfter) && (due.Now(civil, running) || due.Running != state.Never && running-c.clock.running >= markRunningMillis) {
-			// One tick for each state applied; the next when its entry is. With entries of others between them there would be more
-			// and more of them on their way, each as much work as an entry may be [4.2].
+			// Propose at most one Tick per applied index, and the next only after this one's entry is applied.
+			// Otherwise every client entry in between would trigger another Tick, and they would pile up, each
+			// doing the maximum work of an entry [4.2].
 			c.tickIndex, c.tickEntry, c.tickAt = c.progress.index, c.packer.nextIndex(c.progress.index), c.now
 			c.packer.system = append(c.packer.system, &command.Tick{})
 		}
@@ -353,7 +360,7 @@ func (c *core) leaderTimers() {
 	}
 }
 
-// wake is the moment of the next timer.
+// wake returns when the next timer is due.
 func (c *core) wake() time.Duration {
 	if c.again {
 		return c.now
@@ -383,7 +390,7 @@ func (c *core) wake() time.Duration {
 	return max(wake, c.now+time.Millisecond/2)
 }
 
-// applied takes what this replica has applied.
+// onProgress handles the apply step's report.
 func (c *core) applied(p progress) {
 	if p.members != c.progress.members {
 		c.out.members, c.planAt = p.members, 0

@@ -1,35 +1,61 @@
-// Package replica is a node's part in the replicated log: it takes commands from the
-// connections that live here, gets them through the leader onto the disks of a
-// majority, applies them to the state machine in order, and hands the effects back. It
-// is the only importer of raft.
+// Package replica is one node's share of the replicated log. It takes commands from the node's connections,
+// replicates them with Raft, applies them to the state machine in order, and returns the effects to the
+// connections. It is the only package that imports Raft. It knows no wire protocol, and interprets only the
+// commands that concern nodes.
 //
-// The way of a command: [Replica.Propose] (propose.go) numbers it in the node's
-// unbroken sequence [1.1] and keeps it until this replica has applied it; the leader
-// (pack.go) packs the records of all nodes into entries and stamps them (clock.go);
-// raft's output is routed in ready.go; append.go writes the log, one sync for whatever
-// has gathered; apply.go applies, writes the changes to the store and delivers the
-// effects.
+// # Terms
 //
-// Invariants:
+//   - A record is a numbered batch of commands from one node. The leader packs the records of all nodes into
+//     Raft entries. The state applies a node's records only in unbroken sequence, so resending one is always
+//     safe.
+//   - An effect is one result of applying an entry, addressed to a connection or a node.
+//   - An epoch is one period in which a node may serve clients. It begins with the node's NodeUp command, whose
+//     log index identifies it. It ends with NodeDown or the next NodeUp, and so do the node's connections.
+//   - A read barrier is Raft's ReadIndex. A successful one also gives the node a lease: the permission to write
+//     deliveries to its clients for one second.
+//   - A note is a small message between nodes outside Raft. It may be lost.
+//   - A checkpoint is a copy of the stored state at one index. It takes the place of Raft's snapshot.
+//   - A digest is a running hash of the state's changes. Nodes compare digests to detect divergence.
+//   - A timeline is a counter that every restore and forced recovery raises.
 //
-//   - Nothing is answered before a majority has it on disk (C14), unless the directory
-//     is marked "safety off" (safety.go says what then happens).
-//   - A failed write or sync is final: Options.Fatal is called and has to end the process.
-//   - Effects reach the [Mailbox] in log order, after their entry's changes were handed
-//     to the store, and only those of this node's present epoch.
-//   - The queues from the storage goroutines back to raft are unbounded; a bound there
-//     deadlocks (raft waits for the append queue while the append waits for raft).
+// # The path of a command
 //
-// What decides are step functions, values in and values out: core.step and core.ready
-// (raft), appender.step, applier.step. What surrounds them is one body too (steps.go): queues,
-// and who gets what a step puts out. [Replica] drives it with a thin goroutine for each step
-// (drive.go), [Stepper] leaves that to its caller, so that a simulator runs a cluster in one.
+//   - [Replica.Propose] adds a record to the node's proposal queue, which keeps it until this replica has
+//     applied it (proposals.go).
+//   - The node forwards the record to the leader (propose.go).
+//   - The leader packs records into an entry (pack.go), timestamps it (clock.go) and proposes it to Raft.
+//   - Each node routes Raft's output (ready.go), and writes all queued entries with one fsync (append.go).
+//   - Each node applies the committed entry, stores the changes and gives the effects to its [Mailbox]
+//     (apply.go).
 //
-// The jobs beside Raft are packages of their own, which a Replica connects and runs: snapshot transfers checkpoints,
-// recovery restores a corrupt directory, scrub looks for corruption, and diskspace watches the disk. Package offline
-// has the commands for a stopped node.
+// # Structure
 //
-// Callers: the process (cli, tests) opens, runs and stops it; gateway proposes
-// through an interface of its own; admin asks through the process. The package must not
-// know AMQP, nor what commands mean beyond those of the node itself.
+// All decisions are made by three step functions, which take values and return values: the Raft step
+// (consensus.go), the append step and the apply step. steps.go connects them with queues. A fourth, the
+// maintenance step, truncates the log and creates checkpoints (maintenance.go). A [Replica] runs the steps on
+// goroutines (drive.go). A [Stepper] lets its caller run them, so that the simulator can run a whole cluster on
+// one goroutine.
+//
+// The other files add rules to these steps:
+//
+//   - Fencing: epoch.go and barrier.go.
+//   - Elections and leadership: failover.go, leadership.go, stall.go and learn.go.
+//   - Membership: bootstrap.go, member.go and configuration.go.
+//   - Lagging nodes: snapshot.go and fetch.go.
+//   - Corruption: recover.go, confirm.go, lost_entries.go, digest.go and scrub.go.
+//   - Full disks: capacity.go.
+//
+// A Replica also runs four packages that do not depend on Raft: snapshot transfers checkpoints, recovery
+// restores a corrupt data directory, scrub looks for corruption, and diskspace watches the disk.
+//
+// # Invariants
+//
+//   - No command is answered before a majority has it on disk (C14). The only exception is the demo's unsafe
+//     mode, which safety.go describes.
+//   - A failed write or fsync is never retried, unless the disk is merely full. Options.Fatal is called and
+//     must end the process.
+//   - Effects reach the Mailbox in log order, after their entry's changes were handed to the store. Only
+//     effects for the node's current epoch are delivered.
+//   - The queue from the append and apply steps back to Raft is unbounded. A bound could deadlock, with Raft
+//     and storage each waiting for the other.
 package replica

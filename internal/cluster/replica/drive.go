@@ -10,11 +10,11 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// appendLoop drives the append step: the append goroutine.
+// appendLoop is the append goroutine.
 func (r *Replica) appendLoop(stop <-chan struct{}) {
 	prepare := true
 	for {
-		// While there is nothing to write, the log prepares the blocks to come.
+		// While there is nothing to write, let the log prepare disk blocks for later appends.
 		for prepare && !r.appends.awake() {
 			var err error
 			r.watchdog.Begin(r.monotonic())
@@ -39,8 +39,8 @@ func (r *Replica) appendLoop(stop <-chan struct{}) {
 	}
 }
 
-// awaitAppends waits until there is something to append, or what waits for room on the disk is to be tried again; false: the
-// replica ends.
+// awaitAppends waits until there is something to append or, if the disk is full, until it is time to retry. It
+// returns false if the replica is stopping.
 func (r *Replica) awaitAppends(stop <-chan struct{}) bool {
 	if !r.room.full.Load() {
 		select {
@@ -61,7 +61,7 @@ func (r *Replica) awaitAppends(stop <-chan struct{}) bool {
 	}
 }
 
-// applyLoop drives the apply step: the apply goroutine.
+// applyLoop is the apply goroutine.
 func (r *Replica) applyLoop(stop <-chan struct{}) {
 	for {
 		select {
@@ -70,7 +70,7 @@ func (r *Replica) applyLoop(stop <-chan struct{}) {
 			return
 		}
 		if err := r.apply(); errors.Is(err, storage.ErrFull) {
-			return // the replica has ended, and the state with it
+			return // the state reports a full disk only when the replica is already stopping
 		} else if err != nil {
 			r.fail(err)
 			return
@@ -78,7 +78,7 @@ func (r *Replica) applyLoop(stop <-chan struct{}) {
 	}
 }
 
-// keepLoop drives the keep step: the goroutine that cuts the log and makes checkpoints.
+// maintenanceLoop is the goroutine that truncates the log and creates checkpoints.
 func (r *Replica) keepLoop(stop <-chan struct{}) {
 	ticker := time.NewTicker(r.opts.Limits.KeepEvery)
 	defer ticker.Stop()

@@ -8,44 +8,44 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// partsAhead is how many parts of a large command are under way at once, so that other
-// records go between them [5.2]. It is a little above Limits.EntriesInFlight: with fewer, the disks wait while
-// parts are applied, and with more, other records only wait longer.
+// partsAhead is how many parts of a large command are in flight at once. The limit lets other records go
+// between the parts [5.2]. It is a little above Limits.EntriesInFlight: with fewer parts the disks would idle
+// while parts are applied, and more would only delay other records.
 const partsAhead = 6
 
-// home is what this node has proposed and not yet applied [1.1]: the records of its
-// present epoch, numbered without a gap, in order. Connections add, raft's goroutine sends,
-// the apply goroutine removes.
+// proposalQueue holds the records that this node has proposed in its current epoch and has not applied yet. It
+// numbers them without gaps, and keeps each until it is applied, so that it can be resent if Raft drops it
+// [1.1]. Connections add records, the Raft step sends them to the leader, and the apply step removes them.
 type home struct {
-	random func([]byte) // fills with what nobody else draws
+	random func([]byte) // fills a slice with random bytes
 
-	mu sync.Mutex // guards everything below
+	mu sync.Mutex // guards all fields below
 
-	epoch command.Epoch // 0: none
-	nonce [16]byte      // of the NodeUp asked for or applied
-	shut  bool          // Stop was called: nothing new is taken
+	epoch command.Epoch // 0 while the node has no epoch
+	nonce [16]byte      // identifies this node's pending or applied NodeUp command
+	shut  bool          // the node is stopping and accepts no more proposals
 
-	// pending are the unapplied records. Invariant: pending[i].number = pending[0].number+i,
-	// and next is the last one's + 1.
+	// pending holds the unapplied records. Invariant: pending[i].number == pending[0].number+i, and next is one
+	// more than the last record's number.
 	pending []pendingRecord
 	next    uint64
-	// unsent is the number of the first record not sent on the present stream.
+	// unsent is the number of the first record that has not been sent on the current stream.
 	unsent uint64
-	// bytes is the size of all bodies in pending and waiting.
+	// bytes is the total size of the bodies in pending and waiting.
 	bytes int
 
-	// waiting are large bodies, and records of the same connections behind them. The first
-	// is on its way in parts: offset bytes of it are in pending.
+	// waiting holds large bodies, and later bodies of the same connections, which must not overtake them. The
+	// first is being split into parts, and its first offset bytes have been moved to pending.
 	waiting  []waitingBody
 	offset   int
-	commands uint64 // the last large command's number
-	partsOut int    // parts in pending
+	commands uint64 // the sequence number of the latest large command
+	partsOut int    // the number of parts in pending
 }
 
 type pendingRecord struct {
 	number uint64
 	body   []byte
-	cost   int // what leaves home.bytes once it is applied
+	cost   int // how much proposalQueue.bytes falls when the record is applied
 	part   bool
 	done   func(error) // may be nil
 }
@@ -56,17 +56,18 @@ type waitingBody struct {
 	done func(error)
 }
 
-// newHome draws the nonces of its epochs from random.
+// newProposalQueue returns an empty queue that takes its nonces from random.
 func newHome(random func([]byte)) *home {
 	h := &home{random: random}
 	random(h.nonce[:])
 	return h
 }
 
-// cryptoRandom is the random of a real node.
+// cryptoRandom is the source of random bytes outside the simulator.
 func cryptoRandom(b []byte) { rand.Read(b) }
 
-// propose takes a body, or reports false.
+// propose queues a record body. It returns false if the node has no epoch or is stopping. Otherwise done, which
+// may be nil, is called when the body has been applied or the epoch has ended.
 func (h *home) propose(body []byte, done func(error)) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -83,7 +84,7 @@ func (h *home) propose(body []byte, done func(error)) bool {
 	return true
 }
 
-// mustWait reports that a large body of the same connection is still on its way.
+// mustWait reports whether an earlier body of the same connection is still in waiting.
 func (h *home) mustWait(body []byte) bool {
 	if len(h.waiting) == 0 {
 		return false
@@ -103,7 +104,7 @@ func (h *home) push(p pendingRecord) {
 	h.pending = append(h.pending, p)
 }
 
-// feed moves waiting bodies on, a few parts at a time.
+// feed moves bodies from waiting to pending, until partsAhead parts are in flight.
 func (h *home) feed() {
 	for len(h.waiting) > 0 {
 		w := &h.waiting[0]
@@ -118,7 +119,7 @@ func (h *home) feed() {
 		if h.offset == 0 {
 			h.commands++
 		}
-		// The record must stay below MaxPlain with the command's own bytes.
+		// Leave 64 bytes for the Part command's own fields, so that the record stays below MaxPlain.
 		data := w.body[h.offset:min(h.offset+command.MaxPlain-64, len(w.body))]
 		part := command.Part{Command: h.commands, Offset: uint64(h.offset), Data: data}
 		h.offset += len(data)
@@ -139,7 +140,7 @@ func (h *home) popWaiting() {
 	h.offset = 0
 }
 
-// applied removes the records up to number, which this replica has applied.
+// applied removes the records up to and including number, and calls their callbacks.
 func (h *home) applied(epoch command.Epoch, number uint64) {
 	h.mu.Lock()
 	if epoch != h.epoch {
@@ -168,7 +169,7 @@ func (h *home) applied(epoch command.Epoch, number uint64) {
 	}
 }
 
-// rewind makes the stream start anew at the oldest unapplied record.
+// rewind restarts sending at the oldest unapplied record.
 func (h *home) rewind() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -177,8 +178,8 @@ func (h *home) rewind() {
 	}
 }
 
-// take appends records not yet sent to dst, at most about limit bytes and at least one, and
-// counts them as sent. untake takes that back.
+// take appends unsent records to dst until they reach limit bytes, and marks them as sent. The last record may
+// exceed the limit.
 func (h *home) take(dst []command.Record, node command.NodeID, limit int) []command.Record {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -194,7 +195,7 @@ func (h *home) take(dst []command.Record, node command.NodeID, limit int) []comm
 	return dst
 }
 
-// untake counts the records from number on as not sent.
+// markUnsent undoes take for the records from number on.
 func (h *home) untake(epoch command.Epoch, number uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -203,7 +204,7 @@ func (h *home) untake(epoch command.Epoch, number uint64) {
 	}
 }
 
-// oldest is the number of the oldest unapplied record that was sent, 0 for none.
+// oldest returns the number of the oldest record that was sent and is not applied, or 0 if there is none.
 func (h *home) oldest() uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -213,15 +214,15 @@ func (h *home) oldest() uint64 {
 	return h.pending[0].number
 }
 
-// begin starts an epoch.
+// begin starts an epoch, whose records are numbered from 1.
 func (h *home) begin(epoch command.Epoch) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.epoch, h.next, h.unsent = epoch, 1, 1
 }
 
-// end ends the epoch: what is pending may or may not have been applied. A new nonce is
-// drawn for the next.
+// end ends the epoch and picks a new nonce for the next one. All queued records fail with ErrEpochEnded,
+// although the cluster may have applied some of them.
 func (h *home) end() {
 	h.mu.Lock()
 	var dones []func(error)
@@ -242,14 +243,15 @@ func (h *home) end() {
 	}
 }
 
-// shutDown makes propose refuse from now on.
+// shutDown makes propose refuse all further records.
 func (h *home) shutDown() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.shut = true
 }
 
-// life is the present epoch, or 0, the nonce, and whether one is wanted.
+// currentEpoch returns the node's epoch, or 0 if it has none, and the nonce of its NodeUp command. wanted is
+// false once the node is stopping.
 func (h *home) life() (epoch command.Epoch, nonce [16]byte, wanted bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -2,22 +2,22 @@ package replica
 
 import "sync"
 
-// inboxBytes is how much from peers may wait for raft's goroutine before their streams are
-// held back. What comes from the storage goroutines is never held back: raft may be waiting
-// for them.
+// inboxBytes is how many bytes from peers may wait for the Raft step before the peers' readers block. Events
+// from the append and apply steps are never limited, because Raft may be waiting for them.
 const inboxBytes = 16 << 20
 
-// inbox is a queue whose consumer takes all of it at once.
+// inbox is a queue whose consumer takes all items at once.
 type inbox[T any] struct {
 	wake chan struct{} // capacity 1
-	// borrow, if not nil, runs the consumer's step on the caller's goroutine, or returns false.
+	// runInline, if not nil, tries to run the consumer's step on the caller's goroutine, and reports whether it
+	// did.
 	borrow func() bool
 
 	mu     sync.Mutex
-	room   sync.Cond // waited on while bytes is above the bound
+	room   sync.Cond // addBounded waits on this while bytes is above inboxBytes
 	items  []T       // guarded by mu
-	bytes  int       // of what came by addBounded; guarded by mu
-	closed bool      // guarded by mu: nothing is taken any more
+	bytes  int       // the size of the items from addBounded; guarded by mu
+	closed bool      // new items are dropped; guarded by mu
 }
 
 func newInbox[T any]() *inbox[T] {
@@ -26,13 +26,13 @@ func newInbox[T any]() *inbox[T] {
 	return q
 }
 
-// put never blocks.
+// put queues items and wakes the consumer. It never blocks.
 func (q *inbox[T]) put(items ...T) {
 	q.add(items...)
 	q.kick()
 }
 
-// add is put for what may wait until something else wakes the consumer.
+// add queues items without waking the consumer.
 func (q *inbox[T]) add(items ...T) {
 	q.mu.Lock()
 	if !q.closed {
@@ -41,7 +41,7 @@ func (q *inbox[T]) add(items ...T) {
 	q.mu.Unlock()
 }
 
-// addBounded is add that blocks while more than inboxBytes wait.
+// addBounded is like add, but blocks while more than inboxBytes are queued.
 func (q *inbox[T]) addBounded(item T, bytes int) {
 	q.mu.Lock()
 	for q.bytes > inboxBytes && !q.closed {
@@ -55,7 +55,7 @@ func (q *inbox[T]) addBounded(item T, bytes int) {
 	q.mu.Unlock()
 }
 
-// run has the queue consumed: on the caller's goroutine if that is possible, else by waking the consumer.
+// run runs the consumer on the caller's goroutine if it can, and wakes the consumer's goroutine otherwise.
 func (q *inbox[T]) run() {
 	if q.borrow == nil || !q.borrow() {
 		q.kick()
@@ -70,8 +70,7 @@ func (q *inbox[T]) kick() {
 	}
 }
 
-// awake reports that the consumer is to be woken; calm takes the wake for done. For a
-// consumer that does not wait.
+// signalled reports whether a wake-up is pending. It and clearSignal are for consumers that poll.
 func (q *inbox[T]) awake() bool { return len(q.wake) > 0 }
 
 func (q *inbox[T]) calm() {
@@ -81,7 +80,7 @@ func (q *inbox[T]) calm() {
 	}
 }
 
-// take returns everything and leaves into, emptied, in its place.
+// take returns all queued items. The queue reuses the memory of into for the next ones.
 func (q *inbox[T]) take(into []T) []T {
 	clear(into)
 	q.mu.Lock()
@@ -92,7 +91,7 @@ func (q *inbox[T]) take(into []T) []T {
 	return items
 }
 
-// close lets blocked producers go; what is put from now on is dropped.
+// close releases blocked producers, and drops all items that are added later.
 func (q *inbox[T]) close() {
 	q.mu.Lock()
 	q.closed = true

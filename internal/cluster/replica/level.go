@@ -11,14 +11,14 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// entry applies one entry to the machine, or passes over it.
+// applyEntry applies one entry to the state machine, unless the operator has asked to skip it.
 func (a *applier) entry(e *pb.Entry, effects []command.Effect) ([]command.Effect, error) {
 	index := e.GetIndex()
 	if e.GetType() == pb.EntryConfChangeV2 {
 		return a.configure(e, effects)
 	}
 	if t := e.GetType(); t != pb.EntryNormal {
-		// Skipping what isn't understood would make the nodes differ [7.1].
+		// Ignoring an unknown entry would make the replicas diverge [7.1].
 		return effects, fmt.Errorf("entry %d: %w: it is of type %d, which this version doesn't know: run the version that the other nodes run", index, command.ErrNewer, t)
 	}
 	if len(e.Data) == 0 {
@@ -30,11 +30,11 @@ func (a *applier) entry(e *pb.Entry, effects []command.Effect) ([]command.Effect
 		}
 		a.logger.Warn("an entry was skipped, as requested by oncemq recover skip", "event", "node.skipped", "entry",
 			index, "term", e.GetTerm(), "bytes", len(e.Data))
-		// The others are compared as soon as they have come here.
+		// Report a digest now, so that the nodes are compared as soon as the others reach this entry.
 		a.out.digests = append(a.out.digests, digest{index, a.machine.Digest()})
 		return effects, nil
 	}
-	if a.level >= command.Level3 { // an earlier release can't follow a reference to the log
+	if a.level >= command.Level3 { // earlier releases cannot follow a reference into the log
 		a.batch.From(index, e.GetTerm(), e.Data)
 	}
 	effects, err := stored.Apply(a.machine, index, e.GetTerm(), e.Data, a.batch, effects)
@@ -45,7 +45,7 @@ func (a *applier) entry(e *pb.Entry, effects []command.Effect) ([]command.Effect
 	return effects, err
 }
 
-// keepLevel writes down the level at which the state begins, or to which it has risen.
+// persistLevel records the state's feature level in the data directory, after bootstrap and whenever it rises.
 func (a *applier) keepLevel() error {
 	level, version := a.machine.Level()
 	if _, _, founded := a.machine.Cluster(); !founded || level == a.level {
@@ -60,10 +60,12 @@ func (a *applier) keepLevel() error {
 	return nil
 }
 
-// differs is an error where an effect says that this node's digest isn't the others' [7.2]. It is asked before the changes go to the
-// disk, and the directory is marked as damaged for it: a node that dies in between finds the same by applying the entry again, so no
-// start goes on with a state that differs. Where no two nodes agree no leader is left that could help a marked node, and all of them
-// wait for their operator.
+// checkDigest returns an error if an effect reports that this node's digest differs from the others' [7.2]. The
+// error marks the data directory as corrupt.
+//
+// The check runs before the changes are stored. A node that crashes before the mark is written therefore
+// applies the entry again and gets the same error, so it never continues with a diverged state. If no two nodes
+// agree, all of them are marked. No leader is then left to repair them, and they wait for the operator.
 func (a *applier) differs(effects []command.Effect) error {
 	for i := range effects {
 		e := &effects[i]

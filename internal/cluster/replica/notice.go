@@ -7,32 +7,35 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// Raft tells each follower of each new commit index by an append without entries, a notice, and the follower acknowledges again what it has
-// acknowledged before: half of all frames, where operations come one at a time. Both are left out here where nobody waits for them. To raft
-// that is a network that delays and loses messages, so nothing that is promised hangs on it.
+// Raft announces each new commit index to each follower with an empty append, which this file calls a notice.
+// The follower answers by repeating its last acknowledgement. When operations arrive one at a time, these two
+// messages are half of all frames, so they are delayed or dropped unless a client is waiting for them. To Raft
+// this looks like a network that delays and loses messages, so safety is not affected.
 
-// eagerFor is how long a follower gets its notices at once after it has asked for something. One with clients renews its lease sooner.
+// eagerFor is how long a follower gets its notices at once after it has sent the leader a request. A follower
+// with clients renews its lease more often than that, so it stays eager.
 const eagerFor = leaseLength
 
-// notices is what a leader has told its followers of the commit index, and what a follower has acknowledged.
+// notices holds back commit notices on the leader, and detects repeated acknowledgements on a follower.
 type notices struct {
 	followers []follower
-	allUntil  time.Duration // all are eager until then
-	acked     ack           // the last that was queued, zero where the next has to go whatever it says
+	allUntil  time.Duration // all followers are eager until then
+	acked     ack           // the last queued acknowledgement, or zero if the next must be sent in any case
 }
 
-// follower is one that gets notices.
+// follower is the leader's record of the notices for one peer.
 type follower struct {
 	id         uint64
-	commit     uint64      // the highest that was sent or is held
-	held       *pb.Message // nil: none
+	commit     uint64      // the commit index of the last append that was sent or held
+	held       *pb.Message // the notice that is held back, or nil
 	eagerUntil time.Duration
 }
 
-// ack is an acknowledgement of the log up to index.
+// ack identifies an acknowledgement of the log up to index.
 type ack struct{ to, term, index uint64 }
 
-// reset is for a new role, leader or configuration. Who follows may need to know what is committed to take its new part.
+// reset makes all followers eager after a change of role, leader or configuration. A follower may need the
+// commit index to take up its new role.
 func (n *notices) reset(now time.Duration) {
 	n.allUntil, n.acked = now+eagerFor, ack{}
 	for i := range n.followers {
@@ -40,7 +43,7 @@ func (n *notices) reset(now time.Duration) {
 	}
 }
 
-// setNodes changes who the followers may be.
+// setNodes sets the peers that can be followers.
 func (n *notices) setNodes(others []uint64, now time.Duration) {
 	n.followers = slices.DeleteFunc(n.followers, func(f follower) bool { return f.held == nil && !slices.Contains(others, f.id) })
 	for _, id := range others {
@@ -60,15 +63,16 @@ func (n *notices) of(id uint64) *follower {
 	return nil
 }
 
-// asked notes that a follower waits for something to be applied.
+// markEager notes that a follower is waiting for an entry to be applied.
 func (n *notices) asked(id uint64, now time.Duration) {
 	if f := n.of(id); f != nil {
 		f.eagerUntil = now + eagerFor
 	}
 }
 
-// holds takes an append, and says that it is a notice, which due gives back. Any later append says all that it does. One without
-// entries and without news is raft's question where the follower stands, and goes.
+// hold inspects an outgoing append. If it is a notice, hold keeps it for due and returns true. Any append
+// replaces the notice held before, because it carries at least the same commit index. An empty append without a
+// new commit index is Raft's probe of the follower's log, and is not held.
 func (n *notices) holds(m *pb.Message) bool {
 	f := n.of(m.GetTo())
 	if f == nil {
@@ -82,7 +86,8 @@ func (n *notices) holds(m *pb.Message) bool {
 	return f.held != nil
 }
 
-// due appends the notices that go now to sends: those of eager followers, or all. All go with each tick, as one may be raft's question too.
+// due appends to sends the held notices of eager followers, or of all followers if all is set. The caller sets
+// it on every Raft tick, because a notice may also serve as a probe.
 func (n *notices) due(sends []*pb.Message, now time.Duration, all bool) []*pb.Message {
 	for i := range n.followers {
 		if f := &n.followers[i]; f.held != nil && (all || now < max(f.eagerUntil, n.allUntil)) {
@@ -92,7 +97,8 @@ func (n *notices) due(sends []*pb.Message, now time.Duration, all bool) []*pb.Me
 	return sends
 }
 
-// heard takes a peer's message. Behind entries or a heartbeat the leader may be waiting for an acknowledgement that was lost.
+// received handles a message from a peer. After new entries or a heartbeat, the next acknowledgement is always
+// sent, because the leader may be waiting for one that was lost.
 func (n *notices) heard(m *pb.Message, now time.Duration) {
 	switch t := m.GetType(); {
 	case t == pb.MsgReadIndex:
@@ -102,7 +108,8 @@ func (n *notices) heard(m *pb.Message, now time.Duration) {
 	}
 }
 
-// repeats says that a response is the same acknowledgement as the one before.
+// isRepeat reports whether m is the same acknowledgement as the previous one, and remembers m for the next
+// call.
 func (n *notices) repeats(m *pb.Message) bool {
 	if m.GetType() != pb.MsgAppResp || m.GetTo() == m.GetFrom() {
 		return false

@@ -6,34 +6,36 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// packer is the leader's side of the nodes' streams: it holds what has come and not been
-// proposed, and packs it into entries, taking from the nodes in turn, by bytes [8.6].
+// packer is the leader's queue of records that it has received and not yet proposed. It packs them into
+// entries, and gives each node an equal share of the bytes [8.6].
 type packer struct {
 	streams map[uint64]*stream
-	order   []uint64          // nodes, in turn
-	served  uint64            // that of the stream which was taken from last, before it was
-	system  []command.Command // NodeUp, NodeDown, Tick …: they go first
-	held    []byte            // an entry that raft has refused for now
-	spare   []byte            // the last entry's buffer: raft makes a copy of its own
+	order   []uint64          // the node IDs, in a fixed order
+	served  uint64            // fair queueing's virtual time: the start tag of the record that was packed last
+	system  []command.Command // the leader's own commands, such as NodeUp and Tick, which go first
+	held    []byte            // an entry that Raft has refused, to be proposed again
+	spare   []byte            // the last entry's buffer, which is reusable because Raft copies proposals
 
-	window []proposal // proposed and not applied, by index
-	fresh  int        // proposed since the last Ready: their index isn't known yet
+	window []proposal // entries that are proposed and not yet applied, by index
+	fresh  int        // entries proposed since the last Ready, whose indexes are not known yet
 	commit uint64
-	bytes  int // of window
+	bytes  int // the total size of window
 
-	// gathering is set while records wait for more to join them, which they do until gatherUntil at most.
+	// gathering is set while a small entry is held back so that more records can join it, at most until
+	// gatherUntil.
 	gathering   bool
 	gatherUntil time.Duration
 }
 
-// stream is what has come from one node.
+// stream holds the records that have arrived from one node.
 type stream struct {
 	id      uint64
 	records []packed
-	served  uint64 // bytes that were taken from it; for a pause it gets no credit
+	served  uint64 // the virtual time at which its last record ended; an idle stream saves up no credit
 }
 
-// packed is a record, encoded where it came from another node.
+// queuedRecord is a record that waits to be packed. A peer's record is kept encoded, and the leader's own is
+// not.
 type packed struct {
 	encoded []byte
 	record  command.Record
@@ -46,7 +48,7 @@ func (p *packed) size() int {
 	return len(p.record.Body) + 20
 }
 
-// proposal is an entry on its way.
+// proposal is an entry that has been proposed and not yet applied.
 type proposal struct {
 	index uint64
 	bytes int
@@ -58,7 +60,8 @@ func newPacker() *packer {
 	return p
 }
 
-// setNodes changes whose streams there are. What has come from a node that is gone is dropped: its epoch has ended.
+// setNodes sets the nodes that may send records. The records of a node that has left are dropped, because its
+// epoch has ended.
 func (p *packer) setNodes(nodes []uint64) {
 	former := p.streams
 	p.order, p.streams = nodes, map[uint64]*stream{}
@@ -69,7 +72,7 @@ func (p *packer) setNodes(nodes []uint64) {
 	}
 }
 
-// reset forgets everything: this node isn't the leader any more, or just became it.
+// reset drops everything that is queued. It is called when this node gains or loses leadership.
 func (p *packer) reset() {
 	*p = packer{order: p.order, streams: map[uint64]*stream{}, commit: p.commit, spare: p.spare}
 	for _, id := range p.order {
@@ -77,8 +80,8 @@ func (p *packer) reset() {
 	}
 }
 
-// receive takes the records of another node's stream. Encoded records in data are the
-// packer's from then on. A new stream id replaces what was queued of the former.
+// receive queues the encoded records in data, and takes ownership of it. A higher stream ID means that the node
+// is resending from its oldest unapplied record, so the records of its previous stream are dropped.
 func (p *packer) receive(from, id uint64, data []byte) error {
 	s := p.streams[from]
 	if s == nil || id < s.id {
@@ -99,7 +102,7 @@ func (p *packer) receive(from, id uint64, data []byte) error {
 	return nil
 }
 
-// inFlight is how many entries are proposed and not committed.
+// inFlight returns how many entries are proposed and not yet committed.
 func (p *packer) inFlight() int {
 	n := p.fresh
 	for i := len(p.window) - 1; i >= 0 && p.window[i].index > p.commit; i-- {
@@ -108,11 +111,11 @@ func (p *packer) inFlight() int {
 	return n
 }
 
-// idle says that all that was proposed is applied here.
+// idle reports whether this replica has applied every entry that it proposed.
 func (p *packer) idle() bool { return len(p.window) == 0 && p.fresh == 0 && p.held == nil }
 
-// nextIndex is the index of the entry that is proposed next, unless raft has entries of its own in between. applied is this
-// replica's applied index.
+// nextIndex predicts the index of the next entry to be packed, given this replica's applied index. The
+// prediction is too low if Raft inserts entries of its own.
 func (p *packer) nextIndex(applied uint64) uint64 {
 	if n := len(p.window); n > 0 {
 		applied = p.window[n-1].index
@@ -123,8 +126,7 @@ func (p *packer) nextIndex(applied uint64) uint64 {
 	return applied + uint64(p.fresh) + 1
 }
 
-// waiting is about how many bytes the next entry will have, at most about limit; 0 where
-// nothing waits.
+// waiting estimates the size of the next entry, and stops counting at limit. It returns 0 if nothing is queued.
 func (p *packer) waiting(limit int) int {
 	size := 64 * len(p.system)
 	for _, id := range p.order {
@@ -136,7 +138,8 @@ func (p *packer) waiting(limit int) int {
 	return size
 }
 
-// next packs an entry of at most about limit bytes from what waits.
+// next packs the system commands and as many records as fit into limit bytes into one entry. A larger record
+// gets an entry of its own.
 func (p *packer) next(limit int, header command.EntryHeader) []byte {
 	buffer := p.spare[:0]
 	p.spare = nil
@@ -169,7 +172,8 @@ func (p *packer) next(limit int, header command.EntryHeader) []byte {
 	return entry
 }
 
-// due is the stream that has had the fewest bytes, of those with a record; nil for none (start-time fair queueing, Goyal et al. 1996).
+// nextStream returns the non-empty stream that has been served least, or nil if all are empty. This is
+// start-time fair queueing (Goyal et al. 1996).
 func (p *packer) due() (due *stream) {
 	for _, id := range p.order {
 		if s := p.streams[id]; len(s.records) > 0 && (due == nil || s.served < due.served) {
@@ -184,7 +188,8 @@ func (p *packer) due() (due *stream) {
 // pipelined on a slow network.
 const gatherFor = 5 * time.Millisecond
 
-// pack proposes what waits, as far as the window allows.
+// pack proposes entries while records are queued, as long as few enough entries are uncommitted and the apply
+// step keeps up.
 func (c *core) pack() {
 	p := c.packer
 	p.gathering = false
@@ -205,7 +210,8 @@ func (c *core) pack() {
 			continue
 		}
 		if err := c.node.Propose(entry); err != nil {
-			// A proposal can be refused alone [1.1]; what it holds must not be overtaken.
+			// Raft can refuse one proposal and accept the next. Keep this entry, so that later records cannot
+			// overtake the ones in it [1.1].
 			p.held = entry
 			return
 		}
@@ -215,13 +221,13 @@ func (c *core) pack() {
 	}
 }
 
-// appended notes entries that raft has taken into this leader's log.
+// appended adds an entry that Raft has put into this leader's log to the window.
 func (p *packer) appended(index uint64, bytes int) {
 	p.window = append(p.window, proposal{index, bytes})
 	p.bytes += bytes
 }
 
-// applied removes what this replica has applied from the window.
+// applied removes the entries up to index from the window.
 func (p *packer) applied(index uint64) {
 	n := 0
 	for n < len(p.window) && p.window[n].index <= index {

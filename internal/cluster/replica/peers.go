@@ -9,11 +9,12 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
-// peerHandler takes what peers send; its methods run on their readers' goroutines. What may
-// be large goes through bounded, which holds its stream back.
+// peerHandler turns frames from peers into events for the Raft step. Its methods run on the goroutines that
+// read from the peers. Frames that may be large go through bounded, which blocks the reader while too much is
+// queued.
 type peerHandler struct {
 	events *inbox[event]
-	// queue and bounded take the events of frames. They need not wake the raft step: peer.Config.Drained does.
+	// queue and bounded add an event. They need not wake the Raft step, because peer.Config.Drained runs it.
 	queue   func(e ...event)
 	bounded func(e event, bytes int)
 }
@@ -22,7 +23,7 @@ type peerHandler struct {
 func (h peerHandler) Raft(from uint64, message []byte) {
 	m := newMessage()
 	if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(message, m); err != nil || m.GetFrom() != from {
-		return // the frame's checksum was right: another version's message
+		return // the frame's checksum was valid, so the message must be from another version
 	}
 	if len(m.Entries) > 0 {
 		h.bounded(event{kind: evMessage, from: from, message: m}, len(message))
@@ -31,8 +32,9 @@ func (h peerHandler) Raft(from uint64, message []byte) {
 	h.queue(event{kind: evMessage, from: from, message: m})
 }
 
-// newMessage is a message to decode into. Each of its numbers is a pointer, which the decoder would allocate; raft reads one that is
-// absent as 0.
+// newMessage returns a message to decode into. Its numeric fields are pointers, and allocating them together
+// with the message saves the decoder one allocation for each. Raft treats an absent field as 0, so presetting
+// them is safe.
 func newMessage() *pb.Message {
 	x := new(struct {
 		pb.Message
@@ -69,8 +71,8 @@ func (h peerHandler) PeerGone(p uint64, refused bool) {
 // Removed implements peer.Handler.
 func (h peerHandler) Removed(p uint64) { h.events.put(event{kind: evRemoved, from: p}) }
 
-// payload is a raft message, encoded by the peer's writer: nothing changes it once raft
-// has handed it out.
+// payload wraps a Raft message so that it can be encoded later, on the goroutine that writes it. That is safe
+// because Raft never modifies a message that it has released.
 type payload struct{ m *pb.Message }
 
 // AppendTo implements peer.Payload.

@@ -8,33 +8,33 @@ import (
 )
 
 const (
-	// recordsBytes is about how much goes into one frame of records.
+	// recordsBytes is roughly the maximum size of one frame of records.
 	recordsBytes = 128 << 10
-	// stuckAfter is how long the oldest record may stay unapplied before the stream starts
-	// anew: whatever lost it, sending again harms nothing.
+	// stuckAfter is how long the oldest record may stay unapplied, while nothing else is applied, before all
+	// records are resent. Resending is harmless, whatever caused the loss.
 	stuckAfter = time.Second
-	// expectedPause is how long the same "expected n" is not answered again, while records
-	// of the former stream are still on their way through the log.
+	// expectedPause is how long repeated reports of the same gap are ignored. Records of the previous stream
+	// are still passing through the log, and each of them reports the gap again.
 	expectedPause = 100 * time.Millisecond
 )
 
-// sender is the home's side of the stream to the leader: one for each leader term, and a
-// new one whenever something may have been lost [1.1].
+// sender tracks the stream of records from this node to the leader. It starts a new stream, from the oldest
+// unapplied record, for each new leader and whenever a record may have been lost [1.1].
 type sender struct {
-	stream  uint64 // rises with every start
-	rewound bool   // the stream starts at the next send
+	stream  uint64 // the current stream's ID, which rises with every new stream
+	rewound bool   // the next send starts a new stream
 
-	oldest     uint64 // the oldest unapplied record when it was looked at last
+	oldest     uint64 // the number of the oldest unapplied record at the last check
 	since      time.Duration
 	expectedN  uint64
 	expectedAt time.Duration
 	scratch    []command.Record
 }
 
-// restart makes the next send begin a new stream at the oldest unapplied record.
+// restart makes the next send start a new stream at the oldest unapplied record.
 func (s *sender) restart(now time.Duration) { s.rewound, s.since = true, now }
 
-// expected takes state's "expected n".
+// expected handles the state's report that it found a gap and expects record n.
 func (s *sender) expected(now time.Duration, n uint64) {
 	if n == s.expectedN && now < s.expectedAt+expectedPause {
 		return
@@ -43,10 +43,10 @@ func (s *sender) expected(now time.Duration, n uint64) {
 	s.restart(now)
 }
 
-// progress notes that something was applied, so that a slow log isn't taken for a loss.
+// progress notes that an entry was applied, so that a slow log is not mistaken for a lost record.
 func (s *sender) progress(now time.Duration) { s.since = now }
 
-// sendRecords moves what this node's home has on to the leader.
+// sendRecords forwards the unsent records of the proposal queue to the leader.
 func (c *core) sendRecords() {
 	s := &c.sender
 	if c.lead == 0 || !c.leads() && !c.failover.up[c.lead] || c.transferring() {
@@ -87,14 +87,14 @@ func (c *core) sendRecords() {
 	}
 }
 
-// takeOwn moves the leader's own records straight to the packer.
+// packOwnRecords moves the leader's own records straight from its proposal queue to the packer.
 func (c *core) takeOwn() {
 	own := c.packer.streams[c.self]
 	if own.id != c.sender.stream {
 		own.id, own.records = c.sender.stream, nil
 	}
 	if len(own.records) > 0 && c.packer.waiting(c.limits.EntryBytes) >= c.limits.EntryBytes {
-		return // enough for the next entry; the rest waits at its home
+		return // the next entry is full, so the rest stays in the proposal queue
 	}
 	c.sender.scratch = c.home.take(c.sender.scratch[:0], command.NodeID(c.self), c.limits.EntryBytes)
 	for i := range c.sender.scratch {
@@ -102,7 +102,7 @@ func (c *core) takeOwn() {
 	}
 }
 
-// records takes a home's records, if they are for this leader in this term.
+// onRecords queues a peer's records if this node leads the term that they were sent for.
 func (c *core) records(e *event) {
 	c.notices.asked(e.from, c.now)
 	if !c.leads() || e.term != c.term {

@@ -7,19 +7,20 @@ import (
 	"time"
 )
 
-// raftRunner runs the raft step, one goroutine at a time. Whoever has an event runs the step, which saves waking
-// another goroutine. Its own goroutine takes the timer, and the events that find the step in use.
+// raftRunner runs the Raft step on one goroutine at a time. A goroutine that has an event normally runs the
+// step itself, which saves waking another one. The runner's own goroutine handles the timer, and events that
+// arrive while the step is running elsewhere.
 type raftRunner struct {
 	events *inbox[event]
 	clock  func() time.Duration
 	step   func() (wake time.Duration)
 
 	mu    sync.Mutex    // held during a step
-	timer *time.Timer   // nil unless loop runs
+	timer *time.Timer   // nil unless loop is running
 	armed time.Duration // when timer fires
 }
 
-// loop is the raft goroutine. After it has returned, no step runs on any goroutine.
+// loop is the Raft goroutine. After it has returned, the step no longer runs on any goroutine.
 func (r *raftRunner) loop(stop <-chan struct{}) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -40,7 +41,8 @@ func (r *raftRunner) loop(stop <-chan struct{}) {
 	}
 }
 
-// try runs the step on the caller's goroutine, unless it is in use. The caller must hold no lock that the step takes.
+// try runs the step on the caller's goroutine, unless it is running elsewhere or loop is not. The caller must
+// hold no lock that the step takes.
 func (r *raftRunner) try() (ran bool) {
 	if !r.mu.TryLock() {
 		return false
@@ -62,8 +64,8 @@ func (r *raftRunner) run() {
 	}
 }
 
-// crashOnPanic is deferred. A panic in Raft must end the process, even on the goroutine of a client connection, which
-// recovers from its own.
+// crashOnPanic, when deferred, repeats a panic on a new goroutine. A panic in Raft must end the process, but
+// the step may be running on the goroutine of a client connection, which recovers from panics.
 func crashOnPanic() {
 	if p := recover(); p != nil {
 		text := fmt.Sprintf("%v\n\n%s", p, debug.Stack())

@@ -13,9 +13,9 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// ready takes what raft wants done and sorts it: entries to the log, committed entries to
-// the machine, messages to peers. With asynchronous storage writes the leader's append and
-// its sends start at the same time.
+// ready takes Raft's Ready and routes it: new entries to the append step, committed entries to the apply step,
+// and messages to peers. Storage writes are asynchronous, so the leader sends entries while it is still writing
+// them.
 func (c *core) ready() {
 	rd := c.node.Ready()
 	if rd.HardState != nil {
@@ -47,7 +47,8 @@ func (c *core) ready() {
 	}
 }
 
-// store passes on what raft wants written. Nobody waits for a commit index alone, so the append step isn't woken for one.
+// queueAppend passes a storage write to the append step. A write that only raises the commit index does not
+// wake that step, because nothing waits for it.
 func (c *core) store(m *pb.Message) {
 	m.Responses = slices.DeleteFunc(m.Responses, c.notices.repeats)
 	before := c.vote
@@ -60,10 +61,12 @@ func (c *core) store(m *pb.Message) {
 	}
 }
 
-// holdVotes puts what asks for votes behind the append that has the candidate's term and its own vote. Raft lets it go at
-// once and only waits with counting the candidate's own vote: but two others' make a leader, and one that crashes before its
-// term is on disk would come back in the term before, ask again, be voted for by those who had voted for it, and lead the
-// same term with other entries: two logs with the same terms and indexes.
+// holdVotes delays a candidate's vote requests until its new term and its own vote are on disk.
+//
+// Raft sends the requests at once, and only delays counting the candidate's own vote. But the votes of two
+// other nodes are enough to elect it. If it then crashed before its term was on disk, it would restart in the
+// previous term, campaign for the same term again, and get the same votes. It would lead that term twice, and
+// write different entries with the same terms and indexes.
 func holdVotes(messages []*pb.Message) []*pb.Message {
 	at := slices.IndexFunc(messages, func(m *pb.Message) bool { return m.GetTo() == raft.LocalAppendThread })
 	if at < 0 {
@@ -79,7 +82,7 @@ func holdVotes(messages []*pb.Message) []*pb.Message {
 	})
 }
 
-// entries looks at what is about to be appended.
+// trackEntries updates the step's bookkeeping for entries that are about to be appended.
 func (c *core) entries(entries []*pb.Entry) {
 	if len(entries) == 0 {
 		return
@@ -105,13 +108,15 @@ func (c *core) entries(entries []*pb.Entry) {
 	}
 }
 
-// send passes a raft message on, with what rides along.
+// send queues a Raft message for a peer. It enforces the lease rules on answers to read barriers, holds back
+// commit notices, and now and then sends this node's wall-clock time along with a heartbeat response.
 func (c *core) send(m *pb.Message) {
 	if m.GetType() == pb.MsgReadIndexResp && c.withholdsLease(m.GetTo()) {
-		return // it asks again
+		return // the node will ask again
 	}
 	if _, ended := c.epochs.downs[m.GetTo()]; ended && m.GetType() == pb.MsgReadIndexResp {
-		// The end may have been applied after Raft chose the index. The node must apply it before its lease counts.
+		// The end of the node's epoch may have been applied after Raft chose the index. The node must apply
+		// that end before it uses the lease.
 		m.Index = new(max(m.GetIndex(), c.progress.index))
 	}
 	if m.GetType() == pb.MsgApp && c.notices.holds(m) {
@@ -127,11 +132,11 @@ func (c *core) send(m *pb.Message) {
 		c.out.notes = append(c.out.notes, outNote{m.GetTo(), peer.Note{Kind: peer.NoteClock, Clock: c.civil}})
 	case pb.MsgReadIndexResp:
 		c.epochs.answered(m.GetTo(), c.now)
-	default: // goes alone
+	default:
 	}
 }
 
-// changed takes a change of role or leader.
+// roleChanged handles a change of this node's role or of the leader.
 func (c *core) changed(role raft.StateType, lead uint64) {
 	was := c.role
 	if role != was || lead != c.lead {
@@ -156,18 +161,19 @@ func (c *core) changed(role raft.StateType, lead uint64) {
 		c.packer.reset()
 		c.transferUntil = 0
 		if !c.safety || mutant.On(mutant.EarlyApply) {
-			c.out.applies = append(c.out.applies, applyJob{kind: jobEarly}) // no more of them
+			// drops the entries that wait to be applied early
+			c.out.applies = append(c.out.applies, applyJob{kind: jobEarly})
 		}
 	}
 	c.again = true
-	c.clockAt = -clockEvery // a new leader is told at once
+	c.clockAt = -clockEvery // send the time to a new leader at once
 	c.sender.restart(c.now)
 	c.notices.reset(c.now)
 	c.epochs.askAt = 0
 	c.digests.at = c.now
 }
 
-// elected starts this node's leadership.
+// elected resets the leader's state at the start of its term.
 func (c *core) elected() {
 	c.packer.reset()
 	c.clock.elected(c.now)
@@ -178,7 +184,8 @@ func (c *core) elected() {
 	c.epochs.elected(c.now)
 	c.stall.reset(c.now)
 	if !c.progress.founded {
-		// The first command of a cluster, and of a new history: nothing comes before it. Repeats change nothing.
+		// ClusterInit must be the first command of a cluster, and of each new timeline. Repeating it is
+		// harmless.
 		founding := &command.ClusterInit{Cluster: c.stamp.Cluster, History: c.stamp.History, Level: command.Level, Version: c.version}
 		for _, v := range c.stamp.Voters {
 			founding.Voters = append(founding.Voters, command.NodeID(v))
@@ -187,7 +194,7 @@ func (c *core) elected() {
 	}
 }
 
-// urgent reports that a raft message must not wait behind log entries.
+// urgent reports whether a Raft message goes on the urgent stream, where it does not queue behind log entries.
 func urgent(m *pb.Message) bool {
 	return m.GetType() != pb.MsgApp && m.GetType() != pb.MsgSnap
 }

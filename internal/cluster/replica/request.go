@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// requests are the node's own commands that wait for their effect.
+// requests tracks the commands that the node has proposed on its own behalf, until their effects arrive.
 type requests struct {
 	mu      sync.Mutex
 	last    uint64
@@ -29,7 +29,7 @@ func (q *requests) begin(done func(command.Effect, error)) uint64 {
 	return q.last
 }
 
-// forget takes a request back; done is nil where it was answered.
+// forget removes a request and returns its callback, or nil if it has already been answered.
 func (q *requests) forget(id uint64) (done func(command.Effect, error)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -44,7 +44,7 @@ func (q *requests) answer(e command.Effect) {
 	}
 }
 
-// endAll answers all with ErrEpochEnded, in the order of their beginning.
+// endAll fails all requests with ErrEpochEnded, oldest first.
 func (q *requests) endAll() {
 	q.mu.Lock()
 	waiting := q.waiting
@@ -55,9 +55,9 @@ func (q *requests) endAll() {
 	}
 }
 
-// request proposes a queue, user or membership command of the node itself, whose Request is set here. done is
-// called once, on the apply goroutine, with the effect or ErrEpochEnded, and must not block.
-// Errors: ErrNoEpoch; done isn't called then.
+// request proposes an administrative command that belongs to no connection, and sets its Request field. done is
+// called once on the apply goroutine, with the effect or with ErrEpochEnded, and must not block. If request
+// returns an error, such as ErrNoEpoch, done is not called.
 func (s *steps) request(cmd command.Command, done func(command.Effect, error)) (id uint64, err error) {
 	request, _ := command.RequestOf(cmd)
 	if request == nil {
@@ -72,11 +72,13 @@ func (s *steps) request(cmd command.Command, done func(command.Effect, error)) (
 	return id, nil
 }
 
-// Request proposes a queue, user or membership command of the node itself (zero Conn; its Request is set
-// here) and waits for its effect. Errors: ErrNoEpoch, ErrEpochEnded, ErrClosed, ctx's:
-// after all but the first the command may still be applied. A refusal is in the effect.
+// Request proposes an administrative command, such as one on a queue, user or member, and waits for its effect.
+// The command's Conn must be zero, and Request sets its Request field. A refusal is reported in the effect.
+//
+// ErrNoEpoch and ErrNoQuorum mean that nothing was proposed. After ErrEpochEnded, ErrClosed or the error of
+// ctx, the command may still be applied.
 func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Effect, error) {
-	if need := command.LevelOf(cmd); need > command.Level1 { // in a state below it, it would stop every node
+	if need := command.LevelOf(cmd); need > command.Level1 { // at a lower level, the command would stop every node
 		level := make(chan uint32, 1)
 		if err := r.Read(ctx, func(m *state.Machine) { at, _ := m.Level(); level <- at }); err != nil {
 			return command.Effect{}, err
@@ -109,14 +111,16 @@ func (r *Replica) Request(ctx context.Context, cmd command.Command) (command.Eff
 	}
 }
 
-// Read runs fn on the apply goroutine behind a barrier. fn must be quick and only read;
-// nothing of the machine may be kept. Errors: ErrNoQuorum, ErrNoEpoch of a node that recovers, ErrClosed, ctx's: fn may then
-// still run.
+// Read runs fn on the apply goroutine after a read barrier. fn must be quick, must not modify the state
+// machine, and must keep no reference into it.
+//
+// Read returns ErrNoQuorum if the barrier fails, and ErrNoEpoch if the node is recovering. If it returns
+// ErrClosed or the error of ctx, fn may still run.
 func (r *Replica) Read(ctx context.Context, fn func(*state.Machine)) error {
 	return r.read(ctx, r.Barrier, fn)
 }
 
-// Look is Read without a barrier: it needs no majority, and what it sees is as old as this replica.
+// ReadStale is Read without the barrier. It needs no majority, and sees only what this replica has applied.
 func (r *Replica) Look(ctx context.Context, fn func(*state.Machine)) error {
 	return r.read(ctx, func(done func(bool)) { r.applies.put(applyJob{kind: jobLook, waiters: []waiter{{done: done}}}) }, fn)
 }
@@ -145,15 +149,15 @@ func (r *Replica) read(ctx context.Context, behind func(done func(ok bool)), fn 
 	}
 }
 
-// RawWriter is a path without frontend for `oncemq bench raw`: bodies go the way of
-// production's.
+// RawWriter proposes record bodies without a protocol adapter, for `oncemq bench raw`. The bodies take the same
+// path through the log as those of clients.
 type RawWriter struct{ replica *Replica }
 
-// RawWriter returns a writer; any number may be used at once.
+// RawWriter returns a new writer. Any number of them may be used at once.
 func (r *Replica) RawWriter() *RawWriter { return &RawWriter{r} }
 
-// Write proposes body, which it owns from then on, and waits until it is applied here.
-// Errors as Request's.
+// Write proposes body, takes ownership of it, and waits until this replica has applied it. It returns the same
+// errors as [Replica.Request].
 func (w *RawWriter) Write(ctx context.Context, body []byte) error {
 	done := make(chan error, 1)
 	if !w.replica.propose(body, func(err error) { done <- err }) {

@@ -10,10 +10,12 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Propose queues a record body (encoded commands of one connection, or of none) and owns
-// it from then on. Records of one node are applied in the order proposed, but for bodies
-// above command.MaxPlain, which travel in parts while records of other connections pass.
-// It may run the raft step, and waits for nothing else. false: the node has no epoch now.
+// Propose queues a record body and takes ownership of it. A body holds encoded commands of at most one
+// connection. It returns false if the node has no epoch.
+//
+// A node's records are applied in the order in which they were proposed, with one exception: a body above
+// command.MaxPlain is split into parts, and records of other connections can overtake it. Propose may run the
+// Raft step on the caller's goroutine, but does not block otherwise.
 func (s *steps) Propose(body []byte) bool {
 	if !s.home.propose(body, nil) {
 		return false
@@ -30,20 +32,22 @@ func (s *steps) propose(body []byte, done func(error)) bool {
 	return true
 }
 
-// Backlog is the bytes proposed and not yet applied here. Above 8 MiB, give senders no
+// Backlog returns how many bytes this node has proposed and not yet applied. Above 8 MiB, senders should get no
 // credit [8.6].
 func (s *steps) Backlog() int { return s.home.backlog() }
 
-// Barrier calls done once, soon, on the apply goroutine, never on the caller's stack:
-// true when this replica has applied, and its Mailbox been given, everything that was
-// committed before the call (ReadIndex); false where no majority answered within 5 s.
-// done must not block. Once the node has ended, done isn't called.
+// Barrier performs a read barrier (Raft's ReadIndex). It calls done with true once this replica has applied
+// every entry that was committed before the call, and has given the effects to the Mailbox. It calls done with
+// false if no majority answers within 5 s.
+//
+// done is called at most once, on the apply goroutine and never on the caller's stack. It must not block. It is
+// not called after the replica has stopped.
 func (s *steps) Barrier(done func(ok bool)) { s.events.put(event{kind: evBarrier, done: done}) }
 
-// LeaseUntil is the moment up to which deliveries may be written [3.8], with a monotonic
-// reading: 1.0 s after the sending of the last successful barrier, which behind a gap
-// counts once all is applied that was committed before it. The zero time: no lease.
-// Barriers renew it every 300 ms while WantLease is set.
+// LeaseUntil returns the monotonic time until which this node may write deliveries, or the zero time if it has
+// no lease [3.8]. The lease ends 1 s after the last successful barrier was sent. After a lapse, a new lease is
+// usable only once the replica has applied up to that barrier's index. While WantLease is set, the lease is
+// renewed every 300 ms.
 func (s *steps) LeaseUntil() time.Time {
 	if mutant.On(mutant.AlwaysLease) {
 		return s.began.Add(1000 * time.Hour)
@@ -54,20 +58,21 @@ func (s *steps) LeaseUntil() time.Time {
 	return time.Time{}
 }
 
-// WantLease says whether the lease is to be kept up: set it while clients are connected,
-// so that an idle node costs nothing.
+// WantLease turns the renewal of the lease on or off. Turn it on only while clients are connected, so that an
+// idle node sends no barriers.
 func (s *steps) WantLease(want bool) { s.events.put(event{kind: evLease, refused: !want}) }
 
-// Lag is how long ago the oldest entry that isn't applied here was known to be committed
-// [3.5]; 0 for a node that keeps up.
+// Lag returns how long this node has known that its oldest unapplied entry is committed. It is 0 for a node
+// that keeps up [3.5].
 func (s *steps) Lag() time.Duration { return time.Duration(s.lagNanos.Load()) }
 
-// Lagging reports a Lag above 2 s: the node is not ready, and its home withdraws
-// allowances.
+// Lagging reports whether Lag is above 2 s. Such a node is not ready, and withdraws its consumers' replicated
+// credit.
 func (s *steps) Lagging() bool { return s.Lag() > notReadyLag }
 
-// Message appends the stored message's bytes to dst, all sections as they came.
-// command.ErrNoMessage when it is gone. One that can't be read ends the node, or lets it begin anew.
+// Message appends a stored message to dst, with all sections as they were received. It returns
+// command.ErrNoMessage if the message is gone. A corrupt or unreadable message also stops the replica, which
+// then recovers from its peers if it can.
 func (s *steps) Message(dst []byte, inc command.Incarnation, message uint64) ([]byte, error) {
 	body, ok, err := state.ReadMessage(dst, group, inc, message, func(key, dst []byte) ([]byte, bool, error) {
 		return s.state.Get(key, dst)

@@ -19,8 +19,8 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// Network takes what goes to other nodes; *[peer.Network] is one, and says what each method
-// does. The raft and append goroutines call it.
+// Network sends to the other nodes. *[peer.Network] implements it and documents the methods. The Raft step and
+// the append step call it.
 type Network interface {
 	SendRaft(to uint64, urgent bool, p peer.Payload) bool
 	SendRecords(to uint64, r peer.Records) bool
@@ -28,63 +28,64 @@ type Network interface {
 	SetMembers(m peer.Members)
 }
 
-// steps is a node's replica without goroutines, connections and files: the queues between
-// its three steps, and what each step does with what is in its queue. A [Replica] gives each
-// step a goroutine, a [Stepper] leaves them to its caller; neither decides anything.
+// steps is a replica without its goroutines, sockets and files. It holds the Raft, append and apply steps and
+// the queues between them, and routes each step's output to the next. A [Replica] runs the steps on goroutines,
+// and a [Stepper] lets its caller run them. Neither adds decisions of its own.
 type steps struct {
 	opts    Options
 	logger  *slog.Logger
-	began   time.Time // what monotonic moments count from
+	began   time.Time // the origin of all monotonic times
 	network Network
 	log     Log
 	state   State
 	start   datadir.Start
 	machine *state.Machine
-	decides machine // the same, but in some tests
+	decides machine // the same as machine, except in tests that use a fake
 	home    *home
 	random  func([]byte)
-	// raised keeps the state's feature level in the directory; nil: there is none.
+	// saveLevel records the state's feature level in the data directory. It is nil if there is no directory.
 	raised func(level uint32, version string) error
-	skips  Skips // entries to be passed over
+	skips  Skips // entries that the operator has asked to skip
 
 	events  *inbox[event]
 	appends *inbox[appendJob]
 	applies *inbox[applyJob]
 
-	core     *core // of the raft step
+	core     *core // owned by the Raft step
 	disk     *raftStorage
 	appender appender
 	applier  *applier
 	requests *requests
 	contact  contact
-	lazy     lazySends             // of the raft step
-	shownAt  time.Duration         // of the raft step
-	offers   offers                // checkpoints made here
-	wanted   atomic.Pointer[Offer] // one of another node, that this one has to fetch
+	lazy     lazySends             // owned by the Raft step
+	shownAt  time.Duration         // when status was last rebuilt; owned by the Raft step
+	offers   offers                // the checkpoint that this node offers to others
+	wanted   atomic.Pointer[Offer] // another node's checkpoint that this node must fetch
 	keeping
 
-	// hadJob is of the apply step: whether a job was under way before.
+	// hadJob records whether the state had a job running at the last report. The apply step owns it.
 	hadJob bool
-	// jobEnded asks the keep step for a flush: a purge or a deletion is done. reclaimAt is of the keep step, the earliest moment for it.
+	// jobEnded asks the maintenance step to flush the state, because a purge or a deletion has finished.
+	// reclaimAt, which that step owns, is the earliest time for the flush.
 	jobEnded  atomic.Bool
 	reclaimAt time.Duration
 
-	// Queues that were taken, for reuse; each of its step.
+	// Each step reuses the slice that it took from its queue.
 	takenEvents  []event
 	takenAppends []appendJob
 	takenApplies []applyJob
 
-	everyone atomic.Uint64              // what every node has on disk, as far as told
-	shown    atomic.Pointer[Status]     // of the last step
-	members  atomic.Pointer[membership] // as of the last step; nil: not known
-	lost     atomic.Pointer[error]      // why the node can't go on, as the raft step found
-	lease    atomic.Int64               // monotonic ns; 0: none
+	everyone atomic.Uint64              // the highest index known to be on every node's disk
+	shown    atomic.Pointer[Status]     // published by the Raft step
+	members  atomic.Pointer[membership] // the applied member list, or nil if it is not known yet
+	lost     atomic.Pointer[error]      // why the node cannot continue; the append step returns it
+	lease    atomic.Int64               // when the lease ends, in monotonic nanoseconds, or 0
 	lagNanos atomic.Int64
 	room     nodeRoom
-	tight    atomic.Bool // there is little room on the disk
+	tight    atomic.Bool // disk space is low
 }
 
-// newSteps makes the queues; load and build make the rest.
+// newSteps creates the queues. Call load and then build to complete the result.
 func newSteps(opts Options, began time.Time, random func([]byte)) steps {
 	return steps{
 		opts: opts, logger: opts.Logger, began: began, random: random,
@@ -93,7 +94,7 @@ func newSteps(opts Options, began time.Time, random func([]byte)) steps {
 	}
 }
 
-// load checks log and state against each other and loads the machine.
+// load checks that the log and the stored state fit together, and loads the state machine.
 func (s *steps) load() (err error) {
 	if s.start, err = datadir.Begin(s.log, s.state); err != nil {
 		return err
@@ -107,12 +108,12 @@ func (s *steps) load() (err error) {
 	return err
 }
 
-// starting is the status before the first step.
+// publishStarting publishes the status that applies until the first Raft step.
 func (s *steps) starting() {
 	s.shown.Store(&Status{Node: s.opts.Node, Role: "starting", SafetyOff: s.opts.SafetyOff})
 }
 
-// build makes raft and the steps. Stream ids rise from stream on.
+// build creates the Raft node and the three steps. The IDs of record streams start above stream.
 func (s *steps) build(stamp peer.Stamp, rng *rand.Rand, stream uint64) error {
 	c := &core{
 		self: uint64(s.opts.Node), limits: s.opts.Limits, safety: !s.opts.SafetyOff, logger: s.logger,
@@ -144,7 +145,9 @@ func (s *steps) build(stamp peer.Stamp, rng *rand.Rand, stream uint64) error {
 	return nil
 }
 
-// configuration is raft's at the applied index: the state's, but where that is of an earlier history than the directory, or of none.
+// configuration returns Raft's configuration at the applied index. That is normally the one in the state. If
+// the state is empty, or from an earlier timeline than the data directory, it is the directory's initial
+// voters.
 func (s *steps) configuration(stamp peer.Stamp) state.Configuration {
 	c, founded := s.decides.Configuration()
 	if _, history, _ := s.decides.Cluster(); !founded || history < stamp.History {
@@ -153,11 +156,10 @@ func (s *steps) configuration(stamp peer.Stamp) state.Configuration {
 	return c
 }
 
-// raft is the raft step, with all that is queued. wake is the moment by which it wants to be
-// called again.
+// raft runs the Raft step on all queued events, and returns the time by which it must be called again.
 func (s *steps) raft(clock func() time.Duration, civil int64) (wake time.Duration) {
 	if s.lost.Load() != nil {
-		return clock() + time.Hour // the append step ends the node
+		return clock() + time.Hour // the append step is about to stop the node
 	}
 	defer func() {
 		if p := recover(); p != nil {
@@ -169,7 +171,7 @@ func (s *steps) raft(clock func() time.Duration, civil int64) (wake time.Duratio
 		}
 	}()
 	s.takenEvents = s.events.take(s.takenEvents)
-	// The time is read last: after a pause here, no event may seem to have arrived earlier than it did.
+	// Read the clock after taking the events. If the process pauses here, no event may appear older than it is.
 	wake = s.core.step(clock(), civil, s.takenEvents)
 	s.route(&s.core.out)
 	s.room.others.Store(uint32(s.core.rooms.ofOthers))
@@ -177,20 +179,20 @@ func (s *steps) raft(clock func() time.Duration, civil int64) (wake time.Duratio
 	return wake
 }
 
-// lose has the append step end the node.
+// abort makes the append step stop the node with err.
 func (s *steps) lose(err error) {
 	s.lost.Store(&err)
 	s.appends.kick()
 }
 
-// route hands on what a raft step wants done.
+// route passes the output of a Raft step to the other steps and to the network.
 func (s *steps) route(out *output) {
 	if out.lost != nil {
 		s.lose(out.lost)
 	}
 	if out.members != nil {
 		s.network.SetMembers(out.members.peers())
-		s.members.Store(out.members) // behind the network, which noteMembers asks when it sees this
+		s.members.Store(out.members) // after SetMembers, because saveMembers then reads the network's list
 	}
 	if out.fetch != nil {
 		s.wanted.Store(out.fetch)
@@ -219,7 +221,8 @@ func (s *steps) route(out *output) {
 	}
 	for i := range out.records {
 		if o := &out.records[i]; !s.network.SendRecords(o.to, o.records) {
-			// The queue is full or the stream down: they stay here, in order.
+			// The queue is full or the stream is down. Keep these records and all later ones, to preserve their
+			// order.
 			s.home.untake(o.epoch, o.first)
 			break
 		}
@@ -229,15 +232,15 @@ func (s *steps) route(out *output) {
 	}
 }
 
-// send sends a raft message; one that can't be sent is reported to raft.
+// send sends a Raft message. If an append cannot be queued, it reports the peer to Raft as unreachable.
 func (s *steps) send(m *pb.Message) {
 	if !s.network.SendRaft(m.GetTo(), urgent(m), payload{m}) && m.GetType() == pb.MsgApp {
 		s.events.put(event{kind: evUnreachable, from: m.GetTo()})
 	}
 }
 
-// append is the append step, with all that is queued; did is false where nothing was. An
-// error is final.
+// append runs the append step on all queued jobs. did is false if there were none, or if the disk is full. Any
+// error stops the replica.
 func (s *steps) append() (did bool, err error) {
 	if lost := s.lost.Load(); lost != nil {
 		return false, *lost
@@ -267,7 +270,7 @@ func (s *steps) append() (did bool, err error) {
 	return !full, nil
 }
 
-// apply is the apply step, with all that is queued. An error is final.
+// apply runs the apply step on all queued jobs. Any error stops the replica.
 func (s *steps) apply() error {
 	s.takenApplies = s.applies.take(s.takenApplies)
 	if err := s.applier.step(s.takenApplies); err != nil {
@@ -277,7 +280,7 @@ func (s *steps) apply() error {
 	if out.browsers {
 		s.applies.kick()
 	}
-	events := make([]event, 0, 2) // on the stack
+	events := make([]event, 0, 2) // stays on the stack
 	if len(out.responses)+len(out.changes) > 0 {
 		events = append(events, event{kind: evStored, messages: slices.Clone(out.responses), changes: slices.Clone(out.changes)})
 	}
@@ -302,7 +305,7 @@ func (s *steps) apply() error {
 	return nil
 }
 
-// leave asks for the end of this node's epoch, if it has one.
+// leave asks the leader to end this node's epoch. It returns false if the node has none.
 func (s *steps) leave() (asked bool) {
 	epoch, _, _ := s.home.life()
 	if epoch != 0 {

@@ -15,11 +15,11 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// group is the one raft group of this version.
+// group is the ID of the only Raft group.
 const group = stored.Group
 
-// Log is what a replica needs of its log; *[wal.Log] is one, and says what each method does.
-// The append goroutine calls Append, Prepare and Cut; the rest is called by any.
+// Log is the part of *[wal.Log] that a replica uses; see that type for the methods. Only the append goroutine
+// calls the first three, which write. Any goroutine may call the others.
 type Log interface {
 	Append(a wal.Append) error
 	Prepare() (more bool, err error)
@@ -35,8 +35,8 @@ type Log interface {
 	Close() error
 }
 
-// State is what a replica needs of the state on disk; *[kv.State] is one, and says what each
-// method does. The apply goroutine calls Apply; the rest is called by any.
+// State is the part of *[kv.State], the stored state, that a replica uses; see that type for the methods. Only
+// the apply goroutine calls Apply. Any goroutine may call the others.
 type State interface {
 	Apply(b *kv.Batch, applied uint64) error
 	Get(key, dst []byte) (value []byte, ok bool, err error)
@@ -49,16 +49,16 @@ type State interface {
 	Close() error
 }
 
-// raftStorage is raft's view of the log on disk. The append goroutine writes the log; raft
-// reads what is stable, from the log's tail in memory or, for a slow peer, from disk.
+// raftStorage implements raft.Storage over the log, which the append step writes. Raft reads durable entries
+// through it: usually from the log's tail in memory, and from disk for a slow peer.
 type raftStorage struct {
 	log   Log
 	start datadir.Start
-	// conf is the configuration: at the start that of the applied index.
+	// conf is the current configuration. At startup it is the one at the applied index.
 	conf state.Configuration
-	// offered is the checkpoint for a peer that raft can't help from the log alone; nil: not yet.
+	// offered returns the checkpoint for a peer that needs truncated entries, or nil if none is ready yet.
 	offered func() *Offer
-	failed  error // of a read that raft can't do without; it panics then
+	failed  error // the read error that has made Raft panic
 }
 
 // InitialState implements raft.Storage.
@@ -78,7 +78,7 @@ func (s *raftStorage) Entries(lo, hi, maxBytes uint64) ([]*pb.Entry, error) {
 		return nil, s.raftError(err)
 	}
 	out := make([]*pb.Entry, len(entries))
-	all := make([]struct { // one allocation for all
+	all := make([]struct { // one allocation for all entries
 		pb.Entry
 		kind pb.EntryType
 	}, len(entries))
@@ -110,7 +110,7 @@ func (s *raftStorage) FirstIndex() (uint64, error) { return s.log.FirstIndex(), 
 func (s *raftStorage) Snapshot() (*pb.Snapshot, error) {
 	o := s.offered()
 	if o == nil {
-		return nil, raft.ErrSnapshotTemporarilyUnavailable // raft asks again with the next heartbeat
+		return nil, raft.ErrSnapshotTemporarilyUnavailable // Raft asks again after the next heartbeat
 	}
 	return &pb.Snapshot{
 		Data: appendOffer(nil, o, s.log.FirstIndex()),
@@ -120,8 +120,9 @@ func (s *raftStorage) Snapshot() (*pb.Snapshot, error) {
 	}, nil
 }
 
-// raftError is an error as raft knows it. It knows those of a log that is cut or short; over any other it panics, and steps.raft
-// takes that for what it is.
+// raftError translates a log error for Raft. Raft handles only truncated and unavailable entries, and panics on
+// any other error. Such an error is saved in s.failed, so that steps.raft can recover from the panic and report
+// the cause.
 func (s *raftStorage) raftError(err error) error {
 	switch {
 	case errors.Is(err, storage.ErrCut):
