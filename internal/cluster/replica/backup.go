@@ -9,15 +9,18 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// backupTries is how often a backup is begun: the log may be cut past the entry that it goes up to, in the moment before its
-// term is looked up.
+// backupTries is how many times Backup tries. An attempt fails if the log is truncated past the checkpoint's
+// last entry just before that entry's term is looked up.
 const backupTries = 3
 
-// Backup makes a checkpoint of the state for a backup: all that was acknowledged anywhere before the call is in it, unless stale is
-// set, which needs no majority. Its manifest has no checksums of files. The caller removes it. It lies in the data directory as
-// hard links, so what it holds and the state doesn't any more takes room until then.
+// Backup creates a checkpoint of the state for a backup. The checkpoint contains everything that any node
+// acknowledged before the call. With stale set it needs no majority, but contains only what this replica has
+// applied. Its manifest has no file checksums.
 //
-// Errors: ErrNoQuorum, ErrClosed, ErrSafetyOff; others leave the node as it is, but for those of the disk.
+// The caller must remove the checkpoint. Until then its hard links keep files on disk that the state has
+// deleted.
+//
+// Backup returns ErrNoQuorum, ErrClosed or ErrSafetyOff if it cannot start. Only disk errors affect the node.
 func (r *Replica) Backup(ctx context.Context, stale bool) (c *datadir.Checkpoint, err error) {
 	if r.opts.SafetyOff {
 		return nil, ErrSafetyOff

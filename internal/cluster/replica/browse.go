@@ -8,16 +8,21 @@ import (
 )
 
 const (
-	// browseSteps bounds what browsers cost between two steps: what has been committed meanwhile goes first.
+	// browseSteps limits the work that one apply step does for browsers, so that newly committed entries do not
+	// wait long.
 	browseSteps = 4096
-	// lookSteps bounds what those that wait cost, as there may be many, and most of what is applied isn't for them.
+	// recheckSteps limits the part of that work that goes to waiting browsers. There may be many of them, and
+	// most entries add nothing to their queues.
 	lookSteps = 256
 )
 
-// Browse puts a browser's question to this node's replica [4.7]: nothing goes to the log. done is called on the apply goroutine, never on
-// the caller's stack, and must not block: with the answer, once; not at all where a later question of the same browser came first,
-// or the node's epoch ended. The answer is as old as this replica: who must not miss what others have sent asks behind a Barrier.
-// It never blocks. An error is of a filter that this version can't read.
+// Browse reads a slice of a queue from this node's replica, without using the log [4.7]. It never blocks, and
+// fails only if this version cannot decode the request's filter.
+//
+// done is called once with the answer, on the apply goroutine and never on the caller's stack. It must not
+// block. It is not called if a later request of the same browser replaces this one, or if the node's epoch
+// ends. The answer is only as current as this replica, so call Barrier first if it must include what other
+// clients have sent.
 func (s *steps) Browse(q command.Browse, done func(*command.BrowseSlice)) error {
 	of, err := state.NewBrowser(q)
 	if err != nil {
@@ -27,22 +32,22 @@ func (s *steps) Browse(q command.Browse, done func(*command.BrowseSlice)) error 
 	return nil
 }
 
-// browsing is a browser's question that has no answer yet.
+// browseRequest is a browser's request that has not been answered yet.
 type browsing struct {
 	of   *state.Browser
 	done func(*command.BrowseSlice)
-	seen uint64 // of one that waits: the index at which nothing was there
-	over bool   // another one has taken its place
+	seen uint64 // the applied index at which a waiting request last found nothing
+	over bool   // a later request of the same browser has replaced this one
 }
 
-// browsers are the questions that have no answer, in the apply step. Those that wait are looked at again, in turn, after entries were
-// applied: a look at an idle queue's end costs a step, so who waits asks the log for nothing, and no queue has to know who
-// waits for it.
+// browsers holds the unanswered browse requests, and belongs to the apply step. Requests that wait at the end
+// of a queue are checked again, in turn, after entries have been applied. Checking an idle queue costs one
+// step. A waiting browser therefore needs no log entry, and no queue has to track its browsers.
 type browsers struct {
 	by      map[browserKey]*browsing
-	asked   []*browsing // oldest first
-	waiting []*browsing // by seen
-	overs   int         // of asked and waiting, those that are over
+	asked   []*browsing // requests to be served, oldest first
+	waiting []*browsing // requests that found nothing, ordered by checkedAt
+	overs   int         // the number of replaced requests still in ready and waiting
 }
 
 type browserKey struct {
@@ -50,7 +55,7 @@ type browserKey struct {
 	link  uint32
 }
 
-// ask takes a question in.
+// add queues a request, which replaces the browser's previous one. A request for no messages only cancels.
 func (b *browsers) ask(x *browsing) {
 	key := browserKey{x.of.Local, x.of.Link}
 	if old := b.by[key]; old != nil {
@@ -68,7 +73,8 @@ func (b *browsers) ask(x *browsing) {
 	b.asked = append(b.asked, x)
 }
 
-// tidy drops what is over where that is most of it: on an idle node nobody looks.
+// noteReplaced counts a replaced request, and removes all of them once they are the majority. On an idle node,
+// serve would never reach them.
 func (b *browsers) tidy() {
 	if b.overs++; b.overs*2 <= len(b.asked)+len(b.waiting) {
 		return
@@ -78,7 +84,7 @@ func (b *browsers) tidy() {
 	b.overs = 0
 }
 
-// pass answers until about browseSteps are spent; more says that some questions could not be looked at.
+// serve answers requests until it has spent about browseSteps. It reports whether some are left to check.
 func (b *browsers) pass(m machine, applied uint64) (more bool) {
 	left := browseSteps
 	for left > 0 && len(b.asked) > 0 {
@@ -103,7 +109,7 @@ func (b *browsers) pass(m machine, applied uint64) (more bool) {
 	return len(b.asked) > 0 || len(b.waiting) > 0 && b.waiting[0].seen < applied
 }
 
-// look answers a question, or has it wait. It gives the steps that this took.
+// try answers one request, or queues it again if it waits and has found no message. It returns the steps spent.
 func (b *browsers) look(x *browsing, m machine, applied uint64) (steps int) {
 	if x.over {
 		b.overs--
@@ -112,7 +118,7 @@ func (b *browsers) look(x *browsing, m machine, applied uint64) (steps int) {
 	s, steps := m.Slice(x.of)
 	if x.of.Wait && s.Incarnation != 0 && len(s.Messages) == 0 {
 		x.of.After = s.Next
-		if s.More { // it goes on behind the others
+		if s.More { // the scan is not finished, and continues after the other requests
 			b.asked = append(b.asked, x)
 			return steps
 		}

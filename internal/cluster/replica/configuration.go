@@ -14,18 +14,19 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Raft's configuration belongs to the state at its index: it is written with the changes of the entry that makes it, and a start takes it
-// from there. Both goroutines compute it from that entry: the apply goroutine, whose result counts, and raft's, which is told of the entry
-// before it hears that it is applied.
+// Raft's configuration is part of the state. It is stored together with the changes of the entry that creates
+// it, and read from there at startup. Two steps compute it from that entry. The apply step's result is the one
+// that is stored. The Raft step is given the change before it learns that the entry is applied, and checks that
+// it gets the same result.
 
-// confChange is a change of the configuration that this replica has applied.
+// confChange is a configuration change that this replica has applied.
 type confChange struct {
 	index  uint64
 	change *pb.ConfChangeV2
-	now    state.Configuration // behind it
+	now    state.Configuration // the configuration after the change
 }
 
-// confState is a configuration as raft has it.
+// confState converts a configuration to Raft's type.
 func confState(c *state.Configuration) *pb.ConfState {
 	return pb.EnsureConfState(&pb.ConfState{
 		Voters: plain(c.Voters), VotersOutgoing: plain(c.Outgoing), Learners: plain(c.Learners), LearnersNext: plain(c.LearnersNext),
@@ -49,7 +50,7 @@ func plain(ids []command.NodeID) []uint64 {
 	return out
 }
 
-// named are ids of raft's as nodes, ascending.
+// nodeIDs converts Raft's IDs to node IDs, and sorts them.
 func named(ids []uint64) []command.NodeID {
 	var out []command.NodeID
 	for _, id := range ids {
@@ -59,7 +60,7 @@ func named(ids []uint64) []command.NodeID {
 	return out
 }
 
-// decodeChange reads an entry that changes the configuration.
+// decodeChange decodes a configuration entry.
 func decodeChange(e *pb.Entry) (*pb.ConfChangeV2, error) {
 	c := new(pb.ConfChangeV2)
 	if err := proto.Unmarshal(e.Data, c); err != nil {
@@ -68,7 +69,7 @@ func decodeChange(e *pb.Entry) (*pb.ConfChangeV2, error) {
 	return c, nil
 }
 
-// changed is the configuration behind a change, computed as raft does.
+// configAfter returns the configuration that results from a change, using Raft's own algorithm.
 func changed(before state.Configuration, c *pb.ConfChangeV2) (state.Configuration, error) {
 	now := tracker.MakeProgressTracker(1, 0)
 	cfg, progress, err := confchange.Restore(confchange.Changer{Tracker: now}, confState(&before))
@@ -91,7 +92,7 @@ func changed(before state.Configuration, c *pb.ConfChangeV2) (state.Configuratio
 	return configurationOf(now.ConfState()), nil
 }
 
-// configure applies an entry that changes the configuration.
+// configure applies a configuration entry to the state machine.
 func (a *applier) configure(e *pb.Entry, effects []command.Effect) ([]command.Effect, error) {
 	change, err := decodeChange(e)
 	if err != nil {
@@ -106,7 +107,8 @@ func (a *applier) configure(e *pb.Entry, effects []command.Effect) ([]command.Ef
 	return a.machine.Configure(e.GetIndex(), now, a.batch, effects)
 }
 
-// reconfigure makes raft's configuration the one that this replica has applied, before raft hears that it did.
+// reconfigure passes the configuration changes that this replica has applied to Raft. It must run before Raft
+// learns that their entries are applied.
 func (c *core) reconfigure(changes []confChange) {
 	for i := range changes {
 		x := &changes[i]
@@ -125,7 +127,7 @@ func (c *core) reconfigure(changes []confChange) {
 	}
 }
 
-// configured makes the rest of the node follow raft's configuration.
+// setConfig updates everything in the Raft step that depends on the configuration.
 func (c *core) configured(now state.Configuration) {
 	c.config = now
 	c.storage.conf = now
@@ -147,18 +149,18 @@ func (c *core) configured(now state.Configuration) {
 	c.again = true
 }
 
-// votes says that a node's vote counts, be it until a joint change ends.
+// isVoter reports whether a node's vote counts. That includes the outgoing voters of a joint configuration.
 func (c *core) votes(id uint64) bool {
 	r := c.config.Role(command.NodeID(id))
 	return r == state.RoleVoter || r == state.RoleOutgoing
 }
 
-// alone says that this node is the only one whose vote counts.
+// soleVoter reports whether this node is the only one whose vote counts.
 func (c *core) alone() bool {
 	return len(c.config.Voters) == 1 && c.votes(c.self) && !c.config.Joint()
 }
 
-// votersOf are the voters of the configuration in a state on disk; those of the founding where it has none.
+// votersOf returns the voters of the configuration in a stored state, or initial if it has none.
 func votersOf(s State, founding []uint64) ([]uint64, error) {
 	value, ok, err := s.Get(state.ConfigurationKey(group), nil)
 	if err != nil || !ok {

@@ -9,14 +9,19 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// A node that doesn't know any more what it promised, entries or votes, asks a leader. The leader confirms three
-// things: it hears from a majority in its own term after the question; the asker isn't counted in that, for it answers
-// no heartbeat while it recovers; and the checkpoint that it offers goes at least as far as its log went when it was
-// asked. datadir.Confirmed says why that is enough.
+// A node whose data is corrupt may have forgotten its vote, or entries that it acknowledged. Before it rejoins,
+// it needs a checkpoint that a leader has confirmed. A confirmation means three things:
 //
-// With three voters, that majority includes every candidate that the asker may have voted for. With five it does not: a
-// candidate outside it could still win with the forgotten vote, and lack entries that the asker has acknowledged since.
-// So a candidacy expires, and the leader waits that long before it listens for its majority.
+//   - The leader has heard from a majority, in its own term, after the request arrived.
+//   - That majority does not include the requester, which answers no heartbeats while it recovers.
+//   - The checkpoint covers the leader's whole log as it was when the request arrived.
+//
+// The checkpoint therefore holds every entry that the requester acknowledged and that can still be committed.
+// The comment on datadir.Confirmed explains why the forgotten vote is harmless too.
+//
+// With three voters, the majority includes every candidate that the requester may have voted for. With five it
+// does not. A candidate outside it could still win with the forgotten vote, and lack entries that the requester
+// has acknowledged since. So a candidacy expires, and the leader waits that long before it checks its majority.
 
 const (
 	// candidacyLimit is how long a candidate counts votes. Raft gives up sooner, unless the process was paused.
@@ -31,7 +36,7 @@ func (c *core) expiredVote(m *pb.Message) bool {
 		c.now-c.termBegan > candidacyLimit
 }
 
-// confirmDelay is how long a leader waits between a question and the read barrier that answers it.
+// confirmDelay returns how long a leader waits between a request and the read barrier that confirms it.
 func (c *core) confirmDelay() time.Duration {
 	voting := 0
 	for _, id := range c.config.Nodes() {
@@ -45,22 +50,24 @@ func (c *core) confirmDelay() time.Duration {
 	return forgottenVoteWait
 }
 
-// asking is the question of one node.
+// confirmRequest is the leader's record of one recovering node's request.
 type asking struct {
 	id   [16]byte
-	term uint64 // of this leader
-	last uint64 // index of its last entry, when it was asked
-	// at is when it was asked.
+	term uint64 // the leader's term when the request arrived
+	last uint64 // the leader's last index at that time
+	// at is when the request arrived.
 	at time.Duration
-	// listening: the delay is over, and seq is the last read barrier that was sent before its end.
+	// listening is set once confirmDelay has passed. seq is then the last read barrier that was sent before
+	// that.
 	listening bool
 	seq       uint64
-	// heard: a barrier sent later was answered.
+	// heard is set once a majority has answered a later barrier.
 	heard bool
 }
 
-// confirm takes a node's question, or its repetition, and says up to which entry a checkpoint must go at least; term is
-// 0 where this node doesn't lead, last is 0 while a majority hasn't been heard yet.
+// confirm handles a recovering node's request, which the node repeats until it is confirmed. It returns this
+// leader's term, and the index that the checkpoint must reach. term is 0 if this node is not the leader, and
+// last is 0 until a majority has been heard.
 func (c *core) confirm(from uint64, id [16]byte) (term, last uint64) {
 	if !c.leads() || c.transferring() {
 		return 0, 0
@@ -86,7 +93,7 @@ func (c *core) confirm(from uint64, id [16]byte) (term, last uint64) {
 	return c.term, a.last
 }
 
-// heardMajority notes that a read barrier of this node was answered.
+// heardMajority confirms the requests that were waiting for read barrier seq, which has just been answered.
 func (c *core) heardMajority(seq uint64) {
 	for _, a := range c.askings {
 		if c.leads() && a.term == c.term && a.listening && seq > a.seq {
@@ -95,7 +102,7 @@ func (c *core) heardMajority(seq uint64) {
 	}
 }
 
-// confirmation answers a node's question: the raft step's part was done.
+// confirmation builds the answer to a recovering node from the results of confirm.
 func (s *steps) confirmation(term, last uint64) Confirmation {
 	c := Confirmation{Term: term}
 	if term == 0 {

@@ -10,17 +10,17 @@ import (
 // An election takes less, and new clients should not be refused for it.
 const leaderlessLimit = 3 * time.Second
 
-// contact tells Options.CutOff whether the node can get commands committed. An idle node keeps its epoch without a
-// majority, so the epoch does not tell.
+// contact tracks whether the node can get commands committed, and reports changes to Options.CutOff. The epoch
+// cannot serve for that, because an idle node keeps its epoch without a majority.
 type contact struct {
-	lastLeader time.Duration // when a leader was last known; owned by the raft step
+	lastLeader time.Duration // when a leader was last known; owned by the Raft step
 
 	mu     sync.Mutex // orders the reports
 	cutOff atomic.Bool
-	ended  bool // guarded by mu
+	ended  bool // the final value has been reported; guarded by mu
 }
 
-// update is called after every raft step.
+// update is called after every Raft step.
 func (k *contact) update(c *core, report func(bool)) {
 	if c.lead != 0 {
 		k.lastLeader = c.now

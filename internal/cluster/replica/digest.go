@@ -7,13 +7,13 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
-// digestAgain is how often a digest is told to the leader that the state hasn't got yet.
+// digestRetry is how often a node resends a digest that the state has not recorded yet.
 const digestAgain = 2 * time.Second
 
-// digests are this node's digests that are on their way into the state [7.2]: a leader that changes, or isn't
-// known yet, loses what it was told.
+// digestReports holds this node's digests until the state has recorded them [7.2]. They must be resent, because
+// a note is lost if the leader changes or none is known.
 type digests struct {
-	waiting []peer.Note // the oldest first, at most as many as the state keeps
+	waiting []peer.Note // oldest first, and no more than the state keeps
 	at      time.Duration
 }
 
@@ -25,7 +25,7 @@ func (d *digests) add(n peer.Note) {
 	d.at = 0
 }
 
-// reported drops what the state has.
+// recorded drops the digests that the state now has.
 func (d *digests) reported(indexes [4]uint64) {
 	if len(d.waiting) > 0 {
 		d.waiting = slices.DeleteFunc(d.waiting, func(n peer.Note) bool { return slices.Contains(indexes[:], n.Index) })
@@ -39,7 +39,7 @@ func (d *digests) wake() time.Duration {
 	return d.at
 }
 
-// digestTimer tells the leader what the state lacks.
+// digestTimer sends the unrecorded digests to the leader.
 func (c *core) digestTimer() {
 	d := &c.digests
 	if len(d.waiting) == 0 || c.lead == 0 || c.now < d.at {

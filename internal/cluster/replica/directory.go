@@ -6,20 +6,21 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// Joined is what the directory of a node begins with that has joined a cluster.
+// Joined is the initial content of the data directory of a node that has joined a cluster.
 type Joined = datadir.Joined
 
-// Prepare locks the directory of a node that joins; see datadir.Prepare.
+// Prepare locks the data directory of a node that is about to join. See [datadir.Prepare].
 func Prepare(dir string) (*datadir.Preparation, error) { return datadir.Prepare(nil, dir) }
 
-// Stamp is what the directory says of the node; Voters are those that the cluster was founded with.
+// Identity returns the node's identity as recorded in its data directory, with the cluster's initial voters.
 func (r *Replica) Stamp() (peer.Stamp, error) {
 	s := r.dir.Stamp()
 	voters, err := r.dir.Voters()
 	return peer.Stamp{Cluster: s.Cluster, History: s.History, Node: s.Node, Birth: r.dir.Birth(), Voters: voters}, err
 }
 
-// Members are the members as of what is applied here, by id; none before that is known. The slice is never changed.
+// Members returns the members as of this replica's applied index, ordered by ID, or nil if they are not known
+// yet. The slice is shared and must not be modified.
 func (r *Replica) Members() []state.MemberInfo {
 	if m := r.members.Load(); m != nil {
 		return m.all

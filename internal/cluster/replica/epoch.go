@@ -12,47 +12,51 @@ import (
 )
 
 const (
-	// silence is how long a node may leave the leader unanswered. The leader then grants it no further lease, and ends
-	// its epoch once the last grant is that old too. It is longer than leaseLength [3.8].
+	// silenceLimit is how long a node may fail to answer the leader. The leader then grants it no further
+	// lease, and ends its epoch once the last grant is that old too. The limit is longer than leaseLength, so
+	// the node has stopped writing deliveries by then [3.8].
 	silence = 1500 * time.Millisecond
-	// askEvery is how often a node asks for its epoch.
+	// epochRequestEvery is how often a node without an epoch asks for one.
 	askEvery = 200 * time.Millisecond
 	// resignEvery is how often a lagging node asks for the end of its old epoch.
 	resignEvery = time.Second
-	// downEvery is how often NodeDown is proposed for the same node.
+	// downEvery is how often the leader repeats the NodeDown command for a node.
 	downEvery = 300 * time.Millisecond
-	// refusedFor is how long a refused dial counts.
+	// refusedFor is how long a refused dial counts as evidence that a process is gone.
 	refusedFor = 3 * time.Second
-	// Three NodeDowns of a living process within flapWindow: it waits flapPause [1.2].
+	// A running node whose epoch is ended three times within flapWindow waits flapPause before it asks for
+	// another [1.2].
 	flapWindow = 10 * time.Second
 	flapPause  = 5 * time.Second
-	// closeAfterLag and closeAfterLeaseless are when a home gives its clients up [3.5, 3.8].
+	// A node closes its clients when it lags by closeAfterLag, or has been without a lease for
+	// closeAfterLeaseless [3.5, 3.8].
 	closeAfterLag       = 10 * time.Second
 	closeAfterLeaseless = 5 * time.Second
 	// closeAfterNoFirstLease replaces closeAfterLeaseless until the first lease after an idle time. A node without
 	// clients does not notice that it is cut off, and its next client may have just waited out another node.
 	closeAfterNoFirstLease = 2 * time.Second
-	// notReadyLag is the lag from which a node isn't ready.
+	// notReadyLag is the lag above which a node is not ready.
 	notReadyLag = 2 * time.Second
 )
 
-// epochs is both sides of the nodes' lives [1.2]: this node asks for its own epoch, and as
-// leader it begins and ends everybody's.
+// epochs holds both sides of the epoch protocol [1.2]. Every node asks the leader for an epoch of its own. The
+// leader proposes the commands that begin and end the epochs of all nodes, and uses the maps here to decide
+// when a node is dead.
 type epochs struct {
-	askAt  time.Duration // when to ask (again)
+	askAt  time.Duration // when this node may next ask for an epoch
 	ended  []time.Duration
-	ending bool // the apply goroutine was told to give the clients up
+	ending bool // this node has told its apply step to close the clients
 	// resignAt is when a lagging node may ask for the end of its old epoch again.
 	resignAt time.Duration
 
 	since  map[uint64]time.Duration // when a node last answered a heartbeat or an append
-	leased map[uint64]time.Duration // when a node was answered last: its lease may last from then
-	downs  map[uint64]nodeDown      // its NodeDown that was proposed last
-	// refused[n] is which nodes, this one included, had a dial of n refused, and when.
+	leased map[uint64]time.Duration // when a node's last read barrier was answered, which renewed its lease
+	downs  map[uint64]nodeDown      // the last NodeDown that was proposed for a node
+	// refused[n][w] is when a dial of node n by node w, which may be this node, was last refused.
 	refused map[uint64]map[uint64]time.Duration
 }
 
-// nodeDown is a NodeDown on its way.
+// nodeDown describes a NodeDown command that has been proposed.
 type nodeDown struct {
 	epoch command.Epoch
 	at    time.Duration
@@ -65,7 +69,7 @@ func newEpochs() epochs {
 	}
 }
 
-// setNodes changes who the other nodes are. A new one counts as heard of now.
+// setNodes sets the other nodes. A new one is treated as if it had just answered.
 func (e *epochs) setNodes(others []uint64, now time.Duration) {
 	for n := range e.since {
 		if !slices.Contains(others, n) {
@@ -82,24 +86,25 @@ func (e *epochs) setNodes(others []uint64, now time.Duration) {
 	}
 }
 
-// received takes a peer's Raft message. Only an answer shows that the links work both ways: a node that can send but
-// not receive keeps asking for votes and leases, although it cannot serve its clients.
+// received handles a peer's Raft message. Only a response shows that the links work both ways. A node that can
+// send but not receive keeps asking for votes and leases, although it cannot serve its clients.
 func (e *epochs) received(m *pb.Message, now time.Duration) {
 	if t := m.GetType(); t == pb.MsgHeartbeatResp || t == pb.MsgAppResp || mutant.On(mutant.OneWayIsAlive) {
 		e.since[m.GetFrom()] = now
 	}
 }
 
-// silent reports that another node has stopped answering this leader.
+// silent reports whether another node has stopped answering this leader.
 func (e *epochs) silent(node uint64, now time.Duration) bool {
 	at, known := e.since[node]
 	return known && now-at >= silence
 }
 
-// answered notes a read barrier's answer to a node: its lease may last from then [3.8].
+// granted records that the leader has answered a node's read barrier, which renews that node's lease [3.8].
 func (e *epochs) answered(node uint64, now time.Duration) { e.leased[node] = now }
 
-// elected counts everybody's silence and lease anew: what the former leader has answered isn't known.
+// elected assumes that every node has just answered and has just been granted a lease, because a new leader
+// cannot know what its predecessor granted.
 func (e *epochs) elected(now time.Duration) {
 	e.forgive(now)
 	clear(e.downs)
@@ -108,7 +113,7 @@ func (e *epochs) elected(now time.Duration) {
 	}
 }
 
-// unleased says that a node's lease is over, if it has had none since.
+// leaseExpired reports whether the last lease that a node was granted has certainly expired.
 func (e *epochs) unleased(node uint64, now time.Duration) bool {
 	at, ok := e.leased[node]
 	return !ok || now-at >= silence
@@ -120,7 +125,7 @@ func (e *epochs) forgive(now time.Duration) {
 	}
 }
 
-// refusedDial notes that node who had its dial of node refused.
+// refusedDial records that witness dialled node and was refused.
 func (e *epochs) refusedDial(node, who uint64, now time.Duration) {
 	if e.refused[node] == nil {
 		e.refused[node] = map[uint64]time.Duration{}
@@ -128,15 +133,16 @@ func (e *epochs) refusedDial(node, who uint64, now time.Duration) {
 	e.refused[node][who] = now
 }
 
-// dooms reports that the end of that epoch has been proposed. Until it is applied the node gets no answer to a barrier: it would
-// be granted a lease from before an end that is already under way, and others would get what it goes on to write [3.8].
+// endProposed reports whether the leader has proposed to end a node's current epoch. Until that end is applied,
+// the node's read barriers must not be answered. It would get a lease that outlasts its epoch, and keep writing
+// deliveries that the cluster has given to other consumers [3.8].
 func (e *epochs) dooms(node uint64, epochs []nodeEpoch) bool {
 	down, ok := e.downs[node]
 	return ok && slices.Contains(epochs, nodeEpoch{command.NodeID(node), down.epoch})
 }
 
-// gone reports that two nodes were refused by it: its process is gone. (In a cluster of
-// two there is no second witness; there are none of two.)
+// processGone reports whether two nodes have recently had their dials of node refused, which shows that its
+// process has exited. A cluster of two would have no second witness, but it never has two voters.
 func (e *epochs) gone(node uint64, now time.Duration) bool {
 	n := 0
 	for _, at := range e.refused[node] {
@@ -147,12 +153,13 @@ func (e *epochs) gone(node uint64, now time.Duration) bool {
 	return n >= 2
 }
 
-// withholdsLease reports that the leader must not answer a node's read barrier, because its epoch is about to end.
+// withholdsLease reports whether the leader must ignore a node's read barrier, because its epoch is about to
+// end.
 func (c *core) withholdsLease(node uint64) bool {
 	return c.epochs.silent(node, c.now) || c.epochs.dooms(node, c.progress.epochs) || c.goes(node)
 }
 
-// epochTimers asks for this node's epoch and, on the leader, ends those of dead nodes.
+// epochTimers maintains this node's own epoch. On the leader, it also ends the epochs of dead nodes.
 func (c *core) epochTimers() {
 	c.ownEpoch()
 	if !c.leads() {
@@ -163,7 +170,7 @@ func (c *core) epochTimers() {
 		if node == c.self {
 			continue
 		}
-		doomed := c.epochs.dooms(node, c.progress.epochs) // what was proposed may have been dropped
+		doomed := c.epochs.dooms(node, c.progress.epochs) // the proposal may have been dropped
 		lapsed := c.now-c.epochs.since[node] >= silence && c.epochs.unleased(node, c.now)
 		if !doomed && !lapsed && !c.epochs.gone(node, c.now) {
 			continue
@@ -178,14 +185,15 @@ func (c *core) epochTimers() {
 	}
 }
 
-// propose queues a command of the leader's own, in a system record.
+// proposeSystem queues a command of the leader itself, which belongs to no node's record sequence.
 func (c *core) propose(cmd command.Command) { c.packer.system = append(c.packer.system, cmd) }
 
-// ownEpoch asks for an epoch while there is none, and gives up one that has become useless.
+// maintainEpoch asks for an epoch while the node has none, and gives up an epoch that the node can no longer
+// serve.
 func (c *core) ownEpoch() {
 	epoch, nonce, wanted := c.home.life()
 	if epoch != 0 {
-		if c.giveUp(); c.epochs.ending { // the apply goroutine, which ends it here, may be stuck
+		if c.giveUp(); c.epochs.ending { // the apply step, which ends the epoch locally, may be stuck
 			c.resign(epoch)
 		}
 		return
@@ -216,7 +224,8 @@ func (c *core) resign(epoch command.Epoch) {
 	c.tellLeader(peer.Note{Kind: peer.NoteNodeDown, Index: uint64(epoch)})
 }
 
-// leaseUntil is until when this node may write deliveries, or 0. A node that has given up its epoch has no lease.
+// leaseUntil returns until when this node may write deliveries, or 0. A node that has given up its epoch has no
+// lease.
 func (c *core) leaseUntil() time.Duration {
 	if c.epochs.ending {
 		return 0
@@ -224,7 +233,8 @@ func (c *core) leaseUntil() time.Duration {
 	return c.barriers.granted(c.progress.index)
 }
 
-// giveUp closes the clients of a home that lags or has no lease for too long.
+// abandonIfUnfit gives up this node's epoch, which closes its clients, if the node has lagged or been without a
+// lease for too long.
 func (c *core) giveUp() {
 	reason := ""
 	switch {
@@ -238,14 +248,14 @@ func (c *core) giveUp() {
 		reason = "this node can't reach a majority of the cluster; try another node"
 	}
 	if reason != "" {
-		// A connection may have just checked the lease, so the leader hears of the end only when that has run out.
+		// A connection may have just checked the lease, so the node resigns only after the lease has expired.
 		c.epochs.ending, c.epochs.resignAt = true, c.now+silence
 		c.out.applies = append(c.out.applies, applyJob{kind: jobEndEpoch, reason: reason})
 	}
 }
 
-// epochEnded notes the end of this node's epoch by NodeDown: the third within 10 s is
-// followed by a pause, since something is wrong with this node.
+// epochEnded is called when the cluster has ended this node's epoch. Three ends within flapWindow suggest that
+// something is wrong with the node, so it pauses before it asks for the next epoch.
 func (c *core) epochEnded() {
 	e := &c.epochs
 	e.ended = append(e.ended, c.now)
@@ -260,7 +270,7 @@ func (c *core) epochEnded() {
 	}
 }
 
-// nodeUp proposes a node's epoch, but for one that is on its way.
+// proposeNodeUp proposes a new epoch for a node, unless the same request is already queued.
 func (c *core) nodeUp(node uint64, note peer.Note) {
 	for _, s := range c.packer.system {
 		if up, ok := s.(*command.NodeUp); ok && up.Nonce == note.Nonce {
@@ -276,12 +286,13 @@ func (c *core) nodeUp(node uint64, note peer.Note) {
 	c.propose(&command.NodeUp{Node: command.NodeID(node), Nonce: note.Nonce, Announcement: announcement})
 }
 
-// mayBeCurrent reports that this replica has not applied the end of an epoch. An epoch is the index of its first entry.
+// mayBeCurrent reports whether an epoch is current or newer than anything this replica has applied. An epoch is
+// the index of its NodeUp entry.
 func (c *core) mayBeCurrent(ne nodeEpoch) bool {
 	return uint64(ne.epoch) > c.progress.index || slices.Contains(c.progress.epochs, ne)
 }
 
-// note takes a peer's note.
+// onNote handles a note from a peer, or from this node if it is the leader.
 func (c *core) note(e *event) {
 	n := e.note
 	switch n.Kind {
@@ -292,7 +303,7 @@ func (c *core) note(e *event) {
 		}
 	case peer.NoteNodeDown:
 		c.notices.asked(e.from, c.now)
-		// A lagging node repeats this after the end, which it has not applied.
+		// A lagging node keeps asking after its epoch has ended, because it has not applied the end yet.
 		if ne := (nodeEpoch{command.NodeID(e.from), command.Epoch(n.Index)}); c.leads() && c.mayBeCurrent(ne) {
 			c.propose(&command.NodeDown{Node: ne.node, Epoch: ne.epoch})
 		}

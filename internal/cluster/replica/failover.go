@@ -13,33 +13,33 @@ import (
 )
 
 const (
-	// deadJitter spreads the campaigns of those who saw the same leader die.
+	// deadJitter spreads out the campaigns of nodes that saw the leader die at the same moment.
 	deadJitter = 20 * time.Millisecond
-	// retryMin and retryJitter are the pause before the next campaign while there is no
-	// leader. Pre-vote makes a useless campaign harmless, but a new one drops the votes of a
-	// candidate: behind each candidacy without a leader the pause doubles, retryDoublings times
-	// at most, so that votes get their time to reach slow disks.
+	// While there is no leader, a node campaigns again after retryMin plus up to retryJitter. Pre-vote makes a
+	// futile campaign harmless, but a new campaign discards the votes that a candidate has collected. So the
+	// pause doubles after each term that elects no leader, at most retryDoublings times, which gives slow disks
+	// time to sync their votes.
 	retryDoublings = 5
 
 	retryMin    = 40 * time.Millisecond
 	retryJitter = 80 * time.Millisecond
-	// startPause lets a living leader of a cluster that a node rejoins speak first.
+	// startPause delays a node's first campaign, so that a rejoining node hears from an existing leader first.
 	startPause = 120 * time.Millisecond
-	// transferTimeout is when a hand-over that hasn't happened is given up.
+	// transferTimeout is how long a leadership transfer may take before the leader resumes its work.
 	transferTimeout = time.Second
 )
 
-// failover decides when to campaign without waiting for raft's election timeout: after a
-// leader's process is seen to be gone, and at the start.
+// failover decides when to campaign without waiting for Raft's election timeout. That happens at startup, and
+// when the leader's process is known to be gone.
 type failover struct {
-	campaignAt time.Duration // 0: not planned
+	campaignAt time.Duration // when to campaign next, or 0 if no campaign is scheduled
 	up         map[uint64]bool
 
-	term       uint64 // the highest that campaignTimer has seen
-	candidates int    // terms begun since there was a leader: candidacies, by whomever
+	term       uint64 // the highest term that campaignTimer has seen
+	candidates int    // how many terms have begun, on any node, since there was a leader
 }
 
-// leaderChanged: with a leader there is no campaign; without one, campaignTimer plans one.
+// leaderChanged cancels the scheduled campaign. If there is no leader, campaignTimer schedules a new one.
 func (f *failover) leaderChanged(lead uint64) {
 	f.campaignAt = 0
 	if lead != 0 {
@@ -47,7 +47,7 @@ func (f *failover) leaderChanged(lead uint64) {
 	}
 }
 
-// majority reports that enough peers are connected to win an election.
+// majorityConnected reports whether this node is connected to enough voters to win an election.
 func (c *core) majority() bool {
 	enough := func(voters []command.NodeID) bool {
 		n := 0
@@ -61,7 +61,7 @@ func (c *core) majority() bool {
 	return enough(c.config.Voters) && (!c.config.Joint() || enough(c.config.Outgoing))
 }
 
-// campaignTimer campaigns when it is time.
+// campaignTimer schedules and starts campaigns while there is no leader.
 func (c *core) campaignTimer() {
 	f := &c.failover
 	begun := c.term > f.term
@@ -71,7 +71,7 @@ func (c *core) campaignTimer() {
 		return
 	}
 	if begun {
-		// Somebody is a candidate, maybe this node: let the votes come.
+		// A new term has begun, so this node or another is a candidate. Give it time to collect its votes.
 		f.campaignAt = c.now + (retryMin+c.jitter(retryJitter))<<min(f.candidates, retryDoublings)
 		f.candidates++
 		return
@@ -92,7 +92,7 @@ func (c *core) jitter(limit time.Duration) time.Duration {
 	return time.Duration(c.rng.Int64N(int64(limit)))
 }
 
-// peerChanged takes what is known about a peer's streams.
+// peerChanged handles a change in the connection to a peer.
 func (c *core) peerChanged(e *event) {
 	f := &c.failover
 	switch e.kind {
@@ -105,21 +105,22 @@ func (c *core) peerChanged(e *event) {
 		}
 	case evLost:
 		f.up[e.from] = false
-		c.node.ReportUnreachable(e.from) // what was sent may be lost: ask where it stands
+		c.node.ReportUnreachable(e.from) // sent entries may be lost, so Raft must probe the peer's log
 		if s := c.packer.streams[e.from]; s != nil {
-			s.id = 0 // a new process counts its streams anew
+			s.id = 0 // the peer may have restarted, and may then use lower stream IDs
 		}
 	case evGone:
 		f.up[e.from] = false
 		if e.refused {
 			c.refused(e.from)
 		}
-	default: // core.handle sends no others
+	default: // handle passes no other kinds
 	}
 }
 
-// refused: the peer's process is gone. Everyone is told, since the leader ends its epoch
-// only on the word of two; if it was the leader, the election begins at once.
+// onRefusedDial handles a refused dial, which suggests that the peer's process is gone. It tells all other
+// nodes, because the leader needs two witnesses to end the peer's epoch at once. If the peer was the leader, it
+// also starts an election.
 func (c *core) refused(node uint64) {
 	c.epochs.refusedDial(node, c.self, c.now)
 	for _, other := range c.others {
@@ -131,22 +132,23 @@ func (c *core) refused(node uint64) {
 		return
 	}
 	c.logger.Info("the leader is gone", "event", "raft.role", "leader", node)
-	// With check-quorum a follower that remembers a leader ignores votes until the election
-	// timeout.
+	// With CheckQuorum, a follower that still knows a leader ignores vote requests until its election timeout.
 	_ = c.node.ForgetLeader()
 	c.lead = 0
 	c.failover.campaignAt = c.now + c.jitter(deadJitter)
 }
 
-// stays says that a node isn't to leave the cluster.
+// stays reports whether a node is not being removed from the cluster.
 func (c *core) stays(id uint64) bool { return !c.progress.members.leaving(id) }
 
-// handOver hands leadership to a node that stays in the cluster, 0: to any; to nobody else.
+// transferTo transfers leadership to the node to, or to any voter if to is 0. It never picks a node that is
+// being removed.
 func (c *core) handOver(to uint64) {
 	c.transfer(func(id uint64) bool { return c.stays(id) && (to == 0 || id == to) })
 }
 
-// transfer hands leadership to the voter that has most of the log, of those that fit; without one it stays here.
+// transfer transfers leadership to the reachable voter with the longest log among those for which fits returns
+// true. It does nothing if there is none.
 func (c *core) transfer(fits func(id uint64) bool) {
 	if !c.leads() {
 		return
@@ -165,16 +167,17 @@ func (c *core) transfer(fits func(id uint64) bool) {
 	}
 }
 
-// tellCut computes what every node has on disk, and tells everyone: the log is cut
-// below that [6.2], and beyond it only where it has become too long. Who was not heard of
-// since is told again: it may have forgotten what it had acknowledged, and finds out by
-// this alone.
+// announceSynced computes the highest index that every node has on disk, and announces it when it rises. Nodes
+// truncate their logs up to that index, and past it only if the log has grown too long [6.2].
+//
+// The index is repeated to every voter that has not acknowledged it to this leader. Such a node may have lost
+// entries that it once acknowledged, and has no other way to find out.
 func (c *core) tellCut() {
 	everyone := c.commit
 	var behind []uint64
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		everyone = min(everyone, pr.Match)
-		// A learner may never have had it, and nothing hangs on what it has forgotten.
+		// A learner may never have had these entries, and no majority depends on it.
 		if id != c.self && pr.Match < c.cutIndex && c.votes(id) {
 			behind = append(behind, id)
 		}
@@ -189,10 +192,10 @@ func (c *core) tellCut() {
 	}
 }
 
-// lagMeter measures how long ago the oldest entry that isn't applied here was known to be
-// committed, by samples [3.5].
+// lagMeter measures how long this node has known that its oldest unapplied entry is committed [3.5]. It does so
+// by sampling the commit index.
 type lagMeter struct {
-	known   uint64 // the highest index known committed, by whomever
+	known   uint64 // the highest index known to be committed, from any source
 	samples []lagSample
 }
 
@@ -203,14 +206,14 @@ type lagSample struct {
 
 const lagSampleEvery = 100 * time.Millisecond
 
-// committed notes the commit index of a leader's message.
+// committed records the commit index in a message from the leader.
 func (l *lagMeter) committed(index uint64, kind pb.MessageType, _ time.Duration) {
 	if kind == pb.MsgApp || kind == pb.MsgHeartbeat {
 		l.known = max(l.known, index)
 	}
 }
 
-// sample drops what is applied and adds what is known now.
+// sample drops the samples that have been applied, and adds one if the commit index has risen.
 func (l *lagMeter) sample(now time.Duration, applied uint64) {
 	n := 0
 	for n < len(l.samples) && l.samples[n].index <= applied {
@@ -225,7 +228,7 @@ func (l *lagMeter) sample(now time.Duration, applied uint64) {
 	}
 }
 
-// of is the lag.
+// at returns the lag at the given time.
 func (l *lagMeter) of(now time.Duration) time.Duration {
 	if len(l.samples) == 0 {
 		return 0

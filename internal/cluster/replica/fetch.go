@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
-// makeCheckpoint makes a checkpoint and offers it.
+// makeCheckpoint creates a checkpoint and lets other nodes fetch it.
 func (r *Replica) makeCheckpoint() (Offer, error) {
 	began := time.Now()
 	c, err := r.dir.MakeCheckpoint(r.files, r.describe)
@@ -28,7 +28,7 @@ func (r *Replica) makeCheckpoint() (Offer, error) {
 	return snapshot.OfferOf(m), nil
 }
 
-// describe says of a checkpoint what the data directory doesn't know.
+// describe fills in the fields of a checkpoint's manifest that package datadir cannot know.
 func (r *Replica) describe(m *datadir.Manifest, in *kv.State) (err error) {
 	if m.Term, err = r.log.Term(m.Index); err != nil {
 		return err
@@ -36,7 +36,7 @@ func (r *Replica) describe(m *datadir.Manifest, in *kv.State) (err error) {
 	return r.describeState(m, in)
 }
 
-// describeState says of a checkpoint what is in its state.
+// describeState fills in the fields of a manifest that come from the checkpoint's state.
 func (r *Replica) describeState(m *datadir.Manifest, in *kv.State) (err error) {
 	if m.Voters, err = votersOf(in, r.roster.stamp().Voters); err == nil {
 		m.Digest, err = stored.Digest(in)
@@ -44,8 +44,9 @@ func (r *Replica) describeState(m *datadir.Manifest, in *kv.State) (err error) {
 	return err
 }
 
-// fetchLoop fetches the checkpoint that this node needs: the fetch goroutine. With all of it there and verified it ends
-// the replica, whose clients are moved on first: effects of what the checkpoint skips are never delivered [1.3].
+// fetchLoop is the goroutine that fetches a checkpoint when this node needs one. Once the checkpoint is
+// complete and verified, it closes the node's clients and stops the replica, so that the next Open installs it.
+// The clients must go, because the effects of the entries that the checkpoint skips are never delivered [1.3].
 func (r *Replica) fetchLoop(ctx context.Context) {
 	ticker := time.NewTicker(r.opts.Limits.Tick)
 	defer ticker.Stop()
@@ -70,7 +71,7 @@ func (r *Replica) fetchLoop(ctx context.Context) {
 			r.finish(fmt.Errorf("%w: up to entry %d, of node %d", ErrInstalled, o.Index, o.Node))
 			return
 		case errors.Is(err, command.ErrNewer):
-			r.fail(err) // the cluster has gone on to a level that this binary doesn't know [7.1]
+			r.fail(err) // the cluster is at a feature level that this binary does not know [7.1]
 			return
 		case errors.Is(err, snapshot.ErrOvertaken):
 			r.logger.Info("the log has overtaken the checkpoint", "event", "snapshot.failed", "entry", o.Index)
@@ -82,7 +83,7 @@ func (r *Replica) fetchLoop(ctx context.Context) {
 	}
 }
 
-// endEpoch has the apply goroutine give the clients up, and waits for it.
+// endEpoch makes the apply goroutine close the node's clients, and waits until it has done so.
 func (r *Replica) endEpoch(reason string) {
 	ended := make(chan struct{})
 	r.applies.put(

@@ -8,12 +8,14 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// forgotten is an error where a leader's message shows that this node has acknowledged
-// entries that its log doesn't have: a disk lied about a sync, or an older copy of the
-// directory was put back. A heartbeat carries no commit index beyond what its receiver
-// has acknowledged as synced in that term, so one beyond the log's end says just that.
-// Raft would panic over it. The log can't know it by itself (docs/format/log.md), and
-// the node must not go on: its answers counted towards majorities [8.2].
+// checkHeartbeat returns a corruption error if m is a heartbeat that shows that this node has lost entries
+// which it acknowledged. That happens if a disk lies about a sync, or if an older copy of the data directory is
+// put back.
+//
+// A heartbeat's commit index is never above what its receiver has acknowledged as synced in that term, so an
+// index past the end of the log proves the loss. Raft would panic on it. The log cannot detect such a loss by
+// itself (docs/format/log.md). The node must not continue, because its acknowledgements counted towards
+// majorities [8.2].
 func (c *core) forgotten(m *pb.Message) error {
 	if m.GetType() != pb.MsgHeartbeat || m.GetTerm() < c.term {
 		return nil
@@ -21,9 +23,10 @@ func (c *core) forgotten(m *pb.Message) error {
 	return c.acknowledged(m.GetCommit(), m.GetFrom())
 }
 
-// acknowledged is an error where the log doesn't have entry index, which another node says that this one has acknowledged: a
-// heartbeat of its leader, or a note of what every node has. The note reaches a node that a new leader can't help, as it has
-// heard nothing of it and has cut what it lacks.
+// checkAcknowledged returns a corruption error if the log lacks entry index, which this node has acknowledged
+// according to the node by. That claim comes from a heartbeat, or from the leader's note of the index that
+// every node has on disk. The note covers a case that heartbeats miss: a new leader has no acknowledgement from
+// this node, and has already truncated the entries that it lacks.
 func (c *core) acknowledged(index, by uint64) error {
 	last := c.stored()
 	if index <= last {

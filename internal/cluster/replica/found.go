@@ -12,14 +12,16 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
-// askPause is the pause between two rounds of the bootstrap question.
+// bootstrapRetry is the pause between two rounds of asking the other nodes for their identities.
 const askPause = 30 * time.Millisecond
 
-// found returns the stamp that this node takes part with [8.2]. A directory that knows its
-// cluster is used as it is. An empty one founds a cluster with all others of the list, if
-// every one of them answers: the cluster's id is a hash over the births of all their
-// directories, so all compute the same, whoever is first, and a directory that was emptied
-// since (another birth) doesn't fit.
+// bootstrap returns the identity with which this node takes part in the cluster [8.2]. If the data directory
+// already belongs to a cluster, that is the identity in it.
+//
+// Otherwise the node waits until every node on the peer list has answered, and bootstraps a cluster with them.
+// The cluster ID is a hash of the random birth IDs of all their directories, so every node computes the same
+// ID, whichever finishes first. A directory that was emptied later has a new birth ID, gets a different result,
+// and is refused.
 func (r *Replica) found(ctx context.Context) (peer.Stamp, error) {
 	stamp := r.roster.stamp()
 	if stamp.Cluster != [16]byte{} {
@@ -78,8 +80,8 @@ func (r *Replica) found(ctx context.Context) (peer.Stamp, error) {
 	return stamp, nil
 }
 
-// clusterID is a hash over the nodes and their directories' births, and over the state that a backup has brought: nodes
-// that were made from different ones find no cluster together.
+// clusterID hashes the node IDs and their directories' birth IDs. After a restore it also covers the applied
+// index and digest of the state, so that nodes restored from different backups cannot form a cluster.
 func clusterID(births map[uint64][16]byte, applied, digest uint64) (id [16]byte) {
 	h := sha256.New()
 	h.Write([]byte("oncemq cluster 1"))
@@ -101,8 +103,9 @@ func clusterID(births map[uint64][16]byte, applied, digest uint64) (id [16]byte)
 	return id
 }
 
-// known is who the members are and where, as far as the files say: what was written down for the start, and the state,
-// which may be older or newer. Those of another history than the directory's are nobody's.
+// knownMembers returns the members and their addresses at startup. It merges two sources, either of which may
+// be the newer: the state, and the list saved in the data directory. If the state is from an earlier timeline
+// than the directory, both are obsolete, and only the initial voters count.
 func (r *Replica) known() peer.Members {
 	m := peer.Members{Addresses: map[uint64]string{}}
 	noted, err := r.dir.Members()

@@ -12,19 +12,18 @@ import (
 )
 
 const (
-	// maxMessageBytes is about the most entries of one raft message.
+	// maxMessageBytes is roughly the maximum size of the entries in one Raft message.
 	maxMessageBytes = 512 << 10
-	// maxInflightMessages and maxInflightBytes bound what is sent to a peer and not
-	// acknowledged.
+	// maxInflightMessages and maxInflightBytes limit the unacknowledged appends to one peer.
 	maxInflightMessages = 256
 	maxInflightBytes    = 8 << 20
-	// maxUncommittedBytes is far above what the window lets through.
+	// maxUncommittedBytes is Raft's own limit on proposals. The packer's window keeps the leader far below it.
 	maxUncommittedBytes = 64 << 20
-	// maxApplyingBytes is how much raft hands to the apply goroutine ahead.
+	// maxApplyingBytes limits the committed entries that Raft queues for the apply step.
 	maxApplyingBytes = 8 << 20
 )
 
-// init makes the raft node over the log. Stream ids rise from stream on.
+// init creates the Raft node on top of s. The IDs of record streams start above stream.
 func (c *core) init(s *raftStorage, stream uint64) error {
 	c.packer = newPacker()
 	c.packer.commit = c.commit
@@ -59,8 +58,8 @@ func (c *core) init(s *raftStorage, stream uint64) error {
 	return nil
 }
 
-// lastStamp finds the stamps of the newest entry in the log, which the next leader's must
-// not be lower than.
+// loadLastTimes reads the timestamps of the newest entry in the log. If this node becomes leader, its entries
+// must not have earlier ones.
 func (c *core) lastStamp(s *raftStorage) error {
 	for i, n := s.start.Last, 0; i >= s.start.First && i > 0 && n < 100; i, n = i-1, n+1 {
 		entries, err := s.Entries(i, i+1, 0)
@@ -80,14 +79,14 @@ func (c *core) lastStamp(s *raftStorage) error {
 	return nil
 }
 
-// raftLogger passes raft's words on. What raft calls information is for debugging here.
+// raftLogger adapts slog for the Raft library, whose Info messages it logs at debug level.
 type raftLogger struct{ l *slog.Logger }
 
 func (l raftLogger) log(level slog.Level, text string) {
 	l.l.Log(context.Background(), level, "raft: "+text, "event", "raft.library")
 }
 
-// formatted avoids the cost of texts that nobody reads.
+// formatted skips the formatting if the level is disabled.
 func (l raftLogger) formatted(level slog.Level, format string, v []any) {
 	if l.l.Enabled(context.Background(), level) {
 		l.log(level, fmt.Sprintf(format, v...))

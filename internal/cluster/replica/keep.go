@@ -11,35 +11,37 @@ import (
 )
 
 const (
-	// flushEntries bounds how many entries a node that was killed applies again. Bytes alone don't: a small entry costs
-	// nearly as much as a large one.
+	// flushEntries limits how many entries a node replays after a crash. A limit in bytes is not enough,
+	// because a small entry costs nearly as much to apply as a large one.
 	flushEntries = 20_000
-	// reclaimEvery is how often the state is flushed at most in order to free space.
+	// reclaimEvery is the minimum time between two flushes that only serve to free disk space.
 	reclaimEvery = 10 * time.Second
-	// tightSegments is how many segments of the log are kept, and make the state be flushed, if disk space is low.
+	// lowSpaceSegments is how many log segments are kept while disk space is low. A longer log triggers a
+	// flush.
 	tightSegments = 2
-	// idleAfter is how long the log must stay in one segment before it gives up all others.
+	// idleAfter is how long the log must stay in one segment before it releases all others.
 	idleAfter = 30 * time.Second
 )
 
-// sizedState is a State that knows about how many bytes it needs on disk.
+// sizedState is a State that can estimate its size on disk.
 type sizedState interface{ SizeBytes() int64 }
 
-// keeping is what the keep step remembers.
+// maintenance is the state of the maintenance step.
 type keeping struct {
 	// smallState is the size of a checkpoint that a node with a full disk still has space for.
 	smallState int64
-	// lend lets the log take space from below its floor; nil if it has none.
+	// lend lets the log's next segment use the free space that is normally left for flushes. It may be nil.
 	lend func()
 
 	wasTight  bool          // disk space was low at the last step
 	segment   uint64        // the log's active segment at the last step
-	segmentAt time.Duration // when it was first seen
+	segmentAt time.Duration // when that segment was first seen
 	wasIdle   bool
 }
 
-// keep is the keep step. It makes a checkpoint if a peer needs one, frees the space of consumed messages, and has the
-// log cut below what the state has flushed. An error is final.
+// maintain is the maintenance step. It creates a checkpoint if a peer needs one, frees the space of consumed
+// messages, and asks the append step to truncate the log up to what the state has flushed. Any error stops the
+// replica.
 func (s *steps) keep(now time.Duration) error {
 	if s.opts.SafetyOff {
 		return nil
@@ -55,14 +57,14 @@ func (s *steps) keep(now time.Duration) error {
 	if err := s.flushToReclaim(now); err != nil {
 		return err
 	}
-	// This comes before the cut, because the log can reuse only segments that the state has let go of.
+	// Clean before truncating, because the log can reuse only segments that the state has released.
 	if err := s.state.Clean(tight); err != nil {
 		return err
 	}
 	return s.cutLog(tight, idle)
 }
 
-// keepOffers makes a checkpoint that is wanted, and drops one that is of no more use.
+// maintainOffers creates a checkpoint if one has been requested, and drops one that is no longer useful.
 func (s *steps) keepOffers(now time.Duration) error {
 	if err := s.offers.step(now, s.state.AppliedIndex(), s.logger); err != nil {
 		return err
@@ -71,7 +73,7 @@ func (s *steps) keepOffers(now time.Duration) error {
 	retained := s.log.SizeBytes() <= limits.RetainBytes || everyone >= s.log.Suffix(limits.RetainBytes)
 	s.offers.expire(now, limits.OfferFor, everyone, applied, retained)
 	if state, ok := s.state.(sizedState); ok && s.offers.sent != nil && s.offers.made.Load() != nil {
-		slack := int64(math.MaxInt64) // making a checkpoint reads the whole state
+		slack := int64(math.MaxInt64) // creating a checkpoint reads the whole state, so do not drop one lightly
 		if s.tight.Load() {
 			slack = s.smallState
 		}
@@ -80,7 +82,8 @@ func (s *steps) keepOffers(now time.Duration) error {
 	return nil
 }
 
-// logIsIdle reports whether the log has stayed in one segment for idleAfter, and tells the log.
+// logIsIdle reports whether the log has stayed in one segment for idleAfter, and passes the result on to the
+// log.
 func (s *steps) logIsIdle(now time.Duration) bool {
 	log, ok := s.log.(*wal.Log)
 	if !ok {
@@ -94,8 +97,9 @@ func (s *steps) logIsIdle(now time.Duration) bool {
 	return idle
 }
 
-// flushToReclaim flushes the state after a purge or a deletion, while disk space is low, and at every step while the
-// log is waiting for space. Only flushed deletions free any.
+// flushToReclaim flushes the state, because deletions free disk space only once they are flushed. It does so
+// after a purge or a deletion, periodically while disk space is low, and at every step while the log is waiting
+// for space.
 func (s *steps) flushToReclaim(now time.Duration) error {
 	waiting := s.lend != nil && s.room.full.Load()
 	if !waiting && (now < s.reclaimAt || !s.jobEnded.Swap(false) && !s.tight.Load()) {
@@ -106,14 +110,16 @@ func (s *steps) flushToReclaim(now time.Duration) error {
 	if errors.Is(err, storage.ErrFull) {
 		return nil
 	}
-	// If the others can commit a purge without this node, it keeps its last space for the checkpoint after that.
+	// If the other nodes can commit a purge without this one, it saves its last space for the checkpoint that
+	// follows the purge.
 	if err == nil && waiting && othersRoom(s.room.others.Load()) != othersHaveRoom {
 		s.lend()
 	}
 	return err
 }
 
-// cutLog has the log cut, and flushes the state if only that keeps a large log from being cut, or a restart short.
+// truncateLog asks the append step to truncate the log. It also flushes the state if that would allow a large
+// log to be truncated, or if a restart would have to replay too many entries.
 func (s *steps) cutLog(tight, idle bool) error {
 	applied := s.state.AppliedIndex()
 	durable, err := s.state.DurableIndex()
@@ -132,18 +138,18 @@ func (s *steps) cutLog(tight, idle bool) error {
 	}
 	large := s.log.SizeBytes() > flushAt || idle && durable+1 < s.log.Suffix(s.opts.Limits.SegmentBytes)
 	if large && durable+1 < cut || applied > durable+flushEntries {
-		if err := s.state.Flush(); !errors.Is(err, storage.ErrFull) { // the next step cuts
+		if err := s.state.Flush(); !errors.Is(err, storage.ErrFull) { // the next step truncates
 			return err
 		}
 	}
 	return nil
 }
 
-// neededFrom returns the first entry that the log keeps for other nodes.
+// neededFrom returns the index of the first entry that the log keeps for other nodes.
 //
-// What a lagging node lacks stays, up to Limits.RetainBytes. Beyond that it gets a checkpoint, so that the slowest node
-// does not hold the log for ever. The entries after an offered checkpoint stay too, up to Limits.HoldBytes more,
-// because it is of no use without them.
+// The log keeps what a lagging node lacks, up to Limits.RetainBytes. A node that lags further gets a
+// checkpoint, so that it cannot make the log grow forever. The entries after an offered checkpoint are kept
+// too, up to Limits.HoldBytes more, because the checkpoint is useless without them.
 func (s *steps) neededFrom(tight bool) uint64 {
 	limits, everyone, size := &s.opts.Limits, s.everyone.Load(), s.log.SizeBytes()
 	cut, retain, hold := everyone, limits.RetainBytes, limits.HoldBytes
@@ -162,8 +168,8 @@ func (s *steps) neededFrom(tight bool) uint64 {
 	return cut
 }
 
-// checkpointHelpsFullNode reports that another node's disk is full, and that the state is small enough for it. Such a
-// node cannot write the sends that precede the purge in the log, but it can skip them.
+// checkpointHelpsFullNode reports whether another node's disk is full while the state is small enough to fit on
+// it. Such a node cannot write the sends that precede a purge in the log, but a checkpoint lets it skip them.
 func (s *steps) checkpointHelpsFullNode() bool {
 	sized, ok := s.state.(sizedState)
 	return ok && othersRoom(s.room.others.Load()) == otherIsFull && sized.SizeBytes() < s.smallState

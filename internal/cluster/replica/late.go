@@ -2,12 +2,16 @@ package replica
 
 import pb "go.etcd.io/raft/v3/raftpb"
 
-// late reports that a message is the answer to a leader of an earlier term, which would mislead this one. A node that is in a
-// later term answers an append of an earlier one with an acknowledgement of index 0, to make a leader that is over step down.
-// A leader that is elected twice in a row gets that answer to its own earlier append, which came late (appends have a stream
-// of their own, and heartbeats overtake them). Raft can't tell it from the acknowledgement of an empty log: it would send the
-// peer all entries from the first on, and where those are cut the peer gets none, until another leads. A true acknowledgement
-// of index 0 can be dropped as well: raft asks again with the next heartbeat.
+// staleAppResp reports whether m is an acknowledgement of index 0 that must be hidden from Raft.
+//
+// A node answers an append from an earlier term with such an acknowledgement, to make the deposed leader step
+// down. Appends have their own stream and can be overtaken by heartbeats, so a leader that is elected twice in
+// a row can get this answer to an append from its own previous term. Raft would conclude that the peer's log is
+// empty, and try to send it all entries from the first. If those are truncated, the peer would get nothing
+// until the leader changes.
+//
+// Dropping a genuine acknowledgement of index 0 is harmless, because Raft probes again after the next
+// heartbeat.
 func (c *core) late(m *pb.Message) bool {
 	return m.GetType() == pb.MsgAppResp && m.GetIndex() == 0 && !m.GetReject() && m.GetTerm() <= c.node.BasicStatus().GetTerm()
 }

@@ -12,10 +12,11 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
-// transferWait bounds how long a hand-over of leadership is waited for.
+// transferWait limits how long Transfer waits for the new leader.
 const transferWait = 3 * time.Second
 
-// mayStop says whether the cluster goes on without this node, and why.
+// mayStop reports whether this node can be stopped without costing the cluster its majority, and explains why.
+// The only voter of a cluster may always be stopped.
 func (c *core) mayStop() (ok bool, why string) {
 	switch {
 	case c.alone():
@@ -50,8 +51,9 @@ func (c *core) mayStop() (ok bool, why string) {
 	return true, "a majority of the voters is reachable without this node"
 }
 
-// Transfer hands leadership over to node to, 0: to any voter that fits; it asks the leader where that is another node, and returns once
-// another one leads. Errors: ErrNotLeading, with the reason; ErrNoQuorum where there is no leader; ctx's.
+// Transfer moves leadership to the node to, or to any suitable voter if to is 0, and returns once the new
+// leader is known. It may be called on any node. It returns ErrNoQuorum if there is no leader, and
+// ErrNotLeading with a reason if leadership has not moved in time or ctx ends.
 func (r *Replica) Transfer(ctx context.Context, to command.NodeID) error {
 	before := r.Status()
 	switch {
@@ -65,7 +67,7 @@ func (r *Replica) Transfer(ctx context.Context, to command.NodeID) error {
 	moved := func(leader command.NodeID) bool {
 		return leader != 0 && leader != before.Leader && (to == 0 || leader == to)
 	}
-	var askedIn uint64 // a term
+	var askedIn uint64 // the term whose leader was asked last
 	r.until(ctx, func() bool {
 		now := r.Status()
 		// A successor with a slow disk can lose its election. The winner is then asked in turn.
@@ -89,7 +91,7 @@ func (r *Replica) Transfer(ctx context.Context, to command.NodeID) error {
 	}
 }
 
-// askTransfer asks the leader, which may be this node, to hand leadership over.
+// askTransfer asks the leader, which may be this node, to transfer leadership.
 func (s *steps) askTransfer(lead, to command.NodeID) {
 	if lead == s.opts.Node {
 		s.events.put(event{kind: evTransfer, from: uint64(to)})
@@ -98,7 +100,7 @@ func (s *steps) askTransfer(lead, to command.NodeID) {
 	}
 }
 
-// StepDown hands leadership over if this node has it. Errors as Transfer's.
+// StepDown transfers leadership away if this node is the leader. It returns the same errors as Transfer.
 func (r *Replica) StepDown(ctx context.Context) error {
 	if st := r.Status(); st.Leader != st.Node {
 		return nil

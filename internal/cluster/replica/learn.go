@@ -9,16 +9,21 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 )
 
-// A commit index isn't in any promise: who comes back from a crash may know an older one than before, and raft finds the newer one by electing a leader
-// first. Behind a change of the voters that may need the votes of those that the change has removed, and these may refuse: what their logs
-// have at the end was never on the disk of the one that stays. So who is asked for a vote says what it knows to be committed. An entry with the
-// same index and term is the same entry everywhere, and what is committed once is so for ever: a node that has it in its log may take the word of
-// anybody for it. Raft has no message for that; the node writes it down and begins anew.
+// Raft does not require the commit index to be durable. A node can restart with an older one, and normally
+// learns the newer one from the next leader. After a change of voters, that can deadlock. A node that no longer
+// knows that the change is committed needs the votes of nodes that the change removed. They may refuse, because
+// their logs end with entries that it never got.
+//
+// So a node that is asked for its vote also reports its commit index and that entry's term. An index and a term
+// identify the same entry on every node, and a committed entry stays committed. Any node that has the entry can
+// therefore trust the report, whoever sent it. Raft has no message for this, so the node writes the index to
+// its log and reopens the replica.
 
-// learned is an entry that another node knows to be committed.
+// learnedCommit identifies an entry that another node has reported as committed.
 type learned struct{ index, term uint64 }
 
-// tellCommit answers a request for a vote, beside raft's own answer, with what is committed.
+// shareCommit sends this node's commit index to the sender of m, if m is a vote request. Raft answers it
+// separately.
 func (c *core) tellCommit(m *pb.Message) {
 	if t := m.GetType(); t != pb.MsgPreVote && t != pb.MsgVote || !c.safety || c.commit == 0 {
 		return
@@ -28,10 +33,12 @@ func (c *core) tellCommit(m *pb.Message) {
 	}
 }
 
-// standstill is for how long there was no leader when a change of the voters is looked for among what others know to be committed: elections end sooner.
+// deadlockAfter returns how long a node must be without a leader before it uses another node's commit index.
+// Normal elections finish sooner.
 func (c *core) standstill() time.Duration { return 4 * electionTicks * c.limits.Tick }
 
-// learnCommit takes another node's word for what is committed, where that is a change of the voters and nobody is elected without it.
+// learnCommit adopts the commit index that another node has reported, but only if no leader has been elected
+// for a while and the newly committed entries include a configuration change.
 func (c *core) learnCommit(n *peer.Note) {
 	if !c.safety || c.lead != 0 || c.now-c.leaderless < c.standstill() || n.Index <= c.commit || n.Index > c.last {
 		return
@@ -54,7 +61,7 @@ func (c *core) learnCommit(n *peer.Note) {
 	}
 }
 
-// raised ends a replica whose commit index was raised on disk.
+// errCommitRaised returns the error that makes the replica reopen after its commit index was raised on disk.
 func raised(commit uint64) error {
 	return fmt.Errorf("%w: entry %d is committed, according to another node", ErrInstalled, commit)
 }

@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	// planEvery is how often a leader compares who is to be a member with raft's configuration.
+	// planEvery is how often the leader compares the desired members with Raft's configuration.
 	planEvery = 200 * time.Millisecond
-	// changeRetry is when a change that was proposed and not applied is proposed again.
+	// changeRetry is the minimum time between two proposals of a configuration change.
 	changeRetry = time.Second
 )
 
-// membership is who the members are, as of an applied entry. It is never changed.
+// membership is the member list as of one applied entry. It is immutable, and its predicates accept a nil
+// receiver.
 type membership struct {
 	all  []state.MemberInfo
 	last command.NodeID
@@ -31,19 +32,20 @@ func (m *membership) removed(id uint64) bool {
 	return m != nil && command.NodeID(id) <= m.last && !slices.ContainsFunc(m.all, func(x state.MemberInfo) bool { return uint64(x.ID) == id })
 }
 
-// outside says that a node is no member, or that it is to go and raft's configuration is without it.
+// outside reports whether a node has been removed, or is being removed and has already left Raft's
+// configuration.
 func (m *membership) outside(id uint64) bool {
 	return m.removed(id) || m != nil && slices.ContainsFunc(m.all, func(x state.MemberInfo) bool {
 		return uint64(x.ID) == id && x.Leaving && x.Role == state.RoleNone
 	})
 }
 
-// leaving says that a member is to go.
+// leaving reports whether a member is being removed.
 func (m *membership) leaving(id uint64) bool {
 	return m != nil && slices.ContainsFunc(m.all, func(x state.MemberInfo) bool { return uint64(x.ID) == id && x.Leaving })
 }
 
-// peers is the members as package peer wants them.
+// peers converts the member list for package peer.
 func (m *membership) peers() peer.Members {
 	out := peer.Members{Addresses: map[uint64]string{}, Last: uint64(m.last)}
 	for i := range m.all {
@@ -52,33 +54,36 @@ func (m *membership) peers() peer.Members {
 	return out
 }
 
-// situation is what a leader sees of the cluster's members.
+// memberView is the input of plan: what the leader knows about the members.
 type situation struct {
 	self    command.NodeID
 	members []state.MemberInfo
 	config  state.Configuration
 	level   uint32 // the cluster's feature level
-	// caughtUp says that a node answers and has the log up to what was committed a moment ago.
+	// caughtUp reports whether a node is responding and has all entries that were committed a moment ago.
 	caughtUp func(command.NodeID) bool
 }
 
-// move is the next step towards what is wanted: a change of the configuration, a hand-over of leadership, the end of a membership, or nothing.
+// memberAction is the next step towards the desired members. At most one of its fields is set: a configuration
+// change to propose, a node to transfer leadership to, or a member whose removal can be completed.
 type move struct {
 	change   *pb.ConfChangeV2
 	transfer command.NodeID
 	gone     command.NodeID
 }
 
-// plan compares raft's configuration with who is to be a member. Members begin as learners. Voters change only by
-// joint changes, between odd numbers [8.8], and only once a majority of the new ones has caught up, so that the
-// cluster never waits for a node to fill. A leader that goes hands over while the change is joint, when both
-// configurations still agree on everything.
+// plan compares Raft's configuration with the desired members, and returns the next step.
+//
+// New members start as learners. Voters change only by joint consensus, from one odd number to another [8.8]. A
+// change waits until a majority of the new voters has caught up, so that commits never wait for a node to fetch
+// the log. A departing leader transfers leadership during the joint phase, while both configurations still
+// agree on everything.
 func plan(s *situation) move {
 	if s.config.Joint() {
 		return s.leaveJoint()
 	}
 	if s.config.Role(s.self) != state.RoleVoter {
-		return move{transfer: s.successor()} // it was elected before it knew
+		return move{transfer: s.successor()} // this node was elected before it knew that it had lost its vote
 	}
 	rest := move{}
 	for i := range s.members {
@@ -121,7 +126,7 @@ func single(kind pb.ConfChangeType, id command.NodeID) move {
 	return move{change: &pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{{Type: kind.Enum(), NodeId: proto.Uint64(uint64(id))}}}}
 }
 
-// leaveJoint ends a joint change, by one of the new voters.
+// leaveJoint ends the joint phase. Only one of the new voters may do that, so any other leader transfers first.
 func (s *situation) leaveJoint() move {
 	if slices.Contains(s.config.Voters, s.self) {
 		return move{change: &pb.ConfChangeV2{}}
@@ -129,27 +134,28 @@ func (s *situation) leaveJoint() move {
 	return move{transfer: s.successor()}
 }
 
-// successor is the voter to hand over to: one that stays in the cluster where there is one that has caught up. 0: nobody has.
+// successor returns a voter that has caught up, preferring one that is not being removed. It returns 0 if there
+// is none.
 func (s *situation) successor() (next command.NodeID) {
 	for _, id := range s.config.Voters {
 		switch leaves := s.leaving(id); {
 		case s.caughtUp(id) && !leaves:
 			return id
 		case s.caughtUp(id) && next == 0:
-			next = id // it hands over in its turn
+			next = id // this node will have to transfer again
 		}
 	}
 	return next
 }
 
-// leaving says that a member is to go.
+// leaving reports whether a member is being removed.
 func (s *situation) leaving(id command.NodeID) bool {
 	return (&membership{all: s.members}).leaving(uint64(id))
 }
 
-// voters are who should vote next, ascending: the voters that stay, then learners that have caught up, then voters that
-// are leaving, which keep their place until a replacement is ready. If the right number cannot be reached now, the
-// voters stay as they are.
+// voters returns the desired voters in ascending order. It picks first the voters that stay, then learners that
+// have caught up, and then departing voters, which keep their place until a replacement is ready. If that does
+// not give the right number, it returns the current voters.
 func (s *situation) voters() []command.NodeID {
 	var want, ready, leaving []command.NodeID
 	staying := 0
@@ -168,7 +174,7 @@ func (s *situation) voters() []command.NodeID {
 			ready = append(ready, m.ID)
 		}
 	}
-	// A backup of an older level can be restored on five nodes, and those remain five.
+	// A backup of an older feature level can be restored on five nodes, and such a cluster keeps five voters.
 	number := state.VotersAmong(staying, max(state.MaxVoters(s.level), len(s.config.Voters)))
 	if number > max(3, len(s.config.Voters)) && len(want)+len(ready) < number {
 		number = 3 // waiting for a fifth voter must not hold up growing to three, or a replacement
@@ -206,20 +212,22 @@ func (s *situation) fittest(voters []command.NodeID, n int) []command.NodeID {
 	return voters[:n]
 }
 
-// goes says that the joint change that is under way ends a member that is to leave. It gets no lease any more: the end of the change ends its epoch too, and
-// what it went on to write then others would have been handed [3.8].
+// leavingVoter reports whether a node is being removed by the current joint change. Such a node gets no more
+// leases. The end of the change also ends its epoch, and it must not keep writing deliveries that the cluster
+// then gives to other consumers [3.8].
 func (c *core) goes(id uint64) bool {
 	return c.config.Role(command.NodeID(id)) == state.RoleOutgoing && c.progress.members.leaving(id)
 }
 
-// leased says that a member whose epoch the end of the joint change would end may still have a lease.
+// leavingVoterHasLease reports whether a node that the joint change removes may still have a lease.
 func (c *core) leased() bool {
 	return slices.ContainsFunc(c.config.Outgoing, func(id command.NodeID) bool {
 		return uint64(id) != c.self && c.goes(uint64(id)) && !c.epochs.unleased(uint64(id), c.now)
 	})
 }
 
-// reconcile takes the next step towards the members that are wanted, on the leader. Whoever leads next goes on with it.
+// reconcile makes the leader take the next step towards the desired members. It works from replicated state, so
+// the next leader continues where this one stops.
 func (c *core) reconcile() {
 	if !c.leads() || !c.safety || c.now < c.planAt || c.transferring() || !c.progress.founded || c.progress.members == nil {
 		return
@@ -228,7 +236,7 @@ func (c *core) reconcile() {
 	before := c.planMark
 	c.planMark = c.commit
 	if c.own == 0 || c.progress.index < c.own {
-		return // raft takes no change before an entry of this term is applied
+		return // Raft accepts no change until an entry of this term is applied
 	}
 	standing := map[command.NodeID]bool{}
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {

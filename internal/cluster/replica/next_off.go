@@ -2,5 +2,5 @@
 
 package replica
 
-// nextTimer is what a leader of the next feature level does besides: the tests' only (next_on.go).
+// nextLevelTimer does nothing in a real binary. See next_on.go for the build that upgrade tests use.
 func (c *core) nextTimer() {}

@@ -4,7 +4,8 @@ package replica
 
 import "github.com/oncemq/oncemq/internal/broker/command"
 
-// nextTimer proposes the next level's own command, once the state is at that level [7.1]: an older node would stop at it.
+// nextLevelTimer proposes a command that exists only at the next feature level, once the state has reached that
+// level. Upgrade tests use it, because an older node would stop at the command [7.1].
 func (c *core) nextTimer() {
 	if c.progress.level >= command.Level {
 		c.logger.Info("a census is proposed", "event", "cluster.changed", "level", c.progress.level)

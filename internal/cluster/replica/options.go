@@ -11,19 +11,17 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
 
-// Mailbox receives what applied entries mean for this node's connections. All methods
-// are called on the apply goroutine, one at a time, in log order, and must not block
-// nor call back into the Replica but for Propose.
+// Mailbox receives the effects for this node's connections. Its methods are called on the apply goroutine, one
+// at a time and in log order. They must not block, and must call no method of the Replica except Propose.
 type Mailbox interface {
-	// Deliver hands over the effects for connection local, in order: one call per
-	// connection and group of entries. The slice is reused after the return; copy it.
+	// Deliver passes on the effects for the connection with the ID local, in order. It is called once per
+	// connection for each group of entries. The slice is reused afterwards, so Deliver must copy it.
 	Deliver(local uint64, effects []command.Effect)
-	// EpochBegun: NodeUp is applied, connections may be accepted.
+	// EpochBegun reports that the node's NodeUp command is applied, so it may accept connections.
 	EpochBegun(epoch command.Epoch)
-	// EpochEnded: the node's epoch is over; everything applied before has been
-	// delivered. Close all clients with amqp:connection:forced and reason. What was
-	// proposed and not answered may or may not have happened before the end. Replica
-	// asks for a new epoch by itself.
+	// EpochEnded reports that the node's epoch is over, after all earlier effects have been delivered. The
+	// mailbox must close all clients with amqp:connection:forced and the given reason. Unanswered commands may
+	// or may not have been applied. The Replica asks for a new epoch by itself.
 	EpochEnded(reason string)
 }
 
@@ -34,119 +32,126 @@ type EagerMailbox interface {
 	DeliverLast(local uint64, effects []command.Effect) interface{ Finish() }
 }
 
-// Options configures a Replica. Node, Dir and Mailbox are required, and Peers where the directory is empty.
+// Options configures a Replica. Node, Dir and Mailbox are required. Peers is required too if the directory is
+// empty.
 type Options struct {
-	// Node is this node's raft id.
+	// Node is this node's Raft ID.
 	Node command.NodeID
-	// Peers are the peer addresses of the nodes that found the cluster, this one included: 1, 3 or 5. A directory that
-	// belongs to a cluster knows who those were: then more than one must be the same again, and override what the
-	// nodes say of themselves; this node alone is only its own address, and none at all is right as well.
+	// Peers holds the peer addresses of the 1, 3 or 5 nodes that bootstrap the cluster, including this one.
+	// Once the directory belongs to a cluster, Peers may be empty or hold only this node's address. A longer
+	// list must name the same nodes as at bootstrap, and overrides the addresses that those nodes announce.
 	Peers map[command.NodeID]string
 	// PeerHints are addresses to try, by id, if a member is not at its known address.
 	PeerHints map[uint64]string
-	// Name is what people call this node, empty for the name that it has; Addresses are where others reach it. Addresses.Peer is its entry of
-	// Peers where empty.
+	// Name is the node's display name; if it is empty, the node keeps its current one. Addresses are where
+	// clients and peers reach the node. Addresses.Peer defaults to the node's entry in Peers.
 	Name      string
 	Addresses command.Addresses
-	// Dir is the data directory, in FS (nil: the operating system's).
+	// Dir is the path of the data directory in FS, which defaults to the operating system's file system.
 	Dir string
 	FS  fsys.FS
-	// Activity answers another node's [Replica.AskActivity]; nil refuses. It is called by several goroutines.
+	// Activity answers another node's [Replica.AskActivity], and must be safe for concurrent use. If it is nil,
+	// such requests are refused.
 	Activity func(ctx context.Context, list string) ([]byte, error)
-	// SafetyOff answers before replication and fsync (safety.go); for the demo only. It
-	// needs an empty directory or one that is marked so.
+	// SafetyOff makes the node answer before replication and fsync, for the demo only (see safety.go). The
+	// directory must be empty, or must have been created with this option.
 	SafetyOff bool
 
-	// Mailbox receives the effects. Open calls nothing on it, Run does.
+	// Mailbox receives the effects. It is not called before Run.
 	Mailbox Mailbox
-	// CutOff is called with true when the node has lost contact with a majority or is ending, and with false when it has
-	// contact again. It must not block. It may be nil.
+	// CutOff is called with true when the node has lost contact with a majority or is stopping, and with false
+	// when it has contact again. It must not block. It may be nil.
 	CutOff func(bool)
-	// Fatal is called once, from any goroutine, when the node can't go on: a failed
-	// write or sync (C14), corruption, a panic in Apply. It has to end the process. Nil:
-	// Run returns the error, and nothing more is written.
+	// Fatal is called once, on any goroutine, when the node cannot continue: after a failed write or fsync
+	// (C14), corruption that it cannot recover from, or a panic in the state machine. It must end the process.
+	// If it is nil, the replica stops writing and Run returns the error.
 	Fatal func(error)
-	// Version is the binary's, for people: at most command.MaxVersion bytes.
+	// Version is the binary's version, for messages. It is shortened to command.MaxVersion bytes.
 	Version string
-	// Logger is slog.Default() where nil.
+	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 
-	// Listener takes the peers' connections; nil: Open listens at this node's address in
-	// Peers, unless it is alone: who is to grow needs one. The Replica closes it.
+	// Listener accepts connections from peers, and the Replica closes it. If it is nil, Open listens at this
+	// node's address in Peers. A single node does not, so it needs a Listener if others are to join it.
 	Listener net.Listener
-	// Security protects the connections between nodes; nil: plaintext, for loopback.
+	// Security protects the connections between nodes. If it is nil they use plaintext, which is meant for
+	// loopback.
 	Security peer.Security
-	// Joiner lets new nodes in, where there is Security; nil: nobody.
+	// Joiner admits new nodes, and needs Security. If it is nil, no node can join through this one.
 	Joiner peer.Joiner
-	// Dial reaches a peer; nil: TCP.
+	// Dial connects to a peer. The default uses TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Civil is the wall clock in ms since 1970; nil: time.Now.
+	// WallClock returns the time in milliseconds since 1970. The default uses time.Now.
 	Civil func() int64
 
-	// Synced is told of each append to the log: how long it took with its sync, its entries, and their bytes. It may be nil, and must be quick.
+	// Synced is called after each append to the log, with its duration including the fsync, its number of
+	// entries and their size. It must be quick, and may be nil.
 	Synced func(took time.Duration, entries, bytes int)
 
-	// Limits. Zero values are the defaults.
 	Limits Limits
 
-	testMachine func(State) (machine, error) // nil: the real one
-	testFault   func() error                 // what a write to the log fails with
-	testAnyDisk bool                         // a new directory is accepted on a disk that is too small
-	testDrop    func(entry []byte) bool      // an entry that gets lost on the leader [1.1]
+	testMachine func(State) (machine, error) // replaces the state machine
+	testFault   func() error                 // makes a write to the log fail
+	testAnyDisk bool                         // accepts a new directory on a disk that is too small
+	testDrop    func(entry []byte) bool      // drops an entry on the leader [1.1]
 }
 
-// Limits bounds queues and times. The zero value stands for the defaults.
+// Limits holds the sizes and intervals of a replica. A field that is zero gets its default.
 type Limits struct {
-	// Tick is raft's tick; an election times out after 5 to 9, each brings heartbeats.
-	// 100 ms.
+	// Tick is the interval of Raft's ticks. The leader sends heartbeats on every tick, and an election starts
+	// after 5 to 9 ticks without one. The default is 100 ms.
 	Tick time.Duration
-	// EntryBytes is the most that one entry packs, but for a single larger record. 256 KiB.
+	// EntryBytes is the maximum size of an entry, unless it holds a single larger record. The default is 256
+	// KiB.
 	EntryBytes int
-	// EntriesInFlight is how many entries the leader has proposed and not seen committed. 4.
+	// EntriesInFlight is how many uncommitted entries the leader may have. The default is 4.
 	EntriesInFlight int
-	// ApplyBehindBytes is how far the leader's apply may be behind before it takes
-	// nothing new. 4 MiB.
+	// ApplyBehindBytes is how many bytes the leader may have proposed and not applied before it stops
+	// proposing. The default is 4 MiB.
 	ApplyBehindBytes int
-	// PeerQueueBytes bounds what waits for one peer; raft messages beyond are dropped,
-	// records wait at their home. 16 MiB.
+	// PeerQueueBytes limits the send queue of each stream to a peer. When it is full, Raft messages are dropped
+	// and records stay in the proposal queue. The default is 16 MiB.
 	PeerQueueBytes int
-	// LogFlushBytes is the size of the log above which the state is flushed so that the
-	// log can be cut [6.2]. 256 MiB.
+	// LogFlushBytes is the log size above which the state is flushed, so that the log can be truncated [6.2].
+	// The default is 256 MiB.
 	LogFlushBytes int64
-	// RetainBytes is how much of the log is kept for a node that is behind; beyond it that node gets a checkpoint. HoldBytes
-	// is how much more is kept behind a checkpoint that is being fetched. Each is 8 GiB, or a fifth of the disk where that
-	// is less.
+	// RetainBytes is how much of the log is kept for a lagging node; a node that lags further gets a
+	// checkpoint. HoldBytes is how much more is kept while a checkpoint is on offer. Each defaults to 8 GiB, or
+	// a fifth of the disk if that is less.
 	RetainBytes, HoldBytes int64
-	// FetchBytes is how many bytes a second go to nodes that fetch a checkpoint. 100 MiB.
+	// FetchBytes limits the bytes per second sent to nodes that fetch a checkpoint. The default is 100 MiB.
 	FetchBytes int64
-	// ScrubEvery is how often log and state are read on trial, 24 h; ScrubBytes is how many bytes a second that are at least, 1 MiB.
+	// ScrubEvery is how often the log and the state are checked for corruption, by default every 24 h.
+	// ScrubBytes is the minimum rate of that check in bytes per second, by default 1 MiB.
 	ScrubEvery time.Duration
 	ScrubBytes int64
-	// RecoverPause is the pause before a recovery from damage that follows on others that didn't last, 1 s; each further one waits twice as long,
-	// up to 300 times.
+	// RecoverPause delays a recovery when corruption keeps coming back. The delay doubles with each further
+	// recovery, up to 300 times this value. The default is 1 s.
 	RecoverPause time.Duration
-	// OfferFor is how long a checkpoint is kept that nobody asks for or fetches any more. 60 s.
+	// OfferFor is how long a checkpoint is kept after it was last requested or fetched. The default is 60 s.
 	OfferFor time.Duration
-	// SegmentBytes is the size of a log segment. 64 MiB, or 1/128 of the disk if that is less.
+	// SegmentBytes is the size of a log segment. The default is 64 MiB, or 1/128 of the disk if that is less.
 	SegmentBytes int64
-	// ReserveBytes is how much room on the disk is set aside for what frees room when it is full [8.5]. A third of the
-	// headroom of a [diskspace.Plan].
+	// ReserveBytes is the disk space that is set aside so that a full node can still write the entries that
+	// free space [8.5]. The default is a third of the headroom of a [diskspace.Plan].
 	ReserveBytes int64
-	// StateBytes is how many bytes of state the node has memory for, as state counts them [8.5]; 0: it doesn't say.
+	// StateBytes is the node's memory budget for the state, by the state's own accounting [8.5]. With 0 the
+	// node reports no budget.
 	StateBytes int64
-	// CacheBytes and MemTableBytes are the store's, 0 for its defaults.
+	// CacheBytes and MemTableBytes are passed to the store, which has its own defaults.
 	CacheBytes    int64
 	MemTableBytes uint64
 	// MessageCacheBytes is [state.Paging.CacheBytes], for tests.
 	MessageCacheBytes uint64
-	// KeepEvery is how often it is looked whether the log can be cut. 1 s.
+	// MaintainEvery is the interval of the maintenance step and of the leader's housekeeping. The default is 1
+	// s.
 	KeepEvery time.Duration
 }
 
 // maxSegmentBytes is the default size of a log segment on a disk that is not small.
 const maxSegmentBytes = 64 << 20
 
-// maxRetainBytes is the most of the log that is kept for a node that is behind, where nobody says otherwise.
+// maxRetainBytes is the default for RetainBytes and HoldBytes on a large disk.
 const maxRetainBytes = 8 << 30
 
 func (l Limits) withDefaults() Limits {

@@ -10,18 +10,19 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// This file decides when a node recovers from the others, which package recovery then does. Recovery ends with
-// ErrInstalled, as for a node that was too far behind: the next Open installs what was fetched, or finds what was
-// repaired.
+// This file decides when a node recovers from its peers, and package recovery does the work. A recovery ends
+// with ErrInstalled, as the fetch of a lagging node does. The next Open then installs the fetched checkpoint,
+// or finds the repaired directory.
 
-// mayRecover says that there are others to recover from. Of a node with safety off nothing was ever promised, and what
-// it has isn't worth it.
+// mayRecover reports whether this node belongs to a cluster with other nodes to recover from. A node with
+// safety off never recovers, because its data was never meant to be durable.
 func (r *Replica) mayRecover() bool {
 	return r.dir != nil && !r.opts.SafetyOff && len(r.roster.elsewhere()) > 0 && r.dir.Stamp().Cluster != [16]byte{}
 }
 
-// openDamaged takes the error of opening the directory, or nil. Where the directory is damaged, or marked as damaged,
-// and can be recovered, the error is nil, and the replica is one that recovers.
+// recoverIfCorrupt takes the result of opening the data directory. If the directory is corrupt or marked as
+// corrupt, and the node can recover, it puts the replica into recovery mode and returns nil. Otherwise it
+// returns the error, if any.
 func (r *Replica) openDamaged(err error) error {
 	if r.dir == nil || err == nil && r.dir.Loss() == 0 {
 		return err
@@ -48,7 +49,7 @@ func (r *Replica) openDamaged(err error) error {
 	return nil
 }
 
-// closeDisk closes log and state.
+// closeDisk closes the log and the state.
 func (r *Replica) closeDisk() (err error) {
 	if r.files != nil {
 		err = r.files.Close()
@@ -59,15 +60,15 @@ func (r *Replica) closeDisk() (err error) {
 	return err
 }
 
-// damaged ends a running replica whose directory turned out to be damaged; the next Open recovers it. It reports false
-// where that isn't possible, or the error is about something else.
+// reopenIfCorrupt handles an error of a running replica. If err is corruption that the node can recover from,
+// it marks the directory, stops the replica so that the next Open starts the recovery, and returns true.
 func (r *Replica) damaged(err error) bool {
 	damage := storage.LossOf(err)
 	switch {
 	case damage == 0:
 		return false
 	case r.recovers.Load():
-		return true // Pebble, which was reading while it was closed
+		return true // a late report from a read that Pebble had in progress when it was closed
 	case !r.mayRecover():
 		return false
 	}
@@ -81,10 +82,10 @@ func (r *Replica) damaged(err error) bool {
 	return true
 }
 
-// showDamage is the status of a node that recovers.
+// publishRecovering publishes the status of a recovering node. It does nothing on a healthy one.
 func (r *Replica) showDamage() {
 	if r.damage != nil {
-		r.events.close() // nobody takes what is put there
+		r.events.close() // no Raft step will consume events
 		r.shown.Store(&Status{
 			Node: r.opts.Node, Role: roleRecovering, Cluster: r.dir.Stamp().Cluster,
 			Recovering: r.damage.Error(),
@@ -92,10 +93,10 @@ func (r *Replica) showDamage() {
 	}
 }
 
-// Recovering is nil, or why this node takes no part in the cluster and recovers from the others.
+// Recovering returns the corruption that this node is recovering from, or nil if it takes part in the cluster.
 func (r *Replica) Recovering() error { return r.damage }
 
-// newRecoverer connects a recovery to this node's directory, peers and status.
+// newRecoverer returns a Recoverer for this node's directory, peers and status.
 func (r *Replica) newRecoverer() *recovery.Recoverer {
 	o := &r.opts
 	config := recovery.Config{
@@ -119,13 +120,13 @@ func (r *Replica) newRecoverer() *recovery.Recoverer {
 	return recovery.New(config)
 }
 
-// noLog is the log of a node that recovers: there is none to speak of.
+// noLog replaces the log while the node recovers.
 type noLog struct{ Log }
 
 func (noLog) SizeBytes() int64 { return 0 }
 func (noLog) Close() error     { return nil }
 
-// noState is its state.
+// noState replaces the stored state while the node recovers.
 type noState struct{ State }
 
 func (noState) AppliedIndex() uint64 { return 0 }

@@ -23,45 +23,45 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// complainEvery is how often the same fault is logged.
+// logRepeatEvery is how often a recurring failure is logged.
 const complainEvery = 10 * time.Second
 
-// Replica is one node's replica: its steps, each on a goroutine, with the directory and the
-// connections. All exported methods are safe for concurrent use.
+// Replica is one node's replica. It owns the data directory and the connections to peers, and runs each step on
+// a goroutine. All exported methods are safe for concurrent use.
 type Replica struct {
 	steps
 	runner *raftRunner
 
 	dir    *datadir.Dir
-	files  *kv.State // steps.state
+	files  *kv.State // the same as steps.state, with its concrete type
 	roster roster
 	peers  *peer.Network
 
-	shelf    snapshot.Shelf // the checkpoint that others may fetch
+	shelf    snapshot.Shelf // serves the checkpoint that other nodes may fetch
 	fetcher  *snapshot.Fetcher
 	scrubber *scrub.Scrubber
 	meter    *diskspace.Meter
-	watchdog diskspace.Watchdog // of the writes to the log
+	watchdog diskspace.Watchdog // detects a hung write to the log
 
-	damage    error               // why this node recovers and takes no part; nil: it takes part
-	recovers  atomic.Bool         // the same, for any goroutine
+	damage    error               // what the node is recovering from, or nil if it is healthy
+	recovers  atomic.Bool         // corruption != nil, for goroutines that may run during Open
 	recoverer *recovery.Recoverer // nil unless the node recovers
 
-	inUse  sync.RWMutex // read-locked while a backup is made
+	inUse  sync.RWMutex // read-locked while a backup is being created
 	closed bool         // the files are closed; guarded by inUse
 
-	done     chan struct{} // closed when the node ends
-	ended    chan struct{} // closed when all goroutines are gone and the files are closed
+	done     chan struct{} // closed when the replica starts to stop
+	ended    chan struct{} // closed when all goroutines have exited and the files are closed
 	endOnce  sync.Once
 	running  atomic.Bool
-	flush    atomic.Bool // flush before closing
+	flush    atomic.Bool // flush the state before closing
 	failure  atomic.Pointer[error]
-	closeErr error // of the files; read after ended
+	closeErr error // from closing the files; valid once ended is closed
 }
 
-// Open locks and checks the data directory, loads the state, and listens for peers; it
-// starts no goroutine and takes no part in the cluster yet. Errors: those of datadir.Open,
-// OpenLog, OpenState and Begin, and of the listener.
+// Open locks and checks the data directory, loads the state, and listens for peers. The node takes no part in
+// the cluster until Run is called. If the directory is corrupt and there are peers to recover from, Open
+// succeeds and Run performs the recovery. Open returns the errors of package datadir and of the listener.
 func Open(opts Options) (*Replica, error) {
 	if err := opts.validate(); err != nil {
 		return nil, err
@@ -120,13 +120,14 @@ func (o *Options) validate() error {
 	return nil
 }
 
-// hasOthers says that there are nodes to recover from where the stamp can't be read: those of the list, or where there is none, those that the
-// directory names.
+// hasOthers reports whether there are other nodes to recover from, without reading the identity file, which may
+// be corrupt. It uses the peer list or, if that is empty, the nodes that the directory names.
 func (o *Options) hasOthers() bool {
 	return !o.SafetyOff && (len(o.Peers) > 1 || len(o.Peers) == 0 && datadir.KnowsOthers(o.FS, o.Dir, uint64(o.Node)))
 }
 
-// openFiles opens directory, log and state, and loads the machine.
+// openFiles opens the data directory, installs a fetched checkpoint if there is one, opens the log and the
+// state, and loads the state machine.
 func (r *Replica) openFiles() (err error) {
 	o := &r.opts
 	if r.dir, err = datadir.Open(datadir.Options{
@@ -170,7 +171,7 @@ func (r *Replica) openFiles() (err error) {
 	}
 	r.raised = r.dir.SetLevel
 	if _, _, founded := r.decides.Cluster(); founded {
-		return r.dir.SetLevel(r.decides.Level()) // a checkpoint may have brought another
+		return r.dir.SetLevel(r.decides.Level()) // an installed checkpoint may have a different level
 	}
 	return nil
 }
@@ -205,9 +206,11 @@ func (r *Replica) listen() (err error) {
 	return nil
 }
 
-// Run takes part in the cluster until Stop or Close has ended it (nil) or the node can't
-// go on (the error that Options.Fatal gets too; ErrEmptyDirectory comes from here). A
-// cancelled ctx is Close.
+// Run takes part in the cluster until the replica stops. After Stop or Close it returns nil, or the error of
+// closing the files. Cancelling ctx is the same as Close.
+//
+// After ErrInstalled or ErrCorruptDir, the caller should open the replica again. Any other error, such as
+// ErrEmptyDirectory, means that the node cannot continue.
 func (r *Replica) Run(ctx context.Context) error {
 	if r.running.Swap(true) {
 		return errors.New("oncemq: the replica was run or closed before")
@@ -235,15 +238,15 @@ func (r *Replica) Run(ctx context.Context) error {
 	stopNetwork()
 	network.Wait()
 	if f := r.failure.Load(); f != nil && errors.Is(*f, ErrHung) {
-		return *f // the append goroutine doesn't end, and the files can't be closed
+		return *f // the append goroutine is stuck, so the files cannot be closed
 	}
 	loops.Wait()
 	if r.applier != nil {
-		r.home.end() // nobody answers these any more
+		r.home.end() // fail the proposals that will never be answered
 	}
 	if r.flush.Load() && r.failure.Load() == nil && r.damage == nil {
 		if r.closeErr = r.state.Flush(); errors.Is(r.closeErr, storage.ErrFull) {
-			r.closeErr = nil // it comes again from the log
+			r.closeErr = nil // the next start replays the changes from the log
 		}
 	}
 	r.closeErr = errors.Join(r.closeErr, r.closeFiles())
@@ -253,7 +256,8 @@ func (r *Replica) Run(ctx context.Context) error {
 	return r.closeErr
 }
 
-// join makes what takes part in the cluster, or recovers, and returns the goroutines of that.
+// prepareLoops bootstraps the cluster if necessary, builds the steps, and returns the loops that Run must
+// start. A recovering node has only the recovery loop.
 func (r *Replica) join(ctx context.Context) ([]func(<-chan struct{}), error) {
 	if r.damage != nil {
 		return []func(<-chan struct{}){withContext(r.recoverer.Run)}, nil
@@ -262,7 +266,7 @@ func (r *Replica) join(ctx context.Context) ([]func(<-chan struct{}), error) {
 	if err != nil {
 		return nil, err
 	}
-	// Stream ids must rise over restarts.
+	// The stream IDs come from the wall clock, because they must keep rising across restarts.
 	if err := r.build(stamp, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), uint64(time.Now().UnixMicro())); err != nil {
 		return nil, err
 	}
@@ -272,7 +276,8 @@ func (r *Replica) join(ctx context.Context) ([]func(<-chan struct{}), error) {
 	}, nil
 }
 
-// fail ends the node for good, or so that it begins anew to recover.
+// fail stops the replica because of err. Corruption that the node can recover from makes it reopen, and any
+// other error is fatal.
 func (r *Replica) fail(err error) {
 	if r.failure.Load() == nil && r.damaged(err) {
 		return
@@ -287,14 +292,14 @@ func (r *Replica) fail(err error) {
 	r.end()
 }
 
-// finish ends the node for a reason that is none to complain about.
+// stopWith stops the replica and makes Run return err, without logging it or calling Options.Fatal.
 func (r *Replica) finish(err error) {
 	if r.failure.CompareAndSwap(nil, &err) {
 		r.end()
 	}
 }
 
-// end makes all goroutines end.
+// signalStop tells all goroutines to exit.
 func (r *Replica) end() {
 	r.endOnce.Do(func() {
 		r.contact.set(true, true, r.opts.CutOff)
@@ -302,7 +307,7 @@ func (r *Replica) end() {
 	})
 }
 
-// closeFiles closes what is open.
+// closeFiles closes every file that is open, and the listener.
 func (r *Replica) closeFiles() (err error) {
 	r.inUse.Lock()
 	defer r.inUse.Unlock()
@@ -325,14 +330,14 @@ func (r *Replica) closeFiles() (err error) {
 	return err
 }
 
-// monotonic is the time since Open.
+// monotonic returns the time since Open.
 func (r *Replica) monotonic() time.Duration { return time.Since(r.began) }
 
-// Close ends the node at once, like a loss of the process: nothing is flushed, nobody is
-// told. It returns when all goroutines have ended.
+// Close stops the node at once, as a crash would: it flushes nothing and tells no peer. It returns when all
+// goroutines have exited.
 func (r *Replica) Close() error {
 	r.end()
-	if !r.running.Swap(true) { // never run
+	if !r.running.Swap(true) { // Run was never called
 		defer close(r.ended)
 		return r.closeFiles()
 	}

@@ -16,48 +16,52 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// A node whose disk is full doesn't end. What is to be written waits until there is room (appender,
-// kv.StateOptions.Wait), leadership goes to a node that has some, and all nodes are told; the leader makes a command of
-// it, and state refuses what needs room once a majority has none [8.5]. What frees room is written all the same: the
-// reserve, a file, is given back for it. So is a node's memory told, for the count against the smallest budget.
+// A node whose disk is full keeps running. Its writes wait for free space (see appender and
+// kv.StateOptions.Wait), and if it is the leader it transfers leadership to a node that has space.
+//
+// Every node reports its free-space level to all others, and the leader proposes each change as a command. Once
+// a majority is full, the state refuses operations that need space [8.5]. Operations that free space can still
+// be written, because a full node releases its reserve file. Nodes report their memory budgets in the same way,
+// and the state enforces the smallest.
 
 const (
-	// roomEvery is how often the room is told to the other nodes.
+	// capacityEvery is how often a node reports its capacity to the others.
 	roomEvery = time.Second
-	// roomStale is for how long what a node said of its room says something of now.
+	// capacityStale is the age at which a capacity report is ignored.
 	roomStale = 3 * time.Second
-	// moveEvery is how often a full leader tries to hand over.
+	// fullTransferEvery is how often a leader with a full disk tries to transfer leadership.
 	moveEvery = 2 * time.Second
 )
 
-// said is what a node has said of its room.
+// capacityReport is a node's free-space level and memory budget, and when they were reported.
 type said struct {
 	disk   command.Room
 	memory uint64
 	at     time.Duration
 }
 
-// rooms is what the nodes have said, and what this leader has proposed of it.
+// capacityTracker holds the latest capacity report of each node and, on the leader, the last one proposed for
+// each.
 type rooms struct {
 	own      said
 	others   map[uint64]said
-	ofOthers othersRoom // as of the last time that this node told its own
+	ofOthers othersRoom // computed whenever this node sends its own report
 	tellAt   time.Duration
 	moveAt   time.Duration
 	proposed map[uint64]said
 }
 
-// ownRoom takes what this node has found out about itself.
+// onDiskSpace records this node's free-space level, and has a change reported at once.
 func (c *core) ownRoom(disk command.Room) {
 	if disk != c.rooms.own.disk {
 		c.rooms.own.disk, c.rooms.tellAt = disk, 0
 	}
 }
 
-// roomSaid takes what another node says of itself.
+// onCapacityNote records another node's capacity report.
 func (c *core) roomSaid(from uint64, n peer.Note) {
 	if n.Number > uint64(command.RoomFull) {
-		return // a newer version's
+		return // a level that only a newer version knows
 	}
 	if c.rooms.others == nil {
 		c.rooms.others = map[uint64]said{}
@@ -65,8 +69,8 @@ func (c *core) roomSaid(from uint64, n peer.Note) {
 	c.rooms.others[from] = said{command.Room(n.Number), n.Index, c.now}
 }
 
-// roomTimer tells the others this node's room, and has a leader propose what state doesn't know yet, and leave a full
-// disk.
+// capacityTimer reports this node's capacity to the others. On the leader, it also proposes the reports that
+// differ from the state, and transfers leadership if the leader's own disk is full.
 func (c *core) roomTimer() {
 	r := &c.rooms
 	if c.now >= r.tellAt {
@@ -104,16 +108,16 @@ func (c *core) roomTimer() {
 	}
 }
 
-// othersRoom sums up what the other nodes say of their disks.
+// peerSpace summarises the free space that the other nodes have reported.
 type othersRoom uint32
 
 const (
-	othersUnknown  othersRoom = iota // there are none, or one is silent
-	othersHaveRoom                   // none is full, so the cluster can do without this node
+	othersUnknown  othersRoom = iota // there are no peers, or one has not reported recently
+	othersHaveRoom                   // no peer is full, so the cluster can do without this node
 	otherIsFull
 )
 
-// othersRoom returns what the other nodes have said lately.
+// peerSpace summarises the recent reports of the other nodes.
 func (c *core) othersRoom() othersRoom {
 	heard := 0
 	for _, id := range c.others {
@@ -129,7 +133,7 @@ func (c *core) othersRoom() othersRoom {
 	return othersHaveRoom
 }
 
-// proposeRoom proposes it, but not what is on its way.
+// proposeCapacity proposes a node's capacity, unless the same values have just been proposed.
 func (c *core) proposeRoom(node uint64, now said) {
 	if last, ok := c.rooms.proposed[node]; ok && last.disk == now.disk && last.memory == now.memory &&
 		c.now-last.at < roomEvery {
@@ -142,41 +146,42 @@ func (c *core) proposeRoom(node uint64, now said) {
 	c.propose(&command.NodeRoom{Node: command.NodeID(node), Disk: now.disk, Memory: now.memory})
 }
 
-// RoomStatus is what is known here of the room of the cluster and of this node.
+// CapacityStatus describes the capacity of the cluster and of this node's disk.
 type RoomStatus struct {
-	// Cluster is the cluster's, by disks and by memory, as this replica has applied it.
+	// Cluster is the disk and memory capacity of the cluster, as this replica has applied it.
 	Cluster state.RoomInfo
-	// Disk is this node's own disk's, as it found last.
+	// Disk is the free-space level of this node's disk at the last measurement.
 	Disk command.Room
-	// Total and Free are the bytes of the disk and of what is free of it, Reserve those of the reserve, held or not; zeros
-	// where the system doesn't say.
+	// Total is the size of the disk and Free its free space, in bytes, or 0 if the system does not report them.
+	// Reserve is the size of the reserve file, whether or not it exists now.
 	Total, Free, Reserve uint64
-	// Reclaimable is how many bytes of the state's files hold nothing that is still needed.
+	// Reclaimable is how many bytes in the state's files are no longer needed.
 	Reclaimable uint64
-	// Held: the reserve is there.
+	// Held reports whether the reserve file exists.
 	Held bool
-	// Waiting: a write waits for room.
+	// Waiting reports whether a write is waiting for disk space.
 	Waiting bool
 }
 
-// nodeRoom is what the steps of a node know of its own room and of the cluster's.
+// sharedCapacity holds the values that one step publishes for the others and for connections, mostly about
+// capacity.
 type nodeRoom struct {
-	cluster atomic.Uint32                  // command.Room, as applied
-	detail  atomic.Pointer[state.RoomInfo] // as applied
-	full    atomic.Bool                    // an append waits for room
-	others  atomic.Uint32                  // othersRoom, as of the last raft step
+	cluster atomic.Uint32                  // the cluster's capacity level, as applied
+	detail  atomic.Pointer[state.RoomInfo] // its details
+	full    atomic.Bool                    // an append is waiting for disk space
+	others  atomic.Uint32                  // a peerSpace, as of the last Raft step
 	holding atomic.Pointer[holding]
 	level   atomic.Uint32 // the feature level, as applied
 }
 
-// holding are the addresses whose senders get no credit, as applied.
+// blockedAddresses lists the addresses whose senders get no credit, as applied.
 type holding struct {
 	turn uint64
 	all  []command.Incarnation // ascending
 }
 
-// Holds says that senders of an address get no credit, since it is full and its policy says so; with 0, that there is
-// such an address.
+// Holds reports whether the senders of an address get no credit, because it is full and its policy blocks them.
+// If inc is 0, it reports whether that is true of any address.
 func (s *steps) Holds(inc command.Incarnation) bool {
 	h := s.room.holding.Load()
 	if h == nil || inc == 0 {
@@ -186,11 +191,11 @@ func (s *steps) Holds(inc command.Incarnation) bool {
 	return found
 }
 
-// Room is the cluster's room, as this replica has applied it: low, and senders get no credit; full, and they are
-// refused [8.5].
+// Room returns the cluster's capacity level, as this replica has applied it. When it is low, senders get no
+// credit. When it is full, sends are refused [8.5].
 func (s *steps) Room() command.Room { return command.Room(s.room.cluster.Load()) }
 
-// showRoom shows what the apply step has come to.
+// publishCapacity publishes the cluster's capacity after an apply step.
 func (s *steps) showRoom() {
 	if s.machine == nil {
 		return
@@ -203,11 +208,11 @@ func (s *steps) showRoom() {
 	s.showSenders()
 }
 
-// Level is the feature level that this replica has applied.
+// Level returns the feature level that this replica has applied.
 func (s *steps) Level() uint32 { return s.room.level.Load() }
 
-// showSenders updates Holds and Level. A connection that gets the answer to a send must see whether it
-// filled its address.
+// publishSenders updates the results of Holds and Level. It runs before effects are delivered, because a
+// connection that gets the answer to a send must see whether that send filled its address.
 func (s *steps) showSenders() {
 	if s.machine == nil {
 		return
@@ -219,7 +224,7 @@ func (s *steps) showSenders() {
 	}
 }
 
-// noteRoom takes the outcome of an append: no room, or done.
+// setLogFull records whether the last append failed for lack of space, and logs the first such failure.
 func (s *steps) noteRoom(full bool) {
 	if s.room.full.Swap(full) != full && full {
 		s.logger.Error("this node's disk is full; writes are waiting for free space", "event", "disk.full", "dir",
@@ -227,7 +232,7 @@ func (s *steps) noteRoom(full bool) {
 	}
 }
 
-// roomFound hands what was found of this node's disk to the raft step.
+// reportDiskSpace passes this node's free-space level to the Raft step.
 func (s *steps) roomFound(disk command.Room) { s.events.put(event{kind: evRoom, room: disk}) }
 
 // planSpace sizes segments, tables and the reserve for the disk. It refuses a disk that is too small, unless the
@@ -258,7 +263,8 @@ func (r *Replica) openMeter(plan diskspace.Plan) *diskspace.Meter {
 	})
 }
 
-// openLogAndState opens both. On a full disk it first removes what they do not need, because opening the state writes.
+// openLogAndState opens the log and the stored state. On a full disk it first removes unneeded files, because
+// opening the state writes to disk.
 func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions) error {
 	o, level := &r.opts, r.meter.Status().Level
 	logOptions.Allowance = r.meter.LogAllowance
@@ -273,7 +279,7 @@ func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions
 		if err := log.Cut(log.FirstIndex()); err != nil {
 			return err
 		}
-		_ = r.dir.RemoveLeftovers(group) // opening the state reports what is wrong with it
+		_ = r.dir.RemoveLeftovers(group) // opening the state reports any problem
 	}
 	stateOptions := kv.StateOptions{
 		Group: group, Fatal: r.fail, Wait: r.meter.Await, CacheBytes: o.Limits.CacheBytes,
@@ -289,7 +295,7 @@ func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions
 	return err
 }
 
-// roomChanged passes a new level of this node's disk on to Raft, the log and the keep step.
+// diskSpaceChanged passes a new free-space level to the Raft step, the log and the maintenance step.
 func (s *steps) roomChanged(level command.Room) {
 	s.roomFound(level)
 	if log, ok := s.log.(*wal.Log); ok && log != nil {
@@ -298,7 +304,7 @@ func (s *steps) roomChanged(level command.Room) {
 	s.tight.Store(level != command.RoomOK)
 }
 
-// roomLoop measures the free space and watches the writes to the log: the room goroutine.
+// diskLoop is the goroutine that measures free space and detects hung writes to the log.
 func (r *Replica) roomLoop(stop <-chan struct{}) {
 	r.roomFound(r.meter.Status().Level)
 	if hung := r.meter.Run(stop, &r.watchdog); hung {
@@ -306,12 +312,12 @@ func (r *Replica) roomLoop(stop <-chan struct{}) {
 	}
 }
 
-// ErrHung is what ends a node whose write to the log didn't return. The process has to end, and may not be able to: the
-// system waits for the disk with it.
+// ErrHung means that a write to the log has not returned. The process must exit, although the kernel may keep
+// it alive until the disk responds.
 var ErrHung = errors.New("oncemq: the disk is not responding")
 
-// fence ends a node whose disk hangs: its clients and peers are let go now, whatever the disk does. Only then the
-// process ends, for the sockets of one that waits for its disk outlive it.
+// fence stops a node whose disk hangs, without waiting for the disk. Its connections to clients and peers must
+// be closed before the process exits, because a process that is stuck on its disk keeps its sockets open.
 func (r *Replica) fence() {
 	err := fmt.Errorf("%w: a write to the log in %s hasn't returned for %d s; the node is exiting",
 		ErrHung, r.opts.Dir, diskspace.HungSeconds)
@@ -319,7 +325,7 @@ func (r *Replica) fence() {
 	r.finish(err)
 }
 
-// RoomStatus is what is known here of the room.
+// CapacityStatus returns the capacity of the cluster and of this node's disk.
 func (r *Replica) RoomStatus() RoomStatus {
 	m := r.meter.Status()
 	room := RoomStatus{Disk: m.Level, Total: m.Total, Free: m.Free, Reserve: m.Reserve, Held: m.Held, Waiting: m.Waiting}

@@ -16,26 +16,26 @@ import (
 // works before the cluster is bootstrapped and while the node recovers.
 type roster struct {
 	dir     *datadir.Dir
-	path    string // of dir, for messages
+	path    string // the path of dir, for messages
 	self    command.NodeID
 	address string                    // this node's peer address
 	peers   map[command.NodeID]string // Options.Peers
 	logger  *slog.Logger
 
-	noted *membership // the last one written to dir; owned by the keep goroutine
+	noted *membership // the member list last written to dir; owned by the maintenance goroutine
 }
 
-// stamp is what this node's directory says of it.
+// identity returns the identity that this node presents to its peers.
 func (r *roster) stamp() peer.Stamp {
 	s := r.dir.Stamp()
 	voters, err := r.dir.Voters()
 	if fresh := s.Cluster == [16]byte{} && s.History == 0; err != nil || fresh || len(voters) == 0 {
-		voters = r.listed() // found says what is wrong
+		voters = r.listed() // if the saved list is missing or unreadable, bootstrap reports that
 	}
 	return peer.Stamp{Cluster: s.Cluster, History: s.History, Node: s.Node, Birth: r.dir.Birth(), Voters: voters}
 }
 
-// listed are the nodes of Options.Peers, ascending.
+// listed returns the IDs in Options.Peers, ascending.
 func (r *roster) listed() []uint64 {
 	var ids []uint64
 	for id := range r.peers {
@@ -45,7 +45,7 @@ func (r *roster) listed() []uint64 {
 	return ids
 }
 
-// fixed are the addresses that the operator has said.
+// fixed returns the addresses of the other nodes in Options.Peers.
 func (r *roster) fixed() map[uint64]string {
 	addresses := map[uint64]string{}
 	for id, address := range r.peers {
@@ -56,7 +56,7 @@ func (r *roster) fixed() map[uint64]string {
 	return addresses
 }
 
-// elsewhere are the other nodes, ascending, as far as the directory's lists and the operator say: without a state.
+// others returns the IDs of all other nodes that the directory or the operator names, ascending.
 func (r *roster) elsewhere() []uint64 {
 	ids := r.listed()
 	if voters, err := r.dir.Voters(); err == nil {
@@ -69,8 +69,9 @@ func (r *roster) elsewhere() []uint64 {
 	return slices.DeleteFunc(slices.Compact(ids), func(id uint64) bool { return id == uint64(r.self) })
 }
 
-// noteMembers writes down where the members are found, for the next start. It is no loss where that fails: a full disk
-// most likely. The network is asked, and not the state, which knows less than the file while old entries are applied.
+// saveMembers saves the members' addresses for the next start, if m has changed. A failure, most likely a full
+// disk, is only logged. The addresses come from the network rather than from m, because the state knows less
+// than the saved file while old entries are replayed.
 func (r *roster) noteMembers(m *membership, peers *peer.Network) {
 	if m == nil || m == r.noted {
 		return
@@ -81,7 +82,8 @@ func (r *roster) noteMembers(m *membership, peers *peer.Network) {
 	}
 }
 
-// noteFounding makes the directory one of the cluster that was founded; the stamp goes last.
+// saveBootstrap records in the directory that it belongs to the new cluster. The identity file is written last,
+// so a crash before that leaves the directory without a cluster.
 func (r *roster) noteFounding(stamp peer.Stamp) error {
 	if err := r.dir.SetVoters(stamp.Voters); err != nil {
 		return err
@@ -94,7 +96,8 @@ func (r *roster) noteFounding(stamp peer.Stamp) error {
 	return r.dir.SetCluster(stamp.Cluster, stamp.History)
 }
 
-// checkRestored wants the list of nodes that a backup was restored for: these found the cluster.
+// checkRestored verifies that the peer list names exactly the nodes that the backup was restored for, because
+// they bootstrap the new cluster together.
 func (r *roster) checkRestored(stamp peer.Stamp) error {
 	if err := r.checkVoters(); err != nil {
 		return err
@@ -107,8 +110,8 @@ func (r *roster) checkRestored(stamp peer.Stamp) error {
 	return nil
 }
 
-// checkVoters refuses a list of nodes other than the cluster was founded with. This node's address alone is no list:
-// who the others are stands in the directory.
+// checkVoters verifies that the peer list names the nodes that the cluster was bootstrapped with. A list of
+// this node alone is always accepted, because the directory names the others.
 func (r *roster) checkVoters() error {
 	founded, err := r.dir.Voters()
 	if err != nil {

@@ -8,43 +8,44 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// With --safety off a node answers before replication and fsync, so that the demo's checker
-// has something to find. Three things differ, all of them here or guarded by core.safety:
+// With --safety off, a node answers before replication and fsync, so that the demo's checker has losses to
+// find. The differences are in this file, or are guarded by consensus.safety or Options.SafetyOff:
 //
-//   - the log isn't synced (store, Options.SafetyOff);
-//   - the leader applies an entry, and so answers its own clients, as soon as it has proposed
-//     it (jobEarly), and has no window of entries in flight;
-//   - entries go to the other nodes every lazyEvery only;
-//   - only the leader has an epoch and so clients, since answers elsewhere would be slow and
-//     safer than they should be.
+//   - The log is not synced.
+//   - The leader applies an entry, and so answers its clients, as soon as it has proposed it (jobEarly). It
+//     does not limit the entries in flight.
+//   - Entries are sent to the other nodes only every lazyEvery.
+//   - Only the leader has an epoch, and therefore clients. A follower's answers would be slow, and too safe for
+//     the demo.
 //
-// So a leader that is killed takes with it what it answered in the last lazyEvery: the next
-// leader never had it. A leader that was only paused, or cut off, and finds that the others
-// went on without what it had applied, ends itself (ErrDiverged) and comes back with the
-// cluster's state, since its own was never flushed. Nothing is dropped or repeated on
-// purpose.
+// A leader that is killed thus loses what it acknowledged in the last lazyEvery, because the next leader never
+// got it. A leader that was only paused or cut off may find that the others continued without entries that it
+// has applied. It then stops with ErrDiverged, and restarts with the cluster's state, because its own was never
+// flushed. No message is dropped or repeated on purpose.
 
 // lazyEvery is how often entries are replicated with safety off.
 const lazyEvery = 200 * time.Millisecond
 
-// memTableSafetyOff keeps the state of an unsafe node in memory: it must not outlive it.
+// memTableSafetyOff is large enough to keep an unsafe node's state in memory, because that state must not
+// survive a restart.
 const memTableSafetyOff = 1 << 30
 
-// earlyEntries are the entries of a leader that are applied before they are committed.
+// earlyEntries tracks the entries that an unsafe leader applies before they are committed.
 type earlyEntries struct {
-	waiting []*pb.Entry // behind others that wait for their commit
-	first   uint64      // index of terms[0]
-	terms   []uint64    // of those applied early and not committed yet
+	waiting []*pb.Entry // proposed, but preceded by entries that must be committed first
+	first   uint64      // the index of terms[0]
+	terms   []uint64    // the terms of the entries that are applied and not yet committed
 }
 
-// add takes what a leader has proposed; nothing: it isn't the leader any more.
+// add queues entries that the leader has proposed. An empty slice means that it has lost leadership, and clears
+// the queue.
 func (x *earlyEntries) add(entries []*pb.Entry) {
 	if x.waiting = append(x.waiting, entries...); len(entries) == 0 {
 		x.waiting = nil
 	}
 }
 
-// next is the entry behind index taken, if it waits to be applied early.
+// next returns the entry after index taken if it is waiting to be applied early, and nil otherwise.
 func (x *earlyEntries) next(taken uint64) *pb.Entry {
 	for len(x.waiting) > 0 && x.waiting[0].GetIndex() <= taken {
 		x.waiting = x.waiting[1:]
@@ -61,8 +62,8 @@ func (x *earlyEntries) next(taken uint64) *pb.Entry {
 	return e
 }
 
-// fresh reports that a committed entry is to be applied; taken is the index of the one before.
-// A committed entry where another was applied early is ErrDiverged.
+// needsApply reports whether a committed entry still has to be applied, given that all entries up to taken have
+// been. It returns ErrDiverged if a different entry was applied early at that index.
 func (x *earlyEntries) fresh(taken uint64, e *pb.Entry) (bool, error) {
 	index := e.GetIndex()
 	if index > taken {
@@ -78,17 +79,17 @@ func (x *earlyEntries) fresh(taken uint64, e *pb.Entry) (bool, error) {
 	return false, nil
 }
 
-// lazySends holds back the messages with entries.
+// lazySends delays the Raft messages that carry entries.
 type lazySends struct {
 	held []*pb.Message
 	at   time.Duration
 }
 
-// sift returns the messages that are to be sent now.
+// filter returns the messages to send now, and keeps the others for a later call.
 func (l *lazySends) sift(now time.Duration, sends []*pb.Message) []*pb.Message {
 	kept := sends[:0]
 	for _, m := range sends {
-		// Entries without data pass: by the first one a new leader makes itself known.
+		// Empty entries are not delayed, because a new leader announces itself with one.
 		if m.GetType() == pb.MsgApp && (payload{m}).Size() > 64+16*len(m.Entries) {
 			l.held = append(l.held, m)
 			continue

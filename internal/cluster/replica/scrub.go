@@ -9,10 +9,10 @@ import (
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
-// Corruption that a scrub finds makes the node recover from the others, but only while they can continue without it.
-// Corruption that nobody has hit can wait, and two nodes that recover at once would stop the cluster.
+// Corruption that a scrub finds makes the node recover from its peers, but only when they can continue without
+// it. Data that no reader has needed yet can wait, and two nodes that recover at once would stop the cluster.
 
-// scrubAgain is the pause between two checks whether the others can continue alone.
+// spareCheckEvery is the pause between two checks of whether the other nodes can continue without this one.
 const scrubAgain = time.Second
 
 // ScrubStatus is the progress of the background scrub.
@@ -28,9 +28,9 @@ func (r *Replica) scrubLoop(ctx context.Context) {
 	}
 }
 
-// damagedForOthers takes damage that was met when another node asked for a checkpoint. Now isn't the time to recover:
-// the other one is away, and two would have no majority. Leadership goes to a node that may have a sound state for it;
-// then it is this one's turn.
+// checkpointCorrupt handles corruption that was found while creating a checkpoint for another node. This node
+// must not recover yet: the other one is already out of service, and the cluster would lose its majority. So it
+// transfers leadership to a node whose state may be intact, and leaves its own recovery to the scrubber.
 func (r *Replica) damagedForOthers(err error) {
 	r.logger.Error("a node needs a checkpoint, but this node's state is damaged; handing leadership over", "event",
 		"disk.damaged", "error", err)
@@ -38,8 +38,9 @@ func (r *Replica) damagedForOthers(err error) {
 	r.scrubber.Suspect(err)
 }
 
-// recoverWhenSpared has the node recover from damage that was found, as soon as the others can go on without it. A node
-// that nothing could be fetched for goes on: what is damaged may never be needed, and an operator is told.
+// recoverWhenSpared starts the recovery from the corruption err as soon as the other nodes can continue without
+// this one. A node without peers keeps running, because it may never need the corrupt data. The scrubber has
+// already logged the error for the operator.
 func (r *Replica) recoverWhenSpared(ctx context.Context, err error) {
 	for r.mayRecover() {
 		if r.Status().MayStop {

@@ -10,20 +10,20 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// Skips are the entries that a node passes over [4.4].
+// Skips lists the entries that the operator has told this node not to apply [4.4].
 type Skips []datadir.Skip
 
 func (s Skips) has(e *pb.Entry) bool {
 	return len(s) > 0 && slices.Contains(s, datadir.Skip{Index: e.GetIndex(), Term: e.GetTerm()})
 }
 
-// loadSkips reads which entries this node passes over, and forgets those that it has behind it for good.
+// loadSkips reads the list of entries to skip, and removes those that the stored state is already past.
 func (r *Replica) loadSkips() error {
 	all, err := r.dir.Skips()
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	durable := r.state.AppliedIndex() // a start has just read it from the disk
+	durable := r.state.AppliedIndex() // this index has just been read from disk, so it is durable
 	left := slices.DeleteFunc(slices.Clone(all), func(s datadir.Skip) bool { return s.Index <= durable })
 	if len(left) < len(all) {
 		if err := r.dir.SetSkips(left); err != nil {
@@ -34,9 +34,9 @@ func (r *Replica) loadSkips() error {
 	return nil
 }
 
-// forgetSkips drops a list that can't be read, behind a checkpoint that was installed: what this node would have passed
-// over, the others have, and the checkpoint's state with them. The next look at the list would find the damage again
-// otherwise, and the node recover without an end.
+// dropCorruptSkips removes the list of entries to skip if it is corrupt. It is called after a checkpoint has
+// been installed, whose state already reflects the entries that the cluster skipped. If the list stayed,
+// loadSkips would find the corruption again, and the node would recover forever.
 func (r *Replica) forgetSkips() error {
 	_, err := r.dir.Skips()
 	if !errors.Is(err, storage.ErrCorrupt) {

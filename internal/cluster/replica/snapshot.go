@@ -17,23 +17,26 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// A node that is too far behind for the log gets a checkpoint of the state from another one. Raft's part in it is small:
-// its MsgSnap says where a checkpoint lies and what it needs to be of use, and never reaches the raft of the node that is behind.
-// That one fetches the files beside all else it does, verifies them, and ends (ErrInstalled); the next Open puts them in the
-// place of its log and state, as it would after a crash at that point, and the node goes on as one that was stopped for a
-// moment. Its leader only repeats the offer until the node's log is in reach again.
+// A node that needs entries which the leader has truncated gets a checkpoint of the state instead. Raft plays
+// only a small part in that. The leader's MsgSnap carries no data, only an offer that names the checkpoint, and
+// the lagging node keeps that message from its own Raft instance.
+//
+// The node fetches and verifies the files in the background, and then stops with ErrInstalled. The next Open
+// replaces its log and state with the checkpoint, just as it would after a crash at that point, and the node
+// rejoins like one that was restarted. The leader simply repeats the offer until the node can follow its log
+// again.
 
-// Offer names a checkpoint that a node has made for the nodes that are too far behind.
+// Offer identifies a checkpoint that a node has created for lagging nodes.
 type Offer = snapshot.Offer
 
-// appendOffer adds what a MsgSnap carries beside index and term: the first index of its sender's log, the node, the id.
-// It is drawn in docs/format/peer.md.
+// appendOffer encodes the data of a MsgSnap: the first index of the sender's log, the node that has the
+// checkpoint, and the checkpoint's ID. docs/format/peer.md describes the format.
 func appendOffer(dst []byte, o *Offer, first uint64) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, first), o.Node)
 	return append(dst, o.ID[:]...)
 }
 
-// decodeOffer reads a MsgSnap.
+// decodeOffer returns the offer in a MsgSnap, and the first index of the sender's log.
 func decodeOffer(m *pb.Message) (o Offer, first uint64, ok bool) {
 	meta, b := m.GetSnapshot().GetMetadata(), m.GetSnapshot().GetData()
 	first, n := binary.Uvarint(b)
@@ -48,38 +51,40 @@ func decodeOffer(m *pb.Message) (o Offer, first uint64, ok bool) {
 	return o, first, o.Index > 0 && o.Term > 0
 }
 
-// snapshot takes a leader's offer of a checkpoint. It reports whether raft is to see the message, maybe changed: raft's answer
-// then tells the leader where this node stands. Raft would put an empty log in the place of this one if it saw an offer that
-// it has to accept.
+// onSnapshot handles the leader's offer of a checkpoint, and reports whether to pass m, which it may have
+// modified, on to Raft. Raft may only see an offer that it will decline, and its reply then tells the leader
+// how far this node's log goes. If Raft accepted an offer, it would discard the log before the checkpoint is
+// here.
 func (c *core) snapshot(m *pb.Message) (step bool) {
 	status := c.node.BasicStatus()
 	o, first, ok := decodeOffer(m)
 	switch {
 	case m.GetTerm() < status.GetTerm():
-		return true // raft knows what to answer to a leader that is over
+		return true // Raft knows how to answer a deposed leader
 	case !ok || m.GetTerm() > status.GetTerm() || status.RaftState != raft.StateFollower:
-		return false // a heartbeat brings the term, and the offer is repeated
+		return false // a heartbeat will update the term, and the offer will be repeated
 	case o.Index <= status.GetCommit():
 		return true
 	}
 	if term, err := c.termAt(o.Index); err == nil && term == o.Term {
-		return true // the log has it: raft learns that it is committed
+		return true // the log already has that entry, so Raft only learns that it is committed
 	}
 	if status.GetCommit()+1 >= first {
-		// The leader's log reaches down to what this node has; only the leader doesn't know. An offer that is
-		// older than that has raft say so.
+		// The leader's log still has the entries that this node needs, but the leader does not know that. Lower
+		// the offer's index, so that Raft declines it and reports its own position.
 		older := proto.Clone(m.Snapshot).(*pb.Snapshot)
 		older.Metadata.Index = proto.Uint64(status.GetCommit())
 		m.Snapshot = older
 		return true
 	}
 	c.out.fetch = &o
-	c.lag.known = max(c.lag.known, o.Index) // a heartbeat tells only what the leader knows this node to have
+	c.lag.known = max(c.lag.known, o.Index) // a heartbeat's commit index never exceeds this node's log
 	return false
 }
 
-// offerAgain has raft repeat its offers, by telling it that they failed: an offer may be lost, the checkpoint gone, or the node
-// come back with what it fetched. Who is fetching passes over the repetition.
+// repeatOffers makes Raft send its offers again, by reporting that they failed. An offer may have been lost,
+// its checkpoint may be gone, or the node may have installed it by now. A node that is still fetching ignores
+// the repeat.
 func (c *core) offerAgain() {
 	var waiting []uint64
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
@@ -92,39 +97,42 @@ func (c *core) offerAgain() {
 	}
 }
 
-// offers are the checkpoints of this node for others: one at a time.
+// offers manages the checkpoint that this node offers to others. There is at most one at a time. The fields
+// that are not atomic belong to the maintenance step.
 type offers struct {
 	log  Log
-	make func() (Offer, error) // nil: there are none
+	make func() (Offer, error) // nil if this node creates no checkpoints
 	drop func(Offer)
-	// damaged is told of damage that stood in the way of making one; nil: that ends the node.
+	// onCorrupt is called if corruption prevents creating a checkpoint. If it is nil, such corruption stops the
+	// node.
 	damaged func(error)
-	wake    chan struct{} // capacity 1: one is wanted
+	wake    chan struct{} // capacity 1; signals that a checkpoint has been requested
 
 	made    atomic.Pointer[Offer]
 	wanted  atomic.Bool
-	need    atomic.Uint64 // the entry that a wanted one must have; 0: any
-	touched atomic.Bool   // somebody asked or fetched since the last keep step
-	idle    time.Duration // of the keep step: since when nobody does
-	// everyone is what every node had on disk at the last keep step.
+	need    atomic.Uint64 // the index that a requested checkpoint must reach, or 0
+	touched atomic.Bool   // a node has requested or fetched the checkpoint since the last step
+	idle    time.Duration // when the checkpoint was last requested or fetched, or the slowest node last advanced
+	// syncedByAll is the index that every node had on disk at the last step.
 	everyone uint64
-	// marks are what this node had applied at the last keep steps, the oldest first.
+	// recentApplied holds this node's applied index at the last three steps, oldest first.
 	marks [3]uint64
-	said  time.Duration // of the keep step: when a failure was complained about last
+	said  time.Duration // when a failure was last logged
 
-	// sent counts the bytes of files that were fetched; nil: nothing does. lastSent is its value at the last keep step,
-	// and usedAt is when it last rose, or the checkpoint was made, or a node caught up a little.
+	// sent, if not nil, returns how many bytes of files other nodes have fetched. lastSent is its result at the
+	// last step. usedAt is when that last rose, the checkpoint was created, or the slowest node advanced.
 	sent     func() int64
 	lastSent int64
 	usedAt   time.Duration
-	// largest is the largest size of the state since the checkpoint was made, in bytes.
+	// largest is the largest size of the state since the checkpoint was created, in bytes.
 	largest int64
 }
 
-// unmarked is what no node can have reached.
+// noRecentApplied is the value of recentApplied for a new checkpoint. No node can have reached these indexes.
 var unmarked = [3]uint64{math.MaxUint64, math.MaxUint64, math.MaxUint64}
 
-// offered is the checkpoint for a peer that the log can't help. It is called by raft, again and again.
+// offered returns the checkpoint for a peer that needs truncated entries. If there is no usable one, it
+// requests one and returns nil. Raft keeps calling until it gets a result.
 func (s *offers) offered() *Offer {
 	s.touched.Store(true)
 	if o := s.made.Load(); o != nil && o.Index+1 >= s.log.FirstIndex() {
@@ -138,7 +146,8 @@ func (s *offers) offered() *Offer {
 	return nil
 }
 
-// atLeast is a checkpoint that has an entry, for a node that recovers; nil: one is made as soon as that entry is applied.
+// atLeast returns a checkpoint that includes entry index, for a recovering node. If there is none it returns
+// nil, and one is created as soon as that entry is applied.
 func (s *offers) atLeast(index uint64) *Offer {
 	s.touched.Store(true)
 	if o := s.made.Load(); o != nil && o.Index >= index && o.Index+1 >= s.log.FirstIndex() {
@@ -152,7 +161,7 @@ func (s *offers) atLeast(index uint64) *Offer {
 	return nil
 }
 
-// due reports that a checkpoint is to be made: one is wanted, and there is none that will do.
+// due reports whether a checkpoint has been requested and the current one, old, does not satisfy the request.
 func (s *offers) due(old *Offer, applied uint64) bool {
 	usable := old != nil && old.Index+1 >= s.log.FirstIndex()
 	if need := s.need.Load(); need > 0 && applied >= need {
@@ -164,7 +173,7 @@ func (s *offers) due(old *Offer, applied uint64) bool {
 	return s.wanted.Swap(false) && !usable
 }
 
-// step makes a checkpoint where one is wanted, and drops one that nobody wants any more.
+// step creates a checkpoint if one is due.
 func (s *offers) step(now time.Duration, applied uint64, logger *slog.Logger) error {
 	if s.make == nil {
 		return nil
@@ -183,7 +192,7 @@ func (s *offers) step(now time.Duration, applied uint64, logger *slog.Logger) er
 			s.damaged(err)
 		}
 		if err != nil {
-			// A full disk, most likely. The node that is behind asks again.
+			// The disk is most likely full. The lagging node will ask again.
 			if s.said == 0 || now-s.said > complainEvery {
 				s.said = now
 				logger.Error("cannot create a checkpoint for a lagging node", "event", "snapshot.failed", "error", err)
@@ -197,9 +206,10 @@ func (s *offers) step(now time.Duration, applied uint64, logger *slog.Logger) er
 	return nil
 }
 
-// expire drops a checkpoint that nobody has asked for or fetched for some time, or which every node has got past. caughtUp: what
-// every node has lies in the part of the log that is kept anyway, or is what was there three steps ago. Until then the checkpoint holds what follows it, also from a
-// node that has installed it.
+// expire drops the checkpoint if it has been unused for the duration after, or if all nodes are past it and
+// have caught up. They have caught up if the log would keep the entries that they lack anyway, which the caller
+// passes as caughtUp, or if they have everything that this node had applied three steps ago. Until then the
+// checkpoint keeps the following entries in the log, which a node that has just installed it still needs.
 func (s *offers) expire(now, after time.Duration, everyone, applied uint64, caughtUp bool) {
 	caughtUp = caughtUp || everyone >= s.marks[0]
 	s.marks = [3]uint64{s.marks[1], s.marks[2], applied}
@@ -211,9 +221,10 @@ func (s *offers) expire(now, after time.Duration, everyone, applied uint64, caug
 	}
 }
 
-// dropOutsized drops a checkpoint of which nothing was fetched for some time, if the state has shrunk to size since: by
-// a quarter, or by slack bytes. A node that has no space for a checkpoint keeps asking for it, and its links would keep
-// the files of consumed messages on this disk. The next checkpoint may fit.
+// dropOutsized drops a checkpoint that has not been fetched from for the duration after, if the state has
+// shrunk by a quarter or by slack bytes. size is the state's current size. A node that has no space for a
+// checkpoint keeps asking for it, and its hard links would keep the files of consumed messages on this disk. A
+// new, smaller checkpoint may fit.
 func (s *offers) dropOutsized(now, after time.Duration, size, slack int64) {
 	if sent := s.sent(); sent != s.lastSent {
 		s.lastSent, s.usedAt = sent, now

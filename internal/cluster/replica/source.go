@@ -18,9 +18,9 @@ type Confirmation = recovery.Confirmation
 
 // source answers the requests that other nodes send outside Raft. It implements [peer.Source].
 type source struct {
-	helper   recovery.Helper // set before the network runs
+	helper   recovery.Helper // set before the network starts
 	shelf    *snapshot.Shelf
-	inUse    *atomic.Bool // set while the checkpoint on the shelf is being fetched
+	inUse    *atomic.Bool // set whenever the offered checkpoint is read
 	activity func(ctx context.Context, list string) ([]byte, error)
 }
 
@@ -43,13 +43,13 @@ func (s *source) OpenQuery(from uint64, question []byte) (_ io.ReadCloser, err e
 	return io.NopCloser(bytes.NewReader(answer)), nil
 }
 
-// healthy is the [recovery.Helper] of a node that takes part in the cluster.
+// healthyHelper is the [recovery.Helper] of a node that takes part in the cluster.
 type healthy struct {
 	steps *steps
-	done  <-chan struct{} // closed when the node ends
+	done  <-chan struct{} // closed when the replica stops
 }
 
-// Confirm implements recovery.Helper. The raft step decides the answer.
+// Confirm implements recovery.Helper. The Raft step decides the answer.
 func (h healthy) Confirm(from uint64, id [16]byte) (Confirmation, error) {
 	s, answer := h.steps, make(chan Confirmation, 1)
 	s.events.put(event{kind: evAsk, ask: func() { answer <- s.confirmation(s.core.confirm(from, id)) }})

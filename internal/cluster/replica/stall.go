@@ -9,33 +9,35 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Raft keeps a leader for as long as a majority answers its heartbeats, which needs no disk. A leader that cannot get
-// work done therefore has to notice that itself, and hand over.
+// Raft keeps a leader for as long as a majority answers its heartbeats, which needs no disk. A leader that
+// cannot get work done therefore has to notice that itself, and transfer leadership.
 
 const (
 	// diskStall is how long a leader may make no progress while another node is ahead of it.
 	diskStall = time.Second
-	// slowTicks is for how many ticks a leader may be behind another node by a tick or more.
+	// slowTicks is for how many ticks a leader may trail another node by a tick or more.
 	slowTicks = 50
-	// applyStall is how far a leader's state may lag behind its log. It proposes nothing new meanwhile.
+	// applyStall is how far a leader's state may lag its log. The leader proposes nothing new while it lags
+	// that far.
 	applyStall = 5 * time.Second
-	// guessPause is the least time between two terms that a node gives up without knowing that another leader will do
-	// better. Without it, a cluster that is slow everywhere would spend its time on elections.
+	// guessPause is the minimum time between two terms that a node gives up on a guess, that is, without
+	// knowing that another leader will do better. Without it, a cluster that is slow everywhere would spend its
+	// time on elections.
 	guessPause = 30 * time.Second
 )
 
 // stallWatch compares a leader's progress with that of its followers, once per tick.
 type stallWatch struct {
 	done   uint64        // the leader's progress, as a log index
-	since  time.Duration // when that last moved, or had nothing to catch up with
-	target uint64        // how far the others were a tick ago
-	behind int           // ticks at which done was below target, less twice the others
+	since  time.Duration // when done last advanced, or had reached its target
+	target uint64        // the index that the others had reached one tick ago
+	behind int           // rises by 1 for each tick with done below target, and falls by 2 for any other
 
 	guessTerm  uint64        // the term that was last given up on a guess
-	guessAgain time.Duration // when another may be
+	guessAgain time.Duration // when another term may be given up on a guess
 }
 
-// reset starts the comparison afresh, after an election or a pause of the process.
+// reset restarts the comparison, after an election or a pause of the process.
 func (w *stallWatch) reset(now time.Duration) { w.since, w.behind = now, 0 }
 
 // observe takes one tick's sample, and reports whether the leader is persistently slow, or stuck.
@@ -52,11 +54,13 @@ func (w *stallWatch) observe(now time.Duration, done, target uint64) (slow, stuc
 	return w.behind >= slowTicks, now-w.since > diskStall
 }
 
-// checkStall hands leadership over if this node holds the cluster up. If all disks are equally slow, it stays.
+// checkStall transfers leadership if this node is holding the cluster up. If all disks are equally slow, it
+// does nothing.
 //
-// Normally the leader compares its own disk with the commit index. That shows nothing while a voter is out of its
-// reach, because every commit may then need the bad disk, its own or a follower's. The follower that is furthest ahead
-// may still reach a healthy majority, so the leader compares the commit index with that follower's log.
+// Normally the leader compares its own synced index with the commit index. That shows nothing while a voter is
+// unreachable, because every commit may then need the slow disk, whether it is the leader's or a follower's. In
+// that case the leader compares the commit index with the longest follower log instead, because that follower
+// may still reach a healthy majority.
 func (c *core) checkStall() {
 	w := &c.stall
 	own, best, missing := c.commit, c.commit, false
@@ -81,7 +85,7 @@ func (c *core) checkStall() {
 	}
 	c.transfer(func(id uint64) bool { return c.stays(id) && (stuck || whole[id]) })
 	if !c.transferring() {
-		return // nobody can take over
+		return // no node can take over
 	}
 	w.behind = 0
 	reason := "this node's disk is stuck, or much slower than the others'"

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// The roles of Status.
+// The values of Status.Role.
 const (
 	roleLeader       = "leader"
 	roleFollower     = "follower"
@@ -20,51 +20,52 @@ const (
 	roleRecovering   = "recovering"
 )
 
-// Status is a snapshot of a node for the admin API.
+// Status describes a node at one moment, for the admin API.
 type Status struct {
-	// Node is this node, Leader the known leader (0: none).
+	// Node is this node. Leader is the leader, or 0 if none is known.
 	Node, Leader command.NodeID
-	// Role is leader, follower, candidate or pre-candidate; starting before Run has
-	// joined the cluster; recovering of a node whose directory is damaged.
+	// Role is "leader", "follower", "candidate" or "pre-candidate". It is "starting" until Run has joined the
+	// cluster, and "recovering" while the node repairs a corrupt directory.
 	Role string
-	// Recovering is why the node recovers and takes no part, empty where it doesn't.
+	// Recovering describes the corruption that the node is recovering from. It is empty on a healthy node.
 	Recovering string
-	// Term, Commit and Applied are raft's; Applied is what the state machine has.
+	// Term and Commit come from Raft. Applied is the index of the last entry in the state.
 	Term, Commit, Applied uint64
-	// Cluster is the cluster's id, zero until it is founded.
+	// Cluster is the cluster's ID, or zero until the cluster is bootstrapped.
 	Cluster [16]byte
-	// Epoch is the node's present epoch, 0: none.
+	// Epoch is the node's current epoch, or 0 if it has none.
 	Epoch command.Epoch
-	// Lag is how long ago the oldest entry that isn't applied yet was committed.
+	// Lag is how long the node has known that its oldest unapplied entry is committed.
 	Lag time.Duration
-	// LogBytes is the size of the log, Backlog the bytes proposed and not yet applied.
+	// LogBytes is the size of the log. Backlog is how many bytes this node has proposed and not yet applied.
 	LogBytes int64
 	Backlog  int
-	// SafetyOff: answers come before replication and fsync.
+	// SafetyOff is set if the node answers before replication and fsync.
 	SafetyOff bool
-	// MayStop: the others go on when this node stops; Stop says why, or why not. Where this node doesn't lead it only knows whom it
-	// reaches, not whom they reach.
+	// MayStop reports whether the other nodes can continue without this one, and Stop gives the reason. A
+	// follower judges that only by its own connections, because it cannot see those between the other nodes.
 	MayStop bool
 	Stop    string
-	// Alone: this node is the only one that votes.
+	// Alone is set if this node is the only voter.
 	Alone bool
-	// Peers is what is known of the other nodes of the configuration, by id.
+	// Peers describes the other nodes in the configuration, ordered by ID.
 	Peers []PeerStatus
 }
 
-// PeerStatus is one other node as seen from here.
+// PeerStatus describes another node as this node sees it.
 type PeerStatus struct {
 	Node command.NodeID
-	// Connected: both streams to it are up.
+	// Connected is set if both streams to the peer are open.
 	Connected bool
-	// Match is the highest index known on its disk; only the leader knows.
+	// Match is the highest index known to be on the peer's disk. Only the leader knows it.
 	Match uint64
-	// Role is what the node is in raft's configuration.
+	// Role is the peer's role in Raft's configuration.
 	Role state.Role
 }
 
-// publish shows the outcome of a step to other goroutines. The status is only made anew
-// where something but indexes has changed; those are read where they are.
+// publish makes the results of a Raft step visible to other goroutines. It rebuilds the status at most once per
+// tick, unless the role, leader, term, epoch or cluster has changed. Status reads the fast-changing values
+// directly.
 func (s *steps) publish() {
 	c := s.core
 	s.lease.Store(int64(c.leaseUntil()))
@@ -112,7 +113,7 @@ func roleName(role raft.StateType) string {
 	}
 }
 
-// Status is a snapshot that costs nothing. Commit and Peers may be a tick old.
+// Status returns the node's status without waiting for any step. Commit and Peers may be one tick old.
 func (s *steps) Status() Status {
 	now := *s.shown.Load()
 	now.Applied = s.state.AppliedIndex()
@@ -122,9 +123,9 @@ func (s *steps) Status() Status {
 	return now
 }
 
-// Ready is nil when the node may get clients: a leader is known, its epoch is applied,
-// it doesn't lag. Otherwise it says which of these. With safety off only the leader has an
-// epoch; the others are ready without.
+// Ready returns nil if the node can accept clients: it knows a leader, has an epoch, and is not lagging.
+// Otherwise the error names what is missing. With safety off, followers have no epoch and are ready without
+// one.
 func (s *steps) Ready() error {
 	shown := s.shown.Load()
 	switch epoch, _, wanted := s.home.life(); {
@@ -140,9 +141,9 @@ func (s *steps) Ready() error {
 	return nil
 }
 
-// Ready is nil when the node may get clients: it is live, a leader is known, its epoch is
-// applied, it doesn't lag. Otherwise it says which of these. With safety off only the leader
-// has an epoch; the others are ready without.
+// Ready returns nil if the node can accept clients: it is running, is not recovering, knows a leader, has an
+// epoch, and is not lagging. Otherwise the error names what is missing. With safety off, followers have no
+// epoch and are ready without one.
 func (r *Replica) Ready() error {
 	if err := r.Live(); err != nil {
 		return err
@@ -153,7 +154,7 @@ func (r *Replica) Ready() error {
 	return r.steps.Ready()
 }
 
-// Live is nil, or the reason why only a restart helps.
+// Live returns nil while the replica is running, and otherwise the reason why it has stopped.
 func (r *Replica) Live() error {
 	if f := r.failure.Load(); f != nil {
 		return *f

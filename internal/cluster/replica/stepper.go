@@ -17,61 +17,63 @@ import (
 // StepOptions configures a Stepper. Node, Voters, Cluster, Log, State, Mailbox, Send and Rand
 // are required.
 type StepOptions struct {
-	// Node is this node's raft id.
+	// Node is this node's Raft ID.
 	Node command.NodeID
-	// Voters are the ids of the nodes that the cluster was founded with, ascending: an odd number. Who joins later is
-	// not among them.
+	// Voters are the IDs of the cluster's initial voters, in ascending order. Their number must be odd. Nodes
+	// that join later are not listed.
 	Voters []command.NodeID
-	// Cluster is the cluster's id, the same on all nodes: a Stepper's cluster is founded.
+	// Cluster is the cluster's ID, which must be the same on all nodes. A Stepper does not bootstrap.
 	Cluster [16]byte
-	// History is the stamp's: above the state's it begins a new one, of Voters [8.7].
+	// Timeline is the timeline in the node's identity file. If it is higher than the state's, the first leader
+	// starts a new timeline whose voters are Voters [8.7].
 	History uint16
-	// Log and State are the node's disk. The caller opens and closes them; after a crash it
-	// opens them anew for the next Stepper.
+	// Log and State are the node's storage. The caller opens and closes them, and reopens them for the next
+	// Stepper after a crash.
 	Log   Log
 	State State
-	// Mailbox receives the effects, within Apply.
+	// Mailbox receives the effects, during calls of Apply.
 	Mailbox Mailbox
-	// Send takes a whole frame for node to, which it owns, on one of the two streams to it; in
-	// each of them order holds, and what is not lost with the stream arrives as Receive. false:
-	// the streams are down or the queue is full; nothing was taken. It is called within Raft
-	// and Append and must not call the Stepper.
+	// Send takes ownership of a frame, and sends it to a node on the urgent or the bulk stream. Each stream
+	// must preserve order, and the caller passes the frames that arrive to the peer's Receive. Send returns
+	// false if the streams are down or the queue is full. It is called during Raft and Append, and must not
+	// call the Stepper.
 	Send func(to uint64, urgent bool, frame []byte) bool
-	// Rand decides what a node draws: nonces, pauses before a campaign. The Stepper's alone.
+	// Rand is the source of nonces and campaign delays. Nothing else may use it.
 	Rand *rand.Rand
-	// Stream is where the ids of record streams begin; it must rise over restarts of the node.
+	// Stream is the initial ID for record streams. It must rise across restarts of the node.
 	Stream uint64
-	// Began is the moment at which the now of Raft is 0; LeaseUntil counts from it.
+	// Began is the time that corresponds to now == 0 in calls of Raft. LeaseUntil is computed from it.
 	Began time.Time
-	// Checkpoint makes a checkpoint of State, within Keep; Drop forgets the one that it made. Nil: there are none, and a node
-	// that needs one waits.
+	// Checkpoint creates a checkpoint of State, and Drop discards it. Both are called during Maintain. If they
+	// are nil there are no checkpoints, and a node that needs one waits.
 	Checkpoint func() (Offer, error)
 	Drop       func(Offer)
-	// Logger takes what the node has to say; nil drops it.
+	// Logger receives the node's log messages. If it is nil they are discarded.
 	Logger *slog.Logger
-	// Limits are as for a Replica; a Tick is the time of Raft's now.
+	// Limits are as for a Replica. Durations are measured by the now argument of Raft.
 	Limits Limits
 	// SafetyOff is as for a Replica.
 	SafetyOff bool
 }
 
-// Stepper is a replica that its caller drives, step by step, in one goroutine: for a
-// simulator. It has the code of a [Replica] and none of its goroutines, connections, files
-// and clocks, and does the same for the same calls. One source of chance is beyond it: raft
-// draws election timeouts from crypto/rand.Reader, which the caller has to replace.
+// Stepper is a replica that its caller drives step by step on one goroutine, for the simulator. It runs the
+// same code as a [Replica], but has no goroutines, connections, files or clocks, so the same calls give the
+// same results. The one exception is Raft's election timeout, which comes from crypto/rand.Reader; the caller
+// has to replace that reader.
 //
-// A crash is to forget the Stepper; there is nothing to close. Not safe for concurrent use.
+// To simulate a crash, discard the Stepper. There is nothing to close. A Stepper is not safe for concurrent
+// use.
 type Stepper struct {
 	steps
 	handler peerHandler
 	now     time.Duration
 }
 
-// Pending says which steps have something queued.
+// Pending reports which steps have work queued.
 type Pending struct{ Raft, Append, Apply bool }
 
-// NewStepper checks log and state against each other and loads the machine. Errors: those of
-// datadir.Begin and state.Load, and of missing options.
+// NewStepper checks that the log and the stored state fit together, and loads the state machine. It fails if a
+// required option is missing, or with the errors of datadir.Begin and state.Load.
 func NewStepper(o StepOptions) (*Stepper, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
@@ -106,7 +108,7 @@ func (o *StepOptions) validate() error {
 	return nil
 }
 
-// drawFrom fills bytes from a source that can be repeated.
+// randomFrom returns a function that fills a slice with reproducible bytes from rng.
 func drawFrom(rng *rand.Rand) func([]byte) {
 	return func(b []byte) {
 		var word [8]byte
@@ -117,7 +119,7 @@ func drawFrom(rng *rand.Rand) func([]byte) {
 	}
 }
 
-// frames is a Network of whole frames.
+// frameSender is a Network that encodes each message as a frame and passes it to a function.
 type frames func(to uint64, urgent bool, frame []byte) bool
 
 // SendRaft implements Network.
@@ -135,22 +137,20 @@ func (f frames) SendNote(to uint64, n peer.Note) bool {
 	return f(to, true, peer.AppendNote(make([]byte, 0, 64), n))
 }
 
-// SetMembers implements Network: who carries the frames finds everybody by himself.
+// SetMembers implements Network. It does nothing, because the caller routes the frames.
 func (f frames) SetMembers(peer.Members) {}
 
-// Raft does a raft step with everything that is queued for it, at monotonic moment now (since
-// Began; it never goes back) and civil time in ms since 1970. Call it again at wake, and as
-// soon as Pending says so. What it wants to be written, applied and sent is queued or handed
-// to Send.
+// Raft runs the Raft step on all queued events. now is the monotonic time since Began, and wall is the
+// wall-clock time in milliseconds since 1970. The step queues work for Append and Apply, and passes messages to
+// Send. Call it again at wake, and whenever Pending reports work for it.
 func (s *Stepper) Raft(now time.Duration, civil int64) (wake time.Duration) {
 	s.events.calm()
 	s.now = max(s.now, now)
 	return s.raft(func() time.Duration { return s.now }, civil)
 }
 
-// Append writes and syncs what is queued, with one sync, and passes on the answers that were
-// waiting for that: to raft (another Raft step is due) and to other nodes. An error is final:
-// the node has to crash.
+// Append writes and syncs the queued entries, and then releases the responses that waited for them, to the Raft
+// step and to other nodes. After an error the caller must crash the node.
 func (s *Stepper) Append() error {
 	s.appends.calm()
 	before := s.room.full.Load()
@@ -164,23 +164,23 @@ func (s *Stepper) Append() error {
 	return err
 }
 
-// Full reports that an Append waits for room on the disk (storage.ErrFull): call it again in a while, Pending or not.
+// Full reports whether an append is waiting for disk space. If so, call Append again after a while, even if
+// Pending reports no work.
 func (s *Stepper) Full() bool { return s.room.full.Load() }
 
-// Apply applies what is queued and delivers the effects. An error is final: the node has to
-// crash.
+// Apply applies the queued entries and delivers their effects. After an error the caller must crash the node.
 func (s *Stepper) Apply() error {
 	s.applies.calm()
 	return s.apply()
 }
 
-// Keep has the log cut, by the next Append, flushes a state that keeps it from being cut, and makes the checkpoint that
-// another node needs.
-// Call it about every Limits.KeepEvery. An error is final: the node has to crash.
+// Maintain runs the maintenance step. It queues a truncation of the log for the next Append, flushes the state
+// if that holds the truncation back, and creates a checkpoint if another node needs one. Call it about every
+// Limits.MaintainEvery. After an error the caller must crash the node.
 func (s *Stepper) Keep() error { return s.keep(s.now) }
 
-// Wanted is the checkpoint of another node that this one has to fetch, and install in the place of its log and state before
-// the next Stepper is made; ok is false while it can go on from the log.
+// Wanted returns the checkpoint that this node needs from another one. The caller must fetch it, replace the
+// log and state with it, and create a new Stepper. ok is false while the node can follow the log.
 func (s *Stepper) Wanted() (o Offer, ok bool) {
 	wanted := s.wanted.Load()
 	if wanted == nil || wanted.Index <= s.state.AppliedIndex() {
@@ -189,71 +189,74 @@ func (s *Stepper) Wanted() (o Offer, ok bool) {
 	return *wanted, true
 }
 
-// Confirm answers a node that recovers and asks for a checkpoint that makes up for what it has lost; asking is drawn once for each life
-// of the asker. The answer may come only when it asks again. Call it between two steps.
+// Confirm answers a recovering node that asks for a confirmed checkpoint (see confirm.go). The node picks
+// requestID at random after each start, and repeats the request until the answer holds an offer. Call Confirm
+// between steps.
 func (s *Stepper) Confirm(from uint64, asking [16]byte) Confirmation {
 	c := s.confirmation(s.core.confirm(from, asking))
 	s.events.kick()
 	return c
 }
 
-// Prepare does a small step of the log's work ahead; more reports that another would help. Call
-// it while nothing is to be appended, or never. An error is final: the node has to crash.
+// Prepare lets the log prepare a little disk space for later appends, and reports whether there is more to
+// prepare. Calling it is optional, and allowed only while no append is queued. After an error the caller must
+// crash the node.
 func (s *Stepper) Prepare() (more bool, err error) { return s.log.Prepare() }
 
-// Pending says which steps have something to do now; time alone may call for Raft besides.
+// Pending reports which steps have work queued. Raft must also be called when its wake time has come.
 func (s *Stepper) Pending() Pending {
 	return Pending{Raft: s.events.awake(), Append: s.appends.awake(), Apply: s.applies.awake()}
 }
 
-// Receive takes a frame that another node's Send was given; it is borrowed for the call.
-// peer.ErrFrame: it is damaged. A real node then ends the stream that brought it, and both
-// ends see PeerLost.
+// Receive handles a frame that another node passed to Send, and keeps no reference to it. It returns
+// peer.ErrFrame if the frame is corrupt. A real node then closes the stream, so the caller should call PeerLost
+// on both ends.
 func (s *Stepper) Receive(from uint64, frame []byte) error {
 	return peer.Deliver(s.handler, from, frame)
 }
 
-// PeerUp says that both streams to a peer are open, and empty.
+// PeerUp tells the node that both streams to a peer are open and empty.
 func (s *Stepper) PeerUp(peer uint64) { s.handler.PeerUp(peer) }
 
-// PeerLost says that a stream to a peer was lost, with what was sent and not received.
+// PeerLost tells the node that a stream to a peer has broken, and that the frames in flight are lost.
 func (s *Stepper) PeerLost(peer uint64) { s.handler.PeerLost(peer) }
 
-// PeerGone says that, after a loss, a fresh dial failed; refused: the peer's machine answers
-// that its process is gone.
+// PeerGone tells the node that redialling a lost peer has failed. refused means that the peer's host refused
+// the connection, so its process is gone.
 func (s *Stepper) PeerGone(peer uint64, refused bool) { s.handler.PeerGone(peer, refused) }
 
-// Campaign makes the node ask for votes, whether or not there is a leader. Nodes that hear one
-// refuse theirs; Transfer moves leadership in any case.
+// Campaign makes the node ask for votes, even if there is a leader. Nodes that still hear from that leader
+// refuse, so use Transfer to move leadership reliably.
 func (s *Stepper) Campaign() {
-	_ = s.core.node.Campaign() // an error: it is the leader, or can't be
+	_ = s.core.node.Campaign() // an error only means that the node leads already, or cannot lead
 	s.events.kick()
 }
 
-// Transfer has leadership handed over to node to, 0: to any voter that fits. A node that doesn't lead asks the leader, if it knows one.
+// Transfer asks the leader, if one is known, to transfer leadership to the node to, or to any suitable voter if
+// to is 0.
 func (s *Stepper) Transfer(to command.NodeID) {
 	if lead := s.Status().Leader; lead != 0 && lead != to {
 		s.askTransfer(lead, to)
 	}
 }
 
-// Removed says that a peer refuses this node's streams, as it knows that this node was removed from the cluster.
+// Removed tells the node that a peer has refused its connection because this node was removed from the cluster.
 func (s *Stepper) Removed(peer uint64) { s.handler.Removed(peer) }
 
-// Leave accepts nothing new and, with what is in flight, ends the node's epoch
-// (Mailbox.EpochEnded): the first half of an orderly stop.
+// Leave performs the first half of an orderly stop. The node accepts no more proposals and asks the leader to
+// end its epoch, which leads to Mailbox.EpochEnded.
 func (s *Stepper) Leave() {
 	s.home.shutDown()
 	s.leave()
 }
 
-// Request proposes a queue command of the node itself (zero Conn; its Request is set here).
-// done is called once, within Apply, with the effect or ErrEpochEnded. ErrNoEpoch: nothing was
-// proposed, and done isn't called.
+// Request proposes an administrative command like [Replica.Request], but does not wait. done is called once,
+// during Apply, with the effect or with ErrEpochEnded. If Request returns ErrNoEpoch, nothing was proposed and
+// done is not called.
 func (s *Stepper) Request(cmd command.Command, done func(command.Effect, error)) error {
 	_, err := s.request(cmd, done)
 	return err
 }
 
-// Machine is the state machine, for reading between two steps.
+// Machine returns the state machine, which the caller may read between steps.
 func (s *Stepper) Machine() *state.Machine { return s.machine }

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// stopStep bounds each step of an orderly stop.
+// stopPhaseTimeout limits each phase of an orderly stop.
 const stopStep = 2 * time.Second
 
-// Stop ends the node in order: it accepts nothing new, lets what is in flight be
-// answered, ends its epoch (Mailbox.EpochEnded), hands leadership over, flushes and
-// closes. A ctx that ends cuts each of these short, but not the flush. Run returns.
+// Stop shuts the node down in order. It refuses new proposals, waits for those in flight, ends the node's
+// epoch, transfers leadership, flushes the state and closes the files. If ctx ends, Stop skips the waiting but
+// still flushes. Run then returns.
 func (r *Replica) Stop(ctx context.Context) error {
 	r.home.shutDown()
 	r.until(ctx, func() bool { return r.home.backlog() == 0 })
@@ -25,7 +25,7 @@ func (r *Replica) Stop(ctx context.Context) error {
 	return r.Close()
 }
 
-// until waits for a condition, but not for ever.
+// waitUntil polls ok until it returns true, stopPhaseTimeout has passed, ctx ends or the replica stops.
 func (r *Replica) until(ctx context.Context, ok func() bool) {
 	deadline := time.After(stopStep)
 	ticker := time.NewTicker(2 * time.Millisecond)
