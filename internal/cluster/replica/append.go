@@ -15,9 +15,9 @@ import (
 
 // appendJob is one unit of work for the append step. Exactly one of its fields is set.
 type appendJob struct {
-	message *pb.Message
-	cut     uint64
-	raise   *learned // a commit index to persist before the replica reopens; see learnCommit
+	message  *pb.Message
+	truncate uint64
+	learned  *learnedCommit // a commit index to persist before the replica reopens; see learnCommit
 }
 
 // appender is the append step. It writes the queued entries and hard state to the log in as few appends as
@@ -26,32 +26,31 @@ type appender struct {
 	log     Log
 	entries []wal.Entry  // reused between steps
 	fault   func() error // lets tests make a write fail
-	synced  func(took time.Duration, entries, bytes int)
+	onSync  func(took time.Duration, entries, bytes int)
 	// blocked holds the jobs that are waiting for disk space. Its first retryJobs jobs formed the append that
 	// failed. They must be retried as exactly the same append, because some of its bytes may already be on
 	// disk.
-	rest []appendJob
-	unit int
+	blocked   []appendJob
+	retryJobs int
 }
 
 // step writes the jobs in order, and returns the Raft responses that may be sent now that the data is durable.
 // If it returns storage.ErrFull, it keeps the unwritten jobs and the next step retries them.
 func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
-	unit := 0
-	if len(a.rest) > 0 {
-		if jobs, err = a.behindRest(jobs); err != nil {
+	retryJobs := 0
+	if len(a.blocked) > 0 {
+		if jobs, err = a.queueWhileFull(jobs); err != nil {
 			return nil, err
 		}
-		unit, a.rest = a.unit, nil
+		retryJobs, a.blocked = a.retryJobs, nil
 	}
-	var batch wal.Append
-	batch.Entries = a.entries[:0]
+	batch := wal.Append{Entries: a.entries[:0]}
 	from, done := 0, 0 // the batch's first job, and the number of responses whose data is durable
 	flush := func(to int) error {
 		if len(batch.Entries) > 0 || batch.State != (wal.HardState{}) {
 			if err := a.write(batch); err != nil {
 				if errors.Is(err, storage.ErrFull) {
-					a.rest, a.unit = slices.Clone(jobs[from:]), to-from
+					a.blocked, a.retryJobs = slices.Clone(jobs[from:]), to-from
 				}
 				return err
 			}
@@ -63,25 +62,24 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 	}
 	for i, job := range jobs {
 		m := job.message
-		if job.raise != nil {
-			return a.raise(flush(i), *job.raise)
+		if job.learned != nil {
+			return a.raiseCommit(flush(i), *job.learned)
 		}
 		if m == nil {
-			if err := a.log.Cut(job.cut); err != nil {
+			if err := a.log.Cut(job.truncate); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		// Write the batch so far if it is complete as the retry of a failed append, or if this job's entries do
-		// not continue it. The latter happens when a new leader overwrites entries that are still queued.
-		if n := len(batch.Entries); i == unit && i > 0 || n > 0 && len(m.GetEntries()) > 0 && m.GetEntries()[0].GetIndex() != batch.Entries[n-1].Index+1 {
+		// End the batch where the failed append ended, or where a new leader overwrites entries that are in it.
+		if n := len(batch.Entries); i == retryJobs && i > 0 ||
+			n > 0 && len(m.GetEntries()) > 0 && m.GetEntries()[0].GetIndex() != batch.Entries[n-1].Index+1 {
 			if err := flush(i); err != nil {
 				return responses[:done], err
 			}
 		}
 		if m.GetSnapshot() != nil {
-			// consensus.onSnapshot never lets Raft restore a snapshot. Checkpoints are installed by the next
-			// Open.
+			// consensus.onSnapshot never lets Raft restore a snapshot. The next Open installs a checkpoint.
 			return nil, fmt.Errorf("raft restored the snapshot of entry %d, which this node doesn't have; report this as a bug", m.GetSnapshot().GetMetadata().GetIndex())
 		}
 		for _, e := range m.GetEntries() {
@@ -106,7 +104,7 @@ func (a *appender) step(jobs []appendJob) (responses []*pb.Message, err error) {
 // Raft has kept running since the index was learned, so raiseCommit takes the term and vote from the log as it
 // is now, and checks the entry's term again. If the disk is full, the replica still has to reopen, because the
 // jobs after this one are discarded. It then learns the index again.
-func (a *appender) raise(err error, l learned) ([]*pb.Message, error) {
+func (a *appender) raiseCommit(err error, l learnedCommit) ([]*pb.Message, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +115,7 @@ func (a *appender) raise(err error, l learned) ([]*pb.Message, error) {
 			return nil, err
 		}
 	}
-	return nil, raised(l.index)
+	return nil, errCommitRaised(l.index)
 }
 
 // write performs one append, and reports its duration to onSync.
@@ -127,7 +125,7 @@ func (a *appender) write(batch wal.Append) error {
 			return err
 		}
 	}
-	if a.synced == nil || len(batch.Entries) == 0 {
+	if a.onSync == nil || len(batch.Entries) == 0 {
 		return a.log.Append(batch)
 	}
 	began, bytes := time.Now(), 0
@@ -136,22 +134,22 @@ func (a *appender) write(batch wal.Append) error {
 	}
 	err := a.log.Append(batch)
 	if err == nil {
-		a.synced(time.Since(began), len(batch.Entries), bytes)
+		a.onSync(time.Since(began), len(batch.Entries), bytes)
 	}
 	return err
 }
 
 // queueWhileFull adds new appends to those that are waiting for disk space, and returns all of them.
 // Truncations run at once, because they can free space.
-func (a *appender) behindRest(jobs []appendJob) ([]appendJob, error) {
+func (a *appender) queueWhileFull(jobs []appendJob) ([]appendJob, error) {
 	for _, job := range jobs {
 		if job.message != nil {
-			a.rest = append(a.rest, job)
+			a.blocked = append(a.blocked, job)
 			continue
 		}
-		if err := a.log.Cut(job.cut); err != nil {
+		if err := a.log.Cut(job.truncate); err != nil {
 			return nil, err
 		}
 	}
-	return a.rest, nil
+	return a.blocked, nil
 }

@@ -27,7 +27,7 @@ type machine interface {
 	NeedsTrim() bool
 	Next() state.Due
 	Digest() uint64
-	Cluster() (id [16]byte, history uint16, ok bool)
+	Cluster() (id [16]byte, timeline uint16, ok bool)
 	Stamp() command.EntryHeader
 	Level() (level uint32, version string)
 	Reported(node command.NodeID) (indexes [4]uint64)
@@ -47,12 +47,12 @@ type machine interface {
 // job that uses each field.
 type applyJob struct {
 	kind    jobKind
-	index   uint64      // jobBarrier; 0 if the barrier failed
-	message *pb.Message // jobCommitted
-	entries []*pb.Entry // jobEarly
-	waiters []waiter    // jobBarrier, jobStaleRead
-	reason  string      // jobEndEpoch
-	browse  *browsing   // jobBrowse
+	index   uint64         // jobBarrier; 0 if the barrier failed
+	message *pb.Message    // jobCommitted
+	entries []*pb.Entry    // jobEarly
+	waiters []waiter       // jobBarrier, jobStaleRead
+	reason  string         // jobEndEpoch
+	browse  *browseRequest // jobBrowse
 }
 
 type jobKind uint8
@@ -63,24 +63,24 @@ const (
 	jobBarrier                      // a read barrier was answered or timed out
 	jobEndEpoch                     // end this node's epoch locally, which closes its clients
 	jobBrowse                       // read messages for a queue browser
-	jobLook                         // read the state machine without a barrier
+	jobStaleRead                    // read the state machine without a barrier
 )
 
 // applier is the apply step. It applies committed entries to the state machine in groups, hands each group's
 // changes to the store as one batch, and then delivers the effects.
 type applier struct {
-	node     command.NodeID
-	machine  machine
-	state    State
-	batch    *kv.Batch
-	home     *home
-	mailbox  Mailbox
-	requests *requests
-	history  uint16 // from the data directory's identity file
-	logger   *slog.Logger
+	node      command.NodeID
+	machine   machine
+	state     State
+	batch     *kv.Batch
+	proposals *proposalQueue
+	mailbox   Mailbox
+	requests  *requests
+	timeline  uint16 // from the data directory's identity file
+	logger    *slog.Logger
 	// saveLevel records the state's feature level in the data directory. It is called before any change made at
 	// that level can reach the disk. It may be nil.
-	raised func(level uint32, version string) error
+	saveLevel func(level uint32, version string) error
 	// publish updates the values that connections read directly. It is called before they get their effects,
 	// and may be nil.
 	publish func()
@@ -94,7 +94,7 @@ type applier struct {
 	browsers browsers
 	// appliedRecord is the number of this node's last applied record, until the proposal queue has been told.
 	// It is 0 otherwise.
-	ownNumber uint64
+	appliedRecord uint64
 
 	gathered      []*pb.Entry // the entries of the next group
 	gatheredBytes int
@@ -103,22 +103,22 @@ type applier struct {
 	revision   uint64 // the revision of the member list in membership
 	membership *membership
 	epochs     []nodeEpoch        // last reported; shared with the Raft step, so never modified
-	rooms      []command.NodeRoom // last reported; shared in the same way
+	capacities []command.NodeRoom // last reported; shared in the same way
 
 	effects []command.Effect // reused between batches
-	sorter  sorter
-	out     applied
+	sorter  effectSorter
+	out     applyOutput
 }
 
 // applyOutput is what an apply step reports to the Raft step. The next step reuses its slices.
-type applied struct {
-	responses []*pb.Message // for Raft
-	progress  progress
-	moved     bool   // progress has been updated
-	expected  uint64 // the record number that the state expects after a gap, or 0
-	digests   []digest
-	changes   []confChange
-	browsers  bool // browse requests are left over, so another step must run
+type applyOutput struct {
+	responses  []*pb.Message // for Raft
+	progress   progress
+	advanced   bool   // progress has been updated
+	expected   uint64 // the record number that the state expects after a gap, or 0
+	digests    []digest
+	changes    []confChange
+	browseMore bool // browse requests are left over, so another step must run
 }
 
 type digest struct{ index, sum uint64 }
@@ -126,19 +126,19 @@ type digest struct{ index, sum uint64 }
 // step runs the jobs in order, and leaves its results in a.out.
 func (a *applier) step(jobs []applyJob) error {
 	clear(a.out.responses)
-	a.out = applied{responses: a.out.responses[:0], digests: a.out.digests[:0], changes: a.out.changes[:0]}
+	a.out = applyOutput{responses: a.out.responses[:0], digests: a.out.digests[:0], changes: a.out.changes[:0]}
 	a.gathered, a.gatheredBytes, a.taken = a.gathered[:0], 0, a.applied
 	for i := range jobs {
 		job := &jobs[i]
 		switch job.kind {
 		case jobBarrier:
 			a.barriers = append(a.barriers, *job)
-		case jobLook:
+		case jobStaleRead:
 			job.waiters[0].done(true)
 		case jobBrowse:
-			a.browsers.ask(job.browse)
+			a.browsers.add(job.browse)
 		case jobEndEpoch:
-			if err := a.group(); err != nil {
+			if err := a.applyGroup(); err != nil {
 				return err
 			}
 			a.endEpoch(job.reason)
@@ -146,8 +146,8 @@ func (a *applier) step(jobs []applyJob) error {
 			a.early.add(job.entries)
 		case jobCommitted:
 			for _, e := range job.message.GetEntries() {
-				fresh, err := a.early.fresh(a.taken, e)
-				if err == nil && fresh {
+				isNew, err := a.early.needsApply(a.taken, e)
+				if err == nil && isNew {
 					err = a.gather(e)
 				}
 				if err != nil {
@@ -162,11 +162,11 @@ func (a *applier) step(jobs []applyJob) error {
 			}
 		}
 	}
-	if err := a.group(); err != nil {
+	if err := a.applyGroup(); err != nil {
 		return err
 	}
-	a.passBarriers()
-	a.out.browsers = a.browsers.pass(a.machine, a.applied)
+	a.releaseBarriers()
+	a.out.browseMore = a.browsers.serve(a.machine, a.applied)
 	return a.machine.Trim() // browsing pages messages in too
 }
 
@@ -176,11 +176,11 @@ func (a *applier) gather(e *pb.Entry) error {
 	if a.gatheredBytes += len(e.Data); a.gatheredBytes < groupBytes {
 		return nil
 	}
-	return a.group()
+	return a.applyGroup()
 }
 
 // applyGroup applies the gathered entries, usually with one write batch.
-func (a *applier) group() error {
+func (a *applier) applyGroup() error {
 	for done := 0; done < len(a.gathered); {
 		n, err := a.applyBatch(a.gathered[done:])
 		if err != nil {
@@ -201,7 +201,7 @@ func (a *applier) applyBatch(entries []*pb.Entry) (n int, err error) {
 	for ; n < len(entries) && (n == 0 || !a.machine.NeedsTrim()); n++ {
 		e := entries[n]
 		index := e.GetIndex()
-		if effects, err = a.entry(e, effects); err != nil {
+		if effects, err = a.applyEntry(e, effects); err != nil {
 			return n, err
 		}
 		a.applied = index
@@ -212,15 +212,15 @@ func (a *applier) applyBatch(entries []*pb.Entry) (n int, err error) {
 			_ = a.machine.Trim()
 		}
 	}
-	return n, a.commit(effects)
+	return n, a.storeAndDeliver(effects)
 }
 
 // storeAndDeliver hands the batch to the store, and then delivers the effects.
-func (a *applier) commit(effects []command.Effect) error {
-	if err := a.differs(effects); err != nil {
+func (a *applier) storeAndDeliver(effects []command.Effect) error {
+	if err := a.checkDigest(effects); err != nil {
 		return err
 	}
-	if err := a.keepLevel(); err != nil {
+	if err := a.persistLevel(); err != nil {
 		return err
 	}
 	if err := a.state.Apply(a.batch, a.applied); err != nil {
@@ -235,48 +235,48 @@ func (a *applier) commit(effects []command.Effect) error {
 	if cap(a.effects) > 1<<14 {
 		a.effects = nil
 	}
-	a.report()
+	a.reportProgress()
 	return a.machine.Trim()
 }
 
 // reportProgress fills in the progress report for the Raft step.
-func (a *applier) report() {
+func (a *applier) reportProgress() {
 	p := &a.out.progress
-	ended := p.ended
-	*p = progress{index: a.applied, due: a.machine.Next(), ended: ended}
-	p.stamp = a.machine.Stamp()
+	ended := p.epochEnded
+	*p = progress{index: a.applied, due: a.machine.Next(), epochEnded: ended}
+	p.header = a.machine.Stamp()
 	p.level, _ = a.machine.Level()
-	p.reported = a.machine.Reported(a.node)
-	_, history, founded := a.machine.Cluster()
-	p.founded = founded && history >= a.history
+	p.digestIndexes = a.machine.Reported(a.node)
+	_, timeline, bootstrapped := a.machine.Cluster()
+	p.bootstrapped = bootstrapped && timeline >= a.timeline
 	a.reportNodes()
-	p.epochs, p.rooms = a.epochs, a.rooms
+	p.epochs, p.capacities = a.epochs, a.capacities
 	if r := a.machine.MembersRevision(); r != a.revision {
 		a.revision, a.membership = r, &membership{all: a.machine.Members(), last: a.machine.LastNode()}
 	}
-	if p.founded {
+	if p.bootstrapped {
 		p.members = a.membership
 	}
-	a.out.moved = true
+	a.out.advanced = true
 }
 
 // reportNodes updates the lists of epochs and capacities. A list that has changed is replaced with a new slice,
 // because the Raft step may still be reading the old one. Changes are rare.
 func (a *applier) reportNodes() {
-	epochs, rooms := make([]nodeEpoch, 0, 8), make([]command.NodeRoom, 0, 8) // these stay on the stack
+	epochs, capacities := make([]nodeEpoch, 0, 8), make([]command.NodeRoom, 0, 8) // these stay on the stack
 	for _, node := range a.machine.Nodes() {
 		if epoch, _ := a.machine.Epoch(node); epoch != 0 {
 			epochs = append(epochs, nodeEpoch{node, epoch})
 		}
 		if r, ok := a.machine.NodeRoom(node); ok {
-			rooms = append(rooms, r)
+			capacities = append(capacities, r)
 		}
 	}
 	if !slices.Equal(epochs, a.epochs) {
 		a.epochs = append([]nodeEpoch(nil), epochs...)
 	}
-	if !slices.Equal(rooms, a.rooms) {
-		a.rooms = append([]command.NodeRoom(nil), rooms...)
+	if !slices.Equal(capacities, a.capacities) {
+		a.capacities = append([]command.NodeRoom(nil), capacities...)
 	}
 }
 
@@ -294,13 +294,13 @@ func (a *applier) deliver(effects []command.Effect) {
 			}
 			continue
 		}
-		a.own(e)
+		a.handleNodeEffect(e)
 	}
-	a.handOver()
+	a.flushEffects()
 	if a.epoch != 0 {
 		// The state is the authority on the epoch, which can end without an EffectNodeDown.
 		if epoch, _ := a.machine.Epoch(a.node); epoch != a.epoch {
-			a.out.progress.ended = true
+			a.out.progress.epochEnded = true
 			a.endEpoch("the cluster considered this node dead; connect again")
 		}
 	}
@@ -308,11 +308,11 @@ func (a *applier) deliver(effects []command.Effect) {
 
 // flushEffects gives the collected effects to the mailbox, and only then tells the proposal queue which records
 // are applied. A caller that waits for its record therefore finds the effects already delivered.
-func (a *applier) handOver() {
+func (a *applier) flushEffects() {
 	last := a.sorter.deliver(a.mailbox)
-	if a.ownNumber != 0 {
-		a.home.applied(a.epoch, a.ownNumber)
-		a.ownNumber = 0
+	if a.appliedRecord != 0 {
+		a.proposals.applied(a.epoch, a.appliedRecord)
+		a.appliedRecord = 0
 	}
 	if last != nil { // this comes last, so that the connection sees the reduced backlog
 		last.Finish()
@@ -320,11 +320,11 @@ func (a *applier) handOver() {
 }
 
 // handleNodeEffect carries out an effect that is addressed to the node rather than to one of its connections.
-func (a *applier) own(e *command.Effect) {
+func (a *applier) handleNodeEffect(e *command.Effect) {
 	switch e.Kind {
 	case command.EffectApplied:
 		if e.Epoch == a.epoch {
-			a.ownNumber = e.Number
+			a.appliedRecord = e.Number
 		}
 	case command.EffectExpected:
 		if e.Epoch == a.epoch && a.epoch != 0 {
@@ -336,7 +336,7 @@ func (a *applier) own(e *command.Effect) {
 		}
 	case command.EffectNodeDown:
 		if a.epoch != 0 && command.Epoch(e.Number) == a.epoch {
-			a.out.progress.ended = true
+			a.out.progress.epochEnded = true
 			a.endEpoch("the cluster considered this node dead; connect again")
 		}
 	case command.EffectQueue, command.EffectUser, command.EffectPolicy, command.EffectBranch, command.EffectOutcome, command.EffectMember, command.EffectCluster:
@@ -351,11 +351,11 @@ func (a *applier) own(e *command.Effect) {
 // beginEpoch starts an epoch of this node if the nonce is that of its pending request. After a restart,
 // replayed entries also contain the NodeUp commands of earlier epochs, and those must be ignored.
 func (a *applier) beginEpoch(epoch command.Epoch, nonce [16]byte) {
-	have, want, _ := a.home.life()
+	have, want, _ := a.proposals.currentEpoch()
 	if nonce != want || have == epoch {
 		return
 	}
-	a.home.begin(epoch)
+	a.proposals.begin(epoch)
 	a.epoch = epoch
 	a.mailbox.EpochBegun(epoch)
 }
@@ -366,16 +366,16 @@ func (a *applier) endEpoch(reason string) {
 	if a.epoch == 0 {
 		return
 	}
-	a.handOver()
+	a.flushEffects()
 	a.epoch = 0
 	a.browsers = browsers{} // their connections are closing
-	a.home.end()
+	a.proposals.end()
 	a.requests.endAll()
 	a.mailbox.EpochEnded(reason)
 }
 
 // releaseBarriers answers the waiters of every barrier that has failed or whose index is applied.
-func (a *applier) passBarriers() {
+func (a *applier) releaseBarriers() {
 	a.barriers = slices.DeleteFunc(a.barriers, func(b applyJob) bool {
 		if b.index > a.applied {
 			return false
@@ -388,13 +388,13 @@ func (a *applier) passBarriers() {
 }
 
 // effectSorter groups effects by connection, and preserves their order within each connection.
-type sorter struct {
+type effectSorter struct {
 	places map[uint64]int
 	locals []uint64
 	lists  [][]command.Effect // reused between batches
 }
 
-func (s *sorter) add(e *command.Effect) {
+func (s *effectSorter) add(e *command.Effect) {
 	if s.places == nil {
 		s.places = map[uint64]int{}
 	}
@@ -412,7 +412,7 @@ func (s *sorter) add(e *command.Effect) {
 
 // deliver gives all collected effects to the mailbox. If the result is not nil, the caller must call its Finish
 // method to complete the delivery to the last connection.
-func (s *sorter) deliver(mailbox Mailbox) (last interface{ Finish() }) {
+func (s *effectSorter) deliver(mailbox Mailbox) (last interface{ Finish() }) {
 	eager, _ := mailbox.(EagerMailbox)
 	for i, local := range s.locals {
 		if eager != nil && i == len(s.locals)-1 {

@@ -32,7 +32,7 @@ func (r *Replica) Backup(ctx context.Context, stale bool) (c *datadir.Checkpoint
 	}
 	r.inUse.RLock()
 	defer r.inUse.RUnlock()
-	if r.damage != nil {
+	if r.corruption != nil {
 		return nil, r.Ready()
 	}
 	if r.closed {

@@ -33,12 +33,12 @@ type barriers struct {
 
 	wanted      bool          // the node needs a lease
 	wantedSince time.Duration // when the need began, or when the lease was last renewed
-	first       bool          // no lease has been granted since the need began
+	noLeaseYet  bool          // no lease has been granted since the need began
 	lease       time.Duration // when the lease expires, or 0 if there has been none
 	// leaseIndex is the index that must be applied before the lease may be used. While the lease had lapsed,
 	// the cluster may have ended this node's epoch and given its messages to other consumers. The node must
 	// apply the log far enough to find that out before it writes another delivery.
-	after uint64
+	leaseIndex uint64
 }
 
 type waiter struct {
@@ -62,7 +62,7 @@ func (b *barriers) wait(now time.Duration, done func(bool)) {
 
 func (b *barriers) want(now time.Duration, wanted bool) {
 	if wanted && !b.wanted {
-		b.wantedSince, b.first = now, now >= b.lease
+		b.wantedSince, b.noLeaseYet = now, now >= b.lease
 	}
 	b.wanted = wanted
 }
@@ -95,10 +95,10 @@ func (b *barriers) wake() time.Duration {
 }
 
 // barrierTimer fails the waiters that have timed out, and sends a barrier if one is due.
-func (c *core) barrierTimer() {
+func (c *consensus) barrierTimer() {
 	b := &c.barriers
 	b.expire(c)
-	if !b.due(c.now) || c.unsettled() {
+	if !b.due(c.now) || c.commitIndexStale() {
 		return
 	}
 	b.seq++
@@ -119,13 +119,13 @@ func (c *core) barrierTimer() {
 // the node has already acknowledged to clients. Raft normally holds a barrier until an entry of the leader's
 // own term is committed, but it skips that check for a single voter. The result is also true while c.role is
 // not yet leader, because Raft may have made the node leader earlier in the same step.
-func (c *core) unsettled() bool {
-	return c.alone() && (!c.leads() || c.own == 0 || c.commit < c.own)
+func (c *consensus) commitIndexStale() bool {
+	return c.soleVoter() && (!c.isLeader() || c.termStart == 0 || c.commit < c.termStart)
 }
 
 // expire fails the waiters that have waited longer than barrierTimeout, and forgets old barriers that can serve
 // neither a waiter nor the lease.
-func (b *barriers) expire(c *core) {
+func (b *barriers) expire(c *consensus) {
 	keep := func(ws []waiter) []waiter {
 		n := 0
 		for n < len(ws) && c.now-ws[n].since > barrierTimeout {
@@ -147,7 +147,7 @@ func (b *barriers) expire(c *core) {
 
 // barrierAnswered handles Raft's answer to barrier seq: every entry that was committed when it was sent is at
 // or below index. The answer also serves the waiters of all earlier barriers.
-func (c *core) barrierAnswered(seq, index uint64) {
+func (c *consensus) barrierAnswered(seq, index uint64) {
 	b := &c.barriers
 	c.heardMajority(seq)
 	c.lag.known = max(c.lag.known, index) // heartbeats never reveal entries that this node has not received
@@ -156,10 +156,10 @@ func (c *core) barrierAnswered(seq, index uint64) {
 		b.sent = b.sent[1:]
 		if s.seq == seq {
 			if s.at >= b.lease {
-				b.after = index
+				b.leaseIndex = index
 			}
 			b.lease = s.at + leaseLength
-			b.wantedSince, b.first = c.now, false
+			b.wantedSince, b.noLeaseYet = c.now, false
 		}
 		if len(s.waiters) > 0 {
 			c.out.applies = append(c.out.applies, applyJob{kind: jobBarrier, index: index, waiters: s.waiters})
@@ -169,15 +169,15 @@ func (c *core) barrierAnswered(seq, index uint64) {
 }
 
 // usableLease returns when the lease expires, or 0 if the applied index is too low to use it.
-func (b *barriers) granted(applied uint64) time.Duration {
-	if applied < b.after {
+func (b *barriers) usableLease(applied uint64) time.Duration {
+	if applied < b.leaseIndex {
 		return 0
 	}
 	return b.lease
 }
 
 // timeWithoutLease returns how long the node has needed a lease without having one.
-func (b *barriers) leaseless(now time.Duration) time.Duration {
+func (b *barriers) timeWithoutLease(now time.Duration) time.Duration {
 	if !b.wanted || now < b.lease {
 		return 0
 	}

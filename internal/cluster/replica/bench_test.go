@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// BenchmarkRaw writes 1 KB commands straight into the leader of three nodes in this
-// process, synced, and waits for each.
+// BenchmarkRaw measures synced writes of 1 KB commands to the leader of three in-process nodes. Each writer
+// waits for one write before it starts the next.
 func BenchmarkRaw(b *testing.B) {
 	for _, writers := range []int{1, 16, 256} {
 		b.Run(fmt.Sprint(writers), func(b *testing.B) {

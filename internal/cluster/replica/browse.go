@@ -13,7 +13,7 @@ const (
 	browseSteps = 4096
 	// recheckSteps limits the part of that work that goes to waiting browsers. There may be many of them, and
 	// most entries add nothing to their queues.
-	lookSteps = 256
+	recheckSteps = 256
 )
 
 // Browse reads a slice of a queue from this node's replica, without using the log [4.7]. It never blocks, and
@@ -24,30 +24,30 @@ const (
 // ends. The answer is only as current as this replica, so call Barrier first if it must include what other
 // clients have sent.
 func (s *steps) Browse(q command.Browse, done func(*command.BrowseSlice)) error {
-	of, err := state.NewBrowser(q)
+	browser, err := state.NewBrowser(q)
 	if err != nil {
 		return err
 	}
-	s.applies.put(applyJob{kind: jobBrowse, browse: &browsing{of: of, done: done}})
+	s.applies.put(applyJob{kind: jobBrowse, browse: &browseRequest{browser: browser, done: done}})
 	return nil
 }
 
 // browseRequest is a browser's request that has not been answered yet.
-type browsing struct {
-	of   *state.Browser
-	done func(*command.BrowseSlice)
-	seen uint64 // the applied index at which a waiting request last found nothing
-	over bool   // a later request of the same browser has replaced this one
+type browseRequest struct {
+	browser   *state.Browser
+	done      func(*command.BrowseSlice)
+	checkedAt uint64 // the applied index at which a waiting request last found nothing
+	replaced  bool   // a later request of the same browser has replaced this one
 }
 
 // browsers holds the unanswered browse requests, and belongs to the apply step. Requests that wait at the end
 // of a queue are checked again, in turn, after entries have been applied. Checking an idle queue costs one
 // step. A waiting browser therefore needs no log entry, and no queue has to track its browsers.
 type browsers struct {
-	by      map[browserKey]*browsing
-	asked   []*browsing // requests to be served, oldest first
-	waiting []*browsing // requests that found nothing, ordered by checkedAt
-	overs   int         // the number of replaced requests still in ready and waiting
+	byKey    map[browserKey]*browseRequest
+	ready    []*browseRequest // requests to be served, oldest first
+	waiting  []*browseRequest // requests that found nothing, ordered by checkedAt
+	replaced int              // the number of replaced requests still in ready and waiting
 }
 
 type browserKey struct {
@@ -56,77 +56,77 @@ type browserKey struct {
 }
 
 // add queues a request, which replaces the browser's previous one. A request for no messages only cancels.
-func (b *browsers) ask(x *browsing) {
-	key := browserKey{x.of.Local, x.of.Link}
-	if old := b.by[key]; old != nil {
-		old.over = true
-		delete(b.by, key)
-		b.tidy()
+func (b *browsers) add(x *browseRequest) {
+	key := browserKey{x.browser.Local, x.browser.Link}
+	if old := b.byKey[key]; old != nil {
+		old.replaced = true
+		delete(b.byKey, key)
+		b.noteReplaced()
 	}
-	if x.of.Most <= 0 {
+	if x.browser.Most <= 0 {
 		return
 	}
-	if b.by == nil {
-		b.by = make(map[browserKey]*browsing)
+	if b.byKey == nil {
+		b.byKey = make(map[browserKey]*browseRequest)
 	}
-	b.by[key] = x
-	b.asked = append(b.asked, x)
+	b.byKey[key] = x
+	b.ready = append(b.ready, x)
 }
 
 // noteReplaced counts a replaced request, and removes all of them once they are the majority. On an idle node,
 // serve would never reach them.
-func (b *browsers) tidy() {
-	if b.overs++; b.overs*2 <= len(b.asked)+len(b.waiting) {
+func (b *browsers) noteReplaced() {
+	if b.replaced++; b.replaced*2 <= len(b.ready)+len(b.waiting) {
 		return
 	}
-	over := func(x *browsing) bool { return x.over }
-	b.asked, b.waiting = slices.DeleteFunc(b.asked, over), slices.DeleteFunc(b.waiting, over)
-	b.overs = 0
+	isReplaced := func(x *browseRequest) bool { return x.replaced }
+	b.ready, b.waiting = slices.DeleteFunc(b.ready, isReplaced), slices.DeleteFunc(b.waiting, isReplaced)
+	b.replaced = 0
 }
 
 // serve answers requests until it has spent about browseSteps. It reports whether some are left to check.
-func (b *browsers) pass(m machine, applied uint64) (more bool) {
+func (b *browsers) serve(m machine, applied uint64) (more bool) {
 	left := browseSteps
-	for left > 0 && len(b.asked) > 0 {
-		x := b.asked[0]
-		b.asked[0] = nil
-		b.asked = b.asked[1:]
-		left -= b.look(x, m, applied)
+	for left > 0 && len(b.ready) > 0 {
+		x := b.ready[0]
+		b.ready[0] = nil
+		b.ready = b.ready[1:]
+		left -= b.try(x, m, applied)
 	}
-	if len(b.asked) == 0 {
-		b.asked = nil
+	if len(b.ready) == 0 {
+		b.ready = nil
 	}
-	left = min(left, lookSteps)
-	for left > 0 && len(b.waiting) > 0 && b.waiting[0].seen < applied {
+	left = min(left, recheckSteps)
+	for left > 0 && len(b.waiting) > 0 && b.waiting[0].checkedAt < applied {
 		x := b.waiting[0]
 		b.waiting[0] = nil
 		b.waiting = b.waiting[1:]
-		left -= b.look(x, m, applied)
+		left -= b.try(x, m, applied)
 	}
 	if len(b.waiting) == 0 {
 		b.waiting = nil
 	}
-	return len(b.asked) > 0 || len(b.waiting) > 0 && b.waiting[0].seen < applied
+	return len(b.ready) > 0 || len(b.waiting) > 0 && b.waiting[0].checkedAt < applied
 }
 
 // try answers one request, or queues it again if it waits and has found no message. It returns the steps spent.
-func (b *browsers) look(x *browsing, m machine, applied uint64) (steps int) {
-	if x.over {
-		b.overs--
+func (b *browsers) try(x *browseRequest, m machine, applied uint64) (steps int) {
+	if x.replaced {
+		b.replaced--
 		return 1
 	}
-	s, steps := m.Slice(x.of)
-	if x.of.Wait && s.Incarnation != 0 && len(s.Messages) == 0 {
-		x.of.After = s.Next
+	s, steps := m.Slice(x.browser)
+	if x.browser.Wait && s.Incarnation != 0 && len(s.Messages) == 0 {
+		x.browser.After = s.Next
 		if s.More { // the scan is not finished, and continues after the other requests
-			b.asked = append(b.asked, x)
+			b.ready = append(b.ready, x)
 			return steps
 		}
-		x.seen = applied
+		x.checkedAt = applied
 		b.waiting = append(b.waiting, x)
 		return steps
 	}
-	delete(b.by, browserKey{x.of.Local, x.of.Link})
+	delete(b.byKey, browserKey{x.browser.Local, x.browser.Link})
 	x.done(&s)
 	return steps
 }

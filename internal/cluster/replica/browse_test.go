@@ -9,17 +9,18 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// shelves is a machine of which only queues are asked for: how many messages each has, and what a look at it costs.
-type shelves struct {
+// fakeQueues is a state machine that only answers browsers. has gives the length of each queue, and cost the
+// steps that one slice takes.
+type fakeQueues struct {
 	machine
-	has   map[string]uint64
-	cost  int
-	looks int
-	short bool // each slice ends before the queue does, and gets one place on
+	has    map[string]uint64
+	cost   int
+	slices int
+	short  bool // every slice stops early, after advancing by one position
 }
 
-func (m *shelves) Slice(b *state.Browser) (s command.BrowseSlice, steps int) {
-	m.looks++
+func (m *fakeQueues) Slice(b *state.Browser) (s command.BrowseSlice, steps int) {
+	m.slices++
 	s = command.BrowseSlice{Link: b.Link, Turn: b.Turn, Next: b.After}
 	n, ok := m.has[b.Queue]
 	if !ok {
@@ -37,26 +38,26 @@ func (m *shelves) Slice(b *state.Browser) (s command.BrowseSlice, steps int) {
 	return s, m.cost
 }
 
-// passing is browsers with a machine, and what was answered.
-type passing struct {
+// browseRig combines browsers with a fake state machine, and records the answers.
+type browseRig struct {
 	browsers
-	m   shelves
+	m   fakeQueues
 	got []string
 }
 
-func (a *passing) put(t *testing.T, link uint32, q command.Browse) {
+func (a *browseRig) put(t *testing.T, link uint32, q command.Browse) {
 	t.Helper()
 	q.Local, q.Link, q.Queue = 7, link, "q"
-	of, err := state.NewBrowser(q)
+	browser, err := state.NewBrowser(q)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.ask(&browsing{of: of, done: func(s *command.BrowseSlice) {
+	a.add(&browseRequest{browser: browser, done: func(s *command.BrowseSlice) {
 		a.got = append(a.got, fmt.Sprintf("%d/%d:%d", s.Link, s.Turn, len(s.Messages)))
 	}})
 }
 
-func (a *passing) want(t *testing.T, want ...string) {
+func (a *browseRig) want(t *testing.T, want ...string) {
 	t.Helper()
 	if !slices.Equal(a.got, want) {
 		t.Fatalf("answered %q, want %q", a.got, want)
@@ -64,99 +65,101 @@ func (a *passing) want(t *testing.T, want ...string) {
 	a.got = nil
 }
 
-// What browsers cost between two steps is bounded, and nobody is passed over.
+// The work for browsers in one step is limited, and every request is served in the end.
 func TestBrowsersAreBounded(t *testing.T) {
-	a := &passing{m: shelves{has: map[string]uint64{"q": 1}, cost: browseSteps / 2}}
+	a := &browseRig{m: fakeQueues{has: map[string]uint64{"q": 1}, cost: browseSteps / 2}}
 	for link := range uint32(5) {
 		a.put(t, link, command.Browse{Most: 1})
 	}
 	for _, want := range [][]string{{"0/0:1", "1/0:1"}, {"2/0:1", "3/0:1"}, {"4/0:1"}} {
-		if more := a.pass(&a.m, 1); more != (want[0] != "4/0:1") {
+		if more := a.serve(&a.m, 1); more != (want[0] != "4/0:1") {
 			t.Fatal("more:", more)
 		}
 		a.want(t, want...)
 	}
-	if a.pass(&a.m, 2); len(a.by)+len(a.asked)+len(a.waiting) != 0 {
-		t.Fatal("something is left")
+	if a.serve(&a.m, 2); len(a.byKey)+len(a.ready)+len(a.waiting) != 0 {
+		t.Fatal("requests are left over")
 	}
 }
 
-// Who waits is looked at after something was applied, a few at a time, and answered when there is a message, or no queue any more.
-func TestBrowsersWait(t *testing.T) {
-	const waiters = 3 * lookSteps / 2
-	a := &passing{m: shelves{has: map[string]uint64{"q": 5}, cost: 1}}
+// Waiting requests are checked only after an entry was applied, and only a limited number per step. They are
+// answered when a message arrives or the queue is deleted.
+func TestWaitingBrowsersAreRecheckedAfterEntries(t *testing.T) {
+	const waiters = 3 * recheckSteps / 2
+	a := &browseRig{m: fakeQueues{has: map[string]uint64{"q": 5}, cost: 1}}
 	for link := range uint32(waiters) {
 		a.put(t, link, command.Browse{Most: 1, After: command.BrowsePlace{5}, Wait: true, Turn: 1})
 	}
-	first, second := a.pass(&a.m, 1), a.pass(&a.m, 1)
-	if first || second || a.m.looks != waiters {
-		t.Fatalf("%d looks at what hasn't changed", a.m.looks)
+	first, second := a.serve(&a.m, 1), a.serve(&a.m, 1)
+	if first || second || a.m.slices != waiters {
+		t.Fatalf("%d checks although nothing was applied", a.m.slices)
 	}
-	if !a.pass(&a.m, 2) || a.m.looks != waiters+lookSteps {
-		t.Fatalf("%d looks after an entry", a.m.looks-waiters)
+	if !a.serve(&a.m, 2) || a.m.slices != waiters+recheckSteps {
+		t.Fatalf("%d checks after an entry", a.m.slices-waiters)
 	}
-	if a.pass(&a.m, 2) || a.m.looks != 2*waiters {
-		t.Fatalf("%d looks after an entry", a.m.looks-waiters)
+	if a.serve(&a.m, 2) || a.m.slices != 2*waiters {
+		t.Fatalf("%d checks after an entry", a.m.slices-waiters)
 	}
 	a.want(t)
-	a.put(t, 3, command.Browse{Most: 1, After: command.BrowsePlace{5}, Turn: 2}) // takes the place of one that waits, and doesn't
-	a.put(t, 4, command.Browse{})                                                // takes it back
-	a.pass(&a.m, 2)
+	// replaces a waiting request with one that does not wait
+	a.put(t, 3, command.Browse{Most: 1, After: command.BrowsePlace{5}, Turn: 2})
+	a.put(t, 4, command.Browse{}) // cancels a waiting request
+	a.serve(&a.m, 2)
 	a.want(t, "3/2:0")
 	a.m.has["q"] = 6
-	for a.pass(&a.m, 3) {
+	for a.serve(&a.m, 3) {
 	}
 	if len(a.got) != waiters-2 || a.got[3] != "5/1:1" {
 		t.Fatalf("%d answers, %q", len(a.got), a.got[:4])
 	}
 	a.got = nil
 	a.put(t, 9, command.Browse{Most: 1, After: command.BrowsePlace{6}, Wait: true})
-	a.pass(&a.m, 3)
+	a.serve(&a.m, 3)
 	a.want(t)
 	delete(a.m.has, "q")
-	a.pass(&a.m, 4)
+	a.serve(&a.m, 4)
 	a.want(t, "9/0:0")
-	if len(a.by)+len(a.asked)+len(a.waiting) != 0 {
-		t.Fatal("something is left")
+	if len(a.byKey)+len(a.ready)+len(a.waiting) != 0 {
+		t.Fatal("requests are left over")
 	}
 }
 
-// One that waits and has not come to the end goes on, behind the others.
-func TestBrowsersGoOn(t *testing.T) {
-	a := &passing{m: shelves{has: map[string]uint64{"q": 0}, cost: browseSteps, short: true}}
+// A waiting request whose scan has not reached the end of the queue continues after the other requests.
+func TestUnfinishedBrowseScansTakeTurns(t *testing.T) {
+	a := &browseRig{m: fakeQueues{has: map[string]uint64{"q": 0}, cost: browseSteps, short: true}}
 	a.put(t, 1, command.Browse{Most: 1, Wait: true})
 	a.put(t, 2, command.Browse{Most: 1, Wait: true})
 	for range 4 {
-		if !a.pass(&a.m, 1) {
-			t.Fatal("nobody goes on")
+		if !a.serve(&a.m, 1) {
+			t.Fatal("no unfinished scan is left")
 		}
 	}
-	for _, x := range a.by {
-		if x.of.After[0] != 2 {
-			t.Fatalf("after two looks it stands at %d", x.of.After[0])
+	for _, x := range a.byKey {
+		if x.browser.After[0] != 2 {
+			t.Fatalf("after two slices the browser is at %d", x.browser.After[0])
 		}
 	}
 	a.m.has["q"] = 3
-	a.pass(&a.m, 1)
-	a.pass(&a.m, 1)
+	a.serve(&a.m, 1)
+	a.serve(&a.m, 1)
 	a.want(t, "1/0:1", "2/0:1")
 }
 
-// On an idle node, where nobody looks, what was replaced doesn't pile up.
-func TestBrowsersForget(t *testing.T) {
-	a := &passing{m: shelves{has: map[string]uint64{"q": 0}, cost: 1}}
+// Replaced requests do not pile up on an idle node, where no entry triggers a check of them.
+func TestReplacedBrowseRequestsDoNotPileUp(t *testing.T) {
+	a := &browseRig{m: fakeQueues{has: map[string]uint64{"q": 0}, cost: 1}}
 	for range 1000 {
 		a.put(t, 1, command.Browse{Most: 1, Wait: true})
-		a.pass(&a.m, 1)
+		a.serve(&a.m, 1)
 		a.put(t, 2, command.Browse{Most: 1, Wait: true})
-		a.pass(&a.m, 1)
-		if n := len(a.asked) + len(a.waiting); n > 5 {
-			t.Fatalf("%d questions of two browsers are kept", n)
+		a.serve(&a.m, 1)
+		if n := len(a.ready) + len(a.waiting); n > 5 {
+			t.Fatalf("%d requests of two browsers are kept", n)
 		}
 	}
 	a.put(t, 1, command.Browse{})
 	a.put(t, 2, command.Browse{})
-	if len(a.by)+len(a.asked)+len(a.waiting) != 0 {
-		t.Fatal("something is left")
+	if len(a.byKey)+len(a.ready)+len(a.waiting) != 0 {
+		t.Fatal("requests are left over")
 	}
 }

@@ -14,14 +14,14 @@ const clockSlackMillis = 1000
 // A leader whose clock is maxClockSkew or more from the median transfers leadership. It tries again every
 // skewRetryEvery.
 const (
-	clockOff      = 5 * time.Second
-	clockOffEvery = 10 * time.Second
+	maxClockSkew   = 5 * time.Second
+	skewRetryEvery = 10 * time.Second
 )
 
 // logClock computes the two timestamps that the leader puts in each entry: wall-clock time and cluster uptime.
 // Neither ever goes back, except that an operator's SetTime command can set the wall-clock time back.
 type logClock struct {
-	civil, running int64 // the highest timestamps seen in the log, in milliseconds
+	wall, running int64 // the highest timestamps seen in the log, in milliseconds
 	// sets is the number of SetTime commands that wall reflects. Wall-clock times from entries that reflect
 	// fewer are ignored.
 	sets uint64
@@ -34,17 +34,17 @@ type logClock struct {
 
 // clockSample is another voter's wall-clock time, and the monotonic time at which it arrived.
 type clockSample struct {
-	civil int64
-	at    time.Duration
+	wall int64
+	at   time.Duration
 }
 
 // observe advances the clock to the timestamps of an entry, whichever leader wrote it.
-func (l *logClock) seen(h command.EntryHeader) {
+func (l *logClock) observe(h command.EntryHeader) {
 	switch {
 	case h.Sets > l.sets:
-		l.civil, l.sets = h.Civil, h.Sets
+		l.wall, l.sets = h.Civil, h.Sets
 	case h.Sets == l.sets:
-		l.civil = max(l.civil, h.Civil)
+		l.wall = max(l.wall, h.Civil)
 	}
 	l.running = max(l.running, h.Running)
 }
@@ -53,9 +53,9 @@ func (l *logClock) seen(h command.EntryHeader) {
 func (l *logClock) elected(now time.Duration) { l.runningAt = now }
 
 // sample records another voter's wall-clock time.
-func (l *logClock) sample(node uint64, civil int64, now time.Duration) {
+func (l *logClock) sample(node uint64, wall int64, now time.Duration) {
 	if l.voter[node] {
-		l.others[node] = clockSample{civil, now}
+		l.others[node] = clockSample{wall, now}
 	}
 }
 
@@ -77,7 +77,7 @@ func (l *logClock) setVoters(voters []uint64, self uint64) {
 func (l *logClock) median(now time.Duration, own int64) (median int64, ok bool) {
 	clocks := append(make([]int64, 0, 8), own) // stays on the stack
 	for _, s := range l.others {
-		clocks = append(clocks, s.civil+(now-s.at).Milliseconds())
+		clocks = append(clocks, s.wall+(now-s.at).Milliseconds())
 	}
 	slices.Sort(clocks)
 	// With an even count take the lower value, so that one clock that runs ahead cannot decide the result.
@@ -85,7 +85,7 @@ func (l *logClock) median(now time.Duration, own int64) (median int64, ok bool) 
 }
 
 // skew returns how far this node's clock is from the median, or 0 if the median is not known.
-func (l *logClock) off(now time.Duration, own int64) time.Duration {
+func (l *logClock) skew(now time.Duration, own int64) time.Duration {
 	median, ok := l.median(now, own)
 	if !ok {
 		return 0
@@ -95,38 +95,38 @@ func (l *logClock) off(now time.Duration, own int64) time.Duration {
 
 // times returns the timestamps that the leader would give an entry now. The wall-clock time is max(last,
 // min(own clock, median of the voters' clocks + 1 s)). The uptime advances with the monotonic clock.
-func (l *logClock) times(now time.Duration, own int64) (civil, running int64) {
-	civil = own
+func (l *logClock) times(now time.Duration, own int64) (wall, running int64) {
+	wall = own
 	if median, ok := l.median(now, own); ok {
-		civil = min(own, median+clockSlackMillis)
+		wall = min(own, median+clockSlackMillis)
 	}
-	return max(l.civil, civil), l.running + (now - l.runningAt).Milliseconds()
+	return max(l.wall, wall), l.running + (now - l.runningAt).Milliseconds()
 }
 
 // nextHeader advances the clock and returns the header for the next entry.
-func (l *logClock) stamp(now time.Duration, own int64) command.EntryHeader {
-	civil, running := l.times(now, own)
+func (l *logClock) nextHeader(now time.Duration, own int64) command.EntryHeader {
+	wall, running := l.times(now, own)
 	l.runningAt += time.Duration(running-l.running) * time.Millisecond
-	l.civil, l.running = civil, running
-	return command.EntryHeader{Civil: civil, Running: running, Sets: l.sets}
+	l.wall, l.running = wall, running
+	return command.EntryHeader{Civil: wall, Running: running, Sets: l.sets}
 }
 
 // nearMedian reports whether another voter's clock is known to be close to the median. A leader with a wrong
 // clock transfers only to such a node, because any other would transfer again.
-func (l *logClock) right(node uint64, now time.Duration, own int64) bool {
+func (l *logClock) nearMedian(node uint64, now time.Duration, own int64) bool {
 	median, known := l.median(now, own)
 	s, sampled := l.others[node]
-	off := s.civil + (now - s.at).Milliseconds() - median
-	return known && sampled && max(off, -off) < clockOff.Milliseconds()
+	skew := s.wall + (now - s.at).Milliseconds() - median
+	return known && sampled && max(skew, -skew) < maxClockSkew.Milliseconds()
 }
 
 // checkClock makes a leader with a wrong clock transfer leadership to a node with a correct one [4.5].
-func (c *core) checkClock() {
-	off := c.clock.off(c.now, c.civil)
-	if off < clockOff || c.now < c.clockAlarm+clockOffEvery && c.clockAlarm != 0 {
+func (c *consensus) checkClock() {
+	skew := c.clock.skew(c.now, c.wall)
+	if skew < maxClockSkew || c.now < c.skewSeenAt+skewRetryEvery && c.skewSeenAt != 0 {
 		return
 	}
-	c.clockAlarm = c.now
-	c.logger.Error("this node's clock differs from the other nodes'; check NTP", "event", "clock.skewed", "by", off)
-	c.transfer(func(id uint64) bool { return c.clock.right(id, c.now, c.civil) })
+	c.skewSeenAt = c.now
+	c.logger.Error("this node's clock differs from the other nodes'; check NTP", "event", "clock.skewed", "by", skew)
+	c.transfer(func(id uint64) bool { return c.clock.nearMedian(id, c.now, c.wall) })
 }

@@ -17,34 +17,34 @@ import (
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
 
-// cluster is one or three replicas in this process, over loopback.
+// cluster runs replicas in this process, connected over loopback.
 type cluster struct {
 	t     testing.TB
 	peers map[command.NodeID]string
 	dirs  map[command.NodeID]string
 	nodes map[command.NodeID]*member
 	wire  *wire
-	opts  func(*Options) // changes every member's options
+	opts  func(*Options) // adjusts every member's options
 }
 
-// member is a running replica and what its mailbox got.
+// member is a running replica and its mailbox.
 type member struct {
 	*Replica
-	box  *box
+	box  *recordingMailbox
 	ran  chan error
 	id   command.NodeID
 	mach *countingMachine
 }
 
-// box is a Mailbox that remembers.
-type box struct {
+// recordingMailbox is a Mailbox that records everything it receives.
+type recordingMailbox struct {
 	mu     sync.Mutex
 	got    [][]byte
 	epochs []command.Epoch
 	ends   []string
 }
 
-func (b *box) Deliver(_ uint64, effects []command.Effect) {
+func (b *recordingMailbox) Deliver(_ uint64, effects []command.Effect) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, e := range effects {
@@ -52,26 +52,26 @@ func (b *box) Deliver(_ uint64, effects []command.Effect) {
 	}
 }
 
-func (b *box) EpochBegun(e command.Epoch) {
+func (b *recordingMailbox) EpochBegun(e command.Epoch) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.epochs = append(b.epochs, e)
 }
 
-func (b *box) EpochEnded(reason string) {
+func (b *recordingMailbox) EpochEnded(reason string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.ends = append(b.ends, reason)
 }
 
-func (b *box) counts() (got, begun, ended int) {
+func (b *recordingMailbox) counts() (got, begun, ended int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.got), len(b.epochs), len(b.ends)
 }
 
-// freeAddrs finds n addresses that stay a node's own while it is down: no outgoing
-// connection is given a port from there, as it may be one that a listener on port 0 had.
+// freeAddrs returns n addresses that stay free while their node is down. Their ports are outside the ephemeral
+// range, so no outgoing connection can take them.
 func freeAddrs(t testing.TB, n int) []string {
 	t.Helper()
 	addrs, err := localcluster.FreeAddrs(n)
@@ -81,7 +81,7 @@ func freeAddrs(t testing.TB, n int) []string {
 	return addrs
 }
 
-// newCluster starts size nodes from nothing and waits until all are ready.
+// newCluster bootstraps a cluster of size nodes, and waits until all are ready.
 func newCluster(t testing.TB, size int, opts func(*Options)) *cluster {
 	c := &cluster{
 		t: t, peers: map[command.NodeID]string{}, dirs: map[command.NodeID]string{},
@@ -105,7 +105,7 @@ func newCluster(t testing.TB, size int, opts func(*Options)) *cluster {
 
 var verbose = os.Getenv("REPLICA_LOG") != ""
 
-func (c *cluster) options(id command.NodeID, b *box) Options {
+func (c *cluster) options(id command.NodeID, b *recordingMailbox) Options {
 	out := io.Discard
 	if verbose {
 		out = os.Stderr
@@ -127,13 +127,13 @@ func (c *cluster) options(id command.NodeID, b *box) Options {
 // start opens and runs a node.
 func (c *cluster) start(id command.NodeID) *member {
 	c.t.Helper()
-	m := &member{box: &box{}, ran: make(chan error, 1), id: id}
+	m := &member{box: &recordingMailbox{}, ran: make(chan error, 1), id: id}
 	r, err := Open(c.options(id, m.box))
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	m.Replica = r
-	m.mach, _ = r.decides.(*countingMachine)
+	m.mach, _ = r.fsm.(*countingMachine)
 	c.nodes[id] = m
 	go func() { m.ran <- r.Run(context.Background()) }()
 	return m
@@ -152,7 +152,7 @@ func (c *cluster) ready() {
 	})
 }
 
-// kill ends a node like kill -9.
+// kill stops a node as kill -9 would.
 func (c *cluster) kill(id command.NodeID) {
 	c.nodes[id].Close()
 	delete(c.nodes, id)
@@ -168,13 +168,14 @@ func (c *cluster) wait(what string, ok func() bool) {
 			}
 			c.t.Fatalf("never: %s", what)
 		}
-		c.again()
+		c.restartDiverged()
 		<-time.After(time.Millisecond)
 	}
 }
 
-// again starts a node anew that had answered with safety off what the others never got: an election on a busy machine is enough for that.
-func (c *cluster) again() {
+// restartDiverged restarts every node that has stopped with ErrDiverged. With safety off, an unplanned election
+// on a busy machine is enough to cause that.
+func (c *cluster) restartDiverged() {
 	for id, m := range c.nodes {
 		select {
 		case err := <-m.ran:
@@ -188,7 +189,7 @@ func (c *cluster) again() {
 	}
 }
 
-// leader waits for one that others know too.
+// leader waits until all running nodes agree on a leader, and returns it.
 func (c *cluster) leader() *member {
 	c.t.Helper()
 	var leader *member
@@ -212,7 +213,7 @@ func (c *cluster) leader() *member {
 	return leader
 }
 
-// follower is any node but the leader.
+// follower returns any node other than the leader.
 func (c *cluster) follower() *member {
 	l := c.leader()
 	for _, id := range []command.NodeID{1, 2, 3} {
@@ -224,28 +225,28 @@ func (c *cluster) follower() *member {
 	return nil
 }
 
-// soon ends what waits for nodes that may not answer: a test that hangs says nothing.
-func (c *cluster) soon() context.Context {
+// shortCtx returns a context that ends after 10 s, so that a test fails with a message instead of hanging.
+func (c *cluster) shortCtx() context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	c.t.Cleanup(cancel)
 	return ctx
 }
 
-// write proposes through m and waits for its apply.
+// write proposes a body through m, and waits until m has applied it.
 func (c *cluster) write(m *member, text string) {
 	c.t.Helper()
-	if err := m.RawWriter().Write(c.soon(), body(text)); err != nil {
+	if err := m.RawWriter().Write(c.shortCtx(), body(text)); err != nil {
 		c.t.Fatalf("writing %q through node %d: %v", text, m.id, err)
 	}
 }
 
-// body is an encoded command that the counting machine only counts.
+// body returns an encoded command, which the counting machine only counts.
 func body(text string) []byte {
 	return command.Append(nil, &command.QueueCreate{Name: text})
 }
 
-// same waits until all running nodes have applied the same, and returns how many bodies.
-func (c *cluster) same() uint64 {
+// awaitSameBodies waits until all running nodes have applied the same bodies, and returns their number.
+func (c *cluster) awaitSameBodies() uint64 {
 	c.t.Helper()
 	var n uint64
 	c.wait("equal digests at equal indexes", func() bool {
@@ -261,7 +262,7 @@ func (c *cluster) same() uint64 {
 	return n
 }
 
-// wire is the network between the members, with a switch for each direction.
+// wire is the network between the members. Each direction can be cut separately.
 type wire struct {
 	mu    sync.Mutex
 	cut   map[string]bool // from+">"+to
@@ -299,7 +300,7 @@ func (w *wire) isCut(way string) bool {
 	return w.cut[way]
 }
 
-// isolate cuts a node off, or joins it again.
+// isolate cuts a node off from all others, or reconnects it.
 func (c *cluster) isolate(id command.NodeID, cut bool) {
 	w := c.wire
 	w.mu.Lock()
@@ -325,7 +326,7 @@ type timeoutError struct{}
 func (timeoutError) Error() string { return "the wire is cut: timeout" }
 func (timeoutError) Timeout() bool { return true }
 
-// breakAll breaks all connections; nothing keeps new ones from being made.
+// breakAll closes all current connections, but allows new ones.
 func (w *wire) breakAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -23,26 +23,28 @@ import (
 type confChange struct {
 	index  uint64
 	change *pb.ConfChangeV2
-	now    state.Configuration // the configuration after the change
+	result state.Configuration // the configuration after the change
 }
 
 // confState converts a configuration to Raft's type.
 func confState(c *state.Configuration) *pb.ConfState {
 	return pb.EnsureConfState(&pb.ConfState{
-		Voters: plain(c.Voters), VotersOutgoing: plain(c.Outgoing), Learners: plain(c.Learners), LearnersNext: plain(c.LearnersNext),
-		AutoLeave: proto.Bool(c.AutoLeave),
+		Voters: raftIDs(c.Voters), VotersOutgoing: raftIDs(c.Outgoing), Learners: raftIDs(c.Learners),
+		LearnersNext: raftIDs(c.LearnersNext),
+		AutoLeave:    proto.Bool(c.AutoLeave),
 	})
 }
 
 // configurationOf is the inverse of confState.
 func configurationOf(c *pb.ConfState) state.Configuration {
 	return state.Configuration{
-		Voters: named(c.GetVoters()), Outgoing: named(c.GetVotersOutgoing()), Learners: named(c.GetLearners()), LearnersNext: named(c.GetLearnersNext()),
-		AutoLeave: c.GetAutoLeave(),
+		Voters: nodeIDs(c.GetVoters()), Outgoing: nodeIDs(c.GetVotersOutgoing()), Learners: nodeIDs(c.GetLearners()),
+		LearnersNext: nodeIDs(c.GetLearnersNext()),
+		AutoLeave:    c.GetAutoLeave(),
 	}
 }
 
-func plain(ids []command.NodeID) []uint64 {
+func raftIDs(ids []command.NodeID) []uint64 {
 	var out []uint64
 	for _, id := range ids {
 		out = append(out, uint64(id))
@@ -51,7 +53,7 @@ func plain(ids []command.NodeID) []uint64 {
 }
 
 // nodeIDs converts Raft's IDs to node IDs, and sorts them.
-func named(ids []uint64) []command.NodeID {
+func nodeIDs(ids []uint64) []command.NodeID {
 	var out []command.NodeID
 	for _, id := range ids {
 		out = append(out, command.NodeID(id))
@@ -70,14 +72,14 @@ func decodeChange(e *pb.Entry) (*pb.ConfChangeV2, error) {
 }
 
 // configAfter returns the configuration that results from a change, using Raft's own algorithm.
-func changed(before state.Configuration, c *pb.ConfChangeV2) (state.Configuration, error) {
-	now := tracker.MakeProgressTracker(1, 0)
-	cfg, progress, err := confchange.Restore(confchange.Changer{Tracker: now}, confState(&before))
+func configAfter(before state.Configuration, c *pb.ConfChangeV2) (state.Configuration, error) {
+	tracked := tracker.MakeProgressTracker(1, 0)
+	cfg, progress, err := confchange.Restore(confchange.Changer{Tracker: tracked}, confState(&before))
 	if err != nil {
 		return before, err
 	}
-	now.Config, now.Progress = cfg, progress
-	changer := confchange.Changer{Tracker: now}
+	tracked.Config, tracked.Progress = cfg, progress
+	changer := confchange.Changer{Tracker: tracked}
 	if c.LeaveJoint() {
 		cfg, _, err = changer.LeaveJoint()
 	} else if auto, joint := c.EnterJoint(); joint {
@@ -88,8 +90,8 @@ func changed(before state.Configuration, c *pb.ConfChangeV2) (state.Configuratio
 	if err != nil {
 		return before, err
 	}
-	now.Config = cfg
-	return configurationOf(now.ConfState()), nil
+	tracked.Config = cfg
+	return configurationOf(tracked.ConfState()), nil
 }
 
 // configure applies a configuration entry to the state machine.
@@ -99,40 +101,43 @@ func (a *applier) configure(e *pb.Entry, effects []command.Effect) ([]command.Ef
 		return effects, err
 	}
 	before, _ := a.machine.Configuration()
-	now, err := changed(before, change)
+	after, err := configAfter(before, change)
 	if err != nil {
 		return effects, fmt.Errorf("entry %d changes the configuration %+v: %w; report this as a bug", e.GetIndex(), before, err)
 	}
-	a.out.changes = append(a.out.changes, confChange{e.GetIndex(), change, now})
-	return a.machine.Configure(e.GetIndex(), now, a.batch, effects)
+	a.out.changes = append(a.out.changes, confChange{e.GetIndex(), change, after})
+	return a.machine.Configure(e.GetIndex(), after, a.batch, effects)
 }
 
 // reconfigure passes the configuration changes that this replica has applied to Raft. It must run before Raft
 // learns that their entries are applied.
-func (c *core) reconfigure(changes []confChange) {
+func (c *consensus) reconfigure(changes []confChange) {
 	for i := range changes {
 		x := &changes[i]
-		if mutant.On(mutant.OldQuorum) && c.leads() {
-			c.configured(x.now)
+		if mutant.On(mutant.OldQuorum) && c.isLeader() {
+			c.setConfig(x.result)
 			continue
 		}
-		now := configurationOf(c.node.ApplyConfChange(x.change))
-		if a, b := state.AppendConfiguration(nil, &now), state.AppendConfiguration(nil, &x.now); string(a) != string(b) {
-			c.out.lost = fmt.Errorf("entry %d makes raft's configuration %+v, the state's %+v; report this as a bug", x.index, now, x.now)
+		config := configurationOf(c.node.ApplyConfChange(x.change))
+		if a, b := state.AppendConfiguration(nil, &config),
+			state.AppendConfiguration(nil, &x.result); string(a) != string(b) {
+			c.out.fatal = fmt.Errorf("entry %d makes raft's configuration %+v, the state's %+v; report this as a bug",
+				x.index, config, x.result)
 			return
 		}
-		c.logger.Info("the configuration has changed", "event", "cluster.changed", "entry", x.index, "voters", now.Voters, "outgoing", now.Outgoing, "learners", now.Learners)
-		c.configured(now)
+		c.logger.Info("the configuration has changed", "event", "cluster.changed", "entry", x.index, "voters",
+			config.Voters, "outgoing", config.Outgoing, "learners", config.Learners)
+		c.setConfig(config)
 		c.planAt = 0
 	}
 }
 
 // setConfig updates everything in the Raft step that depends on the configuration.
-func (c *core) configured(now state.Configuration) {
-	c.config = now
-	c.storage.conf = now
+func (c *consensus) setConfig(config state.Configuration) {
+	c.config = config
+	c.storage.conf = config
 	c.others = nil
-	for _, id := range now.Nodes() {
+	for _, id := range config.Nodes() {
 		if uint64(id) != c.self {
 			c.others = append(c.others, uint64(id))
 		}
@@ -140,32 +145,32 @@ func (c *core) configured(now state.Configuration) {
 	c.packer.setNodes(append([]uint64{c.self}, c.others...))
 	c.epochs.setNodes(c.others, c.now)
 	c.notices.setNodes(c.others, c.now)
-	c.clock.setVoters(plain(now.Voters), c.self)
+	c.clock.setVoters(raftIDs(config.Voters), c.self)
 	for id := range c.failover.up {
 		if r := c.progress.members; r != nil && r.removed(id) {
 			delete(c.failover.up, id)
 		}
 	}
-	c.again = true
+	c.rerun = true
 }
 
 // isVoter reports whether a node's vote counts. That includes the outgoing voters of a joint configuration.
-func (c *core) votes(id uint64) bool {
+func (c *consensus) isVoter(id uint64) bool {
 	r := c.config.Role(command.NodeID(id))
 	return r == state.RoleVoter || r == state.RoleOutgoing
 }
 
 // soleVoter reports whether this node is the only one whose vote counts.
-func (c *core) alone() bool {
-	return len(c.config.Voters) == 1 && c.votes(c.self) && !c.config.Joint()
+func (c *consensus) soleVoter() bool {
+	return len(c.config.Voters) == 1 && c.isVoter(c.self) && !c.config.Joint()
 }
 
 // votersOf returns the voters of the configuration in a stored state, or initial if it has none.
-func votersOf(s State, founding []uint64) ([]uint64, error) {
+func votersOf(s State, initial []uint64) ([]uint64, error) {
 	value, ok, err := s.Get(state.ConfigurationKey(group), nil)
 	if err != nil || !ok {
-		return founding, err
+		return initial, err
 	}
 	c, err := state.DecodeConfiguration(value)
-	return plain(c.Voters), err
+	return raftIDs(c.Voters), err
 }

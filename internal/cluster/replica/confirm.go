@@ -31,16 +31,16 @@ const (
 )
 
 // expiredVote reports whether m is a vote for a candidacy of this node that began too long ago.
-func (c *core) expiredVote(m *pb.Message) bool {
+func (c *consensus) expiredVote(m *pb.Message) bool {
 	return m.GetType() == pb.MsgVoteResp && !m.GetReject() && c.role == raft.StateCandidate &&
 		c.now-c.termBegan > candidacyLimit
 }
 
 // confirmDelay returns how long a leader waits between a request and the read barrier that confirms it.
-func (c *core) confirmDelay() time.Duration {
+func (c *consensus) confirmDelay() time.Duration {
 	voting := 0
 	for _, id := range c.config.Nodes() {
-		if c.votes(uint64(id)) {
+		if c.isVoter(uint64(id)) {
 			voting++
 		}
 	}
@@ -51,7 +51,7 @@ func (c *core) confirmDelay() time.Duration {
 }
 
 // confirmRequest is the leader's record of one recovering node's request.
-type asking struct {
+type confirmRequest struct {
 	id   [16]byte
 	term uint64 // the leader's term when the request arrived
 	last uint64 // the leader's last index at that time
@@ -68,17 +68,17 @@ type asking struct {
 // confirm handles a recovering node's request, which the node repeats until it is confirmed. It returns this
 // leader's term, and the index that the checkpoint must reach. term is 0 if this node is not the leader, and
 // last is 0 until a majority has been heard.
-func (c *core) confirm(from uint64, id [16]byte) (term, last uint64) {
-	if !c.leads() || c.transferring() {
+func (c *consensus) confirm(from uint64, id [16]byte) (term, last uint64) {
+	if !c.isLeader() || c.transferring() {
 		return 0, 0
 	}
-	a := c.askings[from]
+	a := c.confirmRequests[from]
 	if a == nil || a.id != id || a.term != c.term {
-		a = &asking{id: id, term: c.term, last: c.last, at: c.now}
-		if c.askings == nil {
-			c.askings = map[uint64]*asking{}
+		a = &confirmRequest{id: id, term: c.term, last: c.lastIndex, at: c.now}
+		if c.confirmRequests == nil {
+			c.confirmRequests = map[uint64]*confirmRequest{}
 		}
-		c.askings[from] = a
+		c.confirmRequests[from] = a
 	}
 	if !a.listening && c.now-a.at >= c.confirmDelay() {
 		a.listening, a.seq = true, c.barriers.seq
@@ -94,9 +94,9 @@ func (c *core) confirm(from uint64, id [16]byte) (term, last uint64) {
 }
 
 // heardMajority confirms the requests that were waiting for read barrier seq, which has just been answered.
-func (c *core) heardMajority(seq uint64) {
-	for _, a := range c.askings {
-		if c.leads() && a.term == c.term && a.listening && seq > a.seq {
+func (c *consensus) heardMajority(seq uint64) {
+	for _, a := range c.confirmRequests {
+		if c.isLeader() && a.term == c.term && a.listening && seq > a.seq {
 			a.heard = true
 		}
 	}
@@ -106,7 +106,7 @@ func (c *core) heardMajority(seq uint64) {
 func (s *steps) confirmation(term, last uint64) Confirmation {
 	c := Confirmation{Term: term}
 	if term == 0 {
-		c.Leader = s.core.lead
+		c.Leader = s.consensus.lead
 		return c
 	}
 	if last == 0 {

@@ -21,11 +21,11 @@ type contact struct {
 }
 
 // update is called after every Raft step.
-func (k *contact) update(c *core, report func(bool)) {
+func (k *contact) update(c *consensus, report func(bool)) {
 	if c.lead != 0 {
 		k.lastLeader = c.now
 	}
-	connected := c.majority() || c.lead != 0 && !c.leads() && c.failover.up[c.lead]
+	connected := c.majorityConnected() || c.lead != 0 && !c.isLeader() && c.failover.up[c.lead]
 	if cutOff := c.safety && (!connected || c.now-k.lastLeader > leaderlessLimit); cutOff != k.cutOff.Load() {
 		k.set(cutOff, false, report)
 	}

@@ -8,17 +8,17 @@ import (
 )
 
 // digestRetry is how often a node resends a digest that the state has not recorded yet.
-const digestAgain = 2 * time.Second
+const digestRetry = 2 * time.Second
 
 // digestReports holds this node's digests until the state has recorded them [7.2]. They must be resent, because
 // a note is lost if the leader changes or none is known.
-type digests struct {
+type digestReports struct {
 	waiting []peer.Note // oldest first, and no more than the state keeps
 	at      time.Duration
 }
 
-func (d *digests) add(n peer.Note) {
-	if len(d.waiting) == len(progress{}.reported) {
+func (d *digestReports) add(n peer.Note) {
+	if len(d.waiting) == len(progress{}.digestIndexes) {
 		d.waiting = d.waiting[1:]
 	}
 	d.waiting = append(d.waiting, n)
@@ -26,13 +26,13 @@ func (d *digests) add(n peer.Note) {
 }
 
 // recorded drops the digests that the state now has.
-func (d *digests) reported(indexes [4]uint64) {
+func (d *digestReports) recorded(indexes [4]uint64) {
 	if len(d.waiting) > 0 {
 		d.waiting = slices.DeleteFunc(d.waiting, func(n peer.Note) bool { return slices.Contains(indexes[:], n.Index) })
 	}
 }
 
-func (d *digests) wake() time.Duration {
+func (d *digestReports) wake() time.Duration {
 	if len(d.waiting) == 0 {
 		return 0
 	}
@@ -40,13 +40,13 @@ func (d *digests) wake() time.Duration {
 }
 
 // digestTimer sends the unrecorded digests to the leader.
-func (c *core) digestTimer() {
+func (c *consensus) digestTimer() {
 	d := &c.digests
 	if len(d.waiting) == 0 || c.lead == 0 || c.now < d.at {
 		return
 	}
-	d.at = c.now + digestAgain
+	d.at = c.now + digestRetry
 	for _, n := range d.waiting {
-		c.tellLeader(n)
+		c.notifyLeader(n)
 	}
 }

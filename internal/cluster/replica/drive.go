@@ -15,7 +15,7 @@ func (r *Replica) appendLoop(stop <-chan struct{}) {
 	prepare := true
 	for {
 		// While there is nothing to write, let the log prepare disk blocks for later appends.
-		for prepare && !r.appends.awake() {
+		for prepare && !r.appends.signalled() {
 			var err error
 			r.watchdog.Begin(r.monotonic())
 			prepare, err = r.log.Prepare()
@@ -42,7 +42,7 @@ func (r *Replica) appendLoop(stop <-chan struct{}) {
 // awaitAppends waits until there is something to append or, if the disk is full, until it is time to retry. It
 // returns false if the replica is stopping.
 func (r *Replica) awaitAppends(stop <-chan struct{}) bool {
-	if !r.room.full.Load() {
+	if !r.capacity.full.Load() {
 		select {
 		case <-r.appends.wake:
 			return true
@@ -79,7 +79,7 @@ func (r *Replica) applyLoop(stop <-chan struct{}) {
 }
 
 // maintenanceLoop is the goroutine that truncates the log and creates checkpoints.
-func (r *Replica) keepLoop(stop <-chan struct{}) {
+func (r *Replica) maintenanceLoop(stop <-chan struct{}) {
 	ticker := time.NewTicker(r.opts.Limits.KeepEvery)
 	defer ticker.Stop()
 	for {
@@ -89,8 +89,8 @@ func (r *Replica) keepLoop(stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
-		r.roster.noteMembers(r.members.Load(), r.peers)
-		if err := r.keep(r.monotonic()); err != nil {
+		r.roster.saveMembers(r.members.Load(), r.peers)
+		if err := r.maintain(r.monotonic()); err != nil {
 			r.fail(err)
 			return
 		}

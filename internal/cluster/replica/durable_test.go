@@ -13,14 +13,14 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// gates hold the disks of single nodes back.
+// gates can block the log writes of individual nodes.
 type gates struct {
 	mu      sync.Mutex
 	shut    map[command.NodeID]chan struct{}
-	waiting int // appends at a gate
+	waiting int // the number of blocked appends
 }
 
-// stopped reports that no majority can write: a third node may have nothing to write.
+// stopped reports whether a majority of the nodes is blocked. The third node may have nothing to write.
 func (g *gates) stopped() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -48,7 +48,7 @@ func (g *gates) open(id command.NodeID) {
 	}
 }
 
-// options makes a node's appends wait at its gate.
+// options makes a node's appends wait while its gate is closed.
 func (g *gates) options(o *Options) {
 	o.testFault = func() error {
 		g.mu.Lock()
@@ -67,13 +67,12 @@ func (g *gates) options(o *Options) {
 	}
 }
 
-// C14: nothing is answered before a majority has it on disk, whichever of the disks are held
-// back; and then it is.
+// A command is answered only after a majority has it on disk, whichever two disks are blocked (C14).
 func TestC14NothingIsAnsweredBeforeAMajoritySynced(t *testing.T) {
-	t.Parallel() // mostly waiting
+	t.Parallel() // the test mostly waits
 	g := &gates{shut: map[command.NodeID]chan struct{}{}}
 	c := newCluster(t, 3, g.options)
-	t.Cleanup(g.openAll) // before the nodes are closed
+	t.Cleanup(g.openAll) // runs before the nodes are closed
 	leader := c.leader()
 	var followers []command.NodeID
 	for id := range c.peers {
@@ -109,13 +108,13 @@ func TestC14NothingIsAnsweredBeforeAMajoritySynced(t *testing.T) {
 	}
 }
 
-// C14: a vote counts once it is on disk: a candidate whose only other voter can't write
-// isn't elected.
+// A vote counts only once it is on disk, so a candidate is not elected while its only other voter cannot write
+// (C14).
 func TestVoteWaitsForTheDisk(t *testing.T) {
-	t.Parallel() // mostly waiting
+	t.Parallel() // the test mostly waits
 	g := &gates{shut: map[command.NodeID]chan struct{}{}}
 	c := newCluster(t, 3, g.options)
-	t.Cleanup(g.openAll) // before the nodes are closed
+	t.Cleanup(g.openAll) // runs before the nodes are closed
 	held := c.follower()
 	g.close(held.id)
 	c.kill(c.leader().id)
@@ -135,10 +134,9 @@ func TestVoteWaitsForTheDisk(t *testing.T) {
 	c.leader()
 }
 
-// C14: all nodes lose power at once, in the middle of the work: what was answered is there
-// afterwards, once.
+// All nodes lose power at once under load. Every answered command survives, and none is applied twice (C14).
 func TestPowerLoss(t *testing.T) {
-	t.Parallel() // mostly waiting
+	t.Parallel() // the test mostly waits
 	disks := map[command.NodeID]fsys.FS{}
 	for id := command.NodeID(1); id <= 3; id++ {
 		disks[id] = testdisk.NewMemFS()
@@ -175,13 +173,13 @@ func TestPowerLoss(t *testing.T) {
 			}
 		}
 		c.wait("some work", func() bool { return answered.Load() > uint64(100+37*round) })
-		// All at the same moment: a node that goes on while another's image is taken would be
-		// one whose disk had lied.
+		// Stop all disks before copying any. If one node kept running while another was copied, the result
+		// would look as if a disk had lied about a sync.
 		for id := range c.peers {
 			g.close(id)
 		}
 		c.wait("all disks standing still", g.stopped)
-		<-time.After(20 * time.Millisecond) // the third may be writing
+		<-time.After(20 * time.Millisecond) // the third node may still be writing
 		least := total + answered.Load()
 		images := map[command.NodeID]fsys.FS{}
 		for id, disk := range disks {
@@ -199,7 +197,7 @@ func TestPowerLoss(t *testing.T) {
 			c.start(id)
 		}
 		c.ready()
-		if total = c.same(); total < least || total > most {
+		if total = c.awaitSameBodies(); total < least || total > most {
 			t.Fatalf("round %d: %d bodies after the loss of power, want %d (answered) to %d (begun)", round, total, least, most)
 		}
 	}

@@ -35,20 +35,20 @@ type failover struct {
 	campaignAt time.Duration // when to campaign next, or 0 if no campaign is scheduled
 	up         map[uint64]bool
 
-	term       uint64 // the highest term that campaignTimer has seen
-	candidates int    // how many terms have begun, on any node, since there was a leader
+	term        uint64 // the highest term that campaignTimer has seen
+	futileTerms int    // how many terms have begun, on any node, since there was a leader
 }
 
 // leaderChanged cancels the scheduled campaign. If there is no leader, campaignTimer schedules a new one.
 func (f *failover) leaderChanged(lead uint64) {
 	f.campaignAt = 0
 	if lead != 0 {
-		f.candidates = 0
+		f.futileTerms = 0
 	}
 }
 
 // majorityConnected reports whether this node is connected to enough voters to win an election.
-func (c *core) majority() bool {
+func (c *consensus) majorityConnected() bool {
 	enough := func(voters []command.NodeID) bool {
 		n := 0
 		for _, id := range voters {
@@ -62,23 +62,23 @@ func (c *core) majority() bool {
 }
 
 // campaignTimer schedules and starts campaigns while there is no leader.
-func (c *core) campaignTimer() {
+func (c *consensus) campaignTimer() {
 	f := &c.failover
 	begun := c.term > f.term
 	f.term = c.term
-	if c.lead != 0 || !c.votes(c.self) || !c.majority() {
+	if c.lead != 0 || !c.isVoter(c.self) || !c.majorityConnected() {
 		f.campaignAt = 0
 		return
 	}
 	if begun {
 		// A new term has begun, so this node or another is a candidate. Give it time to collect its votes.
-		f.campaignAt = c.now + (retryMin+c.jitter(retryJitter))<<min(f.candidates, retryDoublings)
-		f.candidates++
+		f.campaignAt = c.now + (retryMin+c.jitter(retryJitter))<<min(f.futileTerms, retryDoublings)
+		f.futileTerms++
 		return
 	}
 	if f.campaignAt == 0 {
 		f.campaignAt = c.now
-		if !c.alone() {
+		if !c.soleVoter() {
 			f.campaignAt += startPause + c.jitter(retryJitter)
 		}
 	}
@@ -88,31 +88,31 @@ func (c *core) campaignTimer() {
 	}
 }
 
-func (c *core) jitter(limit time.Duration) time.Duration {
+func (c *consensus) jitter(limit time.Duration) time.Duration {
 	return time.Duration(c.rng.Int64N(int64(limit)))
 }
 
 // peerChanged handles a change in the connection to a peer.
-func (c *core) peerChanged(e *event) {
+func (c *consensus) peerChanged(e *event) {
 	f := &c.failover
 	switch e.kind {
-	case evUp:
+	case evPeerUp:
 		f.up[e.from] = true
 		delete(c.epochs.refused, e.from)
 		if e.from == c.lead {
 			c.sender.restart(c.now)
-			c.epochs.askAt = min(c.epochs.askAt, c.now)
+			c.epochs.requestAt = min(c.epochs.requestAt, c.now)
 		}
-	case evLost:
+	case evPeerLost:
 		f.up[e.from] = false
 		c.node.ReportUnreachable(e.from) // sent entries may be lost, so Raft must probe the peer's log
 		if s := c.packer.streams[e.from]; s != nil {
 			s.id = 0 // the peer may have restarted, and may then use lower stream IDs
 		}
-	case evGone:
+	case evPeerGone:
 		f.up[e.from] = false
 		if e.refused {
-			c.refused(e.from)
+			c.onRefusedDial(e.from)
 		}
 	default: // handle passes no other kinds
 	}
@@ -121,7 +121,7 @@ func (c *core) peerChanged(e *event) {
 // onRefusedDial handles a refused dial, which suggests that the peer's process is gone. It tells all other
 // nodes, because the leader needs two witnesses to end the peer's epoch at once. If the peer was the leader, it
 // also starts an election.
-func (c *core) refused(node uint64) {
+func (c *consensus) onRefusedDial(node uint64) {
 	c.epochs.refusedDial(node, c.self, c.now)
 	for _, other := range c.others {
 		if other != node {
@@ -139,18 +139,18 @@ func (c *core) refused(node uint64) {
 }
 
 // stays reports whether a node is not being removed from the cluster.
-func (c *core) stays(id uint64) bool { return !c.progress.members.leaving(id) }
+func (c *consensus) stays(id uint64) bool { return !c.progress.members.leaving(id) }
 
 // transferTo transfers leadership to the node to, or to any voter if to is 0. It never picks a node that is
 // being removed.
-func (c *core) handOver(to uint64) {
+func (c *consensus) transferTo(to uint64) {
 	c.transfer(func(id uint64) bool { return c.stays(id) && (to == 0 || id == to) })
 }
 
 // transfer transfers leadership to the reachable voter with the longest log among those for which fits returns
 // true. It does nothing if there is none.
-func (c *core) transfer(fits func(id uint64) bool) {
-	if !c.leads() {
+func (c *consensus) transfer(fits func(id uint64) bool) {
+	if !c.isLeader() {
 		return
 	}
 	best, match := uint64(0), uint64(0)
@@ -172,23 +172,23 @@ func (c *core) transfer(fits func(id uint64) bool) {
 //
 // The index is repeated to every voter that has not acknowledged it to this leader. Such a node may have lost
 // entries that it once acknowledged, and has no other way to find out.
-func (c *core) tellCut() {
-	everyone := c.commit
-	var behind []uint64
+func (c *consensus) announceSynced() {
+	synced := c.commit
+	var lagging []uint64
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		everyone = min(everyone, pr.Match)
+		synced = min(synced, pr.Match)
 		// A learner may never have had these entries, and no majority depends on it.
-		if id != c.self && pr.Match < c.cutIndex && c.votes(id) {
-			behind = append(behind, id)
+		if id != c.self && pr.Match < c.syncedByAll && c.isVoter(id) {
+			lagging = append(lagging, id)
 		}
 	})
-	tell := behind
-	if everyone > c.cutIndex {
-		c.cutIndex, c.out.cut = everyone, everyone
-		tell = c.others
+	recipients := lagging
+	if synced > c.syncedByAll {
+		c.syncedByAll, c.out.syncedByAll = synced, synced
+		recipients = c.others
 	}
-	for _, other := range tell {
-		c.out.notes = append(c.out.notes, outNote{other, peer.Note{Kind: peer.NoteCut, Index: c.cutIndex}})
+	for _, other := range recipients {
+		c.out.notes = append(c.out.notes, outNote{other, peer.Note{Kind: peer.NoteCut, Index: c.syncedByAll}})
 	}
 }
 
@@ -229,7 +229,7 @@ func (l *lagMeter) sample(now time.Duration, applied uint64) {
 }
 
 // at returns the lag at the given time.
-func (l *lagMeter) of(now time.Duration) time.Duration {
+func (l *lagMeter) at(now time.Duration) time.Duration {
 	if len(l.samples) == 0 {
 		return 0
 	}

@@ -21,7 +21,7 @@ func (r *Replica) makeCheckpoint() (Offer, error) {
 	if err != nil {
 		return Offer{}, err
 	}
-	r.shelf.Put(c)
+	r.provider.Put(c)
 	m := &c.Manifest
 	r.logger.Info("created a checkpoint for a lagging node", "event", "snapshot.progress", "entry", m.Index, "bytes",
 		m.Bytes(), "files", len(m.Files), "took", time.Since(began))
@@ -38,7 +38,7 @@ func (r *Replica) describe(m *datadir.Manifest, in *kv.State) (err error) {
 
 // describeState fills in the fields of a manifest that come from the checkpoint's state.
 func (r *Replica) describeState(m *datadir.Manifest, in *kv.State) (err error) {
-	if m.Voters, err = votersOf(in, r.roster.stamp().Voters); err == nil {
+	if m.Voters, err = votersOf(in, r.roster.identity().Voters); err == nil {
 		m.Digest, err = stored.Digest(in)
 	}
 	return err
@@ -68,7 +68,7 @@ func (r *Replica) fetchLoop(ctx context.Context) {
 			r.endEpoch("this node was lagging and is installing a newer state; connect again")
 			r.logger.Info("a checkpoint was fetched; reopening to install it", "event", "snapshot.progress", "entry",
 				o.Index)
-			r.finish(fmt.Errorf("%w: up to entry %d, of node %d", ErrInstalled, o.Index, o.Node))
+			r.stopWith(fmt.Errorf("%w: up to entry %d, of node %d", ErrInstalled, o.Index, o.Node))
 			return
 		case errors.Is(err, command.ErrNewer):
 			r.fail(err) // the cluster is at a feature level that this binary does not know [7.1]

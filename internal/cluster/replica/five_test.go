@@ -17,7 +17,7 @@ func TestPlanWithFiveVoters(t *testing.T) {
 	for _, tc := range []struct {
 		name, members    string
 		voters, learners []command.NodeID
-		up               []command.NodeID // caught up, beside the leader
+		up               []command.NodeID // the nodes other than the leader that have caught up
 		leader           command.NodeID
 		level            uint32
 		want             string
@@ -49,56 +49,59 @@ func TestPlanWithFiveVoters(t *testing.T) {
 		{"a dead node loses it", "1 2 3 4 5-", five, nil, ids(3, 4), 1, 3, "joint AddLearnerNode(2) RemoveNode(5)"},
 		{"a leader that has become a learner hands over", "1 2 3 4", three, ids(4), ids(2), 4, 3, "transfer to 2"},
 	} {
-		m := plan(&situation{
-			self: tc.leader, members: cast(tc.members), level: tc.level,
+		m := plan(&memberView{
+			self: tc.leader, members: parseMembers(tc.members), level: tc.level,
 			config:   state.Configuration{Voters: tc.voters, Learners: tc.learners},
 			caughtUp: func(id command.NodeID) bool { return slices.Contains(tc.up, id) },
 		})
-		if got := strings.ReplaceAll(told(m), "ConfChange", ""); got != tc.want {
+		if got := strings.ReplaceAll(describeAction(m), "ConfChange", ""); got != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, got, tc.want)
 		}
 	}
 }
 
-// Among five voters, a leader can hear a majority that includes neither a recovering node nor the candidate that it
-// voted for. Once the leader has confirmed a checkpoint, that candidate must not win with the forgotten vote.
+// Among five voters, a leader can hear a majority that includes neither a recovering node nor the candidate
+// that this node voted for. Once the leader has confirmed a checkpoint, that candidate must not win with the
+// forgotten vote.
 func TestForgottenVoteElectsNobody(t *testing.T) {
 	w := newSteppedOf(t, 6, 5)
 	w.ready()
 	leader := w.leader()
 	offersCheckpoints(leader)
-	candidate, asker, late := w.nodes[leader.id%5], w.nodes[(leader.id+1)%5], w.nodes[(leader.id+2)%5]
+	candidate, requester, late := w.nodes[leader.id%5], w.nodes[(leader.id+1)%5], w.nodes[(leader.id+2)%5]
 
-	// A hand-over skips the pre-vote. Only the asker gets the request for its vote; the one for late is kept back.
-	var delayed []wired
+	// A leadership transfer skips the pre-vote. Only requester gets its vote request now, and the one for late
+	// is delayed.
+	var delayed []wireFrame
 	w.until("equal logs", func() bool {
-		return !slices.ContainsFunc(w.nodes, func(n *steppedNode) bool { return n.core.commit != leader.core.last })
+		return !slices.ContainsFunc(w.nodes,
+			func(n *steppedNode) bool { return n.consensus.commit != leader.consensus.lastIndex })
 	})
-	leaderTerm := leader.core.term
+	leaderTerm := leader.consensus.term
 	candidate.events.put(event{kind: evMessage, from: leader.id, message: &pb.Message{
 		Type: pb.MsgTimeoutNow.Enum(), From: &leader.id, To: &candidate.id, Term: &leaderTerm,
 	}})
-	w.until("a candidacy", func() bool { return candidate.core.role == raft.StateCandidate })
-	w.until("the candidate has the asker's vote", func() bool {
-		w.wire = slices.DeleteFunc(w.wire, func(f wired) bool {
+	w.until("a candidacy", func() bool { return candidate.consensus.role == raft.StateCandidate })
+	w.until("the candidate has the requester's vote", func() bool {
+		w.wire = slices.DeleteFunc(w.wire, func(f wireFrame) bool {
 			if f.from == candidate.id && f.to == late.id {
 				delayed = append(delayed, f)
 			}
-			voting := f.from == candidate.id && f.to == asker.id || f.from == asker.id && f.to == candidate.id
-			return !voting && (f.from == candidate.id || f.to == candidate.id || f.from == asker.id)
+			voting := f.from == candidate.id && f.to == requester.id || f.from == requester.id && f.to == candidate.id
+			return !voting && (f.from == candidate.id || f.to == candidate.id || f.from == requester.id)
 		})
-		return asker.log.HardState().Vote == candidate.id && asker.log.HardState().Term == candidate.core.term &&
-			!slices.ContainsFunc(w.wire, func(f wired) bool { return f.to == candidate.id }) &&
+		return requester.log.HardState().Vote == candidate.id && requester.log.HardState().Term == candidate.consensus.term &&
+			!slices.ContainsFunc(w.wire, func(f wireFrame) bool { return f.to == candidate.id }) &&
 			!candidate.Pending().Raft
 	})
-	term := candidate.core.term
-	candidate.held = true
-	asker.crash()
+	term := candidate.consensus.term
+	candidate.paused = true
+	requester.crash()
 	var c Confirmation
 	w.until("the leader confirms", func() bool {
-		// With entries that the candidate lacks, late would refuse its vote.
-		w.wire = slices.DeleteFunc(w.wire, func(f wired) bool { return f.to == candidate.id || !f.urgent })
-		c = leader.Confirm(asker.id, [16]byte{1})
+		// Drop appends too: late would refuse its vote if it had entries that the candidate lacks.
+		w.wire = slices.DeleteFunc(w.wire, func(f wireFrame) bool { return f.to == candidate.id || !f.urgent })
+		c = leader.Confirm(requester.id, [16]byte{1})
 		return c.Offer.Index > 0
 	})
 	if c.Term >= term {
@@ -108,12 +111,12 @@ func TestForgottenVoteElectsNobody(t *testing.T) {
 	w.wire = append(w.wire, delayed...)
 	w.until("a third vote is waiting for the candidate", func() bool {
 		return late.log.HardState().Term == term && late.log.HardState().Vote == candidate.id &&
-			slices.ContainsFunc(w.wire, func(f wired) bool { return f.from == late.id && f.to == candidate.id }) &&
-			!slices.ContainsFunc(w.wire, func(f wired) bool { return f.from == late.id && f.at > w.now })
+			slices.ContainsFunc(w.wire, func(f wireFrame) bool { return f.from == late.id && f.to == candidate.id }) &&
+			!slices.ContainsFunc(w.wire, func(f wireFrame) bool { return f.from == late.id && f.at > w.now })
 	})
-	candidate.held = false
-	w.until("the candidacy ends", func() bool { return candidate.core.role != raft.StateCandidate })
-	if candidate.core.leads() && candidate.core.term == term {
+	candidate.paused = false
+	w.until("the candidacy ends", func() bool { return candidate.consensus.role != raft.StateCandidate })
+	if candidate.consensus.isLeader() && candidate.consensus.term == term {
 		t.Error("the candidate was elected with a vote that its voter has forgotten")
 	}
 }

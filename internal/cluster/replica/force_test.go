@@ -15,14 +15,15 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// lostCluster is a cluster of three that has lost two nodes: it returns what is left, whose last entries are only in its log.
+// lostCluster runs and then kills a cluster of three, and returns the directory of one node as the survivor.
+// Its last entries are only in its log.
 func lostCluster(t *testing.T) (files fsys.FS, dir string, survivor command.NodeID, session command.SessionID) {
 	t.Helper()
-	boxes := map[command.NodeID]*effects{}
+	boxes := map[command.NodeID]*chanMailbox{}
 	disks := map[command.NodeID]fsys.FS{}
 	c := newCluster(t, 3, func(o *Options) {
 		realMachine(o)
-		boxes[o.Node], disks[o.Node] = &effects{
+		boxes[o.Node], disks[o.Node] = &chanMailbox{
 			make(chan command.Effect, 1000),
 			make(chan command.Epoch, 10),
 		}, testdisk.NewMemFS()
@@ -42,15 +43,15 @@ func lostCluster(t *testing.T) (files fsys.FS, dir string, survivor command.Node
 			t.Fatal(err)
 		}
 	}
-	c.digests()
+	c.awaitSameDigest()
 	for id := range c.peers {
 		c.kill(id)
 	}
 	return disks[l.id], c.dirs[l.id], l.id, session
 }
 
-// TestForceNewCluster [8.7]: of three nodes two are lost; the third goes on alone with all that it has, in a new history: no session of the
-// old one is known, no other node is a member, and a node of the old cluster is another one's.
+// After two of three nodes are lost, the third continues alone on a new timeline with all of its data. It knows
+// no session of the old timeline, and has no other members [8.7].
 func TestForceNewCluster(t *testing.T) {
 	files, dir, id, session := lostCluster(t)
 	before, err := offline.Foresee(files, dir)
@@ -68,7 +69,7 @@ func TestForceNewCluster(t *testing.T) {
 	if err != nil || after.Cluster != cluster || after.History != before.History+1 || after.Last != before.Last || len(after.Voters) != 1 || after.Queues != 20 {
 		t.Fatalf("afterwards: %+v, %v", after, err)
 	}
-	box := &effects{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}
+	box := &chanMailbox{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}
 	c := newCluster(t, 0, func(o *Options) {
 		realMachine(o)
 		o.Mailbox, o.FS = box, files
@@ -77,9 +78,11 @@ func TestForceNewCluster(t *testing.T) {
 	m := c.start(id)
 	c.wait("the survivor is ready", func() bool { return m.Ready() == nil })
 	err = m.Read(t.Context(), func(s *state.Machine) {
-		id, history, _ := s.Cluster()
-		if id != cluster || history != before.History+1 || len(s.Queues()) != 20 || s.Sessions() != 0 || len(s.Members()) != 1 {
-			t.Errorf("cluster %x, history %d, %d queues, %d sessions, members %+v", id, history, len(s.Queues()), s.Sessions(), s.Members())
+		id, timeline, _ := s.Cluster()
+		if id != cluster || timeline != before.History+1 || len(s.Queues()) != 20 || s.Sessions() != 0 ||
+			len(s.Members()) != 1 {
+			t.Errorf("cluster %x, timeline %d, %d queues, %d sessions, members %+v", id, timeline, len(s.Queues()),
+				s.Sessions(), s.Members())
 		}
 		if cfg, ok := s.Configuration(); !ok || len(cfg.Nodes()) != 1 {
 			t.Errorf("configuration %+v", cfg)
@@ -95,20 +98,20 @@ func TestForceNewCluster(t *testing.T) {
 	conn := box.want(t, command.EffectConnOpened).Detail.(*command.ConnOpened).Conn
 	m.Propose(command.Append(nil, &command.Outcome{Conn: conn, Request: 1, Tx: command.NewTxID(session, 1), Decide: true}))
 	if e := box.want(t, command.EffectOutcome); e.Outcome != command.TxExpired {
-		t.Errorf("a transaction of the old history: %+v", e)
+		t.Errorf("a transaction of the old timeline: %+v", e)
 	}
 }
 
-// TestForceFromDamage: a survivor whose log is damaged keeps what comes before, and says what doesn't; one whose state is damaged
-// makes it anew where its log reaches back to the beginning.
-func TestForceFromDamage(t *testing.T) {
+// A survivor with a corrupt log keeps the entries before the corruption, and reports what it loses. One with a
+// corrupt state rebuilds it, if the log still starts at the first entry.
+func TestForceNewClusterFromCorruptDirectory(t *testing.T) {
 	files, dir, _, _ := lostCluster(t)
 	whole, err := offline.Foresee(files, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"log", "state"} {
-		copied, f := spoilt(t, files, dir, name)
+		copied, f := corruptCopy(t, files, dir, name)
 		if short := f.Last < whole.Last && f.LogLast == whole.Last; short != (name == "log") {
 			t.Errorf("%s: up to entry %d of %d, the log ends with %d", name, f.Last, whole.Last, f.LogLast)
 		}
@@ -128,8 +131,8 @@ func TestForceFromDamage(t *testing.T) {
 	}
 }
 
-// spoilt is a copy of a directory in which a bit of the log or of the list of tables is another.
-func spoilt(t *testing.T, files fsys.FS, dir, part string) (fsys.FS, *offline.Forecast) {
+// corruptCopy returns a copy of a directory with one bit flipped, in the log or in the state's manifest.
+func corruptCopy(t *testing.T, files fsys.FS, dir, part string) (fsys.FS, *offline.Forecast) {
 	t.Helper()
 	names, err := files.List(dir + "/" + part)
 	if err != nil {

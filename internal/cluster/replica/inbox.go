@@ -11,18 +11,18 @@ type inbox[T any] struct {
 	wake chan struct{} // capacity 1
 	// runInline, if not nil, tries to run the consumer's step on the caller's goroutine, and reports whether it
 	// did.
-	borrow func() bool
+	runInline func() bool
 
-	mu     sync.Mutex
-	room   sync.Cond // addBounded waits on this while bytes is above inboxBytes
-	items  []T       // guarded by mu
-	bytes  int       // the size of the items from addBounded; guarded by mu
-	closed bool      // new items are dropped; guarded by mu
+	mu      sync.Mutex
+	notFull sync.Cond // addBounded waits on this while bytes is above inboxBytes
+	items   []T       // guarded by mu
+	bytes   int       // the size of the items from addBounded; guarded by mu
+	closed  bool      // new items are dropped; guarded by mu
 }
 
 func newInbox[T any]() *inbox[T] {
 	q := &inbox[T]{wake: make(chan struct{}, 1)}
-	q.room.L = &q.mu
+	q.notFull.L = &q.mu
 	return q
 }
 
@@ -46,7 +46,7 @@ func (q *inbox[T]) addBounded(item T, bytes int) {
 	q.mu.Lock()
 	for q.bytes > inboxBytes && !q.closed {
 		q.kick()
-		q.room.Wait()
+		q.notFull.Wait()
 	}
 	if !q.closed {
 		q.items = append(q.items, item)
@@ -57,7 +57,7 @@ func (q *inbox[T]) addBounded(item T, bytes int) {
 
 // run runs the consumer on the caller's goroutine if it can, and wakes the consumer's goroutine otherwise.
 func (q *inbox[T]) run() {
-	if q.borrow == nil || !q.borrow() {
+	if q.runInline == nil || !q.runInline() {
 		q.kick()
 	}
 }
@@ -71,9 +71,9 @@ func (q *inbox[T]) kick() {
 }
 
 // signalled reports whether a wake-up is pending. It and clearSignal are for consumers that poll.
-func (q *inbox[T]) awake() bool { return len(q.wake) > 0 }
+func (q *inbox[T]) signalled() bool { return len(q.wake) > 0 }
 
-func (q *inbox[T]) calm() {
+func (q *inbox[T]) clearSignal() {
 	select {
 	case <-q.wake:
 	default:
@@ -86,7 +86,7 @@ func (q *inbox[T]) take(into []T) []T {
 	q.mu.Lock()
 	items := q.items
 	q.items, q.bytes = into[:0], 0
-	q.room.Broadcast()
+	q.notFull.Broadcast()
 	q.mu.Unlock()
 	return items
 }
@@ -95,6 +95,6 @@ func (q *inbox[T]) take(into []T) []T {
 func (q *inbox[T]) close() {
 	q.mu.Lock()
 	q.closed = true
-	q.room.Broadcast()
+	q.notFull.Broadcast()
 	q.mu.Unlock()
 }

@@ -24,17 +24,17 @@ const (
 )
 
 // init creates the Raft node on top of s. The IDs of record streams start above stream.
-func (c *core) init(s *raftStorage, stream uint64) error {
+func (c *consensus) init(s *raftStorage, stream uint64) error {
 	c.packer = newPacker()
 	c.packer.commit = c.commit
 	c.epochs = newEpochs()
 	c.failover.up, c.failover.term = map[uint64]bool{}, c.term
 	c.clock = logClock{others: map[uint64]clockSample{}}
 	c.storage = s
-	c.configured(s.conf)
+	c.setConfig(s.conf)
 	c.sender.stream = stream
 	c.barriers.seq = c.rng.Uint64() >> 1
-	if err := c.lastStamp(s); err != nil {
+	if err := c.loadLastTimes(s); err != nil {
 		return err
 	}
 	config := &raft.Config{
@@ -60,7 +60,7 @@ func (c *core) init(s *raftStorage, stream uint64) error {
 
 // loadLastTimes reads the timestamps of the newest entry in the log. If this node becomes leader, its entries
 // must not have earlier ones.
-func (c *core) lastStamp(s *raftStorage) error {
+func (c *consensus) loadLastTimes(s *raftStorage) error {
 	for i, n := s.start.Last, 0; i >= s.start.First && i > 0 && n < 100; i, n = i-1, n+1 {
 		entries, err := s.Entries(i, i+1, 0)
 		if err != nil {
@@ -73,7 +73,7 @@ func (c *core) lastStamp(s *raftStorage) error {
 		if err != nil {
 			return fmt.Errorf("entry %d of the log: %w", i, err)
 		}
-		c.clock.seen(h)
+		c.clock.observe(h)
 		return nil
 	}
 	return nil

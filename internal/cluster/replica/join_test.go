@@ -14,24 +14,25 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 )
 
-// grown is a cluster whose nodes come and go.
-type grown struct {
+// dynamicCluster is a cluster whose members can be added and removed.
+type dynamicCluster struct {
 	*cluster
-	founders map[command.NodeID]string
-	tokens   byte
+	initial map[command.NodeID]string
+	tokens  byte
 }
 
-// newGrown founds a cluster of size nodes with the real machine.
-func newGrown(t *testing.T, size int, opts func(*Options)) *grown {
-	g := &grown{founders: map[command.NodeID]string{}}
+// newDynamicCluster bootstraps a cluster of size nodes with the real state machine.
+func newDynamicCluster(t *testing.T, size int, opts func(*Options)) *dynamicCluster {
+	g := &dynamicCluster{initial: map[command.NodeID]string{}}
 	g.cluster = &cluster{t: t, peers: map[command.NodeID]string{}, dirs: map[command.NodeID]string{}, nodes: map[command.NodeID]*member{}, wire: newWire()}
 	g.opts = func(o *Options) {
 		realMachine(o)
 		o.Name = fmt.Sprintf("n%d", o.Node)
 		o.Addresses = command.Addresses{Peer: g.peers[o.Node], AMQP: "amqp"}
-		// A founder is given the list at the first start; afterwards, and who joins, only its own address.
+		// Only a bootstrap node gets the peer list, and only at its first start. Otherwise a node knows just
+		// its own address.
 		if empty, err := datadir.Empty(nil, o.Dir); err == nil && empty {
-			o.Peers = g.founders
+			o.Peers = g.initial
 		} else {
 			o.Peers = nil
 		}
@@ -45,27 +46,27 @@ func newGrown(t *testing.T, size int, opts func(*Options)) *grown {
 	}
 	for id := range command.NodeID(size) {
 		g.place(id + 1)
-		g.founders[id+1] = g.peers[id+1]
+		g.initial[id+1] = g.peers[id+1]
 	}
-	for id := range g.founders {
+	for id := range g.initial {
 		g.start(id)
 	}
 	g.ready()
 	return g
 }
 
-// place finds an address and a directory for a node.
-func (g *grown) place(id command.NodeID) {
+// place allocates an address and a directory for a node.
+func (g *dynamicCluster) place(id command.NodeID) {
 	g.peers[id], g.dirs[id] = freeAddrs(g.t, 1)[0], g.t.TempDir()
-	g.t.Cleanup(func() { // before the directory goes
+	g.t.Cleanup(func() { // runs before the directory is removed
 		if m := g.nodes[id]; m != nil {
 			m.Close()
 		}
 	})
 }
 
-// asks has a member make a request, again where its answer is lost.
-func (g *grown) asks(cmd func() command.Command) command.Effect {
+// request proposes a command through any ready member, and repeats it if the answer is lost.
+func (g *dynamicCluster) request(cmd func() command.Command) command.Effect {
 	g.t.Helper()
 	var e command.Effect
 	g.wait("an answer", func() bool {
@@ -84,15 +85,15 @@ func (g *grown) asks(cmd func() command.Command) command.Effect {
 	return e
 }
 
-// admit makes a member of a new node, with the directory that a joining one gets; it isn't started.
-func (g *grown) admit(replace command.NodeID) command.NodeID {
+// admit adds a member and prepares its directory as a join would, but does not start the node.
+func (g *dynamicCluster) admit(replace command.NodeID) command.NodeID {
 	g.t.Helper()
 	g.tokens++
 	secret := [32]byte{g.tokens}
 	expires := time.Now().Add(time.Hour).UnixMilli()
-	// Asked again it may be there already.
-	g.asks(func() command.Command { return &command.TokenPut{Hash: secret, Expires: expires, Replace: replace} })
-	e := g.asks(func() command.Command {
+	// A repeated request may find that the token already exists, so its result is ignored.
+	g.request(func() command.Command { return &command.TokenPut{Hash: secret, Expires: expires, Replace: replace} })
+	e := g.request(func() command.Command {
 		return &command.MemberAdd{Token: secret, Key: secret, Addresses: command.Addresses{Peer: "later"}}
 	})
 	if e.Refusal != nil {
@@ -110,7 +111,7 @@ func (g *grown) admit(replace command.NodeID) command.NodeID {
 		known[uint64(other)] = g.peers[other]
 	}
 	var voters []uint64
-	for id := range g.founders {
+	for id := range g.initial {
 		voters = append(voters, uint64(id))
 	}
 	slices.Sort(voters)
@@ -124,19 +125,19 @@ func (g *grown) admit(replace command.NodeID) command.NodeID {
 	return id
 }
 
-// join is admit, and the node's first start.
-func (g *grown) join(replace command.NodeID) *member {
+// join admits a node and starts it.
+func (g *dynamicCluster) join(replace command.NodeID) *member {
 	g.t.Helper()
 	return g.start(g.admit(replace))
 }
 
-// configured waits until all running nodes have a configuration.
-func (g *grown) configured(want state.Configuration) {
+// awaitConfig waits until all running nodes have applied the given configuration.
+func (g *dynamicCluster) awaitConfig(want state.Configuration) {
 	g.t.Helper()
 	g.wait(fmt.Sprintf("the configuration %+v", want), func() bool {
 		for _, m := range g.nodes {
 			var got state.Configuration
-			err := m.Read(g.soon(), func(s *state.Machine) { got, _ = s.Configuration() })
+			err := m.Read(g.shortCtx(), func(s *state.Machine) { got, _ = s.Configuration() })
 			if err != nil || string(state.AppendConfiguration(nil, &got)) != string(state.AppendConfiguration(nil, &want)) {
 				return false
 			}
@@ -145,8 +146,8 @@ func (g *grown) configured(want state.Configuration) {
 	})
 }
 
-// ends waits until a node has ended, and forgets it.
-func (g *grown) ends(id command.NodeID, want error) {
+// awaitExit waits until a node has stopped with the given error, and drops it from the running nodes.
+func (g *dynamicCluster) awaitExit(id command.NodeID, want error) {
 	g.t.Helper()
 	select {
 	case err := <-g.nodes[id].ran:
@@ -159,20 +160,20 @@ func (g *grown) ends(id command.NodeID, want error) {
 	delete(g.nodes, id)
 }
 
-// writes puts a queue's name into the log, through any node.
-func (g *grown) writes(name string) {
+// createQueue creates a queue through any node.
+func (g *dynamicCluster) createQueue(name string) {
 	g.t.Helper()
-	if e := g.asks(func() command.Command { return &command.QueueCreate{Name: name} }); e.Refusal != nil {
+	if e := g.request(func() command.Command { return &command.QueueCreate{Name: name} }); e.Refusal != nil {
 		g.t.Fatalf("%+v", e.Refusal)
 	}
 }
 
-// has wants queues in the state of every node.
-func (g *grown) has(names ...string) {
+// requireQueues checks that every node has the given queues.
+func (g *dynamicCluster) requireQueues(names ...string) {
 	g.t.Helper()
-	g.digests()
+	g.awaitSameDigest()
 	for _, m := range g.nodes {
-		err := m.Read(g.soon(), func(s *state.Machine) {
+		err := m.Read(g.shortCtx(), func(s *state.Machine) {
 			for _, name := range names {
 				if _, ok := s.Queue(name); !ok {
 					g.t.Errorf("node %d doesn't have %q", m.id, name)
@@ -185,32 +186,33 @@ func (g *grown) has(names ...string) {
 	}
 }
 
-// [8.8] A lone node grows to three: with one learner nothing changes, with two all three vote. Then any of them may be lost.
-func TestGrow(t *testing.T) {
-	g := newGrown(t, 1, nil)
-	g.writes("one")
+// A single node grows to three. The second node stays a learner, and with the third all become voters. Any one
+// of them may then fail [8.8].
+func TestSingleNodeGrowsToThree(t *testing.T) {
+	g := newDynamicCluster(t, 1, nil)
+	g.createQueue("one")
 	if ok, why := g.nodes[1].Status().MayStop, g.nodes[1].Status().Stop; !ok || why == "" {
-		t.Errorf("a lone node: %v %s", ok, why)
+		t.Errorf("a single node: %v %s", ok, why)
 	}
 	g.join(0)
-	g.ready() // a learner has an epoch, and so clients
-	g.configured(state.Configuration{Voters: ids(1), Learners: ids(2)})
-	g.writes("two")
+	g.ready() // a learner has an epoch, and can serve clients
+	g.awaitConfig(state.Configuration{Voters: ids(1), Learners: ids(2)})
+	g.createQueue("two")
 	g.join(0)
-	g.configured(state.Configuration{Voters: ids(1, 2, 3)})
-	g.writes("three")
-	g.has("one", "two", "three")
+	g.awaitConfig(state.Configuration{Voters: ids(1, 2, 3)})
+	g.createQueue("three")
+	g.requireQueues("one", "two", "three")
 	for _, m := range g.nodes {
 		g.wait("two others", func() bool { return m.Status().MayStop })
 	}
 	for id := range g.nodes {
 		g.kill(id)
-		g.writes(fmt.Sprintf("without %d", id))
+		g.createQueue(fmt.Sprintf("without %d", id))
 		g.wait("one of two must not stop", func() bool { st := g.leader().Status(); return !st.MayStop && !st.Alone })
 		g.start(id)
 		g.ready()
 	}
-	g.has("without 1", "without 2", "without 3")
+	g.requireQueues("without 1", "without 2", "without 3")
 	var names []string
 	for _, m := range g.nodes {
 		if err := m.Read(t.Context(), func(s *state.Machine) {
@@ -230,80 +232,81 @@ func TestGrow(t *testing.T) {
 	}
 }
 
-// A dead node is replaced; when it comes back it is told so and ends, and so does its next start.
+// A dead node is replaced. If it comes back it is told so and stops, on every start.
 func TestReplaceDead(t *testing.T) {
-	g := newGrown(t, 3, nil)
+	g := newDynamicCluster(t, 3, nil)
 	g.kill(3)
 	g.join(3)
-	g.configured(state.Configuration{Voters: ids(1, 2, 4)})
-	g.writes("four")
+	g.awaitConfig(state.Configuration{Voters: ids(1, 2, 4)})
+	g.createQueue("four")
 	g.kill(2)
-	g.writes("two of three")
-	g.has("four", "two of three")
+	g.createQueue("two of three")
+	g.requireQueues("four", "two of three")
 	for range 2 {
 		g.start(3)
-		g.ends(3, ErrRemoved)
+		g.awaitExit(3, ErrRemoved)
 	}
 	g.start(2)
 	g.ready()
-	g.has("two of three")
+	g.requireQueues("two of three")
 }
 
-// [8.8] The leader is replaced while it leads: it hands over within the change, and ends by its own state.
+// The leader itself is replaced. It transfers leadership during the change, and then stops as a removed node
+// [8.8].
 func TestReplaceLeader(t *testing.T) {
-	g := newGrown(t, 3, nil)
+	g := newDynamicCluster(t, 3, nil)
 	old := g.leader().id
 	g.join(old)
-	g.ends(old, ErrRemoved)
+	g.awaitExit(old, ErrRemoved)
 	var voters []command.NodeID
 	for id := range g.nodes {
 		voters = append(voters, id)
 	}
 	slices.Sort(voters)
-	g.configured(state.Configuration{Voters: voters})
-	g.writes("without the leader")
-	g.has("without the leader")
+	g.awaitConfig(state.Configuration{Voters: voters})
+	g.createQueue("without the leader")
+	g.requireQueues("without the leader")
 	g.start(old)
-	g.ends(old, ErrRemoved)
+	g.awaitExit(old, ErrRemoved)
 }
 
-// Two of three leave together, the leader among them, and one goes on alone [8.8].
-func TestShrink(t *testing.T) {
-	g := newGrown(t, 3, nil)
+// Two of three nodes leave together, including the leader, and the third continues alone [8.8].
+func TestThreeNodesShrinkToOne(t *testing.T) {
+	g := newDynamicCluster(t, 3, nil)
 	l := g.leader().id
 	stays := l%3 + 1
 	goes := ids(l, 6-l-stays)
 	slices.Sort(goes)
-	if e := g.asks(func() command.Command { return &command.MemberRemove{Nodes: goes[:1]} }); e.Refusal == nil {
+	if e := g.request(func() command.Command { return &command.MemberRemove{Nodes: goes[:1]} }); e.Refusal == nil {
 		t.Error("one of three may leave")
 	}
-	if e := g.asks(func() command.Command { return &command.MemberRemove{Nodes: goes} }); e.Refusal != nil {
+	if e := g.request(func() command.Command { return &command.MemberRemove{Nodes: goes} }); e.Refusal != nil {
 		t.Fatalf("%+v", e.Refusal)
 	}
 	for _, id := range goes {
-		g.ends(id, ErrRemoved)
+		g.awaitExit(id, ErrRemoved)
 	}
-	g.configured(state.Configuration{Voters: ids(stays)})
+	g.awaitConfig(state.Configuration{Voters: ids(stays)})
 	g.wait("the last one", func() bool { return g.nodes[stays].Status().Alone })
-	g.writes("alone")
+	g.createQueue("alone")
 	g.kill(stays)
 	g.start(stays)
 	g.ready()
-	g.has("alone")
+	g.requireQueues("alone")
 }
 
-// A node that joins where the log doesn't begin with the first entry any more gets a checkpoint, with the configuration in it [6.4].
+// A node that joins after the log was truncated gets a checkpoint, which includes the configuration [6.4].
 func TestJoinBySnapshot(t *testing.T) {
-	g := newGrown(t, 3, smallLogs)
+	g := newDynamicCluster(t, 3, smallLogs)
 	for i := range 100 {
-		g.writes(fmt.Sprintf("%03d%0240d", i, i))
+		g.createQueue(fmt.Sprintf("%03d%0240d", i, i))
 	}
 	for _, m := range g.nodes {
 		if err := m.files.Flush(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	g.wait("cut logs", func() bool {
+	g.wait("truncated logs", func() bool {
 		for _, m := range g.nodes {
 			if m.log.FirstIndex() < 10 {
 				return false
@@ -313,22 +316,22 @@ func TestJoinBySnapshot(t *testing.T) {
 	})
 	g.kill(3)
 	m := g.join(3)
-	g.ends(m.id, ErrInstalled)
+	g.awaitExit(m.id, ErrInstalled)
 	g.start(m.id)
-	g.configured(state.Configuration{Voters: ids(1, 2, 4)})
-	g.writes("behind the checkpoint")
-	g.has("behind the checkpoint")
+	g.awaitConfig(state.Configuration{Voters: ids(1, 2, 4)})
+	g.createQueue("after the checkpoint")
+	g.requireQueues("after the checkpoint")
 }
 
-// Row 73: the leader is cut off in the middle of a change. The others go on with it or without it, and when it is back there is one
-// configuration, the one that was wanted, and nothing that was answered is lost.
+// The leader is cut off during a membership change. After it returns, all nodes reach the desired
+// configuration, and no answered command is lost. Row 73.
 func TestPartitionInChange(t *testing.T) {
 	for _, at := range []state.Role{state.RoleLearner, state.RoleVoter} {
 		t.Run(at.String(), func(t *testing.T) {
-			g := newGrown(t, 3, nil)
+			g := newDynamicCluster(t, 3, nil)
 			l := g.leader()
 			out := l.id%3 + 1
-			g.writes("before")
+			g.createQueue("before")
 			m := g.join(out)
 			g.wait("the change", func() bool {
 				for _, p := range l.Status().Peers {
@@ -362,20 +365,20 @@ func TestPartitionInChange(t *testing.T) {
 			})
 			g.nodes[l.id] = cut
 			g.isolate(l.id, false)
-			g.ends(out, ErrRemoved)
+			g.awaitExit(out, ErrRemoved)
 			want := ids(l.id, 6-l.id-out, m.id)
 			slices.Sort(want)
-			g.configured(state.Configuration{Voters: want})
-			g.has("before", "meanwhile")
+			g.awaitConfig(state.Configuration{Voters: want})
+			g.requireQueues("before", "meanwhile")
 		})
 	}
 }
 
-// Leadership goes where it is asked to go, by whichever node is asked, and to nobody who doesn't vote.
+// Any node can ask for a transfer to a given voter. A transfer to a learner fails.
 func TestTransfer(t *testing.T) {
-	g := newGrown(t, 3, nil)
+	g := newDynamicCluster(t, 3, nil)
 	learner := g.join(0)
-	g.configured(state.Configuration{Voters: ids(1, 2, 3), Learners: ids(4)})
+	g.awaitConfig(state.Configuration{Voters: ids(1, 2, 3), Learners: ids(4)})
 	for range 2 {
 		l := g.leader()
 		to := g.follower()
@@ -395,12 +398,12 @@ func TestTransfer(t *testing.T) {
 	}
 }
 
-// What a start knows of the members is the newer of what was noted and what the state says, and nothing of another history.
+// At startup, the known members merge the saved list with the state, and the newer information wins.
 func TestKnownMembers(t *testing.T) {
-	g := newGrown(t, 3, nil)
+	g := newDynamicCluster(t, 3, nil)
 	g.kill(3)
 	g.join(3)
-	g.configured(state.Configuration{Voters: ids(1, 2, 4)})
+	g.awaitConfig(state.Configuration{Voters: ids(1, 2, 4)})
 	one := g.nodes[1]
 	g.wait("the list", func() bool {
 		m, err := one.dir.Members()
@@ -410,7 +413,7 @@ func TestKnownMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	delete(g.nodes, 1)
-	r, err := Open(g.options(1, &box{}))
+	r, err := Open(g.options(1, &recordingMailbox{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -418,7 +421,7 @@ func TestKnownMembers(t *testing.T) {
 	if err := r.dir.SetMembers(map[uint64]string{1: "", 2: "elsewhere", 3: "removed", 4: "", 9: "new"}); err != nil {
 		t.Fatal(err)
 	}
-	got := r.known()
+	got := r.knownMembers()
 	if _, removed := got.Addresses[3]; removed || got.Last != 9 || got.Addresses[2] != "elsewhere" || got.Addresses[9] != "new" || got.Addresses[4] != g.peers[4] {
 		t.Errorf("%+v", got)
 	}

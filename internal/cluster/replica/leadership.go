@@ -17,11 +17,11 @@ const transferWait = 3 * time.Second
 
 // mayStop reports whether this node can be stopped without costing the cluster its majority, and explains why.
 // The only voter of a cluster may always be stopped.
-func (c *core) mayStop() (ok bool, why string) {
+func (c *consensus) mayStop() (ok bool, why string) {
 	switch {
-	case c.alone():
+	case c.soleVoter():
 		return true, "this node is the only voter: the cluster is unavailable without it"
-	case !c.votes(c.self):
+	case !c.isVoter(c.self):
 		return true, "this node doesn't vote"
 	case c.lead == 0:
 		return false, "no leader is known"
@@ -30,7 +30,7 @@ func (c *core) mayStop() (ok bool, why string) {
 	for id, up := range c.failover.up {
 		fit[command.NodeID(id)] = up
 	}
-	if c.leads() {
+	if c.isLeader() {
 		c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 			fit[command.NodeID(id)] = fit[command.NodeID(id)] && pr.RecentActive && pr.State == tracker.StateReplicate
 		})
@@ -68,7 +68,7 @@ func (r *Replica) Transfer(ctx context.Context, to command.NodeID) error {
 		return leader != 0 && leader != before.Leader && (to == 0 || leader == to)
 	}
 	var askedIn uint64 // the term whose leader was asked last
-	r.until(ctx, func() bool {
+	r.waitUntil(ctx, func() bool {
 		now := r.Status()
 		// A successor with a slow disk can lose its election. The winner is then asked in turn.
 		if now.Leader != 0 && now.Term != askedIn && !moved(now.Leader) {

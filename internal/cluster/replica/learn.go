@@ -20,11 +20,11 @@ import (
 // its log and reopens the replica.
 
 // learnedCommit identifies an entry that another node has reported as committed.
-type learned struct{ index, term uint64 }
+type learnedCommit struct{ index, term uint64 }
 
 // shareCommit sends this node's commit index to the sender of m, if m is a vote request. Raft answers it
 // separately.
-func (c *core) tellCommit(m *pb.Message) {
+func (c *consensus) shareCommit(m *pb.Message) {
 	if t := m.GetType(); t != pb.MsgPreVote && t != pb.MsgVote || !c.safety || c.commit == 0 {
 		return
 	}
@@ -35,12 +35,13 @@ func (c *core) tellCommit(m *pb.Message) {
 
 // deadlockAfter returns how long a node must be without a leader before it uses another node's commit index.
 // Normal elections finish sooner.
-func (c *core) standstill() time.Duration { return 4 * electionTicks * c.limits.Tick }
+func (c *consensus) deadlockAfter() time.Duration { return 4 * electionTicks * c.limits.Tick }
 
 // learnCommit adopts the commit index that another node has reported, but only if no leader has been elected
 // for a while and the newly committed entries include a configuration change.
-func (c *core) learnCommit(n *peer.Note) {
-	if !c.safety || c.lead != 0 || c.now-c.leaderless < c.standstill() || n.Index <= c.commit || n.Index > c.last {
+func (c *consensus) learnCommit(n *peer.Note) {
+	if !c.safety || c.lead != 0 || c.now-c.leadChangedAt < c.deadlockAfter() || n.Index <= c.commit ||
+		n.Index > c.lastIndex {
 		return
 	}
 	if term, err := c.storage.Term(n.Index); err != nil || term != n.Number {
@@ -55,13 +56,13 @@ func (c *core) learnCommit(n *peer.Note) {
 			c.logger.Info(
 				"another node reports a committed change of voters; this node is reopening its data to apply it",
 				"event", "cluster.changed", "entry", n.Index)
-			c.out.raise = &learned{n.Index, n.Number}
+			c.out.learned = &learnedCommit{n.Index, n.Number}
 			return
 		}
 	}
 }
 
 // errCommitRaised returns the error that makes the replica reopen after its commit index was raised on disk.
-func raised(commit uint64) error {
+func errCommitRaised(commit uint64) error {
 	return fmt.Errorf("%w: entry %d is committed, according to another node", ErrInstalled, commit)
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// What raft has had written since a commit index was learned stays: a later term, a vote, and other entries, of which the index says nothing.
-func TestRaiseBehindAppends(t *testing.T) {
+// Raising the commit index preserves what Raft has written since the index was learned: a later term, a vote,
+// or a different entry at that index. In the last case the index is not raised.
+func TestRaisingTheCommitIndexKeepsLaterWrites(t *testing.T) {
 	for name, replaced := range map[string]bool{"a vote": false, "a vote and another entry": true} {
 		t.Run(name, func(t *testing.T) {
 			d, err := datadir.Open(datadir.Options{Dir: "/data", FS: testdisk.NewMemFS(), Node: 1})
@@ -36,9 +37,9 @@ func TestRaiseBehindAppends(t *testing.T) {
 				vote.Entries, want.Commit = []*pb.Entry{{Index: new(uint64(1)), Term: new(uint64(8))}}, 0
 			}
 			a := appender{log: log}
-			_, err = a.step([]appendJob{{message: vote}, {raise: &learned{index: 1, term: 7}}})
+			_, err = a.step([]appendJob{{message: vote}, {learned: &learnedCommit{index: 1, term: 7}}})
 			if got := log.HardState(); got != want || !errors.Is(err, ErrInstalled) {
-				t.Errorf("%+v, %v; want %+v, and to begin anew", got, err, want)
+				t.Errorf("%+v, %v; want %+v, and ErrInstalled", got, err, want)
 			}
 		})
 	}

@@ -11,18 +11,18 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// countingMachine keeps the rules of the node's own commands (epochs, unbroken sequence,
-// parts) and otherwise only remembers the bodies that it applied, in order.
+// countingMachine is a fake state machine. It implements epochs, record sequences and commands in parts, and
+// otherwise only counts and hashes the bodies that it applies.
 type countingMachine struct {
-	mu      sync.Mutex // tests read while the apply goroutine applies
-	civil   int64
+	mu      sync.Mutex // tests read the fields while the apply goroutine writes them
+	wall    int64
 	running int64
 	cluster [16]byte
 	nodes   map[command.NodeID]*countedNode
-	bodies  uint64 // applied
-	sum     uint64 // over the applied bodies, in order
+	bodies  uint64 // the number of applied bodies
+	sum     uint64 // a hash of the applied bodies, in order
 	last    []byte // the newest body
-	large   int    // bodies that came in parts
+	large   int    // the number of bodies that arrived in parts
 	due     state.Due
 	ticks   int
 	dec     command.Decoder
@@ -39,7 +39,7 @@ func newCountingMachine(s State) (machine, error) {
 	m := &countingMachine{nodes: map[command.NodeID]*countedNode{}, due: state.Due{Running: state.Never, Civil: state.Never}}
 	err := s.IterateRange([]byte{0, 0}, []byte{0, 1}, func(_, v []byte) bool {
 		u := func() uint64 { x := binary.BigEndian.Uint64(v); v = v[8:]; return x }
-		m.civil, m.running, m.bodies, m.sum, m.large = int64(u()), int64(u()), u(), u(), int(u())
+		m.wall, m.running, m.bodies, m.sum, m.large = int64(u()), int64(u()), u(), u(), int(u())
 		copy(m.cluster[:], v)
 		for v = v[16:]; len(v) > 0; {
 			id, n := command.NodeID(u()), &countedNode{}
@@ -55,7 +55,7 @@ func newCountingMachine(s State) (machine, error) {
 	return m, err
 }
 
-// The members of a counting machine are always the founding ones.
+// Configure panics, because a counting machine keeps its initial members.
 
 func (m *countingMachine) Configure(uint64, state.Configuration, state.Changes, []command.Effect) ([]command.Effect, error) {
 	panic("a counting machine's configuration never changes")
@@ -81,7 +81,7 @@ func (m *countingMachine) Nodes() (live []command.NodeID) {
 }
 
 func (m *countingMachine) save(out state.Changes) {
-	v := binary.BigEndian.AppendUint64(nil, uint64(m.civil))
+	v := binary.BigEndian.AppendUint64(nil, uint64(m.wall))
 	for _, x := range []uint64{uint64(m.running), m.bodies, m.sum, uint64(m.large)} {
 		v = binary.BigEndian.AppendUint64(v, x)
 	}
@@ -104,10 +104,10 @@ func (m *countingMachine) Apply(index uint64, entry []byte, out state.Changes, e
 	if err != nil {
 		return effects, err
 	}
-	if h.Civil < m.civil || h.Running < m.running {
+	if h.Civil < m.wall || h.Running < m.running {
 		panic("time goes back")
 	}
-	m.civil, m.running = h.Civil, h.Running
+	m.wall, m.running = h.Civil, h.Running
 	appliedTo := map[command.NodeID]uint64{}
 	for len(records) > 0 {
 		var r command.Record
@@ -180,7 +180,7 @@ func (m *countingMachine) body(id command.NodeID, n *countedNode, body []byte, e
 	h.Write(binary.BigEndian.AppendUint64(nil, m.sum))
 	h.Write(body)
 	m.sum, m.last = h.Sum64(), slices.Clone(body)
-	// Local 7 stands for the connection that proposed it.
+	// The connection that proposed the body always has the local ID 7.
 	return append(effects, command.Effect{Kind: command.EffectSent, Node: id, Epoch: n.epoch, Local: 7, Payload: m.last})
 }
 
@@ -192,15 +192,15 @@ func (m *countingMachine) Cluster() ([16]byte, uint16, bool) {
 	return m.cluster, 0, m.cluster != [16]byte{}
 }
 
-func (m *countingMachine) Times() (civil, running int64) {
+func (m *countingMachine) Times() (wall, running int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.civil, m.running
+	return m.wall, m.running
 }
 
 func (m *countingMachine) Stamp() command.EntryHeader {
-	civil, running := m.Times()
-	return command.EntryHeader{Civil: civil, Running: running}
+	wall, running := m.Times()
+	return command.EntryHeader{Civil: wall, Running: running}
 }
 
 func (m *countingMachine) Reported(command.NodeID) [4]uint64        { return [4]uint64{} }
@@ -219,7 +219,7 @@ func (m *countingMachine) Epoch(id command.NodeID) (command.Epoch, uint64) {
 func (m *countingMachine) Trim() error     { return nil }
 func (m *countingMachine) NeedsTrim() bool { return false }
 
-// NodeRoom: it doesn't count.
+// NodeRoom reports nothing, because a counting machine does not track capacity.
 func (m *countingMachine) NodeRoom(id command.NodeID) (command.NodeRoom, bool) {
 	return command.NodeRoom{}, false
 }

@@ -55,7 +55,7 @@ func (m *membership) peers() peer.Members {
 }
 
 // memberView is the input of plan: what the leader knows about the members.
-type situation struct {
+type memberView struct {
 	self    command.NodeID
 	members []state.MemberInfo
 	config  state.Configuration
@@ -66,7 +66,7 @@ type situation struct {
 
 // memberAction is the next step towards the desired members. At most one of its fields is set: a configuration
 // change to propose, a node to transfer leadership to, or a member whose removal can be completed.
-type move struct {
+type memberAction struct {
 	change   *pb.ConfChangeV2
 	transfer command.NodeID
 	gone     command.NodeID
@@ -78,23 +78,23 @@ type move struct {
 // change waits until a majority of the new voters has caught up, so that commits never wait for a node to fetch
 // the log. A departing leader transfers leadership during the joint phase, while both configurations still
 // agree on everything.
-func plan(s *situation) move {
+func plan(s *memberView) memberAction {
 	if s.config.Joint() {
 		return s.leaveJoint()
 	}
 	if s.config.Role(s.self) != state.RoleVoter {
-		return move{transfer: s.successor()} // this node was elected before it knew that it had lost its vote
+		return memberAction{transfer: s.successor()} // this node was elected before it knew that it had lost its vote
 	}
-	rest := move{}
+	rest := memberAction{}
 	for i := range s.members {
 		m := &s.members[i]
 		switch role := s.config.Role(m.ID); {
 		case role == state.RoleNone && m.Leaving:
 			rest.gone = m.ID
 		case role == state.RoleNone && !m.Leaving:
-			return single(pb.ConfChangeAddLearnerNode, m.ID)
+			return singleChange(pb.ConfChangeAddLearnerNode, m.ID)
 		case role == state.RoleLearner && m.Leaving:
-			return single(pb.ConfChangeRemoveNode, m.ID)
+			return singleChange(pb.ConfChangeRemoveNode, m.ID)
 		}
 	}
 	want := s.voters()
@@ -119,24 +119,27 @@ func plan(s *situation) move {
 	staying := slices.DeleteFunc(slices.Clone(s.config.Voters), s.leaving)
 	add(pb.ConfChangeAddLearnerNode, staying, want)
 	add(pb.ConfChangeRemoveNode, s.config.Voters, slices.Concat(want, staying))
-	return move{change: change}
+	return memberAction{change: change}
 }
 
-func single(kind pb.ConfChangeType, id command.NodeID) move {
-	return move{change: &pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{{Type: kind.Enum(), NodeId: proto.Uint64(uint64(id))}}}}
+func singleChange(kind pb.ConfChangeType, id command.NodeID) memberAction {
+	return memberAction{change: &pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{{
+		Type:   kind.Enum(),
+		NodeId: proto.Uint64(uint64(id)),
+	}}}}
 }
 
 // leaveJoint ends the joint phase. Only one of the new voters may do that, so any other leader transfers first.
-func (s *situation) leaveJoint() move {
+func (s *memberView) leaveJoint() memberAction {
 	if slices.Contains(s.config.Voters, s.self) {
-		return move{change: &pb.ConfChangeV2{}}
+		return memberAction{change: &pb.ConfChangeV2{}}
 	}
-	return move{transfer: s.successor()}
+	return memberAction{transfer: s.successor()}
 }
 
 // successor returns a voter that has caught up, preferring one that is not being removed. It returns 0 if there
 // is none.
-func (s *situation) successor() (next command.NodeID) {
+func (s *memberView) successor() (next command.NodeID) {
 	for _, id := range s.config.Voters {
 		switch leaves := s.leaving(id); {
 		case s.caughtUp(id) && !leaves:
@@ -149,14 +152,14 @@ func (s *situation) successor() (next command.NodeID) {
 }
 
 // leaving reports whether a member is being removed.
-func (s *situation) leaving(id command.NodeID) bool {
+func (s *memberView) leaving(id command.NodeID) bool {
 	return (&membership{all: s.members}).leaving(uint64(id))
 }
 
 // voters returns the desired voters in ascending order. It picks first the voters that stay, then learners that
 // have caught up, and then departing voters, which keep their place until a replacement is ready. If that does
 // not give the right number, it returns the current voters.
-func (s *situation) voters() []command.NodeID {
+func (s *memberView) voters() []command.NodeID {
 	var want, ready, leaving []command.NodeID
 	staying := 0
 	for i := range s.members {
@@ -198,7 +201,7 @@ func (s *situation) voters() []command.NodeID {
 
 // fittest picks the n voters that keep their vote when there are too many: the leader, then those that have caught up,
 // then the oldest members. It reorders voters.
-func (s *situation) fittest(voters []command.NodeID, n int) []command.NodeID {
+func (s *memberView) fittest(voters []command.NodeID, n int) []command.NodeID {
 	rank := func(id command.NodeID) int {
 		switch {
 		case id == s.self:
@@ -215,45 +218,47 @@ func (s *situation) fittest(voters []command.NodeID, n int) []command.NodeID {
 // leavingVoter reports whether a node is being removed by the current joint change. Such a node gets no more
 // leases. The end of the change also ends its epoch, and it must not keep writing deliveries that the cluster
 // then gives to other consumers [3.8].
-func (c *core) goes(id uint64) bool {
+func (c *consensus) leavingVoter(id uint64) bool {
 	return c.config.Role(command.NodeID(id)) == state.RoleOutgoing && c.progress.members.leaving(id)
 }
 
 // leavingVoterHasLease reports whether a node that the joint change removes may still have a lease.
-func (c *core) leased() bool {
+func (c *consensus) leavingVoterHasLease() bool {
 	return slices.ContainsFunc(c.config.Outgoing, func(id command.NodeID) bool {
-		return uint64(id) != c.self && c.goes(uint64(id)) && !c.epochs.unleased(uint64(id), c.now)
+		return uint64(id) != c.self && c.leavingVoter(uint64(id)) && !c.epochs.leaseExpired(uint64(id), c.now)
 	})
 }
 
 // reconcile makes the leader take the next step towards the desired members. It works from replicated state, so
 // the next leader continues where this one stops.
-func (c *core) reconcile() {
-	if !c.leads() || !c.safety || c.now < c.planAt || c.transferring() || !c.progress.founded || c.progress.members == nil {
+func (c *consensus) reconcile() {
+	if !c.isLeader() || !c.safety || c.now < c.planAt || c.transferring() || !c.progress.bootstrapped ||
+		c.progress.members == nil {
 		return
 	}
 	c.planAt = c.now + planEvery
-	before := c.planMark
-	c.planMark = c.commit
-	if c.own == 0 || c.progress.index < c.own {
+	before := c.planCommit
+	c.planCommit = c.commit
+	if c.termStart == 0 || c.progress.index < c.termStart {
 		return // Raft accepts no change until an entry of this term is applied
 	}
-	standing := map[command.NodeID]bool{}
+	caughtUp := map[command.NodeID]bool{}
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		standing[command.NodeID(id)] = pr.RecentActive && c.failover.up[id] && pr.State == tracker.StateReplicate && pr.Match >= before
+		caughtUp[command.NodeID(id)] = pr.RecentActive && c.failover.up[id] && pr.State == tracker.StateReplicate &&
+			pr.Match >= before
 	})
-	m := plan(&situation{
+	m := plan(&memberView{
 		self: command.NodeID(c.self), members: c.progress.members.all, config: c.config, level: c.progress.level,
-		caughtUp: func(id command.NodeID) bool { return standing[id] },
+		caughtUp: func(id command.NodeID) bool { return caughtUp[id] },
 	})
 	switch {
 	case m.gone != 0:
-		c.propose(&command.MemberGone{Node: m.gone})
+		c.proposeSystem(&command.MemberGone{Node: m.gone})
 	case m.transfer != 0:
 		c.logger.Info("handing leadership over because this node is being removed", "event", "raft.handover", "to",
 			uint64(m.transfer))
 		c.transfer(func(id uint64) bool { return id == uint64(m.transfer) })
-	case m.change != nil && c.config.Joint() && c.leased():
+	case m.change != nil && c.config.Joint() && c.leavingVoterHasLease():
 	case m.change != nil && c.now >= c.changeAt:
 		c.changeAt = c.now + changeRetry
 		c.logger.Info("changing the configuration", "event", "cluster.changed", "change", raft.DescribeConfChange(m.change))

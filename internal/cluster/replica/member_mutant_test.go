@@ -8,7 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// The faults of changes of the configuration are found by TestMembersUnderCrashes: in a process of its own, since one that is found ends it.
+// TestMembersUnderCrashes must detect each deliberate bug in membership changes. It runs in a child process,
+// because a detected bug can end the process.
 func TestMembersFindMutants(t *testing.T) {
 	if !mutant.Enabled {
 		t.Skip("only with -tags mutants")

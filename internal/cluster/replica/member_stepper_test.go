@@ -14,26 +14,26 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// changing is a stepped cluster whose nodes crash at any time while others take their places.
-type changing struct {
-	*stepped
-	leaders map[uint64]uint64 // by term
-	down    map[uint64]time.Duration
-	torn    int // crashes between the append of a change and its apply (row 74)
-	budget  int // how many of them may still come: a change is in the log until it can be applied
-	calm    bool
+// chaosCluster is a stepped cluster whose nodes crash at random while members are being replaced.
+type chaosCluster struct {
+	*steppedCluster
+	leaders   map[uint64]uint64 // by term
+	down      map[uint64]time.Duration
+	torn      int // crashes between appending a configuration change and applying it (row 74)
+	budget    int // how many more such crashes are allowed, so that the change is applied in the end
+	noCrashes bool
 }
 
-// change is a node's change of the configuration that is in its log and not applied.
-func (n *steppedNode) change() bool {
+// hasPendingChange reports whether the node's log has a configuration change that it has not applied.
+func (n *steppedNode) hasPendingChange() bool {
 	applied, last := n.state.AppliedIndex(), n.log.LastIndex()
 	entries, err := n.log.Entries(nil, max(applied+1, n.log.FirstIndex()), last+1, 1<<20)
 	n.must(err)
 	return slices.ContainsFunc(entries, func(e wal.Entry) bool { return pb.EntryType(e.Type) == pb.EntryConfChangeV2 })
 }
 
-// chaos is what may happen in a millisecond; two nodes are down at most.
-func (c *changing) chaos() {
+// chaos injects one millisecond's crashes and restarts. At most two nodes are down at once.
+func (c *chaosCluster) chaos() {
 	for _, n := range c.nodes {
 		if n.Stepper == nil {
 			if at, ok := c.down[n.id]; ok && c.now >= at {
@@ -52,14 +52,14 @@ func (c *changing) chaos() {
 			}
 			c.leaders[st.Term] = n.id
 		}
-		torn := c.budget > 0 && n.change() && c.rng.IntN(10) == 0
-		if !c.calm && len(c.down) < 2 && (torn || c.rng.IntN(1500) == 0) {
+		torn := c.budget > 0 && n.hasPendingChange() && c.rng.IntN(10) == 0
+		if !c.noCrashes && len(c.down) < 2 && (torn || c.rng.IntN(1500) == 0) {
 			if torn {
 				c.torn++
 				c.budget--
 			}
 			if c.rng.IntN(2) == 0 {
-				n.must(n.state.Flush()) // the next start goes on from here
+				n.must(n.state.Flush()) // the restart then continues from this index
 			}
 			n.crash()
 			c.down[n.id] = c.now + time.Duration(20+c.rng.IntN(600))*time.Millisecond
@@ -67,17 +67,17 @@ func (c *changing) chaos() {
 	}
 }
 
-// during is until, with chaos.
-func (c *changing) during(what string, ok func() bool) {
+// untilWithChaos is like until, but injects faults while it waits.
+func (c *chaosCluster) untilWithChaos(what string, ok func() bool) {
 	c.t.Helper()
 	c.until(what, func() bool { c.chaos(); return ok() })
 }
 
-// asks has any node make a request until one has an answer.
-func (c *changing) asks(cmd func() command.Command) (e command.Effect) {
+// request proposes a command through any ready node, and repeats it until it is answered.
+func (c *chaosCluster) request(cmd func() command.Command) (e command.Effect) {
 	c.t.Helper()
 	answered, asked := false, -time.Second
-	c.during("an answer", func() bool {
+	c.untilWithChaos("an answer", func() bool {
 		for _, n := range c.nodes {
 			if n.Stepper != nil && n.ended == nil && n.Ready() == nil && c.now > asked+500*time.Millisecond {
 				asked = c.now
@@ -93,21 +93,21 @@ func (c *changing) asks(cmd func() command.Command) (e command.Effect) {
 	return e
 }
 
-// replace lets a new node take the place of another one, and waits until it has.
-func (c *changing) replace(old uint64, voters []command.NodeID) []command.NodeID {
+// replace starts a new node in place of old, and waits until the change is complete.
+func (c *chaosCluster) replace(old uint64, voters []command.NodeID) []command.NodeID {
 	c.t.Helper()
 	hash := [32]byte{byte(len(c.nodes))}
-	c.asks(func() command.Command {
+	c.request(func() command.Command {
 		return &command.TokenPut{Hash: hash, Expires: 1 << 50, Replace: command.NodeID(old)}
 	})
-	e := c.asks(func() command.Command {
+	e := c.request(func() command.Command {
 		return &command.MemberAdd{Token: hash, Key: hash, Addresses: command.Addresses{Peer: "peer"}}
 	})
 	if e.Refusal != nil || e.Number != uint64(len(c.nodes)+1) {
 		c.t.Fatalf("%+v %+v", e, e.Refusal)
 	}
 	c.budget = 4
-	n := &steppedNode{w: c.stepped, id: e.Number, files: testdisk.NewMemFS()}
+	n := &steppedNode{w: c.steppedCluster, id: e.Number, files: testdisk.NewMemFS()}
 	c.nodes = append(c.nodes, n)
 	n.start()
 	for i := range voters {
@@ -116,12 +116,12 @@ func (c *changing) replace(old uint64, voters []command.NodeID) []command.NodeID
 		}
 	}
 	slices.Sort(voters)
-	c.during(fmt.Sprintf("the voters %v", voters), func() bool { return c.agreed(voters) })
+	c.untilWithChaos(fmt.Sprintf("the voters %v", voters), func() bool { return c.agreed(voters) })
 	return voters
 }
 
-// agreed says that all of the voters, and they alone, are there and have that configuration.
-func (c *changing) agreed(voters []command.NodeID) bool {
+// agreed reports whether all of the given voters are running, and have a configuration of exactly themselves.
+func (c *chaosCluster) agreed(voters []command.NodeID) bool {
 	for _, id := range voters {
 		n := c.nodes[id-1]
 		if n.Stepper == nil {
@@ -135,19 +135,23 @@ func (c *changing) agreed(voters []command.NodeID) bool {
 	return true
 }
 
-// Rows 73 and 74: nodes are replaced one after the other, leaders too, while any node may lose its power at any moment, between the append of
-// a change and its apply as well. Each change arrives, no term has two leaders, and what was answered is on every node at the end.
+// Nodes, including leaders, are replaced one after another. Any node may lose power at any moment, also between
+// appending a change and applying it. Every change completes, no term has two leaders, and every answered
+// command ends up on all nodes. Rows 73 and 74.
 func TestMembersUnderCrashes(t *testing.T) {
 	torn := 0
 	for seed := range uint64(40) {
-		c := &changing{stepped: newStepped(t, seed), leaders: map[uint64]uint64{}, down: map[uint64]time.Duration{}}
-		c.uncut = true
+		c := &chaosCluster{
+			steppedCluster: newStepped(t, seed), leaders: map[uint64]uint64{},
+			down: map[uint64]time.Duration{},
+		}
+		c.keepLogs = true
 		c.ready()
 		voters := ids(1, 2, 3)
 		var names []string
 		for round := range 3 {
 			name := fmt.Sprint("queue ", round)
-			c.asks(func() command.Command { return &command.QueueCreate{Name: name} })
+			c.request(func() command.Command { return &command.QueueCreate{Name: name} })
 			names = append(names, name)
 			old := uint64(voters[c.rng.IntN(3)])
 			for _, n := range c.nodes {
@@ -157,8 +161,8 @@ func TestMembersUnderCrashes(t *testing.T) {
 			}
 			voters = c.replace(old, voters)
 		}
-		c.calm = true
-		c.during("equal states", func() bool {
+		c.noCrashes = true
+		c.untilWithChaos("equal states", func() bool {
 			if !c.agreed(voters) {
 				return false
 			}

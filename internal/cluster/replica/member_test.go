@@ -18,8 +18,8 @@ import (
 
 func ids(n ...command.NodeID) []command.NodeID { return n }
 
-// cast is a cluster's members as a table writes them: "1 2 3- 4" are four, of which 3 is leaving.
-func cast(list string) (all []state.MemberInfo) {
+// parseMembers parses a member list from a test table. "1 2 3- 4" is four members, of which 3 is leaving.
+func parseMembers(list string) (all []state.MemberInfo) {
 	for field := range strings.FieldsSeq(list) {
 		var m state.MemberInfo
 		fmt.Sscanf(field, "%d", &m.ID)
@@ -29,7 +29,7 @@ func cast(list string) (all []state.MemberInfo) {
 	return all
 }
 
-// [8.8] Every step that a leader takes towards the members that are wanted.
+// The table covers each step that a leader takes towards the desired members [8.8].
 func TestPlan(t *testing.T) {
 	voters := func(n ...command.NodeID) state.Configuration { return state.Configuration{Voters: n} }
 	with := func(c state.Configuration, learners ...command.NodeID) state.Configuration {
@@ -43,7 +43,7 @@ func TestPlan(t *testing.T) {
 	for _, tc := range []struct {
 		name, members string
 		config        state.Configuration
-		up            []command.NodeID // beside self, caught up
+		up            []command.NodeID // the nodes other than self that have caught up
 		self          command.NodeID
 		want          string
 	}{
@@ -60,7 +60,7 @@ func TestPlan(t *testing.T) {
 		{"two are replaced, one after the other", "1 2- 3- 4 5", with(voters(1, 2, 3), 4, 5), ids(2, 3, 5), 1, "joint ConfChangeAddNode(5) ConfChangeRemoveNode(3)"},
 		{"two are replaced at once", "1 2- 3- 4 5", with(voters(1, 2, 3), 4, 5), ids(2, 3, 4, 5), 1, "joint ConfChangeAddNode(4) ConfChangeAddNode(5) ConfChangeRemoveNode(2) ConfChangeRemoveNode(3)"},
 		{"two leave", "1 2- 3-", voters(1, 2, 3), nil, 1, "joint ConfChangeRemoveNode(2) ConfChangeRemoveNode(3)"},
-		{"two leave, and who stays isn't there", "1- 2- 3", voters(1, 2, 3), ids(2), 1, nothing},
+		{"two leave, and the remaining one is down", "1- 2- 3", voters(1, 2, 3), ids(2), 1, nothing},
 		{"two leave, the leader among them", "1- 2- 3", voters(1, 2, 3), ids(2, 3), 1, "joint ConfChangeRemoveNode(1) ConfChangeRemoveNode(2)"},
 		{"one leaves without a replacement", "1 2 3-", voters(1, 2, 3), ids(2, 3), 1, nothing},
 		{"all but a learner leave, which isn't ready", "1- 2- 3- 4", with(voters(1, 2, 3), 4), ids(2, 3), 1, nothing},
@@ -68,16 +68,19 @@ func TestPlan(t *testing.T) {
 		{"one for one, which isn't ready", "1- 2", with(voters(1), 2), nil, 1, nothing},
 		{"one leaves while three come", "1- 2 3 4", with(voters(1), 2, 3, 4), ids(2, 3), 1, "joint ConfChangeAddNode(2) ConfChangeAddNode(3)"},
 		{"a joint change ends", "1 2 3- 4", joint(ids(1, 2, 4), ids(1, 2, 3)), nil, 1, "leave"},
-		{"but not by who goes", "1 2 3- 4", joint(ids(1, 2, 4), ids(1, 2, 3)), ids(2, 4), 3, "transfer to 2"},
+		{"but not under a departing leader", "1 2 3- 4", joint(ids(1, 2, 4), ids(1, 2, 3)), ids(2, 4), 3, "transfer to 2"},
 		{"it hands over to one that stays", "1- 2- 3 4 5", joint(ids(1, 3, 4), ids(1, 2, 3)), ids(1, 3, 4), 2, "transfer to 3"},
 		{"or to one that goes as well, where the others aren't ready", "1- 2- 3 4 5", joint(ids(1, 3, 4), ids(1, 2, 3)), ids(1), 2, "transfer to 1"},
 		{"a leader that was removed before it knew hands over", "1 2 4", voters(1, 2, 4), ids(4), 3, "transfer to 4"},
-		{"nor without somebody to lead", "1 2 3- 4", joint(ids(1, 2, 4), ids(1, 2, 3)), nil, 3, nothing},
+		{"no transfer without a successor", "1 2 3- 4", joint(ids(1, 2, 4), ids(1, 2, 3)), nil, 3, nothing},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			before := fmt.Sprintf("%+v", tc.config)
-			m := plan(&situation{self: tc.self, members: cast(tc.members), config: tc.config, caughtUp: func(id command.NodeID) bool { return slices.Contains(tc.up, id) }})
-			if got := told(m); got != tc.want {
+			m := plan(&memberView{
+				self: tc.self, members: parseMembers(tc.members), config: tc.config,
+				caughtUp: func(id command.NodeID) bool { return slices.Contains(tc.up, id) },
+			})
+			if got := describeAction(m); got != tc.want {
 				t.Errorf("%s, want %s", got, tc.want)
 			}
 			if after := fmt.Sprintf("%+v", tc.config); after != before {
@@ -87,8 +90,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// told is a move as TestPlan writes it.
-func told(m move) string {
+// describeAction formats an action as the test tables do.
+func describeAction(m memberAction) string {
 	switch {
 	case m.transfer != 0:
 		return fmt.Sprintf("transfer to %d", m.transfer)
@@ -107,9 +110,9 @@ func told(m move) string {
 	return strings.Join(words, " ")
 }
 
-// From every mixture of members that stay and go, and of nodes that come and go, a leader that moves on reaches what is wanted, over
-// configurations of one or three voters alone, and every change is one that raft takes.
-func TestPlanArrives(t *testing.T) {
+// For every mix of staying and leaving members, repeating plan reaches the desired members. Outside a joint
+// change there are always one or three voters, and Raft accepts every change.
+func TestPlanReachesTheDesiredMembers(t *testing.T) {
 	for start := range 2 {
 		for mask := range 1 << 6 {
 			config := state.Configuration{Voters: ids(1)}
@@ -121,7 +124,7 @@ func TestPlanArrives(t *testing.T) {
 			for id := command.NodeID(1); id <= 6; id++ {
 				leaving := mask&(1<<(id-1)) != 0
 				if leaving && config.Role(id) == state.RoleNone {
-					continue // it never came
+					continue // this node never joined
 				}
 				if !leaving {
 					staying++
@@ -130,7 +133,7 @@ func TestPlanArrives(t *testing.T) {
 			}
 			want := min(staying, 3)
 			if want == 0 || want == 2 && start == 1 && mask&7 != 7 && !(mask&7 == 3 || mask&7 == 5 || mask&7 == 6) {
-				continue // refused by the state
+				continue // the state refuses such a removal
 			}
 			if want == 2 {
 				want = 1
@@ -143,7 +146,10 @@ func TestPlanArrives(t *testing.T) {
 				if !config.Joint() && len(config.Voters) != 1 && len(config.Voters) != 3 {
 					t.Fatalf("start %d, mask %b: %+v", start, mask, config)
 				}
-				m := plan(&situation{self: self, members: members, config: config, caughtUp: func(command.NodeID) bool { return true }})
+				m := plan(&memberView{
+					self: self, members: members, config: config,
+					caughtUp: func(command.NodeID) bool { return true },
+				})
 				if m.transfer != 0 {
 					self = m.transfer
 					continue
@@ -151,9 +157,9 @@ func TestPlanArrives(t *testing.T) {
 				if m.change == nil {
 					break
 				}
-				next, err := changed(config, m.change)
+				next, err := configAfter(config, m.change)
 				if err != nil {
-					t.Fatalf("start %d, mask %b: %s of %+v: %v", start, mask, told(m), config, err)
+					t.Fatalf("start %d, mask %b: %s of %+v: %v", start, mask, describeAction(m), config, err)
 				}
 				config = next
 				members = slices.DeleteFunc(members, func(x state.MemberInfo) bool { return x.Leaving && config.Role(x.ID) == state.RoleNone })
@@ -165,8 +171,9 @@ func TestPlanArrives(t *testing.T) {
 	}
 }
 
-// The apply side computes what raft does, over every kind of change, and raft starts with what was stored.
-func TestConfigurationIsRafts(t *testing.T) {
+// For every kind of change, the apply step computes the same configuration as Raft, and Raft can start from the
+// stored result.
+func TestConfigurationMatchesRaft(t *testing.T) {
 	config := state.Configuration{Voters: ids(1)}
 	step := func(auto pb.ConfChangeTransition, changes ...*pb.ConfChangeSingle) {
 		t.Helper()
@@ -174,7 +181,7 @@ func TestConfigurationIsRafts(t *testing.T) {
 		storage := &raftStorage{conf: config}
 		n := rawNode(t, storage)
 		want := configurationOf(n.ApplyConfChange(change))
-		got, err := changed(config, change)
+		got, err := configAfter(config, change)
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v, %v; raft has %+v", got, err, want)
 		}
@@ -196,12 +203,12 @@ func TestConfigurationIsRafts(t *testing.T) {
 	if want := (state.Configuration{Voters: ids(2, 4), Learners: ids(3)}); !reflect.DeepEqual(config, want) {
 		t.Fatalf("%+v", config)
 	}
-	if _, err := changed(config, &pb.ConfChangeV2{}); err == nil {
+	if _, err := configAfter(config, &pb.ConfChangeV2{}); err == nil {
 		t.Error("the end of a change that isn't there: no error")
 	}
 }
 
-// rawNode is a raft over an empty log with that configuration.
+// rawNode returns a Raft node with an empty log and the configuration of s.
 func rawNode(t *testing.T, s *raftStorage) *raft.RawNode {
 	t.Helper()
 	memory := raft.NewMemoryStorage()

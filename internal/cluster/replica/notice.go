@@ -47,14 +47,14 @@ func (n *notices) reset(now time.Duration) {
 func (n *notices) setNodes(others []uint64, now time.Duration) {
 	n.followers = slices.DeleteFunc(n.followers, func(f follower) bool { return f.held == nil && !slices.Contains(others, f.id) })
 	for _, id := range others {
-		if n.of(id) == nil {
+		if n.find(id) == nil {
 			n.followers = append(n.followers, follower{id: id})
 		}
 	}
 	n.reset(now)
 }
 
-func (n *notices) of(id uint64) *follower {
+func (n *notices) find(id uint64) *follower {
 	for i := range n.followers {
 		if n.followers[i].id == id {
 			return &n.followers[i]
@@ -64,8 +64,8 @@ func (n *notices) of(id uint64) *follower {
 }
 
 // markEager notes that a follower is waiting for an entry to be applied.
-func (n *notices) asked(id uint64, now time.Duration) {
-	if f := n.of(id); f != nil {
+func (n *notices) markEager(id uint64, now time.Duration) {
+	if f := n.find(id); f != nil {
 		f.eagerUntil = now + eagerFor
 	}
 }
@@ -73,8 +73,8 @@ func (n *notices) asked(id uint64, now time.Duration) {
 // hold inspects an outgoing append. If it is a notice, hold keeps it for due and returns true. Any append
 // replaces the notice held before, because it carries at least the same commit index. An empty append without a
 // new commit index is Raft's probe of the follower's log, and is not held.
-func (n *notices) holds(m *pb.Message) bool {
-	f := n.of(m.GetTo())
+func (n *notices) hold(m *pb.Message) bool {
+	f := n.find(m.GetTo())
 	if f == nil {
 		return false
 	}
@@ -99,10 +99,10 @@ func (n *notices) due(sends []*pb.Message, now time.Duration, all bool) []*pb.Me
 
 // received handles a message from a peer. After new entries or a heartbeat, the next acknowledgement is always
 // sent, because the leader may be waiting for one that was lost.
-func (n *notices) heard(m *pb.Message, now time.Duration) {
+func (n *notices) received(m *pb.Message, now time.Duration) {
 	switch t := m.GetType(); {
 	case t == pb.MsgReadIndex:
-		n.asked(m.GetFrom(), now)
+		n.markEager(m.GetFrom(), now)
 	case t == pb.MsgHeartbeat, t == pb.MsgApp && len(m.Entries) > 0:
 		n.acked = ack{}
 	}
@@ -110,7 +110,7 @@ func (n *notices) heard(m *pb.Message, now time.Duration) {
 
 // isRepeat reports whether m is the same acknowledgement as the previous one, and remembers m for the next
 // call.
-func (n *notices) repeats(m *pb.Message) bool {
+func (n *notices) isRepeat(m *pb.Message) bool {
 	if m.GetType() != pb.MsgAppResp || m.GetTo() == m.GetFrom() {
 		return false
 	}

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// watched is a cluster in which nobody has asked for anything for a while, with a count of the appends without entries and of the
-// acknowledgements from then on.
-func watched(t *testing.T) (w *stepped, leader, follower *steppedNode, notices, acks *int) {
+// quietCluster returns a cluster in which no follower is eager. From then on it counts empty appends and
+// acknowledgements.
+func quietCluster(t *testing.T) (w *steppedCluster, leader, follower *steppedNode, notices, acks *int) {
 	w = newStepped(t, 1)
 	w.ready()
 	leader = w.leader()
@@ -19,7 +19,7 @@ func watched(t *testing.T) (w *stepped, leader, follower *steppedNode, notices, 
 	w.until("it is quiet", func() bool { return w.now > quiet })
 	notices, acks = new(int), new(int)
 	for _, n := range w.nodes {
-		n.network = frames(func(to uint64, urgent bool, frame []byte) bool {
+		n.network = frameSender(func(to uint64, urgent bool, frame []byte) bool {
 			const header = 12
 			if m := new(pb.Message); proto.Unmarshal(frame[header:], m) == nil && m.GetTo() == to {
 				if m.GetType() == pb.MsgApp && len(m.Entries) == 0 {
@@ -34,10 +34,10 @@ func watched(t *testing.T) (w *stepped, leader, follower *steppedNode, notices, 
 	return w, leader, w.nodes[leader.id%3], notices, acks
 }
 
-// Followers without clients hear of a commit with the next entry, or with the next tick.
-func TestNoticesWait(t *testing.T) {
+// Followers without clients learn of a commit with the next entry or the next tick.
+func TestIdleFollowersGetNoticesLate(t *testing.T) {
 	const times = 100
-	w, leader, follower, notices, acks := watched(t)
+	w, leader, follower, notices, acks := quietCluster(t)
 	began := w.now
 	for i := range times {
 		w.create(leader, fmt.Sprint("queue ", i))
@@ -53,10 +53,11 @@ func TestNoticesWait(t *testing.T) {
 	}
 }
 
-// A follower that waits for its record, or for a barrier, waits for no tick; and acknowledges nothing twice.
-func TestNoticesGoToWhoWaits(t *testing.T) {
+// A follower that is waiting for its own record or for a barrier does not have to wait for a tick. It also
+// acknowledges nothing twice.
+func TestWaitingFollowersGetNoticesAtOnce(t *testing.T) {
 	const times, soon = 30, 40 * time.Millisecond
-	w, leader, follower, _, acks := watched(t)
+	w, leader, follower, _, acks := quietCluster(t)
 	for i := range times {
 		began := w.now
 		if w.create(follower, fmt.Sprint("queue ", i)); w.now-began > soon {
@@ -78,11 +79,11 @@ func TestNoticesGoToWhoWaits(t *testing.T) {
 	}
 }
 
-// An acknowledgement that was lost is given again, though it says the same.
+// A lost acknowledgement is sent again, although it repeats the previous one.
 func TestLostAcknowledgement(t *testing.T) {
-	w, leader, follower, _, _ := watched(t)
+	w, leader, follower, _, _ := quietCluster(t)
 	network, last := follower.network, follower.log.LastIndex()
-	follower.network = frames(func(uint64, bool, []byte) bool { return true })
+	follower.network = frameSender(func(uint64, bool, []byte) bool { return true })
 	w.create(leader, "q")
 	w.until("the follower has the entry", func() bool { return follower.log.LastIndex() > last })
 	follower.network = network

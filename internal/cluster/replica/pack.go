@@ -16,10 +16,10 @@ type packer struct {
 	held    []byte            // an entry that Raft has refused, to be proposed again
 	spare   []byte            // the last entry's buffer, which is reusable because Raft copies proposals
 
-	window []proposal // entries that are proposed and not yet applied, by index
-	fresh  int        // entries proposed since the last Ready, whose indexes are not known yet
-	commit uint64
-	bytes  int // the total size of window
+	window    []proposal // entries that are proposed and not yet applied, by index
+	unindexed int        // entries proposed since the last Ready, whose indexes are not known yet
+	commit    uint64
+	bytes     int // the total size of window
 
 	// gathering is set while a small entry is held back so that more records can join it, at most until
 	// gatherUntil.
@@ -30,18 +30,18 @@ type packer struct {
 // stream holds the records that have arrived from one node.
 type stream struct {
 	id      uint64
-	records []packed
+	records []queuedRecord
 	served  uint64 // the virtual time at which its last record ended; an idle stream saves up no credit
 }
 
 // queuedRecord is a record that waits to be packed. A peer's record is kept encoded, and the leader's own is
 // not.
-type packed struct {
+type queuedRecord struct {
 	encoded []byte
 	record  command.Record
 }
 
-func (p *packed) size() int {
+func (p *queuedRecord) size() int {
 	if p.encoded != nil {
 		return len(p.encoded)
 	}
@@ -96,7 +96,7 @@ func (p *packer) receive(from, id uint64, data []byte) error {
 			return err
 		}
 		n := len(data) - len(rest)
-		s.records = append(s.records, packed{encoded: data[:n:n]})
+		s.records = append(s.records, queuedRecord{encoded: data[:n:n]})
 		data = rest
 	}
 	return nil
@@ -104,7 +104,7 @@ func (p *packer) receive(from, id uint64, data []byte) error {
 
 // inFlight returns how many entries are proposed and not yet committed.
 func (p *packer) inFlight() int {
-	n := p.fresh
+	n := p.unindexed
 	for i := len(p.window) - 1; i >= 0 && p.window[i].index > p.commit; i-- {
 		n++
 	}
@@ -112,7 +112,7 @@ func (p *packer) inFlight() int {
 }
 
 // idle reports whether this replica has applied every entry that it proposed.
-func (p *packer) idle() bool { return len(p.window) == 0 && p.fresh == 0 && p.held == nil }
+func (p *packer) idle() bool { return len(p.window) == 0 && p.unindexed == 0 && p.held == nil }
 
 // nextIndex predicts the index of the next entry to be packed, given this replica's applied index. The
 // prediction is too low if Raft inserts entries of its own.
@@ -123,7 +123,7 @@ func (p *packer) nextIndex(applied uint64) uint64 {
 	if p.held != nil {
 		applied++
 	}
-	return applied + uint64(p.fresh) + 1
+	return applied + uint64(p.unindexed) + 1
 }
 
 // waiting estimates the size of the next entry, and stops counting at limit. It returns 0 if nothing is queued.
@@ -153,7 +153,7 @@ func (p *packer) next(limit int, header command.EntryHeader) []byte {
 		count++
 	}
 	p.system = p.system[:0]
-	for s := p.due(); s != nil; s = p.due() {
+	for s := p.nextStream(); s != nil; s = p.nextStream() {
 		r := &s.records[0]
 		if count > 0 && len(entry)+r.size() > limit {
 			break
@@ -165,7 +165,7 @@ func (p *packer) next(limit int, header command.EntryHeader) []byte {
 		} else {
 			entry = command.AppendRecord(entry, r.record)
 		}
-		*r = packed{}
+		*r = queuedRecord{}
 		s.records = s.records[1:]
 		count++
 	}
@@ -174,7 +174,7 @@ func (p *packer) next(limit int, header command.EntryHeader) []byte {
 
 // nextStream returns the non-empty stream that has been served least, or nil if all are empty. This is
 // start-time fair queueing (Goyal et al. 1996).
-func (p *packer) due() (due *stream) {
+func (p *packer) nextStream() (due *stream) {
 	for _, id := range p.order {
 		if s := p.streams[id]; len(s.records) > 0 && (due == nil || s.served < due.served) {
 			due = s
@@ -190,10 +190,11 @@ const gatherFor = 5 * time.Millisecond
 
 // pack proposes entries while records are queued, as long as few enough entries are uncommitted and the apply
 // step keeps up.
-func (c *core) pack() {
+func (c *consensus) pack() {
 	p := c.packer
 	p.gathering = false
-	for c.leads() && !c.transferring() && p.inFlight() < c.limits.EntriesInFlight && p.bytes < c.limits.ApplyBehindBytes {
+	for c.isLeader() && !c.transferring() && p.inFlight() < c.limits.EntriesInFlight &&
+		p.bytes < c.limits.ApplyBehindBytes {
 		entry := p.held
 		if entry == nil {
 			waiting := p.waiting(c.limits.EntryBytes)
@@ -204,7 +205,7 @@ func (c *core) pack() {
 			if p.gathering = small && c.safety && p.inFlight() > 0 && c.now < p.gatherUntil; p.gathering {
 				return
 			}
-			entry = p.next(c.limits.EntryBytes, c.clock.stamp(c.now, c.civil))
+			entry = p.next(c.limits.EntryBytes, c.clock.nextHeader(c.now, c.wall))
 		}
 		if c.dropEntry != nil && c.dropEntry(entry) {
 			continue
@@ -216,7 +217,7 @@ func (c *core) pack() {
 			return
 		}
 		p.held, p.spare = nil, entry
-		p.fresh++
+		p.unindexed++
 		p.gatherUntil = c.now + gatherFor
 	}
 }

@@ -58,14 +58,14 @@ func (h peerHandler) Note(from uint64, n peer.Note) {
 }
 
 // PeerUp implements peer.Handler.
-func (h peerHandler) PeerUp(p uint64) { h.events.put(event{kind: evUp, from: p}) }
+func (h peerHandler) PeerUp(p uint64) { h.events.put(event{kind: evPeerUp, from: p}) }
 
 // PeerLost implements peer.Handler.
-func (h peerHandler) PeerLost(p uint64) { h.events.put(event{kind: evLost, from: p}) }
+func (h peerHandler) PeerLost(p uint64) { h.events.put(event{kind: evPeerLost, from: p}) }
 
 // PeerGone implements peer.Handler.
 func (h peerHandler) PeerGone(p uint64, refused bool) {
-	h.events.put(event{kind: evGone, from: p, refused: refused})
+	h.events.put(event{kind: evPeerGone, from: p, refused: refused})
 }
 
 // Removed implements peer.Handler.

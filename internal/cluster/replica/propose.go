@@ -47,12 +47,12 @@ func (s *sender) expected(now time.Duration, n uint64) {
 func (s *sender) progress(now time.Duration) { s.since = now }
 
 // sendRecords forwards the unsent records of the proposal queue to the leader.
-func (c *core) sendRecords() {
+func (c *consensus) sendRecords() {
 	s := &c.sender
-	if c.lead == 0 || !c.leads() && !c.failover.up[c.lead] || c.transferring() {
+	if c.lead == 0 || !c.isLeader() && !c.failover.up[c.lead] || c.transferring() {
 		return
 	}
-	if oldest := c.home.oldest(); oldest == 0 || oldest != s.oldest {
+	if oldest := c.proposals.oldest(); oldest == 0 || oldest != s.oldest {
 		s.oldest, s.since = oldest, c.now
 	} else if c.now-s.since > stuckAfter {
 		c.logger.Warn("records are stuck; sending them again", "event", "raft.stuck", "oldest", oldest, "leader", c.lead)
@@ -61,14 +61,14 @@ func (c *core) sendRecords() {
 	if s.rewound {
 		s.rewound = false
 		s.stream++
-		c.home.rewind()
+		c.proposals.rewind()
 	}
-	if c.leads() {
-		c.takeOwn()
+	if c.isLeader() {
+		c.packOwnRecords()
 		return
 	}
 	for {
-		s.scratch = c.home.take(s.scratch[:0], command.NodeID(c.self), recordsBytes)
+		s.scratch = c.proposals.take(s.scratch[:0], command.NodeID(c.self), recordsBytes)
 		if len(s.scratch) == 0 {
 			return
 		}
@@ -88,7 +88,7 @@ func (c *core) sendRecords() {
 }
 
 // packOwnRecords moves the leader's own records straight from its proposal queue to the packer.
-func (c *core) takeOwn() {
+func (c *consensus) packOwnRecords() {
 	own := c.packer.streams[c.self]
 	if own.id != c.sender.stream {
 		own.id, own.records = c.sender.stream, nil
@@ -96,16 +96,16 @@ func (c *core) takeOwn() {
 	if len(own.records) > 0 && c.packer.waiting(c.limits.EntryBytes) >= c.limits.EntryBytes {
 		return // the next entry is full, so the rest stays in the proposal queue
 	}
-	c.sender.scratch = c.home.take(c.sender.scratch[:0], command.NodeID(c.self), c.limits.EntryBytes)
+	c.sender.scratch = c.proposals.take(c.sender.scratch[:0], command.NodeID(c.self), c.limits.EntryBytes)
 	for i := range c.sender.scratch {
-		own.records = append(own.records, packed{record: c.sender.scratch[i]})
+		own.records = append(own.records, queuedRecord{record: c.sender.scratch[i]})
 	}
 }
 
 // onRecords queues a peer's records if this node leads the term that they were sent for.
-func (c *core) records(e *event) {
-	c.notices.asked(e.from, c.now)
-	if !c.leads() || e.term != c.term {
+func (c *consensus) onRecords(e *event) {
+	c.notices.markEager(e.from, c.now)
+	if !c.isLeader() || e.term != c.term {
 		return
 	}
 	if err := c.packer.receive(e.from, e.stream, e.data); err != nil {

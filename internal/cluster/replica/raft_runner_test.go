@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestRaftStepIsBorrowedOnlyWhileItIsFreeAndTheNodeRuns(t *testing.T) {
+func TestRaftStepRunsInlineOnlyWhileFreeAndRunning(t *testing.T) {
 	entered, leave := make(chan struct{}, 1), make(chan struct{}, 1)
 	r := &raftRunner{events: newInbox[event](), clock: func() time.Duration { return 0 }}
 	r.step = func() time.Duration {
@@ -23,7 +23,7 @@ func TestRaftStepIsBorrowedOnlyWhileItIsFreeAndTheNodeRuns(t *testing.T) {
 		t.Fatal("two steps ran at once")
 	}
 	leave <- struct{}{}
-	r.mu.Lock() // waits for the end of that step
+	r.mu.Lock() // waits until that step has finished
 	leave <- struct{}{}
 	r.mu.Unlock()
 	if !r.try() || len(entered) != 1 {

@@ -16,7 +16,7 @@ import (
 // ready takes Raft's Ready and routes it: new entries to the append step, committed entries to the apply step,
 // and messages to peers. Storage writes are asynchronous, so the leader sends entries while it is still writing
 // them.
-func (c *core) ready() {
+func (c *consensus) ready() {
 	rd := c.node.Ready()
 	if rd.HardState != nil {
 		if rd.HardState.GetTerm() > c.term {
@@ -27,18 +27,18 @@ func (c *core) ready() {
 		c.lag.known = max(c.lag.known, c.commit)
 	}
 	if rd.SoftState != nil {
-		c.changed(rd.SoftState.RaftState, rd.SoftState.Lead)
+		c.roleChanged(rd.SoftState.RaftState, rd.SoftState.Lead)
 	}
 	for _, s := range rd.ReadStates {
 		if len(s.RequestCtx) == 8 {
 			c.barrierAnswered(binary.LittleEndian.Uint64(s.RequestCtx), s.Index)
 		}
 	}
-	c.entries(rd.Entries)
+	c.trackEntries(rd.Entries)
 	for _, m := range holdVotes(rd.Messages) {
 		switch m.GetTo() {
 		case raft.LocalAppendThread:
-			c.store(m)
+			c.queueAppend(m)
 		case raft.LocalApplyThread:
 			c.out.applies = append(c.out.applies, applyJob{kind: jobCommitted, message: m})
 		default:
@@ -49,15 +49,15 @@ func (c *core) ready() {
 
 // queueAppend passes a storage write to the append step. A write that only raises the commit index does not
 // wake that step, because nothing waits for it.
-func (c *core) store(m *pb.Message) {
-	m.Responses = slices.DeleteFunc(m.Responses, c.notices.repeats)
+func (c *consensus) queueAppend(m *pb.Message) {
+	m.Responses = slices.DeleteFunc(m.Responses, c.notices.isRepeat)
 	before := c.vote
 	if m.Term != nil {
 		c.vote = ballot{m.GetTerm(), m.GetVote()}
 	}
 	awaited := len(m.Entries) > 0 || len(m.Responses) > 0 || m.Snapshot != nil || c.vote != before
 	if awaited || m.Term != nil {
-		c.out.appends, c.out.awaited = append(c.out.appends, m), c.out.awaited || awaited
+		c.out.appends, c.out.wakeAppender = append(c.out.appends, m), c.out.wakeAppender || awaited
 	}
 }
 
@@ -83,34 +83,34 @@ func holdVotes(messages []*pb.Message) []*pb.Message {
 }
 
 // trackEntries updates the step's bookkeeping for entries that are about to be appended.
-func (c *core) entries(entries []*pb.Entry) {
+func (c *consensus) trackEntries(entries []*pb.Entry) {
 	if len(entries) == 0 {
 		return
 	}
-	c.last = entries[len(entries)-1].GetIndex()
+	c.lastIndex = entries[len(entries)-1].GetIndex()
 	for _, e := range entries {
-		if c.own == 0 && c.leads() && e.GetTerm() == c.term {
-			c.own = e.GetIndex()
+		if c.termStart == 0 && c.isLeader() && e.GetTerm() == c.term {
+			c.termStart = e.GetIndex()
 		}
 		if len(e.Data) == 0 || e.GetType() != pb.EntryNormal {
 			continue
 		}
 		if h, _, err := command.DecodeEntry(e.Data); err == nil {
-			c.clock.seen(h)
+			c.clock.observe(h)
 		}
-		if c.leads() && e.GetTerm() == c.term {
+		if c.isLeader() && e.GetTerm() == c.term {
 			c.packer.appended(e.GetIndex(), len(e.Data))
-			c.packer.fresh = max(0, c.packer.fresh-1)
+			c.packer.unindexed = max(0, c.packer.unindexed-1)
 		}
 	}
-	if (!c.safety || mutant.On(mutant.EarlyApply)) && c.leads() {
+	if (!c.safety || mutant.On(mutant.EarlyApply)) && c.isLeader() {
 		c.out.applies = append(c.out.applies, applyJob{kind: jobEarly, entries: entries})
 	}
 }
 
 // send queues a Raft message for a peer. It enforces the lease rules on answers to read barriers, holds back
 // commit notices, and now and then sends this node's wall-clock time along with a heartbeat response.
-func (c *core) send(m *pb.Message) {
+func (c *consensus) send(m *pb.Message) {
 	if m.GetType() == pb.MsgReadIndexResp && c.withholdsLease(m.GetTo()) {
 		return // the node will ask again
 	}
@@ -119,29 +119,29 @@ func (c *core) send(m *pb.Message) {
 		// that end before it uses the lease.
 		m.Index = new(max(m.GetIndex(), c.progress.index))
 	}
-	if m.GetType() == pb.MsgApp && c.notices.holds(m) {
+	if m.GetType() == pb.MsgApp && c.notices.hold(m) {
 		return
 	}
 	c.out.sends = append(c.out.sends, m)
 	switch m.GetType() {
 	case pb.MsgHeartbeatResp:
-		if c.now < c.clockAt+clockEvery {
+		if c.now < c.clockSentAt+clockEvery {
 			return
 		}
-		c.clockAt = c.now
-		c.out.notes = append(c.out.notes, outNote{m.GetTo(), peer.Note{Kind: peer.NoteClock, Clock: c.civil}})
+		c.clockSentAt = c.now
+		c.out.notes = append(c.out.notes, outNote{m.GetTo(), peer.Note{Kind: peer.NoteClock, Clock: c.wall}})
 	case pb.MsgReadIndexResp:
-		c.epochs.answered(m.GetTo(), c.now)
+		c.epochs.granted(m.GetTo(), c.now)
 	default:
 	}
 }
 
 // roleChanged handles a change of this node's role or of the leader.
-func (c *core) changed(role raft.StateType, lead uint64) {
+func (c *consensus) roleChanged(role raft.StateType, lead uint64) {
 	was := c.role
 	if role != was || lead != c.lead {
-		if lead != 0 && lead != c.toldLead {
-			c.toldLead = lead
+		if lead != 0 && lead != c.loggedLead {
+			c.loggedLead = lead
 			c.logger.Info("there is a new leader", "event", "raft.leader", "leader", lead)
 		}
 		c.logger.Info("raft role changed", "event", "raft.role", "role", role.String(), "leader", lead, "term",
@@ -149,7 +149,7 @@ func (c *core) changed(role raft.StateType, lead uint64) {
 	}
 	c.role = role
 	if lead != c.lead {
-		c.lead, c.leaderless = lead, c.now
+		c.lead, c.leadChangedAt = lead, c.now
 		c.failover.leaderChanged(lead)
 		c.barriers.newLeader = lead != 0
 	}
@@ -165,32 +165,35 @@ func (c *core) changed(role raft.StateType, lead uint64) {
 			c.out.applies = append(c.out.applies, applyJob{kind: jobEarly})
 		}
 	}
-	c.again = true
-	c.clockAt = -clockEvery // send the time to a new leader at once
+	c.rerun = true
+	c.clockSentAt = -clockEvery // send the time to a new leader at once
 	c.sender.restart(c.now)
 	c.notices.reset(c.now)
-	c.epochs.askAt = 0
+	c.epochs.requestAt = 0
 	c.digests.at = c.now
 }
 
 // elected resets the leader's state at the start of its term.
-func (c *core) elected() {
+func (c *consensus) elected() {
 	c.packer.reset()
 	c.clock.elected(c.now)
 	c.tickIndex, c.tickEntry = 0, 0
-	c.own = 0
-	c.planAt, c.changeAt, c.planMark = 0, 0, math.MaxUint64
+	c.termStart = 0
+	c.planAt, c.changeAt, c.planCommit = 0, 0, math.MaxUint64
 	c.transferUntil = 0
 	c.epochs.elected(c.now)
 	c.stall.reset(c.now)
-	if !c.progress.founded {
+	if !c.progress.bootstrapped {
 		// ClusterInit must be the first command of a cluster, and of each new timeline. Repeating it is
 		// harmless.
-		founding := &command.ClusterInit{Cluster: c.stamp.Cluster, History: c.stamp.History, Level: command.Level, Version: c.version}
-		for _, v := range c.stamp.Voters {
-			founding.Voters = append(founding.Voters, command.NodeID(v))
+		clusterInit := &command.ClusterInit{
+			Cluster: c.identity.Cluster, History: c.identity.History, Level: command.Level,
+			Version: c.version,
 		}
-		c.propose(founding)
+		for _, v := range c.identity.Voters {
+			clusterInit.Voters = append(clusterInit.Voters, command.NodeID(v))
+		}
+		c.proposeSystem(clusterInit)
 	}
 }
 

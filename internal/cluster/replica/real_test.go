@@ -15,13 +15,13 @@ import (
 
 func realMachine(o *Options) { o.testMachine = nil }
 
-// digests waits until all nodes have the same digest at the same applied index.
-func (c *cluster) digests() {
+// awaitSameDigest waits until all nodes have the same digest at the same applied index.
+func (c *cluster) awaitSameDigest() {
 	c.t.Helper()
 	c.wait("equal digests", func() bool {
 		var sums, indexes []uint64
 		for _, m := range c.nodes {
-			err := m.Read(c.soon(), func(s *state.Machine) {
+			err := m.Read(c.shortCtx(), func(s *state.Machine) {
 				sums = append(sums, s.Digest())
 				indexes = append(indexes, m.Status().Applied)
 			})
@@ -33,21 +33,21 @@ func (c *cluster) digests() {
 	})
 }
 
-// effects is a Mailbox that hands everything to a channel.
-type effects struct {
+// chanMailbox is a Mailbox that sends everything to channels.
+type chanMailbox struct {
 	ch     chan command.Effect
 	epochs chan command.Epoch
 }
 
-func (b *effects) Deliver(_ uint64, effects []command.Effect) {
+func (b *chanMailbox) Deliver(_ uint64, effects []command.Effect) {
 	for _, e := range effects {
 		b.ch <- e
 	}
 }
-func (b *effects) EpochBegun(e command.Epoch) { b.epochs <- e }
-func (b *effects) EpochEnded(string)          {}
+func (b *chanMailbox) EpochBegun(e command.Epoch) { b.epochs <- e }
+func (b *chanMailbox) EpochEnded(string)          {}
 
-func (b *effects) want(t *testing.T, kind command.EffectKind) command.Effect {
+func (b *chanMailbox) want(t *testing.T, kind command.EffectKind) command.Effect {
 	t.Helper()
 	select {
 	case e := <-b.ch:
@@ -61,13 +61,13 @@ func (b *effects) want(t *testing.T, kind command.EffectKind) command.Effect {
 	panic("unreachable")
 }
 
-// A message goes in at one node and comes out at another, its body from the store, through
-// the real machine; all nodes have the same digest, before and after a restart of all.
+// With the real state machine, a message that is sent through one node can be read from another node's store.
+// All nodes have the same digest, before and after they all restart.
 func TestRealMachine(t *testing.T) {
-	boxes := map[command.NodeID]*effects{}
+	boxes := map[command.NodeID]*chanMailbox{}
 	c := newCluster(t, 3, func(o *Options) {
 		realMachine(o)
-		b := &effects{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}
+		b := &chanMailbox{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}
 		boxes[o.Node] = b
 		o.Mailbox = b
 	})
@@ -115,7 +115,7 @@ func TestRealMachine(t *testing.T) {
 	if _, err := f.Message(nil, target, number+100); !errors.Is(err, command.ErrNoMessage) {
 		t.Errorf("a message that isn't there: %v", err)
 	}
-	c.digests()
+	c.awaitSameDigest()
 	for _, id := range []command.NodeID{1, 2, 3} {
 		c.kill(id)
 	}
@@ -123,7 +123,7 @@ func TestRealMachine(t *testing.T) {
 		c.start(id)
 	}
 	c.ready()
-	c.digests()
+	c.awaitSameDigest()
 	err = c.nodes[1].Read(t.Context(), func(m *state.Machine) {
 		if q, ok := m.Queue("q"); !ok || q.Depth != 1 || m.Sessions() != 0 {
 			t.Errorf("queue after a restart: %+v, %v", q, ok)
@@ -134,9 +134,9 @@ func TestRealMachine(t *testing.T) {
 	}
 }
 
-// [3.8] 5 s without a lease while clients are there: they are closed, and the node takes
-// part again once it can.
-func TestLeaselessHomeClosesItsClients(t *testing.T) {
+// A node that has clients but no lease for 5 s closes them. It takes part again once it can reach the others
+// [3.8].
+func TestNodeWithoutLeaseClosesItsClients(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	f := c.follower()
@@ -159,10 +159,10 @@ func TestLeaselessHomeClosesItsClients(t *testing.T) {
 	}
 	c.ready()
 	c.write(f, "again")
-	c.same()
+	c.awaitSameBodies()
 }
 
-// C14: a failed write ends the node: Fatal is told, nothing is answered, Run returns it.
+// A failed write stops the node. Fatal is called, the command is not answered, and Run returns the error (C14).
 func TestFailedWriteEndsTheNode(t *testing.T) {
 	fatal := make(chan error, 1)
 	var broken atomic.Bool

@@ -17,34 +17,34 @@ import (
 // mayRecover reports whether this node belongs to a cluster with other nodes to recover from. A node with
 // safety off never recovers, because its data was never meant to be durable.
 func (r *Replica) mayRecover() bool {
-	return r.dir != nil && !r.opts.SafetyOff && len(r.roster.elsewhere()) > 0 && r.dir.Stamp().Cluster != [16]byte{}
+	return r.dir != nil && !r.opts.SafetyOff && len(r.roster.others()) > 0 && r.dir.Stamp().Cluster != [16]byte{}
 }
 
 // recoverIfCorrupt takes the result of opening the data directory. If the directory is corrupt or marked as
 // corrupt, and the node can recover, it puts the replica into recovery mode and returns nil. Otherwise it
 // returns the error, if any.
-func (r *Replica) openDamaged(err error) error {
+func (r *Replica) recoverIfCorrupt(err error) error {
 	if r.dir == nil || err == nil && r.dir.Loss() == 0 {
 		return err
 	}
 	if err == nil {
 		err = r.dir.Why()
 	}
-	damage := storage.LossOf(err)
-	if damage == 0 || !r.mayRecover() {
+	loss := storage.LossOf(err)
+	if loss == 0 || !r.mayRecover() {
 		return err
 	}
-	if e := r.dir.SetLost(damage, err); e != nil {
+	if e := r.dir.SetLost(loss, err); e != nil {
 		return errors.Join(err, e)
 	}
 	if e := r.closeDisk(); e != nil {
-		r.logger.Warn("cannot close the damaged data", "event", "disk.damaged", "error", e)
+		r.logger.Warn("cannot close the corrupt data", "event", "disk.damaged", "error", e)
 	}
 	r.log, r.state, r.files = noLog{}, noState{}, nil
-	r.damage = err
-	r.recovers.Store(true)
+	r.corruption = err
+	r.recovering.Store(true)
 	r.logger.Error(
-		"the data directory is damaged; this node is recovering from the others and isn't participating", "event",
+		"the data directory is corrupt; this node is recovering from the others and isn't participating", "event",
 		"disk.damaged", "error", err)
 	return nil
 }
@@ -62,46 +62,46 @@ func (r *Replica) closeDisk() (err error) {
 
 // reopenIfCorrupt handles an error of a running replica. If err is corruption that the node can recover from,
 // it marks the directory, stops the replica so that the next Open starts the recovery, and returns true.
-func (r *Replica) damaged(err error) bool {
-	damage := storage.LossOf(err)
+func (r *Replica) reopenIfCorrupt(err error) bool {
+	loss := storage.LossOf(err)
 	switch {
-	case damage == 0:
+	case loss == 0:
 		return false
-	case r.recovers.Load():
+	case r.recovering.Load():
 		return true // a late report from a read that Pebble had in progress when it was closed
 	case !r.mayRecover():
 		return false
 	}
-	if e := r.dir.SetLost(damage, err); e != nil {
-		r.logger.Error("the directory can't be marked as damaged", "event", "disk.damaged", "error", e)
+	if e := r.dir.SetLost(loss, err); e != nil {
+		r.logger.Error("the directory can't be marked as corrupt", "event", "disk.damaged", "error", e)
 		return false
 	}
-	r.logger.Error("the data directory is damaged; the node is reopening it to recover from the others", "event",
+	r.logger.Error("the data directory is corrupt; the node is reopening it to recover from the others", "event",
 		"disk.damaged", "error", err)
-	r.finish(fmt.Errorf("%w: %w", ErrDamaged, err))
+	r.stopWith(fmt.Errorf("%w: %w", ErrDamaged, err))
 	return true
 }
 
 // publishRecovering publishes the status of a recovering node. It does nothing on a healthy one.
-func (r *Replica) showDamage() {
-	if r.damage != nil {
+func (r *Replica) publishRecovering() {
+	if r.corruption != nil {
 		r.events.close() // no Raft step will consume events
-		r.shown.Store(&Status{
+		r.status.Store(&Status{
 			Node: r.opts.Node, Role: roleRecovering, Cluster: r.dir.Stamp().Cluster,
-			Recovering: r.damage.Error(),
+			Recovering: r.corruption.Error(),
 		})
 	}
 }
 
 // Recovering returns the corruption that this node is recovering from, or nil if it takes part in the cluster.
-func (r *Replica) Recovering() error { return r.damage }
+func (r *Replica) Recovering() error { return r.corruption }
 
 // newRecoverer returns a Recoverer for this node's directory, peers and status.
 func (r *Replica) newRecoverer() *recovery.Recoverer {
 	o := &r.opts
 	config := recovery.Config{
 		Dir: r.dir, Path: o.Dir, SegmentBytes: o.Limits.SegmentBytes, Logger: r.logger,
-		Peers: r.peers, Others: r.roster.elsewhere, Fetcher: r.fetcher, Shelf: &r.shelf,
+		Peers: r.peers, Others: r.roster.others, Fetcher: r.fetcher, Shelf: &r.provider,
 		Random: r.random, Civil: o.Civil, Pause: o.Limits.RecoverPause, LeaderWait: 4 * electionTicks * o.Limits.Tick,
 		Describe: r.describeState,
 		Readable: func(in *kv.State) (err error) {
@@ -111,11 +111,11 @@ func (r *Replica) newRecoverer() *recovery.Recoverer {
 			return err
 		},
 		Paused: func(why string) {
-			s := *r.shown.Load()
+			s := *r.status.Load()
 			s.Recovering += "; " + why
-			r.shown.Store(&s)
+			r.status.Store(&s)
 		},
-		Done: func(what string) { r.finish(fmt.Errorf("%w: %s", ErrInstalled, what)) },
+		Done: func(what string) { r.stopWith(fmt.Errorf("%w: %s", ErrInstalled, what)) },
 	}
 	return recovery.New(config)
 }

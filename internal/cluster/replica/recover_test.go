@@ -14,9 +14,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage"
 )
 
-// comesBack starts a node and opens it again, as package node does, until it is ready: recovered is how often it was found
-// damaged or had recovered.
-func (c *cluster) comesBack(id command.NodeID) (m *member, recovered int) {
+// recoverNode starts a node, and reopens it whenever it asks for that, as package node does, until it is ready.
+// It also returns how often the node was reopened.
+func (c *cluster) recoverNode(id command.NodeID) (m *member, recovered int) {
 	c.t.Helper()
 	if m = c.nodes[id]; m == nil {
 		m = c.start(id)
@@ -26,7 +26,7 @@ func (c *cluster) comesBack(id command.NodeID) (m *member, recovered int) {
 		select {
 		case err := <-m.ran:
 			recovered++
-			m = c.anew(id, err)
+			m = c.reopen(id, err)
 		case <-deadline:
 			c.t.Fatalf("node %d isn't ready: %v", id, m.Ready())
 		case <-time.After(5 * time.Millisecond):
@@ -35,8 +35,8 @@ func (c *cluster) comesBack(id command.NodeID) (m *member, recovered int) {
 	return m, recovered
 }
 
-// anew starts a node again that ended so that it would be.
-func (c *cluster) anew(id command.NodeID, ended error) *member {
+// reopen restarts a node after checking that it stopped in order to be reopened.
+func (c *cluster) reopen(id command.NodeID, ended error) *member {
 	c.t.Helper()
 	if !errors.Is(ended, ErrInstalled) && !errors.Is(ended, ErrDamaged) {
 		c.t.Fatalf("node %d ended with %v", id, ended)
@@ -44,7 +44,7 @@ func (c *cluster) anew(id command.NodeID, ended error) *member {
 	return c.start(id)
 }
 
-// files lists a node's files by a pattern below its directory, ascending.
+// files returns the sorted paths of the files in a node's directory that match the patterns.
 func (c *cluster) files(id command.NodeID, pattern ...string) (found []string) {
 	c.t.Helper()
 	for _, p := range pattern {
@@ -63,8 +63,8 @@ func (c *cluster) files(id command.NodeID, pattern ...string) (found []string) {
 	return found
 }
 
-// change changes a file.
-func (c *cluster) change(path string, f func(b []byte) []byte) {
+// rewrite replaces the content of a file with the result of f.
+func (c *cluster) rewrite(path string, f func(b []byte) []byte) {
 	c.t.Helper()
 	b, err := os.ReadFile(path)
 	if err == nil {
@@ -82,7 +82,7 @@ func (c *cluster) remove(path string) {
 	}
 }
 
-// flipAt flips a bit at a part of the file.
+// flipAt returns a function that flips one bit at the given fraction of a file's length.
 func flipAt(part float64) func([]byte) []byte {
 	return func(b []byte) []byte {
 		b[int(float64(len(b)-1)*part)] ^= 0x10
@@ -90,22 +90,22 @@ func flipAt(part float64) func([]byte) []byte {
 	}
 }
 
-// damages are what can happen to a directory between two starts, all of it to what was once synced.
-var damages = []struct {
+// corruptions lists ways in which synced data can be lost while a node is stopped.
+var corruptions = []struct {
 	name string
 	do   func(c *cluster, id command.NodeID)
 }{
 	{"a bit of a segment's header", func(c *cluster, id command.NodeID) {
-		c.change(c.files(id, "log/*.seg")[0], func(b []byte) []byte { b[20] ^= 1; return b })
+		c.rewrite(c.files(id, "log/*.seg")[0], func(b []byte) []byte { b[20] ^= 1; return b })
 	}},
 	{"a bit of a batch", func(c *cluster, id command.NodeID) {
-		c.change(c.files(id, "log/*.seg")[0], func(b []byte) []byte { b[4096+60] ^= 1; return b })
+		c.rewrite(c.files(id, "log/*.seg")[0], func(b []byte) []byte { b[4096+60] ^= 1; return b })
 	}},
-	{"a segment is cut to nothing", func(c *cluster, id command.NodeID) {
-		c.change(c.files(id, "log/*.seg")[0], func([]byte) []byte { return nil })
+	{"a segment is truncated to nothing", func(c *cluster, id command.NodeID) {
+		c.rewrite(c.files(id, "log/*.seg")[0], func([]byte) []byte { return nil })
 	}},
-	{"a segment is cut", func(c *cluster, id command.NodeID) {
-		c.change(c.files(id, "log/*.seg")[0], func(b []byte) []byte { return b[:4096+100] })
+	{"a segment is truncated", func(c *cluster, id command.NodeID) {
+		c.rewrite(c.files(id, "log/*.seg")[0], func(b []byte) []byte { return b[:4096+100] })
 	}},
 	{"a segment is gone", func(c *cluster, id command.NodeID) { c.remove(c.files(id, "log/*.seg")[1]) }},
 	{"all segments are gone", func(c *cluster, id command.NodeID) {
@@ -114,9 +114,15 @@ var damages = []struct {
 		}
 	}},
 	{"the log is gone", func(c *cluster, id command.NodeID) { c.remove(c.files(id, "log")[0]) }},
-	{"a bit of the stamp", func(c *cluster, id command.NodeID) { c.change(c.files(id, "STAMP")[0], flipAt(0.6)) }},
-	{"the stamp is gone", func(c *cluster, id command.NodeID) { c.remove(c.files(id, "STAMP")[0]) }},
-	{"a bit of the list of nodes", func(c *cluster, id command.NodeID) { c.change(c.files(id, "VOTERS")[0], flipAt(0.9)) }},
+	{
+		"a bit of the identity file",
+		func(c *cluster, id command.NodeID) { c.rewrite(c.files(id, "STAMP")[0], flipAt(0.6)) },
+	},
+	{"the identity file is gone", func(c *cluster, id command.NodeID) { c.remove(c.files(id, "STAMP")[0]) }},
+	{
+		"a bit of the list of nodes",
+		func(c *cluster, id command.NodeID) { c.rewrite(c.files(id, "VOTERS")[0], flipAt(0.9)) },
+	},
 	{"the list of nodes is gone", func(c *cluster, id command.NodeID) { c.remove(c.files(id, "VOTERS")[0]) }},
 	{"a list of skipped entries that can't be read", func(c *cluster, id command.NodeID) {
 		if err := os.WriteFile(filepath.Join(c.dirs[id], "SKIP"), []byte("index 1 term 1\ncrc32c 00000000\n"), 0o600); err != nil {
@@ -125,7 +131,7 @@ var damages = []struct {
 	}},
 	{"bits of the manifests", func(c *cluster, id command.NodeID) {
 		for _, path := range c.files(id, "state/MANIFEST-*") {
-			c.change(path, flipAt(0.5))
+			c.rewrite(path, flipAt(0.5))
 		}
 	}},
 	{"the manifests are gone", func(c *cluster, id command.NodeID) {
@@ -134,28 +140,28 @@ var damages = []struct {
 		}
 	}},
 	{"a table is gone", func(c *cluster, id command.NodeID) { c.remove(c.files(id, "state/*.sst")[0]) }},
-	{"a table is cut", func(c *cluster, id command.NodeID) {
-		c.change(c.files(id, "state/*.sst")[0], func(b []byte) []byte { return b[:len(b)/2] })
+	{"a table is truncated", func(c *cluster, id command.NodeID) {
+		c.rewrite(c.files(id, "state/*.sst")[0], func(b []byte) []byte { return b[:len(b)/2] })
 	}},
 	{"bits of the tables", func(c *cluster, id command.NodeID) {
 		for _, path := range c.files(id, "state/*.sst") {
-			c.change(path, flipAt(0.3))
+			c.rewrite(path, flipAt(0.3))
 		}
 	}},
 	{"the state is gone", func(c *cluster, id command.NodeID) { c.remove(c.files(id, "state")[0]) }},
-	{"log and state are damaged", func(c *cluster, id command.NodeID) {
-		c.change(c.files(id, "log/*.seg")[0], func(b []byte) []byte { b[4096+60] ^= 1; return b })
+	{"log and state are corrupt", func(c *cluster, id command.NodeID) {
+		c.rewrite(c.files(id, "log/*.seg")[0], func(b []byte) []byte { b[4096+60] ^= 1; return b })
 		c.remove(c.files(id, "state")[0])
 	}},
 }
 
-// manySegments makes a log of many segments, and tables.
+// manySegments sets small limits, so that a little data fills many log segments and tables.
 func manySegments(o *Options) {
 	o.testMachine = nil
 	o.Limits = Limits{SegmentBytes: 16 << 10, LogFlushBytes: 64 << 10, KeepEvery: 20 * time.Millisecond, Tick: 20 * time.Millisecond, RetainBytes: 256 << 10, RecoverPause: time.Millisecond}
 }
 
-// fill writes until the log of every node has several segments and its state a table.
+// fill writes until every node has several log segments and at least one table.
 func (c *cluster) fill(name string) {
 	c.t.Helper()
 	leader := c.leader()
@@ -169,8 +175,8 @@ func (c *cluster) fill(name string) {
 	}
 }
 
-// TestRecoverForgotten: a node that comes back with an older copy of its directory is told by its leader, and gets from it what it had
-// acknowledged since (faults 46, 61).
+// A node that restarts from an older copy of its directory learns that from the leader, and fetches what it had
+// acknowledged since. Rows 46 and 61.
 func TestRecoverForgotten(t *testing.T) {
 	c := newCluster(t, 3, manySegments)
 	c.fill("before")
@@ -180,24 +186,24 @@ func TestRecoverForgotten(t *testing.T) {
 	if err := os.CopyFS(old, os.DirFS(c.dirs[id])); err != nil {
 		t.Fatal(err)
 	}
-	c.comesBack(id)
+	c.recoverNode(id)
 	c.write(c.nodes[id], "acknowledged by all")
-	c.digests()
+	c.awaitSameDigest()
 	c.kill(id)
 	c.remove(c.dirs[id])
 	if err := os.CopyFS(c.dirs[id], os.DirFS(old)); err != nil {
 		t.Fatal(err)
 	}
-	m, recovered := c.comesBack(id)
+	m, recovered := c.recoverNode(id)
 	if recovered != 2 {
-		t.Errorf("it began anew %d times; want: when it found out, and when it had recovered", recovered)
+		t.Errorf("it was reopened %d times; want: when it found out, and when it had recovered", recovered)
 	}
 	c.write(m, "through the node that recovered")
-	c.digests()
+	c.awaitSameDigest()
 }
 
-// TestRecoverRunning: a node that meets damage while it runs, as one message that can't be read, gives its clients up and begins anew, to
-// recover from the others (faults 48).
+// A running node that hits corruption, here an unreadable message, stops and reopens to recover from the
+// others. Row 48.
 func TestRecoverRunning(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		manySegments(o)
@@ -207,7 +213,7 @@ func TestRecoverRunning(t *testing.T) {
 	m := c.follower()
 	before := m.box
 	_, _, err := unreadable{}.Get(nil, nil)
-	m.lose(err)
+	m.abort(err)
 	select {
 	case err := <-m.ran:
 		if !errors.Is(err, ErrDamaged) {
@@ -217,45 +223,47 @@ func TestRecoverRunning(t *testing.T) {
 		t.Fatal("the node goes on")
 	}
 	delete(c.nodes, m.id)
-	m, recovered := c.comesBack(m.id)
+	m, recovered := c.recoverNode(m.id)
 	if recovered != 1 {
-		t.Errorf("it began anew %d times after it had started as one that recovers, want once", recovered)
+		t.Errorf("it was reopened %d times after the recovery began, want once", recovered)
 	}
 	if m.box == before {
-		t.Error("it is the same life")
+		t.Error("the replica was not reopened")
 	}
 	c.write(m, "through the node that recovered")
-	c.digests()
+	c.awaitSameDigest()
 }
 
-// TestRecoverFromDamagedLeader: the leader that a damaged node asks for a checkpoint finds its own state damaged by that. It goes on, since the two have
-// the majority, has the third one lead, which has a sound state, and recovers itself when the other one is back.
+// A corrupt node asks the leader for a checkpoint, and the leader then finds that its own state is corrupt too.
+// It keeps running, because the majority needs it, and transfers leadership to the third node. It recovers only
+// after the first node is back.
 func TestRecoverFromDamagedLeader(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		manySegments(o)
-		// With short ticks, a busy machine elects the sound node, and the damaged one is never asked.
+		// With short ticks, a busy machine would elect the intact node, and the corrupt leader would never be
+		// asked.
 		o.Limits.Tick = 200 * time.Millisecond
-		// A sixth table would start a compaction, which replaces the damaged one from the block cache.
+		// A sixth table would start a compaction, which would rewrite the corrupt table from the block cache.
 		o.Limits.LogFlushBytes = 1 << 30
 	})
 	c.fill("before")
 	id := c.follower().id
 	c.kill(id)
-	for _, path := range c.files(id, "log/*.seg") { // so that it needs a leader
+	for _, path := range c.files(id, "log/*.seg") { // so that its recovery needs a leader
 		c.remove(path)
 	}
 	leader := c.leader()
 	if _, err := leader.state.DurableIndex(); err != nil { // brings the table into the block cache
 		t.Fatal(err)
 	}
-	c.change(c.files(leader.id, "state/*.sst")[0], flipAt(0.3)) // which it has open, and needn't read
+	c.rewrite(c.files(leader.id, "state/*.sst")[0], flipAt(0.3)) // the leader has this table cached
 	m, met := c.start(id), false
 	for m.Ready() != nil {
 		select {
 		case err := <-m.ran:
-			m = c.anew(id, err)
-		case err := <-leader.ran: // its scrub has confirmed the damage
-			leader, met = c.anew(leader.id, err), true
+			m = c.reopen(id, err)
+		case err := <-leader.ran: // its scrub has confirmed the corruption
+			leader, met = c.reopen(leader.id, err), true
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
@@ -263,17 +271,17 @@ func TestRecoverFromDamagedLeader(t *testing.T) {
 	for !met {
 		select {
 		case err := <-leader.ran:
-			c.anew(leader.id, err)
+			c.reopen(leader.id, err)
 			met = true
 		case <-time.After(30 * time.Second):
 			t.Fatal("the former leader doesn't recover")
 		}
 	}
-	c.comesBack(leader.id)
-	c.digests()
+	c.recoverNode(leader.id)
+	c.awaitSameDigest()
 }
 
-// TestUnreadableMessage: who can't read a message has the node end.
+// A message that cannot be read stops the node.
 func TestUnreadableMessage(t *testing.T) {
 	s := &steps{state: unreadable{}, appends: newInbox[appendJob]()}
 	if _, err := s.Message(nil, 7, 1); !errors.Is(err, storage.ErrCorrupt) {
@@ -284,32 +292,32 @@ func TestUnreadableMessage(t *testing.T) {
 	}
 }
 
-// unreadable is a state of which a message can't be read.
+// unreadable is a stored state whose reads fail with corruption.
 type unreadable struct{ State }
 
 func (unreadable) Get([]byte, []byte) ([]byte, bool, error) {
 	return nil, false, fmt.Errorf("%w: a block can't be read", storage.ErrCorrupt)
 }
 
-// TestC14Recover: a node whose directory is damaged, in whichever place, comes back by itself with what the others have, as long as those are a
-// majority; the generation that was damaged is gone then (C14; faults 46, 56, 57, 58).
+// Wherever a node's directory is corrupt, the node recovers by itself as long as the others are a majority
+// (C14). Rows 46, 56, 57 and 58.
 func TestC14Recover(t *testing.T) {
 	c := newCluster(t, 3, manySegments)
 	c.fill("first")
-	for i, d := range damages {
-		id := c.leader().id // others elect another
+	for i, d := range corruptions {
+		id := c.leader().id // the others then elect a new leader
 		if i%2 == 0 {
 			id = c.follower().id
 		}
 		c.kill(id)
 		c.write(c.leader(), fmt.Sprint("without it ", i))
 		d.do(c, id)
-		m, recovered := c.comesBack(id)
+		m, recovered := c.recoverNode(id)
 		if recovered == 0 {
 			t.Errorf("%s: node %d started as if nothing was wrong", d.name, id)
 		}
 		c.write(m, fmt.Sprint("through the node that recovered ", i))
-		c.digests()
+		c.awaitSameDigest()
 		if got := m.dir.Loss(); got != 0 {
 			t.Errorf("%s: the directory is still marked with %d", d.name, got)
 		}

@@ -24,7 +24,7 @@ import (
 )
 
 // logRepeatEvery is how often a recurring failure is logged.
-const complainEvery = 10 * time.Second
+const logRepeatEvery = 10 * time.Second
 
 // Replica is one node's replica. It owns the data directory and the connections to peers, and runs each step on
 // a goroutine. All exported methods are safe for concurrent use.
@@ -37,15 +37,15 @@ type Replica struct {
 	roster roster
 	peers  *peer.Network
 
-	shelf    snapshot.Shelf // serves the checkpoint that other nodes may fetch
+	provider snapshot.Shelf // serves the checkpoint that other nodes may fetch
 	fetcher  *snapshot.Fetcher
 	scrubber *scrub.Scrubber
 	meter    *diskspace.Meter
 	watchdog diskspace.Watchdog // detects a hung write to the log
 
-	damage    error               // what the node is recovering from, or nil if it is healthy
-	recovers  atomic.Bool         // corruption != nil, for goroutines that may run during Open
-	recoverer *recovery.Recoverer // nil unless the node recovers
+	corruption error               // what the node is recovering from, or nil if it is healthy
+	recovering atomic.Bool         // corruption != nil, for goroutines that may run during Open
+	recoverer  *recovery.Recoverer // nil unless the node recovers
 
 	inUse  sync.RWMutex // read-locked while a backup is being created
 	closed bool         // the files are closed; guarded by inUse
@@ -68,7 +68,7 @@ func Open(opts Options) (*Replica, error) {
 	}
 	r := &Replica{steps: newSteps(opts, time.Now(), cryptoRandom), done: make(chan struct{}), ended: make(chan struct{})}
 	r.scrubber = scrub.New(opts.Limits.ScrubEvery, float64(opts.Limits.ScrubBytes), r.logger)
-	if err := r.openDamaged(r.openFiles()); err != nil {
+	if err := r.recoverIfCorrupt(r.openFiles()); err != nil {
 		return nil, errors.Join(err, r.closeFiles())
 	}
 	if err := r.listen(); err != nil {
@@ -76,25 +76,28 @@ func Open(opts Options) (*Replica, error) {
 	}
 	r.runner = &raftRunner{events: r.events, clock: r.monotonic}
 	r.runner.step = func() time.Duration { return r.raft(r.runner.clock, r.opts.Civil()) }
-	r.events.borrow = r.runner.try
-	src := &source{helper: healthy{&r.steps, r.done}, shelf: &r.shelf, inUse: &r.offers.touched, activity: opts.Activity}
+	r.events.runInline = r.runner.try
+	src := &source{
+		helper: healthyHelper{&r.steps, r.done}, provider: &r.provider, inUse: &r.offers.touched,
+		activity: opts.Activity,
+	}
 	r.peers = peer.New(peer.Config{
-		Stamp: r.roster.stamp(), Addresses: r.roster.fixed(), Members: r.known(), Address: r.opts.Addresses.Peer,
+		Stamp: r.roster.identity(), Addresses: r.roster.fixed(), Members: r.knownMembers(), Address: r.opts.Addresses.Peer,
 		Listener: r.opts.Listener, Dial: opts.Dial,
 		Handler: peerHandler{r.events, r.events.add, r.events.addBounded}, Drained: r.events.run,
 		Logger: r.logger, QueueBytes: opts.Limits.PeerQueueBytes,
 		Source: src, FetchBytes: r.opts.Limits.FetchBytes, Security: opts.Security, Joiner: opts.Joiner,
-		FetchOnly: r.damage != nil,
+		FetchOnly: r.corruption != nil,
 		Hints:     opts.PeerHints,
 	})
 	r.network = r.peers
 	r.fetcher = &snapshot.Fetcher{Dir: r.dir, Peers: r.peers, Logger: r.logger, Applied: r.state.AppliedIndex}
-	if r.damage != nil {
+	if r.corruption != nil {
 		r.recoverer = r.newRecoverer()
 		src.helper = r.recoverer
 	}
-	r.starting()
-	r.showDamage()
+	r.publishStarting()
+	r.publishRecovering()
 	return r, nil
 }
 
@@ -150,7 +153,7 @@ func (r *Replica) openFiles() (err error) {
 	if installed != nil {
 		r.logger.Info("a checkpoint was installed", "event", "snapshot.progress", "entry", installed.Index, "term",
 			installed.Term, "of node", installed.Node, "bytes", installed.Bytes())
-		if err := r.forgetSkips(); err != nil {
+		if err := r.dropCorruptSkips(); err != nil {
 			return err
 		}
 	}
@@ -161,17 +164,18 @@ func (r *Replica) openFiles() (err error) {
 	if err := r.openLogAndState(plan, logOptions); err != nil {
 		return err
 	}
-	r.offers.sent = r.shelf.SentBytes
-	r.offers.make, r.offers.drop, r.offers.damaged = r.makeCheckpoint, func(Offer) { r.shelf.Put(nil) }, r.damagedForOthers
+	r.offers.sent = r.provider.SentBytes
+	r.offers.make, r.offers.drop, r.offers.onCorrupt = r.makeCheckpoint, func(Offer) { r.provider.Put(nil) },
+		r.checkpointCorrupt
 	if err := r.loadSkips(); err != nil {
 		return err
 	}
 	if err := r.load(); err != nil {
 		return err
 	}
-	r.raised = r.dir.SetLevel
-	if _, _, founded := r.decides.Cluster(); founded {
-		return r.dir.SetLevel(r.decides.Level()) // an installed checkpoint may have a different level
+	r.saveLevel = r.dir.SetLevel
+	if _, _, bootstrapped := r.fsm.Cluster(); bootstrapped {
+		return r.dir.SetLevel(r.fsm.Level()) // an installed checkpoint may have a different level
 	}
 	return nil
 }
@@ -188,9 +192,9 @@ func (r *Replica) fitRetention() {
 }
 
 func (r *Replica) listen() (err error) {
-	others := len(r.roster.elsewhere())
-	if r.damage == nil {
-		conf := r.configuration(r.roster.stamp())
+	others := len(r.roster.others())
+	if r.corruption == nil {
+		conf := r.configuration(r.roster.identity())
 		others = len(conf.Nodes()) - 1
 	}
 	if r.opts.Listener == nil && others > 0 {
@@ -218,20 +222,20 @@ func (r *Replica) Run(ctx context.Context) error {
 	defer close(r.ended)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(ctx, r.end)()
+	defer context.AfterFunc(ctx, r.signalStop)()
 	var network, loops sync.WaitGroup
 	netCtx, stopNetwork := context.WithCancel(context.Background())
 	network.Go(func() { r.peers.Run(netCtx) })
-	asking, stopAsking := context.WithCancel(ctx)
-	network.Go(func() { <-r.done; stopAsking() })
-	if todo, err := r.join(asking); err == nil {
-		for _, loop := range todo {
+	prepareCtx, cancelPrepare := context.WithCancel(ctx)
+	network.Go(func() { <-r.done; cancelPrepare() })
+	if prepared, err := r.prepareLoops(prepareCtx); err == nil {
+		for _, loop := range prepared {
 			loops.Go(func() { loop(r.done) })
 		}
-	} else if asking.Err() == nil {
+	} else if prepareCtx.Err() == nil {
 		r.fail(err)
 	} else {
-		r.end()
+		r.signalStop()
 	}
 	<-r.done
 	r.events.close()
@@ -242,9 +246,9 @@ func (r *Replica) Run(ctx context.Context) error {
 	}
 	loops.Wait()
 	if r.applier != nil {
-		r.home.end() // fail the proposals that will never be answered
+		r.proposals.end() // fail the proposals that will never be answered
 	}
-	if r.flush.Load() && r.failure.Load() == nil && r.damage == nil {
+	if r.flush.Load() && r.failure.Load() == nil && r.corruption == nil {
 		if r.closeErr = r.state.Flush(); errors.Is(r.closeErr, storage.ErrFull) {
 			r.closeErr = nil // the next start replays the changes from the log
 		}
@@ -258,20 +262,21 @@ func (r *Replica) Run(ctx context.Context) error {
 
 // prepareLoops bootstraps the cluster if necessary, builds the steps, and returns the loops that Run must
 // start. A recovering node has only the recovery loop.
-func (r *Replica) join(ctx context.Context) ([]func(<-chan struct{}), error) {
-	if r.damage != nil {
+func (r *Replica) prepareLoops(ctx context.Context) ([]func(<-chan struct{}), error) {
+	if r.corruption != nil {
 		return []func(<-chan struct{}){withContext(r.recoverer.Run)}, nil
 	}
-	stamp, err := r.found(ctx)
+	identity, err := r.bootstrap(ctx)
 	if err != nil {
 		return nil, err
 	}
 	// The stream IDs come from the wall clock, because they must keep rising across restarts.
-	if err := r.build(stamp, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), uint64(time.Now().UnixMicro())); err != nil {
+	if err := r.build(identity, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+		uint64(time.Now().UnixMicro())); err != nil {
 		return nil, err
 	}
 	return []func(<-chan struct{}){
-		r.runner.loop, r.appendLoop, r.applyLoop, r.keepLoop, withContext(r.fetchLoop), r.roomLoop,
+		r.runner.loop, r.appendLoop, r.applyLoop, r.maintenanceLoop, withContext(r.fetchLoop), r.diskLoop,
 		withContext(r.scrubLoop),
 	}, nil
 }
@@ -279,7 +284,7 @@ func (r *Replica) join(ctx context.Context) ([]func(<-chan struct{}), error) {
 // fail stops the replica because of err. Corruption that the node can recover from makes it reopen, and any
 // other error is fatal.
 func (r *Replica) fail(err error) {
-	if r.failure.Load() == nil && r.damaged(err) {
+	if r.failure.Load() == nil && r.reopenIfCorrupt(err) {
 		return
 	}
 	if !r.failure.CompareAndSwap(nil, &err) {
@@ -289,18 +294,18 @@ func (r *Replica) fail(err error) {
 	if r.opts.Fatal != nil {
 		r.opts.Fatal(err)
 	}
-	r.end()
+	r.signalStop()
 }
 
 // stopWith stops the replica and makes Run return err, without logging it or calling Options.Fatal.
-func (r *Replica) finish(err error) {
+func (r *Replica) stopWith(err error) {
 	if r.failure.CompareAndSwap(nil, &err) {
-		r.end()
+		r.signalStop()
 	}
 }
 
 // signalStop tells all goroutines to exit.
-func (r *Replica) end() {
+func (r *Replica) signalStop() {
 	r.endOnce.Do(func() {
 		r.contact.set(true, true, r.opts.CutOff)
 		close(r.done)
@@ -336,7 +341,7 @@ func (r *Replica) monotonic() time.Duration { return time.Since(r.began) }
 // Close stops the node at once, as a crash would: it flushes nothing and tells no peer. It returns when all
 // goroutines have exited.
 func (r *Replica) Close() error {
-	r.end()
+	r.signalStop()
 	if !r.running.Swap(true) { // Run was never called
 		defer close(r.ended)
 		return r.closeFiles()

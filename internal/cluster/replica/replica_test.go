@@ -18,8 +18,8 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// A lone node is a cluster of one: the same path.
-func TestLoneNode(t *testing.T) {
+// A single node is a cluster of one, and uses the same code path.
+func TestSingleNodeKeepsWritesAcrossAKill(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	m := c.nodes[1]
 	for i := range 20 {
@@ -31,16 +31,16 @@ func TestLoneNode(t *testing.T) {
 	c.kill(1)
 	m = c.start(1)
 	c.ready()
-	if n := c.same(); n != 20 {
+	if n := c.awaitSameBodies(); n != 20 {
 		t.Errorf("%d bodies after a kill and a restart, want 20", n)
 	}
 	if got, _, _ := m.box.counts(); got != 0 {
-		t.Errorf("%d effects of the former life delivered [1.2]", got)
+		t.Errorf("%d effects from before the restart were delivered [1.2]", got)
 	}
 }
 
-// Everything written through any node is applied once, everywhere, in the order of its node.
-func TestThreeNodes(t *testing.T) {
+// A write through any node is applied exactly once on all nodes, and its effect goes only to that node.
+func TestWritesThroughAnyNodeApplyOnce(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	var wg sync.WaitGroup
 	for _, m := range c.nodes {
@@ -53,7 +53,7 @@ func TestThreeNodes(t *testing.T) {
 		}
 	}
 	wg.Wait()
-	if n := c.same(); n != 600 {
+	if n := c.awaitSameBodies(); n != 600 {
 		t.Errorf("%d bodies applied, want 600", n)
 	}
 	for _, m := range c.nodes {
@@ -63,13 +63,13 @@ func TestThreeNodes(t *testing.T) {
 	}
 }
 
-// [1.1] An entry that is lost alone, with a later one behind it, costs nothing: state asks
-// for what is missing, and the home sends it again, in order.
+// If one entry is lost and a later one is not, the state reports the gap, and the node resends its records in
+// order [1.1].
 func TestLostEntryIsSentAgain(t *testing.T) {
 	var mu sync.Mutex
 	lose := map[string]bool{}
 	c := newCluster(t, 3, func(o *Options) {
-		o.Limits.EntryBytes = 1 // an entry for each record
+		o.Limits.EntryBytes = 1 // one record per entry
 		o.testDrop = func(entry []byte) bool {
 			mu.Lock()
 			defer mu.Unlock()
@@ -89,11 +89,11 @@ func TestLostEntryIsSentAgain(t *testing.T) {
 		for _, text := range []string{"before", "lost-one", "lost-two"} {
 			m.Propose(body(text))
 		}
-		c.write(m, "behind")
+		c.write(m, "after")
 		m.box.mu.Lock()
 		got := fmt.Sprintf("%q", m.box.got)
 		m.box.mu.Unlock()
-		want := fmt.Sprintf("%q", [][]byte{body("before"), body("lost-one"), body("lost-two"), body("behind")})
+		want := fmt.Sprintf("%q", [][]byte{body("before"), body("lost-one"), body("lost-two"), body("after")})
 		if got != want {
 			t.Errorf("node %d applied %s, want %s", m.id, got, want)
 		}
@@ -103,13 +103,13 @@ func TestLostEntryIsSentAgain(t *testing.T) {
 	if len(lose) != 0 {
 		t.Errorf("not lost at all: %v", lose)
 	}
-	if n := c.same(); n != 8 {
+	if n := c.awaitSameBodies(); n != 8 {
 		t.Errorf("%d bodies, want 8", n)
 	}
 }
 
-// kill -9 of the leader under load: what the survivors proposed is applied once, nothing is
-// lost, and it takes a quarter of a second. The killed one comes back and catches up.
+// The leader is killed under load. Everything that the survivors proposed is applied exactly once, and commits
+// resume within 400 ms. The killed node then restarts and catches up.
 func TestLeaderKilled(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	total := 0
@@ -143,13 +143,13 @@ func TestLeaderKilled(t *testing.T) {
 		gaps = append(gaps, time.Since(at))
 		wg.Wait()
 		total += 121
-		if n := c.same(); n != uint64(total) {
+		if n := c.awaitSameBodies(); n != uint64(total) {
 			t.Fatalf("%d bodies applied, want %d", n, total)
 		}
 		c.start(l.id)
 		c.ready()
 	}
-	c.same()
+	c.awaitSameBodies()
 	slices.Sort(gaps)
 	t.Logf("from the kill to the next commit: %v", gaps)
 	if gaps[1] > 400*time.Millisecond {
@@ -157,7 +157,7 @@ func TestLeaderKilled(t *testing.T) {
 	}
 }
 
-// [1.2, 3.8] The epoch of a killed node is ended at once, on the word of two.
+// A killed node's epoch ends at once, because two nodes have had their dials refused [1.2, 3.8].
 func TestKilledNodeLosesItsEpochAtOnce(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	f := c.follower()
@@ -170,9 +170,8 @@ func TestKilledNodeLosesItsEpochAtOnce(t *testing.T) {
 	}
 }
 
-// [1.2, 3.8] A node that is cut off keeps its epoch until the others have been silent to it
-// for longer than its lease; it then sees its epoch ended, closes its clients, and gets a new
-// one.
+// A node that is cut off keeps its epoch until its lease has expired. When it reconnects, it finds that the
+// epoch has ended, closes its clients, and gets a new one [1.2, 3.8].
 func TestCutOffNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -180,10 +179,10 @@ func TestCutOffNode(t *testing.T) {
 	f.WantLease(true)
 	c.wait("a lease", func() bool { return time.Until(f.LeaseUntil()) > 0 })
 	c.write(f, "before")
-	c.same() // the leader has applied that f has an epoch
+	c.awaitSameBodies() // so that the leader has applied f's epoch
 	c.isolate(f.id, true)
 	f.Propose(body("while cut off"))
-	l := c.leader2(f.id)
+	l := c.leaderExcept(f.id)
 	c.wait("NodeDown", func() bool { e, _ := l.mach.Epoch(f.id); return e == 0 })
 	if until := f.LeaseUntil(); time.Now().Before(until) {
 		t.Errorf("the epoch was ended %s before the lease", time.Until(until))
@@ -192,13 +191,13 @@ func TestCutOffNode(t *testing.T) {
 	c.wait("a new epoch", func() bool { _, begun, ended := f.box.counts(); return begun == 2 && ended == 1 })
 	c.ready()
 	c.write(f, "after")
-	if n := c.same(); n != 2 && n != 3 {
+	if n := c.awaitSameBodies(); n != 2 && n != 3 {
 		t.Errorf("%d bodies", n)
 	}
 }
 
-// leader2 is the leader among all but one node.
-func (c *cluster) leader2(but command.NodeID) (l *member) {
+// leaderExcept waits until a node other than but is the leader, and returns it.
+func (c *cluster) leaderExcept(but command.NodeID) (l *member) {
 	c.t.Helper()
 	c.wait("a leader of the others", func() bool {
 		for _, m := range c.nodes {
@@ -211,8 +210,8 @@ func (c *cluster) leader2(but command.NodeID) (l *member) {
 	return l
 }
 
-// [3.8] A leader that is cut off answers no barrier and applies nothing more; the others go
-// on. What its home proposed meanwhile is applied once or, since its epoch ends, never.
+// A leader that is cut off answers no barrier and applies nothing, while the others continue. What it proposes
+// meanwhile is applied at most once [3.8].
 func TestCutOffLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -221,7 +220,7 @@ func TestCutOffLeader(t *testing.T) {
 	answer := make(chan bool, 1)
 	old.Barrier(func(ok bool) { answer <- ok })
 	old.Propose(body("into the void"))
-	l := c.leader2(old.id)
+	l := c.leaderExcept(old.id)
 	c.write(l, "the others go on")
 	c.wait("NodeDown", func() bool { e, _ := l.mach.Epoch(old.id); return e == 0 })
 	if got, _, _ := old.box.counts(); got != 0 {
@@ -229,16 +228,16 @@ func TestCutOffLeader(t *testing.T) {
 	}
 	c.isolate(old.id, false)
 	if ok := <-answer; !ok {
-		// The barrier is answered once the node is back, if within 5 s.
+		// The barrier succeeds if the node is back within 5 s.
 		t.Error("no barrier after the partition healed")
 	}
 	c.wait("the old leader's new epoch", func() bool { _, begun, _ := old.box.counts(); return begun == 2 })
 	c.ready()
 	c.write(old, "back")
-	c.same()
+	c.awaitSameBodies()
 }
 
-// A barrier is answered after everything committed before it is applied here.
+// A barrier is answered only after everything that was committed before it is applied on this node.
 func TestBarrier(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	f, l := c.follower(), c.leader()
@@ -247,16 +246,16 @@ func TestBarrier(t *testing.T) {
 		seen := make(chan uint64, 1)
 		f.Barrier(func(bool) { f.mach.mu.Lock(); defer f.mach.mu.Unlock(); seen <- f.mach.bodies })
 		if n := <-seen; n != uint64(i+1) {
-			t.Fatalf("behind the barrier %d bodies, want %d", n, i+1)
+			t.Fatalf("after the barrier, %d bodies, want %d", n, i+1)
 		}
 	}
 	c.wait("a lease", func() bool { return f.LeaseUntil().After(time.Now()) })
 }
 
-// [5.2] A large body comes whole, in parts; records of other connections pass it, those of
-// its own don't.
+// A large body travels in parts and arrives complete. Records of other connections overtake it, but those of
+// its own connection do not [5.2].
 func TestParts(t *testing.T) {
-	var disks sync.RWMutex // no log is written while it is locked
+	var disks sync.RWMutex // log writes block while this is locked
 	c := newCluster(t, 3, func(o *Options) {
 		o.testFault = func() error {
 			disks.RLock()
@@ -269,7 +268,7 @@ func TestParts(t *testing.T) {
 		return command.Append(nil, &command.QueueCreate{Conn: command.ConnID(id), Name: text})
 	}
 	large := conn(1, strings.Repeat("large ", 1<<18))
-	disks.Lock() // once the first part is applied, the last one is queued and nothing can pass it
+	disks.Lock() // once the first part is applied, the last is queued and cannot be overtaken
 	f.Propose(slices.Clone(large))
 	f.Propose(conn(1, "own"))
 	f.Propose(conn(2, "other"))
@@ -284,12 +283,12 @@ func TestParts(t *testing.T) {
 	if f.Backlog() != 0 {
 		t.Errorf("backlog %d after everything is applied", f.Backlog())
 	}
-	if c.same(); f.mach.large != 1 {
+	if c.awaitSameBodies(); f.mach.large != 1 {
 		t.Errorf("%d bodies came in parts", f.mach.large)
 	}
 }
 
-// A stop in order: answers, NodeDown, hand-over, flush; the others hardly notice.
+// An orderly stop answers the pending commands, ends the epoch, transfers leadership and flushes the state.
 func TestStop(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	l := c.leader()
@@ -318,12 +317,12 @@ func TestStop(t *testing.T) {
 		t.Error("nothing was flushed")
 	}
 	c.ready()
-	c.same()
+	c.awaitSameBodies()
 }
 
-// The log is cut below what is flushed and what every node has, and not above [6.2]. A
-// node that was down meanwhile still gets everything.
-func TestLogCut(t *testing.T) {
+// The log is truncated only up to what is flushed and what every node has, so a node that was down still gets
+// all entries [6.2].
+func TestLogIsKeptForAStoppedNode(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		o.Limits = Limits{SegmentBytes: 64 << 10, LogFlushBytes: 128 << 10, KeepEvery: 20 * time.Millisecond}
 	})
@@ -335,11 +334,11 @@ func TestLogCut(t *testing.T) {
 		c.write(l, fmt.Sprint(i, pad))
 	}
 	if first := l.log.FirstIndex(); first > 20 {
-		t.Fatalf("cut to %d while a peer has almost nothing", first)
+		t.Fatalf("truncated to %d while a peer has almost nothing", first)
 	}
 	c.start(f.id)
 	c.ready()
-	c.wait("the cut", func() bool {
+	c.wait("the truncation", func() bool {
 		c.write(l, pad)
 		for _, m := range c.nodes {
 			if m.log.FirstIndex() < 30 {
@@ -348,7 +347,7 @@ func TestLogCut(t *testing.T) {
 		}
 		return true
 	})
-	c.same()
+	c.awaitSameBodies()
 	for _, id := range []command.NodeID{1, 2, 3} {
 		c.kill(id)
 	}
@@ -356,12 +355,12 @@ func TestLogCut(t *testing.T) {
 		c.start(id)
 	}
 	c.ready()
-	if n := c.same(); n < 61 {
+	if n := c.awaitSameBodies(); n < 61 {
 		t.Errorf("%d bodies after the restart of all", n)
 	}
 }
 
-// The leader proposes a Tick when the machine is due, and none otherwise [4.5].
+// The leader proposes a Tick when the state machine has work due, and at no other time [4.5].
 func TestTicks(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	m := c.nodes[1]
@@ -370,7 +369,7 @@ func TestTicks(t *testing.T) {
 	m.mach.mu.Unlock()
 	c.write(m, "so that the due moment is seen")
 	c.wait("a tick", func() bool { m.mach.mu.Lock(); defer m.mach.mu.Unlock(); return m.mach.ticks == 1 })
-	c.write(m, "behind the tick")
+	c.write(m, "after the tick")
 	at := m.Status().Applied
 	c.write(m, "one more entry")
 	if got := m.Status().Applied; got != at+1 {
@@ -378,7 +377,7 @@ func TestTicks(t *testing.T) {
 	}
 }
 
-// [8.2] A node that lost its directory doesn't vote under its old identity.
+// A node that has lost its directory does not vote under its old identity [8.2].
 func TestEmptyDirectory(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	f := c.follower()
@@ -391,8 +390,8 @@ func TestEmptyDirectory(t *testing.T) {
 	}
 }
 
-// C14: a node whose log lacks what it had acknowledged, as after an older copy of its
-// directory was put back, finds that out from its leader and ends.
+// After an older copy of its directory was put back, a node lacks entries that it acknowledged. It learns that
+// from the leader, and stops (C14).
 func TestOldCopyEndsTheNode(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	f, l := c.follower(), c.leader()
@@ -419,11 +418,11 @@ func TestOldCopyEndsTheNode(t *testing.T) {
 	c.write(l, "the others go on")
 }
 
-// [8.2] No node founds a cluster while one of the list is silent.
-func TestFoundingWaitsForAll(t *testing.T) {
+// No cluster is bootstrapped until every node on the peer list has answered [8.2].
+func TestBootstrapWaitsForAllNodes(t *testing.T) {
 	t.Parallel()
 	c := &cluster{t: t, peers: map[command.NodeID]string{}, dirs: map[command.NodeID]string{}, nodes: map[command.NodeID]*member{}, wire: newWire()}
-	full := newCluster(t, 3, nil) // for three free addresses
+	full := newCluster(t, 3, nil) // only to get three free addresses
 	for _, id := range []command.NodeID{1, 2, 3} {
 		c.peers[id], c.dirs[id] = full.peers[id], t.TempDir()
 		full.kill(id)
@@ -435,12 +434,12 @@ func TestFoundingWaitsForAll(t *testing.T) {
 	})
 	c.start(1)
 	c.start(2)
-	// Both have asked each other once the wire between them was used.
-	c.wait("the question", func() bool { c.wire.mu.Lock(); defer c.wire.mu.Unlock(); return len(c.wire.conns) >= 2 })
+	// Two connections mean that the nodes have asked each other.
+	c.wait("the dials", func() bool { c.wire.mu.Lock(); defer c.wire.mu.Unlock(); return len(c.wire.conns) >= 2 })
 	if a, b := c.nodes[1].dir.Stamp(), c.nodes[2].dir.Stamp(); a.Cluster != [16]byte{} || b.Cluster != [16]byte{} {
-		t.Fatal("two of three founded a cluster")
+		t.Fatal("two of three bootstrapped a cluster")
 	}
-	// A founder that dies before it knew goes on with the same directory.
+	// A node that crashes during the bootstrap continues with the same directory.
 	c.kill(2)
 	c.start(2)
 	c.start(3)
@@ -451,12 +450,12 @@ func TestFoundingWaitsForAll(t *testing.T) {
 	}
 }
 
-// A list of nodes other than the cluster was founded with is refused. Without a list a node knows from its directory that it is
-// one of three, and no majority of its own; where the others are they tell it themselves.
-func TestOtherPeers(t *testing.T) {
+// A peer list that differs from the one at bootstrap is refused. Without a list, a node knows from its
+// directory that it is one of three, and does not act as a majority by itself.
+func TestDifferentPeerListIsRefused(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.kill(1)
-	opts := c.options(1, &box{})
+	opts := c.options(1, &recordingMailbox{})
 	opts.Peers = map[command.NodeID]string{1: c.peers[1], 2: c.peers[2], 4: c.peers[3]}
 	r, err := Open(opts)
 	if err != nil {
@@ -477,21 +476,21 @@ func TestOtherPeers(t *testing.T) {
 	}
 }
 
-// A directory of another cluster's node is refused by the peers, and changes nothing there.
+// A node with a directory from another cluster is refused by its peers, and does not disturb them.
 func TestOtherCluster(t *testing.T) {
 	a, b := newCluster(t, 3, nil), newCluster(t, 3, nil)
 	f := a.follower()
 	a.kill(f.id)
 	b.kill(f.id)
-	stranger := *b
-	stranger.peers, stranger.nodes, stranger.wire = a.peers, map[command.NodeID]*member{}, newWire()
-	m := stranger.start(f.id)
+	foreign := *b
+	foreign.peers, foreign.nodes, foreign.wire = a.peers, map[command.NodeID]*member{}, newWire()
+	m := foreign.start(f.id)
 	t.Cleanup(func() { m.Close() })
 	a.write(a.leader(), "goes on")
-	a.wait("the strangers' talk", func() bool { // both sides have tried
-		stranger.wire.mu.Lock()
-		defer stranger.wire.mu.Unlock()
-		return len(stranger.wire.conns) >= 2
+	a.wait("the foreign node's dials", func() bool { // the foreign node has dialled twice
+		foreign.wire.mu.Lock()
+		defer foreign.wire.mu.Unlock()
+		return len(foreign.wire.conns) >= 2
 	})
 	for _, other := range a.nodes {
 		if other.peers.Connected(uint64(f.id)) {
@@ -503,7 +502,8 @@ func TestOtherCluster(t *testing.T) {
 	}
 }
 
-// [4.5] A leader whose clock is wrong gives up leadership; civil time doesn't follow it.
+// A leader whose clock is wrong gives up leadership, and the log's wall-clock time does not follow that clock
+// [4.5].
 func TestWrongClock(t *testing.T) {
 	t.Parallel()
 	var wrong [4]atomic.Int64
@@ -515,19 +515,19 @@ func TestWrongClock(t *testing.T) {
 	wrong[l.id].Store(365 * 86_400_000)
 	c.wait("another leader", func() bool { return l.Status().Role != roleLeader })
 	c.write(c.leader(), "x")
-	if civil, _ := l.mach.Times(); civil > time.Now().Add(2*time.Second).UnixMilli() {
-		t.Errorf("civil time is %s", time.UnixMilli(civil))
+	if wall, _ := l.mach.Times(); wall > time.Now().Add(2*time.Second).UnixMilli() {
+		t.Errorf("the log's wall-clock time is %s", time.UnixMilli(wall))
 	}
 }
 
-// [1.2] Three ends of the epoch within 10 s: the node waits before it asks again.
-func TestFlapping(t *testing.T) {
+// After three ends of its epoch within 10 s, a node pauses before it asks for another [1.2].
+func TestFlappingNodePauses(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)
 	m := c.nodes[1]
 	for i := range 3 {
 		c.wait("an epoch", func() bool { _, begun, _ := m.box.counts(); return begun == i+1 })
-		epoch, _, _ := m.home.life()
+		epoch, _, _ := m.proposals.currentEpoch()
 		m.events.put(event{kind: evNote, from: 1, note: nodeDownNote(epoch)})
 		c.wait("its end", func() bool { _, _, ended := m.box.counts(); return ended == i+1 })
 	}
@@ -543,16 +543,16 @@ func nodeDownNote(epoch command.Epoch) peer.Note {
 	return peer.Note{Kind: peer.NoteNodeDown, Index: uint64(epoch)}
 }
 
-// [5.2] A large command whose stream to the leader breaks again and again arrives once and
-// whole, and so do the records behind it.
+// A large command arrives once and complete although its stream to the leader keeps breaking, and so does the
+// next record [5.2].
 func TestPartsOverBrokenStreams(t *testing.T) {
-	// In memory, because a busy disk can silence a node for long enough to end its epoch.
+	// Use disks in memory, because a busy disk can silence a node for long enough to end its epoch.
 	c := newCluster(t, 3, func(o *Options) { o.FS = testdisk.NewMemFS() })
 	m := c.follower()
 	done := make(chan error, 2)
 	large := body(strings.Repeat("large", 600_000))
 	m.propose(large, func(err error) { done <- err })
-	m.propose(body("behind"), func(err error) { done <- err })
+	m.propose(body("after"), func(err error) { done <- err })
 	breaks := 0
 	for answers := 0; answers < 2; {
 		select {
@@ -569,7 +569,7 @@ func TestPartsOverBrokenStreams(t *testing.T) {
 	if breaks == 0 {
 		t.Skip("done before a stream could be broken")
 	}
-	if n := c.same(); n != 2 {
+	if n := c.awaitSameBodies(); n != 2 {
 		t.Errorf("%d bodies, want 2", n)
 	}
 	if got, _, ended := m.box.counts(); got != 2 || ended != 0 {

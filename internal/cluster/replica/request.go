@@ -122,15 +122,20 @@ func (r *Replica) Read(ctx context.Context, fn func(*state.Machine)) error {
 
 // ReadStale is Read without the barrier. It needs no majority, and sees only what this replica has applied.
 func (r *Replica) Look(ctx context.Context, fn func(*state.Machine)) error {
-	return r.read(ctx, func(done func(bool)) { r.applies.put(applyJob{kind: jobLook, waiters: []waiter{{done: done}}}) }, fn)
+	return r.read(ctx, func(done func(bool)) {
+		r.applies.put(applyJob{
+			kind:    jobStaleRead,
+			waiters: []waiter{{done: done}},
+		})
+	}, fn)
 }
 
-func (r *Replica) read(ctx context.Context, behind func(done func(ok bool)), fn func(*state.Machine)) error {
-	if r.damage != nil {
+func (r *Replica) read(ctx context.Context, schedule func(done func(ok bool)), fn func(*state.Machine)) error {
+	if r.corruption != nil {
 		return ErrNoEpoch
 	}
 	answer := make(chan bool, 1)
-	behind(func(ok bool) {
+	schedule(func(ok bool) {
 		if ok {
 			fn(r.machine)
 		}

@@ -22,14 +22,14 @@ type roster struct {
 	peers   map[command.NodeID]string // Options.Peers
 	logger  *slog.Logger
 
-	noted *membership // the member list last written to dir; owned by the maintenance goroutine
+	saved *membership // the member list last written to dir; owned by the maintenance goroutine
 }
 
 // identity returns the identity that this node presents to its peers.
-func (r *roster) stamp() peer.Stamp {
+func (r *roster) identity() peer.Stamp {
 	s := r.dir.Stamp()
 	voters, err := r.dir.Voters()
-	if fresh := s.Cluster == [16]byte{} && s.History == 0; err != nil || fresh || len(voters) == 0 {
+	if empty := s.Cluster == [16]byte{} && s.History == 0; err != nil || empty || len(voters) == 0 {
 		voters = r.listed() // if the saved list is missing or unreadable, bootstrap reports that
 	}
 	return peer.Stamp{Cluster: s.Cluster, History: s.History, Node: s.Node, Birth: r.dir.Birth(), Voters: voters}
@@ -57,13 +57,13 @@ func (r *roster) fixed() map[uint64]string {
 }
 
 // others returns the IDs of all other nodes that the directory or the operator names, ascending.
-func (r *roster) elsewhere() []uint64 {
+func (r *roster) others() []uint64 {
 	ids := r.listed()
 	if voters, err := r.dir.Voters(); err == nil {
 		ids = append(ids, voters...)
 	}
-	if noted, err := r.dir.Members(); err == nil {
-		ids = slices.AppendSeq(ids, maps.Keys(noted))
+	if saved, err := r.dir.Members(); err == nil {
+		ids = slices.AppendSeq(ids, maps.Keys(saved))
 	}
 	slices.Sort(ids)
 	return slices.DeleteFunc(slices.Compact(ids), func(id uint64) bool { return id == uint64(r.self) })
@@ -72,11 +72,11 @@ func (r *roster) elsewhere() []uint64 {
 // saveMembers saves the members' addresses for the next start, if m has changed. A failure, most likely a full
 // disk, is only logged. The addresses come from the network rather than from m, because the state knows less
 // than the saved file while old entries are replayed.
-func (r *roster) noteMembers(m *membership, peers *peer.Network) {
-	if m == nil || m == r.noted {
+func (r *roster) saveMembers(m *membership, peers *peer.Network) {
+	if m == nil || m == r.saved {
 		return
 	}
-	r.noted = m
+	r.saved = m
 	if err := r.dir.SetMembers(peers.Addresses()); err != nil {
 		r.logger.Warn("cannot save the members' addresses", "event", "cluster.members", "error", err)
 	}
@@ -84,28 +84,28 @@ func (r *roster) noteMembers(m *membership, peers *peer.Network) {
 
 // saveBootstrap records in the directory that it belongs to the new cluster. The identity file is written last,
 // so a crash before that leaves the directory without a cluster.
-func (r *roster) noteFounding(stamp peer.Stamp) error {
-	if err := r.dir.SetVoters(stamp.Voters); err != nil {
+func (r *roster) saveBootstrap(identity peer.Stamp) error {
+	if err := r.dir.SetVoters(identity.Voters); err != nil {
 		return err
 	}
 	members := r.fixed()
-	members[stamp.Node] = r.address
+	members[identity.Node] = r.address
 	if err := r.dir.SetMembers(members); err != nil {
 		return err
 	}
-	return r.dir.SetCluster(stamp.Cluster, stamp.History)
+	return r.dir.SetCluster(identity.Cluster, identity.History)
 }
 
 // checkRestored verifies that the peer list names exactly the nodes that the backup was restored for, because
 // they bootstrap the new cluster together.
-func (r *roster) checkRestored(stamp peer.Stamp) error {
+func (r *roster) checkRestored(identity peer.Stamp) error {
 	if err := r.checkVoters(); err != nil {
 		return err
 	}
-	if listed := r.listed(); !slices.Equal(listed, stamp.Voters) {
+	if listed := r.listed(); !slices.Equal(listed, identity.Voters) {
 		return fmt.Errorf(
 			"%w: %s was restored for the nodes %v, the peer list names %v; give the same list, or restore for this one",
-			storage.ErrForeign, r.path, stamp.Voters, listed)
+			storage.ErrForeign, r.path, identity.Voters, listed)
 	}
 	return nil
 }
@@ -113,18 +113,18 @@ func (r *roster) checkRestored(stamp peer.Stamp) error {
 // checkVoters verifies that the peer list names the nodes that the cluster was bootstrapped with. A list of
 // this node alone is always accepted, because the directory names the others.
 func (r *roster) checkVoters() error {
-	founded, err := r.dir.Voters()
+	initial, err := r.dir.Voters()
 	if err != nil {
 		return err
 	}
-	if founded == nil {
+	if initial == nil {
 		return fmt.Errorf("%w: %s names a cluster, but its list of nodes is missing; put the file VOTERS back",
 			storage.ErrCorrupt, r.path)
 	}
-	if listed := r.listed(); len(listed) > 1 && !slices.Equal(founded, listed) {
+	if listed := r.listed(); len(listed) > 1 && !slices.Equal(initial, listed) {
 		return fmt.Errorf(
 			"%w: %s was bootstrapped with the nodes %v, the peer list names %v; give the same list, or none",
-			storage.ErrForeign, r.path, founded, listed)
+			storage.ErrForeign, r.path, initial, listed)
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (x *earlyEntries) next(taken uint64) *pb.Entry {
 
 // needsApply reports whether a committed entry still has to be applied, given that all entries up to taken have
 // been. It returns ErrDiverged if a different entry was applied early at that index.
-func (x *earlyEntries) fresh(taken uint64, e *pb.Entry) (bool, error) {
+func (x *earlyEntries) needsApply(taken uint64, e *pb.Entry) (bool, error) {
 	index := e.GetIndex()
 	if index > taken {
 		return true, nil
@@ -86,7 +86,7 @@ type lazySends struct {
 }
 
 // filter returns the messages to send now, and keeps the others for a later call.
-func (l *lazySends) sift(now time.Duration, sends []*pb.Message) []*pb.Message {
+func (l *lazySends) filter(now time.Duration, sends []*pb.Message) []*pb.Message {
 	kept := sends[:0]
 	for _, m := range sends {
 		// Empty entries are not delayed, because a new leader announces itself with one.

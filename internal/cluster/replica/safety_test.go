@@ -11,12 +11,12 @@ import (
 
 func unsafe(o *Options) { o.SafetyOff = true }
 
-// With safety off a killed leader takes with it what it answered last, and comes back.
+// With safety off, a killed leader loses the last commands that it answered, and can then restart.
 func TestSafetyOffLoses(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, unsafe)
 	answered := uint64(0)
-	// Now and then a round of replication comes just before the kill.
+	// Try several times, because the entries are sometimes replicated just before the kill.
 	for range 5 {
 		l := c.leader()
 		begin := answered
@@ -31,22 +31,22 @@ func TestSafetyOffLoses(t *testing.T) {
 		}
 		c.write(c.leader(), "next")
 		answered++
-		if n := c.same(); n < answered {
+		if n := c.awaitSameBodies(); n < answered {
 			return
 		}
 	}
 	t.Errorf("%d bodies answered and applied: nothing was lost", answered)
 }
 
-// A leader that was cut off and had answered what the others never got ends itself, and
-// comes back with their state.
+// A leader that was cut off, and answered commands that the others never got, stops itself. It restarts with
+// their state.
 func TestSafetyOffDiverges(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, unsafe)
 	old := c.leader()
 	c.isolate(old.id, true)
 	c.write(old, "answered by the old leader alone")
-	l := c.leader2(old.id)
+	l := c.leaderExcept(old.id)
 	c.wait("an epoch", func() bool { return l.Ready() == nil })
 	c.write(l, "the others go on")
 	c.isolate(old.id, false)
@@ -55,11 +55,11 @@ func TestSafetyOffDiverges(t *testing.T) {
 	}
 	c.start(old.id)
 	c.ready()
-	if n := c.same(); n != 1 {
+	if n := c.awaitSameBodies(); n != 1 {
 		t.Errorf("%d bodies, want 1", n)
 	}
 	c.kill(old.id)
-	opts := c.options(old.id, &box{})
+	opts := c.options(old.id, &recordingMailbox{})
 	opts.SafetyOff = false
 	if _, err := Open(opts); !errors.Is(err, storage.ErrSafety) {
 		t.Errorf("opened with safety on: %v, want ErrSafety", err)

@@ -13,7 +13,7 @@ import (
 // it. Data that no reader has needed yet can wait, and two nodes that recover at once would stop the cluster.
 
 // spareCheckEvery is the pause between two checks of whether the other nodes can continue without this one.
-const scrubAgain = time.Second
+const spareCheckEvery = time.Second
 
 // ScrubStatus is the progress of the background scrub.
 type ScrubStatus = scrub.Status
@@ -31,8 +31,8 @@ func (r *Replica) scrubLoop(ctx context.Context) {
 // checkpointCorrupt handles corruption that was found while creating a checkpoint for another node. This node
 // must not recover yet: the other one is already out of service, and the cluster would lose its majority. So it
 // transfers leadership to a node whose state may be intact, and leaves its own recovery to the scrubber.
-func (r *Replica) damagedForOthers(err error) {
-	r.logger.Error("a node needs a checkpoint, but this node's state is damaged; handing leadership over", "event",
+func (r *Replica) checkpointCorrupt(err error) {
+	r.logger.Error("a node needs a checkpoint, but this node's state is corrupt; handing leadership over", "event",
 		"disk.damaged", "error", err)
 	r.events.put(event{kind: evTransfer})
 	r.scrubber.Suspect(err)
@@ -47,7 +47,7 @@ func (r *Replica) recoverWhenSpared(ctx context.Context, err error) {
 			r.fail(err)
 			return
 		}
-		if !throttle.Pause(ctx, scrubAgain) {
+		if !throttle.Pause(ctx, spareCheckEvery) {
 			return
 		}
 	}

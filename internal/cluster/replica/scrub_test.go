@@ -10,14 +10,15 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// scrubbing makes a node read all that it has on disk again and again.
+// scrubbing makes a node scrub its data continuously.
 func scrubbing(o *Options) {
 	manySegments(o)
 	o.Limits.OfferFor = time.Second
 	o.Limits.ScrubEvery, o.Limits.ScrubBytes = 50*time.Millisecond, 1<<30
 }
 
-// flipLog flips a bit of each segment of a node that runs; which of them are in use may just be changing, but for the active one.
+// flipLog flips a bit in every log segment of a running node, because the set of segments in use may be
+// changing.
 func (c *cluster) flipLog(id command.NodeID, at int64) {
 	c.t.Helper()
 	for _, path := range c.files(id, "log/*.seg") {
@@ -33,18 +34,18 @@ func (c *cluster) flipLog(id command.NodeID, at int64) {
 			b[0] ^= 4
 			_, err = f.WriteAt(b[:], at)
 		}
-		if err != nil && !errors.Is(err, io.EOF) { // the next segment may just have been made, and be empty
+		if err != nil && !errors.Is(err, io.EOF) { // a segment that was just created may be empty
 			c.t.Fatal(err)
 		}
 		f.Close()
 	}
 }
 
-// TestScrub: damage that nobody has met is found, and mended with the help of the others (C14; fault 56).
+// The scrub finds corruption that no reader has hit, and the node repairs it from the others (C14). Row 56.
 func TestScrub(t *testing.T) {
 	c := newCluster(t, 3, scrubbing)
 	c.fill("before")
-	for i, at := range []int64{20, 4096 + 60} { // in the header, and in the first batch
+	for i, at := range []int64{20, 4096 + 60} { // in the header, and in the first append
 		m := c.follower()
 		c.wait("all is read once", func() bool { return m.ScrubStatus().Passes > 0 })
 		if s := m.ScrubStatus(); s.Damage != "" || s.Bytes == 0 {
@@ -57,24 +58,24 @@ func TestScrub(t *testing.T) {
 				t.Fatalf("the node ended with %v", err)
 			}
 		case <-time.After(30 * time.Second):
-			t.Fatalf("nobody has found the bit at %d", at)
+			t.Fatalf("the scrub has not found the flipped bit at %d", at)
 		}
 		delete(c.nodes, m.id)
-		m, _ = c.comesBack(m.id)
+		m, _ = c.recoverNode(m.id)
 		c.write(m, "through the node that recovered")
-		c.digests()
+		c.awaitSameDigest()
 		if i == 0 {
 			c.fill("again")
 		}
 	}
 }
 
-// TestScrubAlone: a lone node has nobody to recover from: it says what it found, and goes on.
-func TestScrubAlone(t *testing.T) {
+// A single node has no peer to recover from, so it reports the corruption and keeps running.
+func TestSingleNodeReportsCorruptionAndContinues(t *testing.T) {
 	c := newCluster(t, 1, scrubbing)
 	c.fill("before")
 	m := c.leader()
 	c.flipLog(m.id, 4096+60)
-	c.wait("the damage is shown", func() bool { return m.ScrubStatus().Damage != "" })
+	c.wait("the corruption is reported", func() bool { return m.ScrubStatus().Damage != "" })
 	c.write(m, "it goes on")
 }

@@ -17,7 +17,7 @@ import (
 // command.MaxPlain is split into parts, and records of other connections can overtake it. Propose may run the
 // Raft step on the caller's goroutine, but does not block otherwise.
 func (s *steps) Propose(body []byte) bool {
-	if !s.home.propose(body, nil) {
+	if !s.proposals.propose(body, nil) {
 		return false
 	}
 	s.events.run()
@@ -25,7 +25,7 @@ func (s *steps) Propose(body []byte) bool {
 }
 
 func (s *steps) propose(body []byte, done func(error)) bool {
-	if !s.home.propose(body, done) {
+	if !s.proposals.propose(body, done) {
 		return false
 	}
 	s.events.kick()
@@ -34,7 +34,7 @@ func (s *steps) propose(body []byte, done func(error)) bool {
 
 // Backlog returns how many bytes this node has proposed and not yet applied. Above 8 MiB, senders should get no
 // credit [8.6].
-func (s *steps) Backlog() int { return s.home.backlog() }
+func (s *steps) Backlog() int { return s.proposals.backlog() }
 
 // Barrier performs a read barrier (Raft's ReadIndex). It calls done with true once this replica has applied
 // every entry that was committed before the call, and has given the effects to the Mailbox. It calls done with
@@ -81,7 +81,7 @@ func (s *steps) Message(dst []byte, inc command.Incarnation, message uint64) ([]
 	case err == nil && !ok:
 		err = command.ErrNoMessage
 	case errors.Is(err, storage.ErrCorrupt), errors.Is(err, storage.ErrUnreadable):
-		s.lose(err)
+		s.abort(err)
 	}
 	return body, err
 }

@@ -37,7 +37,7 @@ func (r *Replica) loadSkips() error {
 // dropCorruptSkips removes the list of entries to skip if it is corrupt. It is called after a checkpoint has
 // been installed, whose state already reflects the entries that the cluster skipped. If the list stayed,
 // loadSkips would find the corruption again, and the node would recover forever.
-func (r *Replica) forgetSkips() error {
+func (r *Replica) dropCorruptSkips() error {
 	_, err := r.dir.Skips()
 	if !errors.Is(err, storage.ErrCorrupt) {
 		return err

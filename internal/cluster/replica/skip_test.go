@@ -18,18 +18,21 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// deadly is the real machine with a fault: an entry that has the word death in it makes it panic in the middle of its change.
-type deadly struct {
+// panickingMachine is the real state machine with a bug: it panics after applying an entry that contains
+// "death".
+type panickingMachine struct {
 	*state.Machine
-	compared sync.Map // indexes whose digests were proposed
+	compared sync.Map // the (index, node) pairs for which a digest was proposed
 }
 
-func newDeadly(s State) (machine, error) {
+func newPanickingMachine(s State) (machine, error) {
 	m, err := stored.LoadMachine(s)
-	return &deadly{Machine: m}, err
+	return &panickingMachine{Machine: m}, err
 }
 
-func (m *deadly) Apply(index uint64, entry []byte, out state.Changes, effects []command.Effect) ([]command.Effect, error) {
+func (m *panickingMachine) Apply(index uint64, entry []byte, out state.Changes,
+	effects []command.Effect,
+) ([]command.Effect, error) {
 	_, records, _ := command.DecodeEntry(entry)
 	for len(records) > 0 {
 		var r command.Record
@@ -47,14 +50,17 @@ func (m *deadly) Apply(index uint64, entry []byte, out state.Changes, effects []
 	return effects, err
 }
 
-// 4.4: an entry that makes every node panic is skipped on all of them; they come up with the same state, remember it, and have
-// compared their digests.
+// An entry that makes every node panic is skipped on all of them. They restart with the same state, record the
+// skip, and compare their digests [4.4].
 func TestSkipEntry(t *testing.T) {
 	var failed []error
 	failures := make(chan error, 3)
-	c := newCluster(t, 3, func(o *Options) { o.testMachine, o.Fatal = newDeadly, func(err error) { failures <- err } })
+	c := newCluster(t, 3, func(o *Options) {
+		o.testMachine, o.Fatal = newPanickingMachine,
+			func(err error) { failures <- err }
+	})
 	request := func(name string) error {
-		_, err := c.nodes[1].Request(c.soon(), &command.QueueCreate{Name: name})
+		_, err := c.nodes[1].Request(c.shortCtx(), &command.QueueCreate{Name: name})
 		return err
 	}
 	if err := request("before"); err != nil {
@@ -63,7 +69,7 @@ func TestSkipEntry(t *testing.T) {
 	if err := request("death"); err == nil {
 		t.Fatal("it was answered")
 	}
-	// The third may not have heard that the entry is committed before nobody was left to tell it.
+	// The third node may never learn that the entry is committed, because the other two stop.
 	c.wait("a majority fails", func() bool { return len(failures) >= 2 })
 	for _, m := range c.nodes {
 		m.Close()
@@ -76,14 +82,14 @@ func TestSkipEntry(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	all := deadlyEntries(t, c, 1, 2, 3)
+	all := panicEntries(t, c, 1, 2, 3)
 	index := all[0].Index
-	// Without the skip it is the same again.
-	lone, err := Open(c.options(1, &box{}))
+	// Open still succeeds, because it applies no entries.
+	reopened, err := Open(c.options(1, &recordingMailbox{}))
 	if err != nil {
 		t.Fatal(err)
 	}
-	lone.Close()
+	reopened.Close()
 
 	for _, e := range all {
 		has := 0
@@ -113,20 +119,20 @@ func TestSkipEntry(t *testing.T) {
 	if err := request("after"); err != nil {
 		t.Fatal(err)
 	}
-	c.wait("the digests behind the skipped entry were proposed", func() bool {
+	c.wait("the digests after the skipped entry were proposed", func() bool {
 		for id := range c.peers {
-			if _, ok := c.nodes[1].decides.(*deadly).compared.Load([2]uint64{index, uint64(id)}); !ok {
+			if _, ok := c.nodes[1].fsm.(*panickingMachine).compared.Load([2]uint64{index, uint64(id)}); !ok {
 				return false
 			}
 		}
 		return true
 	})
-	for id, m := range c.nodes { // before any is stopped, which then can't tell the others
+	for id, m := range c.nodes { // wait before stopping any node, because it could not tell the others afterwards
 		c.wait(fmt.Sprintf("node %d has applied all", id), func() bool { return m.Status().Applied >= c.nodes[1].Status().Applied })
 	}
 	for id, m := range c.nodes {
 		m.Stop(t.Context())
-		x := m.decides.(*deadly)
+		x := m.fsm.(*panickingMachine)
 		if s := x.Skips(); len(s) == 0 || len(s) > len(all) || s[0].Index != index {
 			t.Errorf("node %d: %+v; want %+v", id, s, all)
 		}
@@ -136,26 +142,25 @@ func TestSkipEntry(t *testing.T) {
 			}
 		}
 	}
-	// What is behind the state is forgotten by the next start.
+	// The next start removes the skips that the state is already past.
 	again := c.start(1)
 	if left, err := again.dir.Skips(); err != nil || len(left) != 0 || len(again.skips) != 0 {
 		t.Errorf("%v %v", left, err)
 	}
 }
 
-// 4.4 and 8.7: a forced recovery passes over the entries that its directory says, as a start does; without that it stops at the entry
-// that the program can't apply, and has changed nothing.
-func TestForcePassesOverSkipped(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.testMachine = newDeadly })
-	n := c.leader() // which hears first that an entry is committed
+// A forced recovery skips the entries that are listed in its directory, as a normal start does [4.4, 8.7].
+func TestForcedRecoverySkipsListedEntries(t *testing.T) {
+	c := newCluster(t, 3, func(o *Options) { o.testMachine = newPanickingMachine })
+	n := c.leader() // the leader learns first that an entry is committed
 	for _, name := range []string{"before", "death"} {
-		_, err := n.Request(c.soon(), &command.QueueCreate{Name: name})
+		_, err := n.Request(c.shortCtx(), &command.QueueCreate{Name: name})
 		if (err != nil) != (name == "death") {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
 	<-n.ran
-	index := deadlyEntries(t, c, n.id)[0].Index
+	index := panicEntries(t, c, n.id)[0].Index
 	if _, err := offline.SkipEntry(offline.SkipOptions{Dir: c.dirs[n.id], Index: index}); err != nil {
 		t.Fatal(err)
 	}
@@ -184,15 +189,16 @@ func TestForcePassesOverSkipped(t *testing.T) {
 		t.Error(err)
 	}
 	if left, err := m.dir.Skips(); err != nil || len(left) != 0 {
-		t.Errorf("what is behind the state is still listed: %v %v", left, err)
+		t.Errorf("a skip that the state is past is still listed: %v %v", left, err)
 	}
 }
 
-// deadlyEntries finds the entry in the logs of nodes that don't run. A home that hears nothing proposes again, so there may be more than one.
-func deadlyEntries(t *testing.T, c *cluster, nodes ...command.NodeID) (all []datadir.Skip) {
+// panicEntries returns the entries that trigger the bug, from the logs of stopped nodes. There may be several,
+// because a node resends a record that is not applied.
+func panicEntries(t *testing.T, c *cluster, nodes ...command.NodeID) (all []datadir.Skip) {
 	t.Helper()
 	for _, node := range nodes {
-		all = append(all, deadlyOf(t, c, node)...)
+		all = append(all, panicEntriesOf(t, c, node)...)
 	}
 	slices.SortFunc(all, func(a, b datadir.Skip) int {
 		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Term, b.Term))
@@ -203,7 +209,7 @@ func deadlyEntries(t *testing.T, c *cluster, nodes ...command.NodeID) (all []dat
 	return all
 }
 
-func deadlyOf(t *testing.T, c *cluster, node command.NodeID) (found []datadir.Skip) {
+func panicEntriesOf(t *testing.T, c *cluster, node command.NodeID) (found []datadir.Skip) {
 	t.Helper()
 	d, err := datadir.Open(datadir.Options{Dir: c.dirs[node], Node: uint64(node)})
 	if err != nil {

@@ -10,10 +10,9 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// A disk that needs longer for a sync than the pause between two campaigns must not keep the
-// nodes from electing: a candidate waits for its votes.
+// Nodes must elect a leader even if a sync takes longer than the initial pause between two campaigns.
 func TestElectionOnSlowDisks(t *testing.T) {
-	t.Parallel() // mostly waiting
+	t.Parallel() // the test mostly waits
 	const slow = 150 * time.Millisecond
 	c := newCluster(t, 3, func(o *Options) {
 		o.testFault = func() error {
@@ -23,25 +22,25 @@ func TestElectionOnSlowDisks(t *testing.T) {
 	})
 	c.write(c.follower(), "before")
 	c.kill(c.leader().id)
-	c.write(c.leader(), "behind") // waits for both, within the cluster's bound: without the growing pause there is never a leader
+	c.write(c.leader(), "after") // without the growing pause, this would never find a leader
 }
 
-// A leader whose disk hangs hands over to those whose disks work; it comes back when its own
-// does.
+// A leader whose disk hangs transfers leadership to a node with a working disk, and catches up when its own
+// works again.
 func TestHungDiskOfTheLeader(t *testing.T) {
-	t.Parallel()           // mostly waiting
-	var hung atomic.Uint64 // the node
-	heal := make(chan struct{})
+	t.Parallel()           // the test mostly waits
+	var hung atomic.Uint64 // the ID of the node whose disk hangs
+	resume := make(chan struct{})
 	c := newCluster(t, 3, func(o *Options) {
 		o.testFault = func() error {
 			if hung.Load() == uint64(o.Node) {
-				<-heal
+				<-resume
 			}
 			return nil
 		}
 	})
-	release := sync.OnceFunc(func() { close(heal) })
-	t.Cleanup(release) // before the cluster's own
+	release := sync.OnceFunc(func() { close(resume) })
+	t.Cleanup(release) // runs before the cluster's cleanup
 	old, other := c.leader(), c.follower()
 	c.write(other, "before")
 	hung.Store(uint64(old.id))
@@ -55,23 +54,23 @@ func TestHungDiskOfTheLeader(t *testing.T) {
 	release()
 	c.ready()
 	c.write(old, "healed")
-	if n := c.same(); n != 4 {
+	if n := c.awaitSameBodies(); n != 4 {
 		t.Errorf("%d bodies, want 4", n)
 	}
 }
 
-// [4.5] While a leader's process stands still nobody can use a grace period: running time
-// stands as well.
-func TestRunningTimeStandsWithTheProcess(t *testing.T) {
-	c := &core{
+// Cluster uptime stops while the leader's process is paused, because no client can use its grace period then
+// [4.5].
+func TestUptimeStopsWhileTheLeaderIsPaused(t *testing.T) {
+	c := &consensus{
 		limits: Limits{}.withDefaults(), role: raft.StateLeader, logger: slog.New(slog.DiscardHandler),
 		epochs: newEpochs(), clock: logClock{running: 1000, voters: 1},
 	}
 	c.clock.elected(0)
 	c.now = time.Minute
-	c.woke(time.Minute)
+	c.afterPause(time.Minute)
 	tick := c.limits.Tick.Milliseconds()
 	if _, running := c.clock.times(c.now, 0); running < 1000 || running > 1000+tick {
-		t.Errorf("running time went from 1000 to %d in a pause of a minute, want at most %d", running, 1000+tick)
+		t.Errorf("uptime went from 1000 to %d in a pause of a minute, want at most %d", running, 1000+tick)
 	}
 }

@@ -59,7 +59,7 @@ func (n *smallNode) fillAndFree(rng *rand.Rand) {
 	case 1:
 		n.restartWithoutFreeSpace()
 	}
-	// A queue has to be a good part of the disk for senders to resume after it is gone.
+	// Senders are only sure to resume if the queue took up a large part of the disk.
 	if freed := n.free(rng.IntN(len(smallQueues)), rng); freed > n.capacity/4 {
 		n.awaitSend()
 	}
@@ -99,9 +99,9 @@ func (n *smallNode) free(queue int, rng *rand.Rand) int64 {
 	return bytes
 }
 
-// checkDiskUse lets the node rest, and compares the space that it takes with the messages that it has.
+// checkDiskUse lets the node idle, and then compares its disk usage with the size of its messages.
 func (n *smallNode) checkDiskUse() {
-	const recordBytes = 100 // of a message, beside its bytes
+	const recordBytes = 100 // the overhead per message
 	var live int64
 	for queue := range smallQueues {
 		info := n.queue(queue)
@@ -110,18 +110,18 @@ func (n *smallNode) checkDiskUse() {
 		}
 	}
 	testdisk.Advance(reclaimTime)
-	room := n.RoomStatus()
-	used, allowed := int64(room.Total-room.Free), 2*live
-	if room.Held {
-		used -= int64(room.Reserve)
+	capacity := n.RoomStatus()
+	used, allowed := int64(capacity.Total-capacity.Free), 2*live
+	if capacity.Held {
+		used -= int64(capacity.Reserve)
 	}
-	if room.Disk != command.RoomOK {
+	if capacity.Disk != command.RoomOK {
 		allowed = live + live/6
 	}
 	fixed := 3*n.opts.Limits.SegmentBytes + n.capacity/32
 	n.t.Logf("%d KiB used for %d KiB of messages, %d KiB reclaimable; disk %s", used>>10, live>>10,
-		room.Reclaimable>>10, room.Disk)
-	if used > allowed+fixed || int64(room.Reclaimable) > allowed-live+fixed {
+		capacity.Reclaimable>>10, capacity.Disk)
+	if used > allowed+fixed || int64(capacity.Reclaimable) > allowed-live+fixed {
 		n.t.Fatalf("%s: the space does not come back: %s", stuck, n.describe())
 	}
 }

@@ -34,10 +34,10 @@ type smallNode struct {
 	t        *testing.T
 	disk     *testdisk.CrashDisk
 	capacity int64
-	box      *effects
+	box      *chanMailbox
 	conn     command.ConnID
 	links    uint32
-	depth    [3]uint64 // accepted sends that were not freed since
+	depth    [3]uint64 // the number of messages that each queue should have
 }
 
 func smallOptions(disk fsys.FS, box Mailbox) Options {
@@ -65,7 +65,7 @@ func startSmallNode(t *testing.T, capacity int64) *smallNode {
 
 func (n *smallNode) open() {
 	n.t.Helper()
-	n.box = &effects{make(chan command.Effect, 10_000), make(chan command.Epoch, 10)}
+	n.box = &chanMailbox{make(chan command.Effect, 10_000), make(chan command.Epoch, 10)}
 	r, err := Open(smallOptions(n.disk, n.box))
 	if err != nil {
 		n.t.Fatalf("%s: the node does not start: %v", stuck, err)
@@ -83,7 +83,8 @@ func (n *smallNode) connect() {
 	n.next(command.EffectSenderOpened)
 }
 
-// stop ends the node. It first lets the writes end that are waiting for space, which Close would leave behind.
+// stop closes the node. It first lets the writes that are waiting for space finish, because Close would leak
+// them.
 func (n *smallNode) stop() {
 	n.disk.SetCapacity(0)
 	testdisk.Advance(2 * time.Second)
@@ -92,7 +93,7 @@ func (n *smallNode) stop() {
 	}
 }
 
-// kill is kill -9: the next start finds the disk as it is now.
+// kill simulates kill -9: the next start finds the disk as it is now.
 func (n *smallNode) kill() {
 	image := n.disk.CrashKeeping(100, nil)
 	n.stop()
@@ -107,7 +108,8 @@ func (n *smallNode) restart() {
 	n.connect()
 }
 
-// restartWithoutFreeSpace lets another program take all free space, also the released reserve, until the node is up.
+// restartWithoutFreeSpace restarts the node while another program keeps taking all free space, including the
+// released reserve.
 func (n *smallNode) restartWithoutFreeSpace() {
 	n.t.Helper()
 	size := int64(0)
@@ -204,7 +206,7 @@ func (n *smallNode) queue(queue int) (info state.QueueInfo) {
 	return info
 }
 
-// smallMessage returns an AMQP message whose body follows from its size.
+// smallMessage returns an AMQP message whose body is determined by its size.
 func smallMessage(queue, size int) (message []byte) {
 	if queue == expiringQueue {
 		header := []byte("\x00\x53\x70\xc0\x08\x03\x41\x40\x70") // durable, no priority, a time to live
@@ -256,7 +258,7 @@ func (n *smallNode) awaitSend() {
 	n.await(reclaimTime, "a send to be accepted", func() bool { return n.Room() == command.RoomOK && n.send(one, 1) })
 }
 
-// consume receives, checks and accepts all messages of a queue, batch of them at a time.
+// consume receives, checks and accepts all messages of a queue, in batches of the given size.
 func (n *smallNode) consume(queue int, batch uint32) {
 	n.t.Helper()
 	n.links++

@@ -55,7 +55,7 @@ func decodeOffer(m *pb.Message) (o Offer, first uint64, ok bool) {
 // modified, on to Raft. Raft may only see an offer that it will decline, and its reply then tells the leader
 // how far this node's log goes. If Raft accepted an offer, it would discard the log before the checkpoint is
 // here.
-func (c *core) snapshot(m *pb.Message) (step bool) {
+func (c *consensus) onSnapshot(m *pb.Message) (step bool) {
 	status := c.node.BasicStatus()
 	o, first, ok := decodeOffer(m)
 	switch {
@@ -85,7 +85,7 @@ func (c *core) snapshot(m *pb.Message) (step bool) {
 // repeatOffers makes Raft send its offers again, by reporting that they failed. An offer may have been lost,
 // its checkpoint may be gone, or the node may have installed it by now. A node that is still fetching ignores
 // the repeat.
-func (c *core) offerAgain() {
+func (c *consensus) repeatOffers() {
 	var waiting []uint64
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if pr.State == tracker.StateSnapshot {
@@ -105,19 +105,19 @@ type offers struct {
 	drop func(Offer)
 	// onCorrupt is called if corruption prevents creating a checkpoint. If it is nil, such corruption stops the
 	// node.
-	damaged func(error)
-	wake    chan struct{} // capacity 1; signals that a checkpoint has been requested
+	onCorrupt func(error)
+	wake      chan struct{} // capacity 1; signals that a checkpoint has been requested
 
-	made    atomic.Pointer[Offer]
-	wanted  atomic.Bool
-	need    atomic.Uint64 // the index that a requested checkpoint must reach, or 0
-	touched atomic.Bool   // a node has requested or fetched the checkpoint since the last step
-	idle    time.Duration // when the checkpoint was last requested or fetched, or the slowest node last advanced
+	made      atomic.Pointer[Offer]
+	wanted    atomic.Bool
+	need      atomic.Uint64 // the index that a requested checkpoint must reach, or 0
+	touched   atomic.Bool   // a node has requested or fetched the checkpoint since the last step
+	idleSince time.Duration // when the checkpoint was last requested or fetched, or the slowest node last advanced
 	// syncedByAll is the index that every node had on disk at the last step.
-	everyone uint64
+	syncedByAll uint64
 	// recentApplied holds this node's applied index at the last three steps, oldest first.
-	marks [3]uint64
-	said  time.Duration // when a failure was last logged
+	recentApplied [3]uint64
+	loggedAt      time.Duration // when a failure was last logged
 
 	// sent, if not nil, returns how many bytes of files other nodes have fetched. lastSent is its result at the
 	// last step. usedAt is when that last rose, the checkpoint was created, or the slowest node advanced.
@@ -129,7 +129,7 @@ type offers struct {
 }
 
 // noRecentApplied is the value of recentApplied for a new checkpoint. No node can have reached these indexes.
-var unmarked = [3]uint64{math.MaxUint64, math.MaxUint64, math.MaxUint64}
+var noRecentApplied = [3]uint64{math.MaxUint64, math.MaxUint64, math.MaxUint64}
 
 // offered returns the checkpoint for a peer that needs truncated entries. If there is no usable one, it
 // requests one and returns nil. Raft keeps calling until it gets a result.
@@ -179,29 +179,29 @@ func (s *offers) step(now time.Duration, applied uint64, logger *slog.Logger) er
 		return nil
 	}
 	if s.touched.Swap(false) {
-		s.idle = now
+		s.idleSince = now
 	}
 	old := s.made.Load()
 	if s.due(old, applied) {
 		s.forget(old)
 		o, err := s.make()
-		if errors.Is(err, storage.ErrDisk) || errors.Is(err, storage.ErrCorrupt) && s.damaged == nil {
+		if errors.Is(err, storage.ErrDisk) || errors.Is(err, storage.ErrCorrupt) && s.onCorrupt == nil {
 			return err
 		}
 		if errors.Is(err, storage.ErrCorrupt) {
-			s.damaged(err)
+			s.onCorrupt(err)
 		}
 		if err != nil {
 			// The disk is most likely full. The lagging node will ask again.
-			if s.said == 0 || now-s.said > complainEvery {
-				s.said = now
+			if s.loggedAt == 0 || now-s.loggedAt > logRepeatEvery {
+				s.loggedAt = now
 				logger.Error("cannot create a checkpoint for a lagging node", "event", "snapshot.failed", "error", err)
 			}
 			return nil
 		}
 		s.made.Store(&o)
-		s.idle, s.usedAt, s.largest = now, now, 0
-		s.marks = unmarked
+		s.idleSince, s.usedAt, s.largest = now, now, 0
+		s.recentApplied = noRecentApplied
 	}
 	return nil
 }
@@ -210,13 +210,13 @@ func (s *offers) step(now time.Duration, applied uint64, logger *slog.Logger) er
 // have caught up. They have caught up if the log would keep the entries that they lack anyway, which the caller
 // passes as caughtUp, or if they have everything that this node had applied three steps ago. Until then the
 // checkpoint keeps the following entries in the log, which a node that has just installed it still needs.
-func (s *offers) expire(now, after time.Duration, everyone, applied uint64, caughtUp bool) {
-	caughtUp = caughtUp || everyone >= s.marks[0]
-	s.marks = [3]uint64{s.marks[1], s.marks[2], applied}
-	if everyone != s.everyone {
-		s.everyone, s.idle, s.usedAt = everyone, now, now
+func (s *offers) expire(now, after time.Duration, syncedByAll, applied uint64, caughtUp bool) {
+	caughtUp = caughtUp || syncedByAll >= s.recentApplied[0]
+	s.recentApplied = [3]uint64{s.recentApplied[1], s.recentApplied[2], applied}
+	if syncedByAll != s.syncedByAll {
+		s.syncedByAll, s.idleSince, s.usedAt = syncedByAll, now, now
 	}
-	if o := s.made.Load(); o != nil && (now-s.idle > after || everyone > o.Index && caughtUp) {
+	if o := s.made.Load(); o != nil && (now-s.idleSince > after || syncedByAll > o.Index && caughtUp) {
 		s.forget(o)
 	}
 }

@@ -27,7 +27,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// smallLogs makes a node fall behind quickly.
+// smallLogs sets limits under which a stopped node soon needs a checkpoint.
 func smallLogs(o *Options) {
 	o.testMachine = nil
 	o.Limits = Limits{
@@ -36,11 +36,11 @@ func smallLogs(o *Options) {
 	}
 }
 
-// outrun writes until the others' logs have nothing that node id could go on from.
+// outrun writes until the other nodes have truncated their logs past last, the last entry of node id.
 func (c *cluster) outrun(id command.NodeID, last uint64) {
 	c.t.Helper()
 	n := 0
-	var leader *member // a node that is cut off knows of none, or is an old one
+	var leader *member // node id may be cut off, and still think that it leads
 	c.wait("another leads", func() bool {
 		for _, m := range c.nodes {
 			if m.id != id && m.Status().Role == roleLeader {
@@ -63,8 +63,8 @@ func (c *cluster) outrun(id command.NodeID, last uint64) {
 	})
 }
 
-// installs waits until a node has ended to install a checkpoint, and opens it again.
-func (c *cluster) installs(m *member) *member {
+// awaitInstall waits until a node has stopped to install a checkpoint, and reopens it.
+func (c *cluster) awaitInstall(m *member) *member {
 	c.t.Helper()
 	select {
 	case err := <-m.ran:
@@ -77,8 +77,8 @@ func (c *cluster) installs(m *member) *member {
 	return c.start(m.id)
 }
 
-// TestSnapshot: a node that was stopped while the others wrote more than their logs keep gets a checkpoint, goes on from it, and
-// has the same state; what it holds itself is cut (faults 8; C13).
+// A node was stopped while the others wrote more than their logs keep. It gets a checkpoint, discards its old
+// log, and reaches the same state (C13). Row 8.
 func TestSnapshot(t *testing.T) {
 	c := newCluster(t, 3, smallLogs)
 	for i := range 20 {
@@ -89,9 +89,9 @@ func TestSnapshot(t *testing.T) {
 		last := m.log.LastIndex()
 		c.kill(m.id)
 		c.outrun(m.id, last)
-		m = c.installs(c.start(m.id))
+		m = c.awaitInstall(c.start(m.id))
 		c.write(c.leader(), fmt.Sprint("after ", round))
-		c.digests()
+		c.awaitSameDigest()
 		c.ready()
 		if got := m.log.FirstIndex(); got <= last+1 {
 			t.Errorf("the log of node %d begins at %d, where it ended was %d", m.id, got, last)
@@ -99,25 +99,24 @@ func TestSnapshot(t *testing.T) {
 	}
 }
 
-// TestSnapshotOfRunning: a node that is cut off for some time, and not stopped, gives its clients up before it takes over what
-// it missed.
-func TestSnapshotOfRunning(t *testing.T) {
+// A running node that was cut off for too long closes its clients before it installs a checkpoint.
+func TestRunningNodeClosesClientsBeforeInstalling(t *testing.T) {
 	c := newCluster(t, 3, smallLogs)
 	m := c.follower()
 	c.isolate(m.id, true)
 	c.outrun(m.id, m.log.LastIndex())
 	c.isolate(m.id, false)
-	fresh := c.installs(m)
+	reopened := c.awaitInstall(m)
 	if _, begun, ended := m.box.counts(); begun == 0 || begun != ended {
 		t.Errorf("its clients were let in %d times and given up %d times", begun, ended)
 	}
 	c.write(c.leader(), "after")
-	c.digests()
+	c.awaitSameDigest()
 	c.ready()
-	c.write(fresh, "through the node that came back")
+	c.write(reopened, "through the node that came back")
 }
 
-// cutter breaks each connection of a node after so many bytes.
+// cutter breaks each of a node's connections after a number of bytes.
 type cutter struct {
 	mu    sync.Mutex
 	every int
@@ -151,15 +150,15 @@ func (k *cutConn) Read(b []byte) (int, error) {
 	if k.left -= n; k.left <= 0 && err == nil {
 		k.of.mu.Lock()
 		k.of.cuts++
-		k.of.every += 1000 // so that it gets somewhere in the end
+		k.of.every += 1000 // so that the fetch finishes in the end
 		k.of.mu.Unlock()
 		k.Close()
 	}
 	return n, err
 }
 
-// TestSnapshotCut: the fetch breaks again and again, and its source dies with a part of it fetched; it never installs in part
-// (faults 76).
+// The fetch keeps breaking, and its source is killed partway through. The node still installs only a complete
+// checkpoint. Row 76.
 func TestSnapshotCut(t *testing.T) {
 	var k cutter
 	c := newCluster(t, 3, func(o *Options) { smallLogs(o); k.dial(o) })
@@ -173,17 +172,17 @@ func TestSnapshotCut(t *testing.T) {
 	m = c.start(m.id)
 	c.wait("some cuts", func() bool { k.mu.Lock(); defer k.mu.Unlock(); return k.cuts > 5 })
 	leader := c.leader().id
-	c.kill(leader) // the checkpoint is gone with it
+	c.kill(leader) // this also removes its checkpoint
 	c.start(leader)
-	c.installs(m)
+	c.awaitInstall(m)
 	k.mu.Lock()
 	k.every = 0
 	k.mu.Unlock()
 	c.write(c.leader(), "after")
-	c.digests()
+	c.awaitSameDigest()
 }
 
-// lockedBuffer is a buffer that many write to.
+// lockedBuffer is a buffer that is safe for concurrent use.
 type lockedBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -201,10 +200,11 @@ func (b *lockedBuffer) String() string {
 	return b.buf.String()
 }
 
-// TestSnapshotWhereItMustNot: offers that come late, twice, or of what this node has don't make it fetch; only one that it needs.
-func TestSnapshotWhereItMustNot(t *testing.T) {
-	var said lockedBuffer
-	c := newCluster(t, 3, func(o *Options) { smallLogs(o); o.Logger = slog.New(slog.NewTextHandler(&said, nil)) })
+// A node fetches a checkpoint only if it needs it. It ignores offers from another term, and those that its own
+// log or the leader's already covers.
+func TestUnneededCheckpointIsNotFetched(t *testing.T) {
+	var logged lockedBuffer
+	c := newCluster(t, 3, func(o *Options) { smallLogs(o); o.Logger = slog.New(slog.NewTextHandler(&logged, nil)) })
 	for i := range 10 {
 		c.write(c.leader(), fmt.Sprint("before ", i))
 	}
@@ -224,7 +224,7 @@ func TestSnapshotWhereItMustNot(t *testing.T) {
 		{"what the log can bring", term, last + 100, entry, 2},
 		{"of a leader that is over", term - 1, last + 100, entry, last + 50},
 		{"of a term to come", term + 1, last + 100, entry, last + 50},
-		{"", term, last + 100, entry, last + 50}, // this one it does need
+		{"", term, last + 100, entry, last + 50}, // the only offer that it needs
 	} {
 		o := Offer{ID: [16]byte{1}, Node: uint64(leader.id), Index: offer.index, Term: offer.of}
 		msg := &raftpb.Message{Type: raftpb.MsgSnap.Enum(), Snapshot: &raftpb.Snapshot{
@@ -236,20 +236,21 @@ func TestSnapshotWhereItMustNot(t *testing.T) {
 		c.write(leader, "between")
 		c.wait("all applied", func() bool { return m.Status().Applied == leader.Status().Applied })
 		if offer.what == "" {
-			c.wait("it tried to fetch what isn't there", func() bool { return strings.Contains(said.String(), "fetching a checkpoint failed") })
+			c.wait("it tried to fetch what isn't there",
+				func() bool { return strings.Contains(logged.String(), "fetching a checkpoint failed") })
 			break
 		}
-		for range 3 { // rounds of the goroutine that fetches
+		for range 3 { // give the fetch goroutine time to react
 			<-time.After(m.opts.Limits.Tick)
 		}
-		if strings.Contains(said.String(), "checkpoint") || m.Live() != nil {
-			t.Errorf("%s: %v\n%s", offer.what, m.Live(), said.String())
+		if strings.Contains(logged.String(), "checkpoint") || m.Live() != nil {
+			t.Errorf("%s: %v\n%s", offer.what, m.Live(), logged.String())
 		}
 	}
-	c.digests()
+	c.awaitSameDigest()
 }
 
-// sentRaft takes the raft messages out of the frames that a Stepper sends.
+// sentRaft collects the Raft messages from the frames that a Stepper sends.
 type sentRaft struct {
 	peer.Handler
 	messages []*raftpb.Message
@@ -263,9 +264,10 @@ func (s *sentRaft) Raft(_ uint64, b []byte) {
 }
 func (s *sentRaft) Note(uint64, peer.Note) {}
 
-// TestSnapshotOfTheLogsEnd: an offer of what the log has, but doesn't know to be committed, tells just that: nothing is fetched,
-// since the entries behind it may have been acknowledged, and the leader learns where this node stands.
-func TestSnapshotOfTheLogsEnd(t *testing.T) {
+// An offer for an entry that is in the log, but not known to be committed, only commits that entry. Nothing is
+// fetched, because the node may have acknowledged later entries. The reply tells the leader the node's
+// position.
+func TestOfferOfAnEntryInTheLogOnlyCommitsIt(t *testing.T) {
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: testdisk.NewMemFS(), Node: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -288,7 +290,8 @@ func TestSnapshotOfTheLogsEnd(t *testing.T) {
 	}
 	var sent sentRaft
 	s, err := NewStepper(StepOptions{
-		Node: 1, Voters: []command.NodeID{1, 2, 3}, Cluster: [16]byte{7}, Log: log, State: disk, Mailbox: &box{}, Rand: rand.New(rand.NewPCG(1, 1)),
+		Node: 1, Voters: []command.NodeID{1, 2, 3}, Cluster: [16]byte{7}, Log: log, State: disk,
+		Mailbox: &recordingMailbox{}, Rand: rand.New(rand.NewPCG(1, 1)),
 		Send: func(_ uint64, _ bool, frame []byte) bool { return peer.Deliver(&sent, 1, frame) == nil },
 	})
 	if err != nil {
@@ -327,9 +330,10 @@ func TestSnapshotOfTheLogsEnd(t *testing.T) {
 	}
 }
 
-// TestSnapshotFullDisk: a node whose disk is too full for what it fetches stays, gives the space back, and tries again (faults 51).
+// A node whose disk is too full for a checkpoint keeps running, frees the partial download, and tries again.
+// Row 51.
 func TestSnapshotFullDisk(t *testing.T) {
-	var said lockedBuffer
+	var logged lockedBuffer
 	var full atomic.Bool
 	disks := map[command.NodeID]fsys.FS{}
 	for id := command.NodeID(1); id <= 3; id++ {
@@ -342,7 +346,7 @@ func TestSnapshotFullDisk(t *testing.T) {
 	}
 	c := newCluster(t, 3, func(o *Options) {
 		smallLogs(o)
-		o.FS, o.Logger = disks[o.Node], slog.New(slog.NewTextHandler(&said, nil))
+		o.FS, o.Logger = disks[o.Node], slog.New(slog.NewTextHandler(&logged, nil))
 	})
 	m := c.follower()
 	last := m.log.LastIndex()
@@ -351,13 +355,13 @@ func TestSnapshotFullDisk(t *testing.T) {
 	full.Store(true)
 	m = c.start(m.id)
 	for n := range 3 {
-		c.wait("it meets the full disk", func() bool { return strings.Count(said.String(), "no space left on device") > n })
+		c.wait("it meets the full disk", func() bool { return strings.Count(logged.String(), "no space left on device") > n })
 	}
 	if err := m.Live(); err != nil {
 		t.Fatalf("the node ended: %v", err)
 	}
 	full.Store(false)
-	c.installs(m)
-	c.digests()
+	c.awaitInstall(m)
+	c.awaitSameDigest()
 	c.ready()
 }

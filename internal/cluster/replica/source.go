@@ -19,14 +19,14 @@ type Confirmation = recovery.Confirmation
 // source answers the requests that other nodes send outside Raft. It implements [peer.Source].
 type source struct {
 	helper   recovery.Helper // set before the network starts
-	shelf    *snapshot.Shelf
+	provider *snapshot.Shelf
 	inUse    *atomic.Bool // set whenever the offered checkpoint is read
 	activity func(ctx context.Context, list string) ([]byte, error)
 }
 
 // OpenFetch implements peer.Source.
 func (s *source) OpenFetch(id [16]byte, file uint64, offset int64) (io.ReadCloser, error) {
-	return s.shelf.Open(id, file, offset, s.inUse)
+	return s.provider.Open(id, file, offset, s.inUse)
 }
 
 // OpenQuery implements peer.Source.
@@ -44,15 +44,15 @@ func (s *source) OpenQuery(from uint64, question []byte) (_ io.ReadCloser, err e
 }
 
 // healthyHelper is the [recovery.Helper] of a node that takes part in the cluster.
-type healthy struct {
+type healthyHelper struct {
 	steps *steps
 	done  <-chan struct{} // closed when the replica stops
 }
 
 // Confirm implements recovery.Helper. The Raft step decides the answer.
-func (h healthy) Confirm(from uint64, id [16]byte) (Confirmation, error) {
+func (h healthyHelper) Confirm(from uint64, id [16]byte) (Confirmation, error) {
 	s, answer := h.steps, make(chan Confirmation, 1)
-	s.events.put(event{kind: evAsk, ask: func() { answer <- s.confirmation(s.core.confirm(from, id)) }})
+	s.events.put(event{kind: evCall, call: func() { answer <- s.confirmation(s.consensus.confirm(from, id)) }})
 	timer := time.NewTimer(barrierTimeout)
 	defer timer.Stop()
 	select {
@@ -66,7 +66,7 @@ func (h healthy) Confirm(from uint64, id [16]byte) (Confirmation, error) {
 }
 
 // Checkpoint implements recovery.Helper. Any node answers, whether or not there is a leader.
-func (h healthy) Checkpoint(least uint64) recovery.CheckpointAnswer {
+func (h healthyHelper) Checkpoint(least uint64) recovery.CheckpointAnswer {
 	if has := h.steps.state.AppliedIndex(); has < least || h.steps.offers.make == nil {
 		return recovery.CheckpointAnswer{Has: has}
 	}
@@ -77,7 +77,7 @@ func (h healthy) Checkpoint(least uint64) recovery.CheckpointAnswer {
 }
 
 // Stretch implements recovery.Helper.
-func (h healthy) Stretch(q wal.StretchQuery) (s wal.Stretch, ok bool, err error) {
+func (h healthyHelper) Stretch(q wal.StretchQuery) (s wal.Stretch, ok bool, err error) {
 	if log, onDisk := h.steps.log.(*wal.Log); onDisk {
 		return log.Stretch(q)
 	}

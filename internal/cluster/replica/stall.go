@@ -28,30 +28,30 @@ const (
 
 // stallWatch compares a leader's progress with that of its followers, once per tick.
 type stallWatch struct {
-	done   uint64        // the leader's progress, as a log index
-	since  time.Duration // when done last advanced, or had reached its target
-	target uint64        // the index that the others had reached one tick ago
-	behind int           // rises by 1 for each tick with done below target, and falls by 2 for any other
+	done     uint64        // the leader's progress, as a log index
+	since    time.Duration // when done last advanced, or had reached its target
+	target   uint64        // the index that the others had reached one tick ago
+	trailing int           // rises by 1 for each tick with done below target, and falls by 2 for any other
 
 	guessTerm  uint64        // the term that was last given up on a guess
 	guessAgain time.Duration // when another term may be given up on a guess
 }
 
 // reset restarts the comparison, after an election or a pause of the process.
-func (w *stallWatch) reset(now time.Duration) { w.since, w.behind = now, 0 }
+func (w *stallWatch) reset(now time.Duration) { w.since, w.trailing = now, 0 }
 
 // observe takes one tick's sample, and reports whether the leader is persistently slow, or stuck.
 func (w *stallWatch) observe(now time.Duration, done, target uint64) (slow, stuck bool) {
 	if done < w.target {
-		w.behind++
+		w.trailing++
 	} else {
-		w.behind = max(0, w.behind-2)
+		w.trailing = max(0, w.trailing-2)
 	}
 	if done >= target || done != w.done {
 		w.since = now
 	}
 	w.done, w.target = done, target
-	return w.behind >= slowTicks, now-w.since > diskStall
+	return w.trailing >= slowTicks, now-w.since > diskStall
 }
 
 // checkStall transfers leadership if this node is holding the cluster up. If all disks are equally slow, it
@@ -61,15 +61,15 @@ func (w *stallWatch) observe(now time.Duration, done, target uint64) (slow, stuc
 // unreachable, because every commit may then need the slow disk, whether it is the leader's or a follower's. In
 // that case the leader compares the commit index with the longest follower log instead, because that follower
 // may still reach a healthy majority.
-func (c *core) checkStall() {
+func (c *consensus) checkStall() {
 	w := &c.stall
 	own, best, missing := c.commit, c.commit, false
-	whole := map[uint64]bool{} // the peers that have all committed entries
+	upToDate := map[uint64]bool{} // the peers that have all committed entries
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id == c.self {
 			own = pr.Match
-		} else if c.votes(id) {
-			whole[id], best = pr.Match >= c.commit, max(best, pr.Match)
+		} else if c.isVoter(id) {
+			upToDate[id], best = pr.Match >= c.commit, max(best, pr.Match)
 			missing = missing || c.epochs.silent(id, c.now)
 		}
 	})
@@ -79,15 +79,15 @@ func (c *core) checkStall() {
 		done, target = min(own, c.commit), best
 	}
 	slow, stuck := w.observe(c.now, done, target)
-	lag := c.lag.of(c.now)
+	lag := c.lag.at(c.now)
 	if c.transferring() || !slow && !stuck && (lag <= applyStall || !mayGuess) {
 		return
 	}
-	c.transfer(func(id uint64) bool { return c.stays(id) && (stuck || whole[id]) })
+	c.transfer(func(id uint64) bool { return c.stays(id) && (stuck || upToDate[id]) })
 	if !c.transferring() {
 		return // no node can take over
 	}
-	w.behind = 0
+	w.trailing = 0
 	reason := "this node's disk is stuck, or much slower than the others'"
 	switch {
 	case !slow && !stuck:

@@ -67,37 +67,37 @@ type PeerStatus struct {
 // tick, unless the role, leader, term, epoch or cluster has changed. Status reads the fast-changing values
 // directly.
 func (s *steps) publish() {
-	c := s.core
+	c := s.consensus
 	s.lease.Store(int64(c.leaseUntil()))
-	s.lagNanos.Store(int64(c.lag.of(c.now)))
+	s.lagNanos.Store(int64(c.lag.at(c.now)))
 	s.contact.update(c, s.opts.CutOff)
-	old := s.shown.Load()
-	epoch, _, _ := s.home.life()
+	old := s.status.Load()
+	epoch, _, _ := s.proposals.currentEpoch()
 	if old.Role == roleName(c.role) && uint64(old.Leader) == c.lead && old.Term == c.term && old.Epoch == epoch &&
-		old.Cluster == c.stamp.Cluster && c.now-s.shownAt < c.limits.Tick {
+		old.Cluster == c.identity.Cluster && c.now-s.statusAt < c.limits.Tick {
 		return
 	}
-	s.shownAt = c.now
-	now := &Status{
+	s.statusAt = c.now
+	status := &Status{
 		Node: s.opts.Node, Leader: command.NodeID(c.lead), Role: roleName(c.role), Term: c.term, Commit: c.commit,
-		Cluster: c.stamp.Cluster, Epoch: epoch, SafetyOff: s.opts.SafetyOff, Alone: c.alone(),
+		Cluster: c.identity.Cluster, Epoch: epoch, SafetyOff: s.opts.SafetyOff, Alone: c.soleVoter(),
 	}
-	now.MayStop, now.Stop = c.mayStop()
+	status.MayStop, status.Stop = c.mayStop()
 	for _, other := range c.others {
-		now.Peers = append(now.Peers, PeerStatus{
+		status.Peers = append(status.Peers, PeerStatus{
 			Node: command.NodeID(other), Connected: c.failover.up[other], Role: c.config.Role(command.NodeID(other)),
 		})
 	}
-	if c.leads() {
+	if c.isLeader() {
 		c.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-			for i := range now.Peers {
-				if uint64(now.Peers[i].Node) == id {
-					now.Peers[i].Match = pr.Match
+			for i := range status.Peers {
+				if uint64(status.Peers[i].Node) == id {
+					status.Peers[i].Match = pr.Match
 				}
 			}
 		})
 	}
-	s.shown.Store(now)
+	s.status.Store(status)
 }
 
 func roleName(role raft.StateType) string {
@@ -115,25 +115,25 @@ func roleName(role raft.StateType) string {
 
 // Status returns the node's status without waiting for any step. Commit and Peers may be one tick old.
 func (s *steps) Status() Status {
-	now := *s.shown.Load()
-	now.Applied = s.state.AppliedIndex()
-	now.Commit = max(now.Commit, now.Applied)
-	now.Epoch, _, _ = s.home.life()
-	now.Lag, now.Backlog, now.LogBytes = s.Lag(), s.Backlog(), s.log.SizeBytes()
-	return now
+	status := *s.status.Load()
+	status.Applied = s.state.AppliedIndex()
+	status.Commit = max(status.Commit, status.Applied)
+	status.Epoch, _, _ = s.proposals.currentEpoch()
+	status.Lag, status.Backlog, status.LogBytes = s.Lag(), s.Backlog(), s.log.SizeBytes()
+	return status
 }
 
 // Ready returns nil if the node can accept clients: it knows a leader, has an epoch, and is not lagging.
 // Otherwise the error names what is missing. With safety off, followers have no epoch and are ready without
 // one.
 func (s *steps) Ready() error {
-	shown := s.shown.Load()
-	switch epoch, _, wanted := s.home.life(); {
+	status := s.status.Load()
+	switch epoch, _, wanted := s.proposals.currentEpoch(); {
 	case !wanted:
 		return ErrClosed
-	case shown.Leader == 0:
+	case status.Leader == 0:
 		return fmt.Errorf("no leader is known: %w", ErrNoQuorum)
-	case epoch == 0 && (!shown.SafetyOff || shown.Role == roleLeader):
+	case epoch == 0 && (!status.SafetyOff || status.Role == roleLeader):
 		return ErrNoEpoch
 	case s.Lagging():
 		return fmt.Errorf("this node is %s behind the cluster", s.Lag().Round(time.Millisecond))
@@ -148,8 +148,8 @@ func (r *Replica) Ready() error {
 	if err := r.Live(); err != nil {
 		return err
 	}
-	if r.damage != nil {
-		return fmt.Errorf("this node is recovering from the others and isn't participating yet: %w", r.damage)
+	if r.corruption != nil {
+		return fmt.Errorf("this node is recovering from the others and isn't participating yet: %w", r.corruption)
 	}
 	return r.steps.Ready()
 }

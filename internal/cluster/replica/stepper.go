@@ -82,19 +82,19 @@ func NewStepper(o StepOptions) (*Stepper, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	stamp := peer.Stamp{Cluster: o.Cluster, History: o.History, Node: uint64(o.Node)}
+	identity := peer.Stamp{Cluster: o.Cluster, History: o.History, Node: uint64(o.Node)}
 	for _, v := range o.Voters {
-		stamp.Voters = append(stamp.Voters, uint64(v))
+		identity.Voters = append(identity.Voters, uint64(v))
 	}
-	s := &Stepper{steps: newSteps(opts, o.Began, drawFrom(o.Rand))}
-	s.log, s.state, s.network = o.Log, o.State, frames(o.Send)
+	s := &Stepper{steps: newSteps(opts, o.Began, randomFrom(o.Rand))}
+	s.log, s.state, s.network = o.Log, o.State, frameSender(o.Send)
 	s.handler = peerHandler{s.events, s.events.put, func(e event, _ int) { s.events.put(e) }}
 	s.offers.make, s.offers.drop = o.Checkpoint, o.Drop
 	if err := s.load(); err != nil {
 		return nil, err
 	}
-	s.starting()
-	return s, s.build(stamp, o.Rand, o.Stream)
+	s.publishStarting()
+	return s, s.build(identity, o.Rand, o.Stream)
 }
 
 func (o *StepOptions) validate() error {
@@ -102,14 +102,14 @@ func (o *StepOptions) validate() error {
 	case o.Log == nil || o.State == nil || o.Mailbox == nil || o.Send == nil || o.Rand == nil || o.Cluster == [16]byte{}:
 		return errors.New("oncemq: a stepper needs Cluster, Log, State, Mailbox, Send and Rand")
 	case o.Node == 0 || len(o.Voters)%2 == 0 || !slices.IsSorted(o.Voters):
-		return fmt.Errorf("oncemq: a stepper of node %d with the founding voters %v; want an odd number, ascending",
+		return fmt.Errorf("oncemq: a stepper of node %d with the initial voters %v; want an odd number, ascending",
 			o.Node, o.Voters)
 	}
 	return nil
 }
 
 // randomFrom returns a function that fills a slice with reproducible bytes from rng.
-func drawFrom(rng *rand.Rand) func([]byte) {
+func randomFrom(rng *rand.Rand) func([]byte) {
 	return func(b []byte) {
 		var word [8]byte
 		for len(b) > 0 {
@@ -120,64 +120,64 @@ func drawFrom(rng *rand.Rand) func([]byte) {
 }
 
 // frameSender is a Network that encodes each message as a frame and passes it to a function.
-type frames func(to uint64, urgent bool, frame []byte) bool
+type frameSender func(to uint64, urgent bool, frame []byte) bool
 
 // SendRaft implements Network.
-func (f frames) SendRaft(to uint64, urgent bool, p peer.Payload) bool {
+func (f frameSender) SendRaft(to uint64, urgent bool, p peer.Payload) bool {
 	return f(to, urgent, peer.AppendRaft(make([]byte, 0, p.Size()), p))
 }
 
 // SendRecords implements Network.
-func (f frames) SendRecords(to uint64, r peer.Records) bool {
+func (f frameSender) SendRecords(to uint64, r peer.Records) bool {
 	return f(to, false, peer.AppendRecords(make([]byte, 0, len(r.Data)+32), r))
 }
 
 // SendNote implements Network.
-func (f frames) SendNote(to uint64, n peer.Note) bool {
+func (f frameSender) SendNote(to uint64, n peer.Note) bool {
 	return f(to, true, peer.AppendNote(make([]byte, 0, 64), n))
 }
 
 // SetMembers implements Network. It does nothing, because the caller routes the frames.
-func (f frames) SetMembers(peer.Members) {}
+func (f frameSender) SetMembers(peer.Members) {}
 
 // Raft runs the Raft step on all queued events. now is the monotonic time since Began, and wall is the
 // wall-clock time in milliseconds since 1970. The step queues work for Append and Apply, and passes messages to
 // Send. Call it again at wake, and whenever Pending reports work for it.
-func (s *Stepper) Raft(now time.Duration, civil int64) (wake time.Duration) {
-	s.events.calm()
+func (s *Stepper) Raft(now time.Duration, wall int64) (wake time.Duration) {
+	s.events.clearSignal()
 	s.now = max(s.now, now)
-	return s.raft(func() time.Duration { return s.now }, civil)
+	return s.raft(func() time.Duration { return s.now }, wall)
 }
 
 // Append writes and syncs the queued entries, and then releases the responses that waited for them, to the Raft
 // step and to other nodes. After an error the caller must crash the node.
 func (s *Stepper) Append() error {
-	s.appends.calm()
-	before := s.room.full.Load()
+	s.appends.clearSignal()
+	before := s.capacity.full.Load()
 	_, err := s.append()
-	switch full := s.room.full.Load(); {
+	switch full := s.capacity.full.Load(); {
 	case full && !before:
-		s.roomFound(command.RoomFull)
+		s.reportDiskSpace(command.RoomFull)
 	case before && !full:
-		s.roomFound(command.RoomOK)
+		s.reportDiskSpace(command.RoomOK)
 	}
 	return err
 }
 
 // Full reports whether an append is waiting for disk space. If so, call Append again after a while, even if
 // Pending reports no work.
-func (s *Stepper) Full() bool { return s.room.full.Load() }
+func (s *Stepper) Full() bool { return s.capacity.full.Load() }
 
 // Apply applies the queued entries and delivers their effects. After an error the caller must crash the node.
 func (s *Stepper) Apply() error {
-	s.applies.calm()
+	s.applies.clearSignal()
 	return s.apply()
 }
 
 // Maintain runs the maintenance step. It queues a truncation of the log for the next Append, flushes the state
 // if that holds the truncation back, and creates a checkpoint if another node needs one. Call it about every
 // Limits.MaintainEvery. After an error the caller must crash the node.
-func (s *Stepper) Keep() error { return s.keep(s.now) }
+func (s *Stepper) Keep() error { return s.maintain(s.now) }
 
 // Wanted returns the checkpoint that this node needs from another one. The caller must fetch it, replace the
 // log and state with it, and create a new Stepper. ok is false while the node can follow the log.
@@ -192,8 +192,8 @@ func (s *Stepper) Wanted() (o Offer, ok bool) {
 // Confirm answers a recovering node that asks for a confirmed checkpoint (see confirm.go). The node picks
 // requestID at random after each start, and repeats the request until the answer holds an offer. Call Confirm
 // between steps.
-func (s *Stepper) Confirm(from uint64, asking [16]byte) Confirmation {
-	c := s.confirmation(s.core.confirm(from, asking))
+func (s *Stepper) Confirm(from uint64, requestID [16]byte) Confirmation {
+	c := s.confirmation(s.consensus.confirm(from, requestID))
 	s.events.kick()
 	return c
 }
@@ -205,7 +205,7 @@ func (s *Stepper) Prepare() (more bool, err error) { return s.log.Prepare() }
 
 // Pending reports which steps have work queued. Raft must also be called when its wake time has come.
 func (s *Stepper) Pending() Pending {
-	return Pending{Raft: s.events.awake(), Append: s.appends.awake(), Apply: s.applies.awake()}
+	return Pending{Raft: s.events.signalled(), Append: s.appends.signalled(), Apply: s.applies.signalled()}
 }
 
 // Receive handles a frame that another node passed to Send, and keeps no reference to it. It returns
@@ -228,7 +228,7 @@ func (s *Stepper) PeerGone(peer uint64, refused bool) { s.handler.PeerGone(peer,
 // Campaign makes the node ask for votes, even if there is a leader. Nodes that still hear from that leader
 // refuse, so use Transfer to move leadership reliably.
 func (s *Stepper) Campaign() {
-	_ = s.core.node.Campaign() // an error only means that the node leads already, or cannot lead
+	_ = s.consensus.node.Campaign() // an error only means that the node leads already, or cannot lead
 	s.events.kick()
 }
 
@@ -246,7 +246,7 @@ func (s *Stepper) Removed(peer uint64) { s.handler.Removed(peer) }
 // Leave performs the first half of an orderly stop. The node accepts no more proposals and asks the leader to
 // end its epoch, which leads to Mailbox.EpochEnded.
 func (s *Stepper) Leave() {
-	s.home.shutDown()
+	s.proposals.shutDown()
 	s.leave()
 }
 

@@ -20,51 +20,52 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// stepped is a cluster of Steppers with real disks in memory, in one goroutine: all that happens hangs on the seed.
-type stepped struct {
-	t     *testing.T
-	rng   *rand.Rand
-	now   time.Duration
-	nodes []*steppedNode
-	wire  []wired // under way, in the order of sending
-	said  []string
-	uncut bool // logs are never cut: nobody here fetches a checkpoint
+// steppedCluster is a cluster of Steppers on one goroutine, with the real storage code on disks in memory. The
+// seed determines everything that happens.
+type steppedCluster struct {
+	t        *testing.T
+	rng      *rand.Rand
+	now      time.Duration
+	nodes    []*steppedNode
+	wire     []wireFrame // frames in flight, in the order of sending
+	trace    []string
+	keepLogs bool // never truncate logs, because these nodes cannot fetch checkpoints
 
-	founders []command.NodeID
+	initial []command.NodeID
 }
 
-// steppedNode is a node with its disk; the Stepper is nil while it is dead.
+// steppedNode is a node and its disk. Its Stepper is nil while it is down.
 type steppedNode struct {
 	*Stepper
-	w     *stepped
-	id    uint64
-	files fsys.FS
-	close func()
-	born  time.Duration
-	wake  time.Duration
-	got   []string // effects
-	epoch command.Epoch
-	held  bool  // it stands still: what it is sent waits
-	hangs bool  // its disk does
-	ends  bool  // its append step may fail
-	ended error // it has
+	w         *steppedCluster
+	id        uint64
+	files     fsys.FS
+	close     func()
+	startedAt time.Duration
+	wake      time.Duration
+	got       []string // the effects that it has received
+	epoch     command.Epoch
+	paused    bool  // its process is paused, and frames for it wait
+	diskHangs bool  // its appends do not run
+	mayFail   bool  // an error of its append step does not fail the test
+	ended     error // the error that has stopped it
 }
 
-// wired is a frame on its way.
-type wired struct {
+// wireFrame is a frame in flight.
+type wireFrame struct {
 	from, to uint64
 	at       time.Duration
 	frame    []byte
-	urgent   bool // entries are not
+	urgent   bool // false for appends
 }
 
-func newStepped(t *testing.T, seed uint64) *stepped { return newSteppedOf(t, seed, 3) }
+func newStepped(t *testing.T, seed uint64) *steppedCluster { return newSteppedOf(t, seed, 3) }
 
-func newSteppedOf(t *testing.T, seed, voters uint64) *stepped {
-	cryptotest.SetGlobalRandom(t, seed) // raft's
-	w := &stepped{t: t, rng: rand.New(rand.NewPCG(seed, 0))}
+func newSteppedOf(t *testing.T, seed, voters uint64) *steppedCluster {
+	cryptotest.SetGlobalRandom(t, seed) // for Raft's election timeouts
+	w := &steppedCluster{t: t, rng: rand.New(rand.NewPCG(seed, 0))}
 	for id := uint64(1); id <= voters; id++ {
-		w.founders = append(w.founders, command.NodeID(id))
+		w.initial = append(w.initial, command.NodeID(id))
 		w.nodes = append(w.nodes, &steppedNode{w: w, id: id, files: testdisk.NewMemFS()})
 	}
 	for _, n := range w.nodes {
@@ -80,12 +81,12 @@ func newSteppedOf(t *testing.T, seed, voters uint64) *stepped {
 	return w
 }
 
-// say adds a line to what happened.
-func (w *stepped) say(format string, v ...any) {
-	w.said = append(w.said, fmt.Sprintf("%s ", w.now)+fmt.Sprintf(format, v...))
+// tracef adds a line to the trace.
+func (w *steppedCluster) tracef(format string, v ...any) {
+	w.trace = append(w.trace, fmt.Sprintf("%s ", w.now)+fmt.Sprintf(format, v...))
 }
 
-// start opens the disk and begins a life.
+// start opens the node's storage and creates its Stepper.
 func (n *steppedNode) start() {
 	n.w.t.Helper()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: n.files, Node: n.id})
@@ -101,16 +102,16 @@ func (n *steppedNode) start() {
 		n.w.t.Fatal(err)
 	}
 	n.close = func() { disk.Close(); log.Close(); d.Close() }
-	n.born, n.wake = n.w.now, 0
+	n.startedAt, n.wake = n.w.now, 0
 	n.Stepper, err = NewStepper(StepOptions{
-		Node: command.NodeID(n.id), Voters: n.w.founders, Cluster: [16]byte{7}, Log: log, State: disk, Mailbox: n,
-		Send: n.send, Rand: rand.New(rand.NewPCG(n.w.rng.Uint64(), n.id)), Stream: uint64(n.born/time.Microsecond) + 1,
-		Began: time.Unix(0, int64(n.born)),
+		Node: command.NodeID(n.id), Voters: n.w.initial, Cluster: [16]byte{7}, Log: log, State: disk, Mailbox: n,
+		Send: n.send, Rand: rand.New(rand.NewPCG(n.w.rng.Uint64(), n.id)), Stream: uint64(n.startedAt/time.Microsecond) + 1,
+		Began: time.Unix(0, int64(n.startedAt)),
 	})
 	if err != nil {
 		n.w.t.Fatal(err)
 	}
-	n.w.say("n%d starts at %d", n.id, n.Status().Applied)
+	n.w.tracef("n%d starts at %d", n.id, n.Status().Applied)
 	for _, other := range n.w.nodes {
 		if other != n && other.Stepper != nil {
 			n.PeerUp(other.id)
@@ -119,14 +120,15 @@ func (n *steppedNode) start() {
 	}
 }
 
-// crash is a loss of power.
+// crash simulates a loss of power.
 func (n *steppedNode) crash() {
-	n.w.say("n%d crashes", n.id)
+	n.w.tracef("n%d crashes", n.id)
 	past := n.close
-	n.files = testdisk.CrashFS(n.files, 0, 100*n.w.rng.IntN(2)) // others hang on the order of a map
+	// keep 0 or 100 percent of unsynced data; other values depend on map order
+	n.files = testdisk.CrashFS(n.files, 0, 100*n.w.rng.IntN(2))
 	past()
 	n.Stepper, n.epoch = nil, 0
-	n.w.wire = slices.DeleteFunc(n.w.wire, func(f wired) bool { return f.from == n.id || f.to == n.id })
+	n.w.wire = slices.DeleteFunc(n.w.wire, func(f wireFrame) bool { return f.from == n.id || f.to == n.id })
 	for _, other := range n.w.nodes {
 		if other.Stepper != nil {
 			other.PeerLost(n.id)
@@ -136,14 +138,14 @@ func (n *steppedNode) crash() {
 }
 
 func (n *steppedNode) send(to uint64, urgent bool, frame []byte) bool {
-	if to > uint64(len(n.w.nodes)) || n.w.nodes[to-1].Stepper == nil { // a member may not have been started yet
+	if to > uint64(len(n.w.nodes)) || n.w.nodes[to-1].Stepper == nil { // a new member may not be running yet
 		return false
 	}
 	h := fnv.New64a()
 	h.Write(frame)
-	n.w.say("n%d to n%d: %d bytes, %x", n.id, to, len(frame), h.Sum64())
+	n.w.tracef("n%d to n%d: %d bytes, %x", n.id, to, len(frame), h.Sum64())
 	at := n.w.now + time.Duration(1+n.w.rng.IntN(2))*time.Millisecond
-	n.w.wire = append(n.w.wire, wired{n.id, to, at, frame, urgent})
+	n.w.wire = append(n.w.wire, wireFrame{n.id, to, at, frame, urgent})
 	return true
 }
 
@@ -151,25 +153,25 @@ func (n *steppedNode) send(to uint64, urgent bool, frame []byte) bool {
 func (n *steppedNode) Deliver(local uint64, effects []command.Effect) {
 	for _, e := range effects {
 		n.got = append(n.got, fmt.Sprintf("%d of %d", e.Kind, local))
-		n.w.say("n%d: effect %d for %d", n.id, e.Kind, local)
+		n.w.tracef("n%d: effect %d for %d", n.id, e.Kind, local)
 	}
 }
 
-func (n *steppedNode) EpochBegun(e command.Epoch) { n.epoch = e; n.w.say("n%d: epoch %d", n.id, e) }
-func (n *steppedNode) EpochEnded(reason string)   { n.epoch = 0; n.w.say("n%d: %s", n.id, reason) }
+func (n *steppedNode) EpochBegun(e command.Epoch) { n.epoch = e; n.w.tracef("n%d: epoch %d", n.id, e) }
+func (n *steppedNode) EpochEnded(reason string)   { n.epoch = 0; n.w.tracef("n%d: %s", n.id, reason) }
 
-// steps does what is due on a node now, in an order that the seed decides.
-func (n *steppedNode) steps() {
-	if n.ended != nil || n.held {
+// runSteps runs the node's due steps, in an order that depends on the seed.
+func (n *steppedNode) runSteps() {
+	if n.ended != nil || n.paused {
 		return
 	}
 	for _, step := range n.w.rng.Perm(3) {
 		p := n.Pending()
 		switch {
 		case step == 0 && (p.Raft || n.w.now >= n.wake):
-			n.wake = n.born + n.Raft(n.w.now-n.born, n.w.now.Milliseconds())
-		case step == 1 && p.Append && !n.hangs && n.w.rng.IntN(3) > 0: // disks take their time
-			if err := n.Append(); !n.ends {
+			n.wake = n.startedAt + n.Raft(n.w.now-n.startedAt, n.w.now.Milliseconds())
+		case step == 1 && p.Append && !n.diskHangs && n.w.rng.IntN(3) > 0: // simulates disk latency
+			if err := n.Append(); !n.mayFail {
 				n.must(err)
 			} else if n.ended = err; err != nil {
 				return
@@ -182,7 +184,7 @@ func (n *steppedNode) steps() {
 			}
 		}
 	}
-	if n.w.now%time.Second == 0 && !n.w.uncut {
+	if n.w.now%time.Second == 0 && !n.w.keepLogs {
 		n.must(n.Keep())
 	}
 }
@@ -193,8 +195,8 @@ func (n *steppedNode) must(err error) {
 	}
 }
 
-// until runs the cluster until ok, or fails.
-func (w *stepped) until(what string, ok func() bool) {
+// until runs the cluster until ok returns true, and fails the test after 20 simulated seconds.
+func (w *steppedCluster) until(what string, ok func() bool) {
 	w.t.Helper()
 	for limit := w.now + 20*time.Second; !ok(); w.now += time.Millisecond {
 		if w.now > limit {
@@ -203,7 +205,7 @@ func (w *stepped) until(what string, ok func() bool) {
 		due := w.wire
 		w.wire = nil
 		for _, f := range due {
-			if f.at > w.now || w.nodes[f.to-1].held {
+			if f.at > w.now || w.nodes[f.to-1].paused {
 				w.wire = append(w.wire, f)
 			} else if err := w.nodes[f.to-1].Receive(f.from, f.frame); err != nil {
 				w.t.Fatal(err)
@@ -211,21 +213,21 @@ func (w *stepped) until(what string, ok func() bool) {
 		}
 		for _, n := range w.nodes {
 			if n.Stepper != nil {
-				n.steps()
+				n.runSteps()
 			}
 		}
 	}
 }
 
-func (w *stepped) ready() {
+func (w *steppedCluster) ready() {
 	w.t.Helper()
 	w.until("all nodes ready", func() bool {
 		return !slices.ContainsFunc(w.nodes, func(n *steppedNode) bool { return n.Stepper == nil || n.Ready() != nil })
 	})
 }
 
-// leader waits for a node that leads.
-func (w *stepped) leader() (leader *steppedNode) {
+// leader waits until a node is the leader, and returns it.
+func (w *steppedCluster) leader() (leader *steppedNode) {
 	w.t.Helper()
 	w.until("a leader", func() bool {
 		at := slices.IndexFunc(w.nodes, func(n *steppedNode) bool { return n.Stepper != nil && n.Status().Role == roleLeader })
@@ -237,8 +239,8 @@ func (w *stepped) leader() (leader *steppedNode) {
 	return leader
 }
 
-// create makes a queue through a node, and waits for the answer.
-func (w *stepped) create(n *steppedNode, name string) {
+// create creates a queue through a node, and waits for the answer.
+func (w *steppedCluster) create(n *steppedNode, name string) {
 	w.t.Helper()
 	var answers []string
 	err := n.Request(&command.QueueCreate{Name: name}, func(e command.Effect, err error) {
@@ -251,9 +253,9 @@ func (w *stepped) create(n *steppedNode, name string) {
 	}
 }
 
-// life is a cluster's life under a seed: elections, writes, a crash of the leader and of each other node, at last an orderly
-// end of an epoch. It returns what happened.
-func life(t *testing.T, seed uint64) []string {
+// runScenario runs a cluster through elections, writes, crashes and the orderly end of an epoch, and returns
+// the trace.
+func runScenario(t *testing.T, seed uint64) []string {
 	w := newStepped(t, seed)
 	w.ready()
 	for round := range 4 {
@@ -275,7 +277,7 @@ func life(t *testing.T, seed uint64) []string {
 	}
 	n := w.nodes[w.rng.IntN(3)]
 	var left error
-	n.Barrier(func(ok bool) { w.say("barrier %v", ok) })
+	n.Barrier(func(ok bool) { w.tracef("barrier %v", ok) })
 	n.Leave()
 	w.until("the epoch's end", func() bool { left = n.Ready(); return n.epoch == 0 })
 	if !errors.Is(left, ErrClosed) {
@@ -286,7 +288,7 @@ func life(t *testing.T, seed uint64) []string {
 		return w.nodes[1].Status().Applied == a && w.nodes[2].Status().Applied == a
 	})
 	for _, n := range w.nodes {
-		w.say("n%d: digest %x, %d effects", n.id, n.Machine().Digest(), len(n.got))
+		w.tracef("n%d: digest %x, %d effects", n.id, n.Machine().Digest(), len(n.got))
 		if d := w.nodes[0].Machine().Digest(); n.Machine().Digest() != d {
 			t.Errorf("n%d's digest is %x, n1's %x", n.id, n.Machine().Digest(), d)
 		}
@@ -298,15 +300,14 @@ func life(t *testing.T, seed uint64) []string {
 			}
 		}
 	}
-	return w.said
+	return w.trace
 }
 
-// TestStepperIsDeterministic: a cluster in one goroutine elects, applies, crashes and restarts, and does so again, to the
-// byte, under the same seed; under another seed it does something else.
+// The same seed gives the same trace, byte for byte, and another seed gives a different one.
 func TestStepperIsDeterministic(t *testing.T) {
 	var former []string
 	for seed := range uint64(3) {
-		first, second := life(t, seed), life(t, seed)
+		first, second := runScenario(t, seed), runScenario(t, seed)
 		for i := range min(len(first), len(second)) {
 			if first[i] != second[i] {
 				t.Fatalf("seed %d, line %d of %d: %q, then %q", seed, i, len(first), first[i], second[i])
@@ -316,13 +317,13 @@ func TestStepperIsDeterministic(t *testing.T) {
 			t.Fatalf("seed %d: %d lines, then %d", seed, len(first), len(second))
 		}
 		if slices.Equal(first, former) {
-			t.Error("two seeds, one story")
+			t.Error("two seeds gave the same trace")
 		}
 		former = first
 	}
 }
 
-// TestStepperRefuses: damaged frames, and options that make no sense.
+// A Stepper rejects corrupt frames and invalid options.
 func TestStepperRefuses(t *testing.T) {
 	w := newStepped(t, 1)
 	frame := peer.AppendNote(nil, peer.Note{Kind: peer.NoteClock, Clock: 5})
@@ -338,11 +339,11 @@ func TestStepperRefuses(t *testing.T) {
 		Mailbox: w.nodes[0], Send: w.nodes[0].send, Rand: w.rng,
 	}
 	for what, change := range map[string]func(*StepOptions){
-		"two voters":          func(o *StepOptions) { o.Voters = []command.NodeID{1, 2} },
-		"no node":             func(o *StepOptions) { o.Node = 0 },
-		"voters in disorder":  func(o *StepOptions) { o.Voters = []command.NodeID{3, 2, 1} },
-		"no cluster":          func(o *StepOptions) { o.Cluster = [16]byte{} },
-		"no source of chance": func(o *StepOptions) { o.Rand = nil },
+		"two voters":       func(o *StepOptions) { o.Voters = []command.NodeID{1, 2} },
+		"no node":          func(o *StepOptions) { o.Node = 0 },
+		"unsorted voters":  func(o *StepOptions) { o.Voters = []command.NodeID{3, 2, 1} },
+		"no cluster":       func(o *StepOptions) { o.Cluster = [16]byte{} },
+		"no random source": func(o *StepOptions) { o.Rand = nil },
 	} {
 		o := good
 		change(&o)

@@ -32,36 +32,36 @@ type Network interface {
 // the queues between them, and routes each step's output to the next. A [Replica] runs the steps on goroutines,
 // and a [Stepper] lets its caller run them. Neither adds decisions of its own.
 type steps struct {
-	opts    Options
-	logger  *slog.Logger
-	began   time.Time // the origin of all monotonic times
-	network Network
-	log     Log
-	state   State
-	start   datadir.Start
-	machine *state.Machine
-	decides machine // the same as machine, except in tests that use a fake
-	home    *home
-	random  func([]byte)
+	opts      Options
+	logger    *slog.Logger
+	began     time.Time // the origin of all monotonic times
+	network   Network
+	log       Log
+	state     State
+	start     datadir.Start
+	machine   *state.Machine
+	fsm       machine // the same as machine, except in tests that use a fake
+	proposals *proposalQueue
+	random    func([]byte)
 	// saveLevel records the state's feature level in the data directory. It is nil if there is no directory.
-	raised func(level uint32, version string) error
-	skips  Skips // entries that the operator has asked to skip
+	saveLevel func(level uint32, version string) error
+	skips     Skips // entries that the operator has asked to skip
 
 	events  *inbox[event]
 	appends *inbox[appendJob]
 	applies *inbox[applyJob]
 
-	core     *core // owned by the Raft step
-	disk     *raftStorage
-	appender appender
-	applier  *applier
-	requests *requests
-	contact  contact
-	lazy     lazySends             // owned by the Raft step
-	shownAt  time.Duration         // when status was last rebuilt; owned by the Raft step
-	offers   offers                // the checkpoint that this node offers to others
-	wanted   atomic.Pointer[Offer] // another node's checkpoint that this node must fetch
-	keeping
+	consensus *consensus // owned by the Raft step
+	disk      *raftStorage
+	appender  appender
+	applier   *applier
+	requests  *requests
+	contact   contact
+	lazy      lazySends             // owned by the Raft step
+	statusAt  time.Duration         // when status was last rebuilt; owned by the Raft step
+	offers    offers                // the checkpoint that this node offers to others
+	wanted    atomic.Pointer[Offer] // another node's checkpoint that this node must fetch
+	maintenance
 
 	// hadJob records whether the state had a job running at the last report. The apply step owns it.
 	hadJob bool
@@ -75,21 +75,21 @@ type steps struct {
 	takenAppends []appendJob
 	takenApplies []applyJob
 
-	everyone atomic.Uint64              // the highest index known to be on every node's disk
-	shown    atomic.Pointer[Status]     // published by the Raft step
-	members  atomic.Pointer[membership] // the applied member list, or nil if it is not known yet
-	lost     atomic.Pointer[error]      // why the node cannot continue; the append step returns it
-	lease    atomic.Int64               // when the lease ends, in monotonic nanoseconds, or 0
-	lagNanos atomic.Int64
-	room     nodeRoom
-	tight    atomic.Bool // disk space is low
+	syncedByAll atomic.Uint64              // the highest index known to be on every node's disk
+	status      atomic.Pointer[Status]     // published by the Raft step
+	members     atomic.Pointer[membership] // the applied member list, or nil if it is not known yet
+	fatal       atomic.Pointer[error]      // why the node cannot continue; the append step returns it
+	lease       atomic.Int64               // when the lease ends, in monotonic nanoseconds, or 0
+	lagNanos    atomic.Int64
+	capacity    sharedCapacity
+	lowSpace    atomic.Bool // disk space is low
 }
 
 // newSteps creates the queues. Call load and then build to complete the result.
 func newSteps(opts Options, began time.Time, random func([]byte)) steps {
 	return steps{
 		opts: opts, logger: opts.Logger, began: began, random: random,
-		home: newHome(random), requests: &requests{}, offers: offers{wake: make(chan struct{}, 1)},
+		proposals: newProposalQueue(random), requests: &requests{}, offers: offers{wake: make(chan struct{}, 1)},
 		events: newInbox[event](), appends: newInbox[appendJob](), applies: newInbox[applyJob](),
 	}
 }
@@ -100,47 +100,49 @@ func (s *steps) load() (err error) {
 		return err
 	}
 	if s.opts.testMachine != nil {
-		s.decides, err = s.opts.testMachine(s.state)
+		s.fsm, err = s.opts.testMachine(s.state)
 		return err
 	}
 	s.machine, err = stored.LoadMachineWithCache(s.state, s.opts.Limits.MessageCacheBytes)
-	s.decides = s.machine
+	s.fsm = s.machine
 	return err
 }
 
 // publishStarting publishes the status that applies until the first Raft step.
-func (s *steps) starting() {
-	s.shown.Store(&Status{Node: s.opts.Node, Role: "starting", SafetyOff: s.opts.SafetyOff})
+func (s *steps) publishStarting() {
+	s.status.Store(&Status{Node: s.opts.Node, Role: "starting", SafetyOff: s.opts.SafetyOff})
 }
 
 // build creates the Raft node and the three steps. The IDs of record streams start above stream.
-func (s *steps) build(stamp peer.Stamp, rng *rand.Rand, stream uint64) error {
-	c := &core{
+func (s *steps) build(identity peer.Stamp, rng *rand.Rand, stream uint64) error {
+	c := &consensus{
 		self: uint64(s.opts.Node), limits: s.opts.Limits, safety: !s.opts.SafetyOff, logger: s.logger,
-		rng: rng, home: s.home, version: s.opts.Version, stored: s.log.LastIndex, termAt: s.log.Term,
-		last: s.start.Last, term: s.start.State.Term, commit: s.start.State.Commit, stamp: stamp, dropEntry: s.opts.testDrop,
+		rng: rng, proposals: s.proposals, version: s.opts.Version, lastOnDisk: s.log.LastIndex, termAt: s.log.Term,
+		lastIndex: s.start.Last, term: s.start.State.Term, commit: s.start.State.Commit, identity: identity,
+		dropEntry: s.opts.testDrop,
 	}
 	if s.opts.SafetyOff {
 		c.limits.EntriesInFlight = 1 << 20
 	}
 	c.announcement = command.Announcement{Level: command.Level, Name: s.opts.Name, Addresses: s.opts.Addresses}
 	s.offers.log = s.log
-	s.disk = &raftStorage{log: s.log, start: s.start, conf: s.configuration(stamp), offered: s.offers.offered}
+	s.disk = &raftStorage{log: s.log, start: s.start, conf: s.configuration(identity), offered: s.offers.offered}
 	if err := c.init(s.disk, stream); err != nil {
 		return err
 	}
-	s.core = c
-	c.rooms.own.memory = uint64(s.opts.Limits.StateBytes)
-	s.appender = appender{log: s.log, fault: s.opts.testFault, synced: s.opts.Synced}
+	s.consensus = c
+	c.capacity.own.memory = uint64(s.opts.Limits.StateBytes)
+	s.appender = appender{log: s.log, fault: s.opts.testFault, onSync: s.opts.Synced}
 	s.applier = &applier{
-		node: s.opts.Node, machine: s.decides, state: s.state, batch: new(kv.Batch),
-		home: s.home, mailbox: s.opts.Mailbox, requests: s.requests, applied: s.start.Applied, history: stamp.History,
-		logger: s.logger, raised: s.raised, skips: s.skips, publish: s.showSenders,
+		node: s.opts.Node, machine: s.fsm, state: s.state, batch: new(kv.Batch),
+		proposals: s.proposals, mailbox: s.opts.Mailbox, requests: s.requests, applied: s.start.Applied,
+		timeline: identity.History,
+		logger:   s.logger, saveLevel: s.saveLevel, skips: s.skips, publish: s.publishSenders,
 	}
-	if _, _, founded := s.decides.Cluster(); founded {
-		s.applier.level, _ = s.decides.Level()
+	if _, _, bootstrapped := s.fsm.Cluster(); bootstrapped {
+		s.applier.level, _ = s.fsm.Level()
 	}
-	s.applier.report()
+	s.applier.reportProgress()
 	s.events.put(event{kind: evProgress, progress: s.applier.out.progress})
 	return nil
 }
@@ -148,17 +150,17 @@ func (s *steps) build(stamp peer.Stamp, rng *rand.Rand, stream uint64) error {
 // configuration returns Raft's configuration at the applied index. That is normally the one in the state. If
 // the state is empty, or from an earlier timeline than the data directory, it is the directory's initial
 // voters.
-func (s *steps) configuration(stamp peer.Stamp) state.Configuration {
-	c, founded := s.decides.Configuration()
-	if _, history, _ := s.decides.Cluster(); !founded || history < stamp.History {
-		return state.Configuration{Voters: named(stamp.Voters)}
+func (s *steps) configuration(identity peer.Stamp) state.Configuration {
+	c, bootstrapped := s.fsm.Configuration()
+	if _, timeline, _ := s.fsm.Cluster(); !bootstrapped || timeline < identity.History {
+		return state.Configuration{Voters: nodeIDs(identity.Voters)}
 	}
 	return c
 }
 
 // raft runs the Raft step on all queued events, and returns the time by which it must be called again.
-func (s *steps) raft(clock func() time.Duration, civil int64) (wake time.Duration) {
-	if s.lost.Load() != nil {
+func (s *steps) raft(clock func() time.Duration, wall int64) (wake time.Duration) {
+	if s.fatal.Load() != nil {
 		return clock() + time.Hour // the append step is about to stop the node
 	}
 	defer func() {
@@ -166,29 +168,29 @@ func (s *steps) raft(clock func() time.Duration, civil int64) (wake time.Duratio
 			if s.disk.failed == nil {
 				panic(p)
 			}
-			s.lose(s.disk.failed)
+			s.abort(s.disk.failed)
 			wake = clock() + time.Hour
 		}
 	}()
 	s.takenEvents = s.events.take(s.takenEvents)
 	// Read the clock after taking the events. If the process pauses here, no event may appear older than it is.
-	wake = s.core.step(clock(), civil, s.takenEvents)
-	s.route(&s.core.out)
-	s.room.others.Store(uint32(s.core.rooms.ofOthers))
+	wake = s.consensus.step(clock(), wall, s.takenEvents)
+	s.route(&s.consensus.out)
+	s.capacity.peers.Store(uint32(s.consensus.capacity.peerSpace))
 	s.publish()
 	return wake
 }
 
 // abort makes the append step stop the node with err.
-func (s *steps) lose(err error) {
-	s.lost.Store(&err)
+func (s *steps) abort(err error) {
+	s.fatal.Store(&err)
 	s.appends.kick()
 }
 
 // route passes the output of a Raft step to the other steps and to the network.
 func (s *steps) route(out *output) {
-	if out.lost != nil {
-		s.lose(out.lost)
+	if out.fatal != nil {
+		s.abort(out.fatal)
 	}
 	if out.members != nil {
 		s.network.SetMembers(out.members.peers())
@@ -200,21 +202,21 @@ func (s *steps) route(out *output) {
 	for _, m := range out.appends {
 		s.appends.add(appendJob{message: m})
 	}
-	if out.awaited {
+	if out.wakeAppender {
 		s.appends.kick()
 	}
-	if out.cut > 0 {
-		s.everyone.Store(out.cut)
+	if out.syncedByAll > 0 {
+		s.syncedByAll.Store(out.syncedByAll)
 	}
-	if out.raise != nil {
-		s.appends.put(appendJob{raise: out.raise})
+	if out.learned != nil {
+		s.appends.put(appendJob{learned: out.learned})
 	}
 	if len(out.applies) > 0 {
 		s.applies.put(out.applies...)
 	}
 	sends := out.sends
 	if s.opts.SafetyOff {
-		sends = s.lazy.sift(s.core.now, sends)
+		sends = s.lazy.filter(s.consensus.now, sends)
 	}
 	for _, m := range sends {
 		s.send(m)
@@ -223,7 +225,7 @@ func (s *steps) route(out *output) {
 		if o := &out.records[i]; !s.network.SendRecords(o.to, o.records) {
 			// The queue is full or the stream is down. Keep these records and all later ones, to preserve their
 			// order.
-			s.home.untake(o.epoch, o.first)
+			s.proposals.markUnsent(o.epoch, o.first)
 			break
 		}
 	}
@@ -242,11 +244,11 @@ func (s *steps) send(m *pb.Message) {
 // append runs the append step on all queued jobs. did is false if there were none, or if the disk is full. Any
 // error stops the replica.
 func (s *steps) append() (did bool, err error) {
-	if lost := s.lost.Load(); lost != nil {
-		return false, *lost
+	if fatal := s.fatal.Load(); fatal != nil {
+		return false, *fatal
 	}
 	s.takenAppends = s.appends.take(s.takenAppends)
-	if len(s.takenAppends) == 0 && len(s.appender.rest) == 0 {
+	if len(s.takenAppends) == 0 && len(s.appender.blocked) == 0 {
 		return false, nil
 	}
 	responses, err := s.appender.step(s.takenAppends)
@@ -254,10 +256,10 @@ func (s *steps) append() (did bool, err error) {
 	if err != nil && !full {
 		return true, err
 	}
-	s.noteRoom(full)
+	s.setLogFull(full)
 	var own []*pb.Message
 	for _, m := range responses {
-		if m.GetTo() == s.core.self {
+		if m.GetTo() == s.consensus.self {
 			own = append(own, m)
 		} else {
 			s.send(m)
@@ -277,15 +279,15 @@ func (s *steps) apply() error {
 		return stored.MarkCorrupt(err)
 	}
 	out := &s.applier.out
-	if out.browsers {
+	if out.browseMore {
 		s.applies.kick()
 	}
 	events := make([]event, 0, 2) // stays on the stack
 	if len(out.responses)+len(out.changes) > 0 {
 		events = append(events, event{kind: evStored, messages: slices.Clone(out.responses), changes: slices.Clone(out.changes)})
 	}
-	if out.moved {
-		s.showRoom()
+	if out.advanced {
+		s.publishCapacity()
 		if s.hadJob && !out.progress.due.Job {
 			s.jobEnded.Store(true)
 		}
@@ -307,7 +309,7 @@ func (s *steps) apply() error {
 
 // leave asks the leader to end this node's epoch. It returns false if the node has none.
 func (s *steps) leave() (asked bool) {
-	epoch, _, _ := s.home.life()
+	epoch, _, _ := s.proposals.currentEpoch()
 	if epoch != 0 {
 		s.events.put(event{kind: evLeave, note: peer.Note{Kind: peer.NoteNodeDown, Index: uint64(epoch)}})
 	}

@@ -39,19 +39,20 @@ func encoded(node command.NodeID, from, to uint64, size int) (data []byte) {
 	return data
 }
 
-// packerOf has a stream of each node.
+// packerOf returns a packer with a stream for each node.
 func packerOf(nodes ...uint64) *packer {
 	p := newPacker()
 	p.setNodes(nodes)
 	return p
 }
 
-// [8.6] The leader takes from the nodes in turn, up to the entry's size, system records
-// first, and keeps each node's order.
+// The leader packs system records first, and then takes from the nodes in turn until the entry is full. Each
+// node's records stay in order [8.6].
 func TestPack(t *testing.T) {
 	p := packerOf([]uint64{1, 2, 3}...)
 	for i := uint64(1); i <= 3; i++ {
-		p.streams[1].records = append(p.streams[1].records, packed{record: command.Record{Node: 1, Epoch: 1, Number: i, Body: make([]byte, 100)}})
+		p.streams[1].records = append(p.streams[1].records,
+			queuedRecord{record: command.Record{Node: 1, Epoch: 1, Number: i, Body: make([]byte, 100)}})
 	}
 	if err := p.receive(2, 5, encoded(2, 1, 3, 100)); err != nil {
 		t.Fatal(err)
@@ -65,7 +66,7 @@ func TestPack(t *testing.T) {
 	if n := p.waiting(500); n != 0 {
 		t.Errorf("%d bytes still wait", n)
 	}
-	// A record above the size goes alone.
+	// A record above the limit gets an entry of its own.
 	if err := p.receive(3, 1, encoded(3, 1, 2, 2000)); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +75,7 @@ func TestPack(t *testing.T) {
 	}
 }
 
-// [8.6] Turns go by bytes: many small records for one large one; and a node that was silent has saved none up.
+// Nodes get equal shares of bytes, not of records, and a node that was idle has saved up no credit [8.6].
 func TestPackGoesByBytes(t *testing.T) {
 	p := packerOf(1, 2)
 	p.receive(1, 1, encoded(1, 1, 50, 1000))
@@ -86,7 +87,7 @@ func TestPackGoesByBytes(t *testing.T) {
 	}
 }
 
-// A new stream replaces what is left of the former; an older one is ignored.
+// A new stream replaces the queued records of the previous one, and records of an older stream are ignored.
 func TestStreamsReplaceEachOther(t *testing.T) {
 	p := packerOf([]uint64{1, 2}...)
 	p.receive(2, 7, encoded(2, 5, 9, 10))
@@ -100,15 +101,15 @@ func TestStreamsReplaceEachOther(t *testing.T) {
 	}
 }
 
-// [4.5] Civil time is max(last, min(own clock, median of the voters' clocks + 1 s)); running
-// time stands without a leader.
+// Wall-clock time is max(last, min(own clock, median of the voters' clocks + 1 s)). Uptime does not advance
+// without a leader [4.5].
 func TestLogClock(t *testing.T) {
 	const day = 86_400_000
 	for _, tc := range []struct {
-		name        string
-		own         int64
-		others      []int64
-		last, civil int64
+		name       string
+		own        int64
+		others     []int64
+		last, wall int64
 	}{
 		{"all agree", 5000, []int64{5001, 4999}, 0, 5000},
 		{"own clock a day ahead", day, []int64{5000, 5002}, 0, 6002},
@@ -118,36 +119,37 @@ func TestLogClock(t *testing.T) {
 		{"alone of three: nothing to compare", 7000, nil, 0, 7000},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			l := logClock{civil: tc.last, running: 50, others: map[uint64]clockSample{}}
+			l := logClock{wall: tc.last, running: 50, others: map[uint64]clockSample{}}
 			l.setVoters([]uint64{1, 2, 3}, 1)
-			for i, civil := range tc.others {
-				l.sample(uint64(i+2), civil-100, time.Second)
+			for i, wall := range tc.others {
+				l.sample(uint64(i+2), wall-100, time.Second)
 			}
 			l.elected(time.Second)
 			// The samples have aged by 100 ms.
-			h := l.stamp(time.Second+100*time.Millisecond, tc.own)
-			if h.Civil != tc.civil || h.Running != 150 {
-				t.Errorf("stamp %+v, want civil %d, running 150", h, tc.civil)
+			h := l.nextHeader(time.Second+100*time.Millisecond, tc.own)
+			if h.Civil != tc.wall || h.Running != 150 {
+				t.Errorf("header %+v, want wall clock %d, running 150", h, tc.wall)
 			}
-			if again := l.stamp(time.Second+100*time.Millisecond, tc.own-500); again.Civil < h.Civil || again.Running != 150 {
+			if again := l.nextHeader(time.Second+100*time.Millisecond, tc.own-500); again.Civil < h.Civil ||
+				again.Running != 150 {
 				t.Errorf("then %+v: time goes back", again)
 			}
 		})
 	}
 }
 
-// [1.1] The home keeps every record until it is applied, and starts anew at the oldest.
-func TestHome(t *testing.T) {
-	h := newHome(cryptoRandom)
-	if h.propose(body("x"), nil) {
+// The proposal queue keeps every record until it is applied, and resends from the oldest [1.1].
+func TestProposalQueueKeepsRecordsUntilApplied(t *testing.T) {
+	q := newProposalQueue(cryptoRandom)
+	if q.propose(body("x"), nil) {
 		t.Error("proposed without an epoch")
 	}
-	h.begin(9)
+	q.begin(9)
 	for range 5 {
-		h.propose(body("x"), nil)
+		q.propose(body("x"), nil)
 	}
 	numbers := func() (ns []uint64) {
-		for _, r := range h.take(nil, 1, 1<<20) {
+		for _, r := range q.take(nil, 1, 1<<20) {
 			ns = append(ns, r.Number)
 		}
 		return ns
@@ -160,37 +162,38 @@ func TestHome(t *testing.T) {
 	}
 	check("at first", 1, 2, 3, 4, 5)
 	check("then nothing")
-	h.applied(9, 2)
-	h.applied(8, 5) // of another epoch
-	h.rewind()
-	check("anew", 3, 4, 5)
-	h.untake(9, 4)
+	q.applied(9, 2)
+	q.applied(8, 5) // from another epoch, so it is ignored
+	q.rewind()
+	check("after a rewind", 3, 4, 5)
+	q.markUnsent(9, 4)
 	check("taken back", 4, 5)
-	h.applied(9, 5)
-	if h.backlog() != 0 || h.oldest() != 0 {
-		t.Errorf("backlog %d, oldest %d after all is applied", h.backlog(), h.oldest())
+	q.applied(9, 5)
+	if q.backlog() != 0 || q.oldest() != 0 {
+		t.Errorf("backlog %d, oldest %d after all is applied", q.backlog(), q.oldest())
 	}
 	var got error
-	_, nonce, _ := h.life()
-	h.propose(body("x"), func(err error) { got = err })
-	h.end()
-	if _, again, _ := h.life(); !errors.Is(got, ErrEpochEnded) || nonce == again {
+	_, nonce, _ := q.currentEpoch()
+	q.propose(body("x"), func(err error) { got = err })
+	q.end()
+	if _, again, _ := q.currentEpoch(); !errors.Is(got, ErrEpochEnded) || nonce == again {
 		t.Errorf("after the end: %v, the same nonce: %v", got, nonce == again)
 	}
 }
 
-// [5.2] Only a few parts are under way, and the bytes are counted once.
-func TestHomeParts(t *testing.T) {
-	h := newHome(cryptoRandom)
-	h.begin(1)
+// Only a few parts of a large command are in flight at once, and its bytes count once towards the backlog
+// [5.2].
+func TestProposalQueueLimitsPartsInFlight(t *testing.T) {
+	q := newProposalQueue(cryptoRandom)
+	q.begin(1)
 	large := []byte(strings.Repeat("x", 3*partsAhead*command.MaxPlain))
 	done := false
-	h.propose(slices.Clone(large), func(error) { done = true })
+	q.propose(slices.Clone(large), func(error) { done = true })
 	var joined []byte
 	for number := uint64(1); !done; number++ {
-		rs := h.take(nil, 1, 1<<30)
-		if h.backlog() > len(large) || h.partsOut > partsAhead {
-			t.Fatalf("backlog %d, %d parts under way", h.backlog(), h.partsOut)
+		rs := q.take(nil, 1, 1<<30)
+		if q.backlog() > len(large) || q.partsOut > partsAhead {
+			t.Fatalf("backlog %d, %d parts in flight", q.backlog(), q.partsOut)
 		}
 		for _, r := range rs {
 			if len(r.Body) > command.MaxPlain {
@@ -204,14 +207,14 @@ func TestHomeParts(t *testing.T) {
 			}
 			joined = append(joined, part.Data...)
 		}
-		h.applied(1, number)
+		q.applied(1, number)
 	}
-	if string(joined) != string(large) || h.backlog() != 0 {
-		t.Errorf("%d of %d bytes, backlog %d", len(joined), len(large), h.backlog())
+	if string(joined) != string(large) || q.backlog() != 0 {
+		t.Errorf("%d of %d bytes, backlog %d", len(joined), len(large), q.backlog())
 	}
 }
 
-// [3.5] The lag is the age of the oldest commit index that isn't applied here.
+// The lag is the age of the oldest known commit index that is not applied [3.5].
 func TestLag(t *testing.T) {
 	var l lagMeter
 	at := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
@@ -219,20 +222,20 @@ func TestLag(t *testing.T) {
 	l.sample(at(1), 5)
 	l.committed(20, pb.MsgApp, 0)
 	l.sample(at(2), 5)
-	if got := l.of(at(4)); got != at(3) {
+	if got := l.at(at(4)); got != at(3) {
 		t.Errorf("lag %s, want 3 s", got)
 	}
 	l.sample(at(4), 10)
-	if got := l.of(at(4)); got != at(2) {
+	if got := l.at(at(4)); got != at(2) {
 		t.Errorf("lag %s, want 2 s", got)
 	}
 	l.sample(at(4), 20)
-	if got := l.of(at(9)); got != 0 {
+	if got := l.at(at(9)); got != 0 {
 		t.Errorf("lag %s of a node that has everything", got)
 	}
 }
 
-// With safety off, a committed entry where another was applied early is seen.
+// With safety off, a node notices when the committed entry differs from the one that it applied early.
 func TestEarlyEntries(t *testing.T) {
 	entry := func(index, term uint64) *pb.Entry { return &pb.Entry{Index: &index, Term: &term} }
 	var x earlyEntries
@@ -245,19 +248,20 @@ func TestEarlyEntries(t *testing.T) {
 			t.Fatalf("entry %d isn't applied early", taken+1)
 		}
 	}
-	if fresh, err := x.fresh(6, entry(5, 2)); fresh || err != nil {
-		t.Errorf("the same entry, committed: %v, %v", fresh, err)
+	if isNew, err := x.needsApply(6, entry(5, 2)); isNew || err != nil {
+		t.Errorf("the same entry, committed: %v, %v", isNew, err)
 	}
-	if _, err := x.fresh(6, entry(6, 3)); err == nil {
+	if _, err := x.needsApply(6, entry(6, 3)); err == nil {
 		t.Error("another entry in its place: no error")
 	}
 }
 
-// [4.5] While something is due in running time the leader writes it down again and again: the next leader goes on from what
-// is written, and an idle cluster whose leaders change would wait for ever. Nothing due, nothing written.
-func TestRunningTimeIsWritten(t *testing.T) {
+// While an uptime timer is pending, the leader writes the uptime to the log regularly, and otherwise it does
+// not. The next leader continues from the written value, so without this a timer might never fire in an idle
+// cluster with frequent elections [4.5].
+func TestUptimeIsWrittenWhileATimerIsPending(t *testing.T) {
 	for _, due := range []int64{60_000, state.Never} {
-		c := &core{role: raft.StateLeader, packer: packerOf([]uint64{1}...), cutTick: time.Hour}
+		c := &consensus{role: raft.StateLeader, packer: packerOf([]uint64{1}...), housekeepAt: time.Hour}
 		c.progress = progress{index: 5, due: state.Due{Running: due, Civil: state.Never}}
 		for c.now < 1500*time.Millisecond {
 			c.now += 100 * time.Millisecond
@@ -269,9 +273,10 @@ func TestRunningTimeIsWritten(t *testing.T) {
 	}
 }
 
-// [4.2] However many entries are on their way while a job goes on, one tick is among them; one that got lost is followed by another.
+// While a job runs, only one Tick is in flight, however many other entries are. A Tick that is lost is replaced
+// [4.2].
 func TestOneTickAtATime(t *testing.T) {
-	c := &core{role: raft.StateLeader, packer: packerOf(1), cutTick: time.Hour}
+	c := &consensus{role: raft.StateLeader, packer: packerOf(1), housekeepAt: time.Hour}
 	p := c.packer
 	p.appended(6, 10)
 	p.appended(7, 10)
@@ -285,8 +290,8 @@ func TestOneTickAtATime(t *testing.T) {
 		}
 		p.system = p.system[:0]
 	}
-	step(5, 1, "a job is under way")
-	for i := uint64(8); i <= 11; i++ { // the tick is in entry 8
+	step(5, 1, "a job is running")
+	for i := uint64(8); i <= 11; i++ { // the Tick is in entry 8
 		p.appended(i, 10)
 	}
 	step(6, 0, "an entry before the tick's is applied")
@@ -297,25 +302,25 @@ func TestOneTickAtATime(t *testing.T) {
 	step(11, 0, "nothing is applied since")
 }
 
-// [4.5] A leader with a wrong clock hands over to a node with a right one only.
-func TestRightClock(t *testing.T) {
+// Only a node whose clock is near the median qualifies to succeed a leader with a wrong clock [4.5].
+func TestSuccessorNeedsACorrectClock(t *testing.T) {
 	l := logClock{others: map[uint64]clockSample{}}
 	l.setVoters([]uint64{1, 2, 3}, 1)
 	const own = 10_000_000
 	l.sample(2, own-2_000_000, time.Second)
 	l.sample(3, own-5_000_000, time.Second)
 	now := 3 * time.Second
-	if off := l.off(now, own); off < clockOff {
-		t.Fatalf("the own clock is off by %v only", off)
+	if skew := l.skew(now, own); skew < maxClockSkew {
+		t.Fatalf("the own clock is off by %v only", skew)
 	}
 	for id, want := range map[uint64]bool{2: true, 3: false, 4: false} {
-		if l.right(id, now, own) != want {
+		if l.nearMedian(id, now, own) != want {
 			t.Errorf("node %d: %v, want %v", id, !want, want)
 		}
 	}
 }
 
-// The packer packs the next entry into the buffer of the last: raft must have copied what was proposed.
+// The packer reuses the previous entry's buffer, which is only safe while Raft copies proposals.
 func TestRaftCopiesProposals(t *testing.T) {
 	storage := raft.NewMemoryStorage()
 	if err := storage.ApplySnapshot(&pb.Snapshot{Metadata: &pb.SnapshotMetadata{
@@ -357,10 +362,11 @@ func TestRaftCopiesProposals(t *testing.T) {
 	}
 }
 
-// [3.8] A lease that is renewed in time counts at once. Behind a gap, as after a process has stood still, it counts when what was
-// committed meanwhile is applied: the node's epoch may have ended, and what it had handed out be with others.
-func TestLeaseBehindAGap(t *testing.T) {
-	c := &core{}
+// A lease that is renewed in time is usable at once. After a lapse, such as a pause of the process, it is
+// usable only when the entries committed meanwhile are applied, because they may have ended the node's epoch
+// [3.8].
+func TestLeaseAfterALapseWaitsForApply(t *testing.T) {
+	c := &consensus{}
 	b := &c.barriers
 	answered := func(at time.Duration, index uint64) {
 		b.seq++
@@ -373,10 +379,10 @@ func TestLeaseBehindAGap(t *testing.T) {
 		index, applied uint64
 		granted        bool
 	}{
-		{time.Second, 10, 9, false}, // the first one
+		{time.Second, 10, 9, false}, // the first lease
 		{1300 * time.Millisecond, 20, 10, true},
 		{1600 * time.Millisecond, 30, 10, true},
-		{2700 * time.Millisecond, 40, 39, false}, // 1.1 s later
+		{2700 * time.Millisecond, 40, 39, false}, // 1.1 s later, so the lease has lapsed
 		{3 * time.Second, 50, 39, false},
 		{3300 * time.Millisecond, 60, 40, true},
 	} {
@@ -385,7 +391,7 @@ func TestLeaseBehindAGap(t *testing.T) {
 		if s.granted {
 			want = s.at + leaseLength
 		}
-		if got := b.granted(s.applied); got != want {
+		if got := b.usableLease(s.applied); got != want {
 			t.Errorf("barrier of %v up to entry %d, applied %d: lease until %v, want %v", s.at, s.index, s.applied, got, want)
 		}
 	}

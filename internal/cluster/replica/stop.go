@@ -6,28 +6,28 @@ import (
 )
 
 // stopPhaseTimeout limits each phase of an orderly stop.
-const stopStep = 2 * time.Second
+const stopPhaseTimeout = 2 * time.Second
 
 // Stop shuts the node down in order. It refuses new proposals, waits for those in flight, ends the node's
 // epoch, transfers leadership, flushes the state and closes the files. If ctx ends, Stop skips the waiting but
 // still flushes. Run then returns.
 func (r *Replica) Stop(ctx context.Context) error {
-	r.home.shutDown()
-	r.until(ctx, func() bool { return r.home.backlog() == 0 })
+	r.proposals.shutDown()
+	r.waitUntil(ctx, func() bool { return r.proposals.backlog() == 0 })
 	if r.leave() {
-		r.until(ctx, func() bool { epoch, _, _ := r.home.life(); return epoch == 0 })
+		r.waitUntil(ctx, func() bool { epoch, _, _ := r.proposals.currentEpoch(); return epoch == 0 })
 	}
 	if st := r.Status(); st.Role == roleLeader && !st.Alone {
 		r.events.put(event{kind: evTransfer})
-		r.until(ctx, func() bool { return r.Status().Role != roleLeader })
+		r.waitUntil(ctx, func() bool { return r.Status().Role != roleLeader })
 	}
 	r.flush.Store(true)
 	return r.Close()
 }
 
 // waitUntil polls ok until it returns true, stopPhaseTimeout has passed, ctx ends or the replica stops.
-func (r *Replica) until(ctx context.Context, ok func() bool) {
-	deadline := time.After(stopStep)
+func (r *Replica) waitUntil(ctx context.Context, ok func() bool) {
+	deadline := time.After(stopPhaseTimeout)
 	ticker := time.NewTicker(2 * time.Millisecond)
 	defer ticker.Stop()
 	for !ok() {

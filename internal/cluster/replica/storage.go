@@ -44,7 +44,7 @@ type State interface {
 	AppliedIndex() uint64
 	DurableIndex() (uint64, error)
 	Flush() error
-	Clean(tight bool) error
+	Clean(lowSpace bool) error
 	Path() string
 	Close() error
 }

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// votesAsked counts what node 1 has sent to ask for votes.
-func (w *stepped) votesAsked() (n int) {
-	const header = 12 // of a peer's frame
+// votesAsked counts the vote requests from node 1 that are in flight.
+func (w *steppedCluster) votesAsked() (n int) {
+	const header = 12 // the size of a frame header
 	for _, f := range w.wire {
 		m := new(pb.Message)
 		if f.from == 1 && proto.Unmarshal(f.frame[header:], m) == nil && m.GetType() == pb.MsgVote {
@@ -20,9 +20,9 @@ func (w *stepped) votesAsked() (n int) {
 	return n
 }
 
-// A candidate asks for votes only once its term and its own vote are on its disk: a leader by others' votes alone that crashed
-// before would lead the same term a second time, with other entries.
-func TestVotesAreAskedForBehindTheAppend(t *testing.T) {
+// A candidate asks for votes only once its term and its own vote are on disk. Otherwise it could be elected,
+// crash, and lead the same term again with different entries.
+func TestVotesAreRequestedAfterTheTermIsSynced(t *testing.T) {
 	w := newStepped(t, 1)
 	candidate := w.nodes[0]
 	for range 200 {
@@ -38,7 +38,7 @@ func TestVotesAreAskedForBehindTheAppend(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, voter := range w.nodes[1:] { // their time stands: they don't campaign
+		for _, voter := range w.nodes[1:] { // their clocks are stopped, so they never campaign
 			voter.Raft(0, 0)
 			if err := voter.Append(); err != nil {
 				t.Fatal(err)
@@ -55,6 +55,6 @@ func TestVotesAreAskedForBehindTheAppend(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := w.votesAsked(); n != 2 {
-		t.Errorf("%d votes were asked for behind the append, want 2", n)
+		t.Errorf("%d votes were requested after the append, want 2", n)
 	}
 }

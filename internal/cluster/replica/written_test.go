@@ -18,8 +18,8 @@ import (
 
 // meteredNode is a single node with one client, whose disk counts the bytes that are written to it.
 type meteredNode struct {
-	nobody
-	*lone
+	nopMailbox
+	*singleNode
 	disk    *testdisk.CrashDisk
 	written atomic.Int64
 	effects []command.Effect
@@ -41,7 +41,7 @@ func (c *meteredNode) must(err error) {
 
 // newMeteredNode starts a node with the default limits, scaled down by 32, and opens a sender.
 func newMeteredNode(t *testing.T) *meteredNode {
-	c := &meteredNode{lone: &lone{t: t}, disk: testdisk.NewCrashDisk()}
+	c := &meteredNode{singleNode: &singleNode{t: t}, disk: testdisk.NewCrashDisk()}
 	files := testdisk.FaultFS(c.disk, func(_ string, bytes int) testdisk.Fault {
 		c.written.Add(int64(bytes))
 		return testdisk.Fault{}
@@ -69,7 +69,8 @@ func newMeteredNode(t *testing.T) *meteredNode {
 	return c
 }
 
-// ask proposes commands in one record, lets the node do its background work, and returns the effects of a kind.
+// ask proposes commands in one record, lets the node do its background work, and returns the effects of one
+// kind.
 func (c *meteredNode) ask(kind command.EffectKind, commands ...command.Command) []command.Effect {
 	c.t.Helper()
 	var body []byte
@@ -95,7 +96,7 @@ func randomMessage(n, size int) []byte {
 	return m
 }
 
-// fill sends count messages, so many at once.
+// fill sends count messages, atOnce in each record.
 func (c *meteredNode) fill(count, size, atOnce int) {
 	for n := 0; n < count; {
 		var sends []command.Command
@@ -112,7 +113,7 @@ func (c *meteredNode) fill(count, size, atOnce int) {
 	}
 }
 
-// drain receives and accepts count messages, so many at once, and compares each with what was sent.
+// drain receives and accepts count messages, atOnce at a time, and compares each with what was sent.
 func (c *meteredNode) drain(count, size, atOnce int) {
 	c.ask(command.EffectLinkOpened, &command.LinkOpen{Conn: c.conn, Request: 1, Link: 2, Name: "r", Address: "q"})
 	allow := &command.Allow{Conn: c.conn, Link: 2, Messages: uint32(atOnce), Bytes: 1 << 30}
@@ -139,8 +140,8 @@ func (c *meteredNode) drain(count, size, atOnce int) {
 	c.ask(command.EffectSettled, settle)
 }
 
-// TestBodiesAreWrittenOnce is the budget for bytes written: all that a node writes to its disk while a queue is filled
-// and drained, and until the space is free again.
+// TestBodiesAreWrittenOnce limits write amplification. It counts all bytes that a node writes while a queue is
+// filled and drained, until the space is free again.
 func TestBodiesAreWrittenOnce(t *testing.T) {
 	t.Parallel()
 	t.Run("small", func(t *testing.T) { checkBytesWritten(t, 32_000, 1024, 100, 1.3) })

@@ -18,15 +18,18 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 )
 
-// divided is the real machine, which answers an entry with the words "no two agree" as if it were the digests that showed that.
-type divided struct{ *state.Machine }
+// disagreeingMachine is the real state machine, except that an entry containing "no two agree" makes it report
+// that all nodes' digests differ.
+type disagreeingMachine struct{ *state.Machine }
 
-func newDivided(s State) (machine, error) {
+func newDisagreeingMachine(s State) (machine, error) {
 	m, err := stored.LoadMachine(s)
-	return &divided{m}, err
+	return &disagreeingMachine{m}, err
 }
 
-func (m *divided) Apply(index uint64, entry []byte, out state.Changes, effects []command.Effect) ([]command.Effect, error) {
+func (m *disagreeingMachine) Apply(index uint64, entry []byte, out state.Changes,
+	effects []command.Effect,
+) ([]command.Effect, error) {
 	effects, err := m.Machine.Apply(index, entry, out, effects)
 	if bytes.Contains(entry, []byte("no two agree")) {
 		for n := command.NodeID(1); n <= 3; n++ {
@@ -36,18 +39,18 @@ func (m *divided) Apply(index uint64, entry []byte, out state.Changes, effects [
 	return effects, err
 }
 
-// 7.2: where no two nodes' digests agree, every one of them remembers it in its directory: a restart neither votes nor serves, until an
-// operator has chosen one. What the entry had changed is not on the disk, so that dying before the mark changes nothing.
+// If no two digests agree, every node marks its directory as corrupt. After a restart it neither votes nor
+// serves, until the operator has chosen one node to continue with [7.2].
 func TestNoTwoAgree(t *testing.T) {
-	c := newCluster(t, 3, func(o *Options) { o.testMachine = newDivided })
-	leader := c.leader() // which hears first that an entry is committed
+	c := newCluster(t, 3, func(o *Options) { o.testMachine = newDisagreeingMachine })
+	leader := c.leader() // the leader learns first that an entry is committed
 	if _, err := leader.Request(t.Context(), &command.QueueCreate{Name: "before"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := leader.Request(t.Context(), &command.QueueCreate{Name: "no two agree"}); err == nil {
 		t.Fatal("it was answered")
 	}
-	var told []command.NodeID // the last one may never hear that the entry is committed
+	var stopped []command.NodeID // the third node may never learn that the entry is committed
 	c.wait("two nodes have ended", func() bool {
 		for id, m := range c.nodes {
 			select {
@@ -55,18 +58,18 @@ func TestNoTwoAgree(t *testing.T) {
 				if !errors.Is(err, ErrDamaged) || !errors.Is(err, ErrDiffers) {
 					t.Fatalf("node %d ended with %v", id, err)
 				}
-				told = append(told, id)
+				stopped = append(stopped, id)
 			default:
 			}
 		}
-		return len(told) >= 2
+		return len(stopped) >= 2
 	})
-	chosen := told[0]
-	for range 2 { // a second start is no other
-		for _, id := range told {
+	chosen := stopped[0]
+	for range 2 { // a second restart changes nothing
+		for _, id := range stopped {
 			c.start(id)
 		}
-		for _, id := range told {
+		for _, id := range stopped {
 			m := c.nodes[id]
 			why := m.Recovering()
 			if !errors.Is(why, storage.ErrCorrupt) || !strings.Contains(why.Error(), "no two nodes agree") || m.Ready() == nil ||
@@ -83,7 +86,7 @@ func TestNoTwoAgree(t *testing.T) {
 				}
 			}
 		}
-		for _, id := range told {
+		for _, id := range stopped {
 			c.kill(id)
 		}
 	}
@@ -110,41 +113,42 @@ func TestNoTwoAgree(t *testing.T) {
 	}
 }
 
-// differing is a machine whose entries show that node 2 differs.
-type differing struct{ machine }
+// divergedMachine is a state machine for which every entry shows that node 2 has diverged.
+type divergedMachine struct{ machine }
 
-func (differing) Apply(uint64, []byte, state.Changes, []command.Effect) ([]command.Effect, error) {
+func (divergedMachine) Apply(uint64, []byte, state.Changes, []command.Effect) ([]command.Effect, error) {
 	return []command.Effect{{Kind: command.EffectDigestDiffers, Node: 2, Number: 4096}}, nil
 }
 
-// untouched is a state that takes nothing.
-type untouched struct {
+// unwritableState fails the test if a batch is applied to it.
+type unwritableState struct {
 	State
 	t *testing.T
 }
 
-func (u untouched) Apply(*kv.Batch, uint64) error {
+func (u unwritableState) Apply(*kv.Batch, uint64) error {
 	u.t.Error("the changes of an entry that shows that the state differs went to the disk")
 	return nil
 }
 
-// What an entry changes that shows that this node differs doesn't get to its disk.
+// The changes of an entry that shows this node to have diverged never reach its disk. A crash before the
+// directory is marked therefore loses nothing: the node applies the entry again.
 func TestDiffersBeforeTheDisk(t *testing.T) {
 	for agree := range uint32(2) {
 		a := &applier{node: 2}
 		own := command.Effect{Kind: command.EffectDigestDiffers, Node: 2, Number: 4096, Count: 2 * agree}
 		other := command.Effect{Kind: command.EffectDigestDiffers, Node: 3, Number: 4096, Count: 2}
-		if err := a.differs([]command.Effect{other, {Kind: command.EffectApplied, Node: 2}}); err != nil {
+		if err := a.checkDigest([]command.Effect{other, {Kind: command.EffectApplied, Node: 2}}); err != nil {
 			t.Errorf("another node's: %v", err)
 		}
-		if err := a.differs([]command.Effect{other, own}); !errors.Is(err, ErrDiffers) ||
+		if err := a.checkDigest([]command.Effect{other, own}); !errors.Is(err, ErrDiffers) ||
 			storage.LossOf(err) != storage.LostPromise {
 			t.Errorf("%d agree: %v marks %d", 2*agree, err, storage.LossOf(err))
 		}
 	}
-	a := &applier{node: 2, machine: differing{}, state: untouched{t: t}, batch: new(kv.Batch)}
+	a := &applier{node: 2, machine: divergedMachine{}, state: unwritableState{t: t}, batch: new(kv.Batch)}
 	a.gathered = []*pb.Entry{{Index: proto.Uint64(5), Data: []byte("x")}}
-	if err := a.group(); !errors.Is(err, ErrDiffers) {
+	if err := a.applyGroup(); !errors.Is(err, ErrDiffers) {
 		t.Errorf("the entry: %v", err)
 	}
 }

@@ -16,14 +16,14 @@ const partsAhead = 6
 // proposalQueue holds the records that this node has proposed in its current epoch and has not applied yet. It
 // numbers them without gaps, and keeps each until it is applied, so that it can be resent if Raft drops it
 // [1.1]. Connections add records, the Raft step sends them to the leader, and the apply step removes them.
-type home struct {
+type proposalQueue struct {
 	random func([]byte) // fills a slice with random bytes
 
 	mu sync.Mutex // guards all fields below
 
-	epoch command.Epoch // 0 while the node has no epoch
-	nonce [16]byte      // identifies this node's pending or applied NodeUp command
-	shut  bool          // the node is stopping and accepts no more proposals
+	epoch    command.Epoch // 0 while the node has no epoch
+	nonce    [16]byte      // identifies this node's pending or applied NodeUp command
+	stopping bool          // the node is stopping and accepts no more proposals
 
 	// pending holds the unapplied records. Invariant: pending[i].number == pending[0].number+i, and next is one
 	// more than the last record's number.
@@ -57,10 +57,10 @@ type waitingBody struct {
 }
 
 // newProposalQueue returns an empty queue that takes its nonces from random.
-func newHome(random func([]byte)) *home {
-	h := &home{random: random}
-	random(h.nonce[:])
-	return h
+func newProposalQueue(random func([]byte)) *proposalQueue {
+	q := &proposalQueue{random: random}
+	random(q.nonce[:])
+	return q
 }
 
 // cryptoRandom is the source of random bytes outside the simulator.
@@ -68,99 +68,99 @@ func cryptoRandom(b []byte) { rand.Read(b) }
 
 // propose queues a record body. It returns false if the node has no epoch or is stopping. Otherwise done, which
 // may be nil, is called when the body has been applied or the epoch has ended.
-func (h *home) propose(body []byte, done func(error)) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.epoch == 0 || h.shut {
+func (q *proposalQueue) propose(body []byte, done func(error)) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.epoch == 0 || q.stopping {
 		return false
 	}
-	h.bytes += len(body)
-	if len(body) > command.MaxPlain || h.mustWait(body) {
-		h.waiting = append(h.waiting, waitingBody{command.BodyConn(body), body, done})
-		h.feed()
+	q.bytes += len(body)
+	if len(body) > command.MaxPlain || q.mustWait(body) {
+		q.waiting = append(q.waiting, waitingBody{command.BodyConn(body), body, done})
+		q.feed()
 		return true
 	}
-	h.push(pendingRecord{body: body, cost: len(body), done: done})
+	q.push(pendingRecord{body: body, cost: len(body), done: done})
 	return true
 }
 
 // mustWait reports whether an earlier body of the same connection is still in waiting.
-func (h *home) mustWait(body []byte) bool {
-	if len(h.waiting) == 0 {
+func (q *proposalQueue) mustWait(body []byte) bool {
+	if len(q.waiting) == 0 {
 		return false
 	}
 	conn := command.BodyConn(body)
-	for i := range h.waiting {
-		if conn != 0 && h.waiting[i].conn == conn {
+	for i := range q.waiting {
+		if conn != 0 && q.waiting[i].conn == conn {
 			return true
 		}
 	}
 	return false
 }
 
-func (h *home) push(p pendingRecord) {
-	p.number = h.next
-	h.next++
-	h.pending = append(h.pending, p)
+func (q *proposalQueue) push(p pendingRecord) {
+	p.number = q.next
+	q.next++
+	q.pending = append(q.pending, p)
 }
 
 // feed moves bodies from waiting to pending, until partsAhead parts are in flight.
-func (h *home) feed() {
-	for len(h.waiting) > 0 {
-		w := &h.waiting[0]
+func (q *proposalQueue) feed() {
+	for len(q.waiting) > 0 {
+		w := &q.waiting[0]
 		if len(w.body) <= command.MaxPlain {
-			h.push(pendingRecord{body: w.body, cost: len(w.body), done: w.done})
-			h.popWaiting()
+			q.push(pendingRecord{body: w.body, cost: len(w.body), done: w.done})
+			q.popWaiting()
 			continue
 		}
-		if h.partsOut >= partsAhead {
+		if q.partsOut >= partsAhead {
 			return
 		}
-		if h.offset == 0 {
-			h.commands++
+		if q.offset == 0 {
+			q.commands++
 		}
 		// Leave 64 bytes for the Part command's own fields, so that the record stays below MaxPlain.
-		data := w.body[h.offset:min(h.offset+command.MaxPlain-64, len(w.body))]
-		part := command.Part{Command: h.commands, Offset: uint64(h.offset), Data: data}
-		h.offset += len(data)
-		part.Last = h.offset == len(w.body)
+		data := w.body[q.offset:min(q.offset+command.MaxPlain-64, len(w.body))]
+		part := command.Part{Command: q.commands, Offset: uint64(q.offset), Data: data}
+		q.offset += len(data)
+		part.Last = q.offset == len(w.body)
 		p := pendingRecord{body: command.Append(make([]byte, 0, len(data)+64), &part), cost: len(data), part: true}
-		h.partsOut++
+		q.partsOut++
 		if part.Last {
 			p.done = w.done
-			h.popWaiting()
+			q.popWaiting()
 		}
-		h.push(p)
+		q.push(p)
 	}
 }
 
-func (h *home) popWaiting() {
-	h.waiting[0] = waitingBody{}
-	h.waiting = h.waiting[1:]
-	h.offset = 0
+func (q *proposalQueue) popWaiting() {
+	q.waiting[0] = waitingBody{}
+	q.waiting = q.waiting[1:]
+	q.offset = 0
 }
 
 // applied removes the records up to and including number, and calls their callbacks.
-func (h *home) applied(epoch command.Epoch, number uint64) {
-	h.mu.Lock()
-	if epoch != h.epoch {
-		h.mu.Unlock()
+func (q *proposalQueue) applied(epoch command.Epoch, number uint64) {
+	q.mu.Lock()
+	if epoch != q.epoch {
+		q.mu.Unlock()
 		return
 	}
 	n := 0
-	for n < len(h.pending) && h.pending[n].number <= number {
-		p := &h.pending[n]
-		h.bytes -= p.cost
+	for n < len(q.pending) && q.pending[n].number <= number {
+		p := &q.pending[n]
+		q.bytes -= p.cost
 		if p.part {
-			h.partsOut--
+			q.partsOut--
 		}
 		n++
 	}
-	gone := h.pending[:n]
-	h.pending = h.pending[n:]
-	h.unsent = max(h.unsent, number+1)
-	h.feed()
-	h.mu.Unlock()
+	gone := q.pending[:n]
+	q.pending = q.pending[n:]
+	q.unsent = max(q.unsent, number+1)
+	q.feed()
+	q.mu.Unlock()
 	for i := range gone {
 		if gone[i].done != nil {
 			gone[i].done(nil)
@@ -170,72 +170,72 @@ func (h *home) applied(epoch command.Epoch, number uint64) {
 }
 
 // rewind restarts sending at the oldest unapplied record.
-func (h *home) rewind() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.pending) > 0 && !mutant.On(mutant.NoRewind) {
-		h.unsent = h.pending[0].number
+func (q *proposalQueue) rewind() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.pending) > 0 && !mutant.On(mutant.NoRewind) {
+		q.unsent = q.pending[0].number
 	}
 }
 
 // take appends unsent records to dst until they reach limit bytes, and marks them as sent. The last record may
 // exceed the limit.
-func (h *home) take(dst []command.Record, node command.NodeID, limit int) []command.Record {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.pending) == 0 {
+func (q *proposalQueue) take(dst []command.Record, node command.NodeID, limit int) []command.Record {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.pending) == 0 {
 		return dst
 	}
-	for i := int(h.unsent - h.pending[0].number); i < len(h.pending) && limit > 0; i++ {
-		p := &h.pending[i]
-		dst = append(dst, command.Record{Node: node, Epoch: h.epoch, Number: p.number, Body: p.body})
+	for i := int(q.unsent - q.pending[0].number); i < len(q.pending) && limit > 0; i++ {
+		p := &q.pending[i]
+		dst = append(dst, command.Record{Node: node, Epoch: q.epoch, Number: p.number, Body: p.body})
 		limit -= len(p.body)
-		h.unsent = p.number + 1
+		q.unsent = p.number + 1
 	}
 	return dst
 }
 
 // markUnsent undoes take for the records from number on.
-func (h *home) untake(epoch command.Epoch, number uint64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if epoch == h.epoch && len(h.pending) > 0 {
-		h.unsent = max(number, h.pending[0].number)
+func (q *proposalQueue) markUnsent(epoch command.Epoch, number uint64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if epoch == q.epoch && len(q.pending) > 0 {
+		q.unsent = max(number, q.pending[0].number)
 	}
 }
 
 // oldest returns the number of the oldest record that was sent and is not applied, or 0 if there is none.
-func (h *home) oldest() uint64 {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.pending) == 0 || h.unsent == h.pending[0].number {
+func (q *proposalQueue) oldest() uint64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.pending) == 0 || q.unsent == q.pending[0].number {
 		return 0
 	}
-	return h.pending[0].number
+	return q.pending[0].number
 }
 
 // begin starts an epoch, whose records are numbered from 1.
-func (h *home) begin(epoch command.Epoch) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.epoch, h.next, h.unsent = epoch, 1, 1
+func (q *proposalQueue) begin(epoch command.Epoch) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.epoch, q.next, q.unsent = epoch, 1, 1
 }
 
 // end ends the epoch and picks a new nonce for the next one. All queued records fail with ErrEpochEnded,
 // although the cluster may have applied some of them.
-func (h *home) end() {
-	h.mu.Lock()
+func (q *proposalQueue) end() {
+	q.mu.Lock()
 	var dones []func(error)
-	for i := range h.pending {
-		dones = append(dones, h.pending[i].done)
+	for i := range q.pending {
+		dones = append(dones, q.pending[i].done)
 	}
-	for i := range h.waiting {
-		dones = append(dones, h.waiting[i].done)
+	for i := range q.waiting {
+		dones = append(dones, q.waiting[i].done)
 	}
-	h.epoch, h.pending, h.waiting = 0, nil, nil
-	h.offset, h.bytes, h.partsOut, h.commands = 0, 0, 0, 0
-	h.random(h.nonce[:])
-	h.mu.Unlock()
+	q.epoch, q.pending, q.waiting = 0, nil, nil
+	q.offset, q.bytes, q.partsOut, q.commands = 0, 0, 0, 0
+	q.random(q.nonce[:])
+	q.mu.Unlock()
 	for _, done := range dones {
 		if done != nil {
 			done(ErrEpochEnded)
@@ -244,22 +244,22 @@ func (h *home) end() {
 }
 
 // shutDown makes propose refuse all further records.
-func (h *home) shutDown() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.shut = true
+func (q *proposalQueue) shutDown() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.stopping = true
 }
 
 // currentEpoch returns the node's epoch, or 0 if it has none, and the nonce of its NodeUp command. wanted is
 // false once the node is stopping.
-func (h *home) life() (epoch command.Epoch, nonce [16]byte, wanted bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.epoch, h.nonce, !h.shut
+func (q *proposalQueue) currentEpoch() (epoch command.Epoch, nonce [16]byte, wanted bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.epoch, q.nonce, !q.stopping
 }
 
-func (h *home) backlog() int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.bytes
+func (q *proposalQueue) backlog() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.bytes
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// C14: a node that has forgotten what it had acknowledged finds out from a leader as well that has heard nothing of it since its
-// election, and has cut what the node lacks: from what it was told by the leader before.
-func TestForgottenUnderANewLeader(t *testing.T) {
+// A node that has lost acknowledged entries finds that out even from a new leader, which has no acknowledgement
+// from it. That leader repeats the index that its predecessor announced as being on every disk (C14).
+func TestLostEntriesAreDetectedUnderANewLeader(t *testing.T) {
 	w := newStepped(t, 1)
 	w.ready()
 	leader := w.leader()
@@ -24,10 +24,10 @@ func TestForgottenUnderANewLeader(t *testing.T) {
 	}
 	lacks := leader.Status().Commit
 	w.until("everybody knows that everybody has it", func() bool {
-		return !slices.ContainsFunc(w.nodes, func(n *steppedNode) bool { return n.core.cutIndex < lacks })
+		return !slices.ContainsFunc(w.nodes, func(n *steppedNode) bool { return n.consensus.syncedByAll < lacks })
 	})
 	f.crash()
-	f.files, f.ends = old, true
+	f.files, f.mayFail = old, true
 	leader.Transfer(0)
 	w.until("another leads", func() bool { return third.Status().Role == roleLeader })
 	f.start()

@@ -13,7 +13,7 @@ import (
 )
 
 // bootstrapRetry is the pause between two rounds of asking the other nodes for their identities.
-const askPause = 30 * time.Millisecond
+const bootstrapRetry = 30 * time.Millisecond
 
 // bootstrap returns the identity with which this node takes part in the cluster [8.2]. If the data directory
 // already belongs to a cluster, that is the identity in it.
@@ -22,24 +22,24 @@ const askPause = 30 * time.Millisecond
 // The cluster ID is a hash of the random birth IDs of all their directories, so every node computes the same
 // ID, whichever finishes first. A directory that was emptied later has a new birth ID, gets a different result,
 // and is refused.
-func (r *Replica) found(ctx context.Context) (peer.Stamp, error) {
-	stamp := r.roster.stamp()
-	if stamp.Cluster != [16]byte{} {
-		return stamp, r.roster.checkVoters()
+func (r *Replica) bootstrap(ctx context.Context) (peer.Stamp, error) {
+	identity := r.roster.identity()
+	if identity.Cluster != [16]byte{} {
+		return identity, r.roster.checkVoters()
 	}
-	if len(stamp.Voters) == 0 {
-		return stamp, fmt.Errorf("%w: %s is empty and there is no list of nodes to bootstrap a cluster with",
+	if len(identity.Voters) == 0 {
+		return identity, fmt.Errorf("%w: %s is empty and there is no list of nodes to bootstrap a cluster with",
 			ErrEmptyDirectory, r.opts.Dir)
 	}
-	if restored := stamp.History > 0; restored {
-		if err := r.roster.checkRestored(stamp); err != nil {
-			return stamp, err
+	if restored := identity.History > 0; restored {
+		if err := r.roster.checkRestored(identity); err != nil {
+			return identity, err
 		}
 	}
-	births := map[uint64][16]byte{stamp.Node: stamp.Birth}
+	births := map[uint64][16]byte{identity.Node: identity.Birth}
 	exists := map[uint64][16]byte{}
-	for len(births) < len(stamp.Voters) {
-		for _, id := range stamp.Voters {
+	for len(births) < len(identity.Voters) {
+		for _, id := range identity.Voters {
 			if _, ok := births[id]; ok {
 				continue
 			}
@@ -55,29 +55,29 @@ func (r *Replica) found(ctx context.Context) (peer.Stamp, error) {
 					id, "error", err)
 			}
 		}
-		if len(births) < len(stamp.Voters) {
+		if len(births) < len(identity.Voters) {
 			select {
-			case <-time.After(askPause):
+			case <-time.After(bootstrapRetry):
 			case <-ctx.Done():
-				return stamp, ctx.Err()
+				return identity, ctx.Err()
 			}
 		}
 	}
-	stamp.Cluster = clusterID(births, r.state.AppliedIndex(), r.decides.Digest())
+	identity.Cluster = clusterID(births, r.state.AppliedIndex(), r.fsm.Digest())
 	for id, cluster := range exists {
-		if cluster != stamp.Cluster {
-			return stamp, fmt.Errorf(
+		if cluster != identity.Cluster {
+			return identity, fmt.Errorf(
 				"%w: node %d belongs to cluster %x; %s would vote under the old identity of node %d: put the old directory back",
-				ErrEmptyDirectory, id, cluster, r.opts.Dir, stamp.Node)
+				ErrEmptyDirectory, id, cluster, r.opts.Dir, identity.Node)
 		}
 	}
-	if err := r.roster.noteFounding(stamp); err != nil {
-		return stamp, err
+	if err := r.roster.saveBootstrap(identity); err != nil {
+		return identity, err
 	}
-	r.logger.Info("cluster bootstrapped", "event", "cluster.changed", "cluster", fmt.Sprintf("%x", stamp.Cluster),
-		"nodes", stamp.Voters)
-	r.peers.SetStamp(stamp)
-	return stamp, nil
+	r.logger.Info("cluster bootstrapped", "event", "cluster.changed", "cluster", fmt.Sprintf("%x", identity.Cluster),
+		"nodes", identity.Voters)
+	r.peers.SetStamp(identity)
+	return identity, nil
 }
 
 // clusterID hashes the node IDs and their directories' birth IDs. After a restore it also covers the applied
@@ -106,31 +106,31 @@ func clusterID(births map[uint64][16]byte, applied, digest uint64) (id [16]byte)
 // knownMembers returns the members and their addresses at startup. It merges two sources, either of which may
 // be the newer: the state, and the list saved in the data directory. If the state is from an earlier timeline
 // than the directory, both are obsolete, and only the initial voters count.
-func (r *Replica) known() peer.Members {
+func (r *Replica) knownMembers() peer.Members {
 	m := peer.Members{Addresses: map[uint64]string{}}
-	noted, err := r.dir.Members()
+	saved, err := r.dir.Members()
 	if err != nil {
 		r.logger.Warn("cannot read the members' addresses", "event", "cluster.members", "error", err)
 	}
-	var history uint16
-	founded := false
-	if r.damage == nil {
-		_, history, founded = r.decides.Cluster()
+	var timeline uint16
+	bootstrapped := false
+	if r.corruption == nil {
+		_, timeline, bootstrapped = r.fsm.Cluster()
 	}
-	former := founded && history < r.dir.Stamp().History
+	oldTimeline := bootstrapped && timeline < r.dir.Stamp().History
 	switch {
-	case founded && !former:
-		m = (&membership{all: r.decides.Members(), last: r.decides.LastNode()}).peers()
-	case former || len(noted) == 0:
-		for _, id := range r.roster.stamp().Voters {
+	case bootstrapped && !oldTimeline:
+		m = (&membership{all: r.fsm.Members(), last: r.fsm.LastNode()}).peers()
+	case oldTimeline || len(saved) == 0:
+		for _, id := range r.roster.identity().Voters {
 			m.Addresses[id] = ""
 		}
 	}
-	if former {
+	if oldTimeline {
 		return m
 	}
 	last := m.Last
-	for id, address := range noted {
+	for id, address := range saved {
 		if _, member := m.Addresses[id]; member && address != "" || id > last {
 			m.Addresses[id] = address
 		}

@@ -7,11 +7,12 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// How long things take, by the stepped cluster's clock: by the machine's, one slow sync would fail any bound that says something.
-func TestTimes(t *testing.T) {
+// Startup and failover meet their time limits on the simulated clock. On a real clock, one slow sync would
+// break any useful limit.
+func TestFailoverTimeLimits(t *testing.T) {
 	for seed := range uint64(3) {
 		w := newStepped(t, seed)
-		w.uncut = true
+		w.keepLogs = true
 		within := func(bound time.Duration, what string, do func()) {
 			began := w.now
 			if do(); w.now-began > bound {
@@ -27,25 +28,25 @@ func TestTimes(t *testing.T) {
 
 		l, f := pair()
 		w.create(l, "a")
-		f.held = true
+		f.paused = true
 		within(2500*time.Millisecond, "a silent node's epoch ends", func() {
 			w.until("NodeDown", func() bool { e, _ := l.machine.Epoch(command.NodeID(f.id)); return e == 0 })
 		})
 		former := f.epoch
-		f.held = false
+		f.paused = false
 		w.until("its next epoch", func() bool { return f.epoch > former })
 
 		l, f = pair()
-		l.hangs = true
+		l.diskHangs = true
 		within(4*time.Second, "a leader with a hung disk has handed over", func() {
 			w.create(f, "b")
 			w.until("another leader", func() bool { return w.leader() != l })
 		})
-		l.hangs = false
+		l.diskHangs = false
 
 		l, f = pair()
 		w.create(l, "c")
 		l.crash()
-		within(300*time.Millisecond, "a commit behind the leader's end", func() { w.create(f, "d") })
+		within(300*time.Millisecond, "a commit after the leader's crash", func() { w.create(f, "d") })
 	}
 }

@@ -14,20 +14,20 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// fullDisks are disks that can be made full: no write finds room then.
+// fullDisks are disks that a test can make full, so that writes fail with ENOSPC.
 type fullDisks struct {
 	files map[command.NodeID]fsys.FS
 	full  map[command.NodeID]*atomic.Bool
 }
 
-// newFullDisks makes them; of is a part of the names of the files that find no room.
-func newFullDisks(of string) *fullDisks {
+// newFullDisks returns three disks. When they are full, writes fail for the files whose paths contain pathPart.
+func newFullDisks(pathPart string) *fullDisks {
 	d := &fullDisks{map[command.NodeID]fsys.FS{}, map[command.NodeID]*atomic.Bool{}}
 	for id := command.NodeID(1); id <= 3; id++ {
 		full := new(atomic.Bool)
 		d.full[id] = full
 		d.files[id] = testdisk.FaultFS(testdisk.NewMemFS(), func(name string, bytes int) testdisk.Fault {
-			if full.Load() && bytes > 0 && strings.Contains(name, of) {
+			if full.Load() && bytes > 0 && strings.Contains(name, pathPart) {
 				return testdisk.Fault{Err: syscall.ENOSPC, Bytes: bytes / 2}
 			}
 			return testdisk.Fault{}
@@ -36,8 +36,9 @@ func newFullDisks(of string) *fullDisks {
 	return d
 }
 
-// Rows 49 and 50: a full disk ends nobody. A leader hands over, one node's is told to all and holds nobody up, two hold up everything,
-// and state says so; with room all goes on and nothing is lost.
+// A full disk stops no node. A full leader transfers leadership, one full node does not hold up the cluster,
+// and two make writes wait. Once there is space again, everything continues and nothing is lost. Rows 49 and
+// 50.
 func TestFullDisksStall(t *testing.T) {
 	disks := newFullDisks("")
 	c := newCluster(t, 3, func(o *Options) {
@@ -45,9 +46,9 @@ func TestFullDisksStall(t *testing.T) {
 		o.FS = disks.files[o.Node]
 		o.Limits.SegmentBytes, o.Limits.LogFlushBytes, o.Limits.KeepEvery = 1<<20, 16<<10, 20*time.Millisecond
 	})
-	room := func(want command.Room) {
+	capacity := func(want command.Room) {
 		t.Helper()
-		c.wait("the cluster's room is "+want.String(), func() bool {
+		c.wait("the cluster's capacity is "+want.String(), func() bool {
 			for _, m := range c.nodes {
 				if !disks.full[m.id].Load() && m.Room() != want {
 					return false
@@ -61,38 +62,38 @@ func TestFullDisksStall(t *testing.T) {
 	first.Propose(body("a write for the full disk"))
 	c.wait("another leads", func() bool { l := c.leader(); return l != nil && l.id != first.id })
 	if got := first.RoomStatus(); got.Disk != command.RoomFull || !got.Waiting {
-		t.Errorf("the full node says %+v", got)
+		t.Errorf("the full node reports %+v", got)
 	}
 	for n := range 50 {
 		c.write(c.leader(), string(rune('a'+n%26)))
 	}
-	room(command.RoomOK) // one of three
+	capacity(command.RoomOK) // only one of three is full
 	second := c.leader()
 	disks.full[second.id].Store(true)
-	second.Propose(body("nobody but one has room"))
+	second.Propose(body("only one node has space"))
 	third := c.nodes[6-first.id-second.id]
 	if err := third.Live(); err != nil {
 		t.Fatal(err)
 	}
 	c.wait("two are full", func() bool { return second.RoomStatus().Waiting && first.RoomStatus().Waiting })
 	disks.full[first.id].Store(false)
-	c.wait("the first has room again", func() bool { return !first.RoomStatus().Waiting })
+	c.wait("the first has space again", func() bool { return !first.RoomStatus().Waiting })
 	disks.full[second.id].Store(false)
-	// Who is closed while a write of the state waits leaves everything open, for the end of the process.
-	c.wait("the second has room again", func() bool { return !second.RoomStatus().Waiting })
+	// Wait for this, because closing a node while a write of the state is waiting leaves its files open.
+	c.wait("the second has space again", func() bool { return !second.RoomStatus().Waiting })
 	c.ready()
-	room(command.RoomOK)
+	capacity(command.RoomOK)
 	for _, m := range c.nodes {
 		if err := m.Live(); err != nil {
 			t.Errorf("node %d: %v", m.id, err)
 		}
 	}
-	c.digests()
+	c.awaitSameDigest()
 }
 
-// A node whose disk is full is killed, and has everything when it comes back with room.
+// A node that is killed with a full disk catches up when it restarts with free space.
 func TestKilledWithAFullDisk(t *testing.T) {
-	disks := newFullDisks("/log/") // what Pebble waits for is given up only with the process
+	disks := newFullDisks("/log/") // only the log, because a waiting write of Pebble ends only with the process
 	c := newCluster(t, 3, func(o *Options) { realMachine(o); o.FS = disks.files[o.Node] })
 	m := c.follower()
 	disks.full[m.id].Store(true)
@@ -104,29 +105,29 @@ func TestKilledWithAFullDisk(t *testing.T) {
 	disks.full[m.id].Store(false)
 	c.start(m.id)
 	c.ready()
-	c.digests()
+	c.awaitSameDigest()
 }
 
-// The reserve is released when the disk is nearly full, and held again when there is space. What a single node finds
-// decides for the cluster.
+// The reserve is released when the disk is nearly full, and recreated when there is space. On a single node,
+// that disk decides the cluster's level.
 func TestReserveIsGivenBack(t *testing.T) {
 	disk := &testdisk.SmallDisk{FS: testdisk.NewMemFS()}
 	disk.Free.Store(500 << 20)
 	c := newCluster(t, 1, func(o *Options) { realMachine(o); o.FS, o.Limits.ReserveBytes = disk, 40<<20 })
 	m := c.leader()
-	want := func(room command.Room, held int64) {
+	want := func(capacity command.Room, held int64) {
 		t.Helper()
-		c.wait("room "+room.String(), func() bool {
+		c.wait("capacity "+capacity.String(), func() bool {
 			got := m.RoomStatus()
-			return got.Disk == room && got.Cluster.Disk == room && got.Held == (held > 0) && disk.Held() == held
+			return got.Disk == capacity && got.Cluster.Disk == capacity && got.Held == (held > 0) && disk.Held() == held
 		})
 	}
 	want(command.RoomOK, 40<<20)
-	disk.Free.Store(110 << 20) // 70 beside the reserve
+	disk.Free.Store(110 << 20) // 70 MiB besides the reserve
 	want(command.RoomLow, 40<<20)
 	disk.Free.Store(50 << 20)
 	want(command.RoomFull, 0)
-	disk.Free.Store(78 << 20) // 38 if the reserve were there
+	disk.Free.Store(78 << 20) // 38 MiB if the reserve were recreated
 	select {
 	case <-time.After(1500 * time.Millisecond):
 	case err := <-m.ran:
@@ -137,7 +138,7 @@ func TestReserveIsGivenBack(t *testing.T) {
 	want(command.RoomOK, 40<<20)
 }
 
-// The budget that a node names reaches the state of all, and the smallest counts.
+// Each node's memory budget reaches the state on all nodes, and the smallest one applies.
 func TestMemoryBudget(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) { realMachine(o); o.Limits.StateBytes = int64(o.Node) << 30 })
 	c.wait("the smallest budget", func() bool {
@@ -152,7 +153,7 @@ func TestMemoryBudget(t *testing.T) {
 
 func TestTooSmallDiskIsRefusedUnlessTheDirectoryHasRunOnIt(t *testing.T) {
 	disk := testdisk.NewCrashDisk()
-	options := smallOptions(disk, &box{})
+	options := smallOptions(disk, &recordingMailbox{})
 	options.testAnyDisk, options.Limits.SegmentBytes = false, 1<<20
 	for _, c := range []struct {
 		capacity int64
@@ -173,11 +174,11 @@ func TestTooSmallDiskIsRefusedUnlessTheDirectoryHasRunOnIt(t *testing.T) {
 func TestFullNodeSkipsPurgedMessages(t *testing.T) {
 	disk := testdisk.NewCrashDisk()
 	disk.SetCapacity(12 << 20)
-	boxes := map[command.NodeID]*effects{}
+	boxes := map[command.NodeID]*chanMailbox{}
 	c := newCluster(t, 3, func(o *Options) {
 		realMachine(o)
 		o.Limits.SegmentBytes, o.Limits.KeepEvery, o.Limits.ReserveBytes = 1<<20, 20*time.Millisecond, 1<<20
-		boxes[o.Node] = &effects{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}
+		boxes[o.Node] = &chanMailbox{make(chan command.Effect, 1000), make(chan command.Epoch, 10)}
 		if o.Mailbox = boxes[o.Node]; o.Node == 3 {
 			o.FS, o.testAnyDisk = disk, true
 		} else {
@@ -196,6 +197,6 @@ func TestFullNodeSkipsPurgedMessages(t *testing.T) {
 	c.wait("it has fetched a checkpoint", func() bool { return errors.Is(full.Live(), ErrInstalled) })
 	c.kill(3)
 	full = c.start(3)
-	c.digests()
+	c.awaitSameDigest()
 	c.wait("it has space again", func() bool { return full.RoomStatus().Disk == command.RoomOK })
 }

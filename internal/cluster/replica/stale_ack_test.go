@@ -9,9 +9,9 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// progressOf is what a leader's raft knows of a peer.
+// progressOf returns Raft's progress record for a peer of this leader.
 func (n *steppedNode) progressOf(peer uint64) (p tracker.Progress) {
-	n.core.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+	n.consensus.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id == peer {
 			p = pr
 		}
@@ -19,9 +19,9 @@ func (n *steppedNode) progressOf(peer uint64) (p tracker.Progress) {
 	return p
 }
 
-// The answer to an append of an earlier term of this leader's says nothing about the peer's log: taken for the acknowledgement
-// of an empty one, it would have the leader look for entries that are cut, for ever.
-func TestAnswerToAnEarlierTerm(t *testing.T) {
+// The answer to an append from this leader's previous term says nothing about the peer's log. If the leader
+// took it to mean an empty log, it would wait forever to send entries that are truncated.
+func TestAnswerToAnEarlierTermIsIgnored(t *testing.T) {
 	w := newStepped(t, 1)
 	w.ready()
 	old := w.leader()
@@ -29,7 +29,7 @@ func TestAnswerToAnEarlierTerm(t *testing.T) {
 	old.Transfer(0)
 	var leader *steppedNode
 	w.until("another leads, and has not heard of the third", func() bool {
-		w.wire = slices.DeleteFunc(w.wire, func(f wired) bool { return f.from == third || f.to == third })
+		w.wire = slices.DeleteFunc(w.wire, func(f wireFrame) bool { return f.from == third || f.to == third })
 		for _, n := range w.nodes {
 			if n != old && n.Status().Role == roleLeader {
 				leader = n
@@ -45,7 +45,7 @@ func TestAnswerToAnEarlierTerm(t *testing.T) {
 	leader.events.put(event{kind: evMessage, from: third, message: &pb.Message{
 		Type: &kind, From: &third, To: &leader.id, Term: &term, Index: &index,
 	}})
-	leader.Raft(w.now-leader.born, w.now.Milliseconds())
+	leader.Raft(w.now-leader.startedAt, w.now.Milliseconds())
 	if after := leader.progressOf(third); after.State != before.State || after.Next != before.Next {
 		t.Errorf("the third's progress was %v, next %d, and is %v, next %d", before.State, before.Next, after.State, after.Next)
 	}

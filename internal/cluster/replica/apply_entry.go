@@ -12,7 +12,7 @@ import (
 )
 
 // applyEntry applies one entry to the state machine, unless the operator has asked to skip it.
-func (a *applier) entry(e *pb.Entry, effects []command.Effect) ([]command.Effect, error) {
+func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.Effect, error) {
 	index := e.GetIndex()
 	if e.GetType() == pb.EntryConfChangeV2 {
 		return a.configure(e, effects)
@@ -46,13 +46,13 @@ func (a *applier) entry(e *pb.Entry, effects []command.Effect) ([]command.Effect
 }
 
 // persistLevel records the state's feature level in the data directory, after bootstrap and whenever it rises.
-func (a *applier) keepLevel() error {
+func (a *applier) persistLevel() error {
 	level, version := a.machine.Level()
-	if _, _, founded := a.machine.Cluster(); !founded || level == a.level {
+	if _, _, bootstrapped := a.machine.Cluster(); !bootstrapped || level == a.level {
 		return nil
 	}
-	if a.raised != nil {
-		if err := a.raised(level, version); err != nil {
+	if a.saveLevel != nil {
+		if err := a.saveLevel(level, version); err != nil {
 			return err
 		}
 	}
@@ -66,7 +66,7 @@ func (a *applier) keepLevel() error {
 // The check runs before the changes are stored. A node that crashes before the mark is written therefore
 // applies the entry again and gets the same error, so it never continues with a diverged state. If no two nodes
 // agree, all of them are marked. No leader is then left to repair them, and they wait for the operator.
-func (a *applier) differs(effects []command.Effect) error {
+func (a *applier) checkDigest(effects []command.Effect) error {
 	for i := range effects {
 		e := &effects[i]
 		switch {

@@ -18,7 +18,7 @@ const (
 	reclaimEvery = 10 * time.Second
 	// lowSpaceSegments is how many log segments are kept while disk space is low. A longer log triggers a
 	// flush.
-	tightSegments = 2
+	lowSpaceSegments = 2
 	// idleAfter is how long the log must stay in one segment before it releases all others.
 	idleAfter = 30 * time.Second
 )
@@ -27,54 +27,54 @@ const (
 type sizedState interface{ SizeBytes() int64 }
 
 // maintenance is the state of the maintenance step.
-type keeping struct {
+type maintenance struct {
 	// smallState is the size of a checkpoint that a node with a full disk still has space for.
 	smallState int64
 	// lend lets the log's next segment use the free space that is normally left for flushes. It may be nil.
 	lend func()
 
-	wasTight  bool          // disk space was low at the last step
-	segment   uint64        // the log's active segment at the last step
-	segmentAt time.Duration // when that segment was first seen
-	wasIdle   bool
+	wasLowSpace bool          // disk space was low at the last step
+	segment     uint64        // the log's active segment at the last step
+	segmentAt   time.Duration // when that segment was first seen
+	wasIdle     bool
 }
 
 // maintain is the maintenance step. It creates a checkpoint if a peer needs one, frees the space of consumed
 // messages, and asks the append step to truncate the log up to what the state has flushed. Any error stops the
 // replica.
-func (s *steps) keep(now time.Duration) error {
+func (s *steps) maintain(now time.Duration) error {
 	if s.opts.SafetyOff {
 		return nil
 	}
-	if err := s.keepOffers(now); err != nil {
+	if err := s.maintainOffers(now); err != nil {
 		return err
 	}
-	tight, idle := s.tight.Load(), s.logIsIdle(now)
-	if tight && !s.wasTight || idle && !s.wasIdle {
-		s.appends.put(appendJob{cut: s.log.FirstIndex()}) // removes spare segments
+	lowSpace, idle := s.lowSpace.Load(), s.logIsIdle(now)
+	if lowSpace && !s.wasLowSpace || idle && !s.wasIdle {
+		s.appends.put(appendJob{truncate: s.log.FirstIndex()}) // removes spare segments
 	}
-	s.wasTight, s.wasIdle = tight, idle
+	s.wasLowSpace, s.wasIdle = lowSpace, idle
 	if err := s.flushToReclaim(now); err != nil {
 		return err
 	}
 	// Clean before truncating, because the log can reuse only segments that the state has released.
-	if err := s.state.Clean(tight); err != nil {
+	if err := s.state.Clean(lowSpace); err != nil {
 		return err
 	}
-	return s.cutLog(tight, idle)
+	return s.truncateLog(lowSpace, idle)
 }
 
 // maintainOffers creates a checkpoint if one has been requested, and drops one that is no longer useful.
-func (s *steps) keepOffers(now time.Duration) error {
+func (s *steps) maintainOffers(now time.Duration) error {
 	if err := s.offers.step(now, s.state.AppliedIndex(), s.logger); err != nil {
 		return err
 	}
-	limits, everyone, applied := &s.opts.Limits, s.everyone.Load(), s.state.AppliedIndex()
-	retained := s.log.SizeBytes() <= limits.RetainBytes || everyone >= s.log.Suffix(limits.RetainBytes)
-	s.offers.expire(now, limits.OfferFor, everyone, applied, retained)
+	limits, syncedByAll, applied := &s.opts.Limits, s.syncedByAll.Load(), s.state.AppliedIndex()
+	retained := s.log.SizeBytes() <= limits.RetainBytes || syncedByAll >= s.log.Suffix(limits.RetainBytes)
+	s.offers.expire(now, limits.OfferFor, syncedByAll, applied, retained)
 	if state, ok := s.state.(sizedState); ok && s.offers.sent != nil && s.offers.made.Load() != nil {
 		slack := int64(math.MaxInt64) // creating a checkpoint reads the whole state, so do not drop one lightly
-		if s.tight.Load() {
+		if s.lowSpace.Load() {
 			slack = s.smallState
 		}
 		s.offers.dropOutsized(now, limits.OfferFor/2, state.SizeBytes(), slack)
@@ -101,8 +101,8 @@ func (s *steps) logIsIdle(now time.Duration) bool {
 // after a purge or a deletion, periodically while disk space is low, and at every step while the log is waiting
 // for space.
 func (s *steps) flushToReclaim(now time.Duration) error {
-	waiting := s.lend != nil && s.room.full.Load()
-	if !waiting && (now < s.reclaimAt || !s.jobEnded.Swap(false) && !s.tight.Load()) {
+	waiting := s.lend != nil && s.capacity.full.Load()
+	if !waiting && (now < s.reclaimAt || !s.jobEnded.Swap(false) && !s.lowSpace.Load()) {
 		return nil
 	}
 	s.reclaimAt = now + reclaimEvery
@@ -112,7 +112,7 @@ func (s *steps) flushToReclaim(now time.Duration) error {
 	}
 	// If the other nodes can commit a purge without this one, it saves its last space for the checkpoint that
 	// follows the purge.
-	if err == nil && waiting && othersRoom(s.room.others.Load()) != othersHaveRoom {
+	if err == nil && waiting && peerSpace(s.capacity.peers.Load()) != peersHaveSpace {
 		s.lend()
 	}
 	return err
@@ -120,7 +120,7 @@ func (s *steps) flushToReclaim(now time.Duration) error {
 
 // truncateLog asks the append step to truncate the log. It also flushes the state if that would allow a large
 // log to be truncated, or if a restart would have to replay too many entries.
-func (s *steps) cutLog(tight, idle bool) error {
+func (s *steps) truncateLog(lowSpace, idle bool) error {
 	applied := s.state.AppliedIndex()
 	durable, err := s.state.DurableIndex()
 	if err != nil {
@@ -129,12 +129,12 @@ func (s *steps) cutLog(tight, idle bool) error {
 	if mutant.On(mutant.MemoryCut) {
 		durable = applied
 	}
-	cut, flushAt := s.neededFrom(tight), s.opts.Limits.LogFlushBytes
-	if tight {
-		flushAt = min(flushAt, tightSegments*s.opts.Limits.SegmentBytes)
+	cut, flushAt := s.neededFrom(lowSpace), s.opts.Limits.LogFlushBytes
+	if lowSpace {
+		flushAt = min(flushAt, lowSpaceSegments*s.opts.Limits.SegmentBytes)
 	}
 	if at := min(durable+1, cut); at > s.log.FirstIndex() {
-		s.appends.put(appendJob{cut: at})
+		s.appends.put(appendJob{truncate: at})
 	}
 	large := s.log.SizeBytes() > flushAt || idle && durable+1 < s.log.Suffix(s.opts.Limits.SegmentBytes)
 	if large && durable+1 < cut || applied > durable+flushEntries {
@@ -150,11 +150,11 @@ func (s *steps) cutLog(tight, idle bool) error {
 // The log keeps what a lagging node lacks, up to Limits.RetainBytes. A node that lags further gets a
 // checkpoint, so that it cannot make the log grow forever. The entries after an offered checkpoint are kept
 // too, up to Limits.HoldBytes more, because the checkpoint is useless without them.
-func (s *steps) neededFrom(tight bool) uint64 {
-	limits, everyone, size := &s.opts.Limits, s.everyone.Load(), s.log.SizeBytes()
-	cut, retain, hold := everyone, limits.RetainBytes, limits.HoldBytes
-	if tight {
-		retain = min(retain, tightSegments*limits.SegmentBytes)
+func (s *steps) neededFrom(lowSpace bool) uint64 {
+	limits, syncedByAll, size := &s.opts.Limits, s.syncedByAll.Load(), s.log.SizeBytes()
+	cut, retain, hold := syncedByAll, limits.RetainBytes, limits.HoldBytes
+	if lowSpace {
+		retain = min(retain, lowSpaceSegments*limits.SegmentBytes)
 	}
 	if s.checkpointHelpsFullNode() {
 		retain = min(retain, limits.SegmentBytes)
@@ -163,7 +163,7 @@ func (s *steps) neededFrom(tight bool) uint64 {
 		cut = max(cut, s.log.Suffix(retain))
 	}
 	if o := s.offers.made.Load(); o != nil && size <= retain+hold {
-		cut = min(cut, max(o.Index+1, everyone))
+		cut = min(cut, max(o.Index+1, syncedByAll))
 	}
 	return cut
 }
@@ -172,5 +172,5 @@ func (s *steps) neededFrom(tight bool) uint64 {
 // it. Such a node cannot write the sends that precede a purge in the log, but a checkpoint lets it skip them.
 func (s *steps) checkpointHelpsFullNode() bool {
 	sized, ok := s.state.(sizedState)
-	return ok && othersRoom(s.room.others.Load()) == otherIsFull && sized.SizeBytes() < s.smallState
+	return ok && peerSpace(s.capacity.peers.Load()) == peerIsFull && sized.SizeBytes() < s.smallState
 }

@@ -16,19 +16,19 @@ import (
 // index past the end of the log proves the loss. Raft would panic on it. The log cannot detect such a loss by
 // itself (docs/format/log.md). The node must not continue, because its acknowledgements counted towards
 // majorities [8.2].
-func (c *core) forgotten(m *pb.Message) error {
+func (c *consensus) checkHeartbeat(m *pb.Message) error {
 	if m.GetType() != pb.MsgHeartbeat || m.GetTerm() < c.term {
 		return nil
 	}
-	return c.acknowledged(m.GetCommit(), m.GetFrom())
+	return c.checkAcknowledged(m.GetCommit(), m.GetFrom())
 }
 
 // checkAcknowledged returns a corruption error if the log lacks entry index, which this node has acknowledged
 // according to the node by. That claim comes from a heartbeat, or from the leader's note of the index that
 // every node has on disk. The note covers a case that heartbeats miss: a new leader has no acknowledgement from
 // this node, and has already truncated the entries that it lacks.
-func (c *core) acknowledged(index, by uint64) error {
-	last := c.stored()
+func (c *consensus) checkAcknowledged(index, by uint64) error {
+	last := c.lastOnDisk()
 	if index <= last {
 		return nil
 	}

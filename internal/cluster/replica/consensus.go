@@ -31,9 +31,9 @@ const (
 // consensus is the Raft step. It wraps raft.RawNode and makes all of the node's replication decisions: it takes
 // events and the current time, and leaves the resulting work in out. It does no I/O except to read the log,
 // reads no clock, and is used by one goroutine at a time.
-type core struct {
+type consensus struct {
 	self         uint64
-	stamp        peer.Stamp
+	identity     peer.Stamp
 	others       []uint64            // the other nodes in the configuration, ascending
 	config       state.Configuration // the configuration that Raft is using
 	storage      *raftStorage
@@ -44,57 +44,57 @@ type core struct {
 	logger       *slog.Logger
 	rng          *rand.Rand
 	node         *raft.RawNode
-	stored       func() uint64                      // the last index on disk
+	lastOnDisk   func() uint64                      // the last index on disk
 	termAt       func(index uint64) (uint64, error) // the term of an entry on disk
-	home         *home
+	proposals    *proposalQueue
 
 	// now is the monotonic time of the current step, and wall is its wall-clock time in milliseconds.
-	now   time.Duration
-	civil int64
-	tick  time.Duration // when Raft's next tick is due
+	now      time.Duration
+	wall     int64
+	nextTick time.Duration // when Raft's next tick is due
 
-	role     raft.StateType
-	lead     uint64
-	term     uint64
-	vote     ballot // the term and vote that Raft last asked to persist
-	commit   uint64
-	last     uint64   // the last index that Raft has asked to append; at first, the log's last index
-	own      uint64   // the index of this leader's first entry in its term, or 0 until it is appended
-	progress progress // the apply step's latest report
+	role      raft.StateType
+	lead      uint64
+	term      uint64
+	vote      ballot // the term and vote that Raft last asked to persist
+	commit    uint64
+	lastIndex uint64   // the last index that Raft has asked to append; at first, the log's last index
+	termStart uint64   // the index of this leader's first entry in its term, or 0 until it is appended
+	progress  progress // the apply step's latest report
 
-	clock      logClock
-	clockAt    time.Duration // when this node last sent its wall-clock time to the leader
-	clockAlarm time.Duration // when this node last found its clock to be wrong
-	packer     *packer
-	sender     sender
-	barriers   barriers
-	notices    notices
-	epochs     epochs
-	failover   failover
-	lag        lagMeter
-	digests    digests
-	stall      stallWatch
-	rooms      rooms
-	cutIndex   uint64 // the highest index known to be on every node's disk
-	cutTick    time.Duration
-	askings    map[uint64]*asking // from recovering nodes, by node ID
-	tickIndex  uint64             // the applied index when the last Tick command was proposed
-	tickEntry  uint64             // the expected index of that Tick's entry
-	tickAt     time.Duration      // when that Tick was proposed, or 0 once it is applied
-	tickAfter  time.Duration      // the earliest time for the next Tick, unless a job needs it
+	clock           logClock
+	clockSentAt     time.Duration // when this node last sent its wall-clock time to the leader
+	skewSeenAt      time.Duration // when this node last found its clock to be wrong
+	packer          *packer
+	sender          sender
+	barriers        barriers
+	notices         notices
+	epochs          epochs
+	failover        failover
+	lag             lagMeter
+	digests         digestReports
+	stall           stallWatch
+	capacity        capacityTracker
+	syncedByAll     uint64 // the highest index known to be on every node's disk
+	housekeepAt     time.Duration
+	confirmRequests map[uint64]*confirmRequest // from recovering nodes, by node ID
+	tickIndex       uint64                     // the applied index when the last Tick command was proposed
+	tickEntry       uint64                     // the expected index of that Tick's entry
+	tickAt          time.Duration              // when that Tick was proposed, or 0 once it is applied
+	tickAfter       time.Duration              // the earliest time for the next Tick, unless a job needs it
 
 	planAt, changeAt time.Duration // when reconcile next runs, and when it may next propose a change
-	planMark         uint64        // the commit index when reconcile last ran
+	planCommit       uint64        // the commit index when reconcile last ran
 	termBegan        time.Duration // when this node entered its current term
-	leaderless       time.Duration // when lead last changed
-	outside          bool          // this node has applied its own removal from the cluster
+	leadChangedAt    time.Duration // when lead last changed
+	removed          bool          // this node has applied its own removal from the cluster
 	transferUntil    time.Duration // when the current leadership transfer times out
-	again            bool          // another step must run at once, so that the timers see a change
+	rerun            bool          // another step must run at once, so that the timers see a change
 	out              output
 
 	dropEntry func(entry []byte) bool // lets tests drop an entry on the leader [1.1]
 
-	toldLead uint64 // the last leader that was named in a log message
+	loggedLead uint64 // the last leader that was named in a log message
 }
 
 // ballot is a term and this node's vote in it.
@@ -113,8 +113,8 @@ type event struct {
 	note     peer.Note
 	progress progress
 	done     func(bool)   // evBarrier
-	room     command.Room // evDiskSpace
-	ask      func()       // evCall
+	disk     command.Room // evDiskSpace
+	call     func()       // evCall
 	changes  []confChange // evStored; these are handled before messages
 }
 
@@ -125,35 +125,35 @@ const (
 	evStored                        // responses from the append or apply step
 	evRecords                       // records that a peer has forwarded to the leader
 	evNote                          // a note from a peer
-	evUp                            // both streams to a peer are open
-	evLost                          // a stream to a peer has broken
-	evGone                          // redialling the peer has failed
+	evPeerUp                        // both streams to a peer are open
+	evPeerLost                      // a stream to a peer has broken
+	evPeerGone                      // redialling the peer has failed
 	evProgress                      // this replica has applied entries
 	evExpected                      // the state has found a gap in this node's record numbers
 	evBarrier                       // a caller needs a read barrier
 	evLease                         // the node has started or stopped needing a lease
 	evUnreachable
-	evTransfer // transfer leadership to the node in from, or to any voter if that is 0
-	evRemoved  // a peer reports that this node was removed
-	evLeave    // ask the leader to end this node's epoch, with the request in note
-	evDigest   // a new digest of this replica, in note
-	evRoom     // the free-space level of this node's disk has changed
-	evAsk      // run call inside the step, to answer a recovering node
+	evTransfer  // transfer leadership to the node in from, or to any voter if that is 0
+	evRemoved   // a peer reports that this node was removed
+	evLeave     // ask the leader to end this node's epoch, with the request in note
+	evDigest    // a new digest of this replica, in note
+	evDiskSpace // the free-space level of this node's disk has changed
+	evCall      // run call inside the step, to answer a recovering node
 )
 
 // progress is the apply step's report to the Raft step after each group of entries.
 type progress struct {
-	index uint64
-	due   state.Due
-	stamp command.EntryHeader // the last applied timestamps, from which the next leader continues
-	level uint32              // the state's feature level
+	index  uint64
+	due    state.Due
+	header command.EntryHeader // the last applied timestamps, from which the next leader continues
+	level  uint32              // the state's feature level
 	// digestIndexes are the log indexes for which the state has recorded this node's digest.
-	reported [4]uint64
-	founded  bool // the ClusterInit of the data directory's timeline is applied
-	epochs   []nodeEpoch
-	rooms    []command.NodeRoom // the nodes' capacities, as the state has recorded them
-	ended    bool               // the cluster has ended this node's epoch
-	members  *membership        // nil until the cluster is bootstrapped
+	digestIndexes [4]uint64
+	bootstrapped  bool // the ClusterInit of the data directory's timeline is applied
+	epochs        []nodeEpoch
+	capacities    []command.NodeRoom // the nodes' capacities, as the state has recorded them
+	epochEnded    bool               // the cluster has ended this node's epoch
+	members       *membership        // nil until the cluster is bootstrapped
 }
 
 type nodeEpoch struct {
@@ -163,17 +163,17 @@ type nodeEpoch struct {
 
 // output is the work that a Raft step leaves for its caller. The next step reuses its slices.
 type output struct {
-	appends []*pb.Message // MsgStorageAppend, in order
-	awaited bool          // appends holds more than a new commit index, which could wait for the next write
-	applies []applyJob
-	sends   []*pb.Message // Raft messages for peers
-	records []outRecords
-	notes   []outNote
-	cut     uint64      // the new index that every node has on disk, or 0 if it has not risen
-	lost    error       // why the node cannot continue
-	fetch   *Offer      // a checkpoint that this node must fetch
-	members *membership // the new member list, if it has changed
-	raise   *learned    // a commit index to persist before the replica reopens
+	appends      []*pb.Message // MsgStorageAppend, in order
+	wakeAppender bool          // appends holds more than a new commit index, which could wait for the next write
+	applies      []applyJob
+	sends        []*pb.Message // Raft messages for peers
+	records      []outRecords
+	notes        []outNote
+	syncedByAll  uint64         // the new index that every node has on disk, or 0 if it has not risen
+	fatal        error          // why the node cannot continue
+	fetch        *Offer         // a checkpoint that this node must fetch
+	members      *membership    // the new member list, if it has changed
+	learned      *learnedCommit // a commit index to persist before the replica reopens
 }
 
 type outRecords struct {
@@ -197,9 +197,9 @@ func (o *output) reset() {
 }
 
 // transferring reports whether a leadership transfer is in progress. Nothing is proposed during one.
-func (c *core) transferring() bool { return c.now < c.transferUntil }
+func (c *consensus) transferring() bool { return c.now < c.transferUntil }
 
-func (c *core) leads() bool { return c.role == raft.StateLeader }
+func (c *consensus) isLeader() bool { return c.role == raft.StateLeader }
 
 // step handles events and due timers, and leaves the resulting work in c.out. It returns the time by which it
 // must be called again.
@@ -208,18 +208,18 @@ func (c *core) leads() bool { return c.role == raft.StateLeader }
 // timers are handled. A handler may still pass requests to Raft, which refuses the proposals of a deposed
 // leader, and it may send facts that stay true. It must not rely on these fields for anything that it persists
 // (see appender.raiseCommit) or answers without Raft (see commitIndexStale).
-func (c *core) step(now time.Duration, civil int64, events []event) (wake time.Duration) {
+func (c *consensus) step(now time.Duration, wall int64, events []event) (wake time.Duration) {
 	c.out.reset()
-	c.again = false
+	c.rerun = false
 	slept := now - c.now
-	c.now, c.civil = now, civil
+	c.now, c.wall = now, wall
 	if slept > 3*c.limits.Tick {
-		c.woke(slept)
+		c.afterPause(slept)
 	}
 	for i := range events {
 		c.handle(&events[i])
 	}
-	ticks := now >= c.tick
+	ticks := now >= c.nextTick
 	c.timers()
 	c.sendRecords()
 	c.pack()
@@ -234,52 +234,53 @@ func (c *core) step(now time.Duration, civil int64, events []event) (wake time.D
 
 // afterPause handles a pause of the whole process. Messages that peers sent during the pause are still unread,
 // so it must not count as their silence.
-func (c *core) woke(slept time.Duration) {
-	if slept > silence {
+func (c *consensus) afterPause(slept time.Duration) {
+	if slept > silenceLimit {
 		c.logger.Warn("the process was stalled", "event", "node.stalled", "for", slept)
 	}
-	c.epochs.forgive(c.now)
+	c.epochs.resetSilence(c.now)
 	c.stall.reset(c.now)
-	if c.leads() {
+	if c.isLeader() {
 		// Cluster uptime stops too, because clients could not use their grace periods during the pause [4.5].
 		c.clock.runningAt += slept - c.limits.Tick
 	}
 }
 
-func (c *core) handle(e *event) {
+func (c *consensus) handle(e *event) {
 	switch e.kind {
 	case evMessage:
 		c.epochs.received(e.message, c.now)
-		if err := c.forgotten(e.message); err != nil {
-			c.out.lost = err
+		if err := c.checkHeartbeat(e.message); err != nil {
+			c.out.fatal = err
 			return
 		}
-		if c.late(e.message) || c.expiredVote(e.message) || e.message.GetType() == pb.MsgReadIndex && c.unsettled() {
+		if c.staleAppResp(e.message) || c.expiredVote(e.message) || e.message.GetType() == pb.MsgReadIndex &&
+			c.commitIndexStale() {
 			return
 		}
-		if e.message.GetType() == pb.MsgSnap && !c.snapshot(e.message) {
+		if e.message.GetType() == pb.MsgSnap && !c.onSnapshot(e.message) {
 			return
 		}
-		c.tellCommit(e.message)
-		c.notices.heard(e.message, c.now)
+		c.shareCommit(e.message)
+		c.notices.received(e.message, c.now)
 		c.lag.committed(e.message.GetCommit(), e.message.GetType(), c.now)
 		// An error means that Raft rejects the message. Raft itself sends any reply that is due.
 		_ = c.node.Step(e.message)
 	case evStored:
-		if c.reconfigure(e.changes); c.out.lost != nil {
+		if c.reconfigure(e.changes); c.out.fatal != nil {
 			return
 		}
 		for _, m := range e.messages {
 			_ = c.node.Step(m)
 		}
 	case evRecords:
-		c.records(e)
+		c.onRecords(e)
 	case evNote:
-		c.note(e)
-	case evUp, evLost, evGone:
+		c.onNote(e)
+	case evPeerUp, evPeerLost, evPeerGone:
 		c.peerChanged(e)
 	case evProgress:
-		c.applied(e.progress)
+		c.onProgress(e.progress)
 	case evExpected:
 		c.sender.expected(c.now, e.term)
 	case evBarrier:
@@ -289,27 +290,27 @@ func (c *core) handle(e *event) {
 	case evUnreachable:
 		c.node.ReportUnreachable(e.from)
 	case evTransfer:
-		c.handOver(e.from)
+		c.transferTo(e.from)
 	case evRemoved:
-		c.out.lost = fmt.Errorf("%w (reported by node %d)", ErrRemoved, e.from)
-	case evRoom:
-		c.ownRoom(e.room)
-	case evAsk:
-		e.ask()
+		c.out.fatal = fmt.Errorf("%w (reported by node %d)", ErrRemoved, e.from)
+	case evDiskSpace:
+		c.onDiskSpace(e.disk)
+	case evCall:
+		e.call()
 	case evLeave:
-		c.tellLeader(e.note)
+		c.notifyLeader(e.note)
 	case evDigest:
 		c.digests.add(e.note)
 	}
 }
 
 // timers runs everything that is triggered by time.
-func (c *core) timers() {
-	if c.now >= c.tick {
+func (c *consensus) timers() {
+	if c.now >= c.nextTick {
 		// Missed ticks are dropped, so that one long pause cannot trigger an election.
 		c.node.Tick()
-		c.tick = max(c.tick+c.limits.Tick, c.now+c.limits.Tick/2)
-		if c.leads() && !c.alone() {
+		c.nextTick = max(c.nextTick+c.limits.Tick, c.now+c.limits.Tick/2)
+		if c.isLeader() && !c.soleVoter() {
 			c.checkStall()
 		}
 	}
@@ -318,15 +319,15 @@ func (c *core) timers() {
 	c.epochTimers()
 	c.leaderTimers()
 	c.reconcile()
-	c.roomTimer()
+	c.capacityTimer()
 	c.digestTimer()
 	c.lag.sample(c.now, c.progress.index)
 }
 
 // notifyLeader sends a note to the leader, which may be this node. The note is dropped if no leader is known.
-func (c *core) tellLeader(n peer.Note) {
-	if c.leads() {
-		c.note(&event{from: c.self, note: n})
+func (c *consensus) notifyLeader(n peer.Note) {
+	if c.isLeader() {
+		c.onNote(&event{from: c.self, note: n})
 	} else if c.lead != 0 {
 		c.out.notes = append(c.out.notes, outNote{c.lead, n})
 	}
@@ -334,16 +335,17 @@ func (c *core) tellLeader(n peer.Note) {
 
 // leaderTimers proposes a Tick command when the state has work due, and runs the leader's periodic
 // housekeeping.
-func (c *core) leaderTimers() {
-	if !c.leads() {
+func (c *consensus) leaderTimers() {
+	if !c.isLeader() {
 		return
 	}
 	if c.tickIndex != c.progress.index && len(c.packer.system) == 0 && (c.progress.index >= c.tickEntry || c.packer.idle()) {
-		civil, running := c.clock.times(c.now, c.civil)
+		wall, running := c.clock.times(c.now, c.wall)
 		due := c.progress.due
 		// A million messages may expire at once. Waiting for tickAfter leaves half of the time to other
 		// commands.
-		if (due.Job || c.now >= c.tickAfter) && (due.Now(civil, running) || due.Running != state.Never && running-c.clock.running >= markRunningMillis) {
+		if (due.Job || c.now >= c.tickAfter) &&
+			(due.Now(wall, running) || due.Running != state.Never && running-c.clock.running >= markRunningMillis) {
 			// Propose at most one Tick per applied index, and the next only after this one's entry is applied.
 			// Otherwise every client entry in between would trigger another Tick, and they would pile up, each
 			// doing the maximum work of an entry [4.2].
@@ -351,21 +353,21 @@ func (c *core) leaderTimers() {
 			c.packer.system = append(c.packer.system, &command.Tick{})
 		}
 	}
-	if c.now >= c.cutTick {
-		c.cutTick = c.now + c.limits.KeepEvery
-		c.tellCut()
-		c.offerAgain()
+	if c.now >= c.housekeepAt {
+		c.housekeepAt = c.now + c.limits.KeepEvery
+		c.announceSynced()
+		c.repeatOffers()
 		c.checkClock()
-		c.nextTimer()
+		c.nextLevelTimer()
 	}
 }
 
 // wake returns when the next timer is due.
-func (c *core) wake() time.Duration {
-	if c.again {
+func (c *consensus) wake() time.Duration {
+	if c.rerun {
 		return c.now
 	}
-	wake := c.tick
+	wake := c.nextTick
 	earlier := func(t time.Duration) {
 		if t > 0 && t < wake {
 			wake = t
@@ -376,7 +378,7 @@ func (c *core) wake() time.Duration {
 	if c.lead != 0 {
 		earlier(c.digests.wake())
 	}
-	if c.leads() {
+	if c.isLeader() {
 		if c.packer.gathering {
 			earlier(c.packer.gatherUntil)
 		}
@@ -391,24 +393,24 @@ func (c *core) wake() time.Duration {
 }
 
 // onProgress handles the apply step's report.
-func (c *core) applied(p progress) {
+func (c *consensus) onProgress(p progress) {
 	if p.members != c.progress.members {
 		c.out.members, c.planAt = p.members, 0
-		if p.members.outside(c.self) && !c.outside {
-			c.outside = true
+		if p.members.outside(c.self) && !c.removed {
+			c.removed = true
 			c.logger.Warn("this node was removed from the cluster; it no longer serves clients, "+
 				"and exits once a member confirms the removal", "event", "cluster.removed")
 		}
 	}
 	c.progress = p
-	c.clock.seen(p.stamp)
-	c.digests.reported(p.reported)
+	c.clock.observe(p.header)
+	c.digests.recorded(p.digestIndexes)
 	if c.tickAt > 0 && p.index >= c.tickEntry {
 		c.tickAfter, c.tickAt = c.now+min(c.now-c.tickAt, tickPause), 0
 	}
 	c.packer.applied(p.index)
 	c.sender.progress(c.now)
-	if p.ended {
+	if p.epochEnded {
 		c.epochEnded()
 	}
 }

@@ -14,22 +14,22 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/testdisk"
 )
 
-// nobody is the mailbox of a node without clients.
-type nobody struct{}
+// nopMailbox is the mailbox of a node without clients.
+type nopMailbox struct{}
 
-func (nobody) Deliver(uint64, []command.Effect) {}
-func (nobody) EpochBegun(command.Epoch)         {}
-func (nobody) EpochEnded(string)                {}
+func (nopMailbox) Deliver(uint64, []command.Effect) {}
+func (nopMailbox) EpochBegun(command.Epoch)         {}
+func (nopMailbox) EpochEnded(string)                {}
 
-// lone is a lone node over a disk in memory.
-type lone struct {
+// singleNode is a stepped cluster of one node, on a disk in memory.
+type singleNode struct {
 	*Stepper
 	t   *testing.T
 	now time.Duration
 	end func()
 }
 
-func newLone(t *testing.T, files fsys.FS) *lone {
+func newSingleNode(t *testing.T, files fsys.FS) *singleNode {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -44,15 +44,15 @@ func newLone(t *testing.T, files fsys.FS) *lone {
 	disk, err := d.OpenState(kv.StateOptions{SpillInApply: true})
 	must(err)
 	s, err := NewStepper(StepOptions{
-		Node: 1, Voters: []command.NodeID{1}, Cluster: [16]byte{7}, Log: log, State: disk, Mailbox: nobody{},
+		Node: 1, Voters: []command.NodeID{1}, Cluster: [16]byte{7}, Log: log, State: disk, Mailbox: nopMailbox{},
 		Send: func(uint64, bool, []byte) bool { return false }, Rand: rand.New(rand.NewPCG(1, 1)), Stream: 1, Began: time.Unix(0, 0),
 	})
 	must(err)
-	return &lone{Stepper: s, t: t, end: func() { disk.Close(); log.Close(); d.Close() }}
+	return &singleNode{Stepper: s, t: t, end: func() { disk.Close(); log.Close(); d.Close() }}
 }
 
-// until steps until ok; after each raft step it looks.
-func (l *lone) until(what string, ok func() bool) {
+// until runs the steps until ok returns true, and checks it between any two of them.
+func (l *singleNode) until(what string, ok func() bool) {
 	l.t.Helper()
 	for limit := l.now + 20*time.Second; l.now < limit; l.now += time.Millisecond {
 		l.Raft(l.now, l.now.Milliseconds())
@@ -68,12 +68,12 @@ func (l *lone) until(what string, ok func() bool) {
 	l.t.Fatalf("never: %s", what)
 }
 
-// A lone node that starts again knows an older commit index than it has answered for: the commit index is written with the next
-// append only. A barrier must not be answered from that (C16).
+// After a restart, a single node's commit index is lower than the entries that it has answered for, because the
+// index is only written with the next append. A read barrier must not be answered from that index (C16).
 func TestBarrierOfALoneNodeThatStarts(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1)
 	files := testdisk.NewMemFS()
-	first := newLone(t, files)
+	first := newSingleNode(t, files)
 	first.until("an epoch", func() bool { return first.Ready() == nil })
 	answered := false
 	if err := first.Request(&command.QueueCreate{Name: "q"}, func(command.Effect, error) { answered = true }); err != nil {
@@ -82,7 +82,7 @@ func TestBarrierOfALoneNodeThatStarts(t *testing.T) {
 	first.until("an answer", func() bool { return answered })
 	first.end()
 
-	second := newLone(t, files)
+	second := newSingleNode(t, files)
 	defer second.end()
 	second.until("it leads", func() bool { return second.Status().Role == roleLeader })
 	asked, there := false, false
@@ -92,6 +92,6 @@ func TestBarrierOfALoneNodeThatStarts(t *testing.T) {
 	})
 	second.until("an answer", func() bool { return asked })
 	if !there {
-		t.Error("behind a barrier there is no queue, though its creation was answered before")
+		t.Error("after a barrier the queue is missing, although its creation was answered before")
 	}
 }

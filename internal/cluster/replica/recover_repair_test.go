@@ -16,8 +16,9 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// allComeBack starts nodes and opens them again, as package node does, until they are ready; it returns how often each had recovered.
-func (c *cluster) allComeBack(ids ...command.NodeID) map[command.NodeID]int {
+// recoverAll starts the nodes, and reopens each whenever it asks for that, as package node does, until all are
+// ready. It returns how often each was reopened.
+func (c *cluster) recoverAll(ids ...command.NodeID) map[command.NodeID]int {
 	c.t.Helper()
 	recovered := map[command.NodeID]int{}
 	for _, id := range ids {
@@ -44,25 +45,26 @@ func (c *cluster) allComeBack(ids ...command.NodeID) map[command.NodeID]int {
 	return recovered
 }
 
-// loseState damages the directory of a node that isn't running: its state is gone.
+// loseState deletes the stored state of a stopped node.
 func (c *cluster) loseState(id command.NodeID) { c.remove(c.files(id, "state")[0]) }
 
-// loseBatch damages the directory of a node that isn't running: an append in the segment that lies so far before the last one, or further before
-// it, so that no entry is lost that another node has lost too. How many entries an append has depends on the machine's load, and a segment's
-// number says nothing about another node's.
+// loseBatch corrupts one append in the log of a stopped node, and returns lost with the affected entries added.
+// It starts the given number of segments before the last one, and moves further back until it hits entries that
+// no other node has lost. The search is needed because the nodes split their logs differently, depending on the
+// machine's load.
 func (c *cluster) loseBatch(lost []wal.Range, id command.NodeID, before int) []wal.Range {
 	c.t.Helper()
 	begun := slices.DeleteFunc(c.files(id, "log/*.seg"), func(path string) bool {
 		begun := false
-		c.change(path, func(b []byte) []byte {
-			// One that was recycled still has its old number in its header.
+		c.rewrite(path, func(b []byte) []byte {
+			// A recycled segment that is not in use yet still has its old number in its header.
 			begun = len(b) > 3*4096 && strings.HasSuffix(path, fmt.Sprintf("%016x.seg", binary.LittleEndian.Uint64(b[16:])))
 			return b
 		})
 		return !begun
 	})
 	for i := len(begun) - 1 - before; i > 0; i-- {
-		flip := func() { c.change(begun[i], func(b []byte) []byte { b[4096+60] ^= 1; return b }) }
+		flip := func() { c.rewrite(begun[i], func(b []byte) []byte { b[4096+60] ^= 1; return b }) }
 		flip()
 		if missing := c.missing(id); missing.First <= missing.Last && !slices.ContainsFunc(lost, func(r wal.Range) bool {
 			return missing.First <= r.Last && r.First <= missing.Last
@@ -75,7 +77,7 @@ func (c *cluster) loseBatch(lost []wal.Range, id command.NodeID, before int) []w
 	return nil
 }
 
-// missing is the range of entries that is lost within the log of a node that isn't running.
+// missing returns the range of entries that is missing from the middle of a stopped node's log.
 func (c *cluster) missing(id command.NodeID) wal.Range {
 	c.t.Helper()
 	in, err := datadir.Inspect(datadir.InspectOptions{Dir: c.dirs[id], Group: group})
@@ -89,8 +91,8 @@ func (c *cluster) missing(id command.NodeID) wal.Range {
 	return wal.Range{First: 1}
 }
 
-// TestRecoverWithoutLeader: two of three nodes that are damaged at the same time, and all three in different places, become whole by what the
-// others have left, though nobody can lead; nothing that was acknowledged is lost (C14; faults 48, 59).
+// Two nodes that are corrupt at the same time, or all three in different places, repair each other although no
+// leader can be elected. No acknowledged command is lost (C14). Rows 48 and 59.
 func TestRecoverWithoutLeader(t *testing.T) {
 	flushAt := int64(64 << 10)
 	c := newCluster(t, 3, func(o *Options) {
@@ -107,7 +109,7 @@ func TestRecoverWithoutLeader(t *testing.T) {
 		}
 	}
 	c.fill("first")
-	c.wait("the logs are cut", func() bool {
+	c.wait("the logs are truncated", func() bool {
 		for _, m := range c.nodes {
 			if m.log.FirstIndex() == 1 {
 				return false
@@ -115,12 +117,12 @@ func TestRecoverWithoutLeader(t *testing.T) {
 		}
 		return true
 	})
-	flushAt = 1 << 30 // what is written from here on is in the logs only
+	flushAt = 1 << 30 // from here on, new data stays in the logs
 	for _, d := range []struct {
 		name    string
 		do      func()
 		damaged []command.NodeID
-		without command.NodeID // isn't there until the others are back
+		without command.NodeID // this node stays down until the others have recovered
 	}{
 		{"a state, and a log", func() { c.loseState(1); c.loseBatch(nil, 2, 1) }, []command.NodeID{1, 2}, 0},
 		{"two states", func() { c.loseState(2); c.loseState(3) }, []command.NodeID{2, 3}, 0},
@@ -137,7 +139,7 @@ func TestRecoverWithoutLeader(t *testing.T) {
 		for _, id := range []command.NodeID{1, 2, 3} {
 			c.kill(id)
 		}
-		c.allComeBack(1, 2, 3)
+		c.recoverAll(1, 2, 3)
 		c.fill(d.name)
 		write(20)
 		for _, id := range []command.NodeID{1, 2, 3} {
@@ -145,15 +147,15 @@ func TestRecoverWithoutLeader(t *testing.T) {
 		}
 		d.do()
 		ids := slices.DeleteFunc([]command.NodeID{1, 2, 3}, func(id command.NodeID) bool { return id == d.without })
-		recovered := c.allComeBack(ids...)
+		recovered := c.recoverAll(ids...)
 		for _, id := range d.damaged {
 			if recovered[id] == 0 {
 				t.Errorf("%s: node %d started as if nothing was wrong", d.name, id)
 			}
 		}
-		c.allComeBack(1, 2, 3)
+		c.recoverAll(1, 2, 3)
 		c.write(c.nodes[1], d.name+" is over")
-		c.digests()
+		c.awaitSameDigest()
 		for id, m := range c.nodes {
 			err := m.Read(t.Context(), func(s *state.Machine) {
 				for _, name := range ledger {
@@ -169,25 +171,25 @@ func TestRecoverWithoutLeader(t *testing.T) {
 	}
 }
 
-// TestRecoverPauses: recoveries that don't last follow on each other ever more slowly, and the status says what to do.
-func TestRecoverPauses(t *testing.T) {
+// When corruption keeps coming back, recoveries are delayed, and the status tells the operator what to do.
+func TestRepeatedRecoveriesAreDelayed(t *testing.T) {
 	c := newCluster(t, 3, func(o *Options) {
 		manySegments(o)
 		o.Limits.RecoverPause = time.Hour
 	})
 	c.fill("first")
 	id := c.follower().id
-	damage := func() {
+	corrupt := func() {
 		c.kill(id)
-		c.change(c.files(id, "log/*.seg")[0], func(b []byte) []byte { b[4096+60] ^= 1; return b })
+		c.rewrite(c.files(id, "log/*.seg")[0], func(b []byte) []byte { b[4096+60] ^= 1; return b })
 	}
 	for i := range recovery.FreeRecoveries {
-		damage()
-		if _, recovered := c.comesBack(id); recovered != 1 {
-			t.Errorf("time %d: it began anew %d times", i, recovered)
+		corrupt()
+		if _, recovered := c.recoverNode(id); recovered != 1 {
+			t.Errorf("time %d: it was reopened %d times", i, recovered)
 		}
 	}
-	damage()
+	corrupt()
 	m := c.start(id)
 	c.wait("the status says what to do", func() bool {
 		return strings.Contains(m.Status().Recovering, "with another disk; the next attempt is in 1h0m0s")

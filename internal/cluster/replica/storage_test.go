@@ -10,25 +10,26 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/wal"
 )
 
-// rotten is a log in which nothing can be read any more.
-type rotten struct{ Log }
+// corruptLog is a log whose entries cannot be read.
+type corruptLog struct{ Log }
 
 // Entries implements Log.
-func (r rotten) Entries([]wal.Entry, uint64, uint64, uint64) ([]wal.Entry, error) {
+func (r corruptLog) Entries([]wal.Entry, uint64, uint64, uint64) ([]wal.Entry, error) {
 	return nil, fmt.Errorf("%w: a bit has flipped", storage.ErrCorrupt)
 }
 
-// A log that turns out damaged while raft reads it ends the node with an error that says so, not with a panic of raft's.
-func TestDamageWhileRaftReads(t *testing.T) {
+// If Raft's own read of the log hits corruption, the node stops with a corruption error rather than with Raft's
+// panic.
+func TestCorruptionInRaftsReadStopsTheNode(t *testing.T) {
 	w := newStepped(t, 1)
 	w.ready()
 	leader := w.leader()
-	leader.disk.log = rotten{leader.disk.log}
+	leader.disk.log = corruptLog{leader.disk.log}
 	if err := leader.Request(&command.QueueCreate{Name: "q"}, func(command.Effect, error) {}); err != nil {
 		t.Fatal(err)
 	}
 	for range 1000 {
-		leader.Raft(w.now-leader.born, w.now.Milliseconds())
+		leader.Raft(w.now-leader.startedAt, w.now.Milliseconds())
 		if err := leader.Append(); err != nil {
 			if !errors.Is(err, storage.ErrCorrupt) {
 				t.Errorf("the node ends with %v", err)
@@ -37,7 +38,7 @@ func TestDamageWhileRaftReads(t *testing.T) {
 		}
 		for _, n := range w.nodes {
 			if n != leader {
-				n.steps()
+				n.runSteps()
 			}
 		}
 		wire := w.wire

@@ -26,15 +26,15 @@ import (
 
 const (
 	// capacityEvery is how often a node reports its capacity to the others.
-	roomEvery = time.Second
+	capacityEvery = time.Second
 	// capacityStale is the age at which a capacity report is ignored.
-	roomStale = 3 * time.Second
+	capacityStale = 3 * time.Second
 	// fullTransferEvery is how often a leader with a full disk tries to transfer leadership.
-	moveEvery = 2 * time.Second
+	fullTransferEvery = 2 * time.Second
 )
 
 // capacityReport is a node's free-space level and memory budget, and when they were reported.
-type said struct {
+type capacityReport struct {
 	disk   command.Room
 	memory uint64
 	at     time.Duration
@@ -42,39 +42,39 @@ type said struct {
 
 // capacityTracker holds the latest capacity report of each node and, on the leader, the last one proposed for
 // each.
-type rooms struct {
-	own      said
-	others   map[uint64]said
-	ofOthers othersRoom // computed whenever this node sends its own report
-	tellAt   time.Duration
-	moveAt   time.Duration
-	proposed map[uint64]said
+type capacityTracker struct {
+	own        capacityReport
+	others     map[uint64]capacityReport
+	peerSpace  peerSpace // computed whenever this node sends its own report
+	reportAt   time.Duration
+	transferAt time.Duration
+	proposed   map[uint64]capacityReport
 }
 
 // onDiskSpace records this node's free-space level, and has a change reported at once.
-func (c *core) ownRoom(disk command.Room) {
-	if disk != c.rooms.own.disk {
-		c.rooms.own.disk, c.rooms.tellAt = disk, 0
+func (c *consensus) onDiskSpace(disk command.Room) {
+	if disk != c.capacity.own.disk {
+		c.capacity.own.disk, c.capacity.reportAt = disk, 0
 	}
 }
 
 // onCapacityNote records another node's capacity report.
-func (c *core) roomSaid(from uint64, n peer.Note) {
+func (c *consensus) onCapacityNote(from uint64, n peer.Note) {
 	if n.Number > uint64(command.RoomFull) {
 		return // a level that only a newer version knows
 	}
-	if c.rooms.others == nil {
-		c.rooms.others = map[uint64]said{}
+	if c.capacity.others == nil {
+		c.capacity.others = map[uint64]capacityReport{}
 	}
-	c.rooms.others[from] = said{command.Room(n.Number), n.Index, c.now}
+	c.capacity.others[from] = capacityReport{command.Room(n.Number), n.Index, c.now}
 }
 
 // capacityTimer reports this node's capacity to the others. On the leader, it also proposes the reports that
 // differ from the state, and transfers leadership if the leader's own disk is full.
-func (c *core) roomTimer() {
-	r := &c.rooms
-	if c.now >= r.tellAt {
-		r.tellAt, r.ofOthers = c.now+roomEvery, c.othersRoom()
+func (c *consensus) capacityTimer() {
+	r := &c.capacity
+	if c.now >= r.reportAt {
+		r.reportAt, r.peerSpace = c.now+capacityEvery, c.peerSpace()
 		for _, other := range c.others {
 			c.out.notes = append(c.out.notes, outNote{
 				other,
@@ -82,25 +82,25 @@ func (c *core) roomTimer() {
 			})
 		}
 	}
-	if !c.leads() {
+	if !c.isLeader() {
 		return
 	}
 	r.own.at = c.now
-	for _, known := range c.progress.rooms {
+	for _, known := range c.progress.capacities {
 		node := uint64(known.Node)
-		now, ok := r.others[node]
+		report, ok := r.others[node]
 		if node == c.self {
-			now, ok = r.own, true
+			report, ok = r.own, true
 		}
-		if ok && c.now-now.at < roomStale && (now.disk != known.Disk || now.memory != known.Memory) {
-			c.proposeRoom(node, now)
+		if ok && c.now-report.at < capacityStale && (report.disk != known.Disk || report.memory != known.Memory) {
+			c.proposeCapacity(node, report)
 		}
 	}
-	if r.own.disk == command.RoomFull && !c.transferring() && c.now >= r.moveAt {
-		r.moveAt = c.now + moveEvery
+	if r.own.disk == command.RoomFull && !c.transferring() && c.now >= r.transferAt {
+		r.transferAt = c.now + fullTransferEvery
 		c.transfer(func(id uint64) bool {
 			other, ok := r.others[id]
-			return ok && other.disk < command.RoomFull && c.now-other.at < roomStale
+			return ok && other.disk < command.RoomFull && c.now-other.at < capacityStale
 		})
 		if c.transferring() {
 			c.logger.Warn("this node's disk is full; handing leadership over", "event", "disk.full")
@@ -109,41 +109,41 @@ func (c *core) roomTimer() {
 }
 
 // peerSpace summarises the free space that the other nodes have reported.
-type othersRoom uint32
+type peerSpace uint32
 
 const (
-	othersUnknown  othersRoom = iota // there are no peers, or one has not reported recently
-	othersHaveRoom                   // no peer is full, so the cluster can do without this node
-	otherIsFull
+	peersUnknown   peerSpace = iota // there are no peers, or one has not reported recently
+	peersHaveSpace                  // no peer is full, so the cluster can do without this node
+	peerIsFull
 )
 
 // peerSpace summarises the recent reports of the other nodes.
-func (c *core) othersRoom() othersRoom {
+func (c *consensus) peerSpace() peerSpace {
 	heard := 0
 	for _, id := range c.others {
-		if other, ok := c.rooms.others[id]; ok && c.now-other.at < roomStale {
+		if other, ok := c.capacity.others[id]; ok && c.now-other.at < capacityStale {
 			if heard++; other.disk == command.RoomFull {
-				return otherIsFull
+				return peerIsFull
 			}
 		}
 	}
 	if heard == 0 || heard < len(c.others) {
-		return othersUnknown
+		return peersUnknown
 	}
-	return othersHaveRoom
+	return peersHaveSpace
 }
 
 // proposeCapacity proposes a node's capacity, unless the same values have just been proposed.
-func (c *core) proposeRoom(node uint64, now said) {
-	if last, ok := c.rooms.proposed[node]; ok && last.disk == now.disk && last.memory == now.memory &&
-		c.now-last.at < roomEvery {
+func (c *consensus) proposeCapacity(node uint64, report capacityReport) {
+	if last, ok := c.capacity.proposed[node]; ok && last.disk == report.disk && last.memory == report.memory &&
+		c.now-last.at < capacityEvery {
 		return
 	}
-	if c.rooms.proposed == nil {
-		c.rooms.proposed = map[uint64]said{}
+	if c.capacity.proposed == nil {
+		c.capacity.proposed = map[uint64]capacityReport{}
 	}
-	c.rooms.proposed[node] = said{now.disk, now.memory, c.now}
-	c.propose(&command.NodeRoom{Node: command.NodeID(node), Disk: now.disk, Memory: now.memory})
+	c.capacity.proposed[node] = capacityReport{report.disk, report.memory, c.now}
+	c.proposeSystem(&command.NodeRoom{Node: command.NodeID(node), Disk: report.disk, Memory: report.memory})
 }
 
 // CapacityStatus describes the capacity of the cluster and of this node's disk.
@@ -165,17 +165,17 @@ type RoomStatus struct {
 
 // sharedCapacity holds the values that one step publishes for the others and for connections, mostly about
 // capacity.
-type nodeRoom struct {
+type sharedCapacity struct {
 	cluster atomic.Uint32                  // the cluster's capacity level, as applied
 	detail  atomic.Pointer[state.RoomInfo] // its details
 	full    atomic.Bool                    // an append is waiting for disk space
-	others  atomic.Uint32                  // a peerSpace, as of the last Raft step
-	holding atomic.Pointer[holding]
+	peers   atomic.Uint32                  // a peerSpace, as of the last Raft step
+	blocked atomic.Pointer[blockedAddresses]
 	level   atomic.Uint32 // the feature level, as applied
 }
 
 // blockedAddresses lists the addresses whose senders get no credit, as applied.
-type holding struct {
+type blockedAddresses struct {
 	turn uint64
 	all  []command.Incarnation // ascending
 }
@@ -183,7 +183,7 @@ type holding struct {
 // Holds reports whether the senders of an address get no credit, because it is full and its policy blocks them.
 // If inc is 0, it reports whether that is true of any address.
 func (s *steps) Holds(inc command.Incarnation) bool {
-	h := s.room.holding.Load()
+	h := s.capacity.blocked.Load()
 	if h == nil || inc == 0 {
 		return h != nil && len(h.all) > 0
 	}
@@ -193,47 +193,49 @@ func (s *steps) Holds(inc command.Incarnation) bool {
 
 // Room returns the cluster's capacity level, as this replica has applied it. When it is low, senders get no
 // credit. When it is full, sends are refused [8.5].
-func (s *steps) Room() command.Room { return command.Room(s.room.cluster.Load()) }
+func (s *steps) Room() command.Room { return command.Room(s.capacity.cluster.Load()) }
 
 // publishCapacity publishes the cluster's capacity after an apply step.
-func (s *steps) showRoom() {
+func (s *steps) publishCapacity() {
 	if s.machine == nil {
 		return
 	}
 	info := s.machine.RoomInfo()
-	if old := s.room.detail.Load(); old == nil || *old != info {
-		s.room.detail.Store(new(info))
-		s.room.cluster.Store(uint32(info.Room))
+	if old := s.capacity.detail.Load(); old == nil || *old != info {
+		s.capacity.detail.Store(new(info))
+		s.capacity.cluster.Store(uint32(info.Room))
 	}
-	s.showSenders()
+	s.publishSenders()
 }
 
 // Level returns the feature level that this replica has applied.
-func (s *steps) Level() uint32 { return s.room.level.Load() }
+func (s *steps) Level() uint32 { return s.capacity.level.Load() }
 
 // publishSenders updates the results of Holds and Level. It runs before effects are delivered, because a
 // connection that gets the answer to a send must see whether that send filled its address.
-func (s *steps) showSenders() {
+func (s *steps) publishSenders() {
 	if s.machine == nil {
 		return
 	}
 	level, _ := s.machine.Level()
-	s.room.level.Store(level)
-	if old, turn := s.room.holding.Load(), s.machine.HoldTurn(); turn > 0 && (old == nil || old.turn != turn) {
-		s.room.holding.Store(&holding{turn, s.machine.Holding()})
+	s.capacity.level.Store(level)
+	if old, turn := s.capacity.blocked.Load(), s.machine.HoldTurn(); turn > 0 && (old == nil || old.turn != turn) {
+		s.capacity.blocked.Store(&blockedAddresses{turn, s.machine.Holding()})
 	}
 }
 
 // setLogFull records whether the last append failed for lack of space, and logs the first such failure.
-func (s *steps) noteRoom(full bool) {
-	if s.room.full.Swap(full) != full && full {
+func (s *steps) setLogFull(full bool) {
+	if s.capacity.full.Swap(full) != full && full {
 		s.logger.Error("this node's disk is full; writes are waiting for free space", "event", "disk.full", "dir",
 			s.opts.Dir)
 	}
 }
 
 // reportDiskSpace passes this node's free-space level to the Raft step.
-func (s *steps) roomFound(disk command.Room) { s.events.put(event{kind: evRoom, room: disk}) }
+func (s *steps) reportDiskSpace(disk command.Room) {
+	s.events.put(event{kind: evDiskSpace, disk: disk})
+}
 
 // planSpace sizes segments, tables and the reserve for the disk. It refuses a disk that is too small, unless the
 // directory has been used before: its data must keep opening.
@@ -259,7 +261,7 @@ func (r *Replica) planSpace() (diskspace.Plan, error) {
 func (r *Replica) openMeter(plan diskspace.Plan) *diskspace.Meter {
 	return diskspace.Open(diskspace.Config{
 		Dir: r.dir, Path: r.opts.Dir, Plan: plan, NoReserve: r.opts.SafetyOff, Logger: r.logger,
-		LogWaits: r.room.full.Load, Changed: r.roomChanged, Done: r.done,
+		LogWaits: r.capacity.full.Load, Changed: r.diskSpaceChanged, Done: r.done,
 	})
 }
 
@@ -296,17 +298,17 @@ func (r *Replica) openLogAndState(plan diskspace.Plan, logOptions wal.LogOptions
 }
 
 // diskSpaceChanged passes a new free-space level to the Raft step, the log and the maintenance step.
-func (s *steps) roomChanged(level command.Room) {
-	s.roomFound(level)
+func (s *steps) diskSpaceChanged(level command.Room) {
+	s.reportDiskSpace(level)
 	if log, ok := s.log.(*wal.Log); ok && log != nil {
 		log.Tight(level != command.RoomOK)
 	}
-	s.tight.Store(level != command.RoomOK)
+	s.lowSpace.Store(level != command.RoomOK)
 }
 
 // diskLoop is the goroutine that measures free space and detects hung writes to the log.
-func (r *Replica) roomLoop(stop <-chan struct{}) {
-	r.roomFound(r.meter.Status().Level)
+func (r *Replica) diskLoop(stop <-chan struct{}) {
+	r.reportDiskSpace(r.meter.Status().Level)
 	if hung := r.meter.Run(stop, &r.watchdog); hung {
 		r.fence()
 	}
@@ -322,18 +324,18 @@ func (r *Replica) fence() {
 	err := fmt.Errorf("%w: a write to the log in %s hasn't returned for %d s; the node is exiting",
 		ErrHung, r.opts.Dir, diskspace.HungSeconds)
 	r.logger.Error("fatal error; the node is exiting", "event", "node.failed", "error", err)
-	r.finish(err)
+	r.stopWith(err)
 }
 
 // CapacityStatus returns the capacity of the cluster and of this node's disk.
 func (r *Replica) RoomStatus() RoomStatus {
 	m := r.meter.Status()
-	room := RoomStatus{Disk: m.Level, Total: m.Total, Free: m.Free, Reserve: m.Reserve, Held: m.Held, Waiting: m.Waiting}
+	status := RoomStatus{Disk: m.Level, Total: m.Total, Free: m.Free, Reserve: m.Reserve, Held: m.Held, Waiting: m.Waiting}
 	if r.files != nil {
-		room.Reclaimable = uint64(r.files.ReclaimableBytes())
+		status.Reclaimable = uint64(r.files.ReclaimableBytes())
 	}
-	if detail := r.room.detail.Load(); detail != nil {
-		room.Cluster = *detail
+	if detail := r.capacity.detail.Load(); detail != nil {
+		status.Cluster = *detail
 	}
-	return room
+	return status
 }
