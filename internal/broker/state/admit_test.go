@@ -9,7 +9,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// waysIn each bring the message "m", which has a last-value key, to the existing queue "q" from the queue "from".
+// waysIn lists every way for the message "m", which has a last-value key, to enter the existing queue "q".
+// Those that need a source use the queue "from".
 var waysIn = map[string]func(p *peer){
 	"send":    func(p *peer) { p.trySend("q", note("m")) },
 	"publish": func(p *peer) { p.do(1, &command.Publish{Address: "q", Message: []byte(note("m"))}) },
@@ -40,7 +41,7 @@ var waysIn = map[string]func(p *peer){
 	},
 	"expiry": func(p *peer) {
 		p.policy("from", text(command.ExpiryAddress, "q"))
-		p.send("from", string(brief([]byte(note("m")), 4, 1)))
+		p.send("from", string(withTTL([]byte(note("m")), 4, 1)))
 		p.tick(1)
 	},
 }
@@ -49,7 +50,7 @@ func TestEveryWayInFollowsTheQueuesRules(t *testing.T) {
 	one := number(command.MaxMessages, 1)
 	for way, bring := range waysIn {
 		start := func(t *testing.T, policy ...command.PolicyValue) *peer {
-			b := newBundle(t)
+			b := newBroker(t)
 			b.queues("q", "from")
 			b.policy("q", policy...)
 			return b.connect(1, "p")
@@ -94,7 +95,7 @@ func TestEveryWayInFollowsTheQueuesRules(t *testing.T) {
 }
 
 func TestLimitsApplyToTheSendThatCreatesTheAddress(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.MaxMessages, 1))
 	b.policy("t.*", number(command.MaxMessages, 1))
 	p := b.connect(1, "p")
@@ -113,7 +114,7 @@ func TestLimitsApplyToTheSendThatCreatesTheAddress(t *testing.T) {
 
 func TestRetryQueueExpiresBackToTheWorkQueue(t *testing.T) {
 	for _, retry := range []string{"retry", "DLQ.work"} {
-		b := newBundle(t)
+		b := newBroker(t)
 		b.policy("work", text(command.DeadLetterAddress, retry))
 		b.policy(retry, text(command.ExpiryAddress, "work"), number(command.DefaultTTL, 500))
 		p := b.connect(1, "p")
@@ -128,8 +129,8 @@ func TestRetryQueueExpiresBackToTheWorkQueue(t *testing.T) {
 	}
 }
 
-// rests lets time pass until nothing is due any more, and returns how many messages all queues have.
-func (b *bundle) rests() (messages uint64) {
+// runUntilIdle lets time pass until no timer is left, and returns the number of messages in all queues.
+func (b *testBroker) runUntilIdle() (messages uint64) {
 	b.Helper()
 	b.tick(0)
 	for i := 0; b.m.store.nextExpiry() != Never; i++ {
@@ -151,8 +152,8 @@ func TestLoopsOfAutomaticMovesComeToRest(t *testing.T) {
 				continue
 			}
 			t.Run(fmt.Sprint(names, evicts), func(t *testing.T) {
-				b := newBundle(t)
-				b.single = len(names) > 2
+				b := newBroker(t)
+				b.noTwin = len(names) > 2
 				for i, name := range names {
 					next := names[(i+1)%len(names)]
 					if evicts {
@@ -164,7 +165,7 @@ func TestLoopsOfAutomaticMovesComeToRest(t *testing.T) {
 				}
 				b.queues(names[0])
 				b.connect(1, "p").send(names[0], slices.Repeat([]string{note("m")}, 8)...)
-				if n := b.rests(); n != 8 {
+				if n := b.runUntilIdle(); n != 8 {
 					t.Errorf("%d of 8 messages are left", n)
 				}
 			})
@@ -173,26 +174,26 @@ func TestLoopsOfAutomaticMovesComeToRest(t *testing.T) {
 }
 
 func TestQueueThatIsItsOwnExpiryAddressKeepsExpiredMessages(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("#", text(command.ExpiryAddress, "expired"), number(command.MaxTTL, 100))
 	b.queues("q")
 	b.connect(1, "p").send("q", note("m"))
-	b.rests()
+	b.runUntilIdle()
 	b.wantContents("expired", "m")
 }
 
 func TestExpiryAddressThatIsATopicLosesNothing(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", text(command.ExpiryAddress, "t"), number(command.MaxTTL, 100))
 	b.do(1, &command.QueueCreate{Name: "q"}, &command.QueueCreate{Name: "t", Routing: command.Multicast})
 	b.connect(1, "p").send("q", note("m"))
-	b.rests()
+	b.runUntilIdle()
 	b.wantContents("DLQ.q", "m")
 }
 
 func TestDeadLetterModeRefusesWhereItCannotEvict(t *testing.T) {
 	for _, name := range []string{"q", "DLQ.q"} {
-		b := newBundle(t)
+		b := newBroker(t)
 		b.policy(name, number(command.MaxMessages, 1), number(command.WhenFull, command.FullDeadLetter),
 			text(command.DeadLetterAddress, "q"))
 		b.queues(name)
@@ -204,7 +205,7 @@ func TestDeadLetterModeRefusesWhereItCannotEvict(t *testing.T) {
 
 func TestBrokerCreatesNoQueueThatClientsCannotAttachTo(t *testing.T) {
 	for _, name := range []string{"dead.*", "#", "queue://dead", "jms.queue.dead"} {
-		b := newBundleAt(t, command.Level2)
+		b := newBrokerAt(t, command.Level2)
 		b.policy("q", text(command.DeadLetterAddress, name))
 		b.finalize()
 		p := b.connect(1, "p")
@@ -221,14 +222,14 @@ func TestBrokerCreatesNoQueueThatClientsCannotAttachTo(t *testing.T) {
 	}
 }
 
-// keyed is a message whose "colour" is an encoded value.
+// keyed returns a message whose property "colour" is the given encoded value.
 func keyed(text string, value ...byte) string {
 	pairs := append(text8("colour"), value...)
 	return string(section(sectionApplication, wrapMap(pairs, 2)...)) + plainNote(text)
 }
 
 func lastValueQueue(t *testing.T, limits ...command.PolicyValue) *peer {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", append(limits, text(command.LastValueKey, "colour"))...)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 0)
@@ -246,7 +247,7 @@ func TestLastValueKeysAreComparedByValue(t *testing.T) {
 	p.wantContents("q", "null1 null2 text binary seven zero minus 255 true false")
 }
 
-func TestReplacementNeedsRoomOnlyForTheDifference(t *testing.T) {
+func TestReplacementNeedsCapacityOnlyForTheDifference(t *testing.T) {
 	p := lastValueQueue(t, number(command.MaxMessages, 1), number(command.MaxBytes, uint64(len(note("22")))))
 	tx := []command.TxSend{send("q", note("a")), send("q", note("b")), send("q", note("1"))}
 	wantOutcome(t, p.commit(command.Commit{Sends: tx}), command.TxCommitted, "")
@@ -279,45 +280,46 @@ func TestRetriedDeadLetterDoesNotOvertakeANewerValue(t *testing.T) {
 
 func TestMessageThatExpiresWhileDelayedReplacesNothing(t *testing.T) {
 	p := lastValueQueue(t)
-	p.send("q", note("a"), string(brief([]byte(delayed(hour, note("b"))), 4, 100)))
+	p.send("q", note("a"), string(withTTL([]byte(delayed(hour, note("b"))), 4, 100)))
 	p.tick(100)
 	p.wantContents("q", "a")
 }
 
-// A loaded machine must not choose again between a delay and an absolute expiry time after the clock was set.
+// After the clock was set, a restarted node must not choose again between a message's delay and its absolute
+// expiry time.
 func TestSetTimeLeavesADelayedMessagesTimerAlone(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.queues("q")
 	expiry := append(slices.Repeat([]byte{0x40}, 8), 0x83)
 	for shift := 56; shift >= 0; shift -= 8 {
-		expiry = append(expiry, byte((b.civil+2*hour)>>shift))
+		expiry = append(expiry, byte((b.wall+2*hour)>>shift))
 	}
 	properties := section(sectionProperties, append([]byte{0xc0, byte(len(expiry) + 1), 9}, expiry...)...)
 	b.connect(1, "p").send("q", delayed(hour, string(properties)+plainNote("m")))
-	b.civil += 3 * hour / 2
-	b.entryAt(b.m.cluster.wall.now, &command.SetTime{Civil: b.civil})
+	b.wall += 3 * hour / 2
+	b.entryAt(b.m.cluster.wall.now, &command.SetTime{Civil: b.wall})
 	b.tick(hour)
 	b.wantDepth("q", 0, 0)
 }
 
-// entryAt applies a command at a civil time other than the bundle's.
-func (b *bundle) entryAt(wall int64, c command.Command) {
+// entryAt applies a command at a wall-clock time other than b.wall.
+func (b *testBroker) entryAt(wall int64, c command.Command) {
 	b.Helper()
-	wall, b.civil = b.civil, wall
+	wall, b.wall = b.wall, wall
 	b.do(1, c)
-	b.civil = wall
+	b.wall = wall
 }
 
 func TestImportStoresDuplicatesFromLevel3On(t *testing.T) {
 	mark := append(appendSymbol(nil, command.RestoreAnnotation), 0x41)
 	restored := send("q", string(section(sectionDelivery, wrapMap(mark, 2)...))+string(once("1")))
 	for level, want := range map[uint32]uint64{command.Level2: 1, command.Level3: 3} {
-		b := newBundleAt(t, level)
+		b := newBrokerAt(t, level)
 		b.queues("q")
 		p := b.connect(1, "p")
 		p.commit(command.Commit{Sends: []command.TxSend{restored, restored}})
 		p.commit(command.Commit{Sends: []command.TxSend{restored}})
-		p.sendOnce("q", "1") // the import has made the id known
+		p.sendOnce("q", "1") // the import has stored the ID
 		b.wantDepth("q", want, 0)
 	}
 }

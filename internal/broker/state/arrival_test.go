@@ -7,33 +7,33 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// restarted loads a machine from the bundle's disk. With paged, it keeps as few messages in memory as it can.
-func restarted(b *bundle, paged bool) *Machine {
+// restarted loads a machine from b's disk. If paged is true, it keeps as few messages in memory as it can.
+func restarted(b *testBroker, paged bool) *Machine {
 	b.Helper()
 	var paging Paging
 	if paged {
 		paging = Paging{Source: b.disk, CacheBytes: 1}
 	}
-	m, err := LoadPaged(testGroup, b.disk.next(testGroup), paging)
+	m, err := LoadPaged(testGroup, b.disk.records(testGroup), paging)
 	if err != nil {
 		b.Fatal(err)
 	}
 	return m
 }
 
-func wantAge(b *bundle, m *Machine, seconds uint64) {
+func wantAge(b *testBroker, m *Machine, seconds uint64) {
 	b.Helper()
-	if w, _ := m.Watch("q", b.civil); w.Waiting != seconds {
+	if w, _ := m.Watch("q", b.wall); w.Waiting != seconds {
 		b.Errorf("the next message is %d s old, want %d", w.Waiting, seconds)
 	}
 }
 
 func TestTheAgeOfABacklogSurvivesARestart(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "x")
 	b.do(1, &command.QueueCreate{Name: "q"})
 	p.send("q", "first")
-	first := b.civil
+	first := b.wall
 	b.tick(60_000)
 	p.send("q", slices.Repeat([]string{"later"}, 2*chunkSize)...)
 	b.tick(1_020_000)
@@ -52,7 +52,7 @@ func TestTheAgeOfABacklogSurvivesARestart(t *testing.T) {
 }
 
 func TestMessagesOfEarlierLevelsAgeFromTheRestart(t *testing.T) {
-	b := newBundleAt(t, command.Level3)
+	b := newBrokerAt(t, command.Level3)
 	p := b.connect(1, "x")
 	b.do(1, &command.QueueCreate{Name: "q"})
 	p.send("q", "old")

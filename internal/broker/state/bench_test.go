@@ -9,15 +9,15 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// nowhere drops changes, so that a benchmark measures the machine alone.
-type nowhere struct{}
+// discard drops all changes, so that a benchmark measures only the machine.
+type discard struct{}
 
-func (nowhere) Put(_, _ []byte)         {}
-func (nowhere) Insert(_, _ []byte)      {}
-func (nowhere) Delete(_ []byte)         {}
-func (nowhere) DeleteRange(_, _ []byte) {}
+func (discard) Put(_, _ []byte)         {}
+func (discard) Insert(_, _ []byte)      {}
+func (discard) Delete(_ []byte)         {}
+func (discard) DeleteRange(_, _ []byte) {}
 
-// machineWith is a machine with one connection, a queue and a consumer on link 1.
+// machineWith returns a machine with one connection, the queue "q" and a consumer on link 1.
 func machineWith(b testing.TB, out Changes) (*Machine, command.Epoch, command.ConnID) {
 	m := New(1)
 	apply := func(index uint64, r command.Record) []command.Effect {
@@ -37,8 +37,8 @@ func machineWith(b testing.TB, out Changes) (*Machine, command.Epoch, command.Co
 	return m, epoch, conn
 }
 
-// BenchmarkMessage: send, deliver and settle, packed 64 to an entry, 1 KB bodies; a
-// message costs three commands' worth of Apply. Of a queue with priorities or groups it may cost a quarter more than of a plain one.
+// BenchmarkMessage measures sending, delivering and settling one message of 1 KB, in entries of 64. Priorities
+// or groups should add at most a quarter to the cost of a plain message.
 func BenchmarkMessage(b *testing.B) {
 	body := make([]byte, 1024)
 	for _, kind := range []struct {
@@ -46,17 +46,17 @@ func BenchmarkMessage(b *testing.B) {
 		message func(i int) []byte
 	}{
 		{"plain", func(int) []byte { return grouped("", false, body) }},
-		{"priorities", func(i int) []byte { return urgent(grouped("", false, body), uint8(i%10)) }},
+		{"priorities", func(i int) []byte { return withPriority(grouped("", false, body), uint8(i%10)) }},
 		{"groups", func(i int) []byte { return grouped(fmt.Sprint("group-", i), false, body) }},
 	} {
 		b.Run(kind.name, func(b *testing.B) { benchmarkMessage(b, kind.message) })
 	}
 }
 
-// benchmarkMessage has two consumers, who share what comes.
+// benchmarkMessage uses two competing consumers.
 func benchmarkMessage(b *testing.B, message func(i int) []byte) {
 	const batch = 64
-	m, epoch, conn := machineWith(b, nowhere{})
+	m, epoch, conn := machineWith(b, discard{})
 	var sends, entry, record []byte
 	for i := range batch {
 		sends = command.Append(sends, &command.Send{Conn: conn, Link: 9, Request: 1, Address: "q", Message: message(i)})
@@ -75,7 +75,7 @@ func benchmarkMessage(b *testing.B, message func(i int) []byte) {
 		entry = command.AppendEntry(entry[:0], command.EntryHeader{Civil: 1, Running: 1})
 		entry = command.AppendRecord(entry, command.Record{Node: 1, Epoch: epoch, Number: number, Body: body})
 		var err error
-		if effects, err = m.Apply(index, entry, nowhere{}, effects[:0]); err != nil {
+		if effects, err = m.Apply(index, entry, discard{}, effects[:0]); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -101,10 +101,10 @@ func benchmarkMessage(b *testing.B, message func(i int) []byte) {
 	}
 }
 
-// BenchmarkTransfer: receive one, send one, commit, 16 commits to an entry.
+// BenchmarkTransfer measures a transaction that receives one message and sends one, in entries of 16.
 func BenchmarkTransfer(b *testing.B) {
 	const batch = 16
-	m, epoch, conn := machineWith(b, nowhere{})
+	m, epoch, conn := machineWith(b, discard{})
 	body := make([]byte, 1024)
 	var entry, record []byte
 	var effects []command.Effect
@@ -115,7 +115,7 @@ func BenchmarkTransfer(b *testing.B) {
 		entry = command.AppendEntry(entry[:0], command.EntryHeader{Civil: 1, Running: 1})
 		entry = command.AppendRecord(entry, command.Record{Node: 1, Epoch: epoch, Number: number, Body: body})
 		var err error
-		if effects, err = m.Apply(index, entry, nowhere{}, effects[:0]); err != nil {
+		if effects, err = m.Apply(index, entry, discard{}, effects[:0]); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -147,13 +147,13 @@ func BenchmarkTransfer(b *testing.B) {
 	}
 }
 
-// BenchmarkBacklog: memory and load time of a million waiting messages, a tenth of them
-// in flight.
+// BenchmarkBacklog measures the memory and garbage collection time of a million messages, before and after a
+// tenth of them are delivered.
 func BenchmarkBacklog(b *testing.B) {
 	const n = 1_000_000
 	for b.Loop() {
-		before := heap()
-		m, epoch, conn := machineWith(b, nowhere{})
+		before := heapInUse()
+		m, epoch, conn := machineWith(b, discard{})
 		index, number := uint64(10), uint64(2)
 		var sends []byte
 		for range 1000 {
@@ -164,18 +164,18 @@ func BenchmarkBacklog(b *testing.B) {
 			number++
 			entry := command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{Civil: 1, Running: 1}),
 				command.Record{Node: 1, Epoch: epoch, Number: number, Body: body})
-			if _, err := m.Apply(index, entry, nowhere{}, nil); err != nil {
+			if _, err := m.Apply(index, entry, discard{}, nil); err != nil {
 				b.Fatal(err)
 			}
 		}
 		for range n / 1000 {
 			apply(sends)
 		}
-		b.ReportMetric(float64(heap()-before)/n, "B/message")
+		b.ReportMetric(float64(heapInUse()-before)/n, "B/message")
 		for range n / 10 / 5000 {
 			apply(command.Append(nil, &command.Allow{Conn: conn, Link: 1, Messages: 5000, Bytes: 1 << 32}))
 		}
-		b.ReportMetric(float64(heap()-before)/n, "B/message+10%held")
+		b.ReportMetric(float64(heapInUse()-before)/n, "B/message+10%held")
 		start := time.Now()
 		runtime.GC()
 		b.ReportMetric(float64(time.Since(start).Milliseconds()), "gc-ms")
@@ -183,17 +183,16 @@ func BenchmarkBacklog(b *testing.B) {
 	}
 }
 
-func heap() uint64 {
+func heapInUse() uint64 {
 	runtime.GC()
 	var s runtime.MemStats
 	runtime.ReadMemStats(&s)
 	return s.HeapAlloc
 }
 
-// sliceDisk keeps keys in the order written: ascending where the messages of one queue
-// are all that was written.
+// sliceDisk keeps the message keys in the order written, which is ascending if they all belong to one queue.
 type sliceDisk struct {
-	nowhere
+	discard
 	keys, values [][]byte
 }
 
@@ -225,7 +224,7 @@ func BenchmarkLoad(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		loaded, err := Load(1, func(yield func(k, v []byte) bool) {
-			rest.next(1)(yield)
+			rest.records(1)(yield)
 			for i := range d.keys {
 				if !yield(d.keys[i], d.values[i]) {
 					return

@@ -31,9 +31,9 @@ func (d *disk) Range(from, to []byte) (Cursor, func() error) {
 // Get implements KeyReader.
 func (d *disk) Get(key, dst []byte) ([]byte, bool, error) { return d.get(key, dst) }
 
-// CheckBodies finds each thing that can be wrong, and nothing in a state that is whole, however its dead letters lie.
+// CheckBodies finds every kind of fault, and reports none for an intact state with dead letters.
 func TestCheckBodies(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 20)
 	p.send("q", bodies(1, 20)...)
@@ -63,7 +63,7 @@ func TestCheckBodies(t *testing.T) {
 			delete(kv, string(appendKey(nil, testGroup, keyBody))+kv[dead(1)][:16])
 		}, "it should be that of message 3 of", 0},
 		"a dead letter's body is longer": {func(kv map[string]string) { kv[string(appendKey(nil, testGroup, keyBody))+kv[dead(2)][:16]] += "x" }, "a body of 3 bytes, and should have 2", 0},
-		"a dead letter says too little": {
+		"a dead letter's reference is short": {
 			func(kv map[string]string) { kv[dead(3)] = kv[dead(3)][1:] },
 			"reference of 16 bytes", 1,
 		},

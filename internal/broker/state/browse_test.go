@@ -7,19 +7,19 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// browseAll reads a queue in slices.
-func (b *bundle) browseAll(queue string, most int) (bodies string) {
+// browseAll reads a whole queue, limit messages at a time.
+func (b *testBroker) browseAll(queue string, limit int) (bodies string) {
 	b.Helper()
 	var inc command.Incarnation
 	after := uint64(0)
 	for range 1000 {
-		list, of, next, more, ok := b.m.Browse(nil, queue, inc, after, most, nil)
-		if !ok || len(list) > most {
-			b.Fatalf("ok %v, %d messages of %d", ok, len(list), most)
+		list, of, next, more, ok := b.m.Browse(nil, queue, inc, after, limit, nil)
+		if !ok || len(list) > limit {
+			b.Fatalf("ok %v, %d messages of %d", ok, len(list), limit)
 		}
 		for _, x := range list {
 			if x.Position <= after {
-				b.Fatalf("position %d behind %d", x.Position, after)
+				b.Fatalf("position %d after %d", x.Position, after)
 			}
 			body, found, err := ReadMessage(nil, testGroup, of, x.Position, b.disk.get)
 			if !found || err != nil {
@@ -38,13 +38,13 @@ func (b *bundle) browseAll(queue string, most int) (bodies string) {
 			return bodies
 		}
 	}
-	b.Fatal("the queue has no end")
+	b.Fatal("browsing never ends")
 	return ""
 }
 
-// TestBrowse [4.7]: every message of the queue once, in its order, whoever has it, and none that is gone.
+// Browse lists each message of a queue once and in order, including held ones, and changes nothing.
 func TestBrowse(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.do(1, &command.QueueCreate{Name: "q"})
 	p := b.connect(1, "app")
 	p.send("q", "a", "b", "c", "d", "e")
@@ -70,17 +70,17 @@ func TestBrowse(t *testing.T) {
 		t.Errorf("dead letters: %s", got)
 	}
 	if _, _, _, _, ok := b.m.Browse(nil, "q", 1, 0, 5, nil); ok {
-		t.Error("another life of the queue is browsed")
+		t.Error("another incarnation of the queue was browsed")
 	}
 	if _, _, _, _, ok := b.m.Browse(nil, "none", 0, 0, 5, nil); ok {
-		t.Error("a queue that isn't there is browsed")
+		t.Error("a missing queue was browsed")
 	}
 }
 
-// TestBrowsePurged: what a purge has taken is gone at once, however long the dropping takes, and so is room without messages passed over in bounded steps.
+// Purged messages disappear from Browse at once, however long the job takes to drop them.
 func TestBrowsePurged(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	b.do(1, &command.QueueCreate{Name: "q"})
 	p := b.connect(1, "app")
 	for range 200 {
@@ -90,12 +90,13 @@ func TestBrowsePurged(t *testing.T) {
 	p.do(1, &command.QueuePurge{Request: 1, Name: "q"})
 	p.send("q", "z")
 	if got := b.browseAll("q", 10); got != "z" {
-		t.Errorf("behind a purge: %.40s", got)
+		t.Errorf("after a purge: %.40s", got)
 	}
 }
 
-// sliceAll reads a queue as a browser does, and counts the slices.
-func (b *bundle) sliceAll(q command.Browse) (texts []string, slices, most int) {
+// sliceAll reads a queue as a browser does. It also returns the number of slices, and the steps of the most
+// expensive one.
+func (b *testBroker) sliceAll(q command.Browse) (texts []string, slices, maxSteps int) {
 	b.Helper()
 	x, err := NewBrowser(q)
 	if err != nil {
@@ -103,7 +104,7 @@ func (b *bundle) sliceAll(q command.Browse) (texts []string, slices, most int) {
 	}
 	for range 100_000 {
 		s, steps := b.m.Slice(x)
-		slices, most = slices+1, max(most, steps)
+		slices, maxSteps = slices+1, max(maxSteps, steps)
 		if len(s.Messages) > min(q.Most, command.MaxBrowsed) || s.Link != q.Link || s.Turn != q.Turn || s.Incarnation == 0 {
 			b.Fatalf("%d messages, link %d, turn %d, incarnation %d", len(s.Messages), s.Link, s.Turn, s.Incarnation)
 		}
@@ -115,21 +116,22 @@ func (b *bundle) sliceAll(q command.Browse) (texts []string, slices, most int) {
 			texts = append(texts, string(body[len(body)-3:]))
 		}
 		if x.Incarnation, x.After = s.Incarnation, s.Next; !s.More {
-			return texts, slices, most
+			return texts, slices, maxSteps
 		}
 	}
-	b.Fatal("the queue has no end")
+	b.Fatal("browsing never ends")
 	return nil, 0, 0
 }
 
-// prioritised is a message with a priority.
+// prioritised returns a message with a priority.
 func prioritised(priority byte, body string) string {
 	return string(append(section(sectionHeader, 0xc0, 4, 2, 0x40, 0x50, priority), section(0x77, text8(body)...)...))
 }
 
-// What comes while a browser is on its way, or at the end, is seen, with whatever priority.
+// A browser sees the messages that arrive while it is reading or after it has reached the end, whatever their
+// priority.
 func TestBrowsePriorities(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.do(1, &command.QueueCreate{Name: "q"})
 	p := b.connect(1, "app")
 	p.send("q", prioritised(4, "4.1"), prioritised(4, "4.2"), prioritised(0, "0.1"))
@@ -142,7 +144,7 @@ func TestBrowsePriorities(t *testing.T) {
 		x.After = s.Next
 		if len(s.Messages) == 0 {
 			if s.More {
-				t.Error("more of nothing")
+				t.Error("More is set on an empty slice")
 			}
 			return ""
 		}
@@ -150,7 +152,7 @@ func TestBrowsePriorities(t *testing.T) {
 		return string(body[len(body)-3:])
 	}
 	for _, step := range []struct {
-		send byte // this priority before
+		send byte // priority of a message to send first
 		body string
 		want []string
 	}{
@@ -165,16 +167,17 @@ func TestBrowsePriorities(t *testing.T) {
 		}
 		for _, want := range step.want {
 			if got := next(); got != want {
-				t.Errorf("behind %q comes %q, want %q", step.body, got, want)
+				t.Errorf("after %q comes %q, want %q", step.body, got, want)
 			}
 		}
 	}
 }
 
-// A browser's selector chooses by the messages' heads and their counts of now; a slice has a bound, also where nothing fits.
+// A browser's selector sees each message's head and current delivery-count. The work of one slice is bounded
+// even if nothing matches.
 func TestBrowseSelected(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	b.do(1, &command.QueueCreate{Name: "q"})
 	p := b.connect(1, "app")
 	var bodies []string
@@ -206,7 +209,7 @@ func TestBrowseSelected(t *testing.T) {
 		t.Errorf("delivered twice: %q", texts)
 	}
 	if _, err := NewBrowser(command.Browse{Filter: []byte{0xff}}); err == nil {
-		t.Error("a filter that can't be read is one")
+		t.Error("a malformed filter was accepted")
 	}
 	none, _ := NewBrowser(command.Browse{Queue: "none", Most: 1})
 	if s, steps := b.m.Slice(none); s.Incarnation != 0 || s.More || steps == 0 {
@@ -214,9 +217,9 @@ func TestBrowseSelected(t *testing.T) {
 	}
 }
 
-// What has expired and waits isn't shown, though it isn't dropped yet; what a consumer holds is.
+// An expired message is hidden even before it is dropped, unless a consumer holds it.
 func TestBrowseExpired(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.do(1, &command.QueueCreate{Name: "q"})
 	p := b.connect(1, "app")
 	ttl := func(body string) string {
@@ -229,7 +232,7 @@ func TestBrowseExpired(t *testing.T) {
 		return len(list)
 	}
 	before := seen()
-	b.m.cluster.wall.now += 1000 // no entry has come that could drop it
+	b.m.cluster.wall.now += 1000 // no entry is applied, so nothing is dropped
 	if after := seen(); before != 3 || after != 2 {
 		t.Errorf("%d messages, and %d when two have expired of which one is held", before, after)
 	}

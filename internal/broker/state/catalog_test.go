@@ -8,7 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// catalogCommand is a random request about names, or a consumer that uses what such requests have made.
+// catalogCommand returns a random catalog request, or a consumer of a subscription that such requests have
+// created.
 func (c *chaos) catalogCommand(p *peer) command.Command {
 	from := command.Asker{Conn: p.id, Request: 1}
 	name := command.SubscriptionName{
@@ -47,7 +48,7 @@ func (c *chaos) catalogCommand(p *peer) command.Command {
 	return d
 }
 
-// ask applies a catalog command, and wants it refused with a condition, or with "" accepted.
+// ask applies a catalog command. It must be refused with condition, or accepted if that is "".
 func (p *peer) ask(c command.CatalogCommand, condition string) command.Effect {
 	p.Helper()
 	*c.From() = command.Asker{Conn: p.id, Request: p.next()}
@@ -73,9 +74,9 @@ func (p *peer) exists(name string) bool {
 }
 
 // read attaches a consumer to a subscription by its ID.
-func (p *peer) read(number uint32, name command.SubscriptionName, allowance uint32) {
+func (p *peer) read(number uint32, name command.SubscriptionName, credit uint32) {
 	p.Helper()
-	p.attach(readerOf(p.describe(name), p, number), allowance)
+	p.attach(readerOf(p.describe(name), p, number), credit)
 }
 
 func readerOf(s *command.SubscriptionInfo, p *peer, number uint32) *command.LinkOpen {
@@ -101,7 +102,7 @@ func TestNamedTemporaryQueueWaitsForItsOwner(t *testing.T) {
 	} {
 		for _, returns := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, " ", returns), func(t *testing.T) {
-				b := newBundle(t)
+				b := newBroker(t)
 				owner, other := b.connectGo(1, "owner", 1, 1), b.connectGo(2, "owner", 2, 1)
 				owner.ask(&command.TemporaryCreate{Address: replies}, "")
 				owner.receiver(1, replies, 1)
@@ -121,7 +122,7 @@ func TestNamedTemporaryQueueWaitsForItsOwner(t *testing.T) {
 					return
 				}
 				if !owner.ask(&command.TemporaryCreate{Address: replies}, "").Existed {
-					t.Fatal("the queue was made anew")
+					t.Fatal("the queue was created again")
 				}
 				owner.receiver(1, replies, 5)
 				b.wantDelivered("held/1+", "meanwhile/0")
@@ -132,7 +133,7 @@ func TestNamedTemporaryQueueWaitsForItsOwner(t *testing.T) {
 
 func TestNameOfATemporaryAddressCannotBeTakenOver(t *testing.T) {
 	t.Parallel()
-	b := newBundle(t)
+	b := newBroker(t)
 	topic := command.TemporaryAddress(command.Multicast, repliesName)
 	b.connect(1, "owner").ask(&command.TemporaryCreate{Address: topic}, "")
 	rival := b.connectAs(2, &command.ConnOpen{Principal: command.Anonymous, ContainerID: "rival"})
@@ -150,7 +151,7 @@ func TestNameOfATemporaryAddressCannotBeTakenOver(t *testing.T) {
 
 func TestNamedTemporaryQueueEndsOnRequestOrClose(t *testing.T) {
 	t.Parallel()
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connectGo(1, "owner", 1, 1)
 	p.ask(&command.TemporaryCreate{Address: replies}, "")
 	p = b.connectGo(2, "owner", 1, 2) // takes the first connection over
@@ -170,7 +171,7 @@ func TestNamedTemporaryQueueEndsOnRequestOrClose(t *testing.T) {
 
 func TestClientCannotChooseOtherTemporaryNames(t *testing.T) {
 	t.Parallel()
-	p := newBundle(t).connect(1, "c")
+	p := newBroker(t).connect(1, "c")
 	for _, address := range []string{
 		"orders", "temp-queue:0000000000010000-0123456789abcdef", "temp-queue:@", "temp-topic:@a.*", "temp-queue:@a::b",
 		"temp-queue:@%41", "temp-queue:@\xff", command.TemporaryAddress(command.Anycast, string(make([]byte, 100))),
@@ -181,7 +182,7 @@ func TestClientCannotChooseOtherTemporaryNames(t *testing.T) {
 
 func TestClientIDClaimsConflict(t *testing.T) {
 	t.Parallel()
-	b := newBundle(t)
+	b := newBroker(t)
 	first, second := b.connectGo(1, "a", 1, 1), b.connectGo(2, "b", 2, 1)
 	first.ask(&command.ClientIDClaim{ID: "app"}, "")
 	first.ask(&command.ClientIDClaim{ID: "app"}, "")
@@ -207,7 +208,7 @@ func TestClientIDClaimsConflict(t *testing.T) {
 
 func TestSubscriptionIsTheSameHoweverItIsNamed(t *testing.T) {
 	t.Parallel()
-	b := newBundle(t)
+	b := newBroker(t)
 	name, filter := command.SubscriptionName{ClientID: "app", Name: "audit", Durable: true}, colours(t, 1)
 	core, amqp, claimer := b.connect(1, "core"), b.connect(2, "app"), b.connect(3, "openmq")
 	declare := &command.SubscriptionDeclare{
@@ -233,11 +234,11 @@ func TestSubscriptionIsTheSameHoweverItIsNamed(t *testing.T) {
 	claimer.wantRefused(&open, command.EffectLinkOpened, command.CondLocked)
 	b.do(2, &command.LinkEnd{Conn: amqp.id, Link: 1, Closed: true})
 
-	stranger := b.connectAs(1, &command.ConnOpen{Principal: "bob", ContainerID: "app"})
-	stranger.wantRefused(readerOf(want, stranger, 1), command.EffectLinkOpened, command.CondNotFound)
-	stranger.ask(&command.SubscriptionDrop{SubscriptionName: name}, command.CondNotFound)
-	info := stranger.ask(&command.AddressQuery{Name: "t"}, "").Detail.(*command.AddressInfo)
-	if stranger.describe(name).Exists || len(info.Subscriptions) > 0 {
+	otherUser := b.connectAs(1, &command.ConnOpen{Principal: "bob", ContainerID: "app"})
+	otherUser.wantRefused(readerOf(want, otherUser, 1), command.EffectLinkOpened, command.CondNotFound)
+	otherUser.ask(&command.SubscriptionDrop{SubscriptionName: name}, command.CondNotFound)
+	info := otherUser.ask(&command.AddressQuery{Name: "t"}, "").Detail.(*command.AddressInfo)
+	if otherUser.describe(name).Exists || len(info.Subscriptions) > 0 {
 		t.Error("another user sees the subscription")
 	}
 	if !core.ask(declare, "").Existed {
@@ -251,7 +252,7 @@ func TestSubscriptionIsTheSameHoweverItIsNamed(t *testing.T) {
 
 func TestNoLocalGoesByTheClaimedClientID(t *testing.T) {
 	t.Parallel()
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "first")
 	p.ask(&command.ClientIDClaim{ID: "app"}, "")
 	p.attach(&command.LinkOpen{
@@ -272,7 +273,7 @@ func TestSubscriptionWithoutConsumerLastsAsDeclared(t *testing.T) {
 		{consumed: true},
 		{outlivesConsumer: true},
 	} {
-		b := newBundle(t)
+		b := newBroker(t)
 		p, other := b.connect(1, "maker"), b.connect(2, "other")
 		name := command.SubscriptionName{Name: "s", Durable: c.durable}
 		p.ask(&command.SubscriptionDeclare{SubscriptionName: name, Topic: "t", Create: true, Temporary: c.temporary}, "")
@@ -295,7 +296,7 @@ func TestSubscriptionWithoutConsumerLastsAsDeclared(t *testing.T) {
 // A JMS program may close a topic consumer, which deletes its subscription, and commit afterwards.
 func TestCommitSurvivesTheDeletionOfItsSubscription(t *testing.T) {
 	t.Parallel()
-	b := newBundle(t)
+	b := newBroker(t)
 	p, name := b.connect(1, "c"), command.SubscriptionName{Name: "s"}
 	p.ask(&command.SubscriptionDeclare{SubscriptionName: name, Topic: "t", Create: true, Temporary: true}, "")
 	p.send("t", "m")
@@ -313,7 +314,7 @@ func TestCommitSurvivesTheDeletionOfItsSubscription(t *testing.T) {
 
 func TestOutcomeIsFoundByTheSessionsNonce(t *testing.T) {
 	t.Parallel()
-	b := newBundle(t)
+	b := newBroker(t)
 	p, open := b.connectGo(1, "c", 1, 1), command.SessionOpen{Nonce: [16]byte{7}, Rollback: true}
 	p.commit(command.Commit{Tx: command.NewTxID(p.session(open), 4)})
 	p = b.connectGo(2, "c", 1, 2)
@@ -349,7 +350,7 @@ func TestSendToAMissingTemporaryAddressIsDroppedOnRequestFromLevel4(t *testing.T
 		level           uint32
 		allowed, passes bool
 	}{{command.Level3, true, false}, {command.Level4, false, false}, {command.Level4, true, true}} {
-		b := newBundleAt(t, c.level)
+		b := newBrokerAt(t, c.level)
 		p := b.connect(1, "service")
 		b.do(1, &command.Send{Conn: p.id, Request: p.next(), Address: replies, Create: c.allowed, Message: []byte("m")})
 		sent := b.one(command.EffectSent).Refusal == nil

@@ -16,13 +16,14 @@ var ruleQueues = []string{"a", "b", "DLQ.a"}
 
 const ruleLinks = 6
 
-// Random policies, message states and operator commands on a few addresses, so that they meet far more often than in
-// TestChaos. The bundle checks the invariants and a reloaded machine at every entry. Every other run starts at level 2.
+// TestChaosOfQueueRules applies random policies, messages and operator commands to only a few addresses, so
+// that they interact far more often than in TestChaos. The invariants and a reloaded twin are checked after
+// every entry. Every other run starts at feature level 2.
 func TestChaosOfQueueRules(t *testing.T) {
 	for seed := *chaosFrom; seed < *chaosFrom+*ruleSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(uint64(seed), 3))
-			c := &chaos{bundle: newBundleAt(t, command.Level2+uint32(seed%2)), bytes: make([]byte, 2000)}
+			c := &chaos{testBroker: newBrokerAt(t, command.Level2+uint32(seed%2)), bytes: make([]byte, 2000)}
 			for i := range c.bytes {
 				c.bytes[i] = byte(r.Uint32())
 			}
@@ -40,13 +41,13 @@ func TestChaosOfQueueRules(t *testing.T) {
 				}
 				c.do(1, cs...)
 				if c.learn(); c.chance(15) {
-					c.civil += int64(c.n(4) * 700)
+					c.wall += int64(c.n(4) * 700)
 				}
 			}
 			if r, err := CheckBodies(testGroup, c.disk); err != nil || r.Faults+r.Orphans > 0 {
 				t.Fatalf("%+v, %v", r, err)
 			}
-			c.single = true
+			c.noTwin = true
 			for i := 0; c.m.Next().Job || c.m.store.nextExpiry() != Never; i++ {
 				if c.tick(hour); i > 2*maxHops {
 					t.Fatalf("the broker does not come to rest:\n%s", c.m.dump())

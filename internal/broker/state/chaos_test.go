@@ -12,18 +12,17 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// chaos makes commands that are valid in form and arbitrary in meaning, from bytes: a
-// fuzzer's or a seeded generator's. Ids come from small sets and from what effects
-// have told, so that commands meet.
+// chaos turns bytes from a fuzzer or a seeded generator into well-formed but arbitrary commands. It takes IDs
+// from small sets and from earlier effects, so that the commands interact.
 type chaos struct {
-	*bundle
+	*testBroker
 	bytes    []byte
 	conns    []*peer
 	sessions []command.SessionID
 	refs     []heldRef
 	sent     int
 	parts    uint64
-	// crowd: it is about one queue and one shared subscription, with many consumers and groups.
+	// crowd concentrates the run on one queue and one shared subscription, with many consumers and groups.
 	crowd bool
 }
 
@@ -61,7 +60,7 @@ func (c *chaos) queue() string {
 	return []string{"a", "a", "a", "b", "b", "t", "t", "t", "t", "u", "DLQ.a", "DLQ.t", "$x", "t.1", "t.1", "t.2", "t.*", "t.*", "#", "t.#"}[c.n(20)]
 }
 
-// routing is most often what the name is for.
+// routing usually returns the routing that the name is meant for.
 func (c *chaos) routing(name string) command.Routing {
 	switch {
 	case c.chance(5):
@@ -93,7 +92,7 @@ func (c *chaos) dynamicNode() command.Dynamic { return command.DynamicQueue + co
 
 func (c *chaos) lifetime() command.Lifetime { return command.Lifetime(max(0, c.n(8)-4)) }
 
-// link is a link number, most often one that is there.
+// link returns a link number, usually of an existing link.
 func (c *chaos) link(p *peer) uint32 {
 	if x := c.m.clients.conns[p.id]; x != nil && len(x.links) > 0 && c.chance(75) {
 		numbers := sortedKeys(x.links)
@@ -102,7 +101,7 @@ func (c *chaos) link(p *peer) uint32 {
 	return uint32(1 + c.n(4))
 }
 
-// session is most often one that is open on the connection.
+// session returns a session ID, usually one that is open on the connection.
 func (c *chaos) session(p *peer) (id command.SessionID) {
 	if x := c.m.clients.conns[p.id]; x != nil && len(x.sessions) > 0 && c.chance(75) {
 		return x.sessions[c.n(len(x.sessions))].id
@@ -113,7 +112,7 @@ func (c *chaos) session(p *peer) (id command.SessionID) {
 	return id
 }
 
-// waiting is most often a session of the connection's client that could resume.
+// waiting usually returns a session that the connection's client could resume.
 func (c *chaos) waiting(p *peer) command.SessionID {
 	if x := c.m.clients.conns[p.id]; x != nil && c.chance(80) {
 		for _, id := range c.sessions {
@@ -126,7 +125,7 @@ func (c *chaos) waiting(p *peer) command.SessionID {
 	return c.session(p)
 }
 
-// someRefs are deliveries, most of them the link's own.
+// someRefs returns a few deliveries, most of which the link holds.
 func (c *chaos) someRefs(p *peer, link uint32) (refs []command.DeliveryRef) {
 	if x := c.m.clients.conns[p.id]; x != nil && x.links[link] != nil && c.chance(85) {
 		for di := x.links[link].first; di != 0 && len(refs) < 5; di = c.m.store.deliveries.at(di).next {
@@ -144,7 +143,7 @@ func (c *chaos) someRefs(p *peer, link uint32) (refs []command.DeliveryRef) {
 	return refs
 }
 
-// received is most often that everything was.
+// received returns a Received count, most often the one that means "all".
 func (c *chaos) received() uint64 {
 	return []uint64{0, 0, noneReceived, uint64(1 + c.n(12))}[c.n(4)]
 }
@@ -193,13 +192,13 @@ func (c *chaos) message() []byte {
 		m = grouped(fmt.Sprint("g", c.n(3)), c.chance(15), m)
 	}
 	if c.chance(20) {
-		m = late(m, annotationDeliveryDelay, int64(1+c.n(3)*1500))
+		m = withDelay(m, annotationDeliveryDelay, int64(1+c.n(3)*1500))
 	}
 	switch {
 	case c.chance(25):
-		m = urgent(m, uint8(c.n(4)*3))
+		m = withPriority(m, uint8(c.n(4)*3))
 	case c.chance(30):
-		m = brief(m, uint8(4+c.n(2)), uint32(1+c.n(3)*2000))
+		m = withTTL(m, uint8(4+c.n(2)), uint32(1+c.n(3)*2000))
 	}
 	return m
 }
@@ -220,7 +219,7 @@ func (c *chaos) inc(name string) command.Incarnation {
 	return q.Incarnation
 }
 
-// command is a random command of a connection.
+// command returns a random command of a connection.
 func (c *chaos) command(p *peer) command.Command {
 	if c.m.cluster.since(command.Level3) && !c.crowd && c.chance(8) {
 		return c.catalogCommand(p)
@@ -384,7 +383,7 @@ func (c *chaos) step() {
 	})
 	switch k := c.n(100); {
 	case k == 99 && c.chance(15):
-		c.newHistory() // nothing of the old one is found any more
+		c.newTimeline() // all sessions and connections are gone
 	case k >= 94:
 		c.do(1, c.operation(), c.operation())
 	case k == 0:
@@ -397,7 +396,7 @@ func (c *chaos) step() {
 		}
 	case k == 2:
 		pass := []int64{1, 4_000, 6_000, 61_000, retention / 2, retention + 1}[c.n(6)]
-		c.civil, c.running = c.civil+pass, c.running+pass
+		c.wall, c.uptime = c.wall+pass, c.uptime+pass
 		c.system(&command.Tick{})
 	case k == 3 && c.chance(50):
 		c.system(&command.NodeRoom{Node: command.NodeID(1 + c.n(4)), Disk: command.Room(c.n(8) / 3), Memory: []uint64{0, 0, 30_000, 1 << 30}[c.n(4)]})
@@ -452,7 +451,8 @@ func (c *chaos) step() {
 	}
 }
 
-// memberStep lets nodes join and go, and changes the configuration; nodes 1 to 3 stay, since they are the homes here.
+// memberStep adds or removes a member, or changes the configuration. Nodes 1 to 3 stay, because the connections
+// use them.
 func (c *chaos) memberStep() {
 	node := command.NodeID(1 + c.n(3))
 	other := c.m.LastNode() + 1 - command.NodeID(c.n(4))
@@ -460,7 +460,7 @@ func (c *chaos) memberStep() {
 	case 4:
 		c.system(&command.MemberGone{Node: max(other, 4)})
 	case 0:
-		c.do(node, &command.TokenPut{Request: 1, Hash: [32]byte{byte(c.n(3))}, Expires: c.civil + 50_000 - int64(c.n(60_000))})
+		c.do(node, &command.TokenPut{Request: 1, Hash: [32]byte{byte(c.n(3))}, Expires: c.wall + 50_000 - int64(c.n(60_000))})
 	case 1:
 		c.do(node, &command.MemberAdd{
 			Request: 1, Token: [32]byte{byte(c.n(3))}, Key: [32]byte{byte(c.n(3))}, Name: []string{"", "d", "e"}[c.n(3)],
@@ -479,7 +479,7 @@ func (c *chaos) memberStep() {
 	}
 }
 
-// policyStep makes or deletes a policy.
+// policyStep sets or deletes a policy, or clears duplicate IDs.
 func (c *chaos) policyStep() {
 	node := command.NodeID(1 + c.n(3))
 	of := []string{"#", "#", "a", "t", "*", "DLQ.#", "a.#"}[c.n(7)]
@@ -494,7 +494,7 @@ func (c *chaos) policyStep() {
 	c.do(node, c.policyPut(of))
 }
 
-// policyPut is a random policy for a pattern.
+// policyPut returns a random policy for a pattern.
 func (c *chaos) policyPut(of string) *command.PolicyPut {
 	put := &command.PolicyPut{Request: 1, Pattern: of}
 	for _, info := range command.Settings {
@@ -523,24 +523,24 @@ func (c *chaos) policyPut(of string) *command.PolicyPut {
 	return put
 }
 
-// clusterCommand sets the time or says that the level is to be raised, or an entry is skipped.
+// clusterCommand sets the time, tries to raise the feature level, or skips an entry.
 func (c *chaos) clusterCommand() {
 	switch c.n(4) {
 	case 0:
 		c.do(command.NodeID(1+c.n(3)), &command.Finalize{Request: 1, Level: command.Level + uint32(c.n(2)), Version: "v9"})
 	case 1:
 		c.skip(c.record(1, &command.QueueCreate{Name: "skipped"}))
-		c.numbers[1]-- // it has to come again
+		c.numbers[1]-- // the skipped record's number is used again
 	default:
-		to := c.civil + int64(c.n(200)-150)*3_600_000
+		to := c.wall + int64(c.n(200)-150)*3_600_000
 		c.do(command.NodeID(1+c.n(3)), &command.SetTime{Request: 1, Civil: to, By: "chaos"})
-		if c.m.cluster.wall.now == to { // not through a node that is down
-			c.civil = to
+		if c.m.cluster.wall.now == to { // false if the node was down
+			c.wall = to
 		}
 	}
 }
 
-// userCommand makes, changes or deletes a user; whose connections end then.
+// userCommand creates, changes or deletes a user.
 func (c *chaos) userCommand() command.Command {
 	name := []string{"alice", "bob", "ANONYMOUS", ""}[c.n(16)/5]
 	if c.chance(25) {
@@ -552,10 +552,10 @@ func (c *chaos) userCommand() command.Command {
 	}
 }
 
-// refusedChangesNothing applies one command alone; if it is refused, only the clock and
-// its node's number change [4.4]. (A refused numbered send is kept with its number.)
+// refusedChangesNothing applies a single command. If it is refused, only the clock record and its node's record
+// may change. The exception is a numbered send, whose refusal is stored.
 func (c *chaos) refusedChangesNothing() {
-	idle := !c.m.Next().Now(c.civil, c.running)
+	idle := !c.m.Next().Now(c.wall, c.uptime)
 	p := c.conns[len(c.conns)-1]
 	x := c.command(p)
 	c.do(p.node, x)
@@ -571,7 +571,7 @@ func (c *chaos) refusedChangesNothing() {
 	}
 }
 
-// browses looks at a topic's subscription by its name, which has to show all that waits there or is held.
+// browses browses a topic's subscription by name, and checks that it shows all waiting and held messages.
 func (c *chaos) browses() {
 	a := c.m.addresses.byName["t"]
 	if a == nil || len(a.subs) == 0 || len(c.m.clients.conns) == 0 || !c.chance(20) {
@@ -596,12 +596,12 @@ func (c *chaos) browses() {
 	}
 }
 
-// learn remembers what effects have told.
+// learn collects the IDs from the last entry's effects, and checks the bodies of its deliveries.
 func (c *chaos) learn() {
 	for _, e := range c.effects {
 		switch d := e.Detail.(type) {
 		case *command.ConnOpened:
-			c.conns = append(c.conns, &peer{bundle: c.bundle, node: e.Node, local: e.Local, id: d.Conn})
+			c.conns = append(c.conns, &peer{testBroker: c.testBroker, node: e.Node, local: e.Local, id: d.Conn})
 		case *command.SessionOpened:
 			c.sessions = append(c.sessions, d.Session)
 		}
@@ -622,8 +622,8 @@ func (c *chaos) learn() {
 			}
 		}
 		if !held {
-			// What ended in the same entry may have taken the message with it, such as a
-			// pre-settled link without its home's report (C13): the home reads nothing.
+			// A link that ended in the same entry may have consumed the message, as a pre-settled link does
+			// when its gateway node is lost (C13). That node would not read the body either.
 			continue
 		}
 		if v, ok, _ := ReadMessage(nil, testGroup, e.Incarnation, e.Ref.Message, c.disk.get); e.Payload != nil && (!ok || string(v) != string(e.Payload)) {
@@ -638,7 +638,7 @@ func (c *chaos) learn() {
 	c.all = nil
 }
 
-// finishUp ends everything: nothing may be left but queues and waiting messages.
+// finishUp ends and deletes everything, and checks that no key and no memory is left.
 func (c *chaos) finishUp() {
 	c.up(1)
 	for i, x := range c.m.Branches() {
@@ -687,13 +687,13 @@ func (c *chaos) finishUp() {
 	}
 }
 
-func runChaos(t testing.TB, data []byte) { runTaped(t, data, nil) }
+func runChaos(t testing.TB, data []byte) { runRecorded(t, data, nil) }
 
-func runTaped(t testing.TB, data []byte, tape *tape) {
-	c := &chaos{bundle: newTapedBundle(t, tape), bytes: data}
-	if c.chance(50) { // little work an entry: jobs are the rule
+func runRecorded(t testing.TB, data []byte, rec *recording) {
+	c := &chaos{testBroker: newRecordedBroker(t, rec), bytes: data}
+	if c.chance(50) { // a tiny budget, so that nearly everything becomes a job
 		c.m.entry.maxSteps, c.m.entry.minSteps, c.m.backlog.maxGroups = 6, 4, 2
-		tape.add(tapeFewSteps, 0, nil)
+		rec.add(itemFewSteps, 0, nil)
 	}
 	c.crowd = c.chance(40)
 	for len(c.bytes) > 0 {
@@ -707,8 +707,8 @@ var (
 	chaosFrom  = flag.Int("chaosfrom", 0, "the first of them")
 )
 
-// The most important test: whatever happens, a machine loaded from the keys is the
-// same, goes on the same, and its invariants hold.
+// TestChaos is the package's most important test. After any sequence of commands, the invariants hold, and a
+// machine that is loaded from the stored keys is equal to the original and behaves the same.
 func TestChaos(t *testing.T) {
 	const length = 3000
 	for seed := *chaosFrom; seed < *chaosFrom+*chaosSeeds; seed++ {
@@ -740,14 +740,14 @@ func FuzzCommands(f *testing.F) {
 	})
 }
 
-// FuzzApply: arbitrary bytes as an entry never panic.
+// FuzzApply checks that arbitrary bytes as an entry never cause a panic.
 func FuzzApply(f *testing.F) {
-	b := newBundle(f)
+	b := newBroker(f)
 	p := b.connect(1, "p")
 	f.Add(command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{}), b.record(1, &command.Allow{Conn: p.id, Link: 1})))
 	f.Add(command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{}), command.Record{Body: command.Append(nil, &command.NodeUp{Node: 1})}))
 	f.Fuzz(func(t *testing.T, entry []byte) {
-		b := newBundle(t)
+		b := newBroker(t)
 		p := b.connect(1, "p")
 		p.receiver(1, "q", 3)
 		p.send("q", "a")

@@ -6,9 +6,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-func TestExclusiveConsumerGetsTheGroupsOfThoseThatStandBy(t *testing.T) {
+func TestExclusiveConsumerTakesTheGroupsOfStandbyLinks(t *testing.T) {
 	for _, level := range []uint32{command.Level2, command.Level3} {
-		b := newBundleAt(t, level)
+		b := newBrokerAt(t, level)
 		p := b.connect(1, "p")
 		p.receiver(1, "q", 1)
 		p.send("q", string(grouped("g", false, []byte("1"))))
@@ -29,11 +29,11 @@ func TestExclusiveConsumerGetsTheGroupsOfThoseThatStandBy(t *testing.T) {
 
 func TestTopicThatIsItsOwnExpiryAddressKeepsExpiredMessagesAsDeadLetters(t *testing.T) {
 	for level, kept := range map[uint32]uint64{command.Level2: 0, command.Level3: 1} {
-		b := newBundleAt(t, level)
+		b := newBrokerAt(t, level)
 		b.policy("#", command.PolicyValue{Setting: command.ExpiryAddress, Text: "t"})
 		p := b.connect(1, "p")
 		p.subscribed(1, "t", "s", nil)
-		p.send("t", string(brief([]byte("1"), 4, 10)))
+		p.send("t", string(withTTL([]byte("1"), 4, 10)))
 		b.tick(10)
 		b.wantDepth("t", 0, 0)
 		b.wantDepth("DLQ.t", kept, 0)
@@ -41,7 +41,7 @@ func TestTopicThatIsItsOwnExpiryAddressKeepsExpiredMessagesAsDeadLetters(t *test
 }
 
 func TestRecreatedQueueHoldsSendersForPreparedSends(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.MaxMessages, 1), number(command.WhenFull, command.FullHold))
 	p := b.connect(1, "p")
 	p.do(1, &command.Prepare{XID: "x", Commit: command.Commit{
@@ -55,7 +55,7 @@ func TestRecreatedQueueHoldsSendersForPreparedSends(t *testing.T) {
 }
 
 func TestShorterTTLExpiresMessagesBeforeALowerLimitEvicts(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.MaxTTL, 100))
 	b.do(1, &command.QueueCreate{Name: "q"})
 	b.connect(1, "p").send("q", "1", "2")
@@ -68,7 +68,7 @@ func TestShorterTTLExpiresMessagesBeforeALowerLimitEvicts(t *testing.T) {
 
 func TestOperatorsSendStopsAtAHoldLimit(t *testing.T) {
 	for level, stored := range map[uint32]uint64{command.Level2: 3, command.Level3: 2} {
-		b := newBundleAt(t, level)
+		b := newBrokerAt(t, level)
 		b.policy("q", number(command.MaxMessages, 2), number(command.WhenFull, command.FullHold))
 		b.do(1, &command.QueueCreate{Name: "q"})
 		for range 3 {
@@ -80,7 +80,7 @@ func TestOperatorsSendStopsAtAHoldLimit(t *testing.T) {
 
 func TestQueueThatRefusesSendsReportsIt(t *testing.T) {
 	for mode, refuses := range map[uint64]bool{command.FullRefuse: true, command.FullRing: false} {
-		b := newBundle(t)
+		b := newBroker(t)
 		b.policy("q", number(command.MaxMessages, 2), number(command.WhenFull, mode))
 		b.do(1, &command.QueueCreate{Name: "q"})
 		p := b.connect(1, "p")

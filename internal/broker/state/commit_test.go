@@ -19,9 +19,9 @@ func send(queue, body string) command.TxSend {
 	return command.TxSend{Address: queue, Message: []byte(body)}
 }
 
-// C1, C2: all or nothing, and a repeat gets the first result.
+// A commit applies all its operations, and a repeat gets the first result and changes nothing (C1, C2).
 func TestC2CommitIsIdempotent(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.do(1, &command.QueueCreate{Name: "out"})
 	p.send("q", "a")
@@ -30,19 +30,19 @@ func TestC2CommitIsIdempotent(t *testing.T) {
 	wantOutcome(t, p.commit(c), command.TxCommitted, "")
 	b.wantDepth("q", 0, 0)
 	b.wantDepth("out", 1, 0)
-	// Again on another home, which has collected nothing (2.1).
+	// Repeat it through another node, which has not collected the operations.
 	b.system(&command.NodeDown{Node: 1, Epoch: b.epochs[1]})
-	p, _ = again(b, 2, 1, 2, id)
+	p, _ = reconnect(b, 2, 1, 2, id)
 	wantOutcome(t, p.commit(command.Commit{Tx: tx, Operations: 2}), command.TxCommitted, "")
 	wantOutcome(t, p.commit(c), command.TxCommitted, "")
-	wantOutcome(t, p.rollback(command.Rollback{Tx: tx}), command.TxCommitted, "") // C10
+	wantOutcome(t, p.rollback(command.Rollback{Tx: tx}), command.TxCommitted, "") // a rollback cannot undo it (C10)
 	wantOutcome(t, p.outcome(tx, true), command.TxCommitted, "")
 	b.wantDepth("out", 1, 0)
 }
 
-// 2.1: a repeated commit that isn't whole is recorded as incomplete, never committed.
+// A commit that lacks some of its operations is recorded as incomplete, and can never commit later (C2).
 func TestC2IncompleteCommit(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.do(1, &command.QueueCreate{Name: "out"})
 	tx := command.NewTxID(id, 1)
@@ -55,7 +55,7 @@ func TestC2IncompleteCommit(t *testing.T) {
 }
 
 func TestC1CommitThatCant(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 1)
 	p.send("q", "a")
@@ -77,14 +77,14 @@ func TestC1CommitThatCant(t *testing.T) {
 	} {
 		wantOutcome(t, p.commit(c.c), command.TxRolledBack, c.want)
 	}
-	b.wantDepth("q", 1, 0) // the one that named it twice has returned it
+	b.wantDepth("q", 1, 0) // the commit that settled it twice has returned it
 	p.allow(1, 1)
 	b.wantDelivered("a/1+")
 }
 
-// T15, T16: what a rollback does with what was settled in the transaction.
+// A rollback returns a delivery that the receiver has settled. An unsettled one stays with its link.
 func TestRollback(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 2)
 	p.send("q", "a", "b", "c")
@@ -97,12 +97,12 @@ func TestRollback(t *testing.T) {
 	b.wantDelivered("a/1+", "b/1+", "c/0") // the rollback counts for b too
 }
 
-// A receiver closed between accept and commit: its enlisted delivery stays, the others
-// return; whatever the transaction's end.
+// If a receiver closes between accept and commit, its enlisted delivery waits for the transaction, and the
+// others return at once.
 func TestReceiverClosedBetweenAcceptAndCommit(t *testing.T) {
 	for _, end := range []string{"commit", "rollback", "connection"} {
 		t.Run(end, func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			p := b.connect(1, "p")
 			p.receiver(1, "q", 3)
 			p.send("q", "a", "b", "c")
@@ -131,9 +131,9 @@ func TestReceiverClosedBetweenAcceptAndCommit(t *testing.T) {
 	}
 }
 
-// The same for a session that resumes: the transaction survives the home (C6).
-func TestEnlistedSurvivesLostHome(t *testing.T) {
-	b := newBundle(t)
+// In a resumable session, such a delivery also survives the loss of the gateway node (C6).
+func TestEnlistedDeliverySurvivesLostGatewayNode(t *testing.T) {
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a", "b")
 	refs := b.refs()
@@ -141,7 +141,7 @@ func TestEnlistedSurvivesLostHome(t *testing.T) {
 	b.wantDepth("q", 2, 1)
 	b.system(&command.NodeDown{Node: 1, Epoch: b.epochs[1]})
 	b.wantDepth("q", 2, 1)
-	p, o := again(b, 2, 1, 2, id, refs[0])
+	p, o := reconnect(b, 2, 1, 2, id, refs[0])
 	if s := states(o); s[0] != command.StillHeld {
 		t.Fatalf("%v", s)
 	}
@@ -149,10 +149,10 @@ func TestEnlistedSurvivesLostHome(t *testing.T) {
 	b.wantDepth("q", 1, 0)
 }
 
-// C3: Outcome decides an undecided one; the late commit can't apply; Peek decides
-// nothing.
+// A query with Decide rolls an undecided transaction back, so that a late commit cannot apply. Without Decide
+// it changes nothing (C3).
 func TestOutcomeDecides(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a")
 	refs := b.refs()
@@ -160,13 +160,13 @@ func TestOutcomeDecides(t *testing.T) {
 	tx := command.NewTxID(id, 4)
 	wantOutcome(t, other.outcome(tx, false), command.TxOpen, "")
 	wantOutcome(t, other.outcome(tx, true), command.TxRolledBack, command.ReasonResolved)
-	if e := b.one(command.EffectOutcome); e.Civil != b.civil {
+	if e := b.one(command.EffectOutcome); e.Civil != b.wall {
 		t.Fatalf("%+v", e)
 	}
 	wantOutcome(t, other.outcome(tx, false), command.TxRolledBack, command.ReasonResolved)
 	wantOutcome(t, p.commit(command.Commit{Tx: tx, Settles: accept(1, refs...)}), command.TxRolledBack, command.ReasonResolved)
-	b.wantDelivered("a/1+") // its settlement went back
-	// 2.4: another user can't; the node itself can (manage).
+	b.wantDelivered("a/1+") // the delivery that it settled has returned
+	// Another user may not ask or commit. The node itself may ask, on behalf of an operator.
 	bob := b.connectAs(2, &command.ConnOpen{Principal: "bob", ContainerID: "x"})
 	for _, n := range []uint64{4, 5} {
 		if e := bob.outcome(command.NewTxID(id, n), true); e.Refusal == nil ||
@@ -182,18 +182,19 @@ func TestOutcomeDecides(t *testing.T) {
 	if e := b.one(command.EffectOutcome); e.Local != 0 || e.Node != 1 || e.Outcome != command.TxRolledBack {
 		t.Fatalf("%+v", e)
 	}
-	// 2.4: a session open on another connection of the same user decides only there.
+	// Only the connection on which the session is open may commit, even for the same user.
 	if e := other.commit(command.Commit{Tx: command.NewTxID(id, 6)}); e.Refusal == nil {
 		t.Fatalf("%+v", e)
 	}
 }
 
-// 2.2, C5: absence proves nothing.
+// A missing record proves nothing: an unknown session or an acknowledged number is answered with TxExpired
+// (C5).
 func TestC5Expired(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	foreign := id
-	foreign[1]++ // another history
+	foreign[1]++ // another timeline
 	unknown := id
 	unknown[10]++
 	for _, s := range []command.SessionID{foreign, unknown} {
@@ -212,7 +213,7 @@ func TestC5Expired(t *testing.T) {
 			t.Errorf("%d: %v, want %v", n, e.Outcome, want)
 		}
 	}
-	// What was forgotten doesn't come back, and "through" doesn't sink.
+	// An acknowledged number cannot become unknown again, and Through cannot fall.
 	p.commit(command.Commit{Tx: command.NewTxID(id, 11), Known: command.Known{Through: 9, Unknown: []uint64{1, 2}}})
 	p.commit(command.Commit{Tx: command.NewTxID(id, 12), Known: command.Known{Through: 3}})
 	wantOutcome(t, p.outcome(command.NewTxID(id, 1), true), command.TxExpired, "")
@@ -220,9 +221,9 @@ func TestC5Expired(t *testing.T) {
 	wantOutcome(t, p.outcome(command.NewTxID(id, 7), true), command.TxExpired, "")
 }
 
-// 2.3, C2: one Unknown followed by 2,000 commits keeps its record, and nothing else.
+// One unknown outcome keeps its record through 2,000 later commits, and no other record is kept (C2).
 func TestC2OneUnknownAndManyCommits(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	for n := uint64(1); n <= 2001; n++ {
 		k := command.Known{Through: n - 1}
@@ -230,17 +231,17 @@ func TestC2OneUnknownAndManyCommits(t *testing.T) {
 			k.Unknown = []uint64{1}
 		}
 		wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(id, n), Known: k}), command.TxCommitted, "")
-		if n == 5 { // the twin is slow; the rest alone
-			b.single = true
+		if n == 5 { // the twin is too slow for the rest
+			b.noTwin = true
 		}
 	}
-	b.single = false
+	b.noTwin = false
 	wantOutcome(t, p.outcome(command.NewTxID(id, 1), true), command.TxCommitted, "")
 	wantOutcome(t, p.outcome(command.NewTxID(id, 2), true), command.TxExpired, "")
 	if n := len(b.m.sessions.byID[id].outcomes); n != 2 {
 		t.Fatalf("%d records", n)
 	}
-	// The end with one unknown: 24 h; then nothing is known.
+	// After the session ends, the record is kept for 24 hours.
 	p.do(1, &command.SessionEnd{Conn: p.id, Session: id, Known: command.Known{Through: 2001, Unknown: []uint64{1}}})
 	b.tick(retention - 1)
 	wantOutcome(t, p.outcome(command.NewTxID(id, 1), true), command.TxCommitted, "")
@@ -248,10 +249,10 @@ func TestC2OneUnknownAndManyCommits(t *testing.T) {
 	wantOutcome(t, p.outcome(command.NewTxID(id, 1), true), command.TxExpired, "")
 }
 
-// A client that never acknowledges is stopped, not the broker.
+// The outcomes of a client that never acknowledges are bounded, and its further commits are refused.
 func TestUnacknowledgedOutcomesAreBounded(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	p, id := goClient(b, 1, 1)
 	for n := uint64(1); n <= maxOutcomes; n++ {
 		wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(id, n)}), command.TxCommitted, "")
@@ -265,9 +266,9 @@ func TestUnacknowledgedOutcomesAreBounded(t *testing.T) {
 	}
 }
 
-// 1.6: a session that has ended takes nothing; what has no record did not happen.
+// An ended session commits nothing, so its transactions without a record are rolled back.
 func TestEndedSession(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.commit(command.Commit{Tx: command.NewTxID(id, 1)})
 	p.do(1, &command.SessionEnd{Conn: p.id, Session: id})
@@ -278,14 +279,14 @@ func TestEndedSession(t *testing.T) {
 	if e := b.one(command.EffectSessionOpened); e.Refusal == nil {
 		t.Fatalf("%+v", e)
 	}
-	// A clean end that acknowledges everything leaves nothing.
+	// An end that acknowledges everything leaves no record.
 	id = p.session(command.SessionOpen{Nonce: [16]byte{44}})
 	p.commit(command.Commit{Tx: command.NewTxID(id, 1)})
 	p.do(1, &command.SessionEnd{Conn: p.id, Session: id, Known: command.Known{Through: math.MaxUint64}})
 	if b.m.sessions.byID[id] != nil {
 		t.Fatal("the session is left")
 	}
-	// An end that leaves something unknown keeps the session for a day, also where nothing of it has come here.
+	// Any other end keeps the session for a day, even if none of its transactions reached the log.
 	id = p.session(command.SessionOpen{Nonce: [16]byte{45}})
 	p.do(1, &command.SessionEnd{Conn: p.id, Session: id})
 	b.tick(retention - 1)
@@ -294,9 +295,9 @@ func TestEndedSession(t *testing.T) {
 	wantOutcome(t, p.outcome(command.NewTxID(id, 1), true), command.TxExpired, "")
 }
 
-// C4, amqp-extensions.md: tokens.
+// A transaction token gives outcomes to clients that cannot resume (C4).
 func TestToken(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "jms")
 	p.do(1, &command.QueueCreate{Name: "q"})
 	p.do(1, &command.TokenOpen{Conn: p.id, Request: 4, Nonce: [4]byte{1, 2, 3, 4}})
@@ -305,21 +306,22 @@ func TestToken(t *testing.T) {
 		return p.commit(command.Commit{Tx: command.NewTxID(token, n), Named: true, Sends: []command.TxSend{send("q", fmt.Sprint(n))}})
 	}
 	wantOutcome(t, commit(1), command.TxCommitted, "")
-	// A second use of n is other work: refused, the record stays, nothing is stored.
+	// A second commit under the same number carries different work. It is rolled back, and the first record
+	// stays.
 	wantOutcome(t, commit(1), command.TxRolledBack, command.ReasonReused)
 	wantOutcome(t, p.rollback(command.Rollback{Tx: command.NewTxID(token, 1), Named: true}), command.TxRolledBack, command.ReasonReused)
 	b.wantDepth("q", 1, 0)
 	wantOutcome(t, b.connect(2, "x").outcome(command.NewTxID(token, 1), true), command.TxCommitted, "")
-	// Naming n acknowledges n−1,000 and below.
+	// Using number n acknowledges all numbers up to n-1,000.
 	wantOutcome(t, commit(1500), command.TxCommitted, "")
 	wantOutcome(t, commit(500), command.TxRolledBack, command.ReasonReused)
 	wantOutcome(t, p.outcome(command.NewTxID(token, 1), true), command.TxExpired, "")
 	wantOutcome(t, commit(501), command.TxCommitted, "")
-	// A session's number can't be named, nor a token's declared.
+	// A token's transaction must be marked as named.
 	if e := p.commit(command.Commit{Tx: command.NewTxID(token, 7000)}); e.Refusal == nil {
 		t.Fatalf("%+v", e)
 	}
-	// 24 h after its last use it ends; its outcomes stay as long again.
+	// A token ends 24 hours after its last use, and its outcomes are kept for another 24.
 	b.tick(retention / 2)
 	wantOutcome(t, commit(1501), command.TxCommitted, "")
 	b.tick(retention)
@@ -332,9 +334,10 @@ func TestToken(t *testing.T) {
 	}
 }
 
-// S1: OnFailover Rollback: deliveries return at once, the session and its outcomes stay.
+// In a session that rolls back on failover, deliveries return at once, while the session and its outcomes stay
+// (S1).
 func TestOnFailoverRollback(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connectGo(1, "app", 1, 1)
 	id := p.session(command.SessionOpen{Nonce: [16]byte{1}, Rollback: true})
 	p.attach(&command.LinkOpen{Link: 1, Session: id, Name: "in", Address: "q", Create: true}, 10)
@@ -354,10 +357,10 @@ func TestOnFailoverRollback(t *testing.T) {
 	wantOutcome(t, p.outcome(command.NewTxID(id, 1), true), command.TxCommitted, "")
 }
 
-// 1.6, C2: a number that the client called unknown has an answer after its session's end
-// too, also where nothing was ever decided under it.
+// A number that the client listed as unknown still gets an answer after its session has ended, even if it was
+// never decided (C2).
 func TestUnknownOutlivesItsSession(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(id, 2)}), command.TxCommitted, "")
 	p.do(1, &command.SessionEnd{Conn: p.id, Session: id, Known: command.Known{Through: 2, Unknown: []uint64{1}}})
@@ -367,10 +370,10 @@ func TestUnknownOutlivesItsSession(t *testing.T) {
 	wantOutcome(t, p.outcome(command.NewTxID(id, 1), true), command.TxExpired, "")
 }
 
-// C2: a rolled-back commit said again changes nothing: the failure of a delivery that
-// stayed with its link is counted once.
+// Repeating a rollback or a rolled-back commit changes nothing, so a delivery that stays with its link is
+// charged only one failure (C2).
 func TestRepeatedRollbackCountsOnce(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a")
 	ref := b.refs()[0]
@@ -385,11 +388,11 @@ func TestRepeatedRollbackCountsOnce(t *testing.T) {
 	b.wantDelivered("a/1+")
 }
 
-// C2: a session with as many outcomes as it may keep goes on once it acknowledges some,
-// with the very commit that does.
-func TestAcknowledgingMakesRoom(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+// A session at its limit of outcomes can commit again as soon as it acknowledges some, even in that same commit
+// (C2).
+func TestAcknowledgingOutcomesAllowsMoreCommits(t *testing.T) {
+	b := newBroker(t)
+	b.noTwin = true
 	p, id := goClient(b, 1, 1)
 	for n := range uint64(maxOutcomes) {
 		wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(id, n+1)}), command.TxCommitted, "")
@@ -405,7 +408,7 @@ func TestAcknowledgingMakesRoom(t *testing.T) {
 	wantOutcome(t, e, command.TxCommitted, "")
 	wantOutcome(t, p.outcome(command.NewTxID(id, 1), true), command.TxCommitted, "")
 	wantOutcome(t, p.outcome(command.NewTxID(id, 2), true), command.TxExpired, "")
-	// What was said before, and what isn't in order, makes none.
+	// Repeated or unsorted acknowledgements free nothing.
 	for _, k := range []command.Known{{}, {Through: 1}, {Through: 2, Unknown: []uint64{1}}, {Through: 3, Unknown: []uint64{3, 1, 2}}} {
 		for n := range uint64(3) {
 			p.commit(command.Commit{Tx: command.NewTxID(id, 2*maxOutcomes+n), Known: k})
@@ -418,11 +421,11 @@ func TestAcknowledgingMakesRoom(t *testing.T) {
 		command.TxRolledBack, command.ReasonClient)
 }
 
-// C2, C4: a token keeps its newest 1,000 outcomes, also where they come from asking
-// alone, and goes on.
+// A token keeps only its newest 1,000 outcomes, even if all of them come from queries, and stays usable (C2,
+// C4).
 func TestC2TokenAskedManyTimes(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	p := b.connect(1, "p")
 	p.do(1, &command.TokenOpen{Conn: p.id, Request: 1})
 	id := b.one(command.EffectTokenOpened).Tx.Session()

@@ -12,13 +12,13 @@ import (
 	"testing"
 )
 
-// basics are the parts that every part after them may use.
+// basics are the components that every later one may use.
 var basics = []string{"writer", "entry", "cluster", "totals"}
 
-// shared are the parts whose fields everybody may assign.
+// shared are the components whose fields any other may assign.
 var shared = []string{"writer", "entry", "totals"}
 
-// uses lists, for each part, the other parts that it uses besides the basics. The names are Machine's fields.
+// uses lists, for each component, the others that it uses besides the basics. The names are Machine's fields.
 var uses = map[string]string{
 	"writer":       "",
 	"entry":        "",
@@ -46,8 +46,8 @@ var uses = map[string]string{
 	"meter":        "policies access clients addresses links store duplicates senders sessions",
 }
 
-// partNames maps the name of each part's type to the name of the part.
-func partNames(t *testing.T) map[string]string {
+// componentNames maps the name of each component's type to the name of the component.
+func componentNames(t *testing.T) map[string]string {
 	names := make(map[string]string)
 	for f := range reflect.TypeFor[Machine]().Fields() {
 		if f.Type.Kind() == reflect.Pointer {
@@ -55,40 +55,40 @@ func partNames(t *testing.T) map[string]string {
 		}
 	}
 	if len(names) != len(uses) {
-		t.Fatalf("Machine has %d parts, and the table of uses has %d", len(names), len(uses))
+		t.Fatalf("Machine has %d components, and the table of uses has %d", len(names), len(uses))
 	}
 	return names
 }
 
-func TestPartsUseOnlyListedLowerParts(t *testing.T) {
+func TestComponentsUseOnlyListedLowerOnes(t *testing.T) {
 	t.Parallel()
-	names := partNames(t)
+	names := componentNames(t)
 	var lower []string
-	for part := range reflect.TypeFor[Machine]().Fields() {
-		if part.Type.Kind() != reflect.Pointer {
+	for component := range reflect.TypeFor[Machine]().Fields() {
+		if component.Type.Kind() != reflect.Pointer {
 			continue
 		}
 		var got []string
-		for f := range part.Type.Elem().Fields() {
+		for f := range component.Type.Elem().Fields() {
 			if f.Type.Kind() != reflect.Pointer || names[f.Type.Elem().Name()] == "" {
-				wantOnlyData(t, part.Name+"."+f.Name, f.Type, names, make(map[reflect.Type]bool))
+				wantOnlyData(t, component.Name+"."+f.Name, f.Type, names, make(map[reflect.Type]bool))
 				continue
 			}
 			if to := names[f.Type.Elem().Name()]; f.Name != to || !slices.Contains(lower, to) {
-				t.Errorf("%s.%s must be named %s, which must come before it in Machine", part.Name, f.Name, to)
+				t.Errorf("%s.%s must be named %s, which must come before it in Machine", component.Name, f.Name, to)
 			}
 			if !slices.Contains(basics, f.Name) {
 				got = append(got, f.Name)
 			}
 		}
-		if want := strings.Fields(uses[part.Name]); !slices.Equal(got, want) {
-			t.Errorf("%s uses %v; the table allows %v", part.Name, got, want)
+		if want := strings.Fields(uses[component.Name]); !slices.Equal(got, want) {
+			t.Errorf("%s uses %v; the table allows %v", component.Name, got, want)
 		}
-		lower = append(lower, part.Name)
+		lower = append(lower, component.Name)
 	}
 }
 
-// wantOnlyData fails the test if a value of type typ could lead to the Machine or to a part.
+// wantOnlyData fails the test if a value of type typ could lead to the Machine or to a component.
 func wantOnlyData(t *testing.T, path string, typ reflect.Type, names map[string]string, seen map[reflect.Type]bool) {
 	foreign := typ.PkgPath() != "" && typ.PkgPath() != reflect.TypeFor[Machine]().PkgPath()
 	outside := []string{"writer.out", "entry.fatal", "totals.meter", "store.pager.Paging.Source", "store.pager.failed"}
@@ -108,13 +108,13 @@ func wantOnlyData(t *testing.T, path string, typ reflect.Type, names map[string]
 	}
 }
 
-func TestPartsPointAtTheirOwnMachine(t *testing.T) {
+func TestComponentsPointAtTheirOwnMachine(t *testing.T) {
 	t.Parallel()
-	loaded, err := Load(testGroup, newBundle(t).disk.next(testGroup))
+	loaded, err := Load(testGroup, newBroker(t).disk.records(testGroup))
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := partNames(t)
+	names := componentNames(t)
 	for origin, m := range map[string]*Machine{"New": New(testGroup), "Load": loaded} {
 		machine := reflect.ValueOf(m).Elem()
 		for _, name := range names {
@@ -131,13 +131,13 @@ func TestPartsPointAtTheirOwnMachine(t *testing.T) {
 	}
 }
 
-func TestPartsKeepToTheirOwnFilesAndFields(t *testing.T) {
+func TestComponentsKeepToTheirOwnFilesAndFields(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	check := partCheck{T: t, set: token.NewFileSet(), names: partNames(t)}
+	check := componentCheck{T: t, set: token.NewFileSet(), names: componentNames(t)}
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
@@ -157,9 +157,10 @@ func TestPartsKeepToTheirOwnFilesAndFields(t *testing.T) {
 	}
 }
 
-// partCheck reads the functions of the package. It goes by names, which TestPartsUseOnlyListedLowerParts makes
-// reliable. The loader is exempt: it fills the fields of all parts.
-type partCheck struct {
+// componentCheck inspects the functions of the package. It goes by field names, which
+// TestComponentsUseOnlyListedLowerOnes makes reliable. The loader is exempt, because it fills the fields of all
+// components.
+type componentCheck struct {
 	*testing.T
 	set    *token.FileSet
 	names  map[string]string
@@ -168,18 +169,18 @@ type partCheck struct {
 
 func typeName(f *ast.Field) string { return strings.TrimPrefix(types.ExprString(f.Type), "*") }
 
-func (c *partCheck) function(file string, fn *ast.FuncDecl) {
+func (c *componentCheck) function(file string, fn *ast.FuncDecl) {
 	roots := fn.Type.Params.List
 	for _, f := range roots {
 		if typeName(f) == "Machine" {
-			c.Errorf("%s: %s takes the whole Machine; pass it a part", file, fn.Name)
+			c.Errorf("%s: %s takes the whole Machine; pass it a component", file, fn.Name)
 		}
 	}
 	if fn.Recv != nil {
 		roots = slices.Concat(fn.Recv.List, roots)
-		part := c.names[typeName(roots[0])]
-		if part != "" && file != part+".go" && !strings.HasPrefix(file, part+"_") {
-			c.Errorf("%s: method %s belongs in %s.go or %[3]s_*.go", file, fn.Name, part)
+		component := c.names[typeName(roots[0])]
+		if component != "" && file != component+".go" && !strings.HasPrefix(file, component+"_") {
+			c.Errorf("%s: method %s belongs in %s.go or %[3]s_*.go", file, fn.Name, component)
 		}
 	}
 	for _, f := range roots {
@@ -189,13 +190,14 @@ func (c *partCheck) function(file string, fn *ast.FuncDecl) {
 	}
 }
 
-// body checks the uses of the variable root, which is the named part, or the Machine if part is empty.
-func (c *partCheck) body(body *ast.BlockStmt, root, part string) {
+// body checks the uses of the variable root, which is the named component, or the Machine if the name is empty.
+func (c *componentCheck) body(body *ast.BlockStmt, root, component string) {
 	c.bodies++
-	// selected returns other and field for an expression root.other.field..., if other is a part that root uses.
+	// selected returns other and field for an expression root.other.field..., if other is a component that root
+	// uses.
 	selected := func(e ast.Expr) (other, field string) {
 		path := strings.Split(types.ExprString(e), ".")
-		if len(path) < 3 || path[0] != root || !mayUse(part, path[1]) {
+		if len(path) < 3 || path[0] != root || !mayUse(component, path[1]) {
 			return "", ""
 		}
 		return path[1], path[2]
@@ -204,7 +206,7 @@ func (c *partCheck) body(body *ast.BlockStmt, root, part string) {
 		if index, ok := e.(*ast.IndexExpr); ok {
 			e = index.X
 		}
-		// A field of something that was looked up is an object's field, not the part's.
+		// A field of something that was looked up belongs to an object, not to the component.
 		lookup := strings.ContainsAny(types.ExprString(e), "[(")
 		if other, field := selected(e); other != "" && !lookup && !slices.Contains(shared, other) {
 			c.Errorf("%s: assigns %s.%s; give %[2]s a method for that", c.set.Position(e.Pos()), other, field)
@@ -232,8 +234,9 @@ func (c *partCheck) body(body *ast.BlockStmt, root, part string) {
 	})
 }
 
-// mayUse reports whether part may use a part named other. The empty name stands for the Machine, which uses all.
-func mayUse(part, other string) bool {
-	_, isPart := uses[other]
-	return isPart && (part == "" || slices.Contains(basics, other) || slices.Contains(strings.Fields(uses[part]), other))
+// mayUse reports whether one component may use another. The empty name means the Machine, which uses all.
+func mayUse(component, other string) bool {
+	_, isComponent := uses[other]
+	return isComponent && (component == "" || slices.Contains(basics, other) ||
+		slices.Contains(strings.Fields(uses[component]), other))
 }

@@ -8,34 +8,35 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// The costs [8.5] are what things take, or up to two and a half times that: what is counted too low ends nodes for want of memory, what is counted much
-// too high refuses messages that there is room for. Slices and maps double as they grow, and need both at that moment, so they aren't to be close.
-// Each row fills a machine with one kind of thing, and compares what is counted with what is given back when the machine goes.
+// The counted memory must be between 1 and 2.5 times the real use. Counting too little lets nodes run out of
+// memory, and counting far too much refuses messages needlessly. The margin is wide because slices and maps
+// double as they grow. Each case fills a machine with one kind of object, and compares the count with the heap
+// that is freed with the machine.
 func TestCostsAreWhatThingsTake(t *testing.T) {
 	const many = 20_000
 	for _, tt := range []struct {
 		name string
-		fill func(b *bundle)
+		fill func(b *testBroker)
 	}{
-		{"messages", func(b *bundle) { b.stock("q", many*4) }},
-		{"messages of many queues", func(b *bundle) {
+		{"messages", func(b *testBroker) { b.stock("q", many*4) }},
+		{"messages of many queues", func(b *testBroker) {
 			for i := range many / 100 {
 				b.stock(fmt.Sprint("q", i), 64)
 			}
 		}},
-		{"messages in hands", func(b *bundle) {
+		{"messages in flight", func(b *testBroker) {
 			p := b.connect(1, "c")
 			p.receiver(1, "q", many)
 			b.stock("q", many)
 		}},
-		{"messages given back", func(b *bundle) {
+		{"returned messages", func(b *testBroker) {
 			p := b.connect(1, "c")
 			p.receiver(1, "q", many)
 			b.stock("q", many)
 			b.do(1, &command.ConnEnd{Conn: p.id})
 			b.tick(1)
 		}},
-		{"dead letters", func(b *bundle) {
+		{"dead letters", func(b *testBroker) {
 			p := b.connect(1, "c")
 			p.receiver(1, "q", many)
 			for range many / 1000 {
@@ -43,25 +44,25 @@ func TestCostsAreWhatThingsTake(t *testing.T) {
 				p.settle(1, command.Rejected, b.refs()...)
 			}
 		}},
-		{"queues", func(b *bundle) {
+		{"queues", func(b *testBroker) {
 			for i := range many / 10 {
 				b.do(1, &command.QueueCreate{Request: 1, Name: fmt.Sprint("queue.of.some.name.", i)})
 			}
 		}},
-		{"connections with links", func(b *bundle) {
+		{"connections with links", func(b *testBroker) {
 			for i := range many / 20 {
 				p := b.connect(1, fmt.Sprint("client-", i))
 				p.receiver(1, "q", 10)
 			}
 		}},
-		{"clients that can resume", func(b *bundle) {
+		{"clients that can resume", func(b *testBroker) {
 			for i := range many / 20 {
 				p := b.connectGo(1, fmt.Sprint("client-", i), 1, 1)
 				id := p.session(command.SessionOpen{Nonce: [16]byte{byte(i)}})
 				p.numbered(id)
 			}
 		}},
-		{"duplicate ids", func(b *bundle) {
+		{"duplicate ids", func(b *testBroker) {
 			b.do(1, &command.QueueCreate{Name: "q"})
 			p := b.connect(1, "c")
 			for at := 0; at < 4*many; at += 1000 {
@@ -74,7 +75,7 @@ func TestCostsAreWhatThingsTake(t *testing.T) {
 				b.tick(1)
 			}
 		}},
-		{"addresses with duplicate ids", func(b *bundle) {
+		{"addresses with duplicate ids", func(b *testBroker) {
 			p := b.connect(1, "c")
 			for i := range many / 10 {
 				name := fmt.Sprint("queue.of.some.name.", i)
@@ -84,17 +85,17 @@ func TestCostsAreWhatThingsTake(t *testing.T) {
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			b := newBundle(t)
-			b.single = true
+			b := newBroker(t)
+			b.noTwin = true
 			before := b.m.meter.memoryUsed()
 			tt.fill(b)
 			m := b.m
 			counted := int64(m.meter.memoryUsed() - before)
-			*b = bundle{} // the machine alone stays
-			with := int64(heap())
+			*b = testBroker{} // keep only the machine alive
+			with := int64(heapInUse())
 			runtime.KeepAlive(m)
 			m = nil
-			taken := with - int64(heap())
+			taken := with - int64(heapInUse())
 			t.Logf("counted %d, taken %d: %.2f", counted, taken, float64(counted)/float64(taken))
 			if counted < taken || counted > 5*taken/2 {
 				t.Errorf("%d bytes are counted, and %d taken", counted, taken)
@@ -103,8 +104,8 @@ func TestCostsAreWhatThingsTake(t *testing.T) {
 	}
 }
 
-// stock sends messages to a queue, a thousand an entry.
-func (b *bundle) stock(queue string, messages int) {
+// stock sends messages to a queue, a thousand in each entry.
+func (b *testBroker) stock(queue string, messages int) {
 	b.Helper()
 	b.do(1, &command.QueueCreate{Request: 1, Name: queue})
 	p := b.connect(1, "stock")

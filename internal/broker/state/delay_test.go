@@ -7,17 +7,18 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// TestDelay: a delayed message is nobody's until its time comes; then it waits in its own place. A purge takes it too, and its time to live goes on meanwhile.
+// A delayed message is not delivered until it is due, and then waits at its original position. Its TTL keeps
+// running, and a purge removes it too.
 func TestDelay(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	put := func(body string, delay int64, ttl uint32) {
 		m := section(0x77, text8(body)...)
 		if delay > 0 {
-			m = late(m, annotationDeliveryDelay, delay)
+			m = withDelay(m, annotationDeliveryDelay, delay)
 		}
 		if ttl > 0 {
-			m = brief(m, 4, ttl)
+			m = withTTL(m, 4, ttl)
 		}
 		p.send("q", string(m))
 	}
@@ -25,14 +26,15 @@ func TestDelay(t *testing.T) {
 	put("0", 1000, 0)
 	put("1", 0, 0)
 	put("2", 500, 0)
-	put("3", 1000, 900) // expires before it arrives
+	put("3", 1000, 900) // expires before it is due
 	put("4", 0, 0)
-	p.send("q", string(late(section(0x77, text8("5")...), annotationDeliveryTime, b.m.cluster.wall.now+1000)))
-	p.send("q", string(late(section(0x77, text8("6")...), annotationDeliveryTime, b.m.cluster.wall.now))) // which is over
+	p.send("q", string(withDelay(section(0x77, text8("5")...), annotationDeliveryTime, b.m.cluster.wall.now+1000)))
+	// already due
+	p.send("q", string(withDelay(section(0x77, text8("6")...), annotationDeliveryTime, b.m.cluster.wall.now)))
 	if q, _ := b.m.Queue("q"); q.Depth != 7 || q.Delayed != 4 {
 		t.Fatalf("%+v", q)
 	}
-	// A browser sees what could be handed out, an export sees all.
+	// A browser sees only deliverable messages, while an export sees all.
 	if list, _, _, _, _ := b.m.Browse(nil, "q", 0, 0, 100, nil); len(list) != 7 {
 		t.Errorf("%d messages to export", len(list))
 	}
@@ -57,7 +59,7 @@ func TestDelay(t *testing.T) {
 	}
 	b.tick(500)
 	p.allow(1, 1)
-	want("2") // before 6, which came later
+	want("2") // before 6, which arrived later
 	b.tick(499)
 	p.allow(1, 1)
 	want("6")
@@ -78,9 +80,10 @@ func TestDelay(t *testing.T) {
 	want("8")
 }
 
-// TestDelayOfATopic: who subscribes when it is sent gets it in its time, if it fits; who comes later doesn't.
+// A topic's delayed message goes to the matching subscriptions that existed when it was sent, and not to later
+// ones.
 func TestDelayOfATopic(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	open := func(number uint32, filter []byte) {
 		p.attach(&command.LinkOpen{
@@ -91,7 +94,7 @@ func TestDelayOfATopic(t *testing.T) {
 	open(1, nil)
 	open(2, parsed(t, "colour = 1"))
 	open(3, parsed(t, "colour = 2"))
-	p.send("t", string(late(coloured("late", 1), annotationDeliveryDelay, 1000)), string(coloured("at once", 1)))
+	p.send("t", string(withDelay(coloured("late", 1), annotationDeliveryDelay, 1000)), string(coloured("at once", 1)))
 	open(4, nil)
 	links := func(want ...uint32) {
 		t.Helper()
@@ -112,12 +115,13 @@ func TestDelayOfATopic(t *testing.T) {
 	}
 }
 
-// TestDelayAndSelectors: a link with a selector doesn't see what is still to arrive, and finds it then, wherever it has looked.
+// A link with a selector skips a delayed message, and gets it once it is due, even if it has scanned past it.
 func TestDelayAndSelectors(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.attach(&command.LinkOpen{Link: 1, Address: "q", Create: true, Filter: parsed(t, "colour = 1")}, 5)
-	p.send("q", string(late(coloured("late", 1), annotationDeliveryDelay, 1000)), string(late(coloured("not for it", 2), annotationDeliveryDelay, 1000)))
+	p.send("q", string(withDelay(coloured("late", 1), annotationDeliveryDelay, 1000)),
+		string(withDelay(coloured("not for it", 2), annotationDeliveryDelay, 1000)))
 	if got := b.delivered(); len(got) != 0 {
 		t.Fatalf("delivered %q", got)
 	}

@@ -13,17 +13,17 @@ import (
 	"testing"
 )
 
-// What deterministic packages must not import. (unicode/utf8 has no tables.)
+// forbidden lists the packages that deterministic code must not import. unicode/utf8 is allowed, because it has
+// no tables.
 var forbidden = map[string]bool{
 	"context": true, "time": true, "sync": true, "sync/atomic": true, "net": true, "os": true, "log": true, "log/slog": true,
 	"math/rand": true, "math/rand/v2": true, "crypto/rand": true, "hash/maphash": true, "unicode": true, "sort": true, "unsafe": true,
 	"reflect": true, "runtime": true,
 }
 
-// [4.3]: no map range but into a sorted slice, no unstable sort without a total key, no
-// unicode tables, no clock, no randomness, no float but in message and selector, where the result of
-// every operation on floats goes through float64(). Sorting is slices.SortFunc by unique
-// keys, or slices.Sort.
+// The deterministic packages must not range over maps except to sort them, and must not use Unicode tables,
+// clocks, randomness or concurrency. Only message and selector may use floats, and they must round every result
+// with float64(). [4.3]
 func TestDeterministicSyntax(t *testing.T) {
 	findStandardLibrary(t)
 	for _, dir := range []string{".", "../command", "../../message", "../../message/selector"} {
@@ -57,8 +57,8 @@ func TestDeterministicSyntax(t *testing.T) {
 	}
 }
 
-// findStandardLibrary tells the source importer where the standard library is: a binary that was built with -trimpath
-// doesn't know.
+// findStandardLibrary tells the source importer where the standard library is, which a binary built with
+// -trimpath does not know.
 func findStandardLibrary(t *testing.T) {
 	root, err := exec.CommandContext(t.Context(), "go", "env", "GOROOT").Output()
 	if err != nil {
@@ -100,8 +100,8 @@ func inspect(t *testing.T, fset *token.FileSet, f *ast.File, info *types.Info, f
 	}
 }
 
-// roundedFloats: an operation on floats is the argument of float64(), which rounds it before another operation can be
-// fused with it.
+// roundedFloats checks that every operation on floats is wrapped in float64(), which keeps the compiler from
+// fusing it with another.
 func roundedFloats(t *testing.T, fset *token.FileSet, f *ast.File, info *types.Info) {
 	isFloat := func(e ast.Expr) bool {
 		typ := info.Types[e]

@@ -7,27 +7,28 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// 7.2: who is told what, for each order in which digests come. A report is node × 10 + digest.
+// The right nodes are told that their digests differ, in whatever order the reports arrive. A report is node ×
+// 10 + digest.
 func TestDigests(t *testing.T) {
-	const down = 100 // + node: its epoch ends
+	const down = 100 // down + node ends that node's epoch
 	for name, c := range map[string]struct {
 		reports []int
-		told    []command.NodeID // with the last of reports
+		told    []command.NodeID // after the last report
 		agree   uint32
 	}{
-		"all alike":                            {[]int{11, 21, 31}, nil, 0},
-		"one alone says nothing":               {[]int{11}, nil, 0},
-		"two that differ wait for the third":   {[]int{11, 22}, nil, 0},
-		"the odd one came first":               {[]int{12, 21, 31}, []command.NodeID{1}, 2},
-		"the odd one came last":                {[]int{21, 31, 12}, []command.NodeID{1}, 2},
-		"three that differ":                    {[]int{11, 22, 33}, []command.NodeID{1, 2, 3}, 0},
-		"the third is down":                    {[]int{down + 3, 11, 22}, []command.NodeID{1, 2}, 0},
-		"the third goes down":                  {[]int{11, 22, down + 3}, []command.NodeID{1, 2}, 0},
-		"the third said before it went down":   {[]int{31, down + 3, 11, 22}, []command.NodeID{2}, 2},
-		"a report is said again, and is right": {[]int{11, 22, 21, 31}, nil, 0},
+		"all alike":                              {[]int{11, 21, 31}, nil, 0},
+		"a single report decides nothing":        {[]int{11}, nil, 0},
+		"two that differ wait for the third":     {[]int{11, 22}, nil, 0},
+		"the odd one came first":                 {[]int{12, 21, 31}, []command.NodeID{1}, 2},
+		"the odd one came last":                  {[]int{21, 31, 12}, []command.NodeID{1}, 2},
+		"three that differ":                      {[]int{11, 22, 33}, []command.NodeID{1, 2, 3}, 0},
+		"the third is down":                      {[]int{down + 3, 11, 22}, []command.NodeID{1, 2}, 0},
+		"the third goes down":                    {[]int{11, 22, down + 3}, []command.NodeID{1, 2}, 0},
+		"the third reported before it went down": {[]int{31, down + 3, 11, 22}, []command.NodeID{2}, 2},
+		"a report is corrected":                  {[]int{11, 22, 21, 31}, nil, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			for i, r := range c.reports {
 				if r > down {
 					n := command.NodeID(r - down)
@@ -43,16 +44,16 @@ func TestDigests(t *testing.T) {
 					}
 				}
 				if want := c.told; i == len(c.reports)-1 && !slices.Equal(told, want) || i < len(c.reports)-1 && len(told) > 0 {
-					t.Errorf("behind report %d: told %v, in the end %v", i, told, want)
+					t.Errorf("after report %d: told %v, in the end %v", i, told, want)
 				}
 			}
 		})
 	}
 }
 
-// 7.2: nodes that are some thousand entries apart are compared all the same.
+// A node is still compared if it lags by several thousand entries.
 func TestDigestsOfALaggingNode(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	for n := command.NodeID(1); n <= 2; n++ {
 		for i := range uint64(keptReports) {
 			b.system(&command.Digest{Node: n, Index: 4096 * (i + 1), Sum: i})
@@ -66,7 +67,7 @@ func TestDigestsOfALaggingNode(t *testing.T) {
 
 // Two of five nodes that are wrong in the same way do not outvote a correct one just by reporting first.
 func TestDigestsOfFiveNodes(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	for n := byte(4); n <= 5; n++ {
 		b.join(n, 0)
 	}

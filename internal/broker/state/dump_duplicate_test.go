@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// sortedDuplicates are all windows by id, those that die included.
+// sortedDuplicates returns all windows by ID, including cleared ones.
 func (m *Machine) sortedDuplicates() []*duplicateWindow {
 	all := slices.DeleteFunc(slices.Clone(m.duplicates.windows), func(w *duplicateWindow) bool { return w == nil })
 	slices.SortFunc(all, func(a, b *duplicateWindow) int { return cmp.Compare(a.id, b.id) })
@@ -17,7 +17,7 @@ func (m *Machine) dumpDuplicates(p func(string, ...any)) {
 	d := m.duplicates
 	p("duplicates made %d due %d idle %d crowded %v", d.lastID, d.due.next(), d.idle.next(), m.duplicates.overBudget())
 	for _, w := range m.sortedDuplicates() {
-		p("duplicates %d %q dying %v most %d for %d from %d since %d used %d named %v", w.id, w.name, w.deleting, w.maxIDs,
+		p("duplicates %d %q deleting %v most %d for %d from %d since %d used %d named %v", w.id, w.name, w.deleting, w.maxIDs,
 			w.retention, w.from, w.oldestAt, w.newestAt, d.byName[w.name] == w)
 		for i := w.first; i != 0; i = d.ids.at(i).next {
 			x := d.ids.at(i)
@@ -26,7 +26,7 @@ func (m *Machine) dumpDuplicates(p func(string, ...any)) {
 	}
 }
 
-// verifyDuplicates checks the lists of duplicate ids against their counts and places.
+// verifyDuplicates checks the lists of duplicate IDs against their counters and indexes.
 func (m *Machine) verifyDuplicates() error {
 	d := m.duplicates
 	total, dying := 0, 0
@@ -39,7 +39,7 @@ func (m *Machine) verifyDuplicates() error {
 				return fmt.Errorf("duplicate ids of %q: %+v is out of place", w.name, *x)
 			}
 			if newest := d.newest[x.hash]; !w.deleting && (newest == 0 || d.ids.at(newest).window != w.slot) {
-				return fmt.Errorf("duplicate ids of %q: nobody finds %+v", w.name, *x)
+				return fmt.Errorf("duplicate ids of %q: %+v is not indexed", w.name, *x)
 			}
 			last, at = i, x.at
 			n++
@@ -53,7 +53,7 @@ func (m *Machine) verifyDuplicates() error {
 			return fmt.Errorf("duplicate ids: %d in %+v", n, *w)
 		}
 		if w.timer[0] == 0 || (w.timer[1] == 0) != w.deleting || (d.byName[w.name] == w) == w.deleting {
-			return fmt.Errorf("duplicate ids: nobody finds %+v", *w)
+			return fmt.Errorf("duplicate ids: %+v is not indexed", *w)
 		}
 	}
 	if total != d.ids.live() || len(d.newest) > total || len(d.byName)+dying != len(m.sortedDuplicates()) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// dumpGroups writes what decides; on which shelf something lies doesn't.
+// dumpGroups prints the group state that affects behaviour. Which heap holds a message does not.
 func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 	gs := s.groups
 	if gs == nil {
@@ -26,8 +26,7 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 	}
 }
 
-// verifyGroups checks that no two links that live hold messages of one group, and that what waits where the subscription has looked lies where those who may
-// have it look.
+// verifyGroups checks that no two live links hold messages of one group, and that the group index is complete.
 func (m *Machine) verifyGroups(s *subscription) error {
 	gs := s.groups
 	if gs == nil {
@@ -48,7 +47,8 @@ func (m *Machine) verifyGroups(s *subscription) error {
 				}
 				continue
 			}
-			if count[id]++; !slices.Contains(held[id], l) && l.id&holdingLinkBit == 0 { // a prepared one stays its owner's
+			if count[id]++; !slices.Contains(held[id], l) && l.id&holdingLinkBit == 0 {
+				// a prepared delivery still counts as its owner's
 				held[id] = append(held[id], l)
 			}
 		}
@@ -77,12 +77,12 @@ func (m *Machine) verifyGroups(s *subscription) error {
 		}
 	}
 	if known != len(gs.byAge.heap) {
-		return fmt.Errorf("%d groups have a key, it says %d", known, len(gs.byAge.heap))
+		return fmt.Errorf("%d groups have a key, but the counter is %d", known, len(gs.byAge.heap))
 	}
-	return m.verifyShelves(s)
+	return m.verifyGroupIndex(s)
 }
 
-func (m *Machine) verifyShelves(s *subscription) error {
+func (m *Machine) verifyGroupIndex(s *subscription) error {
 	gs := s.groups
 	for seq := range numbers(s.address) {
 		at := s.address.priorityIndex(seq)
@@ -95,13 +95,13 @@ func (m *Machine) verifyShelves(s *subscription) error {
 		}
 		g := gs.byID[m.store.groupCode(mi)>>1]
 		if g == nil || !slices.Contains(g.waiting.numbers, seq) || order(g.first) > order(seq) {
-			return fmt.Errorf("message %x (group %x) waits and lies on no shelf", seq, m.store.groupCode(mi)>>1)
+			return fmt.Errorf("message %x (group %x) is waiting but not indexed", seq, m.store.groupCode(mi)>>1)
 		}
 	}
 	return nil
 }
 
-// verifyGroupsKnown counts what memory is reckoned by.
+// verifyGroupsKnown recounts totals.groupsKnown.
 func (m *Machine) verifyGroupsKnown() error {
 	n := 0
 	for _, a := range m.addresses.byInc {
@@ -112,7 +112,7 @@ func (m *Machine) verifyGroupsKnown() error {
 		}
 	}
 	if n != m.totals.groupsKnown {
-		return fmt.Errorf("%d groups are known, it says %d", n, m.totals.groupsKnown)
+		return fmt.Errorf("%d groups are known, but the counter is %d", n, m.totals.groupsKnown)
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"maps"
 )
 
-func (b *bundle) trim(m *Machine) {
+func (b *testBroker) trim(m *Machine) {
 	b.Helper()
 	if err := m.Trim(); err != nil {
 		b.Fatal(err)
@@ -18,8 +18,8 @@ func (m *Machine) pageAllIn() {
 	}
 }
 
-// verifyHolds counts the holds on bodies again. Nothing may be paged out.
-func (m *Machine) verifyHolds() error {
+// verifyBodyRefs recounts the references to bodies. No message may be paged out.
+func (m *Machine) verifyBodyRefs() error {
 	holders := make(map[bodyLocation]uint32)
 	for _, from := range m.store.moved {
 		holders[from]++
@@ -37,7 +37,7 @@ func (m *Machine) verifyHolds() error {
 	return nil
 }
 
-// verifyCache counts the pins and weights of the resident chunks again. Nothing may be paged out.
+// verifyCache recounts the pins and weights of the resident chunks. No message may be paged out.
 func (m *Machine) verifyCache() error {
 	st := m.store
 	pins := make(map[uint32]uint32)

@@ -2,7 +2,7 @@ package state
 
 import "fmt"
 
-// verifyQueueRules checks what the queue rules promise of every address that has no job pending.
+// verifyQueueRules checks that the policies' rules hold in every address that has no pending job.
 func (m *Machine) verifyQueueRules() error {
 	for _, inc := range sortedKeys(m.addresses.byInc) {
 		a := m.addresses.byInc[inc]
@@ -55,7 +55,7 @@ func (m *Machine) verifyStates(s *subscription) error {
 		}
 	}
 	if held != s.heldBytes || bytes != s.bytes() {
-		return fmt.Errorf("%d of %d bytes are held, it says %d of %d", held, bytes, s.heldBytes, s.bytes())
+		return fmt.Errorf("%d of %d bytes are held, but the counter is %d of %d", held, bytes, s.heldBytes, s.bytes())
 	}
 	if m.backlog.overLimit(s) && !s.needsDispatch {
 		return fmt.Errorf("it is over its limit and nothing will evict")

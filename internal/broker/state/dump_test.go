@@ -11,8 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// dump writes everything that decides what a machine does next, in one order, so that
-// two machines can be compared.
+// dump prints everything that determines a machine's future behaviour, in a fixed order, so that two machines
+// can be compared.
 func (m *Machine) dump() string {
 	var b strings.Builder
 	p := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -34,10 +34,10 @@ func (m *Machine) dump() string {
 		p("node %d epoch %d last %d nonce %x level %d reports %v disk %s memory %d parts %d %x", id, n.epoch, n.last, n.nonce, n.level,
 			n.reports, n.disk, n.memory, n.parts.command, n.parts.data)
 	}
-	p("room %+v, %d chunks of weight %d may be paged", m.RoomInfo(), m.store.cache.count+m.store.pager.pages.live(),
+	p("capacity %+v, %d chunks of weight %d may be paged", m.RoomInfo(), m.store.cache.count+m.store.pager.pages.live(),
 		m.store.cache.weight+m.store.pager.weight)
 	m.pageAllIn()
-	p("room %+v kept %d parts %d", m.RoomInfo(), m.totals.recordBytes, m.totals.partBytes)
+	p("capacity %+v kept %d parts %d", m.RoomInfo(), m.totals.recordBytes, m.totals.partBytes)
 	p("seed %x %v", m.access.userSeed, m.access.requireUser)
 	for _, name := range sortedKeys(m.access.users) {
 		u := m.access.users[name]
@@ -193,7 +193,7 @@ func (m *Machine) dumpSessions(p func(string, ...any)) {
 	}
 }
 
-// numbers are all that an address has given, lane by lane.
+// numbers yields all sequence numbers that an address has ever assigned, one priority after the other.
 func numbers(a *address) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		for _, next := range a.nextSeq {
@@ -228,16 +228,16 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			continue
 		}
 		s := q.queue
-		p("queue %x %q next %x depth %d bytes %d dying %v dead %v named %v", inc, q.name, q.nextSeq, q.depth, q.bytes,
+		p("queue %x %q next %x depth %d bytes %d deleting %v dead %v named %v", inc, q.name, q.nextSeq, q.depth, q.bytes,
 			q.deleting, q.isDLQ, m.addresses.byName[q.name] == q)
-		p("  lanes %x turn %x gen %d inflight %d delayed %d returning %d", s.priorities, s.lastLink, s.purgeGen,
+		p("  priorities %x turn %x gen %d inflight %d delayed %d returning %d", s.priorities, s.lastLink, s.purgeGen,
 			s.inFlight, s.delayed, s.returning)
 		if q.deleting {
 			s = &subscription{}
 		}
-		p("  returned %v picky %v doomed %v", m.trueReturned(s), s.restricted, m.doomedNumbers(s))
+		p("  returned %v restricted %v purged %v", m.validReturned(s), s.restricted, m.purgedNumbers(s))
 		for _, l := range s.links {
-			p("  living %x", l.id)
+			p("  live %x", l.id)
 		}
 		for _, l := range s.ready {
 			p("  ready %x", l.id)
@@ -268,7 +268,7 @@ func (m *Machine) dumpQueues(p func(string, ...any)) {
 			p("  shares")
 		}
 		if f := l.filter; f != nil {
-			p("  selector %x scan %d matched %v", f.encoded, f.scan, m.trueMatched(l))
+			p("  selector %x scan %d matched %v", f.encoded, f.scan, m.validMatched(l))
 		}
 		for di := l.first; di != 0; di = m.store.deliveries.at(di).next {
 			p("  holds %d", m.store.messages.at(m.store.deliveries.at(di).message).seq)
@@ -317,13 +317,13 @@ func sorted(h seqHeap) []uint64 {
 	return all
 }
 
-// trueReturned are those of returned that are no old entries, ascending.
-func (m *Machine) trueReturned(s *subscription) []uint64 {
+// validReturned returns the entries of s.returned that are not stale, in ascending order.
+func (m *Machine) validReturned(s *subscription) []uint64 {
 	return slices.Compact(slices.DeleteFunc(sorted(s.returned),
 		func(seq uint64) bool { return !m.backlog.isReturned(s, seq) }))
 }
 
-func (m *Machine) trueMatched(l *link) []uint64 {
+func (m *Machine) validMatched(l *link) []uint64 {
 	return slices.Compact(slices.DeleteFunc(sorted(l.filter.matched), func(seq uint64) bool {
 		mi := m.store.find(l.sub.address, seq)
 		return mi == 0 || m.store.deliveryOf(l.sub, mi) == 0 || !m.store.isWaiting(l.sub, seq, mi) ||
@@ -331,7 +331,7 @@ func (m *Machine) trueMatched(l *link) []uint64 {
 	}))
 }
 
-func (m *Machine) doomedNumbers(s *subscription) (all [][]uint64) {
+func (m *Machine) purgedNumbers(s *subscription) (all [][]uint64) {
 	for _, x := range s.purgedReturns {
 		numbers := slices.Compact(slices.DeleteFunc(sorted(x.numbers), func(seq uint64) bool {
 			mi := m.store.find(s.address, seq)
@@ -346,8 +346,8 @@ func (m *Machine) doomedNumbers(s *subscription) (all [][]uint64) {
 	return all
 }
 
-// verify checks the machine's own invariants: each message in exactly one place, lists
-// and heaps consistent, counts right.
+// verify checks the machine's invariants: each message is in exactly one place, and all lists, heaps and
+// counters agree.
 func (m *Machine) verify() error {
 	m.pageAllIn()
 	total := 0
@@ -359,7 +359,7 @@ func (m *Machine) verify() error {
 		if q.candidate || m.addresses.shouldDelete(q) || q.deleting && q.temporary != nil {
 			return fmt.Errorf("the time of %x %q is over", inc, q.name)
 		}
-		if err := m.verifyFeeds(q); err != nil {
+		if err := m.verifyWildcardTargets(q); err != nil {
 			return err
 		}
 		verify := m.verifyQueue
@@ -375,7 +375,7 @@ func (m *Machine) verify() error {
 	if live := m.store.messages.live(); live != total {
 		return fmt.Errorf("%d messages in the slab, %d in queues", live, total)
 	}
-	if err := m.verifyKept(); err != nil {
+	if err := m.verifyByteTotals(); err != nil {
 		return err
 	}
 	if err := m.verifyGroupsKnown(); err != nil {
@@ -392,7 +392,7 @@ func (m *Machine) verify() error {
 			used += int(b.values[i].used)
 		}
 	}
-	if err := cmp.Or(m.verifyHolds(), m.verifyCache()); err != nil {
+	if err := cmp.Or(m.verifyBodyRefs(), m.verifyCache()); err != nil {
 		return err
 	}
 	if used != total {
@@ -413,11 +413,11 @@ func (m *Machine) verify() error {
 			return fmt.Errorf("link %x: ready is %v", id, l.ready())
 		}
 		if living := !l.ended && l.returnRule == 0; living != slices.Contains(l.sub.links, l) {
-			return fmt.Errorf("link %x: living is %v", id, living)
+			return fmt.Errorf("link %x: live is %v", id, living)
 		}
 		if l.conn == nil && l.returnRule == 0 && l.id&holdingLinkBit == 0 &&
 			(l.session == nil || l.session.links[l.name] != l) {
-			return fmt.Errorf("link %x: nobody can reach it", id)
+			return fmt.Errorf("link %x: it is unreachable", id)
 		}
 	}
 	if err := m.verifyDuplicates(); err != nil {
@@ -434,15 +434,15 @@ func (m *Machine) verify() error {
 		}
 		for name, l := range s.links {
 			if m.links.byID[l.id] != l || l.session != s || l.name != name {
-				return fmt.Errorf("session %s: link %q is somebody else's", s.id, name)
+				return fmt.Errorf("session %s: link %q belongs elsewhere", s.id, name)
 			}
 		}
 	}
 	return nil
 }
 
-// verifyKept counts anew what totals.kept and partBytes are kept up to date for.
-func (m *Machine) verifyKept() error {
+// verifyByteTotals recounts totals.recordBytes and totals.partBytes.
+func (m *Machine) verifyByteTotals() error {
 	var parts uint64
 	kept, err := m.verifyBranches()
 	if err != nil {
@@ -483,11 +483,11 @@ func (m *Machine) verifyWindow(w *window) error {
 	}
 	if m.clients.byKey[w.client.key] != w.client || w.client.windows[w.key] != w || w.gone || w.unwritten != 0 ||
 		w.listed {
-		return fmt.Errorf("nobody finds it: %+v", *w)
+		return fmt.Errorf("it is not indexed: %+v", *w)
 	}
 	for _, a := range w.attached {
 		if m.clients.conns[a.conn.id] != a.conn || a.conn.attached[a.number] != a || a.conn.client != w.client {
-			return fmt.Errorf("its attachment %x is somebody else's", a.id)
+			return fmt.Errorf("its attachment %x belongs elsewhere", a.id)
 		}
 	}
 	if w.onDisk != 1<<len(w.ids)-1 || uint64(len(w.ids)) != min(w.next, windowSize) {
@@ -496,24 +496,24 @@ func (m *Machine) verifyWindow(w *window) error {
 	return nil
 }
 
-// verifyQueue returns how many messages q has.
+// verifyQueue checks a queue, and returns its number of messages.
 func (m *Machine) verifyQueue(q *address) (total int, err error) {
 	s := q.queue
 	places := make(map[uint64]int)
-	back := m.trueReturned(s)
-	for _, seq := range back {
+	returned := m.validReturned(s)
+	for _, seq := range returned {
 		places[seq]++
 	}
-	if len(back) != s.numReturned && !q.deleting {
-		return 0, fmt.Errorf("%d came back, it says %d", len(back), s.numReturned)
+	if len(returned) != s.numReturned && !q.deleting {
+		return 0, fmt.Errorf("%d are returned, but the counter is %d", len(returned), s.numReturned)
 	}
 	for _, x := range s.restricted {
 		places[x.seq]++
 		if e := m.store.excluded[m.store.messages.at(m.store.find(q, x.seq)).delivery]; e != x.excluded || e.n == 0 {
-			return 0, fmt.Errorf("message %d excludes %v, its place says %v", x.seq, e, x.excluded)
+			return 0, fmt.Errorf("message %d excludes %v, but its copy in restricted is %v", x.seq, e, x.excluded)
 		}
 	}
-	for _, x := range m.doomedNumbers(s) {
+	for _, x := range m.purgedNumbers(s) {
 		if len(x) == 1 {
 			return 0, fmt.Errorf("nothing is left of a purge (%d), whose heap is there", x[0])
 		}
@@ -574,14 +574,14 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 		}
 	}
 	if uint64(total) != q.depth || bytes != q.bytes {
-		return 0, fmt.Errorf("%d messages of %d bytes, depth says %d of %d", total, bytes, q.depth, q.bytes)
+		return 0, fmt.Errorf("%d messages of %d bytes, but depth is %d of %d", total, bytes, q.depth, q.bytes)
 	}
 	if q.deleting {
 		return total, nil
 	}
 	for at, n := range taken {
 		if n != s.priorities[at].taken {
-			return 0, fmt.Errorf("lane %d: %d numbers behind the cursor don't wait there, it says %d", at, n,
+			return 0, fmt.Errorf("priority %d: %d numbers after the cursor are taken, but the counter is %d", at, n,
 				s.priorities[at].taken)
 		}
 	}
@@ -601,15 +601,15 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 			n++
 		}
 		if n != l.held {
-			return 0, fmt.Errorf("link %x holds %d, says %d", l.id, n, l.held)
+			return 0, fmt.Errorf("link %x holds %d, but the counter is %d", l.id, n, l.held)
 		}
 		held += uint64(n)
 	}
 	if delayed != s.delayed {
-		return 0, fmt.Errorf("%d are delayed, it says %d", delayed, s.delayed)
+		return 0, fmt.Errorf("%d are delayed, but the counter is %d", delayed, s.delayed)
 	}
 	if inFlight != s.inFlight || held != inFlight {
-		return 0, fmt.Errorf("%d in flight, %d held, it says %d", inFlight, held, s.inFlight)
+		return 0, fmt.Errorf("%d in flight, %d held, but the counter is %d", inFlight, held, s.inFlight)
 	}
 	return total, nil
 }

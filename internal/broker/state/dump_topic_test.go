@@ -6,25 +6,26 @@ import (
 )
 
 func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
-	p("topic %x %q lanes %x depth %d bytes %d dying %v named %v living %d", a.inc, a.name, a.nextSeq, a.depth, a.bytes,
+	p("topic %x %q priorities %x depth %d bytes %d deleting %v named %v live %d", a.inc, a.name, a.nextSeq, a.depth,
+		a.bytes,
 		a.deleting, m.addresses.byName[a.name] == a, a.liveSubs)
 	if a.deleting {
 		return
 	}
 	for _, s := range a.subs {
-		p("  sub %x %+v key %+v selector %x dying %v left %d ending %v refs %d", s.id, s.options, s.key, s.filter.bytes(),
+		p("  sub %x %+v key %+v selector %x deleting %v left %d ending %v refs %d", s.id, s.options, s.key, s.filter.bytes(),
 			s.deleting, s.remaining, s.ending, s.refs)
 		p("    text %q held %v lasting %v", s.filter.sourceText(), s.pinnedBy != nil, s.pinUntilClose)
-		p("    lanes %x turn %x gen %d inflight %d returning %d deliveries %d", s.priorities, s.lastLink, s.purgeGen,
+		p("    priorities %x turn %x gen %d inflight %d returning %d deliveries %d", s.priorities, s.lastLink, s.purgeGen,
 			s.inFlight, s.returning, s.deliveries)
 		if s.deleting {
 			continue
 		}
 		p("    bytes %d, held %d", s.bytes(), s.heldBytes)
-		p("    returned %v picky %v doomed %v named %v", m.trueReturned(s), s.restricted, m.doomedNumbers(s),
+		p("    returned %v restricted %v purged %v named %v", m.validReturned(s), s.restricted, m.purgedNumbers(s),
 			m.addresses.named[s.key] == s)
 		for _, l := range s.links {
-			p("    living %x", l.id)
+			p("    live %x", l.id)
 		}
 		for _, l := range s.ready {
 			p("    ready %x", l.id)
@@ -47,7 +48,7 @@ func (m *Machine) dumpTopic(p func(string, ...any), a *address) {
 	}
 }
 
-// verifyTopic checks that each message is pending for those that it counts, in one place of each, and returns how many there are.
+// verifyTopic checks the reference count of each message of a topic, and returns the number of messages.
 func (m *Machine) verifyTopic(a *address) (total int, err error) {
 	pending := make(map[uint64]uint32)
 	living := 0
@@ -84,17 +85,18 @@ func (m *Machine) verifyTopic(a *address) (total int, err error) {
 			return 0, fmt.Errorf("message %x: %+v", seq, *p)
 		}
 		if !a.deleting && (p.delivery != pending[seq] || p.delivery == 0) {
-			return 0, fmt.Errorf("message %x is pending for %d, it says %d", seq, pending[seq], p.delivery)
+			return 0, fmt.Errorf("message %x is pending for %d, but the counter is %d", seq, pending[seq], p.delivery)
 		}
 	}
 	if uint64(total) != a.depth || bytes != a.bytes || !a.deleting && living != a.liveSubs {
-		return 0, fmt.Errorf("%d messages of %d bytes for %d, it says %d of %d for %d", total, bytes, living, a.depth,
+		return 0, fmt.Errorf("%d messages of %d bytes for %d, but the counter is %d of %d for %d", total, bytes, living,
+			a.depth,
 			a.bytes, a.liveSubs)
 	}
 	return total, nil
 }
 
-// verifySubscription checks a topic's subscription, and adds one to each message that is pending in it.
+// verifySubscription checks a topic's subscription, and increments pending for each message that it refers to.
 func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32) error {
 	refs, held := 0, uint64(0)
 	places := make(map[uint64]int)
@@ -113,20 +115,21 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 	}
 	if refs != s.refs || !s.deleting && held != s.inFlight ||
 		refs == 0 && (!s.options.Durable && s.pinnedBy == nil || s.ending) && !s.deleting {
-		return fmt.Errorf("%d links hold %d, it says %d and %d; %+v ending %v dying %v", refs, held, s.refs, s.inFlight,
+		return fmt.Errorf("%d links hold %d, but the counter is %d and %d; %+v ending %v deleting %v", refs, held, s.refs,
+			s.inFlight,
 			s.options, s.ending, s.deleting)
 	}
-	back := m.trueReturned(s)
-	if len(back) != s.numReturned {
-		return fmt.Errorf("%d came back, it says %d", len(back), s.numReturned)
+	returned := m.validReturned(s)
+	if len(returned) != s.numReturned {
+		return fmt.Errorf("%d are returned, but the counter is %d", len(returned), s.numReturned)
 	}
-	for _, seq := range back {
+	for _, seq := range returned {
 		places[seq]++
 	}
 	for _, x := range s.restricted {
 		places[x.seq]++
 	}
-	for _, x := range m.doomedNumbers(s) {
+	for _, x := range m.purgedNumbers(s) {
 		for _, seq := range x[1:] {
 			places[seq]++
 		}
@@ -139,7 +142,7 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 	for seq := range numbers(s.address) {
 		at := s.address.priorityIndex(seq)
 		pr := &s.priorities[at]
-		behind := seq >= pr.cursor && (!s.deleting || seq < pr.purgeTo)
+		unread := seq >= pr.cursor && (!s.deleting || seq < pr.purgeTo)
 		di := uint32(0)
 		mi := m.store.find(s.address, seq)
 		if mi != 0 {
@@ -147,10 +150,10 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 		}
 		switch mark := di != 0 && m.store.deliveries.at(di).flags&deliverySkipped != 0; {
 		case mi == 0 || mark:
-			if behind {
+			if unread {
 				taken[at]++
 			}
-			if places[seq] != 0 || mark && !behind {
+			if places[seq] != 0 || mark && !unread {
 				return fmt.Errorf("message %x, which isn't for it, is in %d places", seq, places[seq])
 			}
 			if mark {
@@ -161,7 +164,7 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			deliveries++
 			left++
 			pending[seq]++
-			if behind {
+			if unread {
 				taken[at]++
 			}
 			if !s.deleting && m.store.deliveries.at(di).gen == s.purgeGen {
@@ -174,13 +177,13 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 			deliveries++
 			left++
 			pending[seq]++
-			if behind { // it was delayed
+			if unread { // it was delayed
 				taken[at]++
 			}
 			if !s.deleting && places[seq] != 1 {
 				return fmt.Errorf("message %x is in %d places", seq, places[seq])
 			}
-		case behind:
+		case unread:
 			left++
 			pending[seq]++
 			if places[seq] != 0 {
@@ -189,24 +192,25 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 		}
 	}
 	if !s.deleting && delayed != s.delayed {
-		return fmt.Errorf("%d are delayed, it says %d", delayed, s.delayed)
+		return fmt.Errorf("%d are delayed, but the counter is %d", delayed, s.delayed)
 	}
 	if deliveries != s.deliveries || s.deleting && left != s.remaining {
-		return fmt.Errorf("%d deliveries, %d are left; it says %d and %d", deliveries, left, s.deliveries, s.remaining)
+		return fmt.Errorf("%d deliveries, %d are left; the counters are %d and %d", deliveries, left, s.deliveries,
+			s.remaining)
 	}
 	for at, n := range taken {
 		if !s.deleting && n != s.priorities[at].taken {
-			return fmt.Errorf("lane %d: %d numbers behind the cursor don't wait there, it says %d", at, n,
+			return fmt.Errorf("priority %d: %d numbers after the cursor are taken, but the counter is %d", at, n,
 				s.priorities[at].taken)
 		}
 	}
 	if s.filter != nil && !s.deleting && !s.needsDispatch && s.unread() > 0 {
-		return fmt.Errorf("nobody sifts the %d that wait", s.unread())
+		return fmt.Errorf("%d messages are unread, but no dispatch is requested", s.unread())
 	}
 	return nil
 }
 
-// verifyExpiries checks that all that will expire stands in the heap but what links hold, which may.
+// verifyExpiries checks the timer heaps, and that every timer is in one unless a link holds its message.
 func (m *Machine) verifyExpiries() error {
 	if n := m.store.timers.live(); n < len(m.store.expiries[0])+len(m.store.expiries[1]) {
 		return fmt.Errorf("%d timers, %d and %d in the heaps", n, len(m.store.expiries[0]), len(m.store.expiries[1]))

@@ -8,10 +8,10 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// once is a message with a duplicate id.
+// once returns a message with a duplicate ID.
 func once(id string) []byte { return unique("_AMQ_DUPL_ID", id, "message "+id, 1) }
 
-// sendOnce sends messages with these duplicate ids, one entry each, and wants them accepted.
+// sendOnce sends messages with these duplicate IDs, one in each entry. All must be accepted.
 func (p *peer) sendOnce(queue string, ids ...string) {
 	p.Helper()
 	for _, id := range ids {
@@ -19,16 +19,17 @@ func (p *peer) sendOnce(queue string, ids ...string) {
 	}
 }
 
-func (b *bundle) wantDuplicates(want uint64) {
+func (b *testBroker) wantDuplicates(want uint64) {
 	b.Helper()
 	if got := b.m.Counters().Duplicates; got != want {
 		b.Fatalf("%d duplicates are counted, want %d", got, want)
 	}
 }
 
-// C9: an address stores one message with an id, whoever sends it, over whatever connection; a duplicate is accepted and counted. Texts are equal in any encoding.
+// An address stores only one message for each ID, whichever connection sends it. A duplicate is accepted and
+// counted. Equal strings are the same ID in any encoding (C9).
 func TestDuplicateIsStoredOnce(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	for _, name := range []string{"q", "r"} {
 		b.do(1, &command.QueueCreate{Name: name})
 	}
@@ -36,7 +37,7 @@ func TestDuplicateIsStoredOnce(t *testing.T) {
 	p := b.connect(2, "b")
 	p.sendOnce("q", "1", "2", "3", "3")
 	p.sendOnce("r", "1")
-	// the latter has a message-id
+	// The second message has only a message-id, which is not a duplicate ID.
 	p.send("q", string(unique("_HQ_DUPL_ID", "1", "m", 1)), string(identified("1", []byte("m"))))
 	b.wantDepth("q", 4, 0)
 	b.wantDepth("r", 1, 0)
@@ -44,7 +45,7 @@ func TestDuplicateIsStoredOnce(t *testing.T) {
 	wide := wrapMap(append(appendText(nil, "_AMQ_DUPL_ID"), 0xa0, 1, '3'), 2)
 	p.send("q", string(section(sectionApplication, wide...)))
 	b.wantDuplicates(5)
-	for _, value := range []string{"\x40", "\xa1\x00", "\xb1\x00\x00\x00\x00"} { // no id at all
+	for _, value := range []string{"\x40", "\xa1\x00", "\xb1\x00\x00\x00\x00"} { // null or empty, which means no ID
 		empty := append(text8("_AMQ_DUPL_ID"), value...)
 		for range 2 {
 			p.send("q", string(section(sectionApplication, wrapMap(empty, 2)...)))
@@ -53,7 +54,7 @@ func TestDuplicateIsStoredOnce(t *testing.T) {
 	b.wantDepth("q", 10, 0)
 }
 
-// The id is found among any number of properties, and what isn't a map of them has none.
+// The ID is found among any number of properties. Malformed properties have none.
 func TestDuplicateValue(t *testing.T) {
 	var pairs []byte
 	for i := range 5000 {
@@ -78,17 +79,18 @@ func TestDuplicateValue(t *testing.T) {
 	}
 }
 
-// on-duplicate: reject is what HornetQ does: the send is refused, and a transaction with it is rolled back, with all that it has.
+// With on-duplicate=reject, as in HornetQ, a duplicate is refused, and a transaction that contains one is
+// rolled back entirely.
 func TestDuplicateIsRefused(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.OnDuplicate, command.DuplicateReject))
 	p, id := goClient(b, 1, 1)
 	inc := p.numbered(id).Incarnation
 	b.do(1, &command.QueueCreate{Name: "out"})
 	if got := p.sendNumber(1, inc, string(once("1"))) + p.sendNumber(1, inc, string(once("1"))); got != "" {
-		t.Fatalf("said again under its number: %s", got)
+		t.Fatalf("resent under its number: %s", got)
 	}
-	for range 2 { // the second time it is the refusal that is said again
+	for range 2 { // the resend gets the stored refusal
 		if got := p.sendNumber(2, inc, string(once("1"))); got != command.CondPrecondition {
 			t.Fatal(got)
 		}
@@ -106,9 +108,12 @@ func TestDuplicateIsRefused(t *testing.T) {
 	b.wantDepth("q", 2, 2)
 }
 
-// Row 64, C9: in a transaction a duplicate is skipped and the rest goes on; of two concurrent ones with one id the first that commits has it, and one that is rolled back leaves none.
+// A transaction skips a duplicate and commits the rest. The first transaction to commit an ID wins, and one
+// that is rolled back stores no ID (C9, S8).
+//
+// Rows 64.
 func TestS8DuplicatesInTransactions(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "c")
 	b.do(1, &command.QueueCreate{Name: "q"})
 	of := func(ids ...string) (sends []command.TxSend) {
@@ -128,9 +133,9 @@ func TestS8DuplicatesInTransactions(t *testing.T) {
 	b.wantDuplicates(4)
 }
 
-// A duplicate needs no room: what was stored is told so, however full the queue or the disks are by now.
-func TestDuplicateNeedsNoRoom(t *testing.T) {
-	b := newBundle(t)
+// A duplicate needs no capacity, so it is accepted however full the queue or the disks are.
+func TestDuplicateNeedsNoCapacity(t *testing.T) {
+	b := newBroker(t)
 	b.policy("q", number(command.MaxMessages, 1))
 	p := b.connect(1, "c")
 	b.do(1, &command.QueueCreate{Name: "q"})
@@ -146,13 +151,14 @@ func TestDuplicateNeedsNoRoom(t *testing.T) {
 	}
 	b.disks(command.RoomOK, command.RoomOK)
 	b.do(1, &command.QueuePurge{Name: "q"})
-	p.sendOnce("q", "2") // its refusals have left no id
+	p.sendOnce("q", "2") // its refused sends have not stored the ID
 	b.wantDepth("q", 1, 0)
 }
 
-// An id is never remembered for a message that was not stored: a topic stores nothing that nobody wants.
-func TestNoIDOfWhatIsNotStored(t *testing.T) {
-	b := newBundle(t)
+// An ID is never remembered for a message that was not stored, such as one that no subscription of a topic
+// wants.
+func TestIDOfAnUnstoredMessageIsNotRemembered(t *testing.T) {
+	b := newBroker(t)
 	p := b.connect(1, "c")
 	b.do(1, &command.QueueCreate{Name: "t", Routing: command.Multicast})
 	p.sendOnce("t", "1")
@@ -168,9 +174,9 @@ func TestNoIDOfWhatIsNotStored(t *testing.T) {
 	b.wantDuplicates(1)
 }
 
-// Only what is sent is compared: two dead letters with one id are both there.
+// Only sends are checked, so two dead letters with the same ID are both stored.
 func TestDeadLettersAreNoDuplicates(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("#", text(command.DeadLetterAddress, "dead"))
 	p := b.connect(1, "c")
 	p.receiver(1, "a", 9)
@@ -184,9 +190,10 @@ func TestDeadLettersAreNoDuplicates(t *testing.T) {
 	b.wantDepth("dead", 3, 0)
 }
 
-// What a JMS client says again is accepted, also where the policy refuses duplicates: the third kind is looked at before the second.
+// A JMS client's resend is accepted even if the policy refuses duplicates, because the resend window is checked
+// first.
 func TestResentBeforeDuplicate(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.OnDuplicate, command.DuplicateReject))
 	say := func(j jms) *command.Refusal {
 		j.do(j.node, &command.Send{Conn: j.id, Link: j.link, Request: j.next(), Address: "q", Message: identified("m1", once("1"))})
@@ -206,23 +213,24 @@ func TestResentBeforeDuplicate(t *testing.T) {
 	b.wantDuplicates(0)
 }
 
-// The edges of the window: so many ids, for so long, however civil time is set; and a bound that is lowered holds soon.
+// The limits on the number and age of IDs are exact, and do not depend on the wall clock being set. A lowered
+// limit soon takes effect.
 func TestDuplicateWindowEdges(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.DuplicateIDs, 3), number(command.DuplicateRetention, 100_000))
 	p := b.connect(1, "c")
 	b.do(1, &command.QueueCreate{Name: "q"})
-	p.sendOnce("q", "1", "2", "3", "1") // a duplicate doesn't make its id younger
+	p.sendOnce("q", "1", "2", "3", "1") // a duplicate does not refresh its ID
 	p.sendOnce("q", "4", "2", "3", "4", "1")
 	b.wantDepth("q", 5, 0)
 	b.wantDuplicates(4)
-	b.do(1, &command.SetTime{Civil: b.civil - 3_600_000})
-	b.civil -= 3_600_000
+	b.do(1, &command.SetTime{Civil: b.wall - 3_600_000})
+	b.wall -= 3_600_000
 	b.tick(99_999)
 	p.sendOnce("q", "1", "4")
 	b.wantDuplicates(6)
-	b.civil++
-	b.running++
+	b.wall++
+	b.uptime++
 	p.sendOnce("q", "1")
 	b.wantDuplicates(6)
 	b.wantDepth("q", 6, 0)
@@ -245,9 +253,10 @@ func TestDuplicateWindowEdges(t *testing.T) {
 	b.wantDuplicates(6)
 }
 
-// 8.15: all ids together have a bound. The address goes first that has stored none for longest, and a counter says so.
+// The IDs of all addresses share a budget. Above it, the address that has gone longest without storing one
+// loses its IDs first, and they are counted.
 func TestDuplicatesOfManyAddresses(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "c")
 	for _, name := range []string{"a", "b", "c"} {
 		b.do(1, &command.QueueCreate{Name: name})
@@ -283,9 +292,10 @@ func TestDuplicatesOfManyAddresses(t *testing.T) {
 	}
 }
 
-// An address that goes by itself, being empty, still knows what it has had: its consumer wouldn't. A duplicate doesn't make it again.
-func TestDuplicateOfWhatHasGone(t *testing.T) {
-	b := newBundle(t)
+// An auto-deleted address keeps its IDs, because its consumer has already processed those messages. A duplicate
+// does not recreate the address.
+func TestAutoDeletedAddressKeepsItsDuplicateIDs(t *testing.T) {
+	b := newBroker(t)
 	b.policy("#", number(command.AutoDelete, 1))
 	p := b.connect(1, "c")
 	p.receiver(1, "q", 9)
@@ -297,7 +307,7 @@ func TestDuplicateOfWhatHasGone(t *testing.T) {
 	p.do(1, &command.Send{Conn: p.id, Link: 99, Request: 1, Address: "q", Create: true, Message: again.Message})
 	wantOutcome(t, p.commit(command.Commit{Sends: []command.TxSend{again}}), command.TxCommitted, "")
 	if _, there := b.m.Queue("q"); there {
-		t.Fatal("it is there")
+		t.Fatal("a duplicate created the queue again")
 	}
 	b.wantDuplicates(2)
 	fresh := command.TxSend{Address: "q", Create: true, Message: once("2")}
@@ -306,9 +316,9 @@ func TestDuplicateOfWhatHasGone(t *testing.T) {
 	b.wantDuplicates(4)
 }
 
-// Who clears an address, or deletes it, begins anew. The work is a job.
+// Clearing or deleting an address forgets its IDs at once, and removes them over several entries.
 func TestDuplicatesAreCleared(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.m.entry.maxSteps, b.m.entry.minSteps = 20, 10
 	p := b.connect(1, "c")
 	b.do(1, &command.QueueCreate{Name: "q"})
@@ -324,7 +334,7 @@ func TestDuplicatesAreCleared(t *testing.T) {
 		t.Fatalf("%+v", e)
 	}
 	if b.m.duplicates.ids.live() == 0 {
-		t.Fatal("that was no job")
+		t.Fatal("all IDs were removed at once")
 	}
 	fill()
 	b.wantDepth("q", 80, 0)

@@ -6,9 +6,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// BenchmarkExpiry: a million messages expire at one moment, as many in an entry as that allows; each iteration is one of them.
+// BenchmarkExpiry measures the cost of expiring one message, when 200,000 expire at the same time.
 func BenchmarkExpiry(b *testing.B) {
-	m, epoch, conn := machineWith(b, nowhere{})
+	m, epoch, conn := machineWith(b, discard{})
 	index, number, now := uint64(10), uint64(2), uint64(1)
 	apply := func(body []byte) {
 		index++
@@ -19,7 +19,7 @@ func BenchmarkExpiry(b *testing.B) {
 		} else {
 			entry = command.AppendRecord(entry, command.Record{Body: command.Append(nil, &command.Tick{})})
 		}
-		if _, err := m.Apply(index, entry, nowhere{}, nil); err != nil {
+		if _, err := m.Apply(index, entry, discard{}, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

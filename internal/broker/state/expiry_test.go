@@ -8,14 +8,15 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// TestExpiry: what waits when its time comes goes and is counted; what a link holds can be settled, and goes where it comes back. Time to live counts from the coming.
+// A waiting message is removed and counted when it expires. A held one can still be settled, and expires if it
+// is returned. A TTL counts from the message's arrival.
 func TestExpiry(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	put := func(ttl uint32, body string) {
 		m := section(0x77, text8(body)...)
 		if ttl > 0 {
-			m = brief(m, 4, ttl)
+			m = withTTL(m, 4, ttl)
 		}
 		p.send("q", string(m))
 	}
@@ -29,7 +30,7 @@ func TestExpiry(t *testing.T) {
 	b.wantDepth("q", 6, 0)
 	p.receiver(1, "q", 2)
 	if got := len(b.delivered()); got != 2 { // 0 and 1
-		t.Fatalf("%d were handed out", got)
+		t.Fatalf("%d were delivered", got)
 	}
 	refs := b.refs()
 	b.tick(999)
@@ -58,20 +59,21 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
-// TestExpiryManyAtOnce: a million that expire at once are work for many entries, and none of them goes out meanwhile.
+// Many messages that expire at once take several entries to remove, and none of them is delivered in the
+// meantime.
 func TestExpiryManyAtOnce(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	b.m.entry.maxSteps, b.m.entry.minSteps = 40, 20
 	p := b.connect(1, "p")
 	b.do(1, &command.QueueCreate{Name: "q"})
 	b.do(1, &command.QueueCreate{Name: "other"})
 	for i := range 200 {
-		p.send("q", string(brief(section(0x77, text8(fmt.Sprint(i))...), 4, 1000)))
+		p.send("q", string(withTTL(section(0x77, text8(fmt.Sprint(i))...), 4, 1000)))
 	}
-	b.civil += 1000 // and the next entries come at once, with others' work and a consumer
+	b.wall += 1000 // all expire, but the next entries are not ticks
 	p.send("other", "small work")
-	if gone := 201 - b.m.store.messages.live(); gone == 0 || gone > b.m.entry.minSteps/2 { // [4.2]: a Tick does the most
+	if gone := 201 - b.m.store.messages.live(); gone == 0 || gone > b.m.entry.minSteps/2 { // ticks do most of the work
 		t.Fatalf("%d expired in an entry that others wait for", gone)
 	}
 	p.receiver(1, "q", 100)
@@ -79,7 +81,7 @@ func TestExpiryManyAtOnce(t *testing.T) {
 		t.Fatal("all have expired within an entry")
 	}
 	if got := b.delivered(); len(got) != 0 {
-		t.Fatalf("expired ones went out: %q", got)
+		t.Fatalf("expired messages were delivered: %q", got)
 	}
 	for i := 0; b.m.store.messages.live() > 1; i++ {
 		if i > 20 {
@@ -89,19 +91,20 @@ func TestExpiryManyAtOnce(t *testing.T) {
 	}
 }
 
-// TestExpiryOfATopic: it goes for those for whom it waits, and who holds it settles it.
+// A topic's message expires in the subscriptions where it waits, while a link that holds it can still settle
+// it.
 func TestExpiryOfATopic(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
-	durable := func(number uint32, name string, allowance uint32) {
+	durable := func(number uint32, name string, credit uint32) {
 		p.attach(&command.LinkOpen{
 			Link: number, Address: "t", Create: true, Routing: command.Multicast, Subscription: command.Subscription{Durable: true, Name: name},
-		}, allowance)
+		}, credit)
 	}
 	durable(1, "holds", 1)
 	durable(2, "waits", 0)
-	durable(3, "behind", 0)
-	send := func(body string, ttl uint32) { p.send("t", string(brief(section(0x77, text8(body)...), 4, ttl))) }
+	durable(3, "lags", 0)
+	send := func(body string, ttl uint32) { p.send("t", string(withTTL(section(0x77, text8(body)...), 4, ttl))) }
 	send("a", 1000)
 	ref := b.refs()[0]
 	send("b", 9000)
@@ -111,7 +114,7 @@ func TestExpiryOfATopic(t *testing.T) {
 	}
 	p.allow(2, 5)
 	if got := b.delivered(); len(got) != 1 {
-		t.Fatalf("who waited got %q", got)
+		t.Fatalf("the waiting subscription got %q", got)
 	}
 	p.settle(1, command.Released, ref)
 	if q, _ := b.m.Queue("t"); q.Depth != 1 || b.m.Counters().ExpiredMessages != 3 {
@@ -119,7 +122,7 @@ func TestExpiryOfATopic(t *testing.T) {
 	}
 	p.allow(3, 5)
 	if got := b.delivered(); len(got) != 1 {
-		t.Errorf("who was behind got %q", got)
+		t.Errorf("the lagging subscription got %q", got)
 	}
 	b.tick(9000)
 	if a := b.m.addresses.byName["t"]; a.skipMarkers != 0 {
@@ -127,9 +130,10 @@ func TestExpiryOfATopic(t *testing.T) {
 	}
 }
 
-// TestCheckBodiesOfATopic: dead letters of two subscriptions share a body, also with the message that a third one still has.
+// The dead letters of two subscriptions share their body with each other, and with the message that a third one
+// still has.
 func TestCheckBodiesOfATopic(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	for n := range uint32(3) {
 		p.attach(&command.LinkOpen{

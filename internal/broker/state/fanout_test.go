@@ -7,10 +7,11 @@ import (
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
-// BenchmarkFanOut: one message of 1 KB to a hundred volatile subscribers that accept it, 16 messages an entry; each iteration is one delivery.
+// BenchmarkFanOut measures one delivery of a 1 KB message that a topic sends to 100 non-durable subscribers, in
+// entries of 16 messages.
 func BenchmarkFanOut(b *testing.B) {
 	const batch, subscribers = 16, 100
-	m, epoch, conn := machineWith(b, nowhere{})
+	m, epoch, conn := machineWith(b, discard{})
 	body := make([]byte, 1024)
 	var entry, record []byte
 	var effects []command.Effect
@@ -21,7 +22,7 @@ func BenchmarkFanOut(b *testing.B) {
 		entry = command.AppendEntry(entry[:0], command.EntryHeader{Civil: 1, Running: 1})
 		entry = command.AppendRecord(entry, command.Record{Node: 1, Epoch: epoch, Number: number, Body: body})
 		var err error
-		if effects, err = m.Apply(index, entry, nowhere{}, effects[:0]); err != nil {
+		if effects, err = m.Apply(index, entry, discard{}, effects[:0]); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -63,9 +64,10 @@ func BenchmarkFanOut(b *testing.B) {
 	}
 }
 
-// BenchmarkSelect: a selector looks through messages that wait for somebody else, by the measure: 2 million a second on a core.
+// BenchmarkSelect measures a selector that scans messages that do not match. The target is 2 million a second
+// on one core.
 func BenchmarkSelect(b *testing.B) {
-	m, epoch, conn := machineWith(b, nowhere{})
+	m, epoch, conn := machineWith(b, discard{})
 	index, number := uint64(10), uint64(2)
 	apply := func(records ...command.Record) {
 		index++
@@ -73,7 +75,7 @@ func BenchmarkSelect(b *testing.B) {
 		for _, r := range records {
 			entry = command.AppendRecord(entry, r)
 		}
-		if _, err := m.Apply(index, entry, nowhere{}, nil); err != nil {
+		if _, err := m.Apply(index, entry, discard{}, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

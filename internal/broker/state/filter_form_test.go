@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
-// withProperty is a message with one application property.
+// withProperty returns a message with one application property.
 func withProperty(key string, value any) string {
 	return string(msgcodec.AppendAMQPValue(msgcodec.AppendApplicationProperties(nil,
 		msgcodec.Map{{Key: key, Value: value}}), "x"))
@@ -19,7 +19,7 @@ func TestDurableSubscriptionKeepsItsMessagesWhenItsSelectorBecomesTyped(t *testi
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := newBundleAt(t, command.Level2)
+	b := newBrokerAt(t, command.Level2)
 	p := b.connect(1, "c")
 	open := func(link uint32, form []byte) *command.LinkOpen {
 		return &command.LinkOpen{
@@ -46,7 +46,7 @@ func TestDurableSubscriptionKeepsItsMessagesWhenItsSelectorBecomesTyped(t *testi
 }
 
 func TestNumericDuplicateIDIsTheSameInEveryWidth(t *testing.T) {
-	b := newBundleAt(t, command.Level2)
+	b := newBrokerAt(t, command.Level2)
 	p := b.connect(1, "c")
 	post := func(ids ...any) {
 		for _, id := range ids {

@@ -14,17 +14,17 @@ import (
 // section encodes a section of the message format around a value.
 func section(code byte, value ...byte) []byte { return append([]byte{0, 0x53, code}, value...) }
 
-// text8 is an encoded string of less than 256 bytes.
+// text8 encodes a string of less than 256 bytes.
 func text8(s string) []byte { return append([]byte{0xa1, byte(len(s))}, s...) }
 
-// coloured is a message whose application property "colour" is a number.
+// coloured returns a message whose application property "colour" is a number.
 func coloured(body string, colour int) []byte {
 	pairs := append(text8("colour"), 0x54, byte(colour))
 	m := section(sectionApplication, append([]byte{0xc1, byte(len(pairs) + 1), 2}, pairs...)...)
 	return append(m, section(0x77, text8(body)...)...)
 }
 
-// grouped puts properties before a message that has no sections in front of them: of a group, which it closes or doesn't.
+// grouped prepends properties with a group-id to a message. If closes is true, the message closes its group.
 func grouped(group string, closes bool, message []byte) []byte {
 	list := append(bytes.Repeat([]byte{0x40}, 10), text8(group)...)
 	n := byte(11)
@@ -34,30 +34,30 @@ func grouped(group string, closes bool, message []byte) []byte {
 	return append(section(sectionProperties, append([]byte{0xc0, byte(len(list) + 1), n}, list...)...), message...)
 }
 
-// unique is a message with a duplicate id, by the name of that application property, and a colour.
+// unique returns a message with a colour, and a duplicate ID in the named application property.
 func unique(property, id, body string, colour int) []byte {
 	pairs := append(append(text8("colour"), 0x54, byte(colour)), append(text8(property), text8(id)...)...)
 	m := section(sectionApplication, append([]byte{0xc1, byte(len(pairs) + 1), 4}, pairs...)...)
 	return append(m, section(0x77, text8(body)...)...)
 }
 
-// urgent puts a header before a message that has none: of a priority.
-func urgent(message []byte, priority uint8) []byte {
+// withPriority prepends a header with a priority to a message.
+func withPriority(message []byte, priority uint8) []byte {
 	return append(section(sectionHeader, 0xc0, 4, 2, 0x40, 0x50, priority), message...)
 }
 
-// brief puts a header before a message that has none: of a priority and a time to live in ms.
-func brief(message []byte, priority uint8, ttl uint32) []byte {
+// withTTL prepends a header with a priority and a TTL in ms to a message.
+func withTTL(message []byte, priority uint8, ttl uint32) []byte {
 	return append(binary.BigEndian.AppendUint32(section(sectionHeader, 0xc0, 9, 3, 0x40, 0x50, priority, 0x70), ttl), message...)
 }
 
-// late puts message annotations before a message that has no sections in front of them: it arrives so many ms later, or at that moment.
-func late(message []byte, annotation string, ms int64) []byte {
+// withDelay prepends a delay or delivery-time annotation to a message.
+func withDelay(message []byte, annotation string, ms int64) []byte {
 	pairs := binary.BigEndian.AppendUint64(append(appendSymbol(nil, annotation), 0x81), uint64(ms))
 	return append(section(sectionAnnotations, append([]byte{0xc1, byte(len(pairs) + 1), 2}, pairs...)...), message...)
 }
 
-// parsed is the parsed form of a selector.
+// parsed returns the encoded form of a selector.
 func parsed(t testing.TB, text string) []byte {
 	t.Helper()
 	s, err := selector.Parse(text)
@@ -67,7 +67,7 @@ func parsed(t testing.TB, text string) []byte {
 	return s.AppendTo(nil)
 }
 
-// Heads of all lengths are kept in memory as they are, and nothing is left of them.
+// Heads of all lengths are stored in memory unchanged, and freeing them leaks no cells.
 func TestHeadInMemory(t *testing.T) {
 	m := New(testGroup)
 	r := rand.New(rand.NewPCG(1, 2))
@@ -102,9 +102,10 @@ func TestHeadInMemory(t *testing.T) {
 	}
 }
 
-// A message is read back as it came: from its record and its body, also where that is a dead letter's, which stays where it was.
+// A message is read back exactly as it was sent, even as a dead letter, whose body stays under its original
+// key.
 func TestReadMessage(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 3)
 	all := []string{"no section", string(coloured("x", 7)), string(section(sectionProperties, 0x45))}
@@ -134,11 +135,11 @@ func TestReadMessage(t *testing.T) {
 	key := string(appendMessageKey(nil, testGroup, keyMessage, b.m.addresses.byName["DLQ.q"].inc, 1))
 	b.disk.kv[key] = string(binary.AppendUvarint(nil, 1<<40)[:3])
 	if _, _, err := ReadMessage(nil, testGroup, b.m.addresses.byName["DLQ.q"].inc, 1, b.disk.get); err == nil {
-		t.Error("a damaged record is read")
+		t.Error("a corrupt record was read")
 	}
 }
 
-// colours are selectors for messages of coloured, by number; 0: none.
+// colours returns a selector for the messages of colour n, or nil if n is 0.
 func colours(t testing.TB, n int) []byte {
 	if n == 0 {
 		return nil

@@ -8,8 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// 4.4: nobody can know a message of the same entry; a guess at it names nothing, whatever
-// the outcome, and stops no node.
+// No client can know a message that the same entry creates. A settlement that guesses its number finds nothing,
+// whatever its outcome, and stops no node.
 func TestGuessedDeliveryOfTheSameEntry(t *testing.T) {
 	for _, d := range []command.Disposition{
 		{Outcome: command.Accepted},
@@ -18,7 +18,7 @@ func TestGuessedDeliveryOfTheSameEntry(t *testing.T) {
 		{Outcome: command.Modified, Failed: true, UndeliverableHere: true, Annotations: wrapMap(appendText(appendSymbol(nil, "a"), "1"), 2)},
 	} {
 		t.Run(fmt.Sprint(d.Outcome), func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			p := b.connect(1, "p")
 			p.receiver(1, "q", 5)
 			guess := []command.DeliveryRef{{Message: 1, Attempt: 1}}
@@ -38,11 +38,11 @@ func TestGuessedDeliveryOfTheSameEntry(t *testing.T) {
 	}
 }
 
-// What one connection or session may have open is bounded: a client that detaches
-// without closing, for ever, is refused at last.
+// The numbered links of a session and the sessions of a connection are bounded, so a client that never closes
+// them is eventually refused.
 func TestTablesOfOneClientAreBounded(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	p, id := goClient(b, 1, 1)
 	refused := 0
 	for n := range uint32(maxStreams + 10) {
@@ -66,12 +66,12 @@ func TestTablesOfOneClientAreBounded(t *testing.T) {
 	}
 }
 
-// So are the sessions and tokens of one user, other users being none the worse.
+// The sessions and tokens of one user are bounded, without affecting other users.
 func TestSessionsOfOneUserAreBounded(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	b.m.sessions.maxPerUser = 5
-	for k := range byte(3) { // processes that crash and leave a session each
+	for k := range byte(3) { // processes that crash, and each leave a session
 		p := b.connectGo(1, "app", k+1, 1)
 		p.session(command.SessionOpen{Nonce: [16]byte{1}})
 		p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndReset})

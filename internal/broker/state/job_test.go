@@ -9,9 +9,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// wantStored checks that the disk has the keys of exactly the messages that are in memory: one record each, and its body, a dead
-// letter's where it was first.
-func (b *bundle) wantStored() {
+// wantStored checks that the disk has exactly the keys of the messages in memory: a record for each, and its
+// body, which for a dead letter is under the original key.
+func (b *testBroker) wantStored() {
 	b.Helper()
 	want := make(map[string]bool)
 	for _, q := range b.m.addresses.bySlot {
@@ -52,25 +52,26 @@ func bodies(from, to int) (all []string) {
 	return all
 }
 
-// A deletion's ranges spare the bodies of dead letters, in chunks that have messages as well as in those without; and so do
-// a purge's, which spare the messages in somebody's hands too.
-func TestRangesSpareWhatStays(t *testing.T) {
+// The range deletions of a queue's deletion or purge spare the bodies of dead letters, even in chunks without
+// messages. A purge also spares held messages.
+func TestRangeDeletionsSpareLiveKeys(t *testing.T) {
 	for _, end := range []string{"delete", "purge", "purge twice"} {
 		t.Run(end, func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			p := b.connect(1, "p")
 			p.receiver(1, "q", 400)
 			p.send("q", bodies(1, 400)...)
 			refs := b.refs()
-			b.single = true // its twin's load takes long
-			// Chunk 5, numbers 320 to 383, is left with three dead letters' bodies and no message, chunk 1 with one and messages.
+			b.noTwin = true // loading the twin would take too long
+			// Chunk 5 (numbers 320 to 383) is left with three dead letters' bodies and no message. Chunk 1 has
+			// one such body, and messages.
 			p.settle(1, command.Rejected, refs[330], refs[331], refs[382], refs[70])
 			p.settle(1, command.Accepted, slices.Concat(refs[319:330], refs[332:382], refs[40:60])...)
 			p.settle(1, command.Released, slices.Concat(refs[:20], refs[385:])...)
 			p.send("q", bodies(401, 700)...)
 			b.wantStored()
 			b.wantDepth("DLQ.q", 4, 0)
-			b.single = false
+			b.noTwin = false
 			b.m.entry.maxSteps, b.m.entry.minSteps = 2000, 50
 			switch end {
 			case "delete":
@@ -82,12 +83,12 @@ func TestRangesSpareWhatStays(t *testing.T) {
 				if !b.m.Next().Job {
 					t.Fatal("purged at once")
 				}
-				// What came in between, and went through somebody's hands, lies in the second purge's range.
+				// These messages, some of which are delivered and settled, fall into the second purge's range.
 				p.send("q", bodies(701, 900)...)
 				p.allow(1, 130)
 				got := b.refs()
 				if len(got) < 10 || !b.m.Next().Job {
-					t.Fatalf("%d handed out, job under way: %v", len(got), b.m.Next().Job)
+					t.Fatalf("%d delivered, job running: %v", len(got), b.m.Next().Job)
 				}
 				p.settle(1, command.Rejected, got[3])
 				p.settle(1, command.Accepted, got[5], got[6])
@@ -112,10 +113,10 @@ func TestRangesSpareWhatStays(t *testing.T) {
 	}
 }
 
-// What a purge or a deletion writes is ranges, whatever the number of messages.
+// A purge or a deletion writes a few range deletions, however many messages there are.
 func TestJobsDeleteRanges(t *testing.T) {
 	for _, end := range []command.Command{&command.QueuePurge{Name: "q"}, &command.QueueDelete{Name: "q"}} {
-		b := newBundle(t)
+		b := newBroker(t)
 		p := b.connect(1, "p")
 		b.do(1, &command.QueueCreate{Name: "q"})
 		p.send("q", bodies(1, 3000)...)
@@ -132,17 +133,17 @@ func TestJobsDeleteRanges(t *testing.T) {
 				t.Fatalf("%T: an entry makes %d changes", end, len(b.disk.log))
 			}
 		}
-		if ranges != 6 { // 800 messages with the command, the others with two ticks; records and bodies
+		if ranges != 6 { // records and bodies, in the command's entry and in two ticks
 			t.Errorf("%T: %d ranges, want 6", end, ranges)
 		}
 		b.wantStored()
 	}
 }
 
-// [4.2] A purge that comes while another's job goes on takes what was given back as it is, before and behind a restart: it
-// doesn't move one heap into the other, which would be work without a bound.
-func TestPurgeWhileAnotherGoesOn(t *testing.T) {
-	b := newBundle(t)
+// A purge that starts while another is running takes over the heap of returned messages as it is, also after a
+// restart. Merging two heaps would be unbounded work.
+func TestPurgeDuringAnotherPurge(t *testing.T) {
+	b := newBroker(t)
 	b.m.entry.maxSteps, b.m.entry.minSteps = 2000, 50
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 400)
@@ -153,13 +154,13 @@ func TestPurgeWhileAnotherGoesOn(t *testing.T) {
 		}
 		refs := b.refs()
 		if len(refs) != n {
-			t.Fatalf("%d handed out, want %d", len(refs), n)
+			t.Fatalf("%d delivered, want %d", len(refs), n)
 		}
 		p.settle(1, command.Released, refs...)
 		returned = b.m.addresses.byName["q"].queue.returned
 		p.do(1, &command.QueuePurge{Conn: p.id, Name: "q"})
 		if e := b.one(command.EffectQueue); e.Number != uint64(n) || !b.m.Next().Job {
-			t.Fatalf("%d were purged, of %d; job under way: %v", e.Number, n, b.m.Next().Job)
+			t.Fatalf("%d were purged, of %d; job running: %v", e.Number, n, b.m.Next().Job)
 		}
 		return returned
 	}
@@ -168,9 +169,9 @@ func TestPurgeWhileAnotherGoesOn(t *testing.T) {
 	q := b.m.addresses.byName["q"]
 	if d := q.queue.purgedReturns; len(d) != 2 || len(d[0].numbers) == 0 || len(d[1].numbers) != 30 ||
 		&d[1].numbers[0] != &second[0] {
-		t.Fatalf("the heap of the second purge was not taken as it is: %v", b.m.doomedNumbers(q.queue))
+		t.Fatalf("the heap of the second purge was not taken as it is: %v", b.m.purgedNumbers(q.queue))
 	}
-	loaded, err := Load(testGroup, b.disk.next(testGroup))
+	loaded, err := Load(testGroup, b.disk.records(testGroup))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,12 +181,12 @@ func TestPurgeWhileAnotherGoesOn(t *testing.T) {
 		t.Fatalf("%d messages are left", b.m.store.messages.live())
 	}
 	b.wantStored()
-	// Behind the highest number of purges the oldest is still the first.
-	b.single = true // the twin comes from the disk, which doesn't know yet
+	// The oldest purge still comes first when the generation wraps around.
+	b.noTwin = true // the twin would be loaded before this change is on disk
 	q.queue.purgeGen = 1<<32 - 1
 	b.m.addresses.markAddressPosition(q)
 	b.tick(0)
-	b.single = false
+	b.noTwin = false
 	purge(300)
 	purge(30)
 	b.tick(0)
@@ -194,10 +195,10 @@ func TestPurgeWhileAnotherGoesOn(t *testing.T) {
 	}
 }
 
-// [4.2] Entries that bring something wait for little of a job that goes on; ticks do it.
+// Client entries do only a little of a running job, and ticks do the rest.
 func TestTicksDoTheJobs(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	p := b.connect(1, "p")
 	b.do(1, &command.QueueCreate{Name: "q"}, &command.QueueCreate{Name: "other"})
 	p.send("q", bodies(1, 9000)...)

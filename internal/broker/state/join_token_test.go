@@ -8,11 +8,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// A TokenPut may be repeated: before the token is used it is the same token, and behind that it lets nobody in, whether the member
-// that came by it is still there or not.
+// Repeating a TokenPut is harmless. Before the token is used it is the same token. Afterwards it admits no
+// node, even if the member that used it has been removed.
 func TestTokenPutRepeated(t *testing.T) {
-	b := newBundle(t)
-	put := &command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.civil + 1000}
+	b := newBroker(t)
+	put := &command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.wall + 1000}
 	for again := range 2 {
 		if e := b.member(put); e.Refusal != nil || e.Existed != (again == 1) || len(b.m.Tokens()) != 1 {
 			t.Fatalf("%d: %+v, %d tokens", again, e, len(b.m.Tokens()))
@@ -28,7 +28,7 @@ func TestTokenPutRepeated(t *testing.T) {
 		if e := b.member(put); e.Refusal != nil || !e.Existed {
 			t.Fatalf("%s: %+v", when, e)
 		}
-		b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.civil + 5000}, command.CondPrecondition,
+		b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.wall + 5000}, command.CondPrecondition,
 			"already")
 		b.refused(thief, command.CondUnauthorized, "was used")
 		if len(b.m.Tokens()) != 0 {
@@ -44,43 +44,44 @@ func TestTokenPutRepeated(t *testing.T) {
 	b.refused(joining(1), command.CondUnauthorized, "was used")
 }
 
-// A member's token stays used for as long as the member is there, also behind the token's end.
+// A token cannot be created again while a member that joined with it exists, even after it has expired.
 func TestTokenOfAMember(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.join(1, 0)
 	b.tick(1000)
-	b.member(&command.TokenPut{Request: 7, Hash: [32]byte{2}, Expires: b.civil + 1000})
+	b.member(&command.TokenPut{Request: 7, Hash: [32]byte{2}, Expires: b.wall + 1000})
 	if len(b.m.members.tokens) != 1 {
 		t.Fatalf("%d tokens; one has expired", len(b.m.members.tokens))
 	}
-	b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.civil + 1000}, command.CondPrecondition,
+	b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.wall + 1000}, command.CondPrecondition,
 		"already")
 }
 
-// SetTime ends the tokens of before for good; used ones don't count among those that can be made.
-func TestTokensBehindSetTime(t *testing.T) {
-	b := newBundle(t)
-	put := &command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.civil + 1000}
+// SetTime invalidates all existing tokens permanently. They then no longer count against the limit of unused
+// tokens.
+func TestSetTimeInvalidatesJoinTokens(t *testing.T) {
+	b := newBroker(t)
+	put := &command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.wall + 1000}
 	b.member(put)
-	b.civil -= 500
-	b.do(1, &command.SetTime{Request: 1, Civil: b.civil, By: "test"})
+	b.wall -= 500
+	b.do(1, &command.SetTime{Request: 1, Civil: b.wall, By: "test"})
 	if e := b.member(put); e.Refusal != nil || len(b.m.Tokens()) != 0 {
 		t.Fatalf("%+v %+v", e, b.m.Tokens())
 	}
 	b.refused(joining(1), command.CondUnauthorized, "was used")
 	for n := range maxTokens {
-		c := &command.TokenPut{Request: 7, Hash: [32]byte{9, byte(n)}, Expires: b.civil + 1000}
+		c := &command.TokenPut{Request: 7, Hash: [32]byte{9, byte(n)}, Expires: b.wall + 1000}
 		if e := b.member(c); e.Refusal != nil {
 			t.Fatalf("token %d: %+v", n, e.Refusal)
 		}
 	}
 }
 
-// Used tokens are kept up to a number; then the one that ends first goes.
+// The number of remembered used tokens is bounded.
 func TestUsedTokensAreBounded(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
-	end := b.civil + 1_000_000
+	b := newBroker(t)
+	b.noTwin = true
+	end := b.wall + 1_000_000
 	for n := range maxUsedTokens + 5 {
 		hash := [32]byte{1, byte(n >> 8), byte(n)}
 		b.member(&command.TokenPut{Request: 7, Hash: hash, Expires: end - int64(n)})
@@ -97,27 +98,27 @@ func TestUsedTokensAreBounded(t *testing.T) {
 	}
 }
 
-// tokenModel is what the rules say of one token, and nothing else.
+// tokenModel is the state of one token according to the rules.
 type tokenModel struct {
 	expires int64
 	used    bool
 }
 
-// Against a model: whatever is repeated in whatever order, a token lets in one node.
+// A token admits at most one node, whichever commands are repeated in whatever order.
 func TestTokenModel(t *testing.T) {
 	for seed := range uint64(30) {
 		r := rand.New(rand.NewPCG(seed, 8))
-		b := newBundle(t)
-		b.single = seed%5 != 0
+		b := newBroker(t)
+		b.noTwin = seed%5 != 0
 		model := map[byte]*tokenModel{}
 		admitted := map[byte]int{}
 		var puts []*command.TokenPut
 		for range 150 {
 			n := byte(1 + r.IntN(4))
 			switch r.IntN(6) {
-			case 0: // a new one, or another with the same secret, which is refused while the first is remembered
+			case 0: // create a new token
 				n = byte(1 + len(model))
-				c := &command.TokenPut{Request: 7, Hash: [32]byte{n}, Expires: b.civil + 1 + r.Int64N(3000)}
+				c := &command.TokenPut{Request: 7, Hash: [32]byte{n}, Expires: b.wall + 1 + r.Int64N(3000)}
 				if len(model) < 200 {
 					puts = append(puts, c)
 					model[n] = &tokenModel{expires: c.Expires}
@@ -134,7 +135,7 @@ func TestTokenModel(t *testing.T) {
 				c := joining(n)
 				c.Key = [32]byte{byte(1 + r.IntN(3)), n}
 				x := model[n]
-				want := x != nil && !x.used && x.expires > b.civil
+				want := x != nil && !x.used && x.expires > b.wall
 				e := b.member(c)
 				if e.Refusal != nil && e.Refusal.Condition == command.CondLimit {
 					continue
@@ -158,7 +159,8 @@ func TestTokenModel(t *testing.T) {
 				t.Errorf("seed %d: token %d let in %d nodes", seed, n, times)
 			}
 		}
-		if len(admitted) < 3 || !slices.ContainsFunc(puts, func(c *command.TokenPut) bool { return model[c.Hash[0]].used && c.Expires > b.civil }) && seed == 0 {
+		if len(admitted) < 3 || !slices.ContainsFunc(puts,
+			func(c *command.TokenPut) bool { return model[c.Hash[0]].used && c.Expires > b.wall }) && seed == 0 {
 			t.Errorf("seed %d: %d tokens were used; the test tests nothing", seed, len(admitted))
 		}
 	}

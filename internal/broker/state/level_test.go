@@ -9,14 +9,14 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// 7.1: the level is raised when every node has said that it knows the next one, and a
-// binary that doesn't know it stops there, and has changed nothing.
+// The feature level is raised only after every node has announced that it knows the next one. A binary that
+// does not know it stops without changing anything.
 func TestFinalize(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	finalize := &command.Finalize{Request: 4, Level: command.Level, Version: "v9.1"}
 	b.do(2, finalize)
 	if e := b.one(command.EffectCluster); e.Node != 2 || e.Request != 4 || e.Refusal != nil || !e.Existed {
-		t.Fatalf("said again: %+v", e)
+		t.Fatalf("a repeat: %+v", e)
 	}
 	finalize.Level = command.Level + 2
 	b.do(2, finalize)
@@ -44,10 +44,9 @@ func TestFinalize(t *testing.T) {
 	}
 }
 
-// 7.1: a start stops at a level that the binary doesn't know, before it reads anything else, and says
-// what to run.
+// Load stops at an unknown feature level before it reads anything else, and its error names the version to run.
 func TestLevelOnDisk(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	if level, version := b.m.Level(); level != command.Level || version != "v0" {
 		t.Fatalf("level %d by %q", level, version)
 	}
@@ -55,18 +54,19 @@ func TestLevelOnDisk(t *testing.T) {
 	next := b.disk.copy()
 	next.kv[key] = string(putString(putUint(nil, command.Level+1), "v7.0"))
 	next.kv[string(appendKey(nil, testGroup, keyClock))] = "in a form of the future"
-	_, err := Load(testGroup, next.next(testGroup))
+	_, err := Load(testGroup, next.records(testGroup))
 	if !errors.Is(err, ErrState) || !errors.Is(err, command.ErrNewer) || !strings.Contains(err.Error(), "run oncemq v7.0 or newer") {
 		t.Error(err)
 	}
 	next.kv[key] = string(putString(putUint(nil, 0), ""))
-	_, err = Load(testGroup, next.next(testGroup))
+	_, err = Load(testGroup, next.records(testGroup))
 	if err == nil || !strings.Contains(err.Error(), "damaged") || errors.Is(err, command.ErrNewer) {
 		t.Errorf("level 0: %v", err)
 	}
 }
 
-// 7.1: a cluster founded by a newer version is none for this one, and a node whose version can't go on gets no epoch.
+// A binary stops at a cluster that a newer version bootstrapped. A node whose binary is too old for the cluster
+// gets no epoch.
 func TestLevelOfOthers(t *testing.T) {
 	m := New(testGroup)
 	entry := command.AppendRecord(command.AppendEntry(nil, command.EntryHeader{}), command.Record{
@@ -76,7 +76,7 @@ func TestLevelOfOthers(t *testing.T) {
 	if _, err := m.Apply(1, entry, d, nil); !errors.Is(err, command.ErrNewer) || len(d.log) > 0 {
 		t.Errorf("%v, changes %v", err, d.log)
 	}
-	b := newBundle(t)
+	b := newBroker(t)
 	epoch, _ := b.m.Epoch(3)
 	b.system(&command.NodeUp{Node: 3, Nonce: [16]byte{3, 9}, Announcement: command.Announcement{Level: command.Level - 1}})
 	if now, _ := b.m.Epoch(3); now != epoch || len(b.effects) != 0 {
@@ -84,11 +84,11 @@ func TestLevelOfOthers(t *testing.T) {
 	}
 }
 
-// 7.1: an unknown command stops the node, also in parts, and nothing behind it is carried out.
+// An unknown command stops the node without any change to the disk, even if it arrives in parts.
 func TestUnknownCommand(t *testing.T) {
 	unknown := []byte{250, 0}
 	for _, inParts := range []bool{false, true} {
-		b := newBundle(t)
+		b := newBroker(t)
 		body := append(command.Append(nil, &command.QueueCreate{Name: "q"}), unknown...)
 		if inParts {
 			body = command.Append(nil, &command.Part{Command: 1, Last: true, Data: body})
@@ -102,9 +102,9 @@ func TestUnknownCommand(t *testing.T) {
 	}
 }
 
-// 4.4: a skipped entry does nothing but go into the digest, and is remembered.
+// A skipped entry has no effect, except that it is recorded and changes the digest.
 func TestSkip(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.do(1, &command.QueueCreate{Name: "a"})
 	before := b.m.Digest()
@@ -116,7 +116,7 @@ func TestSkip(t *testing.T) {
 	if s := b.m.Skips(); len(s) != 1 || s[0].Index != b.index {
 		t.Fatalf("%+v", s)
 	}
-	// The home is told which number is missing, and may say it again.
+	// The node is told which record number is missing, and can propose it again.
 	b.do(1, &command.QueueCreate{Name: "c"})
 	if e := b.one(command.EffectExpected); e.Number != record.Number {
 		t.Fatalf("%+v", e)

@@ -10,15 +10,15 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// joining is a node that joins the bundle's cluster.
+// joining returns the command of a node that joins with token n.
 func joining(n byte) *command.MemberAdd {
 	return &command.MemberAdd{
 		Request: 7, Token: [32]byte{n}, Key: [32]byte{100 + n}, Addresses: command.Addresses{Peer: "10.0.0.9:5673", AMQP: "10.0.0.9:5672"},
 	}
 }
 
-// member is the answer to a membership command.
-func (b *bundle) member(c command.Command) command.Effect {
+// member applies a membership command and returns its reply.
+func (b *testBroker) member(c command.Command) command.Effect {
 	b.Helper()
 	b.do(1, c)
 	e := b.one(command.EffectMember)
@@ -28,10 +28,13 @@ func (b *bundle) member(c command.Command) command.Effect {
 	return e
 }
 
-// join makes a token and uses it; the answer is the member's id.
-func (b *bundle) join(n byte, replace command.NodeID) command.NodeID {
+// join creates a token, joins with it, and returns the new member's ID.
+func (b *testBroker) join(n byte, replace command.NodeID) command.NodeID {
 	b.Helper()
-	if e := b.member(&command.TokenPut{Request: 7, Hash: [32]byte{n}, Expires: b.civil + 1000, Replace: replace}); e.Refusal != nil {
+	if e := b.member(&command.TokenPut{
+		Request: 7, Hash: [32]byte{n}, Expires: b.wall + 1000,
+		Replace: replace,
+	}); e.Refusal != nil {
 		b.Fatalf("%+v", e.Refusal)
 	}
 	e := b.member(joining(n))
@@ -41,7 +44,7 @@ func (b *bundle) join(n byte, replace command.NodeID) command.NodeID {
 	return command.NodeID(e.Number)
 }
 
-func (b *bundle) refused(c command.Command, condition, text string) {
+func (b *testBroker) refused(c command.Command, condition, text string) {
 	b.Helper()
 	e := b.member(c)
 	if e.Refusal == nil || e.Refusal.Condition != condition || !strings.Contains(e.Refusal.Description, text) {
@@ -51,9 +54,9 @@ func (b *bundle) refused(c command.Command, condition, text string) {
 
 func ids(n ...command.NodeID) []command.NodeID { return n }
 
-// The founding voters are members, by the command that founds the cluster.
-func TestFounders(t *testing.T) {
-	b := newBundle(t)
+// ClusterInit makes the bootstrap voters members.
+func TestBootstrapVotersAreMembers(t *testing.T) {
+	b := newBroker(t)
 	var got []command.NodeID
 	for _, m := range b.m.Members() {
 		if m.Role != RoleVoter || !m.Up || m.Level != command.Level || m.Leaving {
@@ -67,9 +70,10 @@ func TestFounders(t *testing.T) {
 	}
 }
 
-// A node's name and addresses are those of its last life; a name that another has isn't taken.
+// A node's name and addresses are those that it announced last, except that it cannot take another member's
+// name.
 func TestAnnouncement(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	up := func(n command.NodeID, name, peer string) {
 		b.nonces++
 		b.system(&command.NodeUp{Node: n, Nonce: [16]byte{b.nonces}, Announcement: command.Announcement{
@@ -93,9 +97,9 @@ func TestAnnouncement(t *testing.T) {
 	}
 }
 
-// 8.2: an id is never given twice, a token is good for one node, and a join may be repeated.
+// A node ID is never reused, a token admits one node, and a join may be repeated.
 func TestJoin(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	if id := b.join(1, 0); id != 4 {
 		t.Fatalf("id %d", id)
 	}
@@ -109,7 +113,7 @@ func TestJoin(t *testing.T) {
 	thief := joining(1)
 	thief.Key = [32]byte{9}
 	b.refused(thief, command.CondUnauthorized, "unknown or was used")
-	// Raft hasn't heard of it: it goes at once, and its id with it.
+	// It is not in the Raft configuration yet, so it is removed at once.
 	if e := b.member(&command.MemberRemove{Request: 7, Nodes: ids(4)}); e.Refusal != nil || !b.m.Removed(4) {
 		t.Fatalf("%+v", e)
 	}
@@ -124,16 +128,16 @@ func TestJoin(t *testing.T) {
 }
 
 func TestTokens(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	put := func(n byte, ms int64) *command.TokenPut {
-		return &command.TokenPut{Request: 7, Hash: [32]byte{n}, Expires: b.civil + ms}
+		return &command.TokenPut{Request: 7, Hash: [32]byte{n}, Expires: b.wall + ms}
 	}
 	b.member(put(1, 1000))
 	b.refused(put(1, 1001), command.CondPrecondition, "already")
 	b.refused(put(2, 0), command.CondNotAllowed, "expired")
-	b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{2}, Expires: b.civil + 1, Replace: 9}, command.CondNotFound,
+	b.refused(&command.TokenPut{Request: 7, Hash: [32]byte{2}, Expires: b.wall + 1, Replace: 9}, command.CondNotFound,
 		"node 9")
-	if all := b.m.Tokens(); len(all) != 1 || all[0].Hash != [32]byte{1} || all[0].Expires != b.civil+1000 {
+	if all := b.m.Tokens(); len(all) != 1 || all[0].Hash != [32]byte{1} || all[0].Expires != b.wall+1000 {
 		t.Fatalf("%+v", all)
 	}
 	b.tick(1000)
@@ -141,7 +145,7 @@ func TestTokens(t *testing.T) {
 	if len(b.m.Tokens()) != 0 {
 		t.Fatal("an expired token is shown")
 	}
-	b.member(put(3, 5)) // what has expired goes
+	b.member(put(3, 5)) // this removes the expired token
 	if len(b.m.members.tokens) != 1 {
 		t.Fatalf("%d tokens", len(b.m.members.tokens))
 	}
@@ -153,10 +157,10 @@ func TestTokens(t *testing.T) {
 	b.refused(put(4, 1000), command.CondLimit, "limit")
 }
 
-// What a node that joins says of itself is checked.
+// A joining node's key, name and addresses are validated.
 func TestJoinRefused(t *testing.T) {
-	b := newBundle(t)
-	b.member(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.civil + 1000})
+	b := newBroker(t)
+	b.member(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.wall + 1000})
 	for _, test := range []struct {
 		change          func(*command.MemberAdd)
 		condition, text string
@@ -180,14 +184,14 @@ func TestJoinRefused(t *testing.T) {
 	b.refused(joining(1), command.CondLimit, "limit")
 }
 
-// A replacement has the name of the one it replaces, which leaves from then on and is a member until raft is without it.
-// Its epoch ends in that entry, with its connections.
+// A replacement may take the name of the node that it replaces. That node is leaving from then on, and the
+// entry that removes it from the Raft configuration ends its epoch and its connections.
 func TestReplace(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(3, "p")
 	p.receiver(1, "q", 5)
 	p.send("q", "a")
-	b.member(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.civil + 1000, Replace: 3})
+	b.member(&command.TokenPut{Request: 7, Hash: [32]byte{1}, Expires: b.wall + 1000, Replace: 3})
 	c := joining(1)
 	c.Name = "node-3"
 	if e := b.member(c); e.Refusal != nil || e.Number != 4 {
@@ -206,15 +210,16 @@ func TestReplace(t *testing.T) {
 		t.Fatalf("%+v", e)
 	}
 	b.wantDepth("q", 1, 0)
-	// A voter that comes back from a crash may need its vote: it is a member until the leader says that none does.
+	// A voter that restarts after a crash may still need this node's vote, so it stays a member until the
+	// leader sends MemberGone.
 	if m, _ := b.m.Member(3); !m.Leaving || m.Role != RoleNone || m.Up || b.m.Removed(3) {
 		t.Fatalf("%+v", m)
 	}
 	b.up(3)
 	if epoch, _ := b.m.Epoch(3); epoch != 0 {
-		t.Fatal("a node that leaves has a life")
+		t.Fatal("a node that leaves has an epoch")
 	}
-	b.system(&command.MemberGone{Node: 2}) // which stays
+	b.system(&command.MemberGone{Node: 2}) // ignored, because node 2 is not leaving
 	b.system(&command.MemberGone{Node: 3})
 	b.system(&command.MemberGone{Node: 3})
 	if !b.m.Removed(3) || len(b.m.Members()) != 3 || b.m.clients.conns[p.id] != nil {
@@ -222,7 +227,7 @@ func TestReplace(t *testing.T) {
 	}
 	b.up(3)
 	if epoch, _ := b.m.Epoch(3); epoch != 0 {
-		t.Fatal("a removed node has a life")
+		t.Fatal("a removed node has an epoch")
 	}
 	b.up(4)
 	if m, _ := b.m.Member(4); !m.Up || m.Role != RoleVoter {
@@ -230,9 +235,9 @@ func TestReplace(t *testing.T) {
 	}
 }
 
-// 8.8: two or four voters exist only inside a change.
+// A removal is refused if it would leave two voters, or no member.
 func TestRemoveKeepsTheVotersOdd(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	remove := func(n ...command.NodeID) *command.MemberRemove {
 		return &command.MemberRemove{Request: 7, Nodes: n}
 	}
@@ -251,8 +256,8 @@ func TestRemoveKeepsTheVotersOdd(t *testing.T) {
 	if b.member(remove(3)); !slices.Equal(leaving(), ids(3)) {
 		t.Fatalf("%v", leaving())
 	}
-	b.refused(remove(4), command.CondPrecondition, "two voters") // it is to take 3's place
-	b.member(remove(2))                                          // two leave together: one voter and a learner stay
+	b.refused(remove(4), command.CondPrecondition, "two voters") // it has to replace node 3
+	b.member(remove(2))                                          // two leave together; one voter and a learner stay
 	if b.member(remove(2, 3)); !slices.Equal(leaving(), ids(2, 3)) {
 		t.Fatalf("%v", leaving())
 	}
@@ -262,13 +267,13 @@ func TestRemoveKeepsTheVotersOdd(t *testing.T) {
 	if len(leaving()) != 0 || len(b.m.Members()) != 2 {
 		t.Fatalf("%+v", b.m.Members())
 	}
-	if b.member(remove(1)); !slices.Equal(leaving(), ids(1)) { // the learner takes its place
+	if b.member(remove(1)); !slices.Equal(leaving(), ids(1)) { // the learner replaces it
 		t.Fatalf("%v", leaving())
 	}
 	b.refused(remove(4), command.CondPrecondition, "no member")
 }
 
-// A configuration comes back as it was stored, and hostile bytes don't make one.
+// A configuration survives encoding, and malformed bytes are rejected.
 func TestConfigurationCodec(t *testing.T) {
 	want := Configuration{Voters: ids(1, 2, 4), Outgoing: ids(1, 2, 3), Learners: ids(5), LearnersNext: ids(3), AutoLeave: true}
 	enc := AppendConfiguration(nil, &want)
@@ -287,17 +292,17 @@ func TestConfigurationCodec(t *testing.T) {
 		}
 	}
 	if _, err := New(testGroup).Configure(1, want, newDisk(), nil); !errors.Is(err, ErrState) {
-		t.Errorf("before the founding: %v", err)
+		t.Errorf("before ClusterInit: %v", err)
 	}
 }
 
-// 8.7: a new history begins with the voters that it names. Who else was a member is removed, and no token counts any more.
-func TestNewHistoryHasItsOwnMembers(t *testing.T) {
-	b := newBundle(t)
+// A new timeline starts with the voters that ClusterInit names. All other members and all tokens are removed.
+func TestNewTimelineHasItsOwnMembers(t *testing.T) {
+	b := newBroker(t)
 	b.nonces++
 	b.system(&command.NodeUp{Node: 2, Nonce: [16]byte{b.nonces}, Announcement: command.Announcement{Name: "b", Level: command.Level}})
 	b.join(1, 2)
-	b.member(&command.TokenPut{Request: 7, Hash: [32]byte{2}, Expires: b.civil + 1000})
+	b.member(&command.TokenPut{Request: 7, Hash: [32]byte{2}, Expires: b.wall + 1000})
 	b.configure(Configuration{Voters: ids(1, 2, 3), Learners: ids(4)})
 	b.system(&command.ClusterInit{Cluster: [16]byte{8}, History: 6, Voters: ids(2, 9)})
 	var got []string
@@ -317,9 +322,10 @@ func TestNewHistoryHasItsOwnMembers(t *testing.T) {
 	}
 }
 
-// Room on disks is the voters' matter: a learner that is full keeps nobody from sending, and no learner makes up for two voters that are.
-func TestRoomIsTheVoters(t *testing.T) {
-	b := newBundle(t)
+// Only the voters' disks count. A full learner does not stop sends, and a learner cannot make up for two full
+// voters.
+func TestOnlyVotersDisksCount(t *testing.T) {
+	b := newBroker(t)
 	b.join(1, 0)
 	b.configure(Configuration{Voters: ids(1, 2, 3), Learners: ids(4)})
 	b.up(4)
@@ -342,7 +348,7 @@ func TestRoomIsTheVoters(t *testing.T) {
 // Five voters may shrink to four members, three or one, but never to two voters.
 func TestRemoveFromFiveVoters(t *testing.T) {
 	for _, going := range [][]command.NodeID{ids(5), ids(4, 5), ids(3, 4, 5), ids(2, 3, 4, 5)} {
-		b := newBundle(t)
+		b := newBroker(t)
 		b.join(4, 0)
 		b.join(5, 0)
 		b.configure(Configuration{Voters: ids(1, 2, 3, 4, 5)})

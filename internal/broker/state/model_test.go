@@ -10,40 +10,39 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// model is a queue as a page of the contract says it, and nothing else: a list that is
-// searched from the front, every time.
+// model is the simplest queue that follows the guarantees: a list that is searched from the front every time.
 type model struct {
-	messages []*modelMessage // the higher priorities first, of each in the order sent
+	messages []*modelMessage // by priority, and then in the order sent
 	links    []*modelLink    // in the order attached
-	turn     int             // place in links of the last one that got something, -1: none has
+	turn     int             // index in links of the last one that got a message, or -1
 	dead     []string
 	consumed map[string]bool
 	groups   map[int]*modelGroup
 }
 
-// modelGroup is who has a group.
+// modelGroup records the owner of a group.
 type modelGroup struct {
 	link   *modelLink
 	closed bool
 }
 
-// mayHave says that a message's group is l's, or nobody's.
+// mayHave reports whether x's group belongs to l or is free.
 func (m *model) mayHave(l *modelLink, x *modelMessage) bool {
 	g := m.groups[x.group]
-	if x.group == 0 || len(x.not) > 0 || g == nil || g.link == l {
+	if x.group == 0 || len(x.excluded) > 0 || g == nil || g.link == l {
 		return true
 	}
-	return g.link.gone && !m.inHands(x.group)
+	return g.link.gone && !m.inFlight(x.group)
 }
 
-// inHands says that somebody holds a message of a group.
-func (m *model) inHands(group int) bool {
+// inFlight reports whether any link holds a message of a group.
+func (m *model) inFlight(group int) bool {
 	return slices.ContainsFunc(m.messages, func(x *modelMessage) bool { return x.group == group && x.holder != nil && !x.outside })
 }
 
-// join gives the group of a message that l gets to l.
+// join makes l the owner of the group of x, which it has just received.
 func (m *model) join(l *modelLink, x *modelMessage) {
-	if x.outside = len(x.not) > 0; x.group != 0 && !x.outside {
+	if x.outside = len(x.excluded) > 0; x.group != 0 && !x.outside {
 		m.groups[x.group] = &modelGroup{l, x.closes}
 	}
 }
@@ -56,44 +55,44 @@ type modelMessage struct {
 	count, failures int
 	seen            bool
 	holder          *modelLink
-	not             []*modelLink
-	told            uint64 // its place among the link's hand-outs
-	group           int    // 0: none
+	excluded        []*modelLink
+	announced       uint64 // its position among its link's deliveries
+	group           int    // 0 for none
 	closes          bool
-	outside         bool // it was handed out as one that its group's consumer has refused for itself
+	outside         bool // it was delivered outside its group, having been marked undeliverable-here
 }
 
 type modelLink struct {
 	conn      *peer
 	number    uint32
-	allowance int
+	credit    int
 	gone      bool
-	colour    int // what its selector asks for, 0: all
-	told      uint64
-	holds     []*modelMessage // in the order handed out
+	colour    int // the colour that its selector matches, or 0 for all
+	announced uint64
+	holds     []*modelMessage // in order of delivery
 }
 
-// handOut gives the first message that fits to the next link that wants one, until
-// nothing fits.
-func (m *model) handOut() (told []string) {
+// dispatch gives the first suitable message to each link with credit in turn, until none is left.
+func (m *model) dispatch() (told []string) {
 	for misses, at := 0, m.turn; misses < len(m.links); {
 		at = (at + 1) % len(m.links)
 		l := m.links[at]
 		i := slices.IndexFunc(m.messages, func(x *modelMessage) bool {
-			return x.holder == nil && !slices.Contains(x.not, l) && (l.colour == 0 || l.colour == x.colour) && m.mayHave(l, x)
+			return x.holder == nil && !slices.Contains(x.excluded, l) && (l.colour == 0 || l.colour == x.colour) &&
+				m.mayHave(l, x)
 		})
-		if l.gone || l.allowance == 0 || i < 0 {
+		if l.gone || l.credit == 0 || i < 0 {
 			misses++
 			continue
 		}
 		misses = 0
 		x := m.messages[i]
-		l.allowance--
+		l.credit--
 		m.turn = at
 		m.join(l, x)
 		x.holder = l
-		l.told++
-		x.told = l.told
+		l.announced++
+		x.announced = l.announced
 		x.ref.Attempt++
 		l.holds = append(l.holds, x)
 		told = append(told, fmt.Sprintf("%x/%d %s %+v %d %v", l.conn.id, l.number, x.body, x.ref, x.count, !x.seen))
@@ -110,7 +109,7 @@ func (m *model) unhold(x *modelMessage) {
 	if x.holder != nil {
 		x.holder.holds = slices.DeleteFunc(x.holder.holds, func(y *modelMessage) bool { return x == y })
 		x.holder = nil
-		if g := m.groups[x.group]; g != nil && g.closed && !m.inHands(x.group) {
+		if g := m.groups[x.group]; g != nil && g.closed && !m.inFlight(x.group) {
 			delete(m.groups, x.group)
 		}
 	}
@@ -121,7 +120,7 @@ func (m *model) kill(x *modelMessage) {
 	m.dead = append(m.dead, x.body)
 }
 
-// giveBack returns x as a failed attempt, a seen one or untouched.
+// giveBack returns x to the queue, and counts the attempt as the flags specify.
 func (m *model) giveBack(x *modelMessage, counted, failed, seen bool) {
 	m.unhold(x)
 	if counted {
@@ -146,21 +145,21 @@ func (m *model) settle(x *modelMessage, d command.Disposition) {
 	case command.Released:
 		m.giveBack(x, false, false, true)
 	case command.Modified:
-		if d.UndeliverableHere && !slices.Contains(x.not, x.holder) {
-			x.not = append(x.not, x.holder)
+		if d.UndeliverableHere && !slices.Contains(x.excluded, x.holder) {
+			x.excluded = append(x.excluded, x.holder)
 		}
 		m.giveBack(x, d.Failed, d.Failed, true)
 	}
 }
 
-// end ends a link: what is in unwritten returns untouched, the rest by cause.
+// end ends a link. The messages in unwritten return unchanged, and the others are counted according to cause.
 func (m *model) end(l *modelLink, unwritten []*modelMessage, cause command.EndCause) {
 	for _, x := range unwritten {
 		m.giveBack(x, false, false, false)
 	}
-	l.gone, l.allowance = true, 0
+	l.gone, l.credit = true, 0
 	for _, x := range slices.Clone(m.messages) {
-		x.not = slices.DeleteFunc(x.not, func(y *modelLink) bool { return y == l })
+		x.excluded = slices.DeleteFunc(x.excluded, func(y *modelLink) bool { return y == l })
 	}
 	for i, x := range slices.Clone(l.holds) {
 		lost := cause != command.EndClosed
@@ -168,15 +167,15 @@ func (m *model) end(l *modelLink, unwritten []*modelMessage, cause command.EndCa
 	}
 }
 
-// received is how many of its hand-outs a link's home has had, and those held that it
-// hasn't.
+// received picks how many of a link's deliveries its gateway node has received, and returns the held ones that
+// it has not.
 func (g *rig) received(l *modelLink) (n uint64, unseen []*modelMessage) {
-	if l.told == 0 {
+	if l.announced == 0 {
 		return noneReceived, nil
 	}
-	n = l.told - min(l.told, uint64(g.r.IntN(4)))
+	n = l.announced - min(l.announced, uint64(g.r.IntN(4)))
 	for _, x := range l.holds {
-		if x.told > n {
+		if x.announced > n {
 			unseen = append(unseen, x)
 		}
 	}
@@ -186,14 +185,14 @@ func (g *rig) received(l *modelLink) (n uint64, unseen []*modelMessage) {
 	return n, unseen
 }
 
-// rig drives both.
+// rig drives a machine and the model with the same random commands.
 type rig struct {
-	*bundle
+	*testBroker
 	model
 	r *rand.Rand
-	// colours is how many there are; of 0 no link has a selector. priorities likewise; of 0 no message says one.
+	// These are the numbers of different colours, priorities and groups. Zero turns the feature off.
 	colours, priorities, grouping int
-	numbers                       map[uint8]uint64 // the last of each priority
+	numbers                       map[uint8]uint64 // the last sequence number of each priority
 	conns                         []*peer
 	sent                          int
 }
@@ -252,13 +251,13 @@ func (g *rig) step() {
 		}
 		if g.priorities > 0 {
 			x.priority = uint8(g.r.IntN(g.priorities))
-			x.body = string(urgent([]byte(x.body), x.priority))
+			x.body = string(withPriority([]byte(x.body), x.priority))
 			x.priority = min(x.priority, 9)
 		}
 		g.numbers[x.priority]++
-		// Where a lane begins is drawn in docs/format/state.md.
-		lane := []uint64{4, 3, 2, 1, 0, 15, 14, 13, 12, 11}[x.priority]
-		x.ref.Message = lane<<60 | g.numbers[x.priority]
+		// docs/format/state.md lists these priority codes.
+		code := []uint64{4, 3, 2, 1, 0, 15, 14, 13, 12, 11}[x.priority]
+		x.ref.Message = code<<60 | g.numbers[x.priority]
 		at := slices.IndexFunc(g.messages, func(y *modelMessage) bool { return y.priority < x.priority })
 		if at < 0 {
 			at = len(g.messages)
@@ -267,7 +266,7 @@ func (g *rig) step() {
 		p.do(p.node, &command.Send{Conn: p.id, Link: 1000, Address: "q", Message: []byte(x.body)})
 	case k < 55:
 		n := g.r.IntN(4)
-		l.allowance += n
+		l.credit += n
 		p.do(p.node, &command.Allow{Conn: p.id, Link: l.number, Messages: uint32(n), Bytes: 1 << 20})
 	case k < 90:
 		d := command.Disposition{Outcome: command.Disposed(1 + g.r.IntN(4))}
@@ -290,7 +289,7 @@ func (g *rig) step() {
 		n, unseen := g.received(l)
 		some := g.pick(l.holds, 30)
 		refs := refsOf(some)
-		l.allowance = 0
+		l.credit = 0
 		for _, x := range append(unseen, some...) {
 			g.giveBack(x, false, false, false)
 		}
@@ -321,7 +320,7 @@ func (g *rig) endConn(p *peer) {
 	}
 	for _, l := range g.links {
 		if l.conn == p && !l.gone {
-			l.gone, l.allowance = true, 0
+			l.gone, l.credit = true, 0
 			g.end(l, nil, c.Cause)
 		}
 	}
@@ -339,7 +338,7 @@ func (g *rig) compare() {
 			}
 		}
 	}
-	if want := g.handOut(); !slices.Equal(told, want) {
+	if want := g.dispatch(); !slices.Equal(told, want) {
 		g.Fatalf("delivered\n%q, the model says\n%q", told, want)
 	}
 	held := 0
@@ -355,12 +354,15 @@ func (g *rig) compare() {
 
 var modelSeeds = flag.Int("model", 72, "seeds of TestAgainstModel")
 
-// C11, C13: the queue hands out what the naive model hands out, in its order, and each
-// message is in exactly one place; with selectors and without.
+// The queue delivers the same messages as the naive model, in the same order, and each message is in exactly
+// one place (C11, C13).
 func TestAgainstModel(t *testing.T) {
 	for seed := range uint64(*modelSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			g := &rig{bundle: newBundle(t), r: rand.New(rand.NewPCG(seed, 7)), model: model{turn: -1, consumed: make(map[string]bool), groups: make(map[int]*modelGroup)}}
+			g := &rig{
+				testBroker: newBroker(t), r: rand.New(rand.NewPCG(seed, 7)),
+				model: model{turn: -1, consumed: make(map[string]bool), groups: make(map[int]*modelGroup)},
+			}
 			g.colours = int(seed%2) * (1 + int(seed%3))
 			g.priorities = []int{0, 3, 12}[seed/2%3]
 			g.grouping = []int{0, 3, 12}[seed/6%3]
@@ -370,7 +372,7 @@ func TestAgainstModel(t *testing.T) {
 			}
 			g.do(1, &command.QueueCreate{Name: "q"})
 			for range 250 {
-				g.single = g.r.IntN(4) > 0 // the loaded twin now and then
+				g.noTwin = g.r.IntN(4) > 0 // use the twin only now and then
 				g.step()
 				g.compare()
 				for i, p := range g.conns {
@@ -379,7 +381,7 @@ func TestAgainstModel(t *testing.T) {
 					}
 				}
 			}
-			// All that is left comes out in the order sent.
+			// All dead letters can be consumed.
 			p := g.connect(1, "last")
 			p.receiver(99, "DLQ.q", 10_000)
 			if got := p.delivered(); len(got) != len(g.dead) {

@@ -16,7 +16,7 @@ func TestMoveDoesNotCountDisplacedMessagesAsMoved(t *testing.T) {
 		"dead-letter": {number(command.MaxMessages, 1), number(command.WhenFull, command.FullDeadLetter)},
 	} {
 		t.Run(rule, func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			b.queues("q", "from")
 			b.policy("q", policy...)
 			b.connect(1, "p").send("from", note("a"), note("b"), note("c"))
@@ -31,7 +31,7 @@ func TestMoveDoesNotCountDisplacedMessagesAsMoved(t *testing.T) {
 
 func TestDeadLetterReturnsToItsSubscriptionOnly(t *testing.T) {
 	t.Parallel()
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	for n := uint32(1); n <= 3; n++ {
 		p.attach(&command.LinkOpen{

@@ -7,9 +7,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// 1.1: only in unbroken sequence.
+// A node's records are applied only in unbroken sequence. [1.1]
 func TestUnbrokenSequence(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	create := func(number uint64, name string) []command.Effect {
 		b.numbers[1] = number - 1
 		return b.do(1, &command.QueueCreate{Name: name})
@@ -25,7 +25,7 @@ func TestUnbrokenSequence(t *testing.T) {
 	create(2, "b")
 	b.numbers[1] = 3
 	r := []command.Record{b.record(1, &command.QueueCreate{Name: "e"}), b.record(1, &command.QueueCreate{Name: "f"})}
-	b.entry(r...) // 4 and 5, where 3 is expected: one answer
+	b.entry(r...) // 4 and 5 arrive where 3 is expected, and get one answer
 	if e := b.one(command.EffectExpected); e.Number != 3 {
 		t.Fatalf("%+v", e)
 	}
@@ -37,23 +37,23 @@ func TestUnbrokenSequence(t *testing.T) {
 	}
 }
 
-// 1.2: the life of an epoch.
+// An epoch starts with NodeUp, ends with NodeDown or a restart, and never comes back. [1.2]
 func TestEpochs(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 5)
 	p.send("q", "a")
 	old := b.epochs[1]
-	// A repeated NodeUp changes nothing and gets the same answer.
+	// A repeated NodeUp changes nothing and gets the same reply.
 	b.system(&command.NodeUp{Node: 1, Nonce: [16]byte{1}, Announcement: command.Announcement{Level: command.Level}})
 	if e := b.one(command.EffectNodeUp); command.Epoch(e.Number) != old || e.Detail != [16]byte{1} {
 		t.Fatalf("%+v", e)
 	}
 	b.wantDepth("q", 1, 1)
-	// A restart: another nonce; the old connections end in the same step.
+	// A restart has a new nonce, and ends the old connections in the same entry.
 	b.up(1)
 	b.wantDepth("q", 1, 0)
-	// NodeDown of the old life doesn't touch the new one; nor do its late records.
+	// A late NodeDown or record of the old epoch does not affect the new one.
 	b.system(&command.NodeDown{Node: 1, Epoch: old})
 	if len(b.effects) != 0 || b.m.members.nodes[1].epoch != b.epochs[1] {
 		t.Fatalf("%+v", b.effects)
@@ -68,30 +68,30 @@ func TestEpochs(t *testing.T) {
 	if e := b.one(command.EffectNodeDown); command.Epoch(e.Number) != b.epochs[1] || e.Node != 1 {
 		t.Fatalf("%+v", e)
 	}
-	// Its NodeUp, repeated late, doesn't revive it.
+	// A late repeat of its NodeUp does not revive the epoch.
 	b.system(&command.NodeUp{Node: 1, Nonce: [16]byte{b.nonces}, Announcement: command.Announcement{Level: command.Level}})
 	if len(b.effects) != 0 || len(b.m.Nodes()) != 2 {
 		t.Fatalf("%+v", b.effects)
 	}
 }
 
-// 4.5: neither time goes back.
+// An entry with earlier times moves neither clock back.
 func TestTimesNeverGoBack(t *testing.T) {
-	b := newBundle(t)
-	b.civil, b.running = b.civil+1000, b.running+1000
+	b := newBroker(t)
+	b.wall, b.uptime = b.wall+1000, b.uptime+1000
 	b.system(&command.Tick{})
 	wall, uptime := b.m.Times()
-	b.civil, b.running = 5, 5
+	b.wall, b.uptime = 5, 5
 	b.system(&command.Tick{})
 	if c, r := b.m.Times(); c != wall || r != uptime {
 		t.Fatalf("%d %d", c, r)
 	}
 }
 
-// 5.2: a large command travels in parts, others go between, nothing is visible before
-// the last; it ends with its epoch.
+// A large command arrives in parts, with other commands in between, and takes effect with its last part. An
+// incomplete one is dropped when its epoch ends.
 func TestParts(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.do(1, &command.QueueCreate{Name: "q"})
 	body := bytes.Repeat([]byte("x"), 3000)
@@ -124,9 +124,9 @@ func TestParts(t *testing.T) {
 	}
 }
 
-// 5.2: pieces of two large commands are never joined.
-func TestPiecesOfTwoCommands(t *testing.T) {
-	b := newBundle(t)
+// The parts of two different commands are never joined.
+func TestPartsOfTwoCommandsAreNotJoined(t *testing.T) {
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 0)
 	body := command.Append(nil, &command.Send{Conn: p.id, Address: "q", Message: []byte("a")})
@@ -138,8 +138,8 @@ func TestPiecesOfTwoCommands(t *testing.T) {
 
 // A transaction of 64 MiB commits in one entry.
 func TestLargeCommit(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	p := b.connect(1, "p")
 	p.do(1, &command.QueueCreate{Name: "q"})
 	c := &command.Commit{Conn: p.id, Request: 5, Operations: -1, Counted: 64}
@@ -155,15 +155,15 @@ func TestLargeCommit(t *testing.T) {
 	b.wantDepth("q", 64, 0)
 }
 
-// 4.4: a panic in a check is a refusal and changes nothing.
+// A panic in the check step becomes a refusal and changes nothing. [4.4]
 func TestPanicInCheckIsARefusal(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connectGo(1, "p", 1, 1)
-	b.single = true
+	b.noTwin = true
 	before := b.m.dump()
 	b.m.entry.record = command.Record{Node: 1, Epoch: b.epochs[1]}
 	client := b.m.clients.conns[p.id].client
-	b.m.clients.conns[p.id].client = nil // a connection of nobody
+	b.m.clients.conns[p.id].client = nil // makes the check dereference nil
 	b.m.writer.out = b.disk
 	b.m.execute(&command.SessionOpen{Conn: p.id, Request: 1, Nonce: [16]byte{1}})
 	if e := b.m.entry.effects[0]; e.Refusal == nil || e.Refusal.Condition != command.CondInternal {
@@ -175,7 +175,7 @@ func TestPanicInCheckIsARefusal(t *testing.T) {
 	}
 }
 
-// Unknown kinds and versions stop the node.
+// Malformed or unknown entries and records stop the node.
 func TestDamageStopsTheNode(t *testing.T) {
 	for _, entry := range [][]byte{nil, {9, 0, 0, 0}, {1, 0, 0, 0, 5}, command.AppendRecord([]byte{1, 0, 0, 0}, command.Record{Body: []byte{200, 1, 0}})} {
 		if _, err := New(1).Apply(1, entry, newDisk(), nil); err == nil {

@@ -8,7 +8,7 @@ import (
 
 // A policy that an older release stored keeps its reach, and is reported, until the cluster is finalized.
 func TestStoredPolicyReachesWiderSubscriptionsUntilFinalize(t *testing.T) {
-	b := newBundleAt(t, command.Level2)
+	b := newBrokerAt(t, command.Level2)
 	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "team"}, &command.UserPut{Rule: command.UserNew, Name: "alice"})
 	b.do(1, &command.PolicyPut{Pattern: "sales.*", Values: []command.PolicyValue{{Setting: command.MaxTTL, Number: 10}}})
 	p := b.connect(1, "p")

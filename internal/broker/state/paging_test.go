@@ -10,28 +10,30 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// pagingTwin follows a bundle's machine, which keeps all messages in memory, with a cache of about one chunk. Unlike
-// the bundle's usual twin it is not dumped, so its messages stay paged out across entries.
+// pagingTwin follows a testBroker's machine, which keeps all messages in memory, with a cache of about one
+// chunk. Unlike the usual twin it is not dumped, so its messages stay paged out across entries.
 type pagingTwin struct {
 	m    *Machine
 	disk *disk
 }
 
-// restartPagingTwin loads the paging twin from the bundle's keys.
-func (b *bundle) restartPagingTwin() {
+// restartPagingTwin loads the paging twin from b's disk.
+func (b *testBroker) restartPagingTwin() {
 	b.Helper()
 	d := b.disk.copy()
 	d.quiet = true
-	m, err := LoadPaged(testGroup, d.next(testGroup), Paging{d, 4 << 10})
+	m, err := LoadPaged(testGroup, d.records(testGroup), Paging{d, 4 << 10})
 	if err != nil {
 		b.Fatal(err)
 	}
 	m.entry.maxSteps, m.entry.minSteps = b.m.entry.maxSteps, b.m.entry.minSteps
-	b.single, b.paging = true, &pagingTwin{m, d}
+	b.noTwin, b.paging = true, &pagingTwin{m, d}
 }
 
-// follow applies an entry that the bundle's machine has applied with these effects.
-func (w *pagingTwin) follow(b *bundle, apply func(*Machine, Changes) ([]command.Effect, error), want []command.Effect) {
+// follow applies an entry that b's machine has already applied, and compares the results.
+func (w *pagingTwin) follow(b *testBroker, apply func(*Machine, Changes) ([]command.Effect, error),
+	want []command.Effect,
+) {
 	b.Helper()
 	effects, err := apply(w.m, w.disk)
 	if err != nil {
@@ -47,8 +49,8 @@ func (w *pagingTwin) follow(b *bundle, apply func(*Machine, Changes) ([]command.
 	}
 }
 
-// deepLoad gives random commands to backlogs of many chunks: a queue, a topic with its subscriptions, a wildcard
-// subscription and their dead letters.
+// deepLoad applies random commands to backlogs of many chunks: a queue, a topic with its subscriptions, a
+// wildcard subscription and their dead letters.
 type deepLoad struct {
 	*peer
 	r    *rand.Rand
@@ -75,14 +77,14 @@ func (l *deepLoad) burst() {
 		m := coloured("m", l.r.IntN(8))
 		switch kind {
 		case 0:
-			m = brief(m, defaultPriority, uint32(1+l.r.IntN(3)*20_000))
+			m = withTTL(m, defaultPriority, uint32(1+l.r.IntN(3)*20_000))
 		case 1:
-			m = brief(m, uint8(l.r.IntN(3)), uint32(1+l.r.IntN(50_000)))
+			m = withTTL(m, uint8(l.r.IntN(3)), uint32(1+l.r.IntN(50_000)))
 		case 2:
 			m = grouped(fmt.Sprint(l.r.IntN(3)), false, m)
 		case 3:
 			if l.r.IntN(80) == 0 {
-				m = late(m, annotationDeliveryDelay, 5000)
+				m = withDelay(m, annotationDeliveryDelay, 5000)
 			}
 		}
 		sends = append(sends, &command.Send{Conn: l.id, Link: 99, Request: l.next(), Address: to, Message: m})
@@ -102,7 +104,7 @@ func (l *deepLoad) step() {
 		l.do(1, &command.Settle{Conn: l.id, Link: link, Disposition: how, Refs: l.held[link]})
 		delete(l.held, link)
 	case n < 86:
-		l.civil += int64(l.r.IntN(15_000))
+		l.wall += int64(l.r.IntN(15_000))
 		l.system(&command.Tick{})
 	case n < 89:
 		l.policy(name, text(command.ExpiryAddress, "DLQ.q"), number(command.MaxTTL, uint64(1+l.r.IntN(100_000))))
@@ -133,8 +135,8 @@ func (l *deepLoad) step() {
 func TestPagingChangesNothingInDeepBacklogs(t *testing.T) {
 	t.Parallel()
 	for seed := *chaosFrom; seed < *chaosFrom+max(*chaosSeeds/10, 1); seed++ {
-		b := newBundleAt(t, command.Level2+uint32(min(seed%4, 1)))
-		b.tape, b.m.entry.maxSteps, b.m.entry.minSteps = nil, 150+seed%7*100, 100
+		b := newBrokerAt(t, command.Level2+uint32(min(seed%4, 1)))
+		b.recording, b.m.entry.maxSteps, b.m.entry.minSteps = nil, 150+seed%7*100, 100
 		b.restartPagingTwin()
 		l := &deepLoad{b.connect(1, "c"), rand.New(rand.NewPCG(uint64(seed), 5)), map[uint32][]command.DeliveryRef{}}
 		if seed%2 == 1 {
@@ -174,8 +176,8 @@ func TestDeepBacklogIsNotResident(t *testing.T) {
 			p.policy("q", text(command.ExpiryAddress, "dead"), number(command.MaxTTL, 1))
 		},
 	} {
-		b := newBundle(t)
-		b.tape = nil
+		b := newBroker(t)
+		b.recording = nil
 		b.restartPagingTwin()
 		fill(b.connect(1, "c"))
 		b.tick(0)
@@ -192,8 +194,8 @@ func TestDeepBacklogIsNotResident(t *testing.T) {
 
 func TestBudgetCountsOnlySummariesOfDeepBacklog(t *testing.T) {
 	t.Parallel()
-	b := newBundleAt(t, command.Level2)
-	b.tape, b.single = nil, true
+	b := newBrokerAt(t, command.Level2)
+	b.recording, b.noTwin = nil, true
 	b.system(&command.NodeRoom{Node: 1, Memory: 6 << 20})
 	p := b.connect(1, "c")
 	b.stock("q", 110_000)
@@ -223,19 +225,19 @@ func TestFailedPageInStopsTheMachine(t *testing.T) {
 		"truncated":  func(w *pagingTwin, key string) { w.disk.kv[key] = w.disk.kv[key][:1] },
 		"resized":    func(w *pagingTwin, key string) { w.disk.kv[key] = "\x09" + w.disk.kv[key][1:] },
 	}
-	apply := func(b *bundle, c command.Command) error {
+	apply := func(b *testBroker, c command.Command) error {
 		entry := command.AppendRecord(command.AppendEntry(nil, b.m.Stamp()), b.record(1, c))
 		_, err := b.paging.m.Apply(b.index+1, entry, b.paging.disk, nil)
 		return err
 	}
 	uses := map[string]func(p *peer) error{
 		"delivery": func(p *peer) error {
-			return apply(p.bundle, &command.Allow{Conn: p.id, Link: 1, Messages: 1, Bytes: 1})
+			return apply(p.testBroker, &command.Allow{Conn: p.id, Link: 1, Messages: 1, Bytes: 1})
 		},
 		"check of a command": func(p *peer) error {
 			c := p.move("q", "other", true, nil)
 			c.User = "alice"
-			return apply(p.bundle, c)
+			return apply(p.testBroker, c)
 		},
 		"browser": func(p *peer) error {
 			if list, _, _, more, _ := p.paging.m.Browse(nil, "q", 0, 0, 10, nil); len(list) > 0 || !more {
@@ -244,15 +246,15 @@ func TestFailedPageInStopsTheMachine(t *testing.T) {
 			return p.paging.m.Trim()
 		},
 	}
-	for fault, damage := range faults {
+	for fault, corrupt := range faults {
 		for name, use := range uses {
 			p := withQuotas(t, command.Quotas{StoredBytes: 1 << 30})
-			p.tape, p.single = nil, true
+			p.recording, p.noTwin = nil, true
 			p.queues("other")
 			p.stock("q", 3*chunkSize)
 			p.receiver(1, "q", 0)
 			p.restartPagingTwin()
-			damage(p.paging, string(appendMessageKey(nil, testGroup, keyMessage, p.m.addresses.byName["q"].inc, 5)))
+			corrupt(p.paging, string(appendMessageKey(nil, testGroup, keyMessage, p.m.addresses.byName["q"].inc, 5)))
 			if err := use(p); !errors.Is(err, ErrPageIn) {
 				t.Errorf("%s, %s: %v", fault, name, err)
 			}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -15,8 +16,8 @@ func text(s command.Setting, t string) command.PolicyValue {
 	return command.PolicyValue{Setting: s, Text: t}
 }
 
-// policy says what holds for a pattern; settings in their order.
-func (b *bundle) policy(pattern string, values ...command.PolicyValue) {
+// policy sets the policy for a pattern. The values must be sorted by setting.
+func (b *testBroker) policy(pattern string, values ...command.PolicyValue) {
 	b.Helper()
 	b.do(1, &command.PolicyPut{Pattern: pattern, Values: values})
 	if e := b.one(command.EffectPolicy); e.Refusal != nil {
@@ -24,7 +25,7 @@ func (b *bundle) policy(pattern string, values ...command.PolicyValue) {
 	}
 }
 
-// refused sends a message that isn't taken, and says why not.
+// refused sends a message that must be refused, and returns the refusal.
 func (p *peer) refused(queue, body string) *command.Refusal {
 	p.Helper()
 	q, _ := p.m.Queue(queue)
@@ -36,9 +37,9 @@ func (p *peer) refused(queue, body string) *command.Refusal {
 	return e.Refusal
 }
 
-// TestPoliciesArePutTogether: the more specific one wins, setting by setting, and a changed one holds at once for addresses that are there.
-func TestPoliciesArePutTogether(t *testing.T) {
-	b := newBundle(t)
+// The more specific policy wins, setting by setting, and a change applies at once to existing addresses.
+func TestPoliciesCombineBySpecificity(t *testing.T) {
+	b := newBroker(t)
 	b.policy("orders.#", number(command.MaxMessages, 10), number(command.RedeliveryDelay, 5))
 	b.policy("#", number(command.MaxMessages, 100), number(command.MaxFailures, 3))
 	b.policy("orders.eu", number(command.MaxMessages, 1))
@@ -68,7 +69,7 @@ func TestPoliciesArePutTogether(t *testing.T) {
 }
 
 func TestBadPoliciesAreRefused(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	for pattern, v := range map[string]command.PolicyValue{
 		"":    number(command.MaxMessages, 1),
 		"a*":  number(command.MaxMessages, 1),
@@ -84,9 +85,10 @@ func TestBadPoliciesAreRefused(t *testing.T) {
 	}
 }
 
-// TestFullQueueRefuses: messages and bytes, in transactions too; what these consume makes room for what they send.
+// A queue refuses sends and commits beyond its limits of messages and bytes. The messages that a transaction
+// consumes offset those that it sends.
 func TestFullQueueRefuses(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.MaxMessages, 2))
 	b.policy("r", number(command.MaxBytes, 10))
 	p := b.connect(1, "p")
@@ -113,9 +115,9 @@ func TestFullQueueRefuses(t *testing.T) {
 	p.send("r", "12345")
 }
 
-// TestRing: a ring keeps the newest, and what links hold isn't touched.
+// A ring keeps the newest messages, and does not evict held ones.
 func TestRing(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.MaxMessages, 2), number(command.WhenFull, command.FullRing))
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 1)
@@ -128,37 +130,42 @@ func TestRing(t *testing.T) {
 	p.settle(1, command.Accepted, held...)
 	p.allow(1, 5)
 	b.wantDelivered("d/0", "e/0")
-	// A lower bound holds for what is there.
+	// A lower limit applies to the existing backlog.
 	b.do(1, &command.QueueCreate{Name: "r"})
 	p.send("r", "1", "2", "3", "4", "5")
 	b.policy("r", number(command.MaxMessages, 1), number(command.WhenFull, command.FullRing))
 	b.wantDepth("r", 1, 0)
 }
 
-// TestFullQueueMakesDeadLetters: the oldest of the lowest priority go, with their story; also those that came in the very same entry.
+// With when-full=dead-letter, the oldest messages of the lowest priority are dead-lettered with the reason,
+// even if they arrived in the same entry.
 func TestFullQueueMakesDeadLetters(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.MaxMessages, 2), number(command.WhenFull, command.FullDeadLetter), text(command.DeadLetterAddress, "dead"))
 	p := b.connect(1, "p")
 	b.do(1, &command.QueueCreate{Name: "q"})
 	var sends []command.TxSend
 	for i, priority := range []uint8{4, 9, 4, 4, 9} {
-		sends = append(sends, command.TxSend{Address: "q", Message: urgent(section(0x77, text8(fmt.Sprint(i))...), priority)})
+		sends = append(sends, command.TxSend{
+			Address: "q",
+			Message: withPriority(section(0x77, text8(fmt.Sprint(i))...), priority),
+		})
 	}
 	wantOutcome(t, p.commit(command.Commit{Sends: sends}), command.TxCommitted, "")
 	b.wantDepth("q", 2, 0)
 	b.wantDepth("dead", 3, 0)
 	p.receiver(1, "dead", 9)
 	for i, e := range b.kind(command.EffectDeliver) {
-		if want := []byte{'0', '2', '3'}[i]; b.body(e)[len(b.body(e))-1] != want || !contains(string(e.Overlay), reasonFull) {
+		if want := []byte{'0', '2', '3'}[i]; b.body(e)[len(b.body(e))-1] != want ||
+			!strings.Contains(string(e.Overlay), reasonFull) {
 			t.Errorf("%d: %q %q", i, b.body(e), e.Overlay)
 		}
 	}
 }
 
-// TestSendersAreHeldBack: from the bound on, until a fifth is free.
+// With when-full=hold, senders are throttled from the limit until a fifth of it is free.
 func TestSendersAreHeldBack(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.MaxMessages, 5), number(command.WhenFull, command.FullHold))
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 9)
@@ -181,9 +188,10 @@ func TestSendersAreHeldBack(t *testing.T) {
 	}
 }
 
-// TestRedeliveryDelay: it grows up to its bound, a message comes back to its own place, and a release delays nothing.
+// The back-off grows up to its limit, and the message then returns to its original position. A release causes
+// no back-off.
 func TestRedeliveryDelay(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.MaxFailures, 5), number(command.RedeliveryDelay, 1000), number(command.RedeliveryMultiplier, 200), number(command.MaxRedeliveryDelay, 3000))
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 1)
@@ -223,28 +231,30 @@ func TestRedeliveryJitter(t *testing.T) {
 	}
 }
 
-// TestExpiredGoToTheirQueue: from a queue, and from each subscription of a topic; time to live as the policy says.
+// Messages expire according to the TTL policy, and go to the expiry address with the reason.
 func TestExpiredGoToTheirQueue(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("#", text(command.ExpiryAddress, "old"), number(command.DefaultTTL, 5000), number(command.MaxTTL, 8000))
 	b.policy("old", number(command.DefaultTTL, 0), number(command.MaxTTL, 0))
 	p := b.connect(1, "p")
 	b.do(1, &command.QueueCreate{Name: "q"})
-	p.send("q", "default", string(brief(section(0x77, text8("short")...), 4, 1000)), string(brief(section(0x77, text8("long")...), 4, 60_000)))
+	p.send("q", "default", string(withTTL(section(0x77, text8("short")...), 4, 1000)),
+		string(withTTL(section(0x77, text8("long")...), 4, 60_000)))
 	for i, depth := range []uint64{1, 2, 3} {
 		b.tick([]int64{1000, 4000, 3000}[i])
 		b.wantDepth("old", depth, 0)
 	}
 	b.wantDepth("q", 0, 0)
 	p.receiver(1, "old", 9)
-	if e := b.kind(command.EffectDeliver)[0]; !contains(string(e.Overlay), annotationActualExpiry) || !contains(string(e.Overlay), reasonExpired) {
+	if e := b.kind(command.EffectDeliver)[0]; !strings.Contains(string(e.Overlay), annotationActualExpiry) ||
+		!strings.Contains(string(e.Overlay), reasonExpired) {
 		t.Errorf("%q", e.Overlay)
 	}
 }
 
-// TestSelectDeadLetters: a selector sees a dead letter's story.
+// A selector can match the annotations that a dead letter was given.
 func TestSelectDeadLetters(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	for link, name := range map[uint32]string{1: "a", 2: "b"} {
 		p.receiver(link, name, 1)
@@ -263,9 +273,10 @@ func TestSelectDeadLetters(t *testing.T) {
 	}
 }
 
-// TestLastValue: of the waiting messages with one value the newest stays; what a link holds goes when it comes back.
+// A queue keeps only the newest waiting message for each last value. An outdated held message is dropped when
+// it returns.
 func TestLastValue(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("q", number(command.MaxMessages, 2), text(command.LastValueKey, "colour"))
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 1)
@@ -273,13 +284,13 @@ func TestLastValue(t *testing.T) {
 	p.send("q", red("1"))
 	held := b.refs()
 	p.send("q", red("2"))
-	p.send("q", red("3")) // takes the place of 2, so the queue isn't too full for it
+	p.send("q", red("3")) // replaces 2, so the full queue takes it
 	p.refused("q", string(coloured("green", 2)))
 	b.wantDepth("q", 2, 1)
 	p.settle(1, command.Released, held...)
 	b.wantDepth("q", 1, 0)
 	p.allow(1, 5)
-	if got := b.kind(command.EffectDeliver); len(got) != 1 || !contains(b.body(got[0]), "3") {
+	if got := b.kind(command.EffectDeliver); len(got) != 1 || !strings.Contains(b.body(got[0]), "3") {
 		t.Errorf("%+v", got)
 	}
 	p.settle(1, command.Accepted, b.refs()...)
@@ -288,9 +299,10 @@ func TestLastValue(t *testing.T) {
 	}
 }
 
-// TestAutoDelete: an address made by use goes with its last link and message; one that was made by hand, or has a durable subscription, stays.
+// An auto-created address is deleted with its last link and message. One that an operator created, or that has
+// a durable subscription, stays.
 func TestAutoDelete(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("#", number(command.AutoDelete, 1))
 	p := b.connect(1, "p")
 	gone := func(name string, want bool) {
@@ -331,9 +343,10 @@ func TestAutoDelete(t *testing.T) {
 	gone("t", false)
 }
 
-// [8.9] Each delivery has its time once it is the oldest. A link that misses it loses all, and a transaction what it had of that.
+// The settle-timeout starts when a delivery becomes its link's oldest. A link that misses it loses all its
+// deliveries, and a transaction that settles one of them is rolled back.
 func TestSettleTimeout(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "hangs")
 	p.receiver(1, "q", 10)
 	p.send("q", "a", "b", "c", "d")
@@ -345,8 +358,8 @@ func TestSettleTimeout(t *testing.T) {
 	b.tick(999)
 	p.settle(1, command.Accepted, refs[3]) // not the oldest
 	b.wantDepth("q", 3, 3)
-	if due := b.m.Next().Running; due != b.running+1 {
-		t.Fatalf("due in %d ms", due-b.running)
+	if due := b.m.Next().Running; due != b.uptime+1 {
+		t.Fatalf("due in %d ms", due-b.uptime)
 	}
 	b.tick(1)
 	b.one(command.EffectLinkEnded)

@@ -20,7 +20,8 @@ func (m *Machine) dumpBranches(p func(string, ...any)) {
 	}
 }
 
-// verifyBranches: keepers hold what branches have settled, and nothing else. It counts their bytes anew.
+// verifyBranches checks that the holding links hold exactly the deliveries of the branches, and returns the
+// branches' memory cost.
 func (m *Machine) verifyBranches() (bytes uint64, err error) {
 	held := map[uint64]uint32{}
 	for _, of := range m.branches.byUser {
@@ -36,7 +37,7 @@ func (m *Machine) verifyBranches() (bytes uint64, err error) {
 	}
 	for id, l := range m.links.byID {
 		if id&holdingLinkBit != 0 && (l.held == 0 || l.held != held[id]) {
-			return 0, fmt.Errorf("keeper %x holds %d, branches have %d there", id, l.held, held[id])
+			return 0, fmt.Errorf("holding link %x holds %d, branches have %d there", id, l.held, held[id])
 		}
 	}
 	return bytes, nil
@@ -62,13 +63,14 @@ func (p *peer) wantListed(want ...string) {
 	}
 }
 
-// prepared is a cluster in which "x" is to move a message from q to out.
+// prepared returns a cluster in which the prepared transaction "x" consumes a message from q and sends one to
+// out.
 func prepared(t *testing.T) (*peer, command.TxID) {
-	p, id := goClient(newBundle(t), 1, 1)
+	p, id := goClient(newBroker(t), 1, 1)
 	p.do(1, &command.QueueCreate{Name: "out"})
 	p.send("q", "a")
 	c := command.Commit{Tx: command.NewTxID(id, 1), Sends: []command.TxSend{send("out", "b")}, Settles: accept(1, p.refs()...)}
-	for range 2 { // C2
+	for range 2 { // a repeat is harmless (C2)
 		wantOutcome(t, p.prepare("x", c), command.TxPrepared, "")
 	}
 	return p, c.Tx
@@ -78,10 +80,10 @@ func TestC15PreparedSurvivesEverything(t *testing.T) {
 	p, tx := prepared(t)
 	wantOutcome(t, p.rollback(command.Rollback{Tx: tx, Reason: command.ReasonTimeout}), command.TxPrepared, "")
 	p.do(1, &command.QueuePurge{Name: "q"})
-	for _, disaster := range []func(){func() {}, func() { p.up(1) }, func() { p.tick(30 * retention) }, p.newHistory} {
+	for _, disaster := range []func(){func() {}, func() { p.up(1) }, func() { p.tick(30 * retention) }, p.newTimeline} {
 		disaster()
 		p = p.connect(2, "another")
-		e := p.outcome(tx, true) // [2.5]
+		e := p.outcome(tx, true) // a query never decides a prepared transaction
 		if wantOutcome(t, e, command.TxPrepared, ""); e.Detail != "x" {
 			t.Fatalf("xid %v", e.Detail)
 		}
@@ -104,7 +106,7 @@ func TestC15SecondDecisionIsIdempotent(t *testing.T) {
 	}
 	wantOutcome(t, p.prepare("x", command.Commit{}), command.TxRolledBack, command.ReasonXIDInUse)
 	p.tick(retention)
-	wantOutcome(t, p.branch(command.BranchCommit, "x"), command.TxExpired, "") // C5
+	wantOutcome(t, p.branch(command.BranchCommit, "x"), command.TxExpired, "") // its record has expired (C5)
 	wantOutcome(t, p.outcome(tx, true), command.TxRolledBack, command.ReasonClient)
 	p.wantDepth("out", 0, 0)
 }
@@ -120,7 +122,7 @@ func TestC15IsThePrincipalsOwn(t *testing.T) {
 	p.wantListed("x")
 }
 
-// What was promised is kept, whatever has become of its addresses.
+// A prepared transaction commits even if its addresses were deleted and the cluster is full (C15).
 func TestC15CommitCannotFail(t *testing.T) {
 	p, _ := prepared(t)
 	p.do(1, &command.QueueDelete{Name: "q"}, &command.QueueDelete{Name: "out"})
@@ -145,7 +147,7 @@ func TestC9TwoPreparedWithOneID(t *testing.T) {
 func TestC7HeuristicIsKeptUntilToldOrForgotten(t *testing.T) {
 	p, tx := prepared(t)
 	p.prepare("y", command.Commit{})
-	operator := &peer{bundle: p.bundle, node: 3}
+	operator := &peer{testBroker: p.testBroker, node: 3}
 	if e := operator.branch(command.BranchForget, "x"); e.Refusal == nil {
 		t.Fatal("an undecided one was forgotten")
 	}
@@ -154,7 +156,7 @@ func TestC7HeuristicIsKeptUntilToldOrForgotten(t *testing.T) {
 	p.tick(30 * retention)
 	p.wantListed()
 	wantOutcome(t, p.outcome(tx, false), command.TxRolledBack, command.ReasonHeuristic)
-	for range 2 { // the first answer may be lost
+	for range 2 { // the first reply may be lost
 		wantOutcome(t, p.branch(command.BranchCommit, "x"), command.TxRolledBack, command.ReasonHeuristic)
 	}
 	if all := p.m.Branches(); len(all) != 1 || all[0].XID != "y" || all[0].Outcome != command.TxCommitted {
@@ -164,10 +166,10 @@ func TestC7HeuristicIsKeptUntilToldOrForgotten(t *testing.T) {
 	wantOutcome(t, p.branch(command.BranchCommit, "y"), command.TxExpired, "")
 }
 
-// [4.2] An entry doesn't decide any number of large ones, and a principal doesn't keep any number.
+// One entry decides only a limited number of large branches, and a user can keep only a limited number.
 func TestBranchesAreBounded(t *testing.T) {
 	p, _ := prepared(t)
-	p.single = true
+	p.noTwin = true
 	large := command.Commit{Sends: slices.Repeat([]command.TxSend{send("out", "m")}, 6000)}
 	p.prepare("1", large)
 	p.prepare("2", large)

@@ -8,7 +8,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// subscribed is a durable subscription of a topic, or one as change says, with its link's number.
+// subscribed attaches a consumer to a durable subscription of a topic. change, if not nil, adjusts the
+// subscription's options.
 func (p *peer) subscribed(number uint32, topic, name string, change func(*command.Subscription)) {
 	p.Helper()
 	s := command.Subscription{Name: name, Durable: true}
@@ -22,14 +23,15 @@ func existing(name string) command.Subscription {
 	return command.Subscription{Name: name, Existing: true}
 }
 
-// visit reads a subscription by its name.
+// visit returns a command that attaches to an existing subscription by its name.
 func (p *peer) visit(number uint32, address string, s command.Subscription) *command.LinkOpen {
 	return &command.LinkOpen{Conn: p.id, Request: p.next(), Link: number, Name: fmt.Sprint("visit ", number), Address: address, Subscription: s}
 }
 
-// Which one is meant: the container's own, a global one, another container's by its id; nobody else's. What is said besides narrows it.
+// A name resolves to the container's own subscription, then to a global one, then to another container's. Other
+// users' subscriptions are never found, and options narrow the search.
 func TestQualifiedNames(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, q := b.connect(1, "p"), b.connect(2, "q.x")
 	global := func(s *command.Subscription) { s.Shared, s.Global = true, true }
 	p.subscribed(1, "t", "own", nil)
@@ -40,12 +42,12 @@ func TestQualifiedNames(t *testing.T) {
 	p.subscribed(4, "t", "two", func(s *command.Subscription) { s.Durable, s.Shared = false, true })
 	p.subscribed(5, "u", "elsewhere", nil)
 	b.do(1, &command.QueueCreate{Name: "queue"})
-	stranger := b.connectAs(3, &command.ConnOpen{Principal: "bob", ContainerID: "p"})
+	otherUser := b.connectAs(3, &command.ConnOpen{Principal: "bob", ContainerID: "p"})
 	for _, x := range []struct {
 		of      *peer
 		address string
 		want    command.Subscription
-		is      string // principal, container, name, durable
+		is      string // container, name and durable; or the refusal's condition
 	}{
 		{p, "t", existing("own"), "p own true"},
 		{p, "t", existing("both"), "p both true"},
@@ -61,8 +63,8 @@ func TestQualifiedNames(t *testing.T) {
 		{p, "t", existing("t"), command.CondNotFound},
 		{p, "queue", existing("queue"), "queue"},
 		{p, "queue", existing("own"), command.CondNotFound},
-		{stranger, "t", existing("own"), command.CondNotFound},
-		{stranger, "t", existing("p.own"), command.CondNotFound},
+		{otherUser, "t", existing("own"), command.CondNotFound},
+		{otherUser, "t", existing("p.own"), command.CondNotFound},
 		{p, "t", existing(strings.Repeat(".", 4000) + "own"), command.CondNotFound},
 	} {
 		s, refused := b.m.addresses.findByName(b.m.addresses.byName[x.address], &x.want, b.m.clients.conns[x.of.id])
@@ -81,9 +83,10 @@ func TestQualifiedNames(t *testing.T) {
 	}
 }
 
-// Who reads a subscription by its name shares it with its consumers, and leaves it as it was; an unshared one has one consumer, which is the subscriber where it wants to be.
+// A consumer that uses a qualified name competes with the subscription's other consumers, and does not end it
+// when it closes. An unshared subscription admits only one consumer, and its own subscriber takes precedence.
 func TestQualifiedConsumers(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, q := b.connect(1, "p"), b.connect(2, "q")
 	p.subscribed(1, "t", "own", nil)
 	p.subscribed(2, "t", "together", func(s *command.Subscription) { s.Shared, s.Global = true, true })
@@ -104,7 +107,7 @@ func TestQualifiedConsumers(t *testing.T) {
 	}
 	b.tick(1)
 	p.allow(3, 9)
-	b.wantDelivered("b/0+", "c/0") // the visitor had it
+	b.wantDelivered("b/0+", "c/0") // q's link had received b
 	q.wantRefused(q.visit(3, "none", existing("x")), command.EffectLinkOpened, command.CondNotFound)
 	for _, routing := range []command.Routing{command.AnyRouting, command.Multicast} {
 		none := q.visit(3, "none", existing("x"))
@@ -125,9 +128,10 @@ func TestQualifiedConsumers(t *testing.T) {
 	}
 }
 
-// A browser sees what a subscription has still to read, and what its consumers hold; and nothing of one that has its name later.
+// A browser sees a subscription's waiting and held messages, and does not continue in a later subscription with
+// the same name.
 func TestQualifiedBrowsing(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.subscribed(1, "t", "all", nil)
 	p.attach(&command.LinkOpen{
@@ -156,7 +160,7 @@ func TestQualifiedBrowsing(t *testing.T) {
 	x, _ := NewBrowser(q)
 	s, _ := b.m.Slice(x)
 	if x.Life = s.Life; s.Life == 0 {
-		t.Fatal("it doesn't say whose messages these are")
+		t.Fatal("the slice does not identify its subscription")
 	}
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true, Terminus: true})
 	if s, _ = b.m.Slice(x); s.Refusal == nil || s.Refusal.Condition != command.CondNotFound {

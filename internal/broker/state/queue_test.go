@@ -2,13 +2,14 @@ package state
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 func TestSendDeliverAccept(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	c := b.connect(2, "c")
 	c.receiver(1, "orders", 2)
@@ -22,7 +23,7 @@ func TestSendDeliverAccept(t *testing.T) {
 	b.wantDelivered("c/0")
 	c.settle(1, command.Accepted, append(refs[1:], b.refs()...)...)
 	b.wantDepth("orders", 0, 0)
-	// Nothing but the queue, the links and the clock is left.
+	// No key of a message or a delivery is left.
 	for k := range b.disk.kv {
 		if k[2] == keyMessage || k[2] == keyBody || k[2] == keyDelivery {
 			t.Fatalf("key %x is left", k)
@@ -30,8 +31,8 @@ func TestSendDeliverAccept(t *testing.T) {
 	}
 }
 
-func TestWithinOneEntryNoKeys(t *testing.T) {
-	b := newBundle(t)
+func TestMessagePurgedInItsOwnEntryWritesNoKeys(t *testing.T) {
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 0)
 	var puts int
@@ -51,9 +52,9 @@ func TestWithinOneEntryNoKeys(t *testing.T) {
 	b.wantDepth("q", 0, 0)
 }
 
-// C11: what comes back goes to its own place, before all later ones.
+// A returned message goes back to its original position, ahead of all later ones (C11).
 func TestC11ReturnedGoToTheirPlace(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 0)
 	p.send("q", "a", "b", "c", "d")
@@ -66,7 +67,7 @@ func TestC11ReturnedGoToTheirPlace(t *testing.T) {
 }
 
 func TestRoundRobin(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	for n := uint32(1); n <= 3; n++ {
 		p.receiver(n, "q", 2)
@@ -81,9 +82,9 @@ func TestRoundRobin(t *testing.T) {
 	}
 }
 
-// [3.4] the last message may exceed the bytes.
-func TestAllowanceInBytes(t *testing.T) {
-	b := newBundle(t)
+// The last delivery may exceed the remaining byte credit.
+func TestByteCredit(t *testing.T) {
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 0)
 	p.send("q", "aaaa", "bbbb", "cccc")
@@ -91,7 +92,7 @@ func TestAllowanceInBytes(t *testing.T) {
 	b.wantDelivered("aaaa/0", "bbbb/0")
 }
 
-// C8: counts and first-acquirer by outcome.
+// Each disposition has its own effect on delivery-count and first-acquirer (C8).
 func TestC8OutcomesCount(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -103,7 +104,7 @@ func TestC8OutcomesCount(t *testing.T) {
 		{"modified failed", command.Disposition{Outcome: command.Modified, Failed: true}, "m/1+"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			p := b.connect(1, "p")
 			p.receiver(1, "q", 2)
 			p.send("q", "m")
@@ -113,10 +114,10 @@ func TestC8OutcomesCount(t *testing.T) {
 	}
 }
 
-// C13: rejected messages and those that failed ten times are dead letters, in one
-// place, with their story.
+// A message that is rejected or fails ten times moves to the dead-letter queue, with annotations that give the
+// reason (C13).
 func TestC13DeadLetters(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 100)
 	p.send("q", "bad")
@@ -139,11 +140,11 @@ func TestC13DeadLetters(t *testing.T) {
 		keys := symbolKeys(e.Overlay)
 		if len(keys) != 4 || !keys[annotationDeath] || !keys[annotationOriginalQueue] {
 			t.Fatalf("overlay %q", e.Overlay)
-		} else if story := string(e.Overlay); !contains(story, want) || !contains(story, "q") {
-			t.Fatalf("overlay %q doesn't say %q", story, want)
+		} else if overlay := string(e.Overlay); !strings.Contains(overlay, want) || !strings.Contains(overlay, "q") {
+			t.Fatalf("overlay %q doesn't say %q", overlay, want)
 		}
 	}
-	// The queue goes; the dead letters' bytes stay until they are consumed.
+	// The dead letters' bodies outlive their original queue, until the dead letters are consumed.
 	refs := b.refs()
 	p.do(1, &command.QueueDelete{Conn: p.id, Name: "q"})
 	b.tick(0)
@@ -160,19 +161,9 @@ func TestC13DeadLetters(t *testing.T) {
 	}
 }
 
-func contains(s, part string) bool {
-	for i := 0; i+len(part) <= len(s); i++ {
-		if s[i:i+len(part)] == part {
-			return true
-		}
-	}
-	return false
-}
-
-// A dead-letter queue keeps its poison, and doesn't give it to the rejecting link
-// again.
+// A dead-letter queue keeps a message that is rejected there, and does not deliver it to the same link again.
 func TestDeadLetterQueueKeepsItsOwn(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "DLQ.q", 5)
 	p.send("DLQ.q", "bad", "good")
@@ -186,10 +177,10 @@ func TestDeadLetterQueueKeepsItsOwn(t *testing.T) {
 	}
 }
 
-// [3.9] undeliverable-here: not to that link again. With every living link excluded the
-// message waits in its place for one that comes later; an end clears its link's wish.
+// A link that marks a message undeliverable-here does not get it again. If all live links have done so, the
+// message waits at its position for a new link. An exclusion ends with its link.
 func TestUndeliverableHere(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 5)
 	p.receiver(2, "q", 0)
@@ -206,15 +197,16 @@ func TestUndeliverableHere(t *testing.T) {
 	p.do(1, &command.Settle{Conn: p.id, Link: 1, Disposition: here, Refs: refs[1:]})
 	b.wantDelivered()
 	b.wantDepth("q", 2, 0)
-	p.receiver(3, "q", 1) // a link that comes later, in the order of the queue (C11)
+	p.receiver(3, "q", 1) // a new link gets them in queue order (C11)
 	b.wantDelivered("a/0+")
 	p.allow(2, 1)
 	b.wantDelivered("b/0+")
 	p.settle(2, command.Released, b.refs()...)
 	b.wantDelivered()
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 3, Closed: true})
-	b.wantDelivered()                                            // a is still not for 1 and 2, b not for 1
-	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true}) // its wishes end
+	// a still excludes links 1 and 2, and b excludes link 1
+	b.wantDelivered()
+	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true}) // its exclusions end
 	p.receiver(4, "q", 5)
 	b.wantDelivered("a/0+", "b/0+")
 	if n := b.m.Counters().DeadLettered; n != 0 {
@@ -222,10 +214,10 @@ func TestUndeliverableHere(t *testing.T) {
 	}
 }
 
-// [3.9] The wishes of links that have ended while somebody else held the message count
-// no more: eight of them are no reason for a dead letter. Nine living ones are.
+// The exclusions of links that ended while another link held the message no longer count. Only nine live links
+// make it a dead letter.
 func TestExclusionsOfEndedLinks(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	here := command.Disposition{Outcome: command.Modified, UndeliverableHere: true}
 	p.receiver(1, "q", 1)
@@ -250,9 +242,9 @@ func TestExclusionsOfEndedLinks(t *testing.T) {
 	b.wantDepth("DLQ.q", 1, 0)
 }
 
-// The same where the eight end while the ninth has it.
+// The same applies if eight links end while the ninth holds the message.
 func TestExclusionsOfManyEndedLinks(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	here := command.Disposition{Outcome: command.Modified, UndeliverableHere: true}
 	p.receiver(1, "q", 1)
@@ -270,11 +262,11 @@ func TestExclusionsOfManyEndedLinks(t *testing.T) {
 	b.wantDepth("DLQ.q", 0, 0)
 }
 
-// A consumer that wants nothing can't make a queue expensive: beyond 1,000 messages that
-// exclude links the next ones are dead letters, and don't come back to it at once.
+// A consumer that refuses everything cannot make a queue expensive. Once 1,000 messages exclude links, further
+// ones are dead-lettered.
 func TestManyUndeliverable(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 3000)
 	for range 1500 {
@@ -286,10 +278,10 @@ func TestManyUndeliverable(t *testing.T) {
 	b.wantDepth("DLQ.q", 1500-maxRestricted, 0)
 }
 
-// [4.2] What a deletion costs is what the queue holds, not what it ever held.
-func TestDeleteAfterLongLife(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+// The cost of a deletion depends on the messages in the queue, not on how many it has ever had.
+func TestDeletionCostDependsOnlyOnDepth(t *testing.T) {
+	b := newBroker(t)
+	b.noTwin = true
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 100)
 	p.send("q", "a", "b")
@@ -297,7 +289,7 @@ func TestDeleteAfterLongLife(t *testing.T) {
 	for di := q.queue.links[0].first; di != 0; di = q.queue.links[0].first {
 		b.m.dispatcher.consume(q.queue.links[0], di)
 	}
-	q.nextSeq[0], q.queue.priorities[0].cursor = 1<<40, 1<<40 // after a trillion messages
+	q.nextSeq[0], q.queue.priorities[0].cursor = 1<<40, 1<<40 // as if after a trillion messages
 	b.m.addresses.markAddressPosition(q)
 	p.send("q", "c", "d")
 	p.do(1, &command.QueueDelete{Conn: p.id, Name: "q"})
@@ -313,7 +305,7 @@ func TestDeleteAfterLongLife(t *testing.T) {
 }
 
 func TestModifiedAnnotations(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 9)
 	p.send("q", "m")
@@ -334,13 +326,13 @@ func TestModifiedAnnotations(t *testing.T) {
 }
 
 func TestPurgeAndDelete(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 2)
 	p.send("q", "a", "b", "c", "d")
 	refs := b.refs()
 	p.settle(1, command.Released, refs[0])
-	p.do(1, &command.QueuePurge{Conn: p.id, Request: 7, Name: "q"}) // a, c, d go; b is held
+	p.do(1, &command.QueuePurge{Conn: p.id, Request: 7, Name: "q"}) // removes a, c and d; b is held
 	if e := b.one(command.EffectQueue); e.Number != 3 || e.Request != 7 {
 		t.Fatalf("%+v", e)
 	}
@@ -368,7 +360,7 @@ func TestPurgeAndDelete(t *testing.T) {
 }
 
 func TestQueueNames(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	for name, ok := range map[string]bool{
 		"a": true, "ä/ö.ü x": true, "": false, "$oncemq.tx": false, "a\x00": false, "a\u0085": false, "\xff": false,
 		string(make([]byte, 300)): false,
@@ -384,10 +376,10 @@ func TestQueueNames(t *testing.T) {
 	}
 }
 
-// [4.2] no entry does more than its share; the rest follows with ticks, in order.
+// No entry exceeds its budget of steps. The remaining work follows in later entries, and keeps the order.
 func TestLargeWorkIsAJob(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	p := b.connect(1, "p")
 	c := b.connect(2, "c")
 	c.receiver(1, "q", 0)
@@ -403,19 +395,19 @@ func TestLargeWorkIsAJob(t *testing.T) {
 	c.allow(1, n)
 	got := len(b.kind(command.EffectDeliver))
 	if got > maxSteps || !b.m.Next().Job {
-		t.Fatalf("%d handed out at once", got)
+		t.Fatalf("%d delivered at once", got)
 	}
 	b.tick(0)
 	b.wantDepth("q", n, n)
-	b.single = false
+	b.noTwin = false
 	c.do(2, &command.ConnEnd{Conn: c.id, Cause: command.EndReset})
 	if q, _ := b.m.Queue("q"); q.InFlight == 0 || !b.m.Next().Job {
 		t.Fatal("all returned at once")
 	}
-	b.single = true
+	b.noTwin = true
 	d := b.connect(3, "d")
 	d.receiver(1, "q", 1)
-	b.wantDelivered() // nothing goes out while earlier ones are still coming back (C11)
+	b.wantDelivered() // nothing is delivered while earlier messages are still returning (C11)
 	b.tick(0)
 	if e := b.all[len(b.all)-1]; e.Kind != command.EffectDeliver || b.body(e) != "0" || e.Count != 1 {
 		t.Fatalf("%+v", e)
@@ -428,11 +420,11 @@ func TestLargeWorkIsAJob(t *testing.T) {
 	if !b.m.Next().Job {
 		t.Fatal("purged at once")
 	}
-	b.single = false
+	b.noTwin = false
 	p.send("q", "later")
 	d.allow(1, 1)
 	b.wantDelivered("later/0")
-	b.single = true
+	b.noTwin = true
 	b.tick(0)
 	b.do(1, &command.QueueDelete{Name: "q"})
 	b.tick(0)
@@ -444,16 +436,20 @@ func TestLargeWorkIsAJob(t *testing.T) {
 	}
 }
 
-// What comes delayed in the very entry that deletes its queue is there until the job comes to it, and counted: also by a machine that was loaded meanwhile.
-func TestDelayedAsQueueGoes(t *testing.T) {
+// A delayed message that arrives in the entry that deletes its queue counts against memory until the job drops
+// it, also after a restart.
+func TestDelayedMessageInADeletedQueueIsCounted(t *testing.T) {
 	for _, routing := range []command.Routing{command.Anycast, command.Multicast} {
-		b := newBundle(t)
+		b := newBroker(t)
 		b.m.entry.maxSteps, b.m.entry.minSteps = 6, 4
 		p := b.connect(1, "c")
 		p.attach(&command.LinkOpen{Link: 1, Name: "r", Address: "q", Create: true, Routing: routing}, 0)
 		var cs []command.Command
 		for range 9 {
-			cs = append(cs, &command.Send{Conn: p.id, Link: 99, Request: p.next(), Address: "q", Message: late([]byte("m"), annotationDeliveryDelay, 1000)})
+			cs = append(cs, &command.Send{
+				Conn: p.id, Link: 99, Request: p.next(), Address: "q",
+				Message: withDelay([]byte("m"), annotationDeliveryDelay, 1000),
+			})
 		}
 		b.do(1, append(cs, &command.QueueDelete{Request: 1, Name: "q"})...)
 		if n := b.m.store.deliveries.live(); n == 0 {
@@ -463,9 +459,9 @@ func TestDelayedAsQueueGoes(t *testing.T) {
 	}
 }
 
-// An incarnation names one life of an address, also where two lives begin in one entry and nothing is left of the first.
-func TestMadeTwiceInOneEntry(t *testing.T) {
-	b := newBundle(t)
+// An address that is created, deleted and created again within one entry gets a new incarnation.
+func TestAddressRecreatedInOneEntryGetsANewIncarnation(t *testing.T) {
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	send := func() command.Command {
 		return &command.Send{Conn: p.id, Link: 99, Request: p.next(), Address: "news", Routing: command.Multicast, Create: true, Message: []byte("m")}

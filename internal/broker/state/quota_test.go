@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// dumpAccounts makes every test compare the accounts with those that Load adds up again.
+// dumpAccounts prints the accounts, so that every test compares them with those that Load recomputes.
 func (m *Machine) dumpAccounts(p func(string, ...any)) {
 	for _, name := range sortedKeys(m.access.accounts.byName) {
 		x := m.access.accounts.byName[name]
@@ -21,7 +21,7 @@ func (m *Machine) dumpAccounts(p func(string, ...any)) {
 
 // withQuotas returns a connection of the user alice, who has these quotas.
 func withQuotas(t *testing.T, q command.Quotas) *peer {
-	b := newBundle(t)
+	b := newBroker(t)
 	for _, name := range []string{"alice", "bob"} {
 		b.do(1, &command.UserPut{Rule: command.UserNew, Name: name})
 	}
@@ -29,16 +29,16 @@ func withQuotas(t *testing.T, q command.Quotas) *peer {
 	return b.connect(1, "p")
 }
 
-func (b *bundle) setQuotas(q command.Quotas) {
+func (b *testBroker) setQuotas(q command.Quotas) {
 	put := grantTo(command.Subject{Name: "alice"}, "#", command.ClientRights)
 	put.Access.Limits.Quotas = q
 	b.do(1, put)
 }
 
-func (b *bundle) usage() Usage { return b.m.Usage("alice", b.civil) }
+func (b *testBroker) usage() Usage { return b.m.Usage("alice", b.wall) }
 
 // lastRefusal returns the description of the refusal in the last entry, or "".
-func (b *bundle) lastRefusal() string {
+func (b *testBroker) lastRefusal() string {
 	for _, e := range b.effects {
 		if cause, ok := e.Detail.(*command.CommitRefusal); ok {
 			return cause.Refusal.Description
@@ -49,7 +49,7 @@ func (b *bundle) lastRefusal() string {
 	return ""
 }
 
-func (b *bundle) wantRefusal(text string) {
+func (b *testBroker) wantRefusal(text string) {
 	b.Helper()
 	if got := b.lastRefusal(); (got == "") != (text == "") || !strings.Contains(got, text) {
 		b.Fatalf("the refusal is %q, want %q", got, text)
@@ -60,7 +60,7 @@ func creating(name string) command.Commit {
 	return command.Commit{Sends: []command.TxSend{{Address: name, Create: true, Message: []byte(note("m"))}}}
 }
 
-// waysToCreate each make alice create one more queue, topic or subscription. The topic "t" exists.
+// waysToCreate lists every way for alice to create one more queue, topic or subscription. The topic "t" exists.
 var waysToCreate = map[string]func(p *peer, n uint32, name string){
 	"admin API": func(p *peer, _ uint32, name string) { p.do(1, &command.QueueCreate{Name: name, User: "alice"}) },
 	"browser":   func(p *peer, _ uint32, name string) { p.do(1, &command.QueueCreate{Conn: p.id, Name: name}) },
@@ -247,10 +247,10 @@ func TestSendRateAddsUpAllNodes(t *testing.T) {
 	if p.commit(command.Commit{Sends: []command.TxSend{send("q", "f"), send("q", "g")}}); ahead() != 400 {
 		t.Errorf("after 2 more in a transaction, alice is %d ms ahead, want 400", ahead())
 	}
-	if got := p.m.Usage("alice", p.civil+1000).SendRate; got != 7 {
+	if got := p.m.Usage("alice", p.wall+1000).SendRate; got != 7 {
 		t.Errorf("alice sent %d messages in the last second, want 7", got)
 	}
-	if p.setQuotas(command.Quotas{SendRate: 20}); p.m.SendsAhead("alice", p.civil) != 0 {
+	if p.setQuotas(command.Quotas{SendRate: 20}); p.m.SendsAhead("alice", p.wall) != 0 {
 		t.Error("a new rate does not start afresh")
 	}
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Random commands rarely line up for features such as last-value queues, redelivery delays or joining nodes. The
-// tests of this package do, so a release records a second log from them: every bundle that a test drives.
+// Random commands rarely exercise features such as last-value queues, redelivery delays or joining nodes. This
+// package's tests do, so each release also records a second log, from every testBroker that a test drives.
 
 var recordScenarios = flag.String("scenarios", "", "the file that takes a recorded log of all tests that ran")
 
-// maxScenario leaves out tests of volume, which would add size and no behaviour.
+// maxScenario leaves out the tests of large volumes, which would add size but no behaviour.
 const maxScenario = 96 << 10
 
 var scenarios struct {
@@ -29,8 +29,8 @@ var scenarios struct {
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if code == 0 && *recordScenarios != "" {
-		data := append(putUint([]byte(tapeHead), command.Level), scenarios.data...)
-		if err := writeTape(*recordScenarios, data); err != nil {
+		data := append(putUint([]byte(recordingHeader), command.Level), scenarios.data...)
+		if err := writeRecording(*recordScenarios, data); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			code = 1
 		}
@@ -38,31 +38,31 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// scenarioTape returns the tape for a test's bundle, or nil if nothing is being recorded.
-func scenarioTape(t testing.TB) *tape {
+// scenarioRecording returns the recording for a test's broker, or nil if nothing is being recorded.
+func scenarioRecording(t testing.TB) *recording {
 	if *recordScenarios == "" || strings.HasPrefix(t.Name(), "Fuzz") || strings.HasPrefix(t.Name(), "TestChaos") {
 		return nil
 	}
-	tp := &tape{}
-	tp.add(tapeName, 0, []byte(t.Name()))
-	tp.add(tapeBegin, 0, nil)
+	rec := &recording{}
+	rec.add(itemName, 0, []byte(t.Name()))
+	rec.add(itemBegin, 0, nil)
 	t.Cleanup(func() {
-		if len(tp.data) > maxScenario {
+		if len(rec.data) > maxScenario {
 			return
 		}
 		// A test that changes the machine directly, instead of through entries, can't be replayed.
-		if _, err := replayEntries(tp.data); err != nil {
+		if _, err := replayEntries(rec.data); err != nil {
 			t.Logf("not recorded: %v", err)
 			return
 		}
 		scenarios.mu.Lock()
 		defer scenarios.mu.Unlock()
-		scenarios.data = append(scenarios.data, tp.data...)
+		scenarios.data = append(scenarios.data, rec.data...)
 	})
-	return tp
+	return rec
 }
 
-// limitsOf lists the limits that tests lower, in the order in which tapeLimits stores them.
+// limitsOf lists the limits that tests lower, in the order in which itemLimits stores them.
 func limitsOf(m *Machine) []*int {
 	return []*int{
 		&m.entry.maxSteps, &m.entry.minSteps, &m.backlog.maxGroups, &m.senders.maxLost, &m.sessions.maxPerUser,
@@ -71,7 +71,7 @@ func limitsOf(m *Machine) []*int {
 }
 
 // noteLimits records the machine's limits if they have changed.
-func (t *tape) noteLimits(m *Machine) {
+func (t *recording) noteLimits(m *Machine) {
 	if t == nil {
 		return
 	}
@@ -81,11 +81,11 @@ func (t *tape) noteLimits(m *Machine) {
 	}
 	if !bytes.Equal(now, t.limits) {
 		t.limits = now
-		t.add(tapeLimits, 0, now)
+		t.add(itemLimits, 0, now)
 	}
 }
 
-func writeTape(path string, data []byte) error {
+func writeRecording(path string, data []byte) error {
 	var b bytes.Buffer
 	w, err := gzip.NewWriterLevel(&b, gzip.BestCompression)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// releasedLogs are the files of testdata/logs. Each was recorded by the code of its release and is never made again:
-// when one stops replaying, the mistake is in the state machine.
+// releasedLogs lists the files in testdata/logs. Each was recorded by the code of its release and must never be
+// recorded again. If one no longer replays, the mistake is in the state machine.
 var releasedLogs = map[string]struct {
 	level  uint32
 	sha256 string

@@ -18,64 +18,63 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// A tape is a recorded log [7.1]: what was applied, and the digest behind each entry. Those of the releases
-// stand in testdata/logs; a binary that gives another digest at the level of a tape would not agree with the nodes that
-// ran that release. The file is gzip over:
+// recording is a recorded log: the applied entries, and the digest after each. The recordings of the releases
+// are in testdata/logs. A binary that computes a different digest from one of them would disagree with nodes
+// that run that release.
 //
-//	oncemq tape 1, a line feed, u feature level, then what follows up to the end:
-//	byte what, u index, u length, so many bytes, [8] digest behind it (big-endian; zeros where nothing is applied)
-//
-// u is an unsigned varint.
-type tape struct {
+// A file is gzipped. It starts with recordingHeader and the feature level, followed by items. An item is a type
+// byte, an index, a length, that many bytes, and the 8-byte big-endian digest, which is zero if the item
+// applies nothing. The level, index and length are unsigned varints.
+type recording struct {
 	data   []byte
 	limits []byte // as last recorded
 }
 
 const (
-	tapeBegin         = 1 + iota // a new machine
-	tapeFewSteps                 // maxSteps 6, minSteps 4, maxGroups 2 from here on
-	tapeEntry                    // Apply
-	tapeConfiguration            // Configure
-	tapeSkip                     // Skip
-	tapeName                     // the name of the test whose entries follow
-	tapeLimits                   // the values of limitsOf from here on, each a u
+	itemBegin         = 1 + iota // a new machine
+	itemFewSteps                 // maxSteps 6, minSteps 4, maxGroups 2 from here on
+	itemEntry                    // Apply
+	itemConfiguration            // Configure
+	itemSkip                     // Skip
+	itemName                     // the name of the test whose entries follow
+	itemLimits                   // the values of limitsOf from here on, as unsigned varints
 )
 
-const tapeHead = "oncemq tape 1\n"
+const recordingHeader = "oncemq tape 1\n"
 
-// add records what is applied; digest says what came of it.
-func (t *tape) add(what byte, index uint64, data []byte) {
+// add records an item. If the item applies something, the caller must call digest afterwards.
+func (t *recording) add(what byte, index uint64, data []byte) {
 	if t == nil {
 		return
 	}
 	t.data = putUint(append(t.data, what), index)
 	t.data = append(putUint(t.data, uint64(len(data))), data...)
-	if what <= tapeFewSteps || what >= tapeName {
+	if what <= itemFewSteps || what >= itemName {
 		t.data = append(t.data, make([]byte, 8)...)
 	}
 }
 
-func (t *tape) digest(m *Machine) {
+func (t *recording) digest(m *Machine) {
 	if t != nil {
 		t.data = binary.BigEndian.AppendUint64(t.data, m.Digest())
 	}
 }
 
-// record makes a tape of seeded logs with every command in them.
-func record(t testing.TB) *tape {
-	tp := &tape{data: putUint([]byte(tapeHead), command.Level)}
+// record returns a recording of seeded random logs that contain every command.
+func record(t testing.TB) *recording {
+	rec := &recording{data: putUint([]byte(recordingHeader), command.Level)}
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 71))
 		data := make([]byte, 2000)
 		for i := range data {
 			data[i] = byte(r.Uint32())
 		}
-		tp.add(tapeBegin, 0, nil)
-		runTaped(t, data, tp)
+		rec.add(itemBegin, 0, nil)
+		runRecorded(t, data, rec)
 	}
-	tp.add(tapeBegin, 0, nil)
-	b := newTapedBundle(t, tp)
-	for i := range uint64(6) { // digests that agree, one that doesn't, three that don't
+	rec.add(itemBegin, 0, nil)
+	b := newRecordedBroker(t, rec)
+	for i := range uint64(6) { // all digests agree, one differs, or all differ
 		for n := command.NodeID(1); n <= 3; n++ {
 			sum := i
 			if i%3 == 1 && n == 2 || i%3 == 2 {
@@ -92,26 +91,26 @@ func record(t testing.TB) *tape {
 	sole(2)
 	b.numbers[1]++ // a record is missing
 	b.do(1, &command.QueueCreate{Name: "q"})
-	return tp
+	return rec
 }
 
-// replayed is what a tape had in it.
+// replayed counts what a recording contained.
 type replayed struct {
 	entries  int
 	commands map[command.Kind]int
-	effects  map[command.EffectKind]int // that were no refusals
+	effects  map[command.EffectKind]int // not counting refusals
 }
 
-// replay applies a tape and compares every digest.
+// replay applies a recording and compares every digest.
 func replay(t testing.TB, data []byte) (r replayed) {
 	t.Helper()
-	rest, ok := bytes.CutPrefix(data, []byte(tapeHead))
+	rest, ok := bytes.CutPrefix(data, []byte(recordingHeader))
 	if !ok {
-		t.Fatal("no tape")
+		t.Fatal("not a recording")
 	}
 	f := fields{b: rest}
 	if level := uint32(f.uint()); level > command.Level {
-		t.Fatalf("a tape of feature level %d; this binary knows levels up to %d", level, command.Level)
+		t.Fatalf("a recording of feature level %d; this binary knows levels up to %d", level, command.Level)
 	}
 	r, err := replayEntries(f.b)
 	if err != nil {
@@ -120,7 +119,7 @@ func replay(t testing.TB, data []byte) (r replayed) {
 	return r
 }
 
-// replayEntries applies what follows a tape's head.
+// replayEntries applies the items that follow a recording's header.
 func replayEntries(data []byte) (replayed, error) {
 	p := player{replayed: replayed{commands: map[command.Kind]int{}, effects: map[command.EffectKind]int{}}}
 	for f := (fields{b: data}); len(f.b) > 0; {
@@ -128,19 +127,19 @@ func replayEntries(data []byte) (replayed, error) {
 		body := f.take(int(f.uint()))
 		want := f.be64()
 		if f.err != nil {
-			return p.replayed, fmt.Errorf("the tape is cut: %w", f.err)
+			return p.replayed, fmt.Errorf("the recording is truncated: %w", f.err)
 		}
 		if p.prepare(what, body) {
 			continue
 		}
 		if err := p.apply(what, index, body, want); err != nil {
-			return p.replayed, fmt.Errorf("entry %d of %q, number %d on the tape: %w", index, p.name, p.entries, err)
+			return p.replayed, fmt.Errorf("entry %d of %q, number %d in the recording: %w", index, p.name, p.entries, err)
 		}
 	}
 	return p.replayed, nil
 }
 
-// player is the machine that a tape is applied to.
+// player applies a recording to a machine.
 type player struct {
 	replayed
 	m    *Machine
@@ -148,18 +147,18 @@ type player struct {
 	name string
 }
 
-// prepare takes the items of a tape that are not entries, and reports whether this was one.
+// prepare handles an item that applies nothing, and reports whether this was one.
 func (p *player) prepare(what byte, body []byte) bool {
 	switch what {
-	case tapeBegin:
+	case itemBegin:
 		p.m, p.disk = New(testGroup), newDisk()
 		p.disk.quiet = true
 		p.m.store.pager.Paging = Paging{p.disk, 1} // the recording machine kept all messages in memory
-	case tapeFewSteps:
+	case itemFewSteps:
 		p.m.entry.maxSteps, p.m.entry.minSteps, p.m.backlog.maxGroups = 6, 4, 2
-	case tapeName:
+	case itemName:
 		p.name = string(body)
-	case tapeLimits:
+	case itemLimits:
 		values := fields{b: body}
 		for _, limit := range limitsOf(p.m) {
 			if len(values.b) > 0 {
@@ -175,15 +174,15 @@ func (p *player) prepare(what byte, body []byte) bool {
 func (p *player) apply(what byte, index uint64, body []byte, want uint64) (err error) {
 	var effects []command.Effect
 	switch what {
-	case tapeEntry:
+	case itemEntry:
 		effects, err = p.m.Apply(index, body, p.disk, nil)
 		p.count(body)
-	case tapeConfiguration:
+	case itemConfiguration:
 		var c Configuration
 		if c, err = DecodeConfiguration(body); err == nil {
 			effects, err = p.m.Configure(index, c, p.disk, nil)
 		}
-	case tapeSkip:
+	case itemSkip:
 		err = p.m.Skip(index, body, p.disk)
 	default:
 		err = fmt.Errorf("unknown item %d", what)
@@ -219,39 +218,40 @@ func (r *replayed) count(entry []byte) {
 }
 
 var (
-	recordTo = flag.String("record", "", "the file that TestRecord writes a tape to")
-	logsIn   = flag.String("logs", "", "a further directory of tapes for TestReplay")
+	recordTo = flag.String("record", "", "the file that TestRecord writes a recording to")
+	logsIn   = flag.String("logs", "", "a further directory of recordings for TestReplay")
 )
 
-// TestRecord makes a tape, and sees that it has every command and every effect; with -record it is kept.
+// TestRecord makes a recording and checks that it has every command and every effect. With -record, it saves
+// the recording.
 func TestRecord(t *testing.T) {
-	tp := record(t)
-	r := replay(t, tp.data)
+	rec := record(t)
+	r := replay(t, rec.data)
 	for k := command.KindConnOpen; k <= command.LastKind; k++ {
 		if r.commands[k] < 2 && k != command.KindClusterInit {
-			t.Errorf("%d commands of kind %d are on the tape", r.commands[k], k)
+			t.Errorf("%d commands of kind %d are in the recording", r.commands[k], k)
 		}
 	}
 	for e := command.EffectConnOpened; e <= command.EffectDigestDiffers; e++ {
 		if r.effects[e] == 0 {
-			t.Errorf("no effect of kind %d is on the tape", e)
+			t.Errorf("no effect of kind %d is in the recording", e)
 		}
 	}
-	t.Logf("%d entries, %d bytes, level %d", r.entries, len(tp.data), command.Level)
+	t.Logf("%d entries, %d bytes, level %d", r.entries, len(rec.data), command.Level)
 	if *recordTo == "" {
 		return
 	}
-	if err := writeTape(*recordTo, tp.data); err != nil {
+	if err := writeRecording(*recordTo, rec.data); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestReplay [7.1]: the recorded logs of the releases give the digests that they gave then, on every architecture.
+// The recorded logs of the releases must still give the same digests, on every architecture. [7.1]
 func TestReplay(t *testing.T) {
 	for _, dir := range []string{"testdata/logs", *logsIn} {
 		names, err := filepath.Glob(filepath.Join(dir, "*.log.gz"))
 		if err != nil || dir != "" && dir == *logsIn && len(names) == 0 {
-			t.Fatalf("no tapes in %s: %v", dir, err)
+			t.Fatalf("no recordings in %s: %v", dir, err)
 		}
 		for _, name := range names {
 			t.Run(strings.TrimSuffix(filepath.Base(name), ".log.gz"), func(t *testing.T) {
@@ -274,19 +274,19 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// TestReplayFindsAChange: a tape whose digests a changed machine wouldn't give is refused.
+// A replay fails if a digest differs from the recorded one.
 func TestReplayFindsAChange(t *testing.T) {
-	tp := &tape{data: putUint([]byte(tapeHead), command.Level)}
-	tp.add(tapeBegin, 0, nil)
-	b := newTapedBundle(t, tp)
+	rec := &recording{data: putUint([]byte(recordingHeader), command.Level)}
+	rec.add(itemBegin, 0, nil)
+	b := newRecordedBroker(t, rec)
 	b.connect(1, "p").do(1, &command.QueueCreate{Name: "q"})
-	tp.data[len(tp.data)-1]++
+	rec.data[len(rec.data)-1]++
 	failed := false
 	done := make(chan bool)
 	go func() { // Fatalf ends the goroutine
 		defer close(done)
 		x := &failing{TB: t, failed: &failed}
-		replay(x, tp.data)
+		replay(x, rec.data)
 	}()
 	<-done
 	if !failed {
@@ -294,7 +294,7 @@ func TestReplayFindsAChange(t *testing.T) {
 	}
 }
 
-// failing takes the failure that is wanted.
+// failing catches the expected failure.
 type failing struct {
 	testing.TB
 	failed *bool

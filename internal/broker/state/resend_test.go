@@ -10,21 +10,21 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// identified puts a message-id, behind its header, into a message that has no properties yet.
+// identified inserts a message-id after the header of a message that has no properties yet.
 func identified(id string, message []byte) []byte {
 	list := text8(id)
 	properties := section(sectionProperties, append([]byte{0xc0, byte(len(list) + 1), 1}, list...)...)
 	return slices.Insert(slices.Clone(message), len(msgcodec.SplitHead(message).Header), properties...)
 }
 
-// jms is a sender link of a client that says its sends again.
+// jms is a sender link of a client that resends after a failover, as Qpid JMS does.
 type jms struct {
 	*peer
 	link uint32
 }
 
-// attachJMS attaches link 7, by the name out, of a client on node n.
-func (b *bundle) attachJMS(n command.NodeID, container, queue string) jms {
+// attachJMS connects a client to node n and attaches its link 7, named "out".
+func (b *testBroker) attachJMS(n command.NodeID, container, queue string) jms {
 	b.Helper()
 	return b.connect(n, container).resending(7, "out", queue)
 }
@@ -38,8 +38,9 @@ func (p *peer) resending(link uint32, name, queue string) jms {
 	return jms{p, link}
 }
 
-// say sends under an id, "" for none, to q, and wants the number of messages there behind it.
-func (j jms) say(id string, depth uint64) {
+// sendID sends a message with that message-id, or none if it is "", to q, and checks the queue's depth
+// afterwards.
+func (j jms) sendID(id string, depth uint64) {
 	j.Helper()
 	message := section(0x77, text8("body of "+id)...)
 	if id != "" {
@@ -52,70 +53,70 @@ func (j jms) say(id string, depth uint64) {
 	j.wantDepth("q", depth, 0)
 }
 
-func (b *bundle) wantResent(want uint64) {
+func (b *testBroker) wantResent(want uint64) {
 	b.Helper()
 	if got := b.m.Counters().Resent; got != want {
-		b.Fatalf("%d counted as said again, want %d", got, want)
+		b.Fatalf("%d counted as resent, want %d", got, want)
 	}
 }
 
-// end ends the connection as its home sees it.
+// end ends the connection with the cause that its gateway node reports.
 func (j jms) end(cause command.EndCause) {
 	j.Helper()
 	j.do(j.node, &command.ConnEnd{Conn: j.id, Cause: cause})
 }
 
-// C9: what a JMS client says again over its link, once that is attached anew, is accepted and stored once, however the connection was
-// lost, on whatever node it comes again; what had not been stored is stored.
+// A message that a JMS client resends over its reattached link is stored once, however the connection was lost
+// and whichever node it reconnects to (C9).
 func TestC9ResendsAreStoredOnce(t *testing.T) {
-	for name, lose := range map[string]func(b *bundle, j jms){
-		"reset":  func(_ *bundle, j jms) { j.end(command.EndReset) },
-		"silent": func(_ *bundle, j jms) { j.end(command.EndSilent) },
-		"forced": func(_ *bundle, j jms) { j.end(command.EndForced) },
-		"failed": func(_ *bundle, j jms) { j.end(command.EndFailed) },
-		"home":   func(b *bundle, _ jms) { b.system(&command.NodeDown{Node: 1, Epoch: b.epochs[1]}) },
-		"life":   func(b *bundle, _ jms) { b.up(1) },
-		"detached": func(_ *bundle, j jms) {
+	for name, lose := range map[string]func(b *testBroker, j jms){
+		"reset":          func(_ *testBroker, j jms) { j.end(command.EndReset) },
+		"silent":         func(_ *testBroker, j jms) { j.end(command.EndSilent) },
+		"forced":         func(_ *testBroker, j jms) { j.end(command.EndForced) },
+		"failed":         func(_ *testBroker, j jms) { j.end(command.EndFailed) },
+		"node lost":      func(b *testBroker, _ jms) { b.system(&command.NodeDown{Node: 1, Epoch: b.epochs[1]}) },
+		"node restarted": func(b *testBroker, _ jms) { b.up(1) },
+		"detached": func(_ *testBroker, j jms) {
 			j.do(j.node, &command.SenderEnd{Conn: j.id, Link: j.link})
 		},
-		"a new history": func(b *bundle, _ jms) {
+		"a new timeline": func(b *testBroker, _ jms) {
 			b.system(&command.ClusterInit{Cluster: [16]byte{7}, History: 6, Voters: []command.NodeID{1, 2, 3}, Level: command.Level, Version: "v0"})
 			for n := command.NodeID(1); n <= 3; n++ {
 				b.up(n)
 			}
 		},
-		"hours ago": func(b *bundle, j jms) {
+		"hours ago": func(b *testBroker, j jms) {
 			j.end(command.EndSilent)
 			b.tick(retention - 1)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			j := b.attachJMS(1, "app", "q")
 			if b.one(command.EffectSenderOpened).Detail.(*command.SenderOpened).Resent {
-				t.Fatal("a new link has ids of before")
+				t.Fatal("a new link has earlier IDs")
 			}
-			j.say("1", 1)
-			j.say("2", 2)
+			j.sendID("1", 1)
+			j.sendID("2", 2)
 			lose(b, j)
 			j = b.attachJMS(2, "app", "q")
 			if !b.one(command.EffectSenderOpened).Detail.(*command.SenderOpened).Resent {
-				t.Fatal("its home isn't told that there are ids of before")
+				t.Fatal("the gateway node was not told of the earlier IDs")
 			}
-			j.say("2", 2)
-			j.say("3", 3)
+			j.sendID("2", 2)
+			j.sendID("3", 3)
 			b.wantResent(1)
-			j.end(command.EndReset) // and the answers to both were lost
+			j.end(command.EndReset) // the replies to both were lost
 			j = b.attachJMS(3, "app", "q")
-			j.say("2", 3)
-			j.say("3", 3)
-			j.say("4", 4)
+			j.sendID("2", 3)
+			j.sendID("3", 3)
+			j.sendID("4", 4)
 			b.wantResent(3)
 		})
 	}
 }
 
-// A link that is closed isn't attached again: nothing is kept of it.
+// A closed link is never attached again, so its window is deleted.
 func TestClosedLinkHasNoWindow(t *testing.T) {
 	for name, leave := range map[string]func(j jms){
 		"link":       func(j jms) { j.do(j.node, &command.SenderEnd{Conn: j.id, Link: j.link, Closed: true}) },
@@ -131,11 +132,11 @@ func TestClosedLinkHasNoWindow(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			used := b.m.meter.memoryUsed()
 			j := b.attachJMS(1, "app", "")
 			b.do(1, &command.QueueCreate{Name: "q"})
-			j.say("1", 1)
+			j.sendID("1", 1)
 			leave(j)
 			if len(b.m.senders.windows) != 0 {
 				t.Fatalf("%d windows are kept", len(b.m.senders.windows))
@@ -145,7 +146,7 @@ func TestClosedLinkHasNoWindow(t *testing.T) {
 					t.Fatalf("key %x is kept", k)
 				}
 			}
-			b.attachJMS(2, "app", "").say("1", 2)
+			b.attachJMS(2, "app", "").sendID("1", 2)
 			b.wantResent(0)
 			b.do(1, &command.QueueDelete{Name: "q"})
 			b.tick(1)
@@ -160,33 +161,35 @@ func TestClosedLinkHasNoWindow(t *testing.T) {
 	}
 }
 
-// Message.ID alone is never a duplicate id: only the same link, attached anew, is checked (C9).
+// A message-id alone is never a duplicate ID. It is compared only with earlier attachments of the same link
+// (C9).
 func TestMessageIDAloneIsNoDuplicateID(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	j := b.attachJMS(1, "app", "q")
-	j.say("1", 1)
-	j.say("1", 2) // within an attachment
-	j.say("", 3)
+	j.sendID("1", 1)
+	j.sendID("1", 2) // a repeat within one attachment is stored
+	j.sendID("", 3)
 	j.do(1, &command.SenderOpen{Conn: j.id, Link: 9, Name: "plain", Address: "q"})
-	jms{j.peer, 9}.say("1", 4)
-	j.resending(10, "else", "q").say("1", 5)
-	j.resending(11, "out", "").say("1", 6) // the same name, but another target
+	jms{j.peer, 9}.sendID("1", 4)
+	j.resending(10, "else", "q").sendID("1", 5)
+	j.resending(11, "out", "").sendID("1", 6) // the same name, but another target
 	j.end(command.EndReset)
-	b.attachJMS(2, "another", "q").say("1", 7)
+	b.attachJMS(2, "another", "q").sendID("1", 7)
 	o := b.connectAs(2, &command.ConnOpen{Principal: "bob", ContainerID: "app"})
-	o.resending(1, "out", "q").say("1", 8)
+	o.resending(1, "out", "q").sendID("1", 8)
 	p := b.connect(2, "app")
-	p.do(2, &command.SenderOpen{Conn: p.id, Link: 1, Name: "out", Address: "q"}) // not as a client that says again
-	jms{p, 1}.say("1", 9)
+	p.do(2, &command.SenderOpen{Conn: p.id, Link: 1, Name: "out", Address: "q"}) // attached without Resends
+	jms{p, 1}.sendID("1", 9)
 	j = b.attachJMS(3, "app", "q")
-	j.say("", 10) // none has no id
-	j.say("1", 10)
+	j.sendID("", 10) // messages without an ID are never compared
+	j.sendID("1", 10)
 	b.wantResent(1)
 }
 
-// An id is never remembered for a message that was not stored, and what was stored is accepted again even where nothing is stored now.
+// The ID of a refused message is not remembered. A resend of a stored message is accepted even when new sends
+// would be refused.
 func TestRefusedIDsAreNotRemembered(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	j := b.attachJMS(1, "app", "")
 	refused := func(id string) {
 		t.Helper()
@@ -197,35 +200,35 @@ func TestRefusedIDsAreNotRemembered(t *testing.T) {
 	}
 	refused("1")
 	b.do(1, &command.QueueCreate{Name: "q"})
-	j.say("2", 1)
+	j.sendID("2", 1)
 	b.disks(command.RoomFull, command.RoomFull, command.RoomFull)
 	refused("3")
 	j.end(command.EndReset)
 	j = b.attachJMS(2, "app", "")
-	j.say("2", 1)
+	j.sendID("2", 1)
 	refused("3")
 	b.disks(command.RoomOK, command.RoomOK, command.RoomOK)
-	j.say("1", 2)
-	j.say("3", 3)
+	j.sendID("1", 2)
+	j.sendID("3", 3)
 	b.do(1, &command.QueuePurge{Name: "q"})
 	b.tick(1)
 	b.wantDepth("q", 0, 0)
 	j.end(command.EndReset)
 	j = b.attachJMS(2, "app", "")
-	j.say("3", 0) // purged, and stored once
+	j.sendID("3", 0) // stored once already, although it was purged
 	b.do(1, &command.QueueDelete{Name: "q"})
 	b.tick(1)
-	j.say("1", 0)
+	j.sendID("1", 0)
 	b.wantResent(3)
 }
 
-// The last 64 are kept, over however many attachments.
+// A window keeps the last 64 IDs, across any number of attachments.
 func TestWindowOf64(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	j := b.attachJMS(1, "app", "q")
 	n := uint64(0)
 	for ; n < 100; n++ {
-		j.say(fmt.Sprint(n), n+1)
+		j.sendID(fmt.Sprint(n), n+1)
 		if n%30 == 29 {
 			j.end(command.EndReset)
 			j = b.attachJMS(command.NodeID(1+n%3), "app", "q")
@@ -234,15 +237,15 @@ func TestWindowOf64(t *testing.T) {
 	j.end(command.EndReset)
 	j = b.attachJMS(2, "app", "q")
 	for i := n - 64; i < n; i++ {
-		j.say(fmt.Sprint(i), n)
+		j.sendID(fmt.Sprint(i), n)
 	}
 	b.wantResent(64)
-	j.say(fmt.Sprint(n-65), n+1)
+	j.sendID(fmt.Sprint(n-65), n+1)
 }
 
 // A transaction's sends are neither compared nor remembered.
 func TestResendsAndTransactions(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	j := b.attachJMS(1, "app", "q")
 	q, _ := b.m.Queue("q")
 	commit := func(id string) {
@@ -251,49 +254,50 @@ func TestResendsAndTransactions(t *testing.T) {
 		wantOutcome(t, e, command.TxCommitted, "")
 	}
 	commit("1")
-	j.say("2", 2)
+	j.sendID("2", 2)
 	j.end(command.EndReset)
 	j = b.attachJMS(2, "app", "q")
-	j.say("1", 3)
+	j.sendID("1", 3)
 	commit("2")
 	b.wantDepth("q", 4, 0)
 }
 
-// Of two connections with the link one may be a former one that its home doesn't know to be lost: what comes late over it is compared too.
-func TestLateOverFormerAttachment(t *testing.T) {
-	b := newBundle(t)
+// A link can be attached on two connections if a gateway node has not noticed that the older one is lost. Late
+// sends on that one are compared too.
+func TestLateSendOverAnOlderAttachment(t *testing.T) {
+	b := newBroker(t)
 	old := b.attachJMS(1, "app", "q")
 	j := b.attachJMS(2, "app", "q")
-	old.say("1", 1)
-	j.say("1", 1)
-	j.say("2", 2)
-	old.say("2", 2)
+	old.sendID("1", 1)
+	j.sendID("1", 1)
+	j.sendID("2", 2)
+	old.sendID("2", 2)
 	b.wantResent(2)
-	old.end(command.EndClosed) // the other one still has it
+	old.end(command.EndClosed) // the other connection still has the link
 	j.end(command.EndReset)
-	b.attachJMS(3, "app", "q").say("1", 2)
+	b.attachJMS(3, "app", "q").sendID("1", 2)
 }
 
-// A user's windows of lost connections are bounded: the one that was lost first goes.
+// A user's lost windows are bounded, and the one that was lost first is deleted.
 func TestLostWindowsAreBounded(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.m.senders.maxLost = 2
 	for i, name := range []string{"a", "b", "c"} {
 		j := b.attachJMS(1, name, "q")
-		j.say("1", uint64(i+1))
+		j.sendID("1", uint64(i+1))
 		b.tick(1)
 		j.end(command.EndReset)
 	}
 	o := b.connectAs(1, &command.ConnOpen{Principal: "bob", ContainerID: "a"}).resending(1, "out", "q")
-	o.say("1", 4)
+	o.sendID("1", 4)
 	o.end(command.EndReset)
-	b.attachJMS(1, "b", "q").say("1", 4)
-	b.attachJMS(1, "c", "q").say("1", 4)
-	b.connectAs(1, &command.ConnOpen{Principal: "bob", ContainerID: "a"}).resending(1, "out", "q").say("1", 4)
-	b.attachJMS(1, "a", "q").say("1", 5)
+	b.attachJMS(1, "b", "q").sendID("1", 4)
+	b.attachJMS(1, "c", "q").sendID("1", 4)
+	b.connectAs(1, &command.ConnOpen{Principal: "bob", ContainerID: "a"}).resending(1, "out", "q").sendID("1", 4)
+	b.attachJMS(1, "a", "q").sendID("1", 5)
 }
 
-// Ids are compared exactly as they are encoded, of all types.
+// Message-ids of all types are compared exactly as they are encoded.
 func TestMessageID(t *testing.T) {
 	of := func(list ...byte) []byte {
 		return append(append(section(sectionHeader, 0x45), section(sectionProperties, list...)...), section(0x77, 0x40)...)
@@ -321,9 +325,9 @@ func TestMessageID(t *testing.T) {
 	}
 }
 
-// What is published to a topic that nobody subscribes to is stored nowhere, and its id neither.
+// A topic without subscriptions stores neither the message nor its ID.
 func TestResendToTopic(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	open := func() jms {
 		p := b.connect(1, "app")
 		p.do(1, &command.SenderOpen{Conn: p.id, Link: 7, Name: "out", Address: "t", Create: true, Routing: command.Multicast, Resends: true})

@@ -17,7 +17,7 @@ func (p *peer) numbered(id command.SessionID, held ...uint64) *command.SenderOpe
 	return e.Detail.(*command.SenderOpened)
 }
 
-// sendNumber returns the refusal's condition, "" where the send was stored.
+// sendNumber sends a numbered message and returns the refusal's condition, or "" if it was stored.
 func (p *peer) sendNumber(number uint64, target command.Incarnation, body string) string {
 	p.Helper()
 	p.do(p.node, &command.Send{Conn: p.id, Link: 2, Request: p.next(), Number: number, Target: target, Message: []byte(body)})
@@ -31,10 +31,10 @@ func (p *peer) sendNumber(number uint64, target command.Incarnation, body string
 	return ""
 }
 
-// 1.6: sends 5, 6, 7; 6 is refused; the replies are lost; each repeat gets its first
-// outcome, and the map says the same.
-func TestRefusedSendIsNotARepeat(t *testing.T) {
-	b := newBundle(t)
+// Of the sends 5, 6 and 7, number 6 is refused, and all replies are lost. Each resend gets its original result,
+// and so does the unsettled map.
+func TestResendGetsItsOriginalResult(t *testing.T) {
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	inc := p.numbered(id).Incarnation
 	if got := p.sendNumber(5, inc, "five"); got != "" {
@@ -47,8 +47,8 @@ func TestRefusedSendIsNotARepeat(t *testing.T) {
 		t.Fatal(got)
 	}
 	b.system(&command.NodeDown{Node: 1, Epoch: b.epochs[1]})
-	b.tick(graceLost + 1000) // also after the grace
-	p, _ = again(b, 2, 1, 2, id)
+	b.tick(graceLost + 1000) // even after the grace period
+	p, _ = reconnect(b, 2, 1, 2, id)
 	o := p.numbered(id, 5, 6, 7, 8)
 	if o.LastNumber != 7 || !o.Held[0].Stored || o.Held[1].Refusal == nil || o.Held[1].Stored || !o.Held[2].Stored || o.Held[3].Stored || o.Held[3].Refusal != nil {
 		t.Fatalf("%+v", o)
@@ -71,10 +71,10 @@ func TestRefusedSendIsNotARepeat(t *testing.T) {
 	}
 }
 
-// 1.7, amqp-extensions.md: an unwritten send is known not to be stored; Resend takes a new number,
-// and its old number, should it come late, is a repeat that stores nothing.
+// A send that was never written is resent under a new number. If its old number still arrives, that counts as a
+// repeat and stores nothing.
 func TestResendOfAnUnwrittenSend(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	inc := p.numbered(id).Incarnation
 	p.sendNumber(1, inc, "one") // 2 was never written
@@ -85,15 +85,15 @@ func TestResendOfAnUnwrittenSend(t *testing.T) {
 	b.wantDepth("q", 2, 2)
 }
 
-// A plain send during an open transaction on one session: independent of it, whatever
-// becomes of the transaction, and a transacted send never counts as a number.
+// A plain send is independent of its session's open transaction, and transactional sends do not use up the
+// link's numbers.
 func TestPlainSendDuringOpenTransaction(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.do(1, &command.Withdraw{Conn: p.id, Link: 1})
 	inc := p.numbered(id).Incarnation
 	tx := command.NewTxID(id, 1)
-	// Numbers 1 and 3 travel in the transaction, which is collected at the home; 2 is plain.
+	// Sends 1 and 3 are in the transaction, which the gateway node collects. Send 2 is plain.
 	if got := p.sendNumber(2, inc, "plain"); got != "" {
 		t.Fatal(got)
 	}
@@ -109,9 +109,9 @@ func TestPlainSendDuringOpenTransaction(t *testing.T) {
 	b.wantDelivered("plain/0", "tx1/0", "tx3/0", "plain too/0")
 }
 
-// 4.3: what is stored doesn't depend on the Unicode tables of a toolchain.
+// Stored refusals do not depend on the Unicode tables of a Go version.
 func TestStoredRefusalsAreASCII(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.do(1, &command.SenderOpen{Conn: p.id, Link: 2, Session: id, Name: "out", Numbered: true},
 		&command.Send{Conn: p.id, Link: 2, Number: 1, Address: "\u1c8a\xff"})
@@ -121,7 +121,7 @@ func TestStoredRefusalsAreASCII(t *testing.T) {
 }
 
 func TestPlainSendRefusals(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	for _, c := range []struct {
 		send command.Send

@@ -7,9 +7,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// goClient is a client that can resume: a connection, a session, a consumer of q with
-// allowance 10 on link 1.
-func goClient(b *bundle, n command.NodeID, nonce byte) (*peer, command.SessionID) {
+// goClient opens the connection and session of a client that can resume, and a consumer of q with a credit of
+// 10 on link 1.
+func goClient(b *testBroker, n command.NodeID, nonce byte) (*peer, command.SessionID) {
 	b.Helper()
 	p := b.connectGo(n, "app", nonce, 1)
 	id := p.session(command.SessionOpen{Nonce: [16]byte{nonce, 1}})
@@ -17,8 +17,10 @@ func goClient(b *bundle, n command.NodeID, nonce byte) (*peer, command.SessionID
 	return p, id
 }
 
-// again is the client's next connection, session and consumer, with its unsettled map.
-func again(b *bundle, n command.NodeID, nonce byte, attempt uint32, id command.SessionID, unsettled ...command.DeliveryRef) (*peer, *command.LinkOpened) {
+// reconnect opens the client's next connection, and resumes its session and its consumer with an unsettled map.
+func reconnect(b *testBroker, n command.NodeID, nonce byte, attempt uint32, id command.SessionID,
+	unsettled ...command.DeliveryRef,
+) (*peer, *command.LinkOpened) {
 	b.Helper()
 	p := b.connectGo(n, "app", nonce, attempt)
 	p.session(command.SessionOpen{Session: id})
@@ -37,9 +39,9 @@ func states(o *command.LinkOpened) (all []command.UnsettledState) {
 	return all
 }
 
-// 2.2, C1: the log gives the identity; opening is idempotent by nonce.
+// A session's ID comes from the log, and opening it again with the same nonce returns the same session (C1).
 func TestC1SessionOpenIsIdempotent(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connectGo(1, "app", 9, 1)
 	id := p.session(command.SessionOpen{Nonce: [16]byte{1, 2, 3, 4, 5}})
 	if id.History() != 5 || id.Group() != testGroup || id[15] != 4 {
@@ -52,7 +54,7 @@ func TestC1SessionOpenIsIdempotent(t *testing.T) {
 	if !b.one(command.EffectSessionOpened).Detail.(*command.SessionOpened).Resumed {
 		t.Fatal("not resumed")
 	}
-	// Another process, and another user, can't have it.
+	// Neither another process nor another user can resume it.
 	for _, c := range []*command.ConnOpen{
 		{Principal: "alice", ContainerID: "app", Nonce: [16]byte{8}},
 		{Principal: "bob", ContainerID: "app", Nonce: [16]byte{9}},
@@ -65,16 +67,16 @@ func TestC1SessionOpenIsIdempotent(t *testing.T) {
 	}
 }
 
-// C6, C8: the home is lost; what the client has seen is still its own, what it has not
-// is sent whole as a first delivery.
+// After its gateway node is lost, a client keeps the deliveries that it has seen. The others are sent again as
+// first deliveries (C6, C8).
 func TestResumeAfterLostHome(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a", "b", "c")
 	refs := b.refs()
 	b.system(&command.NodeDown{Node: 1, Epoch: b.epochs[1]})
 	b.wantDepth("q", 3, 3)
-	p, o := again(b, 2, 1, 2, id, refs[1])
+	p, o := reconnect(b, 2, 1, 2, id, refs[1])
 	if s := states(o); len(s) != 1 || s[0] != command.StillHeld {
 		t.Fatalf("%v", s)
 	}
@@ -87,36 +89,37 @@ func TestResumeAfterLostHome(t *testing.T) {
 	b.wantDepth("q", 0, 0)
 }
 
-// C6, C8, C13: the grace ends; how it is counted depends on who was lost.
+// The length of the grace period, and how the deliveries are counted after it, depend on how the connection
+// ended (C6, C8, C13).
 func TestC6Grace(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		grace int64
 		want  []string
-		lose  func(b *bundle, p *peer)
+		lose  func(b *testBroker, p *peer)
 	}{
-		{"home", 60_000, []string{"a/1+", "b/1+"}, func(b *bundle, p *peer) {
+		{"node lost", 60_000, []string{"a/1+", "b/1+"}, func(b *testBroker, p *peer) {
 			b.system(&command.NodeDown{Node: 1, Epoch: b.epochs[1]})
 		}},
-		{"silent", 60_000, []string{"a/1+", "b/0+"}, func(b *bundle, p *peer) {
+		{"silent", 60_000, []string{"a/1+", "b/0+"}, func(b *testBroker, p *peer) {
 			p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndSilent, Links: []command.LinkUnwritten{{Link: 1, Unwritten: b.refs()[1:]}}})
 		}},
-		{"forced", 60_000, []string{"a/1+", "b/1+"}, func(b *bundle, p *peer) {
+		{"forced", 60_000, []string{"a/1+", "b/1+"}, func(b *testBroker, p *peer) {
 			p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndForced})
 		}},
-		{"reset", 5_000, []string{"a/1+", "b/1+"}, func(b *bundle, p *peer) {
+		{"reset", 5_000, []string{"a/1+", "b/1+"}, func(b *testBroker, p *peer) {
 			p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndReset})
 		}},
-		{"close", 0, []string{"a/0+", "b/0+"}, func(b *bundle, p *peer) {
+		{"close", 0, []string{"a/0+", "b/0+"}, func(b *testBroker, p *peer) {
 			p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndClosed})
 		}},
-		{"another process", 0, []string{"a/1+", "b/1+"}, func(b *bundle, p *peer) {
+		{"another process", 0, []string{"a/1+", "b/1+"}, func(b *testBroker, p *peer) {
 			p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndSilent})
 			b.connectGo(2, "app", 2, 1)
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			p, _ := goClient(b, 1, 1)
 			p.send("q", "a", "b")
 			refs := b.refs()
@@ -127,15 +130,15 @@ func TestC6Grace(t *testing.T) {
 			if c.grace > 0 {
 				other.receiver(1, "q", 1)
 				got := len(b.refs())
-				if c.name == "silent" { // b had not been written: it is free at once
+				if c.name == "silent" { // b was never written, so it returns at once
 					b.wantDelivered("b/0")
 					other.settle(1, command.Released, b.refs()...)
 				} else if got != 0 {
 					t.Fatal("reserved deliveries went elsewhere")
 				}
 				b.tick(c.grace - 1)
-				if n := b.m.Next().Running; n != b.running+1 {
-					t.Fatalf("next %d, now %d", n, b.running)
+				if n := b.m.Next().Running; n != b.uptime+1 {
+					t.Fatalf("next %d, now %d", n, b.uptime)
 				}
 				b.all = nil
 				b.tick(1)
@@ -143,7 +146,10 @@ func TestC6Grace(t *testing.T) {
 			}
 			second := b.connect(2, "second")
 			if c.grace > 0 {
-				other.do(3, &command.ConnEnd{Conn: other.id, Cause: command.EndClosed, Links: []command.LinkUnwritten{{Link: 1, Unwritten: all(b)}}})
+				other.do(3, &command.ConnEnd{
+					Conn: other.id, Cause: command.EndClosed,
+					Links: []command.LinkUnwritten{{Link: 1, Unwritten: allRefs(b)}},
+				})
 			}
 			second.receiver(1, "q", 5)
 			b.wantDelivered(c.want...)
@@ -151,8 +157,8 @@ func TestC6Grace(t *testing.T) {
 	}
 }
 
-// all names every delivery ever told, newest attempts included.
-func all(b *bundle) (refs []command.DeliveryRef) {
+// allRefs returns every delivery that was ever announced.
+func allRefs(b *testBroker) (refs []command.DeliveryRef) {
 	for _, e := range b.all {
 		if e.Kind == command.EffectDeliver {
 			refs = append(refs, e.Ref)
@@ -161,9 +167,9 @@ func all(b *bundle) (refs []command.DeliveryRef) {
 	return refs
 }
 
-// A client that resumes its session and not its link doesn't keep the deliveries.
+// A client that resumes its session but not its link loses the link's deliveries after the grace period.
 func TestResumedWithoutItsLink(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a")
 	b.system(&command.NodeDown{Node: 1, Epoch: b.epochs[1]})
@@ -180,9 +186,10 @@ func TestResumedWithoutItsLink(t *testing.T) {
 	b.wantDepth("q", 1, 1)
 }
 
-// 3.3: absent is not accepted: after the grace the map is answered truly.
+// After the grace period, the unsettled map is still answered truthfully. A delivery without a record is lost,
+// not accepted.
 func TestResumeAfterGrace(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a", "b", "c")
 	refs := b.refs()
@@ -195,11 +202,11 @@ func TestResumeAfterGrace(t *testing.T) {
 	p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndSilent})
 	b.tick(graceLost)
 	b.wantDepth("q", 2, 0)
-	p, o := again(b, 2, 1, 2, id, refs...)
+	p, o := reconnect(b, 2, 1, 2, id, refs...)
 	if s := states(o); s[0] != command.WasAccepted || s[1] != command.WasReturned || s[2] != command.WasLost {
 		t.Fatalf("%v", s)
 	}
-	// The repeat of a settlement that was applied isn't a lost one.
+	// Repeating a settlement that was applied does not count as lost.
 	p.settle(1, command.Accepted, refs[0])
 	p.do(2, &command.Settle{Conn: p.id, Link: 1, Request: 9, Disposition: command.Disposition{Outcome: command.Accepted}, Refs: refs[1:]})
 	if e := b.one(command.EffectSettled); len(e.Refs) != 2 {
@@ -211,7 +218,7 @@ func TestResumeAfterGrace(t *testing.T) {
 			t.Fatal("a result is left")
 		}
 	}
-	// A day after its loss the session is gone.
+	// The session is removed a day after its connection was lost.
 	p.do(2, &command.ConnEnd{Conn: p.id, Cause: command.EndSilent})
 	b.tick(retention)
 	if b.m.Sessions() != 0 || len(b.m.clients.byKey) != 0 {
@@ -219,9 +226,9 @@ func TestResumeAfterGrace(t *testing.T) {
 	}
 }
 
-// A result that is forgotten, and the end of its link in the same entry: nothing is left that refers to the link's list.
+// Forgetting a result and ending its link in the same entry leaves no key of the link's results.
 func TestForgetAndEndInOneEntry(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, _ := goClient(b, 1, 1)
 	p.send("q", "a", "b")
 	refs := b.refs()
@@ -235,13 +242,13 @@ func TestForgetAndEndInOneEntry(t *testing.T) {
 	b.tick(0)
 }
 
-// 1.4: late frames of an ended connection change nothing; a lower attempt is refused.
+// Late frames of an ended connection change nothing, and an older connection attempt is refused (C12).
 func TestConnectionsAreFenced(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p1, id := goClient(b, 1, 1)
 	p1.send("q", "a", "b")
 	refs := b.refs()
-	p2, _ := again(b, 2, 1, 5, id, refs...)
+	p2, _ := reconnect(b, 2, 1, 5, id, refs...)
 	for _, e := range b.all {
 		if e.Kind == command.EffectConnEnded && (e.Node != 1 || e.Local != p1.local) {
 			t.Fatalf("%+v", e)
@@ -259,15 +266,15 @@ func TestConnectionsAreFenced(t *testing.T) {
 		t.Fatalf("%+v", e)
 	}
 	p2.settle(1, command.Accepted, refs...)
-	// Within one entry too: behind the take-over the old one is nobody.
+	// This also applies within one entry: after the takeover, the old connection is ignored.
 	b.entry(b.record(3, &command.ConnOpen{Local: 78, Principal: "alice", ContainerID: "app", Nonce: [16]byte{1}, Attempt: 6}),
 		b.record(2, &command.Send{Conn: p2.id, Request: 5, Address: "q", Message: []byte("late")}))
 	b.wantDepth("q", 0, 0)
 }
 
-// 1.2, 1.4: a connection listens to its own node and epoch alone.
+// A connection's commands count only if they come from its own node and epoch.
 func TestForeignNodesChangeNothing(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 5)
 	p.send("q", "a")
@@ -281,9 +288,9 @@ func TestForeignNodesChangeNothing(t *testing.T) {
 	p.settle(1, command.Accepted, ref)
 }
 
-// C6, 1.5: a session belongs to one client process of one user.
+// A session belongs to one client process of one user (C6).
 func TestSessionsOfOthers(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a")
 	p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndSilent})
@@ -311,9 +318,9 @@ func TestSessionsOfOthers(t *testing.T) {
 	}
 }
 
-// 1.5: equal container-ids live together; two that want it alone clash.
+// Connections may share a container ID, unless two of them ask to be the sole one.
 func TestSoleConnection(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.connect(1, "app")
 	sole := b.connectAs(2, &command.ConnOpen{Principal: "alice", ContainerID: "app", SoleConnection: true})
 	b.connectAs(1, &command.ConnOpen{Principal: "bob", ContainerID: "app", SoleConnection: true})
@@ -328,11 +335,11 @@ func TestSoleConnection(t *testing.T) {
 	b.connectAs(3, &command.ConnOpen{Principal: "alice", ContainerID: "app", SoleConnection: true})
 }
 
-// 3.2: the limit counts failures: the oldest of a lost connection, none of a lost home.
+// A lost connection counts a failure only for its oldest delivery, and a lost gateway node for none (C13).
 func TestInnocentNeighboursAreNoDeadLetters(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
-	p.send2("q", "poison", "x", "y")
+	p.createAndSend("q", "poison", "x", "y")
 	for range 9 {
 		c := b.connect(2, "c")
 		c.receiver(1, "q", 10)
@@ -352,21 +359,22 @@ func TestInnocentNeighboursAreNoDeadLetters(t *testing.T) {
 	b.wantDepth("DLQ.q", 1, 0)
 }
 
-// send2 makes the queue first.
-func (p *peer) send2(queue string, bodies ...string) {
+// createAndSend creates the queue, and then sends to it.
+func (p *peer) createAndSend(queue string, bodies ...string) {
 	p.Helper()
 	p.do(p.node, &command.QueueCreate{Conn: p.id, Name: queue})
 	p.send(queue, bodies...)
 }
 
-// 3.6: pre-settled links.
+// A pre-settled link's written messages are consumed, and its unwritten ones return. Those of a lost gateway
+// node are counted as lost (C13).
 func TestC13Presettled(t *testing.T) {
-	open := func(b *bundle, n command.NodeID) *peer {
+	open := func(b *testBroker, n command.NodeID) *peer {
 		p := b.connect(n, "c")
 		p.attach(&command.LinkOpen{Link: 1, Name: "r", Address: "q", Create: true, Presettled: true}, 10)
 		return p
 	}
-	b := newBundle(t)
+	b := newBroker(t)
 	p := open(b, 1)
 	p.send("q", "a", "b", "c")
 	refs := b.refs()
@@ -385,9 +393,9 @@ func TestC13Presettled(t *testing.T) {
 	}
 }
 
-// C8, C13: what is handed out while the end of a link or connection is on its way goes
-// back untouched, on pre-settled links too; what was received and written doesn't.
-func TestHandedOutWhileTheEndIsOnItsWay(t *testing.T) {
+// Deliveries that are dispatched while the end of their link or connection is in flight return unchanged, even
+// on a pre-settled link. Those that were written are counted (C8, C13).
+func TestDeliveryDuringALinksEndReturnsUnchanged(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		presettled bool
@@ -405,7 +413,7 @@ func TestHandedOutWhileTheEndIsOnItsWay(t *testing.T) {
 		{"pre-settled connection reset", true, 1, endConnWith(command.EndReset), []string{"b/0", "c/0", "d/0"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			p := b.connect(1, "p")
 			p.attach(&command.LinkOpen{Link: 1, Name: "in", Address: "q", Create: true, Presettled: c.presettled}, 3)
 			p.send("q", "a", "b", "c")
@@ -429,10 +437,10 @@ func endConnWith(cause command.EndCause) func(*peer, uint64) command.Command {
 	}
 }
 
-// A queue that was deleted and made again is another one: what the client held of the
-// former is lost, whatever numbers the new one has (C5).
+// A queue that was deleted and created again is a different queue. The client's deliveries from the old one are
+// lost, even if the new one uses the same numbers (C5).
 func TestResumeOnAQueueMadeAgain(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a")
 	old := command.Unsettled{Incarnation: b.m.addresses.byName["q"].inc, Ref: b.refs()[0]}
@@ -449,18 +457,18 @@ func TestResumeOnAQueueMadeAgain(t *testing.T) {
 	if s := states(o); s[0] != command.WasLost {
 		t.Fatalf("%v", s)
 	}
-	b.wantDelivered("b/0") // it has not seen this one
+	b.wantDelivered("b/0") // the client has not seen this message
 }
 
-// The count of what the home has had begins anew with each attaching: what the client
-// has named as seen isn't told again, and stays its own; the rest is.
+// The count of announced deliveries restarts with each attach. Deliveries that the client reported as seen are
+// not announced again and stay with it, and the others are announced again.
 func TestReceivedAfterResume(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a", "b", "c", "d")
 	refs := b.refs()
 	b.system(&command.NodeDown{Node: 1, Epoch: b.epochs[1]})
-	p, _ = again(b, 2, 1, 2, id, refs[1], refs[3])
+	p, _ = reconnect(b, 2, 1, 2, id, refs[1], refs[3])
 	b.wantDelivered("a/0", "c/0")
 	p.send("q", "e", "f")
 	p.allow(1, 5)
@@ -474,10 +482,10 @@ func TestReceivedAfterResume(t *testing.T) {
 	b.wantDelivered("a/1+", "b/1+", "d/1+")
 }
 
-// C11: whatever brings messages back (a rollback, a release, a home's loss, the end of a
-// grace), and whatever leaves for the dead letters, the rest comes in the queue's order.
+// Messages keep the queue's order whatever returns them: a rollback, a release, a lost gateway node or the end
+// of a grace period (C11).
 func TestOrderOverEverything(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.do(1, &command.Withdraw{Conn: p.id, Link: 1})
 	p.send("q", "a", "b", "c", "d", "e", "f")
@@ -489,9 +497,9 @@ func TestOrderOverEverything(t *testing.T) {
 	b.wantDepth("DLQ.q", 1, 0)
 	p.allow(1, 3)
 	b.wantDelivered("a/1+", "d/1+", "e/0")
-	p.settle(1, command.Released, b.refs()[1:]...) // it holds c and a now
+	p.settle(1, command.Released, b.refs()[1:]...) // the link now holds c and a
 	b.system(&command.NodeDown{Node: 1, Epoch: b.epochs[1]})
-	p, _ = again(b, 2, 1, 2, id)
+	p, _ = reconnect(b, 2, 1, 2, id)
 	b.wantDelivered("c/0", "a/1+") // in the order in which this link got them
 	p.allow(1, 1)
 	b.wantDelivered("d/1+")
@@ -505,9 +513,9 @@ func TestOrderOverEverything(t *testing.T) {
 	b.wantDelivered("a/2+", "c/1+", "d/2+", "e/0+", "f/0")
 }
 
-// 3.4: Withdraw returns what was not written and takes the allowance.
+// Withdraw returns the unwritten deliveries and removes the link's credit.
 func TestWithdraw(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 5)
 	p.send("q", "a", "b")
@@ -521,10 +529,10 @@ func TestWithdraw(t *testing.T) {
 	b.wantDelivered("b/0")
 }
 
-// 3.4: what is handed out before a Withdraw is applied returns with what was withdrawn: the home gives it to nobody, since it
-// would come before that.
-func TestWithdrawReturnsWhatItsHomeHasNotHad(t *testing.T) {
-	b := newBundle(t)
+// Deliveries that are dispatched before a Withdraw is applied return with the withdrawn ones. The gateway node
+// discards them, because they would overtake those.
+func TestWithdrawReturnsUnreceivedDeliveries(t *testing.T) {
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 5)
 	p.send("q", "a", "b", "c", "d")
@@ -533,15 +541,16 @@ func TestWithdrawReturnsWhatItsHomeHasNotHad(t *testing.T) {
 	b.wantDepth("q", 4, 1)
 	p.allow(1, 5)
 	b.wantDelivered("b/0", "c/0", "d/0")
-	// The count goes on behind what was given back.
+	// The count continues after the deliveries that were returned.
 	p.do(1, &command.Withdraw{Conn: p.id, Link: 1, Received: 6})
 	b.wantDepth("q", 4, 3)
 }
 
-// Detach without closed leaves deliveries with the link; the session's end returns
-// them (conformance.md row 69).
+// A detach without closed leaves the deliveries with the link, and closing it returns them.
+//
+// Rows 69.
 func TestDetachNotClosed(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 5)
 	p.send("q", "a", "b", "c")
@@ -554,9 +563,9 @@ func TestDetachNotClosed(t *testing.T) {
 	b.wantDelivered("b/0+", "c/0")
 }
 
-// Two links interleaving on one queue and connection: each settles only its own.
+// Two links on the same queue and connection can each settle only their own deliveries.
 func TestTwoLinksInterleaving(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 2)
 	p.receiver(2, "q", 2)
@@ -570,16 +579,16 @@ func TestTwoLinksInterleaving(t *testing.T) {
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true})
 	p.allow(1, 5)
 	b.wantDelivered("a/0+", "c/0+", "d/0+")
-	// An old attempt names nothing.
+	// A reference to an earlier attempt settles nothing.
 	p.do(1, &command.Settle{Conn: p.id, Link: 1, Request: 1, Disposition: command.Disposition{Outcome: command.Accepted}, Refs: refs[:1]})
 	if e := b.one(command.EffectSettled); len(e.Refs) != 1 {
 		t.Fatalf("%+v", e)
 	}
 }
 
-// 4.6: an answer that asks for nothing comes behind what an allowance brings.
-func TestFenceBehindAllow(t *testing.T) {
-	b := newBundle(t)
+// The reply to an empty Settle comes after the deliveries that earlier credit allows.
+func TestEmptySettleIsAnsweredAfterDeliveries(t *testing.T) {
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 0)
 	p.send("q", "a")
@@ -592,10 +601,10 @@ func TestFenceBehindAllow(t *testing.T) {
 	}
 }
 
-// C13: a home that gives its connections up (an orderly stop, a lag) is as innocent as a
-// lost one: counts rise, nothing comes nearer to the dead letters, however often.
+// When a gateway node closes its connections itself, as for an orderly stop, delivery-counts rise but no
+// failure is counted, however often it happens (C13).
 func TestForcedEndsAreNoFailures(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.connect(2, "p").receiver(1, "q", 0)
 	b.connect(2, "p").send("q", "a")
 	for i := range 2 * redeliveryLimit {
@@ -607,17 +616,18 @@ func TestForcedEndsAreNoFailures(t *testing.T) {
 	b.wantDepth("q", 1, 0)
 	p := b.connect(1, "p")
 	p.attach(&command.LinkOpen{Link: 1, Name: "in", Address: "q", Presettled: true}, 5)
-	p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndForced}) // its home lives: it was written
+	// the node is alive and reports the message as written
+	p.do(1, &command.ConnEnd{Conn: p.id, Cause: command.EndForced})
 	b.wantDepth("q", 0, 0)
 	if n := b.m.Counters().LostPresettled; n != 0 {
 		t.Fatalf("%d counted as lost", n)
 	}
 }
 
-// What a closed link keeps for an open transaction goes back with its session, also
-// where a new link has taken its name.
+// A delivery that a closed link keeps for an open transaction returns when its session ends, even if a new link
+// has taken the name.
 func TestSessionEndReturnsWhatItsLinksHeld(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a", "b")
 	refs := b.refs()
@@ -629,10 +639,9 @@ func TestSessionEndReturnsWhatItsLinksHeld(t *testing.T) {
 	b.wantDelivered("a/0+", "b/0")
 }
 
-// A link attached again on the same connection takes the place of the former one, whose
-// home is told.
+// A link that is attached again on the same connection replaces the old one, which is told so.
 func TestResumeStealsOnTheSameConnection(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.send("q", "a")
 	ref := b.refs()[0]
@@ -646,10 +655,10 @@ func TestResumeStealsOnTheSameConnection(t *testing.T) {
 	p.settle(7, command.Accepted, ref)
 }
 
-// C13: a pre-settled link doesn't become one that settles, nor the other way round: what
-// the former holds would be taken for consumed. What was written when it ends is gone.
+// A pre-settled link cannot be resumed as a normal one, nor the reverse, because held messages could be
+// mistaken for consumed ones. Its written messages are consumed when it ends (C13).
 func TestPresettledIsNotResumed(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	p.attach(&command.LinkOpen{Link: 2, Session: id, Name: "fast", Address: "r", Create: true, Presettled: true}, 5)
 	p.send("r", "a")

@@ -9,10 +9,10 @@ import (
 var unsharedAudit = command.SubscriptionName{ClientID: "app", Name: "audit", Durable: true}
 
 // wantLetters checks the deliveries of the last entry by the last byte of each message.
-func (b *bundle) wantLetters(want string) {
+func (b *testBroker) wantLetters(want string) {
 	b.Helper()
 	var got string
-	for _, m := range b.handed() {
+	for _, m := range b.dispatched() {
 		got += m[len(m)-1:]
 	}
 	if got != want {
@@ -22,7 +22,7 @@ func (b *bundle) wantLetters(want string) {
 
 func TestReadersByIDShareAnUnsharedSubscription(t *testing.T) {
 	t.Parallel()
-	b := newBundleAt(t, command.Level3)
+	b := newBrokerAt(t, command.Level3)
 	first, second := b.connect(1, "first"), b.connect(2, "second")
 	first.ask(&command.SubscriptionDeclare{SubscriptionName: unsharedAudit, Topic: "t", Create: true}, "")
 	first.read(1, unsharedAudit, 0)
@@ -51,7 +51,7 @@ func TestReadersByIDShareAnUnsharedSubscription(t *testing.T) {
 func TestReaderOfASubscriptionLeavesWhatItsSelectorSkips(t *testing.T) {
 	t.Parallel()
 	for _, own := range []string{"", "colour < 3"} {
-		b := newBundleAt(t, command.Level3)
+		b := newBrokerAt(t, command.Level3)
 		p := b.connect(1, "p")
 		declare := &command.SubscriptionDeclare{SubscriptionName: unsharedAudit, Topic: "t", Create: true}
 		want := "ac"

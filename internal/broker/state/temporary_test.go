@@ -8,13 +8,13 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// temporaryReceiver makes a temporary queue by a consumer, and gives it an allowance.
-func (p *peer) temporaryReceiver(number uint32, session command.SessionID, allowance uint32) string {
+// temporaryReceiver creates a temporary address by attaching a consumer, and gives that credit.
+func (p *peer) temporaryReceiver(number uint32, session command.SessionID, credit uint32) string {
 	p.Helper()
-	return p.attach(&command.LinkOpen{Link: number, Session: session, Name: "temp", Dynamic: p.dynamic}, allowance).Address
+	return p.attach(&command.LinkOpen{Link: number, Session: session, Name: "temp", Dynamic: p.dynamic}, credit).Address
 }
 
-// temporarySender makes one by a producer.
+// temporarySender creates a temporary address by attaching a sender.
 func (p *peer) temporarySender(number uint32) string {
 	p.Helper()
 	return p.sender(&command.SenderOpen{Link: number, Name: "creator", Dynamic: p.dynamic}).Address
@@ -31,7 +31,7 @@ func (p *peer) sender(c *command.SenderOpen) *command.SenderOpened {
 	return e.Detail.(*command.SenderOpened)
 }
 
-// wantRefused wants the answer to a command to be a refusal.
+// wantRefused applies a command, which must be refused with that condition.
 func (p *peer) wantRefused(c command.Command, kind command.EffectKind, condition string) {
 	p.Helper()
 	p.do(p.node, c)
@@ -40,8 +40,9 @@ func (p *peer) wantRefused(c command.Command, kind command.EffectKind, condition
 	}
 }
 
-// wantGone wants a temporary queue to have gone with all that it had, and its name to lead nowhere.
-func (b *bundle) wantGone(name string) {
+// wantGone checks that a temporary address has been deleted with all its keys, and that its name cannot be
+// used.
+func (b *testBroker) wantGone(name string) {
 	b.Helper()
 	if _, ok := b.m.Queue(name); ok {
 		b.Fatalf("%s is still there", name)
@@ -63,15 +64,15 @@ func (b *bundle) wantGone(name string) {
 	b.do(3, &command.ConnEnd{Conn: p.id, Cause: command.EndClosed})
 }
 
-// ended are the links that the last entry has told their end, with the condition.
-func (b *bundle) ended() (all []string) {
+// ended lists the links that the last entry told of their end, as container, link number and condition.
+func (b *testBroker) ended() (all []string) {
 	for _, e := range b.kind(command.EffectLinkEnded) {
 		all = append(all, strings.Join([]string{b.containerOf(e.Local), string(rune('0' + e.Link)), e.Refusal.Condition}, " "))
 	}
 	return all
 }
 
-func (b *bundle) containerOf(local uint64) string {
+func (b *testBroker) containerOf(local uint64) string {
 	for _, c := range b.m.clients.conns {
 		if c.local == local {
 			return c.client.key.container
@@ -80,16 +81,16 @@ func (b *bundle) containerOf(local uint64) string {
 	return "?"
 }
 
-func (b *bundle) wantEnded(want ...string) {
+func (b *testBroker) wantEnded(want ...string) {
 	b.Helper()
 	if got := b.ended(); strings.Join(got, ", ") != strings.Join(want, ", ") {
 		b.Fatalf("ended %q, want %q", got, want)
 	}
 }
 
-// A temporary queue goes with the link that made it, whichever it is, however it is detached, and with its session and its connection,
-// however that ends: with its messages, those that somebody holds too. Who is attached hears of it.
-func TestTemporaryNodeGoes(t *testing.T) {
+// A temporary address is deleted with the link that created it, or with that link's session or connection,
+// however they end. Its messages go too, even held ones, and attached links are notified.
+func TestTemporaryAddressIsDeletedWithItsCreator(t *testing.T) {
 	makers := map[string]func(p *peer) (name string, detach command.Command){
 		"receiver": func(p *peer) (string, command.Command) {
 			return p.temporaryReceiver(1, command.SessionID{}, 1), &command.LinkEnd{Conn: p.id, Link: 1, Closed: true}
@@ -116,7 +117,7 @@ func TestTemporaryNodeGoes(t *testing.T) {
 			s := p.session(command.SessionOpen{Nonce: [16]byte{1}})
 			return p.temporaryReceiver(1, s, 1), &command.SessionEnd{Conn: p.id, Session: s}
 		},
-		"home lost": func(p *peer) (string, command.Command) {
+		"node lost": func(p *peer) (string, command.Command) {
 			return p.temporaryReceiver(1, command.SessionID{}, 1), &command.NodeDown{Node: 1, Epoch: p.epochs[1]}
 		},
 		"deleted": func(p *peer) (string, command.Command) {
@@ -125,14 +126,16 @@ func TestTemporaryNodeGoes(t *testing.T) {
 		},
 	}
 	for _, kind := range []command.Dynamic{command.DynamicQueue, command.DynamicTopic} {
-		temporaryGoes(t, kind, makers)
+		testTemporaryDeletion(t, kind, makers)
 	}
 }
 
-func temporaryGoes(t *testing.T, kind command.Dynamic, makers map[string]func(p *peer) (string, command.Command)) {
+func testTemporaryDeletion(t *testing.T, kind command.Dynamic,
+	makers map[string]func(p *peer) (string, command.Command),
+) {
 	for how, make := range makers {
 		t.Run(fmt.Sprint(how, " ", kind), func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			b.dynamic = kind
 			p := b.connectGo(1, "owner", 1, 1)
 			name, end := make(p)
@@ -159,7 +162,7 @@ func temporaryGoes(t *testing.T, kind command.Dynamic, makers map[string]func(p 
 			}
 			b.wantEnded(want...)
 			b.wantGone(name)
-			other.do(2, &command.SenderEnd{Conn: other.id, Link: 2}) // which its home sends when it is told
+			other.do(2, &command.SenderEnd{Conn: other.id, Link: 2}) // as its gateway node does when it is notified
 			b.do(2, &command.ConnEnd{Conn: other.id, Cause: command.EndClosed})
 			for k := range b.disk.kv {
 				if k[2] == keySender || k[2] == keyLink || k[2] == keyAllowance {
@@ -170,9 +173,9 @@ func temporaryGoes(t *testing.T, kind command.Dynamic, makers map[string]func(p 
 	}
 }
 
-// The owner's connection alone consumes, over any of its links; anybody sends.
+// Only the owning connection may consume, over any of its links. Any connection may send.
 func TestTemporaryQueueHasAnOwner(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "owner")
 	name := p.temporarySender(1)
 	other := b.connect(1, "other")
@@ -186,21 +189,21 @@ func TestTemporaryQueueHasAnOwner(t *testing.T) {
 	b.wantDelivered("a/0")
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true})
 	if _, ok := b.m.Queue(name); !ok {
-		t.Fatal("it went with a link that hasn't made it")
+		t.Fatal("it was deleted with a link that did not create it")
 	}
 	other.sender(&command.SenderOpen{Link: 2, Name: "s", Address: name})
 	other.do(1, &command.SenderEnd{Conn: other.id, Link: 2})
 	p.do(1, &command.SenderEnd{Conn: p.id, Link: 1})
-	b.wantEnded() // whose link has ended already isn't told
+	b.wantEnded() // the link that ended it is not notified
 	b.wantGone(name)
 }
 
-// No two temporary queues have one name: those of a restored cluster's other history neither, and the names don't tell of each other.
+// Temporary names never repeat, even across timelines, and depend on the cluster's secret seed.
 func TestTemporaryNames(t *testing.T) {
 	seen := make(map[string]bool)
 	m := New(testGroup)
-	for history := range uint16(3) {
-		m.cluster.timeline = history
+	for timeline := range uint16(3) {
+		m.cluster.timeline = timeline
 		for inc := range command.Incarnation(100) {
 			name := m.addresses.temporaryName(command.DynamicQueue, inc)
 			if seen[name] || !command.IsTemporary(name) || validName(name) || len(name) != len(command.TemporaryQueuePrefix)+33 {
@@ -220,17 +223,18 @@ func TestTemporaryNames(t *testing.T) {
 	}
 }
 
-// What isn't to go with the link that made it stays as long as it is used: linked to, holding messages, or both. At the latest it goes with its connection.
+// With another lifetime policy, a temporary address stays while it has links, messages or either. It is deleted
+// with its connection at the latest.
 func TestTemporaryLifetimes(t *testing.T) {
 	for _, kind := range []command.Dynamic{command.DynamicQueue, command.DynamicTopic} {
 		for until := command.UntilUnlinked; until <= command.UntilUnlinkedAndEmpty; until++ {
 			t.Run(fmt.Sprint(kind, " ", until), func(t *testing.T) {
-				b := newBundle(t)
+				b := newBroker(t)
 				p, other := b.connect(1, "owner"), b.connect(2, "other")
 				there := func(name string, want bool) {
 					t.Helper()
 					if _, ok := b.m.Queue(name); ok != want {
-						t.Fatalf("there is one: %v", ok)
+						t.Fatalf("exists: %v", ok)
 					}
 				}
 				name := p.sender(&command.SenderOpen{Link: 1, Name: "creator", Dynamic: kind, Lifetime: until}).Address
@@ -253,7 +257,7 @@ func TestTemporaryLifetimes(t *testing.T) {
 				there(name, true)
 				p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true})
 				b.wantEnded()
-				// a topic's messages go with the last subscription
+				// A topic's messages have gone with its last subscription.
 				if until == command.UntilUnlinkedAndEmpty && kind == command.DynamicQueue {
 					there(name, true)
 					p.attach(&command.LinkOpen{Link: 4, Name: "r", Address: name}, 5)
@@ -272,9 +276,10 @@ func TestTemporaryLifetimes(t *testing.T) {
 	}
 }
 
-// A temporary topic is its connection's alone, whose consumers each get what is sent; it has shared subscriptions and no durable ones.
+// Only the owning connection may subscribe to a temporary topic. It can have shared subscriptions, but no
+// durable ones.
 func TestTemporaryTopicHasAnOwner(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.dynamic = command.DynamicTopic
 	p, other := b.connect(1, "owner"), b.connect(2, "other")
 	name := p.temporaryReceiver(1, command.SessionID{}, 5)
@@ -309,9 +314,9 @@ func TestTemporaryTopicHasAnOwner(t *testing.T) {
 	}
 }
 
-// A temporary queue is shown to its owner alone.
+// Only its owner may browse a temporary queue.
 func TestTemporaryQueueIsBrowsedByItsOwner(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p, other := b.connect(1, "owner"), b.connect(1, "other")
 	name := p.temporarySender(1)
 	other.send(name, "a")
@@ -331,7 +336,7 @@ func TestTemporaryQueueIsBrowsedByItsOwner(t *testing.T) {
 }
 
 func TestTemporaryRefusals(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	open := func(c command.LinkOpen) *command.LinkOpen { c.Conn, c.Request, c.Link = p.id, 1, 5; return &c }
 	p.wantRefused(open(command.LinkOpen{Dynamic: 7}), command.EffectLinkOpened, command.CondNotImplemented)
@@ -344,7 +349,7 @@ func TestTemporaryRefusals(t *testing.T) {
 	p.wantRefused(&command.SenderOpen{Conn: p.id, Request: 1, Link: 5, Dynamic: command.DynamicTopic, Lifetime: 9},
 		command.EffectSenderOpened, command.CondNotImplemented)
 	p.wantRefused(&command.QueueCreate{Request: 1, Name: "temp-topic:x"}, command.EffectQueue, command.CondNotAllowed)
-	b.single = true
+	b.noTwin = true
 	for n := range uint32(maxTemporary) {
 		p.temporarySender(n + 10)
 	}
@@ -357,9 +362,10 @@ func TestTemporaryRefusals(t *testing.T) {
 	}
 }
 
-// A numbered link that sends to one that goes keeps its numbers: what was sent too late has its refusal for whoever asks again.
+// A numbered link keeps its stream when its temporary queue is deleted, so a late send's refusal can still be
+// looked up.
 func TestTemporaryQueueAndNumbers(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "owner")
 	name := p.temporaryReceiver(1, command.SessionID{}, 0)
 	other := b.connectGo(2, "other", 1, 1)
@@ -378,9 +384,10 @@ func TestTemporaryQueueAndNumbers(t *testing.T) {
 	b.wantGone(name)
 }
 
-// Nothing is attached to a queue in the place of the link that made it, with which it would go.
-func TestTemporaryMakerIsNotReplaced(t *testing.T) {
-	b := newBundle(t)
+// A link cannot attach to a temporary queue by replacing the link that created it, because that would delete
+// the queue.
+func TestCreatorLinkOfATemporaryQueueIsNotReplaced(t *testing.T) {
+	b := newBroker(t)
 	p := b.connectGo(1, "p", 1, 1)
 	s := p.session(command.SessionOpen{Nonce: [16]byte{1}})
 	name := p.temporaryReceiver(1, s, 0)
@@ -391,7 +398,7 @@ func TestTemporaryMakerIsNotReplaced(t *testing.T) {
 		Conn: p.id, Request: 1, Link: 4, Session: s, Name: "out", Numbered: true,
 		Address: made,
 	}, command.EffectSenderOpened, command.CondIllegalState)
-	// With another address the link's name is free, and the queue that it had made goes.
+	// With another address the link can be replaced, which deletes the queue that it created.
 	p.attach(&command.LinkOpen{Link: 2, Session: s, Name: "temp", Dynamic: command.DynamicQueue}, 0)
 	b.wantEnded("p 1 " + command.CondStolen)
 	p.sender(&command.SenderOpen{Link: 4, Session: s, Name: "out", Numbered: true})
@@ -401,9 +408,9 @@ func TestTemporaryMakerIsNotReplaced(t *testing.T) {
 	b.wantGone(made)
 }
 
-// The dead letters of all temporary queues are in one queue, which stays.
+// All temporary queues share one dead-letter queue, which outlives them.
 func TestTemporaryDeadLetters(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	for range 2 {
 		name := p.temporaryReceiver(1, command.SessionID{}, 1)
@@ -417,9 +424,9 @@ func TestTemporaryDeadLetters(t *testing.T) {
 	}
 }
 
-// A transaction that a temporary queue is part of, which has gone, rolls back.
+// A transaction is rolled back if a temporary queue that it uses has been deleted.
 func TestTemporaryQueueAndTransactions(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "owner")
 	name := p.temporaryReceiver(1, command.SessionID{}, 1)
 	other := b.connect(2, "other")

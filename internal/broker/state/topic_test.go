@@ -8,9 +8,9 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// TestNoLocalBehindTheCursor: what a container sends isn't for its subscription with no-local, also where that has something waiting before it.
-func TestNoLocalBehindTheCursor(t *testing.T) {
-	b := newBundle(t)
+// A no-local subscription skips its own container's messages, even if earlier messages are still waiting in it.
+func TestNoLocalSkipsMessagesAheadOfTheCursor(t *testing.T) {
+	b := newBroker(t)
 	p, q := b.connect(1, "p"), b.connect(2, "q")
 	open := func(number uint32, noLocal bool) {
 		p.attach(&command.LinkOpen{
@@ -19,7 +19,7 @@ func TestNoLocalBehindTheCursor(t *testing.T) {
 		}, 0)
 	}
 	open(1, true)
-	p.send("t", "own") // for nobody
+	p.send("t", "own") // no subscription wants it
 	if info, _ := b.m.Queue("t"); info.Depth != 0 {
 		t.Errorf("%+v", info)
 	}
@@ -39,9 +39,9 @@ func TestNoLocalBehindTheCursor(t *testing.T) {
 	}
 }
 
-// TestTopicMessageGoesWithTheLast: a message is stored once, stays while one subscription has it to read, and goes with the last.
-func TestTopicMessageGoesWithTheLast(t *testing.T) {
-	b := newBundle(t)
+// A topic's message is stored once, and is dropped when the last subscription is done with it.
+func TestTopicMessageIsDroppedWithItsLastReference(t *testing.T) {
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	for n := range uint32(3) {
 		p.attach(&command.LinkOpen{Link: n + 1, Address: "t", Create: true, Routing: command.Multicast}, 5)
@@ -61,7 +61,7 @@ func TestTopicMessageGoesWithTheLast(t *testing.T) {
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 1, Closed: true})
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true})
 	if b.m.store.messages.live() != 1 {
-		t.Fatal("it went with who didn't read it")
+		t.Fatal("it was dropped while a subscription still needs it")
 	}
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 3, Closed: true})
 	b.tick(0)
@@ -70,10 +70,10 @@ func TestTopicMessageGoesWithTheLast(t *testing.T) {
 	}
 }
 
-// A subscription that was unsubscribed ends with the last message that somebody still holds, also where that one becomes a dead letter.
-func TestLastOfASubscriptionIsRejected(t *testing.T) {
-	b := newBundle(t)
-	b.m.entry.maxSteps, b.m.entry.minSteps = 6, 4 // the rest is a job
+// An unsubscribed subscription is deleted with its last held message, even if that message is dead-lettered.
+func TestSubscriptionEndsWithItsLastRejectedMessage(t *testing.T) {
+	b := newBroker(t)
+	b.m.entry.maxSteps, b.m.entry.minSteps = 6, 4 // so that the deletion becomes a job
 	p := b.connect(1, "p")
 	shared := func(s *command.Subscription) { s.Shared = true }
 	p.subscribed(1, "t", "n", shared)
@@ -94,9 +94,9 @@ func TestLastOfASubscriptionIsRejected(t *testing.T) {
 	b.wantDepth("DLQ.t", 1, 0)
 }
 
-// What modified adds to a topic's message is seen by the subscription whose consumer said so, and by no other; a dead letter of it has it, too.
+// Annotations from a modified outcome are visible only in that consumer's subscription, and in its dead letter.
 func TestAnnotationsOfASubscription(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.subscribed(1, "t", "one", nil)
 	p.subscribed(2, "t", "two", nil)
@@ -121,10 +121,11 @@ func TestAnnotationsOfASubscription(t *testing.T) {
 	}
 }
 
-// A durable subscription isn't replaced by one of its name that differs in being shared (Jakarta Messaging 3.1, 8.3.4): it keeps its messages.
+// A durable subscription is not replaced by one with the same name that differs only in being shared, and keeps
+// its messages (Jakarta Messaging 3.1, section 8.3.4).
 func TestSharedAndUnsharedOfOneName(t *testing.T) {
 	for _, shared := range []bool{false, true} {
-		b := newBundle(t)
+		b := newBroker(t)
 		p := b.connect(1, "p")
 		p.subscribed(1, "t", "n", func(s *command.Subscription) { s.Shared = shared })
 		p.send("t", "a")

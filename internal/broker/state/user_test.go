@@ -11,8 +11,8 @@ func someKeys(salt byte) command.ScramKeys {
 	return command.ScramKeys{Iterations: 50_000, Salt: [16]byte{salt}, Stored256: [32]byte{1}, Server512: [64]byte{63: 2}}
 }
 
-// userAnswer gives one user command and returns its refusal's condition, "" for done.
-func (b *bundle) userAnswer(c command.Command) string {
+// userAnswer applies a user command and returns its refusal's condition, or "" if it succeeded.
+func (b *testBroker) userAnswer(c command.Command) string {
 	b.Helper()
 	b.do(2, c)
 	e := b.one(command.EffectUser)
@@ -25,10 +25,9 @@ func (b *bundle) userAnswer(c command.Command) string {
 	return e.Refusal.Condition
 }
 
-// TestUsers: made once, changed where they are, deleted; the bundle compares with a
-// machine loaded from disk after each entry.
+// Users can be created, changed and deleted, and invalid names and weak keys are refused.
 func TestUsers(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	put := func(rule command.UserRule, name string, keys command.ScramKeys, seed byte) string {
 		t.Helper()
 		return b.userAnswer(&command.UserPut{Request: 7, Rule: rule, Name: name, Keys: keys, Seed: [32]byte{seed}})
@@ -41,7 +40,7 @@ func TestUsers(t *testing.T) {
 		condition string
 		want      string
 	}{
-		{"change of nobody", put(command.UserChange, "alice", someKeys(1), 1), command.CondNotFound},
+		{"change of an unknown user", put(command.UserChange, "alice", someKeys(1), 1), command.CondNotFound},
 		{"first", put(command.UserNew, "alice", someKeys(1), 2), ""},
 		{"again", put(command.UserNew, "alice", someKeys(2), 3), command.CondPrecondition},
 		{"change", put(command.UserChange, "alice", someKeys(3), 4), ""},
@@ -55,7 +54,7 @@ func TestUsers(t *testing.T) {
 			6), command.CondNotAllowed},
 		{"the longest", put(command.UserNew, strings.Repeat("n", command.MaxUserName), someKeys(1), 6), ""},
 		{"deletion", b.userAnswer(&command.UserDelete{Request: 7, Name: strings.Repeat("n", command.MaxUserName)}), ""},
-		{"deletion of nobody", b.userAnswer(&command.UserDelete{Request: 7, Name: "carol"}), command.CondNotFound},
+		{"deletion of an unknown user", b.userAnswer(&command.UserDelete{Request: 7, Name: "carol"}), command.CondNotFound},
 	} {
 		if step.condition != step.want {
 			t.Errorf("%s: %q, want %q", step.what, step.condition, step.want)
@@ -76,11 +75,10 @@ func TestUsers(t *testing.T) {
 	}
 }
 
-// TestUserDeletedWhileConnected: the user's connections end in the same step, others'
-// don't, and what was handed out goes to somebody else; a ConnOpen that was under way is
-// refused, until there is a user of that name again.
+// Deleting a user ends its connections in the same entry and returns their deliveries. A ConnOpen that was in
+// flight is refused, until a user with that name exists again.
 func TestUserDeletedWhileConnected(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	for _, name := range []string{"alice", "bob"} {
 		b.do(1, &command.UserPut{Request: 7, Rule: command.UserNew, Name: name, Keys: someKeys(1)})
 	}
@@ -107,11 +105,10 @@ func TestUserDeletedWhileConnected(t *testing.T) {
 	}
 	b.do(1, &command.UserPut{Request: 7, Rule: command.UserNew, Name: "alice", Keys: someKeys(1)})
 	if r := open(); r != nil {
-		t.Errorf("made anew: %+v", r)
+		t.Errorf("created again: %+v", r)
 	}
 }
 
-// TestUsersAreBounded.
 func TestUsersAreBounded(t *testing.T) {
 	m := New(testGroup)
 	for i := range maxUsers {
@@ -124,15 +121,16 @@ func TestUsersAreBounded(t *testing.T) {
 	}
 }
 
-// TestUserOfANewerVersion: keys that this binary can't read stop the start.
+// Load fails on credentials that this binary cannot read.
 func TestUserOfANewerVersion(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.do(1, &command.UserPut{Request: 7, Rule: command.UserNew, Name: "alice", Keys: someKeys(1)})
 	key := string(append(appendKey(nil, testGroup, keyUser), "alice"...))
 	value := []byte(b.disk.kv[key])
 	value[len(putInt(nil, b.m.cluster.wall.now))] = 200
 	b.disk.kv[key] = string(value)
-	if _, err := Load(testGroup, b.disk.next(testGroup)); err == nil || !strings.Contains(err.Error(), "newer version") {
+	if _, err := Load(testGroup, b.disk.records(testGroup)); err == nil ||
+		!strings.Contains(err.Error(), "newer version") {
 		t.Errorf("%v", err)
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
 
-// fitting is what wildcards mean, by another way: a regular expression.
+// wildcardExpression translates a pattern into a regular expression, as an independent definition of wildcards.
 func wildcardExpression(name string) *regexp.Regexp {
-	e := "^" // of words that each have a dot in front
+	e := "^" // matched against the name with a dot prepended
 	for word := range strings.SplitSeq(name, ".") {
 		switch word {
 		case command.AnyWord:
@@ -27,8 +27,8 @@ func wildcardExpression(name string) *regexp.Regexp {
 	return regexp.MustCompile(e + "$")
 }
 
-// verifyFeeds checks that a topic is fed to the addresses that match, each once.
-func (m *Machine) verifyFeeds(a *address) error {
+// verifyWildcardTargets checks that a topic's wildcard targets are exactly the matching addresses.
+func (m *Machine) verifyWildcardTargets(a *address) error {
 	var want []*address
 	for _, inc := range sortedKeys(m.addresses.byInc) {
 		w := m.addresses.byInc[inc]
@@ -38,13 +38,13 @@ func (m *Machine) verifyFeeds(a *address) error {
 		}
 	}
 	if got := m.addresses.wildcardTargets(a); !slices.Equal(got, want) {
-		return fmt.Errorf("%q is fed to %d addresses, %d match", a.name, len(got), len(want))
+		return fmt.Errorf("%q has %d wildcard targets, %d match", a.name, len(got), len(want))
 	}
 	return nil
 }
 
-// bodies counts the bodies on disk, which have to be those that messages need.
-func (b *bundle) wantBodies(want uint64) {
+// wantBodies checks the number of stored bodies, and that none is missing or orphaned.
+func (b *testBroker) wantBodies(want uint64) {
 	b.Helper()
 	if r, err := CheckBodies(testGroup, b.disk); err != nil || r.Faults+r.Orphans > 0 || r.Bodies != want {
 		b.Fatalf("%+v, %v; want %d bodies", r, err, want)
@@ -55,9 +55,10 @@ func wildcard(number uint32, address string) *command.LinkOpen {
 	return &command.LinkOpen{Link: number, Name: fmt.Sprint("wildcard ", number), Address: address, Create: true, Routing: command.Multicast}
 }
 
-// A subscription to a name with wildcards gets what is sent to each topic that matches, also one that is made later, once and in order; the body is stored once for all.
+// A wildcard subscription gets the messages of every matching topic once and in order, including topics that
+// are created later. Each body is stored only once.
 func TestWildcardSubscriptions(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.attach(wildcard(1, "prices.*"), 0)
 	p.attach(wildcard(2, "prices.#"), 0)
@@ -83,13 +84,14 @@ func TestWildcardSubscriptions(t *testing.T) {
 		p.settle(link, command.Accepted, b.refs()...)
 	}
 	b.wantBodies(1)
-	p.send("prices.us", "8") // to all at once, in the entry that stores it
+	p.send("prices.us", "8") // delivered to all in the entry that stores it
 	b.wantDelivered("8/0", "8/0", "8/0")
 }
 
-// What wildcards have got stays when its topic is purged or deleted, as long as somebody has it; and the address with wildcards goes with its last subscription.
-func TestWildcardsKeepTheirOwn(t *testing.T) {
-	b := newBundle(t)
+// A wildcard subscription keeps its messages when their topic is purged or deleted. The wildcard address is
+// deleted with its last subscription.
+func TestWildcardSubscriptionsOutliveTheirTopic(t *testing.T) {
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.subscribed(1, "a.b", "plain", nil)
 	p.subscribed(2, "a.*", "one", nil)
@@ -107,7 +109,7 @@ func TestWildcardsKeepTheirOwn(t *testing.T) {
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 2, Closed: true, Terminus: true})
 	b.tick(1)
 	if _, ok := b.m.Queue("a.*"); ok || len(b.m.addresses.wildcards.all) != 1 {
-		t.Fatal("nobody subscribes to a.*, and it is there")
+		t.Fatal("a.* still exists without subscriptions")
 	}
 	b.wantBodies(2)
 	p.allow(3, 9)
@@ -120,9 +122,9 @@ func TestWildcardsKeepTheirOwn(t *testing.T) {
 	b.wantBodies(0)
 }
 
-// Selectors, no-local, priorities, delay, expiry and sharing hold as for any topic.
-func TestWildcardsAreLikeOthers(t *testing.T) {
-	b := newBundle(t)
+// Selectors, no-local, priorities, delays, expiry and sharing work as on any other topic.
+func TestWildcardSubscriptionsSupportAllFeatures(t *testing.T) {
+	b := newBroker(t)
 	p, q := b.connect(1, "p"), b.connect(2, "q")
 	b.do(1, &command.QueueCreate{Name: "a.b", Routing: command.Multicast})
 	selecting, noLocal := wildcard(1, "a.*"), wildcard(2, "a.*")
@@ -132,7 +134,8 @@ func TestWildcardsAreLikeOthers(t *testing.T) {
 	p.subscribed(3, "*.b", "shared", func(s *command.Subscription) { s.Shared = true })
 	p.subscribed(4, "*.b", "shared", func(s *command.Subscription) { s.Shared = true })
 	p.send("a.b", string(coloured("1", 1)))
-	q.send("a.b", string(coloured("2", 2)), string(urgent(coloured("3", 1), 9)), string(late([]byte("4"), annotationDeliveryDelay, 1000)), string(brief([]byte("5"), 4, 500)))
+	q.send("a.b", string(coloured("2", 2)), string(withPriority(coloured("3", 1), 9)),
+		string(withDelay([]byte("4"), annotationDeliveryDelay, 1000)), string(withTTL([]byte("5"), 4, 500)))
 	counts := func(link uint32, want int) {
 		t.Helper()
 		p.allow(link, 9)
@@ -148,7 +151,7 @@ func TestWildcardsAreLikeOthers(t *testing.T) {
 		t.Errorf("shared: %+v", refs)
 	}
 	b.tick(600)
-	counts(4, 1) // 2: what is brief has gone
+	counts(4, 1) // only "2", since the message with a TTL has expired
 	b.tick(1000)
 	if n := len(b.all); n == 0 || b.m.totals.counters.ExpiredMessages != 1 {
 		t.Errorf("%d expired", b.m.totals.counters.ExpiredMessages)
@@ -156,8 +159,8 @@ func TestWildcardsAreLikeOthers(t *testing.T) {
 }
 
 func TestWildcardRefusals(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	p := b.connect(1, "p")
 	p.attach(wildcard(1, "a.*"), 0)
 	open := func(c *command.LinkOpen) *command.LinkOpen { c.Conn, c.Request = p.id, 1; return c }
@@ -181,15 +184,15 @@ func TestWildcardRefusals(t *testing.T) {
 		p.attach(wildcard(10+n, fmt.Sprintf("#.x%d.#", n)), 0)
 	}
 	p.wantRefused(open(wildcard(9, "#")), command.EffectLinkOpened, command.CondLimit)
-	p.attach(wildcard(9, "a.*"), 0) // which is there
+	p.attach(wildcard(9, "a.*"), 0) // an existing pattern needs no new address
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 10, Closed: true})
 	p.do(1, &command.LinkEnd{Conn: p.id, Link: 11, Closed: true})
 	p.attach(wildcard(10, "#"), 0)
 }
 
-// What is private isn't fed to anybody.
+// The messages of a temporary topic never reach wildcard subscriptions.
 func TestWildcardsAndTemporaryTopics(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.dynamic = command.DynamicTopic
 	p, q := b.connect(1, "p"), b.connect(2, "q")
 	q.attach(wildcard(1, "#"), 9)

@@ -15,7 +15,7 @@ func (p *peer) prepareXA(mode command.PrepareMode, xid string, c command.Commit)
 }
 
 func TestSettlementsOfAnotherConnectionNeedTheSameUserAtLevel3(t *testing.T) {
-	p, _ := goClient(newBundleAt(t, command.Level3), 1, 1)
+	p, _ := goClient(newBrokerAt(t, command.Level3), 1, 1)
 	p.send("q", "a")
 	settles := accept(1, p.refs()...)
 	settles[0].Conn, settles[0].Settled = p.id, true
@@ -39,15 +39,16 @@ func TestXAReusesOnlyAFinishedXID(t *testing.T) {
 	wantOutcome(t, p.branch(command.BranchAsk, "x"), command.TxPrepared, "")
 }
 
-// A client takes "unknown" for a rollback as long as it has not confirmed its commit.
+// Until a client has confirmed its commit, it would take "unknown" for a rollback, so the record must be kept
+// longer.
 func TestUnconfirmedCommitOutlastsNewerRecords(t *testing.T) {
-	p, _ := goClient(newBundle(t), 1, 1)
+	p, _ := goClient(newBroker(t), 1, 1)
 	for _, xid := range []string{"confirmed", "unconfirmed"} {
 		wantOutcome(t, p.prepareXA(command.PrepareUnconfirmed, xid, command.Commit{}), command.TxCommitted, "")
 	}
 	p.do(p.node, &command.Branch{Conn: p.id, Action: command.BranchCommit, XID: "confirmed", XA: true})
 	p.tick(1)
-	p.single = true
+	p.noTwin = true
 	for i := range maxDecided {
 		p.prepareXA(command.PrepareOnePhase, fmt.Sprint(i), command.Commit{})
 	}
@@ -63,9 +64,9 @@ func TestForgottenXAOutcomeIsKeptForItsOwnerFromLevel4(t *testing.T) {
 		command.Level3: command.TxExpired, command.Level4: command.TxRolledBack,
 	} {
 		const xid = command.XAPrefix + "7:g:b"
-		p, _ := goClient(newBundleAt(t, level), 1, 1)
+		p, _ := goClient(newBrokerAt(t, level), 1, 1)
 		p.prepareXA(command.PrepareXA, xid, command.Commit{})
-		operator := &peer{bundle: p.bundle, node: 3}
+		operator := &peer{testBroker: p.testBroker, node: 3}
 		operator.branch(command.BranchRollback, xid)
 		operator.branch(command.BranchForget, xid)
 		p.tick(retention + hour)

@@ -12,11 +12,11 @@ import (
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
-// broker drives the real state machine through its commands and effects, as a frontend and the admin API would.
+// broker drives the real state machine through its commands and effects, as a gateway and the admin API would.
 type broker struct {
 	*statetest.Node
 	conn      command.ConnID
-	links     uint32 // numbers given so far
+	links     uint32 // link numbers used so far
 	branches  int    // prepared so far
 	consumers [consumerSlots]*link
 	open      [txSlots]command.Commit
@@ -88,7 +88,7 @@ func (b *broker) receive(effects []command.Effect) {
 // maxTicks is how many entries the broker may ask for while no time passes.
 const maxTicks = 200
 
-// rest lets the broker finish what is due, and reports whether there was anything.
+// rest applies ticks until nothing is due, and reports whether it applied any.
 func (b *broker) rest() (worked bool) {
 	for ticks := 0; b.Due(); ticks++ {
 		if worked = true; ticks == maxTicks {
@@ -253,17 +253,17 @@ func (b *broker) decide(o *op) string {
 }
 
 func (b *broker) move(o *op) string {
-	list, life, _, _, ok := b.Machine.Browse(nil, o.name, 0, 0, command.MaxBrowsed, nil)
+	list, inc, _, _, ok := b.Machine.Browse(nil, o.name, 0, 0, command.MaxBrowsed, nil)
 	if _, there := b.Machine.Queue(o.to); !ok || o.kind != opRemove && (!there || o.to == o.name) {
 		return skipped
 	}
-	c := &command.Move{From: o.name, Life: life, To: o.to, Keep: o.kind == opCopy}
+	c := &command.Move{From: o.name, Life: inc, To: o.to, Keep: o.kind == opCopy}
 	for i, x := range list {
 		if o.n>>i&1 != 0 {
 			c.Positions = append(c.Positions, x.Position)
 		}
 	}
-	b.do(c) // the view shows how far it came
+	b.do(c) // the view shows which messages were moved
 	return done
 }
 

@@ -82,7 +82,7 @@ func (b *broker) idOf(inc command.Incarnation, position uint64) int {
 	return int(stored[len(stored)-2])<<8 | int(stored[len(stored)-1])
 }
 
-// past returns, from a message's annotations, the queues that it has left and why it left the last one.
+// past returns the queues that a message has left, and why it left the last one, according to its annotations.
 func past(overlay []byte) (left []string, reason string) {
 	if len(overlay) == 0 {
 		return nil, ""
@@ -101,8 +101,8 @@ func past(overlay []byte) (left []string, reason string) {
 	return left, reason
 }
 
-// finish leaves the broker to itself, and then deletes everything. It returns "" if the broker has come to rest, with
-// no timer left, and keeps nothing in the end.
+// finish lets all timers run out, and then deletes everything. It returns a description of the fault if the
+// broker never becomes idle or leaks a body, and otherwise "".
 func (b *broker) finish() string {
 	const mostTimers = 2000
 	for timers := 0; ; timers++ {

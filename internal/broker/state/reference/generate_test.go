@@ -8,8 +8,8 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// choices are the values that each setting can get. Times are a few milliseconds, so that they meet and overtake
-// each other.
+// choices lists the values that each setting can get. Times are only a few milliseconds, so that timers
+// coincide and overtake each other.
 var choices = map[string][]any{
 	"max-messages":          {0, 1, 2, 3},
 	"max-bytes":             {0, 175, 350, 500},
@@ -43,8 +43,8 @@ var weights = map[opKind]int{
 	opPolicy: 7, opWait: 10, opReload: 3,
 }
 
-// generator makes one history. Each history concentrates on a random subset of the addresses, settings and message
-// properties, because features meet far more often that way than if all are always in use.
+// generator creates one history. Each history concentrates on a random subset of the addresses, settings and
+// message properties, because features then interact far more often than if all were always in use.
 type generator struct {
 	*rand.Rand
 	kinds                    []opKind
@@ -55,7 +55,7 @@ type generator struct {
 
 func pick[T any](g *generator, from ...T) T { return from[g.IntN(len(from))] }
 
-// some returns a random subset, in which each element is with a chance in percent.
+// some returns a random subset that includes each element with a probability in percent.
 func some(g *generator, percent int, from ...string) []string {
 	return slices.DeleteFunc(from, func(string) bool { return g.IntN(100) >= percent })
 }
@@ -188,8 +188,8 @@ func (g *generator) message() *message {
 	return x
 }
 
-// aim points a new operation at a consumer, a transaction or a queue with which it can do something. It does so the
-// first time that the operation is played, so that a shortened history keeps its meaning.
+// aim points a new operation at a consumer, transaction or queue on which it will have an effect. It does so
+// only the first time that the operation is played, so that a shortened history keeps its meaning.
 func (o *op) aim(m *model) {
 	if o.aimed {
 		return

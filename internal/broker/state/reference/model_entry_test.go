@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// This file follows "How a message enters a queue".
+// This file models the manual's section "How a message enters a queue".
 
 // keyOf returns a message's last-value key in a queue, or "" if it has none there.
 func (m *model) keyOf(q *queue, e *entry) string {
@@ -27,7 +27,8 @@ func cameBack(q *queue, e *entry) bool {
 	return len(e.left) > 0 && e.left[0] == q.name || slices.Contains(e.left[max(0, len(e.left)-4):], q.name)
 }
 
-// outranks reports whether e stays rather than x, which has the same key. later decides if their pasts do not.
+// outranks reports whether e is kept instead of x, which has the same key. later decides unless one of them has
+// been in q before.
 func outranks(q *queue, e, x *entry, later bool) bool {
 	switch {
 	case cameBack(q, e) != cameBack(q, x):
@@ -117,7 +118,8 @@ func (m *model) load(address string) (messages, bytes int) {
 	return messages, bytes
 }
 
-// reserved is load plus what else counts against the limit of an address: prepared and unselected sends.
+// reserved is like load, but adds the prepared and unselected sends, which also count against an address's
+// limit.
 func (m *model) reserved(address string) (messages, bytes int) {
 	messages, bytes = m.load(address)
 	sends := slices.Clip(m.unselected)
@@ -134,8 +136,8 @@ func (m *model) reserved(address string) (messages, bytes int) {
 	return messages, bytes
 }
 
-// overflows reports whether a change, which it tries on a copy, would exceed the limits of an address. Only the net
-// change counts. credit is true for the ways in that hold can stop by itself.
+// overflows tries a change on a copy of the model, and reports whether it would exceed the limits of an
+// address. Only the net change counts. credit is true for senders that when-full=hold can throttle instead.
 func (m *model) overflows(address string, credit bool, change func(*model)) bool {
 	mode := m.whenFull(address)
 	mostMessages, mostBytes := m.number(address, "max-messages"), m.number(address, "max-bytes")
@@ -155,8 +157,8 @@ func (m *model) tooLarge(address string, x *message) bool {
 	return most != 0 && x.size > most
 }
 
-// takers returns the addresses that store what is sent to one.
-func (m *model) takers(address string) []string {
+// destinations returns the addresses that store a message sent to address.
+func (m *model) destinations(address string) []string {
 	if !isTopic(address) {
 		return []string{address}
 	}
@@ -172,7 +174,7 @@ func (m *model) check(sends []send, consume func(*model)) (fresh []send, why str
 			return nil, "no auto-create"
 		}
 		id := [2]string{s.to, s.duplicate}
-		again := s.duplicate != "" && seen[id] && len(m.takers(s.to)) > 0 && m.number(s.to, "duplicate-ids") > 0
+		again := s.duplicate != "" && seen[id] && len(m.destinations(s.to)) > 0 && m.number(s.to, "duplicate-ids") > 0
 		switch seen[id] = true; {
 		case !again && !m.isDuplicate(s):
 			fresh = append(fresh, s)
@@ -192,7 +194,7 @@ func (m *model) check(sends []send, consume func(*model)) (fresh []send, why str
 		}
 	}
 	for _, s := range fresh {
-		for _, to := range m.takers(s.to) {
+		for _, to := range m.destinations(s.to) {
 			if m.tooLarge(to, s.message) {
 				return nil, "too large"
 			}
@@ -261,13 +263,13 @@ func (m *model) storeAll(sends []send) {
 	m.forgetDuplicates()
 }
 
-// store lets a sent message enter its queue or its subscriptions, and reports whether there was any.
+// store adds a sent message to its queue or its subscriptions, and reports whether there were any.
 func (m *model) store(s send) (subscribed bool) {
 	if !isTopic(s.to) {
 		m.ensure(s.to, true)
 	}
 	stored := m.next()
-	for _, to := range m.takers(s.to) {
+	for _, to := range m.destinations(s.to) {
 		subscribed = true
 		queues := slices.DeleteFunc(m.queuesOf(to), func(q *queue) bool { return q.color != 0 && q.color != s.color })
 		if len(queues) == 0 && s.delay == 0 {
@@ -315,13 +317,13 @@ func loops(e *entry, to string) bool {
 	return e.run > 32 || slices.Contains(e.left[len(e.left)-min(e.run, 4):], to)
 }
 
-// keepsDead reports whether a queue has nowhere to put its dead letters.
+// keepsDead reports whether a queue is its own dead-letter queue.
 func (m *model) keepsDead(q *queue) bool {
 	to := m.text(q.address, "dead-letter-address")
 	return to == q.address && !q.subscription() || isDLQ(q.address) && (to == "" || isTopic(to))
 }
 
-// divert follows "Where dead and expired messages go". to is the configured address, or "".
+// divert models the manual's section "Where dead and expired messages go". to is the configured address, or "".
 func (m *model) divert(q *queue, old *entry, reason, to string) {
 	q.remove(old)
 	e := moved(q, old, reason)

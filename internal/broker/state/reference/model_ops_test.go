@@ -6,9 +6,11 @@ import (
 	"strings"
 )
 
-// This file has what clients and operators do, and follows "Operations and limits by state".
+// This file models the operations of clients and operators, following the manual's section "Operations and
+// limits by state".
 
-// Results of an operation. One is skipped if what it needs is not there, as happens in a shortened history.
+// The results of an operation. An operation is skipped if its object does not exist, as happens in a shortened
+// history.
 const (
 	done    = "done"
 	refused = "refused"
@@ -254,7 +256,7 @@ func (m *model) operate(o *op) string {
 	return done
 }
 
-// setPolicy follows "When a policy changes". A policy without settings is removed.
+// setPolicy models the manual's section "When a policy changes". A policy without settings is removed.
 func (m *model) setPolicy(o *op) string {
 	if _, ok := m.policies[o.name]; !ok && len(o.settings) == 0 {
 		return skipped

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// This file has what the broker does by itself.
+// This file models the steps that the broker takes on its own, such as deliveries and expiries.
 
 // step is one thing that the broker may do next. It names its objects by index, so that it works on a copy.
 type step struct {
@@ -52,7 +52,8 @@ func (m *model) steps() (all []step) {
 	return append(all, optional...)
 }
 
-// timerSteps returns what time does to a queue. Messages of one priority keep their order when they leave together.
+// timerSteps returns the steps of a queue's timers that are due. Messages of one priority keep their order when
+// they leave together.
 func (m *model) timerSteps(q *queue) (all []step) {
 	expiring, arriving := map[int]bool{}, map[int]bool{}
 	for i, e := range q.entries {
@@ -98,7 +99,7 @@ func (m *model) endBackOff(_ *queue, e *entry) {
 func (m *model) consumerSteps(q *queue) (all []step) {
 	for slot := range m.consumers {
 		c := &m.consumers[slot]
-		if c.queue != q.name || c.credit == 0 || q.paused || m.addresses[q.address].paused || m.standsBy(q, c) {
+		if c.queue != q.name || c.credit == 0 || q.paused || m.addresses[q.address].paused || m.isStandby(q, c) {
 			continue
 		}
 		if groups := m.standbyGroups(q, c); len(groups) > 0 {
@@ -116,8 +117,8 @@ func (m *model) consumerSteps(q *queue) (all []step) {
 	return all
 }
 
-// standsBy reports whether a queue is exclusive and c may not receive from it now.
-func (m *model) standsBy(q *queue, c *consumer) bool {
+// isStandby reports whether a queue is exclusive and c may not receive from it now.
+func (m *model) isStandby(q *queue, c *consumer) bool {
 	if m.rule(q.address, "exclusive") != true {
 		return false
 	}
@@ -132,9 +133,9 @@ func (m *model) standsBy(q *queue, c *consumer) bool {
 	return earlier || waits
 }
 
-// refusedByLiving reports whether an attached consumer has rejected e in this queue. It goes to any other consumer
-// then, whatever its group.
-func (m *model) refusedByLiving(e *entry) bool {
+// rejectedByLiveConsumer reports whether an attached consumer has rejected e in this queue. Any other consumer
+// may then get it, whatever its group.
+func (m *model) rejectedByLiveConsumer(e *entry) bool {
 	return slices.ContainsFunc(e.rejectedBy, func(id int) bool { return m.consumer(id) != nil })
 }
 
@@ -153,7 +154,7 @@ func (m *model) isFor(q *queue, e *entry, c *consumer) bool {
 		return false
 	}
 	owner := q.groups[e.group]
-	if owner == 0 || owner == c.id || m.refusedByLiving(e) {
+	if owner == 0 || owner == c.id || m.rejectedByLiveConsumer(e) {
 		return true
 	}
 	busy := m.consumer(owner) != nil ||
@@ -168,7 +169,7 @@ func (m *model) deliver(q *queue, e *entry, slot int) {
 	c := &m.consumers[slot]
 	c.credit--
 	e.holder, e.delivery, q.last = c.id, m.next(), c.id
-	if e.grouped = e.group != "" && !m.refusedByLiving(e); e.grouped {
+	if e.grouped = e.group != "" && !m.rejectedByLiveConsumer(e); e.grouped {
 		q.groups[e.group] = c.id
 	}
 	m.delivered[slot] = append(m.delivered[slot], fmt.Sprintf("m%d/%d", e.id, e.count))

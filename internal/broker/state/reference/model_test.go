@@ -74,7 +74,7 @@ func (q *queue) insert(e *entry) {
 	})
 }
 
-// where returns the entries that fit, in a new slice.
+// where returns the entries that match, in a new slice.
 func (q *queue) where(fits func(*entry) bool) []*entry {
 	return slices.DeleteFunc(slices.Clone(q.entries), func(e *entry) bool { return !fits(e) })
 }
@@ -96,7 +96,7 @@ type consumer struct {
 	queue  string
 	color  int // its selector
 	credit int
-	// oldest is its oldest unsettled delivery, which has been that since the time since.
+	// oldest is its oldest unsettled delivery, and since is when that became the oldest.
 	oldest, since int
 }
 
@@ -116,7 +116,7 @@ type transaction struct {
 // model is the whole broker as the manual describes it.
 type model struct {
 	now       int
-	counter   int // gives places and delivery numbers
+	counter   int // source of places and delivery numbers
 	policies  map[string]settings
 	addresses map[string]*address
 	queues    []*queue // by name
@@ -125,14 +125,14 @@ type model struct {
 	prepared  [txSlots]*transaction
 	// forgotten keeps the duplicate IDs of addresses that were auto-deleted.
 	forgotten map[string][]duplicate
-	// lapsed has when each ID was stored that has outlived its retention, by address and ID.
+	// lapsed records, by address and ID, when each ID that has outlived its retention was stored.
 	lapsed map[[2]string]int
 	// unselected are the sends of the current log entry that no selector of a topic matches.
 	unselected []send
 
 	expired, displaced, dead int
 
-	// Of the current operation: the messages given to each consumer, and what has happened.
+	// These describe the current operation: the messages delivered to each consumer, and the noted events.
 	delivered [consumerSlots][]string
 	events    []string
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// player plays a history, and returns what run does.
+// player plays a history, with the same results as run.
 type player func([]*op) (fault string, played int)
 
 // shrink returns a history that still fails, and from which no single operation, setting or property can be removed.

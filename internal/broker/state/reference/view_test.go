@@ -38,8 +38,9 @@ func (v *view) addCounters(expired, displaced, dead int) {
 	v.add("expired %d, displaced %d, dead-lettered %d", expired, displaced, dead)
 }
 
-// showMessage is such as m7/2(q.a q.b rejected)*. Message 7 has the delivery count 2, has left q.a and then q.b, where
-// it was rejected, and is held. One that is delayed or in back-off ends with ~.
+// showMessage formats a message. For example, m7/2(q.a q.b rejected)* is message 7 with the delivery count 2,
+// which has left q.a and then q.b, where it was rejected, and is held. A message that is delayed or in back-off
+// ends with ~.
 func showMessage(id, count int, left []string, reason string, held, away bool) string {
 	s := fmt.Sprintf("m%d/%d", id, count)
 	if reason != "" {
@@ -97,8 +98,8 @@ func (m *model) view() (v view) {
 	return v.sorted()
 }
 
-// addUnsettled adds where in a queue the deliveries are that a consumer can settle, oldest first. That tells copies of
-// one message apart.
+// addUnsettled adds the queue positions of the deliveries that a consumer can settle, oldest first. That tells
+// copies of one message apart.
 func (m *model) addUnsettled(v *view, q *queue, slot int) {
 	var indexes []string
 	_, held := m.heldBy(&m.consumers[slot])
@@ -110,8 +111,8 @@ func (m *model) addUnsettled(v *view, q *queue, slot int) {
 	v.addMessages(q.name, fmt.Sprint("held by c", slot), indexes)
 }
 
-// holdFault returns "" if it is right that the senders of an address are held back, or that they are not. From four
-// fifths of a limit up to the limit both are right.
+// holdFault returns "" if the senders of an address are throttled exactly when they should be. Between four
+// fifths of a limit and the limit, either is allowed.
 func (m *model) holdFault(address string, holding bool) string {
 	messages, bytes := m.reserved(address)
 	reached := func(fifths int) bool {

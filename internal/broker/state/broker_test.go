@@ -13,11 +13,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// disk is a store in memory.
+// disk is an in-memory key-value store.
 type disk struct {
 	kv    map[string]string
-	log   []string // operations of the entry
-	quiet bool     // no log
+	log   []string // changes of the current entry
+	quiet bool     // don't log puts
 }
 
 func newDisk() *disk { return &disk{kv: make(map[string]string)} }
@@ -63,8 +63,8 @@ func (d *disk) get(key, dst []byte) ([]byte, bool, error) {
 	return append(dst, v...), ok, nil
 }
 
-// next walks over the keys that Load needs.
-func (d *disk) next(group uint16) iter.Seq2[[]byte, []byte] {
+// records yields the keys that Load needs, in order.
+func (d *disk) records(group uint16) iter.Seq2[[]byte, []byte] {
 	from, to := BodyRange(group)
 	keys := make([]string, 0, len(d.kv))
 	for k := range d.kv {
@@ -82,43 +82,47 @@ func (d *disk) next(group uint16) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// bundle drives a machine and, entry by entry, another one that is loaded from the
-// keys before the entry and pages nearly all messages out: both must do the same.
-type bundle struct {
+// testBroker drives a machine as a cluster of three nodes would. Before each entry it also loads a twin from
+// the stored keys, which pages nearly all messages out. Both must produce the same changes and effects, so
+// every test also checks restarts and paging.
+type testBroker struct {
 	testing.TB
 	m       *Machine
 	disk    *disk
 	index   uint64
-	civil   int64
-	running int64
+	wall    int64
+	uptime  int64
 	epochs  map[command.NodeID]command.Epoch
 	numbers map[command.NodeID]uint64
 	effects []command.Effect // of the last entry
-	all     []command.Effect // of all entries, but for EffectApplied
+	all     []command.Effect // of all entries, except EffectApplied
 	locals  uint64
 	request uint64
 	nonces  byte
-	// single leaves out the second machine, for large tests.
-	single bool
-	paging *pagingTwin // nil: there is none
-	tape   *tape       // takes what is applied; nil: nothing does
-	// dynamic is the kind of the temporary nodes that tests make.
+	// noTwin turns the twin off, to speed up large tests.
+	noTwin    bool
+	paging    *pagingTwin // nil unless the test uses one
+	recording *recording  // records the applied entries, if not nil
+	// dynamic is the kind of temporary address that the helpers create.
 	dynamic command.Dynamic
 }
 
 const testGroup = 3
 
-// newBundle is a cluster with nodes 1 to 3 up.
-func newBundle(t testing.TB) *bundle { return newTapedBundle(t, nil) }
+// newBroker returns a cluster with nodes 1 to 3 up.
+func newBroker(t testing.TB) *testBroker { return newRecordedBroker(t, nil) }
 
-// newTapedBundle is a bundle whose entries are recorded, if tape isn't nil.
-func newTapedBundle(t testing.TB, tape *tape) *bundle { return foundBundle(t, command.Level, tape) }
+// newRecordedBroker is like newBroker, but records its entries in rec, if that is not nil.
+func newRecordedBroker(t testing.TB, rec *recording) *testBroker {
+	return bootstrapBroker(t, command.Level, rec)
+}
 
-// newBundleAt is a cluster that was founded at an earlier feature level and whose nodes run this binary.
-func newBundleAt(t testing.TB, level uint32) *bundle { return foundBundle(t, level, nil) }
+// newBrokerAt returns a cluster that was bootstrapped at an earlier feature level, and whose nodes run this
+// binary.
+func newBrokerAt(t testing.TB, level uint32) *testBroker { return bootstrapBroker(t, level, nil) }
 
 // finalize raises the cluster to the newest feature level.
-func (b *bundle) finalize() {
+func (b *testBroker) finalize() {
 	b.Helper()
 	for level := b.m.cluster.level.number + 1; level <= command.Level; level++ {
 		b.do(1, &command.Finalize{Level: level, Version: "v1"})
@@ -128,14 +132,14 @@ func (b *bundle) finalize() {
 	}
 }
 
-func foundBundle(t testing.TB, level uint32, tape *tape) *bundle {
-	b := &bundle{
-		tape: tape, single: tape != nil, dynamic: command.DynamicQueue,
-		TB: t, m: New(testGroup), disk: newDisk(), civil: 1_700_000_000_000, running: 1000,
+func bootstrapBroker(t testing.TB, level uint32, rec *recording) *testBroker {
+	b := &testBroker{
+		recording: rec, noTwin: rec != nil, dynamic: command.DynamicQueue,
+		TB: t, m: New(testGroup), disk: newDisk(), wall: 1_700_000_000_000, uptime: 1000,
 		epochs: make(map[command.NodeID]command.Epoch), numbers: make(map[command.NodeID]uint64),
 	}
-	if tape == nil {
-		b.tape = scenarioTape(t)
+	if rec == nil {
+		b.recording = scenarioRecording(t)
 	}
 	b.system(&command.ClusterInit{
 		Cluster: [16]byte{7}, History: 5, Voters: []command.NodeID{1, 2, 3}, Level: level, Version: "v0",
@@ -146,30 +150,29 @@ func foundBundle(t testing.TB, level uint32, tape *tape) *bundle {
 	return b
 }
 
-func (b *bundle) up(n command.NodeID) {
+func (b *testBroker) up(n command.NodeID) {
 	b.nonces++
 	b.system(&command.NodeUp{Node: n, Nonce: [16]byte{b.nonces}, Announcement: command.Announcement{Level: command.Level}})
 	b.epochs[n], _ = b.m.Epoch(n)
 	b.numbers[n] = 0
 }
 
-// record is a record of node n with these commands.
-func (b *bundle) record(n command.NodeID, cs ...command.Command) command.Record {
+// record returns node n's next record, with these commands.
+func (b *testBroker) record(n command.NodeID, cs ...command.Command) command.Record {
 	b.numbers[n]++
 	var body []byte
 	for _, c := range cs {
-		b.received(c)
+		b.fillReceived(c)
 		body = command.Append(body, c)
 	}
 	return command.Record{Node: n, Epoch: b.epochs[n], Number: b.numbers[n], Body: body}
 }
 
-// noneReceived says that a home has had nothing yet.
+// noneReceived is the value of a Received field for "no deliveries", since a zero is replaced by fillReceived.
 const noneReceived = 1 << 63
 
-// received fills in, where a test doesn't say otherwise, that the home has had all that
-// was handed out.
-func (b *bundle) received(c command.Command) {
+// fillReceived sets a command's Received counts to all announced deliveries, unless the test has set them.
+func (b *testBroker) fillReceived(c command.Command) {
 	fill := func(conn command.ConnID, number uint32, n *uint64) {
 		switch c := b.m.clients.conns[conn]; {
 		case *n == noneReceived:
@@ -190,7 +193,7 @@ func (b *bundle) received(c command.Command) {
 	}
 }
 
-func (b *bundle) system(cs ...command.Command) []command.Effect {
+func (b *testBroker) system(cs ...command.Command) []command.Effect {
 	b.Helper()
 	var body []byte
 	for _, c := range cs {
@@ -199,17 +202,17 @@ func (b *bundle) system(cs ...command.Command) []command.Effect {
 	return b.entry(command.Record{Body: body})
 }
 
-// skip passes over an entry, on both machines.
-func (b *bundle) skip(records ...command.Record) {
+// skip skips an entry, on both the machine and its twin.
+func (b *testBroker) skip(records ...command.Record) {
 	b.Helper()
 	entry := command.AppendEntry(nil, b.m.Stamp())
 	for _, r := range records {
 		entry = command.AppendRecord(entry, r)
 	}
 	b.index++
-	b.tape.add(tapeSkip, b.index, entry)
-	defer b.tape.digest(b.m)
-	twin, err := Load(testGroup, b.disk.next(testGroup))
+	b.recording.add(itemSkip, b.index, entry)
+	defer b.recording.digest(b.m)
+	twin, err := Load(testGroup, b.disk.records(testGroup))
 	if err == nil {
 		err = twin.Skip(b.index, entry, b.disk.copy())
 	}
@@ -219,50 +222,50 @@ func (b *bundle) skip(records ...command.Record) {
 	if err != nil {
 		b.Fatalf("skipping entry %d: %v", b.index, err)
 	}
-	b.same("the loaded machine, behind a skipped entry", b.m.dump(), twin.dump())
+	b.same("the loaded machine, after a skipped entry", b.m.dump(), twin.dump())
 	b.effects = b.effects[:0]
 }
 
 // do applies one entry with one record of node n.
-func (b *bundle) do(n command.NodeID, cs ...command.Command) []command.Effect {
+func (b *testBroker) do(n command.NodeID, cs ...command.Command) []command.Effect {
 	b.Helper()
 	return b.entry(b.record(n, cs...))
 }
 
 // entry applies records as one entry.
-func (b *bundle) entry(records ...command.Record) []command.Effect {
+func (b *testBroker) entry(records ...command.Record) []command.Effect {
 	b.Helper()
-	e := command.AppendEntry(nil, command.EntryHeader{Civil: b.civil, Running: b.running, Sets: b.m.cluster.wall.sets})
+	e := command.AppendEntry(nil, command.EntryHeader{Civil: b.wall, Running: b.uptime, Sets: b.m.cluster.wall.sets})
 	for _, r := range records {
 		e = command.AppendRecord(e, r)
 	}
 	return b.apply(e)
 }
 
-func (b *bundle) apply(entry []byte) []command.Effect {
+func (b *testBroker) apply(entry []byte) []command.Effect {
 	b.Helper()
-	b.tape.noteLimits(b.m)
-	b.tape.add(tapeEntry, b.index+1, entry)
+	b.recording.noteLimits(b.m)
+	b.recording.add(itemEntry, b.index+1, entry)
 	return b.run(func(m *Machine, out Changes) ([]command.Effect, error) { return m.Apply(b.index, entry, out, nil) })
 }
 
 // configure applies an entry that changes raft's configuration.
-func (b *bundle) configure(c Configuration) []command.Effect {
+func (b *testBroker) configure(c Configuration) []command.Effect {
 	b.Helper()
-	b.tape.add(tapeConfiguration, b.index+1, AppendConfiguration(nil, &c))
+	b.recording.add(itemConfiguration, b.index+1, AppendConfiguration(nil, &c))
 	return b.run(func(m *Machine, out Changes) ([]command.Effect, error) { return m.Configure(b.index, c, out, nil) })
 }
 
 // run applies an entry to the machine and to its twin.
-func (b *bundle) run(apply func(*Machine, Changes) ([]command.Effect, error)) []command.Effect {
+func (b *testBroker) run(apply func(*Machine, Changes) ([]command.Effect, error)) []command.Effect {
 	b.Helper()
 	b.index++
 	var twin *Machine
 	var before *disk
-	if !b.single {
+	if !b.noTwin {
 		var err error
 		before = b.disk.copy()
-		if twin, err = LoadPaged(testGroup, b.disk.next(testGroup), Paging{before, 1 + b.index%3*1000}); err != nil {
+		if twin, err = LoadPaged(testGroup, b.disk.records(testGroup), Paging{before, 1 + b.index%3*1000}); err != nil {
 			b.Fatalf("entry %d: load: %v", b.index, err)
 		}
 		twin.entry.maxSteps, twin.entry.minSteps, twin.senders.maxLost, twin.backlog.maxGroups = b.m.entry.maxSteps,
@@ -271,12 +274,12 @@ func (b *bundle) run(apply func(*Machine, Changes) ([]command.Effect, error)) []
 		b.same("the loaded machine", b.m.dump(), twin.dump())
 		b.trim(twin)
 	}
-	b.disk.log, b.disk.quiet = nil, b.single
+	b.disk.log, b.disk.quiet = nil, b.noTwin
 	effects, err := apply(b.m, b.disk)
 	if err != nil {
 		b.Fatalf("entry %d: %v", b.index, err)
 	}
-	b.tape.digest(b.m)
+	b.recording.digest(b.m)
 	if b.paging != nil {
 		b.paging.follow(b, apply, effects)
 	}
@@ -309,7 +312,7 @@ func (b *bundle) run(apply func(*Machine, Changes) ([]command.Effect, error)) []
 	return b.effects
 }
 
-func (b *bundle) same(what, want, got string) {
+func (b *testBroker) same(what, want, got string) {
 	b.Helper()
 	if want == got {
 		return
@@ -327,40 +330,40 @@ func (b *bundle) same(what, want, got string) {
 	b.Fatalf("entry %d: %s has more", b.index, what)
 }
 
-// tick lets running and civil time pass (ms) and ticks until nothing is left to do.
-func (b *bundle) tick(ms int64) {
+// tick advances both clocks by ms, and applies ticks until nothing is due.
+func (b *testBroker) tick(ms int64) {
 	b.Helper()
-	b.civil += ms
-	b.running += ms
-	for i := 0; i == 0 || b.m.Next().Now(b.civil, b.running); i++ {
+	b.wall += ms
+	b.uptime += ms
+	for i := 0; i == 0 || b.m.Next().Now(b.wall, b.uptime); i++ {
 		if i > 10_000 {
-			b.Fatal("the work has no end")
+			b.Fatal("the work never ends")
 		}
 		b.system(&command.Tick{})
 	}
 }
 
-// peer is one connection in a test.
+// peer is a client connection in a test.
 type peer struct {
-	*bundle
+	*testBroker
 	node  command.NodeID
 	local uint64
 	id    command.ConnID
 }
 
-// connect opens a connection of a generic client.
-func (b *bundle) connect(n command.NodeID, container string) *peer {
+// connect opens a connection of a client that cannot resume.
+func (b *testBroker) connect(n command.NodeID, container string) *peer {
 	b.Helper()
 	return b.connectAs(n, &command.ConnOpen{Principal: "alice", ContainerID: container})
 }
 
 // connectGo opens a connection of a client that can resume.
-func (b *bundle) connectGo(n command.NodeID, container string, nonce byte, attempt uint32) *peer {
+func (b *testBroker) connectGo(n command.NodeID, container string, nonce byte, attempt uint32) *peer {
 	b.Helper()
 	return b.connectAs(n, &command.ConnOpen{Principal: "alice", ContainerID: container, Nonce: [16]byte{nonce}, Attempt: attempt})
 }
 
-func (b *bundle) connectAs(n command.NodeID, c *command.ConnOpen) *peer {
+func (b *testBroker) connectAs(n command.NodeID, c *command.ConnOpen) *peer {
 	b.Helper()
 	b.locals++
 	c.Local = b.locals
@@ -369,11 +372,11 @@ func (b *bundle) connectAs(n command.NodeID, c *command.ConnOpen) *peer {
 	if e.Refusal != nil {
 		b.Fatalf("connection refused: %+v", *e.Refusal)
 	}
-	return &peer{bundle: b, node: n, local: c.Local, id: e.Detail.(*command.ConnOpened).Conn}
+	return &peer{testBroker: b, node: n, local: c.Local, id: e.Detail.(*command.ConnOpened).Conn}
 }
 
-// one is the only effect of that kind in the last entry.
-func (b *bundle) one(kind command.EffectKind) command.Effect {
+// one returns the only effect of that kind in the last entry.
+func (b *testBroker) one(kind command.EffectKind) command.Effect {
 	b.Helper()
 	es := b.kind(kind)
 	if len(es) != 1 {
@@ -382,7 +385,7 @@ func (b *bundle) one(kind command.EffectKind) command.Effect {
 	return es[0]
 }
 
-func (b *bundle) kind(kind command.EffectKind) (es []command.Effect) {
+func (b *testBroker) kind(kind command.EffectKind) (es []command.Effect) {
 	for _, e := range b.effects {
 		if e.Kind == kind {
 			es = append(es, e)
@@ -393,18 +396,18 @@ func (b *bundle) kind(kind command.EffectKind) (es []command.Effect) {
 
 func (p *peer) next() uint64 { p.request++; return p.request }
 
-// receiver attaches a consumer and gives it an allowance.
-func (p *peer) receiver(number uint32, queue string, allowance uint32) {
+// receiver attaches a consumer and gives it credit.
+func (p *peer) receiver(number uint32, queue string, credit uint32) {
 	p.Helper()
-	p.attach(&command.LinkOpen{Link: number, Name: fmt.Sprint("r", number), Address: queue, Create: true}, allowance)
+	p.attach(&command.LinkOpen{Link: number, Name: fmt.Sprint("r", number), Address: queue, Create: true}, credit)
 }
 
-func (p *peer) attach(c *command.LinkOpen, allowance uint32) *command.LinkOpened {
+func (p *peer) attach(c *command.LinkOpen, credit uint32) *command.LinkOpened {
 	p.Helper()
 	c.Conn, c.Request = p.id, p.next()
 	cs := []command.Command{c}
-	if allowance > 0 {
-		cs = append(cs, &command.Allow{Conn: p.id, Link: c.Link, Messages: allowance, Bytes: 1 << 30})
+	if credit > 0 {
+		cs = append(cs, &command.Allow{Conn: p.id, Link: c.Link, Messages: credit, Bytes: 1 << 30})
 	}
 	p.do(p.node, cs...)
 	e := p.one(command.EffectLinkOpened)
@@ -419,7 +422,7 @@ func (p *peer) allow(number, messages uint32) []command.Effect {
 	return p.do(p.node, &command.Allow{Conn: p.id, Link: number, Messages: messages, Bytes: 1 << 30})
 }
 
-// send stores plain messages on an anonymous link, one command each.
+// send sends messages over the anonymous relay, one command each, and fails the test if any is refused.
 func (p *peer) send(queue string, bodies ...string) {
 	p.Helper()
 	var cs []command.Command
@@ -454,7 +457,7 @@ func (p *peer) settle(number uint32, outcome command.Disposed, refs ...command.D
 	}
 }
 
-// commit sends a commit and returns its answer.
+// commit sends a commit and returns its reply.
 func (p *peer) commit(c command.Commit) command.Effect {
 	p.Helper()
 	c.Conn, c.Request = p.id, p.next()
@@ -481,8 +484,8 @@ func (p *peer) outcome(tx command.TxID, decide bool) command.Effect {
 	return p.one(command.EffectOutcome)
 }
 
-// body is the stored message of a delivery.
-func (b *bundle) body(e command.Effect) string {
+// body returns the stored message of a delivery.
+func (b *testBroker) body(e command.Effect) string {
 	b.Helper()
 	v, ok, err := ReadMessage(nil, testGroup, e.Incarnation, e.Ref.Message, b.disk.get)
 	if err != nil || !ok {
@@ -494,8 +497,9 @@ func (b *bundle) body(e command.Effect) string {
 	return string(v)
 }
 
-// delivered are the deliveries of the last entry: body, count and first-acquirer.
-func (b *bundle) delivered() (all []string) {
+// delivered describes the deliveries of the last entry as body/delivery-count, followed by + if first-acquirer
+// is false.
+func (b *testBroker) delivered() (all []string) {
 	b.Helper()
 	for _, e := range b.kind(command.EffectDeliver) {
 		s := fmt.Sprintf("%s/%d", b.body(e), e.Count)
@@ -507,21 +511,21 @@ func (b *bundle) delivered() (all []string) {
 	return all
 }
 
-func (b *bundle) wantDelivered(want ...string) {
+func (b *testBroker) wantDelivered(want ...string) {
 	b.Helper()
 	if got := b.delivered(); !slices.Equal(got, want) {
 		b.Fatalf("delivered %q, want %q", got, want)
 	}
 }
 
-func (b *bundle) refs() (refs []command.DeliveryRef) {
+func (b *testBroker) refs() (refs []command.DeliveryRef) {
 	for _, e := range b.kind(command.EffectDeliver) {
 		refs = append(refs, e.Ref)
 	}
 	return refs
 }
 
-func (b *bundle) wantDepth(queue string, depth, inFlight uint64) {
+func (b *testBroker) wantDepth(queue string, depth, inFlight uint64) {
 	b.Helper()
 	q, _ := b.m.Queue(queue)
 	if q.Depth != depth || q.InFlight != inFlight {

@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// trySend sends one message and returns the refusal's condition, "" where it was stored.
+// trySend sends one message and returns the refusal's condition, or "" if it was stored.
 func (p *peer) trySend(queue, body string) string {
 	p.Helper()
 	p.do(p.node, &command.Send{Conn: p.id, Link: 99, Request: p.next(), Address: queue, Message: []byte(body)})
@@ -17,22 +17,22 @@ func (p *peer) trySend(queue, body string) string {
 	return ""
 }
 
-func (b *bundle) disks(rooms ...command.Room) {
+func (b *testBroker) disks(rooms ...command.Room) {
 	b.Helper()
 	for i, r := range rooms {
 		b.system(&command.NodeRoom{Node: command.NodeID(i + 1), Disk: r})
 	}
 }
 
-func (b *bundle) wantRoom(want command.Room) {
+func (b *testBroker) wantCapacity(want command.Room) {
 	b.Helper()
 	if got := b.m.Room(); got != want {
-		b.Fatalf("room %s, want %s: %+v", got, want, b.m.RoomInfo())
+		b.Fatalf("capacity %s, want %s: %+v", got, want, b.m.RoomInfo())
 	}
 }
 
-// 8.5: what a majority of disks can take decides, and a node that is down takes nothing.
-func TestRoomOnDisks(t *testing.T) {
+// The cluster's disk status is that of its best majority, in which a node that is down does not count.
+func TestDiskStatusFollowsTheMajority(t *testing.T) {
 	const ok, low, full = command.RoomOK, command.RoomLow, command.RoomFull
 	for _, tt := range []struct {
 		disks [3]command.Room
@@ -50,7 +50,7 @@ func TestRoomOnDisks(t *testing.T) {
 		{[3]command.Room{full, ok, ok}, 2, full},
 		{[3]command.Room{ok, low, ok}, 3, low},
 	} {
-		b := newBundle(t)
+		b := newBroker(t)
 		b.disks(tt.disks[:]...)
 		if tt.down != 0 {
 			b.system(&command.NodeDown{Node: tt.down, Epoch: b.epochs[tt.down]})
@@ -59,14 +59,14 @@ func TestRoomOnDisks(t *testing.T) {
 			t.Errorf("disks %v, node %d down: %s, want %s", tt.disks, tt.down, got, tt.want)
 		}
 	}
-	b := newBundle(t)
-	b.system(&command.NodeRoom{Node: 9, Disk: full}) // nobody knows it
-	b.wantRoom(ok)
+	b := newBroker(t)
+	b.system(&command.NodeRoom{Node: 9, Disk: full}) // an unknown node is ignored
+	b.wantCapacity(ok)
 }
 
-// Full disks refuse what needs room and pass what makes it [8.5].
+// Full disks refuse sends, but allow the operations that free space.
 func TestFullDisksRefuseSends(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "c")
 	p.receiver(1, "q", 3)
 	p.send("q", "a", "b", "c", "d")
@@ -100,13 +100,14 @@ func TestFullDisksRefuseSends(t *testing.T) {
 	b.wantDepth("q", 0, 0)
 	b.disks(command.RoomFull, command.RoomOK)
 	if got := p.trySend("q", "x"); got != "" {
-		t.Fatalf("there is room again: %q", got)
+		t.Fatalf("after space was freed: %q", got)
 	}
 }
 
-// A transaction that is rolled back for want of room is no failure of what it settled, however often it is tried (C13).
+// A rollback for lack of capacity never counts as a failure of the settled messages, however often it is
+// repeated (C13).
 func TestFullDisksMakeNoDeadLetters(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "c")
 	p.receiver(1, "q", 100)
 	p.send("q", "a")
@@ -126,9 +127,9 @@ func TestFullDisksMakeNoDeadLetters(t *testing.T) {
 	}
 }
 
-// A numbered send that is refused for want of room keeps its refusal [1.6].
-func TestRefusedForRoomIsNotARepeat(t *testing.T) {
-	b := newBundle(t)
+// A numbered send that is refused for lack of capacity gets the same refusal when it is resent.
+func TestCapacityRefusalIsKeptForResends(t *testing.T) {
+	b := newBroker(t)
 	p, id := goClient(b, 1, 1)
 	inc := p.numbered(id).Incarnation
 	b.disks(command.RoomFull, command.RoomFull)
@@ -144,15 +145,16 @@ func TestRefusedForRoomIsNotARepeat(t *testing.T) {
 	}
 }
 
-// Memory is counted against the smallest budget, of nodes that are down as well, and comes back as messages go.
+// Memory is counted against the smallest budget, even that of a node that is down, and is freed as messages are
+// consumed.
 func TestRoomInMemory(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "c")
 	p.receiver(1, "q", 1000)
 	b.system(&command.NodeRoom{Node: 1, Memory: 1 << 30})
 	b.system(&command.NodeRoom{Node: 3, Memory: b.m.meter.memoryUsed() + 100*(messageCost+deliveryCost)})
 	b.system(&command.NodeDown{Node: 3, Epoch: b.epochs[3]})
-	b.wantRoom(command.RoomOK)
+	b.wantCapacity(command.RoomOK)
 	sent, low := 0, false
 	var refs []command.DeliveryRef
 	for ; p.trySend("q", fmt.Sprint(sent)) == ""; sent++ {
@@ -160,23 +162,24 @@ func TestRoomInMemory(t *testing.T) {
 		low = low || b.m.Room() == command.RoomLow
 	}
 	if sent < 80 || sent > 100 || len(refs) != sent || !low {
-		t.Fatalf("%d messages were taken, %d handed out", sent, len(refs))
+		t.Fatalf("%d messages were taken, %d delivered", sent, len(refs))
 	}
-	b.wantRoom(command.RoomFull)
+	b.wantCapacity(command.RoomFull)
 	p.settle(1, command.Accepted, refs...)
-	b.wantRoom(command.RoomOK)
+	b.wantCapacity(command.RoomOK)
 	if got := p.trySend("q", "x"); got != "" {
 		t.Fatal(got)
 	}
 	b.system(&command.NodeRoom{Node: 3, Memory: 1})
-	b.wantRoom(command.RoomFull)
+	b.wantCapacity(command.RoomFull)
 	b.system(&command.NodeRoom{Node: 3})
-	b.wantRoom(command.RoomOK)
+	b.wantCapacity(command.RoomOK)
 }
 
-// [8.5] Who asks for a token or an outcome is answered on a full cluster; who doesn't read the answers isn't for long.
-func TestAnswersNeedNoRoom(t *testing.T) {
-	b := newBundle(t)
+// A full cluster still stores replies to requests for tokens and outcomes, but only a limited amount for a
+// client that does not read them.
+func TestRepliesNeedNoCapacity(t *testing.T) {
+	b := newBroker(t)
 	p, other := b.connect(1, "asker"), b.connect(1, "other")
 	replies := p.attach(&command.LinkOpen{Link: 1, Name: "r", Dynamic: command.DynamicQueue}, 0).Address
 	b.system(&command.NodeRoom{Node: 1, Memory: 1})

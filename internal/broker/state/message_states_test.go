@@ -9,20 +9,20 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
 
-// note is a message with a text, and a last-value key "colour" of 1.
+// note returns a message with a text, and the last-value key "colour" set to 1.
 func note(text string) string { return string(coloured(text, 1)) }
 
-// plainNote is a message with a text and nothing else.
+// plainNote returns a message with only a text.
 func plainNote(text string) string { return string(section(0x77, text8(text)...)) }
 
-// delayed delays a message that has no header.
+// delayed adds a delay to a message that has no header.
 func delayed(ms int64, message string) string {
-	return string(late([]byte(message), annotationDeliveryDelay, ms))
+	return string(withDelay([]byte(message), annotationDeliveryDelay, ms))
 }
 
 // contents lists a queue's messages by their texts, with "~" after those that are delayed or in back-off and "!" after
 // those that are held.
-func (b *bundle) contents(queue string) string {
+func (b *testBroker) contents(queue string) string {
 	b.Helper()
 	list, inc, _, _, _ := b.m.Browse(nil, queue, 0, 0, 1000, nil)
 	var all []string
@@ -39,7 +39,7 @@ func (b *bundle) contents(queue string) string {
 	return strings.Join(all, " ")
 }
 
-func (b *bundle) wantContents(queue, want string) {
+func (b *testBroker) wantContents(queue, want string) {
 	b.Helper()
 	if got := b.contents(queue); got != want {
 		b.Fatalf("%s has %q, want %q", queue, got, want)
@@ -47,7 +47,7 @@ func (b *bundle) wantContents(queue, want string) {
 }
 
 // queues creates queues.
-func (b *bundle) queues(names ...string) {
+func (b *testBroker) queues(names ...string) {
 	b.Helper()
 	for _, name := range names {
 		b.do(1, &command.QueueCreate{Name: name})
@@ -81,7 +81,7 @@ type staged struct {
 
 const hour = 3_600_000
 
-func stage(b *bundle, state string, policy ...command.PolicyValue) *staged {
+func stage(b *testBroker, state string, policy ...command.PolicyValue) *staged {
 	b.Helper()
 	b.policy("#", number(command.RedeliveryDelay, hour))
 	b.policy("q", policy...)
@@ -109,7 +109,7 @@ func stage(b *bundle, state string, policy ...command.PolicyValue) *staged {
 	return s
 }
 
-// giveBack makes the message return if it is held.
+// giveBack returns the message to its queue if it is held.
 func (s *staged) giveBack() {
 	s.Helper()
 	switch s.state {
@@ -178,7 +178,7 @@ func TestOperationsByMessageState(t *testing.T) {
 	for _, row := range stateRows() {
 		for i, state := range messageStates {
 			t.Run(row.name+"/"+state, func(t *testing.T) {
-				b := newBundle(t)
+				b := newBroker(t)
 				b.queues("other")
 				s := stage(b, state, row.policy...)
 				row.do(s)
@@ -198,7 +198,7 @@ func TestOperationsByMessageState(t *testing.T) {
 }
 
 // wantCounts checks a queue's counts and bytes against its contents.
-func (b *bundle) wantCounts(queue string) {
+func (b *testBroker) wantCounts(queue string) {
 	b.Helper()
 	got, _ := b.m.Queue(queue)
 	want, contents := got, b.contents(queue)
@@ -216,7 +216,7 @@ func (b *bundle) wantCounts(queue string) {
 func TestEveryStateIsCountedAndKeepsAnAutoDeleteQueue(t *testing.T) {
 	for _, state := range messageStates {
 		t.Run(state, func(t *testing.T) {
-			b := newBundle(t)
+			b := newBroker(t)
 			s := stage(b, state, number(command.MaxMessages, 1), number(command.WhenFull, command.FullHold),
 				number(command.AutoDelete, 1))
 			b.wantCounts("q")
@@ -238,8 +238,8 @@ func TestEveryStateIsCountedAndKeepsAnAutoDeleteQueue(t *testing.T) {
 	}
 }
 
-func TestPreparedSendReservesRoomAndKeepsItsQueue(t *testing.T) {
-	b := newBundle(t)
+func TestPreparedSendReservesCapacityAndKeepsItsQueue(t *testing.T) {
+	b := newBroker(t)
 	b.policy("q", number(command.MaxMessages, 1), number(command.MaxTTL, 100), number(command.AutoDelete, 1))
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 0)
@@ -265,7 +265,7 @@ func TestPreparedSendReservesRoomAndKeepsItsQueue(t *testing.T) {
 }
 
 func TestPreparedSendToAQueueThatBecameATopicIsKept(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.queues("q")
 	p := b.connect(1, "p")
 	p.prepare("x", command.Commit{Sends: []command.TxSend{send("q", note("a"))}})
@@ -274,9 +274,9 @@ func TestPreparedSendToAQueueThatBecameATopicIsKept(t *testing.T) {
 	b.wantContents("DLQ.q", "a")
 }
 
-func TestPurgeFreesTheRoomOfDelayedMessages(t *testing.T) {
+func TestPurgeFreesTheCapacityOfDelayedMessages(t *testing.T) {
 	for _, topic := range []bool{false, true} {
-		b := newBundle(t)
+		b := newBroker(t)
 		b.m.entry.maxSteps, b.m.entry.minSteps = 6, 4
 		b.policy("q", number(command.MaxMessages, 10), text(command.ExpiryAddress, "expired"))
 		p := b.connect(1, "p")
@@ -285,12 +285,12 @@ func TestPurgeFreesTheRoomOfDelayedMessages(t *testing.T) {
 		} else {
 			b.queues("q")
 		}
-		p.send("q", slices.Repeat([]string{string(brief([]byte(delayed(hour, note("a"))), 4, 5))}, 10)...)
+		p.send("q", slices.Repeat([]string{string(withTTL([]byte(delayed(hour, note("a"))), 4, 5))}, 10)...)
 		if q, _ := b.m.Queue("q"); q.Delayed != 10 {
 			t.Errorf("topic %v: %+v", topic, q)
 		}
 		b.do(1, &command.QueuePurge{Name: "q"})
-		b.tick(5) // they expire while the purge is under way
+		b.tick(5) // they expire while the purge is running
 		if q, _ := b.m.Queue("q"); q.Depth+q.Bytes+q.Delayed != 0 {
 			t.Errorf("topic %v: %+v", topic, q)
 		}
@@ -301,7 +301,7 @@ func TestPurgeFreesTheRoomOfDelayedMessages(t *testing.T) {
 
 func TestSubscriptionsHaveTheirOwnBackoff(t *testing.T) {
 	for level, wait := range map[uint32]int64{command.Level2: 1500, command.Level3: 300} {
-		b := newBundleAt(t, level)
+		b := newBrokerAt(t, level)
 		b.policy("t", number(command.RedeliveryDelay, 300), number(command.RedeliveryMultiplier, 500))
 		p := b.connect(1, "p")
 		p.subscribed(1, "t", "broken", nil)
@@ -325,7 +325,7 @@ func TestSubscriptionsHaveTheirOwnBackoff(t *testing.T) {
 }
 
 func TestDelayedMessageBelongsOnlyToSubscriptionsThatSelectIt(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("t", number(command.MaxMessages, 1), number(command.WhenFull, command.FullRing))
 	p := b.connect(1, "p")
 	p.attach(&command.LinkOpen{Link: 1, Address: "t", Create: true, Routing: command.Multicast, Filter: colours(t, 1)}, 0)
@@ -336,7 +336,7 @@ func TestDelayedMessageBelongsOnlyToSubscriptionsThatSelectIt(t *testing.T) {
 }
 
 func TestRingLimitsTheBytesOfEachSubscription(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.policy("t", number(command.MaxBytes, uint64(2*len(note("1")))), number(command.WhenFull, command.FullRing))
 	p := b.connect(1, "p")
 	p.subscribed(1, "t", "slow", nil)
@@ -349,10 +349,10 @@ func TestRingLimitsTheBytesOfEachSubscription(t *testing.T) {
 }
 
 func TestRingEvictsTheLowestPriorityAmongReturnedMessages(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "p")
 	p.receiver(1, "q", 2)
-	p.send("q", string(urgent([]byte(note("high")), 9)), string(urgent([]byte(note("low")), 0)))
+	p.send("q", string(withPriority([]byte(note("high")), 9)), string(withPriority([]byte(note("low")), 0)))
 	p.settle(1, command.Released, b.refs()...)
 	b.policy("q", number(command.MaxMessages, 2), number(command.WhenFull, command.FullRing))
 	p.send("q", note("new"))
@@ -360,8 +360,8 @@ func TestRingEvictsTheLowestPriorityAmongReturnedMessages(t *testing.T) {
 }
 
 func TestPolicyChangeWorksThroughABacklogInBoundedSteps(t *testing.T) {
-	b := newBundle(t)
-	b.single = true
+	b := newBroker(t)
+	b.noTwin = true
 	b.queues("q")
 	p := b.connect(1, "p")
 	for range 3 {
@@ -384,7 +384,7 @@ func TestPolicyChangeWorksThroughABacklogInBoundedSteps(t *testing.T) {
 }
 
 func TestFinalizeAppliesTheRulesToWhatLevel2Stored(t *testing.T) {
-	b := newBundleAt(t, command.Level2)
+	b := newBrokerAt(t, command.Level2)
 	b.queues("prices", "purged", "ring", "orders")
 	b.policy("DLQ.#", number(command.MaxTTL, 100))
 	b.policy("ring", number(command.MaxMessages, 1), number(command.WhenFull, command.FullRing))
@@ -413,7 +413,7 @@ func TestFinalizeAppliesTheRulesToWhatLevel2Stored(t *testing.T) {
 	look("b", "b~", "", true)
 }
 
-func (b *bundle) wantNoQueue(name string) {
+func (b *testBroker) wantNoQueue(name string) {
 	b.Helper()
 	if q, there := b.m.Queue(name); there {
 		b.Fatalf("%s exists: %+v", name, q)

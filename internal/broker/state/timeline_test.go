@@ -7,11 +7,11 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// newHistory begins the next history, with nodes 1 to 3 up.
-func (b *bundle) newHistory() {
+// newTimeline starts the next timeline, with nodes 1 to 3 up.
+func (b *testBroker) newTimeline() {
 	b.Helper()
-	_, history, _ := b.m.Cluster()
-	b.system(&command.ClusterInit{Cluster: [16]byte{77}, History: history + 1, Voters: []command.NodeID{1, 2, 3}})
+	_, timeline, _ := b.m.Cluster()
+	b.system(&command.ClusterInit{Cluster: [16]byte{77}, History: timeline + 1, Voters: []command.NodeID{1, 2, 3}})
 	if len(b.m.clients.conns) != 0 || len(b.m.Nodes()) != 0 {
 		b.Fatal("a connection or a node's epoch has lived on")
 	}
@@ -20,9 +20,9 @@ func (b *bundle) newHistory() {
 	}
 }
 
-// TestNewHistory [2.2, 8.7]: in a new history messages and users are there, and nothing is known of any session of the old one.
+// A new timeline keeps messages and users, and forgets all sessions of the old one.
 func TestNewHistory(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.do(1, &command.UserPut{Request: 1, Rule: command.UserNew, Name: "alice", Seed: [32]byte{5}})
 	p, id := goClient(b, 1, 1)
 	p.do(1, &command.TokenOpen{Conn: p.id, Request: p.next(), Nonce: [4]byte{9}})
@@ -33,12 +33,12 @@ func TestNewHistory(t *testing.T) {
 	wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(token, 1), Named: true}), command.TxCommitted, "")
 	b.wantDepth("q", 3, 3)
 
-	b.system(&command.ClusterInit{Cluster: [16]byte{99}, History: 5}) // late, or repeated
+	b.system(&command.ClusterInit{Cluster: [16]byte{99}, History: 5}) // a late or repeated command is ignored
 	b.wantDepth("q", 3, 3)
 
-	b.newHistory()
-	if cluster, history, ok := b.m.Cluster(); cluster != [16]byte{77} || history != 6 || !ok {
-		t.Fatalf("cluster %x, history %d, %v", cluster, history, ok)
+	b.newTimeline()
+	if cluster, timeline, ok := b.m.Cluster(); cluster != [16]byte{77} || timeline != 6 || !ok {
+		t.Fatalf("cluster %x, timeline %d, %v", cluster, timeline, ok)
 	}
 	b.tick(0)
 	b.wantDepth("q", 3, 0)
@@ -53,13 +53,13 @@ func TestNewHistory(t *testing.T) {
 	}
 	p.do(2, &command.SessionOpen{Conn: p.id, Session: id})
 	if e := b.one(command.EffectSessionOpened); e.Refusal == nil || e.Refusal.Condition != command.CondNotFound {
-		t.Fatalf("a session of the old history was resumed: %+v", e)
+		t.Fatalf("a session of the old timeline was resumed: %+v", e)
 	}
-	next := p.session(command.SessionOpen{Nonce: [16]byte{1, 1}}) // the nonces of the old one
+	next := p.session(command.SessionOpen{Nonce: [16]byte{1, 1}}) // the same nonces as the old session
 	if next.History() != 6 || next == id {
 		t.Fatalf("the new session is %s", next)
 	}
-	// The client may have seen all that it had: the home that knew better is lost (C8).
+	// The client may have seen all its deliveries, because the gateway node that knew better is lost (C8).
 	o := p.attach(&command.LinkOpen{Link: 1, Session: next, Name: "in", Address: "q"}, 10)
 	if len(o.Resumed) != 0 {
 		t.Errorf("resumed %+v", o.Resumed)
@@ -72,17 +72,17 @@ func TestNewHistory(t *testing.T) {
 		}
 	}
 	if got != "bcd" {
-		t.Errorf("handed out: %q; want b, c, d, in their order", got)
+		t.Errorf("delivered: %q; want b, c, d, in their order", got)
 	}
 	if _, ok := b.m.User("alice"); !ok {
 		t.Error("the user is gone")
 	}
 }
 
-// TestNewHistoryInSteps [4.2]: whatever the number of sessions, no entry forgets more than its share of them; that they are gone is
-// true at once, and another history may begin meanwhile.
-func TestNewHistoryInSteps(t *testing.T) {
-	b := newBundle(t)
+// Old sessions are removed a few in each entry, but are invisible at once. Another timeline may start before
+// they are all removed.
+func TestNewTimelineForgetsSessionsInSteps(t *testing.T) {
+	b := newBroker(t)
 	b.m.entry.maxSteps, b.m.entry.minSteps = 40, 10
 	p := b.connectGo(1, "app", 1, 1)
 	var ids []command.SessionID
@@ -90,7 +90,7 @@ func TestNewHistoryInSteps(t *testing.T) {
 		ids = append(ids, p.session(command.SessionOpen{Nonce: [16]byte{byte(n), 1}}))
 		wantOutcome(t, p.commit(command.Commit{Tx: command.NewTxID(ids[n], 1)}), command.TxCommitted, "")
 	}
-	b.newHistory()
+	b.newTimeline()
 	if left := len(b.m.sessions.retired); left < 20 {
 		t.Fatalf("%d of 100 sessions are left after four entries of 40 steps", left)
 	}
@@ -108,7 +108,7 @@ func TestNewHistoryInSteps(t *testing.T) {
 	wantOutcome(t, p.outcome(command.NewTxID(last, 1), true), command.TxExpired, "")
 	for i := 0; len(b.m.sessions.retired) > 0; i++ {
 		if i > 100 {
-			t.Fatal("the work has no end")
+			t.Fatal("the work never ends")
 		}
 		before := len(b.m.sessions.retired)
 		b.system(&command.Tick{})

@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// operation is a random command of an operator's.
+// operation returns a random operator command.
 func (c *chaos) operation() command.Command {
 	name := c.queue()
 	switch c.n(12) {
@@ -52,10 +52,10 @@ func (c *chaos) operation() command.Command {
 	return c.move(name, []string{"", "a", "b", "DLQ.a"}[c.n(4)], c.chance(40), func() bool { return c.chance(70) })
 }
 
-// move is a Move of some of what a queue has.
-func (b *bundle) move(from, to string, keep bool, take func() bool) *command.Move {
-	list, life, _, _, _ := b.m.Browse(nil, from, 0, 0, 6, nil)
-	c := &command.Move{From: from, Life: life, To: to, Keep: keep}
+// move returns a Move of some of a queue's first messages.
+func (b *testBroker) move(from, to string, keep bool, take func() bool) *command.Move {
+	list, inc, _, _, _ := b.m.Browse(nil, from, 0, 0, 6, nil)
+	c := &command.Move{From: from, Life: inc, To: to, Keep: keep}
 	for _, x := range list {
 		if take == nil || take() {
 			c.Positions = append(c.Positions, x.Position)
@@ -68,8 +68,8 @@ func grantTo(s command.Subject, pattern string, rights command.Right) *command.A
 	return &command.AccessPut{Request: 7, Subject: s, Revision: command.AnyRevision, Access: command.Access{Grants: []command.Grant{{Pattern: pattern, Rights: rights}}}}
 }
 
-func TestMovePassesOverWhatIsHeldOrGone(t *testing.T) {
-	b := newBundle(t)
+func TestMoveSkipsHeldAndMissingMessages(t *testing.T) {
+	b := newBroker(t)
 	p := b.connect(1, "x")
 	b.do(1, &command.QueueCreate{Name: "q"}, &command.QueueCreate{Name: "r"})
 	p.sendOnce("q", "1", "2", "3")
@@ -78,7 +78,7 @@ func TestMovePassesOverWhatIsHeldOrGone(t *testing.T) {
 	b.do(1, there, there)
 	b.wantDepth("q", 1, 1)
 	b.wantDepth("r", 2, 0)
-	b.do(1, b.move("r", "q", true, nil)) // whose duplicate ids it remembers
+	b.do(1, b.move("r", "q", true, nil)) // although q remembers their duplicate IDs
 	b.wantDepth("q", 3, 1)
 	b.do(1, b.move("r", "", false, nil))
 	b.wantDepth("r", 0, 0)
@@ -91,12 +91,12 @@ func TestMovePassesOverWhatIsHeldOrGone(t *testing.T) {
 	}
 }
 
-func TestEventsGoToThoseWhoAskForThem(t *testing.T) {
-	b := newBundle(t)
+func TestEventsReachOnlyEventSubscriptions(t *testing.T) {
+	b := newBroker(t)
 	p := b.connect(1, "x")
 	p.subscribed(1, "#", "all", nil)
 	if b.m.Heard("$events.a") {
-		t.Error("# hears events")
+		t.Error("# receives events")
 	}
 	p.subscribed(2, "$events.#", "events", nil)
 	b.do(1, &command.Publish{Address: "$events.a", Message: []byte("m")})
@@ -105,20 +105,20 @@ func TestEventsGoToThoseWhoAskForThem(t *testing.T) {
 }
 
 func TestAges(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	p := b.connect(1, "x")
 	p.receiver(1, "q", 3)
 	p.send("q", slices.Repeat([]string{"held"}, 3)...)
 	b.tick(5000)
 	p.send("q", "waits")
-	w, _ := b.m.Watch("q", b.civil+3000)
+	w, _ := b.m.Watch("q", b.wall+3000)
 	if w.Ages != (Ages{Waiting: 3, Unsettled: 8}) || w.Traffic != (Traffic{Stored: 4, Delivered: 3}) {
 		t.Errorf("%+v", w)
 	}
 }
 
-func TestRightsReachConnections(t *testing.T) {
-	b := newBundle(t)
+func TestPermissionChangesReachConnections(t *testing.T) {
+	b := newBroker(t)
 	alice, role := command.Subject{Name: "alice"}, command.Subject{Role: true, Name: "r"}
 	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "alice"}, grantTo(role, "a.*", command.RightSend))
 	b.connectGo(1, "x", 1, 1)
@@ -133,7 +133,7 @@ func TestRightsReachConnections(t *testing.T) {
 	}) != command.CondLocked {
 		t.Error("an old revision counts, or a role in use is deleted")
 	}
-	b.connectGo(2, "x", 1, 2) // in the place of its former one
+	b.connectGo(2, "x", 1, 2) // replaces its earlier connection, so it is within the limit
 	if b.do(1, &command.ConnOpen{Local: 99, Principal: "alice"}); b.one(command.EffectConnOpened).Refusal == nil {
 		t.Error("a connection above the limit")
 	}
@@ -141,12 +141,12 @@ func TestRightsReachConnections(t *testing.T) {
 	b.one(command.EffectConnEnded)
 	b.do(1, &command.UserDelete{Name: "alice"}, &command.UserPut{Rule: command.UserNew, Name: "alice"})
 	if b.m.Permit("alice").Has(command.AllRights) {
-		t.Error("a new user has the rights of one that was deleted")
+		t.Error("a new user has the permissions of one that was deleted")
 	}
 }
 
 func TestC3ManageAsksForOthers(t *testing.T) {
-	b := newBundle(t)
+	b := newBroker(t)
 	b.do(1, &command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.UserPut{Rule: command.UserNew, Name: "bob"})
 	tx := command.NewTxID(b.connectGo(1, "x", 1, 1).session(command.SessionOpen{}), 1)
 	bob := b.connectAs(2, &command.ConnOpen{Principal: "bob"})
@@ -157,18 +157,18 @@ func TestC3ManageAsksForOthers(t *testing.T) {
 		}
 	}
 	if bob.commit(command.Commit{Tx: command.NewTxID(tx.Session(), 2)}).Outcome == command.TxCommitted {
-		t.Error("manage commits for others")
+		t.Error("a manager committed another user's transaction")
 	}
 }
 
-func TestUsersOfBeforeKeepTheirRights(t *testing.T) {
-	b := newBundle(t)
+func TestExistingUsersKeepTheirPermissionsOnUpgrade(t *testing.T) {
+	b := newBroker(t)
 	b.m.cluster.setLevel(1, "v0.1.0")
-	b.single = true
+	b.noTwin = true
 	for _, c := range []command.Command{&command.UserPut{Rule: command.UserNew, Name: "alice"}, &command.Finalize{Level: 2}, &command.UserPut{Rule: command.UserNew, Name: "bob"}} {
 		b.do(1, c)
 		if p := b.m.Permit("alice"); !p.Allows(command.ClientRights, "q") || p.Has(command.RightManage) || b.m.Permit("bob").Has(command.AllRights) {
-			t.Errorf("behind %T: %+v", c, p)
+			t.Errorf("after %T: %+v", c, p)
 		}
 	}
 }
